@@ -34,8 +34,9 @@ func (w *World) graceful() time.Duration {
 	return time.Minute
 }
 
-// killed sees a kill arrive at a slave: after the grace nothing of the task runs, unless the slave had troubles of its own (T7).
-func (h *history) killed(s *slave, m *message.Kill) {
+// killed sees a kill arrive at a slave: after the grace nothing of the task runs, unless the slave had troubles of its own (T7). One of a reign
+// that is not on the slave's disk yet waits for that (L1), and is lost with its connection as if it were still on its way.
+func (h *history) killed(s *slave, m *message.Kill, waits bool) {
 	r := h.find(m.Framework, m.Task)
 	if r == nil || r.slave != s {
 		return
@@ -45,8 +46,9 @@ func (h *history) killed(s *slave, m *message.Kill) {
 		return
 	}
 	w, life, from, grace := h.w, s.life, h.w.ns, h.w.graceful()
+	conn := s.conn
 	w.after(grace, func() {
-		if s.sound(life, from) && r.running {
+		if s.sound(life, from) && r.running && (!waits || s.conn == conn) {
 			w.violate("T7", "%s was told %v ago to kill %s, and it runs", s.id, grace, r.key)
 		}
 	})
@@ -94,7 +96,7 @@ func (h *history) ordered(s *slave, e *message.Envelope) {
 		h.acked(m)
 	case *message.Kill:
 		if e.Reign >= s.reign {
-			h.killed(s, m)
+			h.killed(s, m, e.Reign > s.reign)
 		}
 	case *message.FrameworkShutdown:
 		if e.Reign >= s.reign && s.core.Registered() {

@@ -127,6 +127,18 @@ func TestEachRuleCanFail(t *testing.T) {
 	}
 }
 
+// The session that has asked for the kill repeats it; here there is none, as when its process has died meanwhile.
+func TestAKillThatWaitsForItsReignToBeOnDiskIsLostWithItsConnection(t *testing.T) {
+	l := newLab(t)
+	conn := l.s.conn
+	l.s.receive(conn, message.Envelope{Cluster: l.r.cluster, Reign: l.s.reign + 1, Message: &message.Kill{Framework: l.f.fid, Task: l.task.id()}})
+	l.s.closed(conn)
+	l.r.m.kill()
+	l.wait(time.Minute)
+	require.True(t, l.task.running)
+	require.Nil(t, l.failed)
+}
+
 func ruleCases(t *testing.T) map[string]func(*lab) {
 	all := map[string]func(*lab){}
 	for _, some := range []map[string]func(*lab){resourceCases(t), taskCases(), registryCases(), slaveCases(), healthCases(), leaseCases(), executorCases(), groupCases(), frameworkCases()} {
@@ -325,6 +337,10 @@ func taskCases() map[string]func(*lab) {
 		},
 		"T7 a kill without effect": func(l *lab) {
 			l.h.ordered(l.s, &message.Envelope{Reign: l.s.reign, Message: &message.Kill{Framework: l.f.fid, Task: l.task.id()}})
+			l.wait(time.Minute)
+		},
+		"T7 a kill of a new reign without effect": func(l *lab) {
+			l.h.ordered(l.s, &message.Envelope{Reign: l.s.reign + 1, Message: &message.Kill{Framework: l.f.fid, Task: l.task.id()}})
 			l.wait(time.Minute)
 		},
 		"T8 what lives is buried": func(l *lab) {
