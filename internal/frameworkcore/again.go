@@ -15,18 +15,17 @@ type again struct {
 }
 
 // keepForLater sees to it that a status which no slave repeats comes back: an end as it is, anything else as the answer to a
-// reconciliation, because it may be old by then.
+// question for its task alone, because it may be old by then.
 func (c *Core) keepForLater(st *offer.Status) {
 	if c.ending.asked {
 		return
 	}
-	later := c.now.Add(c.cfg.ReconcileBackoff)
 	if !st.State.Terminal() {
 		if t := c.tasks[st.TaskID]; t != nil {
 			t.asked = true
-		}
-		if r := &c.reconcile; c.subscribed && r.waiting == nil && (r.at.IsZero() || r.at.After(later)) {
-			r.at = later
+			if c.subscribed { // otherwise the next subscription asks
+				c.askSoon(st.TaskID)
+			}
 		}
 		return
 	}
@@ -35,7 +34,7 @@ func (c *Core) keepForLater(st *offer.Status) {
 	}
 	c.again.list = append(c.again.list, &message.Update{Status: st})
 	if c.again.at.IsZero() {
-		c.again.at = later
+		c.again.at = c.now.Add(c.cfg.ReconcileBackoff)
 	}
 }
 
