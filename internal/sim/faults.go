@@ -161,7 +161,7 @@ func (w *World) drawSwarm() {
 		case FaultReorder:
 			s.reorder = strength
 		case FaultDepose:
-			s.depose = 0.02 * strength
+			s.depose = w.thinned(0.02 * strength)
 		case FaultUnknown:
 			s.unknown = 0.1 * strength
 		case FaultSlowDisk:
@@ -181,9 +181,9 @@ func (w *World) drawSwarm() {
 	w.note("sim", "round %d: %s", w.round, s.on)
 }
 
-// diesHere draws whether a process ends right here, between two effects.
-func (w *World) diesHere() bool {
-	if w.calm || w.swarm.point == 0 || !w.chance(w.swarm.point) {
+// diesHere draws whether a process ends right here, between two effects, where it does with a chance of p.
+func (w *World) diesHere(p float64) bool {
+	if w.calm || !w.chance(p) {
 		return false
 	}
 	w.Faults++

@@ -172,7 +172,7 @@ func (f *framework) step(ev frameworkcore.Event) {
 		out := f.advance(ev)
 		f.w.history.heeded(f, ev, reign, out)
 		for _, e := range out {
-			if !f.outside() && f.w.diesHere() {
+			if !f.outside() && f.w.diesHere(f.w.thinned(f.w.swarm.point)) {
 				f.crash()
 				f.w.after(f.w.between(100*time.Millisecond, 20*time.Second), f.restart)
 			}

@@ -238,7 +238,7 @@ func (r *reign) step(ev mastercore.Event) {
 			r.office.confirms.committed(w.ns, c.Token)
 		}
 		for _, e := range r.advance(ev) {
-			if w.diesHere() {
+			if w.diesHere(w.thinned(w.swarm.point)) {
 				r.m.kill()
 				w.after(w.between(time.Second, 20*time.Second), r.m.restart)
 				return

@@ -11,8 +11,11 @@ import (
 // rest for another message; that is why TLS is asked for beyond loopback. It notices all of it, so that the connection breaks and
 // nothing is delivered.
 func (l *link) corrupted() bool {
-	w := l.w
-	if !w.bites(FaultCorrupt, 0.001) {
+	w, p := l.w, 0.001
+	if _, is := l.client.(*framework); is {
+		p = w.thinned(p)
+	}
+	if !w.bites(FaultCorrupt, p) {
 		return false
 	}
 	d := w.dice(FaultCorrupt)

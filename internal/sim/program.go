@@ -25,6 +25,7 @@ type program struct {
 	byID       map[offer.TaskID]*job
 	past       map[offer.TaskID]bool // that were pruned; looked up
 	suppressed bool
+	resting    bool            // from reviving offers
 	silent     int64           // until when it acknowledges nothing
 	impatient  int64           // until when it declines without a filter
 	accepted   *message.Accept // the last
@@ -121,11 +122,10 @@ func without(list []string, s string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(x string) bool { return x == s })
 }
 
-// wake asks for offers again.
+// wake sees to offers, if there is work.
 func (p *program) wake(f *framework) {
 	if p.suppressed && f.alive && p.open() > 0 {
-		p.suppressed = false
-		f.call(&message.Revive{})
+		p.revive(f)
 	}
 }
 
@@ -219,28 +219,35 @@ func (p *program) reconcile(f *framework) {
 
 func (p *program) offers(f *framework, offers []offer.Offer) {
 	w := f.w
+	var useless []offer.OfferID
 	for i := range offers {
 		o := &offers[i]
 		switch {
 		case !w.calm && w.swarm.slowUser > 0 && w.chance(0.05): // keep it for a while, then try
 			life := f.life
 			w.after(w.between(time.Second, 3*time.Minute), func() {
-				if f.life == life {
-					p.use(f, o)
+				if f.life == life && !p.use(f, o) {
+					p.decline(f, o.ID)
 				}
 			})
+		case p.use(f, o):
+		case w.thrifty():
+			useless = append(useless, o.ID)
 		default:
-			p.use(f, o)
+			p.decline(f, o.ID)
 		}
 	}
-	if !p.plain && p.open() == 0 && w.chance(0.3) && f.alive {
+	if len(useless) > 0 {
+		p.decline(f, useless...)
+	}
+	if (w.thrifty() && p.open() <= 0 || !p.plain && p.open() == 0 && w.chance(0.3)) && f.alive {
 		p.suppressed = true
 		f.call(&message.Suppress{})
 	}
 }
 
-// use launches what fits and is wanted; the rest of the offer goes back.
-func (p *program) use(f *framework, o *offer.Offer) {
+// use launches what fits and is wanted; the rest of the offer goes back. It reports whether there was any use for it.
+func (p *program) use(f *framework, o *offer.Offer) bool {
 	w := f.w
 	ops, left := p.release(f, o)
 	for n := p.open(); n > 0 && left.Contains(need); n = p.open() {
@@ -266,15 +273,20 @@ func (p *program) use(f *framework, o *offer.Offer) {
 		ops = append(ops, more...)
 	}
 	if len(ops) == 0 {
-		refuse := w.between(time.Second, 20*time.Second)
-		if !w.calm && w.ns < p.impatient {
-			refuse = offer.NoFilter
-		}
-		f.call(&message.Decline{Offers: []offer.OfferID{o.ID}, Filter: offer.Filter{Refuse: refuse}})
-		return
+		return false
 	}
 	p.accepted = &message.Accept{Last: true, Offers: []offer.OfferID{o.ID}, Operations: ops}
 	f.call(p.accepted)
+	return true
+}
+
+func (p *program) decline(f *framework, offers ...offer.OfferID) {
+	w := f.w
+	refuse := w.between(time.Second, 20*time.Second)
+	if !w.calm && w.ns < p.impatient {
+		refuse = offer.NoFilter
+	}
+	f.call(&message.Decline{Offers: offers, Filter: offer.Filter{Refuse: refuse}})
 }
 
 // task makes a task and remembers it.

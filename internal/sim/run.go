@@ -37,6 +37,9 @@ type Config struct {
 	Some bool
 	// Rich programs use groups, executors, volumes, ports, several roles, constraints and suppression; others launch plain tasks.
 	Rich bool
+	// Scale is how many times 20 slaves the faults of leaders and schedulers, and the manners of modelled programs, are made for: see scale.go.
+	// Defaults to 1, which in a large cluster is a storm.
+	Scale int
 	// CheckEvery is how many events of a core pass between two full checks of it; the cheap checks are made after each. Defaults to as
 	// many as take about as long as one check.
 	CheckEvery int
@@ -94,6 +97,7 @@ func (c Config) withDefaults() Config {
 	set(&c.Frameworks, 2)
 	set(&c.Tasks, 30)
 	set(&c.Rounds, 1)
+	c.Scale = max(c.Scale, 1)
 	set(&c.MaxSteps, 2_000_000)
 	wait(&c.Trouble, 4*time.Minute)
 	wait(&c.FaultEvery, 4*time.Second)
@@ -213,7 +217,7 @@ func SmallConfig(seed uint64) Config {
 // how much time passes in it.
 func LongConfig(seed uint64, masters, slaves, frameworks, tasks int, hours float64) Config {
 	cfg := Config{Seed: seed, Masters: masters, Slaves: slaves, Frameworks: frameworks, Tasks: tasks, Wire: seed%4 == 0, Swarm: true, Some: true,
-		Rich: seed%8 != 1, Trouble: 50 * time.Minute, FaultEvery: time.Duration(10+seed%50) * time.Second, MaxSteps: 1 << 40}
+		Rich: seed%8 != 1, Scale: slaves / baseSlaves, Trouble: 50 * time.Minute, FaultEvery: time.Duration(10+seed%50) * time.Second, MaxSteps: 1 << 40}
 	if cfg.Rounds = int(hours + 0.5); cfg.Rounds < 1 {
 		cfg.Rounds, cfg.Trouble = 1, time.Duration(hours*float64(50*time.Minute))
 	}

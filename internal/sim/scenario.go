@@ -38,6 +38,9 @@ func (r *Report) Scenario() string {
 	line("swarm", c.Swarm)
 	line("some", c.Some)
 	line("rich", c.Rich)
+	if c.Scale > 1 {
+		line("scale", c.Scale)
+	}
 	if !c.Resources.Empty() && !c.Resources.Equal(resource.Must(defaultResources)) {
 		line("resources", c.Resources)
 	}
@@ -68,7 +71,8 @@ func ParseScenario(in io.Reader) (Config, error) {
 }
 
 func (c *Config) set(key, value string) (err error) {
-	number := map[string]*int{"masters": &c.Masters, "slaves": &c.Slaves, "frameworks": &c.Frameworks, "tasks": &c.Tasks, "rounds": &c.Rounds}
+	number := map[string]*int{"masters": &c.Masters, "slaves": &c.Slaves, "frameworks": &c.Frameworks, "tasks": &c.Tasks, "rounds": &c.Rounds,
+		"scale": &c.Scale}
 	duration := map[string]*time.Duration{"trouble": &c.Trouble, "fault-every": &c.FaultEvery, "patience": &c.Patience, "lasting": &c.Lasting}
 	truth := map[string]*bool{"wire": &c.Wire, "swarm": &c.Swarm, "some": &c.Some, "rich": &c.Rich}
 	switch {

@@ -117,6 +117,20 @@ func TestAScenarioSaysWhatSlavesHaveAndHowLongTasksRun(t *testing.T) {
 	}
 }
 
+func TestLeadersOfALargeWorldLastLongerThanInAStorm(t *testing.T) {
+	cfg := sim.LongConfig(2, 3, 200, 2, 100, 0.1)
+	cfg.Swarm, cfg.Faults, cfg.FaultEvery = false, sim.FaultPoint|sim.FaultDepose|sim.FaultCorrupt, 2*time.Minute
+	large := run(t, cfg)
+	require.Greater(t, large.Counts.Reigns, 1)
+	require.Greater(t, large.Counts.Started, 150)
+	read, err := sim.ParseScenario(strings.NewReader(large.Scenario()))
+	require.NoError(t, err)
+	require.Equal(t, large.Hash, run(t, read).Hash, "its scenario has its scale")
+
+	cfg.Scale = 1
+	require.Greater(t, run(t, cfg).Counts.Reigns, 3*large.Counts.Reigns)
+}
+
 func TestAScenarioThatIsNotOneIsRefused(t *testing.T) {
 	for _, text := range []string{"seed x", "masters 3.5", "faults delay,rain", "plant nothing", "color red", "trouble 7", "resources cpus:", "lasting 3"} {
 		_, err := sim.ParseScenario(strings.NewReader("# a comment\n\n" + text))

@@ -200,7 +200,7 @@ func (s *slave) step(ev slavecore.Event) {
 		w.history.foreignSlave(s, ev, out)
 		w.history.diagnoses(s, out)
 		for _, e := range out {
-			if w.diesHere() {
+			if w.diesHere(w.swarm.point) {
 				s.crash()
 				w.after(w.between(100*time.Millisecond, 30*time.Second), s.restart)
 			}

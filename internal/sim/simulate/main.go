@@ -26,7 +26,7 @@ type options struct {
 	faults                             sim.Fault
 	every                              time.Duration
 	trace, workers, shrink             int
-	twice                              bool
+	twice, storm                       bool
 	resources                          string
 	runs, last                         time.Duration
 }
@@ -44,6 +44,8 @@ func main() {
 	flag.IntVar(&o.workers, "workers", runtime.GOMAXPROCS(0), "seeds at the same time")
 	flag.IntVar(&o.shrink, "shrink", 60, "runs to spend on making a seed that fails smaller")
 	flag.BoolVar(&o.twice, "twice", false, "run each seed twice and compare the traces")
+	flag.BoolVar(&o.storm, "storm", false, "with 40 slaves or more: keep the chances of faults and the manners of frameworks that were made for 20;\n"+
+		"leaders then last for seconds, and it is many times slower")
 	flag.DurationVar(&o.every, "every", 0, "mean time between two faults (default: 10 s to 1 min, by seed)")
 	flag.StringVar(&o.resources, "resources", "", "resources of each slave (default: those of a small one)")
 	flag.DurationVar(&o.runs, "runs", 0, "how long tasks run on the average (default: some long, most short)")
@@ -166,6 +168,9 @@ func (c *campaign) run() bool {
 func (c *campaign) config(seed uint64) sim.Config {
 	cfg := sim.LongConfig(seed, c.masters, c.slaves, c.frameworks, c.tasks, c.options.hours)
 	cfg.Faults = c.options.faults
+	if c.storm {
+		cfg.Scale = 1
+	}
 	if c.every > 0 {
 		cfg.FaultEvery = c.every
 	}
