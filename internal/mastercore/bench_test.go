@@ -100,6 +100,32 @@ func BenchmarkReregister(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/(slaves*tasks), "ns/task")
 }
 
+// BenchmarkDecline offers every slave of a fleet to one framework, which declines them all in one call.
+func BenchmarkDecline(b *testing.B) {
+	for _, slaves := range []int{1000, DefaultMaxOffers} {
+		b.Run(fmt.Sprint(slaves), func(b *testing.B) {
+			f := newFleet(b, slaves)
+			f.subscribe()
+			for i := range slaves {
+				f.step(Received{Conn: ConnID(i + 10), Message: f.home(i, 0)})
+			}
+			for b.Loop() {
+				all := &message.Decline{}
+				for !f.core.Deadline().After(f.now) {
+					f.step(Tick{})
+				}
+				for _, o := range f.core.offers.Values() {
+					all.Offers = append(all.Offers, o.id)
+				}
+				require.Len(b, all.Offers, slaves)
+				f.step(Received{Conn: 1, Message: all})
+				f.step(Received{Conn: 1, Message: &message.Revive{}})
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*slaves), "ns/offer")
+		})
+	}
+}
+
 // BenchmarkLaunch takes a task through its life in the core: launched, running, finished, each acknowledged. Ten tasks an accept.
 func BenchmarkLaunch(b *testing.B) {
 	const slaves, perAccept = 1000, 10

@@ -35,7 +35,7 @@ type framework struct {
 	due        moment // of its next heartbeat, or deadline
 	tasks      list
 	ended      list
-	offers     []uint64 // outstanding, not read by views
+	offers     []uint64 // outstanding, ascending; not read by views
 	silent     moment   // when it was made the first offer since it has last answered any; zero if there was none
 	suppressed []string // roles, sorted; replaced as a whole
 	held       []string // roles with a quota that wait for the slaves to come back, sorted

@@ -42,13 +42,11 @@ func (c *Core) checkBook() (err error) {
 	return err
 }
 
-func count(list []uint64, n uint64) (k int) {
-	for _, x := range list {
-		if x == n {
-			k++
-		}
-	}
-	return k
+// count is how often an ascending list has a number.
+func count(list []uint64, n uint64) int {
+	from, _ := slices.BinarySearch(list, n)
+	to, _ := slices.BinarySearch(list, n+1)
+	return to - from
 }
 
 // checkSlaves is R1: what tasks, executors and remnants use and what is offered fits in the total, nothing twice. It notes what is free.
@@ -125,6 +123,9 @@ func (c *Core) checkSlave(n uint32, s *slave) error {
 			return invariant.Violated("R11", "slave %s in state %d still runs %+v", s.info.ID, s.state, r.remnantKey)
 		}
 	}
+	if !slices.IsSorted(s.offers) {
+		return invariant.Violated("R2", "slave %s lists its offers out of order: %v", s.info.ID, s.offers)
+	}
 	for _, number := range s.offers {
 		if _, found := c.offers.Get(number); !found {
 			return invariant.Violated("R2", "slave %s lists offer %d, which is not outstanding", s.info.ID, number)
@@ -159,6 +160,9 @@ func (c *Core) checkFrameworks() error {
 			if cn := c.conns[sub.conn]; cn == nil || cn.stands != n || !cn.pending || f.stood == 0 || f.state != frameworkLive {
 				return invariant.Violated("F8", "connection %d stands by for framework %s, and nobody looks at it", sub.conn, f.info.ID)
 			}
+		}
+		if !slices.IsSorted(f.offers) {
+			return invariant.Violated("R2", "framework %s lists its offers out of order", f.info.ID)
 		}
 		if f.state != frameworkLive && (f.tasks.count > 0 || len(f.offers) > 0) {
 			return invariant.Violated("F5", "framework %d is retired and has %d tasks and %d offers", n, f.tasks.count, len(f.offers))

@@ -58,6 +58,7 @@ func TestCheckFindsWhatIsWrongInTheBooks(t *testing.T) {
 		"an offer of somebody who is away":       {"R2", func(c *Core) { c.frameworks.mut(1).conn = 0 }},
 		"an offer of a slave that takes no part": {"R2", func(c *Core) { c.slaves.mut(1).inactive = true }},
 		"an offer is listed twice":               {"R2", func(c *Core) { s := c.slaves.mut(1); s.offers = append(s.offers, s.offers[0]) }},
+		"a framework's offers are out of order":  {"R2", func(c *Core) { f := c.frameworks.mut(1); f.offers = append(f.offers, 99, 98) }},
 		"an offer that is not outstanding":       {"R2", func(c *Core) { c.offers.Delete(book(c).number) }},
 		"an offer under another's number":        {"R2", func(c *Core) { o := *book(c); o.id = "o-1-99"; c.offers.Set(o.number, &o) }},
 		"the allocator has something else":       {"R4", func(c *Core) { s := c.slaves.mut(1); s.info.Resources = s.info.Resources.Add(resource.Must("disk:1")) }},

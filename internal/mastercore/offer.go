@@ -24,7 +24,9 @@ type outstanding struct {
 }
 
 func (c *Core) offerID(n uint64) offer.OfferID {
-	return offer.OfferID("o-" + utoa(c.cfg.Reign) + "-" + utoa(n))
+	var room [48]byte
+	id := strconv.AppendUint(append(room[:0], "o-"...), c.cfg.Reign, 10)
+	return offer.OfferID(strconv.AppendUint(append(id, '-'), n, 10))
 }
 
 // offerOf finds an outstanding offer. Ids of other reigns are not found, so an offer of a deposed leader cannot be used.
@@ -59,6 +61,10 @@ func (c *Core) allocate() {
 	}
 	var order []uint32
 	batches := map[uint32][]offer.Offer{} // looked up by order, never ranged over
+	sizes := map[offer.FrameworkID]int{}  // likewise; an offer is too large to be copied each time that its batch grows
+	for i := range c.allotments {
+		sizes[c.allotments[i].Framework]++
+	}
 	for i := range c.allotments {
 		a := &c.allotments[i]
 		fn, f, ok := c.frameworkOf(a.Framework)
@@ -76,6 +82,7 @@ func (c *Core) allocate() {
 		}
 		if batches[fn] == nil {
 			order = append(order, fn)
+			batches[fn] = make([]offer.Offer, 0, sizes[a.Framework])
 		}
 		batches[fn] = append(batches[fn], c.makeOffer(fn, f, sn, s, a))
 	}
@@ -124,12 +131,18 @@ func (c *Core) answered(framework offer.FrameworkID, role string, slave offer.Sl
 	c.apply(allocator.Answered{Framework: framework, Role: role, Slave: slave})
 }
 
-// drop removes one number; the lists are short, and offers are mostly answered oldest first.
+// drop removes one number of an ascending list, and moves what is on its shorter side: a framework may hold an offer of every slave, and mostly
+// answers the oldest first.
 func drop(list []uint64, n uint64) []uint64 {
-	if i := slices.Index(list, n); i >= 0 {
-		return slices.Delete(list, i, i+1)
+	i, found := slices.BinarySearch(list, n)
+	switch {
+	case !found:
+		return list
+	case i < len(list)/2:
+		copy(list[1:], list[:i])
+		return list[1:]
 	}
-	return list
+	return slices.Delete(list, i, i+1)
 }
 
 // giveBack removes an offer and returns its resources.

@@ -43,7 +43,7 @@ type slave struct {
 	tasks     list
 	executors []executor // replaced as a whole, or grown in place; never written to
 	remnants  []remnant  // as executors, but may grow in place
-	offers    []uint64   // outstanding on it, not read by views
+	offers    []uint64   // outstanding on it, ascending; not read by views
 	extra     *slaveExtra
 	owner     registry.Key // of the id; zero: whoever comes first
 }
