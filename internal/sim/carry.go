@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/internal/slavecore"
@@ -18,15 +20,11 @@ type head struct {
 
 // carry takes an envelope over the wire: it is encoded for the trace always, and decoded again for the seeds that say so.
 func (w *World) carry(e message.Envelope) message.Envelope {
-	var buf []byte // what is decoded may refer to it
-	if !w.cfg.Wire {
-		buf = w.buf[:0]
-	}
 	if h := &w.head; h.bytes == nil || h.reign != e.Reign || h.cluster != e.Cluster {
 		h.bytes, h.at = wire.OpenBatch(h.bytes[:0], e.Cluster, e.Reign)
 		h.cluster, h.reign = e.Cluster, e.Reign
 	}
-	b, at := append(buf, w.head.bytes...), w.head.at
+	b, at := append(w.sent[:0], w.head.bytes...), w.head.at
 	b, err := w.writer.Message(b, e.Message)
 	if err != nil {
 		w.violate("wire", "message of kind %d: %v", e.Message.Kind(), err)
@@ -36,10 +34,9 @@ func (w *World) carry(e message.Envelope) message.Envelope {
 	w.trace.mix(b)
 	w.sent = b
 	if !w.cfg.Wire {
-		w.buf = b
 		return e
 	}
-	out, err := wire.DecodeBatch(nil, b)
+	out, err := wire.DecodeBatch(nil, slices.Clone(b)) // what is decoded may refer to it
 	if err != nil || len(out) != 1 {
 		w.violate("wire", "message of kind %d came back as %d: %v", e.Message.Kind(), len(out), err)
 		return e

@@ -26,7 +26,7 @@ type history struct {
 	retiredAt map[offer.FrameworkID]int64
 	owners    map[offer.FrameworkID]*framework
 	torn      map[offer.FrameworkID]bool // a teardown was asked
-	offers    map[uint64]bool            // hashes of all ids that offers have had; looked up
+	offers    idSet                      // all ids that offers have had
 
 	containers map[string]bool                     // all that ever were; looked up
 	uuids      map[offer.UUID]string               // of updates, with their task; looked up
@@ -41,7 +41,7 @@ type history struct {
 func newHistory(w *World) history {
 	return history{w: w, tasks: map[string]*record{}, done: map[string]bool{}, machines: map[offer.SlaveID]*slave{}, gone: map[offer.SlaveID]bool{},
 		retired: map[offer.FrameworkID]bool{}, retiredAt: map[offer.FrameworkID]int64{}, owners: map[offer.FrameworkID]*framework{}, torn: map[offer.FrameworkID]bool{},
-		offers: map[uint64]bool{}, containers: map[string]bool{}, uuids: map[offer.UUID]string{}, remaining: map[offer.FrameworkID]time.Duration{}, keys: map[registry.Key]bool{},
+		offers: idSet{}, containers: map[string]bool{}, uuids: map[offer.UUID]string{}, remaining: map[offer.FrameworkID]time.Duration{}, keys: map[registry.Key]bool{},
 		replicas: map[int]uint64{}, registers: newRegisters(),
 		pools: map[string]string{}}
 }

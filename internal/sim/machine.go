@@ -124,8 +124,11 @@ func (h *history) signalled(s *slave, c *container) {
 // afterReboot sees what a slave says of a task that was started before the machine's last boot: once its end is on disk, and it soon is, and the
 // process has heard of that, nobody hears that it runs (S2). Until then what it knows to be on disk is all that a slave may tell.
 func (h *history) afterReboot(s *slave, f offer.FrameworkID, t offer.TaskID, latest offer.State) {
+	if s.boots == 0 || latest.Terminal() {
+		return
+	}
 	r := h.find(f, t)
-	if r == nil || r.slave != s || r.starts == 0 || r.boot == s.boots || r.dead || latest.Terminal() {
+	if r == nil || r.slave != s || r.starts == 0 || r.boot == s.boots || r.dead {
 		return
 	}
 	if late := h.w.ns-s.begun > int64(20*time.Second) && s.sound(s.life, s.begun); late || r.terminal && s.disk.heard >= s.disk.kept {

@@ -2,6 +2,8 @@ package sim
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/internal/mastercore"
@@ -35,7 +37,6 @@ type reign struct {
 	cluster   offer.ClusterID
 	core      *mastercore.Core
 	conns     map[mastercore.ConnID]*link
-	lastID    mastercore.ConnID
 	flight    []*proposal // in order
 	unread    []*proposal // committed, and the core does not know it yet
 	unlearned time.Time   // when it last was not told that a write of its was committed; its registry is ahead of it until it has repeated that
@@ -149,11 +150,10 @@ func (r *reign) end() {
 	if w := r.m.w; w.log.leader == r {
 		w.log.elect()
 	}
-	for id := mastercore.ConnID(1); id <= r.lastID; id++ {
-		if l := r.conns[id]; l != nil {
-			l.toClient(message.Envelope{Cluster: r.cluster, Message: &message.Leader{}})
-			l.close()
-		}
+	for _, id := range slices.Sorted(maps.Keys(r.conns)) {
+		l := r.conns[id]
+		l.toClient(message.Envelope{Cluster: r.cluster, Message: &message.Leader{}})
+		l.close()
 	}
 	// Who still refers to the reign, such as a look at a framework's deadline, may do so for a long time, and sees that it has ended.
 	r.core, r.conns, r.office, r.watch = &mastercore.Core{}, nil, newOffice(r.m.w), newOversight(r)
@@ -176,7 +176,6 @@ func (m *master) receive(l *link, e message.Envelope) {
 		}
 		r := m.reign
 		l.reign, l.id = r, mastercore.ConnID(l.number)
-		r.lastID = max(r.lastID, l.id)
 		r.conns[l.id] = l
 	}
 	r := l.reign

@@ -173,15 +173,32 @@ func (h *history) offersTold(r *reign, l *link, m *message.Offers) {
 	h.streamed(r, l, m)
 	for i := range m.Offers {
 		id := m.Offers[i].ID
-		var sum trace
-		sum.text(string(id))
-		before := len(h.offers)
-		if h.offers[sum.sum] = true; len(h.offers) == before { // S4
+		if !h.offers.add(string(id)) { // S4
 			h.w.violate("S4", "%s gives the id %s, which another offer has had, to one of %s", r.m.id, id, m.Offers[i].SlaveID)
 		}
 		r.office.book[id] = l
 	}
 	r.office.quotas.offered(r, m)
+}
+
+// An idSet is for millions of ids that are counted up. Those that differ in no more than the low halves of their last two bytes share an entry, a
+// hundred numbers in a row, so that the next one is found in the processor's cache. Entries go by a hash of all the rest.
+type idSet map[uint64][4]uint64
+
+// add reports whether the id is new.
+func (s idSet) add(id string) bool {
+	var sum trace
+	cut, bit := max(len(id)-2, 0), byte(0)
+	sum.text(id[:cut])
+	for _, c := range []byte(id[cut:]) {
+		sum.word(uint64(c >> 4))
+		bit = bit<<4 | c&15
+	}
+	had := s[sum.sum]
+	has := had
+	has[bit/64] |= 1 << (bit % 64)
+	s[sum.sum] = has
+	return has != had
 }
 
 func (h *history) rescinded(r *reign, l *link, m *message.Rescind) {

@@ -23,6 +23,7 @@ type oversight struct {
 	slaves     map[offer.SlaveID]*link     // likewise
 	suppressed map[*link]bool              // want no offers at all
 	declined   map[offer.SlaveID][]refused
+	forgiven   map[offer.FrameworkID]int     // how often all that a framework had declined has ended
 	spoken     map[string]int64              // when a framework was last told of a task, by task
 	lost       map[string]int64              // when it was last told that a task is out of reach, by task
 	kills      map[string]*link              // where a task's kill was sent
@@ -42,18 +43,19 @@ type refused struct {
 	role      string
 	resources resource.Resources
 	until     int64
+	forgiven  int // of the framework at that time: it holds while that is the same
 }
 
 func newOversight(r *reign) oversight {
 	return oversight{r: r, offers: map[offer.OfferID]told{}, sound: map[string]bool{}, inert: map[string]bool{},
 		frameworks: map[*link]offer.FrameworkID{}, current: map[offer.FrameworkID]*link{}, slaves: map[offer.SlaveID]*link{},
 		suppressed: map[*link]bool{}, declined: map[offer.SlaveID][]refused{}, spoken: map[string]int64{}, lost: map[string]int64{},
-		kills: map[string]*link{}, drains: map[offer.SlaveID]*link{}, endings: map[offer.FrameworkID][]*link{}}
+		forgiven: map[offer.FrameworkID]int{}, kills: map[string]*link{}, drains: map[offer.SlaveID]*link{}, endings: map[offer.FrameworkID][]*link{}}
 }
 
 func keyOf(f offer.FrameworkID, t offer.TaskID) string { return string(f) + "/" + string(t) }
 
-// refusal is what a framework has refused of an offer's slave in its role; nil: nothing.
+// refusal is what a framework has last refused of an offer's slave in its role; nil: nothing.
 func (x *oversight) refusal(f offer.FrameworkID, o *offer.Offer) *refused {
 	list := x.declined[o.SlaveID]
 	for i := range list {
@@ -94,7 +96,7 @@ func (x *oversight) asked(l *link, m message.Message) {
 					list := append(x.declined[t.offer.SlaveID], refused{framework: id, role: t.offer.Role})
 					x.declined[t.offer.SlaveID], d = list, &list[len(list)-1]
 				}
-				d.resources, d.until = t.offer.Resources, x.r.m.w.ns+int64(refuse/4*3)
+				d.resources, d.until, d.forgiven = t.offer.Resources, x.r.m.w.ns+int64(refuse/4*3), x.forgiven[id]
 			}
 		}
 	case *message.Reconcile:
@@ -124,13 +126,7 @@ func (x *oversight) wants(l *link, id offer.FrameworkID) {
 }
 
 // forgives ends what a framework has declined.
-func (x *oversight) forgives(id offer.FrameworkID) {
-	for s, list := range x.declined { // what is deleted does not depend on the order
-		if left := slices.DeleteFunc(list, func(d refused) bool { return d.framework == id }); len(left) < len(list) {
-			x.declined[s] = left
-		}
-	}
-}
+func (x *oversight) forgives(id offer.FrameworkID) { x.forgiven[id]++ }
 
 // accepted notes whether an accept must work (R2) or must not (R3).
 func (x *oversight) accepted(l *link, id offer.FrameworkID, m *message.Accept) {
@@ -241,7 +237,11 @@ func (x *oversight) offered(l *link, offers []offer.Offer) {
 	for i := range offers {
 		o := &offers[i]
 		x.offers[o.ID] = told{l, o}
-		if d := x.refusal(o.FrameworkID, o); d != nil && w.ns < d.until && d.resources.Contains(o.Resources) && !w.operator.touched(o.Role) { // R10: it is another's turn
+		d := x.refusal(o.FrameworkID, o)
+		if d == nil || w.ns >= d.until || d.forgiven != x.forgiven[d.framework] {
+			continue
+		}
+		if d.resources.Contains(o.Resources) && !w.operator.touched(o.Role) { // R10: it is another's turn
 			w.violate("R10", "%s offers %s of %s in role %s to %s, which has declined %s a while ago", x.r.m.id, o.Resources, o.SlaveID, o.Role,
 				l.client.name(), d.resources)
 		}
@@ -422,12 +422,12 @@ func (h *history) named(s *slave, m *message.SlaveReregister) {
 	if m.Part > 0 || !m.Last {
 		return
 	}
-	names := make(map[string]bool, len(m.Tasks))
+	names := make(map[taskKey]bool, len(m.Tasks))
 	for i := range m.Tasks {
-		names[keyOf(m.Tasks[i].Framework, m.Tasks[i].Task.ID)] = true
+		names[taskKey{m.Tasks[i].Framework, m.Tasks[i].Task.ID}] = true
 	}
 	for _, r := range s.runtime.running {
-		if !names[r.key] {
+		if !names[taskKey{r.framework, r.id()}] {
 			h.w.violate("S7", "%s comes back without %s, which runs there", s.id, r.key)
 		}
 	}

@@ -21,7 +21,7 @@ type program struct {
 	busy       int  // tasks under way, as far as is known
 	started    int
 	volumes    int
-	tasks      []*job // in the order of their launches
+	tasks      []*job // read by way of unended
 	byID       map[offer.TaskID]*job
 	past       map[offer.TaskID]bool // that were pruned; looked up
 	suppressed bool
@@ -140,12 +140,18 @@ func (j *job) underWay() int {
 	return 1
 }
 
+// unended are the jobs that have not ended, in the order of their launches.
+func (p *program) unended() []*job {
+	p.tasks = slices.DeleteFunc(p.tasks, func(j *job) bool { return j.ended })
+	return p.tasks
+}
+
 func (p *program) unfinished(w *World) string {
 	if n := p.open(); n > 0 {
 		return fmt.Sprintf("wants %d more tasks", n)
 	}
-	for _, j := range p.tasks {
-		if s := w.history.machines[j.slave]; !j.ended && (s == nil || !s.away || j.state != offer.Unreachable) {
+	for _, j := range p.unended() {
+		if s := w.history.machines[j.slave]; s == nil || !s.away || j.state != offer.Unreachable {
 			return "task " + string(j.id) + " is " + j.state.String()
 		}
 	}
@@ -154,7 +160,7 @@ func (p *program) unfinished(w *World) string {
 
 // prune forgets jobs that have ended.
 func (p *program) prune() {
-	p.tasks = slices.DeleteFunc(p.tasks, func(j *job) bool {
+	for _, j := range p.byID { // what is deleted does not depend on the order
 		if j.ended {
 			delete(p.byID, j.id)
 			if p.past == nil {
@@ -162,8 +168,7 @@ func (p *program) prune() {
 			}
 			p.past[j.id] = true // a slave may repeat its last word to a program that was away when all else was settled
 		}
-		return j.ended
-	})
+	}
 }
 
 // again begins anew after the end of the framework: its id is retired and its tasks are no more.
@@ -202,8 +207,8 @@ func (p *program) handle(f *framework, m message.Message) (ok, held bool) {
 func (p *program) reconcile(f *framework) {
 	life, conn := f.life, f.connNo
 	var refs []message.TaskRef
-	for _, j := range p.tasks {
-		if !j.ended && (j.heard != life || j.state == offer.Unknown) {
+	for _, j := range p.unended() {
+		if j.heard != life || j.state == offer.Unknown {
 			refs = append(refs, message.TaskRef{Task: j.id, Slave: j.slave, Lease: j.lease})
 		}
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -137,6 +138,19 @@ func TestAKillThatWaitsForItsReignToBeOnDiskIsLostWithItsConnection(t *testing.T
 	l.wait(time.Minute)
 	require.True(t, l.task.running)
 	require.Nil(t, l.failed)
+}
+
+func TestAnIDIsNewOnce(t *testing.T) {
+	ids := []string{"", "o", "_", "o-1-a", "o-1-q", "o-1-A"}
+	for n := range 5000 {
+		ids = append(ids, fmt.Sprint("o-1-", n), fmt.Sprint("o-11-", n))
+	}
+	seen := idSet{}
+	for _, first := range []bool{true, false} {
+		for _, id := range ids {
+			require.Equal(t, first, seen.add(id), "%q", id)
+		}
+	}
 }
 
 func ruleCases(t *testing.T) map[string]func(*lab) {

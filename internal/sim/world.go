@@ -26,7 +26,6 @@ type World struct {
 	trace  trace
 	failed *Violation
 	writer wire.Writer
-	buf    []byte // its scratch
 	head   head
 	sent   []byte // the last message that was carried, as it is on the wire; until the next
 

@@ -15,7 +15,10 @@ func (a *Hierarchical) Check() error {
 	held := make([]vec, len(a.clients))
 	holdings := make([]int, len(a.clients))
 	consumed := make([]vec, len(a.roles))
-	for _, s := range a.slavesByID() {
+	for _, s := range a.slaves {
+		if s == nil {
+			continue
+		}
 		if err := a.checkSlave(s); err != nil {
 			return err
 		}

@@ -11,7 +11,10 @@ import (
 func (a *Hierarchical) checkTerms() error {
 	outstanding := map[*framework]int{}
 	slaves := make([]int, len(a.classes.list))
-	for _, s := range a.slavesByID() {
+	for _, s := range a.slaves {
+		if s == nil {
+			continue
+		}
 		if want := s.on && a.listed(s); s.active != want {
 			return fmt.Errorf("slave %s: takes part is %t, must be %t", s.id, s.active, want)
 		}
@@ -24,6 +27,9 @@ func (a *Hierarchical) checkTerms() error {
 			}
 		}
 		for _, c := range a.classes.constrained {
+			if !c.constraint.rules.ByHostname() && s.class != none && slaves[s.class] > 1 {
+				continue // the first of its class stands for all
+			}
 			if err := a.checkVerdict(c, s); err != nil {
 				return err
 			}
