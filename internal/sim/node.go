@@ -29,6 +29,8 @@ type node struct {
 	cost      int64 // nanoseconds that each event takes
 	turn      int64 // when the last event that waits has its turn
 	inTurn    bool
+	line      []func() // the events that wait for their turns
+	lines     int      // that were given up or worked off before their time
 }
 
 // patience is how long a client waits before it looks for the leader again.
@@ -95,7 +97,8 @@ func (n *node) resume() {
 func (n *node) died() {
 	n.wake()
 	n.alive, n.paused, n.backlog = false, false, nil
-	n.cost, n.turn = 0, 0
+	n.cost = 0
+	n.takeLine()
 	n.life++
 }
 
@@ -123,9 +126,11 @@ func (n *node) queued(do func()) bool {
 		return false
 	}
 	n.turn = max(n.turn, n.w.ns) + n.cost
-	life := n.life
+	n.line = append(n.line, do)
+	lines := n.lines
 	n.w.atNS(n.turn, func() {
-		if n.life == life {
+		if n.lines == lines {
+			n.line = n.line[1:]
 			n.inTurn = true
 			do()
 			n.inTurn = false
@@ -134,7 +139,14 @@ func (n *node) queued(do func()) bool {
 	return true
 }
 
-// fed ends a starvation.
+// takeLine returns the events that wait, whose turns do not come any more.
+func (n *node) takeLine() (line []func()) {
+	line, n.line, n.turn = n.line, nil, 0
+	n.lines++
+	return line
+}
+
+// fed ends a starvation; what waits keeps its turn.
 func (n *node) fed() {
 	if n.cost != 0 {
 		n.w.note(n.id, "has its processor again")
@@ -143,10 +155,13 @@ func (n *node) fed() {
 	}
 }
 
-// relieve gives a node back all that a process can lack.
+// relieve gives a node back all that a process can lack. What waits is done at once: the turns of a leader of many may reach far into the calm.
 func (n *node) relieve() {
 	n.fed()
-	n.rate, n.exhausted = 0, false
+	n.rate, n.exhausted, n.stood = 0, false, min(n.stood, n.w.ns)
+	for _, do := range n.takeLine() {
+		do()
+	}
 }
 
 // cutFrom reports whether nothing gets from the node to a master, or back.

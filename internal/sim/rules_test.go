@@ -140,6 +140,23 @@ func TestAKillThatWaitsForItsReignToBeOnDiskIsLostWithItsConnection(t *testing.T
 	require.Nil(t, l.failed)
 }
 
+func TestALeaderThatIsHealedCatchesUpWithWhatWaitedForItsProcessor(t *testing.T) {
+	l := newLab(t)
+	m := l.r.m
+	m.cost = int64(time.Minute)
+	var done []int
+	for i := range 3 {
+		m.putOff(func() { done = append(done, i) })
+	}
+	m.fed()
+	l.heal(false)
+	require.Equal(t, []int{0, 1, 2}, done)
+	require.True(t, m.ready())
+	l.wait(5 * time.Minute)
+	require.Len(t, done, 3, "nothing is done again when its turn would have come")
+	require.Nil(t, l.failed)
+}
+
 func TestAnIDIsNewOnce(t *testing.T) {
 	ids := []string{"", "o", "_", "o-1-a", "o-1-q", "o-1-A"}
 	for n := range 5000 {

@@ -182,7 +182,9 @@ func (w *World) settle() time.Duration {
 		if w.converged() == "" {
 			settled := w.now.Sub(began)
 			w.until(w.now.Add(30 * time.Second)) // for what is still on its way
-			return settled
+			if w.converged() == "" {             // a slave that was away may have come back meanwhile, with its tasks
+				return settled
+			}
 		}
 	}
 	return w.now.Sub(began)
