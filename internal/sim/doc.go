@@ -10,7 +10,7 @@
 // draws; FAULTS.md lists them by the numbers of the catalogue), node.go and clock.go (what nodes have in common), net.go and partition.go
 // (connections), log.go (the modelled election and its log), master.go, slave.go, disk.go, runtime.go and executor.go (a machine),
 // framework.go and program.go (the modelled user), operator.go, hostile.go. What the later classes of faults do is in netfaults.go,
-// processfaults.go, masterfaults.go and manners.go.
+// processfaults.go, masterfaults.go and manners.go; what is different in a large world, in scale.go.
 //
 // What must hold has numbers: R for resources, T for tasks, L for leadership, S for slaves, F for frameworks. history.go and its
 // like compare each event with those that it touches; check.go asks the cores for their own, and has the verdict at the end of a round; oversight.go
