@@ -119,9 +119,10 @@ func TestAMasterAndASlaveTellWhatTheyHaveDone(t *testing.T) {
 		require.Fail(t, "the tasks do not run")
 	}
 	var master, slave map[string]float64
-	require.Eventually(t, func() bool { // what is acknowledged is on its way
+	require.Eventually(t, func() bool { // what is acknowledged is on its way, and a master may show its state of a moment ago
 		master, slave = scrape(t, m.Handler()), scrape(t, s.Handler())
-		return master["meros_master_tasks_untold"] == 0 && slave["meros_slave_updates_waiting"] == 0 && master["meros_master_offers"] == 0
+		told := master["meros_master_tasks{running}"] == 1 && master["meros_master_tasks_ended_total{finished}"] == 1 && master["meros_master_tasks_ended_total{failed}"] == 1
+		return told && master["meros_master_tasks_untold"] == 0 && slave["meros_slave_updates_waiting"] == 0 && master["meros_master_offers"] == 0
 	}, time.Minute, 10*time.Millisecond)
 
 	has(t, master, map[string]float64{"meros_master_leading": 1, "meros_master_reign": 1,

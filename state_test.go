@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
@@ -27,7 +28,7 @@ type found struct {
 }
 
 // services reads a master's state as service discovery does.
-func services(t *testing.T, master string) (out []found) {
+func services(t require.TestingT, master string) (out []found) {
 	var state struct {
 		Leader     string
 		Slaves     []struct{ ID, PID string }
@@ -67,7 +68,7 @@ func services(t *testing.T, master string) (out []found) {
 	return out
 }
 
-func read(t *testing.T, url string, into any) {
+func read(t require.TestingT, url string, into any) {
 	answer, err := http.Get(url)
 	require.NoError(t, err)
 	defer answer.Body.Close()
@@ -124,7 +125,9 @@ func TestATaskIsFoundWhereServiceDiscoveryForMesosLooksForIt(t *testing.T) {
 	case <-ctx.Done():
 		t.Fatal("the task does not run")
 	}
-	require.Equal(t, []found{{"127.0.0.1", "cart.shop", "http", 31004}}, services(t, masters[0]))
+	require.EventuallyWithT(t, func(t *assert.CollectT) { // a master may show its state of a moment ago
+		require.Equal(t, []found{{"127.0.0.1", "cart.shop", "http", 31004}}, services(t, masters[0]))
+	}, time.Minute, 10*time.Millisecond)
 
 	var there struct {
 		Master     string `json:"master_hostname"`
