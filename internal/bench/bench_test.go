@@ -185,8 +185,9 @@ func TestRecoverBringsEveryTaskBack(t *testing.T) {
 }
 
 func TestRecordCountsTheLeadersTime(t *testing.T) {
-	f := figures(t, "e2e/record", "-tasks", "2000", "-slaves", "2", "-parallel", "200", "-rounds", "1")
+	f := figures(t, "e2e/record", "-tasks", "2000", "-slaves", "2", "-parallel", "200", "-rounds", "1", "-clusters", "2")
 	require.Contains(t, f, "percent")
+	require.Contains(t, f, "percent_error")
 	require.Positive(t, f["us_per_task"])
 	require.Positive(t, f["bytes_per_task"])
 }

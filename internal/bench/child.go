@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"runtime/pprof"
 	"strings"
 	"sync"
@@ -31,6 +32,7 @@ type childSpec struct {
 	Listen  string
 	Peers   []election.Peer
 	Verbose bool   // write its log to standard error
+	Ballast int    // bytes of heap that are held and not used
 	Profile string // CPU profile to write, if it ends in order
 	Record  string // folder to record in
 
@@ -50,6 +52,7 @@ func childMain() int {
 	if err := json.Unmarshal([]byte(os.Getenv(childVariable)), &spec); err != nil {
 		return fail(err)
 	}
+	defer runtime.KeepAlive(make([]byte, spec.Ballast))
 	if spec.Profile != "" {
 		f, err := os.Create(spec.Profile)
 		if err != nil {

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,71 +28,60 @@ func recordBenchmark() benchmark {
 			fs.IntVar(&o.tasks, "tasks", 20_000, "tasks in a round, with a recording and without")
 			fs.IntVar(&o.slaves, "slaves", 4, "slaves of a cluster")
 			fs.IntVar(&o.parallel, "parallel", 2500, "tasks that fit on a slave at once")
-			fs.IntVar(&o.clusters, "clusters", 3, "pairs of clusters, one after the other, since two processes of one program differ by themselves")
-			fs.IntVar(&o.rounds, "rounds", 20, "rounds for each pair of clusters; the figure is the median of all")
+			fs.IntVar(&o.clusters, "clusters", 10, "pairs of clusters, one after the other, since two processes of one program differ by themselves")
+			fs.IntVar(&o.rounds, "rounds", 20, "rounds for each pair of clusters")
+			fs.IntVar(&o.heap, "heap", 64, "MiB that every master holds besides; in a small heap a recorder's buffers make collections rarer, which hides its cost")
+			fs.BoolVar(&o.control, "control", false, "record on neither cluster, which shows what the figure is when nothing differs")
 			return o.run
 		},
 	}
 }
 
-type recordOptions struct{ tasks, slaves, parallel, clusters, rounds int }
-
-// recordRounds are what the leaders took in each round, in microseconds a task: without a recording and with one.
-type recordRounds struct {
-	took    [2][]float64
-	written float64 // bytes a task
+type recordOptions struct {
+	tasks, slaves, parallel, clusters, rounds, heap int
+	control                                         bool
 }
 
-// run has two clusters at a time, of which one records, and launches the same tasks on one and on the other in turns, so that both meet the
-// same machine. The three masters of each are processes of their own; what is compared is the processor time, user and system, of the two that
-// lead: network, registry, core, and the recording with its writes. Slaves and framework are as in e2e/launch. The figure is the median of
-// the rounds' ratios; that of the sums is printed beside it, with what rounds differ by and what a first round, which warms up, does not tell.
+// recordCost is what the leaders of a pair of clusters took.
+type recordCost struct {
+	took    [2]float64 // microseconds a task: without a recording and with one
+	written float64    // bytes a task
+}
+
+// run has two clusters at a time, of which one records, and launches the same tasks on both at once, so that both meet the same machine: its
+// speed changes from one second to the next by more than what is looked for. The three masters of each are processes of their own; what is
+// compared is the processor time, user and system, of the two that lead: network, registry, core, and the recording with its writes. Slaves and
+// framework are as in e2e/launch. Rounds are added up, since a median would leave out those with a checkpoint. The figure is the mean of the
+// pairs, and percent_error its standard error.
 func (o *recordOptions) run(ctx context.Context, r *report) error {
-	for _, err := range []error{atLeast("rounds", o.rounds, 1), atLeast("clusters", o.clusters, 1), atLeast("slaves", o.slaves, 1),
-		atLeast("tasks", o.tasks, 1), atLeast("parallel", o.parallel, 1)} {
+	for _, err := range []error{atLeast("rounds", o.rounds, 1), atLeast("clusters", o.clusters, 2), atLeast("slaves", o.slaves, 1),
+		atLeast("tasks", o.tasks, 1), atLeast("parallel", o.parallel, 1), atLeast("heap", o.heap, 0)} {
 		if err != nil {
 			return err
 		}
 	}
-	var all recordRounds
-	var ratios []float64
+	var without, with, written, percent, squares float64 // means
+	n := float64(o.clusters)
 	for i := range o.clusters {
 		pair, err := o.steady(ctx, r)
 		if err != nil {
 			return err
 		}
-		var own []float64
-		for k, without := range pair.took[0] {
-			own = append(own, 100*(pair.took[1][k]/without-1))
-		}
-		ratios = append(ratios, own...)
-		for n := range all.took {
-			all.took[n] = append(all.took[n], pair.took[n]...)
-		}
-		all.written = max(all.written, pair.written)
-		r.say("clusters %d: the leader takes %.2f us a task without and %.2f with a recording; %.1f %% more, rounds from %.1f to %.1f", i+1,
-			median(pair.took[0]), median(pair.took[1]), median(own), quantile(own, 0), quantile(own, 1))
+		more := 100 * (pair.took[1]/pair.took[0] - 1)
+		without, with, written = without+pair.took[0]/n, with+pair.took[1]/n, written+pair.written/n
+		percent, squares = percent+more/n, squares+more*more/n
+		r.say("pair %d of %d: the leaders take %.2f and %.2f us a task, %+.1f %%", i+1, o.clusters, pair.took[0], pair.took[1], more)
 	}
-	r.set("us_per_task", median(all.took[0]))
-	r.set("us_per_task_recorded", median(all.took[1]))
-	r.set("bytes_per_task", all.written)
-	r.set("rounds", float64(len(ratios)))
-	r.set("percent_p25", quantile(ratios, 0.25))
-	r.set("percent_p75", quantile(ratios, 0.75))
-	r.set("percent_of_sums", 100*(sum(all.took[1])/sum(all.took[0])-1))
-	r.set("percent", median(ratios))
+	r.set("us_per_task", without)
+	r.set("us_per_task_recorded", with)
+	r.set("bytes_per_task", written)
+	r.set("percent_error", math.Sqrt(max(0, squares-percent*percent)/(n-1)))
+	r.set("percent", percent)
 	return nil
 }
 
-func sum(values []float64) (total float64) {
-	for _, v := range values {
-		total += v
-	}
-	return total
-}
-
 // steady repeats what was disturbed, by an election or a connection that was cut, as happens when the machine is too busy.
-func (o *recordOptions) steady(ctx context.Context, r *report) (out recordRounds, err error) {
+func (o *recordOptions) steady(ctx context.Context, r *report) (out recordCost, err error) {
 	for range 5 {
 		if out, err = o.pair(ctx, r); err == nil || ctx.Err() != nil {
 			return out, err
@@ -101,26 +92,34 @@ func (o *recordOptions) steady(ctx context.Context, r *report) (out recordRounds
 }
 
 // pair runs all rounds on two clusters.
-func (o *recordOptions) pair(ctx context.Context, r *report) (out recordRounds, err error) {
+func (o *recordOptions) pair(ctx context.Context, r *report) (out recordCost, err error) {
 	var clusters [2]*recordCluster
 	for n := range clusters {
-		if clusters[n], err = o.start(ctx, r, n == 1); err != nil {
+		if clusters[n], err = o.start(ctx, r, n == 1 && !o.control); err != nil {
 			return out, err
 		}
 		defer func() { err = errors.Join(err, clusters[n].stop()) }()
 	}
 	tasks := float64(o.tasks)
 	for i := range o.rounds + 1 {
+		var both sync.WaitGroup
+		var errs [2]error
 		for k := range clusters {
-			n := (i + k) % 2 // who goes first changes
-			took, err := clusters[n].round(ctx, o, r)
-			if err != nil {
-				return out, err
-			}
-			if i > 0 { // the first warms up
-				out.took[n] = append(out.took[n], float64(took.Nanoseconds())/1000/tasks)
-			}
+			n := (i + k) % 2 // who is started first changes
+			both.Go(func() {
+				var took time.Duration
+				if took, errs[n] = clusters[n].round(ctx, o, r); i > 0 { // the first warms up
+					out.took[n] += float64(took.Nanoseconds()) / 1000 / tasks / float64(o.rounds)
+				}
+			})
 		}
+		both.Wait()
+		if err := errors.Join(errs[:]...); err != nil {
+			return out, err
+		}
+	}
+	if o.control {
+		return out, nil
 	}
 	bytes, err := recorded(clusters[1].dir(clusters[1].leader))
 	out.written = float64(bytes) / tasks / float64(o.rounds+1)
@@ -157,6 +156,7 @@ func (o *recordOptions) start(ctx context.Context, r *report, record bool) (_ *r
 		return nil, err
 	}
 	for i := range c.masters.specs {
+		c.masters.specs[i].Ballast = o.heap << 20
 		if record {
 			c.masters.specs[i].Record = c.dir(i)
 		} else if r.profile != "" {
