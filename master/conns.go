@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/recording"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer"
 )
@@ -163,7 +164,7 @@ var errTurnedAway = errors.New("turned away")
 func (m *Master) take(ctx context.Context, c *conn, envs []message.Envelope) error {
 	events := spareEvents.Room(c.events, len(envs))
 	defer func() { c.events = spareEvents.Emptied(events) }()
-	var first *encoded // of the events
+	var frame *recording.Frame
 	for i, e := range envs {
 		if known := c.cluster.Load(); e.Cluster != "" && (known == nil || *known != e.Cluster) {
 			cluster := e.Cluster
@@ -187,14 +188,13 @@ func (m *Master) take(ctx context.Context, c *conn, envs []message.Envelope) err
 		if err := c.reign.admit(c, e); err != nil {
 			return err
 		}
-		var ev mastercore.Event = mastercore.Received{Conn: c.id, Principal: c.principal, Message: e.Message}
-		if c.reign.recorder != nil {
-			if first == nil {
-				first = c.encoded(ev, i)
-				ev = first
-			} else {
-				first.add(i)
-			}
+		ev := mastercore.Received{Conn: c.id, Principal: c.principal, Message: e.Message}
+		if frame != nil {
+			frame.Add(i)
+		} else if c.reign.recorder != nil {
+			frame = recording.NewFrame(c.t.Encoded(), i, ev)
+			events = append(events, frame)
+			continue
 		}
 		events = append(events, ev)
 	}

@@ -57,7 +57,8 @@ func (r *reign) record(now time.Time) {
 	if c.Dir == "" {
 		return
 	}
-	rec, err := recording.Start(recording.Config{Dir: c.Dir, MaxBytes: c.MaxBytes, MaxFiles: c.MaxFiles, Logger: r.log}, now, r.core)
+	rec, err := recording.Start(recording.Config{Dir: c.Dir, MaxBytes: c.MaxBytes, MaxFiles: c.MaxFiles, Logger: r.log,
+		Release: transport.ReleaseEncoded}, now, r.core)
 	if err != nil {
 		r.log.Error("nothing is recorded in this reign", "err", err)
 		return
@@ -65,61 +66,10 @@ func (r *reign) record(now time.Time) {
 	r.recorder = rec
 }
 
-// recorded steps the core between what the recorder wants to know of it.
-func (r *reign) recorded(now time.Time, ev mastercore.Event, out []mastercore.Effect) []mastercore.Effect {
-	n := len(out)
-	if e, ok := ev.(*encoded); ok {
-		ev, r.frame = e.Event, e
-	}
-	if e := r.frame; e != nil {
-		i := e.take()
-		r.recorder.Message(now, &e.frame, i)
-		if i == e.frame.Last {
-			r.frame = nil
-			transport.ReleaseEncoded(e.frame.Bytes)
-		}
-	} else {
-		r.recorder.Event(now, ev)
-	}
-	out = r.core.Step(now, ev, out)
-	r.recorder.Effects(out[n:])
-	return out
-}
-
-// encoded is the first of some events that came in one frame and are stepped one after the other, with that frame, so that to record them costs
-// no more than a copy. The others are queued with it.
-type encoded struct {
-	mastercore.Event
-	frame   recording.Frame
-	next    int   // message of the frame, unless it is skipped
-	skipped []int // messages that are no events, in order
-}
-
-// encoded is the first event of the frame at hand; message i is.
-func (c *conn) encoded(first mastercore.Event, i int) *encoded {
-	return &encoded{Event: first, next: i, frame: recording.Frame{Conn: c.id, Principal: c.principal, Bytes: c.t.Encoded(), Last: i}}
-}
-
-// add says that message i of the frame is the next event.
-func (e *encoded) add(i int) {
-	for e.frame.Last++; e.frame.Last < i; e.frame.Last++ {
-		e.skipped = append(e.skipped, e.frame.Last)
-	}
-}
-
-// take returns which message the next event is.
-func (e *encoded) take() int {
-	for len(e.skipped) > 0 && e.skipped[0] == e.next {
-		e.next, e.skipped = e.next+1, e.skipped[1:]
-	}
-	e.next++
-	return e.next - 1
-}
-
 // plain is the event as the core knows it.
 func plain(ev mastercore.Event) mastercore.Event {
-	if e, ok := ev.(*encoded); ok {
-		return e.Event
+	if f, ok := ev.(*recording.Frame); ok {
+		return f.Received
 	}
 	return ev
 }

@@ -35,7 +35,6 @@ type reign struct {
 	behind  atomic.Value     // string: which masters keep the log at its level
 
 	recorder *recording.Recorder // nil when nothing is recorded
-	frame    *encoded            // whose other events come next; of the loop
 
 	view        atomic.Pointer[publishedView]
 	viewWanted  atomic.Bool // viewWaiters is not empty
@@ -78,7 +77,7 @@ func (s steppable) Deadline() time.Time {
 
 func (s steppable) Step(now time.Time, ev mastercore.Event, out []mastercore.Effect) []mastercore.Effect {
 	if s.r.recorder != nil {
-		out = s.r.recorded(now, ev, out)
+		out = s.r.recorder.Step(now, ev, out)
 	} else {
 		out = s.r.core.Step(now, ev, out)
 	}
@@ -109,7 +108,7 @@ func newReign(m *Master, term election.Term) *reign {
 		Record:  func(_ time.Time, ev mastercore.Event) { r.current = plain(ev) },
 	}
 	if r.recorder != nil {
-		cfg.Settled = func() { r.recorder.Settled(clock()) }
+		cfg.Settled = r.recorder.Settled
 	}
 	r.loop = runloop.New(cfg)
 	r.propose = &proposer{term: term, answer: r.loop.Complete, encode: r.encode, took: m.measures.committed, log: r.log}

@@ -74,7 +74,8 @@ func (c *Codec[T]) Fingerprint() string { return c.print }
 // encoder writes objects (what a pointer or slice refers to, and maps) in the order in which they are first referred to: a reference is the
 // object's number, and its content follows in its turn. So neither depth nor cycles matter.
 type encoder struct {
-	b      []byte
+	b      []byte // not yet given to emit
+	emit   func([]byte)
 	known  map[object]uint64
 	queue  []object
 	number map[reflect.Type]int
@@ -98,8 +99,20 @@ const (
 
 // Encode appends the image of what root points to. It only reads. An interface that holds a type that the Codec was not told of is an error.
 func (c *Codec[T]) Encode(dst []byte, root *T) ([]byte, error) {
+	out := dst
+	if err := c.Stream(root, func(b []byte) { out = append(out, b...) }); err != nil {
+		return dst, err
+	}
+	return out, nil
+}
+
+// pieceSize is how much Stream gathers: what stays in a processor's first cache.
+const pieceSize = 16 << 10
+
+// Stream is Encode for who has a place of its own for the image: emit is given it piece by piece, and may neither change nor keep them.
+func (c *Codec[T]) Stream(root *T, emit func([]byte)) error {
 	e := &c.enc
-	e.b, e.err, e.number, e.plans = dst, nil, c.numbers, c.plans
+	e.emit, e.err, e.number, e.plans = emit, nil, c.numbers, c.plans
 	if e.known == nil {
 		e.known = map[object]uint64{}
 	}
@@ -111,12 +124,17 @@ func (c *Codec[T]) Encode(dst []byte, root *T) ([]byte, error) {
 	}
 	clear(e.queue)
 	clear(e.known)
-	out := e.b
-	e.b = nil
-	if e.err != nil {
-		return dst, e.err
+	e.flush(1)
+	e.emit = nil
+	return e.err
+}
+
+// flush emits what has gathered, if it is so many bytes.
+func (e *encoder) flush(least int) {
+	if len(e.b) >= least {
+		e.emit(e.b)
+		e.b = e.b[:0]
 	}
-	return out, nil
 }
 
 func (e *encoder) content(o object) {
@@ -125,11 +143,17 @@ func (e *encoder) content(o object) {
 		return
 	}
 	if o.plan.shape == raw {
-		e.b = append(e.b, unsafe.Slice((*byte)(o.p), uintptr(o.n)*o.plan.size)...)
+		if b := unsafe.Slice((*byte)(o.p), uintptr(o.n)*o.plan.size); len(e.b)+len(b) < pieceSize {
+			e.b = append(e.b, b...)
+		} else {
+			e.flush(1)
+			e.emit(b)
+		}
 		return
 	}
 	for i := range o.n {
 		e.value(o.plan, unsafe.Add(o.p, uintptr(i)*o.plan.size))
+		e.flush(pieceSize)
 	}
 }
 
@@ -235,6 +259,7 @@ func (e *encoder) mapped(o object) {
 		v.Elem().SetIterValue(it)
 		e.value(o.plan.key, k.UnsafePointer())
 		e.inline(o.plan.elem, v)
+		e.flush(pieceSize)
 	}
 }
 

@@ -8,73 +8,68 @@ import (
 	"unsafe"
 )
 
-// A Hasher folds values into 64 bits: equal values, also in another process, give equal sums. Nil and empty slices, maps and strings are the
-// same; times are told apart by their instants. It keeps what it learns of types, and is not safe for concurrent use.
+// A Sum is values folded into 64 bits, from zero: equal values in the same order, also in another process, give equal sums.
+type Sum uint64
+
+// Word folds in a number.
+func (s Sum) Word(w uint64) Sum {
+	hi, lo := bits.Mul64(uint64(s)^w^0x9e3779b97f4a7c15, 0xd6e8feb86659fd93)
+	return Sum(hi ^ lo ^ bits.RotateLeft64(w, 29))
+}
+
+// Text folds in a string.
+func (s Sum) Text(text string) Sum {
+	return s.Word(uint64(len(text))).bytes(unsafe.Slice(unsafe.StringData(text), len(text)))
+}
+
+func (s Sum) bytes(b []byte) Sum {
+	for ; len(b) >= 8; b = b[8:] {
+		s = s.Word(binary.LittleEndian.Uint64(b))
+	}
+	switch n := len(b); {
+	case n >= 4:
+		return s.Word(uint64(n)<<60 | uint64(binary.LittleEndian.Uint32(b)) | uint64(binary.LittleEndian.Uint32(b[n-4:]))<<28)
+	case n > 0:
+		return s.Word(uint64(n)<<60 | uint64(b[0]) | uint64(b[n/2])<<8 | uint64(b[n-1])<<16)
+	}
+	return s
+}
+
+// A Hasher folds values of any type into a Sum. Nil and empty slices, maps and strings are the same; times are told apart by their instants. It
+// keeps what it learns of types, and is not safe for concurrent use.
 type Hasher struct {
 	plans *planner
-	sum   uint64
+	sum   Sum
 	left  int
 }
 
-// NewHasher returns a Hasher whose sum is zero.
+// NewHasher returns a Hasher.
 func NewHasher() *Hasher { return &Hasher{plans: newPlanner()} }
-
-// Sum is the sum of all that was added, in order.
-func (h *Hasher) Sum() uint64 { return h.sum }
-
-// Reset begins again.
-func (h *Hasher) Reset() { h.sum = 0 }
 
 // maxHashed bounds the pointers that are followed for one value, for the case that it has a cycle.
 const maxHashed = 1 << 24
 
-// Add folds in what v points to. A type with functions or channels panics: it has no content to compare.
-func Add[T any](h *Hasher, v *T) {
+// Add folds what v points to into sum. A type with functions or channels panics: it has no content to compare.
+func Add[T any](h *Hasher, sum Sum, v *T) Sum {
 	p, err := h.plans.of(reflect.TypeFor[T]())
 	if err != nil {
 		panic(err)
 	}
-	h.left = maxHashed
+	h.sum, h.left = sum, maxHashed
 	h.value(p, unsafe.Pointer(v))
+	return h.sum
 }
 
-const (
-	hashA = 0x9e3779b97f4a7c15
-	hashB = 0xd6e8feb86659fd93
-)
-
-// Word folds in a number.
-func (h *Hasher) Word(w uint64) { h.word(w) }
-
-// Text folds in a string.
-func (h *Hasher) Text(s string) {
-	h.word(uint64(len(s)))
-	h.bytes(unsafe.Slice(unsafe.StringData(s), len(s)))
-}
-
-func (h *Hasher) word(w uint64) {
-	hi, lo := bits.Mul64(h.sum^w^hashA, hashB)
-	h.sum = hi ^ lo ^ bits.RotateLeft64(w, 29)
-}
-
-func (h *Hasher) bytes(b []byte) {
-	for ; len(b) >= 8; b = b[8:] {
-		h.word(binary.LittleEndian.Uint64(b))
-	}
-	switch n := len(b); {
-	case n >= 4:
-		h.word(uint64(n)<<60 | uint64(binary.LittleEndian.Uint32(b)) | uint64(binary.LittleEndian.Uint32(b[n-4:]))<<28)
-	case n > 0:
-		h.word(uint64(n)<<60 | uint64(b[0]) | uint64(b[n/2])<<8 | uint64(b[n-1])<<16)
-	}
-}
+func (h *Hasher) word(w uint64)  { h.sum = h.sum.Word(w) }
+func (h *Hasher) text(s string)  { h.sum = h.sum.Text(s) }
+func (h *Hasher) bytes(b []byte) { h.sum = h.sum.bytes(b) }
 
 func (h *Hasher) value(p *plan, at unsafe.Pointer) {
 	switch p.shape {
 	case raw:
 		h.bytes(unsafe.Slice((*byte)(at), p.size))
 	case text:
-		h.Text(*(*string)(at))
+		h.text(*(*string)(at))
 	case moment:
 		t := *(*time.Time)(at)
 		h.word(uint64(t.Unix()))
@@ -127,7 +122,7 @@ func (h *Hasher) mapped(p *plan, at unsafe.Pointer) {
 		h.sum = 0
 		h.value(p.key, k.UnsafePointer())
 		h.value(p.elem, v.UnsafePointer())
-		all += h.sum
+		all += uint64(h.sum)
 	}
 	h.sum = outer
 	h.word(uint64(m.Len()))
@@ -145,7 +140,7 @@ func (h *Hasher) iface(p *plan, at unsafe.Pointer) {
 	if err != nil {
 		panic(err)
 	}
-	h.Text(v.Type().String())
+	h.text(v.Type().String())
 	if of.shape == pointer {
 		h.follow(of, v.UnsafePointer())
 		return

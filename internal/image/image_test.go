@@ -182,12 +182,8 @@ func TestFingerprintsTellTypesApart(t *testing.T) {
 }
 
 func TestHashesFollowTheContent(t *testing.T) {
-	sum := func(n *node) uint64 {
-		h := NewHasher()
-		Add(h, n)
-		return h.Sum()
-	}
-	seen := map[uint64]bool{}
+	sum := func(n *node) Sum { return Add(NewHasher(), 0, n) }
+	seen := map[Sum]bool{}
 	base := func() *node {
 		return &node{name: "n", when: time.Unix(1, 2), numbers: []uint16{1, 2}, byKey: map[string]*node{"k": {}, "l": {on: true}}, shape: square{2}}
 	}

@@ -66,14 +66,13 @@ func (l *load) step(ev mastercore.Event) []mastercore.Effect {
 		wire.CloseBatch(b, at, 1)
 		l.encoded = b
 		if l.rec != nil {
-			l.rec.Message(l.now, &Frame{Conn: rc.Conn, Bytes: b}, 0)
+			ev = NewFrame(b, 0, rc)
 		}
-	} else if l.rec != nil {
-		l.rec.Event(l.now, ev)
 	}
-	l.out = l.core.Step(l.now, ev, l.out[:0])
 	if l.rec != nil {
-		l.rec.Effects(l.out)
+		l.out = l.rec.Step(l.now, ev, l.out[:0])
+	} else {
+		l.out = l.core.Step(l.now, ev, l.out[:0])
 	}
 	for _, e := range l.out {
 		if s, ok := e.(mastercore.Send); ok {
@@ -139,7 +138,7 @@ func BenchmarkEvent(b *testing.B) {
 			for l.events < b.N {
 				l.lives(true)
 				if l.rec != nil {
-					l.rec.Settled(l.now)
+					l.rec.Settled()
 				}
 			}
 		})
@@ -154,11 +153,10 @@ func BenchmarkCheckpoint(b *testing.B) {
 	}
 	images, err := Images()
 	require.NoError(b, err)
-	var out []byte
-	b.ResetTimer()
-	for range b.N {
-		out, err = images.Encode(out[:0], l.core)
-		require.NoError(b, err)
+	var state parts
+	for b.Loop() {
+		state = parts{spare: new(Recorder).spare}
+		require.NoError(b, images.Stream(l.core, state.add))
 	}
-	b.ReportMetric(float64(len(out)), "bytes")
+	b.ReportMetric(float64(state.size), "bytes")
 }

@@ -12,23 +12,24 @@ import (
 )
 
 // digest folds effects into a running sum. Of the messages that make up most of the traffic it takes who is told what about which task, and not
-// what they pass on as it came (a task's command, a status's message): that is in the events. All else is folded in whole. The fields are
+// what they pass on as it came (a task's command, a status's message): that is in the events. All else is folded in whole. The later fields are
 // scratch, so that hashing needs no memory.
 type digest struct {
-	*image.Hasher
-	send     mastercore.Send
-	close    mastercore.Close
-	propose  mastercore.Propose
-	answer   mastercore.Answer
-	resign   mastercore.Resign
-	note     mastercore.Note
-	other    mastercore.Effect
-	executor *offer.Executor
+	sum    image.Sum
+	hasher *image.Hasher
+
+	send    mastercore.Send
+	close   mastercore.Close
+	propose mastercore.Propose
+	answer  mastercore.Answer
+	resign  mastercore.Resign
+	note    mastercore.Note
+	other   mastercore.Effect
 }
 
-func newDigest() *digest { return &digest{Hasher: image.NewHasher()} }
+func newDigest() digest { return digest{hasher: image.NewHasher()} }
 
-func (d *digest) reset() { d.Reset() }
+func (d *digest) reset() { d.sum = 0 }
 
 // Numbers of effects in a digest.
 const (
@@ -47,84 +48,84 @@ const (
 
 // add folds effects in and returns the sum of all so far, which is never zero.
 func (d *digest) add(effects []mastercore.Effect) uint32 {
+	sum := d.sum
 	for _, e := range effects {
-		switch e := e.(type) {
-		case mastercore.Send:
-			d.sent(e)
-		case mastercore.Close:
-			whole(d, digestClose, &d.close, e)
-		case mastercore.Propose:
-			whole(d, digestPropose, &d.propose, e)
-		case mastercore.Answer:
-			whole(d, digestAnswer, &d.answer, e)
-		case mastercore.Resign:
-			whole(d, digestResign, &d.resign, e)
-		case mastercore.Note:
-			whole(d, digestNote, &d.note, e)
-		default:
-			whole(d, digestOther, &d.other, e) // slower, and complete
+		send, _ := e.(mastercore.Send)
+		conn := uint64(send.Conn) << 8
+		if m, ok := send.Message.(*message.Update); ok {
+			sum = sum.Word(conn | digestUpdate | uint64(m.Status.State)<<56 ^ uint64(m.Status.Reason)<<40).Word(halved(&m.Status.UUID))
+			if m.Status.UUID.IsZero() { // what the master says of its own accord
+				sum = sum.Text(string(m.Status.TaskID))
+			}
+		} else if m, ok := send.Message.(*message.StatusAck); ok {
+			sum = sum.Word(conn | digestAck).Word(halved(&m.UUID))
+		} else {
+			sum = d.rarer(sum, e)
 		}
 	}
-	sum := d.Sum()
+	d.sum = sum
 	return uint32(sum^sum>>32) | 1
 }
 
-// whole folds an effect in by all its fields. What is put in scratch is let go again.
-func whole[T any](d *digest, kind uint64, scratch *T, e T) {
-	*scratch = e
-	d.Word(kind)
-	image.Add(d.Hasher, scratch)
+func halved(u *offer.UUID) uint64 {
+	return binary.LittleEndian.Uint64(u[:8]) ^ bits.RotateLeft64(binary.LittleEndian.Uint64(u[8:]), 31)
+}
+
+// rarer folds in what is neither an update nor its acknowledgement.
+func (d *digest) rarer(sum image.Sum, e mastercore.Effect) image.Sum {
+	switch e := e.(type) {
+	case mastercore.Send:
+		conn := uint64(e.Conn) << 8
+		switch m := e.Message.(type) {
+		case *message.Launch:
+			return d.launch(sum.Word(conn|digestLaunch), m)
+		case *message.Ping:
+			if sum = sum.Word(conn | digestPing); m.Connected {
+				sum = sum.Word(1)
+			}
+			return sum
+		}
+		return whole(d, sum.Word(digestSend), &d.send, e)
+	case mastercore.Close:
+		return whole(d, sum.Word(digestClose), &d.close, e)
+	case mastercore.Propose:
+		return whole(d, sum.Word(digestPropose), &d.propose, e)
+	case mastercore.Answer:
+		return whole(d, sum.Word(digestAnswer), &d.answer, e)
+	case mastercore.Resign:
+		return whole(d, sum.Word(digestResign), &d.resign, e)
+	case mastercore.Note:
+		return whole(d, sum.Word(digestNote), &d.note, e)
+	}
+	return whole(d, sum.Word(digestOther), &d.other, e) // slower, and complete
+}
+
+// whole folds a value in by all its fields. What is put in scratch is let go again.
+func whole[T any](d *digest, sum image.Sum, scratch *T, v T) image.Sum {
+	*scratch = v
+	sum = image.Add(d.hasher, sum, scratch)
 	var none T
 	*scratch = none
+	return sum
 }
 
-func (d *digest) sent(e mastercore.Send) {
-	conn := uint64(e.Conn) << 8
-	switch m := e.Message.(type) {
-	case *message.Update:
-		d.Word(conn | digestUpdate | uint64(m.Status.State)<<56 ^ uint64(m.Status.Reason)<<40)
-		d.uuid(&m.Status.UUID)
-		if m.Status.UUID.IsZero() { // what the master says of its own accord
-			d.Text(string(m.Status.TaskID))
-		}
-	case *message.StatusAck:
-		d.Word(conn | digestAck)
-		d.uuid(&m.UUID)
-	case *message.Launch:
-		d.Word(conn | digestLaunch)
-		d.Text(string(m.Framework.ID))
-		d.Text(m.Role)
-		if m.Executor != nil {
-			d.executor = m.Executor
-			image.Add(d.Hasher, &d.executor)
-			d.executor = nil
-		}
-		d.Word(uint64(len(m.Tasks)))
-		for i := range m.Tasks {
-			d.Text(string(m.Tasks[i].ID))
-			for k := range m.Tasks[i].Resources {
-				d.resource(&m.Tasks[i].Resources[k])
+// launch folds a plain scalar in by its name and amount, and other resources in whole.
+func (d *digest) launch(sum image.Sum, m *message.Launch) image.Sum {
+	sum = sum.Text(string(m.Framework.ID)).Text(m.Role)
+	if m.Executor != nil {
+		sum = image.Add(d.hasher, sum, &m.Executor)
+	}
+	sum = sum.Word(uint64(len(m.Tasks)))
+	for i := range m.Tasks {
+		task := &m.Tasks[i]
+		sum = sum.Text(string(task.ID))
+		for k := range task.Resources {
+			r := &task.Resources[k]
+			sum = sum.Text(r.Name).Word(uint64(r.Scalar))
+			if r.Type != resource.ScalarType || len(r.Reservations) > 0 || r.Volume != nil || r.Shared || r.Revocable {
+				sum = image.Add(d.hasher, sum, r)
 			}
 		}
-	case *message.Ping:
-		d.Word(conn | digestPing)
-		if m.Connected {
-			d.Word(1)
-		}
-	default:
-		whole(d, digestSend, &d.send, e)
 	}
-}
-
-// resource folds a plain scalar in by its name and amount, and all else in whole.
-func (d *digest) resource(e *resource.Resource) {
-	d.Text(e.Name)
-	d.Word(uint64(e.Scalar))
-	if e.Type != resource.ScalarType || len(e.Reservations) > 0 || e.Volume != nil || e.Shared || e.Revocable {
-		image.Add(d.Hasher, e)
-	}
-}
-
-func (d *digest) uuid(u *offer.UUID) {
-	d.Word(binary.LittleEndian.Uint64(u[:8]) ^ bits.RotateLeft64(binary.LittleEndian.Uint64(u[8:]), 31))
+	return sum
 }

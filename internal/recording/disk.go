@@ -39,10 +39,6 @@ func (r *Recorder) write() {
 			}
 			r.written(p)
 		}
-		if err := d.flush(); err != nil {
-			r.failed(err)
-			d.close()
-		}
 	}
 }
 
@@ -64,15 +60,15 @@ func (r *Recorder) next(flush bool) (piece, bool) {
 	return p, true
 }
 
+// written keeps the memory of a piece for other blocks, as far as there is room.
 func (r *Recorder) written(p piece) {
-	if p.block == nil {
-		return
-	}
 	r.waiting.Add(-int64(len(p.block)))
-	if cap(p.block) <= 2*blockSize {
-		select {
-		case r.free <- p.block:
-		default:
+	for _, b := range append(p.parts, p.block) {
+		if b != nil && cap(b) <= 2*blockSize {
+			select {
+			case r.free <- b:
+			default:
+			}
 		}
 	}
 }
@@ -84,11 +80,10 @@ func (r *Recorder) failed(err error) {
 	r.mu.Unlock()
 }
 
-// disk is the file at hand. What is not a block of events gathers in a buffer until flush, so that all writes are whole sectors.
+// disk is the file at hand.
 type disk struct {
-	cfg    Config
-	file   file
-	buffer []byte
+	cfg  Config
+	file file
 }
 
 // put writes one piece. Without a file, because one could not be written, pieces go nowhere until the next one begins.
@@ -96,47 +91,35 @@ func (d *disk) put(p piece) error {
 	switch {
 	case p.header != nil:
 		d.close()
-		return d.begin(*p.header, p.image)
+		return d.begin(p.header, p.parts)
 	case d.file == nil:
+		return nil
 	case p.block != nil:
-		if err := d.flush(); err != nil {
-			return err
-		}
-		b := pad(p.block)
-		if !isAligned(b) { // it has outgrown its memory
-			if _, err := d.Write(b); err != nil {
-				return err
-			}
-			return d.flush()
-		}
-		_, err := d.file.Write(b)
-		return err
-	default:
-		if err := writeBlock(d, append([]byte{blockEnd}, p.end...)); err != nil {
-			return err
-		}
-		if err := d.flush(); err != nil {
-			return err
-		}
-		d.close()
+		return d.write(p.block)
 	}
-	return nil
+	defer d.close()
+	return d.write(appendBlock(nil, append([]byte{blockEnd}, p.end...)))
 }
 
 // begin opens the next file. Old ones make room for it once its checkpoint is written, and not before: a disk that refuses it would otherwise cost
 // a good recording with each try. What could not be begun is of no use and goes.
-func (d *disk) begin(h Header, image []byte) error {
+func (d *disk) begin(h *Header, parts [][]byte) error {
 	files, err := Files(d.cfg.Dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	path := filepath.Join(d.cfg.Dir, name(&h, files))
+	path := filepath.Join(d.cfg.Dir, name(h, files))
+	head, err := beginning(h)
+	if err != nil {
+		return err
+	}
 	f, err := d.cfg.open(path)
 	if err == nil {
 		d.file = f
-		if err = writeBeginning(d, h, image); err == nil {
-			err = d.flush()
-		}
+		err = d.write(head)
+	}
+	for ; len(parts) > 0 && err == nil; parts = parts[1:] {
+		err = d.write(parts[0])
 	}
 	if err != nil {
 		d.close()
@@ -149,33 +132,12 @@ func (d *disk) begin(h Header, image []byte) error {
 	return nil
 }
 
-const bufferSize = 1 << 20
-
-// Write adds to the buffer and writes it when it is full.
-func (d *disk) Write(b []byte) (int, error) {
-	if d.buffer == nil {
-		d.buffer = aligned(bufferSize + padding)
+// write writes blocks as whole sectors.
+func (d *disk) write(b []byte) error {
+	if b = pad(b); !isAligned(b) { // a header, an end, or a block that has outgrown its memory
+		b = append(aligned(len(b)), b...)
 	}
-	for rest := b; ; {
-		n := min(len(rest), bufferSize-len(d.buffer))
-		d.buffer, rest = append(d.buffer, rest[:n]...), rest[n:]
-		if len(d.buffer) < bufferSize {
-			return len(b), nil
-		}
-		if _, err := d.file.Write(d.buffer); err != nil {
-			return 0, err
-		}
-		d.buffer = d.buffer[:0]
-	}
-}
-
-// flush writes what is in the buffer.
-func (d *disk) flush() error {
-	if d.file == nil || len(d.buffer) == 0 {
-		return nil
-	}
-	_, err := d.file.Write(pad(d.buffer))
-	d.buffer = d.buffer[:0]
+	_, err := d.file.Write(b)
 	return err
 }
 
@@ -185,7 +147,7 @@ func (d *disk) close() {
 			d.cfg.Logger.Warn("a recording could not be closed", "err", err)
 		}
 	}
-	d.file, d.buffer = nil, nil
+	d.file = nil
 }
 
 const (

@@ -1,6 +1,6 @@
 // Package recording keeps the events of a master's core on disk, and plays them again.
 //
-// A Recorder is fed by the shell's loop: each event before it is stepped, the effects after it. It never waits for the disk: what is recorded
+// The shell's loop steps the core through a Recorder, which notes each event before the step and the effects after it. It never waits for the disk: what is recorded
 // goes through a bounded queue to a goroutine that writes. When the disk does not keep up, fails or hangs, the recording is cut: the log says
 // so, the file ends with the reason, and after a while the next file begins, whose header names the gap. The master notices nothing.
 //

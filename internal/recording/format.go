@@ -1,6 +1,7 @@
 package recording
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -19,7 +20,6 @@ const (
 	readBuffer = 64 << 10
 	maxBody    = 16 << 20 // of one block
 	maxHeader  = 64 << 10
-	partSize   = 1 << 20 // of a checkpoint's blocks
 	maxImage   = 4 << 30
 	blockFrame = 8
 )
@@ -60,12 +60,12 @@ var ErrFormat = errors.New("recording: not a recording that this program can rea
 // castagnoli is made when it is first used: a program that embeds a slave is started once more for each task.
 func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }
 
-// writeBlock writes a body as one block.
-func writeBlock(w io.Writer, body []byte) error {
-	block := append(make([]byte, blockFrame, blockFrame+len(body)), body...)
-	frame(block, checksum(0, block[blockFrame:]))
-	_, err := w.Write(block)
-	return err
+// appendBlock appends a body as one block.
+func appendBlock(b, body []byte) []byte {
+	from := len(b)
+	b = append(append(b, make([]byte, blockFrame)...), body...)
+	frame(b[from:], checksum(0, body))
+	return b
 }
 
 // frame fills in the first bytes of a block, which were left for it.
@@ -77,29 +77,37 @@ func frame(block []byte, sum uint32) {
 // checksum goes on with a sum, which begins at zero.
 func checksum(sum uint32, b []byte) uint32 { return crc32.Update(sum, castagnoli(), b) }
 
-// writeBeginning writes everything before the first events.
-func writeBeginning(w io.Writer, h Header, image []byte) error {
-	if _, err := w.Write(append([]byte(magic), version)); err != nil {
-		return err
-	}
-	h.Checkpoint = int64(len(image))
+// beginning is what stands before the checkpoint. Blanks after the header make it whole sectors.
+func beginning(h *Header) ([]byte, error) {
 	text, err := json.Marshal(h)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := writeBlock(w, append([]byte{blockHeader}, text...)); err != nil {
-		return err
-	}
-	part := make([]byte, 0, 1+min(len(image), partSize))
-	for len(image) > 0 {
-		n := min(len(image), partSize)
-		part = append(append(part[:0], blockPart), image[:n]...)
-		if err := writeBlock(w, part); err != nil {
-			return err
+	b, body := append([]byte(magic), version), append([]byte{blockHeader}, text...)
+	blanks := -(len(b) + blockFrame + len(body)) & (sector - 1)
+	return appendBlock(b, append(body, bytes.Repeat([]byte{' '}, blanks)...)), nil
+}
+
+// parts makes blocks of a checkpoint while it is encoded. All but the last have blockSize bytes, so that they are written as they lie.
+type parts struct {
+	spare  func() []byte
+	blocks [][]byte
+	sum    uint32 // of the last block
+	size   int64  // of the checkpoint
+}
+
+func (p *parts) add(b []byte) {
+	p.size += int64(len(b))
+	for len(b) > 0 {
+		if n := len(p.blocks); n == 0 || len(p.blocks[n-1]) == blockSize {
+			block := append(p.spare()[:blockFrame], blockPart)
+			p.blocks, p.sum = append(p.blocks, block), checksum(0, block[blockFrame:])
 		}
-		image = image[n:]
+		last := &p.blocks[len(p.blocks)-1]
+		n := min(len(b), blockSize-len(*last))
+		*last, p.sum, b = append(*last, b[:n]...), checksum(p.sum, b[:n]), b[n:]
+		frame(*last, p.sum)
 	}
-	return nil
 }
 
 // blocks reads blocks one after the other.

@@ -89,6 +89,29 @@ func TestAReplayDecidesAsTheCoreDid(t *testing.T) {
 	}
 }
 
+// TestACheckpointOfManyBlocks has blocks used again, for checkpoints and events in turn.
+func TestACheckpointOfManyBlocks(t *testing.T) {
+	l, dir := newLoad(t, 1000), t.TempDir()
+	for l.n < 15_000 {
+		l.lives(false)
+	}
+	var err error
+	l.rec, err = Start(Config{Dir: dir, events: 1000}, l.now, l.core)
+	require.NoError(t, err)
+	for range 3 {
+		l.rec.Settled()
+		l.lives(true)
+	}
+	l.rec.Close("over")
+	files, err := Files(dir)
+	require.NoError(t, err)
+	require.Len(t, files, 3)
+	play(t, files[0])
+	p, last := play(t, files[2])
+	require.Greater(t, last.Header.Checkpoint, int64(2*blockSize))
+	require.Equal(t, l.core.Describe(), p.Core.Describe())
+}
+
 func TestFilesAreBounded(t *testing.T) {
 	files, _ := record(t, 50, Config{events: 2000, MaxFiles: 3})
 	require.Len(t, files, 3)
@@ -281,10 +304,9 @@ func (r *Recorder) active() bool {
 	return r.on
 }
 
-func step(r *Recorder, core *mastercore.Core, now time.Time, ev mastercore.Event) {
-	r.Event(now, ev)
-	r.Effects(core.Step(now, ev, nil))
-	r.Settled(now)
+func step(r *Recorder, now time.Time, ev mastercore.Event) {
+	r.Step(now, ev, nil)
+	r.Settled()
 }
 
 func TestADiskThatDoesNotKeepUpCutsTheRecordingAndNotTheMaster(t *testing.T) {
@@ -296,19 +318,19 @@ func TestADiskThatDoesNotKeepUpCutsTheRecordingAndNotTheMaster(t *testing.T) {
 		require.NoError(t, err)
 		big := mastercore.Received{Conn: 1, Principal: strings.Repeat("p", 1000), Message: &message.Heartbeat{}}
 		for range 1000 {
-			step(r, core, clock(), big)
+			step(r, clock(), big)
 		}
 		require.False(t, r.active())
 		require.LessOrEqual(t, r.waiting.Load(), int64(200<<10))
 		time.Sleep(time.Minute)
-		step(r, core, clock(), big) // the disk still hangs: it is not tried again
+		step(r, clock(), big) // the disk still hangs: it is not tried again
 		require.False(t, r.active())
 		close(d.gate)
 		synctest.Wait()
-		step(r, core, clock(), big)
+		step(r, clock(), big)
 		require.True(t, r.active())
 		for range 5 {
-			step(r, core, clock(), mastercore.Tick{})
+			step(r, clock(), mastercore.Tick{})
 		}
 		r.Close("over")
 		require.Len(t, d.out, 2)
@@ -347,15 +369,15 @@ func TestADiskThatFailsIsTriedAgain(t *testing.T) {
 		r, err := Start(Config{Dir: "x", open: d.open}, clock(), core)
 		require.NoError(t, err)
 		synctest.Wait()
-		step(r, core, clock(), mastercore.Tick{})
+		step(r, clock(), mastercore.Tick{})
 		require.False(t, r.active())
 		d.mu.Lock()
 		d.fail = nil
 		d.mu.Unlock()
-		step(r, core, clock(), mastercore.Tick{})
+		step(r, clock(), mastercore.Tick{})
 		require.False(t, r.active(), "not at once")
 		time.Sleep(11 * time.Second)
-		step(r, core, clock(), mastercore.Tick{})
+		step(r, clock(), mastercore.Tick{})
 		require.True(t, r.active())
 		r.Close("over")
 		require.Len(t, d.out, 1)
@@ -378,23 +400,23 @@ func TestAFullDiskCutsTheRecordingUntilThereIsRoom(t *testing.T) {
 			defer d.mu.Unlock()
 			d.full = full
 		}
-		step(r, core, clock(), mastercore.Tick{})
+		step(r, clock(), mastercore.Tick{})
 		time.Sleep(2 * flushEvery)
 		fills(true)
-		step(r, core, clock(), mastercore.Tick{})
+		step(r, clock(), mastercore.Tick{})
 		time.Sleep(2 * flushEvery)
-		step(r, core, clock(), mastercore.Tick{})
+		step(r, clock(), mastercore.Tick{})
 		require.False(t, r.active())
 		time.Sleep(11 * time.Second)
-		step(r, core, clock(), mastercore.Tick{}) // begins again, too early
+		step(r, clock(), mastercore.Tick{}) // begins again, too early
 		time.Sleep(2 * flushEvery)
-		step(r, core, clock(), mastercore.Tick{})
+		step(r, clock(), mastercore.Tick{})
 		require.False(t, r.active())
 		fills(false)
 		time.Sleep(11 * time.Second)
-		step(r, core, clock(), mastercore.Tick{})
+		step(r, clock(), mastercore.Tick{})
 		require.True(t, r.active())
-		step(r, core, clock(), mastercore.Tick{})
+		step(r, clock(), mastercore.Tick{})
 		r.Close("over")
 		require.Len(t, d.out, 3)
 		first, err := NewReader(bytes.NewReader(d.out[0].Bytes()))
@@ -421,7 +443,7 @@ func TestADateThatGoesBackCostsNoRecording(t *testing.T) {
 		r, err := Start(cfg, date, core)
 		require.NoError(t, err)
 		for range i {
-			step(r, core, date, mastercore.Tick{})
+			step(r, date, mastercore.Tick{})
 		}
 		r.Close("over")
 		files, err := Files(cfg.Dir)
@@ -482,12 +504,12 @@ func TestAFullDiskCostsNoRecordingThatIsThere(t *testing.T) {
 				for range 60 {
 					time.Sleep(5 * time.Second)
 					synctest.Wait()
-					step(r, core, clock(), mastercore.Tick{})
+					step(r, clock(), mastercore.Tick{})
 				}
 				for r.active() { // the last try may be under way
 					time.Sleep(time.Second)
 					synctest.Wait()
-					step(r, core, clock(), mastercore.Tick{})
+					step(r, clock(), mastercore.Tick{})
 				}
 				require.Greater(t, tries, 10)
 				files, err := Files(cfg.Dir)
@@ -496,7 +518,7 @@ func TestAFullDiskCostsNoRecordingThatIsThere(t *testing.T) {
 				full = false
 				for !r.active() {
 					time.Sleep(time.Second)
-					step(r, core, clock(), mastercore.Tick{})
+					step(r, clock(), mastercore.Tick{})
 				}
 				r.Close("over")
 				files, err = Files(cfg.Dir)
@@ -533,7 +555,7 @@ func TestEventsReachTheDiskWithinASecond(t *testing.T) {
 		close(d.gate)
 		r, err := Start(Config{Dir: "x", open: d.open}, clock(), core)
 		require.NoError(t, err)
-		step(r, core, clock(), mastercore.Tick{})
+		step(r, clock(), mastercore.Tick{})
 		time.Sleep(flushEvery + time.Millisecond)
 		synctest.Wait()
 		written, err := NewReader(bytes.NewReader(d.out[0].Bytes()))
@@ -545,87 +567,6 @@ func TestEventsReachTheDiskWithinASecond(t *testing.T) {
 	})
 }
 
-// batch is the frame of some messages.
-func batch(t testing.TB, messages ...message.Message) []byte {
-	b, at := wire.OpenBatch(nil, "c", 1)
-	var err error
-	for _, m := range messages {
-		b, err = wire.AppendMessage(b, m)
-		require.NoError(t, err)
-	}
-	wire.CloseBatch(b, at, len(messages))
-	return b
-}
-
-// TestMessagesAreRecordedByTheirFrame: also where only some are events, where a file or block ends amid a frame, and where a frame is larger
-// than a block.
-func TestMessagesAreRecordedByTheirFrame(t *testing.T) {
-	for name, cfg := range map[string]Config{"whole": {}, "in pieces": {events: 100, MaxFiles: 1000}} {
-		t.Run(name, func(t *testing.T) {
-			cfg.Dir = t.TempDir()
-			clock := Clock()
-			core := newCore(t, clock())
-			r, err := Start(cfg, clock(), core)
-			require.NoError(t, err)
-			var want []mastercore.Event
-			play := func(principal string, messages ...message.Message) {
-				f := &Frame{Conn: mastercore.ConnID(len(want) + 1), Principal: principal, Bytes: batch(t, messages...), Last: -1}
-				isEvent := func(m message.Message) bool { return m.Kind() != message.KindWatch }
-				for i, m := range messages {
-					if isEvent(m) {
-						f.Last = i
-					}
-				}
-				for i, m := range messages {
-					if !isEvent(m) {
-						continue
-					}
-					now, ev := clock(), mastercore.Received{Conn: f.Conn, Principal: principal, Message: m}
-					want = append(want, ev)
-					r.Message(now, f, i)
-					r.Effects(core.Step(now, ev, nil))
-					if i%5 == 4 {
-						r.Settled(now)
-					}
-				}
-			}
-			play("p", &message.Heartbeat{}, &message.Heartbeat{}, &message.Heartbeat{})
-			play("", &message.Watch{}, &message.Heartbeat{}, &message.Watch{}, &message.Watch{}, &message.Heartbeat{}, &message.Watch{})
-			want = append(want, mastercore.Tick{})
-			step(r, core, clock(), mastercore.Tick{})
-			for range 50 {
-				play("q", &message.Heartbeat{}, &message.Watch{}, &message.Heartbeat{}, &message.Heartbeat{}, &message.Heartbeat{}, &message.Heartbeat{}, &message.Heartbeat{})
-			}
-			large := &message.Subscribe{Framework: offer.Framework{Name: strings.Repeat("n", blockSize)}}
-			play("large", &message.Heartbeat{}, large, &message.Heartbeat{})
-			play("p", &message.Heartbeat{})
-			r.Close("over")
-			files, err := Files(cfg.Dir)
-			require.NoError(t, err)
-			require.Equal(t, name == "in pieces", len(files) > 1)
-			var got []mastercore.Event
-			for _, path := range files {
-				in, err := Open(path)
-				require.NoError(t, err)
-				p, err := NewReplay(in)
-				require.NoError(t, err)
-				for {
-					s, err := p.Step()
-					if err != nil {
-						require.Equal(t, io.EOF, err)
-						break
-					}
-					got = append(got, s.Event)
-				}
-				why, cut := in.Ending()
-				require.False(t, cut, why)
-				require.NoError(t, in.Close())
-			}
-			require.Equal(t, want, got)
-		})
-	}
-}
-
 // TestTheEventThatBringsACoreDownIsOnRecord: it has no digest, and the file says why it ends.
 func TestTheEventThatBringsACoreDownIsOnRecord(t *testing.T) {
 	dir := t.TempDir()
@@ -633,9 +574,10 @@ func TestTheEventThatBringsACoreDownIsOnRecord(t *testing.T) {
 	core := newCore(t, clock())
 	r, err := Start(Config{Dir: dir}, clock(), core)
 	require.NoError(t, err)
-	step(r, core, clock(), mastercore.Tick{})
+	step(r, clock(), mastercore.Tick{})
 	bad := mastercore.Disconnected{Conn: 666}
-	r.Event(clock(), bad)
+	r.core = nil
+	require.Panics(t, func() { r.Step(clock(), bad, nil) })
 	r.Close("the core failed")
 	files, err := Files(dir)
 	require.NoError(t, err)
@@ -663,12 +605,15 @@ func FuzzReader(f *testing.F) {
 	image, err := images.Encode(nil, core)
 	require.NoError(f, err)
 	seed := func(image []byte, blocks ...[]byte) {
-		var b bytes.Buffer
-		require.NoError(f, writeBeginning(&b, Header{Build: images.Fingerprint(), Cluster: offer.ClusterID("c")}, image))
-		for _, body := range blocks {
-			require.NoError(f, writeBlock(&b, body))
+		b, err := beginning(&Header{Build: images.Fingerprint(), Cluster: offer.ClusterID("c"), Checkpoint: int64(len(image))})
+		require.NoError(f, err)
+		if len(image) > 0 {
+			b = appendBlock(b, append([]byte{blockPart}, image...))
 		}
-		f.Add(b.Bytes())
+		for _, body := range blocks {
+			b = appendBlock(b, body)
+		}
+		f.Add(b)
 	}
 	ev, err := wire.AppendEvent(nil, mastercore.Tick{})
 	require.NoError(f, err)

@@ -39,7 +39,7 @@ type Replay struct {
 	N    int              // events so far
 
 	r      *Reader
-	digest *digest
+	digest digest
 	parted bool
 	out    []mastercore.Effect
 }

@@ -113,13 +113,11 @@ func (r *reign) advance(ev mastercore.Event) []mastercore.Effect {
 	}
 	now := r.m.time()
 	if r.witness != nil {
-		r.witness.Event(now, ev)
+		r.out = r.witness.Step(now, ev, r.out[:0])
+	} else {
+		r.out = r.core.Step(now, ev, r.out[:0])
 	}
-	out := r.core.Step(now, ev, r.out[:0])
-	r.out = out
-	if r.witness != nil {
-		r.witness.Effects(out)
-	}
+	out := r.out
 	if p != nil && p.MasterEffects != nil {
 		out = p.MasterEffects(r.m.id, out)
 	}

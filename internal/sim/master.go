@@ -249,7 +249,7 @@ func (r *reign) step(ev mastercore.Event) {
 	}
 	r.busy = false
 	if r.witness != nil {
-		r.witness.Settled(r.m.time())
+		r.witness.Settled()
 	}
 	r.arm()
 }

@@ -120,11 +120,10 @@ func mixture(random *rand.Rand, _ *offer.Task) (time.Duration, offer.Exit) {
 	return runs, offer.Exit{}
 }
 
-// A Witness is shown each event of a core before it is stepped, the effects after it, and when all is performed. A recorder is one.
+// A Witness steps a core in the world's place, and is told when the effects are performed. A recorder is one.
 type Witness interface {
-	Event(now time.Time, ev mastercore.Event)
-	Effects(effects []mastercore.Effect)
-	Settled(now time.Time)
+	Step(now time.Time, ev mastercore.Event, out []mastercore.Effect) []mastercore.Effect
+	Settled()
 }
 
 // Counts says what a run has met, so that a campaign can tell whether its faults bite.
