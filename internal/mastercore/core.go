@@ -120,8 +120,10 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	if c.done {
 		return out
 	}
-	if t := moment(now.Sub(c.base)); t > c.tick {
-		c.tick, c.now = t, now
+	if now != c.now { // events of a batch share their time, and Sub is slow for times without a monotonic reading
+		if t := moment(now.Sub(c.base)); t > c.tick {
+			c.tick, c.now = t, now
+		}
 	}
 	c.out = out
 	switch ev := ev.(type) {
