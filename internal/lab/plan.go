@@ -112,6 +112,16 @@ func (p *Plan) Next() Fault {
 	return f
 }
 
+// Within is the next fault if it is over in the time that is left. One of those that take minutes is passed over instead, so that it does not end
+// a run minutes before its time.
+func (p *Plan) Within(left time.Duration) (Fault, bool) {
+	for {
+		if f := p.Next(); f.Hold <= left || !slices.Contains(seldom, f.Kind) {
+			return f, f.Hold <= left
+		}
+	}
+}
+
 func (p *Plan) fill(f *Fault) {
 	f.Hold = p.between(4, 10)
 	switch f.Kind {

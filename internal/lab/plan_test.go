@@ -2,6 +2,7 @@ package lab
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -60,5 +61,24 @@ func TestEachRoundHasEveryKindAndOneMasterAtMostHasMoved(t *testing.T) {
 			}
 			require.Len(t, seen, want, "seed %d round %d", seed, round)
 		}
+	}
+}
+
+// With seed 4605777 a slave is to be away for 100 s right after the first round, which takes some 215 s of five minutes.
+func TestALongFaultDoesNotEndARunBeforeItsTime(t *testing.T) {
+	plan := NewPlan(4605777)
+	for range everywhere {
+		plan.Next()
+	}
+	f, fits := plan.Within(85 * time.Second)
+	require.True(t, fits)
+	require.Equal(t, len(everywhere)+2, f.Number)
+
+	for seed := range uint64(200) {
+		plan, left := NewPlan(seed), 5*time.Minute
+		for f, fits := plan.Within(left); fits; f, fits = plan.Within(left) {
+			left -= f.Hold + 3*time.Second
+		}
+		require.Less(t, left, 22*time.Second, "seed %d", seed)
 	}
 }

@@ -5,6 +5,7 @@ package lab
 import (
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,12 +33,16 @@ func (l *lab) run(ctx context.Context, report *Report) error {
 		wait(ctx, cronCalm)
 	}
 	for ctx.Err() == nil && len(l.blamed()) == 0 {
-		f := plan.Next()
+		left := l.cfg.Time - time.Since(l.begun)
+		if len(report.Results) == 0 {
+			left = math.MaxInt64
+		}
+		f, fits := plan.Within(left)
+		if !fits {
+			break
+		}
 		if len(l.cfg.Kinds) > 0 && !slices.Contains(l.cfg.Kinds, f.Kind) {
 			continue
-		}
-		if len(report.Results) > 0 && time.Since(l.begun)+f.Hold > l.cfg.Time {
-			break
 		}
 		began := time.Now()
 		if err := l.suffer(ctx, f); err != nil {
@@ -83,10 +88,11 @@ func (l *lab) announce() {
 	l.printf("seed %d: %d masters, %d slaves, %d frameworks, %s; faults for %v, the beginning of the list:", l.cfg.Seed, masters, slaves, frameworks, how, l.cfg.Time)
 	plan, holds := NewPlan(l.cfg.Seed), time.Duration(0)
 	for range 48 {
-		f := plan.Next()
-		if holds += f.Hold + time.Second; holds > l.cfg.Time && f.Number > 1 {
+		f, fits := plan.Within(l.cfg.Time - holds)
+		if !fits && f.Number > 1 {
 			break
 		}
+		holds += f.Hold + time.Second
 		fmt.Fprintf(l.cfg.Out, "         %v\n", f)
 	}
 }
@@ -235,13 +241,14 @@ func (l *lab) searchLogs() {
 	}
 }
 
-// explain prints what everybody has said last, and keeps the rest if that is wanted.
+// explain prints what everybody has said last, and keeps the rest if that is wanted. What is wrong comes after the logs: often only the end of
+// a run's output is kept.
 func (l *lab) explain() {
-	for _, w := range l.blamed() {
-		l.printf("WRONG: %s", w)
-	}
 	for _, name := range nodeNames() {
 		fmt.Fprintf(l.cfg.Out, "--- the log of %s\n%s\n", name, l.processes[name].tail(2500))
+	}
+	for _, w := range l.blamed() {
+		l.printf("WRONG: %s", w)
 	}
 	if l.cfg.Keep == "" {
 		return
