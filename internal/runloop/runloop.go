@@ -179,7 +179,7 @@ func (l *Loop[E, F]) Run(ctx context.Context) error {
 			l.cfg.Between()
 		}
 		now, wait, due := l.untilDeadline()
-		if due {
+		if due && ctx.Err() == nil { // the end may have cut the batch short, and nothing comes between events that were posted together
 			l.record(now, l.cfg.Tick)
 			l.steps++
 			if effects, err = l.perform(l.cfg.Core.Step(now, l.cfg.Tick, effects[:0])); err != nil {

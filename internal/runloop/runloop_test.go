@@ -84,6 +84,22 @@ func TestAFailedEffectEndsTheLoop(t *testing.T) {
 	require.ErrorIs(t, l.Run(t.Context()), broken)
 }
 
+// A recording has the messages of a frame as one, and would take a tick amid them for the next.
+func TestNoTickComesBetweenEventsThatWerePostedTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		core := &echo{}
+		ctx, cancel := context.WithCancel(t.Context())
+		l := New(Config[int, int]{Core: core, Tick: -1, Batch: 1, Perform: func([]int) error {
+			time.Sleep(2 * time.Second) // past the deadline
+			cancel()
+			return nil
+		}})
+		require.NoError(t, l.PostAll(ctx, []int{1, 2}))
+		require.NoError(t, l.Run(ctx))
+		require.Equal(t, []int{1}, core.seen)
+	})
+}
+
 func TestAShellHearsOfStepsThatHadNoEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		core, seen := &echo{}, 0
