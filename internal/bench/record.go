@@ -28,8 +28,8 @@ func recordBenchmark() benchmark {
 			fs.IntVar(&o.tasks, "tasks", 20_000, "tasks in a round, with a recording and without")
 			fs.IntVar(&o.slaves, "slaves", 4, "slaves of a cluster")
 			fs.IntVar(&o.parallel, "parallel", 2500, "tasks that fit on a slave at once")
-			fs.IntVar(&o.clusters, "clusters", 10, "pairs of clusters, one after the other, since two processes of one program differ by themselves")
-			fs.IntVar(&o.rounds, "rounds", 20, "rounds for each pair of clusters")
+			fs.IntVar(&o.clusters, "clusters", 8, "pairs of clusters, one after the other, since two processes of one program differ by themselves")
+			fs.IntVar(&o.rounds, "rounds", 40, "rounds for each pair of clusters; by default they fill one file, so that a checkpoint is among them")
 			fs.IntVar(&o.heap, "heap", 64, "MiB that every master holds besides; in a small heap a recorder's buffers make collections rarer, which hides its cost")
 			fs.BoolVar(&o.control, "control", false, "record on neither cluster, which shows what the figure is when nothing differs")
 			return o.run
@@ -63,7 +63,7 @@ func (o *recordOptions) run(ctx context.Context, r *report) error {
 	var without, with, written, percent, squares float64 // means
 	n := float64(o.clusters)
 	for i := range o.clusters {
-		pair, err := o.steady(ctx, r)
+		pair, err := o.steady(ctx, r, i%2)
 		if err != nil {
 			return err
 		}
@@ -81,9 +81,9 @@ func (o *recordOptions) run(ctx context.Context, r *report) error {
 }
 
 // steady repeats what was disturbed, by an election or a connection that was cut, as happens when the machine is too busy.
-func (o *recordOptions) steady(ctx context.Context, r *report) (out recordCost, err error) {
+func (o *recordOptions) steady(ctx context.Context, r *report, first int) (out recordCost, err error) {
 	for range 5 {
-		if out, err = o.pair(ctx, r); err == nil || ctx.Err() != nil {
+		if out, err = o.pair(ctx, r, first); err == nil || ctx.Err() != nil {
 			return out, err
 		}
 		r.say("%v: once more", err)
@@ -91,24 +91,25 @@ func (o *recordOptions) steady(ctx context.Context, r *report) (out recordCost, 
 	return out, err
 }
 
-// pair runs all rounds on two clusters.
-func (o *recordOptions) pair(ctx context.Context, r *report) (out recordCost, err error) {
+// pair runs all rounds on two clusters, of which the given one is started first.
+func (o *recordOptions) pair(ctx context.Context, r *report, first int) (out recordCost, err error) {
 	var clusters [2]*recordCluster
-	for n := range clusters {
+	for _, n := range []int{first, 1 - first} {
 		if clusters[n], err = o.start(ctx, r, n == 1 && !o.control); err != nil {
 			return out, err
 		}
 		defer func() { err = errors.Join(err, clusters[n].stop()) }()
 	}
 	tasks := float64(o.tasks)
-	for i := range o.rounds + 1 {
+	warmUp := max(1, o.rounds/4) // until the heaps have their size
+	for i := range warmUp + o.rounds {
 		var both sync.WaitGroup
 		var errs [2]error
 		for k := range clusters {
 			n := (i + k) % 2 // who is started first changes
 			both.Go(func() {
 				var took time.Duration
-				if took, errs[n] = clusters[n].round(ctx, o, r); i > 0 { // the first warms up
+				if took, errs[n] = clusters[n].round(ctx, o, r); i >= warmUp {
 					out.took[n] += float64(took.Nanoseconds()) / 1000 / tasks / float64(o.rounds)
 				}
 			})
@@ -122,7 +123,7 @@ func (o *recordOptions) pair(ctx context.Context, r *report) (out recordCost, er
 		return out, nil
 	}
 	bytes, err := recorded(clusters[1].dir(clusters[1].leader))
-	out.written = float64(bytes) / tasks / float64(o.rounds+1)
+	out.written = float64(bytes) / tasks / float64(warmUp+o.rounds)
 	return out, err
 }
 
