@@ -14,7 +14,6 @@ import (
 
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/recording"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer"
 )
@@ -164,8 +163,7 @@ var errTurnedAway = errors.New("turned away")
 func (m *Master) take(ctx context.Context, c *conn, envs []message.Envelope) error {
 	events := spareEvents.Room(c.events, len(envs))
 	defer func() { c.events = spareEvents.Emptied(events) }()
-	var frame *recording.Frame
-	for i, e := range envs {
+	for _, e := range envs {
 		if known := c.cluster.Load(); e.Cluster != "" && (known == nil || *known != e.Cluster) {
 			cluster := e.Cluster
 			c.cluster.Store(&cluster)
@@ -188,16 +186,13 @@ func (m *Master) take(ctx context.Context, c *conn, envs []message.Envelope) err
 		if err := c.reign.admit(c, e); err != nil {
 			return err
 		}
-		ev := mastercore.Received{Conn: c.id, Principal: c.principal, Message: e.Message}
-		if frame != nil {
-			frame.Add(i)
-		} else if c.reign.recorder != nil {
-			frame = recording.NewFrame(c.t.Encoded(), i, ev)
-			events = append(events, frame)
-			continue
-		}
-		events = append(events, ev)
+		events = append(events, mastercore.Received{Conn: c.id, Principal: c.principal, Message: e.Message})
 	}
+	frame := c.t.Encoded()
+	if len(events) == len(envs) && c.reign.recorder != nil {
+		c.reign.recorder.Arrived(frame, events)
+	}
+	transport.ReleaseEncoded(frame)
 	if len(events) == 0 {
 		return nil
 	}

@@ -23,6 +23,9 @@ const resignTimeout = 10 * time.Second
 // perform is the one switch over what the core wants. It runs on the loop's goroutine and never waits: connections get what is sent to them
 // with one flush each, registry writes go to the log together, and what others supplied (hooks, answers) is called last, without a lock.
 func (r *reign) perform(effects []mastercore.Effect) error {
+	if r.recorder != nil {
+		r.recorder.Effects(effects)
+	}
 	r.sort(effects)
 	for i, c := range r.touched {
 		c.flush(r.log)

@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/recording"
-	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -19,9 +17,9 @@ import (
 type Recorder struct {
 	// Dir is the folder for the files, of this master alone; it is made if it is not there. Defaults to "", which records nothing.
 	Dir string
-	// MaxBytes is the size of one file, about; a file may be twice as large as the state that it begins with. Defaults to 64 MiB.
+	// MaxBytes is the size of one file, about; a file may be twice as large as the state that it begins with. Defaults to 256 MiB.
 	MaxBytes int64
-	// MaxFiles is how many files are kept; the oldest are removed. Defaults to 16.
+	// MaxFiles is how many files are kept; the oldest are removed. Defaults to 8.
 	MaxFiles int
 }
 
@@ -57,21 +55,12 @@ func (r *reign) record(now time.Time) {
 	if c.Dir == "" {
 		return
 	}
-	rec, err := recording.Start(recording.Config{Dir: c.Dir, MaxBytes: c.MaxBytes, MaxFiles: c.MaxFiles, Logger: r.log,
-		Release: transport.ReleaseEncoded}, now, r.core)
+	rec, err := recording.Start(recording.Config{Dir: c.Dir, MaxBytes: c.MaxBytes, MaxFiles: c.MaxFiles, Logger: r.log}, now, r.core)
 	if err != nil {
 		r.log.Error("nothing is recorded in this reign", "err", err)
 		return
 	}
 	r.recorder = rec
-}
-
-// plain is the event as the core knows it.
-func plain(ev mastercore.Event) mastercore.Event {
-	if f, ok := ev.(*recording.Frame); ok {
-		return f.Received
-	}
-	return ev
 }
 
 func (r *reign) endRecord(err error) {

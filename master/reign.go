@@ -76,11 +76,10 @@ func (s steppable) Deadline() time.Time {
 }
 
 func (s steppable) Step(now time.Time, ev mastercore.Event, out []mastercore.Effect) []mastercore.Effect {
-	if s.r.recorder != nil {
-		out = s.r.recorder.Step(now, ev, out)
-	} else {
-		out = s.r.core.Step(now, ev, out)
+	if rec := s.r.recorder; rec != nil && !rec.Follows(now) {
+		ev = rec.Event(now, ev, out)
 	}
+	out = s.r.core.Step(now, ev, out)
 	if s.r.viewWanted.Load() {
 		s.r.publish()
 	}
@@ -105,7 +104,7 @@ func newReign(m *Master, term election.Term) *reign {
 		Between: r.pause,
 		Busy:    r.busy,
 		Inbox:   m.cfg.MaxPending,
-		Record:  func(_ time.Time, ev mastercore.Event) { r.current = plain(ev) },
+		Record:  func(_ time.Time, ev mastercore.Event) { r.current = ev },
 	}
 	if r.recorder != nil {
 		cfg.Settled = r.recorder.Settled
@@ -149,6 +148,7 @@ func (r *reign) guard(ctx context.Context) (err error) {
 			return
 		}
 		err = fmt.Errorf("master: the core failed in reign %d: %v", r.term.Reign(), p)
+		r.current = recording.Plain(r.current)
 		r.log.Error("the core failed", "panic", p, "event", fmt.Sprintf("%T %+v", r.current, r.current), "stack", string(debug.Stack()))
 		if ev, ok := r.current.(mastercore.Received); ok {
 			r.quarantine(ev)

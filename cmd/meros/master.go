@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
+	"github.com/meros-project/meros/internal/recording"
 	"github.com/meros-project/meros/master"
 )
 
@@ -70,8 +71,8 @@ with: meros members --add HOST:PORT`,
 	flags.DurationVar(&f.heartbeat, "election-timeout", 0, "how long a silent leader is waited for; 500ms by default")
 	flags.DurationVar(&f.offers, "offer-timeout", 0, "how long an offer may stay unanswered, below zero for ever; 2m by default")
 	flags.StringVar(&f.record, "record", "", "`folder`, of this master alone, to record in what it is told while it leads, secrets of tasks included, for meros replay; nothing is recorded by default")
-	flags.IntVar(&f.recordMiB, "record-mib", 64, "`size` in MiB of one file of --record, about")
-	flags.IntVar(&f.recordN, "record-files", 16, "`number` of files that --record keeps; the oldest are removed")
+	flags.IntVar(&f.recordMiB, "record-mib", recording.DefaultMaxBytes>>20, "`size` in MiB of one file of --record, about")
+	flags.IntVar(&f.recordN, "record-files", recording.DefaultMaxFiles, "`number` of files that --record keeps; the oldest are removed")
 	flags.StringSliceVar(&f.zk.address, "zk", nil, "elect the leader on a ZooKeeper ensemble: `zk://USER:PASSWORD@HOST:PORT,.../PATH`, or file:// and the path of a file with that;\nUSER and PASSWORD are for digest, SASL is not supported; by default masters elect among themselves")
 	f.zk.tls.add(cmd)
 	flags.DurationVar(&f.zk.timeout, "zk-session-timeout", 10*time.Second, "with --zk: after how long without a word the ensemble lets another master lead")

@@ -28,6 +28,7 @@ type load struct {
 	out    []mastercore.Effect
 
 	encoded []byte
+	posted  [1]mastercore.Event
 }
 
 func newLoad(t testing.TB, slaves int) *load {
@@ -66,11 +67,14 @@ func (l *load) step(ev mastercore.Event) []mastercore.Effect {
 		wire.CloseBatch(b, at, 1)
 		l.encoded = b
 		if l.rec != nil {
-			ev = NewFrame(b, 0, rc)
+			l.posted[0] = ev
+			l.rec.Arrived(b, l.posted[:])
+			ev = l.posted[0]
 		}
 	}
 	if l.rec != nil {
-		l.out = l.rec.Step(l.now, ev, l.out[:0])
+		l.out = advance(l.rec, l.now, ev, l.out[:0])
+		l.rec.Effects(l.out)
 	} else {
 		l.out = l.core.Step(l.now, ev, l.out[:0])
 	}
@@ -155,7 +159,7 @@ func BenchmarkCheckpoint(b *testing.B) {
 	require.NoError(b, err)
 	var state parts
 	for b.Loop() {
-		state = parts{spare: new(Recorder).spare}
+		state = parts{spare: new(memory).take}
 		require.NoError(b, images.Stream(l.core, state.add))
 	}
 	b.ReportMetric(float64(state.size), "bytes")

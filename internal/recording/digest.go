@@ -29,8 +29,6 @@ type digest struct {
 
 func newDigest() digest { return digest{hasher: image.NewHasher()} }
 
-func (d *digest) reset() { d.sum = 0 }
-
 // Numbers of effects in a digest.
 const (
 	digestUpdate = iota + 1
@@ -53,12 +51,12 @@ func (d *digest) add(effects []mastercore.Effect) uint32 {
 		send, _ := e.(mastercore.Send)
 		conn := uint64(send.Conn) << 8
 		if m, ok := send.Message.(*message.Update); ok {
-			sum = sum.Word(conn | digestUpdate | uint64(m.Status.State)<<56 ^ uint64(m.Status.Reason)<<40).Word(halved(&m.Status.UUID))
+			sum = sum.Word(about(conn|digestUpdate|uint64(m.Status.State)<<56^uint64(m.Status.Reason)<<40, &m.Status.UUID))
 			if m.Status.UUID.IsZero() { // what the master says of its own accord
 				sum = sum.Text(string(m.Status.TaskID))
 			}
 		} else if m, ok := send.Message.(*message.StatusAck); ok {
-			sum = sum.Word(conn | digestAck).Word(halved(&m.UUID))
+			sum = sum.Word(about(conn|digestAck, &m.UUID))
 		} else {
 			sum = d.rarer(sum, e)
 		}
@@ -67,8 +65,9 @@ func (d *digest) add(effects []mastercore.Effect) uint32 {
 	return uint32(sum^sum>>32) | 1
 }
 
-func halved(u *offer.UUID) uint64 {
-	return binary.LittleEndian.Uint64(u[:8]) ^ bits.RotateLeft64(binary.LittleEndian.Uint64(u[8:]), 31)
+// about makes one word of what is said and of which status. That does not wait for the sum, so the processor does it for several effects at once.
+func about(what uint64, u *offer.UUID) uint64 {
+	return what*0x9e3779b97f4a7c15 ^ binary.LittleEndian.Uint64(u[:8]) ^ bits.RotateLeft64(binary.LittleEndian.Uint64(u[8:]), 31)
 }
 
 // rarer folds in what is neither an update nor its acknowledgement.
@@ -109,7 +108,7 @@ func whole[T any](d *digest, sum image.Sum, scratch *T, v T) image.Sum {
 	return sum
 }
 
-// launch folds a plain scalar in by its name and amount, and other resources in whole.
+// launch folds a plain scalar in by its amount, since its name is passed on as it came, and other resources in whole.
 func (d *digest) launch(sum image.Sum, m *message.Launch) image.Sum {
 	sum = sum.Text(string(m.Framework.ID)).Text(m.Role)
 	if m.Executor != nil {
@@ -121,7 +120,7 @@ func (d *digest) launch(sum image.Sum, m *message.Launch) image.Sum {
 		sum = sum.Text(string(task.ID))
 		for k := range task.Resources {
 			r := &task.Resources[k]
-			sum = sum.Text(r.Name).Word(uint64(r.Scalar))
+			sum = sum.Word(uint64(r.Scalar))
 			if r.Type != resource.ScalarType || len(r.Reservations) > 0 || r.Volume != nil || r.Shared || r.Revocable {
 				sum = image.Add(d.hasher, sum, r)
 			}

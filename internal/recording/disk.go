@@ -22,62 +22,23 @@ func (r *Recorder) write() {
 	for stopping := false; !stopping; {
 		flush := false
 		select {
-		case <-r.wake:
+		case <-r.spool.wake:
 		case <-ticker.C:
 			flush = true
 		case <-r.stop:
 			stopping = true
 		}
-		for {
-			p, ok := r.next(flush)
-			if !ok {
-				break
-			}
-			if err := d.put(p); err != nil {
-				r.failed(err)
+		for _, p := range r.spool.take(flush) {
+			err := d.put(p)
+			if err != nil {
 				d.close()
 			}
-			r.written(p)
+			r.spool.written(p, err)
 		}
 	}
-}
-
-// next takes a piece off the queue; with flush also the block at hand, so that it does not wait for more.
-func (r *Recorder) next(flush bool) (piece, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.queue) == 0 {
-		if flush && !r.held {
-			return r.cutOff()
-		}
-		return piece{}, false
+	if err := r.spool.memory.close(); err != nil {
+		r.cfg.Logger.Warn("the memory of a recording could not be given back", "err", err)
 	}
-	p := r.queue[0]
-	r.queue[0] = piece{}
-	if r.queue = r.queue[1:]; len(r.queue) == 0 {
-		r.queue = nil
-	}
-	return p, true
-}
-
-// written keeps the memory of a piece for other blocks, as far as there is room.
-func (r *Recorder) written(p piece) {
-	r.waiting.Add(-int64(len(p.block)))
-	for _, b := range append(p.parts, p.block) {
-		if b != nil && cap(b) <= 2*blockSize {
-			select {
-			case r.free <- b:
-			default:
-			}
-		}
-	}
-}
-
-// failed has the recording cut because the disk did not take it.
-func (r *Recorder) failed(err error) {
-	r.mu.Lock()
-	r.broken = err.Error()
-	r.mu.Unlock()
 }
 
 // disk is the file at hand.
@@ -119,7 +80,7 @@ func (d *disk) begin(h *Header, parts [][]byte) error {
 		err = d.write(head)
 	}
 	for ; len(parts) > 0 && err == nil; parts = parts[1:] {
-		err = d.write(parts[0])
+		err = d.write(frame(parts[0]))
 	}
 	if err != nil {
 		d.close()
@@ -134,7 +95,7 @@ func (d *disk) begin(h *Header, parts [][]byte) error {
 
 // write writes blocks as whole sectors.
 func (d *disk) write(b []byte) error {
-	if b = pad(b); !isAligned(b) { // a header, an end, or a block that has outgrown its memory
+	if b = pad(b); !isAligned(b) { // a header, an end, or a checkpoint's last part that had no room for its padding
 		b = append(aligned(len(b)), b...)
 	}
 	_, err := d.file.Write(b)

@@ -56,6 +56,6 @@ func pad(b []byte) []byte {
 	b = append(b, make([]byte, n)...)
 	block := b[from:]
 	block[blockFrame] = blockPad
-	frame(block, checksum(0, block[blockFrame:]))
+	frame(block)
 	return b
 }

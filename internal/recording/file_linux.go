@@ -51,3 +51,15 @@ func (f *directFile) buffered() error {
 	}
 	return err
 }
+
+// reserve returns n bytes in huge pages, if the kernel has some. Most of what a write past the page cache costs is paid for each page.
+func reserve(n int) (b []byte, release func() error) {
+	const hugePage = 2 << 20
+	all, err := syscall.Mmap(-1, 0, n+hugePage, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON)
+	if err != nil {
+		return onHeap(n)
+	}
+	b = all[-address(all)%hugePage:][:n]
+	_ = syscall.Madvise(b, syscall.MADV_HUGEPAGE) // small pages do as well, at their price
+	return b, func() error { return syscall.Munmap(all) }
+}

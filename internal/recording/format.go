@@ -15,10 +15,11 @@ import (
 
 const (
 	magic      = "MEROSREC"
-	version    = 2
-	blockSize  = 1 << 20 // of entries that are written together: a write costs less a byte the larger it is, and so does a wake-up
+	version    = 3
+	blockSize  = 4 << 20 // what is written at once: much of what a write costs, it costs once, in the kernel and in Go's scheduler
 	readBuffer = 64 << 10
 	maxBody    = 16 << 20 // of one block
+	maxEntry   = 12 << 20
 	maxHeader  = 64 << 10
 	maxImage   = 4 << 30
 	blockFrame = 8
@@ -35,9 +36,10 @@ const (
 
 // The kinds of entries in a block of events.
 const (
-	entryEvent   = iota // an event with its encoding
-	entryFrame          // what came over a connection at once; the messages that follow are in it
-	entryMessage        // an event that is the next message of the frame; one more for each message in between that is none
+	entryEvent = iota // an event with its encoding
+	entryFrame        // what came over a connection at once; no event yet
+	entryFirst        // events that are the first messages of a frame
+	entryNext         // events that are the next messages of that frame
 )
 
 // A Header says what a file holds.
@@ -57,25 +59,26 @@ type Header struct {
 // ErrFormat is returned for what is not a recording, or whose beginning is damaged.
 var ErrFormat = errors.New("recording: not a recording that this program can read")
 
-// castagnoli is made when it is first used: a program that embeds a slave is started once more for each task.
-func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }
-
 // appendBlock appends a body as one block.
 func appendBlock(b, body []byte) []byte {
 	from := len(b)
 	b = append(append(b, make([]byte, blockFrame)...), body...)
-	frame(b[from:], checksum(0, body))
+	frame(b[from:])
 	return b
 }
 
-// frame fills in the first bytes of a block, which were left for it.
-func frame(block []byte, sum uint32) {
+// frame fills in the first bytes of a block, which were left for it, and returns it.
+func frame(block []byte) []byte { return frameWith(block, checksum(0, block[blockFrame:])) }
+
+// frameWith is frame for who has the checksum of the body.
+func frameWith(block []byte, sum uint32) []byte {
 	binary.LittleEndian.PutUint32(block, uint32(len(block)-blockFrame))
 	binary.LittleEndian.PutUint32(block[4:], sum)
+	return block
 }
 
-// checksum goes on with a sum, which begins at zero.
-func checksum(sum uint32, b []byte) uint32 { return crc32.Update(sum, castagnoli(), b) }
+// checksum adds bytes to a sum, which begins at zero. Of the two polynomials that processors help with, Go has wide vectors for this one.
+func checksum(sum uint32, b []byte) uint32 { return crc32.Update(sum, crc32.IEEETable, b) }
 
 // beginning is what stands before the checkpoint. Blanks after the header make it whole sectors.
 func beginning(h *Header) ([]byte, error) {
@@ -92,21 +95,18 @@ func beginning(h *Header) ([]byte, error) {
 type parts struct {
 	spare  func() []byte
 	blocks [][]byte
-	sum    uint32 // of the last block
-	size   int64  // of the checkpoint
+	size   int64 // of the checkpoint
 }
 
 func (p *parts) add(b []byte) {
 	p.size += int64(len(b))
 	for len(b) > 0 {
 		if n := len(p.blocks); n == 0 || len(p.blocks[n-1]) == blockSize {
-			block := append(p.spare()[:blockFrame], blockPart)
-			p.blocks, p.sum = append(p.blocks, block), checksum(0, block[blockFrame:])
+			p.blocks = append(p.blocks, append(p.spare()[:blockFrame], blockPart))
 		}
 		last := &p.blocks[len(p.blocks)-1]
 		n := min(len(b), blockSize-len(*last))
-		*last, p.sum, b = append(*last, b[:n]...), checksum(p.sum, b[:n]), b[n:]
-		frame(*last, p.sum)
+		*last, b = append(*last, b[:n]...), b[n:]
 	}
 }
 

@@ -2,6 +2,7 @@ package recording
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -15,35 +16,40 @@ import (
 	"github.com/meros-project/meros/internal/wire"
 )
 
-// A Reader reads one file. It trusts nothing in it and needs the memory of the checkpoint and one block.
+// A Reader reads one file. It trusts nothing in it and needs the memory of the checkpoint, one block, and the frames that have arrived and
+// were not yet stepped, which is never more than in proportion to the file.
 type Reader struct {
 	Header Header
 
-	blocks blocks
-	file   *os.File
-	image  []byte
-	rest   []byte // of the block at hand
-	frame  frameAt
-	ahead  *Entry // was looked at
-	now    int64
-	ended  bool
-	ending string
-	cut    bool
+	blocks  blocks
+	file    *os.File
+	image   []byte
+	rest    []byte             // of the block at hand
+	arrived map[uint64]frameAt // by their numbers
+	frames  uint64             // so far
+	frame   frameAt            // whose messages come next
+	run     int                // events of the last entry that are still to come
+	digest  uint32             // after the last of them
+	ahead   *Entry             // was looked at
+	now     int64
+	ended   bool
+	ending  string
+	cut     bool
 }
 
 // An Entry is one recorded event.
 type Entry struct {
 	At     time.Time
 	Event  mastercore.Event
-	Digest uint32 // of the effects so far; zero where they are not known
+	Digest uint32 // of the effects so far; zero amid a run of messages, and where the effects never came
 }
 
-// frameAt is a frame of the block at hand, and how far its messages have come.
+// frameAt is a frame: its bytes until its first message is an event, and from then on the messages that are left.
 type frameAt struct {
 	conn      mastercore.ConnID
 	principal string
 	envs      []message.Envelope
-	next      int
+	bytes     []byte
 }
 
 // Open opens a file. The caller closes the Reader.
@@ -71,7 +77,7 @@ func (r *Reader) Close() error {
 
 // NewReader reads the beginning of a recording: an error that is ErrFormat says that it has none.
 func NewReader(src io.Reader) (*Reader, error) {
-	r := &Reader{blocks: blocks{r: bufio.NewReaderSize(src, readBuffer)}}
+	r := &Reader{arrived: map[uint64]frameAt{}, blocks: blocks{r: bufio.NewReaderSize(src, readBuffer)}}
 	head := make([]byte, len(magic)+1)
 	if _, err := io.ReadFull(r.blocks.r, head); err != nil || string(head[:len(magic)]) != magic {
 		return nil, fmt.Errorf("%w: it does not begin with %s", ErrFormat, magic)
@@ -133,10 +139,10 @@ func (r *Reader) peek() (time.Time, error) {
 
 func (r *Reader) read() (Entry, error) {
 	for {
-		for len(r.rest) > 0 {
+		for len(r.rest) > 0 || r.run > 0 {
 			e, more, err := r.entry()
 			if err != nil {
-				r.rest = nil
+				r.rest, r.run = nil, 0
 				r.end(fmt.Sprintf("damaged before byte %d: %v", r.blocks.at, err), true)
 			} else if more {
 				return e, nil
@@ -157,9 +163,8 @@ func (r *Reader) read() (Entry, error) {
 		case body[0] == blockEnd:
 			r.end(string(body[1:]), false)
 		case body[0] == blockPad:
-		case body[0] == blockEvents && len(body) > 9:
-			r.now, r.rest = int64(binary.LittleEndian.Uint64(body[1:])), body[9:]
-			r.frame = frameAt{}
+		case body[0] == blockEvents:
+			r.rest = body[1:]
 		default:
 			r.end(fmt.Sprintf("a block of kind %q with %d bytes does not belong before byte %d", body[0], len(body), r.blocks.at), true)
 		}
@@ -175,6 +180,10 @@ var errEntry = errors.New("an entry is cut short")
 
 // entry takes the next entry of the block; false for a frame, which is no event yet.
 func (r *Reader) entry() (Entry, bool, error) {
+	if r.run > 0 {
+		ev, err := r.frame.message()
+		return r.ofRun(ev), true, err
+	}
 	kind, err := r.number()
 	if err != nil {
 		return Entry{}, false, err
@@ -188,24 +197,39 @@ func (r *Reader) entry() (Entry, bool, error) {
 	}
 	r.rest = r.rest[n:]
 	var ev mastercore.Event
-	if kind == entryEvent {
+	switch kind {
+	case entryEvent:
 		var b []byte
 		if b, err = r.text(); err == nil {
 			ev, err = wire.DecodeEvent(b)
 		}
-	} else {
-		ev, err = r.frame.message(kind - entryMessage)
+	case entryFirst:
+		if err = r.openFrame(); err == nil {
+			ev, err = r.frame.message()
+		}
+	case entryNext:
+		ev, err = r.frame.message()
+	default:
+		err = fmt.Errorf("an entry of kind %d", kind)
 	}
-	if err == nil && len(r.rest) < 4 {
+	if err == nil && (len(r.rest) < 5 || r.rest[0] == 0) {
 		err = errEntry
 	}
 	if err != nil {
 		return Entry{}, false, err
 	}
-	digest := binary.LittleEndian.Uint32(r.rest)
-	r.rest = r.rest[4:]
+	r.run, r.digest, r.rest = int(r.rest[0]), binary.LittleEndian.Uint32(r.rest[1:]), r.rest[5:]
 	r.now += wait
-	return Entry{At: time.Unix(0, r.now).UTC(), Event: ev, Digest: digest}, true, nil
+	return r.ofRun(ev), true, nil
+}
+
+// ofRun counts an event of the run at hand, whose digest goes with the last.
+func (r *Reader) ofRun(ev mastercore.Event) Entry {
+	e := Entry{At: time.Unix(0, r.now).UTC(), Event: ev}
+	if r.run--; r.run == 0 {
+		e.Digest = r.digest
+	}
+	return e
 }
 
 func (r *Reader) takeFrame() error {
@@ -221,18 +245,31 @@ func (r *Reader) takeFrame() error {
 	if err != nil {
 		return err
 	}
-	envs, err := wire.DecodeBatch(nil, b)
-	r.frame = frameAt{conn: mastercore.ConnID(conn), principal: string(principal), envs: envs}
+	r.arrived[r.frames] = frameAt{conn: mastercore.ConnID(conn), principal: string(principal), bytes: bytes.Clone(b)}
+	r.frames++
+	return nil
+}
+
+func (r *Reader) openFrame() error {
+	number, err := r.number()
+	if err != nil {
+		return err
+	}
+	var ok bool
+	if r.frame, ok = r.arrived[number]; !ok {
+		return fmt.Errorf("frame %d has not arrived, or was stepped before", number)
+	}
+	delete(r.arrived, number)
+	r.frame.envs, err = wire.DecodeBatch(nil, r.frame.bytes)
 	return err
 }
 
-// message is the event after skip messages that are none.
-func (f *frameAt) message(skip uint64) (mastercore.Event, error) {
-	if skip >= uint64(len(f.envs)-f.next) {
-		return nil, fmt.Errorf("a frame of %d messages has none after %d and %d more", len(f.envs), f.next, skip)
+func (f *frameAt) message() (mastercore.Event, error) {
+	if len(f.envs) == 0 {
+		return nil, errors.New("a frame has fewer messages than events")
 	}
-	e := f.envs[f.next+int(skip)]
-	f.next += int(skip) + 1
+	e := f.envs[0]
+	f.envs = f.envs[1:]
 	return mastercore.Received{Conn: f.conn, Principal: f.principal, Message: e.Message}, nil
 }
 

@@ -3,10 +3,9 @@ package recording
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/meros-project/meros/internal/image"
@@ -19,31 +18,27 @@ type Config struct {
 	Dir      string        // for files of this master alone; made if it is not there
 	MaxBytes int64         // of one file, about; twice its checkpoint if that is more. Defaults to DefaultMaxBytes
 	MaxFiles int           // older ones are removed. Defaults to DefaultMaxFiles
-	Queue    int           // bytes that may wait for the disk, without checkpoints. Defaults to 16 MiB
+	Queue    int           // bytes that may wait for the disk, without checkpoints. Defaults to 32 MiB
 	Retry    time.Duration // how long after a cut the recording begins again, at the least. Defaults to 10 s
 	Logger   *slog.Logger  // defaults to none
-	Release  func([]byte)  // is given the bytes of a Frame when they are needed no more. Defaults to nothing
 
 	open   func(path string) (file, error) // of tests; defaults to the file system
 	events int64                           // of tests: bytes of events in a file, whatever the size of its checkpoint
 }
 
-// Defaults of Config.
+// Defaults of Config. Each file costs a checkpoint, during which the core stands still, so that they are rather large than many.
 const (
-	DefaultMaxBytes = 64 << 20
-	DefaultMaxFiles = 16
+	DefaultMaxBytes = 256 << 20
+	DefaultMaxFiles = 8
 )
 
 func (c Config) withDefaults() Config {
 	c.MaxBytes = cmp.Or(c.MaxBytes, DefaultMaxBytes)
 	c.MaxFiles = cmp.Or(c.MaxFiles, DefaultMaxFiles)
-	c.Queue = cmp.Or(c.Queue, 16<<20)
+	c.Queue = cmp.Or(c.Queue, 32<<20)
 	c.Retry = cmp.Or(c.Retry, 10*time.Second)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
-	}
-	if c.Release == nil {
-		c.Release = func([]byte) {}
 	}
 	if c.open == nil {
 		c.open = create
@@ -64,77 +59,33 @@ func Images() (*image.Codec[mastercore.Core], error) {
 	return image.New[mastercore.Core](mastercore.StateTypes(), image.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
 }
 
-// A Frame is what came over a connection at once. Its messages that are events of the core are stepped one after the other, the Frame in the
-// place of the first; they are recorded by the frame's bytes, which costs no more than a copy.
-type Frame struct {
-	mastercore.Received // the first event
-
-	bytes   []byte
-	last    int   // counts messages from 0: the last that is an event
-	skipped []int // messages before it that are none, in order
-}
-
-// NewFrame returns the frame whose message i, counted from 0, is the first event. Its bytes are as wire.DecodeBatch reads them, and must not
-// change until they are given to Config.Release.
-func NewFrame(bytes []byte, i int, first mastercore.Received) *Frame {
-	f := &Frame{Received: first, bytes: bytes, last: -1}
-	f.Add(i)
-	return f
-}
-
-// Add says that message i is the next event. It is called before the frame is stepped.
-func (f *Frame) Add(i int) {
-	for f.last++; f.last < i; f.last++ {
-		f.skipped = append(f.skipped, f.last)
-	}
-}
-
-// A Recorder records one core from Start to Close. Step, Settled and Close are called by one goroutine, and nobody else steps the core.
+// A Recorder records one core from Start to Close. Arrived is for any goroutine; the rest is called by the one that steps the core: Event
+// before each step of a batch, then Effects, then Settled.
 type Recorder struct {
 	cfg    Config
 	core   *mastercore.Core
 	images *image.Codec[mastercore.Core]
-	event  []byte // scratch
-	lastAt int64
-	files  int
+	spool  *spool
+	stop   chan struct{}
+	done   chan struct{}
 
 	digest  digest
 	now     time.Time // of the last event
-	frame   *Frame    // whose events come next; nil for none
-	message int       // of the frame, after the last that was stepped
-	plain   int       // messages before this one need no more than an entry, if the clock stands still
+	left    int       // messages of the frame at hand, with those of the run
+	run     int       // events of the last entry, while that is not complete
+	longest int       // that the run may become
+	from    int       // where its effects begin, in those of the batch
+	entries []byte    // not yet in the spool
+	events  uint64    // among them
+	stamped int64     // the time of the file's last entry
+	scratch []byte
 
-	wake chan struct{} // capacity 1
-	stop chan struct{}
-	done chan struct{}
-
-	// Of the goroutine that steps the core while held, so that an event costs no lock; otherwise under mu.
 	on     bool
-	block  []byte // entries that were not handed over
-	sum    uint32 // the checksum of the block's first bytes
-	summed int    // which are so many
-	framed bool   // the frame stands in the block
-	size   int64  // of the file at hand, as far as it was handed over
-	limit  int64
-	why    string // there is a gap
-	since  time.Time
+	files  int
+	limit  int64     // bytes of the file at hand
+	why    string    // there is a gap
+	since  time.Time // of the gap
 	missed uint64
-
-	free    chan []byte  // blocks that were written
-	waiting atomic.Int64 // bytes of blocks in queue and on their way
-
-	mu     sync.Mutex
-	held   bool
-	broken string // what the disk failed with
-	queue  []piece
-}
-
-// piece is what goes to the disk in one go: the beginning of a file, a block, or the end of a file.
-type piece struct {
-	header *Header
-	parts  [][]byte // of the checkpoint
-	block  []byte
-	end    string
 }
 
 // Start begins to record with the core as it is. It must not be stepped before Start has returned. The error is that of a core that cannot be
@@ -144,248 +95,168 @@ func Start(cfg Config, now time.Time, core *mastercore.Core) (*Recorder, error) 
 	if err != nil {
 		return nil, err
 	}
-	r := &Recorder{cfg: cfg.withDefaults(), now: now, core: core, images: images, digest: newDigest(), wake: make(chan struct{}, 1), stop: make(chan struct{}),
-		done: make(chan struct{}), free: make(chan []byte, 4)}
+	cfg = cfg.withDefaults()
+	r := &Recorder{cfg: cfg, core: core, images: images, spool: newSpool(cfg.Queue), stop: make(chan struct{}), done: make(chan struct{}),
+		digest: newDigest(), now: now}
 	if err := r.begin(); err != nil {
-		return nil, err
+		return nil, errors.Join(err, r.spool.memory.close())
 	}
-	r.Settled()
 	go r.write()
 	return r, nil
 }
 
-// begin opens the next file with a checkpoint.
+// begin opens the next file with a checkpoint. No entries wait.
 func (r *Recorder) begin() error {
-	state := parts{spare: r.spare}
+	state := parts{spare: r.spool.memory.take}
 	if err := r.images.Stream(r.core, state.add); err != nil {
+		r.spool.memory.give(state.blocks...)
 		return fmt.Errorf("recording: checkpoint: %w", err)
 	}
 	r.files++
 	about := r.core.Look().Summary()
-	h := &Header{Build: r.images.Fingerprint(), Version: programVersion(), Cluster: about.Cluster, Reign: about.Reign, Master: about.Master, File: r.files,
-		At: r.now, Checkpoint: state.size}
-	r.digest.reset()
-	r.hold()
-	if r.on {
-		r.hand()
-		r.push(piece{end: "the next file goes on"})
-	}
-	r.size, r.limit = state.size, max(r.cfg.MaxBytes, 2*state.size)
+	r.spool.begin(&Header{Build: r.images.Fingerprint(), Version: programVersion(), Cluster: about.Cluster, Reign: about.Reign, Master: about.Master,
+		File: r.files, At: r.now, Checkpoint: state.size, Gap: r.why, Missed: r.missed}, state.blocks)
+	r.limit = max(r.cfg.MaxBytes, 2*state.size)
 	if r.cfg.events > 0 {
-		r.limit = r.size + r.cfg.events
+		r.limit = state.size + r.cfg.events
 	}
-	h.Gap, h.Missed = r.why, r.missed
 	r.on, r.why, r.missed = true, "", 0
-	r.push(piece{header: h, parts: state.blocks})
+	r.digest.sum, r.stamped, r.left = 0, 0, 0
 	return nil
 }
 
-// hold takes what belongs to the goroutine that steps the core, until Settled.
-func (r *Recorder) hold() {
-	if r.held {
-		return
-	}
-	r.mu.Lock()
-	r.held = true
-	broken := r.broken
-	r.broken = ""
-	r.mu.Unlock()
-	if broken != "" && r.on {
-		r.cut(broken)
+// arrival stands in the place of the first event of a frame that is in a file.
+type arrival struct {
+	mastercore.Event
+	file, messages int
+	number         uint64 // among the frames of the file
+}
+
+// Arrived makes it cheap to record what came over a connection at once: it copies the frame, as wire.DecodeBatch reads it, while the processor
+// has it at hand, so that Event need not encode its messages again. The events are a Received for each of them, in order, and are to be stepped
+// one after the other. The first is changed into one that only Event and Plain understand.
+func (r *Recorder) Arrived(frame []byte, events []mastercore.Event) {
+	from := events[0].(mastercore.Received)
+	if file, number := r.spool.frame(from.Conn, from.Principal, frame); file != 0 {
+		events[0] = &arrival{Event: events[0], file: file, number: number, messages: len(events)}
 	}
 }
 
-// push queues a piece.
-func (r *Recorder) push(p piece) {
-	r.mu.Lock()
-	r.queue = append(r.queue, p)
-	r.mu.Unlock()
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
-
-// hand queues the block at hand.
-func (r *Recorder) hand() {
-	if p, ok := r.cutOff(); ok {
-		r.push(p)
-	}
-}
-
-// cutOff takes the block at hand.
-func (r *Recorder) cutOff() (piece, bool) {
-	if len(r.block) == 0 {
-		return piece{}, false
-	}
-	r.addUp()
-	frame(r.block, r.sum)
-	p := piece{block: r.block}
-	r.waiting.Add(int64(len(r.block)))
-	r.size += int64(len(r.block))
-	r.block, r.framed = nil, false
-	return p, true
-}
-
-// Step steps the core, as Core.Step does, and records it. The event stands in the recording before the core sees it, for the case that it
-// panics.
-func (r *Recorder) Step(now time.Time, ev mastercore.Event, out []mastercore.Effect) []mastercore.Effect {
-	if r.message < r.plain && now == r.now { // most events of a busy master
-		r.message++
-		r.block = append(r.block, entryMessage, 0, 0, 0, 0, 0)
-	} else if ev = r.enter(now, ev); !r.on {
-		r.missed++
-		return r.core.Step(now, ev, out)
-	}
-	n := len(out)
-	out = r.core.Step(now, ev, out)
-	sum := r.digest.add(out[n:])
-	binary.LittleEndian.PutUint32(r.block[len(r.block)-4:], sum)
-	return out
-}
-
-// plainRun bounds the messages between two looks at the size of the block.
-const plainRun = 256
-
-// enter makes the entry of an event, unless the recording is cut, and returns the event as the core knows it.
-func (r *Recorder) enter(now time.Time, ev mastercore.Event) mastercore.Event {
-	r.hold()
-	r.now, r.plain = now, 0
-	if n := len(r.block); n >= maxBody-blockSize || r.cfg.events > 0 && int64(n) >= r.cfg.events {
-		r.hand() // even amid a frame, which then stands again in the next block
-	}
-	if f, ok := ev.(*Frame); ok {
-		ev, r.frame, r.message, r.framed = f.Received, f, 0, false
-	}
-	f := r.frame
-	if f == nil {
-		if r.on {
-			r.enterEvent(ev)
-		}
-		return ev
-	}
-	i := r.message
-	for len(f.skipped) > 0 && f.skipped[0] == i {
-		i, f.skipped = i+1, f.skipped[1:]
-	}
-	if r.on {
-		r.enterMessage(f, i)
-	}
-	if r.message = i + 1; i == f.last {
-		r.frame = nil
-		r.cfg.Release(f.bytes)
+// Plain is an event as it was before Arrived.
+func Plain(ev mastercore.Event) mastercore.Event {
+	if a, ok := ev.(*arrival); ok {
+		return a.Event
 	}
 	return ev
 }
 
-func (r *Recorder) enterEvent(ev mastercore.Event) {
-	var err error
-	if r.event, err = wire.AppendEvent(r.event[:0], ev); err != nil {
-		r.cut(fmt.Sprintf("an event cannot be recorded: %v", err))
-	} else if r.room(len(r.event)) {
-		b := binary.AppendUvarint(r.stamp(append(r.block, entryEvent)), uint64(len(r.event)))
-		r.block = append(append(b, r.event...), 0, 0, 0, 0)
-	}
-}
+// maxRun bounds a run: messages of one frame that are stepped at the same time, and have one entry and one digest.
+const maxRun = 16
 
-func (r *Recorder) enterMessage(f *Frame, i int) {
-	skip := i - r.message
-	if !r.framed {
-		if !r.room(len(f.Principal) + len(f.bytes)) {
-			return
-		}
-		b := binary.AppendUvarint(append(r.block, entryFrame), uint64(f.Conn))
-		b = append(binary.AppendUvarint(b, uint64(len(f.Principal))), f.Principal...)
-		r.block = append(binary.AppendUvarint(b, uint64(len(f.bytes))), f.bytes...)
-		r.framed, skip = true, i
-		r.addUp()
-	}
-	r.block = append(r.stamp(binary.AppendUvarint(r.block, uint64(entryMessage+skip))), 0, 0, 0, 0)
-	if r.plain = min(f.last, i+plainRun); len(f.skipped) > 0 {
-		r.plain = min(r.plain, f.skipped[0])
-	}
-}
-
-// stamp appends how long after the entry before this one is.
-func (r *Recorder) stamp(b []byte) []byte {
-	before := r.lastAt
-	r.lastAt = r.now.UnixNano()
-	return binary.AppendVarint(b, r.lastAt-before)
-}
-
-// room makes room in the block for an entry of about so many bytes; false when the event is not recorded.
-func (r *Recorder) room(size int) bool {
-	const most = maxBody - 2*blockSize // an entry of that size is alone in its block, with what the messages of a frame add
-	if size > most {
-		r.cut(fmt.Sprintf("an event of %d bytes cannot be recorded (allowed: %d)", size, most))
-	} else if wait := int(r.waiting.Load()) + len(r.block); wait+size > r.cfg.Queue {
-		r.cut(fmt.Sprintf("the disk did not keep up: %d bytes wait", wait))
-	}
-	if !r.on {
+// Follows is Event for most events of a busy master, small enough to be inlined: it reports whether the event at this time goes on with the run
+// at hand. If not, call Event.
+func (r *Recorder) Follows(now time.Time) bool {
+	if r.run >= r.longest || now != r.now {
 		return false
 	}
-	if len(r.block)+size > blockSize {
-		r.hand()
-	}
-	if len(r.block) > 0 {
-		return true
-	}
-	if r.block == nil {
-		r.block = r.spare()
-	}
-	r.lastAt, r.sum, r.summed = r.now.UnixNano(), 0, blockFrame
-	r.block = append(r.block[:0], make([]byte, blockFrame)...)
-	r.block = binary.LittleEndian.AppendUint64(append(r.block, blockEvents), uint64(r.lastAt))
+	r.run++
 	return true
 }
 
-// addUp adds to the block's checksum what is new in it; soon, while the processor has it at hand.
-func (r *Recorder) addUp() {
-	r.sum = checksum(r.sum, r.block[r.summed:])
-	r.summed = len(r.block)
+// Event records an event that is about to be stepped, and returns it as the core knows it. The effects are those of the batch so far, to which
+// the step will append its own.
+func (r *Recorder) Event(now time.Time, ev mastercore.Event, effects []mastercore.Effect) mastercore.Event {
+	r.Effects(effects)
+	r.now = now
+	if r.enter(ev); r.on {
+		r.run, r.longest, r.from = 1, min(r.left, maxRun), len(effects)
+	} else {
+		r.missed++
+	}
+	return Plain(ev)
 }
 
-// spare returns memory for a block, used before if there is some.
-func (r *Recorder) spare() []byte {
-	select {
-	case b := <-r.free:
-		return b
-	default:
-		return aligned(blockSize + blockSpare + padding)
+// Effects is given all effects of a batch of steps, before they are performed. It need not be called for none.
+func (r *Recorder) Effects(effects []mastercore.Effect) {
+	if r.run > 0 {
+		r.endRun(r.digest.add(effects[r.from:]))
 	}
 }
 
-// blockSpare is what a block has room for beyond blockSize: what the messages of its last frame add.
-const blockSpare = 16 << 10
+// endRun completes the last entry.
+func (r *Recorder) endRun(digest uint32) {
+	r.entries = binary.LittleEndian.AppendUint32(append(r.entries, byte(r.run)), digest)
+	r.events += uint64(r.run)
+	r.left, r.run, r.longest = max(0, r.left-r.run), 0, 0
+}
 
-// cut ends the file at hand visibly. What was queued before is still written, if the disk comes back.
+// gathered is how many bytes of entries go to the spool without waiting for the end of their batch.
+const gathered = 32 << 10
+
+// enter begins the entry of an event, unless the recording is cut.
+func (r *Recorder) enter(ev mastercore.Event) {
+	if len(r.entries) >= gathered {
+		r.hand()
+	}
+	a, _ := ev.(*arrival)
+	switch {
+	case !r.on:
+	case r.left > 0:
+		r.stamp(entryNext)
+	case a != nil && a.file == r.files:
+		r.left = a.messages
+		r.stamp(entryFirst)
+		r.entries = binary.AppendUvarint(r.entries, a.number)
+	default: // also the messages of a frame that stands in the file before
+		var err error
+		if r.scratch, err = wire.AppendEvent(r.scratch[:0], Plain(ev)); err == nil && len(r.scratch) > maxEntry {
+			err = fmt.Errorf("it has %d bytes (allowed: %d)", len(r.scratch), maxEntry)
+		}
+		if err != nil {
+			if r.hand(); r.on {
+				r.cut(fmt.Sprintf("an event cannot be recorded: %v", err))
+			}
+			return
+		}
+		r.stamp(entryEvent)
+		r.entries = append(binary.AppendUvarint(r.entries, uint64(len(r.scratch))), r.scratch...)
+	}
+}
+
+// stamp begins an entry, with how long after the one before it is.
+func (r *Recorder) stamp(kind byte) {
+	before := r.stamped
+	r.stamped = r.now.UnixNano()
+	r.entries = binary.AppendVarint(append(r.entries, kind), r.stamped-before)
+}
+
+// hand gives the entries to the spool, and cuts the recording if that has no room or the disk has failed. It reports whether the file is full.
+func (r *Recorder) hand() bool {
+	size, err := r.spool.add(r.entries)
+	if err != nil {
+		r.cut(err.Error())
+	}
+	r.entries, r.events = r.entries[:0], 0
+	return r.on && size >= r.limit
+}
+
+// cut ends the file at hand visibly. What is in the spool is still written, if the disk comes back.
 func (r *Recorder) cut(why string) {
 	r.cfg.Logger.Warn("the recording is cut; the master goes on", "why", why)
-	r.hand()
-	r.on, r.why, r.since, r.missed = false, why, time.Now(), 0
-	r.push(piece{end: why})
+	r.on, r.left, r.why, r.since = false, 0, why, time.Now()
+	r.missed += r.events
+	r.spool.end(why)
 }
 
 // Settled is called after each batch of steps: the moment for a new file, when the one at hand is full or a while after the recording was
 // cut. What was recorded before it reaches the disk within a second, if the disk keeps up.
 func (r *Recorder) Settled() {
-	r.hold()
-	r.plain = 0
-	if r.on && r.size+int64(len(r.block)) >= r.limit || !r.on && r.idle() && time.Since(r.since) >= r.cfg.Retry {
+	r.Effects(nil)
+	if r.on && r.hand() && r.spool.mayBegin() || !r.on && r.spool.idle() && time.Since(r.since) >= r.cfg.Retry {
 		if err := r.begin(); err != nil {
 			r.cut(err.Error())
 		}
 	}
-	r.mu.Lock()
-	r.held = false
-	r.mu.Unlock()
-}
-
-// idle reports whether all that was queued is written.
-func (r *Recorder) idle() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.queue) == 0 && r.waiting.Load() == 0
 }
 
 // closeTimeout is how long Close waits for the disk.
@@ -394,12 +265,13 @@ const closeTimeout = 2 * time.Second
 // Close ends the recording with a reason and waits until it is written. A disk that hangs is waited for two seconds; then the goroutine that
 // writes is left behind, until the disk comes back.
 func (r *Recorder) Close(why string) {
-	r.hold()
+	if r.run > 0 { // the core has panicked
+		r.endRun(0)
+	}
 	if r.on {
 		r.hand()
-		r.push(piece{end: why})
 	}
-	r.on, r.plain = false, 0
+	r.spool.end(why)
 	close(r.stop)
 	timer := time.NewTimer(closeTimeout)
 	defer timer.Stop()

@@ -92,7 +92,7 @@ func TestAReplayDecidesAsTheCoreDid(t *testing.T) {
 // TestACheckpointOfManyBlocks has blocks used again, for checkpoints and events in turn.
 func TestACheckpointOfManyBlocks(t *testing.T) {
 	l, dir := newLoad(t, 1000), t.TempDir()
-	for l.n < 15_000 {
+	for l.n < 30_000 {
 		l.lives(false)
 	}
 	var err error
@@ -108,7 +108,7 @@ func TestACheckpointOfManyBlocks(t *testing.T) {
 	require.Len(t, files, 3)
 	play(t, files[0])
 	p, last := play(t, files[2])
-	require.Greater(t, last.Header.Checkpoint, int64(2*blockSize))
+	require.Greater(t, last.Header.Checkpoint, int64(blockSize))
 	require.Equal(t, l.core.Describe(), p.Core.Describe())
 }
 
@@ -294,18 +294,17 @@ func (f *slowFile) Write(b []byte) (int, error) {
 
 func (f *slowFile) Close() error { return nil }
 
-func (r *Recorder) active() bool {
-	r.hold()
-	defer func() {
-		r.mu.Lock()
-		r.held = false
-		r.mu.Unlock()
-	}()
-	return r.on
+// advance steps the core as the shell does, with the effects of a batch so far.
+func advance(r *Recorder, now time.Time, ev mastercore.Event, out []mastercore.Effect) []mastercore.Effect {
+	if !r.Follows(now) {
+		ev = r.Event(now, ev, out)
+	}
+	return r.core.Step(now, ev, out)
 }
 
+// step is a batch of one event.
 func step(r *Recorder, now time.Time, ev mastercore.Event) {
-	r.Step(now, ev, nil)
+	r.Effects(advance(r, now, ev, nil))
 	r.Settled()
 }
 
@@ -320,15 +319,15 @@ func TestADiskThatDoesNotKeepUpCutsTheRecordingAndNotTheMaster(t *testing.T) {
 		for range 1000 {
 			step(r, clock(), big)
 		}
-		require.False(t, r.active())
-		require.LessOrEqual(t, r.waiting.Load(), int64(200<<10))
+		require.False(t, r.on)
+		require.LessOrEqual(t, r.spool.waiting, 200<<10)
 		time.Sleep(time.Minute)
 		step(r, clock(), big) // the disk still hangs: it is not tried again
-		require.False(t, r.active())
+		require.False(t, r.on)
 		close(d.gate)
 		synctest.Wait()
 		step(r, clock(), big)
-		require.True(t, r.active())
+		require.True(t, r.on)
 		for range 5 {
 			step(r, clock(), mastercore.Tick{})
 		}
@@ -360,6 +359,26 @@ func TestADiskThatDoesNotKeepUpCutsTheRecordingAndNotTheMaster(t *testing.T) {
 	})
 }
 
+// Small files are full long before the queue is, and each would hold a checkpoint in memory.
+func TestCheckpointsDoNotPileUpBeforeADiskThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := Clock()
+		d := &slowDisk{gate: make(chan struct{})}
+		r, err := Start(Config{Dir: "x", events: 100, open: d.open}, clock(), newCore(t, clock()))
+		require.NoError(t, err)
+		for range 1000 {
+			step(r, clock(), mastercore.Tick{})
+		}
+		require.True(t, r.on)
+		close(d.gate)
+		synctest.Wait()
+		require.Len(t, d.out, maxHeaders)
+		step(r, clock(), mastercore.Tick{})
+		r.Close("over")
+		require.Len(t, d.out, maxHeaders+1)
+	})
+}
+
 func TestADiskThatFailsIsTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := Clock()
@@ -370,15 +389,15 @@ func TestADiskThatFailsIsTriedAgain(t *testing.T) {
 		require.NoError(t, err)
 		synctest.Wait()
 		step(r, clock(), mastercore.Tick{})
-		require.False(t, r.active())
+		require.False(t, r.on)
 		d.mu.Lock()
 		d.fail = nil
 		d.mu.Unlock()
 		step(r, clock(), mastercore.Tick{})
-		require.False(t, r.active(), "not at once")
+		require.False(t, r.on, "not at once")
 		time.Sleep(11 * time.Second)
 		step(r, clock(), mastercore.Tick{})
-		require.True(t, r.active())
+		require.True(t, r.on)
 		r.Close("over")
 		require.Len(t, d.out, 1)
 		second, err := NewReader(bytes.NewReader(d.out[0].Bytes()))
@@ -406,16 +425,16 @@ func TestAFullDiskCutsTheRecordingUntilThereIsRoom(t *testing.T) {
 		step(r, clock(), mastercore.Tick{})
 		time.Sleep(2 * flushEvery)
 		step(r, clock(), mastercore.Tick{})
-		require.False(t, r.active())
+		require.False(t, r.on)
 		time.Sleep(11 * time.Second)
 		step(r, clock(), mastercore.Tick{}) // begins again, too early
 		time.Sleep(2 * flushEvery)
 		step(r, clock(), mastercore.Tick{})
-		require.False(t, r.active())
+		require.False(t, r.on)
 		fills(false)
 		time.Sleep(11 * time.Second)
 		step(r, clock(), mastercore.Tick{})
-		require.True(t, r.active())
+		require.True(t, r.on)
 		step(r, clock(), mastercore.Tick{})
 		r.Close("over")
 		require.Len(t, d.out, 3)
@@ -506,7 +525,7 @@ func TestAFullDiskCostsNoRecordingThatIsThere(t *testing.T) {
 					synctest.Wait()
 					step(r, clock(), mastercore.Tick{})
 				}
-				for r.active() { // the last try may be under way
+				for r.on { // the last try may be under way
 					time.Sleep(time.Second)
 					synctest.Wait()
 					step(r, clock(), mastercore.Tick{})
@@ -516,7 +535,7 @@ func TestAFullDiskCostsNoRecordingThatIsThere(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, good, files)
 				full = false
-				for !r.active() {
+				for !r.on {
 					time.Sleep(time.Second)
 					step(r, clock(), mastercore.Tick{})
 				}
@@ -577,7 +596,7 @@ func TestTheEventThatBringsACoreDownIsOnRecord(t *testing.T) {
 	step(r, clock(), mastercore.Tick{})
 	bad := mastercore.Disconnected{Conn: 666}
 	r.core = nil
-	require.Panics(t, func() { r.Step(clock(), bad, nil) })
+	require.Panics(t, func() { advance(r, clock(), bad, nil) })
 	r.Close("the core failed")
 	files, err := Files(dir)
 	require.NoError(t, err)
@@ -623,11 +642,11 @@ func FuzzReader(f *testing.F) {
 	batch, err = wire.AppendMessage(batch, &message.Watch{})
 	require.NoError(f, err)
 	wire.CloseBatch(batch, at, 2)
-	entries := append([]byte{blockEvents, 1, 2, 3, 4, 5, 6, 7, 8, entryEvent, 0, byte(len(ev))}, append(ev, 0, 0, 0, 0)...)
+	entries := append([]byte{blockEvents, entryEvent, 0, byte(len(ev))}, append(ev, 1, 0, 0, 0, 0)...)
 	entries = append(append(entries, entryFrame, 7, 1, 'p', byte(len(batch))), batch...)
-	entries = append(entries, entryMessage, 2, 0, 0, 0, 0, entryMessage, 2, 1, 0, 0, 0)
+	entries = append(entries, entryFirst, 2, 0, 1, 0, 0, 0, 0, entryNext, 2, 1, 1, 0, 0, 0)
 	seed(nil, entries, []byte("Xwhy"))
-	seed(image[:100], entries[:12])
+	seed(image[:100], entries[:4])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := NewReader(bytes.NewReader(b))
 		if err != nil {

@@ -40,6 +40,7 @@ type Replay struct {
 
 	r      *Reader
 	digest digest
+	agreed int // the last event up to which the decisions are known to be the same
 	parted bool
 	out    []mastercore.Effect
 }
@@ -53,12 +54,17 @@ type Step struct {
 
 // A Difference says that the core has decided otherwise than when it was recorded. What follows means nothing.
 type Difference struct {
-	Step   Step
+	Step   Step // at which it is noticed
+	From   int  // the first event that may be the cause: Step.N, or one of the messages before it that share its digest
 	Digest uint32
 }
 
 func (d *Difference) Error() string {
-	return fmt.Sprintf("event %d, at %s: the decisions differ from those recorded (digest %08x, recorded %08x)", d.Step.N,
+	where := fmt.Sprint("event ", d.Step.N)
+	if d.From < d.Step.N {
+		where = fmt.Sprintf("events %d to %d", d.From, d.Step.N)
+	}
+	return fmt.Sprintf("%s, at %s: the decisions differ from those recorded (digest %08x, recorded %08x)", where,
 		d.Step.At.Format(time.RFC3339Nano), d.Digest, d.Step.Digest)
 }
 
@@ -130,8 +136,12 @@ func (p *Replay) step(step *Step) (err error) {
 	}()
 	p.out = p.Core.Step(step.At, step.Event, p.out[:0])
 	step.Effects = p.out
-	if sum := p.digest.add(p.out); sum != step.Digest && step.Digest != 0 {
-		return &Difference{*step, sum}
+	switch sum := p.digest.add(p.out); step.Digest {
+	case 0:
+	case sum:
+		p.agreed = step.N
+	default:
+		return &Difference{Step: *step, From: p.agreed + 1, Digest: sum}
 	}
 	return nil
 }

@@ -113,11 +113,13 @@ func (r *reign) advance(ev mastercore.Event) []mastercore.Effect {
 	}
 	now := r.m.time()
 	if r.witness != nil {
-		r.out = r.witness.Step(now, ev, r.out[:0])
-	} else {
-		r.out = r.core.Step(now, ev, r.out[:0])
+		r.witness.Event(now, ev, nil)
 	}
-	out := r.out
+	out := r.core.Step(now, ev, r.out[:0])
+	r.out = out
+	if r.witness != nil {
+		r.witness.Effects(out)
+	}
 	if p != nil && p.MasterEffects != nil {
 		out = p.MasterEffects(r.m.id, out)
 	}

@@ -120,9 +120,10 @@ func mixture(random *rand.Rand, _ *offer.Task) (time.Duration, offer.Exit) {
 	return runs, offer.Exit{}
 }
 
-// A Witness steps a core in the world's place, and is told when the effects are performed. A recorder is one.
+// A Witness is shown each event of a core before it is stepped, the effects after it, and when all is performed. A recorder is one.
 type Witness interface {
-	Step(now time.Time, ev mastercore.Event, out []mastercore.Effect) []mastercore.Effect
+	Event(now time.Time, ev mastercore.Event, before []mastercore.Effect) mastercore.Event
+	Effects(effects []mastercore.Effect)
 	Settled()
 }
 

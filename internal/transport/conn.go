@@ -356,8 +356,12 @@ func (c *Conn) Receive(dst []message.Envelope) ([]message.Envelope, error) {
 }
 
 // Encoded returns, with ConnConfig.KeepEncoded, the frame of which the last Receive has appended the messages, as wire.DecodeBatch reads it.
-// The bytes are the caller's, who may give them to ReleaseEncoded when it is done.
-func (c *Conn) Encoded() []byte { return c.encoded }
+// It does so once: the bytes are the caller's, who may give them to ReleaseEncoded when it is done.
+func (c *Conn) Encoded() []byte {
+	frame := c.encoded
+	c.encoded = nil // or a quiet connection would keep its last frame
+	return frame
+}
 
 // ReleaseEncoded gives the bytes of a frame back, for another one. Nothing may refer to them any more.
 func ReleaseEncoded(frame []byte) { putBuffer(frame) }
