@@ -28,8 +28,8 @@ func recordBenchmark() benchmark {
 			fs.IntVar(&o.tasks, "tasks", 20_000, "tasks in a round, with a recording and without")
 			fs.IntVar(&o.slaves, "slaves", 4, "slaves of a cluster")
 			fs.IntVar(&o.parallel, "parallel", 2500, "tasks that fit on a slave at once")
-			fs.IntVar(&o.clusters, "clusters", 8, "pairs of clusters, one after the other, since two processes of one program differ by themselves")
-			fs.IntVar(&o.rounds, "rounds", 40, "rounds for each pair of clusters; by default they fill one file, so that a checkpoint is among them")
+			fs.IntVar(&o.clusters, "clusters", 6, "pairs of clusters, one after the other, since two processes of one program differ by themselves")
+			fs.IntVar(&o.rounds, "rounds", 80, "rounds for each pair of clusters; by default they fill two files, so that checkpoints have their share")
 			fs.IntVar(&o.heap, "heap", 64, "MiB that every master holds besides; in a small heap a recorder's buffers make collections rarer, which hides its cost")
 			fs.BoolVar(&o.control, "control", false, "record on neither cluster, which shows what the figure is when nothing differs")
 			return o.run
@@ -101,7 +101,7 @@ func (o *recordOptions) pair(ctx context.Context, r *report, first int) (out rec
 		defer func() { err = errors.Join(err, clusters[n].stop()) }()
 	}
 	tasks := float64(o.tasks)
-	warmUp := max(1, o.rounds/4) // until the heaps have their size
+	warmUp := min(10, 1+o.rounds/4) // until the heaps have their size
 	for i := range warmUp + o.rounds {
 		var both sync.WaitGroup
 		var errs [2]error

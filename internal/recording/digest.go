@@ -8,11 +8,10 @@ import (
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/resource"
 )
 
 // digest folds effects into a running sum. Of the messages that make up most of the traffic it takes who is told what about which task, and not
-// what they pass on as it came (a task's command, a status's message): that is in the events. All else is folded in whole. The later fields are
+// what they pass on as it came (a task's command and resources, a status's message): that is in the events. All else is folded in whole. The later fields are
 // scratch, so that hashing needs no memory.
 type digest struct {
 	sum    image.Sum
@@ -108,7 +107,7 @@ func whole[T any](d *digest, sum image.Sum, scratch *T, v T) image.Sum {
 	return sum
 }
 
-// launch folds a plain scalar in by its amount, since its name is passed on as it came, and other resources in whole.
+// launch folds in which tasks go out together. The master changes nothing else of them, and what it books for them shows in its offers.
 func (d *digest) launch(sum image.Sum, m *message.Launch) image.Sum {
 	sum = sum.Text(string(m.Framework.ID)).Text(m.Role)
 	if m.Executor != nil {
@@ -116,15 +115,7 @@ func (d *digest) launch(sum image.Sum, m *message.Launch) image.Sum {
 	}
 	sum = sum.Word(uint64(len(m.Tasks)))
 	for i := range m.Tasks {
-		task := &m.Tasks[i]
-		sum = sum.Text(string(task.ID))
-		for k := range task.Resources {
-			r := &task.Resources[k]
-			sum = sum.Word(uint64(r.Scalar))
-			if r.Type != resource.ScalarType || len(r.Reservations) > 0 || r.Volume != nil || r.Shared || r.Revocable {
-				sum = image.Add(d.hasher, sum, r)
-			}
-		}
+		sum = sum.Word(uint64(image.Sum(0).Text(string(m.Tasks[i].ID))))
 	}
 	return sum
 }

@@ -16,7 +16,7 @@ import (
 const (
 	magic      = "MEROSREC"
 	version    = 3
-	blockSize  = 4 << 20 // what is written at once: much of what a write costs, it costs once, in the kernel and in Go's scheduler
+	blockSize  = 8 << 20 // what is written at once: much of what a write costs, it costs once, in the kernel and in Go's scheduler
 	readBuffer = 64 << 10
 	maxBody    = 16 << 20 // of one block
 	maxEntry   = 12 << 20

@@ -91,8 +91,8 @@ func TestAReplayDecidesAsTheCoreDid(t *testing.T) {
 
 // TestACheckpointOfManyBlocks has blocks used again, for checkpoints and events in turn.
 func TestACheckpointOfManyBlocks(t *testing.T) {
-	l, dir := newLoad(t, 1000), t.TempDir()
-	for l.n < 30_000 {
+	l, dir := newLoad(t, 2500), t.TempDir()
+	for l.n < 60_000 {
 		l.lives(false)
 	}
 	var err error
