@@ -46,7 +46,9 @@ func (s *slave) askedAt(seq uint64) time.Duration {
 func (r *runtime) renew(s *slave, e slavecore.Renew) {
 	c := r.containers[e.Container]
 	if c == nil { // it is being started
-		r.early[e.Container] = e.Seq
+		if until := r.early[e.Container]; s.boot() < until {
+			r.early[e.Container] = max(until, s.askedAt(e.Seq)+e.Lease)
+		}
 		return
 	}
 	if !c.running || s.boot() >= c.until && c.until > 0 {
@@ -57,12 +59,7 @@ func (r *runtime) renew(s *slave, e slavecore.Renew) {
 
 // mayFork reports whether a container may be started; not if its lease is over, or was given to an earlier life of the slave.
 func (s *slave) mayFork(e slavecore.Start) bool {
-	return e.Task == nil || e.Task.Lease == 0 || !e.Recovered && s.boot() < s.runtime.leased(s, e)
-}
-
-// leased is until when a task that is being started has its lease: it may have been renewed since that was asked for.
-func (r *runtime) leased(s *slave, e slavecore.Start) time.Duration {
-	return s.askedAt(max(e.Renewal, r.early[e.Container])) + e.Task.Lease
+	return e.Task == nil || e.Task.Lease == 0 || !e.Recovered && s.boot() < s.runtime.early[e.Container]
 }
 
 // keepLease ends a container at its deadline, whatever its slave does. Clocks change their rate, by up to a twentieth, so that it looks again

@@ -18,8 +18,8 @@ type runtime struct {
 	conns      map[uint64]*container // executors, by connection; looked up
 	lastConn   uint64
 	lastPID    int
-	running    []*record         // tasks with a live process
-	early      map[string]uint64 // the latest renewals of leases of containers that are being started; looked up
+	running    []*record                // tasks with a live process
+	early      map[string]time.Duration // the deadlines, by boot, of the leases of containers that are being started; looked up
 }
 
 type container struct {
@@ -40,7 +40,7 @@ type container struct {
 }
 
 func newRuntime() runtime {
-	return runtime{containers: map[string]*container{}, volumes: map[string]bool{}, early: map[string]uint64{}}
+	return runtime{containers: map[string]*container{}, volumes: map[string]bool{}, early: map[string]time.Duration{}}
 }
 
 // start starts a container, or takes over what an earlier life had started.
@@ -52,6 +52,9 @@ func (r *runtime) start(s *slave, life int, e slavecore.Start) {
 		}
 		r.adopt(s, life, e.Container)
 		return
+	}
+	if e.Task != nil && e.Task.Lease > 0 {
+		r.early[e.Container] = s.askedAt(e.Renewal) + e.Task.Lease
 	}
 	launch := func() {
 		if s.life != life || r.containers[e.Container] != nil || !s.mayFork(e) { // only a living process forks
@@ -114,7 +117,7 @@ func (r *runtime) fork(s *slave, e slavecore.Start) {
 	}
 	c.vitals.health = e.Task.Health
 	if e.Task.Lease > 0 {
-		c.until = r.leased(s, e)
+		c.until = r.early[e.Container]
 		delete(r.early, e.Container)
 		r.keepLease(s, c)
 	}

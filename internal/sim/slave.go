@@ -195,9 +195,12 @@ func (s *slave) step(ev slavecore.Event) {
 		if done, is := ev.(slavecore.Checkpointed); is {
 			s.disk.heard = max(s.disk.heard, done.Token)
 		}
+		due := s.core.Deadline()
 		out := s.advance(ev)
-		w.history.obeyed(s, ev, reign, out)
-		w.history.foreignSlave(s, ev, out)
+		if due.IsZero() || due.After(s.time()) { // else what a timer has brought about is among the effects
+			w.history.obeyed(s, ev, reign, out)
+			w.history.foreignSlave(s, ev, out)
+		}
 		w.history.diagnoses(s, out)
 		for _, e := range out {
 			if w.diesHere(w.swarm.point) {

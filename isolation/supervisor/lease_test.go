@@ -131,6 +131,23 @@ func TestALeaseRunsOutWhileItsTaskIsPrepared(t *testing.T) {
 	require.Empty(t, b.output("a", "stdout"))
 }
 
+// After its machine was suspended a slave takes a lease for good that is not, and passes on a renewal that was meant for other tasks.
+func TestALeaseThatRanOutBeforeTheStartIsNotRenewed(t *testing.T) {
+	b := newBench(t)
+	s := b.spec("a", "echo ran")
+	s.Lease, s.LeaseUntil = time.Second, process.Clock()+time.Second
+	renewed := make(chan struct{})
+	b.openWith(&slowIsolator{prepare: func() { <-renewed }})
+	b.r.Start(s, false)
+	eventually(t, "the deadline is over", func() bool { return process.Clock() > s.LeaseUntil })
+	b.r.Renew("a", process.Clock()+time.Hour)
+	close(renewed)
+	ev := b.next()
+	require.Equal(t, isolation.StartFailed, ev.Kind, "%+v", ev)
+	require.Equal(t, offer.ReasonLeaseExpired, ev.Reason)
+	require.Empty(t, b.output("a", "stdout"))
+}
+
 func TestALeaseRunsOutAtTheGate(t *testing.T) {
 	b := newBench(t)
 	over := make(chan struct{})
