@@ -22,8 +22,8 @@
 // A message costs a copy and a checksum of the bytes in which it came, both while the processor has them at hand, and the digest of what it brings
 // about. A write costs little, because it comes from huge pages and passes the page cache by, where the machine can do that. All of it is to be
 // less than 3 % of the leader's processor time, which e2e/record of internal/bench measures. Memory: blocks of 8 MiB, of which four are kept (on Linux
-// outside the heap, and only as far as they were used), and Config.Queue bounds those that wait; besides, at the beginning of a file, one checkpoint. That beginning is when the
-// goroutine that steps the core is held up, for as long as it takes to copy the state.
+// outside the heap, and only as far as they were used), and Config.Queue bounds those that wait; besides, up to three checkpoints. The
+// beginning of a file is when the goroutine that steps the core is held up, for as long as it takes to copy the state.
 //
 // Checksums find damage, not malice: reading a file is bounded whatever it holds, but its checkpoint is believed to be a core's, as far as the
 // core's own invariants do not object. Play recordings of your own masters.

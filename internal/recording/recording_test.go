@@ -616,6 +616,45 @@ func TestTheEventThatBringsACoreDownIsOnRecord(t *testing.T) {
 	require.False(t, cut)
 }
 
+// everyEntry is the body of a block with entries of all kinds, which are three events.
+func everyEntry(f *testing.F) []byte {
+	ev, err := wire.AppendEvent(nil, mastercore.Tick{})
+	require.NoError(f, err)
+	batch, at := wire.OpenBatch(nil, "c", 1)
+	batch, err = wire.AppendMessage(batch, &message.Heartbeat{})
+	require.NoError(f, err)
+	batch, err = wire.AppendMessage(batch, &message.Watch{})
+	require.NoError(f, err)
+	wire.CloseBatch(batch, at, 2)
+	entries := append([]byte{blockEvents, entryEvent, 0, byte(len(ev))}, append(ev, 1, 0, 0, 0, 0)...)
+	entries = append(append(entries, entryFrame, 7, 1, 'p', byte(len(batch))), batch...)
+	return append(entries, entryFirst, 2, 0, 1, 0, 0, 0, 0, entryNext, 2, 1, 1, 0, 0, 0)
+}
+
+// FuzzEntries puts anything behind a checksum that is right, where FuzzReader seldom gets.
+func FuzzEntries(f *testing.F) {
+	head, err := beginning(&Header{})
+	require.NoError(f, err)
+	read := func(t testing.TB, entries []byte) (n int, cut bool) {
+		file := appendBlock(slices.Clone(head), append([]byte{blockEvents}, entries...))
+		r, err := NewReader(bytes.NewReader(appendBlock(file, []byte("Xover"))))
+		require.NoError(t, err)
+		for _, err = r.Next(); err == nil; _, err = r.Next() {
+			n++
+			require.LessOrEqual(t, n, len(entries))
+		}
+		require.Equal(t, io.EOF, err)
+		_, cut = r.Ending()
+		return n, cut
+	}
+	sound := everyEntry(f)[1:]
+	n, cut := read(f, sound)
+	require.Equal(f, 3, n)
+	require.False(f, cut)
+	f.Add(sound)
+	f.Fuzz(func(t *testing.T, entries []byte) { read(t, entries) })
+}
+
 // FuzzReader reads what may be anything: no panic, no more memory than the input allows for, and an end.
 func FuzzReader(f *testing.F) {
 	core := newCore(f, time.Unix(1000, 0).UTC())
@@ -634,17 +673,7 @@ func FuzzReader(f *testing.F) {
 		}
 		f.Add(b)
 	}
-	ev, err := wire.AppendEvent(nil, mastercore.Tick{})
-	require.NoError(f, err)
-	batch, at := wire.OpenBatch(nil, "c", 1)
-	batch, err = wire.AppendMessage(batch, &message.Heartbeat{})
-	require.NoError(f, err)
-	batch, err = wire.AppendMessage(batch, &message.Watch{})
-	require.NoError(f, err)
-	wire.CloseBatch(batch, at, 2)
-	entries := append([]byte{blockEvents, entryEvent, 0, byte(len(ev))}, append(ev, 1, 0, 0, 0, 0)...)
-	entries = append(append(entries, entryFrame, 7, 1, 'p', byte(len(batch))), batch...)
-	entries = append(entries, entryFirst, 2, 0, 1, 0, 0, 0, 0, entryNext, 2, 1, 1, 0, 0, 0)
+	entries := everyEntry(f)
 	seed(nil, entries, []byte("Xwhy"))
 	seed(image[:100], entries[:4])
 	f.Fuzz(func(t *testing.T, b []byte) {
