@@ -325,7 +325,7 @@ func (m *model) changeFramework(known offer.Framework, role *string, x *answer, 
 	return true
 }
 
-// unreserve converts what a finding says, if nobody holds it and it is all that is reserved.
+// unreserve converts what a finding says, if nobody holds it. It reports whether that is said to be enough: all of an entry may not be.
 func (m *model) unreserve(s *slave, f *Finding) bool {
 	from := slices.Clone(f.Resources)
 	from[0].Scalar = f.Change.Amount
@@ -335,5 +335,5 @@ func (m *model) unreserve(s *slave, f *Finding) bool {
 		return false
 	}
 	require.NoError(m.t, m.a.Apply(m.now, Converted{Slave: s.id, From: from, To: to}))
-	return f.Want-f.Have == f.Change.Amount
+	return f.Change.Amount < f.Resources[0].Scalar || !s.over && f.Change.Amount == f.Want-f.Have
 }

@@ -227,7 +227,7 @@ func (x *explainer) hidden(u *subject, s *slave, from *stock, missing []amount, 
 			f.Cause, f.Of = Reserved, ownerOf(e)
 			f.Change = Change{Kind: Subscribe, Role: f.Of}
 			if u.mayHaveUnreserved(e) {
-				f.Change = Change{Kind: Unreserve, Role: f.Of, Slave: s.id, Name: e.Name, Amount: min(e.Scalar, f.Want-f.Have)}
+				f.Change = Change{Kind: Unreserve, Role: f.Of, Slave: s.id, Name: e.Name, Amount: min(e.Scalar, f.Want-f.Have+x.overdrawn(s, e))}
 			}
 		} else if need != 0 {
 			f.Cause, f.Capability = Hidden, need
@@ -238,6 +238,28 @@ func (x *explainer) hidden(u *subject, s *slave, from *stock, missing []amount, 
 		x.add(u, s, f, nil, int64(f.Want-f.Have))
 	}
 	return x.found > found
+}
+
+// overdrawn returns how much more is held than a slave has, of what an entry becomes when its last reservation is undone. That much of
+// what is unreserved does not become free.
+func (x *explainer) overdrawn(s *slave, e *resource.Resource) resource.Scalar {
+	if !s.over {
+		return 0
+	}
+	rest := *e
+	rest.Reservations = e.Reservations[:len(e.Reservations)-1]
+	amount := func(l lot) resource.Scalar {
+		r := x.a.value(l)
+		if i := slices.IndexFunc(r, rest.SameKind); i >= 0 {
+			return r[i].Scalar
+		}
+		return 0
+	}
+	n := -amount(s.total)
+	for _, h := range x.a.words.words(s.held) {
+		n += amount(holding(h).lot())
+	}
+	return max(0, n)
 }
 
 // mayHaveUnreserved reports whether it is enough for a client that an operator undoes the last reservation of an entry.
