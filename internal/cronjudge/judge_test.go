@@ -8,11 +8,13 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/scenario"
 )
 
 // TestPlantedHistories judges those of testdata. "judge" adds its lines to what "before" has said; notice is in seconds, as in Limits.
 func TestPlantedHistories(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	scenario.Each(t, func(t *testing.T, path string) {
 		before := ""
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.Cmd == "before" {

@@ -6,13 +6,15 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/scenario"
 )
 
 // TestScenarios plays the files in testdata, each named by the rule that it shows. A line of a "do" block is one event or one command (see
 // world.line); below it stands what the master did, with effects in order. Each file is played in two worlds at once, which must do the same;
 // Check holds after every Step.
 func TestScenarios(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	scenario.Each(t, func(t *testing.T, path string) {
 		cfg := Config{}
 		first, second := newWorld(t, cfg), newWorld(t, cfg)
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {

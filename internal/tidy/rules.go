@@ -90,6 +90,7 @@ var rooms = []room{
 	{path: "internal/netspace"},
 	{path: "internal/guest"},
 	{path: "internal/loopback"},
+	{path: "internal/scenario"},
 	{path: "internal/mailbox"},
 	{path: "internal/bench/...", ours: []string{"..."}},
 	{path: "internal/lab/...", ours: []string{"offer", "offer/resource", "framework", "framework/chronos", "framework/store", "internal/cronjudge",

@@ -10,13 +10,14 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/scenario"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 // TestScenarios plays the files in testdata. Each line of a "do" block is an event or a command; see line_test.go. After every line the
 // allocator's books are checked. A refused event prints why, and must change nothing.
 func TestScenarios(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	scenario.Each(t, func(t *testing.T, path string) {
 		w := newWorld(Config{Seed: 1})
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/scenario"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -41,7 +42,7 @@ type player struct {
 }
 
 func TestScenarios(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	scenario.Each(t, func(t *testing.T, path string) {
 		p := &player{t: t, cfg: Config{History: 5, EachRow: true}, now: epoch, places: true, store: map[string]any{}, specs: map[string]*Job{}, tasks: map[string]struct{}{}, framework: "f1"}
 		p.core = New(p.cfg)
 		p.step(Loaded{Framework: p.framework})

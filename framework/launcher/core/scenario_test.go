@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/scenario"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -25,7 +26,7 @@ type world struct {
 }
 
 func TestScenarios(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	scenario.Each(t, func(t *testing.T, path string) {
 		start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 		w := &world{t: t, now: start, start: start}
 		datadriven.RunTest(t, path, w.run)

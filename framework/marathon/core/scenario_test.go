@@ -15,6 +15,7 @@ import (
 
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/scenario"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -48,7 +49,7 @@ type world struct {
 }
 
 func TestScenarios(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	scenario.Each(t, func(t *testing.T, path string) {
 		w := newWorld(t, Config{Seed: 1, Roles: []string{"*", "db"}})
 		w.begin()
 		datadriven.RunTest(t, path, w.run)
