@@ -129,7 +129,8 @@ type Kind uint8
 const (
 	// Launching comes before a task is launched, each attempt. Placed says where.
 	Launching Kind = iota + 1
-	// Changed brings a Status that is not the end of the attempt.
+	// Changed brings a Status that is not the end of the attempt. In a group it also says that one member has ended, or was unreachable for too
+	// long, while others have not: Retrying or Ended follows for all when the last one has.
 	Changed
 	// Retrying says that the attempt has ended, as Status says, and that another one follows, not before Again.
 	Retrying

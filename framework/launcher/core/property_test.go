@@ -255,7 +255,7 @@ func (m *model) told(o Outcome, launched map[string]int) {
 		t.at, t.live = o.Placed, true
 		m.live[o.Placed.Task] = t
 	case Changed:
-		if o.Status.State.Terminal() {
+		if givenUp := !o.Status.UnreachableTime.IsZero(); givenUp || o.Status.State.Terminal() { // the model's statuses have no such time
 			t.live = false
 			delete(m.live, o.Placed.Task)
 		}
