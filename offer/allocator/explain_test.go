@@ -204,6 +204,9 @@ func (m *model) remedy() {
 	require.NoError(m.t, m.a.Check())
 	for _, g := range after.Findings {
 		same := g.Cause == f.Cause && g.Of == f.Of && g.Name == f.Name && g.Capability == f.Capability && g.Change.Kind == f.Change.Kind
+		if f.Cause == Reserved && f.Change.Kind == Unreserve && g.Have >= f.Want {
+			continue // it sees what was promised, and a set of needs that wants more has become the nearest
+		}
 		if f.Cause == OthersTurn {
 			same = same && g.Rival.Framework == f.Rival.Framework && g.Rival.Role == f.Rival.Role && g.Rival.Later == f.Rival.Later
 		}

@@ -213,6 +213,10 @@ func (x *explainer) holds(u *subject, s *slave, v *look, sets []minSet, total *s
 // hidden adds for whom or for what capability those entries are of which something is missing. It reports whether there are any.
 func (x *explainer) hidden(u *subject, s *slave, from *stock, missing []amount, have vec) bool {
 	found := x.found
+	var needed minSet // it will be asked for next, if what is missing is of the minimum
+	if from.enough(u.needs) && !allocatable(u.needs, have) {
+		needed = u.needs[nearest(u.needs, have, from.qty)]
+	}
 	for i := range from.res {
 		e := &from.res[i]
 		at := slices.IndexFunc(missing, func(m amount) bool { return e.Type == resource.ScalarType && m.kind == x.kind(e.Name) })
@@ -222,6 +226,9 @@ func (x *explainer) hidden(u *subject, s *slave, from *stock, missing []amount, 
 		f := Finding{Name: e.Name, Resources: resource.Resources{*e}, Want: 1}
 		if at >= 0 {
 			f.Want, f.Have = resource.Scalar(missing[at].min), resource.Scalar(have.at(missing[at].kind))
+			if n := slices.IndexFunc(needed, func(m amount) bool { return m.kind == missing[at].kind }); n >= 0 {
+				f.Want = max(f.Want, resource.Scalar(needed[n].min))
+			}
 		}
 		if need := u.hides(e); !u.mayHave(e) {
 			f.Cause, f.Of = Reserved, ownerOf(e)
