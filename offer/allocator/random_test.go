@@ -303,6 +303,11 @@ func (m *model) convert() {
 		if !ok || !held || m.a.slaveIndex[al.Slave].over {
 			return // the total was reduced, or ports are held twice
 		}
+		if e.Type == resource.RangesType && !slices.ContainsFunc(m.a.Held(al.Framework), func(h Allotment) bool {
+			return h.Role == al.Role && h.Slave == al.Slave && h.Resources.Contains(from)
+		}) {
+			return // one client has used them twice, and they came back with the first
+		}
 		s.Resources = total.Add(to)
 		m.slaves[al.Slave] = &s
 		m.out[i].Resources = rest.Add(to)
