@@ -33,21 +33,31 @@ func (w *world) explain(l *line) string {
 // TestExplainAgreesWithTheNextRun asks about every framework, role and slave of random worlds and compares the answers with what the next run
 // does. The twin of the model is never asked, and must do the same. At last, what is said to end a cause is done, and must end it.
 func TestExplainAgreesWithTheNextRun(t *testing.T) {
+	for _, once := range []struct {
+		seed   uint64
+		events int
+	}{{0x4dc3a82ad1, 80}, {0x1a615, 70}, {0x38e, 72}} { // that have failed
+		newModel(t, rand.New(rand.NewPCG(once.seed, 1)).IntN).interview(once.events)
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		draw := rapid.IntRange(0, 1<<20)
 		pick := func(n int) int { return draw.Draw(t, "n") % n }
 		if seed := rapid.Uint64().Draw(t, "seed"); seed%4 > 0 { // worlds that are more crowded, and do not shrink
 			pick = rand.New(rand.NewPCG(seed, 1)).IntN
 		}
-		m := newModel(t, pick)
-		for range rapid.IntRange(1, 80).Draw(t, "events") {
-			m.step()
-			if m.pick(3) == 0 {
-				m.predict()
-			}
-		}
-		m.remedy()
+		newModel(t, pick).interview(rapid.IntRange(1, 80).Draw(t, "events"))
 	})
+}
+
+// interview makes events, asks after some of them, and at last follows one piece of advice.
+func (m *model) interview(events int) {
+	for range events {
+		m.step()
+		if m.pick(3) == 0 {
+			m.predict()
+		}
+	}
+	m.remedy()
 }
 
 // answer is an Explanation of one pair.
@@ -154,19 +164,19 @@ func (m *model) excused(x *answer, got []Allotment) bool {
 	before := slices.IndexFunc(got, func(al Allotment) bool {
 		return al.Framework == x.framework && al.Role == x.role && al.Slave == x.slave
 	})
+	met := slices.ContainsFunc(got[:before], func(al Allotment) bool { return len(al.Resources.Reserved()) > 0 })
+	less := slices.ContainsFunc(got[:before], func(al Allotment) bool { return al.Slave == x.slave })
 	for _, f := range x.Findings {
+		gone := false
 		switch f.Cause {
 		case KeptBack:
-			if !slices.ContainsFunc(got[:before], func(al Allotment) bool {
-				return len(al.Resources.Reserved()) > 0 || m.a.inParts() && al.Slave == x.slave
-			}) {
-				return false
-			}
-		case OverLimit, Filtered, BelowMinimum:
-			if !slices.ContainsFunc(got[:before], func(al Allotment) bool { return al.Slave == x.slave }) {
-				return false
-			}
-		default:
+			gone = met || less && m.a.inParts()
+		case Filtered: // with more headroom the offer is larger than what was refused
+			gone = less || met && m.a.promises > 0
+		case OverLimit, BelowMinimum:
+			gone = less
+		}
+		if !gone {
 			return false
 		}
 	}
