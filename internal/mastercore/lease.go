@@ -218,6 +218,24 @@ func (c *Core) answerAway(s *slave) {
 	c.proposeConfirmation()
 }
 
+// overrules reports whether what a slave says of a task is for this master only, because its lease was over. An end that this master had from
+// the slave before is not: the framework may have been away when it was told, and would take the task for gone once it is forgotten.
+func (t *task) overrules(st *offer.Status) bool {
+	return t.has(taskLapsed) && (t.state == offer.Gone || st.State != t.state)
+}
+
+// lapsedOn reports whether a task among the ended ones of a framework was ended on a slave by its lease.
+func (c *Core) lapsedOn(n uint32, f *framework, id offer.TaskID) bool {
+	for slot := f.ended.head; slot != 0; {
+		t := c.tasks.records.get(slot)
+		if t.has(taskLapsed) && t.slave == n && t.id() == id {
+			return true
+		}
+		slot = t.ownerNext
+	}
+	return false
+}
+
 // lapsedStatus takes over itself what a slave says of a task that its framework was told is gone.
 func (c *Core) lapsedStatus(slot uint32, s *slave, m *message.StatusUpdate) {
 	if !m.Status.UUID.IsZero() {

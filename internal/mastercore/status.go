@@ -50,9 +50,13 @@ func (c *Core) statusUpdate(n uint32, s *slave, m *message.StatusUpdate) {
 		c.note(Note{Event: "status ignored", Slave: s.info.ID, Framework: m.Framework, Task: st.TaskID, Reason: offer.ReasonSlaveConflict})
 		return
 	}
-	if slot != 0 && c.tasks.records.get(slot).has(taskLapsed) {
+	if slot != 0 && c.tasks.records.get(slot).overrules(st) {
 		c.lapsedStatus(slot, s, m)
 		c.checkDrained(n, s)
+		return
+	}
+	if slot == 0 && !st.UUID.IsZero() && c.lapsedOn(n, f, st.TaskID) { // the acknowledgement has not reached it
+		c.send(s.conn, &message.StatusAck{Framework: m.Framework, Task: st.TaskID, UUID: st.UUID})
 		return
 	}
 	if slot == 0 {

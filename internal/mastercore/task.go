@@ -43,7 +43,7 @@ const (
 	taskHealthy                         // the latest status has a health, and it is good
 	taskUnhealthy                       // the latest status has a health, and it is bad
 	taskExit                            // exitCode and exitSignal are known
-	taskLapsed                          // its framework was told that it is gone; what its slave says of it is for this master only
+	taskLapsed                          // this master has ended it, for its lease; see overrules for what its slave still says of it
 )
 
 // epoch is the beginning of 1970.
