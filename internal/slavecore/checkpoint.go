@@ -132,6 +132,9 @@ func (c *Core) flush() {
 	c.emit(Checkpoint{Token: w.token, Records: records})
 }
 
+// underWay reports whether anything is not on disk yet.
+func (w *writes) underWay() bool { return len(w.records) > 0 || len(w.waiting) > 0 }
+
 // knows reports whether a checkpoint is under way.
 func (w *writes) knows(token uint64) bool {
 	return len(w.waiting) > 0 && w.waiting[0].token <= token && token <= w.token

@@ -71,9 +71,9 @@ func (c *Core) beginStop(leave bool, refusal *offer.Refusal) {
 	}
 }
 
-// stopIfDone ends every Step.
+// stopIfDone ends every Step. Who leaves waits for the disk as well: only then may it say how its tasks have ended.
 func (c *Core) stopIfDone() {
-	if c.stop != nil && len(c.containers) == 0 && c.live == 0 && !c.stopped {
+	if c.stop != nil && len(c.containers) == 0 && c.live == 0 && !c.stopped && !(c.stop.leave && c.writes.underWay()) {
 		c.endStop()
 	}
 }
@@ -88,9 +88,22 @@ func (c *Core) stopLate() {
 func (c *Core) endStop() {
 	c.flush()
 	if c.stop.leave && c.registration.registered {
+		c.sayLatest()
 		c.send(&message.SlaveUnregister{})
 	}
 	c.halt(c.stop.refusal)
+}
+
+// sayLatest repeats each update behind which others wait, for the latest state that goes with it. The master would say otherwise that the
+// task is gone with its slave, and a next run on this disk that it has ended in another way (T2).
+func (c *Core) sayLatest() {
+	for f := range c.frameworks.all {
+		for t := range f.tasks.all {
+			if len(t.stream.entries) > 1 && t.stream.head().durable && !t.gone {
+				c.sendHead(t)
+			}
+		}
+	}
 }
 
 // shutdownFramework ends everything of a framework that is no more. Its updates have no reader.
