@@ -172,12 +172,14 @@ func TestOtherDecisionsAreNoticed(t *testing.T) {
 
 func TestAReplayStopsAtAnyInstant(t *testing.T) {
 	files, _ := record(t, 61, Config{})
-	r, err := Open(files[0])
+	path := slices.MaxFunc(files, func(a, b string) int { return cmp.Compare(size(t, a), size(t, b)) })
+	whole, _ := play(t, path)
+	r, err := Open(path)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, r.Close()) }()
 	p, err := NewReplay(r)
 	require.NoError(t, err)
-	at := r.Header.At.Add(3 * time.Second)
+	at := r.Header.At.Add(whole.At.Sub(r.Header.At) / 2)
 	require.NoError(t, p.To(at))
 	require.False(t, p.At.After(at))
 	before := p.N
