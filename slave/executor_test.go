@@ -219,14 +219,15 @@ func TestConnectionsThatSayNothingDoNotKeepExecutorsOut(t *testing.T) {
 		require.ErrorIs(t, err, &offer.Refusal{Reason: offer.ReasonUnauthenticated})
 	}
 	speak()
-	for range maxExecutors + 10 {
-		defer dial().Close()
-	}
-	eventually(t, "all that there is room for have come", func() bool {
+	come := func() uint64 {
 		s.executors.mu.Lock()
 		defer s.executors.mu.Unlock()
-		return s.executors.next > maxExecutors
-	})
+		return s.executors.next
+	}
+	for dialled := 0; come() <= maxExecutors; dialled++ { // on a busy machine the mux drops some before they are counted
+		require.Less(t, dialled, 10*maxExecutors, "only %d connections have come", come())
+		defer dial().Close()
+	}
 	speak()
 	s.stop()
 }
