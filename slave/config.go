@@ -133,7 +133,8 @@ type Config struct {
 	// It is not used with a Runner. Defaults to 1.
 	OutputFiles int
 
-	// Leave makes the end of Run's context a farewell: tasks are killed and the slave unregisters. Defaults to false: tasks go on and
+	// Leave makes the end of Run's context a farewell: tasks are killed, the master is told how they have ended, and the slave unregisters.
+	// Defaults to false: tasks go on and
 	// the next run on the same WorkDir finds them.
 	Leave bool
 
@@ -146,7 +147,7 @@ type Config struct {
 	// PingTimeout is how long the master may be silent before the slave drops the connection though nobody else is known to lead; when another leads,
 	// the slave goes there at once. Defaults to 75 s.
 	PingTimeout time.Duration
-	// StopTimeout is how long a slave that leaves waits for its tasks to end. Defaults to 1 min.
+	// StopTimeout is how long a slave that leaves waits for its tasks to end, and for their ends to be on disk. Defaults to 1 min.
 	StopTimeout time.Duration
 	// MaxTasks bounds the tasks that the slave holds at once; a master takes back at most twice the default. Defaults to 25,000.
 	MaxTasks int

@@ -224,16 +224,16 @@ func (t *task) overrules(st *offer.Status) bool {
 	return t.has(taskLapsed) && (t.state == offer.Gone || st.State != t.state)
 }
 
-// lapsedOn reports whether a task among the ended ones of a framework was ended on a slave by its lease.
-func (c *Core) lapsedOn(n uint32, f *framework, id offer.TaskID) bool {
+// lapsedOn lists those among the ended tasks of a framework that were ended on a slave by their lease.
+func (c *Core) lapsedOn(n uint32, f *framework) (ids []offer.TaskID) {
 	for slot := f.ended.head; slot != 0; {
 		t := c.tasks.records.get(slot)
-		if t.has(taskLapsed) && t.slave == n && t.id() == id {
-			return true
+		if t.has(taskLapsed) && t.slave == n {
+			ids = append(ids, t.id())
 		}
 		slot = t.ownerNext
 	}
-	return false
+	return ids
 }
 
 // lapsedStatus takes over itself what a slave says of a task that its framework was told is gone.

@@ -336,12 +336,8 @@ func (b *homecoming) hadLapsed(c *Core, fn uint32, t *message.SlaveTask) bool {
 	}
 	if b.lapsed[fn] == nil {
 		found := map[offer.TaskID]bool{}
-		for slot := c.frameworks.get(fn).ended.head; slot != 0; {
-			ended := c.tasks.records.get(slot)
-			if ended.has(taskLapsed) && ended.slave == b.n {
-				found[ended.id()] = true
-			}
-			slot = ended.ownerNext
+		for _, id := range c.lapsedOn(b.n, c.frameworks.get(fn)) {
+			found[id] = true
 		}
 		if b.lapsed == nil {
 			b.lapsed = map[uint32]map[offer.TaskID]bool{}

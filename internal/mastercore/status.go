@@ -1,6 +1,7 @@
 package mastercore
 
 import (
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/internal/message"
@@ -55,7 +56,7 @@ func (c *Core) statusUpdate(n uint32, s *slave, m *message.StatusUpdate) {
 		c.checkDrained(n, s)
 		return
 	}
-	if slot == 0 && !st.UUID.IsZero() && c.lapsedOn(n, f, st.TaskID) { // the acknowledgement has not reached it
+	if slot == 0 && !st.UUID.IsZero() && slices.Contains(c.lapsedOn(n, f), st.TaskID) { // the acknowledgement has not reached it
 		c.send(s.conn, &message.StatusAck{Framework: m.Framework, Task: st.TaskID, UUID: st.UUID})
 		return
 	}

@@ -39,7 +39,7 @@ type Config struct {
 	ExecutorRecoveryTimeout time.Duration
 	// ExecutorShutdownGrace is what executors without a grace of their own get. Defaults to 5 s.
 	ExecutorShutdownGrace time.Duration
-	// StopTimeout is how long a slave that leaves, or was told to, waits for its tasks to end. Defaults to 1 min.
+	// StopTimeout is how long a slave that leaves, or was told to, waits for its tasks to end; one that leaves, for the disk too. Defaults to 1 min.
 	StopTimeout time.Duration
 
 	// MaxTasks bounds the tasks that the slave holds at once; a master takes back at most twice the default. Defaults to 25,000.
