@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/meros-project/meros/internal/guest"
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/testutil/vm"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -29,7 +29,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	guest.Main()
+	vm.Main()
 	Supervise(Funcs{"greet": func(_ context.Context, task FuncTask) error {
 		fmt.Printf("hello %s\n", task.Data)
 		return nil

@@ -20,7 +20,7 @@ import (
 // fetchingSlave starts a master and a slave with these flags more.
 func fetchingSlave(t *testing.T, more ...string) *cluster {
 	c := startCluster(t, 1, 0)
-	c.slaves = append(c.slaves, startNode(t, c.dir, "slave-1", append([]string{"slave", "--listen", ports(t, 1)[0], "--master", c.seeds,
+	c.slaves = append(c.slaves, startNode(t, c.dir, "slave-1", append([]string{"slave", "--listen", reservePorts(t, 1)[0], "--master", c.seeds,
 		"--work-dir", filepath.Join(c.dir, "slave-1"), "--hostname", "slave-1", "--resources", "cpus:2;mem:512"}, more...)...))
 	return c
 }

@@ -23,7 +23,7 @@ func TestAMastersFolderIsOfOneProcessOneClusterAndNotOfThePast(t *testing.T) {
 	master := c.masters[c.seeds]
 	dir := filepath.Join(c.dir, "master-1")
 
-	second := background(t, "master", "--listen", ports(t, 1)[0], "--work-dir", dir)
+	second := background(t, "master", "--listen", reservePorts(t, 1)[0], "--work-dir", dir)
 	require.Equal(t, 1, second.wait())
 	message := lastLine(second.stderr.String())
 	require.Contains(t, message, dir)
@@ -31,7 +31,7 @@ func TestAMastersFolderIsOfOneProcessOneClusterAndNotOfThePast(t *testing.T) {
 	require.Contains(t, message, "this is process "+strconv.Itoa(second.cmd.Process.Pid))
 	master.kill()
 
-	_, errs, code := meros(t, "master", "--listen", ports(t, 1)[0], "--work-dir", dir, "--cluster", "other")
+	_, errs, code := meros(t, "master", "--listen", reservePorts(t, 1)[0], "--work-dir", dir, "--cluster", "other")
 	require.Equal(t, 1, code)
 	require.Contains(t, lastLine(errs), `"meros"`)
 	require.Contains(t, lastLine(errs), `"other"`)
@@ -67,7 +67,7 @@ func TestASlavesFolderIsOfOneProcessAndOneCluster(t *testing.T) {
 		return false
 	}
 	eventually(t, "the slave is listed", func() bool { return listed(c) })
-	_, errs, code := meros(t, "slave", "--listen", ports(t, 1)[0], "--master", c.seeds, "--work-dir", dir)
+	_, errs, code := meros(t, "slave", "--listen", reservePorts(t, 1)[0], "--master", c.seeds, "--work-dir", dir)
 	require.Equal(t, 1, code)
 	require.Contains(t, lastLine(errs), dir)
 	require.Contains(t, lastLine(errs), "process "+strconv.Itoa(slave.cmd.Process.Pid))
@@ -76,7 +76,7 @@ func TestASlavesFolderIsOfOneProcessAndOneCluster(t *testing.T) {
 
 	other := startCluster(t, 1, 0)
 	eventually(t, "the other cluster has a leader", func() bool { return other.leader() != "" })
-	lost := startNode(t, c.dir, "lost", "slave", "--listen", ports(t, 1)[0], "--master", other.seeds, "--work-dir", dir)
+	lost := startNode(t, c.dir, "lost", "slave", "--listen", reservePorts(t, 1)[0], "--master", other.seeds, "--work-dir", dir)
 	ids := regexp.MustCompile(`meros-[0-9a-f]{16}`)
 	eventually(t, "both clusters are named", func() bool {
 		seen := map[string]bool{}
@@ -98,8 +98,8 @@ func TestAPortInUseIsNamed(t *testing.T) {
 	for _, args := range [][]string{
 		{"master", "--listen", c.seeds, "--work-dir", filepath.Join(c.dir, "m")},
 		{"slave", "--listen", c.seeds, "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "s")},
-		{"dev", "--listen", c.seeds, "--slave-listen", ports(t, 1)[0]},
-		{"dev", "--listen", ports(t, 1)[0], "--slave-listen", c.seeds},
+		{"dev", "--listen", c.seeds, "--slave-listen", reservePorts(t, 1)[0]},
+		{"dev", "--listen", reservePorts(t, 1)[0], "--slave-listen", c.seeds},
 	} {
 		_, errs, code := meros(t, args...)
 		require.Equal(t, 1, code, "%v: %s", args, errs)

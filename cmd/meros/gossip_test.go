@@ -28,7 +28,7 @@ func keyFile(t *testing.T, fill byte) (path string, key []byte) {
 
 func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 	t.Parallel()
-	dir, addresses := folder(t), ports(t, 3)
+	dir, addresses := folder(t), reservePorts(t, 3)
 	file, key := keyFile(t, 'k')
 	startNode(t, dir, "master", "master", "--listen", addresses[0], "--gossip", addresses[1], "--expect", "1", "--gossip-key", file, "--work-dir", filepath.Join(dir, "m"))
 	startNode(t, dir, "slave", "slave", "--listen", addresses[2], "--gossip", "127.0.0.1:0", "--join", addresses[1], "--gossip-key", file,
@@ -76,7 +76,7 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 	require.Len(t, masters(), 1)
 	require.Equal(t, addresses[0], masters()[0].Address)
 	require.True(t, masters()[0].Leader)
-	late := ports(t, 1)[0]
+	late := reservePorts(t, 1)[0]
 	_, port, err := net.SplitHostPort(late)
 	require.NoError(t, err)
 	startNode(t, dir, "late", "slave", "--listen", "0.0.0.0:"+port, "--insecure", "--gossip", "127.0.0.1:0", "--join", addresses[1], "--gossip-key", file, "--work-dir", filepath.Join(dir, "late"))
@@ -110,7 +110,7 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 
 func TestTheKeyOfTheGossipIsChangedWhileItRuns(t *testing.T) {
 	t.Parallel()
-	dir, addresses := folder(t), ports(t, 3)
+	dir, addresses := folder(t), reservePorts(t, 3)
 	text := func(fill byte) string {
 		return base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{fill}, 32)) + "\n"
 	}
@@ -151,7 +151,7 @@ func TestTheKeyOfTheGossipIsChangedWhileItRuns(t *testing.T) {
 
 func TestMoreMastersThanExpectedAreRefused(t *testing.T) {
 	t.Parallel()
-	dir, addresses := folder(t), ports(t, 6)
+	dir, addresses := folder(t), reservePorts(t, 6)
 	args := func(i int) []string {
 		return []string{"master", "--listen", addresses[i], "--gossip", addresses[3+i], "--join", addresses[3], "--expect", "2",
 			"--work-dir", filepath.Join(dir, "m-"+addresses[i])}
@@ -171,7 +171,7 @@ func TestMoreMastersThanExpectedAreRefused(t *testing.T) {
 // of more than three ends, and says so in one line; the others wait for those, or find that three are left. There are never two clusters.
 func TestSixMastersThatExpectThreeFormNeverTwoClusters(t *testing.T) {
 	t.Parallel()
-	dir, addresses := folder(t), ports(t, 12)
+	dir, addresses := folder(t), reservePorts(t, 12)
 	start := func(i int, join ...int) *node {
 		args := []string{"master", "--listen", addresses[i], "--gossip", addresses[6+i], "--expect", "3", "--work-dir", filepath.Join(dir, fmt.Sprint("m-", i))}
 		for _, j := range join {
@@ -208,7 +208,7 @@ func TestTwoClustersThatMeetStayTwo(t *testing.T) {
 	var gossips, slaves []string
 	var masters []*node
 	for i := range 2 {
-		dir, addresses := folder(t), ports(t, 3)
+		dir, addresses := folder(t), reservePorts(t, 3)
 		c := &cluster{t: t, dir: dir, seeds: addresses[0]}
 		masters = append(masters, startNode(t, dir, fmt.Sprint("master-", i), "master", "--listen", addresses[0], "--gossip", addresses[1], "--expect", "1",
 			"--work-dir", filepath.Join(dir, "m")))

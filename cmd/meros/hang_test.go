@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/zkserver"
+	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
 // A leader that hangs keeps its connections and says nothing on them. Another takes its place, and the slaves and frameworks find that one long before
@@ -26,7 +26,7 @@ func TestALeaderThatHangsIsLeft(t *testing.T) {
 func startOnZooKeeper(t *testing.T) *cluster {
 	zk := startZooKeeper(t, zkserver.Options{})
 	c := &cluster{t: t, dir: folder(t), masters: map[string]*node{}, seeds: "zk://" + zk.Address + "/test"}
-	for i, a := range ports(t, 4) {
+	for i, a := range reservePorts(t, 4) {
 		name := fmt.Sprint("node-", i)
 		if i < 2 {
 			c.masters[a] = startNode(t, c.dir, name, "master", "--listen", a, "--zk", c.seeds, "--zk-session-timeout", "4s", "--work-dir", filepath.Join(c.dir, name))

@@ -35,7 +35,7 @@ func TestWhatTasksAreHeldByIsChosenByAFlag(t *testing.T) {
 
 func TestATaskOverItsMemoryFailsWithTheNumbers(t *testing.T) {
 	isolationtest.NeedsRoot(t)
-	dir, addresses := folder(t), ports(t, 2)
+	dir, addresses := folder(t), reservePorts(t, 2)
 	t.Setenv("TMPDIR", dir) // of the processes that this test starts
 	dev := startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64",
 		"--isolation", "process,cgroup")
@@ -49,7 +49,7 @@ func TestATaskOverItsMemoryFailsWithTheNumbers(t *testing.T) {
 }
 
 func TestATaskOverItsDiskFailsWithTheNumbers(t *testing.T) {
-	dir, addresses := folder(t), ports(t, 2)
+	dir, addresses := folder(t), reservePorts(t, 2)
 	dev := startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64;disk:64",
 		"--isolation", "process,disk,ports", "--work-dir", dir+"/work")
 	_, errs, code := meros(t, "run", "--master", addresses[0], "--cpus", "0.5", "--mem", "32", "--disk", "2", "--", "sh", "-c",

@@ -72,7 +72,7 @@ func (c *cluster) change(args ...string) {
 
 func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 	c := startCluster(t, 3, 1)
-	fourth := ports(t, 1)[0]
+	fourth := reservePorts(t, 1)[0]
 	release := filepath.Join(openFolder(t), "release")
 	steady := background(t, c.args("run", "--name", "steady", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
 		"echo begun; while [ ! -e "+release+" ]; do sleep 0.05; done; echo over")...)
@@ -144,10 +144,10 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 	require.Len(t, c.voters(), 3)
 
 	// One that follows without a vote gets one later.
-	fifth := ports(t, 1)[0]
+	fifth := reservePorts(t, 1)[0]
 	c.masters[fifth] = startNode(t, c.dir, "master-5", "master", "--new-member", "--listen", fifth, "--work-dir", filepath.Join(c.dir, "master-5"))
 	c.change("--add", fifth, "--non-voter")
-	sixth := ports(t, 1)[0]
+	sixth := reservePorts(t, 1)[0]
 	c.byToken("master-6", sixth, c.token(), "--non-voter")
 	silent := func() (n int) {
 		for _, m := range c.members() {
@@ -230,7 +230,7 @@ func TestAChangeOfMastersThatIsRefusedSaysWhy(t *testing.T) {
 			require.Contains(t, errs, w, "%v", test.args)
 		}
 	}
-	nobody := ports(t, 2)
+	nobody := reservePorts(t, 2)
 	_, errs, code := meros(t, "members", "--master", strings.Join(nobody, ","))
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, nobody[0])
@@ -244,7 +244,7 @@ func TestATokenThatIsOfNoUseSaysWhy(t *testing.T) {
 	good, brief, spare := c.token(), c.token("--token-life", "1s"), c.token()
 	foreign := startCluster(t, 1, 0).token()
 	foreign = joinToken{secret: foreign[:32], masters: []string{c.seeds}}.String()
-	second := ports(t, 1)[0]
+	second := reservePorts(t, 1)[0]
 	file := filepath.Join(c.dir, "token")
 	require.NoError(t, os.WriteFile(file, []byte(good+"\n"), 0o600))
 	c.byToken("second", second, "file://"+file)
@@ -264,7 +264,7 @@ func TestATokenThatIsOfNoUseSaysWhy(t *testing.T) {
 			own = m
 		}
 	}
-	third := ports(t, 1)[0]
+	third := reservePorts(t, 1)[0]
 	join := func(token string, more ...string) []string {
 		return append([]string{"master", "--new-member", "--work-dir", empty, "--listen", third, "--token", token}, more...)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/zkserver"
+	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
 // Three masters that elect among themselves become two that meet on ZooKeeper, and those become one that elects itself. A command and its slave, which

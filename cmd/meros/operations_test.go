@@ -14,7 +14,7 @@ import (
 // TestTheOperationsPageRuns carries the page out, line by line, on a cluster with a command that runs all the while.
 func TestTheOperationsPageRuns(t *testing.T) {
 	c := startCluster(t, 3, 0)
-	own := append(strings.Split(c.seeds, ","), ports(t, 3)...)
+	own := append(strings.Split(c.seeds, ","), reservePorts(t, 3)...)
 	c.seeds += "," + own[3] // the slave is told of it, too
 	startNode(t, c.dir, "slave", "slave", "--listen", own[4], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"))
 	release := c.steady()

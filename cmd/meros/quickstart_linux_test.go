@@ -116,7 +116,7 @@ func (q *quickstart) meros(line string) {
 	args := splitWords(t, strings.Replace(q.here.Replace(line), "$(hostname)", "here", 1))[1:]
 	switch args[0] {
 	case "dev":
-		free := ports(t, 2)
+		free := reservePorts(t, 2)
 		q.one = []string{"--master", free[0]}
 		dev := startNode(t, q.dir, "dev", append(args, "--listen", free[0], "--slave-listen", free[1], "--work-dir", filepath.Join(q.dir, "dev"))...)
 		eventually(t, "the one machine is there", func() bool { return len(list[memberRow](t, append([]string{"members"}, q.one...)...)) == 2 })

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meros-project/meros/internal/loopback"
+	"github.com/meros-project/meros/internal/testutil/ports"
 	"github.com/stretchr/testify/require"
 )
 
@@ -51,12 +51,12 @@ func eventually(t *testing.T, what string, cond func() bool) {
 	t.Fatalf("not in time: %s", what)
 }
 
-// ports returns n loopback addresses that nobody else is given until the test has ended.
-func ports(t *testing.T, n int) []string {
+// reservePorts returns n loopback addresses that nobody else is given until the test has ended.
+func reservePorts(t *testing.T, n int) []string {
 	t.Helper()
 	addresses := make([]string, n)
 	for i := range addresses {
-		p, err := loopback.Keep()
+		p, err := ports.Keep()
 		require.NoError(t, err)
 		t.Cleanup(p.Free)
 		addresses[i] = p.Address()
@@ -314,7 +314,7 @@ func processesOf(dir string) map[int]string {
 // startCluster starts masters and slaves that know the masters' addresses.
 func startCluster(t *testing.T, masters, slaves int, more ...string) *cluster {
 	c := &cluster{t: t, dir: folder(t), masters: map[string]*node{}, tls: more}
-	addresses := ports(t, masters+slaves)
+	addresses := reservePorts(t, masters+slaves)
 	c.seeds = strings.Join(addresses[:masters], ",")
 	for i, a := range addresses[:masters] {
 		name := fmt.Sprintf("master-%d", i+1)
@@ -333,7 +333,7 @@ func startByAddress(t *testing.T) *cluster { return startCluster(t, 3, 2) }
 
 func startByGossip(t *testing.T) *cluster {
 	c := &cluster{t: t, dir: folder(t), masters: map[string]*node{}}
-	addresses := ports(t, 8)
+	addresses := reservePorts(t, 8)
 	c.seeds = strings.Join(addresses[:3], ",")
 	join := addresses[5]
 	for i, a := range addresses[:3] {
@@ -532,7 +532,7 @@ func TestHelpAndVersion(t *testing.T) {
 }
 
 func TestDevIsAClusterInOneProcess(t *testing.T) {
-	dir, addresses := folder(t), ports(t, 2)
+	dir, addresses := folder(t), reservePorts(t, 2)
 	startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--work-dir", filepath.Join(dir, "data"))
 	var out string
 	eventually(t, "a command runs", func() bool {

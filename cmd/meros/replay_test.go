@@ -25,7 +25,7 @@ import (
 func recordedCluster(t *testing.T) (c *cluster, records map[string]string) {
 	c = &cluster{t: t, dir: folder(t), masters: map[string]*node{}}
 	records = map[string]string{}
-	addresses := ports(t, 5)
+	addresses := reservePorts(t, 5)
 	c.seeds = strings.Join(addresses[:3], ",")
 	for i, a := range addresses[:3] {
 		name := fmt.Sprintf("master-%d", i+1)

@@ -76,7 +76,7 @@ func TestAnInterruptKillsTheCommandAndTwoLeaveItAlone(t *testing.T) {
 
 func TestACommandUsesWhatIsReservedForItsRole(t *testing.T) {
 	c := startCluster(t, 1, 0)
-	startNode(t, c.dir, "slave", "slave", "--listen", ports(t, 1)[0], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"),
+	startNode(t, c.dir, "slave", "slave", "--listen", reservePorts(t, 1)[0], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"),
 		"--resources", "cpus(web):1;mem(web):64;cpus:0.5;mem:64")
 	out, errs, code := meros(t, c.args("run", "--role", "web", "--cpus", "1.5", "--mem", "100", "--", "echo", "hi")...)
 	require.Zero(t, code, errs)
@@ -207,7 +207,7 @@ func TestACommandWithALeaseEndsWhenItsSlaveIsOutOfTouch(t *testing.T) {
 
 func TestRunSaysThatNoMasterAnswers(t *testing.T) {
 	t.Parallel()
-	nobody := ports(t, 2)
+	nobody := reservePorts(t, 2)
 	p := background(t, "run", "--master", strings.Join(nobody, ","), "--", "true")
 	eventually(t, "it says what it waits for", func() bool { return strings.Contains(p.stderr.String(), "waiting for a master") })
 	require.Contains(t, p.stderr.String(), nobody[0])

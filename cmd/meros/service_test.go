@@ -19,8 +19,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/mailbox"
-	"github.com/meros-project/meros/internal/zkserver"
+	"github.com/meros-project/meros/internal/testutil/smtp"
+	"github.com/meros-project/meros/internal/testutil/zkserver"
 	"github.com/meros-project/meros/isolation/isolationtest"
 )
 
@@ -104,7 +104,7 @@ func TestChronosRunsJobsAndAnotherInstanceGoesOnWithThem(t *testing.T) {
 		i.gets(t, 204, http.MethodPost, "/v1/scheduler/iso8601", job)
 	}
 	eventually(t, "the job has run twice", func() bool { return count() >= 2 })
-	_, errs, code := meros(t, c.args("chronos", "--http", ports(t, 1)[0])...)
+	_, errs, code := meros(t, c.args("chronos", "--http", reservePorts(t, 1)[0])...)
 	require.Equal(t, 1, code, "with the certificate of a node it would be another one, and lead too: %s", errs)
 	require.Contains(t, errs, `framework "chronos" has the principal "chronos", not "node": instances that stand by for each other need certificates with the same common name`)
 
@@ -167,7 +167,7 @@ func TestMarathonRunsChronosAsAnApp(t *testing.T) {
 	dir := openFolder(t)
 	program := filepath.Join(dir, "meros") // where every user may run it
 	require.NoError(t, os.Link(binary, program))
-	addresses := ports(t, 3)
+	addresses := reservePorts(t, 3)
 	_, port, _ := net.SplitHostPort(addresses[0])
 	_, other, _ := net.SplitHostPort(addresses[1])
 	startNode(t, c.dir, "slave", "slave", "--listen", addresses[2], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"),
@@ -369,7 +369,7 @@ func TestAFrameworkKeepsItsStateInAFile(t *testing.T) {
 	}
 	require.ElementsMatch(t, ids(before), ids(c.tasks()))
 
-	_, errs, code := meros(t, c.args("marathon", "--store", filepath.Join(c.dir, "marathon.db"), "--http", ports(t, 1)[0])...)
+	_, errs, code := meros(t, c.args("marathon", "--store", filepath.Join(c.dir, "marathon.db"), "--http", reservePorts(t, 1)[0])...)
 	require.Equal(t, 1, code, errs)
 	require.Contains(t, errs, "marathon.db", "a second one says what is in its way")
 
@@ -384,7 +384,7 @@ func TestChronosTellsOwnersOfFailures(t *testing.T) {
 	cert, key := ours.leaf("mail")
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	require.NoError(t, err)
-	server, mails, closed, err := mailbox.Open(&tls.Config{Certificates: []tls.Certificate{pair}})
+	server, mails, closed, err := smtp.Open(&tls.Config{Certificates: []tls.Certificate{pair}})
 	require.NoError(t, err)
 	t.Cleanup(closed)
 	posts := make(chan string, 10)
@@ -425,7 +425,7 @@ func TestChronosTellsOwnersOfFailures(t *testing.T) {
 func TestFrameworksFindTheirMastersOnZooKeeper(t *testing.T) {
 	zk := startZooKeeper(t, zkserver.Options{}).Address
 	c := &cluster{t: t, dir: folder(t), seeds: "zk://" + zk + "/test"}
-	addresses := ports(t, 2)
+	addresses := reservePorts(t, 2)
 	startNode(t, c.dir, "master", "master", "--listen", addresses[0], "--zk", c.seeds, "--zk-session-timeout", "4s", "--work-dir", filepath.Join(c.dir, "m"))
 	startNode(t, c.dir, "slave", "slave", "--master", c.seeds, "--listen", addresses[1], "--work-dir", filepath.Join(c.dir, "s"))
 	for _, x := range []struct{ name, path, body, list string }{

@@ -260,7 +260,7 @@ func TestATerminalIsLeftByItsKeys(t *testing.T) {
 
 func TestSessionsCanBeForbidden(t *testing.T) {
 	c := startCluster(t, 1, 0)
-	address := ports(t, 1)[0]
+	address := reservePorts(t, 1)[0]
 	c.slaves = append(c.slaves, startNode(t, c.dir, "slave", "slave", "--listen", address, "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"),
 		"--resources", "cpus:1;mem:256", "--sessions=false"))
 	task, id := c.task("echo up; exec sleep 1000")

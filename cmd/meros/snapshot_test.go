@@ -67,7 +67,7 @@ func (c *cluster) slaveIDs() (ids []string) {
 // meros dev, with one master that elects nobody, becomes three masters; a command and its slave notice a pause.
 func TestAStandaloneMasterBecomesThreeWhileATaskRuns(t *testing.T) {
 	c := &cluster{t: t, dir: folder(t), masters: map[string]*node{}}
-	addresses := ports(t, 4)
+	addresses := reservePorts(t, 4)
 	c.seeds = strings.Join(addresses[:3], ",")
 	work := filepath.Join(c.dir, "dev")
 	dev := startNode(t, c.dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[3], "--work-dir", work)
@@ -112,7 +112,7 @@ func TestAClusterGoesOnFromAnOlderFile(t *testing.T) {
 	eventually(t, "a slave", func() bool { return len(c.slaveIDs()) == 1 })
 	file := filepath.Join(c.dir, "saved")
 	c.save(file)
-	late := ports(t, 1)[0]
+	late := reservePorts(t, 1)[0]
 	c.slaves = append(c.slaves, startNode(t, c.dir, "late", "slave", "--listen", late, "--master", c.seeds,
 		"--work-dir", filepath.Join(c.dir, "late"), "--resources", "cpus:2;mem:512;disk:512"))
 	eventually(t, "a slave that the file does not know", func() bool { return len(c.slaveIDs()) == 2 })
@@ -131,7 +131,7 @@ func TestAClusterGoesOnFromAnOlderFile(t *testing.T) {
 	startNode(t, c.dir, "restored", "master", "--listen", c.seeds, "--work-dir", restored)
 	eventually(t, "both slaves are back", func() bool { return len(c.slaveIDs()) == 2 })
 	require.ElementsMatch(t, before, c.slaveIDs())
-	third := ports(t, 1)[0]
+	third := reservePorts(t, 1)[0]
 	startNode(t, c.dir, "third", "slave", "--listen", third, "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "third"), "--resources", "cpus:2;mem:512;disk:512")
 	eventually(t, "a new slave has an id of its own", func() bool { return len(c.slaveIDs()) == 3 })
 	require.NoError(t, os.WriteFile(gate, nil, 0o600))
@@ -190,7 +190,7 @@ func TestASnapshotThatCannotBeTakenOrTakenUpSaysWhy(t *testing.T) {
 		{[]string{"restore", "--work-dir", empty}, 2, []string{"exactly one"}},
 		{[]string{"save", file, "--master", c.seeds}, 1, []string{"is there already"}},
 		{[]string{"save", filepath.Join(c.dir, "no", "folder"), "--master", c.seeds}, 1, []string{"no such file"}},
-		{[]string{"save", filepath.Join(c.dir, "new"), "--master", ports(t, 1)[0]}, 1, []string{"refused"}},
+		{[]string{"save", filepath.Join(c.dir, "new"), "--master", reservePorts(t, 1)[0]}, 1, []string{"refused"}},
 		{[]string{"save", filepath.Join(c.dir, "new"), "--master", "half:"}, 2, []string{"--master", "HOST:PORT"}},
 		{[]string{"keep"}, 2, []string{`"keep"`, "save or restore"}},
 	} {

@@ -47,7 +47,7 @@ func TestDevLeavesNothingBehind(t *testing.T) {
 	signal.Notify(heard, syscall.SIGHUP) // else what is started here ignores it where this does, as under nohup
 	defer signal.Stop(heard)
 	for _, signals := range [][]os.Signal{{os.Interrupt}, {syscall.SIGHUP, syscall.SIGHUP}} {
-		dir, addresses := folder(t), ports(t, 2)
+		dir, addresses := folder(t), reservePorts(t, 2)
 		t.Setenv("TMPDIR", dir) // of the processes that this test starts
 		dev := startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64")
 		p := background(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", "echo ready; exec sleep 1000")
@@ -69,7 +69,7 @@ func TestDevLeavesNothingBehind(t *testing.T) {
 
 // meros dev 2>&1 | tee log: Ctrl-C ends tee, too. The tasks are not told to ignore what dev does.
 func TestDevCleansUpWhenNobodyReadsWhatItSays(t *testing.T) {
-	dir, addresses := folder(t), ports(t, 2)
+	dir, addresses := folder(t), reservePorts(t, 2)
 	read, write, err := os.Pipe()
 	require.NoError(t, err)
 	dev := exec.Command(binary, "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64", "--log-level", "debug")

@@ -86,9 +86,9 @@ func TestAWholeClusterOverTLS(t *testing.T) {
 		{"slave", "certificate signed by unknown authority", theirs.flags(theirs.ca(), "stranger")},
 		{"marathon", "remote error: tls:", theirs.flags(ours.ca(), "liar")},
 	} {
-		name, own := fmt.Sprint("stranger-", i), []string{"--http", ports(t, 1)[0]}
+		name, own := fmt.Sprint("stranger-", i), []string{"--http", reservePorts(t, 1)[0]}
 		if s.command == "slave" {
-			own = []string{"--listen", ports(t, 1)[0], "--work-dir", filepath.Join(c.dir, name)}
+			own = []string{"--listen", reservePorts(t, 1)[0], "--work-dir", filepath.Join(c.dir, name)}
 		}
 		strangers[startNode(t, c.dir, name, slices.Concat([]string{s.command, "--master", c.seeds}, own, s.flags)...)] = s.want
 	}
@@ -193,7 +193,7 @@ func TestPlainTextBeyondLoopbackNeedsInsecure(t *testing.T) {
 		require.Contains(t, errs, "set --advertise", "others would be told that the slave is at a loopback address")
 	}
 	// All of the machine's addresses are beyond loopback too, but can be reached through it.
-	own := ports(t, 1)[0]
+	own := reservePorts(t, 1)[0]
 	_, port, err := net.SplitHostPort(own)
 	require.NoError(t, err)
 	startNode(t, dir, "master", "master", "--insecure", "--listen", "0.0.0.0:"+port, "--advertise", own, "--work-dir", filepath.Join(dir, "m"))
@@ -208,7 +208,7 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 	ours := newAuthority(t)
 	as := func(name string) []string { return append(ours.flags(ours.ca(), name), "--tls-domain", "east") }
 	c := startCluster(t, 1, 0, as("master.east")...)
-	at := ports(t, 2)
+	at := reservePorts(t, 2)
 	startNode(t, c.dir, "slave", slices.Concat([]string{"slave", "--listen", at[0], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave")}, as("slave.east"))...)
 	c.tls = as("operator.east")
 	eventually(t, "the slave is there", func() bool { return len(c.members()) == 2 })
@@ -265,7 +265,7 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 		require.Equal(t, http.StatusOK, files(as(name)))
 	}
 	c.save(file)
-	second := ports(t, 1)[0]
+	second := reservePorts(t, 1)[0]
 	c.byToken("second", second, c.token(), as("master.east@second")...)
 	c.hasVote(second)
 	c.tls = as("framework.east")

@@ -48,7 +48,7 @@ func TestRunTakesVolumesAndANetwork(t *testing.T) {
 
 func TestACommandSeesItsVolumesAndNoNetwork(t *testing.T) {
 	isolationtest.NeedsRoot(t)
-	dir, addresses := folder(t), ports(t, 2)
+	dir, addresses := folder(t), reservePorts(t, 2)
 	require.NoError(t, os.Chmod(dir, 0o755))
 	shown, key := filepath.Join(dir, "shown"), filepath.Join(dir, "key")
 	require.NoError(t, os.Mkdir(shown, 0o755))

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/zkserver"
+	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
 // startZooKeeper starts a server of the test's own.
@@ -32,7 +32,7 @@ func startZooKeeper(t *testing.T, o zkserver.Options) *zkserver.Server {
 func TestAClusterOnZooKeeper(t *testing.T) {
 	t.Parallel()
 	zk := startZooKeeper(t, zkserver.Options{}).Address
-	dir, addresses := folder(t), ports(t, 3)
+	dir, addresses := folder(t), reservePorts(t, 3)
 	secret := filepath.Join(dir, "zk")
 	require.NoError(t, os.WriteFile(secret, []byte("zk://meros:secret@"+zk+",127.0.0.1:1/test\n"), 0o600))
 	var masters []*node
@@ -71,7 +71,7 @@ func TestAClusterOnZooKeeper(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, "masters come and go by themselves")
 
-	_, errs, code = meros(t, "master", "--listen", ports(t, 1)[0], "--zk", "zk://meros:guess@"+zk+"/test", "--work-dir", filepath.Join(dir, "x"))
+	_, errs, code = meros(t, "master", "--listen", reservePorts(t, 1)[0], "--zk", "zk://meros:guess@"+zk+"/test", "--work-dir", filepath.Join(dir, "x"))
 	require.Equal(t, 1, code)
 	require.Equal(t, 1, strings.Count("\n"+errs, "\nmeros: "), errs)
 	require.Contains(t, errs, `not allowed with these credentials: /test/meros`)
@@ -148,7 +148,7 @@ func TestMastersThatAreRefusedOnZooKeeper(t *testing.T) {
 		cert, key := ours.leaf(name)
 		return []string{"--zk-tls-ca", a.ca(), "--zk-tls-cert", cert, "--zk-tls-key", key}
 	}
-	addresses := ports(t, 3)
+	addresses := reservePorts(t, 3)
 	master := func(name, address string, args ...string) []string {
 		return append([]string{"master", "--listen", address, "--work-dir", filepath.Join(dir, name), "--zk-session-timeout", "4s"}, args...)
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/netspace"
-	"github.com/meros-project/meros/internal/zkserver"
+	"github.com/meros-project/meros/internal/testutil/netns"
+	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
 // Three servers on hosts of their own, whose masters look on from the bridge and always reach all of them. First the server that leads the ensemble is
@@ -20,7 +20,7 @@ import (
 func TestServersThatArePartedFromEachOther(t *testing.T) {
 	t.Parallel()
 	needsServer(t)
-	if what := netspace.Missing(); what != "" {
+	if what := netns.Missing(); what != "" {
 		require.NotEqual(t, "true", os.Getenv("CI"), "this machine lacks %s", what)
 		t.Skipf("hosts that can be parted need %s", what)
 	}
@@ -28,7 +28,7 @@ func TestServersThatArePartedFromEachOther(t *testing.T) {
 	for i := range 3 {
 		addresses[fmt.Sprint("z", i)] = fmt.Sprintf("10.78.0.%d", i+1)
 	}
-	n, err := netspace.New(fmt.Sprintf("meros-zk-%d-", os.Getpid()), "10.78.0.254", addresses)
+	n, err := netns.New(fmt.Sprintf("meros-zk-%d-", os.Getpid()), "10.78.0.254", addresses)
 	t.Cleanup(func() { require.NoError(t, n.Close()) }) // after the servers
 	require.NoError(t, err)
 	o := zkserver.Options{Servers: 3}

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/meros-project/meros/internal/zkserver"
+	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -23,7 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/zkserver"
+	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
 // An authority signs certificates for loopback.

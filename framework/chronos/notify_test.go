@@ -10,11 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/chronos"
-	"github.com/meros-project/meros/internal/mailbox"
+	"github.com/meros-project/meros/internal/testutil/smtp"
 )
 
 func TestOwnersAreToldByMailAndWebhooks(t *testing.T) {
-	mail, said, closed, err := mailbox.Open(nil)
+	mail, said, closed, err := smtp.Open(nil)
 	require.NoError(t, err)
 	t.Cleanup(closed)
 	posts := make(chan map[string]string, 10)

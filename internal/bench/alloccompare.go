@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/bench/workload"
-	"github.com/meros-project/meros/internal/refalloc"
+	"github.com/meros-project/meros/internal/testutil/refalloc"
 	"github.com/meros-project/meros/offer/allocator"
 )
 

@@ -15,8 +15,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/zkserver"
 	"github.com/meros-project/meros/internal/wire"
-	"github.com/meros-project/meros/internal/zkserver"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"

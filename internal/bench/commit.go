@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meros-project/meros/internal/plainraft"
+	"github.com/meros-project/meros/internal/bench/plainraft"
 	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/internal/wire"
 	"github.com/meros-project/meros/master"

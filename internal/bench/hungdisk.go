@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/plainraft"
+	"github.com/meros-project/meros/internal/bench/plainraft"
 )
 
 // disks are file systems of their own, in files, whose writes can be made to hang as those of a disk that does not answer do.

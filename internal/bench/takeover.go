@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/meros-project/meros/internal/zkserver"
+	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
 func takeoverBenchmark() benchmark {

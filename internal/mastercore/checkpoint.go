@@ -8,7 +8,7 @@ import (
 
 // StateTypes returns a value of each concrete type that an interface within a Core may hold: what goes on after a commit, work that is carried
 // over, commands under way, the allocator. Together with the type Core itself they are all that is needed to keep a Core at one moment, as
-// internal/image does, and to go on from there with the same decisions. The values are not to be used but for their types.
+// internal/memimage does, and to go on from there with the same decisions. The values are not to be used but for their types.
 func StateTypes() []any {
 	return []any{
 		&allocator.Hierarchical{},

@@ -9,17 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/meros-project/meros/internal/image"
+	"github.com/meros-project/meros/internal/memimage"
 )
 
-func coreImages(t testing.TB) *image.Codec[Core] {
-	c, err := image.New[Core](StateTypes(), image.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
+func coreImages(t testing.TB) *memimage.Codec[Core] {
+	c, err := memimage.New[Core](StateTypes(), memimage.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
 	require.NoError(t, err)
 	return c
 }
 
 // restore replaces a world's core by what comes out of its image.
-func (w *world) restore(images *image.Codec[Core]) {
+func (w *world) restore(images *memimage.Codec[Core]) {
 	b, err := images.Encode(nil, w.core)
 	require.NoError(w.t, err)
 	core, err := images.Decode(b)

@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/scenario"
+	"github.com/meros-project/meros/internal/testutil/scenario"
 )
 
 // TestScenarios plays the files in testdata, each named by the rule that it shows. A line of a "do" block is one event or one command (see

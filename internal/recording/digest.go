@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"math/bits"
 
-	"github.com/meros-project/meros/internal/image"
 	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/memimage"
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -14,8 +14,8 @@ import (
 // what they pass on as it came (a task's command and resources, a status's message): that is in the events. All else is folded in whole. The later fields are
 // scratch, so that hashing needs no memory.
 type digest struct {
-	sum    image.Sum
-	hasher *image.Hasher
+	sum    memimage.Sum
+	hasher *memimage.Hasher
 
 	send    mastercore.Send
 	close   mastercore.Close
@@ -26,7 +26,7 @@ type digest struct {
 	other   mastercore.Effect
 }
 
-func newDigest() digest { return digest{hasher: image.NewHasher()} }
+func newDigest() digest { return digest{hasher: memimage.NewHasher()} }
 
 // Numbers of effects in a digest.
 const (
@@ -70,7 +70,7 @@ func about(what uint64, u *offer.UUID) uint64 {
 }
 
 // rarer folds in what is neither an update nor its acknowledgement.
-func (d *digest) rarer(sum image.Sum, e mastercore.Effect) image.Sum {
+func (d *digest) rarer(sum memimage.Sum, e mastercore.Effect) memimage.Sum {
 	switch e := e.(type) {
 	case mastercore.Send:
 		conn := uint64(e.Conn) << 8
@@ -99,23 +99,23 @@ func (d *digest) rarer(sum image.Sum, e mastercore.Effect) image.Sum {
 }
 
 // whole folds a value in by all its fields. What is put in scratch is let go again.
-func whole[T any](d *digest, sum image.Sum, scratch *T, v T) image.Sum {
+func whole[T any](d *digest, sum memimage.Sum, scratch *T, v T) memimage.Sum {
 	*scratch = v
-	sum = image.Add(d.hasher, sum, scratch)
+	sum = memimage.Add(d.hasher, sum, scratch)
 	var none T
 	*scratch = none
 	return sum
 }
 
 // launch folds in which tasks go out together. The master changes nothing else of them, and what it books for them shows in its offers.
-func (d *digest) launch(sum image.Sum, m *message.Launch) image.Sum {
+func (d *digest) launch(sum memimage.Sum, m *message.Launch) memimage.Sum {
 	sum = sum.Text(string(m.Framework.ID)).Text(m.Role)
 	if m.Executor != nil {
-		sum = image.Add(d.hasher, sum, &m.Executor)
+		sum = memimage.Add(d.hasher, sum, &m.Executor)
 	}
 	sum = sum.Word(uint64(len(m.Tasks)))
 	for i := range m.Tasks {
-		sum = sum.Word(uint64(image.Sum(0).Text(string(m.Tasks[i].ID))))
+		sum = sum.Word(uint64(memimage.Sum(0).Text(string(m.Tasks[i].ID))))
 	}
 	return sum
 }

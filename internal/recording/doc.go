@@ -4,7 +4,7 @@
 // goes through a bounded queue to a goroutine that writes. When the disk does not keep up, fails or hangs, the recording is cut: the log says
 // so, the file ends with the reason, and after a while the next file begins, whose header names the gap. The master notices nothing.
 //
-// Files stand for themselves: each opens with the state of the core and its allocator as it lay in memory (internal/image), so any file can be
+// Files stand for themselves: each opens with the state of the core and its allocator as it lay in memory (internal/memimage), so any file can be
 // played without the ones before it, and the oldest are removed. The events are msgpack (internal/wire). After each, or after a run of up to
 // 16 messages that came at once, stands a digest of all effects so far, so that a Replay knows where its decisions are others than those recorded.
 // The digest takes decisions: who is told what about which task. What a message passes on as it came, such as a task's command, stands in the event

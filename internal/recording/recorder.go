@@ -8,8 +8,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/meros-project/meros/internal/image"
 	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/memimage"
 	"github.com/meros-project/meros/internal/wire"
 )
 
@@ -55,8 +55,8 @@ func Clock() func() time.Time {
 }
 
 // Images returns the codec of checkpoints.
-func Images() (*image.Codec[mastercore.Core], error) {
-	return image.New[mastercore.Core](mastercore.StateTypes(), image.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
+func Images() (*memimage.Codec[mastercore.Core], error) {
+	return memimage.New[mastercore.Core](mastercore.StateTypes(), memimage.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
 }
 
 // A Recorder records one core from Start to Close. Arrived is for any goroutine; the rest is called by the one that steps the core: Event
@@ -64,7 +64,7 @@ func Images() (*image.Codec[mastercore.Core], error) {
 type Recorder struct {
 	cfg    Config
 	core   *mastercore.Core
-	images *image.Codec[mastercore.Core]
+	images *memimage.Codec[mastercore.Core]
 	spool  *spool
 	stop   chan struct{}
 	done   chan struct{}

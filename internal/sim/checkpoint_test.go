@@ -6,14 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/image"
 	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/memimage"
 )
 
 // TestALeaderThatWasKeptAtAnyEventGoesOnTheSame runs seeds with leaders' cores that are kept and restored at random events: the trace must be
 // the same, byte for byte.
 func TestALeaderThatWasKeptAtAnyEventGoesOnTheSame(t *testing.T) {
-	images, err := image.New[mastercore.Core](mastercore.StateTypes(), image.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
+	images, err := memimage.New[mastercore.Core](mastercore.StateTypes(), memimage.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
 	require.NoError(t, err)
 	for seed := range uint64(6) {
 		cfg := Config{Seed: 700 + seed, Slaves: 3, Tasks: 15, Wire: seed%2 == 0, Rich: true,

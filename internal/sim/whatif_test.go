@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/image"
 	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/memimage"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -18,7 +18,7 @@ func long(*rand.Rand, *offer.Task) (time.Duration, offer.Exit) { return time.Hou
 
 // busy is a leader's core in the middle of a calm run: three slaves of 4 cpus, and tasks of long programs on them.
 func busy(t *testing.T, tasks int) (*mastercore.Core, time.Time) {
-	images, err := image.New[mastercore.Core](mastercore.StateTypes(), image.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
+	images, err := memimage.New[mastercore.Core](mastercore.StateTypes(), memimage.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
 	require.NoError(t, err)
 	w := New(Config{Seed: 5, Masters: 1, Slaves: 3, Frameworks: 1, Tasks: tasks, Runs: long})
 	w.frameworks[0].user.(*program).goal = tasks / 4

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/scenario"
+	"github.com/meros-project/meros/internal/testutil/scenario"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/meros-project/meros/internal/guest"
+	"github.com/meros-project/meros/internal/testutil/vm"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
@@ -29,7 +29,7 @@ var ctx = context.Background()
 
 // TestMain also counts what is left: no cgroup of any test may be.
 func TestMain(m *testing.M) {
-	guest.Main()
+	vm.Main()
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
 		left := ours()
 		if len(left) > 0 {
@@ -93,7 +93,7 @@ func (i *Isolator) needsVersion1(t *testing.T) {
 
 // Most machines have their controllers in one version or the other. This shows all of version 2 that is real, whatever the machine has.
 func TestVersion2OfAKernelOfItsOwn(t *testing.T) {
-	guest.Run(t, "^("+strings.Join(ofVersion2, "|")+")$", "dd", "head", "setsid")
+	vm.Run(t, "^("+strings.Join(ofVersion2, "|")+")$", "dd", "head", "setsid")
 }
 
 var ofVersion2 = []string{"TestTheIsolatorKeepsTheContract", "TestLimitsAreSetInTheKernel", "TestATaskThatUsesTooMuchMemoryIsEndedAndTheNumbersAreTold",
@@ -144,7 +144,7 @@ type task struct {
 
 // run starts a shell line as nobody in a container.
 func run(t *testing.T, i *Isolator, spec *isolation.Spec) *task {
-	if guest.Inside() && spec.Resources.CPUs() == 100 { // the default, a tenth of a processor that is slow already
+	if vm.Inside() && spec.Resources.CPUs() == 100 { // the default, a tenth of a processor that is slow already
 		spec.Resources = resource.Must("cpus:1;mem:32")
 	}
 	require.NoError(t, i.Prepare(ctx, spec, &isolation.Plan{}))

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/meros-project/meros/internal/guest"
+	"github.com/meros-project/meros/internal/testutil/vm"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
@@ -23,15 +23,15 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	guest.Main()
+	vm.Main()
 	os.Exit(m.Run())
 }
 
 // Few kernels and file systems have project quotas, so that these tests bring theirs.
-func TestProjectQuotas(t *testing.T) { guest.Run(t, "^TestQuota$", "mke2fs", "mkfs.xfs", "head") }
+func TestProjectQuotas(t *testing.T) { vm.Run(t, "^TestQuota$", "mke2fs", "mkfs.xfs", "head") }
 
 func TestQuota(t *testing.T) {
-	if !guest.Inside() {
+	if !vm.Inside() {
 		t.Skip("runs in a guest, from TestProjectQuotas")
 	}
 	for kind, format := range map[string][]string{

@@ -6,12 +6,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/meros-project/meros/internal/image"
+	"github.com/meros-project/meros/internal/memimage"
 )
 
 // TestAnAllocatorThatWasKeptAtAnyEventGoesOnTheSame replaces the twin of the model by what comes out of its image, as a recording does.
 func TestAnAllocatorThatWasKeptAtAnyEventGoesOnTheSame(t *testing.T) {
-	images, err := image.New[Hierarchical](nil)
+	images, err := memimage.New[Hierarchical](nil)
 	require.NoError(t, err)
 	rapid.Check(t, func(t *rapid.T) {
 		draw := rapid.IntRange(0, 1<<20)

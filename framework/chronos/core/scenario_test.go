@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/internal/scenario"
+	"github.com/meros-project/meros/internal/testutil/scenario"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
-	"github.com/meros-project/meros/internal/scenario"
+	"github.com/meros-project/meros/internal/testutil/scenario"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )

@@ -1,0 +1,79 @@
+//go:build linux
+
+// Command run is a lab for minutes or hours: a cluster on many hosts, faults, and a verdict. Its last line is for scripts; it ends with 1 if
+// anything was wrong, and with 0 only if nothing was.
+//
+//	go run ./internal/tests/multihost/run -seed 1 -time 5m
+//	go run ./internal/tests/multihost/run -seed 1 -long
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/meros-project/meros/internal/tests/multihost"
+	"github.com/meros-project/meros/internal/testutil/cronjudge"
+)
+
+func main() {
+	multihost.Framework() // does not return in the processes that are frameworks
+	seed := flag.Uint64("seed", 1, "the list of faults; with an odd one everybody speaks TLS")
+	tree := flag.String("tree", "", "derive the seed from this text, such as the hash of a tree")
+	length := flag.Duration("time", 5*time.Minute, "how long faults come")
+	long := flag.Bool("long", false, "let them come for eight hours")
+	bound := flag.Duration("bound", 0, "how long after a fault everything must be well again; 4m by default")
+	only := flag.String("only", "", "the kinds of faults to have, with commas; all by default")
+	keep := flag.String("keep", "", "a folder for logs, ledgers and notes when something is wrong; none by default")
+	flag.Parse()
+	if flag.NArg() > 0 {
+		fmt.Fprintf(os.Stderr, "run: argument %q: none is allowed\n", flag.Arg(0))
+		os.Exit(2)
+	}
+	if *long {
+		*length = 8 * time.Hour
+	}
+	if *tree != "" {
+		h := fnv.New64a()
+		_, _ = h.Write([]byte(*tree))
+		*seed = h.Sum64() >> 40
+	}
+	cfg := multihost.Config{Seed: *seed, Time: *length, Bound: *bound, Keep: *keep, Cron: true, Out: os.Stdout}
+	if *only != "" {
+		for kind := range strings.SplitSeq(*only, ",") {
+			cfg.Kinds = append(cfg.Kinds, multihost.Kind(kind))
+		}
+	}
+	if what := multihost.Missing(); what != "" {
+		fmt.Fprintln(os.Stderr, "run: this machine lacks", what)
+		os.Exit(1)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	report, err := multihost.Run(ctx, cfg)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "run:", err)
+		os.Exit(1)
+	}
+	for _, state := range slices.Sorted(maps.Keys(report.Ends)) {
+		fmt.Printf("%7d  %s\n", report.Ends[state], state)
+	}
+	if c := report.Cron; c != nil {
+		ms := func(late []time.Duration, part float64) int64 { return cronjudge.Percentile(late, part).Milliseconds() }
+		fmt.Printf("cron seed=%d targets=%d served=%d missed=%d doubles=%d calm_starts=%d late_p50_ms=%d late_p99_ms=%d late_max_ms=%d bare_p50_ms=%d bare_p99_ms=%d verdicts=%d\n",
+			*seed, c.Targets, c.Served, c.Missed, c.Doubles, len(c.Late), ms(c.Late, 0.5), ms(c.Late, 0.99), ms(c.Late, 1), ms(c.Bare, 0.5), ms(c.Bare, 0.99), len(c.Verdicts))
+	}
+	fmt.Printf("lab seed=%d faults=%d tasks=%d started=%d worst_recovery_s=%.1f violations=%d\n", *seed, len(report.Results), report.Tasks, report.Started,
+		report.Worst().Seconds(), len(report.Wrong))
+	if len(report.Wrong) > 0 {
+		os.Exit(1)
+	}
+}

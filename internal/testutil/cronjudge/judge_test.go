@@ -1,0 +1,74 @@
+package cronjudge
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/scenario"
+)
+
+// TestPlantedHistories judges those of testdata. "judge" adds its lines to what "before" has said; notice is in seconds, as in Limits.
+func TestPlantedHistories(t *testing.T) {
+	scenario.Each(t, func(t *testing.T, path string) {
+		before := ""
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			if d.Cmd == "before" {
+				before = d.Input + "\n"
+				return ""
+			}
+			h, err := Parse(before + d.Input)
+			if err != nil {
+				return err.Error() + "\n"
+			}
+			var limits Limits
+			if d.HasArg("notice") {
+				var notice int
+				d.ScanArgs(t, "notice", &notice)
+				limits.Notice = time.Duration(notice) * time.Second
+			}
+			again, err := Parse(h.String())
+			require.NoError(t, err)
+			require.Equal(t, h.String(), again.String())
+			require.Equal(t, Judge(h, limits), Judge(again, limits), "the text has everything that matters")
+			r := Judge(h, limits)
+			var out strings.Builder
+			for _, v := range r.Verdicts {
+				fmt.Fprintln(&out, v)
+			}
+			fmt.Fprintf(&out, "%d targets, %d served, %d missed, %d doubles\n", r.Targets, r.Served, r.Missed, r.Doubles)
+			return out.String()
+		})
+	})
+}
+
+// TestOneInAHundredMayBeALittleLate plants the lateness that one short history cannot show.
+func TestOneInAHundredMayBeALittleLate(t *testing.T) {
+	late := func(n int, bare time.Duration) []Verdict {
+		h := &History{Masters: []string{"m1"}, Slaves: []string{"s1"}, Instances: []string{"f1"}, Until: time.Hour}
+		s := Schedule{From: 10 * time.Second, Every: 10 * time.Second, Count: 200, Epsilon: time.Second}
+		h.Ops = append(h.Ops, Op{Kind: Put, Job: "a", Value: "v1", Return: time.Millisecond, Schedule: s})
+		for i := range s.Count {
+			r := Run{Job: "a", Target: s.From + time.Duration(i)*s.Every, Slave: "s1", Token: uint64(i + 1)}
+			r.Began = r.Target + 20*time.Millisecond
+			if i < n {
+				r.Began = r.Target + 300*time.Millisecond
+			}
+			r.Ended = r.Began + time.Second
+			h.Runs = append(h.Runs, r)
+			h.Paces = append(h.Paces, Pace{Due: r.Target + 5*time.Second, Began: r.Target + 5*time.Second + bare})
+		}
+		return Judge(h, Limits{}).Verdicts
+	}
+	require.Empty(t, late(2, 0))
+	tooLate := func(allowed string) []Verdict {
+		return []Verdict{{Rule: RuleLate, Evidence: "nothing was broken, and of 200 runs one in a hundred began 0.3s or more after its target: at most " + allowed + "s are allowed"}}
+	}
+	require.Equal(t, tooLate("0.25"), late(3, 0))
+	require.Equal(t, tooLate("0.29"), late(3, 40*time.Millisecond))
+	require.Empty(t, late(3, 50*time.Millisecond), "what the machine keeps everybody waiting for is not the cron's")
+}

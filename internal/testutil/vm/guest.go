@@ -1,0 +1,135 @@
+package vm
+
+import (
+	"bytes"
+	"context"
+	"debug/elf"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Kernels are where a kernel is looked for: folders with boot/vmlinuz-VERSION and lib/modules/VERSION.
+var kernels = []string{"/var/cache/meros/kernel", "/"}
+
+// modules are loaded in this order: disks that are files, and quotas of ext4; then XFS.
+var modules = []string{"loop", "quota_tree", "quota_v2", "libcrc32c", "xfs", "overlay"}
+
+// tools are in every guest.
+var tools = []string{"sh", "cat", "mkdir", "rm", "sleep", "mount", "umount"}
+
+const (
+	memory   = "768M"
+	patience = 4 * time.Minute // for a guest, of which none has needed a quarter
+)
+
+// find returns a kernel and the folder of its modules.
+func find() (image, mods string, err error) {
+	for _, root := range kernels {
+		images, _ := filepath.Glob(filepath.Join(root, "boot/vmlinuz-*"))
+		for _, image := range images {
+			version := strings.TrimPrefix(filepath.Base(image), "vmlinuz-")
+			mods := filepath.Join(root, "lib/modules", version, "kernel")
+			if f, err := os.Open(image); err == nil {
+				_ = f.Close()
+				if _, err := os.Stat(mods); err == nil {
+					return image, mods, nil
+				}
+			}
+		}
+	}
+	return "", "", fmt.Errorf("no kernel with its modules in %s (Debian's package linux-image-cloud-amd64, unpacked there)", strings.Join(kernels, " or "))
+}
+
+// Missing says what this machine lacks to run a guest; nil if it lacks nothing.
+func Missing() error {
+	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
+		return fmt.Errorf("guests need linux on amd64, and this is %s on %s", runtime.GOOS, runtime.GOARCH)
+	}
+	if _, err := exec.LookPath(emulator); err != nil {
+		return errors.New("no " + emulator + ": install Debian's package qemu-system-x86")
+	}
+	_, _, err := find()
+	return err
+}
+
+const emulator = "qemu-system-x86_64"
+
+// Inside reports whether this process runs in a guest.
+func Inside() bool { return os.Getenv(mark) != "" }
+
+var result = regexp.MustCompile(`(?m)^\s*--- (PASS|FAIL|SKIP): (\S+)`)
+
+// Run runs those tests of the calling test's binary that match in a guest, as root, with programs of this machine that they need. It fails if one of
+// them fails or is skipped there, and if there is none. Where a guest cannot run, the test is skipped, but not where CI=true.
+func Run(t *testing.T, tests string, programs ...string) {
+	t.Helper()
+	if err := Missing(); err != nil {
+		if os.Getenv("CI") == "true" {
+			t.Fatalf("this is CI, where everything runs: %v", err)
+		}
+		t.Skip(err)
+	}
+	image, mods, err := find()
+	if err != nil {
+		t.Fatal(err)
+	}
+	disk := filepath.Join(t.TempDir(), "files")
+	if err := pack(disk, mods, []string{"-test.v", "-test.timeout=" + (patience - 30*time.Second).String(), "-test.run=" + tests}, append(programs, tools...)); err != nil {
+		t.Fatal("what the guest needs: ", err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	// One emulated processor always: where the machine is a guest itself, its /dev/kvm may be there and run nothing, and of two emulated ones
+	// a kernel has been seen to stand still for ever.
+	cmd := exec.CommandContext(ctx, emulator, "-accel", "tcg", "-cpu", "max", "-smp", "1", "-m", memory, "-nodefaults", "-no-user-config", "-display", "none",
+		"-no-reboot", "-serial", "stdio", "-kernel", image, "-initrd", disk, "-append", "console=ttyS0 quiet panic=-1 "+mark+"=1")
+	var out, complaint bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &complaint
+	start := time.Now()
+	err = cmd.Run()
+	text := strings.ReplaceAll(out.String(), "\r", "")
+	if _, after, ok := strings.Cut(text, begins); ok {
+		text = after
+	}
+	all := result.FindAllStringSubmatch(text, -1)
+	bad := len(all) == 0 || err != nil || !strings.Contains(text, ends+"0\n")
+	for _, r := range all {
+		bad = bad || r[1] != "PASS"
+	}
+	if bad {
+		t.Fatalf("in the guest, after %v: %v %s\n%s", time.Since(start).Round(time.Second), err, &complaint, text)
+	}
+	t.Logf("%d tests passed in the guest, which ran for %v\n%s", len(all), time.Since(start).Round(time.Second/10), text)
+}
+
+// libraries are the files that a program needs to be loaded.
+func libraries(program string) ([]string, error) {
+	f, err := elf.Open(program)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if f.Section(".interp") == nil {
+		return nil, nil
+	}
+	out, err := exec.Command("ldd", program).Output()
+	if err != nil {
+		return nil, fmt.Errorf("ldd %s: %w", program, err)
+	}
+	return regexp.MustCompile(`(?m)/\S+`).FindAllString(string(out), -1), nil
+}
+
+// What the guest is known by, and what its output begins and ends with.
+const (
+	mark   = "merosguest"
+	begins = "guest: begins\n"
+	ends   = "guest: ends with status "
+)
