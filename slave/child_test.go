@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/isolation/disk"
 	"github.com/meros-project/meros/isolation/process"
@@ -112,14 +113,14 @@ func TestTheSlaveIsKilledAndNothingIsLost(t *testing.T) {
 	require.NoError(t, err)
 	sandbox := func(task string) string { return filepath.Join(dir, "slaves/s-1/frameworks/f-1/tasks", task) }
 	require.NoError(t, os.WriteFile(filepath.Join(sandbox("t-2"), "stop"), nil, 0o644))
-	eventually(t, "t-2 has ended", func() bool { return !second.Alive() })
+	testenv.Eventually(t, "t-2 has ended", func() bool { return !second.Alive() })
 	size := func() int64 {
 		st, err := os.Stat(filepath.Join(sandbox("t-1"), "stdout"))
 		require.NoError(t, err)
 		return st.Size()
 	}
 	was := size()
-	eventually(t, "its output goes on", func() bool { return size() > was })
+	testenv.Eventually(t, "its output goes on", func() bool { return size() > was })
 
 	startChild(t, dir, m.address)
 	re := take(t, "a re-registration", m.register).(*message.SlaveReregister)
@@ -211,8 +212,8 @@ func TestTasksOfAFrameworkWithoutCheckpointsEndWithTheSlave(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, child.Process.Signal(syscall.SIGKILL))
 	_ = child.Wait()
-	eventually(t, "the task has ended too", func() bool { return !first.Alive() })
+	testenv.Eventually(t, "the task has ended too", func() bool { return !first.Alive() })
 	startChild(t, dir, m.address)
 	require.Empty(t, take(t, "a re-registration", m.register).(*message.SlaveReregister).Tasks)
-	eventually(t, "nothing is left of it", func() bool { return len(runFiles(dir)) == 0 })
+	testenv.Eventually(t, "nothing is left of it", func() bool { return len(runFiles(dir)) == 0 })
 }

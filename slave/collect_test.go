@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation"
@@ -184,12 +185,12 @@ func TestTheSandboxOfATaskThatOutlivedItsSlaveIsInUse(t *testing.T) {
 	cfg.CollectEvery, cfg.SandboxAge, cfg.DiskHeadroom = time.Millisecond, time.Nanosecond, 1
 	s = startSlave(t, cfg)
 	take(t, "a re-registration", m.register)
-	eventually(t, "what an earlier slave left is deleted", func() bool { return len(globbed(other)) == 0 })
+	testenv.Eventually(t, "what an earlier slave left is deleted", func() bool { return len(globbed(other)) == 0 })
 	require.DirExists(t, sandbox)
 	m.send(&message.Kill{Framework: "f-1", Task: "t-1"})
 	take(t, "killing", m.updates)
 	m.state("t-1", offer.Killed)
-	eventually(t, "its sandbox is deleted", func() bool { return len(globbed(sandbox)) == 0 })
+	testenv.Eventually(t, "its sandbox is deleted", func() bool { return len(globbed(sandbox)) == 0 })
 	s.stop()
 }
 
@@ -219,12 +220,12 @@ func TestASharedFolderIsKeptAsLongAsOneUsesIt(t *testing.T) {
 	cfg.CollectEvery, cfg.SandboxAge, cfg.DiskHeadroom = time.Millisecond, time.Nanosecond, 1
 	s = startSlave(t, cfg)
 	take(t, "a re-registration", m.register)
-	eventually(t, "what nobody uses is deleted", func() bool { return len(globbed(other)) == 0 })
+	testenv.Eventually(t, "what nobody uses is deleted", func() bool { return len(globbed(other)) == 0 })
 	require.FileExists(t, shared+"/file")
 	m.send(&message.Kill{Framework: "f-1", Task: "t-1"})
 	take(t, "killing", m.updates)
 	m.state("t-1", offer.Killed)
-	eventually(t, "it is deleted with the folder that it was in", func() bool { return len(globbed(filepath.Dir(shared))) == 0 })
+	testenv.Eventually(t, "it is deleted with the folder that it was in", func() bool { return len(globbed(filepath.Dir(shared))) == 0 })
 	s.stop()
 }
 
@@ -283,7 +284,7 @@ func TestAVolumeOutlivesEverythingUntilItIsDestroyed(t *testing.T) {
 	require.Equal(t, "kept\n", string(b))
 
 	operate("destroy", 2, offer.OperationDestroy)
-	eventually(t, "its data are gone from the disk", func() bool {
+	testenv.Eventually(t, "its data are gone from the disk", func() bool {
 		return len(globbed(filepath.Join(dir, "volumes/roles/db/*")))+len(globbed(filepath.Join(dir, "volumes/deleted/*"))) == 0
 	})
 	require.FileExists(t, filepath.Join(outside, "file"), "links in it are not followed")
@@ -325,7 +326,7 @@ func TestADestructionThatWasCutShortIsFinished(t *testing.T) {
 	}
 	s = startSlave(t, cfg)
 	take(t, "a re-registration", m.register)
-	eventually(t, "it is deleted", func() bool {
+	testenv.Eventually(t, "it is deleted", func() bool {
 		return len(globbed(dir))+len(globbed(filepath.Join(cfg.WorkDir, "volumes/deleted/*"))) == 0
 	})
 	require.DirExists(t, other, "of a volume that the journal does not know the data stay")

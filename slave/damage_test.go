@@ -13,6 +13,7 @@ import (
 
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -112,7 +113,7 @@ func TestAfterAnotherBootOfTheMachineTasksAreSaidToBeGone(t *testing.T) {
 			break
 		}
 	}
-	eventually(t, "its files are gone", func() bool { return len(runFiles(cfg.WorkDir)) == 0 })
+	testenv.Eventually(t, "its files are gone", func() bool { return len(runFiles(cfg.WorkDir)) == 0 })
 	s.stop()
 	require.NoError(t, first.Signal(syscall.SIGKILL)) // which did not survive the boot
 }

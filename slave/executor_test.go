@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/framework/executor"
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation"
@@ -182,7 +183,7 @@ func TestAnExecutorThatDoesNotEndATaskInTimeIsEnded(t *testing.T) {
 	require.Equal(t, offer.Failed, ends["other"].State)
 	require.Equal(t, offer.ReasonExecutorTerminated, ends["other"].Reason)
 	require.Equal(t, `its executor was ended because it did not end task "deaf" in time`, ends["other"].Message)
-	eventually(t, "it has ended", func() bool { return !first.Alive() })
+	testenv.Eventually(t, "it has ended", func() bool { return !first.Alive() })
 	s.stop()
 }
 
@@ -205,7 +206,7 @@ func TestConnectionsThatSayNothingDoNotKeepExecutorsOut(t *testing.T) {
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Executors: ln})
 	<-s.Ready()
 	dial := func() (c net.Conn) {
-		eventually(t, "a connection", func() bool { // it may take a moment until there is room for it to wait
+		testenv.Eventually(t, "a connection", func() bool { // it may take a moment until there is room for it to wait
 			c, err = transport.Dialer{Network: network}.Dial(t.Context(), "executors:1", transport.Node)
 			return err == nil
 		})

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -26,7 +27,7 @@ func member(id offer.TaskID, trap string, grace time.Duration) offer.Task {
 
 // offspringOf waits for the process that a member has in another session.
 func offspringOf(t *testing.T, first process.ID) (found process.ID) {
-	eventually(t, "its offspring runs", func() bool { // under a number that the task does not know where it has processes of its own
+	testenv.Eventually(t, "its offspring runs", func() bool { // under a number that the task does not know where it has processes of its own
 		for _, id := range process.Processes().Descendants(first) {
 			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", id.PID))
 			if found = id; string(line) == "sleep\x001000\x00" {
@@ -67,7 +68,7 @@ func TestAGroupStandsAndFallsTogetherAcrossARestart(t *testing.T) {
 	}
 	require.Len(t, containers, 3, "each has a container of its own")
 	for _, task := range group.Tasks {
-		eventually(t, "each has an output of its own", func() bool { return read(task.ID, "stdout") == "this is "+string(task.ID)+"\n" })
+		testenv.Eventually(t, "each has an output of its own", func() bool { return read(task.ID, "stdout") == "this is "+string(task.ID)+"\n" })
 	}
 
 	require.NoError(t, child.Process.Signal(syscall.SIGKILL))
@@ -97,5 +98,5 @@ func TestAGroupStandsAndFallsTogetherAcrossARestart(t *testing.T) {
 	for _, p := range processes {
 		require.False(t, p.Alive(), "process %d of the group runs", p.PID)
 	}
-	eventually(t, "nothing is left of the containers", func() bool { return len(runFiles(dir)) == 0 })
+	testenv.Eventually(t, "nothing is left of the containers", func() bool { return len(runFiles(dir)) == 0 })
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation/disk"
 	"github.com/meros-project/meros/isolation/ports"
@@ -79,7 +80,7 @@ func TestATaskThatListensOnAPortOfSomebodyElsesIsLoggedOrKilled(t *testing.T) {
 			require.Contains(t, st.Message, "given: [31000-31001]")
 			require.Equal(t, "["+port()+"-"+port()+"]", st.Limitation.Ports().String())
 		} else {
-			eventually(t, "it is logged", func() bool {
+			testenv.Eventually(t, "it is logged", func() bool {
 				return len(log.with("listens on TCP ports that it was not given: "+port()+" (")) == 1
 			})
 			m.send(&message.Kill{Framework: "f-1", Task: "t-1"})

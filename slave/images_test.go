@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation/image"
@@ -130,7 +131,7 @@ func TestATaskRunsInItsImage(t *testing.T) {
 				require.NoError(t, err)
 				return len(found) > 0
 			}
-			eventually(t, "both have written", func() bool { return written("t-3") && written("t-4") })
+			testenv.Eventually(t, "both have written", func() bool { return written("t-3") && written("t-4") })
 			m.send(launch(ofImage("t-5", ref, offer.Command{Shell: true, Value: "ls /open"})))
 			m.state("t-5", offer.Running)
 			m.state("t-5", offer.Finished)
@@ -244,7 +245,7 @@ func TestACustomExecutorRunsInAnImage(t *testing.T) {
 	require.Equal(t, "t-2", m.state("t-2", offer.Running).Message, "it has come back")
 	m.send(&message.ExecutorShutdown{Framework: "f-1", Executor: "e-1"})
 	take(t, "its end", m.others)
-	eventually(t, "nothing is left of it", func() bool { return len(leftRoots(t, dir)) == 0 })
+	testenv.Eventually(t, "nothing is left of it", func() bool { return len(leftRoots(t, dir)) == 0 })
 }
 
 func TestImagesAreThrownOutWhenNoTaskHasUsedThemForLong(t *testing.T) {
@@ -266,5 +267,5 @@ func TestImagesAreThrownOutWhenNoTaskHasUsedThemForLong(t *testing.T) {
 	require.Equal(t, 1, layers())
 	require.NoError(t, os.WriteFile(gate, nil, 0o644))
 	m.state("t-1", offer.Finished)
-	eventually(t, "the image is thrown out", func() bool { return layers() == 0 })
+	testenv.Eventually(t, "the image is thrown out", func() bool { return layers() == 0 })
 }

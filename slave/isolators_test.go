@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation"
@@ -102,7 +103,7 @@ func TestATaskThatUsesTooMuchMemoryFailsWithTheNumbers(t *testing.T) {
 	require.Equal(t, offer.ReasonContainerLimitationMemory, st.Reason)
 	require.Contains(t, st.Message, "memory limit of 40.0 MiB exceeded: usage ")
 	require.InDelta(t, 40_000, int64(st.Limitation.Mem()), 1000)
-	eventually(t, "its cgroups are removed", func() bool { return len(cgroupsOf(dir)) == 0 })
+	testenv.Eventually(t, "its cgroups are removed", func() bool { return len(cgroupsOf(dir)) == 0 })
 }
 
 func TestLimitsAboveTheRequestNeedCgroups(t *testing.T) {
@@ -149,7 +150,7 @@ func TestHostileTasksAreKilledToTheLastProcess(t *testing.T) {
 		m.send(launch(task))
 		m.state(id, offer.Running)
 	}
-	eventually(t, "the bomb has reached its bound", func() bool {
+	testenv.Eventually(t, "the bomb has reached its bound", func() bool {
 		for _, path := range cgroupsOf(dir) {
 			b, _ := os.ReadFile(filepath.Join(path, "pids.events"))
 			if len(b) > 0 && !bytes.Contains(b, []byte("max 0")) {
@@ -163,7 +164,7 @@ func TestHostileTasksAreKilledToTheLastProcess(t *testing.T) {
 		m.state(id, offer.Killing)
 		m.state(id, offer.Killed)
 	}
-	eventually(t, "no process is left, and no cgroup", func() bool { return len(cgroupsOf(dir)) == 0 })
+	testenv.Eventually(t, "no process is left, and no cgroup", func() bool { return len(cgroupsOf(dir)) == 0 })
 }
 
 func TestWhatRunsOutOfMemoryWhileTheSlaveIsDownIsTold(t *testing.T) {
@@ -180,7 +181,7 @@ func TestWhatRunsOutOfMemoryWhileTheSlaveIsDownIsTold(t *testing.T) {
 	require.NoError(t, child.Process.Signal(syscall.SIGKILL))
 	_ = child.Wait()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "slaves/s-1/frameworks/f-1/tasks/t-1/stop"), nil, 0o644))
-	eventually(t, "it has ended", func() bool { return !first.Alive() })
+	testenv.Eventually(t, "it has ended", func() bool { return !first.Alive() })
 
 	startChild(t, dir, m.address)
 	take(t, "a re-registration", m.register)
@@ -196,7 +197,7 @@ func TestWhatRunsOutOfMemoryWhileTheSlaveIsDownIsTold(t *testing.T) {
 	m.send(&message.Kill{Framework: "f-1", Task: "t-2"})
 	m.state("t-2", offer.Killing)
 	m.state("t-2", offer.Killed)
-	eventually(t, "no cgroup is left", func() bool { return len(cgroupsOf(dir)) == 0 })
+	testenv.Eventually(t, "no cgroup is left", func() bool { return len(cgroupsOf(dir)) == 0 })
 }
 
 // cgroupFile reads a number from the one cgroup of a slave that has the file.
@@ -231,7 +232,7 @@ func TestWhatFetchesForATaskIsHeldInACgroup(t *testing.T) {
 	m.state("t-1", offer.Finished)
 	require.Equal(t, "hello\n", stdoutOf(t, dir, "t-1"))
 	require.True(t, slices.ContainsFunc(<-seen, func(path string) bool { return filepath.Base(path) == nameOf(dir)+".fetch.1" }))
-	eventually(t, "nothing is left", func() bool { return len(cgroupsOf(dir)) == 0 })
+	testenv.Eventually(t, "nothing is left", func() bool { return len(cgroupsOf(dir)) == 0 })
 }
 
 func TestWhatIsFetchedCountsAsTheTasksDisk(t *testing.T) {
@@ -273,15 +274,15 @@ func TestAnExecutorsCgroupGrowsWithItsTasks(t *testing.T) {
 	require.Equal(t, fmt.Sprint(96<<20), cgroupFile(dir, "memory.limit_in_bytes"))
 	m.send(executorLaunch(sized(executorTask("t-2", "two"), "cpus:0.1;mem:32", offer.Limit{Name: "cpus", Amount: 600})))
 	require.Equal(t, "two", m.state("t-2", offer.Running).Message)
-	eventually(t, "it is held to more", func() bool {
+	testenv.Eventually(t, "it is held to more", func() bool {
 		return cgroupFile(dir, "cpu.cfs_quota_us") == "90000" && cgroupFile(dir, "memory.limit_in_bytes") == fmt.Sprint(128<<20)
 	})
 	m.send(&message.ToExecutor{Framework: "f-1", Executor: "e-1", Data: []byte("finish t-2")})
 	m.state("t-2", offer.Finished)
-	eventually(t, "and to less again, but for what may be in use", func() bool { return cgroupFile(dir, "cpu.cfs_quota_us") == "30000" })
+	testenv.Eventually(t, "and to less again, but for what may be in use", func() bool { return cgroupFile(dir, "cpu.cfs_quota_us") == "30000" })
 	require.Equal(t, fmt.Sprint(128<<20), cgroupFile(dir, "memory.limit_in_bytes"))
 	m.send(&message.ExecutorShutdown{Framework: "f-1", Executor: "e-1"})
-	eventually(t, "nothing is left", func() bool { return len(cgroupsOf(dir)) == 0 })
+	testenv.Eventually(t, "nothing is left", func() bool { return len(cgroupsOf(dir)) == 0 })
 	s.stop()
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -36,7 +37,7 @@ func runLeased(t *testing.T, lease time.Duration) *leasedRun {
 	var err error
 	r.first, err = process.Identify(m.state("t-1", offer.Running).Container.PID)
 	require.NoError(t, err)
-	eventually(t, "its offspring runs", func() bool { // under a number that the task does not know where it has processes of its own
+	testenv.Eventually(t, "its offspring runs", func() bool { // under a number that the task does not know where it has processes of its own
 		for _, id := range append(process.Processes().Descendants(r.first), process.ID{}) {
 			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", id.PID))
 			if string(line) == "sleep\x001000\x00" {
@@ -51,7 +52,7 @@ func runLeased(t *testing.T, lease time.Duration) *leasedRun {
 
 func (r *leasedRun) ends() {
 	r.t.Helper()
-	eventually(r.t, "the task and its offspring have ended", func() bool { return !r.first.Alive() && !r.second.Alive() })
+	testenv.Eventually(r.t, "the task and its offspring have ended", func() bool { return !r.first.Alive() && !r.second.Alive() })
 }
 
 // gone requires that the slave tells the end when it can.
@@ -102,7 +103,7 @@ func TestALeasedTaskGoesOnWhenItsSlaveIsBackInTime(t *testing.T) {
 	_ = r.child.Wait()
 	startChild(t, r.dir, r.address)
 	take(t, "a re-registration", r.register)
-	eventually(t, "the lease of before is long over", func() bool { return process.Clock() > killed+testLease+testLease/4 })
+	testenv.Eventually(t, "the lease of before is long over", func() bool { return process.Clock() > killed+testLease+testLease/4 })
 	require.True(t, r.first.Alive())
 	require.True(t, r.second.Alive())
 	r.mute.Store(true)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -156,7 +157,7 @@ func TestNothingIsLeftOfTasksHoweverTheyEnd(t *testing.T) {
 	child := startChild(t, dir, m.address)
 	take(t, "a registration", m.register)
 	settled := func(want *census) (now census) {
-		eventually(t, "all is as before", func() bool {
+		testenv.Eventually(t, "all is as before", func() bool {
 			now = takeCensus(t, dir, child.Process.Pid)
 			ready := len(now.Cgroups) == 0 && len(now.Mounts) == 0 && len(now.Files) == 1 && now.Zombies == 0 && now.Strangers == 0 && now.Ready == 3
 			return ready && (want == nil || now.Descriptors <= want.Descriptors)
@@ -201,7 +202,7 @@ func TestNothingIsLeftOfTasksHoweverTheyEnd(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "slaves/s-1/frameworks/f-1/tasks", task, "stop"), nil, 0o644))
 	}
 	stop("ends-meanwhile")
-	eventually(t, "it has ended", func() bool { return !pids["ends-meanwhile"].Alive() })
+	testenv.Eventually(t, "it has ended", func() bool { return !pids["ends-meanwhile"].Alive() })
 	supervisor, err := process.Parent(pids["loses-supervisor"].PID)
 	require.NoError(t, err)
 	require.NoError(t, supervisor.Signal(syscall.SIGKILL))
@@ -239,5 +240,5 @@ func TestNothingIsLeftOfTasksHoweverTheyEnd(t *testing.T) {
 	_ = child.Wait()
 	me, err := process.Identify(os.Getpid())
 	require.NoError(t, err)
-	eventually(t, "what was ready has ended with the slave", func() bool { return len(process.Processes().Descendants(me)) == 0 })
+	testenv.Eventually(t, "what was ready has ended with the slave", func() bool { return len(process.Processes().Descendants(me)) == 0 })
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/offer"
 )
@@ -26,7 +27,7 @@ func TestUpdatesThatNobodyAcknowledgesShowInTheFigures(t *testing.T) {
 	require.Contains(t, ask(), "\nmeros_slave_updates_waiting 0\n")
 	m.send(launch(command("t-1", "true")))
 	m.state("t-1", offer.Running)
-	eventually(t, "it ends", func() bool { return s.Stats().Ended == 1 })
+	testenv.Eventually(t, "it ends", func() bool { return s.Stats().Ended == 1 })
 	require.Contains(t, ask(), "\nmeros_slave_updates_waiting 1\n")
 	s.stop()
 	after := ask() // what it has done is still known, and what there was is not

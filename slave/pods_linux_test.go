@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation/process"
@@ -70,7 +71,7 @@ func TestAMemberWithLimitsOfItsOwnIsKilledForMemoryAlone(t *testing.T) {
 	require.Equal(t, offer.ReasonContainerLimitationMemory, st.Reason)
 	require.Contains(t, st.Message, "memory limit of 40.0 MiB exceeded: usage ")
 	m.state("friend", offer.Killing)
-	eventually(t, "the other member is asked to end", func() bool {
+	testenv.Eventually(t, "the other member is asked to end", func() bool {
 		text, _ := os.ReadFile(file("friend", "stdout"))
 		return strings.HasSuffix(string(text), "asked\n")
 	})
@@ -90,7 +91,7 @@ func TestAMemberWithLimitsOfItsOwnIsKilledForMemoryAlone(t *testing.T) {
 	for id, p := range first {
 		require.False(t, p.Alive(), "%s has ended", id)
 	}
-	eventually(t, "no cgroup is left", func() bool { return len(cgroupsOf(dir)) == 0 })
+	testenv.Eventually(t, "no cgroup is left", func() bool { return len(cgroupsOf(dir)) == 0 })
 }
 
 // Of what members of a group share, one may use what the others leave. When it is too much, the one that uses most is killed, by name.
@@ -108,11 +109,11 @@ func TestMembersThatShareAreHeldToTheirSum(t *testing.T) {
 	m.send(groupOf(shared(sized(command("big", "head -c 52000000 /dev/zero | tail -c 51000000 | wc -c; echo survived; while [ ! -e go ]; do sleep 0.05; done; "+
 		eater+"; exec sleep 1000"), "cpus:0.3;mem:16")), shared(sized(member("calm", "echo asked", 10*time.Minute), "cpus:0.2;mem:64"))))
 	first := m.running(2)
-	eventually(t, "it takes what the other leaves", func() bool {
+	testenv.Eventually(t, "it takes what the other leaves", func() bool {
 		text, _ := os.ReadFile(file("big", "stdout"))
 		return string(text) == "51000000\nsurvived\n"
 	})
-	eventually(t, "what each uses is told, and what all are held to", func() bool {
+	testenv.Eventually(t, "what each uses is told, and what all are held to", func() bool {
 		all := measured(t, s.Slave, "")
 		if len(all) != 2 || all[0].Statistics == nil || all[1].Statistics == nil {
 			return false
@@ -133,7 +134,7 @@ func TestMembersThatShareAreHeldToTheirSum(t *testing.T) {
 	require.Contains(t, st.Message, "memory limit of 96.0 MiB, which the group shares, exceeded: usage ")
 	require.Contains(t, st.Message, ", of which this task usage ")
 	m.state("calm", offer.Killing)
-	eventually(t, "the other is asked to end", func() bool {
+	testenv.Eventually(t, "the other is asked to end", func() bool {
 		text, _ := os.ReadFile(file("calm", "stdout"))
 		return strings.HasSuffix(string(text), "asked\n")
 	})
@@ -141,5 +142,5 @@ func TestMembersThatShareAreHeldToTheirSum(t *testing.T) {
 	require.NoError(t, os.WriteFile(file("calm", "end"), nil, 0o644))
 	st = m.state("calm", offer.Killed)
 	require.Equal(t, offer.ReasonGroupMemberEnded, st.Reason)
-	eventually(t, "no cgroup is left", func() bool { return len(cgroupsOf(dir)) == 0 })
+	testenv.Eventually(t, "no cgroup is left", func() bool { return len(cgroupsOf(dir)) == 0 })
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/offer"
 )
@@ -78,7 +79,7 @@ func TestATaskWhoseHTTPAnswersTurnBadIsKilledByItsPolicy(t *testing.T) {
 	require.Equal(t, offer.ReasonTaskHealthCheckStatusUpdated, st.Reason)
 	require.True(t, *st.Healthy, "a redirect is no failure")
 	require.Contains(t, st.Message, "HTTP status 302")
-	eventually(t, "the task has set its trap", func() bool { b, _ := os.ReadFile(out); return string(b) == "up\n" })
+	testenv.Eventually(t, "the task has set its trap", func() bool { b, _ := os.ReadFile(out); return string(b) == "up\n" })
 
 	answer.Store(http.StatusServiceUnavailable)
 	st = m.state("t-1", offer.Running)
@@ -164,10 +165,10 @@ exit $(cat verdict)`, Environment: []offer.Variable{{Name: "KEY", Value: "value"
 		}
 		return n
 	}
-	eventually(t, "a command hangs", func() bool { return hang() == 2 })
+	testenv.Eventually(t, "a command hangs", func() bool { return hang() == 2 })
 	cancel()
 	require.Error(t, take(t, "the end of a probe that is given up", given))
-	eventually(t, "its command has ended, with all that it has started", func() bool { return hang() == 0 })
+	testenv.Eventually(t, "its command has ended, with all that it has started", func() bool { return hang() == 0 })
 	s.stop()
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -119,7 +120,7 @@ func TestASlowClientGetsAllThatACommandHasPrintedWhenItIsLongOver(t *testing.T) 
 		require.Equal(t, offer.Exit{Code: 7}, exitIn(t, body), name)
 		c.close()
 	}
-	eventually(t, "no session is open", func() bool {
+	testenv.Eventually(t, "no session is open", func() bool {
 		s.sessions.mu.Lock()
 		defer s.sessions.mu.Unlock()
 		return s.sessions.all == 0

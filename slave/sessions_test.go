@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/stream"
@@ -119,7 +120,7 @@ func TestSessionsOverHTTP(t *testing.T) {
 		for _, c := range open {
 			c.close()
 		}
-		eventually(t, "there is room again", func() bool {
+		testenv.Eventually(t, "there is room again", func() bool {
 			s.sessions.mu.Lock()
 			defer s.sessions.mu.Unlock()
 			return s.sessions.all == 0

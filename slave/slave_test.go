@@ -19,6 +19,7 @@ import (
 
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/vm"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation"
@@ -51,11 +52,6 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(code)
 	}))
-}
-
-func eventually(t testing.TB, what string, cond func() bool) {
-	t.Helper()
-	require.Eventually(t, cond, 30*time.Second, 5*time.Millisecond, what)
 }
 
 // workDir is a folder that tasks of another user can pass through, with a short path.
@@ -240,7 +236,7 @@ func TestASlaveThatIsStartedAgainHoldsNothingForTasksThatHaveEnded(t *testing.T)
 	require.Equal(t, offer.Failed, re.Tasks[0].Latest)
 	require.Equal(t, offer.Running, re.Tasks[1].Latest)
 	require.Equal(t, "fake recover 1", log.Take()[0])
-	eventually(t, "the files of the one that runs are left", func() bool { return len(runFiles(dir)) == 1 })
+	testenv.Eventually(t, "the files of the one that runs are left", func() bool { return len(runFiles(dir)) == 1 })
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "slaves/s-1/frameworks/f-1/tasks/t-2/stop"), nil, 0o644))
 	m.send(ack) // the first may have come too late
 	m.state("t-2", offer.Finished)
@@ -331,7 +327,7 @@ func TestADiskThatFailsEndsTheSlaveBeforeAnythingIsStarted(t *testing.T) {
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Runner: runner})
 	<-s.Ready()
 	take(t, "a registration", m.register)
-	eventually(t, "the registration is on disk, and nothing waits for it", func() bool {
+	testenv.Eventually(t, "the registration is on disk, and nothing waits for it", func() bool {
 		b, err := os.ReadFile(s.journal.path)
 		require.NoError(t, err)
 		records, _, err := readJournal(b)
@@ -418,7 +414,7 @@ func TestTheJournalIsRewrittenWhenItHasGrown(t *testing.T) {
 		m.state(id, offer.Running)
 		m.state(id, offer.Finished)
 	}
-	eventually(t, "all is acknowledged and the journal is small again", func() bool {
+	testenv.Eventually(t, "all is acknowledged and the journal is small again", func() bool {
 		size, _, renewed := s.journal.length()
 		return renewed > 3 && size < 30_000
 	})
@@ -476,7 +472,7 @@ func TestASandboxOfTheSameIDIsPutAsideAndOnlyWhatIsNotInUseIsDeleted(t *testing.
 		m.state(id, offer.Finished)
 	}
 	run("a", "echo first")
-	eventually(t, "it is forgotten", func() bool { return !s.live.inUse()[filepath.Join(dir, "slaves/s-1/frameworks/f-1/tasks/a")] })
+	testenv.Eventually(t, "it is forgotten", func() bool { return !s.live.inUse()[filepath.Join(dir, "slaves/s-1/frameworks/f-1/tasks/a")] })
 	m.send(launch(command("b", "exec sleep 1000")))
 	m.state("b", offer.Running)
 	run("a", "echo second")
@@ -494,7 +490,7 @@ func TestASandboxOfTheSameIDIsPutAsideAndOnlyWhatIsNotInUseIsDeleted(t *testing.
 
 	require.Equal(t, "second\n", read("tasks/a/stdout"), "all are young")
 	age.Store(int64(8 * 24 * time.Hour))
-	eventually(t, "all are old, but one is in use", func() bool { return len(globbed(filepath.Join(dir, "slaves/s-1/frameworks/f-1/*/*"))) == 1 })
+	testenv.Eventually(t, "all are old, but one is in use", func() bool { return len(globbed(filepath.Join(dir, "slaves/s-1/frameworks/f-1/*/*"))) == 1 })
 	require.DirExists(t, filepath.Join(dir, "slaves/s-1/frameworks/f-1/tasks/b"))
 	m.send(&message.Kill{Framework: "f-1", Task: "b"})
 	take(t, "killing", m.updates)
@@ -539,7 +535,7 @@ func TestAPersistentVolumeIsInTheSandboxAndOutlivesTheTask(t *testing.T) {
 			break
 		}
 	}
-	eventually(t, "it is gone", func() bool { return len(globbed(filepath.Join(dir, "volumes/roles/*/v-1"))) == 0 })
+	testenv.Eventually(t, "it is gone", func() bool { return len(globbed(filepath.Join(dir, "volumes/roles/*/v-1"))) == 0 })
 	s.stop()
 }
 

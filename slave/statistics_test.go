@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/offer"
 )
@@ -37,7 +38,7 @@ func TestWhatContainersUseIsTold(t *testing.T) {
 	m.send(launch(sized(command("idle", "sleep 1000"), "cpus:0.1;mem:48")))
 	idle := m.state("idle", offer.Running).Container.ID
 	check := func(s *Slave) {
-		eventually(t, "the busy one is seen to be", func() bool {
+		testenv.Eventually(t, "the busy one is seen to be", func() bool {
 			for _, c := range measured(t, s, "?container_id="+busy) {
 				require.Equal(t, offer.ExecutorID("busy"), c.Executor)
 				require.Equal(t, offer.FrameworkID("f-1"), c.Framework)
@@ -68,7 +69,7 @@ func TestWhatContainersUseIsTold(t *testing.T) {
 		m.state(id, offer.Killing)
 		m.state(id, offer.Killed)
 	}
-	eventually(t, "they are told no more", func() bool { return len(measured(t, s.Slave, "")) == 0 })
+	testenv.Eventually(t, "they are told no more", func() bool { return len(measured(t, s.Slave, "")) == 0 })
 }
 
 func TestASlaveThatDoesNotRunTellsNothing(t *testing.T) {

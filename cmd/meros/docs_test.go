@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/isolationtest"
 )
 
@@ -138,7 +139,7 @@ type hosts struct {
 
 func (h *hosts) prepare() {
 	h.dir = folder(h.t)
-	free := ports(h.t, 4)
+	free := reservePorts(h.t, 4)
 	h.addresses = strings.NewReplacer("10.0.0.1:5050", free[0], "10.0.0.2:5050", free[1], "10.0.0.3:5050", free[2], "10.0.0.4:5051", free[3])
 	a := newAuthority(h.t)
 	cert, key := a.leaf("node")
@@ -204,7 +205,7 @@ func (h *hosts) run(line string) {
 		args := h.arguments(line)
 		flags := args[2 : slices.Index(args, "--tls-key")+2]
 		waiting := background(t, slices.Concat([]string{"run"}, flags, []string{"--cpus", "0.1", "--mem", "64", "--", "sh", "-c", "while :; do echo tick; sleep 0.2; done"})...)
-		eventually(t, "the task prints", func() bool { return strings.Contains(waiting.stdout.String(), "tick\n") })
+		testenv.Eventually(t, "the task prints", func() bool { return strings.Contains(waiting.stdout.String(), "tick\n") })
 		for _, row := range list[taskRow](t, slices.Concat([]string{"tasks", "--state", "TASK_RUNNING"}, flags)...) {
 			args[1] = row.ID
 		}
@@ -214,13 +215,13 @@ func (h *hosts) run(line string) {
 			require.Regexp(t, `^[a-z]+\n$`, out)
 		} else {
 			seeing := background(t, args...)
-			eventually(t, "what it prints is seen", func() bool { return strings.Contains(seeing.stdout.String(), "tick\n") })
+			testenv.Eventually(t, "what it prints is seen", func() bool { return strings.Contains(seeing.stdout.String(), "tick\n") })
 			require.NoError(t, seeing.cmd.Process.Signal(os.Interrupt))
 			require.Equal(t, 130, seeing.wait())
 		}
 		waiting.end()
 	case "members":
-		eventually(t, "three masters and a slave are listed", func() bool { // what is shown may be a moment old
+		testenv.Eventually(t, "three masters and a slave are listed", func() bool { // what is shown may be a moment old
 			out, errs, code := meros(t, h.arguments(line)...)
 			require.Zero(t, code, errs)
 			return strings.Count(out, "\n") == 5
@@ -229,7 +230,7 @@ func (h *hosts) run(line string) {
 		args := h.arguments(line)
 		command := append(append([]string{"run"}, args[2:]...), "--cpus", "1", "--mem", "64", "--", "sleep", "1000")
 		waiting := background(t, command...)
-		eventually(t, "the framework is explained", func() bool {
+		testenv.Eventually(t, "the framework is explained", func() bool {
 			tasks := list[taskRow](t, append([]string{"tasks"}, args[2:]...)...)
 			if len(tasks) == 0 {
 				return false

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestAFrameworkThatWaitsIsExplained(t *testing.T) {
 	c := startCluster(t, 1, 1)
 	first := background(t, c.args("run", "--name", "first", "--cpus", "0.1", "--mem", "32", "--", "sleep", "1000")...)
-	eventually(t, "it runs", func() bool { return c.running("first") == 1 })
+	testenv.Eventually(t, "it runs", func() bool { return c.running("first") == 1 })
 	framework, slave := c.tasks()[0].FrameworkID, c.tasks()[0].SlaveID
 
 	// It has what it wanted, and wants no more.

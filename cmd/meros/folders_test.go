@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // lastLine is the program's own message, behind its log.
@@ -19,7 +21,7 @@ func lastLine(errs string) string {
 
 func TestAMastersFolderIsOfOneProcessOneClusterAndNotOfThePast(t *testing.T) {
 	c := startCluster(t, 1, 0)
-	eventually(t, "it leads", func() bool { return c.leader() != "" })
+	testenv.Eventually(t, "it leads", func() bool { return c.leader() != "" })
 	master := c.masters[c.seeds]
 	dir := filepath.Join(c.dir, "master-1")
 
@@ -39,7 +41,7 @@ func TestAMastersFolderIsOfOneProcessOneClusterAndNotOfThePast(t *testing.T) {
 	old, err := os.ReadFile(filepath.Join(dir, "raft.db"))
 	require.NoError(t, err)
 	master.start()
-	eventually(t, "it leads again, in a later term", func() bool { return c.leader() != "" })
+	testenv.Eventually(t, "it leads again, in a later term", func() bool { return c.leader() != "" })
 	master.signal(os.Interrupt)
 	require.Zero(t, master.exit())
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "raft.db"), old, 0o600))
@@ -52,7 +54,7 @@ func TestAMastersFolderIsOfOneProcessOneClusterAndNotOfThePast(t *testing.T) {
 
 	master.args = append(master.args, "--recover")
 	master.start()
-	eventually(t, "it leads when the loss is accepted", func() bool { return c.leader() != "" })
+	testenv.Eventually(t, "it leads when the loss is accepted", func() bool { return c.leader() != "" })
 }
 
 func TestASlavesFolderIsOfOneProcessAndOneCluster(t *testing.T) {
@@ -66,7 +68,7 @@ func TestASlavesFolderIsOfOneProcessAndOneCluster(t *testing.T) {
 		}
 		return false
 	}
-	eventually(t, "the slave is listed", func() bool { return listed(c) })
+	testenv.Eventually(t, "the slave is listed", func() bool { return listed(c) })
 	_, errs, code := meros(t, "slave", "--listen", reservePorts(t, 1)[0], "--master", c.seeds, "--work-dir", dir)
 	require.Equal(t, 1, code)
 	require.Contains(t, lastLine(errs), dir)
@@ -75,10 +77,10 @@ func TestASlavesFolderIsOfOneProcessAndOneCluster(t *testing.T) {
 	require.Zero(t, slave.exit())
 
 	other := startCluster(t, 1, 0)
-	eventually(t, "the other cluster has a leader", func() bool { return other.leader() != "" })
+	testenv.Eventually(t, "the other cluster has a leader", func() bool { return other.leader() != "" })
 	lost := startNode(t, c.dir, "lost", "slave", "--listen", reservePorts(t, 1)[0], "--master", other.seeds, "--work-dir", dir)
 	ids := regexp.MustCompile(`meros-[0-9a-f]{16}`)
-	eventually(t, "both clusters are named", func() bool {
+	testenv.Eventually(t, "both clusters are named", func() bool {
 		seen := map[string]bool{}
 		for _, line := range strings.Split(lost.said(), "\n") {
 			if strings.Contains(line, "level=WARN") || strings.Contains(line, "level=ERROR") {
@@ -94,7 +96,7 @@ func TestASlavesFolderIsOfOneProcessAndOneCluster(t *testing.T) {
 
 func TestAPortInUseIsNamed(t *testing.T) {
 	c := startCluster(t, 1, 0)
-	eventually(t, "it leads", func() bool { return c.leader() != "" })
+	testenv.Eventually(t, "it leads", func() bool { return c.leader() != "" })
 	for _, args := range [][]string{
 		{"master", "--listen", c.seeds, "--work-dir", filepath.Join(c.dir, "m")},
 		{"slave", "--listen", c.seeds, "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "s")},

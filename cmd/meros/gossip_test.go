@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election/discovery"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // keyFile writes a key of gossip to a file.
@@ -45,7 +46,7 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 		require.NoError(t, <-ended)
 	}()
 	var rows []memberRow
-	eventually(t, "all three are listed", func() bool {
+	testenv.Eventually(t, "all three are listed", func() bool {
 		rows = list[memberRow](t, "members", "--join", addresses[1], "--gossip-key", file)
 		return len(rows) == 3 && rows[1].Leader
 	})
@@ -69,7 +70,7 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 	}
 	require.NoError(t, database.UpdateTags(map[string]string{discovery.TagRole: discovery.RoleMaster}))
 	require.NoError(t, database.Lead(1<<40))
-	eventually(t, "the gossip believes it", func() bool {
+	testenv.Eventually(t, "the gossip believes it", func() bool {
 		rows := list[memberRow](t, "members", "--join", addresses[1], "--gossip-key", file)
 		return len(rows) == 3 && rows[0].Leader
 	})
@@ -80,11 +81,11 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 	_, port, err := net.SplitHostPort(late)
 	require.NoError(t, err)
 	startNode(t, dir, "late", "slave", "--listen", "0.0.0.0:"+port, "--insecure", "--gossip", "127.0.0.1:0", "--join", addresses[1], "--gossip-key", file, "--work-dir", filepath.Join(dir, "late"))
-	eventually(t, "the slaves are with their master, whatever is said", func() bool {
+	testenv.Eventually(t, "the slaves are with their master, whatever is said", func() bool {
 		return len(slices.DeleteFunc(list[memberRow](t, "members", "--master", addresses[0]), func(m memberRow) bool { return m.Role != "slave" || m.State != "connected" })) == 2
 	})
 	for _, from := range [][]string{{"--master", addresses[0]}, {"--join", addresses[1], "--gossip-key", file}} {
-		eventually(t, "a slave that listens on all addresses is listed at one that can be reached", func() bool {
+		testenv.Eventually(t, "a slave that listens on all addresses is listed at one that can be reached", func() bool {
 			return slices.ContainsFunc(list[memberRow](t, append([]string{"members"}, from...)...), func(m memberRow) bool { return m.Role == "slave" && strings.HasSuffix(m.Address, late) })
 		})
 	}
@@ -129,7 +130,7 @@ func TestTheKeyOfTheGossipIsChangedWhileItRuns(t *testing.T) {
 	client := filepath.Join(dir, "client.key")
 	agree := func(keys, want string) {
 		write(client, keys)
-		eventually(t, "both have the keys "+want, func() bool {
+		testenv.Eventually(t, "both have the keys "+want, func() bool {
 			out, _, code := meros(t, "members", "--json", "--join", addresses[1], "--gossip-key", client)
 			return code == 0 && strings.Count(out, `"keys": "`+want+`"`) == 2 && strings.Count(out, `"alive"`) == 2
 		})
@@ -159,7 +160,7 @@ func TestMoreMastersThanExpectedAreRefused(t *testing.T) {
 	startNode(t, dir, "master-1", args(0)...)
 	startNode(t, dir, "master-2", args(1)...)
 	seeds := strings.Join(addresses[:2], ",")
-	eventually(t, "two form a cluster", func() bool { return len(list[memberRow](t, "members", "--master", seeds)) == 2 })
+	testenv.Eventually(t, "two form a cluster", func() bool { return len(list[memberRow](t, "members", "--master", seeds)) == 2 })
 	_, errs, code := meros(t, args(2)...)
 	require.Equal(t, 2, code, errs)
 	require.Contains(t, lastLine(errs), "3 masters have met")
@@ -184,13 +185,13 @@ func TestSixMastersThatExpectThreeFormNeverTwoClusters(t *testing.T) {
 		early = append(early, start(i, 0, 3))
 	}
 	for _, m := range early {
-		eventually(t, "three have met, and wait", func() bool { return strings.Contains(m.said(), "not every address of --join has answered") })
+		testenv.Eventually(t, "three have met, and wait", func() bool { return strings.Contains(m.said(), "not every address of --join has answered") })
 	}
 	for i := 3; i < 6; i++ {
 		late = append(late, start(i, 3))
 	}
 	ended := func(m *node) bool { return strings.Contains(lastLine(m.said()), "masters have met (") }
-	eventually(t, "somebody has heard of too many", func() bool { return slices.ContainsFunc(slices.Concat(early, late), ended) })
+	testenv.Eventually(t, "somebody has heard of too many", func() bool { return slices.ContainsFunc(slices.Concat(early, late), ended) })
 	leads := func(m *node) bool { return strings.Contains(m.said(), "msg=leading") }
 	require.Never(t, func() bool { return slices.ContainsFunc(early, leads) && slices.ContainsFunc(late, leads) }, 3*time.Second, 50*time.Millisecond)
 	for _, m := range slices.Concat(early, late) {
@@ -233,7 +234,7 @@ func TestTwoClustersThatMeetStayTwo(t *testing.T) {
 	}()
 	const line = "another master says that it leads"
 	for i, m := range masters {
-		eventually(t, "the leader says that there is another", func() bool { return strings.Contains(m.said(), line) })
+		testenv.Eventually(t, "the leader says that there is another", func() bool { return strings.Contains(m.said(), line) })
 		require.Contains(t, m.said(), "master="+both[1-i].seeds)
 		_, errs, code := meros(t, "members", "--master", both[i].seeds, "--add", both[1-i].seeds)
 		require.Equal(t, 1, code)
@@ -251,7 +252,7 @@ func TestTwoClustersThatMeetStayTwo(t *testing.T) {
 		c.slaves[0].start()
 	}
 	for i, c := range both {
-		eventually(t, "the command is known again", func() bool { return c.running("steady") == 1 })
+		testenv.Eventually(t, "the command is known again", func() bool { return c.running("steady") == 1 })
 		rows := c.members() // the slaves of both have the same id
 		require.Len(t, rows, 2)
 		require.True(t, strings.HasSuffix(rows[1].Address, slaves[i]), "%+v", rows)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
@@ -46,7 +47,7 @@ func testHang(t *testing.T, c *cluster) {
 		jobs = append(jobs, background(t, c.args("run", "--name", "steady", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
 			fmt.Sprintf("while [ ! -e %s ]; do sleep 0.05; done; exit %d", release, 10+i))...))
 	}
-	eventually(t, "all commands run", func() bool { return c.running("steady") == commands })
+	testenv.Eventually(t, "all commands run", func() bool { return c.running("steady") == commands })
 
 	// last is the latest reign that a line of the log names.
 	last := func(n *node, line string) (reign int) {
@@ -67,7 +68,7 @@ func testHang(t *testing.T, c *cluster) {
 	hung := time.Now()
 	c.masters[leader].signal(syscall.SIGSTOP)
 	next := 0
-	eventually(t, "another master leads", func() bool {
+	testenv.Eventually(t, "another master leads", func() bool {
 		for a, m := range c.masters {
 			if r := last(m, "msg=leading"); a != leader && r > reign {
 				next = r
@@ -77,7 +78,7 @@ func testHang(t *testing.T, c *cluster) {
 	})
 	t.Logf("another master led %.1f s after the leader had hung", time.Since(hung).Seconds())
 	for _, s := range c.slaves {
-		eventually(t, "the slave is welcomed by the new leader", func() bool { return last(s, "msg=registered") >= next })
+		testenv.Eventually(t, "the slave is welcomed by the new leader", func() bool { return last(s, "msg=registered") >= next })
 		t.Logf("%s was there after %.1f s", s.name, time.Since(hung).Seconds())
 	}
 	require.NoError(t, os.WriteFile(release, nil, 0o600))

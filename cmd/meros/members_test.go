@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // voters are the addresses of the masters that have a vote.
@@ -25,7 +27,7 @@ func (c *cluster) voters() map[string]memberRow {
 // token makes a token by which a new master can join.
 func (c *cluster) token(more ...string) (token string) {
 	c.t.Helper()
-	eventually(c.t, "a token is made", func() bool {
+	testenv.Eventually(c.t, "a token is made", func() bool {
 		out, errs, code := meros(c.t, c.args("members", append([]string{"--token"}, more...)...)...)
 		if token = strings.TrimSpace(out); code != 0 {
 			c.t.Log(errs)
@@ -45,7 +47,7 @@ func (c *cluster) byToken(name, address, token string, more ...string) {
 // hasVote waits until the master at the address has a vote.
 func (c *cluster) hasVote(address string) {
 	c.t.Helper()
-	eventually(c.t, address+" has a vote", func() bool { _, ok := c.voters()[address]; return ok })
+	testenv.Eventually(c.t, address+" has a vote", func() bool { _, ok := c.voters()[address]; return ok })
 }
 
 // join starts a master with an empty folder and adds it.
@@ -60,7 +62,7 @@ func (c *cluster) join(name, address string) {
 func (c *cluster) change(args ...string) {
 	c.t.Helper()
 	var errs string
-	eventually(c.t, strings.Join(args, " "), func() bool {
+	testenv.Eventually(c.t, strings.Join(args, " "), func() bool {
 		var code int
 		_, errs, code = meros(c.t, c.args("members", args...)...)
 		if code != 0 {
@@ -76,11 +78,11 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 	release := filepath.Join(openFolder(t), "release")
 	steady := background(t, c.args("run", "--name", "steady", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
 		"echo begun; while [ ! -e "+release+" ]; do sleep 0.05; done; echo over")...)
-	eventually(t, "the command runs", func() bool { return c.running("steady") == 1 })
+	testenv.Eventually(t, "the command runs", func() bool { return c.running("steady") == 1 })
 	require.Len(t, c.voters(), 3)
 
 	// A slave may be asked as well as a master.
-	eventually(t, "all say the same", func() bool {
+	testenv.Eventually(t, "all say the same", func() bool {
 		all := c.members()
 		at := slices.IndexFunc(all, func(m memberRow) bool { return m.Role == "slave" })
 		if at < 0 {
@@ -99,7 +101,7 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 	for a := range c.voters() {
 		if a != first {
 			c.change("--transfer", a)
-			eventually(t, "it leads", func() bool { return c.leader() == a })
+			testenv.Eventually(t, "it leads", func() bool { return c.leader() == a })
 			break
 		}
 	}
@@ -109,7 +111,7 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 
 	// A follower goes, by its id. It still runs, but what it remembers misleads nobody.
 	var leader string
-	eventually(t, "one of the old ones leads", func() bool {
+	testenv.Eventually(t, "one of the old ones leads", func() bool {
 		if leader = c.leader(); leader == fourth { // there was an election
 			_, _, _ = meros(t, c.args("members", "--transfer", first)...)
 		}
@@ -131,7 +133,7 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 
 	// The leader goes, by its address.
 	c.change("--remove", leader)
-	eventually(t, "another one leads", func() bool {
+	testenv.Eventually(t, "another one leads", func() bool {
 		next := c.leader()
 		return next != "" && next != leader && c.running("steady") == 1
 	})
@@ -157,7 +159,7 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 		}
 		return n
 	}
-	eventually(t, "two have no vote", func() bool { return silent() == 2 })
+	testenv.Eventually(t, "two have no vote", func() bool { return silent() == 2 })
 	require.Len(t, c.voters(), 3)
 	c.change("--add", fifth)
 	c.hasVote(fifth)
@@ -183,7 +185,7 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 	c.byToken("master-replaced", dead, c.token())
 	c.hasVote(dead)
 	require.Len(t, c.voters(), 3)
-	eventually(t, "the command is still known", func() bool { return c.running("steady") == 1 })
+	testenv.Eventually(t, "the command is still known", func() bool { return c.running("steady") == 1 })
 
 	table, errs, code := meros(t, c.args("members")...)
 	require.Zero(t, code, errs)
@@ -202,7 +204,7 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 
 func TestAChangeOfMastersThatIsRefusedSaysWhy(t *testing.T) {
 	c := startCluster(t, 1, 0)
-	eventually(t, "it leads", func() bool { return c.leader() != "" })
+	testenv.Eventually(t, "it leads", func() bool { return c.leader() != "" })
 	for _, test := range []struct {
 		args []string
 		code int
@@ -255,7 +257,7 @@ func TestATokenThatIsOfNoUseSaysWhy(t *testing.T) {
 	require.NoError(t, os.Remove(file))
 	c.masters[second].kill()
 	c.masters[second].start()
-	eventually(t, "the two of them lead again", func() bool { return c.leader() != "" })
+	testenv.Eventually(t, "the two of them lead again", func() bool { return c.leader() != "" })
 
 	empty := filepath.Join(c.dir, "empty")
 	var own memberRow

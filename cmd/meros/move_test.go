@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
@@ -31,7 +32,7 @@ func TestAClusterMovesToZooKeeperAndBackWhileATaskRuns(t *testing.T) {
 	}
 	same := func() {
 		t.Helper()
-		eventually(t, "the command is known to the new masters", func() bool { return c.running("steady") == 1 })
+		testenv.Eventually(t, "the command is known to the new masters", func() bool { return c.running("steady") == 1 })
 		require.Equal(t, slaves, c.slaveIDs())
 	}
 

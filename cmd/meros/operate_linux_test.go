@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestAnOperatorDrainsSlavesAndSaysWhatRolesGet(t *testing.T) {
@@ -22,7 +24,7 @@ func TestAnOperatorDrainsSlavesAndSaysWhatRolesGet(t *testing.T) {
 	}
 	state := func(want string) {
 		t.Helper()
-		eventually(t, "the slave is "+want, func() bool {
+		testenv.Eventually(t, "the slave is "+want, func() bool {
 			return slices.ContainsFunc(c.members(), func(m memberRow) bool { return m.Role == "slave" && m.State == want })
 		})
 	}
@@ -107,7 +109,7 @@ func TestOperatorsSpeakToMastersAsToMesos(t *testing.T) {
 	})
 	hears := func(what string) { // once a second: what was quicker is told as it is then, or not at all
 		t.Helper()
-		eventually(t, "a subscriber hears "+what, func() bool { return regexp.MustCompile(what).MatchString(told.String()) })
+		testenv.Eventually(t, "a subscriber hears "+what, func() bool { return regexp.MustCompile(what).MatchString(told.String()) })
 	}
 	hears(`"type":"SUBSCRIBED"`)
 	var ran []string
@@ -141,7 +143,7 @@ func TestOperatorsSpeakToMastersAsToMesos(t *testing.T) {
 			require.Empty(t, c.slaveIDs(), "it is not connected and nothing else")
 			hears(`"TASK_(KILLED|UNKNOWN)"`)
 		case "REACTIVATE_AGENT":
-			eventually(t, "the slave is offered again", func() bool { return len(c.slaveIDs()) == 1 })
+			testenv.Eventually(t, "the slave is offered again", func() bool { return len(c.slaveIDs()) == 1 })
 		case "TEARDOWN":
 			require.NotZero(t, job.wait())
 			hears(`"FRAMEWORK_REMOVED"`)

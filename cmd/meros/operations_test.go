@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // TestTheOperationsPageRuns carries the page out, line by line, on a cluster with a command that runs all the while.
@@ -19,18 +21,18 @@ func TestTheOperationsPageRuns(t *testing.T) {
 	startNode(t, c.dir, "slave", "slave", "--listen", own[4], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"))
 	release := c.steady()
 	startNode(t, c.dir, "slave-2", "slave", "--listen", own[5], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave-2"))
-	eventually(t, "there are two slaves", func() bool { return len(c.slaveIDs()) == 2 })
+	testenv.Eventually(t, "there are two slaves", func() bool { return len(c.slaveIDs()) == 2 })
 	survivor := own[3]
 	here := strings.NewReplacer("10.0.0.1:5050", own[0], "10.0.0.2:5050", own[1], "10.0.0.3:5050", own[2], "10.0.0.4:5050", own[3],
 		"/var/lib/meros/master", filepath.Join(c.dir, "master-4"), "/var/lib/meros/survivor", filepath.Join(c.dir, "master-4"),
 		"/var/lib/meros/restored", filepath.Join(c.dir, "restored"), " backup ", " "+filepath.Join(c.dir, "backup")+" ")
 	token := ""
 	leads := func(address string) {
-		eventually(t, "it leads, and the command is known", func() bool { return c.leader() == address && c.running("steady") == 1 })
+		testenv.Eventually(t, "it leads, and the command is known", func() bool { return c.leader() == address && c.running("steady") == 1 })
 	}
 	// carry runs a command, again while the masters elect their leader.
 	carry := func(args []string) (out string) {
-		eventually(t, strings.Join(args, " "), func() bool {
+		testenv.Eventually(t, strings.Join(args, " "), func() bool {
 			var errs string
 			var code int
 			if out, errs, code = meros(t, args...); code != 0 {

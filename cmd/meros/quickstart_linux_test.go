@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // TestTheQuickstartRuns goes through the page line by line. The six machines are six addresses of the loopback, and the services are started
@@ -119,14 +121,14 @@ func (q *quickstart) meros(line string) {
 		free := reservePorts(t, 2)
 		q.one = []string{"--master", free[0]}
 		dev := startNode(t, q.dir, "dev", append(args, "--listen", free[0], "--slave-listen", free[1], "--work-dir", filepath.Join(q.dir, "dev"))...)
-		eventually(t, "the one machine is there", func() bool { return len(list[memberRow](t, append([]string{"members"}, q.one...)...)) == 2 })
+		testenv.Eventually(t, "the one machine is there", func() bool { return len(list[memberRow](t, append([]string{"members"}, q.one...)...)) == 2 })
 		t.Cleanup(dev.kill)
 	case "members":
 		want := 6
 		if !slices.Contains(args, "--master") {
 			args, want = append(args, q.one...), 2
 		}
-		eventually(t, "all are there", func() bool {
+		testenv.Eventually(t, "all are there", func() bool {
 			rows := list[memberRow](t, args...)
 			leaders := slices.DeleteFunc(slices.Clone(rows), func(m memberRow) bool { return !m.Leader })
 			return len(rows) == want && len(leaders) == 1
@@ -151,7 +153,7 @@ func (q *quickstart) stopLeader() {
 	stop := slices.Index(q.last, "--cpus")
 	clients := append([]string{"members"}, q.last[1:stop]...)
 	var led string
-	eventually(t, "one of them leads", func() bool {
+	testenv.Eventually(t, "one of them leads", func() bool {
 		for _, m := range list[memberRow](t, clients...) {
 			if m.Leader {
 				led = m.Address

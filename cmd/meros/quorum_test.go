@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // ownedByAnother gives a master's folder to a user who is not root, as services have it. Check fails if something in it is not that user's.
@@ -47,7 +49,7 @@ func TestASurvivingMasterGoesOnAfterALostQuorum(t *testing.T) {
 	survivor, second, third := c.masters[addresses[0]], c.masters[addresses[1]], c.masters[addresses[2]]
 	third.kill()
 	survivor.kill()
-	eventually(t, "the masters are listed where nobody leads", func() bool {
+	testenv.Eventually(t, "the masters are listed where nobody leads", func() bool {
 		out, errs, code := meros(t, c.args("members")...)
 		return code == 1 && strings.Count(out, "does not answer") == 2 && strings.Count(out, "\n") == 4 && strings.Contains(errs, "nobody leads just now")
 	})
@@ -61,7 +63,7 @@ func TestASurvivingMasterGoesOnAfterALostQuorum(t *testing.T) {
 	require.Contains(t, errs, addresses[1])
 	require.Contains(t, errs, "its log ends at term")
 	survivor.start() // it has not been changed: the two elect a leader
-	eventually(t, "they lead", func() bool { return c.leader() != "" })
+	testenv.Eventually(t, "they lead", func() bool { return c.leader() != "" })
 	survivor.kill()
 	second.kill()
 
@@ -73,7 +75,7 @@ func TestASurvivingMasterGoesOnAfterALostQuorum(t *testing.T) {
 	require.Contains(t, out, addresses[2])
 	check()
 	survivor.start()
-	eventually(t, "it leads, and the command is known", func() bool { return c.leader() == addresses[0] && c.running("steady") == 1 })
+	testenv.Eventually(t, "it leads, and the command is known", func() bool { return c.leader() == addresses[0] && c.running("steady") == 1 })
 	require.Len(t, c.voters(), 1)
 
 	// One that was not quite lost is not let in again as it was.

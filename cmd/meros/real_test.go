@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/testutil/ports"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/stretchr/testify/require"
 )
 
@@ -38,17 +39,6 @@ func TestMain(m *testing.M) {
 		}
 		return m.Run()
 	}())
-}
-
-// eventually waits for a condition on real processes, which no bubble can hold.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(45 * time.Second); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if cond() {
-			return
-		}
-	}
-	t.Fatalf("not in time: %s", what)
 }
 
 // reservePorts returns n loopback addresses that nobody else is given until the test has ended.
@@ -388,12 +378,12 @@ func testKills(t *testing.T, c *cluster) {
 			_, said[i], codes[i], errs[i] = run("run", "--master", c.seeds, "--name", "steady", "--cpus", "0.5", "--mem", "32", "--", "sh", "-c", script)
 		})
 	}
-	eventually(t, "all commands run", func() bool { return c.running("steady") == commands })
+	testenv.Eventually(t, "all commands run", func() bool { return c.running("steady") == commands })
 
 	leader := c.leader()
 	require.NotEmpty(t, leader)
 	c.masters[leader].kill()
-	eventually(t, "another master leads and knows the tasks", func() bool {
+	testenv.Eventually(t, "another master leads and knows the tasks", func() bool {
 		next := c.leader()
 		return next != "" && next != leader && c.running("steady") == commands
 	})
@@ -401,7 +391,7 @@ func testKills(t *testing.T, c *cluster) {
 
 	c.slaves[0].kill()
 	c.slaves[0].start()
-	eventually(t, "the tasks of the restarted slave are known", func() bool { return c.running("steady") == commands })
+	testenv.Eventually(t, "the tasks of the restarted slave are known", func() bool { return c.running("steady") == commands })
 
 	for _, m := range c.masters {
 		m.kill()
@@ -409,12 +399,12 @@ func testKills(t *testing.T, c *cluster) {
 	for _, m := range c.masters {
 		m.start()
 	}
-	eventually(t, "the tasks are known after all masters were killed", func() bool { return c.running("steady") == commands })
+	testenv.Eventually(t, "the tasks are known after all masters were killed", func() bool { return c.running("steady") == commands })
 
 	// One more slave dies, and the commands end before it is back: their exit status must be there all the same.
 	c.slaves[1].kill()
 	require.NoError(t, os.WriteFile(release, nil, 0o600))
-	eventually(t, "all commands have noted their end", func() bool {
+	testenv.Eventually(t, "all commands have noted their end", func() bool {
 		for i := range commands {
 			if b, _ := os.ReadFile(notes(i)); !strings.Contains(string(b), "end") {
 				return false
@@ -535,7 +525,7 @@ func TestDevIsAClusterInOneProcess(t *testing.T) {
 	dir, addresses := folder(t), reservePorts(t, 2)
 	startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--work-dir", filepath.Join(dir, "data"))
 	var out string
-	eventually(t, "a command runs", func() bool {
+	testenv.Eventually(t, "a command runs", func() bool {
 		var code int
 		out, _, code = meros(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "echo", "hello")
 		return code == 0

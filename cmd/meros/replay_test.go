@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/recording"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -54,14 +55,14 @@ func TestReplaysOfALeaderThatWasKilledAndOfItsSuccessor(t *testing.T) {
 	release := filepath.Join(openFolder(t), "release")
 	script := "while [ ! -e " + release + " ]; do sleep 0.05; done; exit 5"
 	steady := background(t, c.args("run", "--name", "steady", "--cpus", "1", "--mem", "64", "--", "sh", "-c", script)...)
-	eventually(t, "the command runs", func() bool { return c.running("steady") == 1 })
+	testenv.Eventually(t, "the command runs", func() bool { return c.running("steady") == 1 })
 	_, errs, code := meros(t, c.args("run", "--name", "quick", "--cpus", "0.1", "--mem", "32", "--", "true")...)
 	require.Zero(t, code, errs)
 	task := c.tasks()[0]
 
 	leader := c.leader()
 	require.NotEmpty(t, leader)
-	eventually(t, "the end of the quick one is on the leader's disk", func() bool {
+	testenv.Eventually(t, "the end of the quick one is on the leader's disk", func() bool {
 		files := recordings(t, records[leader])
 		if len(files) == 0 {
 			return false
@@ -71,7 +72,7 @@ func TestReplaysOfALeaderThatWasKilledAndOfItsSuccessor(t *testing.T) {
 	})
 	c.masters[leader].kill()
 	var successor string
-	eventually(t, "another one leads", func() bool {
+	testenv.Eventually(t, "another one leads", func() bool {
 		successor = c.leader()
 		return successor != "" && successor != leader && c.running("steady") == 1
 	})

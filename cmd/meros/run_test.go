@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestRunCopiesOutputByteForByte(t *testing.T) {
@@ -46,16 +48,16 @@ func TestAnInterruptKillsTheCommandAndTwoLeaveItAlone(t *testing.T) {
 	c := startCluster(t, 1, 1)
 	for signal, status := range map[syscall.Signal]int{syscall.SIGINT: 130, syscall.SIGTERM: 143} {
 		p := background(t, c.args("run", "--name", "patient", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", "echo ready; exec sleep 1000")...)
-		eventually(t, "it runs", func() bool { return p.stdout.String() == "ready\n" })
+		testenv.Eventually(t, "it runs", func() bool { return p.stdout.String() == "ready\n" })
 		require.NoError(t, p.cmd.Process.Signal(signal))
 		require.Equal(t, status, p.wait(), p.stderr.String())
 		require.Contains(t, p.stderr.String(), "killing the command")
-		eventually(t, "it is gone", func() bool { return c.running("patient") == 0 })
+		testenv.Eventually(t, "it is gone", func() bool { return c.running("patient") == 0 })
 	}
 
 	// A command that waits for an offer is not there to be killed.
 	p := background(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--on", "rack=nowhere", "--", "true")...)
-	eventually(t, "it says what it waits for", func() bool { return strings.Contains(p.stderr.String(), "waiting for an offer") })
+	testenv.Eventually(t, "it says what it waits for", func() bool { return strings.Contains(p.stderr.String(), "waiting for an offer") })
 	require.Regexp(t, `rack=nowhere; the last one had cpus:\S+, on \S+`, p.stderr.String())
 	require.NoError(t, p.cmd.Process.Signal(syscall.SIGINT))
 	require.Equal(t, 130, p.wait())
@@ -63,13 +65,13 @@ func TestAnInterruptKillsTheCommandAndTwoLeaveItAlone(t *testing.T) {
 	// One that takes its time after the first interrupt is left behind by the second, and ends when the failover timeout is over.
 	p = background(t, c.args("run", "--name", "stubborn", "--failover-timeout", "100ms", "--cpus", "0.1", "--mem", "32", "--",
 		"sh", "-c", "trap '' TERM; echo ready; while :; do sleep 0.1; done")...)
-	eventually(t, "it runs", func() bool { return p.stdout.String() == "ready\n" })
+	testenv.Eventually(t, "it runs", func() bool { return p.stdout.String() == "ready\n" })
 	require.NoError(t, p.cmd.Process.Signal(syscall.SIGINT))
-	eventually(t, "the interrupt is heard", func() bool { return strings.Contains(p.stderr.String(), "killing the command") })
+	testenv.Eventually(t, "the interrupt is heard", func() bool { return strings.Contains(p.stderr.String(), "killing the command") })
 	require.NoError(t, p.cmd.Process.Signal(syscall.SIGINT))
 	require.Equal(t, -1, p.wait())
 	require.Equal(t, syscall.SIGINT, p.cmd.ProcessState.Sys().(syscall.WaitStatus).Signal())
-	eventually(t, "it is gone", func() bool {
+	testenv.Eventually(t, "it is gone", func() bool {
 		return c.running("stubborn") == 0 && len(processesOf(filepath.Join(c.dir, "slave-1")+"/")) == 0
 	})
 }
@@ -83,7 +85,7 @@ func TestACommandUsesWhatIsReservedForItsRole(t *testing.T) {
 	require.Equal(t, "hi\n", out)
 
 	p := background(t, c.args("run", "--role", "web", "--cpus", "2", "--mem", "32", "--", "true")...)
-	eventually(t, "it says what it was offered", func() bool { return strings.Contains(p.stderr.String(), "the last one had") })
+	testenv.Eventually(t, "it says what it was offered", func() bool { return strings.Contains(p.stderr.String(), "the last one had") })
 	require.Contains(t, p.stderr.String(), "cpus(web):1")
 	require.NoError(t, p.cmd.Process.Signal(syscall.SIGINT))
 	require.Equal(t, 130, p.wait())
@@ -103,7 +105,7 @@ func TestACommandWhoseOutputNobodyReadsIsEnded(t *testing.T) {
 	_, err = io.ReadFull(read, make([]byte, 1000))
 	require.NoError(t, err)
 	require.NoError(t, read.Close())
-	eventually(t, "the run ends", func() bool { return len(ended) == 1 })
+	testenv.Eventually(t, "the run ends", func() bool { return len(ended) == 1 })
 	<-ended
 	require.Equal(t, 128+int(syscall.SIGPIPE), cmd.ProcessState.ExitCode())
 	require.Zero(t, c.running("talker"))
@@ -134,11 +136,11 @@ func TestRunStreamsOnAfterTheSlaveWasKilled(t *testing.T) {
 		script += fmt.Sprintf("; while [ ! -e %s ]; do sleep 0.05; done; echo line %d", gate(i), i)
 	}
 	p := background(t, c.args("run", "--name", "steady", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", script+"; exit 7")...)
-	eventually(t, "the first line is here", func() bool { return p.stdout.String() == "one\n" })
+	testenv.Eventually(t, "the first line is here", func() bool { return p.stdout.String() == "one\n" })
 	c.slaves[0].kill()
 	require.NoError(t, os.WriteFile(gate(0), nil, 0o600)) // written while nobody serves it
 	c.slaves[0].start()
-	eventually(t, "the second line is here", func() bool { return p.stdout.String() == "one\nline 0\n" })
+	testenv.Eventually(t, "the second line is here", func() bool { return p.stdout.String() == "one\nline 0\n" })
 	require.NoError(t, os.WriteFile(gate(1), nil, 0o600))
 	require.Equal(t, 7, p.wait(), p.stderr.String())
 	require.Equal(t, "one\nline 0\nline 1\n", p.stdout.String())
@@ -150,7 +152,7 @@ func TestACommandThatIsNotWellIsKilled(t *testing.T) {
 	require.NoError(t, os.WriteFile(well, nil, 0o600))
 	p := background(t, c.args("run", "--name", "frail", "--cpus", "0.1", "--mem", "32", "--health-cmd", "test -e "+well, "--health-delay", "0",
 		"--health-interval", "100ms", "--health-failures", "2", "--health-grace", "0", "--", "sleep", "1000")...)
-	eventually(t, "it is healthy", func() bool {
+	testenv.Eventually(t, "it is healthy", func() bool {
 		tasks := c.tasks()
 		return len(tasks) == 1 && tasks[0].health() == "healthy"
 	})
@@ -173,11 +175,11 @@ func TestRunSaysWhatTheCheckOfItsCommandComesTo(t *testing.T) {
 	say("3")
 	p := background(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--check-cmd", "exit $(cat "+status+")", "--check-delay", "0",
 		"--check-interval", "100ms", "--check-timeout", "1m", "--", "sh", "-c", "while [ ! -e "+status+".end ]; do sleep 0.1; done; exit 7")...)
-	eventually(t, "it says the first", func() bool {
+	testenv.Eventually(t, "it says the first", func() bool {
 		return strings.HasSuffix(p.stderr.String(), "meros: the check of the command: exit status 3\n")
 	})
 	say("0")
-	eventually(t, "it says the next", func() bool {
+	testenv.Eventually(t, "it says the next", func() bool {
 		return strings.HasSuffix(p.stderr.String(), "meros: the check of the command: exit status 0\n")
 	})
 	require.NoError(t, os.WriteFile(status+".end", nil, 0o644))
@@ -190,16 +192,16 @@ func TestRunSaysWhatTheCheckOfItsCommandComesTo(t *testing.T) {
 	defer taken.Close()
 	port := fmt.Sprint(taken.Addr().(*net.TCPAddr).Port)
 	p = background(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--check-tcp", port, "--check-delay", "0", "--", "sleep", "1000")...)
-	eventually(t, "there is a connection", func() bool { return p.stderr.String() == "meros: the check of the command: connected\n" })
+	testenv.Eventually(t, "there is a connection", func() bool { return p.stderr.String() == "meros: the check of the command: connected\n" })
 	p.end()
 }
 
 func TestACommandWithALeaseEndsWhenItsSlaveIsOutOfTouch(t *testing.T) {
 	c := startCluster(t, 1, 1)
 	p := background(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--lease", "6s", "--", "sh", "-c", "echo ready; exec sleep 1000")...)
-	eventually(t, "it runs", func() bool { return p.stdout.String() == "ready\n" })
+	testenv.Eventually(t, "it runs", func() bool { return p.stdout.String() == "ready\n" })
 	c.masters[c.seeds].kill()
-	eventually(t, "it is gone", func() bool { return len(processesOf(filepath.Join(c.dir, "slave-1")+"/")) == 0 })
+	testenv.Eventually(t, "it is gone", func() bool { return len(processesOf(filepath.Join(c.dir, "slave-1")+"/")) == 0 })
 	c.masters[c.seeds].start()
 	require.Contains(t, []int{1, 137}, p.wait(), "its end, as the slave tells it or the master")
 	require.Contains(t, p.stderr.String(), "TASK_GONE: its lease ")
@@ -209,7 +211,7 @@ func TestRunSaysThatNoMasterAnswers(t *testing.T) {
 	t.Parallel()
 	nobody := reservePorts(t, 2)
 	p := background(t, "run", "--master", strings.Join(nobody, ","), "--", "true")
-	eventually(t, "it says what it waits for", func() bool { return strings.Contains(p.stderr.String(), "waiting for a master") })
+	testenv.Eventually(t, "it says what it waits for", func() bool { return strings.Contains(p.stderr.String(), "waiting for a master") })
 	require.Contains(t, p.stderr.String(), nobody[0])
 	require.Contains(t, p.stderr.String(), nobody[1])
 	require.Contains(t, p.stderr.String(), "refused")
@@ -219,7 +221,7 @@ func TestRunSaysThatNoMasterAnswers(t *testing.T) {
 	// With the master, the same run goes on: it may be started before its cluster.
 	dir := folder(t)
 	early := background(t, "run", "--master", nobody[0], "--cpus", "0.1", "--mem", "32", "--", "echo", "at last")
-	eventually(t, "it waits", func() bool { return strings.Contains(early.stderr.String(), "waiting") })
+	testenv.Eventually(t, "it waits", func() bool { return strings.Contains(early.stderr.String(), "waiting") })
 	startNode(t, dir, "master", "master", "--listen", nobody[0], "--work-dir", filepath.Join(dir, "m"))
 	startNode(t, dir, "slave", "slave", "--listen", nobody[1], "--master", nobody[0], "--work-dir", filepath.Join(dir, "s"), "--resources", "cpus:1;mem:64")
 	require.Zero(t, early.wait(), early.stderr.String())
@@ -232,7 +234,7 @@ func TestTasksAreListedAndFiltered(t *testing.T) {
 	for _, name := range []string{"first", "second"} {
 		runs = append(runs, background(t, c.args("run", "--name", name, "--cpus", "0.1", "--mem", "32", "--", "sleep", "1000")...))
 	}
-	eventually(t, "both run", func() bool { return c.running("first")+c.running("second") == 2 })
+	testenv.Eventually(t, "both run", func() bool { return c.running("first")+c.running("second") == 2 })
 	tasks := c.tasks()
 	require.Len(t, tasks, 2)
 	require.NotEqual(t, tasks[0].FrameworkID, tasks[1].FrameworkID)

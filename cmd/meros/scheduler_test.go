@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // TestAFrameworkInAnotherLanguageOutlivesTheLeader runs the page's program, which is not told that the leader dies.
@@ -35,11 +37,11 @@ func TestAFrameworkInAnotherLanguageOutlivesTheLeader(t *testing.T) {
 		return cmd, out
 	}
 	steady, said := start("while [ ! -e " + release + " ]; do sleep 0.05; done")
-	eventually(t, "the command runs", func() bool { return strings.Contains(said.String(), "hello-1 TASK_RUNNING") })
+	testenv.Eventually(t, "the command runs", func() bool { return strings.Contains(said.String(), "hello-1 TASK_RUNNING") })
 	leader := c.leader()
 	require.NotEmpty(t, leader)
 	c.masters[leader].kill()
-	eventually(t, "the next leader knows it", func() bool { return strings.Count(said.String(), "hello-1 TASK_RUNNING") > 1 })
+	testenv.Eventually(t, "the next leader knows it", func() bool { return strings.Count(said.String(), "hello-1 TASK_RUNNING") > 1 })
 	require.NoError(t, os.WriteFile(release, nil, 0o600))
 	require.NoError(t, steady.Wait(), said.String())
 	require.Contains(t, said.String(), "hello-1 TASK_FINISHED")

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/smtp"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 	"github.com/meros-project/meros/isolation/isolationtest"
 )
@@ -57,7 +58,7 @@ func (a web) gets(t *testing.T, want int, method, path, body string) (answer str
 			t.Logf("%s %s was last answered %d %.300s", method, path, status, answer)
 		}
 	})
-	eventually(t, fmt.Sprintf("%s %s is answered %d", method, path, want), func() bool {
+	testenv.Eventually(t, fmt.Sprintf("%s %s is answered %d", method, path, want), func() bool {
 		status, answer = a.call(method, path, body)
 		return status == want
 	})
@@ -66,7 +67,7 @@ func (a web) gets(t *testing.T, want int, method, path, body string) (answer str
 
 // serve starts a framework of the program's own.
 func (c *cluster) serve(name string, more ...string) (*node, web) {
-	at := ports(c.t, 1)[0]
+	at := reservePorts(c.t, 1)[0]
 	_, port, _ := net.SplitHostPort(at)
 	n := startNode(c.t, c.dir, name+"-"+port, c.args(name, slices.Concat([]string{"--http", at}, more)...)...)
 	if len(c.tls) == 0 {
@@ -103,7 +104,7 @@ func TestChronosRunsJobsAndAnotherInstanceGoesOnWithThem(t *testing.T) {
 	for _, i := range instances { // whichever leads
 		i.gets(t, 204, http.MethodPost, "/v1/scheduler/iso8601", job)
 	}
-	eventually(t, "the job has run twice", func() bool { return count() >= 2 })
+	testenv.Eventually(t, "the job has run twice", func() bool { return count() >= 2 })
 	_, errs, code := meros(t, c.args("chronos", "--http", reservePorts(t, 1)[0])...)
 	require.Equal(t, 1, code, "with the certificate of a node it would be another one, and lead too: %s", errs)
 	require.Contains(t, errs, `framework "chronos" has the principal "chronos", not "node": instances that stand by for each other need certificates with the same common name`)
@@ -114,8 +115,8 @@ func TestChronosRunsJobsAndAnotherInstanceGoesOnWithThem(t *testing.T) {
 	instances[told.Leader].kill()
 	delete(instances, told.Leader)
 	before := count()
-	eventually(t, "the other instance runs it", func() bool { return count() > before+1 })
-	eventually(t, "three successes are in the files", func() bool {
+	testenv.Eventually(t, "the other instance runs it", func() bool { return count() > before+1 })
+	testenv.Eventually(t, "three successes are in the files", func() bool {
 		one, err := os.ReadFile(rows + "0")
 		require.NoError(t, err)
 		other, err := os.ReadFile(rows + "1")
@@ -157,7 +158,7 @@ func TestThePagesShowHowToAskOverTLS(t *testing.T) {
 		require.Len(t, lines, 1, name)
 		line := regexp.MustCompile(`https://[0-9.:]+/`).ReplaceAllString(lines[0][1], at.url+"/")
 		line = strings.NewReplacer("kit/ca.pem", ours.ca(), "kit/me.pem", cert, "kit/me.key", key).Replace(line)
-		eventually(t, line, func() bool { return exec.Command("sh", "-c", line).Run() == nil })
+		testenv.Eventually(t, line, func() bool { return exec.Command("sh", "-c", line).Run() == nil })
 	}
 }
 
@@ -190,23 +191,23 @@ func TestMarathonRunsChronosAsAnApp(t *testing.T) {
 		status, answer := at.call(http.MethodGet, "/v2/apps/cron/chronos", "")
 		return status == 200 && json.Unmarshal([]byte(answer), &shown) == nil && shown.App.TasksHealthy == 1 && len(shown.App.Tasks) == 1
 	}
-	eventually(t, "Chronos is healthy", healthy)
+	testenv.Eventually(t, "Chronos is healthy", healthy)
 	task := shown.App.Tasks[0]
 
 	done := filepath.Join(dir, "done")
 	chronos := web{url: fmt.Sprint("http://127.0.0.1:", task.Ports[0])}
 	chronos.gets(t, 204, http.MethodPost, "/v1/scheduler/iso8601", fmt.Sprintf(`{"name":"once","schedule":"R1//PT1H","command":"echo done > %s","cpus":0.1,"mem":32,"disk":1}`, done))
-	eventually(t, "its job has run", func() bool {
+	testenv.Eventually(t, "its job has run", func() bool {
 		b, _ := os.ReadFile(done)
 		return string(b) == "done\n"
 	})
 
 	marathon.kill()
 	marathon.start()
-	eventually(t, "Marathon is back", healthy)
+	testenv.Eventually(t, "Marathon is back", healthy)
 	require.Equal(t, task, shown.App.Tasks[0], "it has taken over what runs")
 	at.gets(t, 200, http.MethodDelete, "/v2/apps/cron/chronos", "")
-	eventually(t, "Chronos has ended", func() bool {
+	testenv.Eventually(t, "Chronos has ended", func() bool {
 		status, _ := chronos.call(http.MethodGet, "/ping", "")
 		return status == 0
 	})
@@ -249,28 +250,28 @@ func TestADeploymentGoesOnAfterMarathonWasKilled(t *testing.T) {
 	}
 	wellFrom("1")
 	at.gets(t, 201, http.MethodPost, "/v2/apps", app("1"))
-	eventually(t, "the app runs", idle)
+	testenv.Eventually(t, "the app runs", idle)
 	old := notes("1")
 	require.Len(t, old, n)
 
 	at.gets(t, 200, http.MethodPut, "/v2/apps/web", app("2"))
-	eventually(t, "the first new instance runs", func() bool { return len(notes("2")) == 1 && len(tasks()) == n+1 })
+	testenv.Eventually(t, "the first new instance runs", func() bool { return len(notes("2")) == 1 && len(tasks()) == n+1 })
 	marathon.kill()
 	marathon.start()
-	eventually(t, "all that ran is known again", func() bool { return len(tasks()) == n+1 })
+	testenv.Eventually(t, "all that ran is known again", func() bool { return len(tasks()) == n+1 })
 	require.False(t, idle(), "the deployment is under way")
 	require.ElementsMatch(t, append(notes("2"), old...), tasks())
 
 	wellFrom("2")
-	eventually(t, "an old instance has been replaced", func() bool { return len(notes("2")) > 1 })
+	testenv.Eventually(t, "an old instance has been replaced", func() bool { return len(notes("2")) > 1 })
 	marathon.kill()
 	marathon.start()
-	eventually(t, "the deployment has ended", idle)
+	testenv.Eventually(t, "the deployment has ended", idle)
 	require.ElementsMatch(t, notes("2"), tasks(), "each new instance was started once, and runs")
 	require.Len(t, notes("2"), n)
 	require.Equal(t, old, notes("1"), "no old instance was started again")
 	at.gets(t, 200, http.MethodDelete, "/v2/apps/web", "")
-	eventually(t, "all of it has ended", func() bool { return c.running("web") == 0 })
+	testenv.Eventually(t, "all of it has ended", func() bool { return c.running("web") == 0 })
 }
 
 // A secret is what its file says when an instance starts. A name that leads out of the folder, and a Marathon that has none, give a failure that says so.
@@ -291,14 +292,14 @@ func TestMarathonGivesAppsTheSecretsOfAFolder(t *testing.T) {
 	}
 	shows := func(id, want string) {
 		t.Helper()
-		eventually(t, want, func() bool {
+		testenv.Eventually(t, want, func() bool {
 			b, _ := os.ReadFile(filepath.Join(seen, id))
 			return string(b) == want
 		})
 	}
 	fails := func(at web, id, want string) {
 		t.Helper()
-		eventually(t, want, func() bool {
+		testenv.Eventually(t, want, func() bool {
 			_, answer := at.call(http.MethodGet, "/v2/apps/"+id, "")
 			return strings.Contains(answer, want)
 		})
@@ -333,12 +334,12 @@ func TestContainersOfAPodShareAVolume(t *testing.T) {
 		{"name":"a","resources":{"cpus":0.1,"mem":32},"exec":{"command":{"shell":"echo kept > in/cache/file; exec sleep 1000"}},"volumeMounts":[{"name":"cache","mountPath":"in/cache"}]},
 		{"name":"b","resources":{"cpus":0.1,"mem":32},"exec":{"command":{"shell":"until grep kept from/file; do sleep 0.1; done > %s; exec sleep 1000"}},
 			"volumeMounts":[{"name":"cache","mountPath":"from","readOnly":true}]}]}`, seen))
-	eventually(t, "one reads what the other has written", func() bool {
+	testenv.Eventually(t, "one reads what the other has written", func() bool {
 		b, _ := os.ReadFile(seen)
 		return string(b) == "kept\n"
 	})
 	at.gets(t, 202, http.MethodDelete, "/v2/pods/pod?force=true", "")
-	eventually(t, "the pod has ended", func() bool { return c.running("pod") == 0 })
+	testenv.Eventually(t, "the pod has ended", func() bool { return c.running("pod") == 0 })
 }
 
 func TestAFrameworkKeepsItsStateInAFile(t *testing.T) {
@@ -347,17 +348,17 @@ func TestAFrameworkKeepsItsStateInAFile(t *testing.T) {
 	chronos, jobs := c.serve("chronos", "--store", filepath.Join(c.dir, "chronos.db"))
 	apps.gets(t, 201, http.MethodPost, "/v2/apps", `{"id":"/a","cmd":"sleep 1000","cpus":0.1,"mem":32,"portDefinitions":[]}`)
 	jobs.gets(t, 204, http.MethodPost, "/v1/scheduler/iso8601", `{"name":"b","schedule":"R1//PT1H","command":"sleep 1000","cpus":0.1,"mem":32,"disk":1}`)
-	eventually(t, "both run", func() bool { return c.running("a") == 1 && c.running("ChronosTask:b") == 1 })
+	testenv.Eventually(t, "both run", func() bool { return c.running("a") == 1 && c.running("ChronosTask:b") == 1 })
 	before := c.tasks()
 	for _, n := range []*node{marathon, chronos} {
 		n.kill()
 		n.start()
 	}
-	eventually(t, "the app is known with its task", func() bool {
+	testenv.Eventually(t, "the app is known with its task", func() bool {
 		_, answer := apps.call(http.MethodGet, "/v2/apps/a", "")
 		return strings.Contains(answer, `"tasksRunning":1`)
 	})
-	eventually(t, "the job is known with its run", func() bool {
+	testenv.Eventually(t, "the job is known with its run", func() bool {
 		_, answer := jobs.call(http.MethodGet, "/v1/scheduler/jobs/summary", "")
 		return strings.Contains(answer, `"1 running"`)
 	})
@@ -375,7 +376,7 @@ func TestAFrameworkKeepsItsStateInAFile(t *testing.T) {
 
 	apps.gets(t, 200, http.MethodDelete, "/v2/apps/a", "")
 	jobs.gets(t, 204, http.MethodDelete, "/v1/scheduler/task/kill/b", "")
-	eventually(t, "both have ended", func() bool { return c.running("a")+c.running("ChronosTask:b") == 0 })
+	testenv.Eventually(t, "both have ended", func() bool { return c.running("a")+c.running("ChronosTask:b") == 0 })
 }
 
 func TestChronosTellsOwnersOfFailures(t *testing.T) {

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // task runs a command in the background and returns it with the task's id, once it has printed a line.
@@ -24,7 +26,7 @@ func (c *cluster) task(line string, flags ...string) (*job, string) {
 	}
 	j := background(c.t, append(args, "--", "sh", "-c", line)...)
 	id := ""
-	eventually(c.t, "the task runs and has printed", func() bool {
+	testenv.Eventually(c.t, "the task runs and has printed", func() bool {
 		for _, row := range c.tasks() {
 			if !known[row.ID] && row.State == "TASK_RUNNING" {
 				id = row.ID
@@ -113,7 +115,7 @@ func (s *screen) resize(rows, columns uint16) {
 
 func (s *screen) shows(text string) {
 	s.t.Helper()
-	eventually(s.t, "the screen shows "+text, func() bool { return strings.Contains(s.shown.String(), text) })
+	testenv.Eventually(s.t, "the screen shows "+text, func() bool { return strings.Contains(s.shown.String(), text) })
 }
 
 func TestExecRunsACommandInARunningTask(t *testing.T) {
@@ -144,7 +146,7 @@ func TestExecRunsACommandInARunningTask(t *testing.T) {
 	require.Contains(t, errs, "--terminal")
 
 	waiting := background(t, exec("sh", "-c", "trap 'exit 9' INT; echo ready; while :; do sleep 0.1; done")...)
-	eventually(t, "the command is ready", func() bool { return waiting.stdout.String() == "ready\n" })
+	testenv.Eventually(t, "the command is ready", func() bool { return waiting.stdout.String() == "ready\n" })
 	require.NoError(t, waiting.cmd.Process.Signal(os.Interrupt))
 	require.Equal(t, 9, waiting.wait())
 
@@ -184,13 +186,13 @@ func TestASlaveThatIsKilledEndsACommandAndNotTheTask(t *testing.T) {
 		return false
 	}
 	exec := background(t, c.args("exec", id, "--", "sh", "-c", "echo here; exec sleep "+mark)...)
-	eventually(t, "the command runs, and is heard", func() bool { return runs() && exec.stdout.String() == "here\n" })
+	testenv.Eventually(t, "the command runs, and is heard", func() bool { return runs() && exec.stdout.String() == "here\n" })
 	c.slaves[0].kill()
 	require.Equal(t, 1, exec.wait())
 	require.Contains(t, exec.stderr.String(), "lost")
-	eventually(t, "the command has ended", func() bool { return !runs() })
+	testenv.Eventually(t, "the command has ended", func() bool { return !runs() })
 	c.slaves[0].start()
-	eventually(t, "another command runs in the same task", func() bool {
+	testenv.Eventually(t, "another command runs in the same task", func() bool {
 		out, _, code := with(t, "", c.args("exec", id, "--", "echo", "back")...)
 		return code == 0 && out == "back\n"
 	})
@@ -202,13 +204,13 @@ func TestAttachShowsWhatATaskPrintsAndLeavesItRunning(t *testing.T) {
 	go1 := filepath.Join(openFolder(t), "go")
 	task, id := c.task("echo before; while [ ! -e " + go1 + " ]; do echo tick; sleep 0.1; done; echo last >&2; exit 5")
 	leaving := background(t, c.args("attach", id)...)
-	eventually(t, "it shows something", func() bool { return strings.Contains(leaving.stdout.String(), "tick\n") })
+	testenv.Eventually(t, "it shows something", func() bool { return strings.Contains(leaving.stdout.String(), "tick\n") })
 	require.NoError(t, leaving.cmd.Process.Signal(os.Interrupt))
 	require.Equal(t, 130, leaving.wait())
 	require.Contains(t, leaving.stderr.String(), "the task goes on")
 	require.NotContains(t, leaving.stdout.String(), "before")
 	staying := background(t, c.args("attach", id)...)
-	eventually(t, "it shows something", func() bool { return strings.Contains(staying.stdout.String(), "tick\n") })
+	testenv.Eventually(t, "it shows something", func() bool { return strings.Contains(staying.stdout.String(), "tick\n") })
 	require.NoError(t, os.WriteFile(go1, nil, 0o644))
 	require.Equal(t, 5, staying.wait())
 	require.Equal(t, "last\n", staying.stderr.String())

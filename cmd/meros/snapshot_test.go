@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // words are a state of another program's.
@@ -27,7 +28,7 @@ func (words) Release() {}
 func (c *cluster) save(path string) election.Saved {
 	c.t.Helper()
 	var out, errs string
-	eventually(c.t, "the cluster is saved", func() bool {
+	testenv.Eventually(c.t, "the cluster is saved", func() bool {
 		var code int
 		out, errs, code = meros(c.t, append([]string{"snapshot", "save", path, "--master", c.seeds}, c.tls...)...)
 		return code == 0
@@ -46,7 +47,7 @@ func (c *cluster) steady() (release func()) {
 	gate := filepath.Join(openFolder(c.t), "release")
 	job := background(c.t, c.args("run", "--name", "steady", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
 		"echo begun; while [ ! -e "+gate+" ]; do sleep 0.05; done; echo over")...)
-	eventually(c.t, "the command runs", func() bool { return c.running("steady") == 1 })
+	testenv.Eventually(c.t, "the command runs", func() bool { return c.running("steady") == 1 })
 	return func() {
 		require.NoError(c.t, os.WriteFile(gate, nil, 0o600))
 		require.Zero(c.t, job.wait(), job.stderr.String())
@@ -90,12 +91,12 @@ func TestAStandaloneMasterBecomesThreeWhileATaskRuns(t *testing.T) {
 	startNode(t, c.dir, "slave", "slave", "--listen", addresses[3], "--master", c.seeds, "--work-dir", filepath.Join(work, "slave"))
 	c.join("master-1", addresses[1])
 	c.join("master-2", addresses[2])
-	eventually(t, "the command is known to the new masters", func() bool { return c.running("steady") == 1 })
+	testenv.Eventually(t, "the command is known to the new masters", func() bool { return c.running("steady") == 1 })
 	require.Equal(t, before, c.slaveIDs())
 
 	// The one that was restored is not needed any more.
 	c.masters[addresses[0]].kill()
-	eventually(t, "another one leads", func() bool {
+	testenv.Eventually(t, "another one leads", func() bool {
 		next := c.leader()
 		return next != "" && next != addresses[0] && c.running("steady") == 1
 	})
@@ -109,31 +110,31 @@ func TestAStandaloneMasterBecomesThreeWhileATaskRuns(t *testing.T) {
 // A cluster goes on from a file that is older than its newest slave, which comes back with its task under its own id.
 func TestAClusterGoesOnFromAnOlderFile(t *testing.T) {
 	c := startCluster(t, 1, 1)
-	eventually(t, "a slave", func() bool { return len(c.slaveIDs()) == 1 })
+	testenv.Eventually(t, "a slave", func() bool { return len(c.slaveIDs()) == 1 })
 	file := filepath.Join(c.dir, "saved")
 	c.save(file)
 	late := reservePorts(t, 1)[0]
 	c.slaves = append(c.slaves, startNode(t, c.dir, "late", "slave", "--listen", late, "--master", c.seeds,
 		"--work-dir", filepath.Join(c.dir, "late"), "--resources", "cpus:2;mem:512;disk:512"))
-	eventually(t, "a slave that the file does not know", func() bool { return len(c.slaveIDs()) == 2 })
+	testenv.Eventually(t, "a slave that the file does not know", func() bool { return len(c.slaveIDs()) == 2 })
 	before := c.slaveIDs()
 	gate := filepath.Join(openFolder(t), "release")
 	for range 2 { // the framework is younger than the file, too, and is told to begin anew
 		background(t, c.args("run", "--name", "young", "--cpus", "1.5", "--mem", "32", "--", "sh", "-c",
 			"while [ ! -e "+gate+" ]; do sleep 0.05; done")...)
 	}
-	eventually(t, "one on each slave", func() bool { return c.running("young") == 2 })
+	testenv.Eventually(t, "one on each slave", func() bool { return c.running("young") == 2 })
 	c.masters[c.seeds].kill()
 
 	restored := filepath.Join(c.dir, "restored")
 	_, errs, code := meros(t, "snapshot", "restore", file, "--work-dir", restored, "--advertise", c.seeds)
 	require.Zero(t, code, errs)
 	startNode(t, c.dir, "restored", "master", "--listen", c.seeds, "--work-dir", restored)
-	eventually(t, "both slaves are back", func() bool { return len(c.slaveIDs()) == 2 })
+	testenv.Eventually(t, "both slaves are back", func() bool { return len(c.slaveIDs()) == 2 })
 	require.ElementsMatch(t, before, c.slaveIDs())
 	third := reservePorts(t, 1)[0]
 	startNode(t, c.dir, "third", "slave", "--listen", third, "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "third"), "--resources", "cpus:2;mem:512;disk:512")
-	eventually(t, "a new slave has an id of its own", func() bool { return len(c.slaveIDs()) == 3 })
+	testenv.Eventually(t, "a new slave has an id of its own", func() bool { return len(c.slaveIDs()) == 3 })
 	require.NoError(t, os.WriteFile(gate, nil, 0o600))
 }
 

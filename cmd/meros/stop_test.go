@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestAMasterThatIsStoppedHandsOverAndASlaveLeavesItsTasks(t *testing.T) {
@@ -18,7 +20,7 @@ func TestAMasterThatIsStoppedHandsOverAndASlaveLeavesItsTasks(t *testing.T) {
 	release := filepath.Join(openFolder(t), "release")
 	steady := background(t, c.args("run", "--name", "steady", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
 		"while [ ! -e "+release+" ]; do sleep 0.05; done; exit 5")...)
-	eventually(t, "the command runs", func() bool { return c.running("steady") == 1 })
+	testenv.Eventually(t, "the command runs", func() bool { return c.running("steady") == 1 })
 
 	leader := c.leader()
 	require.NotEmpty(t, leader)
@@ -26,7 +28,7 @@ func TestAMasterThatIsStoppedHandsOverAndASlaveLeavesItsTasks(t *testing.T) {
 	require.Zero(t, c.masters[leader].exit())
 	require.Contains(t, c.masters[leader].said(), "no longer leading")
 	require.NotContains(t, c.masters[leader].said(), "level=ERROR")
-	eventually(t, "another one leads", func() bool {
+	testenv.Eventually(t, "another one leads", func() bool {
 		next := c.leader()
 		return next != "" && next != leader && c.running("steady") == 1
 	})
@@ -36,7 +38,7 @@ func TestAMasterThatIsStoppedHandsOverAndASlaveLeavesItsTasks(t *testing.T) {
 	require.Zero(t, c.slaves[0].exit())
 	require.NotContains(t, c.slaves[0].said(), "level=ERROR")
 	c.slaves[0].start()
-	eventually(t, "the command was left alone", func() bool { return c.running("steady") == 1 })
+	testenv.Eventually(t, "the command was left alone", func() bool { return c.running("steady") == 1 })
 	require.NoError(t, os.WriteFile(release, nil, 0o600))
 	require.Equal(t, 5, steady.wait(), steady.stderr.String())
 }
@@ -51,7 +53,7 @@ func TestDevLeavesNothingBehind(t *testing.T) {
 		t.Setenv("TMPDIR", dir) // of the processes that this test starts
 		dev := startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64")
 		p := background(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", "echo ready; exec sleep 1000")
-		eventually(t, "a command runs", func() bool { return p.stdout.String() == "ready\n" })
+		testenv.Eventually(t, "a command runs", func() bool { return p.stdout.String() == "ready\n" })
 		require.Contains(t, dev.said(), "meros run --master "+addresses[0])
 		for _, s := range signals {
 			dev.signal(s)

@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // An authority signs certificates.
@@ -76,7 +78,7 @@ func (a *authority) flags(ca, name string) []string {
 func TestAWholeClusterOverTLS(t *testing.T) {
 	ours, theirs := newAuthority(t), newAuthority(t)
 	c := startCluster(t, 3, 1, ours.flags(ours.ca(), "node")...)
-	eventually(t, "somebody leads", func() bool { return c.leader() != "" })
+	testenv.Eventually(t, "somebody leads", func() bool { return c.leader() != "" })
 	strangers := map[*node]string{} // who wait for a leader, and what their logs say
 	for i, s := range []struct {
 		command, want string
@@ -146,12 +148,12 @@ func TestAWholeClusterOverTLS(t *testing.T) {
 	}
 
 	for n, want := range strangers {
-		eventually(t, n.name+" says why it waits", func() bool { return strings.Contains(n.said(), `level=WARN msg="no master tells who leads"`) })
+		testenv.Eventually(t, n.name+" says why it waits", func() bool { return strings.Contains(n.said(), `level=WARN msg="no master tells who leads"`) })
 		require.Contains(t, n.said(), want)
 	}
 
 	plain := startCluster(t, 1, 0)
-	eventually(t, "the other cluster has a leader", func() bool { return plain.leader() != "" })
+	testenv.Eventually(t, "the other cluster has a leader", func() bool { return plain.leader() != "" })
 	_, errs, code = meros(t, append([]string{"members", "--master", plain.seeds}, c.tls...)...)
 	require.Equal(t, 1, code)
 	require.Contains(t, errs, "speaks plain text")
@@ -197,7 +199,7 @@ func TestPlainTextBeyondLoopbackNeedsInsecure(t *testing.T) {
 	_, port, err := net.SplitHostPort(own)
 	require.NoError(t, err)
 	startNode(t, dir, "master", "master", "--insecure", "--listen", "0.0.0.0:"+port, "--advertise", own, "--work-dir", filepath.Join(dir, "m"))
-	eventually(t, "it answers when that is allowed", func() bool {
+	testenv.Eventually(t, "it answers when that is allowed", func() bool {
 		rows := list[memberRow](t, "members", "--master", own)
 		return len(rows) == 1 && rows[0].Leader
 	})
@@ -211,7 +213,7 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 	at := reservePorts(t, 2)
 	startNode(t, c.dir, "slave", slices.Concat([]string{"slave", "--listen", at[0], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave")}, as("slave.east"))...)
 	c.tls = as("operator.east")
-	eventually(t, "the slave is there", func() bool { return len(c.members()) == 2 })
+	testenv.Eventually(t, "the slave is there", func() bool { return len(c.members()) == 2 })
 
 	file := filepath.Join(c.dir, "saved")
 	thief := ours.flags(ours.ca(), "slave.east@stolen")
@@ -279,6 +281,6 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 
 	stranger := startNode(t, c.dir, "stranger", slices.Concat([]string{"slave", "--listen", at[1], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "stranger")},
 		ours.flags(ours.ca(), "framework.east"))...)
-	eventually(t, "a framework is no slave", func() bool { return strings.Contains(stranger.said(), `is not for a slave`) })
+	testenv.Eventually(t, "a framework is no slave", func() bool { return strings.Contains(stranger.said(), `is not for a slave`) })
 	require.Len(t, c.members(), 3)
 }

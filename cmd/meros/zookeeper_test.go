@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
@@ -51,7 +52,7 @@ func TestAClusterOnZooKeeper(t *testing.T) {
 	}
 	hello("before")
 	leads := -1
-	eventually(t, "a master leads", func() bool {
+	testenv.Eventually(t, "a master leads", func() bool {
 		for i, m := range masters {
 			if strings.Contains(m.said(), "msg=leading") {
 				leads = i
@@ -62,7 +63,7 @@ func TestAClusterOnZooKeeper(t *testing.T) {
 	masters[leads].kill()
 	hello("after")
 	masters[leads].start()
-	eventually(t, "both masters are members", func() bool {
+	testenv.Eventually(t, "both masters are members", func() bool {
 		slavesToo := list[memberRow](t, "members", "--master", public)
 		masters := slices.DeleteFunc(slavesToo, func(m memberRow) bool { return m.Role != "master" })
 		return len(masters) == 2 && masters[0].Leader != masters[1].Leader
@@ -153,10 +154,10 @@ func TestMastersThatAreRefusedOnZooKeeper(t *testing.T) {
 		return append([]string{"master", "--listen", address, "--work-dir", filepath.Join(dir, name), "--zk-session-timeout", "4s"}, args...)
 	}
 	first := startNode(t, dir, "first", master("first", addresses[0], append(secure(ours, "first"), "--zk", "file://"+secret, "--id", "m-1")...)...)
-	eventually(t, "a master leads", func() bool { return strings.Contains(first.said(), "msg=leading") })
+	testenv.Eventually(t, "a master leads", func() bool { return strings.Contains(first.said(), "msg=leading") })
 	clients := append([]string{"--master", "zk://" + zk.SecureAddress + "/test"}, secure(ours, "client")...)
 	rows := func() []memberRow { return list[memberRow](t, append([]string{"members"}, clients...)...) }
-	eventually(t, "the master is found over TLS", func() bool { return len(rows()) == 1 && rows()[0].Leader })
+	testenv.Eventually(t, "the master is found over TLS", func() bool { return len(rows()) == 1 && rows()[0].Leader })
 
 	own := "zk://meros:secret@" + zk.Address + "/test"
 	for says, args := range map[string][]string{
@@ -186,7 +187,7 @@ func TestMastersThatAreRefusedOnZooKeeper(t *testing.T) {
 		"connection refused":                      {"--zk", "zk://meros:secret@127.0.0.1:1/test"},
 	} {
 		n := startNode(t, dir, "waits", master("waits", addresses[2], args...)...)
-		eventually(t, "a line that says "+says, func() bool {
+		testenv.Eventually(t, "a line that says "+says, func() bool {
 			return slices.ContainsFunc(strings.Split(n.said(), "\n"), func(line string) bool {
 				return strings.Contains(line, "no server of the ensemble answers") && strings.Contains(line, says)
 			})
@@ -200,5 +201,5 @@ func TestMastersThatAreRefusedOnZooKeeper(t *testing.T) {
 	require.Contains(t, errs, "the ensemble does not answer: server "+zk.SecureAddress+": tls: failed to verify certificate")
 	require.Equal(t, 1, strings.Count(errs, "\n"), errs)
 
-	eventually(t, "the first master leads, and is the only one", func() bool { return len(rows()) == 1 && rows()[0].Leader })
+	testenv.Eventually(t, "the first master leads, and is the only one", func() bool { return len(rows()) == 1 && rows()[0].Leader })
 }

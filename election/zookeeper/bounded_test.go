@@ -12,6 +12,8 @@ import (
 
 	"github.com/go-zookeeper/zk"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // A doom is the death of a master at the moment at which it would send a certain request: that and all that follows is lost.
@@ -119,7 +121,7 @@ func TestTheRegistryStaysBoundedWhenLeadersDie(t *testing.T) {
 	}
 	dies := func(d *doom, m *member) {
 		t.Helper()
-		eventually(t, "the death of a leader", d.dead.Load)
+		testenv.Eventually(t, "the death of a leader", d.dead.Load)
 		require.NoError(t, m.stop())
 	}
 	writing := &doom{when: func(request []byte) bool { return bytes.Contains(request, []byte("/000001")) }}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // A stubborn state machine knows no kind of entry.
@@ -66,7 +67,7 @@ func TestTheLeaderIsFoundByItsRecord(t *testing.T) {
 	want := []election.Member{{Peer: leader, Voter: true, Leader: true, Level: 7},
 		{Peer: election.Peer{ID: second.elector.cfg.NodeID, Address: "127.0.0.1:5051"}, Voter: true, Level: 8}}
 	for _, m := range []*member{first, second} {
-		eventually(t, "both masters are listed", func() bool {
+		testenv.Eventually(t, "both masters are listed", func() bool {
 			list, err := m.elector.Members(t.Context())
 			return err == nil && slices.Equal(list, want)
 		})

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func isLost(err error) bool {
@@ -85,7 +86,7 @@ func TestALeaderThatIsCutOffStopsBeforeItsSessionExpires(t *testing.T) {
 	first, second := 0, 1
 	var term *term
 	var gone <-chan zk.Event
-	eventually(t, "a leader with its record", func() bool {
+	testenv.Eventually(t, "a leader with its record", func() bool {
 		first, second = 0, 1
 		if term = members[0].present(); term == nil {
 			if term = members[1].present(); term == nil {
@@ -115,7 +116,7 @@ func TestALeaderThatIsCutOffStopsBeforeItsSessionExpires(t *testing.T) {
 	next = commit(t, next, "b", members[second])
 	proxies[first].heal()
 	agree(t, "b", members...)
-	eventually(t, "both know who leads", func() bool {
+	testenv.Eventually(t, "both know who leads", func() bool {
 		a, known := members[0].elector.Leader()
 		b, ok := members[1].elector.Leader()
 		return ok && known && a == b
@@ -213,7 +214,7 @@ func TestAServerThatIsSlowAtFirst(t *testing.T) {
 	p := newProxy(t, servers[0].address)
 	p.cut() // it accepts, and says nothing
 	m := startMember(t, 0, Config{Address: "zk://" + p.address() + "/slow", SessionTimeout: 2 * time.Second})
-	eventually(t, "three connections were tried", func() bool {
+	testenv.Eventually(t, "three connections were tried", func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return len(p.conns) >= 3

@@ -15,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/electiontest"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // A member is one master of a test.
@@ -71,7 +72,7 @@ func (m *member) next() election.Term { return nextOf(m.t, m) }
 func nextOf(t testing.TB, members ...*member) election.Term {
 	t.Helper()
 	var term election.Term
-	eventually(t, "a reign", func() bool {
+	testenv.Eventually(t, "a reign", func() bool {
 		for _, m := range members {
 			select {
 			case got, ok := <-m.elector.Terms():
@@ -123,7 +124,7 @@ func commit(t testing.TB, term election.Term, entry string, members ...*member) 
 func agree(t testing.TB, entry string, members ...*member) []string {
 	t.Helper()
 	var entries []string
-	eventually(t, "the same entries everywhere", func() bool {
+	testenv.Eventually(t, "the same entries everywhere", func() bool {
 		entries = members[0].ledger.Entries()
 		for _, m := range members {
 			if got := m.ledger.Entries(); len(got) == 0 || got[len(got)-1] != entry || !slices.Equal(got, entries) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
@@ -46,7 +47,7 @@ func TestTheEndOfAMasterWakesOneOther(t *testing.T) {
 	commit(t, nextOf(t, members...), "a", members...)
 	agree(t, "a", members...)
 	const candidates = "/herd/meros/candidates"
-	eventually(t, "each but the last is watched by one", func() bool {
+	testenv.Eventually(t, "each but the last is watched by one", func() bool {
 		found := watches(t, servers[0], candidates)
 		for _, sessions := range found {
 			if len(sessions) != 1 {

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // A fleet is masters that go on whatever happens to their ensemble, and what was committed by them.
@@ -69,7 +70,7 @@ func (f *fleet) well() {
 	}
 	require.Equal(f.t, len(f.want), next, "%q does not contain %q in this order", entries, f.want)
 	require.NotContains(f.t, entries, "nowhere")
-	eventually(f.t, "one leader that all know", func() bool {
+	testenv.Eventually(f.t, "one leader that all know", func() bool {
 		leaders, known := 0, map[election.Peer]bool{}
 		for _, m := range f.members {
 			if m.present() != nil {
@@ -135,7 +136,7 @@ func TestAMasterEndsWithoutAnEnsembleInTheMiddleOfASnapshot(t *testing.T) {
 	<-term.Done()
 	require.True(t, asking.dead.Load())
 	before := tries.Load()
-	eventually(t, "it looks for the ensemble", func() bool { return tries.Load() > before+1 })
+	testenv.Eventually(t, "it looks for the ensemble", func() bool { return tries.Load() > before+1 })
 	require.NoError(t, m.stop())
 	require.Error(t, <-asked)
 }
@@ -148,7 +149,7 @@ func TestServersAreCutOffFromTheOthers(t *testing.T) {
 	f := startFleet(t, 3, func(int) Config { return Config{Address: url(servers, "/hangs"), SessionTimeout: 3 * time.Second} })
 	for range servers {
 		at := 0
-		eventually(t, "a server that leads the ensemble", func() bool {
+		testenv.Eventually(t, "a server that leads the ensemble", func() bool {
 			for i, s := range servers {
 				if s.Leads() {
 					at = i
@@ -192,7 +193,7 @@ func TestMastersAreCutOffFromSomeServers(t *testing.T) {
 	f.well()
 	for range 2 {
 		var leader int
-		eventually(t, "a leader", func() bool {
+		testenv.Eventually(t, "a leader", func() bool {
 			for i, m := range f.members {
 				if m.present() != nil {
 					leader = i
@@ -206,7 +207,7 @@ func TestMastersAreCutOffFromSomeServers(t *testing.T) {
 		}
 		f.over()
 		f.say("the others have gone on")
-		eventually(t, "the one that is cut off knows that it does not lead", func() bool { return f.members[leader].present() == nil })
+		testenv.Eventually(t, "the one that is cut off knows that it does not lead", func() bool { return f.members[leader].present() == nil })
 		ways[leader][leader].heal()
 		f.well()
 	}
@@ -297,7 +298,7 @@ func TestALeadersSessionIsExpiredByTheEnsemble(t *testing.T) {
 		if f.members[1].present() != nil {
 			leader = 1
 		}
-		eventually(t, "both are in the queue", func() bool { return queued(t, servers[0], "/expired") == 2 })
+		testenv.Eventually(t, "both are in the queue", func() bool { return queued(t, servers[0], "/expired") == 2 })
 		names, _, err := c.Children("/expired")
 		require.NoError(t, err)
 		record := numbered(names, infoLabel)

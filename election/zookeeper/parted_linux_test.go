@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/netns"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
@@ -54,7 +55,7 @@ func TestServersThatArePartedFromEachOther(t *testing.T) {
 	f.say("all are together")
 
 	leads := -1
-	eventually(t, "a server that leads the ensemble", func() bool {
+	testenv.Eventually(t, "a server that leads the ensemble", func() bool {
 		for i, s := range servers {
 			if s.Leads() {
 				leads = i
@@ -65,7 +66,7 @@ func TestServersThatArePartedFromEachOther(t *testing.T) {
 	all := []string{"10.78.0.1", "10.78.0.2", "10.78.0.3"}
 	others := append(append([]string(nil), all[:leads]...), all[leads+1:]...)
 	require.NoError(t, n.Filter(part(all[leads], others...)...))
-	eventually(t, "another server leads", func() bool { return servers[(leads+1)%3].Leads() || servers[(leads+2)%3].Leads() })
+	testenv.Eventually(t, "another server leads", func() bool { return servers[(leads+1)%3].Leads() || servers[(leads+2)%3].Leads() })
 	f.say("without the server that led")
 	require.NoError(t, n.Filter())
 	servers[leads].ready()
@@ -75,7 +76,7 @@ func TestServersThatArePartedFromEachOther(t *testing.T) {
 	require.NoError(t, n.Filter(append(part(all[0], all[1:]...), part(all[1], all[2])...)...))
 	f.over()
 	for _, m := range f.members {
-		eventually(t, "nobody leads", func() bool { return m.present() == nil })
+		testenv.Eventually(t, "nobody leads", func() bool { return m.present() == nil })
 	}
 	require.NoError(t, n.Filter())
 	f.well()

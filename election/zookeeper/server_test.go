@@ -18,17 +18,6 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const patience = 60 * time.Second
 
-// eventually waits for a condition, for far longer than it should take.
-func eventually(t testing.TB, what string, is func() bool) {
-	t.Helper()
-	for began := time.Now(); !is(); {
-		if time.Since(began) > patience {
-			t.Fatalf("%s did not come about in %v", what, patience)
-		}
-		<-time.After(10 * time.Millisecond)
-	}
-}
-
 // needsServer skips where no ZooKeeper is installed, but not in CI.
 func needsServer(t testing.TB) {
 	t.Helper()

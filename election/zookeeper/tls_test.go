@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
@@ -144,7 +145,7 @@ func lookIn(t *testing.T, address string, config *tls.Config, says string) {
 		_, err := d.Detect(ctx, election.Peer{})
 		found <- err
 	}()
-	eventually(t, "a reason", func() bool {
+	testenv.Eventually(t, "a reason", func() bool {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		return d.session.trouble() != nil && strings.Contains(d.session.trouble().Error(), says)
@@ -161,7 +162,7 @@ func lookIn(t *testing.T, address string, config *tls.Config, says string) {
 	ended := make(chan error, 1)
 	env := election.Env{StateMachine: &stubborn{}, Opening: func() []byte { return nil }, Advertise: "127.0.0.1:5059", Logger: slog.New(slog.NewTextHandler(said, nil))}
 	go func() { ended <- e.Run(ctx, env) }()
-	eventually(t, "a line of the log", func() bool { return strings.Contains(said.String(), "no server of the ensemble answers") })
+	testenv.Eventually(t, "a line of the log", func() bool { return strings.Contains(said.String(), "no server of the ensemble answers") })
 	cancel()
 	require.NoError(t, <-ended)
 	require.NotContains(t, said.String(), "secret")

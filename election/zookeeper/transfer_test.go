@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // The last in the queue leads next, the one between queues again, and sessions that last for long show that nobody waited for one to end.
@@ -22,7 +23,7 @@ func TestLeadershipIsHandedToTheLastInTheQueue(t *testing.T) {
 		if i == 0 {
 			require.NoError(t, propose(t, m.next(), "a"))
 		} else {
-			eventually(t, "a place in the queue", func() bool { return queued(t, servers[0], "/heir") == i+1 })
+			testenv.Eventually(t, "a place in the queue", func() bool { return queued(t, servers[0], "/heir") == i+1 })
 		}
 	}
 	first, between, last := members[0], members[1], members[2]
@@ -44,7 +45,7 @@ func TestLeadershipIsHandedToTheLastInTheQueue(t *testing.T) {
 	require.Equal(t, id(last), leader.ID)
 	require.NoError(t, propose(t, next, "b"))
 	require.Equal(t, []string{"a", "b"}, agree(t, "b", members...))
-	eventually(t, "three candidates", func() bool { return queued(t, servers[0], "/heir") == 3 })
+	testenv.Eventually(t, "three candidates", func() bool { return queued(t, servers[0], "/heir") == 3 })
 
 	// An heir that has gone meanwhile: whoever is next leads, and the one who asked is told.
 	h := &heir{node: "c-9999999999", done: make(chan error, 1)}

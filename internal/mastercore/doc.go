@@ -6,7 +6,7 @@
 //
 // What a master knows it says at once. What it does not know, such as a task that a framework asks for (reconciliation), may have come into
 // being under a later leader: that something is not there, or that a lease has run out, it says only when a commit has shown that it leads
-// (confirm.go, question.go). All that waits for that shares one commit.
+// (confirm.go, unknown_task.go). All that waits for that shares one commit.
 //
 // Reading order: testdata/hello.txt (one task's whole life), event.go (what goes in and comes out), core.go, slave.go, framework.go,
 // offer.go, accept.go, status.go, reconcile.go, confirm.go, partition.go.

@@ -10,13 +10,13 @@
 // draws; FAULTS.md lists them by the numbers of the catalogue), node.go and clock.go (what nodes have in common), net.go and partition.go
 // (connections), log.go (the modelled election and its log), master.go, slave.go, disk.go, runtime.go and executor.go (a machine),
 // framework.go and program.go (the modelled user), operator.go, hostile.go. What the later classes of faults do is in netfaults.go,
-// processfaults.go, masterfaults.go and manners.go; what is different in a large world, in scale.go.
+// processfaults.go, masterfaults.go and scheduler_models.go; what is different in a large world, in scale.go.
 //
 // What must hold has numbers: R for resources, T for tasks, L for leadership, S for slaves, F for frameworks. history.go and its
-// like compare each event with those that it touches; check.go asks the cores for their own, and has the verdict at the end of a round; oversight.go
+// like compare each event with those that it touches; check.go asks the cores for their own, and has the verdict at the end of a round; leader_observer.go
 // knows what a leader may and must say from what was said before. states.go counts the interesting states that a campaign must have reached.
-// The files of plants have bugs that the checkers must find, at the one place where cores are made and stepped, construct.go; bank.go has a
-// seed for each. shrink.go makes a run that fails smaller, and scenario.go writes it down for testdata/regress.
+// The files of plants have bugs that the checkers must find, at the one place where cores are made and stepped, construct.go; seed_corpus.go has a
+// seed for each. minimize.go makes a run that fails smaller, and scenario.go writes it down for testdata/regress.
 //
 // What is modelled and what is real: the three cores, the registry and (for part of the seeds) the wire encoding are real; sockets, disks,
 // processes, Raft and the user's program are models that may fail at every step.

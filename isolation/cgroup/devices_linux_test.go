@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 )
@@ -199,7 +200,7 @@ func TestAFilterOutlivesTheSlaveAndNotTheCgroup(t *testing.T) {
 		}
 		require.NotZero(t, program)
 	}()
-	eventually(t, "the descriptor is closed with the isolator", func() bool { runtime.GC(); return !slices.Contains(programs(), program) })
+	testenv.Eventually(t, "the descriptor is closed with the isolator", func() bool { runtime.GC(); return !slices.Contains(programs(), program) })
 	require.True(t, exists(t, program))
 	node := kmsg(t)
 	open := func() error {
@@ -221,7 +222,7 @@ func TestAFilterOutlivesTheSlaveAndNotTheCgroup(t *testing.T) {
 	require.NoError(t, next.Prepare(ctx, spec, &isolation.Plan{}), "of a container that the first has not started")
 	require.Error(t, open(), "both must allow it")
 	require.NoError(t, next.Cleanup(ctx, "c"))
-	eventually(t, "the kernel has freed the first one's filter", func() bool { return !exists(t, program) })
+	testenv.Eventually(t, "the kernel has freed the first one's filter", func() bool { return !exists(t, program) })
 	require.NoError(t, next.Prepare(ctx, spec, &isolation.Plan{}))
 	require.NoError(t, open())
 	require.NoError(t, next.Cleanup(ctx, "c"))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/process"
@@ -51,7 +52,7 @@ func TestAProcessThatJoinsByItselfIsNotMovedAndOneThatDoesNotIs(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, cmd.Start())
 		if name == "joins" {
-			eventually(t, "it has joined", func() bool { is, err := i.isIn(i.group(name), cmd.Process.Pid); return err == nil && is })
+			testenv.Eventually(t, "it has joined", func() bool { is, err := i.isIn(i.group(name), cmd.Process.Pid); return err == nil && is })
 		}
 		require.NoError(t, i.Attach(ctx, name, cmd.Process.Pid))
 		is, err := i.isIn(i.group(name), cmd.Process.Pid)

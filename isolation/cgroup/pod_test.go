@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
@@ -131,7 +132,7 @@ func TestWhatMembersOfAGroupShareIsTheSumAndTheOneThatTakesTooMuchIsKilled(t *te
 	i := real(t)
 	calm := run(t, i, memberSpec(t, "calm", "exec sleep 1000", "cpus:0.2;mem:48", true))
 	k := run(t, i, memberSpec(t, "grows", filling(49)+" && echo survived; exec sleep 1000", "cpus:1;mem:16", true))
-	eventually(t, "it takes what the other leaves", func() bool { return strings.Contains(k.output(), "survived") })
+	testenv.Eventually(t, "it takes what the other leaves", func() bool { return strings.Contains(k.output(), "survived") })
 	require.EqualValues(t, 80*mebi, i.sharedNumber(t, "calm", memory, "memory.limit_in_bytes"), "both, and what their executor has")
 	over, cancel := context.WithCancel(ctx)
 	cancel()
@@ -187,7 +188,7 @@ func TestAMemberOfAGroupWithLimitsOfItsOwnIsKilledAlone(t *testing.T) {
 	require.NoError(t, err)
 	require.Regexp(t, `^memory limit of 48\.0 MiB exceeded: usage [0-9.]+ MiB, maximum usage 4[78]`, l.Message)
 	bomber := run(t, i, memberSpec(t, "bomb", bomb, "cpus:0.5;mem:256", false))
-	eventually(t, "the bound is reached", func() bool {
+	testenv.Eventually(t, "the bound is reached", func() bool {
 		events, err := readTable(filepath.Join(i.mustDir(t, "bomb", pids), "pids.events"))
 		return err == nil && events["max"] > 0
 	})
@@ -222,7 +223,7 @@ func TestAGroupsQuotaIsSharedAndItsKillTakesNoTurns(t *testing.T) {
 	for d := dir; d != i.with(cpu).mount; d = filepath.Dir(d) { // so that a busy machine does not hold them instead
 		i.favour(t, d)
 	}
-	eventually(t, "together they reach it", func() bool {
+	testenv.Eventually(t, "together they reach it", func() bool {
 		stat, err := readTable(filepath.Join(dir, "cpu.stat"))
 		return err == nil && stat["nr_throttled"] > 2
 	})

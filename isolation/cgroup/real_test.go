@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/vm"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -189,11 +190,6 @@ func (k *task) output() string {
 
 const patience = time.Minute
 
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	require.Eventually(t, cond, patience, 5*time.Millisecond, what)
-}
-
 func (i *Isolator) number(t *testing.T, container, controller, file string) uint64 {
 	return readFirst(t, i.file(t, container, controller, file))
 }
@@ -281,7 +277,7 @@ func TestATaskThatUsesTooMuchMemoryIsEndedAndTheNumbersAreTold(t *testing.T) {
 	require.Equal(t, offer.ReasonContainerLimitationMemory, l.Reason)
 	require.Regexp(t, `^memory limit of 48\.0 MiB exceeded: usage [0-9.]+ MiB, maximum usage 4[78]\.[0-9] MiB, processes killed by the kernel [0-9]$`, l.Message)
 	require.InDelta(t, 48, float64(l.Resources.Mem())/1000, 1)
-	eventually(t, "the kernel has counted it", func() bool {
+	testenv.Eventually(t, "the kernel has counted it", func() bool {
 		events, err := readTable(i.file(t, "c", memory, "memory.oom_control"))
 		return err == nil && events["oom_kill"] >= 1
 	})
@@ -322,14 +318,14 @@ func TestATaskGetsTheCPUTimeOfItsQuota(t *testing.T) {
 		require.NoError(t, err)
 		return u.CPUUser + u.CPUSystem
 	}
-	eventually(t, "both run", func() bool {
+	testenv.Eventually(t, "both run", func() bool {
 		list, err := i.group("c").processes()
 		return err == nil && len(list) == 2 && used() > 0.05
 	})
 	ratio := 1.0
 	for range 5 { // a machine that stands still for a moment shows too much
 		before, start := used(), time.Now()
-		eventually(t, "it has used most of a second", func() bool { return used()-before > 0.75 })
+		testenv.Eventually(t, "it has used most of a second", func() bool { return used()-before > 0.75 })
 		ratio = (used() - before) / time.Since(start).Seconds()
 		t.Logf("%.3f cpus used of 0.5", ratio)
 		if ratio < 0.6 {
@@ -360,7 +356,7 @@ func TestAForkBombIsHeldAndKilled(t *testing.T) {
 	spec.Resources = resource.Must("cpus:0.5;mem:256")
 	k := run(t, i, spec)
 	dir, _ := i.group("c").dir(pids)
-	eventually(t, "the bound is reached", func() bool {
+	testenv.Eventually(t, "the bound is reached", func() bool {
 		events, err := readTable(filepath.Join(dir, "pids.events"))
 		return err == nil && events["max"] > 0
 	})
@@ -379,7 +375,7 @@ func TestATreeThatIgnoresTERMAndHasLeftItsSessionIsKilled(t *testing.T) {
 	i := real(t)
 	spec := isolationtest.Spec(t, "c", `trap '' TERM HUP INT; (setsid sh -c '(setsid sh -c "trap \"\" TERM; sleep 1000; sleep 1000" &) ; exit' &); sleep 1000; sleep 1000`)
 	k := run(t, i, spec)
-	eventually(t, "four are there, some of them orphans", func() bool {
+	testenv.Eventually(t, "four are there, some of them orphans", func() bool {
 		list, err := i.group("c").processes()
 		return err == nil && len(list) == 4
 	})
@@ -402,7 +398,7 @@ func TestATaskCannotChangeItsLimitsNorLeaveItsCgroup(t *testing.T) {
 		mkdir %[2]s/mine 2>&1
 		echo tried; exec sleep 1000`, limit, pidsDir, h.mount))
 	k := run(t, i, spec)
-	eventually(t, "it has tried", func() bool { return strings.Contains(k.output(), "tried") })
+	testenv.Eventually(t, "it has tried", func() bool { return strings.Contains(k.output(), "tried") })
 	require.Equal(t, 4, strings.Count(k.output(), "Permission denied"), k.output())
 	require.EqualValues(t, 32*mebi, i.number(t, "c", memory, "memory.limit_in_bytes"))
 	for _, h := range i.hierarchies {
@@ -513,7 +509,7 @@ func TestVersion2KillsAtAWord(t *testing.T) {
 		t.Skip("this machine has no hierarchy of version 2")
 	}
 	k := run(t, i, isolationtest.Spec(t, "c", deafTree))
-	eventually(t, "all are there", func() bool {
+	testenv.Eventually(t, "all are there", func() bool {
 		list, err := readProcesses(i.group("c").in(last))
 		return err == nil && len(list) == 4
 	})
@@ -538,7 +534,7 @@ func TestAForkBombIsKilledWhereNothingCanBeFrozen(t *testing.T) {
 	spec.Resources = resource.Must("cpus:1;mem:256")
 	k := run(t, i, spec)
 	dir, _ := i.group("c").dir(pids)
-	eventually(t, "the bound is reached", func() bool {
+	testenv.Eventually(t, "the bound is reached", func() bool {
 		events, err := readTable(filepath.Join(dir, "pids.events"))
 		return err == nil && events["max"] > 0
 	})

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
@@ -43,11 +43,6 @@ func newBusy(t *testing.T, size int) *busy {
 	return b
 }
 
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	require.Eventually(t, cond, 20*time.Second, 5*time.Millisecond, what)
-}
-
 func TestManyTasksShareOneDownload(t *testing.T) {
 	s := newBusy(t, 100)
 	f := fetcher(t, Config{Allow: loopback, Cache: filepath.Join(base(t), "cache")})
@@ -70,7 +65,7 @@ func TestManyTasksShareOneDownload(t *testing.T) {
 		}
 		return n
 	}
-	eventually(t, "all wait", func() bool { return refs() == len(errs)+1 })
+	testenv.Eventually(t, "all wait", func() bool { return refs() == len(errs)+1 })
 	cancel()
 	require.ErrorIs(t, <-gaveUp, context.Canceled)
 	close(s.release)
@@ -116,12 +111,12 @@ func TestTheLastToGiveUpEndsTheDownload(t *testing.T) {
 	for _, uri := range []offer.URI{{Value: s.URL + "/x", Cache: true}, {Value: s.URL + "/x"}} {
 		asked, gone := s.asked.Load(), s.gone.Load()
 		go func() { result <- fetchAs(ctx, f, nobody(), sandbox(t), uri) }()
-		eventually(t, "it asks", func() bool { return s.asked.Load() == asked+1 })
+		testenv.Eventually(t, "it asks", func() bool { return s.asked.Load() == asked+1 })
 		require.Len(t, children(t), 1)
 		cancel()
 		require.ErrorIs(t, <-result, context.Canceled)
 		require.Empty(t, children(t), "no fetcher is left")
-		eventually(t, "the server sees it go", func() bool { return s.gone.Load() == gone+1 })
+		testenv.Eventually(t, "the server sees it go", func() bool { return s.gone.Load() == gone+1 })
 		ctx, cancel = context.WithCancel(context.Background())
 	}
 	defer cancel()
@@ -145,9 +140,9 @@ func TestAFrameworkLeavesOthersHalfOfTheSlots(t *testing.T) {
 	for range 6 {
 		ask("greedy")
 	}
-	eventually(t, "they ask", func() bool { return s.asked.Load() == 2 })
+	testenv.Eventually(t, "they ask", func() bool { return s.asked.Load() == 2 })
 	ask("other")
-	eventually(t, "it asks, too", func() bool { return s.asked.Load() == 3 })
+	testenv.Eventually(t, "it asks, too", func() bool { return s.asked.Load() == 3 })
 	cancel()
 	wg.Wait()
 	require.Empty(t, f.shares)

@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
@@ -376,7 +377,7 @@ func TestAFetcherIsConfined(t *testing.T) {
 	go func() {
 		result <- fetchAs(context.Background(), f, nobody(), sandbox(t), offer.URI{Value: s.URL + "/x"})
 	}()
-	eventually(t, "it asks", func() bool { return s.asked.Load() == 1 })
+	testenv.Eventually(t, "it asks", func() bool { return s.asked.Load() == 1 })
 	pids := children(t)
 	require.Len(t, pids, 1)
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pids[0]))
@@ -460,7 +461,7 @@ func TestAFetcherEndsWithItsSlave(t *testing.T) {
 	require.NoError(t, cmd.Start())
 	_, err = fmt.Fprintf(in, `{"Sandbox":%q,"Items":[{"URI":"%s/x","Name":"x"}],"Allow":["127.0.0.0/8"],"MaxBytes":1000,"Timeout":%d,"Left":%d,"Stall":%d}`+"\n", base(t), s.URL, time.Hour, time.Hour, time.Hour)
 	require.NoError(t, err)
-	eventually(t, "it asks", func() bool { return s.asked.Load() == 1 })
+	testenv.Eventually(t, "it asks", func() bool { return s.asked.Load() == 1 })
 	require.NoError(t, in.Close())
 	require.Error(t, cmd.Wait())
 	require.Equal(t, 3, cmd.ProcessState.ExitCode())

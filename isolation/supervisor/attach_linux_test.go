@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
@@ -34,7 +35,7 @@ func TestATaskThatPrintsForEverIsBounded(t *testing.T) {
 	pid := b.started("a")
 	supervisor := b.supervisorOf(pid)
 	peak := 0
-	eventually(t, "it has printed 100 MiB", func() bool {
+	testenv.Eventually(t, "it has printed 100 MiB", func() bool {
 		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", supervisor))
 		if err == nil {
 			for line := range strings.Lines(string(status)) {
@@ -63,7 +64,7 @@ func TestOutputIsKeptWhileNoSlaveRuns(t *testing.T) {
 	b.started("a")
 	require.NoError(t, b.r.Close())
 	require.NoError(t, os.WriteFile(flag, nil, 0o644))
-	eventually(t, "it has printed", func() bool { return strings.HasSuffix(b.output("a", "stdout"), "three\n") })
+	testenv.Eventually(t, "it has printed", func() bool { return strings.HasSuffix(b.output("a", "stdout"), "three\n") })
 	require.Equal(t, 100_003, strings.Count(b.output("a", "stdout"), "\n"))
 	b.open([]string{"a"})
 	b.r.Adopt("a")
@@ -121,7 +122,7 @@ func TestWhoIsAttachedSeesWhatIsPrintedFromThenOnAndTheEnd(t *testing.T) {
 	s.Streams = &offer.Streams{Stdin: true}
 	b.r.Start(s, false)
 	b.started("a")
-	eventually(t, "it has begun", func() bool { return b.output("a", "stdout") == "before\n" })
+	testenv.Eventually(t, "it has begun", func() bool { return b.output("a", "stdout") == "before\n" })
 	first, got, out1, errs1 := b.attach("a", true)
 	require.Equal(t, isolation.Attached{Stdin: true}, got)
 	_, _, err := b.r.Attach(context.Background(), "a", isolation.AttachSpec{Stdin: true})
@@ -154,7 +155,7 @@ func TestDetachingLeavesTheTaskAndItsInput(t *testing.T) {
 	b.started("a")
 	for i := range 3 {
 		var again isolation.Session
-		eventually(t, "nobody else is attached", func() bool {
+		testenv.Eventually(t, "nobody else is attached", func() bool {
 			out := &collected{}
 			s, _, err := b.r.Attach(context.Background(), "a", isolation.AttachSpec{Stdin: true, Stdout: out})
 			if err != nil {
@@ -163,7 +164,7 @@ func TestDetachingLeavesTheTaskAndItsInput(t *testing.T) {
 			again = s
 			_, err = s.Stdin().Write([]byte(fmt.Sprintln(i)))
 			require.NoError(t, err)
-			eventually(t, "it answers", func() bool { return strings.HasSuffix(out.String(), fmt.Sprintf("got %d\n", i)) })
+			testenv.Eventually(t, "it answers", func() bool { return strings.HasSuffix(out.String(), fmt.Sprintf("got %d\n", i)) })
 			return true
 		})
 		require.NoError(t, again.Close())
@@ -188,7 +189,7 @@ func TestATaskThatDoesNotReadLetsGoOfWhoTypes(t *testing.T) {
 	b.r.Start(s, false)
 	b.started("a")
 	for range 3 {
-		eventually(t, "it can be attached to", func() bool {
+		testenv.Eventually(t, "it can be attached to", func() bool {
 			s, _, err := b.r.Attach(context.Background(), "a", isolation.AttachSpec{Stdin: true})
 			if err != nil {
 				return false
@@ -208,11 +209,11 @@ func TestATaskCanHaveATerminal(t *testing.T) {
 	s.Streams = &offer.Streams{Terminal: &offer.TerminalSize{Rows: 20, Columns: 70}}
 	b.r.Start(s, false)
 	b.started("a")
-	eventually(t, "it is ready", func() bool { return strings.Contains(b.output("a", "stdout"), "ready") })
+	testenv.Eventually(t, "it is ready", func() bool { return strings.Contains(b.output("a", "stdout"), "ready") })
 	a, got, out, _ := b.attach("a", true)
 	require.Equal(t, isolation.Attached{Stdin: true, Terminal: true}, got)
 	require.NoError(t, a.Resize(offer.TerminalSize{Rows: 21, Columns: 71}))
-	eventually(t, "it has a new size", func() bool { return strings.Contains(out.String(), "21 71\r\n") })
+	testenv.Eventually(t, "it has a new size", func() bool { return strings.Contains(out.String(), "21 71\r\n") })
 	_, err := a.Stdin().Write([]byte("word\n"))
 	require.NoError(t, err)
 	exit, err := a.Wait()
@@ -236,7 +237,7 @@ func TestWhoIsAttachedAndDoesNotTakeTheOutputIsCutAndTheTaskGoesOn(t *testing.T)
 	require.NoError(t, err)
 	defer once.Do(func() { close(free) })
 	require.NoError(t, os.WriteFile(filepath.Join(b.base, "sandbox-a", "go"), nil, 0o644))
-	eventually(t, "the task is not held up", func() bool { return b.output("a", "stderr") == "end\n" })
+	testenv.Eventually(t, "the task is not held up", func() bool { return b.output("a", "stderr") == "end\n" })
 	once.Do(func() { close(free) })
 	_, err = slow.Wait()
 	require.Error(t, err)

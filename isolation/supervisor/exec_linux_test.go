@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -84,7 +85,7 @@ func TestTheUserAndRightsOfACommandAreTheTasks(t *testing.T) {
 	facts := `id -u; id -G; umask; ulimit -n; grep -E '^(Cap|NoNewPrivs|Seccomp:)' /proc/self/status; echo "$HOME $USER $PATH"`
 	b.r.Start(b.spec("a", facts+"; exec sleep 1000"), false)
 	b.started("a")
-	eventually(t, "the task has printed", func() bool { return strings.Count(b.output("a", "stdout"), "\n") == 12 })
+	testenv.Eventually(t, "the task has printed", func() bool { return strings.Count(b.output("a", "stdout"), "\n") == 12 })
 	out, errs, exit := b.exec("a", shell(facts))
 	require.True(t, exit.Success(), errs)
 	require.Equal(t, b.output("a", "stdout"), out)
@@ -125,7 +126,7 @@ func TestATerminalHasASizeThatCanBeChanged(t *testing.T) {
 	spec.Stdout = out
 	s, err := b.r.Exec(context.Background(), "a", spec)
 	require.NoError(t, err)
-	eventually(t, "the command is ready", func() bool { return strings.Contains(out.String(), "ready") })
+	testenv.Eventually(t, "the command is ready", func() bool { return strings.Contains(out.String(), "ready") })
 	require.NoError(t, s.Resize(offer.TerminalSize{Rows: 44, Columns: 55}))
 	exit, err := s.Wait()
 	require.NoError(t, err)
@@ -143,7 +144,7 @@ func TestKeysOnATerminalAreSignalsAndTheEndOfInput(t *testing.T) {
 		spec.Stdout = out
 		s, err := b.r.Exec(context.Background(), "a", spec)
 		require.NoError(t, err)
-		eventually(t, "the command is ready", func() bool { return strings.Contains(out.String(), "ready") })
+		testenv.Eventually(t, "the command is ready", func() bool { return strings.Contains(out.String(), "ready") })
 		_, err = s.Stdin().Write([]byte(keys))
 		require.NoError(t, err)
 		if keys == "" {
@@ -163,7 +164,7 @@ func TestASignalReachesTheCommandAndNotTheTask(t *testing.T) {
 	spec.Stdout = out
 	s, err := b.r.Exec(context.Background(), "a", spec)
 	require.NoError(t, err)
-	eventually(t, "the command is ready", func() bool { return strings.Contains(out.String(), "ready") })
+	testenv.Eventually(t, "the command is ready", func() bool { return strings.Contains(out.String(), "ready") })
 	require.Error(t, s.Signal(0))
 	require.NoError(t, s.Signal(int(syscall.SIGTERM)))
 	exit, err := s.Wait()
@@ -206,12 +207,12 @@ func TestASessionsEndIsItsCommandsWithAllThatItHasStarted(t *testing.T) {
 		spec.Stdout = out
 		s, err := b.r.Exec(ctx, "a", spec)
 		require.NoError(t, err)
-		eventually(t, "all are there", func() bool { return len(numbers(out.String())) == 4 })
+		testenv.Eventually(t, "all are there", func() bool { return len(numbers(out.String())) == 4 })
 		end(s, cancel)
 		_, err = s.Wait()
 		require.Error(t, err, name)
 		for _, pid := range numbers(out.String()) {
-			eventually(t, name+": it has ended", func() bool { return !alive(pid) })
+			testenv.Eventually(t, name+": it has ended", func() bool { return !alive(pid) })
 		}
 		cancel()
 	}
@@ -231,12 +232,12 @@ func TestASessionEndsWithTheSlaveAndTheTaskGoesOn(t *testing.T) {
 	spec.Stdout = out
 	s, err := b.r.Exec(context.Background(), "a", spec)
 	require.NoError(t, err)
-	eventually(t, "all are there", func() bool { return len(numbers(out.String())) == 4 })
+	testenv.Eventually(t, "all are there", func() bool { return len(numbers(out.String())) == 4 })
 	b.restart("a")
 	_, err = s.Wait()
 	require.ErrorIs(t, err, isolation.ErrSessionLost)
 	for _, pid := range numbers(out.String()) {
-		eventually(t, "it has ended", func() bool { return !alive(pid) })
+		testenv.Eventually(t, "it has ended", func() bool { return !alive(pid) })
 	}
 	b.r.Adopt("a")
 	require.Equal(t, task, b.started("a"))
@@ -255,10 +256,10 @@ func TestAForkBombInASessionEndsWithTheSessionAndWithTheContainer(t *testing.T) 
 		spec.Stderr = io.Discard
 		s, err := b.r.Exec(context.Background(), end, spec)
 		require.NoError(t, err)
-		eventually(t, "it has begun", func() bool { return len(numbers(out.String())) > 0 })
+		testenv.Eventually(t, "it has begun", func() bool { return len(numbers(out.String())) > 0 })
 		if end == "session" {
 			require.NoError(t, s.Close())
-			eventually(t, "nothing of it is left", func() bool { return !marked(b.r.dir(end)) })
+			testenv.Eventually(t, "nothing of it is left", func() bool { return !marked(b.r.dir(end)) })
 		}
 		b.r.Kill(end, true)
 		require.Equal(t, offer.Exit{Signal: int(syscall.SIGKILL)}, b.exited(end).Exit)
@@ -288,7 +289,7 @@ func TestACommandInAContainerThatDoesNotRunIsAnError(t *testing.T) {
 	spec.Stdout = out
 	s, err := b.r.Exec(context.Background(), "a", spec)
 	require.NoError(t, err)
-	eventually(t, "the command is ready", func() bool { return out.String() != "" })
+	testenv.Eventually(t, "the command is ready", func() bool { return out.String() != "" })
 	b.r.Kill("a", true)
 	b.exited("a")
 	exit, err := s.Wait()
@@ -337,7 +338,7 @@ func TestAContainerHasOnlySoManySessions(t *testing.T) {
 	_, err := b.r.Exec(context.Background(), "a", shell("true"))
 	require.ErrorIs(t, err, isolation.ErrTooMany)
 	require.NoError(t, all[0].Close())
-	eventually(t, "there is room again", func() bool {
+	testenv.Eventually(t, "there is room again", func() bool {
 		s, err := b.r.Exec(context.Background(), "a", shell("true"))
 		if err != nil {
 			require.ErrorIs(t, err, isolation.ErrTooMany)
@@ -405,7 +406,7 @@ func TestACommandEntersTheContainersNamespaces(t *testing.T) {
 	s.Command = &offer.Command{Value: "unshare", Arguments: []string{"unshare", "-m", "-u", "-i", "-n", "sh", "-c", line}}
 	b.r.Start(s, false)
 	pid := b.started("a")
-	eventually(t, "the container is ready", func() bool { return b.output("a", "stdout") == "ready\n" })
+	testenv.Eventually(t, "the container is ready", func() bool { return b.output("a", "stdout") == "ready\n" })
 	out, errs, _ := b.exec("a", shell("cat /mnt/file; hostname; pwd; for n in mnt uts ipc net pid; do readlink /proc/self/ns/$n; done"))
 	want := "inside\nwithin\n" + s.Sandbox + "\n"
 	for _, n := range []string{"mnt", "uts", "ipc", "net", "pid"} {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/process"
@@ -443,5 +444,5 @@ func TestNoDescriptorIsLeftOfContainersThatAreOver(t *testing.T) {
 	run(0, 3)
 	before := count()
 	run(3, 13)
-	eventually(t, "as many descriptors as before", func() bool { return count() <= before })
+	testenv.Eventually(t, "as many descriptors as before", func() bool { return count() <= before })
 }

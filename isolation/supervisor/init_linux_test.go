@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -178,7 +179,7 @@ func TestAPoliteKillReachesTheTaskAndWhatItDoesThenCounts(t *testing.T) {
 	b := newApart(t, namespace.Config{})
 	b.r.Start(b.spec("a", "trap 'echo bye; exit 8' TERM; echo ready; while :; do sleep 0.05; done"), false)
 	b.started("a")
-	eventually(t, "it is ready", func() bool { return b.output("a", "stdout") == "ready\n" })
+	testenv.Eventually(t, "it is ready", func() bool { return b.output("a", "stdout") == "ready\n" })
 	b.r.Kill("a", false)
 	require.Equal(t, offer.Exit{Code: 8}, b.exited("a").Exit)
 	require.Equal(t, "ready\nbye\n", b.output("a", "stdout"))
@@ -223,7 +224,7 @@ func TestTheEndOfTheFirstProcessIsTheEndOfAll(t *testing.T) {
 		require.NoError(t, err)
 		ns, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
 		require.NoError(t, err)
-		eventually(t, "all are there", func() bool { return b.output(id, "stdout") == "up\n" && b.inNamespace(ns) == 7 })
+		testenv.Eventually(t, "all are there", func() bool { return b.output(id, "stdout") == "up\n" && b.inNamespace(ns) == 7 })
 		end(pid)
 		ev := b.exited(id)
 		if i == 2 {
@@ -246,12 +247,12 @@ func TestAContainerThatIsFullOfProcessesGetsSignalsAndEnds(t *testing.T) {
 	pid := b.started("a")
 	ns, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
 	require.NoError(t, err)
-	eventually(t, "no other process can be started", func() bool {
+	testenv.Eventually(t, "no other process can be started", func() bool {
 		u, err := cg.Usage(context.Background(), "a")
 		return err == nil && u.Threads >= 58
 	})
 	b.r.Kill("a", false)
-	eventually(t, "the first process needs none to pass a signal on", func() bool { return b.output("a", "stdout") == "got\n" })
+	testenv.Eventually(t, "the first process needs none to pass a signal on", func() bool { return b.output("a", "stdout") == "got\n" })
 	b.r.Kill("a", true)
 	require.Equal(t, offer.Exit{Signal: 9}, b.exited("a").Exit)
 	require.Zero(t, b.inNamespace(ns))
@@ -267,7 +268,7 @@ func TestTheTaskIsEndedBeforeTheFirstProcessIfMemoryRunsOut(t *testing.T) {
 		require.NoError(t, err)
 		return n
 	}
-	eventually(t, "the task has told its score", func() bool { return strings.HasSuffix(b.output("a", "stdout"), "\n") })
+	testenv.Eventually(t, "the task has told its score", func() bool { return strings.HasSuffix(b.output("a", "stdout"), "\n") })
 	task := score(b.output("a", "stdout"), nil)
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid))
 	first := score(string(text), err)
@@ -283,7 +284,7 @@ func TestOrphansAreReaped(t *testing.T) {
 	b := newApart(t, namespace.Config{})
 	b.r.Start(b.spec("a", `for i in 1 2 3 4 5 6 7 8; do (sh -c 'exit 3' &); done; echo up; while [ ! -e stop ]; do sleep 0.02; done`), false)
 	pid := b.started("a")
-	eventually(t, "they have ended and are reaped", func() bool {
+	testenv.Eventually(t, "they have ended and are reaped", func() bool {
 		if b.output("a", "stdout") != "up\n" {
 			return false
 		}
@@ -341,7 +342,7 @@ func TestNothingIsLeftOfNamespacesAfterTheEnd(t *testing.T) {
 	}
 	require.Len(t, seen, 15)
 	require.Equal(t, before, mounts())
-	eventually(t, "no descriptor is left", func() bool { return count(t, "/proc/self/fd/*") <= descriptors })
+	testenv.Eventually(t, "no descriptor is left", func() bool { return count(t, "/proc/self/fd/*") <= descriptors })
 	for _, kind := range []string{"mnt", "pid", "net"} {
 		left := namespacesOf(kind, b.base)
 		for _, ns := range seen {

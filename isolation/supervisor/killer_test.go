@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
@@ -53,7 +54,7 @@ func TestALimitationIsToldThatNoSlaveHasSeen(t *testing.T) {
 	dir := b.r.dir("a")
 	require.NoError(t, b.r.Close())
 	require.NoError(t, os.WriteFile(filepath.Join(sandbox, "stop"), nil, 0o644))
-	eventually(t, "its supervisor has written the end", func() bool {
+	testenv.Eventually(t, "its supervisor has written the end", func() bool {
 		var rep report
 		return readRecord(dir, exitRecord, &rep) == nil
 	})
@@ -108,7 +109,7 @@ func TestResourcesAreToldWhenTheContainerIsPreparedAndTheLastCounts(t *testing.T
 	b.started("a")
 	b.r.Update("a", resource.Must("cpus:3"), []offer.Limit{{Name: "cpus", Amount: 9000}})
 	// While this one is being told, two more come.
-	eventually(t, "it is about to be told", func() bool {
+	testenv.Eventually(t, "it is about to be told", func() bool {
 		c := b.r.get("a")
 		c.mu.Lock()
 		defer c.mu.Unlock()

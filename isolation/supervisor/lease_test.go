@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -36,7 +37,7 @@ func (b *bench) leased(id, line string, lease time.Duration) (process.ID, *isola
 		require.Equal(b.t, offer.ReasonLeaseExpired, ev.Reason, "%+v", ev)
 		require.Less(b.t, lease, time.Minute)
 		b.r.Forget(id)
-		eventually(b.t, "its files are removed", func() bool { _, err := os.Stat(b.r.dir(id)); return os.IsNotExist(err) })
+		testenv.Eventually(b.t, "its files are removed", func() bool { _, err := os.Stat(b.r.dir(id)); return os.IsNotExist(err) })
 	}
 }
 
@@ -58,8 +59,8 @@ func TestALeaseRunsOutWithoutTheSlave(t *testing.T) {
 	b := newBench(t)
 	first, _ := b.leased("a", withOffspring, 2*time.Second)
 	require.NoError(t, b.r.Close())
-	eventually(t, "the task is ended", func() bool { return !first.Alive() })
-	eventually(t, "its end is written down", func() bool { return readRecord(b.r.dir("a"), exitRecord, &report{}) == nil })
+	testenv.Eventually(t, "the task is ended", func() bool { return !first.Alive() })
+	testenv.Eventually(t, "its end is written down", func() bool { return readRecord(b.r.dir("a"), exitRecord, &report{}) == nil })
 	require.Zero(t, process.KillMarked(mark(b.r.dir("a"))), "nothing of it runs, wherever it has moved")
 	b.open([]string{"a"})
 	b.r.Adopt("a")
@@ -71,7 +72,7 @@ func TestALeaseThatIsRenewedGoesOn(t *testing.T) {
 	b := newBench(t)
 	first, s := b.leased("a", "echo up; exec sleep 1000", 4*time.Second)
 	b.r.Renew("a", s.LeaseUntil+time.Hour)
-	eventually(t, "the first deadline is long over", func() bool { return process.Clock() > s.LeaseUntil+200*time.Millisecond })
+	testenv.Eventually(t, "the first deadline is long over", func() bool { return process.Clock() > s.LeaseUntil+200*time.Millisecond })
 	if first.Alive() { // else the machine was too slow to renew in time
 		b.restart("a")
 		b.r.Adopt("a")
@@ -90,13 +91,13 @@ func TestALeaseThatRanOutIsNotRenewed(t *testing.T) {
 	supervisor, err := os.FindProcess(b.supervisorOf(first.PID))
 	require.NoError(t, err)
 	require.NoError(t, supervisor.Signal(syscall.SIGSTOP))
-	eventually(t, "each of its threads has stopped", func() bool { return stopped(supervisor.Pid) })
+	testenv.Eventually(t, "each of its threads has stopped", func() bool { return stopped(supervisor.Pid) })
 	conn, err := net.Dial("unix", filepath.Join(b.r.dir("a"), socketFile))
 	require.NoError(t, err)
 	defer conn.Close()
 	_, err = conn.Write([]byte(sayLease + " 9000000000000000000\n"))
 	require.NoError(t, err)
-	eventually(t, "the deadline is over", func() bool { return process.Clock() > s.LeaseUntil })
+	testenv.Eventually(t, "the deadline is over", func() bool { return process.Clock() > s.LeaseUntil })
 	require.NoError(t, supervisor.Signal(syscall.SIGCONT))
 	require.Equal(t, offer.ReasonLeaseExpired, b.exited("a").Reason)
 	require.False(t, first.Alive())
@@ -139,7 +140,7 @@ func TestALeaseThatRanOutBeforeTheStartIsNotRenewed(t *testing.T) {
 	renewed := make(chan struct{})
 	b.openWith(&slowIsolator{prepare: func() { <-renewed }})
 	b.r.Start(s, false)
-	eventually(t, "the deadline is over", func() bool { return process.Clock() > s.LeaseUntil })
+	testenv.Eventually(t, "the deadline is over", func() bool { return process.Clock() > s.LeaseUntil })
 	b.r.Renew("a", process.Clock()+time.Hour)
 	close(renewed)
 	ev := b.next()
@@ -155,7 +156,7 @@ func TestALeaseRunsOutAtTheGate(t *testing.T) {
 	s := b.spec("a", "echo ran")
 	s.Lease, s.LeaseUntil = 2*time.Second, process.Clock()+2*time.Second
 	b.r.Start(s, false)
-	eventually(t, "the supervisor has given up, or was never started", func() bool {
+	testenv.Eventually(t, "the supervisor has given up, or was never started", func() bool {
 		err := readRecord(b.r.dir("a"), exitRecord, &report{})
 		return err == nil || len(b.events) > 0
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/process"
@@ -59,7 +60,7 @@ func TestAMinderSeesAnOrdinaryTaskToItsEndAlsoWithoutTheSlave(t *testing.T) {
 	}
 	require.NoError(t, b.r.Close())
 	b.stop("a")
-	eventually(t, "the end is written down", func() bool { return readRecord(b.r.dir("a"), exitRecord, &report{}) == nil })
+	testenv.Eventually(t, "the end is written down", func() bool { return readRecord(b.r.dir("a"), exitRecord, &report{}) == nil })
 	b.open([]string{"a"})
 	b.r.Adopt("a")
 	require.Equal(t, offer.Exit{Code: 7}, b.exitedAfterAll("a").Exit)
@@ -94,7 +95,7 @@ func TestAMinderThatHasMoreToDoGrowsUp(t *testing.T) {
 		},
 		"much output": func(id string) {
 			require.NoError(t, os.WriteFile(filepath.Join(b.base, "sandbox-"+id, "print"), nil, 0o644))
-			eventually(t, "a file is full", func() bool { return len(b.output(id, "stdout.1")) > 0 })
+			testenv.Eventually(t, "a file is full", func() bool { return len(b.output(id, "stdout.1")) > 0 })
 		},
 	} {
 		spec := b.spec(name, `printf early; while [ ! -e stop ]; do if [ -e print ]; then head -c 9000 /dev/zero | tr '\0' 'x'; fi; sleep 0.02; done; exit 3`)
@@ -127,7 +128,7 @@ func TestAHostThatShutsDownAsksTheTaskOfAMinderToEnd(t *testing.T) {
 	b := newBench(t)
 	b.r.Start(b.spec("a", "trap 'exit 5' TERM; echo up; while :; do sleep 0.02; done"), false)
 	minder := b.supervisorOf(b.started("a"))
-	eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
+	testenv.Eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
 	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM} {
 		require.NoError(t, syscall.Kill(minder, sig))
 	}
@@ -140,7 +141,7 @@ func TestTheEndOfTheNurseryIsNotThatOfItsMinders(t *testing.T) {
 	b.started("a")
 	first := b.nurseryOf()
 	require.NoError(t, first.Signal(syscall.SIGKILL))
-	eventually(t, "it is gone", func() bool { return !first.Alive() })
+	testenv.Eventually(t, "it is gone", func() bool { return !first.Alive() })
 	b.r.Start(b.spec("b", untilStopped+"exit 8"), false)
 	require.True(t, isMinder(t, b.supervisorOf(b.started("b"))), "there is another one")
 	second := b.nurseryOf()
@@ -175,12 +176,12 @@ func TestAStartThatDiedWithTheNurseryIsMadeByAProgram(t *testing.T) {
 	b.exited("a")
 	nursery := b.nurseryOf()
 	require.NoError(t, nursery.Signal(syscall.SIGSTOP))
-	eventually(t, "it stands still", func() bool {
+	testenv.Eventually(t, "it stands still", func() bool {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", nursery.PID))
 		return err == nil && strings.Contains(string(text), "\nState:\tT")
 	})
 	b.r.Start(b.spec("b", untilStopped+"echo ran; exit 7"), false)
-	eventually(t, "it has got the container", func() bool {
+	testenv.Eventually(t, "it has got the container", func() bool {
 		n, err := unix.IoctlGetInt(int(b.r.nursery.conn.Fd()), unix.SIOCOUTQ)
 		return err == nil && n > 0
 	})
@@ -208,10 +209,10 @@ func TestAMinderGivesAStartUpThatNoSlaveComesFor(t *testing.T) {
 	b.r.Start(b.spec("a", "echo ran"), false)
 	dir := b.r.dir("a")
 	var first process.ID
-	eventually(t, "it waits at the gate", func() bool { return readRecord(dir, processRecord, &first) == nil })
+	testenv.Eventually(t, "it waits at the gate", func() bool { return readRecord(dir, processRecord, &first) == nil })
 	require.NoError(t, b.r.Close())
 	var rep report
-	eventually(t, "it is given up", func() bool { return readRecord(dir, exitRecord, &rep) == nil })
+	testenv.Eventually(t, "it is given up", func() bool { return readRecord(dir, exitRecord, &rep) == nil })
 	require.Equal(t, "the first process ended before it became the task", rep.Failed)
 	require.False(t, first.Alive())
 	require.Empty(t, b.output("a", "stdout"))

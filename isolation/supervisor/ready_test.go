@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 )
@@ -24,7 +25,7 @@ func (b *bench) openReady(n int) {
 }
 
 func (b *bench) full(n int) {
-	eventually(b.t, "supervisors are ready", func() bool { return b.r.Ready() >= n })
+	testenv.Eventually(b.t, "supervisors are ready", func() bool { return b.r.Ready() >= n })
 }
 
 // readyOnes are the processes that wait for an order.
@@ -74,7 +75,7 @@ func TestSupervisorsThatAreReadyEndWithTheSlave(t *testing.T) {
 	b.r.ready.mu.Lock()
 	_ = b.r.ready.idle[0].conn.Close() // all that they see of a slave that is killed
 	b.r.ready.mu.Unlock()
-	eventually(t, "it ends", func() bool { return !ones[0].Alive() })
+	testenv.Eventually(t, "it ends", func() bool { return !ones[0].Alive() })
 	require.True(t, ones[1].Alive())
 	require.NoError(t, b.r.Close())
 	for _, id := range ones {
@@ -89,7 +90,7 @@ func TestASupervisorThatWasKilledWhileItWaitedIsNotWaitedFor(t *testing.T) {
 	b.openReady(2)
 	for _, id := range b.readyOnes() {
 		require.NoError(t, id.Signal(syscall.SIGKILL))
-		eventually(t, "it is gone", func() bool { return !id.Alive() })
+		testenv.Eventually(t, "it is gone", func() bool { return !id.Alive() })
 	}
 	b.r.Start(b.spec("a", "exit 3"), false)
 	b.started("a")
@@ -117,10 +118,10 @@ func TestAnOrderThatWasGivenRightBeforeTheSlaveEndedIsCarriedOut(t *testing.T) {
 	require.NoError(t, conn.Close())
 	b.restart("a")
 	require.NoError(t, p.program.Signal(syscall.SIGCONT))
-	eventually(t, "it has claimed the run", func() bool { _, err := os.Lstat(filepath.Join(c.dir, claimFile+"1")); return err == nil })
+	testenv.Eventually(t, "it has claimed the run", func() bool { _, err := os.Lstat(filepath.Join(c.dir, claimFile+"1")); return err == nil })
 	b.r.Start(c.spec, true)
 	require.Equal(t, p.program.Pid, b.supervisorOf(b.started("a")))
-	eventually(t, "it runs", func() bool { return b.output("a", "stdout") != "" })
+	testenv.Eventually(t, "it runs", func() bool { return b.output("a", "stdout") != "" })
 	b.r.Kill("a", true)
 	require.Equal(t, 9, b.exited("a").Exit.Signal)
 	require.Equal(t, "ran\n", b.output("a", "stdout"), "once")
@@ -135,7 +136,7 @@ func TestASupervisorThatDiesBeforeItBeginsIsReplaced(t *testing.T) {
 	id := b.readyOnes()[0]
 	require.NoError(t, id.Signal(syscall.SIGSTOP))
 	b.r.Start(b.spec("a", "exit 3"), false)
-	eventually(t, "it has its order", func() bool { return b.r.Ready() == 0 })
+	testenv.Eventually(t, "it has its order", func() bool { return b.r.Ready() == 0 })
 	require.NoError(t, id.Signal(syscall.SIGKILL))
 	b.started("a")
 	require.Equal(t, 3, b.exited("a").Exit.Code)
@@ -169,7 +170,7 @@ func TestASupervisorTakesOneContainerAfterAnother(t *testing.T) {
 	b.r.Start(b.spec("last", "true"), false)
 	b.started("last")
 	require.True(t, b.exited("last").Exit.Success())
-	eventually(t, "no more wait than are wanted", func() bool { return b.r.Ready() == 1 })
+	testenv.Eventually(t, "no more wait than are wanted", func() bool { return b.r.Ready() == 1 })
 }
 
 func TestWhatIsSaidTooLateIsNotForTheNextContainer(t *testing.T) {
@@ -208,5 +209,5 @@ func TestASupervisorThatIsFreeAgainEndsWithTheSlave(t *testing.T) {
 		_ = p.conn.Close() // all that they see of a slave that is killed
 	}
 	b.r.ready.mu.Unlock()
-	eventually(t, "it ends", func() bool { return !id.Alive() })
+	testenv.Eventually(t, "it ends", func() bool { return !id.Alive() })
 }

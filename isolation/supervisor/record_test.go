@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -81,7 +82,7 @@ func TestAnExitStatusThatWasDamagedIsNotTold(t *testing.T) {
 	b.started("a")
 	require.NoError(t, b.r.Close())
 	require.NoError(t, os.WriteFile(filepath.Join(b.base, "sandbox-a", "stop"), nil, 0o644))
-	eventually(t, "it has ended", func() bool { return readRecord(b.r.dir("a"), exitRecord, &report{}) == nil })
+	testenv.Eventually(t, "it has ended", func() bool { return readRecord(b.r.dir("a"), exitRecord, &report{}) == nil })
 	b.damage("a", `"Code":1`)
 	path := runPath(b.r.dir("a"))
 	b.open([]string{"a"})
@@ -111,7 +112,7 @@ func TestAContainerIsEndedThoughItsFirstProcessCannotBeReadAnyMore(t *testing.T)
 		b := newBench(t)
 		b.r.Start(b.spec("a", "(setsid sleep 1000 &); echo up; exec sleep 1000"), false)
 		pid := b.started("a")
-		eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
+		testenv.Eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
 		first, err := process.Identify(pid)
 		require.NoError(t, err)
 		supervisor, err := process.Identify(b.supervisorOf(pid))
@@ -127,7 +128,7 @@ func TestAContainerIsEndedThoughItsFirstProcessCannotBeReadAnyMore(t *testing.T)
 		} else {
 			b.open(nil)
 		}
-		eventually(t, "nothing of it runs", func() bool { return !first.Alive() && process.KillMarked(mark(dir)) == 0 })
+		testenv.Eventually(t, "nothing of it runs", func() bool { return !first.Alive() && process.KillMarked(mark(dir)) == 0 })
 	}
 }
 
@@ -154,7 +155,7 @@ func TestAProcessOfAnotherBootIsNotMistakenForTheContainers(t *testing.T) {
 		require.NoError(t, appendRecord(dir, processRecord, c.first))
 		killRemains(dir)
 		if !c.lives {
-			eventually(t, "its own is ended", func() bool { return !id.Alive() })
+			testenv.Eventually(t, "its own is ended", func() bool { return !id.Alive() })
 		}
 		require.Equal(t, c.lives, id.Alive(), "%+v", c.first)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/process"
@@ -68,7 +69,7 @@ func TestAContainerThatASlaveDoesNotKnowIsEndedWhereverItsFilesAre(t *testing.T)
 	require.Equal(t, []string{b.runtime, memory}, []string{filepath.Dir(dirs[0]), filepath.Dir(dirs[1])})
 	b.openIn(memory)
 	for _, dir := range dirs {
-		eventually(t, "its files are gone", func() bool { _, err := os.Lstat(dir); return os.IsNotExist(err) })
+		testenv.Eventually(t, "its files are gone", func() bool { _, err := os.Lstat(dir); return os.IsNotExist(err) })
 		require.Zero(t, process.KillMarked(mark(dir)), "nothing of it runs")
 	}
 }
@@ -151,7 +152,7 @@ func TestADiskThatIsFullDoesNotChangeHowATaskHasEnded(t *testing.T) {
 			require.True(t, ev.Exit.Success(), ev.Exit.String())
 			require.NoError(t, os.Remove(filepath.Join(spec.Sandbox, "stop")))
 			b.r.Forget(id)
-			eventually(t, "its files are removed", func() bool { _, err := os.Lstat(b.r.dir(id)); return os.IsNotExist(err) })
+			testenv.Eventually(t, "its files are removed", func() bool { _, err := os.Lstat(b.r.dir(id)); return os.IsNotExist(err) })
 		}
 		require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
 	}
@@ -178,7 +179,7 @@ func TestAFolderInMemoryGoesWhenItsOwnerIsGoneAndNothingOfItRuns(t *testing.T) {
 		require.NoError(t, os.RemoveAll(filepath.Join(b.base, "disk-"+name)))
 	}
 	require.NoError(t, first.Signal(9))
-	eventually(t, "it has ended", func() bool { return !first.Alive() })
+	testenv.Eventually(t, "it has ended", func() bool { return !first.Alive() })
 	b.runtime = disk
 	b.openIn(filepath.Join(above, "mine"))
 	require.NoDirExists(t, ended)
@@ -187,7 +188,7 @@ func TestAFolderInMemoryGoesWhenItsOwnerIsGoneAndNothingOfItRuns(t *testing.T) {
 	for _, memory := range []string{running, stays} { // their owners come back, and know nothing
 		b.runtime = filepath.Join(b.base, "disk-"+filepath.Base(memory))
 		b.openIn(memory)
-		eventually(t, "it is ended", func() bool { return len(namesIn(t, memory)) == 0 })
+		testenv.Eventually(t, "it is ended", func() bool { return len(namesIn(t, memory)) == 0 })
 	}
 }
 

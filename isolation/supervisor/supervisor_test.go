@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -49,12 +50,6 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// eventually waits for what another process does.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	require.Eventually(t, cond, 20*time.Second, 5*time.Millisecond, what)
-}
-
 type bench struct {
 	t       *testing.T
 	base    string
@@ -77,7 +72,7 @@ func newBench(t *testing.T) *bench {
 			killRemains(dir)
 		}
 		// A supervisor whose container was killed says so in its folder before it ends.
-		eventually(t, "nobody writes any more", func() bool { return os.RemoveAll(base) == nil })
+		testenv.Eventually(t, "nobody writes any more", func() bool { return os.RemoveAll(base) == nil })
 	})
 	b.open(nil)
 	return b
@@ -199,7 +194,7 @@ func TestACommandRunsAndItsExitStatusIsTold(t *testing.T) {
 	require.Equal(t, "out\n", b.output("a", "stdout"))
 	require.Equal(t, "err\n", b.output("a", "stderr"))
 	b.r.Forget("a")
-	eventually(t, "its files are removed", func() bool {
+	testenv.Eventually(t, "its files are removed", func() bool {
 		_, err := os.Stat(b.r.dir("a"))
 		return os.IsNotExist(err)
 	})
@@ -253,7 +248,7 @@ func TestAFunctionRunsInACopyOfTheProgram(t *testing.T) {
 
 	run("c", "wait")
 	b.started("c")
-	eventually(t, "it has begun", func() bool { return b.output("c", "stdout") == "waiting\n" })
+	testenv.Eventually(t, "it has begun", func() bool { return b.output("c", "stdout") == "waiting\n" })
 	b.r.Kill("c", false)
 	require.Equal(t, offer.Exit{}, b.exited("c").Exit, "a polite kill ends its context")
 
@@ -287,8 +282,8 @@ func TestATaskThatEndsWhileTheSlaveIsAwayIsToldOnItsReturn(t *testing.T) {
 	pid := b.started("a")
 	require.NoError(t, b.r.Close())
 	require.NoError(t, os.WriteFile(filepath.Join(b.base, "sandbox-a", "stop"), nil, 0o644))
-	eventually(t, "the task has ended", func() bool { _, err := process.Identify(pid); return err != nil })
-	eventually(t, "its end is written down", func() bool {
+	testenv.Eventually(t, "the task has ended", func() bool { _, err := process.Identify(pid); return err != nil })
+	testenv.Eventually(t, "its end is written down", func() bool {
 		err := readRecord(b.r.dir("a"), exitRecord, &report{})
 		return err == nil
 	})
@@ -326,7 +321,7 @@ func TestAFunctionRunsOnUnderASlaveThatDoesNotKnowIt(t *testing.T) {
 	spec.Function = "wait"
 	b.r.Start(spec, false)
 	pid := b.started("a")
-	eventually(t, "it has begun", func() bool { return b.output("a", "stdout") == "waiting\n" })
+	testenv.Eventually(t, "it has begun", func() bool { return b.output("a", "stdout") == "waiting\n" })
 	registered.Delete("wait")
 	defer registered.Store("wait", nil)
 	b.restart("a")
@@ -359,7 +354,7 @@ func TestAKilledSupervisorIsNoticedAndItsTaskIsEnded(t *testing.T) {
 	b := newBench(t)
 	b.r.Start(b.spec("a", "trap '' TERM; (setsid sleep 1000 &) ; echo up; while :; do sleep 0.05; done"), false)
 	pid := b.started("a")
-	eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
+	testenv.Eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
 	first, err := process.Identify(pid)
 	require.NoError(t, err)
 	require.NoError(t, syscall.Kill(b.supervisorOf(pid), syscall.SIGKILL))
@@ -388,13 +383,13 @@ func TestAPoliteKillIsSIGTERMAndASureOneReachesEverything(t *testing.T) {
 	b := newBench(t)
 	b.r.Start(b.spec("a", "trap 'exit 5' TERM; echo up; while :; do sleep 0.02; done"), false)
 	b.started("a")
-	eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
+	testenv.Eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
 	b.r.Kill("a", false)
 	require.Equal(t, offer.Exit{Code: 5}, b.exited("a").Exit)
 
 	b.r.Start(b.spec("b", "trap '' TERM; (setsid sh -c 'trap \"\" TERM; sleep 1000' &); (sleep 1000 &); echo up; while :; do sleep 0.02; done"), false)
 	b.started("b")
-	eventually(t, "it is up", func() bool { return b.output("b", "stdout") == "up\n" })
+	testenv.Eventually(t, "it is up", func() bool { return b.output("b", "stdout") == "up\n" })
 	b.r.Kill("b", false)
 	b.r.Kill("b", true)
 	require.Equal(t, offer.Exit{Signal: 9}, b.exited("b").Exit)
@@ -413,7 +408,7 @@ func TestAForkBombIsEnded(t *testing.T) {
 	b := newBench(t)
 	b.r.Start(b.spec("a", "i=0; while [ $i -lt 25 ]; do (setsid sh -c 'while :; do (sleep 0.3 &); sleep 0.05; done' &); i=$((i+1)); done; echo up; sleep 1000"), false)
 	b.started("a")
-	eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
+	testenv.Eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
 	b.r.Kill("a", true)
 	b.exited("a")
 	require.Zero(t, process.KillMarked(mark(b.r.dir("a"))))
@@ -425,8 +420,8 @@ func TestAnOrphanIsEnded(t *testing.T) {
 	first, err := process.Identify(b.started("a"))
 	require.NoError(t, err)
 	b.restart()
-	eventually(t, "it is ended", func() bool { return !first.Alive() })
-	eventually(t, "its files are removed", func() bool { _, err := os.Stat(b.r.dir("a")); return os.IsNotExist(err) })
+	testenv.Eventually(t, "it is ended", func() bool { return !first.Alive() })
+	testenv.Eventually(t, "its files are removed", func() bool { _, err := os.Stat(b.r.dir("a")); return os.IsNotExist(err) })
 }
 
 // What isolators give a container they would keep for one that nobody is going to clean up: an address, the ports of the machine.
@@ -438,7 +433,7 @@ func TestAContainerOfAnotherBootIsNotTakenForOneThatRuns(t *testing.T) {
 	}
 	iso := &isolationtest.Isolator{Log: &isolationtest.Log{}}
 	b.openWith(iso, "now", "before", "unreadable")
-	eventually(t, "its files are removed", func() bool { _, err := os.Lstat(b.r.dir("before")); return os.IsNotExist(err) })
+	testenv.Eventually(t, "its files are removed", func() bool { _, err := os.Lstat(b.r.dir("before")); return os.IsNotExist(err) })
 	require.Equal(t, []string{"fake recover 2", "fake kill before", "fake cleanup before"}, iso.Log.Take())
 }
 
@@ -450,7 +445,7 @@ func TestATiedTaskEndsWithItsSlave(t *testing.T) {
 	first, err := process.Identify(b.started("a"))
 	require.NoError(t, err)
 	require.NoError(t, b.r.Close())
-	eventually(t, "it is ended", func() bool { return !first.Alive() })
+	testenv.Eventually(t, "it is ended", func() bool { return !first.Alive() })
 	b.open([]string{"a"})
 	b.r.Adopt("a")
 	require.Equal(t, offer.Exit{Signal: 9}, b.exitedAfterAll("a").Exit)
@@ -463,7 +458,7 @@ func TestATiedTaskGoesOnWhenSomebodyElseHangsUp(t *testing.T) {
 	s.Tied = true
 	b.r.Start(s, false)
 	b.started("a")
-	eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
+	testenv.Eventually(t, "it is up", func() bool { return b.output("a", "stdout") == "up\n" })
 	c, err := net.Dial("unix", filepath.Join(b.r.dir("a"), socketFile))
 	require.NoError(t, err)
 	defer c.Close()
@@ -544,7 +539,7 @@ func TestNothingOfATaskRunsThatCannotBePutUnderControl(t *testing.T) {
 		}
 		require.Equal(t, want, calls)
 		b.r.Forget("a")
-		eventually(t, "its files are removed", func() bool { _, err := os.Stat(b.r.dir("a")); return os.IsNotExist(err) })
+		testenv.Eventually(t, "its files are removed", func() bool { _, err := os.Stat(b.r.dir("a")); return os.IsNotExist(err) })
 	}
 }
 
@@ -578,11 +573,11 @@ func TestATaskThatRunsIsNotEndedBecauseItsSlaveCannotTakeItOverAtOnce(t *testing
 			}}, "a")
 			b.r.Adopt("a")
 			require.Equal(t, pid, b.started("a"))
-			eventually(t, "it is tried again", func() bool { return len(tries) == 2 })
+			testenv.Eventually(t, "it is tried again", func() bool { return len(tries) == 2 })
 
 			b.openWith(&taker{attach: func(pid int) error { // it ends while it is taken over
 				stop()
-				eventually(t, "it has ended", func() bool { _, err := process.Identify(pid); return err != nil })
+				testenv.Eventually(t, "it has ended", func() bool { _, err := process.Identify(pid); return err != nil })
 				return errors.New("no such process")
 			}}, "a")
 			b.r.Adopt("a")

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/netns"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) {
@@ -33,17 +34,6 @@ func needLab(t *testing.T) {
 		}
 		t.Skipf("a lab of many hosts needs %s: not run", what)
 	}
-}
-
-// eventually waits for a condition outside of this process.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if cond() {
-			return
-		}
-	}
-	t.Fatalf("not in time: %s", what)
 }
 
 // lines is an io.Writer to the test's log.
@@ -166,7 +156,7 @@ func TestTheBridgePartsWhomItIsTold(t *testing.T) {
 	}
 	m1, s2 := address("m1", false), address("s2", false)
 	open := func() bool { return reach(n.Node("m1"), s2) && reach(n.Node("s2"), m1) }
-	eventually(t, "all hear each other", open)
+	testenv.Eventually(t, "all hear each other", open)
 	for _, f := range []Fault{
 		{Kind: Halves, Nodes: []string{"m1", "m2"}, Others: []string{"s2", "m3"}},
 		{Kind: OneWay, Nodes: []string{"s2"}}, // no connection comes about when one side hears nothing
@@ -177,16 +167,16 @@ func TestTheBridgePartsWhomItIsTold(t *testing.T) {
 		require.False(t, reach(n.Node("s2"), m1), f.Kind)
 		require.True(t, reach(n.Bridge, m1), "the lab itself is parted from nobody: %s", f.Kind)
 		require.NoError(t, n.Filter())
-		eventually(t, "all hear each other again", open)
+		testenv.Eventually(t, "all hear each other again", open)
 	}
 	require.NoError(t, n.Filter(Fault{Kind: Loss, Percent: 50}.rules(allAddresses())...))
-	eventually(t, "a packet is lost", func() bool { return !open() })
-	eventually(t, "one is not", func() bool { return reach(n.Node("m1"), s2) })
+	testenv.Eventually(t, "a packet is lost", func() bool { return !open() })
+	testenv.Eventually(t, "one is not", func() bool { return reach(n.Node("m1"), s2) })
 	require.NoError(t, n.Filter(Fault{Kind: Halves, Nodes: []string{"m2"}, Others: []string{"s2"}}.rules(allAddresses())...))
 	require.True(t, open(), "others are not parted")
 
 	require.NoError(t, n.Move("s2", address("s2", true)))
-	eventually(t, "it is at its other address", func() bool { return reach(n.Node("m1"), address("s2", true)) })
+	testenv.Eventually(t, "it is at its other address", func() bool { return reach(n.Node("m1"), address("s2", true)) })
 	require.False(t, reach(n.Node("m1"), s2))
 }
 
@@ -202,7 +192,7 @@ func TestAProcessThatEndsByItselfIsNoted(t *testing.T) {
 		command: func() []string { return []string{"sh", "-c", "echo once >> runs; echo the reason; exit 3"} }}
 	p.excuse(true)
 	require.NoError(t, p.start())
-	eventually(t, "it is started again", func() bool {
+	testenv.Eventually(t, "it is started again", func() bool {
 		runs, _ := os.ReadFile(filepath.Join(dir, "runs"))
 		return strings.Count(string(runs), "once") >= 2
 	})

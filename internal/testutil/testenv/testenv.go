@@ -1,0 +1,67 @@
+// Package testenv checks the prerequisites of a test and waits for conditions.
+//
+// Tests come in two tiers. Plain `go test` needs only Go and passes for any user. With the build
+// tag `integration`, tests may need root, servers and other programs, and a missing prerequisite
+// fails the test, so that CI cannot pass by skipping it.
+package testenv
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+)
+
+// Timeout is how long a test waits for something that should happen promptly. It is generous
+// because it only matters when the test fails or the machine is overloaded.
+const Timeout = 90 * time.Second
+
+// Integration skips the test unless it was built with the tag `integration`.
+func Integration(t testing.TB) {
+	t.Helper()
+	if !IntegrationBuild {
+		t.Skip("integration test: run with -tags integration")
+	}
+}
+
+// Require marks an integration test and fails it if missing, the result of a prerequisite check,
+// is not nil.
+func Require(t testing.TB, missing error) {
+	t.Helper()
+	Integration(t)
+	if missing != nil {
+		t.Fatalf("missing prerequisite: %v", missing)
+	}
+}
+
+// Root marks an integration test that must run as root.
+func Root(t testing.TB) {
+	t.Helper()
+	Integration(t)
+	if os.Geteuid() != 0 {
+		t.Fatal("missing prerequisite: the test must run as root")
+	}
+}
+
+// Programs marks an integration test that needs these programs on PATH.
+func Programs(t testing.TB, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		_, err := exec.LookPath(name)
+		Require(t, err)
+	}
+}
+
+// Eventually polls cond on the calling goroutine until it is true, and fails the test after
+// Timeout. The interval grows from 1 ms to 50 ms, so quick conditions cost little time and
+// slow ones little CPU.
+func Eventually(t testing.TB, what string, cond func() bool) {
+	t.Helper()
+	deadline := time.Now().Add(Timeout)
+	for pause := time.Millisecond; !cond(); pause = min(pause*3/2, 50*time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out after %v waiting for: %s", Timeout, what)
+		}
+		time.Sleep(pause)
+	}
+}
