@@ -6,8 +6,11 @@
 package testenv
 
 import (
+	"flag"
 	"os"
 	"os/exec"
+	"runtime"
+	"strconv"
 	"testing"
 	"time"
 )
@@ -63,5 +66,16 @@ func Eventually(t testing.TB, what string, cond func() bool) {
 			t.Fatalf("timed out after %v waiting for: %s", Timeout, what)
 		}
 		time.Sleep(pause)
+	}
+}
+
+// SetParallel lets n parallel tests run at once, unless -parallel was given. Call it from TestMain
+// in a package whose tests mostly wait: the default, GOMAXPROCS, leaves a small machine idle.
+func SetParallel(n int) {
+	flag.Parse()
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
+	if !given && n > runtime.GOMAXPROCS(0) {
+		_ = flag.Set("test.parallel", strconv.Itoa(n)) // fails only outside a test binary
 	}
 }
