@@ -38,11 +38,22 @@ type Cluster struct {
 type trouble struct{ from, to time.Time }
 
 // New makes a cluster at the beginning of its time: masters elect a leader and slaves register once time passes. It is for tests that
-// have steps of their own; others call Run.
+// have steps of their own; others call Run. With Config.Roles, time passes until a leader has stored them.
 func New(t testing.TB, cfg Config) *Cluster {
 	t.Helper()
-	cfg = cfg.withDefaults(t)
-	c := &Cluster{t: t, cfg: cfg, world: cfg.world()}
+	return newCluster(t, cfg.withDefaults(t))
+}
+
+func newCluster(t testing.TB, cfg Config) *Cluster {
+	t.Helper()
+	machines, err := cfg.machines()
+	if err != nil {
+		t.Fatalf("frameworktest: %v", err)
+	}
+	c := &Cluster{t: t, cfg: cfg, world: cfg.world(machines)}
+	for _, role := range cfg.Roles {
+		c.SetRole(role)
+	}
 	c.watch()
 	return c
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/allocator"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -22,6 +23,15 @@ type Config struct {
 	Masters, Slaves int
 	// Resources of each slave. Defaults to cpus:4;mem:4096;disk:4096;ports:[31000-31099].
 	Resources resource.Resources
+	// SlaveGroups describes slaves of different sizes and attributes, numbered in this order. With
+	// it, Slaves must be zero. Defaults to Slaves equal ones.
+	SlaveGroups []SlaveGroup
+	// Roles are the quotas and weights that are in force before the first framework starts.
+	// Defaults to none.
+	Roles []Role
+	// NewAllocator makes the allocator of each leading master, like master.Config.NewAllocator.
+	// Defaults to allocator.New.
+	NewAllocator func(allocator.Config) allocator.Allocator
 	// Runs says how long a task runs and how it ends; random is the world's own. Defaults to one second and exit status 0.
 	Runs func(random *rand.Rand, task *offer.Task) (time.Duration, offer.Exit)
 
@@ -75,10 +85,11 @@ func (cfg Config) withDefaults(t testing.TB) Config {
 }
 
 // world is the simulated world of a Config with its defaults.
-func (cfg Config) world() *sim.World {
+func (cfg Config) world(machines []sim.Machine) *sim.World {
 	classes, draw := cfg.Faults.classes()
 	w := sim.New(sim.Config{Seed: cfg.Seed, Masters: cfg.Masters, Slaves: cfg.Slaves, Frameworks: -1, Resources: cfg.Resources, Runs: cfg.Runs, Probes: cfg.Checks,
-		FaultEvery: cfg.FaultEvery, Keep: cfg.Keep, MaxSteps: 1 << 40, Faults: classes, Swarm: draw})
+		FaultEvery: cfg.FaultEvery, Keep: cfg.Keep, MaxSteps: 1 << 40, Faults: classes, Swarm: draw,
+		Machines: machines, NewAllocator: cfg.NewAllocator})
 	w.Calm()
 	return w
 }

@@ -1,36 +1,54 @@
-// Package frameworktest runs a scheduler against a simulated cluster: real decisions of masters, slaves and session, but virtual time,
-// modelled machines, and faults drawn from a seed. There is no socket and no sleep, so that days pass in a second, and the same seed does
-// the same again.
+// Package frameworktest tests a scheduler against a simulated cluster.
+//
+// Masters, slaves and the session make their real decisions. Time is virtual, machines and the
+// network are models, and faults are drawn from a seed. Days pass in a second, and a seed always
+// gives the same run.
 //
 //	func TestMine(t *testing.T) {
-//		frameworktest.Run(t, frameworktest.Config{Seeds: 20, Slaves: 5}, func() framework.Scheduler { return newMine() },
+//		frameworktest.Run(t, frameworktest.Config{Seeds: 20, Slaves: 5},
+//			func() framework.Scheduler { return newMine() },
 //			frameworktest.Finished(100), frameworktest.NoDuplicate(), frameworktest.NothingLeft())
 //	}
 //
-// In each of twenty seeds a cluster begins, faults strike for five minutes, everything is healed, and what is expected must come true. A
-// failure prints the seed, what was broken, the last events, and the line that runs it again, such as
+// For each of the twenty seeds, [Run] starts a cluster, injects faults for five minutes, heals
+// everything, and waits for the expectations to hold. A failure prints the seed, the broken
+// expectation, the last events, and the command that repeats the run:
 //
 //	go test -run '^TestMine$' example.com/mine -meros.seed=7
 //
-// Run is for what must hold whatever happens. A test with steps of its own makes a Cluster with New, starts frameworks on it, lets time
-// pass, kills the leader, restarts its scheduler, and asks Framework.Expect.
+// # Scripted tests
 //
-// # What a scheduler may do
+// A test with its own steps creates a [Cluster] with [New]. It can start several frameworks, let
+// time pass, kill the leader, restart a scheduler, and check the result with [Framework.Expect].
 //
-// Handlers are called one at a time on the test's goroutine, and time stands still in them: a scheduler that does everything in its
-// handlers needs no lock and no change to run here. The time is Session.Now; what is to be done later is done by Session.After, which is a
-// handler too. In production both are the machine's clock. Files, databases and other services belong behind something that the test replaces.
+// # Shared clusters
 //
-// A scheduler that leaves this world fails its test with an explanation. What is found out:
+// Config.SlaveGroups gives the slaves different sizes and attributes. Config.Roles and
+// [Cluster.SetRole] set quotas and weights. Config.NewAllocator runs the masters with your own
+// allocator. [Framework.Processes] reports where and when each task really ran.
 //
-//   - a goroutine that lives on when the handler that started it has returned;
-//   - a call of the session by any goroutine but the test's;
-//   - two runs that differ: Run runs its first seed twice and compares the calls, one by one. The machine's clock stands still in the first
-//     run and goes with the virtual time in the second, which is in a bubble of package testing/synctest. So it is found out when what the
-//     scheduler says depends on time.Now, time.After, a context's deadline, the order of a map, or a random number;
-//   - a handler that sleeps, in the second run.
+// # Rules for the scheduler
 //
-// What is not: a goroutine that has ended before its handler returns and calls nothing, a source of chance that changes nothing in what the
-// scheduler says, and for New, which does not run twice, all but the first two points. Run's second run needs a *testing.T that is not in a
-// bubble itself; with another testing.TB it is made without a bubble, and clocks are not found out.
+// Handlers run one at a time on the test's goroutine, and virtual time does not advance while they
+// run. A scheduler that does all its work in handlers needs no locks and runs here unchanged. Read
+// the time with Session.Now and schedule later work with Session.After; in production both use the
+// machine's clock. Put files, databases and other services behind an interface that the test
+// replaces.
+//
+// The test fails with an explanation when a scheduler:
+//
+//   - starts a goroutine that outlives its handler;
+//   - calls the session from another goroutine than the test's;
+//   - behaves differently in two runs of one seed;
+//   - sleeps in a handler.
+//
+// To detect the last two, Run runs its first seed twice and compares the scheduler's calls one by
+// one. The second run is in a testing/synctest bubble whose clock follows the virtual time. This
+// exposes calls that depend on time.Now, time.After, a context's deadline, map order or a random
+// number.
+//
+// A goroutine that ends before its handler returns and calls nothing is not detected, nor is
+// randomness that changes no call. New runs only once, so it detects only the first two cases. The
+// bubble needs a *testing.T that is not already in one. With another testing.TB the second run has
+// no bubble, and use of the real clock is not detected.
 package frameworktest

@@ -61,7 +61,7 @@ func (m *master) apply(e registry.Entry) []registry.Result {
 func (m *master) newCore() *mastercore.Core {
 	w := m.w
 	cfg := mastercore.Config{MasterID: m.id, Registry: m.state.View(), Seed: w.cfg.Seed,
-		Allocator: allocator.New(allocator.Config{Seed: w.cfg.Seed, MaxOutstanding: mastercore.DefaultMaxOffers})}
+		Allocator: w.cfg.NewAllocator(allocator.Config{Seed: w.cfg.Seed, MaxOutstanding: mastercore.DefaultMaxOffers})}
 	if p := w.cfg.Plant; p != nil && p.Master != nil {
 		p.Master(&cfg)
 	}
@@ -75,7 +75,7 @@ func (s *slave) config() slavecore.Config {
 		has = less()
 	}
 	info := offer.Slave{Hostname: s.id, Address: s.address, Resources: has, Version: "sim",
-		Attributes: []offer.Attribute{{Name: "rack", Text: fmt.Sprintf("r%d", s.number%3)}}}
+		Attributes: s.w.cfg.machine(s.number).Attributes}
 	return slavecore.Config{Slave: info, BootID: fmt.Sprintf("boot-%d", s.boots)}
 }
 

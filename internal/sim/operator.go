@@ -28,7 +28,8 @@ type operator struct {
 type call struct {
 	reign *reign
 	op    message.Operate
-	write *registerOp // nil if it is none
+	write *registerOp          // nil if it is none
+	then  func(*offer.Refusal) // gets the answer; may be nil
 }
 
 // offerLife is longer than an offer lives.
@@ -37,7 +38,9 @@ const offerLife = 3 * time.Minute
 var operatorRoles = []string{"a", "b", "c", "a/x", "*"}
 
 // ask makes a call to the true leader.
-func (o *operator) ask(op message.Operate) {
+func (o *operator) ask(op message.Operate) { o.askThen(op, nil) }
+
+func (o *operator) askThen(op message.Operate, then func(*offer.Refusal)) {
 	r := o.w.log.leader
 	if r == nil || r.m.paused {
 		return
@@ -50,7 +53,7 @@ func (o *operator) ask(op message.Operate) {
 	g.readSlave(r, view, op.Slave)
 	o.w.history.read("op", &o.seen, r.m.state.View())
 	o.token++
-	o.calls[o.token] = call{r, op, g.asked(&op)}
+	o.calls[o.token] = call{r, op, g.asked(&op), then}
 	r.step(mastercore.Called{Token: o.token, Call: op})
 }
 
@@ -62,6 +65,9 @@ func (o *operator) answered(r *reign, e mastercore.Answer) {
 		return
 	}
 	delete(o.calls, e.Token)
+	if c.then != nil {
+		c.then(e.Refusal)
+	}
 	o.w.history.registers.done(c.write, e.Refusal != nil)
 	if e.Refusal != nil {
 		o.w.note("op", "is refused: %v", e.Refusal)
@@ -190,9 +196,7 @@ func (o *operator) quota(role string) {
 // setQuota asks for a quota, and has limits looked after from now on. One below what is in use is refused, so that many of these are forced.
 func (o *operator) setQuota(op message.Operate) {
 	op.Verb = message.VerbSetQuota
-	o.changed = o.w.ns
-	o.limits[op.Role] = true
-	o.look()
+	o.track(&op)
 	op.Force = lowered(o.w.log.leader, &op) && o.w.dice(FaultOperator).chance(0.5)
 	o.ask(op)
 }

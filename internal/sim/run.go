@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/allocator"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -45,6 +46,10 @@ type Config struct {
 	CheckEvery int
 	// Resources of each slave. Defaults to cpus:4;mem:4096;disk:4096;ports:[31000-31099].
 	Resources resource.Resources
+	// Machines describe the first slaves one by one. Slaves defaults to their number.
+	Machines []Machine
+	// NewAllocator makes the allocator of each leader. Defaults to allocator.New.
+	NewAllocator func(allocator.Config) allocator.Allocator
 	// Lasting is how long tasks run on the average, up to twice that, and all end well; in a scenario it stands for Runs. Defaults to a mixture.
 	Lasting time.Duration
 	// Runs says how long a task runs and how it ends; random is the world's own. Defaults to what Lasting says.
@@ -86,6 +91,9 @@ func (c Config) withDefaults() Config {
 			}
 		}
 	}
+	if c.NewAllocator == nil {
+		c.NewAllocator = func(cfg allocator.Config) allocator.Allocator { return allocator.New(cfg) }
+	}
 	if c.Probes == nil {
 		c.Probes = sound
 	}
@@ -93,6 +101,7 @@ func (c Config) withDefaults() Config {
 		c.Faults = AllFaults
 	}
 	set(&c.Masters, 3)
+	set(&c.Slaves, len(c.Machines))
 	set(&c.Slaves, 4)
 	set(&c.Frameworks, 2)
 	set(&c.Tasks, 30)

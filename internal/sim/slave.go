@@ -126,7 +126,7 @@ func (s *slave) wipe() {
 	s.sid, s.reign, s.emptied = "", 0, false
 	s.disk = disk{}
 	s.runtime = newRuntime()
-	s.resources, s.grown, s.shrunk = s.w.cfg.Resources, 0, false
+	s.resources, s.grown, s.shrunk = s.w.cfg.machine(s.number).Resources, 0, false
 }
 
 // connect looks for the leader, until it has a connection.
