@@ -244,7 +244,7 @@ type readyPool struct {
 }
 
 func newReadyPool(want int, failed func(error)) *readyPool {
-	return &readyPool{want: want, spareTime: spareTime, failed: failed, wake: make(chan struct{}, 1)}
+	return &readyPool{want: max(want, 0), spareTime: spareTime, failed: failed, wake: make(chan struct{}, 1)}
 }
 
 func (p *readyPool) poke() {

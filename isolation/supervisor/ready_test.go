@@ -1,11 +1,13 @@
 package supervisor
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strconv"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -210,4 +212,18 @@ func TestASupervisorThatIsFreeAgainEndsWithTheSlave(t *testing.T) {
 	}
 	b.r.ready.mu.Unlock()
 	testenv.Eventually(t, "it ends", func() bool { return !id.Alive() })
+}
+
+// The slave passes a negative number for "none". The pool once took that for surplus supervisors
+// and panicked when their time was up.
+func TestReadyPoolOfNone(t *testing.T) {
+	for _, want := range []int{0, -1} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newReadyPool(want, func(err error) { t.Error(err) })
+			ctx, cancel := context.WithTimeout(t.Context(), 3*spareTime)
+			defer cancel()
+			p.run(ctx)
+			require.Zero(t, p.count())
+		})
+	}
 }
