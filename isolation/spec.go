@@ -100,6 +100,29 @@ type Plan struct {
 	// Cgroups are those that the first process joins by itself before it waits to be put under control, so that nobody need move it there, which
 	// has to wait for the whole machine. Nil says, before isolators prepare the container, that it does not. Linux only.
 	Cgroups *Cgroups
+
+	// StopSignal is the number of the signal that asks the task to end. Zero means SIGTERM.
+	StopSignal int `json:",omitempty"`
+	// Devices are device nodes that the container gets and may open. An isolator that adds some
+	// must come before the cgroup isolator in the chain. Linux only.
+	Devices []Device `json:",omitempty"`
+	// IDMap is the user namespace that is available to the container, or nil if there is none.
+	// The namespace isolator sets it. It has no effect unless ContainerUser is set too.
+	IDMap *IDMap `json:",omitempty"`
+	// ContainerUser is the task's user inside a user namespace made from IDMap; User is then the
+	// same user in the host's IDs. Nil means no user namespace. See [Plan.SetContainerUser].
+	ContainerUser *User `json:",omitempty"`
+}
+
+// A Device is a device node of a container.
+type Device struct {
+	// Path is the node's absolute path in the container. Without Plan.Rootfs it must exist.
+	Path string
+	// Block is true for a block device and false for a character device.
+	Block        bool
+	Major, Minor uint32
+	// Access is what the cgroup allows, as letters of "rwm". Empty means "rw".
+	Access string
 }
 
 // Cgroups are the cgroups of a container, as absolute paths. What a process cannot join by itself it is moved to all the same.
