@@ -36,6 +36,7 @@ func frozen(t *testing.T, reached func()) string {
 }
 
 func TestAMasterThatHangsHoldsUpNobody(t *testing.T) {
+	t.Parallel()
 	healthy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, `"`+r.URL.Path+`"`) }))
 	defer healthy.Close()
 	f := masterFlags{addresses: []string{frozen(t, func() {}), healthy.Listener.Addr().String()}}
@@ -67,6 +68,7 @@ func TestAMasterThatHangsHoldsUpNobody(t *testing.T) {
 }
 
 func TestAStreamEndsWhenNothingComesForAWhile(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		silent := time.AfterFunc(askTimeout, func() { _ = there.Close() })
@@ -85,6 +87,7 @@ func TestAStreamEndsWhenNothingComesForAWhile(t *testing.T) {
 }
 
 func TestAnInterruptEndsTheWaitForASlaveThatHangs(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	address := frozen(t, func() { cancel(&interruption{syscall.SIGINT}) })
 	_, err := (&masterFlags{addresses: []string{address}}).openSession(ctx, address, slave.SessionRequest{})

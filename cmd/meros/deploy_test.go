@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/assert/yaml"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // deployed is the text of a file below deploy.
@@ -36,6 +38,7 @@ func parses(args []string) error {
 }
 
 func TestEveryCommandInTheDocumentationParses(t *testing.T) {
+	t.Parallel()
 	pages, err := filepath.Glob(filepath.Join(root, "docs/*.md"))
 	require.NoError(t, err)
 	require.NotEmpty(t, pages)
@@ -119,6 +122,7 @@ func execOf(t *testing.T, values map[string][]string, fill *strings.Replacer) []
 }
 
 func TestTheServicesAreSound(t *testing.T) {
+	t.Parallel()
 	for _, role := range []string{"master", "slave"} {
 		text := deployed(t, "systemd/meros-"+role+".service")
 		values, err := unit(text)
@@ -171,6 +175,7 @@ func installed(t *testing.T, machine string, args ...string) string {
 }
 
 func TestAMachineIsInstalledForANewClusterOrForOneThatRuns(t *testing.T) {
+	t.Parallel()
 	machine := t.TempDir()
 	require.Equal(t, "MEROS_LISTEN=10.0.0.4:5050\nMEROS_CLUSTER=--masters 10.0.0.4:5050,10.0.0.5:5050\n", installed(t, machine, "master", "10.0.0.4", "10.0.0.4,10.0.0.5"))
 	require.Equal(t, "MEROS_LISTEN=10.0.0.4:5050\nMEROS_CLUSTER=--new-member --token file:///run/credentials/meros-master.service/token\n",
@@ -193,9 +198,8 @@ func TestAMachineIsInstalledForANewClusterOrForOneThatRuns(t *testing.T) {
 }
 
 func TestAnAuthorityIsNotReplacedWhenItsKeyIsElsewhere(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("deploy/certs needs openssl: not run")
-	}
+	t.Parallel()
+	testenv.Programs(t, "openssl")
 	dir := t.TempDir()
 	certs := func(name string) (string, error) {
 		out, err := exec.Command("../../deploy/certs", dir, "master", name).CombinedOutput()
@@ -220,9 +224,8 @@ func TestAnAuthorityIsNotReplacedWhenItsKeyIsElsewhere(t *testing.T) {
 }
 
 func TestACertificateSaysWhatItIsGoodFor(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("deploy/certs needs openssl: not run")
-	}
+	t.Parallel()
+	testenv.Programs(t, "openssl")
 	dir := t.TempDir()
 	out, err := exec.Command("../../deploy/certs", dir, "framework,slave", "chronos@10.0.0.7", "10.0.0.8").CombinedOutput()
 	require.NoError(t, err, "%s", out)
@@ -241,6 +244,7 @@ func TestACertificateSaysWhatItIsGoodFor(t *testing.T) {
 }
 
 func TestTheComposeFileIsSound(t *testing.T) {
+	t.Parallel()
 	type service struct {
 		Build   struct{ Context, Dockerfile string }
 		Image   string
@@ -298,6 +302,7 @@ func keys(m map[string]any) []string {
 }
 
 func TestTheUserDataIsSound(t *testing.T) {
+	t.Parallel()
 	for _, role := range []string{"master", "slave"} {
 		text := deployed(t, "cloud-init/"+role+".yaml")
 		require.True(t, strings.HasPrefix(text, "#cloud-config\n"), "without this line nothing of it is done")
@@ -335,6 +340,7 @@ func TestTheUserDataIsSound(t *testing.T) {
 }
 
 func TestTheVagrantfileIsSound(t *testing.T) {
+	t.Parallel()
 	text := deployed(t, "Vagrantfile")
 	if ruby, err := exec.LookPath("ruby"); err == nil {
 		out, err := exec.Command(ruby, "-c", filepath.Join(root, "deploy/Vagrantfile")).CombinedOutput()

@@ -59,6 +59,8 @@ func there(paths ...string) func(*testing.T, string) {
 
 // TestEveryCommandOfTheDocumentationRuns fails for a command that is not in this table, and for an entry of the table that no page has.
 func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
 	table := map[string]func(t *testing.T, line string){
 		"go build ./...":                        there("go.mod"),
 		"go test ./...":                         there("go.mod"),
@@ -256,6 +258,7 @@ func (h *hosts) inside(args []string, name string) []string {
 }
 
 func TestTheFrontPagesCodeAndLinksAreThere(t *testing.T) {
+	t.Parallel()
 	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
 	require.NoError(t, err)
 	hello, err := os.ReadFile(filepath.Join(root, "examples/hello/main.go"))

@@ -12,6 +12,7 @@ import (
 )
 
 func TestAFrameworkThatWaitsIsExplained(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	first := background(t, c.args("run", "--name", "first", "--cpus", "0.1", "--mem", "32", "--", "sleep", "1000")...)
 	testenv.Eventually(t, "it runs", func() bool { return c.running("first") == 1 })

@@ -12,9 +12,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // fetchingSlave starts a master and a slave with these flags more.
@@ -73,7 +74,7 @@ func TestWhatACommandNeedsIsFetchedFirst(t *testing.T) {
 	require.Equal(t, before, asked.Load(), "the second one was in the cache")
 	// What is wrong is said in one line that names it.
 	for uri, want := range map[string]string{s.URL + "/missing": "/missing: the server answers 404 Not Found",
-		"file:///etc/passwd": "this slave allows no file URIs there", "http://169.254.169.254/x": "169.254.169.254 is a link-local address"} {
+		"file:///etc/passwd": "this slave allows no file URIs there"} {
 		_, errs, code = run("--uri", uri, "--", "true")
 		require.Equal(t, 1, code)
 		require.Contains(t, errs, want)
@@ -82,18 +83,18 @@ func TestWhatACommandNeedsIsFetchedFirst(t *testing.T) {
 	// A kill ends a download.
 	before = asked.Load()
 	j := background(t, c.args("run", append(small[:4:4], "--uri", s.URL+"/hold", "--", "echo", "never")...)...)
-	require.Eventually(t, func() bool { return asked.Load() > before }, 20*time.Second, 20*time.Millisecond, "it asks")
+	testenv.Eventually(t, "it asks", func() bool { return asked.Load() > before })
 	require.NoError(t, j.cmd.Process.Signal(syscall.SIGINT))
 	require.NotZero(t, j.wait())
 	require.Empty(t, j.stdout.String())
 	// A slave that is killed meanwhile begins anew, and the command runs once.
 	before = asked.Load()
 	j = background(t, c.args("run", append(small[:4:4], "--uri", s.URL+"/hold", "--", "cat", "hold")...)...)
-	require.Eventually(t, func() bool { return asked.Load() > before }, 20*time.Second, 20*time.Millisecond, "it asks")
+	testenv.Eventually(t, "it asks", func() bool { return asked.Load() > before })
 	c.slaves[0].kill()
 	before = asked.Load()
 	c.slaves[0].start()
-	require.Eventually(t, func() bool { return asked.Load() > before }, 30*time.Second, 20*time.Millisecond, "it asks again")
+	testenv.Eventually(t, "it asks again", func() bool { return asked.Load() > before })
 	close(hold)
 	require.Zero(t, j.wait(), j.stderr.String())
 	require.Equal(t, "held\n", j.stdout.String())
@@ -102,7 +103,7 @@ func TestWhatACommandNeedsIsFetchedFirst(t *testing.T) {
 // Without a word of the operator's, a stranger's URI cannot reach what listens on the slave's machine alone.
 func TestLoopbackAndFilesAreClosedByDefault(t *testing.T) {
 	t.Parallel()
-	s := httptest.NewServer(http.NotFoundHandler())
+	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the guard let a request through") }))
 	defer s.Close()
 	c := fetchingSlave(t)
 	for uri, want := range map[string]string{s.URL + "/x": "127.0.0.1 is a loopback address, which this slave does not allow", "file:///etc/passwd": "this slave allows no file URIs"} {

@@ -20,6 +20,7 @@ func lastLine(errs string) string {
 }
 
 func TestAMastersFolderIsOfOneProcessOneClusterAndNotOfThePast(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 0)
 	testenv.Eventually(t, "it leads", func() bool { return c.leader() != "" })
 	master := c.masters[c.seeds]
@@ -58,6 +59,7 @@ func TestAMastersFolderIsOfOneProcessOneClusterAndNotOfThePast(t *testing.T) {
 }
 
 func TestASlavesFolderIsOfOneProcessAndOneCluster(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	slave, dir := c.slaves[0], filepath.Join(c.dir, "slave-1")
 	listed := func(c *cluster) bool {
@@ -95,6 +97,7 @@ func TestASlavesFolderIsOfOneProcessAndOneCluster(t *testing.T) {
 }
 
 func TestAPortInUseIsNamed(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 0)
 	testenv.Eventually(t, "it leads", func() bool { return c.leader() != "" })
 	for _, args := range [][]string{

@@ -261,6 +261,7 @@ func TestTwoClustersThatMeetStayTwo(t *testing.T) {
 }
 
 func TestMastersThatAreAwayMayBeOfACluster(t *testing.T) {
+	t.Parallel()
 	master := func(name, address string, state discovery.State) discovery.Member {
 		return discovery.Member{Name: name, State: state, Tags: map[string]string{discovery.TagRole: discovery.RoleMaster, discovery.TagAddress: address}}
 	}

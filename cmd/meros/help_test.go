@@ -9,6 +9,7 @@ import (
 )
 
 func TestEveryFlagIsDescribedWithItsDefault(t *testing.T) {
+	t.Parallel()
 	var visit func(cmd *cobra.Command)
 	visit = func(cmd *cobra.Command) {
 		require.NotEmpty(t, cmd.Short, cmd.Name())
@@ -27,6 +28,7 @@ func TestEveryFlagIsDescribedWithItsDefault(t *testing.T) {
 }
 
 func TestHelpIsTheSameBothWays(t *testing.T) {
+	t.Parallel()
 	for _, cmd := range newRoot().Commands() {
 		asFlag, _, code := meros(t, cmd.Name(), "--help")
 		require.Zero(t, code)
@@ -39,6 +41,7 @@ func TestHelpIsTheSameBothWays(t *testing.T) {
 }
 
 func TestHelpForACommandThatThereIsNotIsAsThatCommand(t *testing.T) {
+	t.Parallel()
 	_, want, code := meros(t, "nosuch")
 	require.Equal(t, 2, code)
 	require.Contains(t, want, `"nosuch"`)

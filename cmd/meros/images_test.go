@@ -8,12 +8,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
 )
 
 func TestWhichImagesTasksMayHaveIsChosenByFlags(t *testing.T) {
+	t.Parallel()
 	dir := folder(t)
 	write := func(name, content string) string {
 		path := filepath.Join(dir, name)
@@ -46,6 +48,7 @@ func TestWhichImagesTasksMayHaveIsChosenByFlags(t *testing.T) {
 }
 
 func TestRunTakesAnImageAndThenNeedsNoCommand(t *testing.T) {
+	t.Parallel()
 	f := &runFlags{cpus: "1", mem: "64", disk: "0", output: 110, image: "registry.example.org/app:v1"}
 	task, err := f.task(nil)
 	require.NoError(t, err)
@@ -64,11 +67,11 @@ func TestRunTakesAnImageAndThenNeedsNoCommand(t *testing.T) {
 }
 
 func TestACommandRunsInAnImage(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	t.Parallel()
+	testenv.Root(t)
 	if runtime.GOOS != "linux" {
 		t.Skipf("needs root folders of containers, which %s does not have", runtime.GOOS)
 	}
-	t.Parallel()
 	dir := isolationtest.Image{Programs: []string{"sh", "cat"}, Files: map[string]string{"greeting": "hello\n"},
 		Config: map[string]any{"Cmd": []string{"/bin/cat", "/greeting"}}}.Write(t)
 	c := fetchingSlave(t, "--image-folder", dir)

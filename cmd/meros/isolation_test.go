@@ -6,10 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/isolation/isolationtest"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestWhatTasksAreHeldByIsChosenByAFlag(t *testing.T) {
+	t.Parallel()
 	dir := folder(t)
 	for want, args := range map[string][]string{
 		`--isolation "process,jail": must be of process, cgroup`:               {"--isolation", "process,jail"},
@@ -34,10 +35,10 @@ func TestWhatTasksAreHeldByIsChosenByAFlag(t *testing.T) {
 }
 
 func TestATaskOverItsMemoryFailsWithTheNumbers(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	t.Parallel()
+	testenv.Root(t)
 	dir, addresses := folder(t), reservePorts(t, 2)
-	t.Setenv("TMPDIR", dir) // of the processes that this test starts
-	dev := startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64",
+	dev := startNodeWithEnv(t, []string{"TMPDIR=" + dir}, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64",
 		"--isolation", "process,cgroup")
 	_, errs, code := meros(t, "run", "--master", addresses[0], "--cpus", "0.5", "--mem", "32", "--", "sh", "-c",
 		"head -c 100000000 /dev/zero | tail -c 99000000 | wc -c; exec sleep 1000")
@@ -49,6 +50,7 @@ func TestATaskOverItsMemoryFailsWithTheNumbers(t *testing.T) {
 }
 
 func TestATaskOverItsDiskFailsWithTheNumbers(t *testing.T) {
+	t.Parallel()
 	dir, addresses := folder(t), reservePorts(t, 2)
 	dev := startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64;disk:64",
 		"--isolation", "process,disk,ports", "--work-dir", dir+"/work")

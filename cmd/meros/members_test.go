@@ -73,6 +73,7 @@ func (c *cluster) change(args ...string) {
 }
 
 func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, 1)
 	fourth := reservePorts(t, 1)[0]
 	release := filepath.Join(openFolder(t), "release")
@@ -203,6 +204,7 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 }
 
 func TestAChangeOfMastersThatIsRefusedSaysWhy(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 0)
 	testenv.Eventually(t, "it leads", func() bool { return c.leader() != "" })
 	for _, test := range []struct {
@@ -242,6 +244,7 @@ func TestAChangeOfMastersThatIsRefusedSaysWhy(t *testing.T) {
 
 // A token lets one master join. One that is used again, has expired or is not of this cluster changes nothing, here or there.
 func TestATokenThatIsOfNoUseSaysWhy(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 0)
 	good, brief, spare := c.token(), c.token("--token-life", "1s"), c.token()
 	foreign := startCluster(t, 1, 0).token()

@@ -14,6 +14,7 @@ import (
 )
 
 func TestAnOperatorDrainsSlavesAndSaysWhatRolesGet(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	do := func(code int, why string, command string, args ...string) string {
 		t.Helper()
@@ -87,9 +88,8 @@ func TestAnOperatorDrainsSlavesAndSaysWhatRolesGet(t *testing.T) {
 
 // TestOperatorsSpeakToMastersAsToMesos carries out the calls of docs/http.md, by a master that does not lead, and sees that they take effect.
 func TestOperatorsSpeakToMastersAsToMesos(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("curl is not installed")
-	}
+	t.Parallel()
+	testenv.Programs(t, "curl")
 	c := startCluster(t, 3, 1)
 	job, _ := c.task("echo ready; exec sleep 1000")
 	leader := c.leader()

@@ -15,6 +15,8 @@ import (
 
 // TestTheOperationsPageRuns carries the page out, line by line, on a cluster with a command that runs all the while.
 func TestTheOperationsPageRuns(t *testing.T) {
+	t.Parallel()
+	testenv.Programs(t, "curl")
 	c := startCluster(t, 3, 0)
 	own := append(strings.Split(c.seeds, ","), reservePorts(t, 3)...)
 	c.seeds += "," + own[3] // the slave is told of it, too

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,14 +18,11 @@ import (
 // TestTheQuickstartRuns goes through the page line by line. The six machines are six addresses of the loopback, and the services are started
 // by the test from the files that deploy/install has laid down.
 func TestTheQuickstartRuns(t *testing.T) {
+	t.Parallel()
 	q := &quickstart{t: t, dir: folder(t), net: fmt.Sprintf("127.%d.%d.", 64+os.Getpid()>>8&63, os.Getpid()&255), nodes: map[string]*node{}}
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("the quickstart needs openssl: not run")
-	}
+	testenv.Programs(t, "openssl")
 	probe, err := net.Listen("tcp", q.net+"11:5050")
-	if err != nil {
-		t.Skipf("the quickstart needs the ports 5050 and 5051 of loopback addresses, which somebody has: %v", err)
-	}
+	testenv.Require(t, err)
 	require.NoError(t, probe.Close())
 	q.here = strings.NewReplacer("192.168.56.", q.net, " kit", " "+filepath.Join(q.dir, "kit"), "kit/", filepath.Join(q.dir, "kit")+"/")
 	for _, line := range commandsOf(t, "docs/quickstart.md") {

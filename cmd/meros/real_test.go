@@ -25,6 +25,7 @@ import (
 var binary string
 
 func TestMain(m *testing.M) {
+	testenv.SetParallel(6)
 	os.Exit(func() int {
 		dir, err := os.MkdirTemp("", "meros-test-")
 		if err != nil {
@@ -33,7 +34,7 @@ func TestMain(m *testing.M) {
 		}
 		defer os.RemoveAll(dir)
 		binary = filepath.Join(dir, "meros")
-		if out, err := exec.Command("go", "build", "-o", binary, ".").CombinedOutput(); err != nil {
+		if out, err := exec.Command("go", "build", "-ldflags=-w", "-o", binary, ".").CombinedOutput(); err != nil {
 			fmt.Fprintf(os.Stderr, "build: %v\n%s", err, out)
 			return 1
 		}
@@ -59,13 +60,18 @@ type node struct {
 	t    *testing.T
 	name string
 	args []string
+	env  []string // added to the test's own
 	log  string
 	cmd  *exec.Cmd
 	done chan struct{}
 }
 
 func startNode(t *testing.T, dir, name string, args ...string) *node {
-	n := &node{t: t, name: name, args: args, log: filepath.Join(dir, name+".log")}
+	return startNodeWithEnv(t, nil, dir, name, args...)
+}
+
+func startNodeWithEnv(t *testing.T, env []string, dir, name string, args ...string) *node {
+	n := &node{t: t, name: name, args: args, env: env, log: filepath.Join(dir, name+".log")}
 	n.start()
 	t.Cleanup(func() {
 		n.kill()
@@ -86,7 +92,7 @@ func (n *node) start() {
 	require.NoError(n.t, err)
 	defer log.Close()
 	n.cmd = exec.Command(binary, n.args...)
-	n.cmd.Stdout, n.cmd.Stderr = log, log
+	n.cmd.Env, n.cmd.Stdout, n.cmd.Stderr = append(os.Environ(), n.env...), log, log
 	require.NoError(n.t, n.cmd.Start())
 	n.done = make(chan struct{})
 	go func(cmd *exec.Cmd, done chan struct{}) {
@@ -108,7 +114,7 @@ func (n *node) exit() int {
 	n.t.Helper()
 	select {
 	case <-n.done:
-	case <-time.After(45 * time.Second):
+	case <-time.After(testenv.Timeout):
 		n.t.Fatalf("%s does not end", n.name)
 	}
 	return n.cmd.ProcessState.ExitCode()
@@ -201,7 +207,7 @@ func (p *job) wait() int {
 	p.t.Helper()
 	select {
 	case <-p.done:
-	case <-time.After(45 * time.Second):
+	case <-time.After(testenv.Timeout):
 		p.t.Fatal("the command does not end")
 	}
 	return p.cmd.ProcessState.ExitCode()
@@ -235,6 +241,7 @@ type cluster struct {
 	slaves  []*node
 	seeds   string   // for --master
 	tls     []string // flags of everybody
+	env     []string // of Marathon and Chronos
 }
 
 // args are those of a client's command.
@@ -343,6 +350,7 @@ func startByGossip(t *testing.T) *cluster {
 }
 
 func TestRunStreamsOutputAndTakesOverTheExitStatus(t *testing.T) {
+	t.Parallel()
 	c := startByAddress(t)
 	out, errs, code := meros(t, "run", "--master", c.seeds, "--cpus", "1", "--mem", "64", "--", "sh", "-c", "echo hi; echo oops >&2; exit 3")
 	require.Equal(t, 3, code, errs)
@@ -359,8 +367,12 @@ func TestRunStreamsOutputAndTakesOverTheExitStatus(t *testing.T) {
 }
 
 func TestNothingIsLostWhateverIsKilled(t *testing.T) {
+	t.Parallel()
 	for name, start := range map[string]func(*testing.T) *cluster{"by address": startByAddress, "by gossip": startByGossip} {
-		t.Run(name, func(t *testing.T) { testKills(t, start(t)) })
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			testKills(t, start(t))
+		})
 	}
 }
 
@@ -426,6 +438,7 @@ func testKills(t *testing.T, c *cluster) {
 }
 
 func TestEveryWrongFlagGetsOneLineAndStatusTwo(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		args []string
 		want []string
@@ -508,6 +521,7 @@ func TestEveryWrongFlagGetsOneLineAndStatusTwo(t *testing.T) {
 }
 
 func TestHelpAndVersion(t *testing.T) {
+	t.Parallel()
 	out, _, code := meros(t, "--help")
 	require.Zero(t, code)
 	for _, name := range []string{"dev", "master", "slave", "run", "tasks", "explain", "members", "replay", "version", "exec", "attach"} {
@@ -522,6 +536,7 @@ func TestHelpAndVersion(t *testing.T) {
 }
 
 func TestDevIsAClusterInOneProcess(t *testing.T) {
+	t.Parallel()
 	dir, addresses := folder(t), reservePorts(t, 2)
 	startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--work-dir", filepath.Join(dir, "data"))
 	var out string

@@ -51,6 +51,7 @@ func recordings(t *testing.T, dir string) []string {
 }
 
 func TestReplaysOfALeaderThatWasKilledAndOfItsSuccessor(t *testing.T) {
+	t.Parallel()
 	c, records := recordedCluster(t)
 	release := filepath.Join(openFolder(t), "release")
 	script := "while [ ! -e " + release + " ]; do sleep 0.05; done; exit 5"
@@ -175,6 +176,7 @@ func TestReplaysOfALeaderThatWasKilledAndOfItsSuccessor(t *testing.T) {
 }
 
 func TestAReplayShowsNoSecrets(t *testing.T) {
+	t.Parallel()
 	task := offer.Task{ID: "t-1", Volumes: []offer.Volume{{ContainerPath: "/key", Secret: offer.Secret("hunter2")}}}
 	launch := &message.Accept{Operations: []offer.Operation{offer.Launch(task)}}
 	var full bytes.Buffer
@@ -190,6 +192,7 @@ func TestAReplayShowsNoSecrets(t *testing.T) {
 }
 
 func TestTheInstantOfAReplay(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]string{
 		"+90s": "2026-03-04T12:31:30.250000Z", "2026-03-04T13:00:00Z": "2026-03-04T13:00:00.000000Z", "12:45:00": "2026-03-04T12:45:00.000000Z",
 		"00:10:00": "2026-03-05T00:10:00.000000Z", "12:30:00": "2026-03-04T12:30:00.000000Z", "2026-03-04T13:00:00.5+01:00": "2026-03-04T12:00:00.500000Z",

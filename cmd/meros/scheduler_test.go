@@ -15,10 +15,9 @@ import (
 
 // TestAFrameworkInAnotherLanguageOutlivesTheLeader runs the page's program, which is not told that the leader dies.
 func TestAFrameworkInAnotherLanguageOutlivesTheLeader(t *testing.T) {
+	t.Parallel()
 	python, err := exec.LookPath("python3")
-	if err != nil {
-		t.Skip("python3 is not installed")
-	}
+	testenv.Require(t, err)
 	page, err := os.ReadFile(filepath.Join(root, "docs/http.md"))
 	require.NoError(t, err)
 	block := regexp.MustCompile("(?s)```python\n(.*?)```").FindSubmatch(page)

@@ -22,7 +22,6 @@ import (
 	"github.com/meros-project/meros/internal/testutil/smtp"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
-	"github.com/meros-project/meros/isolation/isolationtest"
 )
 
 // A web is the REST interface of a framework. It gives status 0 while nobody answers.
@@ -69,7 +68,7 @@ func (a web) gets(t *testing.T, want int, method, path, body string) (answer str
 func (c *cluster) serve(name string, more ...string) (*node, web) {
 	at := reservePorts(c.t, 1)[0]
 	_, port, _ := net.SplitHostPort(at)
-	n := startNode(c.t, c.dir, name+"-"+port, c.args(name, slices.Concat([]string{"--http", at}, more)...)...)
+	n := startNodeWithEnv(c.t, c.env, c.dir, name+"-"+port, c.args(name, slices.Concat([]string{"--http", at}, more)...)...)
 	if len(c.tls) == 0 {
 		return n, web{url: "http://" + at}
 	}
@@ -80,6 +79,7 @@ func (c *cluster) serve(name string, more ...string) (*node, web) {
 }
 
 func TestChronosRunsJobsAndAnotherInstanceGoesOnWithThem(t *testing.T) {
+	t.Parallel()
 	ours := newAuthority(t)
 	c := startCluster(t, 1, 1, ours.flags(ours.ca(), "node")...)
 	ticks := filepath.Join(openFolder(t), "ticks")
@@ -144,9 +144,8 @@ func TestChronosRunsJobsAndAnotherInstanceGoesOnWithThem(t *testing.T) {
 
 // With TLS the interface wants certificates, too: the pages show how to ask then.
 func TestThePagesShowHowToAskOverTLS(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("this machine has no curl")
-	}
+	t.Parallel()
+	testenv.Programs(t, "curl")
 	ours := newAuthority(t)
 	c := startCluster(t, 1, 0, ours.flags(ours.ca(), "node")...)
 	cert, key := ours.leaf("operator")
@@ -164,6 +163,7 @@ func TestThePagesShowHowToAskOverTLS(t *testing.T) {
 
 // A framework is a program like any other: here Marathon keeps a Chronos running, whose jobs run beside it.
 func TestMarathonRunsChronosAsAnApp(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 0)
 	dir := openFolder(t)
 	program := filepath.Join(dir, "meros") // where every user may run it
@@ -216,6 +216,7 @@ func TestMarathonRunsChronosAsAnApp(t *testing.T) {
 // Marathon is killed while a deployment waits for its new instances to be well, and again while it replaces the old ones. No instance that was well is
 // killed for it, none is started twice, and the deployment comes to its end.
 func TestADeploymentGoesOnAfterMarathonWasKilled(t *testing.T) {
+	t.Parallel()
 	const n = 3
 	c := startCluster(t, 1, 2)
 	dir := openFolder(t)
@@ -276,6 +277,7 @@ func TestADeploymentGoesOnAfterMarathonWasKilled(t *testing.T) {
 
 // A secret is what its file says when an instance starts. A name that leads out of the folder, and a Marathon that has none, give a failure that says so.
 func TestMarathonGivesAppsTheSecretsOfAFolder(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	folder, seen := filepath.Join(c.dir, "secrets"), openFolder(t)
 	write := func(name, content string) {
@@ -326,7 +328,8 @@ func TestMarathonGivesAppsTheSecretsOfAFolder(t *testing.T) {
 }
 
 func TestContainersOfAPodShareAVolume(t *testing.T) {
-	isolationtest.NeedsRoot(t) // to mount it
+	t.Parallel()
+	testenv.Root(t) // to mount it
 	c := startCluster(t, 1, 1)
 	seen := filepath.Join(openFolder(t), "seen")
 	_, at := c.serve("marathon")
@@ -343,6 +346,7 @@ func TestContainersOfAPodShareAVolume(t *testing.T) {
 }
 
 func TestAFrameworkKeepsItsStateInAFile(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	marathon, apps := c.serve("marathon", "--store", filepath.Join(c.dir, "marathon.db"))
 	chronos, jobs := c.serve("chronos", "--store", filepath.Join(c.dir, "chronos.db"))
@@ -380,8 +384,8 @@ func TestAFrameworkKeepsItsStateInAFile(t *testing.T) {
 }
 
 func TestChronosTellsOwnersOfFailures(t *testing.T) {
+	t.Parallel()
 	ours := newAuthority(t)
-	t.Setenv("SSL_CERT_FILE", ours.ca()) // what the machine trusts
 	cert, key := ours.leaf("mail")
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	require.NoError(t, err)
@@ -400,6 +404,7 @@ func TestChronosTellsOwnersOfFailures(t *testing.T) {
 	require.NoError(t, os.WriteFile(password, []byte("secret\n"), 0o600))
 	login := filepath.Join(c.dir, "login")
 	require.NoError(t, os.WriteFile(login, []byte("you:hidden\n"), 0o600))
+	c.env = []string{"SSL_CERT_FILE=" + ours.ca()} // what the machine trusts
 	_, at := c.serve("chronos", "--cluster-name", "east", "--mail-server", server, "--mail-ssl", "--mail-from", "chronos@example.org", "--mail-user", "me",
 		"--mail-password", password, "--slack_url", hook.URL+"/slack", "--http_notification_url", hook.URL+"/hook", "--http-notification-credentials", login)
 	at.gets(t, 204, http.MethodPost, "/v1/scheduler/iso8601",
@@ -424,6 +429,7 @@ func TestChronosTellsOwnersOfFailures(t *testing.T) {
 
 // Masters, slaves and frameworks that know only the ensemble. Of two instances either may be asked.
 func TestFrameworksFindTheirMastersOnZooKeeper(t *testing.T) {
+	t.Parallel()
 	zk := startZooKeeper(t, zkserver.Options{}).Address
 	c := &cluster{t: t, dir: folder(t), seeds: "zk://" + zk + "/test"}
 	addresses := reservePorts(t, 2)
@@ -451,6 +457,7 @@ func TestFrameworksFindTheirMastersOnZooKeeper(t *testing.T) {
 }
 
 func TestAFrameworksFlagsAreChecked(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"chronos", "marathon"} {
 		for want, args := range map[string][]string{
 			`--http "here": must be HOST:PORT`:               {"--http", "here"},

@@ -119,6 +119,7 @@ func (s *screen) shows(text string) {
 }
 
 func TestExecRunsACommandInARunningTask(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	task, id := c.task("echo up; exec sleep 1000")
 	exec := func(args ...string) []string { return c.args("exec", append([]string{id, "--"}, args...)...) }
@@ -157,6 +158,7 @@ func TestExecRunsACommandInARunningTask(t *testing.T) {
 }
 
 func TestExecHasATerminalThatFollowsMine(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	task, id := c.task("echo up; exec sleep 1000")
 	s := onScreen(t, c.args("exec", "-t", id, "--", "sh", "-c", "stty size; trap 'stty size' WINCH; while :; do read word && echo got $word; done")...)
@@ -172,6 +174,7 @@ func TestExecHasATerminalThatFollowsMine(t *testing.T) {
 }
 
 func TestASlaveThatIsKilledEndsACommandAndNotTheTask(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	task, id := c.task("echo up; exec sleep 1000")
 	// Its number is another one in a container with processes of its own.
@@ -200,6 +203,7 @@ func TestASlaveThatIsKilledEndsACommandAndNotTheTask(t *testing.T) {
 }
 
 func TestAttachShowsWhatATaskPrintsAndLeavesItRunning(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	go1 := filepath.Join(openFolder(t), "go")
 	task, id := c.task("echo before; while [ ! -e " + go1 + " ]; do echo tick; sleep 0.1; done; echo last >&2; exit 5")
@@ -218,6 +222,7 @@ func TestAttachShowsWhatATaskPrintsAndLeavesItRunning(t *testing.T) {
 }
 
 func TestATaskReadsWhatIsTyped(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	out, errs, code := with(t, "one\ntwo\n", c.args("run", "-i", "--cpus", "0.1", "--mem", "64", "--", "sh", "-c", "echo first; cat; exit 6")...)
 	require.Equal(t, 6, code, errs)
@@ -241,6 +246,7 @@ func TestATaskReadsWhatIsTyped(t *testing.T) {
 }
 
 func TestATerminalIsLeftByItsKeys(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		typed string
 		rest  string
@@ -261,6 +267,7 @@ func TestATerminalIsLeftByItsKeys(t *testing.T) {
 }
 
 func TestSessionsCanBeForbidden(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 0)
 	address := reservePorts(t, 1)[0]
 	c.slaves = append(c.slaves, startNode(t, c.dir, "slave", "slave", "--listen", address, "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"),

@@ -67,6 +67,7 @@ func (c *cluster) slaveIDs() (ids []string) {
 
 // meros dev, with one master that elects nobody, becomes three masters; a command and its slave notice a pause.
 func TestAStandaloneMasterBecomesThreeWhileATaskRuns(t *testing.T) {
+	t.Parallel()
 	c := &cluster{t: t, dir: folder(t), masters: map[string]*node{}}
 	addresses := reservePorts(t, 4)
 	c.seeds = strings.Join(addresses[:3], ",")
@@ -109,6 +110,7 @@ func TestAStandaloneMasterBecomesThreeWhileATaskRuns(t *testing.T) {
 
 // A cluster goes on from a file that is older than its newest slave, which comes back with its task under its own id.
 func TestAClusterGoesOnFromAnOlderFile(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	testenv.Eventually(t, "a slave", func() bool { return len(c.slaveIDs()) == 1 })
 	file := filepath.Join(c.dir, "saved")
@@ -139,6 +141,7 @@ func TestAClusterGoesOnFromAnOlderFile(t *testing.T) {
 }
 
 func TestASnapshotThatCannotBeTakenOrTakenUpSaysWhy(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 0)
 	file := filepath.Join(c.dir, "saved")
 	about := c.save(file)

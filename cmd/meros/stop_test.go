@@ -16,6 +16,7 @@ import (
 )
 
 func TestAMasterThatIsStoppedHandsOverAndASlaveLeavesItsTasks(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, 1)
 	release := filepath.Join(openFolder(t), "release")
 	steady := background(t, c.args("run", "--name", "steady", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
@@ -45,13 +46,13 @@ func TestAMasterThatIsStoppedHandsOverAndASlaveLeavesItsTasks(t *testing.T) {
 
 // Ctrl-C, or the end of the terminal, whose shell says so once more.
 func TestDevLeavesNothingBehind(t *testing.T) {
+	t.Parallel()
 	heard := make(chan os.Signal, 1)
 	signal.Notify(heard, syscall.SIGHUP) // else what is started here ignores it where this does, as under nohup
 	defer signal.Stop(heard)
 	for _, signals := range [][]os.Signal{{os.Interrupt}, {syscall.SIGHUP, syscall.SIGHUP}} {
 		dir, addresses := folder(t), reservePorts(t, 2)
-		t.Setenv("TMPDIR", dir) // of the processes that this test starts
-		dev := startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64")
+		dev := startNodeWithEnv(t, []string{"TMPDIR=" + dir}, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64")
 		p := background(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", "echo ready; exec sleep 1000")
 		testenv.Eventually(t, "a command runs", func() bool { return p.stdout.String() == "ready\n" })
 		require.Contains(t, dev.said(), "meros run --master "+addresses[0])
@@ -71,6 +72,7 @@ func TestDevLeavesNothingBehind(t *testing.T) {
 
 // meros dev 2>&1 | tee log: Ctrl-C ends tee, too. The tasks are not told to ignore what dev does.
 func TestDevCleansUpWhenNobodyReadsWhatItSays(t *testing.T) {
+	t.Parallel()
 	dir, addresses := folder(t), reservePorts(t, 2)
 	read, write, err := os.Pipe()
 	require.NoError(t, err)

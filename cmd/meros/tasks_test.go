@@ -13,6 +13,7 @@ import (
 
 // A master has 25,000 tasks, of which some end, and others come, between two pages.
 func TestNoTaskIsMissedOrRepeatedWhileOthersEnd(t *testing.T) {
+	t.Parallel()
 	const lasting = 24_000
 	var tasks []taskRow
 	for i := range 1000 {

@@ -76,6 +76,7 @@ func (a *authority) flags(ca, name string) []string {
 }
 
 func TestAWholeClusterOverTLS(t *testing.T) {
+	t.Parallel()
 	ours, theirs := newAuthority(t), newAuthority(t)
 	c := startCluster(t, 3, 1, ours.flags(ours.ca(), "node")...)
 	testenv.Eventually(t, "somebody leads", func() bool { return c.leader() != "" })
@@ -160,11 +161,15 @@ func TestAWholeClusterOverTLS(t *testing.T) {
 }
 
 func TestPlainTextBeyondLoopbackNeedsInsecure(t *testing.T) {
-	const address = "192.0.2.1:5050" // of nobody (RFC 5737); it is refused before anything is sent
+	t.Parallel()
+	// The wildcard address is not loopback, yet if a guard broke, it would lead to a port that this
+	// test holds on this machine.
+	local := reservePorts(t, 1)[0]
+	address := strings.Replace(local, "127.0.0.1", "0.0.0.0", 1)
 	dir := folder(t)
 	for _, args := range [][]string{
-		{"master", "--listen", address, "--work-dir", filepath.Join(dir, "m")},
-		{"master", "--listen", "0.0.0.0:5050", "--advertise", address, "--work-dir", filepath.Join(dir, "m")},
+		{"master", "--listen", "192.0.2.1:5050", "--work-dir", filepath.Join(dir, "m")},
+		{"master", "--listen", address, "--advertise", local, "--work-dir", filepath.Join(dir, "m")},
 		{"slave", "--listen", address, "--master", "127.0.0.1:5050", "--work-dir", filepath.Join(dir, "s")},
 		{"slave", "--listen", "127.0.0.1:5051", "--master", "127.0.0.1:5050," + address, "--work-dir", filepath.Join(dir, "s")},
 		{"members", "--master", address},
@@ -180,7 +185,7 @@ func TestPlainTextBeyondLoopbackNeedsInsecure(t *testing.T) {
 	require.Equal(t, 2, code, errs)
 	require.Contains(t, errs, "must be a loopback address")
 	require.NotContains(t, errs, "--insecure", "it has no such flag")
-	_, errs, code = meros(t, "master", "--insecure", "--listen", "0.0.0.0:5050", "--masters", "10.0.0.1:5050", "--work-dir", filepath.Join(dir, "m"))
+	_, errs, code = meros(t, "master", "--insecure", "--listen", "0.0.0.0:5050", "--masters", local, "--work-dir", filepath.Join(dir, "m"))
 	require.Equal(t, 2, code, errs)
 	require.Contains(t, errs, "--advertise", "0.0.0.0:5050 is nobody's own address")
 	for _, command := range []string{"chronos", "marathon"} {
@@ -207,6 +212,7 @@ func TestPlainTextBeyondLoopbackNeedsInsecure(t *testing.T) {
 
 // The nodes of a cluster whose certificates say what they are for. With a slave's, which its tasks may come by, nobody is anything else.
 func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
+	t.Parallel()
 	ours := newAuthority(t)
 	as := func(name string) []string { return append(ours.flags(ours.ca(), name), "--tls-domain", "east") }
 	c := startCluster(t, 1, 0, as("master.east")...)

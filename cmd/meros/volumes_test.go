@@ -8,11 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/isolation/isolationtest"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
 func TestRunTakesVolumesAndANetwork(t *testing.T) {
+	t.Parallel()
 	dir := folder(t)
 	key, nothing := filepath.Join(dir, "a=key"), filepath.Join(dir, "nothing")
 	require.NoError(t, os.WriteFile(key, []byte("hunter2"), 0o600))
@@ -47,7 +48,8 @@ func TestRunTakesVolumesAndANetwork(t *testing.T) {
 }
 
 func TestACommandSeesItsVolumesAndNoNetwork(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	t.Parallel()
+	testenv.Root(t)
 	dir, addresses := folder(t), reservePorts(t, 2)
 	require.NoError(t, os.Chmod(dir, 0o755))
 	shown, key := filepath.Join(dir, "shown"), filepath.Join(dir, "key")

@@ -16,12 +16,7 @@ import (
 
 // startZooKeeper starts a server of the test's own.
 func startZooKeeper(t *testing.T, o zkserver.Options) *zkserver.Server {
-	if missing := zkserver.Missing(); missing != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("%v: in CI it must be there", missing)
-		}
-		t.Skipf("%v to run this test", missing)
-	}
+	testenv.Require(t, zkserver.Missing())
 	o.Dir = t.TempDir()
 	servers, err := zkserver.Start(o)
 	require.NoError(t, err)
