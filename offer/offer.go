@@ -16,4 +16,9 @@ type Offer struct {
 	Domain         Domain
 	Executors      []ExecutorID // this framework's executors that already run there
 	Unavailability *Unavailability
+
+	// Demand is set if the offer is a grant. Units then has, for each entry of the demand's Units,
+	// how many the offer is cut for.
+	Demand DemandID
+	Units  []int
 }

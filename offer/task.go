@@ -40,6 +40,13 @@ type Task struct {
 	Hostname     string        // of a command or a function; see ValidateHostname. Empty means the machine's. Mesos: ContainerInfo.hostname
 	Ports        []PortMapping // with NetworkBridge; see ValidatePorts
 	Discovery    *Discovery    // nil: whoever looks for the task has its name, its labels and its ports
+
+	// Priority decides which tasks are preempted: a Demand with Preempt displaces only lower ones
+	// of its role, and other roles reclaim the lowest first.
+	Priority int
+	// Gang names tasks of one framework that are preempted together or not at all. Empty means none.
+	Gang   string
+	Budget Budget
 }
 
 // A Command is a program to run.

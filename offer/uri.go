@@ -113,6 +113,8 @@ type Image struct {
 	// archive:/FILE[:TAG] for a tarball of one or of `docker save`. Which registries and paths may be used, the slave decides. The TAG is
 	// "latest" by default.
 	Reference string
+	// Pull says when the registry is asked. Slaves of older versions ignore it.
+	Pull PullPolicy `json:",omitzero"`
 }
 
 // DockerReference is the Reference of an image as Docker's users write it, who leave out docker.io: docker.io/library/nginx for nginx.
@@ -143,6 +145,8 @@ func ValidateImage(i *Image) error {
 		return fmt.Errorf("image.reference: has %d bytes (allowed: at most %d)", len(i.Reference), MaxReference)
 	case hasControl(i.Reference) || strings.Contains(i.Reference, " "):
 		return fmt.Errorf("image.reference %q: contains a space or a control character", i.Reference)
+	case i.Pull > PullNever:
+		return fmt.Errorf("image.pull %d: is not a pull policy (allowed: %s)", i.Pull, strings.Join(pullPolicies, ", "))
 	}
 	return nil
 }

@@ -147,6 +147,7 @@ type UpdateFramework struct {
 type Subscribed struct {
 	ID        offer.FrameworkID
 	Heartbeat time.Duration // between Heartbeats; after five without any message the connection counts as dead
+	Demands   bool          // the master plans for demands
 }
 
 // Offers are new offers, each of one slave and one role.

@@ -70,6 +70,7 @@ const (
 	KindCommitStore
 	KindReadStore
 	KindAlive
+	KindDemands
 )
 
 // From the master to a framework.
@@ -83,6 +84,7 @@ const (
 	KindHeartbeat
 	KindStoreAnswer
 	KindStandBy
+	KindDemandStatuses
 )
 
 // Between a slave and its executors.

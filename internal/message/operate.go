@@ -21,6 +21,7 @@ const (
 	VerbUnreserve
 	VerbCreate
 	VerbDestroy
+	VerbSetPreempt // Role, Preempt
 )
 
 // Operate is one operator's call; only the fields that the verb names are read. Answered by Operated with the same Seq.
@@ -36,6 +37,7 @@ type Operate struct {
 	Limit     resource.Quantities
 	Resources resource.Resources
 	Force     bool // set a quota even if the cluster, other roles or what the role consumes speak against it
+	Preempt   offer.PreemptMode
 }
 
 // Operated answers Operate. ReasonNone means done, and, where the registry is concerned, committed.

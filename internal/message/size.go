@@ -28,7 +28,7 @@ func SizeOfSlave(s *offer.Slave) int {
 // SizeOfOffer estimates an offer.
 func SizeOfOffer(o *offer.Offer) int {
 	n := 256 + len(o.ID) + len(o.FrameworkID) + len(o.SlaveID) + len(o.Hostname) + len(o.Address) + len(o.Role) + offer.SizeOfResources(o.Resources) +
-		sizeOfAttributes(o.Attributes)
+		sizeOfAttributes(o.Attributes) + len(o.Demand) + 4*len(o.Units)
 	for _, id := range o.Executors {
 		n += 8 + len(id)
 	}

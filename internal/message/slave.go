@@ -1,6 +1,10 @@
 package message
 
-import "github.com/meros-project/meros/offer"
+import (
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
 
 // SlaveRegister asks for admission of a slave that has no id yet.
 type SlaveRegister struct {
@@ -26,8 +30,9 @@ type SlaveTask struct {
 	Framework offer.FrameworkID
 	Role      string
 	Task      offer.Task
-	Latest    offer.State  // the newest state the slave knows
-	Status    offer.Status // the head of the update stream, or the last acknowledged one
+	Latest    offer.State   // the newest state the slave knows
+	Status    offer.Status  // the head of the update stream, or the last acknowledged one
+	Elapsed   time.Duration // since the launch, as MaxCompletion counts; zero if unknown
 }
 
 // SlaveExecutor is one executor that runs on a slave.
@@ -114,6 +119,9 @@ type Kill struct {
 	Framework offer.FrameworkID
 	Task      offer.TaskID
 	Policy    *offer.KillPolicy
+	// Reason and Message, if set, go into the task's terminal status: the master preempts or drains it.
+	Reason  offer.Reason
+	Message string
 }
 
 // StatusAck tells the slave that the framework has taken over the update.

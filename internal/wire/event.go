@@ -109,7 +109,7 @@ func init() {
 }
 
 func (c *codec) operate(v *message.Operate) {
-	o := c.open(11)
+	o := c.open(12)
 	number(c, &v.Seq)
 	number(c, &v.Verb)
 	text(c, &v.Slave)
@@ -121,6 +121,7 @@ func (c *codec) operate(v *message.Operate) {
 	c.quantities(&v.Limit)
 	c.resources(&v.Resources)
 	c.flag(&v.Force)
+	number(c, &v.Preempt)
 	c.shut(o)
 }
 

@@ -107,6 +107,7 @@ func init() {
 	frameworkMessages(&messages)
 	masterToFramework(&messages)
 	executorMessages(&messages)
+	demandMessages(&messages)
 }
 
 func anyMessages(t *[256]kind[message.Message]) {
@@ -191,10 +192,12 @@ func masterToSlave(t *[256]kind[message.Message]) {
 		c.flag(&v.Group)
 		optional(c, &v.Executor, (*codec).executor)
 	}))
-	t[message.KindKill] = msg(fields(3, func(c *codec, v *message.Kill) {
+	t[message.KindKill] = msg(fields(5, func(c *codec, v *message.Kill) {
 		text(c, &v.Framework)
 		text(c, &v.Task)
 		optional(c, &v.Policy, (*codec).killPolicy)
+		number(c, &v.Reason)
+		text(c, &v.Message)
 	}))
 	t[message.KindStatusAck] = msg(fields(3, func(c *codec, v *message.StatusAck) {
 		text(c, &v.Framework)
@@ -281,9 +284,10 @@ func frameworkMessages(t *[256]kind[message.Message]) {
 }
 
 func masterToFramework(t *[256]kind[message.Message]) {
-	t[message.KindSubscribed] = msg(fields(2, func(c *codec, v *message.Subscribed) {
+	t[message.KindSubscribed] = msg(fields(3, func(c *codec, v *message.Subscribed) {
 		text(c, &v.ID)
 		signed(c, &v.Heartbeat)
+		c.flag(&v.Demands)
 	}))
 	t[message.KindOffers] = msg(fields(1, func(c *codec, v *message.Offers) { list(c, &v.Offers, (*codec).offer) }))
 	t[message.KindRescind] = msg(fields(1, func(c *codec, v *message.Rescind) { list(c, &v.Offers, text) }))

@@ -267,7 +267,7 @@ func (c *codec) slave(v *offer.Slave) {
 }
 
 func (c *codec) offer(v *offer.Offer) {
-	o := c.open(11)
+	o := c.open(13)
 	text(c, &v.ID)
 	text(c, &v.FrameworkID)
 	text(c, &v.SlaveID)
@@ -279,6 +279,8 @@ func (c *codec) offer(v *offer.Offer) {
 	c.domain(&v.Domain)
 	list(c, &v.Executors, text)
 	optional(c, &v.Unavailability, (*codec).unavailability)
+	text(c, &v.Demand)
+	list(c, &v.Units, signed)
 	c.shut(o)
 }
 
@@ -392,12 +394,13 @@ func (c *codec) operationRef(v *message.OperationRef) {
 }
 
 func (c *codec) slaveTask(v *message.SlaveTask) {
-	o := c.open(5)
+	o := c.open(6)
 	text(c, &v.Framework)
 	text(c, &v.Role)
 	c.task(&v.Task)
 	number(c, &v.Latest)
 	c.status(&v.Status)
+	signed(c, &v.Elapsed)
 	c.shut(o)
 }
 

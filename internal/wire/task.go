@@ -48,8 +48,9 @@ func (c *codec) uri(v *offer.URI) {
 }
 
 func (c *codec) image(v *offer.Image) {
-	o := c.open(1)
+	o := c.open(2)
 	text(c, &v.Reference)
+	number(c, &v.Pull)
 	c.shut(o)
 }
 
@@ -124,7 +125,7 @@ func (c *codec) checkResult(v *offer.CheckResult) {
 // command has.
 func (c *codec) task(v *offer.Task) {
 	const plain = 6
-	fields := 23
+	fields := 26
 	if c.enc && len(v.ID) > 3 && !furnished(v) {
 		fields = plain
 	}
@@ -145,7 +146,8 @@ func (c *codec) task(v *offer.Task) {
 func furnished(v *offer.Task) bool {
 	return v.Function != "" || v.Executor != nil || len(v.Data) > 0 || v.Kill != (offer.KillPolicy{}) || v.MaxCompletion != 0 ||
 		len(v.Labels) > 0 || v.Image != nil || v.Check != nil || v.Health != nil || v.Lease != 0 || v.Network != 0 ||
-		len(v.Volumes) > 0 || v.Streams != nil || v.ShareCgroups || v.Hostname != "" || len(v.Ports) > 0 || v.Discovery != nil
+		len(v.Volumes) > 0 || v.Streams != nil || v.ShareCgroups || v.Hostname != "" || len(v.Ports) > 0 || v.Discovery != nil ||
+		v.Priority != 0 || v.Gang != "" || v.Budget != (offer.Budget{})
 }
 
 func (c *codec) furnishing(v *offer.Task) {
@@ -166,6 +168,9 @@ func (c *codec) furnishing(v *offer.Task) {
 	text(c, &v.Hostname)
 	list(c, &v.Ports, (*codec).portMapping)
 	optional(c, &v.Discovery, (*codec).discovery)
+	signed(c, &v.Priority)
+	text(c, &v.Gang)
+	c.disruptionBudget(&v.Budget)
 }
 
 func (c *codec) discovery(v *offer.Discovery) {

@@ -1,0 +1,398 @@
+package offer
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// A DemandID names a demand among those of its framework. ValidateID gives the rules.
+type DemandID string
+
+// Limits of demands.
+const (
+	// MaxDemands is how many demands one framework may have at a time.
+	MaxDemands = 10_000
+	// MaxDemandBytes bounds one demand, as SizeOfDemand counts.
+	MaxDemandBytes = 1 << 20
+	// MaxAllDemandBytes bounds all demands of one framework together.
+	MaxAllDemandBytes = 64 << 20
+	// MaxUnits bounds the entries of Demand.Units.
+	MaxUnits = 1024
+	// MaxUnitCount bounds the sum of the counts of a demand.
+	MaxUnitCount = 1_000_000
+	// MaxGangCount bounds the sum of the counts of a gang.
+	MaxGangCount = 4096
+	// MaxUnitPorts bounds Unit.Ports.
+	MaxUnitPorts = 1000
+	// MaxSpreads bounds Unit.Spread, and MaxUnitRoles bounds Unit.Roles.
+	MaxSpreads, MaxUnitRoles = 32, 32
+	// MaxPriority is the highest priority of a demand or a task; its negative is the lowest.
+	MaxPriority = 1_000_000
+	// MaxDemandTime bounds Demand.MaxDuration and Demand.Age.
+	MaxDemandTime = 100 * 365 * 24 * time.Hour
+)
+
+// A Demand tells the master what a framework is waiting for. The master plans for it and answers
+// with grants: offers that are cut to fit and carry the demand's ID. Suppressing a role stops
+// plain offers only, not grants.
+//
+// Declaring an ID again replaces the demand. Counts are absolute: they are all units that the
+// framework has not accepted yet, including those of grants that it has not answered. Accepting
+// a grant with at least one operation takes the grant's units off the counts, and the master
+// forgets a demand whose counts reach zero. Declining a grant keeps the units waiting and keeps
+// that slave from this demand for the time of the Filter.
+//
+// Demands are soft state. The master forgets them when the framework's connection ends.
+type Demand struct {
+	ID    DemandID
+	Role  string // one of the framework's; empty means its first
+	Units []Unit
+	// Gang asks for all units at once or none. A gang's grants arrive in one event.
+	Gang bool
+	// Priority orders the demands of one role, the highest first.
+	Priority int
+	// MaxDuration is the longest MaxCompletion of the tasks; zero means unknown. A demand that
+	// states it can be backfilled. The master gives a task that is launched on a backfilled grant
+	// this MaxCompletion if the task has a longer one or none.
+	MaxDuration time.Duration
+	// Preempt lets the demand displace tasks of lower priority in its own role.
+	Preempt bool
+	// Age is how long the demand has waited before this declaration. It keeps the order of a
+	// framework's own demands across a failover and has no effect on other frameworks. It is
+	// ignored when the master knows the ID already.
+	Age time.Duration
+	// Placement chooses among the slaves that fit.
+	Placement Placement
+}
+
+// Count returns the sum of the counts of all units.
+func (d *Demand) Count() int {
+	n := 0
+	for i := range d.Units {
+		n += d.Units[i].Count
+	}
+	return n
+}
+
+// A Unit is one shape of a demand: what must be on one slave together, Count times.
+type Unit struct {
+	// Resources are matched as resource.Resources.Find does. An entry with a reservation or a
+	// volume asks for exactly that. Any other entry is taken from what the role may use, except
+	// from volumes and from reservations that have labels.
+	Resources resource.Resources
+	// Ports asks for so many ports of any number, beside those that Resources names.
+	Ports int
+	// Count may be zero as long as another unit's is not, so that indexes stay as they are.
+	Count int
+	// Roles restricts entries without a reservation to resources that are reserved to one of
+	// these roles; "*" stands for unreserved ones. Empty means no restriction.
+	Roles []string
+	// Constraints must all hold for the slave.
+	Constraints []Constraint
+	// Slave, if set, is the only slave that will do, such as the one with a persistent volume.
+	Slave SlaveID
+	// Spread limits how many units share a host, a zone or the value of an attribute.
+	Spread []Spread
+}
+
+// A Spread allows at most Max units for each value of a subject. All units of a demand that have
+// a Spread with the same subject count together. A slave without the subject does not qualify.
+type Spread struct {
+	Of        ConstraintSubject
+	Attribute string // the name, OfAttribute only
+	// Max of zero sets no limit. With OfHostname and PlaceSpread, hosts with fewer tasks still come first.
+	Max int
+	// Taken counts the tasks that run already. The master adds the units of accepted grants until
+	// the demand is declared again. It is read from the first unit that has the subject.
+	Taken []SpreadCount
+}
+
+// A SpreadCount is how many tasks have one value, as Spread.Value writes it.
+type SpreadCount struct {
+	Value string
+	Count int
+}
+
+// Value returns the slave's value of the subject, and false if it has none. Scalars and ranges
+// are written by their String methods.
+func (p *Spread) Value(s *Slave) (string, bool) {
+	c := compiled{Constraint: Constraint{Of: p.Of, Attribute: p.Attribute}}
+	text, exists, isText := c.subject(s)
+	for i := 0; !isText && i < len(s.Attributes); i++ {
+		switch a := &s.Attributes[i]; {
+		case a.Name != p.Attribute:
+		case a.Scalar != nil:
+			return a.Scalar.String(), true
+		default:
+			return a.Ranges.String(), true
+		}
+	}
+	return text, exists
+}
+
+// A Placement says which of the slaves that fit a demand are preferred.
+type Placement uint8
+
+// The placements.
+const (
+	// PlacePack fills the slaves that have the least left, which keeps room for large tasks.
+	PlacePack Placement = iota
+	// PlaceSpread deals the units out over the slaves that have the most left.
+	PlaceSpread
+)
+
+// A Budget is a disruption budget: preemption leaves at least MinRunning of the framework's tasks
+// with this Name running, and so does a drain until its deadline. A task counts as running in
+// TASK_RUNNING unless it is reported unhealthy or is being killed. Where tasks disagree, the one
+// launched last counts, unless the framework has declared the budget to the master.
+type Budget struct {
+	Name       string // empty means no budget
+	MinRunning int
+}
+
+// A PreemptMode says what a role may reclaim from other roles by killing their tasks.
+type PreemptMode uint8
+
+// The modes.
+const (
+	// PreemptNone reclaims nothing. It is the default.
+	PreemptNone PreemptMode = iota
+	// PreemptGuarantee reclaims the role's quota guarantee.
+	PreemptGuarantee
+	// PreemptShare reclaims the guarantee and the role's fair share.
+	PreemptShare
+)
+
+var preemptModes = []string{"none", "guarantee", "share"}
+
+// String returns "none", "guarantee" or "share".
+func (m PreemptMode) String() string { return enumName(preemptModes, m) }
+
+// MarshalText writes the name.
+func (m PreemptMode) MarshalText() ([]byte, error) { return []byte(m.String()), nil }
+
+// UnmarshalText reads the name in either letter case.
+func (m *PreemptMode) UnmarshalText(b []byte) error { return parseEnum("preempt", preemptModes, b, m) }
+
+// A DemandState says where a demand stands.
+type DemandState uint8
+
+// The states.
+const (
+	// DemandWaiting waits for its turn or for resources, and holds nothing.
+	DemandWaiting DemandState = iota
+	// DemandPlanned has a reservation: slaves are kept for it as their tasks end.
+	DemandPlanned
+	// DemandPreempting has a reservation, and tasks are being killed for it.
+	DemandPreempting
+	// DemandGranted has grants for all its units that the framework has not answered.
+	DemandGranted
+	// DemandInfeasible would not fit the empty cluster or its role's limit. It holds nothing, and
+	// is looked at again when slaves or quotas change.
+	DemandInfeasible
+	// DemandRefused is not valid. The master has not kept it, nor an earlier one of its ID.
+	DemandRefused
+)
+
+var demandStates = []string{"waiting", "planned", "preempting", "granted", "infeasible", "refused"}
+
+// String returns the state in a lower-case word.
+func (s DemandState) String() string { return enumName(demandStates, s) }
+
+// MarshalText writes the name.
+func (s DemandState) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// UnmarshalText reads the name in either letter case.
+func (s *DemandState) UnmarshalText(b []byte) error {
+	return parseEnum("demand state", demandStates, b, s)
+}
+
+// A DemandStatus explains a demand. The master sends one at once for a demand that it refuses.
+// For a demand that waits, it sends one when the explanation has changed, at most once a second.
+type DemandStatus struct {
+	ID    DemandID
+	State DemandState
+	// Position is the place in the cluster's queue, from 1; zero if the demand is not queued.
+	Position int
+	// Waiting is the number of units that are not granted.
+	Waiting int
+	// Lacks is how much more would have to be free for the next unit, or for the whole gang.
+	Lacks resource.Quantities
+	// Start is the planned start, by the master's clock; zero without a plan, or if the plan
+	// waits for tasks that have no MaxCompletion.
+	Start time.Time
+	// Slaves are those of the plan, and Victims the tasks that are being preempted or, if the
+	// state is not DemandPreempting, would have to be. Both are cut at MaxStatusItems.
+	Slaves  []SlaveID
+	Victims []Victim
+	// Reason is set with DemandRefused.
+	Reason Reason
+	// Message says all this in a sentence.
+	Message string
+}
+
+// String returns Message.
+func (s DemandStatus) String() string { return s.Message }
+
+// MaxStatusItems bounds the lists of a DemandStatus.
+const MaxStatusItems = 32
+
+// A Victim is a task that is preempted for a demand.
+type Victim struct {
+	Framework FrameworkID
+	Task      TaskID
+	Slave     SlaveID
+}
+
+// SizeOfDemand estimates a demand, see SizeOfTask.
+func SizeOfDemand(d *Demand) int {
+	n := 96 + len(d.ID) + len(d.Role)
+	for i := range d.Units {
+		u := &d.Units[i]
+		n += 64 + len(u.Slave) + SizeOfResources(u.Resources)
+		for _, r := range u.Roles {
+			n += 16 + len(r)
+		}
+		for _, c := range u.Constraints {
+			n += 40 + len(c.Attribute) + len(c.Value)
+		}
+		for _, s := range u.Spread {
+			n += 48 + len(s.Attribute)
+			for _, t := range s.Taken {
+				n += 16 + len(t.Value)
+			}
+		}
+	}
+	return n
+}
+
+// ValidateDemand checks a demand as a master does, except for whether the framework has the role.
+// The refusal names the field.
+func ValidateDemand(d *Demand) *Refusal {
+	if err := ValidateID("ID", string(d.ID)); err != nil {
+		return Refuse(ReasonInvalidField, err.Error())
+	}
+	if d.Role != "" {
+		if err := resource.ValidateRole(d.Role); err != nil {
+			return Refuse(ReasonInvalidField, "Role: "+err.Error())
+		}
+	}
+	switch {
+	case len(d.Units) == 0:
+		return Refuse(ReasonInvalidField, fmt.Sprintf("Units: is empty (allowed: 1 to %d entries)", MaxUnits))
+	case len(d.Units) > MaxUnits:
+		return Refuse(ReasonTooLarge, fmt.Sprintf("Units: has %d entries (allowed: 1 to %d)", len(d.Units), MaxUnits))
+	case d.Priority < -MaxPriority || d.Priority > MaxPriority:
+		return outOfRange("Priority", d.Priority, -MaxPriority, MaxPriority)
+	case d.MaxDuration < 0 || d.MaxDuration > MaxDemandTime:
+		return outOfRange("MaxDuration", d.MaxDuration, 0, MaxDemandTime)
+	case d.Age < 0 || d.Age > MaxDemandTime:
+		return outOfRange("Age", d.Age, 0, MaxDemandTime)
+	case d.Placement > PlaceSpread:
+		return outOfRange("Placement", d.Placement, PlacePack, PlaceSpread)
+	}
+	if n := SizeOfDemand(d); n > MaxDemandBytes {
+		return Refuse(ReasonTooLarge, fmt.Sprintf("Units: the demand has %d bytes (allowed: at most %d)", n, MaxDemandBytes))
+	}
+	patterns := 0
+	for i := range d.Units {
+		if bad := d.Units[i].validate(&patterns); bad != nil {
+			return Refuse(bad.Reason, fmt.Sprintf("Units[%d].%s", i, bad.Message))
+		}
+	}
+	most := MaxUnitCount
+	if d.Gang {
+		most = MaxGangCount
+	}
+	if n := d.Count(); n < 1 || n > most {
+		return outOfRange("Units: total Count", n, 1, most)
+	}
+	return nil
+}
+
+func outOfRange[T any](field string, value, lowest, highest T) *Refusal {
+	return Refuse(ReasonInvalidField, fmt.Sprintf("%s %v: is out of range (allowed: %v to %v)", field, value, lowest, highest))
+}
+
+// validate adds the size of the unit's compiled patterns to *patterns.
+func (u *Unit) validate(patterns *int) *Refusal {
+	field := func(name string, err error) *Refusal { return Refuse(ReasonInvalidField, name+": "+err.Error()) }
+	switch {
+	case u.Count < 0 || u.Count > MaxUnitCount:
+		return outOfRange("Count", u.Count, 0, MaxUnitCount)
+	case u.Ports < 0 || u.Ports > MaxUnitPorts:
+		return outOfRange("Ports", u.Ports, 0, MaxUnitPorts)
+	case len(u.Resources) == 0 && u.Ports == 0:
+		return Refuse(ReasonInvalidField, "Resources: is empty (allowed: at least one resource or port)")
+	case len(u.Roles) > MaxUnitRoles:
+		return outOfRange("Roles: length", len(u.Roles), 0, MaxUnitRoles)
+	case len(u.Constraints) > MaxConstraints:
+		return outOfRange("Constraints: length", len(u.Constraints), 0, MaxConstraints)
+	case len(u.Spread) > MaxSpreads:
+		return outOfRange("Spread: length", len(u.Spread), 0, MaxSpreads)
+	}
+	if err := u.Resources.Validate(resource.Limits{}); err != nil {
+		return field("Resources", err)
+	}
+	for _, r := range u.Roles {
+		if err := resource.ValidateRole(r); err != nil {
+			return field("Roles", err)
+		}
+	}
+	if u.Slave != "" {
+		if err := ValidateID("Slave", string(u.Slave)); err != nil {
+			return Refuse(ReasonInvalidField, err.Error())
+		}
+	}
+	for i := range u.Constraints {
+		_, size, err := u.Constraints[i].compile()
+		if err != nil {
+			return field(fmt.Sprintf("Constraints[%d]", i), err)
+		}
+		*patterns += size
+		if *patterns > MaxPatternsSize {
+			return outOfRange("Constraints: instructions of all patterns", *patterns, 0, MaxPatternsSize)
+		}
+	}
+	for i, s := range u.Spread {
+		if err := (Constraint{Of: s.Of, Attribute: s.Attribute, Op: Exists}).Validate(); err != nil {
+			return field(fmt.Sprintf("Spread[%d]", i), err)
+		}
+		if s.Max < 0 || s.Max > MaxUnitCount {
+			return outOfRange(fmt.Sprintf("Spread[%d].Max", i), s.Max, 0, MaxUnitCount)
+		}
+		for j, t := range s.Taken {
+			if t.Count < 0 || t.Count > MaxUnitCount {
+				return outOfRange(fmt.Sprintf("Spread[%d].Taken[%d].Count", i, j), t.Count, 0, MaxUnitCount)
+			}
+		}
+	}
+	return nil
+}
+
+// ValidateScheduling checks a task's Priority, Gang and Budget.
+func ValidateScheduling(t *Task) error {
+	if t.Priority < -MaxPriority || t.Priority > MaxPriority {
+		return fmt.Errorf("priority %d: is out of range (allowed: %d to %d)", t.Priority, -MaxPriority, MaxPriority)
+	}
+	if bad := ValidateText("gang", t.Gang, MaxText); bad != nil {
+		return fmt.Errorf("%s", bad.Message)
+	}
+	return t.Budget.Validate()
+}
+
+// Validate checks name and number. The zero Budget is valid.
+func (b Budget) Validate() error {
+	if bad := ValidateText("budget name", b.Name, MaxText); bad != nil {
+		return fmt.Errorf("%s", bad.Message)
+	}
+	if b.MinRunning < 0 || b.MinRunning > MaxUnitCount {
+		return fmt.Errorf("budget min running %d: is out of range (allowed: 0 to %d)", b.MinRunning, MaxUnitCount)
+	}
+	if b.Name == "" && b.MinRunning > 0 {
+		return fmt.Errorf("budget name: is empty (allowed: 1 to %d bytes with a min running of %d)", MaxText, b.MinRunning)
+	}
+	return nil
+}
