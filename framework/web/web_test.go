@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -26,19 +27,20 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestNothingIsPostedToWhatConcernsAMachineAlone(t *testing.T) {
-	p := web.NewPoster(5 * time.Second)
-	defer p.Close()
+func TestCheckURL(t *testing.T) {
 	for _, url := range []string{"http://169.254.169.254/latest", "http://[::ffff:169.254.169.254]/latest", "http://[fe80::1]/", "http://[fd00:ec2::254]/latest",
 		"http://100.100.100.200/latest", "http://0.0.0.0/", "http://[::]/", "http://224.0.0.1/"} {
 		require.ErrorContains(t, web.CheckURL(url), "metadata service", url)
-		require.ErrorContains(t, p.Post(t.Context(), url, "", "", nil), "is not an address to which anything is posted", url)
 	}
 	for _, url := range []string{"http://metadata.google.internal./", "http://METADATA.google.internal", "file:///etc/passwd", "http://", "http://me:secret@host/", "hook", "http://a b/"} {
 		require.ErrorContains(t, web.CheckURL(url), "must", url)
 	}
 	require.NoError(t, web.CheckURL("https://hooks.example.org/x"))
+}
 
+func TestPosterRefusesForbiddenAddressesAndRedirects(t *testing.T) {
+	p := web.NewPoster(time.Minute)
+	defer p.Close()
 	asked := make(chan string, 10)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -49,6 +51,10 @@ func TestNothingIsPostedToWhatConcernsAMachineAlone(t *testing.T) {
 		}
 	}))
 	defer server.Close()
+	// Without the guard, the unspecified address would lead to the test's own server.
+	forbidden := strings.Replace(server.URL, "127.0.0.1", "0.0.0.0", 1)
+	require.ErrorContains(t, p.Post(t.Context(), forbidden, "", "", nil), "is not an address to which anything is posted")
+	require.Empty(t, asked)
 	require.NoError(t, p.Post(t.Context(), server.URL+"/hook", "me", "x", []byte(`{}`)))
 	require.Equal(t, "/hook application/json me:x {}", <-asked)
 	require.ErrorContains(t, p.Post(t.Context(), server.URL+"/away", "", "", nil), "307")

@@ -8,31 +8,20 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
+
+	"github.com/meros-project/meros/internal/egress"
 )
 
-// secrets are addresses outside of the links at which clouds tell a machine its secrets, and the name of another.
-var secrets = []netip.Addr{netip.MustParseAddr("100.100.100.200"), netip.MustParseAddr("192.0.0.192"), netip.MustParseAddr("fd00:ec2::254"),
-	netip.MustParseAddr("168.63.129.16")}
-
-const secretName = "metadata.google.internal"
-
-// forbidden reports addresses that nobody has a good reason to name: those of a link, at which clouds tell a machine its secrets, and those of no machine.
-func forbidden(ip netip.Addr) bool {
-	ip = ip.WithZone("").Unmap()
-	return !ip.IsValid() || ip.IsLinkLocalUnicast() || ip.IsMulticast() || ip.IsUnspecified() || slices.Contains(secrets, ip)
-}
+// webhookPolicy allows loopback, because a subscriber often runs beside its framework.
+func webhookPolicy() egress.Policy { return egress.Policy{Loopback: true} }
 
 // CheckHost refuses a host, of a URL that a client has sent, at which clouds tell a machine its secrets. Only what can be said without looking up a name is:
 // a Poster checks again when it connects.
 func CheckHost(host string) error {
-	ip, err := netip.ParseAddr(strings.Trim(host, "[]"))
-	if err == nil && forbidden(ip) || strings.EqualFold(strings.TrimSuffix(host, "."), secretName) {
+	if webhookPolicy().CheckHost(host) != nil {
 		return errors.New("must not be the address of a link, such as that of a metadata service")
 	}
 	return nil
@@ -53,8 +42,8 @@ type Poster struct{ client *http.Client }
 
 // NewPoster makes a Poster; timeout bounds each Post. Close it when done.
 func NewPoster(timeout time.Duration) *Poster {
-	d := &net.Dialer{Timeout: timeout, Control: func(_, address string, _ syscall.RawConn) error {
-		if a, err := netip.ParseAddrPort(address); err != nil || forbidden(a.Addr()) {
+	d := &net.Dialer{Timeout: timeout, ControlContext: func(ctx context.Context, network, address string, c syscall.RawConn) error {
+		if webhookPolicy().Control(ctx, network, address, c) != nil {
 			return fmt.Errorf("%s is not an address to which anything is posted", address)
 		}
 		return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/vishvananda/netlink"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
@@ -97,11 +98,8 @@ func apart(t *testing.T, address string) int {
 }
 
 func TestContainersBehindAMachine(t *testing.T) {
-	isolationtest.NeedsRoot(t)
-	if _, err := exec.LookPath("nft"); err != nil {
-		require.NotEqual(t, "true", os.Getenv("CI"), "this is CI, where everything runs: %v", err)
-		t.Skip("needs the program nft (Debian's package nftables): ", err)
-	}
+	testenv.Root(t)
+	testenv.Programs(t, "nft")
 	cmd := exec.Command("/proc/self/exe", "-test.run=^TestInside$", "-test.v", "-test.timeout=2m")
 	cmd.Env = append(os.Environ(), inside+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}

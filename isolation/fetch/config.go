@@ -24,6 +24,8 @@ type Config struct {
 	Allow []netip.Prefix
 	// CAFile is a file of certificates, in PEM, that are trusted beside the system's. Defaults to none.
 	CAFile string
+	// Proxy names the HTTP proxies for downloads. Defaults to none.
+	Proxy Proxy
 
 	// MaxBytes bounds each download. Defaults to 2 GiB.
 	MaxBytes int64
@@ -84,6 +86,9 @@ func (c Config) Validate() error {
 		if st, err := os.Stat(c.CAFile); !filepath.IsAbs(c.CAFile) || err != nil || !st.Mode().IsRegular() {
 			return bad("CAFile", "is %q (allowed: the absolute path of a file that exists)", c.CAFile)
 		}
+	}
+	if err := c.Proxy.Validate(); err != nil {
+		return fmt.Errorf("fetch: config: Proxy.%w", err)
 	}
 	for _, n := range []struct {
 		field string

@@ -2,14 +2,11 @@ package fetch
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -17,6 +14,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/meros-project/meros/internal/egress"
 )
 
 // A source is an open download.
@@ -87,9 +86,9 @@ func tooLarge(size, most int64) error {
 
 // openHTTP follows redirects by itself, so that each hop is checked.
 func (j *job) openHTTP(ctx context.Context, u *url.URL) (*source, error) {
-	before := public
+	fromPublic := false
 	for hop := 0; ; hop++ {
-		resp, reached, err := j.hop(ctx, u, before, hop > 0)
+		resp, reached, err := j.hop(ctx, u, fromPublic, hop > 0)
 		if err != nil {
 			return nil, err
 		}
@@ -118,31 +117,17 @@ func (j *job) openHTTP(ctx context.Context, u *url.URL) (*source, error) {
 		case u.Scheme == "https" && next.Scheme == "http":
 			return nil, fmt.Errorf("the server redirects from https to http, to %s", show(next.String()))
 		}
-		u, before = next, reached
+		u, fromPublic = next, reached == egress.Public
 	}
 }
 
 // hop makes one request on a connection of its own, and says what kind of address it reached.
-func (j *job) hop(ctx context.Context, u *url.URL, before reach, redirected bool) (*http.Response, reach, error) {
-	var reached atomic.Int64
-	dialer := &net.Dialer{Timeout: j.Stall, Resolver: &net.Resolver{PreferGo: true}, ControlContext: func(_ context.Context, _, address string, _ syscall.RawConn) error {
-		at, err := netip.ParseAddrPort(address)
-		if err != nil {
-			return err
-		}
-		r, err := check(at.Addr(), before, redirected, j.Allow)
-		if err == nil {
-			reached.Store(int64(r))
-		}
-		return err
-	}}
+func (j *job) hop(ctx context.Context, u *url.URL, fromPublic, redirected bool) (*http.Response, egress.Scope, error) {
 	pool, err := j.certificates()
 	if err != nil {
 		return nil, 0, err
 	}
-	// Without a proxy, because it would see other addresses; without compression of the transport's own, because sizes would not be known.
-	transport := &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true, DisableCompression: true, TLSHandshakeTimeout: j.Stall,
-		ResponseHeaderTimeout: j.Stall, MaxResponseHeaderBytes: 64 << 10, TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}}
+	transport := &egress.Transport{Policy: egress.Policy{Allow: j.Allow, FromPublic: fromPublic}, Proxy: egress.Proxy(j.Proxy), Roots: pool, Timeout: j.Stall}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return nil, 0, errors.New("is not a URI")
@@ -153,11 +138,11 @@ func (j *job) hop(ctx context.Context, u *url.URL, before reach, redirected bool
 		password, _ := u.User.Password()
 		req.SetBasicAuth(u.User.Username(), password)
 	}
-	resp, err := transport.RoundTrip(req)
+	resp, reached, err := transport.Do(req)
 	if err != nil {
 		return nil, 0, cause(err)
 	}
-	return resp, reach(reached.Load()), nil
+	return resp, reached, nil
 }
 
 func (j *job) certificates() (*x509.CertPool, error) {
@@ -176,7 +161,7 @@ func (j *job) certificates() (*x509.CertPool, error) {
 
 // cause is the part of an error that says why, without the URI, which may hold secrets, and without the names of calls.
 func cause(err error) error {
-	if r := (*refusedAddress)(nil); errors.As(err, &r) {
+	if r := (*egress.RefusedError)(nil); errors.As(err, &r) {
 		return r
 	}
 	if u := (*url.Error)(nil); errors.As(err, &u) {

@@ -6,6 +6,7 @@ import (
 	"compress/gzip"
 	"context"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io/fs"
 	"net/http"
@@ -34,6 +35,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv("MEROS_TEST_CONFINED") != "" {
 		os.Exit(tryToBreakOut())
 	}
+	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m)
 }
 
@@ -228,40 +230,29 @@ func TestWhatCannotBeFetchedIsSaidInWords(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(files, "large"), make([]byte, 1<<20+1), 0o644))
 	cfg := Config{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}, Files: []string{files}, MaxBytes: 1 << 20, Stall: 300 * time.Millisecond}
 	for uri, want := range map[string]string{
-		s.URL + "/missing":                                      s.URL + "/missing: the server answers 404 Not Found",
-		s.URL + "/short":                                        "/short: ends after 9 bytes of the 1000 that were announced",
-		s.URL + "/announced":                                    "has 2000000 bytes (allowed: at most 1048576)",
-		s.URL + "/endless":                                      "has more than 1048576 bytes, the most that is allowed",
-		s.URL + "/drip":                                         "less than 1024 bytes came in 300ms",
-		s.URL + "/silent":                                       "timeout awaiting response headers",
-		s.URL + "/loop":                                         "more than 10 redirects",
-		s.URL + "/nowhere":                                      "the server redirects to nowhere",
-		s.URL + "/headers":                                      "server response headers exceeded",
-		s.URL + "/to?x=http://127.0.0.2:1/":                     "/to?...: 127.0.0.2 is a loopback address, which this slave does not allow",
-		s.URL + "/to?x=http://[::1]:1/":                         "::1 is a loopback address",
-		s.URL + "/to?x=http://[::ffff:127.0.0.2]:1/":            "127.0.0.2 is a loopback address",
-		s.URL + "/to?x=http://169.254.169.254/latest/":          "169.254.169.254 is a link-local address",
-		s.URL + "/to?x=http://[fd00:ec2::254]/latest/":          "fd00:ec2::254 is a metadata service's address",
-		s.URL + "/to?x=http://0.0.0.0:1/":                       "0.0.0.0 is an unspecified address",
-		s.URL + "/to?x=http://0x7f.2:1/":                        "",                                  // however it is written
-		s.URL + "/to?x=file:///etc/passwd":                      "/to?...: the server redirects to ", // without a host, or of another scheme
-		s.URL + "/to?x=gopher://127.0.0.1/x":                    `the server redirects to scheme "gopher"`,
-		"http://127.0.0.1:1/x":                                  "http://127.0.0.1:1/x: dial tcp 127.0.0.1:1: connect: connection refused",
-		"http://me:hunter2@127.0.0.2:1/x?token=hunter2#hunter2": "http://127.0.0.2:1/x?...: 127.0.0.2 is a loopback address",
-		"http://[::1]:1/x":                                      "::1 is a loopback address",
-		"http://169.254.169.254/latest/meta-data":               "169.254.169.254 is a link-local address, which this slave does not allow",
-		s.URL + "/climb.tgz":                                    `/climb.tgz: entry "../../etc/cron.d/x": has a name with ".."`,
-		s.URL + "/out.tgz":                                      `entry "stderr": has a name that is reserved`,
-		s.URL + "/page.tgz":                                     "/page.tgz: gzip: ",
-		s.URL + "/x%2Fstdout":                                   "", // a name is one part of a path, and this one is the task's output
-		s.URL + "/a%0Ab":                                        "ends in a name that cannot be used",
-		s.URL + "/a.txz":                                        "404",
-		"file:///etc/passwd":                                    "file:///etc/passwd: this slave allows no file URIs there (allowed: below " + files + ")",
-		"file://" + files + "/../x":                             "this slave allows no file URIs there",
-		"file://" + files + "/link":                             "/link: path escapes from parent",
-		"file://" + files + "/fifo":                             "/fifo: is not a file",
-		"file://" + files + "/large":                            "has 1048577 bytes (allowed: at most 1048576)",
-		"file://" + files + "/missing":                          "/missing: no such file or directory",
+		s.URL + "/missing":                 s.URL + "/missing: the server answers 404 Not Found",
+		s.URL + "/short":                   "/short: ends after 9 bytes of the 1000 that were announced",
+		s.URL + "/announced":               "has 2000000 bytes (allowed: at most 1048576)",
+		s.URL + "/endless":                 "has more than 1048576 bytes, the most that is allowed",
+		s.URL + "/drip":                    "less than 1024 bytes came in 300ms",
+		s.URL + "/silent":                  "timeout awaiting response headers",
+		s.URL + "/loop":                    "more than 10 redirects",
+		s.URL + "/nowhere":                 "the server redirects to nowhere",
+		s.URL + "/headers":                 "server response headers exceeded",
+		s.URL + "/to?x=file:///etc/passwd": "/to?...: the server redirects to ", // without a host, or of another scheme
+		s.URL + "/to?x=gopher:" + s.URL[len("http:"):]: `the server redirects to scheme "gopher"`,
+		s.URL + "/climb.tgz":                           `/climb.tgz: entry "../../etc/cron.d/x": has a name with ".."`,
+		s.URL + "/out.tgz":                             `entry "stderr": has a name that is reserved`,
+		s.URL + "/page.tgz":                            "/page.tgz: gzip: ",
+		s.URL + "/x%2Fstdout":                          "", // a name is one part of a path, and this one is the task's output
+		s.URL + "/a%0Ab":                               "ends in a name that cannot be used",
+		s.URL + "/a.txz":                               "404",
+		"file:///etc/passwd":                           "file:///etc/passwd: this slave allows no file URIs there (allowed: below " + files + ")",
+		"file://" + files + "/../x":                    "this slave allows no file URIs there",
+		"file://" + files + "/link":                    "/link: path escapes from parent",
+		"file://" + files + "/fifo":                    "/fifo: is not a file",
+		"file://" + files + "/large":                   "has 1048577 bytes (allowed: at most 1048576)",
+		"file://" + files + "/missing":                 "/missing: no such file or directory",
 	} {
 		t.Run(strings.ReplaceAll(strings.TrimPrefix(uri, s.URL), "/", "_"), func(t *testing.T) {
 			t.Parallel()
@@ -280,8 +271,6 @@ func TestWhatCannotBeFetchedIsSaidInWords(t *testing.T) {
 	}
 	_, err := get(t, fetcher(t, Config{}), offer.URI{Value: "file:///etc/hostname"})
 	require.ErrorContains(t, err, "this slave allows no file URIs")
-	_, err = get(t, fetcher(t, Config{}), offer.URI{Value: "http://localhost:1/x"})
-	require.ErrorContains(t, err, "is a loopback address, which this slave does not allow")
 	if u := nobody(); u != nil {
 		_, err = get(t, fetcher(t, cfg), offer.URI{Value: "file://" + files + "/secret"})
 		require.ErrorContains(t, err, "/secret: permission denied", "the task's user reads it, not the slave's")
@@ -309,7 +298,7 @@ func TestAllOfATasksURIsShareOneTime(t *testing.T) {
 func TestARedirectToPlainTextIsRefused(t *testing.T) {
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/plain" {
-			http.Redirect(w, r, "http://127.0.0.1:1/x", http.StatusFound)
+			http.Redirect(w, r, "http://"+r.Host+"/x", http.StatusFound)
 		}
 		fmt.Fprint(w, "secret")
 	}))
@@ -324,32 +313,7 @@ func TestARedirectToPlainTextIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "secret", content(t, dir, "x"))
 	_, err = get(t, f, offer.URI{Value: s.URL + "/plain"})
-	require.ErrorContains(t, err, "/plain: the server redirects from https to http, to http://127.0.0.1:1/x")
-}
-
-func TestAddresses(t *testing.T) {
-	allow := []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}
-	for _, c := range []struct {
-		addr     string
-		first    bool // may be asked for
-		redirect bool // and redirected to, from a public address
-	}{
-		{"93.184.216.34", true, true}, {"2606:4700::1", true, true}, {"10.0.0.1", true, false}, {"192.168.1.1", true, false}, {"172.16.0.1", true, false},
-		{"fd12::1", true, false}, {"100.64.0.1", true, false}, {"10.1.2.3", true, true}, {"127.0.0.1", false, false}, {"127.8.9.1", false, false},
-		{"::1", false, false}, {"::ffff:127.0.0.1", false, false}, {"::127.0.0.1", false, false}, {"0.0.0.0", false, false}, {"::", false, false}, {"0.1.2.3", false, false},
-		{"169.254.169.254", false, false}, {"fe80::1%eth0", false, false}, {"fd00:ec2::254", false, false}, {"100.100.100.200", false, false},
-		{"168.63.129.16", false, false}, {"192.0.0.192", false, false}, {"224.0.0.1", false, false}, {"ff02::1", false, false}, {"255.255.255.255", false, false},
-		{"64:ff9b::a9fe:a9fe", false, false}, {"64:ff9b::a00:1", true, false}, {"2002:7f00:1::1", false, false}, {"2002:5db8:d822::1", true, true},
-	} {
-		_, err := check(netip.MustParseAddr(c.addr), public, false, allow)
-		require.Equal(t, c.first, err == nil, "%s: %v", c.addr, err)
-		_, err = check(netip.MustParseAddr(c.addr), public, true, allow)
-		require.Equal(t, c.redirect, err == nil, "%s: %v", c.addr, err)
-	}
-	_, err := check(netip.MustParseAddr("10.0.0.1"), private, true, nil)
-	require.NoError(t, err, "one private address may redirect to another")
-	_, err = check(netip.MustParseAddr("10.0.0.1"), public, true, nil)
-	require.EqualError(t, err, "a public address redirects to 10.0.0.1, a private address, which this slave does not allow")
+	require.ErrorContains(t, err, "/plain: the server redirects from https to http, to http://"+s.Listener.Addr().String()+"/x")
 }
 
 // children are the fetchers that this process has.
@@ -405,8 +369,7 @@ func TestAFetcherIsConfined(t *testing.T) {
 // The second wall: even a fetcher that does what its archive wants cannot read or write elsewhere.
 func TestAConfinedProcessReachesItsSandboxOnly(t *testing.T) {
 	if !landlocked() {
-		require.NotEqual(t, "true", os.Getenv("CI"), "this kernel has no Landlock, and this is CI, where everything runs")
-		t.Skip("this kernel has no Landlock, so that the second wall is missing")
+		testenv.Require(t, errors.New("this kernel has no Landlock"))
 	}
 	require.Empty(t, fetcher(t, Config{}).Lacks())
 	dir, other := sandbox(t), base(t)

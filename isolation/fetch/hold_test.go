@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -64,7 +65,7 @@ func (h *tight) Prepare(ctx context.Context, spec *isolation.Spec, plan *isolati
 }
 
 func TestAFetcherThatTakesTooMuchMemoryIsKilledAndTheNumbersAreTold(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	const memory = "/sys/fs/cgroup/memory"
 	if _, err := os.Stat(memory + "/memory.memsw.limit_in_bytes"); err != nil {
 		t.Skip("writes files of version 1, which this machine does not have")
@@ -82,7 +83,7 @@ func TestAFetcherThatTakesTooMuchMemoryIsKilledAndTheNumbersAreTold(t *testing.T
 }
 
 func TestAFetcherIsInACgroupOfItsOwn(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	const memory = "/sys/fs/cgroup/memory"
 	if _, err := os.Stat(memory + "/memory.limit_in_bytes"); err != nil {
 		t.Skip("reads files of version 1, which this machine does not have")

@@ -74,12 +74,19 @@ func tryToBreakOut(dir string) error {
 	if err := os.Chmod(file, 0o640); err != nil {
 		return fmt.Errorf("it has no rights to what it has given away: %w", err)
 	}
+	var caps [2]unix.CapUserData
+	const forFiles = 1<<unix.CAP_CHOWN | 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER | 1<<unix.CAP_FSETID
+	if err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &caps[0]); err != nil {
+		return err
+	}
+	if caps[0].Permitted&^forFiles != 0 || caps[1].Permitted != 0 {
+		return fmt.Errorf("it keeps other capabilities, such as that to set the clock: %+v", caps)
+	}
 	for what, try := range map[string]func() error{
 		"mount":           func() error { return unix.Mount("tmpfs", dir, "tmpfs", 0, "") },
 		"make a device":   func() error { return unix.Mknod(filepath.Join(dir, "null"), unix.S_IFCHR|0o666, int(unix.Mkdev(1, 3))) },
 		"become another":  func() error { return unix.Setuid(1234) },
 		"change its root": func() error { return unix.Chroot(dir) },
-		"set the clock":   func() error { return unix.Settimeofday(&unix.Timeval{Sec: time.Now().Unix()}) },
 		"write too much":  func() error { return os.WriteFile(file, make([]byte, 2000), 0o600) },
 	} {
 		if try() == nil {

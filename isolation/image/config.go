@@ -36,6 +36,8 @@ type StoreConfig struct {
 	Folders []string
 	// CAFile is a file of certificates, in PEM, that are trusted beside the system's. Defaults to none.
 	CAFile string
+	// Proxy names the HTTP proxies for pulls. Defaults to none.
+	Proxy fetch.Proxy
 	// Holder holds each process that looks at what others have made to one processor and to Memory. Defaults to none; a slave whose tasks are held
 	// by isolator cgroup uses that.
 	Holder fetch.Holder `json:"-"` // the job of such a process holds the rest
@@ -82,6 +84,9 @@ func (c StoreConfig) Validate() error {
 		if r.Host == "" {
 			return bad(fmt.Sprintf("Registries[%d].Host", i), "is empty (allowed: a host, with a port where that is not 443)")
 		}
+	}
+	if err := c.Proxy.Validate(); err != nil {
+		return fmt.Errorf("image: config: Proxy.%w", err)
 	}
 	for _, n := range []struct {
 		field string

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -71,7 +72,7 @@ func (l *looker) Attach(ctx context.Context, container string, pid int) error {
 }
 
 func newLooker(t *testing.T) *looker {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	const memory = "/sys/fs/cgroup/memory"
 	if _, err := os.Stat(memory + "/memory.memsw.limit_in_bytes"); err != nil {
 		t.Skip("reads and writes files of version 1, which this machine does not have")

@@ -23,8 +23,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/image/registry"
-	"github.com/meros-project/meros/isolation/isolationtest"
 )
 
 // child makes a copy of the test program what a test needs a process of its own for.
@@ -270,7 +270,7 @@ func TestLayersAreMergedAsTheyWereMeant(t *testing.T) {
 }
 
 func TestOverlayfsAndTheCopyAgree(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	m, want := layered()
 	s := newStore(t, nil)
 	u, err := s.Get(context.Background(), "c", "layout:"+layoutOf(t, map[string]*made{"latest": m}))

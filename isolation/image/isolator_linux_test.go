@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/process"
@@ -30,7 +31,7 @@ var ctx = context.Background()
 
 // newIsolator is one on a folder of the test's own, of which nothing may be left mounted when the test is over.
 func newIsolator(t testing.TB, change func(*Config)) *Isolator {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	cfg := Config{Store: StoreConfig{Dir: filepath.Join(t.TempDir(), "store"), Folders: []string{os.TempDir()}, Architecture: "amd64"}}
 	if change != nil {
 		change(&cfg)
@@ -321,7 +322,7 @@ func TestAKillEndsAPull(t *testing.T) {
 }
 
 func TestAPullerIsHeldToItsTask(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	// The same archive again and again, each time something else that a layer must not do, is in the tests of bad images; here it is what the
 	// process itself may do.
 	dir := t.TempDir()
@@ -516,7 +517,7 @@ func TestAPullerEndsWithItsSlave(t *testing.T) {
 }
 
 func TestAContainerGetsAnImageOfARealRegistry(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	address := realRegistry(t)
 	m, want := layered()
 	digest := push(t, address, m)

@@ -2,7 +2,6 @@ package image
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -10,10 +9,11 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/meros-project/meros/isolation/fetch"
+	"github.com/meros-project/meros/internal/egress"
 )
 
 // An Opener opens an image in a registry, by HOST/NAME:TAG or HOST/NAME@DIGEST, with a client that decides where it may connect to, in plain
@@ -84,18 +84,14 @@ func (c StoreConfig) client(r Registry) (*http.Client, error) {
 	}
 	host := r.Host
 	if _, _, err := net.SplitHostPort(host); err != nil {
-		host = net.JoinHostPort(host, "443")
-	}
-	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		d := &net.Dialer{Timeout: registryStall}
-		if address != host { // the operator has named the registry, but not this one
-			d.ControlContext = fetch.RefuseSpecial
+		port := "443"
+		if loopback(host) {
+			port = "80"
 		}
-		return d.DialContext(ctx, network, address)
+		host = net.JoinHostPort(strings.Trim(host, "[]"), port)
 	}
 	return &http.Client{
-		Transport: &http.Transport{DialContext: dial, TLSHandshakeTimeout: registryStall, ResponseHeaderTimeout: registryStall,
-			MaxResponseHeaderBytes: 64 << 10, DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}},
+		Transport: &egress.Transport{Trusted: host, Proxy: egress.Proxy(c.Proxy), Roots: pool, Timeout: registryStall},
 		CheckRedirect: func(req *http.Request, via []*http.Request) error {
 			switch {
 			case len(via) > maxRedirects:

@@ -21,6 +21,8 @@ import (
 	"oras.land/oras-go/v2/content/oci"
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // bcrypted is the word "secret", as the registry's list of users has it.
@@ -28,13 +30,8 @@ const bcrypted = "$2y$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a"
 
 // realRegistry starts a registry server on loopback, that of distribution, and returns its address.
 func realRegistry(t *testing.T) string {
-	program, err := exec.LookPath("docker-registry")
-	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal("docker-registry is not installed, and this is CI, where everything runs")
-		}
-		t.Skip("docker-registry is not installed: apt-get install docker-registry")
-	}
+	const program = "docker-registry"
+	testenv.Programs(t, program)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	address := ln.Addr().String()
@@ -60,13 +57,13 @@ auth: {htpasswd: {realm: test, path: %[1]s/users}}
 			t.Logf("the registry said: %s", b)
 		}
 	})
-	require.Eventually(t, func() bool {
+	testenv.Eventually(t, "the registry listens", func() bool {
 		c, err := net.Dial("tcp", address)
 		if err == nil {
 			_ = c.Close()
 		}
 		return err == nil
-	}, 60*time.Second, 20*time.Millisecond, "the registry listens")
+	})
 	return address
 }
 
@@ -159,10 +156,10 @@ func TestARegistryThatLiesHarmsNobody(t *testing.T) {
 			w.Header().Set("Content-Length", "2048")
 			_, _ = w.Write(archive("b b")[:600])
 		}), "layer 2 of 2: "},
-		"it sends to a metadata service": {on(layer, func(w http.ResponseWriter) {
-			w.Header().Set("Location", "http://169.254.169.254/x")
+		"it sends to a forbidden address": {on(layer, func(w http.ResponseWriter) {
+			w.Header().Set("Location", strings.Replace(other.URL, "127.0.0.1", "0.0.0.0", 1)) // still the test's own server
 			w.WriteHeader(307)
-		}), "169.254.169.254 is a link-local address, which this slave does not allow"},
+		}), "0.0.0.0 is an unspecified address, which this slave does not allow"},
 		"it sends to another on loopback": {on(layer, func(w http.ResponseWriter) { w.Header().Set("Location", other.URL); w.WriteHeader(307) }), "127.0.0.1 is a loopback address, which this slave does not allow"},
 		"it sends round in circles":       {on(layer, func(w http.ResponseWriter) { w.Header().Set("Location", "/v2/x/y/blobs/"+layer); w.WriteHeader(307) }), "more than 10 redirects"},
 		"it has no end": {on(layer, func(w http.ResponseWriter) {
