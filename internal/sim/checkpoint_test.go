@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/memimage"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // TestALeaderThatWasKeptAtAnyEventGoesOnTheSame runs seeds with leaders' cores that are kept and restored at random events: the trace must be
@@ -15,7 +16,11 @@ import (
 func TestALeaderThatWasKeptAtAnyEventGoesOnTheSame(t *testing.T) {
 	images, err := memimage.New[mastercore.Core](mastercore.StateTypes(), memimage.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
 	require.NoError(t, err)
-	for seed := range uint64(6) {
+	seeds := uint64(2)
+	if testenv.IntegrationBuild {
+		seeds = 6
+	}
+	for seed := range seeds {
 		cfg := Config{Seed: 700 + seed, Slaves: 3, Tasks: 15, Wire: seed%2 == 0, Rich: true,
 			Faults: AllFaults &^ (FaultJump | FaultSuspend)} // what is kept has no monotonic reading: a master that records reads a clock that does not jump
 		plain := Run(cfg)

@@ -5,11 +5,11 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"text/tabwriter"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // near is how many seeds after the stored one are tried: a change of the world gives another run to each, and most bugs are found by many.
@@ -18,6 +18,7 @@ const near = 100
 // A checker that finds nothing is worth nothing: each planted bug is found by the seed that is stored for it, or by one nearby where the world
 // has changed since, under the number of the rule that it breaks; and without the bug the same seed is sound.
 func TestEachPlantedBugIsFoundByItsSeed(t *testing.T) {
+	t.Parallel()
 	f, err := os.Open("testdata/bank.txt")
 	require.NoError(t, err)
 	defer func() { require.NoError(t, f.Close()) }()
@@ -30,36 +31,30 @@ func TestEachPlantedBugIsFoundByItsSeed(t *testing.T) {
 	require.Equal(t, sim.PlantNames(), names, "go run ./internal/sim/simulate -bank -rewrite")
 	require.GreaterOrEqual(t, len(names), 40)
 
-	var b strings.Builder
-	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	row := func(s sim.Stored, r *sim.Report) {
-		text := []rune(r.Violation.Text)
-		_, err := table.Write([]byte(s.Config.Plant.Name + "\t" + r.Violation.Rule + "\t" + r.Violation.At.String() + "\t" + string(text[:min(110, len(text))]) + "\n"))
-		require.NoError(t, err)
-	}
 	for _, s := range bank {
-		found := false
-		for k := range uint64(near) {
-			cfg := s.Config
-			cfg.Seed += k
-			sound := cfg
-			cfg.Plant = sim.Plants[cfg.Plant.Name]()
-			sound.Plant = nil
-			r := sim.Run(cfg)
-			if !r.Breaks() {
-				t.Logf("%s: seed %d does not find it any more", cfg.Plant.Name, cfg.Seed)
-				continue
+		t.Run(s.Config.Plant.Name, func(t *testing.T) {
+			skipIfLong(t, s.Config, 30)
+			t.Parallel()
+			for k := range uint64(near) {
+				cfg := s.Config
+				cfg.Seed += k
+				cfg.Plant = sim.Plants[cfg.Plant.Name]()
+				r := sim.Run(cfg)
+				if !r.Breaks() {
+					t.Logf("seed %d does not find it any more", cfg.Seed)
+					continue
+				}
+				t.Log(r.Violation)
+				if testenv.IntegrationBuild {
+					cfg.Plant = nil
+					clean := sim.Run(cfg)
+					require.Nil(t, clean.Violation, "seed %d without the bug\n%s", cfg.Seed, clean.Scenario())
+				}
+				return
 			}
-			clean := sim.Run(sound)
-			require.Nil(t, clean.Violation, "%s: seed %d without the bug\n%s", cfg.Plant.Name, cfg.Seed, clean.Scenario())
-			row(s, r)
-			found = true
-			break
-		}
-		require.True(t, found, "%s is not found: go run ./internal/sim/simulate -bank -rewrite", s.Config.Plant.Name)
+			t.Fatalf("not found: go run ./internal/sim/simulate -bank -rewrite -plants %s", s.Config.Plant.Name)
+		})
 	}
-	require.NoError(t, table.Flush())
-	t.Logf("%d bugs\n%s", len(bank), b.String())
 }
 
 func TestABankIsReadAsItIsWritten(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -11,11 +12,30 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// campaign is how many small seeds every test run goes through; the command goes through as many as it is told to.
-const campaign = 48
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // worlds are short-lived garbage
+	os.Exit(m.Run())
+}
+
+// tier picks the value for plain `go test` or for the integration tests.
+func tier[T any](plain, integration T) T {
+	if testenv.IntegrationBuild {
+		return integration
+	}
+	return plain
+}
+
+// skipIfLong leaves worlds with many slave-minutes of faults to the integration tests.
+func skipIfLong(t *testing.T, cfg sim.Config, slaveMinutes int) {
+	t.Helper()
+	if time.Duration(cfg.Slaves*cfg.Rounds)*cfg.Trouble > time.Duration(slaveMinutes)*time.Minute {
+		testenv.Integration(t)
+	}
+}
 
 func run(t *testing.T, cfg sim.Config) *sim.Report {
 	t.Helper()
@@ -28,6 +48,8 @@ func run(t *testing.T, cfg sim.Config) *sim.Report {
 }
 
 func TestNothingIsLostUnderFaultsAndAllWorldsConverge(t *testing.T) {
+	t.Parallel()
+	campaign := tier[uint64](12, 48)
 	var sum sim.Counts
 	for seed := uint64(1); seed <= campaign; seed++ {
 		c := run(t, sim.SmallConfig(seed)).Counts
@@ -50,8 +72,9 @@ func TestNothingIsLostUnderFaultsAndAllWorldsConverge(t *testing.T) {
 }
 
 func TestTheSameSeedGivesTheSameTrace(t *testing.T) {
-	for _, seed := range []uint64{1, 2, 3, 12} {
-		for _, cfg := range []sim.Config{sim.SmallConfig(seed), sim.LongConfig(seed, 3, 10, 3, 40, 0.5)} {
+	t.Parallel()
+	for _, seed := range tier([]uint64{2}, []uint64{1, 2, 3, 12}) {
+		for _, cfg := range []sim.Config{sim.SmallConfig(seed), sim.LongConfig(seed, 3, 10, 3, 40, tier(0.05, 0.5))} {
 			again, other := cfg, cfg
 			again.Keep, again.CheckEvery = 100, 1 // how closely one looks changes nothing
 			other.Seed += 100
@@ -65,6 +88,7 @@ func TestTheSameSeedGivesTheSameTrace(t *testing.T) {
 
 // Scenarios of bugs that were found: each has failed once and never fails again.
 func TestWhatWasFoundOnceStaysFixed(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("testdata/regress/*.txt")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
@@ -75,6 +99,8 @@ func TestWhatWasFoundOnceStaysFixed(t *testing.T) {
 			defer func() { require.NoError(t, f.Close()) }()
 			cfg, err := sim.ParseScenario(f)
 			require.NoError(t, err)
+			skipIfLong(t, cfg, 200)
+			t.Parallel()
 			run(t, cfg)
 		})
 	}
@@ -118,6 +144,8 @@ func TestAScenarioSaysWhatSlavesHaveAndHowLongTasksRun(t *testing.T) {
 }
 
 func TestLeadersOfALargeWorldLastLongerThanInAStorm(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
 	cfg := sim.LongConfig(2, 3, 200, 2, 100, 0.1)
 	cfg.Swarm, cfg.Faults, cfg.FaultEvery = false, sim.FaultPoint|sim.FaultDepose|sim.FaultCorrupt, 2*time.Minute
 	large := run(t, cfg)

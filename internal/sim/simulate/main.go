@@ -5,7 +5,6 @@ package main
 import (
 	"flag"
 	"fmt"
-	"hash/fnv"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -50,12 +49,11 @@ func main() {
 	flag.StringVar(&o.resources, "resources", "", "resources of each slave (default: those of a small one)")
 	flag.DurationVar(&o.runs, "runs", 0, "how long tasks run on the average (default: some long, most short)")
 	flag.DurationVar(&o.last, "for", 0, "begin no seed after this time (default: all are run)")
-	tree := flag.String("tree", "", "derive the first seed from this text, such as the hash of a tree")
 	faults := flag.String("faults", "all", "classes of faults that may be on")
 	scenario := flag.String("scenario", "", "run this scenario file and nothing else")
 	bank := flag.Bool("bank", false, "look for each planted bug with fresh seeds, from -seed on")
 	rewrite := flag.Bool("rewrite", false, "with -bank: store the seeds that were found, for the tests")
-	plants := flag.String("plants", "", "with -bank: look for these only, with commas in between; nothing is stored")
+	plants := flag.String("plants", "", "with -bank: look for these only, separated by commas")
 	budget := flag.Duration("budget", time.Minute, "with -bank: processor time for each bug")
 	profile := flag.String("cpuprofile", "", "write a profile there")
 	flag.Parse()
@@ -68,12 +66,6 @@ func main() {
 	}
 	if o.seeds == 0 || o.workers < 1 || o.hours <= 0 || flag.NArg() > 0 || o.masters < 1 || o.masters > 9 || o.slaves < 1 {
 		fail("-seeds, -hours, -workers, -slaves and -masters (9 at most) must be above 0, and nothing may follow the flags")
-	}
-	if *tree != "" {
-		h := fnv.New64a()
-		_, _ = h.Write([]byte(*tree))
-		o.first = h.Sum64() >> 16
-		fmt.Printf("seeds from %d, of tree %s\n", o.first, *tree)
 	}
 	if *profile != "" {
 		f, err := os.Create(*profile)
@@ -90,7 +82,7 @@ func main() {
 	case *scenario != "":
 		ok = replay(*scenario, o.trace)
 	case *bank && *plants != "":
-		ok = hunts(strings.Split(*plants, ","), o.first, *budget, false)
+		ok = hunts(strings.Split(*plants, ","), o.first, *budget, *rewrite)
 	case *bank:
 		ok = hunts(sim.PlantNames(), o.first, *budget, *rewrite)
 	default:

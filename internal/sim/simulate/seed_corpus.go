@@ -1,9 +1,12 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -29,6 +32,9 @@ type hunt struct {
 func hunts(names []string, first uint64, budget time.Duration, rewrite bool) bool {
 	var all []*hunt
 	for i, name := range names {
+		if sim.Plants[name] == nil {
+			fail("-plants: %q is not a planted bug (allowed: %s)", name, strings.Join(sim.PlantNames(), ", "))
+		}
 		h := &hunt{name: name, others: map[string]int{}}
 		all = append(all, h)
 		h.run(first, budget, rewrite)
@@ -97,11 +103,21 @@ func report(all []*hunt) bool {
 	return caught == len(all)
 }
 
+// store replaces the stored seeds of the bugs that were hunted, and keeps the others.
 func store(all []*hunt) error {
-	var seeds []sim.Stored
+	text, err := os.ReadFile(bankFile)
+	if err != nil {
+		return err
+	}
+	seeds, err := sim.ReadBank(bytes.NewReader(text))
+	if err != nil {
+		return fmt.Errorf("%s: %w", bankFile, err)
+	}
 	for _, h := range all {
+		seeds = slices.DeleteFunc(seeds, func(s sim.Stored) bool { return s.Config.Plant.Name == h.name })
 		seeds = append(seeds, *h.stored)
 	}
+	slices.SortFunc(seeds, func(a, b sim.Stored) int { return cmp.Compare(a.Config.Plant.Name, b.Config.Plant.Name) })
 	f, err := os.Create(bankFile)
 	if err != nil {
 		return err

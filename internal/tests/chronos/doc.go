@@ -3,7 +3,7 @@
 // internal/testutil/cronjudge judge what was recorded. One seed in three keeps the cron's state in a file, one in the masters' log, and one there for two instances
 // that stand by for each other, of which the one that leads is killed, stopped or cut off.
 //
-//	go test ./internal/tests/chronos -seeds 100            # a campaign: 15 minutes of virtual time for each seed
+//	go test ./internal/tests/chronos -seed 1 -seeds 100    # a campaign: 15 minutes of virtual time for each seed
 //	go test ./internal/tests/chronos -meros.seed=42        # one seed; if it fails, with its history
 //	go test ./internal/tests/chronos -kind pair -seeds 100 # only worlds in which two instances stand by for each other
 package chronos

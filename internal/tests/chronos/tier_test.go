@@ -3,7 +3,6 @@ package chronos
 import (
 	"flag"
 	"fmt"
-	"hash/fnv"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,7 +18,7 @@ import (
 var (
 	seedCount = flag.Int("seeds", 10, "how many seeds")
 	kind      = flag.String("kind", "", "of all worlds: "+strings.Join(kinds, ", ")+"; each has its own by default")
-	tree      = flag.String("tree", "", "derive the first seed from this text, such as the hash of a tree")
+	firstSeed = flag.Uint64("seed", 1, "the first seed")
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -51,15 +50,10 @@ func seeds() (first uint64, n int) {
 	if only, _ := strconv.ParseUint(flag.Lookup("meros.seed").Value.String(), 10, 64); only != 0 {
 		return only, 1
 	}
-	if *tree != "" {
-		h := fnv.New64a()
-		_, _ = h.Write([]byte(*tree))
-		return 1 + h.Sum64()>>40, *seedCount
-	}
-	return 1, *seedCount
+	return max(*firstSeed, 1), *seedCount
 }
 
-func TestACronKeepsItsWordInTrouble(t *testing.T) {
+func TestChronosUnderFaults(t *testing.T) {
 	require.Contains(t, append(kinds, ""), *kind)
 	first, n := seeds()
 	var sum cronjudge.Report
