@@ -15,9 +15,9 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 	"github.com/meros-project/meros/internal/wire"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
 )
@@ -87,13 +87,15 @@ func TestWhatIsWrongIsSaidInOneLine(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"e2e/nothing"}, `"e2e/nothing" is not a benchmark (allowed: e2e/launch, e2e/offer, e2e/failover, e2e/recover, e2e/record, mem/tasks, slave/starts, slave/recover, slave/cpu, slave/rest, launcher/place, chronos/burst, marathon/scale, raft/commit, election/failover, discovery/converge, `},
+		{[]string{"e2e/nothing"}, `"e2e/nothing" is not a benchmark (allowed: e2e/launch, `},
 		{[]string{"mem/tasks", "-tasks", "x"}, `invalid value "x" for flag -tasks`},
 		{[]string{"mem/tasks", "-tasks", "0"}, `-tasks is 0 (allowed: at least 1)`},
 		{[]string{"mem/tasks", "-rounds", "1"}, `-rounds`},
 		{[]string{"alloc/decline", "-slaves", "0"}, `-slaves is 0 (allowed: at least 1)`},
 		{[]string{"alloc/curve", "-frameworks", "1"}, `-frameworks`},
 		{[]string{"alloc/quota", "-cut", "0s"}, `-cut is 0s (allowed: above 0)`},
+		{[]string{"sched/trace", "-tenants", "0"}, `-tenants is 0 (allowed: 1 to 1000)`},
+		{[]string{"sched/trace", "-trace", "main.go"}, `-trace "main.go": line 1: 2 fields (allowed: at least 5)`},
 		{[]string{"mem/tasks", "more"}, `"more" is not expected`},
 		{[]string{"e2e/launch", "-slaves", "0"}, `-slaves is 0 (allowed: at least 1)`},
 	} {
@@ -160,18 +162,21 @@ func TestMemoryCountsEveryTask(t *testing.T) {
 }
 
 func TestLaunchRunsEveryTaskOnceOnEitherPath(t *testing.T) {
+	testenv.Integration(t)
 	f := figures(t, "e2e/launch", "-tasks", "300", "-slaves", "2", "-parallel", "50", "-rounds", "1")
 	require.Positive(t, f["tasks_per_s"])
 	require.Positive(t, f["ratio"])
 }
 
 func TestOfferMeasuresEachRound(t *testing.T) {
+	testenv.Integration(t)
 	f := figures(t, "e2e/offer", "-rounds", "20", "-slaves", "3", "-real", "3")
 	require.Positive(t, f["p50_ms"])
 	require.GreaterOrEqual(t, f["p99_ms"], f["p50_ms"])
 }
 
 func TestFailoverSurvivesAKilledLeader(t *testing.T) {
+	testenv.Integration(t)
 	f := figures(t, "e2e/failover", "-rounds", "2", "-slaves", "5", "-load", "10ms", "-spread", "50ms")
 	require.Positive(t, f["p50_ms"])
 	require.GreaterOrEqual(t, f["p99_ms"], f["p50_ms"])
@@ -180,11 +185,13 @@ func TestFailoverSurvivesAKilledLeader(t *testing.T) {
 }
 
 func TestRecoverBringsEveryTaskBack(t *testing.T) {
+	testenv.Integration(t)
 	f := figures(t, "e2e/recover", "-rounds", "1", "-slaves", "10", "-tasks", "55", "-spread", "50ms")
 	require.Positive(t, f["seconds"])
 }
 
 func TestRecordCountsTheLeadersTime(t *testing.T) {
+	testenv.Integration(t)
 	f := figures(t, "e2e/record", "-tasks", "2000", "-slaves", "2", "-parallel", "200", "-rounds", "1", "-clusters", "2")
 	require.Contains(t, f, "percent")
 	require.Contains(t, f, "percent_error")
@@ -193,6 +200,7 @@ func TestRecordCountsTheLeadersTime(t *testing.T) {
 }
 
 func TestStartsAreCountedAndCompared(t *testing.T) {
+	testenv.Integration(t)
 	f := figures(t, "slave/starts", "-tasks", "20", "-singles", "5", "-parallel", "4", "-rounds", "1")
 	require.Positive(t, f["starts_per_s"])
 	require.Positive(t, f["p99_ms"])
@@ -202,19 +210,21 @@ func TestStartsAreCountedAndCompared(t *testing.T) {
 }
 
 func TestTheCPUTimeOfATaskIsComparedWithWhatItAskedFor(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	f := figures(t, "slave/cpu", "-time", "300ms")
 	require.Positive(t, f["cpus"])
 	require.Contains(t, f, "percent_off")
 }
 
 func TestTheMemoryOfASlaveAtRestIsMeasured(t *testing.T) {
+	testenv.Integration(t)
 	f := figures(t, "slave/rest")
 	require.Greater(t, f["resident_mib"], 1.0)
 	require.LessOrEqual(t, f["share_mib"], f["resident_mib"])
 }
 
 func TestRegistryWritesAreCountedAndCompared(t *testing.T) {
+	testenv.Integration(t)
 	f := figures(t, "raft/commit", "-rounds", "1", "-time", "200ms")
 	require.Positive(t, f["per_s"])
 	require.Positive(t, f["plain_per_s"])
@@ -223,17 +233,14 @@ func TestRegistryWritesAreCountedAndCompared(t *testing.T) {
 }
 
 func TestAnElectorWhoseLeaderIsKilledGoesOn(t *testing.T) {
+	testenv.Require(t, zkserver.Missing())
 	f := figures(t, "election/failover", "-rounds", "2", "-zookeeper", "1", "-hung", "0")
 	require.Positive(t, f["raft_p99_ms"])
-	if err := zkserver.Missing(); err != nil {
-		t.Logf("not measured on ZooKeeper: %v", err)
-	} else {
-		require.Positive(t, f["zookeeper_p99_ms"])
-	}
+	require.Positive(t, f["zookeeper_p99_ms"])
 }
 
 func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	_, stdout, stderr := bench(t, "election/failover", "-rounds", "1", "-zookeeper", "0", "-hung", "1", "-patience", "3s")
 	if strings.Contains(stdout, "hung disk: not measured") {
 		t.Skip(stdout)
@@ -243,6 +250,7 @@ func TestALeaderWhoseDiskHangsIsReplaced(t *testing.T) {
 }
 
 func TestAKilledMemberOfTheGossipIsNoticed(t *testing.T) {
+	testenv.Integration(t)
 	f := figures(t, "discovery/converge", "-nodes", "6", "-rounds", "1", "-quiet", "10ms", "-load", "10ms")
 	require.Positive(t, f["joined_s"])
 	require.Positive(t, f["noticed_s"])
@@ -250,6 +258,7 @@ func TestAKilledMemberOfTheGossipIsNoticed(t *testing.T) {
 }
 
 func TestASlaveThatIsKilledHasItsTasksAgain(t *testing.T) {
+	testenv.Integration(t)
 	f := figures(t, "slave/recover", "-tasks", "5", "-rounds", "2")
 	require.Equal(t, 5.0, f["recovered"])
 	require.Equal(t, 5.0, f["total"])

@@ -28,7 +28,7 @@ type benchmark struct {
 func benchmarks() []benchmark {
 	return append([]benchmark{launchBenchmark(), offerBenchmark(), failoverBenchmark(), recoverBenchmark(), recordBenchmark(), memoryBenchmark(),
 		startsBenchmark(), slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(), placeBenchmark(), burstBenchmark(), scaleBenchmark(), commitBenchmark(),
-		takeoverBenchmark(), convergeBenchmark()}, allocBenchmarks()...)
+		takeoverBenchmark(), convergeBenchmark(), traceBenchmark()}, allocBenchmarks()...)
 }
 
 func main() {
@@ -124,6 +124,14 @@ func (b *badFlag) Error() string { return b.text }
 func atLeast(name string, value, lowest int) error {
 	if value < lowest {
 		return &badFlag{fmt.Sprintf("-%s is %d (allowed: at least %d)", name, value, lowest)}
+	}
+	return nil
+}
+
+// within checks flags that have a lowest and a highest value.
+func within(name string, value, lowest, highest int) error {
+	if value < lowest || value > highest {
+		return &badFlag{fmt.Sprintf("-%s is %d (allowed: %d to %d)", name, value, lowest, highest)}
 	}
 	return nil
 }

@@ -1,0 +1,8 @@
+// Package sched measures how well a cluster is shared. It plays workloads through the public
+// launcher in the simulator, so the results depend on the code and the seed, not on the machine.
+//
+// Parallel jobs come from a trace in the Standard Workload Format ([ParseSWF]) or from
+// [GenerateJobs], and [Compare] sets the result against EASY backfilling ([EASY]). GPU tasks come
+// from the tables of a production trace ([ParseNodes], [ParsePods]) or from [GeneratePods], and
+// [PlayPods] reports utilization, waits and lost work.
+package sched
