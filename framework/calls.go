@@ -69,7 +69,7 @@ func (s *Session) Decline(offers []offer.OfferID, opts ...Option) error {
 // Revive clears the filters of roles, or of all of the framework's, and ends their suppression.
 func (s *Session) Revive(roles ...string) error { return s.call(&message.Revive{Roles: clone(roles)}) }
 
-// Suppress stops offers for roles, or for all of the framework's, until Revive.
+// Suppress stops plain offers for roles, or for all of the framework's, until Revive. Grants for demands still arrive.
 func (s *Session) Suppress(roles ...string) error {
 	return s.call(&message.Suppress{Roles: clone(roles)})
 }

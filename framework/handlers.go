@@ -125,6 +125,7 @@ func (h *handlers) deliver(ctx context.Context, m message.Message) (ok, held boo
 	switch m := m.(type) {
 	case *message.Subscribed:
 		method = "Subscribed"
+		s.supportsDemands.Store(m.Demands)
 		return fatal(user.Subscribed(ctx, s))
 	case *message.Offers:
 		method = "Offers"
@@ -159,6 +160,8 @@ func (h *handlers) deliverOptional(ctx context.Context, m message.Message) strin
 		if u, is := user.(Rescinder); is {
 			u.Rescinded(ctx, s, m.Offers)
 		}
+	case *message.DemandStatuses:
+		s.deliverDemandStatuses(ctx, m.Statuses)
 	case *message.FromExecutor:
 		if u, is := user.(MessageReceiver); is {
 			u.Message(ctx, s, m.Slave, m.Executor, m.Data)

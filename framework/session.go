@@ -36,6 +36,9 @@ type Session struct {
 	id      atomic.Value
 	ctx     atomic.Value // of Run, for calls that wait
 
+	supportsDemands atomic.Bool
+	demandWatcher   atomic.Pointer[DemandReceiver]
+
 	closing atomic.Bool // the handlers have ended
 	stop    func()      // ends the loop
 

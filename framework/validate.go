@@ -141,6 +141,10 @@ func validateTask(t *offer.Task, grouped, member, checked bool) (field string, e
 		field, why, _ := strings.Cut(err.Error(), ": ")
 		return field, errors.New(why)
 	}
+	if err := offer.ValidateScheduling(t); err != nil {
+		field, why, _ := strings.Cut(err.Error(), " ")
+		return strings.TrimSuffix(field, ":"), errors.New(why)
+	}
 	if t.MaxCompletion < 0 {
 		return "maxCompletion", fmt.Errorf("%v is negative", t.MaxCompletion)
 	}

@@ -18,6 +18,8 @@ func (c *Core) called(call message.Message) {
 		c.accept(m)
 	case *message.Decline:
 		c.decline(m)
+	case *message.Demands:
+		c.changeDemands(m)
 	case *message.Revive:
 		c.revive(m)
 	case *message.Suppress:

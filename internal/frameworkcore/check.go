@@ -1,6 +1,10 @@
 package frameworkcore
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/meros-project/meros/offer"
+)
 
 // Check verifies what must hold after every Step. Tests call it each time; it looks at everything, so a shell does not.
 func (c *Core) Check() error {
@@ -32,6 +36,8 @@ func (c *Core) Check() error {
 		return fmt.Errorf("%d updates are remembered as taken over (allowed: %d)", len(d.ring), c.cfg.Window)
 	case d.kept > c.cfg.MaxHeld:
 		return fmt.Errorf("%d statuses are held (allowed: %d)", d.kept, c.cfg.MaxHeld)
+	case len(c.demands.byID) > offer.MaxDemands || (len(c.demands.byID) == 0) != (c.demands.bytes == 0):
+		return fmt.Errorf("%d demands are counted with %d bytes", len(c.demands.byID), c.demands.bytes)
 	case len(c.calls) > c.cfg.MaxCalls+1:
 		return fmt.Errorf("%d calls wait (allowed: %d)", len(c.calls), c.cfg.MaxCalls)
 	}

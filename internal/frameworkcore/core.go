@@ -34,7 +34,8 @@ type Core struct {
 
 	subscribeAt, silentAt time.Time // zero: not set
 
-	offers    map[offer.OfferID]offer.SlaveID
+	offers    map[offer.OfferID]openOffer
+	demands   demands
 	tasks     map[offer.TaskID]*known
 	calls     []message.Message // wait for a subscription
 	deliver   deliveries
@@ -51,7 +52,7 @@ func New(now time.Time, cfg Config) (*Core, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	c := &Core{cfg: cfg, now: now, cluster: cfg.Cluster, framework: cfg.Framework, offers: map[offer.OfferID]offer.SlaveID{},
+	c := &Core{cfg: cfg, now: now, cluster: cfg.Cluster, framework: cfg.Framework, offers: map[offer.OfferID]openOffer{},
 		tasks: map[offer.TaskID]*known{}, random: rand.New(rand.NewPCG(cfg.Seed, 0x6d65726f73))}
 	if len(c.framework.Roles) == 0 {
 		c.framework.Roles = []string{"*"}
@@ -59,6 +60,7 @@ func New(now time.Time, cfg Config) (*Core, error) {
 	c.framework.Roles = slices.Clone(c.framework.Roles)
 	c.suppress.set(cfg.Suppressed)
 	c.deliver.init()
+	c.demands = demands{byID: map[offer.DemandID]*demand{}, budgets: map[string]int{}}
 	return c, nil
 }
 
@@ -79,8 +81,8 @@ func (c *Core) Ended() bool { return c.ended }
 
 // Offer returns the slave of an offer that can be used now.
 func (c *Core) Offer(id offer.OfferID) (offer.SlaveID, bool) {
-	s, ok := c.offers[id]
-	return s, ok && c.subscribed
+	o, ok := c.offers[id]
+	return o.slave, ok && c.subscribed
 }
 
 // Deadline reports when the core next wants a Tick; zero means never.

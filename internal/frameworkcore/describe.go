@@ -41,9 +41,14 @@ func (c *Core) Describe() string {
 	}
 	var rows [][]string
 	for _, id := range slices.Sorted(maps.Keys(c.offers)) {
-		rows = append(rows, []string{string(id), string(c.offers[id])})
+		rows = append(rows, []string{string(id), string(c.offers[id].slave)})
 	}
 	describe.Table(&b, []string{"offer", "slave"}, rows)
+	rows = nil
+	for _, d := range c.sortedDemands() {
+		rows = append(rows, []string{string(d.ID), fmt.Sprint(d.Count()), c.now.Sub(d.since).String()})
+	}
+	describe.Table(&b, []string{"demand", "units", "age"}, rows)
 	rows = nil
 	for _, id := range c.sortedTasks() {
 		t := c.tasks[id]

@@ -53,7 +53,7 @@ type Send struct {
 // Reconnect drops the connection and looks for the leader anew.
 type Reconnect struct{ Refusal *offer.Refusal }
 
-// Deliver hands a message to the user's handler, one after the other in this order: Subscribed, Offers, Rescind, Update, OperationUpdate,
+// Deliver hands a message to the user's handler, one after the other in this order: Subscribed, Offers, Rescind, DemandStatuses, Update, OperationUpdate,
 // FromExecutor, Failure, Error or Leader{Known: false} for "the master is lost". Answered by Handled with Seq.
 type Deliver struct {
 	Seq     uint64

@@ -35,7 +35,7 @@ func (x *chaos) one() {
 		x.begin()
 	}
 	x.n++
-	switch x.pick(21) {
+	switch x.pick(22) {
 	case 0:
 		x.conn++
 		x.step(Connected{Conn: x.conn})
@@ -46,7 +46,7 @@ func (x *chaos) one() {
 			x.conn++
 			x.step(Connected{Conn: x.conn})
 		}
-		x.master(&message.Subscribed{ID: "f-1"})
+		x.master(&message.Subscribed{ID: "f-1", Demands: x.pick(2) == 0})
 	case 4, 5:
 		m := &message.Offers{}
 		for range 1 + x.pick(3) {
@@ -80,6 +80,8 @@ func (x *chaos) one() {
 		}
 	case 19:
 		x.rare()
+	case 21:
+		x.demand()
 	case 20:
 		x.call(x.update())
 	}

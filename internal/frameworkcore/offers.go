@@ -8,6 +8,13 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
+// An openOffer is an offer that the program has not answered yet.
+type openOffer struct {
+	slave  offer.SlaveID
+	demand offer.DemandID // empty for a plain offer
+	units  []int
+}
+
 // offered puts offers on the table. A handler that is too slow for them gets none: they go back to the master.
 func (c *Core) offered(m *message.Offers) {
 	if c.full() {
@@ -20,7 +27,8 @@ func (c *Core) offered(m *message.Offers) {
 		return
 	}
 	for i := range m.Offers {
-		c.offers[m.Offers[i].ID] = m.Offers[i].SlaveID
+		o := &m.Offers[i]
+		c.offers[o.ID] = openOffer{o.SlaveID, o.Demand, slices.Clone(o.Units)}
 	}
 	c.push(delivery{message: m})
 }
@@ -53,9 +61,12 @@ func (c *Core) accept(m *message.Accept) {
 	slave, reason, text := c.checkOffers(m.Offers)
 	var valid []offer.OfferID
 	for _, id := range m.Offers {
-		if _, ok := c.offers[id]; ok {
+		if o, ok := c.offers[id]; ok {
 			delete(c.offers, id)
 			valid = append(valid, id)
+			if reason == offer.ReasonNone && len(m.Operations) > 0 {
+				c.consume(o)
+			}
 		}
 	}
 	if reason != offer.ReasonNone {
@@ -83,7 +94,8 @@ func (c *Core) checkOffers(ids []offer.OfferID) (slave offer.SlaveID, reason off
 		return "", offer.ReasonInvalidOffers, "no offer is named"
 	}
 	for i, id := range ids {
-		s, ok := c.offers[id]
+		o, ok := c.offers[id]
+		s := o.slave
 		switch {
 		case !ok:
 			return "", offer.ReasonInvalidOffers, "offer " + string(id) + " is not valid any more"

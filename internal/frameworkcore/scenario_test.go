@@ -134,6 +134,8 @@ func say(m message.Message) string {
 		return fmt.Sprintf("subscribe %q nonce=%x suppressed=%v", m.Framework.ID, m.Nonce[0], m.Suppressed)
 	case *message.CommitStore, *message.ReadStore, *message.StoreAnswer:
 		return sayStore(m)
+	case *message.Demands, *message.DemandStatuses:
+		return sayDemands(m)
 	case *message.Subscribed:
 		return "subscribed " + string(m.ID)
 	case *message.Accept:
@@ -259,7 +261,7 @@ func (w *world) run(d *datadriven.TestData) string {
 	w.t.Helper()
 	w.out.Reset()
 	a := args{d}
-	if !w.runSession(d.Cmd, a) && !w.runMaster(d.Cmd, a) && !w.runCall(d.Cmd, a) && !w.runStore(d.Cmd, a) {
+	if !w.runSession(d.Cmd, a) && !w.runMaster(d.Cmd, a) && !w.runCall(d.Cmd, a) && !w.runStore(d.Cmd, a) && !w.runDemand(d.Cmd, a) {
 		d.Fatalf(w.t.(*testing.T), "unknown command %q", d.Cmd)
 	}
 	if w.out.Len() == 0 {
@@ -288,7 +290,7 @@ func (w *world) runSession(cmd string, a args) bool {
 	case "up":
 		w.conn++
 		w.step(Connected{Conn: w.conn})
-		w.master(&message.Subscribed{ID: "f-1", Heartbeat: 15 * time.Second})
+		w.master(&message.Subscribed{ID: "f-1", Heartbeat: 15 * time.Second, Demands: a.has("demands")})
 		w.out.Reset()
 	case "handler":
 		w.handler = strings.TrimPrefix(a.pos(0), "willing")
@@ -316,7 +318,7 @@ func (w *world) runMaster(cmd string, a args) bool {
 		w.reign = uint64(a.num("n", 1))
 		w.cluster = offer.ClusterID(a.str("cluster", string(w.cluster)))
 	case "subscribed":
-		w.master(&message.Subscribed{ID: offer.FrameworkID(a.pos(0)), Heartbeat: 15 * time.Second})
+		w.master(&message.Subscribed{ID: offer.FrameworkID(a.pos(0)), Heartbeat: 15 * time.Second, Demands: a.has("demands")})
 	case "offers":
 		m := &message.Offers{}
 		for _, s := range strings.Split(a.pos(0), "+") {

@@ -101,6 +101,8 @@ func (c *Core) fromMaster(ev FromMaster) {
 		c.offered(m)
 	case *message.Rescind:
 		c.rescinded(m)
+	case *message.DemandStatuses:
+		c.demandsExplained(m)
 	case *message.Update:
 		c.updated(m)
 	case *message.OperationUpdate:
@@ -145,6 +147,8 @@ func (c *Core) welcome(cluster offer.ClusterID, m *message.Subscribed) {
 	c.rescindAll()
 	c.push(delivery{message: m})
 	c.payOwed()
+	c.demands.supported = m.Demands
+	c.resendDemands()
 	c.killAgain()
 	calls := c.calls
 	c.calls = nil
