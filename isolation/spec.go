@@ -173,6 +173,9 @@ type Mount struct {
 	Secret []byte
 	// ReadOnly keeps the container from writing to it.
 	ReadOnly bool
+	// Persistent marks Source as a persistent volume, a directory that the slave made as root. A
+	// container with a user namespace is given it, because it could not change its owner or mode.
+	Persistent bool `json:",omitempty"`
 }
 
 // Seccomp is the default filter of system calls, which answers what no ordinary program needs with "operation not permitted".

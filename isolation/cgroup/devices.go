@@ -1,11 +1,14 @@
 package cgroup
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/meros-project/meros/isolation"
 )
 
 // defaultDevices are those that a program may expect anywhere and can harm nobody with: null, zero, full, random, urandom, tty, ptmx
@@ -17,19 +20,45 @@ func (i *Isolator) allowedDevices() []string {
 	return append(defaultDevices[:len(defaultDevices):len(defaultDevices)], i.cfg.Devices...)
 }
 
-// setDevices lets a container open the devices that are allowed and no others.
-func (i *Isolator) setDevices(g group) error {
+// plannedDevices returns the devices of a plan as rules of version 1.
+func plannedDevices(plan *isolation.Plan) (rules []string, err error) {
+	if plan == nil {
+		return nil, nil
+	}
+	for _, d := range plan.Devices {
+		kind := 'c'
+		if d.Block {
+			kind = 'b'
+		}
+		rule := fmt.Sprintf("%c %d:%d %s", kind, d.Major, d.Minor, cmp.Or(d.Access, "rw"))
+		if _, ok := parsePermit(rule); !ok {
+			return nil, fmt.Errorf("device %s is %q (allowed: a major below 4096, a minor below 1048576 and letters of rwm)", d.Path, rule)
+		}
+		rules = append(rules, rule)
+	}
+	return rules, nil
+}
+
+// setDevices lets a container open the devices that all may, those in own, and no others.
+func (i *Isolator) setDevices(g group, own ...string) error {
+	allowed := append(i.allowedDevices(), own...)
 	dir, h := g.dir(devices)
 	switch {
 	case h == nil, h.version == 2 && i.filter == nil:
 		return nil // as Lacks tells
+	case h.version == 2 && len(own) > 0:
+		filter, err := i.kernel.filter(permits(allowed))
+		if err != nil {
+			return fmt.Errorf("device filter: %w", err)
+		}
+		return filter(dir)
 	case h.version == 2:
 		return i.filter(dir)
 	}
 	if err := i.kernel.write(filepath.Join(dir, "devices.deny"), "a"); err != nil {
 		return err
 	}
-	if err := writeAll(i.kernel, filepath.Join(dir, "devices.allow"), i.allowedDevices()...); err != nil {
+	if err := writeAll(i.kernel, filepath.Join(dir, "devices.allow"), allowed...); err != nil {
 		return fmt.Errorf("device %w", err)
 	}
 	return nil

@@ -94,7 +94,7 @@ func TestALineThatIsNoDeviceIsRefused(t *testing.T) {
 
 // withoutDevices is an isolator on a machine whose version 1 does not have the controller for devices.
 func withoutDevices(t *testing.T, change ...func(*Config)) *Isolator {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	mounts := only(t, func(m mount) bool { return !slices.Contains(m.options, devices) })
 	i := real(t, append(change, func(c *Config) { c.Mounts = mounts })...)
 	if i.with(devices) == nil {

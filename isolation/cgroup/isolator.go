@@ -205,13 +205,17 @@ func (g group) dir(controller string) (string, *hierarchy) {
 
 // Prepare makes the container's cgroups and sets its limits.
 func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
+	own, err := plannedDevices(plan)
+	if err != nil {
+		return err
+	}
 	g := i.enter(spec)
-	err := i.make(g)
+	err = i.make(g)
 	if err == nil {
 		err = i.set(g, i.limitsIn(g, spec.Resources, spec.Limits), false)
 	}
 	if err == nil {
-		err = i.setDevices(g)
+		err = i.setDevices(g, own...)
 	}
 	if err == nil {
 		i.invite(g, plan)

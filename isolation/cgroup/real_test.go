@@ -70,7 +70,7 @@ var roots atomic.Int32
 
 // real returns an isolator on the machine's cgroups, in a Root of its own.
 func real(t *testing.T, change ...func(*Config)) *Isolator {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	cfg := Config{Slave: "s", Root: fmt.Sprint(testRoot, "-", roots.Add(1))}
 	for _, f := range change {
 		f(&cfg)
@@ -205,7 +205,7 @@ func (i *Isolator) keepsSoftLimits(t *testing.T) bool {
 }
 
 func TestTheIsolatorKeepsTheContract(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	isolationtest.TestIsolator(t, func(t *testing.T) isolation.Isolator { return real(t) }, func(t *testing.T) int {
 		cmd := exec.Command("sleep", "1000")
 		require.NoError(t, cmd.Start())
@@ -499,7 +499,7 @@ func only(t *testing.T, keep func(m mount) bool) string {
 const deafTree = `trap '' TERM HUP INT; (setsid sh -c 'sleep 1000; sleep 1000' &); sleep 1000; sleep 1000`
 
 func TestVersion2KillsAtAWord(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	mounts := only(t, func(m mount) bool {
 		return m.kind == "cgroup2" || slices.Contains(m.options, memory) || slices.Contains(m.options, pids)
 	})
@@ -522,7 +522,7 @@ func TestVersion2KillsAtAWord(t *testing.T) {
 }
 
 func TestAForkBombIsKilledWhereNothingCanBeFrozen(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	mounts := only(t, func(m mount) bool { return slices.Contains(m.options, memory) || slices.Contains(m.options, pids) })
 	i := real(t, func(c *Config) { c.Mounts, c.Processes = mounts, 60 })
 	if dir, _ := i.group("c").dir(pids); dir == "" {

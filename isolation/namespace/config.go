@@ -21,7 +21,24 @@ type Config struct {
 	Executors string
 	// ShmBytes bounds the files in a container's /dev/shm, which count as its memory too. Defaults to 64 MiB.
 	ShmBytes int64
+	// NoUserNamespaces runs an image's user with its own ID on the host and without capabilities,
+	// as on a host that has no user namespaces. Defaults to false.
+	NoUserNamespaces bool
+	// IDBase is the start of the 1,048,576 host user and group IDs that stand for those in user
+	// namespaces. No user or group of the host may have one of them. Files in volumes keep these
+	// IDs, so do not change it later. Defaults to DefaultIDBase.
+	IDBase int
 }
+
+// DefaultIDBase is the default of Config.IDBase. It lies above the default ranges of useradd's
+// subordinate IDs, systemd's containers and SSSD, and below 2^31.
+const DefaultIDBase = 0x7f000000
+
+// idCount is how many IDs a user namespace has.
+const idCount = 1 << 20
+
+// The bounds of Config.IDBase.
+const minIDBase, maxIDBase = 1 << 16, 1<<31 - idCount
 
 // Validate reports the first field that cannot be used.
 func (c Config) Validate() error {
@@ -37,6 +54,9 @@ func (c Config) Validate() error {
 	}
 	if c.ShmBytes < 0 {
 		return fmt.Errorf("namespace: config: ShmBytes is %d (allowed: zero or more)", c.ShmBytes)
+	}
+	if c.IDBase != 0 && (c.IDBase < minIDBase || c.IDBase > maxIDBase) {
+		return fmt.Errorf("namespace: config: IDBase is %d (allowed: %d to %d)", c.IDBase, minIDBase, maxIDBase)
 	}
 	return nil
 }

@@ -38,9 +38,10 @@ func inThread(f func()) {
 	runtime.UnlockOSThread()
 }
 
-// probe does once what needs a kernel that has it: Linux 5.14 does.
+// probe tries each kind of call that a container's mounts need. Linux 5.14 has them all.
 func probe() error {
-	if err := unix.Unshare(unix.CLONE_FS | unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS | unix.CLONE_NEWNET); err != nil {
+	if err := unix.Unshare(unix.CLONE_FS | unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS | unix.CLONE_NEWNET |
+		unix.CLONE_NEWCGROUP); err != nil {
 		return fmt.Errorf("new namespaces: %w", err)
 	}
 	if err := unix.Mount("", "/", "", unix.MS_SLAVE|unix.MS_REC, ""); err != nil {
@@ -66,6 +67,11 @@ func probe() error {
 		}
 		_ = unix.Close(fd)
 	}
+	file, err := newFile(nil, 0, 0, 0o400)
+	if err != nil {
+		return fmt.Errorf("mount a file in memory: %w", err)
+	}
+	_ = unix.Close(file)
 	made, err := newMount("tmpfs", unix.MOUNT_ATTR_NOSUID, option{"mode", "0755"})
 	if err != nil {
 		return fmt.Errorf("tmpfs: %w", err)

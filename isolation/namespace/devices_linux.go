@@ -37,7 +37,9 @@ func (r *room) devices() error {
 }
 
 func (r *room) makeDevices() error {
-	dev, err := newMount("tmpfs", unix.MOUNT_ATTR_NOSUID|unix.MOUNT_ATTR_NOEXEC, option{"mode", "0755"}, option{"size", "64k"})
+	root := r.containerRoot()
+	dev, err := newMount("tmpfs", unix.MOUNT_ATTR_NOSUID|unix.MOUNT_ATTR_NOEXEC, option{"mode", "0755"}, option{"size", "64k"},
+		option{"uid", strconv.Itoa(root.uid)}, option{"gid", strconv.Itoa(root.gid)})
 	if err != nil {
 		return err
 	}
@@ -67,6 +69,34 @@ func (r *room) makeDevices() error {
 	if err := r.put(second, "/dev", true); err != nil {
 		return err
 	}
+	ttyGroup := 5
+	if r.plan.ContainerUser != nil {
+		ttyGroup, _ = r.plan.IDMap.HostGID(ttyGroup)
+	}
 	return r.putNew("devpts", "/dev/pts", unix.MOUNT_ATTR_NOSUID|unix.MOUNT_ATTR_NOEXEC, option{"newinstance", ""}, option{"ptmxmode", "0666"},
-		option{"mode", "0620"}, option{"gid", "5"})
+		option{"mode", "0620"}, option{"gid", strconv.Itoa(ttyGroup)})
+}
+
+// plannedDevices creates the nodes of Plan.Devices. Each is a mount of its own, because the file
+// system around it may forbid devices or be the host's.
+func (r *room) plannedDevices() error {
+	for _, d := range r.plan.Devices {
+		kind := uint32(unix.S_IFCHR)
+		if d.Block {
+			kind = unix.S_IFBLK
+		}
+		node, err := newNode(unix.MOUNT_ATTR_NOSUID|unix.MOUNT_ATTR_NOEXEC, func(dir int, name string) error {
+			if err := unix.Mknodat(dir, name, kind, int(unix.Mkdev(d.Major, d.Minor))); err != nil {
+				return err
+			}
+			return unix.Fchmodat(dir, name, 0o666, 0)
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", d.Path, err)
+		}
+		if err := r.put(node, d.Path, false); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -18,11 +18,14 @@ type Isolator struct {
 	cfg Config
 	// temporary are the folders that a container without an image has for itself, and executors' those of an executor's.
 	temporary, executors []string
+	// noUserNamespace is why the host has no user namespaces, or nil.
+	noUserNamespace error
 }
 
 var (
 	_ isolation.Isolator = (*Isolator)(nil)
 	_ isolation.Enforcer = (*Isolator)(nil)
+	_ isolation.Lacker   = (*Isolator)(nil)
 )
 
 // New returns a namespace isolator. The error says in a line what is wrong with the configuration, or why there is none on this machine.
@@ -36,7 +39,13 @@ func New(cfg Config) (*Isolator, error) {
 	if cfg.ShmBytes == 0 {
 		cfg.ShmBytes = 64 << 20
 	}
+	cfg.IDBase = cmp.Or(cfg.IDBase, DefaultIDBase)
 	i := &Isolator{cfg: cfg}
+	if !cfg.NoUserNamespaces {
+		if i.noUserNamespace = checkIDsFree("/etc", cfg.IDBase); i.noUserNamespace == nil {
+			i.noUserNamespace = probeUserNamespace(cfg.IDBase)
+		}
+	}
 	for _, folder := range temporaryFolders {
 		if st, err := os.Lstat(folder); err != nil || !st.IsDir() || cfg.SharedTmp || within(folder, cfg.Sandboxes) {
 			continue
@@ -75,6 +84,10 @@ func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 	if spec.Image != nil {
 		sandbox = isolation.SandboxPath
 		move(plan, spec.Sandbox)
+		plan.IDMap = i.idMap(plan)
+		for n, m := range plan.Mounts {
+			plan.Mounts[n].Persistent = m.Persistent || i.cfg.Volumes != "" && below(i.cfg.Volumes, m.Source)
+		}
 	} else {
 		if i.cfg.Sandboxes != "" && below(i.cfg.Sandboxes, spec.Sandbox) {
 			plan.Namespaces.Among = i.cfg.Sandboxes

@@ -3,6 +3,7 @@ package namespace
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"strings"
 
@@ -35,7 +36,8 @@ func newMount(kind string, attributes int, options ...option) (int, error) {
 	return unix.Fsmount(fs, unix.FSMOUNT_CLOEXEC, attributes)
 }
 
-// clone is a second mount of what is open at fd, with all that is mounted below it if so asked, mounted nowhere yet.
+// clone returns a detached bind mount of fd, with the mounts below it if recursive. Before Linux
+// 6.15, fd itself must not be on a detached mount.
 func clone(fd int, recursive bool) (int, error) {
 	flags := uint(unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC | unix.AT_EMPTY_PATH)
 	if recursive {
@@ -106,33 +108,91 @@ func explain(err error) error {
 	return err
 }
 
-// ensure opens what is at path in the view, made as a folder or an empty file where it is missing, with the folders above. A folder that it
-// makes is given to owner; zero is root.
-func (v view) ensure(name string, folder bool, owner int) (int, error) {
+// An owner is the user and group, in the host's IDs, that get a new file. The zero value is root.
+type owner struct{ uid, gid int }
+
+// ensure opens a path in the view. If it is missing, ensure creates it for the given owner, as a
+// directory or an empty file, along with its parents. For a dangling symbolic link it creates the
+// target, if the view follows links at all.
+func (v view) ensure(name string, folder bool, to owner) (int, error) {
 	fd, err := v.open(name)
 	if err == nil || !errors.Is(err, unix.ENOENT) || !v.makes {
 		return fd, err
 	}
-	name = strings.Trim(name, "/")
-	above, err := v.ensure(path.Dir("/"+name), true, owner)
+	// The path is not cleaned: only the kernel knows where ".." leads after a link.
+	dir, base := path.Split(strings.Trim(name, "/"))
+	if base == "" {
+		return -1, err
+	}
+	above, err := v.ensure(dir, true, to)
 	if err != nil {
 		return -1, err
 	}
 	defer unix.Close(above)
-	base := path.Base(name)
+	if fd, err := v.open(name); !errors.Is(err, unix.ENOENT) { // the new parents may close a loop
+		return fd, err
+	}
+	buf := make([]byte, unix.PathMax)
+	if n, err := unix.Readlinkat(above, base, buf); err == nil && v.resolve == asRoot {
+		target := string(buf[:n])
+		if !path.IsAbs(target) {
+			target = dir + target
+		}
+		return v.ensure(target, folder, to)
+	}
 	if folder {
-		if err = unix.Mkdirat(above, base, 0o755); err == nil && owner != 0 {
-			err = unix.Fchownat(above, base, owner, -1, unix.AT_SYMLINK_NOFOLLOW)
-		}
+		err = unix.Mkdirat(above, base, 0o755)
 	} else {
-		var file int
-		file, err = unix.Openat(above, base, unix.O_CREAT|unix.O_EXCL|unix.O_NOFOLLOW|unix.O_WRONLY|unix.O_CLOEXEC, 0o644)
-		if err == nil {
-			_ = unix.Close(file)
-		}
+		err = unix.Mknodat(above, base, unix.S_IFREG|0o644, 0)
+	}
+	if err == nil && to != (owner{}) {
+		err = unix.Fchownat(above, base, to.uid, to.gid, unix.AT_SYMLINK_NOFOLLOW)
 	}
 	if err != nil && !errors.Is(err, unix.EEXIST) {
 		return -1, err
 	}
 	return v.open(name)
+}
+
+// scratchMountPoint is where a tmpfs is attached for a moment. It exists on every host.
+const scratchMountPoint = "/proc"
+
+// newNode returns a detached mount of a single file on a new tmpfs. create makes that file in dir.
+// The caller must have a mount namespace of its own that does not propagate to the host.
+func newNode(attributes int, create func(dir int, name string) error) (int, error) {
+	memory, err := newMount("tmpfs", attributes, option{"mode", "0700"}, option{"noswap", ""})
+	if err != nil { // before Linux 6.4
+		memory, err = newMount("tmpfs", attributes, option{"mode", "0700"})
+	}
+	if err != nil {
+		return -1, err
+	}
+	defer unix.Close(memory)
+	const name = "file"
+	if err := create(memory, name); err != nil {
+		return -1, err
+	}
+	// Before Linux 6.15 only an attached mount can be cloned.
+	if err := unix.MoveMount(memory, "", unix.AT_FDCWD, scratchMountPoint, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
+		return -1, fmt.Errorf("attach a tmpfs: %w", err)
+	}
+	tree, err := unix.OpenTree(memory, name, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	if stuck := unix.Unmount(scratchMountPoint, unix.MNT_DETACH); stuck != nil && err == nil {
+		_ = unix.Close(tree)
+		return -1, fmt.Errorf("detach a tmpfs: %w", stuck)
+	}
+	return tree, err
+}
+
+// newFile returns a detached mount of a file in memory.
+func newFile(content []byte, uid, gid int, mode uint32) (int, error) {
+	return newNode(harmless, func(dir int, name string) error {
+		fd, err := unix.Openat(dir, name, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY|unix.O_CLOEXEC, 0o400)
+		if err != nil {
+			return err
+		}
+		f := os.NewFile(uintptr(fd), "file in memory")
+		_, err = f.Write(content)
+		return errors.Join(err, f.Chown(uid, gid), unix.Fchmod(fd, mode), f.Close())
+	})
 }

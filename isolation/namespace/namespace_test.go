@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
@@ -22,7 +23,7 @@ func isolator(t *testing.T, cfg Config) *Isolator {
 }
 
 func TestTheNamespaceIsolatorKeepsTheContract(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	isolationtest.TestIsolator(t, func(t *testing.T) isolation.Isolator { return isolator(t, Config{}) }, func(t *testing.T) int {
 		cmd := exec.Command("sleep", "1000")
 		require.NoError(t, cmd.Start())
@@ -57,7 +58,7 @@ func TestWhatIsMissingIsSaidInALine(t *testing.T) {
 }
 
 func TestAPlanSaysWhatAContainerSees(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "shown"), 0o755))
 	spec := isolationtest.Spec(t, "c", "true")
@@ -79,7 +80,7 @@ func TestAPlanSaysWhatAContainerSees(t *testing.T) {
 
 // What an image looks for at a path of its own may lie in a persistent volume, whose path is in the sandbox.
 func TestAPathOfTheSandboxMayLieInAnotherVolume(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	shown := t.TempDir()
 	spec := isolationtest.Spec(t, "c", "true")
 	spec.Volumes = []offer.Volume{{ContainerPath: "/var/lib/db", SandboxPath: "data"}, {ContainerPath: "/var/lib/log", SandboxPath: "data/log", ReadOnly: true},
@@ -98,7 +99,7 @@ func TestAPathOfTheSandboxMayLieInAnotherVolume(t *testing.T) {
 }
 
 func TestPathsOfTheMachineThatTasksMayNotSeeAreRefused(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "shown"), 0o755))
 	require.NoError(t, os.Symlink("/etc", filepath.Join(dir, "shown", "out")))
@@ -126,7 +127,7 @@ func TestPathsOfTheMachineThatTasksMayNotSeeAreRefused(t *testing.T) {
 }
 
 func TestVolumesDoNotCoverPersistentOnes(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	spec := isolationtest.Spec(t, "c", "true")
 	spec.Volumes = []offer.Volume{{ContainerPath: filepath.Join(spec.Sandbox, "data"), SandboxPath: "x"}}
 	plan := &isolation.Plan{Mounts: []isolation.Mount{{Field: `resources: volume "v"`, Target: "data/here"}}}

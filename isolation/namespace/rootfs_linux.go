@@ -53,7 +53,7 @@ func Furnish(p *isolation.Plan, processes int) error {
 	for _, step := range []struct {
 		name string
 		do   func() error
-	}{{"/dev", r.devices}, {"/sys", r.system}, {"/proc", r.processes}, {"masked paths", r.mask}, {"host name", r.name}, {"/etc", r.settings}} {
+	}{{"/dev", r.devices}, {"devices", r.plannedDevices}, {"/sys", r.system}, {"/proc", r.processes}, {"masked paths", r.mask}, {"host name", r.name}, {"/etc", r.settings}} {
 		if err := step.do(); err != nil {
 			return fmt.Errorf("%s: %w", step.name, err)
 		}
@@ -143,7 +143,7 @@ func (r *room) put(mount int, at string, folder bool) error {
 	if isPart(at) {
 		where = r.parts()
 	}
-	fd, err := where.ensure(at, folder, 0)
+	fd, err := where.ensure(at, folder, r.containerRoot())
 	if err != nil {
 		return fmt.Errorf("%s: %w", at, err)
 	}
@@ -191,7 +191,7 @@ func (r *room) processes() error {
 // system is what the container sees of the machine's parts: all of it, read-only; with a network of its own, those of that network.
 func (r *room) system() error {
 	if r.plan.Namespaces.Network {
-		return r.putNew("sysfs", "/sys", harmless|unix.MOUNT_ATTR_RDONLY)
+		return r.ownSysfs()
 	}
 	fd, err := unix.Open("/sys", unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -215,7 +215,6 @@ func (r *room) system() error {
 // mask hides what a container is not to see, and makes read-only what it is not to change. What is missing is passed over.
 func (r *room) mask() error {
 	paths := r.parts()
-	nothing := -1
 	for _, name := range r.plan.Namespaces.Masked {
 		fd, err := paths.open(name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -233,13 +232,7 @@ func (r *room) mask() error {
 		if !folder {
 			cover, err = unix.OpenTree(unix.AT_FDCWD, "/dev/null", unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
 		} else {
-			if nothing < 0 {
-				if nothing, err = newMount("tmpfs", harmless|unix.MOUNT_ATTR_RDONLY, option{"size", "4k"}, option{"mode", "0555"}); err != nil {
-					return err
-				}
-				r.keep(nothing)
-			}
-			cover, err = clone(nothing, false)
+			cover, err = newMount("tmpfs", harmless|unix.MOUNT_ATTR_RDONLY, option{"size", "4k"}, option{"mode", "0555"})
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -334,7 +327,8 @@ func (r *room) sayName(name string) error {
 		return err
 	}
 	for at, content := range map[string][]byte{"/etc/hostname": []byte(name + "\n"), "/etc/hosts": hosts} {
-		tree, err := newFile(content, 0, 0, 0o444)
+		root := r.containerRoot()
+		tree, err := newFile(content, root.uid, root.gid, 0o444)
 		if err != nil {
 			return err
 		}
@@ -380,7 +374,7 @@ func (r *room) sandbox() (view, error) {
 
 // exists reports whether the source of a mount is there, or what is wrong with its path.
 func exists(m isolation.Mount) error {
-	fd, err := openSource(m, 0)
+	fd, err := openSource(m, owner{})
 	if err == nil {
 		_ = unix.Close(fd)
 	}
@@ -388,7 +382,7 @@ func exists(m isolation.Mount) error {
 }
 
 // openSource opens what a mount shows.
-func openSource(m isolation.Mount, owner int) (int, error) {
+func openSource(m isolation.Mount, to owner) (int, error) {
 	if m.Within == "" {
 		return unix.Open(m.Source, unix.O_PATH|unix.O_CLOEXEC, 0)
 	}
@@ -405,7 +399,7 @@ func openSource(m isolation.Mount, owner int) (int, error) {
 	if m.Make { // in a sandbox, where others than the slave's owner make links
 		v.resolve = noLinks
 	}
-	return v.ensure(rest, true, owner)
+	return v.ensure(rest, true, to)
 }
 
 // sources opens what the volumes show, while the machine's root is still the root.
@@ -417,7 +411,10 @@ func (r *room) sources() ([]int, error) {
 			tree, err = r.secret(m.Secret)
 		} else {
 			var fd int
-			if fd, err = openSource(m, r.owner()); err == nil {
+			if err = r.giveVolume(m); err == nil {
+				fd, err = openSource(m, r.owner())
+			}
+			if err == nil {
 				tree, err = clone(r.keep(fd), true)
 			}
 		}
@@ -436,13 +433,6 @@ func (r *room) sources() ([]int, error) {
 	return all, nil
 }
 
-func (r *room) owner() int {
-	if u := r.plan.User; u != nil {
-		return u.UID
-	}
-	return 0
-}
-
 // secret makes a file that only the task's user can read.
 func (r *room) secret(content []byte) (int, error) {
 	uid, gid := 0, 0
@@ -452,41 +442,13 @@ func (r *room) secret(content []byte) (int, error) {
 	return newFile(content, uid, gid, 0o400)
 }
 
-// newFile makes a file in memory, and a mount of it alone that is mounted nowhere yet.
-func newFile(content []byte, uid, gid int, mode uint32) (int, error) {
-	memory, err := newMount("tmpfs", harmless, option{"mode", "0700"}, option{"noswap", ""})
-	if err != nil { // before Linux 6.4
-		memory, err = newMount("tmpfs", harmless, option{"mode", "0700"})
-	}
-	if err != nil {
-		return -1, err
-	}
-	defer unix.Close(memory)
-	const name = "file"
-	fd, err := unix.Openat(memory, name, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY|unix.O_CLOEXEC, 0o400)
-	if err != nil {
-		return -1, err
-	}
-	defer unix.Close(fd)
-	if n, err := unix.Write(fd, content); err != nil || n != len(content) {
-		return -1, fmt.Errorf("write %d bytes: %d, %w", len(content), n, err)
-	}
-	if err := unix.Fchown(fd, uid, gid); err != nil {
-		return -1, err
-	}
-	if err := unix.Fchmod(fd, mode); err != nil {
-		return -1, err
-	}
-	return unix.OpenTree(memory, name, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
-}
-
 // mount shows the container one of its volumes.
 func (r *room) mount(m *isolation.Mount, source int, sandbox view) error {
 	folder, err := isFolder(source)
 	if err != nil {
 		return err
 	}
-	where, owner := r.root, 0
+	where, owner := r.root, r.containerRoot()
 	if !filepath.IsAbs(m.Target) {
 		where, owner = sandbox, r.owner()
 	} else if r.plan.Rootfs == "" {

@@ -14,3 +14,5 @@ var errLinux = errors.New("namespace: needs Linux")
 func Detect() error { return errLinux }
 
 func exists(isolation.Mount) error { return errLinux }
+
+func probeUserNamespace(int) error { return errLinux }

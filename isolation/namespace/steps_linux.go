@@ -29,7 +29,8 @@ const harmlessFlags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
 // namespaces, can go through by itself. ok is false for any other, and on a machine that is not like most.
 func Steps(p *isolation.Plan) (steps []Step, ok bool) {
 	n := p.Namespaces
-	if n == nil || n.Network || n.Hostname != "" || p.Rootfs != "" || len(p.Mounts) > 0 || !isMountAt("/sys") || !isMountAt("/proc") {
+	if n == nil || n.Network || n.Hostname != "" || p.Rootfs != "" || len(p.Mounts) > 0 || len(p.Devices) > 0 || p.ContainerUser != nil ||
+		!isMountAt("/sys") || !isMountAt("/proc") {
 		return nil, false
 	}
 	steps = append(steps, Step{What: "mounts", Target: "/", Flags: unix.MS_SLAVE | unix.MS_REC})

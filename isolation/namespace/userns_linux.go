@@ -37,6 +37,19 @@ func NewUserNamespace(m isolation.IDMap) (*os.File, error) {
 	return os.Open(proc + "/ns/user")
 }
 
+// probeUserNamespace reports why the host cannot give containers a user namespace.
+func probeUserNamespace(base int) error {
+	const nobody = 65534
+	ns, err := NewUserNamespace(isolation.IDMap{RootUID: nobody, RootGID: nobody, Base: base, Size: idCount})
+	if errors.Is(err, unix.ENOSPC) {
+		return errors.New("the sysctl user.max_user_namespaces allows no more")
+	}
+	if err != nil {
+		return err
+	}
+	return ns.Close()
+}
+
 // forkIntoUserNamespace starts a child in a new user namespace that exits at once. The child
 // sends no SIGCHLD, so no other wait in this process reaps it.
 func forkIntoUserNamespace() (int, error) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/process"
@@ -191,7 +192,7 @@ func TestProcessesOfOthersAndOtherNetworksAreNotTheContainers(t *testing.T) {
 	i.lookAt("quiet")
 	require.Nil(t, i.found("quiet"))
 
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	pid, _, _ := listening(t, "listen", "tcp4", "0.0.0.0:0", func(cmd *exec.Cmd) {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 	})

@@ -6,6 +6,12 @@ import (
 	"github.com/moby/sys/capability"
 )
 
+// ContainerCapabilities returns the capabilities that root has in a container's user namespace.
+// They act on the container's own users and files only.
+func ContainerCapabilities() []string {
+	return []string{"chown", "dac_override", "fowner", "fsetid", "kill", "net_bind_service", "setfcap", "setgid", "setpcap", "setuid", "sys_chroot"}
+}
+
 // capabilityName is how a Plan names a capability: "net_raw" for "CAP_NET_RAW".
 func capabilityName(name string) string { return strings.TrimPrefix(strings.ToLower(name), "cap_") }
 

@@ -34,6 +34,17 @@ func KillTree(root, session int) int {
 	return killAll(all)
 }
 
+// SignalTree sends a signal once to each process that KillTree would kill, and returns how many
+// there were. Signal 0 only counts them.
+func SignalTree(root, session int, sig syscall.Signal) int {
+	t := snapshot()
+	all := map[ID]bool{}
+	for _, id := range append(t.descendants(root), t.session(session)...) {
+		all[id] = true
+	}
+	return signalAll(all, sig)
+}
+
 // KillMarked kills everything that has the environment entry mark ("NAME=value"), with all that descends from it: what is left of a
 // container whose supervisor has died, wherever it has moved. It returns how many processes it signalled.
 func KillMarked(mark string) int {
@@ -91,10 +102,12 @@ func stopAll(find func(table) []ID) map[ID]bool {
 	return all
 }
 
-func killAll(all map[ID]bool) int {
+func killAll(all map[ID]bool) int { return signalAll(all, syscall.SIGKILL) }
+
+func signalAll(all map[ID]bool, sig syscall.Signal) int {
 	n := 0
 	for id := range all {
-		if id.Signal(syscall.SIGKILL) == nil {
+		if id.Signal(sig) == nil {
 			n++
 		}
 	}

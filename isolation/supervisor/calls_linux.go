@@ -49,6 +49,9 @@ type roll struct {
 	argv   []string
 	looked bool // the program is looked for in PATH
 
+	users      uintptr // the process's descriptor of the container's user namespace; zero for none
+	stopSignal uintptr // what the task gets for SIGTERM
+
 	// What the process reads from and writes to.
 	failure   [9]byte
 	status    [2]byte
@@ -70,7 +73,7 @@ type cloneInto [11]uint64
 const cloneSignal, cloneCgroup = 4, 10
 
 func newRoll(plan *isolation.Plan) *roll {
-	r := &roll{plan: plan, starting: [1]byte{aboutToStart[0]}, startedOf: [1]byte{isStarted[0]}, self: [1]byte{'0'}}
+	r := &roll{plan: plan, stopSignal: uintptr(stopSignal(plan)), starting: [1]byte{aboutToStart[0]}, startedOf: [1]byte{isStarted[0]}, self: [1]byte{'0'}}
 	for i := range r.allMask.Val {
 		r.allMask.Val[i] = ^r.noMask.Val[i]
 	}
@@ -320,6 +323,9 @@ func forkAndCall(number uintptr, clone [2]uintptr, r *roll) (pid uintptr, errno 
 // stay is what is left for a process that has begotten the task: all signals are blocked, and taken one at a time. It reaps what has ended, passes
 // on what is for the task's process group, and ends when the task has. As in forkAndCall, there is nothing here but system calls.
 //
+// After SIGTERM it stays until its last child has ended, so that a program behind a shell gets its
+// kill grace. It follows the same rules as supervisorState.inGrace.
+//
 //go:nosplit
 //go:norace
 //go:nocheckptr
@@ -328,6 +334,7 @@ func stay(task uintptr, r *roll) {
 		c := &r.after[i]
 		syscall.RawSyscall6(c.number, c.args[0], c.args[1], c.args[2], c.args[3], c.args[4], c.args[5])
 	}
+	var stopping, taskEnded, restSignalled bool
 	for {
 		sig, _, e := syscall.RawSyscall6(unix.SYS_RT_SIGTIMEDWAIT, uintptr(unsafe.Pointer(&r.allMask)), 0, 0, signalSet, 0, 0)
 		if e != 0 {
@@ -337,18 +344,30 @@ func stay(task uintptr, r *roll) {
 			break
 		}
 		switch syscall.Signal(sig) {
-		case syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2:
+		case syscall.SIGTERM:
+			stopping = true
+			syscall.RawSyscall6(unix.SYS_KILL, -task, r.stopSignal, 0, 0, 0, 0)
+		case syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2:
 			syscall.RawSyscall6(unix.SYS_KILL, -task, sig, 0, 0, 0, 0)
 		case syscall.SIGCHLD:
 			for {
 				pid, _, e := syscall.RawSyscall6(unix.SYS_WAIT4, ^uintptr(0), uintptr(unsafe.Pointer(&r.waited)), unix.WNOHANG, 0, 0, 0)
+				if taskEnded && (!stopping || e == syscall.ECHILD) {
+					syscall.RawSyscall6(unix.SYS_EXIT_GROUP, 0, 0, 0, 0, 0, 0)
+				}
 				if e != 0 || pid == 0 {
 					break
 				}
-				if pid == task {
+				if pid == task && !taskEnded {
+					taskEnded = true
 					r.status[0], r.status[1] = byte(r.waited), byte(r.waited>>8)
 					syscall.RawSyscall6(unix.SYS_WRITE, forkReport, uintptr(unsafe.Pointer(&r.status)), unsafe.Sizeof(r.status), 0, 0, 0)
-					syscall.RawSyscall6(unix.SYS_EXIT_GROUP, 0, 0, 0, 0, 0, 0)
+				}
+			}
+			if taskEnded && !restSignalled {
+				if _, _, e := syscall.RawSyscall6(unix.SYS_KILL, -task, 0, 0, 0, 0, 0); e == syscall.ESRCH {
+					restSignalled = true
+					syscall.RawSyscall6(unix.SYS_KILL, ^uintptr(0), r.stopSignal, 0, 0, 0, 0) // all in the namespace
 				}
 			}
 		}

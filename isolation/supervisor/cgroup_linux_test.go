@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/process"
 )
@@ -23,7 +23,7 @@ func (handsOff) Attach(context.Context, string, int) error { return nil }
 
 // The first process of a container is in all of its cgroups before it runs the task, though nobody moves it there, and so is what it begets.
 func TestAFirstProcessJoinsItsCgroupsByItself(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	cg, err := cgroup.New(cgroup.Config{Root: "meros-test-joins", Slave: fmt.Sprint(os.Getpid())})
 	require.NoError(t, err)
 	for name, start := range map[string]func(*bench){

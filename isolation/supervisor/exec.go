@@ -108,7 +108,7 @@ func (s *supervisorState) ends() bool {
 // start starts the command's process, puts it where the container is, and lets it through its gate.
 func (x *execution) start(spec *isolation.ExecSpec) error {
 	s := x.s
-	b := &beginning{plan: s.execPlan(spec, x.mark), terminal: spec.Terminal != nil, dir: s.dir}
+	b := &beginning{plan: s.execPlan(spec, x.mark), terminal: spec.Terminal != nil, dir: s.dir, users: s.users}
 	defer b.close()
 	var err error
 	if b.streams, err = x.openStreams(spec, b.plan.User); err != nil {
@@ -172,7 +172,7 @@ func (x *execution) failed(what string, err error) error {
 func (s *supervisorState) execPlan(spec *isolation.ExecSpec, mark string) *isolation.Plan {
 	of := s.order.Plan
 	plan := &isolation.Plan{Directory: of.Directory, User: of.User, Umask: of.Umask, Rlimits: of.Rlimits, NoNewPrivileges: of.NoNewPrivileges,
-		Capabilities: of.Capabilities, Seccomp: of.Seccomp, Environment: append([]string(nil), of.Environment...)}
+		Capabilities: of.Capabilities, Seccomp: of.Seccomp, ContainerUser: of.ContainerUser, Environment: append([]string(nil), of.Environment...)}
 	plan.Program, plan.Argv = process.Arguments(&spec.Command)
 	for _, v := range spec.Command.Environment {
 		plan.Setenv(v.Name, v.Value)

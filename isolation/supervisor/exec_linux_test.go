@@ -19,7 +19,6 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -378,7 +377,7 @@ type writer func([]byte) (int, error)
 func (w writer) Write(p []byte) (int, error) { return w(p) }
 
 func TestACommandIsInTheContainersCgroups(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	cg, err := cgroup.New(cgroup.Config{Root: "meros-test-session", Slave: fmt.Sprint(os.Getpid())})
 	require.NoError(t, err)
 	b := newBench(t)
@@ -397,7 +396,7 @@ func TestACommandIsInTheContainersCgroups(t *testing.T) {
 }
 
 func TestACommandEntersTheContainersNamespaces(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	b := newBench(t)
 	b.openProcess(process.Config{AllowRoot: true, Capabilities: []string{"sys_admin"}, AllowCalls: []string{process.AllCalls}})
 	s := b.spec("a", "")

@@ -28,6 +28,10 @@ func (b *beginning) start() (pid int, err error) {
 	if b.function != "" {
 		files = append(files, b.data)
 	}
+	if b.users != nil {
+		r.users = uintptr(len(files))
+		files = append(files, b.users)
+	}
 	others := uintptr(len(files))
 	r.signals()
 	r.add(mustWork, unix.SYS_SETSID, "session")
@@ -104,11 +108,23 @@ func (r *roll) limit(l isolation.Rlimit) error {
 // one. It denies nothing of what follows.
 func (r *roll) confine() error {
 	p := r.plan
+	user, filter, bound := p.User, p.Seccomp, p.Capabilities
+	if p.ContainerUser != nil {
+		if r.users == 0 {
+			return errors.New("the plan has a container user but no user namespace")
+		}
+		// The other namespaces belong to the host's root, so capabilities in this one do not reach them.
+		r.add(mustWork, unix.SYS_SETNS, "enter the user namespace", r.users, unix.CLONE_NEWUSER)
+		user, bound = p.ContainerUser, append(process.ContainerCapabilities(), p.Capabilities...)
+		if filter != nil {
+			filter = &isolation.Seccomp{Allow: append([]string{"chroot"}, filter.Allow...)}
+		}
+	}
 	if p.NoNewPrivileges {
 		r.add(mustWork, unix.SYS_PRCTL, "ban new privileges", unix.PR_SET_NO_NEW_PRIVS, 1)
 	}
-	if p.Seccomp != nil {
-		prog, err := process.CompileFilter(*p.Seccomp)
+	if filter != nil {
+		prog, err := process.CompileFilter(*filter)
 		if err != nil {
 			return err
 		}
@@ -119,18 +135,26 @@ func (r *roll) confine() error {
 	if err != nil {
 		return err
 	}
-	for _, c := range caps.Drop {
+	bounding, err := process.CapabilityBits(bound)
+	if err != nil {
+		return err
+	}
+	held := caps.Bits
+	if p.ContainerUser != nil && user.UID == 0 {
+		held = bounding.Bits // but not inheritable: a program that drops root loses them
+	}
+	for _, c := range bounding.Drop {
 		r.add(mayFail, unix.SYS_PRCTL, "capabilities: bound", unix.PR_CAPBSET_DROP, uintptr(c))
 	}
 	if len(caps.Keep) > 0 {
 		r.add(mustWork, unix.SYS_PRCTL, "capabilities: keep", unix.PR_SET_KEEPCAPS, 1)
 	}
-	r.assume(p.User)
+	r.assume(user)
 	header := &unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	data := &[2]unix.CapUserData{}
 	for i := range data {
-		bits := uint32(caps.Bits >> (32 * i))
-		data[i] = unix.CapUserData{Effective: bits, Permitted: bits, Inheritable: bits}
+		bits := uint32(held >> (32 * i))
+		data[i] = unix.CapUserData{Effective: bits, Permitted: bits, Inheritable: uint32(caps.Bits >> (32 * i))}
 	}
 	r.keep = append(r.keep, header, data)
 	grant := fmt.Sprintf("capabilities: the slave cannot grant %s, which it does not have itself", strings.Join(p.Capabilities, ","))

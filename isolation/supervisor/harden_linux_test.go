@@ -20,7 +20,6 @@ import (
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
@@ -291,7 +290,7 @@ func TestSignalsAreAsProgramsExpect(t *testing.T) {
 }
 
 func TestTheSameHoldsForASlaveWithoutRights(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	dir, err := os.MkdirTemp("/tmp", "mr")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
@@ -380,7 +379,7 @@ func speak(context.Context, Task) error {
 }
 
 func TestATaskCannotSpeakToItsSupervisor(t *testing.T) {
-	isolationtest.NeedsRoot(t) // a task of the slave's own user can do what the slave can
+	testenv.Root(t) // a task of the slave's own user can do what the slave can
 	b := newBench(t)
 	s := b.spec("a", "")
 	s.Function = "speak"

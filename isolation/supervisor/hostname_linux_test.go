@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/isolation/isolationtest"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/offer"
 )
@@ -26,7 +26,7 @@ func TestAContainerHasTheHostNameThatItsTaskNames(t *testing.T) {
 }
 
 func TestARootFolderOfItsOwnSaysTheHostName(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	machines, err := os.ReadFile("/etc/hosts")
 	require.NoError(t, err)
 	for id, network := range map[string]offer.Network{"a": offer.NetworkHost, "b": offer.NetworkNone} {

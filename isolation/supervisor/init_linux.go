@@ -92,6 +92,9 @@ func (r *roll) initial(b *beginning, nothing, room, free, data uintptr) error {
 		return err
 	}
 	r.add(letsIn, unix.SYS_READ, "gate", forkGate, address(&r.gateByte), 1)
+	if b.plan.Namespaces.Network { // it is in its cgroups now, which become the root of its view
+		r.add(mustWork, unix.SYS_UNSHARE, "cgroup namespace", unix.CLONE_NEWCGROUP)
+	}
 	// It stands still until its child is the task, or is not: so what the child reports comes first.
 	clone := cloneArguments(unix.CLONE_VFORK | uintptr(syscall.SIGCHLD))
 	r.add(begets, unix.SYS_CLONE, "start", clone[0], clone[1])
@@ -198,6 +201,9 @@ func furnish(p *isolation.Plan, from int) error {
 		if err := raiseLoopback(); err != nil {
 			return errors.Join(fmt.Errorf("network: loopback: %w", err), unix.Close(processes))
 		}
+		if err := allowLowPorts(processes); err != nil {
+			return errors.Join(fmt.Errorf("network: allow ports below 1024: %w", err), unix.Close(processes))
+		}
 	}
 	return namespace.Furnish(p, processes)
 }
@@ -219,6 +225,17 @@ func receiveDescriptor(from int) (int, error) {
 		}
 	}
 	return -1, errors.New("the first process has not handed it over")
+}
+
+// allowLowPorts lets any user bind any port in the calling thread's network namespace, which must
+// be the container's own. proc is a mount of procfs.
+func allowLowPorts(proc int) error {
+	fd, err := unix.Openat(proc, "sys/net/ipv4/ip_unprivileged_port_start", unix.O_WRONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	_, err = unix.Write(fd, []byte("0"))
+	return errors.Join(err, unix.Close(fd))
 }
 
 func raiseLoopback() error {

@@ -18,7 +18,6 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -47,7 +46,7 @@ func connect(context.Context, Task) error {
 
 // newApart is a bench whose containers have namespaces of their own.
 func newApart(t *testing.T, cfg namespace.Config, more ...isolation.Isolator) *bench {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	if os.Getenv(apartVariable) != "" {
 		t.Skip("has namespaces in any case, and has run already")
 	}
@@ -79,7 +78,7 @@ var notApart = []string{"TestTheSameHoldsForASlaveWithoutRights", "TestWhatHolds
 	"TestASessionsEndIsItsCommandsWithAllThatItHasStarted", "TestASessionEndsWithTheSlaveAndTheTaskGoesOn", "TestACommandEntersTheContainersNamespaces"}
 
 func TestWhatHoldsWithoutNamespacesHoldsWithThem(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	cmd := exec.Command(os.Args[0], "-test.skip=^("+strings.Join(notApart, "|")+")$")
 	cmd.Env = append(os.Environ(), apartVariable+"=1")
 	out, err := cmd.CombinedOutput()
@@ -238,6 +237,7 @@ func TestTheEndOfTheFirstProcessIsTheEndOfAll(t *testing.T) {
 }
 
 func TestAContainerThatIsFullOfProcessesGetsSignalsAndEnds(t *testing.T) {
+	testenv.Root(t)
 	cg, err := cgroup.New(cgroup.Config{Root: "meros-test-full", Slave: fmt.Sprint(os.Getpid()), Processes: 60})
 	require.NoError(t, err)
 	b := newApart(t, namespace.Config{}, cg)

@@ -82,6 +82,9 @@ type mindedState struct {
 	Status uint32   // with this
 	Alone  bool     // there is no slave
 
+	Stopping bool // the task has got its stop signal
+	Killed   bool // and SIGKILL, or only that
+
 	Tasks int // how many files of cgroups were given
 
 	// What a first process with namespaces of its own has reported. What others have can be read again.
@@ -389,11 +392,16 @@ func (m *minder) obey(letter byte) {
 //go:norace
 //go:nocheckptr
 func (m *minder) ask() {
-	if m.Began {
-		system(unix.SYS_KILL, -uintptr(m.PID), uintptr(syscall.SIGTERM), 0, 0)
-	} else {
+	if !m.Began {
 		m.kill(syscall.SIGKILL)
+		return
 	}
+	m.Stopping = true
+	sig := m.task.stopSignal
+	if m.apart != 0 {
+		sig = uintptr(syscall.SIGTERM) // init translates it
+	}
+	system(unix.SYS_KILL, -uintptr(m.PID), sig, 0, 0)
 }
 
 // kill ends the first process and its group. Who is left when it is reaped is for the program to find.
@@ -402,6 +410,7 @@ func (m *minder) ask() {
 //go:norace
 //go:nocheckptr
 func (m *minder) kill(sig syscall.Signal) {
+	m.Killed = true
 	system(unix.SYS_KILL, -uintptr(m.PID), uintptr(sig), 0, 0)
 	system(unix.SYS_KILL, uintptr(m.PID), uintptr(sig), 0, 0)
 }

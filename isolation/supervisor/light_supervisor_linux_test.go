@@ -40,12 +40,6 @@ func (b *bench) nurseryOf() process.ID {
 	return id
 }
 
-func (b *bench) stop(id string) {
-	require.NoError(b.t, os.WriteFile(filepath.Join(b.base, "sandbox-"+id, "stop"), nil, 0o644))
-}
-
-const untilStopped = "while [ ! -e stop ]; do sleep 0.02; done; "
-
 func TestAMinderSeesAnOrdinaryTaskToItsEndAlsoWithoutTheSlave(t *testing.T) {
 	b := newBench(t)
 	b.r.Start(b.spec("a", "echo out; echo err >&2; "+untilStopped+"echo last; exit 7"), false)

@@ -74,6 +74,7 @@ func (s *supervisorState) takeOver(attempt string) error {
 	}
 	s.explain, s.apart = r.explain, s.order.Plan.Namespaces != nil
 	s.told, s.ready, s.wanted = state{Process: s.first, Started: m.Began}, true, m.Opened
+	s.grace.begun, s.slain = m.Stopping, m.Killed
 	if m.Ended {
 		s.reaped, s.ended = true, &m.Status
 	}

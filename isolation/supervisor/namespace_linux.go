@@ -7,6 +7,9 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/namespace"
 )
 
 // rooms are the namespaces that a command enters with the container, in this order: what comes after the mounts would not find its way.
@@ -82,6 +85,15 @@ func (n *namespaces) fork(r *roll) (pid int, err error) {
 	}()
 	<-done
 	return pid, err
+}
+
+// newUserNamespace creates the user namespace that the plan asks for, or returns nil. Only the task
+// and exec commands enter it. The container's init stays outside, beyond the reach of its root.
+func newUserNamespace(plan *isolation.Plan) (*os.File, error) {
+	if plan.ContainerUser == nil || plan.IDMap == nil {
+		return nil, nil
+	}
+	return namespace.NewUserNamespace(*plan.IDMap)
 }
 
 // roomFlag is what a namespace is called by the system.

@@ -18,6 +18,7 @@ type beginning struct {
 	streams  []*os.File  // stdin, stdout and stderr
 	dir      string      // the container's, where it is told what to do by a file
 	enter    *namespaces // of the container, for a command; nil for a first process
+	users    *os.File    // the container's user namespace; nil without one
 
 	gate, report *os.File // where it waits for a byte, and where it reports
 	opener       *os.File // the other end of the gate: with it the process ends

@@ -11,7 +11,6 @@ import (
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
@@ -98,7 +97,7 @@ func TestAContainerThatIsToldMuchOrFindsNoRoomInMemoryHasItsFilesOnDisk(t *testi
 	require.True(t, b.exited("a").Exit.Success())
 	require.Equal(t, filepath.Join(b.runtime, folderName("a")), b.r.dir("a"))
 
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	small := filepath.Join(b.base, "small")
 	require.NoError(t, os.Mkdir(small, 0o711))
 	require.NoError(t, unix.Mount("meros-test", small, "tmpfs", 0, "size=1m"))
@@ -111,7 +110,7 @@ func TestAContainerThatIsToldMuchOrFindsNoRoomInMemoryHasItsFilesOnDisk(t *testi
 }
 
 func TestADiskThatIsFullDoesNotChangeHowATaskHasEnded(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	b := newBench(t)
 	disk := filepath.Join(b.base, "disk")
 	require.NoError(t, os.Mkdir(disk, 0o711))
@@ -193,7 +192,7 @@ func TestAFolderInMemoryGoesWhenItsOwnerIsGoneAndNothingOfItRuns(t *testing.T) {
 }
 
 func TestAFolderInMemoryIsOnlyUsedWhereItIsOneAndNobodyElseCanChangeIt(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	base := t.TempDir()
 	first, second := filepath.Join(base, "first"), filepath.Join(base, "second")
 	for _, dir := range []string{first, second} {

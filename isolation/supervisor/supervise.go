@@ -29,7 +29,7 @@ const gateTimeout = 15 * time.Minute
 // What a slave says to a supervisor, a line each.
 const (
 	sayGo   = "go"   // the first process is under control: let it through
-	sayTerm = "term" // SIGTERM to the task's process group
+	sayTerm = "term" // the stop signal to the task's process group
 	sayKill = "kill" // SIGKILL to everything
 
 	sayLease = "lease" // and a number: the container's lease is good until then, in nanoseconds by process.Clock
@@ -62,6 +62,9 @@ type supervisorState struct {
 	over    bool    // the container has ended: what is still said about it comes too late
 	slain   bool    // everything is being killed: nothing may be let through any more
 	lease   *keeper // nil without one
+
+	users *os.File // the container's user namespace, kept for exec; nil without one
+	grace grace
 
 	signals chan os.Signal
 
@@ -157,6 +160,9 @@ func (s *supervisorState) run(line []byte) ([]byte, error) {
 			return nil, appendRecord(s.dir, exitRecord, report{Failed: "its lease ran out before it was started", Expired: true})
 		}
 	}
+	if s.users, err = newUserNamespace(s.order.Plan); err != nil {
+		return nil, appendRecord(s.dir, exitRecord, report{Failed: err.Error()})
+	}
 	reports, err := s.startFirst()
 	if err != nil {
 		return nil, appendRecord(s.dir, exitRecord, report{Failed: err.Error()})
@@ -166,6 +172,9 @@ func (s *supervisorState) run(line []byte) ([]byte, error) {
 		return nil, err
 	}
 	_ = ln.Close()
+	if s.users != nil {
+		_ = s.users.Close()
+	}
 	return s.becomeFree(), nil
 }
 
@@ -190,7 +199,7 @@ func (s *supervisorState) live(reports io.ReadCloser, ln net.Listener) error {
 	go func() {
 		for sig := range s.signals {
 			if sig == syscall.SIGTERM {
-				s.signal(syscall.SIGTERM)
+				s.stop()
 			}
 		}
 	}()
@@ -248,7 +257,7 @@ func (s *supervisorState) startFirst() (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &beginning{plan: plan, function: spec.Function, terminal: s.streams.terminal != nil, streams: streams, dir: s.dir}
+	b := &beginning{plan: plan, function: spec.Function, terminal: s.streams.terminal != nil, streams: streams, dir: s.dir, users: s.users}
 	defer b.close()
 	reports, err := b.open()
 	if err == nil && spec.Function != "" {
@@ -436,7 +445,7 @@ func (s *supervisorState) serve(c net.Conn, from io.Reader) {
 			s.openGate()
 			s.mu.Unlock()
 		case sayTerm:
-			s.signal(syscall.SIGTERM)
+			s.stop()
 		case sayKill:
 			s.killAll()
 		default:
@@ -459,22 +468,6 @@ func (s *supervisorState) isOver() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.over
-}
-
-// signal signals the first process's group; before it is the task, a polite end is a sure one.
-func (s *supervisorState) signal(sig syscall.Signal) {
-	s.mu.Lock()
-	started := s.told.Started
-	s.mu.Unlock()
-	if !started {
-		s.killAll()
-		return
-	}
-	s.reaping.Lock()
-	defer s.reaping.Unlock()
-	if !s.reaped { // so that the number is still its own, and its group's
-		_ = syscall.Kill(-s.first.PID, sig)
-	}
 }
 
 func (s *supervisorState) killAll() {
@@ -539,9 +532,14 @@ func (s *supervisorState) wait() (exit offer.Exit, known bool) {
 		// Looking through all processes is dear: first reap whatever has ended already.
 		options = syscall.WNOHANG
 		if pid == 0 {
-			process.KillTree(os.Getpid(), s.first.PID)
+			if !s.inGrace() {
+				process.KillTree(os.Getpid(), s.first.PID)
+			}
 			options = 0
 		}
+	}
+	for !process.Reaps && s.inGrace() && process.SignalTree(os.Getpid(), s.first.PID, 0) > 0 {
+		time.Sleep(50 * time.Millisecond)
 	}
 	// Where orphans do not become the supervisor's children, the session is all there is to go by.
 	for range 500 {

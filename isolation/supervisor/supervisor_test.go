@@ -21,6 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/internal/testutil/vm"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/isolationtest"
@@ -47,6 +48,8 @@ func TestMain(m *testing.M) {
 		},
 	})
 	Main(testFuncs)
+	vm.Main()
+	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m)
 }
 
@@ -130,7 +133,7 @@ func (b *bench) next() isolation.Event {
 	select {
 	case ev := <-b.events:
 		return ev
-	case <-time.After(20 * time.Second):
+	case <-time.After(testenv.Timeout):
 		require.Fail(b.t, "no event")
 		return isolation.Event{}
 	}
@@ -741,3 +744,9 @@ func TestWhatComesFromElsewhereHoldsNobodyUp(t *testing.T) {
 	require.Equal(t, isolation.Started, b.next().Kind)
 	require.Equal(t, isolation.Exited, b.next().Kind)
 }
+
+func (b *bench) stop(id string) {
+	require.NoError(b.t, os.WriteFile(filepath.Join(b.base, "sandbox-"+id, "stop"), nil, 0o644))
+}
+
+const untilStopped = "while [ ! -e stop ]; do sleep 0.02; done; "

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/namespace"
@@ -127,7 +128,7 @@ func (b *bench) rootedSpec(id, line string) *isolation.Spec {
 }
 
 func TestAContainerWithARootFolderOfItsOwnSeesNothingElse(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	root := makeRoot(t, "sh", "cat", "ls", "stat", "wc", "readlink")
 	require.NoError(t, os.WriteFile(filepath.Join(root, "mark"), []byte("inside\n"), 0o644))
 	b := rooted(t, root)
@@ -147,7 +148,7 @@ readlink /proc/self/fd/1 >/dev/null; test -c /dev/null && test -c /dev/pts/ptmx 
 }
 
 func TestLinksThatARootFolderHoldsLeadNowhereElse(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	outside := publicDir(t)
 	for name, target := range map[string]string{"proc": outside, "dev": "/../../../.." + outside, "etc": outside, "mnt": "/", "sys": "/proc/1/root" + outside} {
 		t.Run(name, func(t *testing.T) {
@@ -174,7 +175,7 @@ func TestLinksThatARootFolderHoldsLeadNowhereElse(t *testing.T) {
 // TestARootFolderCannotMoveWhatIsMasked has links that lead to one place until something is mounted, and to another then: what is mounted as /proc would
 // not be found again, and so not masked, and its init, as root, would write the score of a process to a setting of the kernel's.
 func TestARootFolderCannotMoveWhatIsMasked(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	root := makeRoot(t, "sh", "cat")
 	for _, dir := range []string{"p", "d1/d2/d3", "t/self"} {
 		require.NoError(t, os.MkdirAll(filepath.Join(root, dir), 0o755))
@@ -212,7 +213,7 @@ func TestARootFolderWithoutNamespacesIsNoStart(t *testing.T) {
 }
 
 func TestALinkInTheSandboxGivesNobodyAnotherTemporaryFolder(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	base, err := os.MkdirTemp("/var/lib", "mr")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(base)) })

@@ -1,0 +1,109 @@
+package supervisor
+
+import (
+	"context"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/isolationtest"
+	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/offer"
+)
+
+// planner is an isolator that changes the plan with a function.
+type planner struct {
+	isolationtest.Isolator
+	change func(*isolation.Spec, *isolation.Plan) error
+}
+
+func (p *planner) Prepare(_ context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
+	return p.change(spec, plan)
+}
+
+// forEachSupervisor runs f with a running task "a" under each kind of supervisor. The task must
+// print "up". TestWhatHoldsWithoutNamespacesHoldsWithThem repeats this with an init.
+func forEachSupervisor(t *testing.T, line string, stop syscall.Signal, f func(*testing.T, *bench)) {
+	for _, kind := range []string{"minder", "grown minder", "program"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			b := newBench(t)
+			b.openWith(&planner{change: func(_ *isolation.Spec, plan *isolation.Plan) error {
+				plan.StopSignal = int(stop)
+				return nil
+			}})
+			spec := b.spec("a", line)
+			if kind == "program" {
+				spec.Streams = &offer.Streams{Stdin: true}
+			}
+			b.r.Start(spec, false)
+			b.started("a")
+			b.printed("a", "up\n")
+			if kind == "grown minder" { // with an exec command that must not prolong the grace
+				s, err := b.r.Exec(t.Context(), "a", shell("trap '' TERM; exec sleep 1000"))
+				require.NoError(t, err)
+				defer func() { _, _ = s.Wait() }()
+				defer s.Close()
+			}
+			f(t, b)
+		})
+	}
+}
+
+func (b *bench) printed(id, want string) {
+	b.t.Helper()
+	testenv.Eventually(b.t, "the task has printed "+want, func() bool { return b.output(id, "stdout") == want })
+}
+
+// drainer shuts down slowly: after SIGTERM it waits for its parent shell to be gone, and then for
+// the file "stop".
+const drainer = `sh -c 'trap "while kill -0 $PPID 2>/dev/null; do sleep 0.02; done; echo term; ` + untilStopped +
+	`echo drained; exit 0" TERM; echo up; while :; do sleep 0.05; done'; true`
+
+func TestGraceHoldsBehindAShell(t *testing.T) {
+	t.Parallel()
+	forEachSupervisor(t, drainer, 0, func(t *testing.T, b *bench) {
+		b.r.Kill("a", false)
+		b.printed("a", "up\nterm\n")
+		b.stop("a")
+		require.Equal(t, offer.Exit{Signal: 15}, b.exited("a").Exit, "the shell's status")
+		require.Equal(t, "up\nterm\ndrained\n", b.output("a", "stdout"))
+	})
+}
+
+func TestGraceEndsWithSIGKILLAlsoAfterASlaveRestart(t *testing.T) {
+	t.Parallel()
+	forEachSupervisor(t, drainer, 0, func(t *testing.T, b *bench) {
+		b.r.Kill("a", false)
+		b.printed("a", "up\nterm\n")
+		b.restart("a")
+		b.r.Adopt("a")
+		b.started("a")
+		b.r.Kill("a", true)
+		require.True(t, b.exited("a").Known)
+		require.Equal(t, "up\nterm\n", b.output("a", "stdout"))
+		require.Zero(t, process.KillMarked(mark(b.r.dir("a"))))
+	})
+}
+
+func TestGraceSignalsProcessesOutsideTheGroup(t *testing.T) {
+	t.Parallel()
+	line := `setsid sh -c 'trap "echo term; exit 0" TERM; echo up; while :; do sleep 0.05; done' & wait`
+	forEachSupervisor(t, line, 0, func(t *testing.T, b *bench) {
+		b.r.Kill("a", false)
+		b.exited("a")
+		require.Equal(t, "up\nterm\n", b.output("a", "stdout"))
+	})
+}
+
+func TestStopSignalReplacesSIGTERM(t *testing.T) {
+	t.Parallel()
+	line := `trap 'exit 1' TERM; trap 'exit 28' WINCH; echo up; while :; do sleep 0.05; done`
+	forEachSupervisor(t, line, syscall.SIGWINCH, func(t *testing.T, b *bench) {
+		b.r.Kill("a", false)
+		require.Equal(t, offer.Exit{Code: 28}, b.exited("a").Exit)
+	})
+}
