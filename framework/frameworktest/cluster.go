@@ -144,6 +144,9 @@ func (c *Cluster) calm(from, to time.Time) time.Duration {
 	return d
 }
 
+// Leader returns the name of the leading master for Part, such as m2, or "" if none leads.
+func (c *Cluster) Leader() string { return c.world.Leader() }
+
 // KillLeader kills the leading master, which starts again after a while. It fails the test when nobody leads.
 func (c *Cluster) KillLeader(after time.Duration) {
 	c.t.Helper()

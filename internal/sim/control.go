@@ -171,6 +171,14 @@ func (w *World) KillLeader(after time.Duration) bool {
 	return true
 }
 
+// Leader returns the name of the leading master, or "" if there is none.
+func (w *World) Leader() string {
+	if w.log.leader == nil {
+		return ""
+	}
+	return w.log.leader.m.id
+}
+
 // KillMaster kills the i-th master, which starts again after a while.
 func (w *World) KillMaster(i int, after time.Duration) {
 	m := w.masters[i]

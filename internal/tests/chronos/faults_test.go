@@ -29,7 +29,31 @@ func (w *world) planFaults() {
 
 // fault writes down what is broken from now on.
 func (w *world) fault(kind cronjudge.FaultKind, until time.Duration, nodes ...string) {
-	w.history.Faults = append(w.history.Faults, cronjudge.Fault{Kind: kind, From: w.now(), To: until, Nodes: nodes})
+	w.history.Faults = append(w.history.Faults, cronjudge.Fault{Kind: kind, From: w.now(), To: until, Nodes: nodes,
+		Spared: kind == cronjudge.Parted && w.spares(nodes)})
+}
+
+// spares reports whether a partition leaves the leading master with a quorum and with every instance
+// that believes it leads, long enough after the last fault for those beliefs to be current.
+func (w *world) spares(half []string) bool {
+	leader := w.cluster.Leader()
+	withLeader := func(node string) bool { return slices.Contains(half, node) == slices.Contains(half, leader) }
+	quorum, leading := 0, 0
+	for _, m := range w.history.Masters {
+		if withLeader(m) {
+			quorum++
+		}
+	}
+	for _, i := range w.crons {
+		if i.alive && i.Leading() {
+			if !withLeader(i.f.Node()) {
+				return false
+			}
+			leading++
+		}
+	}
+	recent := slices.ContainsFunc(w.history.Faults, func(f cronjudge.Fault) bool { return w.now()-f.To < 10*time.Second })
+	return leader != "" && 2*quorum > masters && leading > 0 && !recent
 }
 
 func (w *world) part(until time.Duration) {

@@ -21,6 +21,10 @@
 // A cluster is well while more than half of its masters hear each other, and one instance of the cron and one slave hear them. Nobody is while the machine
 // itself stands still, on which all of them are processes: programs that only a timer starts show that, and how late anything begins there.
 //
+// While the cluster is well, a miss has only two excuses: an earlier run that may still be there and
+// must not overlap, and a launch for this target that was on its way to a slave when a fault struck.
+// Other frameworks are no excuse. A partition earns time for a failover only if it needs one.
+//
 // Histories have a text form, in which testdata has one for each of these and for what only looks like it. The worlds that make histories,
 // a simulated one and one of real processes, print theirs in it when something is wrong. Nothing here reads a clock, a file or a random source.
 package cronjudge

@@ -63,7 +63,7 @@ func (h *History) main(at, notice time.Duration) map[string]bool {
 		case Shaky:
 			return nil
 		case Parted:
-			if at < f.From+notice {
+			if at < f.From+notice && !f.Spared {
 				return nil
 			}
 			parted = append(parted, f.Nodes)
@@ -126,7 +126,14 @@ func (x *health) struck(from, to time.Duration) bool {
 		if f.Kind == Shaky {
 			return f.From <= to && f.To >= from
 		}
-		return f.From <= to && min(f.To, f.From+max(x.notice, x.resume)) >= from
+		return f.From <= to && min(f.To, f.From+max(x.notice, x.resume)) >= from && !(f.Spared && x.allSlavesAt(f.From))
+	})
+}
+
+// allSlavesAt reports whether every slave can work at a moment.
+func (x *health) allSlavesAt(at time.Duration) bool {
+	return slices.ContainsFunc(x.stretches, func(s stretch) bool {
+		return s.from <= at && at < s.to && !slices.ContainsFunc(x.slaves, func(n string) bool { return !s.main[n] })
 	})
 }
 

@@ -127,6 +127,9 @@ type Fault struct {
 	Kind     FaultKind
 	From, To time.Duration
 	Nodes    []string
+	// Spared says of a partition that the leading master stayed with a quorum and with the leading
+	// instance. No failover is needed, so the cron gets no time to notice it (Limits.Notice).
+	Spared bool
 }
 
 // A Vacancy is a time in which no instance led, because the one that did was killed while another one stood by.

@@ -2,8 +2,13 @@ package cronjudge
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
+
+// undeliveredLaunch is in the reason for a miss when the target was launched and its slave, back
+// from a fault, did not have it.
+const undeliveredLaunch = "the launch never reached"
 
 // targets judges what a job had to do: the targets of each schedule in the time in which it was the job's for sure.
 func (x *judge) targets(j *job) {
@@ -28,17 +33,20 @@ func (x *judge) target(j *job, s *Schedule, t time.Duration) {
 	x.report.Targets++
 	runs := j.of(t)
 	inTime := slices.ContainsFunc(runs, func(r *Run) bool { return r.Began <= t+s.Epsilon+x.Clocks })
-	records := 0
+	records, undelivered := 0, false
 	for _, m := range j.missed {
 		if m.Target == t {
 			records++
+			undelivered = undelivered || strings.Contains(m.Why, undeliveredLaunch)
 		}
 	}
 	free, busy := x.free(j, s, t)
 	well := x.health.well(free, x.Well, "")
-	// A launch that was on its way to a slave when that was struck cannot be made again elsewhere before it is known what became of it.
-	struck := x.health.struck(t, t+s.Epsilon)
 	told := slices.ContainsFunc(j.rows, func(r *Row) bool { return r.Target == t })
+	// A launch that was on its way to a struck slave cannot be repeated elsewhere until its fate is
+	// known. That excuses a target only if the cron did launch it, as far as the history can show.
+	launched := told || undelivered || len(runs) > 0 || !x.h.Told || j.forgotten()
+	struck := launched && x.health.struck(t, t+s.Epsilon)
 	switch {
 	case len(runs) == 0 && j.killed(t, t+s.Epsilon): // perhaps on its way to a slave
 		return

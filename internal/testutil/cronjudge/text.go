@@ -137,7 +137,9 @@ func (p *parser) line(h *History) {
 		p.options(map[string]any{"target": &r.Target, "attempt": &r.Attempt, "exit": &r.Exit})
 		h.Rows = append(h.Rows, r)
 	case string(Parted), string(Down), string(Shaky):
-		h.Faults = append(h.Faults, Fault{Kind: FaultKind(kind), From: from, To: to, Nodes: p.fields})
+		f := Fault{Kind: FaultKind(kind), From: from, To: to, Spared: slices.Contains(p.fields, "spared")}
+		f.Nodes = slices.DeleteFunc(p.fields, func(n string) bool { return n == "spared" })
+		h.Faults = append(h.Faults, f)
 	case "pace":
 		h.Paces = append(h.Paces, Pace{Due: from, Began: to})
 	case "vacant":
@@ -197,6 +199,9 @@ func (h *History) String() string {
 		line("told")
 	}
 	for _, f := range h.Faults {
+		if f.Spared {
+			f.Nodes = append(slices.Clip(f.Nodes), "spared")
+		}
 		line("%s %s %s %s", sec(f.From), sec(f.To), f.Kind, strings.Join(f.Nodes, " "))
 	}
 	for _, o := range h.Ops {
