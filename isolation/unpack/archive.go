@@ -100,9 +100,9 @@ func (t *tree) tarEntry(h *tar.Header, content io.Reader) error {
 	case tar.TypeLink:
 		return t.hardlink(name, h.Linkname)
 	case tar.TypeChar, tar.TypeBlock:
-		return t.special(fs.ModeDevice)
+		return t.special(name, fs.ModeDevice)
 	case tar.TypeFifo:
-		return t.special(fs.ModeNamedPipe)
+		return t.special(name, fs.ModeNamedPipe)
 	}
 	return fmt.Errorf("is of type %q (allowed: files, folders and links)", h.Typeflag)
 }
@@ -155,7 +155,7 @@ func (t *tree) zipEntry(f *zip.File) error {
 	case mode.IsDir():
 		return t.dir(name, a)
 	case !mode.IsRegular() && mode&fs.ModeSymlink == 0:
-		return t.special(mode)
+		return t.special(name, mode)
 	}
 	r, err := f.Open()
 	if err != nil {
@@ -193,7 +193,7 @@ var formats = []struct {
 	}},
 	{".tar.gz", tarGzip}, {".tgz", tarGzip},
 	{".tar.bz2", tarBzip2}, {".tbz2", tarBzip2},
-	{".tar.xz", noXZ}, {".txz", noXZ},
+	{".tar.xz", tarXZ}, {".txz", tarXZ},
 	{".gz", gunzip},
 	{".zip", func(ctx context.Context, root *os.Root, _ string, f *os.File, o Options) error {
 		st, err := f.Stat()
@@ -213,11 +213,6 @@ func tarBzip2(ctx context.Context, root *os.Root, _ string, f *os.File, o Option
 	return untar(newTree(m, root), bzip2.NewReader(packed{f, m}))
 }
 
-// noXZ says no: the standard library has no xz, and an archive's maker chooses how much memory its reader needs.
-func noXZ(context.Context, *os.Root, string, *os.File, Options) error {
-	return errors.New("xz archives are not unpacked (allowed: .tar, .tar.gz, .tgz, .tar.bz2, .tbz2, .gz, .zip)")
-}
-
 func gunzip(ctx context.Context, root *os.Root, name string, f *os.File, o Options) error {
 	m := &meter{ctx: ctx, o: o.withDefaults()}
 	z, err := gzip.NewReader(packed{f, m})
@@ -232,7 +227,7 @@ func gunzip(ctx context.Context, root *os.Root, name string, f *os.File, o Optio
 	return t.file(name, attributes{mode: 0o644}, z)
 }
 
-// IsArchive reports whether name is that of an archive, xz included.
+// IsArchive reports whether name is that of an archive.
 func IsArchive(name string) bool {
 	for _, f := range formats {
 		if strings.HasSuffix(name, f.suffix) && len(name) > len(f.suffix) {

@@ -1,8 +1,16 @@
-// Package unpack writes the content of archives that strangers made below a folder, and nowhere else.
+// Package unpack extracts untrusted archives into a directory and never writes outside it. It reads
+// zip and tar, plain or compressed with gzip, bzip2, xz or zstd.
 //
-// Everything is done through an os.Root, entry by entry. An entry is refused, and with it the archive, if its name is absolute or holds
-// "..", if it lies below something that is not a folder that is really there, or if it is a device, a fifo or a socket. Links are made only
-// where every way of following them ends inside the folder, unless the folder becomes the root folder of a container, where they are
-// followed from inside. What is there is replaced and never written through. Setuid bits are stripped. Counts, sizes and the ratio of
-// unpacked to packed bytes are bounded.
+// Every entry is written through an os.Root. The archive is refused if an entry's name is absolute
+// or contains "..", if its parent is not a real directory, or if it is a device, a fifo or a
+// socket. A symbolic link must resolve inside the directory however it is followed. Existing files
+// are replaced and never written through, and setuid bits are stripped. The number of entries,
+// their size and the compression ratio are bounded.
+//
+// [Options].Rootfs relaxes these rules for an image's layer, whose links are followed only inside
+// a container: links may point anywhere, absolute names start at the directory, a hard link may
+// name a symbolic link, and devices are left out.
+//
+// The memory that an xz archive asks for is checked for its first block only. Unpack such archives
+// in a process with a memory limit, as package fetch does.
 package unpack

@@ -1,6 +1,7 @@
 package unpack
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -24,6 +25,8 @@ type tree struct {
 	real map[string]bool // folders that are known to be none but folders
 	dirs []dirMode       // set when all is written: a folder may be closed to its own owner
 	buf  []byte
+
+	omitted map[string]bool // devices and fifos that were left out of a Rootfs
 }
 
 type dirMode struct {
@@ -39,11 +42,14 @@ type attributes struct {
 }
 
 func newTree(m *meter, root *os.Root) *tree {
-	return &tree{meter: m, root: root, real: map[string]bool{".": true}, buf: make([]byte, 64<<10)}
+	return &tree{meter: m, root: root, real: map[string]bool{".": true}, buf: make([]byte, 64<<10), omitted: map[string]bool{}}
 }
 
 // clean checks a name and returns it in its simplest form; "." is the folder itself.
-func clean(name string) (string, error) {
+func (t *tree) clean(name string) (string, error) {
+	if t.o.Rootfs && strings.HasPrefix(name, "/") { // as ko, kaniko and Nix write layers
+		name = cmp.Or(strings.TrimLeft(name, "/"), ".")
+	}
 	switch {
 	case name == "":
 		return "", errors.New("has no name")
@@ -72,7 +78,7 @@ func (t *tree) begin(raw string) (name string, skip bool, err error) {
 	if err := t.entry(); err != nil {
 		return "", false, err
 	}
-	if name, err = clean(raw); err != nil {
+	if name, err = t.clean(raw); err != nil {
 		return "", false, err
 	}
 	if slices.Contains(t.o.Reserved, name) {
@@ -118,6 +124,7 @@ func (t *tree) clear(name string) error {
 	if name == "." {
 		return errors.New("takes the place of the folder itself")
 	}
+	delete(t.omitted, name)
 	if err := t.parents(name); err != nil {
 		return err
 	}
@@ -233,9 +240,12 @@ func staysInside(name, target string) bool {
 }
 
 func (t *tree) hardlink(name, target string) error {
-	target, err := clean(target)
+	target, err := t.clean(target)
 	if err != nil {
 		return fmt.Errorf("is a link to what %w", err)
+	}
+	if t.omitted[target] {
+		return nil
 	}
 	if err := t.folder(path.Dir(target), false); err != nil {
 		return fmt.Errorf("is a link to %s, which %w", shown(target), err)
@@ -244,7 +254,7 @@ func (t *tree) hardlink(name, target string) error {
 	if err != nil {
 		return fmt.Errorf("is a link to %s: %w", shown(target), plain(err))
 	}
-	if !st.Mode().IsRegular() {
+	if allowed := st.Mode().IsRegular() || t.o.Rootfs && st.Mode()&fs.ModeSymlink != 0; !allowed {
 		// A second name of a link would be followed from another place than the one it was checked for.
 		return fmt.Errorf("is a link to %s, which is %s", shown(target), kind(st.Mode()))
 	}
@@ -258,8 +268,9 @@ func (t *tree) hardlink(name, target string) error {
 }
 
 // special is an entry that is neither file, folder nor link.
-func (t *tree) special(mode fs.FileMode) error {
+func (t *tree) special(name string, mode fs.FileMode) error {
 	if t.o.Rootfs {
+		t.omitted[name] = true
 		return nil
 	}
 	return fmt.Errorf("is %s (allowed: files, folders and links)", kind(mode))
