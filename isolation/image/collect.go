@@ -2,7 +2,9 @@ package image
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"slices"
@@ -67,6 +69,9 @@ func (s *Store) collect(oldest time.Time) (total int64, err error) {
 		_ = os.Remove(s.path("layers", hex, "layer.json")) // first, so that nobody takes a half for the whole
 		return removeTree(s.path("layers", hex))
 	}
+	if total > s.cfg.MaxBytes || !oldest.IsZero() {
+		defer s.forgetNames()
+	}
 	slices.SortFunc(images, func(a, b old) int { return cmp.Or(a.last.Compare(b.last), strings.Compare(a.hex, b.hex)) })
 	for _, i := range images {
 		if total <= s.cfg.MaxBytes && !i.last.Before(oldest) {
@@ -129,7 +134,9 @@ func (s *Store) survey() (images []old, needed map[string]int, err error) {
 	}
 	for _, e := range refs {
 		var u use
-		if err := s.read(s.path("refs", e.Name()), &u); err != nil {
+		if err := s.read(s.path("refs", e.Name()), &u); errors.Is(err, fs.ErrNotExist) {
+			continue // released meanwhile
+		} else if err != nil {
 			return nil, nil, fmt.Errorf("what a container uses is not known, so that nothing is thrown out: %w", err)
 		}
 		used[u.Digest] = true

@@ -2,6 +2,7 @@ package image
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/isolation/fetch"
+	"github.com/meros-project/meros/offer"
 )
 
 // StoreConfig is the configuration of a Store. Only Dir is required.
@@ -45,11 +47,23 @@ type StoreConfig struct {
 	Memory int64
 	// Architecture is whose images are chosen where there are several, in the words of Go. Defaults to this machine's.
 	Architecture string
+	// Variant is the highest variant of Architecture that this machine runs, such as "v3" for amd64 or
+	// "v6" for arm. Defaults to v1 for amd64, v8 for arm64 and v7 for arm.
+	Variant string
+
+	// Pull is the policy for tasks that name none. Defaults to offer.PullDefault: a tag is looked up
+	// for every launch, and the cached image is used while its registry is unavailable.
+	Pull offer.PullPolicy
+	// LookupTimeout bounds that lookup where a cached image could be used. Defaults to 10 s.
+	LookupTimeout time.Duration
+	// Credentials returns the login for a registry without User and Password, before each pull. An
+	// empty user pulls anonymously. See registry.DockerCredentials. Defaults to none.
+	Credentials func(ctx context.Context, host string) (user, password string, err error) `json:"-"`
 }
 
 // A Registry is one that images may be pulled from.
 type Registry struct {
-	Host           string // with a port where that is not 443, such as "registry.example.org" or "127.0.0.1:5000"
+	Host           string // with a port where that is not 443, such as "127.0.0.1:5000"; "docker.io" also serves short names
 	User, Password string // empty means to ask as nobody
 }
 
@@ -60,6 +74,7 @@ func (c StoreConfig) withDefaults() StoreConfig {
 	c.MaxEntries = cmp.Or(c.MaxEntries, 500_000)
 	c.Memory = cmp.Or(c.Memory, 512<<20)
 	c.Timeout = cmp.Or(c.Timeout, 15*time.Minute)
+	c.LookupTimeout = cmp.Or(c.LookupTimeout, 10*time.Second)
 	c.Architecture = cmp.Or(c.Architecture, runtime.GOARCH)
 	return c
 }
@@ -85,6 +100,12 @@ func (c StoreConfig) Validate() error {
 			return bad(fmt.Sprintf("Registries[%d].Host", i), "is empty (allowed: a host, with a port where that is not 443)")
 		}
 	}
+	if _, ok := variantLevel(c.Architecture, c.Variant); !ok {
+		return bad("Variant", "is %q (allowed: v and a number, such as v3 or v8.2)", c.Variant)
+	}
+	if c.Pull > offer.PullNever {
+		return bad("Pull", "is %d (allowed: default, always, if-not-present, never)", c.Pull)
+	}
 	if err := c.Proxy.Validate(); err != nil {
 		return fmt.Errorf("image: config: Proxy.%w", err)
 	}
@@ -92,7 +113,7 @@ func (c StoreConfig) Validate() error {
 		field string
 		value int64
 	}{{"MaxBytes", c.MaxBytes}, {"MaxImage", c.MaxImage}, {"MaxLayers", int64(c.MaxLayers)}, {"MaxEntries", int64(c.MaxEntries)}, {"Timeout", int64(c.Timeout)},
-		{"Memory", c.Memory}} {
+		{"Memory", c.Memory}, {"LookupTimeout", int64(c.LookupTimeout)}} {
 		if n.value < 0 {
 			return bad(n.field, "is %d (allowed: more than zero)", n.value)
 		}
@@ -116,6 +137,7 @@ type Settings struct {
 	Env        []string // NAME=value
 	WorkingDir string   // absolute in the container; empty means /
 	User       string   // by name or number, with :GROUP if it names one; empty means that the image does not say
+	StopSignal string   // such as SIGQUIT or 3; empty means SIGTERM
 }
 
 // Argv is what to run: the entry point with arguments, those of the image if there are none.

@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
+// Not parallel: it counts the pullers of the process.
 func TestAPullerIsHeldBeforeItIsToldWhatToDo(t *testing.T) {
 	ref := "layout:" + layoutOf(t, map[string]*made{"latest": makeImage(nil, archive("a b"))})
 	log := &isolationtest.Log{}

@@ -34,6 +34,7 @@ func TestMain(m *testing.M) {
 	UseRegistry(registry.Open)
 	Main()
 	child()
+	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m)
 }
 
@@ -313,7 +314,7 @@ func TestBadImagesAreRefusedAndLeaveNothing(t *testing.T) {
 		"a manifest that was changed":        {badManifest, "is something else"},
 		"a configuration that was changed":   {badConfig, "is something else"},
 		"a name that climbs":                 {makeImage(nil, archive("../x y")), `layer 1 of 1: entry "../x": has a name with ".."`},
-		"an absolute name":                   {makeImage(nil, archive("/etc/x y")), "has an absolute name"},
+		"an absolute name that climbs":       {makeImage(nil, archive("/../x y")), `has a name with ".."`},
 		"writing through a link":             {makeImage(nil, archive("l -> /", "l/etc/x y")), "no folder but a link"},
 		"a hard link out":                    {makeImage(nil, archive("l => ../../etc/passwd")), "is a link to what has a name"},
 		"a hard link to another layer":       {makeImage(nil, good, archive("l => a")), "layer 2 of 2: "},
@@ -330,7 +331,6 @@ func TestBadImagesAreRefusedAndLeaveNothing(t *testing.T) {
 		"a digest that is a path":            {makeImage(func(_ *ocispec.Image, m *ocispec.Manifest) { m.Layers[0].Digest = "sha256:../../../etc/passwd" }, good), "is not allowed (allowed: sha256:"},
 		"a diff id that is a path":           {makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) { c.RootFS.DiffIDs[0] = "../../x" }, good), "is not allowed (allowed: sha256:"},
 		"another digest's method":            {makeImage(func(_ *ocispec.Image, m *ocispec.Manifest) { m.Layers[0].Digest = "md5:0" }, good), "is not allowed"},
-		"zstd":                               {makeImage(func(_ *ocispec.Image, m *ocispec.Manifest) { m.Layers[0].MediaType += "+zstd" }, good), "zstd"},
 		"layers from elsewhere": {makeImage(func(_ *ocispec.Image, m *ocispec.Manifest) {
 			m.Layers[0].MediaType = "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip"
 		}, good), "must be had from elsewhere"},
@@ -390,7 +390,8 @@ func TestReferencesAreChecked(t *testing.T) {
 	})
 	require.NoError(t, os.Symlink("/etc", filepath.Join(s.cfg.Folders[0], "out")))
 	for ref, want := range map[string]string{
-		"busybox":              "is not the name of an image",
+		"BusyBox":              "is not the name of an image",
+		"busybox":              "this slave does not pull from registry docker.io",
 		"evil.example.org/x:1": "this slave does not pull from registry evil.example.org (allowed: registry.example.org)",
 		"127.0.0.1:5000/x":     "this slave does not pull from registry 127.0.0.1:5000",
 		"layout:/etc":          "this slave allows no images there",

@@ -25,7 +25,7 @@ type Config struct {
 	Copy bool
 	// AtOnce bounds how many root folders are made at the same time. Defaults to 8.
 	AtOnce int
-	// Logger is told of what could not be removed. Defaults to none.
+	// Logger receives warnings, such as a registry that is unavailable. Defaults to none.
 	Logger *slog.Logger `json:"-"`
 }
 
@@ -83,6 +83,7 @@ func New(cfg Config) (*Isolator, error) {
 	if i.store, err = NewStore(cfg.Store); err != nil {
 		return nil, err
 	}
+	i.store.log = cfg.Logger
 	if err := os.MkdirAll(i.store.path("roots"), 0o700); err != nil {
 		return nil, fmt.Errorf("image: %w", err)
 	}
@@ -166,7 +167,7 @@ func (i *Isolator) Provide(ctx context.Context, spec *isolation.Spec, plan *isol
 		return ctx.Err()
 	}
 	defer func() { <-i.slots }()
-	u, err := i.store.Get(ctx, spec.Container, spec.Image.Reference)
+	u, err := i.store.GetImage(ctx, spec.Container, *spec.Image)
 	if err != nil {
 		return err
 	}

@@ -106,6 +106,17 @@ func TestARootFolderIsWhatTheLayersMean(t *testing.T) {
 	})
 }
 
+func TestIsolatorMountsUnusualLayers(t *testing.T) {
+	both(t, func(t *testing.T, change func(*Config)) {
+		i := newIsolator(t, change)
+		m, want := unusualImage(t)
+		_, plan, err := withImage(t, i, "c-1", "layout:"+layoutOf(t, map[string]*made{"latest": m}), nil)
+		require.NoError(t, err)
+		require.Equal(t, want, withoutFolder(tree(t, plan.Rootfs), "srv/"))
+		require.NoError(t, i.Cleanup(ctx, "c-1"))
+	})
+}
+
 func withoutFolder(lines []string, name string) (out []string) {
 	for _, l := range lines {
 		if l != name {
@@ -282,7 +293,7 @@ func TestImagesThatMayNotBeUsedAreRefusedBeforeAnythingIsMade(t *testing.T) {
 		c.Store.Folders = []string{t.TempDir()}
 		c.Store.Registries = []Registry{{Host: "registry.example.org"}}
 	})
-	for ref, reason := range map[string]offer.Reason{"busybox": offer.ReasonInvalidField, "a b": offer.ReasonInvalidField, "": offer.ReasonInvalidField,
+	for ref, reason := range map[string]offer.Reason{"BusyBox": offer.ReasonInvalidField, "busybox": offer.ReasonForbidden, "a b": offer.ReasonInvalidField, "": offer.ReasonInvalidField,
 		"registry.example.org/x@sha256:12": offer.ReasonInvalidField, "evil.example.org/x:1": offer.ReasonForbidden, "layout:/etc": offer.ReasonForbidden,
 		"archive:" + i.cfg.Store.Folders[0] + "/../x": offer.ReasonForbidden} {
 		_, _, err := withImage(t, i, "c-1", ref, nil)

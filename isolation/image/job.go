@@ -22,6 +22,8 @@ type answer struct {
 	Image *stored    `json:",omitempty"` // what the job's image is made of
 	Layer *layerInfo `json:",omitempty"` // that is unpacked now
 	Error string     `json:",omitempty"` // why not; then nothing follows
+	// Unavailable says that the Error is a registry that did not answer, or answered 429 or 5xx.
+	Unavailable bool `json:",omitempty"`
 }
 
 // maxLine bounds what a puller says at a time, in bytes.

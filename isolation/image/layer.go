@@ -103,8 +103,8 @@ func (c StoreConfig) stream(ctx context.Context, l *layer, root *os.Root, w *whi
 	switch {
 	case bytes.HasPrefix(start, []byte{0x1f, 0x8b}):
 		err = unpack.TarGzip(ctx, root, buffered, o)
-	case bytes.Equal(start, []byte{0x28, 0xb5, 0x2f, 0xfd}):
-		err = errors.New("is packed with zstd (allowed: tar, and tar packed with gzip)")
+	case bytes.Equal(start, []byte{0x28, 0xb5, 0x2f, 0xfd}), len(start) == 4 && start[0]&0xf0 == 0x50 && string(start[1:]) == "\x2a\x4d\x18":
+		err = unpack.TarZstd(ctx, root, buffered, o) // a frame, or a skippable frame
 	default:
 		err = unpack.Tar(ctx, root, buffered, o)
 	}

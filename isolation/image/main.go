@@ -22,7 +22,7 @@ func Main() {
 	w := &worker{slave: fetch.NewParent(), orders: make(chan []byte)}
 	defer w.close()
 	if err := w.run(); err != nil {
-		w.slave.Say(answer{Error: err.Error()})
+		w.slave.Say(answer{Error: err.Error(), Unavailable: errors.As(err, new(unavailableError))})
 		os.Exit(1)
 	}
 	os.Exit(0)
@@ -89,7 +89,9 @@ func (w *worker) find(ctx context.Context) error {
 	if ref.folder == "" {
 		src, err := c.pull(ref)
 		if err == nil {
-			w.plan, err = c.plan(ctx, src)
+			if w.plan, err = c.plan(ctx, src); err != nil && src.outage.seen.Load() {
+				err = unavailableError{err}
+			}
 		}
 		return err
 	}

@@ -106,8 +106,6 @@ func (c StoreConfig) plan(ctx context.Context, src source) (*plan, error) {
 			return nil, fmt.Errorf("layer: %w", err)
 		}
 		switch {
-		case strings.HasSuffix(l.MediaType, "zstd"):
-			return nil, errors.New("its layers are packed with zstd (allowed: tar, and tar packed with gzip)")
 		case strings.Contains(l.MediaType, "foreign") || strings.Contains(l.MediaType, "nondistributable"):
 			return nil, errors.New("it has layers that must be had from elsewhere")
 		case l.Size < 0 || l.Size > c.MaxImage-total:
@@ -117,30 +115,6 @@ func (c StoreConfig) plan(ctx context.Context, src source) (*plan, error) {
 		p.layers = append(p.layers, layer{packed: l.Digest, size: l.Size, open: func(ctx context.Context) (io.ReadCloser, error) { return src.open(ctx, l) }})
 	}
 	return p, p.configure(raw)
-}
-
-// choose picks this machine's image from an index.
-func (c StoreConfig) choose(b []byte) (descriptor, error) {
-	var all index
-	if err := json.Unmarshal(b, &all); err != nil {
-		return descriptor{}, fmt.Errorf("index: %w", err)
-	}
-	var have []string
-	for _, m := range all.Manifests {
-		if m.Platform == nil {
-			if len(all.Manifests) == 1 {
-				return m, nil
-			}
-			continue
-		}
-		if m.Platform.OS == "linux" && m.Platform.Architecture == c.Architecture {
-			return m, nil
-		}
-		if len(have) < 10 {
-			have = append(have, fmt.Sprintf("%.20s/%.20s", m.Platform.OS, m.Platform.Architecture))
-		}
-	}
-	return descriptor{}, fmt.Errorf("has no image for linux/%s (there: %s)", c.Architecture, strings.Join(have, ", "))
 }
 
 // configure takes over what the image's configuration says.
@@ -167,7 +141,7 @@ func (p *plan) configure(raw []byte) error {
 	}
 	p.config = c
 	total := 0
-	for _, s := range append(append(append([]string{c.WorkingDir, c.User}, c.Entrypoint...), c.Cmd...), c.Env...) {
+	for _, s := range append(append(append([]string{c.WorkingDir, c.User, c.StopSignal}, c.Entrypoint...), c.Cmd...), c.Env...) {
 		if total += len(s) + 1; total > maxSettings {
 			return fmt.Errorf("configuration: more than %d bytes of arguments and environment, the most that is allowed", maxSettings)
 		}

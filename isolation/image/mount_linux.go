@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -47,8 +48,11 @@ func mountLayers(layers []string, dir string, setuid bool) (err error) {
 		layers = []string{empty}
 	}
 	var lower []string
-	for _, l := range slices.Backward(layers) {
-		lower = append(lower, name(l))
+	for n, l := range slices.Backward(layers) {
+		// overlayfs refuses a directory twice. A layer's highest use hides all of its lower ones.
+		if !slices.Contains(layers[n+1:], l) {
+			lower = append(lower, name(l))
+		}
 	}
 	options := "lowerdir=" + strings.Join(lower, ":") + ",upperdir=" + name(upper) + ",workdir=" + name(work)
 	if err != nil {
@@ -139,6 +143,14 @@ func blocks(st fs.FileInfo) uint64 {
 		return uint64(sys.Blocks) * 512
 	}
 	return uint64(st.Size())
+}
+
+// changeTime is when a file last changed. Unlike its modification time, no program can set it.
+func changeTime(st fs.FileInfo) time.Time {
+	if sys, ok := st.Sys().(*syscall.Stat_t); ok {
+		return time.Unix(sys.Ctim.Unix())
+	}
+	return st.ModTime()
 }
 
 // openIn opens a path as a process sees it that has root as its root folder: no link leads out.

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+	"time"
 )
 
 var errNoMounts = errors.New("containers have no root folders of their own on this system")
@@ -27,3 +28,5 @@ const (
 	readOnly   = syscall.O_RDONLY | syscall.O_NONBLOCK
 	folderOnly = syscall.O_RDONLY
 )
+
+func changeTime(st fs.FileInfo) time.Time { return st.ModTime() }

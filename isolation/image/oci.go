@@ -24,6 +24,7 @@ type descriptor struct {
 type platform struct {
 	OS           string `json:"os"`
 	Architecture string `json:"architecture"`
+	Variant      string `json:"variant"`
 }
 
 type index struct {

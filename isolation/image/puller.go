@@ -21,6 +21,23 @@ type puller struct {
 // pullers counts those that were ever started by this process, so that each is held by itself.
 var pullers atomic.Int64
 
+// forPuller returns the configuration with the login for ref's registry and for no other.
+func (c StoreConfig) forPuller(ctx context.Context, ref *reference) (StoreConfig, error) {
+	r := ref.registry
+	c.Registries = nil
+	if ref.folder != "" {
+		return c, nil
+	}
+	if r.User == "" && r.Password == "" && c.Credentials != nil {
+		var err error
+		if r.User, r.Password, err = c.Credentials(ctx, r.Host); err != nil {
+			return c, fmt.Errorf("credentials for %s: %s", r.Host, fetch.Tame(err.Error()))
+		}
+	}
+	c.Registries = []Registry{r}
+	return c, nil
+}
+
 // start starts a puller, which ends with ctx. The caller closes it.
 func (c StoreConfig) start(ctx context.Context, dir, reference string) (*puller, error) {
 	hold, err := fetch.NewHold(ctx, c.Holder, "puller", fmt.Sprint("pull.", pullers.Add(1)), c.Memory)
@@ -56,6 +73,8 @@ func (p *puller) hear() (answer, error) {
 		return a, fmt.Errorf("the puller ended without a word: %s", ended)
 	case err != nil:
 		return a, errNonsense
+	case a.Unavailable:
+		return a, unavailableError{errors.New(fetch.Tame(a.Error))}
 	case a.Error != "":
 		return a, errors.New(fetch.Tame(a.Error))
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -46,10 +47,51 @@ func parse(c StoreConfig, text string) (*reference, error) {
 	return nil, notAllowed("this slave allows no images there (allowed: below " + strings.Join(c.Folders, ", ") + ")")
 }
 
+// Docker Hub's name in references, and the host that serves it.
+const (
+	dockerHub    = "docker.io"
+	dockerHubAPI = "registry-1.docker.io"
+)
+
+func canonicalHost(host string) string {
+	if host == "index.docker.io" || host == dockerHubAPI {
+		return dockerHub
+	}
+	return host
+}
+
+// expand completes a short name as Docker does: nginx:1 is docker.io/library/nginx:1. A first
+// component that is one of the slave's registries stays a host, also without a dot or a port.
+//
+// The tests compare this and splitName with github.com/distribution/reference. That package is not
+// linked, because it compiles regular expressions at the start of every process of a task.
+func expand(registries []Registry, text string) string {
+	host, rest, ok := strings.Cut(text, "/")
+	named := slices.ContainsFunc(registries, func(r Registry) bool { return r.Host == host })
+	if !ok || !named && !strings.ContainsAny(host, ".:") && host != "localhost" && host == strings.ToLower(host) {
+		host, rest = dockerHub, text
+	}
+	if host = canonicalHost(host); host == dockerHub && !strings.Contains(rest, "/") {
+		rest = "library/" + rest
+	}
+	return host + "/" + rest
+}
+
+// canonical is the same for all spellings of a reference.
+func (r *reference) canonical() string {
+	if r.folder == "" {
+		return r.name
+	}
+	return filepath.Join(r.folder, r.path) + ":" + r.tag
+}
+
+// pinned reports whether the reference names an image of a registry by digest.
+func (r *reference) pinned() bool { return r.folder == "" && isDigest(r.tag) }
+
 func parseRegistry(c StoreConfig, text string) (*reference, error) {
-	host, name, tag, ok := splitName(text)
+	host, name, tag, ok := splitName(expand(c.Registries, text))
 	if !ok {
-		return nil, errors.New("is not the name of an image (allowed: HOST/NAME:TAG, layout:/FOLDER or archive:/FILE)")
+		return nil, errors.New("is not the name of an image (allowed: [HOST/]NAME[:TAG][@DIGEST] with NAME in lower case, layout:/DIRECTORY or archive:/FILE)")
 	}
 	r := &reference{name: host + "/" + name + ":" + tag, tag: tag}
 	if isDigest(tag) {
@@ -57,7 +99,7 @@ func parseRegistry(c StoreConfig, text string) (*reference, error) {
 	}
 	var hosts []string
 	for _, reg := range c.Registries {
-		if reg.Host == host {
+		if canonicalHost(reg.Host) == host {
 			r.registry = reg
 			return r, nil
 		}

@@ -35,6 +35,20 @@ func UseRegistry(open Opener) { opener.Store(&open) }
 type pull struct {
 	topOf func(ctx context.Context) (mediaType, digest string, document []byte, err error)
 	blob  func(ctx context.Context, mediaType, digest string, size int64) (io.ReadCloser, error)
+
+	outage outageDetector
+}
+
+// An outageDetector remembers whether the last request found its server unavailable.
+type outageDetector struct {
+	next http.RoundTripper
+	seen atomic.Bool
+}
+
+func (d *outageDetector) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := d.next.RoundTrip(req)
+	d.seen.Store(err != nil || resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode >= 500)
+	return resp, err
 }
 
 const (
@@ -52,6 +66,7 @@ func (c StoreConfig) pull(r *reference) (*pull, error) {
 		return nil, err
 	}
 	p := &pull{}
+	p.outage.next, client.Transport = client.Transport, &p.outage
 	p.topOf, p.blob, err = (*open)(client, loopback(r.registry.Host), r.name, r.registry.User, r.registry.Password, maxDocument)
 	return p, err
 }
@@ -83,6 +98,9 @@ func (c StoreConfig) client(r Registry) (*http.Client, error) {
 		}
 	}
 	host := r.Host
+	if canonicalHost(host) == dockerHub {
+		host = dockerHubAPI
+	}
 	if _, _, err := net.SplitHostPort(host); err != nil {
 		port := "443"
 		if loopback(host) {

@@ -9,12 +9,14 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/stretchr/testify/require"
 	"oras.land/oras-go/v2"
@@ -110,27 +112,29 @@ func TestImagesArePulledFromARealRegistry(t *testing.T) {
 func fakeRegistry(t *testing.T, m *made, answer func(w http.ResponseWriter, r *http.Request, name string) bool) string {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := r.URL.Path[strings.LastIndexByte(r.URL.Path, '/')+1:]
-		if answer != nil && answer(w, r, name) {
-			return
+		if answer == nil || !answer(w, r, name) {
+			serveImage(m, w, r)
 		}
-		if name == "v1" {
-			name = string(m.manifest.Digest)
-		}
-		for d, b := range m.blobs {
-			if string(d) == name {
-				w.Header().Set("Content-Type", m.types[d])
-				w.Header().Set("Docker-Content-Digest", name)
-				w.Header().Set("Content-Length", fmt.Sprint(len(b)))
-				if r.Method != http.MethodHead {
-					_, _ = w.Write(b)
-				}
-				return
-			}
-		}
-		http.NotFound(w, r)
 	}))
 	t.Cleanup(func() { s.CloseClientConnections(); s.Close() })
 	return strings.TrimPrefix(s.URL, "http://")
+}
+
+// serveImage answers as a registry in which m has the tag v1.
+func serveImage(m *made, w http.ResponseWriter, r *http.Request) {
+	d := digest.Digest(path.Base(r.URL.Path))
+	if d == "v1" {
+		d = m.manifest.Digest
+	}
+	b, ok := m.blobs[d]
+	if !ok {
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Content-Type", m.types[d])
+	w.Header().Set("Docker-Content-Digest", string(d))
+	w.Header().Set("Content-Length", fmt.Sprint(len(b)))
+	_, _ = w.Write(b)
 }
 
 func TestARegistryThatLiesHarmsNobody(t *testing.T) {

@@ -8,20 +8,25 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/meros-project/meros/offer"
 )
 
 // A Store holds unpacked images. Its methods are safe for concurrent use. One process uses a folder at a time.
 type Store struct {
 	cfg StoreConfig
+	log *slog.Logger
 
 	mu     sync.Mutex
-	layers map[string]*work // that are being unpacked, by hex
-	busy   map[string]int   // layers, by hex, and images, by digest, that a Get is about to use
+	layers map[string]*work     // that are being unpacked, by hex
+	busy   map[string]int       // layers, by hex, and images, by digest, that a Get is about to use
+	down   map[string]time.Time // until when cached images skip a registry, by host
 }
 
 // A work is a layer on its way, for all who wait for it.
@@ -35,11 +40,12 @@ func NewStore(cfg StoreConfig) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Store{cfg: cfg.withDefaults(), layers: map[string]*work{}, busy: map[string]int{}}
+	s := &Store{cfg: cfg.withDefaults(), layers: map[string]*work{}, busy: map[string]int{},
+		down: map[string]time.Time{}, log: slog.New(slog.DiscardHandler)}
 	if err := removeTree(s.path("tmp")); err != nil {
 		return nil, fmt.Errorf("image: %w", err)
 	}
-	for _, dir := range []string{"layers", "images", "refs", "tmp"} {
+	for _, dir := range []string{"layers", "images", "names", "refs", "tmp"} {
 		if err := os.MkdirAll(s.path(dir), 0o700); err != nil {
 			return nil, fmt.Errorf("image: %w", err)
 		}
@@ -79,48 +85,50 @@ type use struct {
 	Layers    []string // diff ids; they stay though what is known of the image gets lost
 }
 
-// Get brings an image into the store, if it is not there, and keeps it there for a container until Release. A tag is looked up each time; an
-// image that is named by its digest and is there needs no registry. It may take as long as a download; ctx ends it.
+// Get is GetImage with the store's pull policy.
 func (s *Store) Get(ctx context.Context, container, ref string) (*Unpacked, error) {
-	u, err := s.get(ctx, container, ref)
+	return s.GetImage(ctx, container, offer.Image{Reference: ref})
+}
+
+// GetImage pulls an image as its policy says, and keeps it in the store for a container until
+// Release. It may take as long as a download; ctx ends it.
+func (s *Store) GetImage(ctx context.Context, container string, image offer.Image) (*Unpacked, error) {
+	u, err := s.get(ctx, container, image)
 	if err != nil {
-		return nil, fmt.Errorf("image %.200s: %w", ref, err)
+		return nil, fmt.Errorf("image %.200s: %w", image.Reference, err)
 	}
 	return u, nil
 }
 
-func (s *Store) get(ctx context.Context, container, text string) (*Unpacked, error) {
-	ref, err := parse(s.cfg, text)
-	if err != nil {
-		return nil, err
-	}
+// pull has a puller resolve a reference and unpack the missing layers. quick bounds the first step
+// by LookupTimeout.
+func (s *Store) pull(ctx context.Context, container, text string, ref *reference, quick bool) (_ *Unpacked, err error) {
 	limit := fmt.Errorf("not there in %v, the most that is allowed", s.cfg.Timeout)
-	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.Timeout, limit)
-	defer cancel()
-	if isDigest(ref.tag) && ref.folder == "" {
-		if u, err := s.known(container, ref.tag); err == nil {
-			return u, nil
+	ctx, stop := context.WithTimeoutCause(ctx, s.cfg.Timeout, limit)
+	defer stop()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer func() {
+		if err != nil && ctx.Err() != nil {
+			err = context.Cause(ctx)
 		}
+	}()
+	lookup := time.AfterFunc(s.cfg.LookupTimeout, func() {
+		if quick {
+			cancel(unavailableError{fmt.Errorf("the registry did not answer in %v", s.cfg.LookupTimeout)})
+		}
+	})
+	defer lookup.Stop()
+	cfg, err := s.cfg.forPuller(ctx, ref)
+	if err != nil {
+		return nil, unavailableError{err}
 	}
 	dir, err := os.MkdirTemp(s.path("tmp"), "pull")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = removeTree(dir) }()
-	u, err := s.pull(ctx, dir, container, text)
-	if err != nil && errors.Is(context.Cause(ctx), limit) {
-		err = limit
-	}
-	if err != nil {
-		_ = s.Collect() // what it has brought may be too much
-		return nil, err
-	}
-	return u, nil
-}
-
-// pull has a puller find out what an image is made of, and bring the layers that are not there yet.
-func (s *Store) pull(ctx context.Context, dir, container, text string) (*Unpacked, error) {
-	p, err := s.cfg.start(ctx, dir, text)
+	p, err := cfg.start(ctx, dir, text)
 	if err != nil {
 		return nil, err
 	}
@@ -129,6 +137,7 @@ func (s *Store) pull(ctx context.Context, dir, container, text string) (*Unpacke
 	if err != nil {
 		return nil, err
 	}
+	lookup.Stop()
 	defer s.keep(img)()
 	if err := s.bring(ctx, p, img); err != nil {
 		return nil, err
@@ -227,18 +236,19 @@ func (s *Store) known(container, digest string) (*Unpacked, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	var img stored
 	if err := s.read(s.path("images", hex+".json"), &img); err != nil {
 		return nil, err
 	}
-	u := &Unpacked{Digest: digest, Config: img.Config, Overlay: true}
 	for _, id := range img.Layers {
-		lhex, err := hexOf(id)
-		if err != nil {
+		if _, err := hexOf(id); err != nil {
 			return nil, err
 		}
+	}
+	defer s.keep(&img)() // instead of the lock, so that launches do not wait for each other's fsync
+	u := &Unpacked{Digest: digest, Config: img.Config, Overlay: true}
+	for _, id := range img.Layers {
+		lhex := id[len("sha256:"):]
 		var info layerInfo
 		if err := s.read(s.path("layers", lhex, "layer.json"), &info); err != nil {
 			return nil, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -12,6 +13,7 @@ import (
 	"oras.land/oras-go/v2/registry"
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
+	"oras.land/oras-go/v2/registry/remote/retry"
 )
 
 const (
@@ -19,7 +21,13 @@ const (
 	dockerList     = "application/vnd.docker.distribution.manifest.list.v2+json"
 )
 
-// Open opens an image; it is an image.Opener.
+// retryPolicy retries timeouts, resets, 408, 429 and 5xx five times, after 0.25 s to 4 s, or after
+// the Retry-After of a 429 up to 30 s.
+func retryPolicy() retry.Policy {
+	return &retry.GenericPolicy{Retryable: retry.DefaultPredicate, Backoff: retry.DefaultBackoff, MaxWait: 30 * time.Second, MaxRetry: 5}
+}
+
+// Open opens an image; it is an image.Opener. With the user "<token>", password is an identity token.
 func Open(client *http.Client, plain bool, reference, user, password string, most int64) (
 	top func(context.Context) (string, string, []byte, error),
 	open func(context.Context, string, string, int64) (io.ReadCloser, error), err error) {
@@ -29,11 +37,13 @@ func Open(client *http.Client, plain bool, reference, user, password string, mos
 	}
 	repo := &remote.Repository{Reference: name, PlainHTTP: plain, MaxMetadataBytes: most,
 		ManifestMediaTypes: []string{ocispec.MediaTypeImageManifest, ocispec.MediaTypeImageIndex, dockerManifest, dockerList}}
-	credential := auth.EmptyCredential
-	if user != "" || password != "" {
-		credential = auth.Credential{Username: user, Password: password}
+	credential := auth.Credential{Username: user, Password: password}
+	if user == tokenUser {
+		credential = auth.Credential{RefreshToken: password}
 	}
-	repo.Client = &auth.Client{Client: client, Credential: auth.StaticCredential(name.Host(), credential), Cache: auth.NewCache()}
+	retrying := *client
+	retrying.Transport = &retry.Transport{Base: client.Transport, Policy: retryPolicy}
+	repo.Client = &auth.Client{Client: &retrying, Credential: auth.StaticCredential(name.Host(), credential), Cache: auth.NewCache()}
 	top = func(ctx context.Context) (string, string, []byte, error) {
 		d, r, err := repo.Manifests().FetchReference(ctx, name.ReferenceOrDefault())
 		if err != nil {
