@@ -31,7 +31,8 @@ func (l *Launcher) perform(e core.Effect) {
 		if _, waits := b.pending[e.Task]; waits && b.after(deferred{effect: e}) {
 			return
 		}
-	case core.Revive, core.Suppress: // an accept refuses what it leaves over: it must not come behind the call that ends refusals
+	case core.Revive, core.Suppress, core.Declare:
+		// None may overtake an accept, which refuses what it leaves over and takes its units off a demand.
 		if (len(b.pending) > 0 || b.demands()) && b.after(deferred{effect: e}) {
 			return
 		}
@@ -55,6 +56,8 @@ func (l *Launcher) do(e core.Effect) {
 		l.accept(e)
 	case core.Decline:
 		l.note("decline", s.Decline(e.Offers, framework.Refuse(e.Refuse)))
+	case core.Declare:
+		l.declare(e)
 	case core.Suppress:
 		l.note("suppress", s.Suppress(e.Role))
 	case core.Revive:
@@ -152,7 +155,8 @@ func (l *Launcher) fail(tasks []offer.Task, err error) {
 
 // Subscribed implements framework.Scheduler.
 func (l *Launcher) Subscribed(ctx context.Context, s *framework.Session) error {
-	_, err := l.handle(ctx, s, core.Subscribed{})
+	s.WatchDemands(demandWatcher{l})
+	_, err := l.handle(ctx, s, core.Subscribed{Demands: s.SupportsDemands()})
 	return err
 }
 

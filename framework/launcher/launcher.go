@@ -151,6 +151,7 @@ type Launcher struct {
 	ahead    time.Duration           // by how much the core's time is ahead of it, because it was set back
 	tellAt   time.Time               // when outcomes are told again that could not be; zero: at once
 	launched map[offer.TaskID]Placed // not accepted yet, for Prepare
+	budgets  map[string]offer.Budget // for the next session
 }
 
 var _ interface {
@@ -175,7 +176,7 @@ func New(cfg Config) (*Launcher, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Launcher{cfg: cfg, core: c, log: cfg.Logger, launched: map[offer.TaskID]Placed{},
+	l := &Launcher{cfg: cfg, core: c, log: cfg.Logger, launched: map[offer.TaskID]Placed{}, budgets: map[string]offer.Budget{},
 		ledger: ledger{pending: map[offer.TaskID]struct{}{}}}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
@@ -345,6 +346,7 @@ func (l *Launcher) handle(ctx context.Context, s *framework.Session, ev core.Eve
 	if l.session != s {
 		l.session, l.alarm = s, time.Time{} // the timer has ended with its session
 		l.arming++
+		l.sendBudgets()
 	}
 	l.busy = true
 	defer func() { l.busy = false; l.rouse() }()

@@ -46,7 +46,7 @@ func (b *ledger) after(d deferred) bool {
 func (b *ledger) demands() bool {
 	return slices.ContainsFunc(b.behind, func(d deferred) bool {
 		switch d.effect.(type) {
-		case core.Suppress, core.Revive:
+		case core.Suppress, core.Revive, core.Declare:
 			return true
 		}
 		return false

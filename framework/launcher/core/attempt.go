@@ -147,7 +147,8 @@ func (c *Core) ended(m *member, st *offer.Status) {
 	status := *st
 	m.status, m.state = &status, st.State
 	bad := judge(st) != endedWell
-	if u.cause == nil && bad && !m.ending {
+	// A member may fail because another one was preempted, and be reported first.
+	if u.cause == nil && bad && !m.ending || Preempted(*st) {
 		u.cause = m.status
 	}
 	rest := 0
@@ -223,6 +224,8 @@ func (c *Core) again(u *unit) (again bool, until time.Time, why string) {
 		return false, until, "what is invalid is not tried again"
 	case verdict == endedWell && !r.Finished:
 		return false, until, ""
+	case verdict == endedLost && Preempted(*u.cause) && r.Losses != Never:
+		return true, c.rest(u), "it was preempted"
 	case verdict == endedLost:
 		if u.losses++; r.Losses == Never || r.Losses > 0 && u.losses > r.Losses {
 			return false, until, fmt.Sprintf("it was lost for the %s time", ordinal(u.losses))
@@ -414,7 +417,5 @@ func (c *Core) takeBack(u *unit) {
 	for _, m := range u.members {
 		c.unplaceMember(m)
 	}
-	u.phase = waiting
-	c.queue.Set(u.turn())
-	c.roles[u.role].ready(1)
+	c.markWaiting(u)
 }

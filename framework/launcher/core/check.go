@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -61,7 +62,55 @@ func (c *Core) Check() error {
 			return fmt.Errorf("slave %s has %d attempts, and %d are counted", id, n, c.slaves[id])
 		}
 	}
-	return c.checkOffers()
+	return cmp.Or(c.checkOffers(), c.checkDemands())
+}
+
+func (c *Core) checkDemands() (err error) {
+	all := &c.demands
+	counts, plain, declared, listed := map[*demand]int{}, map[*role]int{}, 0, 0
+	c.queue.Scan(func(t turn) bool {
+		d := t.unit.demand
+		if (d != nil) != all.enabled || d != nil && all.byID[d.id] != d {
+			err = fmt.Errorf("unit %s has a demand: %v, and demands are used: %v", t.unit.id, d != nil, all.enabled)
+		}
+		if counts[d]++; d == nil || counts[d] > 1 {
+			return err == nil
+		}
+		linked := 0
+		for u := d.head; u != nil; u = u.next {
+			linked++
+		}
+		if linked != d.count {
+			err = fmt.Errorf("demand %s counts %d units, and %d are linked", d.id, d.count, linked)
+		}
+		if !d.declared && !d.plain && !d.dirty {
+			err = fmt.Errorf("demand %s waits for neither grants nor plain offers", d.id)
+		}
+		if d.plain {
+			plain[d.role]++
+		}
+		if d.declared {
+			declared++
+		}
+		if d.listed {
+			listed++
+		}
+		return err == nil
+	})
+	if err != nil {
+		return err
+	}
+	delete(counts, nil)
+	if len(counts) != len(all.byID) || declared != all.declared.Len() || listed != declared+all.backlog.Len() || declared > maxDeclared {
+		return fmt.Errorf("%d demands wait (%d declared, %d listed), and %d are known (%d declared, %d in the backlog)",
+			len(counts), declared, listed, len(all.byID), all.declared.Len(), all.backlog.Len())
+	}
+	for _, r := range c.order {
+		if r.plain != plain[r] {
+			return fmt.Errorf("role %s counts %d demands that need plain offers, of %d", r.name, r.plain, plain[r])
+		}
+	}
+	return nil
 }
 
 func (c *Core) checkOffers() error {

@@ -18,6 +18,10 @@ type class struct {
 	rules  []*rule
 	widens bool
 
+	shape   string  // of key, what a demand says: all of it, but for the name of a set of one
+	limited bool    // a rule counts the other tasks of its set
+	demand  *demand // the newest one of a limited class
+
 	want     resource.Resources // ports asked by count are not in it
 	ports    int
 	vector   vector // of want and ports
@@ -49,6 +53,10 @@ func (c *Core) classOf(m *member, set *set) *class {
 	}
 	k := &class{key: string(key), refs: 1, role: m.unit.role, policy: t.Policy, set: set, want: t.need(), resident: t.resident(), ports: t.Ports,
 		accepted: t.AcceptedRoles}
+	k.shape = k.key
+	if t.Set == "" {
+		k.shape = k.key[:len(k.key)-len(set.name)]
+	}
 	if k.policy == 0 {
 		k.policy = c.cfg.Policy
 	}
@@ -70,6 +78,7 @@ func (c *Core) classOf(m *member, set *set) *class {
 		k.widens = k.widens || r.widens()
 		if r.moves() {
 			set.watch(r.Field)
+			k.limited = t.Set != ""
 		}
 	}
 	k.vector = measure(k.want)
@@ -91,8 +100,8 @@ func (c *Core) classKey(m *member, set *set) []byte {
 		return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 	}
 	t := &m.task
-	b := append(c.buf[:0], byte(t.Policy))
-	b = text(text(b, m.unit.role), set.name)
+	b := append(c.buf[:0], 0, 0, 0, 0, byte(t.Policy))
+	b = text(b, m.unit.role)
 	b = binary.AppendUvarint(b, uint64(t.Ports))
 	b = binary.AppendUvarint(b, uint64(len(t.Constraints)))
 	for _, con := range t.Constraints {
@@ -107,6 +116,8 @@ func (c *Core) classKey(m *member, set *set) []byte {
 		b = e.Resources.AppendKey(append(b, 1))
 	}
 	b = t.need().AppendKey(append(b, byte(len(t.Volumes))))
+	binary.BigEndian.PutUint32(b, uint32(len(b))) // where the name begins
+	b = append(b, set.name...)
 	c.buf = b
 	return b
 }

@@ -35,6 +35,8 @@ type Core struct {
 	slaves   map[offer.SlaveID]int // how many attempts run on each
 	wipes    map[offer.TaskID]*wipe
 
+	demands demands
+
 	book book
 	run  *run
 	runs uint64
@@ -57,6 +59,7 @@ func New(cfg Config) (*Core, error) {
 	c.queue = btree.NewBTreeGOptions(turn.before, options)
 	c.alarms = btree.NewBTreeGOptions(alarm.before, options)
 	c.book.reset()
+	c.demands.init()
 	for _, name := range c.cfg.Roles {
 		r := &role{name: name}
 		c.roles[name] = r
@@ -75,10 +78,14 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	switch ev := ev.(type) {
 	case Subscribed:
 		c.connected()
+		c.useDemands(ev.Demands)
 	case Disconnected:
 		c.disconnected()
 	case Offered:
+		c.granted(ev.Offers)
 		c.offered(ev.Offers)
+	case Explained:
+		c.explained(ev.Statuses)
 	case Rescinded:
 		c.rescinded(ev.Offers)
 	case Updated:
@@ -105,7 +112,12 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	}
 	c.due()
 	c.match()
-	c.demand()
+	switch ev.(type) {
+	case Submitted, SubmittedGroup, Adopted, Killed: // these come in bursts; the next Tick declares them together
+	default:
+		c.declare()
+	}
+	c.suppressOrRevive()
 	out, c.out = c.out, nil
 	return out
 }
@@ -128,6 +140,7 @@ func (c *Core) Deadline() time.Time {
 		sooner(b.over)
 	}
 	sooner(c.book.due)
+	sooner(c.declarationDue())
 	sooner(c.hold.until)
 	for _, r := range c.order {
 		sooner(r.reviveAt)
@@ -173,7 +186,7 @@ func (c *Core) connected() {
 	}
 	for _, u := range c.sorted() {
 		if u.since.IsZero() {
-			u.since = c.now
+			u.since, u.submitted = c.now, c.now
 		}
 		if u.phase != placed {
 			continue

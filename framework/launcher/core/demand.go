@@ -1,68 +1,323 @@
 package core
 
-import "time"
+import (
+	"slices"
+	"strconv"
+	"time"
 
-// A role's offers: whether they are wanted, and what the master was told of it.
-type role struct {
-	name    string
-	waiting int // units in the queue
-	wipes   int // tasks whose volumes are to be destroyed
-	away    int // offers of slaves in maintenance, since the last run
+	"github.com/tidwall/btree"
 
-	told       bool // the master knows
-	suppressed bool
-	refused    bool // offers were refused for a time since the last revive
-	fresh      bool // something waits that has not seen what was refused
-	revived    time.Time
-	reviveAt   time.Time
+	"github.com/meros-project/meros/offer"
+)
+
+const (
+	// maxDeclared bounds the demands that the master is sent. The least urgent ones beyond it use
+	// plain offers until there is room.
+	maxDeclared = 4096
+	// joinWindow bounds how much later than its first task a task may join a demand. Without it a
+	// steady stream of tasks would keep one old demand ahead of all newer ones.
+	joinWindow = time.Second
+	// volumeSearch is how long a task with Volumes and no Home looks at plain offers before it is
+	// declared. Its volumes may exist already, and only a plain offer shows them.
+	volumeSearch = time.Second
+)
+
+// A demand is one group, or a run of interchangeable tasks, that waits in the queue.
+type demand struct {
+	id       offer.DemandID
+	role     *role
+	priority int
+	seq      uint64    // of its first unit
+	serial   uint64    // unique
+	since    time.Time // when its first unit was submitted
+	class    *class    // if its limits depend on where the tasks of its set are
+
+	head, tail *unit // in the order of joining
+	count      int
+	shapes     [][]*member // of a group: the members for each entry of Demand.Units
+
+	dirty     bool      // it is in demands.dirty
+	listed    bool      // it is in demands.declared or demands.backlog
+	declared  bool      // the master has it
+	notBefore time.Time // it is not declared earlier
+	inexact   bool      // a grant was of no use, so the demand does not say everything
+	plain     bool      // it is counted in role.plain
+	status    *offer.DemandStatus
 }
 
-// idle reports whether there is no use for offers.
-func (r *role) idle() bool { return r.waiting == 0 && r.wipes == 0 }
-
-// ready says that more waits.
-func (r *role) ready(n int) {
-	r.waiting += n
-	r.fresh = true
-}
-
-// changed says that what was refused may be good now.
-func (r *role) changed() { r.fresh = true }
-
-// renew forgets what an earlier master was told.
-func (r *role) renew() { r.told, r.refused, r.revived = false, false, time.Time{} }
-
-// idleRefuse is how long offers are refused for which there is no use at all: until a revive.
-const idleRefuse = 10 * time.Minute
-
-// refuse is for how long offers of a role are not to come again.
-func (c *Core) refuseFor(r *role) time.Duration {
-	r.refused = true
-	if r.idle() {
-		return idleRefuse
+func (d *demand) before(o *demand) bool {
+	switch {
+	case d.priority != o.priority:
+		return d.priority > o.priority
+	case d.seq != o.seq:
+		return d.seq < o.seq
 	}
-	return c.cfg.Refuse
+	return d.serial < o.serial
 }
 
-// demand stops offers that nobody waits for, and asks for those that somebody does.
-func (c *Core) demand() {
+// demands mirrors the queue at the master. It is empty while the master does not plan.
+type demands struct {
+	enabled  bool
+	serial   uint64
+	byID     map[offer.DemandID]*demand
+	declared *btree.BTreeG[*demand]
+	backlog  *btree.BTreeG[*demand] // could be declared, but there is no room
+	dirty    []*demand              // changed since the master was last told
+	delayed  []*demand              // in the order of notBefore
+	withdraw []offer.DemandID
+}
+
+func (all *demands) init() {
+	options := btree.Options{NoLocks: true}
+	all.byID = map[offer.DemandID]*demand{}
+	all.declared = btree.NewBTreeGOptions((*demand).before, options)
+	all.backlog = btree.NewBTreeGOptions((*demand).before, options)
+}
+
+func (all *demands) touch(d *demand) {
+	if !d.dirty {
+		d.dirty = true
+		all.dirty = append(all.dirty, d)
+	}
+}
+
+// useDemands follows a new subscription. Everything is declared again, because the session may be
+// a new one too.
+func (c *Core) useDemands(enabled bool) {
+	if !enabled && !c.demands.enabled {
+		return
+	}
+	c.demands.enabled = enabled
 	for _, r := range c.order {
-		r.reviveAt = time.Time{}
-		switch {
-		case !c.subscribed:
-		case r.idle():
-			if !r.told || !r.suppressed {
-				r.told, r.suppressed = true, true
-				c.effect(Suppress{r.name})
-			}
-			r.fresh = false
-		case !r.told || r.suppressed || r.refused && r.fresh:
-			if at := r.revived.Add(c.cfg.ReviveEvery); r.told && !r.suppressed && !r.revived.IsZero() && at.After(c.now) {
-				r.reviveAt = at
-				continue
-			}
-			r.told, r.suppressed, r.refused, r.fresh, r.revived = true, false, false, false, c.now
-			c.effect(Revive{r.name})
+		r.planned = enabled
+	}
+	c.queue.Scan(func(t turn) bool {
+		switch u := t.unit; {
+		case !enabled:
+			c.leaveDemand(u)
+		case u.demand == nil:
+			c.joinDemand(u)
+		default:
+			u.demand.status = nil
+			c.demands.touch(u.demand)
 		}
+		return true
+	})
+}
+
+// joinDemand adds a waiting unit to a demand. It joins only the newest demand of its role, which
+// keeps the order of submission, or the one demand of a class with limits.
+func (c *Core) joinDemand(u *unit) {
+	if !c.demands.enabled {
+		return
+	}
+	r, k := c.roles[u.role], u.first.class
+	d := r.newest
+	if k.limited {
+		d = k.demand
+	}
+	if d == nil || !interchangeable(d.head, u) || !k.limited && u.submitted.Sub(d.since).Abs() > joinWindow {
+		d = c.newDemand(r, u)
+	}
+	u.demand, u.prev = d, d.tail
+	if d.tail == nil {
+		d.head = u
+	} else {
+		d.tail.next = u
+	}
+	d.tail = u
+	d.count++
+	c.demands.touch(d)
+}
+
+// interchangeable reports whether a grant for one unit is as good for the other.
+func interchangeable(a, b *unit) bool {
+	x, y := &a.first, &b.first
+	return !a.group && !b.group && !x.task.resident() && !y.task.resident() && a.priority == b.priority && a.preempt == b.preempt &&
+		x.task.Task.MaxCompletion == y.task.Task.MaxCompletion && x.class.shape == y.class.shape
+}
+
+func (c *Core) newDemand(r *role, u *unit) *demand {
+	all := &c.demands
+	all.serial++
+	d := &demand{id: offer.DemandID(u.id + "#" + strconv.FormatUint(all.serial, 36)), role: r, priority: u.priority, seq: u.seq,
+		serial: all.serial, since: u.submitted}
+	all.byID[d.id], r.newest = d, d
+	if k := u.first.class; k.limited && !u.group {
+		d.class, k.demand = k, d
+	}
+	for _, m := range u.members {
+		if s := m.class.set; m.class.limited && !slices.Contains(s.demands, d) {
+			s.demands, s.all = append(s.demands, d), all
+		}
+	}
+	if u.first.task.resident() {
+		d.notBefore = c.now.Add(volumeSearch)
+		all.delayed = append(all.delayed, d)
+	}
+	return d
+}
+
+// leaveDemand takes a unit out of its demand, which ends with its last unit.
+func (c *Core) leaveDemand(u *unit) {
+	d, all := u.demand, &c.demands
+	if d == nil {
+		return
+	}
+	if u.prev == nil {
+		d.head = u.next
+	} else {
+		u.prev.next = u.next
+	}
+	if u.next == nil {
+		d.tail = u.prev
+	} else {
+		u.next.prev = u.prev
+	}
+	u.demand, u.prev, u.next = nil, nil, nil
+	d.count--
+	if d.count > 0 {
+		all.touch(d)
+		return
+	}
+	all.unlist(d)
+	d.wantPlain(false)
+	delete(all.byID, d.id)
+	if d.role.newest == d {
+		d.role.newest = nil
+	}
+	if d.class != nil && d.class.demand == d {
+		d.class.demand = nil
+	}
+	for _, m := range u.members {
+		if s := m.class.set; m.class.limited {
+			s.demands = slices.DeleteFunc(s.demands, func(x *demand) bool { return x == d })
+		}
+	}
+}
+
+// unlist withdraws a demand, or takes it out of the backlog.
+func (all *demands) unlist(d *demand) {
+	switch {
+	case d.declared:
+		all.declared.Delete(d)
+		all.withdraw = append(all.withdraw, d.id)
+	case d.listed:
+		all.backlog.Delete(d)
+	}
+	d.declared, d.listed = false, false
+}
+
+// wantPlain counts the demand among those for which its role takes plain offers, or stops that.
+func (d *demand) wantPlain(plain bool) {
+	switch {
+	case plain && !d.plain:
+		d.role.plain++
+		d.role.changed()
+	case !plain && d.plain:
+		d.role.plain--
+	}
+	d.plain = plain
+}
+
+// updatePlain decides whether grants alone can be relied on. Plain offers for an infeasible demand
+// also show the user, in Considered, what is wrong with each slave.
+func (d *demand) updatePlain() {
+	executor := slices.ContainsFunc(d.head.members, func(m *member) bool { return m.class.executor != nil })
+	d.wantPlain(!d.declared || d.inexact || executor || d.is(offer.DemandInfeasible))
+}
+
+func (d *demand) is(state offer.DemandState) bool { return d.status != nil && d.status.State == state }
+
+// declarationDue is when declare has something to do; zero means never.
+func (c *Core) declarationDue() time.Time {
+	switch all := &c.demands; {
+	case len(all.dirty) > 0 || len(all.withdraw) > 0:
+		return c.now
+	case len(all.delayed) > 0:
+		return all.delayed[0].notBefore
+	}
+	return time.Time{}
+}
+
+// declare sends the master what has changed, for at most Config.Work demands.
+func (c *Core) declare() {
+	all := &c.demands
+	if due := c.declarationDue(); due.IsZero() || due.After(c.now) {
+		return
+	}
+	for len(all.delayed) > 0 && !all.delayed[0].notBefore.After(c.now) {
+		all.touch(all.delayed[0])
+		all.delayed[0], all.delayed = nil, all.delayed[1:]
+	}
+	all.fillWindow()
+	var changed []*demand
+	for n := 0; n < c.cfg.Work && len(all.dirty) > 0; n++ {
+		d := all.dirty[0]
+		all.dirty[0], all.dirty, d.dirty = nil, all.dirty[1:], false
+		if d.count == 0 {
+			continue
+		}
+		if d.notBefore.After(c.now) || d.is(offer.DemandRefused) || !d.expressible() {
+			all.unlist(d)
+		} else if !d.listed {
+			all.list(d)
+		}
+		d.updatePlain()
+		changed = append(changed, d)
+	}
+	all.fillWindow()
+	out := Declare{Withdraw: all.withdraw}
+	all.withdraw = nil
+	for _, d := range changed {
+		if d.declared && !d.dirty {
+			out.Demands = append(out.Demands, c.describeDemand(d))
+		}
+	}
+	if len(out.Demands)+len(out.Withdraw) > 0 {
+		c.effect(out)
+	}
+}
+
+// list declares a demand. If that makes too many, the least urgent one moves to the backlog.
+func (all *demands) list(d *demand) {
+	d.listed = true
+	if all.declared.Len() >= maxDeclared {
+		last, _ := all.declared.Max()
+		if last.before(d) {
+			all.backlog.Set(d)
+			return
+		}
+		all.unlist(last)
+		last.listed, last.status = true, nil
+		all.backlog.Set(last)
+		last.updatePlain()
+	}
+	d.declared = true
+	all.declared.Set(d)
+}
+
+// fillWindow moves the most urgent demands of the backlog into the room that others have left.
+func (all *demands) fillWindow() {
+	for all.backlog.Len() > 0 && all.declared.Len() < maxDeclared {
+		d, _ := all.backlog.PopMin()
+		d.declared = true
+		all.declared.Set(d)
+		all.touch(d)
+	}
+}
+
+// explained records what the master says about demands.
+func (c *Core) explained(statuses []offer.DemandStatus) {
+	for _, st := range statuses {
+		d := c.demands.byID[st.ID]
+		if d == nil || !d.declared {
+			continue
+		}
+		d.status = &st
+		if st.State == offer.DemandRefused {
+			c.demands.unlist(d)
+		}
+		d.updatePlain()
 	}
 }

@@ -13,11 +13,15 @@ type Event interface{ event() }
 // The events.
 type (
 	// Subscribed says that the session is subscribed.
-	Subscribed struct{}
+	Subscribed struct {
+		Demands bool // the master plans for demands
+	}
 	// Disconnected says that it is not any more, and that all offers are void.
 	Disconnected struct{}
 	// Offered brings offers.
 	Offered struct{ Offers []offer.Offer }
+	// Explained brings what the master says about demands.
+	Explained struct{ Statuses []offer.DemandStatus }
 	// Rescinded takes offers back.
 	Rescinded struct{ Offers []offer.OfferID }
 	// Updated brings the state of a task.
@@ -59,6 +63,7 @@ type (
 func (Subscribed) event()     {}
 func (Disconnected) event()   {}
 func (Offered) event()        {}
+func (Explained) event()      {}
 func (Rescinded) event()      {}
 func (Updated) event()        {}
 func (Operated) event()       {}
@@ -88,7 +93,13 @@ type (
 		Offers []offer.OfferID
 		Refuse time.Duration
 	}
-	// Suppress stops the offers of a role.
+	// Declare withdraws demands and then declares others. It must not overtake an Accept or be
+	// overtaken by one: its counts leave out exactly what was accepted before it.
+	Declare struct {
+		Demands  []offer.Demand
+		Withdraw []offer.DemandID
+	}
+	// Suppress stops the plain offers of a role.
 	Suppress struct{ Role string }
 	// Revive lets them come again, also those that were refused.
 	Revive struct{ Role string }
@@ -115,6 +126,7 @@ type Ref struct {
 
 func (Accept) effect()    {}
 func (Decline) effect()   {}
+func (Declare) effect()   {}
 func (Suppress) effect()  {}
 func (Revive) effect()    {}
 func (Kill) effect()      {}

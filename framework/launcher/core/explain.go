@@ -156,6 +156,10 @@ type Waiting struct {
 	Until time.Time
 	// Why is one sentence without its subject, such as "needs 4 cpus; the largest of 12 offers had 2 (s-7)".
 	Why string
+	// Demand is the master's latest explanation: the place in the cluster's queue, what is lacking, the planned start and the tasks that are
+	// preempted. Tasks that share a demand share it; do not change it. It is nil until the master has sent one, and always with a master that
+	// does not plan for demands.
+	Demand *offer.DemandStatus
 }
 
 // Waiting returns the first limit of the tasks that wait, the most urgent first, and those that rest after a failure behind them.
@@ -204,6 +208,14 @@ func (c *Core) waitingOf(m *member) Waiting {
 		w.Why = m.class.note.text()
 		if m.class.note.trouble == noOffers {
 			w.Why = fmt.Sprintf("waits for an offer in role %s", u.role)
+		}
+	}
+	if d := u.demand; d != nil && d.status != nil && c.subscribed {
+		w.Demand = d.status
+		if compared := u.held != "" || m.class.note.trouble != noOffers; d.plain && compared {
+			w.Why += "; " + d.status.Message
+		} else {
+			w.Why = d.status.Message
 		}
 	}
 	return w

@@ -5,7 +5,9 @@ import (
 	"time"
 )
 
-// hold is the one group that keeps offers while it lacks a part.
+// hold is the one group that keeps plain offers while it lacks a part. Only a group that the master
+// does not plan for needs it: the master is older, its allocator has no planner, or the group's
+// constraints do not fit into a demand.
 type hold struct {
 	unit  *unit
 	until time.Time
@@ -45,6 +47,9 @@ func (c *Core) placeGroup(f *forest, u *unit) bool {
 // keep holds the slots that a group has found, unless another one holds some already.
 func (c *Core) keep(f *forest, u *unit, found []*slot, places int, why string) {
 	u.held = fmt.Sprintf("%d of %d members have a place; the next %s", places, len(u.members), why)
+	if u.demand != nil && (u.demand.declared || u.demand.dirty && u.demand.expressible()) {
+		return
+	}
 	if len(found) == 0 || c.hold.unit != nil && c.hold.unit != u && !u.turn().before(c.hold.unit.turn()) {
 		return
 	}

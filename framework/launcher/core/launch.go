@@ -32,7 +32,19 @@ func (c *Core) accept(s *slot) {
 		before = append(before, m.furnish(l, s)...)
 		tasks = append(tasks, m.launched(l))
 	}
-	c.effect(Accept{Offers: s.offers, Before: before, Tasks: tasks, Refuse: c.refuseFor(c.roles[s.role])})
+	refuse := offer.NoFilter
+	if !s.granted {
+		refuse = c.refuseFor(c.roles[s.role])
+	}
+	c.effect(Accept{Offers: s.offers, Before: before, Tasks: tasks, Refuse: refuse})
+}
+
+// launchedUnit follows the accepts for all members of a unit.
+func (c *Core) launchedUnit(u *unit) {
+	for _, m := range u.members {
+		m.class.set.considered.used(c.now)
+	}
+	c.ring(u)
 }
 
 // collides reports whether an attempt of a unit would have the id of another task, or of an attempt that may still run.
@@ -55,6 +67,10 @@ func (m *member) begin() {
 func (m *member) launched(l *launch) offer.Task {
 	t := m.task.Task
 	t.ID, t.SlaveID, t.Resources = m.at.Task, "", l.found
+	t.Priority = m.unit.priority
+	if m.unit.group {
+		t.Gang = m.unit.id
+	}
 	if len(l.ports) == 0 || t.Command == nil {
 		return t
 	}

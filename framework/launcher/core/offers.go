@@ -29,6 +29,7 @@ type slot struct {
 	slotKey
 	pos     int  // in the run's forest
 	dead    bool // rescinded while it is matched
+	granted bool // it is a grant, and in neither the book nor a run
 	kept    bool // for a group that lacks a part
 	ordered bool // it is in the run's orders
 	rest         // with what is above, all that most searches look at
@@ -72,12 +73,15 @@ func (b *book) reset() {
 	b.slots, b.list, b.by, b.due = map[slotKey]*slot{}, nil, map[offer.OfferID]*slot{}, time.Time{}
 }
 
-// offered gathers offers; those that nobody can use are declined at once.
+// offered gathers plain offers; those that nobody can use are declined at once.
 func (c *Core) offered(offers []offer.Offer) {
 	var unwanted []offer.OfferID
 	var role *role
 	for i := range offers {
 		o := &offers[i]
+		if o.Demand != "" {
+			continue
+		}
 		r := c.roles[o.Role]
 		away := outOfService(o.Unavailability, c.now)
 		if away && r != nil {
@@ -120,13 +124,17 @@ func outOfService(u *offer.Unavailability, now time.Time) bool {
 	return u != nil && !u.Start.After(now) && (u.Duration == 0 || u.Start.Add(u.Duration).After(now))
 }
 
+func newSlot(o *offer.Offer) *slot {
+	return &slot{slotKey: slotKey{o.SlaveID, o.Role}, host: o.Hostname, address: o.Address, attributes: o.Attributes, domain: o.Domain}
+}
+
 // enter adds an offer to the slot of its slave and role.
 func (c *Core) enter(o *offer.Offer) {
 	key := slotKey{o.SlaveID, o.Role}
 	s := c.book.slots[key]
 	if s == nil || c.run != nil {
 		// While a run is under way its slots are left as they are: a slave may have a second one until it is over.
-		s = &slot{slotKey: key, host: o.Hostname, address: o.Address, attributes: o.Attributes, domain: o.Domain}
+		s = newSlot(o)
 		c.book.slots[key] = s
 		c.book.list = append(c.book.list, s)
 	}

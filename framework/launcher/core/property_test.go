@@ -25,6 +25,8 @@ type model struct {
 	groups map[string]int                // members
 	ended  []offer.TaskID
 	runs   map[offer.TaskID]bool // attempts that may run
+
+	demands map[offer.DemandID]offer.Demand // as last declared
 }
 
 type modelTask struct {
@@ -37,7 +39,8 @@ type modelTask struct {
 func TestWhateverHappensTheRulesHold(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{t: t, now: time.Unix(1_000_000, 0), out: map[offer.OfferID]offer.Offer{}, tasks: map[offer.TaskID]*modelTask{},
-			live: map[offer.TaskID]*modelTask{}, groups: map[string]int{}, runs: map[offer.TaskID]bool{}}
+			live: map[offer.TaskID]*modelTask{}, groups: map[string]int{}, runs: map[offer.TaskID]bool{},
+			demands: map[offer.DemandID]offer.Demand{}}
 		cfg := Config{Gather: time.Duration(m.pick(2)*10-1) * time.Millisecond, Work: 1 + m.pick(30), Look: 1 + m.pick(8), Roles: []string{"*", "batch"},
 			Policy: Policy(m.pick(4)), Retry: Retry{Failures: m.pick(3) - 1}, Hold: time.Duration(1+m.pick(10)) * time.Second,
 			Unreachable: Unreachable{Replace: time.Duration(1+m.pick(10)) * time.Second}}
@@ -46,7 +49,7 @@ func TestWhateverHappensTheRulesHold(t *testing.T) {
 		require.NoError(t, err)
 		m.too, err = New(cfg)
 		require.NoError(t, err)
-		m.step(Subscribed{})
+		m.step(Subscribed{Demands: m.pick(2) == 0})
 		for range 10 + m.pick(40) {
 			m.something()
 		}
@@ -56,7 +59,11 @@ func TestWhateverHappensTheRulesHold(t *testing.T) {
 func (m *model) pick(n int) int { return rapid.IntRange(0, n-1).Draw(m.t, "n") }
 
 func (m *model) something() {
-	switch m.pick(12) {
+	switch m.pick(16) {
+	case 12, 13, 14:
+		m.grant()
+	case 15:
+		m.explain()
 	case 0, 1, 2:
 		for range 1 + m.pick(5) {
 			m.step(Submitted{Task: m.task(m.id(), m.pick(3)-1)})
@@ -85,7 +92,7 @@ func (m *model) something() {
 			m.step(Rescinded{Offers: []offer.OfferID{id}})
 		} else if m.pick(4) == 0 {
 			m.step(Disconnected{})
-			m.step(Subscribed{})
+			m.step(Subscribed{Demands: m.pick(2) == 0})
 		}
 	case 11:
 		m.now = m.now.Add(time.Duration(m.pick(5000)) * time.Millisecond)
@@ -202,6 +209,8 @@ func (m *model) step(ev Event) {
 		switch e := e.(type) {
 		case Tell:
 			m.told(e.Outcome, launched)
+		case Declare:
+			m.declared(e)
 		case Decline:
 			for _, id := range e.Offers {
 				m.use(id)
@@ -226,6 +235,7 @@ func (m *model) step(ev Event) {
 		require.Equal(m.t, m.groups[group], n, "group %s was launched in part", group)
 	}
 	m.constraints()
+	m.demandsMatchQueue()
 	if m.c.run == nil && m.c.hold.unit == nil && m.c.book.due.IsZero() {
 		require.Empty(m.t, m.out, "offers are held for nothing")
 	}

@@ -31,6 +31,7 @@ const maxTime = 365 * 24 * time.Hour
 //
 // A failure is the task's own: it ended with another status than 0, broke a limit, or was killed for its health. A loss is not: it was never
 // started, its slave is gone or being drained, its lease ran out. A task that is invalid (TASK_ERROR) is never tried again.
+// A preempted task is queued again at once and counts as neither, unless Losses is Never.
 type Retry struct {
 	// Failures is how many failures are followed by another attempt; Forever for all. Defaults to 0: none.
 	Failures int
@@ -112,8 +113,16 @@ const (
 	endedInvalid
 )
 
+// Preempted reports whether a status says that the task was ended to make room for other work.
+func Preempted(st offer.Status) bool {
+	return st.Reason == offer.ReasonContainerPreempted && st.State.Terminal() && st.State != offer.Finished
+}
+
 // judge tells failures from losses.
 func judge(st *offer.Status) end {
+	if Preempted(*st) {
+		return endedLost
+	}
 	switch st.State {
 	case offer.Finished:
 		return endedWell

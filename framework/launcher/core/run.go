@@ -185,8 +185,7 @@ func (c *Core) try() bool {
 		c.queue.Ascend(r.at, visit)
 	}
 	for _, u := range slices.Backward(r.placed[before:]) { // the last first, so that those behind it in the queue are not moved for each
-		c.dequeue(u)
-		u.phase = placed
+		c.markPlaced(u)
 	}
 	return all
 }
@@ -233,7 +232,11 @@ func (c *Core) take(f *forest, s *slot, m *member, got *grant) {
 	if c.run.logging {
 		c.run.log = append(c.run.log, step{s, s.rest, m})
 	}
-	var after rest
+	c.resize(f, s, c.assign(s, m, got))
+}
+
+// assign gives a member its place on a slot, and returns what is left of the slot.
+func (c *Core) assign(s *slot, m *member, got *grant) (after rest) {
 	if s.plain && !m.class.exact {
 		after = s.without(m.class)
 	} else {
@@ -248,7 +251,14 @@ func (c *Core) take(f *forest, s *slot, m *member, got *grant) {
 	m.gone = false
 	m.class.set.count(m, 1)
 	c.slaves[s.slave]++
-	c.resize(f, s, after)
+	return after
+}
+
+// unassign undoes assign, except for the slot.
+func (c *Core) unassign(m *member) {
+	m.class.set.count(m, -1)
+	c.slaveLess(m.at.Slave)
+	m.at = Placed{}
 }
 
 // resize changes what is left of a slot, everywhere.
@@ -321,9 +331,7 @@ func (c *Core) undo(f *forest, n int) {
 		x := r.log[len(r.log)-1]
 		r.log = r.log[:len(r.log)-1]
 		x.s.launches = x.s.launches[:len(x.s.launches)-1]
-		x.m.class.set.count(x.m, -1)
-		c.slaveLess(x.s.slave)
-		x.m.at = Placed{}
+		c.unassign(x.m)
 		c.resize(f, x.s, x.rest)
 	}
 }
@@ -370,10 +378,7 @@ func (c *Core) finish() {
 		if u.phase != placed {
 			continue // its slot was rescinded
 		}
-		for _, m := range u.members {
-			m.class.set.considered.used(c.now)
-		}
-		c.ring(u)
+		c.launchedUnit(u)
 	}
 	for _, role := range c.order {
 		role.away = 0
@@ -418,9 +423,7 @@ func (c *Core) unplace(s *slot) {
 		for _, m := range u.members {
 			c.unplaceMember(m)
 		}
-		u.phase = waiting
-		c.queue.Set(u.turn())
-		c.roles[u.role].ready(1)
+		c.markWaiting(u)
 	}
 }
 
@@ -435,9 +438,7 @@ func (c *Core) unplaceMember(m *member) {
 		}
 		found := s.launches[i].taken()
 		s.launches = slices.Delete(s.launches, i, i+1)
-		m.class.set.count(m, -1)
-		c.slaveLess(s.slave)
-		m.at = Placed{}
+		c.unassign(m)
 		c.resize(c.run.forests[s.role], s, restOf(s.all().Add(found)))
 		return
 	}

@@ -17,12 +17,13 @@ import (
 
 // A world plays the master to a core, line by line.
 type world struct {
-	t     *testing.T
-	c     *Core
-	now   time.Time
-	start time.Time
-	cfg   Config
-	uuid  byte
+	t       *testing.T
+	c       *Core
+	now     time.Time
+	start   time.Time
+	cfg     Config
+	uuid    byte
+	demands bool // the master plans
 }
 
 func TestScenarios(t *testing.T) {
@@ -44,7 +45,7 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 		c, err := New(w.cfg)
 		require.NoError(t, err)
 		w.c = c
-		w.step(&out, Subscribed{})
+		w.step(&out, Subscribed{Demands: w.demands})
 		return out.String()
 	}
 	switch d.Cmd {
@@ -91,6 +92,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 	if d.Cmd == "offers" {
 		w.step(&out, Offered{Offers: offers})
 	}
+	if w.demands {
+		w.pass(&out, 0)
+	}
 	require.NoError(t, w.c.Check())
 	return out.String()
 }
@@ -118,6 +122,8 @@ func (w *world) configure(key, value string) {
 		w.cfg.Retry.Finished = true
 	case "factor":
 		w.cfg.Retry.Factor = float64(w.number(value))
+	case "demands":
+		w.demands = true
 	case "strangers":
 		w.cfg.KillStrangers = true
 	case "roles":
@@ -169,6 +175,12 @@ func (w *world) task(f []string) Task {
 			t.Role = value
 		case key == "accept":
 			t.AcceptedRoles = strings.Split(value, ",")
+		case key == "preempt":
+			t.Preempt = true
+		case key == "max":
+			limit, err := time.ParseDuration(value)
+			require.NoError(w.t, err)
+			t.Task.MaxCompletion = limit
 		case key == "never":
 			t.Retry = &Retry{Losses: Never}
 		default:
@@ -188,6 +200,14 @@ func (w *world) offer(f []string) offer.Offer {
 			_, _, own, err := t.settle(o.Role)
 			require.NoError(w.t, err)
 			o.Resources = o.Resources.Add(own)
+			continue
+		}
+		if grant, is := strings.CutPrefix(a, "for="); is { // DEMAND:N,N...
+			id, units, _ := strings.Cut(grant, ":")
+			o.Demand = offer.DemandID(id)
+			for n := range strings.SplitSeq(units, ",") {
+				o.Units = append(o.Units, w.number(n))
+			}
 			continue
 		}
 		if a == "maintained" {
@@ -240,6 +260,10 @@ func (w *world) event(out *strings.Builder, d *datadriven.TestData, f []string) 
 			require.NoError(w.t, status.Reason.UnmarshalText([]byte("REASON_"+a)))
 		}
 		w.step(out, Updated{Status: status})
+	case "explained": // DEMAND STATE MESSAGE...
+		st := offer.DemandStatus{ID: offer.DemandID(f[0]), Message: strings.Join(f[2:], " ")}
+		require.NoError(w.t, st.State.UnmarshalText([]byte(f[1])))
+		w.step(out, Explained{Statuses: []offer.DemandStatus{st}})
 	case "kill":
 		w.step(out, Killed{ID: f[0]})
 	case "wipe":
@@ -254,7 +278,7 @@ func (w *world) event(out *strings.Builder, d *datadriven.TestData, f []string) 
 	case "disconnect":
 		w.step(out, Disconnected{})
 	case "subscribe":
-		w.step(out, Subscribed{})
+		w.step(out, Subscribed{Demands: d.HasArg("demands")})
 	case "pass":
 		x, err := time.ParseDuration(f[0])
 		require.NoError(w.t, err)
@@ -310,6 +334,8 @@ func show(e Effect) string {
 		return fmt.Sprintf("accept %v: %s, refuse the rest for %v", e.Offers, strings.Join(tasks, " "), e.Refuse)
 	case Decline:
 		return fmt.Sprintf("decline %v for %v", e.Offers, e.Refuse)
+	case Declare:
+		return showDeclare(e)
 	case Suppress:
 		return "suppress " + e.Role
 	case Revive:

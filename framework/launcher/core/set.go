@@ -9,7 +9,18 @@ type set struct {
 	tallies []*tally  // one for each field that is watched
 	placed  []*member // in no order
 
+	demands []*demand // whose limits depend on the set
+	all     *demands  // set with the first of them
+
 	considered considered
+}
+
+// changed notes that the members or their places have changed.
+func (s *set) changed() {
+	s.version++
+	for _, d := range s.demands {
+		s.all.touch(d)
+	}
 }
 
 // A tally counts the placed tasks of a set by the value of one field.
@@ -34,6 +45,7 @@ func (c *Core) setOf(name string) *set {
 
 // leave takes a task that has ended out of its set.
 func (c *Core) leave(s *set) {
+	s.changed()
 	if s.members--; s.members == 0 {
 		delete(c.sets, s.name)
 	}
@@ -65,7 +77,7 @@ func (s *set) count(m *member, n int) {
 		s.placed[len(s.placed)-1] = nil
 		s.placed, m.seat = s.placed[:len(s.placed)-1], 0
 	}
-	s.version++
+	s.changed()
 	if i := s.slaves.at(string(m.at.Slave)); s.slaves.list[i].n+n == 0 {
 		s.slaves.drop(i)
 	} else {

@@ -69,6 +69,7 @@ func (c *Core) submitGroup(g Group) {
 		return
 	}
 	u := c.unit(g.ID, true, slices.Clone(g.Tasks), g.Priority, g.Backoff, g.Retry)
+	u.preempt = g.Preempt
 	c.enqueue(u, c.rest(u), "those before it have failed")
 }
 
@@ -136,7 +137,8 @@ func refusal(err error) *offer.Refusal {
 // unit makes a unit of tasks that are valid.
 func (c *Core) unit(id string, group bool, tasks []Task, priority int, key string, retry *Retry) *unit {
 	c.seq++
-	u := &unit{id: id, group: group, seq: c.seq, priority: priority, backoff: key, retry: c.cfg.Retry}
+	u := &unit{id: id, group: group, seq: c.seq, priority: priority, backoff: key, retry: c.cfg.Retry, submitted: c.now,
+		preempt: tasks[0].Preempt}
 	if retry != nil {
 		u.retry = *retry
 	}
@@ -165,7 +167,7 @@ func (c *Core) unit(id string, group bool, tasks []Task, priority int, key strin
 		}
 		set := c.setOf(name)
 		set.members++
-		set.version++
+		set.changed()
 		m.class = c.classOf(m, set)
 		u.members = append(u.members, m)
 		c.tasks[t.Task.ID] = m

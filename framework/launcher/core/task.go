@@ -57,7 +57,7 @@ func (p Policy) String() string {
 // A Task is one thing that should run, and where.
 type Task struct {
 	// Task is what runs. Its ID is that of the first attempt; later ones have ".2", ".3" and so on behind it. Numbers are left out, also the first, whose
-	// id another task has, or an attempt that may still run: Placed.Task is the id of each. SlaveID is not read. Resources may name ports
+	// id another task has, or an attempt that may still run: Placed.Task is the id of each. SlaveID and Priority are not read. Resources may name ports
 	// ("ports:[8080-8080]"), reservations and volumes, which are then taken as they are.
 	Task offer.Task
 	// Role is that of the offers it may use. Defaults to the first one configured.
@@ -67,6 +67,9 @@ type Task struct {
 	AcceptedRoles []string
 	// Priority decides who is first when there is not enough: higher ones, and among equals those submitted earlier. Defaults to 0.
 	Priority int
+	// Preempt lets the task displace running tasks of lower priority in its role, of any framework, when it does not fit otherwise. To limit
+	// how many tasks of a set may be displaced, give them the same Task.Budget. Defaults to false.
+	Preempt bool
 	// Policy defaults to the configured one.
 	Policy Policy
 	// Ports is how many ports it needs, whichever they are: the lowest that are offered. They are in the resources of what is launched, and a
@@ -94,7 +97,7 @@ type Task struct {
 
 // A Group is tasks of which all run or none, each on a slave of its own or not, as constraints and policies have it. All are launched at the same
 // time. When a member ends otherwise than by TASK_FINISHED, the others are killed, and the group is tried again as a whole or has ended,
-// as Retry says. Members have no Priority, Backoff, Retry and Volumes of their own, and a common Role.
+// as Retry says. Members have no Priority, Preempt, Backoff, Retry and Volumes of their own, and a common Role.
 type Group struct {
 	// ID is unique among groups and tasks.
 	ID       string
@@ -102,6 +105,8 @@ type Group struct {
 	Priority int
 	Backoff  string
 	Retry    *Retry
+	// Preempt is as in Task. The group is itself preempted as a whole or not at all.
+	Preempt bool
 }
 
 // A Placed is where an attempt was launched. Hand it to Adopt for tasks that run already. Who does not know all of it any more needs Task only: the
@@ -150,6 +155,8 @@ func (g *Group) validate(cfg Config, known map[Constraint]*rule) error {
 		switch {
 		case t.Priority != 0:
 			return bad(field+".Priority", t.Priority, "must be 0, that of a group counts")
+		case t.Preempt:
+			return bad(field+".Preempt", true, "must be false, that of a group counts")
 		case t.Backoff != "":
 			return bad(field+".Backoff", within(t.Backoff), "must be empty, that of a group counts")
 		case t.Retry != nil:
@@ -283,6 +290,10 @@ func validateRun(path string, t *offer.Task) error {
 		}
 	}
 	next("Lease", func() error { return offer.ValidateLease(t.Lease) })
+	next("Budget", t.Budget.Validate)
+	if t.Gang != "" {
+		next("Gang", func() error { return offer.ValidateScheduling(&offer.Task{Gang: t.Gang}) })
+	}
 	next("Check", func() error { return offer.ValidateChecks(t) })
 	next("Ports", func() error { return offer.ValidatePorts(t) })
 	next("Streams", func() error { return offer.ValidateStreams(t.Streams) })

@@ -28,6 +28,11 @@ type unit struct {
 	retry    Retry
 	role     string
 	members  []*member
+	preempt  bool
+
+	submitted  time.Time
+	demand     *demand // while it waits and the master plans
+	prev, next *unit   // in its demand
 
 	phase    phase
 	attempt  int
@@ -183,11 +188,23 @@ func (c *Core) enqueue(u *unit, until time.Time, after string) {
 	if until.After(c.now) {
 		u.phase = resting
 	} else {
-		u.phase = waiting
-		c.queue.Load(u.turn()) // most come in their order
-		c.roles[u.role].ready(1)
+		c.markWaiting(u)
 	}
 	c.ring(u)
+}
+
+// markWaiting puts a unit into the queue.
+func (c *Core) markWaiting(u *unit) {
+	u.phase = waiting
+	c.queue.Load(u.turn()) // most come in their order
+	c.roles[u.role].ready(1)
+	c.joinDemand(u)
+}
+
+// markPlaced takes a unit whose members all have a slave out of the queue.
+func (c *Core) markPlaced(u *unit) {
+	c.dequeue(u)
+	u.phase = placed
 }
 
 // dequeue takes a unit that waits or rests out of the queue.
@@ -195,6 +212,7 @@ func (c *Core) dequeue(u *unit) {
 	if u.phase == waiting {
 		c.queue.Delete(u.turn())
 		c.roles[u.role].waiting--
+		c.leaveDemand(u)
 	}
 }
 

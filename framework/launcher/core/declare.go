@@ -1,0 +1,186 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// maxPreferred bounds the hosts that are listed only to spread a set, and not to limit it.
+const maxPreferred = 256
+
+// expressible reports whether the master can plan for a demand. If not, its units use plain offers.
+func (d *demand) expressible() bool {
+	u := d.head
+	var limitedBy map[string]*set // by field
+	for _, m := range u.members {
+		k := m.class
+		if m.task.Home != "" || k.exact && !k.want.Revocable().Empty() {
+			return false
+		}
+		if !u.group || !k.limited {
+			continue
+		}
+		for _, r := range k.rules {
+			if !r.moves() {
+				continue
+			}
+			// The verdict of these depends on the order in which the members are placed.
+			if r.Op == GroupBy || r.Op == Cluster {
+				return false
+			}
+			// The master counts all units of a demand together.
+			if other := limitedBy[r.Field]; other != nil && other != k.set {
+				return false
+			}
+			if limitedBy == nil {
+				limitedBy = map[string]*set{}
+			}
+			limitedBy[r.Field] = k.set
+		}
+	}
+	return true
+}
+
+// describeDemand returns a demand as the master gets it.
+func (c *Core) describeDemand(d *demand) offer.Demand {
+	u := d.head
+	out := offer.Demand{ID: d.id, Role: u.role, Gang: u.group, Priority: u.priority, Preempt: u.preempt, MaxDuration: u.maxDuration(),
+		Age: min(max(c.now.Sub(d.since), 0), offer.MaxDemandTime)}
+	k := u.first.class
+	if k.policy == Spread {
+		out.Placement = offer.PlaceSpread
+	}
+	if !u.group {
+		x := k.unit(d.count)
+		k.preferOtherHosts(&x)
+		out.Units = []offer.Unit{x}
+		return out
+	}
+	if d.shapes == nil {
+		d.shapes = byShape(u.members)
+	}
+	for _, members := range d.shapes {
+		out.Units = append(out.Units, members[0].class.unit(len(members)))
+	}
+	return out
+}
+
+// maxDuration is the longest MaxCompletion of the members, or zero if one has none.
+func (u *unit) maxDuration() (longest time.Duration) {
+	for _, m := range u.members {
+		d := m.task.Task.MaxCompletion
+		if d == 0 || d > offer.MaxDemandTime {
+			return 0
+		}
+		longest = max(longest, d)
+	}
+	return longest
+}
+
+func byShape(members []*member) (shapes [][]*member) {
+	index := map[string]int{}
+	for _, m := range members {
+		i, known := index[m.class.shape]
+		if !known {
+			i, index[m.class.shape] = len(shapes), len(shapes)
+			shapes = append(shapes, nil)
+		}
+		shapes[i] = append(shapes[i], m)
+	}
+	return shapes
+}
+
+// unit describes count tasks of the class. Every grant is checked against the rules again, so a
+// rule that has no exact counterpart is described by a weaker one.
+func (k *class) unit(count int) offer.Unit {
+	x := offer.Unit{Resources: k.want, Ports: k.ports, Count: count, Roles: k.accepted}
+	if k.resident {
+		x.Roles = []string{resource.AnyRole}
+	}
+	for _, r := range k.rules {
+		of, attribute := subjectOf(r.Field)
+		require := func(op offer.ConstraintOp, value string) {
+			x.Constraints = append(x.Constraints, offer.Constraint{Of: of, Attribute: attribute, Op: op, Value: value})
+		}
+		switch {
+		case r.Op == Like:
+			require(offer.Matches, r.Value)
+		case r.Op == Unlike:
+			require(offer.NotMatches, r.Value)
+		case !r.moves():
+			require(offer.Equals, r.Value)
+		case !k.limited: // a set of one
+			require(offer.Exists, "")
+		case r.Op != Cluster:
+			t := k.set.watch(r.Field)
+			limit := offer.Spread{Of: of, Attribute: attribute, Max: r.limit(t, k.set.members), Taken: t.taken()}
+			if i := slices.IndexFunc(x.Spread, func(s offer.Spread) bool { return s.Of == of && s.Attribute == attribute }); i >= 0 {
+				x.Spread[i].Max = min(x.Spread[i].Max, limit.Max)
+			} else {
+				x.Spread = append(x.Spread, limit)
+			}
+		default: // the first task chooses the value for the others
+			taken := k.set.watch(r.Field).taken()
+			if len(taken) == 0 {
+				x.Count = 1
+			}
+			if len(taken) == 1 && len(taken[0].Value) <= offer.MaxConstraintBytes {
+				require(offer.Equals, taken[0].Value)
+			} else {
+				require(offer.Exists, "")
+			}
+		}
+	}
+	return x
+}
+
+// preferOtherHosts tells the master where the set runs already, for the Spread policy.
+func (k *class) preferOtherHosts(x *offer.Unit) {
+	if k.policy != Spread || len(k.set.placed) == 0 || len(k.set.slaves.list) > maxPreferred || len(x.Spread) == offer.MaxSpreads ||
+		slices.ContainsFunc(x.Spread, func(s offer.Spread) bool { return s.Of == offer.OfHostname }) {
+		return
+	}
+	x.Spread = append(x.Spread, offer.Spread{Of: offer.OfHostname, Taken: k.set.watch(FieldHostname).taken()})
+}
+
+// limit is how many tasks of a set of size n may share a value, as things stand. The limit of
+// GROUP_BY moves as tasks are placed, and the demand is declared again each time.
+func (r *rule) limit(t *tally, n int) int {
+	switch {
+	case r.Op == Unique:
+		return 1
+	case r.Op == MaxPer:
+		return r.number
+	case r.number == 0:
+		return t.least() + 1
+	}
+	each := n / r.number
+	if each == 0 || t.above(each) < n%r.number {
+		return each + 1
+	}
+	return each
+}
+
+func (t *tally) taken() (out []offer.SpreadCount) {
+	for _, x := range t.list {
+		if x.n > 0 {
+			out = append(out, offer.SpreadCount{Value: x.name, Count: x.n})
+		}
+	}
+	return out
+}
+
+func subjectOf(field string) (of offer.ConstraintSubject, attribute string) {
+	switch field {
+	case FieldHostname:
+		return offer.OfHostname, ""
+	case FieldRegion:
+		return offer.OfRegion, ""
+	case FieldZone:
+		return offer.OfZone, ""
+	}
+	return offer.OfAttribute, field
+}
