@@ -40,7 +40,7 @@ func (c *Core) kill(m *message.Kill) {
 		c.answer(offer.Framework{ID: m.Framework}, "", m.Task, offer.Dropped, offer.ReasonTaskUnknown, "asked to kill a task that is not here")
 		return
 	}
-	c.killTask(t, c.grace(t, m.Policy), offer.ReasonNone, "")
+	c.killTask(t, c.grace(t, m.Policy), m.Reason, m.Message)
 }
 
 // killTask begins a kill, or shortens one that is under way: a later kill never gives more time. It is recorded, so that a slave that

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/offer"
@@ -131,16 +132,26 @@ func (c *Core) reregister() {
 				part.Tasks = make([]message.SlaveTask, 0, min(left, 128))
 			}
 			left--
-			part.Tasks = append(part.Tasks, message.SlaveTask{Framework: f.id, Role: t.role, Task: outline(t.info), Latest: t.latest(), Status: st})
+			part.Tasks = append(part.Tasks, message.SlaveTask{Framework: f.id, Role: t.role, Task: outline(t.info), Latest: t.latest(), Status: st,
+				Elapsed: c.elapsed(t)})
 		}
 	}
 	part.Last = true
 	c.send(part)
 }
 
+// elapsed is the time since the task's launch, or zero if that is unknown.
+func (c *Core) elapsed(t *task) time.Duration {
+	if t.at.IsZero() {
+		return 0
+	}
+	return max(0, c.now.Sub(t.at))
+}
+
 // outline is what a master keeps of a task, and all that a registration says of it: the rest may be a thousand times as much.
 func outline(t *offer.Task) offer.Task {
-	out := offer.Task{ID: t.ID, Name: t.Name, SlaveID: t.SlaveID, Labels: t.Labels, Resources: t.Resources, Lease: t.Lease, Discovery: t.Discovery}
+	out := offer.Task{ID: t.ID, Name: t.Name, SlaveID: t.SlaveID, Labels: t.Labels, Resources: t.Resources, Lease: t.Lease, Discovery: t.Discovery,
+		Priority: t.Priority, Gang: t.Gang, Budget: t.Budget, MaxCompletion: t.MaxCompletion, Kill: t.Kill}
 	if t.Executor != nil {
 		out.Executor = &offer.Executor{ID: t.Executor.ID}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -97,4 +98,27 @@ func TestWhateverASlaveHoldsItCanRegisterAgain(t *testing.T) {
 		require.Equal(t, offer.Running, tasks[0].Latest)
 		require.Less(t, bytes, 4096)
 	})
+}
+
+// A new leader learns what it needs to plan preemptions, and its reason reaches the victim's status.
+func TestPreemptionDetails(t *testing.T) {
+	w := registered(t, func(*Config) {})
+	task := offer.Task{ID: "a", Function: "x", Priority: 7, Gang: "g", Budget: offer.Budget{Name: "web"}, MaxCompletion: time.Hour,
+		Kill: offer.KillPolicy{Grace: time.Minute}}
+	w.master(&message.Launch{Framework: offer.Framework{ID: "f"}, Role: "*", Tasks: []offer.Task{task}})
+	running := w.core.task("f", "a")
+	w.step(Started{Container: running.container, PID: 1})
+	w.now = w.now.Add(3 * time.Second)
+	w.master(&message.Kill{Framework: "f", Task: "a", Reason: offer.ReasonContainerPreempted, Message: "for role prod"})
+	w.master(&message.Kill{Framework: "f", Task: "a"})
+	w.step(Exited{Container: running.container, Known: true, Exit: offer.Exit{Signal: 15}})
+	last := running.stream.entries[len(running.stream.entries)-1].value.Status
+	require.Equal(t, offer.Killed, last.State)
+	require.Equal(t, offer.ReasonContainerPreempted, last.Reason)
+	require.Equal(t, "for role prod", last.Message)
+
+	tasks, _ := w.again()
+	task.Function = ""
+	require.Equal(t, task, tasks[0].Task)
+	require.Equal(t, 3*time.Second, tasks[0].Elapsed)
 }
