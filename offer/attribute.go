@@ -1,6 +1,7 @@
 package offer
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -11,8 +12,12 @@ import (
 const MaxAttributes = 256
 
 // ParseAttributes reads the text form `rack:r1;level:10;ports:[1-2,5-6]`: a value that is a number becomes a scalar, one in brackets becomes
-// ranges, everything else is text, colons included. Mesos: docs/attributes-resources.md.
+// ranges, everything else is text, colons included. Text that begins with '[' is read as a JSON array of
+// Mesos' Attribute messages.
 func ParseAttributes(text string) ([]Attribute, error) {
+	if strings.HasPrefix(strings.TrimSpace(text), "[") {
+		return parseAttributesJSON(text)
+	}
 	var list []Attribute
 	for part := range strings.SplitSeq(text, ";") {
 		part = strings.TrimSpace(part)
@@ -30,16 +35,57 @@ func ParseAttributes(text string) ([]Attribute, error) {
 			if err != nil {
 				return nil, fmt.Errorf("attribute %.60q: %w", name, err)
 			}
-			for _, one := range r {
-				if one.Begin > one.End {
-					return nil, fmt.Errorf("attribute %.60q: range %d-%d must not end before it begins", name, one.Begin, one.End)
-				}
+			if err := a.setRanges(r); err != nil {
+				return nil, err
 			}
-			a.Ranges = r.Normalize()
 		} else if n, err := resource.ParseScalar(value); err == nil {
 			a.Scalar = &n
 		} else {
 			a.Text = value
+		}
+		list = append(list, a)
+	}
+	return list, ValidateAttributes(list)
+}
+
+func (a *Attribute) setRanges(r resource.Ranges) error {
+	for _, one := range r {
+		if one.Begin > one.End {
+			return fmt.Errorf("attribute %.60q: range %d-%d must not end before it begins", a.Name, one.Begin, one.End)
+		}
+	}
+	a.Ranges = r.Normalize()
+	return nil
+}
+
+func parseAttributesJSON(text string) ([]Attribute, error) {
+	var in []struct {
+		Name, Type string
+		Text       *struct{ Value string }
+		Scalar     *struct{ Value *resource.Scalar }
+		Ranges     *struct{ Range []struct{ Begin, End uint64 } }
+	}
+	if err := json.Unmarshal([]byte(text), &in); err != nil {
+		return nil, fmt.Errorf("attributes: %w (allowed: a JSON array of objects with name, type and text, scalar or ranges)", err)
+	}
+	var list []Attribute
+	for _, j := range in {
+		a := Attribute{Name: j.Name}
+		switch kind := strings.ToUpper(j.Type); {
+		case kind == "TEXT" && j.Text != nil:
+			a.Text = j.Text.Value
+		case kind == "SCALAR" && j.Scalar != nil:
+			a.Scalar = j.Scalar.Value
+		case kind == "RANGES" && j.Ranges != nil:
+			var r resource.Ranges
+			for _, one := range j.Ranges.Range {
+				r = append(r, resource.Range{Begin: one.Begin, End: one.End})
+			}
+			if err := a.setRanges(r); err != nil {
+				return nil, err
+			}
+		default:
+			return nil, fmt.Errorf("attribute %.60q: type is %.60q (allowed: TEXT, SCALAR or RANGES, with the field of that name)", j.Name, j.Type)
 		}
 		list = append(list, a)
 	}
@@ -67,6 +113,9 @@ func ValidateAttributes(list []Attribute) error {
 		}
 		if len(a.Text) > 4096 {
 			return fmt.Errorf("attribute %q: text has %d bytes (allowed: at most 4096)", a.Name, len(a.Text))
+		}
+		if bad := ValidateText("attribute "+a.Name, a.Text, MaxText); bad != nil {
+			return bad
 		}
 	}
 	return nil

@@ -90,7 +90,11 @@ func (r *Resources) UnmarshalJSON(data []byte) error {
 	if string(data) == "null" {
 		return nil
 	}
-	out, err := decodeJSON(data)
+	items, err := decodeJSON(data)
+	if err != nil {
+		return err
+	}
+	out, err := New(items...)
 	if err != nil {
 		return err
 	}
@@ -98,7 +102,7 @@ func (r *Resources) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-func decodeJSON(data []byte) (Resources, error) {
+func decodeJSON(data []byte) ([]Resource, error) {
 	if len(data) > MaxTextBytes {
 		return nil, conflict("json", fmt.Sprintf("must be at most %d bytes", MaxTextBytes))
 	}
@@ -123,7 +127,7 @@ func decodeJSON(data []byte) (Resources, error) {
 		}
 		items[i] = item
 	}
-	return New(items...)
+	return items, nil
 }
 
 // jsonError turns the decoder's errors into this package's, which name the field.
@@ -210,7 +214,7 @@ func (j *jsonResource) value(r *Resource) error {
 		}
 		return nil
 	}
-	switch j.Type {
+	switch strings.ToUpper(j.Type) {
 	case "SCALAR":
 		if j.Scalar == nil || j.Scalar.Value == nil {
 			return conflict("scalar.value", "is missing")
@@ -257,7 +261,7 @@ func (j *jsonResource) reservations(r *Resource) error {
 	}
 	for i, in := range stack {
 		res := Reservation{Role: in.Role, Principal: in.Principal}
-		switch in.Type {
+		switch strings.ToUpper(in.Type) {
 		case "STATIC":
 			res.Type = Static
 		case "DYNAMIC":

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -13,6 +14,30 @@ const MaxTextBytes = 4 << 20
 // nor do empty entries, nor amounts of zero. Text that begins with '[' is read as JSON, which can also say dynamic reservations,
 // volumes, revocable and shared. The error is an *Error.
 func Parse(text string) (Resources, error) {
+	items, err := parseItems(text)
+	if err != nil {
+		return nil, err
+	}
+	return New(items...)
+}
+
+// ParseWithNames is Parse that also returns the names that the text mentions, sorted. They include
+// the names with an amount of zero, which Resources cannot hold.
+func ParseWithNames(text string) (Resources, []string, error) {
+	items, err := parseItems(text)
+	if err != nil {
+		return nil, nil, err
+	}
+	names := make([]string, len(items))
+	for i := range items {
+		names[i] = items[i].Name
+	}
+	slices.Sort(names)
+	r, err := New(items...)
+	return r, slices.Compact(names), err
+}
+
+func parseItems(text string) ([]Resource, error) {
 	if len(text) > MaxTextBytes {
 		return nil, invalid("text", text, "must be at most "+strconv.Itoa(MaxTextBytes)+" bytes")
 	}
@@ -30,7 +55,7 @@ func Parse(text string) (Resources, error) {
 		}
 		items = append(items, item)
 	}
-	return New(items...)
+	return items, nil
 }
 
 // Must is Parse for constants in programs and tests. It panics on an error.
@@ -82,7 +107,7 @@ func parseValue(r *Resource, value string) error {
 		r.Type = SetType
 		r.Set, err = parseSet(value)
 	default:
-		r.Scalar, err = ParseScalar(value)
+		r.Scalar, err = parseAmount(value)
 	}
 	if e, ok := err.(*Error); ok {
 		e.Field = r.Name

@@ -48,6 +48,35 @@ func ParseScalar(text string) (Scalar, error) {
 	return Scalar(n), nil
 }
 
+// parseAmount is ParseScalar that also reads other spellings of the same exact amounts, such as
+// "1e3", ".5" and "2.0000".
+func parseAmount(text string) (Scalar, error) {
+	s, err := ParseScalar(text)
+	if err == nil {
+		return s, nil
+	}
+	mantissa, exponent, hasExponent := strings.Cut(strings.ToLower(strings.TrimPrefix(text, "+")), "e")
+	whole, decimals, _ := strings.Cut(mantissa, ".")
+	shift := int64(0)
+	if hasExponent {
+		var bad error
+		if shift, bad = strconv.ParseInt(exponent, 10, 8); bad != nil {
+			return 0, err
+		}
+	}
+	if !digits(whole + decimals) {
+		return 0, err
+	}
+	// Move the point by the exponent, within enough zeros on both sides.
+	zeros := strings.Repeat("0", 1+int(max(shift, -shift)))
+	all, point := zeros+whole+decimals+zeros, len(zeros)+len(whole)+int(shift)
+	s, err = ParseScalar(strings.TrimSuffix(all[:point]+"."+strings.TrimRight(all[point:], "0"), "."))
+	if e, ok := err.(*Error); ok {
+		return 0, invalid("scalar", text, e.Want)
+	}
+	return s, nil
+}
+
 // FromFloat converts a float64 that came over a Mesos wire format, rounding to the nearest thousandth as Mesos does. NaN,
 // infinities, negative numbers and amounts above MaxScalar are an *Error.
 func FromFloat(f float64) (Scalar, error) {
@@ -84,12 +113,13 @@ func (s Scalar) append(dst []byte) []byte {
 // MarshalJSON writes the amount in units as a JSON number with at most three decimals.
 func (s Scalar) MarshalJSON() ([]byte, error) { return s.append(nil), nil }
 
-// UnmarshalJSON reads the literal of a JSON number by the rules of ParseScalar, never through a float64.
+// UnmarshalJSON reads the literal of a JSON number exactly, never through a float64. It must be a whole
+// number of thousandths from 0 to MaxScalar.
 func (s *Scalar) UnmarshalJSON(data []byte) error {
 	if string(data) == "null" {
 		return nil
 	}
-	v, err := ParseScalar(string(data))
+	v, err := parseAmount(string(data))
 	if err != nil {
 		return err
 	}

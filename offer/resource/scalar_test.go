@@ -74,7 +74,7 @@ func TestScalarJSONIsReadFromTheLiteral(t *testing.T) {
 	out, err := json.Marshal(s)
 	require.NoError(t, err)
 	require.Equal(t, `{"A":9007199254740.991,"B":0}`, string(out))
-	for _, bad := range []string{`"1"`, `1e3`, `-1`, `0.0001`, `true`, `{}`} {
+	for _, bad := range []string{`"1"`, `1e-4`, `-1`, `0.0001`, `true`, `{}`} {
 		require.Error(t, json.Unmarshal([]byte(bad), &s.A), bad)
 	}
 }
