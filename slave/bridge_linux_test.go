@@ -12,23 +12,21 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation/bridge"
 	"github.com/meros-project/meros/isolation/image"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 // The machine is one of the test's own, since the slave changes its network.
 func TestATaskBehindItsMachineIsReachedAtThePortsThatLeadToIt(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	t.Parallel()
+	testenv.Root(t)
 	const apart = "MEROS_TEST_APART"
 	if os.Getenv(apart) == "" {
-		if _, err := exec.LookPath("nft"); err != nil {
-			require.NotEqual(t, "true", os.Getenv("CI"), "this is CI, where everything runs: %v", err)
-			t.Skip("needs the program nft (Debian's package nftables): ", err)
-		}
+		testenv.Programs(t, "nft")
 		cmd := exec.Command("/proc/self/exe", "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=2m")
 		cmd.Env = append(os.Environ(), apart+"=1")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}

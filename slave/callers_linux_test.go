@@ -15,9 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation/bridge"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
@@ -33,7 +33,8 @@ func askAs(t *testing.T, uid uint32, base string) string {
 }
 
 func TestATaskCannotReachOtherTasksThroughTheSlave(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	t.Parallel()
+	testenv.Root(t)
 	const refused, welcome = "200\n403\n403\n403\n403\n", "200\n200\n200\n415\n307\n"
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
@@ -103,7 +104,8 @@ func (d distant) RemoteAddr() net.Addr {
 func (d distant) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(d.to)) }
 
 func TestWhoIsRefusedDependsOnWhereAConnectionComesFrom(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	t.Parallel()
+	testenv.Root(t)
 	s, err := New(Config{WorkDir: "x", Masters: []string{"master:5050"}, Bridge: bridge.Config{Subnet: netip.MustParsePrefix("10.99.0.0/24")}})
 	require.NoError(t, err)
 	for from, want := range map[string]string{"192.0.2.1:4000": "", "[2001:db8::1]:4000": "", "10.99.0.7:4000": "containers are refused",
@@ -115,6 +117,7 @@ func TestWhoIsRefusedDependsOnWhereAConnectionComesFrom(t *testing.T) {
 }
 
 func TestWhoShowsACertificateIsKnownByIt(t *testing.T) {
+	t.Parallel()
 	handler := keepTasksOut(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
 	for want, state := range map[int]*tls.ConnectionState{403: nil, 204: {VerifiedChains: [][]*x509.Certificate{{}}}} {
 		r := httptest.NewRequest(http.MethodGet, "/containers", nil)

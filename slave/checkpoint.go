@@ -1,6 +1,7 @@
 package slave
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,8 +15,13 @@ import (
 
 const maxKeptBuffer = 1 << 20 // larger ones are not kept for the next write
 
-// A journal is the slave's memory on disk. Checkpoints that wait for it are written together and share one flush. After a write or
-// a flush has failed it is done for: what the disk then holds is not known.
+// journalReserve is how many bytes are preallocated past the journal's end, so that status updates
+// can be recorded on a full disk.
+const journalReserve = 1 << 20
+
+// A journal is the slave's state on disk. Checkpoints that wait for it are written together and
+// share one flush. A write that finds the disk full is repeated until there is room. Any other
+// failure is final, because the file's content is then unknown.
 type journal struct {
 	path    string
 	file    journalFile
@@ -28,6 +34,13 @@ type journal struct {
 	buf     []byte // kept from write to write, as is records
 	records []slavecore.Record
 
+	end      *os.File // the end file; nil if there was no room for it
+	reserved int64    // the offset up to which blocks are preallocated
+	// full is called before a write that found no room is repeated. ctx ends when the journal closes.
+	full    func(ctx context.Context, attempt int, err error)
+	closing context.Context
+	cancel  context.CancelFunc
+
 	renewed uint64 // how often it was rewritten
 	cut     int    // bytes of a torn tail that were found and left out
 
@@ -39,7 +52,8 @@ type journal struct {
 }
 
 type journalFile interface {
-	Write(b []byte) (int, error)
+	WriteAt(b []byte, offset int64) (int, error)
+	Fd() uintptr
 	Truncate(size int64) error
 	Sync() error
 	Close() error
@@ -61,30 +75,29 @@ func openJournal(path string) (*journal, []slavecore.Record, error) {
 	j := newJournal(path)
 	records, err := j.read()
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, errors.Join(err, j.closeFiles())
 	}
 	return j, records, nil
 }
 
 func newJournal(path string) *journal {
-	return &journal{path: path, wake: make(chan struct{}, 1), done: make(chan struct{}), took: func(time.Duration) {}, open: func(path string, flag int) (journalFile, error) {
-		return os.OpenFile(path, os.O_WRONLY|flag, 0o600)
-	}}
+	j := &journal{path: path, wake: make(chan struct{}, 1), done: make(chan struct{}), took: func(time.Duration) {}}
+	j.open = func(path string, flag int) (journalFile, error) { return os.OpenFile(path, os.O_WRONLY|flag, 0o600) }
+	j.full = func(context.Context, int, error) {}
+	j.closing, j.cancel = context.WithCancel(context.Background())
+	return j
 }
 
 func (j *journal) read() ([]slavecore.Record, error) {
-	b, err := os.ReadFile(j.path)
+	loaded, err := loadJournal(j.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, j.rewrite(nil)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("slave: journal: %w", err)
+		return nil, err
 	}
-	records, length, err := readJournal(b)
-	if err != nil {
-		return nil, fmt.Errorf("slave: journal %s: %w", j.path, err)
-	}
-	j.cut = len(b) - length
+	records, length := loaded.records, int64(len(loaded.intact))
+	j.cut = loaded.torn
 	if err := j.rewrite(records); err == nil {
 		return records, nil
 	} else if errors.Is(err, errPlaced) {
@@ -95,13 +108,21 @@ func (j *journal) read() ([]slavecore.Record, error) {
 	if err != nil {
 		return nil, fmt.Errorf("slave: journal: %w", err)
 	}
-	if _, err = f.Write(b[:length]); err == nil {
-		err = errors.Join(f.Truncate(int64(length)), f.Sync())
+	if _, err = f.WriteAt(loaded.intact, 0); err == nil && loaded.torn > 0 {
+		err = f.Truncate(length) // which also frees the preallocated blocks
+	}
+	if err == nil {
+		err = f.Sync()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("slave: journal: write it once more: %w", errors.Join(err, f.Close()))
 	}
-	j.file, j.size, j.base = f, int64(length), int64(length)
+	j.file, j.size, j.base = f, length, length
+	if j.end == nil {
+		j.end, _ = os.OpenFile(j.path+endSuffix, os.O_WRONLY, 0)
+	}
+	j.markEnd(length)
+	j.reserve(length)
 	return records, nil
 }
 
@@ -157,7 +178,7 @@ func (j *journal) run() {
 func (j *journal) some(items []journalItem, failure error) ([]journalItem, error) {
 	if items[0].replace {
 		if failure == nil {
-			failure = j.rewrite(items[0].records)
+			failure = j.compact(items[0].records)
 		}
 		return items[1:], failure
 	}
@@ -184,15 +205,14 @@ func (j *journal) write(records []slavecore.Record) error {
 		if err != nil {
 			return fmt.Errorf("slave: journal: %w", err)
 		}
-		if _, err := j.file.Write(b); err != nil {
-			return fmt.Errorf("slave: journal: %w", err)
-		}
 		// Each block is on disk before the next is written, so that only the last can be torn.
-		if err := j.file.Sync(); err != nil {
-			return fmt.Errorf("slave: journal: flush: %w", err)
+		if err := j.flushBlock(b, size); err != nil {
+			return fmt.Errorf("slave: journal: %w", err)
 		}
 		buf, records, size = b, records[n:], size+int64(len(b))
 	}
+	j.markEnd(size)
+	j.reserve(size)
 	if j.buf = buf; cap(buf) > maxKeptBuffer {
 		j.buf = nil
 	}
@@ -204,6 +224,47 @@ func (j *journal) write(records []slavecore.Record) error {
 	return nil
 }
 
+// flushBlock writes and flushes a block, and waits for room while the disk is full. Every attempt
+// writes the whole block again, because a failed flush may have dropped the dirty pages.
+func (j *journal) flushBlock(b []byte, offset int64) error {
+	for attempt := 0; ; attempt++ {
+		_, err := j.file.WriteAt(b, offset)
+		if err == nil {
+			err = j.file.Sync()
+		}
+		if !isDiskFull(err) || j.closing.Err() != nil {
+			return err
+		}
+		j.full(j.closing, attempt, err)
+		pause(j.closing, min(time.Duration(attempt)*10*time.Millisecond, time.Second))
+	}
+}
+
+// reserve renews the preallocation past size once half of it is used. A failure is harmless: the
+// next write tries again.
+func (j *journal) reserve(size int64) {
+	if j.reserved-size >= journalReserve/2 {
+		return
+	}
+	if err := preallocate(j.file.Fd(), size, journalReserve); !isDiskFull(err) {
+		j.reserved = size + journalReserve
+	}
+}
+
+// compact replaces the journal by records, which say the same in fewer bytes. On a full disk it
+// keeps the present file until that has doubled again.
+func (j *journal) compact(records []slavecore.Record) error {
+	err := j.rewrite(records)
+	if !isDiskFull(err) || errors.Is(err, errPlaced) {
+		return err
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.base = j.size
+	j.renewed++
+	return nil
+}
+
 // rewrite makes a new file with records and puts it in the place of the old one.
 func (j *journal) rewrite(records []slavecore.Record) error {
 	temp := j.path + ".new"
@@ -211,18 +272,23 @@ func (j *journal) rewrite(records []slavecore.Record) error {
 	if err != nil {
 		return fmt.Errorf("slave: journal: %w", err)
 	}
-	size := int64(len(journalMagic))
-	_, err = f.Write([]byte(journalMagic))
+	head := append([]byte(journalMagic), make([]byte, blockHead)...)
+	closeBlock(head[len(journalMagic):], int64(len(journalMagic))) // empty: there is an end file
+	size := int64(len(head))
+	_, err = f.WriteAt(head, 0)
 	for len(records) > 0 && err == nil {
 		var b []byte
 		var n int
 		if b, n, err = appendBlock(nil, size, records); err == nil {
-			_, err = f.Write(b)
+			_, err = f.WriteAt(b, size)
 			records, size = records[n:], size+int64(len(b))
 		}
 	}
 	if err == nil {
 		err = f.Sync()
+	}
+	if err == nil {
+		err = j.resetEnd()
 	}
 	if err == nil {
 		err = os.Rename(temp, j.path)
@@ -242,6 +308,9 @@ func (j *journal) rewrite(records []slavecore.Record) error {
 	j.file, j.size, j.base = f, size, size
 	j.renewed++
 	j.mu.Unlock()
+	j.markEnd(size)
+	j.reserved = 0
+	j.reserve(size)
 	return nil
 }
 
@@ -250,9 +319,20 @@ func (j *journal) close(running bool) error {
 	j.mu.Lock()
 	j.closed = true
 	j.mu.Unlock()
+	j.cancel()
 	if running {
 		j.poke()
 		<-j.done
+	}
+	return j.closeFiles()
+}
+
+func (j *journal) closeFiles() error {
+	if j.end != nil {
+		_ = j.end.Close() // it is only a lower bound
+	}
+	if j.file == nil {
+		return nil
 	}
 	return j.file.Close()
 }

@@ -78,9 +78,10 @@ func askAll(base string) error {
 	return nil
 }
 
-func startChild(t *testing.T, dir, master string) *exec.Cmd {
+func startChild(t *testing.T, dir, master string, env ...string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), "MEROS_TEST_SLAVE="+dir, "MEROS_TEST_MASTER="+master)
+	cmd.Env = append(cmd.Env, env...)
 	cmd.Stderr = os.Stderr
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
@@ -92,6 +93,7 @@ func startChild(t *testing.T, dir, master string) *exec.Cmd {
 
 // S1 and T1: the slave's process is killed as surely as can be, and its tasks do not notice.
 func TestTheSlaveIsKilledAndNothingIsLost(t *testing.T) {
+	t.Parallel()
 	m := newMaster(t, transport.TCP(), "127.0.0.1:0", 1)
 	dir := workDir(t)
 	child := startChild(t, dir, m.address)
@@ -136,6 +138,7 @@ func TestTheSlaveIsKilledAndNothingIsLost(t *testing.T) {
 // T1 and T5: the slave is killed again and again while it starts tasks. Every launch that it has taken runs once and is told to its end; one
 // that it has not taken does not run.
 func TestASlaveThatIsKilledAtAnyMomentStartsNothingTwice(t *testing.T) {
+	t.Parallel()
 	m := newMaster(t, transport.TCP(), "127.0.0.1:0", 1)
 	dir := workDir(t)
 	rng := rand.New(rand.NewPCG(7, 7))
@@ -201,6 +204,7 @@ func TestASlaveThatIsKilledAtAnyMomentStartsNothingTwice(t *testing.T) {
 }
 
 func TestTasksOfAFrameworkWithoutCheckpointsEndWithTheSlave(t *testing.T) {
+	t.Parallel()
 	m := newMaster(t, transport.TCP(), "127.0.0.1:0", 1)
 	dir := workDir(t)
 	child := startChild(t, dir, m.address)

@@ -1,14 +1,13 @@
 package slave
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -22,6 +21,9 @@ type collector struct {
 	now   func() time.Time
 	usage func(dir string) (float64, error) // the share of the disk that is used
 
+	space      func(dir string) diskSpace
+	reclaiming sync.Mutex // one goroutine deletes at a time
+
 	recovered chan struct{} // closed when it is known which sandboxes of an earlier run are in use
 	destroyed chan struct{} // gets something when a volume was destroyed
 	listed    time.Time     // when all sandboxes were looked at
@@ -29,7 +31,7 @@ type collector struct {
 }
 
 func (c *collector) init() {
-	c.now, c.usage = time.Now, diskUsage
+	c.now, c.usage, c.space = time.Now, diskUsage, spaceOf
 	c.recovered, c.destroyed = make(chan struct{}), make(chan struct{}, 1)
 }
 
@@ -56,7 +58,9 @@ func (s *Slave) collect(ctx context.Context) {
 	t := time.NewTicker(s.cfg.CollectEvery)
 	defer t.Stop()
 	for {
+		s.collector.reclaiming.Lock()
 		s.emptyDeleted(ctx)
+		s.collector.reclaiming.Unlock()
 		s.collectOnce(ctx)
 		s.collectImages()
 		select {
@@ -120,13 +124,15 @@ func (s *Slave) collectOnce(ctx context.Context) (deleted int) {
 			c.oldest = u.last
 		}
 	})
-	slices.SortFunc(due, func(a, b unused) int { return cmp.Or(a.last.Compare(b.last), strings.Compare(a.path, b.path)) })
+	sortOldestFirst(due)
 	for _, u := range due {
 		if ctx.Err() != nil || now.Sub(u.last) <= s.age() {
 			c.oldest = minTime(c.oldest, u.last)
 			break
 		}
+		c.reclaiming.Lock()
 		gone, err := s.deleteSandbox(ctx, u.path)
+		c.reclaiming.Unlock()
 		if err != nil && ctx.Err() == nil {
 			c.oldest = minTime(c.oldest, u.last)
 			s.cfg.Logger.Warn("delete an old sandbox", "path", u.path, "err", err)
@@ -180,12 +186,19 @@ func (s *Slave) eachUnused(ctx context.Context, f func(unused)) {
 // deleteSandbox deletes one, unless it is used again.
 func (s *Slave) deleteSandbox(ctx context.Context, path string) (bool, error) {
 	trash := s.deletedSandboxes()
-	if err := os.MkdirAll(trash, 0o700); err != nil {
-		return false, err
-	}
 	moved, err := s.live.unlessInUse(path, func() error {
-		return os.Rename(path, filepath.Join(trash, fmt.Sprint(time.Now().UnixNano())))
+		err := os.MkdirAll(trash, 0o700)
+		if err == nil {
+			err = os.Rename(path, filepath.Join(trash, fmt.Sprint(time.Now().UnixNano())))
+		}
+		if isDiskFull(err) { // even a rename can need a block; this is slower, but frees some
+			err = errors.Join(disk.Empty(ctx, path), os.Remove(path))
+		}
+		return err
 	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil // it was deleted since it was listed
+	}
 	if !moved || err != nil {
 		return false, err
 	}

@@ -18,12 +18,12 @@ import (
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 func TestSandboxesAreKeptForLessTimeTheFullerTheDiskIs(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		headroom, usage float64
 		want            time.Duration
@@ -85,6 +85,7 @@ func (l *stillLife) left() (left []string) {
 }
 
 func TestSandboxesOfEarlierSlavesAndFrameworksGrowOldToo(t *testing.T) {
+	t.Parallel()
 	l := newStillLife(t)
 	l.sandbox("s-0/frameworks/f-0/tasks/t-1", 95*time.Hour)
 	l.sandbox("s-0/frameworks/f-0/executors/e-1", 10*time.Hour)
@@ -134,6 +135,7 @@ func TestSandboxesOfEarlierSlavesAndFrameworksGrowOldToo(t *testing.T) {
 }
 
 func TestAFullDiskTakesTheOldestSandboxesAndNoMoreThanItMust(t *testing.T) {
+	t.Parallel()
 	l := newStillLife(t)
 	for n := range 9 {
 		l.sandbox(fmt.Sprintf("s-1/frameworks/f-1/tasks/t-%d", n), time.Duration(90-10*n)*time.Hour)
@@ -147,6 +149,7 @@ func TestAFullDiskTakesTheOldestSandboxesAndNoMoreThanItMust(t *testing.T) {
 }
 
 func TestWhatASlaveWasDeletingWhenItWasStoppedIsDeletedByTheNext(t *testing.T) {
+	t.Parallel()
 	l := newStillLife(t)
 	outside := filepath.Join(l.folder.dir, "outside")
 	require.NoError(t, os.Mkdir(outside, 0o755))
@@ -167,6 +170,7 @@ func TestWhatASlaveWasDeletingWhenItWasStoppedIsDeletedByTheNext(t *testing.T) {
 
 // The task is older than any sandbox may become, and the slave that has started it is gone.
 func TestTheSandboxOfATaskThatOutlivedItsSlaveIsInUse(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network}
@@ -195,7 +199,8 @@ func TestTheSandboxOfATaskThatOutlivedItsSlaveIsInUse(t *testing.T) {
 }
 
 func TestASharedFolderIsKeptAsLongAsOneUsesIt(t *testing.T) {
-	isolationtest.NeedsRoot(t) // to mount it
+	t.Parallel()
+	testenv.Root(t) // to mount it
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network}
@@ -240,12 +245,13 @@ func volumeOf(role, id string, size int64) (free, made resource.Resources) {
 
 // Persistent volumes outlive the task, the framework and the slave's process, until they are destroyed.
 func TestAVolumeOutlivesEverythingUntilItIsDestroyed(t *testing.T) {
+	t.Parallel()
 	m := newMaster(t, transport.TCP(), "127.0.0.1:0", 1)
 	dir := workDir(t)
 	free, volume := volumeOf("db", "v-1", 64)
-	t.Setenv("MEROS_TEST_RESOURCES", "cpus:4;mem:1024;disk(db):64")
+	env := "MEROS_TEST_RESOURCES=cpus:4;mem:1024;disk(db):64"
 	require.True(t, resource.Must("disk(db):64").Equal(free))
-	child := startChild(t, dir, m.address)
+	child := startChild(t, dir, m.address, env)
 	take(t, "a registration", m.register)
 	operate := func(id string, n byte, kind offer.OperationKind) {
 		m.send(&message.Apply{Framework: "f-1", UUID: offer.UUID{n}, Operation: offer.Operation{ID: offer.OperationID(id), Kind: kind, Resources: volume}})
@@ -276,7 +282,7 @@ func TestAVolumeOutlivesEverythingUntilItIsDestroyed(t *testing.T) {
 
 	require.NoError(t, child.Process.Signal(syscall.SIGKILL))
 	_ = child.Wait()
-	child = startChild(t, dir, m.address)
+	child = startChild(t, dir, m.address, env)
 	take(t, "a re-registration", m.register)
 	run("f-2", "reads", "cat data/sub/file")
 	b, err := os.ReadFile(filepath.Join(dir, "slaves/s-1/frameworks/f-2/tasks/reads/stdout"))
@@ -293,6 +299,7 @@ func TestAVolumeOutlivesEverythingUntilItIsDestroyed(t *testing.T) {
 }
 
 func TestADestroyedVolumeIsFoundInTheJournalAndALostOneIsNot(t *testing.T) {
+	t.Parallel()
 	free, one := volumeOf("db", "v-1", 64)
 	_, two := volumeOf("db", "v-2", 32)
 	registered := &slavecore.Registered{Slave: offer.Slave{Resources: one.Add(two)}}
@@ -307,6 +314,7 @@ func TestADestroyedVolumeIsFoundInTheJournalAndALostOneIsNot(t *testing.T) {
 
 // A slave that ends between the record of a destruction and the deletion goes on with it.
 func TestADestructionThatWasCutShortIsFinished(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	free, volume := volumeOf("db", "v-1", 64)

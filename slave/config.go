@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/election"
@@ -49,8 +50,12 @@ type Config struct {
 	Masters []string
 	// Detector finds the leader some other way. The caller closes it. The masters that an election.Hearsay names are asked. Defaults to asking Masters.
 	Detector election.Detector
-	// Cluster, if set, is the id of the cluster that the slave must belong to: a WorkDir of another is refused. Defaults to any.
+	// Cluster is the id of the cluster that the slave must belong to. Run fails if WorkDir, or the
+	// master that a new slave finds, is of another. Defaults to any.
 	Cluster offer.ClusterID
+	// ClusterName is like Cluster, but is compared with the masters' Config.ClusterName, which is
+	// known before the cluster has an id. Defaults to any.
+	ClusterName string
 
 	// Listener serves sandbox files and health over HTTP; the slave closes it. Where the slave is root, on Linux, it answers tasks nothing but
 	// /health, so that none sees another's files: neither containers of Bridge, nor processes of this machine whose user is Process.User, or one as
@@ -64,11 +69,16 @@ type Config struct {
 	// to the one from which the slave reaches its master: when that changes, the new one.
 	Advertise string
 
-	// Hostname is what frameworks see. Defaults to the machine's.
+	// Hostname is the host name in offers. It cannot change once the slave has registered: Run
+	// then fails, names the old one and leaves the tasks running. Defaults to the machine's.
 	Hostname string
 	// Resources are what the slave has to offer. Defaults to all processors, memory and disk less what the system needs (half, at most
 	// 1 GiB and 5 GiB), and the ports 31000 to 32000. They may change from run to run as long as what is reserved and what runs fits.
 	Resources resource.Resources
+	// DetectResources names resources, out of cpus, mem, disk and ports, that are added to Resources
+	// with their default amounts. If it is set, an empty Resources has no default of its own.
+	// Defaults to none.
+	DetectResources []string
 	// Attributes are facts that frameworks place by. Defaults to none.
 	Attributes []offer.Attribute
 	// Domain is the fault domain. Defaults to unknown.
@@ -94,9 +104,13 @@ type Config struct {
 	Disk disk.Config
 	// Ports is the configuration of the ports isolator. Defaults to its defaults: who listens on a port of somebody else's is logged.
 	Ports ports.Config
-	// Isolation is what tasks are held by instead of Isolators; it includes the process isolator, which says what to start. It is not used
-	// with a Runner. Defaults to Isolators.
+	// Isolation replaces all built-in isolators, including those that enforce limits; to add one, use
+	// ExtraIsolators. It must include the process isolator. Not allowed with a Runner. Defaults to
+	// Isolators.
 	Isolation isolation.Chain
+	// ExtraIsolators are the program's own isolators. They run after the built-in ones, or after
+	// Isolation, so limits stay in force. Not allowed with a Runner. Defaults to none.
+	ExtraIsolators isolation.Chain
 	// Fetch says what may be fetched for tasks, and what is kept of it. It is not used with a Runner. Cache defaults to a folder in WorkDir,
 	// "none" for none; the other fields to what package fetch says: http and https from public and private addresses, no file URIs.
 	Fetch fetch.Config
@@ -231,6 +245,8 @@ func (c Config) Validate() error {
 		return bad("Masters", "is empty and there is no Detector (allowed: at least one host:port)")
 	case c.Runner != nil && c.Isolation != nil:
 		return bad("Isolation", "is set, but so is Runner, which would not use it")
+	case c.Runner != nil && len(c.ExtraIsolators) > 0:
+		return bad("ExtraIsolators", "is set, but so is Runner, which would not use it")
 	}
 	for i, m := range c.Masters {
 		if _, _, err := net.SplitHostPort(m); err != nil {
@@ -251,6 +267,9 @@ func (c Config) Validate() error {
 	if err := c.Resources.Validate(resource.Limits{}); err != nil {
 		return bad("Resources", "%v", err)
 	}
+	if err := c.validateDescription(); err != nil {
+		return fmt.Errorf("slave: config: %w", err)
+	}
 	for _, err := range []error{c.Disk.Validate(), c.Ports.Validate(), c.Namespace.Validate(), c.Bridge.Validate(), c.image().Validate()} {
 		if err != nil {
 			return fmt.Errorf("slave: config: %w", err)
@@ -261,6 +280,9 @@ func (c Config) Validate() error {
 	}
 	if err := c.Isolation.Validate(); err != nil {
 		return fmt.Errorf("slave: config: %w", err)
+	}
+	if err := slices.Concat(c.ExtraIsolators, c.Isolation).Validate(); err != nil {
+		return fmt.Errorf("slave: config: ExtraIsolators: %w", err)
 	}
 	if err := c.validateIsolators(); err != nil {
 		return err
@@ -350,9 +372,7 @@ func (c Config) fromMachine() (Config, error) {
 	} else if c.RuntimeDir, err = filepath.Abs(c.RuntimeDir); err != nil {
 		return c, err
 	}
-	if c.Resources.Empty() {
-		c.Resources, err = defaultResources(process.Machine(c.WorkDir))
-	}
+	c.Resources, err = c.detectResources()
 	return c, err
 }
 

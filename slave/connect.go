@@ -92,12 +92,18 @@ func (l *link) finish() {
 // spareEvents are what slaves put the events of a frame into.
 var spareEvents transport.Spare[slavecore.Event]
 
-// connect keeps a connection to the leader until ctx ends.
-func (s *Slave) connect(ctx context.Context) {
+// connect keeps a connection to the leader until ctx ends. An error ends the slave.
+func (s *Slave) connect(ctx context.Context) error {
 	pauses := 0
 	var trouble transport.Complaint
 	for ctx.Err() == nil {
 		leader, err := s.detector.Detect(ctx, election.Peer{})
+		if err == nil {
+			err = s.checkCluster(ctx, leader.Address)
+		}
+		if errors.Is(err, errOtherCluster) {
+			return err
+		}
 		if err == nil {
 			var answered bool
 			answered, err = s.attend(ctx, leader)
@@ -107,7 +113,7 @@ func (s *Slave) connect(ctx context.Context) {
 			}
 		}
 		if ctx.Err() != nil {
-			return
+			return nil
 		}
 		trouble.Failed(s.cfg.Logger, "not connected to the leader", fmt.Sprint(err), "leader", leader.Address)
 		limit := min(minPause<<min(pauses, 8), maxPause)
@@ -120,6 +126,7 @@ func (s *Slave) connect(ctx context.Context) {
 		pauses++
 		pause(ctx, minPause/2+rand.N(limit))
 	}
+	return nil
 }
 
 // attend connects to the leader and passes on what it says until the connection ends or somebody else leads. answered says that the

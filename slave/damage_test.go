@@ -20,14 +20,16 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// Whatever one bit of the journal says instead of the truth, the slave refuses the file by its name, or has what was written before the damage and
+// Whatever one bit of a journal without an end file says instead of the truth, the slave refuses the file by its name, or has what was written before the damage and
 // says that it has left something out. It never has anything else.
 func TestAJournalWithAnyBitFlippedIsRefusedOrCutAndSaidSo(t *testing.T) {
+	t.Parallel()
 	file, ends := blocks(t, 4)
 	whole := containersOf(t, someRecords(4))
 	path := filepath.Join(t.TempDir(), "journal")
 	rng := rand.New(rand.NewPCG(3, 4))
 	for at := range file {
+		require.NoError(t, os.RemoveAll(path+endSuffix)) // as the first release left it
 		damaged := bytes.Clone(file)
 		damaged[at] ^= 1 << rng.IntN(8)
 		require.NoError(t, os.WriteFile(path, damaged, 0o600))
@@ -56,6 +58,7 @@ func keepRunning(t *testing.T, m *scriptedMaster, cfg Config) process.ID {
 }
 
 func TestADamagedJournalKeepsTheSlaveFromRunningAndItsTasksFromEnding(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process"}}
@@ -77,7 +80,7 @@ func TestADamagedJournalKeepsTheSlaveFromRunningAndItsTasksFromEnding(t *testing
 	cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
 	s = startSlave(t, cfg)
 	require.Len(t, take(t, "a re-registration", m.register).(*message.SlaveReregister).Tasks, 1)
-	require.Len(t, log.with("the journal's end was not written to its end"), 1)
+	require.Len(t, log.with("discarding torn write"), 1)
 	require.Len(t, log.with(path), 1)
 	m.send(&message.Kill{Framework: "f-1", Task: "t-1"})
 	m.state("t-1", offer.Killing)
@@ -86,6 +89,7 @@ func TestADamagedJournalKeepsTheSlaveFromRunningAndItsTasksFromEnding(t *testing
 }
 
 func TestAfterAnotherBootOfTheMachineTasksAreSaidToBeGone(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process"}}
@@ -120,6 +124,7 @@ func TestAfterAnotherBootOfTheMachineTasksAreSaidToBeGone(t *testing.T) {
 
 // A slave may have more or less to offer and other attributes than before: it stays the slave that it was, with its tasks, as long as they fit.
 func TestASlaveWithOtherResourcesAndAttributesIsTheSameSlave(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process"},

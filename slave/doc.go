@@ -1,23 +1,48 @@
-// Package slave runs on every machine that has something to offer: it registers with the leading master, runs what it is told to run,
-// and reports what becomes of it until somebody has taken note.
+// Package slave runs a Meros slave (a Mesos agent) inside a Go program. A slave offers its
+// machine's resources to the leading master, runs the tasks that frameworks launch, and repeats each
+// status update until it is acknowledged.
 //
 //	func main() {
 //		slave.Supervise(slave.Funcs{"resize": resize})
-//		s, err := slave.New(slave.Config{Masters: []string{"10.0.0.1:5050"}, WorkDir: "/var/lib/meros"})
+//		s, err := slave.New(slave.Config{Masters: []string{"127.0.0.1:5050"}, WorkDir: "/var/lib/meros"})
 //		...
 //		err = s.Run(ctx)
 //	}
 //
-// What is decided is decided in internal/slavecore; this package gives it a clock, a journal, a connection to the leading master, and
-// tasks. Everything that the slave must remember is in the journal before anything follows from it. Tasks have supervisors of their
-// own that outlive the slave: one that is stopped, or killed, finds its tasks again when it is started on the same work folder.
+// [Supervise] must come first in main, because the slave starts copies of the program as task
+// supervisors and function tasks.
 //
-// A task is held to what it has asked for as far as the machine allows: by the isolators that Config.Isolators names, or all that work. On
-// Linux as root that includes cgroups, with which a task that asks for no cpus gets a hundredth of one, and for no mem 32 MiB,
-// and namespaces: a task sees its own processes only, of the machine's files what it may, and volumes where it wants them. What is
-// missing the slave says in one line of its log when it starts, and refuses tasks that need it.
+// # Restarts
 //
-// While a task runs, the slave makes its checks and its health check, offer.Task.Check and Health: over TCP and HTTP at 127.0.0.1 of the network
-// that the task has, and with commands in its container. It tells results that differ from those before, and kills a task that is unhealthy too
-// often. A slave that was restarted begins anew with that. Tasks of custom executors are their executor's to check.
+// The slave writes each launch and status update to a journal in Config.WorkDir before it acts on
+// it. Every task has a supervisor process that outlives the slave. A slave that was stopped or
+// killed takes over its tasks when it starts again with the same work directory and host name.
+//
+// The journal is checksummed. The slave discards a last write that a crash interrupted. If anything
+// that had been flushed is damaged or missing, it refuses to start and leaves the tasks running.
+// [Verify] makes the same check without starting a slave.
+//
+// # Isolation
+//
+// By default the slave uses every built-in isolator that works on the machine; Config.Isolators
+// selects among them and Config.ExtraIsolators adds the program's own. On Linux as root:
+//
+//   - Cgroups enforce cpus and mem. A task that asks for none gets 0.01 cpus and 32 MiB.
+//   - Namespaces show a task only its own processes, the host files that it may see, and its volumes.
+//
+// At start the slave logs one line with the isolators in use and what is missing. It refuses tasks
+// that need a missing feature.
+//
+// # Disk space
+//
+// Sandboxes of ended tasks are kept for up to Config.SandboxAge. They are deleted earlier, oldest
+// first, when a launch needs the space or the disk is nearly full. On Linux the journal has 1 MiB
+// preallocated. If that runs out too, launches and status updates wait until there is room.
+//
+// # Checks
+//
+// The slave runs each task's offer.Task.Check and Health: TCP and HTTP checks against 127.0.0.1 in
+// the task's network, and commands in its container. It reports changed results and kills a task
+// that fails too many health checks. The counts start over when the slave restarts. A custom
+// executor checks its own tasks.
 package slave

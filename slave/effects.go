@@ -1,6 +1,9 @@
 package slave
 
 import (
+	"context"
+	"log/slog"
+
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/slavecore"
 	"github.com/meros-project/meros/internal/transport"
@@ -170,7 +173,11 @@ func (s *Slave) compactIfDue() {
 
 func (s *Slave) note(e slavecore.Note) {
 	s.measures.notes.Add(e.Event)
-	s.cfg.Logger.Info(e.Event, "framework", e.Framework, "task", e.Task, "reason", e.Reason.String(), "text", e.Text)
+	level := slog.LevelInfo
+	if e.Event == "refused" && e.Reason != offer.ReasonNotLeader { // the slave stays unregistered
+		level = slog.LevelWarn
+	}
+	s.cfg.Logger.Log(context.Background(), level, e.Event, "framework", e.Framework, "task", e.Task, "reason", e.Reason.String(), "text", e.Text)
 	if f := s.cfg.Observer.Noted; f != nil {
 		f(e.Event, e.Framework, e.Task, e.Reason, e.Text)
 	}

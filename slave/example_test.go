@@ -18,7 +18,6 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
-	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -141,8 +140,8 @@ func (s scratch) Cleanup(_ context.Context, container string) error {
 	return os.RemoveAll(filepath.Join(s.dir, container))
 }
 
-// Isolators are plugged in as a chain. The process isolator, which says what to start, is part of it.
-func ExampleConfig_isolation() {
+// An extra isolator runs after the built-in ones, which keep enforcing the task's limits.
+func ExampleConfig_extraIsolators() {
 	masters, stopMaster := startMaster()
 	defer stopMaster()
 	dir, work := tempDir(), tempDir()
@@ -150,7 +149,7 @@ func ExampleConfig_isolation() {
 	defer os.RemoveAll(work)
 	_ = os.Chmod(dir, 0o755) // where the slave is root, its tasks are not
 	s, err := slave.New(slave.Config{Masters: masters, WorkDir: work, Listen: "none", Resources: resource.Must("cpus:1;mem:64"),
-		Isolation: isolation.Chain{process.New(process.Config{}), scratch{dir: dir}}})
+		ExtraIsolators: isolation.Chain{scratch{dir: dir}}})
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -92,6 +92,7 @@ func executorLaunch(tasks ...offer.Task) *message.Launch {
 }
 
 func TestACustomExecutorRunsTasksAndOutlivesTheSlave(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	dir := workDir(t)
@@ -136,6 +137,7 @@ func TestACustomExecutorRunsTasksAndOutlivesTheSlave(t *testing.T) {
 }
 
 func TestAnExecutorThatDiesTakesItsTasksWithIt(t *testing.T) {
+	t.Parallel()
 	pids := make(chan int, 1)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
@@ -154,6 +156,7 @@ func TestAnExecutorThatDiesTakesItsTasksWithIt(t *testing.T) {
 
 // An executor that does not end a task whose time is over is ended with all of its tasks, where it is configured so.
 func TestAnExecutorThatDoesNotEndATaskInTimeIsEnded(t *testing.T) {
+	t.Parallel()
 	pids := make(chan int, 1)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
@@ -188,6 +191,7 @@ func TestAnExecutorThatDoesNotEndATaskInTimeIsEnded(t *testing.T) {
 }
 
 func TestAStrangerIsNotAnExecutor(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network})
@@ -199,6 +203,7 @@ func TestAStrangerIsNotAnExecutor(t *testing.T) {
 
 // Whoever can reach the socket can fill it with connections. One that says at once who it is gets an answer all the same.
 func TestConnectionsThatSayNothingDoNotKeepExecutorsOut(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	newMaster(t, network, "master:5050", 1)
 	ln, err := network.Listen(t.Context(), "executors:1")

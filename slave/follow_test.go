@@ -43,6 +43,7 @@ func follow(s *Slave, path, at string) (code int, data, next string, lost bool) 
 }
 
 func TestWhoFollowsAFileThatIsRenamedGetsEveryByteOnce(t *testing.T) {
+	t.Parallel()
 	s, sandbox := followed(t)
 	runs := 0
 	rapid.Check(t, func(rt *rapid.T) {
@@ -111,6 +112,7 @@ func TestWhoFollowsAFileThatIsRenamedGetsEveryByteOnce(t *testing.T) {
 }
 
 func TestWhoIsTooSlowIsToldThatSomethingIsMissing(t *testing.T) {
+	t.Parallel()
 	s, sandbox := followed(t)
 	out := filepath.Join(sandbox, "stdout")
 	write := func(text string) { require.NoError(t, os.WriteFile(out, []byte(text), 0o644)) }
@@ -134,6 +136,7 @@ func TestWhoIsTooSlowIsToldThatSomethingIsMissing(t *testing.T) {
 }
 
 func TestBadPositionsAndFilesAreRefused(t *testing.T) {
+	t.Parallel()
 	s, sandbox := followed(t)
 	code, _, _, _ := follow(s, stdoutPath, "")
 	require.Equal(t, 404, code)
@@ -157,6 +160,7 @@ func TestBadPositionsAndFilesAreRefused(t *testing.T) {
 }
 
 func TestOutputIsKeptToWhatTheSlaveAndTheTaskSay(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, OutputBytes: 10_000, OutputFiles: -1})

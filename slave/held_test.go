@@ -21,6 +21,7 @@ import (
 )
 
 func TestATaskThatFillsTheDiskFailsWithTheNumbers(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process"}}
@@ -57,6 +58,7 @@ func TestATaskThatFillsTheDiskFailsWithTheNumbers(t *testing.T) {
 }
 
 func TestATaskThatListensOnAPortOfSomebodyElsesIsLoggedOrKilled(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skipf("%s does not tell who listens on which port", runtime.GOOS)
 	}

@@ -44,6 +44,7 @@ var hostile = map[string][]string{
 }
 
 func TestWhatAStrangersCommandMayTryIsShownSomewhere(t *testing.T) {
+	t.Parallel()
 	for what, tests := range hostile {
 		for _, test := range tests {
 			file, name, _ := strings.Cut(test, " ")

@@ -20,6 +20,7 @@ import (
 )
 
 func TestATaskThatCannotBeStartedSaysWhy(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network})
@@ -92,6 +93,7 @@ func (placer) Attach(context.Context, string, int) error { return nil }
 func (placer) Cleanup(context.Context, string) error     { return nil }
 
 func TestOutputGoesToAFileOfTheSandboxOnly(t *testing.T) {
+	t.Parallel()
 	for want, place := range map[string]func(path, outside string) error{
 		"is a link":                func(path, outside string) error { return os.Symlink(outside, path) },
 		"is a fifo":                func(path, _ string) error { return syscall.Mkfifo(path, 0o666) },
@@ -128,6 +130,7 @@ func TestOutputGoesToAFileOfTheSandboxOnly(t *testing.T) {
 }
 
 func TestAFolderWithAnyNameWillDo(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	work := filepath.Join(workDir(t), "a:b\nc d'$(false)%s\\")

@@ -56,6 +56,7 @@ func alive(m *scriptedMaster, id offer.TaskID) {
 }
 
 func TestNothingAMasterSendsLeavesTheFolder(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	work := workDir(t)
@@ -108,6 +109,7 @@ func TestNothingAMasterSendsLeavesTheFolder(t *testing.T) {
 }
 
 func TestAVolumeIsMountedInsideTheSandboxOnly(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	work := workDir(t)
@@ -132,6 +134,7 @@ func TestAVolumeIsMountedInsideTheSandboxOnly(t *testing.T) {
 }
 
 func TestAMasterThatTalksNonsenseIsLeft(t *testing.T) {
+	t.Parallel()
 	refusals := make(chan *offer.Refusal, 100)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 5)
@@ -161,6 +164,7 @@ func TestAMasterThatTalksNonsenseIsLeft(t *testing.T) {
 }
 
 func TestAMasterThatSendsGarbageIsTriedAgain(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	ln, err := network.Listen(t.Context(), "master:5050")
 	require.NoError(t, err)
@@ -186,6 +190,7 @@ func TestAMasterThatSendsGarbageIsTriedAgain(t *testing.T) {
 }
 
 func TestRequestsForFilesThatAreNotServed(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	work := workDir(t)
@@ -238,6 +243,7 @@ func TestRequestsForFilesThatAreNotServed(t *testing.T) {
 }
 
 func TestALongListOfUnknownTasksIsAnsweredAndForgotten(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, MaxTasks: 1000})

@@ -26,7 +26,7 @@ func ofImage(id offer.TaskID, ref string, command offer.Command) offer.Task {
 }
 
 func needsImages(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	if runtime.GOOS != "linux" {
 		t.Skipf("needs root folders of containers, which %s does not have", runtime.GOOS)
 	}
@@ -34,6 +34,7 @@ func needsImages(t *testing.T) {
 
 // A slave that cannot make an image the root says so once when it starts, and refuses tasks that have one.
 func TestImagesAreRefusedWhereTheyCannotBeHad(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	dir := workDir(t)
@@ -47,6 +48,7 @@ func TestImagesAreRefusedWhereTheyCannotBeHad(t *testing.T) {
 }
 
 func TestAnImageIsNoUseWithoutWhatMakesItTheRoot(t *testing.T) {
+	t.Parallel()
 	needsImages(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
@@ -59,6 +61,7 @@ func TestAnImageIsNoUseWithoutWhatMakesItTheRoot(t *testing.T) {
 }
 
 func TestTheConfigurationOfImagesIsChecked(t *testing.T) {
+	t.Parallel()
 	_, err := New(Config{WorkDir: "work", Masters: []string{"a:1"}, Image: image.Config{AtOnce: -1}})
 	require.EqualError(t, err, "slave: config: image: config: AtOnce is -1 (allowed: more than zero)")
 	_, err = New(Config{WorkDir: "work", Masters: []string{"a:1"}, Image: image.Config{Store: image.StoreConfig{Dir: "relative"}}})
@@ -97,6 +100,7 @@ func stdoutOf(t *testing.T, dir string, id offer.TaskID) string {
 }
 
 func TestATaskRunsInItsImage(t *testing.T) {
+	t.Parallel()
 	needsImages(t)
 	for _, copies := range []bool{false, true} {
 		t.Run(map[bool]string{false: "with overlayfs if there is", true: "as a copy"}[copies], func(t *testing.T) {
@@ -148,6 +152,7 @@ func TestATaskRunsInItsImage(t *testing.T) {
 }
 
 func TestATaskWhoseImageIsNoGoodFailsAndSaysWhy(t *testing.T) {
+	t.Parallel()
 	needsImages(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
@@ -186,11 +191,12 @@ func TestATaskWhoseImageIsNoGoodFailsAndSaysWhy(t *testing.T) {
 
 // A slave that is killed finds its containers' root folders again, and removes them in the end.
 func TestAKilledSlaveLosesNoRootFolder(t *testing.T) {
+	t.Parallel()
 	needsImages(t)
 	folder, dir := theImage(t), workDir(t)
-	t.Setenv("MEROS_TEST_IMAGES", folder)
+	env := "MEROS_TEST_IMAGES=" + folder
 	m := newMaster(t, transport.TCP(), "127.0.0.1:0", 1)
-	child := startChild(t, dir, m.address)
+	child := startChild(t, dir, m.address, env)
 	take(t, "a registration", m.register)
 	ref := "layout:" + folder
 	m.send(launch(ofImage("t-1", ref, offer.Command{Shell: true, Value: "while [ ! -e /open/stop ]; do sleep 0.05; done; cat /greeting; exit 9"}),
@@ -201,7 +207,7 @@ func TestAKilledSlaveLosesNoRootFolder(t *testing.T) {
 	require.NoError(t, child.Process.Signal(syscall.SIGKILL))
 	_ = child.Wait()
 	require.NotEmpty(t, leftRoots(t, dir))
-	startChild(t, dir, m.address)
+	startChild(t, dir, m.address, env)
 	take(t, "a reregistration", m.register)
 	roots, err := filepath.Glob(filepath.Join(dir, "images/roots/*/root"))
 	require.NoError(t, err)
@@ -220,6 +226,7 @@ func TestAKilledSlaveLosesNoRootFolder(t *testing.T) {
 
 // An executor with an image finds the slave's socket, also that of the slave's next run.
 func TestACustomExecutorRunsInAnImage(t *testing.T) {
+	t.Parallel()
 	needsImages(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
@@ -249,6 +256,7 @@ func TestACustomExecutorRunsInAnImage(t *testing.T) {
 }
 
 func TestImagesAreThrownOutWhenNoTaskHasUsedThemForLong(t *testing.T) {
+	t.Parallel()
 	needsImages(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)

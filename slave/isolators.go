@@ -116,16 +116,56 @@ func nameOf(dir string) string {
 	return hex.EncodeToString(sum[:6])
 }
 
-// chain makes the isolators that tasks are held by. What is named must work; without names, what does not is left out and logged.
+// chain makes the isolators of tasks, and logs them.
 func (s *Slave) chain() (isolation.Chain, error) {
-	first := &sandboxes{s: s}
-	chain := isolation.Chain{first}
-	defer func() { first.mounts = slices.Contains(chain.Enforces(), isolation.FeatureVolumes) }()
-	if s.cfg.Isolation != nil {
-		chain = append(chain, s.cfg.Isolation...)
-		return chain, nil
+	chain := s.cfg.Isolation
+	var missing []string
+	if chain == nil {
+		var err error
+		if chain, missing, err = s.builtinIsolators(); err != nil {
+			return nil, err
+		}
 	}
-	var names, missing []string
+	first := &sandboxes{s: s}
+	chain = slices.Concat(isolation.Chain{first}, chain, s.cfg.ExtraIsolators)
+	first.mounts = slices.Contains(chain.Enforces(), isolation.FeatureVolumes)
+	var names []string
+	for _, iso := range chain[1:] {
+		names = append(names, iso.Name())
+	}
+	missing = append(missing, chain.Lacks()...)
+	if s.cfg.Isolation != nil && !slices.Contains(names, "cgroup") {
+		missing = append(missing, "cpu and memory limits: Config.Isolation replaces the built-in isolators (Config.ExtraIsolators adds to them)")
+	}
+	if slices.Contains(names, "namespace") && !s.cfg.Namespace.SharedTmp {
+		if tmp := tmpDirOf(s.folder.dir); tmp != "" {
+			missing = append(missing, "a "+tmp+" of their own, because the work directory is in it")
+		}
+	}
+	if len(missing) > 0 {
+		s.cfg.Logger.Warn("tasks are isolated by", "isolators", strings.Join(names, ","), "missing", strings.Join(missing, "; "))
+	} else {
+		s.cfg.Logger.Info("tasks are isolated by", "isolators", strings.Join(names, ","))
+	}
+	return chain, nil
+}
+
+// tmpDirOf returns /tmp or /var/tmp if dir is inside it.
+func tmpDirOf(dir string) string {
+	if real, err := filepath.EvalSymlinks(dir); err == nil {
+		dir = real
+	}
+	for _, tmp := range []string{"/tmp", "/var/tmp"} {
+		if strings.HasPrefix(dir+"/", tmp+"/") {
+			return tmp
+		}
+	}
+	return ""
+}
+
+// builtinIsolators makes the isolators in Config.Isolators, which must all work. Without that
+// list it makes those that work, and returns why the others do not.
+func (s *Slave) builtinIsolators() (chain isolation.Chain, missing []string, err error) {
 	for _, m := range makers {
 		if len(s.cfg.Isolators) > 0 && !slices.Contains(s.cfg.Isolators, m.name) {
 			continue
@@ -135,19 +175,13 @@ func (s *Slave) chain() (isolation.Chain, error) {
 		case err == nil && iso == nil:
 		case err == nil:
 			chain = append(chain, iso)
-			names = append(names, m.name)
 		case len(s.cfg.Isolators) > 0:
-			return nil, fmt.Errorf("slave: isolator %q: %w", m.name, err)
+			return nil, nil, fmt.Errorf("slave: isolator %q: %w", m.name, err)
 		default:
 			missing = append(missing, err.Error())
 		}
 	}
-	if missing = append(missing, chain.Lacks()...); len(missing) > 0 {
-		s.cfg.Logger.Warn("tasks are held by", "isolators", strings.Join(names, ","), "missing", strings.Join(missing, "; "))
-	} else {
-		s.cfg.Logger.Info("tasks are held by", "isolators", strings.Join(names, ","))
-	}
-	return chain, nil
+	return chain, missing, nil
 }
 
 // validateIsolators reports a name that is not known, or twice in the list, and a list without the isolator that says what to start.
@@ -162,6 +196,16 @@ func (c Config) validateIsolators() error {
 	}
 	if len(c.Isolators) > 0 && !slices.Contains(c.Isolators, makers[0].name) {
 		return fmt.Errorf("slave: config: Isolators is %s (allowed: with %s, which says what to start)", strings.Join(c.Isolators, ","), makers[0].name)
+	}
+	if c.Bridge.Subnet.IsValid() && len(c.Isolators) > 0 && !slices.Contains(c.Isolators, "bridge") {
+		return fmt.Errorf("slave: config: Bridge.Subnet is set, but Isolators is %s (allowed: with bridge)", strings.Join(c.Isolators, ","))
+	}
+	for i, iso := range c.ExtraIsolators {
+		name := iso.Name()
+		builtin := c.Isolation == nil && slices.Contains(Isolators(), name) && (len(c.Isolators) == 0 || slices.Contains(c.Isolators, name))
+		if builtin || name == "sandbox" || name == "fetch" {
+			return fmt.Errorf("slave: config: ExtraIsolators[%d] is named %q, like a built-in isolator (allowed: another name)", i, name)
+		}
 	}
 	if len(c.Isolators) > 0 && (c.Isolation != nil || c.Runner != nil) {
 		return fmt.Errorf("slave: config: Isolators is set, but so is Isolation or Runner, which would be used instead")

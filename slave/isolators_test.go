@@ -75,7 +75,7 @@ func endAll(dir string) {
 }
 
 func needsCgroups(t *testing.T) []string {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	if runtime.GOOS != "linux" {
 		t.Skipf("needs cgroups, which %s does not have", runtime.GOOS)
 	}
@@ -91,6 +91,7 @@ func sized(task offer.Task, resources string, limits ...offer.Limit) offer.Task 
 const eater = "dd if=/dev/zero of=/dev/null bs=190M count=1"
 
 func TestATaskThatUsesTooMuchMemoryFailsWithTheNumbers(t *testing.T) {
+	t.Parallel()
 	names := needsCgroups(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
@@ -107,6 +108,7 @@ func TestATaskThatUsesTooMuchMemoryFailsWithTheNumbers(t *testing.T) {
 }
 
 func TestLimitsAboveTheRequestNeedCgroups(t *testing.T) {
+	t.Parallel()
 	names := needsCgroups(t)
 	for _, isolators := range [][]string{names, {"process"}} {
 		network := memtransport.New()
@@ -132,6 +134,7 @@ const bomb = "trap '' TERM; (bomb() { bomb & bomb & bomb; }; while :; do bomb; d
 
 // T7: a kill works, whatever the task does about it.
 func TestHostileTasksAreKilledToTheLastProcess(t *testing.T) {
+	t.Parallel()
 	names := needsCgroups(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
@@ -168,6 +171,7 @@ func TestHostileTasksAreKilledToTheLastProcess(t *testing.T) {
 }
 
 func TestWhatRunsOutOfMemoryWhileTheSlaveIsDownIsTold(t *testing.T) {
+	t.Parallel()
 	needsCgroups(t)
 	m := newMaster(t, transport.TCP(), "127.0.0.1:0", 1)
 	dir := workDir(t)
@@ -211,6 +215,7 @@ func cgroupFile(dir, name string) string {
 }
 
 func TestWhatFetchesForATaskIsHeldInACgroup(t *testing.T) {
+	t.Parallel()
 	names := needsCgroups(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
@@ -236,6 +241,7 @@ func TestWhatFetchesForATaskIsHeldInACgroup(t *testing.T) {
 }
 
 func TestWhatIsFetchedCountsAsTheTasksDisk(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -257,6 +263,7 @@ func TestWhatIsFetchedCountsAsTheTasksDisk(t *testing.T) {
 }
 
 func TestAnExecutorsCgroupGrowsWithItsTasks(t *testing.T) {
+	t.Parallel()
 	needsCgroups(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
@@ -288,6 +295,7 @@ func TestAnExecutorsCgroupGrowsWithItsTasks(t *testing.T) {
 
 // An orphan is what a slave has started whose folder was lost.
 func TestCgroupsOfContainersThatTheSlaveDoesNotKnowAreRemoved(t *testing.T) {
+	t.Parallel()
 	needsCgroups(t)
 	dir := workDir(t)
 	old, err := cgroup.New(cgroup.Config{Slave: nameOf(dir)})
@@ -320,6 +328,7 @@ func (l *lines) with(text string) []string {
 }
 
 func TestTheSlaveSaysInALineWhatItCannotHoldTasksTo(t *testing.T) {
+	t.Parallel()
 	nowhere := cgroup.Config{Mounts: filepath.Join(t.TempDir(), "none")}
 	log := &lines{}
 	network := memtransport.New()
@@ -328,9 +337,9 @@ func TestTheSlaveSaysInALineWhatItCannotHoldTasksTo(t *testing.T) {
 		Logger: slog.New(slog.NewTextHandler(log, nil))})
 	take(t, "a registration", m.register)
 	s.stop()
-	said := log.with("tasks are held by")
+	said := log.with("tasks are isolated by")
 	require.Len(t, said, 1)
-	require.Contains(t, said[0], `level=WARN msg="tasks are held by" isolators=process,`)
+	require.Contains(t, said[0], `level=WARN msg="tasks are isolated by" isolators=process,`)
 	require.Contains(t, said[0], `disk,ports missing="cgroup: this system has none: open `)
 	if namespace.Detect() != nil {
 		require.Contains(t, said[0], "; namespace: needs root, and the slave runs as user ")
@@ -344,6 +353,7 @@ func TestTheSlaveSaysInALineWhatItCannotHoldTasksTo(t *testing.T) {
 }
 
 func TestIsolatorsThatCannotBeUsedAreRefused(t *testing.T) {
+	t.Parallel()
 	for want, cfg := range map[string]Config{
 		`Isolators[1] is "jail" (allowed: process, cgroup`:               {Isolators: []string{"process", "jail"}},
 		`Isolators[1] is a second "process"`:                             {Isolators: []string{"process", "process"}},

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -63,6 +64,7 @@ func containersOf(t *testing.T, records []slavecore.Record) []string {
 }
 
 func TestTheJournalRemembersEveryCheckpointInOrder(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "journal")
 	j, records := runJournal(t, path)
 	require.Empty(t, records)
@@ -99,9 +101,15 @@ func blocks(t *testing.T, n int) (file []byte, ends []int) {
 
 // S7: whatever part of the last write reached the disk, what was flushed before it is there, and nothing that was not written is.
 func TestAJournalCutAnywhereKeepsWhatWasFlushed(t *testing.T) {
+	t.Parallel()
 	file, ends := blocks(t, 4)
 	path := filepath.Join(t.TempDir(), "journal")
-	for cut := len(journalMagic); cut <= len(file); cut++ {
+	step := 13 // each cut takes several flushes
+	if testenv.IntegrationBuild {
+		step = 1
+	}
+	for cut := len(file); cut >= len(journalMagic); cut -= step {
+		require.NoError(t, os.RemoveAll(path+endSuffix)) // the write was not flushed
 		whole := 0
 		for _, e := range ends {
 			if e <= cut {
@@ -126,6 +134,7 @@ func TestAJournalCutAnywhereKeepsWhatWasFlushed(t *testing.T) {
 }
 
 func TestATornLastBlockIsCutWhateverIsInIt(t *testing.T) {
+	t.Parallel()
 	file, ends := blocks(t, 4)
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 500 {
@@ -143,6 +152,7 @@ func TestATornLastBlockIsCutWhateverIsInIt(t *testing.T) {
 }
 
 func TestADamagedMiddleIsRefusedWithFileAndOffset(t *testing.T) {
+	t.Parallel()
 	file, ends := blocks(t, 4)
 	path := filepath.Join(t.TempDir(), "journal")
 	for at := ends[0]; at < ends[1]; at++ {
@@ -157,6 +167,7 @@ func TestADamagedMiddleIsRefusedWithFileAndOffset(t *testing.T) {
 }
 
 func TestAFailedFlushIsFinal(t *testing.T) {
+	t.Parallel()
 	j, _ := runJournal(t, filepath.Join(t.TempDir(), "journal"))
 	broken := errors.New("broken")
 	j.file = brokenFile{j.file, broken}
@@ -196,6 +207,7 @@ func FuzzJournal(f *testing.F) {
 
 // The run before may have ended because a flush failed: the system shows what was written then, and need not have it on disk.
 func TestWhatAJournalWasReadFromIsWrittenAnew(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "journal")
 	j, _ := runJournal(t, path)
 	j.enqueue(journalItem{token: 1, records: someRecords(3)})
@@ -227,6 +239,7 @@ func TestWhatAJournalWasReadFromIsWrittenAnew(t *testing.T) {
 }
 
 func TestAJournalWithoutRoomForASecondOneGoesOn(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "journal")
 	file, ends := blocks(t, 3)
 	require.NoError(t, os.WriteFile(path, file[:ends[2]-1], 0o600))

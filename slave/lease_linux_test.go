@@ -96,6 +96,7 @@ func TestALeasedTaskEndsWhileItsSlaveIsStopped(t *testing.T) {
 }
 
 func TestALeasedTaskGoesOnWhenItsSlaveIsBackInTime(t *testing.T) {
+	testenv.Integration(t) // it outwaits two leases
 	t.Parallel()
 	r := runLeased(t, testLease)
 	killed := process.Clock()

@@ -149,12 +149,13 @@ func (m *scriptedMaster) empty(suffix string) (namespaces []string) {
 }
 
 func TestNothingIsLeftOfTasksHoweverTheyEnd(t *testing.T) {
+	t.Parallel()
 	needsCgroups(t)
 	becomeReaper(t)
 	m := newMaster(t, transport.TCP(), "127.0.0.1:0", 1)
 	dir := workDir(t)
-	t.Setenv("MEROS_TEST_RESOURCES", "cpus:4;mem:1024;disk:1024")
-	child := startChild(t, dir, m.address)
+	env := "MEROS_TEST_RESOURCES=cpus:4;mem:1024;disk:1024"
+	child := startChild(t, dir, m.address, env)
 	take(t, "a registration", m.register)
 	settled := func(want *census) (now census) {
 		testenv.Eventually(t, "all is as before", func() bool {
@@ -207,7 +208,7 @@ func TestNothingIsLeftOfTasksHoweverTheyEnd(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, supervisor.Signal(syscall.SIGKILL))
 
-	child = startChild(t, dir, m.address)
+	child = startChild(t, dir, m.address, env)
 	take(t, "a re-registration", m.register)
 	m.send(&message.Kill{Framework: "f-1", Task: "is-killed-later"})
 	stop("goes-on")

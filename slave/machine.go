@@ -1,14 +1,20 @@
 package slave
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
+	"strings"
 
+	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/isolation/supervisor"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -23,6 +29,49 @@ func defaultResources(memory, disk uint64) (resource.Resources, error) {
 		resource.NewScalar(resource.Mem, rest(memory, 1024*mebi)),
 		resource.NewScalar(resource.Disk, rest(disk, 5*1024*mebi)),
 		resource.NewRanges(resource.Ports, resource.Range{Begin: 31000, End: 32000}))
+}
+
+// DetectableResources returns the names that Config.DetectResources may hold.
+func DetectableResources() []string {
+	return []string{resource.CPUs, resource.Mem, resource.Disk, resource.Ports}
+}
+
+// detectResources returns Resources with the machine's share added. WorkDir exists.
+func (c Config) detectResources() (resource.Resources, error) {
+	detect := c.DetectResources
+	if len(detect) == 0 && c.Resources.Empty() {
+		detect = DetectableResources()
+	}
+	machine, err := defaultResources(process.Machine(c.WorkDir))
+	machine = slices.DeleteFunc(machine, func(r resource.Resource) bool { return !slices.Contains(detect, r.Name) })
+	return c.Resources.Add(machine), err
+}
+
+// validateDescription refuses what a master would refuse in every registration.
+func (c Config) validateDescription() error {
+	for i, name := range c.DetectResources {
+		switch {
+		case !slices.Contains(DetectableResources(), name):
+			return fmt.Errorf("DetectResources[%d] is %.60q (allowed: %s)", i, name, strings.Join(DetectableResources(), ", "))
+		case slices.ContainsFunc(c.Resources, func(r resource.Resource) bool { return r.Name == name }):
+			return fmt.Errorf("DetectResources[%d] is %q, which Resources has too (allowed: in one of them)", i, name)
+		}
+	}
+	for _, f := range [][2]string{{"Hostname", c.Hostname}, {"Version", c.Version}, {"Domain.Region", c.Domain.Region}, {"Domain.Zone", c.Domain.Zone}} {
+		if bad := offer.ValidateText(f[0], f[1], offer.MaxID); bad != nil {
+			return bad
+		}
+	}
+	for i, a := range c.Attributes {
+		field := fmt.Sprintf("Attributes[%d]", i)
+		if a.Name == "" {
+			return fmt.Errorf("%s.Name is empty (allowed: 1 to %d bytes)", field, offer.MaxID)
+		}
+		if bad := cmp.Or(offer.ValidateText(field+".Name", a.Name, offer.MaxID), offer.ValidateText(field+".Text", a.Text, offer.MaxText)); bad != nil {
+			return bad
+		}
+	}
+	return nil
 }
 
 // runtimeDir is the default of Config.RuntimeDir.

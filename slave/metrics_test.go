@@ -13,6 +13,7 @@ import (
 )
 
 func TestUpdatesThatNobodyAcknowledgesShowInTheFigures(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	m.noAck = true

@@ -47,6 +47,7 @@ func (m *scriptedMaster) running(n int) map[offer.TaskID]process.ID {
 // A member of a group that uses more memory than it has asked for is killed, also where the slave was killed and started again meanwhile; what
 // becomes of the other members is the group's business, and they are only asked. Another group of the same executor does not notice.
 func TestAMemberWithLimitsOfItsOwnIsKilledForMemoryAlone(t *testing.T) {
+	t.Parallel()
 	needsCgroups(t)
 	m := newMaster(t, transport.TCP(), "127.0.0.1:0", 1)
 	dir := workDir(t)
@@ -96,6 +97,7 @@ func TestAMemberWithLimitsOfItsOwnIsKilledForMemoryAlone(t *testing.T) {
 
 // Of what members of a group share, one may use what the others leave. When it is too much, the one that uses most is killed, by name.
 func TestMembersThatShareAreHeldToTheirSum(t *testing.T) {
+	t.Parallel()
 	names := needsCgroups(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)

@@ -10,13 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
 )
 
 func TestACheckIsMadeInTheNetworkOfItsTask(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	t.Parallel()
+	testenv.Root(t)
 	type inside struct {
 		thread int
 		ln     net.Listener
@@ -81,7 +82,8 @@ func loopbackUp() error {
 }
 
 func TestATaskWithANetworkOfItsOwnIsCheckedInThere(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	t.Parallel()
+	testenv.Root(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Leave: true})

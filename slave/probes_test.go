@@ -53,6 +53,7 @@ func (m *scriptedMaster) until(task offer.TaskID, reason offer.Reason) offer.Sta
 }
 
 func TestATaskWhoseHTTPAnswersTurnBadIsKilledByItsPolicy(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	var answer, strayed atomic.Int32
@@ -96,6 +97,7 @@ func TestATaskWhoseHTTPAnswersTurnBadIsKilledByItsPolicy(t *testing.T) {
 }
 
 func TestATaskThatTakesNoConnectionsIsUnhealthyUntilItDoes(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	ln, err := net.Listen("tcp4", "127.0.0.1:0")
@@ -120,6 +122,7 @@ func TestATaskThatTakesNoConnectionsIsUnhealthyUntilItDoes(t *testing.T) {
 }
 
 func TestACheckRunsInTheContainerAndTellsItsExitStatus(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Leave: true})
@@ -173,6 +176,7 @@ exit $(cat verdict)`, Environment: []offer.Variable{{Name: "KEY", Value: "value"
 }
 
 func TestAProbeThatIsUnderWayDoesNotHoldUpTheEndOfTheSlave(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	ln, err := net.Listen("tcp4", "127.0.0.1:0")
@@ -217,6 +221,7 @@ func probeOf(port uint16) *slavecore.Probe {
 }
 
 func TestAnswersThatAreNoneAreFailuresAndCostLittle(t *testing.T) {
+	t.Parallel()
 	s, err := New(Config{WorkDir: "/nowhere", Masters: []string{"a:1"}})
 	require.NoError(t, err)
 	look := func(p *slavecore.Probe) slavecore.Probed {

@@ -75,6 +75,7 @@ func exitIn(t *testing.T, body string) (exit offer.Exit) {
 }
 
 func TestWhatAQuickCommandPrintsComesAfterItsBeginning(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Sessions: true, Runner: hasty{&isolationtest.Runner{}}})
@@ -93,6 +94,7 @@ func TestWhatAQuickCommandPrintsComesAfterItsBeginning(t *testing.T) {
 }
 
 func TestASlowClientGetsAllThatACommandHasPrintedWhenItIsLongOver(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Sessions: true, Runner: hasty{&isolationtest.Runner{}}})
@@ -128,6 +130,7 @@ func TestASlowClientGetsAllThatACommandHasPrintedWhenItIsLongOver(t *testing.T) 
 }
 
 func TestTheEndOfARefusedSessionIsNoFaultOfTheServer(t *testing.T) {
+	t.Parallel()
 	s, _ := followed(t)
 	s.cfg.Sessions = true
 	server := httptest.NewUnstartedServer(s.Handler())
@@ -169,6 +172,7 @@ type quick struct {
 }
 
 func TestTheOutputAndExitStatusOfQuickSessionsAlwaysCome(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Sessions: true})
@@ -190,9 +194,13 @@ func TestTheOutputAndExitStatusOfQuickSessionsAlwaysCome(t *testing.T) {
 			_ = c.conn.Send(stream.Stdin, nil)
 		}},
 	}
+	rounds := 1
+	if testenv.IntegrationBuild {
+		rounds = 4
+	}
 	for name, server := range sessionServers(t, s) {
 		for what, q := range kinds {
-			for i := range 4 {
+			for i := range rounds {
 				c, kind, body := ask(t, server, execIn("t-1", q.line))
 				require.Equal(t, stream.Started, kind, "%s, %s, %d: %s", name, what, i, body)
 				talked := make(chan struct{})

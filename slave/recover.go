@@ -34,13 +34,12 @@ func (s *Slave) recover() (closers []func(), err error) {
 			_ = j.close(false)
 		}
 	}()
-	j.answer, j.took = s.checkpointed, s.measures.flush.Took
+	j.answer, j.took, j.full = s.checkpointed, s.measures.flush.Took, s.journalFull
 	if j.cut > 0 {
-		s.cfg.Logger.Warn("the journal's end was not written to its end, and is left out", "file", j.path, "bytes", j.cut, "offset", j.size)
+		s.cfg.Logger.Warn("discarding torn write at end of journal", "file", j.path, "bytes", j.cut)
 	}
-	cluster, _ := survey(records)
-	if s.cfg.Cluster != "" && cluster != "" && s.cfg.Cluster != cluster {
-		return nil, fmt.Errorf("slave: WorkDir %s belongs to cluster %q (allowed: %q, or a new folder)", s.folder.dir, cluster, s.cfg.Cluster)
+	if err := s.checkIdentity(records); err != nil {
+		return nil, err
 	}
 	cfg, err := s.coreConfig()
 	if err != nil {
@@ -82,7 +81,7 @@ func (s *Slave) recover() (closers []func(), err error) {
 		return nil, err
 	}
 	closers = append(closers, s.executors.close)
-	_, known := survey(s.core.Compact()) // what is over is left out
+	known := survey(s.core.Compact()) // what is over is left out
 	if err := s.runner.Open(known, s.containerEvent); err != nil {
 		return closers, fmt.Errorf("slave: %w", err)
 	}
@@ -90,9 +89,9 @@ func (s *Slave) recover() (closers []func(), err error) {
 	return closers, nil
 }
 
-// survey reads from the journal which cluster the folder belongs to, and which containers may still be there: those of tasks that have ended are
+// survey reads from the journal which containers may still be there: those of tasks that have ended are
 // not, though their last status may wait to be acknowledged. What held them has been given to others.
-func survey(records []slavecore.Record) (cluster offer.ClusterID, containers []string) {
+func survey(records []slavecore.Record) (containers []string) {
 	type name struct {
 		framework offer.FrameworkID
 		task      offer.TaskID
@@ -100,8 +99,6 @@ func survey(records []slavecore.Record) (cluster offer.ClusterID, containers []s
 	tasks := map[name]string{}
 	for _, r := range records {
 		switch r := r.(type) {
-		case *slavecore.Registered:
-			cluster = r.Cluster
 		case *slavecore.Launched:
 			if r.Container != "" {
 				tasks[name{r.Framework.ID, r.Task.ID}] = r.Container
@@ -114,7 +111,7 @@ func survey(records []slavecore.Record) (cluster offer.ClusterID, containers []s
 			containers = append(containers, r.Container)
 		}
 	}
-	return cluster, slices.AppendSeq(containers, maps.Values(tasks))
+	return slices.AppendSeq(containers, maps.Values(tasks))
 }
 
 // destroyed are the volumes that the journal says were destroyed, and that were not made again since. A volume that is merely unknown, say

@@ -36,7 +36,8 @@ func (x *sandboxes) Recover(_ context.Context, running []isolation.Recovered) er
 	return nil
 }
 
-func (x *sandboxes) Prepare(_ context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
+func (x *sandboxes) Prepare(ctx context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
+	x.s.makeRoom(ctx, launchNeed(spec.Resources))
 	// The collector may remove the folders above, where they have just become empty.
 	err := error(fs.ErrNotExist)
 	for try := 0; try < 5 && errors.Is(err, fs.ErrNotExist); try++ {

@@ -11,13 +11,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
 )
 
 func TestWhatIsSecretInATaskIsOnDiskOnlyWhereNoOtherUserCanReadIt(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	t.Parallel()
+	testenv.Root(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	dir := workDir(t)

@@ -71,6 +71,7 @@ func execIn(task string, line string) SessionRequest {
 }
 
 func TestSessionsOverHTTP(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Sessions: true})
@@ -132,6 +133,7 @@ func TestSessionsOverHTTP(t *testing.T) {
 }
 
 func TestBadRequestsForSessionsAreRefused(t *testing.T) {
+	t.Parallel()
 	s, _ := followed(t)
 	post := func(contentType string, body []byte) (int, string) {
 		r := httptest.NewRequest(http.MethodPost, SessionPath, bytes.NewReader(body))

@@ -142,9 +142,9 @@ func (s *Slave) Run(ctx context.Context) error {
 	defer cancel(nil)
 	s.probers.init(inner)
 	s.wg.Go(s.journal.run)
-	s.wg.Go(func() { s.connect(inner) })
 	s.wg.Go(func() { s.collect(inner) })
-	for _, serve := range []func(context.Context) error{s.serveHTTP, s.serveExecutors} {
+	s.wg.Go(func() { s.watchSpace(inner) })
+	for _, serve := range []func(context.Context) error{s.connect, s.serveHTTP, s.serveExecutors} {
 		s.wg.Go(func() {
 			if err := serve(inner); err != nil {
 				cancel(err)

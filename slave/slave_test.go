@@ -45,6 +45,7 @@ func TestMain(m *testing.M) {
 		return nil
 	}, "ask": func(_ context.Context, task FuncTask) error { return askAll(string(task.Data)) }})
 	childMain()
+	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
 		if left := leftCgroups(); len(left) > 0 {
 			fmt.Fprintln(os.Stderr, "cgroups are left:", left)
@@ -103,6 +104,7 @@ func (r *runningSlave) stop() {
 }
 
 func TestQuestionsAboutTheClusterGoToItsLeader(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network}
@@ -124,6 +126,7 @@ func TestQuestionsAboutTheClusterGoToItsLeader(t *testing.T) {
 }
 
 func TestATaskFromLaunchToItsLastAcknowledgement(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network})
@@ -168,6 +171,7 @@ func TestATaskFromLaunchToItsLastAcknowledgement(t *testing.T) {
 }
 
 func TestWhatATaskLinksToOrPipesIsNotServed(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network})
@@ -184,6 +188,7 @@ func TestWhatATaskLinksToOrPipesIsNotServed(t *testing.T) {
 }
 
 func TestASlaveThatIsStartedAgainFindsItsTasks(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	dir := workDir(t)
@@ -209,6 +214,7 @@ func TestASlaveThatIsStartedAgainFindsItsTasks(t *testing.T) {
 
 // What held a task that has ended is given to others, also while its last status is not acknowledged.
 func TestASlaveThatIsStartedAgainHoldsNothingForTasksThatHaveEnded(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	m.noAck = true
@@ -244,6 +250,7 @@ func TestASlaveThatIsStartedAgainHoldsNothingForTasksThatHaveEnded(t *testing.T)
 }
 
 func TestASlaveThatLeavesKillsItsTasksAndSaysSo(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Leave: true})
@@ -255,6 +262,7 @@ func TestASlaveThatLeavesKillsItsTasksAndSaysSo(t *testing.T) {
 }
 
 func TestASlaveFollowsTheLeader(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	first := newMaster(t, network, "one:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"one:5050", "two:5050"}, Network: network, Runner: &isolationtest.Runner{}})
@@ -278,6 +286,7 @@ func TestASlaveFollowsTheLeader(t *testing.T) {
 }
 
 func TestAFolderIsUsedByOneSlaveAndOneCluster(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Runner: &isolationtest.Runner{}, Hostname: "here",
@@ -300,6 +309,7 @@ func TestAFolderIsUsedByOneSlaveAndOneCluster(t *testing.T) {
 }
 
 func TestAFunctionIsATask(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	dir := workDir(t)
@@ -321,6 +331,7 @@ func TestAFunctionIsATask(t *testing.T) {
 }
 
 func TestADiskThatFailsEndsTheSlaveBeforeAnythingIsStarted(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	runner := &isolationtest.Runner{}
@@ -353,6 +364,7 @@ type brokenFile struct {
 func (b brokenFile) Sync() error { return b.err }
 
 func TestALimitationIsTheReasonOfAFailedTask(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	runner := &isolationtest.Runner{}
@@ -368,6 +380,7 @@ func TestALimitationIsTheReasonOfAFailedTask(t *testing.T) {
 }
 
 func TestAConfigThatCannotBeUsedNamesTheField(t *testing.T) {
+	t.Parallel()
 	good := Config{WorkDir: "w", Masters: []string{"a:1"}}
 	for want, change := range map[string]func(*Config){
 		"WorkDir is empty":     func(c *Config) { c.WorkDir = "" },
@@ -395,6 +408,7 @@ func TestAConfigThatCannotBeUsedNamesTheField(t *testing.T) {
 }
 
 func TestTheJournalIsRewrittenWhenItHasGrown(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	runner := &isolationtest.Runner{OnStart: func(spec *isolation.Spec) isolationtest.Script {
@@ -431,6 +445,7 @@ func TestTheJournalIsRewrittenWhenItHasGrown(t *testing.T) {
 }
 
 func TestAMasterOfAnotherClusterIsNotObeyed(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	dir := workDir(t)
@@ -457,6 +472,7 @@ func TestAMasterOfAnotherClusterIsNotObeyed(t *testing.T) {
 }
 
 func TestASandboxOfTheSameIDIsPutAsideAndOnlyWhatIsNotInUseIsDeleted(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	dir := workDir(t)
@@ -499,6 +515,7 @@ func TestASandboxOfTheSameIDIsPutAsideAndOnlyWhatIsNotInUseIsDeleted(t *testing.
 }
 
 func TestAPersistentVolumeIsInTheSandboxAndOutlivesTheTask(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	dir := workDir(t)
@@ -558,6 +575,7 @@ func runFiles(dir string) []string {
 }
 
 func TestALoopbackAddressIsNothingToAMasterOfAnotherMachine(t *testing.T) {
+	t.Parallel()
 	at := func(ip string) net.Addr { return &net.TCPAddr{IP: net.ParseIP(ip), Port: 5051} }
 	require.True(t, onlyHere(at("127.0.0.1"), at("10.0.0.4"), at("10.0.0.1")))
 	require.True(t, onlyHere(at("::1"), at("fd00::4"), at("fd00::1")))
@@ -568,6 +586,7 @@ func TestALoopbackAddressIsNothingToAMasterOfAnotherMachine(t *testing.T) {
 }
 
 func TestTheListenerServesOverTCPAndRefusesPlainTextBeyondLoopback(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

@@ -26,6 +26,7 @@ func measured(t *testing.T, s *Slave, query string) []containerInfo {
 }
 
 func TestWhatContainersUseIsTold(t *testing.T) {
+	t.Parallel()
 	names := append(needsCgroups(t), "disk")
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
@@ -73,6 +74,7 @@ func TestWhatContainersUseIsTold(t *testing.T) {
 }
 
 func TestASlaveThatDoesNotRunTellsNothing(t *testing.T) {
+	t.Parallel()
 	s, err := New(Config{WorkDir: t.TempDir(), Masters: []string{"a:1"}})
 	require.NoError(t, err)
 	for _, path := range []string{"/monitor/statistics", "/slave(1)/monitor/statistics", "/state", "/slave(1)/state"} {

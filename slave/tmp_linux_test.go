@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation/disk"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/offer"
 )
@@ -31,7 +31,7 @@ func queues(t *testing.T) {
 }
 
 func TestATaskHasTemporaryFoldersOfItsOwn(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	testenv.Root(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	cfg := Config{WorkDir: workDirIn(t, "/var/lib"), Masters: []string{"master:5050"}, Network: network, Disk: disk.Config{Every: 30 * time.Millisecond}}

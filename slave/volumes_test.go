@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
-	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -40,7 +40,8 @@ func onVolume(id, line string, resources resource.Resources) *message.Launch {
 }
 
 func TestAPersistentVolumeIsMountedWhereTheTaskWantsItAndReadOnlyIfSo(t *testing.T) {
-	isolationtest.NeedsRoot(t)
+	t.Parallel()
+	testenv.Root(t)
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	dir := workDir(t)
@@ -66,6 +67,7 @@ func TestAPersistentVolumeIsMountedWhereTheTaskWantsItAndReadOnlyIfSo(t *testing
 }
 
 func TestAReadOnlyVolumeThatNobodyEnforcesIsRefused(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)
 	s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Resources: resource.Must("cpus:1;mem:64;disk(db):64"),

@@ -19,6 +19,7 @@ import (
 //
 //	lock                                          the process that holds the folder
 //	meta/journal                                  what the slave must remember
+//	meta/journal.end                              how much of the journal is flushed
 //	slaves/SLAVE/frameworks/F/tasks/T             sandboxes of tasks,
 //	slaves/SLAVE/frameworks/F/executors/E         of executors,
 //	slaves/SLAVE/frameworks/F/old/...             and of earlier runs under the same id
@@ -55,9 +56,9 @@ func openFolder(ctx context.Context, dir string) (*folder, error) {
 		return nil, fmt.Errorf("slave: WorkDir: lock %s: %w", path, err)
 	}
 	fd := &folder{dir: dir, lock: f}
-	err = f.Truncate(0)
-	if err == nil {
-		_, err = f.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
+	pid := strconv.Itoa(os.Getpid()) + "\n"
+	if _, err = f.WriteAt([]byte(pid), 0); err == nil { // in place: the disk may be full
+		err = f.Truncate(int64(len(pid)))
 	}
 	if err == nil {
 		err = os.MkdirAll(filepath.Join(dir, "meta"), 0o700)

@@ -1,0 +1,121 @@
+package slave
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/offer/resource"
+)
+
+const (
+	// minFreeBytes and minFreeInodes must be free on top of what anybody needs.
+	minFreeBytes  = 1 << 20
+	minFreeInodes = 64
+	// lowSpace caps the free space that is kept for tasks that have not said how much they need.
+	lowSpace = 256 << 20
+	// spaceCheckEvery is how often the free space is checked between collections.
+	spaceCheckEvery = time.Second
+)
+
+func isDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// diskSpace is what an ordinary user can write to a disk. A disk of unknown size has total zero.
+type diskSpace struct {
+	free, total uint64
+	noInodes    bool
+}
+
+func spaceOf(dir string) diskSpace {
+	var st unix.Statfs_t
+	if unix.Statfs(dir, &st) != nil {
+		return diskSpace{}
+	}
+	return diskSpace{free: st.Bavail * uint64(st.Bsize), total: st.Blocks * uint64(st.Bsize), noInodes: st.Files > 0 && st.Ffree < minFreeInodes}
+}
+
+// A spaceNeed is the free space that is wanted: bytes, or else a share of the disk up to lowSpace.
+type spaceNeed struct {
+	bytes uint64
+	share float64
+}
+
+func (d diskSpace) meets(n spaceNeed) bool {
+	want := cmp.Or(n.bytes, min(lowSpace, uint64(max(0, n.share)*float64(d.total))))
+	return d.total == 0 || d.free >= want+minFreeBytes && !d.noInodes
+}
+
+// launchNeed is the space for a container's sandbox: its disk without persistent volumes.
+func launchNeed(rs resource.Resources) spaceNeed {
+	need := spaceNeed{share: 0.5}
+	for i := range rs {
+		if r := &rs[i]; r.Name == resource.Disk && r.Volume == nil {
+			need.bytes += uint64(r.Scalar.Float() * (1 << 20))
+		}
+	}
+	return need
+}
+
+// makeRoom deletes the sandboxes of ended tasks, oldest first and whatever their age, until need
+// is met or none is left. It costs one system call when there is room.
+func (s *Slave) makeRoom(ctx context.Context, need spaceNeed) {
+	c := &s.collector
+	if c.space(s.folder.dir).meets(need) {
+		return
+	}
+	select {
+	case <-c.recovered: // before that, sandboxes of running tasks look unused
+	case <-ctx.Done():
+		return
+	}
+	c.reclaiming.Lock()
+	defer c.reclaiming.Unlock()
+	s.emptyDeleted(ctx)
+	var all []unused
+	s.eachUnused(ctx, func(u unused) { all = append(all, u) })
+	sortOldestFirst(all)
+	deleted := 0
+	for _, u := range all {
+		if ctx.Err() != nil || c.space(s.folder.dir).meets(need) {
+			break
+		}
+		gone, err := s.deleteSandbox(ctx, u.path)
+		if err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Warn("failed to delete the sandbox of an ended task", "path", u.path, "err", err)
+		}
+		if gone {
+			deleted++
+		}
+	}
+	if deleted > 0 {
+		s.cfg.Logger.Warn("disk is nearly full: deleted sandboxes of ended tasks early", "sandboxes", deleted, "dir", s.folder.dir)
+	}
+}
+
+func sortOldestFirst(list []unused) {
+	slices.SortFunc(list, func(a, b unused) int { return cmp.Or(a.last.Compare(b.last), strings.Compare(a.path, b.path)) })
+}
+
+// watchSpace keeps a little space free for running tasks until ctx ends.
+func (s *Slave) watchSpace(ctx context.Context) {
+	for ctx.Err() == nil {
+		pause(ctx, spaceCheckEvery)
+		s.makeRoom(ctx, spaceNeed{share: s.cfg.DiskHeadroom})
+	}
+}
+
+// journalFull is called on the journal's goroutine before it repeats a write that found no room.
+func (s *Slave) journalFull(ctx context.Context, attempt int, err error) {
+	if attempt == 0 {
+		s.cfg.Logger.Warn("disk is full: launches and status updates wait until the journal can be written", "err", err)
+	}
+	s.makeRoom(ctx, spaceNeed{bytes: journalReserve})
+}

@@ -1,0 +1,103 @@
+package slave
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/offer"
+)
+
+// clusterName returns the name in a cluster's id, which is NAME-DIGITS.
+func clusterName(id offer.ClusterID) string {
+	if i := strings.LastIndexByte(string(id), '-'); i >= 0 {
+		return string(id[:i])
+	}
+	return string(id)
+}
+
+// checkIdentity refuses a configuration that contradicts the registration in the journal. It runs
+// before any contact with a master, which would order the slave to kill its tasks.
+func (s *Slave) checkIdentity(records []slavecore.Record) error {
+	var was *slavecore.Registered
+	for _, r := range records {
+		if r, ok := r.(*slavecore.Registered); ok {
+			was = r
+		}
+	}
+	c, dir := s.cfg, s.folder.dir
+	switch {
+	case was == nil:
+	case c.Cluster != "" && c.Cluster != was.Cluster:
+		return fmt.Errorf("slave: WorkDir %s belongs to cluster %q (allowed: %q, or a new directory)", dir, was.Cluster, c.Cluster)
+	case c.ClusterName != "" && c.ClusterName != clusterName(was.Cluster):
+		return offer.Refuse(offer.ReasonWrongCluster, fmt.Sprintf("slave: WorkDir %s belongs to cluster %q, not %q "+
+			"(allowed: --cluster %[2]s, or a new work directory)", dir, clusterName(was.Cluster), c.ClusterName))
+	case c.Hostname != was.Slave.Hostname:
+		return offer.Refuse(offer.ReasonSlaveConflict, fmt.Sprintf("slave: the host name is %q, but WorkDir %s belongs to slave %s on host %q. "+
+			"Start with --hostname %[4]s (Config.Hostname) to come back with its tasks and volumes. To use the new name, drain the slave "+
+			"under its old name, then start with a new work directory", c.Hostname, dir, was.Slave.ID, was.Slave.Hostname))
+	}
+	return nil
+}
+
+// clusterTimeout bounds the wait for a master to name its cluster.
+const clusterTimeout = 10 * time.Second
+
+// askCluster asks a master for its cluster's id, without registering.
+func (s *Slave) askCluster(ctx context.Context, address string) (offer.ClusterID, error) {
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
+	defer cancel()
+	nc, err := s.dialer.Dial(ctx, address, transport.Node)
+	if err != nil {
+		return "", err
+	}
+	conn := transport.NewConn(nc, transport.ConnConfig{})
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if err := conn.Send(message.Envelope{Message: &message.Watch{}}); err != nil {
+		return "", err
+	}
+	for {
+		envs, err := conn.Receive(nil)
+		if err != nil {
+			return "", err
+		}
+		for _, env := range envs {
+			if env.Cluster != "" {
+				return env.Cluster, nil
+			}
+		}
+	}
+}
+
+// errOtherCluster marks a master that a new slave must not register with. Retrying cannot help.
+var errOtherCluster = errors.New("slave: wrong cluster")
+
+// checkCluster holds a slave that has never registered to Config.Cluster and Config.ClusterName.
+// Afterwards the core accepts only the cluster in the journal.
+func (s *Slave) checkCluster(ctx context.Context, address string) error {
+	c := &s.cfg
+	if s.ID() != "" || c.Cluster == "" && c.ClusterName == "" {
+		return nil
+	}
+	id, err := s.askCluster(ctx, address)
+	refuse := func(is, want string) error {
+		return fmt.Errorf("%w: %w", errOtherCluster, offer.Refuse(offer.ReasonWrongCluster,
+			fmt.Sprintf("master %s is of cluster %.200q (allowed: %q)", address, is, want)))
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("ask %s for its cluster: %w", address, err)
+	case c.Cluster != "" && id != c.Cluster:
+		return refuse(string(id), string(c.Cluster))
+	case c.ClusterName != "" && clusterName(id) != c.ClusterName:
+		return refuse(clusterName(id), c.ClusterName)
+	}
+	return nil
+}

@@ -1,0 +1,93 @@
+package slave
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"os"
+
+	"github.com/meros-project/meros/internal/slavecore"
+)
+
+// The end file, next to the journal, records how much of the journal has been flushed:
+//
+//	u64 length, u32 CRC-32C of the length
+//
+// Without it, damage to the last block and a truncated journal would look like a write that a
+// crash interrupted. It is written after each flush and is not flushed itself, so it can lag after
+// a power failure but is never ahead. A missing or damaged end file says nothing.
+//
+// A journal that has an end file begins with an empty block. Releases that keep no end file skip
+// that block and drop it when they rewrite the journal, which invalidates the end file.
+const (
+	endSuffix = ".end"
+	endBytes  = 12
+)
+
+func encodeEnd(length int64) []byte {
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, endBytes), uint64(length))
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli()))
+}
+
+// decodeEnd returns the flushed length, or zero if b is damaged.
+func decodeEnd(b []byte) uint64 {
+	if len(b) != endBytes || crc32.Checksum(b[:8], castagnoli()) != binary.BigEndian.Uint32(b[8:]) {
+		return 0
+	}
+	return binary.BigEndian.Uint64(b)
+}
+
+// A loadedJournal is the intact part of a journal file.
+type loadedJournal struct {
+	intact  []byte
+	records []slavecore.Record
+	torn    int // bytes after intact, from a write that was never flushed
+}
+
+// loadJournal reads and checks a journal without changing it.
+func loadJournal(path string) (loadedJournal, error) {
+	// The end file comes first: a running slave may append in between.
+	end, err := os.ReadFile(path + endSuffix)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return loadedJournal{}, fmt.Errorf("slave: journal: %w", err)
+	}
+	file, err := os.ReadFile(path)
+	if err != nil {
+		return loadedJournal{}, fmt.Errorf("slave: journal: %w", err)
+	}
+	const wayOut = "tasks keep running; restore the file, or remove it to start as a new slave, which kills them"
+	records, length, err := readJournal(file)
+	if err != nil {
+		return loadedJournal{}, fmt.Errorf("slave: journal %s: %w (%s)", path, err, wayOut)
+	}
+	keepsEnd := len(blockAt(file, len(journalMagic))) <= blockHead
+	if flushed := decodeEnd(end); keepsEnd && uint64(length) < flushed {
+		return loadedJournal{}, fmt.Errorf("slave: journal %s: offset %d: damaged or truncated: %d bytes had been flushed "+
+			"(%s; removing only %s keeps the records before the damage)", path, length, flushed, wayOut, path+endSuffix)
+	}
+	return loadedJournal{intact: file[:length], records: records, torn: len(file) - length}, nil
+}
+
+// markEnd records that length bytes are flushed. A failure leaves an earlier length, which is safe.
+func (j *journal) markEnd(length int64) {
+	if j.end != nil {
+		_, _ = j.end.WriteAt(encodeEnd(length), 0)
+	}
+}
+
+// resetEnd durably clears the end file, before the journal is replaced by one that may be shorter.
+func (j *journal) resetEnd() error {
+	if j.end == nil {
+		f, err := os.OpenFile(j.path+endSuffix, os.O_WRONLY|os.O_CREATE, 0o600)
+		if err != nil {
+			return err
+		}
+		j.end = f
+	}
+	if _, err := j.end.WriteAt(encodeEnd(0), 0); err != nil {
+		return err
+	}
+	return errors.Join(j.end.Truncate(endBytes), j.end.Sync())
+}

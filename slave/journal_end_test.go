@@ -1,0 +1,89 @@
+package slave
+
+import (
+	"bytes"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// flushedJournal returns a work directory whose journal has three records from a rewrite and two
+// appended ones, as a killed slave leaves it.
+func flushedJournal(t *testing.T) (dir, path string) {
+	dir = t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "meta"), 0o700))
+	path = filepath.Join(dir, "meta", "journal")
+	j, _, err := openJournal(path)
+	require.NoError(t, err)
+	records := someRecords(5)
+	require.NoError(t, j.rewrite(records[:3]))
+	require.NoError(t, j.write(records[3:4]))
+	require.NoError(t, j.write(records[4:]))
+	require.NoError(t, j.close(false))
+	return dir, path
+}
+
+// damages calls check with the file flipped and truncated at every offset.
+func damages(t *testing.T, path string, check func(what string, at int)) {
+	right, err := os.ReadFile(path)
+	require.NoError(t, err)
+	for at := range right {
+		flipped := bytes.Clone(right)
+		flipped[at] ^= 1 << (at % 8)
+		require.NoError(t, os.WriteFile(path, flipped, 0o600))
+		check("flip", at)
+		require.NoError(t, os.WriteFile(path, right[:at], 0o600))
+		check("cut", at)
+	}
+	require.NoError(t, os.WriteFile(path, right, 0o600))
+}
+
+func TestJournalDamageIsRefusedAtEveryOffset(t *testing.T) {
+	t.Parallel()
+	dir, path := flushedJournal(t)
+	damages(t, path, func(what string, at int) {
+		_, err := Verify(dir)
+		require.ErrorContains(t, err, path+": offset ", "%s at %d", what, at)
+		_, _, err = openJournal(path)
+		require.ErrorContains(t, err, "tasks keep running", "%s at %d", what, at)
+	})
+	damages(t, path+endSuffix, func(what string, at int) {
+		j, err := loadJournal(path)
+		require.NoError(t, err, "%s at %d", what, at)
+		require.Equal(t, someRecords(5), j.records, "%s at %d", what, at)
+	})
+}
+
+func TestJournalTornTailIsNotDamage(t *testing.T) {
+	t.Parallel()
+	dir, path := flushedJournal(t)
+	flushed, err := os.ReadFile(path)
+	require.NoError(t, err)
+	longer, _, err := appendBlock(bytes.Clone(flushed), int64(len(flushed)), someRecords(1))
+	require.NoError(t, err)
+	for cut := len(flushed); cut < len(longer); cut++ {
+		require.NoError(t, os.WriteFile(path, longer[:cut], 0o600))
+		got, err := Verify(dir)
+		require.NoError(t, err)
+		require.Equal(t, VerifyResult{Journal: path, Records: 5, TornBytes: cut - len(flushed)}, got)
+		after, err := os.ReadFile(path)
+		require.NoError(t, err)
+		require.Equal(t, longer[:cut], after, "Verify changes nothing")
+	}
+	_, err = Verify(t.TempDir())
+	require.ErrorIs(t, err, fs.ErrNotExist)
+}
+
+// The first release rewrites the journal without the empty block and leaves the end file alone.
+func TestJournalEndFileIsIgnoredAfterADowngrade(t *testing.T) {
+	t.Parallel()
+	_, path := flushedJournal(t)
+	shorter, _ := blocks(t, 1)
+	require.NoError(t, os.WriteFile(path, shorter, 0o600))
+	j, err := loadJournal(path)
+	require.NoError(t, err)
+	require.Equal(t, someRecords(1), j.records)
+}
