@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"syscall"
 
@@ -14,7 +15,6 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/master"
-	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -39,12 +39,23 @@ func newDev() *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:5050", "`HOST:PORT` of the master")
 	flags.StringVar(&f.slaveListen, "slave-listen", "127.0.0.1:5051", "`HOST:PORT` of the slave")
-	flags.StringVar(&f.workDir, "work-dir", "", "`folder` to keep everything in; a temporary one by default, removed at the end")
-	flags.StringVar(&f.resources, "resources", "", "what to offer, as in cpus:4;mem:8192; the machine's by default")
+	flags.StringVar(&f.workDir, "work-dir", "", "`directory` to keep everything in; a temporary one by default, removed at the end")
+	flags.StringVar(&f.resources, "resources", "", "`resources` to offer, as in cpus:4;mem:8192, or file://PATH; those omitted are detected by default")
 	f.isolation.add(cmd)
 	f.images.add(cmd)
 	f.log.add(cmd)
 	return cmd
+}
+
+// makeDevDir makes the temporary work directory. A task cannot have its own /tmp while its sandbox
+// is in the host's, so a slave that can make namespaces avoids /tmp unless TMPDIR asks for it.
+func makeDevDir() (string, error) {
+	if runtime.GOOS == "linux" && os.Geteuid() == 0 && filepath.Clean(os.TempDir()) == "/tmp" {
+		if dir, err := os.MkdirTemp("/var/cache", "meros-dev-"); err == nil {
+			return dir, nil
+		}
+	}
+	return os.MkdirTemp("", "meros-dev-")
 }
 
 func (f *devFlags) run(cmd *cobra.Command) (err error) {
@@ -60,17 +71,15 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return err
 	}
-	var offered resource.Resources
-	if f.resources != "" {
-		if offered, err = resource.Parse(f.resources); err != nil {
-			return badFlag("resources", f.resources, err.Error())
-		}
+	cfg := slave.Config{Masters: []string{f.listen}, Listen: f.slaveListen, Logger: log, Leave: f.workDir == "", Sessions: true}
+	if err := configureResources(&cfg, f.resources); err != nil {
+		return err
 	}
 	// Whoever reads the output may go, as tee does at the same Ctrl-C: that comes as an error, and what is to be removed is. Ignored, it would be so in tasks.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	dir := f.workDir
 	if dir == "" {
-		if dir, err = os.MkdirTemp("", "meros-dev-"); err != nil {
+		if dir, err = makeDevDir(); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
@@ -79,8 +88,7 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return &usageError{err}
 	}
-	cfg := slave.Config{Masters: []string{f.listen}, Listen: f.slaveListen, WorkDir: filepath.Join(dir, "slave"), Resources: offered,
-		Logger: log, Leave: f.workDir == "", Sessions: true}
+	cfg.WorkDir = filepath.Join(dir, "slave")
 	if err := f.isolation.config(&cfg); err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/meros-project/meros/slave"
 )
 
-// isolationFlags say what tasks are held by.
+// isolationFlags configure the isolators of tasks.
 type isolationFlags struct {
 	names      []string
 	cgroupRoot string // empty means the default
@@ -30,15 +30,22 @@ type isolationFlags struct {
 }
 
 func (f *isolationFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringSliceVar(&f.names, "isolation", nil, "`NAMES` of what tasks are held by, with commas: process (user, rights, descriptors; must be there), "+
-		"cgroup (cpu, memory, processes, devices; Linux as root), namespace (own processes, mounts, shared memory and, if asked for, network; volumes;\nLinux as root), bridge (networks behind the machine's; with namespace and --bridge), image (root folders of their own; Linux as root, with namespace), disk (sandboxes and volumes) and ports (Linux); by default all that work on this machine")
-	cmd.Flags().StringArrayVar(&f.hostPaths, "host-volumes", nil, "`folder` of this machine that volumes of tasks may show, with what is in it; may be repeated; none by default; needs the isolator namespace")
-	cmd.Flags().BoolVar(&f.sharedTmp, "shared-tmp", false, "let tasks without an image use this machine's /tmp and /var/tmp, to meet others there; by default each has its own, in its sandbox,\n"+
-		"unless the work directory is in one of them")
-	cmd.Flags().StringVar(&f.bridge, "bridge", "", "`SUBNET` that containers with a network of their own get their addresses from, as 172.30.0.0/16, which must be free; none by default;\nneeds the isolator namespace, and nftables")
-	cmd.Flags().BoolVar(&f.diskEnforce, "disk-enforce", true, "kill tasks whose sandbox or volume is over its disk; false only logs it; needs the isolator disk")
-	cmd.Flags().Int64Var(&f.disk, "task-disk", 1024, "`MB` of disk for a task that asks for none, 0 for no bound; needs the isolator disk")
-	cmd.Flags().BoolVar(&f.portsEnforce, "ports-enforce", false, "kill tasks that listen on a port that is not theirs; false only logs it; needs the isolator ports")
+	flags := cmd.Flags()
+	flags.StringSliceVar(&f.names, "isolation", nil, "comma-separated `NAMES` of isolators; by default all that work on this machine:\n"+
+		"  process    user, capabilities, descriptors; always needed\n"+
+		"  cgroup     cpu, memory, process count, devices; Linux as root\n"+
+		"  namespace  own processes, mounts, shared memory, optional network, volumes; Linux as root\n"+
+		"  bridge     private networks with port mappings; needs namespace and --bridge\n"+
+		"  image      root file systems from OCI images; needs namespace\n"+
+		"  disk       size of sandboxes and volumes\n"+
+		"  ports      ports that tasks listen on; Linux")
+	flags.StringArrayVar(&f.hostPaths, "host-volumes", nil, "host `directory` that tasks may mount, with its subdirectories; repeatable; none by default; needs the\nnamespace isolator")
+	flags.BoolVar(&f.sharedTmp, "shared-tmp", false, "give tasks without an image the host's /tmp and /var/tmp; by default each task has its own in its sandbox,\n"+
+		"except the one that contains the work directory")
+	flags.StringVar(&f.bridge, "bridge", "", "unused IPv4 `SUBNET` for containers on the bridge network, as in 172.30.0.0/16; none by default; needs the\nbridge and namespace isolators, and nftables")
+	flags.BoolVar(&f.diskEnforce, "disk-enforce", true, "kill tasks whose sandbox or volume exceeds its disk; false only logs it; needs the disk isolator")
+	flags.Int64Var(&f.disk, "task-disk", 1024, "`MB` of disk for a task that asks for none, 0 for no limit; needs the disk isolator")
+	flags.BoolVar(&f.portsEnforce, "ports-enforce", false, "kill tasks that listen on a port that is not theirs; false only logs it; needs the ports isolator")
 }
 
 func (f *isolationFlags) config(cfg *slave.Config) error {

@@ -17,7 +17,6 @@ import (
 	"github.com/meros-project/meros/isolation/fetch"
 	processes "github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -55,38 +54,49 @@ func newSlave() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "slave",
 		Short: "Run a slave: offer this machine's resources and run tasks on it",
-		Long: `Run a slave. It finds the leading master by --master (any masters' addresses, or a path on a ZooKeeper ensemble) or by gossip (--join).
+		Long: `Run a slave (a Mesos agent). It offers this machine's resources to the cluster and runs tasks.
 
-Its tasks outlive it: stop it, start it again on the same --work-dir, and they are still there.`,
+The slave finds the leading master through --master (master addresses or a ZooKeeper path) or
+through gossip (--join).
+
+Tasks keep running when the slave stops. Start it again with the same --work-dir and --hostname,
+and it takes them over.
+
+--resources and --attributes take entries separated by semicolons or newlines, a JSON array in
+Mesos' form, or file://PATH of a file with either. Any of cpus, mem, disk and ports that
+--resources omits is detected: all processors, the memory less 1 GiB, the disk of --work-dir less
+5 GiB (on a small machine, half of each), and ports 31000 to 32000. To offer none of a resource,
+set it to zero, as in disk:0 or ports:[].`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.masters, "master", nil, "`HOST:PORT` of one master or more, with commas, any of which knows who leads, or zk://HOST,.../PATH; required without --join")
-	flags.StringVar(&f.listen, "listen", "127.0.0.1:5051", "`HOST:PORT` to serve sandboxes and health on")
-	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` under which others reach --listen; the same by default, and for all addresses, as 0.0.0.0:5051, the one that the slave reaches\nits master from")
-	flags.StringVar(&f.workDir, "work-dir", "", "`folder` for sandboxes and for what a restart needs; required")
-	flags.StringVar(&f.hostname, "hostname", "", "name shown in offers; the machine's by default")
-	flags.StringVar(&f.resources, "resources", "", "what to offer, as in cpus:4;mem:8192;ports:[31000-32000]; the machine's by default")
-	flags.StringVar(&f.attributes, "attributes", "", "facts to place by, as in rack:r1;zone:a; none by default")
-	flags.StringVar(&f.taskUser, "task-user", "nobody", "operating system `user` of tasks that name none, where the slave runs as root")
+	flags.StringSliceVar(&f.masters, "master", nil, "`HOST:PORT` of one or more masters, comma-separated, or zk://HOST,.../PATH; required without --join")
+	flags.StringVar(&f.listen, "listen", "127.0.0.1:5051", "`HOST:PORT` of the slave's HTTP API")
+	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` at which other machines reach --listen; by default --listen or, if that is a wildcard\nsuch as 0.0.0.0:5051, the local address of the connection to the master")
+	flags.StringVar(&f.workDir, "work-dir", "", "`directory` for the journal, sandboxes and volumes; required")
+	flags.StringVar(&f.hostname, "hostname", "", "host `name` in offers, fixed at the first registration; the machine's by default")
+	flags.StringVar(&f.resources, "resources", "", "`resources` to offer, as in cpus:4;mem:8192;ports:[31000-32000], or file://PATH; detected by default")
+	flags.StringVar(&f.attributes, "attributes", "", "`attributes` for placement constraints, as in rack:r1;zone:a, or file://PATH; none by default")
+	flags.StringVar(&f.taskUser, "task-user", "nobody", "operating system `user` for tasks that name none, if the slave runs as root")
 	flags.BoolVar(&f.allowRoot, "allow-root-tasks", false, "let tasks run as root when they ask for it")
-	flags.StringSliceVar(&f.grants, "task-capabilities", nil, "`NAMES` of capabilities that every task gets, with commas, as in net_bind_service; none by default; Linux only")
-	flags.StringSliceVar(&f.calls, "allow-task-calls", nil, "`NAMES` of system calls, with commas, as in ptrace,io_uring_setup, that tasks may make although no ordinary\nprogram needs them, or all; none by default; Linux only")
-	flags.StringVar(&f.isolation.cgroupRoot, "cgroup-root", "meros", "`cgroup` in which those of the tasks are made, below where cgroups are mounted")
-	flags.IntVar(&f.isolation.processes, "task-processes", 4096, "most processes and threads of a task, 0 for no bound; needs the isolator cgroup")
+	flags.StringSliceVar(&f.grants, "task-capabilities", nil, "comma-separated `NAMES` of capabilities for every task, as in net_bind_service; none by default; Linux only")
+	flags.StringSliceVar(&f.calls, "allow-task-calls", nil, "comma-separated `NAMES` of normally blocked system calls to allow, as in ptrace,io_uring_setup, or all;\nnone by default; Linux only")
+	flags.StringVar(&f.isolation.cgroupRoot, "cgroup-root", "meros", "parent `cgroup` of all tasks, relative to the cgroup mount point")
+	flags.IntVar(&f.isolation.processes, "task-processes", 4096, "maximum processes and threads per task, 0 for no limit; needs the cgroup isolator")
 	f.isolation.add(cmd)
-	flags.IntVar(&f.ready, "ready-supervisors", 2, "supervisors that are kept ready, so that a task need not wait for its own; some MB each; 0 for none")
+	flags.IntVar(&f.ready, "ready-supervisors", 2, "idle supervisor processes kept so that tasks start faster, a few MB each; 0 for none")
 	f.images.add(cmd)
-	flags.DurationVar(&f.sandboxAge, "sandbox-age", 7*24*time.Hour, "how long the folder of an ended task is kept on an empty disk; less the fuller it is")
-	flags.Float64Var(&f.headroom, "disk-headroom", 0.1, "`share` of the disk to keep free of ended tasks' folders; 0 for none")
-	flags.StringSliceVar(&f.fetchFiles, "fetch-files", nil, "`folder` that file:// URIs of tasks may be read from; may be repeated; none by default")
-	flags.StringSliceVar(&f.fetchAllow, "fetch-allow", nil, "`range` of addresses, as in 127.0.0.0/8, that URIs of tasks may name though they are loopback, link-local or\nmetadata addresses, and that public ones may redirect to; may be repeated; none by default")
-	flags.Int64Var(&f.fetchCache, "fetch-cache", 2048, "`MB` of disk for URIs that tasks want cached; 0 for no cache")
-	flags.BoolVar(&f.sessions, "sessions", true, "let those who may talk to --listen run commands in tasks' containers and attach to tasks")
-	flags.Int64Var(&f.outputSize, "output-size", 10, "`MB` that stdout and stderr of a task may each have before they are renamed to stdout.1 and stderr.1")
-	flags.IntVar(&f.outputKeep, "output-files", 1, "how many of the renamed files are kept of each; 0 to 100")
+	flags.DurationVar(&f.sandboxAge, "sandbox-age", 7*24*time.Hour, "how long an ended task's sandbox is kept on an empty disk; shorter as the disk fills")
+	flags.Float64Var(&f.headroom, "disk-headroom", 0.1, "`share` of the disk to keep free by deleting ended tasks' sandboxes; 0 for none")
+	flags.StringSliceVar(&f.fetchFiles, "fetch-files", nil, "`directory` that tasks' file:// URIs may read; repeatable; none by default")
+	flags.StringSliceVar(&f.fetchAllow, "fetch-allow", nil, "address `range`, as in 127.0.0.0/8, that tasks' URIs and their redirects may reach although it is\nloopback, link-local or cloud metadata; repeatable; none by default")
+	flags.Int64Var(&f.fetchCache, "fetch-cache", 2048, "`MB` of disk for cached URIs; 0 for no cache")
+	flags.BoolVar(&f.sessions, "sessions", true, "let clients of --listen run commands in tasks' containers and attach to tasks")
+	flags.Int64Var(&f.outputSize, "output-size", 10, "`MB` at which a task's stdout and stderr are rotated to stdout.1 and stderr.1")
+	flags.IntVar(&f.outputKeep, "output-files", 1, "rotated files to keep of stdout and of stderr; 0 to 100")
 	f.gossip.add(cmd)
+	flags.Lookup("cluster").Usage = "`name` of the cluster: gossip with other names is refused and, if the flag is given, so are their masters"
 	f.tls.add(cmd)
 	f.zk.add(cmd)
 	f.log.add(cmd)
@@ -181,14 +191,12 @@ func (f *slaveFlags) config() (slave.Config, error) {
 	if f.hostname == "" {
 		cfg.Hostname, _ = os.Hostname()
 	}
-	var err error
-	if f.resources != "" {
-		if cfg.Resources, err = resource.Parse(f.resources); err != nil {
-			return cfg, badFlag("resources", f.resources, err.Error())
-		}
+	err := configureResources(&cfg, f.resources)
+	if err != nil {
+		return cfg, err
 	}
-	if cfg.Attributes, err = offer.ParseAttributes(f.attributes); err != nil {
-		return cfg, badFlag("attributes", f.attributes, err.Error())
+	if cfg.Attributes, err = parseAttributesFlag(f.attributes); err != nil {
+		return cfg, err
 	}
 	if _, err := user.Lookup(f.taskUser); err != nil {
 		return cfg, badFlag("task-user", f.taskUser, "must be a user of this machine")
@@ -246,6 +254,9 @@ func (f *slaveFlags) run(cmd *cobra.Command) error {
 	}
 	if len(f.masters) == 0 && len(f.gossip.join) == 0 {
 		return badFlag("master", "", "is required, or --join: without either the slave cannot find a master")
+	}
+	if cmd.Flags().Changed("cluster") { // without it, a slave joins the cluster of any name at --master
+		cfg.ClusterName = f.gossip.cluster
 	}
 	members, err := f.gossip.start(cmd.Context(), gossipSelf{role: "slave", address: cfg.Listen, advertise: cfg.Advertise, logger: cfg.Logger, insecure: f.tls.insecure})
 	if err != nil {
