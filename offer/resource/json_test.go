@@ -64,7 +64,7 @@ func TestJSONRefuses(t *testing.T) {
 		`[{"name":"cpus","type":"FLOAT"}]`:                                                                                              `[0].type "FLOAT": must be SCALAR`,
 		`[{"name":"cpus","type":"SCALAR"}]`:                                                                                             "scalar.value: is missing",
 		`[{"name":"cpus","type":"SCALAR","scalar":{}}]`:                                                                                 "scalar.value: is missing",
-		`[{"name":"cpus","type":"SCALAR","scalar":{"value":1e999}}]`:                                                                      "without sign or exponent",
+		`[{"name":"cpus","type":"SCALAR","scalar":{"value":1e999}}]`:                                                                    "without sign or exponent",
 		`[{"name":"cpus","type":"SCALAR","scalar":{"value":-1}}]`:                                                                       "must not be negative",
 		`[{"name":"cpus","type":"SCALAR","scalar":{"value":0.0005}}]`:                                                                   "at most 3 decimals",
 		`[{"name":"cpus","type":"SCALAR","scalar":{"value":"1"}}]`:                                                                      "decimal number",
