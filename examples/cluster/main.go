@@ -205,7 +205,7 @@ func readJobs(file string) ([]*job, error) {
 	var jobs []*job
 	lines := bufio.NewScanner(in)
 	for lines.Scan() {
-		line := strings.TrimSpace(lines.Text())
+		line := strings.TrimSpace(strings.TrimPrefix(lines.Text(), "\uFEFF")) // a byte order mark
 		if line != "" && !strings.HasPrefix(line, "#") {
 			jobs = append(jobs, &job{name: fmt.Sprintf("job-%d", len(jobs)+1), command: line})
 		}

@@ -90,3 +90,11 @@ func TestJobFilesAreChecked(t *testing.T) {
 	_, err = readJobs(filepath.Join(t.TempDir(), "missing"))
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
+
+func TestReadJobsSkipsByteOrderMark(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "jobs.txt")
+	require.NoError(t, os.WriteFile(file, []byte("\uFEFF# my jobs\r\necho one\r\n"), 0o600))
+	jobs, err := readJobs(file)
+	require.NoError(t, err)
+	require.Equal(t, []*job{{name: "job-1", command: "echo one"}}, jobs)
+}
