@@ -10,12 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/chronos"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("this machine has no curl")
-	}
+	testenv.Programs(t, "curl")
 	page, err := os.ReadFile("../../docs/chronos.md")
 	require.NoError(t, err)
 	x := startSite(t, chronos.Config{})

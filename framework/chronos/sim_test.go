@@ -15,12 +15,14 @@ import (
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/store/storetest"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave"
 )
 
 func TestMain(m *testing.M) {
 	slave.Supervise(nil)
+	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m)
 }
 

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("this machine has no curl")
-	}
+	testenv.Programs(t, "curl")
 	page, err := os.ReadFile("../../docs/marathon.md")
 	require.NoError(t, err)
 	s := open(t)
