@@ -90,7 +90,7 @@ func (x *oversight) asked(l *link, m message.Message) {
 			}
 			delete(x.offers, o)
 			// Three quarters of it, for clocks that drift. A role that has waited because of its quota begins anew.
-			if refuse := m.Filter.Duration(); refuse >= time.Second && !x.r.describes(id) {
+			if refuse := m.Filter.Duration(); refuse >= time.Second && t.offer.Demand == "" && !x.r.describes(id) {
 				d := x.refusal(id, t.offer)
 				if d == nil {
 					list := append(x.declined[t.offer.SlaveID], refused{framework: id, role: t.offer.Role})
@@ -231,12 +231,15 @@ func (x *oversight) welcomed(l *link, id offer.FrameworkID) {
 
 func (x *oversight) offered(l *link, offers []offer.Offer) {
 	w := x.r.m.w
-	if x.suppressed[l] { // R9: who suppresses all its roles has none for offers
-		w.violate("R9", "%s offers %s to %s, which has suppressed its roles", x.r.m.id, offers[0].ID, l.client.name())
-	}
 	for i := range offers {
 		o := &offers[i]
 		x.offers[o.ID] = told{l, o}
+		if o.Demand != "" { // suppression and filters do not stop grants
+			continue
+		}
+		if x.suppressed[l] { // R9: who suppresses all its roles has none for offers
+			w.violate("R9", "%s offers %s to %s, which has suppressed its roles", x.r.m.id, o.ID, l.client.name())
+		}
 		d := x.refusal(o.FrameworkID, o)
 		if d == nil || w.ns >= d.until || d.forgiven != x.forgiven[d.framework] {
 			continue
