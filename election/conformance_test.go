@@ -8,6 +8,7 @@ import (
 )
 
 func TestStandaloneKeepsTheContract(t *testing.T) {
+	t.Parallel()
 	for name, open := range map[string]func(*testing.T) electiontest.Master{
 		"in memory": func(*testing.T) electiontest.Master { return standalone(true) },
 		"on disk": func(t *testing.T) electiontest.Master {

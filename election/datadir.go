@@ -6,12 +6,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 // Errors of OpenFolder. The errors that carry them name both values.
@@ -25,7 +28,6 @@ var (
 const (
 	lockFile     = "LOCK"
 	identityFile = "identity"
-	maxIdentity  = 4096
 )
 
 // An Identity is what a data folder says about whom it belongs to.
@@ -118,26 +120,17 @@ func writeAt(f *os.File, b []byte) error {
 
 func (f *Folder) identify(want Identity) error {
 	path := filepath.Join(f.Dir, identityFile)
-	b, err := os.ReadFile(path)
+	sealed, err := integrity.ReadJSON(path, &f.Identity)
 	if errors.Is(err, fs.ErrNotExist) {
 		if want.Node == "" {
 			want.Node = newNodeID()
 		}
 		want.Created = time.Now().UTC().Truncate(time.Second)
 		f.Identity, f.Fresh = want, true
-		if b, err = json.MarshalIndent(want, "", "  "); err != nil {
-			return fmt.Errorf("election: write identity of data folder: %w", err)
-		}
-		return WriteFileDurably(path, append(b, '\n'))
+		return writeIdentity(path, want)
 	}
 	if err != nil {
-		return fmt.Errorf("election: read identity of data folder: %w", err)
-	}
-	if len(b) > maxIdentity {
-		return fmt.Errorf("election: identity %s has %d bytes, at most %d are allowed", path, len(b), maxIdentity)
-	}
-	if err := json.Unmarshal(b, &f.Identity); err != nil {
-		return fmt.Errorf("election: identity %s: %w", path, err)
+		return fmt.Errorf("election: %w", err)
 	}
 	for _, c := range []struct{ what, has, want string }{
 		{"elector", f.Identity.Elector, want.Elector},
@@ -148,7 +141,38 @@ func (f *Folder) identify(want Identity) error {
 			return fmt.Errorf("%w: %s is of %s %q, this is %s %q", ErrFolderForeign, f.Dir, c.what, c.has, c.what, c.want)
 		}
 	}
+	if !sealed {
+		return writeIdentity(path, f.Identity)
+	}
 	return nil
+}
+
+func writeIdentity(path string, id Identity) error {
+	b, err := json.MarshalIndent(id, "", "  ")
+	if err != nil {
+		return fmt.Errorf("election: write %s: %w", path, err)
+	}
+	return WriteFileDurably(path, integrity.SealJSON(append(b, '\n')))
+}
+
+// ReadIdentity returns the identity of the data directory dir and changes nothing. The error wraps
+// fs.ErrNotExist if dir is not a data directory, and ErrDamaged if the identity file is damaged.
+func ReadIdentity(dir string) (Identity, error) {
+	var id Identity
+	if _, err := integrity.ReadJSON(filepath.Join(dir, identityFile), &id); err != nil {
+		return Identity{}, fmt.Errorf("election: %w", err)
+	}
+	return id, nil
+}
+
+// LockDir takes the data directory dir as OpenFolder does, but does not read or write its identity.
+// It is for tools that check or repair a directory. The lock lasts until the result is closed.
+func LockDir(dir string) (io.Closer, error) {
+	lock, err := lockFolder(dir)
+	if err != nil {
+		return nil, err
+	}
+	return lock, nil
 }
 
 func newNodeID() string {

@@ -6,6 +6,8 @@ import (
 	"io"
 	"log/slog"
 	"net"
+
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 // Errors that Propose hands to done, and that Run returns.
@@ -20,6 +22,9 @@ var (
 	// ErrDiskStalled is returned by Run when an append or a flush of the log did not return within ten seconds. The goroutine that
 	// is stuck in the system call cannot be ended and is the one that outlives Run.
 	ErrDiskStalled = errors.New("election: the disk has not answered for 10 s")
+	// ErrDamaged is wrapped by the error of Run when a file in the data directory does not hold what
+	// was written to it. The error names the file.
+	ErrDamaged = integrity.ErrDamaged
 )
 
 // MaxEntry is the longest log entry, in bytes. Larger values are cut into chunks by whoever stores them.

@@ -30,6 +30,7 @@ func saved(t *testing.T, state string) ([]byte, Saved) {
 }
 
 func TestASavedStateComesBackAsItWas(t *testing.T) {
+	t.Parallel()
 	for _, state := range []string{"", "x", strings.Repeat("state", 1<<18)} {
 		data, about := saved(t, state)
 		dir := t.TempDir()
@@ -59,6 +60,7 @@ func TestASavedStateComesBackAsItWas(t *testing.T) {
 
 // Every prefix and every changed byte is refused, and leaves no file.
 func TestADamagedSavedStateIsRefused(t *testing.T) {
+	t.Parallel()
 	data, _ := saved(t, "the state")
 	dir := t.TempDir()
 	path := filepath.Join(dir, "backup")

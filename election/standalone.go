@@ -3,11 +3,15 @@ package election
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/meros-project/meros/internal/boltfile"
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 const (
@@ -91,7 +95,16 @@ type standalone struct {
 
 type standaloneEntry struct {
 	data []byte
+	sum  uint32 // of data when it was proposed
 	done func(uint64, any, error)
+}
+
+// verify reports an entry that changed in memory after it was proposed.
+func (e *standaloneEntry) verify(index uint64) error {
+	if integrity.Checksum(e.data) != e.sum {
+		return fmt.Errorf("election: entry %d changed in memory after it was proposed: its checksum does not match", index)
+	}
+	return nil
 }
 
 func (s *standalone) Terms() <-chan Term { return s.terms }
@@ -162,15 +175,19 @@ func (s *standalone) open() (standaloneStore, error) {
 		s.snapshotEvery = math.MaxInt
 		return memoryStore{}, nil
 	}
+	if err := createLog(s.dir); err != nil {
+		return nil, err
+	}
 	folder, err := OpenFolder(s.dir, Identity{Elector: "standalone", Cluster: s.cluster})
 	if err != nil {
 		return nil, err
 	}
 	s.self.ID = folder.Identity.Node
-	store, err := openBoltStore(folder)
+	db, err := openLog(folder.Dir, boltfile.Open)
 	if err != nil {
 		return nil, errors.Join(err, folder.Close())
 	}
+	store := &boltStore{folder: folder, db: db}
 	store.removeStale()
 	return store, nil
 }
@@ -210,6 +227,7 @@ func (s *standalone) take() []standaloneEntry {
 }
 
 func (s *standalone) enqueue(t *standaloneTerm, e standaloneEntry) bool {
+	e.sum = integrity.Checksum(e.data)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t != nil && s.term != t {

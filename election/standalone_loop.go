@@ -126,11 +126,17 @@ func (l *standaloneLoop) begin() {
 		l.compactTo = 0
 		job = func() error { return l.store.compact(to) }
 	} else if l.batch = l.s.take(); len(l.batch) > 0 {
-		first, data := l.last+1, make([][]byte, len(l.batch))
-		for i, e := range l.batch {
-			data[i] = e.data
+		first, batch := l.last+1, l.batch
+		job = func() error {
+			data := make([][]byte, len(batch))
+			for i, e := range batch {
+				if err := e.verify(first + uint64(i)); err != nil {
+					return err
+				}
+				data[i] = e.data
+			}
+			return l.store.append(first, data)
 		}
-		job = func() error { return l.store.append(first, data) }
 	} else {
 		return
 	}
@@ -149,6 +155,10 @@ func (l *standaloneLoop) written(err error) error {
 		return err
 	}
 	for i, e := range batch {
+		if err := e.verify(l.last + 1); err != nil {
+			fail(batch[i:], ErrUnknown)
+			return err
+		}
 		result, err := l.s.env.StateMachine.Apply(l.last+1, e.data)
 		if err != nil {
 			fail(batch[i:], ErrUnknown)

@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 // A snapshot file is: 8 bytes of magic, the index (u64, big endian), the state, and the CRC-32C of all that (u32, big endian).
@@ -97,7 +99,7 @@ func restoreSnapshot(path string, sm StateMachine) (index uint64, err error) {
 	}
 	body := info.Size() - int64(snapshotHeader+snapshotFooter)
 	if body < 0 {
-		return 0, fmt.Errorf("election: snapshot %s is cut short: it has %d bytes", path, info.Size())
+		return 0, fmt.Errorf("election: %w", integrity.Damaged(path, "it is cut short: it has %d bytes", info.Size()))
 	}
 	sum := crc32.New(castagnoli())
 	if _, err := io.Copy(sum, io.NewSectionReader(f, 0, info.Size()-snapshotFooter)); err != nil {
@@ -111,10 +113,10 @@ func restoreSnapshot(path string, sm StateMachine) (index uint64, err error) {
 		return 0, fmt.Errorf("election: read snapshot %s: %w", path, err)
 	}
 	if string(head[:len(snapshotMagic)]) != snapshotMagic {
-		return 0, fmt.Errorf("election: %s is not a snapshot: it opens with %q, not %q", path, head[:len(snapshotMagic)], snapshotMagic)
+		return 0, fmt.Errorf("election: %w", integrity.Damaged(path, "it starts with %q, not %q", head[:len(snapshotMagic)], snapshotMagic))
 	}
 	if has := binary.BigEndian.Uint32(foot[:]); has != sum.Sum32() {
-		return 0, fmt.Errorf("election: snapshot %s is damaged: its checksum is %08x, its content's %08x", path, has, sum.Sum32())
+		return 0, fmt.Errorf("election: %w", integrity.Damaged(path, "its checksum is %08x, its content's %08x", has, sum.Sum32()))
 	}
 	index = binary.BigEndian.Uint64(head[len(snapshotMagic):])
 	if err := sm.Restore(bufio.NewReaderSize(io.NewSectionReader(f, int64(snapshotHeader), body), 1<<16)); err != nil {

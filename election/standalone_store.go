@@ -1,15 +1,18 @@
 package election
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
 
-	bolt "go.etcd.io/bbolt"
+	"github.com/meros-project/meros/internal/boltfile"
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 // A standaloneStore keeps the log of a standalone elector. Its methods are called from one goroutine at a time.
@@ -37,13 +40,11 @@ func (memoryStore) close() error                                     { return ni
 const (
 	standaloneFile = "standalone.db"
 	snapshotFile   = "standalone.snapshot"
+	entriesBucket  = "entries"
+	metaBucket     = "meta"
 )
 
-var (
-	entriesBucket = []byte("entries")
-	metaBucket    = []byte("meta")
-	lastKey       = []byte("last")
-)
+var lastKey = []byte("last")
 
 // castagnoli is made when it is first used: a program that embeds a slave is started once more for each task.
 func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }
@@ -52,28 +53,65 @@ func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }
 // appends must not wait for a snapshot.
 type boltStore struct {
 	folder *Folder
-	db     *bolt.DB
+	db     *boltfile.DB
 }
 
-func openBoltStore(folder *Folder) (*boltStore, error) {
-	path := filepath.Join(folder.Dir, standaloneFile)
-	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: time.Second, NoFreelistSync: true, FreelistType: bolt.FreelistMapType})
-	if err != nil {
-		return nil, fmt.Errorf("election: open %s: %w", path, err)
+// createLog creates the log of a new data directory. It runs before the identity is written, so a
+// directory that has an identity and no log has lost the log.
+func createLog(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, identityFile)); !errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	err = db.Update(func(tx *bolt.Tx) error {
-		_, e1 := tx.CreateBucketIfNotExists(entriesBucket)
-		_, e2 := tx.CreateBucketIfNotExists(metaBucket)
-		return errors.Join(e1, e2)
-	})
-	if err == nil {
-		err = syncDir(folder.Dir)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return fmt.Errorf("election: create data directory: %w", err)
 	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("election: open %s: %w", path, err), db.Close())
+	if err := boltfile.Create(filepath.Join(dir, standaloneFile), entriesBucket, metaBucket); err != nil {
+		return fmt.Errorf("election: %w", err)
 	}
-	return &boltStore{folder: folder, db: db}, nil
+	return nil
 }
+
+// openLog opens the log in dir with boltfile.Open or boltfile.OpenReadOnly.
+func openLog(dir string, open func(string, ...string) (*boltfile.DB, error)) (*boltfile.DB, error) {
+	path := filepath.Join(dir, standaloneFile)
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("election: %w", integrity.Damaged(path, "it is missing"))
+	}
+	db, err := open(path, entriesBucket, metaBucket)
+	if err != nil {
+		return nil, fmt.Errorf("election: %w", err)
+	}
+	return db, nil
+}
+
+// VerifyStandalone checks every file in the data directory of a standalone elector that is not
+// running, and changes none of them. It returns the index of the last entry. An error about the
+// content of a file wraps ErrDamaged and names the file.
+func VerifyStandalone(dir string) (last uint64, err error) {
+	id, err := ReadIdentity(dir)
+	if err != nil {
+		return 0, err
+	}
+	if id.Elector != "standalone" {
+		return 0, fmt.Errorf("%w: %s belongs to the elector %q", ErrFolderForeign, dir, id.Elector)
+	}
+	db, err := openLog(dir, boltfile.OpenReadOnly)
+	if errors.Is(err, boltfile.ErrLocked) {
+		return 0, fmt.Errorf("%w: %w", ErrFolderInUse, err)
+	}
+	if err != nil {
+		return 0, err
+	}
+	defer db.Close()
+	_, last, err = (&boltStore{folder: &Folder{Dir: dir}, db: db}).load(discardState{})
+	return last, err
+}
+
+// discardState accepts any snapshot and any entry.
+type discardState struct{ StateMachine }
+
+func (discardState) Apply(uint64, []byte) (any, error) { return nil, nil }
+func (discardState) Restore(io.Reader) error           { return nil }
 
 func (s *boltStore) close() error { return errors.Join(s.db.Close(), s.folder.Close()) }
 
@@ -82,55 +120,66 @@ func (s *boltStore) load(sm StateMachine) (base, last uint64, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	last = base
-	err = s.db.View(func(tx *bolt.Tx) error {
-		if b := tx.Bucket(metaBucket).Get(lastKey); len(b) == 8 {
-			if logged := binary.BigEndian.Uint64(b); logged < base {
-				return fmt.Errorf("election: %s ends at entry %d but its snapshot holds entry %d: the file was replaced by an older copy",
-					s.db.Path(), logged, base)
-			}
+	if last, err = s.lastIndex(base); err != nil {
+		return 0, 0, fmt.Errorf("election: %w", err)
+	}
+	for index := base + 1; index <= last; index++ {
+		entry, err := s.entry(index)
+		if err != nil {
+			return 0, 0, fmt.Errorf("election: %w", err)
 		}
-		c := tx.Bucket(entriesBucket).Cursor()
-		for k, v := c.Seek(binary.BigEndian.AppendUint64(nil, base+1)); k != nil; k, v = c.Next() {
-			if err := replayEntry(sm, last+1, k, v); err != nil {
-				return fmt.Errorf("election: %s: %w", s.db.Path(), err)
-			}
-			last++
+		if _, err := sm.Apply(index, entry); err != nil {
+			return 0, 0, fmt.Errorf("election: %s: apply entry %d: %w", s.db.Path(), index, err)
 		}
-		if b := tx.Bucket(metaBucket).Get(lastKey); len(b) == 8 && binary.BigEndian.Uint64(b) > last {
-			return fmt.Errorf("election: %s: entries %d to %d are missing", s.db.Path(), last+1, binary.BigEndian.Uint64(b))
+	}
+	return base, last, nil
+}
+
+// lastIndex returns the index of the last entry, which must not be before base, the snapshot's.
+func (s *boltStore) lastIndex(base uint64) (last uint64, err error) {
+	err = s.db.View(func(tx *boltfile.Tx) error {
+		if b := tx.Get(metaBucket, lastKey); len(b) == 8 {
+			last = binary.BigEndian.Uint64(b)
+		}
+		if last < base {
+			return integrity.Damaged(s.db.Path(), "it ends at entry %d but the snapshot holds entry %d: it may have been replaced by an older copy", last, base)
+		}
+		if k := tx.Last(entriesBucket); k != nil && !bytes.Equal(k, indexKey(last)) {
+			return integrity.Damaged(s.db.Path(), "its last entry is %#x and should be %#x", k, last)
 		}
 		return nil
 	})
-	return base, last, err
+	return last, err
 }
 
-func replayEntry(sm StateMachine, want uint64, k, v []byte) error {
-	if len(k) != 8 || binary.BigEndian.Uint64(k) != want {
-		return fmt.Errorf("entry %d is missing, the next one found is %x", want, k)
-	}
-	if len(v) < 4 || crc32.Checksum(v[4:], castagnoli()) != binary.BigEndian.Uint32(v) {
-		return fmt.Errorf("entry %d is damaged: its checksum does not match", want)
-	}
-	// The state machine may change the bytes it is given, and the mapped file is read-only.
-	if _, err := sm.Apply(want, append([]byte(nil), v[4:]...)); err != nil {
-		return fmt.Errorf("apply entry %d: %w", want, err)
-	}
-	return nil
+// entry returns a verified copy of an entry.
+func (s *boltStore) entry(index uint64) (entry []byte, err error) {
+	err = s.db.View(func(tx *boltfile.Tx) error {
+		v := bytes.Clone(tx.Get(entriesBucket, indexKey(index)))
+		if v == nil {
+			return integrity.Damaged(s.db.Path(), "entry %d is missing, and %s does not cover it", index, snapshotFile)
+		}
+		if len(v) < 4 || integrity.Checksum(v[4:]) != binary.BigEndian.Uint32(v) {
+			return integrity.Damaged(s.db.Path(), "the checksum of entry %d does not match", index)
+		}
+		entry = v[4:]
+		return nil
+	})
+	return entry, err
 }
+
+func indexKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
 
 func (s *boltStore) append(index uint64, entries [][]byte) error {
-	err := s.db.Update(func(tx *bolt.Tx) error {
-		b := tx.Bucket(entriesBucket)
-		b.FillPercent = 0.95 // keys only ever grow
+	err := s.db.Update(func(tx *boltfile.Tx) error {
 		for _, e := range entries {
-			v := binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(e)), crc32.Checksum(e, castagnoli()))
-			if err := b.Put(binary.BigEndian.AppendUint64(nil, index), append(v, e...)); err != nil {
+			v := binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(e)), integrity.Checksum(e))
+			if err := tx.Append(entriesBucket, indexKey(index), append(v, e...)); err != nil {
 				return err
 			}
 			index++
 		}
-		return tx.Bucket(metaBucket).Put(lastKey, binary.BigEndian.AppendUint64(nil, index-1))
+		return tx.Put(metaBucket, lastKey, indexKey(index-1))
 	})
 	if err != nil {
 		return fmt.Errorf("election: append to %s: %w", s.db.Path(), err)
@@ -149,20 +198,10 @@ const compactBatch = 4096
 
 func (s *boltStore) compact(index uint64) error {
 	for more := true; more; {
-		err := s.db.Update(func(tx *bolt.Tx) error {
-			more = false
-			c := tx.Bucket(entriesBucket).Cursor()
-			n := 0
-			for k, _ := c.First(); k != nil && binary.BigEndian.Uint64(k) <= index; k, _ = c.First() {
-				if n++; n > compactBatch {
-					more = true
-					return nil
-				}
-				if err := c.Delete(); err != nil {
-					return err
-				}
-			}
-			return nil
+		err := s.db.Update(func(tx *boltfile.Tx) error {
+			deleted, err := tx.DeleteRange(entriesBucket, nil, indexKey(index), compactBatch)
+			more = deleted == compactBatch
+			return err
 		})
 		if err != nil {
 			return fmt.Errorf("election: compact %s: %w", s.db.Path(), err)

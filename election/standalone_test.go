@@ -127,6 +127,7 @@ func propose(t Term, entry string) error {
 }
 
 func TestStandaloneLeadsUntilItEnds(t *testing.T) {
+	t.Parallel()
 	r := start(t, Standalone())
 	term := <-r.Terms()
 	require.EqualValues(t, 1, term.Reign())
@@ -145,6 +146,7 @@ func TestStandaloneLeadsUntilItEnds(t *testing.T) {
 }
 
 func TestStandaloneKeepsTheOrderOfCalls(t *testing.T) {
+	t.Parallel()
 	r := start(t, Standalone(InDir(t.TempDir())))
 	term := <-r.Terms()
 	var wg sync.WaitGroup
@@ -168,6 +170,7 @@ func TestStandaloneKeepsTheOrderOfCalls(t *testing.T) {
 }
 
 func TestReignRisesAndEntriesSurviveEachStart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for i := range 4 {
 		r := start(t, Standalone(InDir(dir), SnapshotEvery(3)))
@@ -188,6 +191,7 @@ func TestReignRisesAndEntriesSurviveEachStart(t *testing.T) {
 
 // Whatever mix of snapshot and log a restart finds, it gives the state that applying every entry gave (L6).
 func TestRestoreEqualsReplay(t *testing.T) {
+	t.Parallel()
 	for _, every := range []int{1, 7, 1000} {
 		dir := t.TempDir()
 		r := start(t, Standalone(InDir(dir), SnapshotEvery(every)))
@@ -205,6 +209,7 @@ func TestRestoreEqualsReplay(t *testing.T) {
 }
 
 func TestASecondHolderOfTheFolderIsRefused(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	r := start(t, Standalone(InDir(dir)))
 	<-r.Terms()
@@ -216,6 +221,7 @@ func TestASecondHolderOfTheFolderIsRefused(t *testing.T) {
 }
 
 func TestAFolderOfAnotherClusterIsRefused(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	r := start(t, Standalone(InDir(dir), ForCluster("east")))
 	<-r.Terms()
@@ -230,6 +236,7 @@ func TestAFolderOfAnotherClusterIsRefused(t *testing.T) {
 }
 
 func TestDamageAtRestIsFound(t *testing.T) {
+	t.Parallel()
 	fill := func(t *testing.T) string {
 		dir := t.TempDir()
 		r := start(t, Standalone(InDir(dir)))
@@ -285,6 +292,7 @@ func TestDamageAtRestIsFound(t *testing.T) {
 }
 
 func TestAnEntryOfAnUnknownKindStopsTheMaster(t *testing.T) {
+	t.Parallel()
 	r := start(t, Standalone())
 	term := <-r.Terms()
 	require.ErrorIs(t, propose(term, "poison"), ErrUnknown)
@@ -294,6 +302,7 @@ func TestAnEntryOfAnUnknownKindStopsTheMaster(t *testing.T) {
 }
 
 func TestResignEndsTheReignAndTheNextIsHigher(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := start(t, Standalone())
 		term := <-r.Terms()
@@ -319,6 +328,7 @@ type slowDisk struct {
 func (d slowDisk) append(uint64, [][]byte) error { return <-d.answers }
 
 func TestADiskThatHangsEndsRun(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := slowDisk{answers: make(chan error, 1)}
 		s := Standalone().(*standalone)
@@ -341,6 +351,7 @@ func TestADiskThatHangsEndsRun(t *testing.T) {
 }
 
 func TestAFailedFsyncIsFatal(t *testing.T) {
+	t.Parallel()
 	d := slowDisk{answers: make(chan error, 2)}
 	s := Standalone().(*standalone)
 	s.newStore = func() (standaloneStore, error) { return d, nil }
@@ -371,6 +382,7 @@ func crashingMaster(dir string) {
 
 // What was confirmed is there after kill -9, in order (L4).
 func TestNothingConfirmedIsLostToSIGKILL(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	var confirmed []string
 	for range 4 {

@@ -185,6 +185,7 @@ func TestGossipThatIsNotOfThisClusterIsRefusedInOneLine(t *testing.T) {
 
 // After all of them, the member goes on as before.
 func TestAMemberThatWasAttackedGoesOn(t *testing.T) {
+	t.Parallel()
 	for _, k := range [][]byte{key, nil} {
 		with := func(c *Config) { c.Key = k }
 		a := start(t, "a", with)
@@ -201,6 +202,7 @@ func TestAMemberThatWasAttackedGoesOn(t *testing.T) {
 
 // What is fine passes, also where it is unusual: packed, in several parts, with a checksum.
 func TestWhatTheLibraryWritesPasses(t *testing.T) {
+	t.Parallel()
 	ping := message(msgPing, pack("SeqNo", 7, "Node", "b", "SourceAddr", "\x7f\x00\x00\x01", "SourcePort", 5, "SourceNode", "a"))
 	suspect := message(msgSuspect, pack("Incarnation", 1, "Node", "b", "From", "a"))
 	compound := []byte{msgCompound, 2}
@@ -225,6 +227,7 @@ func TestWhatTheLibraryWritesPasses(t *testing.T) {
 }
 
 func TestAFloodIsOneLineOfEachKind(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a")
 	conn, err := net.Dial("udp", a.Address())
 	require.NoError(t, err)
@@ -241,6 +244,7 @@ func TestAFloodIsOneLineOfEachKind(t *testing.T) {
 
 // Streams that are opened and left are counted and end, and those that come meanwhile are not kept out by a few of them.
 func TestStreamsThatAreLeftOpenEnd(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a")
 	var idle []net.Conn
 	for range maxStreams - 1 {
@@ -258,6 +262,7 @@ func TestStreamsThatAreLeftOpenEnd(t *testing.T) {
 }
 
 func TestQuietCountsWhatItHoldsBack(t *testing.T) {
+	t.Parallel()
 	var q quiet
 	now := time.Unix(1000, 0)
 	ok, _ := q.allow("x", now)
@@ -276,6 +281,7 @@ func TestQuietCountsWhatItHoldsBack(t *testing.T) {
 }
 
 func TestAClusterIsNotFilledWithMembersThatAreMadeUp(t *testing.T) {
+	t.Parallel()
 	tb := newTable(time.Hour)
 	for i := range maxMembers + maxDeparted {
 		require.True(t, tb.hasRoom("x"))

@@ -116,6 +116,7 @@ func is(want string) func([]Member) bool {
 }
 
 func TestMembersFindEachOtherAndSayWhenTheyLeave(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a")
 	<-a.Joined()
 	b := start(t, "b", joins("127.0.0.1:1", a.Address()), func(c *Config) { c.Tags = map[string]string{TagRole: "slave"} })
@@ -138,6 +139,7 @@ func TestMembersFindEachOtherAndSayWhenTheyLeave(t *testing.T) {
 
 // A program that only knows the gossip library joins and is listed, without tags; when it dies it is found out.
 func TestAPlainMemberIsListedAndItsDeathIsSeen(t *testing.T) {
+	t.Parallel()
 	for _, k := range [][]byte{key, nil} {
 		plainDies(t, k)
 	}
@@ -210,6 +212,7 @@ func plainMember(t *testing.T, name string, k []byte, more ...func(*memberlist.C
 }
 
 func TestWrongKeyAndWrongClusterAreRefusedAndSaidSo(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a")
 	for name, edit := range map[string]func(*Config){
 		"key":     func(c *Config) { c.Key = bytes.Repeat([]byte("x"), 16) },
@@ -225,6 +228,7 @@ func TestWrongKeyAndWrongClusterAreRefusedAndSaidSo(t *testing.T) {
 }
 
 func TestTheDetectorFindsTheHighestReign(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	a := start(t, "a")
@@ -258,6 +262,7 @@ func TestTheDetectorFindsTheHighestReign(t *testing.T) {
 
 // Two masters that both lead are of two clusters. Each says so once, and not before it is sure.
 func TestTwoClustersThatMeetAreNoticed(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a")
 	b := start(t, "b", joins(a.Address()))
 	for _, m := range []*running{a, b} {
@@ -287,6 +292,7 @@ func TestTwoClustersThatMeetAreNoticed(t *testing.T) {
 }
 
 func TestAWrongFieldIsNamed(t *testing.T) {
+	t.Parallel()
 	for want, c := range map[string]Config{
 		"Config.Key has 5 bytes, allowed are 16, 24 and 32": {Key: []byte("short")},
 		"accepted on loopback only":                         {Bind: "0.0.0.0:7946"},
@@ -315,6 +321,7 @@ func TestAWrongFieldIsNamed(t *testing.T) {
 }
 
 func TestAPortInUseIsNamed(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a")
 	g, err := New(Config{Bind: a.Address(), Key: key})
 	require.NoError(t, err)

@@ -13,6 +13,7 @@ import (
 
 // Five members change their key one after the other, in three rounds, and at no moment is there one that does not understand another.
 func TestTheKeyOfARunningClusterIsChanged(t *testing.T) {
+	t.Parallel()
 	old, next := bytes.Repeat([]byte("o"), 32), bytes.Repeat([]byte("n"), 16)
 	with := func(k []byte) func(*Config) { return func(c *Config) { c.Key = k } }
 	nodes := []*running{start(t, "m-0", with(old))}
@@ -56,6 +57,7 @@ func TestTheKeyOfARunningClusterIsChanged(t *testing.T) {
 }
 
 func TestKeysThatAreWrongAreNamed(t *testing.T) {
+	t.Parallel()
 	for want, keys := range map[string][][]byte{
 		"key 2 has 3 bytes":           {key, []byte("abc")},
 		"keys 1 and 3 are the same":   {key, key[:16], key},

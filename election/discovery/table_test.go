@@ -10,6 +10,7 @@ import (
 )
 
 func TestASlowWatcherIsGivenTheWholeTable(t *testing.T) {
+	t.Parallel()
 	ctx := context.Background()
 	now := time.Unix(1000, 0)
 	tb := newTable(time.Hour)
@@ -53,6 +54,7 @@ func TestASlowWatcherIsGivenTheWholeTable(t *testing.T) {
 }
 
 func TestWhoDepartedIsForgotten(t *testing.T) {
+	t.Parallel()
 	now := time.Unix(1000, 0)
 	tb := newTable(time.Hour)
 	for i := range maxDeparted + 10 {
@@ -68,6 +70,7 @@ func TestWhoDepartedIsForgotten(t *testing.T) {
 }
 
 func TestTagsOfOthersAreReadWithCare(t *testing.T) {
+	t.Parallel()
 	for _, bad := range []string{"\x01", "\x02\x00", "\x01\x00\x05ab", "\x01\x00\x01a\x09b", "\x01\x00\x00\x00", "\x01\x00\x01\xff\x00"} {
 		tags, _, err := decodeMeta([]byte(bad))
 		require.ErrorIs(t, err, errMeta, "%q", bad)

@@ -38,6 +38,7 @@ func TestARightElectorPasses(t *testing.T) { Run(t, Of(3, open("none"))) }
 
 // Each promise can be seen to be broken, and by the check that is meant to see it.
 func TestAWrongElectorFails(t *testing.T) {
+	t.Parallel()
 	for _, wrong := range []struct{ fault, check, says string }{
 		{"two lead", "one history is made by one leader at a time, whatever happens", "was committed in reign"},
 		{"one number", "reigns rise and are handed over", "reign 7 came after reign 7"},

@@ -18,6 +18,7 @@ func proposed(t election.Term, entry string) <-chan error {
 }
 
 func TestALeaderWritesWhileItsFollowersDoAndCommitsNothingBeforeItHas(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		leader, term := w.leader(w.nodes...)
@@ -45,6 +46,7 @@ func TestALeaderWritesWhileItsFollowersDoAndCommitsNothingBeforeItHas(t *testing
 }
 
 func TestAMasterWithoutOthersWaitsForItsDisk(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 2)
 		leader, term := w.leader(w.nodes...)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 // ErrMetOthers is returned by Run of a master that has met others than one of those that it has met, so that no cluster can be formed. More
@@ -51,19 +51,17 @@ func newMeeting(peers []election.Peer) *meeting {
 
 // promised is the meeting that the folder holds; nil if it holds none.
 func promised(dir string) (*meeting, error) {
-	b, err := os.ReadFile(filepath.Join(dir, meetingFile))
+	path := filepath.Join(dir, meetingFile)
+	var peers []election.Peer
+	_, err := integrity.ReadJSON(path, &peers)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	var peers []election.Peer
-	if err == nil {
-		err = json.Unmarshal(b, &peers)
-	}
-	if err == nil {
-		peers, err = bootstrapPeers(peers)
-	}
 	if err != nil {
-		return nil, fmt.Errorf("raft: read %s: %w", meetingFile, err)
+		return nil, fmt.Errorf("raft: %w", err)
+	}
+	if peers, err = bootstrapPeers(peers); err != nil {
+		return nil, fmt.Errorf("raft: %w", integrity.Damaged(path, "%v", err))
 	}
 	return newMeeting(peers), nil
 }
@@ -71,12 +69,12 @@ func promised(dir string) (*meeting, error) {
 // promise writes a list down, before anybody is told.
 func promise(dir string, peers []election.Peer) (*meeting, error) {
 	m := newMeeting(peers)
-	b, err := json.Marshal(m.peers)
+	b, err := integrity.MarshalJSON(m.peers)
 	if err == nil {
 		err = os.MkdirAll(dir, 0o700)
 	}
 	if err == nil {
-		err = election.WriteFileDurably(filepath.Join(dir, meetingFile), append(b, '\n'))
+		err = election.WriteFileDurably(filepath.Join(dir, meetingFile), b)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("raft: promise: %w", err)

@@ -89,6 +89,7 @@ func gather(t *testing.T, r *rand.Rand, lists [][]election.Peer) (leaders, voter
 }
 
 func TestThreeMastersThatExpectThreeFormOneCluster(t *testing.T) {
+	t.Parallel()
 	list := views(0, 3, 3)[0]
 	for seed := range uint64(24) {
 		leaders, voters := gather(t, rand.New(rand.NewPCG(seed, 3)), [][]election.Peer{list, list, list})
@@ -99,6 +100,7 @@ func TestThreeMastersThatExpectThreeFormOneCluster(t *testing.T) {
 
 // Four and five masters that are told to expect three have met too many: some see these, some those. They form one cluster or none.
 func TestMoreMastersThanExpectedFormNeverTwoClusters(t *testing.T) {
+	t.Parallel()
 	formed := 0
 	for _, count := range []int{4, 5} {
 		for seed := range uint64(40) {
@@ -126,6 +128,7 @@ func TestMoreMastersThanExpectedFormNeverTwoClusters(t *testing.T) {
 
 // What a master has promised it keeps, whatever it is told at its next start.
 func TestAPromiseIsKept(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, net: newMemNet()}
 		dir, disk := t.TempDir(), newMemDisk()
@@ -146,7 +149,7 @@ func TestAPromiseIsKept(t *testing.T) {
 		e, err := New(Config{Dir: dir})
 		require.NoError(t, err)
 		err = e.Run(context.Background(), election.Env{StateMachine: &ledger{}, Opening: func() []byte { return nil }, Advertise: "m0:1"})
-		require.ErrorContains(t, err, "read meeting")
+		require.ErrorContains(t, err, "meeting is damaged")
 		require.False(t, errors.Is(err, ErrMetOthers))
 	})
 }

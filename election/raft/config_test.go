@@ -13,6 +13,7 @@ import (
 )
 
 func TestAWrongFieldIsNamed(t *testing.T) {
+	t.Parallel()
 	peers := func(p ...election.Peer) []election.Peer { return p }
 	for want, c := range map[string]Config{
 		"Config.Dir is empty":                  {},
@@ -40,6 +41,7 @@ func TestAWrongFieldIsNamed(t *testing.T) {
 }
 
 func TestBootstrapMustListThisMaster(t *testing.T) {
+	t.Parallel()
 	err := runOnce(t, t.TempDir(), "m0:1", func(c *Config) { c.Bootstrap = []election.Peer{{Address: "m1:1"}} })
 	require.ErrorContains(t, err, "does not list this master")
 	dir := t.TempDir()
@@ -51,6 +53,7 @@ func TestBootstrapMustListThisMaster(t *testing.T) {
 
 // A term that cannot be written ends the goroutine that asked, not the host program, and nothing is written after it.
 func TestATermThatCannotBeWritten(t *testing.T) {
+	t.Parallel()
 	disk := newMemDisk()
 	broken := errors.New("no space left")
 	disk.breaks(broken)
@@ -71,6 +74,7 @@ func TestATermThatCannotBeWritten(t *testing.T) {
 
 // A disk that fails at the start is an error of Run, at whichever write it fails.
 func TestADiskThatFailsAtTheStart(t *testing.T) {
+	t.Parallel()
 	for fail := range 4 {
 		synctest.Test(t, func(t *testing.T) {
 			disk := newMemDisk()

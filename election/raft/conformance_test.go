@@ -11,6 +11,7 @@ import (
 )
 
 func TestRaftKeepsTheContract(t *testing.T) {
+	t.Parallel()
 	for name, n := range map[string]int{"one master": 1, "three masters": 3} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

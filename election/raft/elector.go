@@ -17,6 +17,7 @@ import (
 
 const (
 	logFile       = "raft.db"
+	identityFile  = "identity" // written by election.OpenFolder
 	logCacheSize  = 512
 	keepSnapshots = 2
 	guardInterval = 2 * time.Second
@@ -194,6 +195,9 @@ func (e *Elector) open(ctx context.Context) (_ *node, err error) {
 	if err := checkSeeded(e.cfg.Dir); err != nil {
 		return nil, err
 	}
+	if err := checkFiles(e.cfg.Dir, e.cfg.Recover); err != nil {
+		return nil, err
+	}
 	met, err := promised(e.cfg.Dir)
 	if err != nil {
 		return nil, err
@@ -202,7 +206,7 @@ func (e *Elector) open(ctx context.Context) (_ *node, err error) {
 		peers = met.peers
 	}
 	n := &node{notify: make(chan bool, 16), voted: make(chan struct{}, 1), stop: make(chan struct{})}
-	want := election.Identity{Elector: "raft", Cluster: e.cfg.Cluster, Node: e.cfg.NodeID}
+	want := election.Identity{Elector: "raft", Cluster: e.cfg.Cluster, Node: nodeID(e.cfg)}
 	if IsNew(e.cfg.Dir) && len(peers) > 0 {
 		// Nothing is written before the list is known to be right: the folder would keep a node id that is not in it.
 		self := slices.IndexFunc(peers, func(p election.Peer) bool { return p.Address == e.env.Advertise })

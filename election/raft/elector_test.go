@@ -16,6 +16,7 @@ import (
 )
 
 func TestThreeMastersElectOneAndAgree(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		m, term := w.leader(w.nodes...)
@@ -54,6 +55,7 @@ func TestThreeMastersElectOneAndAgree(t *testing.T) {
 }
 
 func TestOneMasterIsAClusterByDefault(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for reign := range 3 {
 		synctest.Test(t, func(t *testing.T) {
@@ -72,6 +74,7 @@ func TestOneMasterIsAClusterByDefault(t *testing.T) {
 
 // A leader that is cut off loses its reign by its lease, the others elect another, and what it could not commit is reported unknown.
 func TestALeaderThatIsCutOffIsReplaced(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		old, term := w.leader(w.nodes...)
@@ -113,6 +116,7 @@ func TestALeaderThatIsCutOffIsReplaced(t *testing.T) {
 
 // A leader that sends but does not hear (N6) steps down within its lease and a second.
 func TestALeaderThatDoesNotHearStepsDown(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		old, term := w.leader(w.nodes...)
@@ -130,6 +134,7 @@ func TestALeaderThatDoesNotHearStepsDown(t *testing.T) {
 // Pre-vote works through all that is wrapped around the library: a master that is cut off does not raise its term, and disturbs nobody
 // when it is back.
 func TestAMasterThatIsCutOffDoesNotRaiseTheTerm(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		leader, term := w.leader(w.nodes...)
@@ -153,6 +158,7 @@ func TestAMasterThatIsCutOffDoesNotRaiseTheTerm(t *testing.T) {
 }
 
 func TestAGracefulStopHandsLeadershipOver(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		old, term := w.leader(w.nodes...)
@@ -167,6 +173,7 @@ func TestAGracefulStopHandsLeadershipOver(t *testing.T) {
 }
 
 func TestResignAndTransfer(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		old, term := w.leader(w.nodes...)
@@ -188,6 +195,7 @@ func TestResignAndTransfer(t *testing.T) {
 }
 
 func TestResigningAloneOpensAnotherReign(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		_, term := w.leader(w.nodes...)
@@ -201,6 +209,7 @@ func TestResigningAloneOpensAnotherReign(t *testing.T) {
 }
 
 func TestALeaderWhoseDiskHangsIsReplacedAndStops(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		old, term := w.leader(w.nodes...)
@@ -229,6 +238,7 @@ func TestALeaderWhoseDiskHangsIsReplacedAndStops(t *testing.T) {
 }
 
 func TestADiskThatHangsForAWhileCostsTheReignOnly(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		old, term := w.leader(w.nodes...)
@@ -246,6 +256,7 @@ func TestADiskThatHangsForAWhileCostsTheReignOnly(t *testing.T) {
 
 // A follower whose disk hangs for a while catches up (hashicorp/raft 612).
 func TestAFollowerWhoseDiskHungCatchesUp(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		leader, term := w.leader(w.nodes...)
@@ -263,6 +274,7 @@ func TestAFollowerWhoseDiskHungCatchesUp(t *testing.T) {
 
 // The disk is not trusted again after a failure, the host program goes on, and so does the cluster.
 func TestADiskThatFailsEndsRun(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		old, term := w.leader(w.nodes...)
@@ -281,6 +293,7 @@ func TestADiskThatFailsEndsRun(t *testing.T) {
 }
 
 func TestAnEntryOfAnUnknownKindStopsEachMasterThatAppliesIt(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		_, term := w.leader(w.nodes...)
@@ -293,6 +306,7 @@ func TestAnEntryOfAnUnknownKindStopsEachMasterThatAppliesIt(t *testing.T) {
 // A master that joins takes a snapshot and the log after it; its state equals that of one that applied every entry (L6), also after a
 // restart.
 func TestASnapshotAndTheLogAfterItEqualTheWholeLog(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		few := func(c *Config) { c.SnapshotThreshold, c.TrailingLogs, c.SnapshotInterval = 50, 10, time.Second }
 		w := newWorld(t, 3, few)
@@ -327,6 +341,7 @@ func TestASnapshotAndTheLogAfterItEqualTheWholeLog(t *testing.T) {
 
 // Large entries do not make a log of a gigabyte: snapshots go by their size, too, and so does what is kept behind them.
 func TestALogOfLargeEntriesIsBounded(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const size, most = 4 << 10, 128 << 10
 		w := newWorld(t, 3, func(c *Config) { c.LogBytes, c.SnapshotInterval = most, 24*time.Hour })
@@ -358,6 +373,7 @@ func TestALogOfLargeEntriesIsBounded(t *testing.T) {
 }
 
 func TestTheWeightOfALog(t *testing.T) {
+	t.Parallel()
 	w := newWeight(100, 8)
 	for i := range uint64(20) {
 		require.Equal(t, i >= 9, w.add(i+1, 10), "entry %d", i+1) // the hundredth byte
@@ -377,6 +393,7 @@ func TestTheWeightOfALog(t *testing.T) {
 // After a leader's death the others do not wait for timers that are drawn at random: they have a new one within a timeout and a half,
 // and nobody is ever deposed that was heard.
 func TestALostLeaderIsReplacedPromptly(t *testing.T) {
+	t.Parallel()
 	for range 20 {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 3)
@@ -402,6 +419,7 @@ func TestALostLeaderIsReplacedPromptly(t *testing.T) {
 
 // A link that comes and goes (N7) does not inflate the term beyond one in five seconds.
 func TestAFlappingLinkDoesNotInflateTheTerm(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		leader, _ := w.leader(w.nodes...)

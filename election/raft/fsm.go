@@ -36,7 +36,11 @@ func (f *fsm) Apply(l *hraft.Log) any {
 	if f.dead {
 		return outcome{err: errStopped}
 	}
-	result, err := f.sm.Apply(l.Index, l.Data)
+	var result any
+	err := verifyEntries(l)
+	if err == nil {
+		result, err = f.sm.Apply(l.Index, l.Data)
+	}
 	if err != nil {
 		f.dead = true
 		err = fmt.Errorf("raft: apply entry %d: %w", l.Index, err)

@@ -36,6 +36,7 @@ func (w *world) hello(to string, h hello) (net.Conn, hello) {
 }
 
 func TestStrangersAreRefusedWithBothValuesNamed(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3, func(c *Config) { c.Cluster = "east" })
 		leader, term := w.leader(w.nodes...)
@@ -69,6 +70,7 @@ func TestStrangersAreRefusedWithBothValuesNamed(t *testing.T) {
 }
 
 func TestWhatIsNoHelloIsClosed(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		m, _ := w.leader(w.nodes...)
@@ -113,6 +115,7 @@ func (m *member) close() {
 }
 
 func TestAbsurdTermsAreRefused(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		leader, term := w.leader(w.nodes...)
@@ -186,6 +189,7 @@ func runOnce(t *testing.T, dir, addr string, edit ...func(*Config)) error {
 }
 
 func TestAFolderOfAnotherOrInUseIsRefused(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, net: newMemNet()}
@@ -211,6 +215,7 @@ func copyDir(t *testing.T, from, to string) {
 
 // The log's file alone was replaced by an older copy: the guard beside it knows.
 func TestARolledBackLogIsRefused(t *testing.T) {
+	t.Parallel()
 	dir, backup := t.TempDir(), filepath.Join(t.TempDir(), "backup")
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, net: newMemNet()}
@@ -242,6 +247,7 @@ func TestARolledBackLogIsRefused(t *testing.T) {
 // A lone master's folder is restored, with the guard, so that nobody but the operator knows. What it decided since the copy is lost: the first reign makes up for
 // that, and those after it do not, even if the master goes on being told that the folder was restored.
 func TestALoneMasterBeginsAnewAfterALoss(t *testing.T) {
+	t.Parallel()
 	dir, backup := t.TempDir(), filepath.Join(t.TempDir(), "backup")
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, net: newMemNet()}
@@ -270,6 +276,7 @@ func TestALoneMasterBeginsAnewAfterALoss(t *testing.T) {
 
 // The whole folder was replaced by an older copy: the other masters know.
 func TestARolledBackFolderIsRefusedByTheOthers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		leader, term := w.leader(w.nodes...)
@@ -328,6 +335,7 @@ func copyStore(t *testing.T, from, to *memDisk) {
 
 // Two clusters that were bootstrapped apart and then told of each other stay apart (L9).
 func TestTwoClustersDoNotMix(t *testing.T) {
+	t.Parallel()
 	for name, says := range map[string]string{"west": `of cluster "east"`, "east": "is not in the configuration that node"} {
 		t.Run(name, func(t *testing.T) { twoClusters(t, name, says) })
 	}
@@ -361,6 +369,7 @@ func twoClusters(t *testing.T, name, says string) {
 }
 
 func TestAHelloIsBounded(t *testing.T) {
+	t.Parallel()
 	b := binary.BigEndian.AppendUint16([]byte(helloMagic), maxHello+1)
 	_, err := readHello(strings.NewReader(string(b)))
 	require.ErrorContains(t, err, "at most 2048")

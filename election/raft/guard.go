@@ -1,22 +1,18 @@
 package raft
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"sync"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/integrity"
 )
 
-const (
-	guardFile = "guard"
-	maxGuard  = 64 << 10
-)
+const guardFile = "guard"
 
 // A mark is how far a node's disk is known to have come: its term, and an entry that it holds and that is committed. Neither ever
 // goes down on a sound disk: terms only rise, and committed entries are never removed but by a snapshot that covers them.
@@ -63,20 +59,15 @@ type guardJSON struct {
 
 func openGuard(dir string) (*guard, error) {
 	g := &guard{path: filepath.Join(dir, guardFile), peers: map[string]memory{}, level: map[string]uint32{}}
-	b, err := os.ReadFile(g.path)
+	var j guardJSON
+	sealed, err := integrity.ReadJSON(g.path, &j)
 	if errors.Is(err, fs.ErrNotExist) {
 		return g, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("raft: read guard: %w", err)
+		return nil, fmt.Errorf("raft: %w", err)
 	}
-	var j guardJSON
-	if len(b) > maxGuard {
-		return nil, fmt.Errorf("raft: guard %s has %d bytes, at most %d are allowed", g.path, len(b), maxGuard)
-	}
-	if err := json.Unmarshal(b, &j); err != nil {
-		return nil, fmt.Errorf("raft: guard %s: %w", g.path, err)
-	}
+	g.dirty = !sealed
 	g.self, g.accepted, g.identity = j.Self, j.Accepted, j.Identity
 	for id, m := range j.Peers {
 		g.peers[id] = m
@@ -207,7 +198,7 @@ func (g *guard) save(keep func(id string) bool) error {
 		return nil
 	}
 	g.dirty = false
-	b, err := json.Marshal(guardJSON{Self: g.self, Peers: g.peers, Accepted: g.accepted, Identity: g.identity})
+	b, err := integrity.MarshalJSON(guardJSON{Self: g.self, Peers: g.peers, Accepted: g.accepted, Identity: g.identity})
 	g.mu.Unlock()
 	if err != nil {
 		return fmt.Errorf("raft: write guard: %w", err)

@@ -7,6 +7,7 @@ import (
 )
 
 func TestAMasterThatWasRemovedMayComeBackWithAnEmptyFolder(t *testing.T) {
+	t.Parallel()
 	g, err := openGuard(t.TempDir())
 	require.NoError(t, err)
 	nobody := func(string) bool { return false }

@@ -15,9 +15,11 @@ import (
 	"time"
 
 	hraft "github.com/hashicorp/raft"
-	"github.com/meros-project/meros/election"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) {
@@ -25,6 +27,7 @@ func TestMain(m *testing.M) {
 		childMain()
 		return
 	}
+	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m)
 }
 
@@ -33,6 +36,7 @@ type memNet struct {
 	mu        sync.Mutex
 	listeners map[string]*memListener
 	cut       map[[2]string]bool
+	change    func([]byte) []byte
 }
 
 func newMemNet() *memNet {
@@ -89,6 +93,13 @@ func (n *memNet) set(cut bool, a, b []string) {
 	}
 }
 
+// tamper has change applied to everything that is written from now on. It must keep the length.
+func (n *memNet) tamper(change func([]byte) []byte) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.change = change
+}
+
 func (n *memNet) dialer(from string) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, to string) (net.Conn, error) {
 		n.mu.Lock()
@@ -125,6 +136,12 @@ func (c *memConn) Write(p []byte) (int, error) {
 	c.mu.Unlock()
 	if lost {
 		return len(p), nil
+	}
+	c.net.mu.Lock()
+	change := c.net.change
+	c.net.mu.Unlock()
+	if change != nil {
+		p = change(p)
 	}
 	return c.Conn.Write(p)
 }

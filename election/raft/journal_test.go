@@ -10,6 +10,8 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // logOf is all that a store holds, in short.
@@ -44,6 +46,7 @@ func afterCrash(t *testing.T, dir string, journal []byte) string {
 // Writes, and entries that are removed at both ends, against a store in memory. After each the machine loses its power: whatever part of the last write
 // has reached the disk, in sectors, all of its entries are there or none, and everything before it.
 func TestAJournalHoldsAllOfAWriteOrNothing(t *testing.T) {
+	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))
 	dir := t.TempDir()
 	open := func() logStore {
@@ -58,7 +61,11 @@ func TestAJournalHoldsAllOfAWriteOrNothing(t *testing.T) {
 	}
 	s, model := open(), hraft.NewInmemStore()
 	next, halves := uint64(1), 0
-	for step := range 100 {
+	steps := 30
+	if testenv.IntegrationBuild {
+		steps = 100
+	}
+	for step := range steps {
 		before, was := journal(), logOf(t, s)
 		switch op := r.IntN(20); {
 		case op == 0 && next > 5: // a new leader's entries take the place of some
@@ -92,7 +99,11 @@ func TestAJournalHoldsAllOfAWriteOrNothing(t *testing.T) {
 		require.Equal(t, is, logOf(t, s), "step %d", step)
 		after := journal()
 		require.Equal(t, is, afterCrash(t, dir, after), "step %d", step)
-		for i := 0; i < len(after); i += 512 {
+		// The heading is flushed before the record, and the marker is written after its flush.
+		if at := s.(*journaledStore).at; was != is && !s.(*journaledStore).fresh {
+			copy(after[at:][:markerBytes], before[at:])
+		}
+		for i := journalBegin; i < len(after); i += 512 {
 			if r.IntN(3) == 0 {
 				copy(after[i:i+512], before[i:i+512])
 			}
@@ -112,6 +123,7 @@ func TestAJournalHoldsAllOfAWriteOrNothing(t *testing.T) {
 }
 
 func TestADamagedJournalIsRefused(t *testing.T) {
+	t.Parallel()
 	for says, b := range map[string][]byte{"has 3 bytes": []byte("abc"), "it has no heading": make([]byte, journalBytes)} {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, journalFile), b, 0o600))

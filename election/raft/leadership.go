@@ -129,9 +129,9 @@ func (l *leadership) open(r *hraft.Raft) {
 	if l.n.lost && l.e.env.AfterLoss != nil {
 		propose = l.e.env.AfterLoss
 	}
-	entry := propose()
+	entry := newEntry(propose())
 	l.opening = l.e.help(func() {
-		f := r.Apply(entry, 0)
+		f := r.ApplyLog(entry, 0)
 		if err := f.Error(); err != nil {
 			l.opened <- opening{err: err}
 			return

@@ -10,6 +10,7 @@ import (
 )
 
 func TestAPeerThatIsAwayFillsNoLog(t *testing.T) {
+	t.Parallel()
 	var out bytes.Buffer
 	l := newHCLogger(slog.New(slog.NewTextHandler(&out, nil)))
 	for range 100 {

@@ -20,6 +20,7 @@ func (m *master) self() election.Peer {
 }
 
 func TestMastersAreAddedRemovedAndReplacedWhileRunning(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
@@ -75,6 +76,7 @@ func TestMastersAreAddedRemovedAndReplacedWhileRunning(t *testing.T) {
 
 // A new master that is not there costs nothing: it has no vote before it has caught up.
 func TestAddingAMasterThatIsAwayHoldsNothingUp(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		first, term := w.leader(w.nodes...)
@@ -97,6 +99,7 @@ func TestAddingAMasterThatIsAwayHoldsNothingUp(t *testing.T) {
 // A change that leaves fewer masters that answer than it takes to commit it would leave the cluster without a leader for good, so it is refused. Those who do
 // not answer are removed first.
 func TestAChangeThatLeavesNoMajorityIsRefused(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx := context.Background()
 		w := newWorld(t, 3)
@@ -128,6 +131,7 @@ func TestAChangeThatLeavesNoMajorityIsRefused(t *testing.T) {
 }
 
 func TestTheLastMasterIsNotRemovedAndBadPeersAreRefused(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx := context.Background()
 		w := newWorld(t, 1)
@@ -143,6 +147,7 @@ func TestTheLastMasterIsNotRemovedAndBadPeersAreRefused(t *testing.T) {
 
 // A master that is given the id of another, which still runs, does not take its place.
 func TestTwoMastersWithOneIDAreRefused(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx := context.Background()
 		w := newWorld(t, 3)
@@ -173,6 +178,7 @@ func TestTwoMastersWithOneIDAreRefused(t *testing.T) {
 
 // It goes on running meanwhile, and so do its connections.
 func TestAMasterIsRemovedAndAddedAgain(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
@@ -191,6 +197,7 @@ func TestAMasterIsRemovedAndAddedAgain(t *testing.T) {
 }
 
 func TestAMasterMovesToAnotherAddress(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		leader, term := w.leader(w.nodes...)
@@ -210,6 +217,7 @@ func TestAMasterMovesToAnotherAddress(t *testing.T) {
 
 // The address of a master's machine changes while the master runs. The others are told, and it goes on; when it leads, it is found at the new one.
 func TestTheAddressOfARunningMasterChanges(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		leader, term := w.leader(w.nodes...)
@@ -245,6 +253,7 @@ func TestTheAddressOfARunningMasterChanges(t *testing.T) {
 
 // A master that was away takes the log from one that joined meanwhile.
 func TestAMasterThatWasAwayFollowsOneThatJoinedMeanwhile(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		first, term := w.leader(w.nodes...)
@@ -270,6 +279,7 @@ func TestAMasterThatWasAwayFollowsOneThatJoinedMeanwhile(t *testing.T) {
 
 // Three of five masters are up, and one of them was away when the other two joined: all whom it knows are gone, and its vote is needed.
 func TestAMasterThatWasAwayVotesForOneThatJoinedMeanwhile(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		first, term := w.leader(w.nodes...)
@@ -298,6 +308,7 @@ func TestAMasterThatWasAwayVotesForOneThatJoinedMeanwhile(t *testing.T) {
 
 // A master of another cluster of the same name, which is added while it is away, is left alone when it comes back: neither has anything of the other's.
 func TestAMasterOfAnotherClusterThatWasAwayIsLeftAlone(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		first, ours := w.leader(w.nodes...)

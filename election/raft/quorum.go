@@ -2,7 +2,6 @@ package raft
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,7 +13,9 @@ import (
 	"time"
 
 	hraft "github.com/hashicorp/raft"
+
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 var (
@@ -56,19 +57,22 @@ func RecoverQuorum(ctx context.Context, cfg Config, dial func(ctx context.Contex
 	if IsNew(cfg.Dir) {
 		return r, fmt.Errorf("raft: recover: %s is no master's folder", cfg.Dir)
 	}
-	folder, err := election.OpenFolder(cfg.Dir, election.Identity{Elector: "raft", Cluster: cfg.Cluster, Node: cfg.NodeID})
+	folder, err := election.OpenFolder(cfg.Dir, election.Identity{Elector: "raft", Cluster: cfg.Cluster, Node: nodeID(cfg)})
 	if err != nil {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, folder.Close()) }()
+	if err := checkFiles(folder.Dir, cfg.Recover); err != nil {
+		return r, err
+	}
 	store, err := openStore(filepath.Join(folder.Dir, logFile))
 	if err != nil {
 		return r, fmt.Errorf("raft: recover: open log: %w", err)
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	snaps, err := hraft.NewFileSnapshotStoreWithLogger(folder.Dir, keepSnapshots, newHCLogger(slog.New(slog.DiscardHandler)))
+	snaps, err := openSnapshots(folder.Dir, newHCLogger(slog.New(slog.DiscardHandler)), func(error) {})
 	if err != nil {
-		return r, fmt.Errorf("raft: recover: open snapshots: %w", err)
+		return r, err
 	}
 	disk := newWatchedStore(store, func(error) {}, func(uint64) {})
 	found, entryTerm, servers, err := configurationOnDisk(disk, snaps)
@@ -103,9 +107,9 @@ func writeQuorum(dir string, disk *watchedStore, found mark, r Recovered) error 
 	for i, p := range r.Lost {
 		ids[i] = p.ID
 	}
-	b, err := json.Marshal(ids)
+	b, err := integrity.MarshalJSON(ids)
 	if err == nil {
-		err = election.WriteFileDurably(filepath.Join(dir, expelledFile), append(b, '\n'))
+		err = election.WriteFileDurably(filepath.Join(dir, expelledFile), b)
 	}
 	if err == nil {
 		err = noteLoss(dir)
@@ -137,16 +141,13 @@ func lossNoted(dir string) (bool, error) {
 
 // expelled are the ids that RecoverQuorum has left out of this folder's cluster.
 func expelled(dir string) (map[string]bool, error) {
-	b, err := os.ReadFile(filepath.Join(dir, expelledFile))
+	var ids []string
+	_, err := integrity.ReadJSON(filepath.Join(dir, expelledFile), &ids)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	var ids []string
-	if err == nil {
-		err = json.Unmarshal(b, &ids)
-	}
 	if err != nil {
-		return nil, fmt.Errorf("raft: read %s: %w", expelledFile, err)
+		return nil, fmt.Errorf("raft: %w", err)
 	}
 	out := map[string]bool{}
 	for _, id := range ids {

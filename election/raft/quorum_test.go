@@ -55,6 +55,7 @@ func content(t *testing.T, dir string) map[string]string {
 }
 
 func TestASurvivorIsMadeAClusterWhenNobodyElseAnswers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, net: newMemNet()}
 		for _, a := range []string{"m0:1", "m1:1", "m2:1", "m3:1", "m4:1"} {
@@ -118,6 +119,7 @@ func TestASurvivorIsMadeAClusterWhenNobodyElseAnswers(t *testing.T) {
 // Two of five are left, and one of them has missed the last entry. The refusal tells which; the other one has all that both have, and the one that
 // was behind gets it when it joins with an empty folder.
 func TestOfSeveralSurvivorsTheOneWhoseLogGoesFurthestIsTaken(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, net: newMemNet()}
 		for i := range 5 {
@@ -169,6 +171,7 @@ func TestOfSeveralSurvivorsTheOneWhoseLogGoesFurthestIsTaken(t *testing.T) {
 }
 
 func TestAFolderWithoutALostQuorumIsLeftAlone(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)
 		missing := filepath.Join(t.TempDir(), "missing")
@@ -195,6 +198,7 @@ func TestAFolderWithoutALostQuorumIsLeftAlone(t *testing.T) {
 
 // One that takes connections and says nothing may be a master that stands still for a while.
 func TestAMasterThatStandsStillIsThere(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, net: newMemNet(), peers: []election.Peer{{Address: "m0:1"}, {Address: "m1:1"}}}
 		m := w.start("m0:1", t.TempDir(), nil, func(c *Config) { c.Bootstrap = w.peers })

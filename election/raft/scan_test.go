@@ -42,6 +42,7 @@ func requests(t testing.TB) []byte {
 }
 
 func TestWhatTheLibrarySendsPassesInPiecesOfAnySize(t *testing.T) {
+	t.Parallel()
 	all := requests(t)
 	for _, piece := range []int{1, 2, 7, 4096, len(all)} {
 		s := scanner{requests: true, maxSnapshot: 1 << 20}
@@ -56,6 +57,7 @@ func TestWhatTheLibrarySendsPassesInPiecesOfAnySize(t *testing.T) {
 }
 
 func TestAnswersPass(t *testing.T) {
+	t.Parallel()
 	var b bytes.Buffer
 	enc := codec.NewEncoder(&b, &codec.MsgpackHandle{})
 	for _, v := range []any{"", &hraft.AppendEntriesResponse{Term: 7, LastLog: 1 << 40, Success: true}, "an error", nil,
@@ -68,6 +70,7 @@ func TestAnswersPass(t *testing.T) {
 }
 
 func TestWhatIsRefused(t *testing.T) {
+	t.Parallel()
 	long := func(head byte, n uint32) string { return string(binary.BigEndian.AppendUint32([]byte{head}, n)) }
 	for name, c := range map[string]struct{ bytes, want string }{
 		"unknown type":       {"\x05", "its type is 5"},

@@ -72,7 +72,7 @@ func checkSeeded(dir string) error {
 // same state elsewhere, it is a jump that Config.MaxTermJump refuses, and no entry is taken for another of the same term and index.
 func writeSeed(dir string, self election.Peer, index uint64, snap election.Snapshot) error {
 	logger := newHCLogger(slog.New(slog.DiscardHandler))
-	snaps, err := hraft.NewFileSnapshotStoreWithLogger(dir, keepSnapshots, logger)
+	snaps, err := openSnapshots(dir, logger, func(error) {})
 	if err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ func (brokenSnapshot) Release()                         {}
 
 // A log that begins with a state goes on from it, with masters that are added later.
 func TestASeededMasterGoesOnFromTheState(t *testing.T) {
+	t.Parallel()
 	w := &world{t: t, net: newMemNet()}
 	dir := filepath.Join(t.TempDir(), "seeded")
 	self, err := Seed(Config{Dir: dir, Cluster: "meros"}, "m0:1", 40, ledgerSnapshot{reign: 7, text: "a\nb"})
@@ -49,6 +50,7 @@ func TestASeededMasterGoesOnFromTheState(t *testing.T) {
 // A cluster that begins with a saved state has the identity of the one that it was saved from, and not its log. A master of the old one, which is added
 // while it is away and comes back with its folder, is left alone all the same.
 func TestASeededClusterLeavesAMasterOfTheOldOneAlone(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, net: newMemNet()}
 		old := w.start("m0:1", t.TempDir(), newMemDisk())
@@ -85,6 +87,7 @@ func TestASeededClusterLeavesAMasterOfTheOldOneAlone(t *testing.T) {
 }
 
 func TestOnlyAnEmptyFolderIsSeededAndOnlyWhollySo(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	cfg := Config{Dir: dir}
 	for want, seed := range map[string]func() error{
@@ -110,6 +113,7 @@ func TestOnlyAnEmptyFolderIsSeededAndOnlyWhollySo(t *testing.T) {
 
 // A folder that cannot be looked into may have everything.
 func TestNobodyIsToldToEmptyAFolderThatCannotBeRead(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(dir, nil, 0o600))
 	_, recovering := RecoverQuorum(t.Context(), Config{Dir: dir}, nil)

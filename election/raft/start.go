@@ -20,15 +20,15 @@ import (
 
 // IsNew reports that dir was never a data folder: an elector that opens it reads Config.Bootstrap.
 func IsNew(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, "identity"))
+	_, err := os.Stat(filepath.Join(dir, identityFile))
 	return errors.Is(err, fs.ErrNotExist)
 }
 
 func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, met *meeting) error {
 	logger := newHCLogger(e.log)
-	snaps, err := hraft.NewFileSnapshotStoreWithLogger(n.folder.Dir, keepSnapshots, logger)
+	snaps, err := openSnapshots(n.folder.Dir, logger, e.die)
 	if err != nil {
-		return fmt.Errorf("raft: open snapshots: %w", err)
+		return err
 	}
 	var current atomic.Pointer[hraft.Raft]
 	n.ahead = &aheadStore{watchedStore: n.disk, shares: func() bool {
@@ -60,7 +60,7 @@ func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, met
 	}
 	empty := opening == mark{}
 	meets := empty && met != nil
-	if empty && !meets && !e.cfg.Join {
+	if empty && !meets && !e.cfg.Join && !isRefilled(e.nodeID) {
 		if opening, err = e.bootstrap(n, conf, snaps, peers); err != nil {
 			return err
 		}
@@ -109,7 +109,7 @@ func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, met
 	}, func() bool {
 		r := current.Load()
 		return r != nil && r.LastIndex() == 0
-	}, e.cfg.MaxTermJump, g, n.ahead.written)
+	}, e.cfg.MaxTermJump, g, n.ahead.written, e.die)
 	r, err := newLibrary(conf, n, cache, snaps)
 	if err != nil {
 		_ = n.transport.Close()
@@ -121,6 +121,7 @@ func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, met
 			return fmt.Errorf("raft: start: %w", err)
 		}
 	}
+	n.disk.running.Store(true)
 	current.Store(r)
 	e.raft = r
 	return nil
@@ -180,7 +181,7 @@ func (e *Elector) libraryConfig(n *node, logger hclog.Logger) *hraft.Config {
 }
 
 // judge looks at the folder and tells how far its log has come: nowhere if it has none.
-func (e *Elector) judge(n *node, snaps hraft.SnapshotStore) (mark, error) {
+func (e *Elector) judge(n *node, snaps *snapshotStore) (mark, error) {
 	found, err := lastMark(n.disk, snaps)
 	if err != nil {
 		return found, err
@@ -193,6 +194,9 @@ func (e *Elector) judge(n *node, snaps hraft.SnapshotStore) (mark, error) {
 		n.lost, err = lossNoted(n.folder.Dir)
 	}
 	if err != nil {
+		return found, err
+	}
+	if err := checkCoverage(n.folder.Dir, n.disk, snaps.newest); err != nil {
 		return found, err
 	}
 	if voted, err := getUint64(n.disk, "LastVoteTerm"); err != nil {

@@ -31,6 +31,7 @@ type watchedStore struct {
 	voted  func(term uint64)
 	// The library writes its term once before it starts goroutines of its own: starting is set before that, inside from then on.
 	starting, inside atomic.Bool
+	running          atomic.Bool // the library has started: only its goroutines read entries from now on
 
 	mu     sync.Mutex
 	writes map[uint64]time.Time // in flight, by ticket
@@ -83,6 +84,18 @@ func (w *watchedStore) write(f func() error) error {
 	w.mu.Unlock()
 	if first {
 		w.failed(err)
+	}
+	return err
+}
+
+// GetLog stops the elector when an entry is damaged. The library would retry for ever or panic.
+func (w *watchedStore) GetLog(index uint64, l *hraft.Log) error {
+	err := w.logStore.GetLog(index, l)
+	if errors.Is(err, election.ErrDamaged) {
+		_ = w.write(func() error { return err })
+		if w.running.Load() {
+			runtime.Goexit()
+		}
 	}
 	return err
 }

@@ -33,7 +33,7 @@ type term struct {
 }
 
 type proposal struct {
-	entry []byte
+	entry hraft.Log
 	done  func(uint64, any, error)
 }
 
@@ -65,13 +65,14 @@ func (t *term) Propose(entry []byte, done func(uint64, any, error)) {
 		go done(0, nil, election.ErrTooLarge)
 		return
 	}
+	p := proposal{newEntry(entry), done}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.over {
 		go done(0, nil, election.ErrDeposed)
 		return
 	}
-	t.queue = append(t.queue, proposal{entry, done})
+	t.queue = append(t.queue, p)
 	select {
 	case t.wake <- struct{}{}:
 	default:
@@ -131,7 +132,7 @@ func (t *term) propose() {
 			}
 			t.flying[f] = struct{}{}
 			t.flyMu.Unlock()
-			f.future = t.e.raft.Apply(p.entry, 0)
+			f.future = t.e.raft.ApplyLog(p.entry, 0)
 			t.flight <- f
 		}
 		if over && len(queue) == 0 {

@@ -23,6 +23,7 @@ type transport struct {
 	maxJump uint64
 	gate    *gate
 	written func(index uint64) error // returns when this node's disk has its entries up to index
+	fatal   func(error)
 	stalled atomic.Bool
 
 	stop     chan struct{}
@@ -37,10 +38,10 @@ var (
 )
 
 func newTransport(inner *hraft.NetworkTransport, term func() uint64, fresh func() bool, maxJump uint64, g *gate,
-	written func(uint64) error) *transport {
+	written func(uint64) error, fatal func(error)) *transport {
 	t := &transport{
 		NetworkTransport: inner, consume: make(chan hraft.RPC), term: term, fresh: fresh, maxJump: maxJump, gate: g, written: written,
-		stop: make(chan struct{}),
+		fatal: fatal, stop: make(chan struct{}),
 	}
 	t.done.Go(t.forward)
 	return t
@@ -68,9 +69,10 @@ func (t *transport) forward() {
 
 func (t *transport) sane(rpc hraft.RPC) bool {
 	var term uint64
+	var entries []*hraft.Log
 	switch r := rpc.Command.(type) {
 	case *hraft.AppendEntriesRequest:
-		term = r.Term
+		term, entries = r.Term, r.Entries
 	case *hraft.RequestVoteRequest:
 		term = r.Term
 	case *hraft.RequestPreVoteRequest:
@@ -78,7 +80,7 @@ func (t *transport) sane(rpc hraft.RPC) bool {
 	case *hraft.InstallSnapshotRequest:
 		term = r.Term
 	}
-	err := t.checkTerm(term)
+	err := errors.Join(t.checkTerm(term), verifyEntries(entries...)) // the leader sends refused entries again
 	if err == nil {
 		return true
 	}
@@ -135,6 +137,10 @@ func (t *transport) AppendEntries(id hraft.ServerID, target hraft.ServerAddress,
 	resp *hraft.AppendEntriesResponse) error {
 	if t.stalled.Load() {
 		return errStalled
+	}
+	if err := verifyEntries(args.Entries...); err != nil { // no follower would ever accept it
+		t.fatal(fmt.Errorf("raft: send to %s: %w", id, err))
+		return err
 	}
 	if err := t.NetworkTransport.AppendEntries(id, target, args, resp); err != nil {
 		return err

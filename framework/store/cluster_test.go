@@ -56,6 +56,7 @@ func inCluster(t *testing.T, cfg framework.Config) store.Store {
 }
 
 func TestInCluster(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	stop := runMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
 	defer stop()
@@ -64,6 +65,7 @@ func TestInCluster(t *testing.T) {
 
 // TestNothingIsLostWhenMastersChange has clients use a store while its master ends and another one takes up its log, again and again.
 func TestNothingIsLostWhenMastersChange(t *testing.T) {
+	t.Parallel()
 	network, dir := memtransport.New(), t.TempDir()
 	begin := func() (stop func()) {
 		return runMaster(t, master.Config{Election: election.Standalone(election.InDir(dir), election.SnapshotEvery(20)), Listen: "m:5050", Network: network})
@@ -97,6 +99,7 @@ func TestNothingIsLostWhenMastersChange(t *testing.T) {
 }
 
 func TestAMasterLimitsStores(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	stop := runMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network, MaxStore: 1000, MaxStores: 1500})
 	defer stop()
@@ -114,6 +117,7 @@ func TestAMasterLimitsStores(t *testing.T) {
 
 // TestAFileKnowsWhoseStateItHas starts a program again and again, which is one framework.
 func TestAFileKnowsWhoseStateItHas(t *testing.T) {
+	t.Parallel()
 	network, path := memtransport.New(), filepath.Join(t.TempDir(), "state.db")
 	stop := runMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
 	defer stop()
@@ -141,6 +145,7 @@ func TestAFileKnowsWhoseStateItHas(t *testing.T) {
 
 // TestMemoryAnswersWhenItsSessionHasEnded has a session end with a call on its way, and calls again before the next one.
 func TestMemoryAnswersWhenItsSessionHasEnded(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	stop := runMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
 	defer stop()
@@ -187,6 +192,7 @@ func TestMemoryAnswersWhenItsSessionHasEnded(t *testing.T) {
 
 // TestAnInstanceThatIsReplacedIsFenced has two sessions of one id: the later one counts, and the store knows no other.
 func TestAnInstanceThatIsReplacedIsFenced(t *testing.T) {
+	t.Parallel()
 	network := memtransport.New()
 	stop := runMaster(t, master.Config{Election: election.Standalone(), Listen: "m:5050", Network: network})
 	defer stop()
@@ -240,6 +246,7 @@ func TestAnInstanceThatIsReplacedIsFenced(t *testing.T) {
 
 // TestAnotherProcessTakesOver kills the process that leads, without a word, and lets another one go on with what it had stored.
 func TestAnotherProcessTakesOver(t *testing.T) {
+	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	stop := runMaster(t, master.Config{Election: election.Standalone(election.InDir(filepath.Join(t.TempDir(), "m"))), Listener: ln})

@@ -8,6 +8,7 @@ import (
 
 // Each question is an entry in the masters' log.
 func TestThoseWhoAskMeanwhileWhetherAnInstanceLeadsShareAnAnswer(t *testing.T) {
+	t.Parallel()
 	c := InCluster().(*cluster)
 	for range 100 {
 		Confirm(c, func(error) {})

@@ -4,58 +4,63 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"os"
-	"path/filepath"
 	"sync/atomic"
-	"time"
-
-	bolt "go.etcd.io/bbolt"
-	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/boltfile"
+	"github.com/meros-project/meros/internal/integrity"
 	"github.com/meros-project/meros/offer"
 )
 
 // A File is a store in a file, which one process at a time can have open. All entries are in memory too.
 type File struct {
 	*local
-	db        *bolt.DB
-	crc       *crc32.Table
+	db        *boltfile.DB
 	end       error                             // of closing it
 	framework offer.FrameworkID                 // whose state it had when it was opened
 	session   atomic.Pointer[framework.Session] // whose state it has; nil before there is one
 }
 
-const fileFormat = "meros framework store 1"
+// ErrDamaged is wrapped by the error of Open for a file that does not hold what was last committed.
+var ErrDamaged = integrity.ErrDamaged
 
-var (
-	entriesBucket = []byte("entries")
-	metaBucket    = []byte("meta")
-	formatKey     = []byte("format")
-	revisionKey   = []byte("revision")
-	frameworkKey  = []byte("framework")
+const (
+	fileFormat    = "meros framework store 1"
+	entriesBucket = "entries"
+	metaBucket    = "meta"
 )
 
-// Open opens the store in the file at path, which is created where it is missing, in a folder that exists. Another process that has it open is
-// waited for for a second. An error of the disk ends the store: every later call gets it, until the file is opened anew. The caller closes it.
+var (
+	formatKey    = []byte("format")
+	revisionKey  = []byte("revision")
+	frameworkKey = []byte("framework")
+)
+
+// Open opens the store in the file at path. A missing file is created; its directory must exist.
+// Open waits one second for another process to close the file. It verifies the whole file and
+// refuses a damaged or empty one with an error that wraps ErrDamaged. After a disk error every call
+// fails until the file is opened again. The caller must close the store.
 func Open(path string) (*File, error) {
-	db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: time.Second, NoFreelistSync: true, FreelistType: bolt.FreelistMapType})
+	db, err := boltfile.Open(path, entriesBucket, metaBucket)
 	if err != nil {
-		if errors.Is(err, bolterrors.ErrTimeout) {
-			err = errors.New("another process has it open")
-		}
-		return nil, fmt.Errorf("store: open %s: %w", path, err)
+		return nil, openError(path, err)
 	}
-	f := &File{local: newLocal(), db: db, crc: crc32.MakeTable(crc32.Castagnoli)}
+	f := &File{local: newLocal(), db: db}
 	f.save = f.write
-	if err = db.Update(f.prepare); err == nil {
-		err = errors.Join(db.View(f.load), syncFolder(filepath.Dir(path)))
+	if err = db.View(f.load); err == nil {
+		err = db.Update(func(tx *boltfile.Tx) error { return tx.Put(metaBucket, formatKey, []byte(fileFormat)) })
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("store: open %s: %w", path, err), db.Close())
+		return nil, errors.Join(openError(path, err), db.Close())
 	}
 	return f, nil
+}
+
+func openError(path string, err error) error {
+	if errors.Is(err, ErrDamaged) {
+		return fmt.Errorf("store: open %s: %w; restore the file from a backup, or remove it to start with an empty store", path, err)
+	}
+	return fmt.Errorf("store: open %s: %w", path, err)
 }
 
 // Close ends the store when what was called before is done. Later calls get ErrClosed. It must not be called by a callback.
@@ -82,78 +87,45 @@ func (f *File) owner() offer.FrameworkID {
 	return f.framework
 }
 
-// prepare makes a new file a store, and refuses one that is something else.
-func (f *File) prepare(tx *bolt.Tx) error {
-	meta := tx.Bucket(metaBucket)
-	if meta == nil {
-		if name, _ := tx.Cursor().First(); name != nil {
-			return fmt.Errorf("it is a database of something else: it has a bucket %.40q", name)
+// load reads every entry. On disk an entry is its checksum, its revision and its value.
+func (f *File) load(tx *boltfile.Tx) error {
+	if format := tx.Get(metaBucket, formatKey); string(format) != fileFormat {
+		if key, _ := tx.Seek(metaBucket, nil); key != nil { // otherwise the file is new
+			return fmt.Errorf("its format is %.40q, must be %q", format, fileFormat)
 		}
-		var err error
-		if meta, err = tx.CreateBucket(metaBucket); err != nil {
-			return err
-		}
-		if _, err = tx.CreateBucket(entriesBucket); err != nil {
-			return err
-		}
-		return meta.Put(formatKey, []byte(fileFormat))
 	}
-	if format := meta.Get(formatKey); string(format) != fileFormat || tx.Bucket(entriesBucket) == nil {
-		return fmt.Errorf("its format is %.40q, must be %q", format, fileFormat)
-	}
-	return nil
-}
-
-// load reads everything. An entry is on disk as its checksum, its revision and its value.
-func (f *File) load(tx *bolt.Tx) error {
-	f.framework = offer.FrameworkID(tx.Bucket(metaBucket).Get(frameworkKey))
-	if b := tx.Bucket(metaBucket).Get(revisionKey); len(b) == 8 {
+	f.framework = offer.FrameworkID(tx.Get(metaBucket, frameworkKey))
+	if b := tx.Get(metaBucket, revisionKey); len(b) == 8 {
 		f.table.Resume(binary.BigEndian.Uint64(b))
 	}
-	return tx.Bucket(entriesBucket).ForEach(func(k, v []byte) error {
-		if len(v) < 12 || f.checksum(string(k), v[4:]) != binary.BigEndian.Uint32(v) {
-			return fmt.Errorf("key %.80q is damaged: its checksum does not match", k)
+	return tx.ForEach(entriesBucket, func(k, v []byte) error {
+		if len(v) < 12 || integrity.Checksum(k, v[4:]) != binary.BigEndian.Uint32(v) {
+			return fmt.Errorf("key %.80q is %w: its checksum does not match", k, ErrDamaged)
 		}
 		e := Entry{Key: string(k), Revision: binary.BigEndian.Uint64(v[4:]), Value: append([]byte(nil), v[12:]...)}
 		if last := f.table.Revision(); e.Revision == 0 || e.Revision > last {
-			return fmt.Errorf("key %.80q is damaged: its revision is %d, the file's %d", k, e.Revision, last)
+			return fmt.Errorf("key %.80q is %w: its revision is %d, the file's %d", k, ErrDamaged, e.Revision, last)
 		}
 		f.table.Load(e)
 		return nil
 	})
 }
 
-func (f *File) checksum(key string, rest []byte) uint32 {
-	return crc32.Update(crc32.Checksum([]byte(key), f.crc), f.crc, rest)
-}
-
 func (f *File) write(batch []written) error {
-	err := f.db.Update(func(tx *bolt.Tx) error {
-		entries := tx.Bucket(entriesBucket)
+	err := f.db.Update(func(tx *boltfile.Tx) error {
 		for _, w := range batch {
 			for i := range w.changes {
-				c := &w.changes[i]
-				if c.Delete {
-					if err := entries.Delete([]byte(c.Key)); err != nil {
-						return err
-					}
-					continue
-				}
-				v := make([]byte, 12, 12+len(c.Value))
-				binary.BigEndian.PutUint64(v[4:], w.revision)
-				v = append(v, c.Value...)
-				binary.BigEndian.PutUint32(v, f.checksum(c.Key, v[4:]))
-				if err := entries.Put([]byte(c.Key), v); err != nil {
+				if err := writeChange(tx, &w.changes[i], w.revision); err != nil {
 					return err
 				}
 			}
 		}
 		if id := f.owner(); id != "" {
-			if err := tx.Bucket(metaBucket).Put(frameworkKey, []byte(id)); err != nil {
+			if err := tx.Put(metaBucket, frameworkKey, []byte(id)); err != nil {
 				return err
 			}
 		}
-		return tx.Bucket(metaBucket).Put(revisionKey, binary.BigEndian.AppendUint64(nil, batch[len(batch)-1].revision))
+		return tx.Put(metaBucket, revisionKey, binary.BigEndian.AppendUint64(nil, batch[len(batch)-1].revision))
 	})
 	if err != nil {
 		return fmt.Errorf("store: write %s: %w", f.db.Path(), err)
@@ -161,10 +133,14 @@ func (f *File) write(batch []written) error {
 	return nil
 }
 
-func syncFolder(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
+func writeChange(tx *boltfile.Tx, c *Change, revision uint64) error {
+	key := []byte(c.Key)
+	if c.Delete {
+		return tx.Delete(entriesBucket, key)
 	}
-	return errors.Join(d.Sync(), d.Close())
+	v := make([]byte, 12, 12+len(c.Value))
+	binary.BigEndian.PutUint64(v[4:], revision)
+	v = append(v, c.Value...)
+	binary.BigEndian.PutUint32(v, integrity.Checksum(key, v[4:]))
+	return tx.Put(entriesBucket, key, v)
 }

@@ -8,6 +8,7 @@ import (
 )
 
 func TestAFullStoreStillDeletes(t *testing.T) {
+	t.Parallel()
 	m := Memory().(*memory)
 	m.limit = 74
 	ctx := t.Context()
@@ -27,6 +28,7 @@ func TestAFullStoreStillDeletes(t *testing.T) {
 }
 
 func TestWhatWaitsIsBounded(t *testing.T) {
+	t.Parallel()
 	m := Memory().(*memory)
 	var work func()
 	m.start = func(f func()) { work = f }
@@ -39,6 +41,7 @@ func TestWhatWaitsIsBounded(t *testing.T) {
 }
 
 func TestAnErrorOfTheDiskEndsTheStore(t *testing.T) {
+	t.Parallel()
 	m := Memory().(*memory)
 	stalled := errors.New("no space left on device")
 	m.save = func([]written) error { return stalled }

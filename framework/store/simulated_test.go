@@ -65,6 +65,7 @@ func (c *counter) Status(context.Context, *framework.Session, offer.Status) erro
 
 // TestInASimulatedCluster restarts a scheduler in the middle of trouble: what was answered is there, with each kind of store that can be used there.
 func TestInASimulatedCluster(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		name string
 		open func() func() store.Store

@@ -22,14 +22,17 @@ func open(t *testing.T, path string) *store.File {
 }
 
 func TestMemory(t *testing.T) {
+	t.Parallel()
 	storetest.Run(t, func(*testing.T) store.Store { return store.Memory() })
 }
 
 func TestFile(t *testing.T) {
+	t.Parallel()
 	storetest.Run(t, func(t *testing.T) store.Store { return open(t, filepath.Join(t.TempDir(), "state.db")) })
 }
 
 func TestAFileKeepsWhatWasAnswered(t *testing.T) {
+	t.Parallel()
 	ctx, path := context.Background(), filepath.Join(t.TempDir(), "state.db")
 	s := open(t, path)
 	_, err := store.Commit(ctx, s, store.Change{Key: "a", Value: []byte("1")}, store.Change{Key: "b", Value: []byte("2")})
@@ -55,6 +58,7 @@ func TestAFileKeepsWhatWasAnswered(t *testing.T) {
 }
 
 func TestAFileThatIsNoneOrIsDamagedIsRefused(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "state.db")
 	s, err := store.Open(path)
 	require.NoError(t, err)

@@ -1,0 +1,144 @@
+package raft
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	hraft "github.com/hashicorp/raft"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/boltfile"
+	"github.com/meros-project/meros/internal/integrity"
+)
+
+// Verified describes a data directory in which Verify found no damage.
+type Verified struct {
+	Node      string // the master's id
+	Term      uint64 // its current term
+	LastIndex uint64 // of its last entry, committed or not
+	Snapshots int
+	// Legacy is true if a release without checksums wrote the log last. Then the structure of the log
+	// was checked, but a changed byte inside an entry may have gone unnoticed.
+	Legacy bool
+}
+
+// Verify checks every file in the data directory of a master that is not running, and changes none
+// of them. A write that a crash tore was never acknowledged and is not an error. The error wraps
+// election.ErrDamaged and names the file if one is damaged, ErrRolledBack if the log is older than
+// the rest of the directory, and fs.ErrNotExist if dir is not a data directory.
+func Verify(dir string) (v Verified, err error) {
+	if err := errors.Join(checkSeeded(dir), checkFiles(dir, false)); err != nil {
+		return v, err
+	}
+	id, err := election.ReadIdentity(dir)
+	if err != nil {
+		return v, err
+	}
+	if id.Elector != "raft" {
+		return v, fmt.Errorf("%w: %s belongs to the elector %q", election.ErrFolderForeign, dir, id.Elector)
+	}
+	v.Node = id.Node
+	db, err := boltfile.OpenReadOnly(filepath.Join(dir, logFile), logsBucket, stableBucket)
+	switch {
+	case errors.Is(err, boltfile.ErrLocked):
+		return v, fmt.Errorf("%w: %w", election.ErrFolderInUse, err)
+	case err == nil:
+		defer db.Close() // its lock keeps a master from starting meanwhile
+	case !errors.Is(err, fs.ErrNotExist):
+		return v, fmt.Errorf("raft: %w", err)
+	}
+	snaps, err := verifySnapshots(dir)
+	if err != nil {
+		return v, err
+	}
+	if v.Snapshots = len(snaps); v.Snapshots > 0 {
+		v.LastIndex = snaps[0].index
+	}
+	if db != nil {
+		if err := v.readLog(dir, db); err != nil {
+			return v, err
+		}
+	}
+	g, guardErr := openGuard(dir)
+	_, meetingErr := promised(dir)
+	_, expelledErr := expelled(dir)
+	if err := errors.Join(guardErr, meetingErr, expelledErr); err != nil {
+		return v, err
+	}
+	_, err = g.check(mark{Term: v.Term, Index: v.LastIndex}, false)
+	return v, err
+}
+
+// readLog verifies raft.db and the journal. v.LastIndex is that of the newest snapshot on entry.
+func (v *Verified) readLog(dir string, db *boltfile.DB) (err error) {
+	log := &journaledStore{boltStore: newBoltStore(db)}
+	if _, log.recent, err = readJournal(filepath.Join(dir, journalFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("raft: %w", err)
+	}
+	if err := log.verify(); err != nil {
+		return fmt.Errorf("raft: %w", err)
+	}
+	if v.Term, err = log.GetUint64([]byte(keyTerm)); err != nil && !errors.Is(err, errNotFound) {
+		return fmt.Errorf("raft: %w", err)
+	}
+	if err := checkCoverage(dir, log, v.LastIndex); err != nil {
+		return err
+	}
+	// The journal may be a generation that raft.db has absorbed and gone past.
+	stored, err := log.boltStore.LastIndex()
+	if err != nil {
+		return fmt.Errorf("raft: %w", err)
+	}
+	journaled, err := log.LastIndex()
+	v.LastIndex, v.Legacy = max(v.LastIndex, stored, journaled), !db.Sealed()
+	return err
+}
+
+// checkFiles reports a missing file. A new directory gets its identity, raft.db and the journal in
+// this order, and a term only after all three, so no crash leaves a later one without an earlier
+// one. With acceptLoss, the log's files may be missing.
+func checkFiles(dir string, acceptLoss bool) error {
+	missing := func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name))
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	damaged := func(name string) error { return integrity.Damaged(filepath.Join(dir, name), "it is missing") }
+	switch {
+	case missing(identityFile) && !missing(logFile):
+		return fmt.Errorf("raft: %w", damaged(identityFile))
+	case acceptLoss:
+	case missing(logFile) && !missing(journalFile):
+		return fmt.Errorf("%w: %w", ErrRolledBack, damaged(logFile))
+	case missing(journalFile) && hasTerm(dir):
+		return fmt.Errorf("%w: %w", ErrRolledBack, damaged(journalFile))
+	}
+	return nil
+}
+
+// hasTerm reports whether raft.db can be read and holds a term.
+func hasTerm(dir string) bool {
+	db, err := boltfile.OpenReadOnly(filepath.Join(dir, logFile), logsBucket, stableBucket)
+	if err != nil {
+		return false
+	}
+	defer db.Close()
+	_, err = newBoltStore(db).Get([]byte(keyTerm))
+	return err == nil
+}
+
+// checkCoverage makes sure that the log has every entry after the newest snapshot.
+func checkCoverage(dir string, log hraft.LogStore, snapshot uint64) error {
+	last, err := log.LastIndex()
+	for index := snapshot + 1; index <= last && err == nil; index++ {
+		if err = log.GetLog(index, new(hraft.Log)); errors.Is(err, hraft.ErrLogNotFound) {
+			err = integrity.Damaged(filepath.Join(dir, logFile), "entry %d is missing, and no snapshot in %s covers it", index, filepath.Join(dir, snapshotsDir))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("raft: %w", err)
+	}
+	return nil
+}
