@@ -94,7 +94,12 @@ func checkImport(f file, r room, target string) []string {
 		for _, p := range r.ours {
 			allowed = allowed || matches(p, own)
 		}
-		if !allowed {
+		switch {
+		case matches("internal/tests/...", own) && !matches(own+"/...", f.pkg):
+			refuse("nothing imports a test suite")
+		case matches("internal/testutil/...", own) && !under(f.pkg, []string{"internal/testutil", "internal/tests", "internal/bench"}):
+			refuse("only tests and benchmarks import test helpers")
+		case !allowed:
 			refuse("arrows go down: vocabulary <- cores <- shells <- applications; allowed here: " + strings.Join(r.ours, " "))
 		}
 		return bad

@@ -108,6 +108,8 @@ func TestBreachesAreFound(t *testing.T) {
 		{"internal/mastercore", `import "github.com/meros-project/meros/master"`, "arrows go down"},
 		{"slave", `import "github.com/hashicorp/raft"`, "only election/raft"},
 		{"master", `import "github.com/vmihailenco/msgpack/v5"`, "only internal/wire"},
+		{"cmd/meros", `import "github.com/meros-project/meros/internal/testutil/testenv"`, "only tests and benchmarks"},
+		{"internal/bench", `import "github.com/meros-project/meros/internal/tests/multihost"`, "nothing imports a test suite"},
 		{"brandnew", `import "fmt"`, "has no room"},
 	} {
 		dir := t.TempDir()
