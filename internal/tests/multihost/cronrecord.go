@@ -46,7 +46,8 @@ func (c *crontab) finish(ctx context.Context) (*cronjudge.Report, error) {
 	}
 	// A start passes through an instance of the cron, the master that leads and another one, the slave, and the task's supervisor. The latest of all says
 	// more about the machine than about the cron.
-	r := cronjudge.Judge(h, cronjudge.Limits{Noted: 5 * time.Second, Clocks: 5 * time.Millisecond, Hops: 5, LateMax: time.Minute})
+	r := cronjudge.Judge(h, cronjudge.Limits{Noted: 5 * time.Second, Clocks: 5 * time.Millisecond, Hops: 5, LateMax: time.Minute,
+		Notice: 50 * time.Second})
 	for _, v := range r.Verdicts {
 		c.l.blame("cron: " + v.String())
 	}

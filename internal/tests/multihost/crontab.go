@@ -188,21 +188,43 @@ func (c *crontab) call(ctx context.Context, instance, method, path string, body 
 	return resp.StatusCode, answer, err
 }
 
-// lacking says what the cron lacks to be well, or nothing: one instance leads.
+// serves reports whether an instance answers a read, by itself or through the leading one.
+func (c *crontab) serves(instance string) bool {
+	status, _, err := c.call(context.Background(), instance, http.MethodGet, "graph/csv", nil)
+	return err == nil && status == http.StatusOK
+}
+
+// mayLead is false if an instance names another one as the leader.
+func (c *crontab) mayLead(instance string) bool {
+	status, answer, err := c.call(context.Background(), instance, http.MethodGet, "leader", nil)
+	return err != nil || status != http.StatusOK || bytes.Contains(answer, []byte(address(instance, false)+cronPort))
+}
+
+// lacking says what the cron lacks to be healthy, or nothing: one instance leads.
 func (c *crontab) lacking() string {
-	leads := slices.ContainsFunc(names("f", frameworks), func(f string) bool {
-		status, _, err := c.call(context.Background(), f, http.MethodGet, "graph/csv", nil)
-		return err == nil && status == http.StatusOK
-	})
-	if !leads {
+	if !slices.ContainsFunc(names("f", frameworks), c.serves) {
 		return "no instance of the cron leads"
 	}
 	return ""
 }
 
-// broken writes down that something was, from a moment until now.
-func (c *crontab) broken(from time.Time) {
+// spares reports whether a fault that is about to begin leaves the leading master and the leading
+// instance alone, so that no failover is needed.
+func (c *crontab) spares(f Fault) bool {
+	return f.Kind == StopSlave || f.Kind == Away || f.Kind == StopFramework && !slices.ContainsFunc(f.Nodes, c.mayLead)
+}
+
+// record tells the judge of a fault and of the recovery from it, which has just ended. Faults
+// that take definite nodes away excuse only the misses that those nodes can explain.
+func (c *crontab) record(f Fault, spared bool, began, healed time.Time) {
+	fault := cronjudge.Fault{Kind: cronjudge.Shaky, From: began.Sub(c.begun), To: healed.Sub(c.begun)}
+	switch f.Kind {
+	case KillLeader, KillMasters, KillSlaves, KillFrameworks:
+		fault.Kind, fault.Nodes = cronjudge.Down, f.Nodes
+	case StopLeader, StopSlave, StopFramework, StopLong, LeaderAlone, Away:
+		fault.Kind, fault.Nodes, fault.Spared = cronjudge.Parted, f.Nodes, spared
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.history.Faults = append(c.history.Faults, cronjudge.Fault{Kind: cronjudge.Shaky, From: from.Sub(c.begun), To: c.now()})
+	c.history.Faults = append(c.history.Faults, fault, cronjudge.Fault{Kind: cronjudge.Shaky, From: fault.To, To: c.now()})
 }

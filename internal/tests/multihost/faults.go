@@ -15,9 +15,6 @@ import (
 
 // suffer lets a fault happen and ends it.
 func (l *lab) suffer(ctx context.Context, f Fault) error {
-	if f.Nodes[0] == leader && f.Kind != Storm {
-		f.Nodes = []string{l.leader()}
-	}
 	l.printf("fault %v", f)
 	switch f.Kind {
 	case Halves, OneWay, LeaderAlone, Loss, Away:

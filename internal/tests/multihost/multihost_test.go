@@ -25,15 +25,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// needLab skips on machines on which there can be no lab; where every change is checked there must be.
 func needLab(t *testing.T) {
 	t.Helper()
-	if what := Missing(); what != "" {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("this machine lacks %s", what)
-		}
-		t.Skipf("a lab of many hosts needs %s: not run", what)
-	}
+	testenv.Integration(t)
+	require.Empty(t, Missing(), "missing prerequisite")
 }
 
 // lines is an io.Writer to the test's log.

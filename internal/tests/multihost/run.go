@@ -44,6 +44,10 @@ func (l *lab) run(ctx context.Context, report *Report) error {
 		if len(l.cfg.Kinds) > 0 && !slices.Contains(l.cfg.Kinds, f.Kind) {
 			continue
 		}
+		if f.Nodes[0] == leader && f.Kind != Storm {
+			f.Nodes = []string{l.leader()}
+		}
+		spared := l.cron != nil && l.cron.spares(f)
 		began := time.Now()
 		if err := l.suffer(ctx, f); err != nil {
 			return fmt.Errorf("fault %v: %w", f, err)
@@ -52,7 +56,7 @@ func (l *lab) run(ctx context.Context, report *Report) error {
 		l.recover(ctx, healed, "after fault "+strings.TrimSpace(f.String()))
 		l.forgive()
 		if l.cron != nil {
-			l.cron.broken(began)
+			l.cron.record(f, spared, began, healed)
 			l.cron.collect(ctx)
 		}
 		report.Results = append(report.Results, Result{f, time.Since(healed)})

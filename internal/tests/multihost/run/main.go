@@ -11,7 +11,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"hash/fnv"
 	"maps"
 	"os"
 	"os/signal"
@@ -27,7 +26,6 @@ import (
 func main() {
 	multihost.Framework() // does not return in the processes that are frameworks
 	seed := flag.Uint64("seed", 1, "the list of faults; with an odd one everybody speaks TLS")
-	tree := flag.String("tree", "", "derive the seed from this text, such as the hash of a tree")
 	length := flag.Duration("time", 5*time.Minute, "how long faults come")
 	long := flag.Bool("long", false, "let them come for eight hours")
 	bound := flag.Duration("bound", 0, "how long after a fault everything must be well again; 4m by default")
@@ -40,11 +38,6 @@ func main() {
 	}
 	if *long {
 		*length = 8 * time.Hour
-	}
-	if *tree != "" {
-		h := fnv.New64a()
-		_, _ = h.Write([]byte(*tree))
-		*seed = h.Sum64() >> 40
 	}
 	cfg := multihost.Config{Seed: *seed, Time: *length, Bound: *bound, Keep: *keep, Cron: true, Out: os.Stdout}
 	if *only != "" {
