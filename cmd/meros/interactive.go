@@ -17,8 +17,6 @@ type taskOutput interface {
 	start(address string, framework offer.FrameworkID, task offer.TaskID)
 	// finish returns when all output of the ended task is here, or cannot be had.
 	finish()
-	// unwritten has the outcome, once, when the output cannot be written; from finish on, if ever.
-	unwritten() <-chan error
 }
 
 // How long an attachment waits before it tries again, and for the last of the output of a task that has ended.
@@ -94,5 +92,3 @@ func (a *attachment) finish() {
 		a.files.finish()
 	}
 }
-
-func (a *attachment) unwritten() <-chan error { return a.broken }

@@ -53,8 +53,6 @@ func (f *follower) finish() {
 	f.wg.Wait()
 }
 
-func (f *follower) unwritten() <-chan error { return f.broken }
-
 // notWritten is the outcome where output cannot be written: if nobody reads it, as a local command would be ended.
 func notWritten(err error) error {
 	if errors.Is(err, syscall.EPIPE) {

@@ -9,20 +9,25 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"os/user"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
+
+// maxRunCount bounds --count. The output of each copy is read over connections of its own.
+const maxRunCount = 1000
+
+const maxRunGPUs = 1024
 
 type runFlags struct {
 	master    masterFlags
@@ -30,6 +35,12 @@ type runFlags struct {
 	cpus      string
 	mem       string
 	disk      string
+	gpus      int
+	count     int
+	priority  int
+	preempt   bool
+	maxTime   time.Duration
+	pull      string
 	name      string
 	role      string
 	env       []string
@@ -58,6 +69,8 @@ func newRun() *cobra.Command {
   meros run --cpus 0.1 --mem 32 -- hostname
   meros run --uri https://example.org/app.tar.gz,extract,cache -- ./app/run
   meros run --cpus 1 --mem 64 --health-http 8080/health -- ./server
+  meros run --count 4 --max-time 10m -- sh -c 'echo $MEROS_RANK of $MEROS_COUNT on $MEROS_HOSTS'
+  meros run --priority 10 --preempt --gpus 1 -- ./train
   meros run --image registry.example.org/team/app:v1 -- app --serve`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 && f.image == "" {
@@ -75,10 +88,16 @@ func newRun() *cobra.Command {
 	flags.StringVar(&f.cpus, "cpus", "1", "`number` of processors, in thousandths at the finest")
 	flags.StringVar(&f.mem, "mem", "128", "memory in `MB`")
 	flags.StringVar(&f.disk, "disk", "0", "disk in `MB`; none by default")
+	flags.IntVar(&f.gpus, "gpus", 0, "`number` of GPUs; none by default")
+	flags.IntVar(&f.count, "count", 1, "`number` of copies, up to 1000, that start together or not at all; each has $MEROS_RANK (from 0), $MEROS_COUNT\nand $MEROS_HOSTS (by rank, with commas); when one fails, the others are killed")
+	flags.IntVar(&f.priority, "priority", 0, "`number` that orders the waiting work of the role, the highest first; 0 by default")
+	flags.BoolVar(&f.preempt, "preempt", false, "if there is no room, kill tasks of the role that have a lower --priority")
+	flags.DurationVar(&f.maxTime, "max-time", 0, "kill the command after this long; a short limit lets it start ahead of larger work that waits; none by default")
+	flags.StringVar(&f.pull, "pull", "", "`POLICY` for asking the registry for --image: always, if-not-present or never; the slave's by default")
 	flags.StringVar(&f.name, "name", "", "name that operators see; the command's by default")
 	flags.StringVar(&f.role, "role", resource.AnyRole, "role in which resources are offered")
 	flags.StringArrayVarP(&f.env, "env", "e", nil, "variable for the command, as `NAME=VALUE`; may be repeated; none by default")
-	flags.StringArrayVar(&f.uris, "uri", nil, "`URL[,extract|,executable][,cache][,as=NAME]` to fetch into the command's folder first: http, https or file;\nmay be repeated; none by default")
+	flags.StringArrayVar(&f.uris, "uri", nil, "`URL[,extract|,executable][,cache][,as=NAME]` to fetch into the command's directory first: http, https or file;\nmay be repeated; none by default")
 	flags.StringArrayVar(&f.volumes, "volume", nil, "`KIND:WHAT=PATH[,ro]` that the command sees at PATH: host:/FOLDER of the slave's machine, as the slave allows, sandbox:FOLDER,\nor secret:FILE of this one, which only the command can read; PATH is absolute or in its sandbox; may be repeated; none by default")
 	flags.StringVar(&f.network, "network", "host", "`NETWORK` of the command: host, none but a loopback, or bridge, which reaches others by way of the host, on slaves with --bridge")
 	flags.StringVar(&f.hostname, "hostname", "", "host `NAME` that the command has, of labels with dots between them; the machine's by default")
@@ -108,6 +127,10 @@ func (f *runFlags) task(args []string) (offer.Task, error) {
 		}
 		amounts = append(amounts, resource.NewScalar(a.name, n))
 	}
+	if f.gpus < 0 || f.gpus > maxRunGPUs {
+		return offer.Task{}, badFlag("gpus", strconv.Itoa(f.gpus), fmt.Sprintf("must be a whole number from 0 to %d", maxRunGPUs))
+	}
+	amounts = append(amounts, resource.NewScalar(resource.GPUs, resource.Units(int64(f.gpus))))
 	wanted, err := resource.New(amounts...)
 	if err != nil {
 		return offer.Task{}, usagef("%v", err)
@@ -131,6 +154,18 @@ func (f *runFlags) task(args []string) (offer.Task, error) {
 			return offer.Task{}, badFlag("image", f.image, strings.TrimPrefix(err.Error(), "image.reference"))
 		}
 	}
+	if f.pull != "" {
+		if task.Image == nil {
+			return offer.Task{}, badFlag("pull", f.pull, "needs --image")
+		}
+		if task.Image.Pull.UnmarshalText([]byte(f.pull)) != nil {
+			return offer.Task{}, badFlag("pull", f.pull, "must be always, if-not-present or never")
+		}
+	}
+	if f.maxTime < 0 {
+		return offer.Task{}, badFlag("max-time", f.maxTime.String(), "must be above zero, or 0 for no limit")
+	}
+	task.MaxCompletion = f.maxTime
 	if task.Name == "" {
 		task.Name = cmp.Or(task.Command.Value, f.image)
 	}
@@ -199,19 +234,18 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := resource.ValidateRole(f.role); err != nil {
-		return badFlag("role", f.role, err.Error())
-	}
-	for _, c := range f.constrain {
-		if name, _, ok := strings.Cut(c, "="); !ok || name == "" {
-			return badFlag("on", c, "must be NAME=VALUE")
-		}
+	spec, err := f.schedule(task)
+	if err != nil {
+		return err
 	}
 	log, err := f.log.logger()
 	if err != nil {
 		return err
 	}
 	cfg := framework.Config{Name: "run " + task.Name, Roles: []string{f.role}, FailoverTimeout: f.failover, Logger: log}
+	if f.gpus > 0 {
+		cfg.Capabilities = offer.PartitionAware | offer.KillingState | offer.GPUResources
+	}
 	if len(cfg.Name) > offer.MaxID {
 		cfg.Name = cfg.Name[:offer.MaxID]
 	}
@@ -228,238 +262,83 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	one := &oneTask{task: task, constrain: f.constrain, notices: cmd.ErrOrStderr(), ended: make(chan struct{}), trouble: f.master.trouble}
-	files := newFollower(client, f.master.scheme(), cmd.OutOrStdout(), cmd.ErrOrStderr())
-	one.output = files
-	if f.stdin || f.terminal {
-		t := newTalk(cmd)
-		t.interrupted = nil // an interrupt kills the task
-		if f.terminal {
-			if !t.own.there() {
-				return badFlag("terminal", "true", "must be false without a terminal here")
-			}
-			size := t.own.size()
-			t.raw, one.task.Streams.Terminal = true, &size
-			if name := os.Getenv("TERM"); name != "" {
-				one.task.Command.Environment = append(one.task.Command.Environment, offer.Variable{Name: "TERM", Value: name})
-			}
-		}
-		one.task.Streams.Stdin = f.stdin
-		one.output = newAttachment(&f.master, t, files)
+	job := &runJob{task: spec, count: f.count, on: f.constrain, notices: cmd.ErrOrStderr(), trouble: f.master.trouble}
+	stdout, stderr, broken := cmd.OutOrStdout(), cmd.ErrOrStderr(), make(chan error, 1)
+	job.unwritten = broken
+	files := func(stdout, stderr io.Writer) *follower {
+		f := newFollower(client, f.master.scheme(), stdout, stderr)
+		f.broken = broken
+		return f
 	}
-	return one.follow(cmd.Context(), cfg)
-}
-
-// oneTask is the scheduler of `meros run`.
-type oneTask struct {
-	task      offer.Task
-	constrain []string
-	notices   io.Writer
-	output    taskOutput
-	ended     chan struct{} // closed when the task has a final state
-	trouble   func(context.Context) (err error, lasting bool)
-
-	mu       sync.Mutex
-	joined   offer.FrameworkID // once the session is subscribed
-	unfit    string            // what the last offer had that was of no use
-	launched bool
-	slave    string // address
-	last     offer.Status
-	checked  offer.CheckResult // what the check was last said to have come to
-	over     bool
-}
-
-// Subscribed implements framework.Scheduler.
-func (o *oneTask) Subscribed(_ context.Context, s *framework.Session) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.joined = s.ID()
-	return nil
-}
-
-// Offers takes the first offer that fits.
-func (o *oneTask) Offers(_ context.Context, s *framework.Session, offers []offer.Offer) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for _, of := range offers {
-		found, fits := of.Resources.Find(o.task.Resources) // what is reserved for the role first
-		if o.launched || !fits || !meets(of, o.constrain) {
-			o.unfit = fmt.Sprintf("%s, on %s", of.Resources, of.Hostname)
-			if err := s.Decline([]offer.OfferID{of.ID}); err != nil {
-				return err
-			}
-			continue
-		}
-		o.launched, o.slave = true, of.Address
-		task := o.task
-		task.Resources = found
-		if err := s.Launch(of, task); err != nil {
-			return err
-		}
-		if err := s.Suppress(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func meets(of offer.Offer, constraints []string) bool {
-	for _, c := range constraints {
-		name, value, _ := strings.Cut(c, "=")
-		ok := name == "hostname" && of.Hostname == value
-		for _, a := range of.Attributes {
-			ok = ok || a.Name == name && (a.Text == value || a.Scalar != nil && a.Scalar.String() == value)
-		}
-		if !ok {
-			return false
-		}
-	}
-	return true
-}
-
-// Status follows the task. One that was never started is launched again, on another offer.
-func (o *oneTask) Status(_ context.Context, s *framework.Session, st offer.Status) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if st.TaskID != o.task.ID || o.over {
-		return nil
-	}
-	o.last = st
+	job.newOutput = func() taskOutput { return files(stdout, stderr) }
 	switch {
-	case st.State == offer.Running:
-		o.output.start(o.slave, s.ID(), o.task.ID)
-		if st.Reason == offer.ReasonTaskHealthCheckStatusUpdated && st.Healthy != nil && !*st.Healthy {
-			fmt.Fprintf(o.notices, "meros: the command is unhealthy: %s\n", oneLine(errors.New(st.Message)))
+	case f.count > 1:
+		var mu sync.Mutex
+		job.newOutput = func() taskOutput {
+			lines := [2]*lineWriter{{mu: &mu, out: stdout}, {mu: &mu, out: stderr}}
+			return &memberOutput{files(lines[0], lines[1]), lines}
 		}
-		if st.Check != nil {
-			if *st.Check != o.checked && (st.Check.Known || o.checked.Known) {
-				fmt.Fprintf(o.notices, "meros: the check of the command: %s\n", st.Check)
-			}
-			o.checked = *st.Check
-		}
-	case st.State == offer.Dropped:
-		fmt.Fprintf(o.notices, "meros: not started (%s): waiting for another offer\n", st.Reason)
-		o.launched = false
-		return s.Revive()
-	case st.State == offer.Unreachable:
-		fmt.Fprintf(o.notices, "meros: the slave does not answer since %s; the command may still run\n", st.UnreachableTime.Format(time.TimeOnly))
-	case st.State.Terminal():
-		o.over = true
-		close(o.ended)
-	}
-	return nil
-}
-
-// Disconnected implements framework.Disconnecter.
-func (o *oneTask) Disconnected(context.Context, *framework.Session) {
-	o.mu.Lock()
-	o.joined = ""
-	o.mu.Unlock()
-	fmt.Fprintln(o.notices, "meros: the master is lost, looking for the next one; the command goes on")
-}
-
-// follow runs the session until the task has ended and all of its output is here.
-func (o *oneTask) follow(ctx context.Context, cfg framework.Config) error {
-	session, err := framework.New(cfg, o)
-	if err != nil {
-		return &usageError{err}
-	}
-	signal.Ignore(syscall.SIGPIPE) // whoever reads the output may go: that comes as an error, and the command must not stay behind
-	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	result := make(chan error, 1)
-	go func() { result <- session.Run(running) }()
-	lasting := make(chan error, 1)
-	go func() {
-		if err, never := o.trouble(running); never {
-			lasting <- err
-		}
-	}()
-	notice := time.NewTimer(firstNotice)
-	defer notice.Stop()
-	asked, broken := ctx.Done(), o.output.unwritten()
-	var ours error // the outcome if it is this program that ends the command
-	var lost error // the outcome if the output was not written
-	for {
-		select {
-		case err := <-lasting:
+	case f.stdin || f.terminal:
+		t, err := f.interact(cmd, &job.task.Task)
+		if err != nil {
 			return err
-		case err := <-result:
-			return cmpError(err, errors.New("the session ended before the command did"))
-		case <-notice.C:
-			if what := o.waitsFor(running); what != "" {
-				fmt.Fprintln(o.notices, "meros:", what)
-			}
-			notice.Reset(nextNotice)
-		case <-asked: // a first interrupt kills the task and waits for its end; main makes a second one end the program
-			asked, ours = nil, interrupted(ctx)
-			o.mu.Lock()
-			launched, joined := o.launched, o.joined
-			o.mu.Unlock()
-			switch {
-			case !launched && joined == "": // nobody knows of this run
-				return ours
-			case !launched:
-				return o.leave(session, result, ours)
-			}
-			fmt.Fprintln(o.notices, "meros: killing the command; once more to leave it alone")
-			if err := session.Kill(o.task.ID, ""); err != nil {
-				return err
-			}
-		case lost = <-broken:
-			broken = nil
-			if err := session.Kill(o.task.ID, ""); err != nil {
-				return err
-			}
-		case <-o.ended:
-			o.output.finish()
-			select {
-			case lost = <-broken:
-			default:
-			}
-			outcome := o.outcome()
-			if ours != nil && outcome != nil {
-				outcome = ours
-			}
-			if lost != nil {
-				outcome = lost
-			}
-			return o.leave(session, result, outcome)
 		}
+		job.interactive = true
+		job.newOutput = func() taskOutput { return newAttachment(&f.master, t, files(stdout, stderr)) }
 	}
+	return job.follow(cmd.Context(), cfg)
 }
 
-// When those who wait are told what for.
-const (
-	firstNotice = 3 * time.Second
-	nextNotice  = 30 * time.Second
-)
-
-// waitsFor says what is waited for before the task runs; nothing once it was launched and a master is there.
-func (o *oneTask) waitsFor(ctx context.Context) string {
-	o.mu.Lock()
-	joined, launched, unfit := o.joined, o.launched, o.unfit
-	o.mu.Unlock()
-	switch {
-	case joined == "":
-	case launched:
-		return ""
-	case unfit != "":
-		return fmt.Sprintf("waiting for an offer with %s%s; the last one had %s", o.task.Resources, o.where(), unfit)
-	default:
-		return fmt.Sprintf("waiting for an offer with %s%s; none has come yet, and meros explain %s says why", o.task.Resources, o.where(), joined)
+// interact connects the task to this program's standard input or terminal.
+func (f *runFlags) interact(cmd *cobra.Command, task *offer.Task) (*talk, error) {
+	t := newTalk(cmd)
+	t.interrupted = nil // an interrupt kills the task
+	task.Streams.Stdin = f.stdin
+	if !f.terminal {
+		return t, nil
 	}
-	if err, _ := o.trouble(ctx); err != nil {
-		return fmt.Sprintf("waiting for a master: %s", oneLine(err))
+	if !t.own.there() {
+		return nil, badFlag("terminal", "true", "must be false without a terminal here")
 	}
-	return "waiting for the masters to elect their leader"
+	size := t.own.size()
+	t.raw, task.Streams.Terminal = true, &size
+	if name := os.Getenv("TERM"); name != "" {
+		task.Command.Environment = append(task.Command.Environment, offer.Variable{Name: "TERM", Value: name})
+	}
+	return t, nil
 }
 
-func (o *oneTask) where() string {
-	if len(o.constrain) == 0 {
-		return ""
+// schedule adds where and how urgently the task runs.
+func (f *runFlags) schedule(task offer.Task) (launcher.Task, error) {
+	spec := launcher.Task{Task: task, Priority: f.priority, Preempt: f.preempt}
+	if err := resource.ValidateRole(f.role); err != nil {
+		return spec, badFlag("role", f.role, err.Error())
 	}
-	return " on " + strings.Join(o.constrain, ", ")
+	switch count := strconv.Itoa(f.count); {
+	case f.priority < -offer.MaxPriority || f.priority > offer.MaxPriority:
+		return spec, badFlag("priority", strconv.Itoa(f.priority), fmt.Sprintf("must be from %d to %d", -offer.MaxPriority, offer.MaxPriority))
+	case f.count < 1 || f.count > maxRunCount:
+		return spec, badFlag("count", count, fmt.Sprintf("must be from 1 to %d", maxRunCount))
+	case f.count > 1 && (f.stdin || f.terminal):
+		return spec, badFlag("count", count, "must be 1 with --stdin or --terminal")
+	case len(f.constrain) > core.MaxConstraints:
+		return spec, usagef("--on is given %d times: at most %d are allowed", len(f.constrain), core.MaxConstraints)
+	}
+	for _, text := range f.constrain {
+		name, value, ok := strings.Cut(text, "=")
+		if !ok || name == "" {
+			return spec, badFlag("on", text, "must be NAME=VALUE")
+		}
+		c := launcher.Constraint{Field: name, Op: launcher.Is, Value: value}
+		if name == "hostname" && value != "" {
+			c.Op = launcher.Cluster // a host name is text even if it looks like a number
+		}
+		if err := c.Validate(); err != nil {
+			return spec, badFlag("on", text, err.Error())
+		}
+		spec.Constraints = append(spec.Constraints, c)
+	}
+	return spec, nil
 }
 
 // interrupted is the outcome of a command that was ended by a signal to this program.
@@ -468,39 +347,6 @@ func interrupted(ctx context.Context) error {
 		return i.exit()
 	}
 	return ctx.Err()
-}
-
-// leave tears the framework down, so that nothing of it is left on the cluster.
-func (o *oneTask) leave(session *framework.Session, result <-chan error, outcome error) error {
-	if err := session.Teardown(); err != nil {
-		return cmpError(outcome, err)
-	}
-	select {
-	case <-result:
-	case <-time.After(5 * time.Second): // no master to say it to: the failover timeout cleans up
-	}
-	return outcome
-}
-
-// outcome turns the final status into an exit status.
-func (o *oneTask) outcome() error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	st := o.last
-	switch {
-	case st.State == offer.Finished:
-		return nil
-	case st.Exit == nil || st.Exit.Success():
-		return fmt.Errorf("%s: %s (%s)", st.State, st.Message, st.Reason)
-	}
-	switch { // why the slave has ended it, which its exit status does not tell
-	case st.State == offer.Gone:
-		fmt.Fprintf(o.notices, "meros: %s: %s (%s)\n", st.State, oneLine(errors.New(st.Message)), st.Reason)
-	case st.Reason == offer.ReasonContainerLimitation, st.Reason == offer.ReasonContainerLimitationMemory,
-		st.Reason == offer.ReasonContainerLimitationDisk, st.Reason == offer.ReasonTaskHealthCheckStatusUpdated:
-		fmt.Fprintf(o.notices, "meros: %s (%s)\n", oneLine(errors.New(st.Message)), st.Reason)
-	}
-	return statusOf(*st.Exit)
 }
 
 func cmpError(err, otherwise error) error {

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,9 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer"
 )
 
 func TestRunCopiesOutputByteForByte(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	copied := filepath.Join(openFolder(t), "copy")
 	out, errs, code := meros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
@@ -44,6 +48,7 @@ func TestRunCopiesOutputByteForByte(t *testing.T) {
 }
 
 func TestAnInterruptKillsTheCommandAndTwoLeaveItAlone(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	for signal, status := range map[syscall.Signal]int{syscall.SIGINT: 130, syscall.SIGTERM: 143} {
@@ -77,6 +82,7 @@ func TestAnInterruptKillsTheCommandAndTwoLeaveItAlone(t *testing.T) {
 }
 
 func TestACommandUsesWhatIsReservedForItsRole(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 0)
 	startNode(t, c.dir, "slave", "slave", "--listen", reservePorts(t, 1)[0], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"),
 		"--resources", "cpus(web):1;mem(web):64;cpus:0.5;mem:64")
@@ -92,6 +98,7 @@ func TestACommandUsesWhatIsReservedForItsRole(t *testing.T) {
 }
 
 func TestACommandWhoseOutputNobodyReadsIsEnded(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	read, write, err := os.Pipe()
 	require.NoError(t, err)
@@ -128,6 +135,7 @@ func TestACommandWhoseOutputNobodyReadsIsEnded(t *testing.T) {
 }
 
 func TestRunStreamsOnAfterTheSlaveWasKilled(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	dir := openFolder(t)
 	gate := func(i int) string { return filepath.Join(dir, fmt.Sprint("gate-", i)) }
@@ -147,6 +155,7 @@ func TestRunStreamsOnAfterTheSlaveWasKilled(t *testing.T) {
 }
 
 func TestACommandThatIsNotWellIsKilled(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	well := filepath.Join(openFolder(t), "well")
 	require.NoError(t, os.WriteFile(well, nil, 0o600))
@@ -166,6 +175,7 @@ func TestACommandThatIsNotWellIsKilled(t *testing.T) {
 }
 
 func TestRunSaysWhatTheCheckOfItsCommandComesTo(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	status := filepath.Join(openFolder(t), "status")
 	say := func(code string) { // what is looked at is never half written
@@ -197,6 +207,8 @@ func TestRunSaysWhatTheCheckOfItsCommandComesTo(t *testing.T) {
 }
 
 func TestACommandWithALeaseEndsWhenItsSlaveIsOutOfTouch(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	p := background(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--lease", "6s", "--", "sh", "-c", "echo ready; exec sleep 1000")...)
 	testenv.Eventually(t, "it runs", func() bool { return p.stdout.String() == "ready\n" })
@@ -208,6 +220,7 @@ func TestACommandWithALeaseEndsWhenItsSlaveIsOutOfTouch(t *testing.T) {
 }
 
 func TestRunSaysThatNoMasterAnswers(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	nobody := reservePorts(t, 2)
 	p := background(t, "run", "--master", strings.Join(nobody, ","), "--", "true")
@@ -229,6 +242,7 @@ func TestRunSaysThatNoMasterAnswers(t *testing.T) {
 }
 
 func TestTasksAreListedAndFiltered(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, 1)
 	var runs []*job
 	for _, name := range []string{"first", "second"} {
@@ -262,4 +276,82 @@ func TestTasksAreListedAndFiltered(t *testing.T) {
 		require.NoError(t, p.cmd.Process.Signal(syscall.SIGINT))
 		require.Equal(t, 130, p.wait())
 	}
+}
+
+func TestRunCountStartsAGangThatKnowsItsRanksAndHosts(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, 2)
+	gang := func(script string) (string, string, int) {
+		return meros(t, c.args("run", "--count", "3", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", script)...)
+	}
+	// Each line is printed in two parts, and must arrive whole.
+	out, errs, code := gang(`printf '%s of ' $MEROS_RANK; sleep 0.3; echo $MEROS_COUNT on $MEROS_HOSTS`)
+	require.Zero(t, code, errs)
+	lines := strings.Split(strings.TrimSpace(out), "\n")
+	slices.Sort(lines)
+	require.Regexp(t, `^0 of 3 on slave-\d,slave-\d,slave-\d$`, lines[0])
+	require.Equal(t, []string{lines[0], "1" + lines[0][1:], "2" + lines[0][1:]}, lines)
+
+	_, errs, code = gang(`[ $MEROS_RANK = 1 ] && exit 7; exec sleep 1000`)
+	require.Equal(t, 7, code, errs)
+	require.Equal(t, "meros: rank 1: exited with status 7\n", errs)
+	require.Zero(t, c.running("sh"))
+}
+
+func TestRunMaxTimeKillsTheCommand(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, 1)
+	_, errs, code := meros(t, c.args("run", "--max-time", "300ms", "--cpus", "0.1", "--mem", "32", "--", "sleep", "1000")...)
+	require.NotZero(t, code)
+	require.Contains(t, errs, "REASON_MAX_COMPLETION_TIME_REACHED")
+}
+
+func TestRunGPUsIsOfferedASlaveWithGPUs(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, 0)
+	startNode(t, c.dir, "slave", "slave", "--listen", reservePorts(t, 1)[0], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"),
+		"--resources", "cpus:1;mem:64;gpus:1")
+	out, errs, code := meros(t, c.args("run", "--gpus", "1", "--mem", "32", "--", "echo", "hi")...)
+	require.Zero(t, code, errs)
+	require.Equal(t, "hi\n", out)
+}
+
+func TestRunEndsOnOneSIGTERMWhenItsSlaveIsGone(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	c := startCluster(t, 1, 1)
+	p := background(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", "echo ready; exec sleep 1000")...)
+	testenv.Eventually(t, "it runs", func() bool { return p.stdout.String() == "ready\n" })
+	c.slaves[0].kill()
+	require.NoError(t, p.cmd.Process.Signal(syscall.SIGTERM))
+	require.Equal(t, 143, p.wait())
+	require.Contains(t, p.stderr.String(), "it is killed when the slave is back")
+	c.slaves[0].start()
+	testenv.Eventually(t, "the command is killed", func() bool {
+		return !slices.ContainsFunc(slices.Collect(maps.Values(processesOf(filepath.Join(c.dir, "slave-1")+"/"))), func(name string) bool {
+			return strings.Contains(name, "sleep")
+		})
+	})
+}
+
+func TestRunRefusesBadSchedulingFlags(t *testing.T) {
+	t.Parallel()
+	for flags, want := range map[string]string{
+		"--count 0":                    `--count "0": must be from 1 to 1000`,
+		"--count 1001":                 `--count "1001": must be from 1 to 1000`,
+		"--count 2 -i":                 `--count "2": must be 1 with --stdin`,
+		"--priority 1000001":           `--priority "1000001": must be from -1000000 to 1000000`,
+		"--max-time -1s":               `--max-time "-1s": must be above zero`,
+		"--gpus -1":                    `--gpus "-1": must be a whole number`,
+		"--pull always":                `--pull "always": needs --image`,
+		"--pull often --image nginx:1": `--pull "often": must be always, if-not-present or never`,
+		"--on a/b=c":                   `--on "a/b=c": Field`,
+	} {
+		_, errs, code := meros(t, slices.Concat([]string{"run", "--master", reservePorts(t, 1)[0]}, strings.Fields(flags), []string{"--", "true"})...)
+		require.Equal(t, 2, code, flags)
+		require.Contains(t, errs, want)
+	}
+	task, err := (&runFlags{cpus: "1", mem: "64", disk: "0", output: 10, image: "registry.example.org/app:v1", pull: "Never"}).task(nil)
+	require.NoError(t, err)
+	require.Equal(t, offer.PullNever, task.Image.Pull)
 }
