@@ -1,0 +1,121 @@
+package lenient
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// Docker holds the options of `docker run` that have an equivalent in a task.
+type Docker struct {
+	Labels, Env [][2]string // names and values, in order
+	Hostname    string
+	User        string
+	WorkingDir  string
+	Ulimits     []Ulimit
+	ShmSize     uint64 // bytes
+}
+
+// A Ulimit is a resource limit of a process. Unlimited is math.MaxUint64.
+type Ulimit struct {
+	Name       string
+	Soft, Hard uint64
+}
+
+// ErrIgnored is returned by Set for a parameter that is harmless to leave out.
+var ErrIgnored = errors.New("is ignored: a task's output goes to its sandbox")
+
+// Set applies one Docker parameter. An error is a predicate about the parameter.
+func (d *Docker) Set(key, value string) error {
+	bad := func(allowed string) error { return fmt.Errorf("has the value %.60q, must be %s", value, allowed) }
+	name, rest, assigns := strings.Cut(value, "=")
+	if strings.Contains(value, "\x00") {
+		return bad("free of zero bytes")
+	}
+	switch key {
+	case "label":
+		if name == "" {
+			return bad("KEY or KEY=VALUE")
+		}
+		d.Labels = append(d.Labels, [2]string{name, rest})
+	case "env":
+		if name == "" || !assigns {
+			return bad("NAME=VALUE")
+		}
+		d.Env = append(d.Env, [2]string{name, rest})
+	case "hostname":
+		d.Hostname = value
+	case "user":
+		d.User = value
+	case "workdir":
+		if !path.IsAbs(value) {
+			return bad("an absolute path")
+		}
+		d.WorkingDir = path.Clean(value)
+	case "ulimit":
+		soft, hard, both := strings.Cut(rest, ":")
+		if !both {
+			hard = soft
+		}
+		s, softOK := parseLimit(soft)
+		h, hardOK := parseLimit(hard)
+		if !softOK || !hardOK || s > h || !slices.Contains([]string{"core", "fsize", "memlock", "nofile", "nproc", "stack"}, name) {
+			return bad("NAME=SOFT[:HARD] with SOFT at most HARD, for core, fsize, memlock, nofile, nproc or stack")
+		}
+		d.Ulimits = append(slices.DeleteFunc(d.Ulimits, func(u Ulimit) bool { return u.Name == name }), Ulimit{name, s, h})
+	case "shm-size":
+		size, ok := parseSize(value)
+		if !ok {
+			return bad("a size from 1 byte to 1t, such as 256m")
+		}
+		d.ShmSize = size
+	case "log-driver", "log-opt":
+		return ErrIgnored
+	default:
+		return errors.New("is not supported (allowed: env, hostname, label, log-driver, log-opt, shm-size, ulimit, user, workdir)")
+	}
+	return nil
+}
+
+func parseLimit(text string) (uint64, bool) {
+	if text == "-1" {
+		return math.MaxUint64, true
+	}
+	n, err := strconv.ParseUint(text, 10, 63)
+	return n, err == nil
+}
+
+// parseSize reads a size with an optional binary unit, such as 512, 64m, 1.5GB or 2GiB.
+func parseSize(text string) (uint64, bool) {
+	text = strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(text), "ib"), "b")
+	unit := 1.0
+	if n := len(text); n > 0 {
+		if i := strings.IndexByte("kmgt", text[n-1]); i >= 0 {
+			text, unit = text[:n-1], math.Pow(1024, float64(i+1))
+		}
+	}
+	n, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
+	if n *= unit; err != nil || !(n >= 1 && n <= 1<<40) {
+		return 0, false
+	}
+	return uint64(n), true
+}
+
+// Apply sets the options on a task with a command. The caller adds Env, since the order of
+// variables is its own.
+func (d *Docker) Apply(t *offer.Task) {
+	for _, l := range d.Labels {
+		t.Labels = append(t.Labels, resource.Label{Key: l[0], Value: l[1]})
+	}
+	t.Hostname = d.Hostname
+	if d.User != "" {
+		t.Command.User = d.User
+	}
+}
