@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 type marathonFlags struct {
@@ -19,6 +21,7 @@ type marathonFlags struct {
 	portMax     int
 	deployments int
 	origins     []string
+	roles       []string
 	prefix      string
 	secrets     string
 }
@@ -38,6 +41,7 @@ Apps, their versions and where their instances run are kept in the masters' log:
 	}
 	flags := cmd.Flags()
 	f.service.add(cmd, "marathon", "8080")
+	flags.StringSliceVar(&f.roles, "extra-roles", []string{"marathon"}, "further `ROLES` that apps may name; if --role is *, apps with persistent volumes default to the first")
 	flags.IntVar(&f.portMin, "local-port-min", 10000, "lowest port that is given to services")
 	flags.IntVar(&f.portMax, "local-port-max", 20000, "highest port that is given to services")
 	flags.IntVar(&f.deployments, "max-running-deployments", 100, "how many deployments may run at once")
@@ -58,7 +62,17 @@ func (f *marathonFlags) run(cmd *cobra.Command) error {
 		_ = root.Close()
 		secrets = func(source string) ([]byte, error) { return secretIn(f.secrets, source) }
 	}
+	for _, role := range f.roles {
+		if err := resource.ValidateRole(role); err != nil {
+			return badFlag("extra-roles", role, err.Error())
+		}
+	}
 	return f.service.run(cmd, func(s service) (instance, error) {
+		for _, role := range f.roles {
+			if !slices.Contains(s.framework.Roles, role) {
+				s.framework.Roles = append(slices.Clip(s.framework.Roles), role)
+			}
+		}
 		return marathon.New(marathon.Config{Store: s.store, Framework: s.framework, Address: s.address, Logger: s.log, Level: s.level, Origins: f.origins, Secrets: secrets,
 			Core: core.Config{PortMin: f.portMin, PortMax: f.portMax, MaxDeployments: f.deployments, EnvPrefix: f.prefix}})
 	})

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,7 @@ type serviceFlags struct {
 	log       logFlags
 	http      string
 	advertise string
+	hostname  string
 	store     string
 	name      string
 	role      string
@@ -40,6 +42,7 @@ func (f *serviceFlags) add(cmd *cobra.Command, name, port string) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.http, "http", "127.0.0.1:"+port, "`HOST:PORT` to serve the REST interface on; whoever reaches it can run commands in the cluster; with --tls-ca it speaks HTTPS, and\nwants a certificate of that authority from its callers")
 	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` under which others reach --http; the same by default; required where that has all addresses, as 0.0.0.0:"+port)
+	flags.StringVar(&f.hostname, "hostname", "", "`HOST` that the framework registers with, for service discovery; by default that of --advertise")
 	flags.StringVar(&f.store, "store", inCluster, "where its state is kept: "+inCluster+", in the masters' log, so that another instance can take over, or the `FILE` of a single one")
 	flags.StringVar(&f.name, "name", name, "`NAME` of the framework; all that run under one name are instances of it: one leads, the others stand by")
 	flags.StringVar(&f.role, "role", resource.AnyRole, "role in which resources are offered")
@@ -178,5 +181,11 @@ func (f *serviceFlags) service() (s service, secure *tls.Config, err error) {
 	}
 	s.framework = framework.Config{Name: f.name, Roles: []string{f.role}, User: f.user, StandBy: f.store == inCluster, FailoverTimeout: f.failover,
 		WebURL: f.master.scheme() + "://" + s.address, Logger: s.log}
+	s.framework.Hostname = f.hostname
+	if host, _, _ := net.SplitHostPort(s.address); f.hostname == "" && everyAddress(host) {
+		if s.framework.Hostname, err = os.Hostname(); err != nil {
+			return s, nil, badFlag("hostname", "", "must be set: "+err.Error())
+		}
+	}
 	return s, secure, f.master.framework(&s.framework)
 }

@@ -15,7 +15,10 @@ import (
 
 // Config of a Marathon. Store is required.
 type Config struct {
-	// Framework is who it is and where the cluster is, for Run. With StandBy, and a store.InCluster, several programs stand by for each other. FailoverTimeout defaults to a week here: it is how long apps go on without a leader.
+	// Framework identifies the framework and the cluster for Run. With StandBy and a store.InCluster,
+	// several processes stand by for each other. FailoverTimeout, which is how long apps keep running
+	// without a leader, defaults to a week. Hostname defaults to the host of Address, and the default
+	// Capabilities include GPUResources.
 	Framework framework.Config
 	// Store keeps everything that must outlive the process. Nothing else may be in it. Required.
 	Store store.Store

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
@@ -229,9 +230,15 @@ func (c *call) do(r Request) (Result, *spec.Error) {
 	if err != nil {
 		return Result{}, err
 	}
+	if r.Strict, err = c.flag("strict", false); err != nil {
+		return Result{}, err
+	}
 	r.Force, r.URI = force, c.r.URL.Path
 	r.Client = client(c.r)
 	result, bad := c.m.Call(c.r.Context(), r)
+	for _, w := range lenient.WarningHeaders(result.Warnings) {
+		c.w.Header().Add("Warning", w)
+	}
 	var e *spec.Error
 	if bad != nil && !errors.As(bad, &e) {
 		e = spec.Errorf(500, "%v", bad)

@@ -277,10 +277,10 @@ func (c *call) killPod(id, instance string) *spec.Error {
 			return err
 		}
 	}
-	killed := []core.PodInstance{}
+	killed := []core.KilledInstance{}
 	c.view(func(k *core.Core) {
 		for _, id := range ids {
-			if i, ok := k.PodInstance(id); ok {
+			if i, ok := k.KilledInstance(id); ok {
 				killed = append(killed, i)
 			}
 		}

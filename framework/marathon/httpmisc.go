@@ -190,8 +190,18 @@ func (m *Marathon) leads(ctx context.Context) string {
 // options are those that clients are shown, by Marathon's names.
 func (m *Marathon) options() map[string]any {
 	f := &m.cfg.Framework
-	return map[string]any{"framework_name": f.Name, "master": strings.Join(f.Masters, ","), "hostname": f.Hostname, "failover_timeout": f.FailoverTimeout.Seconds(),
-		"ha": f.StandBy, "checkpoint": !f.NoCheckpoint, "access_control_allow_origin": m.cfg.Origins}
+	out := map[string]any{"framework_name": f.Name, "master": strings.Join(f.Masters, ","), "hostname": f.Hostname, "failover_timeout": f.FailoverTimeout.Seconds(),
+		"ha": f.StandBy, "checkpoint": !f.NoCheckpoint, "access_control_allow_origin": m.cfg.Origins, "webui_url": f.WebURL, "mesos_leader_ui_url": nil}
+	if l := m.leading(); l != nil {
+		if master, connected := l.session.Master(); connected {
+			u := url.URL{Scheme: "http", Host: master.Address, Path: "/"}
+			if f.TLS != nil {
+				u.Scheme = "https"
+			}
+			out["mesos_leader_ui_url"] = u.String()
+		}
+	}
+	return out
 }
 
 // ports are where the interface is, by Marathon's names.

@@ -13,11 +13,13 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/headroom"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // A reign is the time in which this instance leads: one session, with a core and a launcher of its own.
@@ -25,6 +27,7 @@ type reign struct {
 	m        *Marathon
 	session  *framework.Session
 	launcher *launcher.Launcher
+	reserve  *headroom.Reserve // set once the state is read
 	ended    chan struct{}
 	ready    atomic.Bool // the state is read, and instances are adopted
 
@@ -68,10 +71,16 @@ func (r *reign) begin() {
 				callbacks = append(callbacks, url)
 				continue
 			}
-			all = append(all, core.Entry{Key: e.Key, Value: e.Value})
+			if !strings.HasPrefix(e.Key, headroom.Prefix) {
+				all = append(all, core.Entry{Key: e.Key, Value: e.Value})
+			}
 		}
+		r.reserve = headroom.New(r.m.cfg.Store, entries)
 		r.m.bus.callbacks(callbacks)
 		r.step(core.Loaded{Entries: all})
+		size := 0
+		r.view(func(c *core.Core) { size = c.Size() })
+		r.reserve.Define(nil, size, func(error) {}) // for a store of an earlier release, if it has room
 		r.session.After(0, func(ctx context.Context, s *framework.Session) error {
 			r.ready.Store(true)
 			r.publish("scheduler_registered_event", map[string]any{"frameworkId": s.ID(), "master": r.master()})
@@ -228,9 +237,7 @@ func (r *reign) perform(e core.Effect) {
 			}
 		}
 	case core.Adopt:
-		if err := r.launcher.Adopt(e.Task, e.At, e.State); err != nil {
-			r.fail(fmt.Errorf("marathon: adopt %s: %w", e.Task.Task.ID, err))
-		}
+		r.adopt(e)
 	case core.Kill:
 		if err := r.launcher.Kill(e.Instance, e.Policy); err != nil && !errors.Is(err, &offer.Refusal{Reason: offer.ReasonUnknownID}) {
 			r.m.log.Warn("a kill was refused", "instance", e.Instance, "err", err)
@@ -245,6 +252,9 @@ func (r *reign) perform(e core.Effect) {
 			r.step(p)
 		})
 	case core.Answer:
+		if len(e.Result.Warnings) > 0 {
+			r.m.log.Warn("ignored fields of a request", "deployment", e.Result.Deployment, "fields", e.Result.Warnings)
+		}
 		if !e.Recalled {
 			r.answer(e)
 			return
@@ -268,11 +278,29 @@ func (r *reign) perform(e core.Effect) {
 			done(nil)
 		}
 	case core.Publish:
+		if n := &e.Notice; n.Type == "deployment_failed" {
+			r.m.log.Info("deployment failed", "deployment", n.Fields["id"], "reason", n.Fields["reason"])
+		}
 		r.m.bus.publish(e.Notice)
 	case core.Fail:
 		r.fail(errors.New("marathon: " + e.Why))
 	default:
 		panic(fmt.Sprintf("marathon: effect %T is not known", e))
+	}
+}
+
+// adopt hands a running instance to the launcher. If the launcher no longer accepts its definition,
+// it gets the id and the place alone, which is enough to follow and to kill the task.
+func (r *reign) adopt(e core.Adopt) {
+	err := r.launcher.Adopt(e.Task, e.At, e.State)
+	if err != nil {
+		r.m.log.Warn("adopting an instance whose definition is no longer valid", "instance", e.Task.Task.ID, "err", err)
+		bare := launcher.Task{Set: e.Task.Set, Retry: e.Task.Retry, Unreachable: e.Task.Unreachable,
+			Task: offer.Task{ID: e.Task.Task.ID, Resources: resource.Must("cpus:0.001"), Command: &offer.Command{Value: "true"}}}
+		err = r.launcher.Adopt(bare, e.At, e.State)
+	}
+	if err != nil {
+		r.fail(fmt.Errorf("marathon: adopt %s: %w", e.Task.Task.ID, err))
 	}
 }
 
@@ -315,19 +343,24 @@ func (r *reign) commit(e core.Commit) {
 		parts[last] = append(parts[last], store.Change{Key: c.Key, Value: c.Value, Delete: c.Value == nil})
 	}
 	left, failed, full := len(parts), "", false // only touched by the store's callbacks, of which no two run at the same time
+	done := func(err error) {
+		if err != nil && !notTaken(err) { // nothing is certain any more
+			r.fail(fmt.Errorf("marathon: %w", err))
+			return
+		}
+		if err != nil {
+			failed, full = err.Error(), errors.Is(err, store.ErrFull)
+		}
+		if left--; left == 0 {
+			r.step(core.Committed{Token: e.Token, Err: failed, Full: full})
+		}
+	}
 	for _, part := range parts {
-		r.m.cfg.Store.Commit(part, func(_ uint64, err error) {
-			if err != nil && !notTaken(err) { // nothing is certain any more
-				r.fail(fmt.Errorf("marathon: %w", err))
-				return
-			}
-			if err != nil {
-				failed, full = err.Error(), errors.Is(err, store.ErrFull)
-			}
-			if left--; left == 0 {
-				r.step(core.Committed{Token: e.Token, Err: failed, Full: full})
-			}
-		})
+		if e.Reserve > 0 {
+			r.reserve.Define(part, e.Reserve, done)
+		} else {
+			r.reserve.Commit(part, done)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -88,6 +89,12 @@ func New(cfg Config) (*Marathon, error) {
 	}
 	if cfg.Framework.WebURL == "" && cfg.Address != "" {
 		cfg.Framework.WebURL = "http://" + cfg.Address
+	}
+	if cfg.Framework.Hostname == "" {
+		cfg.Framework.Hostname, _, _ = net.SplitHostPort(cfg.Address)
+	}
+	if cfg.Framework.Capabilities == 0 {
+		cfg.Framework.Capabilities = offer.PartitionAware | offer.KillingState | offer.GPUResources
 	}
 	if cfg.MaxListeners == 0 {
 		cfg.MaxListeners = 100

@@ -64,7 +64,9 @@ func (d *disk) Commit(changes []store.Change, done func(uint64, error)) {
 	d.File.Commit(changes, done)
 }
 
-func open(t *testing.T) *site {
+func open(t *testing.T) *site { return openWith(t, "cpus:8;mem:4096;disk:1000;ports:[31000-31099]") }
+
+func openWith(t *testing.T, resources string) *site {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -75,7 +77,7 @@ func open(t *testing.T) *site {
 	ms, err := master.New(master.Config{Election: election.Standalone(), Listener: ln})
 	require.NoError(t, err)
 	sl, err := slave.New(slave.Config{Masters: s.masters, Listen: "127.0.0.1:0", WorkDir: t.TempDir(), Hostname: "127.0.0.1", Runner: &isolationtest.Runner{},
-		Resources: resource.Must("cpus:8;mem:4096;disk:1000;ports:[31000-31099]")})
+		Resources: resource.Must(resources)})
 	require.NoError(t, err)
 	state, err := store.Open(filepath.Join(t.TempDir(), "state"))
 	require.NoError(t, err)
@@ -174,7 +176,7 @@ func TestClientsOfMarathonFindWhatTheyKnow(t *testing.T) {
 		{`DELETE /v2/apps/shop/web/tasks?scale=true&wipe=true`, 400, `at the same time`},
 		{`DELETE /v2/apps/shop/web/tasks?host=nowhere`, 200, `{"tasks":[]}`},
 		{`PUT /v2/apps/shop/web {"instances":-1}`, 422, `"path":"/instances"`},
-		{`PUT /v2/apps/shop/web {"instanses":1}`, 400, `did you mean instances?`},
+		{`PUT /v2/apps/shop/web?strict=true {"instanses":1}`, 400, `did you mean instances?`},
 		{`PUT /v2/apps/shop/web {"version":"2015-01-01T00:00:00.000Z"}`, 422, `"path":"/version"`},
 		{`PUT /v2/apps/shop/web?force=maybe {"instances":1}`, 400, `must be true or false`},
 		{`PATCH /v2/apps/shop/api {"instances":1}`, 404, `does not exist`},
@@ -215,6 +217,7 @@ func TestClientsOfMarathonFindWhatTheyKnow(t *testing.T) {
 		{`DELETE /v2/leader?backup=file:///x`, 400, `backup must be absent`},
 		{`GET /v2/info`, 200, `"elected":true`}, // still
 		{`GET /v2/info`, 200, `"https_port":null`},
+		{`GET /v2/info`, 200, `"mesos_leader_ui_url":"http://` + s.masters[0] + `/"`},
 		{`GET /config`, 200, `"framework_name":"marathon"`},
 		{`GET /logging`, 200, `{"ROOT":"WARN"}`},
 		{`POST /logging {"level":"loud"}`, 400, `must be debug, info, warn or error`},
@@ -264,6 +267,9 @@ func TestClientsOfMarathonFindWhatTheyKnow(t *testing.T) {
 		events.await(kind)
 	}
 	require.Equal(t, "/shop", events.groups[0])
+	s.until("/", "=") // deleted apps are not listed
+	s.url = "http://" + s.masters[0]
+	s.until("/frameworks", `"hostname":"127.0.0.1"`)
 }
 
 func TestClientsGoBackToTheVersionsThatTheyAreTold(t *testing.T) {

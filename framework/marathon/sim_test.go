@@ -19,21 +19,31 @@ import (
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/store/storetest"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
 // A service is a Marathon in a simulated cluster, whose process may die: what it has is in its store.
 type service struct {
-	t     *testing.T
-	c     *frameworktest.Cluster
-	f     *frameworktest.Framework
-	m     *marathon.Marathon
-	store store.Store
-	began int
+	t       *testing.T
+	c       *frameworktest.Cluster
+	f       *frameworktest.Framework
+	m       *marathon.Marathon
+	store   store.Store
+	began   int
+	failing bool // every probe fails, not only those of the path /broken
 }
 
 func forever(*rand.Rand, *offer.Task) (time.Duration, offer.Exit) {
 	return 10_000 * time.Hour, offer.Exit{}
+}
+
+// seeds is how many of a test's seeds run in this tier.
+func seeds(all uint64) uint64 {
+	if testenv.IntegrationBuild {
+		return all
+	}
+	return 2
 }
 
 var roles = []string{"*", "db"}
@@ -52,6 +62,10 @@ func serve(t *testing.T, cfg frameworktest.Config) *service {
 func (s *service) next() *marathon.Marathon {
 	s.began++
 	m, err := marathon.New(marathon.Config{Store: s.store, Framework: framework.Config{Roles: roles}, Core: core.Config{Seed: uint64(s.began)}, Probe: func(p marathon.Probe, done func(marathon.Probed)) {
+		if s.failing || p.Path == "/broken" {
+			done(marathon.Probed{Status: 500, Cause: "status 500"})
+			return
+		}
 		done(marathon.Probed{OK: s.running(p.Instance), Status: 200})
 	}})
 	require.NoError(s.t, err)
@@ -182,7 +196,7 @@ func TestAnInstanceThatWasReplacedDoesNotTellWhatItRemembers(t *testing.T) {
 
 // However masters, slaves, networks and clocks have failed, a minute later there are as many instances as there should be, and so it stays.
 func TestAnAppConvergesWithinAMinuteAfterFaults(t *testing.T) {
-	for seed := uint64(1); seed <= 12; seed++ {
+	for seed := uint64(1); seed <= seeds(12); seed++ {
 		s := serve(t, frameworktest.Config{Seed: seed, Slaves: 5, Faults: frameworktest.NetworkFaults | frameworktest.MasterFaults | frameworktest.SlaveFaults |
 			frameworktest.Reboots | frameworktest.ClockFaults})
 		want := 3 + int(seed%5)
@@ -306,6 +320,9 @@ func TestADatabaseFindsItsVolumesAgain(t *testing.T) {
 func TestWhatWasReservedIsGivenBackThoughTheLeaderDies(t *testing.T) {
 	const moments = 40
 	for n := range moments + 1 {
+		if !testenv.IntegrationBuild && n%10 != 0 {
+			continue
+		}
 		s := serve(t, frameworktest.Config{Slaves: 1})
 		s.put(map[string]any{"id": "/db", "cmd": "serve", "role": "db",
 			"container": map[string]any{"type": "MESOS", "volumes": []any{map[string]any{"containerPath": "data", "mode": "RW", "persistent": map[string]any{"size": 100}}}}})

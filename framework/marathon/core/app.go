@@ -24,16 +24,17 @@ type app struct {
 	template  launcher.Task                // an instance of want
 	templated *version                     // of which it is one
 
-	delay    time.Duration // of the last failure; zero: none
-	until    time.Time     // nothing is started before
-	calm     *alarm        // ends the delay
-	wake     *alarm        // at until
-	waiting  int           // instances without a place
-	since    time.Time     // since when there are any
-	failure  *Failure      // the last one
-	homes    []*home       // of persistent volumes that no instance uses, the oldest first
-	services []int         // the service ports that are counted
-	dirty    bool
+	delay   time.Duration  // of the last failure; zero: none
+	until   time.Time      // nothing is started before
+	calm    *alarm         // ends the delay
+	wake    *alarm         // at until
+	waiting int            // instances without a place
+	since   time.Time      // since when there are any
+	failure *Failure       // the last one
+	homes   []*home        // of persistent volumes that no instance uses, the oldest first
+	indexed *spec.App      // the definition that is counted in the totals
+	watch   *progressWatch // nil unless an upgrade may be rolled back
+	dirty   bool
 }
 
 // A version is what an app was at a time.

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -40,6 +41,11 @@ func sortedKeys[T any](m map[string]T) []string {
 	return keys
 }
 
+// keepsApps reports whether a draft has an app that it does not delete.
+func (f *draft) keepsApps() bool {
+	return slices.ContainsFunc(f.ids(), func(id string) bool { return f.apps[id].def != nil })
+}
+
 // spare ends that instances are written down as asked to end by it.
 func (f *draft) spare() {
 	for _, i := range f.kill {
@@ -69,23 +75,6 @@ func (c *Core) defined(f *draft, id string) *spec.App {
 	return c.latest(id).def
 }
 
-// each calls do for every app that there will be, in no order that matters.
-func (c *Core) each(f *draft, do func(id string, v *version)) {
-	c.apps.Scan(func(id string, a *app) bool {
-		if a.latest().def != nil && (f == nil || f.apps[id] == nil) {
-			do(id, a.latest())
-		}
-		return true
-	})
-	if f != nil {
-		for _, id := range f.ids() {
-			if f.apps[id].def != nil {
-				do(id, f.apps[id])
-			}
-		}
-	}
-}
-
 // group is what was said about a group itself; nil for nothing.
 func (c *Core) group(f *draft, id string) *spec.GroupInfo {
 	if f != nil {
@@ -100,6 +89,7 @@ func (c *Core) group(f *draft, id string) *spec.GroupInfo {
 type change struct {
 	ask        Asked
 	draft      *draft
+	reader     spec.Reader
 	result     Result
 	deployment *deployment // nil if there is nothing to do
 	conflicts  []*deployment
@@ -127,7 +117,7 @@ func (c *Core) refuse(ev Asked, err *spec.Error) {
 // serve works out what a request changes, and has it committed.
 func (c *Core) serve(ev Asked) {
 	f := &draft{version: c.version(), apps: map[string]*version{}, groups: map[string]*spec.GroupInfo{}, restart: map[string]bool{}}
-	h := &change{ask: ev, draft: f}
+	h := &change{ask: ev, draft: f, reader: spec.Reader{Strict: ev.Request.Strict}}
 	done, err := c.edit(h)
 	if err == errLater {
 		return
@@ -159,9 +149,10 @@ func (c *Core) next() {
 // propose checks a draft as a whole and has it committed.
 func (c *Core) propose(h *change) *spec.Error {
 	f := h.draft
-	if err := c.settle(f); err != nil {
+	if err := c.settle(f, &h.reader); err != nil {
 		return err
 	}
+	h.result.Warnings = h.reader.Warnings
 	if made := h.result.App; made != nil {
 		h.result.App = c.defined(f, made.ID)
 	}
@@ -242,11 +233,37 @@ func (c *Core) submit(h *change, changes []Change, parts bool) {
 			committed(err)
 		}
 	}
-	c.commit(changes, parts, func(err string) {
-		if !c.full || !c.makeRoom(func() { c.commit(c.current(changes), parts, last) }) {
+	reserve := c.reserveFor(h)
+	again := func() { c.issue(Commit{Changes: c.current(changes), Parts: parts, Reserve: reserve}, last) }
+	c.issue(Commit{Changes: changes, Parts: parts, Reserve: reserve}, func(err string) {
+		switch {
+		case !c.full:
+			committed(err)
+		case c.makeRoom(again):
+		case reserve == 0: // the first attempt may have released reserved room
+			again()
+		default:
 			last(err)
 		}
 	})
+}
+
+// reserveFor returns Commit.Reserve for a request. It is zero for one that only deletes, scales
+// down, restarts or cancels: these must work in a full store.
+func (c *Core) reserveFor(h *change) int {
+	f, adds := h.draft, false
+	for id, v := range f.apps { // whether any, not which
+		from := c.latest(id).def
+		adds = adds || v.def != nil && (from == nil || v.def.Instances > from.Instances || !v.def.SameConfig(from))
+	}
+	for _, g := range f.groups {
+		adds = adds || g != nil
+	}
+	if !adds || h.ask.Request.Do == Cancel {
+		return 0
+	}
+	apps, instances := c.totalsAfter(f)
+	return max(apps+instances, 1)
 }
 
 // bare is how a request that only deletes and kills is written where there is no room: the last version of each app says that it is gone, and neither a
@@ -291,7 +308,7 @@ func (c *Core) unkill(f *draft) {
 }
 
 // settle gives what changes its version, and forgets what does not.
-func (c *Core) settle(f *draft) *spec.Error {
+func (c *Core) settle(f *draft, r *spec.Reader) *spec.Error {
 	used := map[int]bool{}
 	for _, v := range f.apps { // a set
 		if v.def != nil {
@@ -315,13 +332,18 @@ func (c *Core) settle(f *draft) *spec.Error {
 		def := *v.def
 		if role := c.enforced(f, id); role != "" && (from.def == nil || from.def.Role != def.Role) { // those that are there already keep theirs
 			if def.Role == "" {
-				def.Role = role
+				def = *def.WithRole(role)
 			}
 			if def.Role != role {
 				return spec.Invalid("/role", "is %q, must be %q: its group has enforceRole", def.Role, role)
 			}
+			if !slices.Contains(c.cfg.Roles, role) {
+				return spec.Invalid("/role", "is %q, must be one of %q", role, c.cfg.Roles)
+			}
 		}
-		if err := c.cfg.allows(&def); err != nil {
+		def = *c.cfg.withVolumeRole(&def)
+		// An app that is only scaled or restarted was accepted before, perhaps under other rules.
+		if err := c.cfg.allows(&def, r); err != nil && (from.def == nil || !def.SameConfig(from.def)) {
 			return err
 		}
 		if err := c.fitsHome(from.def, &def); err != nil && back == 0 {
@@ -374,8 +396,8 @@ func (c *Core) services(def, from *spec.App, used map[int]bool) *spec.Error {
 			ports[i] = had[i]
 			continue
 		}
-		for next <= c.cfg.PortMax && (c.ports[next] > 0 || used[next]) {
-			next++
+		for next = c.totals.freePort(next); used[next]; {
+			next = c.totals.freePort(next + 1)
 		}
 		if next > c.cfg.PortMax {
 			return spec.Invalid(fmt.Sprintf("/portDefinitions/%d/port", i), "is 0, and no port from %d to %d is left", c.cfg.PortMin, c.cfg.PortMax)
@@ -388,12 +410,11 @@ func (c *Core) services(def, from *spec.App, used map[int]bool) *spec.Error {
 
 // check looks at what only all apps together can break.
 func (c *Core) check(f *draft) *spec.Error {
-	instances, apps := 0, 0
-	c.each(f, func(_ string, v *version) { instances += v.def.Instances; apps++ })
-	if instances > c.cfg.MaxInstances {
+	apps, instances := c.totalsAfter(f)
+	if instances > max(c.cfg.MaxInstances, c.totals.instances) {
 		return spec.Invalid("/instances", "makes %d with those of all other apps, must be at most %d", instances, c.cfg.MaxInstances)
 	}
-	if apps > c.cfg.MaxApps {
+	if apps > max(c.cfg.MaxApps, c.totals.apps) {
 		return spec.Invalid("/id", "is that of one app too many, there must be at most %d", c.cfg.MaxApps)
 	}
 	for _, id := range f.ids() {
@@ -416,13 +437,7 @@ func (c *Core) check(f *draft) *spec.Error {
 			}
 		}
 	}
-	depths := c.depths(f)
-	for _, id := range sortedKeys(depths) {
-		if depths[id] < 0 {
-			return spec.Invalid("/dependencies", "lead in a circle: %s depends on itself", id)
-		}
-	}
-	return nil
+	return c.checkCycles(f)
 }
 
 // isGroup reports whether something stands in id, or a group was made there.
@@ -467,7 +482,7 @@ func (c *Core) conflicts(h *change) *spec.Error {
 		}
 		return err
 	}
-	if len(h.draft.apps) > 0 && len(c.deployments)-len(h.conflicts) >= c.cfg.MaxDeployments {
+	if h.draft.keepsApps() && len(c.deployments)-len(h.conflicts) >= c.cfg.MaxDeployments {
 		return spec.Errorf(403, "%d deployments are running, which is the most that may. Wait for one of them to end.", len(c.deployments))
 	}
 	return nil
@@ -480,7 +495,8 @@ func (c *Core) deploy(h *change) (changes []Change) {
 	if len(f.apps) == 0 && len(f.groups) == 0 && len(h.conflicts) == 0 {
 		return nil
 	}
-	d := &deployment{ID: h.result.Deployment, Version: f.version, From: map[string]spec.Time{}, Steps: c.steps(f), Step: 1}
+	d := &deployment{ID: h.result.Deployment, Version: f.version, From: map[string]spec.Time{}, Steps: c.steps(f), Step: 1,
+		Rollback: h.ask.Request.Do == Cancel}
 	h.deployment = d
 	for _, id := range f.ids() {
 		d.From[id] = 0
@@ -513,7 +529,7 @@ func (c *Core) apply(h *change) {
 		}
 		c.close(d)
 		c.publishStep("deployment_step_failure", d)
-		c.publish("deployment_failed", fields{"id": d.ID, "plan": c.plan(d), "reason": "it was cancelled"})
+		c.publish("deployment_failed", fields{"id": d.ID, "plan": c.plan(d), "reason": cmp.Or(h.ask.Request.reason, "it was cancelled")})
 	}
 	if len(f.apps) > 0 || len(f.groups) > 0 {
 		c.root(f.version)
@@ -573,23 +589,5 @@ func (c *Core) appOf(id string) *app {
 // push makes v the latest version of an app.
 func (c *Core) push(a *app, v *version) {
 	a.versions = append(a.versions, v)
-	c.countServices(a)
-}
-
-// countServices keeps count of who has which service port.
-func (c *Core) countServices(a *app) {
-	for _, p := range a.services {
-		if c.ports[p]--; c.ports[p] == 0 {
-			delete(c.ports, p)
-		}
-	}
-	a.services = nil
-	if def := a.latest().def; def != nil {
-		for _, p := range def.Served() {
-			if p.Port != 0 {
-				a.services = append(a.services, p.Port)
-				c.ports[p.Port]++
-			}
-		}
-	}
+	c.index(a)
 }

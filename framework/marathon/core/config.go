@@ -6,12 +6,14 @@ import (
 	"slices"
 	"strings"
 
+	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
 // Config of a Core. The zero value is meaningful.
 type Config struct {
-	// Roles are those of the framework. Default to "*".
+	// Roles are those of the framework. Apps without a role get the first, or the second if the
+	// first is "*" and they have persistent volumes. Default to "*".
 	Roles []string
 	// Seed makes the ids of instances and deployments. It must be another one in each process that shares a store, or the store the same. Defaults to 0.
 	Seed uint64
@@ -71,17 +73,45 @@ func (cfg Config) Validate() error {
 	return nil
 }
 
+// assignRole moves a task to the default role if the framework does not have the one that it names.
+func (cfg *Config) assignRole(t *launcher.Task) {
+	if t.Role == "" || slices.Contains(cfg.Roles, t.Role) {
+		return
+	}
+	t.AcceptedRoles = slices.Clone(t.AcceptedRoles)
+	if n := slices.Index(t.AcceptedRoles, t.Role); n >= 0 {
+		t.AcceptedRoles[n] = cfg.Roles[0]
+		t.AcceptedRoles = slices.Compact(t.AcceptedRoles)
+	}
+	t.Role = ""
+}
+
+// withVolumeRole gives an app with persistent volumes and no role one in which resources can be
+// reserved, if the default role is "*".
+func (cfg *Config) withVolumeRole(a *spec.App) *spec.App {
+	if a.Role == "" && cfg.Roles[0] == "*" && len(cfg.Roles) > 1 && a.Resident() {
+		return a.WithRole(cfg.Roles[1])
+	}
+	return a
+}
+
 // allows checks what depends on the configuration.
-func (cfg *Config) allows(a *spec.App) *spec.Error {
-	switch {
-	case a.Role != "" && !slices.Contains(cfg.Roles, a.Role):
-		return spec.Invalid("/role", "is %q, must be one of %q", a.Role, cfg.Roles)
-	case len(a.Secrets) > 0 && !cfg.HasSecrets:
-		return spec.Invalid("/secrets", "has %d, must have none: nobody is configured who knows secrets", len(a.Secrets))
-	case a.Resident() && (a.Role == "*" || a.Role == "" && cfg.Roles[0] == "*"):
-		return spec.Invalid("/role", "is *, must be another one for an app with persistent volumes, of %q: nothing can be reserved for all", cfg.Roles)
+func (cfg *Config) allows(a *spec.App, r *spec.Reader) *spec.Error {
+	if a.Role != "" && !slices.Contains(cfg.Roles, a.Role) {
+		if top, inside := topGroup(a.ID); !inside || top != a.Role || a.Resident() {
+			return spec.Invalid("/role", "is %q, must be one of %q", a.Role, cfg.Roles)
+		}
+		if err := r.Ignore("/role", fmt.Sprintf("%s runs in the role %q, because the framework has only the roles %q", a.ID, cfg.Roles[0], cfg.Roles)); err != nil {
+			return err
+		}
 	}
 	role, path := cmp.Or(a.Role, cfg.Roles[0]), "/acceptedResourceRoles"
+	switch {
+	case len(a.Secrets) > 0 && !cfg.HasSecrets:
+		return spec.Invalid("/secrets", "has %d, must have none: no source of secrets is configured", len(a.Secrets))
+	case a.Resident() && role == "*":
+		return spec.Invalid("/role", "is *, must be another one for an app with persistent volumes, of %q: nothing can be reserved for all", cfg.Roles)
+	}
 	if a.Pod != nil {
 		path = "/scheduling/placement" + path
 	}

@@ -27,7 +27,7 @@ type Core struct {
 	instances   map[string]*instance
 	parts       map[string]*part // of instances of pods, by the ids of their tasks
 	deployments []*deployment    // in the order in which they began
-	ports       map[int]int      // how many apps have a service port
+	totals      totals
 
 	asked   []Asked // that wait for the one that is being committed
 	change  *change // that one; nil if there is none
@@ -50,7 +50,7 @@ func New(cfg Config) (*Core, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	return &Core{cfg: cfg.withDefaults(), instances: map[string]*instance{}, parts: map[string]*part{}, ports: map[int]int{}, waits: map[uint64]func(string){},
+	return &Core{cfg: cfg.withDefaults(), instances: map[string]*instance{}, parts: map[string]*part{}, totals: totals{ports: map[int]int{}}, waits: map[uint64]func(string){},
 		alarms: btree.NewBTreeGOptions(func(a, b *alarm) bool {
 			if !a.at.Equal(b.at) {
 				return a.at.Before(b.at)
@@ -105,9 +105,13 @@ func (c *Core) effect(e Effect) { c.out = append(c.out, e) }
 
 // commit has changes made durable, and then calls done, with an error in words if they are not.
 func (c *Core) commit(changes []Change, parts bool, done func(err string)) {
+	c.issue(Commit{Changes: changes, Parts: parts}, done)
+}
+
+func (c *Core) issue(e Commit, done func(err string)) {
 	c.tokens++
-	c.waits[c.tokens] = done
-	c.effect(Commit{Token: c.tokens, Changes: changes, Parts: parts})
+	e.Token, c.waits[c.tokens] = c.tokens, done
+	c.effect(e)
 }
 
 func (c *Core) committed(ev Committed) {

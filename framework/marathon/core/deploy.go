@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
@@ -29,6 +28,8 @@ type deployment struct {
 	From    map[string]spec.Time `json:"from"` // 0: it was not there
 	Steps   [][]action           `json:"steps"`
 	Step    int                  `json:"step"` // that is under way, counted from 1
+	// Rollback is set if the deployment reverts a cancelled one.
+	Rollback bool `json:"rollback,omitempty"`
 
 	committing bool // its next step, or its end
 	leaving    bool // a request that cancels it is being written down
@@ -63,6 +64,7 @@ func (c *Core) begin(d *deployment) {
 			m = restarting
 		}
 		c.aim(a, a.latest(), m)
+		c.watchProgress(a)
 	}
 	c.publishStep("deployment_info", d)
 }
@@ -97,6 +99,11 @@ func (c *Core) advance(d *deployment) {
 	}
 	if d.Step >= 1 && d.Step <= len(d.Steps) {
 		c.publishStep("deployment_step_success", d)
+		for _, k := range d.Steps[d.Step-1] {
+			if a, ok := c.apps.Get(k.App); ok {
+				c.stopWatch(a)
+			}
+		}
 	}
 	d.committing = true
 	if d.Step >= len(d.Steps) {
@@ -130,6 +137,7 @@ func (c *Core) close(d *deployment) {
 		if a, ok := c.apps.Get(id); ok && a.deployment == d {
 			a.deployment = nil
 			c.aim(a, a.latest(), steady)
+			c.stopWatch(a)
 			c.drop(a)
 		}
 	}
@@ -140,6 +148,7 @@ func (c *Core) drop(a *app) {
 	if len(a.versions) == 0 && a.instances.Len() == 0 && a.deployment == nil {
 		c.forgive(a)
 		c.apps.Delete(a.id)
+		c.totals.deletedApps.Delete(a.id)
 	}
 }
 
@@ -148,21 +157,21 @@ func (c *Core) drop(a *app) {
 func (c *Core) steps(f *draft) [][]action {
 	var start []action
 	stops, layers := map[int][]action{}, map[int][]action{}
-	before, after := c.depths(nil), c.depths(f)
+	before, after := c.graph(nil), c.graph(f)
 	for _, id := range f.ids() {
 		to := f.apps[id]
 		from := c.latest(id)
 		pod := from.def != nil && from.def.Pod != nil || to.def != nil && to.def.Pod != nil
 		switch {
 		case to.def == nil:
-			stops[-before[id]] = append(stops[-before[id]], action{actStop, id, pod})
+			stops[-before.depth(id)] = append(stops[-before.depth(id)], action{actStop, id, pod})
 		case from.def == nil:
 			start = append(start, action{actStart, id, pod})
-			layers[after[id]] = append(layers[after[id]], action{actScale, id, pod})
+			layers[after.depth(id)] = append(layers[after.depth(id)], action{actScale, id, pod})
 		case to.since == from.since && !c.mixed(id, to.since) || to.def.Instances == 0:
-			layers[after[id]] = append(layers[after[id]], action{actScale, id, pod})
+			layers[after.depth(id)] = append(layers[after.depth(id)], action{actScale, id, pod})
 		default:
-			layers[after[id]] = append(layers[after[id]], action{actRestart, id, pod})
+			layers[after.depth(id)] = append(layers[after.depth(id)], action{actRestart, id, pod})
 		}
 	}
 	out := inOrder(stops)
@@ -193,65 +202,4 @@ func (c *Core) mixed(id string, since spec.Time) (found bool) {
 		})
 	}
 	return found
-}
-
-// depths is for each app how long the longest chain of apps is that it depends on; -1 for those that are in a circle.
-func (c *Core) depths(f *draft) map[string]int {
-	const busy = -1
-	out, behind := map[string]int{}, map[string]int{} // behind: the depth of what depends on an app or a group from outside
-	var ids []string
-	defs := map[string]*spec.App{}
-	c.each(f, func(id string, v *version) {
-		ids = append(ids, id)
-		defs[id] = v.def
-	})
-	slices.Sort(ids)
-	var depth func(id string) int
-	depth = func(id string) int {
-		if d, known := out[id]; known {
-			return d
-		}
-		out[id] = busy
-		most := 0
-		for _, dep := range c.dependencies(f, id, defs[id]) {
-			inside := spec.Under(id, dep)
-			if d, known := behind[dep]; known && !inside {
-				most = max(most, d)
-				continue
-			}
-			least := 0
-			// Those in a group follow each other in the order of ids, with others between them that begin alike.
-			n, _ := slices.BinarySearch(ids, dep)
-			for ; n < len(ids) && cmp.Compare(ids[n][:min(len(ids[n]), len(dep))], dep) == 0; n++ {
-				if ids[n] == id && dep != id || !spec.Under(ids[n], dep) {
-					continue
-				}
-				d := depth(ids[n])
-				if d == busy {
-					return busy // out[id] stays
-				}
-				least = max(least, d+1)
-			}
-			if most = max(most, least); !inside {
-				behind[dep] = least
-			}
-		}
-		out[id] = most
-		return most
-	}
-	for _, id := range ids {
-		depth(id)
-	}
-	return out
-}
-
-// dependencies are those of an app and of the groups that it stands in.
-func (c *Core) dependencies(f *draft, id string, def *spec.App) []string {
-	all := def.Dependencies
-	for g := spec.Parent(id); g != ""; g = spec.Parent(g) {
-		if def := c.group(f, g); def != nil && len(def.Dependencies) > 0 {
-			all = append(slices.Clip(all), def.Dependencies...)
-		}
-	}
-	return all
 }

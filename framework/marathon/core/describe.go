@@ -12,6 +12,9 @@ var modes = [...]string{steady: "steady", scaling: "scaling", restarting: "resta
 func (c *Core) Describe() string {
 	var b strings.Builder
 	c.apps.Scan(func(id string, a *app) bool {
+		if a.latest().def == nil && a.instances.Len() == 0 && a.deployment == nil { // only its history is kept
+			return true
+		}
 		fmt.Fprintf(&b, "%s %s: wants %d", id, modes[a.mode], a.target())
 		for _, k := range []struct {
 			name     string
@@ -47,7 +50,7 @@ func (c *Core) Check() (err error) {
 			err = fmt.Errorf(format, args...)
 		}
 	}
-	known := 0
+	known, size, deleted := 0, 0, 0
 	ports := map[int]int{}
 	c.apps.Scan(func(id string, a *app) bool {
 		var counts [classes]int
@@ -78,7 +81,10 @@ func (c *Core) Check() (err error) {
 				bad("version %s of %s counts %d instances, and has %d", v.at, id, v.users, users[v])
 			}
 		}
-		if def := a.latest().def; def != nil {
+		if def := a.latest().def; def == nil {
+			deleted++
+		} else {
+			size += 1 + def.Instances
 			for _, p := range def.Served() {
 				if p.Port > 0 {
 					ports[p.Port]++
@@ -96,12 +102,15 @@ func (c *Core) Check() (err error) {
 		}
 		return true
 	})
+	if c.loaded && (size != c.Size() || deleted != c.totals.deletedApps.Len()) {
+		bad("the totals are %d and %d deleted, and the apps have %d and %d", c.Size(), c.totals.deletedApps.Len(), size, deleted)
+	}
 	if known != len(c.instances) {
 		bad("%d instances are known, and apps have %d", len(c.instances), known)
 	}
 	for p, n := range ports {
-		if c.ports[p] != n {
-			bad("port %d is counted %d times, and %d apps have it", p, c.ports[p], n)
+		if c.totals.ports[p] != n {
+			bad("port %d is counted %d times, and %d apps have it", p, c.totals.ports[p], n)
 		}
 	}
 	return err

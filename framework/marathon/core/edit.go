@@ -1,10 +1,12 @@
 package core
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 
+	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
@@ -66,7 +68,7 @@ func (c *Core) putApp(h *change, id string, body []byte, do Verb) *spec.Error {
 			base = before
 		}
 	}
-	given, err := spec.ReadApp(base, "/", body)
+	given, err := h.reader.App(base, "/", body)
 	if err != nil {
 		return err
 	}
@@ -101,8 +103,12 @@ func (c *Core) putApp(h *change, id string, body []byte, do Verb) *spec.Error {
 // putApps sets many apps at once.
 func (c *Core) putApps(h *change) *spec.Error {
 	var all []json.RawMessage
-	if err := json.Unmarshal(h.ask.Request.Body, &all); err != nil {
-		return &spec.Error{Status: 400, Message: "Invalid JSON", Details: []spec.Problem{{Path: "/", Errors: []string{"must be a list of apps"}}}}
+	body, bad := lenient.Clean(h.ask.Request.Body)
+	if bad == nil && json.Unmarshal(body, &all) != nil {
+		bad = &lenient.Problem{Message: "must be a list of apps"}
+	}
+	if bad != nil {
+		return &spec.Error{Status: 400, Message: "Invalid JSON", Details: []spec.Problem{{Path: cmp.Or(bad.Path, "/"), Errors: []string{bad.Message}}}}
 	}
 	if len(all) > c.cfg.MaxApps {
 		return spec.Invalid("/", "has %d apps, must have at most %d", len(all), c.cfg.MaxApps)
@@ -123,8 +129,11 @@ func (c *Core) putApps(h *change) *spec.Error {
 		if err != nil || id == "" || id == "/" {
 			return spec.Invalid(fmt.Sprintf("/%d/id", n), "must be the id of an app")
 		}
-		if err := c.putApp(h, id, one, do); err != nil {
-			return err.In(fmt.Sprintf("/%d", n))
+		var refused *spec.Error
+		path := fmt.Sprintf("/%d", n)
+		h.reader.Within(path, func() { refused = c.putApp(h, id, one, do) })
+		if refused != nil {
+			return refused.In(path)
 		}
 	}
 	h.result.App, h.result.Created = nil, false

@@ -66,6 +66,9 @@ type (
 		Token   uint64
 		Changes []Change
 		Parts   bool
+		// Reserve is above zero if the changes add definitions. They must then be refused unless the
+		// store also has room for this many apps and instances to keep running.
+		Reserve int
 	}
 	// Launch has the launcher run an instance.
 	Launch struct{ Task launcher.Task }

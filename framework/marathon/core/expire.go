@@ -32,8 +32,8 @@ func (c *Core) expire(f *draft) {
 	}
 	if len(c.roots) == c.cfg.MaxVersions {
 		var gone []*app
-		c.apps.Scan(func(_ string, a *app) bool {
-			if a.latest().def == nil && a.latest().at < c.roots[0] && a.instances.Len() == 0 && a.deployment == nil {
+		c.totals.deletedApps.Scan(func(id string) bool {
+			if a, _ := c.apps.Get(id); a.latest().at < c.roots[0] && a.instances.Len() == 0 && a.deployment == nil {
 				gone = append(gone, a)
 			}
 			return len(gone) < maxExpired
@@ -42,8 +42,8 @@ func (c *Core) expire(f *draft) {
 			changes = c.forget(a, len(a.versions), changes)
 		}
 		var left []string
-		c.groups.Scan(func(id string, all []groupVersion) bool {
-			if all[len(all)-1].info == nil && all[len(all)-1].at < c.roots[0] {
+		c.totals.deletedGroups.Scan(func(id string) bool {
+			if all := c.groupVersions(id); all[len(all)-1].at < c.roots[0] {
 				left = append(left, id)
 			}
 			return len(left) < maxExpired

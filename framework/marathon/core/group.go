@@ -18,7 +18,7 @@ func (c *Core) editGroup(h *change) *spec.Error {
 		c.clear(f, r.ID, nil)
 		return nil
 	}
-	g, err := spec.ReadGroup(r.ID, r.Body)
+	g, err := h.reader.Group(r.ID, r.Body)
 	if err != nil {
 		return err
 	}
@@ -44,15 +44,14 @@ func (c *Core) editGroup(h *change) *spec.Error {
 		return c.rollback(f, g.ID, g.Rollback)
 	case g.ScaleBy != nil:
 		var bad *spec.Error
-		c.apps.Scan(func(id string, a *app) bool {
-			if def := a.latest().def; def != nil && spec.Under(id, g.ID) {
+		within(&c.apps, g.ID, func(id string, a *app) {
+			if def := a.latest().def; def != nil && bad == nil {
 				def = def.Scaled(int(float64(def.Instances)*(*g.ScaleBy) + 0.5))
-				if err := def.Validate(); err != nil && def.Pod == nil { // of some apps there may be only one instance
+				if err := def.ValidateScale(); err != nil {
 					bad = err.In(id)
 				}
 				f.set(id, def)
 			}
-			return bad == nil
 		})
 		return bad
 	}
@@ -68,9 +67,15 @@ func (c *Core) info(f *draft, id string) spec.GroupInfo {
 	return spec.GroupInfo{}
 }
 
+// topGroup returns the name of the top-level group of an id; false if it is directly in the root.
+func topGroup(id string) (string, bool) {
+	name, _, inside := strings.Cut(id[1:], "/")
+	return name, inside
+}
+
 // enforced is the role that apps must have because of the group in the root in which they stand; empty if they may have any.
 func (c *Core) enforced(f *draft, id string) string {
-	name, _, inside := strings.Cut(id[1:], "/")
+	name, inside := topGroup(id)
 	if g := c.group(f, "/"+name); inside && g != nil && g.EnforceRole {
 		return name
 	}
@@ -79,17 +84,15 @@ func (c *Core) enforced(f *draft, id string) string {
 
 // clear removes everything in a group but what keep names.
 func (c *Core) clear(f *draft, group string, keep func(id string) bool) {
-	c.apps.Scan(func(id string, a *app) bool {
-		if a.latest().def != nil && f.apps[id] == nil && spec.Under(id, group) && (keep == nil || !keep(id)) {
+	within(&c.apps, group, func(id string, a *app) {
+		if a.latest().def != nil && f.apps[id] == nil && (keep == nil || !keep(id)) {
 			f.set(id, nil)
 		}
-		return true
 	})
-	c.groups.Scan(func(id string, _ []groupVersion) bool {
-		if _, said := f.groups[id]; !said && c.group(nil, id) != nil && spec.Under(id, group) && (keep == nil || !keep(id)) {
+	within(&c.groups, group, func(id string, _ []groupVersion) {
+		if _, said := f.groups[id]; !said && c.group(nil, id) != nil && (keep == nil || !keep(id)) {
 			f.groups[id] = nil
 		}
-		return true
 	})
 }
 

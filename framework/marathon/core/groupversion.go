@@ -25,6 +25,11 @@ func (c *Core) setGroup(id string, versions []groupVersion) {
 	} else {
 		c.groups.Set(id, versions)
 	}
+	if len(versions) > 0 && versions[len(versions)-1].info == nil {
+		c.totals.deletedGroups.Insert(id)
+	} else {
+		c.totals.deletedGroups.Delete(id)
+	}
 }
 
 // asOf is the index of the version that there was at a time, or of the last one for 0; -1 for none.

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -40,6 +41,12 @@ func (i *instance) healthy() bool {
 		}
 	}
 	return true
+}
+
+// unhealthy reports whether a health check has failed outside its grace period. An instance in its
+// grace period is neither healthy nor unhealthy.
+func (i *instance) unhealthy() bool {
+	return i.told != nil && !*i.told && !i.healthy() || slices.ContainsFunc(i.health, func(h *health) bool { return h.failures > 0 })
 }
 
 // known reports whether any health check has come to anything.
@@ -120,6 +127,9 @@ func (c *Core) probed(ev *Probed) {
 			c.publish(kind, fields{"appId": i.app.id, "taskId": i.id, "instanceId": i.id, "version": i.version.at, "reason": ev.Cause,
 				"host": i.at.Hostname, "slaveId": i.at.Slave})
 		}
+		failure := c.recordFailure(i, offer.Killed, fmt.Sprintf("killed because its %s health check failed: %s", k.Protocol, ev.Cause))
+		c.overtake([]Change{failure})
+		c.commit([]Change{failure}, false, func(string) {}) // losing it only loses a diagnostic
 		c.end(i)
 		return
 	}

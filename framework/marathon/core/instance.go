@@ -40,7 +40,8 @@ type instance struct {
 	told     *bool     // what the slave says of its check
 	check    *offer.CheckResult
 	parts    []*part // of a pod
-	adopted  bool    // by this leader: the launcher knows its parts one by one
+	adopted  bool    // it was launched by an earlier leader
+	separate bool    // the launcher knows its parts one by one, not as a group
 	ready    bool
 	asking   *alarm // the next readiness check
 	response *Readied
@@ -68,18 +69,19 @@ func (c *Core) start(a *app, n int) (more bool) {
 	pod := a.want.def.Pod != nil
 	if a.templated != a.want && !pod {
 		a.template, a.templated = a.want.def.Task("template", nil), a.want
+		c.cfg.assignRole(&a.template)
 	}
 	for range min(n, c.cfg.Work) {
 		id, at := spec.Safe(a.id)+"."+c.uuid(), (*home)(nil)
 		if a.want.def.Resident() {
 			if at = a.moveIn(); at != nil {
-				id = at.ID
+				id = at.instance(pod)
 			}
 		}
 		i := c.enter(id, a, a.want)
 		i.state, i.since, i.moved, i.ready = offer.Staging, c.now, at, i.ready || a.mode == steady // which is asked for in deployments only
 		if pod {
-			c.effect(LaunchGroup{i.group()})
+			c.launchPod(i)
 			c.changed(i, "Scheduled")
 			continue
 		}
@@ -170,14 +172,12 @@ func (c *Core) kill(i *instance) {
 		return
 	}
 	i.killed = true
-	if i.parts == nil || !i.adopted {
+	if i.parts == nil || !i.separate {
 		c.effect(Kill{i.id, i.def().Grace()})
 		return
 	}
 	for _, p := range i.parts {
-		if p.ended == nil {
-			c.effect(Kill{p.id, p.def.Grace()})
-		}
+		c.killPart(p)
 	}
 }
 
@@ -320,6 +320,9 @@ func (c *Core) squeeze(written func(err string), err string) {
 		case is && ch.Value != nil && i != nil && i.doomed && !i.def().Resident():
 			ch.Value = nil // a next leader ends whomever it does not know
 		case is && ch.Value != nil:
+			if i != nil {
+				left[i.homeID()] = true
+			}
 			if left[id] = true; i != nil && i.app.failure != nil {
 				changes = append(changes, Change{Key: failurePrefix + i.app.id})
 			}
@@ -457,10 +460,15 @@ func (c *Core) ended(i *instance, st *offer.Status, why string) *Change {
 			return nil
 		}
 	}
-	a.failure = &Failure{AppID: a.id, Host: i.at.Hostname, Message: cmp.Or(message(st), why), State: st.State.String(), TaskID: i.id, Timestamp: spec.TimeOf(c.now),
+	return new(c.recordFailure(i, st.State, cmp.Or(message(st), why)))
+}
+
+// recordFailure sets an app's lastTaskFailure and returns the change that stores it.
+func (c *Core) recordFailure(i *instance, state offer.State, message string) Change {
+	a := i.app
+	a.failure = &Failure{AppID: a.id, Host: i.at.Hostname, Message: message, State: state.String(), TaskID: i.id, Timestamp: spec.TimeOf(c.now),
 		Version: i.version.at, SlaveID: string(i.at.Slave)}
-	change := entry(failurePrefix+a.id, a.failure)
-	return &change
+	return entry(failurePrefix+a.id, a.failure)
 }
 
 const enforceVariable = "MARATHON_APP_ENFORCE_GROUP_ROLE"
@@ -470,12 +478,13 @@ func (c *Core) Complete(t *offer.Task, secrets func(source string) ([]byte, erro
 	var def *spec.App
 	var at *launcher.Placed
 	var ports []int
-	if p := c.parts[string(t.ID)]; p != nil {
+	id := string(t.ID)
+	if c.parts[id] == nil && c.instances[id] == nil { // a later attempt on the same volumes
+		id, _, _ = cutLast(id)
+	}
+	if p := c.parts[id]; p != nil {
 		def, at, ports = p.def, &p.at, p.ports
-	} else if i := c.instances[string(t.ID)]; i != nil {
-		def, at, ports = i.def(), &i.at, i.ports
-	} else if id, _, later := cutLast(string(t.ID)); later && c.instances[id] != nil { // another attempt at the same home
-		i := c.instances[id]
+	} else if i := c.instances[id]; i != nil && i.parts == nil {
 		def, at, ports = i.def(), &i.at, i.ports
 	} else {
 		return nil // it was expunged meanwhile, and is killed

@@ -10,15 +10,17 @@ import (
 
 // A part is a container of an instance of a pod: a task of its own.
 type part struct {
-	id     string // of the task: that of the instance, and the container's name
-	of     *instance
-	def    *spec.App
-	at     launcher.Placed
-	ports  []int
-	state  offer.State
-	told   *bool // its health
-	ended  *offer.Status
-	number int
+	id       string // of the task: that of the instance, and the container's name
+	of       *instance
+	def      *spec.App
+	at       launcher.Placed
+	ports    []int
+	state    offer.State
+	told     *bool // its health
+	ended    *offer.Status
+	number   int
+	ran      bool // it was running, or may have been, so its volumes may hold data
+	deferred bool // it is submitted once the container with the persistent volumes has a place
 }
 
 // split gives an instance of a pod its parts; others have none.
@@ -34,19 +36,66 @@ func (c *Core) split(i *instance) {
 	}
 }
 
-// group is an instance of a pod for the launcher: all of its containers on one host, or none.
-func (i *instance) group() launcher.Group {
-	g := launcher.Group{ID: i.id, Retry: &launcher.Retry{Losses: launcher.Never}}
-	for _, p := range i.parts {
-		g.Tasks = append(g.Tasks, p.task())
+// volumeOwner returns the container that has a pod's persistent volumes; nil if there is none.
+func (i *instance) volumeOwner() *part {
+	if i.parts == nil || !i.def().Resident() {
+		return nil
 	}
-	return g
+	return i.parts[i.def().Pod.VolumeOwner()]
 }
 
-func (p *part) task() launcher.Task {
+// launchPod submits the containers of an instance as a group on one host. Members of a group cannot
+// have persistent volumes, so a container with some is submitted alone, and the others follow it.
+func (c *Core) launchPod(i *instance) {
+	if owner := i.volumeOwner(); owner != nil {
+		i.separate = true
+		for _, p := range i.parts {
+			p.deferred = p != owner
+		}
+		t := c.partTask(owner)
+		t.Retry = &launcher.Retry{Losses: launcher.Never}
+		if i.moved != nil {
+			t.Home, t.Attempts = i.moved.Slave, i.moved.Attempts
+		}
+		c.effect(Launch{t})
+		return
+	}
+	g := launcher.Group{ID: i.id, Retry: &launcher.Retry{Losses: launcher.Never}}
+	for _, p := range i.parts {
+		g.Tasks = append(g.Tasks, c.partTask(p))
+	}
+	c.effect(LaunchGroup{g})
+}
+
+// launchDeferred submits the containers that follow the one with the persistent volumes to its host.
+func (c *Core) launchDeferred(owner *part) {
+	for _, p := range owner.of.parts {
+		if p.deferred && p.ended == nil {
+			p.deferred = false
+			t := c.partTask(p)
+			t.Retry, t.Attempts = &launcher.Retry{Losses: launcher.Never}, owner.at.Attempt-1
+			t.Constraints = []launcher.Constraint{{Field: launcher.FieldHostname, Op: launcher.Is, Value: owner.at.Hostname}}
+			c.effect(Launch{t})
+		}
+	}
+}
+
+// killPart ends a container that the launcher knows on its own.
+func (c *Core) killPart(p *part) {
+	switch {
+	case p.ended != nil:
+	case p.deferred:
+		p.state, p.ended = offer.Killed, &offer.Status{State: offer.Killed}
+	default:
+		c.effect(Kill{p.id, p.def.Grace()})
+	}
+}
+
+func (c *Core) partTask(p *part) launcher.Task {
 	t := p.def.Task(p.id, nil)
 	t.Retry, t.Set, t.Role, t.AcceptedRoles = nil, p.of.id, p.of.def().Role, p.of.def().AcceptedResourceRoles
 	t.Constraints = append(p.of.def().Rules(), launcher.Constraint{Field: launcher.FieldHostname, Op: launcher.Cluster})
+	c.cfg.assignRole(&t)
 	return t
 }
 
@@ -61,9 +110,14 @@ func (c *Core) toldPart(p *part, o *launcher.Outcome) (changes []Change) {
 			i.app.settle(i)
 			c.changed(i, "Provisioned")
 		}
+		if p == i.volumeOwner() {
+			c.launchDeferred(p)
+			return []Change{i.entry(), {Key: homePrefix + p.id}}
+		}
 		return []Change{i.entry()}
 	case launcher.Changed, launcher.Returned:
 		p.state = o.Status.State
+		p.ran = p.ran || p.state == offer.Running
 		if o.Status.Healthy != nil {
 			p.told = o.Status.Healthy
 		}
@@ -82,11 +136,9 @@ func (c *Core) toldPart(p *part, o *launcher.Outcome) (changes []Change) {
 	if p.ended == nil {
 		st := o.Status
 		p.ended = &st
-		if st.State != offer.Finished && i.adopted && !i.doomed { // the launcher knows them one by one
+		if st.State != offer.Finished && i.separate && !i.doomed {
 			for _, other := range i.parts {
-				if other.ended == nil {
-					c.effect(Kill{other.id, other.def.Grace()})
-				}
+				c.killPart(other)
 			}
 		}
 	}
@@ -103,7 +155,10 @@ func (c *Core) toldPart(p *part, o *launcher.Outcome) (changes []Change) {
 			cause = other.ended
 		}
 	}
-	changes = []Change{{Key: instancePrefix + i.id}}
+	if owner := i.volumeOwner(); owner != nil {
+		changes = c.moveOut(i, owner.ended)
+	}
+	changes = append(changes, Change{Key: instancePrefix + i.id})
 	if failure := c.ended(i, cause, o.Why); failure != nil {
 		changes = append(changes, *failure)
 	}
@@ -156,7 +211,7 @@ func (c *Core) editPod(h *change) *spec.Error {
 		f.set(r.ID, nil)
 		return nil
 	}
-	def, err := spec.ReadPod(r.ID, r.Body)
+	def, err := h.reader.Pod(r.ID, r.Body)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 // tend compares what runs of an app with what should, and starts and ends instances. It reports whether more is left for the next Step.
 func (c *Core) tend(a *app) (more bool) {
+	c.noteProgress(a)
 	n := a.target()
 	restart := a.mode == restarting && a.want.def != nil
 	if (n == 0 || restart && a.count(good, stale) >= n) && a.count(away, doomed) > 0 { // nobody needs those of them that are away: they may serve

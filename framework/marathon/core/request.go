@@ -25,8 +25,12 @@ type Request struct {
 	Wipe bool
 	// DryRun has PutGroup say what it would do.
 	DryRun bool
+	// Strict refuses fields of Body that would otherwise be ignored with a warning.
+	Strict bool
 	// Client and URI are who asked, and for what, for the events.
 	Client, URI string
+
+	reason string // of a Cancel that the core has asked for itself
 }
 
 // A Verb is what a Request does.
@@ -66,4 +70,6 @@ type Result struct {
 	Tasks []Task
 	// Steps are those that DryRun asked for.
 	Steps []Step
+	// Warnings name the fields of the request that were ignored.
+	Warnings []string
 }

@@ -85,7 +85,7 @@ func (c *Core) count(to **Stats, i *instance) {
 		return
 	case i.known() && i.healthy():
 		n.Healthy++
-	case i.known():
+	case i.unhealthy():
 		n.Unhealthy++
 	}
 	n.Running++

@@ -163,18 +163,14 @@ func (c *Core) loadVersion(e Entry) error {
 		return err
 	}
 	v := &version{at: at, since: s.Since}
-	var bad *spec.Error
 	switch {
 	case s.App != nil:
-		var given spec.Change
-		given, bad = spec.ReadApp(spec.NewApp(id), "/", s.App)
-		v.def = given.App
+		v.def, err = spec.LoadApp(id, s.App)
 	case s.Pod != nil:
-		v.def, bad = spec.ReadPod(id, s.Pod)
+		v.def, err = spec.LoadPod(s.Pod)
 	}
-	// What was valid once stays, whatever the rules of this version of the program are: its instances run.
-	if bad != nil && v.def == nil {
-		return bad
+	if err != nil {
+		return err
 	}
 	if v.def != nil {
 		v.def = v.def.Versioned(v.at, s.Info)
@@ -208,7 +204,7 @@ func (c *Core) loadInstance(e Entry) error {
 		return nil
 	}
 	i := c.enter(e.Key[len(instancePrefix):], a, a.at(s.Version))
-	a.homes = slices.DeleteFunc(a.homes, func(h *home) bool { return h.ID == i.id }) // it lives there
+	a.homes = slices.DeleteFunc(a.homes, func(h *home) bool { return h.ID == i.homeID() }) // it lives there
 	i.at, i.started, i.doomed, i.wiped, i.since = s.At, s.Started, s.Doomed, s.Wiped, c.now
 	if s.Moved {
 		i.moved = &home{}
@@ -223,9 +219,10 @@ func (c *Core) loadInstance(e Entry) error {
 	} else if len(s.Parts) != len(i.parts) {
 		return fmt.Errorf("has %d parts, must have %d", len(s.Parts), len(i.parts))
 	}
-	i.adopted = true
+	i.adopted, i.separate = true, true
 	for n, p := range i.parts {
 		p.at, p.ports, p.state = s.Parts[n], p.def.Ports(s.Parts[n].Ports), i.state
+		p.ran = p.at.Task != ""
 		if p.at.Task == "" { // the leader before died in the middle of the launch: what there is of it ends
 			i.doomed = true
 			p.ended = &offer.Status{State: offer.Dropped}
@@ -235,7 +232,7 @@ func (c *Core) loadInstance(e Entry) error {
 			p.state, p.ended = offer.Finished, &offer.Status{State: offer.Finished}
 			continue
 		}
-		t := p.task()
+		t := c.partTask(p)
 		t.Constraints, t.Retry = nil, &launcher.Retry{Losses: launcher.Never}
 		c.adopt(t, p.at, i.state)
 	}
@@ -247,9 +244,7 @@ func (c *Core) loadInstance(e Entry) error {
 
 // adopt hands what runs to the launcher, whatever roles are configured now: it takes neither one that is gone, nor volumes of which none can be reserved.
 func (c *Core) adopt(t launcher.Task, at launcher.Placed, state offer.State) {
-	if !slices.Contains(c.cfg.Roles, t.Role) {
-		t.Role = ""
-	}
+	c.cfg.assignRole(&t)
 	if t.Role == "" && c.cfg.Roles[0] == "*" {
 		t.Volumes = nil
 	}
@@ -279,7 +274,7 @@ func (c *Core) resume() {
 		}
 	}
 	c.apps.Scan(func(id string, a *app) bool {
-		c.countServices(a)
+		c.index(a)
 		m, is := reached[id]
 		switch {
 		case a.deployment == nil || is:
@@ -287,6 +282,7 @@ func (c *Core) resume() {
 		case from[id] != 0 && a.at(from[id]) != nil:
 			c.aim(a, a.at(from[id]), steady)
 		}
+		c.watchProgress(a)
 		c.touch(a) // the step that is under way may be done
 		return true
 	})

@@ -156,10 +156,10 @@ func (c *Core) taskOf(i *instance) Task {
 		t.ServicePorts = append(t.ServicePorts, p.Port)
 	}
 	for n, v := range i.def().Persistent() {
-		t.LocalVolumes = append(t.LocalVolumes, LocalVolume{i.app.id, v.Path, launcher.VolumeID(offer.TaskID(i.id), n)})
+		t.LocalVolumes = append(t.LocalVolumes, LocalVolume{i.app.id, v.Path, launcher.VolumeID(offer.TaskID(i.homeID()), n)})
 	}
 	for _, h := range i.health {
-		if !h.last.IsZero() || !h.failed.IsZero() {
+		if h.alive || h.failures > 0 {
 			t.HealthCheckResults = append(t.HealthCheckResults, HealthResult{h.alive, h.failures, spec.TimeOf(h.first), spec.TimeOf(h.last), spec.TimeOf(h.failed),
 				h.cause, i.id, i.id})
 		}
@@ -196,7 +196,7 @@ func (c *Core) appView(a *app, def *spec.App, tasks bool) App {
 			v.TasksRunning++
 			if i.known() && i.healthy() {
 				v.TasksHealthy++
-			} else if i.known() {
+			} else if i.unhealthy() {
 				v.TasksUnhealthy++
 			}
 		case i.staged():
@@ -331,7 +331,9 @@ func (c *Core) Queue() (out []Queued) {
 		a.instances.Scan(func(_ uint64, i *instance) bool {
 			switch {
 			case i.waits && i.parts != nil:
-				q.Tasks, q.Set = append(q.Tasks, offer.TaskID(i.parts[0].id)), i.id
+				for _, p := range i.parts {
+					q.Tasks, q.Set = append(q.Tasks, offer.TaskID(p.id)), i.id
+				}
 			case i.waits:
 				q.Tasks = append(q.Tasks, offer.TaskID(i.id))
 			}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -80,11 +81,6 @@ type Container struct {
 	PortMappings []Mapping `json:"portMappings,omitzero"`
 }
 
-// Docker names an image.
-type Docker struct {
-	Image string `json:"image"`
-}
-
 // A Volume is a folder of the host, one that persists, or a secret.
 type Volume struct {
 	ContainerPath string `json:"containerPath"`
@@ -105,6 +101,9 @@ type Persistent struct {
 
 // Resident reports whether the app has persistent volumes.
 func (a *App) Resident() bool {
+	if a.Pod != nil {
+		return a.Pod.VolumeOwner() >= 0
+	}
 	return a.Container != nil && slices.ContainsFunc(a.Container.Volumes, func(v Volume) bool { return v.Persistent != nil })
 }
 
@@ -117,6 +116,9 @@ type Secret struct {
 type UpgradeStrategy struct {
 	MinimumHealthCapacity float64 `json:"minimumHealthCapacity"`
 	MaximumOverCapacity   float64 `json:"maximumOverCapacity"`
+	// RollbackAfterSeconds rolls an upgrade back when no further new instance has become healthy
+	// and ready for this long. Zero means never.
+	RollbackAfterSeconds int `json:"rollbackAfterSeconds,omitempty"`
 }
 
 // Unreachable says what is done about an instance whose host does not answer.
@@ -157,7 +159,7 @@ func (r *ResourceAmount) UnmarshalJSON(b []byte) error {
 		*r = ResourceAmount{Unlimited: true}
 		return nil
 	}
-	return r.Amount.UnmarshalJSON(b)
+	return (*amount)(&r.Amount).UnmarshalJSON(b)
 }
 
 // NewApp is an app with all defaults, to which JSON is applied.
@@ -192,7 +194,7 @@ func (a *App) config() []byte {
 
 // ReadIDs reads the ids of tasks as they are sent to be killed: {"ids": [...]}.
 func ReadIDs(body []byte) ([]string, *Error) {
-	var c checker
+	c := checker{reader: &Reader{}}
 	o, ok := c.open(body)
 	if !ok {
 		return nil, c.malformed()
@@ -212,7 +214,7 @@ func ReadIDs(body []byte) ([]string, *Error) {
 
 // ReadList reads a list of ids, of which there must be one.
 func ReadList(body []byte) (ids []string, err *Error) {
-	if json.Unmarshal(body, &ids) != nil || len(ids) == 0 {
+	if body, bad := lenient.Clean(body); bad != nil || json.Unmarshal(body, &ids) != nil || len(ids) == 0 {
 		return nil, Errorf(400, "The body must be a list of ids.")
 	}
 	return ids, nil

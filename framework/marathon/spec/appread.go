@@ -2,8 +2,9 @@ package spec
 
 import (
 	"slices"
+	"strings"
 
-	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/framework/internal/lenient"
 )
 
 // A Change is what a client sent about an app.
@@ -13,9 +14,9 @@ type Change struct {
 	Rollback Time
 }
 
-// ReadApp applies JSON to a copy of base: what is not there stays. The id is that of base if it has one, else the body's, made absolute in group.
-func ReadApp(base *App, group string, body []byte) (Change, *Error) {
-	var c checker
+// App applies JSON to a copy of base: what is not there stays. The id is that of base if it has one, else the body's, made absolute in group.
+func (r *Reader) App(base *App, group string, body []byte) (Change, *Error) {
+	c := checker{reader: r}
 	o, ok := c.open(body)
 	if !ok {
 		return Change{}, c.malformed()
@@ -30,11 +31,20 @@ func ReadApp(base *App, group string, body []byte) (Change, *Error) {
 	if err := c.malformed(); err != nil {
 		return Change{}, err
 	}
+	if base.Version != 0 && a.SameConfig(base) { // it was accepted, perhaps under other rules
+		return Change{App: a}, a.ValidateScale()
+	}
 	return Change{App: a}, a.Validate()
 }
 
-func (o *object) amount(name string, to *resource.Scalar) {
-	read(o, name, to, "a number that is not negative, with at most 3 decimals")
+func (o *object) constraints(to *[][]string) {
+	var all [][]lenient.Text
+	if read(o, "constraints", &all, `a list of lists of strings, such as [["hostname","UNIQUE"]]`) {
+		*to = make([][]string, len(all))
+		for i := range all {
+			(*to)[i] = plain(all[i])
+		}
+	}
 }
 
 // app reads an app's fields.
@@ -60,7 +70,7 @@ func (o *object) app(base *App, group string) *App {
 	o.amount("disk", &a.Disk)
 	o.integer("gpus", &a.GPUs)
 	o.text("executor", &a.Executor)
-	read(o, "constraints", &a.Constraints, "a list of lists of strings, such as [[\"hostname\",\"UNIQUE\"]]")
+	o.constraints(&a.Constraints)
 	o.fetch(&a.Fetch)
 	o.flag("requirePorts", &a.RequirePorts)
 	o.wiring(&a)
@@ -82,7 +92,7 @@ func (o *object) app(base *App, group string) *App {
 		a.TaskKillGracePeriodSeconds = &grace
 	}
 	o.unreachable(&a.UnreachableStrategy)
-	o.text("killSelection", &a.KillSelection)
+	o.upper("killSelection", &a.KillSelection)
 	o.text("role", &a.Role)
 	read(o, "resourceLimits", &a.ResourceLimits, "an object such as {\"cpus\":2,\"mem\":\"unlimited\"}")
 	var tty bool
@@ -149,7 +159,7 @@ func (o *object) fetch(to *[]Fetch) {
 		o.flag("cache", &f.Cache)
 		o.text("destPath", &f.DestPath)
 		out = append(out, f)
-	}) {
+	}) && (len(out) > 0 || !old) {
 		if old && len(uris) > 0 && !slices.EqualFunc(uris, out, func(u string, f Fetch) bool { return u == f.URI }) { // as they are shown
 			o.add(o.path+"/uris", "is set together with fetch, must be one of them")
 		}
@@ -166,23 +176,15 @@ func (o *object) fetch(to *[]Fetch) {
 
 func (o *object) container() (c *Container, network string) {
 	c = &Container{Type: "DOCKER", Volumes: []Volume{}}
-	o.text("type", &c.Type)
+	o.upper("type", &c.Type)
 	o.child("docker", func(o *object) { c.Docker, network, c.PortMappings = o.docker() })
 	o.objects("volumes", func(o *object) {
 		var v Volume
 		o.text("containerPath", &v.ContainerPath)
 		o.text("hostPath", &v.HostPath)
-		o.text("mode", &v.Mode)
+		o.upper("mode", &v.Mode)
 		o.text("secret", &v.Secret)
-		o.child("persistent", func(o *object) {
-			v.Persistent = &Persistent{Type: "root"}
-			o.integer("size", &v.Persistent.Size)
-			o.text("type", &v.Persistent.Type)
-			var constraints [][]string
-			if read(o, "constraints", &constraints, "a list") && len(constraints) > 0 {
-				o.add(o.path+"/constraints", "has %d, must have none: volumes are on the disk of the slave's work directory", len(constraints))
-			}
-		})
+		o.child("persistent", func(o *object) { v.Persistent = o.persistent() })
 		if _, there := o.take("external"); there {
 			o.add(o.path+"/external", "is set, must not be: volumes are folders of the host, persistent ones or secrets")
 		}
@@ -195,11 +197,23 @@ func (o *object) container() (c *Container, network string) {
 	return c, network
 }
 
+func (o *object) persistent() *Persistent {
+	p := &Persistent{Type: "root"}
+	o.integer("size", &p.Size)
+	o.lower("type", &p.Type)
+	var constraints [][]string
+	if read(o, "constraints", &constraints, "a list") && len(constraints) > 0 {
+		o.add(o.path+"/constraints", "has %d, must have none: volumes are on the disk of the slave's work directory", len(constraints))
+	}
+	return p
+}
+
 func (o *object) upgrade(name string, to *UpgradeStrategy) {
 	o.child(name, func(o *object) {
 		s := UpgradeStrategy{MinimumHealthCapacity: 1, MaximumOverCapacity: 1}
 		o.number("minimumHealthCapacity", &s.MinimumHealthCapacity)
 		o.number("maximumOverCapacity", &s.MaximumOverCapacity)
+		o.integer("rollbackAfterSeconds", &s.RollbackAfterSeconds)
 		*to = s
 	})
 }
@@ -208,7 +222,7 @@ func (o *object) unreachable(to *Unreachable) {
 	var word string
 	if raw := o.fields["unreachableStrategy"]; len(raw) > 0 && raw[0] == '"' {
 		o.text("unreachableStrategy", &word)
-		if word != "disabled" {
+		if !strings.EqualFold(word, "disabled") {
 			o.add(o.path+"/unreachableStrategy", "is %s, must be an object or \"disabled\"", clip(word))
 		}
 		*to = Unreachable{Disabled: true}

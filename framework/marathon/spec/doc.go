@@ -1,5 +1,7 @@
-// Package spec is the vocabulary of package marathon: apps, groups and pods as Marathon's users write them in JSON, with its defaults, and what
-// a task gets of them.
+// Package spec defines Marathon's apps, groups and pods: their JSON form, their defaults, and the
+// tasks that they turn into.
 //
-// What is read is checked field by field, and an [Error] names every field that is wrong by its path, such as /upgradeStrategy/minimumHealthCapacity.
+// A [Reader] reads what clients send. An [Error] names every invalid field by its path, such as
+// /upgradeStrategy/minimumHealthCapacity. [LoadApp] and [LoadPod] read stored definitions without
+// validating them again.
 package spec

@@ -51,7 +51,10 @@ func Invalid(path, format string, args ...any) *Error {
 const maxProblems = 100
 
 // A checker gathers problems.
-type checker struct{ problems []Problem }
+type checker struct {
+	problems []Problem
+	reader   *Reader // set while JSON is read
+}
 
 func (c *checker) add(path, format string, args ...any) {
 	if path == "" {

@@ -25,21 +25,21 @@ type Group struct {
 // maxDepth bounds groups in groups.
 const maxDepth = 32
 
-// ReadGroup reads a group. The id is the one given, or with "" the one in the body.
-func ReadGroup(id string, body []byte) (*Group, *Error) {
-	var c checker
+// Group reads a group. The id is the one given, or with "" the one in the body.
+func (r *Reader) Group(id string, body []byte) (*Group, *Error) {
+	c := checker{reader: r}
 	o, ok := c.open(body)
 	if !ok {
 		return nil, c.malformed()
 	}
-	r := groupReader{}
-	g := r.group(&o, id, "/", 0)
+	var members groupReader
+	g := members.group(&o, id, "/", 0)
 	o.close()
 	if err := c.malformed(); err != nil {
 		return nil, err
 	}
-	if r.invalid != nil {
-		return nil, r.invalid
+	if members.invalid != nil {
+		return nil, members.invalid
 	}
 	return g, nil
 }
@@ -111,11 +111,13 @@ func (r *groupReader) group(o *object, id, base string, depth int) *Group {
 		if r.full(o, path) {
 			return
 		}
-		a, err := readPod("", g.ID, raw)
-		r.check(err, path)
-		if err == nil {
-			g.Pods = append(g.Pods, a)
-		}
+		o.reader.Within(path, func() {
+			a, err := o.reader.pod("", g.ID, raw)
+			r.check(err, path)
+			if err == nil {
+				g.Pods = append(g.Pods, a)
+			}
+		})
 	})
 	g.HasGroups = o.objects("groups", func(o *object) {
 		if r.full(o, o.path) {
@@ -156,6 +158,17 @@ func (a *App) Scaled(n int) *App {
 		pod := *a.Pod
 		pod.Scaling.Instances = n
 		out.Pod = &pod
+	}
+	return &out
+}
+
+// WithRole is the app or pod with another role.
+func (a *App) WithRole(role string) *App {
+	out := *a
+	out.Role = role
+	if a.Pod != nil {
+		pod := *a.Pod
+		pod.Role, out.Pod = role, &pod
 	}
 	return &out
 }

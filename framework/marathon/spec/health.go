@@ -99,7 +99,7 @@ func (o *object) healthChecks(to *[]HealthCheck) {
 
 func (o *object) healthCheck() HealthCheck {
 	h := HealthCheck{Protocol: HTTP, GracePeriodSeconds: 300, IntervalSeconds: 60, TimeoutSeconds: 20, MaxConsecutiveFailures: 3, DelaySeconds: 15}
-	o.text("protocol", &h.Protocol)
+	o.upper("protocol", &h.Protocol)
 	o.text("path", &h.Path)
 	o.optional("portIndex", &h.PortIndex)
 	o.optional("port", &h.Port)
@@ -153,12 +153,12 @@ func (o *object) readiness(to *[]ReadinessCheck) {
 		r := ReadinessCheck{Name: "readinessCheck", Protocol: HTTP, Path: "/", PortName: "http-api", IntervalSeconds: 30, TimeoutSeconds: 10,
 			HTTPStatusCodesForReady: []int{200}}
 		o.text("name", &r.Name)
-		o.text("protocol", &r.Protocol)
+		o.upper("protocol", &r.Protocol)
 		o.text("path", &r.Path)
 		o.text("portName", &r.PortName)
 		o.integer("intervalSeconds", &r.IntervalSeconds)
 		o.integer("timeoutSeconds", &r.TimeoutSeconds)
-		read(o, "httpStatusCodesForReady", &r.HTTPStatusCodesForReady, "a list of status codes")
+		o.integers("httpStatusCodesForReady", &r.HTTPStatusCodesForReady)
 		o.flag("preserveLastResponse", &r.PreserveLastResponse)
 		out = append(out, r)
 	}) {
@@ -253,6 +253,9 @@ func (c *checker) health(a *App) {
 			c.need(h.Command == nil, path+"/command", "is set, must only be for %s", COMMAND)
 		case COMMAND:
 			c.need(h.Command != nil && h.Command.Value != "", path+"/command/value", "is missing")
+			if h.Command != nil {
+				c.noZero(path+"/command/value", h.Command.Value)
+			}
 		default:
 			c.add(path+"/protocol", "is %s, must be HTTP, HTTPS, TCP, COMMAND, MESOS_HTTP, MESOS_HTTPS or MESOS_TCP", clip(h.Protocol))
 			continue
@@ -283,6 +286,7 @@ func (c *checker) health(a *App) {
 		}
 		if k.Exec != nil {
 			kinds++
+			c.noZero("/check/exec/command/shell", k.Exec.Command.Shell)
 		}
 		c.need(kinds == 1, "/check", "has %d of http, tcp and exec, must have exactly one", kinds)
 	}

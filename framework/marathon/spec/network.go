@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -121,7 +120,7 @@ func (o *object) networks(to *[]Network) (given bool) {
 	var out []Network
 	if o.objects("networks", func(o *object) {
 		n := Network{Mode: "container"}
-		o.text("mode", &n.Mode)
+		o.lower("mode", &n.Mode)
 		if n.Mode != Host && n.Mode != Bridged {
 			o.add(o.path+"/mode", "is %s, %s", clip(n.Mode), hostOnly)
 		}
@@ -160,7 +159,9 @@ func (o *object) wiring(a *App) {
 	}
 	if a.Networks[0].Mode == Host {
 		if a.Container != nil && len(a.Container.PortMappings) > 0 {
-			o.add(o.path+"/container/portMappings", "has %d, must have none with the network host: its ports stand in portDefinitions", len(a.Container.PortMappings))
+			o.ignored(o.path+"/container/portMappings", "is not allowed with the network host, whose ports are in portDefinitions")
+			c := *a.Container
+			a.Container, c.PortMappings = &c, nil
 		}
 		if was {
 			a.PortDefinitions = []Port{{Protocol: "tcp", Name: "default"}}
@@ -177,10 +178,14 @@ func (o *object) wiring(a *App) {
 		a.Container = &c
 	}
 	a.RequirePorts, a.PortDefinitions = false, nil
+	list := "/ports"
+	if o.has("portDefinitions") {
+		list = "/portDefinitions"
+	}
 	o.ports(&a.PortDefinitions)
 	for i, p := range a.PortDefinitions { // ports, as Marathon shows them to old clients, are those of the service
 		if all := a.Served(); p.Name != "" || i >= len(all) || all[i].Port != p.Port {
-			o.add(o.path+"/portDefinitions", "has %d, must have none with the network %s: its ports stand in container.portMappings", len(a.PortDefinitions), Bridged)
+			o.ignored(o.path+list, "is not allowed with the network "+Bridged+", whose ports are in container.portMappings")
 			break
 		}
 	}
@@ -189,12 +194,12 @@ func (o *object) wiring(a *App) {
 
 func (o *object) ports(to *[]Port) {
 	var numbers []int
-	old := read(o, "ports", &numbers, "a list of whole numbers")
+	old := o.integers("ports", &numbers)
 	out := []Port{}
 	if o.objects("portDefinitions", func(o *object) {
 		p := Port{Protocol: "tcp"}
 		o.integer("port", &p.Port)
-		o.text("protocol", &p.Protocol)
+		o.protocol(&p.Protocol)
 		o.text("name", &p.Name)
 		o.labels("labels", &p.Labels)
 		out = append(out, p)
@@ -217,7 +222,7 @@ func (o *object) mappings(to *[]Mapping) {
 		o.integer("containerPort", &m.ContainerPort)
 		o.integer("hostPort", &m.HostPort)
 		o.integer("servicePort", &m.ServicePort)
-		o.text("protocol", &m.Protocol)
+		o.protocol(&m.Protocol)
 		o.text("name", &m.Name)
 		o.labels("labels", &m.Labels)
 		var names []string
@@ -264,23 +269,15 @@ func (c *checker) served(a *App) {
 
 func notOfPort(r rune) bool { return !(r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '-') }
 
-// docker reads what concerns an image, and what old clients say there of its network.
-func (o *object) docker() (d *Docker, network string, mappings []Mapping) {
-	d = &Docker{}
-	o.text("image", &d.Image)
-	o.text("network", &network)
-	o.mappings(&mappings)
-	var privileged, force bool
-	if o.flag("privileged", &privileged) && privileged {
-		o.add(o.path+"/privileged", "is true, must be false")
+// protocol reads that of a port, in any letter case and order.
+func (o *object) protocol(to *string) {
+	o.text("protocol", to)
+	*to = normalProtocol(*to)
+}
+
+func normalProtocol(text string) string {
+	if text = strings.ToLower(text); text == "tcp,udp" {
+		return "udp,tcp"
 	}
-	var parameters []json.RawMessage
-	if read(o, "parameters", &parameters, "a list") && len(parameters) > 0 {
-		o.add(o.path+"/parameters", "has %d, must have none: no Docker is involved", len(parameters))
-	}
-	o.flag("forcePullImage", &force) // what a tag stands for is asked each time
-	if _, there := o.take("pullConfig"); there {
-		o.add(o.path+"/pullConfig", "is set, must not be: slaves have the credentials of their registries")
-	}
-	return d, network, mappings
+	return text
 }

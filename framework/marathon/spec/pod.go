@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -16,6 +17,7 @@ type Pod struct {
 	ID          string            `json:"id"`
 	Labels      map[string]string `json:"labels"`
 	User        string            `json:"user,omitempty"`
+	Role        string            `json:"role,omitempty"`
 	Environment map[string]Value  `json:"environment"`
 	Secrets     map[string]Secret `json:"secrets,omitempty"`
 	Containers  []PodContainer    `json:"containers"`
@@ -59,10 +61,13 @@ type PodConstraint struct {
 	Value     string `json:"value,omitempty"`
 }
 
-// A PodVolume is a folder of the host that containers may mount, or without Host one that each instance has of its own.
+// A PodVolume is a host directory, a persistent volume or a secret that containers may mount. With
+// none of them set it is an empty directory that the containers of one instance share.
 type PodVolume struct {
-	Name string `json:"name"`
-	Host string `json:"host,omitempty"`
+	Name       string      `json:"name"`
+	Host       string      `json:"host,omitempty"`
+	Persistent *Persistent `json:"persistent,omitempty"`
+	Secret     string      `json:"secret,omitempty"` // the name of one of the pod's secrets
 }
 
 // A PodContainer is one of a pod's programs.
@@ -99,16 +104,18 @@ type PodResources struct {
 
 // An Endpoint is a port of a container.
 type Endpoint struct {
-	Name     string            `json:"name"`
-	HostPort int               `json:"hostPort"` // 0: any
-	Protocol []string          `json:"protocol"`
-	Labels   map[string]string `json:"labels,omitempty"`
+	Name          string            `json:"name"`
+	HostPort      int               `json:"hostPort"`                // 0: any
+	ContainerPort int               `json:"containerPort,omitempty"` // with the network Bridged; 0: the host's
+	Protocol      []string          `json:"protocol"`
+	Labels        map[string]string `json:"labels,omitempty"`
 }
 
 // A PodImage is what a container sees instead of its machine's files.
 type PodImage struct {
-	Kind string `json:"kind"`
-	ID   string `json:"id"`
+	Kind      string `json:"kind"`
+	ID        string `json:"id"`
+	ForcePull bool   `json:"forcePull,omitempty"` // see Docker.ForcePullImage
 }
 
 // PodHealth is a container's health check, which its slave makes. Exactly one of HTTP, TCP and Exec is set.
@@ -141,12 +148,12 @@ type Lifecycle struct {
 	KillGracePeriodSeconds int `json:"killGracePeriodSeconds"`
 }
 
-// ReadPod reads a pod. The id is the one given, or with "" the one in the body; if both are there they must be the same. What comes back has the Pod,
+// Pod reads a pod. The id is the one given, or with "" the one in the body; if both are there they must be the same. What comes back has the Pod,
 // and everything that pods and apps have in common.
-func ReadPod(id string, body []byte) (*App, *Error) { return readPod(id, "/", body) }
+func (r *Reader) Pod(id string, body []byte) (*App, *Error) { return r.pod(id, "/", body) }
 
-func readPod(id, group string, body []byte) (*App, *Error) {
-	var c checker
+func (r *Reader) pod(id, group string, body []byte) (*App, *Error) {
+	c := checker{reader: r}
 	o, ok := c.open(body)
 	if !ok {
 		return nil, c.malformed()
@@ -162,6 +169,11 @@ func readPod(id, group string, body []byte) (*App, *Error) {
 		return nil, err
 	}
 	a := p.app()
+	if len(p.parts) > 1 && slices.ContainsFunc(p.parts, (*App).apart) {
+		if err := r.Ignore("/networks", "containers do not share localhost: one with a containerPort has its own network"); err != nil {
+			return nil, err
+		}
+	}
 	return a, p.validate(a)
 }
 
@@ -169,24 +181,30 @@ func (o *object) pod(p *Pod) {
 	p.Labels, p.Environment, p.Containers, p.Volumes, p.Networks = map[string]string{}, map[string]Value{}, []PodContainer{}, []PodVolume{}, []Network{{Mode: "host"}}
 	o.labels("labels", &p.Labels)
 	o.text("user", &p.User)
+	o.text("role", &p.Role)
+	o.networks(&p.Networks)
 	o.environment("environment", &p.Environment)
 	read(o, "secrets", &p.Secrets, "an object such as {\"password\":{\"source\":\"/db/password\"}}")
-	o.objects("containers", func(o *object) { p.Containers = append(p.Containers, o.podContainer()) })
+	o.objects("containers", func(o *object) { p.Containers = append(p.Containers, o.podContainer(p.bridged())) })
 	o.objects("volumes", func(o *object) {
 		var v PodVolume
 		o.text("name", &v.Name)
 		o.text("host", &v.Host)
+		o.text("secret", &v.Secret)
+		o.child("persistent", func(o *object) { v.Persistent = o.persistent() })
 		p.Volumes = append(p.Volumes, v)
 	})
-	o.networks(&p.Networks)
 	p.Scaling = Scaling{Kind: "fixed", Instances: 1}
 	o.child("scaling", func(o *object) {
-		o.text("kind", &p.Scaling.Kind)
+		o.lower("kind", &p.Scaling.Kind)
 		o.integer("instances", &p.Scaling.Instances)
 	})
 	s := &p.Scheduling
 	s.Backoff.Backoff, s.Backoff.BackoffFactor, s.Backoff.MaxLaunchDelay = 1, 1.15, 300
-	s.Upgrade, s.KillSelection = UpgradeStrategy{1, 1}, YoungestFirst
+	s.Upgrade, s.KillSelection = UpgradeStrategy{MinimumHealthCapacity: 1, MaximumOverCapacity: 1}, YoungestFirst
+	if p.VolumeOwner() >= 0 {
+		s.Upgrade, s.UnreachableStrategy = UpgradeStrategy{MinimumHealthCapacity: 0.5}, Unreachable{Disabled: true}
+	}
 	s.Placement = Placement{[]PodConstraint{}, []string{}}
 	o.child("scheduling", func(o *object) {
 		o.child("backoff", func(o *object) {
@@ -200,18 +218,20 @@ func (o *object) pod(p *Pod) {
 				var k PodConstraint
 				o.text("fieldName", &k.FieldName)
 				o.text("operator", &k.Operator)
-				o.text("value", &k.Value)
+				read(o, "value", (*lenient.Text)(&k.Value), "a string")
 				s.Placement.Constraints = append(s.Placement.Constraints, k)
 			})
 			o.texts("acceptedResourceRoles", &s.Placement.AcceptedResourceRoles)
 		})
-		o.text("killSelection", &s.KillSelection)
+		o.upper("killSelection", &s.KillSelection)
 		o.unreachable(&s.UnreachableStrategy)
 	})
 	o.ignore("version", "executorResources")
 }
 
-func (o *object) podContainer() PodContainer {
+func (p *Pod) bridged() bool { return len(p.Networks) > 0 && p.Networks[0].Mode == Bridged }
+
+func (o *object) podContainer(bridged bool) PodContainer {
 	k := PodContainer{Resources: PodResources{CPUs: 100, Mem: 32_000}, Endpoints: []Endpoint{}, Environment: map[string]Value{}, VolumeMounts: []Mount{}, Artifacts: []Fetch{},
 		Labels: map[string]string{}}
 	o.text("name", &k.Name)
@@ -228,17 +248,23 @@ func (o *object) podContainer() PodContainer {
 		o.integer("hostPort", &e.HostPort)
 		o.texts("protocol", &e.Protocol)
 		o.labels("labels", &e.Labels)
-		var port int
-		if o.integer("containerPort", &port) && port != 0 && port != e.HostPort {
-			o.add(o.path+"/containerPort", "is %d with the hostPort %d, must be 0 or the same: containers have their host's network", port, e.HostPort)
+		for n := range e.Protocol {
+			e.Protocol[n] = strings.ToLower(e.Protocol[n])
+		}
+		if o.integer("containerPort", &e.ContainerPort) && !bridged {
+			if e.ContainerPort != 0 && e.ContainerPort != e.HostPort {
+				o.ignored(o.path+"/containerPort", "is not allowed with the network host, unless it equals hostPort")
+			}
+			e.ContainerPort = 0
 		}
 		k.Endpoints = append(k.Endpoints, e)
 	})
 	o.child("image", func(o *object) {
 		k.Image = &PodImage{Kind: "DOCKER"}
-		o.text("kind", &k.Image.Kind)
+		o.upper("kind", &k.Image.Kind)
 		o.text("id", &k.Image.ID)
-		o.ignore("forcePull", "labels")
+		o.flag("forcePull", &k.Image.ForcePull)
+		o.ignore("labels")
 	})
 	o.environment("environment", &k.Environment)
 	o.text("user", &k.User)
@@ -296,7 +322,7 @@ func (p *Pod) app() *App {
 	a.Pod, a.Instances, a.Labels, a.PortDefinitions = p, p.Scaling.Instances, p.Labels, []Port{}
 	a.BackoffSeconds, a.BackoffFactor, a.MaxLaunchDelaySeconds = s.Backoff.Backoff, s.Backoff.BackoffFactor, s.Backoff.MaxLaunchDelay
 	a.UpgradeStrategy, a.KillSelection, a.UnreachableStrategy = s.Upgrade, s.KillSelection, s.UnreachableStrategy
-	a.AcceptedResourceRoles, a.Secrets = s.Placement.AcceptedResourceRoles, p.Secrets
+	a.AcceptedResourceRoles, a.Secrets, a.Role = s.Placement.AcceptedResourceRoles, p.Secrets, p.Role
 	for _, k := range s.Placement.Constraints {
 		one := []string{k.FieldName, k.Operator}
 		if k.Value != "" {
@@ -332,30 +358,27 @@ func (p *Pod) part(k *PodContainer) *App {
 		}
 	}
 	a.CPUs, a.Mem, a.Disk, a.GPUs = k.Resources.CPUs, k.Resources.Mem, k.Resources.Disk, k.Resources.GPUs
-	for _, e := range k.Endpoints {
-		a.PortDefinitions = append(a.PortDefinitions, Port{Port: e.HostPort, Protocol: strings.Join(e.Protocol, ","), Name: e.Name, Labels: e.Labels})
-	}
 	a.Fetch = k.Artifacts
 	c := &Container{Type: "MESOS", Volumes: []Volume{}}
+	for _, e := range k.Endpoints {
+		protocol := normalProtocol(strings.Join(e.Protocol, ","))
+		if p.bridged() {
+			a.Networks = p.Networks
+			c.PortMappings = append(c.PortMappings, Mapping{ContainerPort: e.ContainerPort, HostPort: e.HostPort, Protocol: protocol, Name: e.Name, Labels: e.Labels})
+		} else {
+			a.PortDefinitions = append(a.PortDefinitions, Port{Port: e.HostPort, Protocol: protocol, Name: e.Name, Labels: e.Labels})
+		}
+	}
 	if k.Image != nil {
-		c.Docker = &Docker{Image: k.Image.ID}
+		c.Docker = &Docker{Image: k.Image.ID, ForcePullImage: k.Image.ForcePull}
 	}
 	for _, m := range k.VolumeMounts {
-		mode := "RW"
-		if m.ReadOnly {
-			mode = "RO"
-		}
-		mount := Volume{ContainerPath: m.MountPath, Mode: mode}
-		for _, v := range p.Volumes {
-			if v.Name == m.Name && v.Host != "" {
-				mount.HostPath = v.Host
-			} else if v.Name == m.Name {
-				mount.shared = v.Name
-			}
-		}
-		c.Volumes = append(c.Volumes, mount)
+		c.Volumes = append(c.Volumes, p.mount(m))
 	}
 	a.Container = c
+	if a.Resident() { // the pod's own settings count; these only let the container be validated
+		a.UpgradeStrategy, a.UnreachableStrategy = UpgradeStrategy{}, Unreachable{Disabled: true}
+	}
 	if k.Lifecycle != nil {
 		a.TaskKillGracePeriodSeconds = &k.Lifecycle.KillGracePeriodSeconds
 	}
@@ -389,7 +412,7 @@ func (p *Pod) validate(a *App) *Error {
 	var c checker
 	c.need(len(p.Containers) >= 1 && len(p.Containers) <= maxList, "/containers", "has %d, must have 1 to %d", len(p.Containers), maxList)
 	c.need(p.Scaling.Kind == "fixed", "/scaling/kind", "is %s, must be fixed", clip(p.Scaling.Kind))
-	c.need(a.Instances >= 0 && a.Instances <= MaxInstances, "/scaling/instances", "is %d, must be 0 to %d", a.Instances, MaxInstances)
+	c.instances(a)
 	for i, k := range p.Scheduling.Placement.Constraints {
 		op, err := core.ParseOperator(k.Operator)
 		counts := err == nil && (op == core.Unique || op == core.GroupBy || op == core.MaxPer || op == core.Cluster && k.Value == "")
@@ -398,6 +421,7 @@ func (p *Pod) validate(a *App) *Error {
 	c.podVolumes(p)
 	c.placement(a)
 	c.strategy(a)
+	c.resident(a)
 	if err := c.invalid(); err != nil {
 		return err
 	}
@@ -413,22 +437,6 @@ func (p *Pod) validate(a *App) *Error {
 		}
 	}
 	return nil
-}
-
-func (c *checker) podVolumes(p *Pod) {
-	for i := range p.Containers {
-		k := &p.Containers[i]
-		for j, m := range k.VolumeMounts {
-			c.need(slices.ContainsFunc(p.Volumes, func(v PodVolume) bool { return v.Name == m.Name }), fmt.Sprintf("/containers/%d/volumeMounts/%d/name", i, j),
-				"is %s, must be the name of one of volumes", clip(m.Name))
-		}
-	}
-	for i, v := range p.Volumes {
-		path := fmt.Sprintf("/volumes/%d", i)
-		same := func(o PodVolume) bool { return o.Name == v.Name }
-		c.need(offer.ValidateID("name", v.Name) == nil && slices.IndexFunc(p.Volumes, same) == i, path+"/name", "is %s, must be a name without slashes, and must not repeat", clip(v.Name))
-		c.need(v.Host == "" || v.Host[0] == '/', path+"/host", "is %s, must be an absolute path", clip(v.Host))
-	}
 }
 
 // Parts are the pod's containers, each as it would be as an app of its own, in their order.

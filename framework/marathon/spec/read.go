@@ -2,10 +2,15 @@ package spec
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/meros-project/meros/framework/internal/lenient"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // MaxBody is how many bytes of JSON are read at once.
@@ -25,17 +30,18 @@ func (c *checker) open(body []byte) (object, bool) {
 		c.add("", "has %d bytes, must have at most %d", len(body), MaxBody)
 		return object{checker: c}, false
 	}
+	body, bad := lenient.Clean(body)
+	if bad != nil {
+		c.add(bad.Path, "%s", bad.Message)
+		return object{checker: c}, false
+	}
 	return c.object("", body)
 }
 
 func (c *checker) object(path string, raw json.RawMessage) (object, bool) {
 	o := object{checker: c, path: path}
 	if err := json.Unmarshal(raw, &o.fields); err != nil || o.fields == nil {
-		if _, is := err.(*json.SyntaxError); is {
-			c.add(path, "is not JSON: %v", err)
-		} else {
-			c.add(path, "is %s, must be an object", shown(raw))
-		}
+		c.add(path, "is %s, must be an object", shown(raw))
 		return o, false
 	}
 	return o, true
@@ -80,13 +86,96 @@ func read[T any](o *object, name string, to *T, want string) bool {
 }
 
 func (o *object) text(name string, to *string) bool { return read(o, name, to, "a string") }
-func (o *object) integer(name string, to *int) bool { return read(o, name, to, "a whole number") }
 func (o *object) flag(name string, to *bool) bool   { return read(o, name, to, "true or false") }
-func (o *object) texts(name string, to *[]string) bool {
-	return read(o, name, to, "a list of strings")
+
+// upper and lower read the name of an enum value in any letter case.
+func (o *object) upper(name string, to *string) {
+	o.text(name, to)
+	*to = strings.ToUpper(*to)
 }
-func (o *object) labels(name string, to *map[string]string) bool {
-	return read(o, name, to, "an object of strings")
+
+func (o *object) lower(name string, to *string) {
+	o.text(name, to)
+	*to = strings.ToLower(*to)
+}
+
+// A whole is an int in any of JSON's notations.
+type whole int
+
+func (w *whole) UnmarshalJSON(raw []byte) error {
+	n, ok := lenient.Integer(raw)
+	if !ok || n > math.MaxInt || n < math.MinInt {
+		return errors.New("not a whole number")
+	}
+	*w = whole(n)
+	return nil
+}
+
+func (o *object) integer(name string, to *int) bool {
+	return read(o, name, (*whole)(to), "a whole number")
+}
+
+func (o *object) integers(name string, to *[]int) bool {
+	var list []whole
+	if !read(o, name, &list, "a list of whole numbers") {
+		return false
+	}
+	*to = make([]int, len(list))
+	for i, n := range list {
+		(*to)[i] = int(n)
+	}
+	return true
+}
+
+// An amount is a resource amount, rounded to thousandths as Mesos does. One that would be
+// rounded to nothing is an error.
+type amount resource.Scalar
+
+func (a *amount) UnmarshalJSON(raw []byte) error {
+	if (*resource.Scalar)(a).UnmarshalJSON(raw) == nil {
+		return nil
+	}
+	var f float64
+	if err := json.Unmarshal(raw, &f); err != nil {
+		return err
+	}
+	rounded, err := resource.FromFloat(f)
+	if err == nil && rounded == 0 && f != 0 {
+		err = errors.New("rounds to zero")
+	}
+	*a = amount(rounded)
+	return err
+}
+
+func (o *object) amount(name string, to *resource.Scalar) {
+	read(o, name, (*amount)(to), "0 or a number from 0.001 to "+resource.MaxScalar.String())
+}
+
+func plain(list []lenient.Text) []string {
+	out := make([]string, len(list))
+	for i, t := range list {
+		out[i] = string(t)
+	}
+	return out
+}
+
+func (o *object) texts(name string, to *[]string) bool {
+	var list []lenient.Text
+	if !read(o, name, &list, "a list of strings") {
+		return false
+	}
+	*to = plain(list)
+	return true
+}
+
+func (o *object) labels(name string, to *map[string]string) {
+	var all map[string]lenient.Text
+	if read(o, name, &all, "an object of strings") {
+		*to = make(map[string]string, len(all))
+		for key, value := range all { // into a map again
+			(*to)[key] = string(value)
+		}
+	}
 }
 
 // number reads one that is neither negative nor beyond float64.
@@ -143,7 +232,7 @@ func (o *object) ignore(names ...string) {
 	}
 }
 
-// close complains about what nobody has read; null means absent here too.
+// close reports the fields that were not read; null means absent here too.
 func (o *object) close() {
 	left := make([]string, 0, len(o.fields))
 	for name := range o.fields {
@@ -158,9 +247,9 @@ func (o *object) close() {
 			path = path[:60] + "..."
 		}
 		if near := nearest(name, o.known); near != "" {
-			o.add(o.path+"/"+path, "is not a known field; did you mean %s?", near)
+			o.ignored(o.path+"/"+path, "is not a known field; did you mean "+near+"?")
 		} else {
-			o.add(o.path+"/"+path, "is not a known field")
+			o.ignored(o.path+"/"+path, "is not a known field")
 		}
 	}
 }
@@ -227,7 +316,7 @@ func (o *object) environment(name string, to *map[string]Value) {
 	for _, n := range names {
 		var v Value
 		path := fmt.Sprintf("%s/%s", inner.path, n)
-		if err := json.Unmarshal(inner.fields[n], &v.Text); err != nil {
+		if err := json.Unmarshal(inner.fields[n], (*lenient.Text)(&v.Text)); err != nil {
 			secret, ok := o.object(path, inner.fields[n])
 			if !ok {
 				continue

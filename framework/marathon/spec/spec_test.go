@@ -86,9 +86,20 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 		{400, "/instances", `{"instances":1.5}`},
 		{400, "/instances", `{"instances":1e99}`},
 		{400, "/cpus", `{"cpus":-1}`},
-		{400, "/env/A", `{"env":{"A":1}}`},
+		{400, "/env/A", `{"env":{"A":[]}}`},
+		{400, "/cpus", `{"cpus":0.0001}`},
+		{400, "/resourceLimits", `{"resourceLimits":{"cpus":1e-9}}`},
+		{400, "/cmd", `{"cmd":"a","cmd":"b"}`},
+		{400, "/env/A", "{\"env\":{\"A\":\"\xff\"}}"},
+		{422, "/cmd", `{"cmd":"a\u0000b"}`},
+		{422, "/args/1", `{"args":["a","\u0000"]}`},
+		{422, "/labels/a", `{"labels":{"a":"\u0000"}}`},
+		{422, "/healthChecks/0/command/value", `{"healthChecks":[{"protocol":"COMMAND","command":{"value":"\u0000"}}]}`},
+		{422, "/upgradeStrategy/rollbackAfterSeconds", `{"upgradeStrategy":{"rollbackAfterSeconds":-1}}`},
+		{400, "/container/docker/parameters/0", `{"container":{"docker":{"image":"x","parameters":[{"key":"cap-add","value":"ALL"}]}}}`},
+		{400, "/container/docker/parameters/0/value", `{"container":{"docker":{"image":"x","parameters":[{"key":"hostname","value":"a b"}]}}}`},
 		{400, "/args", `{"args":["x"],"cmd":"y"}`},
-		{400, "/uris", `{"uris":["http://a/b"],"fetch":[]}`},
+		{400, "/uris", `{"uris":["http://a/b"],"fetch":[{"uri":"http://a/c"}]}`},
 		{400, "/networks/0/mode", `{"networks":[{"mode":"container","name":"dcos"}]}`},
 		{400, "/networks", `{"networks":[{"mode":"host"},{"mode":"container/bridge"}]}`},
 		{400, "/ipAddress", `{"ipAddress":{}}`},
@@ -155,7 +166,7 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 		require.NotNil(t, err, x.body)
 		require.Equal(t, x.status, err.Status, "%s: %v", x.body, err)
 		require.Equal(t, x.path, err.Details[0].Path, "%s: %v", x.body, err)
-		require.Regexp(t, "must|allowed|is not a known field|is missing|is not JSON|contains", err.Details[0].Errors[0], x.body)
+		require.Regexp(t, "must|allowed|is not a known field|is not allowed|is missing|is not JSON|contains", err.Details[0].Errors[0], x.body)
 	}
 	_, err := ReadApp(NewApp("/web"), "/", []byte(`{"cmd":"`+strings.Repeat("x", MaxBody)+`"}`))
 	require.Equal(t, 400, err.Status)
@@ -176,6 +187,8 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 		"/containers/0/name":                           `{"id":"p","containers":[{"name":"a/b","exec":{"command":{"shell":"x"}}}]}`,
 		"/containers/0/cmd":                            `{"id":"p","containers":[{"name":"a"}]}`,
 		"/volumes/1/host":                              `{"id":"p","volumes":[{"name":"v"},{"name":"w","host":"data"}],"containers":[{"name":"a"}]}`,
+		"/volumes/0":                                   `{"id":"p","volumes":[{"name":"v","host":"/a","secret":"s"}],"containers":[{"name":"a"}]}`,
+		"/containers/1/volumeMounts/0/name":            `{"id":"p","volumes":[{"name":"v","persistent":{"size":1}}],"containers":[{"name":"a","volumeMounts":[{"name":"v"}]},{"name":"b","volumeMounts":[{"name":"v"}]}]}`,
 		"/volumes/1/name":                              `{"id":"p","volumes":[{"name":"v"},{"name":"v"}],"containers":[{"name":"a"}]}`,
 		"/containers/0/volumeMounts/0/name":            `{"id":"p","containers":[{"name":"a","volumeMounts":[{"name":"v"}]}]}`,
 		"/scaling/kind":                                `{"id":"p","scaling":{"kind":"auto"},"containers":[{"name":"a"}]}`,
@@ -289,13 +302,16 @@ func FuzzReadApp(f *testing.F) {
 	f.Add([]byte(`{"id":"/a","cmd":"x","networks":[{"mode":"container/bridge"}],"container":{"type":"MESOS","portMappings":[{"containerPort":1,"hostPort":1}]},"ports":[0]}`))
 	f.Add([]byte(`{"id":"/a","containers":[{"name":"x"}],"groups":[{"id":"b"}]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		c, err := ReadApp(NewApp(""), "/", body)
+		c, err := new(Reader).App(NewApp(""), "/", body)
 		if err == nil && c.App != nil {
 			b, bad := json.Marshal(c.App)
 			require.NoError(t, bad)
-			again, err := ReadApp(NewApp(c.App.ID), "/", b)
+			again, err := new(Reader).App(NewApp(c.App.ID), "/", b)
 			require.Nil(t, err, "%s: %v", b, err)
 			require.True(t, again.App.SameConfig(c.App))
+			loaded, bad := LoadApp(c.App.ID, b)
+			require.NoError(t, bad)
+			require.True(t, loaded.SameConfig(c.App))
 			task := c.App.Task("x", nil)
 			c.App.Complete(&task.Task, "h", c.App.Ports([]uint64{1, 2, 3}), nil, "")
 		}

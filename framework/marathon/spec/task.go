@@ -24,7 +24,11 @@ func (a *App) taskImage() *offer.Image {
 	if a.image() == "" {
 		return nil
 	}
-	return &offer.Image{Reference: offer.DockerReference(a.image())}
+	image := &offer.Image{Reference: offer.DockerReference(a.image())}
+	if a.Container.Docker.ForcePullImage {
+		image.Pull = offer.PullAlways
+	}
+	return image
 }
 
 func (f *Fetch) task() offer.URI {
@@ -109,6 +113,8 @@ func (a *App) Task(id string, secrets map[string][]byte) core.Task {
 	for _, k := range sortedKeys(a.Labels) {
 		t.Labels = append(t.Labels, resource.Label{Key: k, Value: a.Labels[k]})
 	}
+	options := a.dockerOptions()
+	options.Apply(&t)
 	for _, name := range sortedKeys(a.ResourceLimits) {
 		limit := offer.Limit{Name: name, Amount: a.ResourceLimits[name].Amount}
 		if a.ResourceLimits[name].Unlimited {
@@ -130,9 +136,21 @@ func (a *App) Task(id string, secrets map[string][]byte) core.Task {
 		Unreachable: &core.Unreachable{Replace: core.Wait}}
 }
 
+// VolumeOwner returns the app itself, or the container of a pod, that has persistent volumes; nil
+// if there are none.
+func (a *App) VolumeOwner() *App {
+	switch {
+	case !a.Resident():
+		return nil
+	case a.Pod != nil:
+		return a.Pod.parts[a.Pod.VolumeOwner()]
+	}
+	return a
+}
+
 // Persistent are the app's persistent volumes.
 func (a *App) Persistent() (out []core.Volume) {
-	if a.Resident() {
+	if a = a.VolumeOwner(); a != nil {
 		for _, v := range a.Container.Volumes {
 			if v.Persistent != nil {
 				out = append(out, core.Volume{Path: v.ContainerPath, Size: resource.Units(int64(v.Persistent.Size))})
@@ -214,6 +232,9 @@ func (a *App) environment(task, host string, ports []int, secrets map[string][]b
 		} else {
 			vars[name] = v.Text
 		}
+	}
+	for _, v := range a.dockerOptions().Env {
+		vars[v[0]] = v[1]
 	}
 	out := make([]offer.Variable, 0, len(vars))
 	for _, name := range sortedKeys(vars) {

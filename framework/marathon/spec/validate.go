@@ -50,12 +50,40 @@ func (a *App) Validate() *Error {
 	return nil
 }
 
+// ValidateScale checks only the number of instances. It is for an accepted app or pod that is
+// scaled, which must work even if the rest would be refused today.
+func (a *App) ValidateScale() *Error {
+	var c checker
+	c.instances(a)
+	return c.invalid()
+}
+
+func (c *checker) instances(a *App) {
+	path := "/instances"
+	if a.Pod != nil {
+		path = "/scaling/instances"
+	}
+	c.need(a.Instances >= 0 && a.Instances <= MaxInstances, path, "is %d, must be 0 to %d", a.Instances, MaxInstances)
+	_, single := a.Labels[singleInstance]
+	c.need(!single || a.Instances <= 1, path, "is %d, must be 0 or 1 for an app with the label %s", a.Instances, singleInstance)
+}
+
+// noZero checks text that becomes part of a command line or an environment.
+func (c *checker) noZero(path, text string) {
+	c.need(!strings.Contains(text, "\x00"), path, "contains a zero byte, which no command or variable can have")
+}
+
 func (c *checker) run(a *App) {
 	image := a.image() != ""
 	c.need(a.Cmd != "" || len(a.Args) > 0 || image, "/cmd", "is missing, must be set, or args or an image")
 	c.need(len(a.Cmd) <= maxText, "/cmd", "has %d bytes, must have at most %d", len(a.Cmd), maxText)
 	n := 0
-	for _, arg := range a.Args {
+	c.noZero("/cmd", a.Cmd)
+	for _, key := range sortedKeys(a.Labels) {
+		c.noZero("/labels/"+key, a.Labels[key])
+	}
+	for i, arg := range a.Args {
+		c.noZero(fmt.Sprintf("/args/%d", i), arg)
 		n += len(arg) + 1
 	}
 	c.need(n <= maxText, "/args", "has %d bytes, must have at most %d", n, maxText)
@@ -81,7 +109,7 @@ func (c *checker) environment(path string, env map[string]Value, secrets map[str
 		v := env[name]
 		n += len(name) + len(v.Text) + 2
 		c.need(name != "" && !strings.ContainsAny(name, "=\x00"), path+"/"+name, "is not a name, must have neither = nor a zero byte")
-		c.need(!strings.Contains(v.Text, "\x00"), path+"/"+name, "contains a zero byte")
+		c.noZero(path+"/"+name, v.Text)
 		if v.Secret != "" {
 			_, there := secrets[v.Secret]
 			c.need(there, path+"/"+name+"/secret", "is %s, must be the name of one of secrets", clip(v.Secret))
@@ -91,7 +119,7 @@ func (c *checker) environment(path string, env map[string]Value, secrets map[str
 }
 
 func (c *checker) resources(a *App) {
-	c.need(a.Instances >= 0 && a.Instances <= MaxInstances, "/instances", "is %d, must be 0 to %d", a.Instances, MaxInstances)
+	c.instances(a)
 	c.need(a.CPUs+a.Mem > 0, "/cpus", "is 0 as is mem, must be more")
 	c.need(a.GPUs >= 0 && a.GPUs <= 1000, "/gpus", "is %d, must be 0 to 1000", a.GPUs)
 	for _, name := range sortedKeys(a.ResourceLimits) {
@@ -105,44 +133,38 @@ func (c *checker) resources(a *App) {
 	}
 }
 
-// Rules are the constraints of an app that is valid, as the launcher has them.
+// Rules are the app's constraints as the launcher has them. The launcher refuses a task with one
+// that a stored app still has but is no longer valid.
 func (a *App) Rules() []core.Constraint {
-	out, err := a.rules()
-	if err != nil {
-		panic(err)
+	out := make([]core.Constraint, len(a.Constraints))
+	for i, k := range a.Constraints {
+		var parts [3]string
+		copy(parts[:], k)
+		op, _ := core.ParseOperator(parts[1])
+		out[i] = core.Constraint{Field: parts[0], Op: op, Value: parts[2]}
 	}
 	return out
 }
 
-// rules are the constraints as the launcher has them.
-func (a *App) rules() ([]core.Constraint, error) {
-	out := make([]core.Constraint, len(a.Constraints))
-	for i, k := range a.Constraints {
+func (c *checker) constraints(a *App) {
+	if len(a.Constraints) > core.MaxConstraints {
+		c.add("/constraints", "has %d, must have at most %d", len(a.Constraints), core.MaxConstraints)
+		return
+	}
+	for i, rule := range a.Rules() {
+		k, path := a.Constraints[i], fmt.Sprintf("/constraints/%d", i)
 		if len(k) != 2 && len(k) != 3 {
-			return nil, fmt.Errorf("/constraints/%d has %d parts, must have a field, an operator and perhaps a value", i, len(k))
-		}
-		op, err := core.ParseOperator(k[1])
-		if err != nil {
-			return nil, fmt.Errorf("/constraints/%d/1 is %s, must be UNIQUE, CLUSTER, GROUP_BY, LIKE, UNLIKE, MAX_PER or IS", i, clip(k[1]))
-		}
-		out[i] = core.Constraint{Field: k[0], Op: op}
-		if len(k) == 3 {
-			out[i].Value = k[2]
-		}
-		if err := out[i].Validate(); err != nil {
-			return nil, fmt.Errorf("/constraints/%d %w", i, err)
+			c.add(path, "has %d parts, must have a field, an operator and perhaps a value", len(k))
+		} else if _, err := core.ParseOperator(k[1]); err != nil {
+			c.add(path+"/1", "is %s, must be UNIQUE, CLUSTER, GROUP_BY, LIKE, UNLIKE, MAX_PER or IS", clip(k[1]))
+		} else if err := rule.Validate(); err != nil {
+			c.add(path, "%v", err)
 		}
 	}
-	return out, nil
 }
 
 func (c *checker) placement(a *App) {
-	if len(a.Constraints) > core.MaxConstraints {
-		c.add("/constraints", "has %d, must have at most %d", len(a.Constraints), core.MaxConstraints)
-	} else if _, err := a.rules(); err != nil {
-		path, text, _ := strings.Cut(err.Error(), " ")
-		c.add(path, "%s", text)
-	}
+	c.constraints(a)
 	c.need(len(a.Dependencies) <= maxList, "/dependencies", "has %d, must have at most %d", len(a.Dependencies), maxList)
 	c.need(!slices.Contains(a.Dependencies, a.ID), "/dependencies", "has the app itself, must have others")
 	if a.Role != "" {
@@ -157,9 +179,9 @@ func (c *checker) strategy(a *App) {
 	part("/upgradeStrategy/minimumHealthCapacity", a.UpgradeStrategy.MinimumHealthCapacity)
 	part("/upgradeStrategy/maximumOverCapacity", a.UpgradeStrategy.MaximumOverCapacity)
 	if _, single := a.Labels[singleInstance]; single {
-		c.need(a.UpgradeStrategy == UpgradeStrategy{}, "/upgradeStrategy", "must be 0 and 0 for an app with the label %s", singleInstance)
-		c.need(a.Instances <= 1, "/instances", "is %d, must be 0 or 1 for an app with the label %s", a.Instances, singleInstance)
+		c.need(a.UpgradeStrategy.MinimumHealthCapacity == 0 && a.UpgradeStrategy.MaximumOverCapacity == 0, "/upgradeStrategy", "must be 0 and 0 for an app with the label %s", singleInstance)
 	}
+	c.seconds("/upgradeStrategy/rollbackAfterSeconds", a.UpgradeStrategy.RollbackAfterSeconds, 0, maxSeconds)
 	c.seconds("/backoffSeconds", a.BackoffSeconds, 0, maxSeconds)
 	c.seconds("/maxLaunchDelaySeconds", a.MaxLaunchDelaySeconds, 0, maxSeconds)
 	c.need(a.BackoffFactor >= 1 && a.BackoffFactor <= 100, "/backoffFactor", "is %v, must be 1 to 100", a.BackoffFactor)
@@ -173,6 +195,18 @@ func (c *checker) strategy(a *App) {
 		"is %d, must be at least inactiveAfterSeconds (%d) and at most %d", u.ExpungeAfterSeconds, u.InactiveAfterSeconds, maxSeconds)
 }
 
+func (c *checker) resident(a *App) {
+	if !a.Resident() {
+		return
+	}
+	c.need(a.UpgradeStrategy.MaximumOverCapacity == 0, "/upgradeStrategy/maximumOverCapacity", "is %v, must be 0 with persistent volumes",
+		a.UpgradeStrategy.MaximumOverCapacity)
+	c.need(len(a.AcceptedResourceRoles) == 0 || slices.Contains(a.AcceptedResourceRoles, "*"), "/acceptedResourceRoles",
+		"is %q, must have * with persistent volumes: they are made of unreserved resources", a.AcceptedResourceRoles)
+	c.need(a.Role != resource.AnyRole, "/role", "is *, must be another one with persistent volumes: nothing can be reserved for all roles")
+	c.need(a.UnreachableStrategy.Disabled, "/unreachableStrategy", "must be \"disabled\" with persistent volumes")
+}
+
 func (c *checker) container(a *App) {
 	k := a.Container
 	if k == nil {
@@ -184,13 +218,7 @@ func (c *checker) container(a *App) {
 		c.add("/container/docker/image", "%v", err)
 	}
 	var volumes []offer.Volume
-	if a.Resident() {
-		c.need(a.UpgradeStrategy.MaximumOverCapacity == 0, "/upgradeStrategy/maximumOverCapacity", "is %v, must be 0 with persistent volumes",
-			a.UpgradeStrategy.MaximumOverCapacity)
-		c.need(len(a.AcceptedResourceRoles) == 0 || slices.Contains(a.AcceptedResourceRoles, "*"), "/acceptedResourceRoles",
-			"is %q, must have * with persistent volumes: they are made of what is reserved for nobody", a.AcceptedResourceRoles)
-		c.need(a.UnreachableStrategy.Disabled, "/unreachableStrategy", "must be \"disabled\" with persistent volumes")
-	}
+	c.resident(a)
 	for i := range k.Volumes {
 		v, path := &k.Volumes[i], fmt.Sprintf("/container/volumes/%d", i)
 		if p := v.Persistent; p != nil {

@@ -1,0 +1,52 @@
+package core
+
+import (
+	"fmt"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+)
+
+// A progressWatch rolls an upgrade back when it stalls.
+type progressWatch struct {
+	deadline *alarm
+	best     int // the most new instances that were healthy and ready at once
+}
+
+// watchProgress starts the deadline of an upgrade that asks for automatic rollback, and ends an
+// earlier one. A rollback has no deadline, or two bad versions would replace each other for ever.
+// The deadline is not stored: a new leader starts it again.
+func (c *Core) watchProgress(a *app) {
+	c.stopWatch(a)
+	if d := a.deployment; d != nil && !d.Rollback && a.mode == restarting && a.want.def != nil && a.want.def.UpgradeStrategy.RollbackAfterSeconds > 0 {
+		a.watch = &progressWatch{}
+		c.extendDeadline(a)
+	}
+}
+
+func (c *Core) stopWatch(a *app) {
+	if a.watch != nil {
+		c.unset(a.watch.deadline)
+		a.watch = nil
+	}
+}
+
+// noteProgress extends the deadline when more new instances are healthy than ever before, so that
+// an instance that flaps gains no time.
+func (c *Core) noteProgress(a *app) {
+	if a.watch != nil && a.count(good, stale) > a.watch.best {
+		a.watch.best = a.count(good, stale)
+		c.extendDeadline(a)
+	}
+}
+
+func (c *Core) extendDeadline(a *app) {
+	seconds := a.want.def.UpgradeStrategy.RollbackAfterSeconds
+	c.unset(a.watch.deadline)
+	a.watch.deadline = c.at(c.now.Add(spec.Seconds(seconds)), func() {
+		c.extendDeadline(a) // for another try, should the rollback not be stored
+		if a.count(good, stale) < a.target() && !c.apart {
+			c.ask(Asked{Request: Request{Do: Cancel, ID: a.deployment.ID,
+				reason: fmt.Sprintf("it was rolled back: no new instance of %s became healthy and ready within %d s", a.id, seconds)}})
+		}
+	})
+}

@@ -1,0 +1,92 @@
+package core
+
+import (
+	"math/bits"
+	"strings"
+
+	"github.com/tidwall/btree"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+)
+
+// totals summarize the latest versions of all apps, so that a request need not visit each app.
+type totals struct {
+	apps, instances int
+	ports           map[int]int          // how many apps have each service port
+	taken           [1 << 16 / 64]uint64 // a bit for each key of ports
+	deletedApps     btree.Set[string]    // whose versions are still kept
+	deletedGroups   btree.Set[string]
+}
+
+// index updates the totals after an app's latest version has changed.
+func (c *Core) index(a *app) {
+	c.totals.add(a.indexed, -1)
+	a.indexed = a.latest().def
+	c.totals.add(a.indexed, 1)
+	if a.indexed == nil {
+		c.totals.deletedApps.Insert(a.id)
+	} else {
+		c.totals.deletedApps.Delete(a.id)
+	}
+}
+
+func (t *totals) add(def *spec.App, sign int) {
+	if def == nil {
+		return
+	}
+	t.apps += sign
+	t.instances += sign * def.Instances
+	for _, p := range def.Served() {
+		if p.Port <= 0 || p.Port >= 1<<16 {
+			continue
+		}
+		t.ports[p.Port] += sign
+		t.taken[p.Port/64] |= 1 << (p.Port % 64)
+		if t.ports[p.Port] == 0 {
+			delete(t.ports, p.Port)
+			t.taken[p.Port/64] &^= 1 << (p.Port % 64)
+		}
+	}
+}
+
+// freePort returns the lowest service port, at least from, that no app has; 65536 if there is none.
+func (t *totals) freePort(from int) int {
+	for ; from < 1<<16; from = (from | 63) + 1 {
+		if free := ^t.taken[from/64] >> (from % 64); free != 0 {
+			return from + bits.TrailingZeros64(free)
+		}
+	}
+	return 1 << 16
+}
+
+// totalsAfter returns how many apps and instances there will be once a draft is applied.
+func (c *Core) totalsAfter(f *draft) (apps, instances int) {
+	apps, instances = c.totals.apps, c.totals.instances
+	for id, v := range f.apps { // sums
+		if from := c.latest(id).def; from != nil {
+			apps, instances = apps-1, instances-from.Instances
+		}
+		if v.def != nil {
+			apps, instances = apps+1, instances+v.def.Instances
+		}
+	}
+	return apps, instances
+}
+
+// Size returns the number of apps plus the number of instances that they ask for.
+func (c *Core) Size() int { return c.totals.apps + c.totals.instances }
+
+// within calls do, in order, for the entries whose id is group or lies in it.
+func within[T any](m *btree.Map[string, T], group string, do func(id string, value T)) {
+	if value, ok := m.Get(group); ok && group != "/" {
+		do(group, value)
+	}
+	prefix := strings.TrimSuffix(group, "/") + "/"
+	m.Ascend(prefix, func(id string, value T) bool {
+		if !strings.HasPrefix(id, prefix) {
+			return false
+		}
+		do(id, value)
+		return true
+	})
+}

@@ -1,0 +1,52 @@
+package spec
+
+// A Reader reads the definitions of one request and collects what it ignores. The zero value is
+// lenient, like the original Marathon.
+type Reader struct {
+	// Strict refuses a field that would otherwise be ignored.
+	Strict bool
+	// Warnings name the ignored fields, at most 100, each as "PATH: reason".
+	Warnings []string
+}
+
+// Within calls read, and puts path in front of the warnings that it adds.
+func (r *Reader) Within(path string, read func()) {
+	first := len(r.Warnings)
+	read()
+	for n := first; n < len(r.Warnings); n++ {
+		r.Warnings[n] = path + r.Warnings[n]
+	}
+}
+
+// Ignore reports a field that has no effect: as an error if r is strict, and else as a warning.
+func (r *Reader) Ignore(path, reason string) *Error {
+	if r.Strict {
+		return Invalid(path, "%s", reason)
+	}
+	if len(r.Warnings) < maxProblems {
+		r.Warnings = append(r.Warnings, path+": "+reason)
+	}
+	return nil
+}
+
+// ignored reports a field that is left out while a definition is read.
+func (c *checker) ignored(path, reason string) {
+	if c.reader.Strict {
+		c.add(path, "%s", reason)
+	} else {
+		c.reader.Ignore(path, "ignored: it "+reason)
+	}
+}
+
+// ReadApp is [Reader.App] in strict mode.
+func ReadApp(base *App, group string, body []byte) (Change, *Error) {
+	return (&Reader{Strict: true}).App(base, group, body)
+}
+
+// ReadPod is [Reader.Pod] in strict mode.
+func ReadPod(id string, body []byte) (*App, *Error) { return (&Reader{Strict: true}).Pod(id, body) }
+
+// ReadGroup is [Reader.Group] in strict mode.
+func ReadGroup(id string, body []byte) (*Group, *Error) {
+	return (&Reader{Strict: true}).Group(id, body)
+}
