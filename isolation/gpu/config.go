@@ -1,0 +1,45 @@
+package gpu
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/meros-project/meros/isolation"
+)
+
+// Config is the configuration of the GPU isolator.
+type Config struct {
+	// Devices are the names of the GPUs, such as "nvidia.com/gpu=0". Defaults to none: a slave then
+	// only counts its gpus resource.
+	Devices []string
+	// Resolve returns what a container needs to use some of Devices. Required with Devices.
+	Resolve func(devices []string) (Edits, error) `json:"-"`
+	// Dir is the absolute path of the directory for the assignments. Required by New; in a slave it
+	// defaults to a directory in WorkDir.
+	Dir string
+}
+
+// Edits are what is added to a container that has GPUs.
+type Edits struct {
+	Nodes       []isolation.Device
+	Mounts      []isolation.Mount // with Source, Target and ReadOnly
+	Environment []string          // NAME=value
+}
+
+// Validate reports the first field that cannot be used. The zero Config is valid.
+func (c Config) Validate() error {
+	for n, name := range c.Devices {
+		if name == "" || slices.Contains(c.Devices[:n], name) {
+			return fmt.Errorf("gpu: config: Devices[%d] is %q (allowed: a name that is not empty and not repeated)", n, name)
+		}
+	}
+	if len(c.Devices) > 0 && c.Resolve == nil {
+		return errors.New("gpu: config: Resolve is nil (allowed: a function, such as that of cdi.Load)")
+	}
+	if c.Dir != "" && !filepath.IsAbs(c.Dir) {
+		return fmt.Errorf("gpu: config: Dir is %q (allowed: an absolute path)", c.Dir)
+	}
+	return nil
+}

@@ -1,0 +1,191 @@
+package gpu
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// releaseTimeout bounds the wait for GPUs that are offered again while the container that had them
+// is still being cleaned up.
+const releaseTimeout = 30 * time.Second
+
+// An Isolator assigns GPUs to containers.
+type Isolator struct {
+	cfg Config
+
+	mu       sync.Mutex
+	assigned map[string][]string // device names by container; the content of the file
+	released chan struct{}       // closed and replaced whenever devices become free
+}
+
+var (
+	_ isolation.Isolator  = (*Isolator)(nil)
+	_ isolation.Recoverer = (*Isolator)(nil)
+	_ isolation.Updater   = (*Isolator)(nil)
+)
+
+// New returns a GPU isolator.
+func New(cfg Config) (*Isolator, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	if cfg.Dir == "" {
+		return nil, errors.New("gpu: config: Dir is empty (allowed: an absolute path)")
+	}
+	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("gpu: %w", err)
+	}
+	return &Isolator{cfg: cfg, assigned: map[string][]string{}, released: make(chan struct{})}, nil
+}
+
+// Name implements isolation.Isolator.
+func (*Isolator) Name() string { return "gpu" }
+
+func count(rs resource.Resources) int { return int(rs.GPUs() / 1000) }
+
+// Recover keeps the assignments of the running containers and frees the others.
+func (i *Isolator) Recover(_ context.Context, running []isolation.Recovered) error {
+	var stored map[string][]string
+	b, err := os.ReadFile(i.path())
+	if err == nil {
+		err = json.Unmarshal(b, &stored)
+	}
+	kept := map[string][]string{}
+	for _, r := range running {
+		// A spec that could not be read has no sandbox, and may have GPUs.
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && (count(r.Spec.Resources) > 0 || r.Spec.Sandbox == "") {
+			return fmt.Errorf("%s cannot be read, so the GPUs of running tasks are unknown; end those tasks, or remove the file: %w", i.path(), err)
+		}
+		if devices := stored[r.Spec.Container]; len(devices) > 0 {
+			kept[r.Spec.Container] = devices
+		}
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.assigned = kept
+	return nil
+}
+
+// Prepare assigns the container's GPUs and adds them to the plan.
+func (i *Isolator) Prepare(ctx context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
+	want := count(spec.Resources)
+	if want == 0 {
+		return nil
+	}
+	devices, err := i.await(ctx, spec.Container, want)
+	if err != nil {
+		return err
+	}
+	edits, err := i.cfg.Resolve(devices)
+	if err != nil {
+		return err
+	}
+	plan.Devices = append(plan.Devices, edits.Nodes...)
+	for _, m := range edits.Mounts {
+		if spec.Image != nil || m.Source != m.Target { // without an image, the host's files are in place
+			m.Field = "the GPU driver's " + m.Target
+			plan.Mounts = append(plan.Mounts, m)
+		}
+	}
+	for _, e := range edits.Environment {
+		name, value, _ := strings.Cut(e, "=")
+		plan.Setenv(name, value)
+	}
+	plan.Setenv("MEROS_GPUS", strings.Join(devices, ","))
+	return nil
+}
+
+func (i *Isolator) await(ctx context.Context, container string, want int) ([]string, error) {
+	refusal := offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("gpus: needs %d, but too few of the slave's %d devices are free", want, len(i.cfg.Devices)))
+	if want > len(i.cfg.Devices) {
+		return nil, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("gpus: is %d (allowed: at most the slave's %d devices)", want, len(i.cfg.Devices)))
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, releaseTimeout, refusal)
+	defer cancel()
+	for {
+		devices, released, err := i.assign(container, want)
+		if released == nil {
+			return devices, err
+		}
+		select {
+		case <-released:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// assign returns the container's devices, or a channel to wait on if too few are free.
+func (i *Isolator) assign(container string, want int) ([]string, <-chan struct{}, error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if devices := i.assigned[container]; devices != nil { // by the slave's previous run
+		return devices, nil, nil
+	}
+	taken := slices.Concat(slices.Collect(maps.Values(i.assigned))...)
+	free := slices.DeleteFunc(slices.Clone(i.cfg.Devices), func(d string) bool { return slices.Contains(taken, d) })
+	if len(free) < want {
+		return nil, i.released, nil
+	}
+	i.assigned[container] = free[:want]
+	if err := i.save(); err != nil {
+		delete(i.assigned, container)
+		return nil, nil, fmt.Errorf("record the GPUs: %w", err)
+	}
+	return free[:want], nil, nil
+}
+
+func (i *Isolator) path() string { return filepath.Join(i.cfg.Dir, "assignments.json") }
+
+// save replaces the file atomically. The rename need not survive a crash of the machine, because no
+// task does. The lock is held.
+func (i *Isolator) save() error {
+	f, err := os.Create(i.path() + ".tmp")
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(json.NewEncoder(f).Encode(i.assigned), f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), i.path())
+}
+
+// Attach implements isolation.Isolator; the plan has everything.
+func (*Isolator) Attach(context.Context, string, int) error { return nil }
+
+// Update refuses more GPUs than a running container started with.
+func (i *Isolator) Update(_ context.Context, container string, rs resource.Resources, _ []offer.Limit) error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if has := len(i.assigned[container]); count(rs) > has {
+		return offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("gpus: is %d, but a running executor keeps the %d that it started with", count(rs), has))
+	}
+	return nil
+}
+
+// Cleanup frees the container's GPUs. It writes nothing, so it works on a full disk: Recover ignores
+// the entries of containers that have ended.
+func (i *Isolator) Cleanup(_ context.Context, container string) error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.assigned[container] != nil {
+		delete(i.assigned, container)
+		close(i.released)
+		i.released = make(chan struct{})
+	}
+	return nil
+}
