@@ -27,6 +27,10 @@ type Config struct {
 	// Proxy names the HTTP proxies for downloads. Defaults to none.
 	Proxy Proxy
 
+	// DiskLimit returns how many bytes a container's sandbox may hold, or 0 for no limit. Downloads
+	// count against it while they arrive, and an archive counts with its content until it is
+	// unpacked. Defaults to no limit; a slave uses that of its disk isolator.
+	DiskLimit func(container string) int64 `json:"-"`
 	// MaxBytes bounds each download. Defaults to 2 GiB.
 	MaxBytes int64
 	// MaxUnpacked bounds the content of each archive, in bytes. Defaults to 8 GiB.

@@ -118,6 +118,9 @@ func (f *Isolator) Provide(ctx context.Context, spec *isolation.Spec, plan *isol
 	}
 	j := &job{Config: f.cfg, User: plan.User}
 	j.Sandbox, j.Items = spec.Sandbox, items
+	if f.cfg.DiskLimit != nil {
+		j.Disk = f.cfg.DiskLimit(spec.Container)
+	}
 	t := &turns{f: f, framework: spec.Framework}
 	files, release, err := f.cached(ctx, t, plan.User, spec.Command.URIs, items)
 	defer release()

@@ -25,8 +25,10 @@ type job struct {
 	Config
 	Left    time.Duration // of Timeout
 	AskRoom bool          // before bytes are written
+	Disk    int64         // bytes that the sandbox may hold; 0 means no limit
 
 	authorities []byte // what CAFile holds
+	used        int64  // of Disk
 }
 
 // An item is one URI.
@@ -42,9 +44,10 @@ type item struct {
 
 // A reply is a line of JSON on a fetcher's stdout.
 type reply struct {
-	Room  int64  `json:",omitempty"` // so many bytes, in all, are asked for: answered by true or false
-	Done  bool   `json:",omitempty"` // all is there
-	Error string `json:",omitempty"` // why it is not
+	Room     int64  `json:",omitempty"` // so many bytes, in all, are asked for: answered by true or false
+	Done     bool   `json:",omitempty"` // all is there
+	Error    string `json:",omitempty"` // why it is not
+	OverDisk bool   `json:",omitempty"` // the Error is the task's disk limit
 }
 
 func (j *job) late() error {
@@ -52,7 +55,7 @@ func (j *job) late() error {
 }
 
 func (j *job) unpacking() unpack.Options {
-	return unpack.Options{MaxBytes: j.MaxUnpacked, MaxEntries: j.MaxEntries, Reserved: []string{"stdout", "stderr", ".meros-tmp", ".meros-var-tmp"}}
+	return unpack.Options{MaxBytes: j.MaxUnpacked, MaxEntries: j.MaxEntries, Reserve: j.charge, Reserved: []string{"stdout", "stderr", ".meros-tmp", ".meros-var-tmp"}}
 }
 
 // fileName is what a URI is called in the sandbox.

@@ -21,7 +21,7 @@ func Main() {
 	}
 	w := &worker{slave: NewParent(), answers: make(chan []byte)}
 	if err := w.run(); err != nil {
-		w.slave.Say(reply{Error: err.Error()})
+		w.slave.Say(reply{Error: err.Error(), OverDisk: errors.Is(err, errOverDisk)})
 		os.Exit(1)
 	}
 	w.slave.Say(reply{Done: true})
@@ -99,8 +99,10 @@ func (w *worker) bring(ctx context.Context, it *item) error {
 			return err
 		}
 		defer f.Close()
-		err = w.job.download(ctx, it.URI, nil, func(r io.Reader) error {
-			_, err := io.Copy(f, r)
+		var size int64
+		defer func() { _ = w.job.charge(-size) }()
+		err = w.job.download(ctx, it.URI, nil, func(r io.Reader) (err error) {
+			size, err = io.Copy(chargedWriter{f, &w.job}, r)
 			return cause(err)
 		})
 		if err == nil {

@@ -42,6 +42,8 @@ func work(ctx context.Context, j *job, files []*os.File, room func(total int64) 
 		return j.late()
 	case denied:
 		return errNoRoom
+	case last.OverDisk:
+		return overDisk(last.Error)
 	case last.Error != "":
 		return errors.New(Tame(last.Error))
 	case !last.Done:

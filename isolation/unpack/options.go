@@ -27,6 +27,8 @@ type Options struct {
 	Reserved []string
 	// Entry, if not nil, is asked about each entry by its clean name; false leaves it out.
 	Entry func(name string) (keep bool, err error)
+	// Reserve, if not nil, is called before n bytes of a file are written. Its error ends the unpacking.
+	Reserve func(n int64) error
 	// Sum, if not nil, is written every byte of a tar archive before compression, to its end and not only to that of its last entry. An error
 	// of it is ignored.
 	Sum io.Writer
@@ -73,6 +75,11 @@ func (m *meter) wrote(n int) error {
 		return fmt.Errorf("more than %d bytes when unpacked, the most that is allowed", m.o.MaxBytes)
 	case m.out > FreeBytes && m.out/m.o.MaxRatio > m.packed:
 		return fmt.Errorf("unpacks to more than %d times its size, the most that is allowed", m.o.MaxRatio)
+	}
+	if m.o.Reserve != nil {
+		if err := m.o.Reserve(int64(n)); err != nil {
+			return err
+		}
 	}
 	return m.ctx.Err()
 }
