@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	inside = "MEROS_TEST_INSIDE" // this is a machine of the test's own
+	inside = "MEROS_TEST_INSIDE" // the host's network namespace, when the test runs in its own
 	serve  = "MEROS_TEST_SERVE"  // this is a program on a machine, or in a container, that serves here
 )
 
@@ -98,29 +98,11 @@ func apart(t *testing.T, address string) int {
 }
 
 func TestContainersBehindAMachine(t *testing.T) {
-	testenv.Root(t)
-	testenv.Programs(t, "nft")
-	cmd := exec.Command("/proc/self/exe", "-test.run=^TestInside$", "-test.v", "-test.timeout=2m")
-	cmd.Env = append(os.Environ(), inside+"=1")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	require.Contains(t, string(out), "--- PASS: TestInside")
-	t.Logf("%s", out)
-}
-
-func TestInside(t *testing.T) {
-	if os.Getenv(inside) == "" {
-		t.Skip("runs on a machine of its own, from TestContainersBehindAMachine")
+	if !inOwnNetwork(t) {
+		return
 	}
 	ctx := t.Context()
-	lo, err := netlink.LinkByName("lo")
-	require.NoError(t, err)
-	require.NoError(t, netlink.LinkSetUp(lo))
-	// Another machine, 192.0.2.2. It does not know that there is a subnet behind this one, 192.0.2.1.
-	wire := &isolator{cfg: Config{Subnet: netip.MustParsePrefix("192.0.2.0/24"), Name: "wire"}, link: "wire", gateway: netip.MustParseAddr("192.0.2.1")}
-	require.NoError(t, wire.raise())
-	require.NoError(t, wire.plug(&member{address: netip.MustParseAddr("192.0.2.2")}, "out", apart(t, "192.0.2.2:7000")))
+	addOtherHost(t)
 
 	cfg := Config{Subnet: netip.MustParsePrefix("10.99.0.0/24"), Name: "test"}
 	start := func() isolation.Isolator {
@@ -143,10 +125,10 @@ func TestInside(t *testing.T) {
 	}
 	reached := func(who, other, want string) {
 		t.Helper()
-		var answer string
-		var err error
-		require.Eventually(t, func() bool { answer, err = ask(who, other); return err == nil && answer == want }, 20*time.Second, 5*time.Millisecond,
-			"%s asks %q and has to hear %s", who, other, want)
+		testenv.Eventually(t, fmt.Sprintf("%s asks %q and hears %s", who, other, want), func() bool {
+			answer, err := ask(who, other)
+			return err == nil && answer == want
+		})
 	}
 	defer func() {
 		if t.Failed() {
@@ -165,7 +147,7 @@ func TestInside(t *testing.T) {
 	reached("127.0.0.1:31000", "192.0.2.2:7000", "192.0.2.1")  // a container reaches others in the machine's name,
 	reached("127.0.0.1:31000", "192.0.2.1:31001", "10.99.0.1") // another container by the machine,
 	reached("127.0.0.1:31000", "192.0.2.1:31000", "10.99.0.1") // and itself
-	_, err = ask("192.0.2.1:31002", "")
+	_, err := ask("192.0.2.1:31002", "")
 	require.ErrorIs(t, err, syscall.ECONNREFUSED)
 
 	datagrams, err := net.Dial("udp", "127.0.0.1:31007") // from one port to one port, all the time
@@ -191,7 +173,7 @@ func TestInside(t *testing.T) {
 			continue
 		}
 		want := first.(*isolator).held[name].address.String() + "/24"
-		require.Eventually(t, func() bool { return strings.Contains(heard(), want) }, 20*time.Second, time.Millisecond, name)
+		testenv.Eventually(t, name+" answers", func() bool { return strings.Contains(heard(), want) })
 		require.NoError(t, first.Cleanup(ctx, name))
 	}
 

@@ -1,10 +1,12 @@
-// Package bridge is the isolator that gives containers networks of their own behind the slave's machine (offer.NetworkBridge): each has an address that
-// only the machine knows, reaches others in the machine's name, and is reached at those ports of the machine that lead to it.
+// Package bridge is the isolator for offer.NetworkBridge: each container gets its own network with a
+// private IPv4 address. Its outgoing connections are masqueraded, and mapped ports of the host lead
+// to it. Containers reach each other and the host's addresses, but not the host's loopback. The
+// isolator needs Linux, root and the nft program.
 //
-// It makes what the system has for that, and holds nothing of it in a process, so that networks outlive the slave as containers do: a bridge, a cable from it
-// to each container, and a table of nftables that leads packets. The table is written anew, in one step, whenever it changes. What the slave's next run must
-// know of a container is on its cable. The bridge stays when the slave ends, until the machine's next boot or [Remove].
+// All state is in the kernel, so networks outlive the slave as containers do: a bridge, a veth pair
+// for each container, whose alias records the container's address, and one nftables table that is
+// replaced atomically on every change. The bridge stays until the next boot or [Remove].
 //
-// The machine forwards packets from then on (net.ipv4.ip_forward). Where it has a firewall of its own that forwards nothing, that must let those of the
-// subnet pass. Containers reach the machine's own addresses as anybody does, but not its loopback, and each other. IPv4 only; Linux only, as root.
+// The isolator turns on net.ipv4.ip_forward. It does not change the host's own firewall. If that
+// drops forwarded packets when the slave starts, the slave logs the commands that allow the bridge.
 package bridge
