@@ -1,50 +1,79 @@
 package image
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path"
+	"slices"
+	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
-// settle adds to the plan what the image says. What the task says itself goes before it, and it before what every task gets.
-func (i *Isolator) settle(spec *isolation.Spec, plan *isolation.Plan, s *Settings, dir string) error {
+// applySettings adds the image's settings to the plan. The task's own settings take precedence over
+// the image's, and the image's over the slave's defaults. ids is the user namespace, or nil.
+func (i *Isolator) applySettings(spec *isolation.Spec, plan *isolation.Plan, s *Settings, dir string, ids *isolation.IDMap) error {
 	root, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	u, err := i.user(root, spec, s)
+	u, err := i.user(root, spec, s, ids != nil)
 	if err != nil {
 		return err
-	}
-	if u == nil {
-		u = plan.User // whom every task runs as
 	}
 	if err := arguments(spec.Command, plan, s); err != nil {
 		return err
 	}
-	environment(spec, plan, s)
-	if u != nil && plan.User != u {
-		if err := process.Own(spec.Sandbox, u); err != nil {
+	if plan.StopSignal, err = parseSignal(s.StopSignal); err != nil {
+		return err
+	}
+	if ids != nil {
+		if err := plan.SetContainerUser(u); err != nil {
+			return offer.Refuse(offer.ReasonInvalidField, err.Error())
+		}
+		// The sandbox is closed to the user that an entry script changes to.
+		setDefault(spec, plan, "HOME", cmp.Or(u.Home, "/"))
+		if !taskSets(spec, "TMPDIR") {
+			plan.Environment = slices.DeleteFunc(plan.Environment, func(e string) bool { return strings.HasPrefix(e, "TMPDIR=") })
+		}
+	} else if u != nil {
+		plan.User = u
+	}
+	if u != nil {
+		if err := process.Own(spec.Sandbox, plan.User); err != nil {
 			return err
 		}
-		plan.User = u
-		setUnlessSaid(spec, plan, "USER", u.Name)
-		setUnlessSaid(spec, plan, "LOGNAME", u.Name)
+		setDefault(spec, plan, "USER", u.Name)
+		setDefault(spec, plan, "LOGNAME", u.Name)
 	}
-	if s.WorkingDir != "" {
-		wd := path.Clean(s.WorkingDir)
-		if err := makeIn(root, wd); err != nil {
-			return fmt.Errorf("its working directory %.200q cannot be made: %w", s.WorkingDir, err)
-		}
-		plan.Directory = wd
+	applyEnvironment(spec, plan, s)
+	if s.WorkingDir == "" && worksInSandbox(spec, plan) {
+		return nil
+	}
+	plan.Directory = path.Clean(cmp.Or(s.WorkingDir, "/"))
+	uid, gid := hostOwner(ids, 0, 0)
+	if err := makeIn(root, plan.Directory, uid, gid); err != nil {
+		return fmt.Errorf("its working directory %.200q cannot be made: %w", s.WorkingDir, err)
 	}
 	return nil
+}
+
+// worksInSandbox reports whether a task brings its own command and has files in its sandbox, which
+// the command may name by relative paths.
+func worksInSandbox(spec *isolation.Spec, plan *isolation.Plan) bool {
+	c := spec.Command
+	if c == nil { // a function
+		return true
+	}
+	hasFiles := len(c.URIs) > 0 || slices.ContainsFunc(plan.Mounts, func(m isolation.Mount) bool { return !path.IsAbs(m.Target) })
+	return hasFiles && (c.Shell || c.Value != "")
 }
 
 // arguments takes from the image what the command does not say. Arguments without a program are those of the image's entry point.
@@ -60,25 +89,56 @@ func arguments(c *offer.Command, plan *isolation.Plan, s *Settings) error {
 	return nil
 }
 
-// environment adds the image's variables. Entries that are none are left out.
-func environment(spec *isolation.Spec, plan *isolation.Plan, s *Settings) {
+// applyEnvironment adds the image's variables. They replace the defaults of the process isolator, but
+// not what the task or another isolator set, such as the variables of a GPU.
+func applyEnvironment(spec *isolation.Spec, plan *isolation.Plan, s *Settings) {
+	fixed := map[string]bool{}
+	for _, e := range plan.Environment {
+		name, _, _ := strings.Cut(e, "=")
+		fixed[name] = !slices.Contains([]string{"PATH", "LANG", "HOME", "USER", "LOGNAME", "SHELL", "TMPDIR"}, name)
+	}
 	for _, e := range s.Env {
-		if name, value, ok := strings.Cut(e, "="); ok && name != "" {
-			setUnlessSaid(spec, plan, name, value)
+		if name, value, ok := strings.Cut(e, "="); ok && name != "" && !fixed[name] {
+			setDefault(spec, plan, name, value)
 		}
 	}
 }
 
-// setUnlessSaid sets a variable that the task does not set itself, and that is none of those that tell the task about itself.
-func setUnlessSaid(spec *isolation.Spec, plan *isolation.Plan, name, value string) {
-	said := spec.Environment
-	if spec.Command != nil {
-		said = append(said[:len(said):len(said)], spec.Command.Environment...)
+// setDefault sets a variable unless the task sets it.
+func setDefault(spec *isolation.Spec, plan *isolation.Plan, name, value string) {
+	if !taskSets(spec, name) {
+		plan.Setenv(name, value)
 	}
-	for _, v := range said {
-		if v.Name == name {
-			return
+}
+
+func taskSets(spec *isolation.Spec, name string) bool {
+	is := func(v offer.Variable) bool { return v.Name == name }
+	return slices.ContainsFunc(spec.Environment, is) || spec.Command != nil && slices.ContainsFunc(spec.Command.Environment, is)
+}
+
+// The real-time signals as glibc and Docker number them.
+const sigRTMin, sigRTMax = 34, 64
+
+// parseSignal reads an image's StopSignal. The empty string is 0.
+func parseSignal(text string) (int, error) {
+	if text == "" {
+		return 0, nil
+	}
+	name := strings.TrimPrefix(strings.ToUpper(text), "SIG")
+	n := int(unix.SignalNum("SIG" + name))
+	if number, err := strconv.ParseUint(name, 10, 8); err == nil {
+		n = int(number)
+	}
+	for prefix, base := range map[string]int{"RTMIN": sigRTMin, "RTMAX": sigRTMax} {
+		if rest, ok := strings.CutPrefix(name, prefix); ok {
+			offset, err := strconv.ParseInt(cmp.Or(rest, "0"), 10, 8)
+			if err == nil && base+int(offset) >= sigRTMin {
+				n = base + int(offset)
+			}
 		}
 	}
-	plan.Setenv(name, value)
+	if n < 1 || n > sigRTMax {
+		return 0, offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("the image's StopSignal is %.40q (allowed: a signal's name or number, such as SIGQUIT, SIGRTMIN+3 or 3)", text))
+	}
+	return n, nil
 }

@@ -13,17 +13,40 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/meros-project/meros/isolation"
 )
 
 // Flatten writes an image's layers, merged, into dir, an empty folder that exists. It is for where overlayfs is not to be had. No link is
 // followed on either side. ctx ends it; then, as after every error, the caller removes what is in dir.
-func Flatten(ctx context.Context, u *Unpacked, dir string) error {
+func Flatten(ctx context.Context, u *Unpacked, dir string) error { return flatten(ctx, u, dir, nil) }
+
+// overflowID is the user and group that Linux shows for an ID that is not mapped.
+const overflowID = 65534
+
+// hostOwner returns the host's IDs for the owner of an image's file. ids is the user namespace, or nil.
+func hostOwner(ids *isolation.IDMap, uid, gid int) (int, int) {
+	if ids == nil {
+		return uid, gid
+	}
+	hostUID, ok := ids.HostUID(uid)
+	if !ok {
+		hostUID, _ = ids.HostUID(overflowID)
+	}
+	hostGID, ok := ids.HostGID(gid)
+	if !ok {
+		hostGID, _ = ids.HostGID(overflowID)
+	}
+	return hostUID, hostGID
+}
+
+func flatten(ctx context.Context, u *Unpacked, dir string, ids *isolation.IDMap) error {
 	to, err := os.OpenRoot(dir)
 	if err != nil {
 		return fmt.Errorf("image: flatten: %w", err)
 	}
 	defer to.Close()
-	f := &flattener{ctx: ctx, to: to, buf: make([]byte, 256<<10)}
+	f := &flattener{ctx: ctx, to: to, ids: ids, buf: make([]byte, 256<<10)}
 	for _, layer := range u.Layers {
 		if err := f.layer(layer); err != nil {
 			return fmt.Errorf("image: flatten %s: %w", filepath.Base(filepath.Dir(layer)), err)
@@ -36,6 +59,7 @@ type flattener struct {
 	ctx  context.Context
 	from *os.Root
 	to   *os.Root
+	ids  *isolation.IDMap
 	buf  []byte
 	seen map[[2]uint64]string   // where a file with more names than one was written, by device and inode
 	dirs map[string]fs.FileInfo // what folders look like in the highest layer that has them
@@ -165,7 +189,8 @@ func (f *flattener) own(name string, sys *syscall.Stat_t) error {
 	if sys == nil || os.Geteuid() != 0 {
 		return nil
 	}
-	return f.to.Lchown(name, int(sys.Uid), int(sys.Gid))
+	uid, gid := hostOwner(f.ids, int(sys.Uid), int(sys.Gid))
+	return f.to.Lchown(name, uid, gid)
 }
 
 // modes gives folders their owners and permissions when nothing is written to them any more, the deepest first.

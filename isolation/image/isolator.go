@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync"
 	"time"
 
 	"github.com/meros-project/meros/isolation"
@@ -19,7 +20,8 @@ type Config struct {
 	// Store says which images there may be, and where they are kept. The root folders of containers are in its Dir too, which is required.
 	// Defaults to what StoreConfig says otherwise.
 	Store StoreConfig
-	// AllowRoot lets the user that an image, or a task with an image, names be user 0 or in group 0. Defaults to false.
+	// AllowRoot lets a container run as the host's user 0 or group 0. Root in a user namespace does not
+	// need it. Defaults to false.
 	AllowRoot bool
 	// Copy gives each container a copy of its image even where overlayfs works. Defaults to false.
 	Copy bool
@@ -44,6 +46,9 @@ type Isolator struct {
 	store *Store
 	slots chan struct{}
 	copy  string // why there is no overlayfs; empty where there is
+
+	mu         sync.Mutex
+	namespaces map[isolation.IDMap]*os.File // nil where ID-mapped layers do not work
 }
 
 var (
@@ -79,7 +84,7 @@ func New(cfg Config) (*Isolator, error) {
 		return nil, fmt.Errorf("image: %w", err)
 	}
 	cfg.Store.Dir = real
-	i := &Isolator{cfg: cfg, slots: make(chan struct{}, cfg.AtOnce)}
+	i := &Isolator{cfg: cfg, slots: make(chan struct{}, cfg.AtOnce), namespaces: map[isolation.IDMap]*os.File{}}
 	if i.store, err = NewStore(cfg.Store); err != nil {
 		return nil, err
 	}
@@ -171,14 +176,17 @@ func (i *Isolator) Provide(ctx context.Context, spec *isolation.Spec, plan *isol
 	if err != nil {
 		return err
 	}
-	dir := i.dir(spec.Container)
+	dir, ids := i.dir(spec.Container), plan.IDMap
+	if spec.User != "" && (i.cfg.AllowRoot || !namesRoot(spec.User)) {
+		ids = nil // the task's user is one of the host's, so that its volumes keep their owner
+	}
 	if err := removeRoot(dir); err != nil { // of an attempt that was cut off
 		return err
 	}
-	if err := i.provision(ctx, u, dir); err != nil {
+	if err := i.provision(ctx, u, dir, ids); err != nil {
 		return err
 	}
-	if err := i.settle(spec, plan, &u.Config, rootOf(dir)); err != nil {
+	if err := i.applySettings(spec, plan, &u.Config, rootOf(dir), ids); err != nil {
 		return fmt.Errorf("image %.200s: %w", spec.Image.Reference, err)
 	}
 	plan.Rootfs = rootOf(dir)

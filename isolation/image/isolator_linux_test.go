@@ -65,7 +65,7 @@ func withImage(t testing.TB, i *Isolator, container, ref string, change func(*is
 		change(spec)
 	}
 	plan := &isolation.Plan{}
-	chain := isolation.Chain{process.New(process.Config{}), i, &isolationtest.Isolator{Gives: []isolation.Feature{isolation.FeatureRootfs}}}
+	chain := isolation.Chain{process.New(process.Config{}), i, &isolationtest.Isolator{Gives: []isolation.Feature{isolation.FeatureRootfs, isolation.FeatureURIs}}}
 	err := chain.Prepare(ctx, spec, plan)
 	if err == nil {
 		err = chain.Provide(ctx, spec, plan)
@@ -227,9 +227,12 @@ func TestWhatTheImageSaysIsUsedUnlessTheTaskSaysIt(t *testing.T) {
 	require.Equal(t, &isolation.User{UID: 1236, GID: 777, Name: "1236"}, plan.User)
 
 	// An image that says nothing leaves what every task gets.
-	spec, plan, err = run("bare", nil)
+	spec, plan, err = run("bare", command(offer.Command{Value: "./fetched", URIs: []offer.URI{{Value: "file:///fetched"}}}))
 	require.NoError(t, err)
 	require.Equal(t, spec.Sandbox, plan.Directory)
+	_, plan, err = run("bare", nil)
+	require.NoError(t, err)
+	require.Equal(t, "/", plan.Directory)
 	require.Equal(t, "nobody", plan.User.Name)
 	_, plan, err = run("bare", command(offer.Command{Arguments: []string{"/bin/x", "y"}}))
 	require.NoError(t, err)

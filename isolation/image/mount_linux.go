@@ -168,8 +168,8 @@ const (
 	folderOnly = unix.O_RDONLY | unix.O_DIRECTORY
 )
 
-// makeIn makes a folder that is missing, with those above it, in the same way. They belong to root.
-func makeIn(root *os.File, path string) error {
+// makeIn makes a folder that is missing, with those above it, in the same way. They belong to uid and gid.
+func makeIn(root *os.File, path string, uid, gid int) error {
 	made := "/"
 	for part := range strings.SplitSeq(path, "/") {
 		parent, err := openIn(root, made, folderOnly)
@@ -180,6 +180,8 @@ func makeIn(root *os.File, path string) error {
 		if part != "" && part != "." && part != ".." {
 			if err = unix.Mkdirat(int(parent.Fd()), part, 0o755); errors.Is(err, fs.ErrExist) {
 				err = nil
+			} else if err == nil {
+				err = errors.Join(unix.Fchmodat(int(parent.Fd()), part, 0o755, 0), unix.Fchownat(int(parent.Fd()), part, uid, gid, unix.AT_SYMLINK_NOFOLLOW))
 			}
 		}
 		if err = errors.Join(err, parent.Close()); err != nil {

@@ -8,6 +8,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/meros-project/meros/isolation"
 )
 
 var errNoMounts = errors.New("containers have no root folders of their own on this system")
@@ -22,7 +24,11 @@ func blocks(st fs.FileInfo) uint64 { return uint64(st.Size()) }
 
 func openIn(*os.File, string, int) (*os.File, error) { return nil, errNoMounts }
 
-func makeIn(*os.File, string) error { return errNoMounts }
+func makeIn(*os.File, string, int, int) error { return errNoMounts }
+
+func (*Isolator) userNamespace(isolation.IDMap) *os.File { return nil }
+
+func mountMapped(string, []string, string, *os.File, isolation.IDMap, bool) error { return errNoMounts }
 
 const (
 	readOnly   = syscall.O_RDONLY | syscall.O_NONBLOCK

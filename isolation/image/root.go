@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/disk"
 )
 
@@ -22,8 +23,9 @@ const (
 
 func rootOf(dir string) string { return filepath.Join(dir, rootName) }
 
-// provision makes a root folder from an image. After an error the caller removes what is there.
-func (i *Isolator) provision(ctx context.Context, u *Unpacked, dir string) error {
+// provision makes a root folder from an image, with its owners mapped by ids unless that is nil.
+// After an error the caller removes what is there.
+func (i *Isolator) provision(ctx context.Context, u *Unpacked, dir string, ids *isolation.IDMap) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
@@ -32,13 +34,19 @@ func (i *Isolator) provision(ctx context.Context, u *Unpacked, dir string) error
 		return err
 	}
 	if !i.cfg.Copy && i.copy == "" && u.Overlay {
-		return mountLayers(u.Layers, dir, i.cfg.Store.Setuid)
+		if ids == nil {
+			return mountLayers(u.Layers, dir, i.cfg.Store.Setuid)
+		}
+		if ns := i.userNamespace(*ids); ns != nil {
+			return mountMapped(i.store.path("layers"), u.Layers, dir, ns, *ids, i.cfg.Store.Setuid)
+		}
 	}
-	if err := Flatten(ctx, u, root); err != nil {
+	if err := flatten(ctx, u, root, ids); err != nil {
 		return err
 	}
 	// As with overlayfs, whatever the image says: a root folder that is closed to its user is of use to nobody.
-	if err := errors.Join(os.Chmod(root, 0o755), os.Lchown(root, 0, 0)); err != nil {
+	uid, gid := hostOwner(ids, 0, 0)
+	if err := errors.Join(os.Chmod(root, 0o755), os.Lchown(root, uid, gid)); err != nil {
 		return err
 	}
 	size, err := blocksOf(ctx, root)

@@ -2,11 +2,13 @@ package image
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,18 +22,27 @@ const (
 	maxGroups = 64      // of a user
 )
 
-// user decides whom a container with an image runs as: whom the task or its framework names, else whom the image names; nil where neither does.
+// namesRoot reports whether USER[:GROUP] asks for user 0 or group 0.
+func namesRoot(text string) bool {
+	return slices.ContainsFunc(strings.SplitN(text, ":", 2), func(name string) bool {
+		id, numeric := number(name)
+		return name == "root" || numeric && id == 0
+	})
+}
+
+// user decides whom a container with an image runs as: the task's or framework's user, else the image's.
+// If neither names one, that is root in a user namespace (mapped), and otherwise nil.
 // Names are those of the image, and, where it has none of that name, of the machine. A list that is missing or cannot be read is an empty one.
-func (i *Isolator) user(root *os.File, spec *isolation.Spec, s *Settings) (*isolation.User, error) {
+func (i *Isolator) user(root *os.File, spec *isolation.Spec, s *Settings, mapped bool) (*isolation.User, error) {
 	text, whose := spec.User, "user"
 	if text == "" {
 		text, whose = s.User, "the image's user"
 	}
-	if text == "" {
+	if text == "" && !mapped {
 		return nil, nil
 	}
-	name, group, grouped := strings.Cut(text, ":")
-	u, err := findUser(root, name)
+	name, group, grouped := strings.Cut(cmp.Or(text, "0"), ":")
+	u, err := findUser(root, name, mapped)
 	if err != nil {
 		return nil, refuseUser(offer.ReasonInvalidField, "%s %.100q: %v", whose, text, err)
 	}
@@ -41,7 +52,7 @@ func (i *Isolator) user(root *os.File, spec *isolation.Spec, s *Settings) (*isol
 			return nil, refuseUser(offer.ReasonInvalidField, "%s %.100q: %v", whose, text, err)
 		}
 	}
-	if i.cfg.AllowRoot {
+	if i.cfg.AllowRoot || mapped {
 		return u, nil
 	}
 	switch {
@@ -70,7 +81,7 @@ func number(text string) (int, bool) {
 	return int(n), err == nil && n < 1<<32-1
 }
 
-func findUser(root *os.File, name string) (*isolation.User, error) {
+func findUser(root *os.File, name string, mapped bool) (*isolation.User, error) {
 	if name == "" {
 		return nil, errors.New("is empty (allowed: a name or a number)")
 	}
@@ -88,6 +99,8 @@ func findUser(root *os.File, name string) (*isolation.User, error) {
 	case found != nil:
 		found.Groups = groupsOf(root, found)
 		return found, nil
+	case numeric && mapped: // in group 0, as with Docker
+		return &isolation.User{UID: id, Name: name}, nil
 	case numeric:
 		return &isolation.User{UID: id, GID: id, Name: name}, nil
 	}
@@ -100,7 +113,7 @@ func findUser(root *os.File, name string) (*isolation.User, error) {
 
 func findGroup(root *os.File, name string) (int, error) {
 	id, found := number(name)
-	if found {
+	if found || name == "root" {
 		return id, nil
 	}
 	eachLine(root, "/etc/group", 4, func(f []string) bool {

@@ -1,0 +1,89 @@
+package image
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/namespace"
+)
+
+// userNamespace returns a user namespace for ID-mapped mounts, or nil where overlayfs cannot use
+// them: before Linux 5.19, and on file systems without ID mapping. It probes once for each mapping.
+func (i *Isolator) userNamespace(m isolation.IDMap) *os.File {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	ns, probed := i.namespaces[m]
+	if probed {
+		return ns
+	}
+	ns, err := namespace.NewUserNamespace(m)
+	if err == nil {
+		if err = i.probeMapped(ns, m); err != nil {
+			_ = ns.Close()
+			ns = nil
+		}
+	}
+	if err != nil {
+		i.cfg.Logger.Warn("overlayfs cannot map owners here, so each container gets a copy of its image", "err", err)
+	}
+	if !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EMFILE) && !errors.Is(err, unix.ENOMEM) { // these pass
+		i.namespaces[m] = ns
+	}
+	return ns
+}
+
+func (i *Isolator) probeMapped(ns *os.File, m isolation.IDMap) (err error) {
+	dir := i.store.path("roots", "probe")
+	defer func() { err = errors.Join(err, removeRoot(dir)) }()
+	lower := filepath.Join(dir, "layers", "lower")
+	if err := errors.Join(os.MkdirAll(lower, 0o700), os.Mkdir(rootOf(dir), 0o755), os.WriteFile(lower+"/file", nil, 0o600)); err != nil {
+		return err
+	}
+	if err := mountMapped(filepath.Dir(lower), []string{lower}, dir, ns, m, false); err != nil {
+		return err
+	}
+	var st unix.Stat_t
+	if err := unix.Stat(rootOf(dir)+"/file", &st); err != nil {
+		return err
+	}
+	if int(st.Uid) != m.RootUID {
+		return fmt.Errorf("a file of root belongs to user %d and not to %d", st.Uid, m.RootUID)
+	}
+	return nil
+}
+
+// mountMapped is mountLayers with the owners of the layers, which are below parent, mapped by ns.
+func mountMapped(parent string, layers []string, dir string, ns *os.File, m isolation.IDMap, setuid bool) (err error) {
+	tree, err := unix.OpenTree(unix.AT_FDCWD, parent, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	if err != nil {
+		return fmt.Errorf("clone the mount of the layers: %w", err)
+	}
+	defer unix.Close(tree)
+	attr := &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP | unix.MOUNT_ATTR_RDONLY, Userns_fd: uint64(ns.Fd()), Propagation: unix.MS_PRIVATE}
+	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, attr); err != nil {
+		return fmt.Errorf("map the owners of the layers: %w", err)
+	}
+	// Before Linux 6.15, overlayfs takes attached mounts only. It keeps its own reference.
+	mapped := filepath.Join(dir, "mapped")
+	if err := os.Mkdir(mapped, 0o700); err != nil {
+		return err
+	}
+	if err := unix.MoveMount(tree, "", unix.AT_FDCWD, mapped, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
+		return fmt.Errorf("attach the layers: %w", err)
+	}
+	defer func() { err = errors.Join(err, unix.Unmount(mapped, unix.MNT_DETACH)) }()
+	lower := make([]string, len(layers))
+	for n, l := range layers {
+		lower[n] = mapped + strings.TrimPrefix(l, parent)
+	}
+	if err := mountLayers(lower, dir, setuid); err != nil {
+		return err
+	}
+	return os.Chown(rootOf(dir), m.RootUID, m.RootGID)
+}
