@@ -1,39 +1,42 @@
 package main
 
 import (
-	"encoding/base64"
-	"encoding/json"
-	"errors"
+	"cmp"
 	"fmt"
-	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/isolation/fetch"
 	"github.com/meros-project/meros/isolation/image"
+	"github.com/meros-project/meros/isolation/image/registry"
 )
 
 // imageFlags say which images tasks may have.
 type imageFlags struct {
-	registries  []string
-	credentials string
-	folders     []string
-	ca          string
-	disk        int64 // MB
+	registries     []string
+	credentials    string
+	folders        []string
+	ca             string
+	disk           int64 // MB
+	pull, platform string
+	proxyResolves  bool
 }
 
 func (f *imageFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.registries, "image-registry", nil, "`HOST[:PORT]` of a registry that images of tasks may be pulled from, with https, or without where it is on loopback;\nmay be repeated; none by default")
-	flags.StringVar(&f.credentials, "image-credentials", "", "`file` with user names and passwords for registries, as docker login writes it; none by default")
+	flags.StringSliceVar(&f.registries, "image-registry", nil, "`HOST[:PORT]` of a registry that images of tasks may be pulled from, with https, or without where it is on loopback;\nmay be repeated; docker.io also allows short names such as nginx:1; none by default")
+	flags.StringVar(&f.credentials, "image-credentials", "", "`file` with logins for registries, a config.json as docker login writes it, with credential helpers;\nit is read for every pull; none by default")
 	flags.StringVar(&f.ca, "image-ca", "", "`file` with certificates of registries, in PEM, that are trusted beside the system's; none by default")
 	flags.StringSliceVar(&f.folders, "image-folder", nil, "`folder` that layout:/ and archive:/ images of tasks may be read from; may be repeated; none by default")
 	flags.Int64Var(&f.disk, "image-disk", 20480, "`MB` of disk for images, beyond which those that no task uses are thrown out")
+	flags.StringVar(&f.pull, "image-pull", "default", "pull `POLICY` for tasks that name none: always, if-not-present, never, or default, which looks a tag up\nfor every launch and uses the cached image while the registry is unavailable")
+	flags.StringVar(&f.platform, "image-platform", "", "`ARCH[/VARIANT]` to choose from multi-platform images, as in amd64/v3 or arm/v6; this machine's baseline by default")
+	flags.BoolVar(&f.proxyResolves, "proxy-resolves-names", false, "pass host names that this machine cannot resolve to the proxy of HTTP_PROXY or HTTPS_PROXY, for images and URIs;\ntheir addresses are then not checked")
 }
 
 func (f *imageFlags) config() (image.Config, error) {
@@ -62,53 +65,38 @@ func (f *imageFlags) config() (image.Config, error) {
 		}
 		cfg.Store.CAFile = abs
 	}
-	known, err := f.logins()
-	if err != nil {
+	if f.pull != "" && cfg.Store.Pull.UnmarshalText([]byte(f.pull)) != nil {
+		return cfg, badFlag("image-pull", f.pull, "must be default, always, if-not-present or never")
+	}
+	cfg.Store.Architecture, cfg.Store.Variant, _ = strings.Cut(strings.TrimPrefix(strings.ToLower(f.platform), "linux/"), "/")
+	if (image.StoreConfig{Dir: "/any", Variant: cfg.Store.Variant}).Validate() != nil {
+		return cfg, badFlag("image-platform", f.platform, "must be ARCH or ARCH/VARIANT, as in arm64 or amd64/v3")
+	}
+	var err error
+	if cfg.Store.Proxy, err = f.proxy(os.Getenv); err != nil {
 		return cfg, err
+	}
+	if f.credentials != "" {
+		if cfg.Store.Credentials, err = registry.DockerCredentials(f.credentials); err != nil {
+			return cfg, badFlag("image-credentials", f.credentials, "must be a config.json as docker login writes it, but "+err.Error())
+		}
 	}
 	for _, host := range f.registries {
 		// What is no host at all would never be met by the name of an image.
 		if u, err := url.Parse("//" + host); err != nil || u.Host != host || u.Hostname() == "" {
 			return cfg, badFlag("image-registry", host, "must be HOST or HOST:PORT, as in registry.example.org or 127.0.0.1:5000")
 		}
-		r := known[host]
-		r.Host = host
-		cfg.Store.Registries = append(cfg.Store.Registries, r)
-		delete(known, host)
-	}
-	for _, host := range slices.Sorted(maps.Keys(known)) {
-		return cfg, badFlag("image-credentials", f.credentials, fmt.Sprintf("must be for registries of --image-registry only, and has some for %.100q", host))
+		cfg.Store.Registries = append(cfg.Store.Registries, image.Registry{Host: host})
 	}
 	return cfg, nil
 }
 
-// logins reads a file of credentials, of which errors tell nothing.
-func (f *imageFlags) logins() (map[string]image.Registry, error) {
-	if f.credentials == "" {
-		return nil, nil
+// proxy reads the proxies for images and URIs from the usual variables, in either letter case.
+func (f *imageFlags) proxy(getenv func(string) string) (fetch.Proxy, error) {
+	get := func(name string) string { return cmp.Or(getenv(name), getenv(strings.ToLower(name))) }
+	p := fetch.Proxy{HTTP: get("HTTP_PROXY"), HTTPS: get("HTTPS_PROXY"), NoProxy: get("NO_PROXY"), ResolvesNames: f.proxyResolves}
+	if err := p.Validate(); err != nil {
+		return p, fmt.Errorf("HTTP_PROXY or HTTPS_PROXY: %w", err)
 	}
-	b, err := os.ReadFile(f.credentials)
-	if err != nil {
-		return nil, badFlag("image-credentials", f.credentials, "must be a file that can be read")
-	}
-	var file struct {
-		Auths map[string]struct{ Auth string }
-	}
-	bad := func(why error) error {
-		return badFlag("image-credentials", f.credentials, `must be as in {"auths":{"HOST":{"auth":"base64 of USER:PASSWORD"}}}, and `+why.Error())
-	}
-	if json.Unmarshal(b, &file) != nil {
-		return nil, bad(errors.New("is no such JSON"))
-	}
-	known := map[string]image.Registry{}
-	for _, host := range slices.Sorted(maps.Keys(file.Auths)) {
-		entry := file.Auths[host]
-		plain, err := base64.StdEncoding.DecodeString(entry.Auth)
-		user, password, ok := strings.Cut(string(plain), ":")
-		if err != nil || !ok || user == "" {
-			return nil, bad(fmt.Errorf("is not for %.100q", host))
-		}
-		known[host] = image.Registry{User: user, Password: password}
-	}
-	return known, nil
+	return p, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/isolation/fetch"
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
@@ -22,29 +23,45 @@ func TestWhichImagesTasksMayHaveIsChosenByFlags(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
 		return path
 	}
-	good := write("good.json", `{"auths":{"registry.example.org":{"auth":"bWU6c2VjcmV0OndvcmQ="}},"credsStore":"other"}`)
-	f := imageFlags{registries: []string{"registry.example.org", "127.0.0.1:5000"}, credentials: good, folders: []string{dir}, ca: good, disk: 100}
+	good := write("good.json", `{"auths":{"registry.example.org":{"auth":"bWU6c2VjcmV0OndvcmQ="}},"credHelpers":{"other.example":"other"}}`)
+	f := imageFlags{registries: []string{"registry.example.org", "127.0.0.1:5000"}, credentials: good, folders: []string{dir}, ca: good, disk: 100,
+		pull: "Never", platform: "linux/arm/v6"}
 	cfg, err := f.config()
 	require.NoError(t, err)
-	require.Equal(t, image.Config{Store: image.StoreConfig{MaxBytes: 100 << 20, Folders: []string{dir}, CAFile: good, Registries: []image.Registry{
-		{Host: "registry.example.org", User: "me", Password: "secret:word"}, {Host: "127.0.0.1:5000"}}}}, cfg)
+	user, password, err := cfg.Store.Credentials(t.Context(), "registry.example.org")
+	require.NoError(t, err)
+	require.Equal(t, "me secret:word", user+" "+password)
+	cfg.Store.Credentials, cfg.Store.Proxy = nil, fetch.Proxy{}
+	require.Equal(t, image.Config{Store: image.StoreConfig{Pull: offer.PullNever, Architecture: "arm", Variant: "v6", MaxBytes: 100 << 20, Folders: []string{dir}, CAFile: good, Registries: []image.Registry{
+		{Host: "registry.example.org"}, {Host: "127.0.0.1:5000"}}}}, cfg)
 	for want, args := range map[string][]string{
-		`--image-registry "https://registry.example.org": must be HOST or HOST:PORT`: {"--image-registry", "https://registry.example.org"},
-		`--image-registry "a/b": must be HOST or HOST:PORT`:                          {"--image-registry", "a/b"},
-		`--image-registry "": must be HOST or HOST:PORT`:                             {"--image-registry", `""`},
-		`--image-folder "` + dir + `/none": must be a folder that exists`:            {"--image-folder", dir + "/none"},
-		`--image-disk "0": must be above zero`:                                       {"--image-disk", "0"},
-		`--image-ca "` + dir + `": must be a file that exists`:                       {"--image-ca", dir},
-		`none.json": must be a file that can be read`:                                {"--image-credentials", dir + "/none.json"},
-		`and has some for "registry.example.org"`:                                    {"--image-credentials", good},
-		`and is no such JSON`:                                                        {"--image-credentials", write("bad.json", "secret")},
-		`and is not for "h"`:                                                         {"--image-credentials", write("worse.json", `{"auths":{"h":{"auth":"secret!"}}}`)},
+		`--image-registry "https://registry.example.org": must be HOST or HOST:PORT`:               {"--image-registry", "https://registry.example.org"},
+		`--image-registry "a/b": must be HOST or HOST:PORT`:                                        {"--image-registry", "a/b"},
+		`--image-registry "": must be HOST or HOST:PORT`:                                           {"--image-registry", `""`},
+		`--image-folder "` + dir + `/none": must be a folder that exists`:                          {"--image-folder", dir + "/none"},
+		`--image-pull "often": must be default,`:                                                   {"--image-pull", "often"},
+		`--image-platform "arm/new": must be ARCH`:                                                 {"--image-platform", "arm/new"},
+		`--image-disk "0": must be above zero`:                                                     {"--image-disk", "0"},
+		`--image-ca "` + dir + `": must be a file that exists`:                                     {"--image-ca", dir},
+		`none.json": must be a config.json as docker login writes it, but the file cannot be read`: {"--image-credentials", dir + "/none.json"},
+		`but the file is not JSON`:                                                                 {"--image-credentials", write("bad.json", "secret")},
 	} {
 		_, errs, code := meros(t, append([]string{"slave", "--listen", "127.0.0.1:0", "--master", "127.0.0.1:1", "--work-dir", dir}, args...)...)
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, want)
 		require.NotContains(t, errs, "secret")
 	}
+}
+
+func TestImageFlagsReadProxyVariables(t *testing.T) {
+	t.Parallel()
+	env := map[string]string{"http_proxy": "lower:3128", "HTTPS_PROXY": "http://upper:3128", "https_proxy": "ignored", "no_proxy": ".example"}
+	f := imageFlags{proxyResolves: true}
+	p, err := f.proxy(func(name string) string { return env[name] })
+	require.NoError(t, err)
+	require.Equal(t, fetch.Proxy{HTTP: "lower:3128", HTTPS: "http://upper:3128", NoProxy: ".example", ResolvesNames: true}, p)
+	_, err = f.proxy(func(string) string { return "ftp://proxy" })
+	require.ErrorContains(t, err, "HTTP_PROXY")
 }
 
 func TestRunTakesAnImageAndThenNeedsNoCommand(t *testing.T) {
