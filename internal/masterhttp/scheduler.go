@@ -131,6 +131,7 @@ type stream struct {
 	framework     atomic.Pointer[offer.Framework]
 	dialect       atomic.Pointer[mesosv1.Dialect]
 	answers       chan []message.Message // that no master gives, for the goroutine that writes
+	demands       atomic.Bool            // the master plans demands
 	torn          atomic.Bool            // the framework has asked for its end
 }
 
@@ -229,6 +230,7 @@ func (h *handler) subscribe(w http.ResponseWriter, r *http.Request, sub *message
 				f := sub.Framework
 				f.ID, out.heartbeat = m.ID, m.Heartbeat
 				s.framework.Store(&f)
+				s.demands.Store(m.Demands)
 				h.streams.enter(s)
 			case *message.Error:
 				if m.Final && s.torn.Load() { // as it wanted
@@ -365,9 +367,11 @@ func (h *handler) call(w http.ResponseWriter, r *http.Request, call *mesosv1.Cal
 	if call.GetType() == mesosv1.Call_TEARDOWN {
 		s.torn.Store(true)
 	}
-	envelopes := make([]message.Envelope, len(messages))
-	for i, m := range messages {
-		envelopes[i].Message = m
+	var envelopes []message.Envelope
+	for _, m := range messages {
+		if m.Kind() != message.KindDemands || s.demands.Load() {
+			envelopes = append(envelopes, message.Envelope{Message: m})
+		}
 	}
 	var refused *offer.Refusal
 	if err := s.link.Send(envelopes...); errors.As(err, &refused) && refused.Reason == offer.ReasonTooLarge {

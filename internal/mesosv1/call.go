@@ -62,7 +62,7 @@ func (c *Call) Messages(f *offer.Framework) (out, answers []message.Message, err
 	case Call_REVIVE:
 		return one(&message.Revive{Roles: c.GetRevive().GetRoles()})
 	case Call_SUPPRESS:
-		return one(&message.Suppress{Roles: c.GetSuppress().GetRoles()})
+		return []message.Message{&message.Suppress{Roles: c.GetSuppress().GetRoles()}, withdrawRequests(f, c.GetSuppress().GetRoles())}, nil, nil
 	case Call_KILL:
 		k := c.Kill
 		if k == nil {
@@ -156,19 +156,6 @@ func (r *Call_Reconcile) messages(f *offer.Framework) []message.Message {
 		m.Tasks = append(m.Tasks, message.TaskRef{Framework: f.ID, Task: offer.TaskID(t.GetTaskId().GetValue()), Slave: offer.SlaveID(t.GetAgentId().GetValue())})
 	}
 	return out
-}
-
-// messages of a request are a hint for the framework's first role: Mesos' own says nothing of roles.
-func (r *Call_Request) messages(f *offer.Framework) (out, answers []message.Message, err error) {
-	m := &message.Request{Role: f.Roles[0]}
-	for i, one := range r.GetRequests() {
-		rs, err := readResources(fmt.Sprintf("request.requests[%d].resources", i), one.GetResources())
-		if err != nil {
-			return nil, nil, err
-		}
-		m.Needs = append(m.Needs, rs.Quantities())
-	}
-	return []message.Message{m}, nil, nil
 }
 
 // messages of an update say all that a framework may change. What it may not, it hears at once.
