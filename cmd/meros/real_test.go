@@ -64,6 +64,7 @@ func reservePorts(t *testing.T, n int) []string {
 type node struct {
 	t    *testing.T
 	name string
+	path string // of the program
 	args []string
 	env  []string // added to the test's own
 	log  string
@@ -76,7 +77,12 @@ func startNode(t *testing.T, dir, name string, args ...string) *node {
 }
 
 func startNodeWithEnv(t *testing.T, env []string, dir, name string, args ...string) *node {
-	n := &node{t: t, name: name, args: args, env: env, log: filepath.Join(dir, name+".log")}
+	return launch(&node{t: t, name: name, path: binary, args: args, env: env, log: filepath.Join(dir, name+".log")})
+}
+
+// launch starts a node for the first time, and kills it when the test ends.
+func launch(n *node) *node {
+	t, name := n.t, n.name
 	n.start()
 	t.Cleanup(func() {
 		n.kill()
@@ -96,7 +102,7 @@ func (n *node) start() {
 	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	require.NoError(n.t, err)
 	defer log.Close()
-	n.cmd = exec.Command(binary, n.args...)
+	n.cmd = exec.Command(n.path, n.args...)
 	n.cmd.Env, n.cmd.Stdout, n.cmd.Stderr = append(os.Environ(), n.env...), log, log
 	require.NoError(n.t, n.cmd.Start())
 	n.done = make(chan struct{})

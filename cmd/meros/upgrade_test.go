@@ -1,0 +1,80 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+)
+
+// releasedCommit is the oldest release whose programs and data must keep working.
+const releasedCommit = "fb81836"
+
+// buildReleased builds the released program from the history of the checkout.
+func buildReleased(t *testing.T) string {
+	testenv.Programs(t, "git", "tar")
+	dir := t.TempDir()
+	shell(t, fmt.Sprintf("git archive %s | tar -x -C '%[2]s' && cd '%[2]s' && go build -trimpath -ldflags=-w ./cmd/meros", releasedCommit, dir))
+	for _, d := range []string{dir, filepath.Dir(dir)} { // supervisors run it as the task's user
+		require.NoError(t, os.Chmod(d, 0o755))
+	}
+	return filepath.Join(dir, "meros")
+}
+
+// A cluster of the released version is upgraded node by node while a task runs. At each step,
+// commands of both versions run tasks on it.
+func TestRollingUpgradeFromTheRelease(t *testing.T) {
+	t.Parallel()
+	released := buildReleased(t)
+	free := reservePorts(t, 5)
+	c := &cluster{t: t, dir: folder(t), seeds: strings.Join(free[:3], ",")}
+	start := func(name string, args ...string) *node {
+		return launch(&node{t: t, name: name, path: released, args: args, log: filepath.Join(c.dir, name+".log")})
+	}
+	var nodes []*node
+	for i, address := range free[:3] {
+		name := fmt.Sprint("master-", i+1)
+		nodes = append(nodes, start(name, "master", "--listen", address, "--masters", c.seeds, "--work-dir", filepath.Join(c.dir, name)))
+	}
+	nodes = append(nodes,
+		start("slave", "slave", "--listen", free[3], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"),
+			"--resources", "cpus:2;mem:512;disk:512;ports:[31000-31009]"),
+		start("marathon", c.args("marathon", "--http", free[4])...))
+	apps := web{url: "http://" + free[4]}
+	apps.gets(t, 201, http.MethodPost, "/v2/apps", `{"id":"/steady","cmd":"exec sleep 1000","cpus":0.1,"mem":32}`)
+	testenv.Eventually(t, "the app runs", func() bool { return c.running("steady") == 1 })
+	steady := c.tasks()[0].ID
+
+	works := func(when string) {
+		for _, program := range []string{released, binary} {
+			cmd := exec.CommandContext(t.Context(), program, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "echo", "hello")...)
+			var errs strings.Builder
+			cmd.Stderr = &errs
+			out, err := cmd.Output()
+			require.NoError(t, err, "%s, %s: %s", when, program, errs.String())
+			require.Equal(t, "hello\n", string(out), when)
+		}
+		testenv.Eventually(t, "the app's first task still runs "+when, func() bool {
+			_, app := apps.call(http.MethodGet, "/v2/apps/steady", "")
+			return c.running("steady") == 1 && strings.Contains(app, steady) && strings.Contains(app, `"tasksRunning":1`)
+		})
+	}
+	works("before the upgrade")
+	for _, n := range nodes {
+		n.signal(syscall.SIGTERM)
+		require.Zero(t, n.exit(), n.name)
+		n.path = binary
+		n.start()
+		works("after the upgrade of " + n.name)
+	}
+	apps.gets(t, 200, http.MethodDelete, "/v2/apps/steady?force=true", "")
+	testenv.Eventually(t, "the app has ended", func() bool { return c.running("steady") == 0 })
+}
