@@ -8,6 +8,8 @@ import (
 	"io"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 // pointer is the data of PATH/meros/snapshot.
@@ -24,18 +26,22 @@ func parsePointer(data []byte) (pointer, error) {
 	if len(data) == 0 {
 		return p, nil
 	}
-	err := json.Unmarshal(data, &p)
+	data, _, err := integrity.UnsealJSON("it", data)
+	if err == nil {
+		err = json.Unmarshal(data, &p)
+	}
 	if err == nil && (p.Chunks < 1 || p.Chunks > maxChunks || p.Bytes < 0 || p.Bytes > int64(p.Chunks)*chunkBytes) {
 		err = fmt.Errorf("it says that it has %d chunks and %d bytes", p.Chunks, p.Bytes)
 	}
 	if err != nil {
-		return p, fmt.Errorf("%w: the record of the snapshot: %w", ErrDamaged, err)
+		return p, fmt.Errorf("%w: the record of the snapshot: %v", ErrDamaged, err)
 	}
 	return p, nil
 }
 
 // catchUp applies everything that the server knows of.
 func (e *Elector) catchUp(s *session) error {
+	var incomplete pointer // the last snapshot that lacked a chunk
 	for {
 		path := e.entryPath(e.applied + 1)
 		data, _, err := s.get(path)
@@ -58,8 +64,11 @@ func (e *Elector) catchUp(s *session) error {
 		if p.Index <= e.applied {
 			return nil
 		}
+		if p == incomplete {
+			return fmt.Errorf("%w: a chunk of snapshot %s is missing", ErrDamaged, e.snapshotPath(p.Dir))
+		}
 		if err := e.restore(s, p); errors.Is(err, zk.ErrNoNode) {
-			continue // a later one has taken its place
+			incomplete = p // a later one may have taken its place
 		} else if err != nil {
 			return err
 		}

@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 const (
@@ -135,16 +137,13 @@ func (e *Elector) recall() error {
 		return nil
 	}
 	path := filepath.Join(e.folder.Dir, ensembleFile)
-	b, err := os.ReadFile(path)
+	var o owner
+	_, err := integrity.ReadJSON(path, &o)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	var o owner
-	if err == nil {
-		err = json.Unmarshal(b, &o)
-	}
 	if err != nil {
-		return fmt.Errorf("zookeeper: read %s: %w", path, err)
+		return fmt.Errorf("zookeeper: %w", err)
 	}
 	e.known = o.ID
 	return nil
@@ -155,11 +154,11 @@ func (e *Elector) remember(id string) error {
 		e.known = id
 		return nil
 	}
-	b, err := json.Marshal(owner{Format: format, Cluster: e.cfg.Cluster, ID: id})
+	b, err := integrity.MarshalJSON(owner{Format: format, Cluster: e.cfg.Cluster, ID: id})
 	if err != nil {
 		return err
 	}
-	if err := election.WriteFileDurably(filepath.Join(e.folder.Dir, ensembleFile), append(b, '\n')); err != nil {
+	if err := election.WriteFileDurably(filepath.Join(e.folder.Dir, ensembleFile), b); err != nil {
 		return err
 	}
 	e.known = id

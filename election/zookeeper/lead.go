@@ -59,6 +59,9 @@ func (e *Elector) lead(ctx context.Context, s *session) (*term, error) {
 	if err := e.catchUp(s); err != nil {
 		return nil, err
 	}
+	if err := e.checkLogEnd(s, version); err != nil {
+		return nil, err
+	}
 	l := &leadership{e: e, s: s, t: newTerm(s, version), results: make(chan written, 1), stop: make(chan struct{})}
 	open, err := l.open(ctx)
 	if err != nil || !open {
@@ -217,13 +220,19 @@ func (l *leadership) next() {
 	if l.batch = l.t.take(); len(l.batch) == 0 {
 		return
 	}
-	entries, index := make([][]byte, len(l.batch)), l.e.applied+1
-	for i, p := range l.batch {
+	batch, entries, index := l.batch, make([][]byte, len(l.batch)), l.e.applied+1
+	for i, p := range batch {
 		entries[i] = p.entry
 		l.e.sinceBytes += len(p.entry)
 	}
 	l.writing = true
-	go func() { l.results <- l.write(index, entries) }()
+	go func() {
+		if err := verifyProposals(index, batch); err != nil {
+			l.results <- written{err: err}
+			return
+		}
+		l.results <- l.write(index, entries)
+	}()
 }
 
 // settle applies what was committed and tells the outcomes. Its error ends the session or Run.
@@ -241,6 +250,10 @@ func (l *leadership) settle(w written) error {
 			return nil
 		}
 		return w.err
+	}
+	if err := verifyProposals(l.e.applied+1, batch); err != nil {
+		fail(batch, election.ErrUnknown)
+		return err
 	}
 	for i, p := range batch {
 		result, err := l.e.apply(p.entry)

@@ -9,7 +9,9 @@ import (
 	"log/slog"
 
 	"github.com/go-zookeeper/zk"
+
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 // Seed makes cfg.Address, a path that is empty or missing, that of a cluster which begins with the state snap, as that of entry index, which must be
@@ -74,7 +76,7 @@ func (e *Elector) seed(s *session, index uint64, snap election.Snapshot) error {
 		return s.explain(e.snapshotPath(w.p.Dir), err)
 	}
 	// One call makes the state count and the path a cluster's.
-	where, err := json.Marshal(w.p)
+	where, err := integrity.MarshalJSON(w.p)
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package zookeeper
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -9,7 +8,9 @@ import (
 	"strings"
 
 	"github.com/go-zookeeper/zk"
+
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 const (
@@ -92,7 +93,7 @@ func (l *leadership) keep(w *chunkWriter, snap election.Snapshot) error {
 		return errors.Join(err, l.sweep(before)) // it will be tried again, and an ensemble keeps everything in memory
 	}
 	w.p.Before = before.Dir
-	data, err := json.Marshal(w.p)
+	data, err := integrity.MarshalJSON(w.p)
 	if err != nil {
 		return err
 	}

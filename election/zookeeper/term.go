@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 // A term is one reign of this master.
@@ -25,6 +26,7 @@ type term struct {
 
 type proposal struct {
 	entry []byte
+	sum   uint32 // of entry when it was proposed
 	done  func(uint64, any, error)
 }
 
@@ -50,7 +52,7 @@ func (t *term) Propose(entry []byte, done func(uint64, any, error)) {
 		go done(0, nil, election.ErrDeposed)
 		return
 	}
-	t.queue = append(t.queue, proposal{entry, done})
+	t.queue = append(t.queue, proposal{entry, integrity.Checksum(entry), done})
 	t.poke()
 }
 
