@@ -19,25 +19,26 @@ import (
 )
 
 type masterNodeFlags struct {
-	log       logFlags
-	tls       tlsFlags
-	gossip    gossipFlags
-	zk        zkFlags
-	listen    string
-	advertise string
-	workDir   string
-	masters   []string
-	expect    int
-	newMember bool
-	token     string
-	nonVoter  bool
-	nodeID    string
-	recover   bool
-	heartbeat time.Duration
-	offers    time.Duration
-	record    string
-	recordMiB int
-	recordN   int
+	log        logFlags
+	tls        tlsFlags
+	gossip     gossipFlags
+	zk         zkFlags
+	listen     string
+	advertise  string
+	workDir    string
+	masters    []string
+	expect     int
+	newMember  bool
+	token      string
+	nonVoter   bool
+	nodeID     string
+	recover    bool
+	refillFrom []string
+	heartbeat  time.Duration
+	offers     time.Duration
+	record     string
+	recordMiB  int
+	recordN    int
 }
 
 func newMaster() *cobra.Command {
@@ -53,7 +54,10 @@ func newMaster() *cobra.Command {
 
 Without any of them, the master is a cluster of its own. Later starts read the work directory. A master that is to join a running cluster is
 started with --new-member --token TOKEN, with a token of its own that meros members --token prints; or with --new-member alone, and is then added
-with: meros members --add HOST:PORT`,
+with: meros members --add HOST:PORT
+
+A master checks its files when it starts. If one is damaged, the master names it and exits. Start it again with the same flags
+and --refill-from to have it fetch the state from the other masters.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
@@ -68,6 +72,7 @@ with: meros members --add HOST:PORT`,
 	flags.BoolVar(&f.nonVoter, "non-voter", false, "with --token: follow the others without a vote")
 	flags.StringVar(&f.nodeID, "id", "", "this master's `id`, unique in the cluster for ever; derived from its address at the first start by default")
 	flags.BoolVar(&f.recover, "recover", false, "accept a work directory that was restored from an older copy: decisions may be lost; off by default")
+	flags.StringSliceVar(&f.refillFrom, "refill-from", nil, "if --work-dir is damaged, move its files aside and rejoin under a new id through the masters at these `HOST:PORT`, with commas;\nan intact directory is left alone; by default a damaged master exits")
 	flags.DurationVar(&f.heartbeat, "election-timeout", 0, "how long a silent leader is waited for; 500ms by default")
 	flags.DurationVar(&f.offers, "offer-timeout", 0, "how long an offer may stay unanswered, below zero for ever; 2m by default")
 	flags.StringVar(&f.record, "record", "", "`folder`, of this master alone, to record in what it is told while it leads, secrets of tasks included, for meros replay; nothing is recorded by default")
@@ -124,10 +129,17 @@ func (f *masterNodeFlags) check() error {
 	if len(f.masters) > 0 && !slices.Contains(f.masters, f.advertise) {
 		return badFlag("masters", strings.Join(f.masters, ","), "must contain this master's own address "+f.advertise)
 	}
+	if err := checkAddresses("refill-from", f.refillFrom); err != nil {
+		return err
+	}
 	if err := f.zk.check(f); err != nil {
 		return err
 	}
 	switch {
+	case len(f.refillFrom) > 0 && f.zk.enabled():
+		return badFlag("refill-from", strings.Join(f.refillFrom, ","), "must not be set with --zk: the state is on the ensemble, so an empty work directory is enough")
+	case len(f.refillFrom) > 0 && f.recover:
+		return badFlag("refill-from", strings.Join(f.refillFrom, ","), "must not be set with --recover: one discards the work directory, the other accepts it")
 	case f.expect < 0 || f.expect > 9:
 		return badFlag("expect", fmt.Sprint(f.expect), "must be from 1 to 9")
 	case f.expect > 0 && len(f.masters) > 0:
@@ -167,6 +179,9 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 	if err := mayListen("listen", f.listen, tlsConfig != nil || f.tls.insecure); err != nil {
 		return err
 	}
+	if err := f.refill(cmd.Context(), log); err != nil {
+		return err
+	}
 	join, err := f.joining()
 	if err == nil {
 		err = join.present(cmd.Context())
@@ -193,9 +208,10 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 	ctx, cancel := context.WithCancel(cmd.Context())
 	var asking sync.WaitGroup
 	asking.Go(func() { join.vote(ctx, log) })
+	asking.Go(func() { f.regainVote(ctx, log) })
 	defer asking.Wait()
 	defer cancel()
-	return m.Run(ctx)
+	return f.withAdvice(m.Run(ctx))
 }
 
 // elector is what --zk names, or else that of masters who elect among themselves.

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
 )
 
@@ -90,6 +91,9 @@ func (f *masterNodeFlags) joining() (*joining, error) {
 	if id == "" {
 		id = raft.DeriveID(f.advertise)
 	}
+	if own, err := election.ReadIdentity(f.workDir); err == nil { // a refill changes it
+		id = own.Node
+	}
 	return &joining{token: t, cluster: masterFlags{addresses: t.masters, tls: f.tls}, listen: f.listen,
 		self: map[string]any{"id": id, "address": f.advertise}, fresh: fresh, nonVoter: f.nonVoter}, nil
 }
@@ -116,9 +120,10 @@ func (j *joining) present(ctx context.Context) error {
 }
 
 // vote asks for a vote until this master has caught up, has one, or is told that it is no member.
-func (j *joining) vote(ctx context.Context, log *slog.Logger) {
+// It reports whether the master has a vote.
+func (j *joining) vote(ctx context.Context, log *slog.Logger) bool {
 	if j == nil || j.nonVoter {
-		return
+		return false
 	}
 	request := map[string]any{"id": j.self["id"], "address": j.self["address"], "promote": true}
 	everybody := j.cluster // those that made the token may be gone; this master knows who leads
@@ -128,17 +133,17 @@ func (j *joining) vote(ctx context.Context, log *slog.Logger) {
 		switch {
 		case err == nil:
 			log.Info("this master has a vote", "id", j.self["id"])
-			return
+			return true
 		case ctx.Err() != nil:
-			return
+			return false
 		case strings.Contains(err.Error(), "is not a member"):
 			log.Error("this master gets no vote; let it join with an empty work directory and another token", "err", err)
-			return
+			return false
 		}
 		log.Info("this master has no vote yet", "err", err)
 		select {
 		case <-ctx.Done():
-			return
+			return false
 		case <-time.After(promotePause):
 		}
 	}

@@ -30,10 +30,14 @@ func writeJobs(t *testing.T) string {
 
 // readJobs returns every entry, and the revision of a further commit.
 func readJobs(t *testing.T, dir string) (string, error) {
+	keys, verifyErr := store.Verify(filepath.Join(dir, "state.db"))
 	s, err := store.Open(filepath.Join(dir, "state.db"))
 	if err != nil {
+		require.EqualError(t, verifyErr, err.Error())
 		return "", err
 	}
+	require.NoError(t, verifyErr)
+	require.Equal(t, 39, keys)
 	defer s.Close()
 	entries, err := store.All(t.Context(), s, "")
 	require.NoError(t, err)

@@ -56,6 +56,22 @@ func Open(path string) (*File, error) {
 	return f, nil
 }
 
+// Verify checks the store file at path as Open does, without changing it, and returns the number of
+// its keys. No process may have the store open.
+func Verify(path string) (keys int, err error) {
+	db, err := boltfile.OpenReadOnly(path, entriesBucket, metaBucket)
+	if err != nil {
+		return 0, openError(path, err)
+	}
+	defer db.Close()
+	f := &File{local: newLocal(), db: db}
+	if err := db.View(f.load); err != nil {
+		return 0, openError(path, err)
+	}
+	f.table.Scan("", "", func(Entry) bool { keys++; return true })
+	return keys, nil
+}
+
 func openError(path string, err error) error {
 	if errors.Is(err, ErrDamaged) {
 		return fmt.Errorf("store: open %s: %w; restore the file from a backup, or remove it to start with an empty store", path, err)
