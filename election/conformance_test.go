@@ -17,7 +17,10 @@ func TestStandaloneKeepsTheContract(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			electiontest.Run(t, func(t *testing.T) []electiontest.Master { return []electiontest.Master{open(t)} })
+			electiontest.Run(t, func(t *testing.T) []electiontest.Master {
+				t.Parallel()
+				return []electiontest.Master{open(t)}
+			})
 		})
 	}
 }

@@ -17,12 +17,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) {
 	if dir := os.Getenv("ELECTION_TEST_CRASH_DIR"); dir != "" {
 		crashingMaster(dir)
 	}
+	testenv.SetParallel(16)
 	goleak.VerifyTestMain(m)
 }
 

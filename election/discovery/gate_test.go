@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // pack writes fields as the library does: pairs of a name and a string, a number or a truth.
@@ -171,7 +173,7 @@ func TestGossipThatIsNotOfThisClusterIsRefusedInOneLine(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			c.send(t, a.Address())
-			require.Eventually(t, func() bool { return strings.Contains(a.log.String(), "gossip refused") }, longest, pause)
+			testenv.Eventually(t, "the log line", func() bool { return strings.Contains(a.log.String(), "gossip refused") })
 			runtime.ReadMemStats(&after)
 			require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(32<<20))
 			lines := a.log.String()
@@ -195,8 +197,8 @@ func TestAMemberThatWasAttackedGoesOn(t *testing.T) {
 			}
 		}
 		b := start(t, "b", joins(a.Address()), with)
-		b.eventually(is("a alive master, b alive master"))
-		a.eventually(is("a alive master, b alive master"))
+		testenv.Eventually(t, "the expected members", b.lists(is("a alive master, b alive master")))
+		testenv.Eventually(t, "the expected members", a.lists(is("a alive master, b alive master")))
 	}
 }
 
@@ -238,7 +240,7 @@ func TestAFloodIsOneLineOfEachKind(t *testing.T) {
 		require.NoError(t, err)
 	}
 	b := start(t, "b", joins(a.Address()))
-	b.eventually(is("a alive master, b alive master"))
+	testenv.Eventually(t, "the expected members", b.lists(is("a alive master, b alive master")))
 	require.LessOrEqual(t, strings.Count(a.log.String(), "gossip refused"), 2*int(2+time.Since(began)/quietFor))
 }
 
@@ -253,7 +255,7 @@ func TestStreamsThatAreLeftOpenEnd(t *testing.T) {
 		idle = append(idle, conn)
 	}
 	b := start(t, "b", joins(a.Address()))
-	b.eventually(is("a alive master, b alive master"))
+	testenv.Eventually(t, "the expected members", b.lists(is("a alive master, b alive master")))
 	for _, conn := range idle {
 		_, err := conn.Read(make([]byte, 1))
 		require.Error(t, err)

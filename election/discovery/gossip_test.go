@@ -15,19 +15,19 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
-	"github.com/meros-project/meros/election"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testenv.SetParallel(16)
+	goleak.VerifyTestMain(m)
+}
 
 var key = []byte("0123456789abcdef0123456789abcdef")
-
-const (
-	longest = 30 * time.Second
-	pause   = time.Millisecond
-)
 
 type logText struct {
 	mu sync.Mutex
@@ -86,21 +86,9 @@ func joins(addresses ...string) func(*Config) {
 	return func(c *Config) { c.Join = addresses }
 }
 
-// eventually waits for a change of g's table until cond holds.
-func (r *running) eventually(cond func([]Member) bool) {
-	r.t.Helper()
-	limit := time.After(longest)
-	for {
-		members, changed := r.table.snapshot(time.Now())
-		if cond(members) {
-			return
-		}
-		select {
-		case <-changed:
-		case <-limit:
-			require.Fail(r.t, "did not come about", "%+v\n%s", members, r.log)
-		}
-	}
+// lists returns a condition on the members that r knows of.
+func (r *running) lists(cond func([]Member) bool) func() bool {
+	return func() bool { return cond(r.Members()) }
 }
 
 func states(members []Member) string {
@@ -124,15 +112,15 @@ func TestMembersFindEachOtherAndSayWhenTheyLeave(t *testing.T) {
 	db := start(t, "db", joins(b.Address()), func(c *Config) { c.Tags = map[string]string{TagRole: "database", "shard": "7"} })
 	all := "a alive master, b alive slave, db alive database"
 	for _, m := range []*running{a, b, db} {
-		m.eventually(is(all))
+		testenv.Eventually(t, "the expected members", m.lists(is(all)))
 	}
 	require.Equal(t, map[string]string{TagRole: "database", "shard": "7"}, a.Members()[2].Tags)
 	require.Equal(t, db.Address(), a.Members()[2].Address)
 
 	require.NoError(t, db.UpdateTags(map[string]string{"shard": "", "size": "9"}))
-	a.eventually(func(m []Member) bool { return m[2].Tags["size"] == "9" && m[2].Tags["shard"] == "" })
+	testenv.Eventually(t, "the expected members", a.lists(func(m []Member) bool { return m[2].Tags["size"] == "9" && m[2].Tags["shard"] == "" }))
 	db.stop()
-	a.eventually(is("a alive master, b alive slave, db left database"))
+	testenv.Eventually(t, "the expected members", a.lists(is("a alive master, b alive slave, db left database")))
 	require.Error(t, db.UpdateTags(map[string]string{"x": "y"}))
 	require.Error(t, a.Run(context.Background()))
 }
@@ -140,8 +128,11 @@ func TestMembersFindEachOtherAndSayWhenTheyLeave(t *testing.T) {
 // A program that only knows the gossip library joins and is listed, without tags; when it dies it is found out.
 func TestAPlainMemberIsListedAndItsDeathIsSeen(t *testing.T) {
 	t.Parallel()
-	for _, k := range [][]byte{key, nil} {
-		plainDies(t, k)
+	for name, k := range map[string][]byte{"Encrypted": key, "Plain": nil} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			plainDies(t, k)
+		})
 	}
 }
 
@@ -151,12 +142,12 @@ func plainDies(t *testing.T, k []byte) {
 	plain := plainMember(t, "plain", k, func(c *memberlist.Config) { c.Events = hears{"a", "news", &news} })
 	_, err := plain.Join([]string{a.Address()})
 	require.NoError(t, err)
-	a.eventually(is("a alive master, plain alive "))
+	testenv.Eventually(t, "the expected members", a.lists(is("a alive master, plain alive ")))
 	require.NoError(t, a.UpdateTags(map[string]string{"news": "yes"}))
-	require.Eventually(t, news.Load, longest, pause)
+	testenv.Eventually(t, "the news arrives", news.Load)
 	require.NotContains(t, a.log.String(), "gossip refused")
 	require.NoError(t, plain.Shutdown()) // without a word
-	a.eventually(is("a alive master, plain failed "))
+	testenv.Eventually(t, "the expected members", a.lists(is("a alive master, plain failed ")))
 }
 
 // hears waits for a word in the tags of a member. The library hands it over under its lock; what Members returns it goes on writing to.
@@ -175,20 +166,25 @@ func (h hears) NotifyUpdate(n *memberlist.Node) {
 
 // Run returns when its last goroutine has ended, also one that waits for a member that does not answer.
 func TestNothingIsLeftBehind(t *testing.T) {
-	for i := range 3 {
-		g := start(t, "g")
+	t.Parallel() // no other test uses this member's name
+	rounds := 1
+	if testenv.IntegrationBuild {
+		rounds = 3
+	}
+	for i := range rounds {
+		g := start(t, "stopping")
 		dead := plainMember(t, fmt.Sprint("x", i), key)
 		_, err := dead.Join([]string{g.Address()})
 		require.NoError(t, err)
-		g.eventually(is("g alive master, " + dead.LocalNode().Name + " alive "))
+		testenv.Eventually(t, "the expected members", g.lists(is("stopping alive master, "+dead.LocalNode().Name+" alive ")))
 		require.NoError(t, dead.Shutdown()) // without a word
-		for !strings.Contains(g.log.String(), "Failed UDP ping") && !strings.Contains(g.log.String(), "Suspect") {
-			<-time.After(10 * time.Millisecond)
-		}
+		testenv.Eventually(t, "a probe fails", func() bool {
+			return strings.Contains(g.log.String(), "Failed UDP ping") || strings.Contains(g.log.String(), "Suspect")
+		})
 		g.stop()
 		var stacks bytes.Buffer
 		require.NoError(t, pprof.Lookup("goroutine").WriteTo(&stacks, 1))
-		require.NotContains(t, stacks.String(), goroutineLabel+`":"g-`)
+		require.NotContains(t, stacks.String(), goroutineLabel+`":"stopping-`)
 	}
 }
 
@@ -220,7 +216,7 @@ func TestWrongKeyAndWrongClusterAreRefusedAndSaidSo(t *testing.T) {
 		"cluster": func(c *Config) { c.Cluster = "other" },
 	} {
 		b := start(t, name, joins(a.Address()), edit)
-		require.Eventually(t, func() bool { return strings.Contains(b.log.String(), "same cluster name and key") }, longest, pause)
+		testenv.Eventually(t, "the log line", func() bool { return strings.Contains(b.log.String(), "same cluster name and key") })
 		require.Len(t, b.Members(), 1)
 		b.stop()
 	}
@@ -253,7 +249,7 @@ func TestTheDetectorFindsTheHighestReign(t *testing.T) {
 	_, err = d.Detect(short, second)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	b.stop() // nobody leads: the next to lead is the news
-	slave.eventually(func(m []Member) bool { return m[1].State == Left })
+	testenv.Eventually(t, "the expected members", slave.lists(func(m []Member) bool { return m[1].State == Left }))
 	require.NoError(t, a.Lead(5))
 	third, err := d.Detect(ctx, second)
 	require.NoError(t, err)
@@ -262,31 +258,32 @@ func TestTheDetectorFindsTheHighestReign(t *testing.T) {
 
 // Two masters that both lead are of two clusters. Each says so once, and not before it is sure.
 func TestTwoClustersThatMeetAreNoticed(t *testing.T) {
+	testenv.Integration(t) // waits for rivalFor in real time
 	t.Parallel()
 	a := start(t, "a")
 	b := start(t, "b", joins(a.Address()))
 	for _, m := range []*running{a, b} {
-		m.eventually(is("a alive master, b alive master"))
+		testenv.Eventually(t, "the expected members", m.lists(is("a alive master, b alive master")))
 	}
 	require.ElementsMatch(t, []string{"a:5050", "b:5050"}, a.Detector().Masters())
 	require.NoError(t, a.Lead(3))
 	require.NoError(t, b.Lead(7))
 	for _, m := range []*running{a, b} {
-		m.eventually(func(all []Member) bool { return all[0].leads() == 3 && all[1].leads() == 7 })
+		testenv.Eventually(t, "the expected members", m.lists(func(all []Member) bool { return all[0].leads() == 3 && all[1].leads() == 7 }))
 	}
 	seen, now := rivals{}, time.Now()
 	seen.look(a.Gossip, now)
 	seen.look(a.Gossip, now.Add(rivalFor/2))
 	require.NotContains(t, a.log.String(), "another master says that it leads")
 	for _, m := range []*running{a, b} {
-		require.Eventually(t, func() bool { return strings.Contains(m.log.String(), "another master says that it leads") }, longest, pause)
+		testenv.Eventually(t, "the log line", func() bool { return strings.Contains(m.log.String(), "another master says that it leads") })
 	}
 	require.Contains(t, a.log.String(), "master=b:5050 reign=7 cluster=test")
 	seen.look(a.Gossip, now.Add(time.Hour))
 	seen.look(a.Gossip, now.Add(2*time.Hour))
 	require.Equal(t, 2, strings.Count(a.log.String(), "another master says that it leads"), "its own line, and this test's")
 	require.NoError(t, b.Lead(0))
-	a.eventually(func(all []Member) bool { return all[1].leads() == 0 })
+	testenv.Eventually(t, "the expected members", a.lists(func(all []Member) bool { return all[1].leads() == 0 }))
 	seen.look(a.Gossip, now.Add(3*time.Hour))
 	require.Empty(t, seen)
 }

@@ -9,11 +9,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // Five members change their key one after the other, in three rounds, and at no moment is there one that does not understand another.
 func TestTheKeyOfARunningClusterIsChanged(t *testing.T) {
 	t.Parallel()
+	order := rand.New(rand.NewPCG(1, 2))
 	old, next := bytes.Repeat([]byte("o"), 32), bytes.Repeat([]byte("n"), 16)
 	with := func(k []byte) func(*Config) { return func(c *Config) { c.Key = k } }
 	nodes := []*running{start(t, "m-0", with(old))}
@@ -21,18 +24,18 @@ func TestTheKeyOfARunningClusterIsChanged(t *testing.T) {
 		nodes = append(nodes, start(t, fmt.Sprint("m-", i+1), with(old), joins(nodes[0].Address())))
 	}
 	for _, n := range nodes {
-		n.eventually(is("m-0 alive master, m-1 alive master, m-2 alive master, m-3 alive master, m-4 alive master"))
+		testenv.Eventually(t, "the expected members", n.lists(is("m-0 alive master, m-1 alive master, m-2 alive master, m-3 alive master, m-4 alive master")))
 	}
 	step := 0
 	for _, keys := range [][][]byte{{old, next}, {next, old}, {next}} {
-		for _, i := range rand.Perm(len(nodes)) {
+		for _, i := range order.Perm(len(nodes)) {
 			require.NoError(t, nodes[i].SetKeys(keys...))
 			step++
 			for _, n := range nodes {
 				require.NoError(t, n.UpdateTags(map[string]string{"step": strconv.Itoa(step)}))
 			}
 			for _, n := range nodes {
-				n.eventually(func(members []Member) bool {
+				testenv.Eventually(t, "the expected members", n.lists(func(members []Member) bool {
 					heard := 0
 					for _, m := range members {
 						if m.State == Alive && m.Tags["step"] == strconv.Itoa(step) {
@@ -40,7 +43,7 @@ func TestTheKeyOfARunningClusterIsChanged(t *testing.T) {
 						}
 					}
 					return heard == len(nodes)
-				})
+				}))
 			}
 		}
 	}
@@ -49,9 +52,9 @@ func TestTheKeyOfARunningClusterIsChanged(t *testing.T) {
 		require.NotContains(t, n.log.String(), "Marking")
 	}
 	fresh := start(t, "m-5", with(next), joins(nodes[2].Address()))
-	fresh.eventually(func(m []Member) bool { return len(m) == 6 })
+	testenv.Eventually(t, "the expected members", fresh.lists(func(m []Member) bool { return len(m) == 6 }))
 	late := start(t, "m-6", with(old), joins(nodes[2].Address()))
-	require.Eventually(t, func() bool { return strings.Contains(late.log.String(), "same cluster name and key") }, longest, pause)
+	testenv.Eventually(t, "the log line", func() bool { return strings.Contains(late.log.String(), "same cluster name and key") })
 	require.Len(t, late.Members(), 1)
 	require.Contains(t, nodes[2].log.String(), "a key that this member does not hold")
 }

@@ -6,4 +6,6 @@
 // [Master] can be, cuts them off, and compares what proposers were told with what every master applied. Histories of what was read and
 // written while all this happened must be linearizable. A resignation must hand leadership over, rather than be waited out, and electors that
 // implement [election.Transferer] hand it to the master that is named.
+//
+// The random faults use a fixed seed. Set ELECTIONTEST_SEED to a number for other faults.
 package electiontest

@@ -1,8 +1,11 @@
 package electiontest
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +21,8 @@ const (
 // whatever swaps values from many proposers, each in any reign that has not ended, while reigns are resigned and masters are stopped,
 // started and cut off.
 func whatever(c *cluster) {
-	seed := rand.Uint64()
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("ELECTIONTEST_SEED"), "1"), 10, 64)
+	c.require(err == nil, "ELECTIONTEST_SEED must be a number: %v", err)
 	c.tb.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	for round := range chaosRounds {

@@ -63,6 +63,7 @@ func TestAWrongElectorFails(t *testing.T) {
 		{"too large is taken", "an entry that is too large is refused", "an entry of MaxEntry.1 bytes: <nil>"},
 	} {
 		t.Run(wrong.fault, func(t *testing.T) {
+			t.Parallel()
 			for _, k := range checks {
 				if k.name == wrong.check {
 					require.Regexp(t, wrong.says, k.try(t, patient(wrong.fault), 2*time.Second))

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // A tally is a state machine of a fixed size.
@@ -65,6 +66,7 @@ func size(t *testing.T, dir string) (n int64) {
 
 // After ten times as many entries as are usual between two snapshots the folder is soon no larger than three times what is usual.
 func TestTheFolderShrinksAfterABurst(t *testing.T) {
+	testenv.Integration(t) // writes over 100 MB
 	t.Parallel()
 	const usual, burst = 500, 5000
 	dir := t.TempDir()

@@ -15,7 +15,10 @@ func TestRaftKeepsTheContract(t *testing.T) {
 	for name, n := range map[string]int{"one master": 1, "three masters": 3} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			electiontest.Run(t, func(t *testing.T) []electiontest.Master { return conforming(t, n) })
+			electiontest.Run(t, func(t *testing.T) []electiontest.Master {
+				t.Parallel()
+				return conforming(t, n)
+			})
 		})
 	}
 }

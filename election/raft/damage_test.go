@@ -144,7 +144,7 @@ func TestParseJournalTellsDamageFromTornTail(t *testing.T) {
 			clear(data[end:][:markerBytes])
 		}
 		for at := 0; at < end+markerBytes; at++ {
-			if at > journalBegin+300 && at < last && at%13 != 0 {
+			if unused := at < journalBegin && at%journalSlot >= headingBytes; (unused || at > journalBegin+100 && at < last) && at%53 != 0 {
 				continue
 			}
 			data[at] ^= 1 << (at % 8)

@@ -394,7 +394,7 @@ func TestTheWeightOfALog(t *testing.T) {
 // and nobody is ever deposed that was heard.
 func TestALostLeaderIsReplacedPromptly(t *testing.T) {
 	t.Parallel()
-	for range 20 {
+	for range tiered(4, 20) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 3)
 			old, term := w.leader(w.nodes...)
@@ -426,7 +426,7 @@ func TestAFlappingLinkDoesNotInflateTheTerm(t *testing.T) {
 		flaky := w.others(leader)[0]
 		began, before := time.Now(), leader.raft.CurrentTerm()
 		random := rand.New(rand.NewPCG(1, 2))
-		for i := range 200 {
+		for i := range tiered(40, 200) {
 			w.net.set(i%2 == 0, addrs(flaky), addrs(w.others(flaky)...))
 			if random.IntN(2) == 0 {
 				w.net.set(i%2 == 0, addrs(w.others(flaky)...), addrs(flaky))

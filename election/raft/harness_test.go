@@ -31,6 +31,14 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
+// tiered returns how many rounds a test runs: few by default, and many in an integration build.
+func tiered(few, many int) int {
+	if testenv.IntegrationBuild {
+		return many
+	}
+	return few
+}
+
 // A memNet is a network in memory whose links can be cut one way.
 type memNet struct {
 	mu        sync.Mutex

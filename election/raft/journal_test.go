@@ -10,8 +10,6 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
-
-	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // logOf is all that a store holds, in short.
@@ -61,11 +59,7 @@ func TestAJournalHoldsAllOfAWriteOrNothing(t *testing.T) {
 	}
 	s, model := open(), hraft.NewInmemStore()
 	next, halves := uint64(1), 0
-	steps := 30
-	if testenv.IntegrationBuild {
-		steps = 100
-	}
-	for step := range steps {
+	for step := range tiered(20, 100) {
 		before, was := journal(), logOf(t, s)
 		switch op := r.IntN(20); {
 		case op == 0 && next > 5: // a new leader's entries take the place of some

@@ -48,7 +48,9 @@ func TestWhatTheLibrarySendsPassesInPiecesOfAnySize(t *testing.T) {
 		s := scanner{requests: true, maxSnapshot: 1 << 20}
 		for rest := all; len(rest) > 0; {
 			n := min(piece, len(rest))
-			require.NoError(t, s.feed(rest[:n]))
+			if err := s.feed(rest[:n]); err != nil { // require is too slow for a call per byte
+				t.Fatal(err)
+			}
 			rest = rest[n:]
 		}
 		require.False(t, s.started)

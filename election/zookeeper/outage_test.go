@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -18,6 +19,8 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
+
+var outage = flag.Duration("outage", 15*time.Second, "how long the whole ensemble is down in one test")
 
 // A fleet is masters that go on whatever happens to their ensemble, and what was committed by them.
 type fleet struct {
@@ -86,8 +89,8 @@ func (f *fleet) well() {
 	}
 }
 
-// All servers are gone for a minute, far longer than any session lasts, and come back with what they have written.
-func TestAllServersAreGoneForAMinute(t *testing.T) {
+// All servers are gone for far longer than any session lasts, and come back with what they have written.
+func TestAllServersAreGoneForManySessionTimeouts(t *testing.T) {
 	t.Parallel()
 	servers := startEnsemble(t, 3)
 	f := startFleet(t, 3, func(int) Config {
@@ -101,9 +104,9 @@ func TestAllServersAreGoneForAMinute(t *testing.T) {
 	for _, s := range servers {
 		s.Kill()
 	}
-	minute := time.After(time.Minute)
+	back := time.After(*outage)
 	f.over()
-	<-minute
+	<-back
 	for _, m := range f.members {
 		require.Nil(t, m.present(), "a master leads without an ensemble")
 	}

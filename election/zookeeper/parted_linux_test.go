@@ -22,8 +22,7 @@ func TestServersThatArePartedFromEachOther(t *testing.T) {
 	t.Parallel()
 	needsServer(t)
 	if what := netns.Missing(); what != "" {
-		require.NotEqual(t, "true", os.Getenv("CI"), "this machine lacks %s", what)
-		t.Skipf("hosts that can be parted need %s", what)
+		t.Fatalf("missing prerequisite: %s", what)
 	}
 	addresses := map[string]string{}
 	for i := range 3 {

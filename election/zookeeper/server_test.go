@@ -2,7 +2,6 @@ package zookeeper
 
 import (
 	"net"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -11,23 +10,21 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testenv.SetParallel(6)
+	goleak.VerifyTestMain(m)
+}
 
 const patience = 60 * time.Second
 
-// needsServer skips where no ZooKeeper is installed, but not in CI.
+// needsServer marks an integration test that runs real ZooKeeper servers.
 func needsServer(t testing.TB) {
 	t.Helper()
-	switch missing := zkserver.Missing(); {
-	case missing == nil:
-	case os.Getenv("CI") == "true":
-		t.Fatalf("%v: in CI it must be there", missing)
-	default:
-		t.Skipf("%v to run the tests against real servers", missing)
-	}
+	testenv.Require(t, zkserver.Missing())
 }
 
 // A server is a real ZooKeeper process.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // masterOf names the master to a process that is an instance.
@@ -27,6 +28,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	testenv.SetParallel(8)
 	goleak.VerifyTestMain(m)
 }
 

@@ -1,6 +1,7 @@
 package synccluster
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"testing"
@@ -10,20 +11,26 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed")
-	seedCount = flag.Int("seeds", 12, "how many seeds")
+	seedCount = flag.Int("seeds", 0, "how many seeds; by default 2, or 12 with the tag integration")
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestRealShellsKeepTheirPromisesUnderFaults(t *testing.T) {
-	for i := range *seedCount {
+	count := 2
+	if testenv.IntegrationBuild {
+		count = 12
+	}
+	for i := range cmp.Or(*seedCount, count) {
 		seed := *firstSeed + uint64(i)
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
+			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { runSeed(t, seed) })
 		})
 	}

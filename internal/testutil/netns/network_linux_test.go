@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestNodesAreParted(t *testing.T) {
-	if what := Missing(); what != "" {
-		require.NotEqual(t, "true", os.Getenv("CI"), "this machine lacks %s", what)
-		t.Skipf("hosts that can be parted need %s", what)
-	}
+	testenv.Integration(t)
+	require.Empty(t, Missing(), "missing prerequisite")
 	n, err := New(fmt.Sprintf("meros-net-%d-", os.Getpid()), "10.79.0.254", map[string]string{"a": "10.79.0.1", "b": "10.79.0.2"})
 	defer func() {
 		require.NoError(t, n.Close())
@@ -36,7 +36,7 @@ func TestNodesAreParted(t *testing.T) {
 			return err
 		})
 	}
-	require.Eventually(t, func() bool { return reach(n.Node("a")) == nil }, time.Minute, 10*time.Millisecond)
+	testenv.Eventually(t, "a reaches b", func() bool { return reach(n.Node("a")) == nil })
 	require.NoError(t, n.Filter("ip saddr 10.79.0.1 drop"))
 	require.Error(t, reach(n.Node("a")))
 	require.NoError(t, reach(n.Bridge))

@@ -1,21 +1,17 @@
 package zkserver
 
 import (
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // Three servers serve, and one that was killed comes back on the same address.
 func TestServersFormAnEnsemble(t *testing.T) {
 	t.Parallel()
-	if missing := Missing(); missing != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("%v: in CI it must be there", missing)
-		}
-		t.Skipf("%v to run this test", missing)
-	}
+	testenv.Require(t, Missing())
 	list, err := Start(Options{Dir: t.TempDir(), Servers: 3})
 	require.NoError(t, err)
 	defer Close(list)
