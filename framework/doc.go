@@ -1,22 +1,45 @@
-// Package framework is the SDK for schedulers: a program that is offered resources, decides what runs on them, and is told what becomes
-// of it.
+// Package framework lets a Go program schedule work on a Meros cluster. The program receives
+// offers of resources, launches tasks on them, and gets each task's status updates. To submit tasks
+// and have them placed and retried for you, use package framework/launcher instead.
 //
 // Implement [Scheduler], fill in a [Config], and call [Run]:
 //
 //	err := framework.Run(ctx, framework.Config{Name: "hello", Masters: []string{"10.0.0.1:5050"}}, scheduler)
 //
-// The session finds the leading master, subscribes, comes back after every lost connection under the same id, asks for the state of all its
-// tasks each time (reconciliation), and acknowledges a status when the handler has returned nil. What a program must remember to
-// survive its own death is the id it is told in Subscribed ([Session.ID], for Config.ID) and its tasks. With [Config].StandBy it need not keep the id,
-// and can be started on several machines: one instance leads, and another one takes over when that is gone. Package framework/store keeps the rest.
+// [Funcs] makes a Scheduler out of functions; embed it in a struct to add methods. A Scheduler
+// gets more events if it also implements [Rescinder], [DemandReceiver], [OperationReceiver],
+// [FailureReceiver], [MessageReceiver], [Disconnecter] or [ErrorReceiver].
 //
-// A Scheduler that has the methods of [Rescinder], [OperationReceiver], [FailureReceiver], [MessageReceiver], [Disconnecter] or
-// [ErrorReceiver] is told of more. [Funcs] is a Scheduler without a type of its own; embed it in a struct to add such methods.
+// # Asking for resources
 //
-// A task may say how its slave is to look after it: offer.Task.Check has a command, an HTTP address or a port looked at again and again, and
-// the results told in Status.Check; offer.Task.Health tells in Status.Healthy, and has a task killed that is not well too often in a row. Both
-// come as further statuses of TASK_RUNNING, with Reason TASK_CHECK_STATUS_UPDATED and TASK_HEALTH_CHECK_STATUS_UPDATED.
+// By default a framework gets plain offers: whatever is free, at its fair turn. It can also say
+// what it is waiting for, with [Session.Declare]. The master then queues the demand, reserves room
+// for it if it does not fit, and answers with grants: offers that are cut to fit and carry the
+// demand's ID. Large tasks, gangs and preemption need demands on a busy cluster. A scheduler that
+// relies on demands alone suppresses its roles, after checking [Session.SupportsDemands].
+// docs/scheduling.md describes how the cluster is shared.
 //
-// A scheduler that asks [Session.Now] for the time, and does later what it must by [Session.After], can be run through days of virtual time in a
-// simulated cluster under faults: see package framework/frameworktest.
+// # Failover
+//
+// The session finds the leading master and subscribes. After a lost connection it subscribes again
+// under the same ID, sends its demands again, and asks for the state of all its tasks
+// (reconciliation). It acknowledges a status when the handler returns nil.
+//
+// To survive its own death, a program must persist its tasks and the ID that it learns in
+// Subscribed ([Session.ID], for Config.ID). With [Config].StandBy it need not keep the ID and can
+// run on several machines: one instance leads, and another takes over when the leader is gone.
+// Package framework/store persists the remaining state.
+//
+// # Checks
+//
+// A slave can probe a task with a command, an HTTP request or a TCP connection. offer.Task.Check
+// reports the results in Status.Check. offer.Task.Health reports them in Status.Healthy, and kills
+// a task that fails too many probes in a row. Both arrive as further TASK_RUNNING statuses, with
+// the reasons TASK_CHECK_STATUS_UPDATED and TASK_HEALTH_CHECK_STATUS_UPDATED.
+//
+// # Testing
+//
+// Package framework/frameworktest runs a scheduler through days of virtual time in a simulated
+// cluster with injected faults. For that, the scheduler must read the time from [Session.Now] and
+// set timers with [Session.After].
 package framework

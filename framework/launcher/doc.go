@@ -1,29 +1,56 @@
-// Package launcher is a scheduler for everyone: say what should run, and it runs.
+// Package launcher runs tasks on a Meros cluster for you: submit them, and it finds each a slave,
+// launches it, retries it and reports how it ended.
 //
-//	l, err := launcher.New(launcher.Config{OnOutcomes: told})
-//	err = l.Submit(launcher.Task{Task: offer.Task{ID: "web-1", Resources: resource.Must("cpus:1;mem:256"), Command: serve},
-//		Set: "web", Ports: 1, Constraints: []launcher.Constraint{{Field: "rack", Op: launcher.GroupBy}}})
+//	l, err := launcher.New(launcher.Config{OnOutcomes: record})
+//	err = l.Submit(launcher.Task{
+//		Task:        offer.Task{ID: "web-1", Resources: resource.Must("cpus:1;mem:256"), Command: serve},
+//		Set:         "web",
+//		Ports:       1,
+//		Constraints: []launcher.Constraint{{Field: "rack", Op: launcher.GroupBy}},
+//	})
 //	err = l.Run(ctx, framework.Config{Name: "web", Masters: masters})
 //
-// A [Launcher] is a framework.Scheduler. It keeps what waits by priority, matches it with offers (policies Spread, BestFit and Pack; constraints with
-// Marathon's operators; ports asked for by number or by count), asks for offers when something waits and stops them when nothing does, holds
-// no offer that it will not use, tries again what has failed or was lost, follows a kill until the task has ended, replaces tasks whose slaves do not
-// answer, and explains in a sentence what every task waits for. A [Group] runs as a whole or not at all, across slaves.
+// A [Launcher] is a framework.Scheduler, so it also runs in the simulated cluster of package
+// framework/frameworktest.
 //
-// A task may have persistent volumes (Task.Volumes): they are made with its first attempt, the later ones run where they are, and [Launcher.Wipe] destroys
-// them. [Launcher.Considered] counts by reason why offers were of no use to a set of tasks.
+// # Placing tasks
 //
-// # What it promises
+// A task chooses its slave with a [Policy] (Spread, BestFit or Pack) and with constraints, which
+// have Marathon's operators. It asks for ports by number or by count. A [Group] is a gang: its
+// members start together, on any number of slaves, or not at all.
 //
-//   - A task has at most one live attempt, but for one that was given up as unreachable and is killed if it comes back; with Unreachable.Replace
-//     of Wait it never has two. An attempt has an id of its own, the task's with ".2" and so on behind it.
-//   - Before an attempt is launched, [Config.OnOutcomes] is told of it, with everything else that has come up. When that is written down, it is enough to
-//     come back: a program that starts again submits what had not been launched and adopts what had been, with the Placed it was told.
-//   - Outcomes are told in order, and again until they are written down. What the cluster has said is acknowledged to it after that, so that no end
-//     of a task is lost with the process.
-//   - Everything is bounded: tasks, offers, what waits to be told, and the work of one step.
+// A task may have persistent volumes (Task.Volumes). They are created with its first attempt, later
+// attempts run on the same slave, and [Launcher.Wipe] destroys them.
 //
-// The decisions are those of package core, which has neither clock nor I/O; the types of what can be asked for are defined there.
+// # Sharing the cluster
 //
-// In a simulated cluster (framework/frameworktest) a Launcher is used like any scheduler.
+// The launcher declares its queue to the master as demands, by priority and then by age. The master
+// reserves room for large tasks and groups. Set Task.Task.MaxCompletion to let a task be backfilled
+// ahead of them. Task.Preempt displaces lower priorities in the same role, and Task.Task.Budget and
+// [Launcher.SetBudget] limit how many tasks of a service may be displaced. With a master that does
+// not plan for demands, the launcher matches plain offers itself. See docs/scheduling.md.
+//
+// [Launcher.Explain] says why a task waits, with its place in the queue, what is lacking, its planned
+// start and the tasks that it preempts. If no slave can take a task, [Launcher.Considered] counts
+// the rejected offers by reason.
+//
+// # Failures
+//
+// [Retry] says which failed and lost tasks are tried again, and [Unreachable] when a task on a silent
+// slave is replaced. A preempted task or group is queued again without counting a failure. A kill is
+// repeated until the task has ended.
+//
+// # Guarantees
+//
+//   - A task has at most one live attempt. The exception is an attempt that was replaced as
+//     unreachable, which is killed if it comes back; Unreachable.Replace of Wait rules that out. Each
+//     attempt has its own ID: the task's, followed by ".2", ".3" and so on.
+//   - [Config.OnOutcomes] receives an attempt before it is launched. A program that persists its
+//     outcomes can recover: it submits the tasks that were not launched, and adopts the others with
+//     the Placed that it received.
+//   - Outcomes are delivered in order, and again until they are persisted. Only then is a status
+//     acknowledged to the cluster, so no task's end is lost with the process.
+//   - Tasks, demands, offers, undelivered outcomes and the work of one step are all bounded.
+//
+// Package core makes the decisions, without a clock or I/O, and defines the types used here.
 package launcher

@@ -251,6 +251,7 @@ func (l *Launcher) Explain(task offer.TaskID) (Waiting, bool) {
 }
 
 // Considered returns what was offered to the tasks of a set, or to a task without one, and why it was not used; false if the set is not known.
+// It counts no rejections while the master plans for the set, which then gets no plain offers: use Explain.
 func (l *Launcher) Considered(set string) (Considered, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

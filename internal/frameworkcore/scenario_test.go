@@ -64,7 +64,9 @@ func (w *world) step(ev Event) {
 		w.begin()
 	}
 	effects := w.core.Step(w.now, ev, nil)
-	require.NoError(w.t, w.core.Check(), "after %T\n%s", ev, w.core.Describe())
+	if err := w.core.Check(); err != nil {
+		w.t.Fatalf("after %T: %v\n%s", ev, err, w.core.Describe())
+	}
 	for _, e := range effects {
 		w.perform(e)
 	}

@@ -19,9 +19,10 @@ type Config struct {
 	Retry Retry
 	// Unreachable is for tasks without one of their own. Defaults to its zero value.
 	Unreachable Unreachable
-	// Gather is how long offers are collected before they are matched, so that there is a choice; negative: not at all. Defaults to 10 ms.
+	// Gather is how long plain offers are collected before they are matched, so that there is a choice; negative: not at all. Defaults to 10 ms.
 	Gather time.Duration
-	// Hold is how long a group that lacks a part keeps the offers it has found, and how long it leaves them to others afterwards. Defaults to 10 s.
+	// Hold is how long a group that lacks a part keeps the plain offers it has found, and how long it leaves them to others afterwards. It applies
+	// only to a group that the master does not plan for. Defaults to 10 s.
 	Hold time.Duration
 	// Refuse is for how long the master is asked not to offer again what could not be used, while something waits. Defaults to 10 s.
 	Refuse time.Duration

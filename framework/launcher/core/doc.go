@@ -1,15 +1,26 @@
-// Package core is the mind of package launcher: what waits, which offers it gets, and what becomes of it afterwards.
+// Package core makes the decisions of package launcher: what waits, where it is launched, and what
+// follows when it ends.
 //
-// A Core is a value that changes only in Step. It has no clock, no I/O and no goroutine: time is an argument, and package launcher performs the
-// effects in their order. What it decides depends on its events only, never on the order of a map.
+// A Core is a deterministic state machine that changes only in Step. It has no clock, I/O or
+// goroutine: time is an argument, and package launcher performs the effects in order.
 //
-// # Matching
+// # Demands
 //
-// Offers are gathered for a moment and then matched in one run, the most urgent work first. A run puts them into trees whose inner nodes know the most
-// that any offer below has of each resource, one tree for all offers of a role and one for each value of an attribute that constraints name.
-// A task walks only where something is large enough, and starts where the last one ended, so that what a task costs hardly grows with the
-// number of offers. At the end of the run every offer is accepted or declined; only a group that lacks a part keeps what it has found,
-// for a bounded time.
+// If the master plans for demands, each waiting group is declared as a gang, and each run of
+// interchangeable tasks as one demand. A grant is checked against the constraints and answered at
+// once, for its own demand only. Plain offers stay suppressed unless some work needs them: a task
+// that is bound to its volumes, a demand that is refused or infeasible, or constraints that a demand
+// does not express.
 //
-// Tasks that ask for the same are of one class: when one of them has found no place, the others of its class are not tried in the same run.
+// # Matching plain offers
+//
+// Plain offers are gathered for a moment and then matched in one run, the most urgent work first.
+// A run puts them into trees whose inner nodes hold the maximum of each resource below: one tree for
+// all offers of a role, and one for each value of an attribute that constraints name. A search skips
+// subtrees that are too small and starts where the last one ended, so its cost hardly grows with the
+// number of offers. Tasks that ask for the same form a class; when one finds no place, the others
+// are not tried in that run.
+//
+// At the end of a run every offer is accepted or declined. Only a group that the master does not
+// plan for keeps the offers that it has found, for at most Config.Hold.
 package core

@@ -35,7 +35,8 @@ const (
 	Spread Policy = iota + 1
 	// BestFit takes the slave that has the least left.
 	BestFit
-	// Pack takes a slave that runs tasks of this framework already, the one with the least left, before any other.
+	// Pack takes a slave that runs tasks of this framework already, the one with the least left, before any other. Where the master
+	// places demands, it is the same as BestFit.
 	Pack
 )
 
