@@ -38,17 +38,17 @@ func placeBenchmark() benchmark {
 func runPlace(ctx context.Context, r *report, slaves, tasks, rounds int) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	var times, walls [2][]time.Duration
+	var times, walls [3][]time.Duration
 	for range rounds {
-		for i, n := range [2]int{slaves / 10, slaves} {
+		for i, n := range [3]int{slaves / 10, slaves, slaves} {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			took, wall, placed, err := placeOnce(n, tasks)
+			took, wall, placed, err := placeOnce(n, tasks, i == 2)
 			if err != nil {
 				return err
 			}
-			r.say("%d slaves: %d tasks placed in %v, of which %v computing", n, placed, wall, took)
+			r.say("%d slaves, grants %t: %d tasks placed in %v, of which %v computing", n, i == 2, placed, wall, took)
 			times[i] = append(times[i], took/time.Duration(max(placed, 1)))
 			walls[i] = append(walls[i], wall/time.Duration(max(placed, 1)))
 		}
@@ -56,6 +56,7 @@ func runPlace(ctx context.Context, r *report, slaves, tasks, rounds int) error {
 	small, large := median(times[0]), median(times[1])
 	r.print("%d slaves: %v a placement; %d slaves: %v", slaves/10, small, slaves, large)
 	r.set("placements_per_s", float64(time.Second)/float64(large))
+	r.set("granted_per_s", float64(time.Second)/float64(median(times[2])))
 	r.set("growth", float64(large)/float64(small))
 	r.set("wall_placements_per_s", float64(time.Second)/float64(median(walls[1])))
 	r.set("wall_growth", float64(median(walls[1]))/float64(median(walls[0])))
@@ -63,8 +64,8 @@ func runPlace(ctx context.Context, r *report, slaves, tasks, rounds int) error {
 }
 
 // placeOnce submits apps, offers every slave, and takes the time until everything is accepted or declined: what this thread computes, and by the
-// clock on the wall, which counts whatever else the machine does.
-func placeOnce(slaves, tasks int) (took, wall time.Duration, placed int, err error) {
+// clock on the wall, which counts whatever else the machine does. With grants, the launcher declares demands and gets one grant for each task.
+func placeOnce(slaves, tasks int, grants bool) (took, wall time.Duration, placed int, err error) {
 	c, err := core.New(core.Config{Gather: -1})
 	if err != nil {
 		return 0, 0, 0, err
@@ -86,6 +87,7 @@ func placeOnce(slaves, tasks int) (took, wall time.Duration, placed int, err err
 	}
 	now := time.Unix(1_000_000, 0)
 	var out []core.Effect
+	var demands []offer.Demand
 	runtime.GC() // what was made above
 	cpu, _ := threadCPU()
 	began := time.Now()
@@ -95,16 +97,37 @@ func placeOnce(slaves, tasks int) (took, wall time.Duration, placed int, err err
 			switch e := e.(type) {
 			case core.Accept:
 				placed += len(e.Tasks)
+			case core.Declare:
+				demands = append(demands, e.Demands...)
 			case core.Refused:
 				err = e.Refusal
 			}
 		}
 	}
-	step(core.Subscribed{})
+	step(core.Subscribed{Demands: grants})
 	for i := range work {
 		step(core.Submitted{Task: work[i]})
 	}
-	step(core.Offered{Offers: offers})
+	if !grants {
+		step(core.Offered{Offers: offers})
+	}
+	one, batch := []int{1}, []offer.Offer(nil)
+	for next, n := 0, 0; grants && placed < tasks && next < 2*tasks; next++ {
+		step(core.Tick{})
+		if next >= len(demands) {
+			break
+		}
+		d := &demands[next]
+		batch = batch[:0]
+		for len(batch) < d.Count() {
+			n += 41 // the next rack
+			if o := offers[n%slaves]; o.Attributes[1].Text == "ssd" {
+				o.Demand, o.Units = d.ID, one
+				batch = append(batch, o)
+			}
+		}
+		step(core.Offered{Offers: batch})
+	}
 	for at := c.Deadline(); !at.IsZero() && !at.After(now); at = c.Deadline() {
 		step(core.Tick{})
 	}
