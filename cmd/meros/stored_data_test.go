@@ -67,10 +67,13 @@ func (c *storedCluster) start() {
 	c.nodes = append(c.nodes, marathon, chronos)
 }
 
-// useRaftAddress gives the master the address that is in the fixture's Raft configuration. No
+// useStoredAddress gives the master the address that is part of its identity in the fixture. No
 // other test is given that port, but another run of this one may hold it for a moment.
-func (c *storedCluster) useRaftAddress() {
-	c.seeds = "127.0.0.1:14850"
+func (c *storedCluster) useStoredAddress() {
+	c.seeds = map[string]string{"raft": "127.0.0.1:14850", "zookeeper": "127.0.0.1:14851"}[c.kind]
+	if c.seeds == "" {
+		return
+	}
 	testenv.Eventually(c.t, c.seeds+" is free", func() bool {
 		ln, err := net.Listen("tcp", c.seeds)
 		return err == nil && ln.Close() == nil
@@ -106,9 +109,7 @@ func (c *storedCluster) starts() int {
 func (c *storedCluster) write(archive string) {
 	t := c.t
 	c.startZooKeeper()
-	if c.kind == "raft" {
-		c.useRaftAddress()
-	}
+	c.useStoredAddress()
 	c.start()
 	c.operate("quota", "batch", "--guarantee", "cpus:0.5", "--limit", "cpus:1.5")
 	c.apps.gets(t, 201, http.MethodPost, "/v2/apps", `{"id":"/shop/db","cpus":0.1,"mem":32,"env":{"GREETING":"héllo"},
@@ -218,8 +219,8 @@ func TestStoredData(t *testing.T) {
 				found, err := filepath.Glob(c.path("master/snapshots/*/state.bin"))
 				require.NoError(t, err)
 				require.NotEmpty(t, found, "the fixture holds a Raft snapshot")
-				c.useRaftAddress()
 			}
+			c.useStoredAddress()
 			c.check()
 		})
 	}
