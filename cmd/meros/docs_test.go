@@ -1,6 +1,7 @@
 package main
 
 import (
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -62,15 +64,18 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
 	table := map[string]func(t *testing.T, line string){
-		"go build ./...":                        there("go.mod"),
+		"go test -tags integration ./election/zookeeper": there("election/zookeeper/*_test.go"),
+		"go test ./cmd/meros -run Surface -grow-surface": func(t *testing.T, _ string) {
+			require.NotNil(t, flag.Lookup("grow-surface"))
+		},
 		"go test ./...":                         there("go.mod"),
 		"go run ./examples/cluster":             there("examples/cluster/*_test.go"), // which runs it
 		"git diff internal/mastercore/testdata": there("internal/mastercore/testdata/*.txt"),
 		".ci/run": func(t *testing.T, line string) {
 			shell(t, "test -x .ci/run && bash -n .ci/run")
 		},
-		".ci/fuzz 60": func(t *testing.T, line string) {
-			shell(t, "test -x .ci/fuzz && bash -n .ci/fuzz")
+		".ci/soak 10": func(t *testing.T, line string) {
+			shell(t, "bash -n .ci/soak; .ci/soak 0; test $? = 2")
 		},
 		"go install ./cmd/meros": func(t *testing.T, line string) {
 			bin := t.TempDir()
@@ -257,7 +262,7 @@ func (h *hosts) inside(args []string, name string) []string {
 	return slices.Replace(slices.Clone(args), i+1, i+2, filepath.Join(h.dir, name))
 }
 
-func TestTheFrontPagesCodeAndLinksAreThere(t *testing.T) {
+func TestReadmeCodeIsFromTheExample(t *testing.T) {
 	t.Parallel()
 	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
 	require.NoError(t, err)
@@ -269,18 +274,29 @@ func TestTheFrontPagesCodeAndLinksAreThere(t *testing.T) {
 	for _, block := range blocks {
 		require.Contains(t, plain(string(hello)), plain(block[1]))
 	}
-	links := regexp.MustCompile(`\]\(([^)#]+)\)`)
-	for _, page := range []string{"README.md", "CONTRIBUTING.md"} {
-		text, err := os.ReadFile(filepath.Join(root, page))
+}
+
+// Every link and every source path in the manual leads somewhere.
+func TestDocsLinks(t *testing.T) {
+	t.Parallel()
+	pages, err := filepath.Glob(filepath.Join(root, "docs/*.md"))
+	require.NoError(t, err)
+	links := regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
+	paths := regexp.MustCompile("`((?:internal|offer|examples|election|isolation|cmd|framework)/[a-z0-9/._]+|(?:master|slave)/\\w+\\.go)`")
+	for _, page := range append(pages, filepath.Join(root, "README.md"), filepath.Join(root, "CONTRIBUTING.md")) {
+		text, err := os.ReadFile(page)
 		require.NoError(t, err)
+		exists := func(dir, path string) {
+			_, err := os.Stat(filepath.Join(dir, path))
+			assert.NoError(t, err, "%s names %s", page, path)
+		}
 		for _, link := range links.FindAllStringSubmatch(string(text), -1) {
 			if !strings.Contains(link[1], "://") {
-				require.FileExists(t, filepath.Join(root, link[1]), page)
+				exists(filepath.Dir(page), link[1])
 			}
 		}
-		for _, path := range regexp.MustCompile("`((?:internal|offer|examples|election)/[a-z/._]+)`").FindAllStringSubmatch(string(text), -1) {
-			_, err := os.Stat(filepath.Join(root, path[1]))
-			require.NoError(t, err, "%s names %s", page, path[1])
+		for _, path := range paths.FindAllStringSubmatch(string(text), -1) {
+			exists(root, path[1])
 		}
 	}
 }
