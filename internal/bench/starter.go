@@ -16,7 +16,8 @@ import (
 type starter struct {
 	program   string
 	arguments []string // of which the first is the name; nil for the program alone
-	stays     bool     // the tasks do not end: one is done when it runs
+	image     *offer.Image
+	stays     bool // the tasks do not end: one is done when it runs
 	resources resource.Resources
 	changed   chan struct{} // has a token when something has
 	failed    chan error
@@ -65,6 +66,13 @@ func (x *starter) batch(ctx context.Context, done <-chan error, n, atOnce int) (
 	return startsResult{}, err
 }
 
+// set changes the tasks between two batches.
+func (x *starter) set(change func()) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	change()
+}
+
 // launch uses what is offered. With mu held.
 func (x *starter) launch() error {
 	for x.left > 0 && x.open < x.atOnce && len(x.offers) > 0 {
@@ -80,7 +88,7 @@ func (x *starter) launch() error {
 		tasks := make([]offer.Task, n)
 		for i := range tasks {
 			tasks[i] = offer.Task{ID: offer.TaskID("t-" + strconv.Itoa(x.number)), Name: "bench", Resources: x.resources,
-				Command: &offer.Command{Value: x.program, Arguments: x.arguments}}
+				Command: &offer.Command{Value: x.program, Arguments: x.arguments}, Image: x.image}
 			x.number++
 			x.launches[tasks[i].ID] = time.Now()
 		}

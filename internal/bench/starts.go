@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/offer"
@@ -37,8 +38,8 @@ import (
 func startsBenchmark() benchmark {
 	return benchmark{
 		name: "slave/starts",
-		what: "starts of true a second on one real slave with the default isolators; launch to RUNNING one at a time; with process only, the ratio to a bare fork and exec, and that of bursts for which supervisors are ready",
-		goals: []goal{{key: "starts_per_s", limit: 150}, {key: "p99_ms", most: true, limit: 50},
+		what: "starts of true a second on one real slave with the default isolators, also from a cached image; launch to RUNNING one at a time; memory per running task; with process only, the ratio to a bare fork and exec, and that of bursts for which supervisors are ready",
+		goals: []goal{{key: "starts_per_s", limit: 150}, {key: "image_starts_per_s", limit: 100}, {key: "p99_ms", most: true, limit: 50},
 			{key: "ratio", most: true, limit: 8}, {key: "ratio_ready", most: true, limit: 4}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			var o startsOptions
@@ -114,8 +115,12 @@ func (o *startsOptions) onSlave(ctx context.Context, r *report, program string) 
 	if err := os.Chmod(w.dir, 0o711); err != nil { // a slave that is root runs tasks as somebody else
 		return err
 	}
+	layout := filepath.Join(w.dir, "image")
+	var pids sync.Map
 	s, err := slave.New(slave.Config{WorkDir: filepath.Join(w.dir, "slave"), Masters: w.masters.addresses, Listen: "none", Hostname: "node",
-		Resources: resource.Must(fmt.Sprintf("cpus:%d;mem:%d", o.parallel, 32*o.parallel)), Logger: r.logger().With("node", "slave")})
+		Resources: resource.Must(fmt.Sprintf("cpus:%d;mem:%d", o.parallel, 32*o.parallel)), Logger: r.logger().With("node", "slave"),
+		Image: image.Config{Store: image.StoreConfig{Folders: []string{w.dir}}}, Leave: true,
+		Observer: slave.Observer{Started: func(container string, pid int) { pids.Store(container, pid) }}})
 	if err != nil {
 		return err
 	}
@@ -145,7 +150,10 @@ func (o *startsOptions) onSlave(ctx context.Context, r *report, program string) 
 	r.set("starts_per_s", float64(o.tasks)/many.took.Seconds())
 	r.set("p50_ms", milliseconds(median(single.waits)))
 	r.set("p99_ms", milliseconds(quantile(single.waits, 0.99)))
-	return nil
+	if err := o.imageStarts(ctx, r, x, done, layout); err != nil {
+		return err
+	}
+	return o.taskMemory(ctx, r, x, done, &pids)
 }
 
 // bare starts the program and waits for it, as a program without any slave would; with bursts, so many at a time, and then the next.
