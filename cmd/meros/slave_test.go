@@ -1,0 +1,200 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave"
+)
+
+func writeFlagFile(t *testing.T, content string) string {
+	path := filepath.Join(t.TempDir(), "value")
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+	return "file://" + path
+}
+
+const resourcesJSON = `[
+ {"name": "cpus", "type": "SCALAR", "scalar": {"value": 3}},
+ {"name": "mem", "type": "SCALAR", "scalar": {"value": 768}}
+]
+`
+
+func TestResourcesFlag(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ value, resources, detected string }{
+		{"", "", "cpus,mem,disk,ports"},
+		{"ports(*):[7000-7100, 31000-32000]\n", "ports:[7000-7100,31000-32000]", "cpus,mem,disk"},
+		{"cpus:0;disk:0;ports:[]", "", "mem"},
+		{"cpus(db):2;gpus:1", "cpus(db):2;gpus:1", "mem,disk,ports"},
+		{"cpus:2\nmem:\n 64;\n\nports:[1-2,\n 5-6]\ndisk:1", "cpus:2;disk:1;mem:64;ports:[1-2,5-6]", ""},
+		{resourcesJSON, "cpus:3;mem:768", "disk,ports"},
+	} {
+		windows := "\ufeff" + strings.ReplaceAll(c.value, "\n", "\r\n")
+		for _, value := range []string{c.value, windows, writeFlagFile(t, c.value), writeFlagFile(t, windows)} {
+			var cfg slave.Config
+			require.NoError(t, configureResources(&cfg, value), "%q", c.value)
+			require.Equal(t, resource.Must(c.resources).String(), cfg.Resources.String())
+			require.Equal(t, c.detected, strings.Join(cfg.DetectResources, ","), "%q", c.value)
+		}
+	}
+	for value, want := range map[string]string{
+		"cpus:0;mem:0;disk:0;ports:[]": "must offer something", "cpus:two": `cpus "two"`, "file:///no/such": "no such file",
+		"file://" + t.TempDir(): "is a directory", "file:///dev/zero": "at most 4194304 bytes", "cpus 2\nmem:1": "cpus 2",
+	} {
+		err := configureResources(&slave.Config{}, value)
+		require.ErrorContains(t, err, "--resources")
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestAttributesFlag(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"rack:r7\nzone:north\n", "\ufeffrack:r7\r\nzone:north\r\n", "rack:r7;\nzone:north",
+		"\ufeff" + `[{"name":"rack","type":"TEXT","text":{"value":"r7"}},` + "\r\n" + `{"name":"zone","type":"TEXT","text":{"value":"north"}}]`} {
+		for _, value := range []string{text, writeFlagFile(t, text)} {
+			list, err := parseAttributesFlag(value)
+			require.NoError(t, err, "%q", text)
+			require.Equal(t, "[rack:r7 zone:north]", fmt.Sprint(list))
+		}
+	}
+	_, err := parseAttributesFlag("rack:a\x1bb")
+	require.ErrorContains(t, err, "control characters")
+}
+
+// FuzzJoinEntries checks that one-line values keep the meaning that they had before.
+func FuzzJoinEntries(f *testing.F) {
+	f.Add("cpus:2\nports:[1-2,\n3-4]\r\nset:{a,b}")
+	f.Add("cpus:2; mem: 3")
+	f.Fuzz(func(t *testing.T, text string) {
+		got, _ := resource.Parse(joinEntries(text))
+		if want, err := resource.Parse(text); err == nil && !strings.ContainsAny(text, "\r\n\ufeff") {
+			require.Equal(t, want, got)
+		}
+	})
+}
+
+// A oneSlave is a master of cluster "prod" and a slave that a test starts as it likes.
+type oneSlave struct {
+	*cluster
+	workDir, address string
+}
+
+func startOneMaster(t *testing.T) *oneSlave {
+	c := &cluster{t: t, dir: folder(t)}
+	addresses := reservePorts(t, 2)
+	c.seeds = addresses[0]
+	startNode(t, c.dir, "master", "master", "--listen", c.seeds, "--cluster", "prod", "--work-dir", filepath.Join(c.dir, "master"))
+	return &oneSlave{cluster: c, workDir: filepath.Join(c.dir, "slave"), address: addresses[1]}
+}
+
+func (c *oneSlave) slaveArgs(more ...string) []string {
+	return c.args("slave", append([]string{"--listen", c.address, "--work-dir", c.workDir}, more...)...)
+}
+
+// start starts the slave and waits until it has registered.
+func (c *oneSlave) start(name string, more ...string) *node {
+	n := startNode(c.t, c.dir, name, c.slaveArgs(more...)...)
+	testenv.Eventually(c.t, name+" has registered", func() bool { return strings.Contains(n.said(), "msg=registered slave=") })
+	return n
+}
+
+// offered returns the resources and attributes of the slaves that the master knows.
+func (c *oneSlave) offered() []struct{ Resources, Attributes map[string]any } {
+	resp, err := http.Get("http://" + c.seeds + "/slaves")
+	require.NoError(c.t, err)
+	defer resp.Body.Close()
+	var answer struct {
+		Slaves []struct{ Resources, Attributes map[string]any }
+	}
+	require.NoError(c.t, json.NewDecoder(resp.Body).Decode(&answer))
+	return answer.Slaves
+}
+
+func TestSlaveRestartsWithOtherFlags(t *testing.T) {
+	t.Parallel()
+	c := startOneMaster(t)
+	refused := func(want string, flags ...string) {
+		_, errs, code := meros(t, c.slaveArgs(flags...)...)
+		require.Equal(t, 1, code, errs)
+		require.Contains(t, errs, want)
+	}
+	refused(`is of cluster "prod" (allowed: "other")`, "--cluster", "other")
+	require.Empty(t, c.offered())
+
+	// The first release read "cpus:3;mem:768" as this.
+	first := c.start("first", "--cluster", "prod", "--hostname", "127.0.0.1", "--resources", "cpus:3;mem:768;disk:0;ports:[]",
+		"--attributes", "rack:r7\nzone:north\n")
+	require.Equal(t, map[string]any{"rack": "r7", "zone": "north"}, c.offered()[0].Attributes)
+	require.Zero(t, c.offered()[0].Resources["disk"])
+	release := filepath.Join(openFolder(t), "release")
+	task := background(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", "echo up; while [ ! -e "+release+" ]; do sleep 0.05; done; exit 5")...)
+	testenv.Eventually(t, "the task runs", func() bool { return task.stdout.String() == "up\n" })
+	first.kill()
+
+	refused("--hostname 127.0.0.1", "--hostname", "127.0.0.9")
+	refused("--cluster prod", "--hostname", "127.0.0.1", "--cluster", "other")
+	c.start("second", "--hostname", "127.0.0.1", "--resources", writeFlagFile(t, resourcesJSON))
+	testenv.Eventually(t, "the master has the detected resources", func() bool { return c.offered()[0].Resources["ports"] == "[31000-32000]" })
+	resources := c.offered()[0].Resources
+	require.Equal(t, []any{3.0, 768.0}, []any{resources["cpus"], resources["mem"]})
+	require.Positive(t, resources["disk"])
+	require.NoError(t, os.WriteFile(release, nil, 0o600))
+	require.Equal(t, 5, task.wait(), task.stderr.String())
+}
+
+// The slave runs with the special value of every flag, for longer than its timers of 1, 5 and 10 s.
+func TestSlaveSpecialFlagValues(t *testing.T) {
+	t.Parallel()
+	testenv.Integration(t)
+	c := startOneMaster(t)
+	s := c.start("slave", "--ready-supervisors", "0", "--task-processes", "0", "--task-disk", "0", "--disk-headroom", "0", "--fetch-cache", "0",
+		"--output-files", "0", "--output-size", "1", "--sessions=false", "--disk-enforce=false", "--ports-enforce", "--shared-tmp",
+		"--allow-task-calls", "all", "--resources", "", "--attributes", "", "--hostname", "", "--advertise", "", "--isolation", "")
+	require.Equal(t, float64(runtime.NumCPU()), c.offered()[0].Resources["cpus"])
+	for _, line := range []string{"sleep 11; echo done", "echo done"} {
+		out, errs, code := meros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c", line)...)
+		require.Zero(t, code, errs)
+		require.Equal(t, "done\n", out)
+	}
+	s.signal(syscall.SIGTERM)
+	require.Zero(t, s.exit())
+	require.NotContains(t, s.said(), "level=ERROR")
+}
+
+func TestDevGivesEachTaskItsOwnTmp(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	hosts, err := os.CreateTemp("/tmp", "meros-test-")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.Remove(hosts.Name())) })
+	require.NoError(t, hosts.Close())
+	dir, addresses := folder(t), reservePorts(t, 2)
+	dev := startNodeWithEnv(t, []string{"TMPDIR="}, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1])
+	t.Cleanup(func() { // so that it removes its directory also after a failure
+		_ = dev.cmd.Process.Signal(os.Interrupt)
+		select {
+		case <-dev.done:
+		case <-time.After(testenv.Timeout):
+		}
+	})
+	out, errs, code := meros(t, "run", "--master", addresses[0], "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
+		"touch /tmp/a /var/tmp/b; echo /tmp/* /var/tmp/* $MESOS_SANDBOX")
+	require.Zero(t, code, errs)
+	seen := strings.Fields(out)
+	require.Equal(t, []string{"/tmp/a", "/var/tmp/b"}, seen[:len(seen)-1])
+	dev.signal(os.Interrupt)
+	require.Zero(t, dev.exit())
+	require.NoDirExists(t, seen[2])
+}
