@@ -17,12 +17,13 @@ func (s *Slave) withCaller(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, callerKey{}, sync.OnceValue(func() string { return s.refusal(c) }))
 }
 
-// keepTasksOut refuses tasks, which are to see no more of each other here than anywhere else, everything but /health. Who shows a certificate over
+// keepTasksOut refuses tasks, which are to see no more of each other here than anywhere else, everything but /health and the
+// executor API, which authenticates its callers itself. Who shows a certificate over
 // TLS is known by that.
 func keepTasksOut(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		refusal, asks := r.Context().Value(callerKey{}).(func() string)
-		if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 || r.URL.Path == "/health" {
+		if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 || r.URL.Path == "/health" || isExecutorPath(r.URL.Path) {
 			asks = false
 		}
 		if asks {

@@ -125,6 +125,12 @@ type Config struct {
 	// whose executors live in this process: a listener of which anybody may know the address. Defaults to a socket in RuntimeDir.
 	Executors net.Listener
 
+	// ExecutorListen is a loopback host:port that serves only Mesos' executor API, in plain HTTP.
+	// Executors get it as MESOS_AGENT_ENDPOINT, so it must stay the same across restarts. It is for
+	// slaves whose listener uses TLS. Defaults to none: executors get the listener's address if
+	// that speaks plain HTTP.
+	ExecutorListen string
+
 	// TLS secures the connection to the master, and the listener if it has certificates. Defaults to plain text, which works on
 	// loopback only.
 	TLS *tls.Config
@@ -253,7 +259,7 @@ func (c Config) Validate() error {
 			return bad(fmt.Sprintf("Masters[%d]", i), "is %q (allowed: host:port)", m)
 		}
 	}
-	for _, a := range []struct{ field, value string }{{"Listen", c.Listen}, {"Advertise", c.Advertise}} {
+	for _, a := range []struct{ field, value string }{{"Listen", c.Listen}, {"Advertise", c.Advertise}, {"ExecutorListen", c.ExecutorListen}} {
 		if a.value == "" || a.field == "Listen" && a.value == noListener {
 			continue
 		}

@@ -52,7 +52,7 @@ func (s *Slave) spec(e *slavecore.Start) *isolation.Spec {
 func (s *Slave) environment(e *slavecore.Start, sandbox string) []offer.Variable {
 	most := 8
 	if e.Executor != nil {
-		most = 13
+		most = 19
 	}
 	env := make([]offer.Variable, 0, most)
 	env = append(env, []offer.Variable{
@@ -82,9 +82,10 @@ func (s *Slave) environment(e *slavecore.Start, sandbox string) []offer.Variable
 		env = append(env,
 			offer.Variable{Name: "MESOS_EXECUTOR_ID", Value: string(x.ID)},
 			offer.Variable{Name: "MESOS_CHECKPOINT", Value: checkpoint},
-			offer.Variable{Name: "MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD", Value: grace.String()},
+			offer.Variable{Name: "MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD", Value: milliseconds(grace)},
 			offer.Variable{Name: "MEROS_EXECUTOR_SOCKET", Value: s.executors.seenBy(x)},
 			offer.Variable{Name: "MEROS_EXECUTOR_TOKEN", Value: e.Token})
+		env = append(env, s.executorAPIVariables(e)...)
 	}
 	return env
 }

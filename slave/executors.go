@@ -35,6 +35,7 @@ type executorServer struct {
 	path   string
 	folder string // that the path is in; empty if the slave did not make it
 	ln     net.Listener
+	pipes  chan net.Conn // from the executor API
 
 	mu    sync.Mutex
 	next  uint64
@@ -63,7 +64,7 @@ type visitor struct {
 }
 
 func (x *executorServer) open(s *Slave) error {
-	x.conns = map[uint64]*visitor{}
+	x.conns, x.pipes = map[uint64]*visitor{}, make(chan net.Conn)
 	if x.ln = s.cfg.Executors; x.ln != nil {
 		x.path = x.ln.Addr().String()
 		return nil
@@ -203,6 +204,8 @@ func (s *Slave) serveExecutors(ctx context.Context) error {
 	ln := mux.Listener(transport.Node)
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	wg.Go(func() {
 		for {
 			nc, err := ln.Accept()
@@ -210,6 +213,16 @@ func (s *Slave) serveExecutors(ctx context.Context) error {
 				return
 			}
 			wg.Go(func() { s.serveExecutor(ctx, nc) })
+		}
+	})
+	wg.Go(func() {
+		for {
+			select {
+			case nc := <-s.executors.pipes:
+				wg.Go(func() { s.serveExecutor(ctx, nc) })
+			case <-ctx.Done():
+				return
+			}
 		}
 	})
 	return mux.Run(ctx)

@@ -41,6 +41,8 @@ func (s *Slave) newHandler() http.Handler {
 	mux.HandleFunc("GET /monitor/statistics", s.containers)
 	mux.HandleFunc("GET /files/follow", s.fileFollow)
 	mux.HandleFunc("POST "+SessionPath, s.session)
+	mux.Handle(slavehttp.ExecutorPath, s.executorAPI.handler)
+	mux.Handle("/slave(1)"+slavehttp.ExecutorPath, s.executorAPI.handler)
 	shown := slavehttp.New(slavehttp.Source{View: s.view, Master: s.masterAddress, Made: time.Now(), Version: s.cfg.Version})
 	mux.Handle("GET /state", shown)
 	mux.Handle("GET /version", shown)

@@ -1,6 +1,7 @@
 package slave
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
@@ -22,7 +23,7 @@ import (
 )
 
 // recover reads what the last run has left and makes the core that will carry on. Nothing is sent or started yet.
-func (s *Slave) recover() (closers []func(), err error) {
+func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	j, records, err := openJournal(s.folder.journal())
 	if err != nil {
 		return nil, err
@@ -80,7 +81,10 @@ func (s *Slave) recover() (closers []func(), err error) {
 	if err := s.executors.open(s); err != nil {
 		return nil, err
 	}
-	closers = append(closers, s.executors.close)
+	closers = append(closers, s.executors.close, s.closeExecutorAPI)
+	if err := s.openExecutorAPI(ctx); err != nil {
+		return closers, err
+	}
 	known := survey(s.core.Compact()) // what is over is left out
 	if err := s.runner.Open(known, s.containerEvent); err != nil {
 		return closers, fmt.Errorf("slave: %w", err)

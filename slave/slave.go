@@ -36,36 +36,37 @@ type Slave struct {
 	asked    chan func() // for the loop, see askCore
 
 	// What follows belongs to Run.
-	folder     *folder
-	journal    *journal
-	core       *slavecore.Core
-	loop       *runloop.Loop[slavecore.Event, slavecore.Effect]
-	runner     isolation.Runner
-	meter      isolation.Meter // nil: what containers use is not measured
-	metering   sync.Mutex
-	listener   net.Listener
-	port       string // of a listener on all addresses, if Config.Advertise does not say which others reach; empty otherwise
-	detector   election.Detector
-	asker      *transport.AddressDetector // the same, unless it is the user's
-	dialer     transport.Dialer
-	master     link
-	executors  executorServer
-	live       liveContainers
-	callers    callers
-	sessions   sessionCounts
-	sandboxes  sandboxRoot
-	leases     leaseClock
-	collector  collector
-	images     *image.Isolator  // nil if tasks cannot have images
-	holder     *cgroup.Isolator // holds what the slave starts for its own ends; nil if nothing does
-	probers    probers
-	registered bool
-	lonely     sync.Once     // that others cannot reach this slave was said
-	renewals   uint64        // how often the journal will have been rewritten when all that was asked for is done
-	writes     []journalItem // checkpoints that wait for the end of a batch of effects
-	out        []outgoing
-	stopped    error // what Stop said
-	wg         sync.WaitGroup
+	folder      *folder
+	journal     *journal
+	core        *slavecore.Core
+	loop        *runloop.Loop[slavecore.Event, slavecore.Effect]
+	runner      isolation.Runner
+	meter       isolation.Meter // nil: what containers use is not measured
+	metering    sync.Mutex
+	listener    net.Listener
+	port        string // of a listener on all addresses, if Config.Advertise does not say which others reach; empty otherwise
+	detector    election.Detector
+	asker       *transport.AddressDetector // the same, unless it is the user's
+	dialer      transport.Dialer
+	master      link
+	executors   executorServer
+	executorAPI executorAPI
+	live        liveContainers
+	callers     callers
+	sessions    sessionCounts
+	sandboxes   sandboxRoot
+	leases      leaseClock
+	collector   collector
+	images      *image.Isolator  // nil if tasks cannot have images
+	holder      *cgroup.Isolator // holds what the slave starts for its own ends; nil if nothing does
+	probers     probers
+	registered  bool
+	lonely      sync.Once     // that others cannot reach this slave was said
+	renewals    uint64        // how often the journal will have been rewritten when all that was asked for is done
+	writes      []journalItem // checkpoints that wait for the end of a batch of effects
+	out         []outgoing
+	stopped     error // what Stop said
+	wg          sync.WaitGroup
 }
 
 // New returns a Slave that has opened nothing and started nothing yet. It fails if Config.Validate does.
@@ -76,6 +77,7 @@ func New(cfg Config) (*Slave, error) {
 	s := &Slave{cfg: cfg.withDefaults(), ready: make(chan struct{}), measures: newMeasures(), asked: make(chan func(), 1)}
 	s.id.Store(offer.SlaveID(""))
 	s.collector.init()
+	s.executorAPI.handler = s.newExecutorHandler()
 	s.handler = s.newHandler()
 	return s, nil
 }
@@ -144,7 +146,13 @@ func (s *Slave) Run(ctx context.Context) error {
 	s.wg.Go(s.journal.run)
 	s.wg.Go(func() { s.collect(inner) })
 	s.wg.Go(func() { s.watchSpace(inner) })
-	for _, serve := range []func(context.Context) error{s.connect, s.serveHTTP, s.serveExecutors} {
+	servers := []func(context.Context) error{s.connect, s.serveHTTP, s.serveExecutors}
+	for _, ln := range s.executorAPI.listeners {
+		servers = append(servers, func(ctx context.Context) error {
+			return transport.ServeHTTP(ctx, ln, s.executorAPI.handler, nil, nil, s.cfg.Logger)
+		})
+	}
+	for _, serve := range servers {
 		s.wg.Go(func() {
 			if err := serve(inner); err != nil {
 				cancel(err)
@@ -190,7 +198,7 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 		s.detector, s.asker = own, own
 		closers = append(closers, func() { _ = own.Close() })
 	}
-	close, err := s.recover()
+	close, err := s.recover(ctx)
 	closers = append(closers, close...)
 	if err != nil {
 		return closers, err
@@ -221,20 +229,9 @@ func (s *Slave) listen(ctx context.Context) (net.Listener, error) {
 		if s.cfg.Listen == noListener {
 			return nil, nil
 		}
-		network := s.cfg.Network
-		if network == nil {
-			network = transport.TCP()
-		}
 		var err error
-		for try := 0; ; try++ {
-			if ln, err = network.Listen(ctx, s.cfg.Listen); err == nil {
-				break
-			}
-			// As with the folder's lock, what a killed slave was about to start may hold the port for a moment.
-			if try == 10 || !errors.Is(err, syscall.EADDRINUSE) || ctx.Err() != nil {
-				return nil, fmt.Errorf("slave: listen on %s: %w", s.cfg.Listen, err)
-			}
-			pause(ctx, 50*time.Millisecond)
+		if ln, err = s.listenOn(ctx, s.cfg.Listen); err != nil {
+			return nil, err
 		}
 	}
 	if !s.secureListener() && !s.cfg.Insecure {
@@ -244,4 +241,22 @@ func (s *Slave) listen(ctx context.Context) (net.Listener, error) {
 		}
 	}
 	return ln, nil
+}
+
+func (s *Slave) listenOn(ctx context.Context, address string) (net.Listener, error) {
+	network := s.cfg.Network
+	if network == nil {
+		network = transport.TCP()
+	}
+	for try := 0; ; try++ {
+		ln, err := network.Listen(ctx, address)
+		if err == nil {
+			return ln, nil
+		}
+		// As with the directory's lock, a process that a killed slave was starting may hold the port for a moment.
+		if try == 10 || !errors.Is(err, syscall.EADDRINUSE) || ctx.Err() != nil {
+			return nil, fmt.Errorf("slave: listen on %s: %w", address, err)
+		}
+		pause(ctx, 50*time.Millisecond)
+	}
 }

@@ -21,32 +21,33 @@ import (
 )
 
 type slaveFlags struct {
-	log        logFlags
-	tls        tlsFlags
-	gossip     gossipFlags
-	masters    []string
-	zk         zkTLS
-	listen     string
-	advertise  string
-	workDir    string
-	hostname   string
-	resources  string
-	attributes string
-	taskUser   string
-	allowRoot  bool
-	grants     []string
-	calls      []string
-	isolation  isolationFlags
-	ready      int
-	images     imageFlags
-	sandboxAge time.Duration
-	headroom   float64
-	fetchFiles []string
-	fetchAllow []string
-	fetchCache int64
-	sessions   bool
-	outputSize int64
-	outputKeep int
+	log            logFlags
+	tls            tlsFlags
+	gossip         gossipFlags
+	masters        []string
+	zk             zkTLS
+	listen         string
+	advertise      string
+	executorListen string
+	workDir        string
+	hostname       string
+	resources      string
+	attributes     string
+	taskUser       string
+	allowRoot      bool
+	grants         []string
+	calls          []string
+	isolation      isolationFlags
+	ready          int
+	images         imageFlags
+	sandboxAge     time.Duration
+	headroom       float64
+	fetchFiles     []string
+	fetchAllow     []string
+	fetchCache     int64
+	sessions       bool
+	outputSize     int64
+	outputKeep     int
 }
 
 func newSlave() *cobra.Command {
@@ -74,6 +75,7 @@ set it to zero, as in disk:0 or ports:[].`,
 	flags.StringSliceVar(&f.masters, "master", nil, "`HOST:PORT` of one or more masters, comma-separated, or zk://HOST,.../PATH; required without --join")
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:5051", "`HOST:PORT` of the slave's HTTP API")
 	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` at which other machines reach --listen; by default --listen or, if that is a wildcard\nsuch as 0.0.0.0:5051, the local address of the connection to the master")
+	flags.StringVar(&f.executorListen, "executor-listen", "", "loopback `HOST:PORT` that serves Mesos' executor API in plain HTTP, for a slave with TLS; by default\nexecutors use --listen")
 	flags.StringVar(&f.workDir, "work-dir", "", "`directory` for the journal, sandboxes and volumes; required")
 	flags.StringVar(&f.hostname, "hostname", "", "host `name` in offers, fixed at the first registration; the machine's by default")
 	flags.StringVar(&f.resources, "resources", "", "`resources` to offer, as in cpus:4;mem:8192;ports:[31000-32000], or file://PATH; detected by default")
@@ -187,6 +189,14 @@ func (f *slaveFlags) config() (slave.Config, error) {
 		}
 	} else if err := f.reachable(cfg.Masters); err != nil {
 		return cfg, err
+	}
+	if cfg.ExecutorListen = f.executorListen; f.executorListen != "" {
+		if err := checkAddress("executor-listen", f.executorListen); err != nil {
+			return cfg, err
+		}
+		if mayListen("executor-listen", f.executorListen, f.tls.insecure) != nil {
+			return cfg, badFlag("executor-listen", f.executorListen, "must be a loopback address, because it speaks plain HTTP")
+		}
 	}
 	if f.hostname == "" {
 		cfg.Hostname, _ = os.Hostname()

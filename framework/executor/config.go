@@ -51,6 +51,7 @@ func FromEnvironment() (Config, error) {
 		cfg.ShutdownGrace = d
 	}
 	_ = os.Unsetenv("MEROS_EXECUTOR_TOKEN")
+	_ = os.Unsetenv("MESOS_EXECUTOR_AUTHENTICATION_TOKEN") // the same token, for the executor API
 	if err := cfg.Validate(); err != nil {
 		return cfg, fmt.Errorf("%w; was this program started by a slave?", err)
 	}

@@ -59,3 +59,30 @@ func (c *Core) View() *View {
 	}
 	return v
 }
+
+// An ExecutorIdentity is what the shell needs to authenticate a custom executor's requests.
+type ExecutorIdentity struct {
+	Token, Container, Role string
+	Started                bool // its container was started or found again
+	PID                    int  // of the container's first process, once Started
+}
+
+// ExecutorIdentity returns the zero value unless the custom executor is starting or running.
+func (c *Core) ExecutorIdentity(framework offer.FrameworkID, id offer.ExecutorID) ExecutorIdentity {
+	f := c.frameworks.get(framework)
+	if f == nil {
+		return ExecutorIdentity{}
+	}
+	e := f.executors.get(id)
+	if e == nil || e.builtin || !e.asked {
+		return ExecutorIdentity{}
+	}
+	out := ExecutorIdentity{Token: e.token, Container: e.container, Role: e.role}
+	if e.where != nil {
+		out.Started, out.PID = true, e.where.PID
+	}
+	return out
+}
+
+// Config returns the configuration with its defaults filled in.
+func (c *Core) Config() Config { return c.cfg }
