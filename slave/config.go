@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/disk"
 	"github.com/meros-project/meros/isolation/fetch"
+	"github.com/meros-project/meros/isolation/gpu"
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/ports"
@@ -86,7 +87,7 @@ type Config struct {
 	// Version is that of the host program, for operators. Defaults to none.
 	Version string
 
-	// Isolators names what tasks are held by: "process", which must be among them, "cgroup", "namespace", "bridge", "image", "disk" and "ports". What is named and does not work on this
+	// Isolators names what tasks are held by: "process", which must be among them, "gpu", "cgroup", "namespace", "bridge", "image", "disk" and "ports". What is named and does not work on this
 	// machine keeps the slave from running. Defaults to all that work, with a line in the log about what is missing.
 	Isolators []string
 	// Process is the configuration of the process isolator. Defaults to its defaults.
@@ -100,6 +101,9 @@ type Config struct {
 	// Image is the configuration of the image isolator. Store.Dir defaults to a folder in WorkDir, and AllowRoot is that of Process; the other
 	// fields default to what package image says: no registry and no folder that images may come from.
 	Image image.Config
+	// GPU names the devices behind the gpus of Resources; see package isolation/gpu/cdi. Dir defaults
+	// to a directory in WorkDir. Defaults to no devices: GPUs are then only counted.
+	GPU gpu.Config
 	// Disk is the configuration of the disk isolator, whose Dir, Root and Volume are filled in. Defaults to its defaults: what is over its disk is killed.
 	Disk disk.Config
 	// Ports is the configuration of the ports isolator. Defaults to its defaults: who listens on a port of somebody else's is logged.
@@ -276,7 +280,7 @@ func (c Config) Validate() error {
 	if err := c.validateDescription(); err != nil {
 		return fmt.Errorf("slave: config: %w", err)
 	}
-	for _, err := range []error{c.Disk.Validate(), c.Ports.Validate(), c.Namespace.Validate(), c.Bridge.Validate(), c.image().Validate()} {
+	for _, err := range []error{c.Disk.Validate(), c.Ports.Validate(), c.Namespace.Validate(), c.Bridge.Validate(), c.image().Validate(), c.GPU.Validate()} {
 		if err != nil {
 			return fmt.Errorf("slave: config: %w", err)
 		}

@@ -172,7 +172,6 @@ func TestATaskWhoseImageIsNoGoodFailsAndSaysWhy(t *testing.T) {
 		"t-1": {"layout:/etc", "", offer.ReasonForbidden, "image layout:/etc: this slave allows no images there"},
 		"t-2": {"registry.example.org/x", "", offer.ReasonForbidden, "this slave pulls from no registry"},
 		"t-3": {"layout:" + broken, "", offer.ReasonContainerLaunchFailed, "has no image of tag"},
-		"t-4": {"layout:" + folder, "root", offer.ReasonForbidden, "tasks may not run as user 0 on this slave"},
 		"t-5": {"layout:" + folder, "nobody-knows", offer.ReasonInvalidField, "is known neither in the image nor on this machine"},
 	} {
 		m.send(launch(ofImage(id, c.ref, offer.Command{User: c.user})))

@@ -1,6 +1,7 @@
 package slave
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -13,6 +14,7 @@ import (
 	"github.com/meros-project/meros/isolation/bridge"
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/disk"
+	"github.com/meros-project/meros/isolation/gpu"
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/isolation/namespace"
 	"github.com/meros-project/meros/isolation/ports"
@@ -29,6 +31,14 @@ type maker struct {
 // makers are in the order in which isolators are composed.
 var makers = []maker{
 	{"process", func(s *Slave) (isolation.Isolator, error) { return process.New(s.cfg.Process), nil }},
+	{"gpu", func(s *Slave) (isolation.Isolator, error) { // before cgroup, which admits the devices
+		cfg := s.cfg.GPU
+		if len(cfg.Devices) == 0 {
+			return nil, nil
+		}
+		cfg.Dir = cmp.Or(cfg.Dir, filepath.Join(s.folder.dir, "gpus"))
+		return gpu.New(cfg)
+	}},
 	{"cgroup", func(s *Slave) (isolation.Isolator, error) {
 		cfg := s.cfg.Cgroup
 		if cfg.Slave == "" {
@@ -199,6 +209,9 @@ func (c Config) validateIsolators() error {
 	}
 	if c.Bridge.Subnet.IsValid() && len(c.Isolators) > 0 && !slices.Contains(c.Isolators, "bridge") {
 		return fmt.Errorf("slave: config: Bridge.Subnet is set, but Isolators is %s (allowed: with bridge)", strings.Join(c.Isolators, ","))
+	}
+	if len(c.GPU.Devices) > 0 && len(c.Isolators) > 0 && !slices.Contains(c.Isolators, "gpu") {
+		return fmt.Errorf("slave: config: GPU.Devices is set, but Isolators is %s (allowed: with gpu)", strings.Join(c.Isolators, ","))
 	}
 	for i, iso := range c.ExtraIsolators {
 		name := iso.Name()

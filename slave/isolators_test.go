@@ -355,7 +355,7 @@ func TestTheSlaveSaysInALineWhatItCannotHoldTasksTo(t *testing.T) {
 func TestIsolatorsThatCannotBeUsedAreRefused(t *testing.T) {
 	t.Parallel()
 	for want, cfg := range map[string]Config{
-		`Isolators[1] is "jail" (allowed: process, cgroup`:               {Isolators: []string{"process", "jail"}},
+		`Isolators[1] is "jail" (allowed: process, gpu, cgroup`:          {Isolators: []string{"process", "jail"}},
 		`Isolators[1] is a second "process"`:                             {Isolators: []string{"process", "process"}},
 		`Isolators is cgroup (allowed: with process, which says what to`: {Isolators: []string{"cgroup"}},
 		`Isolators is set, but so is Isolation or Runner`:                {Isolators: []string{"process"}, Runner: &isolationtest.Runner{}},

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/slavecore"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
+	"github.com/meros-project/meros/isolation/disk"
 	"github.com/meros-project/meros/isolation/fetch"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/isolation/supervisor"
@@ -64,6 +65,9 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 		for _, iso := range chain {
 			if held, ok := iso.(*cgroup.Isolator); ok && fetching.Holder == nil {
 				fetching.Holder = held
+			}
+			if limits, ok := iso.(*disk.Isolator); ok && fetching.DiskLimit == nil {
+				fetching.DiskLimit = limits.SandboxLimit
 			}
 		}
 		fetcher, err := fetch.New(fetching)

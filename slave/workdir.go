@@ -26,6 +26,7 @@ import (
 //	slaves/.deleted/...                           and those that are being deleted
 //	volumes/roles/ROLE/VOLUME                     persistent volumes,
 //	volumes/deleted/...                           and those that were destroyed
+//	gpus/...                                      which task has which GPU
 //	run/...                                       supervisors and sockets, as far as they are not in memory
 type folder struct {
 	dir  string

@@ -26,6 +26,7 @@ type devFlags struct {
 	resources   string
 	isolation   isolationFlags
 	images      imageFlags
+	gpus        gpuFlags
 }
 
 func newDev() *cobra.Command {
@@ -43,6 +44,7 @@ func newDev() *cobra.Command {
 	flags.StringVar(&f.resources, "resources", "", "`resources` to offer, as in cpus:4;mem:8192, or file://PATH; those omitted are detected by default")
 	f.isolation.add(cmd)
 	f.images.add(cmd)
+	f.gpus.add(cmd)
 	f.log.add(cmd)
 	return cmd
 }
@@ -93,6 +95,10 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 		return err
 	}
 	if cfg.Image, err = f.images.config(); err != nil {
+		return err
+	}
+	cfg.Fetch.Proxy = cfg.Image.Store.Proxy
+	if cfg.GPU, err = f.gpus.config(cfg.Resources, log); err != nil {
 		return err
 	}
 	s, err := slave.New(cfg)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/disk"
+	"github.com/meros-project/meros/isolation/namespace"
 	listeners "github.com/meros-project/meros/isolation/ports"
 	"github.com/meros-project/meros/slave"
 )
@@ -24,6 +25,8 @@ type isolationFlags struct {
 
 	diskEnforce, portsEnforce bool
 	hostPaths                 []string
+	noUserNamespaces          bool
+	idBase                    int
 	sharedTmp                 bool
 	bridge                    string // empty means that there are no such networks
 	disk                      int64  // in MB, of a task that asks for none; zero means no bound
@@ -33,6 +36,7 @@ func (f *isolationFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.names, "isolation", nil, "comma-separated `NAMES` of isolators; by default all that work on this machine:\n"+
 		"  process    user, capabilities, descriptors; always needed\n"+
+		"  gpu        distinct devices from CDI specs\n"+
 		"  cgroup     cpu, memory, process count, devices; Linux as root\n"+
 		"  namespace  own processes, mounts, shared memory, optional network, volumes; Linux as root\n"+
 		"  bridge     private networks with port mappings; needs namespace and --bridge\n"+
@@ -42,6 +46,8 @@ func (f *isolationFlags) add(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.hostPaths, "host-volumes", nil, "host `directory` that tasks may mount, with its subdirectories; repeatable; none by default; needs the\nnamespace isolator")
 	flags.BoolVar(&f.sharedTmp, "shared-tmp", false, "give tasks without an image the host's /tmp and /var/tmp; by default each task has its own in its sandbox,\n"+
 		"except the one that contains the work directory")
+	flags.BoolVar(&f.noUserNamespaces, "no-user-namespaces", false, "run an image's user with its own ID on the host and without capabilities")
+	flags.IntVar(&f.idBase, "user-namespace-base", namespace.DefaultIDBase, "first of the 1048576 host `ID`s that stand for users in containers")
 	flags.StringVar(&f.bridge, "bridge", "", "unused IPv4 `SUBNET` for containers on the bridge network, as in 172.30.0.0/16; none by default; needs the\nbridge and namespace isolators, and nftables")
 	flags.BoolVar(&f.diskEnforce, "disk-enforce", true, "kill tasks whose sandbox or volume exceeds its disk; false only logs it; needs the disk isolator")
 	flags.Int64Var(&f.disk, "task-disk", 1024, "`MB` of disk for a task that asks for none, 0 for no limit; needs the disk isolator")
@@ -80,6 +86,10 @@ func (f *isolationFlags) config(cfg *slave.Config) error {
 		cfg.Namespace.HostPaths = append(cfg.Namespace.HostPaths, abs)
 	}
 	cfg.Namespace.SharedTmp = f.sharedTmp
+	cfg.Namespace.NoUserNamespaces, cfg.Namespace.IDBase = f.noUserNamespaces, f.idBase
+	if err := (namespace.Config{IDBase: f.idBase}).Validate(); err != nil {
+		return badFlag("user-namespace-base", strconv.Itoa(f.idBase), err.Error())
+	}
 
 	if f.bridge != "" {
 		var err error

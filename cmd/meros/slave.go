@@ -40,6 +40,7 @@ type slaveFlags struct {
 	isolation      isolationFlags
 	ready          int
 	images         imageFlags
+	gpus           gpuFlags
 	sandboxAge     time.Duration
 	headroom       float64
 	fetchFiles     []string
@@ -89,6 +90,7 @@ set it to zero, as in disk:0 or ports:[].`,
 	f.isolation.add(cmd)
 	flags.IntVar(&f.ready, "ready-supervisors", 2, "idle supervisor processes kept so that tasks start faster, a few MB each; 0 for none")
 	f.images.add(cmd)
+	f.gpus.add(cmd)
 	flags.DurationVar(&f.sandboxAge, "sandbox-age", 7*24*time.Hour, "how long an ended task's sandbox is kept on an empty disk; shorter as the disk fills")
 	flags.Float64Var(&f.headroom, "disk-headroom", 0.1, "`share` of the disk to keep free by deleting ended tasks' sandboxes; 0 for none")
 	flags.StringSliceVar(&f.fetchFiles, "fetch-files", nil, "`directory` that tasks' file:// URIs may read; repeatable; none by default")
@@ -236,7 +238,11 @@ func (f *slaveFlags) config() (slave.Config, error) {
 	if err := mayListen("listen", f.listen, cfg.TLS != nil || f.tls.insecure); err != nil {
 		return cfg, err
 	}
-	cfg.Logger, err = f.log.logger()
+	if cfg.Logger, err = f.log.logger(); err != nil {
+		return cfg, err
+	}
+	cfg.Fetch.Proxy = cfg.Image.Store.Proxy
+	cfg.GPU, err = f.gpus.config(cfg.Resources, cfg.Logger)
 	return cfg, err
 }
 
