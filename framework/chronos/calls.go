@@ -53,7 +53,7 @@ func (c *Chronos) resume(j *Job) {
 	}
 }
 
-// DeleteJob removes a job with its history. What runs goes on. Jobs on which others depend are not removed.
+// DeleteJob removes a job with its history, and kills its running tasks. Jobs on which others depend are not removed.
 func (c *Chronos) DeleteJob(name string, done func(error)) {
 	c.ask(done, func(id uint64) core.Event { return core.Delete{ID: id, Name: name} })
 }

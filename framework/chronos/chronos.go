@@ -11,6 +11,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/framework/internal/headroom"
 	"github.com/meros-project/meros/framework/launcher"
 	launchercore "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/store"
@@ -30,6 +31,7 @@ type Chronos struct {
 	mu       sync.Mutex
 	core     *core.Core
 	launcher *launcher.Launcher
+	reserve  *headroom.Reserve // set when the jobs are loaded
 	session  *framework.Session
 	reign    uint64 // counts cores: what concerns an earlier one comes to nothing
 	loading  bool
@@ -239,9 +241,9 @@ func (c *Chronos) Subscribed(ctx context.Context, s *framework.Session) error {
 
 // load asks for everything that the store has but history.
 func (c *Chronos) load(reign uint64, s *framework.Session) {
-	var lists [5][]store.Entry
+	var lists [6][]store.Entry
 	var failed error
-	for i, prefix := range []string{jobKeys, stateKeys, runKeys, deletedKey, sizeKey} {
+	for i, prefix := range []string{jobKeys, stateKeys, runKeys, deletedKey, sizeKey, headroom.Prefix} {
 		c.cfg.Store.List(prefix, func(entries []store.Entry, err error) {
 			lists[i] = entries
 			failed = errors.Join(failed, err)
@@ -254,6 +256,13 @@ func (c *Chronos) load(reign uint64, s *framework.Session) {
 					if !c.cfg.Framework.NoCheckpoint {
 						ev.Framework = string(s.ID())
 					}
+					reserve := headroom.New(c.cfg.Store, lists[5])
+					c.mu.Lock()
+					if c.reign == reign {
+						c.reserve = reserve
+					}
+					c.mu.Unlock()
+					reserve.Define(nil, len(ev.Jobs), func(error) {}) // for a store of an earlier release, if it has room
 					c.refit(lists[0], lists[4], func() { c.stepOf(reign, ev) })
 					return
 				}

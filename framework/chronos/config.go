@@ -3,6 +3,7 @@ package chronos
 import (
 	"fmt"
 	"log/slog"
+	"net"
 	"strings"
 	"time"
 
@@ -15,7 +16,8 @@ import (
 type Config struct {
 	// Store keeps jobs, runs and history. Required. It is not closed.
 	Store store.Store
-	// Framework says how Run finds the cluster. Name defaults to "chronos", FailoverTimeout to a week. In a simulated cluster it is not read.
+	// Framework says how Run finds the cluster. Name defaults to "chronos", FailoverTimeout to a week, and
+	// Hostname to the host of Address. In a simulated cluster it is not read.
 	Framework framework.Config
 
 	// Epsilon is how late a target may start of a job that does not say. Defaults to 60 s.
@@ -132,6 +134,9 @@ func (cfg Config) withDefaults() Config {
 	}
 	if cfg.Framework.WebURL == "" && cfg.Address != "" {
 		cfg.Framework.WebURL = "http://" + cfg.Address
+	}
+	if cfg.Framework.Hostname == "" {
+		cfg.Framework.Hostname, _, _ = net.SplitHostPort(cfg.Address)
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

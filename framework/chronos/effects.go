@@ -64,7 +64,10 @@ func (c *Chronos) note(what, task string, err error) {
 }
 
 func (c *Chronos) commit(reign uint64, e core.Commit) {
-	c.cfg.Store.Commit(changes(e.Writes), func(_ uint64, err error) {
+	c.mu.Lock()
+	reserve := c.reserve
+	c.mu.Unlock()
+	done := func(err error) {
 		result, why := core.Done, ""
 		if err != nil {
 			result, why = c.judge(err), err.Error()
@@ -76,8 +79,13 @@ func (c *Chronos) commit(reign uint64, e core.Commit) {
 				}
 			}
 		}
-		c.stepOf(reign, core.Committed{Result: result, Why: why})
-	})
+		c.stepOf(reign, core.Committed{Result: result, Why: why, Tight: reserve.Drawn()})
+	}
+	if e.Reserve > 0 {
+		reserve.Define(changes(e.Writes), e.Reserve, done)
+	} else {
+		reserve.Commit(changes(e.Writes), done)
+	}
 }
 
 // judge says what an error of the store means.

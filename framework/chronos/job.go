@@ -3,12 +3,8 @@ package chronos
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"reflect"
-	"strings"
 )
 
 // A Job is the JSON of the interface. Make one with NewJob, which has its defaults; the zero value of a field that has another default asks for what
@@ -93,12 +89,12 @@ func (f *Fetch) UnmarshalJSON(b []byte) error {
 type Container struct {
 	Type           string            `json:"type"`
 	Image          string            `json:"image"`
-	Network        string            `json:"network"` // HOST, BRIDGE (without port mappings that is the same to a job) or NONE
+	Network        string            `json:"network"` // HOST, BRIDGE or NONE
 	NetworkName    string            `json:"networkName,omitempty"`
 	NetworkInfos   []json.RawMessage `json:"networkInfos,omitempty"`
 	Volumes        []Volume          `json:"volumes"`
-	Parameters     []json.RawMessage `json:"parameters,omitempty"`
-	ForcePullImage bool              `json:"forcePullImage"` // what a tag stands for is asked each time
+	Parameters     []json.RawMessage `json:"parameters,omitempty"` // options of `docker run`, each {"key": ..., "value": ...}
+	ForcePullImage bool              `json:"forcePullImage"`       // fail the run if the registry cannot confirm the cached image
 }
 
 // A Volume is a folder of the slave's machine that the job sees.
@@ -141,71 +137,4 @@ func strict(b []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	return d.Decode(v)
-}
-
-// unquote takes the quotes off the numbers and truth values of a job, which the original does not mind and its documentation has.
-func unquote(b []byte) []byte {
-	var fields map[string]json.RawMessage
-	if json.Unmarshal(b, &fields) != nil {
-		return b // decodeJob says what is wrong
-	}
-	t := reflect.TypeFor[Job]()
-	for i := range t.NumField() {
-		name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
-		switch t.Field(i).Type.Kind() {
-		case reflect.Bool, reflect.Int, reflect.Int64, reflect.Float64, reflect.Uint32, reflect.Uint64:
-			var text string
-			if json.Unmarshal(fields[name], &text) == nil && json.Valid([]byte(text)) {
-				fields[name] = json.RawMessage(text)
-			}
-		}
-	}
-	out, err := json.Marshal(fields)
-	if err != nil {
-		return b
-	}
-	return out
-}
-
-// decodeJob reads the JSON of a request.
-func decodeJob(b []byte) (Job, error) {
-	j := NewJob("", "")
-	d := json.NewDecoder(bytes.NewReader(unquote(b)))
-	d.DisallowUnknownFields()
-	err := d.Decode(&j)
-	if err == nil {
-		if _, more := d.Token(); !errors.Is(more, io.EOF) {
-			err = errors.New("something follows the job")
-		}
-	}
-	var kind *json.UnmarshalTypeError
-	bad := &Error{Status: http.StatusBadRequest}
-	switch {
-	case err == nil:
-		return j, nil
-	case errors.As(err, &kind):
-		bad.Field, bad.Message = kind.Field, fmt.Sprintf("is a JSON %s: must be %s", kind.Value, inWords(kind.Type))
-	case strings.HasPrefix(err.Error(), "json: unknown field "):
-		bad.Field = strings.Trim(strings.TrimPrefix(err.Error(), "json: unknown field "), `"`)
-		bad.Message = "is not a field of a job"
-	default:
-		bad.Message = "the body must be the JSON object of a job: " + strings.TrimPrefix(err.Error(), "json: ")
-	}
-	return j, bad
-}
-
-func inWords(t reflect.Type) string {
-	switch t.Kind() {
-	case reflect.String:
-		return "a string"
-	case reflect.Bool:
-		return "true or false"
-	case reflect.Slice:
-		return "a list"
-	case reflect.Float64:
-		return "a number"
-	case reflect.Struct:
-		return "an object"
-	}
-	return "a whole number within bounds"
 }

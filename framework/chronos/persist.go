@@ -74,8 +74,11 @@ func (c *Chronos) loaded(jobs, states, runs, deleted []store.Entry) (ev core.Loa
 			return ev, damaged(e, err)
 		}
 		def, bad := c.read(j, e.Value)
-		if bad != nil {
-			return ev, damaged(e, bad)
+		switch {
+		case bad != nil && def.Schedule == nil && j.Schedule != "":
+			c.log.Error("cannot parse the schedule of a stored job; it runs only on request until it is replaced", "job", j.Name, "err", bad)
+		case bad != nil:
+			c.log.Warn("a stored job would be refused today; it keeps running", "job", j.Name, "err", bad)
 		}
 		ev.Jobs[i].Job = *def
 		byName[def.Name] = i

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/web"
 )
 
@@ -171,9 +172,16 @@ func (c *Chronos) serveAdd(w http.ResponseWriter, r *http.Request, kind string, 
 	if err != nil {
 		return err
 	}
-	j, err := decodeJob(b)
-	if err != nil {
-		return err
+	var d decoder
+	if q := r.URL.Query(); q.Has("strict") {
+		word := strings.ToLower(q.Get("strict"))
+		if d.strict = word != "false"; d.strict && word != "true" && word != "" {
+			return malformed("strict", fmt.Sprintf("%.40q: must be true or false", word))
+		}
+	}
+	j, bad := d.job(b)
+	if bad != nil {
+		return bad
 	}
 	switch {
 	case kind == "dependency" && len(j.Parents) == 0:
@@ -186,6 +194,12 @@ func (c *Chronos) serveAdd(w http.ResponseWriter, r *http.Request, kind string, 
 	}
 	if err := c.wait(r, func(done func(error)) { c.AddJob(j, done) }); err != nil {
 		return err
+	}
+	if len(d.warnings) > 0 {
+		c.log.Warn("ignored fields of a job", "job", j.Name, "fields", d.warnings[:min(len(d.warnings), 100)])
+	}
+	for _, warning := range lenient.WarningHeaders(d.warnings) {
+		w.Header().Add("Warning", warning)
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil

@@ -246,14 +246,23 @@ func TestBadInputIsRefusedByTheNameOfTheFieldAndNothingIsHalfApplied(t *testing.
 	}{
 		{"iso8601", `{`, 400, "", "JSON object"},
 		{"iso8601", `[]`, 400, "", "must be an object"},
-		{"iso8601", job(`"colour": "red"`), 400, "colour", "is not a field"},
+		{"iso8601?strict=true", job(`"colour": "red"`), 400, "colour", "is not a field"},
 		{"iso8601", job(`"retries": "two"`), 400, "retries", "must be a whole number"},
 		{"iso8601", job(`"retries": 1.5`), 400, "retries", "must be a whole number"},
 		{"iso8601", job(`"retries": "1.5"`), 400, "retries", "must be a whole number"},
 		{"iso8601", job(`"disabled": "yes"`), 400, "disabled", "must be true or false"},
 		{"iso8601", job(`"cpus": "many"`), 400, "cpus", "must be a number"},
 		{"iso8601", job(`"uris": "http://x/y"`), 400, "uris", "must be a list"},
-		{"iso8601", job(`"fetch": [{"url": "http://x/y"}]`), 400, "url", "is not a field"},
+		{"iso8601?strict=true", job(`"fetch": [{"url": "http://x/y"}]`), 400, "fetch[0].url", "is not a field"},
+		{"iso8601?strict=maybe", job(`"retries": 1`), 400, "strict", "true or false"},
+		{"iso8601", job(`"command": "false"`), 400, "command", "appears twice"},
+		{"iso8601", job(`"Command": "false"`), 400, "command", "appears twice"},
+		{"iso8601", job("\"owner\": \"\xff\""), 400, "owner", "must be UTF-8"},
+		{"iso8601", `{"name": "x", "command": "a\u0000b"}`, 422, "command", "zero byte"},
+		{"iso8601", job(`"arguments": ["\u0000"]`), 422, "arguments[0]", "zero byte"},
+		{"iso8601", job(`"cpus": 0.0001`), 422, "cpus", "must be from 0.001"},
+		{"iso8601", job(`"schedule": "@daily", "scheduleTimeZone": "GMT+19"`), 422, "scheduleTimeZone", "time zone"},
+		{"iso8601", job(`"container": {"image": "x", "parameters": [{"key": "cap-add", "value": "ALL"}]}`), 422, "container.parameters[0]", `"cap-add": is not supported`},
 		{"iso8601", job(`"retries": -1`), 422, "retries", "must be from 0"},
 		{"iso8601", job(`"cpus": -1`), 422, "cpus", "must be from 0.001"},
 		{"iso8601", job(`"mem": 1e300`), 422, "mem", "must be from 0.001"},
@@ -377,7 +386,7 @@ func TestAnInstanceThatDoesNotLeadSendsOnToTheOneThatDoes(t *testing.T) {
 func TestAnInstanceThatStandsByTakesOverTheJobs(t *testing.T) {
 	cfg := framework.Config{Name: "cron", StandBy: true}
 	x := startSite(t, chronos.Config{Framework: cfg, Store: store.InCluster()})
-	x.ok("POST", "/scheduler/iso8601", `{"name": "a", "command": "sleep 2", "schedule": "R2//PT3S", "epsilon": "PT30S"}`)
+	x.ok("POST", "/scheduler/iso8601", `{"name": "a", "command": "sleep 1", "schedule": "R2//PT2S", "epsilon": "PT30S"}`)
 	cfg.Masters = []string{x.master}
 	second, err := chronos.New(chronos.Config{Framework: cfg, Store: store.InCluster()})
 	require.NoError(t, err)

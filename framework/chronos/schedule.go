@@ -36,6 +36,9 @@ func (z *zones) load(name string) (*time.Location, error) {
 		full = short
 	}
 	l, err := time.LoadLocation(full)
+	if fixed := fixedZone(name); err != nil && fixed != nil {
+		l, err = fixed, nil
+	}
 	if err == nil {
 		if z.loaded == nil {
 			z.loaded = map[string]*time.Location{}
@@ -43,6 +46,27 @@ func (z *zones) load(name string) (*time.Location, error) {
 		z.loaded[name] = l
 	}
 	return l, err
+}
+
+var offsets = regexp.MustCompile(`^(?:GMT|UTC|UT)?([+-])(\d\d?)(?::?([0-5]\d))?$`)
+
+// fixedZone reads an offset as Java does, so GMT+8 is eight hours ahead of UTC, unlike Etc/GMT+8.
+// It returns nil for any other name.
+func fixedZone(name string) *time.Location {
+	parts := offsets.FindStringSubmatch(name)
+	if parts == nil {
+		return nil
+	}
+	hours, _ := strconv.Atoi(parts[2])
+	minutes, _ := strconv.Atoi(parts[3]) // zero if absent
+	seconds := hours*3600 + minutes*60
+	if seconds > 18*3600 {
+		return nil
+	}
+	if parts[1] == "-" {
+		seconds = -seconds
+	}
+	return time.FixedZone(fmt.Sprintf("GMT%s%02d:%02d", parts[1], hours, minutes), seconds)
 }
 
 // shortZones are names that the original takes, beside those of the tz database. Its other ones, such as BST for Dhaka, mean something else to most people.
@@ -55,12 +79,13 @@ var times = []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04
 	"20060102T150405Z0700", "20060102T150405"}
 
 // parseSchedule reads a schedule. The text that it returns means the same whenever it is read: an interval without a start begins now.
+// A schedule that can be followed but is not allowed is returned together with the error.
 func (z *zones) parseSchedule(text, zone string, now time.Time) (*core.Schedule, string, *Error) {
 	location := time.UTC
 	if zone != "" {
 		l, err := z.load(zone)
 		if err != nil {
-			return nil, "", wrong("scheduleTimeZone", zone, "must be the name of a time zone, such as Europe/Berlin")
+			return nil, "", wrong("scheduleTimeZone", zone, "must be the name of a time zone, such as Europe/Berlin, or an offset such as GMT+8")
 		}
 		location = l
 	}
@@ -91,16 +116,16 @@ func (z *zones) parseSchedule(text, zone string, now time.Time) (*core.Schedule,
 		if s.Start, err = parseStart(parts[2]); err != nil {
 			return nil, "", wrong("schedule", text, fmt.Sprintf("the start %q %v", parts[2], err))
 		}
-		if zone != "" {
-			year, month, day := s.Start.Date()
-			hour, minute, second := s.Start.Clock()
-			s.Start = time.Date(year, month, day, hour, minute, second, s.Start.Nanosecond(), location)
+		if s.Start = s.Start.Truncate(time.Millisecond); zone != "" {
+			s.MoveTo(location)
 		}
-		s.Start = s.Start.Truncate(time.Millisecond)
 	}
 	if s.Count > 1 || s.Count == core.Forever {
 		if next := s.Target(1).Sub(s.Start); next < time.Second {
-			return nil, "", wrong("schedule", text, fmt.Sprintf("the period %q must be at least a second for a job that repeats", parts[3]))
+			if next <= 0 {
+				s = nil
+			}
+			return s, text, wrong("schedule", text, fmt.Sprintf("the period %q must be at least a second for a job that repeats", parts[3]))
 		}
 	}
 	return s, text, nil
@@ -152,7 +177,7 @@ func parseSpan(field, text string, least, most time.Duration) (time.Duration, *E
 	}
 	d := time.Duration(p.Days)*24*time.Hour + p.Time
 	if p.Months != 0 || d < least || d > most {
-		return 0, wrong(field, text, fmt.Sprintf("must be from %v to %v", least, most))
+		return d, wrong(field, text, fmt.Sprintf("must be from %v to %v", least, most))
 	}
 	return d, nil
 }
@@ -164,7 +189,7 @@ func parseCrontab(text string, location *time.Location, now time.Time) (*core.Sc
 		return nil, "", wrong("schedule", text, allowed)
 	}
 	parser := cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor | cron.DowOrDom | cron.StepWildcard |
-		cron.StrictDays).WithMaxSearchYears(40)
+		cron.StrictDays | cron.LenientSteps).WithMaxSearchYears(40)
 	parsed, err := parser.Parse(text)
 	if err != nil {
 		return nil, "", wrong("schedule", text, fmt.Sprintf("%s (%v)", allowed, err))

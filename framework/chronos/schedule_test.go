@@ -28,6 +28,15 @@ func TestSchedulesAreReadAsTheirZoneHasThem(t *testing.T) {
 		{"0 9 * * *", "Europe/Berlin", []string{"03-28 08:00:00", "03-29 07:00:00"}},
 		{"30 2 * * *", "Europe/Berlin", []string{"03-28 01:30:00", "03-29 01:30:00", "03-30 00:30:00"}}, // 2:30 is not there on the 29th
 		{"0 9 * * *", "PST", []string{"03-27 16:00:00", "03-28 16:00:00"}},
+		// 2:30 does not exist on the first day, west and east of UTC, and is back on the second.
+		{"R/2031-03-09T02:30:00Z/P1D", "America/New_York", []string{"03-09 07:30:00", "03-10 06:30:00"}},
+		{"R/2031-03-08T02:30:00Z/P1D", "America/New_York", []string{"03-08 07:30:00", "03-09 07:30:00", "03-10 06:30:00"}},
+		{"R/2026-03-29T02:30:00Z/P1D", "Europe/Berlin", []string{"03-29 01:30:00", "03-30 00:30:00"}},
+		{"R/2026-10-24T02:30:00Z/P1D", "Europe/Berlin", []string{"10-24 00:30:00", "10-25 00:30:00", "10-26 01:30:00"}}, // the first of two
+		{"R/2026-10-25T02:30:00+01:00/P1D", "Europe/Berlin", []string{"10-25 01:30:00", "10-26 01:30:00"}},              // the second, by its offset
+		{"0 9 * * *", "GMT-03:30", []string{"03-27 12:30:00"}},
+		{"0 9 * * *", "+0530", []string{"03-28 03:30:00"}},
+		{"*/60 */24 * * *", "", []string{"03-28 00:00:00", "03-29 00:00:00"}},
 		{"@hourly", "", []string{"03-27 13:00:00", "03-27 14:00:00"}},
 		{"0 0 1 * fri", "", []string{"04-01 00:00:00", "04-03 00:00:00"}}, // one of both is enough
 	} {

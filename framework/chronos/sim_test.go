@@ -88,7 +88,11 @@ func TestJobsRunOnTimeAndAfterEachOther(t *testing.T) {
 // Whatever strikes, also the scheduler's own process, each target ends as the package promises.
 func TestEachTargetRunsOrIsMissedThroughTroubleOfAllKinds(t *testing.T) {
 	faults := frameworktest.AllFaults &^ (frameworktest.DatesJump | frameworktest.MachinesSuspended)
-	for seed := uint64(1); seed <= 8; seed++ {
+	seeds := uint64(2)
+	if testenv.IntegrationBuild {
+		seeds = 8
+	}
+	for seed := uint64(1); seed <= seeds; seed++ {
 		cluster := frameworktest.New(t, frameworktest.Config{Seed: seed, Slaves: 5, Faults: faults, FaultEvery: 10 * time.Second,
 			Runs: func(r *rand.Rand, _ *offer.Task) (time.Duration, offer.Exit) {
 				return time.Duration(r.IntN(9000)) * time.Millisecond, offer.Exit{}
@@ -232,7 +236,6 @@ func TestAnInstanceThatWasReplacedDoesNotTellWhatItRemembers(t *testing.T) {
 	require.False(t, remembers)
 }
 
-// Whoever deletes a job to make room gets through, and those that have waited for it run.
 func TestJobsAreDeletedFromAFullStore(t *testing.T) {
 	cluster := frameworktest.New(t, frameworktest.Config{})
 	state := store.Memory()
@@ -249,8 +252,9 @@ func TestJobsAreDeletedFromAFullStore(t *testing.T) {
 	c.AddJob(every("more", begin.Add(time.Hour), "PT1H", 1), func(err error) { require.ErrorContains(t, err, "full"); said++ })
 	cluster.Until(time.Minute, func() bool { return said == 4 })
 	cluster.Run(begin.Add(10 * time.Second).Sub(cluster.Now()))
-	require.Empty(t, f.Processes(), "what cannot be written down does not start")
-	c.DeleteJob("also", done(t, &said)) // whose run waits for room, too
+	require.Len(t, f.Processes(), 2, "accepted jobs run in the reserved room")
+	storetest.Fill(t, state, func(done func() bool) { cluster.Until(time.Minute, done) })
+	c.DeleteJob("also", done(t, &said))
 	cluster.Until(10*time.Second, func() bool { return said == 5 })
 	c.DeleteJob("large", done(t, &said))
 	cluster.Until(10*time.Second, func() bool { return said == 6 })

@@ -2,15 +2,19 @@ package chronos
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/offer"
@@ -40,7 +44,7 @@ func (c *Chronos) check(j Job, now time.Time) (*core.Job, *Error) {
 	case len(j.URIs) > 0 && len(j.Fetch) > 0 && !mirrored(&j):
 		return nil, wrong("uris", j.URIs[0], "must be empty for a job with fetch, which can say the same")
 	}
-	if j.Schedule == "" && len(j.Parents) == 0 {
+	if j.Schedule = strings.TrimSpace(j.Schedule); j.Schedule == "" && len(j.Parents) == 0 {
 		j.Schedule = "R1//PT24H"
 	}
 	if len(j.Fetch) > 0 {
@@ -70,7 +74,11 @@ func (c *Chronos) check(j Job, now time.Time) (*core.Job, *Error) {
 	if len(spec) > maxJob {
 		return nil, &Error{413, "", fmt.Sprintf("the job has %d bytes: must be at most %d", len(spec), maxJob)}
 	}
-	return c.read(j, spec)
+	def, err := c.read(j, spec)
+	if err != nil {
+		return nil, err
+	}
+	return def, nil
 }
 
 // mirrored reports whether uris are those of fetch, as they are shown.
@@ -94,9 +102,7 @@ func (c *Chronos) complete(j *Job) {
 	if j.Lease == "" && !j.Concurrent {
 		j.Lease = span(c.cfg.Lease)
 	}
-	if j.CatchUp == "" {
-		j.CatchUp = "none"
-	}
+	j.CatchUp = cmp.Or(strings.ToLower(j.CatchUp), "none")
 	if j.RunAsUser == "" {
 		j.RunAsUser = c.cfg.User
 	}
@@ -109,33 +115,29 @@ func span(d time.Duration) string {
 	return "PT" + strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.3f", d.Seconds()), "0"), ".") + "S"
 }
 
-// read is what the core needs to know of a job that is complete.
+// read returns what the core needs to know of a complete job, and the first rule that the job breaks.
+// The result is usable in any case, because a stored job must load under stricter rules. It has no
+// schedule if that cannot be parsed at all.
 func (c *Chronos) read(j Job, spec []byte) (*core.Job, *Error) {
 	out := &core.Job{Name: j.Name, Spec: spec, Parents: j.Parents, Retries: int32(j.Retries), Disabled: j.Disabled, SoftError: j.SoftError,
 		Concurrent: j.Concurrent, AtMostOnce: j.AtMostOnce, Async: j.Async, MaxCompletion: time.Duration(j.MaxCompletion) * time.Second}
+	var retries, catchUp, epsilon, lease, schedule *Error
 	if j.Retries < 0 || j.Retries > maxRetries {
-		return nil, wrong("retries", fmt.Sprint(j.Retries), fmt.Sprintf("must be from 0 to %d", maxRetries))
+		retries = wrong("retries", fmt.Sprint(j.Retries), fmt.Sprintf("must be from 0 to %d", maxRetries))
 	}
-	how := slices.Index([]string{"none", "last", "all"}, j.CatchUp)
-	if how < 0 {
-		return nil, wrong("catchup", j.CatchUp, "must be none, last or all")
+	if how := slices.Index([]string{"none", "last", "all"}, j.CatchUp); how >= 0 {
+		out.CatchUp = core.CatchUp(how)
+	} else {
+		catchUp = wrong("catchup", j.CatchUp, "must be none, last or all")
 	}
-	out.CatchUp = core.CatchUp(how)
-	var err *Error
-	if out.Epsilon, err = parseSpan("epsilon", j.Epsilon, time.Millisecond, maxSpan); err != nil {
-		return nil, err
-	}
+	out.Epsilon, epsilon = parseSpan("epsilon", j.Epsilon, time.Millisecond, maxSpan)
 	if j.Lease != "" && j.Lease != "PT0S" {
-		if out.Lease, err = parseSpan("lease", j.Lease, offer.MinLease, offer.MaxLease); err != nil {
-			return nil, err
-		}
+		out.Lease, lease = parseSpan("lease", j.Lease, offer.MinLease, offer.MaxLease)
 	}
 	if j.Schedule != "" {
-		if out.Schedule, _, err = c.zones.parseSchedule(j.Schedule, j.ScheduleTimeZone, c.clock()); err != nil {
-			return nil, err
-		}
+		out.Schedule, _, schedule = c.zones.parseSchedule(j.Schedule, j.ScheduleTimeZone, c.clock())
 	}
-	return out, nil
+	return out, cmp.Or(schedule, retries, catchUp, epsilon, lease)
 }
 
 // checkRun checks what concerns a single run.
@@ -156,9 +158,20 @@ func checkRun(j *Job) *Error {
 	if j.MaxCompletion < 0 || j.MaxCompletion > maxCompletion {
 		return wrong("maxCompletionTime", fmt.Sprint(j.MaxCompletion), fmt.Sprintf("must be from 0 to %d seconds", maxCompletion))
 	}
+	texts := [][2]string{{"command", j.Command}, {"owner", j.Owner}, {"runAsUser", j.RunAsUser}}
+	for i, a := range j.Arguments {
+		texts = append(texts, [2]string{fmt.Sprintf("arguments[%d]", i), a})
+	}
 	for i, v := range j.Environment {
-		if v.Name == "" || strings.ContainsAny(v.Name, "=\x00") || strings.Contains(v.Value, "\x00") {
-			return wrong(fmt.Sprintf("environmentVariables[%d].name", i), v.Name, "must have a name without '='")
+		field := fmt.Sprintf("environmentVariables[%d]", i)
+		if v.Name == "" || strings.Contains(v.Name, "=") {
+			return wrong(field+".name", v.Name, "must have a name without '='")
+		}
+		texts = append(texts, [2]string{field + ".name", v.Name}, [2]string{field + ".value", v.Value})
+	}
+	for _, t := range texts {
+		if strings.Contains(t[1], "\x00") || !utf8.ValidString(t[1]) {
+			return wrong(t[0], t[1], "must be UTF-8 without a zero byte")
 		}
 	}
 	for i, f := range j.Fetch {
@@ -180,7 +193,7 @@ func checkRun(j *Job) *Error {
 	if err := checkContainer(j.Container); err != nil {
 		return err
 	}
-	if strings.TrimSpace(j.Command) == "" && (j.Container == nil || j.Shell) {
+	if strings.TrimSpace(j.Command) == "" && j.Container == nil {
 		return wrong("command", j.Command, "must not be empty")
 	}
 	t, err := task(j, core.Run{})
@@ -214,12 +227,20 @@ func checkContainer(k *Container) *Error {
 		return wrong("container.type", k.Type, "must be DOCKER or MESOS")
 	case k.Image == "":
 		return wrong("container.image", k.Image, "must not be empty")
-	case k.Network != "" && k.Network != "HOST" && k.Network != "BRIDGE" && k.Network != "NONE":
+	case !slices.Contains([]string{"", "HOST", "BRIDGE", "NONE"}, strings.ToUpper(k.Network)):
 		return wrong("container.network", k.Network, "must be HOST, BRIDGE or NONE")
 	case k.NetworkName != "" || len(k.NetworkInfos) > 0:
 		return wrong("container.networkName", k.NetworkName, "must be empty, as networkInfos: networks by name are not supported")
-	case len(k.Parameters) > 0:
-		return wrong("container.parameters", fmt.Sprint(len(k.Parameters)), "must be empty: there is no Docker to hand them to")
+	}
+	for i, raw := range k.Parameters {
+		var options lenient.Docker
+		key, err := setParameter(&options, raw)
+		if err == nil {
+			err = offer.ValidateHostname(options.Hostname)
+		}
+		if err != nil && !errors.Is(err, lenient.ErrIgnored) {
+			return wrong(parameterField(i), key, err.Error())
+		}
 	}
 	for i, v := range k.Volumes {
 		if v.Mode != "" && !strings.EqualFold(v.Mode, "RO") && !strings.EqualFold(v.Mode, "RW") {

@@ -3,11 +3,14 @@ package chronos
 import (
 	"fmt"
 	"math"
+	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -46,9 +49,12 @@ func task(j *Job, r core.Run) (launcher.Task, *Error) {
 	}
 	if k := j.Container; k != nil {
 		t.Task.Image = &offer.Image{Reference: offer.DockerReference(k.Image)}
-		if k.Network == "NONE" {
-			t.Task.Network = offer.NetworkNone
+		if k.ForcePullImage {
+			t.Task.Image.Pull = offer.PullAlways
 		}
+		t.Task.Network = map[string]offer.Network{"NONE": offer.NetworkNone, "BRIDGE": offer.NetworkBridge}[strings.ToUpper(k.Network)]
+		options := dockerOptions(j)
+		options.Apply(&t.Task)
 		for _, v := range k.Volumes {
 			t.Task.Volumes = append(t.Task.Volumes, offer.Volume{ContainerPath: folder(v.ContainerPath), HostPath: folder(v.HostPath), ReadOnly: strings.EqualFold(v.Mode, "RO")})
 		}
@@ -90,13 +96,32 @@ func command(j *Job, r core.Run) *offer.Command {
 		c.URIs = append(c.URIs, u)
 		c.Value = "./" + u.OutputFile
 	}
-	if !j.Shell {
-		c.Arguments = append([]string{c.Value}, j.Arguments...)
-		if r.Arguments != "" {
-			c.Arguments = append([]string{c.Value}, strings.Fields(r.Arguments)...)
-		}
+	arguments := j.Arguments
+	if r.Arguments != "" {
+		arguments = strings.Fields(r.Arguments)
+	}
+	switch k := j.Container; {
+	case k != nil && strings.TrimSpace(c.Value) == "": // the image's entry point
+		c.Value, c.Shell, c.Arguments = "", false, arguments
+	case c.Shell:
+	case k != nil && !strings.EqualFold(k.Type, "MESOS") && c.Value == j.Command: // as `docker run IMAGE COMMAND ARGUMENTS`
+		c.Value, c.Arguments = "", append([]string{c.Value}, arguments...)
+	case len(arguments) > 0 && (arguments[0] == c.Value || arguments[0] == path.Base(c.Value)):
+		c.Arguments = arguments // they are the whole argv, as Mesos expects
+	default:
+		c.Arguments = append([]string{c.Value}, arguments...)
 	}
 	return c
+}
+
+// dockerOptions returns what a job's Docker parameters ask for.
+func dockerOptions(j *Job) (options lenient.Docker) {
+	if j.Container != nil {
+		for _, raw := range j.Container.Parameters {
+			_, _ = setParameter(&options, raw) // checked when the job was accepted
+		}
+	}
+	return options
 }
 
 // environment is what a run finds. What the job itself has set cannot take the place of it.
@@ -111,7 +136,11 @@ func environment(j *Job, r core.Run) []offer.Variable {
 	for _, v := range own {
 		taken[v.Name] = true
 	}
-	for _, v := range j.Environment {
+	user := j.Environment
+	for _, v := range dockerOptions(j).Env {
+		user = append(slices.DeleteFunc(slices.Clone(user), func(u Variable) bool { return u.Name == v[0] }), Variable{v[0], v[1]})
+	}
+	for _, v := range user {
 		if !taken[v.Name] {
 			own = append(own, offer.Variable{Name: v.Name, Value: v.Value})
 		}

@@ -89,7 +89,7 @@ func (c *Core) behind(j *job) bool {
 
 // expiry is when a run is given up that has not started; zero: never.
 func (c *Core) expiry(j *job, r *run) int64 {
-	if r.Cause != ByClock || r.Failures > 0 || j.removed || j.def.Schedule == nil {
+	if r.Cause != ByClock || r.attempted() || j.removed || j.def.Schedule == nil {
 		return 0
 	}
 	switch j.def.CatchUp {

@@ -102,6 +102,7 @@ type run struct {
 	withdrawn bool // it must not start any more
 	unsure    bool // its record says that it was about to be launched, by a process that is no more: see unsent
 	why       string
+	reportBy  int64 // see reportDeadline
 	tries     uint8 // that came to nothing
 }
 
@@ -127,6 +128,7 @@ type Core struct {
 	jobs      map[string]*job
 	live      int             // jobs that are not removed
 	rows      int             // of their histories that are stored
+	maxRows   int             // Config.MaxRows, or fewer while the store is short of room
 	runs      map[string]*run // by the id of the task: submitted and later
 	alarms    *btree.BTreeG[*job]
 	touched   []*job
@@ -139,6 +141,7 @@ type Core struct {
 // New makes a Core that waits for Loaded.
 func New(cfg Config) *Core {
 	c := &Core{cfg: cfg.withDefaults(), jobs: map[string]*job{}, runs: map[string]*run{}, deleted: map[string]int64{}}
+	c.maxRows = c.cfg.MaxRows
 	c.alarms = btree.NewBTreeGOptions(func(a, b *job) bool {
 		if a.alarm != b.alarm {
 			return a.alarm < b.alarm
@@ -315,7 +318,7 @@ func (c *Core) load(ev Loaded) {
 			continue
 		}
 		c.effect(Adopt{r.task(), r.Run})
-		if r.Killed {
+		if r.Killed || r.job.removed {
 			c.effect(Stop{r.task()})
 		}
 	}
@@ -421,9 +424,7 @@ func (c *Core) ring(j *job, more bool) {
 				sooner(c.expiry(j, r))
 			}
 		case Reporting:
-			if d := j.def.MaxCompletion; d > 0 {
-				sooner(r.Started + d.Milliseconds())
-			}
+			sooner(c.reportDeadline(r))
 		}
 	}
 	if !head && j.on() && !j.frozen && !c.behind(j) {

@@ -70,6 +70,8 @@ type (
 	Committed struct {
 		Result Result
 		Why    string
+		// Tight says that the store has run out of room since it last took a definition.
+		Tight bool
 	}
 	// Tick says that Deadline has passed.
 	Tick struct{}
@@ -119,7 +121,12 @@ type Effect interface{ effect() }
 // The effects.
 type (
 	// Commit writes all of it or nothing, and ends in a Committed. There is one at a time.
-	Commit struct{ Writes []Write }
+	Commit struct {
+		Writes []Write
+		// Reserve is above zero if a definition is added or grows. The writes must then be refused
+		// unless the store also has room for this many jobs to keep running.
+		Reserve int
+	}
 	// Submit asks for a place for a run.
 	Submit struct {
 		Task string

@@ -17,7 +17,7 @@ func (c *Core) row(j *job, row Row) {
 		row.Number = s.Rows
 		s.Rows++
 		p := j.pending()
-		for n := 0; n < 2 && c.rows+c.kept(s) > c.cfg.MaxRows && c.kept(s) > 1; n++ {
+		for n := 0; n < 2 && c.rows+c.kept(s) > c.maxRows && c.kept(s) > 1; n++ {
 			first := s.Rows - uint64(c.kept(s))
 			p.trim(first)
 			s.First = first + 1

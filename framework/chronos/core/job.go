@@ -28,7 +28,8 @@ type Job struct {
 	Epsilon time.Duration
 	// Lease is that of its tasks; zero: none.
 	Lease time.Duration
-	// MaxCompletion bounds how long an Async job is waited for after its command has ended; zero: for ever.
+	// MaxCompletion bounds how long after its start an Async run may report. If it is zero, the wait
+	// ends after a day, or when the job is due again unless it is Concurrent.
 	MaxCompletion time.Duration
 	Retries       int32
 	CatchUp       CatchUp
@@ -104,7 +105,12 @@ type Run struct {
 	// Lease is that of the task, which may be another one than the job's is now.
 	Lease time.Duration `json:"lease,omitempty"`
 	Async bool          `json:"async,omitempty"` // as the job was when it was submitted
+	// Preempted says that an earlier attempt was ended to make room for other work. That is no failure.
+	Preempted bool `json:"preempted,omitempty"`
 }
+
+// attempted reports whether an earlier attempt may have started.
+func (r *Run) attempted() bool { return r.Failures > 0 || r.Preempted }
 
 // A Verdict is how an attempt ended.
 type Verdict string

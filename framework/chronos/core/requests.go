@@ -49,7 +49,7 @@ func (c *Core) kill(ev Kill) {
 			r.Killed = true
 			c.change(r)
 			c.after(Stop{r.task()})
-		case r.Failures > 0:
+		case r.attempted():
 			c.withdraw(r)
 			delete(c.runs, r.task()) // if it has found a place, that is vetoed
 			c.drop(r)

@@ -3,6 +3,7 @@ package core
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
@@ -18,7 +19,10 @@ func (c *Core) sift(j *job) {
 		case r.Stage == Reporting && j.removed:
 			c.finish(r, Success, "", nil) // nobody waits for its report
 		case r.Stage == Reporting:
-			if d := j.def.MaxCompletion; d > 0 && r.Started+d.Milliseconds() <= c.ms {
+			if c.reportDeadline(r) <= c.ms {
+				if j.def.MaxCompletion == 0 { // a retry would hold up the next target again
+					r.Failures = max(r.Failures, j.def.Retries)
+				}
 				c.finish(r, Failure, "it has not reported its end in time", nil)
 			}
 		case r.Stage != Waiting && r.Stage != Submitted, r.fresh && r.change == j.change:
@@ -36,6 +40,27 @@ func (c *Core) sift(j *job) {
 	}
 }
 
+// maxReportWait bounds the wait for the report of a job without a MaxCompletion.
+const maxReportWait = 24 * time.Hour
+
+// reportDeadline returns when an async run whose command has ended fails for lack of a report.
+func (c *Core) reportDeadline(r *run) int64 {
+	def := r.job.def
+	if def.MaxCompletion > 0 {
+		return r.Started + def.MaxCompletion.Milliseconds()
+	}
+	if r.reportBy == 0 {
+		r.reportBy = c.ms + maxReportWait.Milliseconds()
+		if def.Schedule != nil && !def.Concurrent {
+			// After a restart the next target may be overdue, but still able to start.
+			if next := def.Schedule.next(time.UnixMilli(max(r.Due, c.ms-def.Epsilon.Milliseconds()))); !next.IsZero() {
+				r.reportBy = min(r.reportBy, next.UnixMilli())
+			}
+		}
+	}
+	return r.reportBy
+}
+
 const changed = "the job was changed before it could start"
 
 // reconsider decides about a run that waits since the definition before. It reports whether the run stays.
@@ -49,6 +74,8 @@ func (c *Core) reconsider(j *job, r *run) bool {
 	case r.Failures > 0:
 		c.drop(r)
 		c.failed(j, r.Attempt, "the job was changed before it could be tried again")
+	case r.Preempted: // it has its row
+		c.drop(r)
 	case r.Cause == ByClock && j.state.Off:
 		c.miss(j, r, "the job was disabled before it could start")
 	case r.Cause == ByClock:
@@ -249,8 +276,12 @@ func (c *Core) ended(r *run, o *core.Outcome) {
 	switch waits := r.Async && !r.Killed && !r.job.removed; {
 	case waits && r.Reported != nil && (v == Success || v == Lost): // nobody knows better
 		c.reported(r, *r.Reported)
+	case core.Preempted(*st) && !r.Killed && r.job.wants(r) && !r.job.removed && !r.job.def.AtMostOnce:
+		c.record(r, Killed, why, exit)
+		r.Preempted = true
+		c.requeue(r, 0)
 	case waits && v == Success:
-		r.Stage = Reporting
+		r.Stage, r.reportBy = Reporting, 0
 		c.change(r)
 	case v == Success:
 		c.finish(r, v, "", exit)
@@ -316,24 +347,35 @@ func (c *Core) retries(r *run) bool {
 	return !r.Killed && j.on() && !j.def.AtMostOnce && r.Failures < j.def.Retries && (r.change == j.change || j.wants(r))
 }
 
-// finish writes down how an attempt that may have started has ended, and has another one follow or not.
-func (c *Core) finish(r *run, v Verdict, why string, exit *int) {
-	j := r.job
-	if !j.removed {
-		c.row(j, Row{Target: r.Due, Attempt: r.Attempt, Token: r.Token, Verdict: v, Reason: why, Task: r.task(), Slave: r.Placed.Hostname, Start: r.Started,
+// record writes the history row of an attempt that has ended.
+func (c *Core) record(r *run, v Verdict, why string, exit *int) {
+	if !r.job.removed {
+		c.row(r.job, Row{Target: r.Due, Attempt: r.Attempt, Token: r.Token, Verdict: v, Reason: why, Task: r.task(), Slave: r.Placed.Hostname, Start: r.Started,
 			End: c.ms, Exit: exit, Elements: r.Elements})
 	}
 	delete(c.runs, r.task())
-	c.touch(j)
+	c.touch(r.job)
+}
+
+// requeue has a run wait for its next attempt.
+func (c *Core) requeue(r *run, notBefore int64) {
+	r.Attempt++
+	r.Stage, r.Token, r.Started, r.Placed, r.why, r.Elements, r.Reported = Waiting, 0, 0, core.Placed{}, "", 0, nil
+	r.NotBefore = notBefore
+	c.change(r)
+}
+
+// finish writes down how an attempt that may have started has ended, and has another one follow or not.
+func (c *Core) finish(r *run, v Verdict, why string, exit *int) {
+	j := r.job
+	c.record(r, v, why, exit)
 	if (v == Failure || v == Lost) && c.retries(r) {
 		r.Failures++
-		r.Attempt++
-		r.Stage, r.Token, r.Started, r.Placed, r.why, r.Elements, r.Reported = Waiting, 0, 0, core.Placed{}, "", 0, nil
-		r.NotBefore = c.ms + c.cfg.RetryAfter.Milliseconds()
 		if v == Lost {
-			r.NotBefore = c.ms + again
+			c.requeue(r, c.ms+again)
+		} else {
+			c.requeue(r, c.ms+c.cfg.RetryAfter.Milliseconds())
 		}
-		c.change(r)
 		return
 	}
 	c.drop(r)
@@ -392,7 +434,7 @@ func (c *Core) follow(j *job) {
 		return
 	}
 	for _, r := range j.runs {
-		if r.Cause == ByParents && r.Failures == 0 && r.Stage < Running {
+		if r.Cause == ByParents && !r.attempted() && r.Stage < Running {
 			return
 		}
 	}

@@ -305,6 +305,8 @@ func (p *player) run(d *datadriven.TestData) {
 				st.UUID, st.Source, st.Reason, st.Time = offer.UUID{}, offer.SourceMaster, offer.ReasonReconciliation, p.now
 			case "draining":
 				st.Reason, st.Message = offer.ReasonSlaveDraining, "the slave is draining"
+			case "preempted":
+				st.Reason, st.Message = offer.ReasonContainerPreempted, "preempted for role web"
 			case "rebooted": // a master tells what it has heard from a slave
 				st.Message = "the machine was restarted"
 			}

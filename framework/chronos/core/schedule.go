@@ -28,6 +28,37 @@ type Schedule struct {
 	Text     string // of the calendar, with its zone: the same text is the same Calendar
 	// Anew says that Start was not given but is when the job was sent: to send the same again asks for more runs.
 	Anew bool
+
+	skipped time.Duration // by which Start's clock time is later than asked, because that time does not exist
+}
+
+// MoveTo reads the clock time of Start as one in a zone.
+func (s *Schedule) MoveTo(zone *time.Location) {
+	asked := wallClock(s.Start)
+	if s.Start = s.Start.In(zone); !wallClock(s.Start).Equal(asked) { // else its own offset is the zone's
+		s.Start = atWallClock(asked, zone)
+	}
+	s.skipped = wallClock(s.Start).Sub(asked)
+}
+
+// wallClock returns the date and time that t shows, as a time in UTC.
+func wallClock(t time.Time) time.Time {
+	_, offset := t.Zone()
+	return t.UTC().Add(time.Duration(offset) * time.Second)
+}
+
+// atWallClock returns the first moment at which a zone's clocks show wall. A time that they skip is
+// moved forward by the length of the gap. time.Date leaves both cases open.
+func atWallClock(wall time.Time, zone *time.Location) time.Time {
+	withOffsetOf := func(t time.Time) time.Time {
+		_, offset := t.In(zone).Zone()
+		return wall.Add(-time.Duration(offset) * time.Second).In(zone)
+	}
+	before := withOffsetOf(wall.Add(-24 * time.Hour))
+	if after := withOffsetOf(before); !wallClock(before).Equal(wall) && wallClock(after).Equal(wall) {
+		return after
+	}
+	return before
 }
 
 // Equal reports whether both mean the same targets.
@@ -38,21 +69,34 @@ func (s *Schedule) Equal(o *Schedule) bool {
 	if s.Calendar != nil || o.Calendar != nil {
 		return s.Calendar != nil && o.Calendar != nil && s.Text == o.Text
 	}
-	return !s.Anew && !o.Anew && s.Start.Equal(o.Start) && s.Start.Location().String() == o.Start.Location().String() && s.Period == o.Period && s.Count == o.Count
+	return !s.Anew && !o.Anew && s.Start.Equal(o.Start) && s.Start.Location().String() == o.Start.Location().String() && s.skipped == o.skipped && s.Period == o.Period && s.Count == o.Count
 }
 
 // Target is the i-th target, counted from 0, of an interval. All are reckoned from the start, so that the 31st comes back after February.
 func (s *Schedule) Target(i int64) time.Time {
 	p := s.Period
 	t := s.Start
-	if p.Months != 0 || p.Days != 0 {
+	if i > 0 && (p.Months != 0 || p.Days != 0) {
+		t = wallClock(t).Add(-s.skipped)
 		year, month, day := t.Date()
 		first := time.Date(year, month+time.Month(int64(p.Months)*i), 1, 0, 0, 0, 0, time.UTC)
 		last := first.AddDate(0, 1, -1).Day()
 		hour, minute, second := t.Clock()
-		t = time.Date(first.Year(), first.Month(), min(day, last)+int(int64(p.Days)*i), hour, minute, second, t.Nanosecond(), t.Location())
+		t = time.Date(first.Year(), first.Month(), min(day, last)+int(int64(p.Days)*i), hour, minute, second, t.Nanosecond(), time.UTC)
+		t = atWallClock(t, s.Start.Location())
 	}
 	return t.Add(p.Time * time.Duration(i))
+}
+
+// next returns the first target after a moment; zero if there is none.
+func (s *Schedule) next(after time.Time) time.Time {
+	if s.Calendar != nil {
+		return s.Calendar.Next(after)
+	}
+	if i := s.after(after); s.Count == Forever || i < s.Count {
+		return s.Target(i)
+	}
+	return time.Time{}
 }
 
 // has reports whether due, in milliseconds, is one of its targets.

@@ -123,11 +123,11 @@ func (c *Core) writeJobs() {
 		l.queue = nil
 	}
 	if len(writes) == 0 { // of jobs that were deleted meanwhile: no store takes an empty commit
-		c.committed(Committed{})
+		c.committed(Committed{Tight: c.maxRows < c.cfg.MaxRows})
 		return
 	}
 	l.busy, l.other = true, true
-	c.effect(Commit{writes})
+	c.effect(Commit{Writes: writes})
 }
 
 // most is about how many records a commit has now.
@@ -225,8 +225,30 @@ func (c *Core) writeChanges() {
 	}
 	if len(l.writing) > 0 {
 		l.busy, l.other = true, false
-		c.effect(Commit{writes})
+		c.effect(Commit{Writes: writes, Reserve: c.reserveFor(l.writing)})
 	}
+}
+
+// reserveFor returns Commit.Reserve for some changes. Deleting or disabling a job must work in a
+// full store.
+func (c *Core) reserveFor(changes []change) int {
+	const disabling = len(`"disabled":true,`)
+	jobs, grows := c.live, false
+	for _, ch := range changes {
+		switch j := c.jobs[ch.name]; {
+		case ch.def == nil:
+		case j == nil || j.removed:
+			jobs, grows = jobs+1, true
+		case ch.def.Disabled && !j.def.Disabled:
+			grows = grows || len(ch.def.Spec) > len(j.def.Spec)+disabling
+		default:
+			grows = grows || len(ch.def.Spec) > len(j.def.Spec)
+		}
+	}
+	if !grows {
+		return 0
+	}
+	return jobs
 }
 
 // freeze keeps runs of the present definition from starting while another one is written.
@@ -399,6 +421,11 @@ func (c *Core) committed(ev Committed) {
 	l := &c.store
 	entries, changes := l.entries, l.writing
 	l.busy, l.entries, l.writing = false, nil, nil
+	if !ev.Tight {
+		c.maxRows = c.cfg.MaxRows
+	} else if c.maxRows == c.cfg.MaxRows { // history gives way to runs
+		c.maxRows = min(c.maxRows-1, c.rows*3/4)
+	}
 	switch ev.Result {
 	case Deposed:
 		l.changes = append(changes, l.changes...)
@@ -496,9 +523,14 @@ func (c *Core) apply(ch *change) {
 			j.pend.rows, j.pend.trims = nil, false
 		}
 		for _, r := range slices.Clone(j.runs) {
-			if r.Stage < Launched { // if it has a place, that is vetoed: there may be no room to write it down
+			switch {
+			case r.Stage < Launched: // if it has a place, that is vetoed: there may be no room to write it down
 				delete(c.runs, r.task())
 				c.drop(r)
+			case r.Stage < Reporting:
+				r.Killed = true
+				c.change(r)
+				c.effect(Stop{r.task()})
 			}
 		}
 	} else {
