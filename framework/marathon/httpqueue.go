@@ -22,9 +22,40 @@ type queued struct {
 	Role    string        `json:"role"`
 	Since   spec.Time     `json:"since"`
 	Delay   delay         `json:"delay"`
-	Why     []string      `json:"why"` // of the first few instances, each reason once
+	Why     []string      `json:"why"`     // of the first few instances, each reason once
+	Demands []demand      `json:"demands"` // of the same instances
 	Summary offersSummary `json:"processedOffersSummary"`
 	Unused  []unused      `json:"lastUnusedOffers,omitzero"`
+}
+
+// A demand is what the master says about instances that wait.
+type demand struct {
+	ID           offer.DemandID             `json:"id"`
+	State        offer.DemandState          `json:"state"`
+	Position     int                        `json:"position"` // in the cluster's queue, from 1; 0 if it is not queued
+	Waiting      int                        `json:"waiting"`
+	Lacks        map[string]resource.Scalar `json:"lacks"`
+	PlannedStart spec.Time                  `json:"plannedStart"` // null if it is not known
+	Agents       []offer.SlaveID            `json:"agentIds"`
+	Victims      []victim                   `json:"victims"`
+}
+
+type victim struct {
+	Framework offer.FrameworkID `json:"frameworkId"`
+	Task      offer.TaskID      `json:"taskId"`
+	Agent     offer.SlaveID     `json:"agentId"`
+}
+
+func showDemand(s *offer.DemandStatus) demand {
+	d := demand{ID: s.ID, State: s.State, Position: s.Position, Waiting: s.Waiting, Lacks: map[string]resource.Scalar{}, PlannedStart: spec.TimeOf(s.Start),
+		Agents: append([]offer.SlaveID{}, s.Slaves...), Victims: []victim{}}
+	for _, q := range s.Lacks {
+		d.Lacks[q.Name] = q.Amount
+	}
+	for _, v := range s.Victims {
+		d.Victims = append(d.Victims, victim{v.Framework, v.Task, v.Slave})
+	}
+	return d
 }
 
 type delay struct {
@@ -90,7 +121,7 @@ func (c *call) queue(path string) *spec.Error {
 	examples := slices.Contains(c.r.URL.Query()["embed"], "lastUnusedOffers")
 	items := []queued{}
 	for _, q := range all {
-		item := queued{App: q.App, Count: q.Count, Role: q.App.Role, Since: q.Since, Why: []string{},
+		item := queued{App: q.App, Count: q.Count, Role: q.App.Role, Since: q.Since, Why: []string{}, Demands: []demand{},
 			Delay: delay{int((q.Delay + time.Second - 1) / time.Second), q.Delay == 0}}
 		considered, _ := c.l.launcher.Considered(q.Set)
 		if item.Summary = summary(&considered); examples {
@@ -106,8 +137,12 @@ func (c *call) queue(path string) *spec.Error {
 			item.Why = append(item.Why, fmt.Sprintf("rests for %v after failures", q.Delay.Round(time.Millisecond)))
 		}
 		for _, id := range q.Tasks {
-			if w, waits := c.l.launcher.Explain(id); waits && !slices.Contains(item.Why, w.Why) {
+			w, waits := c.l.launcher.Explain(id)
+			if waits && !slices.Contains(item.Why, w.Why) {
 				item.Why = append(item.Why, w.Why)
+			}
+			if w.Demand != nil && !slices.ContainsFunc(item.Demands, func(d demand) bool { return d.ID == w.Demand.ID }) {
+				item.Demands = append(item.Demands, showDemand(w.Demand))
 			}
 		}
 		items = append(items, item)

@@ -242,6 +242,10 @@ func (r *reign) perform(e core.Effect) {
 		if err := r.launcher.Kill(e.Instance, e.Policy); err != nil && !errors.Is(err, &offer.Refusal{Reason: offer.ReasonUnknownID}) {
 			r.m.log.Warn("a kill was refused", "instance", e.Instance, "err", err)
 		}
+	case core.SetBudget:
+		if err := r.launcher.SetBudget(e.Budget); err != nil {
+			r.m.log.Warn("failed to set a disruption budget", "app", e.Budget.Name, "err", err)
+		}
 	case core.Wipe:
 		if err := r.launcher.Wipe(offer.TaskID(e.Instance), e.Role); err != nil {
 			r.m.log.Warn("volumes cannot be destroyed", "instance", e.Instance, "err", err)

@@ -17,6 +17,7 @@ type app struct {
 
 	want       *version // what is to run now, which lags behind in a deployment; a nil def: nothing
 	mode       mode
+	minRunning int         // of the disruption budget that was declared last
 	deployment *deployment // that the app belongs to
 
 	instances btree.Map[uint64, *instance] // in the order in which they were made
@@ -169,6 +170,7 @@ func (c *Core) aim(a *app, v *version, m mode) {
 		c.forgive(a)
 	}
 	a.want, a.mode = v, m
+	c.declareBudget(a)
 	a.instances.Scan(func(_ uint64, i *instance) bool {
 		if m != steady && !i.ready {
 			c.askReady(i)

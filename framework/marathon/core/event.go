@@ -85,6 +85,8 @@ type (
 		Instance string
 		Policy   *offer.KillPolicy
 	}
+	// SetBudget changes the disruption budget of an app.
+	SetBudget struct{ Budget offer.Budget }
 	// Wipe destroys the persistent volumes of an instance that has ended.
 	Wipe struct{ Instance, Role string }
 	// Probe looks at an instance, answered by Probed.
@@ -121,6 +123,7 @@ func (Launch) effect()      {}
 func (LaunchGroup) effect() {}
 func (Adopt) effect()       {}
 func (Kill) effect()        {}
+func (SetBudget) effect()   {}
 func (Wipe) effect()        {}
 func (Probe) effect()       {}
 func (Answer) effect()      {}

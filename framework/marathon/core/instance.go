@@ -69,6 +69,7 @@ func (c *Core) start(a *app, n int) (more bool) {
 	pod := a.want.def.Pod != nil
 	if a.templated != a.want && !pod {
 		a.template, a.templated = a.want.def.Task("template", nil), a.want
+		a.template.Task.Budget = budget(a.id, a.want.def)
 		c.cfg.assignRole(&a.template)
 	}
 	for range min(n, c.cfg.Work) {

@@ -95,6 +95,7 @@ func (c *Core) partTask(p *part) launcher.Task {
 	t := p.def.Task(p.id, nil)
 	t.Retry, t.Set, t.Role, t.AcceptedRoles = nil, p.of.id, p.of.def().Role, p.of.def().AcceptedResourceRoles
 	t.Constraints = append(p.of.def().Rules(), launcher.Constraint{Field: launcher.FieldHostname, Op: launcher.Cluster})
+	t.Task.Budget = budget(p.of.app.id, p.of.def())
 	c.cfg.assignRole(&t)
 	return t
 }
