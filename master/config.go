@@ -69,6 +69,10 @@ type Config struct {
 	// Allocation is how resources are shared out: the order of frameworks, scarce kinds, shares of slaves, regions. Its Seed and
 	// MinAllocatable default to those of the master, its MaxOutstanding to 20,000.
 	Allocation allocator.Config
+	// NewAllocator makes the allocator each time this master becomes the leader, from Allocation with its defaults filled in. Demands
+	// and preemption need one that implements allocator.Planning; with any other, frameworks get plain offers only. Recorder
+	// supports neither another type of allocator nor Allocation.Order. Defaults to allocator.New.
+	NewAllocator func(allocator.Config) allocator.Allocator
 
 	// MaxStore is how many bytes one framework may keep in the masters' log, and MaxStores how many all of them together. Default to 256 MiB and 1 GiB.
 	MaxStore, MaxStores int64
@@ -163,6 +167,9 @@ func (c Config) Validate() error {
 	}
 	if err := c.Recorder.validate(); err != nil {
 		return err
+	}
+	if c.Recorder.Dir != "" && c.Allocation.Order != nil {
+		return bad("Recorder.Dir", c.Recorder.Dir, "must be empty when Allocation.Order is set: a replay could not repeat its decisions")
 	}
 	shares := c.allocation(0)
 	if err := shares.Validate(); err != nil {

@@ -18,10 +18,17 @@ func (m *Master) newCore(now time.Time, reign uint64, view *registry.View) *mast
 		_, _ = rand.Read(b[:]) // never fails, see its documentation
 		seed = binary.LittleEndian.Uint64(b[:])
 	}
+	var alloc allocator.Allocator
+	if m.cfg.NewAllocator != nil {
+		alloc = m.cfg.NewAllocator(m.cfg.allocation(seed))
+	}
+	if alloc == nil {
+		alloc = allocator.New(m.cfg.allocation(seed))
+	}
 	return mastercore.New(now, mastercore.Config{
 		MasterID:          m.advertise,
 		Reign:             reign,
-		Allocator:         allocator.New(m.cfg.allocation(seed)),
+		Allocator:         alloc,
 		Registry:          view,
 		Seed:              seed,
 		OfferTimeout:      m.cfg.OfferTimeout,

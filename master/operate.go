@@ -11,7 +11,7 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// Drain empties a slave: it gets no new tasks, and those it has are killed. It stays so until Reactivate.
+// Drain empties a slave: it gets no new tasks, and those it has are killed, as their disruption budgets allow until how.Deadline. It stays so until Reactivate.
 func (m *Master) Drain(ctx context.Context, slave offer.SlaveID, how offer.Drain) error {
 	return m.operate(ctx, "drain slave "+string(slave), message.Operate{Verb: message.VerbDrain, Slave: slave, Drain: how})
 }
@@ -53,6 +53,12 @@ func (m *Master) SetQuota(ctx context.Context, role string, guarantee, limit res
 func (m *Master) ForceQuota(ctx context.Context, role string, guarantee, limit resource.Quantities) error {
 	return m.operate(ctx, "set quota of role "+role,
 		message.Operate{Verb: message.VerbSetQuota, Role: role, Guarantee: guarantee, Limit: limit, Force: true})
+}
+
+// SetPreempt lets the demands of a role, and of the roles below it, reclaim its guarantee or its fair share by killing tasks of
+// roles that are above theirs. It is refused until all masters run a version that knows preemption.
+func (m *Master) SetPreempt(ctx context.Context, role string, mode offer.PreemptMode) error {
+	return m.operate(ctx, "set preempt mode of role "+role, message.Operate{Verb: message.VerbSetPreempt, Role: role, Preempt: mode})
 }
 
 // operate carries out a call on the core that leads here. Nil means that it is done and, where the registry is concerned, committed. When ctx

@@ -80,7 +80,7 @@ func (d *Demand) Count() int {
 type Unit struct {
 	// Resources are matched as resource.Resources.Find does. An entry with a reservation or a
 	// volume asks for exactly that. Any other entry is taken from what the role may use, except
-	// from volumes and from reservations that have labels.
+	// from volumes and from reservations with a label whose key ends in ".task".
 	Resources resource.Resources
 	// Ports asks for so many ports of any number, beside those that Resources names.
 	Ports int

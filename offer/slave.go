@@ -41,4 +41,10 @@ type Unavailability struct {
 type Drain struct {
 	MaxGrace time.Duration // caps the grace of each kill; negative means no cap, zero means kill at once
 	MarkGone bool          // when the last task has ended, the slave is marked gone and may never come back
+	// Deadline is how long the drain honours disruption budgets: until then, a task that a Budget needs stays. Zero means
+	// DefaultDrainDeadline; negative means that budgets are ignored. It counts anew after a master failover.
+	Deadline time.Duration `json:",omitzero"`
 }
+
+// DefaultDrainDeadline is the default of Drain.Deadline.
+const DefaultDrainDeadline = 10 * time.Minute

@@ -47,6 +47,10 @@ type Task struct {
 	// Gang names tasks of one framework that are preempted together or not at all. Empty means none.
 	Gang   string
 	Budget Budget
+
+	WorkingDir string   // absolute, in the container; empty means the image's, or the sandbox
+	Rlimits    []Rlimit // the slave caps them at its own
+	ShmSize    uint64   // bytes of /dev/shm; zero means the slave's default
 }
 
 // A Command is a program to run.

@@ -1,6 +1,7 @@
 package mastercore
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -103,6 +104,9 @@ func (c *Core) checkOffers(n uint32, a *acceptParts) (list []*outstanding, bad s
 func (c *Core) invalidAccept(n uint32, f *framework, a *acceptParts, why string) {
 	for _, id := range a.offers {
 		if o := c.offerOf(id); o != nil && o.framework == n {
+			if o.grant != nil {
+				c.grantUnused(o, 0, false)
+			}
 			c.giveBack(o, 0)
 		}
 	}
@@ -146,6 +150,7 @@ type running struct {
 	role    string
 	offered resource.Resources
 	left    resource.Resources
+	granted bool               // all offers are grants
 	changed bool               // something was reserved, created or undone
 	checked resource.Resources // of a task, and valid
 
@@ -167,6 +172,14 @@ func (c *Core) carryOut(n uint32, f *framework, a *acceptParts) {
 	for _, o := range list {
 		r.left = r.left.Add(o.resources)
 		c.takeOffer(o)
+	}
+	if slices.ContainsFunc(list, func(o *outstanding) bool { return o.grant != nil }) {
+		a.operations = c.underGrants(list, a.operations)
+		filter := a.filter.Duration()
+		defer c.settleGrants(r, list, len(a.operations) > 0, filter)
+		if !slices.ContainsFunc(list, func(o *outstanding) bool { return o.grant == nil }) {
+			r.granted, a.filter = true, offer.Filter{Refuse: offer.NoFilter}
+		}
 	}
 	if len(a.operations) > 0 {
 		c.counts.accepted += uint64(len(list))
@@ -192,7 +205,7 @@ func (c *Core) carryOut(n uint32, f *framework, a *acceptParts) {
 	}
 	if !r.changed {
 		refuse := a.filter.Duration()
-		if r.left.Equal(r.offered) {
+		if r.left.Equal(r.offered) && !r.granted {
 			refuse = max(refuse, c.cfg.MinRefuse) // it used nothing, which is to decline
 		}
 		c.recover(r.s, n, r.role, r.left, refuse)
@@ -237,7 +250,7 @@ func (c *Core) launch(r *running, op *offer.Operation) {
 			c.share(r, t.Executor.Resources)
 			r.s.addExecutor(executor{framework: r.n, id: t.Executor.ID, role: r.role, resources: t.Executor.Resources})
 		}
-		c.addTask(r, t)
+		c.addTask(r, t, t.Gang)
 		if r.launch != nil && r.bytes+size > c.cfg.MaxLaunchBytes {
 			c.flushLaunch(r)
 		}
@@ -302,7 +315,7 @@ func brief(f *offer.Framework) offer.Framework {
 }
 
 // addTask enters a launched task into the books.
-func (c *Core) addTask(r *running, t *offer.Task) {
+func (c *Core) addTask(r *running, t *offer.Task, gang string) {
 	var exec offer.ExecutorID
 	if t.Executor != nil {
 		exec = t.Executor.ID
@@ -312,6 +325,11 @@ func (c *Core) addTask(r *running, t *offer.Task) {
 	c.tasks.pushOwner(&r.f.tasks, slot)
 	c.tasks.enter(slot)
 	c.tasks.records.mut(slot).flags |= taskLive | taskHolds
+	c.keepTerms(slot, t, gang, 0)
+	if c.planner.started {
+		c.planner.touch(r.sn)
+		c.planner.slaves[r.sn].turnEnds = 0
+	}
 	if t.Lease > 0 {
 		c.leaseGiven(r.sn, r.s)
 		if at := r.s.lapses(t.Lease); at < r.s.lapse {
@@ -369,9 +387,13 @@ func (c *Core) launchGroup(r *running, op *offer.Operation) {
 		r.s.addExecutor(executor{framework: r.n, id: op.Executor.ID, role: r.role, resources: op.Executor.Resources})
 	}
 	m := &message.Launch{Framework: brief(&r.f.info), Role: r.role, Group: true, Executor: op.Executor, Tasks: make([]offer.Task, len(op.Tasks))}
+	gang := "" // the members end together, so they are preempted together
+	if len(op.Tasks) > 1 {
+		gang = "group " + utoa(c.cfg.Reign) + "-" + utoa(c.nextOffer) + " " + string(op.Tasks[0].ID)
+	}
 	for i := range op.Tasks {
 		c.share(r, op.Tasks[i].Resources)
-		c.addTask(r, &op.Tasks[i])
+		c.addTask(r, &op.Tasks[i], cmp.Or(op.Tasks[i].Gang, gang))
 		m.Tasks[i] = op.Tasks[i]
 		m.Tasks[i].SlaveID = r.s.info.ID
 	}

@@ -28,6 +28,10 @@ type Core struct {
 	frameworks large[framework] // by the number in their id
 	tasks      taskTable
 	killing    map[uint32]*offer.KillPolicy // live tasks that are to end, by slot; looked up, never ranged over
+	terms      map[uint32]*terms            // of live tasks that have any, by slot; likewise
+	sets       map[setKey]*taskSet          // gangs and budgets; likewise
+	evicted    []evictedTask
+	planner    planner
 	offers     btree.Map[uint64, *outstanding]
 	timers     timers
 	jobs       []job
@@ -92,10 +96,15 @@ func New(now time.Time, cfg Config) *Core {
 		proposals: map[uint64]*proposal{}, admitting: map[registry.Key]*admission{}, changing: map[string]bool{},
 		standing: map[string][]uint32{}, naming: map[string]string{}}
 	c.base = now.Add(-1)
+	c.terms, c.sets, c.planner.owners = map[uint32]*terms{}, map[setKey]*taskSet{}, map[offer.FrameworkID]*demander{}
+	c.planner.alloc, _ = cfg.Allocator.(allocator.Planning)
 	head := cfg.Registry.Header()
 	c.maxSlave, c.maxFramework = uint32(head.NextSlave), uint32(head.NextFramework)
 	for r := range cfg.Registry.Roles() {
 		c.roles.Set(r.Role, r)
+		if r.Preempt != offer.PreemptNone {
+			c.planner.reclaims++
+		}
 		c.apply(allocator.RoleSet{Role: r.Role, Weight: r.Weight, Guarantee: r.Guarantee, Limit: r.Limit, Force: true})
 	}
 	for r := range cfg.Registry.Slaves() {
@@ -153,7 +162,7 @@ func (c *Core) Deadline() time.Time {
 	if c.done {
 		return time.Time{}
 	}
-	if len(c.jobs) > 0 || c.returned.times > 0 {
+	if len(c.jobs) > 0 || c.returned.times > 0 || c.planner.busy() {
 		return c.now
 	}
 	var at moment
@@ -164,6 +173,10 @@ func (c *Core) Deadline() time.Time {
 	}
 	if len(c.timers.queue) > 0 {
 		earliest(c.timers.queue[0].at)
+	}
+	if p := &c.planner; p.demands > 0 {
+		earliest(p.wakeAt)
+		earliest(p.report.due)
 	}
 	if _, o, ok := c.offers.Min(); ok {
 		earliest(o.expires)
@@ -190,6 +203,9 @@ func (c *Core) apply(ev allocator.Event) {
 }
 
 func (c *Core) tellAllocator(ev allocator.Event) {
+	if c.planner.started {
+		c.planner.observe(ev)
+	}
 	if err := c.cfg.Allocator.Apply(c.now, ev); err != nil {
 		c.note(Note{Event: "allocator refused", Text: err.Error()})
 	}

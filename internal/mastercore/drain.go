@@ -87,8 +87,11 @@ func (d *drains) apply(c *Core, n uint32, s *slave) {
 	s.drain, s.drained = &d.drain, false
 	c.setInactive(s, true)
 	c.note(Note{Event: "slave draining", Slave: s.info.ID})
+	if s.extra != nil {
+		s.extra.drainBy = 0
+	}
 	if s.connected() {
-		c.send(s.conn, &message.Drain{Config: &d.drain})
+		c.beginDrain(n, s)
 	}
 	c.checkDrained(n, s)
 }

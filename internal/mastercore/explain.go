@@ -71,10 +71,37 @@ func (c *Core) Explain(now time.Time, id offer.FrameworkID, role string, on offe
 				id, held, c.counts.atStart-c.counts.recovering, c.counts.atStart))
 		}
 	}
+	why.Notes = append(why.Notes, c.demandNotes(id, role)...)
+	if o := c.planner.owners[id]; o != nil && o.queued > 0 { // it waits for grants, so its suppression is beside the point
+		why.Findings = slices.DeleteFunc(why.Findings, func(g allocator.Finding) bool { return g.Cause == allocator.SuppressedRole })
+	}
+	if pl := c.planner.main; pl != nil && pl.demand.client.Framework != id {
+		why.Notes = append(why.Notes, fmt.Sprintf("%s kept for demand %s of %s, and only what that does not need is offered there",
+			plural(len(pl.slots), "slave"), short(string(pl.demand.id)), pl.demand.client.Framework))
+	}
 	if offers := c.offersTo(f, role, on); len(offers) > 0 {
 		why.Notes = append(why.Notes, fmt.Sprintf("%s: has outstanding offers: %s", id, listed(offers)))
 	}
 	return why, nil
+}
+
+// demandNotes explains the first demands of a framework, in a role or in all.
+func (c *Core) demandNotes(id offer.FrameworkID, role string) (notes []string) {
+	const most = 10
+	o := c.planner.owners[id]
+	if o == nil {
+		return nil
+	}
+	list := slices.DeleteFunc(slices.Clone(o.list), func(d *demand) bool { return role != "" && d.client.Role != role })
+	slices.SortFunc(list, compareDemands)
+	for _, d := range list[:min(len(list), most)] {
+		q, _ := c.planner.shown.Get(d.number)
+		notes = append(notes, fmt.Sprintf("%s in %s: demand %s %s", id, q.Role, short(string(d.id)), q.Message))
+	}
+	if len(list) > most {
+		notes = append(notes, fmt.Sprintf("%s: has %d more demands", id, len(list)-most))
+	}
+	return notes
 }
 
 // explainable refuses a slave that takes no part in anything, and says why.

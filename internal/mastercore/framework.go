@@ -44,6 +44,8 @@ type framework struct {
 	later      *described // the newest that it has said on its connection while it was busy, to be proposed next
 	removal    *answerTo  // was asked for while it was busy, by itself or by an operator
 
+	budgets []*taskSet // that it has declared; not read by views
+
 	store    *storing        // nil if it has stored nothing in this reign
 	instance offer.UUID      // that leads, as the registry has it: see registry.FrameworkRecord
 	standbys []*subscription // instances that wait, in order
@@ -129,6 +131,8 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 		c.accept(n, f, cn, m)
 	case *message.Decline:
 		c.decline(n, f, m)
+	case *message.Demands:
+		c.changeDemands(n, f, m)
 	case *message.Revive:
 		c.revive(f, m.Roles)
 	case *message.Suppress:
@@ -188,6 +192,7 @@ func (c *Core) replaceInfo(f *framework, info offer.Framework, suppressed []stri
 	}
 	f.info, f.suppressed = info, suppressed
 	c.rescindRoles(f)
+	c.dropDemands(f, f.info.Roles)
 	c.holdQuotaRoles(f)
 	c.apply(allocator.FrameworkUpdated{Framework: f.info, Suppressed: union(f.suppressed, f.held)})
 }

@@ -20,7 +20,9 @@ type outstanding struct {
 	slave     uint32
 	role      string
 	resources resource.Resources
+	made      moment
 	expires   moment // zero: never
+	grant     *grant // nil for a plain offer
 }
 
 func (c *Core) offerID(n uint64) offer.OfferID {
@@ -50,12 +52,21 @@ func (c *Core) offerOf(id offer.OfferID) *outstanding {
 func (c *Core) allocate() {
 	c.checkQuotaHold()
 	c.tellReturned()
+	defer c.watchOffers()
+	if !c.runPlanner() {
+		return
+	}
 	due := c.cfg.Allocator.Deadline()
 	if due.IsZero() || due.After(c.now) {
 		return
 	}
 	c.counts.allocations++
 	c.allotments = c.cfg.Allocator.Run(c.now, c.allotments[:0])
+	c.offerAllotments()
+}
+
+// offerAllotments makes plain offers of Core.allotments.
+func (c *Core) offerAllotments() {
 	if len(c.allotments) == 0 {
 		return
 	}
@@ -84,7 +95,7 @@ func (c *Core) allocate() {
 			order = append(order, fn)
 			batches[fn] = make([]offer.Offer, 0, sizes[a.Framework])
 		}
-		batches[fn] = append(batches[fn], c.makeOffer(fn, f, sn, s, a))
+		batches[fn] = append(batches[fn], c.makeOffer(fn, f, sn, s, a, nil))
 	}
 	clear(c.allotments)
 	for _, fn := range order {
@@ -95,9 +106,10 @@ func (c *Core) allocate() {
 	}
 }
 
-func (c *Core) makeOffer(fn uint32, f *framework, sn uint32, s *slave, a *allocator.Allotment) offer.Offer {
+func (c *Core) makeOffer(fn uint32, f *framework, sn uint32, s *slave, a *allocator.Allotment, g *grant) offer.Offer {
 	c.nextOffer++
-	o := &outstanding{number: c.nextOffer, id: c.offerID(c.nextOffer), framework: fn, slave: sn, role: a.Role, resources: a.Resources}
+	o := &outstanding{number: c.nextOffer, id: c.offerID(c.nextOffer), framework: fn, slave: sn, role: a.Role, resources: a.Resources,
+		made: c.tick, grant: g}
 	if c.cfg.OfferTimeout > 0 {
 		o.expires = c.in(c.cfg.OfferTimeout)
 	}
@@ -113,15 +125,23 @@ func (c *Core) makeOffer(fn uint32, f *framework, sn uint32, s *slave, a *alloca
 			executors = append(executors, s.executors[i].id)
 		}
 	}
-	return offer.Offer{ID: o.id, FrameworkID: f.info.ID, SlaveID: s.info.ID, Hostname: s.info.Hostname, Address: s.info.Address, Role: a.Role,
+	made := offer.Offer{ID: o.id, FrameworkID: f.info.ID, SlaveID: s.info.ID, Hostname: s.info.Hostname, Address: s.info.Address, Role: a.Role,
 		Resources: a.Resources, Attributes: s.info.Attributes, Domain: s.info.Domain, Executors: executors}
+	if g != nil {
+		made.Demand, made.Units = g.id, g.units
+	}
+	return made
 }
 
 // takeOffer removes an offer from the book, and tells the allocator. What becomes of its resources is the caller's business.
 func (c *Core) takeOffer(o *outstanding) {
 	c.offers.Delete(o.number)
 	f, s := c.frameworks.mut(o.framework), c.slaves.mut(o.slave)
-	c.answered(f.info.ID, o.role, s.info.ID)
+	if o.grant == nil {
+		c.answered(f.info.ID, o.role, s.info.ID)
+	} else {
+		c.takeGrant(o)
+	}
 	f.offers = drop(f.offers, o.number)
 	s.offers = drop(s.offers, o.number)
 }
@@ -148,6 +168,9 @@ func drop(list []uint64, n uint64) []uint64 {
 // giveBack removes an offer and returns its resources.
 func (c *Core) giveBack(o *outstanding, refuse time.Duration) {
 	c.takeOffer(o)
+	if o.grant != nil {
+		refuse = 0 // filters are for plain offers
+	}
 	c.recover(c.slaves.mut(o.slave), o.framework, o.role, o.resources, refuse)
 }
 
@@ -170,6 +193,9 @@ func (c *Core) rescind(numbers []uint64, reason offer.Reason) {
 			refuse = offer.DefaultRefuse
 			if since := c.frameworks.get(o.framework).silent; since != 0 {
 				refuse = max(refuse, time.Duration(c.tick-since))
+			}
+			if o.grant != nil {
+				c.grantUnused(o, 0, true)
 			}
 		}
 		c.giveBack(o, refuse)
@@ -214,6 +240,7 @@ func (c *Core) rescindRoles(f *framework) {
 
 // returnOffers takes all offers of a framework back without a word: its connection is gone, or a new one knows nothing of them.
 func (c *Core) returnOffers(f *framework) {
+	c.dropDemands(f, nil)
 	numbers := f.offers
 	f.offers, f.silent = nil, 0
 	for _, n := range numbers {
@@ -249,6 +276,9 @@ func (c *Core) decline(n uint32, f *framework, m *message.Decline) {
 			foreign++
 		default:
 			c.counts.declined++
+			if o.grant != nil {
+				c.grantUnused(o, m.Filter.Duration(), false)
+			}
 			c.giveBack(o, max(m.Filter.Duration(), c.cfg.MinRefuse))
 		}
 	}

@@ -49,6 +49,8 @@ func (c *Core) operate(principal string, m *message.Operate, to answerTo) {
 	case message.VerbSetWeight:
 		weight := m.Weight
 		c.operateRole(&registry.SetRole{Role: m.Role, Weight: &weight}, to)
+	case message.VerbSetPreempt:
+		c.operatePreempt(&registry.SetPreempt{Role: m.Role, Mode: m.Preempt}, to)
 	case message.VerbSetQuota:
 		guarantee, limit := m.Guarantee, m.Limit
 		if bad := c.checkQuota(m); bad != nil {

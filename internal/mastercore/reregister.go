@@ -298,7 +298,7 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 	}
 	c.resendKills(s, b)
 	if !sameDrain(s.drain, d.draining) {
-		c.send(s.conn, &message.Drain{Config: s.drain})
+		c.beginDrain(n, s)
 	}
 	for _, slot := range b.returned {
 		c.tellBack(slot, s)
@@ -370,6 +370,9 @@ func (c *Core) takeTask(s *slave, st *message.SlaveTask, b *homecoming) {
 		slot = c.tasks.pack(fn, b.n, st.Role, &st.Task, exec)
 		c.tasks.pushSlave(&s.tasks, slot)
 		c.tasks.pushOwner(&f.tasks, slot)
+		if offer.ValidateScheduling(&st.Task) == nil {
+			c.keepTerms(slot, &st.Task, st.Task.Gang, st.Elapsed)
+		}
 		t := c.tasks.records.mut(slot)
 		t.flags |= taskLive
 		if second {
@@ -554,10 +557,10 @@ func (c *Core) resendKills(s *slave, b *homecoming) {
 		})
 	}
 	for _, k := range append(list, b.kill...) {
-		c.send(s.conn, &message.Kill{Framework: c.frameworks.get(k.framework).info.ID, Task: k.task, Policy: k.policy})
+		c.send(s.conn, c.killOf(c.findOn(k.framework, k.task, b.n), k.framework, k.task, k.policy))
 	}
 }
 
 func sameDrain(a, b *offer.Drain) bool {
-	return (a == nil) == (b == nil) && (a == nil || *a == *b)
+	return (a == nil) == (b == nil) && (a == nil || a.MaxGrace == b.MaxGrace && a.MarkGone == b.MarkGone) // the deadline is the master's alone
 }

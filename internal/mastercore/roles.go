@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -64,6 +65,7 @@ func (c *Core) checkQuotaHold() {
 		return
 	}
 	c.quotaHeld = false
+	c.planner.changed()
 	c.note(Note{Event: "quota released"})
 	for n := uint32(1); n <= c.maxFramework; n++ {
 		f := c.frameworks.get(n)
@@ -83,7 +85,13 @@ func (c *Core) checkQuotaHold() {
 // so that accepting all that remain keeps it (R8).
 func (c *Core) setRole(r registry.RoleRecord, quota bool) {
 	next := r
-	if next.Weight == registry.DefaultWeight && len(next.Guarantee) == 0 && len(next.Limit) == 0 {
+	if c.role(r.Role).Preempt != offer.PreemptNone {
+		c.planner.reclaims--
+	}
+	if r.Preempt != offer.PreemptNone {
+		c.planner.reclaims++
+	}
+	if next.Default() {
 		c.roles.Delete(r.Role)
 	} else {
 		c.roles.Set(r.Role, &next)

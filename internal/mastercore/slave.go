@@ -58,13 +58,14 @@ type executor struct {
 
 // slaveExtra is what few slaves need.
 type slaveExtra struct {
-	waiting    *reregistration                    // came while a proposal was under way
-	call       *slaveCall                         // likewise
-	operations []operation                        // sent to it and not acknowledged
-	questions  []awayQuestion                     // in the order in which they were asked
-	asked      map[awayQuestion]*offer.KillPolicy // the same, for kills with their policy; looked up, never ranged over
-	askers     map[uint32]int                     // how many are of each framework; likewise
-	doubted    moment                             // when it counts as gone if it does not say a word; zero: nobody else claims its id
+	waiting           *reregistration                    // came while a proposal was under way
+	call              *slaveCall                         // likewise
+	operations        []operation                        // sent to it and not acknowledged
+	questions         []awayQuestion                     // in the order in which they were asked
+	asked             map[awayQuestion]*offer.KillPolicy // the same, for kills with their policy; looked up, never ranged over
+	askers            map[uint32]int                     // how many are of each framework; likewise
+	drainBy, drainDue moment                             // until when a drain honours budgets, and when it next looks at them
+	doubted           moment                             // when it counts as gone if it does not say a word; zero: nobody else claims its id
 }
 
 type killed struct {

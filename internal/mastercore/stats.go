@@ -10,6 +10,8 @@ type tally struct {
 	ended                         [offer.Unknown + 1]uint64 // tasks, by their last state
 	accepted, declined, rescinded uint64                    // offers
 	allocations                   uint64
+	grants, served, preempted     uint64
+	waited                        float64 // seconds, of the demands that were served
 }
 
 // Allocations counts how often the allocator has decided in this reign. It is called where Step is called.
@@ -29,6 +31,13 @@ type Figures struct {
 	// Offers of this reign. Those that went back because their framework was lost are among none but the first.
 	Made, Accepted, Declined, Rescinded uint64
 
+	// Demands counts those that are declared now, and WaitingUnits their units that are not granted.
+	Demands, WaitingUnits int
+	// Of this reign: offers made for demands, demands accepted in full, and tasks preempted.
+	Grants, DemandsServed, Preemptions uint64
+	// DemandWaitSeconds sums, over the demands served, the time from their declaration at this master.
+	DemandWaitSeconds float64
+
 	// Of the slaves that have registered in this reign and are not unreachable. What is shared by several tasks counts as used by each.
 	Total, Used, Offered resource.Quantities
 }
@@ -37,7 +46,8 @@ type Figures struct {
 func (v *View) Figures() Figures {
 	t := &v.counts.tally
 	f := Figures{Summary: v.Summary(), Slaves: map[SlaveState]int{}, Ended: t.ended,
-		Made: v.madeOffers, Accepted: t.accepted, Declined: t.declined, Rescinded: t.rescinded}
+		Made: v.madeOffers, Accepted: t.accepted, Declined: t.declined, Rescinded: t.rescinded,
+		Demands: v.queue.Len(), WaitingUnits: v.waitingUnits, Grants: t.grants, DemandsServed: t.served, Preemptions: t.preempted, DemandWaitSeconds: t.waited}
 	for n := uint32(1); n <= v.maxSlave; n++ {
 		s := v.slaves.get(n)
 		if s == nil || s.state == slaveAbsent || s.info.ID == "" {

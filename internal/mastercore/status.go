@@ -63,6 +63,8 @@ func (c *Core) statusUpdate(n uint32, s *slave, m *message.StatusUpdate) {
 	if slot == 0 {
 		c.note(Note{Event: "status of unknown task", Slave: s.info.ID, Framework: m.Framework, Task: st.TaskID})
 	} else {
+		m = c.withEviction(slot, m)
+		st = m.Status
 		c.takeStatus(slot, s, st, m.Latest)
 		c.tasks.records.mut(slot).waits = !st.UUID.IsZero()
 	}
@@ -164,6 +166,7 @@ func (c *Core) finishTask(slot uint32) {
 	}
 	t.flags = t.flags&^taskLive | taskDone
 	delete(c.killing, slot)
+	c.dropTerms(slot)
 	c.tasks.pushOwner(&f.ended, slot)
 	for f.ended.count > c.cfg.MaxCompletedTasks {
 		old := f.ended.head

@@ -18,6 +18,10 @@ const (
 	timerLease
 	timerConfirm
 	timerStandBy
+	timerPlanner
+	timerGrant
+	timerContention
+	timerDrain
 )
 
 // timer is one entry of the queue. It counts only if its owner still has the same due moment when it comes up.
@@ -107,6 +111,16 @@ func (c *Core) runTimers() {
 		case timerStandBy:
 			if f := c.frameworks.mut(uint32(t.of)); f.stood == t.at {
 				c.standByTimer(uint32(t.of), f)
+			}
+		case timerPlanner:
+			c.planner.changed()
+		case timerGrant:
+			c.grantDue(t.of)
+		case timerContention:
+			c.checkContention()
+		case timerDrain:
+			if s := c.slaves.mut(uint32(t.of)); s.extra != nil && s.extra.drainDue == t.at {
+				c.continueDrain(uint32(t.of), s)
 			}
 		case timerConfirm:
 			if c.confirm.timer == t.at {

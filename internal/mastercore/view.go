@@ -28,6 +28,8 @@ type View struct {
 	resources              pages[interned[resource.Resources]]
 	offers                 *btree.Map[uint64, *outstanding]
 	records                *btree.Map[string, *registry.RoleRecord]
+	queue                  *btree.Map[uint64, *QueuedDemand]
+	waitingUnits           int
 	counts                 counts
 	madeOffers             uint64
 	quotaHeld, brake       bool
@@ -38,7 +40,7 @@ func (c *Core) View() *View {
 	v := c.Look()
 	v.slaves, v.frameworks, v.tasks = c.slaves.snapshot(), c.frameworks.snapshot(), c.tasks.records.snapshot()
 	v.labels, v.roles, v.resources = c.tasks.labels.entries.snapshot(), c.tasks.roles.entries.snapshot(), c.tasks.resources.entries.snapshot()
-	v.offers, v.records = c.offers.Copy(), c.roles.Copy()
+	v.offers, v.records, v.queue = c.offers.Copy(), c.roles.Copy(), c.planner.shown.Copy()
 	return v
 }
 
@@ -49,6 +51,7 @@ func (c *Core) Look() *View {
 		slaves: c.slaves, frameworks: c.frameworks, tasks: c.tasks.records,
 		labels: c.tasks.labels.entries, roles: c.tasks.roles.entries, resources: c.tasks.resources.entries,
 		offers: &c.offers, records: &c.roles, counts: c.counts, madeOffers: c.nextOffer, quotaHeld: c.quotaHeld, brake: len(c.brake.held) > 0,
+		queue: &c.planner.shown, waitingUnits: c.planner.waitingUnits,
 	}
 }
 
@@ -381,13 +384,17 @@ func (v *View) Offers() iter.Seq[offer.Offer] {
 	return func(yield func(offer.Offer) bool) {
 		v.offers.Scan(func(_ uint64, o *outstanding) bool {
 			s, f := v.slaves.get(o.slave), v.frameworks.get(o.framework)
-			return yield(offer.Offer{ID: o.id, FrameworkID: f.info.ID, SlaveID: s.info.ID, Hostname: s.info.Hostname, Address: s.info.Address,
-				Role: o.role, Resources: o.resources, Attributes: s.info.Attributes, Domain: s.info.Domain})
+			out := offer.Offer{ID: o.id, FrameworkID: f.info.ID, SlaveID: s.info.ID, Hostname: s.info.Hostname, Address: s.info.Address,
+				Role: o.role, Resources: o.resources, Attributes: s.info.Attributes, Domain: s.info.Domain}
+			if o.grant != nil {
+				out.Demand, out.Units = o.grant.id, o.grant.units
+			}
+			return yield(out)
 		})
 	}
 }
 
-// Roles returns the roles with a weight or quota of their own, by name.
+// Roles returns the roles with a weight, quota or preempt mode of their own, by name.
 func (v *View) Roles() iter.Seq[*registry.RoleRecord] {
 	return func(yield func(*registry.RoleRecord) bool) {
 		v.records.Scan(func(_ string, r *registry.RoleRecord) bool { return yield(r) })

@@ -35,6 +35,9 @@ func (s *State) apply(op Op) Result {
 	case *DrainSlave:
 		return fail(s.changeSlave(op.ID, func(r *SlaveRecord) {
 			drain := op.Drain
+			if s.head.Level < preemptLevel {
+				drain.Deadline = 0
+			}
 			r.Drain, r.Drained, r.Inactive = &drain, false, true
 		}))
 	case *SlaveDrained:
@@ -56,6 +59,8 @@ func (s *State) apply(op Op) Result {
 		return fail(s.removeFramework(op))
 	case *SetRole:
 		return fail(s.setRole(op))
+	case *SetPreempt:
+		return fail(s.setPreempt(op))
 	case *PruneSlaves:
 		return fail(s.pruneSlaves(op))
 	case *AddToken:
@@ -394,13 +399,17 @@ func (s *State) setRole(op *SetRole) *offer.Refusal {
 	if bad != nil {
 		return bad
 	}
-	if next.Weight == DefaultWeight && len(next.Guarantee) == 0 && len(next.Limit) == 0 {
-		s.roles.Delete(op.Role)
+	return s.putRole(next, old == nil)
+}
+
+func (s *State) putRole(next RoleRecord, isNew bool) *offer.Refusal {
+	if next.Default() {
+		s.roles.Delete(next.Role)
 		return nil
 	}
-	if old == nil && s.roles.Len() >= MaxRoles {
+	if isNew && s.roles.Len() >= MaxRoles {
 		return refuse(offer.ReasonLimitReached, "roles: %d are configured, the most that is allowed", MaxRoles)
 	}
-	s.roles.Set(op.Role, &next)
+	s.roles.Set(next.Role, &next)
 	return nil
 }

@@ -56,6 +56,7 @@ const (
 	OpReadStore
 	OpSkip
 	OpSetLevel
+	OpSetPreempt
 )
 
 // Open begins a reign: it counts the reign up and, in the first entry of all, fixes the cluster id. Its result carries both.

@@ -7,8 +7,11 @@ package registry
 // aside below that level, whatever the entry holds.
 const OldestLevel = 4
 
+// preemptLevel adds a role's preempt mode and a drain's deadline.
+const preemptLevel = 5
+
 // newest has the newest kind of command of each level. A kind that no level has yet is never written.
-var newest = [...]OpKind{OldestLevel: OpSetLevel}
+var newest = [...]OpKind{OldestLevel: OpSetLevel, preemptLevel: OpSetPreempt}
 
 // NewestLevel is what this program can read.
 const NewestLevel = uint32(len(newest) - 1)

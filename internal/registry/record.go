@@ -42,6 +42,12 @@ type RoleRecord struct {
 	Weight    resource.Scalar
 	Guarantee resource.Quantities
 	Limit     resource.Quantities
+	Preempt   offer.PreemptMode
+}
+
+// Default reports whether the record says nothing that a role without one lacks.
+func (r *RoleRecord) Default() bool {
+	return r.Weight == DefaultWeight && len(r.Guarantee) == 0 && len(r.Limit) == 0 && r.Preempt == offer.PreemptNone
 }
 
 // A Header opens an export: the counters and the identity.

@@ -273,7 +273,7 @@ func TestRoles(t *testing.T) {
 	l.ok(&SetRole{Role: "ops", Guarantee: &quota, Limit: &limit})
 	r, ok := l.s.View().Role("ops")
 	require.True(t, ok)
-	require.Equal(t, &RoleRecord{"ops", weight, quota, limit}, r)
+	require.Equal(t, &RoleRecord{Role: "ops", Weight: weight, Guarantee: quota, Limit: limit}, r)
 	small := resource.Must("cpus:1").Quantities()
 	l.refused(offer.ReasonInvalidField, &SetRole{Role: "ops", Limit: &small})
 	one := resource.Units(1)

@@ -46,8 +46,8 @@ type codec struct {
 const (
 	// textWindow is how much input is turned into one string at a time. A string that is kept keeps at most this much more.
 	textWindow = 512
-	// Reading allocates at most amplification bytes for each byte of input, and spare. The smallest tasks need 35.
-	amplification = 40
+	// Reading allocates at most amplification bytes for each byte of input, and spare. The smallest tasks need 39.
+	amplification = 44
 	spare         = 4096
 	// keptInput bounds the buffer of a pooled decoder, which is as long as the longest unknown value that it has skipped.
 	keptInput = 64 << 10

@@ -97,6 +97,10 @@ var ops = [256]kind[registry.Op]{
 		optional(c, &v.Guarantee, (*codec).quantities)
 		optional(c, &v.Limit, (*codec).quantities)
 	}),
+	registry.OpSetPreempt: op(2, func(c *codec, v *registry.SetPreempt) {
+		text(c, &v.Role)
+		number(c, &v.Mode)
+	}),
 	registry.OpConfirm: op(0, func(*codec, *registry.Confirm) {}),
 	registry.OpAddToken: op(3, func(c *codec, v *registry.AddToken) {
 		bytes16(c, &v.Hash)

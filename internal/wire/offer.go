@@ -248,9 +248,10 @@ func (c *codec) unavailability(v *offer.Unavailability) {
 }
 
 func (c *codec) drain(v *offer.Drain) {
-	o := c.open(2)
+	o := c.open(3)
 	signed(c, &v.MaxGrace)
 	c.flag(&v.MarkGone)
+	signed(c, &v.Deadline)
 	c.shut(o)
 }
 

@@ -159,11 +159,12 @@ var records = [256]kind[registry.Record]{
 		signed(c, &v.Remaining)
 		c.uuid(&v.Instance)
 	}),
-	registry.RecordRole: record(4, func(c *codec, v *registry.RoleRecord) {
+	registry.RecordRole: record(5, func(c *codec, v *registry.RoleRecord) {
 		text(c, &v.Role)
 		signed(c, &v.Weight)
 		c.quantities(&v.Guarantee)
 		c.quantities(&v.Limit)
+		number(c, &v.Preempt)
 	}),
 	registry.RecordKey: record(3, func(c *codec, v *registry.KeyRecord) {
 		number(c, &v.Seq)

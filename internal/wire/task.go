@@ -125,7 +125,7 @@ func (c *codec) checkResult(v *offer.CheckResult) {
 // command has.
 func (c *codec) task(v *offer.Task) {
 	const plain = 6
-	fields := 26
+	fields := 29
 	if c.enc && len(v.ID) > 3 && !furnished(v) {
 		fields = plain
 	}
@@ -147,7 +147,7 @@ func furnished(v *offer.Task) bool {
 	return v.Function != "" || v.Executor != nil || len(v.Data) > 0 || v.Kill != (offer.KillPolicy{}) || v.MaxCompletion != 0 ||
 		len(v.Labels) > 0 || v.Image != nil || v.Check != nil || v.Health != nil || v.Lease != 0 || v.Network != 0 ||
 		len(v.Volumes) > 0 || v.Streams != nil || v.ShareCgroups || v.Hostname != "" || len(v.Ports) > 0 || v.Discovery != nil ||
-		v.Priority != 0 || v.Gang != "" || v.Budget != (offer.Budget{})
+		v.Priority != 0 || v.Gang != "" || v.Budget != (offer.Budget{}) || v.WorkingDir != "" || len(v.Rlimits) > 0 || v.ShmSize != 0
 }
 
 func (c *codec) furnishing(v *offer.Task) {
@@ -171,6 +171,17 @@ func (c *codec) furnishing(v *offer.Task) {
 	signed(c, &v.Priority)
 	text(c, &v.Gang)
 	c.disruptionBudget(&v.Budget)
+	text(c, &v.WorkingDir)
+	list(c, &v.Rlimits, (*codec).rlimit)
+	number(c, &v.ShmSize)
+}
+
+func (c *codec) rlimit(v *offer.Rlimit) {
+	o := c.open(3)
+	text(c, &v.Name)
+	number(c, &v.Soft)
+	number(c, &v.Hard)
+	c.shut(o)
 }
 
 func (c *codec) discovery(v *offer.Discovery) {

@@ -48,6 +48,10 @@ type Config struct {
 	// Policy is how frameworks are ordered. Defaults to DominantShares.
 	Policy Policy
 
+	// Order replaces dominant shares as the order of roles and frameworks. The Random policy ignores it
+	// for plain offers. Defaults to none.
+	Order Order
+
 	// MinAllocatable is the smallest offer worth making: one goes out only if it contains any one of the sets. A framework may override it
 	// role by role. A list with one empty set lets every offer that is not empty through. Defaults to cpus:0.01 or mem:32.
 	MinAllocatable []resource.Quantities
@@ -142,6 +146,7 @@ type Hierarchical struct {
 	roleSerial int32
 	roleVecs   vecs
 	clientVecs vecs
+	takers     int // enabled clients
 	ownMins    int // clients with a minimum of their own
 
 	total vec    // of the cluster, all scalars
@@ -159,6 +164,8 @@ type Hierarchical struct {
 	maintained maintained
 	classes    classes
 	whitelist  map[string]bool // nil lets all take part
+
+	restrictions map[int32]resource.Resources // by slave; see Restrict
 
 	scarce     []string // by bit of slave.scarce and client.asked
 	needy      []int32  // clients that have needs

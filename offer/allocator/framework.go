@@ -12,7 +12,8 @@ import (
 // framework is one framework. It may be known only by what it holds: a slave has come back before it.
 type framework struct {
 	id      offer.FrameworkID
-	seq     uint64 // order of arrival
+	seq     uint64           // order of arrival
+	info    *offer.Framework // kept for Config.Order only
 	known   bool
 	active  bool
 	caps    offer.Capabilities
@@ -47,6 +48,7 @@ type client struct {
 	place    rank
 	holdings int // slaves on which it holds something
 	filters  int32
+	waiting  *waiting // nil without demands
 }
 
 func (a *Hierarchical) framework(id offer.FrameworkID) *framework {
@@ -141,6 +143,11 @@ func (a *Hierarchical) updateFramework(ev FrameworkUpdated) {
 
 // describeFramework replaces a framework's roles, capabilities, minimum allocatable and suppressed roles.
 func (a *Hierarchical) describeFramework(f *framework, from offer.Framework, suppressed []string) {
+	if a.cfg.Order != nil {
+		info := from
+		f.info = &info
+		a.epoch++ // its rank may depend on any of it
+	}
 	widened := f.caps != from.Capabilities
 	f.caps, f.keeps = from.Capabilities, 0
 	for _, kept := range []struct {
@@ -198,6 +205,7 @@ func (a *Hierarchical) settle(c *client) {
 
 func (a *Hierarchical) unsubscribe(c *client) {
 	c.subscribed, c.suppressed = false, false
+	a.dequeue(c)
 	a.setNeeds(c, nil)
 	a.constrain(c, nil)
 	a.settle(c)

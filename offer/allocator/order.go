@@ -314,7 +314,7 @@ type clientsOf struct{ a *Hierarchical }
 
 func (x clientsOf) rank(h int32) rank {
 	c := x.a.clients[h]
-	return rank{x.a.share(c.held), c.count}
+	return rank{x.a.key(x.a.share(c.held), c.role.name, c.framework), c.count}
 }
 func (x clientsOf) stored(h int32) *rank { return &x.a.clients[h].place }
 func (x clientsOf) seq(h int32) uint32 {
@@ -332,10 +332,10 @@ type childrenOf struct {
 
 func (x childrenOf) rank(h int32) rank {
 	if h == virtualLeaf {
-		return rank{x.a.share(x.of.direct), x.of.directCount}
+		return rank{x.a.key(x.a.share(x.of.direct), x.of.name, nil), x.of.directCount}
 	}
 	r := x.a.roles[h]
-	return rank{weighted(x.a.share(r.held), r.weight), r.count}
+	return rank{x.a.key(weighted(x.a.share(r.held), r.weight), r.name, nil), r.count}
 }
 func (x childrenOf) stored(h int32) *rank {
 	if h == virtualLeaf {

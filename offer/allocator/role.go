@@ -46,6 +46,8 @@ type role struct {
 	place     rank
 	leafPlace rank
 
+	queue *queue // nil until a client in it or below has had demands
+
 	taken vec // scratch of cut
 }
 
@@ -98,6 +100,7 @@ func (a *Hierarchical) enable(c *client, on bool) {
 		return
 	}
 	c.enabled = on
+	a.takers += 2*flag(on) - 1
 	r := c.role
 	r.starved = false
 	if !on {
@@ -136,6 +139,7 @@ func (a *Hierarchical) enable(c *client, on bool) {
 
 // reorder moves a client and the roles above it to where their ranks belong.
 func (a *Hierarchical) reorder(c *client) {
+	a.requeue(c)
 	if c.enabled {
 		moved(&c.role.clients, a.epoch, c.handle, clientsOf{a})
 	}
@@ -184,6 +188,7 @@ func (a *Hierarchical) setRole(ev RoleSet) {
 	if r.enabled > 0 {
 		moved(&r.parent.below, a.epoch, r.handle, childrenOf{a, r.parent})
 	}
+	a.requeueRole(r)
 	a.wake(r)
 	a.release(r)
 }

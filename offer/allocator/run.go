@@ -25,6 +25,7 @@ type run struct {
 	start  int     // of the present slave's allotments in out
 	given  []int32 // their clients
 	again  bool    // only those clients are tried, all others wanted nothing more
+	rival  *client // of RunAhead: only clients that precede it are tried
 	slave  *slave
 	full   bool // all clients are tried, not only those awake
 	shared bool // the slave's shared volumes may still be offered in this run
@@ -103,6 +104,12 @@ func (a *Hierarchical) Run(now time.Time, out []Allotment) []Allotment {
 			a.extend(i)
 		}
 	}
+	return a.endRun(len(out))
+}
+
+// endRun clears the state of a run that began with so many allotments, and returns them all.
+func (a *Hierarchical) endRun(before int) (out []Allotment) {
+	x := &a.run
 	for _, h := range x.awake {
 		c := a.clients[h]
 		c.awake = false
@@ -111,7 +118,7 @@ func (a *Hierarchical) Run(now time.Time, out []Allotment) []Allotment {
 		}
 	}
 	x.awake = x.awake[:0]
-	if len(x.out) > len(out) {
+	if len(x.out) > before {
 		a.runs++
 	}
 	out, x.out, x.slave, x.client, x.owner, x.offer = x.out, nil, nil, nil, nil, 0
@@ -153,6 +160,12 @@ func (a *Hierarchical) serve(s *slave, full bool) {
 		x.open = s.free
 		if x.shared {
 			x.open = a.add(s.free, s.shared)
+		}
+		if s.restricted {
+			x.open = a.intern(a.value(x.open).Intersect(a.restrictions[s.handle]))
+			if x.open == 0 {
+				return
+			}
 		}
 		x.owner = nil
 		if owner := a.lot(x.open).owner; owner != "" {
@@ -339,6 +352,9 @@ func (a *Hierarchical) takes(c *client, guaranteed bool) bool {
 		c.constraint != nil && !a.passes(c, s) || a.bound(c) || a.inParts() && slices.Contains(x.given, c.handle) != x.again {
 		return false
 	}
+	if x.rival != nil && !a.precedes(c, x.rival) {
+		return false
+	}
 	p := &x.proposal
 	strip := all & strippable &^ f.keeps
 	if s.shown.has(c.handle) {
@@ -472,7 +488,7 @@ func (a *Hierarchical) refuses(s *slave, c *client, what lot) bool {
 	from, to := a.pairs(s, c.handle)
 	for _, p := range a.words.words(s.filters)[from:to] {
 		refused := a.filters.slab.at(pair(p).id()).refused
-		if len(x.given) == 0 && a.contains(refused, x.sight) {
+		if len(x.given) == 0 && !s.restricted && a.contains(refused, x.sight) {
 			a.judge(s, c.handle)
 			return true
 		}
@@ -494,11 +510,10 @@ func (a *Hierarchical) allot(c *client, l lot) {
 		x.given = append(x.given, c.handle)
 		x.out = append(x.out, Allotment{Framework: c.framework.id, Role: c.role.name, Slave: s.id, Resources: a.value(l)})
 		a.noteOutstanding(s, c)
-		c.count++
-		c.role.directCount++
-		for n := c.role; n != a.root; n = n.parent {
-			n.count++
-		}
+		a.countAllotment(c)
+	}
+	if s.restricted {
+		a.restrictions[s.handle], _ = a.restrictions[s.handle].Sub(a.value(l))
 	}
 	if a.lot(l).traits&hasShared != 0 {
 		x.shared = false
@@ -506,4 +521,13 @@ func (a *Hierarchical) allot(c *client, l lot) {
 	}
 	a.hold(s, c, l)
 	a.take(s, l)
+}
+
+// countAllotment moves a client and its roles behind their equals, at their next reorder.
+func (a *Hierarchical) countAllotment(c *client) {
+	c.count++
+	c.role.directCount++
+	for n := c.role; n != a.root; n = n.parent {
+		n.count++
+	}
 }

@@ -26,12 +26,13 @@ type slave struct {
 	judged  uint32
 	wide    bool // has verdicts
 
-	active bool // takes part in offers
-	on     bool // is active, whatever the whitelist says
-	over   bool // more is held than there is
-	remote bool
-	mixed  bool // with less free, clients could be offered something else: a limit has cut one of several entries of a kind, or offers are shares
-	again  bool // in Hierarchical.again
+	active     bool // takes part in offers
+	on         bool // is active, whatever the whitelist says
+	over       bool // more is held than there is
+	remote     bool
+	mixed      bool // with less free, clients could be offered something else: a limit has cut one of several entries of a kind, or offers are shares
+	again      bool // in Hierarchical.again
+	restricted bool // has an entry in Hierarchical.restrictions
 
 	seq         uint64 // order of arrival
 	id          offer.SlaveID
@@ -203,6 +204,7 @@ func (a *Hierarchical) removeSlave(s *slave) {
 	if s == nil {
 		return
 	}
+	delete(a.restrictions, s.handle)
 	a.clearSlave(s)
 	a.endMaintenance(s)
 	a.answerSlave(s)
@@ -310,36 +312,7 @@ func only(r resource.Resources, shared bool) resource.Resources {
 }
 
 // clip returns the part of want that is in have.
-func clip(have, want resource.Resources) resource.Resources {
-	var out resource.Resources
-	for i := range want {
-		e := want[i]
-		for j := range have {
-			h := &have[j]
-			if !h.SameKind(e) {
-				continue
-			}
-			switch {
-			case e.Volume != nil && !e.Shared:
-			case e.Shared:
-				e.SharedCount = min(e.Count(), h.Count())
-			case e.Type == resource.RangesType:
-				e.Ranges = e.Ranges.Intersect(h.Ranges)
-			case e.Type == resource.SetType:
-				e.Set = e.Set.Sub(e.Set.Sub(h.Set))
-			default:
-				e.Scalar = min(e.Scalar, h.Scalar)
-			}
-			part := resource.Resources{e}
-			if rest, ok := have.Sub(part); ok && !e.Empty() {
-				have = rest
-				out = out.Add(part)
-			}
-			break
-		}
-	}
-	return out
-}
+func clip(have, want resource.Resources) resource.Resources { return have.Intersect(want) }
 
 // bitset is a set of handles.
 type bitset []uint64

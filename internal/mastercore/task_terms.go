@@ -1,0 +1,169 @@
+package mastercore
+
+import (
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// terms is what the planner needs of a live task beyond its record. Most tasks have none.
+type terms struct {
+	started      moment
+	end          moment // by its MaxCompletion and its kill grace; zero: unknown
+	grace        time.Duration
+	priority     int
+	gang, budget membership
+	// killed is the reason and message for its terminal status, once the master has killed it.
+	killed *offer.Refusal
+}
+
+// taskSet is the live tasks of a gang or of a disruption budget.
+type taskSet struct {
+	key   setKey
+	slots []uint32
+	// Of a budget: how many must stay running, and the start of the task that said so.
+	least    int
+	stated   moment
+	declared bool // by the framework, which overrides its tasks
+}
+
+type setKey struct {
+	framework uint32
+	budget    bool
+	name      string
+}
+
+type membership struct {
+	set   *taskSet
+	index int
+}
+
+// keepTerms records the terms of a task that was launched so long ago.
+func (c *Core) keepTerms(slot uint32, t *offer.Task, gang string, elapsed time.Duration) {
+	if t.MaxCompletion <= 0 && t.Priority == 0 && gang == "" && t.Budget.Name == "" {
+		return
+	}
+	x := &terms{started: c.tick - moment(min(max(elapsed, 0), maxWait)), grace: t.Kill.Duration(), priority: t.Priority}
+	if t.MaxCompletion > 0 {
+		x.end = max(1, x.started+moment(min(t.MaxCompletion, maxWait)+min(x.grace, maxWait/2)))
+	}
+	fn := c.tasks.records.get(slot).framework
+	if gang != "" {
+		x.gang = c.set(setKey{fn, false, gang}).join(slot)
+	}
+	if t.Budget.Name != "" {
+		set := c.set(setKey{fn, true, t.Budget.Name})
+		if !set.declared && (len(set.slots) == 0 || x.started >= set.stated) {
+			set.least, set.stated = t.Budget.MinRunning, x.started
+		}
+		x.budget = set.join(slot)
+	}
+	c.terms[slot] = x
+}
+
+func (c *Core) set(key setKey) *taskSet {
+	set := c.sets[key]
+	if set == nil {
+		set = &taskSet{key: key}
+		c.sets[key] = set
+	}
+	return set
+}
+
+func (s *taskSet) join(slot uint32) membership {
+	s.slots = append(s.slots, slot)
+	return membership{s, len(s.slots) - 1}
+}
+
+// dropTerms forgets the terms of a task that has ended.
+func (c *Core) dropTerms(slot uint32) {
+	x := c.terms[slot]
+	if x == nil {
+		return
+	}
+	for _, m := range [...]membership{x.gang, x.budget} {
+		set := m.set
+		if set == nil {
+			continue
+		}
+		last := set.slots[len(set.slots)-1]
+		set.slots[m.index], set.slots = last, set.slots[:len(set.slots)-1]
+		if set.key.budget {
+			c.terms[last].budget.index = m.index
+		} else {
+			c.terms[last].gang.index = m.index
+		}
+		if len(set.slots) == 0 && !set.declared {
+			delete(c.sets, set.key)
+		}
+	}
+	delete(c.terms, slot)
+}
+
+// declareBudgets takes over the budgets that a framework states. One of zero is forgotten with its last task.
+func (c *Core) declareBudgets(n uint32, f *framework, list []offer.Budget) {
+	for _, b := range list {
+		if err := b.Validate(); err != nil {
+			c.refuse(f, offer.ReasonInvalidField, "demands: "+err.Error())
+			continue
+		}
+		key := setKey{n, true, b.Name}
+		if old := c.sets[key]; old == nil || !old.declared {
+			if len(f.budgets) >= offer.MaxDemands {
+				c.sweepBudgets(f, false)
+			}
+			if len(f.budgets) >= offer.MaxDemands {
+				c.refuse(f, offer.ReasonLimitReached, "demands: budget "+short(b.Name)+": the framework has "+utoa(offer.MaxDemands)+" budgets, the most that is allowed")
+				return
+			}
+			f.budgets = append(f.budgets, c.set(key))
+		}
+		set := c.sets[key]
+		set.least, set.declared = b.MinRunning, true
+	}
+}
+
+// sweepBudgets forgets the declared budgets that have no tasks, or all of them.
+func (c *Core) sweepBudgets(f *framework, all bool) {
+	var rest []*taskSet
+	for _, set := range f.budgets {
+		if all || len(set.slots) == 0 {
+			delete(c.sets, set.key)
+		} else {
+			rest = append(rest, set)
+		}
+	}
+	f.budgets = rest
+}
+
+// serving reports whether a task counts as running for its budget.
+func (c *Core) serving(slot uint32) bool {
+	t := c.tasks.records.get(slot)
+	_, killed := c.killing[slot]
+	return t.latest == offer.Running && t.has(taskHolds) && !t.has(taskUnhealthy) && !killed && c.slaves.get(t.slave).connected()
+}
+
+// spare returns how many more tasks of a budget may be disrupted.
+func (c *Core) spare(set *taskSet) int {
+	n := -set.least
+	for _, slot := range set.slots {
+		if c.serving(slot) {
+			n++
+		}
+	}
+	c.planner.work += 3 * len(set.slots)
+	return n
+}
+
+// beingKilled returns what the tasks of a slave hold that are being killed.
+func (c *Core) beingKilled(s *slave) (held resource.Resources) {
+	for slot := s.tasks.head; slot != 0 && len(c.killing) > 0; {
+		t := c.tasks.records.get(slot)
+		if _, killed := c.killing[slot]; killed && t.has(taskHolds) {
+			held = held.Add(c.tasks.resources.of(t.resources).NonShared())
+		}
+		slot = t.slaveNext
+	}
+	return held
+}
