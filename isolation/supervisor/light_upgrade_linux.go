@@ -53,7 +53,7 @@ func (s *supervisorState) takeOver(attempt string) error {
 		return err
 	}
 	if m.PID == 0 {
-		return appendRecord(s.dir, exitRecord, report{Failed: fmt.Sprintf("start: %v", syscall.Errno(m.Failed))})
+		return appendExit(s.dir, report{Failed: fmt.Sprintf("start: %v", syscall.Errno(m.Failed))})
 	}
 	defer s.holdSignals()()
 	if err := process.BecomeReaper(); err != nil {

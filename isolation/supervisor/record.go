@@ -11,6 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
+	"syscall"
+	"time"
 )
 
 // runFile holds what is known of a container's run, a line each: the kind of record, its checksum, and the record as JSON. The slave writes the
@@ -66,6 +69,34 @@ func writeOrder(dir string, o *order) error {
 
 // appendRecord adds a record, in one write, so that another process reads all of it or nothing that passes for a record.
 func appendRecord(dir, kind string, v any) error { return writeRecord(dir, kind, v, os.O_APPEND) }
+
+// fullDiskTimeout is how long a supervisor waits for space to record an exit.
+const fullDiskTimeout = time.Minute
+
+// appendExit records how a container ended, also on a full disk. The room behind the order holds
+// an exit status but not every message, which is then shortened. A copy-on-write file system may
+// need new space even for that room, so appendExit then waits for the slave to free some.
+func appendExit(dir string, rep report) error {
+	const shortest = 40 // bytes of a message
+	for deadline := time.Now().Add(fullDiskTimeout); ; {
+		before, err := os.Stat(runPath(dir))
+		if err != nil {
+			return err
+		}
+		err = appendRecord(dir, exitRecord, rep)
+		if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) || time.Now().After(deadline) {
+			return err
+		}
+		if err := os.Truncate(runPath(dir), before.Size()); err != nil { // drop a partial record
+			return err
+		}
+		if len(rep.Failed) > shortest {
+			rep.Failed = strings.ToValidUTF8(rep.Failed[:len(rep.Failed)/2], "") + "..."
+		} else {
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+}
 
 func writeRecord(dir, kind string, v any, flags int) error {
 	b, err := line(kind, v)

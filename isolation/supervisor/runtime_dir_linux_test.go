@@ -2,9 +2,13 @@ package supervisor
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
@@ -38,6 +42,7 @@ func namesIn(t *testing.T, dir string) []string {
 }
 
 func TestFilesOfContainersAreInMemoryAndOutliveTheSlaveThere(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	memory := filepath.Join(b.base, "above", "memory")
 	b.openIn(memory)
@@ -57,6 +62,7 @@ func TestFilesOfContainersAreInMemoryAndOutliveTheSlaveThere(t *testing.T) {
 }
 
 func TestAContainerThatASlaveDoesNotKnowIsEndedWhereverItsFilesAre(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	memory := filepath.Join(b.base, "memory")
 	b.r.Start(b.spec("on-disk", "exec sleep 1000"), false)
@@ -74,6 +80,7 @@ func TestAContainerThatASlaveDoesNotKnowIsEndedWhereverItsFilesAre(t *testing.T)
 }
 
 func TestAContainerStaysWhereItsFilesAre(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	memory := filepath.Join(b.base, "memory")
 	b.r.Start(b.spec("a", "exec sleep 1000"), false)
@@ -87,6 +94,7 @@ func TestAContainerStaysWhereItsFilesAre(t *testing.T) {
 }
 
 func TestAContainerThatIsToldMuchOrFindsNoRoomInMemoryHasItsFilesOnDisk(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	memory := filepath.Join(b.base, "memory")
 	b.openIn(memory)
@@ -110,6 +118,7 @@ func TestAContainerThatIsToldMuchOrFindsNoRoomInMemoryHasItsFilesOnDisk(t *testi
 }
 
 func TestADiskThatIsFullDoesNotChangeHowATaskHasEnded(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	b := newBench(t)
 	disk := filepath.Join(b.base, "disk")
@@ -157,7 +166,34 @@ func TestADiskThatIsFullDoesNotChangeHowATaskHasEnded(t *testing.T) {
 	}
 }
 
+func TestAppendExitOnAFullDisk(t *testing.T) {
+	testenv.Root(t)
+	page, disk := os.Getpagesize(), t.TempDir()
+	require.NoError(t, unix.Mount("meros-test", disk, "tmpfs", 0, fmt.Sprint("size=", 2*page)))
+	t.Cleanup(func() { require.NoError(t, unix.Unmount(disk, unix.MNT_DETACH)) })
+	filler := filepath.Join(disk, "filler")
+	require.NoError(t, os.WriteFile(filler, make([]byte, page), 0o600))
+	require.NoError(t, writeOrder(disk, &order{}))
+
+	var rep report
+	require.NoError(t, appendExit(disk, report{Failed: "no such program: " + strings.Repeat("é", page)}))
+	require.NoError(t, readRecord(disk, exitRecord, &rep))
+	require.Regexp(t, `^no such program: é+\.\.\.$`, rep.Failed)
+
+	// No room is left in the file's block, as on a copy-on-write file system.
+	require.NoError(t, os.WriteFile(runPath(disk), []byte(strings.Repeat(" ", page-10)+"\n"), 0o600))
+	synctest.Test(t, func(t *testing.T) {
+		require.ErrorIs(t, appendExit(disk, report{}), unix.ENOSPC, "it does not wait for ever")
+		require.NoError(t, os.Truncate(runPath(disk), int64(page-9)))
+		time.AfterFunc(fullDiskTimeout/2, func() { _ = os.Remove(filler) })
+		require.NoError(t, appendExit(disk, report{Exit: offer.Exit{Code: 7}}))
+	})
+	require.NoError(t, readRecord(disk, exitRecord, &rep))
+	require.Equal(t, offer.Exit{Code: 7}, rep.Exit)
+}
+
 func TestAFolderInMemoryGoesWhenItsOwnerIsGoneAndNothingOfItRuns(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	above := filepath.Join(b.base, "memory")
 	disk := b.runtime
@@ -192,6 +228,7 @@ func TestAFolderInMemoryGoesWhenItsOwnerIsGoneAndNothingOfItRuns(t *testing.T) {
 }
 
 func TestAFolderInMemoryIsOnlyUsedWhereItIsOneAndNobodyElseCanChangeIt(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	base := t.TempDir()
 	first, second := filepath.Join(base, "first"), filepath.Join(base, "second")

@@ -157,15 +157,15 @@ func (s *supervisorState) run(line []byte) ([]byte, error) {
 			return nil, fmt.Errorf("lease: %w", err)
 		}
 		if s.lease.expired() {
-			return nil, appendRecord(s.dir, exitRecord, report{Failed: "its lease ran out before it was started", Expired: true})
+			return nil, appendExit(s.dir, report{Failed: "its lease ran out before it was started", Expired: true})
 		}
 	}
 	if s.users, err = newUserNamespace(s.order.Plan); err != nil {
-		return nil, appendRecord(s.dir, exitRecord, report{Failed: err.Error()})
+		return nil, appendExit(s.dir, report{Failed: err.Error()})
 	}
 	reports, err := s.startFirst()
 	if err != nil {
-		return nil, appendRecord(s.dir, exitRecord, report{Failed: err.Error()})
+		return nil, appendExit(s.dir, report{Failed: err.Error()})
 	}
 	s.join(s.orders, s.orders.lines)
 	if err := s.live(reports, ln); err != nil || !a.Again || !s.isClean() {
@@ -217,7 +217,7 @@ func (s *supervisorState) finish(told <-chan fate) error {
 	}
 	expired := s.endedByLease(exit, known, of.failed)
 	s.streams.drain()
-	err := appendRecord(s.dir, exitRecord, report{Exit: exit, Unknown: !known, Failed: of.failed, Expired: expired})
+	err := appendExit(s.dir, report{Exit: exit, Unknown: !known, Failed: of.failed, Expired: expired})
 	if known && of.failed == "" {
 		s.streams.finish(&exit)
 	} else {
