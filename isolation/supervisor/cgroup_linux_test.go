@@ -23,6 +23,7 @@ func (handsOff) Attach(context.Context, string, int) error { return nil }
 
 // The first process of a container is in all of its cgroups before it runs the task, though nobody moves it there, and so is what it begets.
 func TestAFirstProcessJoinsItsCgroupsByItself(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	cg, err := cgroup.New(cgroup.Config{Root: "meros-test-joins", Slave: fmt.Sprint(os.Getpid())})
 	require.NoError(t, err)
@@ -39,6 +40,7 @@ func TestAFirstProcessJoinsItsCgroupsByItself(t *testing.T) {
 		if plan.Cgroups.Folder != "" {
 			want++
 		}
+		require.NoError(t, cg.Cleanup(t.Context(), name))
 		out := b.run(s)
 		require.Equal(t, want, strings.Count(out, "/meros-test-joins/"+fmt.Sprint(os.Getpid())+"."+name+"\n"), "%s", out)
 	}

@@ -1,14 +1,17 @@
-// Package vm runs tests of a package under a kernel of their own, for what the machine's kernel cannot show: project quotas, or a
-// hierarchy of cgroups of version 2 with its controllers.
+// Package vm runs a package's tests in a virtual machine, for what the host's kernel cannot show:
+// an older Linux, cgroup v2 with its controllers, or project quotas.
 //
 //	func TestMain(m *testing.M) {
-//		guest.Main()
+//		vm.Main()
 //		os.Exit(m.Run())
 //	}
 //
-//	func TestUnderAKernelOfItsOwn(t *testing.T) { guest.Run(t, "^TestQuota", "mke2fs") }
+//	func TestQuotaInVM(t *testing.T) { vm.Run(t, "^TestQuota$", "mke2fs") }
 //
-// The guest is a virtual machine with one emulated processor, whose whole disk is in memory: the test binary itself as the first process, and a
-// few programs of this machine. It boots in some two seconds. It needs Linux on amd64, and of Debian the
-// package qemu-system-x86 and a kernel, which need not be the one that runs: .ci/run shows how to have one beside it.
+// The guest has one emulated processor, no network card and a root file system in memory, with the
+// test binary as its first process and a few of the host's programs. It does not use KVM. Its
+// /tmp is a tmpfs, or an ext4 file system if mkfs.ext4 is among the programs.
+//
+// It needs Linux on amd64, Debian's qemu-system-x86, and a kernel package unpacked in
+// /var/cache/meros/kernel, as .ci/run does it. Set MEROS_TEST_KERNEL to use another directory.
 package vm

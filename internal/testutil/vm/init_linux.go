@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -16,7 +17,9 @@ func Main() {
 	if os.Getpid() != 1 || os.Getenv(mark) == "" {
 		return
 	}
-	fmt.Print("\n", begins)
+	var host unix.Utsname
+	_ = unix.Uname(&host)
+	fmt.Print("\n", begins, "guest: Linux ", unix.ByteSliceToString(host.Release[:]), "\n")
 	status, err := first()
 	if err != nil {
 		fmt.Println("the guest cannot run tests:", err)
@@ -40,20 +43,27 @@ func first() (status int, err error) {
 			return 1, fmt.Errorf("mount %s: %w", m.path, err)
 		}
 	}
+	modules, _ := filepath.Glob("/modules/*")
+	for _, path := range modules {
+		if err := load(path); err != nil {
+			return 1, fmt.Errorf("load %s: %w", path, err)
+		}
+	}
+	if _, err := os.Stat("/bin/mkfs.ext4"); err == nil {
+		const script = "PATH=/bin; mkfs.ext4 -q -O ^has_journal /tmp/disk 256M && mount -o loop /tmp/disk /tmp"
+		if out, err := exec.Command("/bin/sh", "-c", script).CombinedOutput(); err != nil {
+			return 1, fmt.Errorf("put /tmp on ext4: %w: %s", err, out)
+		}
+	}
 	if err := os.Chmod("/tmp", 0o777|os.ModeSticky); err != nil {
 		return 1, err
-	}
-	for _, name := range modules {
-		if err := load(filepath.Join("/modules", name)); err != nil {
-			return 1, fmt.Errorf("module %s: %w", name, err)
-		}
 	}
 	arguments, err := os.ReadFile("/arguments")
 	if err != nil {
 		return 1, err
 	}
 	child, err := syscall.ForkExec("/init", append([]string{"/init"}, strings.Split(string(arguments), "\n")...),
-		&syscall.ProcAttr{Dir: "/tmp", Env: []string{"PATH=/bin", "HOME=/tmp", "CI=true", mark + "=1"}, Files: []uintptr{0, 1, 2}})
+		&syscall.ProcAttr{Dir: "/tmp", Env: []string{"PATH=/bin", "HOME=/tmp", mark + "=1"}, Files: []uintptr{0, 1, 2}})
 	if err != nil {
 		return 1, err
 	}
@@ -94,12 +104,9 @@ func settle() error {
 	return unix.IoctlIfreq(fd, unix.SIOCSIFFLAGS, lo)
 }
 
-// load loads a module. One that is part of the kernel has no file.
+// load loads a kernel module.
 func load(path string) error {
 	b, err := os.ReadFile(path)
-	if os.IsNotExist(err) {
-		return nil
-	}
 	if err != nil {
 		return err
 	}

@@ -2,9 +2,9 @@ package vm
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,33 +35,23 @@ func pack(path, mods string, arguments, programs []string) error {
 			return err
 		}
 	}
-	err = filepath.WalkDir(mods, func(path string, d fs.DirEntry, err error) error {
-		if name, _, _ := strings.Cut(d.Name(), ".ko"); err == nil && !d.IsDir() && isModule(name) {
-			return a.file("/modules/"+name, path)
-		}
-		return err
-	})
+	modules, err := modulesFor(mods, programs)
 	if err != nil {
 		return err
 	}
-	a.add("/arguments", 0o100644, strings.NewReader(strings.Join(arguments, "\n")), int64(len(strings.Join(arguments, "\n"))))
-	a.add("/etc/passwd", 0o100644, strings.NewReader(users), int64(len(users)))
+	for i, m := range modules { // the guest loads them in the order of their names
+		a.add(fmt.Sprintf("/modules/%03d-%s", i, m.name), 0o100644, bytes.NewReader(m.code), int64(len(m.code)))
+	}
+	a.text("/arguments", strings.Join(arguments, "\n"))
+	a.text("/etc/passwd", "root:x:0:0:root:/:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/sh\n")
+	a.text("/etc/hosts", "127.0.0.1\tlocalhost\n")
+	a.text("/etc/resolv.conf", "nameserver 192.0.2.1\n") // never reached: the guest has no network card
+	a.text("/bin/ldd", "#!/bin/sh\nexec /lib64/ld-linux-x86-64.so.2 --list \"$1\"\n")
 	a.add("TRAILER!!!", 0, nil, 0)
 	if a.err == nil {
 		a.err = a.w.Flush()
 	}
 	return a.err
-}
-
-const users = "root:x:0:0:root:/:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/sh\n"
-
-func isModule(name string) bool {
-	for _, m := range modules {
-		if m == name {
-			return true
-		}
-	}
-	return false
 }
 
 // An archive is written from the front. After an error it does nothing more.
@@ -83,6 +73,10 @@ func (a *archive) program(as, path string) error {
 		}
 	}
 	return a.file(as, path)
+}
+
+func (a *archive) text(name, content string) {
+	a.add(name, 0o100755, strings.NewReader(content), int64(len(content)))
 }
 
 func (a *archive) file(as, path string) error {

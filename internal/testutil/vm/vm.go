@@ -14,25 +14,32 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
-// Kernels are where a kernel is looked for: folders with boot/vmlinuz-VERSION and lib/modules/VERSION.
-var kernels = []string{"/var/cache/meros/kernel", "/"}
+// KernelVariable names an environment variable with a directory to take the kernel from instead.
+const KernelVariable = "MEROS_TEST_KERNEL"
 
-// modules are loaded in this order: disks that are files, and quotas of ext4; then XFS.
-var modules = []string{"loop", "quota_tree", "quota_v2", "libcrc32c", "xfs", "overlay"}
+// kernels are the directories that are searched for boot/vmlinuz-VERSION and lib/modules/VERSION.
+func kernels() []string {
+	if dir := os.Getenv(KernelVariable); dir != "" {
+		return []string{dir}
+	}
+	return []string{"/var/cache/meros/kernel", "/"}
+}
 
 // tools are in every guest.
 var tools = []string{"sh", "cat", "mkdir", "rm", "sleep", "mount", "umount"}
 
 const (
 	memory   = "768M"
-	patience = 4 * time.Minute // for a guest, of which none has needed a quarter
+	patience = 9 * time.Minute // generous: emulation is very slow on a busy host
 )
 
 // find returns a kernel and the folder of its modules.
 func find() (image, mods string, err error) {
-	for _, root := range kernels {
+	for _, root := range kernels() {
 		images, _ := filepath.Glob(filepath.Join(root, "boot/vmlinuz-*"))
 		for _, image := range images {
 			version := strings.TrimPrefix(filepath.Base(image), "vmlinuz-")
@@ -45,7 +52,7 @@ func find() (image, mods string, err error) {
 			}
 		}
 	}
-	return "", "", fmt.Errorf("no kernel with its modules in %s (Debian's package linux-image-cloud-amd64, unpacked there)", strings.Join(kernels, " or "))
+	return "", "", fmt.Errorf("no kernel with its modules in %s (Debian's package linux-image-cloud-amd64, unpacked there)", strings.Join(kernels(), " or "))
 }
 
 // Missing says what this machine lacks to run a guest; nil if it lacks nothing.
@@ -67,30 +74,29 @@ func Inside() bool { return os.Getenv(mark) != "" }
 
 var result = regexp.MustCompile(`(?m)^\s*--- (PASS|FAIL|SKIP): (\S+)`)
 
-// Run runs those tests of the calling test's binary that match in a guest, as root, with programs of this machine that they need. It fails if one of
-// them fails or is skipped there, and if there is none. Where a guest cannot run, the test is skipped, but not where CI=true.
+// Run runs the calling binary's tests that match the pattern in a guest, as root, with the named
+// programs of this machine. It fails if a test fails or is skipped there, or if a name in the
+// pattern matches no test. The calling test is an integration test.
 func Run(t *testing.T, tests string, programs ...string) {
 	t.Helper()
-	if err := Missing(); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("this is CI, where everything runs: %v", err)
-		}
-		t.Skip(err)
-	}
+	testenv.Require(t, Missing())
 	image, mods, err := find()
 	if err != nil {
 		t.Fatal(err)
 	}
 	disk := filepath.Join(t.TempDir(), "files")
-	if err := pack(disk, mods, []string{"-test.v", "-test.timeout=" + (patience - 30*time.Second).String(), "-test.run=" + tests}, append(programs, tools...)); err != nil {
+	if err := pack(disk, mods, []string{"-test.v", "-test.parallel=1", "-test.timeout=" + (patience - 30*time.Second).String(), "-test.run=" + tests}, append(programs, tools...)); err != nil {
 		t.Fatal("what the guest needs: ", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	// One emulated processor always: where the machine is a guest itself, its /dev/kvm may be there and run nothing, and of two emulated ones
 	// a kernel has been seen to stand still for ever.
-	cmd := exec.CommandContext(ctx, emulator, "-accel", "tcg", "-cpu", "max", "-smp", "1", "-m", memory, "-nodefaults", "-no-user-config", "-display", "none",
-		"-no-reboot", "-serial", "stdio", "-kernel", image, "-initrd", disk, "-append", "console=ttyS0 quiet panic=-1 "+mark+"=1")
+	// The guest's clock counts its instructions and skips idle time. Timeouts in the guest therefore
+	// do not depend on the host's load, and waiting there takes no real time.
+	cmd := exec.CommandContext(ctx, emulator, "-accel", "tcg", "-icount", "shift=0,sleep=off", "-rtc", "clock=vm", "-cpu", "qemu64,+rdrand", "-smp", "1",
+		"-m", memory, "-nodefaults", "-no-user-config", "-display", "none",
+		"-no-reboot", "-serial", "stdio", "-kernel", image, "-initrd", disk, "-append", "console=ttyS0 quiet panic=-1 mitigations=off "+mark+"=1")
 	var out, complaint bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &complaint
 	start := time.Now()
@@ -103,6 +109,11 @@ func Run(t *testing.T, tests string, programs ...string) {
 	bad := len(all) == 0 || err != nil || !strings.Contains(text, ends+"0\n")
 	for _, r := range all {
 		bad = bad || r[1] != "PASS"
+	}
+	for _, name := range regexp.MustCompile(`Test\w+`).FindAllString(tests, -1) {
+		if !strings.Contains(text, "=== RUN   "+name) {
+			t.Errorf("no test %s has run in the guest", name)
+		}
 	}
 	if bad {
 		t.Fatalf("in the guest, after %v: %v %s\n%s", time.Since(start).Round(time.Second), err, &complaint, text)

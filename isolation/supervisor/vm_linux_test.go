@@ -1,0 +1,30 @@
+package supervisor
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/meros-project/meros/internal/testutil/vm"
+)
+
+// TestContainersInVM runs the tests that depend on the kernel on an older one, with cgroup v2.
+func TestContainersInVM(t *testing.T) {
+	t.Parallel()
+	tests := []string{
+		"TestVolumesOfEachKindAreSeenWhereTheTaskWantsThem",
+		"TestAContainerWithARootFolderOfItsOwnSeesNothingElse",
+		"TestTheKernelsSettingsAreHiddenOrReadOnly",
+		"TestARootFolderOfItsOwnSaysTheHostName",
+		"TestANetworkOfItsOwnIsALoopback",
+		"TestOwnNetworkSeesItsCgroupAndBindsPort80",
+		"TestPlannedDevicesAreMadeAndAllowed",
+		"TestUserNamespaceRoot",
+		"TestUserNamespaceOtherUser",
+		"TestAFirstProcessJoinsItsCgroupsByItself",
+		"TestAMinderSeesAnOrdinaryTaskToItsEndAlsoWithoutTheSlave",
+		"TestATerminalHasASizeThatCanBeChanged",
+		"TestGraceHoldsBehindAShell",
+	}
+	vm.Run(t, "^("+strings.Join(tests, "|")+")$",
+		"chown", "chroot", "grep", "id", "ls", "mknod", "readlink", "sed", "setpriv", "stat", "stty", "wc")
+}
