@@ -28,6 +28,7 @@ func (b *bench) size(id, name string) int64 {
 }
 
 func TestATaskThatPrintsForEverIsBounded(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "head -c 104857600 /dev/zero | tr '\\0' x; echo end >&2")
 	s.Streams = &offer.Streams{OutputBytes: 1 << 20, OutputFiles: 2}
@@ -58,6 +59,7 @@ func TestATaskThatPrintsForEverIsBounded(t *testing.T) {
 }
 
 func TestOutputIsKeptWhileNoSlaveRuns(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	flag := filepath.Join(b.base, "sandbox-a", "go")
 	b.r.Start(b.spec("a", "echo one; while [ ! -e go ]; do sleep 0.05; done; echo two; seq 1 100000; echo three"), false)
@@ -76,6 +78,7 @@ func TestOutputIsKeptWhileNoSlaveRuns(t *testing.T) {
 }
 
 func TestATaskThatReplacesItsOutputHarmsNobody(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	victim := filepath.Join(b.base, "victim")
 	require.NoError(t, os.WriteFile(victim, []byte("precious"), 0o644))
@@ -97,6 +100,7 @@ func TestATaskThatReplacesItsOutputHarmsNobody(t *testing.T) {
 }
 
 func TestATaskCanOpenItsOutputByName(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "echo plain; echo by name > /dev/stdout; echo errors > /dev/stderr; grep flags /proc/self/fdinfo/1 >&2"), false)
 	b.started("a")
@@ -117,6 +121,7 @@ func (b *bench) attach(id string, input bool) (isolation.Session, isolation.Atta
 }
 
 func TestWhoIsAttachedSeesWhatIsPrintedFromThenOnAndTheEnd(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "echo before; read word; echo got $word; echo bad >&2; exit 4")
 	s.Streams = &offer.Streams{Stdin: true}
@@ -148,6 +153,7 @@ func TestWhoIsAttachedSeesWhatIsPrintedFromThenOnAndTheEnd(t *testing.T) {
 }
 
 func TestDetachingLeavesTheTaskAndItsInput(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "while read word; do echo got $word; done; echo end")
 	s.Streams = &offer.Streams{Stdin: true}
@@ -183,6 +189,7 @@ func TestDetachingLeavesTheTaskAndItsInput(t *testing.T) {
 }
 
 func TestATaskThatDoesNotReadLetsGoOfWhoTypes(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "sleep 1000")
 	s.Streams = &offer.Streams{Stdin: true}
@@ -204,6 +211,7 @@ func TestATaskThatDoesNotReadLetsGoOfWhoTypes(t *testing.T) {
 }
 
 func TestATaskCanHaveATerminal(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "test -t 0 && test -t 1 && test -t 2 && stty size; trap 'stty size; read word; echo got $word; exit 6' WINCH; echo ready; while :; do sleep 0.05; done")
 	s.Streams = &offer.Streams{Terminal: &offer.TerminalSize{Rows: 20, Columns: 70}}
@@ -225,6 +233,7 @@ func TestATaskCanHaveATerminal(t *testing.T) {
 }
 
 func TestWhoIsAttachedAndDoesNotTakeTheOutputIsCutAndTheTaskGoesOn(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "while [ ! -e go ]; do sleep 0.05; done; head -c 20000000 /dev/zero; echo end >&2; sleep 1000"), false)
 	b.started("a")
@@ -246,6 +255,7 @@ func TestWhoIsAttachedAndDoesNotTakeTheOutputIsCutAndTheTaskGoesOn(t *testing.T)
 }
 
 func TestInputThatIsBinaryGoesThrough(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "cat")
 	s.Streams = &offer.Streams{Stdin: true}

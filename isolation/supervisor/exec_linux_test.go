@@ -66,6 +66,7 @@ func (b *bench) running(id string) int {
 }
 
 func TestACommandRunsInAContainerBesideTheTask(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.running("a")
 	spec := shell(`echo "$MESOS_TASK_ID $MORE"; pwd; echo no >&2; cat; exit 7`)
@@ -80,6 +81,7 @@ func TestACommandRunsInAContainerBesideTheTask(t *testing.T) {
 }
 
 func TestTheUserAndRightsOfACommandAreTheTasks(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	facts := `id -u; id -G; umask; ulimit -n; grep -E '^(Cap|NoNewPrivs|Seccomp:)' /proc/self/status; echo "$HOME $USER $PATH"`
 	b.r.Start(b.spec("a", facts+"; exec sleep 1000"), false)
@@ -96,6 +98,7 @@ func TestTheUserAndRightsOfACommandAreTheTasks(t *testing.T) {
 }
 
 func TestInputGoesInAndItsEndToo(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.running("a")
 	spec := shell("wc -c; echo done")
@@ -117,6 +120,7 @@ func TestInputGoesInAndItsEndToo(t *testing.T) {
 }
 
 func TestATerminalHasASizeThatCanBeChanged(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.running("a")
 	spec := shell(`test -t 0 && test -t 1 && test -t 2 && stty size; trap 'stty size; exit 5' WINCH; echo ready; while :; do sleep 0.05; done`)
@@ -134,6 +138,7 @@ func TestATerminalHasASizeThatCanBeChanged(t *testing.T) {
 }
 
 func TestKeysOnATerminalAreSignalsAndTheEndOfInput(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.running("a")
 	for keys, want := range map[string]offer.Exit{"\x03": {Signal: int(syscall.SIGINT)}, "word\n": {Code: 3}, "": {Code: 4}} {
@@ -156,6 +161,7 @@ func TestKeysOnATerminalAreSignalsAndTheEndOfInput(t *testing.T) {
 }
 
 func TestASignalReachesTheCommandAndNotTheTask(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.running("a")
 	spec := shell(`trap 'exit 9' TERM; echo ready; while :; do sleep 0.05; done`)
@@ -194,6 +200,7 @@ func numbers(text string) (list []int) {
 const family = `echo $$; sleep 1000 & echo $!; setsid sleep 1000 & echo $!; (setsid sh -c 'echo $$; exec sleep 1000' &); `
 
 func TestASessionsEndIsItsCommandsWithAllThatItHasStarted(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	task := b.running("a")
 	for name, end := range map[string]func(isolation.Session, context.CancelFunc){
@@ -224,6 +231,7 @@ func TestASessionsEndIsItsCommandsWithAllThatItHasStarted(t *testing.T) {
 }
 
 func TestASessionEndsWithTheSlaveAndTheTaskGoesOn(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	task := b.running("a")
 	spec := shell(family + "wait")
@@ -245,6 +253,7 @@ func TestASessionEndsWithTheSlaveAndTheTaskGoesOn(t *testing.T) {
 }
 
 func TestAForkBombInASessionEndsWithTheSessionAndWithTheContainer(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	const bomb = `b() { for i in 1 2 3; do b & done; sleep 0.2; }; echo $$; while :; do b; done`
 	for _, end := range []string{"session", "container"} {
@@ -279,6 +288,7 @@ func marked(dir string) bool {
 }
 
 func TestACommandInAContainerThatDoesNotRunIsAnError(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	_, err := b.r.Exec(context.Background(), "a", shell("true"))
 	require.ErrorIs(t, err, isolation.ErrNotRunning, "never there")
@@ -298,6 +308,7 @@ func TestACommandInAContainerThatDoesNotRunIsAnError(t *testing.T) {
 }
 
 func TestWhatCannotBeExecutedIsAnErrorAndHarmsNobody(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.running("a")
 	for _, c := range []struct {
@@ -326,6 +337,7 @@ func TestWhatCannotBeExecutedIsAnErrorAndHarmsNobody(t *testing.T) {
 }
 
 func TestAContainerHasOnlySoManySessions(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.running("a")
 	var all []isolation.Session
@@ -349,6 +361,7 @@ func TestAContainerHasOnlySoManySessions(t *testing.T) {
 }
 
 func TestASessionWhoseOutputNobodyTakesHoldsUpOnlyItself(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.running("a")
 	free := make(chan struct{})
@@ -377,6 +390,7 @@ type writer func([]byte) (int, error)
 func (w writer) Write(p []byte) (int, error) { return w(p) }
 
 func TestACommandIsInTheContainersCgroups(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	cg, err := cgroup.New(cgroup.Config{Root: "meros-test-session", Slave: fmt.Sprint(os.Getpid())})
 	require.NoError(t, err)
@@ -396,6 +410,7 @@ func TestACommandIsInTheContainersCgroups(t *testing.T) {
 }
 
 func TestACommandEntersTheContainersNamespaces(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	b := newBench(t)
 	b.openProcess(process.Config{AllowRoot: true, Capabilities: []string{"sys_admin"}, AllowCalls: []string{process.AllCalls}})
@@ -434,6 +449,7 @@ func (l *late) Write(p []byte) (int, error) {
 }
 
 func TestWhoTakesTheOutputSlowlyGetsAllOfItAfterTheEndOfTheCommand(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.running("a")
 	const all = 1 << 20
@@ -455,6 +471,7 @@ func TestWhoTakesTheOutputSlowlyGetsAllOfItAfterTheEndOfTheCommand(t *testing.T)
 }
 
 func TestACheckThatTheEndOfItsContainerKillsHasNoExitStatus(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	for id, kill := range map[string]func(){"a": func() { b.r.Kill("a", true) }, "b": func() { b.r.Kill("b", false) }} {
 		b.running(id)

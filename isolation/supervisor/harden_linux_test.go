@@ -133,6 +133,7 @@ func (b *bench) openProcess(cfg process.Config) {
 }
 
 func TestCallsThatNoOrdinaryProgramNeedsAreDenied(t *testing.T) {
+	t.Parallel()
 	configs := map[string]process.Config{"by default": {}, "of tasks that may gain privileges": {AllowPrivileges: true}, "of root": {User: "root", AllowRoot: true}}
 	if os.Geteuid() != 0 {
 		configs = map[string]process.Config{"by default": {}}
@@ -168,6 +169,7 @@ func TestCallsThatNoOrdinaryProgramNeedsAreDenied(t *testing.T) {
 }
 
 func TestTheFilterDeniesAndNotTheSystem(t *testing.T) {
+	t.Parallel()
 	got := runCalls(t, process.Config{AllowCalls: []string{process.AllCalls}})
 	for _, c := range tries {
 		if c.anybody {
@@ -181,6 +183,7 @@ func TestTheFilterDeniesAndNotTheSystem(t *testing.T) {
 }
 
 func TestOrdinaryProgramsRunUnderTheFilter(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	lines := []string{
 		"seq 1 1000 > n && gzip -k n && gzip -dc n.gz | cmp - n && tar cf - n | tar tf - | sort | head -1",
@@ -225,6 +228,7 @@ func status(t *testing.T, cfg process.Config) map[string]string {
 }
 
 func TestATaskHasNoCapabilities(t *testing.T) {
+	t.Parallel()
 	const none = "0000000000000000"
 	configs := []process.Config{{}, {AllowPrivileges: true}}
 	sets := []string{"CapInh", "CapPrm", "CapEff", "CapAmb"}
@@ -249,6 +253,7 @@ func TestATaskHasNoCapabilities(t *testing.T) {
 }
 
 func TestCapabilitiesThatAreGrantedAreThere(t *testing.T) {
+	t.Parallel()
 	const bind = "0000000000000400"
 	cfg := process.Config{Capabilities: []string{"CAP_NET_BIND_SERVICE"}}
 	if os.Geteuid() != 0 {
@@ -290,6 +295,7 @@ func TestSignalsAreAsProgramsExpect(t *testing.T) {
 }
 
 func TestTheSameHoldsForASlaveWithoutRights(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	dir, err := os.MkdirTemp("/tmp", "mr")
 	require.NoError(t, err)
@@ -338,6 +344,7 @@ func overwrite(_ context.Context, task Task) error {
 }
 
 func TestNobodyCanWriteToWhatASupervisorRunsFrom(t *testing.T) {
+	t.Parallel()
 	configs := []process.Config{{}, {AllowCalls: []string{process.AllCalls}}}
 	if os.Geteuid() == 0 {
 		configs = append(configs, process.Config{User: "root", AllowRoot: true})
@@ -379,6 +386,7 @@ func speak(context.Context, Task) error {
 }
 
 func TestATaskCannotSpeakToItsSupervisor(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t) // a task of the slave's own user can do what the slave can
 	b := newBench(t)
 	s := b.spec("a", "")
@@ -390,6 +398,7 @@ func TestATaskCannotSpeakToItsSupervisor(t *testing.T) {
 }
 
 func TestLimitsAreThoseOfTheConfig(t *testing.T) {
+	t.Parallel()
 	limits := func(cfg process.Config) string {
 		b := newBench(t)
 		b.openProcess(cfg)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestAContainerHasTheHostNameThatItsTaskNames(t *testing.T) {
+	t.Parallel()
 	b := newApart(t, namespace.Config{})
 	host, err := os.Hostname()
 	require.NoError(t, err)
@@ -26,6 +27,7 @@ func TestAContainerHasTheHostNameThatItsTaskNames(t *testing.T) {
 }
 
 func TestARootFolderOfItsOwnSaysTheHostName(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	machines, err := os.ReadFile("/etc/hosts")
 	require.NoError(t, err)

@@ -78,6 +78,7 @@ var notApart = []string{"TestTheSameHoldsForASlaveWithoutRights", "TestWhatHolds
 	"TestASessionsEndIsItsCommandsWithAllThatItHasStarted", "TestASessionEndsWithTheSlaveAndTheTaskGoesOn", "TestACommandEntersTheContainersNamespaces"}
 
 func TestWhatHoldsWithoutNamespacesHoldsWithThem(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	cmd := exec.Command(os.Args[0], "-test.skip=^("+strings.Join(notApart, "|")+")$")
 	cmd.Env = append(os.Environ(), apartVariable+"=1")
@@ -86,6 +87,7 @@ func TestWhatHoldsWithoutNamespacesHoldsWithThem(t *testing.T) {
 }
 
 func TestATaskSeesOnlyItself(t *testing.T) {
+	t.Parallel()
 	b := newApart(t, namespace.Config{})
 	out := b.run(b.spec("a", `echo $$; for d in /proc/[0-9]*; do echo "${d#/proc/}"; done; ps -e -o pid= | wc -l`))
 	f := strings.Fields(out)
@@ -97,6 +99,7 @@ func TestATaskSeesOnlyItself(t *testing.T) {
 }
 
 func TestNamespacesAreTheContainersOwn(t *testing.T) {
+	t.Parallel()
 	b := newApart(t, namespace.Config{})
 	line := "readlink /proc/self/ns/mnt /proc/self/ns/pid /proc/self/ns/ipc /proc/self/ns/uts /proc/self/ns/net; echo mine > /dev/shm/x; ls /dev/shm; hostname"
 	one, other := strings.Fields(b.run(b.spec("a", line))), strings.Fields(b.run(b.spec("b", line)))
@@ -116,6 +119,7 @@ func TestNamespacesAreTheContainersOwn(t *testing.T) {
 }
 
 func TestTheKernelsSettingsAreHiddenOrReadOnly(t *testing.T) {
+	t.Parallel()
 	b := newApart(t, namespace.Config{})
 	b.apart(process.Config{AllowRoot: true}, namespace.Config{})
 	s := b.spec("a", `for f in kcore keys timer_list sysrq-trigger; do test ! -e /proc/$f || wc -c < /proc/$f; done
@@ -129,6 +133,7 @@ for f in /proc/sys/kernel/hostname /proc/irq/default_smp_affinity /sys/kernel/pr
 }
 
 func TestANetworkOfItsOwnIsALoopback(t *testing.T) {
+	t.Parallel()
 	b := newApart(t, namespace.Config{})
 	s := b.spec("a", "")
 	s.Function, s.Network = "connect", offer.NetworkNone
@@ -139,6 +144,7 @@ func TestANetworkOfItsOwnIsALoopback(t *testing.T) {
 }
 
 func TestANetworkOrVolumesThatNobodyEnforcesAreRefused(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	if os.Getenv(apartVariable) != "" {
 		return // they are enforced
@@ -158,6 +164,7 @@ func TestANetworkOrVolumesThatNobodyEnforcesAreRefused(t *testing.T) {
 }
 
 func TestExitStatusAndSignalsArriveAsWithoutInit(t *testing.T) {
+	t.Parallel()
 	b := newApart(t, namespace.Config{})
 	for i, c := range []struct {
 		line string
@@ -175,6 +182,7 @@ func TestExitStatusAndSignalsArriveAsWithoutInit(t *testing.T) {
 }
 
 func TestAPoliteKillReachesTheTaskAndWhatItDoesThenCounts(t *testing.T) {
+	t.Parallel()
 	b := newApart(t, namespace.Config{})
 	b.r.Start(b.spec("a", "trap 'echo bye; exit 8' TERM; echo ready; while :; do sleep 0.05; done"), false)
 	b.started("a")
@@ -209,6 +217,7 @@ func (b *bench) inNamespace(of string) int {
 }
 
 func TestTheEndOfTheFirstProcessIsTheEndOfAll(t *testing.T) {
+	t.Parallel()
 	b := newApart(t, namespace.Config{})
 	const line = "(setsid sh -c 'setsid sleep 1000 & sleep 1000' &); (sleep 1000 & sleep 1000 &); sleep 1000 & echo up; wait"
 	for i, end := range []func(pid int){
@@ -237,6 +246,7 @@ func TestTheEndOfTheFirstProcessIsTheEndOfAll(t *testing.T) {
 }
 
 func TestAContainerThatIsFullOfProcessesGetsSignalsAndEnds(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	cg, err := cgroup.New(cgroup.Config{Root: "meros-test-full", Slave: fmt.Sprint(os.Getpid()), Processes: 60})
 	require.NoError(t, err)
@@ -259,6 +269,7 @@ func TestAContainerThatIsFullOfProcessesGetsSignalsAndEnds(t *testing.T) {
 }
 
 func TestTheTaskIsEndedBeforeTheFirstProcessIfMemoryRunsOut(t *testing.T) {
+	t.Parallel()
 	b := newApart(t, namespace.Config{})
 	b.r.Start(b.spec("a", "cat /proc/self/oom_score_adj; while [ ! -e stop ]; do sleep 0.02; done"), false)
 	pid := b.started("a")
@@ -281,6 +292,7 @@ func TestTheTaskIsEndedBeforeTheFirstProcessIfMemoryRunsOut(t *testing.T) {
 }
 
 func TestOrphansAreReaped(t *testing.T) {
+	t.Parallel()
 	b := newApart(t, namespace.Config{})
 	b.r.Start(b.spec("a", `for i in 1 2 3 4 5 6 7 8; do (sh -c 'exit 3' &); done; echo up; while [ ! -e stop ]; do sleep 0.02; done`), false)
 	pid := b.started("a")

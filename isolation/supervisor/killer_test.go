@@ -32,6 +32,7 @@ func (s *stubborn) Kill(context.Context, string) error {
 }
 
 func TestAContainerHasNotEndedBeforeItIsEmpty(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	iso := &stubborn{Isolator: &isolationtest.Isolator{Log: &isolationtest.Log{}}}
 	iso.left.Store(1)
@@ -45,6 +46,7 @@ func TestAContainerHasNotEndedBeforeItIsEmpty(t *testing.T) {
 }
 
 func TestALimitationIsToldThatNoSlaveHasSeen(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	fake := &isolationtest.Isolator{}
 	b.openWith(fake)
@@ -70,6 +72,7 @@ func TestALimitationIsToldThatNoSlaveHasSeen(t *testing.T) {
 }
 
 func TestAContainerThatNeedsWhatNoIsolatorGivesIsRefused(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	spec := b.spec("a", "true")
 	spec.Limits = []offer.Limit{{Name: "mem", Amount: offer.NoLimit}}
@@ -98,6 +101,7 @@ func (s *sized) Update(_ context.Context, _ string, resources resource.Resources
 }
 
 func TestResourcesAreToldWhenTheContainerIsPreparedAndTheLastCounts(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	iso := &sized{Isolator: &isolationtest.Isolator{}, hold: make(chan struct{}), told: make(chan string)}
 	b.openWith(iso)

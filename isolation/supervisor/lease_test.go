@@ -44,6 +44,7 @@ func (b *bench) leased(id, line string, lease time.Duration) (process.ID, *isola
 const withOffspring = "trap '' TERM; (setsid sleep 1000 &); echo up; while :; do sleep 0.05; done"
 
 func TestALeaseThatRunsOutEndsTheWholeContainer(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	first, s := b.leased("a", withOffspring, 2*time.Second)
 	ev := b.exited("a")
@@ -56,6 +57,7 @@ func TestALeaseThatRunsOutEndsTheWholeContainer(t *testing.T) {
 }
 
 func TestALeaseRunsOutWithoutTheSlave(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	first, _ := b.leased("a", withOffspring, 2*time.Second)
 	require.NoError(t, b.r.Close())
@@ -69,6 +71,7 @@ func TestALeaseRunsOutWithoutTheSlave(t *testing.T) {
 }
 
 func TestALeaseThatIsRenewedGoesOn(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	first, s := b.leased("a", "echo up; exec sleep 1000", 4*time.Second)
 	b.r.Renew("a", s.LeaseUntil+time.Hour)
@@ -86,6 +89,7 @@ func TestALeaseThatIsRenewedGoesOn(t *testing.T) {
 
 // A supervisor that was stopped beyond the deadline may find a renewal before it looks at its clock.
 func TestALeaseThatRanOutIsNotRenewed(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	first, s := b.leased("a", withOffspring, 5*time.Second)
 	supervisor, err := os.FindProcess(b.supervisorOf(first.PID))
@@ -116,6 +120,7 @@ func stopped(pid int) bool {
 }
 
 func TestALeaseRunsOutWhileItsTaskIsPrepared(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "echo ran")
 	s.Lease, s.LeaseUntil = time.Second, process.Clock()+time.Second
@@ -134,6 +139,7 @@ func TestALeaseRunsOutWhileItsTaskIsPrepared(t *testing.T) {
 
 // After its machine was suspended a slave takes a lease for good that is not, and passes on a renewal that was meant for other tasks.
 func TestALeaseThatRanOutBeforeTheStartIsNotRenewed(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "echo ran")
 	s.Lease, s.LeaseUntil = time.Second, process.Clock()+time.Second
@@ -150,6 +156,7 @@ func TestALeaseThatRanOutBeforeTheStartIsNotRenewed(t *testing.T) {
 }
 
 func TestALeaseRunsOutAtTheGate(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	over := make(chan struct{})
 	b.openWith(&slowIsolator{attach: func() { <-over }})
@@ -169,6 +176,7 @@ func TestALeaseRunsOutAtTheGate(t *testing.T) {
 
 // What an earlier run of the slave was given and did not use may have been told gone meanwhile.
 func TestALeasedTaskOfAnEarlierRunIsNotStarted(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "echo ran")
 	s.Lease = time.Hour
@@ -180,6 +188,7 @@ func TestALeasedTaskOfAnEarlierRunIsNotStarted(t *testing.T) {
 }
 
 func TestAKeeperGoesByTheDeadline(t *testing.T) {
+	t.Parallel()
 	k, err := newKeeper(process.Clock() + time.Hour)
 	require.NoError(t, err)
 	require.False(t, k.expired())

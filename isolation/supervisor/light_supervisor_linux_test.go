@@ -40,6 +40,8 @@ func (b *bench) nurseryOf() process.ID {
 	return id
 }
 
+// Not parallel: another test's fork would keep the old connection open until it executes, and a
+// minder with two connections grows up.
 func TestAMinderSeesAnOrdinaryTaskToItsEndAlsoWithoutTheSlave(t *testing.T) {
 	b := newBench(t)
 	b.r.Start(b.spec("a", "echo out; echo err >&2; "+untilStopped+"echo last; exit 7"), false)
@@ -63,6 +65,7 @@ func TestAMinderSeesAnOrdinaryTaskToItsEndAlsoWithoutTheSlave(t *testing.T) {
 }
 
 func TestAMinderWritesDownEveryExitStatus(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	for line, want := range map[string]offer.Exit{"exit 0": {}, "exit 9": {Code: 9}, "exit 10": {Code: 10}, "exit 255": {Code: 255},
 		"kill -KILL $$": {Signal: 9}, "kill -TERM $$": {Signal: 15}} {
@@ -76,6 +79,7 @@ func TestAMinderWritesDownEveryExitStatus(t *testing.T) {
 }
 
 func TestAMinderThatHasMoreToDoGrowsUp(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	for name, ask := range map[string]func(id string){
 		"a session": func(id string) {
@@ -110,6 +114,7 @@ func TestAMinderThatHasMoreToDoGrowsUp(t *testing.T) {
 }
 
 func TestAGrownMinderKnowsHowTheTaskHasEndedAndEndsTheRest(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "(setsid sh -c 'trap \"\" TERM; while :; do sleep 1; done' &); echo out; exit 5"), false)
 	b.started("a")
@@ -119,6 +124,7 @@ func TestAGrownMinderKnowsHowTheTaskHasEndedAndEndsTheRest(t *testing.T) {
 }
 
 func TestAHostThatShutsDownAsksTheTaskOfAMinderToEnd(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "trap 'exit 5' TERM; echo up; while :; do sleep 0.02; done"), false)
 	minder := b.supervisorOf(b.started("a"))
@@ -130,6 +136,7 @@ func TestAHostThatShutsDownAsksTheTaskOfAMinderToEnd(t *testing.T) {
 }
 
 func TestTheEndOfTheNurseryIsNotThatOfItsMinders(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", untilStopped+"exit 7"), false)
 	b.started("a")
@@ -153,6 +160,7 @@ func TestTheEndOfTheNurseryIsNotThatOfItsMinders(t *testing.T) {
 
 // TestANurseryHasNextToNoMemory holds what each start costs: the system copies its records of it twice.
 func TestANurseryHasNextToNoMemory(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", untilStopped), false)
 	b.started("a")
@@ -164,6 +172,7 @@ func TestANurseryHasNextToNoMemory(t *testing.T) {
 }
 
 func TestAStartThatDiedWithTheNurseryIsMadeByAProgram(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "true"), false)
 	b.started("a")
@@ -195,6 +204,7 @@ func (*warden) Attach(ctx context.Context, _ string, _ int) error {
 }
 
 func TestAMinderGivesAStartUpThatNoSlaveComesFor(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	require.NoError(t, b.r.Close())
 	b.r = New(Config{Dir: b.runtime, Isolation: chainOf(process.Config{}, &warden{})})
@@ -213,6 +223,7 @@ func TestAMinderGivesAStartUpThatNoSlaveComesFor(t *testing.T) {
 }
 
 func TestAnImageHoldsNoAddressOfAnotherProcess(t *testing.T) {
+	t.Parallel()
 	m := newMinder(&isolation.Plan{Argv: []string{"true"}, Directory: "/"}, gateTimeout)
 	require.NoError(t, m.task.minded(0))
 	require.NoError(t, m.told("/dir", 1))

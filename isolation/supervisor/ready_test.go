@@ -44,6 +44,7 @@ func (b *bench) readyOnes() []process.ID {
 }
 
 func TestASupervisorThatIsReadyTakesTheNextContainer(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.openReady(2)
 	for i := range 5 {
@@ -59,6 +60,7 @@ func TestASupervisorThatIsReadyTakesTheNextContainer(t *testing.T) {
 }
 
 func TestMoreContainersThanSupervisorsAreReady(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.openReady(2)
 	for i := range 8 {
@@ -71,6 +73,7 @@ func TestMoreContainersThanSupervisorsAreReady(t *testing.T) {
 }
 
 func TestSupervisorsThatAreReadyEndWithTheSlave(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.openReady(3)
 	ones := b.readyOnes()
@@ -88,6 +91,7 @@ func TestSupervisorsThatAreReadyEndWithTheSlave(t *testing.T) {
 }
 
 func TestASupervisorThatWasKilledWhileItWaitedIsNotWaitedFor(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.openReady(2)
 	for _, id := range b.readyOnes() {
@@ -101,11 +105,13 @@ func TestASupervisorThatWasKilledWhileItWaitedIsNotWaitedFor(t *testing.T) {
 }
 
 func TestAnOrderThatWasGivenRightBeforeTheSlaveEndedIsCarriedOut(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.openReady(1)
 	p := b.r.ready.take()
 	// It cannot read the order before the slave is gone.
 	require.NoError(t, p.program.Signal(syscall.SIGSTOP))
+	testenv.Eventually(t, "each of its threads has stopped", func() bool { return stopped(p.program.Pid) })
 	c, _ := b.r.add("a", b.r.dir("a"))
 	c.spec = b.spec("a", "echo ran; exec sleep 1000")
 	b.r.ready.mu.Lock()
@@ -133,10 +139,12 @@ func TestAnOrderThatWasGivenRightBeforeTheSlaveEndedIsCarriedOut(t *testing.T) {
 }
 
 func TestASupervisorThatDiesBeforeItBeginsIsReplaced(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.openReady(1)
 	id := b.readyOnes()[0]
 	require.NoError(t, id.Signal(syscall.SIGSTOP))
+	testenv.Eventually(t, "each of its threads has stopped", func() bool { return stopped(id.PID) })
 	b.r.Start(b.spec("a", "exit 3"), false)
 	testenv.Eventually(t, "it has its order", func() bool { return b.r.Ready() == 0 })
 	require.NoError(t, id.Signal(syscall.SIGKILL))
@@ -146,6 +154,7 @@ func TestASupervisorThatDiesBeforeItBeginsIsReplaced(t *testing.T) {
 }
 
 func TestASupervisorTakesOneContainerAfterAnother(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.openReady(1)
 	used := map[int]int{}
@@ -176,6 +185,7 @@ func TestASupervisorTakesOneContainerAfterAnother(t *testing.T) {
 }
 
 func TestWhatIsSaidTooLateIsNotForTheNextContainer(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.openReady(1)
 	b.r.Start(b.spec("a", "true"), false)
@@ -198,6 +208,7 @@ func TestWhatIsSaidTooLateIsNotForTheNextContainer(t *testing.T) {
 }
 
 func TestASupervisorThatIsFreeAgainEndsWithTheSlave(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.openReady(1)
 	b.r.Start(b.spec("a", "while [ ! -e stop ]; do sleep 0.02; done"), false)

@@ -19,6 +19,7 @@ import (
 )
 
 func TestNoDamageToARunsFileChangesWhatItSays(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	o := order{Spec: &isolation.Spec{Container: "a", Sandbox: "/s"}, Plan: &isolation.Plan{Argv: []string{"true"}}, Boot: "b"}
 	first, rep := process.ID{PID: 7, Start: 8, Boot: "b"}, report{Exit: offer.Exit{Code: 1}}
@@ -77,6 +78,7 @@ func (b *bench) damage(id, what string) {
 }
 
 func TestAnExitStatusThatWasDamagedIsNotTold(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "while [ ! -e stop ]; do sleep 0.02; done; exit 1"), false)
 	b.started("a")
@@ -94,6 +96,7 @@ func TestAnExitStatusThatWasDamagedIsNotTold(t *testing.T) {
 }
 
 func TestAContainerWhoseOrderWasDamagedGoesOn(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	line := "while [ ! -e stop ]; do sleep 0.02; done; exit 5"
 	b.r.Start(b.spec("a", line), false)
@@ -108,6 +111,7 @@ func TestAContainerWhoseOrderWasDamagedGoesOn(t *testing.T) {
 }
 
 func TestAContainerIsEndedThoughItsFirstProcessCannotBeReadAnyMore(t *testing.T) {
+	t.Parallel()
 	for _, known := range []bool{false, true} {
 		b := newBench(t)
 		b.r.Start(b.spec("a", "(setsid sleep 1000 &); echo up; exec sleep 1000"), false)
@@ -133,6 +137,7 @@ func TestAContainerIsEndedThoughItsFirstProcessCannotBeReadAnyMore(t *testing.T)
 }
 
 func TestAProcessOfAnotherBootIsNotMistakenForTheContainers(t *testing.T) {
+	t.Parallel()
 	innocent := exec.Command("sleep", "1000")
 	innocent.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	require.NoError(t, innocent.Start())

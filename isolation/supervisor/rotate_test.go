@@ -39,6 +39,7 @@ func write(t testing.TB, r *rotated, text string) {
 }
 
 func TestAFullFileIsRenamedAndTheOldestIsDropped(t *testing.T) {
+	t.Parallel()
 	r, dir := openLog(t, 10, 2)
 	for i := range 5 {
 		write(t, r, fmt.Sprintf("line %d\n", i))
@@ -54,6 +55,7 @@ func TestAFullFileIsRenamedAndTheOldestIsDropped(t *testing.T) {
 }
 
 func TestWhatIsKeptIsTheEndOfWhatWasWritten(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		limit := rapid.Int64Range(1, 40).Draw(rt, "limit")
 		keep := rapid.IntRange(0, 3).Draw(rt, "keep")
@@ -90,6 +92,7 @@ func TestWhatIsKeptIsTheEndOfWhatWasWritten(t *testing.T) {
 }
 
 func TestWhateverATaskPutsInTheWayHarmsNobodyAndBoundsHold(t *testing.T) {
+	t.Parallel()
 	victim := filepath.Join(t.TempDir(), "victim")
 	require.NoError(t, os.WriteFile(victim, []byte("precious"), 0o600))
 	must := func(err error) { require.NoError(t, err) }
@@ -126,6 +129,7 @@ func TestWhateverATaskPutsInTheWayHarmsNobodyAndBoundsHold(t *testing.T) {
 }
 
 func TestAFileThatTheTaskEmptiesIsNotFull(t *testing.T) {
+	t.Parallel()
 	r, dir := openLog(t, 100, 1)
 	write(t, r, strings.Repeat("x", 100))
 	require.NoError(t, os.Truncate(filepath.Join(dir, "out"), 0))
@@ -135,6 +139,7 @@ func TestAFileThatTheTaskEmptiesIsNotFull(t *testing.T) {
 }
 
 func TestWhatAFullDiskDoesNotTakeIsCountedAndSaid(t *testing.T) {
+	t.Parallel()
 	r, dir := openLog(t, 1000, 1)
 	good := r.file
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
@@ -151,6 +156,7 @@ func TestWhatAFullDiskDoesNotTakeIsCountedAndSaid(t *testing.T) {
 }
 
 func TestAnOutputFileThatIsNotItsOwnIsRefusedAtTheStart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, syscall.Mkfifo(filepath.Join(dir, "out"), 0o666))
 	f, err := openSandbox(dir)

@@ -49,7 +49,7 @@ func TestMain(m *testing.M) {
 	})
 	Main(testFuncs)
 	vm.Main()
-	testenv.SetParallel(8)
+	testenv.SetParallel(12)
 	goleak.VerifyTestMain(m)
 }
 
@@ -188,6 +188,7 @@ func (b *bench) supervisorOf(pid int) int {
 }
 
 func TestACommandRunsAndItsExitStatusIsTold(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "echo out; echo err >&2; exit 3"), false)
 	b.started("a")
@@ -222,6 +223,7 @@ func TestATaskSeesNothingOfTheSlave(t *testing.T) {
 }
 
 func TestAProgramThatDoesNotExistIsAFailedStart(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "")
 	s.Command = &offer.Command{Value: "no-such-program", Arguments: []string{"no-such-program", "x"}}
@@ -233,6 +235,7 @@ func TestAProgramThatDoesNotExistIsAFailedStart(t *testing.T) {
 }
 
 func TestAFunctionRunsInACopyOfTheProgram(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	run := func(id, name string) {
 		s := b.spec(id, "")
@@ -262,6 +265,7 @@ func TestAFunctionRunsInACopyOfTheProgram(t *testing.T) {
 }
 
 func TestARestartedSlaveFindsTheSameProcessAndItsExitStatus(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "while [ ! -e stop ]; do sleep 0.02; done; exit 7"), false)
 	pid := b.started("a")
@@ -280,6 +284,7 @@ func TestARestartedSlaveFindsTheSameProcessAndItsExitStatus(t *testing.T) {
 }
 
 func TestATaskThatEndsWhileTheSlaveIsAwayIsToldOnItsReturn(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "while [ ! -e stop ]; do sleep 0.02; done; exit 7"), false)
 	pid := b.started("a")
@@ -301,6 +306,7 @@ func TestATaskThatEndsWhileTheSlaveIsAwayIsToldOnItsReturn(t *testing.T) {
 }
 
 func TestARecoveredStartHappensOnlyOnce(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	line := "echo ran; while [ ! -e stop ]; do sleep 0.02; done"
 	b.r.Start(b.spec("a", line), false)
@@ -335,6 +341,7 @@ func TestAFunctionRunsOnUnderASlaveThatDoesNotKnowIt(t *testing.T) {
 }
 
 func TestASupervisorThatComesLateDoesNotStart(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	dir := b.r.dir("a")
 	require.NoError(t, os.MkdirAll(dir, 0o700))
@@ -354,6 +361,7 @@ func TestASupervisorThatComesLateDoesNotStart(t *testing.T) {
 }
 
 func TestAKilledSupervisorIsNoticedAndItsTaskIsEnded(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "trap '' TERM; (setsid sleep 1000 &) ; echo up; while :; do sleep 0.05; done"), false)
 	pid := b.started("a")
@@ -368,6 +376,7 @@ func TestAKilledSupervisorIsNoticedAndItsTaskIsEnded(t *testing.T) {
 }
 
 func TestASupervisorKilledWhileTheSlaveIsAwayIsNoticedToo(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "exec sleep 1000"), false)
 	pid := b.started("a")
@@ -383,6 +392,7 @@ func TestASupervisorKilledWhileTheSlaveIsAwayIsNoticedToo(t *testing.T) {
 }
 
 func TestAPoliteKillIsSIGTERMAndASureOneReachesEverything(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "trap 'exit 5' TERM; echo up; while :; do sleep 0.02; done"), false)
 	b.started("a")
@@ -400,6 +410,7 @@ func TestAPoliteKillIsSIGTERMAndASureOneReachesEverything(t *testing.T) {
 }
 
 func TestWhatATaskLeavesBehindEndsWithIt(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "(setsid sleep 1000 &); exit 0"), false)
 	b.started("a")
@@ -408,6 +419,7 @@ func TestWhatATaskLeavesBehindEndsWithIt(t *testing.T) {
 }
 
 func TestAForkBombIsEnded(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "i=0; while [ $i -lt 25 ]; do (setsid sh -c 'while :; do (sleep 0.3 &); sleep 0.05; done' &); i=$((i+1)); done; echo up; sleep 1000"), false)
 	b.started("a")
@@ -418,6 +430,7 @@ func TestAForkBombIsEnded(t *testing.T) {
 }
 
 func TestAnOrphanIsEnded(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.Start(b.spec("a", "exec sleep 1000"), false)
 	first, err := process.Identify(b.started("a"))
@@ -429,6 +442,7 @@ func TestAnOrphanIsEnded(t *testing.T) {
 
 // What isolators give a container they would keep for one that nobody is going to clean up: an address, the ports of the machine.
 func TestAContainerOfAnotherBootIsNotTakenForOneThatRuns(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	for id, boot := range map[string]string{"now": process.BootID(), "before": "another boot", "unreadable": ""} {
 		require.NoError(t, os.MkdirAll(b.r.dir(id), 0o700))
@@ -441,6 +455,7 @@ func TestAContainerOfAnotherBootIsNotTakenForOneThatRuns(t *testing.T) {
 }
 
 func TestATiedTaskEndsWithItsSlave(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "exec sleep 1000")
 	s.Tied = true
@@ -456,6 +471,7 @@ func TestATiedTaskEndsWithItsSlave(t *testing.T) {
 
 // A caller of a session may give it up before it has said a word.
 func TestATiedTaskGoesOnWhenSomebodyElseHangsUp(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "trap 'exit 7' TERM; echo up; while :; do sleep 0.01; done")
 	s.Tied = true
@@ -473,6 +489,7 @@ func TestATiedTaskGoesOnWhenSomebodyElseHangsUp(t *testing.T) {
 }
 
 func TestAKillBeforeTheStartIsAFailedStart(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	b.r.slots = make(chan struct{}, 1)
 	b.r.slots <- struct{}{}
@@ -485,6 +502,7 @@ func TestAKillBeforeTheStartIsAFailedStart(t *testing.T) {
 }
 
 func TestAnotherUserIsRefusedOrTaken(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	s := b.spec("a", "id -u")
 	s.User = "no-such-user"
@@ -503,6 +521,7 @@ func TestAnotherUserIsRefusedOrTaken(t *testing.T) {
 }
 
 func TestALimitationKillsTheTaskAndIsToldWithItsEnd(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	fake := &isolationtest.Isolator{}
 	b.openWith(fake)
@@ -518,6 +537,7 @@ func TestALimitationKillsTheTaskAndIsToldWithItsEnd(t *testing.T) {
 }
 
 func TestNothingOfATaskRunsThatCannotBePutUnderControl(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	for method, want := range map[string][]string{
 		"prepare": {"fake prepare a", "fake cleanup a"},
@@ -555,6 +575,7 @@ type taker struct {
 func (i *taker) Attach(_ context.Context, _ string, pid int) error { return i.attach(pid) }
 
 func TestATaskThatRunsIsNotEndedBecauseItsSlaveCannotTakeItOverAtOnce(t *testing.T) {
+	t.Parallel()
 	for name, leased := range map[string]bool{"by a minder": false, "by a program": true} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t)
@@ -592,6 +613,7 @@ func TestATaskThatRunsIsNotEndedBecauseItsSlaveCannotTakeItOverAtOnce(t *testing
 }
 
 func TestManyTasksAtOnce(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	require.NoError(t, b.r.Close())
 	b.r = New(Config{Dir: b.runtime, Isolation: chainOf(process.Config{})})
@@ -688,6 +710,7 @@ func (p *provider) Provide(ctx context.Context, spec *isolation.Spec, _ *isolati
 }
 
 func TestWhatComesFromElsewhereHoldsNobodyUp(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	p := &provider{entered: make(chan string), release: make(chan error)}
 	p.Log = &isolationtest.Log{}

@@ -30,6 +30,7 @@ func publicDir(t *testing.T) string {
 }
 
 func TestVolumesOfEachKindAreSeenWhereTheTaskWantsThem(t *testing.T) {
+	t.Parallel()
 	shown, elsewhere := publicDir(t), publicDir(t)
 	require.NoError(t, os.WriteFile(filepath.Join(shown, "file"), []byte("from the machine\n"), 0o644))
 	b := newApart(t, namespace.Config{HostPaths: []string{shown}})
@@ -65,6 +66,7 @@ func (p *putter) Prepare(_ context.Context, _ *isolation.Spec, plan *isolation.P
 }
 
 func TestVolumesAtWrongPathsFailTheStartAndAreNamed(t *testing.T) {
+	t.Parallel()
 	shown := publicDir(t)
 	require.NoError(t, os.WriteFile(filepath.Join(shown, "file"), nil, 0o644))
 	require.NoError(t, os.Symlink("/etc", filepath.Join(shown, "link")))
@@ -128,6 +130,7 @@ func (b *bench) rootedSpec(id, line string) *isolation.Spec {
 }
 
 func TestAContainerWithARootFolderOfItsOwnSeesNothingElse(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	root := makeRoot(t, "sh", "cat", "ls", "stat", "wc", "readlink")
 	require.NoError(t, os.WriteFile(filepath.Join(root, "mark"), []byte("inside\n"), 0o644))
@@ -148,6 +151,7 @@ readlink /proc/self/fd/1 >/dev/null; test -c /dev/null && test -c /dev/pts/ptmx 
 }
 
 func TestLinksThatARootFolderHoldsLeadNowhereElse(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	outside := publicDir(t)
 	for name, target := range map[string]string{"proc": outside, "dev": "/../../../.." + outside, "etc": outside, "mnt": "/", "sys": "/proc/1/root" + outside} {
@@ -175,6 +179,7 @@ func TestLinksThatARootFolderHoldsLeadNowhereElse(t *testing.T) {
 // TestARootFolderCannotMoveWhatIsMasked has links that lead to one place until something is mounted, and to another then: what is mounted as /proc would
 // not be found again, and so not masked, and its init, as root, would write the score of a process to a setting of the kernel's.
 func TestARootFolderCannotMoveWhatIsMasked(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	root := makeRoot(t, "sh", "cat")
 	for _, dir := range []string{"p", "d1/d2/d3", "t/self"} {
@@ -202,6 +207,7 @@ func TestARootFolderCannotMoveWhatIsMasked(t *testing.T) {
 }
 
 func TestARootFolderWithoutNamespacesIsNoStart(t *testing.T) {
+	t.Parallel()
 	b := newBench(t)
 	require.NoError(t, b.r.Close())
 	b.r = New(Config{Dir: b.runtime, Isolation: isolation.Chain{process.New(process.Config{}), &putter{rootfs: "/"}}})
@@ -213,6 +219,7 @@ func TestARootFolderWithoutNamespacesIsNoStart(t *testing.T) {
 }
 
 func TestALinkInTheSandboxGivesNobodyAnotherTemporaryFolder(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	base, err := os.MkdirTemp("/var/lib", "mr")
 	require.NoError(t, err)
