@@ -42,7 +42,7 @@ func newChronos() *cobra.Command {
 		Short: "Run jobs on a clock, and jobs after jobs, with the REST interface of Chronos",
 		Long: `Run jobs on a clock, and jobs after jobs, with the REST interface of Chronos.
 
-Jobs and what has become of them are kept in the masters' log: start it on two hosts, and when one dies the other goes on within seconds.`,
+Jobs and their history are stored in the masters' log. Start it on two hosts, and one takes over within seconds when the other dies.`,
 		Example: `  meros chronos --master 127.0.0.1:5050 --http 127.0.0.1:4400
   curl -H 'Content-Type: application/json' http://127.0.0.1:4400/v1/scheduler/iso8601 \
     -d '{"name":"hello","schedule":"R/2030-01-01T00:00:00Z/PT1H","command":"echo hello"}'`,
@@ -51,23 +51,23 @@ Jobs and what has become of them are kept in the masters' log: start it on two h
 	}
 	flags := cmd.Flags()
 	f.service.add(cmd, "chronos", "4400")
-	flags.DurationVar(&f.epsilon, "task-epsilon", time.Minute, "how late a run may start of a job that does not say")
+	flags.DurationVar(&f.epsilon, "task-epsilon", time.Minute, "how late a run may start, for jobs without an epsilon")
 	flags.DurationVar(&f.retry, "failure-retry", time.Minute, "time between a failed run and the next attempt")
 	flags.IntVar(&f.failures, "disable-after-failures", 0, "disable a job after so many failures in a row; never by default")
-	flags.IntVar(&f.history, "history", 20, "how many runs are remembered of each job; at most 1000")
-	flags.StringVar(&f.rows, "history-file", "", "`FILE` of this process alone to which it writes every run as a line of JSON when it has ended; the last 10 of 100 MiB are kept. None by default")
+	flags.IntVar(&f.history, "history", 20, "history rows kept for each job; at most 1000")
+	flags.StringVar(&f.rows, "history-file", "", "`FILE`, not shared with other processes, that gets a line of JSON for each ended run; rotated at 100 MiB, 10 files are kept. None by default")
 	flags.StringVar(&f.clusterID, "cluster-name", "", "name of this cluster in messages to the owners of jobs; none by default")
-	flags.StringVar(&f.mail, "mail-server", "", "`HOST:PORT` of the SMTP server by which owners are told of failures; by default there is no mail")
+	flags.StringVar(&f.mail, "mail-server", "", "`HOST:PORT` of the SMTP server that notifies job owners of failures; by default there is no mail")
 	flags.StringVar(&f.from, "mail-from", "", "sender of the mail; required with --mail-server")
 	flags.StringVar(&f.mailUser, "mail-user", "", "user of the SMTP server; no login by default")
 	flags.StringVar(&f.password, "mail-password", "", "`FILE` with the password of --mail-user; required with it")
 	flags.BoolVar(&f.mailTLS, "mail-ssl", false, "speak TLS with the SMTP server from the first byte")
-	flags.StringVar(&f.slack, "slack-url", "", "`URL` of an incoming webhook of Slack or Mattermost to tell of failures; none by default")
+	flags.StringVar(&f.slack, "slack-url", "", "`URL` of an incoming webhook of Slack or Mattermost that is notified of failures; none by default")
 	flags.StringVar(&f.notify, "http-notification-url", "", "`URL` to post failures to as JSON; none by default")
 	flags.StringVar(&f.login, "http-notification-credentials", "", "`FILE` with USER:PASSWORD for --http-notification-url; none by default")
-	flags.Float64Var(&f.cpus, "mesos-task-cpu", 0.1, "processors for a job that does not say")
-	flags.Float64Var(&f.mem, "mesos-task-mem", 128, "memory for a job that does not say, in MiB")
-	flags.Float64Var(&f.disk, "mesos-task-disk", 256, "disk space for a job that does not say, in MiB")
+	flags.Float64Var(&f.cpus, "mesos-task-cpu", 0.1, "default cpus of a job")
+	flags.Float64Var(&f.mem, "mesos-task-mem", 128, "default memory of a job, in MiB")
+	flags.Float64Var(&f.disk, "mesos-task-disk", 256, "default disk space of a job, in MiB")
 	return cmd
 }
 

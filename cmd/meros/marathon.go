@@ -33,7 +33,7 @@ func newMarathon() *cobra.Command {
 		Short: "Keep long-running apps running, with the REST interface of Marathon",
 		Long: `Keep long-running apps running, with the REST interface of Marathon.
 
-Apps, their versions and where their instances run are kept in the masters' log: start it on two hosts, and when one dies the other goes on within seconds.`,
+Apps, their versions and their instances are stored in the masters' log. Start it on two hosts, and one takes over within seconds when the other dies.`,
 		Example: `  meros marathon --master 127.0.0.1:5050 --http 127.0.0.1:8080
   curl -H 'Content-Type: application/json' http://127.0.0.1:8080/v2/apps -d '{"id":"/web","cmd":"python3 -m http.server $PORT","instances":2}'`,
 		Args: noArgs,
@@ -45,9 +45,9 @@ Apps, their versions and where their instances run are kept in the masters' log:
 	flags.IntVar(&f.portMin, "local-port-min", 10000, "lowest port that is given to services")
 	flags.IntVar(&f.portMax, "local-port-max", 20000, "highest port that is given to services")
 	flags.IntVar(&f.deployments, "max-running-deployments", 100, "how many deployments may run at once")
-	flags.StringSliceVar(&f.origins, "access-control-allow-origin", nil, "origins whose pages may use the interface, as in https://ui.example.org; * lets all pages read; none by default")
-	flags.StringVar(&f.prefix, "env-vars-prefix", "", "beginning of the names of HOST, PORT0 and so on in the environment of tasks; none by default")
-	flags.StringVar(&f.secrets, "secrets", "", "`FOLDER` with the secrets of apps: the source db/password is the file of that name in it, read as it is whenever an instance starts; "+
+	flags.StringSliceVar(&f.origins, "access-control-allow-origin", nil, "origins whose pages may use the API, such as https://ui.example.org; * lets any page read; none by default")
+	flags.StringVar(&f.prefix, "env-vars-prefix", "", "prefix of the variables HOST, PORT0 and so on in tasks; none by default")
+	flags.StringVar(&f.secrets, "secrets", "", "`DIR` with the secrets of apps; the source db/password is that file in it, read whenever an instance starts; "+
 		"by default apps with secrets are refused")
 	return cmd
 }
@@ -83,7 +83,7 @@ func (f *marathonFlags) run(cmd *cobra.Command) error {
 func secretIn(folder, source string) ([]byte, error) {
 	root, err := os.OpenRoot(folder)
 	if err != nil {
-		return nil, fmt.Errorf("secret %.80q: the folder of secrets cannot be read", source) // whoever sees the app sees this
+		return nil, fmt.Errorf("secret %.80q: the secrets directory cannot be read", source) // whoever sees the app sees this
 	}
 	defer root.Close()
 	name := strings.TrimPrefix(source, "/")

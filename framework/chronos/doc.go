@@ -1,27 +1,36 @@
-// Package chronos runs jobs on a clock, and jobs after jobs: cron for a cluster, with the REST interface of the Chronos that people ran on Mesos.
+// Package chronos runs scheduled and dependent jobs on a Meros cluster. It serves the REST API of
+// Chronos 2 and 3.
 //
 //	s, err := store.Open("/var/lib/chronos/state.db")
 //	c, err := chronos.New(chronos.Config{Store: s, Framework: framework.Config{Masters: masters}})
 //	go http.Serve(listener, c.Handler())
 //	err = c.Run(ctx)
 //
-//	curl -H 'Content-Type: application/json' localhost:4400/v1/scheduler/iso8601 \
-//		-d '{"name": "backup", "command": "make backup", "schedule": "0 3 * * *", "scheduleTimeZone": "Europe/Berlin"}'
+// A schedule is an ISO 8601 repeating interval (R/2026-03-01T09:00:00Z/P1D) or a crontab
+// expression. A job with parents runs when all of them have succeeded since it last started.
 //
-// A schedule is an ISO-8601 repeating interval (R/2026-03-01T09:00:00Z/P1D) or a crontab expression. A job with parents runs when all of them have
-// succeeded since it last began. What [Config.Store] has is all that a Chronos needs to go on after its death; with store.InCluster and Framework.StandBy
-// another instance goes on.
+// All state is in [Config.Store], so a restarted Chronos continues where the last one stopped. With
+// store.InCluster and framework.Config.StandBy, a standby instance takes over.
 //
-// # What it promises
+// # Guarantees
 //
-//   - A call that was answered with success is durable. After a job was deleted or changed, nothing starts by the old definition.
-//   - A target, which is a time at which a job is due, starts within the job's epsilon, or ends in exactly one MISSED row of its history that says why.
-//     With "catchup" it runs later instead.
-//   - A target is tried again when it has surely not started; and after a failure or a loss as often as "retries" says, but never with "atMostOnce".
-//   - Two runs of a job never overlap, but with "concurrent". Its tasks have a lease: one whose slave was cut off has ended before another one
-//     starts. For what a lease cannot cover (a whole machine that was stopped and goes on) each run has a RUN_TOKEN that only rises.
-//   - What an operator has disabled stays so.
+// A target is a time at which a job is due.
 //
-// [Chronos] is a framework.Scheduler and keeps to its session's clock, so that it runs in a simulated cluster (framework/frameworktest). The HTTP
-// interface is a door to its methods. The decisions are those of package core.
+//   - A call that succeeds is durable. After a job is deleted or changed, no run of the old
+//     definition starts.
+//   - A target starts within the job's epsilon, or gets exactly one MISSED row in the history, with
+//     the reason. With "catchup" it runs late instead.
+//   - A target that certainly did not start is tried again. So is one that was preempted, and one
+//     that failed or was lost, up to "retries" times, unless the job has "atMostOnce".
+//   - Runs of a job do not overlap unless it is "concurrent". Tasks have a lease, so a task on a
+//     slave that is cut off ends before another starts. A lease cannot cover a suspended machine;
+//     for that, each run has a rising RUN_TOKEN to use as a fencing token.
+//   - A job that an operator has disabled stays disabled.
+//
+// # Use without HTTP
+//
+// The handler only calls methods such as [Chronos.AddJob]. A [Chronos] is a framework.Scheduler
+// that uses its session's clock, so it also runs in a simulated cluster (framework/frameworktest).
+//
+// docs/chronos.md is the user manual.
 package chronos

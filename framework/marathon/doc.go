@@ -1,28 +1,26 @@
-// Package marathon keeps long-running programs running: say how many instances of an app there should be, and there are, whatever hosts and masters
-// do. It speaks Marathon's REST interface, so that its clients, load balancers and habits go on working.
+// Package marathon keeps long-running services running on a Meros cluster. It serves the REST API
+// of Marathon 1.11, so existing definitions, clients and load balancers work.
 //
-//	m, err := marathon.New(marathon.Config{Framework: framework.Config{Name: "marathon", Masters: masters}, Store: state})
+//	m, err := marathon.New(marathon.Config{Store: state,
+//		Framework: framework.Config{Name: "marathon", Masters: masters}})
 //	http.Handle("/", m.Handler())
 //	err = m.Run(ctx)
 //
-// An app is upgraded by a rolling restart that keeps as many healthy instances as its upgradeStrategy asks for, in the order of dependencies. What was
-// answered with 2xx is durable, and nothing is half applied. Instances go on while no instance of the framework runs, and are adopted by the next.
+// A change to an app starts a rolling upgrade, in dependency order, that keeps as many healthy
+// instances as its upgradeStrategy asks for. An accepted request is durable and is applied as a
+// whole. Instances keep running while no Marathon does, and the next leader adopts them.
 //
-// Several programs stand by for each other with framework.Config.StandBy and a store.InCluster: one leads, and the others hand requests on to it.
+// # High availability
 //
-// # Without HTTP
+// With framework.Config.StandBy and a store.InCluster, several processes stand by for each other.
+// One leads, and the others forward requests to it.
 //
-// Handler is only a door: [Marathon.Do] and [Marathon.Call] take the same requests, and [Marathon.Apps] and the like show what it shows.
+// # Use without HTTP
 //
-// In a simulated cluster (framework/frameworktest) a Marathon is used like any scheduler, with a store.Memory, a Probe of the test's, and Do.
+// [Marathon.Do] and [Marathon.Call] take the same requests as the handler. [Marathon.Apps],
+// [Marathon.App] and [Marathon.Deployments] return the state. In a simulated cluster
+// (framework/frameworktest), use a store.Memory, your own [Config.Probe], and Do.
 //
-// # What differs from the original
-//
-//   - With container/bridge an app has its host's network unless it listens on a port that is not its host's. Networks by name and external volumes are
-//     refused.
-//   - An app with persistent volumes needs a role of its own. What an instance had is kept for the next one, until the app is deleted or its
-//     instances are killed with wipe.
-//   - A field that is not known is refused with its name.
-//   - A pod's containers run as tasks of one host that begin and end together. Its constraints are those that look at one host alone.
-//   - The queue says in words why an instance waits: "why" in each item.
+// docs/marathon.md describes automatic rollback, disruption budgets, networks, volumes and pods,
+// and how they differ from the original.
 package marathon

@@ -1,17 +1,21 @@
-// Package core is the mind of package chronos: which job is due, which may run, what must be written down before what, and what became of it.
+// Package core is the state machine of package chronos. It decides which jobs are due, which may
+// run, and what must be stored first.
 //
-// A Core is a value that changes only in Step. It has no clock, no I/O and no goroutine: time is an argument, and package chronos performs the
-// effects in their order. Time zones and crontab expressions come in as values ([time.Location], [Calendar]).
+// A Core changes only in Step. It has no clock, I/O or goroutine: time is an argument, and package
+// chronos performs the effects in order. Time zones and crontab expressions are passed in as values
+// ([time.Location], [Calendar]).
 //
-// # What is durable when
+// # Durability
 //
-// There is one commit at a time, and whatever comes up meanwhile goes into the next one. A run is launched when the commit that names it has been made,
-// an end is acknowledged to the cluster when it is written, a caller is answered when the change is. Runs are changed in memory at once and
-// written until it works; definitions are changed in memory when they are written, and a store that has no room for one refuses it.
+// One commit is in flight at a time, and later changes go into the next. A run is launched, a
+// terminal status is acknowledged, and a caller is answered only after the corresponding commit.
+// Runs change in memory at once, and their commit is retried until it succeeds. Definitions change
+// in memory only once they are stored, and a full store refuses them.
 //
-// # A target
+// # Targets
 //
-// Each time at which a schedule is due is a target. The first run of a target that is launched moves the schedule on in the same commit. Until that
-// moment a target that cannot start is the schedule's next one, whatever dies; from then on it is a [Run] with a record of its own. It ends in rows of
-// the history: one MISSED, or one for each attempt that may have started.
+// A target is a time at which a schedule is due. The commit that launches a target's first attempt
+// also advances the schedule. Until then the target remains the schedule's next one, even across a
+// crash. Afterwards it is a [Run] with its own record. It ends in history rows: one MISSED row, or
+// one row for each attempt that may have started.
 package core

@@ -1,18 +1,19 @@
-// Package core is the mind of package marathon: which apps there are, how many instances of each should run, and what is done when these two differ
-// or the world does.
+// Package core is the state machine of package marathon. It holds the apps and their instances,
+// and decides what to start and to kill.
 //
-// A Core is a value that changes only in Step. It has no clock, no I/O and no goroutine: package marathon performs the effects in their order, and what
-// takes time comes back as an event.
+// A Core changes only in Step. It has no clock, I/O or goroutine: package marathon performs its
+// effects in order and reports the results as events.
 //
-// # What is durable before what
+// # Durability
 //
-// A request changes nothing until its Commit is done; then it is applied as a whole, and answered. An instance is written down before it is
-// launched, with the place that it was given, and that it is to end is written down before it is killed. A deployment is written down with the step
-// that it begins, before it begins it. So a leader that starts from what is stored knows every instance that may run, and goes on where the one before
-// it has stopped.
+// A request changes nothing until its Commit succeeds. It is then applied as a whole and answered.
+// An instance is stored with its placement before it is launched, and marked as terminating before
+// it is killed. A deployment's step is stored before it begins. A new leader therefore knows every
+// instance that may be running, and continues where the last leader stopped.
 //
-// # How an app gets what it wants
+// # Reconciliation
 //
-// There is no list of things to do. Whenever something about an app changes, its instances are counted and compared with what is wanted, and
-// instances are started or ended: in a restart within the bounds of the app's upgrade strategy, else to their number.
+// There is no work queue. Whenever an app changes, its instances are counted and compared with its
+// definition, and instances are started or killed. During an upgrade this stays within the bounds
+// of the app's upgrade strategy.
 package core

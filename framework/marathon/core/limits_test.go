@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -48,6 +49,7 @@ func TestAnyNumberOfInstancesCanBeKilledAtOnce(t *testing.T) {
 }
 
 func TestAllAppsOfALargeGroupCanBeDeletedAtOnce(t *testing.T) {
+	testenv.Integration(t) // slow
 	w := newWorld(t, Config{Seed: 1, MaxVersions: 1})
 	w.begin()
 	fill := func(group string, n int) {
