@@ -122,6 +122,7 @@ func (h *history) flushed(s *slave, rec slavecore.Record) {
 			w.violate("T5", "%s is launched a second time, on %s", r.key, s.id)
 		}
 		r.launched, r.slave, r.resources, r.container = true, s, rec.Task.Resources, rec.Container
+		r.doomed = r.doomed || rec.Task.MaxCompletion > 0 // S1: its time limit is a reason
 		r.group, r.shares = rec.Group, rec.Task.ShareCgroups
 		if r.grouped = rec.Group != 0; r.grouped {
 			w.states.reach(StateGroup)
@@ -384,6 +385,9 @@ func (h *history) told(r *reign, l *link, m message.Message) {
 		h.rescinded(r, l, m)
 	case *message.Launch:
 		h.launches(r, m)
+		if s, is := l.client.(*slave); is && slices.ContainsFunc(m.Tasks, func(t offer.Task) bool { return t.Budget.Name != "" }) {
+			s.budgeted = true
+		}
 	case *message.Kill, *message.StatusAck, *message.Apply, *message.ExecutorShutdown, *message.OperationAck:
 		h.commanded(r, m)
 	case *message.Drain:

@@ -377,10 +377,17 @@ func (x *oversight) mustDrain(id offer.SlaveID) {
 	if s == nil || s.sid != id || !x.at(s) {
 		return
 	}
-	to := s.conn
-	x.later(answerTime, func() {
+	to, within := s.conn, answerTime
+	if s.budgeted { // the leader waits for budgets until the deadline, by a clock that may drift
+		within = offer.DefaultDrainDeadline * 4 / 3
+	}
+	calls := w.operator.token
+	x.later(within, func() {
+		if s.budgeted && w.operator.token != calls { // it may have been reactivated and drained anew
+			return
+		}
 		if v, ok := x.r.core.Look().Slave(id); ok && v.Drain != nil && s.conn == to && x.at(s) && x.drains[id] != to {
-			w.violate("T7", "%s was asked %v ago to drain %s, and has not told it", x.r.m.id, answerTime, s.id)
+			w.violate("T7", "%s was asked %v ago to drain %s, and has not told it", x.r.m.id, within, s.id)
 		}
 	})
 }

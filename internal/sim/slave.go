@@ -38,6 +38,7 @@ type slave struct {
 	grown     int                // how often it got more of them
 	shrunk    bool               // the process is told that there are less
 	moves     int                // to other addresses
+	budgeted  bool               // it was given a task with a disruption budget
 	barren    bool               // can start no process
 	back      time.Duration      // after which the process that is asked to stop comes back; zero: it was not asked
 }
