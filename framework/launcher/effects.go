@@ -31,11 +31,18 @@ func (l *Launcher) perform(e core.Effect) {
 		if _, waits := b.pending[e.Task]; waits && b.after(deferred{effect: e}) {
 			return
 		}
-	case core.Revive, core.Suppress, core.Declare:
-		// None may overtake an accept, which refuses what it leaves over and takes its units off a demand.
-		if (len(b.pending) > 0 || b.demands()) && b.after(deferred{effect: e}) {
+	case core.Revive, core.Suppress:
+		// An accept of plain offers refuses what it leaves over, so it must not come behind a revive.
+		if b.plain > 0 && b.after(deferred{effect: e}) {
 			return
 		}
+	case core.Declare:
+		now, later := b.split(e)
+		l.do(now)
+		if len(later.Demands)+len(later.Withdraw) > 0 && !b.after(deferred{effect: later}) {
+			l.do(later)
+		}
+		return
 	case core.Reconcile: // a master would say of what is not launched yet that it is gone
 		e.Tasks = slices.DeleteFunc(e.Tasks, func(t core.Ref) bool { _, waits := b.pending[t.Task]; return waits })
 		if len(e.Tasks) == 0 {

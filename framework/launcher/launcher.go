@@ -177,7 +177,7 @@ func New(cfg Config) (*Launcher, error) {
 		return nil, err
 	}
 	l := &Launcher{cfg: cfg, core: c, log: cfg.Logger, launched: map[offer.TaskID]Placed{}, budgets: map[string]offer.Budget{},
-		ledger: ledger{pending: map[offer.TaskID]struct{}{}}}
+		ledger: ledger{pending: map[offer.TaskID]struct{}{}, demands: map[offer.DemandID]int{}}}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
 	}

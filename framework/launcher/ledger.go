@@ -3,7 +3,6 @@ package launcher
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
@@ -20,6 +19,8 @@ type ledger struct {
 	answer   error
 	behind   []deferred // in order
 	pending  map[offer.TaskID]struct{}
+	plain    int                    // of behind: accepts of plain offers, revives and suppresses
+	demands  map[offer.DemandID]int // of behind: accepts and changes, by demand
 }
 
 // A deferred waits until everything up to an outcome is written down.
@@ -39,18 +40,54 @@ func (b *ledger) after(d deferred) bool {
 		return false
 	}
 	b.behind = append(b.behind, d)
+	b.count(d.effect, 1)
 	return true
 }
 
-// demands reports whether a call that stops or asks for offers waits: the next one must not overtake it, or the master keeps to the wrong one.
-func (b *ledger) demands() bool {
-	return slices.ContainsFunc(b.behind, func(d deferred) bool {
-		switch d.effect.(type) {
-		case core.Suppress, core.Revive, core.Declare:
-			return true
+// count adds n to the counts of deferred effects that later ones must not overtake.
+func (b *ledger) count(e core.Effect, n int) {
+	add := func(id offer.DemandID) {
+		b.demands[id] += n
+		if b.demands[id] == 0 {
+			delete(b.demands, id)
 		}
-		return false
-	})
+	}
+	switch e := e.(type) {
+	case core.Suppress, core.Revive:
+		b.plain += n
+	case core.Accept:
+		if e.Demand == "" {
+			b.plain += n
+		} else {
+			add(e.Demand)
+		}
+	case core.Declare:
+		for i := range e.Demands {
+			add(e.Demands[i].ID)
+		}
+		for _, id := range e.Withdraw {
+			add(id)
+		}
+	}
+}
+
+// split separates the changes of demands that have a deferred effect from the others.
+func (b *ledger) split(e core.Declare) (now, later core.Declare) {
+	part := func(id offer.DemandID) *core.Declare {
+		if b.demands[id] > 0 {
+			return &later
+		}
+		return &now
+	}
+	for _, d := range e.Demands {
+		p := part(d.ID)
+		p.Demands = append(p.Demands, d)
+	}
+	for _, id := range e.Withdraw {
+		p := part(id)
+		p.Withdraw = append(p.Withdraw, id)
+	}
+	return now, later
 }
 
 // launches notes which attempts wait to be launched: before, nobody but the ledger knows of them.
@@ -106,6 +143,7 @@ func (l *Launcher) follow() {
 		if b.behind = b.behind[1:]; len(b.behind) == 0 {
 			b.behind = nil
 		}
+		b.count(d.effect, -1)
 		if d.effect == nil {
 			l.note("acknowledge", l.session.Acknowledge(d.status))
 		} else {

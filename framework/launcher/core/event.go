@@ -87,14 +87,15 @@ type (
 		Before []Making
 		Tasks  []offer.Task
 		Refuse time.Duration
+		Demand offer.DemandID // if the offer is a grant
 	}
 	// Decline gives offers back.
 	Decline struct {
 		Offers []offer.OfferID
 		Refuse time.Duration
 	}
-	// Declare withdraws demands and then declares others. It must not overtake an Accept or be
-	// overtaken by one: its counts leave out exactly what was accepted before it.
+	// Declare withdraws demands and then declares others. For each demand it must keep its order
+	// with the Accepts of that demand: a count leaves out exactly what was accepted before it.
 	Declare struct {
 		Demands  []offer.Demand
 		Withdraw []offer.DemandID

@@ -47,7 +47,7 @@ func offerIDs(offers []*offer.Offer) (ids []offer.OfferID) {
 
 func grantSlot(o *offer.Offer) *slot {
 	s := newSlot(o)
-	s.offers, s.executors, s.granted = []offer.OfferID{o.ID}, o.Executors, true
+	s.offers, s.executors, s.demand = []offer.OfferID{o.ID}, o.Executors, o.Demand
 	s.rest = restOf(s.house(o.Resources))
 	return s
 }

@@ -33,10 +33,10 @@ func (c *Core) accept(s *slot) {
 		tasks = append(tasks, m.launched(l))
 	}
 	refuse := offer.NoFilter
-	if !s.granted {
+	if s.demand == "" {
 		refuse = c.refuseFor(c.roles[s.role])
 	}
-	c.effect(Accept{Offers: s.offers, Before: before, Tasks: tasks, Refuse: refuse})
+	c.effect(Accept{Offers: s.offers, Before: before, Tasks: tasks, Refuse: refuse, Demand: s.demand})
 }
 
 // launchedUnit follows the accepts for all members of a unit.

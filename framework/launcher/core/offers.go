@@ -29,13 +29,13 @@ type slot struct {
 	slotKey
 	pos     int  // in the run's forest
 	dead    bool // rescinded while it is matched
-	granted bool // it is a grant, and in neither the book nor a run
 	kept    bool // for a group that lacks a part
 	ordered bool // it is in the run's orders
 	rest         // with what is above, all that most searches look at
 
 	score      int64 // in the run's orders
 	offers     []offer.OfferID
+	demand     offer.DemandID // of a grant, which is in neither the book nor a run
 	host       string
 	address    string
 	attributes []offer.Attribute
