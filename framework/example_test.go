@@ -82,6 +82,35 @@ func ExampleSession_Decline() {
 	// <nil>
 }
 
+// A framework that says what it is waiting for gets a grant that is cut to fit, and needs no plain offers.
+func ExampleSession_Declare() {
+	masters, stop := cluster(&isolationtest.Runner{})
+	defer stop()
+
+	task := sleep("t-1")
+	err := framework.Run(context.Background(), framework.Config{Name: "precise", Masters: masters, Suppressed: []string{"*"}}, framework.Funcs{
+		OnSubscribed: func(_ context.Context, s *framework.Session) error {
+			if !s.SupportsDemands() {
+				return s.Revive()
+			}
+			return s.Declare(offer.Demand{ID: "one", Units: []offer.Unit{{Resources: task.Resources, Count: 1}}})
+		},
+		OnOffers: func(_ context.Context, s *framework.Session, offers []offer.Offer) error {
+			fmt.Println("granted", offers[0].Resources, "for", offers[0].Demand)
+			return s.Launch(offers[0], task)
+		},
+		OnStatus: func(_ context.Context, s *framework.Session, st offer.Status) error {
+			fmt.Println(st.TaskID, st.State)
+			return s.Teardown()
+		},
+	})
+	fmt.Println(err)
+	// Output:
+	// granted cpus:1;mem:64 for one
+	// t-1 TASK_RUNNING
+	// <nil>
+}
+
 // Reconciliation asks what has become of tasks. The session does it by itself for all tasks after each subscription; a program may do so for
 // those of which it wonders why it hears nothing.
 func ExampleSession_Reconcile() {
