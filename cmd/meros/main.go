@@ -114,7 +114,7 @@ Start with:
 		return usagef("%v; see %s --help", err, cmd.CommandPath())
 	})
 	root.AddCommand(newDev(), newMaster(), newSlave(), newRun(), newChronos(), newMarathon(), newExec(), newAttach(), newTasks(), newExplain(), newMembers(), newSnapshot(), newRecoverQuorum(), newReplay(), newVersion(),
-		newVerify())
+		newVerify(), newQueue())
 	root.AddCommand(newOperations()...)
 	root.InitDefaultHelpCmd()
 	help, _, _ := root.Find([]string{"help"})

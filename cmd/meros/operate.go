@@ -2,12 +2,10 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"os"
 	"slices"
@@ -29,11 +27,19 @@ func newOperations() []*cobra.Command {
 }
 
 func newDrain() *cobra.Command {
-	var grace time.Duration
+	var grace, deadline time.Duration
 	var gone bool
 	cmd := operation("drain SLAVE", "Empty a slave: its tasks are killed, and it gets no others",
 		func(cmd *cobra.Command, _ *masterFlags, args []string) (message.Operate, error) {
 			how := offer.Drain{MaxGrace: -1, MarkGone: gone}
+			switch {
+			case deadline < 0:
+				return message.Operate{}, badFlag("deadline", deadline.String(), "must not be below zero")
+			case deadline == 0:
+				how.Deadline = -1
+			case deadline != offer.DefaultDrainDeadline:
+				how.Deadline = deadline
+			}
 			if cmd.Flags().Changed("grace") {
 				if how.MaxGrace = grace; grace < 0 {
 					return message.Operate{}, badFlag("grace", grace.String(), "must not be below zero")
@@ -48,6 +54,7 @@ func newDrain() *cobra.Command {
 	cmd.Long = `Empty the slave with this id: its tasks are killed, so that their frameworks start them elsewhere, and it gets no others until meros reactivate.
 The command does not wait for that: meros tasks shows which are left.`
 	cmd.Flags().DurationVar(&grace, "grace", 0, "how long a task may take to end at most; by default as long as it asks for")
+	cmd.Flags().DurationVar(&deadline, "deadline", offer.DefaultDrainDeadline, "how long to honour disruption budgets before killing the remaining tasks; 0 ignores them")
 	cmd.Flags().BoolVar(&gone, "gone", false, "once the slave is empty, give it up for ever, as meros gone does")
 	addYes(cmd)
 	return cmd
@@ -100,80 +107,6 @@ func newTeardown() *cobra.Command {
 	cmd.Long = "End the framework with this id, as meros tasks shows it: its tasks are killed, and it can never come back under that id."
 	addYes(cmd)
 	return cmd
-}
-
-func newQuota() *cobra.Command {
-	var guarantee, limit string
-	var force bool
-	cmd := operation("quota ROLE", "Show or set what a role is guaranteed, and the most that it may have",
-		func(cmd *cobra.Command, f *masterFlags, args []string) (m message.Operate, err error) {
-			m = message.Operate{Role: args[0], Force: force}
-			sides := []struct {
-				flag, text string
-				amounts    *resource.Quantities
-			}{{"guarantee", guarantee, &m.Guarantee}, {"limit", limit, &m.Limit}}
-			for _, s := range sides {
-				if cmd.Flags().Changed(s.flag) {
-					m.Verb = message.VerbSetQuota
-					if *s.amounts, err = parseAmounts(s.flag, s.text); err != nil {
-						return m, err
-					}
-				}
-			}
-			var answer struct{ Roles []map[string]json.RawMessage }
-			if err := f.ask(cmd.Context(), http.MethodGet, "/roles", nil, &answer); err != nil {
-				return m, err
-			}
-			for _, r := range answer.Roles {
-				var name string
-				if err := json.Unmarshal(r["name"], &name); err != nil || name != m.Role {
-					continue
-				}
-				for _, s := range sides {
-					if now := map[string]resource.Scalar{}; !cmd.Flags().Changed(s.flag) && json.Unmarshal(r[s.flag], &now) == nil {
-						*s.amounts = sorted(now)
-					}
-				}
-			}
-			if m.Verb == 0 {
-				err = printTable(cmd.OutOrStdout(), "ROLE\tGUARANTEE\tLIMIT", [][]string{{m.Role, cmp.Or(m.Guarantee.String(), "none"), cmp.Or(m.Limit.String(), "none")}})
-			}
-			return m, err
-		})
-	cmd.Long = `Show or set what a role is guaranteed, and the most that it may have, both over all slaves: numbers of cpus, and MB of mem and disk. What is not
-said stays as it is.
-
-  meros quota web                                            show it
-  meros quota web --guarantee 'cpus:8;mem:4096' --limit cpus:16
-  meros quota web --guarantee none --limit none              as without a quota`
-	cmd.Flags().StringVar(&guarantee, "guarantee", "", "`RESOURCES` that are kept for the role, or none; what it is by default")
-	cmd.Flags().StringVar(&limit, "limit", "", "`RESOURCES` that the role may have at most, or none; kinds that are not named have no limit; what it is by default")
-	cmd.Flags().BoolVar(&force, "force", false, "set what cannot be kept just now, because the cluster is too small, other roles' quotas speak against it, or the role has more already")
-	return cmd
-}
-
-// parseAmounts reads the value of a flag of quota. Zero is an amount: a role with that limit gets nothing.
-func parseAmounts(flag, text string) (resource.Quantities, error) {
-	if text == "none" {
-		return nil, nil
-	}
-	amounts := map[string]resource.Scalar{}
-	for _, part := range strings.Split(text, ";") {
-		name, number, _ := strings.Cut(part, ":")
-		n, err := resource.ParseScalar(number)
-		if _, twice := amounts[name]; err != nil || name == "" || twice {
-			return nil, badFlag(flag, text, "must be amounts as in 'cpus:8;mem:4096', or none")
-		}
-		amounts[name] = n
-	}
-	return sorted(amounts), nil
-}
-
-func sorted(amounts map[string]resource.Scalar) (q resource.Quantities) {
-	for _, name := range slices.Sorted(maps.Keys(amounts)) {
-		q = append(q, resource.Quantity{Name: name, Amount: amounts[name]})
-	}
-	return q
 }
 
 // operation is a command that has the leading master carry out what call returns, if that has a verb. Its arguments are the words of use but the first.

@@ -79,6 +79,7 @@ func New(s Source) http.Handler {
 	mux.HandleFunc("GET /frameworks", h.view(h.frameworks))
 	mux.HandleFunc("GET /tasks", h.view(h.tasks))
 	mux.HandleFunc("GET /roles", h.view(h.roles))
+	mux.HandleFunc("GET /queue", h.view(h.queue))
 	mux.HandleFunc("GET /quota", h.view(h.quota))
 	mux.HandleFunc("GET /weights", h.view(h.weights))
 	mux.HandleFunc("GET /explain", h.leading(h.inTurn(h.explain)))

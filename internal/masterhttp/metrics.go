@@ -41,6 +41,12 @@ func figuresOf(v *mastercore.View) []metrics.Figure {
 		{Name: "meros_master_offers_declined", Total: true, Help: "Offers of this reign that were declined.", Value: float64(f.Declined)},
 		{Name: "meros_master_offers_rescinded", Total: true, Help: "Offers of this reign that were taken back, or were not answered in time.",
 			Value: float64(f.Rescinded)},
+		{Name: "meros_master_demands", Help: "Demands in the queue.", Value: float64(f.Demands)},
+		{Name: "meros_master_demand_units_waiting", Help: "Units of demands that are not granted yet.", Value: float64(f.WaitingUnits)},
+		{Name: "meros_master_grants", Total: true, Help: "Offers that this leader made for demands.", Value: float64(f.Grants)},
+		{Name: "meros_master_demands_served", Total: true, Help: "Demands that were accepted in full under this leader.", Value: float64(f.DemandsServed)},
+		{Name: "meros_master_demand_wait_seconds", Total: true, Help: "Total time that the served demands waited.", Value: f.DemandWaitSeconds},
+		{Name: "meros_master_preemptions", Total: true, Help: "Tasks that this leader preempted.", Value: float64(f.Preemptions)},
 		{Name: "meros_master_tasks_untold", Help: "Tasks that have ended, and whose frameworks have not acknowledged it.", Value: float64(f.Untold)},
 		{Mesos: "master/slaves_active", Value: float64(f.Slaves[mastercore.SlaveConnected] - f.Deactivated)},
 	}

@@ -214,23 +214,17 @@ type roleJSON struct {
 	Weight    resource.Scalar            `json:"weight"` // a number with decimals, as in Mesos
 	Guarantee map[string]resource.Scalar `json:"guarantee,omitempty"`
 	Limit     map[string]resource.Scalar `json:"limit,omitempty"`
+	Preempt   offer.PreemptMode          `json:"preempt,omitempty"`
 }
 
 func (h *handler) roles(w http.ResponseWriter, _ *http.Request, v *mastercore.View) {
-	quantities := func(q resource.Quantities) map[string]resource.Scalar {
-		out := map[string]resource.Scalar{}
-		for _, x := range q {
-			out[x.Name] = x.Amount
-		}
-		return out
-	}
 	list := []roleJSON{}
 	for r := range v.Roles() {
 		weight := r.Weight
 		if weight == 0 {
 			weight = 1000
 		}
-		list = append(list, roleJSON{Name: r.Role, Weight: weight, Guarantee: quantities(r.Guarantee), Limit: quantities(r.Limit)})
+		list = append(list, roleJSON{Name: r.Role, Weight: weight, Guarantee: quantities(r.Guarantee), Limit: quantities(r.Limit), Preempt: r.Preempt})
 	}
 	reply(w, map[string]any{"roles": list})
 }
