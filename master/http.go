@@ -202,7 +202,7 @@ func requireCertificate(domain string, next http.Handler) http.Handler {
 		case !transport.Known(r.TLS):
 			http.Error(w, "a client certificate is required", http.StatusUnauthorized)
 			return
-		case r.URL.Path == masterhttp.SchedulerPath:
+		case masterhttp.Route(r.URL.Path) == masterhttp.SchedulerPath:
 			if !transport.Entitled(r.TLS, domain, transport.FrameworkDuty, transport.OperatorDuty) {
 				http.Error(w, "the certificate is not a framework's", http.StatusForbidden)
 				return

@@ -13,7 +13,7 @@ func TestWhatTasksAreHeldByIsChosenByAFlag(t *testing.T) {
 	t.Parallel()
 	dir := folder(t)
 	for want, args := range map[string][]string{
-		`--isolation "process,jail": must be of process, cgroup`:               {"--isolation", "process,jail"},
+		`--isolation "process,jail": must be of process, gpu, cgroup`:          {"--isolation", "process,jail"},
 		`--isolation "process,process": must not hold a name twice`:            {"--isolation", "process", "--isolation", "process"},
 		`--isolation "cgroup": must hold process, which says what to start`:    {"--isolation", "cgroup"},
 		`--isolation "process,namespace": must hold bridge, for --bridge`:      {"--isolation", "process,namespace", "--bridge", "172.30.0.0/16"},
@@ -31,7 +31,7 @@ func TestWhatTasksAreHeldByIsChosenByAFlag(t *testing.T) {
 	}
 	_, errs, code := meros(t, "dev", "--isolation", "jail")
 	require.Equal(t, 2, code, errs)
-	require.Contains(t, errs, `--isolation "jail": must be of process, cgroup`)
+	require.Contains(t, errs, `--isolation "jail": must be of process, gpu, cgroup`)
 }
 
 func TestATaskOverItsMemoryFailsWithTheNumbers(t *testing.T) {

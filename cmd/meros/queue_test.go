@@ -37,7 +37,7 @@ func TestQueueExplainsAndPreemptionReclaims(t *testing.T) {
 	require.Equal(t, "cpus:1;mem:32", sorted(queue[0].Needs).String())
 	require.Regexp(t, `\n1 +`+queue[0].Framework+` .* web .*cpus:1;mem:32`, do("queue"))
 	require.Empty(t, list[queueRow](t, c.args("queue", "--role", "batch")...))
-	require.Contains(t, do("explain", queue[0].Framework), "demand "+queue[0].ID)
+	require.Contains(t, do("explain", queue[0].Framework), `demand "`+queue[0].ID+`" is number 1 in the queue`)
 	master := web{url: "http://" + c.seeds}
 	require.Contains(t, master.gets(t, 200, http.MethodGet, "/metrics", ""), "\nmeros_master_demands 1\n")
 	require.Equal(t, 1, c.running("filler"), "nothing is preempted without being asked for")

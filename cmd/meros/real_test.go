@@ -27,6 +27,7 @@ var binary string
 
 func TestMain(m *testing.M) {
 	flag.StringVar(&binary, "binary", "", "test this build of meros, not the one in the checkout")
+	flag.Parse()
 	testenv.SetParallel(6)
 	if binary != "" {
 		os.Exit(m.Run())

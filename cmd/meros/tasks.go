@@ -93,7 +93,7 @@ func (f *masterFlags) listTasks(ctx context.Context, framework, id string) ([]ta
 		var page struct {
 			Tasks []taskRow `json:"tasks"`
 		}
-		query := url.Values{"limit": {strconv.Itoa(tasksPage)}, "offset": {strconv.Itoa(offset)}}
+		query := url.Values{"limit": {strconv.Itoa(tasksPage)}, "offset": {strconv.Itoa(offset)}, "order": {"none"}}
 		for name, value := range map[string]string{"framework_id": framework, "task_id": id} {
 			if value != "" {
 				query.Set(name, value)

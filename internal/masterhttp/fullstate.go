@@ -66,25 +66,10 @@ type placedExecutor struct {
 func (h *handler) state(w http.ResponseWriter, _ *http.Request, v *mastercore.View) {
 	d := newDocument(w)
 	d.fields(h.about(v))
-	held := map[offer.FrameworkID]*holdings{} // looked up, never ranged over
-	of := func(id offer.FrameworkID) *holdings {
-		if held[id] == nil {
-			held[id] = &holdings{}
-		}
-		return held[id]
-	}
-	for o := range v.Offers() {
-		all := of(o.FrameworkID)
-		all.offers = append(all.offers, o)
-	}
 	var recovering []slaveJSON
 	var activated, deactivated, unreachable int
 	d.list("slaves", func(add func(any) bool) {
 		for s := range v.Slaves() {
-			for _, e := range s.Executors {
-				all := of(e.Framework)
-				all.executors = append(all.executors, placedExecutor{e, s.ID})
-			}
 			switch s.State {
 			case mastercore.SlaveRecovering:
 				recovering = append(recovering, slaveOf(s, false))
@@ -110,20 +95,41 @@ func (h *handler) state(w http.ResponseWriter, _ *http.Request, v *mastercore.Vi
 			add(s)
 		}
 	})
+	d.frameworks(v, "")
+	d.field("orphan_tasks", []struct{}{}) // Mesos has none any more either, and readers look for the key
+	d.close()
+}
+
+// frameworks adds the lists of frameworks with all that they have; only one of them, if only is set.
+func (d *document) frameworks(v *mastercore.View, only offer.FrameworkID) {
+	held := map[offer.FrameworkID]*holdings{} // looked up, never ranged over
+	of := func(id offer.FrameworkID) *holdings {
+		if held[id] == nil {
+			held[id] = &holdings{}
+		}
+		return held[id]
+	}
+	for o := range v.Offers() {
+		all := of(o.FrameworkID)
+		all.offers = append(all.offers, o)
+	}
+	for s := range v.Slaves() {
+		for _, e := range s.Executors {
+			all := of(e.Framework)
+			all.executors = append(all.executors, placedExecutor{e, s.ID})
+		}
+	}
 	for _, list := range []string{"frameworks", "completed_frameworks"} {
 		d.name(list)
 		d.open('[')
 		for f := range v.Frameworks() {
-			if f.Completed == (list == "completed_frameworks") && d.fault == nil {
+			if f.Completed == (list == "completed_frameworks") && (only == "" || f.ID == only) && d.fault == nil {
 				d.framework(v, &f, of(f.ID))
 			}
 		}
 		d.shut(']')
 	}
-	none := []struct{}{} // there are no such things any more, and readers look for them
-	d.field("orphan_tasks", none)
-	d.field("unregistered_frameworks", none)
-	d.close()
+	d.field("unregistered_frameworks", []struct{}{})
 }
 
 // about is what there is to say of the master itself, which leads.
@@ -145,7 +151,7 @@ func (h *handler) about(v *mastercore.View) stateJSON {
 func (d *document) framework(v *mastercore.View, f *mastercore.Framework, all *holdings) {
 	d.open('{')
 	d.fields(infoOf(*f))
-	used, offered := newTotals(), newTotals()
+	used, offered, both := newTotals(), newTotals(), newTotals()
 	maker, away := taskMaker{}, false
 	tasks := func(name string, all iter.Seq[mastercore.Task], which func(t *mastercore.Task) bool) {
 		d.list(name, func(add func(any) bool) {
@@ -185,6 +191,12 @@ func (d *document) framework(v *mastercore.View, f *mastercore.Framework, all *h
 			add(row)
 		}
 	})
+	for _, part := range []totals{used, offered} {
+		for name, amount := range part {
+			both[name] += amount
+		}
+	}
+	d.field("resources", both)
 	d.field("used_resources", used)
 	d.field("offered_resources", offered)
 	d.shut('}')

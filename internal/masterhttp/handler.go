@@ -54,6 +54,8 @@ type Source struct {
 	Since func() (started, elected time.Time)
 	// Version is that of the host program; may be empty.
 	Version string
+	// MesosCompat turns on the answers and endpoints of Mesos that differ from this project's own.
+	MesosCompat bool
 	// TLS says that the leader is to be reached by https.
 	TLS bool
 }
@@ -66,6 +68,9 @@ const (
 
 // New returns the endpoints.
 func New(s Source) http.Handler {
+	if s.MesosCompat {
+		s.Version = MesosVersion
+	}
 	h := &handler{s: s, streams: streams{by: map[string]*stream{}}, watchers: make(chan struct{}, maxWatchers)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", h.health)
@@ -90,10 +95,13 @@ func New(s Source) http.Handler {
 	mux.HandleFunc("POST /tokens", h.leading(h.newToken))
 	mux.HandleFunc("POST /snapshot", h.leading(h.snapshot))
 	mux.HandleFunc("POST "+SchedulerPath, h.leading(h.scheduler))
-	for _, path := range []string{OperatorPath, OperatorPath + "/{$}", "/master" + OperatorPath} { // as clients of Mesos have it
-		mux.HandleFunc("POST "+path, h.leading(h.operator))
+	mux.HandleFunc("POST "+OperatorPath, h.leading(h.operator))
+	all := mesosjson.Below("/master", mux)
+	if s.MesosCompat {
+		h.addLegacyWrites(mux)
+		all = withJSONP(all)
 	}
-	return http.NewCrossOriginProtection().Handler(secured(mesosjson.Below("/master", mux)))
+	return http.NewCrossOriginProtection().Handler(routed(secured(all)))
 }
 
 type handler struct {

@@ -191,7 +191,7 @@ func TestTheStateIsToldInMesosNames(t *testing.T) {
 		require.Empty(t, out["tasks"], path)
 	}
 	_, _, out = get(t, h, "GET", "/roles", "")
-	require.Equal(t, 2.5, out["roles"].([]any)[0].(map[string]any)["weight"])
+	require.Equal(t, 2.5, out["roles"].([]any)[1].(map[string]any)["weight"])
 	_, _, out = get(t, h, "GET", "/state-summary", "")
 	require.Equal(t, 1.0, out["activated_slaves"])
 	require.Equal(t, "c", out["cluster"])

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"maps"
 	"net/http"
@@ -37,9 +36,8 @@ func (h *handler) operator(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	body, err := io.ReadAll(r.Body)
-	if err != nil {
-		badBody(w, err, maxBody)
+	body, ok := readBody(w, r)
+	if !ok {
 		return
 	}
 	call, err := mesosv1.ReadOperatorCall(media, body)
@@ -178,7 +176,7 @@ var reads = map[mesosv1.OperatorCall_Type]func(*mastercore.View) iter.Seq[*mesos
 		})
 	},
 	mesosv1.OperatorCall_GET_ROLES: func(v *mastercore.View) iter.Seq[*mesosv1.OperatorResponse] {
-		return one(&mesosv1.OperatorResponse{GetRoles: &mesosv1.OperatorResponse_GetRoles{Roles: roles(v)}})
+		return one(&mesosv1.OperatorResponse{GetRoles: &mesosv1.OperatorResponse_GetRoles{Roles: rolesWith(v, allotted(v))}})
 	},
 	mesosv1.OperatorCall_GET_WEIGHTS: func(v *mastercore.View) iter.Seq[*mesosv1.OperatorResponse] {
 		out := &mesosv1.OperatorResponse_GetWeights{}

@@ -196,8 +196,8 @@ func shownTask(t *mastercore.Task) *mesosv1.Task {
 	return out
 }
 
-// roles are those of frameworks, and those with a weight or a quota, by name.
-func roles(v *mastercore.View) []*mesosv1.Role {
+// rolesWith lists those of frameworks, and those with a weight or a quota, by name.
+func rolesWith(v *mastercore.View, held *allotments) []*mesosv1.Role {
 	all := map[string]*mesosv1.Role{}
 	of := func(name string) *mesosv1.Role {
 		if all[name] == nil {
@@ -209,7 +209,6 @@ func roles(v *mastercore.View) []*mesosv1.Role {
 		of(r.Role).Weight = new(r.Weight.Float())
 	}
 	has := map[string]resource.Resources{}
-	held := allotted(v)
 	for _, shares := range []map[share]resource.Resources{held.used, held.offered} {
 		for k, rs := range shares {
 			has[k.role] = has[k.role].Add(rs)

@@ -57,6 +57,10 @@ func (h *handler) scheduler(w http.ResponseWriter, r *http.Request) {
 		h.call(w, r, call)
 	default:
 		sub, err := call.Subscription()
+		if errors.As(err, new(*mesosv1.InvalidFramework)) {
+			refuseSubscription(w, r, err)
+			return
+		}
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
@@ -64,6 +68,17 @@ func (h *handler) scheduler(w http.ResponseWriter, r *http.Request) {
 		done() // a stream lasts
 		done = func() {}
 		h.subscribe(w, r, sub, call.Dialect())
+	}
+}
+
+// refuseSubscription answers with a stream of one ERROR event. Clients of Mesos end on that, while
+// they would retry after an HTTP error for ever.
+func refuseSubscription(w http.ResponseWriter, r *http.Request, why error) {
+	if media, ok := acceptedBy(w, r); ok {
+		out := &output{sink: newSink(w), media: media, stream: newStream("", nil, mesosv1.Dialect{})}
+		if out.tell(&message.Error{Final: true, Message: why.Error()}) == nil {
+			_ = out.flush()
+		}
 	}
 }
 
@@ -131,8 +146,18 @@ type stream struct {
 	framework     atomic.Pointer[offer.Framework]
 	dialect       atomic.Pointer[mesosv1.Dialect]
 	answers       chan []message.Message // that no master gives, for the goroutine that writes
-	demands       atomic.Bool            // the master plans demands
-	torn          atomic.Bool            // the framework has asked for its end
+	offers        offerRoles
+	demands       atomic.Bool // the master plans demands
+	torn          atomic.Bool // the framework has asked for its end
+}
+
+func newStream(principal string, link Link, dialect mesosv1.Dialect) *stream {
+	var id offer.UUID
+	_, _ = rand.Read(id[:]) // never fails, see its documentation
+	s := &stream{id: id.String(), principal: principal, link: link, answers: make(chan []message.Message, maxAnswers),
+		offers: offerRoles{roles: map[offer.OfferID]string{}}}
+	s.dialect.Store(&dialect)
+	return s
 }
 
 // streams are those of this master, by id.
@@ -170,12 +195,9 @@ func (h *handler) subscribe(w http.ResponseWriter, r *http.Request, sub *message
 		return
 	}
 	_, _ = rand.Read(sub.Nonce[:]) // never fails, see its documentation
-	var id offer.UUID
-	_, _ = rand.Read(id[:])
 	ctx, cancel := context.WithCancel(r.Context())
 	link, principal := h.s.Framework(r)
-	s := &stream{id: id.String(), principal: principal, link: link, answers: make(chan []message.Message, maxAnswers)}
-	s.dialect.Store(&dialect)
+	s := newStream(principal, link, dialect)
 	said := make(chan []message.Envelope)
 	var receiver sync.WaitGroup
 	defer receiver.Wait()
@@ -196,7 +218,8 @@ func (h *handler) subscribe(w http.ResponseWriter, r *http.Request, sub *message
 			}
 		}
 	})
-	out := &output{sink: newSink(w), media: media, stream: s,
+	slaves := &slaveAddresses{h: h, known: map[offer.SlaveID]string{}}
+	out := &output{sink: newSink(w), media: media, stream: s, address: func(id offer.SlaveID) string { return slaves.of(ctx, id) },
 		master: func() *mesosv1.MasterInfo { return mesosv1.Master(h.s.Address(), h.s.Address(), h.s.Version) }}
 	_ = out.control.SetWriteDeadline(time.Time{})
 	if link.Send(message.Envelope{Message: sub}) != nil {
@@ -220,6 +243,8 @@ func (h *handler) subscribe(w http.ResponseWriter, r *http.Request, sub *message
 			}
 		}
 		for _, m := range messages {
+			s.offers.observe(m)
+			slaves.observe(m)
 			switch m := m.(type) {
 			case *message.Leader: // this master does not lead any more
 				if !out.begun {
@@ -266,6 +291,7 @@ type output struct {
 	media     mesosv1.Media
 	stream    *stream
 	master    func() *mesosv1.MasterInfo
+	address   func(offer.SlaveID) string
 	begun     bool
 	heartbeat time.Duration
 	beat      time.Time // of the last heartbeat
@@ -280,9 +306,12 @@ func (o *output) tell(m message.Message) error {
 		o.w.WriteHeader(http.StatusOK)
 	}
 	events := mesosv1.Events(m, *o.stream.dialect.Load(), o.master)
+	if u, is := m.(*message.Update); is && u.Status.Container != nil {
+		events[0].GetUpdate().GetStatus().SetAddress(o.address(u.Status.SlaveID))
+	}
 	if _, is := m.(*message.Heartbeat); is {
 		o.beat = time.Now()
-	} else if now := time.Now(); o.heartbeat > 0 && now.Sub(o.beat) >= o.heartbeat/2 {
+	} else if now := time.Now(); m.Kind() == message.KindSubscribed || o.heartbeat > 0 && now.Sub(o.beat) >= o.heartbeat/2 {
 		o.beat = now
 		events = append(events, mesosv1.Events(&message.Heartbeat{}, mesosv1.Dialect{}, nil)...)
 	}
@@ -328,6 +357,9 @@ func (h *handler) call(w http.ResponseWriter, r *http.Request, call *mesosv1.Cal
 	switch {
 	case id == "":
 		bad = "framework_id: is missing"
+	case s == nil && h.disconnected(r.Context(), id):
+		http.Error(w, fmt.Sprintf("framework_id %.60q: is disconnected and must subscribe again", id), http.StatusForbidden)
+		return
 	case s == nil || s.framework.Load().ID != id:
 		bad = fmt.Sprintf("framework_id %.60q: is not subscribed at this master with the %s %.60q", id, streamHeader, r.Header.Get(streamHeader))
 	case s.principal != h.s.Principal(r):
@@ -345,6 +377,9 @@ func (h *handler) call(w http.ResponseWriter, r *http.Request, call *mesosv1.Cal
 				f.User, f.NoCheckpoint, f.Principal = known.User, known.NoCheckpoint, known.Principal
 			}
 		}
+	}
+	if role := s.offers.answered(call); role != "" {
+		f.Roles = []string{role}
 	}
 	messages, answers, err := call.Messages(&f)
 	if err != nil {
@@ -388,4 +423,14 @@ func (h *handler) call(w http.ResponseWriter, r *http.Request, call *mesosv1.Cal
 	dialect := call.Dialect() // 200: it was checked, and is carried out in its turn
 	s.dialect.Store(&dialect)
 	s.framework.Store(&messages[0].(*message.UpdateFramework).Framework)
+}
+
+// disconnected reports whether the master knows a framework that has no connection now.
+func (h *handler) disconnected(ctx context.Context, id offer.FrameworkID) bool {
+	v := h.s.View(ctx)
+	if v == nil {
+		return false
+	}
+	f, known := v.Framework(id)
+	return known && !f.Connected && !f.Completed
 }

@@ -140,6 +140,7 @@ func TestAFrameworkSpeaksHTTP(t *testing.T) {
 		require.Equal(t, "application/json", resp.Header.Get("Content-Type"))
 		r := bufio.NewReader(resp.Body)
 		require.Equal(t, "SUBSCRIBED", event(t, r)["type"])
+		require.Equal(t, "HEARTBEAT", event(t, r)["type"])
 		return resp, l, r
 	}
 	resp, l, r := begin()

@@ -3,8 +3,6 @@ package masterhttp
 import (
 	"cmp"
 	"encoding/json"
-	"iter"
-	"math"
 	"net"
 	"net/http"
 	"strconv"
@@ -13,6 +11,7 @@ import (
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/mesosjson"
 	"github.com/meros-project/meros/internal/mesosv1"
+	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -74,12 +73,19 @@ func portOf(address string) int {
 	return n
 }
 
-func (h *handler) slaves(w http.ResponseWriter, _ *http.Request, v *mastercore.View) {
-	list := []slaveJSON{}
+func (h *handler) slaves(w http.ResponseWriter, r *http.Request, v *mastercore.View) {
+	only := offer.SlaveID(r.URL.Query().Get("slave_id"))
+	list, recovered := []slaveJSON{}, []slaveJSON{}
 	for s := range v.Slaves() {
+		if only != "" && s.ID != only {
+			continue
+		}
 		list = append(list, slaveOf(s, true))
+		if s.State == mastercore.SlaveRecovering {
+			recovered = append(recovered, slaveOf(s, false))
+		}
 	}
-	reply(w, map[string]any{"slaves": list})
+	reply(w, map[string]any{"slaves": list, "recovered_slaves": recovered})
 }
 
 type frameworkJSON struct {
@@ -124,9 +130,19 @@ func frameworkOf(f mastercore.Framework) frameworkJSON {
 	return frameworkJSON{infoOf(f), f.Tasks, f.Ended}
 }
 
-func (h *handler) frameworks(w http.ResponseWriter, _ *http.Request, v *mastercore.View) {
+func (h *handler) frameworks(w http.ResponseWriter, r *http.Request, v *mastercore.View) {
+	only := offer.FrameworkID(r.URL.Query().Get("framework_id"))
+	if h.s.MesosCompat {
+		d := newDocument(w)
+		d.frameworks(v, only)
+		d.close()
+		return
+	}
 	live, completed := []frameworkJSON{}, []frameworkJSON{}
 	for f := range v.Frameworks() {
+		if only != "" && f.ID != only {
+			continue
+		}
 		if f.Completed {
 			completed = append(completed, frameworkOf(f))
 		} else {
@@ -134,57 +150,6 @@ func (h *handler) frameworks(w http.ResponseWriter, _ *http.Request, v *masterco
 		}
 	}
 	reply(w, map[string]any{"frameworks": live, "completed_frameworks": completed})
-}
-
-type taskJSON struct {
-	mesosjson.Task
-	Healthy *bool        `json:"healthy,omitempty"` // what its health check says, if it has one that has said anything
-	Reason  offer.Reason `json:"reason,omitempty"`
-	Message string       `json:"message,omitempty"`
-}
-
-func (h *handler) tasks(w http.ResponseWriter, r *http.Request, v *mastercore.View) {
-	limit, err := math.MaxInt, error(nil)
-	if r.URL.Query().Get("limit") != "-1" { // which is Mesos' word for all
-		limit, err = number(r, "limit", defaultLimit, maxLimit)
-	}
-	offset := 0
-	if err == nil {
-		offset, err = number(r, "offset", 0, math.MaxInt32)
-	}
-	if err != nil {
-		fail(w, http.StatusBadRequest, err)
-		return
-	}
-	q := r.URL.Query()
-	framework, slave := offer.FrameworkID(cmp.Or(q.Get("framework"), q.Get("framework_id"))), offer.SlaveID(q.Get("slave"))
-	id := offer.TaskID(q.Get("task_id"))
-	var all iter.Seq[mastercore.Task]
-	switch {
-	case framework != "":
-		all = v.TasksOf(framework)
-	case slave != "":
-		all = v.TasksOn(slave)
-	default:
-		all = v.Tasks()
-	}
-	d, maker := newDocument(w), taskMaker{}
-	d.list("tasks", func(add func(any) bool) {
-		for t := range all {
-			switch {
-			case limit <= 0:
-				return
-			case slave != "" && t.Slave != slave || id != "" && t.ID != id:
-			case offset > 0:
-				offset--
-			case !add(taskJSON{maker.show(&t), t.Status.Healthy, t.Status.Reason, t.Status.Message}):
-				return
-			default:
-				limit--
-			}
-		}
-	})
-	d.close()
 }
 
 // A taskMaker shows tasks. Neighbours with equal resources share what is made of them.
@@ -215,16 +180,38 @@ type roleJSON struct {
 	Guarantee map[string]resource.Scalar `json:"guarantee,omitempty"`
 	Limit     map[string]resource.Scalar `json:"limit,omitempty"`
 	Preempt   offer.PreemptMode          `json:"preempt,omitempty"`
+
+	Frameworks []string       `json:"frameworks"`
+	Allocated  map[string]any `json:"allocated"`
+	Offered    map[string]any `json:"offered"`
+	Resources  map[string]any `json:"resources"` // allocated or offered
 }
 
+// roles lists every role that has a setting, a framework or resources.
 func (h *handler) roles(w http.ResponseWriter, _ *http.Request, v *mastercore.View) {
-	list := []roleJSON{}
+	settings := map[string]*registry.RoleRecord{}
 	for r := range v.Roles() {
-		weight := r.Weight
-		if weight == 0 {
-			weight = 1000
+		settings[r.Role] = r
+	}
+	held, used, offered := allotted(v), map[string]resource.Resources{}, map[string]resource.Resources{}
+	for k, rs := range held.used {
+		used[k.role] = used[k.role].Add(rs)
+	}
+	for k, rs := range held.offered {
+		offered[k.role] = offered[k.role].Add(rs)
+	}
+	list := []roleJSON{}
+	for _, r := range rolesWith(v, held) {
+		name := r.GetName()
+		row := roleJSON{Name: name, Weight: registry.DefaultWeight, Frameworks: []string{}, Allocated: mesosjson.Amounts(used[name]),
+			Offered: mesosjson.Amounts(offered[name]), Resources: mesosjson.Amounts(used[name].Add(offered[name]))}
+		for _, id := range r.GetFrameworks() {
+			row.Frameworks = append(row.Frameworks, id.GetValue())
 		}
-		list = append(list, roleJSON{Name: r.Role, Weight: weight, Guarantee: quantities(r.Guarantee), Limit: quantities(r.Limit), Preempt: r.Preempt})
+		if s := settings[name]; s != nil {
+			row.Weight, row.Guarantee, row.Limit, row.Preempt = cmp.Or(s.Weight, row.Weight), quantities(s.Guarantee), quantities(s.Limit), s.Preempt
+		}
+		list = append(list, row)
 	}
 	reply(w, map[string]any{"roles": list})
 }

@@ -105,6 +105,7 @@ func TestOperatorsAreToldWhatChanges(t *testing.T) {
 			}
 			require.Equal(t, want, got)
 		}
+		c.step(mastercore.Received{Conn: 2, Message: &message.Suppress{}}) // so that no offer is rescinded for it
 		c.step(mastercore.Received{Conn: 4, Message: &message.Subscribe{Nonce: offer.UUID{5}, Framework: offer.Framework{Name: "new", Roles: []string{"ops"}, FailoverTimeout: time.Hour,
 			Capabilities: offer.PartitionAware}}})
 		c.step(mastercore.Received{Conn: 3, Message: &message.SlaveRegister{Nonce: offer.UUID{4}, Slave: offer.Slave{Hostname: "h2", Resources: resource.Must("cpus:8;mem:64")}}})

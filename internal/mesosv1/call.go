@@ -1,8 +1,10 @@
 package mesosv1
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/offer"
@@ -24,7 +26,7 @@ func (c *Call) Subscription() (*message.Subscribe, error) {
 	}
 	f, suppressed, err := readFramework(s.GetFrameworkInfo(), s.GetSuppressedRoles(), s.GetOfferConstraints())
 	if err != nil {
-		return nil, fmt.Errorf("subscribe.%w", err)
+		return nil, &InvalidFramework{fmt.Errorf("subscribe.%w", err)}
 	}
 	return &message.Subscribe{Framework: f, Suppressed: suppressed}, nil
 }
@@ -198,7 +200,8 @@ func (a *Call_Accept) messages(f *offer.Framework) (out, answers []message.Messa
 		case Offer_Operation_LAUNCH:
 			op.Kind = offer.OperationLaunch
 			for _, t := range o.GetLaunch().GetTaskInfos() {
-				if task, bad := readTask(t, ""); bad != nil {
+				task, bad := readTask(t, "")
+				if bad = cmp.Or(bad, checkRole(f, t)); bad != nil {
 					refuse(t, offer.ReasonTaskInvalid, bad.Error())
 				} else {
 					op.Tasks = append(op.Tasks, task)
@@ -209,7 +212,7 @@ func (a *Call_Accept) messages(f *offer.Framework) (out, answers []message.Messa
 			}
 		case Offer_Operation_LAUNCH_GROUP:
 			g := o.GetLaunchGroup()
-			if bad = readGroup(&op, g); bad != nil {
+			if bad = cmp.Or(readGroup(&op, g), checkRole(f, g.GetTaskGroup().GetTasks()...)); bad != nil {
 				for _, t := range g.GetTaskGroup().GetTasks() {
 					refuse(t, offer.ReasonTaskGroupInvalid, bad.Error())
 				}
@@ -264,6 +267,21 @@ func readGroup(op *offer.Operation, g *Offer_Operation_LaunchGroup) (err error) 
 	}
 	if n := offer.SizeOfOperation(op); n > offer.MaxGroupBytes {
 		return fmt.Errorf("tasks: the group has %d bytes (allowed: at most %d)", n, offer.MaxGroupBytes)
+	}
+	return nil
+}
+
+// InvalidFramework is the error of a well-formed SUBSCRIBE whose framework is not allowed.
+type InvalidFramework struct{ error }
+
+// checkRole refuses tasks whose resources are allocated to a role that is not among f.Roles.
+func checkRole(f *offer.Framework, tasks ...*TaskInfo) error {
+	for _, t := range tasks {
+		for i, r := range t.GetResources() {
+			if role := r.GetAllocationInfo().GetRole(); role != "" && !slices.Contains(f.Roles, role) {
+				return fmt.Errorf("resources[%d].allocation_info.role %.60q: is not the role of the offer (allowed: %q)", i, role, f.Roles)
+			}
+		}
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package mesosv1
 import (
 	"net"
 	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -148,6 +149,13 @@ func writeStatus(s *offer.Status) *TaskStatus {
 	} else if s.Reason != offer.ReasonNone { // one that Mesos has no number for
 		out.Message = proto.String((&offer.Refusal{Reason: s.Reason, Message: s.Message}).Error())
 	}
+	switch { // clients of Mesos decide by these
+	case out.Reason != nil:
+	case s.State == offer.Error:
+		out.Reason = TaskStatus_REASON_TASK_INVALID.Enum()
+	case s.State == offer.Failed && s.Exit != nil:
+		out.Reason = TaskStatus_REASON_COMMAND_EXECUTOR_FAILED.Enum()
+	}
 	if out.Message == nil && s.Exit != nil {
 		out.Message = proto.String("Command " + s.Exit.String())
 	}
@@ -207,4 +215,18 @@ func writeOperationStatus(s *offer.OperationStatus) *OperationStatus {
 		out.Uuid = &UUID{Value: s.UUID[:]}
 	}
 	return out
+}
+
+// SetAddress adds the IP address of the slave at host:port to the status of a container. A slave
+// that advertises a name has none.
+func (s *TaskStatus) SetAddress(slave string) {
+	ip := address(slave).GetIp()
+	if ip == "" || s.GetContainerStatus() == nil {
+		return
+	}
+	protocol := NetworkInfo_IPv4
+	if strings.Contains(ip, ":") {
+		protocol = NetworkInfo_IPv6
+	}
+	s.ContainerStatus.NetworkInfos = []*NetworkInfo{{IpAddresses: []*NetworkInfo_IPAddress{{Protocol: &protocol, IpAddress: &ip}}}}
 }

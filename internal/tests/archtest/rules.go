@@ -78,7 +78,7 @@ var rooms = []room{
 	{path: "framework/store", ours: []string{"framework", "offer", "offer/resource", "offer/keyvalue", "framework/store/storetest", "framework/frameworktest",
 		"internal/integrity", "internal/boltfile"}},
 	{path: "framework/store/storetest", ours: []string{"framework/store"}, doors: []string{"github.com/anishathalye/porcupine"}},
-	{path: "framework/internal/lenient", pure: true},
+	{path: "framework/internal/lenient", ours: []string{"offer", "offer/resource"}, pure: true},
 	{path: "framework/internal/headroom", ours: []string{"framework/store", "framework/store/storetest"}},
 	{path: "framework/chronos/core", ours: []string{"offer", "offer/resource", "framework/launcher/core", "internal/describe"}, pure: true},
 	{path: "framework/web", ours: []string{"framework", "election", "internal/metrics", "internal/egress"}},
