@@ -44,7 +44,8 @@ func TestATaskWithVolumesRunsWhereTheyAreUntilTheyAreDestroyed(t *testing.T) {
 		pg := command("pg", "cpus:1;mem:64")
 		pg.Volumes = []launcher.Volume{{Path: "data", Size: resource.Scalar(100_000)}}
 		c.Start(framework.Config{Name: "db", Roles: []string{"db"}, FailoverTimeout: 24 * time.Hour}, l)
-		for range 2 { // the second one is another database under the same name
+		for i := range 2 { // the second one is another database under the same name
+			pg.Attempts = 1000 * i // the simulator's checks take a task ID for one task
 			attempts, wiped = 0, false
 			require.NoError(t, l.Submit(pg))
 			c.Trouble(3 * time.Minute)

@@ -322,3 +322,39 @@ func TestSharing_WithoutAPlannerTheLauncherUsesPlainOffers(t *testing.T) {
 	require.Contains(t, w.Why, "its offers are held")
 	c.Until(time.Minute, func() bool { return len(x.ended) == 3 })
 }
+
+// Three roles submit groups and tasks of mixed priorities, some of which preempt, while faults strike.
+func TestSharing_AllWorkFinishesThroughFaults(t *testing.T) {
+	for seed := range seeds(10) {
+		t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
+			c := shared(t, frameworktest.Config{Seed: uint64(seed + 1)})
+			random := rand.New(rand.NewPCG(uint64(seed), 0))
+			retry := &launcher.Retry{Failures: launcher.Forever}
+			var tenants []tenant
+			for i := range 3 {
+				x := newTenant(t, c, fmt.Sprint("role", i))
+				for j := range 4 {
+					d := time.Duration(5+random.IntN(20)) * time.Second
+					g := launcher.Group{ID: fmt.Sprint("g", j), Retry: retry, Tasks: copies(4, bounded(fmt.Sprint("g", j), 1+random.IntN(4), d))}
+					require.NoError(t, x.SubmitGroup(g))
+				}
+				tenants = append(tenants, x)
+			}
+			for round := range 3 {
+				c.Trouble(time.Minute)
+				for _, x := range tenants {
+					task := sleeper(fmt.Sprint("t", round), 1+random.IntN(4), 10*time.Second)
+					task.Priority, task.Preempt, task.Retry = round, true, retry
+					require.NoError(t, x.Submit(copies(3, task)...))
+				}
+			}
+			for _, x := range tenants {
+				c.Until(time.Hour, func() bool { return len(x.ended) == 4*4+3*3 })
+				for id, state := range x.ended {
+					require.Equal(t, offer.Finished, state, id)
+				}
+				x.f.Expect(frameworktest.NoDuplicate())
+			}
+		})
+	}
+}
