@@ -161,6 +161,7 @@ func TestTheEndOfTheNurseryIsNotThatOfItsMinders(t *testing.T) {
 // TestANurseryHasNextToNoMemory holds what each start costs: the system copies its records of it twice.
 func TestANurseryHasNextToNoMemory(t *testing.T) {
 	t.Parallel()
+	testenv.Root(t) // to read the memory map of a process that is not dumpable
 	b := newBench(t)
 	b.r.Start(b.spec("a", untilStopped), false)
 	b.started("a")
