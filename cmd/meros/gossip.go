@@ -27,6 +27,7 @@ type gossipFlags struct {
 	join    []string
 	keyFile string
 	cluster string
+	serf    bool
 }
 
 func (f *gossipFlags) add(cmd *cobra.Command) {
@@ -34,13 +35,14 @@ func (f *gossipFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&f.join, "join", nil, "gossip `HOST:PORT` of one node or more, with commas, to find the others by; none by default")
 	cmd.Flags().StringVar(&f.keyFile, "gossip-key", "", "`file` with the key of all gossip: 16, 24 or 32 bytes in base64; none by default, required beyond loopback. "+
 		"It may have more keys, one a line, which are understood too, and is read again when it changes")
+	cmd.Flags().BoolVar(&f.serf, "gossip-serf", false, "gossip in Serf's format, so that Serf agents with the same key can join; set it on every node or on none; off by default")
 	cmd.Flags().StringVar(&f.cluster, "cluster", "meros", "`name` of the cluster; nodes of other names are refused")
 }
 
 func (f *gossipFlags) enabled() bool { return f.bind != "" || len(f.join) > 0 }
 
 func (f *gossipFlags) config(log *slog.Logger, insecure bool) (discovery.Config, error) {
-	cfg := discovery.Config{Bind: f.bind, Cluster: f.cluster, Join: f.join, Logger: log, Insecure: insecure}
+	cfg := discovery.Config{Bind: f.bind, Cluster: f.cluster, Join: f.join, Logger: log, Insecure: insecure, Serf: f.serf}
 	if f.bind != "" {
 		if err := checkAddress("gossip", f.bind); err != nil {
 			return cfg, err
@@ -149,6 +151,9 @@ type gossip struct {
 // start joins the gossip in the background. What it returns must be stopped.
 func (f *gossipFlags) start(ctx context.Context, self gossipSelf) (*gossip, error) {
 	g := &gossip{log: self.logger, end: func() {}}
+	if f.serf && !f.enabled() {
+		return nil, badFlag("gossip-serf", "true", "needs --gossip or --join")
+	}
 	if !f.enabled() {
 		return g, nil
 	}

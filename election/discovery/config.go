@@ -13,10 +13,11 @@ import (
 
 // Well-known tags.
 const (
-	TagRole    = "role"    // "master", "slave", or the program's own word
-	TagAddress = "address" // host:port at which the member serves, not that of its gossip
-	TagVersion = "version" // of the program
-	TagLeader  = "leader"  // the reign, of the master that leads
+	TagRole    = "role"          // "master", "slave", or the program's own word
+	TagAddress = "address"       // host:port at which the member serves, not that of its gossip
+	TagVersion = "version"       // of the program
+	TagLeader  = "leader"        // the reign, of the master that leads
+	TagCluster = "meros-cluster" // Config.Cluster; added in Serf mode only
 )
 
 const (
@@ -44,6 +45,10 @@ type Config struct {
 	Insecure bool
 	// Cluster is the cluster's name; members of different names never talk. Defaults to "meros".
 	Cluster string
+	// Serf gossips in the format of HashiCorp's Serf, so that Serf agents with the same Key can join and list this member with its
+	// tags. All members must agree on it. Serf's messages name no cluster, so members of another Cluster are ignored by their
+	// TagCluster instead of being refused. Serf's events and queries are passed on, but not handled or answered. Defaults to false.
+	Serf bool
 	// Tags are what the others see of this member, at most 512 bytes in all with two bytes for each of them. Defaults to none.
 	Tags map[string]string
 	// Join are the gossip addresses, host:port, of members to start from; one that answers is enough, and they are tried until one
@@ -129,8 +134,25 @@ func (c Config) Validate() error {
 	if c.Forget < 0 {
 		return fmt.Errorf("discovery: Config.Forget is %v, it must be positive", c.Forget)
 	}
-	_, err = encodeMeta(c.Tags, false)
+	_, err = c.encodeTags(c.Tags, false)
 	return err
+}
+
+// encodeTags returns the tags as they are announced. In Serf mode, a message of its own says that a member leaves.
+func (c Config) encodeTags(tags map[string]string, leaving bool) ([]byte, error) {
+	meta, err := encodeMeta(tags, leaving)
+	if err != nil || !c.Serf {
+		return meta, err
+	}
+	return encodeSerfTags(tags, c.Cluster)
+}
+
+// label is what every message starts with and is authenticated together with. Serf has none.
+func (c Config) label() string {
+	if c.Serf {
+		return ""
+	}
+	return c.Cluster
 }
 
 func (c Config) keys() [][]byte {

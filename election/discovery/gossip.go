@@ -37,6 +37,7 @@ const (
 type Gossip struct {
 	cfg     Config
 	table   *table
+	serf    *serfPeer // nil unless Config.Serf is set
 	ring    atomic.Pointer[ring]
 	quiet   quiet
 	started atomic.Bool
@@ -68,7 +69,10 @@ func New(cfg Config) (*Gossip, error) {
 	if g.tags == nil {
 		g.tags = map[string]string{}
 	}
-	g.meta, _ = encodeMeta(g.tags, false) // Validate has tried, as it has with the keys
+	g.meta, _ = g.cfg.encodeTags(g.tags, false) // Validate has tried, as it has with the keys
+	if cfg.Serf {
+		g.serf = newSerfPeer(cfg.Name, g.table)
+	}
 	keys, _ := newRing(cfg.keys())
 	g.ring.Store(keys)
 	return g, nil
@@ -150,7 +154,7 @@ func (g *Gossip) UpdateTags(change map[string]string) error {
 			delete(tags, k)
 		}
 	}
-	meta, err := encodeMeta(tags, false)
+	meta, err := g.cfg.encodeTags(tags, false)
 	if err != nil {
 		return err
 	}
@@ -231,13 +235,17 @@ func (g *Gossip) config() (*memberlist.Config, error) {
 	}
 	c.RequireNodeNames = false // an address to join does not say whose it is
 	c.Delegate, c.Events, c.Conflict, c.Alive = delegate{g}, events{g}, conflicts{g}, crowd{g}
+	if g.serf != nil {
+		c.Delegate = serfDelegate{g.serf, delegate{g}}
+		c.DelegateProtocolMin, c.DelegateProtocolVersion, c.DelegateProtocolMax = serfProtocolMin, serfProtocol, serfProtocol
+	}
 	c.Logger = log.New(lineLogger{g.cfg.Logger, &g.quiet}, "", 0)
 	return c, nil
 }
 
 // create opens the sockets and starts the library.
 func (g *Gossip) create(conf *memberlist.Config) (*memberlist.Memberlist, error) {
-	t, err := newTransport(conf.BindAddr, conf.BindPort, g.cfg.Cluster, &g.ring, g.cfg.Logger, &g.quiet, conf.Logger)
+	t, err := newTransport(conf.BindAddr, conf.BindPort, g.cfg.label(), &g.ring, g.cfg.Logger, &g.quiet, conf.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -331,9 +339,16 @@ func (g *Gossip) tryJoin(ctx context.Context, list *memberlist.Memberlist, ask [
 func (g *Gossip) leave(list *memberlist.Memberlist) error {
 	g.metaMu.Lock()
 	g.stop = true
-	g.meta, _ = encodeMeta(g.tags, true)
+	g.meta, _ = g.cfg.encodeTags(g.tags, true)
 	g.metaMu.Unlock()
-	if err := list.UpdateNode(leaveTimeout); err != nil {
+	if g.serf != nil {
+		if sent := g.serf.announce(serfLeave); list.NumMembers() > 1 {
+			select {
+			case <-sent:
+			case <-time.After(leaveTimeout):
+			}
+		}
+	} else if err := list.UpdateNode(leaveTimeout); err != nil {
 		g.cfg.Logger.Info("leave", "err", err)
 	}
 	if err := list.Leave(leaveTimeout); err != nil {
@@ -361,6 +376,14 @@ func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
 func (delegate) LocalState(bool) []byte          { return nil }
 func (delegate) MergeRemoteState([]byte, bool)   {}
 
+// A serfDelegate is a delegate in Serf mode.
+type serfDelegate struct {
+	*serfPeer
+	tags delegate
+}
+
+func (d serfDelegate) NodeMeta(limit int) []byte { return d.tags.NodeMeta(limit) }
+
 type events struct{ g *Gossip }
 
 func (e events) NotifyJoin(n *memberlist.Node) {
@@ -380,6 +403,11 @@ func (e events) NotifyLeave(n *memberlist.Node) { e.g.table.gone(time.Now(), n.N
 type crowd struct{ g *Gossip }
 
 func (c crowd) NotifyAlive(n *memberlist.Node) error {
+	if c.g.serf != nil {
+		if tags, _, _ := decodeMeta(n.Meta); tags[TagCluster] != "" && tags[TagCluster] != c.g.cfg.Cluster {
+			return fmt.Errorf("it is of cluster %.40q, this is cluster %q", tags[TagCluster], c.g.cfg.Cluster)
+		}
+	}
 	if n.Name == c.g.cfg.Name || c.g.table.hasRoom(n.Name) {
 		return nil
 	}

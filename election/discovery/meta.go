@@ -45,6 +45,10 @@ func decodeMeta(b []byte) (tags map[string]string, leaving bool, err error) {
 	if len(b) == 0 {
 		return tags, false, nil
 	}
+	if b[0] == serfTagsMark && len(b) <= maxMeta {
+		tags, err = decodeSerfTags(b)
+		return tags, false, err
+	}
 	if len(b) < 2 || len(b) > maxMeta || b[0] != metaVersion {
 		return tags, false, errMeta
 	}

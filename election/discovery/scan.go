@@ -36,14 +36,15 @@ const (
 )
 
 const (
-	maxPacket = 64 << 10 // bytes of a packet, decompressed
-	maxStream = 8 << 20  // bytes of a message on a stream, decompressed: the states of more than 10,000 members
-	maxUser   = 64 << 10 // bytes of a program's own message, which nobody here reads
-	maxFields = 16
-	maxField  = 255     // bytes of a name
-	maxStates = 1 << 16 // members in one exchange of states
-	stateSize = 128     // bytes that the library allocates for each of them
-	readStep  = 64 << 10
+	maxPacket    = 64 << 10 // bytes of a packet, decompressed
+	maxStream    = 8 << 20  // bytes of a message on a stream, decompressed: the states of more than 10,000 members
+	maxUser      = 64 << 10 // bytes of a program's own message, which nobody here reads
+	maxUserState = 2 << 20  // bytes of a program's own state: Serf's holds its last 512 events
+	maxFields    = 16
+	maxField     = 255     // bytes of a name
+	maxStates    = 1 << 16 // members in one exchange of states
+	stateSize    = 128     // bytes that the library allocates for each of them
+	readStep     = 64 << 10
 )
 
 // A refusal is why a message is not handed to the library. Its kind is what the log is kept quiet by.
@@ -261,7 +262,7 @@ var (
 	node     = []rule{{"Addr", true, address}, {"Port", true, port}, {"Meta", false, upTo(maxMeta)}, {"Incarnation", true, number32}, {"Vsn", true, versions}}
 
 	wrapped = []rule{{"Algo", true, between(0, 0)}, {"Buf", true, func(v value) bool { return v.kind == 's' }}}
-	header  = []rule{{"Nodes", true, between(0, maxStates)}, {"UserStateLen", true, between(0, maxUser)}, {"Join", true, truth}}
+	header  = []rule{{"Nodes", true, between(0, maxStates)}, {"UserStateLen", true, between(0, maxUserState)}, {"Join", true, truth}}
 	state   = append([]rule{{"Name", true, name}, {"State", true, between(0, 3)}}, node...)
 	user    = []rule{{"UserMsgLen", true, between(0, maxUser)}}
 

@@ -71,6 +71,7 @@ type table struct {
 type entry struct {
 	Member
 	leaving bool
+	intent  uint64 // the Lamport time of its last Serf intent, or 0
 }
 
 func newTable(forget time.Duration) *table {
@@ -91,8 +92,32 @@ func (t *table) put(now time.Time, name, address string, meta []byte) {
 		e = &entry{Member: Member{Name: name, State: Alive, Since: now}}
 		t.members[name] = e
 	}
-	e.Address, e.Tags, e.leaving = address, tags, leaving
+	e.Address, e.Tags = address, tags
+	if e.intent == 0 {
+		e.leaving = leaving
+	}
 	t.tell(Event{Kind: kind, Member: e.Member})
+}
+
+// intent records that a member has announced, at a Lamport time, that it joins or leaves.
+func (t *table) intent(now time.Time, name string, at uint64, leaving bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e, known := t.members[name]
+	if !known || at <= e.intent {
+		return
+	}
+	e.intent, e.leaving = at, leaving
+	if leaving && e.State == Failed {
+		e.State, e.Since = Left, now
+		t.tell(Event{Kind: Gone, Member: e.Member})
+	}
+}
+
+func (t *table) size() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.members)
 }
 
 // hasRoom tells whether a member of this name may be put.

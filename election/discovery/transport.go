@@ -106,14 +106,14 @@ func (t *transport) packet(p *memberlist.Packet) {
 }
 
 func (t *transport) openPacket(b []byte) ([]byte, error) {
-	if len(b) < labelOverhead || b[0] != labelMark || len(b) < labelOverhead+int(b[1]) {
-		return nil, errNoLabel
+	label := ""
+	if len(b) >= labelOverhead && b[0] == labelMark && len(b) >= labelOverhead+int(b[1]) {
+		n := labelOverhead + int(b[1])
+		label, b = string(b[labelOverhead:n]), b[n:]
 	}
-	n := labelOverhead + int(b[1])
-	if err := t.checkLabel(string(b[labelOverhead:n])); err != nil {
+	if err := t.checkLabel(label); err != nil {
 		return nil, err
 	}
-	b = b[n:]
 	if keys := t.keys.Load(); keys != nil {
 		var err error
 		if b, err = keys.open(b, []byte(t.label)); err != nil {
@@ -123,11 +123,16 @@ func (t *transport) openPacket(b []byte) ([]byte, error) {
 	return checkPacket(b)
 }
 
-var errNoLabel = &refusal{"label", "it names no cluster"}
+var errNoLabel = &refusal{"label", "it names no cluster; a Serf agent can join only in Serf mode"}
 
 func (t *transport) checkLabel(label string) error {
-	if label == t.label {
+	switch {
+	case label == t.label:
 		return nil
+	case label == "":
+		return errNoLabel
+	case t.label == "":
+		return &refusal{"label", fmt.Sprintf("it is of cluster %.40q and not in Serf mode, and this member is", label)}
 	}
 	return &refusal{"label", fmt.Sprintf("it is of cluster %.40q, this is cluster %q", label, t.label)}
 }
@@ -187,28 +192,37 @@ func (g *guarded) load() error {
 		if err := g.SetDeadline(time.Now().Add(tcpTimeout)); err != nil {
 			return err
 		}
-		mark, err := r.ReadByte()
+		label, err := readLabel(r)
 		if err != nil {
-			return errors.Join(errNothing, err)
+			return err
 		}
-		if mark != labelMark {
-			return errNoLabel
-		}
-		n, err := r.ReadByte()
-		if err != nil {
-			return short(2, 1, err)
-		}
-		label := make([]byte, n)
-		if got, err := io.ReadFull(r, label); err != nil {
-			return short(int(n), got, err)
-		}
-		if err := g.t.checkLabel(string(label)); err != nil {
+		if err := g.t.checkLabel(label); err != nil {
 			return err
 		}
 	}
 	in, err := readStream(r, g.t.keys.Load(), g.t.label, g.take)
 	g.in, g.loaded = in, true
 	return err
+}
+
+// readLabel reads the cluster's name at the start of a stream, if there is one.
+func readLabel(r *bufio.Reader) (string, error) {
+	mark, err := r.ReadByte()
+	if err != nil {
+		return "", errors.Join(errNothing, err)
+	}
+	if mark != labelMark {
+		return "", r.UnreadByte()
+	}
+	n, err := r.ReadByte()
+	if err != nil {
+		return "", short(2, 1, err)
+	}
+	label := make([]byte, n)
+	if got, err := io.ReadFull(r, label); err != nil {
+		return "", short(int(n), got, err)
+	}
+	return string(label), nil
 }
 
 // take asks for memory, which is given back by Close.
@@ -268,6 +282,9 @@ func (g *guarded) Close() error {
 }
 
 func appendLabel(b []byte, label string) []byte {
+	if label == "" {
+		return b
+	}
 	return append(append(b, labelMark, byte(len(label))), label...)
 }
 
