@@ -1,6 +1,25 @@
-// Package election says who leads, and keeps the log that only the leader may append to.
+// Package election elects the leading master and keeps the replicated log that only the leader may
+// append to.
 //
-// An [Elector] is run by every master; a [Detector] is what slaves and frameworks ask. This package holds the contracts and
-// [Standalone], the elector of a cluster with one master. Consensus lives in election/raft, gossip in election/discovery, and what uses a
-// ZooKeeper ensemble instead in election/zookeeper. election/electiontest checks any elector.
+// Every master runs an [Elector]. Slaves and frameworks find the leader with a [Detector]. One
+// period of leadership is a [Term]; its number, the reign, is a leader epoch that only rises.
+//
+// # Implementations
+//
+//   - [Standalone], in this package, is for a cluster with one master.
+//   - election/raft is the default for three or five masters.
+//   - election/zookeeper keeps the election and the log on a ZooKeeper ensemble.
+//   - election/discovery finds masters by gossip.
+//
+// election/electiontest checks that an elector of your own keeps the contract.
+//
+// # Stored data
+//
+// An elector keeps its files in a data directory, which [OpenFolder] locks and ties to one cluster
+// and node. Each of the electors above checksums an entry from its proposal until it is applied,
+// and verifies its files when it starts. Run returns an error that wraps [ErrDamaged] and names the
+// file instead of applying damaged data. [VerifyStandalone], raft.Verify and zookeeper.Verify check
+// a directory without changing it.
+//
+// [WriteSaved] and [OpenSaved] write and read a snapshot file that any elector can be restored from.
 package election

@@ -56,7 +56,7 @@ func TestTheOperationsPageRuns(t *testing.T) {
 		args := strings.Fields(strings.ReplaceAll(here.Replace(line), "TOKEN", token))[1:]
 		what := args[0]
 		if i := slices.IndexFunc(args, func(a string) bool {
-			return slices.Contains([]string{"save", "restore", "--token", "--transfer", "--remove"}, a)
+			return slices.Contains([]string{"save", "restore", "--token", "--transfer", "--remove", "--refill-from"}, a)
 		}); i > 0 {
 			what += " " + args[i]
 		}
@@ -78,6 +78,17 @@ func TestTheOperationsPageRuns(t *testing.T) {
 			c.masters[own[2]].kill()
 		case "drain", "reactivate", "gone", "quota", "weight":
 			require.Empty(t, carry(args))
+		case "verify":
+			c.masters[survivor].kill()
+			require.Contains(t, carry(args), "ok: ")
+			require.NoError(t, os.Truncate(filepath.Join(c.dir, "master-4", "raft.db"), 10_000))
+			_, errs, code := meros(t, args...)
+			require.Equal(t, 1, code)
+			require.Contains(t, errs, "raft.db is damaged")
+		case "master --refill-from":
+			c.change("--transfer", own[0]) // waits for a leader
+			c.masters[survivor] = startNode(t, c.dir, "refilled", args...)
+			testenv.Eventually(t, "it has its vote back", func() bool { return strings.Contains(c.voters()[survivor].ID, ".refill-") })
 		case "snapshot save":
 			require.Contains(t, carry(args), "saved: cluster meros-")
 		case "snapshot restore":
@@ -97,8 +108,8 @@ func TestTheOperationsPageRuns(t *testing.T) {
 			t.Errorf("nothing is known about this command: %s", line)
 		}
 	}
-	require.Equal(t, []string{"members", "members --token", "master --token", "members --transfer", "members --remove", "drain", "reactivate", "gone", "quota", "weight", "curl", "recover-quorum",
-		"snapshot save", "snapshot restore", "master"}, ran)
+	require.Equal(t, []string{"members", "members --token", "master --token", "members --transfer", "members --remove", "drain", "reactivate", "gone", "quota", "weight", "curl",
+		"verify", "master --refill-from", "recover-quorum", "snapshot save", "snapshot restore", "master"}, ran)
 	release()
 }
 

@@ -1,16 +1,34 @@
-// Package raft is the default [election.Elector]: consensus among three or five masters by the Raft algorithm (Ongaro and
-// Ousterhout, "In Search of an Understandable Consensus Algorithm", 2014), on hashicorp/raft with its bbolt log store.
+// Package raft is the default [election.Elector]. It runs the Raft consensus algorithm (Ongaro and
+// Ousterhout, "In Search of an Understandable Consensus Algorithm", 2014) among three or five
+// masters, on hashicorp/raft with a log in bbolt.
 //
-// The library is wrapped where it trusts too much. Every connection opens with a handshake that names cluster and node on both
-// sides, and only members of the configuration get past it. What follows is scanned before the library decodes it, so that a
-// declared length never allocates more than a message may have. A request or answer whose term is absurdly far ahead is refused.
-// A disk that hangs stops the heartbeats, so that another master takes over, and then ends [Elector.Run]. A data folder remembers
-// whose it is and how far it had come, and the other masters remember it too, so that one restored from an old copy is refused:
-// its node may have voted, and acknowledged entries, that it no longer knows of.
+// # Membership
 //
-// A write costs each master one flush of its disk, into a journal before the log's store, and the leader's is made while the entries are on their way to
-// the others. Nothing is committed before a majority, the leader among them, has flushed.
+// Masters that start together get the same Config.Bootstrap. A master that comes later sets
+// Config.Join, and the leader adds it with [Elector.Add]. To replace a master whose disk is lost,
+// remove it and add the new one under the new id that it generates.
 //
-// Masters that start together are given the same Config.Bootstrap; one that comes later sets Config.Join and is added on the
-// leader with Add. To replace a master whose disk is lost, Remove it and Add the new one under the new id it made up.
+// # Durability
+//
+// A write costs each master one disk flush, to a journal in front of the bbolt file. The leader
+// flushes while the entries are on their way to the followers. Nothing is committed before a
+// majority that includes the leader has flushed.
+//
+// # Damaged files
+//
+// An entry carries a checksum from its proposal until it is applied, and the log, the snapshots and
+// the small files beside them have checksums of their own. If one does not match, [Elector.Run]
+// returns an error that wraps [election.ErrDamaged] and names the file. [Verify] checks a directory
+// offline, and [Refill] lets the master fetch the state from the others.
+//
+// # Safeguards around the library
+//
+//   - Every connection starts with a handshake that names the cluster and both nodes. Only members
+//     of the configuration get past it.
+//   - Messages are scanned before the library decodes them, so a declared length cannot allocate
+//     more than the message limit.
+//   - A request or response whose term is implausibly far ahead is refused.
+//   - A hanging disk stops the heartbeats, so that another master takes over, and then ends Run.
+//   - A data directory records its owner and its progress, and so do the other masters. A directory
+//     restored from an old copy is refused: its node may have forgotten votes and acknowledged entries.
 package raft

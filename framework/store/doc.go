@@ -1,15 +1,25 @@
-// Package store keeps a framework's own state: a few megabytes of keys and values that outlive its process, such as which jobs there are and
-// which task runs for which. History and logs belong into files.
+// Package store keeps a framework's own state across restarts: a few megabytes of keys and values,
+// such as its jobs and the task that runs each. Keep history and logs in files instead.
 //
 //	s, err := store.Open("/var/lib/mine/state.db")
 //	entry, err := store.Get(ctx, s, "jobs/nightly")
-//	_, err = store.Put(ctx, s, "jobs/nightly", value, store.At(entry.Revision)) // a *store.Conflict if somebody was faster
+//	_, err = store.Put(ctx, s, "jobs/nightly", value, store.At(entry.Revision)) // a *store.Conflict if the key has changed
 //
-// There is one interface, [Store]. [Open] puts a file behind it, [InCluster] the masters' log, [Memory] nothing, for tests.
-// Its methods never block: a scheduler calls them from its handlers, in a simulated cluster too. Programs that would rather wait have [Get],
-// [Put], [Delete] and [All].
+// # Kinds of store
 //
-// A program that takes a Store from its user calls [Bind] in its Subscribed handler, so that it works with every kind of store.
+// There is one interface, [Store], with three implementations: [Open] keeps the state in a file,
+// [InCluster] in the masters' replicated log, and [Memory] only in memory, for tests. A program that
+// accepts any Store calls [Bind] in its Subscribed handler. Package storetest has the tests that
+// every Store must pass.
 //
-// Package storetest has the tests that every Store passes.
+// # Blocking and non-blocking calls
+//
+// The methods of a Store never block, so a scheduler can call them from its handlers, also in a
+// simulated cluster. [Get], [Put], [Delete] and [All] wait for the result.
+//
+// # Damaged files
+//
+// A store file has a checksum for each entry and one for its whole content. [Open] yields exactly
+// what was last committed, or an error that wraps [ErrDamaged]. [Verify] checks a file without
+// changing it.
 package store
