@@ -73,6 +73,7 @@ func transferred(c *cluster) {
 			hits++
 		} else if named {
 			c.tb.Logf("reign %d was handed to master %d, and master %d leads", r.Reign(), before, next.of)
+			<-time.After(10 * time.Millisecond)
 		}
 		before, id, r = r.of, leader.ID, next
 	}

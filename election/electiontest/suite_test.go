@@ -8,7 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
+
+func TestMain(m *testing.M) {
+	testenv.SetParallel(8)
+	m.Run()
+}
 
 func open(fault string) func(t *testing.T) func(string) election.Elector {
 	return func(*testing.T) func(string) election.Elector { return newHub(fault).elector }

@@ -102,14 +102,15 @@ func TestWhatIsNotThisClustersIsRefused(t *testing.T) {
 // What answers but is no ZooKeeper server, and what does not answer, is tried again until the master is stopped.
 func TestAnEnsembleThatDoesNotAnswerIsWaitedFor(t *testing.T) {
 	t.Parallel()
-	asked := make(chan struct{}, 100)
 	web := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	defer web.Close()
+	t.Cleanup(web.Close)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	defer ln.Close()
+	t.Cleanup(func() { _ = ln.Close() })
 	for name, address := range map[string]string{"a web server": web.Listener.Addr().String(), "silence": ln.Addr().String(), "nobody": "127.0.0.1:1"} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			asked := make(chan struct{}, 100)
 			m := startMember(t, 0, Config{Address: "zk://" + address + "/a", SessionTimeout: 300 * time.Millisecond, Dial: func(ctx context.Context, a string) (net.Conn, error) {
 				select {
 				case asked <- struct{}{}:
