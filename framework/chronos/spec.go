@@ -233,12 +233,7 @@ func checkContainer(k *Container) *Error {
 		return wrong("container.networkName", k.NetworkName, "must be empty, as networkInfos: networks by name are not supported")
 	}
 	for i, raw := range k.Parameters {
-		var options lenient.Docker
-		key, err := setParameter(&options, raw)
-		if err == nil {
-			err = offer.ValidateHostname(options.Hostname)
-		}
-		if err != nil && !errors.Is(err, lenient.ErrIgnored) {
+		if key, err := setParameter(new(lenient.Docker), raw); err != nil && !errors.Is(err, lenient.ErrIgnored) {
 			return wrong(parameterField(i), key, err.Error())
 		}
 	}

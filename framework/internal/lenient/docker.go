@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -19,14 +20,8 @@ type Docker struct {
 	Hostname    string
 	User        string
 	WorkingDir  string
-	Ulimits     []Ulimit
+	Ulimits     []offer.Rlimit
 	ShmSize     uint64 // bytes
-}
-
-// A Ulimit is a resource limit of a process. Unlimited is math.MaxUint64.
-type Ulimit struct {
-	Name       string
-	Soft, Hard uint64
 }
 
 // ErrIgnored is returned by Set for a parameter that is harmless to leave out.
@@ -51,11 +46,17 @@ func (d *Docker) Set(key, value string) error {
 		}
 		d.Env = append(d.Env, [2]string{name, rest})
 	case "hostname":
+		if offer.ValidateHostname(value) != nil {
+			return bad("a host name")
+		}
 		d.Hostname = value
 	case "user":
+		if len(value) > offer.MaxID || strings.ContainsFunc(value, unicode.IsControl) {
+			return bad("the name or id of a user")
+		}
 		d.User = value
 	case "workdir":
-		if !path.IsAbs(value) {
+		if !path.IsAbs(value) || offer.ValidateProcess(&offer.Task{WorkingDir: value}) != nil {
 			return bad("an absolute path")
 		}
 		d.WorkingDir = path.Clean(value)
@@ -69,7 +70,7 @@ func (d *Docker) Set(key, value string) error {
 		if !softOK || !hardOK || s > h || !slices.Contains([]string{"core", "fsize", "memlock", "nofile", "nproc", "stack"}, name) {
 			return bad("NAME=SOFT[:HARD] with SOFT at most HARD, for core, fsize, memlock, nofile, nproc or stack")
 		}
-		d.Ulimits = append(slices.DeleteFunc(d.Ulimits, func(u Ulimit) bool { return u.Name == name }), Ulimit{name, s, h})
+		d.Ulimits = append(slices.DeleteFunc(d.Ulimits, func(u offer.Rlimit) bool { return u.Name == name }), offer.Rlimit{Name: name, Soft: s, Hard: h})
 	case "shm-size":
 		size, ok := parseSize(value)
 		if !ok {
@@ -114,7 +115,7 @@ func (d *Docker) Apply(t *offer.Task) {
 	for _, l := range d.Labels {
 		t.Labels = append(t.Labels, resource.Label{Key: l[0], Value: l[1]})
 	}
-	t.Hostname = d.Hostname
+	t.Hostname, t.WorkingDir, t.Rlimits, t.ShmSize = d.Hostname, d.WorkingDir, d.Ulimits, d.ShmSize
 	if d.User != "" {
 		t.Command.User = d.User
 	}

@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
 )
 
 func TestCleanAccepts(t *testing.T) {
@@ -70,7 +72,7 @@ func TestDockerSet(t *testing.T) {
 		require.NoError(t, d.Set(p[0], p[1]))
 	}
 	require.Equal(t, Docker{Labels: [][2]string{{"a", "b=c"}, {"d", ""}}, Env: [][2]string{{"A", ""}}, Hostname: "h", User: "u", WorkingDir: "/srv",
-		Ulimits: []Ulimit{{"memlock", math.MaxUint64, math.MaxUint64}, {"nofile", 10, 20}}, ShmSize: 3 << 29}, d)
+		Ulimits: []offer.Rlimit{{Name: "memlock", Soft: math.MaxUint64, Hard: math.MaxUint64}, {Name: "nofile", Soft: 10, Hard: 20}}, ShmSize: 3 << 29}, d)
 	require.Equal(t, ErrIgnored, d.Set("log-opt", "max-size=1m"))
 	require.ErrorContains(t, d.Set("cap-add", "SYS_ADMIN"), "is not supported")
 	for _, p := range [][2]string{{"label", "=b"}, {"env", "A"}, {"env", "A=\x00"}, {"workdir", "srv"}, {"ulimit", "nofile=2:1"}, {"ulimit", "rtprio=1"},

@@ -3,10 +3,8 @@ package spec
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
-	"github.com/meros-project/meros/offer"
 )
 
 // Docker names an image and says how to run it.
@@ -53,18 +51,11 @@ func (o *object) parameter() (p Parameter) {
 	o.text("key", &p.Key)
 	read(o, "value", &value, "a string")
 	p.Value = string(value)
-	var options lenient.Docker
-	switch err := options.Set(p.Key, p.Value); {
+	switch err := new(lenient.Docker).Set(p.Key, p.Value); {
 	case errors.Is(err, lenient.ErrIgnored):
 		o.ignored(o.path, fmt.Sprintf("sets %s, but a task's output goes to its sandbox", p.Key))
 	case err != nil:
 		o.add(o.path, "%s %v", clip(p.Key), err)
-	case strings.ContainsFunc(options.User, control) || len(options.User) > offer.MaxID:
-		o.add(o.path+"/value", "is %s, must be the name of a user", clip(p.Value))
-	default:
-		if err := offer.ValidateHostname(options.Hostname); err != nil {
-			o.add(o.path+"/value", "%v", err)
-		}
 	}
 	return p
 }

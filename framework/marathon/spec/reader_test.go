@@ -58,12 +58,14 @@ func TestReaderWarningsHaveFullPaths(t *testing.T) {
 func TestAppTaskAppliesDockerSettings(t *testing.T) {
 	var r Reader
 	c, err := r.App(NewApp("/web"), "/", []byte(`{"env":{"A":"app"},"container":{"docker":{"image":"x","forcePullImage":true,"parameters":[{"key":"label","value":"team=billing"},
-		{"key":"env","value":"A=docker"},{"key":"hostname","value":"web"},{"key":"user","value":1000},{"key":"log-driver","value":"syslog"}]}}}`))
+		{"key":"env","value":"A=docker"},{"key":"hostname","value":"web"},{"key":"user","value":1000},{"key":"log-driver","value":"syslog"},
+		{"key":"workdir","value":"/srv"},{"key":"ulimit","value":"nofile=64"},{"key":"shm-size","value":"1m"}]}}}`))
 	require.Nil(t, err, "%v", err)
 	require.Equal(t, []string{"/container/docker/parameters/4: ignored: it sets log-driver, but a task's output goes to its sandbox"}, r.Warnings)
 	task := c.App.Task("web.1", nil).Task
 	c.App.Complete(&task, "h", []int{1}, nil, "")
 	require.Equal(t, offer.PullAlways, task.Image.Pull)
+	require.Equal(t, []any{"/srv", []offer.Rlimit{{Name: "nofile", Soft: 64, Hard: 64}}, uint64(1 << 20)}, []any{task.WorkingDir, task.Rlimits, task.ShmSize})
 	require.Equal(t, []resource.Label{{Key: "team", Value: "billing"}}, task.Labels)
 	require.Equal(t, []string{"web", "1000"}, []string{task.Hostname, task.Command.User})
 	require.Contains(t, task.Command.Environment, offer.Variable{Name: "A", Value: "docker"})

@@ -97,7 +97,7 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 		{422, "/healthChecks/0/command/value", `{"healthChecks":[{"protocol":"COMMAND","command":{"value":"\u0000"}}]}`},
 		{422, "/upgradeStrategy/rollbackAfterSeconds", `{"upgradeStrategy":{"rollbackAfterSeconds":-1}}`},
 		{400, "/container/docker/parameters/0", `{"container":{"docker":{"image":"x","parameters":[{"key":"cap-add","value":"ALL"}]}}}`},
-		{400, "/container/docker/parameters/0/value", `{"container":{"docker":{"image":"x","parameters":[{"key":"hostname","value":"a b"}]}}}`},
+		{400, "/container/docker/parameters/0", `{"container":{"docker":{"image":"x","parameters":[{"key":"hostname","value":"a b"}]}}}`},
 		{400, "/args", `{"args":["x"],"cmd":"y"}`},
 		{400, "/uris", `{"uris":["http://a/b"],"fetch":[{"uri":"http://a/c"}]}`},
 		{400, "/networks/0/mode", `{"networks":[{"mode":"container","name":"dcos"}]}`},
