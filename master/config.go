@@ -74,6 +74,10 @@ type Config struct {
 	// supports neither another type of allocator nor Allocation.Order. Defaults to allocator.New.
 	NewAllocator func(allocator.Config) allocator.Allocator
 
+	// MesosCompat turns on the HTTP answers and endpoints that some Mesos clients need; see
+	// docs/http.md. It lets any web page read the cluster's state. Defaults to false.
+	MesosCompat bool
+
 	// MaxStore is how many bytes one framework may keep in the masters' log, and MaxStores how many all of them together. Default to 256 MiB and 1 GiB.
 	MaxStore, MaxStores int64
 	// MaxConns bounds the node connections. Defaults to 131,072.

@@ -63,6 +63,9 @@ func (c *Core) grantSlots(d *demand, slots []slot, planned bool) {
 	}
 	c.recount(d)
 	c.refreshSlaves()
+	if d.waiting == 0 {
+		c.show(d, causeGranted, 0)
+	}
 	if d.gang { // in one message, whatever its size
 		c.toFramework(c.frameworks.mut(fn), &message.Offers{Offers: made})
 		return

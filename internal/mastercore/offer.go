@@ -170,6 +170,9 @@ func (c *Core) giveBack(o *outstanding, refuse time.Duration) {
 	c.takeOffer(o)
 	if o.grant != nil {
 		refuse = 0 // filters are for plain offers
+		if d := o.grant.demand; !d.gone && d.waiting > 0 && d.cause == causeGranted {
+			c.show(d, c.whyWaiting(d), 0)
+		}
 	}
 	c.recover(c.slaves.mut(o.slave), o.framework, o.role, o.resources, refuse)
 }

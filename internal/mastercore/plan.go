@@ -36,7 +36,7 @@ type planner struct {
 	reserving      int                         // open slaves with reservations, which quotas may not apply to
 
 	plans     []*plan
-	main      *plan  // the one plan that is neither for preemption nor for a role's limit
+	main      *plan  // the one plan that is neither for preemption nor for quota room
 	restUntil moment // no plan with an unknown start before
 	reclaims  int    // roles with a preempt mode
 	preempted []preemption

@@ -8,7 +8,6 @@ import (
 
 	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/allocator"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -93,12 +92,6 @@ type slot struct {
 	slave     uint32
 	left, got resource.Resources
 	units     []int
-}
-
-// room is what quotas leave a demand's role of one scalar.
-type room struct {
-	name string
-	allocator.Room
 }
 
 // fit is one attempt to place a demand's units. It changes nothing outside itself.
@@ -392,63 +385,4 @@ func (f *fit) pickLoose(u *unit, pool, loose resource.Resources) (resource.Resou
 		loose = loose.Add(resource.Resources{resource.NewRanges(resource.Ports, ports...)})
 	}
 	return pool.Find(loose)
-}
-
-// rooms returns what quotas leave a demand of each scalar that it asks for; nil if none applies.
-// What plans of other demands under the same limit need is kept for them.
-func (c *Core) rooms(d *demand) (rooms []room) {
-	if c.roles.Len() == 0 {
-		return nil
-	}
-	p := &c.planner
-	for i := range d.units {
-		for _, e := range d.units[i].resources {
-			if slices.ContainsFunc(rooms, func(r room) bool { return r.name == e.Name }) {
-				continue
-			}
-			r := p.alloc.Room(d.client.Role, e.Name)
-			if r.Limit == allocator.Unlimited && r.Headroom == allocator.Unlimited {
-				continue
-			}
-			for _, pl := range p.plans {
-				if o := pl.demand; r.Limit != allocator.Unlimited && o != d && o.client.Role == d.client.Role && !c.endsBefore(d, pl) {
-					r.Limit = max(0, r.Limit-pl.need.Get(e.Name))
-				}
-			}
-			rooms = append(rooms, room{e.Name, r})
-		}
-	}
-	return rooms
-}
-
-// next returns the scalars that count against quotas of what a demand needs next: its whole
-// gang, or its first waiting unit.
-func (d *demand) next() (need resource.Quantities) {
-	for i := range d.units {
-		u := &d.units[i]
-		n := u.waiting()
-		if n == 0 {
-			continue
-		}
-		one := scalarsOf(u.resources.Filter(func(e resource.Resource) bool { return !exact(e) && !e.Revocable }))
-		if !d.gang {
-			return one
-		}
-		need = need.Add(one.Scale(int64(n)))
-	}
-	return need
-}
-
-// quotaLack returns how much of need the limits, and the guarantees of other roles, leave no room for.
-func quotaLack(rooms []room, need resource.Quantities) (limit, headroom resource.Quantities) {
-	for _, r := range rooms {
-		want := need.Get(r.name)
-		if want > r.Limit {
-			limit = limit.Add(resource.Quantities{{Name: r.name, Amount: want - r.Limit}})
-		}
-		if want > r.Headroom {
-			headroom = headroom.Add(resource.Quantities{{Name: r.name, Amount: want - r.Headroom + r.Deficit}})
-		}
-	}
-	return limit, headroom
 }

@@ -264,7 +264,7 @@ func (c *Core) show(d *demand, why cause, position int) {
 	st.Message = sentence(d, why, &st)
 	q.DemandStatus, d.cause = st, why
 	p.shown.Set(d.number, &q)
-	if !d.unsent {
+	if !d.unsent && why != causeGranted { // the grants say that
 		d.unsent, p.report.unsent = true, append(p.report.unsent, d)
 	}
 }
@@ -369,7 +369,7 @@ func (c *Core) sendStatuses() {
 		case d.toldAt != 0 && c.tick < d.toldAt+moment(reportEvery):
 			rest, r.stale = append(rest, d), true
 			continue
-		case d.cause != causeGranted || d.toldAt != 0:
+		case d.cause != causeGranted:
 			n := d.client.owner.framework
 			if byOwner[n] == nil {
 				order = append(order, n)

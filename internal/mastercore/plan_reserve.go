@@ -13,9 +13,10 @@ import (
 type planKind uint8
 
 const (
-	planMain    planKind = iota // waits for tasks to end
-	planPreempt                 // waits for its victims
-	planLimit                   // holds no slaves, only room under its role's limit
+	planMain     planKind = iota // waits for tasks to end
+	planPreempt                  // waits for its victims
+	planLimit                    // holds no slaves, only room under its role's limit
+	planHeadroom                 // holds no slaves, only room beside other roles' guarantees
 )
 
 // plan keeps resources for a demand as they become free.
@@ -126,8 +127,12 @@ func (c *Core) reserve(d *demand) {
 		p.wake(until)
 		return
 	}
-	if limit, _ := quotaLack(c.rooms(d), d.next()); len(limit) > 0 {
-		c.reserveLimit(d)
+	switch limit, headroom := quotaLack(c.rooms(d), d.next()); {
+	case len(limit) > 0:
+		c.reserveRoom(d, planLimit)
+		return
+	case len(headroom) > 0 && p.free.covers(&d.least):
+		c.reserveRoom(d, planHeadroom)
 		return
 	}
 	slaves := c.planCandidates(d, nil)
@@ -145,12 +150,14 @@ func (c *Core) reserve(d *demand) {
 	}
 }
 
-// reserveLimit keeps smaller demands of a role from using, again and again, the room under the
-// role's limit that an earlier one waits for.
-func (c *Core) reserveLimit(d *demand) {
-	if !slices.ContainsFunc(c.planner.plans, func(pl *plan) bool { return pl.demand.client.Role == d.client.Role }) &&
-		len(c.planner.plans) < maxPlans/2 {
-		c.addPlan(&plan{demand: d, kind: planLimit, need: d.next()})
+// reserveRoom keeps smaller demands from using, again and again, the quota room that an earlier one
+// waits for.
+func (c *Core) reserveRoom(d *demand, kind planKind) {
+	taken := func(pl *plan) bool {
+		return pl.demand.client.Role == d.client.Role || kind == planHeadroom && pl.kind == planHeadroom
+	}
+	if plans := c.planner.plans; len(plans) < maxPlans/2 && !slices.ContainsFunc(plans, taken) {
+		c.addPlan(&plan{demand: d, kind: kind, need: d.next()})
 	}
 }
 
@@ -333,8 +340,11 @@ func (c *Core) releaseSlave(n uint32) {
 
 // planLack returns how much of what a plan needs is not free.
 func (c *Core) planLack(pl *plan) (lack resource.Quantities) {
-	if pl.kind == planLimit {
+	switch pl.kind {
+	case planLimit:
 		lack, _ = quotaLack(c.rooms(pl.demand), pl.need)
+	case planHeadroom:
+		_, lack = quotaLack(c.rooms(pl.demand), pl.need)
 	}
 	for i := range pl.slots {
 		sl := &pl.slots[i]
@@ -390,7 +400,7 @@ func (c *Core) servePlans() {
 		case d.plan != pl:
 		case d.client.owner.noPlanUntil > c.tick:
 			c.dropPlan(pl)
-		case pl.kind == planLimit && len(c.planLack(pl)) == 0 && p.main == nil:
+		case len(pl.slots) == 0 && len(c.planLack(pl)) == 0 && p.main == nil:
 			c.dropPlan(pl) // it needs slaves now
 		case pl.expires <= c.tick:
 			c.expirePlan(pl)

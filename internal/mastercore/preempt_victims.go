@@ -449,7 +449,7 @@ func aboveGuarantee(guarantee, consumed, lost resource.Quantities, single bool) 
 // it returns further victims, on any slave, if the role's limit needs them.
 func (h *search) forQuota(u *unit, victims []uint32) (extra []uint32, ok bool) {
 	c, role := h.c, h.d.client.Role
-	rooms := c.rooms(h.d)
+	rooms := c.roomsFor(h.d, true)
 	if rooms == nil {
 		return nil, true
 	}

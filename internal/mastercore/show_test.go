@@ -220,11 +220,16 @@ func show(m message.Message) string {
 		s := "offers"
 		for _, o := range m.Offers {
 			s += fmt.Sprintf(" %s=%s:%s:%s", o.ID, o.SlaveID, o.Role, showResources(o.Resources))
+			if o.Demand != "" {
+				s += fmt.Sprintf(" for %s%v", o.Demand, o.Units)
+			}
 			if len(o.Executors) > 0 {
 				s += " with " + showMany(o.Executors)
 			}
 		}
 		return s
+	case *message.DemandStatuses:
+		return showDemandStatuses(m)
 	case *message.Rescind:
 		return "rescind " + showMany(m.Offers)
 	case *message.Update:

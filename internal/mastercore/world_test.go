@@ -32,10 +32,21 @@ type world struct {
 	opened byte
 	nonce  map[string]byte
 	closed map[ConnID]int // how often each connection was closed: its next use is a new one
+
+	statuses bool // of demands are shown, not only refusals
+	declared map[string]offer.Demand
+	launched map[offer.DemandID]int
+	sent     map[string]sentTask
+}
+
+type sentTask struct {
+	task offer.Task
+	at   time.Time
 }
 
 func newWorld(t testing.TB, cfg Config) *world {
-	w := &world{t: t, now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), state: registry.New(), cfg: cfg, nonce: map[string]byte{}, closed: map[ConnID]int{}}
+	w := &world{t: t, now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), state: registry.New(), cfg: cfg, nonce: map[string]byte{}, closed: map[ConnID]int{},
+		declared: map[string]offer.Demand{}, launched: map[offer.DemandID]int{}, sent: map[string]sentTask{}}
 	w.lead()
 	return w
 }
@@ -44,7 +55,7 @@ func newWorld(t testing.TB, cfg Config) *world {
 func (w *world) lead() {
 	w.opened++
 	r := w.state.Apply(registry.Entry{Commands: []registry.Command{{Key: registry.Key{0xff, w.opened},
-		Op: &registry.Open{Cluster: "c", Master: "m" + strconv.Itoa(int(w.opened))}}}})
+		Op: &registry.Open{Cluster: "c", Level: registry.NewestLevel, Master: "m" + strconv.Itoa(int(w.opened))}}}})
 	require.Nil(w.t, r[0].Err)
 	cfg := w.cfg
 	cfg.MasterID = "m" + strconv.Itoa(int(w.opened))
@@ -59,6 +70,13 @@ func (w *world) line(text string) string {
 	w.out.Reset()
 	f := strings.Fields(text)
 	switch f[0] {
+	case "quietly": // the rest of the line, without its output
+		w.line(strings.Join(f[1:], " "))
+		w.out.Reset()
+	case "failover": // a new leader, to which slave s-N comes back on connection cN
+		old := w.core.View()
+		w.lead()
+		w.comeBack(old)
 	case "wait":
 		w.wait(w.duration(f[1]))
 	case "idle": // as wait, but slaves answer pings, and neither pings nor heartbeats are shown
@@ -106,6 +124,9 @@ func (w *world) line(text string) string {
 		call := w.operate(f[1:])
 		w.step(Called{Token: 1, Call: *call})
 	default:
+		if w.demandLine(f) {
+			break
+		}
 		conn := w.conn(f[0])
 		if f[1] == "closes" {
 			w.step(Disconnected{conn})
@@ -124,6 +145,7 @@ func (w *world) line(text string) string {
 }
 
 func (w *world) step(ev Event) {
+	w.remember(ev)
 	effects := w.core.Step(w.now, ev, nil)
 	require.NoError(w.t, w.core.Check(), "after %+v", ev)
 	var proposals []Propose
@@ -131,6 +153,14 @@ func (w *world) step(ev Event) {
 	for _, e := range effects {
 		switch e := e.(type) {
 		case Send:
+			if m, ok := e.Message.(*message.Launch); ok {
+				for _, t := range m.Tasks {
+					w.sent[string(m.Framework.ID)+"/"+string(t.ID)] = sentTask{t, w.now}
+				}
+			}
+			if m, ok := e.Message.(*message.DemandStatuses); ok && !w.statuses && m.Statuses[0].State != offer.DemandRefused {
+				continue
+			}
 			if w.idle {
 				switch m := e.Message.(type) {
 				case *message.Heartbeat:
@@ -311,6 +341,16 @@ func (w *world) message(verb string, f []string) message.Message {
 	case "subscribe":
 		return &message.Subscribe{Nonce: w.nonceOf("f" + arg(0) + named["instance"]), Framework: w.framework(arg(0), named), Suppressed: split(named["suppressed"]),
 			Led: named["led"] != ""}
+	case "demand":
+		m := &message.Demands{Declare: []offer.Demand{w.demand(plain, named)}}
+		if named["twice"] != "" {
+			m.Declare = append(m.Declare, m.Declare[0])
+		}
+		return m
+	case "withdraw":
+		return &message.Demands{Withdraw: []offer.DemandID{offer.DemandID(arg(0))}}
+	case "budget":
+		return &message.Demands{Budgets: []offer.Budget{{Name: arg(0), MinRunning: w.number(arg(1))}}}
 	case "alive":
 		return &message.Alive{}
 	case "store", "read":
@@ -563,11 +603,14 @@ func (w *world) operate(f []string) *message.Operate {
 	plain, named, _ := args(f)
 	verbs := map[string]message.Verb{"drain": message.VerbDrain, "deactivate": message.VerbDeactivate, "reactivate": message.VerbReactivate,
 		"gone": message.VerbMarkGone, "teardown": message.VerbTeardown, "weight": message.VerbSetWeight, "quota": message.VerbSetQuota,
-		"reserve": message.VerbReserve, "unreserve": message.VerbUnreserve, "create": message.VerbCreate, "destroy": message.VerbDestroy}
+		"reserve": message.VerbReserve, "unreserve": message.VerbUnreserve, "create": message.VerbCreate, "destroy": message.VerbDestroy,
+		"preempt": message.VerbSetPreempt}
 	m := &message.Operate{Seq: 7, Verb: verbs[plain[0]], Slave: offer.SlaveID(named["slave"]), Framework: offer.FrameworkID(named["framework"]), Role: named["role"]}
 	if named["grace"] != "" {
 		m.Drain.MaxGrace = w.duration(named["grace"])
 	}
+	m.Drain.Deadline = w.duration(cmp.Or(named["deadline"], "0s"))
+	require.NoError(w.t, m.Preempt.UnmarshalText([]byte(cmp.Or(named["mode"], "none"))))
 	m.Force = named["force"] != ""
 	m.Drain.MarkGone = named["then"] == "gone"
 	if named["weight"] != "" {

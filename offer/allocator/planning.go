@@ -69,6 +69,8 @@ type Room struct {
 	Limit resource.Scalar
 	// Headroom is how much of what is free and unreserved is not kept for other roles' guarantees.
 	Headroom resource.Scalar
+	// Guaranteed is the part of Headroom that is kept for the role's own guarantee.
+	Guaranteed resource.Scalar
 	// Deficit is how much must become free before Headroom grows.
 	Deficit resource.Scalar
 }
@@ -250,7 +252,7 @@ func (a *Hierarchical) Room(role, name string) Room {
 	if required := a.root.childRequire.at(k); required > 0 {
 		a.relief(r, &a.run.relief)
 		if own := a.run.relief.at(k); own < required {
-			room.Headroom = resource.Scalar(own + a.surplus(k))
+			room.Headroom, room.Guaranteed = resource.Scalar(own+a.surplus(k)), resource.Scalar(own)
 			room.Deficit = resource.Scalar(max(0, required-a.available.at(k)))
 		}
 	}

@@ -175,7 +175,9 @@ func (a *Hierarchical) serve(s *slave, full bool) {
 			return
 		}
 		a.allot(x.client, x.offer)
-		a.rouse()
+		if x.rival == nil { // RunAhead tries every client, and leaves those that are woken to the next Run
+			a.rouse()
+		}
 		if s.mixed {
 			x.full = true
 			a.changes.add(s, len(a.slaves)) // for who comes back
