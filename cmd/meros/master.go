@@ -19,26 +19,27 @@ import (
 )
 
 type masterNodeFlags struct {
-	log        logFlags
-	tls        tlsFlags
-	gossip     gossipFlags
-	zk         zkFlags
-	listen     string
-	advertise  string
-	workDir    string
-	masters    []string
-	expect     int
-	newMember  bool
-	token      string
-	nonVoter   bool
-	nodeID     string
-	recover    bool
-	refillFrom []string
-	heartbeat  time.Duration
-	offers     time.Duration
-	record     string
-	recordMiB  int
-	recordN    int
+	log         logFlags
+	tls         tlsFlags
+	gossip      gossipFlags
+	zk          zkFlags
+	listen      string
+	advertise   string
+	workDir     string
+	masters     []string
+	expect      int
+	newMember   bool
+	token       string
+	nonVoter    bool
+	nodeID      string
+	recover     bool
+	refillFrom  []string
+	heartbeat   time.Duration
+	offers      time.Duration
+	record      string
+	recordMiB   int
+	mesosCompat bool
+	recordN     int
 }
 
 func newMaster() *cobra.Command {
@@ -78,6 +79,7 @@ and --refill-from to have it fetch the state from the other masters.`,
 	flags.StringVar(&f.record, "record", "", "`folder`, of this master alone, to record in what it is told while it leads, secrets of tasks included, for meros replay; nothing is recorded by default")
 	flags.IntVar(&f.recordMiB, "record-mib", recording.DefaultMaxBytes>>20, "`size` in MiB of one file of --record, about")
 	flags.IntVar(&f.recordN, "record-files", recording.DefaultMaxFiles, "`number` of files that --record keeps; the oldest are removed")
+	flags.BoolVar(&f.mesosCompat, "mesos-compat", false, "answer as Mesos does where Meros differs: its version, task lists, JSONP and the form-encoded endpoints; off by default")
 	flags.StringSliceVar(&f.zk.address, "zk", nil, "elect the leader on a ZooKeeper ensemble: `zk://USER:PASSWORD@HOST:PORT,.../PATH`, or file:// and the path of a file with that;\nUSER and PASSWORD are for digest, SASL is not supported; by default masters elect among themselves")
 	f.zk.tls.add(cmd)
 	flags.DurationVar(&f.zk.timeout, "zk-session-timeout", 10*time.Second, "with --zk: after how long without a word the ensemble lets another master lead")
@@ -200,7 +202,7 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 	}
 	m, err := master.New(master.Config{Election: elector, Version: version(), Listen: f.listen, Advertise: f.advertise, ClusterName: f.gossip.cluster, TLS: tlsConfig,
 		TLSDomain: f.tls.domain,
-		Insecure:  f.tls.insecure, Logger: log, OfferTimeout: f.offers, Recorder: f.recorder(),
+		Insecure:  f.tls.insecure, Logger: log, OfferTimeout: f.offers, Recorder: f.recorder(), MesosCompat: f.mesosCompat,
 		Hooks: master.Hooks{Elected: members.leads, Deposed: func(uint64) { members.leads(0) }}})
 	if err != nil {
 		return &usageError{err}
