@@ -1,25 +1,36 @@
-// Package namespace is the isolator that gives containers a view of their own of the machine with the namespaces of Linux.
+// Package namespace is the isolator that gives each container its own Linux namespaces and mounts.
+// It needs root. It keeps nothing on the host: everything goes with the container's last process.
 //
-// A container has its own processes: it sees no others, the first of them is an init that passes signals on and reaps orphans, and when that
-// ends the kernel ends whatever is left. It has its own mounts: /proc shows its processes, without what tells about the kernel, and
-// with the machine's settings read-only, as all of /sys with its control groups is; /dev/shm and /dev/mqueue are its own. It has its own shared memory,
-// semaphores and message queues, and its own host name, which is the machine's unless the task names one; and, for a task that asks for it, its own network, which is a loopback.
+// # Namespaces
 //
-// Without a root folder of its own it sees the machine's files, but of all sandboxes and volumes only its own: tasks of one user, which is what they are
-// if nobody says otherwise, could write to each other's else. Its /tmp and /var/tmp are folders of its own, too, .meros-tmp and .meros-var-tmp in its sandbox, and
-// count as its disk: Config.SharedTmp gives it the machine's.
+// A container sees only its own processes. The first is an init that forwards signals and reaps
+// orphans; when it ends, the kernel kills the rest. /proc hides the files that reveal the kernel's
+// state, and the host's settings in /proc and /sys are read-only. Shared memory, semaphores and
+// message queues are the container's own. So is the host name, which is the host's unless the task
+// sets one. A task that asks for its own network gets a loopback, may bind any port there, and sees
+// its own cgroup at /sys/fs/cgroup.
 //
-// With a root folder of its own (isolation.Plan.Rootfs) it sees nothing else of the machine's files: /dev has what every program needs, its
-// sandbox is at isolation.SandboxPath, where MESOS_SANDBOX tells, and /etc/resolv.conf and /etc/hosts are the machine's; with a host name of its own, /etc/hostname and
-// /etc/hosts say that one, too.
+// A container with an image is offered a user namespace ([isolation.IDMap]) in which root is the
+// task's unprivileged user. The other namespaces stay under the control of the host's root.
 //
-// Volumes are mounted where the task wants them: paths of the machine below Config.HostPaths, paths in the sandbox, persistent volumes, and
-// secrets, which are files in memory of mode 0400. A secret is part of the task's description: like the environment of a command, it is on
-// disk where that is, in the slave's journal and in the supervisor's folder, and in a master's recording where it makes one: in plain text, in
-// files that only the slave's or the master's user can read, and nowhere else.
+// # Files
 //
-// Whatever a stranger may have put into a root folder or a sandbox leads nowhere: paths of the container are looked up with openat2 inside
-// its root, or below its sandbox without following links, and mounts are made on open descriptors and not on names.
+// Without its own root directory, a container sees the host's files but no other task's sandbox or
+// volumes; tasks often share one user and could otherwise write to each other's. Its /tmp and
+// /var/tmp are .meros-tmp and .meros-var-tmp in its sandbox and count as its disk, unless
+// Config.SharedTmp is set.
 //
-// All of it goes with the container's last process: the isolator keeps nothing on the machine, and has nothing to clean up or to recover.
+// With its own root directory (isolation.Plan.Rootfs) it sees none of the host's files. /dev has the
+// usual nodes, and the sandbox is at isolation.SandboxPath, as MESOS_SANDBOX says. /etc/resolv.conf
+// and /etc/hosts are the host's; /etc/hostname and /etc/hosts name the task's own host name, if any.
+//
+// Volumes are host paths below Config.HostPaths, paths in the sandbox, persistent volumes, and
+// secrets. A secret is a file in memory with mode 0400. Like a command's environment it is part of
+// the task's description, so it is stored as plain text in the slave's journal, in the supervisor's
+// directory and in a master's recording, if there is one. Only the slave's or the master's user can
+// read those files, and it is stored nowhere else.
+//
+// Symbolic links in an image or a sandbox cannot redirect a mount to the host. Paths are resolved
+// with openat2, inside the root directory or below the sandbox without following links, and mounts
+// are made on open descriptors.
 package namespace
