@@ -60,6 +60,13 @@ type Spec struct {
 
 	// Hostname is the container's own; empty means the machine's.
 	Hostname string
+
+	// WorkingDir replaces the image's working directory; empty means the image's. It needs an Image.
+	WorkingDir string
+	// Rlimits replace the isolator's resource limits, but never exceed its hard limits.
+	Rlimits []offer.Rlimit
+	// ShmSize is the size of the container's /dev/shm in bytes; zero means the isolator's default.
+	ShmSize uint64
 }
 
 // A Group is containers that belong together: the members of a launch group under the built-in executor.

@@ -76,9 +76,13 @@ func (*Isolator) Enforces() []isolation.Feature {
 	return []isolation.Feature{isolation.FeatureRootfs, isolation.FeatureNetwork, isolation.FeatureVolumes, isolation.FeatureHostname}
 }
 
+// maxShmBytes bounds the /dev/shm that a task may ask for. Its pages count as the task's memory.
+const maxShmBytes = 1 << 40
+
 // Prepare says what the container's namespaces are like. What it names is looked at again, and mounted, by the container's first process.
 func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
-	plan.Namespaces = &isolation.Namespaces{Network: spec.Network != offer.NetworkHost, Sandbox: spec.Sandbox, ShmBytes: i.cfg.ShmBytes,
+	shm := cmp.Or(int64(min(spec.ShmSize, maxShmBytes)), i.cfg.ShmBytes)
+	plan.Namespaces = &isolation.Namespaces{Network: spec.Network != offer.NetworkHost, Sandbox: spec.Sandbox, ShmBytes: shm,
 		Masked: masked, ReadOnly: readOnly, Hostname: spec.Hostname}
 	sandbox := spec.Sandbox
 	if spec.Image != nil {

@@ -134,3 +134,12 @@ func TestVolumesDoNotCoverPersistentOnes(t *testing.T) {
 	err := isolator(t, Config{}).Prepare(context.Background(), spec, plan)
 	require.ErrorContains(t, err, `is, holds or lies in that of resources: volume "v"`)
 }
+
+func TestShmSizeOfATask(t *testing.T) {
+	for asked, want := range map[uint64]int64{0: 64 << 20, 1 << 30: 1 << 30, 1 << 63: maxShmBytes} {
+		spec, plan := isolationtest.Spec(t, "c", "true"), &isolation.Plan{}
+		spec.ShmSize = asked
+		require.NoError(t, (&Isolator{cfg: Config{ShmBytes: 64 << 20}}).Prepare(t.Context(), spec, plan))
+		require.Equal(t, want, plan.Namespaces.ShmBytes)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/meros-project/meros/isolation"
@@ -147,7 +148,13 @@ func (p *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 	plan.Umask = 0o022
 	plan.NoNewPrivileges = !p.cfg.AllowPrivileges
 	plan.Capabilities, plan.Seccomp = p.cfg.Capabilities, p.filter
-	plan.Rlimits = append(plan.Rlimits, p.limits()...)
+	for _, l := range p.limits() {
+		if i := slices.IndexFunc(spec.Rlimits, func(r offer.Rlimit) bool { return r.Name == l.Name }); i >= 0 {
+			l.Hard = min(l.Hard, spec.Rlimits[i].Hard)
+			l.Soft = min(l.Hard, spec.Rlimits[i].Soft)
+		}
+		plan.Rlimits = append(plan.Rlimits, l)
+	}
 	if os.Geteuid() == 0 {
 		plan.User = u
 	}

@@ -454,3 +454,14 @@ func TestNoDescriptorIsLeftOfContainersThatAreOver(t *testing.T) {
 	run(3, 13)
 	testenv.Eventually(t, "as many descriptors as before", func() bool { return count() <= before })
 }
+
+func TestRlimitsOfATaskStayWithinTheConfig(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.openProcess(process.Config{OpenFiles: 100, LockedBytes: 65536})
+	s := b.spec("a", "cat /proc/self/limits")
+	s.Rlimits = []offer.Rlimit{{Name: "nofile", Soft: 50, Hard: 60}, {Name: "memlock", Soft: 1 << 30, Hard: 1 << 30}}
+	out := strings.Join(strings.Fields(b.run(s)), " ")
+	require.Contains(t, out, "Max open files 50 60 ")
+	require.Contains(t, out, "Max locked memory 65536 65536 ")
+}
