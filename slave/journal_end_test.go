@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/damage"
 )
 
 // flushedJournal returns a work directory whose journal has three records from a rewrite and two
@@ -86,4 +88,20 @@ func TestJournalEndFileIsIgnoredAfterADowngrade(t *testing.T) {
 	j, err := loadJournal(path)
 	require.NoError(t, err)
 	require.Equal(t, someRecords(1), j.records)
+}
+
+// The fixture is the directory of flushedJournal, from the commit that added the end file.
+func TestJournalEndFileFixture(t *testing.T) {
+	t.Parallel()
+	dir := damage.Fixture(t, "testdata/journal-end.zip", func(t *testing.T) string {
+		dir, _ := flushedJournal(t)
+		return dir
+	})
+	path := filepath.Join(dir, "meta", "journal")
+	j, err := loadJournal(path)
+	require.NoError(t, err)
+	require.Equal(t, someRecords(5), j.records)
+	require.NoError(t, os.Truncate(path, int64(len(j.intact)-1)))
+	_, err = loadJournal(path)
+	require.ErrorContains(t, err, "damaged or truncated")
 }
