@@ -88,7 +88,8 @@ func (s *Slave) emptyDeleted(ctx context.Context) {
 // sandboxAge is how long unused sandboxes are kept while so much of the disk is used: SandboxAge times what is free beyond the headroom, as in
 // Mesos.
 func (c Config) sandboxAge(usage float64) time.Duration {
-	return time.Duration(float64(c.SandboxAge) * max(0, 1-max(0, c.DiskHeadroom)-usage))
+	age := min(c.SandboxAge, 1<<62) // so that the float converts back
+	return time.Duration(float64(age) * max(0, 1-max(0, c.DiskHeadroom)-usage))
 }
 
 // age is how long sandboxes are kept as it stands.

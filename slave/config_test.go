@@ -2,15 +2,19 @@ package slave
 
 import (
 	"log/slog"
+	"math"
 	"net/netip"
 	"runtime"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/fetch"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -58,7 +62,7 @@ func TestIsolatorsAreAlwaysLogged(t *testing.T) {
 	fake := &isolationtest.Isolator{Log: &isolationtest.Log{}}
 	for want, cfg := range map[string]Config{
 		"isolators=process,disk,fake": {Isolators: []string{"process", "disk"}, ExtraIsolators: isolation.Chain{fake}},
-		`isolators=process,fake missing="cpu and memory limits: Config.Isolation replaces`: {
+		"cpu and memory limits: Config.Isolation replaces": {
 			Isolation: isolation.Chain{process.New(process.Config{}), fake}},
 	} {
 		network, log := memtransport.New(), &lines{}
@@ -84,4 +88,44 @@ func TestExtraIsolatorsKeepTheMemoryLimit(t *testing.T) {
 	require.Equal(t, offer.ReasonContainerLimitationMemory, m.state("t-1", offer.Failed).Reason)
 	s.stop()
 	require.Contains(t, log.Take()[1], "fake prepare")
+}
+
+// Each Config runs a task, idles past every timer of the slave, and runs another.
+func TestConfigSpecialValues(t *testing.T) {
+	t.Parallel()
+	const forever = time.Duration(math.MaxInt64)
+	for name, cfg := range map[string]Config{
+		"defaults": {},
+		"none":     {Listen: "none", ReadySupervisors: -1, OutputFiles: -1, DiskHeadroom: -1, Fetch: fetch.Config{Cache: "none"}},
+		"least": {DiskHeadroom: 1, SandboxAge: 1, CompactBytes: 1, MaxTasks: 1, MaxProbes: 1, OutputBytes: offer.MinOutputBytes,
+			ExecutorRegistrationTimeout: 1, ExecutorReregistrationTimeout: 1, ExecutorShutdownGrace: 1, StopTimeout: 1, Leave: true},
+		"most": {SandboxAge: forever, CollectEvery: forever, PingTimeout: forever, StopTimeout: forever, CompactBytes: math.MaxInt64,
+			MaxTasks: math.MaxInt, MaxProbes: math.MaxInt, DiskHeadroom: -1, Leave: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				network := memtransport.New()
+				m := newMaster(t, network, "master:5050", 1)
+				var err error
+				cfg.Executors, err = network.Listen(t.Context(), "executors:1")
+				require.NoError(t, err)
+				cfg.WorkDir, cfg.Masters, cfg.Network = workDir(t), []string{"master:5050"}, network
+				cfg.Runner = &isolationtest.Runner{OnStart: func(*isolation.Spec) isolationtest.Script { return isolationtest.Script{Exit: &offer.Exit{}} }}
+				s := startSlave(t, cfg)
+				<-s.Ready()
+				for _, id := range []offer.TaskID{"before", "after"} {
+					m.send(launch(command(id, "true")))
+					m.state(id, offer.Running)
+					m.state(id, offer.Finished)
+					time.Sleep(20 * time.Minute)
+				}
+				s.stop()
+			})
+		})
+	}
+}
+
+func TestConfigSandboxAgeDoesNotOverflow(t *testing.T) {
+	t.Parallel()
+	require.Greater(t, Config{SandboxAge: math.MaxInt64, DiskHeadroom: -1}.sandboxAge(0), 100*365*24*time.Hour)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -32,7 +33,7 @@ var hostile = map[string][]string{
 	"archives with .., absolute names, links":    {"isolation/unpack/unpack_test.go TestHostileArchivesAreRefused", "isolation/unpack/unpack_test.go TestHostileZipArchivesAreRefused"},
 	"archives with devices and setuid bits":      {"isolation/unpack/unpack_test.go TestHostileArchivesAreRefused", "isolation/unpack/unpack_test.go TestSetuidBitsAndClosedFoldersAreTamed"},
 	"archives that are bombs":                    {"isolation/unpack/unpack_test.go TestBombsAreStopped"},
-	"URLs that lead to loopback or metadata":     {"isolation/fetch/fetch_test.go TestAddresses", "isolation/fetch/fetch_test.go TestWhatCannotBeFetchedIsSaidInWords", "isolation/fetch/fetch_test.go TestARedirectToPlainTextIsRefused"},
+	"URLs that lead to loopback or metadata":     {"internal/egress/egress_test.go TestPolicyCheck", "isolation/fetch/address_test.go TestFetchRefusesForbiddenAddresses", "isolation/fetch/fetch_test.go TestWhatCannotBeFetchedIsSaidInWords", "isolation/fetch/fetch_test.go TestARedirectToPlainTextIsRefused"},
 	"writing over the supervisor's executable":   {"isolation/supervisor/harden_linux_test.go TestNobodyCanWriteToWhatASupervisorRunsFrom"},
 	"speaking to its supervisor":                 {"isolation/supervisor/harden_linux_test.go TestATaskCannotSpeakToItsSupervisor"},
 	"mount, ptrace, bpf, raw sockets":            {"isolation/supervisor/harden_linux_test.go TestCallsThatNoOrdinaryProgramNeedsAreDenied", "isolation/supervisor/harden_linux_test.go TestTheFilterDeniesAndNotTheSystem"},
@@ -50,7 +51,7 @@ func TestWhatAStrangersCommandMayTryIsShownSomewhere(t *testing.T) {
 			file, name, _ := strings.Cut(test, " ")
 			text, err := os.ReadFile("../" + file)
 			require.NoError(t, err, what)
-			require.Contains(t, string(text), "\nfunc "+name+"(t *testing.T)", what)
+			assert.True(t, strings.Contains(string(text), "\nfunc "+name+"(t *testing.T)"), "%s: %s has no %s", what, file, name)
 		}
 	}
 }

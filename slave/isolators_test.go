@@ -250,7 +250,8 @@ func TestWhatIsFetchedCountsAsTheTasksDisk(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process", "disk"}, Disk: disk.Config{Every: 30 * time.Millisecond}}
+	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process", "disk"},
+		Disk: disk.Config{Every: time.Hour}} // the fetcher notices, not a later scan
 	cfg.Fetch.Allow = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	startSlave(t, cfg)
 	take(t, "a registration", m.register)
@@ -259,7 +260,7 @@ func TestWhatIsFetchedCountsAsTheTasksDisk(t *testing.T) {
 	m.send(launch(task))
 	st := m.state("t-1", offer.Failed)
 	require.Equal(t, offer.ReasonContainerLimitationDisk, st.Reason)
-	require.Contains(t, st.Message, "disk limit of 8.0 MiB exceeded: the sandbox holds ")
+	require.Contains(t, st.Message, "disk limit is exceeded: its files need more than 8.0 MiB")
 }
 
 func TestAnExecutorsCgroupGrowsWithItsTasks(t *testing.T) {
@@ -364,5 +365,5 @@ func TestIsolatorsThatCannotBeUsedAreRefused(t *testing.T) {
 		_, err := New(cfg)
 		require.ErrorContains(t, err, want)
 	}
-	require.Equal(t, []string{"process", "cgroup", "namespace", "bridge", "image", "disk", "ports"}, Isolators())
+	require.Equal(t, []string{"process", "gpu", "cgroup", "namespace", "bridge", "image", "disk", "ports"}, Isolators())
 }

@@ -93,7 +93,12 @@ func startSlave(t testing.TB, cfg Config, change ...func(*Slave)) *runningSlave 
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &runningSlave{Slave: s, t: t, cancel: cancel, done: make(chan error, 1)}
 	go func() { r.done <- s.Run(ctx) }()
-	t.Cleanup(func() { r.cancel() })
+	t.Cleanup(func() {
+		if t.Failed() && len(r.done) > 0 {
+			t.Log("Run had returned:", <-r.done)
+		}
+		r.cancel()
+	})
 	return r
 }
 

@@ -98,7 +98,10 @@ func takeLock(ctx context.Context, f *os.File) error {
 func (f *folder) journal() string { return filepath.Join(f.dir, "meta", "journal") }
 
 // close gives the folder back. The file stays: another process may wait for the same lock already.
-func (f *folder) close() error { return f.lock.Close() }
+func (f *folder) close() error {
+	// Closing is not enough while a child of this program, between fork and exec, shares the descriptor.
+	return errors.Join(syscall.Flock(int(f.lock.Fd()), syscall.LOCK_UN), f.lock.Close())
+}
 
 // makeDirs makes a folder and what is missing above it, open to those who pass through whatever the process's umask is.
 func makeDirs(dir string) error {

@@ -94,6 +94,8 @@ func (c Config) withDefaults() Config {
 	or(&c.MaxAnswers, 8)
 	or(&c.MaxProbes, 64)
 	or(&c.PartBytes, 1<<20)
+	// Callers use math.MaxInt for "no limit", and these are multiplied.
+	c.MaxTasks, c.MaxProbes = min(c.MaxTasks, 1<<29), min(c.MaxProbes, 1<<29)
 	return c
 }
 
