@@ -28,7 +28,7 @@ func keepTasksOut(next http.Handler) http.Handler {
 		}
 		if asks {
 			if why := refusal(); why != "" {
-				fail(w, badFile{http.StatusForbidden, why})
+				fail(w, httpError(http.StatusForbidden, why))
 				return
 			}
 		}
@@ -40,7 +40,7 @@ func keepTasksOut(next http.Handler) http.Handler {
 func keepNodesOut(domain string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/health" && !transport.Entitled(r.TLS, domain, transport.FrameworkDuty, transport.OperatorDuty) {
-			fail(w, badFile{http.StatusForbidden, "the certificate is neither a framework's nor an operator's"})
+			fail(w, httpError(http.StatusForbidden, "the certificate is neither a framework's nor an operator's"))
 			return
 		}
 		next.ServeHTTP(w, r)

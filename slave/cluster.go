@@ -5,7 +5,7 @@ import (
 )
 
 // ofTheCluster are the questions about the whole cluster that a slave passes on, so that any node may be asked them.
-var ofTheCluster = []string{"/members", "/slaves", "/tasks", "/frameworks", "/roles", "/state-summary", "/explain"}
+var ofTheCluster = []string{"/members", "/slaves", "/tasks", "/frameworks", "/roles", "/state-summary", "/explain", "/queue"}
 
 // masterAddress is that of the master that answers this slave; empty while none does.
 func (s *Slave) masterAddress() string {

@@ -59,7 +59,7 @@ type Config struct {
 	ClusterName string
 
 	// Listener serves sandbox files and health over HTTP; the slave closes it. Where the slave is root, on Linux, it answers tasks nothing but
-	// /health, so that none sees another's files: neither containers of Bridge, nor processes of this machine whose user is Process.User, or one as
+	// /health and the executor API, so that none sees another's files: neither containers of Bridge, nor processes of this machine whose user is Process.User, or one as
 	// whom a task runs just now, unless they show a certificate over TLS. Where it is not root, tasks are its own user, whose files they can read
 	// anyway. Defaults to one on Listen.
 	Listener net.Listener

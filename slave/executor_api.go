@@ -123,7 +123,7 @@ func milliseconds(d time.Duration) string {
 	return fmt.Sprintf("%dms", (d+time.Millisecond-1)/time.Millisecond)
 }
 
-var errNotRunning = slavehttp.Error{Status: http.StatusServiceUnavailable, Text: "the slave is not running"}
+var errNotRunning = httpError(http.StatusServiceUnavailable, "the slave is not running")
 
 // findExecutor waits until the executor's process is known, which a quick executor can outrun.
 func (s *Slave) findExecutor(ctx context.Context, framework offer.FrameworkID, executor offer.ExecutorID) (slavecore.ExecutorIdentity, error) {
@@ -135,7 +135,7 @@ func (s *Slave) findExecutor(ctx context.Context, framework offer.FrameworkID, e
 		case !ok:
 			return id, errNotRunning
 		case id.Token == "":
-			return id, slavehttp.Error{Status: http.StatusBadRequest, Text: fmt.Sprintf("executor %.60q of framework %.60q does not run here", executor, framework)}
+			return id, httpError(http.StatusBadRequest, fmt.Sprintf("executor %.60q of framework %.60q does not run here", executor, framework))
 		case id.Started:
 			return id, nil
 		}

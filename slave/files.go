@@ -43,7 +43,11 @@ func (s *Slave) newHandler() http.Handler {
 	mux.HandleFunc("POST "+SessionPath, s.session)
 	mux.Handle(slavehttp.ExecutorPath, s.executorAPI.handler)
 	mux.Handle("/slave(1)"+slavehttp.ExecutorPath, s.executorAPI.handler)
-	shown := slavehttp.New(slavehttp.Source{View: s.view, Master: s.masterAddress, Made: time.Now(), Version: s.cfg.Version})
+	source := slavehttp.Source{View: s.view, Master: s.masterAddress, Made: time.Now(), Version: s.cfg.Version}
+	agent := s.newAgentHandler(source)
+	mux.Handle("POST "+slavehttp.AgentPath, agent)
+	mux.Handle("POST /slave(1)"+slavehttp.AgentPath, agent)
+	shown := slavehttp.New(source)
 	mux.Handle("GET /state", shown)
 	mux.Handle("GET /version", shown)
 	for _, question := range ofTheCluster {
@@ -82,24 +86,21 @@ func (s *Slave) serveHTTP(ctx context.Context) error {
 	return nil
 }
 
-// A badFile is an answer to a request that cannot be served.
-type badFile struct {
-	status int
-	text   string
+// httpError is the answer to a request that cannot be served.
+func httpError(status int, text string) slavehttp.Error {
+	return slavehttp.Error{Status: status, Text: text}
 }
-
-func (b badFile) Error() string { return b.text }
 
 // openFile opens what a virtual path names: /frameworks/F/tasks/T/..., or executors/E, of this slave. It never leaves the slave's
 // folder, whatever links a task has made, and opens nothing but regular files and folders, so that no pipe or device can hold it up.
 func (s *Slave) openFile(virtual string) (*os.File, fs.FileInfo, error) {
 	id, dir := s.ID(), s.serving.Load()
 	if dir == nil || id == "" {
-		return nil, nil, badFile{http.StatusServiceUnavailable, "the slave is not registered yet"}
+		return nil, nil, httpError(http.StatusServiceUnavailable, "the slave is not registered yet")
 	}
 	elements := strings.Split(strings.Trim(path.Clean("/"+virtual), "/"), "/")
 	if elements[0] != "frameworks" || len(elements) < 4 {
-		return nil, nil, badFile{http.StatusNotFound, fmt.Sprintf("path %q (allowed: /frameworks/FRAMEWORK/tasks/TASK/..., or executors)", virtual)}
+		return nil, nil, httpError(http.StatusNotFound, fmt.Sprintf("path %q (allowed: /frameworks/FRAMEWORK/tasks/TASK/..., or executors)", virtual))
 	}
 	root, err := os.OpenRoot(filepath.Join(*dir, "slaves", string(id)))
 	if err != nil {
@@ -126,22 +127,22 @@ func (s *Slave) openPlain(virtual string) (*os.File, fs.FileInfo, error) {
 	f, st, err := s.openFile(virtual)
 	if err == nil && st.IsDir() {
 		_ = f.Close()
-		return nil, nil, badFile{http.StatusBadRequest, "path is a folder (allowed: a file)"}
+		return nil, nil, httpError(http.StatusBadRequest, "path is a folder (allowed: a file)")
 	}
 	return f, st, err
 }
 
 func notFound(virtual string) error {
-	return badFile{http.StatusNotFound, fmt.Sprintf("path %q: no such file", virtual)}
+	return httpError(http.StatusNotFound, fmt.Sprintf("path %q: no such file", virtual))
 }
 
 func fail(w http.ResponseWriter, err error) {
-	var b badFile
+	var b slavehttp.Error
 	if !errors.As(err, &b) {
-		b = badFile{http.StatusInternalServerError, "the file cannot be read"}
+		b = httpError(http.StatusInternalServerError, "the file cannot be read")
 	}
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	http.Error(w, b.text, b.status)
+	http.Error(w, b.Text, b.Status)
 }
 
 func number(r *http.Request, name string, def int64) (int64, error) {
@@ -151,7 +152,7 @@ func number(r *http.Request, name string, def int64) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < -1 {
-		return 0, badFile{http.StatusBadRequest, fmt.Sprintf("%s %q (allowed: a number from -1)", name, text)}
+		return 0, httpError(http.StatusBadRequest, fmt.Sprintf("%s %q (allowed: a number from -1)", name, text))
 	}
 	return n, nil
 }
@@ -215,30 +216,39 @@ type fileInfo struct {
 	GID   string  `json:"gid"`
 }
 
+// listDir returns at most maxBrowse entries of a directory in a sandbox.
+func (s *Slave) listDir(virtual string) ([]fs.FileInfo, error) {
+	f, st, err := s.openFile(virtual)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if !st.IsDir() {
+		return nil, httpError(http.StatusBadRequest, "path is a file (allowed: a folder)")
+	}
+	entries, err := f.ReadDir(maxBrowse)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, httpError(http.StatusInternalServerError, "the file cannot be read")
+	}
+	var out []fs.FileInfo
+	for _, e := range entries {
+		if st, err := e.Info(); err == nil { // otherwise it was deleted meanwhile
+			out = append(out, st)
+		}
+	}
+	return out, nil
+}
+
 func (s *Slave) fileBrowse(w http.ResponseWriter, r *http.Request) {
 	virtual := r.URL.Query().Get("path")
-	f, st, err := s.openFile(virtual)
+	entries, err := s.listDir(virtual)
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	defer f.Close()
-	if !st.IsDir() {
-		fail(w, badFile{http.StatusBadRequest, "path is a file (allowed: a folder)"})
-		return
-	}
-	entries, err := f.ReadDir(maxBrowse)
-	if err != nil && !errors.Is(err, io.EOF) {
-		fail(w, err)
-		return
-	}
 	out := []fileInfo{}
-	for _, e := range entries {
-		st, err := e.Info()
-		if err != nil {
-			continue // deleted meanwhile
-		}
-		info := fileInfo{Path: path.Join(virtual, e.Name()), Size: st.Size(), Mode: st.Mode().String(),
+	for _, st := range entries {
+		info := fileInfo{Path: path.Join(virtual, st.Name()), Size: st.Size(), Mode: st.Mode().String(),
 			Mtime: float64(st.ModTime().UnixMilli()) / 1000, Nlink: 1}
 		if sys, ok := st.Sys().(*syscall.Stat_t); ok {
 			info.Nlink, info.UID, info.GID = uint64(sys.Nlink), strconv.Itoa(int(sys.Uid)), strconv.Itoa(int(sys.Gid))

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/internal/slavehttp"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -36,7 +37,7 @@ func parsePosition(text string) (position, error) {
 	file, rest, ok := strings.Cut(text, ":")
 	offset, err := strconv.ParseInt(rest, 10, 64)
 	if !ok || file == "" || err != nil || offset < 0 {
-		return position{}, badFile{http.StatusBadRequest, fmt.Sprintf("at %.100q (allowed: nothing, or what %s said)", text, nextHeader)}
+		return position{}, httpError(http.StatusBadRequest, fmt.Sprintf("at %.100q (allowed: nothing, or what %s said)", text, nextHeader))
 	}
 	return position{file, offset}, nil
 }
@@ -119,8 +120,8 @@ func (s *Slave) generations(path string, at position) (list []generation, err er
 }
 
 func isNotFound(err error) bool {
-	var b badFile
-	return errors.As(err, &b) && b.status == http.StatusNotFound
+	var b slavehttp.Error
+	return errors.As(err, &b) && b.Status == http.StatusNotFound
 }
 
 // readOn reads from a position on, at most maxFollow bytes of one file. Those that were renamed are complete.

@@ -48,6 +48,8 @@ const (
 	errNoSuchContainer = "no such task runs here"
 )
 
+var errTooManySessions = fmt.Errorf("too many sessions (allowed: %d in a container, %d on the slave)", maxTaskSessions, maxSessions)
+
 // sessionCounts are the sessions that are open.
 type sessionCounts struct {
 	mu  sync.Mutex
@@ -115,13 +117,13 @@ func (f frameWriter) Write(b []byte) (int, error) {
 func (s *Slave) session(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case !s.cfg.Sessions:
-		fail(w, badFile{http.StatusForbidden, errSessionsAreOff})
+		fail(w, httpError(http.StatusForbidden, errSessionsAreOff))
 		return
 	case r.Header.Get("Content-Type") != SessionType:
-		fail(w, badFile{http.StatusUnsupportedMediaType, fmt.Sprintf("content type %.100q (allowed: %s)", r.Header.Get("Content-Type"), SessionType)})
+		fail(w, httpError(http.StatusUnsupportedMediaType, fmt.Sprintf("content type %.100q (allowed: %s)", r.Header.Get("Content-Type"), SessionType)))
 		return
 	case s.serving.Load() == nil:
-		fail(w, badFile{http.StatusServiceUnavailable, "the slave does not run"})
+		fail(w, httpError(http.StatusServiceUnavailable, "the slave does not run"))
 		return
 	}
 	control := http.NewResponseController(w)
@@ -143,7 +145,7 @@ func (s *Slave) session(w http.ResponseWriter, r *http.Request) {
 		err = errors.New("exec and attach: one of them must be set")
 	}
 	if err != nil {
-		fail(w, badFile{http.StatusBadRequest, "session: " + oneLine(err)})
+		fail(w, httpError(http.StatusBadRequest, "session: "+oneLine(err)))
 		return
 	}
 	_ = control.SetReadDeadline(time.Time{})
@@ -163,7 +165,7 @@ func (s *Slave) converse(ctx context.Context, conn *stream.Conn, control *http.R
 		return errors.New(errNoSuchContainer)
 	}
 	if !s.sessions.enter(container) {
-		return fmt.Errorf("too many sessions (allowed: %d in a container, %d on the slave)", maxTaskSessions, maxSessions)
+		return errTooManySessions
 	}
 	defer s.sessions.leave(container)
 	told := make(chan struct{})
@@ -219,13 +221,18 @@ func (s *Slave) beginSession(ctx context.Context, container string, conn *stream
 			}
 		})
 	}
+	return s.startSession(ctx, container, req, out(stream.Stdout), out(stream.Stderr))
+}
+
+// startSession has the runner execute the request's command, or attach.
+func (s *Slave) startSession(ctx context.Context, container string, req *SessionRequest, stdout, stderr io.Writer) (isolation.Session, isolation.Attached, error) {
 	if req.Exec != nil {
 		execer, ok := s.runner.(isolation.Execer)
 		if !ok {
 			return nil, isolation.Attached{}, errors.New("the slave's runner runs no commands in containers")
 		}
 		spec := *req.Exec
-		spec.Stdout, spec.Stderr = out(stream.Stdout), out(stream.Stderr)
+		spec.Stdout, spec.Stderr = stdout, stderr
 		session, err := execer.Exec(ctx, container, spec)
 		return session, isolation.Attached{Stdin: spec.Stdin || spec.Terminal != nil, Terminal: spec.Terminal != nil}, err
 	}
@@ -234,7 +241,7 @@ func (s *Slave) beginSession(ctx context.Context, container string, conn *stream
 		return nil, isolation.Attached{}, errors.New("the slave's runner attaches to no containers")
 	}
 	spec := *req.Attach
-	spec.Stdout, spec.Stderr = out(stream.Stdout), out(stream.Stderr)
+	spec.Stdout, spec.Stderr = stdout, stderr
 	return attacher.Attach(ctx, container, spec)
 }
 

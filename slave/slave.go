@@ -88,11 +88,15 @@ func (s *Slave) Ready() <-chan struct{} { return s.ready }
 // ID is the id that the master has assigned, empty before the first registration.
 func (s *Slave) ID() offer.SlaveID { return s.id.Load().(offer.SlaveID) }
 
-// Handler serves /files/read, /files/browse, /files/download, /files/follow, /state, /containers (what each uses, also as /monitor/statistics),
-// SessionPath where Config.Sessions allows it, /metrics, /metrics/snapshot, /version and /health, for a program that has an HTTP server of its own;
-// questions about the whole cluster, as /members, it redirects to the master. The parameter
-// path names what is in a sandbox: /frameworks/FRAMEWORK/tasks/TASK/stdout, or executors/EXECUTOR. It answers 503 while the slave does not
-// run, and asks nobody who they are: tasks must not reach it (Config.Listener says how the slave's own listener keeps them out).
+// Handler returns the slave's HTTP API, for a program with its own server: /files/read, /files/browse,
+// /files/download, /files/follow, /state, /containers (also as /monitor/statistics), /metrics,
+// /metrics/snapshot, /version, /health, Mesos' /api/v1 and /api/v1/executor, and SessionPath if
+// Config.Sessions is set. Questions about the whole cluster, such as /members, are redirected to the
+// leading master. The parameter path names a file in a sandbox, as in
+// /frameworks/FRAMEWORK/tasks/TASK/stdout or /frameworks/FRAMEWORK/executors/EXECUTOR.
+//
+// It answers 503 while the slave is not running. Only the executor API authenticates its callers, so
+// keep tasks away from the rest; Config.Listener describes how the slave's own listener does.
 func (s *Slave) Handler() http.Handler { return s.handler }
 
 // Stats counts what a slave has done since Run.

@@ -10,17 +10,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/slavehttp"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/offer"
 )
 
 // measured asks a slave's handler.
-func measured(t *testing.T, s *Slave, query string) []containerInfo {
+func measured(t *testing.T, s *Slave, query string) []slavehttp.Container {
 	w := httptest.NewRecorder()
 	s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/containers"+query, nil))
 	require.Equal(t, http.StatusOK, w.Code, w.Body.String())
-	var out []containerInfo
+	var out []slavehttp.Container
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &out))
 	return out
 }

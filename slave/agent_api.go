@@ -1,0 +1,72 @@
+package slave
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+
+	"github.com/meros-project/meros/internal/metrics"
+	"github.com/meros-project/meros/internal/slavehttp"
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/offer"
+)
+
+func (s *Slave) newAgentHandler(source slavehttp.Source) http.Handler {
+	return slavehttp.NewAgentAPI(slavehttp.Agent{
+		Source:      source,
+		Metrics:     func(ctx context.Context) map[string]float64 { return metrics.OfMesos(s.figures(ctx)) },
+		Containers:  func(ctx context.Context) ([]slavehttp.Container, error) { return s.measureContainers(ctx, "") },
+		OpenFile:    s.openPlain,
+		ListDir:     s.listDir,
+		OpenSession: s.openAgentSession,
+	})
+}
+
+// openAgentSession opens a session under the same switch and limits as SessionPath.
+func (s *Slave) openAgentSession(ctx context.Context, spec slavehttp.SessionSpec) (slavehttp.Session, error) {
+	switch {
+	case !s.cfg.Sessions:
+		return nil, httpError(http.StatusForbidden, errSessionsAreOff)
+	case s.serving.Load() == nil:
+		return nil, errNotRunning
+	case spec.Container == "" || len(s.live.all(spec.Container)) == 0:
+		return nil, httpError(http.StatusNotFound, "no such container runs here")
+	case !s.sessions.enter(spec.Container):
+		return nil, httpError(http.StatusTooManyRequests, errTooManySessions.Error())
+	}
+	leave := sync.OnceFunc(func() { s.sessions.leave(spec.Container) })
+	req := &SessionRequest{Attach: &isolation.AttachSpec{Stdin: spec.Stdin}}
+	if spec.Command != nil {
+		req = &SessionRequest{Exec: &isolation.ExecSpec{Command: *spec.Command, Terminal: spec.Terminal, Stdin: spec.Stdin}}
+	}
+	session, got, err := s.startSession(ctx, spec.Container, req, spec.Stdout, spec.Stderr)
+	if err == nil && spec.Stdin && !got.Stdin {
+		_ = session.Close()
+		_, _ = session.Wait()
+		err = errors.New("the container's standard input is not open")
+	}
+	if err == nil {
+		return countedSession{session, leave}, nil
+	}
+	leave()
+	status := http.StatusBadRequest
+	switch {
+	case errors.Is(err, isolation.ErrNotRunning):
+		status = http.StatusNotFound
+	case errors.Is(err, isolation.ErrTooMany):
+		status = http.StatusTooManyRequests
+	}
+	return nil, httpError(status, oneLine(err))
+}
+
+// A countedSession counts against the limits on sessions until it has ended.
+type countedSession struct {
+	isolation.Session
+	leave func()
+}
+
+func (c countedSession) Wait() (offer.Exit, error) {
+	defer c.leave()
+	return c.Session.Wait()
+}
