@@ -152,7 +152,7 @@ func (j *runJob) waitsFor(ctx context.Context) string {
 	}
 	switch {
 	case w.Demand != nil:
-		text += "; " + oneLine(errors.New(w.Demand.Message))
+		text += "; it " + oneLine(errors.New(w.Demand.Message))
 	case lastOffer == "":
 		text += fmt.Sprintf("; none has come yet, and meros explain %s says why", joined)
 	}

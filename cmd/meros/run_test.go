@@ -355,3 +355,34 @@ func TestRunRefusesBadSchedulingFlags(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, offer.PullNever, task.Image.Pull)
 }
+
+func TestRunPreemptsALowerPriorityWhichStartsOver(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, 1)
+	low := background(t, c.args("run", "--cpus", "2", "--mem", "32", "--", "sh", "-c", "echo started; exec sleep 1000")...)
+	testenv.Eventually(t, "it runs", func() bool { return low.stdout.String() == "started\n" })
+	out, errs, code := meros(t, c.args("run", "--priority", "1", "--preempt", "--mem", "32", "--", "echo", "urgent")...)
+	require.Zero(t, code, errs)
+	require.Equal(t, "urgent\n", out)
+	testenv.Eventually(t, "it runs again", func() bool { return low.stdout.String() == "started\nstarted\n" })
+	require.Regexp(t, `preempted for .*"run echo".*; the command is queued again`, low.stderr.String())
+	require.NoError(t, low.cmd.Process.Signal(syscall.SIGTERM))
+	require.Equal(t, 143, low.wait())
+}
+
+func TestRunTheCommandsOfTheSchedulingPage(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	c := startCluster(t, 1, 3)
+	testenv.Eventually(t, "the slaves are there", func() bool {
+		out, _, _ := meros(t, c.args("members")...) // it fails until a master leads
+		return strings.Count(out, "\n") == 5        // a heading, a master and three slaves
+	})
+	var output strings.Builder
+	for _, line := range commandsOf(t, "docs/scheduling.md") {
+		words := strings.SplitN(line, " ", 3)
+		require.Equal(t, "meros", words[0])
+		output.WriteString(shell(t, strings.Join(slices.Concat([]string{binary}, c.args(words[1]), words[2:]), " ")))
+	}
+	require.Regexp(t, `(?s)urgent\n.*rank 2 of 3 on slave-\d,slave-\d,slave-\d\n.*now\n`, output.String())
+}
