@@ -266,13 +266,13 @@ func TestReadmeCodeIsFromTheExample(t *testing.T) {
 	t.Parallel()
 	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
 	require.NoError(t, err)
-	hello, err := os.ReadFile(filepath.Join(root, "examples/hello/main.go"))
+	example, err := os.ReadFile(filepath.Join(root, "example_test.go"))
 	require.NoError(t, err)
 	plain := func(code string) string { return strings.Join(strings.Fields(code), " ") }
 	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(readme), -1)
 	require.NotEmpty(t, blocks)
 	for _, block := range blocks {
-		require.Contains(t, plain(string(hello)), plain(block[1]))
+		require.Contains(t, plain(string(example)), plain(block[1]))
 	}
 }
 
