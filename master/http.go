@@ -103,8 +103,9 @@ func (m *Master) newHandler() http.Handler {
 			}
 			return m.made, elected
 		},
-		Version: m.cfg.Version,
-		TLS:     m.cfg.TLS != nil,
+		Version:     m.cfg.Version,
+		MesosCompat: m.cfg.MesosCompat,
+		TLS:         m.cfg.TLS != nil,
 	})
 }
 
