@@ -10,7 +10,7 @@ type URI struct {
 	// Value is what to fetch: http://, https://, or file:// with an absolute path of the slave's machine. Which addresses and which paths may
 	// be used, the slave decides.
 	Value string
-	// Extract unpacks an archive into the sandbox instead of keeping it: .tar, .tar.gz, .tgz, .tar.bz2, .tbz2, .gz or .zip by its name;
+	// Extract unpacks an archive into the sandbox instead of keeping it: .tar, .tar.gz, .tgz, .tar.bz2, .tbz2, .tar.xz, .txz, .gz or .zip by its name;
 	// anything else is kept as it is. Mesos' default is true; here, as everywhere, a field that is not set is false.
 	Extract bool
 	// Executable gives the file its executable bit. Not together with Extract.
@@ -111,7 +111,7 @@ func hasControl(s string) bool {
 type Image struct {
 	// Reference names an OCI image: HOST[:PORT]/NAME[:TAG][@sha256:DIGEST] in a registry, layout:/FOLDER[:TAG] for a folder in OCI layout, or
 	// archive:/FILE[:TAG] for a tarball of one or of `docker save`. Which registries and paths may be used, the slave decides. The TAG is
-	// "latest" by default.
+	// "latest" by default. A short name such as "nginx:1" is one on Docker Hub.
 	Reference string
 	// Pull says when the registry is asked. Slaves of older versions ignore it.
 	Pull PullPolicy `json:",omitzero"`

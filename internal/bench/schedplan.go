@@ -128,14 +128,14 @@ func runPlan(ctx context.Context, r *report, slaves, units int, length time.Dura
 		w.declare(mastercore.ConnID(slaves+1+i%frameworks), 10, 2, false)
 		w.settle()
 	}
-	before, waiting := liveHeap(), 0
+	before, waiting := heap(), 0
 	for i := 0; waiting < 10*slaves; i, waiting = i+1, waiting+units {
 		w.declareNext(mastercore.ConnID(slaves + 1 + i%frameworks))
 	}
 	w.run(ctx, w.now.Add(5*time.Second), false) // until each has been explained
 	w.inbox, w.effects = nil, nil
 	// This includes the few bytes that the players keep of each demand.
-	w.bytesPerUnit = float64(liveHeap()-before) / float64(waiting)
+	w.bytesPerUnit = float64(heap()-before) / float64(waiting)
 	// The tasks so far end evenly over the time that tasks take.
 	for i := range w.ends {
 		w.ends[i].at = w.now.Add(time.Duration(w.random.Int64N(int64(w.ends[i].at.Sub(w.now)))))
@@ -151,13 +151,6 @@ func runPlan(ctx context.Context, r *report, slaves, units int, length time.Dura
 		w.err = errors.New("no task was launched: raise -time")
 	}
 	return w.planFigures, errors.Join(w.err, ctx.Err(), w.core.Check())
-}
-
-func liveHeap() int64 {
-	var m runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
 }
 
 func (w *planWorld) send(conn mastercore.ConnID, m message.Message) {

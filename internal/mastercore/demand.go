@@ -32,6 +32,7 @@ type demand struct {
 	gang, preempts, spreads bool
 	parked                  bool // infeasible, and not in its client's queue
 	gone                    bool
+	yielded                 bool // a plan of it has given plain offers their turn since it was last granted
 	unsent                  bool // in report.unsent
 
 	plan      *plan
@@ -173,6 +174,11 @@ func (c *Core) declare(f *framework, o *demander, spec *offer.Demand) {
 	c.enqueue(d)
 	c.recount(d)
 	c.showDeclared(d, f)
+	for _, pl := range p.plans {
+		if pl.kind != planPreempt && pl.demand.client.Role == role && d.priority > pl.demand.priority {
+			pl.outranked = append(slices.DeleteFunc(pl.outranked, func(o *demand) bool { return o == d || o.gone }), d)
+		}
+	}
 }
 
 func (o *demander) client(id offer.FrameworkID, role string) *demandClient {

@@ -72,8 +72,11 @@ func (c *Core) Explain(now time.Time, id offer.FrameworkID, role string, on offe
 		}
 	}
 	why.Notes = append(why.Notes, c.demandNotes(id, role)...)
-	if o := c.planner.owners[id]; o != nil && o.queued > 0 { // it waits for grants, so its suppression is beside the point
-		why.Findings = slices.DeleteFunc(why.Findings, func(g allocator.Finding) bool { return g.Cause == allocator.SuppressedRole })
+	if o := c.planner.owners[id]; o != nil && len(o.list) > 0 {
+		why.Findings = slices.DeleteFunc(why.Findings, func(g allocator.Finding) bool {
+			// In a role with demands, what concerns plain offers alone is beside the point.
+			return plainOnly(g.Cause) && slices.ContainsFunc(o.list, func(d *demand) bool { return g.Role == "" || d.client.Role == g.Role })
+		})
 	}
 	if pl := c.planner.main; pl != nil && pl.demand.client.Framework != id {
 		why.Notes = append(why.Notes, fmt.Sprintf("%s kept for demand %s of %s, and only what that does not need is offered there",
@@ -83,6 +86,38 @@ func (c *Core) Explain(now time.Time, id offer.FrameworkID, role string, on offe
 		why.Notes = append(why.Notes, fmt.Sprintf("%s: has outstanding offers: %s", id, listed(offers)))
 	}
 	return why, nil
+}
+
+func plainOnly(cause allocator.Cause) bool {
+	switch cause {
+	case allocator.SuppressedRole, allocator.Filtered, allocator.BelowMinimum, allocator.NotNeeded, allocator.OthersTurn, allocator.Holding, allocator.NextRun:
+		return true
+	}
+	return false
+}
+
+// reclaimNote says what a demand would preempt if its role reclaimed its guarantee, and is empty if
+// that would not start it.
+func (c *Core) reclaimNote(d *demand) string {
+	p := &c.planner
+	if _, mode := c.reclaimer(d.client.Role); mode != offer.PreemptNone || d.waiting == 0 || d.parked || len(p.dirty) > 0 {
+		return ""
+	}
+	defer func(cursor uint32, work int) { p.cursor, p.work = cursor, work }(p.cursor, p.work) // Explain changes nothing
+	for _, role := range lineage(d.client.Role) {
+		h := c.newSearch(d, role, claimGuarantee).run()
+		if h == nil || len(h.victims) == 0 {
+			continue
+		}
+		var names []string
+		for _, slot := range h.victims {
+			t := c.tasks.records.get(slot)
+			names = append(names, short(string(t.id()))+" of "+string(c.frameworks.get(t.framework).info.ID))
+		}
+		return fmt.Sprintf("role %s is below its guarantee and does not preempt: `meros quota %s --preempt` would start demand %s by killing %s",
+			role, role, short(string(d.id)), listed(names))
+	}
+	return ""
 }
 
 // demandNotes explains the first demands of a framework, in a role or in all.
@@ -97,6 +132,11 @@ func (c *Core) demandNotes(id offer.FrameworkID, role string) (notes []string) {
 	for _, d := range list[:min(len(list), most)] {
 		q, _ := c.planner.shown.Get(d.number)
 		notes = append(notes, fmt.Sprintf("%s in %s: demand %s %s", id, q.Role, short(string(d.id)), q.Message))
+	}
+	if len(list) > 0 {
+		if note := c.reclaimNote(list[0]); note != "" {
+			notes = append(notes, note)
+		}
 	}
 	if len(list) > most {
 		notes = append(notes, fmt.Sprintf("%s: has %d more demands", id, len(list)-most))
@@ -140,7 +180,7 @@ func (c *Core) offersTo(f *framework, role string, slave offer.SlaveID) (ids []o
 }
 
 // listed names the first of some ids, and counts the others.
-func listed(ids []offer.OfferID) string {
+func listed[T ~string](ids []T) string {
 	text := ""
 	for i, id := range ids {
 		switch {

@@ -56,6 +56,7 @@ func (c *Core) grantSlots(d *demand, slots []slot, planned bool) {
 		p.touch(sl.slave)
 		p.work += costGrant
 	}
+	d.yielded = false
 	p.grants += len(slots)
 	c.counts.grants += uint64(len(slots))
 	if c.cfg.OfferTimeout > 0 {

@@ -397,6 +397,9 @@ func (c *Core) offerAhead(d *demand, slots []slot) bool {
 		}
 	}
 	made := len(c.allotments) > 0
+	if made && d.plan != nil {
+		d.yielded, d.plan.contested = true, false
+	}
 	c.offerAllotments()
 	c.refreshSlaves()
 	return made

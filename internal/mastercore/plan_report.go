@@ -64,6 +64,7 @@ type report struct {
 	order  []*demand // of the current round, still to do
 	done   int
 	unsent []*demand // whose status has changed
+	held   []*demand // likewise, but too soon after the last one: they wait for the next round
 }
 
 const (
@@ -81,6 +82,7 @@ func (c *Core) runReport() {
 	r := &p.report
 	if len(r.order) == 0 && r.due != 0 && r.due <= c.tick {
 		r.order, r.done, r.due, r.stale = c.queueOrder(), 0, 0, false
+		r.unsent, r.held = append(r.unsent, r.held...), nil
 		r.after = c.in(reportEvery + time.Duration(p.demands)*reportPerDemand)
 	}
 	if len(r.order) > 0 {
@@ -360,14 +362,13 @@ func (c *Core) sendStatuses() {
 	r := &p.report
 	var order []uint32
 	byOwner := map[uint32][]offer.DemandStatus{} // looked up by order
-	rest := r.unsent[:0]
 	for _, d := range r.unsent {
 		q, ok := p.shown.Get(d.number)
 		switch {
 		case !ok:
 			continue
 		case d.toldAt != 0 && c.tick < d.toldAt+moment(reportEvery):
-			rest, r.stale = append(rest, d), true
+			r.held, r.stale = append(r.held, d), true
 			continue
 		case d.cause != causeGranted:
 			n := d.client.owner.framework
@@ -378,8 +379,8 @@ func (c *Core) sendStatuses() {
 		}
 		d.unsent = false
 	}
-	clear(r.unsent[len(rest):])
-	r.unsent = rest
+	clear(r.unsent)
+	r.unsent = r.unsent[:0]
 	for _, n := range order {
 		c.sendDemandStatuses(c.frameworks.mut(n), byOwner[n])
 	}

@@ -31,10 +31,11 @@ type plan struct {
 	lack     resource.Quantities // when expires was set
 	improved moment              // when an earlier start may be looked for
 	// contested is set if a framework that uses plain offers came before the demand in the fair
-	// order. That framework gets its turn when the resources are free.
+	// order. That framework gets one turn when the resources are free.
 	contested bool
 	moved     bool           // something has changed since it was made
 	victims   []offer.Victim // the first of them
+	outranked []*demand      // by these, of its role, which were declared since the last pass
 	killed    int
 }
 
@@ -145,7 +146,7 @@ func (c *Core) reserve(d *demand) {
 		pl = c.planByRoom(d, slaves)
 	}
 	if pl != nil {
-		pl.contested = p.alloc.Takers() > 0 && p.alloc.Ahead(d.client.Client)
+		pl.contested = !d.yielded && p.alloc.Takers() > 0 && p.alloc.Ahead(d.client.Client)
 		c.addPlan(pl)
 	}
 }
@@ -390,7 +391,7 @@ func (c *Core) servePlans() {
 	p := &c.planner
 	for _, pl := range slices.Clone(p.plans) {
 		d := pl.demand
-		if d.plan != pl {
+		if d.plan != pl || c.handOver(pl) {
 			continue
 		}
 		if d.client.owner.pausedUntil <= c.tick && (pl.kind == planPreempt || !c.grantNow(d)) {
@@ -407,6 +408,35 @@ func (c *Core) servePlans() {
 		}
 		c.refreshSlaves()
 	}
+}
+
+// handOver gives a plan up for a newer demand of higher priority in the same role that needs one,
+// and reports whether it did. The role keeps its turn.
+func (c *Core) handOver(pl *plan) bool {
+	rivals := pl.outranked
+	pl.outranked = nil
+	slices.SortFunc(rivals, compareDemands)
+	for _, d := range rivals {
+		o := d.client.owner
+		if d.gone || d.plan != nil || d.priority <= pl.demand.priority || max(d.restUntil, o.noPlanUntil, o.pausedUntil) > c.tick {
+			continue
+		}
+		for c.planner.work <= maxPlanWork && c.grantNow(d) {
+		}
+		if d.waiting == 0 || !c.checkFeasible(d) {
+			continue
+		}
+		if pl.demand.plan != pl {
+			return true
+		}
+		c.dropPlan(pl)
+		c.refreshSlaves()
+		if !c.grantNow(d) && !c.preemptFor(d) && c.planner.main == nil {
+			c.reserve(d)
+		}
+		return true
+	}
+	return pl.demand.plan != pl
 }
 
 // grantPlanned grants a plan exactly as it was made: a gang when all its slots are free, another
