@@ -54,7 +54,8 @@ func mountLayers(layers []string, dir string, setuid bool) (err error) {
 			lower = append(lower, name(l))
 		}
 	}
-	options := "lowerdir=" + strings.Join(lower, ":") + ",upperdir=" + name(upper) + ",workdir=" + name(work)
+	// Without volatile, each unmount syncs the whole file system. No root directory outlives a reboot.
+	options := "volatile,lowerdir=" + strings.Join(lower, ":") + ",upperdir=" + name(upper) + ",workdir=" + name(work)
 	if err != nil {
 		return err
 	}

@@ -245,7 +245,7 @@ func (s *Store) known(container, digest string) (*Unpacked, error) {
 			return nil, err
 		}
 	}
-	defer s.keep(&img)() // instead of the lock, so that launches do not wait for each other's fsync
+	defer s.keep(&img)() // instead of the lock, so that launches do not wait for each other's I/O
 	u := &Unpacked{Digest: digest, Config: img.Config, Overlay: true}
 	for _, id := range img.Layers {
 		lhex := id[len("sha256:"):]
@@ -258,7 +258,7 @@ func (s *Store) known(container, digest string) (*Unpacked, error) {
 	}
 	now := time.Now()
 	_ = os.Chtimes(s.path("images", hex+".json"), now, now) // the order in which images are thrown out
-	return u, s.write(s.ref(container), use{container, digest, img.Layers})
+	return u, s.replace(s.ref(container), use{container, digest, img.Layers}, false) // no container outlives a reboot
 }
 
 // nameOf is what files and folders of a container are called.
@@ -317,7 +317,9 @@ func (s *Store) read(path string, into any) error {
 	return nil
 }
 
-func (s *Store) write(path string, v any) error {
+func (s *Store) write(path string, v any) error { return s.replace(path, v, true) }
+
+func (s *Store) replace(path string, v any, durable bool) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -326,8 +328,10 @@ func (s *Store) write(path string, v any) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(b)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+	if _, err = f.Write(b); err == nil && durable {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
