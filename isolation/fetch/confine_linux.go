@@ -79,8 +79,9 @@ func onlyOwners() error {
 	return nil
 }
 
-// landlocked reports whether this kernel has Landlock.
+// landlocked reports whether this kernel has a usable Landlock. Its first version (Linux 5.13 to 5.18)
+// cannot allow links between directories, so go-landlock applies no rules there.
 func landlocked() bool {
 	version, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, 0, 0, unix.LANDLOCK_CREATE_RULESET_VERSION)
-	return errno == 0 && version > 0
+	return errno == 0 && version >= 2
 }

@@ -1,16 +1,17 @@
-// Package fetch brings the URIs of a command into its sandbox before the container's first process starts.
+// Package fetch downloads a command's URIs into its sandbox before the container starts.
 //
-// The work is done by a process of its own, a copy of the host program entered through [Main]. Before it looks at anything that a stranger has
-// chosen, it becomes the task's user, gives up the means to gain privileges, takes on limits for file sizes, descriptors and processor
-// time, and, where the kernel has Landlock, closes every folder to itself but the sandbox, the folders that file URIs may be read from, and
-// the few files that names and certificates are looked up in. It ends with the slave, with a kill of the task, and when its time is up.
-// Where the slave has control groups it is in one of its own, so that neither its memory nor its processor time is without bound.
+// A separate process does the work: a copy of the host program, entered through [Main]. Before it
+// reads anything untrusted, it becomes the task's user, sets no_new_privs and limits its file sizes,
+// descriptors and CPU time. Where the kernel has Landlock, it can open only the sandbox, the
+// directories allowed for file URIs, and the files for DNS and certificates. Where the slave has
+// cgroups, it has one of its own. It ends with the slave, with a kill of the task, and at its timeout.
 //
-// Addresses are checked where connections are made, on each hop, so that neither a redirect nor a name that changes its address gets around
-// it: loopback, link-local, multicast and metadata addresses are refused unless [Config].Allow has them; a redirect never leads from a public
-// address to a private one, nor from https to http. Archives are unpacked by package unpack.
+// Addresses are checked at every connection, so neither a redirect nor a name that changes its
+// address bypasses the check. Loopback, link-local, multicast and cloud metadata addresses are refused
+// unless [Config].Allow lists them. A redirect never leads from a public address to a private one, or
+// from https to http. See [Proxy] for downloads through a proxy. Package unpack extracts archives.
 //
-// With a cache, tasks of one user that ask for the same URI share one download, whenever they come. The cache is bounded: what no task is
-// about to use is thrown out, the longest unused first, and what does not fit is downloaded for the one task. It is emptied when the slave
-// starts.
+// With a cache, tasks of one user that ask for the same URI share one download. The least recently
+// used entries are evicted first, and a file that does not fit is downloaded for the one task. The
+// cache is emptied when the slave starts.
 package fetch

@@ -228,13 +228,13 @@ func TestWhatCannotBeFetchedIsSaidInWords(t *testing.T) {
 	require.NoError(t, syscall.Mkfifo(filepath.Join(files, "fifo"), 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(files, "secret"), nil, 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(files, "large"), make([]byte, 1<<20+1), 0o644))
-	cfg := Config{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}, Files: []string{files}, MaxBytes: 1 << 20, Stall: 300 * time.Millisecond}
+	cfg := Config{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}, Files: []string{files}, MaxBytes: 1 << 20}
 	for uri, want := range map[string]string{
 		s.URL + "/missing":                 s.URL + "/missing: the server answers 404 Not Found",
 		s.URL + "/short":                   "/short: ends after 9 bytes of the 1000 that were announced",
 		s.URL + "/announced":               "has 2000000 bytes (allowed: at most 1048576)",
 		s.URL + "/endless":                 "has more than 1048576 bytes, the most that is allowed",
-		s.URL + "/drip":                    "less than 1024 bytes came in 300ms",
+		s.URL + "/drip":                    "less than 1024 bytes came in 1s",
 		s.URL + "/silent":                  "timeout awaiting response headers",
 		s.URL + "/loop":                    "more than 10 redirects",
 		s.URL + "/nowhere":                 "the server redirects to nowhere",
@@ -256,6 +256,10 @@ func TestWhatCannotBeFetchedIsSaidInWords(t *testing.T) {
 	} {
 		t.Run(strings.ReplaceAll(strings.TrimPrefix(uri, s.URL), "/", "_"), func(t *testing.T) {
 			t.Parallel()
+			cfg := cfg
+			if uri == s.URL+"/drip" || uri == s.URL+"/silent" { // the others must not time out on a busy machine
+				cfg.Stall = time.Second
+			}
 			dir, err := get(t, fetcher(t, cfg), offer.URI{Value: uri, Extract: true})
 			require.ErrorContains(t, err, want)
 			require.NotContains(t, err.Error(), "hunter2", "secrets stay out of messages")

@@ -63,7 +63,7 @@ func (*Isolator) Lacks() []string {
 	if landlocked() {
 		return nil
 	}
-	return []string{"no Landlock, so that what fetches URIs is held by its user's rights and by its own checks alone"}
+	return []string{"no Landlock of Linux 5.19 or later, so the fetcher is confined only by its user's rights and its own checks"}
 }
 
 // Recover empties the cache: what an earlier run has left may be half a file.
