@@ -1,4 +1,4 @@
-// Package web is what frameworks with an interface over HTTP have in common. A [Relay] hands requests on to the instance that leads, whichever was asked. A
-// [Poster] posts to addresses that clients have chosen, and reaches none that is meant for a machine alone. [Metrics], [Levels] and [SetLevel] are the answers
-// that operators expect of any program.
+// Package web holds what frameworks with an HTTP API share. A [Relay] forwards requests to the
+// leading instance. A [Poster] sends webhooks to URLs that clients chose, and refuses link-local and
+// cloud metadata addresses. [Metrics], [Levels] and [SetLevel] serve metrics and log levels.
 package web

@@ -1,34 +1,42 @@
-// Package image turns OCI images into the root folders of containers: from a registry, a folder in OCI layout, or a tarball of one or of
-// `docker save`.
+// Package image turns OCI images into the root directories of containers. An image comes from a
+// registry, from a directory in OCI layout, or from a tarball of such a directory or of `docker save`.
 //
-// An [Isolator] gives each container whose task or executor names an image a root folder: its layers under overlayfs with a folder on top that
-// takes what the container writes, or, where overlayfs does not work, a copy. It leaves the folder's path in the plan, with what the image says
-// about what is run, in which folder, with which variables and as whom, as far as the task does not say it. All that it makes is found again
-// by the container's id.
+// # Root directories
 //
-// What strangers have made is looked at by a process of its own, a copy of the host program entered through [Main], which is confined as a
-// fetcher is (package fetch): it can write to one folder, and of root's rights has those that it takes to give files to their owners. It ends
-// with the slave, with a kill of the task, and when its time is up.
+// The [Isolator] mounts an image's layers under overlayfs, with a private directory on top for what
+// the container writes. Where overlayfs does not work, the container gets a copy. The isolator puts
+// the directory's path into the plan, with the image's command, working directory, environment, user
+// and stop signal, unless the task sets them.
 //
-// A [Store] holds layers by the digest of their content, each unpacked once for all images and containers that share it. Every byte is
-// checked against the digest that names it before a layer is used: the manifest's for what was transferred, the image configuration's for
-// what was unpacked. Layers are strangers' archives and unpacked by package unpack: nothing of them gets outside their folder; devices and
-// fifos are left out, because a container gets its own; setuid bits are stripped unless [StoreConfig].Setuid keeps them; file capabilities
-// and other extended attributes are dropped.
+// If the plan offers a user namespace, the image's user runs in it. The layers keep their owners on
+// disk and are shown through an ID-mapped mount. Where overlayfs cannot use one, as before Linux 5.19,
+// the container gets a copy with shifted owners.
 //
-// A layer that removes files of lower ones says so by whiteouts. They are kept beside the layer for [Flatten], and, where the file system and
-// the user of this process allow it, in the form that overlayfs reads.
+// # The store
 //
-// An image stays while a container uses it, over restarts of the slave too. When the store grows beyond its bound, images that nobody uses go,
-// the longest unused first, with the layers that no other image has, and so do those that nobody has used for
-// long; where all are in use, a new one is refused. A pull that fails leaves the layers that are complete, so that the next attempt goes on from there, and nothing else.
+// A [Store] holds each layer once, unpacked, for all images and containers that share it. A layer is
+// checked against both its digests, compressed and uncompressed, before it is used. Devices and fifos
+// are left out, extended attributes such as file capabilities are dropped, and setuid bits are
+// stripped unless [StoreConfig].Setuid is set. Whiteouts are recorded beside the layer for [Flatten]
+// and, where possible, in the form that overlayfs reads.
+//
+// Images are untrusted, so a separate process parses them: the puller, a copy of the host program
+// entered through [Main] and confined like the fetcher of package fetch. It can write to one
+// directory, and keeps only the capabilities that setting owners takes. It ends with the slave, with
+// a kill of the task, and at its timeout.
+//
+// An image stays while a container uses it, also across restarts of the slave. When the store
+// exceeds its size, the least recently used images are removed with the layers that only they need.
+// If all are in use, the new image is refused. A failed pull leaves only its complete layers, which
+// the next attempt reuses.
 //
 // On disk:
 //
 //	layers/HEX/fs           a layer's content; HEX is the SHA-256 of its tar archive
 //	layers/HEX/layer.json   its size and its whiteouts
-//	images/HEX.json         an image: its layers and its configuration; HEX is the SHA-256 of its manifest
-//	refs/HEX.json           which image a container uses; HEX follows from the container's id
-//	roots/HEX/              the root folder of a container, and what was written to it
-//	tmp/                    what is being unpacked; emptied at the start
+//	images/HEX.json         an image's layers and settings; HEX is the SHA-256 of its manifest
+//	names/HEX.json          the image that a reference last stood for, for pull policies
+//	refs/HEX.json           the image that a container uses; HEX follows from the container's ID
+//	roots/HEX/              a container's root directory, and what was written to it
+//	tmp/                    pulls in progress; emptied at the start
 package image
