@@ -1,0 +1,48 @@
+package slave
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/internal/transport/memtransport"
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/gpu"
+	"github.com/meros-project/meros/offer"
+)
+
+func TestGPUIsDeniedToATaskThatAskedForNone(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	const major = 60 // reserved for local use: with no driver, an open that is allowed gives ENXIO
+	drivers, err := os.ReadFile("/proc/devices")
+	require.NoError(t, err)
+	require.NotContains(t, string(drivers), "\n 60 ")
+	dir := workDir(t)
+	node := filepath.Join(filepath.Dir(dir), "gpu0")
+	require.NoError(t, unix.Mknod(node, unix.S_IFCHR, int(unix.Mkdev(major, 0))))
+	require.NoError(t, os.Chmod(node, 0o666))
+	network := memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	startSlave(t, Config{WorkDir: dir, Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process", "gpu", "cgroup"},
+		GPU: gpu.Config{Devices: []string{"only"}, Resolve: func([]string) (gpu.Edits, error) {
+			return gpu.Edits{Nodes: []isolation.Device{{Path: node, Major: major}}}, nil
+		}}})
+	take(t, "a registration", m.register)
+	for _, c := range []struct {
+		id              offer.TaskID
+		resources, want string
+	}{
+		{"t-1", "cpus:1;mem:64;gpus:1", "only\ncat: " + node + ": No such device or address\n"},
+		{"t-2", "cpus:1;mem:64", "\ncat: " + node + ": Operation not permitted\n"},
+	} {
+		m.send(launch(sized(command(c.id, "echo $MEROS_GPUS; ! cat "+node+" 2>&1"), c.resources)))
+		m.state(c.id, offer.Running)
+		m.state(c.id, offer.Finished)
+		require.Equal(t, c.want, stdoutOf(t, dir, c.id))
+	}
+}
