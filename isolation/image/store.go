@@ -257,7 +257,7 @@ func (s *Store) known(container, digest string) (*Unpacked, error) {
 		u.Layers = append(u.Layers, s.path("layers", lhex, "fs"))
 	}
 	now := time.Now()
-	_ = os.Chtimes(s.path("images", hex+".json"), now, now) // the order in which images are thrown out
+	_ = os.Chtimes(s.path("images", hex+".json"), now, now)                          // the order in which images are thrown out
 	return u, s.replace(s.ref(container), use{container, digest, img.Layers}, false) // no container outlives a reboot
 }
 
