@@ -251,6 +251,7 @@ func layered() (*made, []string) {
 }
 
 func TestLayersAreMergedAsTheyWereMeant(t *testing.T) {
+	t.Parallel()
 	m, want := layered()
 	dir := layoutOf(t, map[string]*made{"latest": m, "other": makeImage(nil, archive("x y"))})
 	s := newStore(t, nil)
@@ -271,6 +272,7 @@ func TestLayersAreMergedAsTheyWereMeant(t *testing.T) {
 }
 
 func TestOverlayfsAndTheCopyAgree(t *testing.T) {
+	t.Parallel()
 	testenv.Root(t)
 	m, want := layered()
 	s := newStore(t, nil)
@@ -284,6 +286,7 @@ func TestOverlayfsAndTheCopyAgree(t *testing.T) {
 }
 
 func TestBadImagesAreRefusedAndLeaveNothing(t *testing.T) {
+	t.Parallel()
 	good := archive("a b")
 	swap := func(m *made, d digest.Digest, b []byte) *made { m.blobs[d] = b; return m }
 	layerOf := func(m *made) digest.Digest {
@@ -344,6 +347,7 @@ func TestBadImagesAreRefusedAndLeaveNothing(t *testing.T) {
 		"a zero byte":                     {makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) { c.Config.Env = []string{"A=\x00"} }, good), "a zero byte"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newStore(t, func(c *StoreConfig) { c.MaxLayers, c.MaxImage = 3, 3<<19 })
 			for _, ref := range []string{"layout:" + layoutOf(t, map[string]*made{"latest": c.image})} {
 				_, err := s.Get(context.Background(), "c", ref)
@@ -359,6 +363,7 @@ func TestBadImagesAreRefusedAndLeaveNothing(t *testing.T) {
 
 // A folder takes room on the disk though it holds no byte.
 func TestWhatAnImageTakesOfTheDiskIsCountedByItsEntriesToo(t *testing.T) {
+	t.Parallel()
 	folders := func(prefix string, n int) []byte {
 		lines := make([]string, n)
 		for i := range lines {
@@ -384,6 +389,7 @@ func TestWhatAnImageTakesOfTheDiskIsCountedByItsEntriesToo(t *testing.T) {
 }
 
 func TestReferencesAreChecked(t *testing.T) {
+	t.Parallel()
 	s := newStore(t, func(c *StoreConfig) {
 		c.Folders = []string{t.TempDir()}
 		c.Registries = []Registry{{Host: "registry.example.org"}}
@@ -417,6 +423,7 @@ func TestReferencesAreChecked(t *testing.T) {
 }
 
 func TestSetuidBitsAreStrippedUnlessTheOperatorKeepsThem(t *testing.T) {
+	t.Parallel()
 	dir := layoutOf(t, map[string]*made{"latest": makeImage(nil, archive("suid x"))})
 	for _, keep := range []bool{false, true} {
 		u, err := newStore(t, func(c *StoreConfig) { c.Setuid = keep }).Get(context.Background(), "c", "layout:"+dir)
@@ -433,6 +440,7 @@ func TestSetuidBitsAreStrippedUnlessTheOperatorKeepsThem(t *testing.T) {
 }
 
 func TestAnIndexHoldsOneForThisMachine(t *testing.T) {
+	t.Parallel()
 	m := makeImage(nil, archive("a b"))
 	inner := m.manifest
 	inner.Platform = &ocispec.Platform{OS: "linux", Architecture: "amd64"}
@@ -447,6 +455,7 @@ func TestAnIndexHoldsOneForThisMachine(t *testing.T) {
 }
 
 func TestWhatNobodyUsesIsThrownOutWhenSpaceIsNeeded(t *testing.T) {
+	t.Parallel()
 	big := func(name string) []byte { return archive(name + " " + strings.Repeat(name, 1000)) }
 	common := big("s")
 	images := map[string]*made{}
@@ -497,6 +506,7 @@ func TestWhatNobodyUsesIsThrownOutWhenSpaceIsNeeded(t *testing.T) {
 }
 
 func TestManyContainersUnpackALayerOnce(t *testing.T) {
+	t.Parallel()
 	dir := layoutOf(t, map[string]*made{"a": makeImage(nil, archive("common x"), archive("a a")), "b": makeImage(nil, archive("common x"), archive("b b"))})
 	s := newStore(t, nil)
 	var wg sync.WaitGroup
@@ -522,6 +532,7 @@ func TestManyContainersUnpackALayerOnce(t *testing.T) {
 }
 
 func TestNamesInRegistriesAreTakenApart(t *testing.T) {
+	t.Parallel()
 	hash := "sha256:" + strings.Repeat("0a", 32)
 	for text, want := range map[string][3]string{
 		"h/a":                      {"h", "a", "latest"},

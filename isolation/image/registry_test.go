@@ -83,6 +83,7 @@ func push(t *testing.T, address string, m *made) string {
 }
 
 func TestImagesArePulledFromARealRegistry(t *testing.T) {
+	t.Parallel()
 	address := realRegistry(t)
 	m, want := layered()
 	digest := push(t, address, m)
@@ -138,6 +139,7 @@ func serveImage(m *made, w http.ResponseWriter, r *http.Request) {
 }
 
 func TestARegistryThatLiesHarmsNobody(t *testing.T) {
+	t.Parallel()
 	m := makeImage(nil, archive("a "+strings.Repeat("x", 1000)), archive("b b"))
 	var man ocispec.Manifest
 	layer := string(layersOf(t, m, &man)[1].Digest)
@@ -177,6 +179,7 @@ func TestARegistryThatLiesHarmsNobody(t *testing.T) {
 		"it says no":                  {on("v1", func(w http.ResponseWriter) { w.WriteHeader(http.StatusForbidden) }), "403"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			address := fakeRegistry(t, m, c.answer)
 			s := newStore(t, func(c *StoreConfig) { c.Registries = []Registry{{Host: address}} })
 			_, err := s.Get(context.Background(), "c", address+"/x/y:v1")
@@ -193,6 +196,7 @@ func layersOf(t *testing.T, m *made, man *ocispec.Manifest) []ocispec.Descriptor
 }
 
 func TestAPullThatEndsEarlyGoesOnFromThere(t *testing.T) {
+	t.Parallel()
 	m := makeImage(nil, archive("a a"), archive("b b"))
 	var man ocispec.Manifest
 	layers := layersOf(t, m, &man)
