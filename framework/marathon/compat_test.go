@@ -3,8 +3,10 @@ package marathon_test
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -124,6 +126,22 @@ func TestPodKeepsItsPersistentVolume(t *testing.T) {
 	s.create(marathon.Request{Do: marathon.DeletePod, ID: "/vol-a"})
 	s.put(map[string]any{"id": "/all", "cmd": "serve", "instances": 4, "cpus": 4, "mem": 4096, "disk": 4096})
 	s.c.Until(time.Minute, func() bool { return s.serves("/all", 4) })
+}
+
+func TestPodConstraintsCompareInstances(t *testing.T) {
+	s := serve(t, frameworktest.Config{Slaves: 3})
+	s.create(marathon.Request{Do: marathon.CreatePod, Body: []byte(`{"id":"/pod","scaling":{"instances":4},
+		"scheduling":{"placement":{"constraints":[{"fieldName":"hostname","operator":"UNIQUE"}]}},
+		"containers":[{"name":"main","exec":{"command":{"shell":"serve"}}},{"name":"side","exec":{"command":{"shell":"log"}}}]}`)})
+	s.c.Run(time.Minute)
+	s.f.Restart(s.next())
+	s.c.Run(5 * time.Minute)
+	perSlave := map[int]int{}
+	for _, p := range s.f.Processes() {
+		perSlave[p.Slave]++
+	}
+	require.Equal(t, []int{2, 2, 2}, slices.Collect(maps.Values(perSlave)))
+	require.Equal(t, 6, s.c.Running())
 }
 
 func TestHealthCheckKillIsTheLastTaskFailure(t *testing.T) {

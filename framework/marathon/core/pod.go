@@ -2,6 +2,7 @@ package core
 
 import (
 	"slices"
+	"time"
 
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
@@ -20,7 +21,7 @@ type part struct {
 	ended    *offer.Status
 	number   int
 	ran      bool // it was running, or may have been, so its volumes may hold data
-	deferred bool // it is submitted once the container with the persistent volumes has a place
+	deferred bool // it is submitted once the lead container has a place
 }
 
 // split gives an instance of a pod its parts; others have none.
@@ -44,15 +45,28 @@ func (i *instance) volumeOwner() *part {
 	return i.parts[i.def().Pod.VolumeOwner()]
 }
 
-// launchPod submits the containers of an instance as a group on one host. Members of a group cannot
-// have persistent volumes, so a container with some is submitted alone, and the others follow it.
+// lead returns the container that is placed before the others; nil if there is none.
+func (i *instance) lead() *part {
+	if n := i.def().Pod.Lead(); n >= 0 {
+		return i.parts[n]
+	}
+	return nil
+}
+
+// followerTimeout is how long the other containers wait for room beside the lead container before an
+// instance without persistent volumes is placed again.
+const followerTimeout = time.Minute
+
+// launchPod submits the containers of an instance as a group on one host. Members of such a group
+// cannot have persistent volumes or be counted with other instances, so a lead container is submitted
+// alone, and the others follow it.
 func (c *Core) launchPod(i *instance) {
-	if owner := i.volumeOwner(); owner != nil {
+	if lead := i.lead(); lead != nil {
 		i.separate = true
 		for _, p := range i.parts {
-			p.deferred = p != owner
+			p.deferred = p != lead
 		}
-		t := c.partTask(owner)
+		t := c.partTask(lead)
 		t.Retry = &launcher.Retry{Losses: launcher.Never}
 		if i.moved != nil {
 			t.Home, t.Attempts = i.moved.Slave, i.moved.Attempts
@@ -67,14 +81,22 @@ func (c *Core) launchPod(i *instance) {
 	c.effect(LaunchGroup{g})
 }
 
-// launchDeferred submits the containers that follow the one with the persistent volumes to its host.
-func (c *Core) launchDeferred(owner *part) {
-	for _, p := range owner.of.parts {
+// launchDeferred submits the other containers to the lead container's host.
+func (c *Core) launchDeferred(lead *part) {
+	i := lead.of
+	if !i.placed() && !i.def().Resident() {
+		c.at(c.now.Add(followerTimeout), func() {
+			if c.instances[i.id] == i && !i.placed() {
+				c.end(i)
+			}
+		})
+	}
+	for _, p := range i.parts {
 		if p.deferred && p.ended == nil {
 			p.deferred = false
 			t := c.partTask(p)
-			t.Retry, t.Attempts = &launcher.Retry{Losses: launcher.Never}, owner.at.Attempt-1
-			t.Constraints = []launcher.Constraint{{Field: launcher.FieldHostname, Op: launcher.Is, Value: owner.at.Hostname}}
+			t.Retry, t.Attempts = &launcher.Retry{Losses: launcher.Never}, lead.at.Attempt-1
+			t.Constraints = []launcher.Constraint{{Field: launcher.FieldHostname, Op: launcher.Is, Value: lead.at.Hostname}}
 			c.effect(Launch{t})
 		}
 	}
@@ -94,7 +116,11 @@ func (c *Core) killPart(p *part) {
 func (c *Core) partTask(p *part) launcher.Task {
 	t := p.def.Task(p.id, nil)
 	t.Retry, t.Set, t.Role, t.AcceptedRoles = nil, p.of.id, p.of.def().Role, p.of.def().AcceptedResourceRoles
-	t.Constraints = append(p.of.def().Rules(), launcher.Constraint{Field: launcher.FieldHostname, Op: launcher.Cluster})
+	if t.Constraints = p.of.def().Rules(); p == p.of.lead() {
+		t.Set = p.of.app.id // it stands for the instance in constraints
+	} else {
+		t.Constraints = append(t.Constraints, launcher.Constraint{Field: launcher.FieldHostname, Op: launcher.Cluster})
+	}
 	t.Task.Budget = budget(p.of.app.id, p.of.def())
 	c.cfg.assignRole(&t)
 	return t
@@ -111,8 +137,10 @@ func (c *Core) toldPart(p *part, o *launcher.Outcome) (changes []Change) {
 			i.app.settle(i)
 			c.changed(i, "Provisioned")
 		}
-		if p == i.volumeOwner() {
+		if p == i.lead() {
 			c.launchDeferred(p)
+		}
+		if p == i.volumeOwner() {
 			return []Change{i.entry(), {Key: homePrefix + p.id}}
 		}
 		return []Change{i.entry()}

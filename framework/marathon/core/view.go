@@ -334,6 +334,9 @@ func (c *Core) Queue() (out []Queued) {
 				for _, p := range i.parts {
 					q.Tasks, q.Set = append(q.Tasks, offer.TaskID(p.id)), i.id
 				}
+				if lead := i.lead(); lead != nil && lead.at.Task == "" {
+					q.Set = a.id
+				}
 			case i.waits:
 				q.Tasks = append(q.Tasks, offer.TaskID(i.id))
 			}

@@ -180,8 +180,8 @@ func (o *object) container() (c *Container, network string) {
 	o.child("docker", func(o *object) { c.Docker, network, c.PortMappings = o.docker() })
 	o.objects("volumes", func(o *object) {
 		var v Volume
-		o.text("containerPath", &v.ContainerPath)
-		o.text("hostPath", &v.HostPath)
+		o.directory("containerPath", &v.ContainerPath)
+		o.directory("hostPath", &v.HostPath)
 		o.upper("mode", &v.Mode)
 		o.text("secret", &v.Secret)
 		o.child("persistent", func(o *object) { v.Persistent = o.persistent() })

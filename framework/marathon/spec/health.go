@@ -100,7 +100,7 @@ func (o *object) healthChecks(to *[]HealthCheck) {
 func (o *object) healthCheck() HealthCheck {
 	h := HealthCheck{Protocol: HTTP, GracePeriodSeconds: 300, IntervalSeconds: 60, TimeoutSeconds: 20, MaxConsecutiveFailures: 3, DelaySeconds: 15}
 	o.upper("protocol", &h.Protocol)
-	o.text("path", &h.Path)
+	o.urlPath(&h.Path)
 	o.optional("portIndex", &h.PortIndex)
 	o.optional("port", &h.Port)
 	o.child("command", func(o *object) { h.Command = &Command{}; o.text("value", &h.Command.Value) })
@@ -154,7 +154,7 @@ func (o *object) readiness(to *[]ReadinessCheck) {
 			HTTPStatusCodesForReady: []int{200}}
 		o.text("name", &r.Name)
 		o.upper("protocol", &r.Protocol)
-		o.text("path", &r.Path)
+		o.urlPath(&r.Path)
 		o.text("portName", &r.PortName)
 		o.integer("intervalSeconds", &r.IntervalSeconds)
 		o.integer("timeoutSeconds", &r.TimeoutSeconds)

@@ -189,7 +189,7 @@ func (o *object) pod(p *Pod) {
 	o.objects("volumes", func(o *object) {
 		var v PodVolume
 		o.text("name", &v.Name)
-		o.text("host", &v.Host)
+		o.directory("host", &v.Host)
 		o.text("secret", &v.Secret)
 		o.child("persistent", func(o *object) { v.Persistent = o.persistent() })
 		p.Volumes = append(p.Volumes, v)
@@ -272,7 +272,7 @@ func (o *object) podContainer(bridged bool) PodContainer {
 	o.objects("volumeMounts", func(o *object) {
 		var m Mount
 		o.text("name", &m.Name)
-		o.text("mountPath", &m.MountPath)
+		o.directory("mountPath", &m.MountPath)
 		o.flag("readOnly", &m.ReadOnly)
 		k.VolumeMounts = append(k.VolumeMounts, m)
 	})
@@ -413,11 +413,6 @@ func (p *Pod) validate(a *App) *Error {
 	c.need(len(p.Containers) >= 1 && len(p.Containers) <= maxList, "/containers", "has %d, must have 1 to %d", len(p.Containers), maxList)
 	c.need(p.Scaling.Kind == "fixed", "/scaling/kind", "is %s, must be fixed", clip(p.Scaling.Kind))
 	c.instances(a)
-	for i, k := range p.Scheduling.Placement.Constraints {
-		op, err := core.ParseOperator(k.Operator)
-		counts := err == nil && (op == core.Unique || op == core.GroupBy || op == core.MaxPer || op == core.Cluster && k.Value == "")
-		c.need(!counts, fmt.Sprintf("/scheduling/placement/constraints/%d/operator", i), "is %s, must be LIKE, UNLIKE, IS, or CLUSTER with a value for a pod", clip(k.Operator))
-	}
 	c.podVolumes(p)
 	c.placement(a)
 	c.strategy(a)
@@ -437,6 +432,21 @@ func (p *Pod) validate(a *App) *Error {
 		}
 	}
 	return nil
+}
+
+// Lead returns the index of the container that must be placed before the others, or -1 if all are
+// placed together. It is the one with persistent volumes, or else the first if a constraint compares
+// the pod's instances with each other.
+func (p *Pod) Lead() int {
+	compares := func(k PodConstraint) bool {
+		op, _ := core.ParseOperator(k.Operator)
+		return op == core.Unique || op == core.GroupBy || op == core.MaxPer || op == core.Cluster && k.Value == ""
+	}
+	owner := p.VolumeOwner()
+	if owner < 0 && slices.ContainsFunc(p.Scheduling.Placement.Constraints, compares) {
+		return 0
+	}
+	return owner
 }
 
 // Parts are the pod's containers, each as it would be as an app of its own, in their order.

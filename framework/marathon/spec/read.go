@@ -99,6 +99,20 @@ func (o *object) lower(name string, to *string) {
 	*to = strings.ToLower(*to)
 }
 
+// directory reads a path that may end with a slash.
+func (o *object) directory(name string, to *string) {
+	if o.text(name, to) && *to != "/" {
+		*to = strings.TrimSuffix(*to, "/")
+	}
+}
+
+// urlPath reads the path of an HTTP check, which may lack its first slash.
+func (o *object) urlPath(to *string) {
+	if o.text("path", to) && *to != "" && (*to)[0] != '/' {
+		*to = "/" + *to
+	}
+}
+
 // A whole is an int in any of JSON's notations.
 type whole int
 

@@ -183,16 +183,16 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 	_, err = ReadGroup("", []byte(`{"id":"a","groups":[{"id":"b"}`+strings.Repeat(`,{"id":"b"}`, maxMembers)+`]}`))
 	require.ErrorContains(t, err, "/groups/10000: is one too many")
 	for path, body := range map[string]string{
-		"/containers":                                  `{"id":"p"}`,
-		"/containers/0/name":                           `{"id":"p","containers":[{"name":"a/b","exec":{"command":{"shell":"x"}}}]}`,
-		"/containers/0/cmd":                            `{"id":"p","containers":[{"name":"a"}]}`,
-		"/volumes/1/host":                              `{"id":"p","volumes":[{"name":"v"},{"name":"w","host":"data"}],"containers":[{"name":"a"}]}`,
-		"/volumes/0":                                   `{"id":"p","volumes":[{"name":"v","host":"/a","secret":"s"}],"containers":[{"name":"a"}]}`,
-		"/containers/1/volumeMounts/0/name":            `{"id":"p","volumes":[{"name":"v","persistent":{"size":1}}],"containers":[{"name":"a","volumeMounts":[{"name":"v"}]},{"name":"b","volumeMounts":[{"name":"v"}]}]}`,
-		"/volumes/1/name":                              `{"id":"p","volumes":[{"name":"v"},{"name":"v"}],"containers":[{"name":"a"}]}`,
-		"/containers/0/volumeMounts/0/name":            `{"id":"p","containers":[{"name":"a","volumeMounts":[{"name":"v"}]}]}`,
-		"/scaling/kind":                                `{"id":"p","scaling":{"kind":"auto"},"containers":[{"name":"a"}]}`,
-		"/scheduling/placement/constraints/0/operator": `{"id":"p","scheduling":{"placement":{"constraints":[{"fieldName":"x","operator":"UNIQUE"}]}},"containers":[{"name":"a"}]}`,
+		"/containers":                       `{"id":"p"}`,
+		"/containers/0/name":                `{"id":"p","containers":[{"name":"a/b","exec":{"command":{"shell":"x"}}}]}`,
+		"/containers/0/cmd":                 `{"id":"p","containers":[{"name":"a"}]}`,
+		"/volumes/1/host":                   `{"id":"p","volumes":[{"name":"v"},{"name":"w","host":"data"}],"containers":[{"name":"a"}]}`,
+		"/volumes/0":                        `{"id":"p","volumes":[{"name":"v","host":"/a","secret":"s"}],"containers":[{"name":"a"}]}`,
+		"/containers/1/volumeMounts/0/name": `{"id":"p","volumes":[{"name":"v","persistent":{"size":1}}],"containers":[{"name":"a","volumeMounts":[{"name":"v"}]},{"name":"b","volumeMounts":[{"name":"v"}]}]}`,
+		"/volumes/1/name":                   `{"id":"p","volumes":[{"name":"v"},{"name":"v"}],"containers":[{"name":"a"}]}`,
+		"/containers/0/volumeMounts/0/name": `{"id":"p","containers":[{"name":"a","volumeMounts":[{"name":"v"}]}]}`,
+		"/scaling/kind":                     `{"id":"p","scaling":{"kind":"auto"},"containers":[{"name":"a"}]}`,
+		"/constraints/0/1":                  `{"id":"p","scheduling":{"placement":{"constraints":[{"fieldName":"x","operator":"NEAR"}]}},"containers":[{"name":"a"}]}`,
 	} {
 		_, err = ReadPod("", []byte(body))
 		require.NotNil(t, err, body)
