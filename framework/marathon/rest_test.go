@@ -377,6 +377,7 @@ func TestEventsArePostedToThoseWhoAskForIt(t *testing.T) {
 
 // Two programs with their state in the cluster: one leads, the other hands requests on to it, and takes over when it has ended or steps down.
 func TestProgramsStandByForEachOther(t *testing.T) {
+	testenv.Integration(t) // an abdication takes 5 s
 	s := open(t)
 	var doors []string
 	var stops []func()

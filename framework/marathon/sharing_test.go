@@ -85,4 +85,6 @@ func TestQueueExplainsDemands(t *testing.T) {
 	require.Equal(t, 1, d.Position)
 	require.Equal(t, map[string]float64{"cpus": 2}, d.Lacks)
 	require.WithinDuration(t, s.c.Now().Add(10*time.Minute), *d.PlannedStart, time.Minute)
+	require.Len(t, d.Victims, 2, "the tasks that are in its way")
+	require.Contains(t, d.Victims[0].TaskID, "batch-")
 }
