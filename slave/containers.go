@@ -22,6 +22,7 @@ func (s *Slave) spec(e *slavecore.Start) *isolation.Spec {
 		spec.Command, spec.Function, spec.Data, spec.Limits, spec.Image = t.Command, t.Function, t.Data, t.Limits, t.Image
 		spec.Network, spec.Ports, spec.Volumes = t.Network, t.Ports, t.Volumes
 		spec.Streams, spec.Hostname = t.Streams, t.Hostname
+		spec.WorkingDir, spec.Rlimits, spec.ShmSize = t.WorkingDir, t.Rlimits, t.ShmSize
 		if e.Group != "" {
 			spec.Group = &isolation.Group{ID: e.Group, Resources: e.Beside, Shared: t.ShareCgroups}
 		}
