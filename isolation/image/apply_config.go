@@ -54,13 +54,14 @@ func (i *Isolator) applySettings(spec *isolation.Spec, plan *isolation.Plan, s *
 		setDefault(spec, plan, "LOGNAME", u.Name)
 	}
 	applyEnvironment(spec, plan, s)
-	if s.WorkingDir == "" && worksInSandbox(spec, plan) {
+	workDir := cmp.Or(spec.WorkingDir, s.WorkingDir)
+	if workDir == "" && worksInSandbox(spec, plan) {
 		return nil
 	}
-	plan.Directory = path.Clean(cmp.Or(s.WorkingDir, "/"))
+	plan.Directory = path.Clean(cmp.Or(workDir, "/"))
 	uid, gid := hostOwner(ids, 0, 0)
 	if err := makeIn(root, plan.Directory, uid, gid); err != nil {
-		return fmt.Errorf("its working directory %.200q cannot be made: %w", s.WorkingDir, err)
+		return fmt.Errorf("its working directory %.200q cannot be made: %w", workDir, err)
 	}
 	return nil
 }

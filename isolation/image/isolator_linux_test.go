@@ -226,6 +226,10 @@ func TestWhatTheImageSaysIsUsedUnlessTheTaskSaysIt(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, &isolation.User{UID: 1236, GID: 777, Name: "1236"}, plan.User)
 
+	_, plan, err = run("latest", func(s *isolation.Spec) { s.WorkingDir = "/the/tasks" })
+	require.NoError(t, err)
+	require.Equal(t, "/the/tasks", plan.Directory)
+
 	// An image that says nothing leaves what every task gets.
 	spec, plan, err = run("bare", command(offer.Command{Value: "./fetched", URIs: []offer.URI{{Value: "file:///fetched"}}}))
 	require.NoError(t, err)
