@@ -26,8 +26,8 @@ type Config struct {
 	// SlaveGroups describes slaves of different sizes and attributes, numbered in this order. With
 	// it, Slaves must be zero. Defaults to Slaves equal ones.
 	SlaveGroups []SlaveGroup
-	// Roles are the quotas and weights that are in force before the first framework starts.
-	// Defaults to none.
+	// Roles are the quotas, weights and preempt modes that are in force before the first framework
+	// starts. Defaults to none.
 	Roles []Role
 	// NewAllocator makes the allocator of each leading master, like master.Config.NewAllocator.
 	// Defaults to allocator.New.

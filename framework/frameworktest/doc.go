@@ -24,8 +24,8 @@
 // # Shared clusters
 //
 // Config.SlaveGroups gives the slaves different sizes and attributes. Config.Roles and
-// [Cluster.SetRole] set quotas and weights. Config.NewAllocator runs the masters with your own
-// allocator. [Framework.Processes] reports where and when each task really ran.
+// [Cluster.SetRole] set quotas, weights and preemption. Config.NewAllocator runs the masters with
+// your own allocator. [Framework.Processes] reports where and when each task really ran.
 //
 // # Rules for the scheduler
 //

@@ -32,6 +32,8 @@ type Role struct {
 	Weight resource.Scalar
 	// Guarantee and Limit are the role's quota. They default to none.
 	Guarantee, Limit resource.Quantities
+	// Preempt is what the role may reclaim from other roles. Defaults to nothing.
+	Preempt offer.PreemptMode
 }
 
 // machines lists the slaves of the groups one by one.
@@ -55,14 +57,15 @@ func (cfg Config) machines() ([]sim.Machine, error) {
 	return machines, nil
 }
 
-// SetRole replaces the quota and the weight of a role, and lets time pass until a leader has
-// stored them. Like master.Master.ForceQuota, it accepts a guarantee above what the cluster has
-// and a limit below what the role uses. It fails the test if the leader refuses.
+// SetRole replaces the quota, the weight and the preempt mode of a role, and lets time pass until
+// a leader has stored them. Like master.Master.ForceQuota, it accepts a guarantee above what the
+// cluster has and a limit below what the role uses. It fails the test if the leader refuses.
 func (c *Cluster) SetRole(r Role) {
 	c.t.Helper()
 	for _, op := range []message.Operate{
 		{Verb: message.VerbSetWeight, Role: r.Name, Weight: cmp.Or(r.Weight, resource.Units(1))},
 		{Verb: message.VerbSetQuota, Role: r.Name, Guarantee: r.Guarantee, Limit: r.Limit, Force: true},
+		{Verb: message.VerbSetPreempt, Role: r.Name, Preempt: r.Preempt},
 	} {
 		if err := c.world.Operate(op); err != nil {
 			c.fatal("set role %q: %v", r.Name, err)

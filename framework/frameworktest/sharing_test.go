@@ -10,6 +10,8 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
 	"github.com/meros-project/meros/offer/resource"
@@ -92,4 +94,23 @@ func TestNewAllocator_OncePerLeader(t *testing.T) {
 	c.KillLeader(time.Second)
 	c.Run(time.Minute)
 	require.Equal(t, 2, made)
+}
+
+func TestRoles_Preempt(t *testing.T) {
+	c := frameworktest.New(t, frameworktest.Config{Runs: forADay})
+	c.Start(framework.Config{Name: "batch", Roles: []string{"b"}}, newBatch(16))
+	c.Run(time.Minute)
+	require.Equal(t, 16, c.Running())
+
+	l, err := launcher.New(launcher.Config{Core: core.Config{Roles: []string{"a"}}})
+	require.NoError(t, err)
+	require.NoError(t, l.Submit(launcher.Task{Task: offer.Task{ID: "web", Resources: each, Command: &offer.Command{Value: "serve"}}}))
+	a := c.Start(framework.Config{Name: "web", Roles: []string{"a"}}, l)
+	c.SetRole(frameworktest.Role{Name: "a", Guarantee: cpus(1)})
+	c.Run(time.Minute)
+	require.Empty(t, a.Processes())
+
+	c.SetRole(frameworktest.Role{Name: "a", Guarantee: cpus(1), Preempt: offer.PreemptGuarantee})
+	c.Run(10 * time.Second)
+	require.Len(t, a.Processes(), 1)
 }
