@@ -1,7 +1,8 @@
 // Package chronos has no code of its own: its test runs the real framework/chronos in simulated clusters, with the jobs and faults of the published
 // analysis of Chronos (random halves that do not hear each other, dead masters, slaves and schedulers, and a last healing), and lets
 // internal/testutil/cronjudge judge what was recorded. One seed in three keeps the cron's state in a file, one in the masters' log, and one there for two instances
-// that stand by for each other, of which the one that leads is killed, stopped or cut off.
+// that stand by for each other, of which the one that leads is killed, stopped or cut off. In one seed in four, another
+// framework answers no offer.
 //
 //	go test ./internal/tests/chronos -seed 1 -seeds 100    # a campaign: 15 minutes of virtual time for each seed
 //	go test ./internal/tests/chronos -meros.seed=42        # one seed; if it fails, with its history

@@ -61,7 +61,7 @@ func TestChronosUnderFaults(t *testing.T) {
 	for seed := first; seed < first+uint64(n); seed++ {
 		w := newWorld(t, seed)
 		h := w.play()
-		r := cronjudge.Judge(h, limits)
+		r := cronjudge.Judge(h, limits(seed))
 		sum.Targets, sum.Served, sum.Missed, sum.Doubles = sum.Targets+r.Targets, sum.Served+r.Served, sum.Missed+r.Missed, sum.Doubles+r.Doubles
 		sum.Late = append(sum.Late, r.Late...)
 		if len(r.Verdicts) == 0 {
@@ -83,4 +83,11 @@ func TestChronosUnderFaults(t *testing.T) {
 }
 
 // limits are what is promised, with the time that the simulated network takes to notice that a connection is dead.
-var limits = cronjudge.Limits{Notice: 50 * time.Second}
+// A framework that sits on offers may delay a run by 2 s.
+func limits(seed uint64) cronjudge.Limits {
+	l := cronjudge.Limits{Notice: 50 * time.Second}
+	if hasHoarder(seed) {
+		l.LateP99, l.LateMax = 2250*time.Millisecond, 3*time.Second
+	}
+	return l
+}

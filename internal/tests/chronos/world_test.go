@@ -64,6 +64,9 @@ func newWorld(t *testing.T, seed uint64) *world {
 		w.crons = append(w.crons, i)
 		w.history.Instances = append(w.history.Instances, i.f.Node())
 	}
+	if hasHoarder(seed) {
+		w.cluster.Start(framework.Config{Name: "hoarder", FailoverTimeout: 24 * time.Hour}, hoarder{})
+	}
 	if cfg.StandBy {
 		w.at(0, w.supervise)
 	}
