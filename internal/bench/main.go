@@ -26,10 +26,13 @@ type benchmark struct {
 
 // benchmarks is the table, in the order in which it is listed.
 func benchmarks() []benchmark {
-	return append([]benchmark{launchBenchmark(), offerBenchmark(), failoverBenchmark(), recoverBenchmark(), recordBenchmark(), memoryBenchmark(),
-		startsBenchmark(), slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(), placeBenchmark(), burstBenchmark(), scaleBenchmark(),
-		marathonWriteBenchmark(), commitBenchmark(),
-		takeoverBenchmark(), convergeBenchmark(), traceBenchmark()}, allocBenchmarks()...)
+	return append([]benchmark{
+		launchBenchmark(), offerBenchmark(), failoverBenchmark(), recoverBenchmark(), recordBenchmark(), memoryBenchmark(),
+		startsBenchmark(), slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(),
+		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(),
+		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(),
+		traceBenchmark(), gpuBenchmark(),
+	}, allocBenchmarks()...)
 }
 
 func main() {

@@ -1,0 +1,71 @@
+package sched
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+)
+
+// Gangs of different frameworks used to hold a part of the cluster each, time out and repeat for
+// ever. Now they run one after the other.
+func TestPlay_WholeClusterGangsOfFourTenants(t *testing.T) {
+	t.Parallel()
+	jobs := slices.Repeat([]Job{{Run: time.Minute, CPUs: ClusterCPUs}}, 8)
+	starts, err := Play(t.Context(), jobs, 4, 2*time.Hour)
+	require.NoError(t, err)
+	slices.Sort(starts)
+	for i, at := range starts {
+		require.GreaterOrEqual(t, at, time.Duration(i)*time.Minute, "gang %d", i)
+		require.Less(t, at, time.Duration(i)*time.Minute+10*time.Second, "gang %d", i)
+	}
+}
+
+// With offers alone, four tenants left half of the jobs unstarted, and one tenant had many times
+// the slowdown of EASY.
+func TestCompare_MeetsTheTargets(t *testing.T) {
+	n := 200
+	if testenv.IntegrationBuild {
+		n = 1000
+	}
+	jobs, err := Window(GenerateJobs(1, n), 0, n)
+	require.NoError(t, err)
+	for _, tenants := range []int{1, 4} {
+		t.Run(fmt.Sprint(tenants, " tenants"), func(t *testing.T) {
+			t.Parallel()
+			c, err := Compare(t.Context(), jobs, tenants)
+			require.NoError(t, err)
+			t.Logf("%+v", c)
+			require.Greater(t, c.EASY.Slowdown, 2.0, "the workload must make jobs wait")
+			require.Zero(t, c.Meros.NeverStarted)
+			if n >= 1000 { // one long job at the end decides the makespan of a short workload
+				require.GreaterOrEqual(t, c.Utilization(), 0.92)
+			}
+			require.LessOrEqual(t, c.Slowdown(), 1.5)
+			require.LessOrEqual(t, c.LargeWait(), 1.5)
+		})
+	}
+}
+
+func TestPlayPods_PreemptionTradesLostWorkForWaits(t *testing.T) {
+	t.Parallel()
+	nodes := GenerateNodes(2)
+	pods := GeneratePods(1, 100, nodes)
+	pods[5].GPUs = 9
+	longWait := map[bool]time.Duration{}
+	for _, preempt := range []bool{false, true} {
+		s, err := PlayPods(t.Context(), nodes, pods, preempt)
+		require.NoError(t, err)
+		require.Equal(t, []int{99, 1, 0}, []int{s.Played, s.TooLarge, s.NeverStarted})
+		require.InDelta(t, 0.75, s.Utilization, 0.25)
+		require.Equal(t, preempt, s.Preemptions > 0)
+		require.Equal(t, preempt, s.WorkLost > 0)
+		waits := slices.Sorted(slices.Values(s.Waits[LatencySensitive]))
+		longWait[preempt] = waits[len(waits)*3/4]
+	}
+	require.Less(t, longWait[true], longWait[false]/2)
+}

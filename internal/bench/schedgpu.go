@@ -1,0 +1,98 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"time"
+
+	"github.com/meros-project/meros/internal/bench/sched"
+)
+
+// gpuBenchmark plays a GPU cluster's tasks on too few machines, without and with preemption.
+func gpuBenchmark() benchmark {
+	return benchmark{name: "sched/gpu", what: "tasks of a GPU cluster in the simulator: utilization, waits by service class and lost work, without and with preemption",
+		goals: []goal{{key: "never_started", most: true}, {key: "preempt_never_started", most: true}},
+		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
+			nodeFile := fs.String("nodes", "", "the machine table of cluster-trace-gpu-v2023 (default: generated machines)")
+			podFile := fs.String("pods", "", "its task table (default: 2,000 generated tasks)")
+			machines := fs.Int("machines", 8, "machines to use")
+			from := fs.Int("from", 100, "tasks to skip; in the trace the first ones are spread over months")
+			count := fs.Int("tasks", 0, "tasks to play (default: all)")
+			return func(ctx context.Context, r *report) error {
+				for _, err := range []error{within("machines", *machines, 1, 10_000), within("from", *from, 0, maxGenerated),
+					within("tasks", *count, 0, maxGenerated)} {
+					if err != nil {
+						return err
+					}
+				}
+				nodes, err := loadNodes(*nodeFile, *machines)
+				if err != nil {
+					return err
+				}
+				pods, err := loadPods(*podFile, *from, *count, nodes)
+				if err != nil {
+					return err
+				}
+				return runGPU(ctx, r, nodes, pods)
+			}
+		}}
+}
+
+func loadNodes(file string, n int) ([]sched.Size, error) {
+	if file == "" {
+		return sched.GenerateNodes(n), nil
+	}
+	nodes, err := parseFile("nodes", file, sched.ParseNodes)
+	if err != nil {
+		return nil, err
+	}
+	if nodes, err = sched.PickNodes(nodes, n); err != nil {
+		return nil, &badFlag{"-machines: " + err.Error()}
+	}
+	return nodes, nil
+}
+
+func loadPods(file string, from, n int, nodes []sched.Size) ([]sched.Pod, error) {
+	if file == "" {
+		return sched.GeneratePods(1, from+cmp.Or(n, 2000), nodes)[from:], nil
+	}
+	pods, err := parseFile("pods", file, sched.ParsePods)
+	if err != nil {
+		return nil, err
+	}
+	if from+max(n, 1) > len(pods) {
+		return nil, &badFlag{fmt.Sprintf("-from %d and -tasks %d go beyond the %d tasks of the table", from, n, len(pods))}
+	}
+	return pods[from : from+cmp.Or(n, len(pods)-from)], nil
+}
+
+func runGPU(ctx context.Context, r *report, nodes []sched.Size, pods []sched.Pod) error {
+	for _, run := range []struct {
+		name, prefix string
+		preempt      bool
+	}{{"without preemption", "", false}, {"with preemption", "preempt_", true}} {
+		s, err := sched.PlayPods(ctx, nodes, pods, run.preempt)
+		if err != nil {
+			return err
+		}
+		r.print("%s: %d tasks (%d more fit no machine), %d preemptions", run.name, s.Played, s.TooLarge, s.Preemptions)
+		r.set(run.prefix+"never_started", float64(s.NeverStarted))
+		r.set(run.prefix+"gpu_utilization", s.Utilization)
+		r.set(run.prefix+"work_lost", s.WorkLost)
+		for class, waits := range s.Waits {
+			if len(waits) == 0 {
+				continue
+			}
+			mean := 0.0
+			for _, w := range waits {
+				mean += w.Seconds() / float64(len(waits))
+			}
+			r.print("  %s: %d tasks, wait mean %.1fs, median %v, p99 %v", sched.Class(class), len(waits), mean,
+				median(waits).Round(100*time.Millisecond), quantile(waits, 0.99).Round(100*time.Millisecond))
+			r.set(fmt.Sprintf("%swait_%s_s", run.prefix, sched.Class(class)), mean)
+		}
+	}
+	return nil
+}

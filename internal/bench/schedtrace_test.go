@@ -1,0 +1,27 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestSchedTrace_File(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "jobs.swf")
+	require.NoError(t, os.WriteFile(file, []byte("1 0 0 9 300\n2 0 0 1000 200\n3 10 0 1000 200\n4 20 0 500 8\n5 30 0 500 8\n"), 0o600))
+	f := figures(t, "sched/trace", "-trace", file, "-from", "1", "-jobs", "2", "-windows", "2", "-tenants", "2")
+	require.Zero(t, f["never_started"])
+	for _, key := range []string{"utilization_vs_easy", "slowdown_vs_easy", "large_wait_vs_easy", "slowdown_vs_easy_geomean"} {
+		require.InDelta(t, 1, f[key], 0.1, key)
+	}
+}
+
+func TestSchedGPU_Generated(t *testing.T) {
+	f := figures(t, "sched/gpu", "-machines", "2", "-tasks", "30")
+	for _, key := range []string{"gpu_utilization", "wait_ls_s", "wait_be_s", "preempt_gpu_utilization", "preempt_wait_ls_s"} {
+		require.Positive(t, f[key], key)
+	}
+	require.Zero(t, f["work_lost"])
+}
