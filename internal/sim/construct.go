@@ -20,6 +20,8 @@ type Plant struct {
 	Name string
 	// Rules are the numbers of the invariants of which one is broken by the bug, with a space in between.
 	Rules string
+	// Demands says that only a world with demanders can show the bug.
+	Demands bool
 	// Master, Slave and Framework change what a core that is about to begin is made of.
 	Master    func(*mastercore.Config)
 	Slave     func(*slavecore.Config)

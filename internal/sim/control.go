@@ -50,6 +50,12 @@ func New(cfg Config) *World {
 		w.frameworks = append(w.frameworks, f)
 		w.after(w.between(0, 5*time.Second), f.restart)
 	}
+	for i := range cfg.Demanders {
+		n := len(w.frameworks) + 1
+		f := &framework{node: node{w: w, id: fmt.Sprintf("f%d", n)}, user: newDemander(w, n, i)}
+		w.frameworks = append(w.frameworks, f)
+		w.after(w.between(0, 5*time.Second), f.restart)
+	}
 	w.log.elect()
 	return w
 }
@@ -137,6 +143,7 @@ func (w *World) Trouble() {
 	w.back()
 	w.drawSwarm()
 	w.faults()
+	w.operator.entitle()
 	for _, f := range w.frameworks {
 		if p, is := f.user.(*program); is {
 			p.goal++

@@ -12,11 +12,14 @@
 // framework.go and program.go (the modelled user), operator.go, hostile.go. What the later classes of faults do is in netfaults.go,
 // processfaults.go, masterfaults.go and scheduler_models.go; what is different in a large world, in scale.go.
 //
-// What must hold has numbers: R for resources, T for tasks, L for leadership, S for slaves, F for frameworks. history.go and its
+// What must hold has numbers: R for resources, T for tasks, L for leadership, S for slaves, F for frameworks, D for demands. history.go and its
 // like compare each event with those that it touches; check.go asks the cores for their own, and has the verdict at the end of a round; leader_observer.go
 // knows what a leader may and must say from what was said before. states.go counts the interesting states that a campaign must have reached.
 // The files of plants have bugs that the checkers must find, at the one place where cores are made and stepped, construct.go; seed_corpus.go has a
 // seed for each. minimize.go makes a run that fails smaller, and scenario.go writes it down for testdata/regress.
+//
+// Frameworks that declare demands are modelled in demand_model.go. demand_rules.go and preempt_rules.go
+// check the leader's planning and preemption. setup.go has unequal slaves and an operator's calls.
 //
 // What is modelled and what is real: the three cores, the registry and (for part of the seeds) the wire encoding are real; sockets, disks,
 // processes, Raft and the user's program are models that may fail at every step.

@@ -126,7 +126,7 @@ func (x *executor) launch(task *offer.Task) {
 	w.history.started(x.s, x.c, x.key(t))
 	w.history.ran(x.s, x.key(t), task)
 	x.report(t, offer.Running)
-	runs, exit := w.cfg.Runs(w.random, task)
+	runs, exit := w.runs(task)
 	w.after(runs, func() {
 		state := offer.Finished
 		if !exit.Success() {

@@ -34,6 +34,7 @@ type history struct {
 	remaining  map[offer.FrameworkID]time.Duration // of frameworks that are away, as last recorded; below zero for others
 	replicas   map[int]uint64                      // what a replica's state hashes to after so many entries
 	pools      map[string]string                   // by a slave's name for those that share, whose they are, and the other way round; looked up
+	placements map[taskKey]*placement              // in worlds with demanders; looked up
 	registers  registers
 	snapshots  int // that a master was made of
 }
@@ -43,7 +44,7 @@ func newHistory(w *World) history {
 		retired: map[offer.FrameworkID]bool{}, retiredAt: map[offer.FrameworkID]int64{}, owners: map[offer.FrameworkID]*framework{}, torn: map[offer.FrameworkID]bool{},
 		offers: idSet{}, containers: map[string]bool{}, uuids: map[offer.UUID]string{}, remaining: map[offer.FrameworkID]time.Duration{}, keys: map[registry.Key]bool{},
 		replicas: map[int]uint64{}, registers: newRegisters(),
-		pools: map[string]string{}}
+		pools: map[string]string{}, placements: map[taskKey]*placement{}}
 }
 
 // record is the life of one task on one slave.
@@ -363,6 +364,7 @@ func (h *history) told(r *reign, l *link, m message.Message) {
 	w := h.w
 	h.strange(r, l, m)
 	r.watch.told(l, m)
+	r.demands.told(l, m)
 	switch m := m.(type) {
 	case *message.SlaveRegistered:
 		delete(r.office.quotas.missed, m.ID)

@@ -51,7 +51,7 @@ func (h *history) hunger() {
 	w := h.w
 	for _, f := range w.frameworks {
 		p, is := f.user.(*program)
-		if !is || f.away || f.ended || !f.alive || f.fid == "" || p.suppressed || p.open() <= 0 {
+		if !is || f.away || f.ended || !f.alive || f.fid == "" || p.demander != nil || p.suppressed || p.open() <= 0 {
 			f.hungry = 0
 			continue
 		}
@@ -75,6 +75,9 @@ func (h *history) hunger() {
 func (h *history) room(r *reign, p *program) (offer.SlaveID, bool) {
 	for s := range r.core.Look().Slaves() {
 		if s.State != mastercore.SlaveConnected || !s.Active || s.Drain != nil || len(p.info.Constraints) > 0 && s.Attributes[0].Text == "r1" {
+			continue
+		}
+		if r.demands.reserves(s.ID) {
 			continue
 		}
 		free, ok := s.Resources.Sub(s.Used.Add(s.Offered).NonShared())

@@ -49,6 +49,7 @@ type reign struct {
 	unseen    int                 // events since the core was checked as a whole
 	office    office
 	watch     oversight
+	demands   *demandWatch // nil in a world without demanders
 	witness   Witness
 }
 
@@ -78,6 +79,7 @@ func (m *master) lead() {
 	r := &reign{m: m, number: view.Reign(), cluster: view.ClusterID(), conns: map[mastercore.ConnID]*link{}, office: newOffice(m.w)}
 	r.core = m.newCore()
 	r.watch = newOversight(r)
+	r.demands = newDemandWatch(r)
 	if witness := m.w.cfg.Witness; witness != nil {
 		r.witness = witness(m.time(), r.core)
 	}
@@ -227,6 +229,7 @@ func (r *reign) step(ev mastercore.Event) {
 			w.pair.hears(r.conns[m.Conn], m.Message)
 			if l := r.conns[m.Conn]; l != nil {
 				r.watch.asked(l, m.Message)
+				r.demands.asked(l, m.Message)
 			}
 			if back, is := m.Message.(*message.SlaveReregister); is { // which counts for the leader even if the connection is no more
 				r.watch.afresh(back.Slave.ID)
@@ -245,6 +248,7 @@ func (r *reign) step(ev mastercore.Event) {
 			r.perform(e)
 		}
 		w.history.stepped(r)
+		r.demands.stepped()
 		r.check(ev)
 	}
 	r.busy = false

@@ -50,6 +50,7 @@ var smallerConfigs = []func(c *Config) bool{
 	func(c *Config) bool { c.Rounds /= 2; return c.Rounds > 0 },
 	func(c *Config) bool { c.Slaves /= 2; return c.Slaves > 0 },
 	func(c *Config) bool { c.Scale /= 2; return c.Scale > 0 },
+	func(c *Config) bool { c.Demanders--; return c.Demanders >= 0 },
 	func(c *Config) bool { c.Frameworks /= 2; return c.Frameworks > 0 },
 	func(c *Config) bool {
 		c.Trouble = (c.Trouble / 2).Round(time.Second)

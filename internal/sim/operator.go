@@ -95,7 +95,7 @@ func (o *operator) answered(r *reign, e mastercore.Answer) {
 				return // the later one may be committed as well
 			}
 		}
-		if ok != (len(c.op.Limit)+len(c.op.Guarantee) > 0 || ok && rec.Weight != registry.DefaultWeight) || ok && !rec.Limit.Equal(c.op.Limit) {
+		if ok != (len(c.op.Limit)+len(c.op.Guarantee) > 0 || ok && (rec.Weight != registry.DefaultWeight || rec.Preempt != offer.PreemptNone)) || ok && !rec.Limit.Equal(c.op.Limit) {
 			o.w.violate("L4", "%s says that the quota of %s is set, and its registry does not", r.m.id, c.op.Role)
 		}
 	}

@@ -29,6 +29,7 @@ type program struct {
 	silent     int64           // until when it acknowledges nothing
 	impatient  int64           // until when it declines without a filter
 	accepted   *message.Accept // the last
+	demander   *demander       // nil: it uses plain offers
 }
 
 // A job is one task as the program knows it.
@@ -90,7 +91,11 @@ func (p *program) arrive(f *framework, end time.Time) {
 		if w.calm || w.now.After(end) {
 			return
 		}
-		p.goal++
+		if p.demander == nil {
+			p.goal++
+		} else {
+			p.goal += p.burst(w)
+		}
 		p.wake(f)
 		if !p.plain && w.chance(0.03) {
 			p.change(f)
@@ -124,7 +129,9 @@ func without(list []string, s string) []string {
 
 // wake sees to offers, if there is work.
 func (p *program) wake(f *framework) {
-	if p.suppressed && f.alive && p.open() > 0 {
+	if p.demander != nil {
+		p.declareOpen(f, false)
+	} else if p.suppressed && f.alive && p.open() > 0 {
 		p.revive(f)
 	}
 }
@@ -188,9 +195,18 @@ func (p *program) handle(f *framework, m message.Message) (ok, held bool) {
 	switch m := m.(type) {
 	case *message.Subscribed:
 		p.reconcile(f)
+		if p.demander != nil {
+			p.resubscribed(f)
+		}
 	case *message.Offers:
 		w.history.offered(f, m.Offers)
-		p.offers(f, m.Offers)
+		if p.demander != nil {
+			p.granted(f, m.Offers)
+		} else {
+			p.offers(f, m.Offers)
+		}
+	case *message.DemandStatuses:
+		p.explained(f, m.Statuses)
 	case *message.Update:
 		if !w.calm && (w.ns < p.silent || w.chance(0.03)) {
 			return false, false

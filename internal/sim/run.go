@@ -23,6 +23,7 @@ type Config struct {
 	Masters    int           // defaults to 3
 	Slaves     int           // defaults to 4
 	Frameworks int           // modelled ones; defaults to 2, negative for none
+	Demanders  int           // modelled frameworks that declare demands, beside those; defaults to none
 	Tasks      int           // that each framework wants in each round; defaults to 30
 	Rounds     int           // of trouble and calm; defaults to 1
 	Trouble    time.Duration // how long the faults of a round go on; defaults to 4 min
@@ -222,6 +223,17 @@ func (w *World) prune() {
 func SmallConfig(seed uint64) Config {
 	return Config{Seed: seed, Masters: 1 + 2*int(seed%3), Slaves: 2 + int(seed%5), Frameworks: 1 + int(seed%3), Tasks: 10 + int(seed%20),
 		Wire: seed%2 == 0, Swarm: seed%4 != 0, Some: seed%3 == 0, Rich: seed%5 != 0}
+}
+
+// DemandConfig is a small, crowded world with frameworks that declare demands. Faults are rare in
+// some seeds, so that plans live long enough to be served.
+func DemandConfig(seed uint64) Config {
+	c := Config{Seed: seed, Masters: 1 + 2*int(seed%2), Slaves: 3 + int(seed%4), Frameworks: 1, Demanders: 2 + int(seed%3), Tasks: 60,
+		Trouble: 20 * time.Minute, FaultEvery: 5 * time.Second << (seed % 7), Wire: seed%3 == 0, Swarm: true, Some: seed%4 == 0, Rich: seed%2 == 0}
+	if seed%5 < 2 {
+		c.Faults = FaultOperator | FaultUser | FaultDelay | FaultFramework | FaultLeader | FaultSlave
+	}
+	return c.withDefaults()
 }
 
 // LongConfig is the world that a seed gets in a campaign: a cluster of the size at hand in which trouble never ends for long. Hours is about

@@ -123,7 +123,7 @@ func (r *runtime) fork(s *slave, e slavecore.Start) {
 	}
 	w.history.started(s, c, c.task)
 	w.history.ran(s, c.task, e.Task)
-	runs, exit := w.cfg.Runs(w.random, e.Task)
+	runs, exit := w.runs(e.Task)
 	w.after(runs, func() { r.exit(s, c, exit) })
 }
 

@@ -26,6 +26,9 @@ func (r *Report) Scenario() string {
 	line("masters", c.Masters)
 	line("slaves", c.Slaves)
 	line("frameworks", c.Frameworks)
+	if c.Demanders > 0 {
+		line("demanders", c.Demanders)
+	}
 	line("tasks", c.Tasks)
 	line("rounds", c.Rounds)
 	line("trouble", c.Trouble)
@@ -72,7 +75,7 @@ func ParseScenario(in io.Reader) (Config, error) {
 
 func (c *Config) set(key, value string) (err error) {
 	number := map[string]*int{"masters": &c.Masters, "slaves": &c.Slaves, "frameworks": &c.Frameworks, "tasks": &c.Tasks, "rounds": &c.Rounds,
-		"scale": &c.Scale}
+		"scale": &c.Scale, "demanders": &c.Demanders}
 	duration := map[string]*time.Duration{"trouble": &c.Trouble, "fault-every": &c.FaultEvery, "patience": &c.Patience, "lasting": &c.Lasting}
 	truth := map[string]*bool{"wire": &c.Wire, "swarm": &c.Swarm, "some": &c.Some, "rich": &c.Rich}
 	switch {

@@ -22,10 +22,11 @@ type options struct {
 	seeds, first                       uint64
 	hours                              float64
 	masters, slaves, frameworks, tasks int
+	demanders                          int
 	faults                             sim.Fault
 	every                              time.Duration
 	trace, workers, shrink             int
-	twice, storm                       bool
+	twice, storm, crowded              bool
 	resources                          string
 	runs, last                         time.Duration
 }
@@ -38,10 +39,12 @@ func main() {
 	flag.IntVar(&o.masters, "masters", 3, "masters")
 	flag.IntVar(&o.slaves, "slaves", 20, "slaves")
 	flag.IntVar(&o.frameworks, "frameworks", 4, "frameworks")
+	flag.IntVar(&o.demanders, "demanders", -1, "frameworks that declare demands, beside the others; -1: three in every third seed")
 	flag.IntVar(&o.tasks, "tasks", 60, "tasks that each framework gets to run in an hour")
 	flag.IntVar(&o.trace, "trace", 40, "lines of the trace to print for a seed that fails")
 	flag.IntVar(&o.workers, "workers", runtime.GOMAXPROCS(0), "seeds at the same time")
 	flag.IntVar(&o.shrink, "shrink", 60, "runs to spend on making a seed that fails smaller")
+	flag.BoolVar(&o.crowded, "crowded", false, "small, crowded worlds with demands, as in the tests; the flags for size and faults do not apply")
 	flag.BoolVar(&o.twice, "twice", false, "run each seed twice and compare the traces")
 	flag.BoolVar(&o.storm, "storm", false, "with 40 slaves or more: keep the chances of faults and the manners of frameworks that were made for 20;\n"+
 		"leaders then last for seconds, and it is many times slower")
@@ -158,8 +161,17 @@ func (c *campaign) run() bool {
 }
 
 func (c *campaign) config(seed uint64) sim.Config {
+	if c.crowded {
+		return sim.DemandConfig(seed)
+	}
 	cfg := sim.LongConfig(seed, c.masters, c.slaves, c.frameworks, c.tasks, c.options.hours)
 	cfg.Faults = c.options.faults
+	switch {
+	case c.demanders >= 0:
+		cfg.Demanders = c.demanders
+	case seed%3 == 0:
+		cfg.Demanders = 3
+	}
 	if c.storm {
 		cfg.Scale = 1
 	}
@@ -242,6 +254,6 @@ func (c *campaign) summary() bool {
 	speed := c.hours * 3600 / cpu().Seconds()
 	fmt.Printf("sim seeds=%d hours=%.1f events=%d faults=%d violations=%d sometimes=%s speed=%.0fx\n", c.done, c.hours, c.events, c.faults, c.failed,
 		sometimes, speed)
-	whole := c.options.faults == sim.AllFaults && c.hours >= enough
+	whole := c.options.faults == sim.AllFaults && c.demanders != 0 && !c.crowded && c.hours >= enough
 	return c.failed == 0 && (len(missing) == 0 || !whole)
 }

@@ -56,8 +56,11 @@ func hunts(names []string, first uint64, budget time.Duration, rewrite bool) boo
 func (h *hunt) run(first uint64, budget time.Duration, rewrite bool) {
 	began := cpu()
 	for seed := first; h.spent < budget; seed++ {
-		cfg := sim.BankConfig(seed)
-		cfg.Plant = sim.Plants[h.name]()
+		cfg, plant := sim.BankConfig(seed), sim.Plants[h.name]()
+		if plant.Demands {
+			cfg = sim.DemandConfig(seed)
+		}
+		cfg.Plant = plant
 		r := sim.Run(cfg)
 		h.tried++
 		h.hours += r.Time.Hours()

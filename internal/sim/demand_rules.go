@@ -1,0 +1,432 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// A demandWatch checks one leader's planning (D1 to D3) and preemption (preempt_rules.go). It knows
+// the messages that the leader gets and sends and the leader's view of slaves and tasks, and nothing
+// of the planner. It exists only in worlds with demanders, whose demands have one shape of unit and
+// are bounded by cpus, so that it can decide exactly whether one fits.
+type demandWatch struct {
+	r       *reign
+	demands []*knownDemand
+	offers  map[offer.OfferID]sentOffer // outstanding; looked up
+	ignored map[offer.FrameworkID]int   // rescinds of grants since the framework last accepted one; looked up
+	preemptWatch
+}
+
+// A knownDemand is one that the leader has heard of.
+type knownDemand struct {
+	offer.Demand
+	link      *link
+	framework offer.FrameworkID
+	unit      offer.Unit // Count is what has not been accepted
+	granted   int        // units in outstanding grants
+	reserved  []offer.SlaveID
+	fitsSince int64 // zero: it does not fit
+	promise   *promise
+}
+
+// A promise is a planned start that the leader has announced.
+type promise struct {
+	made   int64
+	start  int64 // by the true clock
+	slaves []offer.SlaveID
+	calls  uint64 // that the operator had made
+}
+
+type sentOffer struct {
+	*offer.Offer
+	demand *knownDemand // nil for a plain offer
+	at     int64
+}
+
+// A placement is what a task was launched with.
+type placement struct {
+	priority   int
+	gang       string
+	budget     offer.Budget
+	checked    bool  // it has a health check
+	offered    int64 // when its offer was made
+	deadline   int64 // zero: none
+	answerTime int64 // from its offer to the accept, which the leader cannot foresee
+}
+
+const (
+	// watchEvery is the time between two looks at the waiting demands.
+	watchEvery = 5 * time.Second
+	// grantWithin bounds the wait of a demand that fits, beyond the back-off of a framework that
+	// ignores its grants.
+	grantWithin = 90 * time.Second
+	// promiseSlack is how late a planned start may be before its cause is looked for.
+	promiseSlack = 20 * time.Second
+)
+
+func newDemandWatch(r *reign) *demandWatch {
+	if r.m.w.cfg.Demanders == 0 {
+		return nil
+	}
+	x := &demandWatch{r: r, offers: map[offer.OfferID]sentOffer{}, ignored: map[offer.FrameworkID]int{}}
+	x.killed = map[taskKey]bool{}
+	x.poll()
+	return x
+}
+
+func (x *demandWatch) find(l *link, id offer.DemandID) *knownDemand {
+	if i := slices.IndexFunc(x.demands, func(d *knownDemand) bool { return d.link == l && d.ID == id }); i >= 0 {
+		return x.demands[i]
+	}
+	return nil
+}
+
+func (x *demandWatch) forget(gone *knownDemand) {
+	x.demands = slices.DeleteFunc(x.demands, func(d *knownDemand) bool { return d == gone })
+}
+
+// asked sees a message before the leader does.
+func (x *demandWatch) asked(l *link, m message.Message) {
+	if x == nil || !x.r.office.live(l) {
+		return
+	}
+	switch m := m.(type) {
+	case *message.Demands:
+		for _, id := range m.Withdraw {
+			x.forget(x.find(l, id))
+		}
+		for _, in := range m.Declare {
+			d := x.find(l, in.ID)
+			if d == nil {
+				d = &knownDemand{link: l, framework: l.stream}
+				x.demands = append(x.demands, d)
+			}
+			d.Demand, d.unit, d.promise = in, in.Units[0], nil
+			d.Role = x.r.m.w.history.owners[l.stream].user.describe().Roles[0]
+		}
+	case *message.Accept:
+		x.accepted(l, m)
+	case *message.Decline:
+		for _, id := range m.Offers {
+			x.answered(id)
+		}
+	}
+}
+
+// answered takes an offer off the books.
+func (x *demandWatch) answered(id offer.OfferID) (o sentOffer, outstanding bool) {
+	o, outstanding = x.offers[id]
+	delete(x.offers, id)
+	if o.demand != nil {
+		o.demand.granted -= o.Units[0]
+	}
+	return o, outstanding
+}
+
+func (x *demandWatch) accepted(l *link, m *message.Accept) {
+	for _, id := range m.Offers {
+		o, outstanding := x.answered(id)
+		if !outstanding {
+			continue
+		}
+		if d := o.demand; d != nil {
+			delete(x.ignored, l.stream)
+			d.unit.Count -= o.Units[0]
+			if d.Gang || d.unit.Count <= 0 {
+				x.forget(d)
+			}
+		}
+		if o.demand == nil { // a plan counts plain offers as free, and may lose that bet
+			x.void(o.SlaveID, o.at)
+		}
+		for i := range m.Operations {
+			for j := range m.Operations[i].Tasks {
+				t := &m.Operations[i].Tasks[j]
+				x.r.m.w.history.placements[taskKey{l.stream, t.ID}] = &placement{priority: t.Priority, gang: t.Gang, budget: t.Budget,
+					checked: t.Health != nil, offered: o.at, answerTime: x.r.m.w.ns - o.at}
+			}
+		}
+	}
+}
+
+// void releases the leader from the promises that involve a slave and were made since a time.
+func (x *demandWatch) void(s offer.SlaveID, since int64) {
+	for _, d := range x.demands {
+		if p := d.promise; p != nil && p.made >= since && slices.Contains(p.slaves, s) {
+			d.promise = nil
+		}
+	}
+}
+
+// told sees what the leader sends.
+func (x *demandWatch) told(l *link, m message.Message) {
+	if x == nil {
+		return
+	}
+	w := x.r.m.w
+	switch m := m.(type) {
+	case *message.Offers:
+		x.offered(l, m.Offers)
+	case *message.Rescind:
+		if slices.ContainsFunc(m.Offers, func(id offer.OfferID) bool { return x.offers[id].demand != nil }) {
+			x.ignored[l.stream]++
+		}
+		for _, id := range m.Offers {
+			x.answered(id)
+		}
+	case *message.SlaveRegistered: // it was away, however briefly
+		x.void(m.ID, 0)
+		x.returned = l
+	case *message.Launch:
+		for i := range m.Tasks {
+			if p := w.history.placements[taskKey{m.Framework.ID, m.Tasks[i].ID}]; p != nil && m.Tasks[i].MaxCompletion > 0 {
+				p.deadline = w.ns + int64(m.Tasks[i].MaxCompletion)
+			}
+		}
+	case *message.DemandStatuses:
+		for i := range m.Statuses {
+			x.explained(l, &m.Statuses[i])
+		}
+	case *message.Kill:
+		x.kills(l, m)
+	}
+}
+
+// offered checks that a gang's grants come in one message and that grants hold their units (D1).
+func (x *demandWatch) offered(l *link, offers []offer.Offer) {
+	w := x.r.m.w
+	units := map[*knownDemand]int{}
+	for i := range offers {
+		o := &offers[i]
+		d := x.find(l, o.Demand)
+		x.offers[o.ID] = sentOffer{o, d, w.ns}
+		if d == nil {
+			x.fairTurn(o.SlaveID)
+			continue
+		}
+		units[d] += o.Units[0]
+		if d.Preempt || w.preemptMode(d.Role) != offer.PreemptNone { // it may take a reservation over
+			x.void(o.SlaveID, 0)
+		}
+		if held := int(o.Resources.CPUs() / d.unit.Resources.CPUs()); held < o.Units[0] {
+			w.violate("D1", "%s grants %d units of %s on %s, with resources for %d", x.r.m.id, o.Units[0], d.ID, o.SlaveID, held)
+		}
+		if slices.ContainsFunc(x.demands, func(other *knownDemand) bool {
+			return other != d && other.promise != nil && slices.Contains(other.promise.slaves, o.SlaveID)
+		}) {
+			w.states.reach(StateBackfilled)
+		}
+	}
+	for _, d := range x.demands {
+		n := units[d]
+		if n == 0 {
+			continue
+		}
+		if d.Gang && n != d.unit.Count {
+			w.violate("D1", "%s grants %d units of gang %s, which has %d", x.r.m.id, n, d.ID, d.unit.Count)
+		}
+		if d.Gang && n > 1 {
+			w.states.reach(StateGangGranted)
+		}
+		if d.promise != nil {
+			w.states.reach(StatePlanServed)
+		}
+		d.granted += n
+		d.fitsSince, d.reserved, d.promise = 0, nil, nil
+	}
+}
+
+// fairTurn sees a plain offer. Once a plan's resources are free, a framework that comes before the
+// demand in the fair order may get its turn on them. That is no backfill, and ends the promise.
+func (x *demandWatch) fairTurn(s offer.SlaveID) {
+	for _, d := range x.demands {
+		if d.promise == nil || !slices.Contains(d.promise.slaves, s) {
+			continue
+		}
+		if v := x.r.core.Look(); d.fits(v, freeCPUs(v)) {
+			d.promise = nil
+		}
+	}
+}
+
+// explained notes a demand's reservation. A promise stands until the demand is granted or gives up
+// its reservation, even if the leader announces a later start.
+func (x *demandWatch) explained(l *link, st *offer.DemandStatus) {
+	d := x.find(l, st.ID)
+	if d == nil {
+		return
+	}
+	if st.State != offer.DemandPlanned && st.State != offer.DemandPreempting {
+		d.reserved, d.promise = nil, nil
+		return
+	}
+	d.reserved = st.Slaves
+	if st.State == offer.DemandPreempting { // it may have taken a reservation over
+		for _, s := range st.Slaves {
+			x.void(s, 0)
+		}
+	}
+	if st.Start.IsZero() || len(st.Slaves) == offer.MaxStatusItems {
+		return
+	}
+	if start := x.r.m.when(st.Start); d.promise == nil || start < d.promise.start+int64(time.Second) {
+		d.promise = &promise{made: x.r.m.w.ns, start: start, slaves: st.Slaves, calls: x.r.m.w.operator.token}
+	}
+}
+
+// reserves reports whether the leader keeps a slave for a demand.
+func (x *demandWatch) reserves(s offer.SlaveID) bool {
+	return x != nil && slices.ContainsFunc(x.demands, func(d *knownDemand) bool { return slices.Contains(d.reserved, s) })
+}
+
+// usable reports whether the leader may grant anything on a slave.
+func usable(s *mastercore.Slave) bool {
+	return s.State == mastercore.SlaveConnected && s.Active && s.Drain == nil
+}
+
+// freeCPUs returns the unused cpus of each usable slave. Offers count as free.
+func freeCPUs(v *mastercore.View) map[offer.SlaveID]resource.Scalar {
+	free := map[offer.SlaveID]resource.Scalar{}
+	for s := range v.Slaves() {
+		if usable(&s) {
+			free[s.ID] = s.Resources.CPUs() - s.Used.CPUs()
+		}
+	}
+	return free
+}
+
+// next is how many units must fit for the demand's next grant.
+func (d *knownDemand) next() int {
+	if d.Gang {
+		return d.unit.Count
+	}
+	return 1
+}
+
+// fits reports whether the demand's next grant fits in the given cpus.
+func (d *knownDemand) fits(v *mastercore.View, free map[offer.SlaveID]resource.Scalar) bool {
+	n := 0
+	for s := range v.Slaves() {
+		here := int(max(free[s.ID], 0) / d.unit.Resources.CPUs())
+		switch {
+		case here == 0, len(d.unit.Constraints) > 0 && len(s.Attributes) > 0 && s.Attributes[0].Text == "r1":
+		case len(d.unit.Spread) > 0:
+			n += min(here, 1)
+		default:
+			n += here
+		}
+	}
+	return n >= d.next()
+}
+
+// poll looks at the waiting demands every watchEvery, as long as the reign lasts.
+func (x *demandWatch) poll() {
+	m, from := x.r.m, x.r.m.w.ns
+	m.w.after(watchEvery, func() {
+		if x.r.ended {
+			return
+		}
+		x.demands = slices.DeleteFunc(x.demands, func(d *knownDemand) bool { return !x.r.watch.hears(d.link, d.framework) })
+		able := !m.paused && m.cost == 0 && m.stood < from
+		for _, d := range x.demands {
+			if v := x.r.core.Look(); able && d.granted == 0 {
+				x.checkProgress(v, d)
+				x.checkPromise(v, d)
+			} else {
+				d.fitsSince, d.promise = 0, nil
+			}
+		}
+		x.poll()
+	})
+}
+
+// checkProgress requires a grant for a demand that has fitted for grantWithin (D2). Slaves that are
+// reserved for another demand do not count, unless no task runs anywhere: then frameworks would
+// be waiting for each other.
+func (x *demandWatch) checkProgress(v *mastercore.View, d *knownDemand) {
+	w := x.r.m.w
+	free, idle := freeCPUs(v), true
+	for range v.Tasks() {
+		idle = false
+		break
+	}
+	for _, other := range x.demands {
+		for _, s := range other.reserved {
+			if other != d && !idle {
+				delete(free, s)
+			}
+		}
+	}
+	for o := range v.Offers() {
+		if x.offers[o.ID].demand != nil {
+			free[o.SlaveID] -= o.Resources.CPUs()
+		}
+	}
+	switch {
+	case !d.fits(v, free) || len(d.unit.Spread) > 0 && !d.Gang || quotaMayHold(v, d, free): // earlier grants count in a spread
+		d.fitsSince = 0
+	case d.fitsSince == 0:
+		d.fitsSince = w.ns
+	case w.ns-d.fitsSince > int64(grantWithin+time.Second<<min(x.ignored[d.framework]+1, 10)):
+		w.violate("D2", "demand %s for %d of %v has fitted for %v, and %s has not granted it", d.ID, d.next(), d.unit.Resources,
+			time.Duration(w.ns-d.fitsSince), x.r.m.id)
+	}
+}
+
+// quotaMayHold reports whether a limit or other roles' guarantees may keep a demand from free cpus.
+func quotaMayHold(v *mastercore.View, d *knownDemand, free map[offer.SlaveID]resource.Scalar) bool {
+	spare := -d.unit.Resources.CPUs() * resource.Scalar(d.next())
+	for _, cpus := range free { // a sum does not depend on the order
+		spare += max(cpus, 0)
+	}
+	for role := range v.Roles() {
+		if role.Role == d.Role && len(role.Limit) > 0 {
+			return true
+		}
+		if role.Role != d.Role {
+			spare -= role.Guarantee.Get(resource.CPUs)
+		}
+	}
+	return spare < 0 || v.Summary().QuotaHeld
+}
+
+// checkPromise looks for the cause when a planned start has passed (D3). It blames the leader if the
+// demand would fit on the plan's slaves but for tasks that were offered after the promise and did
+// not have to end by then.
+func (x *demandWatch) checkPromise(v *mastercore.View, d *knownDemand) {
+	w, p := x.r.m.w, d.promise
+	if p == nil {
+		return
+	}
+	all, free := freeCPUs(v), map[offer.SlaveID]resource.Scalar{}
+	for _, s := range p.slaves {
+		cpus, isUsable := all[s]
+		if !isUsable || w.operator.token != p.calls || len(w.operator.calls) > 0 {
+			d.promise = nil
+			return
+		}
+		free[s] = cpus
+	}
+	fitted := d.fits(v, free)
+	var late []offer.TaskID
+	for t := range v.Tasks() {
+		switch at := x.placement(&t); {
+		case !slices.Contains(p.slaves, t.Slave) || t.Latest.Terminal():
+		case at.deadline != 0 && w.ns > at.deadline+int64(watchEvery): // its slave is slow to end it
+			d.promise = nil
+			return
+		case at.offered > p.made && at.offered < p.start && (at.deadline == 0 || at.deadline > p.start+int64(promiseSlack)+at.answerTime):
+			free[t.Slave] += t.Resources.CPUs()
+			late = append(late, t.ID)
+		}
+	}
+	if w.ns >= p.start+int64(promiseSlack) && !fitted && d.fits(v, free) {
+		w.violate("D3", "demand %s was promised a start %v ago on %v, and waits for %v, which were offered after the promise", d.ID,
+			time.Duration(w.ns-p.start), p.slaves, late)
+	}
+}
