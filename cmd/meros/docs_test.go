@@ -65,6 +65,9 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 	t.Parallel()
 	table := map[string]func(t *testing.T, line string){
 		"go test -tags integration ./election/zookeeper": there("election/zookeeper/*_test.go"),
+		"go test ./cmd/meros -run Reference -write-reference": func(t *testing.T, _ string) {
+			require.NotNil(t, flag.Lookup("write-reference"))
+		},
 		"go test ./cmd/meros -run Surface -grow-surface": func(t *testing.T, _ string) {
 			require.NotNil(t, flag.Lookup("grow-surface"))
 		},

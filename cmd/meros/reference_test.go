@@ -1,0 +1,68 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+)
+
+var writeReference = flag.Bool("write-reference", false, "write docs/commands.md from the command tree")
+
+func TestCommandReferenceIsCurrent(t *testing.T) {
+	t.Parallel()
+	var index, sections strings.Builder
+	var describe func(*cobra.Command)
+	describe = func(cmd *cobra.Command) {
+		for _, sub := range cmd.Commands() {
+			if !sub.IsAvailableCommand() {
+				continue
+			}
+			path := sub.CommandPath()
+			fmt.Fprintf(&index, "| [%s](#%s) | %s |\n", path, strings.ReplaceAll(path, " ", "-"), sub.Short)
+			fmt.Fprintf(&sections, "\n## %s\n\n```text\n%s\n```\n", path, strings.TrimSpace(sub.UseLine()+"\n\n"+sub.Long))
+			sections.WriteString(flagTable(sub))
+			describe(sub)
+		}
+	}
+	describe(newRoot())
+	want := "# Command reference\n\nThis page is generated from the help of `meros`.\n\n| command | what it does |\n|---|---|\n" + index.String() + sections.String()
+
+	page := filepath.Join(root, "docs/commands.md")
+	if *writeReference {
+		require.NoError(t, os.WriteFile(page, []byte(want), 0o644))
+	}
+	got, err := os.ReadFile(page)
+	require.NoError(t, err)
+	require.Equal(t, want, string(got), "run go test ./cmd/meros -run Reference -write-reference")
+}
+
+func flagTable(cmd *cobra.Command) string {
+	cell := strings.NewReplacer("|", `\|`, "\n", " ", "<", "&lt;", "*", `\*`)
+	var rows strings.Builder
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
+		value, usage := pflag.UnquoteUsage(f)
+		name := strings.TrimSpace("--" + f.Name + " " + value)
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + ", " + name
+		}
+		byDefault := ""
+		if !map[string]bool{"": true, "[]": true, "false": true}[f.DefValue] {
+			byDefault = "`" + f.DefValue + "`"
+		}
+		fmt.Fprintf(&rows, "| `%s` | %s | %s |\n", strings.ReplaceAll(name, "|", `\|`), byDefault, cell.Replace(usage))
+	})
+	if rows.Len() == 0 {
+		return ""
+	}
+	return "\n| flag | default | meaning |\n|---|---|---|\n" + rows.String()
+}
