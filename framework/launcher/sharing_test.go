@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 const day = 24 * time.Hour
@@ -85,6 +86,10 @@ func (x tenant) began(id offer.TaskID) time.Time {
 		}
 	}
 	return time.Time{}
+}
+
+func cpus(n int64) resource.Quantities {
+	return resource.Quantities{{Name: resource.CPUs, Amount: resource.Units(n)}}
 }
 
 // Four roles have two one-minute groups each, and each group needs the whole cluster.
@@ -194,6 +199,27 @@ func TestSharing_AnInfeasibleTaskHoldsNothing(t *testing.T) {
 	require.Equal(t, 8, other.running())
 	w, _ := x.Explain("huge")
 	require.Equal(t, offer.DemandInfeasible, w.Demand.State)
+}
+
+func TestSharing_AGuaranteeIsReclaimedOnlyWithPreemption(t *testing.T) {
+	c := shared(t, frameworktest.Config{})
+	batch := newTenant(t, c, "batch", copies(16, sleeper("b", 1, day))...)
+	c.Until(time.Minute, func() bool { return batch.running() == 16 })
+	c.SetRole(frameworktest.Role{Name: "web", Guarantee: cpus(6)})
+	web := newTenant(t, c, "web", copies(10, sleeper("w", 1, time.Minute))...)
+	c.Run(time.Minute)
+	require.Equal(t, 16, batch.running())
+	w, _ := web.Explain("w-0")
+	require.NotEmpty(t, w.Demand.Lacks)
+
+	c.SetRole(frameworktest.Role{Name: "web", Guarantee: cpus(6), Preempt: offer.PreemptGuarantee})
+	c.Run(30 * time.Second)
+	require.Equal(t, []int{6, 10}, []int{web.running(), batch.running()})
+	require.Len(t, batch.Waiting(100), 6, "the victims are queued again, although no failure is retried")
+	require.Empty(t, batch.ended)
+
+	c.SetRole(frameworktest.Role{Name: "web"})
+	c.Until(10*time.Minute, func() bool { return len(web.ended) == 10 && batch.running() == 16 })
 }
 
 func TestSharing_PriorityPreemptsAGangAsAWhole(t *testing.T) {
@@ -357,4 +383,20 @@ func TestSharing_AllWorkFinishesThroughFaults(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A reservation on its slave must not keep a task from the resources that are reserved for it.
+func TestSharing_ATaskWithVolumesRestartsOnASlaveThatIsPlannedForOthers(t *testing.T) {
+	c := shared(t, frameworktest.Config{Slaves: 1})
+	pg := sleeper("pg", 1, 20*time.Second)
+	pg.Volumes, pg.Ports = []launcher.Volume{{Path: "data", Size: resource.Units(100)}}, 1
+	pg.Retry = &launcher.Retry{Failures: launcher.Forever, Finished: true}
+	db := newTenant(t, c, "db", pg)
+	c.Run(5 * time.Second)
+	batch := newTenant(t, c, "batch", bounded("first", 2, time.Hour), sleeper("large", 3, time.Second))
+	c.Run(5 * time.Second)
+	w, _ := batch.Explain("large")
+	require.Equal(t, offer.DemandPlanned, w.Demand.State)
+	c.Run(20 * time.Second)
+	require.WithinDuration(t, db.began("pg").Add(21*time.Second), db.began("pg.2"), 3*time.Second)
 }
