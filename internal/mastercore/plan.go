@@ -282,7 +282,7 @@ func (c *Core) grantNow(d *demand) bool {
 		return false
 	}
 	planned := d.plan != nil
-	if (!planned || d.plan.contested) && c.offerAhead(d, f.slots) {
+	if (!planned || c.yields(d.plan)) && c.offerAhead(d, f.slots) {
 		return true
 	}
 	c.grantSlots(d, f.slots, planned)
@@ -397,9 +397,7 @@ func (c *Core) offerAhead(d *demand, slots []slot) bool {
 		}
 	}
 	made := len(c.allotments) > 0
-	if made && d.plan != nil {
-		d.yielded, d.plan.contested = true, false
-	}
+	d.yielded = d.yielded || made && d.plan != nil
 	c.offerAllotments()
 	c.refreshSlaves()
 	return made

@@ -31,7 +31,7 @@ type plan struct {
 	lack     resource.Quantities // when expires was set
 	improved moment              // when an earlier start may be looked for
 	// contested is set if a framework that uses plain offers came before the demand in the fair
-	// order. That framework gets one turn when the resources are free.
+	// order. That framework may get its turn when the resources are free; see yields.
 	contested bool
 	moved     bool           // something has changed since it was made
 	victims   []offer.Victim // the first of them
@@ -146,7 +146,7 @@ func (c *Core) reserve(d *demand) {
 		pl = c.planByRoom(d, slaves)
 	}
 	if pl != nil {
-		pl.contested = !d.yielded && p.alloc.Takers() > 0 && p.alloc.Ahead(d.client.Client)
+		pl.contested = p.alloc.Takers() > 0 && p.alloc.Ahead(d.client.Client)
 		c.addPlan(pl)
 	}
 }
@@ -410,6 +410,12 @@ func (c *Core) servePlans() {
 	}
 }
 
+// yields reports whether a plan lets plain offers go first. Below its fair share a demand does so
+// only once, or a stream of small tasks could break its plans for ever.
+func (c *Core) yields(pl *plan) bool {
+	return pl.contested && (!pl.demand.yielded || c.planner.alloc.HasShare(pl.demand.client.Client))
+}
+
 // handOver gives a plan up for a newer demand of higher priority in the same role that needs one,
 // and reports whether it did. The role keeps its turn.
 func (c *Core) handOver(pl *plan) bool {
@@ -471,7 +477,7 @@ func (c *Core) grantPlanned(pl *plan) {
 	}
 	limit, headroom := quotaLack(c.rooms(d), need)
 	if len(ready) == 0 || len(limit) > 0 || len(headroom) > 0 && pl.kind != planPreempt ||
-		len(ready) > c.cfg.MaxOffers-len(c.frameworks.get(d.client.owner.framework).offers) || pl.contested && c.offerAhead(d, ready) || d.plan != pl {
+		len(ready) > c.cfg.MaxOffers-len(c.frameworks.get(d.client.owner.framework).offers) || c.yields(pl) && c.offerAhead(d, ready) || d.plan != pl {
 		return
 	}
 	pl.slots, pl.need = rest, pl.need.Sub(need)

@@ -36,6 +36,8 @@ type Planning interface {
 	// RunAhead is Run for one slave and those takers only.
 	Ahead(c Client) bool
 	RunAhead(now time.Time, c Client, slave offer.SlaveID, out []Allotment) []Allotment
+	// HasShare reports whether a client holds its fair share among all who hold, wait or take offers.
+	HasShare(c Client) bool
 	// Wanted reports whether another framework would be offered some of an allotment if it came back.
 	Wanted(a Allotment) bool
 	// Room says what quotas leave a role of one scalar.
@@ -265,20 +267,39 @@ func (a *Hierarchical) Usage(name string) Usage {
 	if r == nil {
 		return Usage{}
 	}
-	u := Usage{Held: a.quantitiesOf(r.held), Consumed: a.quantitiesOf(r.consumed), FairShare: 1}
+	return Usage{Held: a.quantitiesOf(r.held), Consumed: a.quantitiesOf(r.consumed), FairShare: a.fairShare(r, false)}
+}
+
+// HasShare implements Planning.
+func (a *Hierarchical) HasShare(who Client) bool {
+	c := a.findClient(who.Framework, who.Role)
+	if c == nil {
+		return false
+	}
+	rivals := c.role.clients.n - flag(c.enabled) + 1
+	if q := c.role.queue; q != nil {
+		rivals += q.clients.n - flag(c.waiting != nil)
+	}
+	return float64(a.share(c.held)+1)/(1<<shareBits) >= a.fairShare(c.role, true)/float64(rivals)
+}
+
+// fairShare divides the cluster by weight among the roles that hold something or wait, and
+// optionally those that take plain offers.
+func (a *Hierarchical) fairShare(r *role, takers bool) float64 {
+	share := 1.0
 	for n := r; n != a.root; n = n.parent {
 		weights := n.weight
 		for _, o := range a.roles {
-			if o != nil && o != n && o.parent == n.parent && (!o.held.zero() || o.queue != nil && o.queue.waiting > 0) {
+			if o != nil && o != n && o.parent == n.parent && (!o.held.zero() || o.queue != nil && o.queue.waiting > 0 || takers && o.enabled > 0) {
 				weights += o.weight
 			}
 		}
-		if p := n.parent; !p.direct.zero() || p.queue != nil && p.queue.clients.n > 0 {
+		if p := n.parent; !p.direct.zero() || p.queue != nil && p.queue.clients.n > 0 || takers && p.clients.n > 0 {
 			weights += defaultWeight
 		}
-		u.FairShare *= float64(n.weight) / float64(weights)
+		share *= float64(n.weight) / float64(weights)
 	}
-	return u
+	return share
 }
 
 func (a *Hierarchical) quantitiesOf(v vec) (out resource.Quantities) {
