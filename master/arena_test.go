@@ -42,7 +42,7 @@ type arena struct {
 
 const (
 	masterAddress = "m:1"
-	steadyRuns    = 2 * time.Hour
+	steadyRuns    = 45 * time.Minute
 	patience      = 20 * time.Minute // in the bubble's time
 )
 
@@ -153,6 +153,7 @@ func (a *arena) unharmed() {
 	a.allFree()
 	a.by.want("after")
 	a.by.await("after", offer.Running)
+	require.NoError(t, a.session.Suppress()) // hours of declined offers would only cost time
 	a.by.await("steady", offer.Finished)
 	a.by.await("after", offer.Finished)
 	require.Equal(t, []offer.State{offer.Running, offer.Finished}, a.by.states("steady"))

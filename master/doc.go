@@ -1,4 +1,5 @@
-// Package master is the shell around the master's mind: sockets, the elector, the log, the clock.
+// Package master runs a Meros master inside a Go program. The elected master registers slaves, shares their resources among
+// frameworks by offers and demands, and forwards task status updates.
 //
 //	m, err := master.New(master.Config{Election: election.Standalone(), Listen: "127.0.0.1:5050"})
 //	err = m.Run(ctx)

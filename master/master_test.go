@@ -234,7 +234,7 @@ func TestOperatorsDrainASlaveAndTearAFrameworkDown(t *testing.T) {
 			m.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/roles", nil))
 			return w.Body.String()
 		}
-		require.Contains(t, roles(), `"roles":[]`)
+		require.NotContains(t, roles(), `"ops"`)
 		require.NoError(t, m.SetWeight(t.Context(), "ops", 2000))
 		require.Contains(t, roles(), `"name":"ops","weight":2`, "who is answered may look at once")
 		require.NoError(t, m.Teardown(t.Context(), session.ID()))

@@ -8,6 +8,15 @@
 // being under a later leader: that something is not there, or that a lease has run out, it says only when a commit has shown that it leads
 // (confirm.go, unknown_task.go). All that waits for that shares one commit.
 //
+// # Demands
+//
+// Frameworks may declare demands (demand.go). The planner (plan.go) grants them in fair order (plan_fit.go, grant.go), reserves slaves
+// for the first that does not fit and backfills around it (plan_reserve.go), preempts where that was asked for (preempt.go,
+// preempt_victims.go), and explains what waits (plan_report.go). contention.go rescinds offers that others wait for. The allocator
+// decides whose turn it is and what quotas allow; the planner decides where and when.
+//
+// # Where to start
+//
 // Reading order: testdata/hello.txt (one task's whole life), event.go (what goes in and comes out), core.go, slave.go, framework.go,
 // offer.go, accept.go, status.go, reconcile.go, confirm.go, partition.go.
 package mastercore

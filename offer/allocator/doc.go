@@ -7,6 +7,11 @@
 // resources for a role and the roles below it, quota limits bound what a role may hold, quota guarantees keep unreserved resources back
 // for roles that have not had theirs.
 //
+// # Demands and other orders
+//
+// Planning is the optional interface through which a master plans for demands; Hierarchical implements it. Config.Order replaces the
+// order of roles and frameworks, for plain offers and demands alike, and leaves everything else as it is.
+//
 // # Where it differs from Mesos
 //
 // A slave is tried with the roles that are short of their guarantee and at once with the others, not in two passes over all slaves; the
