@@ -44,7 +44,11 @@ func runPlace(ctx context.Context, r *report, slaves, tasks, rounds int) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			took, wall, placed, err := placeOnce(n, tasks, i == 2)
+			place := placeOnce
+			if i == 2 {
+				place = placeOnGrants
+			}
+			took, wall, placed, err := place(n, tasks)
 			if err != nil {
 				return err
 			}
@@ -63,9 +67,17 @@ func runPlace(ctx context.Context, r *report, slaves, tasks, rounds int) error {
 	return nil
 }
 
-// placeOnce submits apps, offers every slave, and takes the time until everything is accepted or declined: what this thread computes, and by the
+func placeOnce(slaves, tasks int) (took, wall time.Duration, placed int, err error) {
+	return timePlacement(slaves, tasks, false)
+}
+
+func placeOnGrants(slaves, tasks int) (took, wall time.Duration, placed int, err error) {
+	return timePlacement(slaves, tasks, true)
+}
+
+// timePlacement submits apps, offers every slave, and takes the time until everything is accepted or declined: what this thread computes, and by the
 // clock on the wall, which counts whatever else the machine does. With grants, the launcher declares demands and gets one grant for each task.
-func placeOnce(slaves, tasks int, grants bool) (took, wall time.Duration, placed int, err error) {
+func timePlacement(slaves, tasks int, grants bool) (took, wall time.Duration, placed int, err error) {
 	c, err := core.New(core.Config{Gather: -1})
 	if err != nil {
 		return 0, 0, 0, err
