@@ -31,7 +31,7 @@ func benchmarks() []benchmark {
 		startsBenchmark(), slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(),
 		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(),
 		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(),
-		traceBenchmark(), gpuBenchmark(),
+		traceBenchmark(), gpuBenchmark(), planBenchmark(),
 	}, allocBenchmarks()...)
 }
 

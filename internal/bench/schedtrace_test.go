@@ -25,3 +25,7 @@ func TestSchedGPU_Generated(t *testing.T) {
 	}
 	require.Zero(t, f["work_lost"])
 }
+
+func TestSchedPlan_Small(t *testing.T) {
+	require.NotEmpty(t, figures(t, "sched/plan", "-slaves", "100", "-scale", "2", "-time", "60s"))
+}

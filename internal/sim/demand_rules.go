@@ -108,6 +108,11 @@ func (x *demandWatch) asked(l *link, m message.Message) {
 			}
 			d.Demand, d.unit, d.promise = in, in.Units[0], nil
 			d.Role = x.r.m.w.history.owners[l.stream].user.describe().Roles[0]
+			for _, o := range x.demands { // a higher priority may take the role's plan over
+				if o.Role == d.Role && o.Priority < d.Priority {
+					o.promise = nil
+				}
+			}
 		}
 	case *message.Accept:
 		x.accepted(l, m)
@@ -403,10 +408,11 @@ func (x *demandWatch) checkPromise(v *mastercore.View, d *knownDemand) {
 	if p == nil {
 		return
 	}
+	outranked := slices.ContainsFunc(x.demands, func(o *knownDemand) bool { return o.Role == d.Role && o.Priority > d.Priority })
 	all, free := freeCPUs(v), map[offer.SlaveID]resource.Scalar{}
 	for _, s := range p.slaves {
 		cpus, isUsable := all[s]
-		if !isUsable || w.operator.token != p.calls || len(w.operator.calls) > 0 {
+		if !isUsable || outranked || w.operator.token != p.calls || len(w.operator.calls) > 0 {
 			d.promise = nil
 			return
 		}
