@@ -2,6 +2,7 @@ package offer
 
 import (
 	"fmt"
+	"regexp/syntax"
 	"time"
 
 	"github.com/meros-project/meros/offer/resource"
@@ -246,7 +247,7 @@ type Victim struct {
 	Slave     SlaveID
 }
 
-// SizeOfDemand estimates a demand, see SizeOfTask.
+// SizeOfDemand estimates a demand, see SizeOfTask. A pattern counts as what it takes compiled.
 func SizeOfDemand(d *Demand) int {
 	n := 96 + len(d.ID) + len(d.Role)
 	for i := range d.Units {
@@ -256,7 +257,7 @@ func SizeOfDemand(d *Demand) int {
 			n += 16 + len(r)
 		}
 		for _, c := range u.Constraints {
-			n += 40 + len(c.Attribute) + len(c.Value)
+			n += 40 + len(c.Attribute) + len(c.Value) + sizeOfPattern(c)
 		}
 		for _, s := range u.Spread {
 			n += 48 + len(s.Attribute)
@@ -266,6 +267,18 @@ func SizeOfDemand(d *Demand) int {
 		}
 	}
 	return n
+}
+
+func sizeOfPattern(c Constraint) int {
+	const perInstruction = 64
+	if c.Op != Matches && c.Op != NotMatches || len(c.Value) > MaxConstraintBytes {
+		return 0
+	}
+	tree, err := syntax.Parse(c.Value, syntax.Perl)
+	if err != nil {
+		return 0
+	}
+	return perInstruction * min(patternSize(tree), MaxPatternSize)
 }
 
 // ValidateDemand checks a demand as a master does, except for whether the framework has the role.
@@ -296,9 +309,8 @@ func ValidateDemand(d *Demand) *Refusal {
 	if n := SizeOfDemand(d); n > MaxDemandBytes {
 		return Refuse(ReasonTooLarge, fmt.Sprintf("Units: the demand has %d bytes (allowed: at most %d)", n, MaxDemandBytes))
 	}
-	patterns := 0
 	for i := range d.Units {
-		if bad := d.Units[i].validate(&patterns); bad != nil {
+		if bad := d.Units[i].validate(); bad != nil {
 			return Refuse(bad.Reason, fmt.Sprintf("Units[%d].%s", i, bad.Message))
 		}
 	}
@@ -316,8 +328,7 @@ func outOfRange[T any](field string, value, lowest, highest T) *Refusal {
 	return Refuse(ReasonInvalidField, fmt.Sprintf("%s %v: is out of range (allowed: %v to %v)", field, value, lowest, highest))
 }
 
-// validate adds the size of the unit's compiled patterns to *patterns.
-func (u *Unit) validate(patterns *int) *Refusal {
+func (u *Unit) validate() *Refusal {
 	field := func(name string, err error) *Refusal { return Refuse(ReasonInvalidField, name+": "+err.Error()) }
 	switch {
 	case u.Count < 0 || u.Count > MaxUnitCount:
@@ -347,13 +358,13 @@ func (u *Unit) validate(patterns *int) *Refusal {
 		}
 	}
 	for i := range u.Constraints {
-		_, size, err := u.Constraints[i].compile()
-		if err != nil {
+		if err := u.Constraints[i].Validate(); err != nil {
 			return field(fmt.Sprintf("Constraints[%d]", i), err)
 		}
-		*patterns += size
-		if *patterns > MaxPatternsSize {
-			return outOfRange("Constraints: instructions of all patterns", *patterns, 0, MaxPatternsSize)
+	}
+	if len(u.Constraints) > 0 { // their patterns together
+		if err := ConstraintGroup(u.Constraints).Validate(); err != nil {
+			return field("Constraints", err)
 		}
 	}
 	for i, s := range u.Spread {

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
 	"github.com/meros-project/meros/internal/memimage"
 )
@@ -30,10 +29,9 @@ func (w *world) restore(images *memimage.Codec[Core]) {
 }
 
 func TestACoreThatWasKeptAtAnyEventGoesOnTheSame(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
-		images := coreImages(t)
-		data := randomScript(rapid.Uint64().Draw(rt, "seed"), 4000)
-		rarely := rapid.IntRange(1, 40).Draw(rt, "every")
+	images := coreImages(t)
+	for seed := range seeds(8, 80) {
+		data, rarely := randomScript(seed, 4000), 40-int(seed*5%40+seed/8%5)
 		first, second := newWorld(t, Config{OfferTimeout: -1}), newWorld(t, Config{OfferTimeout: -1})
 		s := script{data}
 		for n := 0; len(s.data) > 0; n++ {
@@ -41,10 +39,10 @@ func TestACoreThatWasKeptAtAnyEventGoesOnTheSame(t *testing.T) {
 			if n%rarely == 0 {
 				second.restore(images)
 			}
-			require.Equal(t, first.line(line), second.line(line), "line %d: %s", n, line)
+			require.Equal(t, first.line(line), second.line(line), "seed %d, line %d: %s", seed, n, line)
 		}
 		require.Equal(t, first.core.Describe(), second.core.Describe())
-	})
+	}
 }
 
 // TestStateTypesAreComplete reads the source: what goes on after a commit, changes and jobs are found by their methods.

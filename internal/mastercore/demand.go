@@ -120,9 +120,6 @@ func (c *Core) changeDemands(n uint32, f *framework, m *message.Demands) {
 }
 
 func (c *Core) checkDemand(f *framework, o *demander, spec *offer.Demand, repeated bool) *offer.Refusal {
-	if bad := offer.ValidateDemand(spec); bad != nil {
-		return bad
-	}
 	count, bytes := len(o.list)+1, o.bytes+offer.SizeOfDemand(spec)
 	if old := o.byID[spec.ID]; old != nil {
 		count, bytes = count-1, bytes-old.bytes
@@ -137,7 +134,7 @@ func (c *Core) checkDemand(f *framework, o *demander, spec *offer.Demand, repeat
 	case bytes > offer.MaxAllDemandBytes:
 		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("Units: the framework's demands would have %d bytes (allowed: at most %d)", bytes, offer.MaxAllDemandBytes))
 	}
-	return nil
+	return offer.ValidateDemand(spec) // last, because it compiles patterns
 }
 
 // declare adds a valid demand, or replaces the one of its id.

@@ -90,8 +90,8 @@ func (c *Core) evictWithinBudgets(s *slave) {
 			grace = x.grace
 		}
 		var policy *offer.KillPolicy
-		if most := s.drain.MaxGrace; most >= 0 && (x == nil || most < grace) {
-			policy = &offer.KillPolicy{Grace: cmp.Or(min(most, grace), -1)}
+		if most := s.drain.MaxGrace; most >= 0 && most < grace {
+			policy = &offer.KillPolicy{Grace: cmp.Or(most, -1)}
 		}
 		c.evict(slot, why, policy)
 	}

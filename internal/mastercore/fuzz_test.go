@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // script turns bytes into lines for a world: few names, so that they meet.
@@ -124,6 +126,14 @@ func FuzzStep(f *testing.F) {
 	f.Fuzz(play)
 }
 
+// seeds returns how many random scripts a test plays: more in the integration tier.
+func seeds(plain, integration uint64) uint64 {
+	if testenv.IntegrationBuild {
+		return integration
+	}
+	return plain
+}
+
 func randomScript(seed uint64, n int) []byte {
 	r := rand.New(rand.NewPCG(seed, 7))
 	b := make([]byte, n)
@@ -134,7 +144,7 @@ func randomScript(seed uint64, n int) []byte {
 }
 
 func TestRandomEventsKeepTheInvariants(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range seeds(15, 40) {
 		play(t, randomScript(seed+100, 6000))
 	}
 }

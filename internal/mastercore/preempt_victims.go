@@ -31,6 +31,8 @@ type search struct {
 	freed   map[uint32]resource.Resources // by slave, for those that the fit has not used yet
 	usage   map[string]*usage
 	spare   map[*taskSet]int
+	// For quotas: what the units placed so far take, and what the victims give back, in all and of the demand's role.
+	taken, released, releasedOwn resource.Quantities
 }
 
 // usage is what a role will have once offers are back, kills are done and plans are served.
@@ -268,6 +270,7 @@ func (h *search) placeOne(i int, options *[]option) bool {
 			return false
 		}
 		h.take(append(o.victims, extra...))
+		h.taken = h.taken.Add(chargeOf(u.resources))
 		return h.fit.put(i, o.slave, 1) == 1
 	}
 	return false
@@ -453,11 +456,8 @@ func (h *search) forQuota(u *unit, victims []uint32) (extra []uint32, ok bool) {
 	if rooms == nil {
 		return nil, true
 	}
-	need := chargeOf(u.resources)
-	for i := range h.fit.slots {
-		need = need.Add(chargeOf(h.fit.slots[i].got))
-	}
-	limit, headroom := quotaLack(rooms, need)
+	limit, headroom := quotaLack(rooms, h.taken.Add(chargeOf(u.resources)))
+	limit, headroom = limit.Sub(h.releasedOwn), headroom.Sub(h.released)
 	credit := func(slots []uint32) {
 		for _, slot := range slots {
 			t := c.tasks.records.get(slot)
@@ -469,7 +469,6 @@ func (h *search) forQuota(u *unit, victims []uint32) (extra []uint32, ok bool) {
 			c.planner.work += costCut
 		}
 	}
-	credit(h.victims)
 	credit(victims)
 	if h.claim == claimPriority && len(limit) > 0 {
 		groups, looked := [][]uint32{victims}, 0
@@ -507,6 +506,10 @@ func (h *search) take(slots []uint32) {
 			h.fit.slots[at].left = h.fit.slots[at].left.Add(held.NonShared())
 		} else {
 			h.freed[t.slave] = h.freed[t.slave].Add(held.NonShared())
+		}
+		h.released = h.released.Add(chargeOf(held))
+		if c.roleOf(t) == h.d.client.Role {
+			h.releasedOwn = h.releasedOwn.Add(chargeOf(held))
 		}
 		h.chosen[slot], h.victims = true, append(h.victims, slot)
 	}

@@ -41,7 +41,7 @@ type membership struct {
 
 // keepTerms records the terms of a task that was launched so long ago.
 func (c *Core) keepTerms(slot uint32, t *offer.Task, gang string, elapsed time.Duration) {
-	if t.MaxCompletion <= 0 && t.Priority == 0 && gang == "" && t.Budget.Name == "" {
+	if t.MaxCompletion <= 0 && t.Priority == 0 && gang == "" && t.Budget.Name == "" && t.Kill.Grace == 0 {
 		return
 	}
 	x := &terms{started: c.tick - moment(min(max(elapsed, 0), maxWait)), grace: t.Kill.Duration(), priority: t.Priority}
