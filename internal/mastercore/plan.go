@@ -2,7 +2,6 @@ package mastercore
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 
@@ -208,12 +207,12 @@ func (c *Core) serveHead() bool {
 
 // candidate is a demand that backfill may try.
 type candidate struct {
-	d            *demand
-	role, client int // places in the fair order
+	d    *demand
+	role int // its place in the fair order, from 1
 }
 
-// backfill tries the demands behind the plans: in fair order, and the shortest first among those
-// of one framework and priority. It reports whether the order may have changed.
+// backfill tries the demands behind the plans: the shortest first while a plan has a start, then
+// all in fair order. It reports whether the order may have changed.
 func (c *Core) backfill() bool {
 	p := &c.planner
 	list := c.collectCandidates()
@@ -221,16 +220,12 @@ func (c *Core) backfill() bool {
 		list = c.collectCandidates()
 	}
 	defer clear(list)
-	length := func(d *demand) time.Duration {
-		if p.main == nil || p.main.start == 0 {
-			return 0
-		}
-		return cmp.Or(d.duration, math.MaxInt64)
-	}
 	slices.SortStableFunc(list, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(b.d.priority, a.d.priority), cmp.Compare(a.client, b.client),
-			cmp.Compare(length(a.d), length(b.d)))
+		return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(b.d.priority, a.d.priority))
 	})
+	if c.backfillShortest(list) {
+		return true
+	}
 	for _, one := range list {
 		switch d := one.d; {
 		case p.work > maxPlanWork:
@@ -246,20 +241,61 @@ func (c *Core) backfill() bool {
 	return false
 }
 
+// backfillShortest grants the shortest demand that fits among those with their role's highest
+// priority, and reports whether there was one. A demand that is not a gang could take all that
+// comes free, so it is passed over once its framework has its fair share.
+func (c *Core) backfillShortest(list []candidate) bool {
+	p := &c.planner
+	if p.main == nil || p.main.start == 0 {
+		return false
+	}
+	var short []*demand
+	var top candidate
+	for _, one := range list {
+		if one.role != top.role {
+			top = one
+		}
+		if d := one.d; d.duration > 0 && d.priority == top.d.priority && d.failed != p.pass && c.freeFor(d).covers(&d.least) {
+			short = append(short, d)
+		}
+	}
+	slices.SortStableFunc(short, func(a, b *demand) int { return cmp.Compare(a.duration, b.duration) })
+	const most = 8 // of those that are passed over
+	passed := 0
+	for _, d := range short {
+		if p.work > maxPlanWork || passed == most {
+			break
+		}
+		if !d.gang && p.queued > 1 && p.alloc.HasShare(d.client.Client) {
+			passed++
+		} else if c.grantNow(d) {
+			return true
+		}
+	}
+	return false
+}
+
+// freeFor returns how much of the cluster a demand may use at most.
+func (c *Core) freeFor(d *demand) *amounts {
+	p := &c.planner
+	if d.plan != nil || p.main != nil && c.endsBefore(d, p.main) {
+		return &p.free
+	}
+	return &p.unbooked
+}
+
 func (c *Core) collectCandidates() []candidate {
 	p := &c.planner
 	list := p.candidates[:0]
-	var last candidate
-	looked, role := 0, ""
+	looked, place, role := 0, 0, ""
 	c.eachClient(func(cl *demandClient) bool {
-		last.client++
 		if cl.Role != role {
-			last.role, role = last.role+1, cl.Role
+			place, role = place+1, cl.Role
 		}
 		for _, d := range p.depth(cl) {
 			looked++
 			if d.waiting > 0 && (d.failed != p.pass && p.free.covers(&d.least) || c.mayPreempt(d)) {
-				list = append(list, candidate{d, last.role, last.client})
+				list = append(list, candidate{d, place})
 			}
 		}
 		return looked < maxDepth
@@ -296,12 +332,8 @@ func (c *Core) grantNow(d *demand) bool {
 // fitNow places a demand on what is free, or else on that and on mature plain offers.
 func (c *Core) fitNow(d *demand) *fit {
 	p := &c.planner
-	have := &p.unbooked
-	if d.plan != nil || p.main != nil && c.endsBefore(d, p.main) {
-		have = &p.free
-	}
 	slots := c.cfg.MaxOffers - len(c.frameworks.get(d.client.owner.framework).offers)
-	if !have.covers(&d.least) || slots <= 0 {
+	if !c.freeFor(d).covers(&d.least) || slots <= 0 {
 		return nil
 	}
 	if f := c.fitOn(d, slots, false); f != nil || c.offers.Len() == p.grants {

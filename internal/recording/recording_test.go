@@ -22,6 +22,7 @@ import (
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/wire"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
@@ -71,7 +72,11 @@ func play(t testing.TB, path string) (*Replay, *Reader) {
 }
 
 func TestAReplayDecidesAsTheCoreDid(t *testing.T) {
-	for seed := range uint64(3) {
+	seeds := uint64(1)
+	if testenv.IntegrationBuild {
+		seeds = 3
+	}
+	for seed := range seeds {
 		files, books := record(t, 40+seed, Config{events: 3000, MaxFiles: 1000})
 		events, last := 0, map[uint64]string{}
 		for _, f := range files {
