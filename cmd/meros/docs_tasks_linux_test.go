@@ -46,8 +46,8 @@ func TestDocsTasksCommandsRun(t *testing.T) {
 			task = startTask(t, c, "ticker", "tick\n", "--", "sh", "-c", "while :; do echo tick; sleep 0.2; done")
 			task.id()
 		}
-		if strings.Contains(line, "TASK") {
-			line = strings.Replace(line, "TASK", task.id(), 1)
+		if before, after, found := strings.Cut(line, "TASK"); found {
+			line = before + task.id() + after
 		}
 		split, err := exec.Command("sh", "-c", `printf '%s\0' `+line).Output()
 		require.NoError(t, err)

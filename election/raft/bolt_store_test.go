@@ -66,8 +66,7 @@ func size(t *testing.T, dir string) (n int64) {
 
 // After ten times as many entries as are usual between two snapshots the folder is soon no larger than three times what is usual.
 func TestTheFolderShrinksAfterABurst(t *testing.T) {
-	testenv.Integration(t) // writes over 100 MB
-	t.Parallel()
+	testenv.Integration(t) // writes over 100 MB; not parallel, because the elector gives up on a slow disk
 	const usual, burst = 500, 5000
 	dir := t.TempDir()
 	state := &tally{}
