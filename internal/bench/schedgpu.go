@@ -17,7 +17,7 @@ func gpuBenchmark() benchmark {
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			nodeFile := fs.String("nodes", "", "the machine table of cluster-trace-gpu-v2023 (default: generated machines)")
 			podFile := fs.String("pods", "", "its task table (default: 2,000 generated tasks)")
-			machines := fs.Int("machines", 8, "machines to use")
+			machines := fs.Int("machines", 6, "machines to use")
 			from := fs.Int("from", 100, "tasks to skip; in the trace the first ones are spread over months")
 			count := fs.Int("tasks", 0, "tasks to play (default: all)")
 			return func(ctx context.Context, r *report) error {
