@@ -35,6 +35,7 @@ func parses(args []string) error {
 	if cmd.Parent() == nil {
 		return fmt.Errorf("%q is no command", args)
 	}
+	cmd.InitDefaultHelpFlag()
 	return cmd.ParseFlags(rest)
 }
 

@@ -80,7 +80,8 @@ func TestASlavesFolderIsOfOneProcessAndOneCluster(t *testing.T) {
 
 	other := startCluster(t, 1, 0)
 	testenv.Eventually(t, "the other cluster has a leader", func() bool { return other.leader() != "" })
-	lost := startNode(t, c.dir, "lost", "slave", "--listen", reservePorts(t, 1)[0], "--master", other.seeds, "--work-dir", dir)
+	lost := startNode(t, c.dir, "lost", "slave", "--listen", reservePorts(t, 1)[0], "--master", other.seeds, "--work-dir", dir,
+		"--hostname", "slave-1")
 	ids := regexp.MustCompile(`meros-[0-9a-f]{16}`)
 	testenv.Eventually(t, "both clusters are named", func() bool {
 		seen := map[string]bool{}

@@ -183,15 +183,20 @@ func (c *storedCluster) check() {
 	testenv.Eventually(t, "the app has ended", func() bool { return len(c.tasks()) == 0 })
 }
 
-func openFixture(t *testing.T, kind string) *storedCluster {
-	c := &storedCluster{cluster: &cluster{t: t, dir: folder(t)}, kind: kind}
-	archive, err := os.Open(filepath.Join("testdata/v1", kind+".tar.gz"))
+// unpackFixture returns a new directory with the content of an archive in testdata.
+func unpackFixture(t *testing.T, name string) string {
+	archive, err := os.Open(filepath.Join("testdata", name+".tar.gz"))
 	require.NoError(t, err)
 	defer archive.Close()
-	dir, err := os.OpenRoot(c.dir)
+	dir, err := os.OpenRoot(folder(t))
 	require.NoError(t, err)
 	defer dir.Close()
 	require.NoError(t, unpack.TarGzip(t.Context(), dir, archive, unpack.Options{Rootfs: true, MaxRatio: 1 << 20}))
+	return dir.Name()
+}
+
+func openFixture(t *testing.T, kind string) *storedCluster {
+	c := &storedCluster{cluster: &cluster{t: t, dir: unpackFixture(t, "v1/"+kind)}, kind: kind}
 	c.letTasksIn()
 	c.startZooKeeper()
 	return c
@@ -234,4 +239,20 @@ func TestStoredSnapshotIsRestored(t *testing.T) {
 	_, errs, code := meros(t, "snapshot", "restore", c.path("saved"), "--work-dir", c.path("master"), "--advertise", c.seeds)
 	require.Zero(t, code, errs)
 	c.check()
+}
+
+// The fixture has a standalone master's directory and a saved snapshot, both with preempt modes.
+// It was written by the commit that introduced feature level 5 of the registry.
+func TestStoredLevel5(t *testing.T) {
+	t.Parallel()
+	dir, free := unpackFixture(t, "level5/master"), reservePorts(t, 3)
+	startNode(t, dir, "dev", "dev", "--listen", free[0], "--slave-listen", free[1], "--work-dir", dir)
+	restored := filepath.Join(dir, "restored")
+	_, errs, code := meros(t, "snapshot", "restore", filepath.Join(dir, "saved"), "--work-dir", restored, "--advertise", free[2])
+	require.Zero(t, code, errs)
+	startNode(t, dir, "restored", "master", "--listen", free[2], "--work-dir", restored)
+	for _, address := range []string{free[0], free[2]} {
+		roles := web{url: "http://" + address}.gets(t, 200, http.MethodGet, "/roles", "")
+		require.Regexp(t, `"name":"db",[^{]*"preempt":"guarantee".*"name":"web",[^{]*"preempt":"share"`, roles)
+	}
 }
