@@ -149,7 +149,7 @@ func (m *scriptedMaster) empty(suffix string) (namespaces []string) {
 }
 
 func TestNothingIsLeftOfTasksHoweverTheyEnd(t *testing.T) {
-	t.Parallel()
+	// Not parallel: it looks at all processes below the test.
 	needsCgroups(t)
 	becomeReaper(t)
 	m := newMaster(t, transport.TCP(), "127.0.0.1:0", 1)
