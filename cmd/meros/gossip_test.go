@@ -204,6 +204,7 @@ func TestSixMastersThatExpectThreeFormNeverTwoClusters(t *testing.T) {
 // Two clusters of one name, whose gossips have never touched, meet when somebody joins both. Each leader says so in one line. Masters and slaves that start
 // again while it lasts find their own, and tasks run on.
 func TestTwoClustersThatMeetStayTwo(t *testing.T) {
+	testenv.Integration(t) // waits for timeouts in real time
 	t.Parallel()
 	var both []*cluster
 	var gossips, slaves []string

@@ -19,6 +19,7 @@ import (
 // A leader that hangs keeps its connections and says nothing on them. Another takes its place, and the slaves and frameworks find that one long before
 // they give up the first for its silence, which takes them 75 s.
 func TestALeaderThatHangsIsLeft(t *testing.T) {
+	testenv.Integration(t) // waits for timeouts in real time
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T) *cluster{"by address": startByAddress, "by gossip": startByGossip, "on ZooKeeper": startOnZooKeeper} {
 		t.Run(name, func(t *testing.T) { testHang(t, start(t)) })

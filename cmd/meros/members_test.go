@@ -73,6 +73,7 @@ func (c *cluster) change(args ...string) {
 }
 
 func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
+	testenv.Integration(t) // waits for timeouts in real time
 	t.Parallel()
 	c := startCluster(t, 3, 1)
 	fourth := reservePorts(t, 1)[0]
@@ -194,7 +195,8 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 	require.Equal(t, []string{"ID", "ADDRESS", "ROLE", "STATE", "VERSION"}, strings.Fields(lines[0]))
 	require.Len(t, lines, 5, table)
 	require.Equal(t, 1, strings.Count(table, "leader"), table)
-	require.Equal(t, 4, strings.Count(table, version()), table)
+	built, _, _ := meros(t, "version") // the program may have a VCS stamp, which a test binary lacks
+	require.Equal(t, 4, strings.Count(table, strings.Fields(built)[1]), table)
 	require.Equal(t, 2, strings.Count(table, "voter"), table)
 	require.Contains(t, table, "connected", "the slave")
 
@@ -244,6 +246,7 @@ func TestAChangeOfMastersThatIsRefusedSaysWhy(t *testing.T) {
 
 // A token lets one master join. One that is used again, has expired or is not of this cluster changes nothing, here or there.
 func TestATokenThatIsOfNoUseSaysWhy(t *testing.T) {
+	testenv.Integration(t) // waits for timeouts in real time
 	t.Parallel()
 	c := startCluster(t, 1, 0)
 	good, brief, spare := c.token(), c.token("--token-life", "1s"), c.token()

@@ -39,6 +39,7 @@ func ownedByAnother(t *testing.T, dir string) (check func()) {
 
 // Two of three masters are lost with their disks. The third goes on, and so does a command; nothing is done while another answers.
 func TestASurvivingMasterGoesOnAfterALostQuorum(t *testing.T) {
+	testenv.Integration(t) // waits for timeouts in real time
 	t.Parallel()
 	c := startCluster(t, 3, 1)
 	release := c.steady()

@@ -216,6 +216,7 @@ func TestMarathonRunsChronosAsAnApp(t *testing.T) {
 // Marathon is killed while a deployment waits for its new instances to be well, and again while it replaces the old ones. No instance that was well is
 // killed for it, none is started twice, and the deployment comes to its end.
 func TestADeploymentGoesOnAfterMarathonWasKilled(t *testing.T) {
+	testenv.Integration(t) // waits for timeouts in real time
 	t.Parallel()
 	const n = 3
 	c := startCluster(t, 1, 2)
