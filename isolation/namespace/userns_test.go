@@ -40,8 +40,8 @@ func TestIDMapIsOfferedToImages(t *testing.T) {
 func TestPersistentVolumesAreMarked(t *testing.T) {
 	spec := isolationtest.Spec(t, "c", "true")
 	spec.Image = &offer.Image{Reference: "any"}
-	plan := &isolation.Plan{Mounts: []isolation.Mount{{Target: "a", Source: "/work/volumes/roles/r/v"}, {Target: "b", Source: "/work/executors"}}}
-	require.NoError(t, (&Isolator{cfg: Config{Volumes: "/work/volumes"}}).Prepare(t.Context(), spec, plan))
+	plan := &isolation.Plan{Mounts: []isolation.Mount{{Target: "a", Source: "/srv/volumes/roles/r/v"}, {Target: "b", Source: "/srv/executors"}}}
+	require.NoError(t, (&Isolator{cfg: Config{Volumes: "/srv/volumes"}}).Prepare(t.Context(), spec, plan))
 	require.True(t, plan.Mounts[0].Persistent)
 	require.False(t, plan.Mounts[1].Persistent)
 }
