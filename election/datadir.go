@@ -82,7 +82,7 @@ func (f *Folder) Close() error {
 	if f.lock == nil {
 		return nil
 	}
-	err := f.lock.Close()
+	err := release(f.lock)
 	f.lock = nil
 	return err
 }
@@ -107,7 +107,7 @@ func lockFolder(dir string) (*os.File, error) {
 	}
 	pid := fmt.Appendf(nil, "%d\n", os.Getpid())
 	if err := errors.Join(lock.Truncate(0), writeAt(lock, pid)); err != nil {
-		_ = lock.Close()
+		_ = release(lock)
 		return nil, fmt.Errorf("election: write lock of data folder: %w", err)
 	}
 	return lock, nil
@@ -212,4 +212,10 @@ func syncDir(dir string) error {
 		return err
 	}
 	return errors.Join(d.Sync(), d.Close())
+}
+
+// release unlocks and closes a lock file. Closing alone keeps the lock while a child that another
+// goroutine has forked still has a copy of the descriptor.
+func release(lock *os.File) error {
+	return errors.Join(syscall.Flock(int(lock.Fd()), syscall.LOCK_UN), lock.Close())
 }

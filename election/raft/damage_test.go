@@ -72,7 +72,7 @@ func loadMaster(t *testing.T, dir string) (state string, err error) {
 		}
 	})
 	require.Equal(t, err == nil, verifyErr == nil, "Run: %v\nVerify: %v", err, verifyErr)
-	require.Equal(t, errors.Is(err, election.ErrDamaged), errors.Is(verifyErr, election.ErrDamaged))
+	require.Equal(t, errors.Is(err, election.ErrDamaged), errors.Is(verifyErr, election.ErrDamaged), "Run: %v\nVerify: %v", err, verifyErr)
 	return state, err
 }
 

@@ -108,6 +108,7 @@ func open(path string, flag int, buckets []string) (*DB, error) {
 		err = db.check(f)
 	}
 	if err != nil {
+		unlock(f)
 		return nil, errors.Join(err, f.Close())
 	}
 	if err := db.attach(f, flag == os.O_RDONLY); err != nil {
@@ -131,6 +132,10 @@ func lock(f *os.File, shared bool) error {
 	}
 	return fmt.Errorf("%s: %w", f.Name(), ErrLocked)
 }
+
+// unlock releases the lock at once. Closing f does not, while a child that another goroutine has
+// forked still has a copy of the descriptor.
+func unlock(f *os.File) { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }
 
 func (db *DB) check(f *os.File) error {
 	info, err := f.Stat()
@@ -178,8 +183,11 @@ func (db *DB) Close() error {
 	db.mu.RLock()
 	defer db.mu.RUnlock()
 	if db.broken.Load() != nil { // bbolt may still hold its locks, so its memory map is abandoned
-		_ = syscall.Flock(int(db.file.Fd()), syscall.LOCK_UN)
+		unlock(db.file)
 		return db.file.Close()
+	}
+	if db.bolt.IsReadOnly() { // bbolt unlocks only a writable file
+		unlock(db.file)
 	}
 	return db.bolt.Close()
 }
