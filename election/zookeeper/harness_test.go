@@ -136,9 +136,9 @@ func agree(t testing.TB, entry string, members ...*member) []string {
 	return entries
 }
 
-// client is a plain connection of the test's own.
+// client is a plain connection of the test's own. Its session outlasts the stalls of a busy server.
 func client(t testing.TB, s *server, auth string) *zk.Conn {
-	c, _, err := zk.Connect([]string{s.address}, 5*time.Second, zk.WithLogInfo(false), zk.WithLogger(quiet{slog.New(slog.DiscardHandler)}))
+	c, _, err := zk.Connect([]string{s.address}, patience, zk.WithLogInfo(false), zk.WithLogger(quiet{slog.New(slog.DiscardHandler)}))
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	if auth != "" {
