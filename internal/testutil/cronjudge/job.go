@@ -68,9 +68,12 @@ func (j *job) writes(from, to time.Duration) (latest []*Op, unmade bool) {
 
 func (o *Op) changes() bool { return (o.Kind == Put || o.Kind == Delete) && !o.Refused }
 
-// killed reports whether a client may have ended what ran between two moments.
+// killed reports whether a client may have ended what ran between two moments, by a kill or by
+// deleting the job.
 func (j *job) killed(from, to time.Duration) bool {
-	return slices.ContainsFunc(j.ops, func(o *Op) bool { return o.Kind == Kill && o.Call <= to && o.Return >= from })
+	return slices.ContainsFunc(j.ops, func(o *Op) bool {
+		return (o.Kind == Kill || o.Kind == Delete && !o.Refused) && o.Call <= to && o.Return >= from
+	})
 }
 
 // forgotten reports whether the job may have been deleted, and its history with it.
