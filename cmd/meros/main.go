@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -116,6 +117,7 @@ Start with:
 	root.AddCommand(newDev(), newMaster(), newSlave(), newRun(), newChronos(), newMarathon(), newExec(), newAttach(), newTasks(), newExplain(), newMembers(), newSnapshot(), newRecoverQuorum(), newReplay(), newVersion(),
 		newVerify(), newQueue())
 	root.AddCommand(newOperations()...)
+	root.AddCommand(slices.Concat(newAccessCommands(), newPKICommands(), newUICommands(), newAppsCommands())...)
 	root.InitDefaultHelpCmd()
 	help, _, _ := root.Find([]string{"help"})
 	help.Args = func(_ *cobra.Command, args []string) error {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -26,13 +27,13 @@ type benchmark struct {
 
 // benchmarks is the table, in the order in which it is listed.
 func benchmarks() []benchmark {
-	return append([]benchmark{
+	return slices.Concat([]benchmark{
 		launchBenchmark(), offerBenchmark(), failoverBenchmark(), recoverBenchmark(), recordBenchmark(), memoryBenchmark(),
 		startsBenchmark(), slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(),
 		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(),
 		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(),
 		traceBenchmark(), gpuBenchmark(), planBenchmark(),
-	}, allocBenchmarks()...)
+	}, allocBenchmarks(), funcBenchmarks(), clusterBenchmarks(), authBenchmarks(), uiBenchmarks())
 }
 
 func main() {

@@ -1,0 +1,5 @@
+package main
+
+import "github.com/spf13/cobra"
+
+func newAccessCommands() []*cobra.Command { return nil }

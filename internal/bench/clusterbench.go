@@ -1,0 +1,3 @@
+package main
+
+func clusterBenchmarks() []benchmark { return nil }

@@ -1,0 +1,3 @@
+package main
+
+func funcBenchmarks() []benchmark { return nil }
