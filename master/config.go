@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"time"
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/allocator"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -43,6 +45,16 @@ type Config struct {
 	Insecure bool
 	// Network listens on Listen and dials the other masters. Defaults to TCP.
 	Network Network
+
+	// Authenticator identifies callers before certificates and tokens are tried; these decide when it
+	// returns the zero Principal. Defaults to none.
+	Authenticator access.Authenticator
+	// Authorizer decides what callers may do, in place of the stored policy. Defaults to that policy.
+	Authorizer access.Authorizer
+	// Auditor receives a record of each change and each denial. Defaults to none.
+	Auditor access.Auditor
+	// Services serves the paths below /service/, on every master. Defaults to none.
+	Services http.Handler
 
 	// Logger defaults to none.
 	Logger *slog.Logger

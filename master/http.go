@@ -106,6 +106,10 @@ func (m *Master) newHandler() http.Handler {
 		Version:     m.cfg.Version,
 		MesosCompat: m.cfg.MesosCompat,
 		TLS:         m.cfg.TLS != nil,
+		PKI:         m.pkiSource(),
+		CLI:         m.cliSource(),
+		Compat:      m.compatSource(),
+		Console:     m.consoleSource(),
 	})
 }
 

@@ -45,6 +45,9 @@ type Master struct {
 	// decoders keeps a fleet that comes back at once from standing in line before the heartbeats of the election.
 	decoders chan struct{}
 	measures *measures
+	access   accessState
+	pki      pkiState
+	console  consoleState
 
 	telling sync.Mutex // held from the look at who leads until all have been told, so that nobody hears an older answer last
 
@@ -61,6 +64,7 @@ func New(cfg Config) (*Master, error) {
 	cfg = cfg.withDefaults()
 	m := &Master{cfg: cfg, log: cfg.Logger, fsm: newFSM(), made: time.Now(), needs: registry.Needs, ready: make(chan struct{}), conns: map[*conn]struct{}{},
 		decoders: make(chan struct{}, 2*runtime.GOMAXPROCS(0)), measures: newMeasures()}
+	m.initAccess()
 	m.handler = m.newHandler()
 	return m, nil
 }
@@ -123,6 +127,7 @@ func (m *Master) Run(ctx context.Context) error {
 	part(func() error { return m.serveHTTP(ctx, web) })
 	part(func() error { return mux.Run(ctx) })
 	part(func() error { m.announce(ctx, changed); return nil })
+	part(func() error { return m.runAccess(ctx) })
 	m.log.Info("serving", "address", m.advertise)
 	close(m.ready)
 	<-ctx.Done()

@@ -7,15 +7,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 
 	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/mesosjson"
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/metrics"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // A Source is the master as the endpoints see it. Every function is required and safe for concurrent use.
@@ -58,6 +57,13 @@ type Source struct {
 	MesosCompat bool
 	// TLS says that the leader is to be reached by https.
 	TLS bool
+	// Forward may answer a request by passing it on to the leader; it reports whether it did. Optional.
+	Forward func(w http.ResponseWriter, r *http.Request, leader string) bool
+
+	PKI     PKISource
+	CLI     CLISource
+	Compat  CompatSource
+	Console ConsoleSource
 }
 
 const (
@@ -72,55 +78,13 @@ func New(s Source) http.Handler {
 		s.Version = MesosVersion
 	}
 	h := &handler{s: s, streams: streams{by: map[string]*stream{}}, watchers: make(chan struct{}, maxWatchers)}
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /health", h.health)
-	mux.HandleFunc("GET /version", h.version)
-	mux.HandleFunc("GET /metrics", h.inTurn(h.metrics))
-	mux.HandleFunc("GET /metrics/snapshot", h.inTurn(h.metricsOfMesos))
-	mux.HandleFunc("GET /redirect", h.toLeader)
-	mux.HandleFunc("GET /state", h.view(h.state))
-	mux.HandleFunc("GET /state-summary", h.view(h.summary))
-	mux.HandleFunc("GET /slaves", h.view(h.slaves))
-	mux.HandleFunc("GET /frameworks", h.view(h.frameworks))
-	mux.HandleFunc("GET /tasks", h.view(h.tasks))
-	mux.HandleFunc("GET /roles", h.view(h.roles))
-	mux.HandleFunc("GET /queue", h.view(h.queue))
-	mux.HandleFunc("GET /quota", h.view(h.quota))
-	mux.HandleFunc("GET /weights", h.view(h.weights))
-	mux.HandleFunc("GET /explain", h.leading(h.inTurn(h.explain)))
-	mux.HandleFunc("GET /members", h.members)
-	mux.HandleFunc("POST /members", h.leading(h.addMember))
-	mux.HandleFunc("DELETE /members/{id}", h.leading(h.removeMember))
-	mux.HandleFunc("POST /members/{id}/lead", h.leading(h.transfer))
-	mux.HandleFunc("POST /tokens", h.leading(h.newToken))
-	mux.HandleFunc("POST /snapshot", h.leading(h.snapshot))
-	mux.HandleFunc("POST "+SchedulerPath, h.leading(h.scheduler))
-	mux.HandleFunc("POST "+OperatorPath, h.leading(h.operator))
-	all := mesosjson.Below("/master", mux)
-	if s.MesosCompat {
-		h.addLegacyWrites(mux)
-		all = withJSONP(all)
-	}
-	return http.NewCrossOriginProtection().Handler(routed(secured(all)))
+	return h.serve()
 }
 
 type handler struct {
 	s        Source
 	streams  streams
 	watchers chan struct{} // one for each operator that watches
-}
-
-// secured sets the headers that keep a browser from taking answers for anything but data.
-func secured(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("X-Content-Type-Options", "nosniff")
-		w.Header().Set("Content-Security-Policy", "default-src 'none'")
-		w.Header().Set("Cache-Control", "no-store")
-		if r.URL.Path != SchedulerPath { // which has a bound of its own
-			r.Body = http.MaxBytesReader(w, r.Body, maxBody)
-		}
-		next.ServeHTTP(w, r)
-	})
 }
 
 // leading passes on what only the leader can do, and redirects the rest to it.
@@ -134,11 +98,23 @@ func (h *handler) leading(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-func (h *handler) redirect(w http.ResponseWriter, r *http.Request) {
+// leader returns the address of another master that leads, or answers that there is none.
+func (h *handler) leader(w http.ResponseWriter) (string, bool) {
 	address, ok := h.s.Leader()
 	if !ok || h.s.Leading() {
 		w.Header().Set("Retry-After", "1")
 		fail(w, http.StatusServiceUnavailable, offer.Refuse(offer.ReasonNotLeader, "nobody leads just now"))
+		return "", false
+	}
+	return address, true
+}
+
+func (h *handler) redirect(w http.ResponseWriter, r *http.Request) {
+	address, ok := h.leader(w)
+	if !ok {
+		return
+	}
+	if h.s.Forward != nil && h.s.Forward(w, r, address) {
 		return
 	}
 	h.sendTo(w, address+r.URL.RequestURI())
@@ -159,7 +135,9 @@ func (h *handler) toLeader(w http.ResponseWriter, _ *http.Request) {
 		h.sendTo(w, h.s.Address()+"/")
 		return
 	}
-	h.redirect(w, &http.Request{URL: &url.URL{Path: "/"}})
+	if address, ok := h.leader(w); ok {
+		h.sendTo(w, address+"/")
+	}
 }
 
 // view hands the view to an endpoint.
@@ -211,6 +189,10 @@ func statusOf(err error) int {
 }
 
 func fail(w http.ResponseWriter, code int, err error) {
+	if _, denied := errors.AsType[*access.Denial](err); denied {
+		access.WriteError(w, err)
+		return
+	}
 	out := struct {
 		Error  string       `json:"error"`
 		Reason offer.Reason `json:"reason,omitempty"`

@@ -1,0 +1,6 @@
+package masterhttp
+
+// CLISource is what the routes for the command line need from the master.
+type CLISource struct{}
+
+func (h *handler) cliRoutes() []route { return nil }
