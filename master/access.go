@@ -1,9 +1,21 @@
 package master
 
-import "context"
+import (
+	"context"
+	"net/http"
 
-type accessState struct{}
+	"github.com/meros-project/meros/offer/access"
+)
 
-func (m *Master) initAccess() {}
+type accessState struct {
+	checker *access.Checker
+}
+
+func (m *Master) initAccess() {
+	m.access.checker = &access.Checker{Component: "master", Auditor: m.cfg.Auditor, Authenticator: access.AuthenticatorFunc(m.authenticate),
+		Authorizer: access.AuthorizerFunc(func(context.Context, access.Principal, access.Action, access.Object) error { return nil })}
+}
+
+func (m *Master) authenticate(r *http.Request) (access.Principal, error) { return m.tokenPrincipal(r) }
 
 func (m *Master) runAccess(context.Context) error { return nil }

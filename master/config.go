@@ -55,6 +55,9 @@ type Config struct {
 	Auditor access.Auditor
 	// Services serves the paths below /service/, on every master. Defaults to none.
 	Services http.Handler
+	// Console is the web console, served at /ui/: pass console.New() from package master/console.
+	// Defaults to none.
+	Console Console
 
 	// Logger defaults to none.
 	Logger *slog.Logger

@@ -109,7 +109,6 @@ func (m *Master) newHandler() http.Handler {
 		PKI:         m.pkiSource(),
 		CLI:         m.cliSource(),
 		Compat:      m.compatSource(),
-		Console:     m.consoleSource(),
 	})
 }
 

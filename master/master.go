@@ -65,7 +65,7 @@ func New(cfg Config) (*Master, error) {
 	m := &Master{cfg: cfg, log: cfg.Logger, fsm: newFSM(), made: time.Now(), needs: registry.Needs, ready: make(chan struct{}), conns: map[*conn]struct{}{},
 		decoders: make(chan struct{}, 2*runtime.GOMAXPROCS(0)), measures: newMeasures()}
 	m.initAccess()
-	m.handler = m.newHandler()
+	m.handler = m.console.mount(m, cfg.Console, m.newHandler())
 	return m, nil
 }
 
@@ -128,6 +128,7 @@ func (m *Master) Run(ctx context.Context) error {
 	part(func() error { return mux.Run(ctx) })
 	part(func() error { m.announce(ctx, changed); return nil })
 	part(func() error { return m.runAccess(ctx) })
+	part(func() error { m.console.run(ctx); return nil })
 	m.log.Info("serving", "address", m.advertise)
 	close(m.ready)
 	<-ctx.Done()

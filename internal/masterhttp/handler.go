@@ -60,10 +60,9 @@ type Source struct {
 	// Forward may answer a request by passing it on to the leader; it reports whether it did. Optional.
 	Forward func(w http.ResponseWriter, r *http.Request, leader string) bool
 
-	PKI     PKISource
-	CLI     CLISource
-	Compat  CompatSource
-	Console ConsoleSource
+	PKI    PKISource
+	CLI    CLISource
+	Compat CompatSource
 }
 
 const (

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/meros-project/meros/internal/mesosjson"
 	"github.com/meros-project/meros/offer/access"
@@ -21,9 +20,6 @@ type route struct {
 	scoped bool
 	// body limits the request body in bytes. Zero means maxBody, and ownLimit that serve does it.
 	body int64
-	// page means that the path is matched exactly as sent, without the aliases of Mesos, so that it can
-	// be a subtree. Such a route may replace the Content-Security-Policy and Cache-Control headers.
-	page bool
 }
 
 const ownLimit = -1
@@ -53,18 +49,14 @@ func (h *handler) routes() []route {
 		{pattern: "POST /snapshot", action: access.SaveSnapshot, serve: h.leading(h.snapshot)},
 		{pattern: "POST " + SchedulerPath, action: access.Subscribe, scoped: true, body: ownLimit, serve: h.leading(h.scheduler)},
 		{pattern: "POST " + OperatorPath, action: access.ViewCluster, serve: h.leading(h.operator)},
-	}, h.pkiRoutes(), h.cliRoutes(), h.compatRoutes(), h.consoleRoutes())
+	}, h.pkiRoutes(), h.cliRoutes(), h.compatRoutes())
 }
 
 // serve returns the handler for all routes.
 func (h *handler) serve() http.Handler {
-	api, pages := http.NewServeMux(), http.NewServeMux()
+	api := http.NewServeMux()
 	for _, r := range h.routes() {
-		if r.page {
-			pages.Handle(r.pattern, r)
-		} else {
-			api.Handle(r.pattern, r)
-		}
+		api.Handle(r.pattern, r)
 	}
 	aliased := mesosjson.Below("/master", api)
 	if h.s.MesosCompat {
@@ -77,10 +69,6 @@ func (h *handler) serve() http.Handler {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Content-Security-Policy", "default-src 'none'")
 		w.Header().Set("Cache-Control", "no-store")
-		if _, pattern := pages.Handler(r); strings.Contains(pattern, "/") {
-			pages.ServeHTTP(w, r)
-			return
-		}
 		if Route(r.URL.Path) != SchedulerPath {
 			r.Body = http.MaxBytesReader(w, r.Body, 4<<20)
 		}
