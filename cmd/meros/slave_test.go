@@ -107,6 +107,7 @@ func (c *oneSlave) slaveArgs(more ...string) []string {
 func (c *oneSlave) start(name string, more ...string) *node {
 	n := startNode(c.t, c.dir, name, c.slaveArgs(more...)...)
 	testenv.Eventually(c.t, name+" has registered", func() bool { return strings.Contains(n.said(), "msg=registered slave=") })
+	testenv.Eventually(c.t, "the master lists "+name, func() bool { return len(c.offered()) > 0 }) // its view may lag
 	return n
 }
 

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"os"
 	"strconv"
+
+	"github.com/meros-project/meros/internal/procnet"
 )
 
 // HeldBy reports whether one of the processes that pids returns holds the client's end of a TCP
@@ -13,12 +15,12 @@ import (
 func HeldBy(client, server netip.AddrPort, pids func() []int) bool {
 	var inode uint64
 	for try := 0; try < 2 && inode == 0; try++ { // the kernel may skip a line while the table changes
-		eachTable(func(r io.Reader) {
-			eachSocket(r, func(s socket) {
-				local, _ := addressOf(s.local)
-				remote, _ := addressOf(s.remote)
-				if s.inode != 0 && local == plain(client) && remote == plain(server) {
-					inode = s.inode
+		procnet.EachTable(func(r io.Reader) {
+			procnet.EachSocket(r, func(s procnet.Socket) {
+				local, _ := procnet.AddressOf(s.Local)
+				remote, _ := procnet.AddressOf(s.Remote)
+				if s.Inode != 0 && local == procnet.Plain(client) && remote == procnet.Plain(server) {
+					inode = s.Inode
 				}
 			})
 		})

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/procnet"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -52,7 +53,7 @@ func (m *machine) see(fresh time.Duration) (process.Table, map[uint64]uint16, st
 	defer m.mu.Unlock()
 	if m.at.IsZero() || time.Since(m.at) > fresh {
 		m.sockets = map[uint64]uint16{}
-		eachTable(func(r io.Reader) { readListening(r, m.sockets) })
+		procnet.EachTable(func(r io.Reader) { readListening(r, m.sockets) })
 		m.namespace, _ = os.Readlink("/proc/self/ns/net")
 		m.processes = process.Processes()
 		m.at = time.Now()
@@ -62,11 +63,11 @@ func (m *machine) see(fresh time.Duration) (process.Table, map[uint64]uint16, st
 
 // readListening notes the sockets of a table that listen.
 func readListening(r io.Reader, into map[uint64]uint16) {
-	eachSocket(r, func(s socket) {
-		_, hex, _ := strings.Cut(s.local, ":")
+	procnet.EachSocket(r, func(s procnet.Socket) {
+		_, hex, _ := strings.Cut(s.Local, ":")
 		port, err := strconv.ParseUint(hex, 16, 16)
-		if err == nil && s.state == "0A" && s.inode != 0 {
-			into[s.inode] = uint16(port)
+		if err == nil && s.State == "0A" && s.Inode != 0 {
+			into[s.Inode] = uint16(port)
 		}
 	})
 }

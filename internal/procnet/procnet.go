@@ -1,4 +1,5 @@
-package ports
+// Package procnet reads the kernel's tables of TCP sockets. Outside Linux they are empty.
+package procnet
 
 import (
 	"bufio"
@@ -13,16 +14,16 @@ import (
 	"time"
 )
 
-// A socket is a line of the kernel's tables.
-type socket struct {
-	local, remote string // address and port, in hexadecimal
-	state         string // 0A: it listens
-	uid           int
-	inode         uint64 // 0: no process has it any more
+// A Socket is a line of the kernel's tables.
+type Socket struct {
+	Local, Remote string // address and port, in hexadecimal
+	State         string // 0A: it listens
+	UID           int
+	Inode         uint64 // 0: no process has it any more
 }
 
-// eachTable reads the tables of the TCP sockets of this network namespace.
-func eachTable(read func(io.Reader)) {
+// EachTable reads the tables of the TCP sockets of this network namespace.
+func EachTable(read func(io.Reader)) {
 	for _, file := range []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"} {
 		if f, err := os.Open(file); err == nil { // IPv6 may be missing
 			read(f)
@@ -31,7 +32,8 @@ func eachTable(read func(io.Reader)) {
 	}
 }
 
-func eachSocket(r io.Reader, f func(socket)) {
+// EachSocket calls f for each line of a table.
+func EachSocket(r io.Reader, f func(Socket)) {
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {
 		column := strings.Fields(lines.Text())
@@ -41,13 +43,13 @@ func eachSocket(r io.Reader, f func(socket)) {
 		uid, err := strconv.ParseUint(column[7], 10, 32)
 		inode, err2 := strconv.ParseUint(column[9], 10, 64)
 		if err == nil && err2 == nil {
-			f(socket{local: column[1], remote: column[2], state: column[3], uid: int(uid), inode: inode})
+			f(Socket{Local: column[1], Remote: column[2], State: column[3], UID: int(uid), Inode: inode})
 		}
 	}
 }
 
-// addressOf reads an address as the tables have it: words of four bytes in the machine's own order.
-func addressOf(text string) (netip.AddrPort, bool) {
+// AddressOf reads an address as the tables have it: words of four bytes in the machine's own order.
+func AddressOf(text string) (netip.AddrPort, bool) {
 	address, port, _ := strings.Cut(text, ":")
 	n, err := strconv.ParseUint(port, 16, 16)
 	b, err2 := hex.DecodeString(address)
@@ -65,14 +67,14 @@ func addressOf(text string) (netip.AddrPort, bool) {
 // is safe for concurrent use.
 type Owners struct {
 	mu   sync.Mutex
-	at   time.Time // when the last look at the machine's sockets began
+	at   time.Time // when the last look at the machine's Sockets began
 	seen map[[2]netip.AddrPort]int
 }
 
 // Of returns the number of the user who has opened the connection from client to server. It is false where no process of this network namespace
 // has its end any more.
 func (o *Owners) Of(client, server netip.AddrPort) (uid int, ok bool) {
-	pair := [2]netip.AddrPort{plain(client), plain(server)}
+	pair := [2]netip.AddrPort{Plain(client), Plain(server)}
 	for range 2 { // the kernel may leave out a line while others come and go
 		if uid, ok = o.look(pair); ok {
 			break
@@ -88,7 +90,7 @@ func (o *Owners) look(pair [2]netip.AddrPort) (uid int, ok bool) {
 	defer o.mu.Unlock()
 	if !o.at.After(asked) {
 		o.at, o.seen = time.Now(), map[[2]netip.AddrPort]int{}
-		eachTable(func(r io.Reader) { readOwners(r, pair[1].Port(), o.seen) })
+		EachTable(func(r io.Reader) { readOwners(r, pair[1].Port(), o.seen) })
 	}
 	uid, ok = o.seen[pair]
 	return uid, ok
@@ -96,17 +98,18 @@ func (o *Owners) look(pair [2]netip.AddrPort) (uid int, ok bool) {
 
 // readOwners notes whose the ends of connections to a port are. One that its process has closed is said to be of user 0: it is nobody's.
 func readOwners(r io.Reader, port uint16, into map[[2]netip.AddrPort]int) {
-	eachSocket(r, func(s socket) {
-		server, ok := addressOf(s.remote)
-		if !ok || server.Port() != port || s.inode == 0 {
+	EachSocket(r, func(s Socket) {
+		server, ok := AddressOf(s.Remote)
+		if !ok || server.Port() != port || s.Inode == 0 {
 			return
 		}
-		if client, ok := addressOf(s.local); ok {
-			into[[2]netip.AddrPort{client, server}] = s.uid
+		if client, ok := AddressOf(s.Local); ok {
+			into[[2]netip.AddrPort{client, server}] = s.UID
 		}
 	})
 }
 
-func plain(a netip.AddrPort) netip.AddrPort {
+// Plain returns the address as the tables have it: unmapped and without a zone.
+func Plain(a netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(a.Addr().Unmap().WithZone(""), a.Port())
 }
