@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/registry"
@@ -18,9 +19,14 @@ type fsm struct {
 	state   *registry.State
 	applied uint64 // index of the last entry that was applied here
 	reads   uint32 // level of the log that this program can read
+	items   atomic.Pointer[publishedItems]
 }
 
-func newFSM() *fsm { return &fsm{state: registry.New(), reads: registry.NewestLevel} }
+func newFSM() *fsm {
+	f := &fsm{state: registry.New(), reads: registry.NewestLevel}
+	f.publishItems()
+	return f
+}
 
 func (f *fsm) view() *registry.View {
 	f.mu.Lock()
@@ -51,6 +57,7 @@ func (f *fsm) Apply(index uint64, entry []byte) (any, error) {
 	f.mu.Lock()
 	results := f.state.Apply(e)
 	f.applied = index
+	f.publishItems()
 	level := f.state.Level()
 	f.mu.Unlock()
 	if err := f.checkLevel(level); err != nil {
@@ -82,6 +89,7 @@ func (f *fsm) Restore(r io.Reader) error {
 	}
 	f.mu.Lock()
 	f.state = state
+	f.publishItems()
 	f.mu.Unlock()
 	return nil
 }

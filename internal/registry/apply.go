@@ -61,6 +61,8 @@ func (s *State) apply(op Op) Result {
 		return fail(s.setRole(op))
 	case *SetPreempt:
 		return fail(s.setPreempt(op))
+	case *ChangeItems:
+		return fail(s.changeItems(op))
 	case *PruneSlaves:
 		return fail(s.pruneSlaves(op))
 	case *AddToken:

@@ -57,6 +57,7 @@ const (
 	OpSkip
 	OpSetLevel
 	OpSetPreempt
+	OpChangeItems
 )
 
 // Open begins a reign: it counts the reign up and, in the first entry of all, fixes the cluster id. Its result carries both.

@@ -31,7 +31,8 @@ func (v *View) Export() iter.Seq[Record] {
 		if more {
 			trailer, more = v.exportStores(yield)
 		}
-		if more {
+		if more && v.exportItems(yield) {
+			trailer.Items = v.items.Len()
 			trailer.Slaves, trailer.Gone, trailer.Frameworks = v.slaves.Len(), v.gone.Len(), v.frameworks.Len()
 			trailer.Roles, trailer.Keys = v.roles.Len(), v.history.Len()
 			yield(&trailer)
@@ -108,8 +109,11 @@ func (im *importer) add(r Record) error {
 		return im.addStaged(r)
 	case *EntryRecord:
 		return im.addEntry(r)
+	case *Item:
+		return im.addItem(r)
 	case *Trailer:
 		have := im.stores.counts
+		have.Items = s.items.Len()
 		have.Slaves, have.Gone, have.Frameworks, have.Roles, have.Keys = s.slaves.Len(), s.gone.Len(), s.frameworks.Len(), s.roles.Len(), s.history.Len()
 		if have != *r {
 			return fmt.Errorf("trailer: counts %+v, but %+v were read", *r, have)

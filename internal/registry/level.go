@@ -10,8 +10,11 @@ const OldestLevel = 4
 // preemptLevel adds a role's preempt mode and a drain's deadline.
 const preemptLevel = 5
 
+// itemLevel adds the item table.
+const itemLevel = 6
+
 // newest has the newest kind of command of each level. A kind that no level has yet is never written.
-var newest = [...]OpKind{OldestLevel: OpSetLevel, preemptLevel: OpSetPreempt}
+var newest = [...]OpKind{OldestLevel: OpSetLevel, preemptLevel: OpSetPreempt, itemLevel: OpChangeItems}
 
 // NewestLevel is what this program can read.
 const NewestLevel = uint32(len(newest) - 1)

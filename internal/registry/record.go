@@ -73,10 +73,10 @@ type KeyRecord struct {
 }
 
 // A Trailer closes an export. Its counts must match what came before it, so that a torn snapshot is never taken for a whole one.
-type Trailer struct{ Slaves, Gone, Frameworks, Roles, Keys, Stores, Staged, Entries int }
+type Trailer struct{ Slaves, Gone, Frameworks, Roles, Keys, Stores, Staged, Entries, Items int }
 
 // A Record is one item of an export: a pointer to Header, SlaveRecord, GoneRecord, FrameworkRecord, RoleRecord, KeyRecord, StoreRecord, StagedRecord,
-// EntryRecord or Trailer, in this order. RecordKind is its number on the wire, append-only.
+// EntryRecord, Item or Trailer, in this order. RecordKind is its number on the wire, append-only.
 type Record interface{ RecordKind() RecordKind }
 
 // RecordKind numbers the records of an export.
@@ -94,6 +94,7 @@ const (
 	RecordStore
 	RecordStaged
 	RecordEntry
+	RecordItem
 )
 
 // RecordKind implements Record, here and below.

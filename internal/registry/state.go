@@ -17,7 +17,8 @@ type State struct {
 	keys       map[Key]uint64                // looked up, never ranged over
 	stores     btree.Map[uint64, *store]     // of the frameworks that have one
 	storeBytes int64                         // of all of them
-	views      uint64                        // that were made
+	items      *Items
+	views      uint64 // that were made
 
 	view *View // of the state as it is; nil after a change
 }
@@ -99,7 +100,7 @@ func (s *State) View() *View {
 	if s.view == nil {
 		s.view = &View{
 			head: s.head, slaves: s.slaves.Copy(), gone: s.gone.Copy(), frameworks: s.frameworks.Copy(), roles: s.roles.Copy(),
-			history: s.history.Copy(), stores: s.stores.Copy(),
+			history: s.history.Copy(), stores: s.stores.Copy(), items: s.items,
 		}
 		s.views++
 	}

@@ -18,6 +18,7 @@ type View struct {
 	roles      *btree.Map[string, *RoleRecord]
 	history    *btree.Map[uint64, *KeyRecord]
 	stores     *btree.Map[uint64, *store]
+	items      *Items
 }
 
 // ClusterID is the cluster's identity; empty before the first reign.

@@ -171,7 +171,7 @@ var records = [256]kind[registry.Record]{
 		bytes16(c, &v.Key)
 		c.result(&v.Result)
 	}),
-	registry.RecordTrailer: record(8, func(c *codec, v *registry.Trailer) {
+	registry.RecordTrailer: record(9, func(c *codec, v *registry.Trailer) {
 		signed(c, &v.Slaves)
 		signed(c, &v.Gone)
 		signed(c, &v.Frameworks)
@@ -180,6 +180,7 @@ var records = [256]kind[registry.Record]{
 		signed(c, &v.Stores)
 		signed(c, &v.Staged)
 		signed(c, &v.Entries)
+		signed(c, &v.Items)
 	}),
 }
 

@@ -1,0 +1,49 @@
+package master
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/transport/memtransport"
+)
+
+func TestItemsAreCommittedAndWatched(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, err := New(Config{Election: election.Standalone(), Listen: "m:1", Network: memtransport.New()})
+		require.NoError(t, err)
+		change := registry.ItemChange{Kind: "example", Key: "k", Value: []byte("v")}
+		require.ErrorContains(t, m.changeItems(t.Context(), change), "lead")
+		require.False(t, m.itemsLoaded())
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error)
+		go func() { done <- m.Run(ctx) }()
+		synctest.Wait()
+
+		_, changed := m.watchItems()
+		require.NoError(t, m.changeItems(ctx, change))
+		<-changed
+		_, ok := m.items().Get("example", "k")
+		require.True(t, ok)
+		require.ErrorContains(t, m.changeItems(ctx, change), "changed meanwhile")
+		cancel()
+		require.NoError(t, <-done)
+	})
+}
+
+// The fixture was written by the commit that introduced feature level 6.
+func TestItemsFixture(t *testing.T) {
+	stored, err := os.ReadFile("testdata/items.snapshot")
+	require.NoError(t, err)
+	f := newFSM()
+	require.NoError(t, f.Restore(bytes.NewReader(stored)))
+	it, ok := f.items.Load().items.Get("example", "k")
+	require.True(t, ok)
+	require.Equal(t, "v", string(it.Value))
+}
