@@ -94,7 +94,7 @@ func SizeOfExecutor(e *Executor) int {
 	if e == nil {
 		return 8
 	}
-	return 128 + len(e.ID) + len(e.Name) + len(e.Data) + sizeOfCommand(e.Command) + SizeOfResources(e.Resources) + sizeOfLabels(e.Labels) +
+	return 128 + len(e.ID) + len(e.Name) + len(e.Function) + len(e.Data) + sizeOfCommand(e.Command) + SizeOfResources(e.Resources) + sizeOfLabels(e.Labels) +
 		sizeOfImage(e.Image) + sizeOfVolumes(e.Volumes)
 }
 

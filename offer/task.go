@@ -87,6 +87,12 @@ type Executor struct {
 	// since what a task of a custom executor is, only the executor knows. Mesos does the latter.
 	EndWithLateTask bool
 	Hostname        string // of a custom executor and of its tasks; as of a task
+	// Function is a name registered with slave.Supervise. The slave runs that function as the
+	// executor, instead of a Command.
+	Function string
+	// IdleTimeout makes the slave shut a custom executor down when it has had no task for this long.
+	// A task that arrives during the shutdown is dropped. Zero means never.
+	IdleTimeout time.Duration
 }
 
 // DefaultKillGrace is the time between the polite and the sure kill. Mesos: KillPolicy.

@@ -33,7 +33,7 @@ func (s *Slave) spec(e *slavecore.Start) *isolation.Spec {
 	}
 	if x := e.Executor; x != nil {
 		spec.Executor, spec.Name, spec.Command, spec.Image = x.ID, x.Name, x.Command, x.Image
-		spec.Network, spec.Volumes, spec.Hostname = x.Network, x.Volumes, x.Hostname
+		spec.Function, spec.Network, spec.Volumes, spec.Hostname = x.Function, x.Network, x.Volumes, x.Hostname
 		spec.Sandbox = s.sandbox(e.Framework.ID, "executors", string(x.ID))
 	}
 	if slices.ContainsFunc(spec.Volumes, func(v offer.Volume) bool { return v.Shared != "" }) {

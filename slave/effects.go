@@ -212,9 +212,10 @@ func (s *Slave) containerEvent(ev isolation.Event) {
 		}
 		s.loop.Complete(slavecore.StartFailed{Container: ev.Container, Reason: reason, Error: ev.Message})
 	case isolation.Exited:
+		result := s.result(ev.Container)
 		s.leaveSandbox(&ev)
 		s.loop.Complete(slavecore.Exited{Container: ev.Container, Exit: ev.Exit, Known: ev.Known, Reason: ev.Reason, Message: ev.Message,
-			Limitation: ev.Limitation})
+			Limitation: ev.Limitation, Result: result})
 	}
 	s.stats.ended.Add(1)
 	if f := s.cfg.Observer.Ended; f != nil {

@@ -126,8 +126,14 @@ func (c *Core) validateExecutor(r *running, e *offer.Executor) *offer.Refusal {
 	switch {
 	case e.Default && e.Command != nil:
 		return invalid("the built-in one has no command")
-	case !e.Default && e.Command == nil:
+	case e.Default && (e.Function != "" || e.IdleTimeout != 0):
+		return invalid("the built-in one has no function and no idle timeout")
+	case !e.Default && e.Command == nil && e.Function == "":
 		return invalid("command: must be set")
+	case e.Command != nil && e.Function != "":
+		return invalid("both command and function are set (allowed: exactly one)")
+	case e.IdleTimeout < 0:
+		return invalid("idle timeout %v: must not be negative", e.IdleTimeout)
 	case e.ShutdownGrace < 0:
 		return invalid("shutdown grace %v: must not be negative", e.ShutdownGrace)
 	case e.Default && e.EndWithLateTask:

@@ -81,6 +81,15 @@ func TestEachFaultOfATaskIsNamed(t *testing.T) {
 		"built-in executor":           {change: func(t *offer.Task) { t.Command, t.Executor = nil, &offer.Executor{ID: "x", Default: true} }, reason: offer.ReasonTaskInvalid, text: "built-in"},
 		"executor without id":         {change: func(t *offer.Task) { t.Command, t.Executor = nil, &offer.Executor{Command: command} }, reason: offer.ReasonTaskInvalid, text: "executor id"},
 		"executor, no command":        {change: func(t *offer.Task) { t.Command, t.Executor = nil, &offer.Executor{ID: "x"} }, reason: offer.ReasonTaskInvalid, text: "command"},
+		"function as executor": {change: func(t *offer.Task) {
+			t.Command, t.Executor = nil, &offer.Executor{ID: "x", Function: "work", IdleTimeout: 1}
+		}},
+		"executor with command and function": {change: func(t *offer.Task) {
+			t.Command, t.Executor = nil, &offer.Executor{ID: "x", Command: command, Function: "work"}
+		}, reason: offer.ReasonTaskInvalid, text: "executor: both command and function"},
+		"executor idle timeout": {change: func(t *offer.Task) {
+			t.Command, t.Executor = nil, &offer.Executor{ID: "x", Command: command, IdleTimeout: -1}
+		}, reason: offer.ReasonTaskInvalid, text: "idle timeout -1ns"},
 		"executor grace": {change: func(t *offer.Task) {
 			t.Command, t.Executor = nil, &offer.Executor{ID: "x", Command: command, ShutdownGrace: -1}
 		}, reason: offer.ReasonTaskInvalid, text: "grace"},

@@ -57,6 +57,7 @@ type Exited struct {
 	Reason     offer.Reason       // of a limitation; ReasonNone otherwise
 	Message    string             // for people
 	Limitation resource.Resources // what was exceeded
+	Result     []byte             // set by a function task; becomes the Data of its last status
 }
 
 // FromExecutor is one message from a custom executor. Conn counts up over all executors' connections.

@@ -159,8 +159,17 @@ func (c *Core) deliverTouched() {
 		e.touched = false
 		c.resize(e)
 		c.deliver(e)
+		if e.idle() {
+			c.timers.arm(&e.timer, c.now.Add(e.info.IdleTimeout))
+		}
 	}
 	c.touched = c.touched[:0]
+}
+
+// idle reports whether the executor's idle timeout is running. A new task does not stop the timer:
+// it is ignored when it fires, and armed again when the last task ends.
+func (e *executor) idle() bool {
+	return e.info.IdleTimeout > 0 && !e.builtin && e.phase == execSubscribed && e.conn != 0 && e.tasks.len() == 0
 }
 
 // resize gives the executor's container what its tasks may use, before it is told of them.
@@ -268,6 +277,8 @@ func (c *Core) executorLate(e *executor) {
 	case execSubscribed:
 		if e.conn == 0 {
 			c.destroyExecutor(e, offer.ReasonExecutorReregistrationTimeout)
+		} else if e.idle() {
+			c.stopExecutor(e, offer.ReasonExecutorTerminated)
 		}
 	case execStopping:
 		e.surely = true
@@ -423,6 +434,7 @@ func sameExecutor(a, b *offer.Executor) bool {
 	return a.Name == b.Name && a.Default == b.Default && a.ShutdownGrace == b.ShutdownGrace && string(a.Data) == string(b.Data) &&
 		slices.Equal(a.Labels, b.Labels) && a.Resources.Equal(b.Resources) && sameCommand(a.Command, b.Command) &&
 		sameImage(a.Image, b.Image) && a.Network == b.Network && a.Hostname == b.Hostname &&
+		a.Function == b.Function && a.IdleTimeout == b.IdleTimeout &&
 		a.EndWithLateTask == b.EndWithLateTask && slices.EqualFunc(a.Volumes, b.Volumes, sameVolume)
 }
 

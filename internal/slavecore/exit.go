@@ -91,6 +91,7 @@ func (c *Core) exited(ev Exited) {
 	default:
 		st = c.report(t, offer.Failed, offer.ReasonExecutorTerminated, or2(ev.Message, "it ended while nobody watched; its exit status is not known"))
 	}
+	st.Data = ev.Result
 	if ev.Known {
 		st.exit = ev.Exit
 		st.Exit = &st.exit

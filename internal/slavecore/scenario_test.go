@@ -283,6 +283,7 @@ func (w *world) launchMessage(a args) *message.Launch {
 			ex.Command = nil
 		}
 		ex.EndWithLateTask, ex.Hostname = a.has("end-with-late-task"), a.str("executor-hostname", "")
+		ex.IdleTimeout = time.Duration(a.num("idle-seconds", 0)) * time.Second
 		if name := a.str("executor-shared", ""); name != "" {
 			ex.Volumes = []offer.Volume{{ContainerPath: "common", Shared: name}}
 		}

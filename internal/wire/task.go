@@ -55,7 +55,12 @@ func (c *codec) image(v *offer.Image) {
 }
 
 func (c *codec) executor(v *offer.Executor) {
-	o := c.open(13)
+	const released = 13 // an executor without the later fields keeps the bytes that it always had
+	fields := 15
+	if c.enc && v.Function == "" && v.IdleTimeout == 0 {
+		fields = released
+	}
+	o := c.open(fields)
 	text(c, &v.ID)
 	text(c, &v.Name)
 	optional(c, &v.Command, (*codec).command)
@@ -69,6 +74,10 @@ func (c *codec) executor(v *offer.Executor) {
 	list(c, &v.Volumes, (*codec).mount)
 	c.flag(&v.EndWithLateTask)
 	text(c, &v.Hostname)
+	if fields > released {
+		text(c, &v.Function)
+		signed(c, &v.IdleTimeout)
+	}
 	c.shut(o)
 }
 

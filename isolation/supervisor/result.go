@@ -1,0 +1,66 @@
+package supervisor
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// MaxResult is the most bytes that Task.SetResult accepts.
+const MaxResult = 62 << 10
+
+// resultFile is named after the container, because a later task with the same ID reuses the sandbox.
+func resultFile(sandbox, container string) string {
+	return filepath.Join(sandbox, ".meros-result-"+container)
+}
+
+// SetResult stores up to MaxResult bytes, which the framework receives as the Data of the task's
+// last status, however the task ends. A later call replaces them.
+func (t Task) SetResult(data []byte) error {
+	if len(data) > MaxResult {
+		return fmt.Errorf("set result: it has %d bytes (allowed: at most %d)", len(data), MaxResult)
+	}
+	// t.Sandbox is the working directory, which Task.WorkingDir may have moved.
+	if err := os.WriteFile(resultFile(cmp.Or(os.Getenv("MESOS_SANDBOX"), t.Sandbox), t.Container), data, 0o600); err != nil {
+		return fmt.Errorf("set result: %w", err)
+	}
+	return nil
+}
+
+// ReadResult returns the result of a container that has ended, or nil if it set none. The task
+// controls the sandbox and the caller may be root, so only a regular file of the sandbox's owner is
+// read, and no link is followed.
+func ReadResult(sandbox, container string) ([]byte, error) {
+	f, err := os.OpenFile(resultFile(sandbox, container), os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	file, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.Lstat(sandbox)
+	if err != nil {
+		return nil, err
+	}
+	if !file.Mode().IsRegular() || file.Sys().(*syscall.Stat_t).Uid != dir.Sys().(*syscall.Stat_t).Uid {
+		return nil, fmt.Errorf("%s is not a regular file of the sandbox's owner", f.Name())
+	}
+	data, err := io.ReadAll(io.LimitReader(f, MaxResult+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(data) > MaxResult {
+		return nil, fmt.Errorf("%s has %d bytes (allowed: at most %d)", f.Name(), file.Size(), MaxResult)
+	}
+	return data, nil
+}
