@@ -23,7 +23,11 @@ type QueuedDemand struct {
 	Needs         resource.Quantities // of all units that were waiting
 	offer.DemandStatus
 
+	// TooLarge is the gang or the unit that makes the demand infeasible; empty for other demands.
+	TooLarge resource.Quantities
+
 	declared time.Time // at this master
+	cause    cause
 }
 
 // Queue returns all demands in the order of their positions, those without one last.
@@ -264,7 +268,11 @@ func (c *Core) show(d *demand, why cause, position int) {
 		q.Needs = d.needs()
 	}
 	st.Message = sentence(d, why, &st)
-	q.DemandStatus, d.cause = st, why
+	q.DemandStatus, q.cause, d.cause = st, why, why
+	q.TooLarge = nil
+	if st.State == offer.DemandInfeasible {
+		q.TooLarge = d.next()
+	}
 	p.shown.Set(d.number, &q)
 	if !d.unsent && why != causeGranted { // the grants say that
 		d.unsent, p.report.unsent = true, append(p.report.unsent, d)

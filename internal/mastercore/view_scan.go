@@ -1,0 +1,205 @@
+package mastercore
+
+import (
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// This file reads a whole View without allocating for each task, for readers that do so every few
+// seconds. Garbage from them would slow the master's loop down.
+
+// A TaskBrief is the part of a task that a search looks at.
+type TaskBrief struct {
+	Ref       uint32 // for TaskAt of the same View
+	ID        offer.TaskID
+	Name      string
+	Framework offer.FrameworkID
+	Slave     offer.SlaveID
+	Role      string
+	State     offer.State // as the slave knows it, or Unreachable
+	Time      time.Time   // of the latest status; zero if there is none
+	Unhealthy bool
+}
+
+// ScanTasks calls yield for each live or remembered task of the frameworks that pass keep, roughly
+// newest first. The brief is reused between calls.
+func (v *View) ScanTasks(keep func(*offer.Framework) bool, yield func(*TaskBrief) bool) {
+	kept := make([]offer.FrameworkID, v.maxFramework+1)
+	for n := uint32(1); n <= v.maxFramework; n++ {
+		if f := v.frameworks.get(n); f != nil && f.state != frameworkAbsent && keep(&f.info) {
+			kept[n] = f.info.ID
+		}
+	}
+	var b TaskBrief
+	for p := len(v.tasks.dir) - 1; p >= 0; p-- {
+		page := v.tasks.dir[p]
+		if page == nil {
+			continue
+		}
+		for i := len(page.items) - 1; i >= 0; i-- {
+			t := &page.items[i]
+			if !t.shown() || int(t.framework) >= len(kept) || kept[t.framework] == "" {
+				continue
+			}
+			id, name, _, _ := cutHead(t.text)
+			b = TaskBrief{Ref: uint32(p*len(page.items) + i), ID: offer.TaskID(id), Name: name, Framework: kept[t.framework],
+				Role: v.roleName(t.role), State: t.latest, Unhealthy: t.has(taskUnhealthy)}
+			if s := v.slaves.get(t.slave); s != nil {
+				b.Slave = s.info.ID
+			}
+			if t.time != 0 {
+				b.Time = epoch.Add(time.Duration(t.time))
+			}
+			if !yield(&b) {
+				return
+			}
+		}
+	}
+}
+
+// TaskAt returns the task that a TaskBrief of this View refers to.
+func (v *View) TaskAt(ref uint32) Task { return v.task(v.tasks.get(ref)) }
+
+func (v *View) roleName(handle uint32) string {
+	if e := v.roles.get(handle); handle != 0 && e != nil {
+		return e.key
+	}
+	return ""
+}
+
+// A Load is an amount of the four common kinds of resources.
+type Load struct{ CPUs, Mem, Disk, GPUs resource.Scalar }
+
+// LoadOf adds up the common kinds in rs.
+func LoadOf(rs resource.Resources) Load { return Load{rs.CPUs(), rs.Mem(), rs.Disk(), rs.GPUs()} }
+
+// Add adds o to l.
+func (l *Load) Add(o Load) {
+	*l = Load{l.CPUs + o.CPUs, l.Mem + o.Mem, l.Disk + o.Disk, l.GPUs + o.GPUs}
+}
+
+// A SlaveBrief is the state and the load of a slave.
+type SlaveBrief struct {
+	ID                        offer.SlaveID
+	Hostname                  string
+	State                     SlaveState
+	Active, Draining, Drained bool
+	Tasks                     int
+	Total, Used               Load
+}
+
+// Usage says who uses the cluster. A shared volume counts once for each task that holds it.
+type Usage struct {
+	Slaves     []SlaveBrief // in the order of admission
+	Roles      map[string]Load
+	Frameworks map[offer.FrameworkID]Load
+	Unhealthy  map[offer.FrameworkID]int // running tasks that fail their health check
+}
+
+// Usage adds up the view in one pass over its tasks and one over its slaves.
+func (v *View) Usage() Usage {
+	u := Usage{Slaves: make([]SlaveBrief, 0, v.counts.admitted), Roles: map[string]Load{},
+		Frameworks: map[offer.FrameworkID]Load{}, Unhealthy: map[offer.FrameworkID]int{}}
+	var byHandle, byRole []Load
+	bySlave, byFramework := make([]Load, v.maxSlave+1), make([]Load, v.maxFramework+1)
+	for _, page := range v.tasks.dir {
+		if page == nil {
+			continue
+		}
+		for i := range page.items {
+			t := &page.items[i]
+			if !t.has(taskLive) || !t.has(taskHolds) {
+				continue
+			}
+			load := loadAt(&byHandle, t.resources)
+			if *load == (Load{}) {
+				*load = LoadOf(resourcesAt(&v.resources, t.resources))
+			}
+			loadAt(&bySlave, t.slave).Add(*load)
+			loadAt(&byFramework, t.framework).Add(*load)
+			loadAt(&byRole, t.role).Add(*load)
+			if t.has(taskUnhealthy) && t.latest == offer.Running {
+				u.Unhealthy[v.frameworks.get(t.framework).info.ID]++
+			}
+		}
+	}
+	addToRole := func(role string, load Load) {
+		load.Add(u.Roles[role])
+		u.Roles[role] = load
+	}
+	for n := uint32(1); n <= v.maxSlave; n++ {
+		s := v.slaves.get(n)
+		if s == nil || s.state == slaveAbsent || s.info.ID == "" {
+			continue
+		}
+		b := SlaveBrief{ID: s.info.ID, Hostname: s.info.Hostname, State: s.inWords(), Active: !s.inactive, Draining: s.drain != nil,
+			Drained: s.drained, Tasks: s.tasks.count, Total: LoadOf(s.info.Resources), Used: bySlave[n]}
+		for i := range s.executors {
+			e := &s.executors[i]
+			load := LoadOf(e.resources)
+			b.Used.Add(load)
+			loadAt(&byFramework, e.framework).Add(load)
+			addToRole(e.role, load)
+		}
+		for i := range s.remnants {
+			b.Used.Add(LoadOf(s.remnants[i].resources))
+		}
+		u.Slaves = append(u.Slaves, b)
+	}
+	for handle, load := range byRole {
+		if load != (Load{}) {
+			addToRole(v.roleName(uint32(handle)), load)
+		}
+	}
+	for n, load := range byFramework {
+		if load != (Load{}) {
+			u.Frameworks[v.frameworks.get(uint32(n)).info.ID] = load
+		}
+	}
+	return u
+}
+
+func loadAt(list *[]Load, i uint32) *Load {
+	for int(i) >= len(*list) {
+		*list = append(*list, Load{})
+	}
+	return &(*list)[i]
+}
+
+// An Obstacle is what keeps a demand from starting.
+type Obstacle uint8
+
+// The obstacles.
+const (
+	ObstacleNone       Obstacle = iota // it is new, granted, planned or preempting: see its state
+	ObstacleResources                  // too little is free
+	ObstacleBooked                     // what is free is reserved, offered, or on unsuitable slaves
+	ObstacleLimit                      // the quota limit of its role or of an ancestor
+	ObstacleGuarantees                 // the guarantees of other roles
+	ObstaclePaused                     // its framework has left grants unused
+	ObstacleRecovery                   // slaves are not back after a failover
+	ObstacleSize                       // it would not fit the empty cluster
+)
+
+// Obstacle returns what keeps the demand from starting.
+func (q *QueuedDemand) Obstacle() Obstacle {
+	switch q.cause {
+	case causeResources:
+		return ObstacleResources
+	case causeBooked:
+		return ObstacleBooked
+	case causeLimit, causeOverLimit:
+		return ObstacleLimit
+	case causeHeadroom:
+		return ObstacleGuarantees
+	case causePaused:
+		return ObstaclePaused
+	case causeQuotaHeld, causeRecovering:
+		return ObstacleRecovery
+	case causeTooLarge:
+		return ObstacleSize
+	}
+	return ObstacleNone
+}
