@@ -26,6 +26,7 @@ import (
 type Slave struct {
 	cfg      Config
 	used     atomic.Bool
+	leaving  atomic.Bool
 	ready    chan struct{}
 	id       atomic.Value // offer.SlaveID
 	handler  http.Handler
@@ -87,6 +88,10 @@ func (s *Slave) Ready() <-chan struct{} { return s.ready }
 
 // ID is the id that the master has assigned, empty before the first registration.
 func (s *Slave) ID() offer.SlaveID { return s.id.Load().(offer.SlaveID) }
+
+// Leave has the effect of Config.Leave on a slave that is already made: when Run's context ends, the
+// slave kills its tasks and unregisters. Call it before cancelling the context.
+func (s *Slave) Leave() { s.leaving.Store(true) }
 
 // Handler returns the slave's HTTP API, for a program with its own server: /files/read, /files/browse,
 // /files/download, /files/follow, /state, /containers (also as /monitor/statistics), /metrics,
@@ -163,7 +168,7 @@ func (s *Slave) Run(ctx context.Context) error {
 			}
 		})
 	}
-	stop := context.AfterFunc(ctx, func() { s.loop.Complete(slavecore.StopAsked{Leave: s.cfg.Leave}) })
+	stop := context.AfterFunc(ctx, func() { s.loop.Complete(slavecore.StopAsked{Leave: s.cfg.Leave || s.leaving.Load()}) })
 	defer stop()
 	s.loop.Complete(slavecore.Tick{})
 	err = s.loop.Run(inner)
