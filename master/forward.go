@@ -1,0 +1,75 @@
+package master
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+
+	"github.com/meros-project/meros/internal/transport"
+)
+
+// forwardedBy marks a request that a master has forwarded. It is never forwarded again, so masters
+// that disagree about the leader cannot pass it around.
+const forwardedBy = "Meros-Forwarded-By"
+
+type ownPortKey struct{}
+
+// ownPort marks the requests that arrive on the master's own port.
+func ownPort(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), ownPortKey{}, true)))
+	})
+}
+
+// forward proxies a request to the leader, and reports whether it has answered. A redirect would
+// take the client of a mounted handler out of the host's mux and authentication, and a browser away
+// from its sign-in. Other clients of the master's own port expect Mesos' redirect.
+func (m *Master) forward(w http.ResponseWriter, r *http.Request, leader string) bool {
+	unavailable := func(w http.ResponseWriter, why string) {
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, why, http.StatusServiceUnavailable)
+	}
+	console := r.URL.Path == "/ui" || strings.HasPrefix(r.URL.Path, "/ui/")
+	switch {
+	case r.Header.Get(forwardedBy) != "":
+		unavailable(w, "the leader has just changed; try again")
+		return true
+	case r.Context().Value(ownPortKey{}) != nil && !console:
+		return false
+	}
+	dialer := transport.Dialer{Network: m.cfg.Network, TLS: m.cfg.TLS, Domain: m.cfg.TLSDomain, Insecure: m.cfg.Insecure}
+	proxy := &httputil.ReverseProxy{
+		FlushInterval: -1,
+		ErrorLog:      slog.NewLogLogger(m.log.Handler(), slog.LevelDebug),
+		// The dialer does the TLS handshake, and checks that the other side is a master.
+		Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return dialer.Dial(ctx, leader, transport.HTTP)
+		}},
+		Rewrite: func(p *httputil.ProxyRequest) {
+			p.SetURL(&url.URL{Scheme: "http", Host: leader})
+			p.SetXForwarded()
+			p.Out.Header.Set(forwardedBy, m.advertise)
+			// This master has checked the origin, which would not match the leader's host.
+			p.Out.Header.Del("Origin")
+		},
+		ModifyResponse: func(a *http.Response) error {
+			for name := range a.Header {
+				if name != "Set-Cookie" {
+					w.Header().Del(name) // the leader's value replaces this master's
+				}
+			}
+			return nil
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			m.log.Debug("failed to forward a request to the leader", "leader", leader, "err", err)
+			// Not 503: the leader may have carried out the request.
+			http.Error(w, "the leading master "+leader+" does not answer", http.StatusBadGateway)
+		},
+	}
+	proxy.ServeHTTP(w, r)
+	return true
+}
