@@ -1,0 +1,239 @@
+package meros
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/election/raft"
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/console"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/slave"
+)
+
+// Config describes one node. The zero value is a one-node cluster on a free loopback port that
+// keeps nothing when it stops.
+type Config struct {
+	// Dir holds the master's log in Dir/master, and the slave's journal, sandboxes and volumes in
+	// Dir/slave. One node uses it at a time. Required for a master that has peers. Defaults to a
+	// temporary directory: the node then kills its tasks and removes the directory when it stops.
+	Dir string
+	// Listen is the host:port for other nodes, frameworks and HTTP. A master with a Dir must keep its
+	// address, and defaults to 127.0.0.1:5050. Other nodes default to a free loopback port.
+	Listen string
+	// Advertise is the host:port at which others reach Listen. Required if Listen is a wildcard
+	// address. Defaults to Listen.
+	Advertise string
+	// Masters has the advertised address of every master, the same list on every node. Use three or
+	// five for high availability. Required with NoMaster. Defaults to this node alone.
+	Masters []string
+	// Name is the cluster's name. Nodes with different names refuse each other. Defaults to "meros"
+	// for a master; a node without one then joins a cluster of any name.
+	Name string
+
+	// NoMaster leaves out the master, for a worker node. Defaults to false.
+	NoMaster bool
+	// NoSlave leaves out the slave, so that no tasks run on this node. Defaults to false.
+	NoSlave bool
+	// NoConsole leaves out the web console, which a master serves at /ui/. Defaults to false.
+	NoConsole bool
+
+	// TLS authenticates both ends of every connection; see [master.Config.TLS]. Defaults to plain
+	// text, which is allowed only on loopback unless Insecure is set.
+	TLS *tls.Config
+	// TLSDomain makes certificates state their roles; see [master.Config.TLSDomain]. Defaults to
+	// none: any certificate is good for every role.
+	TLSDomain string
+	// Insecure allows plain text beyond loopback. Defaults to false.
+	Insecure bool
+	// Logger defaults to none.
+	Logger *slog.Logger
+
+	// Master has the master's other settings. Here and below, a field that is set overrides what the
+	// node derives from the fields above. Election defaults to Raft.
+	Master master.Config
+	// Raft has the settings of the default elector. Set Join on a master that is to be added to a
+	// running cluster. Defaults to those of package raft.
+	Raft raft.Config
+	// Slave has the slave's other settings. Its Listen defaults to a free port on the host of Listen.
+	Slave slave.Config
+	// Framework is the template for registered frameworks. The node sets Name, StandBy and WebURL.
+	// FailoverTimeout defaults to a week.
+	Framework framework.Config
+}
+
+const (
+	defaultListen = "127.0.0.1:5050"
+	freePort      = "127.0.0.1:0"
+	// defaultFailover outlasts a long weekend: a framework's store ends with its failover timeout.
+	defaultFailover = 7 * 24 * time.Hour
+)
+
+func badField(field string, value any, allowed string) error {
+	return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("meros: Config.%s %.200q: %s", field, value, allowed))
+}
+
+// Validate reports the first field with a value that is not allowed.
+func (c Config) Validate() error {
+	c = c.withDefaults()
+	if err := c.validateAddresses(); err != nil {
+		return err
+	}
+	if c.Dir == "" && c.usesRaft() && c.Raft.Dir == "" && (len(c.Masters) > 1 || c.Raft.Join) {
+		return badField("Dir", "", "is required for a master with peers: its log must survive a restart")
+	}
+	// The directory and a free port are chosen in Run; any values do for checking the other fields.
+	dir, address := cmp.Or(c.Dir, "unchosen"), c.address()
+	if !c.NoMaster {
+		m, err := c.master(dir, address)
+		if err == nil {
+			err = m.Validate()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !c.NoSlave {
+		return c.slave(dir, address).Validate()
+	}
+	return nil
+}
+
+func (c Config) validateAddresses() error {
+	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
+		return badField("Listen", c.Listen, "must be host:port")
+	}
+	host, port, err := net.SplitHostPort(c.address())
+	switch {
+	case err != nil || c.Advertise != "" && port == "0":
+		return badField("Advertise", c.Advertise, "must be host:port, with a port other than 0")
+	case host == "" || net.ParseIP(host).IsUnspecified():
+		return badField("Advertise", c.Advertise, "must be a host:port at which others reach this node, because it listens on every address")
+	case port == "0" && c.usesRaft() && c.Dir != "":
+		return badField("Listen", c.Listen, "must have a port other than 0 when Dir is set: a master keeps its address")
+	}
+	for i, m := range c.Masters {
+		if _, _, err := net.SplitHostPort(m); err != nil {
+			return badField(fmt.Sprintf("Masters[%d]", i), m, "must be host:port")
+		}
+		if slices.Contains(c.Masters[:i], m) {
+			return badField(fmt.Sprintf("Masters[%d]", i), m, "must not repeat")
+		}
+	}
+	switch {
+	case c.NoMaster && len(c.Masters)+len(c.Slave.Masters)+len(c.Framework.Masters) == 0 && c.Slave.Detector == nil && c.Framework.Detector == nil:
+		return badField("Masters", c.Masters, "must have at least one host:port when NoMaster is set")
+	case c.usesRaft() && !c.Raft.Join && len(c.Masters) > 0 && !slices.Contains(c.Masters, c.address()):
+		return badField("Masters", c.Masters, "must contain this node's address "+c.address()+
+			"; set NoMaster for a worker node, or Raft.Join for a master that joins a running cluster")
+	}
+	return nil
+}
+
+func (c Config) withDefaults() Config {
+	if !c.NoMaster {
+		c.Listen, c.Advertise = cmp.Or(c.Master.Listen, c.Listen), cmp.Or(c.Master.Advertise, c.Advertise)
+		if ln := c.Master.Listener; ln != nil {
+			c.Listen = ln.Addr().String()
+		}
+	}
+	switch {
+	case c.Listen != "":
+	case c.Dir != "" && !c.NoMaster:
+		c.Listen = defaultListen
+	default:
+		c.Listen = freePort
+	}
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	return c
+}
+
+func (c Config) address() string { return cmp.Or(c.Advertise, c.Listen) }
+
+func (c Config) usesRaft() bool { return !c.NoMaster && c.Master.Election == nil }
+
+// needsDir reports whether some part keeps its files in Dir.
+func (c Config) needsDir() bool {
+	return c.usesRaft() && c.Raft.Dir == "" || !c.NoSlave && c.Slave.WorkDir == ""
+}
+
+// masters returns the addresses that the slave and the frameworks ask for the leader.
+func (c Config) masters(address string) []string {
+	if c.NoMaster {
+		return c.Masters
+	}
+	// The node's own master comes first: it is running, and knows the leader after any change of members.
+	others := slices.DeleteFunc(slices.Clone(c.Masters), func(m string) bool { return m == address })
+	return append([]string{address}, others...)
+}
+
+// master returns the master's configuration, with a new elector unless one was given.
+func (c Config) master(dir, address string) (master.Config, error) {
+	m := c.Master
+	m.Listen, m.Advertise = c.Listen, address
+	m.ClusterName = cmp.Or(m.ClusterName, c.Name)
+	m.TLS, m.TLSDomain, m.Insecure = cmp.Or(m.TLS, c.TLS), cmp.Or(m.TLSDomain, c.TLSDomain), m.Insecure || c.Insecure
+	m.Logger = cmp.Or(m.Logger, c.Logger)
+	if m.Console == nil && !c.NoConsole {
+		m.Console = console.New()
+	}
+	if m.Election != nil {
+		return m, nil
+	}
+	r := c.Raft
+	r.Dir, r.Cluster = cmp.Or(r.Dir, filepath.Join(dir, "master")), cmp.Or(r.Cluster, m.ClusterName)
+	if r.Join && r.NodeID == "" && raft.IsNew(r.Dir) {
+		r.NodeID = raft.DeriveID(address) // so that it can be added by its address alone
+	}
+	if r.Bootstrap == nil && !r.Join {
+		for _, a := range c.Masters {
+			r.Bootstrap = append(r.Bootstrap, election.Peer{Address: a})
+		}
+	}
+	var err error
+	m.Election, err = raft.New(r)
+	return m, err
+}
+
+func (c Config) slave(dir, address string) slave.Config {
+	s := c.Slave
+	if s.WorkDir == "" {
+		s.WorkDir = filepath.Join(dir, "slave")
+		s.Leave = s.Leave || c.Dir == "" // nothing could take the tasks over
+	}
+	if s.Masters == nil && s.Detector == nil {
+		s.Masters = c.masters(address)
+	}
+	if s.Listen == "" && s.Network == nil {
+		host, _, _ := net.SplitHostPort(c.Listen)
+		s.Listen = net.JoinHostPort(host, "0")
+	}
+	s.ClusterName = cmp.Or(s.ClusterName, c.Name)
+	s.TLS, s.TLSDomain, s.Insecure = cmp.Or(s.TLS, c.TLS), cmp.Or(s.TLSDomain, c.TLSDomain), s.Insecure || c.Insecure
+	s.Logger = cmp.Or(s.Logger, c.Logger)
+	return s
+}
+
+// framework returns the configuration of a framework that connects as this node does.
+func (c Config) framework(name, address string) framework.Config {
+	f := c.Framework
+	f.Name = name
+	if f.Masters == nil && f.Detector == nil {
+		if f.Masters = c.masters(address); len(f.Masters) == 0 {
+			f.Masters, f.Detector = c.Slave.Masters, c.Slave.Detector
+		}
+	}
+	f.TLS, f.TLSDomain, f.Insecure = cmp.Or(f.TLS, c.TLS), cmp.Or(f.TLSDomain, c.TLSDomain), f.Insecure || c.Insecure
+	f.Logger = cmp.Or(f.Logger, c.Logger).With("framework", name)
+	return f
+}

@@ -1,0 +1,109 @@
+package meros
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"syscall"
+	"time"
+)
+
+// A directory is Config.Dir, or its temporary stand-in, while a node holds it.
+type directory struct {
+	path string
+	lock *os.File // nil for a temporary directory
+}
+
+// lockWait covers a killed node whose forked child still shares the lock until it executes its program.
+const lockWait = 500 * time.Millisecond
+
+func openDir(c Config) (directory, error) {
+	if !c.needsDir() && c.Dir == "" {
+		return directory{}, nil
+	}
+	if c.Dir == "" {
+		path, err := TempDir()
+		return directory{path: path}, err
+	}
+	f, err := lockDir(c.Dir)
+	switch {
+	case errors.Is(err, syscall.EWOULDBLOCK):
+		return directory{}, fmt.Errorf("meros: Config.Dir %s is in use by another node: stop that node, or give each node its own directory", c.Dir)
+	case err != nil:
+		return directory{}, fmt.Errorf("meros: Config.Dir: %w", err)
+	}
+	return directory{path: c.Dir, lock: f}, nil
+}
+
+func lockDir(path string) (*os.File, error) {
+	if err := makeDirs(path); err != nil {
+		return nil, err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	for end := time.Now().Add(lockWait); ; time.Sleep(10 * time.Millisecond) {
+		err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if err == nil {
+			return f, nil
+		}
+		if !errors.Is(err, syscall.EWOULDBLOCK) || time.Now().After(end) {
+			_ = f.Close()
+			return nil, err
+		}
+	}
+}
+
+// makeDirs creates path and its parents so that, whatever the umask, tasks of other users can pass
+// through to their sandboxes.
+func makeDirs(path string) error {
+	err := os.Mkdir(path, 0o711)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = makeDirs(filepath.Dir(filepath.Clean(path))); err == nil {
+			err = os.Mkdir(path, 0o711)
+		}
+	}
+	switch {
+	case errors.Is(err, fs.ErrExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	return os.Chmod(path, 0o711)
+}
+
+func (d directory) close() error {
+	switch {
+	case d.lock != nil:
+		// Closing alone does not unlock while a child between fork and exec shares the descriptor.
+		return errors.Join(syscall.Flock(int(d.lock.Fd()), syscall.LOCK_UN), d.lock.Close())
+	case d.path != "":
+		return os.RemoveAll(d.path)
+	}
+	return nil
+}
+
+// TempDir creates a temporary directory that suits Config.Dir. The caller removes it. Tasks of
+// other users can pass through it, and for root on Linux it is outside /tmp, because a task cannot
+// have a private /tmp while its sandbox is in the host's.
+func TempDir() (string, error) {
+	const pattern = "meros-"
+	dir, err := "", errors.ErrUnsupported
+	if runtime.GOOS == "linux" && os.Geteuid() == 0 && filepath.Clean(os.TempDir()) == "/tmp" {
+		dir, err = os.MkdirTemp("/var/cache", pattern)
+	}
+	if err != nil {
+		dir, err = os.MkdirTemp("", pattern)
+	}
+	if err == nil {
+		err = os.Chmod(dir, 0o711)
+	}
+	if err != nil {
+		return "", fmt.Errorf("meros: create a temporary directory: %w", err)
+	}
+	return dir, nil
+}

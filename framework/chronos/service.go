@@ -1,0 +1,28 @@
+package chronos
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/meros-project/meros/framework/service"
+)
+
+// Service returns a Chronos for meros.Node.Register:
+//
+//	node.Register("chronos", chronos.Service(chronos.Config{}))
+//
+// The node supplies the store and the connection, and serves the REST API under
+// /service/chronos/. Of cfg.Framework, only the fields that [service.Env.Merge] names are used.
+func Service(cfg Config) service.Func {
+	return func(ctx context.Context, env service.Env) error {
+		cfg := cfg
+		cfg.Store, cfg.Framework = env.Store, env.Merge(cfg.Framework)
+		cfg.Address, cfg.Logger = cmp.Or(cfg.Address, env.Address), cmp.Or(cfg.Logger, env.Framework.Logger)
+		c, err := New(cfg)
+		if err != nil {
+			return err
+		}
+		env.Handle(c.Handler())
+		return c.Run(ctx)
+	}
+}

@@ -1,0 +1,324 @@
+// Package clustertest starts a real cluster inside a test: masters that run Raft over loopback and
+// write to disk, and slaves that run tasks as processes. A test can kill and restart any node.
+//
+//	func TestMain(m *testing.M) {
+//		slave.Supervise(nil) // or the program's functions
+//		os.Exit(m.Run())
+//	}
+//
+//	func TestFailover(t *testing.T) {
+//		c := clustertest.Start(t, clustertest.Config{Masters: 3, Slaves: 3})
+//		go framework.Run(t.Context(), c.Framework("mine"), scheduler)
+//		c.Kill(c.Leader())
+//		...
+//	}
+//
+// For days of virtual time and injected faults, use package frameworktest instead.
+package clustertest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/meros-project/meros"
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// Config describes a test cluster. The zero value is one node with a master and a slave.
+//
+// Nodes are numbered from 0. Node i has a master if i < Masters, and a slave if i < Slaves.
+type Config struct {
+	// Masters is the number of masters, at most 9. Defaults to 1.
+	Masters int
+	// Slaves is the number of slaves, at most 1,000. Defaults to 1; negative means none.
+	Slaves int
+	// Resources are what each slave offers. Defaults to cpus:4;mem:4096;disk:4096 and 100 ports.
+	Resources resource.Resources
+	// Configure may change a node's configuration before each start. Slaves have the host names
+	// node0, node1 and so on, and only the process isolator, so that a test behaves the same for
+	// every user. Defaults to none.
+	Configure func(i int, cfg *meros.Config)
+	// Setup is called with each new node before it runs, also after a restart. Register frameworks
+	// here. Defaults to none.
+	Setup func(i int, n *meros.Node)
+	// Logger gets the logs of all nodes, each with the attribute "node". Defaults to none.
+	Logger *slog.Logger
+	// Timeout bounds each wait for a node or a leader. Defaults to 2 minutes.
+	Timeout time.Duration
+}
+
+// A Cluster is a running test cluster. Its methods are safe for concurrent use, but those that wait
+// fail the test with Fatal, and so belong on the test's goroutine.
+type Cluster struct {
+	t     testing.TB
+	cfg   Config
+	dir   string
+	ports []*port
+
+	mu    sync.Mutex
+	nodes []*node
+}
+
+// A node is one run of a member.
+type node struct {
+	*meros.Node
+	stop func()
+	done chan struct{}
+}
+
+func (n *node) running() bool {
+	if n == nil {
+		return false
+	}
+	select {
+	case <-n.done:
+		return false
+	default:
+		return true
+	}
+}
+
+const (
+	maxMasters = 9
+	maxSlaves  = 1000
+	poll       = 5 * time.Millisecond
+)
+
+// Start starts a cluster and returns once it has a leader and all slaves are registered. When the
+// test ends, the cluster kills its tasks, stops and removes its files. A node that stops with an
+// error fails the test.
+//
+// The test binary must call slave.Supervise first in TestMain.
+func Start(t testing.TB, cfg Config) *Cluster {
+	t.Helper()
+	if cfg.Masters < 0 || cfg.Masters > maxMasters {
+		t.Fatalf("clustertest: Config.Masters %d: must be from 0 to %d", cfg.Masters, maxMasters)
+	}
+	if cfg.Slaves > maxSlaves {
+		t.Fatalf("clustertest: Config.Slaves %d: must be at most %d", cfg.Slaves, maxSlaves)
+	}
+	cfg.Masters, cfg.Slaves = cmp.Or(cfg.Masters, 1), max(cmp.Or(cfg.Slaves, 1), 0)
+	cfg.Timeout = cmp.Or(cfg.Timeout, 2*time.Minute)
+	dir, err := meros.TempDir()
+	if err != nil {
+		t.Fatalf("clustertest: %v", err)
+	}
+	c := &Cluster{t: t, cfg: cfg, dir: dir, nodes: make([]*node, max(cfg.Masters, cfg.Slaves))}
+	t.Cleanup(c.close)
+	for range cfg.Masters {
+		p, err := openPort()
+		if err != nil {
+			t.Fatalf("clustertest: %v", err)
+		}
+		c.ports = append(c.ports, p)
+	}
+	for i := range c.Len() {
+		c.start(i, cfg.Setup)
+	}
+	for i := range c.Len() {
+		c.awaitReady(i)
+	}
+	c.Leader()
+	return c
+}
+
+// Len returns the number of nodes.
+func (c *Cluster) Len() int { return len(c.nodes) }
+
+// Node returns node i as it was last started. A restart makes a new one.
+func (c *Cluster) Node(i int) *meros.Node {
+	c.t.Helper()
+	return c.node(i).Node
+}
+
+// Masters returns the masters' addresses, in the order of the nodes. They survive restarts.
+func (c *Cluster) Masters() []string {
+	addresses := make([]string, len(c.ports))
+	for i, p := range c.ports {
+		addresses[i] = p.Addr().String()
+	}
+	return addresses
+}
+
+// Framework returns a configuration for [framework.Run] that connects to the cluster.
+func (c *Cluster) Framework(name string) framework.Config {
+	cfg := c.Node(0).Framework(name)
+	cfg.Masters = c.Masters()
+	return cfg
+}
+
+// Leader waits until a master leads, and returns the number of its node.
+func (c *Cluster) Leader() int {
+	c.t.Helper()
+	for end := time.Now().Add(c.cfg.Timeout); time.Now().Before(end); time.Sleep(poll) {
+		leader, latest := -1, uint64(0)
+		for i := range c.cfg.Masters {
+			if n := c.node(i); n.running() && n.Master() != nil {
+				if reign, ok := n.Master().Leading(); ok && reign > latest {
+					leader, latest = i, reign
+				}
+			}
+		}
+		if leader >= 0 {
+			return leader
+		}
+	}
+	c.t.Fatalf("clustertest: no master leads after %v; are a majority of them running?", c.cfg.Timeout)
+	return -1
+}
+
+// Kill stops node i as the death of its process would: its connections close, it hands nothing over,
+// and its tasks keep running. It returns once the node has stopped. Writes in progress complete, so
+// torn writes are not covered.
+func (c *Cluster) Kill(i int) {
+	c.t.Helper()
+	if n := c.node(i); n != nil {
+		n.stop()
+		<-n.done
+	}
+}
+
+// Restart starts node i again on its directory and address, after killing it if it is running. If
+// a majority of the masters is then running, Restart waits until every running node is ready.
+func (c *Cluster) Restart(i int) {
+	c.t.Helper()
+	c.Kill(i)
+	c.start(i, c.cfg.Setup)
+	up := 0
+	for m := range c.cfg.Masters {
+		if c.node(m).running() {
+			up++
+		}
+	}
+	for j := range c.Len() {
+		if up > c.cfg.Masters/2 && (j == i || c.node(j).running()) {
+			c.awaitReady(j)
+		}
+	}
+}
+
+func (c *Cluster) node(i int) *node {
+	c.t.Helper()
+	if i < 0 || i >= c.Len() {
+		c.t.Fatalf("clustertest: node %d: must be from 0 to %d", i, c.Len()-1)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.nodes[i]
+}
+
+func (c *Cluster) nodeConfig(i int) meros.Config {
+	name := "node" + strconv.Itoa(i)
+	cfg := meros.Config{Dir: filepath.Join(c.dir, name), Masters: c.Masters(), NoMaster: i >= c.cfg.Masters, NoSlave: i >= c.cfg.Slaves}
+	if !cfg.NoMaster {
+		cfg.Master.Listener = c.ports[i].listen()
+	}
+	if c.cfg.Logger != nil {
+		cfg.Logger = c.cfg.Logger.With("node", i)
+	}
+	cfg.Slave.Hostname, cfg.Slave.Isolators, cfg.Slave.Sessions = name, []string{"process"}, true
+	cfg.Slave.ReadySupervisors = -1 // an idle process for each slave would dominate a large cluster
+	cfg.Slave.DiskHeadroom = -1     // keeps ended tasks' output on a nearly full disk
+	if cfg.Slave.Resources = c.cfg.Resources; c.cfg.Resources.Empty() {
+		first := 31000 + i%300*100
+		cfg.Slave.Resources = resource.Must(fmt.Sprintf("cpus:4;mem:4096;disk:4096;ports:[%d-%d]", first, first+99))
+	}
+	if c.cfg.Configure != nil {
+		c.cfg.Configure(i, &cfg)
+	}
+	return cfg
+}
+
+func (c *Cluster) start(i int, setup func(int, *meros.Node)) {
+	c.t.Helper()
+	made, err := meros.New(c.nodeConfig(i))
+	if err != nil {
+		c.t.Fatalf("clustertest: node %d: %v", i, err)
+	}
+	if setup != nil {
+		setup(i, made)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	n := &node{Node: made, stop: stop, done: make(chan struct{})}
+	c.mu.Lock()
+	c.nodes[i] = n
+	c.mu.Unlock()
+	go func() {
+		defer close(n.done)
+		if err := made.Run(ctx); err != nil {
+			c.t.Errorf("clustertest: node %d: %v", i, err)
+		}
+	}()
+}
+
+func (c *Cluster) awaitReady(i int) {
+	c.t.Helper()
+	if !c.becomesReady(i) {
+		c.t.Fatalf("clustertest: node %d stopped, or was not ready within %v", i, c.cfg.Timeout)
+	}
+}
+
+func (c *Cluster) becomesReady(i int) bool {
+	n := c.node(i)
+	select {
+	case <-n.Ready():
+		return true
+	case <-n.done:
+	case <-time.After(c.cfg.Timeout):
+	}
+	return false
+}
+
+// close kills all tasks and removes everything.
+func (c *Cluster) close() {
+	if !slices.Contains(c.nodes, nil) {
+		c.reviveSlaves()
+	}
+	// Workers go first, while there are still masters to take their leave.
+	for _, nodes := range [][]*node{c.nodes[c.cfg.Masters:], c.nodes[:c.cfg.Masters]} {
+		for _, n := range nodes {
+			if n != nil {
+				n.Leave()
+				n.stop()
+			}
+		}
+		for _, n := range nodes {
+			if n != nil {
+				<-n.done
+			}
+		}
+	}
+	for _, p := range c.ports {
+		p.close()
+	}
+	if err := os.RemoveAll(c.dir); err != nil {
+		c.t.Errorf("clustertest: %v", err)
+	}
+}
+
+// reviveSlaves restarts killed nodes without their frameworks: only a slave can kill its tasks.
+func (c *Cluster) reviveSlaves() {
+	if !slices.ContainsFunc(c.nodes[:c.cfg.Slaves], func(n *node) bool { return !n.running() }) {
+		return
+	}
+	for i, n := range c.nodes {
+		if !n.running() {
+			c.start(i, nil)
+		}
+	}
+	for i := range c.cfg.Slaves {
+		if !c.becomesReady(i) {
+			return
+		}
+	}
+}

@@ -1,0 +1,75 @@
+// Package service defines how a framework runs on the nodes of a cluster. A [Func] is registered
+// with meros.Node.Register on every node. One instance leads, the others stand by, and all of them
+// share a store in the masters' replicated log.
+//
+// [Scheduler] turns a [framework.Scheduler] into a Func. The launcher, Marathon and Chronos provide
+// their own.
+package service
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/store"
+)
+
+// An Env is what a node gives to one run of a framework.
+type Env struct {
+	// Framework is ready for [framework.Run]: it has the registered name, the masters, TLS, a logger,
+	// StandBy, a FailoverTimeout of a week, and the WebURL at which Handle serves. A Func may change
+	// other fields, such as Roles.
+	Framework framework.Config
+	// Store is the framework's store in the cluster. It is not yet bound to a session; see [store.Bind].
+	Store store.Store
+	// Handle serves h at Framework.WebURL until the Func returns. Paths reach h without the URL's
+	// prefix. A standby instance can forward requests to the leading one with web.Relay.
+	Handle func(h http.Handler)
+	// Address is the node's advertised host:port.
+	Address string
+}
+
+// Merge returns Framework with those fields of own that describe the framework and not its
+// connection: Roles, Suppressed, FailoverTimeout, User, Hostname, Labels, NoCheckpoint,
+// Capabilities, MinAllocatable and Constraints. Zero fields of own are ignored.
+func (e Env) Merge(own framework.Config) framework.Config {
+	f := e.Framework
+	if own.Roles != nil {
+		f.Roles = own.Roles
+	}
+	if own.Suppressed != nil {
+		f.Suppressed = own.Suppressed
+	}
+	if own.Labels != nil {
+		f.Labels = own.Labels
+	}
+	if own.MinAllocatable != nil {
+		f.MinAllocatable = own.MinAllocatable
+	}
+	if own.Constraints != nil {
+		f.Constraints = own.Constraints
+	}
+	f.User, f.Hostname = cmp.Or(own.User, f.User), cmp.Or(own.Hostname, f.Hostname)
+	f.FailoverTimeout, f.Capabilities = cmp.Or(own.FailoverTimeout, f.FailoverTimeout), cmp.Or(own.Capabilities, f.Capabilities)
+	f.NoCheckpoint = f.NoCheckpoint || own.NoCheckpoint
+	return f
+}
+
+// A Func runs one instance of a framework until ctx ends. If it returns because another instance
+// has taken over (offer.ReasonFrameworkConflict or [store.ErrFenced]), the node calls it again with
+// a new Env. Any other error stops the node. Nil ends the framework on this node only.
+type Func func(ctx context.Context, env Env) error
+
+// Scheduler returns a Func that runs the scheduler which create returns. It calls create for each
+// session, so a scheduler never carries state from before it was replaced. The scheduler binds
+// Env.Store in its Subscribed method, with [store.Bind].
+func Scheduler(create func(env Env) (framework.Scheduler, error)) Func {
+	return func(ctx context.Context, env Env) error {
+		s, err := create(env)
+		if err != nil {
+			return err
+		}
+		return framework.Run(ctx, env.Framework, s)
+	}
+}

@@ -1,0 +1,165 @@
+package meros
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/service"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/offer"
+)
+
+// standByPause keeps a framework that is replaced over and over from spinning.
+const standByPause = 100 * time.Millisecond
+
+const maxName = 63
+
+type registration struct {
+	name    string
+	run     service.Func
+	handler atomic.Pointer[http.Handler] // nil while the framework serves nothing
+}
+
+// Register adds a framework to the node, before or during Run. Register it under the same name on
+// several nodes: one instance leads, the others stand by, and they share a store in the cluster.
+// The framework's HTTP API, if it has one, is served under /service/NAME/.
+//
+// A name has up to 63 letters, digits, dots, dashes and underscores, and starts with a letter or a
+// digit. Register fails if the name is invalid or taken, or if the node has stopped.
+func (n *Node) Register(name string, run service.Func) error {
+	bad := func(allowed string) error {
+		return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("meros: register framework %.80q: %s", name, allowed))
+	}
+	switch {
+	case !validName(name):
+		return bad(fmt.Sprintf("the name must have 1 to %d letters, digits, dots, dashes or underscores, and start with a letter or a digit", maxName))
+	case run == nil:
+		return bad("the function must not be nil")
+	}
+	if err := n.serviceConfig(name).Validate(); err != nil {
+		return fmt.Errorf("meros: register framework %q: %w", name, err)
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch {
+	case n.stopped:
+		return fmt.Errorf("meros: register framework %q: the node has stopped", name)
+	case n.frameworks[name] != nil:
+		return bad("the name is already registered on this node")
+	}
+	r := &registration{name: name, run: run}
+	n.frameworks[name] = r
+	if n.start != nil {
+		n.start(r)
+	}
+	return nil
+}
+
+func validName(name string) bool {
+	const alphanumeric = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+	return name != "" && len(name) <= maxName && strings.Contains(alphanumeric, name[:1]) && strings.Trim(name, alphanumeric+".-_") == ""
+}
+
+// Framework returns a configuration for [framework.Run] that connects as the node does. It is for a
+// framework that the program runs itself, without standby. Call it once the node is ready.
+func (n *Node) Framework(name string) framework.Config { return n.cfg.framework(name, n.Addr()) }
+
+func (n *Node) serviceConfig(name string) framework.Config {
+	f := n.Framework(name)
+	scheme := "http://"
+	if cmp.Or(n.cfg.Master.TLS, n.cfg.TLS) != nil {
+		scheme = "https://"
+	}
+	f.StandBy, f.WebURL = true, scheme+n.Addr()+servicePrefix+name
+	f.FailoverTimeout = cmp.Or(f.FailoverTimeout, defaultFailover)
+	return f
+}
+
+func (n *Node) refuseFrameworks() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.stopped = true
+}
+
+// runFrameworks runs the frameworks that are or will be registered, until ctx ends or one fails.
+func (n *Node) runFrameworks(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var running sync.WaitGroup
+	failed := make(chan error, 1)
+	run := func(f func() error) {
+		running.Go(func() {
+			if err := f(); err != nil {
+				select {
+				case failed <- err:
+				default:
+				}
+			}
+		})
+	}
+	// Without a master the node has no port of its own. It opens one for the first framework.
+	openPort := sync.OnceValue(func() error {
+		if !n.cfg.NoMaster {
+			return nil
+		}
+		ln, err := n.listen(ctx)
+		if err == nil {
+			run(func() error { return n.serveServices(ctx, ln) })
+		}
+		return err
+	})
+
+	n.mu.Lock()
+	n.start = func(r *registration) {
+		run(func() error {
+			if err := openPort(); err != nil {
+				return err
+			}
+			return n.runFramework(ctx, r)
+		})
+	}
+	for _, r := range n.frameworks {
+		n.start(r)
+	}
+	n.mu.Unlock()
+
+	var err error
+	select {
+	case <-ctx.Done():
+	case err = <-failed:
+	}
+	n.refuseFrameworks()
+	cancel()
+	running.Wait()
+	return err
+}
+
+// runFramework runs one framework, and makes it stand by again whenever it was replaced.
+func (n *Node) runFramework(ctx context.Context, r *registration) error {
+	for {
+		cfg := n.serviceConfig(r.name)
+		err := r.run(ctx, service.Env{Framework: cfg, Store: store.InCluster(), Address: n.Addr(),
+			Handle: func(h http.Handler) { r.handler.Store(&h) }})
+		r.handler.Store(nil)
+		switch {
+		case err == nil || ctx.Err() != nil:
+			return nil
+		case !errors.Is(err, &offer.Refusal{Reason: offer.ReasonFrameworkConflict}) && !errors.Is(err, store.ErrFenced):
+			return fmt.Errorf("meros: framework %s: %w", r.name, err)
+		}
+		cfg.Logger.Info("another instance took over; standing by", "err", err)
+		select {
+		case <-time.After(standByPause):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package meros
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/transport"
+)
+
+const servicePrefix = "/service/"
+
+// Handler returns the node's HTTP API for the program's own server: the master's API and console,
+// and each registered framework's API under /service/NAME/. A node without a master serves its
+// slave's API instead. Requests that need the leader are forwarded to it, never redirected.
+//
+// Mount it under any prefix, with or without [http.StripPrefix]:
+//
+//	mux.Handle("/cluster/", node.Handler())
+//
+// Unless the cluster has an access policy, the handler trusts its callers, so put the program's own
+// authentication in front of it. It answers 503 until Run has started the node.
+func (n *Node) Handler() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.StripPrefix(mountPrefix(r), http.HandlerFunc(n.serve)).ServeHTTP(w, r)
+	})
+}
+
+func (n *Node) serve(w http.ResponseWriter, r *http.Request) {
+	m, s := n.Master(), n.Slave()
+	switch {
+	case m != nil:
+		m.Handler().ServeHTTP(w, r)
+	case n.cfg.NoMaster && strings.HasPrefix(r.URL.Path, servicePrefix):
+		n.services(nil).ServeHTTP(w, r)
+	case n.cfg.NoMaster && s != nil:
+		s.Handler().ServeHTTP(w, r)
+	default:
+		unavailable(w, "the node is not running a master or a slave")
+	}
+}
+
+// mountPrefix returns the part of the path that a ServeMux matched with a subtree pattern, such as
+// /cluster for "/cluster/". It is empty if something else has already stripped a prefix.
+func mountPrefix(r *http.Request) string {
+	if !strings.HasSuffix(r.Pattern, "/") {
+		return ""
+	}
+	if sent, err := url.ParseRequestURI(r.RequestURI); err == nil && sent.Path != r.URL.Path {
+		return ""
+	}
+	depth := strings.Count(r.Pattern, "/")
+	segments := strings.SplitN(r.URL.Path, "/", depth+1)
+	if len(segments) <= depth {
+		return ""
+	}
+	return strings.Join(segments[:depth], "/")
+}
+
+// services passes /service/NAME/... to the framework of that name, and other names to fallback.
+func (n *Node) services(fallback http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name, _, slash := strings.Cut(strings.TrimPrefix(r.URL.Path, servicePrefix), "/")
+		n.mu.Lock()
+		f := n.frameworks[name]
+		n.mu.Unlock()
+		switch {
+		case f == nil && fallback != nil:
+			fallback.ServeHTTP(w, r)
+		case f == nil:
+			http.Error(w, fmt.Sprintf("no framework %.80q is registered on this node", name), http.StatusNotFound)
+		case !slash:
+			w.Header().Set("Location", name+"/") // relative, so that it holds under any prefix
+			w.WriteHeader(http.StatusTemporaryRedirect)
+		default:
+			http.StripPrefix(servicePrefix+name, f).ServeHTTP(w, r)
+		}
+	})
+}
+
+func (f *registration) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if h := f.handler.Load(); h != nil {
+		(*h).ServeHTTP(w, r)
+		return
+	}
+	unavailable(w, "framework "+f.name+" is starting, has stopped or has no HTTP API")
+}
+
+func unavailable(w http.ResponseWriter, why string) {
+	w.Header().Set("Retry-After", "1")
+	http.Error(w, why, http.StatusServiceUnavailable)
+}
+
+// serveServices serves the frameworks' APIs on a node that has no master's port to serve them on.
+// Only other instances call there, so with TLS every caller needs a certificate.
+func (n *Node) serveServices(ctx context.Context, ln net.Listener) error {
+	handler := n.services(nil)
+	switch plain := transport.CheckPlain(ln.Addr()); {
+	case n.cfg.TLS != nil:
+		secure := n.cfg.TLS.Clone()
+		secure.MinVersion = max(secure.MinVersion, tls.VersionTLS13)
+		if secure.ClientCAs != nil {
+			secure.ClientAuth = tls.RequireAndVerifyClientCert
+		}
+		ln = tls.NewListener(ln, secure)
+	case plain == nil:
+		handler = transport.KnownHost(n.Addr(), handler)
+	case !n.cfg.Insecure:
+		_ = ln.Close()
+		return fmt.Errorf("meros: Config.Listen: %w", plain)
+	}
+	server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
+		ErrorLog: slog.NewLogLogger(n.cfg.Logger.Handler(), slog.LevelDebug)}
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("meros: serve on %s: %w", ln.Addr(), err)
+	}
+	return nil
+}

@@ -1,0 +1,228 @@
+package meros
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/slave"
+)
+
+// A Node is one member of a cluster: a master, a slave or both, and the frameworks registered with
+// it. Its methods are safe for concurrent use.
+type Node struct {
+	cfg     Config
+	started atomic.Bool
+	leaving atomic.Bool
+	ready   chan struct{}
+	address atomic.Pointer[string]
+	master  atomic.Pointer[master.Master]
+	slave   atomic.Pointer[slave.Slave]
+
+	mu         sync.Mutex
+	frameworks map[string]*registration
+	start      func(*registration) // nil until Run starts frameworks
+	stopped    bool
+}
+
+// New checks cfg and returns a node. It opens no file or socket before [Node.Run].
+//
+// A program whose nodes have a slave must call [slave.Supervise] first in main.
+func New(cfg Config) (*Node, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	return &Node{cfg: cfg.withDefaults(), ready: make(chan struct{}), frameworks: map[string]*registration{}}, nil
+}
+
+// Ready is closed once the node is part of a working cluster: its master knows a leader, and its
+// slave is registered. It is never closed if Run returns before that, so wait for both.
+func (n *Node) Ready() <-chan struct{} { return n.ready }
+
+// Addr returns the node's advertised host:port. A free port is known once Run has opened it, at the
+// latest when the node is ready.
+func (n *Node) Addr() string {
+	if a := n.address.Load(); a != nil {
+		return *a
+	}
+	return n.cfg.address()
+}
+
+// Master returns the node's master, for operator calls such as Drain and SetQuota. It is nil with
+// Config.NoMaster, and may be nil until the node is ready.
+func (n *Node) Master() *master.Master { return n.master.Load() }
+
+// Slave returns the node's slave. It is nil with Config.NoSlave, and may be nil until the node is
+// ready.
+func (n *Node) Slave() *slave.Slave { return n.slave.Load() }
+
+// Leave makes the end of Run final for the slave: it kills its tasks and unregisters, as with
+// [slave.Config.Leave]. Call it before cancelling Run's context. The master stays a member.
+func (n *Node) Leave() { n.leaving.Store(true) }
+
+// Run runs the node until ctx ends, and then returns nil. If the master, the slave or a framework
+// fails, Run stops the rest and returns the error. It stops the frameworks first, then the slave,
+// then the master, and returns after its last goroutine. Tasks keep running, and the next node on
+// the same Config.Dir takes them over. Run may be called once.
+func (n *Node) Run(ctx context.Context) (err error) {
+	if n.started.Swap(true) {
+		return errors.New("meros: Run was called twice")
+	}
+	for _, ln := range []net.Listener{n.cfg.Master.Listener, n.cfg.Slave.Listener} {
+		if ln != nil {
+			defer ln.Close() // also if its part never starts
+		}
+	}
+	defer n.refuseFrameworks()
+	dir, err := openDir(n.cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, dir.close()) }()
+
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	p := &parts{ctx: ctx, stop: stop}
+	if err := n.startParts(p, dir.path); err != nil {
+		p.fail(err)
+	}
+	if n.awaitCluster(ctx) {
+		close(n.ready)
+	}
+	<-ctx.Done()
+	n.refuseFrameworks()
+	if s := n.Slave(); s != nil && n.leaving.Load() {
+		s.Leave()
+	}
+	return p.stopAll()
+}
+
+func (n *Node) startParts(p *parts, dir string) error {
+	if !n.cfg.NoMaster {
+		if err := n.startMaster(p, dir); err != nil || p.ctx.Err() != nil {
+			return err
+		}
+	}
+	if !n.cfg.NoSlave {
+		s, err := slave.New(n.cfg.slave(dir, n.Addr()))
+		if err != nil {
+			return err
+		}
+		n.slave.Store(s)
+		p.run(s.Run)
+	}
+	p.run(n.runFrameworks)
+	return nil
+}
+
+// startMaster returns once the master accepts connections, so that the slave's first attempt works.
+func (n *Node) startMaster(p *parts, dir string) error {
+	ln := n.cfg.Master.Listener
+	if _, port, _ := net.SplitHostPort(n.Addr()); port == "0" {
+		var err error
+		if ln, err = n.listen(p.ctx); err != nil {
+			return err
+		}
+	}
+	cfg, err := n.cfg.master(dir, n.Addr())
+	var m *master.Master
+	if err == nil {
+		cfg.Listener = ln
+		cfg.Services = n.services(cfg.Services)
+		m, err = master.New(cfg)
+	}
+	if err != nil {
+		if ln != nil {
+			_ = ln.Close()
+		}
+		return err
+	}
+	n.master.Store(m)
+	p.run(m.Run)
+	select {
+	case <-m.Ready():
+	case <-p.ctx.Done():
+	}
+	return nil
+}
+
+// listen opens Config.Listen and records the address, whose port may have been left open.
+func (n *Node) listen(ctx context.Context) (net.Listener, error) {
+	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", n.cfg.Listen)
+	if err != nil {
+		return nil, fmt.Errorf("meros: Config.Listen: %w", err)
+	}
+	if n.cfg.Advertise == "" {
+		host, _, _ := net.SplitHostPort(n.cfg.Listen)
+		_, port, _ := net.SplitHostPort(ln.Addr().String())
+		address := net.JoinHostPort(host, port)
+		n.address.Store(&address)
+	}
+	return ln, nil
+}
+
+// awaitCluster reports whether the node became ready before ctx ended.
+func (n *Node) awaitCluster(ctx context.Context) bool {
+	if s := n.Slave(); s != nil {
+		select {
+		case <-s.Ready():
+		case <-ctx.Done():
+		}
+	}
+	for m := n.Master(); m != nil && ctx.Err() == nil; {
+		leader, known := m.Leader()
+		if _, leading := m.Leading(); leading || known && leader.Address != n.Addr() {
+			break
+		}
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// parts runs the parts of a node and stops them in reverse order, so that each can still use the
+// earlier ones while it stops.
+type parts struct {
+	ctx   context.Context // ends when the node is to stop
+	stop  func()
+	stops []func()
+
+	once sync.Once
+	err  error
+}
+
+func (p *parts) run(run func(context.Context) error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(p.ctx))
+	done := make(chan struct{})
+	p.stops = append(p.stops, func() {
+		cancel()
+		<-done
+	})
+	go func() {
+		defer close(done)
+		if err := run(ctx); err != nil {
+			p.fail(err)
+		}
+		p.stop()
+	}()
+}
+
+// fail records the first error, of which later ones are usually consequences.
+func (p *parts) fail(err error) {
+	p.once.Do(func() { p.err = err })
+	p.stop()
+}
+
+func (p *parts) stopAll() error {
+	for i := len(p.stops) - 1; i >= 0; i-- {
+		p.stops[i]()
+	}
+	return p.err
+}
