@@ -73,6 +73,9 @@ func OfFramework(f offer.Framework) Object {
 
 // String describes o for a message.
 func (o Object) String() string {
+	if o.Framework != "" {
+		o.FrameworkName, o.Owner = "", "" // a caller who is denied must not learn them
+	}
 	var parts []string
 	for _, f := range [...][2]string{{"role", o.Role}, {"user", o.User}, {"name", o.Name}, {"task", string(o.Task)},
 		{"framework", string(o.Framework)}, {"framework name", o.FrameworkName}, {"owner", o.Owner}, {"slave", string(o.Slave)}} {
@@ -114,7 +117,13 @@ type Denial struct {
 
 // Error names the principal, the action and the object.
 func (d *Denial) Error() string {
-	text := fmt.Sprintf("%s is not allowed %s on %s", d.Principal, d.Action, d.Object)
+	object := d.Object.String()
+	if i := indexOf(d.Action); i >= 0 && d.Object.User == "" && actionTable[i].scope == onUser {
+		object = "the default user"
+	} else if i >= 0 && d.Object == (Object{}) && actionTable[i].scope != onCluster {
+		object = "all " + objectFields[actionTable[i].scope]
+	}
+	text := fmt.Sprintf("%s is not allowed %s on %s", d.Principal, d.Action, object)
 	if d.Why != "" {
 		text += ": " + d.Why
 	}

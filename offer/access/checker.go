@@ -19,10 +19,12 @@ type Checker struct {
 	Component string
 	// Authenticator is required.
 	Authenticator Authenticator
-	// Authorizer is required.
+	// Authorizer is required. If it has the method LimitOf, as a Table does, requests over a limit get 429.
 	Authorizer Authorizer
 	// Auditor defaults to none.
 	Auditor Auditor
+
+	limiter limiter
 }
 
 // A caller is what a context knows about the request or connection that it belongs to.
@@ -66,10 +68,15 @@ func (c *Checker) Handler(next http.Handler) http.Handler {
 		who := &caller{checker: c, from: r.RemoteAddr, request: fmt.Sprintf("%.16s %.255s", r.Method, r.URL.Path)}
 		p, err := c.Authenticator.Authenticate(r)
 		if err != nil {
-			if errors.Is(err, ErrUnavailable) {
-				WriteError(w, err)
-				return
-			}
+			p = Principal{}
+		}
+		switch {
+		case errors.Is(err, ErrUnavailable):
+			WriteError(w, err)
+			return
+		case c.limited(w, r, p):
+			return
+		case err != nil:
 			who.audit("", Object{}, Unauthenticated)
 			writeError(w, http.StatusUnauthorized, offer.ReasonForbidden, err)
 			return
@@ -112,6 +119,13 @@ func Check(ctx context.Context, a Action, o Object) error {
 	}
 	c.audit(a, o, Denied)
 	return err
+}
+
+// Log writes an audit record for an action of the caller that was decided in another way.
+func Log(ctx context.Context, a Action, o Object, result Result) {
+	if c := callerOf(ctx); c != nil {
+		c.audit(a, o, result)
+	}
 }
 
 // Can is Check without an audit record, for filtering lists.

@@ -37,6 +37,8 @@ const (
 	GroupTask = "task"
 	// GroupLocal holds all other callers of a node that does not ask for certificates.
 	GroupLocal = "local"
+	// GroupCertified holds every certificate in a cluster without a TLS domain.
+	GroupCertified = "certified"
 )
 
 // In reports whether p is in a group.

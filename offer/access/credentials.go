@@ -1,0 +1,70 @@
+package access
+
+import (
+	"crypto/tls"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+)
+
+// FromCertificate returns the principal of a connection's verified client certificate, or the zero
+// Principal if there is none. With a domain, the DNS name GROUP.DOMAIN puts it in that group, if the
+// group is admin, operator, viewer, framework, slave or master. Without one it is in GroupCertified.
+func FromCertificate(state *tls.ConnectionState, domain string) Principal {
+	if state == nil || len(state.VerifiedChains) == 0 || len(state.VerifiedChains[0]) == 0 {
+		return Principal{}
+	}
+	leaf := state.VerifiedChains[0][0]
+	p := Principal{Name: leaf.Subject.CommonName, Expires: leaf.NotAfter}
+	if leaf.SerialNumber != nil {
+		p.Credential = "certificate " + leaf.SerialNumber.Text(16)
+	}
+	if p.Name == "" && len(leaf.DNSNames) > 0 {
+		p.Name = leaf.DNSNames[0]
+	}
+	if domain == "" {
+		p.Groups = []string{GroupCertified}
+		return p
+	}
+	for _, name := range leaf.DNSNames {
+		// Other names in the domain are hosts, and must not become groups.
+		switch group, ok := strings.CutSuffix(name, "."+domain); group {
+		case GroupAdmin, GroupOperator, GroupViewer, GroupFramework, GroupSlave, GroupMaster:
+			if ok {
+				p.Groups = append(p.Groups, group)
+			}
+		}
+	}
+	return p
+}
+
+const actingHeader = "Meros-Acting-For"
+
+// ActFor marks an outgoing request as made on behalf of p, and removes its Authorization header. A
+// server accepts this only from a master, from another instance of itself, or on plain loopback.
+func ActFor(out *http.Request, p Principal) {
+	text, _ := json.Marshal(p) // fails only for a year beyond 9999, and then the header is refused
+	out.Header.Set(actingHeader, "v1."+base64.RawURLEncoding.EncodeToString(text))
+	out.Header.Del("Authorization")
+}
+
+// ActingFor returns the principal that ActFor put in a request, if there is one. Peer is the sender
+// according to the connection, and self is the server's own principal, if its instances pass requests
+// on to each other. It returns an error if peer may not act for others.
+func ActingFor(r *http.Request, peer Principal, self string) (p Principal, acting bool, err error) {
+	header := r.Header.Get(actingHeader)
+	if header == "" {
+		return Principal{}, false, nil
+	}
+	if !peer.In(GroupMaster) && !peer.In(GroupLocal) && !peer.In(GroupCertified) && (self == "" || peer.Name != self) {
+		return Principal{}, false, errors.New("the header " + actingHeader + " is accepted only from a master")
+	}
+	encoded, ok := strings.CutPrefix(header, "v1.")
+	text, err := base64.RawURLEncoding.DecodeString(encoded)
+	if !ok || err != nil || json.Unmarshal(text, &p) != nil {
+		return Principal{}, false, errors.New("the header " + actingHeader + " is malformed")
+	}
+	return p, true, nil
+}

@@ -1,0 +1,165 @@
+package access
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// A Policy says who may do what. Whatever no rule allows is denied. The JSON form is what
+// `meros acl` reads and writes.
+type Policy struct {
+	// Mode defaults to Enforce.
+	Mode Mode `json:"mode,omitempty"`
+	// Rules are required: at least one must allow SetPolicy. At most MaxRules.
+	Rules []Rule `json:"rules"`
+	// Limits default to none. At most MaxRules.
+	Limits []Limit `json:"limits,omitempty"`
+}
+
+// A Mode says whether a policy is applied.
+type Mode string
+
+// The modes.
+const (
+	Enforce Mode = "enforce"
+	// AuditOnly decides as if there were no policy, and logs what the policy would deny.
+	AuditOnly Mode = "audit"
+)
+
+// A Rule allows principals a ready-made role, or a list of actions.
+type Rule struct {
+	// Name identifies the rule in the answers of `meros acl check`. Defaults to its number.
+	Name string `json:"name,omitempty"`
+	// Principals are required: names, "group:NAME", or "*" for everybody, anonymous callers included.
+	Principals []string `json:"principals"`
+	// Grant is "admin", "operator", "tenant", "viewer" or "slave". Either it or Actions is required.
+	Grant   string   `json:"grant,omitempty"`
+	Actions []Action `json:"actions,omitempty"`
+
+	// The remaining fields list objects. With Actions, each list that an action needs is required. Of
+	// the grants, only "tenant" takes them.
+
+	// Roles are resource roles, each with the roles below it. "*" is the default role, and "**" all roles.
+	Roles []string `json:"roles,omitempty"`
+	// Users are operating system users, ":default" for the slave's default user, or "*" for all. For a
+	// tenant they default to ":default".
+	Users []string `json:"users,omitempty"`
+	// Frameworks are "own", "owner:PRINCIPAL", "id:ID", "name:NAME", or "*" for all. A tenant always
+	// has "own".
+	Frameworks []string `json:"frameworks,omitempty"`
+	// Apps are Marathon IDs, each with the IDs below it, or prefixes that end in "*".
+	Apps []string `json:"apps,omitempty"`
+	// Jobs are names of Chronos jobs, or prefixes that end in "*".
+	Jobs []string `json:"jobs,omitempty"`
+}
+
+// A Limit bounds the rate of requests of each of its principals, at each server. A limit for a name
+// takes precedence over one for a group, and that over one for "*".
+type Limit struct {
+	// Principals are required, and as in a Rule.
+	Principals []string `json:"principals"`
+	// Rate is requests per second, from 0.01 to 1,000,000. Required.
+	Rate float64 `json:"rate"`
+	// Burst is how many requests may come at once, at most 1,000,000. Defaults to one second's worth.
+	Burst int `json:"burst,omitempty"`
+}
+
+// The limits of a policy.
+const (
+	MaxPolicyBytes = 4 << 20
+	MaxRules       = 20_000
+	maxEntries     = 500_000 // principals times actions times objects, summed over all rules
+	maxText        = 255
+)
+
+// ParsePolicy reads a policy in JSON and validates it. Errors are of type *offer.Refusal.
+func ParsePolicy(text []byte) (*Policy, error) {
+	if len(text) > MaxPolicyBytes {
+		return nil, offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("policy: has %d bytes (allowed: at most %d)", len(text), MaxPolicyBytes))
+	}
+	d := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("\ufeff"))))
+	d.DisallowUnknownFields()
+	var p Policy
+	if err := d.Decode(&p); err != nil {
+		return nil, offer.Refuse(offer.ReasonMalformed, "policy: "+explainJSON(err))
+	}
+	if _, err := d.Token(); err != io.EOF {
+		return nil, offer.Refuse(offer.ReasonMalformed, "policy: has text after its end (allowed: one JSON object)")
+	}
+	if err := p.Validate(); err != nil {
+		return nil, err
+	}
+	return &p, nil
+}
+
+func explainJSON(err error) string {
+	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		want := map[string]string{"slice": "a list", "struct": "an object", "string": "a string", "int": "a whole number", "float64": "a number"}
+		return fmt.Sprintf("%s: is of type %.40s (allowed: %s)", strings.TrimPrefix("document."+e.Field, "document."), e.Value, want[e.Type.Kind().String()])
+	}
+	if field, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
+		return fmt.Sprintf("unknown field %.80s (allowed: mode, rules, limits; in a rule name, principals, grant, actions, roles, users, "+
+			"frameworks, apps, jobs; in a limit principals, rate, burst)", field)
+	}
+	return "is not a JSON object: " + err.Error()
+}
+
+// Validate reports the first value that is not allowed, and refuses a policy that nobody could change.
+func (p *Policy) Validate() error {
+	t, err := Compile(p)
+	if err != nil {
+		return err
+	}
+	for name, s := range t.subjects {
+		// Nobody holds the credentials of a node in order to administer the cluster.
+		if s.all[indexOf(SetPolicy)] != 0 && name != (subjectName{true, GroupMaster}) && name != (subjectName{true, GroupSlave}) &&
+			name != (subjectName{true, GroupTask}) {
+			return nil
+		}
+	}
+	return offer.Refuse(offer.ReasonInvalidField, `policy: would lock out every admin (required: a rule with the grant "admin" or the action "policy.set")`)
+}
+
+// Initial returns the policy of a new cluster. Each ready-made role goes to the group of the same name,
+// and frameworks are tenants of the default role.
+func Initial() *Policy {
+	p := &Policy{Mode: Enforce}
+	for _, g := range []string{GroupAdmin, GroupOperator, GroupViewer, GroupSlave} {
+		p.Rules = append(p.Rules, Rule{Name: g + "s", Principals: []string{"group:" + g}, Grant: g})
+	}
+	frameworks := []string{"group:" + GroupFramework}
+	p.Rules = append(p.Rules, Rule{Name: "frameworks", Principals: frameworks, Grant: "tenant", Roles: []string{"*"}},
+		Rule{Name: "services", Principals: frameworks, Actions: []Action{Review}})
+	return p
+}
+
+// Default returns the rules of a cluster without a policy.
+func Default() *Table {
+	groups := func(names ...string) []string {
+		for i := range names {
+			names[i] = "group:" + names[i]
+		}
+		return names
+	}
+	all := []string{"*"}
+	t, err := Compile(&Policy{Rules: []Rule{
+		{Name: "default: operators", Principals: groups(GroupAdmin, GroupOperator, GroupLocal, GroupCertified), Grant: "admin"},
+		{Name: "default: everybody reads", Principals: all, Grant: "viewer"},
+		{Name: "default: slaves", Principals: groups(GroupSlave), Grant: "slave"},
+		{Name: "default: frameworks", Principals: groups(GroupFramework), Grant: "tenant", Roles: []string{"**"}, Users: all},
+		{Name: "default: tasks", Principals: groups(GroupTask), Actions: []Action{Subscribe, RunAs}, Roles: []string{"**"}, Users: []string{ownUser}},
+		{Name: "default: services", Principals: groups(GroupFramework, GroupTask), Actions: []Action{Review}},
+		{Name: "default: definitions", Principals: groups(GroupFramework, GroupTask, GroupViewer), Actions: []Action{ViewApp, ViewJob}, Apps: all, Jobs: all},
+	}})
+	if err != nil {
+		panic(err) // the rules above are constant
+	}
+	t.builtIn = true
+	return t
+}
