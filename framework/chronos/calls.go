@@ -265,10 +265,12 @@ func (c *Chronos) Summaries() []Summary {
 }
 
 // GraphDOT draws which job runs after which, for Graphviz.
-func (c *Chronos) GraphDOT() string {
+func (c *Chronos) GraphDOT() string { return graphDOT(c.Summaries()) }
+
+func graphDOT(jobs []Summary) string {
 	var b strings.Builder
 	b.WriteString("digraph G {\n")
-	for _, s := range c.Summaries() {
+	for _, s := range jobs {
 		fmt.Fprintf(&b, "  %q\n", s.Name)
 		for _, p := range s.Parents {
 			fmt.Fprintf(&b, "  %q -> %q\n", p, s.Name)
@@ -278,9 +280,11 @@ func (c *Chronos) GraphDOT() string {
 }
 
 // GraphCSV has the same as lines "node,NAME,STATUS,STATE" and "link,PARENT,NAME".
-func (c *Chronos) GraphCSV() string {
+func (c *Chronos) GraphCSV() string { return graphCSV(c.Summaries()) }
+
+func graphCSV(jobs []Summary) string {
 	var nodes, links strings.Builder
-	for _, s := range c.Summaries() {
+	for _, s := range jobs {
 		fmt.Fprintf(&nodes, "node,%s,%s,%s\n", s.Name, s.Status, s.State)
 		for _, p := range s.Parents {
 			fmt.Fprintf(&links, "link,%s,%s\n", p, s.Name)

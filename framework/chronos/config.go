@@ -9,10 +9,12 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/httpguard"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
-// Config of a Chronos. Store is required.
+// Config configures a Chronos. Store is required.
 type Config struct {
 	// Store keeps jobs, runs and history. Required. It is not closed.
 	Store store.Store
@@ -20,40 +22,53 @@ type Config struct {
 	// Hostname to the host of Address. In a simulated cluster it is not read.
 	Framework framework.Config
 
-	// Epsilon is how late a target may start of a job that does not say. Defaults to 60 s.
+	// Epsilon is how late a run may start, for jobs without an epsilon. Defaults to 60 s.
 	Epsilon time.Duration
-	// Lease is that of the tasks of jobs that may not overlap and do not say; negative: none, and then a task that was cut off is waited for
-	// until its slave is back. Defaults to 30 s.
+	// Lease is the task lease of jobs that may not overlap and state none. Negative means no lease:
+	// Chronos then waits for an unreachable task until its slave is back. Defaults to 30 s.
 	Lease time.Duration
 	// RetryAfter is the time between a failed attempt and the next. Defaults to 60 s.
 	RetryAfter time.Duration
-	// DisableAfter is after how many failures in a row a job is disabled. Defaults to 0: never.
+	// DisableAfter disables a job after this many failures in a row. Defaults to 0: never.
 	DisableAfter int
-	// History is how many rows are kept of each job in Store, at most 1,000. Defaults to 20. When all jobs together have more than 200,000, those that run
-	// lose theirs but the last.
+	// History is how many rows of each job Store keeps, at most 1,000. Beyond 200,000 rows in all, a
+	// job that runs keeps only its last. Defaults to 20.
 	History int
-	// OnRow gets each row when it is durable, one after the other, to keep it for longer than Store does, in a file say. It must not block. Defaults to nil.
+	// OnRow receives each history row once it is durable, in order, for instance to archive it. It
+	// must not block. Defaults to nil.
 	OnRow func(job string, r Row)
 	// MaxJobs defaults to 200,000.
 	MaxJobs int
-	// CPUs, Mem and Disk are for jobs that do not say; the last two are in MiB. Default to 0.1, 128 and 256.
+	// CPUs, Mem and Disk are for jobs that state none; the last two are in MiB. Default to 0.1, 128
+	// and 256.
 	CPUs, Mem, Disk float64
-	// User is the operating system user of jobs that do not say. Defaults to the session's.
+	// User is the operating system user of jobs that name none. Defaults to the session's.
 	User string
 
-	// Address is host:port of this instance's Handler, as others reach it; GET /leader tells it, and Framework.WebURL defaults to it, from which the
-	// other instances know it. Defaults to empty.
+	// Address is the host:port at which others reach Handler. Clients and other instances find the
+	// leader by it, and Framework.WebURL defaults to it. Defaults to empty: unknown.
 	Address string
-	// Patience is how long the Handler waits for a change to be durable, before it answers that it may still come (504). Defaults to 60 s.
+	// Patience is how long Handler waits for a change to be durable. After that timeout it answers
+	// 504, and the outcome is unknown. Defaults to 60 s.
 	Patience time.Duration
+	// Access authenticates and authorizes the callers of Handler; web.ClusterAccess applies the
+	// cluster's tokens and policy. Defaults to an access.Checker around Handler if there is one.
+	// Otherwise everybody may do everything, except that tasks on this host may only read and report.
+	Access *access.Checker
+	// Hosts are further names that a plain request to a loopback address may have in its Host header,
+	// as behind a proxy; "*" allows all. Defaults to IP addresses, localhost and the host of Address.
+	Hosts []string
+	// Origins may use the interface from a browser, such as https://ui.example.org; "*" lets all
+	// other pages read. Defaults to none.
+	Origins []string
 
 	// Cluster is named in notifications. Defaults to empty.
 	Cluster string
-	// Notify tells the owners of jobs what has become of them. Defaults to none.
+	// Notify sends notifications to the owners of jobs. Defaults to none.
 	Notify []Notifier
 	// Logger defaults to none.
 	Logger *slog.Logger
-	// Level is that of Logger, for those who change it by a POST to /logging. Defaults to nil: nobody can.
+	// Level is Logger's level, which a POST to /logging changes. Defaults to nil: it is fixed.
 	Level *slog.LevelVar
 }
 
@@ -92,6 +107,11 @@ func (cfg Config) Validate() error {
 	}{{"CPUs", cfg.CPUs}, {"Mem", cfg.Mem}, {"Disk", cfg.Disk}} {
 		if !(f.value >= 0 && f.value <= maxAmount) {
 			return bad(f.name, f.value, "must not be negative")
+		}
+	}
+	for i, o := range cfg.Origins {
+		if httpguard.CheckOrigin(o) != nil {
+			return bad(fmt.Sprintf("Origins[%d]", i), fmt.Sprintf("%.60q", o), "must be like https://ui.example.org, or *")
 		}
 	}
 	for i, n := range cfg.Notify {

@@ -11,29 +11,57 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/meros-project/meros/framework/internal/httpaccess"
 	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/httpguard"
+	"github.com/meros-project/meros/offer/access"
 )
 
-// Handler serves the REST interface of Chronos 2 (below /scheduler) and 3 (below /v1/scheduler), and /ping and /leader. It has no authentication
-// of its own: whoever reaches it can run commands in the cluster.
+// Handler serves the REST interface of Chronos 2 (below /scheduler) and 3 (below /v1/scheduler),
+// and /ping and /leader. An instance that does not lead forwards requests to the one that does.
+// Config.Access, Config.Hosts and Config.Origins decide who may use it.
 func (c *Chronos) Handler() http.Handler {
 	mux := http.NewServeMux()
+	on := func(pattern string, a access.Action, serve http.HandlerFunc) {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			if err := c.allow(r, a, access.Object{}); err != nil {
+				refuse(w, r, err)
+				return
+			}
+			serve(w, r)
+		})
+	}
 	for _, base := range []string{"/scheduler", "/v1/scheduler"} {
 		c.routes(mux, base)
+		on("GET "+base+"/leader", access.ViewCluster, c.serveLeader)
+		on("GET "+base+"/info", access.ViewCluster, func(w http.ResponseWriter, r *http.Request) {
+			if err := c.serveInfo(w, r); err != nil {
+				refuse(w, r, err)
+			}
+		})
 	}
-	mux.HandleFunc("GET /leader", c.serveLeader)
-	mux.HandleFunc("GET /ping", func(w http.ResponseWriter, _ *http.Request) { text(w, "pong") })
-	mux.HandleFunc("GET /metrics", c.serveMetrics)
-	mux.HandleFunc("GET /metrics/prometheus", c.serveMetrics)
-	mux.HandleFunc("GET /logging", func(w http.ResponseWriter, _ *http.Request) { answer(w, web.Levels(c.log)) })
-	mux.HandleFunc("POST /logging", c.serveLevel)
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { text(w, c.Describe()) })
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Access-Control-Allow-Origin", "*")
+	on("GET /leader", access.ViewCluster, c.serveLeader)
+	on("GET /ping", access.Public, func(w http.ResponseWriter, _ *http.Request) { text(w, "pong") })
+	on("GET /metrics", access.ViewMetrics, c.serveMetrics)
+	on("GET /metrics/prometheus", access.ViewMetrics, c.serveMetrics)
+	on("GET /logging", access.ViewCluster, func(w http.ResponseWriter, _ *http.Request) { answer(w, web.Levels(c.log)) })
+	on("POST /logging", access.ManageService, c.serveLevel)
+	on("GET /{$}", access.ViewJob, func(w http.ResponseWriter, _ *http.Request) { text(w, c.Describe()) })
+	guard := httpguard.Config{Hosts: append([]string{c.cfg.Address, c.cfg.Framework.Hostname}, c.cfg.Hosts...), Origins: c.cfg.Origins,
+		Refuse: func(w http.ResponseWriter, r *http.Request, status int, why string) {
+			refuse(w, r, &Error{Status: status, Message: why})
+		}}
+	return httpaccess.Wrap(guard, c.cfg.Access, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// The server's write timeout may be shorter than the wait for a change.
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(c.cfg.Patience + time.Minute))
 		if own(r.URL.Path) {
 			mux.ServeHTTP(w, r)
+			return
+		}
+		if !httpaccess.Admit(w, r, access.ViewJob) {
 			return
 		}
 		if !c.Leading() {
@@ -47,7 +75,7 @@ func (c *Chronos) Handler() http.Handler {
 			}
 		}
 		mux.ServeHTTP(w, r)
-	})
+	}))
 }
 
 // own reports whether every instance answers for itself on a path.
@@ -58,7 +86,7 @@ func own(path string) bool {
 func (c *Chronos) serveLeader(w http.ResponseWriter, r *http.Request) {
 	leader := c.leads(r.Context())
 	if leader == "" && !c.Leading() {
-		refuse(w, r, &Error{Status: http.StatusServiceUnavailable, Message: "nobody leads, as far as this instance knows"})
+		refuse(w, r, &Error{Status: http.StatusServiceUnavailable, Message: "no leader is known"})
 		return
 	}
 	_ = answer(w, map[string]string{"leader": leader})
@@ -76,13 +104,15 @@ func (c *Chronos) routes(mux *http.ServeMux, base string) {
 	on := func(pattern string, serve func(w http.ResponseWriter, r *http.Request) error) {
 		method, path, _ := strings.Cut(pattern, " ")
 		mux.HandleFunc(method+" "+base+path, func(w http.ResponseWriter, r *http.Request) {
-			if err := serve(w, r); err != nil {
+			err := c.allowRoute(r)
+			if err == nil {
+				err = serve(w, r)
+			}
+			if err != nil {
 				refuse(w, r, err)
 			}
 		})
 	}
-	mux.HandleFunc("GET "+base+"/leader", c.serveLeader)
-	on("GET /info", c.serveInfo)
 	on("DELETE /task/all", func(http.ResponseWriter, *http.Request) error {
 		return wrong("task", "all", "there is no queue to purge: a run that waits longer than its epsilon is missed. Disable the job, or kill its tasks by its name")
 	})
@@ -91,10 +121,10 @@ func (c *Chronos) routes(mux *http.ServeMux, base string) {
 		on("POST /"+kind, func(w http.ResponseWriter, r *http.Request) error { return c.serveAdd(w, r, kind, false) })
 		on("PUT /"+kind, func(w http.ResponseWriter, r *http.Request) error { return c.serveAdd(w, r, kind, true) })
 	}
-	on("GET /jobs", func(w http.ResponseWriter, _ *http.Request) error { return answer(w, c.Jobs()) })
+	on("GET /jobs", func(w http.ResponseWriter, r *http.Request) error { return answer(w, c.visibleJobs(r)) })
 	on("GET /jobs/search", c.serveSearch)
-	on("GET /jobs/summary", func(w http.ResponseWriter, _ *http.Request) error {
-		return answer(w, map[string]any{"jobs": c.Summaries()})
+	on("GET /jobs/summary", func(w http.ResponseWriter, r *http.Request) error {
+		return answer(w, map[string]any{"jobs": c.visibleSummaries(r)})
 	})
 	on("GET /job/{name}", func(w http.ResponseWriter, r *http.Request) error {
 		j, known := c.Job(r.PathValue("name"))
@@ -105,8 +135,8 @@ func (c *Chronos) routes(mux *http.ServeMux, base string) {
 	})
 	on("GET /job/stat/{name}", c.serveStat)
 	on("GET /stats/{kind}", c.serveStats)
-	on("GET /graph/dot", func(w http.ResponseWriter, _ *http.Request) error { return text(w, c.GraphDOT()) })
-	on("GET /graph/csv", func(w http.ResponseWriter, _ *http.Request) error { return text(w, c.GraphCSV()) })
+	on("GET /graph/dot", func(w http.ResponseWriter, r *http.Request) error { return text(w, graphDOT(c.visibleSummaries(r))) })
+	on("GET /graph/csv", func(w http.ResponseWriter, r *http.Request) error { return text(w, graphCSV(c.visibleSummaries(r))) })
 
 	change := func(pattern string, call func(r *http.Request, done func(error))) {
 		on(pattern, func(w http.ResponseWriter, r *http.Request) error {
@@ -147,7 +177,7 @@ func (c *Chronos) wait(r *http.Request, call func(done func(error))) error {
 	case err := <-result:
 		return err
 	case <-ctx.Done():
-		return &Error{Status: http.StatusGatewayTimeout, Message: fmt.Sprintf("it is not over after %v: it may be done, or still be", c.cfg.Patience)}
+		return &Error{Status: http.StatusGatewayTimeout, Message: fmt.Sprintf("timed out after %v: the outcome is unknown", c.cfg.Patience)}
 	}
 }
 
@@ -159,8 +189,10 @@ func body(r *http.Request) ([]byte, error) {
 	}
 	b, err := io.ReadAll(io.LimitReader(r.Body, maxJob+1))
 	switch {
+	case errors.Is(err, httpguard.ErrBusy):
+		return nil, &Error{Status: http.StatusServiceUnavailable, Message: err.Error()}
 	case err != nil:
-		return nil, &Error{Status: http.StatusBadRequest, Message: "the body did not come: " + err.Error()}
+		return nil, &Error{Status: http.StatusBadRequest, Message: "read the request body: " + err.Error()}
 	case len(b) > maxJob:
 		return nil, &Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("the body must have at most %d bytes", maxJob)}
 	}
@@ -182,6 +214,9 @@ func (c *Chronos) serveAdd(w http.ResponseWriter, r *http.Request, kind string, 
 	j, bad := d.job(b)
 	if bad != nil {
 		return bad
+	}
+	if err := c.allowJob(r, &j); err != nil {
+		return err
 	}
 	switch {
 	case kind == "dependency" && len(j.Parents) == 0:
@@ -229,7 +264,7 @@ func (c *Chronos) serveSearch(w http.ResponseWriter, r *http.Request) error {
 		return strings.Contains(strings.ToLower(text), strings.ToLower(q.Get(key)))
 	}
 	found := []Job{}
-	for _, j := range c.Jobs() {
+	for _, j := range c.visibleJobs(r) {
 		if !has(j.Name, "name") || !has(j.Command, "command") || !has(j.Name, "any") && !has(j.Command, "any") && !has(j.Description, "any") {
 			continue
 		}

@@ -117,7 +117,7 @@ func (c *Chronos) serveStats(w http.ResponseWriter, r *http.Request) error {
 	}
 	list := []line{}
 	for _, v := range c.views() {
-		if v.State.Rows == 0 {
+		if v.State.Rows == 0 || !c.sees(r, v.Job.Name) {
 			continue
 		}
 		rows, err := c.history(r, v.Job.Name)

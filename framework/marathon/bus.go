@@ -34,8 +34,9 @@ type listener struct {
 }
 
 type event struct {
-	kind string
-	data []byte // JSON on one line
+	kind     string
+	data     []byte   // JSON on one line
+	subjects []string // the ids that a listener must be allowed to view
 }
 
 func newBus(most int, log *slog.Logger) *bus {
@@ -47,7 +48,7 @@ func (b *bus) listen(types []string) (*listener, *spec.Error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.listeners) >= b.max {
-		return nil, spec.Errorf(503, "%d listen to events, which is the most that may.", len(b.listeners))
+		return nil, spec.Errorf(503, "Too many event listeners (allowed: %d).", len(b.listeners))
 	}
 	l := &listener{types: types, events: make(chan event, maxUnheard)}
 	b.listeners = append(b.listeners, l)
@@ -82,10 +83,10 @@ func (b *bus) publish(n core.Notice) {
 			maps.Copy(all, n.Fields)
 			data, err := json.Marshal(all)
 			if err != nil {
-				b.log.Error("an event cannot be told", "type", n.Type, "err", err)
+				b.log.Error("failed to encode an event", "type", n.Type, "err", err)
 				return
 			}
-			e = event{n.Type, data}
+			e = event{n.Type, data, subjects(n.Fields)}
 		}
 		heard := false
 		select {
@@ -96,9 +97,9 @@ func (b *bus) publish(n core.Notice) {
 		switch {
 		case heard:
 		case l.lossy:
-			b.log.Warn("an event is not posted, since too many wait already")
+			b.log.Warn("dropping an event: too many are waiting to be posted to a subscriber")
 		default:
-			b.log.Warn("a listener does not keep up and is cut")
+			b.log.Warn("disconnecting an event listener that is too slow")
 			b.cut(l)
 		}
 	}

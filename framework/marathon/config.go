@@ -3,46 +3,56 @@ package marathon
 import (
 	"fmt"
 	"log/slog"
-	"net/http"
 	"strings"
 
 	"github.com/meros-project/meros/framework"
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/httpguard"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
-// Config of a Marathon. Store is required.
+// Config configures a Marathon. Store is required.
 type Config struct {
 	// Framework identifies the framework and the cluster for Run. With StandBy and a store.InCluster,
 	// several processes stand by for each other. FailoverTimeout, which is how long apps keep running
 	// without a leader, defaults to a week. Hostname defaults to the host of Address, and the default
 	// Capabilities include GPUResources.
 	Framework framework.Config
-	// Store keeps everything that must outlive the process. Nothing else may be in it. Required.
+	// Store keeps everything that must outlive the process. Marathon must be its only user. Required.
 	Store store.Store
-	// Address is where others reach Handler, host:port. It is what clients are told about who leads. Framework.WebURL defaults to it, by which the other
-	// instances know it. Defaults to empty: that is not known.
+	// Address is the host:port at which others reach Handler. Clients and other instances find the
+	// leader by it, and Framework.WebURL defaults to it. Defaults to empty: unknown.
 	Address string
-	// Secrets knows the content behind the sources of secrets. It is called while an instance is launched and must not block. Defaults to none:
-	// apps with secrets are refused.
+	// Secrets returns the content of a secret's source. It is called while an instance is launched and
+	// must not block. Defaults to none: apps with secrets are refused.
 	Secrets func(source string) ([]byte, error)
-	// Probe makes the health and readiness checks that are not made by slaves, and calls done once, at once or later. Defaults to the network.
+	// Probe runs the health and readiness checks that slaves do not run, and calls done once, at once
+	// or later. Defaults to checks over the network.
 	Probe func(p Probe, done func(Probed))
-	// Core bounds what there may be. Its Roles are those of Framework, its Seed is random if it is 0, and HasSecrets says itself. Defaults to its
-	// defaults.
+	// Core sets the limits on apps, instances and deployments. Its Roles and HasSecrets are set from
+	// this Config, and a Seed of 0 is random. Defaults to its own defaults.
 	Core core.Config
-	// Placement says how places are chosen. Its Roles are those of Framework, and ReviveEvery defaults to 250 ms and Silence to 10 s here. Defaults to its
-	// defaults.
+	// Placement configures the launcher. Its Roles are those of Framework. Defaults to the launcher's
+	// defaults, with a ReviveEvery of 250 ms and a Silence of 10 s.
 	Placement launcher.Config
-	// Origins are those whose pages may use the interface from a browser, such as https://ui.example.org; "*" lets all others read. Defaults to none.
+	// Access authenticates and authorizes the callers of Handler; web.ClusterAccess applies the
+	// cluster's tokens and policy. Defaults to an access.Checker around Handler if there is one.
+	// Otherwise everybody may do everything, except that tasks on this host may only read.
+	Access *access.Checker
+	// Hosts are further names that a plain request to a loopback address may have in its Host header,
+	// as behind a proxy; "*" allows all. Defaults to IP addresses, localhost and the host of Address.
+	Hosts []string
+	// Origins may use the interface from a browser, such as https://ui.example.org; "*" lets all
+	// other pages read. Defaults to none.
 	Origins []string
-	// MaxListeners bounds those who listen to events. Defaults to 100.
+	// MaxListeners limits the clients of the event stream. Defaults to 100.
 	MaxListeners int
 	// Logger defaults to none.
 	Logger *slog.Logger
-	// Level is that of Logger, for those who change it by a POST to /logging. Defaults to nil: nobody can.
+	// Level is Logger's level, which a POST to /logging changes. Defaults to nil: it is fixed.
 	Level *slog.LevelVar
 }
 
@@ -60,7 +70,7 @@ func (cfg Config) Validate() error {
 		return bad("MaxListeners", cfg.MaxListeners, "must not be negative, 0 for the default")
 	}
 	for i, o := range cfg.Origins {
-		if err := http.NewCrossOriginProtection().AddTrustedOrigin(o); err != nil && o != "*" {
+		if httpguard.CheckOrigin(o) != nil {
 			return bad(fmt.Sprintf("Origins[%d]", i), fmt.Sprintf("%.60q", o), "must be like https://ui.example.org, or *")
 		}
 	}

@@ -12,25 +12,23 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/httpaccess"
 	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/httpguard"
+	"github.com/meros-project/meros/offer/access"
 )
 
-// Handler serves Marathon's REST interface. It expects to find its paths as clients send them (/v2/..., /ping, /metrics). An instance that does not
-// lead hands requests on to the one that does. Who may do what is for those to say who mount it; only what a browser sends from the page of somebody
-// else is refused in any case.
+// Handler serves Marathon's REST interface at the paths that clients send (/v2/..., /ping,
+// /metrics). An instance that does not lead forwards requests to the one that does. Config.Access,
+// Config.Hosts and Config.Origins decide who may use it.
 func (m *Marathon) Handler() http.Handler {
-	guard := http.NewCrossOriginProtection()
-	for _, o := range m.cfg.Origins {
-		if o != "*" {
-			_ = guard.AddTrustedOrigin(o) // Validate has looked at it
-		}
-	}
-	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		reply(w, 403, spec.Errorf(403, "A page of another origin may not change anything here."))
-	}))
-	return guard.Handler(http.HandlerFunc(m.serve))
+	guard := httpguard.Config{Hosts: append([]string{m.cfg.Address, m.cfg.Framework.Hostname}, m.cfg.Hosts...), Origins: m.cfg.Origins,
+		Refuse: func(w http.ResponseWriter, _ *http.Request, status int, why string) {
+			reply(w, status, spec.Errorf(status, "%s", why))
+		}}
+	return httpaccess.Wrap(guard, m.cfg.Access, http.HandlerFunc(m.serve))
 }
 
 // via marks requests that an instance has handed on to the one that leads.
@@ -53,6 +51,28 @@ func (m *Marathon) own(path string) func(w http.ResponseWriter, r *http.Request)
 	return nil
 }
 
+// routeAction is the right that a route needs as a whole. The routes of apps, pods, groups and
+// deployments need none: they check each object.
+func routeAction(r *http.Request, path string) access.Action {
+	switch path {
+	case "":
+		return access.ViewApp
+	case "/metrics", "/metrics/prometheus":
+		return access.ViewMetrics
+	case "/v2/eventSubscriptions": // a subscriber gets the events of every app
+		if httpaccess.Reads(r) {
+			return access.ViewApp
+		}
+		return access.ManageService
+	case "/v2/info", "/config", "/v2/leader", "/logging":
+		if httpaccess.Reads(r) {
+			return access.ViewCluster
+		}
+		return access.ManageService
+	}
+	return access.Public
+}
+
 func (m *Marathon) serve(w http.ResponseWriter, r *http.Request) {
 	path := strings.TrimRight(r.URL.Path, "/")
 	for strings.Contains(path, "//") { // an id begins with a slash, and many clients put one before it
@@ -61,8 +81,8 @@ func (m *Marathon) serve(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("X-Frame-Options", "DENY")
 	h.Set("X-XSS-Protection", "1; mode=block")
-	h.Set("X-Content-Type-Options", "nosniff")
-	if m.share(w, r) {
+	if err := m.check(r.Context(), routeAction(r, path), access.Object{}); err != nil {
+		reply(w, err.Status, err)
 		return
 	}
 	if answer := m.own(path); answer != nil {
@@ -75,6 +95,9 @@ func (m *Marathon) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	if path == "/v2/leader" && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
 		m.leader(w, r)
+		return
+	}
+	if !httpaccess.Admit(w, r, access.ViewApp) {
 		return
 	}
 	l := m.leading()
@@ -125,30 +148,6 @@ type call struct {
 	l *reign
 	w http.ResponseWriter
 	r *http.Request
-}
-
-// share lets pages of the origins that the configuration names read what is answered, and answers their browsers' question whether they may ask.
-func (m *Marathon) share(w http.ResponseWriter, r *http.Request) (done bool) {
-	origin, methods := r.Header.Get("Origin"), "GET, HEAD, POST, PUT, PATCH, DELETE"
-	if origin == "" || len(m.cfg.Origins) == 0 {
-		return false
-	}
-	w.Header().Add("Vary", "Origin")
-	if !slices.Contains(m.cfg.Origins, origin) {
-		if !slices.Contains(m.cfg.Origins, "*") {
-			return false
-		}
-		origin, methods = "*", "GET, HEAD"
-	}
-	w.Header().Set("Access-Control-Allow-Origin", origin)
-	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" {
-		return false
-	}
-	w.Header().Set("Access-Control-Allow-Methods", methods)
-	w.Header().Set("Access-Control-Allow-Headers", "Accept, Authorization, Content-Type")
-	w.Header().Set("Access-Control-Max-Age", "86400")
-	w.WriteHeader(http.StatusNoContent)
-	return true
 }
 
 // route finds who serves a path.
@@ -218,6 +217,9 @@ func (c *call) body() ([]byte, *spec.Error) { return readBody(c.r) }
 
 func readBody(r *http.Request) ([]byte, *spec.Error) {
 	b, err := io.ReadAll(io.LimitReader(r.Body, spec.MaxBody+1))
+	if errors.Is(err, httpguard.ErrBusy) {
+		return nil, spec.Errorf(503, "%v", err)
+	}
 	if err != nil {
 		return nil, spec.Errorf(400, "The body could not be read: %v", err)
 	}
@@ -234,7 +236,7 @@ func (c *call) do(r Request) (Result, *spec.Error) {
 		return Result{}, err
 	}
 	r.Force, r.URI = force, c.r.URL.Path
-	r.Client = client(c.r)
+	r.Client, r.Authorize = client(c.r), c.authorizer()
 	result, bad := c.m.Call(c.r.Context(), r)
 	for _, w := range lenient.WarningHeaders(result.Warnings) {
 		c.w.Header().Add("Warning", w)

@@ -9,6 +9,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // apps serves /v2/apps and what is below.
@@ -103,7 +104,7 @@ func (c *call) find(group string, wanted func(*App) bool) []App {
 	embed := embedded(c.r.URL.Query())
 	var apps []App
 	c.view(func(k *core.Core) {
-		apps = slices.DeleteFunc(k.Apps(group, slices.Contains(embed, "tasks")), func(a App) bool { return !wanted(&a) })
+		apps = slices.DeleteFunc(c.visibleApps(k, group, slices.Contains(embed, "tasks")), func(a App) bool { return !wanted(&a) })
 		show(k, apps, embed)
 	})
 	return apps
@@ -137,7 +138,7 @@ func (c *call) groupApps(path string) *spec.Error {
 }
 
 func (c *call) oneApp(path string) *spec.Error {
-	id, err := c.id(path)
+	id, err := c.appID(path)
 	if err != nil {
 		return err
 	}
@@ -201,10 +202,15 @@ func (c *call) appTasks(path string, group bool) *spec.Error {
 	if err := c.method(http.MethodGet); err != nil {
 		return err
 	}
+	if !group {
+		if err := c.check(access.ViewApp, id); err != nil {
+			return err
+		}
+	}
 	var apps []App
 	c.view(func(k *core.Core) {
 		if group {
-			apps = k.Apps(id, true)
+			apps = c.visibleApps(k, id, true)
 		} else if a, ok := k.App(id, true); ok {
 			apps = []App{a}
 		}
@@ -308,7 +314,7 @@ func (c *call) killOne(path, task string) *spec.Error {
 }
 
 func (c *call) versions(path, version string) *spec.Error {
-	id, err := c.id(path)
+	id, err := c.appID(path)
 	if err != nil {
 		return err
 	}
@@ -352,7 +358,7 @@ func (c *call) tasks(path string) *spec.Error {
 			}
 		}
 		var apps []App
-		c.view(func(k *core.Core) { apps = k.Apps("/", true) })
+		c.view(func(k *core.Core) { apps = c.visibleApps(k, "/", true) })
 		c.showTasks(apps, func(t *Task) bool {
 			state := map[offer.State]string{offer.Running: "running", offer.Staging: "staging", offer.Starting: "staging"}[t.State]
 			return len(wanted) == 0 || slices.Contains(wanted, state)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // groups serves /v2/groups and what is below.
@@ -80,6 +81,11 @@ func (c *call) showGroup(id string, at spec.Time) *spec.Error {
 			detail(k, g, embed)
 		}
 	})
+	if g == nil || !c.prune(g) {
+		if err := c.check(access.ViewApp, id); err != nil {
+			return err
+		}
+	}
 	switch {
 	case g == nil && at != 0:
 		return spec.Errorf(404, "Group '%s' does not exist in version %s", id, at)
@@ -131,6 +137,9 @@ func (c *call) groupVersions(id, version string) *spec.Error {
 		}
 		return c.showGroup(id, at)
 	}
+	if err := c.check(access.ViewApp, id); err != nil {
+		return err
+	}
 	var all []spec.Time
 	c.view(func(k *core.Core) { all = k.GroupVersions(id) })
 	if all == nil {
@@ -147,7 +156,7 @@ func (c *call) pods(path string) *spec.Error {
 	if path == "" {
 		return c.allPods(part)
 	}
-	id, err := c.id(path)
+	id, err := c.appID(path)
 	if err != nil {
 		return err
 	}
@@ -195,7 +204,7 @@ func (c *call) allPods(part string) *spec.Error {
 	}
 	all := []any{}
 	c.view(func(k *core.Core) {
-		for _, a := range k.Apps("/", false) {
+		for _, a := range c.visibleApps(k, "/", false) {
 			if a.Pod == nil {
 				continue
 			}

@@ -24,7 +24,9 @@ func (c *call) deployments(path string) *spec.Error {
 		if err := c.method(http.MethodGet); err != nil {
 			return err
 		}
-		c.reply(200, c.m.Deployments())
+		c.reply(200, slices.DeleteFunc(c.m.Deployments(), func(d Deployment) bool {
+			return !c.seesAll(slices.Concat(d.AffectedApps, d.AffectedPods))
+		}))
 		return nil
 	}
 	if err := c.method(http.MethodDelete); err != nil {
@@ -90,6 +92,9 @@ func (c *call) events(path string) *spec.Error {
 		case e, ok := <-l.events:
 			if !ok {
 				return nil
+			}
+			if !c.seesAll(e.subjects) {
+				continue
 			}
 			patient()
 			_, err = fmt.Fprintf(c.w, "event: %s\ndata: %s\n\n", e.kind, e.data)

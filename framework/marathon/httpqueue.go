@@ -121,6 +121,9 @@ func (c *call) queue(path string) *spec.Error {
 	examples := slices.Contains(c.r.URL.Query()["embed"], "lastUnusedOffers")
 	items := []queued{}
 	for _, q := range all {
+		if !c.sees(q.App.ID) {
+			continue
+		}
 		item := queued{App: q.App, Count: q.Count, Role: q.App.Role, Since: q.Since, Why: []string{}, Demands: []demand{},
 			Delay: delay{int((q.Delay + time.Second - 1) / time.Second), q.Delay == 0}}
 		considered, _ := c.l.launcher.Considered(q.Set)

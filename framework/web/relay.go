@@ -1,8 +1,8 @@
 package web
 
 import (
-	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -58,6 +58,7 @@ func (r *Relay) Address(ctx context.Context) string {
 		r.log.Debug("the instance that leads is not known", "err", err)
 	}
 	_, address, _ := strings.Cut(leader, "://")
+	address, _, _ = strings.Cut(address, "/")
 	return address
 }
 
@@ -130,13 +131,24 @@ func (r *Relay) find(ctx context.Context) (string, error) {
 	return "", err
 }
 
-// principal is what the masters know this instance by; empty if that cannot be told from here.
-func (r *Relay) principal() string {
-	if r.cfg.Principal != "" || r.cfg.TLS == nil || len(r.cfg.TLS.Certificates) == 0 || r.cfg.TLS.Certificates[0].Leaf == nil {
+// Principal returns the name under which the masters know this instance, or "" if it has none.
+func (r *Relay) Principal() string {
+	if r.cfg.Principal != "" || r.cfg.TLS == nil {
 		return r.cfg.Principal
 	}
-	leaf := r.cfg.TLS.Certificates[0].Leaf
-	return cmp.Or(append([]string{leaf.Subject.CommonName}, leaf.DNSNames...)...)
+	var cert *tls.Certificate
+	if get := r.cfg.TLS.GetClientCertificate; get != nil {
+		cert, _ = get(&tls.CertificateRequestInfo{})
+	} else if len(r.cfg.TLS.Certificates) > 0 {
+		cert = &r.cfg.TLS.Certificates[0]
+	}
+	if cert == nil || cert.Leaf == nil {
+		return ""
+	}
+	if name := cert.Leaf.Subject.CommonName; name != "" || len(cert.Leaf.DNSNames) == 0 {
+		return name
+	}
+	return cert.Leaf.DNSNames[0]
 }
 
 func (r *Relay) transport() *http.Transport {
@@ -173,11 +185,14 @@ func (r *Relay) ask(ctx context.Context, master string) (string, error) {
 	if err := json.NewDecoder(io.LimitReader(answer.Body, maxAnswer)).Decode(&told); err != nil {
 		return "", fmt.Errorf("the master %s: %w", master, err)
 	}
-	principal := r.principal()
+	principal := r.Principal()
 	for _, f := range told.Frameworks { // others may have the name too, and must not get what is meant for this one
 		if f.Connected && (f.StandBy == nil || *f.StandBy) && f.Name == r.cfg.Name && (principal == "" || f.Principal == principal) {
 			if u, err := url.Parse(f.URL); err == nil && u.Host != "" {
-				return u.Scheme + "://" + u.Host, nil
+				if !strings.Contains(u.Path, "/service/") { // a page, and not where a node mounts the interface
+					u.Path = ""
+				}
+				return u.Scheme + "://" + u.Host + strings.TrimRight(u.Path, "/"), nil
 			}
 		}
 	}
@@ -186,7 +201,7 @@ func (r *Relay) ask(ctx context.Context, master string) (string, error) {
 
 // ServeHTTP hands a request on to the instance that leads. It is for instances that do not.
 func (r *Relay) ServeHTTP(w http.ResponseWriter, q *http.Request) {
-	const nobody = "this instance does not lead, and nobody is known who does: try again in a moment"
+	const nobody = "this instance is not the leader, and no leader is known: try again in a moment"
 	if q.Header.Get(r.via) != "" {
 		r.refuse(w, q, http.StatusServiceUnavailable, nobody)
 		return
@@ -202,10 +217,13 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		r.refuse(w, q, http.StatusServiceUnavailable, nobody)
 		return
 	}
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // event streams; the leader drops slow clients
 	p := &httputil.ReverseProxy{FlushInterval: -1, Transport: r.transport(), ErrorLog: slog.NewLogLogger(r.log.Handler(), slog.LevelDebug),
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(to)
 			p.SetXForwarded()
+			p.Out.Header.Del("Origin") // checked here; the leader has another address
+			p.Out.Header.Del("Sec-Fetch-Site")
 			p.Out.Header.Set(r.via, "1.1 "+r.cfg.WebURL)
 		},
 		ModifyResponse: func(a *http.Response) error {

@@ -13,9 +13,12 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer/access"
 )
 
 func TestGuardChecksHostAndOrigin(t *testing.T) {
@@ -136,4 +139,23 @@ func TestCallersOfConn(t *testing.T) {
 	require.Equal(t, Caller{UID: os.Geteuid()}, callers.OfConn(conn))
 	require.NoError(t, client.Close())
 	require.Equal(t, Caller{Task: true, UID: -1}, callers.OfConn(conn))
+}
+
+func TestReauthenticateEndsRequestsOfRevokedCredentials(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		a := access.AuthenticatorFunc(func(*http.Request) (access.Principal, error) {
+			switch age := time.Since(began); {
+			case age < time.Minute:
+				return access.Principal{Name: "ci"}, nil
+			case age < time.Hour:
+				return access.Principal{}, access.ErrUnavailable
+			}
+			return access.Principal{}, errors.New("revoked")
+		})
+		r := httptest.NewRequest("GET", "/events", nil)
+		r.Header.Set("Authorization", "Bearer x")
+		Reauthenticate(a, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })).ServeHTTP(httptest.NewRecorder(), r)
+		require.Equal(t, time.Hour, time.Since(began))
+	})
 }

@@ -149,7 +149,13 @@ func (c *Core) next() {
 // propose checks a draft as a whole and has it committed.
 func (c *Core) propose(h *change) *spec.Error {
 	f := h.draft
+	if err := h.claimDraft(); err != nil {
+		return err
+	}
 	if err := c.settle(f, &h.reader); err != nil {
+		return err
+	}
+	if err := c.claimDefinitions(h); err != nil {
 		return err
 	}
 	h.result.Warnings = h.reader.Warnings
@@ -481,6 +487,11 @@ func (c *Core) conflicts(h *change) *spec.Error {
 			err.Deployments = append(err.Deployments, spec.Ref{ID: d.ID})
 		}
 		return err
+	}
+	for _, d := range h.conflicts {
+		if err := h.claim(d.ids()...); err != nil {
+			return err
+		}
 	}
 	if h.draft.keepsApps() && len(c.deployments)-len(h.conflicts) >= c.cfg.MaxDeployments {
 		return spec.Errorf(403, "%d deployments are running, which is the most that may. Wait for one of them to end.", len(c.deployments))

@@ -13,6 +13,11 @@ import (
 // edit writes what a request wants into its draft. Done says that there is nothing to commit.
 func (c *Core) edit(h *change) (done bool, err *spec.Error) {
 	r, f := &h.ask.Request, h.draft
+	if r.ID != "" && r.Do != Cancel { // before an error can say what exists
+		if err := h.claim(r.ID); err != nil {
+			return false, err
+		}
+	}
 	switch r.Do {
 	case Create, Put, Patch:
 		return false, c.putApp(h, r.ID, r.Body, r.Do)
@@ -55,6 +60,11 @@ func noApp(id string) *spec.Error { return spec.Errorf(404, "App '%s' does not e
 
 // putApp sets one app to what JSON says of it.
 func (c *Core) putApp(h *change, id string, body []byte, do Verb) *spec.Error {
+	if id != "" {
+		if err := h.claim(id); err != nil {
+			return err
+		}
+	}
 	base := spec.NewApp(id)
 	var before *spec.App
 	if id != "" {
@@ -189,6 +199,9 @@ func (c *Core) cancel(h *change) (done bool, err *spec.Error) {
 		return false, spec.Errorf(404, "DeploymentPlan %s does not exist", r.ID)
 	}
 	d := c.deployments[n]
+	if err := h.claim(d.ids()...); err != nil {
+		return false, err
+	}
 	if r.Force {
 		h.conflicts = []*deployment{d}
 		c.submit(h, []Change{{Key: deploymentPrefix + d.ID}}, false)

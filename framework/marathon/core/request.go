@@ -29,6 +29,9 @@ type Request struct {
 	Strict bool
 	// Client and URI are who asked, and for what, for the events.
 	Client, URI string
+	// Authorize is asked for each right that the request needs, before anything changes, and refuses
+	// the whole request with an error. It must not block. Nil allows everything.
+	Authorize func(Claim) *spec.Error
 
 	reason string // of a Cancel that the core has asked for itself
 }

@@ -1,0 +1,69 @@
+// Package httpaccess puts the REST interfaces of Marathon and Chronos behind the HTTP guard and
+// access control.
+package httpaccess
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/meros-project/meros/internal/httpguard"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// Wrap authenticates requests with checker. Without one, a caller that an outer access.Checker has
+// authenticated stays who it is, and everybody else may do everything, except that tasks only read.
+// /ping is always open.
+func Wrap(guard httpguard.Config, checker *access.Checker, next http.Handler) http.Handler {
+	checked := localChecker().Handler(next)
+	if checker != nil {
+		checked = checker.Handler(httpguard.Reauthenticate(checker.Authenticator, next))
+	}
+	return httpguard.Wrap(guard, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, known := access.PrincipalFrom(r.Context()); known && checker == nil || r.URL.Path == "/ping" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		checked.ServeHTTP(w, r)
+	}))
+}
+
+func localChecker() *access.Checker {
+	callers := new(httpguard.Callers)
+	return &access.Checker{
+		Authenticator: access.AuthenticatorFunc(func(r *http.Request) (access.Principal, error) {
+			certified := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
+			if !Reads(r) && !certified && callers.Of(r).Task {
+				return access.Principal{Groups: []string{access.GroupTask}}, nil
+			}
+			return access.Principal{Groups: []string{access.GroupLocal}}, nil
+		}),
+		Authorizer: access.AuthorizerFunc(func(_ context.Context, p access.Principal, _ access.Action, _ access.Object) error {
+			if p.In(access.GroupTask) {
+				return errors.New("tasks on this host may only read")
+			}
+			return nil
+		}),
+	}
+}
+
+// Reads reports whether a request changes nothing.
+func Reads(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+
+// Admit refuses anonymous callers who may not view everything, so that they get 401 and not an empty
+// list. When it returns false, it has answered the request.
+func Admit(w http.ResponseWriter, r *http.Request, view access.Action) bool {
+	p, known := access.PrincipalFrom(r.Context())
+	return !known || !p.Anonymous() || access.Allow(w, r, view, access.Object{})
+}
+
+// Status returns the HTTP status for an error of access.Check.
+func Status(err error) int {
+	if errors.Is(err, access.ErrUnavailable) {
+		return http.StatusServiceUnavailable
+	}
+	if d, ok := errors.AsType[*access.Denial](err); ok && d.Principal.Anonymous() {
+		return http.StatusUnauthorized
+	}
+	return http.StatusForbidden
+}

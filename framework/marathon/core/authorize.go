@@ -1,0 +1,54 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+)
+
+// A Claim is a right that a request needs.
+type Claim struct {
+	// ID is the app, pod or group that the request changes.
+	ID string
+	// Definition is what an app or a pod is to become, if more than its scale changes.
+	Definition *spec.App
+}
+
+// claim asks whether the request may change the apps, pods and groups.
+func (h *change) claim(ids ...string) *spec.Error {
+	if h.ask.Request.Authorize == nil {
+		return nil
+	}
+	for _, id := range ids {
+		if err := h.ask.Request.Authorize(Claim{ID: id}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// claimDraft claims everything that the request names, also what would stay as it is.
+func (h *change) claimDraft() *spec.Error {
+	ids := slices.Concat(h.draft.ids(), sortedKeys(h.draft.groups))
+	for _, i := range h.draft.kill {
+		ids = append(ids, i.app.id)
+	}
+	return h.claim(ids...)
+}
+
+// claimDefinitions claims the users, roles and secrets of new configurations.
+func (c *Core) claimDefinitions(h *change) *spec.Error {
+	if h.ask.Request.Authorize == nil {
+		return nil
+	}
+	for _, id := range h.draft.ids() {
+		def, from := h.draft.apps[id].def, c.latest(id).def
+		if def == nil || from != nil && def.SameConfig(from) {
+			continue
+		}
+		if err := h.ask.Request.Authorize(Claim{ID: id, Definition: def}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
