@@ -9,8 +9,8 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// A Chain is isolators in order. It is an Isolator itself, with every optional part: Prepare, Attach and Update go through it from
-// the front, Cleanup from the back.
+// A Chain is a list of isolators, and is itself an Isolator with all the optional interfaces.
+// Prepare, Attach and Update run from first to last, and Cleanup in reverse.
 type Chain []Isolator
 
 var (
@@ -74,7 +74,7 @@ func (c Chain) Prepare(ctx context.Context, spec *Spec, plan *Plan) error {
 	return nil
 }
 
-// Provides reports whether any isolator of the chain has something to bring for the container.
+// Provides reports whether any isolator of the chain has something to fetch for the container.
 func (c Chain) Provides(spec *Spec) bool {
 	for _, iso := range c {
 		if p, ok := iso.(Provider); ok && p.Provides(spec) {
@@ -173,7 +173,7 @@ func (c Chain) Watches() bool {
 	return false
 }
 
-// Usage merges what the isolators measure: of each figure, the first that is not zero.
+// Usage merges the isolators' measurements, taking the first non-zero value of each field.
 func (c Chain) Usage(ctx context.Context, container string) (Usage, error) {
 	var u Usage
 	var errs []error
@@ -215,7 +215,7 @@ func first[T comparable](dst *T, v T) {
 	}
 }
 
-// Cleanup cleans up from the last to the first. An error does not keep the others from their turn.
+// Cleanup calls every isolator from last to first, even after an error.
 func (c Chain) Cleanup(ctx context.Context, container string) error {
 	var errs []error
 	for i := len(c) - 1; i >= 0; i-- {

@@ -7,40 +7,43 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A Feature is something that a Spec can ask for and that only some isolators give.
+// A Feature is something that a Spec can ask for and that only some isolators provide.
 type Feature string
 
-// FeatureLimits is that a container may use more than its Resources, up to its Limits.
+// FeatureLimits lets a container use more than its Resources, up to its Limits.
 const FeatureLimits Feature = "limits above the request"
 
-// FeatureURIs is that files are fetched into the sandbox for the command.
+// FeatureURIs fetches a command's files into the sandbox.
 const FeatureURIs Feature = "URIs to fetch"
 
-// FeatureImage is that the root folder of a container is made from an image, and named in Plan.Rootfs.
+// FeatureImage builds a root file system from an image and sets Plan.Rootfs.
 const FeatureImage Feature = "an image"
 
-// FeatureRootfs is that a container sees the folder of Plan.Rootfs as its root, and nothing else of the machine's files than what it is given.
+// FeatureRootfs makes Plan.Rootfs the container's root, and hides all host files that are not
+// mounted.
 const FeatureRootfs Feature = "a root folder of its own"
 
-// FeatureNetwork is that a container has a network of its own, of which a loopback is all that there is at first.
+// FeatureNetwork gives a container its own network, initially with only a loopback interface.
 const FeatureNetwork Feature = "a network of its own"
 
-// FeatureBridge is that a network of a container's own reaches others through the machine, and is reached by them.
+// FeatureBridge connects a container's own network to others through the host.
 const FeatureBridge Feature = "a network behind the machine's"
 
-// FeatureVolumes is that something is shown to a container at another path, or read-only.
+// FeatureVolumes mounts files in a container at another path, or read-only.
 const FeatureVolumes Feature = "volumes"
 
-// FeatureHostname is that a container has a host name of its own.
+// FeatureHostname gives a container its own host name.
 const FeatureHostname Feature = "a host name of its own"
 
-// An Enforcer gives features. What no isolator of a chain gives, the chain refuses to prepare.
+// An Enforcer provides features. A chain refuses a container that needs a feature that none of its
+// isolators provides.
 type Enforcer interface {
-	// Enforces names the features that this isolator gives on this machine. The answer does not change.
+	// Enforces returns the features that this isolator provides on this host. The result never
+	// changes.
 	Enforces() []Feature
 }
 
-// A Lacker tells what it should hold containers to and cannot on this machine.
+// A Lacker reports the limits that it cannot enforce on this host.
 type Lacker interface {
 	// Lacks returns short phrases for an operator, such as "no limit on swap"; empty means that nothing is missing.
 	Lacks() []string
@@ -73,7 +76,7 @@ func (s *Spec) Needs() []Feature {
 	return needs
 }
 
-// Enforces implements Enforcer: what at least one of the chain's isolators gives.
+// Enforces implements Enforcer. It returns the features of all the chain's isolators.
 func (c Chain) Enforces() []Feature {
 	var all []Feature
 	for _, iso := range c {
@@ -84,7 +87,7 @@ func (c Chain) Enforces() []Feature {
 	return all
 }
 
-// Lacks implements Lacker: what the chain's isolators tell, each phrase after the isolator's name.
+// Lacks implements Lacker. Each phrase begins with the isolator's name.
 func (c Chain) Lacks() []string {
 	var all []string
 	for _, iso := range c {

@@ -2,13 +2,14 @@ package isolation
 
 import "sync"
 
-// Held is what an isolator knows of the containers that it holds, by their ids. It is safe for concurrent use; the zero value is empty.
+// Held stores an isolator's state for each container, by container ID. It is safe for concurrent
+// use, and the zero value is empty.
 type Held[T any] struct {
 	mu sync.Mutex
 	of map[string]*T
 }
 
-// Put notes a container, in the place of what was known of it.
+// Put sets or replaces a container's state.
 func (h *Held[T]) Put(container string, v *T) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -18,15 +19,15 @@ func (h *Held[T]) Put(container string, v *T) {
 	h.of[container] = v
 }
 
-// Drop forgets a container, which need not be known.
+// Drop removes a container's state, if there is any.
 func (h *Held[T]) Drop(container string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.of, container)
 }
 
-// With calls f with what is known of a container, unless that is nothing, and reports whether it did. While f runs nobody else looks at any
-// container: it must be quick, and must not keep what it is given.
+// With calls f with a container's state, if there is any, and reports whether it did. f runs under
+// a lock for all containers: it must be quick and must not keep the pointer.
 func (h *Held[T]) With(container string, f func(*T)) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

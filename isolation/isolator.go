@@ -8,54 +8,58 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// An Isolator holds containers to their Specs in one respect. Its methods are safe for concurrent use for different containers; those
-// of one container are called one at a time, in the order Prepare, Attach, Cleanup. What it can do beyond that it says by
-// implementing Recoverer, Updater, Watcher, Meter, Killer, Enforcer or Lacker. All but the first and the last two may be called beside each
-// other, and beside Attach, from the return of Prepare to the call of Cleanup, and must bear a container that is not known.
+// An Isolator enforces one aspect of a container's Spec. Its methods may be called concurrently for
+// different containers. For one container they are called one at a time, in the order Prepare,
+// Attach, Cleanup. An isolator may also implement Provider, Recoverer, Updater, Watcher, Meter,
+// Killer, Enforcer or Lacker. Update, Watch, Usage and Kill may run concurrently with each other
+// and with Attach, from the return of Prepare until Cleanup, and must tolerate an unknown
+// container.
 type Isolator interface {
 	// Name is short and lower case, and unique in a chain.
 	Name() string
-	// Prepare readies what must exist before the container's first process does, and adds to the plan how that is to be started. After
-	// an error Cleanup is called.
+	// Prepare creates what must exist before the container's first process starts, and adds its
+	// settings to the plan. Cleanup is called after an error.
 	Prepare(ctx context.Context, spec *Spec, plan *Plan) error
-	// Attach puts the first process under control. The process has executed nothing of the task's yet; it goes on only when every
-	// isolator of the chain has returned. It may be called again for the same process, by a slave that was restarted.
+	// Attach takes control of the first process, which has not run any of the task's code and waits
+	// until every isolator has returned. A restarted slave may call it again for the same process.
 	Attach(ctx context.Context, container string, pid int) error
-	// Cleanup removes whatever was made for the container, of which nothing runs any more. It may be called again, and for a
-	// container that is not known.
+	// Cleanup removes everything that was created for a container whose processes have all ended.
+	// It may be called again, and for an unknown container.
 	Cleanup(ctx context.Context, container string) error
 }
 
-// A Provider brings what a container needs from elsewhere, such as files from a network.
+// A Provider fetches what a container needs, such as files from a network.
 type Provider interface {
-	// Provides reports whether it has anything to bring for this container.
+	// Provides reports whether there is anything to fetch for this container.
 	Provides(spec *Spec) bool
-	// Provide is called after every Prepare of the chain and before the first process exists, if Provides says so. It may take long, and
-	// ends soon after ctx, which ends with a kill of the container and with the slave. After an error Cleanup is called. A slave that was
-	// restarted meanwhile begins the container anew, with Prepare.
+	// Provide is called if Provides is true, after every Prepare of the chain and before the first
+	// process exists. It may take long, but must return soon after ctx ends, which happens when the
+	// container is killed or the slave stops. Cleanup is called after an error. A slave that
+	// restarts meanwhile begins again with Prepare.
 	Provide(ctx context.Context, spec *Spec, plan *Plan) error
 }
 
-// A Recoverer is told, once and before everything else, which containers an earlier run of the slave has left. It cleans up after
-// those of its own that are not among them.
+// A Recoverer is given the containers of the slave's previous run, once and before any other call.
+// It removes whatever it had created for containers that are not in the list.
 type Recoverer interface {
 	Recover(ctx context.Context, running []Recovered) error
 }
 
 // Recovered is one container that an earlier run of the slave started and that may still run.
 type Recovered struct {
-	Spec *Spec // of which only Container is set where the rest cannot be read any more
-	PID  int   // of its first process; zero if that is not known
+	Spec *Spec // only Container is set if the stored spec is unreadable
+	PID  int   // of its first process; zero if unknown
 }
 
-// An Updater can change what a container may use while it runs.
+// An Updater changes a running container's resources and limits.
 type Updater interface {
 	Update(ctx context.Context, container string, resources resource.Resources, limits []offer.Limit) error
 }
 
-// A Watcher finds out that a container has broken a limit. Watch returns when that happens, or with ctx's error. It looks once more when ctx
-// has ended, so that a limit that was broken right before the end, or while no slave ran, is told even then; where that would be no reason to
-// call failed what has done its work, it tells what it has found before.
+// A Watcher detects that a container has exceeded a limit. Watch returns when that happens, or with
+// ctx's error. It checks once more after ctx has ended, to report a limit that was exceeded just
+// before the container exited or while the slave was down. If such a late finding should not fail a
+// task that has completed, it reports only what it had found earlier.
 type Watcher interface {
 	Watch(ctx context.Context, container string) (Limitation, error)
 }
@@ -65,10 +69,10 @@ type Meter interface {
 	Usage(ctx context.Context, container string) (Usage, error)
 }
 
-// A Limitation is a broken limit: the container is killed for it.
+// A Limitation is an exceeded limit, for which the container is killed.
 type Limitation struct {
 	Reason    offer.Reason       // such as ReasonContainerLimitationMemory
-	Message   string             // for people
+	Message   string             // human-readable
 	Resources resource.Resources // what was exceeded
 }
 
@@ -79,6 +83,7 @@ type Usage struct {
 	MemoryLimit          uint64  // bytes
 	Processes, Threads   int     // at this moment
 	DiskBytes, DiskLimit uint64  // bytes
-	// At is the moment that the cpu time is of, so that what was used between two of them can be told on a busy machine, too; zero: not known.
+	// At is when the CPU times were read, so that rates are accurate on a busy machine. Zero means
+	// unknown.
 	At time.Time
 }

@@ -6,16 +6,17 @@ import (
 	"fmt"
 )
 
-// A Killer can end everything in a container for sure: also what ignores signals, has left its session, or starts processes faster than
-// they can be killed one by one.
+// A Killer reliably ends every process in a container, including those that ignore signals, have
+// left their session or fork faster than they can be killed.
 type Killer interface {
-	// Kill ends everything in the container and returns when nothing of it runs any more; it is quick where nothing does. The error says
-	// what could not be ended within a bounded time. It may be called at any time after Prepare, beside every other method but Cleanup,
-	// more than once, and for a container that is not known, which is no error.
+	// Kill returns once no process of the container is left, quickly if there was none. The error
+	// names the processes that did not end in time. It may be called at any time after Prepare,
+	// concurrently with any method but Cleanup, and repeatedly. An unknown container is not an
+	// error.
 	Kill(ctx context.Context, container string) error
 }
 
-// Kill implements Killer. An error does not keep the other isolators from their turn.
+// Kill implements Killer. It calls every isolator, even after an error.
 func (c Chain) Kill(ctx context.Context, container string) error {
 	var errs []error
 	for _, iso := range c {

@@ -7,49 +7,50 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// A Runner starts containers and tells how they end. But for Open and Close its methods do not block: what comes of them is told by
-// events.
+// A Runner starts containers and reports how they end. Only Open and Close block; the other methods
+// report their outcome as events.
 type Runner interface {
-	// Open readies the runner. Containers of an earlier run that are not in known are orphans: they are killed and cleaned up. events
-	// is called from any goroutine until Close returns; it does not block.
+	// Open prepares the runner. Containers of the previous run that are not in known are killed and
+	// cleaned up. events may be called from any goroutine until Close returns, and does not block.
 	Open(known []string, events func(Event)) error
-	// Start starts a container. Answered by Started or StartFailed and, after Started, in the end by Exited. With recovered, an
-	// earlier run of the slave may have started it already: then this one takes it over, so that it is started at most once.
+	// Start starts a container. It is answered by StartFailed, or by Started and later Exited. With
+	// recovered, the slave's previous run may have started it already. It is then taken over, so
+	// that it starts at most once.
 	Start(spec *Spec, recovered bool)
-	// Adopt takes over a container that an earlier run of the slave has started. Answered by Started if it runs, then Exited when it
-	// ends; or at once by Exited.
+	// Adopt takes over a container of the slave's previous run. It is answered by Started and later
+	// Exited, or at once by Exited.
 	Adopt(container string)
-	// Kill signals a container that was started or adopted: politely, or surely.
+	// Kill asks a container to end, or with sure kills it.
 	Kill(container string, sure bool)
-	// Update changes what a container may use: resources, and up to limits above them, which replace those from before.
+	// Update replaces a container's resources and limits.
 	Update(container string, resources resource.Resources, limits []offer.Limit)
-	// Renew says until when the lease of a container is good, by process.Clock. It is for containers whose Spec has a lease; what has
-	// run out stays so, and a container that is recovered keeps the deadline that an earlier run of the slave has set until then.
+	// Renew sets the deadline of a container's lease, by process.Clock. An expired lease stays
+	// expired. A recovered container keeps its previous deadline until it is renewed.
 	Renew(container string, until time.Duration)
-	// Forget says that a container, which has ended, will not be asked for again.
+	// Forget releases the records of a container that has ended.
 	Forget(container string)
 	// Close ends the runner's goroutines, not its containers.
 	Close() error
 }
 
-// EventKind tells events of a Runner apart.
+// EventKind is the kind of an Event.
 type EventKind uint8
 
 // The kinds of events.
 const (
 	Started     EventKind = 1 + iota // PID is set
-	StartFailed                      // Reason and Message are set; nothing of it runs
-	Exited                           // nothing of it runs any more; Exit, if Known
+	StartFailed                      // Reason and Message are set; no process is left
+	Exited                           // no process is left; Exit, if Known
 )
 
-// An Event is what a Runner tells about one container.
+// An Event is a Runner's report about one container.
 type Event struct {
 	Kind       EventKind
 	Container  string
 	PID        int
 	Sandbox    string
 	Exit       offer.Exit
-	Known      bool // false: it ended while nobody watched, Exit is not known
+	Known      bool // false if the exit status was lost
 	Reason     offer.Reason
 	Message    string
 	Limitation resource.Resources

@@ -7,27 +7,29 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// A Spec describes a container before it is started: a task, or a custom executor. It is a value that nobody changes once it is
-// handed over.
+// A Spec describes the container of a task or a custom executor. It must not be changed once it has
+// been passed on.
 type Spec struct {
-	Container string            // unique on the slave, for ever
-	Framework offer.FrameworkID //
-	Role      string            // whose share it uses
+	Container string            // unique on the slave, and never reused
+	Framework offer.FrameworkID // that owns it
+	Role      string            // to which its resources are allocated
 	Task      offer.TaskID      // empty for a custom executor
 	Executor  offer.ExecutorID  // empty for a task
-	Name      string            // for people
+	Name      string            // human-readable
 
 	// Command is the program to run; nil for a function task.
 	Command *offer.Command
-	// Function names the Go function of the host program to run instead, which gets Data.
+	// Function names a Go function of the slave's program to run instead. It receives Data.
 	Function string
 	Data     []byte
-	// Environment is added to the minimal one that every task gets, before the command's own. Later entries of a name win.
+	// Environment is added to the minimal default environment, before the command's own variables.
+	// The last entry for a name wins.
 	Environment []offer.Variable
 	// User is the operating system user to run as: the command's, else the framework's. Empty means the isolator's default.
 	User string
 
-	// Sandbox is the absolute path of the container's own folder, which exists: its working directory, with stdout and stderr.
+	// Sandbox is the absolute path of the container's working directory, which exists and holds
+	// stdout and stderr.
 	Sandbox   string
 	Resources resource.Resources
 	Limits    []offer.Limit // upper bounds above Resources; empty means that Resources are the bound
@@ -35,30 +37,33 @@ type Spec struct {
 	// Tied containers end with the slave process that started them.
 	Tied bool
 
-	// Image is what the container has as its root folder; nil means the machine's.
+	// Image is the container's root file system. Nil means the host's.
 	Image *offer.Image
-	// Network is the network that the container has.
+	// Network is the container's network mode.
 	Network offer.Network
-	// Ports lead ports of the machine to the container, whose network is NetworkBridge.
+	// Ports maps host ports to a container with NetworkBridge.
 	Ports []offer.PortMapping
-	// Volumes are what the container sees beside its root folder and its sandbox.
+	// Volumes are mounted in addition to the root file system and the sandbox.
 	Volumes []offer.Volume
-	// Shared is the absolute path of the folder that has those that Volumes name as Shared; empty if there are none.
+	// Shared is the absolute path of the parent directory of the shared volumes. It is empty if
+	// there are none.
 	Shared string
 
-	// Streams are what goes in and out of it; nil means output of the default size, and no input.
+	// Streams configures standard input and output. Nil means output files of the default size, and
+	// no input.
 	Streams *offer.Streams
 
-	// Lease is that of a task that has one: the container is ended with reason ReasonLeaseExpired when it was not renewed in time, whether or
-	// not the slave runs. LeaseUntil is until when it is good at first, by process.Clock; zero, which is over, for a container that an
-	// earlier run of the slave may have started.
+	// Lease is the task's lease, if it has one. A container whose lease is not renewed in time is
+	// ended with ReasonLeaseExpired, even while the slave is down. LeaseUntil is the first
+	// deadline, by process.Clock. It is zero, and so expired, for a container that the slave's
+	// previous run may have started.
 	Lease      time.Duration
 	LeaseUntil time.Duration
 
-	// Group is those that the container belongs with; nil means that it is alone.
+	// Group is the container's launch group, or nil.
 	Group *Group
 
-	// Hostname is the container's own; empty means the machine's.
+	// Hostname is the container's host name. Empty means the host's.
 	Hostname string
 
 	// WorkingDir replaces the image's working directory; empty means the image's. It needs an Image.
@@ -69,43 +74,44 @@ type Spec struct {
 	ShmSize uint64
 }
 
-// A Group is containers that belong together: the members of a launch group under the built-in executor.
+// A Group is the containers of one launch group under the built-in executor.
 type Group struct {
-	// ID is the same for all of them, and for no others that the slave has at the time.
+	// ID is common to the members, and unique among the slave's current groups.
 	ID string
-	// Resources are what they have together beside their own.
+	// Resources belong to the group as a whole, in addition to those of its members.
 	Resources resource.Resources
-	// Shared says that this one is held to what those that share may use together, and not to what it has asked for itself.
+	// Shared limits this container by the sum of the members that share, instead of by its own
+	// request.
 	Shared bool
 }
 
-// A Plan says how the first process of a container is started. Isolators add to it in the order of the chain; it is written to disk
-// for the process that carries it out, so that it holds plain values only.
+// A Plan says how to start a container's first process. Isolators add to it in chain order. It
+// holds only plain values, because it is written to disk for the process that carries it out.
 type Plan struct {
 	// Argv is the program with its arguments. A name without '/' is looked up in the PATH of Environment. Unused for a function.
 	Argv        []string
 	Program     string   // the program, if it is not Argv[0]
 	Environment []string // complete, NAME=value
 	Directory   string   // working directory
-	User        *User    // whom to become; nil means to stay
+	User        *User    // nil keeps the slave's user
 	Umask       int
 	Rlimits     []Rlimit
 	// NoNewPrivileges keeps programs in the container from gaining rights by setuid bits or file capabilities. Linux only.
 	NoNewPrivileges bool
 	// Capabilities are those that the task keeps, by name in lower case and without "cap_"; empty means none, also for user 0. Linux only.
 	Capabilities []string
-	// Seccomp keeps system calls from the task; nil means that it may make all. Linux only.
+	// Seccomp filters the task's system calls. Nil allows all. Linux only.
 	Seccomp *Seccomp
-	// Namespaces gives the container namespaces of its own: then its first process stays, and the task is that process's child. Nil means that
-	// it shares all of the machine's. Linux only.
+	// Namespaces gives the container its own namespaces. Its first process then acts as init, and
+	// the task is its child. Nil shares the host's namespaces. Linux only.
 	Namespaces *Namespaces
-	// Rootfs is the absolute path of the folder that is the container's root; empty means the machine's. Where it is set, Directory and the
-	// paths in Argv and Program are looked up in there. Needs Namespaces.
+	// Rootfs is the absolute path of the container's root directory. Empty means the host's. If it
+	// is set, Directory, Argv and Program are resolved inside it. It requires Namespaces.
 	Rootfs string
-	// Mounts are what the container sees beside its root and its sandbox, in their order. Need Namespaces.
+	// Mounts are added to the root and the sandbox, in order. They require Namespaces.
 	Mounts []Mount
-	// Cgroups are those that the first process joins by itself before it waits to be put under control, so that nobody need move it there, which
-	// has to wait for the whole machine. Nil says, before isolators prepare the container, that it does not. Linux only.
+	// Cgroups are joined by the first process itself before Attach, which is faster than moving it
+	// there. If it is nil before Prepare, the process cannot join by itself. Linux only.
 	Cgroups *Cgroups
 
 	// StopSignal is the number of the signal that asks the task to end. Zero means SIGTERM.
@@ -132,49 +138,55 @@ type Device struct {
 	Access string
 }
 
-// Cgroups are the cgroups of a container, as absolute paths. What a process cannot join by itself it is moved to all the same.
+// Cgroups are a container's cgroups, as absolute paths. A process that cannot join one is moved
+// into it.
 type Cgroups struct {
-	// Folder is that of version 2; empty for none.
+	// Folder is the cgroup v2 directory, or empty.
 	Folder string
-	// Tasks are the files, one for each hierarchy of version 1, to which a thread that joins writes its number, or 0.
+	// Tasks has one file for each cgroup v1 hierarchy. A thread joins by writing its ID, or 0, to
+	// it.
 	Tasks []string
 }
 
-// SandboxPath is where a container with a root folder of its own finds its sandbox, as with Mesos. With the machine's it is where it is.
+// SandboxPath is where a container with its own root file system finds its sandbox, as in Mesos.
+// Other containers see the sandbox at its host path.
 const SandboxPath = "/mnt/mesos/sandbox"
 
-// Namespaces are those of Linux for processes, mounts, inter-process communication and names, and what the container sees in them.
+// Namespaces configures a container's Linux PID, mount, IPC and UTS namespaces.
 type Namespaces struct {
-	// Network gives it a network too, with nothing but a loopback until an isolator adds to it.
+	// Network adds a network namespace, with only a loopback interface until an isolator adds more.
 	Network bool
-	// Sandbox is the container's own folder on the machine.
+	// Sandbox is the host path of the container's sandbox.
 	Sandbox string
-	// Among is the folder that holds this and others' sandboxes, of which the container sees its own only, where it has the machine's root folder.
-	// Empty if it may see them all.
+	// Among is the directory of all sandboxes. A container on the host's root file system sees only
+	// its own sandbox in it. Empty lets it see them all.
 	Among string
-	// Temporary are folders of the machine in whose place the container has empty ones of its own, which are in its sandbox. They hold neither Among nor
-	// what is in Sandbox, and Among is not empty.
+	// Temporary are host directories that are replaced by empty, private ones in the sandbox. They
+	// must contain neither Among nor Sandbox, and require Among.
 	Temporary []string
-	// ShmBytes bounds the files in its /dev/shm.
+	// ShmBytes is the size of /dev/shm.
 	ShmBytes int64
-	// Masked are absolute paths that it sees nothing in, and ReadOnly those that it cannot write to; those that are missing are passed over.
+	// Masked are absolute paths that appear empty, and ReadOnly are paths that cannot be written.
+	// Missing paths are skipped.
 	Masked, ReadOnly []string
-	// Hostname is the container's name; empty leaves it the machine's. Where the container has a root folder of its own, /etc/hostname and /etc/hosts
-	// say it, too.
+	// Hostname is the container's host name; empty keeps the host's. With its own root file system,
+	// it is also written to /etc/hostname and /etc/hosts.
 	Hostname string
 }
 
-// A Mount is something of the machine, or a secret, that a container sees at a path of its own.
+// A Mount makes a host path or a secret visible in a container.
 type Mount struct {
-	// Field is what errors call it.
+	// Field names the mount in error messages.
 	Field string
-	// Target is where it is seen: absolute, or relative to the sandbox.
+	// Target is the mount point: absolute, or relative to the sandbox.
 	Target string
-	// Source is the absolute path of a file or folder of the machine. No link on the way is followed out of Within.
+	// Source is the absolute path of a host file or directory. Symbolic links must not lead out of
+	// Within.
 	Source string
-	// Within is the folder that Source is in, itself trusted; empty means that all of Source is.
+	// Within is a trusted directory that contains Source. Empty means that the whole of Source is
+	// trusted.
 	Within string
-	// Make makes Source, as a folder of the task's user, where it is missing.
+	// Make creates a missing Source as a directory of the task's user.
 	Make bool
 	// Secret is the content of a file, instead of Source.
 	Secret []byte
@@ -185,9 +197,10 @@ type Mount struct {
 	Persistent bool `json:",omitempty"`
 }
 
-// Seccomp is the default filter of system calls, which answers what no ordinary program needs with "operation not permitted".
+// Seccomp is the default system call filter. Calls that ordinary programs do not need fail with
+// EPERM.
 type Seccomp struct {
-	Allow []string // names of calls on the default list that are let through
+	Allow []string // names of calls on the default list that are allowed
 }
 
 // A User is an operating system user by number.
