@@ -67,7 +67,7 @@ type journalItem struct {
 }
 
 // errPlaced says that a journal has taken the place of the one before, and that this may not last.
-var errPlaced = errors.New("the folder cannot be flushed")
+var errPlaced = errors.New("cannot sync the directory")
 
 // openJournal reads the journal, or makes one, and cuts a torn tail off. What it has read is on disk when it returns: where a flush failed, the run before
 // has ended with that, and the system shows what it may not have written.
@@ -115,7 +115,7 @@ func (j *journal) read() ([]slavecore.Record, error) {
 		err = f.Sync()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("slave: journal: write it once more: %w", errors.Join(err, f.Close()))
+		return nil, fmt.Errorf("slave: journal: retry the write: %w", errors.Join(err, f.Close()))
 	}
 	j.file, j.size, j.base = f, length, length
 	if j.end == nil {

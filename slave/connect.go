@@ -139,7 +139,7 @@ func (s *Slave) attend(ctx context.Context, leader election.Peer) (answered bool
 	conn := transport.NewConn(nc, transport.ConnConfig{MaxQueueBytes: 64 << 20, MaxQueueMessages: 1 << 20})
 	if s.cfg.Advertise == "" && s.listener != nil && onlyHere(s.listener.Addr(), nc.LocalAddr(), nc.RemoteAddr()) {
 		s.lonely.Do(func() {
-			s.cfg.Logger.Warn("others are told an address of this slave that only this machine reaches: set Listen or Advertise to another",
+			s.cfg.Logger.Warn("the slave advertises an address that other hosts cannot reach; set Listen or Advertise",
 				"address", s.listener.Addr(), "master", leader.Address)
 		})
 	}
@@ -193,7 +193,7 @@ func (s *Slave) attend(ctx context.Context, leader election.Peer) (answered bool
 		answered = false
 	}
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
-		s.cfg.Logger.Warn("the connection to the master has ended", "master", leader.Address, "err", err)
+		s.cfg.Logger.Warn("disconnected from the master", "master", leader.Address, "err", err)
 	}
 	if f := s.cfg.Observer.Disconnected; f != nil {
 		f(refusal)

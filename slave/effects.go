@@ -117,7 +117,7 @@ func (s *Slave) flushOut() {
 	for i := range s.out {
 		o := &s.out[i]
 		if err := o.conn.Send(o.envs...); err != nil && o.conn.Err() == nil { // one that is closed ends where it is read
-			s.cfg.Logger.Error("a message cannot be sent", "err", err)
+			s.cfg.Logger.Error("failed to send a message", "err", err)
 		}
 		o.conn = nil
 		o.envs = transport.Envelopes.Emptied(o.envs)

@@ -75,7 +75,7 @@ func (x *executorServer) open(s *Slave) error {
 	// In a folder that is open to all, another user must not be able to put a socket in the place of ours.
 	st, err := os.Lstat(s.cfg.RuntimeDir)
 	if err != nil || !st.IsDir() || st.Mode().Perm()&0o022 != 0 {
-		return fmt.Errorf("slave: RuntimeDir %s must be a folder that only its owner can write to", s.cfg.RuntimeDir)
+		return fmt.Errorf("slave: RuntimeDir %s must be a directory that only its owner can write to", s.cfg.RuntimeDir)
 	}
 	if owner, ok := ownerOf(st); ok && owner != os.Geteuid() {
 		return fmt.Errorf("slave: RuntimeDir %s belongs to user %d (allowed: user %d)", s.cfg.RuntimeDir, owner, os.Geteuid())

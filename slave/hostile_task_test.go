@@ -97,7 +97,7 @@ func TestOutputGoesToAFileOfTheSandboxOnly(t *testing.T) {
 	for want, place := range map[string]func(path, outside string) error{
 		"is a link":                func(path, outside string) error { return os.Symlink(outside, path) },
 		"is a fifo":                func(path, _ string) error { return syscall.Mkfifo(path, 0o666) },
-		"is a folder":              func(path, _ string) error { return os.Mkdir(path, 0o777) },
+		"is a directory":           func(path, _ string) error { return os.Mkdir(path, 0o777) },
 		"is a file with 2 names":   func(path, outside string) error { return os.Link(outside, path) },
 		"stdout in the sandbox is": func(path, _ string) error { return os.Symlink("nowhere", path) },
 	} {

@@ -341,7 +341,7 @@ func TestTheSlaveSaysInALineWhatItCannotHoldTasksTo(t *testing.T) {
 	said := log.with("tasks are isolated by")
 	require.Len(t, said, 1)
 	require.Contains(t, said[0], `level=WARN msg="tasks are isolated by" isolators=process,`)
-	require.Contains(t, said[0], `disk,ports missing="cgroup: this system has none: open `)
+	require.Contains(t, said[0], `disk,ports missing="cgroup: not available on this system: open `)
 	if namespace.Detect() != nil {
 		require.Contains(t, said[0], "; namespace: needs root, and the slave runs as user ")
 	} else {
@@ -350,7 +350,7 @@ func TestTheSlaveSaysInALineWhatItCannotHoldTasksTo(t *testing.T) {
 
 	named := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Cgroup: nowhere,
 		Isolators: []string{"process", "cgroup"}})
-	require.ErrorContains(t, take(t, "the end of Run", named.done), `slave: isolator "cgroup": cgroup: this system has none: open `)
+	require.ErrorContains(t, take(t, "the end of Run", named.done), `slave: isolator "cgroup": cgroup: not available on this system: open `)
 }
 
 func TestIsolatorsThatCannotBeUsedAreRefused(t *testing.T) {

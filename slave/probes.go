@@ -87,7 +87,7 @@ func (s *Slave) look(ctx context.Context, e *slavecore.Probe) slavecore.Probed {
 		ev.Error = plain(err.Error())
 	}
 	if ev.Void {
-		s.cfg.Logger.Debug("a check could not be made", "framework", e.Framework.ID, "task", e.Task.ID, "err", err)
+		s.cfg.Logger.Debug("failed to run a task's check", "framework", e.Framework.ID, "task", e.Task.ID, "err", err)
 	}
 	if ev.Error != "" {
 		ev.Result = offer.CheckResult{Kind: check.Kind}

@@ -75,7 +75,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 			return nil, fmt.Errorf("slave: %w", err)
 		}
 		for _, what := range fetcher.Lacks() {
-			s.cfg.Logger.Warn("URIs of tasks are fetched", "missing", what)
+			s.cfg.Logger.Warn("the URI fetcher runs with reduced confinement", "missing", what)
 		}
 		chain = append(chain, fetcher) // last: it works as the user that the others have decided on
 		s.meter = chain

@@ -52,7 +52,7 @@ func openFolder(ctx context.Context, dir string) (*folder, error) {
 		holder, _ := os.ReadFile(path)
 		_ = f.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, fmt.Errorf("slave: WorkDir %s is in use by process %s (allowed: one slave a folder)", dir, strings.TrimSpace(string(holder)))
+			return nil, fmt.Errorf("slave: WorkDir %s is in use by process %s (allowed: one slave per directory)", dir, strings.TrimSpace(string(holder)))
 		}
 		return nil, fmt.Errorf("slave: WorkDir: lock %s: %w", path, err)
 	}

@@ -53,13 +53,13 @@ func New(cfg Config) (isolation.Isolator, error) {
 		return nil, err
 	}
 	if !cfg.Subnet.IsValid() || cfg.Name == "" {
-		return nil, errors.New("bridge: no networks for containers, for which no subnet is set")
+		return nil, errors.New("bridge: bridge networks are unavailable: no subnet is set")
 	}
 	if os.Geteuid() != 0 {
-		return nil, errors.New("bridge: no networks for containers, which only root can give")
+		return nil, errors.New("bridge: bridge networks need root")
 	}
 	if _, err := exec.LookPath("nft"); err != nil {
-		return nil, fmt.Errorf("bridge: no networks for containers, which need the program nft (nftables): %w", err)
+		return nil, fmt.Errorf("bridge: bridge networks need the program nft (nftables): %w", err)
 	}
 	i := &isolator{cfg: cfg, link: linkOf(cfg.Name), gateway: cfg.Subnet.Addr().Next(), held: map[string]*member{}}
 	i.last = i.gateway
@@ -198,7 +198,7 @@ func (i *isolator) free() (netip.Addr, error) {
 			return a, nil
 		}
 	}
-	return netip.Addr{}, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("network: the %d containers on the bridge have all addresses of %s", len(taken), i.cfg.Subnet))
+	return netip.Addr{}, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("network: the %d containers on the bridge use every address of %s", len(taken), i.cfg.Subnet))
 }
 
 // resolver returns the first of some files, without links, that names somebody else than the loopback to look up names.

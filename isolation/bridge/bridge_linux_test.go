@@ -236,7 +236,7 @@ func TestAddressesAreUsedInTurn(t *testing.T) {
 		i.held[fmt.Sprint(n)] = &member{address: a}
 	}
 	_, err := i.free()
-	require.ErrorContains(t, err, "have all addresses of 10.0.0.0/29")
+	require.ErrorContains(t, err, "use every address of 10.0.0.0/29")
 	delete(i.held, "3")
 	a, err := i.free()
 	require.NoError(t, err)

@@ -11,7 +11,7 @@ import (
 
 // New fails: only Linux has such networks.
 func New(Config) (isolation.Isolator, error) {
-	return nil, errors.New("bridge: no networks for containers, which only Linux has")
+	return nil, errors.New("bridge: bridge networks need Linux")
 }
 
 // Remove has nothing to remove.

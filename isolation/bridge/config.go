@@ -23,7 +23,7 @@ func (c Config) Validate() error {
 		return fmt.Errorf("bridge: config: Subnet is %v (allowed: an IPv4 network of /16 to /29, such as 172.30.0.0/16)", s)
 	}
 	if !names.MatchString(c.Name) {
-		return fmt.Errorf("bridge: config: Name is %q (allowed: up to 12 small letters and digits)", c.Name)
+		return fmt.Errorf("bridge: config: Name is %q (allowed: up to 12 lower-case letters and digits)", c.Name)
 	}
 	return nil
 }

@@ -106,8 +106,8 @@ func TestACgroupThatCannotBeEmptiedIsReportedAndNotForgotten(t *testing.T) {
 	require.NoError(t, i.Prepare(ctx, isolationtest.Spec(t, "c", "true"), &isolation.Plan{}))
 	require.NoError(t, i.Attach(ctx, "c", 1<<22))
 	f.never = true
-	require.EqualError(t, i.Kill(ctx, "c"), "1 processes do not end, such as [4194304], in cgroup s.c")
-	require.ErrorContains(t, i.Cleanup(ctx, "c"), "1 processes do not end, such as [4194304]")
+	require.EqualError(t, i.Kill(ctx, "c"), "1 processes are still running (pids [4194304]) in cgroup s.c")
+	require.ErrorContains(t, i.Cleanup(ctx, "c"), "1 processes are still running (pids [4194304])")
 	require.DirExists(t, filepath.Join(root, "meros", "s.c"))
 	require.NoError(t, f.isolator(func(c *Config) { c.KillTimeout = 20 * time.Millisecond }).Recover(ctx, nil), "it does not keep a slave from starting")
 	require.DirExists(t, filepath.Join(root, "meros", "s.c"))
@@ -192,7 +192,7 @@ func TestAKernelThatTakesNoFilterForDevicesIsNamedAndGoodForTheRest(t *testing.T
 
 func TestWhatCannotBeUsedIsSaidInALine(t *testing.T) {
 	_, err := New(Config{Slave: "s", Mounts: filepath.Join(t.TempDir(), "none")})
-	require.ErrorContains(t, err, "cgroup: this system has none: open ")
+	require.ErrorContains(t, err, "cgroup: not available on this system: open ")
 	f := newFake(t)
 	ro := f.mount(2, "ro,nosuid", "cpu", "memory")
 	_, err = newOn(Config{Slave: "s", Mounts: f.mounts}, f)
@@ -204,7 +204,7 @@ func TestWhatCannotBeUsedIsSaidInALine(t *testing.T) {
 	f.within = true
 	f.put(filepath.Join(root, "cgroup.subtree_control"), "")
 	_, err = newOn(Config{Slave: "s", Mounts: f.mounts}, f)
-	require.EqualError(t, err, "cgroup: cannot be used: "+root+" holds processes, so that it cannot hand down cpu (move them to a cgroup of their own): "+
+	require.EqualError(t, err, "cgroup: cannot be used: "+root+" has processes, so it cannot delegate cpu (move them to a cgroup of their own): "+
 		"device or resource busy")
 	for want, cfg := range map[string]Config{
 		`Slave is "" (allowed: 1 to 64 letters`: {},

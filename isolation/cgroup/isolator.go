@@ -66,7 +66,7 @@ func newOn(cfg Config, k kernel) (*Isolator, error) {
 	cfg = cfg.withDefaults()
 	table, err := os.ReadFile(cfg.Mounts)
 	if err != nil {
-		return nil, fmt.Errorf("cgroup: this system has none: %w", err)
+		return nil, fmt.Errorf("cgroup: not available on this system: %w", err)
 	}
 	i := &Isolator{cfg: cfg, kernel: k, stuck: map[string]bool{}, loose: map[string]bool{}, nested: map[string]place{}, invited: map[string]bool{}, pods: map[string]*pod{}}
 	var why []string
@@ -302,7 +302,7 @@ func (i *Isolator) handDown(h *hierarchy, dir string) error {
 		}
 		if err := i.kernel.write(file, "+"+name); err != nil {
 			if errors.Is(err, syscall.EBUSY) {
-				return fmt.Errorf("%s holds processes, so that it cannot hand down %s (move them to a cgroup of their own): %w", dir, name, err)
+				return fmt.Errorf("%s has processes, so it cannot delegate %s (move them to a cgroup of their own): %w", dir, name, err)
 			}
 			return err
 		}
@@ -386,7 +386,7 @@ func (i *Isolator) retry() {
 	cancel()
 	for _, name := range names {
 		if i.discard(over, i.named(name)) == nil {
-			i.cfg.Logger.Info("a cgroup that was stuck is removed", "name", name)
+			i.cfg.Logger.Info("removed a cgroup that was stuck", "name", name)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func (i *Isolator) kill(ctx context.Context, g group) error {
 			select {
 			case <-time.After(wait):
 			case <-ctx.Done():
-				return fmt.Errorf("%d processes do not end, such as %v, in cgroup %s", len(left), left[:min(len(left), 5)], g.name)
+				return fmt.Errorf("%d processes are still running (pids %v) in cgroup %s", len(left), left[:min(len(left), 5)], g.name)
 			}
 		}
 	}
@@ -223,7 +223,7 @@ func (i *Isolator) Recover(ctx context.Context, running []isolation.Recovered) e
 		known[g.name] = true
 		if !g.exists() {
 			// It was started without this isolator, or not at all. Its first process alone is not worth holding.
-			i.cfg.Logger.Warn("a container has no cgroup and is not held to its limits", "container", r.Spec.Container)
+			i.cfg.Logger.Warn("container has no cgroup, so its limits are not enforced", "container", r.Spec.Container)
 			i.mu.Lock()
 			i.loose[g.name] = true
 			i.mu.Unlock()
@@ -244,10 +244,10 @@ func (i *Isolator) Recover(ctx context.Context, running []isolation.Recovered) e
 	defer cancel()
 	for name := range orphans {
 		g := i.named(name)
-		i.cfg.Logger.Warn("remove the cgroup of a container that the slave does not know", "name", name)
+		i.cfg.Logger.Warn("removing the cgroup of an orphaned container", "name", name)
 		err := i.kill(ctx, g)
 		if err = errors.Join(err, i.discard(ctx, g)); err != nil {
-			i.cfg.Logger.Error("remove a cgroup, which is tried again later", "name", name, "err", err)
+			i.cfg.Logger.Error("failed to remove a cgroup; will retry", "name", name, "err", err)
 		}
 	}
 	i.resumePods(pods)

@@ -121,7 +121,7 @@ func TestProcessesWhereControllersAreHandedDownAreNamed(t *testing.T) {
 	f.put(filepath.Join(root, "system.slice", "cgroup.procs"), "77\n")
 	_, err := newOn(Config{Slave: "s", Root: "system.slice/meros", Mounts: f.mounts}, f)
 	require.ErrorIs(t, err, syscall.EBUSY)
-	require.EqualError(t, err, "cgroup: cannot be used: "+root+"/system.slice holds processes, so that it cannot hand down cpu (move them to a cgroup of "+
+	require.EqualError(t, err, "cgroup: cannot be used: "+root+"/system.slice has processes, so it cannot delegate cpu (move them to a cgroup of "+
 		"their own): device or resource busy")
 	require.NoDirExists(t, filepath.Join(root, "system.slice", "meros"))
 
@@ -134,7 +134,7 @@ func TestProcessesWhereControllersAreHandedDownAreNamed(t *testing.T) {
 	spec := isolationtest.Spec(t, "c", "true")
 	err = i.Prepare(ctx, spec, &isolation.Plan{})
 	require.ErrorIs(t, err, syscall.EBUSY)
-	require.ErrorContains(t, err, "system.slice/meros holds processes, so that it cannot hand down cpu")
+	require.ErrorContains(t, err, "system.slice/meros has processes, so it cannot delegate cpu")
 	f.put(filepath.Join(root, "system.slice", "meros", "cgroup.procs"), "")
 	require.NoError(t, i.Prepare(ctx, spec, &isolation.Plan{}))
 	require.NoError(t, i.Cleanup(ctx, "c"))

@@ -192,7 +192,7 @@ func (i *Isolator) leave(g group) error {
 		}
 	}
 	if err := i.setPod(g.pod, p); err != nil {
-		i.cfg.Logger.Warn("a group is still held to what it was with a member that has ended", "name", g.pod, "err", err)
+		i.cfg.Logger.Warn("failed to lower a group's limits after a member ended", "name", g.pod, "err", err)
 	}
 	return nil
 }
@@ -267,7 +267,7 @@ func (i *Isolator) resumePods(onDisk map[string]bool) {
 			p.fresh = err == nil && isUnlimited(n, h.version) // the slave may have ended before it had set any
 		}
 		if err := i.setPod(name, p); err != nil {
-			i.cfg.Logger.Warn("a group is held to what it was", "name", name, "err", err)
+			i.cfg.Logger.Warn("failed to update a group's limits", "name", name, "err", err)
 		}
 	}
 	for name := range onDisk {
@@ -275,7 +275,7 @@ func (i *Isolator) resumePods(onDisk map[string]bool) {
 			continue
 		}
 		if err := i.removePod(name); err != nil {
-			i.cfg.Logger.Error("remove the cgroup of a group, which is tried again at the next start", "name", name, "err", err)
+			i.cfg.Logger.Error("failed to remove a group's cgroup; will retry at the next start", "name", name, "err", err)
 		}
 	}
 }

@@ -294,7 +294,7 @@ func TestWhatCannotBeMeasuredWithBoundedWorkIsABrokenLimit(t *testing.T) {
 		make func(dir string)
 		want string
 	}{
-		"deep": {func(dir string) { deepen(t, dir, 2100) }, "in 256 files: folders are nested more than 256 deep"},
+		"deep": {func(dir string) { deepen(t, dir, 2100) }, "in 256 files: directories are nested more than 256 deep"},
 		"wide": {func(dir string) {
 			for n := range 1001 {
 				fill(t, filepath.Join(dir, fmt.Sprint(n)), 0)

@@ -157,7 +157,7 @@ func (i *Isolator) enclose(ctx context.Context, container string, p *place, adop
 		err = i.hold(p.path, project, p.limit)
 	}
 	if err != nil {
-		i.cfg.Logger.Info("a folder has no project quota and is looked at", "container", container, "err", err)
+		i.cfg.Logger.Info("no project quota for a directory; measuring it by scans instead", "container", container, "err", err)
 		return
 	}
 	p.project = project
@@ -211,7 +211,7 @@ func (i *Isolator) Recover(ctx context.Context, running []isolation.Recovered) e
 			err = i.Prepare(ctx, r.Spec, nil)
 		}
 		if err != nil {
-			i.cfg.Logger.Warn("a container's disk is not limited", "container", r.Spec.Container, "err", err)
+			i.cfg.Logger.Warn("cannot enforce a container's disk limit", "container", r.Spec.Container, "err", err)
 		}
 	}
 	return nil

@@ -194,7 +194,7 @@ func quotaIsForSealed(t *testing.T, dir string) {
 	}
 	require.NoError(t, i.Prepare(t.Context(), many, sealed()))
 	require.Zero(t, i.get("many").places[0].project)
-	require.Equal(t, 1, log.count("is looked at"))
+	require.Equal(t, 1, log.count("measuring it by scans"))
 }
 
 func quotaContract(t *testing.T, dir string) {

@@ -18,7 +18,7 @@ const (
 
 // Why a folder cannot be measured with bounded work.
 var (
-	errDeep = errors.New("folders are nested more than 256 deep")
+	errDeep = errors.New("directories are nested more than 256 deep")
 	errMany = errors.New("too many files")
 )
 

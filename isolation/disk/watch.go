@@ -147,9 +147,9 @@ func (i *Isolator) lookAt(ctx context.Context, container string, h *held) []foun
 		l := f.broken()
 		switch {
 		case f.err != nil && l == nil:
-			i.cfg.Logger.Debug("look at a container's disk", "container", container, "path", p.path, "err", f.err)
+			i.cfg.Logger.Debug("failed to measure a container's disk usage", "container", container, "path", p.path, "err", f.err)
 		case l != nil && i.cfg.ReportOnly && !h.told[p.path]:
-			i.cfg.Logger.Warn("a container has broken its limit of disk", "container", container, "text", l.Message)
+			i.cfg.Logger.Warn("container exceeded its disk limit", "container", container, "text", l.Message)
 		}
 		i.note(container, f, l)
 		all = append(all, f)
@@ -183,7 +183,7 @@ func (f *found) broken() *isolation.Limitation {
 		what = "the sandbox, with what was written to the root folder,"
 	}
 	if f.place.shared != "" {
-		what = fmt.Sprintf("the shared folder %q", f.place.shared)
+		what = fmt.Sprintf("the shared directory %q", f.place.shared)
 	}
 	used := resource.NewScalar(resource.Disk, amountOf(f.bytes))
 	if v := f.place.of; v != nil {

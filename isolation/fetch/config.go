@@ -74,11 +74,11 @@ func (c Config) Validate() error {
 		return fmt.Errorf("fetch: config: %s %s", field, fmt.Sprintf(format, args...))
 	}
 	if c.Cache != "" && (!filepath.IsAbs(c.Cache) || filepath.Clean(c.Cache) == "/") {
-		return bad("Cache", "is %q (allowed: the absolute path of a folder)", c.Cache)
+		return bad("Cache", "is %q (allowed: the absolute path of a directory)", c.Cache)
 	}
 	for i, f := range c.Files {
 		if st, err := os.Stat(f); !filepath.IsAbs(f) || err != nil || !st.IsDir() {
-			return bad(fmt.Sprintf("Files[%d]", i), "is %q (allowed: the absolute path of a folder that exists)", f)
+			return bad(fmt.Sprintf("Files[%d]", i), "is %q (allowed: the absolute path of an existing directory)", f)
 		}
 	}
 	for i, p := range c.Allow {

@@ -111,7 +111,7 @@ func (j *job) openHTTP(ctx context.Context, u *url.URL) (*source, error) {
 		next, err := u.Parse(resp.Header.Get("Location"))
 		switch {
 		case err != nil || resp.Header.Get("Location") == "" || next.Host == "":
-			return nil, errors.New("the server redirects to nowhere")
+			return nil, errors.New("the server redirects to an invalid location")
 		case next.Scheme != "http" && next.Scheme != "https":
 			return nil, fmt.Errorf("the server redirects to scheme %q (allowed: http, https)", next.Scheme)
 		case u.Scheme == "https" && next.Scheme == "http":
@@ -154,7 +154,7 @@ func (j *job) certificates() (*x509.CertPool, error) {
 		pool = x509.NewCertPool()
 	}
 	if !pool.AppendCertsFromPEM(j.authorities) {
-		return nil, errors.New("the slave's file of certificates holds none")
+		return nil, errors.New("the slave's CA file has no certificates")
 	}
 	return pool, nil
 }

@@ -237,7 +237,7 @@ func TestWhatCannotBeFetchedIsSaidInWords(t *testing.T) {
 		s.URL + "/drip":                    "less than 1024 bytes came in 1s",
 		s.URL + "/silent":                  "timeout awaiting response headers",
 		s.URL + "/loop":                    "more than 10 redirects",
-		s.URL + "/nowhere":                 "the server redirects to nowhere",
+		s.URL + "/nowhere":                 "the server redirects to an invalid location",
 		s.URL + "/headers":                 "server response headers exceeded",
 		s.URL + "/to?x=file:///etc/passwd": "/to?...: the server redirects to ", // without a host, or of another scheme
 		s.URL + "/to?x=gopher:" + s.URL[len("http:"):]: `the server redirects to scheme "gopher"`,
@@ -291,11 +291,11 @@ func TestAllOfATasksURIsShareOneTime(t *testing.T) {
 	})
 	cfg := Config{Allow: loopback, Timeout: 500 * time.Millisecond}
 	_, err := get(t, fetcher(t, cfg), offer.URI{Value: s.URL + "/x"})
-	require.EqualError(t, err, s.URL+"/x: not done in 500ms, the most that is allowed for one task")
+	require.EqualError(t, err, s.URL+"/x: timed out after 500ms, the limit for one task")
 	cfg.Cache, cfg.AtOnce = filepath.Join(base(t), "cache"), 2 // one for each framework, so that they come one after the other
 	begin := time.Now()
 	_, err = get(t, fetcher(t, cfg), offer.URI{Value: s.URL + "/a", Cache: true}, offer.URI{Value: s.URL + "/b", Cache: true}, offer.URI{Value: s.URL + "/c", Cache: true})
-	require.ErrorContains(t, err, "not done in 500ms, the most that is allowed for one task")
+	require.ErrorContains(t, err, "timed out after 500ms, the limit for one task")
 	require.Less(t, time.Since(begin), lateness)
 }
 
@@ -461,11 +461,11 @@ func (discard) Close() error                { return nil }
 
 func TestConfigurationsAreChecked(t *testing.T) {
 	for want, cfg := range map[string]Config{
-		`fetch: config: Cache is "x" (allowed: the absolute path of a folder)`:                       {Cache: "x"},
-		`fetch: config: Files[0] is "/no/such" (allowed: the absolute path of a folder that exists)`: {Files: []string{"/no/such"}},
-		"fetch: config: Allow[0] is not a range of addresses (allowed: such as 127.0.0.0/8)":         {Allow: []netip.Prefix{{}}},
-		`fetch: config: CAFile is "/no/such" (allowed: the absolute path of a file that exists)`:     {CAFile: "/no/such"},
-		"fetch: config: Stall is -1 (allowed: more than zero)":                                       {Stall: -1},
+		`fetch: config: Cache is "x" (allowed: the absolute path of a directory)`:                     {Cache: "x"},
+		`fetch: config: Files[0] is "/no/such" (allowed: the absolute path of an existing directory)`: {Files: []string{"/no/such"}},
+		"fetch: config: Allow[0] is not a range of addresses (allowed: such as 127.0.0.0/8)":          {Allow: []netip.Prefix{{}}},
+		`fetch: config: CAFile is "/no/such" (allowed: the absolute path of a file that exists)`:      {CAFile: "/no/such"},
+		"fetch: config: Stall is -1 (allowed: more than zero)":                                        {Stall: -1},
 	} {
 		_, err := New(cfg)
 		require.EqualError(t, err, want)

@@ -51,7 +51,7 @@ type reply struct {
 }
 
 func (j *job) late() error {
-	return fmt.Errorf("not done in %v, the most that is allowed for one task", j.Timeout)
+	return fmt.Errorf("timed out after %v, the limit for one task", j.Timeout)
 }
 
 func (j *job) unpacking() unpack.Options {

@@ -50,7 +50,7 @@ func work(ctx context.Context, j *job, files []*os.File, room func(total int64) 
 		if err := h.Broken(); err != nil {
 			return err
 		}
-		return fmt.Errorf("the fetcher ended without a word: %s", ended)
+		return fmt.Errorf("the fetcher exited without a report: %s", ended)
 	}
 	return nil
 }

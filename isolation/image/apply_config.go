@@ -84,7 +84,7 @@ func arguments(c *offer.Command, plan *isolation.Plan, s *Settings) error {
 	}
 	argv := s.Argv(c.Arguments)
 	if len(argv) == 0 || argv[0] == "" {
-		return offer.Refuse(offer.ReasonInvalidField, "command.value: is empty, and the image says nothing about what to run (allowed: a program's path or name)")
+		return offer.Refuse(offer.ReasonInvalidField, "command.value: is empty, and the image has no entrypoint or command (allowed: a program's path or name)")
 	}
 	plan.Program, plan.Argv = "", argv
 	return nil

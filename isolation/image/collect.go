@@ -37,7 +37,7 @@ func (s *Store) CollectOlder(age time.Duration) error {
 func (s *Store) room() error {
 	total, _ := s.collect(time.Time{}) // if it cannot, that is this container's trouble only if there is no room
 	if total > s.cfg.MaxBytes {
-		return fmt.Errorf("there is no room: images that are in use have %d bytes with it (allowed: %d)", total, s.cfg.MaxBytes)
+		return fmt.Errorf("the image store is full: with this image, those in use have %d bytes (allowed: %d)", total, s.cfg.MaxBytes)
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ func (s *Store) survey() (images []old, needed map[string]int, err error) {
 		if err := s.read(s.path("refs", e.Name()), &u); errors.Is(err, fs.ErrNotExist) {
 			continue // released meanwhile
 		} else if err != nil {
-			return nil, nil, fmt.Errorf("what a container uses is not known, so that nothing is thrown out: %w", err)
+			return nil, nil, fmt.Errorf("cannot tell which images are in use, so none is evicted: %w", err)
 		}
 		used[u.Digest] = true
 		for _, id := range u.Layers {

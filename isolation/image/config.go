@@ -85,7 +85,7 @@ func (c StoreConfig) Validate() error {
 		return fmt.Errorf("image: config: %s %s", field, fmt.Sprintf(format, args...))
 	}
 	if !filepath.IsAbs(c.Dir) || filepath.Clean(c.Dir) == "/" {
-		return bad("Dir", "is %q (allowed: the absolute path of a folder)", c.Dir)
+		return bad("Dir", "is %q (allowed: the absolute path of a directory)", c.Dir)
 	}
 	for i, f := range c.Folders {
 		if !filepath.IsAbs(f) {

@@ -314,18 +314,18 @@ func TestBadImagesAreRefusedAndLeaveNothing(t *testing.T) {
 		"a layer that was changed":           {damaged, "layer 1 of 1: "},
 		"a layer that ends early":            {short, "layer 1 of 1: "},
 		"a layer that is missing":            {missing, "no such file"},
-		"a manifest that was changed":        {badManifest, "is something else"},
-		"a configuration that was changed":   {badConfig, "is something else"},
+		"a manifest that was changed":        {badManifest, "does not match that digest"},
+		"a configuration that was changed":   {badConfig, "does not match that digest"},
 		"a name that climbs":                 {makeImage(nil, archive("../x y")), `layer 1 of 1: entry "../x": has a name with ".."`},
 		"an absolute name that climbs":       {makeImage(nil, archive("/../x y")), `has a name with ".."`},
-		"writing through a link":             {makeImage(nil, archive("l -> /", "l/etc/x y")), "no folder but a link"},
+		"writing through a link":             {makeImage(nil, archive("l -> /", "l/etc/x y")), "not a directory but a link"},
 		"a hard link out":                    {makeImage(nil, archive("l => ../../etc/passwd")), "is a link to what has a name"},
 		"a hard link to another layer":       {makeImage(nil, good, archive("l => a")), "layer 2 of 2: "},
-		"a hard link through a link":         {makeImage(nil, archive("l -> /etc", "p => l/passwd")), "no folder but a link"},
-		"a whiteout without a name":          {makeImage(nil, archive("x/.wh. y")), "removes what has no name"},
-		"a whiteout that climbs":             {makeImage(nil, archive("x/.wh... y")), "removes what has no name"},
+		"a hard link through a link":         {makeImage(nil, archive("l -> /etc", "p => l/passwd")), "not a directory but a link"},
+		"a whiteout without a name":          {makeImage(nil, archive("x/.wh. y")), "has a whiteout without a name"},
+		"a whiteout that climbs":             {makeImage(nil, archive("x/.wh... y")), "has a whiteout without a name"},
 		"a whiteout outside":                 {makeImage(nil, archive("../.wh.x y")), `has a name with ".."`},
-		"other bytes than the configuration": {makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) { c.RootFS.DiffIDs[0] = digest.FromString("x") }, good), "is not what the image's configuration says"},
+		"other bytes than the configuration": {makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) { c.RootFS.DiffIDs[0] = digest.FromString("x") }, good), "does not match the image's configuration"},
 		"more layers than configured":        {makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) { c.RootFS.DiffIDs = nil }, good), "1 layers, but the configuration names 0"},
 		"a size that lies, small":            {makeImage(func(_ *ocispec.Image, m *ocispec.Manifest) { m.Layers[0].Size = 10 }, good), "layer 1 of 1: "},
 		"a size that lies, large":            {makeImage(func(_ *ocispec.Image, m *ocispec.Manifest) { m.Layers[0].Size += 10 }, good), "but its manifest says"},
@@ -336,7 +336,7 @@ func TestBadImagesAreRefusedAndLeaveNothing(t *testing.T) {
 		"another digest's method":            {makeImage(func(_ *ocispec.Image, m *ocispec.Manifest) { m.Layers[0].Digest = "md5:0" }, good), "is not allowed"},
 		"layers from elsewhere": {makeImage(func(_ *ocispec.Image, m *ocispec.Manifest) {
 			m.Layers[0].MediaType = "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip"
-		}, good), "must be had from elsewhere"},
+		}, good), "has foreign layers"},
 		"another system": {makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) { c.OS = "windows" }, good), "is for windows"},
 		"a configuration that is large": {makeImage(func(_ *ocispec.Image, m *ocispec.Manifest) {
 			m.Config = ocispec.Descriptor{Digest: digest.FromString("c"), Size: 5 << 20}
@@ -375,7 +375,7 @@ func TestWhatAnImageTakesOfTheDiskIsCountedByItsEntriesToo(t *testing.T) {
 	for want, change := range map[string]func(*StoreConfig){
 		"": func(c *StoreConfig) { c.MaxImage, c.MaxBytes, c.MaxEntries = 82*4096, 82*4096, 82 },
 		"its layers have more than 335871 bytes when unpacked, the most that is allowed": func(c *StoreConfig) { c.MaxImage = 82*4096 - 1 },
-		"there is no room: images that are in use have 335872 bytes with it":             func(c *StoreConfig) { c.MaxBytes = 82*4096 - 1 },
+		"the image store is full: with this image, those in use have 335872 bytes":       func(c *StoreConfig) { c.MaxBytes = 82*4096 - 1 },
 		"its layers have more than 81 entries, the most that is allowed":                 func(c *StoreConfig) { c.MaxEntries = 81 },
 	} {
 		s := newStore(t, change)
@@ -484,7 +484,7 @@ func TestWhatNobodyUsesIsThrownOutWhenSpaceIsNeeded(t *testing.T) {
 	require.DirExists(t, a.Layers[1])
 	// What is used stays, and what has no room beside it is refused.
 	_, err := s.Get(context.Background(), "4", "layout:"+dir+":d")
-	require.ErrorContains(t, err, "there is no room: images that are in use have 36768 bytes with it (allowed: 30000)")
+	require.ErrorContains(t, err, "the image store is full: with this image, those in use have 36768 bytes (allowed: 30000)")
 	require.Equal(t, 3, count(t, s, "layers"))
 	require.Equal(t, 2, count(t, s, "refs"))
 	require.NoError(t, s.Release("3"))

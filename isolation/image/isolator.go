@@ -72,9 +72,9 @@ func New(cfg Config) (*Isolator, error) {
 	}
 	switch {
 	case runtime.GOOS != "linux":
-		return nil, fmt.Errorf("image: there are no root folders of containers on %s", runtime.GOOS)
+		return nil, fmt.Errorf("image: not supported on %s", runtime.GOOS)
 	case os.Geteuid() != 0:
-		return nil, fmt.Errorf("image: root folders of containers need root, and this is user %d", os.Geteuid())
+		return nil, fmt.Errorf("image: needs root, and the slave runs as user %d", os.Geteuid())
 	}
 	if err := os.MkdirAll(cfg.Store.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("image: %w", err)
@@ -133,7 +133,7 @@ func (i *Isolator) Recover(_ context.Context, running []isolation.Recovered) err
 			continue
 		}
 		if err := removeRoot(i.store.path("roots", e.Name())); err != nil {
-			i.cfg.Logger.Error("a container's root folder cannot be removed, which is tried again at the next start", "name", e.Name(), "err", err)
+			i.cfg.Logger.Error("failed to remove a container's root file system; will retry at the next start", "name", e.Name(), "err", err)
 		}
 	}
 	return i.store.Recover(known)

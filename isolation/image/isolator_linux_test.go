@@ -254,7 +254,7 @@ func TestWhatTheImageSaysIsUsedUnlessTheTaskSaysIt(t *testing.T) {
 		reason offer.Reason
 		want   string
 	}{
-		{"bare", command(offer.Command{}), offer.ReasonInvalidField, "command.value: is empty, and the image says nothing about what to run"},
+		{"bare", command(offer.Command{}), offer.ReasonInvalidField, "command.value: is empty, and the image has no entrypoint or command"},
 		{"root", nil, offer.ReasonForbidden, `the image's user "0": tasks may not run as user 0 on this slave`},
 		{"named", nil, offer.ReasonForbidden, "tasks may not run as user 0 on this slave"},
 		{"zero", nil, offer.ReasonForbidden, "tasks may not run as group 0 on this slave (allowed: another one, as in 1235:1235)"},

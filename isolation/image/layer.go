@@ -25,7 +25,7 @@ import (
 // A layerInfo is what layer.json holds.
 type layerInfo struct {
 	Bytes   int64    // that it takes: the content of its files, and entryBytes for each entry
-	Entries int      // files, folders and links, with the folder that all are in
+	Entries int      // files, directories and links, with the folder that all are in
 	Removed []string // paths that lower layers may have and that are gone with this one
 	Opaque  []string // folders of this layer that hide those of lower ones
 	Overlay bool     // that is said in the form of overlayfs too
@@ -119,9 +119,9 @@ func (c StoreConfig) stream(ctx context.Context, l *layer, root *os.Root, w *whi
 	case l.size >= 0 && in.n != l.size:
 		return fmt.Errorf("has %d bytes, but its manifest says %d", in.n, l.size)
 	case l.packed != "" && sum(in.sum) != l.packed:
-		return fmt.Errorf("is not what its digest says: %s came for %s", sum(in.sum), l.packed)
+		return fmt.Errorf("does not match its digest: got %s, want %s", sum(in.sum), l.packed)
 	case sum(content) != l.diffID:
-		return fmt.Errorf("is not what the image's configuration says: %s came for %s", sum(content), l.diffID)
+		return fmt.Errorf("does not match the image's configuration: got %s, want %s", sum(content), l.diffID)
 	}
 	return nil
 }
@@ -151,16 +151,16 @@ func (w *whiteouts) entry(name string) (keep bool, err error) {
 	}
 	switch w.bytes += len(name); {
 	case w.bytes > maxWhiteouts:
-		return false, fmt.Errorf("removes more than %d bytes of names, the most that is allowed", maxWhiteouts)
+		return false, fmt.Errorf("has more than %d bytes of whiteout names, the most that is allowed", maxWhiteouts)
 	case !utf8.ValidString(name):
-		return false, errors.New("removes what has a name that is not UTF-8")
+		return false, errors.New("has a whiteout whose name is not UTF-8")
 	case base == opaqueName:
 		w.opaque[dir] = true
 	case strings.HasPrefix(base, whiteoutPrefix+whiteoutPrefix): // AUFS's own
 	default:
 		target := base[len(whiteoutPrefix):]
 		if target == "" || target == "." || target == ".." {
-			return false, errors.New("removes what has no name")
+			return false, errors.New("has a whiteout without a name")
 		}
 		w.removed[path.Join(dir, target)] = true
 	}

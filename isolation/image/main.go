@@ -68,7 +68,7 @@ func (w *worker) run() error {
 	for line := range w.orders {
 		var o order
 		if err := json.Unmarshal(line, &o); err != nil || o.Layer < 0 || o.Layer >= len(w.plan.layers) {
-			return errors.New("the slave talks nonsense")
+			return errors.New("malformed message from the slave")
 		}
 		info, err := w.unpack(ctx, o)
 		if err != nil {

@@ -63,7 +63,7 @@ func document(ctx context.Context, src source, d descriptor) ([]byte, error) {
 		return nil, err
 	}
 	if digestOf(b) != d.Digest {
-		return nil, fmt.Errorf("what came for %s is something else", d.Digest)
+		return nil, fmt.Errorf("the content received for %s does not match that digest", d.Digest)
 	}
 	return b, nil
 }
@@ -107,7 +107,7 @@ func (c StoreConfig) plan(ctx context.Context, src source) (*plan, error) {
 		}
 		switch {
 		case strings.Contains(l.MediaType, "foreign") || strings.Contains(l.MediaType, "nondistributable"):
-			return nil, errors.New("it has layers that must be had from elsewhere")
+			return nil, errors.New("it has foreign layers, which are not supported")
 		case l.Size < 0 || l.Size > c.MaxImage-total:
 			return nil, fmt.Errorf("its layers have more than %d bytes, the most that is allowed", c.MaxImage)
 		}

@@ -113,7 +113,7 @@ func unmountBelow(dir string) error {
 			}
 		}
 	}
-	return fmt.Errorf("unmount %s: there is always something more", dir)
+	return fmt.Errorf("unmount %s: too many stacked mounts", dir)
 }
 
 // mountsBelow lists what is mounted at dir or below it, in the order in which it was mounted.

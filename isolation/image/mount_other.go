@@ -12,7 +12,7 @@ import (
 	"github.com/meros-project/meros/isolation"
 )
 
-var errNoMounts = errors.New("containers have no root folders of their own on this system")
+var errNoMounts = errors.New("images are not supported on this system")
 
 func mountLayers([]string, string, bool) error { return errNoMounts }
 

@@ -70,7 +70,7 @@ func (p *puller) hear() (answer, error) {
 		if err := p.hold.Broken(); err != nil {
 			return a, err
 		}
-		return a, fmt.Errorf("the puller ended without a word: %s", ended)
+		return a, fmt.Errorf("the puller exited without a report: %s", ended)
 	case err != nil:
 		return a, errNonsense
 	case a.Unavailable:

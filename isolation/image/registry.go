@@ -94,7 +94,7 @@ func (c StoreConfig) client(r Registry) (*http.Client, error) {
 			return nil, fmt.Errorf("the slave's file of certificates: %w", err)
 		}
 		if !pool.AppendCertsFromPEM(b) {
-			return nil, errors.New("the slave's file of certificates holds none")
+			return nil, errors.New("the slave's CA file has no certificates")
 		}
 	}
 	host := r.Host

@@ -239,6 +239,6 @@ func TestAPullThatEndsEarlyGoesOnFromThere(t *testing.T) {
 	hang.Store(true)
 	slow := newStore(t, func(c *StoreConfig) { c.Registries = []Registry{{Host: address}}; c.Timeout = 300 * time.Millisecond })
 	_, err = slow.Get(context.Background(), "c", address+"/x/y:v1")
-	require.ErrorContains(t, err, "not there in 300ms, the most that is allowed")
+	require.ErrorContains(t, err, "the pull timed out after 300ms")
 	clean(t, slow)
 }

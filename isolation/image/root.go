@@ -108,7 +108,7 @@ func removeRoot(dir string) error {
 		err = os.Remove(dir)
 	}
 	if err != nil {
-		return fmt.Errorf("remove a root folder: %w", err)
+		return fmt.Errorf("remove a root file system: %w", err)
 	}
 	return nil
 }

@@ -103,7 +103,7 @@ func (s *Store) GetImage(ctx context.Context, container string, image offer.Imag
 // pull has a puller resolve a reference and unpack the missing layers. quick bounds the first step
 // by LookupTimeout.
 func (s *Store) pull(ctx context.Context, container, text string, ref *reference, quick bool) (_ *Unpacked, err error) {
-	limit := fmt.Errorf("not there in %v, the most that is allowed", s.cfg.Timeout)
+	limit := fmt.Errorf("the pull timed out after %v", s.cfg.Timeout)
 	ctx, stop := context.WithTimeoutCause(ctx, s.cfg.Timeout, limit)
 	defer stop()
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -17,7 +17,7 @@ func Detect() error {
 	result := make(chan error, 1)
 	go inThread(func() { result <- probe() })
 	if err := <-result; err != nil {
-		return fmt.Errorf("namespace: this system does not do it: %w", err)
+		return fmt.Errorf("namespace: not supported by this system: %w", err)
 	}
 	return nil
 }
@@ -45,7 +45,7 @@ func probe() error {
 		return fmt.Errorf("new namespaces: %w", err)
 	}
 	if err := unix.Mount("", "/", "", unix.MS_SLAVE|unix.MS_REC, ""); err != nil {
-		return fmt.Errorf("mounts apart from the machine's: %w", err)
+		return fmt.Errorf("make mounts private: %w", err)
 	}
 	root, err := unix.Openat2(unix.AT_FDCWD, "/", &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT})
 	if err != nil {

@@ -103,7 +103,7 @@ func explain(err error) error {
 	case errors.Is(err, unix.ELOOP):
 		return errors.New("is or passes a link (allowed: a path without)")
 	case errors.Is(err, unix.EXDEV):
-		return errors.New("leads out of the folder that it is to stay in")
+		return errors.New("leads out of its allowed directory")
 	}
 	return err
 }

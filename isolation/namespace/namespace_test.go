@@ -115,8 +115,8 @@ func TestPathsOfTheMachineThatTasksMayNotSeeAreRefused(t *testing.T) {
 		{[]string{shown}, dir, offer.ReasonForbidden, "(allowed: what is in " + shown + ")"},
 		{[]string{shown}, shown + "-not", offer.ReasonForbidden, "may not be seen"},
 		{[]string{shown}, shown + "/missing", offer.ReasonInvalidField, "no such file or directory"},
-		{[]string{shown}, shown + "/out", offer.ReasonInvalidField, "leads out of the folder that it is to stay in"},
-		{[]string{shown}, shown + "/up/passwd", offer.ReasonInvalidField, "leads out of the folder that it is to stay in"},
+		{[]string{shown}, shown + "/out", offer.ReasonInvalidField, "leads out of its allowed directory"},
+		{[]string{shown}, shown + "/up/passwd", offer.ReasonInvalidField, "leads out of its allowed directory"},
 	} {
 		spec := isolationtest.Spec(t, "c", "true")
 		spec.Volumes = []offer.Volume{{ContainerPath: "/a", HostPath: c.path}}

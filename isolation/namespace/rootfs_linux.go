@@ -35,7 +35,7 @@ func Furnish(p *isolation.Plan, processes int) error {
 		return fmt.Errorf("mounts: %w", err)
 	}
 	if err := r.findRoot(); err != nil {
-		return fmt.Errorf("root folder: %w", err)
+		return fmt.Errorf("root file system: %w", err)
 	}
 	sources, err := r.sources()
 	if err != nil {
@@ -108,14 +108,14 @@ func (r *room) findRoot() error {
 // enter makes the root folder the root of this process, and forgets the machine's.
 func (r *room) enter() error {
 	if err := unix.Fchdir(r.root.fd); err != nil {
-		return fmt.Errorf("root folder: %w", err)
+		return fmt.Errorf("root file system: %w", err)
 	}
 	if err := unix.PivotRoot(".", "."); err != nil {
-		return fmt.Errorf("root folder: change to it: %w", err)
+		return fmt.Errorf("root file system: change to it: %w", err)
 	}
 	// Both are mounted at the same place now, the machine's on top.
 	if err := unix.Unmount(".", unix.MNT_DETACH); err != nil {
-		return fmt.Errorf("root folder: forget the machine's: %w", err)
+		return fmt.Errorf("root file system: unmount the host's: %w", err)
 	}
 	return unix.Chdir("/")
 }
@@ -462,7 +462,7 @@ func (r *room) mount(m *isolation.Mount, source int, sandbox view) error {
 	fd, err := where.ensure(m.Target, folder, owner)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("containerPath %.80q: does not exist (allowed: one that does, where the container has the machine's root folder)", m.Target)
+		return fmt.Errorf("containerPath %.80q: does not exist (allowed: an existing path, for a container without an image)", m.Target)
 	case err != nil:
 		return fmt.Errorf("containerPath %.80q: %w", m.Target, err)
 	}
@@ -477,9 +477,9 @@ func (r *room) mount(m *isolation.Mount, source int, sandbox view) error {
 	case isMount(fd) && !slices.Contains(r.plan.Namespaces.Temporary, m.Target):
 		return fmt.Errorf("containerPath %.80q: something is mounted there (allowed: a path where nothing is)", m.Target)
 	case folder && !there:
-		return fmt.Errorf("containerPath %.80q: is a file, and the volume a folder", m.Target)
+		return fmt.Errorf("containerPath %.80q: is a file, but the volume is a directory", m.Target)
 	case there && !folder:
-		return fmt.Errorf("containerPath %.80q: is a folder, and the volume a file", m.Target)
+		return fmt.Errorf("containerPath %.80q: is a directory, but the volume is a file", m.Target)
 	}
 	if err := attach(source, fd); err != nil {
 		return fmt.Errorf("containerPath %.80q: %w", m.Target, err)

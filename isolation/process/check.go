@@ -87,7 +87,7 @@ func openFolder(path string) (*os.File, error) {
 	case nil:
 		return os.NewFile(uintptr(fd), path), nil
 	case unix.ELOOP, unix.ENOTDIR:
-		return nil, fmt.Errorf("%q: is not a folder, or a link to one (allowed: a folder)", path)
+		return nil, fmt.Errorf("%q: is a symbolic link or not a directory (allowed: a directory)", path)
 	}
 	return nil, &os.PathError{Op: "open", Path: path, Err: err}
 }

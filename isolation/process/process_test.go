@@ -182,7 +182,7 @@ func TestASandboxThatLeadsElsewhereIsRefused(t *testing.T) {
 		spec := isolationtest.Spec(t, "c", "true")
 		spec.Sandbox = t.TempDir() + "/box"
 		require.NoError(t, make(spec.Sandbox))
-		require.ErrorContains(t, New(Config{}).Prepare(context.Background(), spec, &isolation.Plan{}), "is not a folder, or a link to one")
+		require.ErrorContains(t, New(Config{}).Prepare(context.Background(), spec, &isolation.Plan{}), "is a symbolic link or not a directory")
 	}
 	st, err := os.Stat(outside)
 	require.NoError(t, err)

@@ -12,5 +12,5 @@ import (
 
 // CompileFilter fails: there is no filter here.
 func CompileFilter(isolation.Seccomp) (*unix.SockFprog, error) {
-	return nil, errors.New("filter of system calls: there is none here")
+	return nil, errors.New("seccomp filters are not supported on this system")
 }

@@ -28,7 +28,7 @@ func Become(u *isolation.User) error {
 		return fmt.Errorf("user %s: set user: %w", u.Name, err)
 	}
 	if os.Geteuid() != u.UID || os.Getegid() != u.GID {
-		return fmt.Errorf("user %s: has not become it", u.Name)
+		return fmt.Errorf("user %s: the switch to this user had no effect", u.Name)
 	}
 	return nil
 }

@@ -277,7 +277,7 @@ func (c *container) engage(attempt int, ready bool) (net.Conn, error) {
 	}
 	if err := p.assign(a, lf); err != nil {
 		p.end()
-		return nil, fmt.Errorf("tell the supervisor its order: %w", err)
+		return nil, fmt.Errorf("send the launch request to the supervisor: %w", err)
 	}
 	c.program, c.wasReady = p, false
 	return p.conn, nil
@@ -343,10 +343,10 @@ func (c *container) follow(adopted bool) {
 func (c *container) runOrphan(over bool) {
 	over = over || readRecord(c.dir, exitRecord, &report{}) == nil // in an earlier run: its processes' numbers may be others' by now
 	if !over {
-		c.r.cfg.Logger.Warn("end a container that the slave does not know", "dir", c.dir)
+		c.r.cfg.Logger.Warn("killing an orphaned container", "dir", c.dir)
 	}
 	if _, _, err := settle(c.dir); err != nil {
-		c.r.cfg.Logger.Warn("end an orphan", "dir", c.dir, "err", err)
+		c.r.cfg.Logger.Warn("failed to kill an orphaned container", "dir", c.dir, "err", err)
 	}
 	if conn, err := net.Dial("unix", filepath.Join(c.dir, socketFile)); err == nil {
 		c.converse(conn)
@@ -436,7 +436,7 @@ func (c *container) attachAgain(ctx context.Context, conn net.Conn, first proces
 			c.limit(isolation.Limitation{Reason: offer.ReasonContainerLaunchFailed, Message: err.Error()})
 			return
 		}
-		c.r.cfg.Logger.Error("a container that runs cannot be taken over, which is tried again", "container", c.id, "err", err)
+		c.r.cfg.Logger.Error("failed to take over a running container; will retry", "container", c.id, "err", err)
 		if err = c.r.cfg.Isolation.Attach(ctx, c.id, first.PID); err == nil {
 			return
 		}
@@ -499,7 +499,7 @@ func (c *container) sayResources() {
 			return
 		}
 		if err := c.r.cfg.Isolation.Update(c.r.ctx, c.id, to.resources, to.limits); err != nil && c.r.ctx.Err() == nil {
-			c.r.cfg.Logger.Warn("resize a container", "container", c.id, "err", err)
+			c.r.cfg.Logger.Warn("failed to update a container's limits", "container", c.id, "err", err)
 		}
 	}
 }
@@ -515,7 +515,7 @@ func (c *container) empty(ctx context.Context) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		c.r.cfg.Logger.Error("a container cannot be emptied, which is tried again", "container", c.id, "after", pause, "err", err)
+		c.r.cfg.Logger.Error("failed to kill a container's remaining processes; will retry", "container", c.id, "after", pause, "err", err)
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -617,6 +617,6 @@ func (c *container) lastLimitation() *isolation.Limitation {
 
 func (c *container) cleanup() {
 	if err := c.r.cfg.Isolation.Cleanup(context.WithoutCancel(c.r.ctx), c.id); err != nil {
-		c.r.cfg.Logger.Warn("clean up a container", "container", c.id, "err", err)
+		c.r.cfg.Logger.Warn("failed to clean up a container", "container", c.id, "err", err)
 	}
 }

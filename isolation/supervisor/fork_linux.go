@@ -18,7 +18,7 @@ import (
 // start starts the process: a fork of the calling one.
 func (b *beginning) start() (pid int, err error) {
 	if n := b.plan; n.Namespaces == nil && (n.Rootfs != "" || len(n.Mounts) > 0) {
-		return 0, errors.New("a root folder of its own and volumes need namespaces, and the container has none (allowed: with the isolator namespace)")
+		return 0, errors.New("images and volumes need namespaces, and the container has none (allowed: with the namespace isolator)")
 	}
 	r := newRoll(b.plan)
 	defer r.close()
@@ -181,7 +181,7 @@ func (r *roll) assume(u *isolation.User) {
 	r.add(mustWork, sysSetresgid, name+": set group", gid, gid, gid)
 	r.add(mustWork, sysSetresuid, name+": set user", uid, uid, uid)
 	for _, check := range []call{{number: sysGetegid, result: gid}, {number: sysGeteuid, result: uid}} {
-		check.kind, check.what = mustGive, name+": has not become it"
+		check.kind, check.what = mustGive, name+": the switch to this user had no effect"
 		r.list = append(r.list, check)
 	}
 }

@@ -34,7 +34,7 @@ const mostBroken = 3
 // nurseryPatience is how long a nursery may take to begin, or to take what it is given.
 const nurseryPatience = 10 * time.Second
 
-var errNoNursery = errors.New("the system has no nursery")
+var errNoNursery = errors.New("no fork server is available on this system")
 
 // give has a minder forked with these descriptors. It claims the run in its own time, or never.
 func (n *nursery) give(m *minder, fds []int) error {

@@ -126,7 +126,7 @@ func (im *image) translate(m *minder, arg uintptr) (uintptr, error) {
 		return im.base + arg - self, nil
 	}
 	if arg >= leastAddress && arg < mostAddress {
-		return 0, fmt.Errorf("an argument that is an address of nothing that the roll keeps")
+		return 0, fmt.Errorf("a system call argument points outside the recorded buffers")
 	}
 	return arg, nil
 }

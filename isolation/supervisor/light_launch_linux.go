@@ -18,7 +18,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-var errNotForMinder = errors.New("a minder cannot do that")
+var errNotForMinder = errors.New("not supported by the lightweight supervisor")
 
 // suits reports whether a minder is enough for a container, at least to begin with.
 func suits(spec *isolation.Spec, plan *isolation.Plan) bool {

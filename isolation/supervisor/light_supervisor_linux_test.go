@@ -232,7 +232,7 @@ func TestAnImageHoldsNoAddressOfAnotherProcess(t *testing.T) {
 	require.NoError(t, err)
 	m.task.add(mustWork, unix.SYS_CHDIR, "stray", address(new(int)))
 	_, err = imageOf(m, 1<<40)
-	require.EqualError(t, err, "stray: an argument that is an address of nothing that the roll keeps")
+	require.EqualError(t, err, "stray: a system call argument points outside the recorded buffers")
 	m.task.keep = append(m.task.keep, new(int))
 	_, err = imageOf(m, 1<<40)
 	require.EqualError(t, err, "a *int cannot be given to another process")

@@ -34,7 +34,7 @@ func (s *supervisorState) takeOver(attempt string) error {
 	_ = known.Close()
 	m := &mindedState{}
 	if size := unsafe.Sizeof(*m); err == nil && uintptr(len(b)) != size {
-		err = fmt.Errorf("a minder's state of %d bytes (allowed: %d)", len(b), size)
+		err = fmt.Errorf("lightweight supervisor state has %d bytes (allowed: %d)", len(b), size)
 	}
 	if err == nil {
 		s.attempt, err = strconv.Atoi(attempt)

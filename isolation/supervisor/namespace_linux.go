@@ -43,7 +43,7 @@ func openNamespaces(pid int) (*namespaces, error) {
 		case name == "user":
 			_ = f.Close()
 			n.close()
-			return nil, fmt.Errorf("the container has users of its own, which nobody can enter")
+			return nil, fmt.Errorf("cannot enter the container's user namespace")
 		default:
 			n.names, n.files = append(n.names, name), append(n.files, f)
 		}

@@ -94,14 +94,14 @@ func New(cfg Config) *Runner {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	r := &Runner{cfg: cfg, containers: map[string]*container{}, slots: make(chan struct{}, cfg.Starts), nursery: &nursery{}, patience: gateTimeout}
-	r.ready = newReadyPool(cfg.Ready, func(err error) { cfg.Logger.Warn("keep supervisors ready", "err", err) })
+	r.ready = newReadyPool(cfg.Ready, func(err error) { cfg.Logger.Warn("failed to start spare supervisors", "err", err) })
 	return r
 }
 
 // Open implements isolation.Runner. It fails if Main was not called in this process.
 func (r *Runner) Open(known []string, events func(isolation.Event)) error {
 	if !Entered() {
-		return errors.New("the program does not call slave.Supervise first in main, so that it cannot supervise tasks")
+		return errors.New("the program does not call slave.Supervise first in main, so it cannot supervise tasks")
 	}
 	err := r.makeDirs()
 	if err == nil {
@@ -247,7 +247,7 @@ func (r *Runner) Forget(id string) {
 	}
 	r.goDo(func() {
 		if err := os.RemoveAll(c.dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			r.cfg.Logger.Warn("remove a container's files", "container", id, "err", err)
+			r.cfg.Logger.Warn("failed to remove a container's files", "container", id, "err", err)
 		}
 	})
 }

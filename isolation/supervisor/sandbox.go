@@ -56,7 +56,7 @@ func kindOf(m fs.FileMode) string {
 	case m&fs.ModeDevice != 0:
 		return "device"
 	case m.IsDir():
-		return "folder"
+		return "directory"
 	}
 	return m.String()
 }

@@ -36,7 +36,7 @@ type stagePlan struct {
 // between its fork and its program, that is what it takes.
 func (b *beginning) start() (int, error) {
 	if n := b.plan; n.Namespaces != nil || n.Rootfs != "" || len(n.Mounts) > 0 {
-		return 0, errors.New("namespaces, a root folder of its own and volumes need Linux")
+		return 0, errors.New("namespaces, images and volumes need Linux")
 	}
 	body, err := json.Marshal(stagePlan{Plan: b.plan, Function: b.function})
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 func openTerminal(offer.TerminalSize) (master, slave *os.File, err error) {
-	return nil, nil, errors.New("terminals for tasks are for Linux")
+	return nil, nil, errors.New("terminals for tasks need Linux")
 }
 
 func resizeTerminal(*os.File, offer.TerminalSize) error { return nil }

@@ -83,8 +83,8 @@ func TestVolumesAtWrongPathsFailTheStartAndAreNamed(t *testing.T) {
 		{offer.Volume{ContainerPath: "x", SandboxPath: "planted"}, "is or passes a link (allowed: a path without)"},
 		{offer.Volume{ContainerPath: "/dev/shm", HostPath: shown}, "something is mounted there"},
 		{offer.Volume{ContainerPath: "/proc/1", HostPath: shown}, "is in /proc or /sys (allowed: a path elsewhere)"}, // where the container's init, as root, looks for itself
-		{offer.Volume{ContainerPath: shown + "/file", HostPath: shown}, "is a file, and the volume a folder"},
-		{offer.Volume{ContainerPath: shown, HostPath: shown + "/file"}, "is a folder, and the volume a file"},
+		{offer.Volume{ContainerPath: shown + "/file", HostPath: shown}, "is a file, but the volume is a directory"},
+		{offer.Volume{ContainerPath: shown, HostPath: shown + "/file"}, "is a directory, but the volume is a file"},
 	} {
 		s := b.spec(fmt.Sprint(i), "true")
 		require.NoError(t, os.Symlink(shown, filepath.Join(s.Sandbox, "planted")))

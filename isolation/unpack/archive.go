@@ -104,7 +104,7 @@ func (t *tree) tarEntry(h *tar.Header, content io.Reader) error {
 	case tar.TypeFifo:
 		return t.special(name, fs.ModeNamedPipe)
 	}
-	return fmt.Errorf("is of type %q (allowed: files, folders and links)", h.Typeflag)
+	return fmt.Errorf("is of type %q (allowed: files, directories and links)", h.Typeflag)
 }
 
 // Zip unpacks a zip archive of size bytes.

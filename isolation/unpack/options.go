@@ -63,7 +63,7 @@ func (m *meter) entry() error {
 
 func (m *meter) folder() error {
 	if m.folders++; m.folders > m.o.MaxEntries {
-		return fmt.Errorf("more than %d folders, the most that is allowed", m.o.MaxEntries)
+		return fmt.Errorf("more than %d directories, the most that is allowed", m.o.MaxEntries)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func (t *tree) clean(name string) (string, error) {
 		depth++
 	}
 	if depth > maxDepth {
-		return "", fmt.Errorf("lies %d folders deep (allowed: at most %d)", depth, maxDepth)
+		return "", fmt.Errorf("is nested %d directories deep (allowed: at most %d)", depth, maxDepth)
 	}
 	return path.Clean(name), nil
 }
@@ -113,7 +113,7 @@ func (t *tree) folder(dir string, create bool) error {
 	case err != nil:
 		return plain(err)
 	case !st.IsDir():
-		return fmt.Errorf("lies below %s, which is no folder but %s", shown(dir), kind(st.Mode()))
+		return fmt.Errorf("lies below %s, which is not a directory but %s", shown(dir), kind(st.Mode()))
 	}
 	t.real[dir] = true
 	return nil
@@ -122,7 +122,7 @@ func (t *tree) folder(dir string, create bool) error {
 // clear makes way for an entry that is not a folder.
 func (t *tree) clear(name string) error {
 	if name == "." {
-		return errors.New("takes the place of the folder itself")
+		return errors.New("would replace the target directory")
 	}
 	delete(t.omitted, name)
 	if err := t.parents(name); err != nil {
@@ -135,7 +135,7 @@ func (t *tree) clear(name string) error {
 	case err != nil:
 		return plain(err)
 	case st.IsDir():
-		return errors.New("takes the place of a folder")
+		return errors.New("would replace a directory")
 	}
 	return plain(t.root.Remove(name))
 }
@@ -203,7 +203,7 @@ type (
 
 func (t *tree) symlink(name, target string, a attributes) error {
 	if target == "" || len(target) > maxName || strings.IndexByte(target, 0) >= 0 {
-		return errors.New("is a link to nothing that can be named")
+		return errors.New("is a link with an invalid target")
 	}
 	if !t.o.Rootfs && !staysInside(name, target) {
 		return fmt.Errorf("is a link that leads out, to %s", shown(target))
@@ -273,7 +273,7 @@ func (t *tree) special(name string, mode fs.FileMode) error {
 		t.omitted[name] = true
 		return nil
 	}
-	return fmt.Errorf("is %s (allowed: files, folders and links)", kind(mode))
+	return fmt.Errorf("is %s (allowed: files, directories and links)", kind(mode))
 }
 
 func (t *tree) own(name string, a attributes) error {
@@ -306,7 +306,7 @@ func kind(m fs.FileMode) string {
 	case m&fs.ModeSocket != 0:
 		return "a socket"
 	case m.IsDir():
-		return "a folder"
+		return "a directory"
 	case m.IsRegular():
 		return "a file"
 	}

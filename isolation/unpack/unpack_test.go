@@ -198,20 +198,20 @@ func TestHostileArchivesAreRefused(t *testing.T) {
 		"a link out":                     {[]tar.Header{link("l", "../secret")}, `is a link that leads out, to "../secret"`},
 		"an absolute link":               {[]tar.Header{link("l", "/etc/passwd")}, "is a link that leads out"},
 		"a link out by way of down":      {[]tar.Header{link("l", "a/../../secret")}, "is a link that leads out"},
-		"writing through a link":         {[]tar.Header{link("l", "."), file("l/x", "x")}, `lies below "l", which is no folder but a link`},
+		"writing through a link":         {[]tar.Header{link("l", "."), file("l/x", "x")}, `lies below "l", which is not a directory but a link`},
 		"a climb through a link":         {[]tar.Header{of(tar.TypeDir, "p/q"), link("p/q/l", "../.."), link("m", "p/q/l/..")}, "is a link that leads out"},
 		"a link moved up by a hard link": {[]tar.Header{of(tar.TypeDir, "a/b"), link("a/b/l", "../.."), hard("l", "a/b/l")}, "which is a link"},
 		"a hard link out":                {[]tar.Header{hard("l", "../secret")}, `is a link to what has a name with ".."`},
 		"a hard link to the root":        {[]tar.Header{hard("l", "/etc/passwd")}, "is a link to what has an absolute name"},
-		"a hard link through a link":     {[]tar.Header{link("d", "."), hard("l", "d/x")}, "which is no folder but a link"},
-		"a hard link to a folder":        {[]tar.Header{of(tar.TypeDir, "d/"), hard("l", "d")}, "which is a folder"},
-		"a file in a folder's place":     {[]tar.Header{file("d/x", "x"), file("d", "x")}, "takes the place of a folder"},
+		"a hard link through a link":     {[]tar.Header{link("d", "."), hard("l", "d/x")}, "which is not a directory but a link"},
+		"a hard link to a folder":        {[]tar.Header{of(tar.TypeDir, "d/"), hard("l", "d")}, "which is a directory"},
+		"a file in a folder's place":     {[]tar.Header{file("d/x", "x"), file("d", "x")}, "would replace a directory"},
 		"a link in a folder's place":     {[]tar.Header{of(tar.TypeDir, "d/"), link("d", "..")}, "is a link that leads out"},
-		"the folder itself":              {[]tar.Header{link(".", "x")}, "takes the place of the folder itself"},
-		"a character device":             {[]tar.Header{of(tar.TypeChar, "null")}, "is a device (allowed: files, folders and links)"},
+		"the target directory":           {[]tar.Header{link(".", "x")}, "would replace the target directory"},
+		"a character device":             {[]tar.Header{of(tar.TypeChar, "null")}, "is a device (allowed: files, directories and links)"},
 		"a block device":                 {[]tar.Header{of(tar.TypeBlock, "sda")}, "is a device"},
 		"a fifo":                         {[]tar.Header{of(tar.TypeFifo, "pipe")}, "is a fifo"},
-		"deeper than anybody needs":      {[]tar.Header{file(long, "x")}, "folders deep (allowed: at most 128)"},
+		"deeper than anybody needs":      {[]tar.Header{file(long, "x")}, "directories deep (allowed: at most 128)"},
 		"the task's own output":          {[]tar.Header{file("stdout", "x")}, "has a name that is reserved"},
 		"more entries than allowed":      {[]tar.Header{file("a", ""), file("b", ""), file("c", ""), file("d", "")}, "more than 3 entries"},
 		"more bytes than allowed":        {[]tar.Header{file("a", strings.Repeat("x", 600)), file("b", strings.Repeat("x", 600))}, "more than 1000 bytes when unpacked"},
@@ -238,7 +238,7 @@ func TestHostileZipArchivesAreRefused(t *testing.T) {
 		"a name that climbs": {"../x", "", 0o644, `has a name with ".."`},
 		"an absolute name":   {"/x", "", 0o644, "has an absolute name"},
 		"a link out":         {"l", "../secret", fs.ModeSymlink | 0o777, "leads out"},
-		"a long link":        {"l", strings.Repeat("x", 5000), fs.ModeSymlink | 0o777, "is a link to nothing that can be named"},
+		"a long link":        {"l", strings.Repeat("x", 5000), fs.ModeSymlink | 0o777, "is a link with an invalid target"},
 		"a device":           {"d", "", fs.ModeDevice | fs.ModeCharDevice | 0o666, "is a device"},
 		"too many bytes":     {"b", strings.Repeat("x", 6000), 0o644, "more than 5500 bytes"},
 	} {
@@ -294,7 +294,7 @@ func TestFoldersThatAreOnlyImpliedAreBoundedToo(t *testing.T) {
 		require.NoError(t, w.WriteHeader(&tar.Header{Name: name, Mode: 0o644}))
 	}
 	require.NoError(t, w.Close())
-	for most, want := range map[int]string{6: "", 5: "more than 5 folders, the most that is allowed"} {
+	for most, want := range map[int]string{6: "", 5: "more than 5 directories, the most that is allowed"} {
 		root, err := os.OpenRoot(t.TempDir())
 		require.NoError(t, err)
 		if err = unpack.Tar(t.Context(), root, bytes.NewReader(b.Bytes()), unpack.Options{MaxEntries: most}); want == "" {
@@ -347,7 +347,7 @@ func TestARootFolderKeepsWhatItsContainerNeeds(t *testing.T) {
 	// Links of a root folder point anywhere, and are followed nowhere.
 	for _, through := range []string{"/", "..", "."} {
 		p = newPlace(t)
-		require.ErrorContains(t, p.archive("a.tar", tarOf(link("l", through), file("l/secret", "x")), unpack.Options{Rootfs: true}), "no folder but a link")
+		require.ErrorContains(t, p.archive("a.tar", tarOf(link("l", through), file("l/secret", "x")), unpack.Options{Rootfs: true}), "not a directory but a link")
 		p.unharmed(true)
 	}
 }
