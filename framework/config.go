@@ -18,6 +18,10 @@ import (
 // DefaultFailoverTimeout is what a zero Config.FailoverTimeout means.
 const DefaultFailoverTimeout = time.Minute
 
+// DefaultStandByFailoverTimeout is what a zero Config.FailoverTimeout means with Config.StandBy. It
+// is long because the framework's store in the cluster is deleted with the framework.
+const DefaultStandByFailoverTimeout = 7 * 24 * time.Hour
+
 // Config says who the framework is and how it finds the master. Name and one of Masters and Detector are required.
 type Config struct {
 	// Name is shown to operators. Required.
@@ -151,6 +155,8 @@ func (c Config) framework() offer.Framework {
 		WebURL: c.WebURL, Labels: c.Labels, FailoverTimeout: c.FailoverTimeout, NoCheckpoint: c.NoCheckpoint,
 		Capabilities: c.Capabilities, MinAllocatable: c.MinAllocatable, Constraints: c.Constraints}
 	switch {
+	case f.FailoverTimeout == 0 && c.StandBy:
+		f.FailoverTimeout = DefaultStandByFailoverTimeout
 	case f.FailoverTimeout == 0:
 		f.FailoverTimeout = DefaultFailoverTimeout
 	case f.FailoverTimeout < 0:

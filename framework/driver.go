@@ -58,6 +58,7 @@ func (d *Driver) Bind(call func(message.Message)) { d.s.direct = call }
 // BindClock gives the session its time: now, and a way to have something done later. An error of do ends the session.
 func (d *Driver) BindClock(now func() time.Time, after func(d time.Duration, do func() error)) {
 	d.s.clock = &clock{now: now, after: after}
+	d.s.announceStart()
 }
 
 // Handle hands a message to the scheduler. Ok acknowledges a status; held means that the scheduler keeps it and calls Session.Acknowledge later. An

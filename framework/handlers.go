@@ -136,7 +136,7 @@ func (h *handlers) deliver(ctx context.Context, m message.Message) (ok, held boo
 		if held := errors.Is(err, ErrHeld); held || err == nil {
 			return !held, held, nil
 		}
-		s.log.Warn("a status was not taken over", "task", m.Status.TaskID, "state", m.Status.State.String(), "err", err)
+		s.log.Warn("the scheduler returned an error for a status; it will be delivered again", "task", m.Status.TaskID, "state", m.Status.State.String(), "err", err)
 		return false, false, nil
 	case *message.OperationUpdate:
 		method = "OperationStatus"
@@ -165,6 +165,10 @@ func (h *handlers) deliverOptional(ctx context.Context, m message.Message) strin
 	case *message.FromExecutor:
 		if u, is := user.(MessageReceiver); is {
 			u.Message(ctx, s, m.Slave, m.Executor, m.Data)
+		}
+	case *message.Relay:
+		if u, is := user.(InstanceReceiver); is {
+			u.InstanceMessage(ctx, s, Instance(m.Instance), m.Data)
 		}
 	case *message.Failure:
 		if u, is := user.(FailureReceiver); is {

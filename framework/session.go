@@ -102,6 +102,7 @@ func (s *Session) Run(ctx context.Context) error {
 	inner, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	s.stop = stop
+	s.announceStart()
 	var wg sync.WaitGroup
 	wg.Go(func() { s.link.run(inner, s.loop) })
 	wg.Go(func() {

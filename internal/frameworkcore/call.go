@@ -44,6 +44,10 @@ func (c *Core) called(call message.Message) {
 		c.sendOrQueue(m)
 	case *message.CommitStore, *message.ReadStore:
 		c.callStore(m)
+	case *message.Relay:
+		if m.Instance != 0 && c.subscribed || m.Instance == 0 && c.standing && c.relays {
+			c.send(m)
+		}
 	case *message.UpdateFramework:
 		c.updateFramework(m)
 	case *message.Update:

@@ -27,6 +27,7 @@ type Core struct {
 	linked     bool
 	subscribed bool
 	standing   bool // another instance leads, and this one waits
+	relays     bool // while standing: the master forwards messages to the leading instance
 	led        bool // it was ever subscribed
 	attempts   int  // to subscribe, on this connection
 	asked      bool // a subscription was ever sent

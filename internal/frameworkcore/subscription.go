@@ -80,6 +80,11 @@ func (c *Core) fromMaster(ev FromMaster) {
 	case *message.StandBy:
 		c.standBy(env.Cluster, m)
 		return
+	case *message.Relay:
+		if (c.subscribed || c.standing) && !c.ending.asked {
+			c.push(delivery{message: m})
+		}
+		return
 	case *message.Error:
 		c.failed(m)
 		return
@@ -183,7 +188,7 @@ func (c *Core) standBy(cluster offer.ClusterID, m *message.StandBy) {
 	case c.ending.asked:
 		c.end(nil)
 	default:
-		c.cluster, c.standing = cluster, true
+		c.cluster, c.standing, c.relays = cluster, true, m.Relays
 		c.await(m.Heartbeat)
 		c.note("stands by", "", offer.ReasonNone, "another instance leads")
 	}

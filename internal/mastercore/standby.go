@@ -69,10 +69,34 @@ func (c *Core) standBy(n uint32, f *framework, sub *subscription) bool {
 	if f.standbys = append(f.standbys, sub); len(f.standbys) == 1 {
 		f.heard = c.tick
 	}
-	c.send(sub.conn, &message.StandBy{Heartbeat: c.cfg.Heartbeat})
+	c.send(sub.conn, c.standByMessage())
 	c.note(Note{Event: "framework instance stands by", Framework: f.info.ID})
 	c.standByDue(n, f)
 	return true
+}
+
+func (c *Core) standByMessage() *message.StandBy {
+	return &message.StandBy{Heartbeat: c.cfg.Heartbeat, Relays: true}
+}
+
+// relay forwards a message from a stand-by instance to the leading one, or back. It never crosses
+// frameworks: the receiver is looked up in the sender's own.
+func (c *Core) relay(id ConnID, cn *conn, m *message.Relay) {
+	switch {
+	case len(m.Data) > message.MaxRelayBytes:
+		c.refuseConn(id, offer.ReasonTooLarge, "a message between instances has "+utoa(uint64(len(m.Data)))+" bytes (allowed: at most "+
+			utoa(message.MaxRelayBytes)+")")
+	case cn.stands != 0:
+		if f := c.frameworks.get(cn.stands); f.conn != 0 && f.state == frameworkLive {
+			c.send(f.conn, &message.Relay{Instance: uint64(id), Data: m.Data})
+		}
+	case cn.kind == connFramework:
+		if to := c.conns[ConnID(m.Instance)]; to != nil && to.stands == cn.of && c.frameworks.get(cn.of).conn == id {
+			c.send(ConnID(m.Instance), &message.Relay{Data: m.Data})
+		}
+	case !cn.pending:
+		c.refuseConn(id, offer.ReasonFrameworkUnknown, "not subscribed on this connection")
+	}
 }
 
 // vacant reports whether another instance may lead.

@@ -37,7 +37,25 @@ type StoreAnswer struct {
 
 // StandBy tells a framework's instance that another one leads, and that it is subscribed as soon as its turn has come. Heartbeats follow as after
 // Subscribed.
-type StandBy struct{ Heartbeat time.Duration }
+type StandBy struct {
+	Heartbeat time.Duration
+	Relays    bool // the master forwards Relay messages
+}
+
+// KindRelay is the last kind that a framework may send. The master sends it, too.
+const KindRelay = KindSubscribed - 1
+
+// MaxRelayBytes bounds Relay.Data, so that the message fits a frame.
+const MaxRelayBytes = 3 << 20
+
+// Relay carries bytes between the leading instance of a framework and one that stands by. The
+// master keeps nothing: a message is lost if its receiver is not connected.
+type Relay struct {
+	// Instance names the stand-by instance in messages to and from the leading one. It is valid
+	// until either of them connects again.
+	Instance uint64
+	Data     []byte
+}
 
 // Alive answers Heartbeat, in the name of an instance that others stand by for: one that is silent is replaced.
 type Alive struct{}
@@ -53,4 +71,5 @@ func (*CommitStore) Kind() Kind { return KindCommitStore }
 func (*ReadStore) Kind() Kind   { return KindReadStore }
 func (*StoreAnswer) Kind() Kind { return KindStoreAnswer }
 func (*StandBy) Kind() Kind     { return KindStandBy }
+func (*Relay) Kind() Kind       { return KindRelay }
 func (*Alive) Kind() Kind       { return KindAlive }

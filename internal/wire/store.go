@@ -27,7 +27,14 @@ func init() {
 		c.storePlace(&v.Next)
 	}))
 	messages[message.KindAlive] = msg(none[message.Alive])
-	messages[message.KindStandBy] = msg(fields(1, func(c *codec, v *message.StandBy) { signed(c, &v.Heartbeat) }))
+	messages[message.KindStandBy] = msg(fields(2, func(c *codec, v *message.StandBy) {
+		signed(c, &v.Heartbeat)
+		c.flag(&v.Relays)
+	}))
+	messages[message.KindRelay] = msg(fields(2, func(c *codec, v *message.Relay) {
+		number(c, &v.Instance)
+		c.blob(&v.Data)
+	}))
 
 	ops[registry.OpLeadFramework] = op(2, func(c *codec, v *registry.LeadFramework) {
 		text(c, &v.ID)
