@@ -87,7 +87,7 @@ func (c *Core) classOf(m *member, set *set) *class {
 	if k.ports > 0 {
 		k.given.found = k.want.Add(resource.Resources{resource.NewRanges(resource.Ports, resource.Range{Begin: 1, End: 1})})
 	}
-	k.exact = k.executor != nil || k.resident || len(k.accepted) > 0 || slices.ContainsFunc(k.want, func(r resource.Resource) bool {
+	k.exact = k.costlyExecutor() || k.resident || len(k.accepted) > 0 || slices.ContainsFunc(k.want, func(r resource.Resource) bool {
 		return r.Type != resource.ScalarType || !plain(&r) || r.Reserved() || !slices.Contains(dimNames[:dimPorts], r.Name)
 	})
 	c.classes[k.key] = k
@@ -121,6 +121,10 @@ func (c *Core) classKey(m *member, set *set) []byte {
 	c.buf = b
 	return b
 }
+
+// costlyExecutor reports whether the tasks have an executor with resources of its own. What such a
+// task needs depends on whether the executor runs already.
+func (k *class) costlyExecutor() bool { return k.executor != nil && !k.executor.Resources.Empty() }
 
 func (c *Core) unclass(k *class) {
 	if k.refs--; k.refs == 0 {

@@ -98,6 +98,8 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.submitGroup(ev.Group)
 	case Adopted:
 		c.adopt(ev)
+	case Restored:
+		c.restore(ev)
 	case Killed:
 		c.kill(ev)
 	case Forgiven:
@@ -113,7 +115,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	c.due()
 	c.match()
 	switch ev.(type) {
-	case Submitted, SubmittedGroup, Adopted, Killed: // these come in bursts; the next Tick declares them together
+	case Submitted, SubmittedGroup, Adopted, Restored, Killed: // these come in bursts; the next Tick declares them together
 	default:
 		c.declare()
 	}

@@ -223,7 +223,7 @@ func (d *demand) wantPlain(plain bool) {
 // updatePlain decides whether grants alone can be relied on. Plain offers for an infeasible demand
 // also show the user, in Considered, what is wrong with each slave.
 func (d *demand) updatePlain() {
-	executor := slices.ContainsFunc(d.head.members, func(m *member) bool { return m.class.executor != nil })
+	executor := slices.ContainsFunc(d.head.members, func(m *member) bool { return m.class.costlyExecutor() })
 	d.wantPlain(!d.declared || d.inexact || executor || d.is(offer.DemandInfeasible))
 }
 

@@ -38,6 +38,17 @@ type (
 		At    Placed
 		State offer.State
 	}
+	// Restored is a task, or else a group, whose earlier attempts were made by another process. It
+	// is answered as Submitted.
+	Restored struct {
+		Task                       *Task
+		Group                      *Group
+		Attempts, Failures, Losses int
+		// At has the place of each member if an attempt may be running. If it is empty, the next
+		// attempt begins no earlier than NotBefore.
+		At        []Placed
+		NotBefore time.Time
+	}
 	// Killed ends a task or a group. It is answered with a Refused effect if there is none of that id.
 	Killed struct {
 		ID     string
@@ -70,6 +81,7 @@ func (Operated) event()       {}
 func (Submitted) event()      {}
 func (SubmittedGroup) event() {}
 func (Adopted) event()        {}
+func (Restored) event()       {}
 func (Killed) event()         {}
 func (Forgiven) event()       {}
 func (Abandoned) event()      {}
@@ -183,4 +195,6 @@ type Outcome struct {
 	Again time.Time
 	// Why says in words what is not in Status.
 	Why string
+	// Failures and Losses count the attempts that have failed or were lost so far, as Retry does.
+	Failures, Losses int
 }

@@ -42,41 +42,104 @@ func (c *Core) full(n int) *offer.Refusal {
 	return nil
 }
 
-func (c *Core) submit(t Task) {
+func (c *Core) submit(t Task) { c.restore(Restored{Task: &t}) }
+
+func (c *Core) submitGroup(g Group) { c.restore(Restored{Group: &g}) }
+
+// admitTask makes the unit of a task, or refuses it.
+func (c *Core) admitTask(t *Task) (*unit, *offer.Refusal) {
 	if err := cmp.Or(t.validate("Task", c.cfg, c.rules), t.fits("Task")); err != nil {
-		c.refuse(refusal(err))
-		return
+		return nil, refusal(err)
 	}
-	if r := cmp.Or(c.taken(string(t.Task.ID)), c.full(1), c.wiping(&t)); r != nil {
-		c.refuse(r)
-		return
+	if r := cmp.Or(c.taken(string(t.Task.ID)), c.full(1), c.wiping(t)); r != nil {
+		return nil, r
 	}
-	u := c.unit(string(t.Task.ID), false, []Task{t}, t.Priority, t.Backoff, t.Retry)
-	c.enqueue(u, c.rest(u), "those before it have failed")
+	return c.unit(string(t.Task.ID), false, []Task{*t}, t.Priority, t.Backoff, t.Retry), nil
 }
 
-func (c *Core) submitGroup(g Group) {
+// admitGroup makes the unit of a group, or refuses it.
+func (c *Core) admitGroup(g *Group) (*unit, *offer.Refusal) {
 	if err := g.validate(c.cfg, c.rules); err != nil {
-		c.refuse(refusal(err))
-		return
+		return nil, refusal(err)
 	}
 	r := c.taken(g.ID)
 	for i := 0; i < len(g.Tasks) && r == nil; i++ {
 		r = c.taken(string(g.Tasks[i].Task.ID))
 	}
 	if r = cmp.Or(r, c.full(len(g.Tasks))); r != nil {
-		c.refuse(r)
-		return
+		return nil, r
 	}
 	u := c.unit(g.ID, true, slices.Clone(g.Tasks), g.Priority, g.Backoff, g.Retry)
 	u.preempt = g.Preempt
-	c.enqueue(u, c.rest(u), "those before it have failed")
+	return u, nil
 }
+
+// restore admits a task or a group with its history. A new submission is the case without any.
+func (c *Core) restore(ev Restored) {
+	var u *unit
+	r := c.checkPlaces(ev)
+	switch {
+	case r != nil:
+	case ev.Task != nil:
+		u, r = c.admitTask(ev.Task)
+	default:
+		u, r = c.admitGroup(ev.Group)
+	}
+	if r != nil {
+		c.refuse(r)
+		return
+	}
+	u.attempt, u.failures, u.losses = max(u.attempt, ev.Attempts), ev.Failures, ev.Losses
+	if len(ev.At) > 0 {
+		c.resume(u, ev.At, offer.Staging)
+		return
+	}
+	until := c.rest(u)
+	if ev.NotBefore.After(until) {
+		until = ev.NotBefore
+		if latest := c.now.Add(u.retry.Max); until.After(latest) { // it was set by another clock
+			until = latest
+		}
+	}
+	c.enqueue(u, until, "those before it have failed")
+}
+
+func (c *Core) checkPlaces(ev Restored) *offer.Refusal {
+	members := 1
+	switch {
+	case ev.Task == nil && ev.Group == nil:
+		return bad("Restored.Task", nil, "must be set, or Group")
+	case ev.Task == nil:
+		members = len(ev.Group.Tasks)
+	}
+	if len(ev.At) > 0 && len(ev.At) != members {
+		return bad("Restored.At", fmt.Sprintf("of %d", len(ev.At)), fmt.Sprintf("must have 0 or %d places", members))
+	}
+	for i := range ev.At {
+		if err := ev.At[i].validate(); err != nil {
+			return refusal(err)
+		}
+		if r := c.attemptTaken(ev.At[i].Task); r != nil {
+			return r
+		}
+	}
+	return nil
+}
+
+func (c *Core) attemptTaken(id offer.TaskID) *offer.Refusal {
+	if c.attempt(id) != nil || c.strays[id] != nil {
+		return offer.Refuse(offer.ReasonDuplicateID, fmt.Sprintf("launcher: At.Task %s: is in use", within(string(id))))
+	}
+	return nil
+}
+
+// Live reports whether id names an attempt that was launched and is not known to have ended.
+func (c *Core) Live(id offer.TaskID) bool { return c.attempt(id) != nil }
 
 func (c *Core) adopt(ev Adopted) {
 	err := ev.Task.validate("Task", c.cfg, c.rules)
 	if err == nil {
-		err = ev.At.validate(&ev.Task)
+		err = ev.At.validate()
 	}
 	if err == nil && (!ev.State.Valid() || ev.State.Terminal()) {
 		err = bad("State", ev.State, "must be that of a task that has not ended")
@@ -89,29 +152,33 @@ func (c *Core) adopt(ev Adopted) {
 		c.refuse(r)
 		return
 	}
-	if c.attempt(ev.At.Task) != nil || c.strays[ev.At.Task] != nil {
-		c.refuse(offer.Refuse(offer.ReasonDuplicateID, fmt.Sprintf("launcher: At.Task %s: is in use", within(string(ev.At.Task)))))
+	if r := c.attemptTaken(ev.At.Task); r != nil {
+		c.refuse(r)
 		return
 	}
 	u := c.unit(string(ev.Task.Task.ID), false, []Task{ev.Task}, ev.Task.Priority, ev.Task.Backoff, ev.Task.Retry)
-	m := u.members[0]
-	u.attempt, u.phase, m.at, m.state = max(ev.At.Attempt, 1), placed, ev.At, ev.State
-	m.at.Attempt = u.attempt
-	m.ran = ev.State != offer.Staging
-	if m.task.resident() {
-		m.task.Home, m.settled = ev.At.Slave, m.ran
-	}
-	m.class.set.count(m, 1)
-	c.slaves[m.at.Slave]++
-	c.begun(m)
-	u.silentAt = c.now.Add(c.cfg.Silence)
-	c.ring(u)
-	if c.subscribed {
-		c.effect(Reconcile{[]Ref{{m.at.Task, m.at.Slave, m.task.Task.Lease}}})
-	}
+	c.resume(u, []Placed{ev.At}, ev.State)
 }
 
-func (p *Placed) validate(t *Task) error {
+// resume records that the members of a unit were launched at these places, and asks for their state.
+func (c *Core) resume(u *unit, at []Placed, state offer.State) {
+	u.attempt, u.phase = max(at[0].Attempt, 1), placed
+	for i, m := range u.members {
+		m.at, m.state = at[i], state
+		m.at.Attempt = u.attempt
+		m.ran = state != offer.Staging
+		if m.task.resident() {
+			m.task.Home, m.settled = m.at.Slave, m.ran
+		}
+		m.class.set.count(m, 1)
+		c.slaves[m.at.Slave]++
+		c.begun(m)
+	}
+	c.askAfter(u)
+	c.ring(u)
+}
+
+func (p *Placed) validate() error {
 	if err := offer.ValidateID("id", string(p.Task)); err != nil {
 		return bad("At.Task", within(string(p.Task)), "must be the id of an attempt")
 	}

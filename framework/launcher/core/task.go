@@ -94,6 +94,9 @@ type Task struct {
 	Home offer.SlaveID
 	// Attempts is how many there were before the task was submitted: the ids of the next ones go on from there. Defaults to 0.
 	Attempts int
+	// After lists the IDs of tasks and groups that must finish successfully before this task starts.
+	// It needs a launcher with a store. Defaults to none.
+	After []string
 }
 
 // A Group is tasks of which all run or none, each on a slave of its own or not, as constraints and policies have it. All are launched at the same
@@ -108,6 +111,8 @@ type Group struct {
 	Retry    *Retry
 	// Preempt is as in Task. The group is itself preempted as a whole or not at all.
 	Preempt bool
+	// After is as in Task. Members have none of their own.
+	After []string
 }
 
 // A Placed is where an attempt was launched. Hand it to Adopt for tasks that run already. Who does not know all of it any more needs Task only: the
@@ -162,6 +167,8 @@ func (g *Group) validate(cfg Config, known map[Constraint]*rule) error {
 			return bad(field+".Backoff", within(t.Backoff), "must be empty, that of a group counts")
 		case t.Retry != nil:
 			return bad(field+".Retry", "", "must be nil, that of a group counts")
+		case len(t.After) > 0:
+			return bad(field+".After", fmt.Sprintf("of %d", len(t.After)), "must be empty; set Group.After instead")
 		case t.resident():
 			return bad(field+".Volumes", fmt.Sprintf("of %d", len(t.Volumes)), "must be empty in a group")
 		case seen[t.Task.ID]:

@@ -218,7 +218,7 @@ func (c *Core) dequeue(u *unit) {
 
 // outcome begins what is told of a member.
 func (m *member) outcome(k Kind) Outcome {
-	o := Outcome{Kind: k, Task: m.task.Task.ID, Placed: m.at}
+	o := Outcome{Kind: k, Task: m.task.Task.ID, Placed: m.at, Failures: m.unit.failures, Losses: m.unit.losses}
 	if m.unit.group {
 		o.Group = m.unit.id
 	}
