@@ -1,0 +1,143 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/election"
+)
+
+const (
+	retryPause   = 200 * time.Millisecond
+	probeTimeout = 10 * time.Second
+	// leaderProbeTimeout is short because a leader that hangs is soon replaced.
+	leaderProbeTimeout = 3 * time.Second
+	// leaderTTL is how long the master that answered last is asked directly, without a probe.
+	leaderTTL = 2 * time.Second
+)
+
+type knownLeader struct {
+	endpoint
+	seen time.Time
+}
+
+// final reports whether asking another master would give the same outcome.
+func final(err error) bool { return err == nil || errors.As(err, new(*Error)) }
+
+// failover tries the masters in the order in which they answer a probe, so that one that hangs
+// delays nothing. It tries again while they elect a leader.
+func (c *Client) failover(ctx context.Context, try func(endpoint) error) error {
+	if last := c.leader.Load(); last != nil && time.Since(last.seen) < leaderTTL {
+		if err := try(last.endpoint); final(err) || ctx.Err() != nil {
+			return err
+		}
+		c.leader.Store(nil)
+	}
+	endpoints, err := c.discover(ctx)
+	if err != nil {
+		return err
+	}
+	probes, stop := c.probeAll(ctx, endpoints)
+	defer stop()
+	failed, waiting := make(failures, len(endpoints)), len(endpoints)
+	begun, again := time.Now(), time.NewTicker(retryPause)
+	defer again.Stop()
+	for {
+		var ready []int
+		select {
+		case p := <-probes:
+			waiting--
+			if failed[p.index] = p.err; p.err == nil {
+				ready = append(ready, p.index)
+			}
+		case <-again.C:
+			for i, err := range failed {
+				if errors.Is(err, ErrNoLeader) {
+					ready = append(ready, i)
+				}
+			}
+		}
+		for _, i := range ready {
+			if failed[i] = try(endpoints[i]); final(failed[i]) {
+				return failed[i]
+			}
+		}
+		if waiting > 0 || errors.Is(failed, ErrNoLeader) && time.Since(begun) < c.cfg.LeaderWait && ctx.Err() == nil {
+			continue
+		}
+		if c.direct {
+			return failed[0]
+		}
+		return fmt.Errorf("no master answers: %w", failed)
+	}
+}
+
+// discover returns the configured masters, or the leader that the Detector names.
+func (c *Client) discover(ctx context.Context) ([]endpoint, error) {
+	if c.cfg.Detector == nil {
+		return c.endpoints, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.LeaderWait)
+	defer cancel()
+	leader, err := c.cfg.Detector.Detect(ctx, election.Peer{})
+	if errors.Is(err, context.DeadlineExceeded) {
+		if _, why, ok := strings.Cut(err.Error(), context.DeadlineExceeded.Error()+": "); ok {
+			return nil, fmt.Errorf("%w: the election service does not answer: %s", ErrNoLeader, why)
+		}
+		return nil, fmt.Errorf("%w: the election service does not answer, or no master leads", ErrNoLeader)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("find the leading master: %w", err)
+	}
+	return []endpoint{{host: leader.Address}}, nil
+}
+
+type probeResult struct {
+	index int
+	err   error
+}
+
+// probeAll probes the endpoints at once and delivers one result for each. Stop ends the probes.
+func (c *Client) probeAll(ctx context.Context, endpoints []endpoint) (_ <-chan probeResult, stop func()) {
+	results := make(chan probeResult, len(endpoints))
+	if c.direct {
+		results <- probeResult{}
+		return results, func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	for i, e := range endpoints {
+		wg.Go(func() { results <- probeResult{i, c.probe(ctx, e, probeTimeout)} })
+	}
+	return results, func() { cancel(); wg.Wait() }
+}
+
+// Ping returns nil as soon as any master answers, whether or not there is a leader. Otherwise it
+// returns why none does, and permanent is true if every failure is a SecurityError.
+func (c *Client) Ping(ctx context.Context) (permanent bool, err error) {
+	endpoints, err := c.discover(ctx)
+	if err != nil {
+		return false, err
+	}
+	if c.direct {
+		err := c.probe(ctx, endpoints[0], probeTimeout)
+		return errors.As(err, new(*SecurityError)), err
+	}
+	probes, stop := c.probeAll(ctx, endpoints)
+	defer stop()
+	failed := make(failures, len(endpoints))
+	for range endpoints {
+		p := <-probes
+		if p.err == nil {
+			return false, nil
+		}
+		failed[p.index] = p.err
+	}
+	transient := slices.ContainsFunc(failed, func(err error) bool { return !errors.As(err, new(*SecurityError)) })
+	return !transient, fmt.Errorf("no master answers: %w", failed)
+}

@@ -1,0 +1,120 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// Drain kills a slave's tasks, as their disruption budgets allow, and keeps the slave out of offers
+// until Reactivate. It returns when the drain is committed; Slave.Drained shows when it is done.
+func (c *Client) Drain(ctx context.Context, slave offer.SlaveID, how offer.Drain) error {
+	return c.operate(ctx, message.Operate{Verb: message.VerbDrain, Slave: slave, Drain: how})
+}
+
+// Deactivate keeps a slave out of offers. Its tasks keep running.
+func (c *Client) Deactivate(ctx context.Context, slave offer.SlaveID) error {
+	return c.operate(ctx, message.Operate{Verb: message.VerbDeactivate, Slave: slave})
+}
+
+// Reactivate undoes Drain and Deactivate.
+func (c *Client) Reactivate(ctx context.Context, slave offer.SlaveID) error {
+	return c.operate(ctx, message.Operate{Verb: message.VerbReactivate, Slave: slave})
+}
+
+// MarkGone removes a slave permanently. The caller vouches that none of its tasks still runs.
+func (c *Client) MarkGone(ctx context.Context, slave offer.SlaveID) error {
+	return c.operate(ctx, message.Operate{Verb: message.VerbMarkGone, Slave: slave})
+}
+
+// Teardown removes a framework permanently and kills its tasks.
+func (c *Client) Teardown(ctx context.Context, framework offer.FrameworkID) error {
+	return c.operate(ctx, message.Operate{Verb: message.VerbTeardown, Framework: framework})
+}
+
+// SetWeight sets a role's share relative to other roles, in thousandths. The default is 1000.
+func (c *Client) SetWeight(ctx context.Context, role string, weight resource.Scalar) error {
+	return c.operate(ctx, message.Operate{Verb: message.VerbSetWeight, Role: role, Weight: weight})
+}
+
+// A Quota is what a role is guaranteed and may use at most. The zero value is no quota.
+type Quota struct {
+	Guarantee, Limit resource.Quantities // sorted by name; a resource that Limit lacks is unlimited
+	// Force accepts a quota that the cluster is too small for, that conflicts with other roles'
+	// quotas, or that the role already exceeds.
+	Force bool
+}
+
+// SetQuota replaces a role's quota.
+func (c *Client) SetQuota(ctx context.Context, role string, q Quota) error {
+	return c.operate(ctx, message.Operate{Verb: message.VerbSetQuota, Role: role, Guarantee: q.Guarantee, Limit: q.Limit, Force: q.Force})
+}
+
+// SetPreempt sets what a role's demands may reclaim by killing other roles' tasks.
+func (c *Client) SetPreempt(ctx context.Context, role string, mode offer.PreemptMode) error {
+	return c.operate(ctx, message.Operate{Verb: message.VerbSetPreempt, Role: role, Preempt: mode})
+}
+
+func (c *Client) operate(ctx context.Context, call message.Operate) error {
+	return c.operateOverNodeProtocol(ctx, call)
+}
+
+// operateOverNodeProtocol serves masters of the first release, which lack POST /operate.
+func (c *Client) operateOverNodeProtocol(ctx context.Context, call message.Operate) error {
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
+	defer cancel()
+	return c.failover(ctx, func(e endpoint) error {
+		var known struct{ Members []Master }
+		if err := c.exchange(ctx, e, http.MethodGet, "/members", nil, &known); err != nil {
+			return err
+		}
+		i := slices.IndexFunc(known.Members, func(m Master) bool { return m.Leader })
+		if i < 0 {
+			return fmt.Errorf("%s: %w", e, ErrNoLeader)
+		}
+		leader := known.Members[i].Address
+		said, err := c.call(ctx, leader, call)
+		if err == nil && said.Reason == offer.ReasonNotLeader {
+			err = errors.New(said.Message)
+		}
+		switch {
+		case err != nil:
+			return fmt.Errorf("%s: %w: %w", leader, ErrNoLeader, err)
+		case said.Reason != offer.ReasonNone:
+			return &Error{Address: leader, Reason: said.Reason, Message: said.Message}
+		}
+		return nil
+	})
+}
+
+func (c *Client) call(ctx context.Context, master string, call message.Operate) (*message.Operated, error) {
+	nc, err := transport.Dialer{TLS: c.cfg.TLS, Domain: c.cfg.TLSDomain, Insecure: c.cfg.Insecure}.Dial(ctx, master, transport.Node)
+	if err != nil {
+		return nil, err
+	}
+	conn := transport.NewConn(nc, transport.ConnConfig{})
+	defer conn.Close()
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	defer stop()
+	if err := conn.Send(message.Envelope{Message: &call}); err != nil {
+		return nil, err
+	}
+	for {
+		envelopes, err := conn.Receive(nil)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range envelopes {
+			if said, ok := e.Message.(*message.Operated); ok {
+				return said, nil
+			}
+		}
+	}
+}

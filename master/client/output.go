@@ -1,0 +1,165 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// OutputOptions select what Output copies. The zero value is all standard output so far.
+type OutputOptions struct {
+	// Stderr selects standard error instead.
+	Stderr bool
+	// Tail starts this many lines before the end, but at most 16 MiB before it. Zero means from the
+	// oldest output that the slave keeps, and a negative value only what is printed from now on.
+	Tail int
+	// Follow keeps copying until the task has ended, also across restarts of its slave.
+	Follow bool
+	// Ended, with Follow, is closed by a caller that knows when the task ends, such as its
+	// framework. Default: the leader is asked once a second.
+	Ended <-chan struct{}
+	// Warn is called with ErrOutputLost, and when a slave that is followed stops answering.
+	// Default: these are not reported.
+	Warn func(error)
+}
+
+// ErrOutputLost means that the slave rotated some output away before it could be read.
+var ErrOutputLost = errors.New("some output is missing: it was printed faster than it could be read")
+
+const (
+	maxChunk     = 1 << 20 // the most that a slave sends at once
+	chunkTimeout = 10 * time.Second
+	followPause  = 100 * time.Millisecond
+	statePause   = time.Second
+	// lastReadWait is how long a slave may be down after a followed task has ended.
+	lastReadWait = 10 * time.Second
+)
+
+// Output copies what a running or ended task has printed to w, byte for byte, using constant
+// memory. It reads from the task's slave, which must be reachable. An error of w is returned as it is.
+func (c *Client) Output(ctx context.Context, task Task, w io.Writer, opts OutputOptions) error {
+	slave, err := c.slaveOf(ctx, task)
+	if err != nil {
+		return err
+	}
+	if opts.Warn == nil {
+		opts.Warn = func(error) {}
+	}
+	r := &outputReader{slave: slave, task: task, opts: opts}
+	ended := !opts.Follow || task.State.Terminal()
+	mayWait := !ended
+	var checked, downSince, endedAt time.Time
+	for {
+		data, atEnd, err := r.next(ctx)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if len(data) > 0 {
+			if _, err := w.Write(data); err != nil {
+				return err
+			}
+		}
+		switch missing := errors.Is(err, ErrNotFound); {
+		case err == nil && !atEnd:
+			downSince = time.Time{}
+			continue
+		case err == nil && ended:
+			return nil
+		case err == nil, missing && !ended: // a task that is starting has no files yet
+			downSince = time.Time{}
+		case missing:
+			return fmt.Errorf("task %q has no output on slave %s: it has not started, or its sandbox was deleted: %w", task.ID, task.Slave, ErrNotFound)
+		case !mayWait, final(err), errors.As(err, new(*SecurityError)), ended && !downSince.IsZero() && min(time.Since(downSince), time.Since(endedAt)) > lastReadWait:
+			return fmt.Errorf("read the output of task %q from slave %s: %w", task.ID, task.Slave, err)
+		case downSince.IsZero():
+			downSince = time.Now()
+			opts.Warn(fmt.Errorf("slave %s does not answer, retrying: %w", task.Slave, err))
+		}
+		if !ended && opts.Ended == nil && time.Since(checked) >= statePause {
+			checked = time.Now()
+			if ended = c.hasEnded(ctx, task); ended {
+				endedAt = time.Now()
+				continue
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-opts.Ended:
+			ended, endedAt, opts.Ended = true, time.Now(), nil
+		case <-time.After(followPause):
+		}
+	}
+}
+
+// hasEnded is false when in doubt: a new leader knows a task only once its slave has re-registered.
+func (c *Client) hasEnded(ctx context.Context, task Task) bool {
+	tasks, err := c.Tasks(ctx, TaskFilter{Framework: task.Framework, ID: task.ID, Ended: true})
+	if err != nil || len(tasks) > 0 {
+		return err == nil && tasks[0].State.Terminal()
+	}
+	slaves, err := c.slaves(ctx, "/slaves?"+url.Values{"slave_id": {string(task.Slave)}}.Encode())
+	if err != nil || len(slaves) > 0 && slaves[0].State != "connected" && slaves[0].State != "gone" {
+		return false
+	}
+	tasks, err = c.Tasks(ctx, TaskFilter{Framework: task.Framework, ID: task.ID}) // the slave may have just returned
+	return err == nil && len(tasks) == 0
+}
+
+// An outputReader reads one output file of a task, across rotations.
+type outputReader struct {
+	slave    *Client
+	task     Task
+	opts     OutputOptions
+	path     string // empty until the file is found
+	position string
+}
+
+func (r *outputReader) next(ctx context.Context) (data []byte, atEnd bool, err error) {
+	if r.path != "" {
+		return r.read(ctx, r.path)
+	}
+	data, atEnd, err = r.read(ctx, r.fileOf("tasks", string(r.task.ID)))
+	// The tasks of a custom executor print to the executor's files.
+	if errors.Is(err, ErrNotFound) && r.task.Executor != "" && r.task.State != offer.Staging {
+		return r.read(ctx, r.fileOf("executors", string(r.task.Executor)))
+	}
+	return data, atEnd, err
+}
+
+func (r *outputReader) fileOf(kind, id string) string {
+	name := "stdout"
+	if r.opts.Stderr {
+		name = "stderr"
+	}
+	return fmt.Sprintf("/frameworks/%s/%s/%s/%s", r.task.Framework, kind, id, name)
+}
+
+func (r *outputReader) read(ctx context.Context, path string) (data []byte, atEnd bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, chunkTimeout)
+	defer cancel()
+	query := url.Values{"path": {path}, "at": {r.position}}
+	if r.position == "" && r.opts.Tail != 0 {
+		query.Set("tail", strconv.Itoa(max(r.opts.Tail, 0)))
+	}
+	resp, err := r.slave.send(ctx, r.slave.endpoints[0], http.MethodGet, "/files/follow?"+query.Encode(), nil)
+	if err != nil {
+		return nil, false, err
+	}
+	defer resp.Body.Close()
+	if data, err = io.ReadAll(io.LimitReader(resp.Body, maxChunk)); err != nil {
+		return nil, false, err
+	}
+	if resp.Header.Get("Meros-Lost") == "true" {
+		r.opts.Warn(ErrOutputLost)
+	}
+	r.path, r.position = path, resp.Header.Get("Meros-Next")
+	return data, len(data) == 0 || resp.Header.Get("Meros-End") == "true", nil
+}

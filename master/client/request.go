@@ -1,0 +1,192 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+)
+
+const (
+	maxResponse  = 256 << 20 // of a response that Do decodes
+	maxRedirects = 10
+)
+
+// Do sends a request to the leader. The path begins with a slash and may have a query. Unless they
+// are nil, in is sent as JSON and the response, of up to 256 MiB, is decoded into out; a *[]byte
+// receives it as it is. If a master fails before it has answered, the request is sent to another,
+// so it may be carried out twice.
+func (c *Client) Do(ctx context.Context, method, path string, in, out any) error {
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
+	defer cancel()
+	body, err := encode(path, in)
+	if err != nil {
+		return err
+	}
+	return c.failover(ctx, func(e endpoint) error { return c.exchange(ctx, e, method, path, body, out) })
+}
+
+// Stream is Do for a response of any length, which read consumes. It ends with an error if the
+// server is silent for Config.Timeout. Read is called at most once.
+func (c *Client) Stream(ctx context.Context, method, path string, in any, read func(io.Reader) error) error {
+	body, err := encode(path, in)
+	if err != nil {
+		return err
+	}
+	var outcome error
+	err = c.failover(ctx, func(e endpoint) error {
+		attempt, cancel := context.WithCancel(ctx)
+		defer cancel()
+		idle := time.AfterFunc(c.cfg.Timeout, cancel)
+		defer idle.Stop()
+		explain := func(err error) error {
+			if err != nil && attempt.Err() != nil && ctx.Err() == nil {
+				return fmt.Errorf("%s: no data for %v", e, c.cfg.Timeout)
+			}
+			return err
+		}
+		resp, err := c.send(attempt, e, method, path, body)
+		if err != nil {
+			return explain(err)
+		}
+		defer resp.Body.Close()
+		outcome = explain(read(&idleReader{resp.Body, idle, c.cfg.Timeout}))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return outcome
+}
+
+// An idleReader runs a timer while it waits for data, but not while the caller uses them.
+type idleReader struct {
+	from    io.Reader
+	timer   *time.Timer
+	timeout time.Duration
+}
+
+func (r *idleReader) Read(b []byte) (int, error) {
+	r.timer.Reset(r.timeout)
+	defer r.timer.Stop()
+	return r.from.Read(b)
+}
+
+func encode(path string, in any) ([]byte, error) {
+	if !strings.HasPrefix(path, "/") {
+		return nil, fmt.Errorf("path %.100q (allowed: one that begins with a slash)", path)
+	}
+	if in == nil {
+		return nil, nil
+	}
+	return json.Marshal(in)
+}
+
+// exchange is Do with one endpoint.
+func (c *Client) exchange(ctx context.Context, e endpoint, method, path string, body []byte, out any) error {
+	resp, err := c.send(ctx, e, method, path, body)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
+	raw, wantsRaw := out.(*[]byte)
+	switch {
+	case err != nil, out == nil:
+	case len(answer) > maxResponse:
+		err = fmt.Errorf("the response is larger than %d MiB", maxResponse>>20)
+	case wantsRaw:
+		*raw = answer
+	default:
+		err = json.Unmarshal(answer, out)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", resp.Request.URL.Host, err)
+	}
+	return nil
+}
+
+func (c *Client) newRequest(ctx context.Context, e endpoint, method, path string, body io.Reader) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, method, c.scheme()+"://"+e.String()+path, body)
+	if err == nil && c.cfg.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.cfg.Token)
+	}
+	return req, err
+}
+
+// send returns a successful response, whose body the caller closes. It follows redirects to the leader.
+func (c *Client) send(ctx context.Context, first endpoint, method, path string, body []byte) (*http.Response, error) {
+	e, target := first, path
+	unreachable := func(err error) error {
+		if ctx.Err() != nil {
+			return err
+		}
+		return fmt.Errorf("%s: %w: it names %s, which does not answer: %w", first, ErrNoLeader, e, err)
+	}
+	for range maxRedirects {
+		req, err := c.newRequest(ctx, e, method, target, bytes.NewReader(body))
+		if err != nil {
+			return nil, err
+		}
+		req.Header.Set("Accept", "application/json, */*")
+		if body != nil {
+			req.Header.Set("Content-Type", "application/json")
+		}
+		resp, err := c.http.Do(req)
+		switch {
+		case err != nil && e != first:
+			return nil, unreachable(c.diagnose(ctx, e.host, err))
+		case err != nil:
+			return nil, c.diagnose(ctx, e.host, err)
+		case resp.StatusCode/100 == 2:
+			if target == path && !c.direct {
+				c.leader.Store(&knownLeader{e, time.Now()})
+			}
+			return resp, nil
+		}
+		rejected := errorOf(resp)
+		switch resp.StatusCode {
+		case http.StatusServiceUnavailable:
+			return nil, fmt.Errorf("%s: %w: %s", e, ErrNoLeader, rejected.Message)
+		case http.StatusTemporaryRedirect, http.StatusPermanentRedirect:
+		default:
+			return nil, rejected
+		}
+		to, err := resp.Location()
+		if err != nil || to.Scheme != c.scheme() {
+			rejected.Message = fmt.Sprintf("refusing a redirect to %.100q (allowed: a URL that begins with %s://)", resp.Header.Get("Location"), c.scheme())
+			return nil, rejected
+		}
+		e, target = endpoint{host: to.Host}, to.RequestURI()
+		if prefix, ok := strings.CutSuffix(target, path); ok {
+			e.prefix, target = prefix, path
+		}
+		if err := c.probe(ctx, e, leaderProbeTimeout); err != nil {
+			return nil, unreachable(err)
+		}
+	}
+	return nil, fmt.Errorf("%s: %w: too many redirects", first, ErrNoLeader)
+}
+
+// probe reports why a server gives no HTTP response, of any status, within the timeout.
+func (c *Client) probe(ctx context.Context, e endpoint, timeout time.Duration) error {
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	req, err := c.newRequest(limited, e, http.MethodGet, "/health", nil)
+	if err != nil {
+		return err
+	}
+	resp, err := c.http.Do(req)
+	switch {
+	case err == nil:
+		return resp.Body.Close()
+	case errors.Is(limited.Err(), context.DeadlineExceeded) && ctx.Err() == nil:
+		return fmt.Errorf("%s: no answer within %v", e, timeout)
+	}
+	return c.diagnose(limited, e.host, err)
+}

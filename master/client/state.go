@@ -1,0 +1,170 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// Amounts are resources by name: a float64 for cpus, gpus, and mem and disk in MB, and a string
+// for ranges and sets, such as "[31000-32000]".
+type Amounts map[string]any
+
+// Scalar returns the amount of a resource, or zero if it is absent or not a number.
+func (a Amounts) Scalar(name string) float64 {
+	n, _ := a[name].(float64)
+	return n
+}
+
+// A Master is one member of the cluster's set of masters.
+type Master struct {
+	ID      string `json:"id"`
+	Address string `json:"address"`
+	Voter   bool   `json:"voter"`
+	Leader  bool   `json:"leader"`
+}
+
+// Masters lists the masters as the leader knows them. Without a leader it returns what one master
+// remembers.
+func (c *Client) Masters(ctx context.Context) ([]Master, error) {
+	var answer struct{ Members []Master }
+	if err := c.Do(ctx, http.MethodGet, "/members", nil, &answer); err != nil || hasLeader(answer.Members) {
+		return answer.Members, err
+	}
+	// A master that was removed from the cluster knows only the past, so ask the others too.
+	for _, e := range c.endpoints {
+		var other struct{ Members []Master }
+		if c.probe(ctx, e, leaderProbeTimeout) != nil {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, c.cfg.LeaderWait)
+		err := c.exchange(limited, e, http.MethodGet, "/members", nil, &other)
+		cancel()
+		if err == nil && hasLeader(other.Members) {
+			return other.Members, nil
+		}
+	}
+	return answer.Members, nil
+}
+
+func hasLeader(masters []Master) bool {
+	return slices.ContainsFunc(masters, func(m Master) bool { return m.Leader })
+}
+
+// A Slave is one machine that runs tasks.
+type Slave struct {
+	ID       offer.SlaveID `json:"id"`
+	Hostname string        `json:"hostname"`
+	Address  string        `json:"address"` // HOST:PORT of its HTTP API; empty if it has none
+	// State is connected, disconnected, recovering (not yet back after a failover), unreachable or gone.
+	State       string         `json:"state"`
+	Since       time.Time      `json:"since,omitzero"` // when it became unreachable or gone
+	Deactivated bool           `json:"deactivated"`
+	Draining    bool           `json:"draining"`
+	Drained     bool           `json:"drained"`
+	Version     string         `json:"version,omitempty"`
+	Tasks       int            `json:"tasks"`
+	Resources   Amounts        `json:"resources"`
+	Used        Amounts        `json:"used_resources"`
+	Offered     Amounts        `json:"offered_resources"`
+	Attributes  map[string]any `json:"attributes"`
+	Region      string         `json:"region,omitempty"`
+	Zone        string         `json:"zone,omitempty"`
+}
+
+// Slaves lists the slaves in the order in which they joined, including unreachable and gone ones.
+func (c *Client) Slaves(ctx context.Context) ([]Slave, error) { return c.slaves(ctx, "/slaves") }
+
+func (c *Client) slaves(ctx context.Context, path string) ([]Slave, error) {
+	var answer struct {
+		Slaves []struct {
+			Slave
+			PID string // slave(1)@HOST:PORT
+		}
+	}
+	if err := c.Do(ctx, http.MethodGet, path, nil, &answer); err != nil {
+		return nil, err
+	}
+	slaves := make([]Slave, len(answer.Slaves))
+	for i, s := range answer.Slaves {
+		slaves[i] = s.Slave
+		if address := s.PID[strings.Index(s.PID, "@")+1:]; !strings.HasSuffix(address, ":0") {
+			slaves[i].Address = address
+		}
+	}
+	return slaves, nil
+}
+
+// A Framework is one scheduler that is or was registered.
+type Framework struct {
+	ID         offer.FrameworkID `json:"id"`
+	Name       string            `json:"name"`
+	User       string            `json:"user"`
+	Roles      []string          `json:"roles"`
+	Principal  string            `json:"principal,omitempty"`
+	Hostname   string            `json:"hostname"`
+	WebURL     string            `json:"webui_url"`
+	Connected  bool              `json:"connected"`
+	Completed  bool              `json:"completed"` // it was removed and cannot return
+	Tasks      int               `json:"tasks"`
+	EndedTasks int               `json:"completed_tasks"` // that the master still remembers
+}
+
+// count decodes a number, or the length of the list that a master with MesosCompat sends instead.
+type count int
+
+func (n *count) UnmarshalJSON(b []byte) error {
+	var list []struct{}
+	if json.Unmarshal(b, &list) == nil {
+		*n = count(len(list))
+		return nil
+	}
+	return json.Unmarshal(b, (*int)(n))
+}
+
+// Frameworks lists the registered frameworks, followed by recently completed ones.
+func (c *Client) Frameworks(ctx context.Context) ([]Framework, error) {
+	type row struct {
+		Framework
+		Live  count `json:"tasks"`
+		Ended count `json:"completed_tasks"`
+	}
+	var answer struct {
+		Live      []row `json:"frameworks"`
+		Completed []row `json:"completed_frameworks"`
+	}
+	if err := c.Do(ctx, http.MethodGet, "/frameworks", nil, &answer); err != nil {
+		return nil, err
+	}
+	frameworks := []Framework{}
+	for _, f := range slices.Concat(answer.Live, answer.Completed) {
+		f.Tasks, f.EndedTasks = int(f.Live), int(f.Ended)
+		frameworks = append(frameworks, f.Framework)
+	}
+	return frameworks, nil
+}
+
+// A Role is one role's settings and current use.
+type Role struct {
+	Name       string                     `json:"name"`
+	Weight     resource.Scalar            `json:"weight"`
+	Guarantee  map[string]resource.Scalar `json:"guarantee,omitempty"`
+	Limit      map[string]resource.Scalar `json:"limit,omitempty"`
+	Preempt    offer.PreemptMode          `json:"preempt,omitempty"`
+	Frameworks []offer.FrameworkID        `json:"frameworks"`
+	Allocated  Amounts                    `json:"allocated"`
+	Offered    Amounts                    `json:"offered"`
+}
+
+// Roles lists every role that has a setting, a framework or resources.
+func (c *Client) Roles(ctx context.Context) ([]Role, error) {
+	var answer struct{ Roles []Role }
+	err := c.Do(ctx, http.MethodGet, "/roles", nil, &answer)
+	return answer.Roles, err
+}

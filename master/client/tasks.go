@@ -1,0 +1,116 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// A Task is one task as the leader knows it.
+type Task struct {
+	ID        offer.TaskID      `json:"id"`
+	Name      string            `json:"name"`
+	Framework offer.FrameworkID `json:"framework_id"`
+	Executor  offer.ExecutorID  `json:"executor_id,omitempty"`
+	Slave     offer.SlaveID     `json:"slave_id"`
+	Role      string            `json:"role"`
+	State     offer.State       `json:"state"`
+	Healthy   *bool             `json:"healthy,omitempty"` // nil until a health check has reported
+	Reason    string            `json:"reason,omitempty"`  // of the last status; the name of an offer.Reason
+	Message   string            `json:"message,omitempty"` // of the last status
+	Updated   time.Time         `json:"updated,omitzero"`  // the time of the last status
+	Resources Amounts           `json:"resources"`
+	Labels    []Label           `json:"labels,omitempty"`
+	// SlaveAddress is where Output, Exec and Attach connect. Listings leave it empty, and those
+	// methods then ask the leader.
+	SlaveAddress string `json:"-"`
+}
+
+// A Label is a key and a value that the framework attached to a task.
+type Label struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+}
+
+// A TaskFilter selects tasks. The zero value selects all that have not ended.
+type TaskFilter struct {
+	Framework offer.FrameworkID
+	Slave     offer.SlaveID
+	ID        offer.TaskID
+	// Ended adds the ended tasks that the leader remembers, and sorts by the time of the last status.
+	Ended bool
+}
+
+const (
+	taskPage = 10_000
+	// taskOverlap tasks are fetched again with the next page. That many may end between two pages
+	// without another being missed.
+	taskOverlap = 1000
+)
+
+// Tasks lists the tasks that match the filter.
+func (c *Client) Tasks(ctx context.Context, filter TaskFilter) ([]Task, error) {
+	query := url.Values{"limit": {strconv.Itoa(taskPage)}, "order": {"none"}}
+	if filter.Ended {
+		query.Set("order", "asc")
+	}
+	for name, value := range map[string]string{"framework_id": string(filter.Framework), "slave_id": string(filter.Slave), "task_id": string(filter.ID)} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	tasks, index := []Task{}, map[[2]string]int{}
+	for offset := 0; ; offset += taskPage - taskOverlap {
+		var page struct {
+			Tasks []struct {
+				Task
+				Statuses []struct{ Timestamp float64 }
+			}
+		}
+		query.Set("offset", strconv.Itoa(offset))
+		if err := c.Do(ctx, http.MethodGet, "/tasks?"+query.Encode(), nil, &page); err != nil {
+			return nil, err
+		}
+		for _, t := range page.Tasks {
+			if n := len(t.Statuses); n > 0 {
+				t.Updated = time.UnixMicro(int64(t.Statuses[n-1].Timestamp * 1e6)).UTC()
+			}
+			// An ID can be used again after its task has ended. The task that runs wins.
+			key := [2]string{string(t.Framework), string(t.ID)}
+			if i, seen := index[key]; !seen {
+				index[key] = len(tasks)
+				tasks = append(tasks, t.Task)
+			} else if tasks[i].State.Terminal() {
+				tasks[i] = t.Task
+			}
+		}
+		if len(page.Tasks) < taskPage {
+			return slices.DeleteFunc(tasks, func(t Task) bool { return !filter.Ended && t.State.Terminal() }), nil
+		}
+	}
+}
+
+// slaveOf returns a client for the task's slave.
+func (c *Client) slaveOf(ctx context.Context, task Task) (*Client, error) {
+	if task.SlaveAddress != "" {
+		return c.Node(task.SlaveAddress)
+	}
+	slaves, err := c.slaves(ctx, "/slaves?"+url.Values{"slave_id": {string(task.Slave)}}.Encode())
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(slaves, func(s Slave) bool { return s.ID == task.Slave })
+	switch {
+	case i < 0:
+		return nil, fmt.Errorf("slave %s of task %q is no longer in the cluster", task.Slave, task.ID)
+	case slaves[i].Address == "":
+		return nil, fmt.Errorf("slave %s of task %q is %s and has no HTTP address", task.Slave, task.ID, slaves[i].State)
+	}
+	return c.Node(slaves[i].Address)
+}
