@@ -5,14 +5,11 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/transport"
 )
 
@@ -41,6 +38,20 @@ func (f *tlsFlags) config() (*tls.Config, error) {
 			return nil, badFlag(need.name, "", "must be set: --tls-ca, --tls-cert and --tls-key go together")
 		}
 	}
+	pool, err := f.pool()
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.LoadX509KeyPair(f.cert, f.key)
+	if err != nil {
+		return nil, badFlag("tls-cert", f.cert, err.Error())
+	}
+	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: pool, ClientCAs: pool, Certificates: []tls.Certificate{pair},
+		ClientAuth: tls.RequireAndVerifyClientCert}, nil
+}
+
+// pool loads --tls-ca.
+func (f *tlsFlags) pool() (*x509.CertPool, error) {
 	pem, err := os.ReadFile(f.ca)
 	if err != nil {
 		return nil, badFlag("tls-ca", f.ca, err.Error())
@@ -49,12 +60,7 @@ func (f *tlsFlags) config() (*tls.Config, error) {
 	if !pool.AppendCertsFromPEM(pem) {
 		return nil, badFlag("tls-ca", f.ca, "must hold at least one PEM certificate")
 	}
-	pair, err := tls.LoadX509KeyPair(f.cert, f.key)
-	if err != nil {
-		return nil, badFlag("tls-cert", f.cert, err.Error())
-	}
-	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: pool, ClientCAs: pool, Certificates: []tls.Certificate{pair},
-		ClientAuth: tls.RequireAndVerifyClientCert}, nil
+	return pool, nil
 }
 
 // demand has connections made with the configuration fail where the other side's certificate is for none of the duties, if there is a domain.
@@ -68,27 +74,6 @@ func (f *tlsFlags) demand(config *tls.Config, duties ...transport.Duty) {
 		}
 		return nil
 	}
-}
-
-// masterFlags say where the masters are, for commands that are clients.
-type masterFlags struct {
-	addresses []string
-	tls       tlsFlags
-	zk        zkTLS
-}
-
-// check reports an address that is not allowed.
-func (f *masterFlags) check() error {
-	if err := checkMasters("master", f.addresses, &f.zk); err != nil || isZK(f.addresses) {
-		return err
-	}
-	return f.tls.mayDial(f.addresses)
-}
-
-func (f *masterFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringSliceVar(&f.addresses, "master", []string{"127.0.0.1:5050"}, "`HOST:PORT` of one master or more, with commas, any of which knows who leads, or zk://HOST,.../PATH")
-	f.tls.add(cmd)
-	f.zk.add(cmd)
 }
 
 func checkAddresses(flag string, addresses []string) error {
@@ -111,24 +96,6 @@ func checkAddress(flag, address string) error {
 	return nil
 }
 
-// framework fills in where the masters are. A Detector that is an io.Closer must be closed.
-func (f *masterFlags) framework(cfg *framework.Config) error {
-	err := f.check()
-	if err != nil {
-		return err
-	}
-	cfg.Insecure, cfg.TLSDomain = f.tls.insecure, f.tls.domain
-	if isZK(f.addresses) {
-		if cfg.Detector, err = zkDetector("master", f.addresses, &f.zk, cfg.Logger); err != nil {
-			return err
-		}
-	} else {
-		cfg.Masters = f.addresses
-	}
-	cfg.TLS, err = f.tls.config()
-	return err
-}
-
 // mayDial refuses masters that are plainly beyond loopback, before anything is tried; names are looked at when they are dialed.
 func (f *tlsFlags) mayDial(masters []string) error {
 	for _, a := range masters {
@@ -139,25 +106,4 @@ func (f *tlsFlags) mayDial(masters []string) error {
 		}
 	}
 	return nil
-}
-
-func (f *masterFlags) scheme() string {
-	if f.tls.ca != "" {
-		return "https"
-	}
-	return "http"
-}
-
-// http is a client for masters and slaves. It follows a master's redirect to the leader.
-func (f *masterFlags) http() (*http.Client, error) {
-	config, err := f.tls.config()
-	if err != nil {
-		return nil, err
-	}
-	if err := f.check(); err != nil {
-		return nil, err
-	}
-	f.tls.demand(config, transport.MasterDuty, transport.SlaveDuty)
-	return &http.Client{Transport: &http.Transport{DialContext: f.dial, TLSClientConfig: config, MaxIdleConnsPerHost: 4, IdleConnTimeout: 30 * time.Second},
-		Timeout: askTimeout}, nil
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/slave"
 )
 
 // A taskOutput brings what a task prints.
@@ -27,8 +27,7 @@ const (
 
 // An attachment is to a task that reads what is typed here.
 type attachment struct {
-	master *masterFlags
-	talk   *talk
+	talk *talk
 
 	once   sync.Once
 	ended  chan struct{} // closed when the task has ended
@@ -40,8 +39,8 @@ type attachment struct {
 	missed func()    // begins with it; nil once there was a session
 }
 
-func newAttachment(master *masterFlags, t *talk, files *follower) *attachment {
-	return &attachment{master: master, talk: t, ended: make(chan struct{}), broken: files.broken, cancel: func() {}, files: files}
+func newAttachment(t *talk, files *follower) *attachment {
+	return &attachment{talk: t, ended: make(chan struct{}), broken: files.broken, cancel: func() {}, files: files}
 }
 
 func (a *attachment) start(address string, framework offer.FrameworkID, task offer.TaskID) {
@@ -51,18 +50,17 @@ func (a *attachment) start(address string, framework offer.FrameworkID, task off
 		}
 		ctx, cancel := context.WithCancel(context.Background())
 		a.cancel, a.missed = cancel, func() { a.files.start(address, framework, task) }
-		request := slave.SessionRequest{Framework: framework, Task: task, Attach: &isolation.AttachSpec{Stdin: a.talk.in != nil}}
-		a.wg.Go(func() { a.stay(ctx, address, request) })
+		a.wg.Go(func() { a.stay(ctx, client.Task{ID: task, Framework: framework, SlaveAddress: address}) })
 	})
 }
 
 // stay attaches again whenever the slave was gone.
-func (a *attachment) stay(ctx context.Context, address string, request slave.SessionRequest) {
+func (a *attachment) stay(ctx context.Context, task client.Task) {
 	for {
-		s, err := a.master.openSession(ctx, address, request)
+		s, err := a.files.client.Attach(ctx, task, isolation.AttachSpec{Stdin: a.talk.in != nil})
 		if err == nil {
 			a.missed = nil
-			stop := context.AfterFunc(ctx, s.close)
+			stop := context.AfterFunc(ctx, func() { _ = s.Close() })
 			_, err = a.talk.run(s)
 			stop()
 		}

@@ -85,7 +85,9 @@ func badFlag(name, value, allowed string) error {
 	return usagef("--%s %q: %s", name, value, allowed)
 }
 
-func oneLine(err error) string { return strings.Join(strings.Fields(err.Error()), " ") }
+func oneLine(err error) string {
+	return escapeControls(strings.Join(strings.Fields(inFlagTerms(err)), " "))
+}
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
@@ -100,6 +102,12 @@ Start with:
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cobra.ArbitraryArgs,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.HasParent() && !cmd.Parent().HasParent() && slices.Contains(serverCommands, cmd.Name()) {
+				return applyConfigFile(cmd)
+			}
+			return applyConnectionSettings(cmd)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return cmd.Help()
@@ -115,9 +123,14 @@ Start with:
 		return usagef("%v; see %s --help", err, cmd.CommandPath())
 	})
 	root.AddCommand(newDev(), newMaster(), newSlave(), newRun(), newChronos(), newMarathon(), newExec(), newAttach(), newTasks(), newExplain(), newMembers(), newSnapshot(), newRecoverQuorum(), newReplay(), newVersion(),
-		newVerify(), newQueue())
+		newVerify(), newQueue(), newContext())
 	root.AddCommand(newOperations()...)
 	root.AddCommand(slices.Concat(newAccessCommands(), newPKICommands(), newUICommands(), newAppsCommands())...)
+	for _, cmd := range root.Commands() {
+		if slices.Contains(serverCommands, cmd.Name()) {
+			addConfigFlag(cmd)
+		}
+	}
 	root.InitDefaultHelpCmd()
 	help, _, _ := root.Find([]string{"help"})
 	help.Args = func(_ *cobra.Command, args []string) error {

@@ -3,11 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -18,6 +18,7 @@ import (
 
 	"github.com/meros-project/meros/election/discovery"
 	"github.com/meros-project/meros/election/raft"
+	"github.com/meros-project/meros/master/client"
 )
 
 // memberRow is one node.
@@ -170,101 +171,71 @@ func (f *membersFlags) list(ctx context.Context) ([]memberRow, error) {
 	if f.gossip.enabled() {
 		return f.listGossip(ctx)
 	}
-	rows, err := f.masters(ctx)
-	if err != nil {
-		return nil, err
-	}
-	f.versions(ctx, rows)
-	var slaves struct {
-		Slaves []struct {
-			ID          string `json:"id"`
-			Hostname    string `json:"hostname"`
-			PID         string `json:"pid"`
-			State       string `json:"state"`
-			Version     string `json:"version"`
-			Deactivated bool   `json:"deactivated"`
-			Draining    bool   `json:"draining"`
-		} `json:"slaves"`
-	}
-	if err := f.master.ask(ctx, "GET", "/slaves", nil, &slaves); err != nil {
-		return rows, err
-	}
-	for _, s := range slaves.Slaves {
-		row := memberRow{ID: s.ID, Address: addressOf(s.PID), Hostname: s.Hostname, Role: "slave", State: s.State, Version: s.Version}
+	var rows []memberRow
+	err := f.master.with(func(c *client.Client) (err error) {
+		if rows, err = masterRows(ctx, c); err != nil {
+			return err
+		}
+		addVersions(ctx, c, rows)
+		slaves, err := c.Slaves(ctx)
+		for _, s := range slaves {
+			row := memberRow{ID: string(s.ID), Address: s.Address, Hostname: s.Hostname, Role: "slave", State: s.State, Version: s.Version}
+			switch {
+			case s.Draining:
+				row.State += ", draining"
+			case s.Deactivated:
+				row.State += ", deactivated"
+			}
+			rows = append(rows, row)
+		}
+		return err
+	})
+	return rows, err
+}
+
+func (f *membersFlags) masters(ctx context.Context) (rows []memberRow, err error) {
+	err = f.master.with(func(c *client.Client) (err error) {
+		rows, err = masterRows(ctx, c)
+		return err
+	})
+	return rows, err
+}
+
+func masterRows(ctx context.Context, c *client.Client) (rows []memberRow, err error) {
+	masters, err := c.Masters(ctx)
+	for _, m := range masters {
+		row := memberRow{ID: m.ID, Address: m.Address, Role: "master", State: "no vote", Voter: m.Voter, Leader: m.Leader}
 		switch {
-		case s.Draining:
-			row.State += ", draining"
-		case s.Deactivated:
-			row.State += ", deactivated"
+		case m.Leader:
+			row.State = "leader"
+		case m.Voter:
+			row.State = "voter"
 		}
 		rows = append(rows, row)
 	}
-	return rows, nil
+	return rows, err
 }
 
-// masters asks for the masters, in the words of one that knows who leads, if there is one: a master that was removed knows only what was.
-func (f *membersFlags) masters(ctx context.Context) ([]memberRow, error) {
-	type members struct {
-		Members []memberRow `json:"members"`
-	}
-	var answer members
-	master, err := f.master.known(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if err := master.ask(ctx, "GET", "/members", nil, &answer); err != nil {
-		return nil, err
-	}
-	rows := answer.Members
-	led := func() bool { return slices.ContainsFunc(answer.Members, func(m memberRow) bool { return m.Leader }) }
-	for _, address := range master.addresses {
-		if led() {
-			rows = answer.Members
-			break
-		}
-		answer = members{}
-		other := *master
-		other.addresses = []string{address}
-		_ = other.ask(ctx, "GET", "/members", nil, &answer) // those that do not answer know no better
-	}
-	if led() {
-		rows = answer.Members
-	}
-	for i := range rows {
-		rows[i].Role = "master"
-		switch {
-		case rows[i].Leader:
-			rows[i].State = "leader"
-		case rows[i].Voter:
-			rows[i].State = "voter"
-		default:
-			rows[i].State = "no vote"
-		}
-	}
-	return rows, nil
-}
+const (
+	versionTimeout = 2 * time.Second
+	notAnswering   = ", does not answer"
+)
 
-const versionTimeout = 2 * time.Second
-
-// versions asks each master for its own version. One that does not answer has none, and its state says so.
-func (f *membersFlags) versions(ctx context.Context, rows []memberRow) {
-	client, err := f.master.http()
-	if err != nil {
-		return
-	}
-	defer client.CloseIdleConnections()
+// addVersions asks each master for its version, and marks those that do not answer.
+func addVersions(ctx context.Context, c *client.Client, rows []memberRow) {
 	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
 	var all sync.WaitGroup
 	for i := range rows {
 		all.Go(func() {
-			answer, err := f.master.one(ctx, client, "GET", rows[i].Address, "/version", nil)
 			var said struct{ Version string }
-			switch {
-			case err == nil && json.Unmarshal(answer, &said) == nil:
-				rows[i].Version = said.Version
-			case !errors.As(err, new(*refused)):
-				rows[i].State += ", does not answer"
+			master, err := c.Node(rows[i].Address)
+			if err == nil {
+				err = master.Do(ctx, http.MethodGet, "/version", nil, &said)
+			}
+			rows[i].Version = said.Version
+			if err != nil && !errors.As(err, new(*client.Error)) {
+				rows[i].State += notAnswering
 			}
 		})
 	}

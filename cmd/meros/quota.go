@@ -2,15 +2,13 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -22,7 +20,7 @@ type quotaFlags struct {
 
 func newQuota() *cobra.Command {
 	f := &quotaFlags{}
-	cmd := operation("quota ROLE", "Show or set a role's guarantee, limit and preemption", f.run)
+	cmd := clientCommand("quota ROLE", "Show or set a role's guarantee, limit and preemption", f.run)
 	cmd.Long = `Show or set a role's guarantee and limit, summed over all slaves: a number of cpus, and MB of mem
 and disk. A setting that is not given stays as it is.
 
@@ -36,67 +34,63 @@ and disk. A setting that is not given stays as it is.
 	cmd.Flags().StringVar(&f.preempt, "preempt", "", "`what` the role's demands may reclaim by preemption: guarantee, share or none; unchanged by default")
 	cmd.Flags().Lookup("preempt").NoOptDefVal = offer.PreemptGuarantee.String()
 	cmd.Flags().BoolVar(&f.force, "force", false, "set the quota even if the cluster is too small for it, it conflicts with other roles' quotas, or the role already has more")
+	addJSON(cmd)
 	return cmd
 }
 
-// run shows the quota or sets it, and returns the change of the preempt mode, if there is one.
-func (f *quotaFlags) run(cmd *cobra.Command, masters *masterFlags, args []string) (preempt message.Operate, err error) {
-	changed := cmd.Flags().Changed
-	quota := message.Operate{Verb: message.VerbSetQuota, Role: args[0], Force: f.force}
+// run shows the quota, or sets the parts of it that the flags give.
+func (f *quotaFlags) run(cmd *cobra.Command, c *client.Client, args []string) (err error) {
+	changed, ctx := cmd.Flags().Changed, cmd.Context()
+	quota := client.Quota{Force: f.force}
 	if changed("guarantee") {
 		if quota.Guarantee, err = parseAmounts("guarantee", f.guarantee); err != nil {
-			return preempt, err
+			return err
 		}
 	}
 	if changed("limit") {
 		if quota.Limit, err = parseAmounts("limit", f.limit); err != nil {
-			return preempt, err
+			return err
 		}
 	}
-	if changed("preempt") {
-		preempt = message.Operate{Verb: message.VerbSetPreempt, Role: quota.Role}
-		if preempt.Preempt.UnmarshalText([]byte(f.preempt)) != nil {
-			return preempt, badFlag("preempt", f.preempt, "must be guarantee, share or none")
-		}
+	var preempt offer.PreemptMode
+	if changed("preempt") && preempt.UnmarshalText([]byte(f.preempt)) != nil {
+		return badFlag("preempt", f.preempt, "must be guarantee, share or none")
 	}
-	current, err := roleSettings(cmd.Context(), masters, quota.Role)
+	roles, err := c.Roles(ctx)
 	if err != nil {
-		return preempt, err
+		return err
+	}
+	role := client.Role{Name: args[0], Weight: 1000}
+	if i := slices.IndexFunc(roles, func(r client.Role) bool { return r.Name == role.Name }); i >= 0 {
+		role = roles[i]
 	}
 	if !changed("guarantee") {
-		quota.Guarantee = sorted(current.Guarantee)
+		quota.Guarantee = sorted(role.Guarantee)
 	}
 	if !changed("limit") {
-		quota.Limit = sorted(current.Limit)
+		quota.Limit = sorted(role.Limit)
 	}
 	switch {
 	case changed("guarantee") || changed("limit"):
-		err = masters.operate(cmd.Context(), quota)
+		err = c.SetQuota(ctx, role.Name, quota)
 	case !changed("preempt"):
-		heading, row := "ROLE\tGUARANTEE\tLIMIT", []string{quota.Role, cmp.Or(quota.Guarantee.String(), "none"), cmp.Or(quota.Limit.String(), "none")}
-		if current.Preempt != offer.PreemptNone {
-			heading, row = heading+"\tPREEMPT", append(row, current.Preempt.String())
-		}
-		err = printTable(cmd.OutOrStdout(), heading, [][]string{row})
+		return printQuota(cmd, role)
 	}
-	return preempt, err
+	if err == nil && changed("preempt") {
+		err = c.SetPreempt(ctx, role.Name, preempt)
+	}
+	return err
 }
 
-// A roleRow is one entry of GET /roles.
-type roleRow struct {
-	Name             string
-	Guarantee, Limit map[string]resource.Scalar
-	Preempt          offer.PreemptMode
-}
-
-// roleSettings returns the zero row for a role that has no settings.
-func roleSettings(ctx context.Context, masters *masterFlags, role string) (roleRow, error) {
-	var answer struct{ Roles []roleRow }
-	err := masters.ask(ctx, http.MethodGet, "/roles", nil, &answer)
-	if i := slices.IndexFunc(answer.Roles, func(r roleRow) bool { return r.Name == role }); i >= 0 {
-		return answer.Roles[i], err
+func printQuota(cmd *cobra.Command, role client.Role) error {
+	if wantsJSON(cmd) {
+		return printJSON(cmd.OutOrStdout(), role)
 	}
-	return roleRow{}, err
+	heading, row := "ROLE\tGUARANTEE\tLIMIT", []string{role.Name, cmp.Or(sorted(role.Guarantee).String(), "none"), cmp.Or(sorted(role.Limit).String(), "none")}
+	if role.Preempt != offer.PreemptNone {
+		heading, row = heading+"\tPREEMPT", append(row, role.Preempt.String())
+	}
+	return printTable(cmd.OutOrStdout(), heading, [][]string{row})
 }
 
 // parseAmounts reads the value of a flag of quota. Zero is an amount: a role with that limit gets nothing.

@@ -20,6 +20,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -258,15 +259,22 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 	if c, ok := cfg.Detector.(io.Closer); ok {
 		defer c.Close()
 	}
-	client, err := f.master.http()
-	if err != nil {
-		return err
+	return f.master.with(func(c *client.Client) error { return f.launch(cmd, c, cfg, spec) })
+}
+
+// launch runs the task and copies its output.
+func (f *runFlags) launch(cmd *cobra.Command, c *client.Client, cfg framework.Config, spec launcher.Task) error {
+	trouble := func(ctx context.Context) (error, bool) {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		permanent, err := c.Ping(ctx)
+		return err, permanent
 	}
-	job := &runJob{task: spec, count: f.count, on: f.constrain, notices: cmd.ErrOrStderr(), trouble: f.master.trouble}
+	job := &runJob{task: spec, count: f.count, on: f.constrain, notices: cmd.ErrOrStderr(), trouble: trouble}
 	stdout, stderr, broken := cmd.OutOrStdout(), cmd.ErrOrStderr(), make(chan error, 1)
 	job.unwritten = broken
 	files := func(stdout, stderr io.Writer) *follower {
-		f := newFollower(client, f.master.scheme(), stdout, stderr)
+		f := newFollower(c, stdout, stderr)
 		f.broken = broken
 		return f
 	}
@@ -284,7 +292,7 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 			return err
 		}
 		job.interactive = true
-		job.newOutput = func() taskOutput { return newAttachment(&f.master, t, files(stdout, stderr)) }
+		job.newOutput = func() taskOutput { return newAttachment(t, files(stdout, stderr)) }
 	}
 	return job.follow(cmd.Context(), cfg)
 }

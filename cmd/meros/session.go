@@ -1,29 +1,20 @@
 package main
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"os/signal"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/term"
 
-	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/isolation/stream"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/slave"
 )
-
-// errSessionLost says that a session has ended without an exit status.
-var errSessionLost = errors.New("the session is lost: the slave does not answer any more, or the output was taken too slowly")
 
 // A terminal is this program's own.
 type terminal struct {
@@ -43,113 +34,15 @@ func (t terminal) size() offer.TerminalSize {
 	return offer.TerminalSize{Rows: uint16(rows), Columns: uint16(columns)}
 }
 
-// A session is one with a container on a slave.
-type session struct {
-	conn   *stream.Conn
-	body   io.ReadCloser
-	send   *io.PipeWriter
-	credit *stream.Credit
-	got    isolation.Attached
-	cancel context.CancelFunc
-}
-
-// openSession asks the slave at the address. Until it has answered, for half a minute at most, the end of ctx ends the attempt; later it ends nothing.
-func (f *masterFlags) openSession(ctx context.Context, address string, request slave.SessionRequest) (*session, error) {
-	opening, done := context.WithTimeout(ctx, askTimeout)
-	defer done()
-	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(opening, cancel)
-	s, err := f.newSession(lasting, cancel, address, request)
-	if stop() {
-		return s, err
-	}
-	if s != nil {
-		s.close()
-	}
-	if ctx.Err() != nil {
-		return nil, interrupted(ctx)
-	}
-	return nil, fmt.Errorf("%s: the slave has not answered within %v", address, askTimeout)
-}
-
-// newSession is a session that lasts until ctx ends, which cancel does.
-func (f *masterFlags) newSession(ctx context.Context, cancel context.CancelFunc, address string, request slave.SessionRequest) (*session, error) {
-	client, err := f.http()
-	if err != nil {
-		cancel()
-		return nil, err
-	}
-	client.Timeout = 0
-	from, send := io.Pipe()
-	context.AfterFunc(ctx, func() { _ = from.Close() }) // the request ends only when nobody reads what is to be sent
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, f.scheme()+"://"+address+slave.SessionPath, from)
-	if err != nil {
-		cancel()
-		return nil, err
-	}
-	req.Header.Set("Content-Type", slave.SessionType)
-	s := &session{send: send, credit: stream.NewCredit(), cancel: cancel}
-	out := stream.NewConn(nil, send)
-	asked := make(chan error, 1)
-	go func() { asked <- out.SendJSON(stream.Start, request) }()
-	resp, err := client.Do(req)
-	if err != nil {
-		s.close()
-		<-asked
-		return nil, f.explain(ctx, address, err)
-	}
-	s.body = resp.Body
-	if resp.StatusCode != http.StatusOK {
-		said, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
-		s.close()
-		<-asked
-		return nil, fmt.Errorf("%s: %s", address, strings.TrimSpace(string(said)))
-	}
-	<-asked
-	s.conn = stream.NewConn(resp.Body, send)
-	kind, body, err := s.conn.Receive()
-	switch {
-	case err == nil && kind == stream.Started:
-		err = json.Unmarshal(body, &s.got)
-	case err == nil && kind == stream.Refused:
-		err = refusalOf(address, body)
-	case err == nil:
-		err = errSessionLost
-	}
-	if err != nil {
-		s.close()
-		return nil, err
-	}
-	return s, nil
-}
-
-func refusalOf(address string, body []byte) error {
-	var why slave.SessionRefusal
-	if err := json.Unmarshal(body, &why); err != nil {
-		return err
-	}
-	return &refused{address, why.Message}
-}
-
-// close ends the session.
-func (s *session) close() {
-	_ = s.send.Close()
-	s.credit.Close()
-	s.cancel()
-	if s.body != nil {
-		_ = s.body.Close()
-	}
-}
-
 // The keys that leave a task on whose terminal one types, one after the other: Ctrl-P, Ctrl-Q.
 const (
 	leaveFirst  = 16
 	leaveSecond = 17
 )
 
-// feed sends what is typed until its end. With leave, it calls that when the keys to leave are typed.
-func (s *session) feed(from io.Reader, leave func()) {
-	b := make([]byte, stream.MaxData)
+// feed sends the input until its end. It calls leave, unless that is nil, when the detach keys are typed.
+func feed(s *client.Session, from io.Reader, leave func()) {
+	b := make([]byte, 32<<10)
 	half := false // the first of the keys was typed
 	for {
 		n, err := from.Read(b)
@@ -161,15 +54,11 @@ func (s *session) feed(from io.Reader, leave func()) {
 				return
 			}
 		}
-		for len(typed) > 0 {
-			m := s.credit.Take(len(typed))
-			if m == 0 || s.conn.Send(stream.Stdin, typed[:m]) != nil {
-				return
-			}
-			typed = typed[m:]
+		if _, err := s.Write(typed); err != nil {
+			return
 		}
 		if err != nil {
-			_ = s.conn.Send(stream.Stdin, nil)
+			_ = s.CloseStdin()
 			return
 		}
 	}
@@ -206,21 +95,21 @@ type talk struct {
 var errLeft = errors.New("left")
 
 // run talks to the session until it ends.
-func (t *talk) run(s *session) (offer.Exit, error) {
-	defer s.close()
+func (t *talk) run(s *client.Session) (offer.Exit, error) {
+	defer s.Close()
 	var left atomic.Bool
-	leave := func() { left.Store(true); s.close() }
+	leave := func() { left.Store(true); _ = s.Close() }
 	stop, err := t.begin(s)
 	if err != nil {
 		return offer.Exit{}, err
 	}
 	defer stop()
-	if t.in != nil && s.got.Stdin {
+	if t.in != nil && s.Stdin {
 		var keys func()
 		if t.leaves && t.raw {
 			keys = leave
 		}
-		go s.feed(t.in, keys) // it may read for ever: the program ends
+		go feed(s, t.in, keys) // it may read for ever: the program ends
 	}
 	ended := make(chan struct{})
 	defer close(ended)
@@ -230,12 +119,12 @@ func (t *talk) run(s *session) (offer.Exit, error) {
 			if t.leaves {
 				leave()
 			} else {
-				_ = s.conn.Send(stream.Signal, []byte{byte(t.signal())})
+				_ = s.Signal(t.signal())
 			}
 		case <-ended:
 		}
 	}()
-	exit, err := t.receive(s)
+	exit, err := s.Wait(&checkedWriter{out: t.out}, &checkedWriter{out: t.errs})
 	if err != nil && left.Load() {
 		err = errLeft
 	}
@@ -243,8 +132,8 @@ func (t *talk) run(s *session) (offer.Exit, error) {
 }
 
 // begin makes the terminal the container's.
-func (t *talk) begin(s *session) (stop func(), err error) {
-	if !t.raw || !s.got.Terminal {
+func (t *talk) begin(s *client.Session) (stop func(), err error) {
+	if !t.raw || !s.Terminal {
 		return func() {}, nil
 	}
 	before, err := term.MakeRaw(int(t.own.in.Fd()))
@@ -257,8 +146,7 @@ func (t *talk) begin(s *session) (stop func(), err error) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for {
-			size := t.own.size()
-			_ = s.conn.SendSize(size.Rows, size.Columns)
+			_ = s.Resize(t.own.size())
 			select {
 			case <-changed:
 			case <-done:
@@ -269,34 +157,10 @@ func (t *talk) begin(s *session) (stop func(), err error) {
 	return func() {
 		signal.Stop(changed)
 		close(done)
-		s.close() // a size that is being sent
+		_ = s.Close() // a size that is being sent
 		wg.Wait()
 		_ = term.Restore(int(t.own.in.Fd()), before)
 	}, nil
-}
-
-func (t *talk) receive(s *session) (exit offer.Exit, err error) {
-	for {
-		kind, body, err := s.conn.Receive()
-		if err != nil {
-			return exit, errSessionLost
-		}
-		switch kind {
-		case stream.Stdout:
-			_, err = t.out.Write(body)
-		case stream.Stderr:
-			_, err = t.errs.Write(body)
-		case stream.Window:
-			s.credit.Add(stream.Number(body))
-		case stream.Refused:
-			return exit, refusalOf("the slave", body)
-		case stream.Exit:
-			return exit, json.Unmarshal(body, &exit)
-		}
-		if err != nil {
-			return exit, notWritten(err)
-		}
-	}
 }
 
 // statusOf is a command's exit status as this program's.

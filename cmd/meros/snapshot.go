@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/election/zookeeper"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/client"
 )
 
 func newSnapshot() *cobra.Command {
@@ -69,9 +70,11 @@ func (f *masterFlags) save(cmd *cobra.Command, path string) error {
 		return fmt.Errorf("%s is there already: it is not replaced", path)
 	}
 	var about election.Saved
-	err := f.stream(cmd.Context(), "POST", "/snapshot", func(r io.Reader) (err error) {
-		about, err = election.KeepSaved(path, r)
-		return err
+	err := f.with(func(c *client.Client) error {
+		return c.Stream(cmd.Context(), "POST", "/snapshot", nil, func(r io.Reader) (err error) {
+			about, err = election.KeepSaved(path, r)
+			return err
+		})
 	})
 	if err != nil {
 		return err

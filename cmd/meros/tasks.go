@@ -1,29 +1,54 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"net/url"
-	"strconv"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
-// taskRow is one task, in the names of Mesos' /tasks.
-type taskRow struct {
-	ID          string `json:"id"`
-	Name        string `json:"name"`
-	FrameworkID string `json:"framework_id"`
-	ExecutorID  string `json:"executor_id,omitempty"`
-	SlaveID     string `json:"slave_id"`
-	Role        string `json:"role"`
-	State       string `json:"state"`
-	Healthy     *bool  `json:"healthy,omitempty"`
+func newTasks() *cobra.Command {
+	var framework, slave, state string
+	var all bool
+	cmd := clientCommand("tasks", "List tasks", func(cmd *cobra.Command, c *client.Client, _ []string) (err error) {
+		var only offer.State
+		if state != "" && only.UnmarshalText([]byte("TASK_"+strings.TrimPrefix(strings.ToUpper(state), "TASK_"))) != nil {
+			return badFlag("state", state, "must be a state such as TASK_STAGING, TASK_RUNNING, TASK_FINISHED")
+		}
+		filter := client.TaskFilter{Ended: all || only.Terminal()}
+		if filter.Framework, err = frameworkID(cmd.Context(), c, framework); err != nil {
+			return err
+		}
+		if filter.Slave, err = slaveID(cmd.Context(), c, slave); err != nil {
+			return err
+		}
+		tasks, err := c.Tasks(cmd.Context(), filter)
+		if err != nil {
+			return err
+		}
+		tasks = slices.DeleteFunc(tasks, func(t client.Task) bool { return state != "" && t.State != only })
+		return printList(cmd, tasks, "TASK\tNAME\tSTATE\tHEALTH\tFRAMEWORK\tSLAVE", func(t client.Task) []string {
+			return []string{string(t.ID), t.Name, t.State.String(), healthOf(t), string(t.Framework), string(t.Slave)}
+		})
+	})
+	cmd.Long = `List the tasks that have not ended. With --all, or with a final --state such as TASK_FINISHED, also
+list the ended tasks that the leading master remembers.`
+	addJSON(cmd)
+	cmd.Flags().StringVar(&framework, "framework", "", "only tasks of the framework with this id or `name`")
+	cmd.Flags().StringVar(&slave, "slave", "", "only tasks on the slave with this id or host `name`")
+	cmd.Flags().StringVar(&state, "state", "", "only tasks in this `state`, such as TASK_RUNNING or failed")
+	cmd.Flags().BoolVarP(&all, "all", "a", false, "include ended tasks")
+	return cmd
 }
 
-// health is what the task's health check says, in a word.
-func (t *taskRow) health() string {
+func healthOf(t client.Task) string {
 	switch {
 	case t.Healthy == nil:
 		return "-"
@@ -33,83 +58,52 @@ func (t *taskRow) health() string {
 	return "unhealthy"
 }
 
-type tasksFlags struct {
-	master    masterFlags
-	json      bool
-	framework string
-	state     string
+// addFramework adds the flag that findTask reads.
+func addFramework(cmd *cobra.Command) {
+	cmd.Flags().String("framework", "", "look for the task only in the framework with this id or `name`")
 }
 
-const (
-	tasksPage = 10_000 // how many tasks are asked for at once
-	// tasksAgain is how many of them are asked for again with the next page: as many may have ended meanwhile, without one of the others being missed.
-	tasksAgain = 1000
-)
-
-func newTasks() *cobra.Command {
-	f := &tasksFlags{}
-	cmd := &cobra.Command{
-		Use:   "tasks",
-		Short: "List the tasks that the leading master knows",
-		Args:  noArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
-	}
-	f.master.add(cmd)
-	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
-	cmd.Flags().StringVar(&f.framework, "framework", "", "only those of the framework with this `id`; all by default")
-	cmd.Flags().StringVar(&f.state, "state", "", "only those in this `state`, as in TASK_RUNNING; all by default")
-	return cmd
-}
-
-func (f *tasksFlags) run(cmd *cobra.Command) error {
-	if f.state != "" && new(offer.State).UnmarshalText([]byte(f.state)) != nil {
-		return badFlag("state", f.state, "must be a state such as TASK_STAGING, TASK_RUNNING, TASK_FINISHED")
-	}
-	all, err := f.master.listTasks(cmd.Context(), f.framework, "")
+// findTask resolves a task's id, name or id prefix.
+func findTask(cmd *cobra.Command, c *client.Client, name string) (client.Task, error) {
+	framework, _ := cmd.Flags().GetString("framework")
+	id, err := frameworkID(cmd.Context(), c, framework)
 	if err != nil {
-		return err
+		return client.Task{}, err
 	}
-	rows := []taskRow{}
-	for _, t := range all {
-		if f.state == "" || t.State == f.state {
-			rows = append(rows, t)
-		}
+	task, err := c.FindTask(cmd.Context(), id, name)
+	if errors.As(err, new(*client.AmbiguousError)) && framework == "" {
+		return task, usagef("%v; give a whole id, or choose with --framework", err)
 	}
-	if f.json {
-		return printJSON(cmd.OutOrStdout(), rows)
-	}
-	table := make([][]string, len(rows))
-	for i, t := range rows {
-		table[i] = []string{t.ID, t.Name, t.State, t.health(), t.FrameworkID, t.SlaveID}
-	}
-	return printTable(cmd.OutOrStdout(), "TASK\tNAME\tSTATE\tHEALTH\tFRAMEWORK\tSLAVE", table)
+	return task, withHint(err, "meros tasks --all")
 }
 
-// listTasks asks the leading master for the tasks of a framework, or of all, and of one id, or any.
-func (f *masterFlags) listTasks(ctx context.Context, framework, id string) ([]taskRow, error) {
-	var rows []taskRow
-	seen := map[[2]string]bool{}
-	for offset := 0; ; offset += tasksPage - tasksAgain {
-		var page struct {
-			Tasks []taskRow `json:"tasks"`
-		}
-		query := url.Values{"limit": {strconv.Itoa(tasksPage)}, "offset": {strconv.Itoa(offset)}, "order": {"none"}}
-		for name, value := range map[string]string{"framework_id": framework, "task_id": id} {
-			if value != "" {
-				query.Set(name, value)
-			}
-		}
-		if err := f.ask(ctx, "GET", "/tasks?"+query.Encode(), nil, &page); err != nil {
-			return nil, err
-		}
-		for _, t := range page.Tasks {
-			if key := [2]string{t.FrameworkID, t.ID}; !seen[key] {
-				seen[key] = true
-				rows = append(rows, t)
-			}
-		}
-		if len(page.Tasks) < tasksPage {
-			return rows, nil
-		}
+// frameworkID resolves a framework's id, name or id prefix. An empty name stays empty.
+func frameworkID(ctx context.Context, c *client.Client, name string) (offer.FrameworkID, error) {
+	if name == "" {
+		return "", nil
 	}
+	f, err := c.FindFramework(ctx, name)
+	return f.ID, withHint(err, "meros frameworks --all")
 }
+
+// slaveID is frameworkID for slaves.
+func slaveID(ctx context.Context, c *client.Client, name string) (offer.SlaveID, error) {
+	if name == "" {
+		return "", nil
+	}
+	s, err := c.FindSlave(ctx, name)
+	return s.ID, withHint(err, "meros slaves")
+}
+
+// withHint completes the error of a Find method.
+func withHint(err error, lister string) error {
+	switch {
+	case errors.As(err, new(*client.AmbiguousError)):
+		return &usageError{err}
+	case errors.Is(err, client.ErrNotFound):
+		return fmt.Errorf("%w (%s lists them)", err, lister)
+	}
+	return err
+}
+
+func orDash[T ~string](text T) string { return cmp.Or(string(text), "-") }

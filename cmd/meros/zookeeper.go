@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -128,34 +127,6 @@ func zkDetector(flag string, values []string, secure *zkTLS, log *slog.Logger) (
 		return nil, err
 	}
 	return zookeeper.NewDetector(zookeeper.DetectorConfig{Address: address, TLS: config, Logger: log})
-}
-
-// known replaces an address on an ensemble by that of the master that leads now.
-func (f *masterFlags) known(ctx context.Context) (*masterFlags, error) {
-	if !isZK(f.addresses) {
-		return f, nil
-	}
-	d, err := zkDetector("master", f.addresses, &f.zk, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer d.Close()
-	ctx, cancel := context.WithTimeout(ctx, askPatience)
-	defer cancel()
-	leader, err := d.Detect(ctx, election.Peer{})
-	if errors.Is(err, context.DeadlineExceeded) {
-		text := "the ensemble does not answer, or no master leads"
-		if _, why, ok := strings.Cut(err.Error(), context.DeadlineExceeded.Error()+": "); ok {
-			text = "the ensemble does not answer: " + why
-		}
-		err = errors.New(text)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the leading master cannot be found by --master: %w", err)
-	}
-	found := *f
-	found.addresses, found.zk = []string{leader.Address}, zkTLS{}
-	return &found, nil
 }
 
 // zkFlags are those of a master whose elections are held on an ensemble.

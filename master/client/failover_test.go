@@ -1,4 +1,4 @@
-package main
+package client
 
 import (
 	"context"
@@ -7,14 +7,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/slave"
+	"github.com/meros-project/meros/isolation"
 )
 
 // frozen is the address of a program that takes connections and says nothing. It calls reached for each.
@@ -35,21 +34,29 @@ func frozen(t *testing.T, reached func()) string {
 	return ln.Addr().String()
 }
 
-func TestAMasterThatHangsHoldsUpNobody(t *testing.T) {
+func newClient(t *testing.T, cfg Config, masters ...string) *Client {
+	cfg.Masters = masters
+	c, err := New(cfg)
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
+func TestFailoverSkipsHungMasters(t *testing.T) {
 	t.Parallel()
 	healthy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, `"`+r.URL.Path+`"`) }))
 	defer healthy.Close()
-	f := masterFlags{addresses: []string{frozen(t, func() {}), healthy.Listener.Addr().String()}}
+	f := newClient(t, Config{}, frozen(t, func() {}), healthy.Listener.Addr().String())
 	answer := ""
-	require.NoError(t, f.ask(t.Context(), "GET", "/members", nil, &answer))
+	require.NoError(t, f.Do(t.Context(), "GET", "/members", nil, &answer))
 	require.Equal(t, "/members", answer)
-	require.NoError(t, f.stream(t.Context(), "POST", "/snapshot", func(r io.Reader) error {
+	require.NoError(t, f.Stream(t.Context(), "POST", "/snapshot", nil, func(r io.Reader) error {
 		b, err := io.ReadAll(r)
 		answer = string(b)
 		return err
 	}))
 	require.Equal(t, `"/snapshot"`, answer)
-	err, _ := f.trouble(t.Context())
+	_, err := f.Ping(t.Context())
 	require.NoError(t, err)
 
 	// A leader that has just hung is still named, until the others have elected another.
@@ -63,33 +70,34 @@ func TestAMasterThatHangsHoldsUpNobody(t *testing.T) {
 		_, _ = io.WriteString(w, `"elected"`)
 	}))
 	defer follower.Close()
-	require.NoError(t, (&masterFlags{addresses: []string{late, follower.Listener.Addr().String()}}).ask(t.Context(), "GET", "/members", nil, &answer))
+	require.NoError(t, newClient(t, Config{LeaderWait: time.Minute}, late, follower.Listener.Addr().String()).Do(t.Context(), "GET", "/members", nil, &answer))
 	require.Equal(t, "elected", answer)
 }
 
-func TestAStreamEndsWhenNothingComesForAWhile(t *testing.T) {
+func TestStreamIdleTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		const timeout = 30 * time.Second
 		here, there := net.Pipe()
-		silent := time.AfterFunc(askTimeout, func() { _ = there.Close() })
+		silent := time.AfterFunc(timeout, func() { _ = there.Close() })
 		go func() {
 			for range 10 {
-				time.Sleep(askTimeout - time.Second)
+				time.Sleep(timeout - time.Second)
 				_, _ = there.Write([]byte("x"))
 			}
 		}()
 		begun := time.Now()
-		b, err := io.ReadAll(&timedReader{here, silent})
+		b, err := io.ReadAll(&idleReader{here, silent, timeout})
 		require.NoError(t, err)
 		require.Equal(t, "xxxxxxxxxx", string(b))
-		require.Equal(t, 10*(askTimeout-time.Second)+askTimeout, time.Since(begun))
+		require.Equal(t, 10*(timeout-time.Second)+timeout, time.Since(begun))
 	})
 }
 
-func TestAnInterruptEndsTheWaitForASlaveThatHangs(t *testing.T) {
+func TestExecCanceledWhileSlaveHangs(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithCancelCause(t.Context())
-	address := frozen(t, func() { cancel(&interruption{syscall.SIGINT}) })
-	_, err := (&masterFlags{addresses: []string{address}}).openSession(ctx, address, slave.SessionRequest{})
-	require.Equal(t, exitCode(130), err)
+	ctx, cancel := context.WithCancel(t.Context())
+	address := frozen(t, cancel)
+	_, err := newClient(t, Config{}, address).Exec(ctx, Task{SlaveAddress: address}, isolation.ExecSpec{})
+	require.ErrorIs(t, err, context.Canceled)
 }
