@@ -22,7 +22,9 @@ import (
 func main() {
 	image.UseRegistry(registry.Open)
 	slave.Supervise(nil) // does not return in the processes that watch over tasks
-	err := newRoot().ExecuteContext(untilSignal())
+	root := newRoot()
+	cmd, _, _ := root.Find(os.Args[1:])
+	err := root.ExecuteContext(untilSignal(isServer(cmd) && cmd.Name() != "dev"))
 	var code exitCode
 	switch {
 	case err == nil:
@@ -45,14 +47,17 @@ func (i *interruption) Error() string { return i.signal.String() }
 // exit is the status of a program that the signal has ended, as shells count it.
 func (i *interruption) exit() exitCode { return exitCode(128 + int(i.signal)) }
 
-// untilSignal is a context that ends with the first SIGINT or SIGTERM, or with the SIGHUP of a terminal that was closed, unless nohup has it ignored. A
-// second one ends the program at once, but for SIGHUP, which both the terminal and its shell send.
-func untilSignal() context.Context {
+// untilSignal returns a context that ends with the first SIGINT or SIGTERM; a second one ends the
+// program at once. The SIGHUP of a closed terminal ends it too, except under nohup and in a daemon.
+func untilSignal(daemon bool) context.Context {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals, closed := make(chan os.Signal, 1), make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	if !signal.Ignored(syscall.SIGHUP) {
-		signal.Notify(closed, syscall.SIGHUP)
+		signal.Notify(closed, syscall.SIGHUP) // not signal.Ignore, which tasks would inherit
+	}
+	if daemon {
+		closed = nil
 	}
 	go func() {
 		var first os.Signal
@@ -103,7 +108,7 @@ Start with:
 		SilenceUsage:  true,
 		Args:          cobra.ArbitraryArgs,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			if cmd.HasParent() && !cmd.Parent().HasParent() && slices.Contains(serverCommands, cmd.Name()) {
+			if isServer(cmd) {
 				return applyConfigFile(cmd)
 			}
 			return applyConnectionSettings(cmd)
@@ -127,7 +132,7 @@ Start with:
 	root.AddCommand(newOperations()...)
 	root.AddCommand(slices.Concat(newAccessCommands(), newPKICommands(), newUICommands(), newAppsCommands())...)
 	for _, cmd := range root.Commands() {
-		if slices.Contains(serverCommands, cmd.Name()) {
+		if isServer(cmd) {
 			addConfigFlag(cmd)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -163,7 +164,7 @@ func TestACommandThatIsNotWellIsKilled(t *testing.T) {
 		"--health-interval", "100ms", "--health-failures", "2", "--health-grace", "0", "--", "sleep", "1000")...)
 	testenv.Eventually(t, "it is healthy", func() bool {
 		tasks := c.tasks()
-		return len(tasks) == 1 && tasks[0].health() == "healthy"
+		return len(tasks) == 1 && healthOf(client.Task{Healthy: tasks[0].Healthy}) == "healthy"
 	})
 	table, errs, code := meros(t, c.args("tasks")...)
 	require.Zero(t, code, errs)

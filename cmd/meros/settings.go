@@ -16,6 +16,10 @@ import (
 // never runs with the credentials of whoever started it.
 var serverCommands = []string{"dev", "master", "slave", "marathon", "chronos"}
 
+func isServer(cmd *cobra.Command) bool {
+	return cmd != nil && cmd.Parent() == cmd.Root() && slices.Contains(serverCommands, cmd.Name())
+}
+
 const maxSettingsFile = 1 << 20
 
 // A setting is one entry of a YAML mapping from flag names to values.
