@@ -15,6 +15,7 @@ func StateTypes() []any {
 
 		&admission{}, &counted{}, &drainedGone{}, &frameworkUpdate{}, &pruned{}, &readmission{}, &resubscription{}, &retirement{}, &roleChange{},
 		&slaveChange{}, &slaveLeaves{}, &subscription{}, &unreachable{}, &confirmed{}, &storeCall{}, &preemptChange{},
+		&quotasChange{}, &scheduleChange{},
 
 		&activates{}, &drains{}, &goes{}, &hasDrained{},
 
@@ -24,6 +25,7 @@ func StateTypes() []any {
 		&registry.RemoveSlave{}, &registry.DrainSlave{}, &registry.SlaveDrained{}, &registry.ActivateSlave{}, &registry.AdmitFramework{},
 		&registry.UpdateFramework{}, &registry.CountDown{}, &registry.RemoveFramework{}, &registry.SetRole{}, &registry.PruneSlaves{},
 		&registry.Confirm{}, &registry.LeadFramework{}, &registry.CommitStore{}, &registry.ReadStore{}, &registry.SetPreempt{},
+		&registry.ChangeItems{},
 	}
 }
 

@@ -85,16 +85,25 @@ type Config struct {
 	MaxStoreBytes, MaxAllStoreBytes int64
 }
 
+// The defaults that a master shows among its flags.
+const (
+	DefaultPingInterval      = 15 * time.Second
+	DefaultPingMisses        = 5
+	DefaultReregisterTimeout = 10 * time.Minute
+	DefaultOfferTimeout      = 2 * time.Minute
+	DefaultHeartbeat         = 15 * time.Second
+)
+
 func (c Config) withDefaults() Config {
 	c.ClusterID = cmp.Or(c.ClusterID, c.Registry.ClusterID())
 	c.Reign = cmp.Or(c.Reign, c.Registry.Reign())
-	c.PingInterval = cmp.Or(c.PingInterval, 15*time.Second)
-	c.PingMisses = cmp.Or(c.PingMisses, 5)
-	c.ReregisterTimeout = cmp.Or(c.ReregisterTimeout, 10*time.Minute)
+	c.PingInterval = cmp.Or(c.PingInterval, DefaultPingInterval)
+	c.PingMisses = cmp.Or(c.PingMisses, DefaultPingMisses)
+	c.ReregisterTimeout = cmp.Or(c.ReregisterTimeout, DefaultReregisterTimeout)
 	c.ResubscribeTimeout = cmp.Or(c.ResubscribeTimeout, time.Minute)
-	c.OfferTimeout = cmp.Or(c.OfferTimeout, 2*time.Minute)
+	c.OfferTimeout = cmp.Or(c.OfferTimeout, DefaultOfferTimeout)
 	c.MinRefuse = cmp.Or(c.MinRefuse, 5*time.Millisecond)
-	c.Heartbeat = cmp.Or(c.Heartbeat, 15*time.Second)
+	c.Heartbeat = cmp.Or(c.Heartbeat, DefaultHeartbeat)
 	c.CountDownInterval = cmp.Or(c.CountDownInterval, 2*time.Second)
 	c.RetryDelay = cmp.Or(c.RetryDelay, time.Second)
 	c.MaxRetries = cmp.Or(c.MaxRetries, 5)

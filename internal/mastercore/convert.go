@@ -2,6 +2,7 @@ package mastercore
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/registry"
@@ -19,6 +20,7 @@ type operation struct {
 	id        offer.OperationID
 	uuid      offer.UUID
 	state     offer.OperationState
+	kind      offer.OperationKind
 }
 
 // conversion works out what an operation turns into what, without looking at what is there.
@@ -115,8 +117,7 @@ func (c *Core) convert(r *running, op *offer.Operation) {
 	c.apply(allocator.Converted{Framework: r.f.info.ID, Role: r.role, Slave: r.s.info.ID, From: from, To: to})
 	uuid := c.uuid()
 	if op.ID != "" {
-		more := r.s.more()
-		more.operations = append(more.operations, operation{r.n, op.ID, uuid, offer.OperationPending})
+		r.s.operations = append(r.s.operations, operation{r.n, op.ID, uuid, offer.OperationPending, op.Kind})
 		r.operations++
 	}
 	sent := *op
@@ -130,20 +131,18 @@ func (c *Core) mayRemember(r *running) *offer.Refusal {
 		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%d operations on slave %s are not acknowledged (allowed: at most %d)", r.operations, r.s.info.ID,
 			c.cfg.MaxOperations))
 	}
-	if r.s.extra != nil && len(r.s.extra.operations) >= c.cfg.MaxRemembered {
+	if len(r.s.operations) >= c.cfg.MaxRemembered {
 		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%d operations of all frameworks on slave %s are not acknowledged (allowed: at most %d)",
-			len(r.s.extra.operations), r.s.info.ID, c.cfg.MaxRemembered))
+			len(r.s.operations), r.s.info.ID, c.cfg.MaxRemembered))
 	}
 	return nil
 }
 
 // unacknowledged counts the operations whose outcome a framework has not acknowledged.
 func (s *slave) unacknowledged(framework uint32) (n int) {
-	if s.extra != nil {
-		for i := range s.extra.operations {
-			if s.extra.operations[i].framework == framework {
-				n++
-			}
+	for i := range s.operations {
+		if s.operations[i].framework == framework {
+			n++
 		}
 	}
 	return n
@@ -247,17 +246,18 @@ func (c *Core) operationUpdate(s *slave, m *message.OperationUpdate) {
 		}
 		return
 	}
-	more, known := s.more(), false
-	for i := range more.operations {
-		if op := &more.operations[i]; op.framework == n && op.id == m.Status.ID {
+	known := false
+	s.operations = slices.Clone(s.operations) // views share it
+	for i := range s.operations {
+		if op := &s.operations[i]; op.framework == n && op.id == m.Status.ID {
 			if failed && op.state != m.Status.State {
 				c.doubt(s)
 			}
 			op.state, known = m.Status.State, true
 		}
 	}
-	if !known && !m.Status.UUID.IsZero() && len(more.operations) < c.cfg.MaxRemembered { // of before the slave has registered, which said how things stand
-		more.operations = append(more.operations, operation{n, m.Status.ID, m.Status.UUID, m.Status.State})
+	if !known && !m.Status.UUID.IsZero() && len(s.operations) < c.cfg.MaxRemembered { // of before the slave has registered, which said how things stand
+		s.operations = append(s.operations, operation{framework: n, id: m.Status.ID, uuid: m.Status.UUID, state: m.Status.State})
 	}
 	if f.conn == 0 {
 		return // not acknowledged: the slave sends it again
@@ -272,13 +272,10 @@ func (c *Core) acknowledgeOperation(n uint32, f *framework, m *message.Acknowled
 	if !ok || !s.hears() {
 		return // the slave sends the outcome again
 	}
-	if s.extra != nil {
-		ops := s.extra.operations
-		for i := range ops {
-			if ops[i].framework == n && ops[i].id == m.Operation && ops[i].state.Terminal() {
-				s.extra.operations = append(ops[:i], ops[i+1:]...)
-				break
-			}
+	for i, op := range s.operations {
+		if op.framework == n && op.id == m.Operation && op.state.Terminal() {
+			s.operations = slices.Concat(s.operations[:i], s.operations[i+1:])
+			break
 		}
 	}
 	c.send(s.conn, &message.OperationAck{Framework: f.info.ID, UUID: m.UUID})
@@ -312,11 +309,9 @@ func (c *Core) operationState(n uint32, ref message.OperationRef) (state offer.O
 	case slaveGone:
 		return offer.OperationGoneByOperator, false
 	case slaveRegistered:
-		if s.extra != nil {
-			for _, op := range s.extra.operations {
-				if op.framework == n && op.id == ref.Operation {
-					state, known = op.state, true
-				}
+		for _, op := range s.operations {
+			if op.framework == n && op.id == ref.Operation {
+				state, known = op.state, true
 			}
 		}
 		if known {

@@ -14,7 +14,8 @@ import (
 	"github.com/meros-project/meros/offer/allocator"
 )
 
-// Core is the master's mind for one reign. It belongs to one goroutine; other goroutines read the Views that it gives out.
+// Core makes the master's decisions for one reign (leader epoch). It belongs to one goroutine;
+// other goroutines read its Views.
 type Core struct {
 	cfg  Config
 	base time.Time // moment 0
@@ -23,18 +24,19 @@ type Core struct {
 	out  []Effect
 	done bool // resigned: nothing is done any more
 
-	conns      map[ConnID]*conn // looked up, never ranged over
-	slaves     large[slave]     // by the number in their id
-	frameworks large[framework] // by the number in their id
-	tasks      taskTable
-	killing    map[uint32]*offer.KillPolicy // live tasks that are to end, by slot; looked up, never ranged over
-	terms      map[uint32]*terms            // of live tasks that have any, by slot; likewise
-	sets       map[setKey]*taskSet          // gangs and budgets; likewise
-	evicted    []evictedTask
-	planner    planner
-	offers     btree.Map[uint64, *outstanding]
-	timers     timers
-	jobs       []job
+	conns       map[ConnID]*conn // looked up, never ranged over
+	slaves      large[slave]     // by the number in their id
+	frameworks  large[framework] // by the number in their id
+	tasks       taskTable
+	killing     map[uint32]*offer.KillPolicy // live tasks that are to end, by slot; looked up, never ranged over
+	terms       map[uint32]*terms            // of live tasks that have any, by slot; likewise
+	sets        map[setKey]*taskSet          // gangs and budgets; likewise
+	evicted     []evictedTask
+	planner     planner
+	maintenance maintenanceState
+	offers      btree.Map[uint64, *outstanding]
+	timers      timers
+	jobs        []job
 
 	maxSlave, maxFramework uint32 // the highest numbers handed out
 	roles                  btree.Map[string, *registry.RoleRecord]
@@ -81,6 +83,7 @@ type conn struct {
 	of        uint32   // number of the slave or framework
 	pending   bool     // its registration or subscription waits for the registry
 	wants     connKind // of what is pending
+	inverse   bool     // the framework understands inverse offers
 	principal string
 	key       registry.Key    // of its subscription
 	instance  offer.UUID      // of the framework that has subscribed
@@ -110,6 +113,7 @@ func New(now time.Time, cfg Config) *Core {
 	for r := range cfg.Registry.Slaves() {
 		c.loadSlave(r)
 	}
+	c.setSchedule(loadSchedule(cfg.Registry.Items()))
 	for n := range cfg.Registry.GoneNumbers() {
 		c.slaves.mut(uint32(n)).state = slaveGone
 	}
@@ -151,6 +155,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.expireOffers()
 		c.runJobs()
 		c.allocate()
+		c.makeInverseOffers()
 	}
 	out, c.out = c.out, nil
 	return out
@@ -239,8 +244,10 @@ func (c *Core) received(ev Received) {
 			c.operate(ev.Principal, m, answerTo{conn: ev.Conn, seq: m.Seq})
 		}
 	case k >= message.KindSlaveRegister && k < message.KindSlaveRegistered:
+		c.counts.messages[k]++
 		c.fromSlave(ev.Conn, cn, ev.Message)
 	case k >= message.KindSubscribe && k < message.KindSubscribed || k == message.KindToExecutor:
+		c.counts.messages[k]++
 		c.fromFramework(ev.Conn, cn, ev.Message)
 	default:
 		c.refuseConn(ev.Conn, offer.ReasonUnsupported, "message of kind "+utoa(uint64(k))+" is not for a master")

@@ -73,7 +73,7 @@ func (c *Core) setInactive(s *slave, inactive bool) {
 		c.rescindSlave(s)
 	}
 	if s.allocated {
-		c.apply(allocator.SlaveActive{Slave: s.info.ID, Active: !inactive && s.hears()})
+		c.apply(allocator.SlaveActive{Slave: s.info.ID, Active: !s.withheld() && s.hears()})
 	}
 }
 
@@ -107,7 +107,7 @@ func (a *activates) apply(c *Core, _ uint32, s *slave) {
 	if a.active && s.drain != nil {
 		s.drain, s.drained = nil, false
 		if s.connected() {
-			c.send(s.conn, &message.Drain{})
+			c.send(s.conn, &message.Drain{Config: s.wantedDrain()})
 		}
 	}
 }

@@ -16,7 +16,7 @@ const drainRetry = time.Second
 // master kills tasks itself, as the budgets allow, and sends the Drain when none of those is left
 // or the deadline has come. The deadline counts anew under a new leader.
 func (c *Core) beginDrain(n uint32, s *slave) {
-	if s.drain != nil && s.drain.Deadline >= 0 && c.budgeted(s) {
+	if s.drain != nil && !s.down() && s.drain.Deadline >= 0 && c.budgeted(s) {
 		if more := s.more(); more.drainBy == 0 {
 			more.drainBy = c.in(cmp.Or(s.drain.Deadline, offer.DefaultDrainDeadline))
 		}
@@ -30,7 +30,7 @@ func (c *Core) sendDrain(s *slave) {
 	if s.extra != nil {
 		s.extra.drainDue = 0
 	}
-	c.send(s.conn, &message.Drain{Config: s.drain})
+	c.send(s.conn, &message.Drain{Config: s.wantedDrain()})
 }
 
 // budgeted reports whether a slave runs a task that a budget protects.

@@ -44,6 +44,9 @@ type framework struct {
 	later      *described // the newest that it has said on its connection while it was busy, to be proposed next
 	removal    *answerTo  // was asked for while it was busy, by itself or by an operator
 
+	registered registrations
+	removed    moment // when it was retired
+
 	budgets []*taskSet // that it has declared; not read by views
 
 	store    *storing        // nil if it has stored nothing in this reign
@@ -104,6 +107,7 @@ func (c *Core) dismiss(id ConnID, reason offer.Reason, text string) {
 
 func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 	if m, ok := m.(*message.Subscribe); ok {
+		cn.inverse = m.Inverse
 		c.subscribe(id, cn, m)
 		return
 	}
@@ -131,6 +135,8 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 		c.accept(n, f, cn, m)
 	case *message.Decline:
 		c.decline(n, f, m)
+	case *message.AnswerInverse:
+		c.answerInverse(f, m)
 	case *message.Demands:
 		c.changeDemands(n, f, m)
 	case *message.Revive:

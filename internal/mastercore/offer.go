@@ -80,7 +80,7 @@ func (c *Core) offerAllotments() {
 		a := &c.allotments[i]
 		fn, f, ok := c.frameworkOf(a.Framework)
 		sn, s, known := c.slaveOf(a.Slave)
-		if !ok || !known || f.conn == 0 || !s.hears() || s.inactive || len(a.Resources) == 0 {
+		if !ok || !known || f.conn == 0 || !s.hears() || s.withheld() || len(a.Resources) == 0 {
 			c.answered(a.Framework, a.Role, a.Slave)
 			c.apply(allocator.Recovered{Allotment: *a, Refuse: time.Second})
 			continue
@@ -126,7 +126,7 @@ func (c *Core) makeOffer(fn uint32, f *framework, sn uint32, s *slave, a *alloca
 		}
 	}
 	made := offer.Offer{ID: o.id, FrameworkID: f.info.ID, SlaveID: s.info.ID, Hostname: s.info.Hostname, Address: s.info.Address, Role: a.Role,
-		Resources: a.Resources, Attributes: s.info.Attributes, Domain: s.info.Domain, Executors: executors}
+		Resources: a.Resources, Attributes: s.info.Attributes, Domain: s.info.Domain, Executors: executors, Unavailability: s.unavailability()}
 	if g != nil {
 		made.Demand, made.Units = g.id, g.units
 	}
@@ -244,6 +244,7 @@ func (c *Core) rescindRoles(f *framework) {
 // returnOffers takes all offers of a framework back without a word: its connection is gone, or a new one knows nothing of them.
 func (c *Core) returnOffers(f *framework) {
 	c.dropDemands(f, nil)
+	c.returnInverse(f)
 	numbers := f.offers
 	f.offers, f.silent = nil, 0
 	for _, n := range numbers {

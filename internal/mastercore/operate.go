@@ -58,12 +58,47 @@ func (c *Core) operate(principal string, m *message.Operate, to answerTo) {
 			return
 		}
 		c.operateRole(&registry.SetRole{Role: m.Role, Guarantee: &guarantee, Limit: &limit}, to)
+	case message.VerbKill:
+		c.answer(to, c.killByOperator(principal, m))
+	case message.VerbSetQuotas:
+		c.operateQuotas(m, to)
+	case message.VerbSchedule, message.VerbMachinesDown, message.VerbMachinesUp:
+		c.operateMaintenance(m, to)
 	case message.VerbDrain, message.VerbDeactivate, message.VerbReactivate, message.VerbMarkGone, message.VerbReserve, message.VerbUnreserve,
 		message.VerbCreate, message.VerbDestroy:
 		c.operateSlave(m, to)
 	default:
 		c.answer(to, offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("verb %d is not known", m.Verb)))
 	}
+}
+
+// killByOperator kills one task. Its framework sees TASK_KILLED and may start a replacement.
+func (c *Core) killByOperator(principal string, m *message.Operate) *offer.Refusal {
+	var slot uint32
+	if n, _, ok := c.frameworkOf(m.Framework); ok {
+		slot = c.tasks.find(n, m.Task)
+	}
+	if slot == 0 {
+		return offer.Refuse(offer.ReasonUnknownID, "task "+short(string(m.Task))+" of framework "+short(string(m.Framework))+": is not running")
+	}
+	t := c.tasks.records.get(slot)
+	s := c.slaves.get(t.slave)
+	switch {
+	case t.latest.Terminal():
+		return nil
+	case !s.hears() || !t.has(taskHolds) || t.has(taskLapsed):
+		return offer.Refuse(offer.ReasonSlaveDisconnected, "task "+short(string(m.Task))+": its slave "+string(s.info.ID)+" is not connected")
+	}
+	if _, killed := c.killing[slot]; killed {
+		return nil
+	}
+	text := "killed by an operator"
+	if principal != "" {
+		text = "killed by " + short(principal)
+	}
+	c.evict(slot, offer.Refuse(offer.ReasonNone, text), nil)
+	c.note(Note{Event: "task killed", Framework: m.Framework, Task: m.Task, Slave: s.info.ID, Text: text})
+	return nil
 }
 
 // slaveCall is an operator's call about one slave that waits.
@@ -144,9 +179,18 @@ const someQuota = ""
 // operateRole makes one change of a role at a time: of two, of which the first has to be proposed again because its outcome is not known, the
 // leader could not tell which the registry has taken last.
 func (c *Core) operateRole(op *registry.SetRole, to answerTo) {
-	was := c.role(op.Role)
-	next, bad := registry.ValidateRole(op, &was)
 	r := &roleChange{op, to}
+	if bad := c.checkRoleChange(r); bad != nil {
+		c.answer(to, bad)
+		return
+	}
+	c.beginRoleChange(r)
+	c.propose(r, op)
+}
+
+func (c *Core) checkRoleChange(r *roleChange) *offer.Refusal {
+	op, was := r.op, c.role(r.op.Role)
+	_, bad := registry.ValidateRole(op, &was)
 	switch {
 	case bad != nil:
 	case c.changing[op.Role]:
@@ -154,17 +198,19 @@ func (c *Core) operateRole(op *registry.SetRole, to answerTo) {
 	case r.quota() && c.changing[someQuota]:
 		bad = offer.Refuse(offer.ReasonLimitReached, "another change of a quota is under way")
 	}
-	if bad != nil {
-		c.answer(to, bad)
-		return
-	}
+	return bad
+}
+
+// beginRoleChange locks the role of a change that checkRoleChange has allowed.
+func (c *Core) beginRoleChange(r *roleChange) {
+	op, was := r.op, c.role(r.op.Role)
+	next, _ := registry.ValidateRole(op, &was)
 	c.changing[op.Role] = true
 	if r.quota() {
 		c.changing[someQuota] = true
 		c.apply(allocator.RoleSet{Role: op.Role, Weight: was.Weight, Guarantee: least(was.Guarantee, next.Guarantee, false),
 			Limit: least(was.Limit, next.Limit, true), Force: true}) // what is launched until it is written down keeps both
 	}
-	c.propose(r, op)
 }
 
 // role returns the record of a role, or what it would say.

@@ -34,7 +34,9 @@ type QueuedDemand struct {
 func (v *View) Queue() []QueuedDemand {
 	out := make([]QueuedDemand, 0, v.queue.Len())
 	v.queue.Scan(func(_ uint64, q *QueuedDemand) bool {
-		out = append(out, *q)
+		if v.hidden == nil || v.Shows(q.Framework) {
+			out = append(out, *q)
+		}
 		return true
 	})
 	slices.SortStableFunc(out, func(a, b QueuedDemand) int { return cmp.Compare(uint(a.Position-1), uint(b.Position-1)) })

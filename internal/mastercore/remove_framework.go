@@ -102,6 +102,7 @@ func (c *Core) removeFramework(n uint32, f *framework, byOperator bool) {
 		}
 	}
 	f.state, f.conn, f.held, f.store, f.later = frameworkCompleted, 0, nil, nil, nil
+	f.removed = c.tick
 	c.frameworkDue(n, f, 0)
 	c.completed = append(c.completed, n)
 	for len(c.completed) > c.cfg.MaxCompletedFrameworks {

@@ -262,6 +262,7 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 		s.info = d.info
 	}
 	s.conn, s.misses, s.asked, s.renewal = d.conn, 0, false, 0
+	s.registered.add(c.tick)
 	c.setState(s, slaveRegistered)
 	cn.kind, cn.of, cn.pending = connSlave, n, false
 	c.slaveDue(n, s, c.in(c.cfg.PingInterval))
@@ -278,9 +279,7 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 	}
 	if !again {
 		s.executors = nil
-		if s.extra != nil {
-			s.extra.operations = nil // the slave tells the outcome of those that it knows; the others it never got
-		}
+		s.operations = nil // the slave tells the outcome of those that it knows; the others it never got
 	}
 	c.takeExecutors(s, d.executors, b)
 	missing := c.missingTasks(s, b)
@@ -297,7 +296,7 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 		c.send(s.conn, &message.FrameworkShutdown{Framework: id})
 	}
 	c.resendKills(s, b)
-	if !sameDrain(s.drain, d.draining) {
+	if !sameDrain(s.wantedDrain(), d.draining) {
 		c.beginDrain(n, s)
 	}
 	for _, slot := range b.returned {
@@ -521,7 +520,9 @@ func (c *Core) joinAllocator(s *slave, used []allocator.Allotment) {
 		c.note(Note{Event: "slave overcommitted", Slave: s.info.ID, Reason: offer.ReasonInsufficient, Text: sum.String()})
 	}
 	s.allocated = true
-	c.apply(allocator.SlaveAdded{Slave: s.info, Used: used, Inactive: s.inactive})
+	s.maintenance = c.maintenance.index.find(&s.info)
+	c.apply(allocator.SlaveAdded{Slave: s.info, Used: used, Inactive: s.withheld()})
+	c.announceMaintenance(s)
 }
 
 // killAgain has a task killed for which that was asked before: the slave may not have heard it.

@@ -223,6 +223,9 @@ func show(m message.Message) string {
 			if o.Demand != "" {
 				s += fmt.Sprintf(" for %s%v", o.Demand, o.Units)
 			}
+			if o.Unavailability != nil {
+				s += " " + showUnavailability(*o.Unavailability)
+			}
 			if len(o.Executors) > 0 {
 				s += " with " + showMany(o.Executors)
 			}
@@ -230,6 +233,8 @@ func show(m message.Message) string {
 		return s
 	case *message.DemandStatuses:
 		return showDemandStatuses(m)
+	case *message.InverseOffers:
+		return showInverse(m)
 	case *message.Rescind:
 		return "rescind " + showMany(m.Offers)
 	case *message.Update:

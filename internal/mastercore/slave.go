@@ -23,29 +23,32 @@ const (
 
 // slave is one slave, at the index of the number in its id.
 type slave struct {
-	info      offer.Slave // Resources is the total, with dynamic reservations and volumes
-	state     slaveState
-	inactive  bool
-	drained   bool
-	silent    bool // counted in counts.silent
-	busy      bool // a proposal about it is under way
-	allocated bool // the allocator knows it
-	over      bool // it reported more in use than it has
-	asked     bool // to register again, because its total is in doubt
-	misses    uint8
-	conn      ConnID // zero when it is not connected
-	drain     *offer.Drain
-	since     time.Time // unreachable or gone since
-	due       moment    // of the next ping, or of the end of its time to come back
-	leased    moment    // no lease here counts from later
-	lapse     moment    // when to look for leases that are over; zero: never
-	renewal   uint64    // asked for and not proposed; zero: none
-	tasks     list
-	executors []executor // replaced as a whole, or grown in place; never written to
-	remnants  []remnant  // as executors, but may grow in place
-	offers    []uint64   // outstanding on it, ascending; not read by views
-	extra     *slaveExtra
-	owner     registry.Key // of the id; zero: whoever comes first
+	info        offer.Slave // Resources is the total, with dynamic reservations and volumes
+	state       slaveState
+	inactive    bool
+	drained     bool
+	silent      bool // counted in counts.silent
+	busy        bool // a proposal about it is under way
+	allocated   bool // the allocator knows it
+	over        bool // it reported more in use than it has
+	asked       bool // to register again, because its total is in doubt
+	misses      uint8
+	conn        ConnID // zero when it is not connected
+	drain       *offer.Drain
+	since       time.Time // unreachable or gone since
+	due         moment    // of the next ping, or of the end of its time to come back
+	leased      moment    // no lease here counts from later
+	lapse       moment    // when to look for leases that are over; zero: never
+	renewal     uint64    // asked for and not proposed; zero: none
+	tasks       list
+	executors   []executor // replaced as a whole, or grown in place; never written to
+	remnants    []remnant  // as executors, but may grow in place
+	offers      []uint64   // outstanding on it, ascending; not read by views
+	extra       *slaveExtra
+	maintenance *Maintenance // nil unless its machine is in the schedule
+	operations  []operation  // sent to it and not acknowledged; as executors
+	registered  registrations
+	owner       registry.Key // of the id; zero: whoever comes first
 }
 
 // executor is one executor that runs on a slave, as far as its resources go.
@@ -60,7 +63,6 @@ type executor struct {
 type slaveExtra struct {
 	waiting           *reregistration                    // came while a proposal was under way
 	call              *slaveCall                         // likewise
-	operations        []operation                        // sent to it and not acknowledged
 	questions         []awayQuestion                     // in the order in which they were asked
 	asked             map[awayQuestion]*offer.KillPolicy // the same, for kills with their policy; looked up, never ranged over
 	askers            map[uint32]int                     // how many are of each framework; likewise
@@ -377,6 +379,7 @@ func (c *Core) forgetAllocation(s *slave) {
 	}
 	if s.allocated {
 		s.allocated = false
+		c.rescindInverse(s)
 		c.apply(allocator.SlaveRemoved{Slave: s.info.ID})
 	}
 }

@@ -1,14 +1,16 @@
 package mastercore
 
 import (
+	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 // tally counts what was over in this reign, for whoever watches. Nothing is decided by it.
 type tally struct {
-	ended                         [offer.Unknown + 1]uint64 // tasks, by their last state
-	accepted, declined, rescinded uint64                    // offers
+	ended                         [offer.Unknown + 1]uint64      // tasks, by their last state
+	accepted, declined, rescinded uint64                         // offers
+	messages                      [message.KindSubscribed]uint64 // received from slaves and frameworks, by kind
 	allocations                   uint64
 	grants, served, preempted     uint64
 	waited                        float64 // seconds, of the demands that were served
@@ -31,6 +33,9 @@ type Figures struct {
 	// Offers of this reign. Those that went back because their framework was lost are among none but the first.
 	Made, Accepted, Declined, Rescinded uint64
 
+	// Messages counts what slaves and frameworks have sent in this reign, by kind.
+	Messages [message.KindSubscribed]uint64
+
 	// Demands counts those that are declared now, and WaitingUnits their units that are not granted.
 	Demands, WaitingUnits int
 	// Of this reign: offers made for demands, demands accepted in full, and tasks preempted.
@@ -45,7 +50,7 @@ type Figures struct {
 // Figures adds up the view. It reads each task's record once, one after the other in memory, so that 100,000 take milliseconds.
 func (v *View) Figures() Figures {
 	t := &v.counts.tally
-	f := Figures{Summary: v.Summary(), Slaves: map[SlaveState]int{}, Ended: t.ended,
+	f := Figures{Summary: v.Summary(), Slaves: map[SlaveState]int{}, Ended: t.ended, Messages: t.messages,
 		Made: v.madeOffers, Accepted: t.accepted, Declined: t.declined, Rescinded: t.rescinded,
 		Demands: v.queue.Len(), WaitingUnits: v.waitingUnits, Grants: t.grants, DemandsServed: t.served, Preemptions: t.preempted, DemandWaitSeconds: t.waited}
 	for n := uint32(1); n <= v.maxSlave; n++ {
@@ -57,7 +62,7 @@ func (v *View) Figures() Figures {
 		if s.state != slaveRegistered {
 			continue
 		}
-		if s.conn != 0 && s.inactive {
+		if s.conn != 0 && s.withheld() {
 			f.Deactivated++
 		}
 		f.Total = f.Total.Add(s.info.Resources.Quantities())

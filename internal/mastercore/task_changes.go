@@ -20,10 +20,10 @@ func (v *View) TasksSince(old *View) iter.Seq[TaskChange] {
 					(is.latest.Terminal() || !was.latest.Terminal()) // else it was launched again
 				switch {
 				case lost:
-					if was.shown() && !same && !was.latest.Terminal() && !yield(TaskChange{Task: old.task(was), Lost: true}) {
+					if was.shown() && !old.hidden[was.framework] && !same && !was.latest.Terminal() && !yield(TaskChange{Task: old.task(was), Lost: true}) {
 						return
 					}
-				case is.shown() && (!same || is.state != was.state || is.latest != was.latest || is.uuid != was.uuid):
+				case is.shown() && !v.hidden[is.framework] && (!same || is.state != was.state || is.latest != was.latest || is.uuid != was.uuid):
 					if !yield(TaskChange{Task: v.task(is), New: !same}) {
 						return
 					}

@@ -17,7 +17,7 @@ type View struct {
 	cluster                offer.ClusterID
 	reign                  uint64
 	master                 string
-	at                     time.Time
+	at, base               time.Time
 	tick                   moment
 	maxSlave, maxFramework uint32
 	slaves                 large[slave]
@@ -30,8 +30,10 @@ type View struct {
 	records                *btree.Map[string, *registry.RoleRecord]
 	queue                  *btree.Map[uint64, *QueuedDemand]
 	waitingUnits           int
+	schedule               Schedule
 	counts                 counts
 	madeOffers             uint64
+	hidden                 map[uint32]bool // frameworks, by number; see Filtered. Looked up
 	quotaHeld, brake       bool
 }
 
@@ -44,14 +46,14 @@ func (c *Core) View() *View {
 	return v
 }
 
-// Look is View for whoever calls Step too, and is done with what he sees before he does: nothing is copied, now or later.
+// Look is View without any copying. The result is valid only until the next Step.
 func (c *Core) Look() *View {
 	return &View{
-		cluster: c.cfg.ClusterID, reign: c.cfg.Reign, master: c.cfg.MasterID, at: c.now, tick: c.tick, maxSlave: c.maxSlave, maxFramework: c.maxFramework,
+		cluster: c.cfg.ClusterID, reign: c.cfg.Reign, master: c.cfg.MasterID, at: c.now, base: c.base, tick: c.tick, maxSlave: c.maxSlave, maxFramework: c.maxFramework,
 		slaves: c.slaves, frameworks: c.frameworks, tasks: c.tasks.records,
 		labels: c.tasks.labels.entries, roles: c.tasks.roles.entries, resources: c.tasks.resources.entries,
 		offers: &c.offers, records: &c.roles, counts: c.counts, madeOffers: c.nextOffer, quotaHeld: c.quotaHeld, brake: len(c.brake.held) > 0,
-		queue: &c.planner.shown, waitingUnits: c.planner.waitingUnits,
+		queue: &c.planner.shown, waitingUnits: c.planner.waitingUnits, schedule: c.maintenance.schedule,
 	}
 }
 
@@ -80,6 +82,64 @@ type Slave struct {
 	Remnants    []Remnant
 	Used        resource.Resources // by tasks, executors and remnants
 	Offered     resource.Resources
+	Maintenance *Maintenance // nil unless its machine is in the schedule
+	Registered
+}
+
+// Registered says when a slave or a framework registered with this leader.
+type Registered struct {
+	FirstRegistered time.Time // zero if it has not
+	LastRegistered  time.Time // zero unless it has registered more than once
+}
+
+// registrations is the core's form of Registered.
+type registrations struct{ first, last moment }
+
+func (r *registrations) add(now moment) {
+	if r.first == 0 {
+		r.first = now
+	} else {
+		r.last = now
+	}
+}
+
+func (v *View) registered(r registrations) Registered {
+	return Registered{v.timeOf(r.first), v.timeOf(r.last)}
+}
+
+func (v *View) timeOf(m moment) time.Time {
+	if m == 0 {
+		return time.Time{}
+	}
+	return v.base.Add(time.Duration(m))
+}
+
+// An Operation is a reservation or volume operation whose outcome is not acknowledged yet.
+type Operation struct {
+	Framework offer.FrameworkID
+	Slave     offer.SlaveID
+	ID        offer.OperationID
+	UUID      offer.UUID
+	Kind      offer.OperationKind // zero if a former leader sent it
+	State     offer.OperationState
+}
+
+// Operations returns the unacknowledged operations, slave by slave.
+func (v *View) Operations() iter.Seq[Operation] {
+	return func(yield func(Operation) bool) {
+		for n := uint32(1); n <= v.maxSlave; n++ {
+			s := v.slaves.get(n)
+			if s == nil {
+				continue
+			}
+			for _, op := range s.operations {
+				f := v.frameworks.get(op.framework)
+				if f != nil && f.state == frameworkLive && !v.hidden[op.framework] && !yield(Operation{f.info.ID, s.info.ID, op.id, op.uuid, op.kind, op.state}) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // An Executor is one executor in a View.
@@ -106,8 +166,10 @@ type Framework struct {
 	Completed  bool          // retired; shown for a while
 	Remaining  time.Duration // failover time left, while it is not connected
 	Suppressed []string
-	Tasks      int // live ones, unreachable included
-	Ended      int // remembered after their end
+	Tasks      int       // live ones, unreachable included
+	Ended      int       // remembered after their end
+	Removed    time.Time // zero unless it is completed
+	Registered
 }
 
 // A Task is one task in a View.
@@ -169,16 +231,25 @@ func (v *View) Slaves() iter.Seq[Slave] {
 	}
 }
 
-// Slave returns one slave.
-func (v *View) Slave(id offer.SlaveID) (Slave, bool) {
+func (v *View) findSlave(id offer.SlaveID) *slave {
 	num, ok := registry.SlaveNumber(id)
 	if !ok || num > uint64(v.maxSlave) {
-		return Slave{}, false
+		return nil
 	}
 	s := v.slaves.get(uint32(num))
 	if s == nil || s.state == slaveAbsent || s.info.ID == "" {
+		return nil
+	}
+	return s
+}
+
+// Slave returns one slave.
+func (v *View) Slave(id offer.SlaveID) (Slave, bool) {
+	s := v.findSlave(id)
+	if s == nil {
 		return Slave{}, false
 	}
+	num, _ := registry.SlaveNumber(id)
 	out := v.slave(s)
 	v.offers.Scan(func(_ uint64, o *outstanding) bool {
 		if o.slave == uint32(num) {
@@ -204,16 +275,30 @@ func (s *slave) inWords() SlaveState {
 }
 
 func (v *View) slave(s *slave) Slave {
-	out := Slave{Slave: s.info, State: s.inWords(), Since: s.since, Active: !s.inactive, Drain: s.drain, Drained: s.drained, Tasks: s.tasks.count}
+	out := Slave{Slave: s.info, State: s.inWords(), Since: s.since, Active: !s.withheld(), Drain: s.drain, Drained: s.drained, Tasks: s.tasks.count,
+		Maintenance: s.maintenance, Registered: v.registered(s.registered)}
 	for i := range s.executors {
-		e := &s.executors[i]
-		out.Executors = append(out.Executors, Executor{v.frameworks.get(e.framework).info.ID, e.id, e.role, e.resources})
-		out.Used = out.Used.Add(e.resources)
+		if e := &s.executors[i]; !v.hidden[e.framework] {
+			out.Executors = append(out.Executors, Executor{v.frameworks.get(e.framework).info.ID, e.id, e.role, e.resources})
+		}
 	}
 	for i := range s.remnants {
-		r := &s.remnants[i]
-		out.Remnants = append(out.Remnants, Remnant{r.framework, r.task, r.executor, r.role, r.resources})
-		out.Used = out.Used.Add(r.resources)
+		if r := &s.remnants[i]; v.hidden == nil || v.Shows(r.framework) {
+			out.Remnants = append(out.Remnants, Remnant{r.framework, r.task, r.executor, r.role, r.resources})
+		}
+	}
+	v.eachUse(s, func(_ uint32, _ string, r resource.Resources) { out.Used = out.Used.Add(r) })
+	return out
+}
+
+// eachUse calls add with what the executors, remnants and tasks of a slave hold. A remnant
+// has the framework 0.
+func (v *View) eachUse(s *slave, add func(framework uint32, role string, r resource.Resources)) {
+	for i := range s.executors {
+		add(s.executors[i].framework, s.executors[i].role, s.executors[i].resources)
+	}
+	for i := range s.remnants {
+		add(0, s.remnants[i].role, s.remnants[i].resources)
 	}
 	var room [alikeTasks]alike
 	for _, a := range heldOn(room[:0], &v.tasks, s.tasks.head) {
@@ -222,17 +307,16 @@ func (v *View) slave(s *slave) Slave {
 			r, n = all, 1
 		}
 		for range n {
-			out.Used = out.Used.Add(r)
+			add(a.framework, v.roleName(a.role), r)
 		}
 	}
-	return out
 }
 
 // Frameworks returns all frameworks, retired ones that are still shown included, in the order of admission.
 func (v *View) Frameworks() iter.Seq[Framework] {
 	return func(yield func(Framework) bool) {
 		for n := uint32(1); n <= v.maxFramework; n++ {
-			if f := v.frameworks.get(n); f != nil && f.state != frameworkAbsent && !yield(v.framework(f)) {
+			if f := v.frameworks.get(n); f != nil && f.state != frameworkAbsent && !v.hidden[n] && !yield(v.framework(f)) {
 				return
 			}
 		}
@@ -254,7 +338,7 @@ func (v *View) find(id offer.FrameworkID) *framework {
 		return nil
 	}
 	f := v.frameworks.get(uint32(num))
-	if f == nil || f.state == frameworkAbsent {
+	if f == nil || f.state == frameworkAbsent || v.hidden[uint32(num)] {
 		return nil
 	}
 	return f
@@ -262,7 +346,7 @@ func (v *View) find(id offer.FrameworkID) *framework {
 
 func (v *View) framework(f *framework) Framework {
 	out := Framework{Framework: f.info, Connected: f.conn != 0, Completed: f.state == frameworkCompleted, Suppressed: f.suppressed,
-		Tasks: f.tasks.count, Ended: f.ended.count}
+		Tasks: f.tasks.count, Ended: f.ended.count, Removed: v.timeOf(f.removed), Registered: v.registered(f.registered)}
 	if f.deadline != 0 && f.state == frameworkLive && f.conn == 0 {
 		out.Remaining = time.Duration(max(f.deadline-v.tick, 0))
 	}
@@ -273,7 +357,7 @@ func (v *View) framework(f *framework) Framework {
 func (v *View) Tasks() iter.Seq[Task] {
 	return func(yield func(Task) bool) {
 		for n := uint32(1); n <= v.maxFramework; n++ {
-			if f := v.frameworks.get(n); f != nil && !v.walk(f.tasks.head, yield) {
+			if f := v.frameworks.get(n); f != nil && !v.hidden[n] && !v.walk(f.tasks.head, yield) {
 				return
 			}
 		}
@@ -311,7 +395,7 @@ func (v *View) EndedTasksOf(id offer.FrameworkID) iter.Seq[Task] {
 func (v *View) States(yield func(offer.FrameworkID, offer.SlaveID, offer.State)) {
 	for n := uint32(1); n <= v.maxFramework; n++ {
 		f := v.frameworks.get(n)
-		if f == nil || f.state == frameworkAbsent {
+		if f == nil || f.state == frameworkAbsent || v.hidden[n] {
 			continue
 		}
 		for _, slot := range [...]uint32{f.tasks.head, f.ended.head} {
@@ -350,7 +434,7 @@ func (v *View) TasksOn(id offer.SlaveID) iter.Seq[Task] {
 		}
 		for slot := s.tasks.head; slot != 0; {
 			t := v.tasks.get(slot)
-			if !yield(v.task(t)) {
+			if !v.hidden[t.framework] && !yield(v.task(t)) {
 				return
 			}
 			slot = t.slaveNext
@@ -383,9 +467,12 @@ func (v *View) task(t *task) Task {
 func (v *View) Offers() iter.Seq[offer.Offer] {
 	return func(yield func(offer.Offer) bool) {
 		v.offers.Scan(func(_ uint64, o *outstanding) bool {
+			if v.hidden[o.framework] {
+				return true
+			}
 			s, f := v.slaves.get(o.slave), v.frameworks.get(o.framework)
 			out := offer.Offer{ID: o.id, FrameworkID: f.info.ID, SlaveID: s.info.ID, Hostname: s.info.Hostname, Address: s.info.Address,
-				Role: o.role, Resources: o.resources, Attributes: s.info.Attributes, Domain: s.info.Domain}
+				Role: o.role, Resources: o.resources, Attributes: s.info.Attributes, Domain: s.info.Domain, Unavailability: s.unavailability()}
 			if o.grant != nil {
 				out.Demand, out.Units = o.grant.id, o.grant.units
 			}

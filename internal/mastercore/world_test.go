@@ -116,6 +116,8 @@ func (w *world) line(text string) string {
 		w.out.WriteString(w.core.Describe())
 	case "explain": // framework [role=] [slave=]
 		w.explain(f[1:])
+	case "maintenance":
+		w.showMaintenance()
 	case "tasks":
 		w.showTasks()
 	case "registry":
@@ -340,7 +342,7 @@ func (w *world) message(verb string, f []string) message.Message {
 		return &message.ToExecutor{Slave: offer.SlaveID(arg(0)), Executor: offer.ExecutorID(arg(1)), Data: w.data(arg(2), named)}
 	case "subscribe":
 		return &message.Subscribe{Nonce: w.nonceOf("f" + arg(0) + named["instance"]), Framework: w.framework(arg(0), named), Suppressed: split(named["suppressed"]),
-			Led: named["led"] != ""}
+			Led: named["led"] != "", Inverse: named["inverse"] != ""}
 	case "demand":
 		m := &message.Demands{Declare: []offer.Demand{w.demand(plain, named)}}
 		if named["twice"] != "" {
@@ -361,6 +363,8 @@ func (w *world) message(verb string, f []string) message.Message {
 		return w.accept(f, offers)
 	case "decline":
 		return &message.Decline{Offers: offers(plain), Filter: w.filter(named)}
+	case "leaves", "stays":
+		return &message.AnswerInverse{Offers: offers(plain), Accept: verb == "leaves", Filter: w.filter(named)}
 	case "revive":
 		return &message.Revive{Roles: plain}
 	case "suppress":
@@ -600,11 +604,12 @@ func (w *world) tasks(text string) (out []offer.Task) {
 }
 
 func (w *world) operate(f []string) *message.Operate {
-	plain, named, _ := args(f)
+	plain, named, lists := args(f)
 	verbs := map[string]message.Verb{"drain": message.VerbDrain, "deactivate": message.VerbDeactivate, "reactivate": message.VerbReactivate,
 		"gone": message.VerbMarkGone, "teardown": message.VerbTeardown, "weight": message.VerbSetWeight, "quota": message.VerbSetQuota,
 		"reserve": message.VerbReserve, "unreserve": message.VerbUnreserve, "create": message.VerbCreate, "destroy": message.VerbDestroy,
-		"preempt": message.VerbSetPreempt}
+		"preempt": message.VerbSetPreempt, "quotas": message.VerbSetQuotas, "schedule": message.VerbSchedule, "down": message.VerbMachinesDown,
+		"up": message.VerbMachinesUp, "kill": message.VerbKill}
 	m := &message.Operate{Seq: 7, Verb: verbs[plain[0]], Slave: offer.SlaveID(named["slave"]), Framework: offer.FrameworkID(named["framework"]), Role: named["role"]}
 	if named["grace"] != "" {
 		m.Drain.MaxGrace = w.duration(named["grace"])
@@ -625,6 +630,8 @@ func (w *world) operate(f []string) *message.Operate {
 			*to = q
 		}
 	}
+	m.Task = offer.TaskID(named["task"])
+	w.readLists(m, lists)
 	if named["resources"] != "" {
 		m.Resources = resourcesJSON(w.t, named["resources"])
 	}

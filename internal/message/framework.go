@@ -14,6 +14,7 @@ type Subscribe struct {
 	Framework  offer.Framework
 	Suppressed []string // roles that want no offers yet
 	Led        bool     // the session was subscribed before: if another instance has led since, its time is over
+	Inverse    bool     // the framework understands InverseOffers
 }
 
 // Accept uses offers of one slave and role for operations; what is left is declined with Filter. A large one travels in parts: each but

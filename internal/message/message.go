@@ -71,6 +71,7 @@ const (
 	KindReadStore
 	KindAlive
 	KindDemands
+	KindAnswerInverse
 )
 
 // From the master to a framework.
@@ -85,6 +86,7 @@ const (
 	KindStoreAnswer
 	KindStandBy
 	KindDemandStatuses
+	KindInverseOffers
 )
 
 // Between a slave and its executors.

@@ -21,7 +21,12 @@ const (
 	VerbUnreserve
 	VerbCreate
 	VerbDestroy
-	VerbSetPreempt // Role, Preempt
+	VerbSetPreempt   // Role, Preempt
+	VerbSetQuotas    // Quotas, Force: all or none
+	VerbSchedule     // Windows replace the maintenance schedule
+	VerbMachinesDown // Machines
+	VerbMachinesUp
+	VerbKill // Framework, Task
 )
 
 // Operate is one operator's call; only the fields that the verb names are read. Answered by Operated with the same Seq.
@@ -38,6 +43,16 @@ type Operate struct {
 	Resources resource.Resources
 	Force     bool // set a quota even if the cluster, other roles or what the role consumes speak against it
 	Preempt   offer.PreemptMode
+	Quotas    []Quota
+	Windows   []Window
+	Machines  []Machine
+	Task      offer.TaskID
+}
+
+// A Quota is one role's part of VerbSetQuotas.
+type Quota struct {
+	Role             string
+	Guarantee, Limit resource.Quantities
 }
 
 // Operated answers Operate. ReasonNone means done, and, where the registry is concerned, committed.

@@ -109,7 +109,7 @@ func init() {
 }
 
 func (c *codec) operate(v *message.Operate) {
-	o := c.open(12)
+	o := c.open(16)
 	number(c, &v.Seq)
 	number(c, &v.Verb)
 	text(c, &v.Slave)
@@ -122,6 +122,18 @@ func (c *codec) operate(v *message.Operate) {
 	c.resources(&v.Resources)
 	c.flag(&v.Force)
 	number(c, &v.Preempt)
+	list(c, &v.Quotas, (*codec).roleQuota)
+	list(c, &v.Windows, (*codec).window)
+	list(c, &v.Machines, (*codec).machine)
+	text(c, &v.Task)
+	c.shut(o)
+}
+
+func (c *codec) roleQuota(v *message.Quota) {
+	o := c.open(3)
+	text(c, &v.Role)
+	c.quantities(&v.Guarantee)
+	c.quantities(&v.Limit)
 	c.shut(o)
 }
 

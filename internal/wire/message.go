@@ -108,6 +108,7 @@ func init() {
 	masterToFramework(&messages)
 	executorMessages(&messages)
 	demandMessages(&messages)
+	maintenanceMessages(&messages)
 }
 
 func anyMessages(t *[256]kind[message.Message]) {
@@ -230,11 +231,12 @@ func masterToSlave(t *[256]kind[message.Message]) {
 }
 
 func frameworkMessages(t *[256]kind[message.Message]) {
-	t[message.KindSubscribe] = msg(fields(4, func(c *codec, v *message.Subscribe) {
+	t[message.KindSubscribe] = msg(fields(5, func(c *codec, v *message.Subscribe) {
 		c.uuid(&v.Nonce)
 		c.framework(&v.Framework)
 		list(c, &v.Suppressed, text)
 		c.flag(&v.Led)
+		c.flag(&v.Inverse)
 	}))
 	t[message.KindAccept] = msg(fields(5, func(c *codec, v *message.Accept) {
 		number(c, &v.Part)

@@ -1,0 +1,73 @@
+package mastercore
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/allocator"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// Filtered returns the view without the frameworks that visible refuses, and without their tasks,
+// executors, offers, demands and operations. Totals of slaves, roles and the cluster stay whole.
+// visible is called once for each framework, before Filtered returns.
+func (v *View) Filtered(visible func(offer.Framework) bool) *View {
+	out := *v
+	out.hidden = make(map[uint32]bool)
+	for n := uint32(1); n <= v.maxFramework; n++ {
+		if f := v.frameworks.get(n); f != nil && f.state != frameworkAbsent && (v.hidden[n] || !visible(f.info)) {
+			out.hidden[n] = true
+		}
+	}
+	return &out
+}
+
+// Shows reports whether the view has a framework.
+func (v *View) Shows(id offer.FrameworkID) bool { return v.find(id) != nil }
+
+// UsedByRole returns what is in use on a slave. Only Role and Resources of each entry are set.
+func (v *View) UsedByRole(id offer.SlaveID) (out []allocator.Allotment) {
+	s := v.findSlave(id)
+	if s == nil {
+		return nil
+	}
+	v.eachUse(s, func(_ uint32, role string, r resource.Resources) {
+		i := slices.IndexFunc(out, func(a allocator.Allotment) bool { return a.Role == role })
+		if i < 0 {
+			i, out = len(out), append(out, allocator.Allotment{Role: role})
+		}
+		out[i].Resources = out[i].Resources.Add(r)
+	})
+	return out
+}
+
+// Uses calls yield with everything that frameworks use, in pieces. It is cheaper than Tasks.
+func (v *View) Uses(yield func(offer.FrameworkID, resource.Resources)) {
+	for n := uint32(1); n <= v.maxSlave; n++ {
+		if s := v.slaves.get(n); s != nil {
+			v.eachUse(s, func(framework uint32, _ string, r resource.Resources) {
+				if framework != 0 && !v.hidden[framework] {
+					yield(v.frameworks.get(framework).info.ID, r)
+				}
+			})
+		}
+	}
+}
+
+// InverseOffers returns the latest inverse offer to each framework for each slave.
+func (v *View) InverseOffers() iter.Seq2[Slave, Asked] {
+	return func(yield func(Slave, Asked) bool) {
+		for n := uint32(1); n <= v.maxSlave && len(v.schedule.Windows) > 0; n++ {
+			s := v.slaves.get(n)
+			if s == nil || s.maintenance == nil {
+				continue
+			}
+			for _, a := range s.maintenance.Asked {
+				if f := v.find(a.Framework); f != nil && f.state == frameworkLive && !yield(v.slave(s), a) {
+					return
+				}
+			}
+		}
+	}
+}
