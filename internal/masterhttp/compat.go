@@ -6,11 +6,11 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/meros-project/meros/internal/mesosv1"
 	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/offer/resource"
 )
 
 // MesosVersion is the version that a master reports with Source.MesosCompat.
@@ -35,28 +35,6 @@ func routed(next http.Handler) http.Handler {
 			r.URL.Path, r.URL.RawPath = path, ""
 		}
 		next.ServeHTTP(w, r)
-	})
-}
-
-// addLegacyWrites adds the endpoints by which clients older than the operator API make changes.
-func (h *handler) addLegacyWrites(mux *http.ServeMux) {
-	add := func(method, path string, serve http.HandlerFunc) {
-		mux.HandleFunc(method+" "+path, h.leading(serve))
-		mux.HandleFunc(method+" /master"+path, h.leading(serve))
-	}
-	add("POST", "/teardown", h.form(mesosv1.OperatorCall_TEARDOWN, "frameworkId", "framework_id", ""))
-	add("POST", "/reserve", h.form(mesosv1.OperatorCall_RESERVE_RESOURCES, "slaveId", "agent_id", "resources"))
-	add("POST", "/unreserve", h.form(mesosv1.OperatorCall_UNRESERVE_RESOURCES, "slaveId", "agent_id", "resources"))
-	add("POST", "/create-volumes", h.form(mesosv1.OperatorCall_CREATE_VOLUMES, "slaveId", "agent_id", "volumes"))
-	add("POST", "/destroy-volumes", h.form(mesosv1.OperatorCall_DESTROY_VOLUMES, "slaveId", "agent_id", "volumes"))
-	add("PUT", "/weights", func(w http.ResponseWriter, r *http.Request) {
-		if body, ok := readBody(w, r); ok {
-			h.legacyCall(w, r, mesosv1.OperatorCall_UPDATE_WEIGHTS, map[string]any{"weight_infos": json.RawMessage(body)})
-		}
-	})
-	add("POST", "/quota", h.setQuota)
-	add("DELETE", "/quota/{role...}", func(w http.ResponseWriter, r *http.Request) {
-		h.change(w, r, mesosv1.OperatorCall_UPDATE_QUOTA, []message.Operate{{Verb: message.VerbSetQuota, Role: r.PathValue("role")}})
 	})
 }
 
@@ -109,28 +87,29 @@ func (h *handler) legacyCall(w http.ResponseWriter, r *http.Request, kind mesosv
 	h.change(w, r, kind, changes)
 }
 
-// setQuota sets the guarantee as the limit too, which is what this endpoint means in Mesos.
-func (h *handler) setQuota(w http.ResponseWriter, r *http.Request) {
-	body, ok := readBody(w, r)
-	if !ok {
-		return
-	}
-	var request struct {
-		Role      string
-		Force     bool
-		Guarantee resource.Resources
-	}
-	if err := json.Unmarshal(body, &request); err != nil {
-		http.Error(w, "body: is not a quota request: "+err.Error(), http.StatusBadRequest)
-		return
-	}
-	amounts := request.Guarantee.Quantities()
-	if len(amounts) == 0 {
-		http.Error(w, "guarantee: is empty (allowed: at least one scalar resource)", http.StatusBadRequest)
-		return
-	}
-	h.change(w, r, mesosv1.OperatorCall_UPDATE_QUOTA,
-		[]message.Operate{{Verb: message.VerbSetQuota, Role: request.Role, Force: request.Force, Guarantee: amounts, Limit: amounts}})
+// readOnly has the first part of each path that is only ever read.
+var readOnly = []string{"state", "state-summary", "slaves", "frameworks", "tasks", "roles", "flags", "health", "version", "redirect"}
+
+// withMesosRouting serves the read-only endpoints as Mesos does: with any method, and under any
+// longer path that no other route has.
+func withMesosRouting(api *http.ServeMux, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		path := strings.TrimPrefix(r.URL.Path, "/master/")
+		path = strings.TrimPrefix(path, "/")
+		if first, _, _ := strings.Cut(path, "/"); slices.Contains(readOnly, first) {
+			path = first
+		} else if path != "metrics/snapshot" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		plain := r.Clone(r.Context())
+		plain.URL.Path, plain.URL.RawPath = "/"+strings.TrimPrefix(strings.TrimPrefix(r.URL.Path, "/master/"), "/"), ""
+		if _, pattern := api.Handler(plain); pattern == "" {
+			plain.Method, plain.URL.Path = http.MethodGet, "/"+path
+			r = plain
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 var callbackName = regexp.MustCompile(`^[A-Za-z_$][\w$.]{0,127}$`)

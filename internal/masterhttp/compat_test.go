@@ -33,10 +33,10 @@ func TestCompatChangesAnswersOnlyWhenAskedFor(t *testing.T) {
 	compat := masterhttp.New(s)
 
 	require.JSONEq(t, `{"version":"own"}`, serve(plain, "GET", "/version?jsonp=f", "").Body.String())
-	require.Equal(t, `a.b_0({"version":"1.11.0"});`, serve(compat, "GET", "/version?jsonp=a.b_0", "").Body.String())
+	require.Regexp(t, `^a\.b_0\({"version":"1.11.0",.*}\);$`, serve(compat, "GET", "/version?jsonp=a.b_0", "").Body.String())
 	require.Equal(t, "text/javascript", serve(compat, "GET", "/state?jsonp=f", "").Header().Get("Content-Type"))
 	require.Equal(t, 400, serve(compat, "GET", "/version?jsonp=alert(1)//", "").Code)
-	require.NotContains(t, serve(compat, "GET", "/tasks?jsonp=f&limit=x", "").Body.String(), "f(", "an error is no script")
+	require.NotContains(t, serve(compat, "GET", "/explain?jsonp=f", "").Body.String(), "f(", "an error is no script")
 
 	tasks := func(h http.Handler) any {
 		_, _, answer := get(t, h, "GET", "/frameworks", "")

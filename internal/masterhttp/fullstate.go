@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/mesosjson"
+	"github.com/meros-project/meros/internal/mesosv1"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -20,16 +21,17 @@ type leaderJSON struct {
 }
 
 type stateJSON struct {
-	Version     string     `json:"version"`
-	StartTime   float64    `json:"start_time"`
-	ElectedTime float64    `json:"elected_time"`
-	ID          string     `json:"id"`
-	PID         string     `json:"pid"`
-	Hostname    string     `json:"hostname"`
-	Cluster     string     `json:"cluster"`
-	Leader      string     `json:"leader"`
-	LeaderInfo  leaderJSON `json:"leader_info"`
-	Flags       struct{}   `json:"flags"`
+	versionJSON
+	StartTime    float64           `json:"start_time"`
+	ElectedTime  float64           `json:"elected_time"`
+	ID           string            `json:"id"`
+	PID          string            `json:"pid"`
+	Hostname     string            `json:"hostname"`
+	Cluster      string            `json:"cluster"`
+	Leader       string            `json:"leader"`
+	LeaderInfo   leaderJSON        `json:"leader_info"`
+	Flags        map[string]string `json:"flags"`
+	Capabilities []string          `json:"capabilities"`
 }
 
 type executorJSON struct {
@@ -72,7 +74,7 @@ func (h *handler) state(w http.ResponseWriter, _ *http.Request, v *mastercore.Vi
 		for s := range v.Slaves() {
 			switch s.State {
 			case mastercore.SlaveRecovering:
-				recovering = append(recovering, slaveOf(s, false))
+				recovering = append(recovering, slaveOf(s))
 			case mastercore.SlaveUnreachable:
 				unreachable++
 			case mastercore.SlaveConnected, mastercore.SlaveDisconnected:
@@ -81,7 +83,7 @@ func (h *handler) state(w http.ResponseWriter, _ *http.Request, v *mastercore.Vi
 				} else {
 					deactivated++
 				}
-				if !add(slaveOf(s, false)) {
+				if !add(slaveOf(s)) {
 					return
 				}
 			}
@@ -95,13 +97,13 @@ func (h *handler) state(w http.ResponseWriter, _ *http.Request, v *mastercore.Vi
 			add(s)
 		}
 	})
-	d.frameworks(v, "")
+	d.frameworks(v, "", h.s.MesosCompat)
 	d.field("orphan_tasks", []struct{}{}) // Mesos has none any more either, and readers look for the key
 	d.close()
 }
 
 // frameworks adds the lists of frameworks with all that they have; only one of them, if only is set.
-func (d *document) frameworks(v *mastercore.View, only offer.FrameworkID) {
+func (d *document) frameworks(v *mastercore.View, only offer.FrameworkID, compat bool) {
 	held := map[offer.FrameworkID]*holdings{} // looked up, never ranged over
 	of := func(id offer.FrameworkID) *holdings {
 		if held[id] == nil {
@@ -124,7 +126,7 @@ func (d *document) frameworks(v *mastercore.View, only offer.FrameworkID) {
 		d.open('[')
 		for f := range v.Frameworks() {
 			if f.Completed == (list == "completed_frameworks") && (only == "" || f.ID == only) && d.fault == nil {
-				d.framework(v, &f, of(f.ID))
+				d.framework(v, &f, of(f.ID), taskMaker{compat: compat})
 			}
 		}
 		d.shut(']')
@@ -140,7 +142,8 @@ func (h *handler) about(v *mastercore.View) stateJSON {
 	if err != nil {
 		host = address
 	}
-	out := stateJSON{Version: h.s.Version, StartTime: mesosjson.Seconds(started), ElectedTime: mesosjson.Seconds(elected), ID: sum.Master,
+	out := stateJSON{versionJSON: h.versionInfo(), Flags: h.s.Compat.Flags(), Capabilities: capabilityNames(mesosv1.MasterCapabilities),
+		StartTime: mesosjson.Seconds(started), ElectedTime: mesosjson.Seconds(elected), ID: sum.Master,
 		PID: mesosjson.PID("master", address), Hostname: host, Cluster: string(sum.Cluster)}
 	out.Leader = out.PID
 	out.LeaderInfo = leaderJSON{out.ID, out.PID, out.Hostname, portOf(address)}
@@ -148,11 +151,11 @@ func (h *handler) about(v *mastercore.View) stateJSON {
 }
 
 // framework adds one with all that it has.
-func (d *document) framework(v *mastercore.View, f *mastercore.Framework, all *holdings) {
+func (d *document) framework(v *mastercore.View, f *mastercore.Framework, all *holdings, maker taskMaker) {
 	d.open('{')
 	d.fields(infoOf(*f))
-	used, offered, both := newTotals(), newTotals(), newTotals()
-	maker, away := taskMaker{}, false
+	var used, offered totals
+	away := false
 	tasks := func(name string, all iter.Seq[mastercore.Task], which func(t *mastercore.Task) bool) {
 		d.list(name, func(add func(any) bool) {
 			for t := range all {
@@ -191,28 +194,46 @@ func (d *document) framework(v *mastercore.View, f *mastercore.Framework, all *h
 			add(row)
 		}
 	})
-	for _, part := range []totals{used, offered} {
-		for name, amount := range part {
-			both[name] += amount
-		}
-	}
-	d.field("resources", both)
-	d.field("used_resources", used)
-	d.field("offered_resources", offered)
+	d.field("resources", amounts(used, offered))
+	d.field("used_resources", amounts(used))
+	d.field("offered_resources", amounts(offered))
 	d.shut('}')
 }
 
-// totals are the scalars of many resources.
-type totals map[string]resource.Scalar
-
-func newTotals() totals {
-	return totals{resource.CPUs: 0, resource.Mem: 0, resource.Disk: 0, resource.GPUs: 0}
+// totals add up the scalars and ranges of many resources, more cheaply than Resources.Add.
+type totals struct {
+	scalars map[string]resource.Scalar
+	ranges  map[string]resource.Ranges // not normalized
 }
 
-func (t totals) add(rs resource.Resources) {
+func (t *totals) add(rs resource.Resources) {
+	if t.scalars == nil {
+		t.scalars, t.ranges = map[string]resource.Scalar{}, map[string]resource.Ranges{}
+	}
 	for i := range rs {
-		if r := &rs[i]; r.Type == resource.ScalarType {
-			t[r.Name] += r.Scalar
+		switch r := &rs[i]; r.Type {
+		case resource.ScalarType:
+			t.scalars[r.Name] += r.Scalar
+		case resource.RangesType:
+			t.ranges[r.Name] = append(t.ranges[r.Name], r.Ranges...)
 		}
 	}
+}
+
+// amounts returns the sum of totals in the form of mesosjson.Amounts.
+func amounts(parts ...totals) map[string]any {
+	out, ranges := mesosjson.Amounts(nil), map[string]resource.Ranges{}
+	for _, t := range parts {
+		for name, amount := range t.scalars {
+			before, _ := out[name].(resource.Scalar)
+			out[name] = before + amount
+		}
+		for name, list := range t.ranges {
+			ranges[name] = append(ranges[name], list...)
+		}
+	}
+	for name, list := range ranges {
+		out[name] = list.Normalize().String()
+	}
+	return out
 }

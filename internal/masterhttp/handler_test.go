@@ -58,7 +58,7 @@ func (c *cluster) step(ev mastercore.Event) (offers []offer.Offer) {
 func aCluster(t *testing.T) *cluster {
 	t.Helper()
 	c := &cluster{state: registry.New(), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
-	c.state.Apply(registry.Entry{Commands: []registry.Command{{Key: registry.Key{1}, Op: &registry.Open{Cluster: "c", Master: "m", Level: 1}}}})
+	c.state.Apply(registry.Entry{Commands: []registry.Command{{Key: registry.Key{1}, Op: &registry.Open{Cluster: "c", Master: "m", Level: registry.NewestLevel}}}})
 	c.core = mastercore.New(c.now, mastercore.Config{MasterID: "m:5050", Registry: c.state.View(), Allocator: allocator.New(allocator.Config{})})
 	role := "ops"
 	weight := resource.Scalar(2500)
@@ -107,6 +107,7 @@ func source(v *mastercore.View) masterhttp.Source {
 		Explain: func(context.Context, offer.FrameworkID, string, offer.SlaveID) (mastercore.Why, error) {
 			return mastercore.Why{}, nil
 		},
+		Compat:       masterhttp.CompatSource{Flags: func() map[string]string { return map[string]string{"cluster": "c"} }, Log: new(masterhttp.Log)},
 		Figures:      func() []metrics.Figure { return nil },
 		AddMember:    func(context.Context, masterhttp.Joining) error { return nil },
 		RemoveMember: func(context.Context, string) error { return nil },

@@ -17,15 +17,11 @@ import (
 	"github.com/meros-project/meros/internal/metrics"
 	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // OperatorPath is where operators and dashboards speak to the master as to one of Mesos.
 const OperatorPath = "/api/v1"
-
-// operatorCalls are those that this master knows.
-const operatorCalls = "GET_HEALTH, GET_VERSION, GET_METRICS, GET_MASTER, GET_STATE, GET_AGENTS, GET_FRAMEWORKS, GET_EXECUTORS, GET_TASKS, GET_ROLES, GET_WEIGHTS, GET_QUOTA, " +
-	"UPDATE_WEIGHTS, UPDATE_QUOTA, RESERVE_RESOURCES, UNRESERVE_RESOURCES, CREATE_VOLUMES, DESTROY_VOLUMES, DRAIN_AGENT, DEACTIVATE_AGENT, REACTIVATE_AGENT, " +
-	"MARK_AGENT_GONE, TEARDOWN, SUBSCRIBE"
 
 // changeTimeout is for a change to be committed; less than clients wait.
 const changeTimeout = 20 * time.Second
@@ -58,9 +54,17 @@ func (h *handler) operator(w http.ResponseWriter, r *http.Request) {
 		h.change(w, r, kind, changes)
 		return
 	}
-	if kind == mesosv1.OperatorCall_SUBSCRIBE {
+	switch kind {
+	case mesosv1.OperatorCall_SUBSCRIBE:
 		h.watch(w, r, media)
 		return
+	case mesosv1.OperatorCall_SET_LOGGING_LEVEL, mesosv1.OperatorCall_LIST_FILES, mesosv1.OperatorCall_READ_FILE:
+		h.logCall(w, r, media, call)
+		return
+	case mesosv1.OperatorCall_GET_METRICS:
+		if !access.Allow(w, r, access.ViewMetrics, access.Object{}) {
+			return
+		}
 	}
 	if own := h.own(kind, r); own != nil {
 		answer(w, media, kind, one(own))
@@ -68,7 +72,7 @@ func (h *handler) operator(w http.ResponseWriter, r *http.Request) {
 	}
 	read := reads[kind]
 	if read == nil {
-		http.Error(w, fmt.Sprintf("type %s: is missing, or no call that this master knows (allowed: %s)", kind, operatorCalls), http.StatusNotImplemented)
+		http.Error(w, fmt.Sprintf("type %s: is missing or not supported (allowed: every call of Mesos 1.11 but GROW_VOLUME and SHRINK_VOLUME)", kind), http.StatusNotImplemented)
 		return
 	}
 	h.view(func(w http.ResponseWriter, _ *http.Request, v *mastercore.View) { answer(w, media, kind, read(v)) })(w, r)
@@ -83,6 +87,10 @@ func (h *handler) change(w http.ResponseWriter, r *http.Request, kind mesosv1.Op
 		if err == nil {
 			continue
 		}
+		if _, denied := errors.AsType[*access.Denial](err); denied {
+			access.WriteError(w, err)
+			return
+		}
 		var refused *offer.Refusal
 		code, text := http.StatusServiceUnavailable, err.Error()
 		if errors.As(err, &refused) {
@@ -93,7 +101,7 @@ func (h *handler) change(w http.ResponseWriter, r *http.Request, kind mesosv1.Op
 			code, text = statusOf(err), refused.Message
 		}
 		if i > 0 {
-			text = fmt.Sprintf("%s; what comes before it, %d of %d, is done", text, i, len(changes))
+			text = fmt.Sprintf("%s; the first %d of %d changes were made", text, i, len(changes))
 		}
 		switch {
 		case code == http.StatusNotFound && kind != mesosv1.OperatorCall_MARK_AGENT_GONE:
@@ -133,9 +141,19 @@ func (h *handler) own(kind mesosv1.OperatorCall_Type, r *http.Request) *mesosv1.
 	case mesosv1.OperatorCall_GET_HEALTH:
 		return &mesosv1.OperatorResponse{GetHealth: &mesosv1.OperatorResponse_GetHealth{Healthy: new(true)}}
 	case mesosv1.OperatorCall_GET_VERSION:
-		return &mesosv1.OperatorResponse{GetVersion: &mesosv1.OperatorResponse_GetVersion{VersionInfo: &mesosv1.VersionInfo{Version: &h.s.Version}}}
+		v := h.versionInfo()
+		return &mesosv1.OperatorResponse{GetVersion: &mesosv1.OperatorResponse_GetVersion{VersionInfo: &mesosv1.VersionInfo{Version: &v.Version,
+			BuildDate: &v.BuildDate, BuildTime: &v.BuildTime, BuildUser: &v.BuildUser, GitSha: &v.Commit}}}
+	case mesosv1.OperatorCall_GET_FLAGS:
+		out, all := &mesosv1.OperatorResponse_GetFlags{}, h.s.Compat.Flags()
+		for _, name := range slices.Sorted(maps.Keys(all)) {
+			out.Flags = append(out.Flags, &mesosv1.Flag{Name: new(name), Value: new(all[name])})
+		}
+		return &mesosv1.OperatorResponse{GetFlags: out}
+	case mesosv1.OperatorCall_GET_LOGGING_LEVEL:
+		return &mesosv1.OperatorResponse{GetLoggingLevel: &mesosv1.OperatorResponse_GetLoggingLevel{Level: new(h.s.Compat.Log.level())}}
 	case mesosv1.OperatorCall_GET_METRICS:
-		out, all := &mesosv1.OperatorResponse_GetMetrics{}, metrics.OfMesos(h.figures(r))
+		out, all := &mesosv1.OperatorResponse_GetMetrics{}, metrics.OfMesos(h.mesosFigures(r))
 		for _, name := range slices.Sorted(maps.Keys(all)) {
 			out.Metrics = append(out.Metrics, &mesosv1.Metric{Name: new(name), Value: new(all[name])})
 		}
@@ -189,13 +207,20 @@ var reads = map[mesosv1.OperatorCall_Type]func(*mastercore.View) iter.Seq[*mesos
 		return one(&mesosv1.OperatorResponse{GetWeights: out})
 	},
 	mesosv1.OperatorCall_GET_QUOTA: func(v *mastercore.View) iter.Seq[*mesosv1.OperatorResponse] {
-		out := &mesosv1.QuotaStatus{}
-		for r := range v.Roles() {
-			if len(r.Guarantee)+len(r.Limit) > 0 {
-				out.Configs = append(out.Configs, &mesosv1.QuotaConfig{Role: &r.Role, Guarantees: mesosv1.AmountsOf(r.Guarantee), Limits: mesosv1.AmountsOf(r.Limit)})
-			}
+		return one(&mesosv1.OperatorResponse{GetQuota: &mesosv1.OperatorResponse_GetQuota{Status: quotaStatus(v)}})
+	},
+	mesosv1.OperatorCall_GET_OPERATIONS: func(v *mastercore.View) iter.Seq[*mesosv1.OperatorResponse] {
+		out := &mesosv1.OperatorResponse_GetOperations{}
+		for op := range v.Operations() {
+			out.Operations = append(out.Operations, mesosv1.OperationOf(op.Framework, op.Kind, op.UUID, &offer.OperationStatus{ID: op.ID, SlaveID: op.Slave, State: op.State}))
 		}
-		return one(&mesosv1.OperatorResponse{GetQuota: &mesosv1.OperatorResponse_GetQuota{Status: out}})
+		return one(&mesosv1.OperatorResponse{GetOperations: out})
+	},
+	mesosv1.OperatorCall_GET_MAINTENANCE_SCHEDULE: func(v *mastercore.View) iter.Seq[*mesosv1.OperatorResponse] {
+		return one(&mesosv1.OperatorResponse{GetMaintenanceSchedule: &mesosv1.OperatorResponse_GetMaintenanceSchedule{Schedule: mesosv1.ScheduleOf(v.Schedule().Windows)}})
+	},
+	mesosv1.OperatorCall_GET_MAINTENANCE_STATUS: func(v *mastercore.View) iter.Seq[*mesosv1.OperatorResponse] {
+		return one(&mesosv1.OperatorResponse{GetMaintenanceStatus: &mesosv1.OperatorResponse_GetMaintenanceStatus{Status: clusterStatus(v)}})
 	},
 }
 

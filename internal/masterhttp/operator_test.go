@@ -99,21 +99,13 @@ func TestOperatorsCallsAreRefusedByName(t *testing.T) {
 	s := source(aView(t))
 	s.Address = func() string { return "10.0.0.1:5050" }
 	h := masterhttp.New(s)
-	known := ""
 	for kind := range mesosv1.OperatorCall_Type_name {
 		name := mesosv1.OperatorCall_Type(kind).String()
 		if name == "SUBSCRIBE" { // whose answer does not end: see watch_test.go
 			continue
 		}
-		answer := asked(h, `{"type":"`+name+`"}`)
-		if text, is := strings.CutPrefix(answer, "501 type "+name+": is missing, or no call that this master knows (allowed: "); is {
-			require.True(t, known == "" || known == text)
-			known = text
-			require.NotContains(t, ", "+text, ", "+name+",")
-		}
-	}
-	for name := range strings.SplitSeq(strings.TrimSuffix(known, ", SUBSCRIBE)\n"), ", ") {
-		require.NotContains(t, asked(h, `{"type":"`+name+`"}`), "501 ")
+		unsupported := name == "UNKNOWN" || name == "GROW_VOLUME" || name == "SHRINK_VOLUME"
+		require.Equal(t, unsupported, strings.HasPrefix(asked(h, `{"type":"`+name+`"}`), "501 "), name)
 	}
 	require.Contains(t, asked(h, `{"type":"DANCE"}`), "501 type UNKNOWN: is missing")
 	for want, headers := range map[string][]string{
@@ -174,7 +166,7 @@ func TestOperatorsHearWhatBecameOfTheirChanges(t *testing.T) {
 	require.Equal(t, "400 drain_agent: is missing\n", asked(h, `{"type":"DRAIN_AGENT"}`))
 	require.Empty(t, calls)
 	answers["b"] = refuse(offer.ReasonLimitReached)
-	require.Equal(t, "503 no; what comes before it, 1 of 3, is done\n",
+	require.Equal(t, "503 no; the first 1 of 3 changes were made\n",
 		asked(h, `{"type":"UPDATE_WEIGHTS","update_weights":{"weight_infos":[{"role":"a","weight":1},{"role":"b","weight":2},{"role":"c","weight":3}]}}`))
 	require.Len(t, calls, 2)
 

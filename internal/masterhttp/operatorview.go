@@ -9,6 +9,7 @@ import (
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/mesosjson"
 	"github.com/meros-project/meros/internal/mesosv1"
+	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -39,13 +40,15 @@ func agents(v *mastercore.View) iter.Seq[*mesosv1.OperatorResponse_GetAgents] {
 		if !yield(&list{}) {
 			return
 		}
-		recovered := &list{}
+		recovered, shares := &list{}, offersBySlave(v)
 		for s := range v.Slaves() {
 			switch s.State {
 			case mastercore.SlaveRecovering:
 				recovered.RecoveredAgents = append(recovered.RecoveredAgents, mesosv1.AgentOf(&s.Slave))
 			case mastercore.SlaveConnected, mastercore.SlaveDisconnected:
-				if !yield(&list{Agents: []*mesosv1.OperatorResponse_GetAgents_Agent{shownAgent(&s)}}) {
+				a := shownAgent(&s)
+				a.AllocatedResources, a.OfferedResources = shares.on(s.ID)
+				if !yield(&list{Agents: []*mesosv1.OperatorResponse_GetAgents_Agent{a}}) {
 					return
 				}
 			}
@@ -58,7 +61,32 @@ func shownAgent(s *mastercore.Slave) *mesosv1.OperatorResponse_GetAgents_Agent {
 	return &mesosv1.OperatorResponse_GetAgents_Agent{AgentInfo: mesosv1.AgentOf(&s.Slave), Active: new(s.Active && s.State == mastercore.SlaveConnected),
 		Deactivated: new(!s.Active), Version: &s.Version, Pid: new(mesosjson.PID("slave(1)", s.Address)), TotalResources: mesosv1.ResourcesOf(s.Resources, ""),
 		AllocatedResources: mesosv1.ResourcesOf(s.Used, ""), OfferedResources: mesosv1.ResourcesOf(s.Offered, ""),
-		Capabilities: mesosv1.AgentCapabilities, DrainInfo: mesosv1.DrainOf(s.Drain, s.Drained)}
+		Capabilities: mesosv1.AgentCapabilities, DrainInfo: mesosv1.DrainOf(s.Drain, s.Drained),
+		RegisteredTime: mesosv1.TimeOf(s.FirstRegistered), ReregisteredTime: mesosv1.TimeOf(s.LastRegistered)}
+}
+
+// slaveShares tells to which roles the resources of a slave are allocated.
+type slaveShares struct {
+	view   *mastercore.View
+	offers map[offer.SlaveID][]offer.Offer
+}
+
+func offersBySlave(v *mastercore.View) slaveShares {
+	out := slaveShares{v, map[offer.SlaveID][]offer.Offer{}}
+	for o := range v.Offers() {
+		out.offers[o.SlaveID] = append(out.offers[o.SlaveID], o)
+	}
+	return out
+}
+
+func (s slaveShares) on(id offer.SlaveID) (used, offered []*mesosv1.Resource) {
+	for _, a := range s.view.UsedByRole(id) {
+		used = append(used, mesosv1.ResourcesOf(a.Resources, a.Role)...)
+	}
+	for _, o := range s.offers[id] {
+		offered = append(offered, mesosv1.ResourcesOf(o.Resources, o.Role)...)
+	}
+	return used, offered
 }
 
 // frameworks are those that the master knows, and some that have ended.
@@ -82,9 +110,10 @@ func frameworks(v *mastercore.View) iter.Seq[*mesosv1.OperatorResponse_GetFramew
 
 func shownFramework(f *mastercore.Framework, held *allotments) *mesosv1.OperatorResponse_GetFrameworks_Framework {
 	out := &mesosv1.OperatorResponse_GetFrameworks_Framework{FrameworkInfo: mesosv1.FrameworkOf(&f.Framework), Active: new(f.Connected && !f.Completed),
-		Connected: &f.Connected, Recovered: new(false)}
+		Connected: &f.Connected, Recovered: new(recovered(f)), OfferConstraints: mesosv1.ConstraintsOf(f.Constraints),
+		RegisteredTime: mesosv1.TimeOf(f.FirstRegistered), ReregisteredTime: mesosv1.TimeOf(f.LastRegistered), UnregisteredTime: mesosv1.TimeOf(f.Removed)}
 	if held != nil {
-		out.Offers = held.offers[f.ID]
+		out.Offers, out.InverseOffers = held.offers[f.ID], held.inverse[f.ID]
 		for _, role := range f.Roles {
 			out.AllocatedResources = append(out.AllocatedResources, mesosv1.ResourcesOf(held.used[share{f.ID, role}], role)...)
 			out.OfferedResources = append(out.OfferedResources, mesosv1.ResourcesOf(held.offered[share{f.ID, role}], role)...)
@@ -103,10 +132,18 @@ type share struct {
 type allotments struct {
 	used, offered map[share]resource.Resources
 	offers        map[offer.FrameworkID][]*mesosv1.Offer
+	inverse       map[offer.FrameworkID][]*mesosv1.InverseOffer
 }
 
 func allotted(v *mastercore.View) *allotments {
-	h := &allotments{map[share]resource.Resources{}, map[share]resource.Resources{}, map[offer.FrameworkID][]*mesosv1.Offer{}}
+	h := &allotments{map[share]resource.Resources{}, map[share]resource.Resources{}, map[offer.FrameworkID][]*mesosv1.Offer{},
+		map[offer.FrameworkID][]*mesosv1.InverseOffer{}}
+	for s, a := range v.InverseOffers() {
+		if a.Offer != "" {
+			h.inverse[a.Framework] = append(h.inverse[a.Framework], mesosv1.InverseOfferOf(a.Framework,
+				message.InverseOffer{ID: a.Offer, Slave: s.ID, Address: s.Address, Unavailability: s.Maintenance.Unavailability}))
+		}
+	}
 	for s := range v.Slaves() {
 		for _, e := range s.Executors {
 			k := share{e.Framework, e.Role}
@@ -182,12 +219,13 @@ func tasks(v *mastercore.View) iter.Seq[*mesosv1.OperatorResponse_GetTasks] {
 func shownTask(t *mastercore.Task) *mesosv1.Task {
 	out := &mesosv1.Task{Name: &t.Name, TaskId: &mesosv1.TaskID{Value: new(string(t.ID))}, FrameworkId: &mesosv1.FrameworkID{Value: new(string(t.Framework))},
 		AgentId: &mesosv1.AgentID{Value: new(string(t.Slave))}, State: mesosv1.TaskState(t.Latest).Enum(), Resources: mesosv1.ResourcesOf(t.Resources, t.Role),
-		Labels: mesosv1.LabelsOf(t.Labels)}
+		Labels: mesosv1.LabelsOf(t.Labels), Discovery: mesosv1.DiscoveryOf(t.Discovery)}
 	if t.Executor != "" {
 		out.ExecutorId = &mesosv1.ExecutorID{Value: new(string(t.Executor))}
 	}
 	if !t.Status.Time.IsZero() { // somebody has said something
 		out.Statuses = []*mesosv1.TaskStatus{mesosv1.StatusOf(&t.Status)}
+		out.Statuses[0].SetAddress(t.Address)
 		out.StatusUpdateState = mesosv1.TaskState(t.State).Enum()
 		if !t.Status.UUID.IsZero() {
 			out.StatusUpdateUuid = t.Status.UUID[:]

@@ -27,7 +27,7 @@ const ownLimit = -1
 func (h *handler) routes() []route {
 	return slices.Concat([]route{
 		{pattern: "GET /health", action: access.Public, serve: h.health},
-		{pattern: "GET /version", action: access.Public, serve: h.version},
+		{pattern: "GET /version", action: access.Public, serve: h.buildInfo},
 		{pattern: "GET /redirect", action: access.Public, serve: h.toLeader},
 		{pattern: "GET /metrics", action: access.ViewMetrics, serve: h.inTurn(h.metrics)},
 		{pattern: "GET /metrics/snapshot", action: access.ViewMetrics, serve: h.inTurn(h.metricsOfMesos)},
@@ -60,8 +60,7 @@ func (h *handler) serve() http.Handler {
 	}
 	aliased := mesosjson.Below("/master", api)
 	if h.s.MesosCompat {
-		h.addLegacyWrites(api)
-		aliased = withJSONP(aliased)
+		aliased = withMesosRouting(api, withJSONP(aliased))
 	}
 	aliased = routed(aliased)
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -69,9 +68,6 @@ func (h *handler) serve() http.Handler {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Content-Security-Policy", "default-src 'none'")
 		w.Header().Set("Cache-Control", "no-store")
-		if Route(r.URL.Path) != SchedulerPath {
-			r.Body = http.MaxBytesReader(w, r.Body, 4<<20)
-		}
 		aliased.ServeHTTP(w, r)
 	}))
 }

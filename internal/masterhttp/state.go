@@ -1,8 +1,8 @@
 package masterhttp
 
 import (
-	"cmp"
 	"encoding/json"
+	"fmt"
 	"net"
 	"net/http"
 	"strconv"
@@ -11,7 +11,6 @@ import (
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/mesosjson"
 	"github.com/meros-project/meros/internal/mesosv1"
-	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -37,31 +36,71 @@ type slaveJSON struct {
 	Attributes   map[string]any            `json:"attributes"`
 	RegionOfHost string                    `json:"region,omitempty"`
 	Zone         string                    `json:"zone,omitempty"`
+	Domain       json.RawMessage           `json:"domain,omitempty"`
+	DrainInfo    json.RawMessage           `json:"drain_info,omitempty"`
+	Capabilities []string                  `json:"capabilities"`
+	registeredJSON
 	*slaveDetails
 }
 
-// slaveDetails are resources with their reservations and volumes.
-type slaveDetails struct {
-	Full       resource.Resources            `json:"resources_full,omitempty"`
-	Used       resource.Resources            `json:"used_resources_full"`
-	Offered    resource.Resources            `json:"offered_resources_full"`
-	Reserved   map[string]resource.Resources `json:"reserved_resources_full"`
-	Unreserved resource.Resources            `json:"unreserved_resources_full"`
+// registeredJSON says when a slave or a framework registered with this leader, in seconds since
+// 1970. The first is 0 until it has.
+type registeredJSON struct {
+	First float64 `json:"registered_time"`
+	Last  float64 `json:"reregistered_time,omitempty"`
 }
 
-func slaveOf(s mastercore.Slave, full bool) slaveJSON {
+func registeredOf(r mastercore.Registered) registeredJSON {
+	return registeredJSON{mesosjson.Seconds(r.FirstRegistered), mesosjson.Seconds(r.LastRegistered)}
+}
+
+// capabilityNames lists capabilities of masters or slaves.
+func capabilityNames[T fmt.Stringer, C interface{ GetType() T }](list []C) (names []string) {
+	for _, c := range list {
+		names = append(names, c.GetType().String())
+	}
+	return names
+}
+
+var slaveCapabilities = capabilityNames(mesosv1.AgentCapabilities)
+
+// slaveDetails are resources with their reservations and volumes.
+type slaveDetails struct {
+	Full       resource.Resources `json:"resources_full,omitempty"`
+	Used       any                `json:"used_resources_full"`
+	Offered    any                `json:"offered_resources_full"`
+	Reserved   map[string]any     `json:"reserved_resources_full"`
+	Unreserved any                `json:"unreserved_resources_full"`
+}
+
+// detailsOf lists a slave's resources. With MesosCompat they also have the fields role,
+// reservation and allocation_info.
+func (h *handler) detailsOf(s *mastercore.Slave, held slaveShares) *slaveDetails {
+	out := &slaveDetails{Full: s.Resources, Used: s.Used, Offered: s.Offered, Reserved: map[string]any{}}
+	show := func(rs resource.Resources) any { return rs }
+	if h.s.MesosCompat {
+		show = func(rs resource.Resources) any { return rawList(mesosv1.ResourcesOf(rs, "")) }
+		used, offered := held.on(s.ID)
+		out.Used, out.Offered = rawList(used), rawList(offered)
+	}
+	out.Unreserved = show(s.Resources.Unreserved())
+	for role, rs := range mesosjson.ReservedFull(s.Resources) {
+		out.Reserved[role] = show(rs)
+	}
+	return out
+}
+
+func slaveOf(s mastercore.Slave) slaveJSON {
 	total := s.Slave.Resources
 	out := slaveJSON{ID: s.ID, Hostname: s.Hostname, Port: portOf(s.Address), PID: mesosjson.PID("slave(1)", s.Address),
 		Active: s.State == mastercore.SlaveConnected, Deactivated: !s.Active,
 		State: string(s.State), Draining: s.Drain != nil, Drained: s.Drained, Version: s.Version, Tasks: s.Tasks,
 		Resources: mesosjson.Amounts(total), Used: mesosjson.Amounts(s.Used), Offered: mesosjson.Amounts(s.Offered),
 		Reserved: mesosjson.Reserved(total), Unreserved: mesosjson.Amounts(total.Unreserved()), Attributes: mesosjson.Attributes(s.Attributes),
-		RegionOfHost: s.Domain.Region, Zone: s.Domain.Zone}
+		RegionOfHost: s.Domain.Region, Zone: s.Domain.Zone, Domain: mesosv1.RawJSON(mesosv1.DomainOf(s.Domain)),
+		DrainInfo: mesosv1.RawJSON(mesosv1.DrainOf(s.Drain, s.Drained)), Capabilities: slaveCapabilities, registeredJSON: registeredOf(s.Registered)}
 	if !s.Since.IsZero() {
 		out.Since = &s.Since
-	}
-	if full {
-		out.slaveDetails = &slaveDetails{Full: total, Used: s.Used, Offered: s.Offered, Reserved: mesosjson.ReservedFull(total), Unreserved: total.Unreserved()}
 	}
 	return out
 }
@@ -75,14 +114,16 @@ func portOf(address string) int {
 
 func (h *handler) slaves(w http.ResponseWriter, r *http.Request, v *mastercore.View) {
 	only := offer.SlaveID(r.URL.Query().Get("slave_id"))
-	list, recovered := []slaveJSON{}, []slaveJSON{}
+	list, recovered, held := []slaveJSON{}, []slaveJSON{}, offersBySlave(v)
 	for s := range v.Slaves() {
 		if only != "" && s.ID != only {
 			continue
 		}
-		list = append(list, slaveOf(s, true))
+		row := slaveOf(s)
+		row.slaveDetails = h.detailsOf(&s, held)
+		list = append(list, row)
 		if s.State == mastercore.SlaveRecovering {
-			recovered = append(recovered, slaveOf(s, false))
+			recovered = append(recovered, slaveOf(s))
 		}
 	}
 	reply(w, map[string]any{"slaves": list, "recovered_slaves": recovered})
@@ -112,14 +153,22 @@ type frameworkInfo struct {
 	FailoverTimeout float64           `json:"failover_timeout"`   // seconds
 	Remaining       float64           `json:"failover_remaining"` // seconds, while it is not connected
 	Suppressed      []string          `json:"suppressed_roles,omitempty"`
-	StandBy         bool              `json:"stand_by"` // its instances stand by for each other
+	StandBy         bool              `json:"stand_by"`          // its instances stand by for each other
+	Recovered       bool              `json:"recovered"`         // known from the registry, and not back under this leader yet
+	Unregistered    float64           `json:"unregistered_time"` // seconds since 1970; 0 unless it is completed
+	Constraints     json.RawMessage   `json:"offer_constraints"`
+	registeredJSON
 }
+
+func recovered(f *mastercore.Framework) bool { return f.FirstRegistered.IsZero() && !f.Completed }
 
 func infoOf(f mastercore.Framework) frameworkInfo {
 	out := frameworkInfo{ID: f.ID, Name: f.Name, User: f.User, Roles: f.Roles, Principal: f.Principal, Hostname: f.Hostname, WebURL: f.WebURL,
 		Labels: mesosjson.Labels(f.Labels), Capabilities: mesosv1.Capabilities(f.Capabilities), Checkpoint: !f.NoCheckpoint,
 		Active: f.Connected && !f.Completed, Connected: f.Connected, Completed: f.Completed, FailoverTimeout: f.FailoverTimeout.Seconds(),
-		Remaining: f.Remaining.Seconds(), Suppressed: f.Suppressed, StandBy: f.Framework.Capabilities.Has(offer.StandBy)}
+		Remaining: f.Remaining.Seconds(), Suppressed: f.Suppressed, StandBy: f.Framework.Capabilities.Has(offer.StandBy),
+		Recovered: recovered(&f), Unregistered: mesosjson.Seconds(f.Removed), registeredJSON: registeredOf(f.Registered),
+		Constraints: mesosv1.RawJSON(mesosv1.ConstraintsOf(f.Constraints))}
 	if len(f.Roles) == 1 {
 		out.Role = f.Roles[0]
 	}
@@ -134,7 +183,7 @@ func (h *handler) frameworks(w http.ResponseWriter, r *http.Request, v *masterco
 	only := offer.FrameworkID(r.URL.Query().Get("framework_id"))
 	if h.s.MesosCompat {
 		d := newDocument(w)
-		d.frameworks(v, only)
+		d.frameworks(v, only, true)
 		d.close()
 		return
 	}
@@ -154,6 +203,7 @@ func (h *handler) frameworks(w http.ResponseWriter, r *http.Request, v *masterco
 
 // A taskMaker shows tasks. Neighbours with equal resources share what is made of them.
 type taskMaker struct {
+	compat    bool
 	resources *resource.Resource
 	amounts   json.RawMessage
 }
@@ -168,87 +218,11 @@ func (m *taskMaker) show(t *mastercore.Task) mesosjson.Task {
 	}
 	out := mesosjson.Task{ID: t.ID, Name: t.Name, Framework: t.Framework, Executor: t.Executor, Slave: t.Slave, State: t.State, Resources: m.amounts,
 		Role: t.Role, Statuses: []mesosjson.Status{}, Labels: mesosjson.Labels(t.Labels), Discovery: mesosjson.DiscoveryOf(t.Discovery)}
+	if m.compat { // all tasks run in Meros' own containers, none under Docker
+		out.Container = json.RawMessage(`{"type":"MESOS"}`)
+	}
 	if !t.Status.Time.IsZero() { // else nobody has said anything yet
 		out.Statuses = append(out.Statuses, mesosjson.StatusOf(&t.Status, t.Address))
 	}
 	return out
-}
-
-type roleJSON struct {
-	Name      string                     `json:"name"`
-	Weight    resource.Scalar            `json:"weight"` // a number with decimals, as in Mesos
-	Guarantee map[string]resource.Scalar `json:"guarantee,omitempty"`
-	Limit     map[string]resource.Scalar `json:"limit,omitempty"`
-	Preempt   offer.PreemptMode          `json:"preempt,omitempty"`
-
-	Frameworks []string       `json:"frameworks"`
-	Allocated  map[string]any `json:"allocated"`
-	Offered    map[string]any `json:"offered"`
-	Resources  map[string]any `json:"resources"` // allocated or offered
-}
-
-// roles lists every role that has a setting, a framework or resources.
-func (h *handler) roles(w http.ResponseWriter, _ *http.Request, v *mastercore.View) {
-	settings := map[string]*registry.RoleRecord{}
-	for r := range v.Roles() {
-		settings[r.Role] = r
-	}
-	held, used, offered := allotted(v), map[string]resource.Resources{}, map[string]resource.Resources{}
-	for k, rs := range held.used {
-		used[k.role] = used[k.role].Add(rs)
-	}
-	for k, rs := range held.offered {
-		offered[k.role] = offered[k.role].Add(rs)
-	}
-	list := []roleJSON{}
-	for _, r := range rolesWith(v, held) {
-		name := r.GetName()
-		row := roleJSON{Name: name, Weight: registry.DefaultWeight, Frameworks: []string{}, Allocated: mesosjson.Amounts(used[name]),
-			Offered: mesosjson.Amounts(offered[name]), Resources: mesosjson.Amounts(used[name].Add(offered[name]))}
-		for _, id := range r.GetFrameworks() {
-			row.Frameworks = append(row.Frameworks, id.GetValue())
-		}
-		if s := settings[name]; s != nil {
-			row.Weight, row.Guarantee, row.Limit, row.Preempt = cmp.Or(s.Weight, row.Weight), quantities(s.Guarantee), quantities(s.Limit), s.Preempt
-		}
-		list = append(list, row)
-	}
-	reply(w, map[string]any{"roles": list})
-}
-
-// quota answers with the roles that have one.
-func (h *handler) quota(w http.ResponseWriter, _ *http.Request, v *mastercore.View) {
-	type info struct {
-		Role      string             `json:"role"`
-		Guarantee resource.Resources `json:"guarantee"`
-	}
-	infos := []info{}
-	for r := range v.Roles() {
-		if len(r.Guarantee) == 0 {
-			continue
-		}
-		amounts := make([]resource.Resource, len(r.Guarantee))
-		for i, q := range r.Guarantee {
-			amounts[i] = resource.NewScalar(q.Name, q.Amount)
-		}
-		if rs, err := resource.New(amounts...); err == nil { // the master has checked them
-			infos = append(infos, info{r.Role, rs})
-		}
-	}
-	reply(w, map[string]any{"infos": infos})
-}
-
-// weights answers with the roles that have one.
-func (h *handler) weights(w http.ResponseWriter, _ *http.Request, v *mastercore.View) {
-	type weight struct {
-		Role   string          `json:"role"`
-		Weight resource.Scalar `json:"weight"`
-	}
-	list := []weight{}
-	for r := range v.Roles() {
-		if r.Weight != 0 {
-			list = append(list, weight{r.Role, r.Weight})
-		}
-	}
-	reply(w, list)
 }

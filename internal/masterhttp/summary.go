@@ -5,6 +5,7 @@ import (
 
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // A tally says of a slave or a framework how many of its tasks are in each state, and of which frameworks or on which slaves they are.
@@ -34,6 +35,20 @@ func tallies(v *mastercore.View) (slaves map[offer.SlaveID]*tally, frameworks ma
 	return slaves, frameworks
 }
 
+func frameworkTotals(v *mastercore.View) (used, offered map[offer.FrameworkID]totals) {
+	used, offered = map[offer.FrameworkID]totals{}, map[offer.FrameworkID]totals{}
+	add := func(to map[offer.FrameworkID]totals, id offer.FrameworkID, rs resource.Resources) {
+		t := to[id]
+		t.add(rs)
+		to[id] = t
+	}
+	v.Uses(func(id offer.FrameworkID, rs resource.Resources) { add(used, id, rs) })
+	for o := range v.Offers() {
+		add(offered, o.FrameworkID, o.Resources)
+	}
+	return used, offered
+}
+
 // counted adds an object with the fields of v and those of t, which may be nil.
 func (d *document) counted(v any, t *tally, with string) {
 	if t == nil {
@@ -52,6 +67,7 @@ func (d *document) counted(v any, t *tally, with string) {
 func (h *handler) summary(w http.ResponseWriter, _ *http.Request, v *mastercore.View) {
 	sum, active := v.Summary(), 0
 	slaves, frameworks := tallies(v)
+	used, offered := frameworkTotals(v)
 	d := newDocument(w)
 	d.name("slaves")
 	d.open('[')
@@ -59,15 +75,21 @@ func (h *handler) summary(w http.ResponseWriter, _ *http.Request, v *mastercore.
 		if s.State == mastercore.SlaveConnected {
 			active++
 		}
-		d.counted(slaveOf(s, false), slaves[s.ID], "framework_ids")
+		d.counted(slaveOf(s), slaves[s.ID], "framework_ids")
 	}
 	d.shut(']')
 	d.name("frameworks")
 	d.open('[')
 	for f := range v.Frameworks() {
-		if !f.Completed {
-			d.counted(frameworkOf(f), frameworks[f.ID], "slave_ids")
+		if f.Completed {
+			continue
 		}
+		row := struct {
+			frameworkJSON
+			Used    map[string]any `json:"used_resources"`
+			Offered map[string]any `json:"offered_resources"`
+		}{frameworkOf(f), amounts(used[f.ID]), amounts(offered[f.ID])}
+		d.counted(row, frameworks[f.ID], "slave_ids")
 	}
 	d.shut(']')
 	d.fields(map[string]any{

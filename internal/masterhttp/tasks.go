@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/internal/mastercore"
@@ -28,12 +29,21 @@ func (h *handler) tasks(w http.ResponseWriter, r *http.Request, v *mastercore.Vi
 		limit, errLimit = number(r, "limit", defaultLimit, maxLimit)
 	}
 	offset, errOffset := number(r, "offset", 0, math.MaxInt32)
+	if h.s.MesosCompat { // Mesos takes the default in place of a bad number
+		if errLimit != nil {
+			limit = defaultLimit
+			if n, err := strconv.Atoi(r.URL.Query().Get("limit")); err == nil && n > 0 { // and has no upper bound
+				limit = n
+			}
+		}
+		errLimit, errOffset = nil, nil
+	}
 	all, err := h.selectTasks(r.URL.Query(), v)
 	if err := cmp.Or(errLimit, errOffset, err); err != nil {
 		fail(w, http.StatusBadRequest, err)
 		return
 	}
-	d, maker := newDocument(w), taskMaker{}
+	d, maker := newDocument(w), taskMaker{compat: h.s.MesosCompat}
 	d.list("tasks", func(add func(any) bool) {
 		for t := range all {
 			switch {
@@ -56,7 +66,7 @@ func (h *handler) tasks(w http.ResponseWriter, r *http.Request, v *mastercore.Vi
 // the time of the last status, and include ended tasks.
 func (h *handler) selectTasks(q url.Values, v *mastercore.View) (iter.Seq[mastercore.Task], error) {
 	order := strings.ToLower(q.Get("order"))
-	if order == "" && h.s.MesosCompat {
+	if order != "asc" && order != "none" && h.s.MesosCompat {
 		order = "des"
 	}
 	direction, known := map[string]int{"": 0, "none": 0, "asc": 1, "des": -1, "desc": -1}[order]

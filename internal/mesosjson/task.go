@@ -22,6 +22,7 @@ type Task struct {
 	Statuses  []Status          `json:"statuses"` // the newest, where Mesos has one for each state
 	Labels    []Label           `json:"labels,omitempty"`
 	Discovery *Discovery        `json:"discovery,omitempty"`
+	Container json.RawMessage   `json:"container,omitempty"`
 }
 
 // A Label is a label of a task.

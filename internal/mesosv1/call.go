@@ -28,7 +28,7 @@ func (c *Call) Subscription() (*message.Subscribe, error) {
 	if err != nil {
 		return nil, &InvalidFramework{fmt.Errorf("subscribe.%w", err)}
 	}
-	return &message.Subscribe{Framework: f, Suppressed: suppressed}, nil
+	return &message.Subscribe{Framework: f, Suppressed: suppressed, Inverse: true}, nil
 }
 
 const (
@@ -59,8 +59,12 @@ func (c *Call) Messages(f *offer.Framework) (out, answers []message.Message, err
 			return missing("decline")
 		}
 		return one(&message.Decline{Offers: offerIDs(c.Decline.GetOfferIds()), Filter: filter(c.Decline.GetFilters())})
-	case Call_ACCEPT_INVERSE_OFFERS, Call_DECLINE_INVERSE_OFFERS: // no master here makes any, and those that are not known count for nothing
-		return nil, nil, nil
+	case Call_ACCEPT_INVERSE_OFFERS:
+		a := c.GetAcceptInverseOffers()
+		return one(&message.AnswerInverse{Offers: offerIDs(a.GetInverseOfferIds()), Accept: true, Filter: filter(a.GetFilters())})
+	case Call_DECLINE_INVERSE_OFFERS:
+		d := c.GetDeclineInverseOffers()
+		return one(&message.AnswerInverse{Offers: offerIDs(d.GetInverseOfferIds()), Filter: filter(d.GetFilters())})
 	case Call_REVIVE:
 		return one(&message.Revive{Roles: c.GetRevive().GetRoles()})
 	case Call_SUPPRESS:

@@ -35,6 +35,16 @@ func (c *OperatorCall) Changes() ([]message.Operate, error) {
 		return c.UpdateWeights.changes()
 	case OperatorCall_UPDATE_QUOTA:
 		return one(c.UpdateQuota.change())
+	case OperatorCall_SET_QUOTA:
+		return one(c.SetQuota.GetQuotaRequest().change())
+	case OperatorCall_REMOVE_QUOTA:
+		return one(message.Operate{Verb: message.VerbSetQuota, Role: c.RemoveQuota.GetRole()}, nil)
+	case OperatorCall_UPDATE_MAINTENANCE_SCHEDULE:
+		return one(c.UpdateMaintenanceSchedule.GetSchedule().change())
+	case OperatorCall_START_MAINTENANCE:
+		return one(machinesChange(message.VerbMachinesDown, c.StartMaintenance.GetMachines()))
+	case OperatorCall_STOP_MAINTENANCE:
+		return one(machinesChange(message.VerbMachinesUp, c.StopMaintenance.GetMachines()))
 	case OperatorCall_RESERVE_RESOURCES:
 		if len(c.ReserveResources.GetSource()) > 0 {
 			return nil, errors.New("reserve_resources.source: is set, and what is reserved cannot be reserved for another in one step (allowed: UNRESERVE_RESOURCES first)")
@@ -78,7 +88,7 @@ func (u *OperatorCall_UpdateWeights) changes() (out []message.Operate, err error
 	}
 	for i, w := range u.GetWeightInfos() {
 		m := message.Operate{Verb: message.VerbSetWeight, Role: w.GetRole()}
-		if m.Weight, err = resource.FromFloat(w.GetWeight()); err == nil {
+		if m.Weight, err = readScalar(w.GetWeight()); err == nil {
 			err = resource.ValidateRole(m.Role)
 		}
 		if err != nil {
@@ -89,21 +99,39 @@ func (u *OperatorCall_UpdateWeights) changes() (out []message.Operate, err error
 	return out, nil
 }
 
-func (u *OperatorCall_UpdateQuota) change() (m message.Operate, err error) {
-	if n := len(u.GetQuotaConfigs()); n != 1 {
-		return m, fmt.Errorf("update_quota.quota_configs: has %d (allowed: 1, because the quotas of several roles cannot be set all or none here)", n)
-	}
-	q := u.GetQuotaConfigs()[0]
-	m = message.Operate{Verb: message.VerbSetQuota, Role: q.GetRole(), Force: u.GetForce()}
-	if m.Guarantee, err = readQuantities(q.GetGuarantees()); err != nil {
-		return m, fmt.Errorf("update_quota.quota_configs[0].guarantees: %w", err)
-	}
-	for _, name := range slices.Sorted(maps.Keys(q.GetLimits())) { // a limit of 0 is one
-		amount, err := resource.FromFloat(q.GetLimits()[name].GetValue())
+func (u *OperatorCall_UpdateQuota) change() (message.Operate, error) {
+	m := message.Operate{Verb: message.VerbSetQuotas, Force: u.GetForce()}
+	for i, config := range u.GetQuotaConfigs() {
+		guarantee, err := readQuantities(config.GetGuarantees())
 		if err != nil {
-			return m, fmt.Errorf("update_quota.quota_configs[0].limits[%.60q]: %w", name, err)
+			return m, fmt.Errorf("update_quota.quota_configs[%d].guarantees: %w", i, err)
 		}
-		m.Limit = append(m.Limit, resource.Quantity{Name: name, Amount: amount})
+		q := message.Quota{Role: config.GetRole(), Guarantee: guarantee}
+		for _, name := range slices.Sorted(maps.Keys(config.GetLimits())) { // a limit of 0 is kept
+			amount, err := readScalar(config.GetLimits()[name].GetValue())
+			if err != nil {
+				return m, fmt.Errorf("update_quota.quota_configs[%d].limits[%.60q]: %w", i, name, err)
+			}
+			q.Limit = append(q.Limit, resource.Quantity{Name: name, Amount: amount})
+		}
+		m.Quotas = append(m.Quotas, q)
+	}
+	switch len(m.Quotas) {
+	case 0:
+		return m, errors.New("update_quota.quota_configs: is empty")
+	case 1:
+		q := m.Quotas[0]
+		return message.Operate{Verb: message.VerbSetQuota, Force: m.Force, Role: q.Role, Guarantee: q.Guarantee, Limit: q.Limit}, nil
 	}
 	return m, nil
+}
+
+// change sets the guarantee as the limit too, which is what this call means in Mesos.
+func (q *QuotaRequest) change() (message.Operate, error) {
+	guarantee, err := readResources("guarantee", q.GetGuarantee())
+	amounts := guarantee.Quantities()
+	if err == nil && len(amounts) == 0 {
+		err = errors.New("guarantee: is empty (allowed: at least one scalar resource)")
+	}
+	return message.Operate{Verb: message.VerbSetQuota, Role: q.GetRole(), Force: q.GetForce(), Guarantee: amounts, Limit: amounts}, err
 }

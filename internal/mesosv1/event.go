@@ -48,6 +48,8 @@ func Events(m message.Message, d Dialect, master func() *MasterInfo) []*Event {
 			out = append(out, &Event{Type: Event_RESCIND.Enum(), Rescind: &Event_Rescind{OfferId: &OfferID{Value: proto.String(string(id))}}})
 		}
 		return out
+	case *message.InverseOffers:
+		return inverseEvents(m)
 	case *message.Update:
 		return []*Event{{Type: Event_UPDATE.Enum(), Update: &Event_Update{Status: writeStatus(m.Status)}}}
 	case *message.OperationUpdate:
@@ -88,23 +90,22 @@ func writeOffer(o *offer.Offer, d Dialect) *Offer {
 	}
 	out := &Offer{Id: &OfferID{Value: proto.String(string(o.ID))}, FrameworkId: &FrameworkID{Value: proto.String(string(o.FrameworkID))}, AgentId: agent(o.SlaveID),
 		Hostname: &o.Hostname, Resources: writeResources(o.Resources, role, d.Refined), Attributes: writeAttributes(o.Attributes),
-		Domain: domain(o.Domain)}
+		Domain: domain(o.Domain), Url: slaveURL(o.Address), Unavailability: writeUnavailability(o.Unavailability)}
 	if d.MultiRole {
 		out.AllocationInfo = &Resource_AllocationInfo{Role: &o.Role}
 	}
 	for _, id := range o.Executors {
 		out.ExecutorIds = append(out.ExecutorIds, &ExecutorID{Value: proto.String(string(id))})
 	}
-	if a := address(o.Address); a != nil {
-		out.Url = &URL{Scheme: proto.String("http"), Address: a, Path: proto.String("/slave(1)")} // the path is a process' name, which clients cut off
-	}
-	if u := o.Unavailability; u != nil {
-		out.Unavailability = &Unavailability{Start: &TimeInfo{Nanoseconds: proto.Int64(u.Start.UnixNano())}}
-		if u.Duration > 0 {
-			out.Unavailability.Duration = &DurationInfo{Nanoseconds: proto.Int64(int64(u.Duration))}
-		}
-	}
 	return out
+}
+
+func slaveURL(hostport string) *URL {
+	a := address(hostport)
+	if a == nil {
+		return nil
+	}
+	return &URL{Scheme: proto.String("http"), Address: a, Path: proto.String("/slave(1)")} // the path is a process name, which clients cut off
 }
 
 func domain(d offer.Domain) *DomainInfo {
@@ -131,7 +132,8 @@ func address(hostport string) *Address {
 
 // Master describes the master that others reach at address, host:port.
 func Master(id, at, version string) *MasterInfo {
-	out := &MasterInfo{Id: &id, Ip: proto.Uint32(0), Port: proto.Uint32(0), Pid: proto.String("master@" + at), Version: text(version), Address: address(at)}
+	out := &MasterInfo{Id: &id, Ip: proto.Uint32(0), Port: proto.Uint32(0), Pid: proto.String("master@" + at), Version: text(version), Address: address(at),
+		Capabilities: MasterCapabilities}
 	if a := out.Address; a != nil {
 		out.Hostname, out.Port = a.Hostname, proto.Uint32(uint32(a.GetPort()))
 		if ip := net.ParseIP(a.GetIp()).To4(); ip != nil { // the first byte is the lowest

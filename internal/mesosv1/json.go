@@ -121,6 +121,27 @@ type Joiner struct {
 type level struct {
 	open   protoreflect.FieldDescriptor // a list or an object in it that is not at its end either
 	filled bool
+	empty  []protoreflect.FieldDescriptor // its lists that have no element so far
+}
+
+func newLevel(d protoreflect.MessageDescriptor) (l level) {
+	for i := range d.Fields().Len() {
+		if f := d.Fields().Get(i); f.IsList() {
+			l.empty = append(l.empty, f)
+		}
+	}
+	return l
+}
+
+// end closes the object, with [] for each empty list: clients iterate without looking first.
+func (l *level) end(dst []byte) []byte {
+	for i, f := range l.empty {
+		if l.filled || i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(appendText(dst, string(f.Name())), ":[]"...)
+	}
+	return append(dst, '}')
 }
 
 // Append appends the next part.
@@ -157,6 +178,7 @@ func (j *Joiner) join(dst []byte, m protoreflect.Message, depth int) []byte {
 				dst = append(dst, ',')
 			}
 			j.levels[depth].filled = true
+			j.levels[depth].empty = slices.DeleteFunc(j.levels[depth].empty, func(list protoreflect.FieldDescriptor) bool { return list == f })
 			dst = append(appendText(dst, string(f.Name())), ':')
 		}
 		switch {
@@ -174,7 +196,7 @@ func (j *Joiner) join(dst []byte, m protoreflect.Message, depth int) []byte {
 			if !goesOn {
 				dst = append(dst, '{')
 				j.levels[depth].open = f
-				j.levels = append(j.levels, level{})
+				j.levels = append(j.levels, newLevel(f.Message()))
 			}
 			dst = j.join(dst, v.Message(), depth+1)
 		default:
@@ -190,7 +212,7 @@ func (j *Joiner) close(dst []byte, depth int) []byte {
 		if f := j.levels[i].open; f != nil && f.IsList() {
 			dst = append(dst, ']')
 		} else if f != nil {
-			dst = append(dst, '}')
+			dst = j.levels[i+1].end(dst)
 		}
 		j.levels[i].open = nil
 	}

@@ -3620,6 +3620,7 @@ type AgentInfo struct {
 	Resources     []*Resource            `protobuf:"bytes,3,rep,name=resources" json:"resources,omitempty"`
 	Attributes    []*Attribute           `protobuf:"bytes,5,rep,name=attributes" json:"attributes,omitempty"`
 	Id            *AgentID               `protobuf:"bytes,6,opt,name=id" json:"id,omitempty"`
+	Checkpoint    *bool                  `protobuf:"varint,7,opt,name=checkpoint" json:"checkpoint,omitempty"`
 	Port          *int32                 `protobuf:"varint,8,opt,name=port,def=5051" json:"port,omitempty"`
 	Domain        *DomainInfo            `protobuf:"bytes,10,opt,name=domain" json:"domain,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3687,6 +3688,13 @@ func (x *AgentInfo) GetId() *AgentID {
 		return x.Id
 	}
 	return nil
+}
+
+func (x *AgentInfo) GetCheckpoint() bool {
+	if x != nil && x.Checkpoint != nil {
+		return *x.Checkpoint
+	}
+	return false
 }
 
 func (x *AgentInfo) GetPort() int32 {
@@ -4527,6 +4535,7 @@ type Task struct {
 	StatusUpdateState *TaskState             `protobuf:"varint,9,opt,name=status_update_state,json=statusUpdateState,enum=mesos.v1.TaskState" json:"status_update_state,omitempty"`
 	StatusUpdateUuid  []byte                 `protobuf:"bytes,10,opt,name=status_update_uuid,json=statusUpdateUuid" json:"status_update_uuid,omitempty"`
 	Labels            *Labels                `protobuf:"bytes,11,opt,name=labels" json:"labels,omitempty"`
+	Discovery         *DiscoveryInfo         `protobuf:"bytes,12,opt,name=discovery" json:"discovery,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -4634,6 +4643,13 @@ func (x *Task) GetStatusUpdateUuid() []byte {
 func (x *Task) GetLabels() *Labels {
 	if x != nil {
 		return x.Labels
+	}
+	return nil
+}
+
+func (x *Task) GetDiscovery() *DiscoveryInfo {
+	if x != nil {
+		return x.Discovery
 	}
 	return nil
 }
@@ -6494,6 +6510,10 @@ func (x *WeightInfo) GetRole() string {
 type VersionInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       *string                `protobuf:"bytes,1,req,name=version" json:"version,omitempty"`
+	BuildDate     *string                `protobuf:"bytes,2,opt,name=build_date,json=buildDate" json:"build_date,omitempty"`
+	BuildTime     *float64               `protobuf:"fixed64,3,opt,name=build_time,json=buildTime" json:"build_time,omitempty"`
+	BuildUser     *string                `protobuf:"bytes,4,opt,name=build_user,json=buildUser" json:"build_user,omitempty"`
+	GitSha        *string                `protobuf:"bytes,5,opt,name=git_sha,json=gitSha" json:"git_sha,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6531,6 +6551,34 @@ func (*VersionInfo) Descriptor() ([]byte, []int) {
 func (x *VersionInfo) GetVersion() string {
 	if x != nil && x.Version != nil {
 		return *x.Version
+	}
+	return ""
+}
+
+func (x *VersionInfo) GetBuildDate() string {
+	if x != nil && x.BuildDate != nil {
+		return *x.BuildDate
+	}
+	return ""
+}
+
+func (x *VersionInfo) GetBuildTime() float64 {
+	if x != nil && x.BuildTime != nil {
+		return *x.BuildTime
+	}
+	return 0
+}
+
+func (x *VersionInfo) GetBuildUser() string {
+	if x != nil && x.BuildUser != nil {
+		return *x.BuildUser
+	}
+	return ""
+}
+
+func (x *VersionInfo) GetGitSha() string {
+	if x != nil && x.GitSha != nil {
+		return *x.GitSha
 	}
 	return ""
 }
@@ -10493,14 +10541,17 @@ const file_mesos_proto_rawDesc = "" +
 	"\aUNKNOWN\x10\x00\x12\x10\n" +
 	"\fAGENT_UPDATE\x10\x01\x12\x12\n" +
 	"\x0eAGENT_DRAINING\x10\x02\x12\f\n" +
-	"\bQUOTA_V2\x10\x03\"\x90\x04\n" +
+	"\bQUOTA_V2\x10\x03\"\xb0\x04\n" +
 	"\tAgentInfo\x12\x1a\n" +
 	"\bhostname\x18\x01 \x02(\tR\bhostname\x120\n" +
 	"\tresources\x18\x03 \x03(\v2\x12.mesos.v1.ResourceR\tresources\x123\n" +
 	"\n" +
 	"attributes\x18\x05 \x03(\v2\x13.mesos.v1.AttributeR\n" +
 	"attributes\x12!\n" +
-	"\x02id\x18\x06 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x12\x18\n" +
+	"\x02id\x18\x06 \x01(\v2\x11.mesos.v1.AgentIDR\x02id\x12\x1e\n" +
+	"\n" +
+	"checkpoint\x18\a \x01(\bR\n" +
+	"checkpoint\x12\x18\n" +
 	"\x04port\x18\b \x01(\x05:\x045051R\x04port\x12,\n" +
 	"\x06domain\x18\n" +
 	" \x01(\v2\x14.mesos.v1.DomainInfoR\x06domain\x1a\x94\x02\n" +
@@ -10725,7 +10776,7 @@ const file_mesos_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
 	"\x05value\x18\x02 \x01(\v2\x16.mesos.v1.Value.ScalarR\x05value:\x028\x01\"9\n" +
 	"\rTaskGroupInfo\x12(\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x12.mesos.v1.TaskInfoR\x05tasks\"\x90\x04\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x12.mesos.v1.TaskInfoR\x05tasks\"\xc7\x04\n" +
 	"\x04Task\x12\x12\n" +
 	"\x04name\x18\x01 \x02(\tR\x04name\x12)\n" +
 	"\atask_id\x18\x02 \x02(\v2\x10.mesos.v1.TaskIDR\x06taskId\x128\n" +
@@ -10739,7 +10790,8 @@ const file_mesos_proto_rawDesc = "" +
 	"\x13status_update_state\x18\t \x01(\x0e2\x13.mesos.v1.TaskStateR\x11statusUpdateState\x12,\n" +
 	"\x12status_update_uuid\x18\n" +
 	" \x01(\fR\x10statusUpdateUuid\x12(\n" +
-	"\x06labels\x18\v \x01(\v2\x10.mesos.v1.LabelsR\x06labels\"J\n" +
+	"\x06labels\x18\v \x01(\v2\x10.mesos.v1.LabelsR\x06labels\x125\n" +
+	"\tdiscovery\x18\f \x01(\v2\x17.mesos.v1.DiscoveryInfoR\tdiscovery\"J\n" +
 	"\x16TaskResourceLimitation\x120\n" +
 	"\tresources\x18\x01 \x03(\v2\x12.mesos.v1.ResourceR\tresources\"\x1c\n" +
 	"\x04UUID\x12\x14\n" +
@@ -11182,9 +11234,16 @@ const file_mesos_proto_rawDesc = "" +
 	"\n" +
 	"WeightInfo\x12\x16\n" +
 	"\x06weight\x18\x01 \x02(\x01R\x06weight\x12\x12\n" +
-	"\x04role\x18\x02 \x01(\tR\x04role\"'\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\"\x9d\x01\n" +
 	"\vVersionInfo\x12\x18\n" +
-	"\aversion\x18\x01 \x02(\tR\aversion\"\x9b\x01\n" +
+	"\aversion\x18\x01 \x02(\tR\aversion\x12\x1d\n" +
+	"\n" +
+	"build_date\x18\x02 \x01(\tR\tbuildDate\x12\x1d\n" +
+	"\n" +
+	"build_time\x18\x03 \x01(\x01R\tbuildTime\x12\x1d\n" +
+	"\n" +
+	"build_user\x18\x04 \x01(\tR\tbuildUser\x12\x17\n" +
+	"\agit_sha\x18\x05 \x01(\tR\x06gitSha\"\x9b\x01\n" +
 	"\x04Role\x12\x12\n" +
 	"\x04name\x18\x01 \x02(\tR\x04name\x12\x16\n" +
 	"\x06weight\x18\x02 \x02(\x01R\x06weight\x125\n" +
@@ -11519,161 +11578,162 @@ var file_mesos_proto_depIdxs = []int32{
 	66,  // 97: mesos.v1.Task.statuses:type_name -> mesos.v1.TaskStatus
 	0,   // 98: mesos.v1.Task.status_update_state:type_name -> mesos.v1.TaskState
 	85,  // 99: mesos.v1.Task.labels:type_name -> mesos.v1.Labels
-	54,  // 100: mesos.v1.TaskResourceLimitation.resources:type_name -> mesos.v1.Resource
-	37,  // 101: mesos.v1.OperationStatus.operation_id:type_name -> mesos.v1.OperationID
-	1,   // 102: mesos.v1.OperationStatus.state:type_name -> mesos.v1.OperationState
-	54,  // 103: mesos.v1.OperationStatus.converted_resources:type_name -> mesos.v1.Resource
-	63,  // 104: mesos.v1.OperationStatus.uuid:type_name -> mesos.v1.UUID
-	32,  // 105: mesos.v1.OperationStatus.agent_id:type_name -> mesos.v1.AgentID
-	36,  // 106: mesos.v1.OperationStatus.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
-	4,   // 107: mesos.v1.CheckStatusInfo.type:type_name -> mesos.v1.CheckInfo.Type
-	138, // 108: mesos.v1.CheckStatusInfo.command:type_name -> mesos.v1.CheckStatusInfo.Command
-	139, // 109: mesos.v1.CheckStatusInfo.http:type_name -> mesos.v1.CheckStatusInfo.Http
-	140, // 110: mesos.v1.CheckStatusInfo.tcp:type_name -> mesos.v1.CheckStatusInfo.Tcp
-	33,  // 111: mesos.v1.TaskStatus.task_id:type_name -> mesos.v1.TaskID
-	0,   // 112: mesos.v1.TaskStatus.state:type_name -> mesos.v1.TaskState
-	32,  // 113: mesos.v1.TaskStatus.agent_id:type_name -> mesos.v1.AgentID
-	34,  // 114: mesos.v1.TaskStatus.executor_id:type_name -> mesos.v1.ExecutorID
-	13,  // 115: mesos.v1.TaskStatus.source:type_name -> mesos.v1.TaskStatus.Source
-	14,  // 116: mesos.v1.TaskStatus.reason:type_name -> mesos.v1.TaskStatus.Reason
-	85,  // 117: mesos.v1.TaskStatus.labels:type_name -> mesos.v1.Labels
-	83,  // 118: mesos.v1.TaskStatus.container_status:type_name -> mesos.v1.ContainerStatus
-	38,  // 119: mesos.v1.TaskStatus.unreachable_time:type_name -> mesos.v1.TimeInfo
-	65,  // 120: mesos.v1.TaskStatus.check_status:type_name -> mesos.v1.CheckStatusInfo
-	62,  // 121: mesos.v1.TaskStatus.limitation:type_name -> mesos.v1.TaskResourceLimitation
-	141, // 122: mesos.v1.Environment.variables:type_name -> mesos.v1.Environment.Variable
-	69,  // 123: mesos.v1.Parameters.parameter:type_name -> mesos.v1.Parameter
-	16,  // 124: mesos.v1.Secret.type:type_name -> mesos.v1.Secret.Type
-	142, // 125: mesos.v1.Secret.reference:type_name -> mesos.v1.Secret.Reference
-	143, // 126: mesos.v1.Secret.value:type_name -> mesos.v1.Secret.Value
-	17,  // 127: mesos.v1.Image.type:type_name -> mesos.v1.Image.Type
-	144, // 128: mesos.v1.Image.appc:type_name -> mesos.v1.Image.Appc
-	145, // 129: mesos.v1.Image.docker:type_name -> mesos.v1.Image.Docker
-	18,  // 130: mesos.v1.MountPropagation.mode:type_name -> mesos.v1.MountPropagation.Mode
-	19,  // 131: mesos.v1.Volume.mode:type_name -> mesos.v1.Volume.Mode
-	73,  // 132: mesos.v1.Volume.image:type_name -> mesos.v1.Image
-	146, // 133: mesos.v1.Volume.source:type_name -> mesos.v1.Volume.Source
-	85,  // 134: mesos.v1.NetworkInfo.labels:type_name -> mesos.v1.Labels
-	159, // 135: mesos.v1.NetworkInfo.ip_addresses:type_name -> mesos.v1.NetworkInfo.IPAddress
-	160, // 136: mesos.v1.NetworkInfo.port_mappings:type_name -> mesos.v1.NetworkInfo.PortMapping
-	24,  // 137: mesos.v1.CapabilityInfo.capabilities:type_name -> mesos.v1.CapabilityInfo.Capability
-	77,  // 138: mesos.v1.LinuxInfo.capability_info:type_name -> mesos.v1.CapabilityInfo
-	77,  // 139: mesos.v1.LinuxInfo.bounding_capabilities:type_name -> mesos.v1.CapabilityInfo
-	77,  // 140: mesos.v1.LinuxInfo.effective_capabilities:type_name -> mesos.v1.CapabilityInfo
-	78,  // 141: mesos.v1.LinuxInfo.seccomp:type_name -> mesos.v1.SeccompInfo
-	25,  // 142: mesos.v1.LinuxInfo.ipc_mode:type_name -> mesos.v1.LinuxInfo.IpcMode
-	161, // 143: mesos.v1.RLimitInfo.rlimits:type_name -> mesos.v1.RLimitInfo.RLimit
-	162, // 144: mesos.v1.TTYInfo.window_size:type_name -> mesos.v1.TTYInfo.WindowSize
-	27,  // 145: mesos.v1.ContainerInfo.type:type_name -> mesos.v1.ContainerInfo.Type
-	75,  // 146: mesos.v1.ContainerInfo.volumes:type_name -> mesos.v1.Volume
-	163, // 147: mesos.v1.ContainerInfo.docker:type_name -> mesos.v1.ContainerInfo.DockerInfo
-	164, // 148: mesos.v1.ContainerInfo.mesos:type_name -> mesos.v1.ContainerInfo.MesosInfo
-	76,  // 149: mesos.v1.ContainerInfo.network_infos:type_name -> mesos.v1.NetworkInfo
-	79,  // 150: mesos.v1.ContainerInfo.linux_info:type_name -> mesos.v1.LinuxInfo
-	80,  // 151: mesos.v1.ContainerInfo.rlimit_info:type_name -> mesos.v1.RLimitInfo
-	81,  // 152: mesos.v1.ContainerInfo.tty_info:type_name -> mesos.v1.TTYInfo
-	76,  // 153: mesos.v1.ContainerStatus.network_infos:type_name -> mesos.v1.NetworkInfo
-	84,  // 154: mesos.v1.ContainerStatus.cgroup_info:type_name -> mesos.v1.CgroupInfo
-	35,  // 155: mesos.v1.ContainerStatus.container_id:type_name -> mesos.v1.ContainerID
-	166, // 156: mesos.v1.CgroupInfo.net_cls:type_name -> mesos.v1.CgroupInfo.NetCls
-	86,  // 157: mesos.v1.Labels.labels:type_name -> mesos.v1.Label
-	29,  // 158: mesos.v1.Port.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
-	85,  // 159: mesos.v1.Port.labels:type_name -> mesos.v1.Labels
-	87,  // 160: mesos.v1.Ports.ports:type_name -> mesos.v1.Port
-	29,  // 161: mesos.v1.DiscoveryInfo.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
-	88,  // 162: mesos.v1.DiscoveryInfo.ports:type_name -> mesos.v1.Ports
-	85,  // 163: mesos.v1.DiscoveryInfo.labels:type_name -> mesos.v1.Labels
-	30,  // 164: mesos.v1.Role.frameworks:type_name -> mesos.v1.FrameworkID
-	54,  // 165: mesos.v1.Role.resources:type_name -> mesos.v1.Resource
-	39,  // 166: mesos.v1.DrainConfig.max_grace_period:type_name -> mesos.v1.DurationInfo
-	2,   // 167: mesos.v1.DrainInfo.state:type_name -> mesos.v1.DrainState
-	94,  // 168: mesos.v1.DrainInfo.config:type_name -> mesos.v1.DrainConfig
-	3,   // 169: mesos.v1.FrameworkInfo.Capability.type:type_name -> mesos.v1.FrameworkInfo.Capability.Type
-	55,  // 170: mesos.v1.FrameworkInfo.OfferFiltersEntry.value:type_name -> mesos.v1.OfferFilters
-	47,  // 171: mesos.v1.CheckInfo.Command.command:type_name -> mesos.v1.CommandInfo
-	23,  // 172: mesos.v1.HealthCheck.HTTPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
-	23,  // 173: mesos.v1.HealthCheck.TCPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
-	105, // 174: mesos.v1.DomainInfo.FaultDomain.region:type_name -> mesos.v1.DomainInfo.FaultDomain.RegionInfo
-	106, // 175: mesos.v1.DomainInfo.FaultDomain.zone:type_name -> mesos.v1.DomainInfo.FaultDomain.ZoneInfo
-	7,   // 176: mesos.v1.MasterInfo.Capability.type:type_name -> mesos.v1.MasterInfo.Capability.Type
-	8,   // 177: mesos.v1.AgentInfo.Capability.type:type_name -> mesos.v1.AgentInfo.Capability.Type
-	110, // 178: mesos.v1.Value.Ranges.range:type_name -> mesos.v1.Value.Range
-	85,  // 179: mesos.v1.Resource.ReservationInfo.labels:type_name -> mesos.v1.Labels
-	10,  // 180: mesos.v1.Resource.ReservationInfo.type:type_name -> mesos.v1.Resource.ReservationInfo.Type
-	119, // 181: mesos.v1.Resource.DiskInfo.persistence:type_name -> mesos.v1.Resource.DiskInfo.Persistence
-	75,  // 182: mesos.v1.Resource.DiskInfo.volume:type_name -> mesos.v1.Volume
-	120, // 183: mesos.v1.Resource.DiskInfo.source:type_name -> mesos.v1.Resource.DiskInfo.Source
-	11,  // 184: mesos.v1.Resource.DiskInfo.Source.type:type_name -> mesos.v1.Resource.DiskInfo.Source.Type
-	121, // 185: mesos.v1.Resource.DiskInfo.Source.path:type_name -> mesos.v1.Resource.DiskInfo.Source.Path
-	122, // 186: mesos.v1.Resource.DiskInfo.Source.mount:type_name -> mesos.v1.Resource.DiskInfo.Source.Mount
-	85,  // 187: mesos.v1.Resource.DiskInfo.Source.metadata:type_name -> mesos.v1.Labels
-	125, // 188: mesos.v1.OfferFilters.ResourceQuantities.quantities:type_name -> mesos.v1.OfferFilters.ResourceQuantities.QuantitiesEntry
-	123, // 189: mesos.v1.OfferFilters.MinAllocatableResources.quantities:type_name -> mesos.v1.OfferFilters.ResourceQuantities
-	109, // 190: mesos.v1.OfferFilters.ResourceQuantities.QuantitiesEntry.value:type_name -> mesos.v1.Value.Scalar
-	12,  // 191: mesos.v1.Offer.Operation.type:type_name -> mesos.v1.Offer.Operation.Type
-	127, // 192: mesos.v1.Offer.Operation.launch:type_name -> mesos.v1.Offer.Operation.Launch
-	129, // 193: mesos.v1.Offer.Operation.reserve:type_name -> mesos.v1.Offer.Operation.Reserve
-	130, // 194: mesos.v1.Offer.Operation.unreserve:type_name -> mesos.v1.Offer.Operation.Unreserve
-	131, // 195: mesos.v1.Offer.Operation.create:type_name -> mesos.v1.Offer.Operation.Create
-	132, // 196: mesos.v1.Offer.Operation.destroy:type_name -> mesos.v1.Offer.Operation.Destroy
-	128, // 197: mesos.v1.Offer.Operation.launch_group:type_name -> mesos.v1.Offer.Operation.LaunchGroup
-	37,  // 198: mesos.v1.Offer.Operation.id:type_name -> mesos.v1.OperationID
-	133, // 199: mesos.v1.Offer.Operation.grow_volume:type_name -> mesos.v1.Offer.Operation.GrowVolume
-	134, // 200: mesos.v1.Offer.Operation.shrink_volume:type_name -> mesos.v1.Offer.Operation.ShrinkVolume
-	135, // 201: mesos.v1.Offer.Operation.create_disk:type_name -> mesos.v1.Offer.Operation.CreateDisk
-	136, // 202: mesos.v1.Offer.Operation.destroy_disk:type_name -> mesos.v1.Offer.Operation.DestroyDisk
-	59,  // 203: mesos.v1.Offer.Operation.Launch.task_infos:type_name -> mesos.v1.TaskInfo
-	48,  // 204: mesos.v1.Offer.Operation.LaunchGroup.executor:type_name -> mesos.v1.ExecutorInfo
-	60,  // 205: mesos.v1.Offer.Operation.LaunchGroup.task_group:type_name -> mesos.v1.TaskGroupInfo
-	54,  // 206: mesos.v1.Offer.Operation.Reserve.resources:type_name -> mesos.v1.Resource
-	54,  // 207: mesos.v1.Offer.Operation.Reserve.source:type_name -> mesos.v1.Resource
-	54,  // 208: mesos.v1.Offer.Operation.Unreserve.resources:type_name -> mesos.v1.Resource
-	54,  // 209: mesos.v1.Offer.Operation.Create.volumes:type_name -> mesos.v1.Resource
-	54,  // 210: mesos.v1.Offer.Operation.Destroy.volumes:type_name -> mesos.v1.Resource
-	54,  // 211: mesos.v1.Offer.Operation.GrowVolume.volume:type_name -> mesos.v1.Resource
-	54,  // 212: mesos.v1.Offer.Operation.GrowVolume.addition:type_name -> mesos.v1.Resource
-	54,  // 213: mesos.v1.Offer.Operation.ShrinkVolume.volume:type_name -> mesos.v1.Resource
-	109, // 214: mesos.v1.Offer.Operation.ShrinkVolume.subtract:type_name -> mesos.v1.Value.Scalar
-	54,  // 215: mesos.v1.Offer.Operation.CreateDisk.source:type_name -> mesos.v1.Resource
-	11,  // 216: mesos.v1.Offer.Operation.CreateDisk.target_type:type_name -> mesos.v1.Resource.DiskInfo.Source.Type
-	54,  // 217: mesos.v1.Offer.Operation.DestroyDisk.source:type_name -> mesos.v1.Resource
-	109, // 218: mesos.v1.TaskInfo.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
-	15,  // 219: mesos.v1.Environment.Variable.type:type_name -> mesos.v1.Environment.Variable.Type
-	72,  // 220: mesos.v1.Environment.Variable.secret:type_name -> mesos.v1.Secret
-	85,  // 221: mesos.v1.Image.Appc.labels:type_name -> mesos.v1.Labels
-	71,  // 222: mesos.v1.Image.Docker.credential:type_name -> mesos.v1.Credential
-	72,  // 223: mesos.v1.Image.Docker.config:type_name -> mesos.v1.Secret
-	20,  // 224: mesos.v1.Volume.Source.type:type_name -> mesos.v1.Volume.Source.Type
-	147, // 225: mesos.v1.Volume.Source.docker_volume:type_name -> mesos.v1.Volume.Source.DockerVolume
-	149, // 226: mesos.v1.Volume.Source.sandbox_path:type_name -> mesos.v1.Volume.Source.SandboxPath
-	72,  // 227: mesos.v1.Volume.Source.secret:type_name -> mesos.v1.Secret
-	148, // 228: mesos.v1.Volume.Source.host_path:type_name -> mesos.v1.Volume.Source.HostPath
-	150, // 229: mesos.v1.Volume.Source.csi_volume:type_name -> mesos.v1.Volume.Source.CSIVolume
-	70,  // 230: mesos.v1.Volume.Source.DockerVolume.driver_options:type_name -> mesos.v1.Parameters
-	74,  // 231: mesos.v1.Volume.Source.HostPath.mount_propagation:type_name -> mesos.v1.MountPropagation
-	21,  // 232: mesos.v1.Volume.Source.SandboxPath.type:type_name -> mesos.v1.Volume.Source.SandboxPath.Type
-	152, // 233: mesos.v1.Volume.Source.CSIVolume.static_provisioning:type_name -> mesos.v1.Volume.Source.CSIVolume.StaticProvisioning
-	153, // 234: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.block:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability.BlockVolume
-	154, // 235: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.mount:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability.MountVolume
-	155, // 236: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.access_mode:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode
-	151, // 237: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.volume_capability:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability
-	156, // 238: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.node_stage_secrets:type_name -> mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodeStageSecretsEntry
-	157, // 239: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.node_publish_secrets:type_name -> mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodePublishSecretsEntry
-	158, // 240: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.volume_context:type_name -> mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.VolumeContextEntry
-	22,  // 241: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode.mode:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode.Mode
-	72,  // 242: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodeStageSecretsEntry.value:type_name -> mesos.v1.Secret
-	72,  // 243: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodePublishSecretsEntry.value:type_name -> mesos.v1.Secret
-	23,  // 244: mesos.v1.NetworkInfo.IPAddress.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
-	26,  // 245: mesos.v1.RLimitInfo.RLimit.type:type_name -> mesos.v1.RLimitInfo.RLimit.Type
-	28,  // 246: mesos.v1.ContainerInfo.DockerInfo.network:type_name -> mesos.v1.ContainerInfo.DockerInfo.Network
-	165, // 247: mesos.v1.ContainerInfo.DockerInfo.port_mappings:type_name -> mesos.v1.ContainerInfo.DockerInfo.PortMapping
-	69,  // 248: mesos.v1.ContainerInfo.DockerInfo.parameters:type_name -> mesos.v1.Parameter
-	73,  // 249: mesos.v1.ContainerInfo.MesosInfo.image:type_name -> mesos.v1.Image
-	250, // [250:250] is the sub-list for method output_type
-	250, // [250:250] is the sub-list for method input_type
-	250, // [250:250] is the sub-list for extension type_name
-	250, // [250:250] is the sub-list for extension extendee
-	0,   // [0:250] is the sub-list for field type_name
+	89,  // 100: mesos.v1.Task.discovery:type_name -> mesos.v1.DiscoveryInfo
+	54,  // 101: mesos.v1.TaskResourceLimitation.resources:type_name -> mesos.v1.Resource
+	37,  // 102: mesos.v1.OperationStatus.operation_id:type_name -> mesos.v1.OperationID
+	1,   // 103: mesos.v1.OperationStatus.state:type_name -> mesos.v1.OperationState
+	54,  // 104: mesos.v1.OperationStatus.converted_resources:type_name -> mesos.v1.Resource
+	63,  // 105: mesos.v1.OperationStatus.uuid:type_name -> mesos.v1.UUID
+	32,  // 106: mesos.v1.OperationStatus.agent_id:type_name -> mesos.v1.AgentID
+	36,  // 107: mesos.v1.OperationStatus.resource_provider_id:type_name -> mesos.v1.ResourceProviderID
+	4,   // 108: mesos.v1.CheckStatusInfo.type:type_name -> mesos.v1.CheckInfo.Type
+	138, // 109: mesos.v1.CheckStatusInfo.command:type_name -> mesos.v1.CheckStatusInfo.Command
+	139, // 110: mesos.v1.CheckStatusInfo.http:type_name -> mesos.v1.CheckStatusInfo.Http
+	140, // 111: mesos.v1.CheckStatusInfo.tcp:type_name -> mesos.v1.CheckStatusInfo.Tcp
+	33,  // 112: mesos.v1.TaskStatus.task_id:type_name -> mesos.v1.TaskID
+	0,   // 113: mesos.v1.TaskStatus.state:type_name -> mesos.v1.TaskState
+	32,  // 114: mesos.v1.TaskStatus.agent_id:type_name -> mesos.v1.AgentID
+	34,  // 115: mesos.v1.TaskStatus.executor_id:type_name -> mesos.v1.ExecutorID
+	13,  // 116: mesos.v1.TaskStatus.source:type_name -> mesos.v1.TaskStatus.Source
+	14,  // 117: mesos.v1.TaskStatus.reason:type_name -> mesos.v1.TaskStatus.Reason
+	85,  // 118: mesos.v1.TaskStatus.labels:type_name -> mesos.v1.Labels
+	83,  // 119: mesos.v1.TaskStatus.container_status:type_name -> mesos.v1.ContainerStatus
+	38,  // 120: mesos.v1.TaskStatus.unreachable_time:type_name -> mesos.v1.TimeInfo
+	65,  // 121: mesos.v1.TaskStatus.check_status:type_name -> mesos.v1.CheckStatusInfo
+	62,  // 122: mesos.v1.TaskStatus.limitation:type_name -> mesos.v1.TaskResourceLimitation
+	141, // 123: mesos.v1.Environment.variables:type_name -> mesos.v1.Environment.Variable
+	69,  // 124: mesos.v1.Parameters.parameter:type_name -> mesos.v1.Parameter
+	16,  // 125: mesos.v1.Secret.type:type_name -> mesos.v1.Secret.Type
+	142, // 126: mesos.v1.Secret.reference:type_name -> mesos.v1.Secret.Reference
+	143, // 127: mesos.v1.Secret.value:type_name -> mesos.v1.Secret.Value
+	17,  // 128: mesos.v1.Image.type:type_name -> mesos.v1.Image.Type
+	144, // 129: mesos.v1.Image.appc:type_name -> mesos.v1.Image.Appc
+	145, // 130: mesos.v1.Image.docker:type_name -> mesos.v1.Image.Docker
+	18,  // 131: mesos.v1.MountPropagation.mode:type_name -> mesos.v1.MountPropagation.Mode
+	19,  // 132: mesos.v1.Volume.mode:type_name -> mesos.v1.Volume.Mode
+	73,  // 133: mesos.v1.Volume.image:type_name -> mesos.v1.Image
+	146, // 134: mesos.v1.Volume.source:type_name -> mesos.v1.Volume.Source
+	85,  // 135: mesos.v1.NetworkInfo.labels:type_name -> mesos.v1.Labels
+	159, // 136: mesos.v1.NetworkInfo.ip_addresses:type_name -> mesos.v1.NetworkInfo.IPAddress
+	160, // 137: mesos.v1.NetworkInfo.port_mappings:type_name -> mesos.v1.NetworkInfo.PortMapping
+	24,  // 138: mesos.v1.CapabilityInfo.capabilities:type_name -> mesos.v1.CapabilityInfo.Capability
+	77,  // 139: mesos.v1.LinuxInfo.capability_info:type_name -> mesos.v1.CapabilityInfo
+	77,  // 140: mesos.v1.LinuxInfo.bounding_capabilities:type_name -> mesos.v1.CapabilityInfo
+	77,  // 141: mesos.v1.LinuxInfo.effective_capabilities:type_name -> mesos.v1.CapabilityInfo
+	78,  // 142: mesos.v1.LinuxInfo.seccomp:type_name -> mesos.v1.SeccompInfo
+	25,  // 143: mesos.v1.LinuxInfo.ipc_mode:type_name -> mesos.v1.LinuxInfo.IpcMode
+	161, // 144: mesos.v1.RLimitInfo.rlimits:type_name -> mesos.v1.RLimitInfo.RLimit
+	162, // 145: mesos.v1.TTYInfo.window_size:type_name -> mesos.v1.TTYInfo.WindowSize
+	27,  // 146: mesos.v1.ContainerInfo.type:type_name -> mesos.v1.ContainerInfo.Type
+	75,  // 147: mesos.v1.ContainerInfo.volumes:type_name -> mesos.v1.Volume
+	163, // 148: mesos.v1.ContainerInfo.docker:type_name -> mesos.v1.ContainerInfo.DockerInfo
+	164, // 149: mesos.v1.ContainerInfo.mesos:type_name -> mesos.v1.ContainerInfo.MesosInfo
+	76,  // 150: mesos.v1.ContainerInfo.network_infos:type_name -> mesos.v1.NetworkInfo
+	79,  // 151: mesos.v1.ContainerInfo.linux_info:type_name -> mesos.v1.LinuxInfo
+	80,  // 152: mesos.v1.ContainerInfo.rlimit_info:type_name -> mesos.v1.RLimitInfo
+	81,  // 153: mesos.v1.ContainerInfo.tty_info:type_name -> mesos.v1.TTYInfo
+	76,  // 154: mesos.v1.ContainerStatus.network_infos:type_name -> mesos.v1.NetworkInfo
+	84,  // 155: mesos.v1.ContainerStatus.cgroup_info:type_name -> mesos.v1.CgroupInfo
+	35,  // 156: mesos.v1.ContainerStatus.container_id:type_name -> mesos.v1.ContainerID
+	166, // 157: mesos.v1.CgroupInfo.net_cls:type_name -> mesos.v1.CgroupInfo.NetCls
+	86,  // 158: mesos.v1.Labels.labels:type_name -> mesos.v1.Label
+	29,  // 159: mesos.v1.Port.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
+	85,  // 160: mesos.v1.Port.labels:type_name -> mesos.v1.Labels
+	87,  // 161: mesos.v1.Ports.ports:type_name -> mesos.v1.Port
+	29,  // 162: mesos.v1.DiscoveryInfo.visibility:type_name -> mesos.v1.DiscoveryInfo.Visibility
+	88,  // 163: mesos.v1.DiscoveryInfo.ports:type_name -> mesos.v1.Ports
+	85,  // 164: mesos.v1.DiscoveryInfo.labels:type_name -> mesos.v1.Labels
+	30,  // 165: mesos.v1.Role.frameworks:type_name -> mesos.v1.FrameworkID
+	54,  // 166: mesos.v1.Role.resources:type_name -> mesos.v1.Resource
+	39,  // 167: mesos.v1.DrainConfig.max_grace_period:type_name -> mesos.v1.DurationInfo
+	2,   // 168: mesos.v1.DrainInfo.state:type_name -> mesos.v1.DrainState
+	94,  // 169: mesos.v1.DrainInfo.config:type_name -> mesos.v1.DrainConfig
+	3,   // 170: mesos.v1.FrameworkInfo.Capability.type:type_name -> mesos.v1.FrameworkInfo.Capability.Type
+	55,  // 171: mesos.v1.FrameworkInfo.OfferFiltersEntry.value:type_name -> mesos.v1.OfferFilters
+	47,  // 172: mesos.v1.CheckInfo.Command.command:type_name -> mesos.v1.CommandInfo
+	23,  // 173: mesos.v1.HealthCheck.HTTPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
+	23,  // 174: mesos.v1.HealthCheck.TCPCheckInfo.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
+	105, // 175: mesos.v1.DomainInfo.FaultDomain.region:type_name -> mesos.v1.DomainInfo.FaultDomain.RegionInfo
+	106, // 176: mesos.v1.DomainInfo.FaultDomain.zone:type_name -> mesos.v1.DomainInfo.FaultDomain.ZoneInfo
+	7,   // 177: mesos.v1.MasterInfo.Capability.type:type_name -> mesos.v1.MasterInfo.Capability.Type
+	8,   // 178: mesos.v1.AgentInfo.Capability.type:type_name -> mesos.v1.AgentInfo.Capability.Type
+	110, // 179: mesos.v1.Value.Ranges.range:type_name -> mesos.v1.Value.Range
+	85,  // 180: mesos.v1.Resource.ReservationInfo.labels:type_name -> mesos.v1.Labels
+	10,  // 181: mesos.v1.Resource.ReservationInfo.type:type_name -> mesos.v1.Resource.ReservationInfo.Type
+	119, // 182: mesos.v1.Resource.DiskInfo.persistence:type_name -> mesos.v1.Resource.DiskInfo.Persistence
+	75,  // 183: mesos.v1.Resource.DiskInfo.volume:type_name -> mesos.v1.Volume
+	120, // 184: mesos.v1.Resource.DiskInfo.source:type_name -> mesos.v1.Resource.DiskInfo.Source
+	11,  // 185: mesos.v1.Resource.DiskInfo.Source.type:type_name -> mesos.v1.Resource.DiskInfo.Source.Type
+	121, // 186: mesos.v1.Resource.DiskInfo.Source.path:type_name -> mesos.v1.Resource.DiskInfo.Source.Path
+	122, // 187: mesos.v1.Resource.DiskInfo.Source.mount:type_name -> mesos.v1.Resource.DiskInfo.Source.Mount
+	85,  // 188: mesos.v1.Resource.DiskInfo.Source.metadata:type_name -> mesos.v1.Labels
+	125, // 189: mesos.v1.OfferFilters.ResourceQuantities.quantities:type_name -> mesos.v1.OfferFilters.ResourceQuantities.QuantitiesEntry
+	123, // 190: mesos.v1.OfferFilters.MinAllocatableResources.quantities:type_name -> mesos.v1.OfferFilters.ResourceQuantities
+	109, // 191: mesos.v1.OfferFilters.ResourceQuantities.QuantitiesEntry.value:type_name -> mesos.v1.Value.Scalar
+	12,  // 192: mesos.v1.Offer.Operation.type:type_name -> mesos.v1.Offer.Operation.Type
+	127, // 193: mesos.v1.Offer.Operation.launch:type_name -> mesos.v1.Offer.Operation.Launch
+	129, // 194: mesos.v1.Offer.Operation.reserve:type_name -> mesos.v1.Offer.Operation.Reserve
+	130, // 195: mesos.v1.Offer.Operation.unreserve:type_name -> mesos.v1.Offer.Operation.Unreserve
+	131, // 196: mesos.v1.Offer.Operation.create:type_name -> mesos.v1.Offer.Operation.Create
+	132, // 197: mesos.v1.Offer.Operation.destroy:type_name -> mesos.v1.Offer.Operation.Destroy
+	128, // 198: mesos.v1.Offer.Operation.launch_group:type_name -> mesos.v1.Offer.Operation.LaunchGroup
+	37,  // 199: mesos.v1.Offer.Operation.id:type_name -> mesos.v1.OperationID
+	133, // 200: mesos.v1.Offer.Operation.grow_volume:type_name -> mesos.v1.Offer.Operation.GrowVolume
+	134, // 201: mesos.v1.Offer.Operation.shrink_volume:type_name -> mesos.v1.Offer.Operation.ShrinkVolume
+	135, // 202: mesos.v1.Offer.Operation.create_disk:type_name -> mesos.v1.Offer.Operation.CreateDisk
+	136, // 203: mesos.v1.Offer.Operation.destroy_disk:type_name -> mesos.v1.Offer.Operation.DestroyDisk
+	59,  // 204: mesos.v1.Offer.Operation.Launch.task_infos:type_name -> mesos.v1.TaskInfo
+	48,  // 205: mesos.v1.Offer.Operation.LaunchGroup.executor:type_name -> mesos.v1.ExecutorInfo
+	60,  // 206: mesos.v1.Offer.Operation.LaunchGroup.task_group:type_name -> mesos.v1.TaskGroupInfo
+	54,  // 207: mesos.v1.Offer.Operation.Reserve.resources:type_name -> mesos.v1.Resource
+	54,  // 208: mesos.v1.Offer.Operation.Reserve.source:type_name -> mesos.v1.Resource
+	54,  // 209: mesos.v1.Offer.Operation.Unreserve.resources:type_name -> mesos.v1.Resource
+	54,  // 210: mesos.v1.Offer.Operation.Create.volumes:type_name -> mesos.v1.Resource
+	54,  // 211: mesos.v1.Offer.Operation.Destroy.volumes:type_name -> mesos.v1.Resource
+	54,  // 212: mesos.v1.Offer.Operation.GrowVolume.volume:type_name -> mesos.v1.Resource
+	54,  // 213: mesos.v1.Offer.Operation.GrowVolume.addition:type_name -> mesos.v1.Resource
+	54,  // 214: mesos.v1.Offer.Operation.ShrinkVolume.volume:type_name -> mesos.v1.Resource
+	109, // 215: mesos.v1.Offer.Operation.ShrinkVolume.subtract:type_name -> mesos.v1.Value.Scalar
+	54,  // 216: mesos.v1.Offer.Operation.CreateDisk.source:type_name -> mesos.v1.Resource
+	11,  // 217: mesos.v1.Offer.Operation.CreateDisk.target_type:type_name -> mesos.v1.Resource.DiskInfo.Source.Type
+	54,  // 218: mesos.v1.Offer.Operation.DestroyDisk.source:type_name -> mesos.v1.Resource
+	109, // 219: mesos.v1.TaskInfo.LimitsEntry.value:type_name -> mesos.v1.Value.Scalar
+	15,  // 220: mesos.v1.Environment.Variable.type:type_name -> mesos.v1.Environment.Variable.Type
+	72,  // 221: mesos.v1.Environment.Variable.secret:type_name -> mesos.v1.Secret
+	85,  // 222: mesos.v1.Image.Appc.labels:type_name -> mesos.v1.Labels
+	71,  // 223: mesos.v1.Image.Docker.credential:type_name -> mesos.v1.Credential
+	72,  // 224: mesos.v1.Image.Docker.config:type_name -> mesos.v1.Secret
+	20,  // 225: mesos.v1.Volume.Source.type:type_name -> mesos.v1.Volume.Source.Type
+	147, // 226: mesos.v1.Volume.Source.docker_volume:type_name -> mesos.v1.Volume.Source.DockerVolume
+	149, // 227: mesos.v1.Volume.Source.sandbox_path:type_name -> mesos.v1.Volume.Source.SandboxPath
+	72,  // 228: mesos.v1.Volume.Source.secret:type_name -> mesos.v1.Secret
+	148, // 229: mesos.v1.Volume.Source.host_path:type_name -> mesos.v1.Volume.Source.HostPath
+	150, // 230: mesos.v1.Volume.Source.csi_volume:type_name -> mesos.v1.Volume.Source.CSIVolume
+	70,  // 231: mesos.v1.Volume.Source.DockerVolume.driver_options:type_name -> mesos.v1.Parameters
+	74,  // 232: mesos.v1.Volume.Source.HostPath.mount_propagation:type_name -> mesos.v1.MountPropagation
+	21,  // 233: mesos.v1.Volume.Source.SandboxPath.type:type_name -> mesos.v1.Volume.Source.SandboxPath.Type
+	152, // 234: mesos.v1.Volume.Source.CSIVolume.static_provisioning:type_name -> mesos.v1.Volume.Source.CSIVolume.StaticProvisioning
+	153, // 235: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.block:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability.BlockVolume
+	154, // 236: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.mount:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability.MountVolume
+	155, // 237: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.access_mode:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode
+	151, // 238: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.volume_capability:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability
+	156, // 239: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.node_stage_secrets:type_name -> mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodeStageSecretsEntry
+	157, // 240: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.node_publish_secrets:type_name -> mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodePublishSecretsEntry
+	158, // 241: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.volume_context:type_name -> mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.VolumeContextEntry
+	22,  // 242: mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode.mode:type_name -> mesos.v1.Volume.Source.CSIVolume.VolumeCapability.AccessMode.Mode
+	72,  // 243: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodeStageSecretsEntry.value:type_name -> mesos.v1.Secret
+	72,  // 244: mesos.v1.Volume.Source.CSIVolume.StaticProvisioning.NodePublishSecretsEntry.value:type_name -> mesos.v1.Secret
+	23,  // 245: mesos.v1.NetworkInfo.IPAddress.protocol:type_name -> mesos.v1.NetworkInfo.Protocol
+	26,  // 246: mesos.v1.RLimitInfo.RLimit.type:type_name -> mesos.v1.RLimitInfo.RLimit.Type
+	28,  // 247: mesos.v1.ContainerInfo.DockerInfo.network:type_name -> mesos.v1.ContainerInfo.DockerInfo.Network
+	165, // 248: mesos.v1.ContainerInfo.DockerInfo.port_mappings:type_name -> mesos.v1.ContainerInfo.DockerInfo.PortMapping
+	69,  // 249: mesos.v1.ContainerInfo.DockerInfo.parameters:type_name -> mesos.v1.Parameter
+	73,  // 250: mesos.v1.ContainerInfo.MesosInfo.image:type_name -> mesos.v1.Image
+	251, // [251:251] is the sub-list for method output_type
+	251, // [251:251] is the sub-list for method input_type
+	251, // [251:251] is the sub-list for extension type_name
+	251, // [251:251] is the sub-list for extension extendee
+	0,   // [0:251] is the sub-list for field type_name
 }
 
 func init() { file_mesos_proto_init() }

@@ -32,7 +32,7 @@ func readResource(r *Resource) (out resource.Resource, err error) {
 	out.Name = r.GetName()
 	switch r.GetType() {
 	case Value_SCALAR:
-		if out.Scalar, err = resource.FromFloat(r.GetScalar().GetValue()); err != nil {
+		if out.Scalar, err = readScalar(r.GetScalar().GetValue()); err != nil {
 			return out, fmt.Errorf("scalar: %w", err)
 		}
 	case Value_RANGES:
@@ -68,6 +68,17 @@ func readResource(r *Resource) (out resource.Resource, err error) {
 		}
 	}
 	return out, nil
+}
+
+// readScalar rounds to thousandths as Mesos does, but refuses an amount that would vanish. Noise
+// from a client's float arithmetic around zero still counts as zero.
+func readScalar(f float64) (resource.Scalar, error) {
+	const noise = 1e-9
+	s, err := resource.FromFloat(f)
+	if err == nil && s == 0 && f > noise {
+		return 0, fmt.Errorf("%v would be rounded to 0 (allowed: 0, or at least 0.001)", f)
+	}
+	return s, err
 }
 
 func readReservation(v *Resource_ReservationInfo, role string, dynamic bool) resource.Reservation {
@@ -149,7 +160,7 @@ func writeRanges(rs resource.Ranges) *Value_Ranges {
 func readQuantities(m map[string]*Value_Scalar) (resource.Quantities, error) {
 	items := make([]resource.Quantity, 0, len(m))
 	for name, v := range m {
-		amount, err := resource.FromFloat(v.GetValue())
+		amount, err := readScalar(v.GetValue())
 		if err != nil {
 			return nil, fmt.Errorf("%.60q: %w", name, err)
 		}

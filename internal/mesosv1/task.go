@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/resource"
 )
 
 // readTask takes a task. Of a group's member, group is the name of what its members share.
@@ -22,7 +21,7 @@ func readTask(t *TaskInfo, group string) (out offer.Task, err error) {
 	for name, v := range t.GetLimits() {
 		l := offer.Limit{Name: name, Amount: offer.NoLimit}
 		if !math.IsInf(v.GetValue(), 1) {
-			if l.Amount, err = resource.FromFloat(v.GetValue()); err != nil {
+			if l.Amount, err = readScalar(v.GetValue()); err != nil {
 				return out, fmt.Errorf("limits[%.60q]: %w", name, err)
 			}
 		}
