@@ -111,6 +111,10 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 		c.subscribe(id, cn, m)
 		return
 	}
+	if m, ok := m.(*message.Relay); ok {
+		c.relay(id, cn, m)
+		return
+	}
 	var f *framework
 	if cn.kind == connFramework {
 		f = c.frameworks.mut(cn.of)

@@ -25,7 +25,7 @@ type described struct {
 
 func (c *Core) subscribe(id ConnID, cn *conn, m *message.Subscribe) {
 	if cn.stands != 0 { // asked again before the answer was there
-		c.send(id, &message.StandBy{Heartbeat: c.cfg.Heartbeat})
+		c.send(id, c.standByMessage())
 		return
 	}
 	if cn.kind == connSlave || cn.pending {
