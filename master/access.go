@@ -2,20 +2,270 @@ package master
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
 	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
 
+	"github.com/meros-project/meros/internal/httpguard"
+	"github.com/meros-project/meros/internal/masterhttp"
+	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/review"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
 
+// accessState is how a master identifies and checks its callers.
 type accessState struct {
-	checker *access.Checker
+	checker  *access.Checker
+	callers  httpguard.Callers
+	defaults *access.Table
+	policy   atomic.Pointer[storedPolicy]
+	parsing  sync.Mutex
 }
 
 func (m *Master) initAccess() {
+	m.access.defaults = access.Default()
 	m.access.checker = &access.Checker{Component: "master", Auditor: m.cfg.Auditor, Authenticator: access.AuthenticatorFunc(m.authenticate),
-		Authorizer: access.AuthorizerFunc(func(context.Context, access.Principal, access.Action, access.Object) error { return nil })}
+		Authorizer: authorizer{m}}
 }
 
-func (m *Master) authenticate(r *http.Request) (access.Principal, error) { return m.tokenPrincipal(r) }
+func (m *Master) verifiesClients() bool { return m.cfg.TLS != nil && m.cfg.TLS.ClientCAs != nil }
 
-func (m *Master) runAccess(context.Context) error { return nil }
+// authenticate identifies the sender of an HTTP request.
+func (m *Master) authenticate(r *http.Request) (access.Principal, error) {
+	if r.URL.Path == "/health" {
+		return access.Principal{}, nil // recognizing a task is too slow for a health check
+	}
+	peer, err := m.peerOf(r)
+	if err != nil {
+		return access.Principal{}, err
+	}
+	other, acting, err := access.ActingFor(r, peer, "")
+	switch {
+	case err != nil:
+		return access.Principal{}, err
+	case acting:
+		peer = other
+		if r.TLS != nil {
+			r = r.WithContext(r.Context())
+			r.TLS = &tls.ConnectionState{HandshakeComplete: true} // the certificate is not the caller's
+		}
+	case r.Header.Get(forwardedBy) != "":
+		peer = access.Principal{} // the forwarding master's certificate is not the caller's
+	}
+	if m.cfg.Authenticator != nil && (!acting || r.Header.Get("Authorization") != "") {
+		if p, err := m.cfg.Authenticator.Authenticate(r); err != nil || !p.Anonymous() {
+			return p, err
+		}
+	}
+	if p, err := m.tokenPrincipal(r); err != nil || !p.Anonymous() {
+		return p, err
+	}
+	return peer, nil
+}
+
+// peerOf identifies the sender of a request by its connection alone.
+func (m *Master) peerOf(r *http.Request) (access.Principal, error) {
+	if r.Context().Value(ownPortKey{}) != nil {
+		if m.verifiesClients() {
+			return m.certificatePrincipal(r)
+		}
+		return review.Local(m.access.callers.Of(r)), nil
+	}
+	// The program serves Handler itself, perhaps with another CA and to another network.
+	switch {
+	case m.cfg.Authenticator != nil || m.cfg.Authorizer != nil || m.storedPolicy().table.Enforced():
+		return access.Principal{}, nil
+	case m.cfg.TLSDomain != "" && masterhttp.Route(r.URL.Path) == masterhttp.SchedulerPath:
+		return m.certificatePrincipal(r)
+	}
+	p := review.Local(m.access.callers.Of(r))
+	p.Name = access.FromCertificate(r.TLS, "").Name
+	return p, nil
+}
+
+// An authorizer applies Config.Authorizer, or else the stored policy.
+type authorizer struct{ m *Master }
+
+func (a authorizer) Authorize(ctx context.Context, p access.Principal, action access.Action, o access.Object) error {
+	m := a.m
+	if p.In(access.GroupMaster) {
+		return nil
+	}
+	if m.cfg.Authorizer != nil {
+		return m.cfg.Authorizer.Authorize(ctx, p, action, o)
+	}
+	stored := m.storedPolicy()
+	if p.Anonymous() && !stored.table.Enforced() && m.refusesAnonymous() {
+		return &access.Denial{Principal: p, Action: action, Object: o}
+	}
+	return stored.table.Authorize(ctx, p, action, o)
+}
+
+func (a authorizer) LimitOf(p access.Principal) (access.Limit, bool) {
+	if limits, ok := a.m.cfg.Authorizer.(interface {
+		LimitOf(access.Principal) (access.Limit, bool)
+	}); ok {
+		return limits.LimitOf(p)
+	}
+	return a.m.storedPolicy().table.LimitOf(p)
+}
+
+// checked authenticates the callers of the API and of Config.Services.
+func (m *Master) checked(api http.Handler) http.Handler {
+	return m.access.checker.Handler(m.endOnRevocation(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		rest, service := strings.CutPrefix(r.URL.Path, "/service/")
+		if !service || m.cfg.Services == nil {
+			api.ServeHTTP(w, r)
+			return
+		}
+		if m.verifiesClients() && !m.itemsLoaded() {
+			access.WriteError(w, fmt.Errorf("%w: this master has not read the policy yet", access.ErrUnavailable))
+			return
+		}
+		name, _, _ := strings.Cut(rest, "/")
+		o := access.Object{FrameworkName: name}
+		if f, ok := m.standByNamed(name); ok {
+			o = access.OfFramework(f)
+		}
+		if access.Allow(w, r, access.UseService, o) {
+			m.cfg.Services.ServeHTTP(w, r)
+		}
+	})))
+}
+
+// standByNamed finds a framework by name. Only those with offer.StandBy have names that nobody else can take.
+func (m *Master) standByNamed(name string) (offer.Framework, bool) {
+	for r := range m.fsm.view().Frameworks() {
+		if r.Framework.Name == name && r.Framework.Capabilities.Has(offer.StandBy) {
+			return r.Framework, true
+		}
+	}
+	return offer.Framework{}, false
+}
+
+// frameworkObject describes a framework for a check. One that is not on record has no owner.
+func (m *Master) frameworkObject(id offer.FrameworkID) access.Object {
+	if r, ok := m.fsm.view().Framework(id); ok {
+		return access.OfFramework(r.Framework)
+	}
+	return access.Object{Framework: id}
+}
+
+// checkCall checks an operator's call, whichever way it came.
+func (m *Master) checkCall(ctx context.Context, call *message.Operate) error {
+	switch call.Verb {
+	case message.VerbTeardown:
+		return access.Check(ctx, access.Teardown, m.frameworkObject(call.Framework))
+	case message.VerbSetWeight, message.VerbSetQuota, message.VerbSetPreempt:
+		return access.Check(ctx, access.SetRole, access.Object{Role: call.Role})
+	case message.VerbReserve, message.VerbUnreserve, message.VerbCreate, message.VerbDestroy:
+		roles := []string{}
+		for _, r := range call.Resources {
+			if !slices.Contains(roles, r.Role()) {
+				roles = append(roles, r.Role())
+			}
+		}
+		return checkRoles(ctx, access.Reserve, roles, call.Slave)
+	case message.VerbKill:
+		o := m.frameworkObject(call.Framework)
+		o.Task = call.Task
+		return access.Check(ctx, access.KillTask, o)
+	case message.VerbSetQuotas:
+		var roles []string
+		for _, q := range call.Quotas {
+			roles = append(roles, q.Role)
+		}
+		return checkRoles(ctx, access.SetRole, roles, "")
+	case message.VerbDrain, message.VerbDeactivate, message.VerbReactivate, message.VerbMarkGone, message.VerbSchedule, message.VerbMachinesDown,
+		message.VerbMachinesUp:
+		return access.Check(ctx, access.ManageSlaves, access.Object{Slave: call.Slave})
+	}
+	return access.Check(ctx, access.ManageMasters, access.Object{}) // a verb without a case is for admins
+}
+
+// checkRoles checks an action on each role. No role at all stands for all of them.
+func checkRoles(ctx context.Context, action access.Action, roles []string, slave offer.SlaveID) error {
+	if len(roles) == 0 {
+		roles = []string{""}
+	}
+	// A request that is refused as a whole must not be logged as allowed in part.
+	if i := slices.IndexFunc(roles, func(role string) bool { return !access.Can(ctx, action, access.Object{Role: role, Slave: slave}) }); i >= 0 {
+		roles = slices.Concat(roles[i:], roles[:i])
+	}
+	for _, role := range roles {
+		if err := access.Check(ctx, action, access.Object{Role: role, Slave: slave}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// review identifies the caller of another server, and returns the rules that concern it.
+func (m *Master) review(asker *http.Request, q review.Question) (review.Answer, error) {
+	p, err := m.reviewed(asker, q)
+	switch {
+	case errors.Is(err, access.ErrUnavailable):
+		return review.Answer{}, err
+	case err != nil:
+		return review.Answer{Invalid: err.Error()}, nil
+	}
+	a := review.Answer{Principal: p, Policy: m.storedPolicy().table.For(p), Custom: m.cfg.Authorizer != nil}
+	if q.Action == "" {
+		return a, nil
+	}
+	err = authorizer{m}.Authorize(asker.Context(), p, q.Action, q.Object)
+	d, denial := errors.AsType[*access.Denial](err)
+	switch {
+	case err == nil:
+		a.Allowed = true
+	case errors.Is(err, access.ErrUnavailable):
+		return review.Answer{}, err
+	case denial:
+		a.Why, a.Audited = d.Why, d.AuditOnly
+	default:
+		a.Why = err.Error()
+	}
+	return a, nil
+}
+
+func (m *Master) reviewed(asker *http.Request, q review.Question) (access.Principal, error) {
+	r := asker.Clone(asker.Context())
+	r.Header, r.Body = http.Header{}, http.NoBody
+	if r.TLS != nil || len(q.Chain) > 0 {
+		r.TLS = &tls.ConnectionState{HandshakeComplete: true} // without the asker's own certificate
+	}
+	p := q.Principal
+	if len(q.Chain) > 0 {
+		for _, der := range q.Chain {
+			cert, err := x509.ParseCertificate(der)
+			if err != nil {
+				return access.Principal{}, fmt.Errorf("the certificate is malformed: %w", err)
+			}
+			r.TLS.PeerCertificates = append(r.TLS.PeerCertificates, cert)
+		}
+		r.TLS.VerifiedChains = [][]*x509.Certificate{r.TLS.PeerCertificates}
+		var err error
+		if p, err = m.certificatePrincipal(r); err != nil {
+			return p, err
+		}
+	}
+	if q.Authorization != "" {
+		r.Header.Set("Authorization", q.Authorization)
+	}
+	if m.cfg.Authenticator != nil && (q.Authorization != "" || len(q.Chain) > 0) {
+		if p, err := m.cfg.Authenticator.Authenticate(r); err != nil || !p.Anonymous() {
+			return p, err
+		}
+	}
+	if p, err := m.tokenPrincipal(r); err != nil || !p.Anonymous() {
+		return p, err
+	}
+	return p, nil
+}

@@ -2,12 +2,10 @@ package master
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,15 +14,14 @@ import (
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // A conn is the connection of a slave, framework, operator, or of somebody who only asks who leads. Its first message decides.
 type conn struct {
-	t         *transport.Conn
-	id        mastercore.ConnID // by the order in which connections were made
-	principal string
-	// What the certificate is not good for.
-	noSlave, noFramework, noOperator bool
+	t    *transport.Conn
+	id   mastercore.ConnID // by the order in which connections were made
+	peer *peer
 
 	// Of the loop that performs effects.
 	pending []message.Envelope
@@ -41,7 +38,12 @@ type conn struct {
 }
 
 // send queues an envelope for flush.
-func (c *conn) send(e message.Envelope) { c.pending = append(c.pending, e) }
+func (c *conn) send(e message.Envelope) {
+	if s, ok := e.Message.(*message.Subscribed); ok {
+		c.peer.id.Store(&s.ID)
+	}
+	c.pending = append(c.pending, e)
+}
 
 // flush writes what was queued. A connection that does not keep up is cut by the transport; its reader notices.
 func (c *conn) flush(log *slog.Logger) {
@@ -89,21 +91,20 @@ func (m *Master) accept(ctx context.Context, ln net.Listener) error {
 
 // serve reads one connection to its end.
 func (m *Master) serve(ctx context.Context, nc net.Conn, id mastercore.ConnID) {
-	var state *tls.ConnectionState
-	if secure, ok := nc.(*tls.Conn); ok {
-		s := secure.ConnectionState()
-		state = &s
+	p, err := m.peerOn(ctx, nc)
+	if err != nil {
+		access.Log(m.access.checker.Context(ctx, access.Principal{}, p.from, "connect"), "", access.Object{}, access.Unauthenticated)
+		m.log.Warn("refused a connection", "remote", p.from, "err", err)
+		_ = nc.Close()
+		return
 	}
-	m.serveAs(ctx, nc, id, state, func(int) {})
+	m.serveAs(ctx, nc, id, p, func(int) {})
 }
 
-// serveAs serves a connection of whoever has shown the certificate that state knows of, which may be nil. Took is told how many messages were taken.
-func (m *Master) serveAs(ctx context.Context, nc net.Conn, id mastercore.ConnID, state *tls.ConnectionState, took func(int)) {
+// serveAs serves the connection of a peer. Took is told how many messages were taken.
+func (m *Master) serveAs(ctx context.Context, nc net.Conn, id mastercore.ConnID, p *peer, took func(int)) {
 	t := transport.NewConn(nc, transport.ConnConfig{HelloTimeout: helloTimeout, Decoders: m.decoders, KeepEncoded: m.cfg.Recorder.Dir != ""})
-	c := &conn{t: t, id: id, principal: transport.PrincipalOf(state)}
-	c.noSlave = !transport.Entitled(state, m.cfg.TLSDomain, transport.SlaveDuty)
-	c.noOperator = !transport.Entitled(state, m.cfg.TLSDomain, transport.OperatorDuty)
-	c.noFramework = c.noOperator && !transport.Entitled(state, m.cfg.TLSDomain, transport.FrameworkDuty)
+	c := &conn{t: t, id: id, peer: p}
 	defer func() { c.close(); <-t.Done() }()
 	if !m.enter(c) {
 		t.Refuse(offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("master: there are %d connections already", m.cfg.MaxConns)))
@@ -114,6 +115,7 @@ func (m *Master) serveAs(ctx context.Context, nc net.Conn, id mastercore.ConnID,
 	for {
 		var err error
 		if envs, err = c.t.Receive(envs); err == nil {
+			m.throttle(ctx, c, len(envs))
 			err = m.take(ctx, c, envs)
 		}
 		if err != nil {
@@ -163,6 +165,7 @@ var errTurnedAway = errors.New("turned away")
 func (m *Master) take(ctx context.Context, c *conn, envs []message.Envelope) error {
 	events := spareEvents.Room(c.events, len(envs))
 	defer func() { c.events = spareEvents.Emptied(events) }()
+	changed := false
 	for _, e := range envs {
 		if known := c.cluster.Load(); e.Cluster != "" && (known == nil || *known != e.Cluster) {
 			cluster := e.Cluster
@@ -180,16 +183,19 @@ func (m *Master) take(ctx context.Context, c *conn, envs []message.Envelope) err
 			m.inform(c)
 			continue
 		}
-		if c.forbidden(e.Message) {
-			continue
-		}
 		if err := c.reign.admit(c, e); err != nil {
 			return err
 		}
-		events = append(events, mastercore.Received{Conn: c.id, Principal: c.principal, Message: e.Message})
+		msg, err := m.permit(ctx, c, e.Message)
+		if err != nil {
+			return err
+		}
+		if changed = changed || msg != e.Message; msg != nil {
+			events = append(events, mastercore.Received{Conn: c.id, Principal: c.peer.principal.Name, Message: msg})
+		}
 	}
 	frame := c.t.Encoded()
-	if len(events) == len(envs) && c.reign.recorder != nil {
+	if len(events) == len(envs) && !changed && c.reign.recorder != nil {
 		c.reign.recorder.Arrived(frame, events)
 	}
 	transport.ReleaseEncoded(frame)
@@ -197,27 +203,6 @@ func (m *Master) take(ctx context.Context, c *conn, envs []message.Envelope) err
 		return nil
 	}
 	return c.reign.loop.PostAll(ctx, events)
-}
-
-// forbidden turns away who wants to be what the certificate is not for.
-func (c *conn) forbidden(msg message.Message) bool {
-	switch msg.(type) {
-	case *message.SlaveRegister, *message.SlaveReregister:
-		if c.noSlave {
-			c.tell(c.reign.envelope(&message.SlaveRefused{Reason: offer.ReasonForbidden, Message: c.notFor("a slave")}))
-		}
-		return c.noSlave
-	case *message.Subscribe:
-		if c.noFramework {
-			c.tell(c.reign.envelope(&message.Error{Reason: offer.ReasonForbidden, Message: c.notFor("a framework"), Final: true}))
-		}
-		return c.noFramework
-	}
-	return false
-}
-
-func (c *conn) notFor(duty string) string {
-	return "the certificate of " + strconv.Quote(c.principal) + " is not for " + duty
 }
 
 // attach binds a connection to the present reign; false when this master does not lead.
@@ -262,15 +247,15 @@ func (m *Master) takeOperate(ctx context.Context, c *conn, call *message.Operate
 		c.tell(m.outside(c, out))
 	}
 	r := m.current.Load()
-	switch {
-	case c.noOperator:
-		answer(offer.Refuse(offer.ReasonForbidden, c.notFor("an operator")))
-		return
-	case r == nil:
+	if r == nil {
 		answer(m.notLeading())
 		return
 	}
-	r.operate(ctx, c.principal, *call, answer)
+	if err := m.checkCall(m.asking(ctx, c.peer, "operate"), call); err != nil {
+		answer(offer.Refuse(offer.ReasonForbidden, err.Error()))
+		return
+	}
+	r.operate(ctx, c.peer.principal.Name, *call, answer)
 }
 
 // outside wraps a message that is sent on behalf of no reign. A master that has not learned yet which cluster it is in takes the peer's word.

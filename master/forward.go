@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // forwardedBy marks a request that a master has forwarded. It is never forwarded again, so masters
@@ -52,6 +53,13 @@ func (m *Master) forward(w http.ResponseWriter, r *http.Request, leader string) 
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(&url.URL{Scheme: "http", Host: leader})
 			p.SetXForwarded()
+			// The leader sees this master's certificate. A request that has not been authenticated
+			// here keeps its own credentials, and is anonymous without them.
+			caller, known := access.PrincipalFrom(r.Context())
+			access.ActFor(p.Out, caller)
+			if own := r.Header.Get("Authorization"); !known && own != "" {
+				p.Out.Header.Set("Authorization", own)
+			}
 			p.Out.Header.Set(forwardedBy, m.advertise)
 			// This master has checked the origin, which would not match the leader's host.
 			p.Out.Header.Del("Origin")

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/httpguard"
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/masterhttp"
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 const (
@@ -32,7 +34,7 @@ const (
 // newHandler connects the endpoints to this master.
 func (m *Master) newHandler() http.Handler {
 	strangers, known := transport.NewLimit(maxAnswers, answersEach), transport.NewLimit(maxAnswers, maxAnswers)
-	return masterhttp.New(masterhttp.Source{
+	return m.checked(masterhttp.New(masterhttp.Source{
 		View: func(ctx context.Context) *mastercore.View {
 			r := m.current.Load()
 			if r == nil {
@@ -40,12 +42,12 @@ func (m *Master) newHandler() http.Handler {
 			}
 			ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 			defer cancel()
-			return r.read(ctx)
+			return visible(ctx, r.read(ctx))
 		},
 		Turn: func(r *http.Request) (func(), bool) {
 			ctx, cancel := context.WithTimeout(r.Context(), turnTimeout)
 			defer cancel()
-			if transport.Known(r.TLS) {
+			if transport.Known(r.TLS) || callerName(r) != "" {
 				return known.Enter(ctx, r.RemoteAddr)
 			}
 			return strangers.Enter(ctx, r.RemoteAddr)
@@ -61,9 +63,12 @@ func (m *Master) newHandler() http.Handler {
 		Explain: func(ctx context.Context, framework offer.FrameworkID, role string, slave offer.SlaveID) (mastercore.Why, error) {
 			ctx, cancel := context.WithTimeout(ctx, explainTimeout)
 			defer cancel()
-			return m.explain(ctx, framework, role, slave)
+			return m.explainTo(ctx, framework, role, slave)
 		},
 		Operate: func(ctx context.Context, call message.Operate) error {
+			if err := m.checkCall(ctx, &call); err != nil {
+				return err
+			}
 			return m.operate(ctx, "carry out an operator's call", call)
 		},
 		Members: func(ctx context.Context) ([]masterhttp.Member, error) {
@@ -95,7 +100,7 @@ func (m *Master) newHandler() http.Handler {
 		Figures:   m.figures,
 		Measured:  m.measures.set,
 		Framework: m.frameworkLink,
-		Principal: func(r *http.Request) string { return transport.PrincipalOf(r.TLS) },
+		Principal: callerName,
 		Address:   func() string { return m.advertise },
 		Since: func() (started, elected time.Time) {
 			if r := m.current.Load(); r != nil {
@@ -109,7 +114,9 @@ func (m *Master) newHandler() http.Handler {
 		PKI:         m.pkiSource(),
 		CLI:         m.cliSource(),
 		Compat:      m.compatSource(),
-	})
+		Access:      m.accessSource(),
+		Forward:     m.forward,
+	}))
 }
 
 // A frameworkLink is a connection to this master that never leaves its process.
@@ -124,20 +131,21 @@ type frameworkLink struct {
 	over  bool
 }
 
-// frameworkLink serves whoever has sent a request as if he had come to the port of the nodes.
+// frameworkLink serves whoever has sent a request as if it had come to the port of the nodes.
 func (m *Master) frameworkLink(r *http.Request) (masterhttp.Link, string) {
 	near, far := net.Pipe()
 	l := newFrameworkLink(near)
 	id := mastercore.ConnID(m.accepted.Add(1))
 	transport.NoStranger(r.Context()) // it counts as a node's connection from now on
+	caller, _ := access.PrincipalFrom(r.Context())
 	l.served.Go(func() {
-		m.serveAs(r.Context(), far, id, r.TLS, l.took)
+		m.serveAs(r.Context(), far, id, &peer{principal: caller, from: r.RemoteAddr}, l.took)
 		l.mu.Lock()
 		l.over = true
 		l.news.Broadcast()
 		l.mu.Unlock()
 	})
-	return l, transport.PrincipalOf(r.TLS)
+	return l, caller.Name
 }
 
 func newFrameworkLink(nc net.Conn) *frameworkLink {
@@ -153,7 +161,7 @@ func (l *frameworkLink) took(n int) {
 	l.news.Broadcast()
 }
 
-// Send returns when the master has taken all messages, so that whoever is told so may go.
+// Send returns when the master has taken all messages, so that the caller may go.
 func (l *frameworkLink) Send(envs ...message.Envelope) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -183,38 +191,41 @@ func (l *frameworkLink) Close() error {
 	return nil
 }
 
-// serveHTTP serves the handler on the master's own port until ctx ends. Where clients have certificates, a request that changes something must
-// show one, and in a domain that of an operator, or of a master, which may join.
+// serveHTTP serves the handler on the master's own port until ctx ends.
 func (m *Master) serveHTTP(ctx context.Context, ln net.Listener) error {
-	handler := m.handler
-	if m.cfg.TLS != nil && m.cfg.TLS.ClientCAs != nil {
-		handler = requireCertificate(m.cfg.TLSDomain, handler)
+	handler := httpguard.Wrap(httpguard.Config{Hosts: []string{m.advertise}}, ownPort(m.handler))
+	if _, tcp := ln.Addr().(*net.TCPAddr); !tcp && m.cfg.TLS == nil {
+		handler = transport.KnownHost(m.advertise, handler) // the guard knows only TCP's loopback
 	}
-	if m.cfg.TLS == nil && transport.CheckPlain(ln.Addr()) == nil {
-		handler = transport.KnownHost(m.advertise, handler)
-	}
-	if err := transport.ServeHTTP(ctx, ln, handler, nil, transport.NewLimit(maxStrangers, strangersEach), m.log); err != nil {
+	if err := transport.ServeHTTP(ctx, ln, handler, m.access.callers.ConnContext, transport.NewLimit(maxStrangers, strangersEach), m.log); err != nil {
 		return fmt.Errorf("master: http: %w", err)
 	}
 	return nil
 }
 
-func requireCertificate(domain string, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch reads := r.Method == http.MethodGet || r.Method == http.MethodHead; {
-		case reads:
-		case !transport.Known(r.TLS):
-			http.Error(w, "a client certificate is required", http.StatusUnauthorized)
-			return
-		case masterhttp.Route(r.URL.Path) == masterhttp.SchedulerPath:
-			if !transport.Entitled(r.TLS, domain, transport.FrameworkDuty, transport.OperatorDuty) {
-				http.Error(w, "the certificate is not a framework's", http.StatusForbidden)
-				return
-			}
-		case !transport.Entitled(r.TLS, domain, transport.OperatorDuty, transport.MasterDuty):
-			http.Error(w, "the certificate is not an operator's", http.StatusForbidden)
-			return
+func callerName(r *http.Request) string {
+	p, _ := access.PrincipalFrom(r.Context())
+	return p.Name
+}
+
+// visible returns the part of a view that the caller may see.
+func visible(ctx context.Context, v *mastercore.View) *mastercore.View {
+	if access.Can(ctx, access.ViewFramework, access.Object{}) {
+		return v
+	}
+	return v.Filtered(func(f offer.Framework) bool { return access.Can(ctx, access.ViewFramework, access.OfFramework(f)) })
+}
+
+// explainTo explains a framework that the caller may see, without naming rivals that it may not.
+func (m *Master) explainTo(ctx context.Context, framework offer.FrameworkID, role string, slave offer.SlaveID) (mastercore.Why, error) {
+	if err := access.Check(ctx, access.ViewFramework, m.frameworkObject(framework)); err != nil {
+		return mastercore.Why{}, err
+	}
+	why, err := m.explain(ctx, framework, role, slave)
+	for _, f := range why.Findings {
+		if f.Rival != nil && !access.Can(ctx, access.ViewFramework, m.frameworkObject(f.Rival.Framework)) {
+			f.Rival.Framework = "(hidden)"
 		}
-		next.ServeHTTP(w, r)
-	})
+	}
+	return why, err
 }

@@ -250,9 +250,7 @@ func TestAMasterIsAddedByHTTPAndAnotherRemoved(t *testing.T) {
 			return w.Code, w.Body.String()
 		}
 		other := (lead + 1) % 3
-		code, _ := ask(c.masters[other], "POST", "/members", `{"id":"id-4","address":"m4:5050"}`)
-		require.Equal(t, http.StatusTemporaryRedirect, code)
-		code, body := ask(c.masters[lead], "POST", "/members", `{"id":"id-4","address":"m4:5050"}`)
+		code, body := ask(c.masters[other], "POST", "/members", `{"id":"id-4","address":"m4:5050"}`)
 		require.Equal(t, http.StatusOK, code, body)
 		code, body = ask(c.masters[lead], "DELETE", "/members/"+c.peers[other].ID, "")
 		require.Equal(t, http.StatusOK, code, body)

@@ -45,7 +45,7 @@ type Source struct {
 	Snapshot func(ctx context.Context, w io.Writer) error
 	// Framework opens a connection to this master in the name of whoever has sent a request, and tells who that is. The caller closes it.
 	Framework func(r *http.Request) (link Link, principal string)
-	// Principal tells who has sent a request, by the certificate; empty if nobody knows.
+	// Principal tells who has sent a request; empty if nobody knows.
 	Principal func(r *http.Request) string
 	// Address is where others reach this master, host:port.
 	Address func() string
@@ -60,6 +60,7 @@ type Source struct {
 	// Forward may answer a request by passing it on to the leader; it reports whether it did. Optional.
 	Forward func(w http.ResponseWriter, r *http.Request, leader string) bool
 
+	Access AccessSource
 	PKI    PKISource
 	CLI    CLISource
 	Compat CompatSource
@@ -161,10 +162,6 @@ func (h *handler) inTurn(next http.HandlerFunc) http.HandlerFunc {
 		defer done()
 		next(w, r)
 	}
-}
-
-func (h *handler) version(w http.ResponseWriter, _ *http.Request) {
-	reply(w, map[string]string{"version": h.s.Version})
 }
 
 func (h *handler) health(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }

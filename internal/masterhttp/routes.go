@@ -16,7 +16,7 @@ type route struct {
 	action access.Action
 	serve  http.HandlerFunc
 	// scoped means that the object is in the request: serve checks the action itself, with access.Allow
-	// or through Source.Operate. Anonymous callers get as far as serve.
+	// or through Source.Operate.
 	scoped bool
 	// body limits the request body in bytes. Zero means maxBody, and ownLimit that serve does it.
 	body int64
@@ -49,7 +49,7 @@ func (h *handler) routes() []route {
 		{pattern: "POST /snapshot", action: access.SaveSnapshot, serve: h.leading(h.snapshot)},
 		{pattern: "POST " + SchedulerPath, action: access.Subscribe, scoped: true, body: ownLimit, serve: h.leading(h.scheduler)},
 		{pattern: "POST " + OperatorPath, action: access.ViewCluster, serve: h.leading(h.operator)},
-	}, h.pkiRoutes(), h.cliRoutes(), h.compatRoutes())
+	}, h.accessRoutes(), h.pkiRoutes(), h.cliRoutes(), h.compatRoutes())
 }
 
 // serve returns the handler for all routes.
@@ -75,6 +75,12 @@ func (h *handler) serve() http.Handler {
 func (rt route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if rt.body != ownLimit {
 		r.Body = http.MaxBytesReader(w, r.Body, cmp.Or(rt.body, maxBody))
+	}
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if p, checked := access.PrincipalFrom(r.Context()); checked && p.Anonymous() && !reads && rt.action != access.Public {
+		access.Log(r.Context(), rt.action, access.Object{}, access.Denied)
+		access.WriteError(w, &access.Denial{Action: rt.action})
+		return
 	}
 	if rt.scoped || access.Allow(w, r, rt.action, access.Object{}) {
 		rt.serve(w, r)

@@ -14,6 +14,8 @@ import (
 	"github.com/meros-project/meros/internal/mesosv1"
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // A Link is a connection of a framework to its master. Send returns when the master has taken what is sent. Receive appends the messages that have come to
@@ -65,10 +67,27 @@ func (h *handler) scheduler(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
+		if !maySubscribe(w, r, sub.Framework.Roles) {
+			return
+		}
 		done() // a stream lasts
 		done = func() {}
 		h.subscribe(w, r, sub, call.Dialect())
 	}
+}
+
+// maySubscribe answers a denial with 403, as Mesos does. The master checks the subscription again, and
+// logs it then.
+func maySubscribe(w http.ResponseWriter, r *http.Request, roles []string) bool {
+	if len(roles) == 0 {
+		roles = []string{resource.AnyRole}
+	}
+	for _, role := range roles {
+		if o := (access.Object{Role: role}); !access.Can(r.Context(), access.Subscribe, o) {
+			return access.Allow(w, r, access.Subscribe, o)
+		}
+	}
+	return true
 }
 
 // refuseSubscription answers with a stream of one ERROR event. Clients of Mesos end on that, while

@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/mesosv1"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 const (
@@ -41,7 +42,7 @@ func (h *handler) watch(w http.ResponseWriter, r *http.Request, media mesosv1.Me
 		case <-time.After(watchInterval - time.Duration(time.Now().UnixNano())%watchInterval): // all at one moment, so that one view is made for them
 		}
 		now := h.s.View(r.Context())
-		if now == nil || now.Summary().Reign != seen.Summary().Reign {
+		if now == nil || now.Summary().Reign != seen.Summary().Reign || !access.Can(r.Context(), access.ViewCluster, access.Object{}) {
 			return
 		}
 		for e := range eventsSince(seen, now) {

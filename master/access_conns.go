@@ -1,0 +1,372 @@
+package master
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"maps"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/meros-project/meros/internal/httpguard"
+	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/review"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// taskLabel marks a framework that runs as a task on plain loopback; its value is the task's user.
+// Nothing authenticates principals there, so this is what keeps a task from taking over other frameworks.
+const taskLabel = "meros.task-user"
+
+// A peer is who is at the other end of a node connection, and what it has been admitted as. The core
+// binds a connection to one slave or framework, so only the messages that ask for something new are
+// checked: the rest can concern nothing but the connection's own objects.
+type peer struct {
+	principal access.Principal
+	from      string
+	identify  func() access.Principal // nil, or finds out whether a local peer is a task, which is slow
+	metered   bool                    // false for the scheduler API, whose requests have been counted
+
+	id        atomic.Pointer[offer.FrameworkID] // set by the loop, before the framework hears of it
+	framework *offer.Framework                  // as on record; of the goroutine that reads
+
+	mu    sync.Mutex // for the fields below, and for writing principal
+	slave bool
+	roles []string
+}
+
+// peerOn authenticates a connection to the master's own port.
+func (m *Master) peerOn(ctx context.Context, nc net.Conn) (*peer, error) {
+	r := (&http.Request{Method: http.MethodConnect, URL: &url.URL{}, Header: http.Header{}, RemoteAddr: nc.RemoteAddr().String()}).WithContext(ctx)
+	if secure, ok := nc.(*tls.Conn); ok {
+		r.TLS = new(secure.ConnectionState())
+	}
+	p := &peer{from: r.RemoteAddr, metered: true}
+	var err error
+	if m.verifiesClients() {
+		if p.principal, err = m.certificatePrincipal(r); err != nil {
+			return p, err
+		}
+	}
+	if m.cfg.Authenticator != nil {
+		if own, err := m.cfg.Authenticator.Authenticate(r); err != nil || !own.Anonymous() {
+			p.principal = own
+			return p, err
+		}
+	}
+	if !m.verifiesClients() {
+		p.principal = review.Local(httpguard.Caller{UID: -1})
+		p.identify = func() access.Principal { return review.Local(m.access.callers.OfConn(nc)) }
+	}
+	return p, nil
+}
+
+// asking returns the context in which a message of p is checked.
+func (m *Master) asking(ctx context.Context, p *peer, request string) context.Context {
+	if p.identify != nil && request != "register" {
+		principal := p.identify()
+		p.mu.Lock()
+		p.principal, p.identify = principal, nil
+		p.mu.Unlock()
+	}
+	return m.access.checker.Context(ctx, p.principal, p.from, request)
+}
+
+// errRetry ends a connection whose message could not be checked, so that its peer tries again.
+var errRetry = errors.New("access could not be checked")
+
+// permit checks a message. It returns the message that the core is to see, which may be a changed copy,
+// or nil if the message has been refused.
+func (m *Master) permit(ctx context.Context, c *conn, msg message.Message) (message.Message, error) {
+	p := c.peer
+	var err error
+	var refusal func(why string) message.Message
+	switch asked := msg.(type) {
+	case *message.SlaveRegister, *message.SlaveReregister:
+		err = p.register(m.asking(ctx, p, "register"), msg)
+		refusal = func(why string) message.Message {
+			return &message.SlaveRefused{Reason: offer.ReasonForbidden, Message: why}
+		}
+	case *message.Subscribe:
+		msg, err = m.permitSubscribe(m.asking(ctx, p, "subscribe"), p, asked)
+		refusal = func(why string) message.Message {
+			return &message.Error{Reason: offer.ReasonForbidden, Message: why, Final: true}
+		}
+	case *message.UpdateFramework:
+		msg, err = p.update(m.asking(ctx, p, "update framework"), asked)
+		refusal = func(why string) message.Message { return &message.Error{Reason: offer.ReasonForbidden, Message: why} }
+	case *message.Accept:
+		return m.permitAccept(m.asking(ctx, p, "accept"), c, asked)
+	case *message.KillTask:
+		m.logOwn(ctx, p, "kill", access.KillTask, asked.Task)
+	case *message.ShutdownExecutor:
+		m.logOwn(ctx, p, "shut down executor", access.KillTask, "")
+	case *message.Teardown:
+		m.logOwn(ctx, p, "teardown", access.Teardown, "")
+	}
+	switch {
+	case err == nil:
+		return msg, nil
+	case errors.Is(err, access.ErrUnavailable):
+		return nil, errRetry
+	}
+	c.tell(c.reign.envelope(refusal(err.Error())))
+	return nil, nil
+}
+
+// logOwn audits what a framework does to itself.
+func (m *Master) logOwn(ctx context.Context, p *peer, request string, action access.Action, task offer.TaskID) {
+	if id := p.id.Load(); id != nil && m.cfg.Auditor != nil {
+		access.Log(m.asking(ctx, p, request), action, access.Object{Framework: *id, Task: task}, access.Allowed)
+	}
+}
+
+func (p *peer) register(ctx context.Context, msg message.Message) error {
+	var o access.Object
+	switch msg := msg.(type) {
+	case *message.SlaveRegister:
+		o.Name = msg.Slave.Hostname
+	case *message.SlaveReregister:
+		o.Name, o.Slave = msg.Slave.Hostname, msg.Slave.ID
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.slave { // a large re-registration comes in parts
+		return nil
+	}
+	err := access.Check(ctx, access.RegisterSlave, o)
+	p.slave = err == nil
+	return err
+}
+
+// enterRoles checks the roles that a framework asks for, and remembers them for recheck.
+func (p *peer) enterRoles(ctx context.Context, roles []string) error {
+	if bad := offer.ValidateRoles(roles); bad != nil && !access.Can(ctx, access.Subscribe, access.Object{}) {
+		return bad // before a long list is checked and logged
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	err := checkRoles(ctx, access.Subscribe, roles, "")
+	if err == nil {
+		p.roles = slices.Clone(roles)
+	}
+	return err
+}
+
+func (m *Master) permitSubscribe(ctx context.Context, p *peer, asked *message.Subscribe) (message.Message, error) {
+	f := &asked.Framework
+	if p.principal.In(access.GroupTask) {
+		if err := m.checkTaskResumes(ctx, p, f); err != nil {
+			return nil, err
+		}
+		marked := *asked
+		marked.Framework = p.marked(*f)
+		asked = &marked
+	}
+	if len(f.Roles) == 0 {
+		return asked, p.enterRoles(ctx, []string{resource.AnyRole})
+	}
+	return asked, p.enterRoles(ctx, f.Roles)
+}
+
+// checkTaskResumes lets a task resume only a framework that a task of the same user has started.
+func (m *Master) checkTaskResumes(ctx context.Context, p *peer, f *offer.Framework) error {
+	var old offer.Framework
+	if r, ok := m.fsm.view().Framework(f.ID); ok {
+		old = r.Framework
+	} else if f.ID == "" && f.Capabilities.Has(offer.StandBy) {
+		old, _ = m.standByNamed(f.Name)
+	}
+	if p.principal.User != "" && (old.ID == "" || slices.Contains(old.Labels, resource.Label{Key: taskLabel, Value: p.principal.User})) {
+		return nil
+	}
+	o := access.Object{Framework: old.ID}
+	access.Log(ctx, access.Subscribe, o, access.Denied)
+	return &access.Denial{Principal: p.principal, Action: access.Subscribe, Object: o, Why: "a task may only resume a framework that a task of its user started"}
+}
+
+// marked returns the description of a framework that runs as a task. Its default user is the task's own.
+func (p *peer) marked(f offer.Framework) offer.Framework {
+	f.User = cmp.Or(f.User, p.principal.User)
+	f.Labels = slices.DeleteFunc(slices.Clone(f.Labels), func(l resource.Label) bool { return l.Key == taskLabel })
+	f.Labels = append(f.Labels, resource.Label{Key: taskLabel, Value: p.principal.User})
+	return f
+}
+
+func (p *peer) update(ctx context.Context, asked *message.UpdateFramework) (message.Message, error) {
+	if p.principal.In(access.GroupTask) {
+		asked = &message.UpdateFramework{Framework: p.marked(asked.Framework), Suppressed: asked.Suppressed}
+	}
+	if len(asked.Framework.Roles) == 0 { // it keeps those that it has
+		return asked, nil
+	}
+	return asked, p.enterRoles(ctx, asked.Framework.Roles)
+}
+
+// frameworkOf returns a connection's framework as it is on record. A framework's user is fixed when it
+// first subscribes, whatever it claims later.
+func (m *Master) frameworkOf(p *peer) *offer.Framework {
+	if id := p.id.Load(); p.framework == nil && id != nil {
+		if r, ok := m.fsm.view().Framework(*id); ok {
+			p.framework = &r.Framework
+		}
+	}
+	if p.framework == nil {
+		return &offer.Framework{User: "(not subscribed)"} // only a rule for all users matches it
+	}
+	return p.framework
+}
+
+// permitAccept removes the launches that the framework may not make, and answers them with TASK_ERROR.
+func (m *Master) permitAccept(ctx context.Context, c *conn, asked *message.Accept) (message.Message, error) {
+	f := m.frameworkOf(c.peer)
+	var kept []offer.Operation // nil while nothing is removed
+	for i := range asked.Operations {
+		op := asked.Operations[i]
+		if op.Kind != offer.OperationLaunch && op.Kind != offer.OperationLaunchGroup {
+			logConversion(ctx, f, &op)
+		}
+		var denials []error // by task; nil while there is none
+		for j := range op.Tasks {
+			err := checkLaunch(ctx, f, &op, &op.Tasks[j])
+			if errors.Is(err, access.ErrUnavailable) {
+				return nil, errRetry
+			}
+			if err != nil && denials == nil {
+				denials = make([]error, len(op.Tasks))
+			}
+			if err != nil {
+				denials[j] = err
+			}
+		}
+		if denials != nil {
+			if kept == nil {
+				kept = append([]offer.Operation{}, asked.Operations[:i]...)
+			}
+			if op.Tasks = c.refuseTasks(&op, denials); len(op.Tasks) == 0 {
+				continue
+			}
+		}
+		if kept != nil {
+			kept = append(kept, op)
+		}
+	}
+	if kept == nil {
+		return asked, nil
+	}
+	rest := *asked
+	rest.Operations = kept
+	return &rest, nil
+}
+
+// logConversion audits a reservation or a volume. The core keeps it within the role of the offer.
+func logConversion(ctx context.Context, f *offer.Framework, op *offer.Operation) {
+	if len(op.Resources) > 0 {
+		access.Log(ctx, access.Reserve, access.Object{Framework: f.ID, Role: op.Resources[0].Role(), Name: op.Kind.String()}, access.Allowed)
+	}
+}
+
+// checkLaunch checks every user that a task or its executor may run as.
+func checkLaunch(ctx context.Context, f *offer.Framework, op *offer.Operation, t *offer.Task) error {
+	users := make([]string, 0, 3)
+	for _, e := range [...]*offer.Executor{op.Executor, t.Executor} {
+		if e != nil && e.Command != nil {
+			users = append(users, cmp.Or(e.Command.User, f.User))
+		}
+	}
+	executor := t.Executor
+	if op.Kind == offer.OperationLaunchGroup {
+		executor = op.Executor
+	}
+	if t.Command != nil {
+		users = append(users, cmp.Or(t.Command.User, f.User))
+	} else if executor == nil || executor.Command == nil || executor.Default {
+		users = append(users, f.User)
+	}
+	for _, user := range slices.Compact(users) {
+		if err := access.Check(ctx, access.RunAs, access.Object{User: user, Framework: f.ID, Task: t.ID}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// refuseTasks answers the tasks that were denied, and returns the others. A group starts whole or not at all.
+func (c *conn) refuseTasks(op *offer.Operation, denials []error) (rest []offer.Task) {
+	first := cmp.Or(denials...)
+	for i, t := range op.Tasks {
+		if denials[i] == nil && op.Kind != offer.OperationLaunchGroup {
+			rest = append(rest, t)
+			continue
+		}
+		c.tell(c.reign.envelope(&message.Update{Status: &offer.Status{TaskID: t.ID, SlaveID: t.SlaveID, State: offer.Error, Source: offer.SourceMaster,
+			Reason: offer.ReasonForbidden, Message: cmp.Or(denials[i], first).Error(), Time: time.Now()}}))
+	}
+	return rest
+}
+
+// throttle delays the messages of a framework or operator that is over its rate limit. A slave's are
+// never delayed, because it would then seem to be unreachable.
+func (m *Master) throttle(ctx context.Context, c *conn, messages int) {
+	if p := c.peer; p.metered && !p.slave {
+		if wait := m.access.checker.Delay(p.principal, p.from, messages); wait > 0 {
+			select {
+			case <-time.After(wait):
+			case <-ctx.Done():
+			case <-c.t.Done():
+			}
+		}
+	}
+}
+
+// runAccess applies each new policy to the connections that are already open.
+func (m *Master) runAccess(ctx context.Context) error {
+	var applied *access.Table
+	for {
+		_, changed := m.watchItems()
+		if table := m.storedPolicy().table; table != applied {
+			applied = table
+			m.mu.Lock()
+			conns := slices.Collect(maps.Keys(m.conns))
+			m.mu.Unlock()
+			for _, c := range conns {
+				if !m.stillAdmitted(ctx, c.peer) {
+					c.close() // it is told why when it comes back
+				}
+			}
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (m *Master) stillAdmitted(ctx context.Context, p *peer) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	ctx = m.access.checker.Context(ctx, p.principal, p.from, "new policy")
+	recheck := func(action access.Action, o access.Object) bool {
+		// Check is called only to log, which in audit mode shows what enforcing would disconnect.
+		return authorizer{m}.Authorize(ctx, p.principal, action, o) == nil || access.Check(ctx, action, o) == nil
+	}
+	if p.slave && !recheck(access.RegisterSlave, access.Object{}) {
+		return false
+	}
+	roles := p.roles
+	if id := p.id.Load(); id != nil { // the core may have refused the roles that it last asked for
+		if r, ok := m.fsm.view().Framework(*id); ok {
+			roles = r.Framework.Roles
+		}
+	}
+	return !slices.ContainsFunc(roles, func(role string) bool { return !recheck(access.Subscribe, access.Object{Role: role}) })
+}

@@ -1,0 +1,150 @@
+package master
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"github.com/meros-project/meros/internal/masterhttp"
+	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// The policy is one registry item: its JSON, compressed with gzip.
+const policyKind, policyKey = "policy", "cluster"
+
+// A storedPolicy is the policy of one item table, compiled.
+type storedPolicy struct {
+	items   *registry.Items
+	version uint64 // zero if there is none
+	stored  []byte
+	table   *access.Table
+}
+
+// storedPolicy returns the policy as this master has applied it.
+func (m *Master) storedPolicy() *storedPolicy {
+	if p := m.access.policy.Load(); p != nil && p.items == m.items() {
+		return p
+	}
+	m.access.parsing.Lock()
+	defer m.access.parsing.Unlock()
+	p := &storedPolicy{items: m.items(), table: m.access.defaults}
+	if item, ok := p.items.Get(policyKind, policyKey); ok {
+		p.version, p.stored = item.Version, item.Value
+		if old := m.access.policy.Load(); old != nil && bytes.Equal(old.stored, p.stored) {
+			p.table = old.table
+		} else {
+			p.table = m.compileStored(p.stored)
+		}
+	}
+	m.access.policy.Store(p)
+	return p
+}
+
+// compileStored never falls back to the open rules of a cluster without a policy.
+func (m *Master) compileStored(stored []byte) *access.Table {
+	policy, err := decodePolicy(stored)
+	if err != nil {
+		m.log.Error("the stored access policy cannot be read; only masters are allowed anything until it is replaced", "err", err)
+		policy = &access.Policy{}
+	}
+	table, _ := access.Compile(policy) // it has been validated
+	return table
+}
+
+func decodePolicy(stored []byte) (*access.Policy, error) {
+	z, err := gzip.NewReader(bytes.NewReader(stored))
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(io.LimitReader(z, access.MaxPolicyBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	return access.ParsePolicy(text)
+}
+
+func encodePolicy(p *access.Policy) ([]byte, error) {
+	text, err := json.Marshal(p)
+	if err == nil {
+		_, err = access.ParsePolicy(text) // what is stored must open again
+	}
+	if err != nil {
+		return nil, err
+	}
+	var b bytes.Buffer
+	z, _ := gzip.NewWriterLevel(&b, gzip.BestCompression)
+	_, _ = z.Write(text) // a Buffer does not fail
+	_ = z.Close()
+	if b.Len() > registry.MaxItemBytes {
+		return nil, offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("policy: has %d bytes when compressed (allowed: at most %d)", b.Len(), registry.MaxItemBytes))
+	}
+	return b.Bytes(), nil
+}
+
+func (m *Master) hasPolicy() bool { return m.storedPolicy().version != 0 }
+
+// defaultPolicyChanges stores access.Initial in a cluster that has no policy.
+func defaultPolicyChanges() []registry.ItemChange {
+	stored, _ := encodePolicy(access.Initial()) // it is valid
+	return []registry.ItemChange{{Kind: policyKind, Key: policyKey, Value: stored}}
+}
+
+// Policy returns the cluster's access policy as far as this master knows, or nil if there is none.
+func (m *Master) Policy() (*access.Policy, error) {
+	p, _, err := m.policy()
+	return p, err
+}
+
+func (m *Master) policy() (*access.Policy, uint64, error) {
+	stored := m.storedPolicy()
+	if stored.version == 0 {
+		return nil, 0, nil
+	}
+	p, err := decodePolicy(stored.stored)
+	if err != nil {
+		return nil, 0, fmt.Errorf("master: the stored policy cannot be read: %w", err)
+	}
+	return p, stored.version, nil
+}
+
+// SetPolicy replaces the cluster's access policy; nil removes it. Call it on the leader. It refuses a
+// policy that would lock out every admin. Slaves and frameworks that the new policy no longer admits are
+// disconnected.
+func (m *Master) SetPolicy(ctx context.Context, p *access.Policy) error {
+	if err := m.setPolicy(ctx, p, nil); err != nil {
+		return fmt.Errorf("master: set policy: %w", err)
+	}
+	return nil
+}
+
+func (m *Master) setPolicy(ctx context.Context, p *access.Policy, version *uint64) error {
+	change := registry.ItemChange{Kind: policyKind, Key: policyKey, Version: registry.AnyVersion}
+	if version != nil {
+		change.Version = *version
+	}
+	if p == nil {
+		return m.changeItems(ctx, change)
+	}
+	var err error
+	if change.Value, err = encodePolicy(p); err != nil {
+		return err
+	}
+	// A rule may name an admin for whom no credential exists. The caller's is known to exist.
+	if caller, ok := access.PrincipalFrom(ctx); ok && m.cfg.Authorizer == nil {
+		table, _ := access.Compile(p) // encodePolicy has validated it
+		if table.Enforced() && !table.Decide(caller, access.SetPolicy, access.Object{}).Allowed {
+			return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("policy: would lock out %s, who is setting it "+
+				"(required: a rule that allows you policy.set; another admin can remove it later)", caller))
+		}
+	}
+	return m.changeItems(ctx, change)
+}
+
+func (m *Master) accessSource() masterhttp.AccessSource {
+	return masterhttp.AccessSource{Policy: m.policy, SetPolicy: m.setPolicy, Review: m.review}
+}
