@@ -2,10 +2,15 @@ package master
 
 import (
 	"context"
+	"errors"
 	"net/http"
+	"strings"
+	"time"
 
 	"github.com/meros-project/meros/internal/console/host"
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // A Console is the web console that a master serves at /ui/. Package master/console makes one. It
@@ -19,11 +24,19 @@ type Console interface {
 type consoleState struct{ server host.Server }
 
 // mount returns api with the console in front of it.
-func (c *consoleState) mount(_ *Master, console Console, api http.Handler) http.Handler {
-	if console != nil {
-		c.server = console.Attach(host.Source{API: api})
+func (c *consoleState) mount(m *Master, console Console, api http.Handler) http.Handler {
+	if console == nil {
+		return api
 	}
-	return api
+	c.server = console.Attach(m.consoleSource())
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		browser := r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html")
+		if path := r.URL.Path; path == "/ui" || strings.HasPrefix(path, "/ui/") || path == "/" && browser {
+			c.server.ServeHTTP(w, r)
+		} else {
+			api.ServeHTTP(w, r)
+		}
+	})
 }
 
 func (c *consoleState) run(ctx context.Context) {
@@ -32,8 +45,36 @@ func (c *consoleState) run(ctx context.Context) {
 	}
 }
 
-func (c *consoleState) sent(m message.Message) {
+func (c *consoleState) sent(e mastercore.Send) {
 	if c.server != nil {
-		c.server.Sent(m)
+		c.server.Sent(e)
+	}
+}
+
+func (m *Master) consoleSource() host.Source {
+	return host.Source{
+		Authenticate: func(next http.Handler) http.Handler { return m.access.checker.Handler(next) },
+		View: func(ctx context.Context) *mastercore.View {
+			if r := m.current.Load(); r != nil {
+				return r.read(ctx)
+			}
+			return nil
+		},
+		Forward: func(w http.ResponseWriter, r *http.Request) bool {
+			leader, own := m.leaderMessage()
+			return own == 0 && leader.Known && m.forward(w, r, leader.Address)
+		},
+		Members: m.Members,
+		Events:  func() []host.Event { return nil },
+		Drain:   m.Drain, Reactivate: m.Reactivate,
+		Kill: func(context.Context, offer.FrameworkID, offer.TaskID) error { return errors.ErrUnsupported },
+		NewSignIn: func(context.Context, access.Principal) (string, time.Time, error) {
+			return "", time.Time{}, errors.ErrUnsupported
+		},
+		RedeemSignIn: func(context.Context, string) (string, time.Time, error) {
+			return "", time.Time{}, errors.ErrUnsupported
+		},
+		EndSignIn: func(context.Context, string) error { return errors.ErrUnsupported },
+		TLS:       m.cfg.TLS, Version: m.cfg.Version,
 	}
 }

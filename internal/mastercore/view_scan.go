@@ -28,7 +28,7 @@ type TaskBrief struct {
 func (v *View) ScanTasks(keep func(*offer.Framework) bool, yield func(*TaskBrief) bool) {
 	kept := make([]offer.FrameworkID, v.maxFramework+1)
 	for n := uint32(1); n <= v.maxFramework; n++ {
-		if f := v.frameworks.get(n); f != nil && f.state != frameworkAbsent && keep(&f.info) {
+		if f := v.frameworks.get(n); f != nil && f.state != frameworkAbsent && !v.hidden[n] && keep(&f.info) {
 			kept[n] = f.info.ID
 		}
 	}
@@ -98,7 +98,7 @@ type Usage struct {
 	Unhealthy  map[offer.FrameworkID]int // running tasks that fail their health check
 }
 
-// Usage adds up the view in one pass over its tasks and one over its slaves.
+// Usage adds up the view in one pass over its tasks and one over its slaves. It ignores Filtered.
 func (v *View) Usage() Usage {
 	u := Usage{Slaves: make([]SlaveBrief, 0, v.counts.admitted), Roles: map[string]Load{},
 		Frameworks: map[offer.FrameworkID]Load{}, Unhealthy: map[offer.FrameworkID]int{}}
@@ -134,7 +134,7 @@ func (v *View) Usage() Usage {
 		if s == nil || s.state == slaveAbsent || s.info.ID == "" {
 			continue
 		}
-		b := SlaveBrief{ID: s.info.ID, Hostname: s.info.Hostname, State: s.inWords(), Active: !s.inactive, Draining: s.drain != nil,
+		b := SlaveBrief{ID: s.info.ID, Hostname: s.info.Hostname, State: s.inWords(), Active: !s.withheld(), Draining: s.drain != nil,
 			Drained: s.drained, Tasks: s.tasks.count, Total: LoadOf(s.info.Resources), Used: bySlave[n]}
 		for i := range s.executors {
 			e := &s.executors[i]

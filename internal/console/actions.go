@@ -1,0 +1,70 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// actionTimeout is how long a change is waited for. The script gives up after 12 s.
+const actionTimeout = 10 * time.Second
+
+// An action checks that the caller may make a change, which audits it, makes it, and says what it did.
+type action func(*request) (string, error)
+
+func actions() map[string]action {
+	return map[string]action{"kill": killTask, "drain": drainSlave, "reactivate": reactivateSlave,
+		"scale": scaleService, "restart": restartService, "rollback": rollBackService, "run": runJob}
+}
+
+func (s *Server) serveAction(w http.ResponseWriter, r *http.Request, do action) {
+	leave, ok := enter(w, s.requests)
+	if !ok {
+		return
+	}
+	defer leave()
+	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
+	defer cancel()
+	q, err := s.begin(r.WithContext(ctx))
+	var message string
+	if err == nil {
+		message, err = do(q)
+	}
+	if err != nil {
+		replyError(w, err)
+		return
+	}
+	s.expireSnapshot()
+	reply(w, http.StatusOK, map[string]string{"message": printable(message)})
+}
+
+func killTask(q *request) (string, error) {
+	t, object, err := q.task()
+	if err == nil {
+		err = q.check(access.KillTask, object)
+	}
+	if err != nil {
+		return "", err
+	}
+	return "The task is being killed.", q.s.src.Kill(q.Context(), t.Framework, t.ID)
+}
+
+func drainSlave(q *request) (string, error) {
+	id := offer.SlaveID(q.param("id"))
+	if err := q.check(access.ManageSlaves, access.Object{Slave: id}); err != nil {
+		return "", err
+	}
+	// Each task keeps its own grace period.
+	return "The slave is draining.", q.s.src.Drain(q.Context(), id, offer.Drain{MaxGrace: -1})
+}
+
+func reactivateSlave(q *request) (string, error) {
+	id := offer.SlaveID(q.param("id"))
+	if err := q.check(access.ManageSlaves, access.Object{Slave: id}); err != nil {
+		return "", err
+	}
+	return "The slave takes tasks again.", q.s.src.Reactivate(q.Context(), id)
+}

@@ -1,0 +1,181 @@
+// Package console is the web console of a master: server-rendered pages that are kept live by
+// server-sent events.
+//
+// All pages lie directly below /ui/ and link to each other by relative addresses, so the console
+// works under any prefix. A master that does not lead serves the static files and forwards the rest.
+// Pages are built from one shared snapshot of the master's immutable view, and from what slaves,
+// Marathon and Chronos answer when they are asked on behalf of the reader.
+package console
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"embed"
+	"fmt"
+	"html/template"
+	"net/http"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/internal/console/host"
+)
+
+//go:embed static templates
+var files embed.FS
+
+const (
+	// maxRequests bounds the pages, actions and downloads in flight, and maxStreams the live pages
+	// and logs.
+	maxRequests, maxStreams = 64, 256
+	// maxQuery is the longest query that is read, in bytes.
+	maxQuery = 8 << 10
+	// requestHeader must be sent with each POST. A page of another origin cannot send it without a
+	// preflight, which only other masters pass.
+	requestHeader = "Meros-Console"
+)
+
+// A Server is the console of one master.
+type Server struct {
+	src       host.Source
+	routes    http.Handler
+	templates func() map[string]*template.Template
+	client    *http.Client
+
+	requests, streams chan struct{} // semaphores
+	pace              pacer
+	snapshots         snapshots
+	masters           masters
+	history           history
+	statuses          statusLog
+	meters            meters
+}
+
+// New returns a console that does nothing until it gets a request or is run.
+func New(src host.Source) *Server {
+	s := &Server{src: src, templates: sync.OnceValue(parseTemplates), client: newClient(src.TLS),
+		requests: make(chan struct{}, maxRequests), streams: make(chan struct{}, maxStreams)}
+	mux := http.NewServeMux()
+	for _, p := range pages() {
+		mux.HandleFunc("GET /ui/"+p.pattern, func(w http.ResponseWriter, r *http.Request) { s.servePage(w, r, p) })
+	}
+	for name, do := range actions() {
+		mux.HandleFunc("POST /ui/"+name, func(w http.ResponseWriter, r *http.Request) { s.serveAction(w, r, do) })
+	}
+	mux.HandleFunc("GET /ui/log", s.serveLog)
+	mux.HandleFunc("GET /ui/download", s.serveDownload)
+	mux.HandleFunc("POST /ui/link", s.serveLink)
+	mux.HandleFunc("POST /ui/signout", s.serveSignOut)
+	s.routes = mux
+	return s
+}
+
+// A page is one view of the console. Its template has the same name.
+type page struct {
+	pattern string // below /ui/
+	name    string
+	section string // the entry of the navigation that it belongs to
+	build   func(*request) (any, error)
+}
+
+func pages() []page {
+	return []page{
+		{"{$}", "overview", "Overview", buildOverview},
+		{"queue", "queue", "Queue", buildQueue},
+		{"roles", "roles", "Roles", buildRoles},
+		{"slaves", "slaves", "Slaves", buildSlaves},
+		{"slave", "slave", "Slaves", buildSlave},
+		{"frameworks", "frameworks", "Frameworks", buildFrameworks},
+		{"tasks", "tasks", "Tasks", buildTasks},
+		{"task", "task", "Tasks", buildTask},
+		{"services", "services", "Services", buildServices},
+		{"service", "service", "Services", buildService},
+		{"jobs", "jobs", "Jobs", buildJobs},
+		{"job", "job", "Jobs", buildJob},
+		{"{other}", "problem", "", func(q *request) (any, error) {
+			return nil, failf(http.StatusNotFound, "The console has no page %.80q.", q.PathValue("other"))
+		}},
+	}
+}
+
+// ServeHTTP serves /ui and the paths below it.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	name, below := strings.CutPrefix(r.URL.Path, "/ui/")
+	if !below {
+		redirect(w, "ui/")
+		return
+	}
+	if file, ok := strings.CutPrefix(name, "static/"); ok {
+		serveStatic(w, r, file)
+		return
+	}
+	if s.allowPeer(w, r) {
+		return
+	}
+	r = r.Clone(r.Context())
+	r.Header.Del("Origin") // answered above; the leader must not answer it again
+	if r.Method != http.MethodGet && r.Method != http.MethodHead && r.Header.Get(requestHeader) == "" {
+		replyError(w, failf(http.StatusForbidden, "A request that changes something needs the header %s.", requestHeader))
+		return
+	}
+	if len(r.URL.RawQuery) > maxQuery {
+		replyError(w, failf(http.StatusRequestURITooLong, "The query has %d bytes (allowed: %d).", len(r.URL.RawQuery), maxQuery))
+		return
+	}
+	if name == "signin" && r.Method == http.MethodGet {
+		s.serveSignIn(w, r)
+		return
+	}
+	s.authenticate(w, r, func(w http.ResponseWriter, r *http.Request) {
+		if !s.src.Forward(w, r) {
+			s.setHeaders(w, r)
+			s.routes.ServeHTTP(w, r)
+		}
+	})
+}
+
+// redirect keeps place relative. http.Redirect would resolve it without the host's prefix.
+func redirect(w http.ResponseWriter, place string) {
+	w.Header().Set("Location", place)
+	w.WriteHeader(http.StatusSeeOther)
+}
+
+// setHeaders keeps browsers from running, framing or storing anything but the console's own files.
+func (s *Server) setHeaders(w http.ResponseWriter, r *http.Request) {
+	connect := strings.Join(append([]string{"'self'"}, s.peerOrigins(r.Context())...), " ")
+	h := w.Header()
+	h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src "+connect+
+		"; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+}
+
+func serveStatic(w http.ResponseWriter, r *http.Request, name string) {
+	content, err := files.ReadFile("static/" + name)
+	if err != nil {
+		http.NotFound(w, r)
+		return
+	}
+	// The types are fixed because package mime reads the machine's tables, which may be wrong.
+	types := map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
+	h := w.Header()
+	h.Set("Content-Type", types[path.Ext(name)])
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cache-Control", "no-cache")
+	h.Set("ETag", fmt.Sprintf(`"%.8x"`, sha256.Sum256(content)))
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
+}
+
+// enter takes a place in a semaphore, or answers the request if there is none.
+func enter(w http.ResponseWriter, places chan struct{}) (leave func(), ok bool) {
+	select {
+	case places <- struct{}{}:
+		return func() { <-places }, true
+	default:
+		w.Header().Set("Retry-After", "1")
+		replyError(w, failf(http.StatusTooManyRequests, "The console is serving %d such requests, which is its limit. Try again.", cap(places)))
+		return nil, false
+	}
+}

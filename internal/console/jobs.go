@@ -1,0 +1,152 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/offer/access"
+)
+
+// A job is what the console reads of a Chronos job.
+type job struct {
+	Name, Command, Description, Schedule, ScheduleTimeZone string
+	Parents                                                []string
+	Disabled                                               bool
+	CPUs, Mem                                              float64
+	SuccessCount, ErrorCount, MissedCount                  int
+	LastSuccess, LastError, NextRun                        stamp
+
+	Badge  badge `json:"-"`
+	CanRun bool  `json:"-"`
+}
+
+// jobs returns the jobs that the reader may see, by name.
+func (s scheduler) jobs() ([]job, error) {
+	var all []job
+	var summary struct {
+		Jobs []struct{ Name, Status, State string }
+	}
+	if err := s.get("/v1/scheduler/jobs", &all); err != nil {
+		return nil, err
+	}
+	if err := s.get("/v1/scheduler/jobs/summary", &summary); err != nil {
+		return nil, err
+	}
+	badges := map[string]badge{}
+	for _, j := range summary.Jobs {
+		switch {
+		case strings.HasSuffix(j.State, "running"):
+			badges[j.Name] = badge{busy, "Running"}
+		case j.State == "queued":
+			badges[j.Name] = badge{warn, "Queued"}
+		case j.Status == "success":
+			badges[j.Name] = badge{good, "Succeeded"}
+		case j.Status == "failure":
+			badges[j.Name] = badge{bad, "Failed"}
+		}
+	}
+	sees := func(name string) bool { return s.q.can(access.ViewJob, access.Object{Name: name}) }
+	all = slices.DeleteFunc(all, func(j job) bool { return !sees(j.Name) })
+	for i := range all {
+		j := &all[i]
+		j.Badge, j.CanRun = cmp.Or(badges[j.Name], badge{idle, "Not run yet"}), s.q.can(access.WriteJob, access.Object{Name: j.Name})
+		if j.Disabled && j.Badge.Tone != busy {
+			j.Badge = badge{idle, "Disabled"}
+		}
+	}
+	return all, nil
+}
+
+type jobsPage struct {
+	scheduler
+	Search string
+	Jobs   []job
+	Pager  pager
+	Graph  *graph
+}
+
+func buildJobs(q *request) (any, error) {
+	s, err := q.scheduler("chronos")
+	p := &jobsPage{scheduler: s, Search: q.param("q")}
+	if err != nil || s.ID == "" {
+		return p, err
+	}
+	all, err := s.jobs()
+	if err != nil {
+		p.Problem = failureOf(err).Message
+		return p, nil
+	}
+	words := q.search()
+	found := slices.DeleteFunc(slices.Clone(all), func(j job) bool { return !words.matches(j.Name, j.Description) })
+	p.Jobs, p.Pager, err = paged(q, found)
+	p.Graph = graphOf(s.ID, all, p.Jobs, "")
+	return p, err
+}
+
+type jobPage struct {
+	scheduler
+	Job   job
+	Runs  []run
+	Pager pager
+	Graph *graph
+}
+
+// A run is a row of a job's history.
+type run struct {
+	TaskID, SlaveID, Duration, Status, Reason string
+	Target                                    stamp
+	Attempt                                   int
+}
+
+// Badge is the run's result.
+func (r run) Badge() badge {
+	known := map[string]badge{"Success": {good, "Succeeded"}, "Fail": {bad, "Failed"}, "Running": {busy, "Running"}, "Killed": {idle, "Killed"}}
+	return cmp.Or(known[r.Status], badge{warn, clip(20, r.Status)})
+}
+
+// job checks an action on the job that the parameter name names, and returns that name.
+func (q *request) job(a access.Action) (s scheduler, name string, err error) {
+	name = q.param("name")
+	if strings.Trim(name, ".") == "" {
+		return s, "", failf(http.StatusBadRequest, "The parameter name is %.40q (allowed: the name of a job).", name)
+	}
+	if err = q.check(a, access.Object{Name: name}); err == nil {
+		s, err = q.scheduler("chronos")
+	}
+	return s, name, err
+}
+
+func buildJob(q *request) (any, error) {
+	s, name, err := q.job(access.ViewJob)
+	if err != nil {
+		return nil, err
+	}
+	all, err := s.jobs()
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(all, func(j job) bool { return j.Name == name })
+	if i < 0 {
+		return nil, failf(http.StatusNotFound, "Chronos has no job %.80q.", name)
+	}
+	q.title = name
+	p := &jobPage{scheduler: s, Job: all[i], Graph: graphOf(s.ID, all, all[i:i+1], name)}
+	var stat struct{ TaskStatHistory []run }
+	if err := s.get("/v1/scheduler/job/stat/"+url.PathEscape(name), &stat); err != nil {
+		p.Problem = failureOf(err).Message
+	}
+	slices.Reverse(stat.TaskStatHistory)
+	p.Runs, p.Pager, err = paged(q, stat.TaskStatHistory)
+	return p, err
+}
+
+func runJob(q *request) (string, error) {
+	s, name, err := q.job(access.WriteJob)
+	if err != nil {
+		return "", err
+	}
+	return "Job " + name + " is queued to run.", s.call(http.MethodPut, "/v1/scheduler/job/"+url.PathEscape(name), nil, nil)
+}

@@ -1,0 +1,153 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+const sessionCookie = "meros_console"
+
+// sessionOf returns the token of a browser that came by a sign-in link, or "".
+func sessionOf(r *http.Request) string {
+	if c, err := r.Cookie(sessionCookie); err == nil {
+		return c.Value
+	}
+	return ""
+}
+
+// setSession sets the cookie or, with no token, deletes it. It has no Path, so a browser binds it
+// to the console's directory, whatever the prefix.
+func (s *Server) setSession(w http.ResponseWriter, token string, expires time.Time) {
+	c := &http.Cookie{Name: sessionCookie, Value: token, Expires: expires, HttpOnly: true, Secure: s.src.TLS != nil, SameSite: http.SameSiteLaxMode}
+	if token == "" {
+		c.MaxAge = -1
+	}
+	http.SetCookie(w, c)
+}
+
+// authenticate calls next with the caller's identity. It changes r: the cookie becomes a bearer
+// token. A browser that is refused gets a page instead of the API's JSON.
+func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, next http.HandlerFunc) {
+	token := sessionOf(r)
+	if token != "" && r.Header.Get("Authorization") == "" {
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	gate := &gateWriter{ResponseWriter: w}
+	s.src.Authenticate(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		gate.open = true
+		next(w, r)
+	})).ServeHTTP(gate, r)
+	if gate.open {
+		return
+	}
+	err := failf(gate.status, "Access cannot be checked just now. Try again.")
+	if gate.status == http.StatusUnauthorized {
+		err = failf(gate.status, "Your credentials are missing, have expired or were revoked.")
+		if token != "" {
+			s.setSession(w, "", time.Time{})
+		}
+	}
+	s.refuse(w, r, err)
+}
+
+func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
+	s.setHeaders(w, r)
+	if r.Method == http.MethodPost || wantsStream(r) {
+		replyError(w, err)
+		return
+	}
+	f := problem(err)
+	f.Static = f.Static || r.URL.Path == "/ui/signin" // a stream would try the code again
+	s.writeDocument(w, f)
+}
+
+// A gateWriter discards the answer to a request that has not passed authentication, and
+// renews the write deadline for one that has.
+type gateWriter struct {
+	http.ResponseWriter
+	open   bool
+	status int
+}
+
+func (g *gateWriter) WriteHeader(status int) {
+	if g.status = status; g.open {
+		g.ResponseWriter.WriteHeader(status)
+	}
+}
+
+func (g *gateWriter) Write(b []byte) (int, error) {
+	if !g.open {
+		return len(b), nil
+	}
+	// The server's own deadline would cut off a stream or a long download.
+	_ = http.NewResponseController(g.ResponseWriter).SetWriteDeadline(time.Now().Add(writeTimeout)) // a host's writer may have none
+	return g.ResponseWriter.Write(b)
+}
+
+func (g *gateWriter) Unwrap() http.ResponseWriter { return g.ResponseWriter }
+
+// serveLink answers `meros ui` with the address, relative to the console, that a browser should open.
+func (s *Server) serveLink(w http.ResponseWriter, r *http.Request) {
+	var out struct {
+		Link    string    `json:"link"`
+		Expires time.Time `json:"expires,omitzero"`
+	}
+	p, _ := access.PrincipalFrom(r.Context())
+	if p.Name == "" { // a browser is as well known as this caller
+		if err := access.Check(r.Context(), access.ViewCluster, access.Object{}); err != nil {
+			replyError(w, err)
+			return
+		}
+		reply(w, http.StatusOK, out)
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
+	defer cancel()
+	code, expires, err := s.src.NewSignIn(ctx, p)
+	if err != nil {
+		replyError(w, err)
+		return
+	}
+	out.Link, out.Expires = link("signin", "code", code), expires
+	reply(w, http.StatusOK, out)
+}
+
+// serveSignIn exchanges the code of a link for a cookie.
+func (s *Server) serveSignIn(w http.ResponseWriter, r *http.Request) {
+	r.Header.Del("Cookie") // an old session must not stand in the way of a new one
+	if s.src.Forward(w, r) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
+	defer cancel()
+	token, expires, err := s.src.RedeemSignIn(ctx, r.URL.Query().Get("code"))
+	if refusal, _ := errors.AsType[*offer.Refusal](err); refusal != nil && refusal.Reason == offer.ReasonNotLeader {
+		s.refuse(w, r, errNoLeader())
+		return
+	}
+	if err != nil {
+		s.refuse(w, r, failf(http.StatusUnauthorized, "This link has expired or has been used."))
+		return
+	}
+	s.setHeaders(w, r)
+	s.setSession(w, token, expires)
+	redirect(w, "./")
+}
+
+func (s *Server) serveSignOut(w http.ResponseWriter, r *http.Request) {
+	if token := sessionOf(r); token != "" {
+		ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
+		defer cancel()
+		if err := s.src.EndSignIn(ctx, token); err != nil {
+			replyError(w, err)
+			return
+		}
+	}
+	s.setSession(w, "", time.Time{})
+	reply(w, http.StatusOK, map[string]string{"message": "Signed out."})
+}

@@ -1,0 +1,142 @@
+// Keeps the page live, and moves between pages without loading the document again.
+import { confirmAction } from "./actions.js";
+import { byID, morph, parse, showTimes, toast } from "./dom.js";
+import { onKey, showHelp, toggleTheme } from "./keys.js";
+import { loadEarlier, syncLog } from "./log.js";
+import { follow, get, request, resolve } from "./net.js";
+
+const root = new URL(".", location.href).href;
+/** Ends the stream or the load that is in flight. */
+let stop = new AbortController();
+
+/** @param {string} href an address within the console */
+const pathOf = (href) => `./${href.slice(root.length).split("#")[0]}`;
+
+/**
+ * @param {boolean} live
+ * @param {string} [banner]
+ */
+function showState(live, banner = "") {
+  const state = byID("live");
+  state.dataset.state = live ? "live" : "stale";
+  state.textContent = live ? "Live" : "Not live";
+  byID("offline").textContent = banner;
+}
+
+/** @param {string} html */
+function show(html) {
+  const app = parse(html).getElementById("app");
+  if (!app) throw new Error("the answer is not a page of the console");
+  morph(byID("app"), app);
+  document.title = byID("app").dataset.title ?? "";
+  syncLog();
+}
+
+/** Follows the current page. A hidden tab does not: browsers allow few connections to one host. */
+function listen() {
+  stop.abort();
+  stop = new AbortController();
+  syncLog();
+  if (document.hidden) return;
+  if (byID("app").hasAttribute("data-static")) return showState(false);
+  const path = pathOf(location.href);
+  /** @param {string} html */
+  const update = (html) => {
+    show(html);
+    showState(true);
+  };
+  /** @param {number} status */
+  const trouble = (status) => {
+    if (status === 401 || status === 403) go(location.href, "replace");
+    else if (status === 429) showState(false, "Too many consoles are open. This page is not updated.");
+    else showState(false, "Reconnecting to the leading master. This page may be out of date.");
+  };
+  follow(() => path, stop.signal, update, trouble);
+}
+
+/**
+ * Shows another page.
+ * @param {string} href
+ * @param {"push" | "replace"} mode
+ */
+async function go(href, mode) {
+  stop.abort();
+  const { signal } = (stop = new AbortController());
+  try {
+    const html = await (await get(pathOf(href), signal)).text();
+    const elsewhere = new URL(href).pathname !== location.pathname;
+    show(html);
+    if (mode === "push" && href !== location.href) history.pushState(null, "", href);
+    else history.replaceState(null, "", href);
+    if (elsewhere) {
+      scrollTo(0, 0);
+      byID("main").focus({ preventScroll: true });
+    }
+  } catch {
+    if (signal.aborted) return;
+    toast("No master answers.");
+  }
+  listen();
+}
+
+async function signOut() {
+  try {
+    await request("signout", { method: "POST" });
+    location.reload();
+  } catch {
+    toast("No master answers, so you are still signed in.");
+  }
+}
+
+/** @type {Record<string, (() => void) | undefined>} */
+const buttons = {
+  theme: toggleTheme,
+  keys: showHelp,
+  earlier: loadEarlier,
+  signout: signOut,
+  "confirm-cancel": () => /** @type {HTMLDialogElement} */ (byID("confirm")).close(),
+};
+
+document.addEventListener("click", (event) => {
+  const target = event.target instanceof Element ? event.target.closest("a, button") : null;
+  if (target instanceof HTMLButtonElement) {
+    if (target.dataset.action) confirmAction(target, listen);
+    else buttons[target.id]?.();
+    return;
+  }
+  const link = target?.getAttribute("href");
+  if (!target || !link || link.startsWith("#")) return;
+  const href = new URL(link, location.href).href;
+  if (!href.startsWith(root)) return;
+  if (target.hasAttribute("download")) {
+    target.setAttribute("href", resolve(pathOf(href)));
+  } else if (!event.ctrlKey && !event.metaKey && !event.shiftKey && !event.altKey) {
+    event.preventDefault();
+    go(href, "push");
+  }
+});
+
+let typing = 0;
+
+/** @param {Event} event */
+function filter(event) {
+  const form = event.target instanceof Element ? event.target.closest("form.filters") : null;
+  if (!(form instanceof HTMLFormElement)) return;
+  event.preventDefault();
+  const url = new URL(form.action);
+  for (const [name, value] of new FormData(form)) {
+    if (value) url.searchParams.set(name, String(value));
+  }
+  clearTimeout(typing);
+  const page = location.pathname;
+  typing = setTimeout(() => page === location.pathname && go(url.href, "replace"), event.type === "input" ? 250 : 0);
+}
+
+document.addEventListener("input", filter);
+document.addEventListener("submit", filter);
+document.addEventListener("keydown", onKey);
+document.addEventListener("visibilitychange", listen);
+addEventListener("popstate", () => go(location.href, "replace"));
+setInterval(() => showTimes(document), 1000);
+showTimes(document);
+listen();

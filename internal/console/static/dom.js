@@ -1,0 +1,121 @@
+// Updates the page in place, so that focus, selection and scroll positions survive.
+
+/**
+ * Returns an element that the layout always has.
+ * @param {string} id
+ * @returns {HTMLElement}
+ */
+export function byID(id) {
+  const element = document.getElementById(id);
+  if (!element) throw new Error(`the page has no element ${id}`);
+  return element;
+}
+
+/**
+ * Parses a page or a part of one that a master has rendered.
+ * @param {string} html
+ * @returns {Document}
+ */
+export function parse(html) {
+  const page = new DOMParser().parseFromString(html, "text/html");
+  showTimes(page);
+  return page;
+}
+
+/** @param {Node} node */
+const keyOf = (node) => (node instanceof Element ? (node.getAttribute("data-key") ?? node.id) : "");
+
+/**
+ * Makes old look like next. Children with a data-key or an id keep their identity when they move,
+ * and elements with data-keep belong to a script and are left alone.
+ * @param {Node} old
+ * @param {Node} next
+ */
+export function morph(old, next) {
+  if (!(old instanceof Element && next instanceof Element)) {
+    if (old.nodeValue !== next.nodeValue) old.nodeValue = next.nodeValue;
+    return;
+  }
+  if (old.hasAttribute("data-keep") && next.hasAttribute("data-keep")) return;
+  for (const name of old.getAttributeNames()) {
+    if (!next.hasAttribute(name)) old.removeAttribute(name);
+  }
+  for (const { name, value } of next.attributes) {
+    if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+  }
+  const wanted = new Set([...next.childNodes].map(keyOf));
+  /** @type {Map<string, ChildNode>} */
+  const keyed = new Map();
+  for (const child of [...old.childNodes]) {
+    const key = keyOf(child);
+    if (key && wanted.has(key)) keyed.set(key, child);
+    else if (key) child.remove();
+  }
+  let at = old.firstChild;
+  for (const child of [...next.childNodes]) {
+    if (child instanceof Text && child.data.trim() === "" && !(at instanceof Text)) {
+      old.insertBefore(child, at);
+      continue;
+    }
+    const key = keyOf(child);
+    // Drop what stands before a keyed element: moving the element would lose its focus.
+    while (keyed.has(key) && at && !keyOf(at)) {
+      const after = at.nextSibling;
+      at.remove();
+      at = after;
+    }
+    const match = key ? keyed.get(key) : at && !keyOf(at) ? at : null;
+    keyed.delete(key);
+    if (!match || match.nodeName !== child.nodeName) {
+      old.insertBefore(child, at);
+      continue;
+    }
+    if (match === at) at = at.nextSibling;
+    else old.insertBefore(match, at);
+    morph(match, child);
+  }
+  while (at) {
+    const after = at.nextSibling;
+    at.remove();
+    at = after;
+  }
+}
+
+/**
+ * Says how far a moment is from now, as in "3 min ago".
+ * @param {number} milliseconds
+ */
+function relative(milliseconds) {
+  const seconds = Math.abs(milliseconds) / 1000;
+  if (seconds < 2) return "now";
+  let text = `${Math.round(seconds / 86400)} d`;
+  if (seconds < 90) text = `${Math.round(seconds)} s`;
+  else if (seconds < 90 * 60) text = `${Math.round(seconds / 60)} min`;
+  else if (seconds < 48 * 3600) text = `${Math.round(seconds / 3600)} h`;
+  return milliseconds < 0 ? `${text} ago` : `in ${text}`;
+}
+
+/**
+ * Writes times relative to now, or in the reader's time zone where they have the class "clock".
+ * @param {Document} page
+ */
+export function showTimes(page) {
+  for (const element of page.querySelectorAll("time")) {
+    const at = new Date(element.dateTime);
+    element.title ||= at.toLocaleString();
+    const text = element.classList.contains("clock") ? element.title : relative(at.getTime() - Date.now());
+    if (element.textContent !== text) element.textContent = text;
+  }
+}
+
+let toastTimer = 0;
+
+/**
+ * Shows a message for a few seconds.
+ * @param {string} text
+ */
+export function toast(text) {
+  byID("toast").textContent = text;
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => (byID("toast").textContent = ""), 5000);
+}

@@ -1,0 +1,111 @@
+// Talks to the master that served the page and, if that one dies, to the others.
+
+/** @param {string} name */
+const meta = (name) => document.querySelector(`meta[name="${name}"]`)?.getAttribute("content") ?? "";
+
+const home = new URL(".", location.href);
+// Under a prefix the console belongs to a host program, whose other addresses are unknown.
+const peers = home.pathname === "/ui/" ? meta("masters").split(" ").filter((p) => p && p !== home.origin) : [];
+const bases = [home, ...peers.map((p) => new URL("/ui/", p))];
+let current = 0;
+
+/** Milliseconds without an answer or a heartbeat after which a master counts as dead. */
+const silence = 12000;
+
+/**
+ * Returns the address of a path of the console on the master that is in use.
+ * @param {string} path
+ */
+export const resolve = (path) => new URL(path, bases[current]).href;
+
+/**
+ * Sends a request. If the master does not answer, the next request goes to another one.
+ * @param {string} path relative to the console's root
+ * @param {RequestInit} [options]
+ * @returns {Promise<Response>}
+ */
+export async function request(path, options = {}) {
+  const used = current;
+  const headers = new Headers(options.headers);
+  headers.set("Meros-Console", "1");
+  // The cookie is bound to the first master's host.
+  if (used !== 0 && meta("session")) headers.set("Authorization", `Bearer ${meta("session")}`);
+  const timeout = new AbortController();
+  const timer = setTimeout(() => timeout.abort(), silence);
+  const signal = AbortSignal.any(options.signal ? [options.signal, timeout.signal] : [timeout.signal]);
+  try {
+    return await fetch(resolve(path), { ...options, headers, signal, credentials: "include" });
+  } catch (error) {
+    if (!options.signal?.aborted) leave(used);
+    throw error;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** @param {number} failed index of a master */
+function leave(failed) {
+  if (current === failed) current = (current + 1) % bases.length;
+}
+
+/**
+ * Reads a path, trying each master once.
+ * @param {string} path
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Response>}
+ */
+export async function get(path, signal) {
+  for (let left = bases.length - 1; ; left--) {
+    try {
+      return await request(path, { signal });
+    } catch (error) {
+      if (left === 0 || signal?.aborted) throw error;
+    }
+  }
+}
+
+/**
+ * Follows a stream of server-sent events until signal aborts, and connects again whenever it ends.
+ * EventSource would not do: it cannot send a token or move to another master.
+ * @template T
+ * @param {() => string} path asked before each connection
+ * @param {AbortSignal} signal
+ * @param {(data: T) => void} onData
+ * @param {(status: number) => void} onTrouble gets the HTTP status, or 0 if there was no answer
+ */
+export async function follow(path, signal, onData, onTrouble) {
+  for (let failures = 0; !signal.aborted; ) {
+    const used = current;
+    const began = Date.now();
+    const stalled = new AbortController();
+    let timer = 0;
+    try {
+      const options = { headers: { Accept: "text/event-stream" }, signal: AbortSignal.any([signal, stalled.signal]) };
+      const response = await request(path(), options);
+      if (!response.ok || !response.body) {
+        await response.text();
+        if (response.status >= 502) leave(used); // it may be cut off from the leader
+        onTrouble(response.status);
+      } else {
+        const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+        for (let buffer = ""; ; ) {
+          clearTimeout(timer);
+          timer = setTimeout(() => stalled.abort(), silence);
+          const { done, value } = await reader.read();
+          if (done || signal.aborted) break;
+          const events = (buffer + value).split("\n\n");
+          buffer = events.pop() ?? "";
+          for (const event of events) {
+            if (event.startsWith("data: ")) onData(JSON.parse(event.slice(6)));
+          }
+        }
+      }
+    } catch {
+      if (stalled.signal.aborted) leave(used);
+      if (!signal.aborted) onTrouble(0);
+    }
+    clearTimeout(timer);
+    failures = Date.now() - began > silence ? 0 : failures + 1;
+    await new Promise((done) => setTimeout(done, Math.min(250 * failures, 3000)));
+  }
+}
