@@ -1,6 +1,16 @@
 package masterhttp
 
-// CLISource is what the routes for the command line need from the master.
-type CLISource struct{}
+import "github.com/meros-project/meros/offer/access"
 
-func (h *handler) cliRoutes() []route { return nil }
+// CLISource is what the routes for the command line need from the master.
+type CLISource struct {
+	// Events returns this master's recent decisions, oldest first.
+	Events func() []Event
+}
+
+func (h *handler) cliRoutes() []route {
+	return []route{
+		// Source.Operate checks the action that belongs to the verb.
+		{pattern: "POST /operate", action: access.ManageSlaves, scoped: true, serve: h.leading(h.operate)},
+	}
+}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -46,7 +47,7 @@ func (c *Client) SetWeight(ctx context.Context, role string, weight resource.Sca
 
 // A Quota is what a role is guaranteed and may use at most. The zero value is no quota.
 type Quota struct {
-	Guarantee, Limit resource.Quantities // sorted by name; a resource that Limit lacks is unlimited
+	Guarantee, Limit resource.Quantities // a resource that Limit lacks is unlimited
 	// Force accepts a quota that the cluster is too small for, that conflicts with other roles'
 	// quotas, or that the role already exceeds.
 	Force bool
@@ -62,8 +63,35 @@ func (c *Client) SetPreempt(ctx context.Context, role string, mode offer.Preempt
 	return c.operate(ctx, message.Operate{Verb: message.VerbSetPreempt, Role: role, Preempt: mode})
 }
 
+// Kill asks a task's slave to kill it, with the task's own grace period, and does not wait for
+// that. The framework sees TASK_KILLED and may start a replacement. A failover just after Kill can
+// lose the request.
+func (c *Client) Kill(ctx context.Context, framework offer.FrameworkID, task offer.TaskID) error {
+	return c.Do(ctx, http.MethodPost, "/operate", map[string]any{"verb": "kill", "framework_id": framework, "task_id": task}, nil)
+}
+
+var verbNames = map[message.Verb]string{
+	message.VerbDrain: "drain", message.VerbDeactivate: "deactivate", message.VerbReactivate: "reactivate", message.VerbMarkGone: "gone",
+	message.VerbTeardown: "teardown", message.VerbSetWeight: "weight", message.VerbSetQuota: "quota", message.VerbSetPreempt: "preempt",
+}
+
 func (c *Client) operate(ctx context.Context, call message.Operate) error {
-	return c.operateOverNodeProtocol(ctx, call)
+	request := map[string]any{"verb": verbNames[call.Verb], "slave_id": call.Slave, "framework_id": call.Framework,
+		"max_grace": call.Drain.MaxGrace.String(), "deadline": call.Drain.Deadline.String(), "mark_gone": call.Drain.MarkGone,
+		"role": call.Role, "weight": call.Weight, "guarantee": byName(call.Guarantee), "limit": byName(call.Limit), "force": call.Force, "preempt": call.Preempt}
+	err := c.Do(ctx, http.MethodPost, "/operate", request, nil)
+	if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusNotFound && !json.Valid(e.Body) {
+		return c.operateOverNodeProtocol(ctx, call)
+	}
+	return err
+}
+
+func byName(q resource.Quantities) map[string]resource.Scalar {
+	amounts := map[string]resource.Scalar{}
+	for _, x := range q {
+		amounts[x.Name] = x.Amount
+	}
+	return amounts
 }
 
 // operateOverNodeProtocol serves masters of the first release, which lack POST /operate.
