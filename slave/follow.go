@@ -1,6 +1,7 @@
 package slave
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 const (
 	nextHeader = "Meros-Next" // where to go on
 	lostHeader = "Meros-Lost" // "true" if what comes next there is not kept any more
+	endHeader  = "Meros-End"  // "true" if the answer reaches the end of what was printed so far
 )
 
 // maxFollow is the most that one /files/follow returns: who follows must not be slower than tasks print.
@@ -67,6 +69,12 @@ func (s *Slave) fileFollow(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
+	if at.file == "" && r.URL.Query().Has("tail") {
+		if at, err = tailPosition(list, r.URL.Query().Get("tail")); err != nil {
+			fail(w, err)
+			return
+		}
+	}
 	data, next, lost, err := readOn(list, at)
 	if err != nil {
 		fail(w, err)
@@ -82,7 +90,46 @@ func (s *Slave) fileFollow(w http.ResponseWriter, r *http.Request) {
 	if lost {
 		h.Set(lostHeader, "true")
 	}
+	if next == (position{list[0].id, list[0].size}) {
+		h.Set(endHeader, "true")
+	}
 	_, _ = w.Write(data)
+}
+
+// maxTail bounds how far back the start of a tail is searched, since output may have no line ends.
+const maxTail = 16 << 20
+
+// tailPosition returns where the last lines begin. A line may span files.
+func tailPosition(list []generation, count string) (position, error) {
+	lines, err := strconv.Atoi(count)
+	if err != nil || lines < 0 {
+		return position{}, httpError(http.StatusBadRequest, fmt.Sprintf("tail %.40q (allowed: a number of lines from 0)", count))
+	}
+	at, scanned := position{list[0].id, list[0].size}, int64(0)
+	block := make([]byte, maxRead)
+	for _, g := range list {
+		if lines == 0 || scanned == maxTail {
+			break
+		}
+		for at = (position{g.id, g.size}); at.offset > 0 && scanned < maxTail; {
+			b := block[:min(int64(len(block)), at.offset, maxTail-scanned)]
+			at.offset -= int64(len(b))
+			n, err := g.file.ReadAt(b, at.offset)
+			if err != nil && !errors.Is(err, io.EOF) {
+				return at, err
+			}
+			if scanned == 0 {
+				n = min(n, len(b)-1) // a final line end begins no line
+			}
+			scanned += int64(len(b))
+			for n = bytes.LastIndexByte(b[:n], '\n'); n >= 0; n = bytes.LastIndexByte(b[:n], '\n') {
+				if lines--; lines == 0 {
+					return position{g.id, at.offset + int64(n) + 1}, nil
+				}
+			}
+		}
+	}
+	return at, nil
 }
 
 // generations opens the files from the newest on until the one that at is in, or all. While they are opened they move to higher numbers, so that

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -195,4 +196,45 @@ func TestOutputIsKeptToWhatTheSlaveAndTheTaskSay(t *testing.T) {
 		cfg.WorkDir, cfg.Masters = "x", []string{"master:5050"}
 		require.ErrorContains(t, cfg.Validate(), "Output")
 	}
+}
+
+func tail(s *Slave, lines string) (code int, all string) {
+	for query := (url.Values{"path": {stdoutPath}, "tail": {lines}}); ; {
+		w := httptest.NewRecorder()
+		s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/files/follow?"+query.Encode(), nil))
+		if all += w.Body.String(); w.Code != http.StatusOK || w.Header().Get(endHeader) == "true" {
+			return w.Code, all
+		}
+		query.Set("at", w.Header().Get(nextHeader))
+	}
+}
+
+func TestFollowTailSpansRotatedFiles(t *testing.T) {
+	t.Parallel()
+	s, sandbox := followed(t)
+	rapid.Check(t, func(rt *rapid.T) {
+		printed := ""
+		for _, name := range []string{"stdout.2", "stdout.1", "stdout"} {
+			part := rapid.StringOfN(rapid.RuneFrom([]rune("ab\n")), 0, 8, -1).Draw(rt, name)
+			require.NoError(rt, os.WriteFile(filepath.Join(sandbox, name), []byte(part), 0o644))
+			printed += part
+		}
+		n, lines := rapid.IntRange(0, 8).Draw(rt, "tail"), slices.Collect(strings.Lines(printed))
+		code, got := tail(s, fmt.Sprint(n))
+		require.Equal(rt, http.StatusOK, code)
+		require.Equal(rt, strings.Join(lines[max(0, len(lines)-n):], ""), got)
+	})
+	code, text := tail(s, "-1")
+	require.Equal(t, http.StatusBadRequest, code)
+	require.Contains(t, text, `tail "-1" (allowed: a number of lines from 0)`)
+}
+
+func TestFollowTailIsBoundedWithoutLineEnds(t *testing.T) {
+	t.Parallel()
+	s, sandbox := followed(t)
+	path := filepath.Join(sandbox, "stdout")
+	require.NoError(t, os.WriteFile(path, nil, 0o644))
+	require.NoError(t, os.Truncate(path, 1<<30))
+	_, got := tail(s, "1")
+	require.Equal(t, maxTail, len(got))
 }
