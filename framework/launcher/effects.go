@@ -20,6 +20,7 @@ func (l *Launcher) perform(e core.Effect) {
 		if e.Outcome.Kind == core.Launching && l.cfg.Prepare != nil {
 			l.launched[e.Outcome.Placed.Task] = e.Outcome.Placed
 		}
+		l.takeover.keepUnclaimed(&e.Outcome)
 		b.outcomes = append(b.outcomes, e.Outcome)
 		return
 	case core.Accept:
@@ -97,6 +98,17 @@ func (l *Launcher) note(call string, err error) {
 
 // accept launches tasks. Those that cannot be launched have ended as TASK_ERROR.
 func (l *Launcher) accept(e core.Accept) {
+	if len(l.revoked) > 0 {
+		e.Tasks = slices.DeleteFunc(slices.Clone(e.Tasks), func(t offer.Task) bool {
+			revoked := l.revoked[t.ID]
+			if revoked {
+				delete(l.revoked, t.ID)
+				delete(l.launched, t.ID)
+				l.fail([]offer.Task{t}, errFull)
+			}
+			return revoked
+		})
+	}
 	tasks := e.Tasks
 	if l.cfg.Prepare != nil {
 		tasks = nil
@@ -162,19 +174,39 @@ func (l *Launcher) fail(tasks []offer.Task, err error) {
 
 // Subscribed implements framework.Scheduler.
 func (l *Launcher) Subscribed(ctx context.Context, s *framework.Session) error {
+	if l.durable != nil {
+		l.mu.Lock()
+		l.attach(s)
+		l.mu.Unlock()
+		inner, err := l.durable.lead(ctx, s)
+		if err != nil {
+			return err
+		}
+		l = inner
+	}
 	s.WatchDemands(demandWatcher{l})
+	if l.startLoad(s) {
+		return nil
+	}
 	_, err := l.handle(ctx, s, core.Subscribed{Demands: s.SupportsDemands()})
 	return err
 }
 
 // Offers implements framework.Scheduler.
 func (l *Launcher) Offers(ctx context.Context, s *framework.Session, offers []offer.Offer) error {
+	if l = l.current(); l.isLoading() {
+		return s.Decline(framework.IDs(offers), framework.Refuse(refuseWhileLoading))
+	}
 	_, err := l.handle(ctx, s, core.Offered{Offers: offers})
 	return err
 }
 
 // Status implements framework.Scheduler. A status is held until what came of it, and of what was before it, is written down.
 func (l *Launcher) Status(ctx context.Context, s *framework.Session, st offer.Status) error {
+	l = l.current()
+	if taken, err := l.intercept(s, st); taken {
+		return err
+	}
 	last, err := l.handle(ctx, s, core.Updated{Status: st})
 	if err != nil {
 		return err
@@ -189,6 +221,9 @@ func (l *Launcher) Status(ctx context.Context, s *framework.Session, st offer.St
 
 // OperationStatus implements framework.OperationReceiver. It comes again until what follows from it is written down.
 func (l *Launcher) OperationStatus(ctx context.Context, s *framework.Session, st offer.OperationStatus) error {
+	if l = l.current(); l.isLoading() {
+		return errLoading
+	}
 	if _, err := l.handle(ctx, s, core.Operated{Status: st}); err != nil {
 		return err
 	}
@@ -204,12 +239,16 @@ var errUnwritten = errors.New("launcher: it is not written down yet")
 
 // Rescinded implements framework.Rescinder.
 func (l *Launcher) Rescinded(ctx context.Context, s *framework.Session, offers []offer.OfferID) {
-	_, err := l.handle(ctx, s, core.Rescinded{Offers: offers})
+	_, err := l.current().handle(ctx, s, core.Rescinded{Offers: offers})
 	l.note("rescinded", err)
 }
 
 // Disconnected implements framework.Disconnecter.
 func (l *Launcher) Disconnected(ctx context.Context, s *framework.Session) {
+	l = l.current()
+	l.mu.Lock()
+	l.takeover.connected = false
+	l.mu.Unlock()
 	_, err := l.handle(ctx, s, core.Disconnected{})
 	l.note("disconnected", err)
 }

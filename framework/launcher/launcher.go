@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -90,27 +92,44 @@ const (
 // ParseOperator reads an operator's name, such as GROUP_BY.
 func ParseOperator(name string) (Operator, error) { return core.ParseOperator(name) }
 
-// Config of a Launcher. The zero value is meaningful.
+// Config configures a Launcher. The zero value is a launcher that keeps its tasks in memory only.
 type Config struct {
-	// Core says how it decides. Its Roles must be those of the session. Defaults to its zero value, whose fields have defaults of their own.
+	// Core sets the placement and retry policies. Its Roles must be among the session's. Each of its
+	// fields has a default.
 	Core core.Config
-	// OnOutcomes is told what becomes of tasks: everything that has come up since the last time, in order, on the goroutine of the session's handlers. It
-	// may call the Launcher, and must not block: it calls done, once, when the outcomes are written down (nil) or could not be; at once or later, and
-	// from any goroutine. After an error they are told again, with what has come up since, when TellAgain has passed. Until done, nothing that
-	// follows from the batch goes on: its tasks are not launched, and the statuses behind it are not acknowledged. Everything else does, and what
-	// comes up meanwhile is the next batch. The slice is the function's to keep. Defaults to none.
+
+	// Store makes the launcher durable: it stores tasks and results there, under the key prefixes
+	// "launcher/" and "headroom/", and continues with them after a restart or a takeover. Use
+	// store.InCluster() with framework.Config.StandBy. Defaults to none.
+	Store store.Store
+	// KeepFor, KeepCount and KeepBytes limit the records of ended tasks in Store by age, number and
+	// size; the oldest expire first. An expired ID is unknown, and runs again if it is submitted
+	// again. They default to DefaultKeepFor, DefaultKeepCount and DefaultKeepBytes.
+	KeepFor              time.Duration
+	KeepCount, KeepBytes int
+
+	// Load is for programs that persist outcomes themselves. It is called as a handler after the first
+	// subscription, and must not block. It reads the program's state, calls Adopt and Submit, and then
+	// calls done from any goroutine; an error ends the session. Until then the launcher launches
+	// nothing and acknowledges no status. It cannot be combined with Store. Defaults to none.
+	Load func(l *Launcher, s *framework.Session, done func(error))
+	// OnOutcomes receives all new outcomes, in order, as a handler. It may call the Launcher and keep
+	// the slice, and must not block. It calls done once, from any goroutine, when the outcomes are
+	// persisted. Only then are the batch's tasks launched and its statuses acknowledged. After an
+	// error the batch is delivered again, with newer outcomes, once TellAgain has passed. Defaults to
+	// none.
 	OnOutcomes func(l *Launcher, outcomes []Outcome, done func(error))
-	// OnOutcome is the same for programs that write things down while they are called: one outcome at a time, written down when it returns nil. After
-	// an error it is told the same again, and then those behind it. It is called by a handler of the session, which the answers of a store.InCluster wait
-	// for: store.Put, and all else that waits for such a store, would wait for ever in it. Use OnOutcomes and the store's Commit for that. At most one of
-	// OnOutcome and OnOutcomes is set. Defaults to none.
+	// OnOutcome is the synchronous form of OnOutcomes, and cannot be combined with it. An outcome counts
+	// as persisted when the function returns nil. It is a handler, so it must not wait for a
+	// store.InCluster, as store.Put does: the answer would never come. Defaults to none.
 	OnOutcome func(ctx context.Context, l *Launcher, o Outcome) error
-	// Prepare may complete a task for the place that it was given, before it is launched: its environment, for example. It may change neither ID nor
-	// Resources. An error ends the attempt as TASK_ERROR. Defaults to none.
+	// Prepare may adjust a task to its place just before the launch, such as its environment. Changes
+	// to ID and Resources are ignored. An error ends the attempt as TASK_ERROR. Defaults to none.
 	Prepare func(task *offer.Task, at Placed) error
-	// TellAgain is the time after which outcomes are told again that could not be written down. Defaults to 1 s.
+	// TellAgain is the delay before outcomes are delivered again after an error. Defaults to 1 s.
 	TellAgain time.Duration
-	// MaxUntold bounds the outcomes that wait to be written down; the session ends beyond it. Defaults to 1,000,000.
+	// MaxUntold bounds the outcomes that wait to be persisted; beyond it the session ends. Defaults to
+	// 1,000,000.
 	MaxUntold int
 	// Logger defaults to none.
 	Logger *slog.Logger
@@ -126,6 +145,14 @@ func (cfg Config) Validate() error {
 		return bad("TellAgain", cfg.TellAgain, "must be from 0 to 1h, 0 for the default")
 	case cfg.OnOutcome != nil && cfg.OnOutcomes != nil:
 		return bad("OnOutcome", "and OnOutcomes", "must not both be set")
+	case cfg.Store != nil && cfg.Load != nil:
+		return bad("Store", "and Load", "must not both be set")
+	case cfg.KeepFor < 0 || cfg.KeepFor > 10*365*24*time.Hour:
+		return bad("KeepFor", cfg.KeepFor, "must be from 0 to ten years, 0 for the default")
+	case cfg.KeepCount < 0:
+		return bad("KeepCount", cfg.KeepCount, "must not be negative, 0 for the default")
+	case cfg.KeepBytes < 0:
+		return bad("KeepBytes", cfg.KeepBytes, "must not be negative, 0 for the default")
 	case cfg.MaxUntold < 0:
 		return bad("MaxUntold", cfg.MaxUntold, "must not be negative, 0 for the default")
 	}
@@ -135,8 +162,9 @@ func (cfg Config) Validate() error {
 // A Launcher runs what it is told to. Its methods are safe for concurrent use; in a simulated cluster they are for handlers and the test's own
 // goroutine, as those of the session.
 type Launcher struct {
-	cfg Config
-	log *slog.Logger
+	cfg     Config
+	log     *slog.Logger
+	durable *durable // with a store: the work is done by the Launcher of its queue
 
 	mu       sync.Mutex
 	core     *core.Core
@@ -152,6 +180,8 @@ type Launcher struct {
 	tellAt   time.Time               // when outcomes are told again that could not be; zero: at once
 	launched map[offer.TaskID]Placed // not accepted yet, for Prepare
 	budgets  map[string]offer.Budget // for the next session
+	revoked  map[offer.TaskID]bool   // attempts that must not be launched
+	takeover takeover
 }
 
 var _ interface {
@@ -159,6 +189,7 @@ var _ interface {
 	framework.Rescinder
 	framework.Disconnecter
 	framework.OperationReceiver
+	framework.InstanceReceiver
 } = (*Launcher)(nil)
 
 // New makes a Launcher that does nothing until it is run.
@@ -172,6 +203,9 @@ func New(cfg Config) (*Launcher, error) {
 	if cfg.MaxUntold == 0 {
 		cfg.MaxUntold = 1_000_000
 	}
+	cfg.KeepFor = cmp.Or(cfg.KeepFor, DefaultKeepFor)
+	cfg.KeepCount = cmp.Or(cfg.KeepCount, DefaultKeepCount)
+	cfg.KeepBytes = cmp.Or(cfg.KeepBytes, DefaultKeepBytes)
 	c, err := core.New(cfg.Core)
 	if err != nil {
 		return nil, err
@@ -181,11 +215,22 @@ func New(cfg Config) (*Launcher, error) {
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
 	}
+	l.revoked, l.takeover.loading = map[offer.TaskID]bool{}, cfg.Load != nil
+	if cfg.Store != nil {
+		l.durable = &durable{l: l, calls: map[uint64]*call{}}
+	}
 	return l, nil
 }
 
-// Run runs a session with the Launcher as its scheduler, as framework.Run does. Roles default to those of the Launcher.
+// Run runs the Launcher as a framework until ctx ends, as framework.Run does. Roles default to the
+// Launcher's. With Config.Store it runs as store.Serve does: an instance that is replaced stands by
+// again. Requests that still wait when Run returns fail with ErrStopped.
 func (l *Launcher) Run(ctx context.Context, cfg framework.Config) error {
+	d := l.durable
+	if d != nil {
+		d.setStopped(false)
+		defer d.setStopped(true)
+	}
 	if len(cfg.Roles) == 0 {
 		cfg.Roles = slices.Clone(l.cfg.Core.Roles)
 	}
@@ -195,15 +240,31 @@ func (l *Launcher) Run(ctx context.Context, cfg framework.Config) error {
 	}
 	for _, r := range roles {
 		if !slices.Contains(cfg.Roles, r) && len(cfg.Roles) > 0 {
-			return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("launcher: framework.Config.Roles %q: must have %q, a role of the launcher's", cfg.Roles, r))
+			return invalid("framework.Config.Roles %q: must have %q, a role of the launcher's", cfg.Roles, r)
 		}
 	}
-	return framework.Run(ctx, cfg, l)
+	if d == nil {
+		return framework.Run(ctx, cfg, l)
+	}
+	if cfg.FailoverTimeout == 0 {
+		cfg.FailoverTimeout = framework.DefaultStandByFailoverTimeout // running tasks outlast a long restart
+	}
+	return store.Serve(ctx, l.cfg.Store, cfg, l, d.detach)
 }
 
-// Submit takes tasks that should run. The first that is refused is returned as an *offer.Refusal, and those behind it are not taken.
+// Submit queues tasks and does not block. It stops at the first task that is refused, and returns
+// an *offer.Refusal for it.
+//
+// With Config.Store the tasks are one request, all or none, and are not stored yet when Submit
+// returns. Refusals that come later are only logged. [Launcher.Enqueue] waits for them.
 func (l *Launcher) Submit(tasks ...Task) error {
+	if l.durable != nil && len(tasks) > 0 {
+		return l.post(Request{Tasks: tasks})
+	}
 	for _, t := range tasks {
+		if len(t.After) > 0 {
+			return fmt.Errorf("task %.60q has After: %w", t.Task.ID, ErrNoStore)
+		}
 		if err := l.ask(core.Submitted{Task: t}); err != nil {
 			return err
 		}
@@ -211,64 +272,117 @@ func (l *Launcher) Submit(tasks ...Task) error {
 	return nil
 }
 
-// SubmitGroup takes a group that should run as a whole.
-func (l *Launcher) SubmitGroup(g Group) error { return l.ask(core.SubmittedGroup{Group: g}) }
-
-// Adopt takes a task that was launched already, before this process began, where Launching said. Its state is asked for; state is what was last known.
-// A member of a Group comes back as a task of its own: the others do not end with it, and it is tried again alone, as its Retry says.
-func (l *Launcher) Adopt(t Task, at Placed, state offer.State) error {
-	return l.ask(core.Adopted{Task: t, At: at, State: state})
+// SubmitGroup queues a group whose tasks start together, as Submit does.
+func (l *Launcher) SubmitGroup(g Group) error {
+	switch {
+	case l.durable != nil:
+		return l.post(Request{Groups: []Group{g}})
+	case len(g.After) > 0:
+		return fmt.Errorf("group %.60q has After: %w", g.ID, ErrNoStore)
+	}
+	return l.ask(core.SubmittedGroup{Group: g})
 }
 
-// Kill ends a task or a group for good, whether it waits or runs; Ended is told when it has. A nil policy is the task's own. It is repeated until
-// the task has ended, also over a change of the leading master.
+// Adopt takes over a task that an earlier process launched; call it from Config.Load. At is the
+// Placed of its Launching outcome, and state the last one known. A member of a Group is adopted as a
+// task of its own. A launcher with Config.Store adopts its tasks by itself, and refuses Adopt.
+func (l *Launcher) Adopt(t Task, at Placed, state offer.State) error {
+	if l.durable != nil {
+		return invalid("Adopt is not allowed with Config.Store: stored tasks are adopted automatically")
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.askLocked(core.Adopted{Task: t, At: at, State: state}); err != nil {
+		return err
+	}
+	l.claim(at.Task)
+	return nil
+}
+
+// Kill ends a task or a group for good, whether it waits or runs; an Ended outcome follows. A nil
+// policy means the task's own. The kill is repeated until the task has ended, also after a master
+// failover. With Config.Store it is [Launcher.Cancel] without waiting.
 func (l *Launcher) Kill(id string, policy *offer.KillPolicy) error {
+	if l.durable != nil {
+		return l.post(Request{Cancel: id, Policy: policy})
+	}
 	return l.ask(core.Killed{ID: id, Policy: policy})
 }
 
-// Wipe destroys the persistent volumes of a task, and gives back what is reserved for it: when their slave offers them, and not before the task has
-// ended. Wiped is told when it is done, which is never if there are none: a scheduler that hands its calls on to a Launcher does so with
-// OperationStatus too. Until then no task with Volumes can be submitted under this id. Role is that of the task; empty for the first one.
+// Wipe destroys a task's persistent volumes and releases its reservations, once the task has ended
+// and its slave offers them. A Wiped outcome follows, unless there were none; a scheduler that wraps
+// a Launcher must forward OperationStatus for that. Until then the ID cannot be submitted with
+// Volumes. Role is the task's; empty means the first configured one.
 func (l *Launcher) Wipe(task offer.TaskID, role string) error {
+	if l.durable != nil {
+		return invalid("Wipe is not allowed with Config.Store, whose tasks have no persistent volumes")
+	}
 	return l.ask(core.Abandoned{Task: task, Role: role})
 }
 
-// Forgive ends the delay of those that share a Backoff.
-func (l *Launcher) Forgive(backoff string) error { return l.ask(core.Forgiven{Backoff: backoff}) }
+// Forgive resets the retry delay of the tasks with this Task.Backoff.
+func (l *Launcher) Forgive(backoff string) error {
+	return l.current().ask(core.Forgiven{Backoff: backoff})
+}
 
-// Waiting returns at most limit of the tasks that wait, the most urgent first, each with the reason.
+// Waiting returns at most limit tasks that wait for a slave, the most urgent first, each with the
+// reason. Like Explain and Considered it knows nothing on a stand-by instance.
 func (l *Launcher) Waiting(limit int) []Waiting {
+	l = l.current()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.core.Waiting(limit)
 }
 
-// Explain says why a task waits; false if it does not, or is not known.
+// Explain says why a task waits for a slave. It returns false if the task does not, or is unknown.
 func (l *Launcher) Explain(task offer.TaskID) (Waiting, bool) {
+	l = l.current()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.core.Explain(task)
 }
 
-// Considered returns what was offered to the tasks of a set, or to a task without one, and why it was not used; false if the set is not known.
-// It counts no rejections while the master plans for the set, which then gets no plain offers: use Explain.
+// Considered returns what was offered to a set, or to a task without one, and why it was not used.
+// It returns false if the set is unknown. It counts no rejections while the master plans for the
+// set, which then gets no plain offers: use Explain.
 func (l *Launcher) Considered(set string) (Considered, bool) {
+	l = l.current()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.core.Considered(set)
 }
 
-// Session is the one that the Launcher runs in; nil before it is subscribed for the first time.
+// Session returns the Launcher's session; nil before its first subscription.
 func (l *Launcher) Session() *framework.Session {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.session
 }
 
+// revoke keeps an attempt from being launched whose Launching outcome is not persisted yet.
+func (l *Launcher) revoke(attempt offer.TaskID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.revoked[attempt] = true
+}
+
+// attach switches to a session. The lock is held.
+func (l *Launcher) attach(s *framework.Session) {
+	if l.session != s {
+		l.session, l.alarm = s, time.Time{} // the timer has ended with its session
+		l.arming++
+		l.sendBudgets()
+	}
+}
+
 // ask steps the core with a user's event, and has what follows done on the handlers' goroutine.
 func (l *Launcher) ask(ev core.Event) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.askLocked(ev)
+}
+
+func (l *Launcher) askLocked(ev core.Event) error {
 	effects := l.step(ev, nil)
 	if len(effects) > 0 {
 		if r, is := effects[0].(core.Refused); is {
@@ -344,11 +458,7 @@ func (l *Launcher) arm(at time.Time) {
 func (l *Launcher) handle(ctx context.Context, s *framework.Session, ev core.Event) (last uint64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.session != s {
-		l.session, l.alarm = s, time.Time{} // the timer has ended with its session
-		l.arming++
-		l.sendBudgets()
-	}
+	l.attach(s)
 	l.busy = true
 	defer func() { l.busy = false; l.rouse() }()
 	l.todo = l.step(ev, l.todo)

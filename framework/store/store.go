@@ -121,6 +121,27 @@ func Bind(s Store, session *framework.Session) {
 	}
 }
 
+// Serve is [Run] for an instance with Config.StandBy: when another instance has taken over, it stands
+// by again in a new session. Ended, if not nil, is called after each session, so that the scheduler
+// can forget what it knew as the leader. Serve returns nil when ctx ends.
+func Serve(ctx context.Context, s Store, cfg framework.Config, scheduler framework.Scheduler, ended func()) error {
+	for {
+		err := Run(ctx, s, cfg, scheduler, nil)
+		if ended != nil {
+			ended()
+		}
+		replaced := errors.Is(err, &offer.Refusal{Reason: offer.ReasonFrameworkConflict}) || errors.Is(err, ErrFenced)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case !cfg.StandBy || !replaced:
+			return err
+		case cfg.Logger != nil:
+			cfg.Logger.Info("another instance has taken over; standing by", "framework", cfg.Name)
+		}
+	}
+}
+
 // Run runs a session as framework.Run does, of the framework whose state s has: a program that is started again with the file that it had finds its tasks
 // again, too. The file learns whose state it has with the first commit after the subscription. That is so with every Config without an ID and without
 // StandBy, which have ways of their own. A framework whose failover timeout was over meanwhile is no more, and a new one takes its place. Made, if it is

@@ -1,0 +1,83 @@
+package launcher_test
+
+import (
+	"encoding/json"
+	"flag"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/offer"
+)
+
+var writeFixture = flag.String("write-fixture", "", "write the records of TestStoredFormat to this new file")
+
+// storedRequest leaves one record of each kind after 30 s.
+func storedRequest() launcher.Request {
+	running, resting, huge := job("running", "1m"), job("resting", "1s fails"), job("waiting", "1s")
+	running.Task.Data, running.Priority = []byte{0, 255}, 7
+	running.Constraints = []launcher.Constraint{{Field: launcher.FieldHostname, Op: launcher.Unique}}
+	resting.Retry = &launcher.Retry{Failures: 1, First: time.Minute}
+	huge.Constraints = []launcher.Constraint{{Field: "rack", Op: launcher.Is, Value: "none"}}
+	return launcher.Request{
+		Tasks: []launcher.Task{job("finished", "1s"), job("failed", "1s fails"), job("dropped", "1s", "failed"), running, resting, huge,
+			job("blocked", "1s", "running", "finished")},
+		Groups: []launcher.Group{{ID: "ended-group", Tasks: []launcher.Task{job("e1", "1s"), job("e2", "1s")}},
+			{ID: "running-group", Tasks: []launcher.Task{job("r1", "1s"), job("r2", "1m")}}},
+	}
+}
+
+// The records of the first release open, keep their results and hashes, and their tasks go on.
+func TestStoredFormat(t *testing.T) {
+	t.Parallel()
+	if *writeFixture != "" {
+		st := store.InCluster()
+		x := newFleet(t, 1, launcher.Config{Store: st, KeepCount: 4}, frameworktest.Config{})
+		require.NoError(t, x.submit(0, job("expired", "1s")))
+		x.wait(0, "expired")
+		require.NoError(t, x.call(0, storedRequest()).err)
+		x.Run(30 * time.Second)
+		st.List("launcher/", func(entries []store.Entry, err error) {
+			all := map[string]json.RawMessage{}
+			for _, e := range entries {
+				all[e.Key] = e.Value
+			}
+			text, _ := json.MarshalIndent(all, "", " ")
+			require.NoError(t, os.WriteFile(*writeFixture, append(text, '\n'), 0o644))
+		})
+		x.Run(time.Second)
+	}
+	text, err := os.ReadFile("testdata/store-v1.json")
+	require.NoError(t, err)
+	var entries map[string]json.RawMessage
+	require.NoError(t, json.Unmarshal(text, &entries))
+	var changes []store.Change
+	for key, value := range entries {
+		changes = append(changes, store.Change{Key: key, Value: value})
+	}
+	st := store.Memory()
+	_, err = store.Commit(t.Context(), st, changes...)
+	require.NoError(t, err)
+
+	x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
+	require.NoError(t, x.call(0, storedRequest()).err, "the same content has the same hash")
+	require.NoError(t, x.call(0, launcher.Request{Cancel: "waiting"}).err)
+	for id, state := range map[string]offer.State{"finished": offer.Finished, "failed": offer.Failed, "dropped": offer.Dropped,
+		"running": offer.Finished, "resting": offer.Failed, "waiting": offer.Killed, "blocked": offer.Finished, "ended-group": offer.Finished,
+		"running-group": offer.Finished} {
+		require.Equal(t, state, x.wait(0, id).State, id)
+	}
+	require.Equal(t, 3, x.wait(0, "failed").Exit.Code)
+	require.Len(t, x.wait(0, "ended-group").Members, 2)
+	require.Empty(t, x.runs("finished"))
+	require.Len(t, x.runs("resting"), 1, "its first failure is counted")
+	runs := x.runs("running") // this cluster never had the first attempt
+	require.Len(t, runs, 1)
+	require.Equal(t, offer.TaskID("running.2"), runs[0].Task.ID)
+	require.Equal(t, []byte{0, 255}, runs[0].Task.Data)
+}

@@ -1,0 +1,157 @@
+package launcher
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
+)
+
+const (
+	// refuseWhileLoading is how long offers are refused that arrive before the state is loaded.
+	refuseWhileLoading = 100 * time.Millisecond
+	// maxEarly bounds the statuses that are kept until the state is loaded, and the final statuses
+	// of unknown tasks that are kept for Adopt. A session holds no more either.
+	maxEarly = 20_000
+	// adoptWithin is how long after the first subscription final statuses are kept for Adopt.
+	adoptWithin = 10 * time.Minute
+	// resultWait is how long a launcher with a store waits for the slave's final status once the
+	// master has said that a task has ended.
+	resultWait = 5 * time.Minute
+)
+
+var errLoading = errors.New("launcher: the stored state is still being loaded")
+
+// takeover is the state of a Launcher that continues the work of another process.
+type takeover struct {
+	loading   bool // Config.Load has not finished
+	connected bool
+	early     []offer.Status // held by the session until then
+
+	unclaimed map[offer.TaskID]offer.Status // final statuses of unknown tasks; nil after adoptWithin
+
+	wantResults bool                    // wait for the slave's own final status
+	awaited     map[offer.TaskID]func() // stops the timer that ends that wait
+}
+
+// startLoad calls Config.Load for a new session. It reports whether the state is still missing.
+func (l *Launcher) startLoad(s *framework.Session) bool {
+	l.mu.Lock()
+	loading, fresh := l.takeover.loading, l.session != s
+	l.takeover.connected = true
+	if l.session == nil && l.cfg.Load == nil {
+		l.takeover.unclaimed = map[offer.TaskID]offer.Status{}
+		s.After(adoptWithin, func(context.Context, *framework.Session) error {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.takeover.unclaimed = nil
+			return nil
+		})
+	}
+	if l.attach(s); fresh {
+		l.takeover.early = nil
+	}
+	l.mu.Unlock()
+	if loading && fresh {
+		l.cfg.Load(l, s, func(err error) {
+			s.After(0, func(ctx context.Context, s *framework.Session) error {
+				if err != nil {
+					return err
+				}
+				return l.loaded(ctx, s)
+			})
+		})
+	}
+	return loading
+}
+
+// loaded handles the statuses that were held, and then starts to launch.
+func (l *Launcher) loaded(ctx context.Context, s *framework.Session) error {
+	l.mu.Lock()
+	t := l.takeover
+	l.takeover.loading, l.takeover.early = false, nil
+	l.mu.Unlock()
+	for _, st := range t.early {
+		switch err := l.Status(ctx, s, st); {
+		case err == nil:
+			l.note("acknowledge", s.Acknowledge(st))
+		case !errors.Is(err, framework.ErrHeld):
+			return err
+		}
+	}
+	if !t.loading || !t.connected {
+		return nil
+	}
+	return l.Subscribed(ctx, s)
+}
+
+func (l *Launcher) isLoading() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.takeover.loading
+}
+
+// intercept takes a status that the core must not see yet, and returns the handler's answer.
+func (l *Launcher) intercept(s *framework.Session, st offer.Status) (taken bool, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := &l.takeover
+	switch {
+	case t.loading && len(t.early) >= maxEarly:
+		return true, errLoading
+	case t.loading:
+		t.early = append(t.early, st)
+		return true, framework.ErrHeld
+	case !t.wantResults || !st.State.Terminal():
+		return false, nil
+	}
+	stop := t.awaited[st.TaskID]
+	secondHand := st.UUID.IsZero() && st.Reason == offer.ReasonReconciliation
+	if secondHand && stop != nil {
+		return true, nil
+	}
+	if !secondHand || st.State != offer.Finished && st.State != offer.Failed || !l.core.Live(st.TaskID) {
+		if stop != nil {
+			stop()
+			delete(t.awaited, st.TaskID)
+		}
+		return false, nil
+	}
+	// The master's answer to a reconciliation has neither the result nor the error text. The slave's
+	// status is not acknowledged yet, so it comes again unless the slave is lost.
+	t.awaited[st.TaskID] = s.After(resultWait, func(ctx context.Context, s *framework.Session) error {
+		l.mu.Lock()
+		delete(t.awaited, st.TaskID)
+		l.mu.Unlock()
+		st.Message = "the task has ended, but its slave was lost before it delivered the result"
+		_, err := l.handle(ctx, s, core.Updated{Status: st})
+		return err
+	})
+	return true, nil
+}
+
+// keepUnclaimed remembers the end of an unknown task. A program without Config.Load may adopt the
+// task a moment later, when the cluster has forgotten it, and would run it again.
+func (t *takeover) keepUnclaimed(o *Outcome) {
+	switch {
+	case t.unclaimed == nil:
+	case o.Kind == Launching:
+		delete(t.unclaimed, o.Placed.Task)
+	case o.Kind == Stranger && o.Status.State.Terminal() && len(t.unclaimed) < maxEarly:
+		if _, known := t.unclaimed[o.Task]; !known || !o.Status.UUID.IsZero() {
+			t.unclaimed[o.Task] = o.Status
+		}
+	}
+}
+
+// claim ends an adopted attempt whose final status came before Adopt. The lock is held.
+func (l *Launcher) claim(attempt offer.TaskID) {
+	if st, ended := l.takeover.unclaimed[attempt]; ended {
+		delete(l.takeover.unclaimed, attempt)
+		l.todo = l.step(core.Updated{Status: st}, l.todo)
+		l.rouse()
+	}
+}

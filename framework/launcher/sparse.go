@@ -1,0 +1,125 @@
+package launcher
+
+import (
+	"encoding"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strconv"
+	"unicode/utf8"
+)
+
+var (
+	jsonMarshaler = reflect.TypeFor[json.Marshaler]()
+	textMarshaler = reflect.TypeFor[encoding.TextMarshaler]()
+)
+
+// A textError is a string that JSON cannot carry, with the path of its field.
+type textError struct{ path, value string }
+
+func (e *textError) Error() string {
+	return fmt.Sprintf("%s %.40q: must be valid UTF-8; put other bytes into Task.Data", e.path[1:], e.value)
+}
+
+// appendSparse appends v as JSON that encoding/json reads back, without its zero and empty fields.
+// A task's encoding, and so its hash, thereby stays the same when a release adds fields to Task.
+func appendSparse(b []byte, v reflect.Value) (_ []byte, err error) {
+	t := v.Type()
+	if t.NumMethod() > 0 && (t.Implements(jsonMarshaler) || t.Implements(textMarshaler)) {
+		return appendJSON(b, v)
+	}
+	switch v.Kind() {
+	case reflect.Int, reflect.Int64:
+		return strconv.AppendInt(b, v.Int(), 10), nil
+	case reflect.Uint8, reflect.Uint64:
+		return strconv.AppendUint(b, v.Uint(), 10), nil
+	case reflect.String:
+		return appendString(b, v)
+	case reflect.Pointer:
+		if v.IsNil() {
+			return append(b, "null"...), nil
+		}
+		return appendSparse(b, v.Elem())
+	case reflect.Struct:
+		b, err = appendFields(append(b, '{'), v)
+		return append(b, '}'), err
+	case reflect.Slice:
+		if t.Elem().Kind() == reflect.Uint8 {
+			return append(base64.StdEncoding.AppendEncode(append(b, '"'), v.Bytes()), '"'), nil
+		}
+		b = append(b, '[')
+		for i := 0; i < v.Len() && err == nil; i++ {
+			if i > 0 {
+				b = append(b, ',')
+			}
+			b, err = appendSparse(b, v.Index(i))
+		}
+		return append(b, ']'), err
+	}
+	return appendJSON(b, v)
+}
+
+func appendFields(b []byte, v reflect.Value) (_ []byte, err error) {
+	for i := range v.NumField() {
+		f := v.Field(i)
+		if f.IsZero() || f.Kind() == reflect.Slice && f.Len() == 0 {
+			continue
+		}
+		field := v.Type().Field(i)
+		if field.Anonymous {
+			if b, err = appendFields(b, f); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		if b[len(b)-1] != '{' {
+			b = append(b, ',')
+		}
+		name := field.Name
+		b = append(append(append(b, '"'), name...), `":`...)
+		if raw, is := rawJSON(f); is {
+			b = append(b, raw...)
+		} else if b, err = appendSparse(b, f); err != nil {
+			if text, is := err.(*textError); is {
+				text.path = "." + name + text.path
+			}
+			return nil, err
+		}
+	}
+	return b, nil
+}
+
+func rawJSON(v reflect.Value) ([]byte, bool) {
+	if v.Type() != reflect.TypeFor[json.RawMessage]() {
+		return nil, false
+	}
+	return v.Bytes(), true
+}
+
+func appendString(b []byte, v reflect.Value) ([]byte, error) {
+	s := v.String()
+	for i := range len(s) {
+		if c := s[i]; c < ' ' || c == '"' || c == '\\' || c >= utf8.RuneSelf {
+			if !utf8.ValidString(s) {
+				return nil, &textError{value: s}
+			}
+			return appendJSON(b, v)
+		}
+	}
+	return append(append(append(b, '"'), s...), '"'), nil
+}
+
+func appendJSON(b []byte, v reflect.Value) ([]byte, error) {
+	text, err := json.Marshal(v.Interface())
+	return append(b, text...), err
+}
+
+// encode encodes one of the launcher's own records, whose strings are known to be valid.
+func encode(b []byte, v any) []byte {
+	b, err := appendSparse(b, reflect.ValueOf(v))
+	if err != nil {
+		panic(fmt.Sprintf("launcher: encode %T: %v", v, err))
+	}
+	return b
+}
