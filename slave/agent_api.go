@@ -14,12 +14,14 @@ import (
 
 func (s *Slave) newAgentHandler(source slavehttp.Source) http.Handler {
 	return slavehttp.NewAgentAPI(slavehttp.Agent{
-		Source:      source,
-		Metrics:     func(ctx context.Context) map[string]float64 { return metrics.OfMesos(s.figures(ctx)) },
-		Containers:  func(ctx context.Context) ([]slavehttp.Container, error) { return s.measureContainers(ctx, "") },
-		OpenFile:    s.openPlain,
-		ListDir:     s.listDir,
-		OpenSession: s.openAgentSession,
+		Source:            source,
+		Metrics:           func(ctx context.Context) map[string]float64 { return metrics.OfMesos(s.figures(ctx)) },
+		Containers:        func(ctx context.Context) ([]slavehttp.Container, error) { return s.measureContainers(ctx, "") },
+		OpenFile:          s.openPlain,
+		ListDir:           s.listDir,
+		ObjectOfPath:      s.objectOfPath,
+		ObjectOfContainer: s.objectOfContainer,
+		OpenSession:       s.openAgentSession,
 	})
 }
 

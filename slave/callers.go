@@ -1,47 +1,118 @@
 package slave
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
+	"os"
+	"runtime"
 	"sync"
 
+	"github.com/meros-project/meros/internal/httpguard"
+	"github.com/meros-project/meros/internal/review"
 	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/isolation/process"
+	"github.com/meros-project/meros/offer/access"
 )
 
-// callerKey is where a connection's context has the func that says why its caller is refused, or nothing.
-type callerKey struct{}
-
-// withCaller notes with a connection who has opened it. That is found out once, and not before it is needed.
-func (s *Slave) withCaller(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, callerKey{}, sync.OnceValue(func() string { return s.refusal(c) }))
+// callers is what the slave knows to decide who may call it.
+type callers struct {
+	httpguard.Callers
+	user   int // the default user of tasks; 0 if there is no such user
+	owners ownerFiles
+	review *review.Client
 }
 
-// keepTasksOut refuses tasks, which are to see no more of each other here than anywhere else, everything but /health and the
-// executor API, which authenticates its callers itself. Who shows a certificate over
-// TLS is known by that.
+// initCallers is part of New.
+func (s *Slave) initCallers() {
+	s.callers.review = review.New(review.Config{
+		Masters: func(context.Context) []string {
+			if leader := s.masterAddress(); leader != "" {
+				return []string{leader}
+			}
+			return nil
+		},
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			return s.dialer.Dial(ctx, address, transport.HTTP)
+		},
+		Certificates: s.wantsCertificates(), Domain: s.cfg.TLSDomain, Callers: &s.callers.Callers,
+	})
+}
+
+func (s *Slave) wantsCertificates() bool { return s.secureListener() && s.cfg.TLS.ClientCAs != nil }
+
+// learnPolicy finds out whether the cluster has a policy. If it has none, logs stay readable while
+// no master answers.
+func (s *Slave) learnPolicy(ctx context.Context) {
+	if s.wantsCertificates() {
+		s.callers.review.Refresh(ctx)
+	}
+}
+
+// authenticate identifies the callers of the slave's own listener.
+func (s *Slave) authenticate(next http.Handler) http.Handler {
+	checker := &access.Checker{Component: "slave", Authenticator: s.cfg.Authenticator, Authorizer: s.cfg.Authorizer, Auditor: s.cfg.Auditor}
+	if checker.Authenticator == nil {
+		checker.Authenticator = s.callers.review
+	}
+	if checker.Authorizer == nil {
+		checker.Authorizer = s.callers.review
+	}
+	checked := checker.Handler(httpguard.Reauthenticate(checker.Authenticator, next))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if isOpen(r) {
+			next.ServeHTTP(w, r)
+		} else {
+			checked.ServeHTTP(w, r)
+		}
+	})
+}
+
+func (s *Slave) knowCallers() {
+	if u, err := process.Lookup(cmp.Or(s.cfg.Process.User, "nobody")); err == nil {
+		s.callers.user = u.UID
+	}
+}
+
+// refusal says why a connection is refused if it may be a task's, and is empty otherwise. Tasks
+// are recognized by their users, so a task that runs as root is taken for an operator.
+func (s *Slave) refusal(c net.Conn) string {
+	client, ok := c.RemoteAddr().(*net.TCPAddr)
+	if !ok || os.Geteuid() != 0 || runtime.GOOS != "linux" {
+		return ""
+	}
+	if s.cfg.Bridge.Subnet.IsValid() && s.cfg.Bridge.Subnet.Contains(client.AddrPort().Addr().Unmap()) {
+		return "containers are refused here (allowed: /health)"
+	}
+	if who := s.callers.OfConn(c); who.Task || who.UID > 0 && (who.UID == s.callers.user || s.live.hasUser(who.UID)) {
+		return "this slave does not answer " + who.String() + " (allowed: /health)"
+	}
+	return ""
+}
+
+// callerKey holds, in a connection's context, the function that returns its refusal.
+type callerKey struct{}
+
+// withCaller has a connection's caller looked up once, and only when it is needed.
+func (s *Slave) withCaller(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(s.callers.ConnContext(ctx, c), callerKey{}, sync.OnceValue(func() string { return s.refusal(c) }))
+}
+
+// isOpen reports whether a route needs no credentials of the cluster. The executor API
+// authenticates its callers itself.
+func isOpen(r *http.Request) bool { return r.URL.Path == "/health" || isExecutorPath(r.URL.Path) }
+
+// keepTasksOut keeps tasks from seeing each other through the slave. A caller with a certificate is
+// known by it.
 func keepTasksOut(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		refusal, asks := r.Context().Value(callerKey{}).(func() string)
-		if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 || r.URL.Path == "/health" || isExecutorPath(r.URL.Path) {
-			asks = false
-		}
-		if asks {
+		refusal, ok := r.Context().Value(callerKey{}).(func() string)
+		if certified := r.TLS != nil && len(r.TLS.VerifiedChains) > 0; ok && !certified && !isOpen(r) {
 			if why := refusal(); why != "" {
 				fail(w, httpError(http.StatusForbidden, why))
 				return
 			}
-		}
-		next.ServeHTTP(w, r)
-	})
-}
-
-// keepNodesOut refuses, where certificates say what they are for, those of other slaves everything but /health.
-func keepNodesOut(domain string, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/health" && !transport.Entitled(r.TLS, domain, transport.FrameworkDuty, transport.OperatorDuty) {
-			fail(w, httpError(http.StatusForbidden, "the certificate is neither a framework's nor an operator's"))
-			return
 		}
 		next.ServeHTTP(w, r)
 	})

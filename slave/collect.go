@@ -80,7 +80,7 @@ func (s *Slave) deletedVolumes() string   { return filepath.Join(s.folder.dir, "
 func (s *Slave) emptyDeleted(ctx context.Context) {
 	for _, dir := range []string{s.deletedVolumes(), s.deletedSandboxes()} {
 		if err := disk.Empty(ctx, dir); err != nil && ctx.Err() == nil {
-			s.cfg.Logger.Warn("what was deleted cannot be removed from the disk, which is tried again", "err", err)
+			s.cfg.Logger.Warn("failed to remove deleted sandboxes or volumes; will retry", "err", err)
 		}
 	}
 }
@@ -96,7 +96,7 @@ func (c Config) sandboxAge(usage float64) time.Duration {
 func (s *Slave) age() time.Duration {
 	usage, err := s.collector.usage(s.folder.dir)
 	if err != nil {
-		s.cfg.Logger.Warn("it is not known how full the disk is", "err", err)
+		s.cfg.Logger.Warn("failed to read the disk usage", "err", err)
 	}
 	return s.cfg.sandboxAge(usage)
 }
@@ -136,7 +136,7 @@ func (s *Slave) collectOnce(ctx context.Context) (deleted int) {
 		c.reclaiming.Unlock()
 		if err != nil && ctx.Err() == nil {
 			c.oldest = minTime(c.oldest, u.last)
-			s.cfg.Logger.Warn("delete an old sandbox", "path", u.path, "err", err)
+			s.cfg.Logger.Warn("failed to delete an old sandbox", "path", u.path, "err", err)
 		}
 		if gone {
 			deleted++
@@ -158,7 +158,7 @@ func (s *Slave) collectImages() {
 		return
 	}
 	if err := s.images.Collect(s.age()); err != nil {
-		s.cfg.Logger.Warn("throw out unused images", "err", err)
+		s.cfg.Logger.Warn("failed to delete unused images", "err", err)
 	}
 }
 
@@ -205,7 +205,7 @@ func (s *Slave) deleteSandbox(ctx context.Context, path string) (bool, error) {
 	}
 	// The folders above go with the last sandbox in them.
 	for dir := filepath.Dir(path); moved && err == nil && dir != filepath.Dir(trash); dir = filepath.Dir(dir) {
-		moved, err = s.live.unlessInUse(dir, func() error { return os.Remove(dir) })
+		moved, err = s.live.unlessInUse(dir, func() error { return s.callers.owners.removeDir(dir) })
 	}
 	return true, disk.Empty(ctx, trash)
 }
@@ -235,6 +235,6 @@ func lastUse(path string, now time.Time) time.Time {
 func (s *Slave) markUse(path string) {
 	err := unix.UtimesNanoAt(unix.AT_FDCWD, path, nil, unix.AT_SYMLINK_NOFOLLOW)
 	if err != nil && !errors.Is(err, unix.ENOENT) {
-		s.cfg.Logger.Warn("note the end of a container in its sandbox", "path", path, "err", err)
+		s.cfg.Logger.Warn("failed to update the modification time of a sandbox", "path", path, "err", err)
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/meros-project/meros/isolation/ports"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -36,18 +37,20 @@ type Network interface {
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Config is what a Slave is made of. Only WorkDir and one of Masters and Detector are required.
+// Config configures a Slave. Only WorkDir and one of Masters and Detector are required.
 type Config struct {
-	// WorkDir is the folder for everything that the slave keeps: its journal, the sandboxes and the volumes. It is made when it is
-	// missing. One process uses it at a time, and it belongs to one cluster for ever. Required.
+	// WorkDir is the directory for the journal, the sandboxes and the volumes. It is created if it is
+	// missing. One process uses it at a time, and it stays bound to its first cluster. Required.
 	WorkDir string
-	// RuntimeDir is the folder for supervisors and sockets; its path is short because a socket's must be. It must outlive the slave's
-	// process, and need not outlive the machine's boot. Defaults to "run" in WorkDir, or, where that path is too long, to a folder in /tmp named
-	// after it. Where that is what it is, a slave that is root has what it can of it in a folder of its own in /run/meros or /dev/shm/meros, where that is a
-	// file system in memory: tasks start faster then.
+	// RuntimeDir is the directory for supervisors and sockets; its path must be short enough for a
+	// socket. It must outlive the slave's process, but not a reboot. Defaults to "run" in WorkDir or,
+	// if that path is too long, to a directory in /tmp. With the default, a slave that is root keeps
+	// most of it in /run/meros or /dev/shm/meros if that is a memory file system, because tasks then
+	// start faster.
 	RuntimeDir string
 
-	// Masters are addresses of masters, host:port: any of them tells who leads. Defaults to none; then Detector is required.
+	// Masters are the host:port addresses of masters; any of them knows the leader. Defaults to none;
+	// Detector is then required.
 	Masters []string
 	// Detector finds the leader some other way. The caller closes it. The masters that an election.Hearsay names are asked. Defaults to asking Masters.
 	Detector election.Detector
@@ -58,23 +61,25 @@ type Config struct {
 	// known before the cluster has an id. Defaults to any.
 	ClusterName string
 
-	// Listener serves sandbox files and health over HTTP; the slave closes it. Where the slave is root, on Linux, it answers tasks nothing but
-	// /health and the executor API, so that none sees another's files: neither containers of Bridge, nor processes of this machine whose user is Process.User, or one as
-	// whom a task runs just now, unless they show a certificate over TLS. Where it is not root, tasks are its own user, whose files they can read
-	// anyway. Defaults to one on Listen.
+	// Listener serves the HTTP API; the slave closes it. A slave that is root on Linux answers tasks
+	// nothing but /health and the executor API, unless they present a certificate. It recognizes them
+	// as containers of Bridge, and as local processes of Process.User or of a user who is running a
+	// task. The tasks of any other slave share its user, and can read its files anyway. Defaults to a
+	// listener on Listen.
 	Listener net.Listener
 	// Listen is the address to listen on if there is no Listener, "none" for no listener at all. Defaults to 127.0.0.1:5051, and to
 	// "none" if Network is set.
 	Listen string
-	// Advertise is the host:port that masters and frameworks are told. Defaults to the listener's address, and where it listens on all addresses
-	// to the one from which the slave reaches its master: when that changes, the new one.
+	// Advertise is the host:port that masters and frameworks use. Defaults to the listener's address
+	// or, if that is a wildcard, to the current local address of the connection to the master.
 	Advertise string
 
 	// Hostname is the host name in offers. It cannot change once the slave has registered: Run
 	// then fails, names the old one and leaves the tasks running. Defaults to the machine's.
 	Hostname string
-	// Resources are what the slave has to offer. Defaults to all processors, memory and disk less what the system needs (half, at most
-	// 1 GiB and 5 GiB), and the ports 31000 to 32000. They may change from run to run as long as what is reserved and what runs fits.
+	// Resources are what the slave offers. They may change between runs, as long as reservations and
+	// running tasks still fit. Defaults to all processors, the ports 31000 to 32000, and memory and
+	// disk less a reserve for the system (half, at most 1 GiB and 5 GiB).
 	Resources resource.Resources
 	// DetectResources names resources, out of cpus, mem, disk and ports, that are added to Resources
 	// with their default amounts. If it is set, an empty Resources has no default of its own.
@@ -87,8 +92,9 @@ type Config struct {
 	// Version is that of the host program, for operators. Defaults to none.
 	Version string
 
-	// Isolators names what tasks are held by: "process", which must be among them, "gpu", "cgroup", "namespace", "bridge", "image", "disk" and "ports". What is named and does not work on this
-	// machine keeps the slave from running. Defaults to all that work, with a line in the log about what is missing.
+	// Isolators names the built-in isolators to use: "process", which is required, "gpu", "cgroup",
+	// "namespace", "bridge", "image", "disk" and "ports". Run fails if a named one does not work on
+	// this host. Defaults to all that work; the log names those that do not.
 	Isolators []string
 	// Process is the configuration of the process isolator. Defaults to its defaults.
 	Process process.Config
@@ -98,15 +104,17 @@ type Config struct {
 	Namespace namespace.Config
 	// Bridge is the configuration of the bridge isolator, whose Name is filled in. Defaults to none: a task that asks for offer.NetworkBridge is refused.
 	Bridge bridge.Config
-	// Image is the configuration of the image isolator. Store.Dir defaults to a folder in WorkDir, and AllowRoot is that of Process; the other
-	// fields default to what package image says: no registry and no folder that images may come from.
+	// Image configures the image isolator; AllowRoot is that of Process. Defaults to a Store.Dir in
+	// WorkDir, and to no allowed registry or image directory.
 	Image image.Config
 	// GPU names the devices behind the gpus of Resources; see package isolation/gpu/cdi. Dir defaults
 	// to a directory in WorkDir. Defaults to no devices: GPUs are then only counted.
 	GPU gpu.Config
-	// Disk is the configuration of the disk isolator, whose Dir, Root and Volume are filled in. Defaults to its defaults: what is over its disk is killed.
+	// Disk configures the disk isolator, whose Dir, Root and Volume are filled in. Defaults to killing
+	// a task that exceeds its disk.
 	Disk disk.Config
-	// Ports is the configuration of the ports isolator. Defaults to its defaults: who listens on a port of somebody else's is logged.
+	// Ports configures the ports isolator. Defaults to logging a task that listens on a port it was
+	// not given.
 	Ports ports.Config
 	// Isolation replaces all built-in isolators, including those that enforce limits; to add one, use
 	// ExtraIsolators. It must include the process isolator. Not allowed with a Runner. Defaults to
@@ -115,8 +123,9 @@ type Config struct {
 	// ExtraIsolators are the program's own isolators. They run after the built-in ones, or after
 	// Isolation, so limits stay in force. Not allowed with a Runner. Defaults to none.
 	ExtraIsolators isolation.Chain
-	// Fetch says what may be fetched for tasks, and what is kept of it. It is not used with a Runner. Cache defaults to a folder in WorkDir,
-	// "none" for none; the other fields to what package fetch says: http and https from public and private addresses, no file URIs.
+	// Fetch says what may be downloaded for tasks, and what is cached. It is not used with a Runner.
+	// Defaults to http and https from public and private addresses, no file URIs, and a Cache in
+	// WorkDir ("none" turns it off).
 	Fetch fetch.Config
 	// Runner starts tasks. The slave opens and closes it. Defaults to real processes with a supervisor each.
 	Runner isolation.Runner
@@ -125,8 +134,9 @@ type Config struct {
 	// of an idle process, some 5 MiB, and ends with the slave. It is not used with a Runner. Defaults to 2; negative means none.
 	ReadySupervisors int
 
-	// Executors takes the connections of custom executors, with its address in MEROS_EXECUTOR_SOCKET; the slave closes it. It is for a Runner
-	// whose executors live in this process: a listener of which anybody may know the address. Defaults to a socket in RuntimeDir.
+	// Executors accepts the connections of custom executors, which find its address in
+	// MEROS_EXECUTOR_SOCKET; the slave closes it. It is for a Runner whose executors live in this
+	// process. Defaults to a socket in RuntimeDir.
 	Executors net.Listener
 
 	// ExecutorListen is a loopback host:port that serves only Mesos' executor API, in plain HTTP.
@@ -138,16 +148,24 @@ type Config struct {
 	// TLS secures the connection to the master, and the listener if it has certificates. Defaults to plain text, which works on
 	// loopback only.
 	TLS *tls.Config
-	// TLSDomain, if set, is where certificates say what they are for, by a DNS name: only master.DOMAIN is taken for a master, and files and sessions are
-	// for framework.DOMAIN and operator.DOMAIN. This slave's own must have slave.DOMAIN. Defaults to empty: any certificate is good for everything.
+	// TLSDomain gives certificates a role by a DNS name: a master must have master.DOMAIN, this slave
+	// slave.DOMAIN, and callers framework.DOMAIN or operator.DOMAIN, for instance. Defaults to empty:
+	// every certificate has every role.
 	TLSDomain string
+	// Authenticator identifies the listener's callers. Defaults to the cluster's certificates and
+	// tokens, for which the slave asks a master.
+	Authenticator access.Authenticator
+	// Authorizer decides what those callers may do. Defaults to the cluster's policy.
+	Authorizer access.Authorizer
+	// Auditor receives each session, file access and denial. Defaults to none.
+	Auditor access.Auditor
 	// Insecure allows plain text beyond loopback. Defaults to false.
 	Insecure bool
 	// Network is where sockets come from. Defaults to TCP.
 	Network Network
 
-	// Sessions lets whoever reaches the listener or the Handler run commands in the containers of tasks, see what they print, and type to those
-	// that read: everything that their users may do. With TLS that is whoever TLS lets in. Defaults to false.
+	// Sessions lets callers run commands in tasks and attach to them, with the rights of the task's
+	// user. The listener allows it to operators and to the task's own framework. Defaults to false.
 	Sessions bool
 
 	// OutputBytes is how large stdout and stderr in a sandbox may each grow, in bytes, before they are renamed to stdout.1 and stderr.1, from
@@ -157,9 +175,9 @@ type Config struct {
 	// It is not used with a Runner. Defaults to 1.
 	OutputFiles int
 
-	// Leave makes the end of Run's context a farewell: tasks are killed, the master is told how they have ended, and the slave unregisters.
-	// Defaults to false: tasks go on and
-	// the next run on the same WorkDir finds them.
+	// Leave makes the end of Run's context final: the slave kills its tasks, reports their ends and
+	// unregisters. Defaults to false: tasks keep running, and the next run on the same WorkDir
+	// recovers them.
 	Leave bool
 
 	// ExecutorRegistrationTimeout is how long a new executor has to subscribe. Defaults to 1 min.
@@ -168,34 +186,35 @@ type Config struct {
 	ExecutorReregistrationTimeout time.Duration
 	// ExecutorShutdownGrace is what executors without a grace of their own get. Defaults to 5 s.
 	ExecutorShutdownGrace time.Duration
-	// PingTimeout is how long the master may be silent before the slave drops the connection though nobody else is known to lead; when another leads,
-	// the slave goes there at once. Defaults to 75 s.
+	// PingTimeout is how long the master may be silent before the slave drops the connection. When
+	// another master is known to lead, the slave moves at once. Defaults to 75 s.
 	PingTimeout time.Duration
 	// StopTimeout is how long a slave that leaves waits for its tasks to end, and for their ends to be on disk. Defaults to 1 min.
 	StopTimeout time.Duration
 	// MaxTasks bounds the tasks that the slave holds at once; a master takes back at most twice the default. Defaults to 25,000.
 	MaxTasks int
-	// MaxProbes bounds the checks of tasks that are made at once, each by a goroutine or by a command in a container. No framework's take more
-	// than half of them. Defaults to 64.
+	// MaxProbes limits the task checks that run at once. One framework gets at most half of them.
+	// Defaults to 64.
 	MaxProbes int
-	// SandboxAge is how long a sandbox is kept after its task has ended, if the disk were empty: the fuller it is, the shorter. What counts is
-	// SandboxAge times what is free beyond DiskHeadroom, as a share of the disk. Defaults to a week.
+	// SandboxAge is how long an ended task's sandbox is kept on an empty disk. It is multiplied by the
+	// share of the disk that is free beyond DiskHeadroom. Defaults to a week.
 	SandboxAge time.Duration
-	// DiskHeadroom is the share of the disk, up to 1, that sandboxes are to leave free: where less is, none is kept that is not in use. Defaults
-	// to 0.1; negative means none.
+	// DiskHeadroom is the share of the disk, up to 1, to keep free. With less free, every unused
+	// sandbox is deleted. Defaults to 0.1; negative means none.
 	DiskHeadroom float64
 	// CollectEvery is how often the slave looks whether there are sandboxes to delete. Defaults to 1 min.
 	CollectEvery time.Duration
 	// CompactBytes is the size below which the journal is not rewritten. Defaults to 16 MiB.
 	CompactBytes int64
 
-	// Observer is told what happens. Defaults to nobody.
+	// Observer receives the slave's events. Defaults to none.
 	Observer Observer
 	// Logger defaults to none.
 	Logger *slog.Logger
 }
 
-// An Observer is told what happens. Its funcs may be called from any goroutine, until Run returns, and must not block. Any may be nil.
+// An Observer receives a slave's events. Its functions may be called from any goroutine until Run
+// returns, and must not block. Any may be nil.
 type Observer struct {
 	// Registered is called when a master has welcomed the slave, the first time and after every interruption.
 	Registered func(id offer.SlaveID)
@@ -250,7 +269,7 @@ func (c Config) Validate() error {
 	}
 	switch {
 	case c.WorkDir == "":
-		return bad("WorkDir", "is empty (allowed: a folder)")
+		return bad("WorkDir", "is empty (allowed: a directory)")
 	case len(c.Masters) == 0 && c.Detector == nil:
 		return bad("Masters", "is empty and there is no Detector (allowed: at least one host:port)")
 	case c.Runner != nil && c.Isolation != nil:

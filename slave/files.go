@@ -1,8 +1,6 @@
 package slave
 
 import (
-	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,12 +13,9 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 	"unicode/utf8"
 
-	"github.com/meros-project/meros/internal/mesosjson"
 	"github.com/meros-project/meros/internal/slavehttp"
-	"github.com/meros-project/meros/internal/transport"
 )
 
 // maxRead is the most that one /files/read returns. Mesos: 16 pages of 4 KiB.
@@ -29,85 +24,37 @@ const maxRead = 64 << 10
 // maxBrowse is the most entries that one /files/browse returns.
 const maxBrowse = 10_000
 
-func (s *Slave) newHandler() http.Handler {
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })
-	mux.HandleFunc("GET /metrics", s.metrics)
-	mux.HandleFunc("GET /metrics/snapshot", s.metricsOfMesos)
-	mux.HandleFunc("GET /files/read", s.fileRead)
-	mux.HandleFunc("GET /files/browse", s.fileBrowse)
-	mux.HandleFunc("GET /files/download", s.fileDownload)
-	mux.HandleFunc("GET /containers", s.containers)
-	mux.HandleFunc("GET /monitor/statistics", s.containers)
-	mux.HandleFunc("GET /files/follow", s.fileFollow)
-	mux.HandleFunc("POST "+SessionPath, s.session)
-	mux.Handle(slavehttp.ExecutorPath, s.executorAPI.handler)
-	mux.Handle("/slave(1)"+slavehttp.ExecutorPath, s.executorAPI.handler)
-	source := slavehttp.Source{View: s.view, Master: s.masterAddress, Made: time.Now(), Version: s.cfg.Version}
-	agent := s.newAgentHandler(source)
-	mux.Handle("POST "+slavehttp.AgentPath, agent)
-	mux.Handle("POST /slave(1)"+slavehttp.AgentPath, agent)
-	shown := slavehttp.New(source)
-	mux.Handle("GET /state", shown)
-	mux.Handle("GET /version", shown)
-	for _, question := range ofTheCluster {
-		mux.HandleFunc("GET "+question, s.toLeader)
-	}
-	return mesosjson.Below("/slave(1)", mux)
-}
-
-func (s *Slave) secureListener() bool {
-	t := s.cfg.TLS
-	return t != nil && (len(t.Certificates) > 0 || t.GetCertificate != nil)
-}
-
-// serveHTTP serves the handler until ctx ends.
-func (s *Slave) serveHTTP(ctx context.Context) error {
-	ln := s.listener
-	if ln == nil {
-		return nil
-	}
-	if s.secureListener() {
-		cfg := s.cfg.TLS.Clone()
-		cfg.NextProtos = []string{"h2", "http/1.1"}
-		if cfg.MinVersion == 0 {
-			cfg.MinVersion = tls.VersionTLS12
-		}
-		ln = tls.NewListener(ln, cfg)
-	}
-	s.knowCallers()
-	handler := keepTasksOut(keepNodesOut(s.cfg.TLSDomain, s.handler))
-	if !s.secureListener() && transport.CheckPlain(ln.Addr()) == nil {
-		handler = transport.KnownHost(s.cfg.Advertise, handler)
-	}
-	if err := transport.ServeHTTP(ctx, ln, handler, s.withCaller, nil, s.cfg.Logger); err != nil {
-		return fmt.Errorf("slave: serve HTTP: %w", err)
-	}
-	return nil
-}
-
 // httpError is the answer to a request that cannot be served.
 func httpError(status int, text string) slavehttp.Error {
 	return slavehttp.Error{Status: status, Text: text}
 }
 
-// openFile opens what a virtual path names: /frameworks/F/tasks/T/..., or executors/E, of this slave. It never leaves the slave's
-// folder, whatever links a task has made, and opens nothing but regular files and folders, so that no pipe or device can hold it up.
+// splitVirtual returns the elements of a path like /frameworks/F/tasks/T/..., at least four.
+func splitVirtual(virtual string) ([]string, error) {
+	elements := strings.Split(strings.Trim(path.Clean("/"+virtual), "/"), "/")
+	if elements[0] != "frameworks" || len(elements) < 4 {
+		return nil, httpError(http.StatusNotFound, fmt.Sprintf("path %q (allowed: /frameworks/FRAMEWORK/tasks/TASK/..., or executors)", virtual))
+	}
+	return elements, nil
+}
+
+// openFile opens a file of a sandbox. It never leaves the framework's directory, whatever links a
+// task has made, and opens only regular files and directories, because a pipe or device could block.
 func (s *Slave) openFile(virtual string) (*os.File, fs.FileInfo, error) {
 	id, dir := s.ID(), s.serving.Load()
 	if dir == nil || id == "" {
 		return nil, nil, httpError(http.StatusServiceUnavailable, "the slave is not registered yet")
 	}
-	elements := strings.Split(strings.Trim(path.Clean("/"+virtual), "/"), "/")
-	if elements[0] != "frameworks" || len(elements) < 4 {
-		return nil, nil, httpError(http.StatusNotFound, fmt.Sprintf("path %q (allowed: /frameworks/FRAMEWORK/tasks/TASK/..., or executors)", virtual))
+	elements, err := splitVirtual(virtual)
+	if err != nil {
+		return nil, nil, err
 	}
-	root, err := os.OpenRoot(filepath.Join(*dir, "slaves", string(id)))
+	root, err := os.OpenRoot(filepath.Join(*dir, "slaves", string(id), "frameworks", elements[1]))
 	if err != nil {
 		return nil, nil, notFound(virtual)
 	}
 	defer root.Close()
-	f, err := root.OpenFile(filepath.FromSlash(strings.Join(elements, "/")), os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	f, err := root.OpenFile(filepath.FromSlash(strings.Join(elements[2:], "/")), os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, nil, notFound(virtual)
 	}
@@ -127,7 +74,7 @@ func (s *Slave) openPlain(virtual string) (*os.File, fs.FileInfo, error) {
 	f, st, err := s.openFile(virtual)
 	if err == nil && st.IsDir() {
 		_ = f.Close()
-		return nil, nil, httpError(http.StatusBadRequest, "path is a folder (allowed: a file)")
+		return nil, nil, httpError(http.StatusBadRequest, "path is a directory (allowed: a file)")
 	}
 	return f, st, err
 }
@@ -224,7 +171,7 @@ func (s *Slave) listDir(virtual string) ([]fs.FileInfo, error) {
 	}
 	defer f.Close()
 	if !st.IsDir() {
-		return nil, httpError(http.StatusBadRequest, "path is a file (allowed: a folder)")
+		return nil, httpError(http.StatusBadRequest, "path is a file (allowed: a directory)")
 	}
 	entries, err := f.ReadDir(maxBrowse)
 	if err != nil && !errors.Is(err, io.EOF) {

@@ -43,7 +43,7 @@ func (x *sandboxes) Prepare(ctx context.Context, spec *isolation.Spec, plan *iso
 	for try := 0; try < 5 && errors.Is(err, fs.ErrNotExist); try++ {
 		err = x.make(spec)
 	}
-	if err != nil {
+	if err := errors.Join(err, x.s.callers.owners.write(spec.Container, filepath.Dir(filepath.Dir(spec.Sandbox)))); err != nil {
 		return err
 	}
 	if spec.Shared != "" {
@@ -185,7 +185,7 @@ func (s *Slave) makeVolumes(create, destroy resource.Resources) {
 			err = makeVolume(dir)
 		}
 		if err != nil {
-			s.cfg.Logger.Error("make a volume", "volume", r.Volume.ID, "err", err)
+			s.cfg.Logger.Error("failed to create a volume", "volume", r.Volume.ID, "err", err)
 		}
 	}
 	for _, r := range destroy {
@@ -202,7 +202,7 @@ func (s *Slave) makeVolumes(create, destroy resource.Resources) {
 			err = os.Rename(dir, gone)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.cfg.Logger.Error("delete a volume", "volume", r.Volume.ID, "err", err)
+			s.cfg.Logger.Error("failed to delete a volume", "volume", r.Volume.ID, "err", err)
 		}
 	}
 	if len(destroy) > 0 {

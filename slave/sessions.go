@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/stream"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // How sessions are asked for: POST SessionPath with frames of package stream in SessionType, the first of which is a Start with a SessionRequest,
@@ -123,7 +124,7 @@ func (s *Slave) session(w http.ResponseWriter, r *http.Request) {
 		fail(w, httpError(http.StatusUnsupportedMediaType, fmt.Sprintf("content type %.100q (allowed: %s)", r.Header.Get("Content-Type"), SessionType)))
 		return
 	case s.serving.Load() == nil:
-		fail(w, httpError(http.StatusServiceUnavailable, "the slave does not run"))
+		fail(w, httpError(http.StatusServiceUnavailable, "the slave is not running"))
 		return
 	}
 	control := http.NewResponseController(w)
@@ -146,6 +147,11 @@ func (s *Slave) session(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		fail(w, httpError(http.StatusBadRequest, "session: "+oneLine(err)))
+		return
+	}
+	task := s.objectOf(r.Context(), req.Framework)
+	task.Task = req.Task
+	if !access.Allow(w, r, access.ExecTask, task) {
 		return
 	}
 	_ = control.SetReadDeadline(time.Time{})

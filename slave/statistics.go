@@ -26,12 +26,16 @@ func (s *Slave) measureContainers(ctx context.Context, id string) ([]slavehttp.C
 	if s.serving.Load() == nil {
 		return nil, errNotRunning
 	}
+	visible := s.frameworkFilter(ctx)
 	s.metering.Lock()
 	defer s.metering.Unlock()
 	out := []slavehttp.Container{}
 	for _, spec := range s.live.all(id) {
 		if ctx.Err() != nil {
 			return nil, errNotRunning
+		}
+		if !visible(spec.Framework) {
+			continue
 		}
 		info := slavehttp.Container{Container: spec.Container, Framework: spec.Framework, Executor: spec.Executor, ExecutorName: spec.Name,
 			Source: string(spec.Executor)}

@@ -39,8 +39,8 @@ func newChronos() *cobra.Command {
 	f := &chronosFlags{}
 	cmd := &cobra.Command{
 		Use:   "chronos",
-		Short: "Run jobs on a clock, and jobs after jobs, with the REST interface of Chronos",
-		Long: `Run jobs on a clock, and jobs after jobs, with the REST interface of Chronos.
+		Short: "Run scheduled and dependent jobs, with the REST interface of Chronos",
+		Long: `Run scheduled and dependent jobs, with the REST interface of Chronos.
 
 Jobs and their history are stored in the masters' log. Start it on two hosts, and one takes over within seconds when the other dies.`,
 		Example: `  meros chronos --master 127.0.0.1:5050 --http 127.0.0.1:4400
@@ -53,7 +53,7 @@ Jobs and their history are stored in the masters' log. Start it on two hosts, an
 	f.service.add(cmd, "chronos", "4400")
 	flags.DurationVar(&f.epsilon, "task-epsilon", time.Minute, "how late a run may start, for jobs without an epsilon")
 	flags.DurationVar(&f.retry, "failure-retry", time.Minute, "time between a failed run and the next attempt")
-	flags.IntVar(&f.failures, "disable-after-failures", 0, "disable a job after so many failures in a row; never by default")
+	flags.IntVar(&f.failures, "disable-after-failures", 0, "disable a job after this many failures in a row; never by default")
 	flags.IntVar(&f.history, "history", 20, "history rows kept for each job; at most 1000")
 	flags.StringVar(&f.rows, "history-file", "", "`FILE`, not shared with other processes, that gets a line of JSON for each ended run; rotated at 100 MiB, 10 files are kept. None by default")
 	flags.StringVar(&f.clusterID, "cluster-name", "", "name of this cluster in messages to the owners of jobs; none by default")
@@ -80,7 +80,8 @@ func (f *chronosFlags) run(cmd *cobra.Command) error {
 	defer rows.Close()
 	return f.service.run(cmd, func(s service) (instance, error) {
 		cfg := chronos.Config{Store: s.store, Framework: s.framework, Epsilon: f.epsilon, RetryAfter: f.retry, DisableAfter: f.failures, History: f.history,
-			User: f.service.user, CPUs: f.cpus, Mem: f.mem, Disk: f.disk, Address: s.address, Cluster: f.clusterID, Notify: notify, Logger: s.log, Level: s.level}
+			User: f.service.user, CPUs: f.cpus, Mem: f.mem, Disk: f.disk, Address: s.address, Cluster: f.clusterID, Notify: notify, Logger: s.log, Level: s.level,
+			Access: s.access, Hosts: f.service.hosts, Origins: f.service.origins}
 		if f.rows != "" {
 			if _, err := rows.Write(nil); err != nil { // a file that cannot be written is told now
 				return nil, badFlag("history-file", f.rows, err.Error())
@@ -94,7 +95,7 @@ func (f *chronosFlags) run(cmd *cobra.Command) error {
 					_, err = rows.Write(append(line, '\n'))
 				}
 				if err != nil {
-					s.log.Warn("a run is not in the history's file", "job", job, "task", r.TaskID, "err", err)
+					s.log.Warn("failed to write a run to the history file", "job", job, "task", r.TaskID, "err", err)
 				}
 			}
 		}

@@ -20,7 +20,6 @@ type marathonFlags struct {
 	portMin     int
 	portMax     int
 	deployments int
-	origins     []string
 	roles       []string
 	prefix      string
 	secrets     string
@@ -42,10 +41,9 @@ Apps, their versions and their instances are stored in the masters' log. Start i
 	flags := cmd.Flags()
 	f.service.add(cmd, "marathon", "8080")
 	flags.StringSliceVar(&f.roles, "extra-roles", []string{"marathon"}, "further `ROLES` that apps may name; if --role is *, apps with persistent volumes default to the first")
-	flags.IntVar(&f.portMin, "local-port-min", 10000, "lowest port that is given to services")
-	flags.IntVar(&f.portMax, "local-port-max", 20000, "highest port that is given to services")
+	flags.IntVar(&f.portMin, "local-port-min", 10000, "lowest service port to assign")
+	flags.IntVar(&f.portMax, "local-port-max", 20000, "highest service port to assign")
 	flags.IntVar(&f.deployments, "max-running-deployments", 100, "how many deployments may run at once")
-	flags.StringSliceVar(&f.origins, "access-control-allow-origin", nil, "origins whose pages may use the API, such as https://ui.example.org; * lets any page read; none by default")
 	flags.StringVar(&f.prefix, "env-vars-prefix", "", "prefix of the variables HOST, PORT0 and so on in tasks; none by default")
 	flags.StringVar(&f.secrets, "secrets", "", "`DIR` with the secrets of apps; the source db/password is that file in it, read whenever an instance starts; "+
 		"by default apps with secrets are refused")
@@ -73,7 +71,8 @@ func (f *marathonFlags) run(cmd *cobra.Command) error {
 				s.framework.Roles = append(slices.Clip(s.framework.Roles), role)
 			}
 		}
-		return marathon.New(marathon.Config{Store: s.store, Framework: s.framework, Address: s.address, Logger: s.log, Level: s.level, Origins: f.origins, Secrets: secrets,
+		return marathon.New(marathon.Config{Store: s.store, Framework: s.framework, Address: s.address, Logger: s.log, Level: s.level, Secrets: secrets,
+			Access: s.access, Hosts: f.service.hosts, Origins: f.service.origins,
 			Core: core.Config{PortMin: f.portMin, PortMax: f.portMax, MaxDeployments: f.deployments, EnvPrefix: f.prefix}})
 	})
 }

@@ -19,8 +19,11 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/store"
+	frameworkweb "github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/httpguard"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -36,15 +39,19 @@ type serviceFlags struct {
 	role      string
 	user      string
 	failover  time.Duration
+	origins   []string
+	hosts     []string
 }
 
 func (f *serviceFlags) add(cmd *cobra.Command, name, port string) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.http, "http", "127.0.0.1:"+port, "`HOST:PORT` to serve the REST interface on; whoever reaches it can run commands in the cluster; with --tls-ca it speaks HTTPS, and\nwants a certificate of that authority from its callers")
-	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` under which others reach --http; the same by default; required where that has all addresses, as 0.0.0.0:"+port)
+	flags.StringVar(&f.http, "http", "127.0.0.1:"+port, "`HOST:PORT` to serve the REST interface on; with --tls-ca it speaks HTTPS, and callers need a certificate or a token")
+	flags.StringSliceVar(&f.origins, "access-control-allow-origin", nil, "origins whose pages may use the API, such as https://ui.example.org; * lets any page read; none by default")
+	flags.StringSliceVar(&f.hosts, "allow-host", nil, "host `NAMES` that plain requests to loopback may use, as behind a proxy; by default addresses, localhost and --advertise")
+	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` at which others reach --http; the same by default; required if --http is a wildcard such as 0.0.0.0:"+port)
 	flags.StringVar(&f.hostname, "hostname", "", "`HOST` that the framework registers with, for service discovery; by default that of --advertise")
-	flags.StringVar(&f.store, "store", inCluster, "where its state is kept: "+inCluster+", in the masters' log, so that another instance can take over, or the `FILE` of a single one")
-	flags.StringVar(&f.name, "name", name, "`NAME` of the framework; all that run under one name are instances of it: one leads, the others stand by")
+	flags.StringVar(&f.store, "store", inCluster, "where to keep the state: "+inCluster+" (the masters' log, so that another instance can take over), or a `FILE` for a single instance")
+	flags.StringVar(&f.name, "name", name, "`NAME` of the framework; of the instances with one name, one leads and the others stand by")
 	flags.StringVar(&f.role, "role", resource.AnyRole, "role in which resources are offered")
 	flags.StringVar(&f.user, "user", "", "operating system user of tasks that name none; the slave's by default")
 	flags.DurationVar(&f.failover, "failover-timeout", 7*24*time.Hour, "how long tasks and state are kept while no instance runs")
@@ -58,6 +65,9 @@ func (f *serviceFlags) add(cmd *cobra.Command, name, port string) {
 // inCluster is the value of --store that is no file.
 const inCluster = "cluster"
 
+// maxAnonymousConns limits the connections to the REST interface that have no client certificate.
+const maxAnonymousConns = 1024
+
 // A service is what a framework is made of.
 type service struct {
 	framework framework.Config
@@ -65,6 +75,7 @@ type service struct {
 	address   string // under which others reach its interface
 	log       *slog.Logger
 	level     *slog.LevelVar
+	access    *access.Checker
 }
 
 // An instance is a framework with a REST interface.
@@ -92,6 +103,7 @@ func (f *serviceFlags) run(cmd *cobra.Command, create func(service) (instance, e
 		defer file.Close()
 		s.store = file
 	}
+	s.access = frameworkweb.ClusterAccess(s.framework)
 	first, err := create(s)
 	if err != nil {
 		return &usageError{err}
@@ -111,17 +123,17 @@ func (f *serviceFlags) run(cmd *cobra.Command, create func(service) (instance, e
 		present.Store(&h)
 	}
 	show(first)
-	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*present.Load()).ServeHTTP(w, r) }),
-		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug)}
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
-		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+		handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*present.Load()).ServeHTTP(w, r) })
+		limit := transport.NewLimit(maxAnonymousConns, maxAnonymousConns)
+		if err := transport.ServeHTTP(ctx, listener, handler, new(httpguard.Callers).ConnContext, limit, s.log); err != nil {
 			cancel(err)
 		}
 	}()
 	defer func() {
-		_ = server.Close()
+		cancel(nil)
 		<-served
 	}()
 	s.log.Info("serving", "http", s.framework.WebURL)
@@ -135,7 +147,7 @@ func (f *serviceFlags) run(cmd *cobra.Command, create func(service) (instance, e
 		case !errors.Is(err, &offer.Refusal{Reason: offer.ReasonFrameworkConflict}):
 			return err
 		}
-		s.log.Warn("another instance leads, this one stands by", "err", err)
+		s.log.Warn("another instance is the leader; standing by", "err", err)
 		if next, err = create(s); err != nil {
 			return err
 		}
@@ -175,7 +187,9 @@ func (f *serviceFlags) service() (s service, secure *tls.Config, err error) {
 	if secure, err = f.master.tls.config(); err != nil {
 		return s, nil, err
 	}
-	f.master.tls.demand(secure, transport.OperatorDuty, transport.FrameworkDuty)
+	if secure != nil && secure.ClientAuth == tls.RequireAndVerifyClientCert {
+		secure.ClientAuth = tls.VerifyClientCertIfGiven // a token will do
+	}
 	if err := mayListen("http", f.http, secure != nil || f.master.tls.insecure); err != nil {
 		return s, nil, err
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/offer/access"
 )
 
 const (
@@ -132,15 +133,17 @@ func (r *Relay) find(ctx context.Context) (string, error) {
 }
 
 // Principal returns the name under which the masters know this instance, or "" if it has none.
-func (r *Relay) Principal() string {
-	if r.cfg.Principal != "" || r.cfg.TLS == nil {
-		return r.cfg.Principal
+func (r *Relay) Principal() string { return principalOf(&r.cfg) }
+
+func principalOf(cfg *framework.Config) string {
+	if cfg.Principal != "" || cfg.TLS == nil {
+		return cfg.Principal
 	}
 	var cert *tls.Certificate
-	if get := r.cfg.TLS.GetClientCertificate; get != nil {
+	if get := cfg.TLS.GetClientCertificate; get != nil {
 		cert, _ = get(&tls.CertificateRequestInfo{})
-	} else if len(r.cfg.TLS.Certificates) > 0 {
-		cert = &r.cfg.TLS.Certificates[0]
+	} else if len(cfg.TLS.Certificates) > 0 {
+		cert = &cfg.TLS.Certificates[0]
 	}
 	if cert == nil || cert.Leaf == nil {
 		return ""
@@ -222,6 +225,9 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(to)
 			p.SetXForwarded()
+			if caller, known := access.PrincipalFrom(q.Context()); known {
+				access.ActFor(p.Out, caller)
+			}
 			p.Out.Header.Del("Origin") // checked here; the leader has another address
 			p.Out.Header.Del("Sec-Fetch-Site")
 			p.Out.Header.Set(r.via, "1.1 "+r.cfg.WebURL)

@@ -78,7 +78,8 @@ func (g *guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // must not answer a web page whose name was made to resolve to it. Over TLS the browser's check of
 // the certificate does that.
 func (g *guard) knowsHost(r *http.Request) bool {
-	if local, ok := localAddress(r); r.TLS != nil || !ok || !local.Addr().IsLoopback() {
+	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	if tcp, ok := local.(*net.TCPAddr); r.TLS != nil || local == nil || local.Network() == "unix" || ok && !tcp.IP.IsLoopback() {
 		return true
 	}
 	host := hostOf(r.Host)

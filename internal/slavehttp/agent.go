@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/internal/mesosv1"
 	"github.com/meros-project/meros/internal/slavecore"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // AgentPath is the route of the Mesos v1 agent API.
@@ -36,6 +37,8 @@ type Agent struct {
 	// OpenFile and ListDir take paths in sandboxes, as /files/read and /files/browse do.
 	OpenFile func(path string) (*os.File, fs.FileInfo, error)
 	ListDir  func(path string) ([]fs.FileInfo, error)
+	// ObjectOfPath and ObjectOfContainer say whose a sandbox or a container is, for the authorizer.
+	ObjectOfPath, ObjectOfContainer func(context.Context, string) access.Object
 	// OpenSession runs a command in a container, or attaches to it.
 	OpenSession func(context.Context, SessionSpec) (Session, error)
 }
@@ -87,6 +90,9 @@ func (a *agentAPI) serve(w http.ResponseWriter, r *http.Request) error {
 	call, err := readCall(w, r, mesosv1.ReadAgentCall)
 	if err != nil {
 		return err
+	}
+	if !a.allow(w, r, call) {
+		return nil
 	}
 	switch call.GetType() {
 	case mesosv1.AgentCall_LAUNCH_NESTED_CONTAINER_SESSION:

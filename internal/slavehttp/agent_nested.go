@@ -11,6 +11,7 @@ import (
 
 	"github.com/meros-project/meros/internal/mesosv1"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // maxEndedSessions bounds the exit statuses that are kept for WAIT_CONTAINER; the oldest go first.
@@ -28,6 +29,7 @@ type nestedID struct{ parent, value string }
 
 type nestedSession struct {
 	id      nestedID
+	owner   access.Object // of the parent, which may end first
 	ready   chan struct{} // closed once session is set
 	session Session       // nil if it could not be started
 	input   sync.Mutex    // held by the one ATTACH_CONTAINER_INPUT
@@ -43,7 +45,7 @@ func readNestedID(id *mesosv1.ContainerID) (nestedID, error) {
 }
 
 // add reserves an id. The caller must call started.
-func (ns *nestedSessions) add(container *mesosv1.ContainerID) (*nestedSession, error) {
+func (ns *nestedSessions) add(container *mesosv1.ContainerID, owner access.Object) (*nestedSession, error) {
 	id, err := readNestedID(container)
 	if err != nil {
 		return nil, err
@@ -56,7 +58,7 @@ func (ns *nestedSessions) add(container *mesosv1.ContainerID) (*nestedSession, e
 	if ns.byID == nil {
 		ns.byID = map[nestedID]*nestedSession{}
 	}
-	n := &nestedSession{id: id, ready: make(chan struct{}), done: make(chan struct{})}
+	n := &nestedSession{id: id, owner: owner, ready: make(chan struct{}), done: make(chan struct{})}
 	ns.byID[id] = n
 	return n, nil
 }

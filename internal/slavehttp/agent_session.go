@@ -108,7 +108,7 @@ func (a *agentAPI) launchSession(w http.ResponseWriter, r *http.Request, call *m
 	if err != nil {
 		return err
 	}
-	n, err := a.nested.add(call.GetContainerId())
+	n, err := a.nested.add(call.GetContainerId(), a.ObjectOfContainer(r.Context(), call.GetContainerId().GetParent().GetValue()))
 	if err != nil {
 		return err
 	}
@@ -160,6 +160,9 @@ func (a *agentAPI) attachInput(w http.ResponseWriter, r *http.Request) error {
 	id := first.GetAttachContainerInput().GetContainerId()
 	if first.GetType() != mesosv1.AgentCall_ATTACH_CONTAINER_INPUT || id == nil {
 		return errors.New("first record (allowed: ATTACH_CONTAINER_INPUT with a container_id)")
+	}
+	if !a.allow(w, r, first) {
+		return nil
 	}
 	session, ended, release, err := a.input(r.Context(), id)
 	if err != nil {

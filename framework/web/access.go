@@ -1,0 +1,37 @@
+package web
+
+import (
+	"context"
+	"net"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/review"
+	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// ClusterAccess returns a checker that applies the cluster's certificates, tokens and policy to the
+// HTTP interface of a framework, as marathon.Config.Access or around any handler. It asks the masters
+// of cfg and caches their answers for a few seconds. If cfg.TLS has ClientCAs, serve the interface
+// with that configuration. Set the checker's Auditor before its first use to get an audit log.
+func ClusterAccess(cfg framework.Config) *access.Checker {
+	dialer := transport.Dialer{Network: cfg.Network, TLS: cfg.TLS, Domain: cfg.TLSDomain, Insecure: cfg.Insecure}
+	client := review.New(review.Config{
+		Masters: func(ctx context.Context) []string {
+			if cfg.Detector == nil {
+				return cfg.Masters
+			}
+			leader, err := cfg.Detector.Detect(ctx, election.Peer{})
+			if err != nil {
+				return nil
+			}
+			return []string{leader.Address}
+		},
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			return dialer.Dial(ctx, address, transport.HTTP)
+		},
+		Certificates: cfg.TLS != nil && cfg.TLS.ClientCAs != nil, Domain: cfg.TLSDomain, Self: principalOf(&cfg),
+	})
+	return &access.Checker{Component: cfg.Name, Authenticator: client, Authorizer: client}
+}

@@ -1,0 +1,74 @@
+package slave
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// needs puts a handler behind an action on the whole slave.
+func needs(a access.Action, next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if access.Allow(w, r, a, access.Object{}) {
+			next(w, r)
+		}
+	}
+}
+
+// needsPath puts a handler behind the right to read the sandbox that its parameter path names.
+func (s *Slave) needsPath(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if access.Allow(w, r, access.ReadTask, s.objectOfPath(r.Context(), r.URL.Query().Get("path"))) {
+			next(w, r)
+		}
+	}
+}
+
+func (s *Slave) objectOfPath(ctx context.Context, virtual string) access.Object {
+	elements, err := splitVirtual(virtual)
+	if err != nil {
+		return access.Object{}
+	}
+	o := s.objectOf(ctx, offer.FrameworkID(elements[1]))
+	o.Task = offer.TaskID(elements[3])
+	return o
+}
+
+func (s *Slave) objectOfContainer(ctx context.Context, container string) access.Object {
+	specs := s.live.all(container)
+	if container == "" || len(specs) == 0 {
+		return access.Object{}
+	}
+	o := s.objectOf(ctx, specs[0].Framework)
+	o.Task = specs[0].Task
+	return o
+}
+
+// visibleView is the view without the frameworks that the caller may not see.
+func (s *Slave) visibleView(ctx context.Context) *slavecore.View {
+	v := s.view(ctx)
+	if v != nil {
+		v.Frameworks = slices.DeleteFunc(v.Frameworks, func(f slavecore.FrameworkView) bool {
+			return !access.Can(ctx, access.ViewFramework, access.OfFramework(*f.Framework))
+		})
+	}
+	return v
+}
+
+// frameworkFilter returns a function that reports whether the caller may see a framework.
+func (s *Slave) frameworkFilter(ctx context.Context) func(offer.FrameworkID) bool {
+	if access.Can(ctx, access.ViewFramework, access.Object{}) {
+		return func(offer.FrameworkID) bool { return true }
+	}
+	visible := map[offer.FrameworkID]bool{}
+	if v := s.visibleView(ctx); v != nil {
+		for _, f := range v.Frameworks {
+			visible[f.ID] = true
+		}
+	}
+	return func(id offer.FrameworkID) bool { return visible[id] }
+}

@@ -1,0 +1,87 @@
+package slave
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/httpguard"
+	"github.com/meros-project/meros/internal/mesosjson"
+	"github.com/meros-project/meros/internal/slavehttp"
+	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// routes returns the handlers by pattern. Those without a check here authorize each call or object.
+func (s *Slave) routes() map[string]http.HandlerFunc {
+	source := slavehttp.Source{View: s.visibleView, Master: s.masterAddress, Made: time.Now(), Version: s.cfg.Version}
+	shown := slavehttp.New(source).ServeHTTP
+	routes := map[string]http.HandlerFunc{
+		"GET /health":             func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) },
+		"GET /metrics":            needs(access.ViewMetrics, s.metrics),
+		"GET /metrics/snapshot":   needs(access.ViewMetrics, s.metricsOfMesos),
+		"GET /files/read":         s.needsPath(s.fileRead),
+		"GET /files/browse":       s.needsPath(s.fileBrowse),
+		"GET /files/download":     s.needsPath(s.fileDownload),
+		"GET /files/follow":       s.needsPath(s.fileFollow),
+		"GET /containers":         needs(access.ViewCluster, s.containers),
+		"GET /monitor/statistics": needs(access.ViewCluster, s.containers),
+		"GET /state":              needs(access.ViewCluster, shown),
+		"GET /version":            needs(access.ViewCluster, shown),
+
+		"POST " + SessionPath:         s.session,
+		"POST " + slavehttp.AgentPath: s.newAgentHandler(source).ServeHTTP,
+		slavehttp.ExecutorPath:        s.executorAPI.handler.ServeHTTP,
+	}
+	for _, question := range ofTheCluster {
+		routes["GET "+question] = needs(access.ViewCluster, s.toLeader)
+	}
+	return routes
+}
+
+func (s *Slave) newHandler() http.Handler {
+	s.initCallers()
+	mux, routes := http.NewServeMux(), s.routes()
+	for pattern, handler := range routes {
+		mux.Handle(pattern, handler)
+	}
+	mux.Handle("/slave(1)"+slavehttp.ExecutorPath, routes[slavehttp.ExecutorPath])
+	mux.Handle("POST /slave(1)"+slavehttp.AgentPath, routes["POST "+slavehttp.AgentPath])
+	return mesosjson.Below("/slave(1)", mux)
+}
+
+func (s *Slave) secureListener() bool {
+	t := s.cfg.TLS
+	return t != nil && (len(t.Certificates) > 0 || t.GetCertificate != nil)
+}
+
+// serveHTTP serves the handler until ctx ends.
+func (s *Slave) serveHTTP(ctx context.Context) error {
+	ln := s.listener
+	if ln == nil {
+		return nil
+	}
+	if s.secureListener() {
+		cfg := s.cfg.TLS.Clone()
+		cfg.NextProtos = []string{"h2", "http/1.1"}
+		if cfg.MinVersion == 0 {
+			cfg.MinVersion = tls.VersionTLS12
+		}
+		ln = tls.NewListener(ln, cfg)
+	}
+	s.knowCallers()
+	guard := httpguard.Config{Hosts: []string{s.cfg.Advertise, s.cfg.Hostname}, Streams: isStream}
+	handler := httpguard.Wrap(guard, keepTasksOut(s.authenticate(s.handler)))
+	if err := transport.ServeHTTP(ctx, ln, handler, s.withCaller, nil, s.cfg.Logger); err != nil {
+		return fmt.Errorf("slave: serve HTTP: %w", err)
+	}
+	return nil
+}
+
+func isStream(r *http.Request) bool {
+	kind := r.Header.Get("Content-Type")
+	return kind == SessionType || strings.HasPrefix(kind, "application/recordio")
+}
