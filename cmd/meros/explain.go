@@ -2,65 +2,51 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
+	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/master/client"
 )
 
-type explainFlags struct {
-	master masterFlags
-	json   bool
-	role   string
-	slave  string
-}
-
 func newExplain() *cobra.Command {
-	f := &explainFlags{}
-	cmd := &cobra.Command{
-		Use:   "explain FRAMEWORK",
-		Short: "Say why a framework is offered nothing, and what would change that",
-		Long: `Say why the framework with this id is offered nothing, or what it will be offered: one line for each cause, in the order in which the
-master looks at them, with the smallest change that would end it. What is alike on several slaves is one line. Nothing is changed.
+	var role, slave string
+	cmd := clientCommand("explain FRAMEWORK", "Say why a framework gets no offers, and what would change that", func(cmd *cobra.Command, c *client.Client, args []string) error {
+		framework, err := frameworkID(cmd.Context(), c, args[0])
+		if err != nil {
+			return err
+		}
+		only, err := slaveID(cmd.Context(), c, slave)
+		if err != nil {
+			return err
+		}
+		query := url.Values{"framework": {string(framework)}, "role": {role}, "slave": {string(only)}}
+		var answer json.RawMessage
+		if err := c.Do(cmd.Context(), http.MethodGet, "/explain?"+query.Encode(), nil, &answer); err != nil {
+			return err
+		}
+		if wantsJSON(cmd) {
+			return printJSON(cmd.OutOrStdout(), answer)
+		}
+		var said struct{ Text string }
+		if err := json.Unmarshal(answer, &said); err != nil {
+			return err
+		}
+		for line := range strings.Lines(said.Text) {
+			printLine(cmd.OutOrStdout(), "%s", strings.TrimSuffix(line, "\n"))
+		}
+		return nil
+	})
+	cmd.Long = `Say why a framework gets no offers, or what it will be offered. Each line gives one cause, in the order
+in which the master checks them, and the smallest change that would remove it. Slaves with the same
+cause share a line. FRAMEWORK is an id or a name.
 
-  meros explain f-1                           in all of its roles, on all slaves
-  meros explain f-1 --role web --slave s-3    in one role, on one slave`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 || args[0] == "" {
-				return usagef("explain: %d arguments: the id of one framework is required, as in f-1", len(args))
-			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
-	}
-	f.master.add(cmd)
-	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
-	cmd.Flags().StringVar(&f.role, "role", "", "only in this `role`; by default in all that the framework is subscribed to")
-	cmd.Flags().StringVar(&f.slave, "slave", "", "only on the slave with this `id`; by default on all")
+  meros explain marathon                      in all of its roles, on all slaves
+  meros explain f-1 --role web --slave s-3    in one role, on one slave`
+	addJSON(cmd)
+	cmd.Flags().StringVar(&role, "role", "", "only in this `role`; by default in all of the framework's roles")
+	cmd.Flags().StringVar(&slave, "slave", "", "only on the slave with this id or host `name`; by default on all")
 	return cmd
-}
-
-func (f *explainFlags) run(cmd *cobra.Command, framework string) error {
-	query := url.Values{"framework": {framework}}
-	if f.role != "" {
-		query.Set("role", f.role)
-	}
-	if f.slave != "" {
-		query.Set("slave", f.slave)
-	}
-	var answer json.RawMessage
-	if err := f.master.ask(cmd.Context(), "GET", "/explain?"+query.Encode(), nil, &answer); err != nil {
-		return err
-	}
-	if f.json {
-		return printJSON(cmd.OutOrStdout(), answer)
-	}
-	var said struct {
-		Text string `json:"text"`
-	}
-	if err := json.Unmarshal(answer, &said); err != nil {
-		return err
-	}
-	_, err := fmt.Fprint(cmd.OutOrStdout(), said.Text)
-	return err
 }

@@ -98,11 +98,13 @@ func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "meros",
 		Short: "Run a resource-scheduling cluster: masters, slaves, and tasks on them",
-		Long: `Meros runs a cluster: masters offer what slaves have to frameworks, frameworks decide what to run, slaves run it.
+		Long: `Meros runs a cluster. Masters offer the slaves' resources to frameworks, frameworks decide what to
+run, and slaves run it.
 
 Start with:
-  meros dev                                     a master and a slave in this terminal
-  meros run --cpus 1 --mem 64 -- echo hello     one command on it, from another`,
+  meros dev                                     run a whole cluster in this terminal
+  meros run --cpus 1 --mem 64 -- echo hello     run a command on it, from another terminal
+  meros status                                  see how it is doing`,
 		Version:       build(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -128,7 +130,7 @@ Start with:
 		return usagef("%v; see %s --help", err, cmd.CommandPath())
 	})
 	root.AddCommand(newDev(), newMaster(), newSlave(), newRun(), newChronos(), newMarathon(), newExec(), newAttach(), newTasks(), newExplain(), newMembers(), newSnapshot(), newRecoverQuorum(), newReplay(), newVersion(),
-		newVerify(), newQueue(), newContext())
+		newVerify(), newQueue(), newContext(), newLogs(), newKill(), newStatus(), newFrameworks(), newSlaves(), newRoles(), newEvents())
 	root.AddCommand(newOperations()...)
 	root.AddCommand(slices.Concat(newAccessCommands(), newPKICommands(), newUICommands(), newAppsCommands())...)
 	for _, cmd := range root.Commands() {
@@ -136,6 +138,7 @@ Start with:
 			addConfigFlag(cmd)
 		}
 	}
+	groupCommands(root)
 	root.InitDefaultHelpCmd()
 	help, _, _ := root.Find([]string{"help"})
 	help.Args = func(_ *cobra.Command, args []string) error {
@@ -183,5 +186,16 @@ func (f *logFlags) leveled() (*slog.Logger, *slog.LevelVar, error) {
 	if err := level.UnmarshalText([]byte(f.level)); err != nil {
 		return nil, nil, badFlag("log-level", f.level, "must be debug, info, warn or error")
 	}
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})), level, nil
+	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level, ReplaceAttr: omitEmpty})), level, nil
+}
+
+// omitEmpty leaves out log fields that are nil or empty text, including typed strings such as IDs.
+func omitEmpty(_ []string, a slog.Attr) slog.Attr {
+	if kind := a.Value.Kind(); kind != slog.KindString && kind != slog.KindAny {
+		return a
+	}
+	if a.Value.Any() == nil || a.Value.String() == "" {
+		return slog.Attr{}
+	}
+	return a
 }

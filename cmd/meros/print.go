@@ -14,10 +14,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// printTable prints rows under a heading, in columns.
+// printTable prints rows in columns, under the heading unless that is empty.
 func printTable(out io.Writer, heading string, rows [][]string) error {
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, heading)
+	if heading != "" {
+		fmt.Fprintln(w, heading)
+	}
 	for _, r := range rows {
 		cells := make([]string, len(r))
 		for i, cell := range r {

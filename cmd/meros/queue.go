@@ -10,14 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 const maxQueueRows = 10_000 // the master's limit for one page
 
 type queueFlags struct {
-	master          masterFlags
-	json            bool
 	framework, role string
 	limit           int
 }
@@ -39,38 +38,36 @@ type queueRow struct {
 
 func newQueue() *cobra.Command {
 	f := &queueFlags{}
-	cmd := &cobra.Command{
-		Use:   "queue",
-		Short: "List the demands that wait for resources, and why they wait",
-		Long: `List the demands that wait for resources, in the order in which the master serves them. Each row
-says what the demand lacks, when it is planned to start, and which tasks it would preempt.`,
-		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
-	}
-	f.master.add(cmd)
-	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
-	cmd.Flags().StringVar(&f.framework, "framework", "", "only those of the framework with this `id`; by default of all")
+	cmd := clientCommand("queue", "List the demands that wait for resources, and why they wait", f.run)
+	cmd.Long = `List the demands that wait for resources, in the order in which the master serves them. Each row
+says what the demand lacks, when it is planned to start, and which tasks it would preempt.`
+	addJSON(cmd)
+	cmd.Flags().StringVar(&f.framework, "framework", "", "only those of the framework with this id or `name`; by default of all")
 	cmd.Flags().StringVar(&f.role, "role", "", "only those in this `role`; by default in all")
 	cmd.Flags().IntVar(&f.limit, "limit", 100, "show at most this `number` of demands")
 	return cmd
 }
 
-func (f *queueFlags) run(cmd *cobra.Command) error {
+func (f *queueFlags) run(cmd *cobra.Command, c *client.Client, _ []string) error {
 	if f.limit < 1 || f.limit > maxQueueRows {
 		return badFlag("limit", strconv.Itoa(f.limit), fmt.Sprint("must be from 1 to ", maxQueueRows))
 	}
-	query := url.Values{"framework": {f.framework}, "role": {f.role}, "limit": {strconv.Itoa(f.limit)}}
+	framework, err := frameworkID(cmd.Context(), c, f.framework)
+	if err != nil {
+		return err
+	}
+	query := url.Values{"framework": {string(framework)}, "role": {f.role}, "limit": {strconv.Itoa(f.limit)}}
 	var answer struct {
 		Demands json.RawMessage
 		Total   int
 	}
-	if err := f.master.ask(cmd.Context(), http.MethodGet, "/queue?"+query.Encode(), nil, &answer); err != nil {
+	if err := c.Do(cmd.Context(), http.MethodGet, "/queue?"+query.Encode(), nil, &answer); err != nil {
 		return err
 	}
 	if answer.Total > f.limit {
 		fmt.Fprintf(cmd.ErrOrStderr(), "showing %d of %d demands; see --limit\n", f.limit, answer.Total)
 	}
-	if f.json {
+	if wantsJSON(cmd) {
 		return printJSON(cmd.OutOrStdout(), answer.Demands)
 	}
 	var demands []queueRow

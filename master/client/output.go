@@ -84,7 +84,7 @@ func (c *Client) Output(ctx context.Context, task Task, w io.Writer, opts Output
 		}
 		if !ended && opts.Ended == nil && time.Since(checked) >= statePause {
 			checked = time.Now()
-			if ended = c.hasEnded(ctx, task); ended {
+			if ended, _ = c.hasEnded(ctx, task); ended { // reading goes on while no master answers
 				endedAt = time.Now()
 				continue
 			}
@@ -97,20 +97,6 @@ func (c *Client) Output(ctx context.Context, task Task, w io.Writer, opts Output
 		case <-time.After(followPause):
 		}
 	}
-}
-
-// hasEnded is false when in doubt: a new leader knows a task only once its slave has re-registered.
-func (c *Client) hasEnded(ctx context.Context, task Task) bool {
-	tasks, err := c.Tasks(ctx, TaskFilter{Framework: task.Framework, ID: task.ID, Ended: true})
-	if err != nil || len(tasks) > 0 {
-		return err == nil && tasks[0].State.Terminal()
-	}
-	slaves, err := c.slaves(ctx, "/slaves?"+url.Values{"slave_id": {string(task.Slave)}}.Encode())
-	if err != nil || len(slaves) > 0 && slaves[0].State != "connected" && slaves[0].State != "gone" {
-		return false
-	}
-	tasks, err = c.Tasks(ctx, TaskFilter{Framework: task.Framework, ID: task.ID}) // the slave may have just returned
-	return err == nil && len(tasks) == 0
 }
 
 // An outputReader reads one output file of a task, across rotations.

@@ -82,23 +82,25 @@ type Slave struct {
 func (c *Client) Slaves(ctx context.Context) ([]Slave, error) { return c.slaves(ctx, "/slaves") }
 
 func (c *Client) slaves(ctx context.Context, path string) ([]Slave, error) {
-	var answer struct {
-		Slaves []struct {
-			Slave
-			PID string // slave(1)@HOST:PORT
-		}
-	}
-	if err := c.Do(ctx, http.MethodGet, path, nil, &answer); err != nil {
-		return nil, err
-	}
-	slaves := make([]Slave, len(answer.Slaves))
-	for i, s := range answer.Slaves {
+	var answer struct{ Slaves []slaveRow }
+	err := c.Do(ctx, http.MethodGet, path, nil, &answer)
+	return slavesOf(answer.Slaves), err
+}
+
+type slaveRow struct {
+	Slave
+	PID string // slave(1)@HOST:PORT
+}
+
+func slavesOf(rows []slaveRow) []Slave {
+	slaves := make([]Slave, len(rows))
+	for i, s := range rows {
 		slaves[i] = s.Slave
 		if address := s.PID[strings.Index(s.PID, "@")+1:]; !strings.HasSuffix(address, ":0") {
 			slaves[i].Address = address
 		}
 	}
-	return slaves, nil
+	return slaves
 }
 
 // A Framework is one scheduler that is or was registered.
@@ -116,6 +118,17 @@ type Framework struct {
 	EndedTasks int               `json:"completed_tasks"` // that the master still remembers
 }
 
+type frameworkRow struct {
+	Framework
+	Live  count `json:"tasks"`
+	Ended count `json:"completed_tasks"`
+}
+
+func (f frameworkRow) typed() Framework {
+	f.Tasks, f.EndedTasks = int(f.Live), int(f.Ended)
+	return f.Framework
+}
+
 // count decodes a number, or the length of the list that a master with MesosCompat sends instead.
 type count int
 
@@ -130,22 +143,16 @@ func (n *count) UnmarshalJSON(b []byte) error {
 
 // Frameworks lists the registered frameworks, followed by recently completed ones.
 func (c *Client) Frameworks(ctx context.Context) ([]Framework, error) {
-	type row struct {
-		Framework
-		Live  count `json:"tasks"`
-		Ended count `json:"completed_tasks"`
-	}
 	var answer struct {
-		Live      []row `json:"frameworks"`
-		Completed []row `json:"completed_frameworks"`
+		Live      []frameworkRow `json:"frameworks"`
+		Completed []frameworkRow `json:"completed_frameworks"`
 	}
 	if err := c.Do(ctx, http.MethodGet, "/frameworks", nil, &answer); err != nil {
 		return nil, err
 	}
 	frameworks := []Framework{}
 	for _, f := range slices.Concat(answer.Live, answer.Completed) {
-		f.Tasks, f.EndedTasks = int(f.Live), int(f.Ended)
-		frameworks = append(frameworks, f.Framework)
+		frameworks = append(frameworks, f.typed())
 	}
 	return frameworks, nil
 }

@@ -96,6 +96,34 @@ func (c *Client) Tasks(ctx context.Context, filter TaskFilter) ([]Task, error) {
 	}
 }
 
+// Wait returns nil once the task has ended, or the leader has forgotten it.
+func (c *Client) Wait(ctx context.Context, task Task) error {
+	for {
+		if ended, err := c.hasEnded(ctx, task); ended || err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(retryPause):
+		}
+	}
+}
+
+// hasEnded is false when in doubt: a new leader knows a task only once its slave has re-registered.
+func (c *Client) hasEnded(ctx context.Context, task Task) (bool, error) {
+	tasks, err := c.Tasks(ctx, TaskFilter{Framework: task.Framework, ID: task.ID, Ended: true})
+	if err != nil || len(tasks) > 0 {
+		return err == nil && tasks[0].State.Terminal(), err
+	}
+	slaves, err := c.slaves(ctx, "/slaves?"+url.Values{"slave_id": {string(task.Slave)}}.Encode())
+	if err != nil || len(slaves) > 0 && slaves[0].State != "connected" && slaves[0].State != "gone" {
+		return false, err
+	}
+	tasks, err = c.Tasks(ctx, TaskFilter{Framework: task.Framework, ID: task.ID}) // the slave may have just returned
+	return err == nil && len(tasks) == 0, err
+}
+
 // slaveOf returns a client for the task's slave.
 func (c *Client) slaveOf(ctx context.Context, task Task) (*Client, error) {
 	if task.SlaveAddress != "" {

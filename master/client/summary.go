@@ -1,0 +1,49 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// A Summary is the cluster at one moment, with tasks counted instead of listed.
+type Summary struct {
+	Cluster    string
+	Slaves     []Slave
+	Frameworks []Framework         // the registered ones
+	Tasks      map[offer.State]int // of those frameworks, including ended tasks that the leader remembers
+	// Brake is true while so many slaves are silent that the leader marks none of them unreachable.
+	Brake bool
+}
+
+// Summary returns an overview whose size does not grow with the number of tasks.
+func (c *Client) Summary(ctx context.Context) (Summary, error) {
+	var answer struct {
+		Cluster    string
+		Brake      bool
+		Slaves     []slaveRow
+		Frameworks []json.RawMessage
+	}
+	if err := c.Do(ctx, http.MethodGet, "/state-summary", nil, &answer); err != nil {
+		return Summary{}, err
+	}
+	s := Summary{Cluster: answer.Cluster, Brake: answer.Brake, Slaves: slavesOf(answer.Slaves), Tasks: map[offer.State]int{}}
+	for _, raw := range answer.Frameworks {
+		var framework frameworkRow
+		var fields map[string]any // each state is a field of its own
+		if err := errors.Join(json.Unmarshal(raw, &framework), json.Unmarshal(raw, &fields)); err != nil {
+			return Summary{}, err
+		}
+		s.Frameworks = append(s.Frameworks, framework.typed())
+		for name, value := range fields {
+			var state offer.State
+			if n, _ := value.(float64); n > 0 && state.UnmarshalText([]byte(name)) == nil {
+				s.Tasks[state] += int(n)
+			}
+		}
+	}
+	return s, nil
+}
