@@ -61,6 +61,7 @@ func (r *reign) sort(effects []mastercore.Effect) {
 	for _, e := range effects {
 		switch e := e.(type) {
 		case mastercore.Send:
+			r.m.console.sent(e)
 			if c := r.conns[e.Conn]; c != nil {
 				c.send(r.envelope(e.Message))
 				r.touch(c)

@@ -42,7 +42,7 @@ exit with the command's status. TASK is an id, a name or a unique id prefix.`
 	flags := cmd.Flags()
 	flags.BoolVarP(&f.terminal, "terminal", "t", false, "give the command a terminal; meros must run in one")
 	flags.BoolVarP(&f.noInput, "no-input", "n", false, "do not read standard input")
-	flags.StringArrayVarP(&f.env, "env", "e", nil, "set an environment variable, as `NAME=VALUE`; may be repeated")
+	flags.StringArrayVarP(&f.env, "env", "e", nil, "set an environment variable, as `NAME=VALUE`; may be repeated; none by default")
 	return cmd
 }
 

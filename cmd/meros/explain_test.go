@@ -44,7 +44,7 @@ func TestAFrameworkThatWaitsIsExplained(t *testing.T) {
 		require.Equal(t, 1, code, errs)
 		require.Empty(t, out)
 		require.Equal(t, 1, strings.Count(errs, "\n"), errs)
-		require.Contains(t, errs, wrong[len(wrong)-1]+`": is not known`)
+		require.Contains(t, errs, wrong[len(wrong)-1]+`": no such `)
 	}
 	require.NoError(t, first.cmd.Process.Signal(syscall.SIGINT))
 	require.Equal(t, 130, first.wait())

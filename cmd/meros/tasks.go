@@ -22,7 +22,7 @@ func newTasks() *cobra.Command {
 		if state != "" && only.UnmarshalText([]byte("TASK_"+strings.TrimPrefix(strings.ToUpper(state), "TASK_"))) != nil {
 			return badFlag("state", state, "must be a state such as TASK_STAGING, TASK_RUNNING, TASK_FINISHED")
 		}
-		filter := client.TaskFilter{Ended: all || only.Terminal()}
+		filter := client.TaskFilter{Ended: all || only.Terminal() || framework != ""}
 		if filter.Framework, err = frameworkID(cmd.Context(), c, framework); err != nil {
 			return err
 		}
@@ -38,12 +38,12 @@ func newTasks() *cobra.Command {
 			return []string{string(t.ID), t.Name, t.State.String(), healthOf(t), string(t.Framework), string(t.Slave)}
 		})
 	})
-	cmd.Long = `List the tasks that have not ended. With --all, or with a final --state such as TASK_FINISHED, also
-list the ended tasks that the leading master remembers.`
+	cmd.Long = `List the tasks that have not ended. With --all, --framework or a final --state such as TASK_FINISHED,
+also list the ended tasks that the leading master remembers.`
 	addJSON(cmd)
-	cmd.Flags().StringVar(&framework, "framework", "", "only tasks of the framework with this id or `name`")
-	cmd.Flags().StringVar(&slave, "slave", "", "only tasks on the slave with this id or host `name`")
-	cmd.Flags().StringVar(&state, "state", "", "only tasks in this `state`, such as TASK_RUNNING or failed")
+	cmd.Flags().StringVar(&framework, "framework", "", "only tasks of the framework with this id or `name`; by default of all")
+	cmd.Flags().StringVar(&slave, "slave", "", "only tasks on the slave with this id or host `name`; by default on all")
+	cmd.Flags().StringVar(&state, "state", "", "only tasks in this `state`, such as TASK_RUNNING or failed; by default in any")
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "include ended tasks")
 	return cmd
 }
@@ -60,7 +60,7 @@ func healthOf(t client.Task) string {
 
 // addFramework adds the flag that findTask reads.
 func addFramework(cmd *cobra.Command) {
-	cmd.Flags().String("framework", "", "look for the task only in the framework with this id or `name`")
+	cmd.Flags().String("framework", "", "look for the task only in the framework with this id or `name`; by default in all")
 }
 
 // findTask resolves a task's id, name or id prefix.

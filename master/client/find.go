@@ -83,7 +83,11 @@ func isCounterID(name, prefix string) bool {
 // FindSlave returns the slave with this ID, host name or unique ID prefix. The error matches
 // ErrNotFound, or is an *AmbiguousError, unless exactly one fits.
 func (c *Client) FindSlave(ctx context.Context, name string) (Slave, error) {
-	slaves, err := c.Slaves(ctx)
+	path := "/slaves"
+	if isCounterID(name, "s-") {
+		path += "?slave_id=" + name
+	}
+	slaves, err := c.slaves(ctx, path)
 	if err != nil {
 		return Slave{}, err
 	}
