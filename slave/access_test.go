@@ -55,13 +55,14 @@ func TestAccessOfEveryRoute(t *testing.T) {
 	own.Framework.Principal, own.Framework.Name = "alice", "etl"
 	m.send(own)
 	m.state("t-1", offer.Running)
+	client := &http.Transport{}
+	defer client.CloseIdleConnections()
 	ask := func(caller, method, path, kind, body string) (int, string) {
 		r, err := http.NewRequestWithContext(t.Context(), method, "http://"+ln.Addr().String()+path, strings.NewReader(body))
 		require.NoError(t, err)
 		r.Header.Set("Caller", caller)
 		r.Header.Set("Content-Type", kind)
-		r.Close = true
-		response, err := http.DefaultTransport.RoundTrip(r)
+		response, err := client.RoundTrip(r)
 		require.NoError(t, err)
 		defer response.Body.Close()
 		text, _ := io.ReadAll(response.Body)

@@ -67,7 +67,7 @@ func AddressOf(text string) (netip.AddrPort, bool) {
 // is safe for concurrent use.
 type Owners struct {
 	mu   sync.Mutex
-	at   time.Time // when the last look at the machine's Sockets began
+	at   time.Time // when the last look at the machine's sockets began
 	seen map[[2]netip.AddrPort]int
 }
 
@@ -75,6 +75,9 @@ type Owners struct {
 // has its end any more.
 func (o *Owners) Of(client, server netip.AddrPort) (uid int, ok bool) {
 	pair := [2]netip.AddrPort{Plain(client), Plain(server)}
+	if uid, ok = askKernel(pair[0], pair[1]); ok {
+		return uid, true
+	}
 	for range 2 { // the kernel may leave out a line while others come and go
 		if uid, ok = o.look(pair); ok {
 			break
