@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"iter"
 	"maps"
 	"net"
 	"net/http"
@@ -228,42 +229,45 @@ func (m *Master) frameworkOf(p *peer) *offer.Framework {
 // permitAccept removes the launches that the framework may not make, and answers them with TASK_ERROR.
 func (m *Master) permitAccept(ctx context.Context, c *conn, asked *message.Accept) (message.Message, error) {
 	f := m.frameworkOf(c.peer)
-	var kept []offer.Operation // nil while nothing is removed
+	byUser := map[string][]offer.TaskID{}
 	for i := range asked.Operations {
-		op := asked.Operations[i]
-		if op.Kind != offer.OperationLaunch && op.Kind != offer.OperationLaunchGroup {
-			logConversion(ctx, f, &op)
-		}
-		var denials []error // by task; nil while there is none
+		op := &asked.Operations[i]
+		logConversion(ctx, f, op)
 		for j := range op.Tasks {
-			err := checkLaunch(ctx, f, &op, &op.Tasks[j])
-			if errors.Is(err, access.ErrUnavailable) {
-				return nil, errRetry
-			}
-			if err != nil && denials == nil {
-				denials = make([]error, len(op.Tasks))
-			}
-			if err != nil {
-				denials[j] = err
+			for user := range usersOf(f, op, &op.Tasks[j]) {
+				byUser[user] = append(byUser[user], op.Tasks[j].ID)
 			}
 		}
-		if denials != nil {
-			if kept == nil {
-				kept = append([]offer.Operation{}, asked.Operations[:i]...)
+	}
+	denied := map[string]error{}
+	for user, tasks := range byUser {
+		err := access.CheckTasks(ctx, access.RunAs, access.Object{User: user, Framework: f.ID}, slices.Compact(tasks))
+		if errors.Is(err, access.ErrUnavailable) {
+			return nil, errRetry
+		}
+		if err != nil {
+			denied[user] = err
+		}
+	}
+	if len(denied) == 0 {
+		return asked, nil
+	}
+	rest := *asked
+	rest.Operations = nil
+	for _, op := range asked.Operations {
+		denials := make([]error, len(op.Tasks))
+		for j := range op.Tasks {
+			for user := range usersOf(f, &op, &op.Tasks[j]) {
+				denials[j] = cmp.Or(denials[j], denied[user])
 			}
+		}
+		if cmp.Or(denials...) != nil {
 			if op.Tasks = c.refuseTasks(&op, denials); len(op.Tasks) == 0 {
 				continue
 			}
 		}
-		if kept != nil {
-			kept = append(kept, op)
-		}
+		rest.Operations = append(rest.Operations, op)
 	}
-	if kept == nil {
-		return asked, nil
-	}
-	rest := *asked
-	rest.Operations = kept
 	return &rest, nil
 }
 
@@ -274,29 +278,26 @@ func logConversion(ctx context.Context, f *offer.Framework, op *offer.Operation)
 	}
 }
 
-// checkLaunch checks every user that a task or its executor may run as.
-func checkLaunch(ctx context.Context, f *offer.Framework, op *offer.Operation, t *offer.Task) error {
-	users := make([]string, 0, 3)
-	for _, e := range [...]*offer.Executor{op.Executor, t.Executor} {
-		if e != nil && e.Command != nil {
-			users = append(users, cmp.Or(e.Command.User, f.User))
+// usersOf yields every user that a task or its executor may run as, perhaps more than once.
+func usersOf(f *offer.Framework, op *offer.Operation, t *offer.Task) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, e := range [...]*offer.Executor{op.Executor, t.Executor} {
+			if e != nil && e.Command != nil && !yield(cmp.Or(e.Command.User, f.User)) {
+				return
+			}
+		}
+		executor := t.Executor
+		if op.Kind == offer.OperationLaunchGroup {
+			executor = op.Executor
+		}
+		custom := executor != nil && executor.Command != nil && !executor.Default
+		switch {
+		case t.Command != nil && t.Command.User != "":
+			yield(t.Command.User)
+		case !custom:
+			yield(f.User)
 		}
 	}
-	executor := t.Executor
-	if op.Kind == offer.OperationLaunchGroup {
-		executor = op.Executor
-	}
-	if t.Command != nil {
-		users = append(users, cmp.Or(t.Command.User, f.User))
-	} else if executor == nil || executor.Command == nil || executor.Default {
-		users = append(users, f.User)
-	}
-	for _, user := range slices.Compact(users) {
-		if err := access.Check(ctx, access.RunAs, access.Object{User: user, Framework: f.ID, Task: t.ID}); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // refuseTasks answers the tasks that were denied, and returns the others. A group starts whole or not at all.

@@ -2,4 +2,4 @@ package main
 
 import "github.com/spf13/cobra"
 
-func newAccessCommands() []*cobra.Command { return nil }
+func newAccessCommands() []*cobra.Command { return []*cobra.Command{newACLCommand()} }

@@ -1,6 +1,10 @@
 package access
 
-import "time"
+import (
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
 
 // A Record is one entry of the audit log. It holds no request body, query, header or environment.
 type Record struct {
@@ -16,7 +20,9 @@ type Record struct {
 	Request string `json:"request"`
 	Action  Action `json:"action,omitempty"`
 	Object  Object `json:"object,omitzero"`
-	Result  Result `json:"result"`
+	// Tasks are those that one message launches.
+	Tasks  []offer.TaskID `json:"tasks,omitempty"`
+	Result Result         `json:"result"`
 	// Status is the HTTP status with which an allowed change was answered.
 	Status int `json:"status,omitempty"`
 }

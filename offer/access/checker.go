@@ -95,7 +95,10 @@ func (c *Checker) Handler(next http.Handler) http.Handler {
 // Check returns nil if the caller that ctx belongs to may perform an action, and otherwise an error
 // that wraps a *Denial or ErrUnavailable. It audits denials, changes and access to tasks. Outside a
 // Checker it allows everything: the call then comes from the program itself.
-func Check(ctx context.Context, a Action, o Object) error {
+func Check(ctx context.Context, a Action, o Object) error { return CheckTasks(ctx, a, o, nil) }
+
+// CheckTasks is Check for an action on several tasks, which get one decision and one audit record.
+func CheckTasks(ctx context.Context, a Action, o Object, tasks []offer.TaskID) error {
 	c := callerOf(ctx)
 	if c == nil || a == Public {
 		return nil
@@ -103,7 +106,7 @@ func Check(ctx context.Context, a Action, o Object) error {
 	err := c.checker.Authorizer.Authorize(ctx, c.principal, a, o)
 	if err == nil {
 		if a.audited() {
-			c.audit(a, o, Allowed)
+			c.audit(a, o, Allowed, tasks...)
 		}
 		return nil
 	}
@@ -114,10 +117,10 @@ func Check(ctx context.Context, a Action, o Object) error {
 	case !ok:
 		err = &Denial{Principal: c.principal, Action: a, Object: o, Why: err.Error()}
 	case d.AuditOnly:
-		c.audit(a, o, WouldDeny)
+		c.audit(a, o, WouldDeny, tasks...)
 		return nil
 	}
-	c.audit(a, o, Denied)
+	c.audit(a, o, Denied, tasks...)
 	return err
 }
 
@@ -174,12 +177,12 @@ func writeError(w http.ResponseWriter, status int, reason offer.Reason, err erro
 	_ = json.NewEncoder(w).Encode(map[string]any{"error": err.Error(), "message": err.Error(), "reason": reason})
 }
 
-func (c *caller) audit(a Action, o Object, result Result) {
+func (c *caller) audit(a Action, o Object, result Result, tasks ...offer.TaskID) {
 	if c.checker.Auditor == nil {
 		return
 	}
 	r := Record{Time: time.Now(), Component: c.checker.Component, Principal: c.principal.Name, Groups: c.principal.Groups,
-		Credential: c.principal.Credential, From: c.from, Request: c.request, Action: a, Object: o, Result: result}
+		Credential: c.principal.Credential, From: c.from, Request: c.request, Action: a, Object: o, Tasks: tasks, Result: result}
 	c.mu.Lock()
 	hold := c.holding && result != Denied && a.changes() && len(c.held) < maxHeld
 	if hold {
