@@ -292,9 +292,9 @@ func usersOf(f *offer.Framework, op *offer.Operation, t *offer.Task) iter.Seq[st
 		}
 		custom := executor != nil && executor.Command != nil && !executor.Default
 		switch {
-		case t.Command != nil && t.Command.User != "":
-			yield(t.Command.User)
-		case !custom:
+		case t.Command != nil:
+			yield(cmp.Or(t.Command.User, f.User))
+		case !custom || t.Function != "":
 			yield(f.User)
 		}
 	}

@@ -194,9 +194,6 @@ func (l *frameworkLink) Close() error {
 // serveHTTP serves the handler on the master's own port until ctx ends.
 func (m *Master) serveHTTP(ctx context.Context, ln net.Listener) error {
 	handler := httpguard.Wrap(httpguard.Config{Hosts: []string{m.advertise}}, ownPort(m.handler))
-	if _, tcp := ln.Addr().(*net.TCPAddr); !tcp && m.cfg.TLS == nil {
-		handler = transport.KnownHost(m.advertise, handler) // the guard knows only TCP's loopback
-	}
 	if err := transport.ServeHTTP(ctx, ln, handler, m.access.callers.ConnContext, transport.NewLimit(maxStrangers, strangersEach), m.log); err != nil {
 		return fmt.Errorf("master: http: %w", err)
 	}

@@ -118,10 +118,10 @@ type Denial struct {
 // Error names the principal, the action and the object.
 func (d *Denial) Error() string {
 	object := d.Object.String()
-	if i := indexOf(d.Action); i >= 0 && d.Object.User == "" && actionTable[i].scope == onUser {
+	if objects := d.Action.Objects(); objects == "users" && d.Object.User == "" {
 		object = "the default user"
-	} else if i >= 0 && d.Object == (Object{}) && actionTable[i].scope != onCluster {
-		object = "all " + objectFields[actionTable[i].scope]
+	} else if objects != "" && d.Object == (Object{}) {
+		object = "all " + objects
 	}
 	text := fmt.Sprintf("%s is not allowed %s on %s", d.Principal, d.Action, object)
 	if d.Why != "" {

@@ -82,3 +82,12 @@ func Actions() []Action {
 func grantOf(name string) uint8 {
 	return map[string]uint8{"admin": admin, "operator": operator, "tenant": tenant, "viewer": viewer, "slave": slave}[name]
 }
+
+// Objects names the list of a Rule that an action applies to: "roles", "users", "frameworks", "apps" or
+// "jobs". It is empty for an action on the whole cluster.
+func (a Action) Objects() string {
+	if i := indexOf(a); i >= 0 {
+		return objectFields[actionTable[i].scope]
+	}
+	return ""
+}
