@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/ca"
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer"
@@ -36,6 +37,9 @@ type Config struct {
 	// TLS authenticates both sides; TLS 1.3 between nodes. It needs Certificates for this master, RootCAs for the other masters, and ClientCAs:
 	// with it, nodes must show a certificate that it signed, whose common name (or first DNS name) is their principal; without it, whoever
 	// can connect is taken for a node. Defaults to plain text, which is refused on anything but loopback unless Insecure is set.
+	//
+	// With the TLS of pki.Credentials the master follows renewals and revocations, refuses anonymous
+	// callers, and serves the built-in certificate authority if the credentials are of that.
 	TLS *tls.Config
 	// TLSDomain, if set, is where certificates say what they are for, by a DNS name: master.DOMAIN, slave.DOMAIN, framework.DOMAIN, or operator.DOMAIN,
 	// which is good for frameworks too. Then a slave's key makes nobody a master, a framework or an operator. Defaults to empty: any certificate is
@@ -166,6 +170,9 @@ func (c Config) Validate() error {
 	}
 	if err := transport.CheckDuty(c.TLS, c.TLSDomain, transport.MasterDuty); err != nil {
 		return bad("TLSDomain", fmt.Sprintf("%.60q", c.TLSDomain), err.Error())
+	}
+	if id := ca.Of(c.TLS); id.BuiltIn() && c.TLSDomain != ca.Domain {
+		return bad("TLSDomain", fmt.Sprintf("%.60q", c.TLSDomain), "must be pki.Domain with the built-in certificate authority")
 	}
 	for _, f := range []struct {
 		name  string

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/ca"
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/internal/transport"
@@ -64,6 +65,7 @@ func New(cfg Config) (*Master, error) {
 	cfg = cfg.withDefaults()
 	m := &Master{cfg: cfg, log: cfg.Logger, fsm: newFSM(), made: time.Now(), needs: registry.Needs, ready: make(chan struct{}), conns: map[*conn]struct{}{},
 		decoders: make(chan struct{}, 2*runtime.GOMAXPROCS(0)), measures: newMeasures()}
+	m.pki.identity = ca.Of(cfg.TLS)
 	m.initAccess()
 	m.handler = m.console.mount(m, cfg.Console, m.newHandler())
 	return m, nil
@@ -101,7 +103,7 @@ func (m *Master) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	mux := transport.NewMux(ln, transport.MuxConfig{TLS: m.cfg.TLS, Domain: m.cfg.TLSDomain, Insecure: m.cfg.Insecure, Logger: m.cfg.Logger})
+	mux := transport.NewMux(ln, transport.MuxConfig{TLS: m.serverTLS(), Domain: m.cfg.TLSDomain, Insecure: m.cfg.Insecure, Logger: m.cfg.Logger})
 	if m.advertise = m.cfg.Advertise; m.advertise == "" {
 		m.advertise = ln.Addr().String()
 		if a, ok := ln.Addr().(*net.TCPAddr); ok && a.IP.IsUnspecified() {
@@ -128,6 +130,7 @@ func (m *Master) Run(ctx context.Context) error {
 	part(func() error { return mux.Run(ctx) })
 	part(func() error { m.announce(ctx, changed); return nil })
 	part(func() error { return m.runAccess(ctx) })
+	part(func() error { m.runPKI(ctx); return nil })
 	part(func() error { m.console.run(ctx); return nil })
 	m.log.Info("serving", "address", m.advertise)
 	close(m.ready)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/ca"
 	"github.com/meros-project/meros/internal/message"
 )
 
@@ -60,6 +61,9 @@ var _ election.Detector = (*AddressDetector)(nil)
 // Detect. A nil logger logs nothing. Close it when done.
 func Addresses(masters []string, d Dialer, logger *slog.Logger) *AddressDetector {
 	masters = slices.Clone(masters)
+	if id := ca.Of(d.TLS); id.BuiltIn() { // the authority's state names the present masters
+		return newDetector(func() []string { return ca.Union(masters, id.Masters()) }, d, logger)
+	}
 	return newDetector(func() []string { return masters }, d, logger)
 }
 

@@ -8,6 +8,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/meros-project/meros/internal/ca"
 )
 
 // A Duty is what a certificate is for, where those who check it were given a domain: it then has the DNS name DUTY.DOMAIN.
@@ -37,20 +39,28 @@ func CheckDuty(cfg *tls.Config, domain string, duties ...Duty) error {
 		return nil
 	case cfg == nil || cfg.RootCAs == nil || cfg.ClientCAs == nil && duties[0] != FrameworkDuty:
 		return errors.New("needs TLS with an authority of the cluster's own")
-	case len(cfg.Certificates) == 0: // it is chosen for each connection
-		return nil
 	}
-	leaf := cfg.Certificates[0].Leaf
-	if leaf == nil {
-		var err error
-		if leaf, err = x509.ParseCertificate(cfg.Certificates[0].Certificate[0]); err != nil {
-			return err
-		}
+	leaf, err := Leaf(cfg)
+	if leaf == nil { // it may be chosen for each connection
+		return err
 	}
 	if !entitles(leaf, domain, duties...) {
 		return fmt.Errorf("the certificate of %q must have the DNS name %s.%s, and has: %s", leaf.Subject.CommonName, duties[0], domain, strings.Join(leaf.DNSNames, ", "))
 	}
 	return nil
+}
+
+// Leaf returns the certificate that cfg presents, or nil if it has none or chooses one for each peer.
+func Leaf(cfg *tls.Config) (*x509.Certificate, error) {
+	switch id := ca.Of(cfg); {
+	case id != nil:
+		return id.Leaf(), nil
+	case cfg == nil || len(cfg.Certificates) == 0:
+		return nil, nil
+	case cfg.Certificates[0].Leaf != nil:
+		return cfg.Certificates[0].Leaf, nil
+	}
+	return x509.ParseCertificate(cfg.Certificates[0].Certificate[0])
 }
 
 // PrincipalOf is the common name of the certificate that the other side has shown and that was verified, or its first DNS name; empty when there is none.

@@ -64,25 +64,10 @@ func (a *authority) files(t testing.TB, name string) (ca, cert, key string) {
 }
 
 func (a *authority) config(t testing.TB, name string) *tls.Config {
-	cfg, err := LoadTLS(a.files(t, name))
+	_, cert, key := a.files(t, name)
+	pair, err := tls.LoadX509KeyPair(cert, key)
 	require.NoError(t, err)
-	return cfg
-}
-
-func TestLoadTLSNamesTheFileThatIsWrong(t *testing.T) {
-	ca, cert, key := newAuthority(t).files(t, "m1")
-	cfg, err := LoadTLS(ca, cert, key)
-	require.NoError(t, err)
-	require.EqualValues(t, tls.VersionTLS13, cfg.MinVersion)
-	_, err = LoadTLS(ca+"x", cert, key)
-	require.ErrorContains(t, err, ca+"x")
-	_, err = LoadTLS(key, cert, key)
-	require.ErrorContains(t, err, "no certificate in "+key)
-	_, err = LoadTLS(ca, cert, cert)
-	require.ErrorContains(t, err, cert)
-	_, err = LoadTLS("", cert, "")
-	require.ErrorContains(t, err, "together")
-	cfg, err = LoadTLS(ca, "", "")
-	require.NoError(t, err)
-	require.Empty(t, cfg.Certificates)
+	pool := x509.NewCertPool()
+	require.True(t, pool.AppendCertsFromPEM(a.pem))
+	return &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{pair}, RootCAs: pool, ClientCAs: pool, ClientAuth: tls.VerifyClientCertIfGiven}
 }

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"bufio"
-	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -548,12 +547,7 @@ func (c *Conn) abort(cause error) {
 	if c.timer != nil {
 		c.timer.Stop()
 	}
-	// Closing a TLS connection in order may block on a peer that does not read.
-	if t, ok := c.nc.(*tls.Conn); ok {
-		_ = t.NetConn().Close()
-	} else {
-		_ = c.nc.Close()
-	}
+	abort(c.nc)
 	if !c.writing {
 		c.release()
 	}

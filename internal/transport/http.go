@@ -41,6 +41,7 @@ func ServeHTTP(ctx context.Context, ln net.Listener, handler http.Handler, conn 
 			return context.WithValue(ctx, strangerKey{}, func() { limited.forget(c) })
 		}
 	}
+	VerifyClients(srv)
 	stop, cancelStop := context.WithCancel(ctx)
 	defer cancelStop()
 	done := make(chan struct{})

@@ -108,10 +108,8 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if t, ok := conn.(*tls.Conn); ok {
-			if state := t.ConnectionState(); Known(&state) {
-				return conn, nil
-			}
+		if t, ok := conn.(*tls.Conn); ok && Known(stateOf(t)) {
+			return conn, nil
 		}
 		leave, ok := l.limit.Enter(now, conn.RemoteAddr().String())
 		if !ok {

@@ -207,7 +207,9 @@ func (m *Mux) serve(e *list.Element) {
 	deadline := n.since.Add(m.cfg.PeekTimeout)
 	p, conn, err := m.identify(n.Conn, deadline)
 	if err == nil {
-		err = m.hand(p, conn, deadline)
+		if err = m.hand(p, conn, deadline); err != nil {
+			abort(conn)
+		}
 	}
 	if err != nil {
 		_ = n.Close()
@@ -257,8 +259,13 @@ func peek(nc net.Conn) (Protocol, net.Conn, error) {
 	}
 }
 
-func (m *Mux) shake(nc net.Conn) (Protocol, net.Conn, error) {
-	t := tls.Server(nc, m.tls)
+func (m *Mux) shake(nc net.Conn) (_ Protocol, _ net.Conn, err error) {
+	t := server(nc, m.tls)
+	defer func() {
+		if err != nil {
+			abort(t)
+		}
+	}()
 	if err := t.Handshake(); err != nil {
 		return 0, nil, err
 	}

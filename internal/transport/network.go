@@ -106,7 +106,7 @@ func (d Dialer) Dial(ctx context.Context, addr string, p Protocol) (net.Conn, er
 }
 
 // greet says which protocol follows.
-func (d Dialer) greet(ctx context.Context, nc net.Conn, addr string, p Protocol) (net.Conn, error) {
+func (d Dialer) greet(ctx context.Context, nc net.Conn, addr string, p Protocol) (_ net.Conn, err error) {
 	if d.TLS == nil {
 		if !d.Insecure {
 			if err := CheckPlain(nc.RemoteAddr()); err != nil {
@@ -122,7 +122,12 @@ func (d Dialer) greet(ctx context.Context, nc net.Conn, addr string, p Protocol)
 		}
 		return nc, nc.SetWriteDeadline(time.Time{})
 	}
-	cfg := d.TLS.Clone()
+	nc, cfg := guard(nc, d.TLS.Clone())
+	defer func() {
+		if err != nil {
+			_ = nc.Close() // so that the guard forgets it
+		}
+	}()
 	cfg.NextProtos = []string{alpns[p]}
 	if p != HTTP {
 		cfg.MinVersion = tls.VersionTLS13

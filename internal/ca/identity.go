@@ -1,0 +1,220 @@
+package ca
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// ErrRevoked is the error for a certificate that was revoked.
+var ErrRevoked = errors.New("the certificate has been revoked")
+
+// An Identity is a node's certificate and the authorities that it trusts. Both change while the node
+// runs. It is safe for concurrent use.
+type Identity struct {
+	log   *slog.Logger
+	files *files // nil with the built-in authority
+	dir   string // empty with an outside authority
+
+	current atomic.Pointer[material]
+	writing sync.Mutex // serializes changes
+
+	mu    sync.Mutex
+	conns map[*Conn]struct{} // whose peers have a verified certificate
+}
+
+// material is an Identity at one moment.
+type material struct {
+	cert     tls.Certificate // empty for a client without one
+	roots    []*x509.Certificate
+	pool     *x509.CertPool
+	stored   stored        // zero with an outside authority
+	replaced chan struct{} // closed when a newer material is published
+}
+
+func newIdentity(log *slog.Logger) *Identity {
+	if log == nil {
+		log = slog.New(slog.DiscardHandler)
+	}
+	return &Identity{log: log, conns: map[*Conn]struct{}{}}
+}
+
+// publish makes m current and closes the connections that it no longer allows.
+func (id *Identity) publish(m material) {
+	m.pool, m.replaced = x509.NewCertPool(), make(chan struct{})
+	for _, root := range m.roots {
+		m.pool.AddCert(root)
+	}
+	if old := id.current.Swap(&m); old != nil {
+		close(old.replaced)
+	}
+	id.mu.Lock()
+	defer id.mu.Unlock()
+	for c := range id.conns {
+		if err := m.check(c.chains); err != nil {
+			id.log.Info("closing a connection", "remote", c.RemoteAddr(), "principal", c.chains[0][0].Subject.CommonName, "err", err)
+			delete(id.conns, c)
+			_ = c.Conn.Close()
+		}
+	}
+}
+
+func (id *Identity) material() *material {
+	if id.files != nil {
+		id.reloadFiles()
+	}
+	return id.current.Load()
+}
+
+// check applies revocations and retirements to chains that were verified, perhaps by older roots.
+func (m *material) check(chains [][]*x509.Certificate) error {
+	if len(chains) == 0 {
+		return nil
+	}
+	if _, revoked := m.stored.State.Revoked[chains[0][0].Subject.SerialNumber]; revoked {
+		return ErrRevoked
+	}
+	for _, chain := range chains {
+		if slices.ContainsFunc(chain, m.trusts) {
+			return nil
+		}
+	}
+	return errors.New("the certificate's authority is no longer trusted")
+}
+
+// trusts compares keys, because a root also appears cross-signed.
+func (m *material) trusts(cert *x509.Certificate) bool {
+	return slices.ContainsFunc(m.roots, func(root *x509.Certificate) bool {
+		return bytes.Equal(root.RawSubjectPublicKeyInfo, cert.RawSubjectPublicKeyInfo)
+	})
+}
+
+// Check applies revocations and retirements to a connection that was verified earlier.
+func (id *Identity) Check(chains [][]*x509.Certificate) error { return id.current.Load().check(chains) }
+
+// VerifyClient verifies the certificates that a client presented.
+func (id *Identity) VerifyClient(presented []*x509.Certificate) ([][]*x509.Certificate, error) {
+	m := id.material()
+	chains, err := verify(presented, x509.VerifyOptions{Roots: m.pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+	if err == nil {
+		err = m.check(chains)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return chains, nil
+}
+
+func verify(presented []*x509.Certificate, options x509.VerifyOptions) ([][]*x509.Certificate, error) {
+	options.Intermediates = x509.NewCertPool()
+	for _, cert := range presented[1:] {
+		options.Intermediates.AddCert(cert)
+	}
+	return presented[0].Verify(options)
+}
+
+// Leaf returns the present certificate, or nil if there is none.
+func (id *Identity) Leaf() *x509.Certificate { return id.material().cert.Leaf }
+
+// Expiry returns when the certificate and the newest authority expire. The first is zero without a
+// certificate.
+func (id *Identity) Expiry() (certificate, authority time.Time) {
+	m := id.material()
+	for _, root := range m.roots {
+		if root.NotAfter.After(authority) {
+			authority = root.NotAfter
+		}
+	}
+	if m.cert.Leaf != nil {
+		certificate = m.cert.Leaf.NotAfter
+	}
+	return certificate, authority
+}
+
+// handle lets Of find the Identity behind a *tls.Config, which has no callback for its roots. It
+// survives Clone. It caches nothing, so that each connection is verified in full.
+type handle struct{ id *Identity }
+
+func (handle) Get(string) (*tls.ClientSessionState, bool) { return nil, false }
+func (handle) Put(string, *tls.ClientSessionState)        {}
+
+// Of returns the Identity whose TLS method made cfg or the original of cfg; otherwise nil.
+func Of(cfg *tls.Config) *Identity {
+	if cfg == nil {
+		return nil
+	}
+	h, _ := cfg.ClientSessionCache.(handle)
+	return h.id
+}
+
+// TLS returns a configuration for clients and servers that follows renewals and revocations.
+func (id *Identity) TLS() *tls.Config {
+	pool := id.material().pool
+	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: pool, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert,
+		ClientSessionCache: handle{id}, SessionTicketsDisabled: true,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			if m := id.material(); m.cert.Leaf != nil {
+				return &m.cert, nil
+			}
+			return nil, errors.New("there is no certificate to serve with")
+		},
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &id.material().cert, nil },
+		VerifyConnection:     func(s tls.ConnectionState) error { return id.Check(s.VerifiedChains) },
+	}
+}
+
+// Current returns a copy of cfg with the roots that are trusted now.
+func (id *Identity) Current(cfg *tls.Config) *tls.Config {
+	cfg = cfg.Clone()
+	cfg.RootCAs = id.material().pool
+	if cfg.ClientCAs != nil {
+		cfg.ClientCAs = cfg.RootCAs
+	}
+	return cfg
+}
+
+// A Conn lies below a TLS connection, and is closed when its peer is no longer trusted.
+type Conn struct {
+	net.Conn
+	id     *Identity
+	chains [][]*x509.Certificate // guarded by id.mu
+	closed bool                  // likewise
+}
+
+// Guard wraps a connection before its handshake, which must then call Admit.
+func (id *Identity) Guard(nc net.Conn) *Conn { return &Conn{Conn: nc, id: id} }
+
+// Admit records the peer's verified chains, unless they have been revoked meanwhile.
+func (c *Conn) Admit(chains [][]*x509.Certificate) error {
+	c.id.mu.Lock()
+	defer c.id.mu.Unlock()
+	err := c.id.Check(chains)
+	if err == nil && len(chains) > 0 && !c.closed {
+		c.chains = chains
+		c.id.conns[c] = struct{}{}
+	}
+	return err
+}
+
+// Chains returns what Admit recorded.
+func (c *Conn) Chains() [][]*x509.Certificate {
+	c.id.mu.Lock()
+	defer c.id.mu.Unlock()
+	return c.chains
+}
+
+// Close closes the connection and forgets it.
+func (c *Conn) Close() error {
+	c.id.mu.Lock()
+	c.closed = true
+	delete(c.id.conns, c)
+	c.id.mu.Unlock()
+	return c.Conn.Close()
+}

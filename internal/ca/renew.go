@@ -1,0 +1,193 @@
+package ca
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/election"
+)
+
+// Run keeps the identity up to date until ctx ends, and then returns nil. It returns ErrRevoked when
+// the masters say so.
+func (id *Identity) Run(ctx context.Context) error {
+	if id.files != nil {
+		for tick := time.Tick(reloadInterval); ; id.reloadFiles() {
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-tick:
+			}
+		}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var renewing sync.WaitGroup
+	defer renewing.Wait()
+	defer cancel()
+	renewing.Go(func() { id.keepRenewing(ctx) })
+	return id.followTrust(ctx)
+}
+
+// followTrust long-polls one master for rotations and revocations, and moves on when it fails.
+func (id *Identity) followTrust(ctx context.Context) error {
+	client := NewClient(id.TLS())
+	defer client.Close()
+	var b backoff
+	for next := rand.IntN(1 << 10); ; {
+		known, _ := id.State()
+		masters := id.Masters()
+		var state State
+		err := client.call(ctx, TrustWait+dialTimeout+time.Second, http.MethodGet, masters[next%len(masters)],
+			fmt.Sprintf("%s?after=%d", TrustPath, known.Version), nil, &state)
+		status, _ := errors.AsType[*StatusError](err)
+		refused := status != nil && status.Status == http.StatusUnauthorized
+		if err == nil || refused {
+			id.logUnsaved(id.update(func(s *stored) bool {
+				changed := s.Refused != refused
+				s.Refused = refused
+				return changed
+			}))
+		}
+		switch {
+		case err == nil:
+			b = backoff{}
+			if state.Version > known.Version {
+				id.logUnsaved(id.Adopt(state))
+			}
+			continue
+		case refused && strings.Contains(status.Message, ErrRevoked.Error()):
+			return ErrRevoked
+		case refused:
+			id.log.Error("the masters refuse this node's certificate; restart it with a new join token", "err", err)
+		default:
+			id.log.Debug("failed to poll for revocations", "err", err)
+		}
+		next++
+		if !b.pause(ctx, 5*time.Second) {
+			return nil
+		}
+	}
+}
+
+func (id *Identity) logUnsaved(err error) {
+	if err != nil {
+		id.log.Error("failed to save the credentials", "dir", id.dir, "err", err)
+	}
+}
+
+// left returns the time until only the given share of the certificate's lifetime remains.
+func (m *material) left(share float64) time.Duration {
+	return time.Until(m.cert.Leaf.NotAfter) - time.Duration(share*float64(SubjectOf(m.cert.Leaf).Lifetime))
+}
+
+// signedBy returns the index of the root that signed the certificate, or -1.
+func (m *material) signedBy() int {
+	for i, root := range m.roots {
+		if m.cert.Leaf.CheckSignatureFrom(root) == nil {
+			return i
+		}
+	}
+	return -1
+}
+
+// keepRenewing renews between a third and a half of the way through the certificate's lifetime, and
+// at once after a rotation.
+func (id *Identity) keepRenewing(ctx context.Context) {
+	share := 0.5 + rand.Float64()/6
+	var b backoff
+	for {
+		m := id.current.Load()
+		if wait := m.left(share); wait > 0 && m.signedBy() == len(m.roots)-1 {
+			select {
+			case <-ctx.Done():
+				return
+			case <-m.replaced:
+			case <-time.After(min(wait, time.Hour)): // timers stand still while the host is suspended
+			}
+			continue
+		}
+		err := id.Renew(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err == nil:
+			b = backoff{} // the pause still applies, in case this host's clock is far ahead
+		default:
+			id.log.Warn("failed to renew the certificate; will try again", "expires", m.cert.Leaf.NotAfter, "err", err)
+			id.logUnsaved(id.RenewLocally())
+		}
+		if !b.pause(ctx, max(min(SubjectOf(m.cert.Leaf).Lifetime/20, time.Minute), 100*time.Millisecond)) {
+			return
+		}
+	}
+}
+
+// Renew has the leader certify a new key.
+func (id *Identity) Renew(ctx context.Context) error {
+	key, csr, err := newRequest()
+	if err != nil {
+		return err
+	}
+	// A master that hangs must not use up a short lifetime, nor be asked first each time.
+	ctx, cancel := context.WithTimeout(ctx, max(SubjectOf(id.Leaf()).Lifetime/8, time.Second))
+	defer cancel()
+	masters := id.Masters()
+	rand.Shuffle(len(masters), func(i, j int) { masters[i], masters[j] = masters[j], masters[i] })
+	client := NewClient(id.TLS())
+	defer client.Close()
+	var answer Response
+	if err := client.Post(ctx, masters, RenewPath, Request{CSR: csr}, &answer); err != nil {
+		return err
+	}
+	cert, err := pair(answer.Chain, key)
+	if err != nil {
+		return err
+	}
+	id.log.Info("renewed the certificate", "expires", cert.Leaf.NotAfter)
+	return errors.Join(id.Adopt(answer.State), id.setCertificate(cert))
+}
+
+// RenewLocally lets a master sign its own certificate when little of it is left, or its authority
+// was retired. Without that, masters whose certificates had expired could never elect a leader. It
+// does nothing on other nodes.
+func (id *Identity) RenewLocally() error {
+	m := id.current.Load()
+	if m.stored.Seal == nil || m.left(0.3) > 0 && m.signedBy() >= 0 {
+		return nil
+	}
+	cert, _, err := selfSign(m.stored.State, m.stored.Seal, SubjectOf(m.cert.Leaf), time.Now())
+	if err != nil {
+		return err
+	}
+	id.log.Info("renewed the certificate with this master's copy of the CA key", "expires", cert.Leaf.NotAfter)
+	return id.setCertificate(cert)
+}
+
+// BecomeMember asks the leader to add a master that has joined, until it has a vote or ctx ends.
+func (id *Identity) BecomeMember(ctx context.Context, self election.Peer) error {
+	if s := id.current.Load().stored; !s.Joined || s.Member {
+		return nil
+	}
+	client := NewClient(id.TLS())
+	defer client.Close()
+	var b backoff
+	for {
+		// The leader refuses while another master is being added, so every failure is retried.
+		err := client.Post(ctx, id.Masters(), "/members", map[string]string{"id": self.ID, "address": self.Address}, nil)
+		if err == nil {
+			id.log.Info("this master has a vote", "id", self.ID)
+			return id.update(func(s *stored) bool { s.Member = true; return true })
+		}
+		if ctx.Err() == nil {
+			id.log.Info("this master has no vote yet", "err", err)
+		}
+		if !b.pause(ctx, 2*time.Second) {
+			return nil
+		}
+	}
+}

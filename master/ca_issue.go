@@ -1,0 +1,209 @@
+package master
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/ca"
+	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+func parseCSR(der []byte) (*x509.CertificateRequest, error) {
+	csr, err := ca.ParseCSR(der)
+	if err != nil {
+		return nil, offer.Refuse(offer.ReasonInvalidField, "csr: "+err.Error())
+	}
+	return csr, nil
+}
+
+// joinNode exchanges a join token for a certificate. A request that is repeated with the same key,
+// because its answer was lost, does not use the token again.
+func (m *Master) joinNode(r *http.Request, in ca.Request) (ca.Response, error) {
+	answer, holder, err := m.admitHolder(r, in)
+	if m.cfg.Auditor != nil {
+		record := access.Record{Time: time.Now(), Component: "master", From: r.RemoteAddr, Request: "POST " + ca.JoinPath, Result: access.Allowed}
+		refusal, _ := errors.AsType[*offer.Refusal](err)
+		switch {
+		case err == nil:
+			record.Principal, record.Groups, record.Credential = holder.Principal, holder.Groups, tokenCredential+holder.Token
+			record.Object.Name = certificateCredential + holder.ID
+			m.cfg.Auditor.Audit(record)
+		case refusal != nil && refusal.Reason == offer.ReasonUnauthenticated:
+			record.Result = access.Unauthenticated
+			m.cfg.Auditor.Audit(record)
+		}
+	}
+	return answer, err
+}
+
+func (m *Master) admitHolder(r *http.Request, in ca.Request) (answer ca.Response, h ca.Holder, err error) {
+	if _, _, err := m.authority(); err != nil {
+		return answer, h, err
+	}
+	if r.TLS == nil {
+		return answer, h, unauthenticated("a node can join only over TLS")
+	}
+	if _, _, err := m.findGrant(in.Token, ca.KindJoin); err != nil { // before strangers cost anything
+		return answer, h, err
+	}
+	csr, err := parseCSR(in.CSR)
+	if err != nil {
+		return answer, h, err
+	}
+	m.pki.joining.Lock()
+	defer m.pki.joining.Unlock()
+	state, _, err := m.authority()
+	if err != nil {
+		return answer, h, err
+	}
+	it, g, err := m.findGrant(in.Token, ca.KindJoin)
+	if err != nil {
+		return answer, h, err
+	}
+	if err := checkJoin(in, g); err != nil {
+		return answer, h, offer.Refuse(offer.ReasonInvalidField, err.Error())
+	}
+	subject := ca.Subject{ID: ca.IDOf(csr.RawSubjectPublicKeyInfo), Principal: g.Principal, Groups: g.Groups, Hosts: in.Hosts, Lifetime: g.Lifetime}
+	var earlier ca.Holder
+	repeated := getItem(m.items(), holderKind, subject.ID, &earlier) != nil
+	_, revoked := state.Revoked[subject.ID]
+	switch {
+	case revoked || repeated && earlier.Token != it.Key:
+		return answer, h, unauthenticated("the key has been used before; make a new one")
+	case repeated:
+		subject, in.Address = earlier.Subject, earlier.Address
+	case g.Uses == 0:
+		return answer, h, unauthenticated("the token has been used up")
+	default:
+		g.Uses--
+	}
+	if answer, h, err = m.issue(state, subject, csr); err != nil {
+		return answer, h, err
+	}
+	h.Address, h.Token = in.Address, it.Key
+	err = m.changeItems(r.Context(), putItem(tokenKind, it.Key, it.Version, g), putItem(holderKind, h.ID, registry.AnyVersion, h))
+	if err != nil {
+		return ca.Response{}, h, err
+	}
+	if slices.Contains(h.Groups, access.GroupMaster) {
+		answer.Seal = m.pki.identity.Seal()
+	}
+	m.log.Info("issued a certificate", "certificate", h.ID, "principal", h.Principal, "hosts", h.Hosts, "token", it.Key, "remote", r.RemoteAddr)
+	return answer, h, nil
+}
+
+func checkJoin(in ca.Request, g ca.Grant) error {
+	for _, group := range in.Groups {
+		if !slices.Contains(g.Groups, group) {
+			return fmt.Errorf("group %.64q: the token does not grant it (it grants: %v)", group, g.Groups)
+		}
+	}
+	// A master's token hands over the CA key, so it is not spent on a node that did not expect that.
+	if slices.Contains(g.Groups, access.GroupMaster) && in.Address == "" {
+		return errors.New("address: is required, because the token is a master's")
+	}
+	if len(in.Hosts) > 0 && !ca.IsNode(g.Groups) {
+		return errors.New("hosts: only masters, slaves and frameworks may have them")
+	}
+	if in.Address != "" {
+		if err := ca.CheckAddress(in.Address); err != nil {
+			return err
+		}
+	}
+	return ca.CheckHosts(in.Hosts)
+}
+
+func (m *Master) issue(state ca.State, subject ca.Subject, csr *x509.CertificateRequest) (ca.Response, ca.Holder, error) {
+	chain, h, err := state.Issue(m.pki.identity.Seal(), subject, csr.PublicKey, time.Now())
+	return ca.Response{Chain: chain, State: stateFor(subject, state)}, h, err
+}
+
+// stateFor withholds the sealed key from every holder but a master.
+func stateFor(s ca.Subject, state ca.State) ca.State {
+	if !slices.Contains(s.Groups, access.GroupMaster) {
+		state.SealedKey = nil
+	}
+	return state
+}
+
+// holderOf returns the subject of a request's own certificate. A request that another master has
+// forwarded arrives with that master's certificate, and must not be taken for it.
+func (m *Master) holderOf(r *http.Request) (ca.Subject, error) {
+	if !m.pki.identity.BuiltIn() {
+		_, _, err := m.authority()
+		return ca.Subject{}, err
+	}
+	if !transport.Known(r.TLS) {
+		return ca.Subject{}, unauthenticated("a client certificate is required")
+	}
+	direct, err := m.certificatePrincipal(r)
+	if err != nil {
+		return ca.Subject{}, unauthenticated("%v", err)
+	}
+	if caller, ok := access.PrincipalFrom(r.Context()); !ok || caller.Credential != direct.Credential {
+		return ca.Subject{}, unauthenticated("the call must be made with the certificate alone, on the master's own port")
+	}
+	return ca.SubjectOf(r.TLS.VerifiedChains[0][0]), nil
+}
+
+// renewNode certifies a new key for the subject of the caller's certificate. It needs no record of the
+// holder, which a registry that was restored from a snapshot may lack.
+func (m *Master) renewNode(r *http.Request, in ca.Request) (ca.Response, error) {
+	subject, err := m.holderOf(r)
+	if err != nil {
+		return ca.Response{}, err
+	}
+	if time.Now().After(r.TLS.VerifiedChains[0][0].NotAfter) {
+		return ca.Response{}, unauthenticated("the certificate has expired")
+	}
+	csr, err := parseCSR(in.CSR)
+	if err != nil {
+		return ca.Response{}, err
+	}
+	state, _, err := m.authority()
+	if err != nil {
+		return ca.Response{}, err
+	}
+	answer, h, err := m.issue(state, subject, csr)
+	if err != nil {
+		return ca.Response{}, err
+	}
+	var earlier ca.Holder
+	getItem(m.items(), holderKind, h.ID, &earlier)
+	h.Address, h.Token = earlier.Address, earlier.Token
+	// The commit also proves that this master still leads, and so knows of every revocation.
+	if err := m.changeItems(r.Context(), putItem(holderKind, h.ID, registry.AnyVersion, h)); err != nil {
+		return ca.Response{}, err
+	}
+	return answer, nil
+}
+
+// awaitTrust returns the authority once its version is above after. It returns nil after ca.TrustWait.
+func (m *Master) awaitTrust(r *http.Request, after int64) (*ca.State, error) {
+	subject, err := m.holderOf(r)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), ca.TrustWait)
+	defer cancel()
+	for {
+		state, changed := m.pki.identity.State()
+		if state.Version > after {
+			state = stateFor(subject, state)
+			return &state, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, nil
+		}
+	}
+}

@@ -1,0 +1,280 @@
+package master
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/ca"
+	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+const (
+	slaveHolderKind = "slave-holder" // by slave ID, the ID of the certificate with which it registered
+	removalKind     = "removal"      // by member ID, the address of a master that is being removed
+
+	upkeepInterval = 500 * time.Millisecond
+	pruneInterval  = 10 * time.Minute
+	// goneGrace lets a slave that was marked gone hear of it before its connection is closed.
+	goneGrace = 2 * time.Second
+)
+
+// runPKI applies the committed authority to this master's identity. While the master leads, it also
+// stores a new authority, revokes removed nodes and deletes expired records.
+func (m *Master) runPKI(ctx context.Context) {
+	interval := pruneInterval
+	if m.pki.identity.BuiltIn() {
+		interval = upkeepInterval
+	}
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	var adopted uint64
+	var pruned time.Time
+	for {
+		items, changed := m.watchItems()
+		if it, ok := items.Get(authorityKind, ""); ok && it.Version != adopted && m.pki.identity.BuiltIn() {
+			var state ca.State
+			if adopted = it.Version; getItem(items, authorityKind, "", &state) != nil {
+				m.adopt(state)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+			continue
+		case <-tick.C:
+		}
+		if m.current.Load() == nil {
+			continue
+		}
+		err := m.keepAuthority(ctx)
+		if err == nil && time.Since(pruned) > pruneInterval/2 {
+			pruned, err = time.Now(), m.pruneExpired(ctx)
+		}
+		if err != nil && ctx.Err() == nil && m.current.Load() != nil {
+			m.log.Warn("failed to update tokens and certificates; will try again", "err", err)
+		}
+	}
+}
+
+func (m *Master) keepAuthority(ctx context.Context) error {
+	if !m.pki.identity.BuiltIn() {
+		return nil
+	}
+	if err := m.storeAuthority(ctx); err != nil {
+		return err
+	}
+	return errors.Join(m.followMembers(ctx), m.storeSlaveHolders(ctx), m.revokeGoneSlaves(ctx))
+}
+
+// storeAuthority commits this master's copy of the authority if the registry has none or an older one.
+// That is so in a new cluster, and after a restore, which thus undoes no rotation or revocation.
+func (m *Master) storeAuthority(ctx context.Context) error {
+	own, _ := m.pki.identity.State()
+	var committed ca.State
+	var version uint64
+	if it := getItem(m.items(), authorityKind, "", &committed); it != nil {
+		version = it.Version
+	}
+	if committed.Version >= own.Version {
+		return nil
+	}
+	changes := []registry.ItemChange{putItem(authorityKind, "", version, own)}
+	if seed := m.pki.identity.Seed(); seed != nil {
+		changes = append(changes, putItem(holderKind, seed.Founder.ID, registry.AnyVersion, seed.Founder))
+		for id, grant := range seed.Grants {
+			changes = append(changes, putItem(tokenKind, id, registry.AnyVersion, grant))
+		}
+	}
+	if err := m.changeItems(ctx, changes...); err != nil {
+		return err
+	}
+	m.log.Info("stored the CA in the registry", "fingerprint", own.Issuer())
+	return nil
+}
+
+// followMembers publishes the masters' addresses, and revokes masters whose removal is complete.
+func (m *Master) followMembers(ctx context.Context) error {
+	addresses, ids := []string{m.advertise}, map[string]bool{}
+	if e, ok := m.cfg.Election.(election.Membership); ok {
+		members, err := e.Members(ctx)
+		if err != nil || len(members) == 0 {
+			return err
+		}
+		for _, member := range members {
+			addresses, ids[member.ID] = ca.Union(addresses, []string{member.Address}), true
+		}
+	}
+	slices.Sort(addresses)
+	if own, _ := m.pki.identity.State(); !slices.Equal(own.Masters, addresses) {
+		err := m.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
+			state.Masters = addresses
+			return state.Next(time.Now()), nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for removal := range m.items().OfKind(removalKind) {
+		if ids[removal.Key] {
+			continue
+		}
+		for _, h := range decodedItems[ca.Holder](m.items(), holderKind) {
+			if h.Address == string(removal.Value) && slices.Contains(h.Groups, access.GroupMaster) && !slices.Contains(addresses, h.Address) {
+				if err := m.revoke(ctx, h, "the master was removed"); err != nil {
+					return err
+				}
+			}
+		}
+		if err := m.changeItems(ctx, deleteItem(removal)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeAndRevoke removes a master. It records the intent first, and followMembers does the revoking,
+// because a leader that removes itself can commit nothing afterwards. A master that asks is replacing
+// its own damaged state, and keeps its certificate.
+func (m *Master) removeAndRevoke(ctx context.Context, e election.Membership, id string) error {
+	caller, _ := access.PrincipalFrom(ctx)
+	if !m.pki.identity.BuiltIn() || caller.In(access.GroupMaster) || m.current.Load() == nil {
+		return e.Remove(ctx, id)
+	}
+	members, err := e.Members(ctx)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(members, func(member election.Member) bool { return member.ID == id })
+	if i < 0 {
+		return e.Remove(ctx, id)
+	}
+	intent := registry.ItemChange{Kind: removalKind, Key: id, Version: registry.AnyVersion, Value: []byte(members[i].Address)}
+	if err := m.changeItems(ctx, intent); err != nil {
+		return err
+	}
+	if err = e.Remove(ctx, id); err != nil && !errors.Is(err, election.ErrDeposed) {
+		intent.Value = nil
+		_ = m.changeItems(ctx, intent) // one that is left has no effect while the master is a member
+	}
+	return err
+}
+
+// noteSlaveHolder remembers with which certificate a slave registered. It runs on the loop.
+func (r *reign) noteSlaveHolder(n mastercore.Note) {
+	p := &r.m.pki
+	if !p.identity.BuiltIn() || n.Event != "slave admitted" && n.Event != "slave registered" {
+		return
+	}
+	r.mu.Lock()
+	c := r.conns[r.core.SlaveConn(n.Slave)]
+	r.mu.Unlock()
+	if c != nil {
+		holder := c.t.Holder()
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.slaves == nil {
+			p.slaves = map[offer.SlaveID]string{}
+		}
+		p.slaves[n.Slave] = holder
+	}
+}
+
+func (m *Master) storeSlaveHolders(ctx context.Context) error {
+	m.pki.mu.Lock()
+	items := m.items()
+	maps.DeleteFunc(m.pki.slaves, func(slave offer.SlaveID, holder string) bool {
+		it, ok := items.Get(slaveHolderKind, string(slave))
+		return holder == "" || ok && string(it.Value) == holder
+	})
+	var changes []registry.ItemChange
+	for slave, holder := range m.pki.slaves {
+		changes = append(changes, registry.ItemChange{Kind: slaveHolderKind, Key: string(slave), Version: registry.AnyVersion, Value: []byte(holder)})
+	}
+	m.pki.mu.Unlock()
+	return m.changeInBatches(ctx, changes)
+}
+
+// revokeGoneSlaves revokes the certificates of slaves that were marked gone. It spares a certificate
+// that is also a master's, or with which the host has since registered under a new slave ID.
+func (m *Master) revokeGoneSlaves(ctx context.Context) error {
+	view := m.fsm.view()
+	if view == m.pki.swept {
+		return nil
+	}
+	var gone []*registry.Item
+	waiting := false
+	for it := range view.Items().OfKind(slaveHolderKind) {
+		switch slave, known := view.Slave(offer.SlaveID(it.Key)); {
+		case !view.Gone(offer.SlaveID(it.Key)):
+		case known && time.Since(slave.Since) < goneGrace:
+			waiting = true
+		default:
+			gone = append(gone, it)
+		}
+	}
+	for _, it := range gone {
+		var h ca.Holder
+		if getItem(view.Items(), holderKind, string(it.Value), &h) != nil && !slices.Contains(h.Groups, access.GroupMaster) && !hasSuccessor(view, it) {
+			if err := m.revoke(ctx, h, "slave "+it.Key+" was marked gone"); err != nil {
+				return err
+			}
+		}
+		if err := m.changeItems(ctx, deleteItem(it)); err != nil {
+			return err
+		}
+	}
+	if !waiting {
+		m.pki.swept = view
+	}
+	return nil
+}
+
+// hasSuccessor reports whether another slave was admitted with the same certificate and still is.
+func hasSuccessor(view *registry.View, gone *registry.Item) bool {
+	for it := range view.Items().OfKind(slaveHolderKind) {
+		if string(it.Value) == string(gone.Value) {
+			if slave, ok := view.Slave(offer.SlaveID(it.Key)); ok && slave.State == registry.SlaveAdmitted {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (m *Master) pruneExpired(ctx context.Context) error {
+	var changes []registry.ItemChange
+	items, now := m.items(), time.Now()
+	for it, g := range decodedItems[ca.Grant](items, tokenKind) {
+		if now.After(g.Expires) {
+			changes = append(changes, deleteItem(it))
+		}
+	}
+	for it, h := range decodedItems[ca.Holder](items, holderKind) {
+		if now.After(h.Expires.Add(h.Lifetime)) { // a master may have renewed locally meanwhile
+			changes = append(changes, deleteItem(it))
+		}
+	}
+	for it := range items.OfKind(slaveHolderKind) {
+		if _, ok := items.Get(holderKind, string(it.Value)); !ok {
+			changes = append(changes, deleteItem(it))
+		}
+	}
+	return m.changeInBatches(ctx, changes)
+}
+
+func (m *Master) changeInBatches(ctx context.Context, changes []registry.ItemChange) error {
+	for batch := range slices.Chunk(changes, registry.MaxItemChanges) {
+		if err := m.changeItems(ctx, batch...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
