@@ -2,4 +2,6 @@ package main
 
 import "github.com/spf13/cobra"
 
-func newPKICommands() []*cobra.Command { return nil }
+func newPKICommands() []*cobra.Command {
+	return []*cobra.Command{newInit(), newLogin(), newToken(), newCA()}
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/offer/access/pki"
 )
 
 // tlsFlags are shared by everything that talks to the cluster.
@@ -18,36 +19,29 @@ type tlsFlags struct {
 	ca, cert, key string
 	domain        string
 	insecure      bool
+	credentials   *pki.Credentials // nil until they are loaded
 }
 
 func (f *tlsFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.ca, "tls-ca", "", "PEM `file` with the certificates that the cluster's nodes are signed by; plain text by default")
+	cmd.Flags().StringVar(&f.ca, "tls-ca", "", "PEM `file` with the certificate authorities to trust; plain text by default")
 	cmd.Flags().StringVar(&f.cert, "tls-cert", "", "PEM `file` with this node's certificate; required with --tls-ca")
 	cmd.Flags().StringVar(&f.key, "tls-key", "", "PEM `file` with the key of --tls-cert; required with --tls-ca")
-	cmd.Flags().StringVar(&f.domain, "tls-domain", "", "`domain` in which certificates say what they are for, by a DNS name as in master.DOMAIN, slave., framework. or\noperator.; by default each is good for everything")
+	cmd.Flags().StringVar(&f.domain, "tls-domain", "", "`domain` in which certificates name their role, as a DNS name such as master.DOMAIN, slave.DOMAIN,\nframework.DOMAIN or operator.DOMAIN; by default every certificate has every role")
 	cmd.Flags().BoolVar(&f.insecure, "insecure", false, "allow plain text beyond loopback: anyone who can reach the port can run commands; off by default")
 }
 
 // config is nil when no TLS flag is set.
 func (f *tlsFlags) config() (*tls.Config, error) {
-	if f.ca == "" && f.cert == "" && f.key == "" && f.domain == "" {
+	if !f.isSet() {
 		return nil, nil
 	}
-	for _, need := range []struct{ name, value string }{{"tls-ca", f.ca}, {"tls-cert", f.cert}, {"tls-key", f.key}} {
-		if need.value == "" {
-			return nil, badFlag(need.name, "", "must be set: --tls-ca, --tls-cert and --tls-key go together")
+	if f.credentials == nil {
+		var err error
+		if f.credentials, err = f.load(nil); err != nil {
+			return nil, err
 		}
 	}
-	pool, err := f.pool()
-	if err != nil {
-		return nil, err
-	}
-	pair, err := tls.LoadX509KeyPair(f.cert, f.key)
-	if err != nil {
-		return nil, badFlag("tls-cert", f.cert, err.Error())
-	}
-	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: pool, ClientCAs: pool, Certificates: []tls.Certificate{pair},
-		ClientAuth: tls.RequireAndVerifyClientCert}, nil
+	return f.credentials.TLS(), nil
 }
 
 // pool loads --tls-ca.
@@ -68,11 +62,12 @@ func (f *tlsFlags) demand(config *tls.Config, duties ...transport.Duty) {
 	if f.domain == "" {
 		return
 	}
+	verify := config.VerifyConnection
 	config.VerifyConnection = func(s tls.ConnectionState) error {
 		if !transport.Entitled(&s, f.domain, duties...) {
 			return fmt.Errorf("the certificate of %q is not for a %s in --tls-domain %s", s.PeerCertificates[0].Subject.CommonName, duties[0], f.domain)
 		}
-		return nil
+		return verify(s)
 	}
 }
 

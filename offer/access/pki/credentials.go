@@ -169,6 +169,14 @@ func (c *Credentials) Files() Files { return c.files }
 // Masters returns the masters' addresses as last heard. It is empty with an outside authority.
 func (c *Credentials) Masters() []string { return c.id.Masters() }
 
+// Principal returns the common name of the certificate, or "" if there is none.
+func (c *Credentials) Principal() string {
+	if leaf := c.id.Leaf(); leaf != nil {
+		return leaf.Subject.CommonName
+	}
+	return ""
+}
+
 // Expires returns when the current certificate expires.
 func (c *Credentials) Expires() time.Time {
 	expires, _ := c.id.Expiry()

@@ -92,7 +92,7 @@ func RecoverAdmin(ctx context.Context, dir, principal string) (string, error) {
 		return fail(err)
 	}
 	groups := []string{access.GroupAdmin, access.GroupOperator}
-	cfg, err := id.Impersonate(principal, groups...)
+	cfg, err := id.Impersonate(principal, append(groups, access.GroupMaster)...) // no policy can deny a master
 	if err != nil {
 		return fail(err)
 	}

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/ca"
+	"github.com/meros-project/meros/offer/access/pki"
+)
+
+// credentialsDir is where a node keeps its credentials inside its work directory.
+const credentialsDir = "pki"
+
+// credentialFlags let a server use the built-in certificate authority.
+type credentialFlags struct {
+	token, dir string
+	hosts      []string
+}
+
+func (f *credentialFlags) add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.token, "join-token", "", "get a certificate with this `token` from meros init or meros token create --join, or with the one in a\nfile, file:// and its path; needed only at the first start; none by default")
+	otherwise := "required with --join-token"
+	if flags.Lookup("work-dir") != nil {
+		otherwise = "by default pki in --work-dir"
+	}
+	flags.StringVar(&f.dir, "tls-dir", "", "`directory` for the credentials of the built-in CA; "+otherwise)
+	flags.StringSliceVar(&f.hosts, "tls-host", nil, "with --join-token: further `names` or IP addresses for the certificate; by default only the advertised one")
+}
+
+// open returns the node's credentials, joining the cluster if necessary, and points t at them. It
+// returns nil for plain text. The caller must run them.
+func (f *credentialFlags) open(ctx context.Context, t *tlsFlags, workDir, address, group string, log *slog.Logger) (*pki.Credentials, error) {
+	dir := f.dir
+	if dir == "" && workDir != "" {
+		dir = filepath.Join(workDir, credentialsDir)
+	}
+	joined := dir != "" && ca.Exists(dir)
+	switch {
+	case t.isSet() && (f.token != "" || f.dir != ""):
+		return nil, usagef("--join-token and --tls-dir are for the built-in CA: leave out --tls-ca, --tls-cert, --tls-key and --tls-domain")
+	case t.isSet():
+		var err error
+		t.credentials, err = t.load(log)
+		return t.credentials, err
+	case f.token == "" && f.dir == "" && !joined:
+		return nil, nil
+	case dir == "":
+		return nil, badFlag("tls-dir", "", "is required with --join-token")
+	}
+	token, err := readJoinToken("--join-token", f.token)
+	if err != nil && !(joined && errors.Is(err, fs.ErrNotExist)) { // it is needed once, and may have been deleted
+		return nil, err
+	}
+	if host, _, _ := net.SplitHostPort(address); address != "" && everyAddress(host) {
+		return nil, badFlag("advertise", address, "must have a host by which others reach this node, for its certificate")
+	}
+	c, err := pki.Open(ctx, pki.Config{Dir: dir, Token: token, Address: address, Hosts: f.hosts, Groups: []string{group}, Logger: log})
+	if errors.Is(err, pki.ErrNoCredentials) {
+		return nil, usagef("%s has no credentials: pass --join-token, or run meros init on the first master", dir)
+	}
+	if err != nil {
+		return nil, err
+	}
+	files := c.Files()
+	t.ca, t.cert, t.key, t.domain, t.credentials = files.CA, files.Cert, files.Key, files.Domain, c
+	return c, nil
+}
+
+// readJoinToken resolves file:// and checks the form. Its errors never show a token.
+func readJoinToken(source, value string) (string, error) {
+	if path, ok := strings.CutPrefix(value, fileScheme); ok {
+		text, err := readAtMost(path, ca.MaxToken)
+		if err != nil {
+			return "", usagef("%s %q: %w", source, value, err)
+		}
+		value = string(text)
+	}
+	if value = strings.TrimSpace(value); value == "" {
+		return "", nil
+	}
+	if token, err := ca.ParseToken(value); err != nil || token.Pin == "" {
+		return "", usagef("%s: must be a whole join token, as meros init and meros token create --join print it, or file:// and the path of a file with one", source)
+	}
+	return value, nil
+}
+
+func (f *tlsFlags) isSet() bool { return f.ca != "" || f.cert != "" || f.key != "" || f.domain != "" }
+
+// load reads the files of --tls-ca, --tls-cert and --tls-key. Without a logger it prints warnings.
+func (f *tlsFlags) load(log *slog.Logger) (*pki.Credentials, error) {
+	for _, need := range []struct{ name, value string }{{"tls-ca", f.ca}, {"tls-cert", f.cert}, {"tls-key", f.key}} {
+		if need.value == "" {
+			return nil, badFlag(need.name, "", "must be set: --tls-ca, --tls-cert and --tls-key go together")
+		}
+	}
+	c, err := pki.Load(pki.Files{CA: f.ca, Cert: f.cert, Key: f.key, Domain: f.domain, Logger: cmp.Or(log, warnings())})
+	if bad, ok := errors.AsType[*ca.FileError](err); ok {
+		return nil, badFlag("tls-"+strings.ToLower(bad.Field), bad.Path, bad.Err.Error())
+	}
+	return c, err
+}
+
+// warnings is the logger of commands that have no --log-level.
+func warnings() *slog.Logger {
+	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+}

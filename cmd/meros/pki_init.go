@@ -1,0 +1,154 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/ca"
+	"github.com/meros-project/meros/offer/access/pki"
+)
+
+// joinTimeout is how long a command that is not a server waits for a leader.
+const joinTimeout = 30 * time.Second
+
+type initFlags struct {
+	workDir, listen, advertise string
+	cfg                        pki.InitConfig
+}
+
+func newInit() *cobra.Command {
+	f := &initFlags{}
+	cmd := &cobra.Command{
+		Use:   "init",
+		Short: "Create a cluster with TLS and a default-deny policy",
+		Long: `Create a certificate authority in the first master's work directory. Print the commands that start
+that master, join further masters and slaves, and set up an operator. The tokens in them are shown
+only once; meros token create makes more.`,
+		Example: "  meros init --work-dir /var/lib/meros-master --listen 10.0.0.1:5050",
+		Args:    noArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.workDir, "work-dir", "", "the first master's work `directory`; required")
+	flags.StringVar(&f.listen, "listen", "127.0.0.1:5050", "`HOST:PORT` on which that master will listen")
+	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` at which others reach --listen; the same by default")
+	flags.StringSliceVar(&f.cfg.Hosts, "tls-host", nil, "further `names` or IP addresses for its certificate; by default only the advertised one")
+	flags.IntVar(&f.cfg.Masters, "master-uses", 2, "`number` of masters that may join with the masters' token")
+	flags.IntVar(&f.cfg.Slaves, "slave-uses", 100, "`number` of slaves that may join with the slaves' token")
+	flags.DurationVar(&f.cfg.TokenTTL, "ttl", 24*time.Hour, "how long the tokens are valid")
+	flags.DurationVar(&f.cfg.CertLifetime, "cert-lifetime", 30*24*time.Hour, "how long the nodes' certificates are valid; they renew before half of it is over")
+	addJSON(cmd)
+	return cmd
+}
+
+func (f *initFlags) run(cmd *cobra.Command) error {
+	if f.workDir == "" {
+		return badFlag("work-dir", "", "is required: the first master's work directory")
+	}
+	f.cfg.Dir, f.cfg.Address = filepath.Join(f.workDir, credentialsDir), cmp.Or(f.advertise, f.listen)
+	if err := cmp.Or(checkAddress("listen", f.listen), checkAdvertised(f.cfg.Address)); err != nil {
+		return err
+	}
+	if f.cfg.Masters < 1 || f.cfg.Slaves < 1 {
+		return usagef("--master-uses %d, --slave-uses %d: must be at least 1", f.cfg.Masters, f.cfg.Slaves)
+	}
+	tokens, err := pki.Init(f.cfg)
+	if errors.Is(err, pki.ErrInitialized) {
+		return fmt.Errorf("%s has credentials already: meros token create makes new tokens, and meros ca recover restores an admin's access", f.workDir)
+	}
+	if err == nil {
+		err = keepOwner(f.workDir)
+	}
+	if err != nil {
+		return err
+	}
+	if wantsJSON(cmd) {
+		return printJSON(cmd.OutOrStdout(), map[string]string{"master_token": tokens.Master, "slave_token": tokens.Slave, "admin_token": tokens.Admin})
+	}
+	start := "meros master --work-dir " + shellWord(f.workDir) + " --listen " + shellWord(f.listen)
+	if f.advertise != "" {
+		start += " --advertise " + shellWord(f.advertise)
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), `Start the first master on this host:
+  %s
+
+Join up to %d more masters, each with its own address for HOST:
+  meros master --work-dir /var/lib/meros-master --listen HOST:5050 --join-token %s
+
+Join up to %d slaves:
+  meros slave --work-dir /var/lib/meros-slave --listen HOST:5051 --join-token %s
+
+When the masters have joined, set up one operator:
+  meros login %s
+
+The tokens are secret, are not shown again, and expire at %s.
+`, start, f.cfg.Masters, shellWord(tokens.Master), f.cfg.Slaves, shellWord(tokens.Slave), shellWord(tokens.Admin),
+		time.Now().Add(cmp.Or(f.cfg.TokenTTL, 24*time.Hour)).UTC().Format(time.RFC3339))
+	return err
+}
+
+// shellWord quotes text for a POSIX shell if that is necessary.
+func shellWord(text string) string {
+	if text != "" && strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789_-./:@,") == "" {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+func newLogin() *cobra.Command {
+	var name string
+	cmd := &cobra.Command{
+		Use:   "login TOKEN",
+		Short: "Get a certificate with a join token, and save it as the current context",
+		Long: `Make a key, have the cluster certify it, and save a context that later commands use. TOKEN comes from
+meros init or meros token create --join; file:// and a path reads it from a file.`,
+		Args: argsOfUse,
+		RunE: func(cmd *cobra.Command, args []string) error { return login(cmd, args[0], name) },
+	}
+	cmd.Flags().StringVar(&name, "name", "", "`name` of the context; by default the principal and the first master's host")
+	return cmd
+}
+
+func login(cmd *cobra.Command, text, name string) error {
+	text, err := readJoinToken("TOKEN", text)
+	if err != nil {
+		return err
+	}
+	token, err := ca.ParseToken(text)
+	if err != nil {
+		return usagef("TOKEN: the file is empty")
+	}
+	// Whatever can fail here is tried before the token is spent.
+	file, err := loadContexts()
+	if err = cmp.Or(err, checkContextName(cmp.Or(name, "default"))); err != nil {
+		return err
+	}
+	if file.path == "" {
+		return errors.New("there is no directory for the credentials: set HOME or MEROS_CONFIG")
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), joinTimeout)
+	defer cancel()
+	c, err := pki.Open(ctx, pki.Config{Dir: filepath.Join(filepath.Dir(file.path), "credentials", token.ID), Token: text, Logger: warnings()})
+	if err != nil {
+		return err
+	}
+	if name == "" {
+		host, _, _ := net.SplitHostPort(token.Masters[0])
+		name = strings.TrimLeft(c.Principal()+"@"+strings.ReplaceAll(host[:min(len(host), 60)], ":", "-"), "._@-")
+	}
+	files := c.Files()
+	path, err := saveContext(name, map[string]string{"master": strings.Join(c.Masters(), ","), "tls-ca": files.CA, "tls-cert": files.Cert,
+		"tls-key": files.Key, "tls-domain": files.Domain}, true)
+	if err == nil {
+		printLine(cmd.OutOrStdout(), "logged in as %s until %s; context %s in %s is now the current one", c.Principal(), c.Expires().Format(time.DateOnly), name, path)
+	}
+	return err
+}
