@@ -87,6 +87,9 @@ func (m *Master) storeAuthority(ctx context.Context) error {
 		return nil
 	}
 	changes := []registry.ItemChange{putItem(authorityKind, "", version, own)}
+	if version == 0 && !m.hasPolicy() {
+		changes = append(changes, defaultPolicyChanges()...)
+	}
 	if seed := m.pki.identity.Seed(); seed != nil {
 		changes = append(changes, putItem(holderKind, seed.Founder.ID, registry.AnyVersion, seed.Founder))
 		for id, grant := range seed.Grants {

@@ -48,6 +48,7 @@ type Master struct {
 	measures *measures
 	access   accessState
 	pki      pkiState
+	events   eventLog // for GET /events
 	console  consoleState
 
 	telling sync.Mutex // held from the look at who leads until all have been told, so that nobody hears an older answer last

@@ -129,7 +129,7 @@ func (m *Master) RemoveMember(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	return m.member("remove", id, e.Remove(ctx, id))
+	return m.member("remove", id, m.removeAndRevoke(ctx, e, id))
 }
 
 // Transfer hands leadership to the master with this id, which must have a vote: before the leader's host is serviced, for one. To be called

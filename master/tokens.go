@@ -189,7 +189,7 @@ func (m *Master) tokenPrincipal(r *http.Request) (access.Principal, error) {
 	}
 	// Without a policy, other credentials are ignored: Mesos clients send some, and so do the users of
 	// a program that mounts the handler under its own authentication.
-	if !strings.Contains(strings.ToLower(text), ca.TokenPrefix) {
+	if !strings.Contains(strings.ToLower(text), ca.TokenPrefix) && !m.hasPolicy() {
 		return access.Principal{}, nil
 	}
 	if from, err := netip.ParseAddrPort(r.RemoteAddr); r.TLS == nil && err == nil && !from.Addr().Unmap().IsLoopback() {
