@@ -68,6 +68,7 @@ func (s *Slave) figures(ctx context.Context) []metrics.Figure {
 	}
 	out = append(out, m.notes.Figures("slave", nil)...)
 	out = append(out, metrics.Start("slave", m.made)...)
+	out = append(out, metrics.Certificate(s.cfg.TLS)...)
 	if !ok {
 		return out
 	}

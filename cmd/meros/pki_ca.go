@@ -123,7 +123,7 @@ func renewCertificate(cmd *cobra.Command, _ *client.Client, _ []string) error {
 	if !ok {
 		return usagef("renew: needs a context that meros login made; nodes renew their certificates by themselves")
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), joinTimeout)
+	ctx, cancel := context.WithTimeout(cmd.Context(), leaderWait)
 	defer cancel()
 	c, err := pki.Open(ctx, pki.Config{Dir: dir})
 	if err != nil {
@@ -157,7 +157,7 @@ work directory. The cluster must have a leader; nothing has to be stopped.`,
 			if workDir == "" && dir == "" {
 				return badFlag("work-dir", "", "is required: a master's work directory")
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), joinTimeout)
+			ctx, cancel := context.WithTimeout(cmd.Context(), leaderWait)
 			defer cancel()
 			token, err := pki.RecoverAdmin(ctx, cmp.Or(dir, filepath.Join(workDir, credentialsDir)), principal)
 			if err == nil {

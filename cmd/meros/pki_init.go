@@ -16,8 +16,8 @@ import (
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
-// joinTimeout is how long a command that is not a server waits for a leader.
-const joinTimeout = 30 * time.Second
+// leaderWait is how long a command that is not a server waits for a leader.
+const leaderWait = 30 * time.Second
 
 type initFlags struct {
 	workDir, listen, advertise string
@@ -134,7 +134,7 @@ func login(cmd *cobra.Command, text, name string) error {
 	if file.path == "" {
 		return errors.New("there is no directory for the credentials: set HOME or MEROS_CONFIG")
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), joinTimeout)
+	ctx, cancel := context.WithTimeout(cmd.Context(), leaderWait)
 	defer cancel()
 	c, err := pki.Open(ctx, pki.Config{Dir: filepath.Join(filepath.Dir(file.path), "credentials", token.ID), Token: text, Logger: warnings()})
 	if err != nil {
