@@ -1,0 +1,103 @@
+package task
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// DefaultIdleTimeout is how long a worker without calls is kept.
+const DefaultIdleTimeout = time.Minute
+
+// Options say how calls run. The zero value runs each call in a process of its own.
+type Options struct {
+	// Resources are reserved for each call while it runs. They are also its limits, so a call with
+	// cpus:0.1 runs at a tenth of a processor. Defaults to cpus:1;mem:128.
+	Resources resource.Resources
+	// Limits let a call use more cpus or mem than its Resources. A slave without cgroups refuses
+	// such a call. Defaults to none.
+	Limits []offer.Limit
+	// Retry says which calls are tried again. An error, a panic, a timeout and a crash of the process
+	// each count as a failure. Defaults to the launcher's policy.
+	Retry *launcher.Retry
+	// Timeout kills an attempt that runs for longer. Defaults to none.
+	Timeout time.Duration
+	// Priority orders waiting calls, highest first. Defaults to 0.
+	Priority int
+
+	// Warm runs calls as goroutines of a long-lived worker process, which may use the sum of their
+	// resources. Calls in a worker share its memory, sandbox and output, and all fail if it crashes.
+	// A call that ignores being killed takes the worker down. Defaults to false.
+	Warm bool
+	// Worker names the worker, with the characters of a function's name. Calls with different names
+	// never share a process. Defaults to none: the framework's one worker on each slave.
+	Worker string
+	// IdleTimeout ends a worker that has had no call for this long. Calls with different timeouts
+	// never share a process. Defaults to DefaultIdleTimeout.
+	IdleTimeout time.Duration
+}
+
+// Validate reports the first field with a value that is not allowed. The launcher checks Resources,
+// Retry and Priority when a call is submitted.
+func (o Options) Validate() error {
+	switch {
+	case o.Timeout < 0:
+		return fmt.Errorf("task: Options.Timeout is %v (allowed: more than zero, or 0 for none)", o.Timeout)
+	case o.IdleTimeout < 0:
+		return fmt.Errorf("task: Options.IdleTimeout is %v (allowed: more than zero, or 0 for the default)", o.IdleTimeout)
+	case !o.Warm && o.Worker != "":
+		return fmt.Errorf("task: Options.Worker is %.80q (allowed: only together with Warm)", o.Worker)
+	case !o.Warm && o.IdleTimeout != 0:
+		return fmt.Errorf("task: Options.IdleTimeout is %v (allowed: only together with Warm)", o.IdleTimeout)
+	case o.Worker != "" && !validName(o.Worker):
+		return fmt.Errorf("task: Options.Worker is %.80q (allowed: %s)", o.Worker, allowedNames)
+	}
+	return nil
+}
+
+func (o Options) withDefaults() Options {
+	if len(o.Resources) == 0 {
+		o.Resources = resource.Must("cpus:1;mem:128")
+	}
+	return o
+}
+
+// executor describes the worker. It has no resources of its own, so placing a call does not depend
+// on whether the worker runs already. A slave refuses two descriptions with one ID, so everything
+// that can differ is part of the ID.
+func (o Options) executor() *offer.Executor {
+	if !o.Warm {
+		return nil
+	}
+	id, idle := "worker", cmp.Or(o.IdleTimeout, DefaultIdleTimeout)
+	if o.Worker != "" {
+		id += "-" + o.Worker
+	}
+	if idle != DefaultIdleTimeout {
+		id += "@" + idle.String()
+	}
+	return &offer.Executor{ID: offer.ExecutorID(id), Function: workerFunction, IdleTimeout: idle, EndWithLateTask: true}
+}
+
+const (
+	allowedNames   = "1 to 64 ASCII letters, digits, '-', '_' or '.'"
+	reservedPrefix = "meros."
+)
+
+func validName(name string) bool {
+	return len(name) > 0 && len(name) <= 64 && !strings.ContainsFunc(name, func(r rune) bool {
+		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || r == '-' || r == '_' || r == '.')
+	})
+}
+
+func validateFunctionName(name string) error {
+	if !validName(name) || strings.HasPrefix(name, reservedPrefix) {
+		return fmt.Errorf("task: function name is %.80q (allowed: %s, not beginning with %q)", name, allowedNames, reservedPrefix)
+	}
+	return nil
+}
