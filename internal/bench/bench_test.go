@@ -23,7 +23,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	slave.Supervise(nil)
+	slave.Supervise(benchFuncs())
 	asChild()
 	goleak.VerifyTestMain(m)
 }
