@@ -25,7 +25,7 @@ func openDir(c Config) (directory, error) {
 		return directory{}, nil
 	}
 	if c.Dir == "" {
-		path, err := TempDir()
+		path, err := TempDir("meros-")
 		return directory{path: path}, err
 	}
 	f, err := lockDir(c.Dir)
@@ -87,11 +87,10 @@ func (d directory) close() error {
 	return nil
 }
 
-// TempDir creates a temporary directory that suits Config.Dir. The caller removes it. Tasks of
-// other users can pass through it, and for root on Linux it is outside /tmp, because a task cannot
-// have a private /tmp while its sandbox is in the host's.
-func TempDir() (string, error) {
-	const pattern = "meros-"
+// TempDir creates a temporary directory that suits Config.Dir, with a name as in [os.MkdirTemp]. The
+// caller removes it. Tasks of other users can pass through it. For root on Linux it is outside /tmp,
+// because a task cannot have a private /tmp while its sandbox is in the host's.
+func TempDir(pattern string) (string, error) {
 	dir, err := "", errors.ErrUnsupported
 	if runtime.GOOS == "linux" && os.Geteuid() == 0 && filepath.Clean(os.TempDir()) == "/tmp" {
 		dir, err = os.MkdirTemp("/var/cache", pattern)

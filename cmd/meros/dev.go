@@ -4,17 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
-	"runtime"
+	"strings"
 	"sync"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
+	embedded "github.com/meros-project/meros"
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -22,6 +23,9 @@ type devFlags struct {
 	log         logFlags
 	listen      string
 	slaveListen string
+	marathon    string
+	chronos     string
+	demo        bool
 	workDir     string
 	resources   string
 	isolation   isolationFlags
@@ -33,13 +37,24 @@ func newDev() *cobra.Command {
 	f := &devFlags{isolation: isolationFlags{processes: 4096}}
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a master and a slave in this terminal, to try things on",
+		Short: "Run a whole cluster in this terminal, to try things on",
+		Long: `Run a whole cluster in this terminal: a master with its web console, a slave, Marathon and Chronos.
+It listens on loopback only. Marathon or Chronos is left out if its default port is taken.
+
+With --demo, the cluster gets four more slaves, quotas, sample services and jobs, and three tenants
+that compete for it. The slaves claim more resources than the machine has; the tasks only print
+and sleep.`,
+		Example: `  meros dev
+  meros dev --demo`,
 		Args:  noArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:5050", "`HOST:PORT` of the master")
 	flags.StringVar(&f.slaveListen, "slave-listen", "127.0.0.1:5051", "`HOST:PORT` of the slave")
+	flags.StringVar(&f.marathon, "marathon", "127.0.0.1:8080", "`HOST:PORT` of Marathon's REST API, or none")
+	flags.StringVar(&f.chronos, "chronos", "127.0.0.1:4400", "`HOST:PORT` of Chronos' REST API, or none")
+	flags.BoolVar(&f.demo, "demo", false, "fill the cluster with sample services, jobs and competing tenants")
 	flags.StringVar(&f.workDir, "work-dir", "", "`directory` to keep everything in; a temporary one by default, removed at the end")
 	flags.StringVar(&f.resources, "resources", "", "`resources` to offer, as in cpus:4;mem:8192, or file://PATH; those omitted are detected by default")
 	f.isolation.add(cmd)
@@ -49,92 +64,120 @@ func newDev() *cobra.Command {
 	return cmd
 }
 
-// makeDevDir makes the temporary work directory. A task cannot have its own /tmp while its sandbox
-// is in the host's, so a slave that can make namespaces avoids /tmp unless TMPDIR asks for it.
-func makeDevDir() (string, error) {
-	if runtime.GOOS == "linux" && os.Geteuid() == 0 && filepath.Clean(os.TempDir()) == "/tmp" {
-		if dir, err := os.MkdirTemp("/var/cache", "meros-dev-"); err == nil {
-			return dir, nil
-		}
+// checkLoopback checks an address that meros dev listens on.
+func checkLoopback(flag, address string) error {
+	if err := checkAddress(flag, address); err != nil {
+		return err
 	}
-	return os.MkdirTemp("", "meros-dev-")
+	if mayListen(flag, address, false) != nil {
+		return badFlag(flag, address, "must be a loopback address: meros dev talks plain text; for other machines start meros master and meros slave")
+	}
+	return nil
+}
+
+// config returns the node's configuration, except for what depends on its directory.
+func (f *devFlags) config() (cfg embedded.Config, err error) {
+	if err := checkLoopback("listen", f.listen); err != nil {
+		return cfg, err
+	}
+	if err := checkLoopback("slave-listen", f.slaveListen); err != nil {
+		return cfg, err
+	}
+	if f.demo && f.workDir != "" {
+		return cfg, badFlag("work-dir", f.workDir, "must not be set with --demo, whose tasks and data are removed at the end")
+	}
+	cfg = embedded.Config{Listen: f.listen, Slave: slave.Config{Listen: f.slaveListen, Leave: f.workDir == "", Sessions: true, Version: version()}}
+	cfg.Master.Version = version()
+	if cfg.Logger, err = f.log.logger(); err != nil {
+		return cfg, err
+	}
+	s := &cfg.Slave
+	if f.demo && f.resources == "" {
+		f.resources = demoResources(0)
+	}
+	if err := configureResources(s, f.resources); err != nil {
+		return cfg, err
+	}
+	if err := f.isolation.config(s); err != nil {
+		return cfg, err
+	}
+	if s.Image, err = f.images.config(); err != nil {
+		return cfg, err
+	}
+	s.Fetch.Proxy = s.Image.Store.Proxy
+	s.GPU, err = f.gpus.config(s.Resources, cfg.Logger)
+	return cfg, err
 }
 
 func (f *devFlags) run(cmd *cobra.Command) (err error) {
-	for _, a := range []struct{ flag, address string }{{"listen", f.listen}, {"slave-listen", f.slaveListen}} {
-		if err := checkAddress(a.flag, a.address); err != nil {
-			return err
-		}
-		if mayListen(a.flag, a.address, false) != nil {
-			return badFlag(a.flag, a.address, "must be a loopback address: meros dev talks plain text; for other machines start meros master and meros slave")
-		}
+	if f.demo && !cmd.Flags().Changed("log-level") {
+		_ = cmd.Flags().Set("log-level", "warn") // the demo's activity would scroll the addresses away
 	}
-	log, err := f.log.logger()
+	cfg, err := f.config()
 	if err != nil {
 		return err
 	}
-	cfg := slave.Config{Masters: []string{f.listen}, Listen: f.slaveListen, Logger: log, Leave: f.workDir == "", Sessions: true}
-	if err := configureResources(&cfg, f.resources); err != nil {
-		return err
-	}
-	// Whoever reads the output may go, as tee does at the same Ctrl-C: that comes as an error, and what is to be removed is. Ignored, it would be so in tasks.
+	// The reader of the output may exit first, as tee does at Ctrl-C, and cleanup must still run. The
+	// signal is caught, not ignored, because tasks would inherit an ignored signal.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	dir := f.workDir
-	if dir == "" {
-		if dir, err = makeDevDir(); err != nil {
+	if cfg.Dir = f.workDir; cfg.Dir == "" {
+		if cfg.Dir, err = embedded.TempDir("meros-dev-"); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+		defer func() { err = errors.Join(err, os.RemoveAll(cfg.Dir)) }()
 	}
-	m, err := master.New(master.Config{Election: election.Standalone(election.InDir(filepath.Join(dir, "master"))), Listen: f.listen, Logger: log})
+	cfg.Master.Election = election.Standalone(election.InDir(filepath.Join(cfg.Dir, "master")))
+	if f.demo {
+		describeDemoSlave(&cfg.Slave, 0)
+	}
+	n, err := embedded.New(cfg)
 	if err != nil {
 		return &usageError{err}
 	}
-	cfg.WorkDir = filepath.Join(dir, "slave")
-	if err := f.isolation.config(&cfg); err != nil {
-		return err
-	}
-	if cfg.Image, err = f.images.config(); err != nil {
-		return err
-	}
-	cfg.Fetch.Proxy = cfg.Image.Store.Proxy
-	if cfg.GPU, err = f.gpus.config(cfg.Resources, log); err != nil {
-		return err
-	}
-	s, err := slave.New(cfg)
+	services, err := f.startServices(cmd, n, cfg.Logger)
+	defer services.close()
 	if err != nil {
-		return &usageError{err}
+		return err
 	}
+
+	// The node outlives the demo, whose slaves need a master in order to leave.
+	nodeCtx, stopNode := context.WithCancel(context.WithoutCancel(cmd.Context()))
 	ctx, stop := context.WithCancel(cmd.Context())
-	defer stop()
-	var wg sync.WaitGroup
-	ended := make(chan error, 2)
-	slaveCtx, stopSlave := context.WithCancel(ctx)
-	defer stopSlave()
-	masterCtx, stopMaster := context.WithCancel(context.WithoutCancel(ctx))
-	defer stopMaster()
-	wg.Go(func() { ended <- m.Run(masterCtx) })
-	slaveEnded := make(chan struct{})
-	wg.Go(func() {
-		defer close(slaveEnded)
-		ended <- s.Run(slaveCtx)
+	var running sync.WaitGroup
+	var failed error
+	running.Go(func() {
+		defer stop()
+		failed = n.Run(nodeCtx)
 	})
-	ready := s.Ready()
-	for {
-		select {
-		case <-ready:
-			ready = nil
-			fmt.Fprintf(cmd.OutOrStdout(), "ready: master on %s, slave on %s, data in %s\ntry:   meros run --master %s --cpus 0.1 --mem 32 -- echo hello\n",
-				f.listen, f.slaveListen, dir, f.listen)
-			continue
-		case err = <-ended:
-		case <-ctx.Done():
+	select {
+	case <-n.Ready():
+		f.greet(cmd.OutOrStdout(), n.Addr(), cfg.Dir, services)
+		if f.demo {
+			err = runDemo(ctx, n, cfg)
+		} else {
+			<-ctx.Done()
 		}
-		break
+	case <-ctx.Done():
 	}
-	stopSlave() // the slave first, so that it can still say good-bye
-	<-slaveEnded
-	stopMaster()
-	wg.Wait()
-	return err
+	stopNode()
+	running.Wait()
+	return errors.Join(failed, err)
+}
+
+// greet prints where everything is and what to try next, in one write.
+func (f *devFlags) greet(w io.Writer, address, dir string, services devServices) {
+	var b strings.Builder
+	fmt.Fprintf(&b, "ready: master on %s, slave on %s, data in %s\n\n", address, f.slaveListen, dir)
+	fmt.Fprintf(&b, "  console   http://%s/ui/\n", address)
+	for _, s := range services {
+		fmt.Fprintf(&b, "  %-9s %s\n", s.name, s.status)
+	}
+	fmt.Fprintf(&b, "\ntry:   meros run --master %s --cpus 0.1 --mem 32 -- echo hello\n", address)
+	fmt.Fprintf(&b, "       meros tasks --master %s\n", address)
+	if f.demo {
+		fmt.Fprintf(&b, "       meros queue --master %s\n", address)
+	} else {
+		b.WriteString("       meros dev --demo   (instead of this one: a cluster with sample work)\n")
+	}
+	_, _ = io.WriteString(w, b.String())
 }

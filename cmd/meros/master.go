@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	embedded "github.com/meros-project/meros"
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/internal/recording"
@@ -47,15 +48,17 @@ func newMaster() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "master",
 		Short: "Run a master: elect a leader with the others and make offers",
-		Long: `Run a master. Masters that are to form one cluster are told of each other once, at their first start:
+		Long: `Run a master. The masters of a new cluster find each other in one of three ways:
 
-  --masters A,B,C       the addresses of all of them, or
+  --masters A,B,C       the addresses of all of them
   --join X --expect 3   any gossip address; they wait until three have met
-  --zk zk://H1,H2/P     a path on a ZooKeeper ensemble, where they meet and which keeps the log
+  --zk zk://H1,H2/P     a path on a ZooKeeper ensemble, which also stores the log
 
-Without any of them, the master is a cluster of its own. Later starts read the work directory. A master that is to join a running cluster is
-started with --new-member --token TOKEN, with a token of its own that meros members --token prints; or with --new-member alone, and is then added
-with: meros members --add HOST:PORT
+Without any of these, the master forms a cluster of its own. Later starts read the members from the
+work directory. The web console is at /ui/ on --listen.
+
+To add a master to a running cluster, start it with --new-member --token TOKEN, using a token from
+meros members --token. Or start it with --new-member alone and run meros members --add HOST:PORT.
 
 A master checks its files when it starts. If one is damaged, the master names it and exits. Start it again with the same flags
 and --refill-from to have it fetch the state from the other masters.`,
@@ -64,25 +67,25 @@ and --refill-from to have it fetch the state from the other masters.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:5050", "`HOST:PORT` for masters, slaves, frameworks and HTTP")
-	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` under which others reach --listen; the same by default")
-	flags.StringVar(&f.workDir, "work-dir", "", "`folder` for the log of the cluster's decisions; required")
-	flags.StringSliceVar(&f.masters, "masters", nil, "`HOST:PORT` of every master of a new cluster, with commas, this one included; by default this one alone")
+	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` at which others reach --listen; the same by default")
+	flags.StringVar(&f.workDir, "work-dir", "", "`directory` for the replicated log; required")
+	flags.StringSliceVar(&f.masters, "masters", nil, "`HOST:PORT` of every master of a new cluster, comma-separated, including this one; by default this one alone")
 	flags.IntVar(&f.expect, "expect", 0, "with --join or --gossip: the `number` of masters that form a new cluster; required with --join, unless --masters or --new-member is set")
 	flags.BoolVar(&f.newMember, "new-member", false, "with an empty --work-dir: wait to be added to a running cluster")
-	flags.StringVar(&f.token, "token", "", "with --new-member: join by this `token` of meros members --token, or by that in a file, file:// and its path; by default somebody adds this master")
-	flags.BoolVar(&f.nonVoter, "non-voter", false, "with --token: follow the others without a vote")
-	flags.StringVar(&f.nodeID, "id", "", "this master's `id`, unique in the cluster for ever; derived from its address at the first start by default")
+	flags.StringVar(&f.token, "token", "", "with --new-member: `token` from meros members --token, or file://PATH; by default the master waits to be added")
+	flags.BoolVar(&f.nonVoter, "non-voter", false, "with --token: replicate the log without voting")
+	flags.StringVar(&f.nodeID, "id", "", "this master's `id`, never reused in the cluster; derived from its address at the first start by default")
 	flags.BoolVar(&f.recover, "recover", false, "accept a work directory that was restored from an older copy: decisions may be lost; off by default")
-	flags.StringSliceVar(&f.refillFrom, "refill-from", nil, "if --work-dir is damaged, move its files aside and rejoin under a new id through the masters at these `HOST:PORT`, with commas;\nan intact directory is left alone; by default a damaged master exits")
-	flags.DurationVar(&f.heartbeat, "election-timeout", 0, "how long a silent leader is waited for; 500ms by default")
-	flags.DurationVar(&f.offers, "offer-timeout", 0, "how long an offer may stay unanswered, below zero for ever; 2m by default")
-	flags.StringVar(&f.record, "record", "", "`folder`, of this master alone, to record in what it is told while it leads, secrets of tasks included, for meros replay; nothing is recorded by default")
-	flags.IntVar(&f.recordMiB, "record-mib", recording.DefaultMaxBytes>>20, "`size` in MiB of one file of --record, about")
+	flags.StringSliceVar(&f.refillFrom, "refill-from", nil, "if --work-dir is damaged, move its files aside and rejoin under a new id through the masters at these `HOST:PORT`, comma-separated;\nan intact directory is left alone; by default a damaged master exits")
+	flags.DurationVar(&f.heartbeat, "election-timeout", 0, "how long followers wait for the leader before they start an election; 500ms by default")
+	flags.DurationVar(&f.offers, "offer-timeout", 0, "how long an offer may stay unanswered, negative for no limit; 2m by default")
+	flags.StringVar(&f.record, "record", "", "`directory`, not shared, in which the leader records its inputs for meros replay, including tasks' secrets; none by default")
+	flags.IntVar(&f.recordMiB, "record-mib", recording.DefaultMaxBytes>>20, "approximate `size` in MiB of each --record file")
 	flags.IntVar(&f.recordN, "record-files", recording.DefaultMaxFiles, "`number` of files that --record keeps; the oldest are removed")
 	flags.BoolVar(&f.mesosCompat, "mesos-compat", false, "answer as Mesos does where Meros differs: its version, task lists, JSONP and the form-encoded endpoints; off by default")
-	flags.StringSliceVar(&f.zk.address, "zk", nil, "elect the leader on a ZooKeeper ensemble: `zk://USER:PASSWORD@HOST:PORT,.../PATH`, or file:// and the path of a file with that;\nUSER and PASSWORD are for digest, SASL is not supported; by default masters elect among themselves")
+	flags.StringSliceVar(&f.zk.address, "zk", nil, "elect the leader on a ZooKeeper ensemble: `zk://USER:PASSWORD@HOST:PORT,.../PATH`, or file://PATH;\nUSER and PASSWORD are for digest, SASL is not supported; by default the masters use Raft")
 	f.zk.tls.add(cmd)
-	flags.DurationVar(&f.zk.timeout, "zk-session-timeout", 10*time.Second, "with --zk: after how long without a word the ensemble lets another master lead")
+	flags.DurationVar(&f.zk.timeout, "zk-session-timeout", 10*time.Second, "with --zk: how long the leader may be silent before another master takes over")
 	f.gossip.add(cmd)
 	f.tls.add(cmd)
 	f.log.add(cmd)
@@ -97,7 +100,7 @@ func (f *masterNodeFlags) recorder() master.Recorder {
 	return master.Recorder{Dir: f.record, MaxBytes: int64(f.recordMiB) << 20, MaxFiles: f.recordN}
 }
 
-// checkAdvertised is for the address of a master in --advertise.
+// checkAdvertised checks a master's --advertise.
 func checkAdvertised(address string) error {
 	if err := checkAddress("advertise", address); err != nil {
 		return err
@@ -114,7 +117,7 @@ func checkAdvertised(address string) error {
 // check reports the first flag with a value that is not allowed.
 func (f *masterNodeFlags) check() error {
 	if f.workDir == "" {
-		return badFlag("work-dir", "", "is required: a folder that survives a restart")
+		return badFlag("work-dir", "", "is required: a directory that survives a restart")
 	}
 	if err := checkAddress("listen", f.listen); err != nil {
 		return err
@@ -151,9 +154,9 @@ func (f *masterNodeFlags) check() error {
 	case f.expect == 0 && len(f.gossip.join) > 0 && len(f.masters) == 0 && !f.newMember && !f.zk.enabled():
 		return badFlag("expect", "0", "must be set with --join, or --masters, or --new-member: how many masters form the cluster?")
 	case f.newMember && (f.expect > 0 || len(f.masters) > 0):
-		return badFlag("new-member", "true", "must not be set with --masters or --expect: it joins a cluster that is there")
+		return badFlag("new-member", "true", "must not be set with --masters or --expect: it joins an existing cluster")
 	case f.token != "" && !f.newMember:
-		return usagef("--token: needs --new-member: it lets a new master join a cluster that is there")
+		return usagef("--token: needs --new-member: it lets a new master join an existing cluster")
 	case f.nonVoter && f.token == "":
 		return badFlag("non-voter", "true", "needs --token; without one, it is a flag of meros members --add")
 	case f.heartbeat != 0 && (f.heartbeat < 20*time.Millisecond || f.heartbeat > time.Minute):
@@ -196,14 +199,14 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	defer members.stop()
-	elector, err := f.elector(cmd.Context(), members, log)
-	if err != nil {
+	cfg := embedded.Config{NoSlave: true, Listen: f.listen, Advertise: f.advertise, Name: f.gossip.cluster,
+		TLS: tlsConfig, TLSDomain: f.tls.domain, Insecure: f.tls.insecure, Logger: log,
+		Master: master.Config{Version: version(), OfferTimeout: f.offers, Recorder: f.recorder(), MesosCompat: f.mesosCompat,
+			Hooks: master.Hooks{Elected: members.leads, Deposed: func(uint64) { members.leads(0) }}}}
+	if err := f.configureElection(cmd.Context(), &cfg, members); err != nil {
 		return err
 	}
-	m, err := master.New(master.Config{Election: elector, Version: version(), Listen: f.listen, Advertise: f.advertise, ClusterName: f.gossip.cluster, TLS: tlsConfig,
-		TLSDomain: f.tls.domain,
-		Insecure:  f.tls.insecure, Logger: log, OfferTimeout: f.offers, Recorder: f.recorder(), MesosCompat: f.mesosCompat,
-		Hooks: master.Hooks{Elected: members.leads, Deposed: func(uint64) { members.leads(0) }}})
+	m, err := embedded.New(cfg)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -216,33 +219,22 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 	return f.withAdvice(m.Run(ctx))
 }
 
-// elector is what --zk names, or else that of masters who elect among themselves.
-func (f *masterNodeFlags) elector(ctx context.Context, members *gossip, log *slog.Logger) (election.Elector, error) {
+// configureElection selects ZooKeeper if --zk is set, and Raft otherwise.
+func (f *masterNodeFlags) configureElection(ctx context.Context, cfg *embedded.Config, members *gossip) (err error) {
 	if f.zk.enabled() {
-		e, err := f.zk.elector(f.workDir, f.gossip.cluster, f.nodeID)
-		if err != nil {
-			return nil, &usageError{err}
+		if cfg.Master.Election, err = f.zk.elector(f.workDir, f.gossip.cluster, f.nodeID); err != nil {
+			return &usageError{err}
 		}
-		return e, nil
+		return nil
 	}
-	var err error
-	config := raft.Config{Dir: f.workDir, Cluster: f.gossip.cluster, Join: f.newMember || f.expect > 0 && !raft.IsNew(f.workDir), Recover: f.recover, HeartbeatTimeout: f.heartbeat}
-	config.NodeID, config.Meet = f.nodeID, f.expect > 0
-	if f.newMember && f.nodeID == "" && raft.IsNew(f.workDir) {
-		config.NodeID = raft.DeriveID(f.advertise)
-	}
-	if config.Bootstrap, err = f.peers(ctx, members, log); err != nil {
-		return nil, err
-	}
-	e, err := raft.New(config)
-	if err != nil {
-		return nil, &usageError{err}
-	}
-	return e, nil
+	cfg.Raft = raft.Config{Dir: f.workDir, NodeID: f.nodeID, Meet: f.expect > 0, Recover: f.recover, HeartbeatTimeout: f.heartbeat,
+		Join: f.newMember || f.expect > 0 && !raft.IsNew(f.workDir)}
+	cfg.Raft.Bootstrap, err = f.peers(ctx, members, cfg.Logger)
+	return err
 }
 
-// peers are the masters of a new cluster: those of --masters, or those that have met by gossip. With a work directory that has been used,
-// those that have met before are in its log; if it holds none, the master waits to be added, so that there can never be two clusters.
+// peers returns the masters of a new cluster, from --masters or from gossip. A used work directory
+// has them in its log. If it has none, the master waits to be added, so two clusters never form.
 func (f *masterNodeFlags) peers(ctx context.Context, members *gossip, log *slog.Logger) ([]election.Peer, error) {
 	addresses := f.masters
 	if f.expect > 0 && raft.IsNew(f.workDir) {

@@ -78,6 +78,9 @@ func startNode(t *testing.T, dir, name string, args ...string) *node {
 }
 
 func startNodeWithEnv(t *testing.T, env []string, dir, name string, args ...string) *node {
+	if args[0] == "dev" { // tests share no fixed ports; later flags override these
+		args = append([]string{"dev", "--marathon", "none", "--chronos", "none"}, args[1:]...)
+	}
 	return launch(&node{t: t, name: name, path: binary, args: args, env: env, log: filepath.Join(dir, name+".log")})
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	embedded "github.com/meros-project/meros"
 	"github.com/meros-project/meros/isolation/fetch"
 	processes "github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -33,6 +34,7 @@ type slaveFlags struct {
 	hostname       string
 	resources      string
 	attributes     string
+	domain         offer.Domain
 	taskUser       string
 	allowRoot      bool
 	grants         []string
@@ -81,6 +83,8 @@ set it to zero, as in disk:0 or ports:[].`,
 	flags.StringVar(&f.hostname, "hostname", "", "host `name` in offers, fixed at the first registration; the machine's by default")
 	flags.StringVar(&f.resources, "resources", "", "`resources` to offer, as in cpus:4;mem:8192;ports:[31000-32000], or file://PATH; detected by default")
 	flags.StringVar(&f.attributes, "attributes", "", "`attributes` for placement constraints, as in rack:r1;zone:a, or file://PATH; none by default")
+	flags.StringVar(&f.domain.Region, "region", "", "`name` of the region in this slave's fault domain; none by default")
+	flags.StringVar(&f.domain.Zone, "zone", "", "`name` of the zone within --region; none by default")
 	flags.StringVar(&f.taskUser, "task-user", "nobody", "operating system `user` for tasks that name none, if the slave runs as root")
 	flags.BoolVar(&f.allowRoot, "allow-root-tasks", false, "let tasks run as root when they ask for it")
 	flags.StringSliceVar(&f.grants, "task-capabilities", nil, "comma-separated `NAMES` of capabilities for every task, as in net_bind_service; none by default; Linux only")
@@ -116,7 +120,7 @@ func (f *slaveFlags) fetch() (fetch.Config, error) {
 			return cfg, err
 		}
 		if st, err := os.Stat(abs); err != nil || !st.IsDir() {
-			return cfg, badFlag("fetch-files", folder, "must be a folder that exists")
+			return cfg, badFlag("fetch-files", folder, "must be an existing directory")
 		}
 		cfg.Files = append(cfg.Files, abs)
 	}
@@ -137,7 +141,7 @@ func (f *slaveFlags) fetch() (fetch.Config, error) {
 	return cfg, nil
 }
 
-// keep says for how long the folders of ended tasks are kept, and how many supervisors for the next ones.
+// keep sets how long sandboxes and output are kept, and how many supervisors stay ready.
 func (f *slaveFlags) keep(cfg *slave.Config) error {
 	switch {
 	case !(f.headroom >= 0 && f.headroom <= 1):
@@ -171,7 +175,7 @@ func (f *slaveFlags) config() (slave.Config, error) {
 	cfg := slave.Config{Masters: f.masters, Listen: f.listen, Advertise: f.advertise, WorkDir: f.workDir, Hostname: f.hostname, Insecure: f.tls.insecure, TLSDomain: f.tls.domain,
 		Version: version()}
 	if f.workDir == "" {
-		return cfg, badFlag("work-dir", "", "is required: a folder that survives a restart")
+		return cfg, badFlag("work-dir", "", "is required: a directory that survives a restart")
 	}
 	if err := checkMasters("master", f.masters, &f.zk); err != nil {
 		return cfg, err
@@ -209,6 +213,9 @@ func (f *slaveFlags) config() (slave.Config, error) {
 	}
 	if cfg.Attributes, err = parseAttributesFlag(f.attributes); err != nil {
 		return cfg, err
+	}
+	if cfg.Domain = f.domain; f.domain.Zone != "" && f.domain.Region == "" {
+		return cfg, badFlag("zone", f.domain.Zone, "needs --region")
 	}
 	if _, err := user.Lookup(f.taskUser); err != nil {
 		return cfg, badFlag("task-user", f.taskUser, "must be a user of this machine")
@@ -289,7 +296,7 @@ func (f *slaveFlags) run(cmd *cobra.Command) error {
 	} else if len(f.masters) == 0 {
 		cfg.Detector = members.detector()
 	}
-	s, err := slave.New(cfg)
+	s, err := embedded.New(embedded.Config{NoMaster: true, Slave: cfg})
 	if err != nil {
 		return &usageError{err}
 	}

@@ -76,7 +76,8 @@ func TestDevCleansUpWhenNobodyReadsWhatItSays(t *testing.T) {
 	dir, addresses := folder(t), reservePorts(t, 2)
 	read, write, err := os.Pipe()
 	require.NoError(t, err)
-	dev := exec.Command(binary, "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64", "--log-level", "debug")
+	dev := exec.Command(binary, "dev", "--listen", addresses[0], "--slave-listen", addresses[1], "--resources", "cpus:1;mem:64", "--log-level", "debug",
+		"--marathon", "none", "--chronos", "none")
 	dev.Env, dev.Stdout, dev.Stderr = append(os.Environ(), "TMPDIR="+dir), write, write
 	require.NoError(t, dev.Start())
 	t.Cleanup(func() { _ = dev.Process.Kill() })

@@ -109,7 +109,7 @@ func Start(t testing.TB, cfg Config) *Cluster {
 	}
 	cfg.Masters, cfg.Slaves = cmp.Or(cfg.Masters, 1), max(cmp.Or(cfg.Slaves, 1), 0)
 	cfg.Timeout = cmp.Or(cfg.Timeout, 2*time.Minute)
-	dir, err := meros.TempDir()
+	dir, err := meros.TempDir("meros-test-")
 	if err != nil {
 		t.Fatalf("clustertest: %v", err)
 	}
