@@ -18,6 +18,9 @@ func Service(cfg Config) service.Func {
 		cfg := cfg
 		cfg.Store, cfg.Framework = env.Store, env.Merge(cfg.Framework)
 		cfg.Address, cfg.Logger = cmp.Or(cfg.Address, env.Address), cmp.Or(cfg.Logger, env.Framework.Logger)
+		if cfg.Hosts == nil {
+			cfg.Hosts = []string{"*"} // the node's port, or the program's server, checks the Host header
+		}
 		c, err := New(cfg)
 		if err != nil {
 			return err
