@@ -46,8 +46,8 @@ that compete for it. The slaves claim more resources than the machine has; the t
 and sleep.`,
 		Example: `  meros dev
   meros dev --demo`,
-		Args:  noArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:5050", "`HOST:PORT` of the master")
