@@ -1,6 +1,7 @@
 package chronos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,8 +34,8 @@ type Chronos struct {
 	launcher *launcher.Launcher
 	reserve  *headroom.Reserve // set when the jobs are loaded
 	session  *framework.Session
-	reign    uint64 // counts cores: what concerns an earlier one comes to nothing
-	loading  bool
+	reign    uint64      // counts cores: what concerns an earlier one comes to nothing
+	adopted  func(error) // tells the launcher that the state is loaded, once todo is done
 	todo     []core.Effect
 	busy     bool // somebody performs
 	broken   error
@@ -74,31 +75,14 @@ func (c *Chronos) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	inner, stop := context.WithCancel(ctx)
 	wg.Go(func() { c.tell.run(inner) })
-	err := c.serve(ctx)
-	for c.cfg.Framework.StandBy && ctx.Err() == nil && errors.Is(err, &offer.Refusal{Reason: offer.ReasonFrameworkConflict}) {
-		c.log.Info("another instance leads: this one stands by", "err", err)
-		if err = c.forget(false); err == nil {
-			err = c.serve(ctx)
-		}
-	}
+	var failed error
+	err := store.Serve(ctx, c.cfg.Store, c.cfg.Framework, c, func() { failed = errors.Join(failed, c.forget(false)) })
 	stop()
 	wg.Wait()
-	return errors.Join(err, c.forget(true))
-}
-
-// serve runs one session.
-func (c *Chronos) serve(ctx context.Context) error {
-	err := store.Run(ctx, c.cfg.Store, c.cfg.Framework, c, func(s *framework.Session) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.session, c.alarm = s, time.Time{}
-	})
-	if err != nil {
-		return err
-	}
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.broken
+	err = cmp.Or(err, c.broken)
+	c.mu.Unlock()
+	return errors.Join(err, failed, c.forget(true))
 }
 
 // forget ends a reign: whoever waits for an answer is told that nobody knows it.
@@ -111,7 +95,7 @@ func (c *Chronos) forget(forever bool) (err error) {
 	}
 	c.mu.Unlock()
 	for _, done := range waiting {
-		done(&Error{Status: http.StatusGatewayTimeout, Message: "this instance does not lead any more, and does not know whether it was done"})
+		done(&Error{Status: http.StatusGatewayTimeout, Message: "this instance is no longer the leader; the request may have been carried out"})
 	}
 	return err
 }
@@ -124,6 +108,7 @@ func (c *Chronos) begin() error {
 		// What is tried again is decided here, where it is known what may have started.
 		Core: launchercore.Config{Roles: c.cfg.Framework.Roles, Retry: launcher.Retry{Losses: launcher.Never}, Unreachable: launcher.Unreachable{Replace: launcher.Wait},
 			ReviveEvery: 50 * time.Millisecond},
+		Load: func(_ *launcher.Launcher, s *framework.Session, done func(error)) { c.load(reign, s, done) },
 		OnOutcomes: func(_ *launcher.Launcher, outcomes []launcher.Outcome, done func(error)) {
 			c.told(reign, outcomes, done)
 		},
@@ -133,7 +118,7 @@ func (c *Chronos) begin() error {
 	if err != nil {
 		return err
 	}
-	c.launcher, c.loading, c.todo, c.release = l, false, nil, nil
+	c.launcher, c.adopted, c.todo, c.release = l, nil, nil, nil
 	c.core = core.New(core.Config{History: c.cfg.History, EachRow: c.cfg.OnRow != nil, RetryAfter: c.cfg.RetryAfter, DisableAfter: c.cfg.DisableAfter, MaxJobs: c.cfg.MaxJobs})
 	return nil
 }
@@ -179,6 +164,10 @@ func (c *Chronos) work() {
 	}
 	c.todo = nil
 	c.busy = false
+	if done := c.adopted; done != nil {
+		c.adopted = nil
+		done(nil)
+	}
 	c.arm()
 }
 
@@ -230,17 +219,13 @@ func (c *Chronos) Subscribed(ctx context.Context, s *framework.Session) error {
 			return err
 		}
 	}
-	l, load, reign := c.launcher, !c.loading && !c.core.Loaded(), c.reign
-	c.loading = c.loading || load
+	l := c.launcher
 	c.mu.Unlock()
-	if load {
-		c.load(reign, s)
-	}
 	return l.Subscribed(ctx, s)
 }
 
 // load asks for everything that the store has but history.
-func (c *Chronos) load(reign uint64, s *framework.Session) {
+func (c *Chronos) load(reign uint64, s *framework.Session, done func(error)) {
 	var lists [6][]store.Entry
 	var failed error
 	for i, prefix := range []string{jobKeys, stateKeys, runKeys, deletedKey, sizeKey, headroom.Prefix} {
@@ -263,24 +248,34 @@ func (c *Chronos) load(reign uint64, s *framework.Session) {
 					}
 					c.mu.Unlock()
 					reserve.Define(nil, len(ev.Jobs), func(error) {}) // for a store of an earlier release, if it has room
-					c.refit(lists[0], lists[4], func() { c.stepOf(reign, ev) })
+					c.refit(lists[0], lists[4], func() { c.restore(reign, ev, done) })
 					return
 				}
 				c.fail(err)
 				return
 			}
-			c.log.Warn("the jobs could not be loaded, and are asked for again", "err", failed)
+			c.log.Warn("failed to load the jobs; retrying", "err", failed)
 			s.After(time.Second, func(context.Context, *framework.Session) error {
-				c.load(reign, s)
+				c.load(reign, s, done)
 				return nil
 			})
 		})
 	}
 }
 
+// restore gives the core its stored state, and calls done when the launcher has adopted the runs.
+func (c *Chronos) restore(reign uint64, ev core.Loaded, done func(error)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.reign == reign {
+		c.todo, c.adopted = c.core.Step(c.now(), ev, c.todo), done
+		c.work()
+	}
+}
+
 // fail ends the session with an error that nobody here can mend.
 func (c *Chronos) fail(err error) {
-	c.log.Error("chronos cannot go on", "err", err)
+	c.log.Error("chronos is stopping after an unrecoverable error", "err", err)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.broken == nil {
@@ -332,7 +327,7 @@ func (c *Chronos) prepare(reign uint64, t *offer.Task, at launcher.Placed) error
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.reign != reign {
-		return errors.New("this instance does not lead any more")
+		return errors.New("this instance is no longer the leader")
 	}
 	out := c.core.Step(c.now(), core.Prepared{Task: string(t.ID)}, nil)
 	c.todo = append(c.todo, out[1:]...)

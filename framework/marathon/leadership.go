@@ -52,16 +52,16 @@ func newReign(m *Marathon, s *framework.Session) (*reign, error) {
 		return nil, err
 	}
 	r := &reign{m: m, session: s, core: c, ended: make(chan struct{}), asks: map[uint64]func(Result, error){}, writes: map[uint64]func(error){}}
-	r.launcher, err = launcher.New(launcher.Config{Core: m.cfg.Placement, OnOutcomes: r.told, Prepare: r.prepare, Logger: m.log})
+	r.launcher, err = launcher.New(launcher.Config{Core: m.cfg.Placement, Load: r.load, OnOutcomes: r.told, Prepare: r.prepare, Logger: m.log})
 	return r, err
 }
 
-// begin reads what is stored. The launcher is subscribed once it knows what may run.
-func (r *reign) begin() {
+// load reads the stored state and has the launcher adopt the instances.
+func (r *reign) load(_ *launcher.Launcher, s *framework.Session, done func(error)) {
 	store.Bind(r.m.cfg.Store, r.session)
 	r.m.cfg.Store.List("", func(entries []store.Entry, err error) {
 		if err != nil {
-			r.fail(fmt.Errorf("marathon: read the state: %w", err))
+			done(fmt.Errorf("marathon: read the state: %w", err))
 			return
 		}
 		all := make([]core.Entry, 0, len(entries))
@@ -81,11 +81,9 @@ func (r *reign) begin() {
 		size := 0
 		r.view(func(c *core.Core) { size = c.Size() })
 		r.reserve.Define(nil, size, func(error) {}) // for a store of an earlier release, if it has room
-		r.session.After(0, func(ctx context.Context, s *framework.Session) error {
-			r.ready.Store(true)
-			r.publish("scheduler_registered_event", map[string]any{"frameworkId": s.ID(), "master": r.master()})
-			return r.launcher.Subscribed(ctx, s)
-		})
+		r.ready.Store(true)
+		r.publish("scheduler_registered_event", map[string]any{"frameworkId": s.ID(), "master": r.master()})
+		done(nil)
 	})
 }
 
@@ -111,7 +109,7 @@ func (r *reign) end() {
 	r.over, r.asks, r.todo = true, nil, nil
 	r.mu.Unlock()
 	for _, n := range slices.Sorted(maps.Keys(asks)) {
-		asks[n](Result{}, spec.Errorf(503, "This instance does not lead any more. The request may have been carried out."))
+		asks[n](Result{}, spec.Errorf(503, "This instance is no longer the leader. The request may have been carried out."))
 	}
 }
 
@@ -240,7 +238,7 @@ func (r *reign) perform(e core.Effect) {
 		r.adopt(e)
 	case core.Kill:
 		if err := r.launcher.Kill(e.Instance, e.Policy); err != nil && !errors.Is(err, &offer.Refusal{Reason: offer.ReasonUnknownID}) {
-			r.m.log.Warn("a kill was refused", "instance", e.Instance, "err", err)
+			r.m.log.Warn("failed to kill an instance", "instance", e.Instance, "err", err)
 		}
 	case core.SetBudget:
 		if err := r.launcher.SetBudget(e.Budget); err != nil {
@@ -248,7 +246,7 @@ func (r *reign) perform(e core.Effect) {
 		}
 	case core.Wipe:
 		if err := r.launcher.Wipe(offer.TaskID(e.Instance), e.Role); err != nil {
-			r.m.log.Warn("volumes cannot be destroyed", "instance", e.Instance, "err", err)
+			r.m.log.Warn("failed to destroy persistent volumes", "instance", e.Instance, "err", err)
 		}
 	case core.Probe:
 		r.m.cfg.Probe(e, func(p Probed) {

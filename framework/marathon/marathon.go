@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/framework/store"
@@ -85,7 +86,7 @@ var _ interface {
 // New makes a Marathon that does nothing until it is run.
 func New(cfg Config) (*Marathon, error) {
 	if cfg.Framework.FailoverTimeout == 0 {
-		cfg.Framework.FailoverTimeout = 7 * 24 * time.Hour
+		cfg.Framework.FailoverTimeout = framework.DefaultStandByFailoverTimeout
 	}
 	if cfg.Framework.WebURL == "" && cfg.Address != "" {
 		cfg.Framework.WebURL = "http://" + cfg.Address
@@ -148,35 +149,24 @@ func (m *Marathon) Run(ctx context.Context) error {
 	}
 	defer m.crew.end()
 	for ctx.Err() == nil {
-		err := store.Run(ctx, m.cfg.Store, m.cfg.Framework, m, nil)
-		m.retire(nil)
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case errors.Is(err, errAbdicated):
-			m.log.Info("leadership was abdicated")
-			select {
-			case <-ctx.Done():
-			case <-time.After(afterAbdication):
-			}
-		case m.cfg.Framework.StandBy && (errors.Is(err, &offer.Refusal{Reason: offer.ReasonFrameworkConflict}) || errors.Is(err, store.ErrFenced)):
-			m.log.Info("another instance leads", "err", err)
-		default:
+		err := store.Serve(ctx, m.cfg.Store, m.cfg.Framework, m, m.retire)
+		if !errors.Is(err, errAbdicated) {
 			return err
+		}
+		m.log.Info("stepped down as the leader")
+		select {
+		case <-ctx.Done():
+		case <-time.After(afterAbdication):
 		}
 	}
 	return nil
 }
 
-// retire ends a reign, or whichever there is. Whoever waits for an answer gets one.
-func (m *Marathon) retire(r *reign) {
+// retire ends the present reign, if there is one. Whoever waits for an answer gets one.
+func (m *Marathon) retire() {
 	m.mu.Lock()
-	if r == nil {
-		r = m.reign
-	}
-	if m.reign == r {
-		m.reign = nil
-	}
+	r := m.reign
+	m.reign = nil
 	m.mu.Unlock()
 	if r != nil {
 		r.end()
@@ -193,63 +183,59 @@ func (m *Marathon) leading() *reign {
 	return m.reign
 }
 
-// Subscribed implements framework.Scheduler. A new session is a new reign, which begins with what is stored.
-func (m *Marathon) Subscribed(ctx context.Context, s *framework.Session) error {
+// current is the reign of the present session, also while its state is being read.
+func (m *Marathon) current() *reign {
 	m.mu.Lock()
-	r := m.reign
-	m.mu.Unlock()
-	if r != nil && r.session == s {
-		if r.ready.Load() {
-			r.step(core.Apart{Now: false})
-			r.publish("scheduler_reregistered_event", map[string]any{"master": r.master()})
-			return r.launcher.Subscribed(ctx, s)
-		}
-		return nil
-	}
-	m.retire(nil)
-	r, err := newReign(m, s)
-	if err != nil {
-		return err
-	}
-	m.mu.Lock()
-	m.reign = r
-	m.mu.Unlock()
-	r.begin()
-	return nil
+	defer m.mu.Unlock()
+	return m.reign
 }
 
-// early is for how long offers are refused while the state is read.
-const early = 100 * time.Millisecond
+// Subscribed implements framework.Scheduler. Each new session starts from the stored state.
+func (m *Marathon) Subscribed(ctx context.Context, s *framework.Session) error {
+	r := m.current()
+	switch {
+	case r == nil || r.session != s:
+		m.retire()
+		var err error
+		if r, err = newReign(m, s); err != nil {
+			return err
+		}
+		m.mu.Lock()
+		m.reign = r
+		m.mu.Unlock()
+	case r.ready.Load():
+		r.step(core.Apart{Now: false})
+		r.publish("scheduler_reregistered_event", map[string]any{"master": r.master()})
+	}
+	return r.launcher.Subscribed(ctx, s)
+}
+
+// forward calls the launcher. There is none once this instance has stepped down.
+func (m *Marathon) forward(call func(*launcher.Launcher) error) error {
+	if r := m.current(); r != nil {
+		return call(r.launcher)
+	}
+	return errAbdicated
+}
 
 // Offers implements framework.Scheduler.
 func (m *Marathon) Offers(ctx context.Context, s *framework.Session, offers []offer.Offer) error {
-	if r := m.leading(); r != nil {
-		return r.launcher.Offers(ctx, s, offers)
-	}
-	return s.Decline(framework.IDs(offers), framework.Refuse(early))
+	return m.forward(func(l *launcher.Launcher) error { return l.Offers(ctx, s, offers) })
 }
-
-var errEarly = errors.New("marathon: the state is being read")
 
 // Status implements framework.Scheduler.
 func (m *Marathon) Status(ctx context.Context, s *framework.Session, st offer.Status) error {
-	if r := m.leading(); r != nil {
-		return r.launcher.Status(ctx, s, st)
-	}
-	return errEarly // it comes again
+	return m.forward(func(l *launcher.Launcher) error { return l.Status(ctx, s, st) })
 }
 
 // OperationStatus implements framework.OperationReceiver.
 func (m *Marathon) OperationStatus(ctx context.Context, s *framework.Session, st offer.OperationStatus) error {
-	if r := m.leading(); r != nil {
-		return r.launcher.OperationStatus(ctx, s, st)
-	}
-	return errEarly
+	return m.forward(func(l *launcher.Launcher) error { return l.OperationStatus(ctx, s, st) })
 }
 
 // Rescinded implements framework.Rescinder.
 func (m *Marathon) Rescinded(ctx context.Context, s *framework.Session, offers []offer.OfferID) {
-	if r := m.leading(); r != nil {
+	if r := m.current(); r != nil {
 		r.launcher.Rescinded(ctx, s, offers)
 	}
 }
@@ -258,8 +244,10 @@ func (m *Marathon) Rescinded(ctx context.Context, s *framework.Session, offers [
 func (m *Marathon) Disconnected(ctx context.Context, s *framework.Session) {
 	if r := m.leading(); r != nil {
 		r.step(core.Apart{Now: true})
-		r.launcher.Disconnected(ctx, s)
 		r.publish("scheduler_disconnected_event", nil)
+	}
+	if r := m.current(); r != nil {
+		r.launcher.Disconnected(ctx, s)
 	}
 }
 

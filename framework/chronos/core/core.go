@@ -223,8 +223,6 @@ func (c *Core) wait(ev Event) {
 	case Loaded:
 		c.load(ev)
 	case Tick:
-	case Told:
-		c.early = append(c.early, ev)
 	case Prepared:
 		c.effect(Veto{"the jobs are not loaded yet"})
 	default:
@@ -307,12 +305,6 @@ func (c *Core) load(ev Loaded) {
 	}
 	early := c.early
 	c.early = nil
-	for _, ev := range early { // the end of a task may have been told already
-		if told, is := ev.(Told); is {
-			c.told(told.Outcomes)
-			c.after(Release{})
-		}
-	}
 	for _, r := range adopt {
 		if c.runs[r.task()] != r || r.Stage > Running || r.Stage < Launched {
 			continue
@@ -323,9 +315,7 @@ func (c *Core) load(ev Loaded) {
 		}
 	}
 	for _, ev := range early {
-		if _, is := ev.(Told); !is {
-			c.step(ev)
-		}
+		c.step(ev)
 	}
 }
 
