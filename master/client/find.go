@@ -119,6 +119,6 @@ func (c *Client) FindTask(ctx context.Context, framework offer.FrameworkID, name
 		return Task{}, err
 	}
 	return find("task", name, true, tasks, func(t *Task) candidate {
-		return candidate{string(t.ID), t.Name, t.State.String() + " in " + string(t.Framework), t.State.Terminal()}
+		return candidate{string(t.ID), t.Name, t.Name + ", " + t.State.String() + " in " + string(t.Framework), t.State.Terminal()}
 	})
 }
