@@ -25,9 +25,9 @@ func (f *probeFlags) add(cmd *cobra.Command, prefix string, usages [3]string, wh
 	flags.StringVar(&f.cmd, prefix+"-cmd", "", usages[0]+"; none by default")
 	flags.StringVar(&f.http, prefix+"-http", "", usages[1]+"; none by default")
 	flags.StringVar(&f.tcp, prefix+"-tcp", "", usages[2]+"; none by default")
-	flags.DurationVar(&f.delay, prefix+"-delay", offer.DefaultCheckDelay, "time from the start to the first look at "+what)
-	flags.DurationVar(&f.interval, prefix+"-interval", offer.DefaultCheckInterval, "time between two looks at "+what)
-	flags.DurationVar(&f.timeout, prefix+"-timeout", offer.DefaultCheckTimeout, "how long a look at "+what+" may take")
+	flags.DurationVar(&f.delay, prefix+"-delay", offer.DefaultCheckDelay, "time from the start to the first "+what)
+	flags.DurationVar(&f.interval, prefix+"-interval", offer.DefaultCheckInterval, "time between one and the next "+what)
+	flags.DurationVar(&f.timeout, prefix+"-timeout", offer.DefaultCheckTimeout, "how long one "+what+" may take")
 }
 
 // check is what the flags ask for, nil if they ask for nothing, and the flag that does with its value.
@@ -44,7 +44,7 @@ func (f *probeFlags) check() (c *offer.Check, name, value string, err error) {
 			return nil, "", "", badFlag(x.name, x.value, fmt.Sprintf("must be the only one of --%s-cmd, --%s-http and --%s-tcp", f.prefix, f.prefix, f.prefix))
 		}
 		if name, value = x.name, x.value; !x.read(c, x.value) {
-			return nil, "", "", badFlag(x.name, x.value, fmt.Sprintf("must be a port from 1 to 65535, for --%s-http with a path behind it if it has one, as in 8080/health", f.prefix))
+			return nil, "", "", badFlag(x.name, x.value, fmt.Sprintf("must be a port from 1 to 65535, for --%s-http optionally followed by a path, as in 8080/health", f.prefix))
 		}
 	}
 	if name == "" {
@@ -66,9 +66,9 @@ type checkFlags struct{ probeFlags }
 
 func (f *checkFlags) add(cmd *cobra.Command) {
 	f.probeFlags.add(cmd, "check", [3]string{
-		"shell `LINE` that is run in the command's container again and again; when its exit status changes, I say so",
-		"`[https://]PORT[/PATH]` where the command is asked again and again; when the status of its answer changes, I say so",
-		"`PORT` where a connection to the command is tried again and again; when that changes, I say so"}, "what is checked")
+		"shell `LINE` to run periodically in the command's container, reporting changes of its exit status",
+		"`[https://]PORT[/PATH]` to request periodically, reporting changes of the HTTP status",
+		"`PORT` to connect to periodically, reporting changes of the result"}, "check")
 }
 
 func (f *checkFlags) check() (*offer.Check, error) {
@@ -91,9 +91,9 @@ type healthFlags struct {
 
 func (f *healthFlags) add(cmd *cobra.Command) {
 	f.probeFlags.add(cmd, "health", [3]string{
-		"shell `LINE` that exits with 0 in the command's container while the command is well; one that is not is killed",
-		"`[https://]PORT[/PATH]` where the command answers with a status from 200 to 399 while it is well",
-		"`PORT` where the command takes connections while it is well"}, "its health")
+		"shell `LINE` that exits with 0 in the command's container while it is healthy; an unhealthy command is killed",
+		"`[https://]PORT[/PATH]` where the command answers with a status from 200 to 399 while it is healthy",
+		"`PORT` where the command accepts connections while it is healthy"}, "its health")
 	cmd.Flags().DurationVar(&f.grace, "health-grace", offer.DefaultHealthGrace, "time from the start in which failures do not count")
 	cmd.Flags().IntVar(&f.failures, "health-failures", offer.DefaultFailures, "how many failures in a row kill the command")
 }

@@ -58,7 +58,7 @@ func (f *execFlags) run(cmd *cobra.Command, c *client.Client, args []string) err
 	t := newTalk(cmd)
 	if f.terminal {
 		if f.noInput || !t.own.there() {
-			return badFlag("terminal", "true", "must be false without a terminal here, and with --no-input")
+			return badFlag("terminal", "true", "needs meros to run in a terminal, and cannot be combined with --no-input")
 		}
 		size := t.own.size()
 		t.raw, spec.Terminal = true, &size
@@ -109,7 +109,7 @@ func (f *attachFlags) run(cmd *cobra.Command, c *client.Client, args []string) e
 	exit, err := t.run(s)
 	switch {
 	case errors.Is(err, errLeft):
-		fmt.Fprintln(cmd.ErrOrStderr(), "meros: left; the task goes on")
+		fmt.Fprintln(cmd.ErrOrStderr(), "meros: detached; the task keeps running")
 		if cmd.Context().Err() != nil {
 			return interrupted(cmd.Context())
 		}

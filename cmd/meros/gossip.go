@@ -32,11 +32,11 @@ type gossipFlags struct {
 
 func (f *gossipFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.bind, "gossip", "", "`HOST:PORT` to gossip on, TCP and UDP; by default none, or with --join 127.0.0.1:7946")
-	cmd.Flags().StringSliceVar(&f.join, "join", nil, "gossip `HOST:PORT` of one node or more, with commas, to find the others by; none by default")
-	cmd.Flags().StringVar(&f.keyFile, "gossip-key", "", "`file` with the key of all gossip: 16, 24 or 32 bytes in base64; none by default, required beyond loopback. "+
-		"It may have more keys, one a line, which are understood too, and is read again when it changes")
+	cmd.Flags().StringSliceVar(&f.join, "join", nil, "gossip `HOST:PORT` of one or more nodes to join, separated by commas; none by default")
+	cmd.Flags().StringVar(&f.keyFile, "gossip-key", "", "`file` with the gossip encryption key: 16, 24 or 32 bytes in base64; none by default, required beyond loopback. "+
+		"Keys on further lines are accepted too. The file is reloaded when it changes")
 	cmd.Flags().BoolVar(&f.serf, "gossip-serf", false, "gossip in Serf's format, so that Serf agents with the same key can join; set it on every node or on none; off by default")
-	cmd.Flags().StringVar(&f.cluster, "cluster", "meros", "`name` of the cluster; nodes of other names are refused")
+	cmd.Flags().StringVar(&f.cluster, "cluster", "meros", "`name` of the cluster; nodes with another cluster name are refused")
 }
 
 func (f *gossipFlags) enabled() bool { return f.bind != "" || len(f.join) > 0 }
@@ -121,14 +121,14 @@ func (g *gossip) followKeys(ctx context.Context, file string, have [][]byte) {
 		if err != nil {
 			if said != err.Error() {
 				said = err.Error()
-				g.log.Warn("the keys of the gossip were not changed", "file", file, "err", err)
+				g.log.Warn("failed to reload the gossip keys", "file", file, "err", err)
 			}
 			continue
 		}
 		have, said = keys, ""
-		g.log.Info("the keys of the gossip were changed", "file", file, "keys", keyMarks(keys))
+		g.log.Info("reloaded the gossip keys", "file", file, "keys", keyMarks(keys))
 		if err := g.node.UpdateTags(map[string]string{tagKeys: keyMarks(keys)}); err != nil {
-			g.log.Warn("the change of keys is not announced", "err", err)
+			g.log.Warn("failed to announce the new gossip keys", "err", err)
 		}
 	}
 }
@@ -197,7 +197,7 @@ func (f *gossipFlags) start(ctx context.Context, self gossipSelf) (*gossip, erro
 	}
 	if host, _, err := net.SplitHostPort(g.node.Address()); err == nil && port != "" && port != "0" {
 		if err := g.node.UpdateTags(map[string]string{discovery.TagAddress: net.JoinHostPort(host, port)}); err != nil {
-			g.log.Warn("the node's address is not announced", "err", err)
+			g.log.Warn("failed to announce the node's address by gossip", "err", err)
 		}
 	}
 	if len(keys) > 0 {
@@ -219,7 +219,7 @@ func (g *gossip) leads(reign uint64) {
 		return
 	}
 	if err := g.node.Lead(reign); err != nil {
-		g.log.Warn("the leader could not be announced", "err", err)
+		g.log.Warn("failed to announce the leader by gossip", "err", err)
 	}
 }
 
@@ -235,20 +235,20 @@ func (g *gossip) masters(ctx context.Context, n int) ([]string, error) {
 		why := ""
 		switch {
 		case len(met) > n:
-			return nil, badFlag("expect", strconv.Itoa(n), fmt.Sprintf("but %d masters have met (%s): start those of a new cluster only", len(met), strings.Join(met, " ")))
+			return nil, badFlag("expect", strconv.Itoa(n), fmt.Sprintf("but %d masters were discovered (%s): start only the masters of the new cluster", len(met), strings.Join(met, " ")))
 		case len(met) < n:
 		case len(away) > 0:
-			why = "a master that was there does not answer, and is forgotten after an hour only: " + strings.Join(away, " ")
+			why = "a master that was seen earlier does not answer, and is only forgotten after an hour: " + strings.Join(away, " ")
 		default:
 			select {
 			case <-g.node.Met():
 				return met, nil
 			default:
-				why = "not every address of --join has answered, and there may be masters behind it"
+				why = "not every address of --join has answered, so some masters may be undiscovered"
 			}
 		}
 		if why != said && why != "" {
-			g.log.Info("the masters have met, and wait", "masters", met, "why", why)
+			g.log.Info("waiting to form the cluster", "masters", met, "why", why)
 		}
 		said = why
 		select {

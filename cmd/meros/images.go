@@ -29,11 +29,11 @@ type imageFlags struct {
 
 func (f *imageFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.registries, "image-registry", nil, "`HOST[:PORT]` of a registry that images of tasks may be pulled from, with https, or without where it is on loopback;\nmay be repeated; docker.io also allows short names such as nginx:1; none by default")
+	flags.StringSliceVar(&f.registries, "image-registry", nil, "`HOST[:PORT]` of a registry that images of tasks may be pulled from, over https, or http on loopback;\nmay be repeated; docker.io also allows short names such as nginx:1; none by default")
 	flags.StringVar(&f.credentials, "image-credentials", "", "`file` with logins for registries, a config.json as docker login writes it, with credential helpers;\nit is read for every pull; none by default")
-	flags.StringVar(&f.ca, "image-ca", "", "`file` with certificates of registries, in PEM, that are trusted beside the system's; none by default")
-	flags.StringSliceVar(&f.folders, "image-folder", nil, "`folder` that layout:/ and archive:/ images of tasks may be read from; may be repeated; none by default")
-	flags.Int64Var(&f.disk, "image-disk", 20480, "`MB` of disk for images, beyond which those that no task uses are thrown out")
+	flags.StringVar(&f.ca, "image-ca", "", "`file` with certificates of registries, in PEM, trusted in addition to the system's; none by default")
+	flags.StringSliceVar(&f.folders, "image-folder", nil, "`directory` that layout:/ and archive:/ images of tasks may be read from; may be repeated; none by default")
+	flags.Int64Var(&f.disk, "image-disk", 20480, "`MB` of disk for images, beyond which unused images are evicted")
 	flags.StringVar(&f.pull, "image-pull", "default", "pull `POLICY` for tasks that name none: always, if-not-present, never, or default, which looks a tag up\nfor every launch and uses the cached image while the registry is unavailable")
 	flags.StringVar(&f.platform, "image-platform", "", "`ARCH[/VARIANT]` to choose from multi-platform images, as in amd64/v3 or arm/v6; this machine's baseline by default")
 	flags.BoolVar(&f.proxyResolves, "proxy-resolves-names", false, "pass host names that this machine cannot resolve to the proxy of HTTP_PROXY or HTTPS_PROXY, for images and URIs;\ntheir addresses are then not checked")
@@ -47,7 +47,7 @@ func (f *imageFlags) config() (image.Config, error) {
 			return cfg, err
 		}
 		if st, err := os.Stat(abs); err != nil || !st.IsDir() {
-			return cfg, badFlag("image-folder", folder, "must be a folder that exists")
+			return cfg, badFlag("image-folder", folder, "must be a directory that exists")
 		}
 		cfg.Store.Folders = append(cfg.Store.Folders, abs)
 	}

@@ -60,17 +60,17 @@ func (f *isolationFlags) config(cfg *slave.Config) error {
 		case !slices.Contains(slave.Isolators(), name):
 			return badFlag("isolation", strings.Join(f.names, ","), "must be of "+strings.Join(slave.Isolators(), ", ")+", with commas")
 		case slices.Contains(f.names[:i], name):
-			return badFlag("isolation", strings.Join(f.names, ","), "must not hold a name twice")
+			return badFlag("isolation", strings.Join(f.names, ","), "must not list a name twice")
 		}
 	}
 	if len(f.names) > 0 && !slices.Contains(f.names, "process") {
-		return badFlag("isolation", strings.Join(f.names, ","), "must hold process, which says what to start")
+		return badFlag("isolation", strings.Join(f.names, ","), "must include process, which starts the task")
 	}
 	for _, need := range []struct {
 		flag, value, isolator string
 	}{{"bridge", f.bridge, "bridge"}, {"host-volumes", strings.Join(f.hostPaths, ","), "namespace"}} {
 		if len(f.names) > 0 && need.value != "" && !slices.Contains(f.names, need.isolator) {
-			return badFlag("isolation", strings.Join(f.names, ","), "must hold "+need.isolator+", for --"+need.flag)
+			return badFlag("isolation", strings.Join(f.names, ","), "must include "+need.isolator+", for --"+need.flag)
 		}
 	}
 	cfg.Isolators = f.names
@@ -81,7 +81,7 @@ func (f *isolationFlags) config(cfg *slave.Config) error {
 			return err
 		}
 		if st, err := os.Stat(abs); err != nil || !st.IsDir() {
-			return badFlag("host-volumes", folder, "must be a folder that exists")
+			return badFlag("host-volumes", folder, "must be a directory that exists")
 		}
 		cfg.Namespace.HostPaths = append(cfg.Namespace.HostPaths, abs)
 	}
@@ -112,7 +112,7 @@ func (f *isolationFlags) config(cfg *slave.Config) error {
 		cfg.Cgroup.Processes = -1
 	}
 	if err := (cgroup.Config{Slave: "any", Root: f.cgroupRoot}).Validate(); err != nil {
-		return badFlag("cgroup-root", f.cgroupRoot, "must be a path below where cgroups are mounted, as in meros or system.slice/meros")
+		return badFlag("cgroup-root", f.cgroupRoot, "must be a path relative to the cgroup mount point, as in meros or system.slice/meros")
 	}
 	return nil
 }

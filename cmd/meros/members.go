@@ -51,19 +51,19 @@ func newMembers() *cobra.Command {
 	f := &membersFlags{}
 	cmd := &cobra.Command{
 		Use:   "members",
-		Short: "List masters and slaves; add, remove and choose masters",
-		Long: `List the masters and slaves of a cluster, as its leader knows them, or with --join everyone who takes part in the gossip,
-programs that are not part of the cluster too.
+		Short: "List masters and slaves; add or remove masters, or move the leadership",
+		Long: `List the masters and slaves of a cluster, as its leader knows them, or with --join every member of the gossip,
+including programs that are not part of the cluster.
 
 Masters are added and removed while the cluster runs, one at a time. A new one joins with a token, which can be used once:
   meros members --token
-  meros master --new-member --token TOKEN --listen HOST:PORT --work-dir EMPTY   (there)
+  meros master --new-member --token TOKEN --listen HOST:PORT --work-dir EMPTY   (on the new host)
 or it is started without one, and added from here:
-  meros master --new-member --listen HOST:PORT --work-dir EMPTY                 (there)
+  meros master --new-member --listen HOST:PORT --work-dir EMPTY                 (on the new host)
   meros members --add HOST:PORT
-To replace a master, let the new one join first; if it has the address of the old one, which is dead, remove that first:
+To replace a master, let the new one join first; if it reuses the address of a dead master, remove that master first:
   meros members --remove HOST:PORT
-Before the leader's host is serviced, another can be made to lead:
+Before maintenance on the leader's host, transfer the leadership:
   meros members --transfer HOST:PORT`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
@@ -74,10 +74,10 @@ Before the leader's host is serviced, another can be made to lead:
 	cmd.Flags().StringVar(&f.add, "add", "", "make the master at `HOST:PORT`, which was started with --new-member, a voter; by default nothing is changed")
 	cmd.Flags().StringVar(&f.id, "id", "", "with --add: the `id` of that master; derived from its address by default")
 	cmd.Flags().StringVar(&f.remove, "remove", "", "remove the master with this `id`, or at this HOST:PORT; by default nothing is changed")
-	cmd.Flags().BoolVar(&f.nonVoter, "non-voter", false, "with --add: that master follows the others without a vote, and may be added with one later")
+	cmd.Flags().BoolVar(&f.nonVoter, "non-voter", false, "with --add: add it as a non-voter, which can be made a voter later")
 	cmd.Flags().StringVar(&f.transfer, "transfer", "", "make the master with this `id`, or at this HOST:PORT, the leader; by default nothing is changed")
 	cmd.Flags().BoolVar(&f.token, "token", false, "print a token that lets one new master join, see meros master --token")
-	cmd.Flags().DurationVar(&f.tokenLife, "token-life", tokenLife, "with --token: how long it can be used")
+	cmd.Flags().DurationVar(&f.tokenLife, "token-life", tokenLife, "with --token: how long the token is valid")
 	return cmd
 }
 
@@ -274,7 +274,7 @@ func (f *membersFlags) listGossip(ctx context.Context) ([]memberRow, error) {
 	case err := <-ended:
 		ended <- nil
 		if err == nil {
-			err = fmt.Errorf("nobody answers at %s: is it running, with the same --cluster and --gossip-key?", strings.Join(f.gossip.join, ", "))
+			err = fmt.Errorf("no gossip member answers at %s: is it running, with the same --cluster and --gossip-key?", strings.Join(f.gossip.join, ", "))
 		}
 		return nil, err
 	}

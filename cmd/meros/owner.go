@@ -44,7 +44,7 @@ func keepOwner(dir string) error {
 		return root.Lchown(path, int(owner.Uid), int(owner.Gid))
 	})
 	if err != nil {
-		return fmt.Errorf("the files of the master are not all its user's: %w", err)
+		return fmt.Errorf("give the master's files back to the owner of its work directory: %w", err)
 	}
 	return nil
 }

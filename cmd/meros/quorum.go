@@ -22,16 +22,17 @@ func newRecoverQuorum() *cobra.Command {
 	f := &quorumFlags{}
 	cmd := &cobra.Command{
 		Use:   "recover-quorum",
-		Short: "Make a surviving master a cluster of its own, when most of the others are lost for ever",
-		Long: `Make the master with this work directory a cluster of its own, when so many others are lost for ever that those left can elect nobody. End
-the master first, and all others that are left: each that is known to this one is asked, and while one answers nothing is changed. Of several
-that are left, take the one whose log goes furthest; the refusals tell. What only the lost ones had is lost.
+		Short: "Restart a cluster from one master after a majority is permanently lost",
+		Long: `Turn the master with this work directory into a one-master cluster, when so many masters are permanently lost that
+the rest cannot elect a leader. Stop this master and all other survivors first: the command contacts every master that
+this one knows, and changes nothing while any answers. Of several survivors, choose the one with the longest log; the
+refusal messages show the lengths. Changes that only the lost masters had are lost.
 
 Then start the master as before, and let others join with empty work directories: see meros members --help.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
-	cmd.Flags().StringVar(&f.workDir, "work-dir", "", "`folder` of the surviving master; required")
+	cmd.Flags().StringVar(&f.workDir, "work-dir", "", "work `directory` of the surviving master; required")
 	cmd.Flags().StringVar(&f.cluster, "cluster", "meros", "`name` of the cluster")
 	f.tls.add(cmd)
 	return cmd
@@ -39,7 +40,7 @@ Then start the master as before, and let others join with empty work directories
 
 func (f *quorumFlags) run(cmd *cobra.Command) error {
 	if f.workDir == "" {
-		return badFlag("work-dir", "", "is required: the folder of the surviving master")
+		return badFlag("work-dir", "", "is required: the work directory of the surviving master")
 	}
 	config, err := f.tls.config()
 	if err != nil {
@@ -54,7 +55,7 @@ func (f *quorumFlags) run(cmd *cobra.Command) error {
 		_ = plain.Close()
 		conn, err := masters.Dial(ctx, address, transport.Raft)
 		if err != nil {
-			err = fmt.Errorf("%w: something at %s takes connections, but could not be asked: %w", raft.ErrStillThere, address, err)
+			err = fmt.Errorf("%w: something at %s accepts connections, but could not be queried: %w", raft.ErrStillThere, address, err)
 		}
 		return conn, err
 	}
@@ -66,7 +67,7 @@ func (f *quorumFlags) run(cmd *cobra.Command) error {
 	case err != nil:
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "recovered: master %s at %s is a cluster of its own, with all up to entry %d; left out:", done.Self.ID, done.Self.Address, done.Entry)
+	fmt.Fprintf(cmd.OutOrStdout(), "recovered: master %s at %s is a cluster of its own, with the log up to entry %d; left out:", done.Self.ID, done.Self.Address, done.Entry)
 	for _, p := range done.Lost {
 		fmt.Fprintf(cmd.OutOrStdout(), " %s at %s", p.ID, p.Address)
 	}

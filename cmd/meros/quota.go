@@ -29,7 +29,7 @@ and disk. A setting that is not given stays as it is.
   meros quota web --preempt                                  kill others' tasks to get the guarantee
   meros quota web --preempt=share                            and also the fair share
   meros quota web --guarantee none --limit none              remove the quota`
-	cmd.Flags().StringVar(&f.guarantee, "guarantee", "", "`RESOURCES` that are kept for the role, or none; unchanged by default")
+	cmd.Flags().StringVar(&f.guarantee, "guarantee", "", "`RESOURCES` guaranteed to the role, or none; unchanged by default")
 	cmd.Flags().StringVar(&f.limit, "limit", "", "`RESOURCES` that the role may have at most, or none; kinds that are not named have no limit; unchanged by default")
 	cmd.Flags().StringVar(&f.preempt, "preempt", "", "`what` the role's demands may reclaim by preemption: guarantee, share or none; unchanged by default")
 	cmd.Flags().Lookup("preempt").NoOptDefVal = offer.PreemptGuarantee.String()

@@ -38,21 +38,21 @@ func newReplay() *cobra.Command {
 	f := &replayFlags{}
 	cmd := &cobra.Command{
 		Use:   "replay FILE",
-		Short: "Go through what a master has recorded, and decide it again",
-		Long: `Go through a recording of a master (meros master --record) event by event. The master's state is rebuilt as it was, its decisions
-are made again and compared with those recorded; at the first difference, the exit status is 1.
+		Short: "Replay a master's recording to inspect and verify its decisions",
+		Long: `Replay a master's recording (meros master --record) event by event. The master's state is rebuilt, and its decisions
+are made again and compared with the recorded ones. At the first difference, the exit status is 1.
 
-  meros replay DIR                              which recordings there are
+  meros replay DIR                              list the recordings
   meros replay FILE                             every event and what the master did
   meros replay FILE --at 12:30:00               the same, from that instant on
-  meros replay FILE --at +90s --describe        the master's books a minute and a half after the beginning
+  meros replay FILE --at +90s --describe        the master's state 90 seconds after the start
   meros replay FILE --explain f-3               why f-3 is offered nothing, at the end
   meros replay FILE --drain s-7                 at the end of the recording: what if s-7 were drained?
 
-A recording can be replayed by the build that has written it.`,
+Replay a recording with the build that wrote it.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usagef("replay: %d arguments: one is allowed, a recording or a folder of recordings", len(args))
+				return usagef("replay: %d arguments: one is allowed, a recording or a directory of recordings", len(args))
 			}
 			return nil
 		},
@@ -66,9 +66,9 @@ A recording can be replayed by the build that has written it.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.at, "at", "", "the `time` to begin at: as in 2026-01-31T12:30:00Z, 12:30:00 (UTC, of the recording's day) or +90s; the beginning by default, the end with --describe, --explain or a what-if")
-	flags.BoolVar(&f.describe, "describe", false, "print the master's books at that instant, and no decisions")
+	flags.BoolVar(&f.describe, "describe", false, "print the master's state at that instant instead of its decisions")
 	flags.StringVar(&f.explain, "explain", "", "say why the framework with this `id` is offered nothing at that instant, or what it will be; no framework by default")
-	flags.BoolVar(&f.json, "json", false, "print decisions in full, one JSON object a line, and all else on standard error")
+	flags.BoolVar(&f.json, "json", false, "print decisions in full, one JSON object a line, and everything else on standard error")
 	f.what.add(flags)
 	return cmd
 }
@@ -226,9 +226,9 @@ func (f *replayFlags) print(s recording.Step) {
 	if len(s.Effects) == 0 {
 		return
 	}
-	fmt.Fprintf(f.out, "%s #%d %s\n", stamp(s.At), s.N, shortEvent(s.Event))
+	printLine(f.out, "%s #%d %s", stamp(s.At), s.N, shortEvent(s.Event))
 	for _, e := range s.Effects {
-		fmt.Fprintf(f.out, "    %s\n", shortEffect(e))
+		printLine(f.out, "    %s", shortEffect(e))
 	}
 }
 

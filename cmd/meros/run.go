@@ -65,7 +65,7 @@ func newRun() *cobra.Command {
 	f := &runFlags{}
 	cmd := &cobra.Command{
 		Use:   "run [flags] -- [COMMAND [ARGUMENT...]]",
-		Short: "Run one command on the cluster, with its output here and its exit status as mine",
+		Short: "Run a command on the cluster, show its output and exit with its status",
 		Example: `  meros run --master 127.0.0.1:5050 --cpus 1 --mem 64 -- sh -c 'echo hi; exit 3'
   meros run --cpus 0.1 --mem 32 -- hostname
   meros run --uri https://example.org/app.tar.gz,extract,cache -- ./app/run
@@ -86,7 +86,7 @@ func newRun() *cobra.Command {
 	f.log.add(cmd)
 	f.log.level = "error"
 	flags.Lookup("log-level").DefValue = "error"
-	flags.StringVar(&f.cpus, "cpus", "1", "`number` of processors, in thousandths at the finest")
+	flags.StringVar(&f.cpus, "cpus", "1", "`number` of CPUs, with up to three decimals")
 	flags.StringVar(&f.mem, "mem", "128", "memory in `MB`")
 	flags.StringVar(&f.disk, "disk", "0", "disk in `MB`; none by default")
 	flags.IntVar(&f.gpus, "gpus", 0, "`number` of GPUs; none by default")
@@ -97,21 +97,21 @@ func newRun() *cobra.Command {
 	flags.StringVar(&f.pull, "pull", "", "`POLICY` for asking the registry for --image: always, if-not-present or never; the slave's by default")
 	flags.StringVar(&f.name, "name", "", "name that operators see; the command's by default")
 	flags.StringVar(&f.role, "role", resource.AnyRole, "role in which resources are offered")
-	flags.StringArrayVarP(&f.env, "env", "e", nil, "variable for the command, as `NAME=VALUE`; may be repeated; none by default")
+	flags.StringArrayVarP(&f.env, "env", "e", nil, "environment variable for the command, as `NAME=VALUE`; may be repeated; none by default")
 	flags.StringArrayVar(&f.uris, "uri", nil, "`URL[,extract|,executable][,cache][,as=NAME]` to fetch into the command's directory first: http, https or file;\nmay be repeated; none by default")
-	flags.StringArrayVar(&f.volumes, "volume", nil, "`KIND:WHAT=PATH[,ro]` that the command sees at PATH: host:/FOLDER of the slave's machine, as the slave allows, sandbox:FOLDER,\nor secret:FILE of this one, which only the command can read; PATH is absolute or in its sandbox; may be repeated; none by default")
-	flags.StringVar(&f.network, "network", "host", "`NETWORK` of the command: host, none but a loopback, or bridge, which reaches others by way of the host, on slaves with --bridge")
-	flags.StringVar(&f.hostname, "hostname", "", "host `NAME` that the command has, of labels with dots between them; the machine's by default")
+	flags.StringArrayVar(&f.volumes, "volume", nil, "`KIND:WHAT=PATH[,ro]` to mount at PATH: host:/DIRECTORY on the slave, if it allows that, sandbox:DIRECTORY,\nor secret:FILE on this machine, which only the command can read; PATH is absolute or relative to the sandbox; may be repeated; none by default")
+	flags.StringVar(&f.network, "network", "host", "`NETWORK` of the command: host, none (loopback only), or bridge (a private network, on slaves with --bridge)")
+	flags.StringVar(&f.hostname, "hostname", "", "host `NAME` for the command; the machine's by default")
 	flags.StringVar(&f.image, "image", "", "`IMAGE` that is the command's root directory: [HOST/]NAME[:TAG][@sha256:DIGEST] of a registry (docker.io without a HOST),\nlayout:/DIRECTORY[:TAG] or archive:/FILE[:TAG]\nof the slave's disk, as the slave allows; without a COMMAND the image's is run; none by default")
 	flags.StringVar(&f.asUser, "user", "", "operating system user for the command; the slave's by default")
 	flags.StringArrayVar(&f.constrain, "on", nil, "only slaves with this attribute or hostname, as `NAME=VALUE` or hostname=VALUE; may be repeated; any by default")
-	flags.DurationVar(&f.failover, "failover-timeout", time.Minute, "how long the command may go on if this program dies")
-	flags.BoolVarP(&f.stdin, "stdin", "i", false, "the command reads what is typed here")
-	flags.BoolVarP(&f.terminal, "terminal", "t", false, "give the command a terminal, which is mine; needs one")
-	flags.Int64Var(&f.output, "keep-output", 110, "`MB` of output that the slave keeps, of stdout and of stderr each, while it is not read here yet; 10 to 1010")
+	flags.DurationVar(&f.failover, "failover-timeout", time.Minute, "how long the command keeps running if meros run dies")
+	flags.BoolVarP(&f.stdin, "stdin", "i", false, "send standard input to the command")
+	flags.BoolVarP(&f.terminal, "terminal", "t", false, "give the command a terminal; meros must run in one")
+	flags.Int64Var(&f.output, "keep-output", 110, "`MB` of stdout, and of stderr, that the slave keeps; 10 to 1010")
 	f.check.add(cmd)
 	f.health.add(cmd)
-	flags.DurationVar(&f.lease, "lease", 0, "end the command where it runs once its slave was out of touch with the masters for this long, 1s to 12h, so that another may take its place;\nnone by default")
+	flags.DurationVar(&f.lease, "lease", 0, "kill the command once its slave has had no contact with the masters for this long, 1s to 12h, so that a replacement can start safely;\nnone by default")
 	flags.SetInterspersed(false)
 	return cmd
 }
@@ -306,7 +306,7 @@ func (f *runFlags) interact(cmd *cobra.Command, task *offer.Task) (*talk, error)
 		return t, nil
 	}
 	if !t.own.there() {
-		return nil, badFlag("terminal", "true", "must be false without a terminal here")
+		return nil, badFlag("terminal", "true", "must be false when meros does not run in a terminal")
 	}
 	size := t.own.size()
 	t.raw, task.Streams.Terminal = true, &size

@@ -90,7 +90,7 @@ func (j *runJob) follow(ctx context.Context, cfg framework.Config) error {
 			case unreachable:
 				giveUp = time.After(0)
 			case ended != nil:
-				j.noticef("killing the command; once more to leave it alone")
+				j.noticef("killing the command; interrupt again to exit without waiting")
 			}
 			j.kill()
 		case lost = <-broken:

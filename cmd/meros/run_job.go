@@ -138,12 +138,12 @@ func (j *runJob) Disconnected(ctx context.Context, s *framework.Session) {
 	j.mu.Lock()
 	j.joined = ""
 	j.mu.Unlock()
-	j.noticef("the master is lost, looking for the next one; the command goes on")
+	j.noticef("the master is lost, looking for the next one; the command keeps running")
 	j.Launcher.Disconnected(ctx, s)
 }
 
 func (j *runJob) noticef(format string, args ...any) {
-	fmt.Fprintf(j.notices, "meros: "+format+"\n", args...)
+	printNotice(j.notices, format, args...)
 }
 
 // subject names a copy in a notice.

@@ -20,15 +20,15 @@ import (
 func newSnapshot() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "snapshot",
-		Short: "Save what a cluster has decided, and begin a cluster with it",
-		Long: `Save what a cluster has decided to a file, and begin a cluster with it: after a disaster, or to change how masters elect their leader.
-A file is of no particular kind of election. To move a cluster from one to another, or from meros dev to masters:
+		Short: "Save the cluster's state to a file, or restore a cluster from one",
+		Long: `Save the cluster's replicated state to a file, or restore a cluster from one after a disaster.
+Snapshots work with any election backend. To move a cluster to another backend, or from meros dev to masters:
 
-  meros snapshot save FILE                           of the masters that run
-  (stop all of them; slaves and tasks go on)
+  meros snapshot save FILE                           from the running masters
+  (stop all of them; slaves and tasks keep running)
   meros snapshot restore FILE --work-dir EMPTY ...   for one new master
   meros master --work-dir EMPTY ...                  the others join it, see meros members --help
-or, for masters that meet on ZooKeeper:
+or, for masters that use ZooKeeper:
   meros snapshot restore FILE --zk zk://H1,H2/EMPTY
   meros master --zk zk://H1,H2/EMPTY ...             each of them`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -55,9 +55,9 @@ func newSnapshotSave() *cobra.Command {
 	f := &masterFlags{}
 	cmd := &cobra.Command{
 		Use:   "save FILE",
-		Short: "Save what the cluster has decided to a new file",
-		Long: `Save what the cluster has decided so far, as its leader knows it, to a new file: who the cluster is, its slaves, frameworks, roles and
-quotas. Tasks are not in it: slaves know them. When the command has ended well, the file is whole and on the disk.`,
+		Short: "Save the cluster's state to a new file",
+		Long: `Save the cluster's replicated state to a new file: its identity, slaves, frameworks and their stores, roles
+and quotas. Tasks are not included, because slaves report them. On success the file is complete and flushed to disk.`,
 		Args: oneFile,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.save(cmd, args[0]) },
 	}
@@ -67,7 +67,7 @@ quotas. Tasks are not in it: slaves know them. When the command has ended well, 
 
 func (f *masterFlags) save(cmd *cobra.Command, path string) error {
 	if _, err := os.Lstat(path); err == nil {
-		return fmt.Errorf("%s is there already: it is not replaced", path)
+		return fmt.Errorf("%s already exists, and is not replaced", path)
 	}
 	var about election.Saved
 	err := f.with(func(c *client.Client) error {
@@ -96,10 +96,12 @@ func newSnapshotRestore() *cobra.Command {
 	f := &restoreFlags{}
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Begin a cluster with a saved file",
-		Long: `Fill an empty work directory, or with --zk an empty path on a ZooKeeper ensemble, so that masters begin with what a file says. The cluster has the identity of the saved one, and its reigns
-and ids go on above all that the saved one can have used since, so that slaves and their tasks come back to it. What the saved cluster has
-decided after it was saved is not in it: see that none of its masters runs, or ever will again with its old work directory.
+		Short: "Restore a cluster from a saved file",
+		Long: `Restore a snapshot into an empty work directory or, with --zk, an empty path on a ZooKeeper ensemble.
+
+The restored cluster keeps its identity. Its leader epoch (reign) and ID counters advance past any value that the old
+cluster could have reached, so slaves return to it with their tasks. Changes made after the snapshot are lost. Make sure
+that no old master runs, or ever starts again with its old work directory.
 
 Start the master with the same address, and let others join: see meros members --help. On ZooKeeper start all of them, each with an empty
 work directory.`,
@@ -107,11 +109,11 @@ work directory.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.restore(cmd, args[0]) },
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.workDir, "work-dir", "", "empty or missing `folder` for the master's log; this or --zk is required")
+	flags.StringVar(&f.workDir, "work-dir", "", "empty or missing `directory` for the master's log; this or --zk is required")
 	flags.StringVar(&f.advertise, "advertise", "127.0.0.1:5050", "`HOST:PORT` of the master, as others will reach it: what its --advertise or --listen will be")
 	flags.StringVar(&f.id, "id", "", "the master's `id`; derived from its address by default")
-	flags.StringVar(&f.cluster, "cluster", "meros", "`name` of the cluster; files of others are refused")
-	flags.StringSliceVar(&f.zk.address, "zk", nil, "empty or missing path on a ZooKeeper ensemble: `zk://USER:PASSWORD@HOST:PORT,.../PATH`, or file:// and the path of a file with that; none by default")
+	flags.StringVar(&f.cluster, "cluster", "meros", "`name` of the cluster; snapshots of other clusters are refused")
+	flags.StringSliceVar(&f.zk.address, "zk", nil, "empty or missing path on a ZooKeeper ensemble: `zk://USER:PASSWORD@HOST:PORT,.../PATH`, or file:// and the path of a file that contains it; none by default")
 	f.zk.tls.add(cmd)
 	return cmd
 }
@@ -121,7 +123,7 @@ func (f *restoreFlags) restore(cmd *cobra.Command, path string) error {
 		return f.restoreZK(cmd, path)
 	}
 	if f.workDir == "" {
-		return badFlag("work-dir", "", "is required: an empty folder; or --zk")
+		return badFlag("work-dir", "", "is required: an empty directory; or --zk")
 	}
 	if err := checkAdvertised(f.advertise); err != nil {
 		return err
@@ -161,7 +163,7 @@ const zkPatience = 30 * time.Second
 func (f *restoreFlags) restoreZK(cmd *cobra.Command, path string) error {
 	for _, other := range []string{"work-dir", "advertise", "id"} {
 		if cmd.Flags().Changed(other) {
-			return usagef("--%s: must not be set with --zk: it is for a master that keeps the log itself", other)
+			return usagef("--%s: must not be set with --zk: it applies to Raft masters only", other)
 		}
 	}
 	config, err := f.zk.config(f.cluster)

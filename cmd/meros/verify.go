@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -37,31 +36,49 @@ framework first.
 The exit status is 0 if the files are intact. Otherwise it is 1, and the message names the damaged file and says how to recover.
 A last write that a crash interrupted was never acknowledged and does not count as damage.`,
 		Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return verify(cmd.OutOrStdout(), workDir) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			checks, err := verify(workDir)
+			if wantsJSON(cmd) && len(checks) > 0 {
+				return errors.Join(err, printJSON(cmd.OutOrStdout(), checks))
+			}
+			for _, c := range checks {
+				if c.OK {
+					printLine(cmd.OutOrStdout(), "ok: %s: %s", c.Path, c.Message)
+				}
+			}
+			return err
+		},
 	}
 	cmd.Flags().StringVar(&workDir, "work-dir", "", "`directory` to check; required")
+	addJSON(cmd)
 	return cmd
 }
 
-func verify(out io.Writer, path string) error {
+// A verifyResult is the outcome for one directory or file.
+type verifyResult struct {
+	Path    string `json:"path"`
+	OK      bool   `json:"ok"`
+	Message string `json:"message"`
+}
+
+func verify(path string) (results []verifyResult, _ error) {
 	if path == "" {
-		return badFlag("work-dir", "", "is required: the directory to check")
+		return nil, badFlag("work-dir", "", "is required: the directory to check")
 	}
 	info, err := os.Stat(path)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var failures []error
-	found := false
 	report := func(check func(string) (string, error), path string) {
 		summary, err := check(path)
 		if errors.Is(err, errNoData) {
 			return
 		}
-		found = true
-		if err == nil {
-			_, err = fmt.Fprintf(out, "ok: %s: %s\n", path, summary)
+		if err != nil {
+			summary = err.Error()
 		}
+		results = append(results, verifyResult{path, err == nil, summary})
 		failures = append(failures, err)
 	}
 	if info.IsDir() {
@@ -72,10 +89,10 @@ func verify(out io.Writer, path string) error {
 	} else {
 		report(verifyStore, path)
 	}
-	if !found {
-		return badFlag("work-dir", path, "must be the work directory of a master, a slave or meros dev, or a framework's store file")
+	if len(results) == 0 {
+		return nil, badFlag("work-dir", path, "must be the work directory of a master, a slave or meros dev, or a framework's store file")
 	}
-	return errors.Join(failures...)
+	return results, errors.Join(failures...)
 }
 
 func verifyMaster(dir string) (string, error) {

@@ -33,7 +33,7 @@ func (f *whatIfFlags) add(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.quotas, "quota", nil, "what if a role had this guarantee: `ROLE=RESOURCES`, as in web=cpus:8;mem:4096; may be repeated; none by default")
 	flags.StringArrayVar(&f.limits, "limit", nil, "what if a role had this limit: `ROLE=RESOURCES`; may be repeated; none by default")
 	flags.StringArrayVar(&f.frameworks, "add-framework", nil, "what if there were one more framework: `NAME=ROLE,TASKS,RESOURCES`, as in batch=web,20,cpus:1;mem:256; may be repeated; none by default")
-	flags.DurationVar(&f.wait, "for", 30*time.Minute, "how long a what-if goes on, in the cluster's time")
+	flags.DurationVar(&f.wait, "for", 30*time.Minute, "how much simulated time a what-if covers")
 }
 
 func (f *whatIfFlags) any() bool {
@@ -105,7 +105,7 @@ func (f *whatIfFlags) run(out io.Writer, p *recording.Replay) error {
 	}
 	fmt.Fprintf(out, "what if, after event %d, at %s; %s later:\n", p.N, stamp(p.At), outcome.Took)
 	for _, r := range outcome.Refused {
-		fmt.Fprintf(out, "refused: %s\n", r)
+		printLine(out, "refused: %s", r)
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	waits := func(list []sim.Fate, title string) (n int) {
@@ -130,7 +130,7 @@ func (f *whatIfFlags) run(out io.Writer, p *recording.Replay) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "%d tasks displaced, of which %d wait; %d tasks added, of which %d wait; %d stay where they were to leave\n",
+	_, err = fmt.Fprintf(out, "%d tasks displaced, of which %d wait; %d tasks added, of which %d wait; %d could not be moved\n",
 		len(outcome.Displaced), displaced, len(outcome.Added), added, outcome.Staying)
 	return err
 }

@@ -62,7 +62,7 @@ func checkMasters(flag string, values []string, secure *zkTLS) error {
 		return usagef("--zk-tls-ca, --zk-tls-cert and --zk-tls-key: need --%s zk://HOST,.../PATH", flag)
 	}
 	if all := strings.Join(values, ","); strings.ContainsAny(all, "/@") {
-		return usagef("--%s: %smust be HOST:PORT, as in 127.0.0.1:5050, or zk://[USER:PASSWORD@]HOST[:PORT],.../PATH, or file:// and the path of a file with that",
+		return usagef("--%s: %smust be HOST:PORT, as in 127.0.0.1:5050, or zk://[USER:PASSWORD@]HOST[:PORT],.../PATH, or file:// and the path of a file that contains it",
 			flag, unknownScheme(all))
 	}
 	return checkAddresses(flag, values)
@@ -81,8 +81,8 @@ func unknownScheme(address string) string {
 type zkTLS struct{ ca, cert, key string }
 
 func (f *zkTLS) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.ca, "zk-tls-ca", "", "PEM `file` with the certificates that the ZooKeeper servers are signed by; plain text to them by default")
-	cmd.Flags().StringVar(&f.cert, "zk-tls-cert", "", "PEM `file` with the certificate that is shown to the ZooKeeper servers; none by default")
+	cmd.Flags().StringVar(&f.ca, "zk-tls-ca", "", "PEM `file` with the CA of the ZooKeeper servers; plain text by default")
+	cmd.Flags().StringVar(&f.cert, "zk-tls-cert", "", "PEM `file` with the client certificate for ZooKeeper; none by default")
 	cmd.Flags().StringVar(&f.key, "zk-tls-key", "", "PEM `file` with the key of --zk-tls-cert; none by default")
 }
 
@@ -170,7 +170,7 @@ func (f *zkFlags) checkAddress() error {
 		return nil
 	}
 	if !isZK(f.address) {
-		return usagef("--zk: %smust be zk://[USER:PASSWORD@]HOST[:PORT],.../PATH, or file:// and the path of a file with that",
+		return usagef("--zk: %smust be zk://[USER:PASSWORD@]HOST[:PORT],.../PATH, or file:// and the path of a file that contains it",
 			unknownScheme(strings.Join(f.address, ",")))
 	}
 	if _, err := zkAddress("zk", f.address); err != nil {
@@ -193,7 +193,7 @@ func (f *zkFlags) check(m *masterNodeFlags) error {
 		set  bool
 	}{{"masters", len(m.masters) > 0}, {"expect", m.expect > 0}, {"new-member", m.newMember}, {"recover", m.recover}, {"election-timeout", m.heartbeat != 0}} {
 		if other.set {
-			return usagef("--%s: must not be set with --zk: masters meet on the ensemble, and it keeps the log", other.flag)
+			return usagef("--%s: must not be set with --zk: the ensemble holds the election and the log", other.flag)
 		}
 	}
 	return nil
