@@ -26,7 +26,7 @@ func (f *probeFlags) add(cmd *cobra.Command, prefix string, usages [3]string, wh
 	flags.StringVar(&f.http, prefix+"-http", "", usages[1]+"; none by default")
 	flags.StringVar(&f.tcp, prefix+"-tcp", "", usages[2]+"; none by default")
 	flags.DurationVar(&f.delay, prefix+"-delay", offer.DefaultCheckDelay, "time from the start to the first "+what)
-	flags.DurationVar(&f.interval, prefix+"-interval", offer.DefaultCheckInterval, "time between one and the next "+what)
+	flags.DurationVar(&f.interval, prefix+"-interval", offer.DefaultCheckInterval, "time from one "+what+" to the next")
 	flags.DurationVar(&f.timeout, prefix+"-timeout", offer.DefaultCheckTimeout, "how long one "+what+" may take")
 }
 
@@ -93,7 +93,7 @@ func (f *healthFlags) add(cmd *cobra.Command) {
 	f.probeFlags.add(cmd, "health", [3]string{
 		"shell `LINE` that exits with 0 in the command's container while it is healthy; an unhealthy command is killed",
 		"`[https://]PORT[/PATH]` where the command answers with a status from 200 to 399 while it is healthy",
-		"`PORT` where the command accepts connections while it is healthy"}, "its health")
+		"`PORT` where the command accepts connections while it is healthy"}, "health check")
 	cmd.Flags().DurationVar(&f.grace, "health-grace", offer.DefaultHealthGrace, "time from the start in which failures do not count")
 	cmd.Flags().IntVar(&f.failures, "health-failures", offer.DefaultFailures, "how many failures in a row kill the command")
 }

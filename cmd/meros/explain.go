@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -34,10 +33,7 @@ func newExplain() *cobra.Command {
 		if err := json.Unmarshal(answer, &said); err != nil {
 			return err
 		}
-		for line := range strings.Lines(said.Text) {
-			printLine(cmd.OutOrStdout(), "%s", strings.TrimSuffix(line, "\n"))
-		}
-		return nil
+		return printLines(cmd.OutOrStdout(), said.Text)
 	})
 	cmd.Long = `Say why a framework gets no offers, or what it will be offered. Each line gives one cause, in the order
 in which the master checks them, and the smallest change that would remove it. Slaves with the same

@@ -38,7 +38,7 @@ func TestWhichImagesTasksMayHaveIsChosenByFlags(t *testing.T) {
 		`--image-registry "https://registry.example.org": must be HOST or HOST:PORT`:               {"--image-registry", "https://registry.example.org"},
 		`--image-registry "a/b": must be HOST or HOST:PORT`:                                        {"--image-registry", "a/b"},
 		`--image-registry "": must be HOST or HOST:PORT`:                                           {"--image-registry", `""`},
-		`--image-folder "` + dir + `/none": must be a folder that exists`:                          {"--image-folder", dir + "/none"},
+		`--image-folder "` + dir + `/none": must be a directory that exists`:                       {"--image-folder", dir + "/none"},
 		`--image-pull "often": must be default,`:                                                   {"--image-pull", "often"},
 		`--image-platform "arm/new": must be ARCH`:                                                 {"--image-platform", "arm/new"},
 		`--image-disk "0": must be above zero`:                                                     {"--image-disk", "0"},

@@ -13,17 +13,17 @@ func TestWhatTasksAreHeldByIsChosenByAFlag(t *testing.T) {
 	t.Parallel()
 	dir := folder(t)
 	for want, args := range map[string][]string{
-		`--isolation "process,jail": must be of process, gpu, cgroup`:          {"--isolation", "process,jail"},
-		`--isolation "process,process": must not hold a name twice`:            {"--isolation", "process", "--isolation", "process"},
-		`--isolation "cgroup": must hold process, which says what to start`:    {"--isolation", "cgroup"},
-		`--isolation "process,namespace": must hold bridge, for --bridge`:      {"--isolation", "process,namespace", "--bridge", "172.30.0.0/16"},
-		`--isolation "process": must hold namespace, for --host-volumes`:       {"--isolation", "process", "--host-volumes", "/"},
-		`--cgroup-root "../x": must be a path below where cgroups are mounted`: {"--cgroup-root", "../x"},
-		`--task-processes "-1": must be zero or more`:                          {"--task-processes", "-1"},
-		`--task-disk "-1": must be 0 or more`:                                  {"--task-disk", "-1"},
-		`--disk-headroom "1.5": must be at most 1`:                             {"--disk-headroom", "1.5"},
-		`--ready-supervisors "-1": must be 0 or more`:                          {"--ready-supervisors", "-1"},
-		`--sandbox-age "-1s": must be more than zero`:                          {"--sandbox-age", "-1s"},
+		`--isolation "process,jail": must be of process, gpu, cgroup`:             {"--isolation", "process,jail"},
+		`--isolation "process,process": must not list a name twice`:               {"--isolation", "process", "--isolation", "process"},
+		`--isolation "cgroup": must include process, which starts the task`:       {"--isolation", "cgroup"},
+		`--isolation "process,namespace": must include bridge, for --bridge`:      {"--isolation", "process,namespace", "--bridge", "172.30.0.0/16"},
+		`--isolation "process": must include namespace, for --host-volumes`:       {"--isolation", "process", "--host-volumes", "/"},
+		`--cgroup-root "../x": must be a path relative to the cgroup mount point`: {"--cgroup-root", "../x"},
+		`--task-processes "-1": must be zero or more`:                             {"--task-processes", "-1"},
+		`--task-disk "-1": must be 0 or more`:                                     {"--task-disk", "-1"},
+		`--disk-headroom "1.5": must be at most 1`:                                {"--disk-headroom", "1.5"},
+		`--ready-supervisors "-1": must be 0 or more`:                             {"--ready-supervisors", "-1"},
+		`--sandbox-age "-1s": must be more than zero`:                             {"--sandbox-age", "-1s"},
 	} {
 		_, errs, code := meros(t, append([]string{"slave", "--listen", "127.0.0.1:0", "--master", "127.0.0.1:1", "--work-dir", dir}, args...)...)
 		require.Equal(t, 2, code, errs)

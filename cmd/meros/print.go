@@ -93,6 +93,16 @@ func printLine(out io.Writer, format string, args ...any) {
 	fmt.Fprintln(out, escapeControls(fmt.Sprintf(format, args...)))
 }
 
+// printLines is printLine for text of several lines.
+func printLines(out io.Writer, text string) error {
+	for line := range strings.Lines(text) {
+		if _, err := fmt.Fprintln(out, escapeControls(strings.TrimSuffix(line, "\n"))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // printNotice is printLine for the command's own messages on standard error.
 func printNotice(out io.Writer, format string, args ...any) {
 	printLine(out, "meros: "+format, args...)

@@ -151,7 +151,7 @@ func (f *replayFlags) run(path string) error {
 func (f *replayFlags) show(p *recording.Replay) error {
 	fmt.Fprintf(f.out, "after event %d, at %s:\n", p.N, stamp(p.At))
 	if f.describe {
-		if _, err := io.WriteString(f.out, p.Core.Describe()); err != nil {
+		if err := printLines(f.out, p.Core.Describe()); err != nil {
 			return err
 		}
 	}
@@ -162,8 +162,7 @@ func (f *replayFlags) show(p *recording.Replay) error {
 	if bad != nil {
 		return usagef("--explain: %s", bad.Message)
 	}
-	_, err := io.WriteString(f.out, why.String())
-	return err
+	return printLines(f.out, why.String())
 }
 
 // forever is after any recording.

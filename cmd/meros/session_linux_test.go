@@ -211,7 +211,7 @@ func TestAttachShowsWhatATaskPrintsAndLeavesItRunning(t *testing.T) {
 	testenv.Eventually(t, "it shows something", func() bool { return strings.Contains(leaving.stdout.String(), "tick\n") })
 	require.NoError(t, leaving.cmd.Process.Signal(os.Interrupt))
 	require.Equal(t, 130, leaving.wait())
-	require.Contains(t, leaving.stderr.String(), "the task goes on")
+	require.Contains(t, leaving.stderr.String(), "the task keeps running")
 	require.NotContains(t, leaving.stdout.String(), "before")
 	staying := background(t, c.args("attach", id)...)
 	testenv.Eventually(t, "it shows something", func() bool { return strings.Contains(staying.stdout.String(), "tick\n") })

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -37,14 +38,12 @@ The exit status is 0 if the files are intact. Otherwise it is 1, and the message
 A last write that a crash interrupted was never acknowledged and does not count as damage.`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			checks, err := verify(workDir)
-			if wantsJSON(cmd) && len(checks) > 0 {
-				return errors.Join(err, printJSON(cmd.OutOrStdout(), checks))
+			if !wantsJSON(cmd) {
+				return verify(cmd.OutOrStdout(), workDir)
 			}
-			for _, c := range checks {
-				if c.OK {
-					printLine(cmd.OutOrStdout(), "ok: %s: %s", c.Path, c.Message)
-				}
+			results, err := verifyAll(workDir)
+			if len(results) > 0 {
+				err = errors.Join(err, printJSON(cmd.OutOrStdout(), results))
 			}
 			return err
 		},
@@ -61,7 +60,17 @@ type verifyResult struct {
 	Message string `json:"message"`
 }
 
-func verify(path string) (results []verifyResult, _ error) {
+func verify(out io.Writer, path string) error {
+	results, err := verifyAll(path)
+	for _, r := range results {
+		if r.OK {
+			printLine(out, "ok: %s: %s", r.Path, r.Message)
+		}
+	}
+	return err
+}
+
+func verifyAll(path string) (results []verifyResult, _ error) {
 	if path == "" {
 		return nil, badFlag("work-dir", "", "is required: the directory to check")
 	}

@@ -44,7 +44,7 @@ func TestRunTakesVolumesAndANetwork(t *testing.T) {
 	}
 	_, errs, code := meros(t, "dev", "--host-volumes", dir+"/none")
 	require.Equal(t, 2, code, errs)
-	require.Contains(t, errs, `none": must be a folder that exists`)
+	require.Contains(t, errs, `none": must be a directory that exists`)
 }
 
 func TestACommandSeesItsVolumesAndNoNetwork(t *testing.T) {
