@@ -18,7 +18,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-func onScreen(output string, chunk int) string {
+func escapedForScreen(output string, chunk int) string {
 	var shown bytes.Buffer
 	w := &screenWriter{out: &shown}
 	for rest := []byte(output); len(rest) > 0; rest = rest[min(chunk, len(rest)):] {
@@ -36,8 +36,8 @@ func TestScreenWriterEscapes(t *testing.T) {
 		"\x1b[2J\x1b]0;title\a":  `\x1b[2J\x1b]0;title\x07`,
 		"\x00\xff\u009b\xe6\x97": `\x00\xff\xc2\x9b\xe6\x97`,
 	} {
-		require.Equal(t, want, onScreen(output, 1))
-		require.Equal(t, want, onScreen(output, 100))
+		require.Equal(t, want, escapedForScreen(output, 1))
+		require.Equal(t, want, escapedForScreen(output, 100))
 	}
 }
 
@@ -45,8 +45,8 @@ func FuzzScreenWriter(f *testing.F) {
 	f.Add("a\x1b[31m\x1b[2J\xff日", uint8(1))
 	colours := regexp.MustCompile("\x1b\\[[0-9;:]*m|[\n\r\t]")
 	f.Fuzz(func(t *testing.T, output string, chunk uint8) {
-		shown := onScreen(output, int(chunk)+1)
-		require.Equal(t, onScreen(output, len(output)), shown)
+		shown := escapedForScreen(output, int(chunk)+1)
+		require.Equal(t, escapedForScreen(output, len(output)), shown)
 		require.True(t, utf8.ValidString(shown))
 		require.False(t, strings.ContainsFunc(colours.ReplaceAllString(shown, ""), unicode.IsControl), "%q", shown)
 	})
