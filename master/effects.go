@@ -121,6 +121,8 @@ func (r *reign) resign() {
 }
 
 func (r *reign) note(n mastercore.Note) {
+	r.noteSlaveHolder(n)
+	r.m.events.add(n)
 	r.m.measures.notes.Add(n.Event)
 	if r.log.Enabled(context.Background(), slog.LevelInfo) {
 		r.log.Info(n.Event, "slave", n.Slave, "framework", n.Framework, "task", n.Task, "reason", n.Reason.String(), "text", n.Text)

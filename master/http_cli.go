@@ -2,4 +2,9 @@ package master
 
 import "github.com/meros-project/meros/internal/masterhttp"
 
-func (m *Master) cliSource() masterhttp.CLISource { return masterhttp.CLISource{} }
+func (m *Master) cliSource() masterhttp.CLISource {
+	return masterhttp.CLISource{Events: m.recentEvents}
+}
+
+// recentEvents returns this master's last decisions, oldest first, whoever may see them.
+func (m *Master) recentEvents() []masterhttp.Event { return m.events.list() }

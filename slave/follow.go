@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -69,13 +70,15 @@ func (s *Slave) fileFollow(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
+	needed := list
 	if at.file == "" && r.URL.Query().Has("tail") {
 		if at, err = tailPosition(list, r.URL.Query().Get("tail")); err != nil {
 			fail(w, err)
 			return
 		}
+		needed = list[:slices.IndexFunc(list, func(g generation) bool { return g.id == at.file })+1]
 	}
-	data, next, lost, err := readOn(list, at)
+	data, next, lost, err := readOn(needed, at)
 	if err != nil {
 		fail(w, err)
 		return

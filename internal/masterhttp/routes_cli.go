@@ -10,6 +10,7 @@ type CLISource struct {
 
 func (h *handler) cliRoutes() []route {
 	return []route{
+		{pattern: "GET /events", action: access.ViewCluster, serve: h.leading(h.events)},
 		// Source.Operate checks the action that belongs to the verb.
 		{pattern: "POST /operate", action: access.ManageSlaves, scoped: true, serve: h.leading(h.operate)},
 	}
