@@ -121,6 +121,7 @@ func (c *Chronos) routes(mux *http.ServeMux, base string) {
 		on("POST /"+kind, func(w http.ResponseWriter, r *http.Request) error { return c.serveAdd(w, r, kind, false) })
 		on("PUT /"+kind, func(w http.ResponseWriter, r *http.Request) error { return c.serveAdd(w, r, kind, true) })
 	}
+	on("POST /plan", c.servePlan)
 	on("GET /jobs", func(w http.ResponseWriter, r *http.Request) error { return answer(w, c.visibleJobs(r)) })
 	on("GET /jobs/search", c.serveSearch)
 	on("GET /jobs/summary", func(w http.ResponseWriter, r *http.Request) error {

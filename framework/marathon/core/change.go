@@ -127,7 +127,7 @@ func (c *Core) serve(ev Asked) {
 	}
 	switch {
 	case err != nil:
-		if d := ev.Request.Do; d == CreateGroup || d == PutGroup || d == PatchGroup || d == DeleteGroup {
+		if d := ev.Request.Do; !ev.Request.DryRun && (d == CreateGroup || d == PutGroup || d == PatchGroup || d == DeleteGroup) {
 			c.publish("group_change_failed", fields{"groupId": ev.Request.ID, "version": f.version, "reason": err.Error()})
 		}
 		c.refuse(ev, err)
@@ -183,6 +183,9 @@ func (c *Core) propose(h *change) *spec.Error {
 	if h.ask.Request.DryRun {
 		if h.deployment != nil {
 			h.result.Steps = steps(h.deployment)
+		}
+		for _, id := range f.ids() {
+			h.result.Differences = append(h.result.Differences, Difference{id, c.latest(id).def, f.apps[id].def})
 		}
 		c.effect(Answer{Ask: h.ask.Ask, Result: h.result, Recalled: true})
 		return nil

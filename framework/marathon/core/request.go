@@ -23,7 +23,7 @@ type Request struct {
 	Scale bool
 	// Wipe has KillInstances destroy their persistent volumes.
 	Wipe bool
-	// DryRun has PutGroup say what it would do.
+	// DryRun checks a request that defines apps, pods or groups and returns what it would do.
 	DryRun bool
 	// Strict refuses fields of Body that would otherwise be ignored with a warning.
 	Strict bool
@@ -73,6 +73,15 @@ type Result struct {
 	Tasks []Task
 	// Steps are those that DryRun asked for.
 	Steps []Step
+	// Differences are the apps and pods that DryRun would change, by id.
+	Differences []Difference
 	// Warnings name the fields of the request that were ignored.
 	Warnings []string
+}
+
+// A Difference is a change of one app or pod.
+type Difference struct {
+	ID string
+	// Before is nil for a new one, and After for one that is removed.
+	Before, After *spec.App
 }

@@ -1,0 +1,63 @@
+package chronos
+
+import (
+	"bytes"
+	"net/http"
+
+	"github.com/meros-project/meros/offer/access"
+)
+
+// servePlan checks a job as a POST would, except for its parents, and answers with the stored
+// definition, or null, and the one that would replace it.
+func (c *Chronos) servePlan(w http.ResponseWriter, r *http.Request) error {
+	b, err := body(r)
+	if err != nil {
+		return err
+	}
+	var d decoder
+	j, bad := d.job(b)
+	if bad != nil {
+		return bad
+	}
+	if err := c.allowJob(r, &j); err != nil {
+		return err
+	}
+	if err := c.allow(r, access.ViewJob, access.Object{Name: j.Name}); err != nil {
+		return err
+	}
+	c.resume(&j)
+	def, bad := c.check(j, c.clock())
+	if bad != nil {
+		return bad
+	}
+	after, err := decodeSpec(def.Spec)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	v, known := c.core.Job(j.Name)
+	c.mu.Unlock()
+	var before *Job
+	if old, err := decodeSpec(v.Job.Spec); known && err == nil {
+		if startsNow(&j) && sameButForStart(old, after) {
+			after = old
+		}
+		before = &old
+	}
+	return answer(w, map[string]any{"before": before, "after": after, "warnings": append([]string{}, d.warnings[:min(len(d.warnings), 100)]...)})
+}
+
+// startsNow reports whether a job's schedule begins whenever it is submitted.
+func startsNow(j *Job) bool {
+	parts := repeating.FindStringSubmatch(j.Schedule)
+	return j.Schedule == "" || parts != nil && parts[2] == ""
+}
+
+func sameButForStart(a, b Job) bool {
+	for _, j := range []*Job{&a, &b} {
+		if parts := repeating.FindStringSubmatch(j.Schedule); parts != nil {
+			j.Schedule = parts[1] + "/" + parts[3]
+		}
+	}
+	return bytes.Equal(encodeSpec(a), encodeSpec(b))
+}

@@ -1,0 +1,74 @@
+package marathon
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+
+	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/marathon/spec"
+)
+
+// A plannedChange has the definitions of an app or a pod. Before is null for a new one, and After
+// for one that would be removed.
+type plannedChange struct {
+	ID     string `json:"id"`
+	Before any    `json:"before"`
+	After  any    `json:"after"`
+}
+
+// plan serves POST /v2/plan/apps, /pods and /groups/ID: it checks the body as a PUT would, and
+// answers with what would change. It is no parameter of PUT, because a Marathon that does not know
+// the parameter would make the change.
+func (c *call) plan(path string) *spec.Error {
+	if err := c.method(http.MethodPost); err != nil {
+		return err
+	}
+	body, err := c.body()
+	if err != nil {
+		return err
+	}
+	r := Request{Body: body, DryRun: true, Replace: true}
+	switch group, isGroup := strings.CutPrefix(path+"/", "/groups/"); {
+	case path == "/apps":
+		r.Do = PutAll
+	case path == "/pods":
+		r.Do = CreatePod
+		var pod struct{ ID string }
+		_ = json.Unmarshal(body, &pod) // CreatePod reports what is wrong
+		if id, bad := spec.Canonical(pod.ID, "/"); bad == nil {
+			c.view(func(k *core.Core) {
+				if _, known := k.Pod(id); known {
+					r.Do, r.ID = PutPod, id
+				}
+			})
+		}
+	case isGroup:
+		r.Do = PutGroup
+		if r.ID, err = c.id("/" + strings.TrimSuffix(group, "/")); err != nil {
+			return err
+		}
+	default:
+		return notFound(c.r.URL.Path)
+	}
+	result, err := c.do(r)
+	if err != nil {
+		return err
+	}
+	changes := []plannedChange{}
+	for _, d := range result.Differences {
+		if !c.sees(d.ID) {
+			return spec.Errorf(403, "A plan for %s needs the right to view it.", d.ID)
+		}
+		changes = append(changes, plannedChange{d.ID, definition(d.Before), definition(d.After)})
+	}
+	c.reply(200, map[string]any{"changes": changes, "warnings": append([]string{}, result.Warnings...)})
+	return nil
+}
+
+func definition(a *spec.App) any {
+	if a != nil && a.Pod != nil {
+		return a.Pod
+	}
+	return a
+}
