@@ -174,6 +174,7 @@ func (s *Slave) attend(ctx context.Context, leader election.Peer) (answered bool
 		if !answered {
 			answered = true
 			s.leader.Store(&leader.Address)
+			wg.Go(func() { s.learnPolicy(watchCtx) })
 		}
 		events = spareEvents.Room(events, len(envs))
 		for _, env := range envs {

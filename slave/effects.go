@@ -46,6 +46,7 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		s.stats.checkpoints.Add(1)
 		s.writes = append(s.writes, journalItem{token: e.Token, records: e.Records})
 	case slavecore.Start:
+		s.noteOwner(&e)
 		s.runner.Start(s.spec(&e), e.Recovered)
 	case slavecore.Adopt:
 		s.adopted(&e)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/ca"
 	"github.com/meros-project/meros/internal/httpguard"
 	"github.com/meros-project/meros/internal/mesosjson"
 	"github.com/meros-project/meros/internal/slavehttp"
@@ -70,7 +71,10 @@ func (s *Slave) serveHTTP(ctx context.Context) error {
 		if cfg.MinVersion == 0 {
 			cfg.MinVersion = tls.VersionTLS12
 		}
-		ln = tls.NewListener(ln, cfg)
+		if ca.Of(cfg) != nil { // a token will do
+			cfg.ClientAuth = tls.VerifyClientCertIfGiven
+		}
+		ln = transport.ListenTLS(ln, cfg)
 	}
 	s.knowCallers()
 	guard := httpguard.Config{Hosts: []string{s.cfg.Advertise, s.cfg.Hostname}, Streams: isStream}

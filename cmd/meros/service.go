@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,7 @@ import (
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/access/pki"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -31,6 +33,8 @@ import (
 type serviceFlags struct {
 	master    masterFlags
 	log       logFlags
+	creds     credentialFlags
+	audit     auditFlags
 	http      string
 	advertise string
 	hostname  string
@@ -57,6 +61,8 @@ func (f *serviceFlags) add(cmd *cobra.Command, name, port string) {
 	flags.DurationVar(&f.failover, "failover-timeout", 7*24*time.Hour, "how long tasks and state are kept while no instance runs")
 	f.master.add(cmd)
 	f.log.add(cmd)
+	f.creds.add(cmd)
+	f.audit.add(cmd)
 	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName { // as the originals write them
 		return pflag.NormalizedName(strings.ReplaceAll(name, "_", "-"))
 	})
@@ -70,12 +76,13 @@ const maxAnonymousConns = 1024
 
 // A service is what a framework is made of.
 type service struct {
-	framework framework.Config
-	store     store.Store
-	address   string // under which others reach its interface
-	log       *slog.Logger
-	level     *slog.LevelVar
-	access    *access.Checker
+	framework   framework.Config
+	store       store.Store
+	address     string // under which others reach its interface
+	log         *slog.Logger
+	level       *slog.LevelVar
+	access      *access.Checker
+	credentials *pki.Credentials // nil for plain text
 }
 
 // An instance is a framework with a REST interface.
@@ -86,7 +93,7 @@ type instance interface {
 
 // run serves an instance until the command is interrupted. One that was replaced makes room for another, which stands by.
 func (f *serviceFlags) run(cmd *cobra.Command, create func(service) (instance, error)) error {
-	s, secure, err := f.service()
+	s, secure, err := f.service(cmd)
 	if err != nil {
 		return err
 	}
@@ -104,6 +111,12 @@ func (f *serviceFlags) run(cmd *cobra.Command, create func(service) (instance, e
 		s.store = file
 	}
 	s.access = frameworkweb.ClusterAccess(s.framework)
+	auditor, closeAudit, err := f.audit.open(s.log)
+	if err != nil {
+		return err
+	}
+	defer closeAudit()
+	s.access.Auditor = auditor
 	first, err := create(s)
 	if err != nil {
 		return &usageError{err}
@@ -113,7 +126,7 @@ func (f *serviceFlags) run(cmd *cobra.Command, create func(service) (instance, e
 		return badFlag("http", f.http, err.Error())
 	}
 	if secure != nil {
-		listener = tls.NewListener(listener, secure)
+		listener = transport.ListenTLS(listener, secure)
 	}
 	ctx, cancel := context.WithCancelCause(cmd.Context())
 	defer cancel(nil)
@@ -123,25 +136,31 @@ func (f *serviceFlags) run(cmd *cobra.Command, create func(service) (instance, e
 		present.Store(&h)
 	}
 	show(first)
-	served := make(chan struct{})
-	go func() {
-		defer close(served)
+	var wg sync.WaitGroup
+	if s.credentials != nil {
+		wg.Go(func() {
+			if err := s.credentials.Run(ctx); err != nil {
+				cancel(err)
+			}
+		})
+	}
+	wg.Go(func() {
 		handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { (*present.Load()).ServeHTTP(w, r) })
 		limit := transport.NewLimit(maxAnonymousConns, maxAnonymousConns)
 		if err := transport.ServeHTTP(ctx, listener, handler, new(httpguard.Callers).ConnContext, limit, s.log); err != nil {
-			cancel(err)
+			cancel(fmt.Errorf("--http %s: %w", f.http, err))
 		}
-	}()
+	})
 	defer func() {
 		cancel(nil)
-		<-served
+		wg.Wait()
 	}()
 	s.log.Info("serving", "http", s.framework.WebURL)
 	for next := first; ; show(next) {
 		err = next.Run(ctx)
 		switch {
 		case ctx.Err() != nil && cmd.Context().Err() == nil:
-			return fmt.Errorf("--http %s: %w", f.http, context.Cause(ctx))
+			return context.Cause(ctx)
 		case ctx.Err() != nil:
 			return nil
 		case !errors.Is(err, &offer.Refusal{Reason: offer.ReasonFrameworkConflict}):
@@ -155,7 +174,7 @@ func (f *serviceFlags) run(cmd *cobra.Command, create func(service) (instance, e
 }
 
 // service checks the flags. The store is left out.
-func (f *serviceFlags) service() (s service, secure *tls.Config, err error) {
+func (f *serviceFlags) service(cmd *cobra.Command) (s service, secure *tls.Config, err error) {
 	if s.log, s.level, err = f.log.leveled(); err != nil {
 		return s, nil, err
 	}
@@ -183,6 +202,12 @@ func (f *serviceFlags) service() (s service, secure *tls.Config, err error) {
 	}
 	if f.failover <= 0 {
 		return s, nil, badFlag("failover-timeout", f.failover.String(), "must be above zero")
+	}
+	if s.credentials, err = f.creds.open(cmd.Context(), &f.master.tls, "", s.address, access.GroupFramework, s.log); err != nil {
+		return s, nil, err
+	}
+	if c := s.credentials; c != nil && !cmd.Flags().Changed("master") && len(c.Masters()) > 0 {
+		f.master.addresses = c.Masters()
 	}
 	if secure, err = f.master.tls.config(); err != nil {
 		return s, nil, err

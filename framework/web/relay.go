@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -139,23 +139,18 @@ func principalOf(cfg *framework.Config) string {
 	if cfg.Principal != "" || cfg.TLS == nil {
 		return cfg.Principal
 	}
-	var cert *tls.Certificate
-	if get := cfg.TLS.GetClientCertificate; get != nil {
-		cert, _ = get(&tls.CertificateRequestInfo{})
-	} else if len(cfg.TLS.Certificates) > 0 {
-		cert = &cfg.TLS.Certificates[0]
-	}
-	if cert == nil || cert.Leaf == nil {
+	leaf, _ := transport.Leaf(cfg.TLS)
+	if leaf == nil {
 		return ""
 	}
-	if name := cert.Leaf.Subject.CommonName; name != "" || len(cert.Leaf.DNSNames) == 0 {
+	if name := leaf.Subject.CommonName; name != "" || len(leaf.DNSNames) == 0 {
 		return name
 	}
-	return cert.Leaf.DNSNames[0]
+	return leaf.DNSNames[0]
 }
 
 func (r *Relay) transport() *http.Transport {
-	return &http.Transport{TLSClientConfig: r.cfg.TLS, DisableKeepAlives: true}
+	return &http.Transport{DialTLSContext: transport.DialTLS(r.cfg.TLS), DisableKeepAlives: true}
 }
 
 // ask asks a master what the connected instance has told it.

@@ -37,7 +37,7 @@ func benchmarks() []benchmark {
 }
 
 func main() {
-	slave.Supervise(nil)
+	slave.Supervise(benchFuncs())
 	asChild()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
