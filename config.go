@@ -16,6 +16,8 @@ import (
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/console"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/access/pki"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -33,7 +35,8 @@ type Config struct {
 	// address. Defaults to Listen.
 	Advertise string
 	// Masters has the advertised address of every master, the same list on every node. Use three or
-	// five for high availability. Required with NoMaster. Defaults to this node alone.
+	// five for high availability. Required with NoMaster. Defaults to this node alone. With the
+	// built-in certificate authority it is not needed: masters join by their tokens.
 	Masters []string
 	// Name is the cluster's name. Nodes with different names refuse each other. Defaults to "meros"
 	// for a master; a node without one then joins a cluster of any name.
@@ -46,6 +49,10 @@ type Config struct {
 	// NoConsole leaves out the web console, which a master serves at /ui/. Defaults to false.
 	NoConsole bool
 
+	// Credentials secure the node with a certificate from package pki, in place of TLS and TLSDomain.
+	// The node renews the certificate. If it is revoked, the node kills its tasks and stops. A master
+	// that was admitted by a token adds itself to the cluster. Defaults to none.
+	Credentials *pki.Credentials
 	// TLS authenticates both ends of every connection; see [master.Config.TLS]. Defaults to plain
 	// text, which is allowed only on loopback unless Insecure is set.
 	TLS *tls.Config
@@ -54,6 +61,13 @@ type Config struct {
 	TLSDomain string
 	// Insecure allows plain text beyond loopback. Defaults to false.
 	Insecure bool
+	// Authenticator identifies callers in the program's own way; see [master.Config.Authenticator].
+	// Defaults to the cluster's certificates and tokens.
+	Authenticator access.Authenticator
+	// Authorizer decides what callers may do. Defaults to the cluster's policy.
+	Authorizer access.Authorizer
+	// Auditor receives a record of each change, access to a task and denial. Defaults to none.
+	Auditor access.Auditor
 	// Logger defaults to none.
 	Logger *slog.Logger
 
@@ -83,6 +97,9 @@ func badField(field string, value any, allowed string) error {
 
 // Validate reports the first field with a value that is not allowed.
 func (c Config) Validate() error {
+	if c.Credentials != nil && (c.TLS != nil || c.TLSDomain != "") {
+		return badField("Credentials", c.Credentials.Principal(), "must not be set together with TLS or TLSDomain")
+	}
 	c = c.withDefaults()
 	if err := c.validateAddresses(); err != nil {
 		return err
@@ -131,7 +148,7 @@ func (c Config) validateAddresses() error {
 	switch {
 	case c.NoMaster && len(c.Masters)+len(c.Slave.Masters)+len(c.Framework.Masters) == 0 && c.Slave.Detector == nil && c.Framework.Detector == nil:
 		return badField("Masters", c.Masters, "must have at least one host:port when NoMaster is set")
-	case c.usesRaft() && !c.Raft.Join && len(c.Masters) > 0 && !slices.Contains(c.Masters, c.address()):
+	case c.usesRaft() && !c.Raft.Join && c.Raft.Bootstrap == nil && len(c.Masters) > 0 && !slices.Contains(c.Masters, c.address()):
 		return badField("Masters", c.Masters, "must contain this node's address "+c.address()+
 			"; set NoMaster for a worker node, or Raft.Join for a master that joins a running cluster")
 	}
@@ -151,6 +168,17 @@ func (c Config) withDefaults() Config {
 		c.Listen = defaultListen
 	default:
 		c.Listen = freePort
+	}
+	if creds := c.Credentials; creds != nil {
+		c.TLS, c.TLSDomain = creds.TLS(), creds.Domain()
+		if known := creds.Masters(); len(known) > 0 { // the built-in authority
+			if len(c.Masters) == 0 {
+				c.Masters = known
+			}
+			// The first master starts alone, because the others need a leader to get their certificates.
+			c.Raft.Bootstrap = []election.Peer{}
+			c.Raft.Join = c.Raft.Join || creds.Joined()
+		}
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -183,6 +211,7 @@ func (c Config) master(dir, address string) (master.Config, error) {
 	m.Listen, m.Advertise = c.Listen, address
 	m.ClusterName = cmp.Or(m.ClusterName, c.Name)
 	m.TLS, m.TLSDomain, m.Insecure = cmp.Or(m.TLS, c.TLS), cmp.Or(m.TLSDomain, c.TLSDomain), m.Insecure || c.Insecure
+	m.Authenticator, m.Authorizer, m.Auditor = or(m.Authenticator, c.Authenticator), or(m.Authorizer, c.Authorizer), or(m.Auditor, c.Auditor)
 	m.Logger = cmp.Or(m.Logger, c.Logger)
 	if m.Console == nil && !c.NoConsole {
 		m.Console = console.New()
@@ -220,6 +249,7 @@ func (c Config) slave(dir, address string) slave.Config {
 	}
 	s.ClusterName = cmp.Or(s.ClusterName, c.Name)
 	s.TLS, s.TLSDomain, s.Insecure = cmp.Or(s.TLS, c.TLS), cmp.Or(s.TLSDomain, c.TLSDomain), s.Insecure || c.Insecure
+	s.Authenticator, s.Authorizer, s.Auditor = or(s.Authenticator, c.Authenticator), or(s.Authorizer, c.Authorizer), or(s.Auditor, c.Auditor)
 	s.Logger = cmp.Or(s.Logger, c.Logger)
 	return s
 }
@@ -236,4 +266,12 @@ func (c Config) framework(name, address string) framework.Config {
 	f.TLS, f.TLSDomain, f.Insecure = cmp.Or(f.TLS, c.TLS), cmp.Or(f.TLSDomain, c.TLSDomain), f.Insecure || c.Insecure
 	f.Logger = cmp.Or(f.Logger, c.Logger).With("framework", name)
 	return f
+}
+
+// or is cmp.Or for interfaces, whose values may be functions, which cannot be compared.
+func or[T any](a, b T) T {
+	if any(a) != nil {
+		return a
+	}
+	return b
 }

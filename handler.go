@@ -1,21 +1,25 @@
 package meros
 
 import (
+	"cmp"
 	"context"
-	"crypto/tls"
-	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
+	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/httpguard"
 	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/offer/access"
 )
 
-const servicePrefix = "/service/"
+const (
+	servicePrefix = "/service/"
+	// maxAnonymous bounds the connections without a certificate, as on a master's port.
+	maxAnonymous = 512
+)
 
 // Handler returns the node's HTTP API for the program's own server: the master's API and console,
 // and each registered framework's API under /service/NAME/. A node without a master serves its
@@ -25,8 +29,9 @@ const servicePrefix = "/service/"
 //
 //	mux.Handle("/cluster/", node.Handler())
 //
-// Unless the cluster has an access policy, the handler trusts its callers, so put the program's own
-// authentication in front of it. It answers 503 until Run has started the node.
+// With Config.Authenticator, Config.Authorizer or an access policy, the handler checks every caller.
+// Otherwise it trusts them, so put the program's own authentication in front of it. It answers 503
+// until Run has started the node.
 func (n *Node) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		http.StripPrefix(mountPrefix(r), http.HandlerFunc(n.serve)).ServeHTTP(w, r)
@@ -39,7 +44,7 @@ func (n *Node) serve(w http.ResponseWriter, r *http.Request) {
 	case m != nil:
 		m.Handler().ServeHTTP(w, r)
 	case n.cfg.NoMaster && strings.HasPrefix(r.URL.Path, servicePrefix):
-		n.services(nil).ServeHTTP(w, r)
+		n.workerServices().ServeHTTP(w, r)
 	case n.cfg.NoMaster && s != nil:
 		s.Handler().ServeHTTP(w, r)
 	default:
@@ -98,28 +103,35 @@ func unavailable(w http.ResponseWriter, why string) {
 	http.Error(w, why, http.StatusServiceUnavailable)
 }
 
-// serveServices serves the frameworks' APIs on a node that has no master's port to serve them on.
-// Only other instances call there, so with TLS every caller needs a certificate.
-func (n *Node) serveServices(ctx context.Context, ln net.Listener) error {
-	handler := n.services(nil)
-	switch plain := transport.CheckPlain(ln.Addr()); {
-	case n.cfg.TLS != nil:
-		secure := n.cfg.TLS.Clone()
-		secure.MinVersion = max(secure.MinVersion, tls.VersionTLS13)
-		if secure.ClientCAs != nil {
-			secure.ClientAuth = tls.RequireAndVerifyClientCert
+// checkedServices applies the checks that a master applies to /service/, on a node without one.
+func (n *Node) checkedServices() http.Handler {
+	cfg := n.Framework("service")
+	checker := web.ClusterAccess(cfg)
+	checker.Authenticator, checker.Authorizer = or(n.cfg.Authenticator, checker.Authenticator), or(n.cfg.Authorizer, checker.Authorizer)
+	checker.Auditor = n.cfg.Auditor
+	services := n.services(nil)
+	return checker.Handler(httpguard.Reauthenticate(checker.Authenticator, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, servicePrefix), "/")
+		if access.Allow(w, r, access.UseService, access.Object{FrameworkName: name}) {
+			services.ServeHTTP(w, r)
 		}
-		ln = tls.NewListener(ln, secure)
-	case plain == nil:
-		handler = transport.KnownHost(n.Addr(), handler)
-	case !n.cfg.Insecure:
-		_ = ln.Close()
-		return fmt.Errorf("meros: Config.Listen: %w", plain)
-	}
-	server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
-		ErrorLog: slog.NewLogLogger(n.cfg.Logger.Handler(), slog.LevelDebug)}
-	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-	if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+	})))
+}
+
+// serveServices serves the frameworks' APIs on a node that has no master's port to serve them on.
+func (n *Node) serveServices(ctx context.Context, ln net.Listener) error {
+	mux := transport.NewMux(ln, transport.MuxConfig{TLS: n.cfg.TLS, Domain: n.cfg.TLSDomain, Insecure: n.cfg.Insecure, Logger: n.cfg.Logger})
+	requests := mux.Listener(transport.HTTP)
+	ctx, cancel := context.WithCancel(ctx)
+	sorted := make(chan error, 1)
+	go func() {
+		defer cancel()
+		sorted <- mux.Run(ctx)
+	}()
+	handler := httpguard.Wrap(httpguard.Config{Hosts: []string{n.Addr()}}, n.workerServices())
+	err := transport.ServeHTTP(ctx, requests, handler, nil, transport.NewLimit(maxAnonymous, maxAnonymous/4), n.cfg.Logger)
+	cancel()
+	if err = cmp.Or(<-sorted, err); err != nil {
 		return fmt.Errorf("meros: serve on %s: %w", ln.Addr(), err)
 	}
 	return nil

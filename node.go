@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/offer/access/pki"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -24,6 +27,8 @@ type Node struct {
 	master  atomic.Pointer[master.Master]
 	slave   atomic.Pointer[slave.Slave]
 
+	workerServices func() http.Handler // for a node without a master
+
 	mu         sync.Mutex
 	frameworks map[string]*registration
 	start      func(*registration) // nil until Run starts frameworks
@@ -37,7 +42,9 @@ func New(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	return &Node{cfg: cfg.withDefaults(), ready: make(chan struct{}), frameworks: map[string]*registration{}}, nil
+	n := &Node{cfg: cfg.withDefaults(), ready: make(chan struct{}), frameworks: map[string]*registration{}}
+	n.workerServices = sync.OnceValue(n.checkedServices)
+	return n, nil
 }
 
 // Ready is closed once the node is part of a working cluster: its master knows a leader, and its
@@ -103,6 +110,15 @@ func (n *Node) Run(ctx context.Context) (err error) {
 }
 
 func (n *Node) startParts(p *parts, dir string) error {
+	if creds := n.cfg.Credentials; creds != nil {
+		p.run(func(ctx context.Context) error {
+			err := creds.Run(ctx)
+			if errors.Is(err, pki.ErrRevoked) {
+				n.Leave() // no master will talk to this node again, not even to have its tasks killed
+			}
+			return err
+		})
+	}
 	if !n.cfg.NoMaster {
 		if err := n.startMaster(p, dir); err != nil || p.ctx.Err() != nil {
 			return err
@@ -148,6 +164,21 @@ func (n *Node) startMaster(p *parts, dir string) error {
 	case <-m.Ready():
 	case <-p.ctx.Done():
 	}
+	if elector, ok := cfg.Election.(*raft.Elector); ok && n.cfg.Credentials != nil {
+		p.run(func(ctx context.Context) error { return n.becomeMember(ctx, elector) })
+	}
+	return nil
+}
+
+// becomeMember gets a vote for a master that was admitted by a token, and then waits for ctx.
+func (n *Node) becomeMember(ctx context.Context, elector *raft.Elector) error {
+	// Self fails only if the elector does, and the master reports that.
+	if self, err := elector.Self(ctx); err == nil {
+		if err := n.cfg.Credentials.BecomeMember(ctx, self); err != nil && ctx.Err() == nil {
+			return fmt.Errorf("meros: join the masters: %w", err)
+		}
+	}
+	<-ctx.Done()
 	return nil
 }
 

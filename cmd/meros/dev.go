@@ -21,6 +21,7 @@ import (
 
 type devFlags struct {
 	log         logFlags
+	audit       auditFlags
 	listen      string
 	slaveListen string
 	marathon    string
@@ -60,6 +61,7 @@ and sleep.`,
 	f.isolation.add(cmd)
 	f.images.add(cmd)
 	f.gpus.add(cmd)
+	f.audit.add(cmd)
 	f.log.add(cmd)
 	return cmd
 }
@@ -117,6 +119,12 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return err
 	}
+	auditor, closeAudit, err := f.audit.open(cfg.Logger)
+	if err != nil {
+		return err
+	}
+	defer closeAudit()
+	cfg.Auditor = auditor
 	// The reader of the output may exit first, as tee does at Ctrl-C, and cleanup must still run. The
 	// signal is caught, not ignored, because tasks would inherit an ignored signal.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)

@@ -86,7 +86,7 @@ func newDemoWorker(n *embedded.Node, cfg embedded.Config, i int) (*embedded.Node
 	describeDemoSlave(&s, i)
 	s.Listen, s.Resources, s.DetectResources = "", resource.Must(demoResources(i)), nil
 	s.GPU, s.Bridge = gpu.Config{}, bridge.Config{} // the devices and the subnet are the first slave's
-	return embedded.New(embedded.Config{Dir: filepath.Join(cfg.Dir, s.Hostname), NoMaster: true, Masters: []string{n.Addr()}, Slave: s})
+	return embedded.New(embedded.Config{Dir: filepath.Join(cfg.Dir, s.Hostname), NoMaster: true, Masters: []string{n.Addr()}, Slave: s, Auditor: cfg.Auditor})
 }
 
 func setDemoQuotas(ctx context.Context, n *embedded.Node) error {

@@ -15,7 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/chronos"
 	"github.com/meros-project/meros/framework/marathon"
 	registered "github.com/meros-project/meros/framework/service"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/httpguard"
 )
 
 // A devService is Marathon or Chronos in meros dev.
@@ -63,7 +63,7 @@ func (f *devFlags) startServices(cmd *cobra.Command, n *embedded.Node, log *slog
 			return started, badFlag(s.name, s.address, err.Error())
 		}
 		address := ln.Addr().String()
-		server := &http.Server{Handler: transport.KnownHost(address, below("/service/"+s.name, n.Handler())),
+		server := &http.Server{Handler: httpguard.Wrap(httpguard.Config{}, below("/service/"+s.name, n.Handler())),
 			ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
 		go func() { _ = server.Serve(ln) }()
 		started = append(started, devService{name: s.name, status: "http://" + address, server: server})

@@ -17,11 +17,14 @@ import (
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/internal/recording"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/offer/access"
 )
 
 type masterNodeFlags struct {
 	log         logFlags
 	tls         tlsFlags
+	creds       credentialFlags
+	audit       auditFlags
 	gossip      gossipFlags
 	zk          zkFlags
 	listen      string
@@ -88,6 +91,8 @@ and --refill-from to have it fetch the state from the other masters.`,
 	flags.DurationVar(&f.zk.timeout, "zk-session-timeout", 10*time.Second, "with --zk: how long the leader may be silent before another master takes over")
 	f.gossip.add(cmd)
 	f.tls.add(cmd)
+	f.creds.add(cmd)
+	f.audit.add(cmd)
 	f.log.add(cmd)
 	return cmd
 }
@@ -177,6 +182,15 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	auditor, closeAudit, err := f.audit.open(log)
+	if err != nil {
+		return err
+	}
+	defer closeAudit()
+	creds, err := f.creds.open(cmd.Context(), &f.tls, f.workDir, f.advertise, access.GroupMaster, log)
+	if err != nil {
+		return err
+	}
 	tlsConfig, err := f.tls.config()
 	if err != nil {
 		return err
@@ -200,8 +214,8 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 	}
 	defer members.stop()
 	cfg := embedded.Config{NoSlave: true, Listen: f.listen, Advertise: f.advertise, Name: f.gossip.cluster,
-		TLS: tlsConfig, TLSDomain: f.tls.domain, Insecure: f.tls.insecure, Logger: log,
-		Master: master.Config{Version: version(), OfferTimeout: f.offers, Recorder: f.recorder(), MesosCompat: f.mesosCompat,
+		Credentials: creds, Insecure: f.tls.insecure, Auditor: auditor, Logger: log,
+		Master: master.Config{TLS: tlsConfig, Version: version(), OfferTimeout: f.offers, Recorder: f.recorder(), MesosCompat: f.mesosCompat,
 			Hooks: master.Hooks{Elected: members.leads, Deposed: func(uint64) { members.leads(0) }}}}
 	if err := f.configureElection(cmd.Context(), &cfg, members); err != nil {
 		return err

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -18,12 +20,15 @@ import (
 	"github.com/meros-project/meros/isolation/fetch"
 	processes "github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/slave"
 )
 
 type slaveFlags struct {
 	log            logFlags
 	tls            tlsFlags
+	creds          credentialFlags
+	audit          auditFlags
 	gossip         gossipFlags
 	masters        []string
 	zk             zkTLS
@@ -75,7 +80,7 @@ set it to zero, as in disk:0 or ports:[].`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.masters, "master", nil, "`HOST:PORT` of one or more masters, comma-separated, or zk://HOST,.../PATH; required without --join")
+	flags.StringSliceVar(&f.masters, "master", nil, "`HOST:PORT` of one or more masters, comma-separated, or zk://HOST,.../PATH; required without --join or --join-token")
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:5051", "`HOST:PORT` of the slave's HTTP API")
 	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` at which other machines reach --listen; by default --listen or, if that is a wildcard\nsuch as 0.0.0.0:5051, the local address of the connection to the master")
 	flags.StringVar(&f.executorListen, "executor-listen", "", "loopback `HOST:PORT` that serves Mesos' executor API in plain HTTP, for a slave with TLS; by default\nexecutors use --listen")
@@ -106,6 +111,8 @@ set it to zero, as in disk:0 or ports:[].`,
 	f.gossip.add(cmd)
 	flags.Lookup("cluster").Usage = "`name` of the cluster: gossip with other names is refused and, if the flag is given, so are their masters"
 	f.tls.add(cmd)
+	f.creds.add(cmd)
+	f.audit.add(cmd)
 	f.zk.add(cmd)
 	f.log.add(cmd)
 	return cmd
@@ -171,12 +178,9 @@ func (f *slaveFlags) keep(cfg *slave.Config) error {
 	return nil
 }
 
-func (f *slaveFlags) config() (slave.Config, error) {
+func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 	cfg := slave.Config{Masters: f.masters, Listen: f.listen, Advertise: f.advertise, WorkDir: f.workDir, Hostname: f.hostname, Insecure: f.tls.insecure, TLSDomain: f.tls.domain,
-		Version: version()}
-	if f.workDir == "" {
-		return cfg, badFlag("work-dir", "", "is required: a directory that survives a restart")
-	}
+		Version: version(), Logger: log}
 	if err := checkMasters("master", f.masters, &f.zk); err != nil {
 		return cfg, err
 	}
@@ -186,14 +190,7 @@ func (f *slaveFlags) config() (slave.Config, error) {
 	if err := f.tls.mayDial(cfg.Masters); err != nil {
 		return cfg, err
 	}
-	if err := checkAddress("listen", f.listen); err != nil {
-		return cfg, err
-	}
-	if f.advertise != "" {
-		if err := checkAddress("advertise", f.advertise); err != nil {
-			return cfg, err
-		}
-	} else if err := f.reachable(cfg.Masters); err != nil {
+	if err := f.reachable(cfg.Masters); err != nil && f.advertise == "" {
 		return cfg, err
 	}
 	if cfg.ExecutorListen = f.executorListen; f.executorListen != "" {
@@ -245,9 +242,6 @@ func (f *slaveFlags) config() (slave.Config, error) {
 	if err := mayListen("listen", f.listen, cfg.TLS != nil || f.tls.insecure); err != nil {
 		return cfg, err
 	}
-	if cfg.Logger, err = f.log.logger(); err != nil {
-		return cfg, err
-	}
 	cfg.Fetch.Proxy = cfg.Image.Store.Proxy
 	cfg.GPU, err = f.gpus.config(cfg.Resources, cfg.Logger)
 	return cfg, err
@@ -270,11 +264,43 @@ func (f *slaveFlags) reachable(masters []string) error {
 	return nil
 }
 
+// checkIdentity checks the flags that decide where the slave's certificate is kept and what it says.
+func (f *slaveFlags) checkIdentity() error {
+	if f.workDir == "" {
+		return badFlag("work-dir", "", "is required: a directory that survives a restart")
+	}
+	if f.advertise != "" {
+		if err := checkAddress("advertise", f.advertise); err != nil {
+			return err
+		}
+	}
+	return checkAddress("listen", f.listen)
+}
+
 func (f *slaveFlags) run(cmd *cobra.Command) error {
-	cfg, err := f.config()
+	if err := f.checkIdentity(); err != nil {
+		return err
+	}
+	log, err := f.log.logger()
 	if err != nil {
 		return err
 	}
+	creds, err := f.creds.open(cmd.Context(), &f.tls, f.workDir, cmp.Or(f.advertise, f.listen), access.GroupSlave, log)
+	if err != nil {
+		return err
+	}
+	if creds != nil && len(f.masters) == 0 && len(f.gossip.join) == 0 {
+		f.masters = creds.Masters()
+	}
+	cfg, err := f.config(log)
+	if err != nil {
+		return err
+	}
+	auditor, closeAudit, err := f.audit.open(log)
+	if err != nil {
+		return err
+	}
+	defer closeAudit()
 	if len(f.masters) == 0 && len(f.gossip.join) == 0 {
 		return badFlag("master", "", "is required, or --join: without either the slave cannot find a master")
 	}
@@ -296,7 +322,7 @@ func (f *slaveFlags) run(cmd *cobra.Command) error {
 	} else if len(f.masters) == 0 {
 		cfg.Detector = members.detector()
 	}
-	s, err := embedded.New(embedded.Config{NoMaster: true, Slave: cfg})
+	s, err := embedded.New(embedded.Config{NoMaster: true, Credentials: creds, Auditor: auditor, Slave: cfg})
 	if err != nil {
 		return &usageError{err}
 	}
