@@ -38,7 +38,11 @@ func (c *Chronos) servePlan(w http.ResponseWriter, r *http.Request) error {
 	v, known := c.core.Job(j.Name)
 	c.mu.Unlock()
 	var before *Job
-	if old, err := decodeSpec(v.Job.Spec); known && err == nil {
+	if known {
+		old, err := decodeSpec(v.Job.Spec)
+		if err != nil {
+			return err
+		}
 		if startsNow(&j) && sameButForStart(old, after) {
 			after = old
 		}
