@@ -99,6 +99,8 @@ func checkImport(f file, r room, target string) []string {
 			refuse("nothing imports a test suite")
 		case matches("internal/testutil/...", own) && !under(f.pkg, []string{"internal/testutil", "internal/tests", "internal/bench"}):
 			refuse("only tests and benchmarks import test helpers")
+		case r.pure && matches("offer/access/...", own):
+			refuse("a pure package may not import one that does I/O")
 		case !allowed:
 			refuse("arrows go down: vocabulary <- cores <- shells <- applications; allowed here: " + strings.Join(r.ours, " "))
 		}
