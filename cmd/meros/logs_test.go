@@ -96,7 +96,7 @@ func TestLogsAndNames(t *testing.T) {
 	testenv.Eventually(t, "both run", func() bool { return c.running("twin") == 2 })
 	tasks := c.tasks()
 	id := tasks[0].ID
-	fails(2, `task "twin" is ambiguous: it matches `+id+` \(twin, TASK_RUNNING in f-\d\), `+tasks[1].ID, "kill", "twin")
+	fails(2, `task "twin" is ambiguous: it matches (run-\w+ \(twin, TASK_RUNNING in f-\d\)[,;] ){2}`, "kill", "twin")
 	fails(1, `task "nothing": no such task \(meros tasks --all lists them\)`, "kill", id, "nothing")
 	fails(1, `framework "marathon": no such framework`, "tasks", "--framework", "marathon")
 	fails(1, `slave "s-2": no such slave`, "drain", "s-2")

@@ -256,6 +256,8 @@ func (j *runJob) outcome() error {
 	case st.Reason == offer.ReasonContainerLimitation, st.Reason == offer.ReasonContainerLimitationMemory,
 		st.Reason == offer.ReasonContainerLimitationDisk, st.Reason == offer.ReasonTaskHealthCheckStatusUpdated, launcher.Preempted(*st):
 		j.noticef("%s%s (%s)", who, message, st.Reason)
+	case st.State == offer.Killed && !j.killed && strings.HasPrefix(message, "killed by "): // meros kill
+		j.noticef("%s%s", who, message)
 	case j.count > 1 && !j.killed:
 		j.noticef("%s%s", who, st.Exit)
 	}
