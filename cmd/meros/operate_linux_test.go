@@ -40,7 +40,7 @@ func TestAnOperatorDrainsSlavesAndSaysWhatRolesGet(t *testing.T) {
 	do(0, "", "deactivate", slave)
 	state("connected, deactivated")
 	do(0, "", "reactivate", slave)
-	do(1, `slave "s-99": is not known`, "drain", "s-99")
+	do(1, `slave "s-99": no such slave`, "drain", "s-99")
 	do(2, "--grace", "drain", slave, "--grace", "-1s")
 	do(2, "required is SLAVE", "drain")
 

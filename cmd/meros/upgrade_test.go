@@ -68,6 +68,7 @@ func TestRollingUpgradeFromTheRelease(t *testing.T) {
 		})
 	}
 	works("before the upgrade")
+	c.operate("weight", "web", "2") // over the node protocol: these masters lack POST /operate
 	for _, n := range nodes {
 		n.signal(syscall.SIGTERM)
 		require.Zero(t, n.exit(), n.name)

@@ -120,7 +120,7 @@ func TestFlagsOfZooKeeperThatAreRefused(t *testing.T) {
 	}
 	_, errs, code := meros(t, "tasks", "--master", "zk://127.0.0.1:1/p")
 	require.Equal(t, 1, code)
-	require.Contains(t, errs, "the leading master cannot be found by --master: the ensemble does not answer: server 127.0.0.1:1: dial tcp 127.0.0.1:1: connect: connection refused")
+	require.Contains(t, errs, "no leader is available: the election service does not answer: server 127.0.0.1:1: dial tcp 127.0.0.1:1: connect: connection refused")
 	require.Equal(t, 1, strings.Count(errs, "\n"), errs)
 }
 
