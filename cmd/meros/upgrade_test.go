@@ -68,7 +68,8 @@ func TestRollingUpgradeFromTheRelease(t *testing.T) {
 		})
 	}
 	works("before the upgrade")
-	c.operate("weight", "web", "2") // over the node protocol: these masters lack POST /operate
+	_, errs, code := meros(t, c.args("weight", "web", "2")...) // over the node protocol: these masters lack POST /operate
+	require.Zero(t, code, errs)
 	for _, n := range nodes {
 		n.signal(syscall.SIGTERM)
 		require.Zero(t, n.exit(), n.name)

@@ -33,6 +33,7 @@ type Error struct {
 	Body    []byte // the server's answer, up to 64 KiB
 }
 
+// Error names the server and its message.
 func (e *Error) Error() string { return e.Address + ": " + e.Message }
 
 // Is matches ErrNotFound.
@@ -76,6 +77,7 @@ type SecurityError struct {
 	Err     error // may be nil
 }
 
+// Error names the server and the problem.
 func (e *SecurityError) Error() string {
 	if e.Err == nil {
 		return fmt.Sprintf("%s: %s", e.Address, e.Problem)
@@ -83,6 +85,7 @@ func (e *SecurityError) Error() string {
 	return fmt.Sprintf("%s: %s: %v", e.Address, e.Problem, e.Err)
 }
 
+// Unwrap returns the cause.
 func (e *SecurityError) Unwrap() error { return e.Err }
 
 // diagnose finds out why a connection gave no HTTP response.

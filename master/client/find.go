@@ -18,6 +18,7 @@ type AmbiguousError struct {
 
 const maxListedCandidates = 10
 
+// Error lists the first ten candidates.
 func (e *AmbiguousError) Error() string {
 	listed := strings.Join(e.Candidates[:min(len(e.Candidates), maxListedCandidates)], ", ")
 	if more := len(e.Candidates) - maxListedCandidates; more > 0 {
