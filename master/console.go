@@ -5,12 +5,10 @@ import (
 	"errors"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/meros-project/meros/internal/console/host"
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 )
 
 // A Console is the web console that a master serves at /ui/. Package master/console makes one. It
@@ -67,14 +65,8 @@ func (m *Master) consoleSource() host.Source {
 		Members: m.Members,
 		Events:  func() []host.Event { return nil },
 		Drain:   m.Drain, Reactivate: m.Reactivate,
-		Kill: func(context.Context, offer.FrameworkID, offer.TaskID) error { return errors.ErrUnsupported },
-		NewSignIn: func(context.Context, access.Principal) (string, time.Time, error) {
-			return "", time.Time{}, errors.ErrUnsupported
-		},
-		RedeemSignIn: func(context.Context, string) (string, time.Time, error) {
-			return "", time.Time{}, errors.ErrUnsupported
-		},
-		EndSignIn: func(context.Context, string) error { return errors.ErrUnsupported },
-		TLS:       m.cfg.TLS, Version: m.cfg.Version,
+		Kill:      func(context.Context, offer.FrameworkID, offer.TaskID) error { return errors.ErrUnsupported },
+		NewSignIn: m.newSignIn, RedeemSignIn: m.redeemSignIn, EndSignIn: m.endSignIn,
+		TLS: m.cfg.TLS, Version: m.cfg.Version,
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/console"
 )
 
 // masters are several real masters in this process, on loopback TCP, with Raft on disk.
@@ -29,7 +30,8 @@ type masters struct {
 }
 
 // startMasters starts n masters with data folders below dir. Wrap is applied to their listeners.
-func startMasters(ctx context.Context, dir string, n int, logger *slog.Logger, wrap func(net.Listener) net.Listener) (*masters, error) {
+func startMasters(ctx context.Context, dir string, n int, logger *slog.Logger, wrap func(net.Listener) net.Listener,
+	options ...func(*master.Config)) (*masters, error) {
 	m := &masters{elected: make(chan uint64, 64)}
 	var listeners []net.Listener
 	var peers []election.Peer
@@ -49,7 +51,7 @@ func startMasters(ctx context.Context, dir string, n int, logger *slog.Logger, w
 	for i, ln := range listeners {
 		ln = wrap(ln)
 		log := logger.With("node", fmt.Sprintf("master-%d", i))
-		node, err := newMaster(filepath.Join(dir, fmt.Sprintf("master-%d", i)), ln, peers, master.Recorder{}, master.Hooks{Elected: m.note, Deposed: func(uint64) { m.deposed.Add(1) }}, log)
+		node, err := newMaster(filepath.Join(dir, fmt.Sprintf("master-%d", i)), ln, peers, master.Recorder{}, master.Hooks{Elected: m.note, Deposed: func(uint64) { m.deposed.Add(1) }}, log, options...)
 		if err != nil {
 			m.cancel()
 			for _, ln := range listeners[i:] {
@@ -77,12 +79,18 @@ func (m *masters) note(reign uint64) {
 }
 
 // newMaster makes a master with default settings on Raft.
-func newMaster(dir string, ln net.Listener, peers []election.Peer, record master.Recorder, hooks master.Hooks, logger *slog.Logger) (*master.Master, error) {
+func newMaster(dir string, ln net.Listener, peers []election.Peer, record master.Recorder, hooks master.Hooks, logger *slog.Logger,
+	options ...func(*master.Config)) (*master.Master, error) {
 	elector, err := raft.New(raft.Config{Dir: dir, Cluster: "bench", Bootstrap: peers})
 	if err != nil {
 		return nil, err
 	}
-	return master.New(master.Config{Election: elector, Listener: ln, ClusterName: "bench", Recorder: record, Hooks: hooks, Logger: logger})
+	cfg := master.Config{Election: elector, Listener: ln, ClusterName: "bench", Recorder: record, Hooks: hooks, Logger: logger,
+		Console: console.New()}
+	for _, option := range options {
+		option(&cfg)
+	}
+	return master.New(cfg)
 }
 
 // awaitLeader waits for the first election and returns its reign.

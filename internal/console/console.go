@@ -31,9 +31,6 @@ const (
 	maxRequests, maxStreams = 64, 256
 	// maxQuery is the longest query that is read, in bytes.
 	maxQuery = 8 << 10
-	// requestHeader must be sent with each POST. A page of another origin cannot send it without a
-	// preflight, which only other masters pass.
-	requestHeader = "Meros-Console"
 )
 
 // A Server is the console of one master.
@@ -115,8 +112,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	r = r.Clone(r.Context())
 	r.Header.Del("Origin") // answered above; the leader must not answer it again
-	if r.Method != http.MethodGet && r.Method != http.MethodHead && r.Header.Get(requestHeader) == "" {
-		replyError(w, failf(http.StatusForbidden, "A request that changes something needs the header %s.", requestHeader))
+	// A page of another origin cannot send this type without a preflight, which only masters pass.
+	if kind := r.Header.Get("Content-Type"); r.Method != http.MethodGet && r.Method != http.MethodHead && !strings.EqualFold(kind, "application/json") {
+		replyError(w, failf(http.StatusUnsupportedMediaType, "The Content-Type of a change is %.60q (allowed: application/json).", kind))
 		return
 	}
 	if len(r.URL.RawQuery) > maxQuery {

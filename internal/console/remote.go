@@ -16,11 +16,12 @@ import (
 
 	"github.com/meros-project/meros/internal/egress"
 	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer/access"
 )
 
 const (
-	dialTimeout = 2 * time.Second
+	dialTimeout = 3 * time.Second
 	// maxAnswer bounds a JSON answer of a slave or a framework.
 	maxAnswer = 32 << 20
 )
@@ -28,13 +29,14 @@ const (
 // newClient returns the client for slaves and frameworks. They choose their own addresses, so it
 // follows no redirect and refuses link-local and metadata addresses.
 func newClient(config *tls.Config) *http.Client {
-	if config != nil {
-		config = config.Clone()
-		config.NextProtos = nil
-	}
 	dialer := &net.Dialer{Timeout: dialTimeout, ControlContext: egress.Policy{Loopback: true}.Control}
+	dialTLS := func(ctx context.Context, network, address string) (net.Conn, error) {
+		current := transport.Current(config).Clone() // certificates and authorities get replaced
+		current.NextProtos = nil
+		return (&tls.Dialer{NetDialer: dialer, Config: current}).DialContext(ctx, network, address)
+	}
 	return &http.Client{
-		Transport: &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: config, TLSHandshakeTimeout: buildTimeout,
+		Transport: &http.Transport{DialContext: dialer.DialContext, DialTLSContext: dialTLS,
 			ResponseHeaderTimeout: actionTimeout, MaxIdleConns: 64, MaxIdleConnsPerHost: 4, IdleConnTimeout: 30 * time.Second, DisableCompression: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}

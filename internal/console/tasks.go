@@ -122,35 +122,18 @@ func inState(t *mastercore.TaskBrief, filter string) bool {
 }
 
 // findTasks returns one page of the visible tasks that pass keep, of one framework or of all: those
-// that have not ended first, then by their latest status. It holds little more than the tasks up to
-// that page.
+// that have not ended first, then by their latest status.
 func (q *request) findTasks(framework offer.FrameworkID, keep func(*mastercore.TaskBrief) bool) (taskList, error) {
 	page, err := q.pageNumber()
 	if err != nil {
 		return taskList{}, err
 	}
-	type hit struct {
-		ended int8
-		ref   uint32
-		at    int64
-	}
-	order := func(a, b hit) int {
-		if a.ended != b.ended {
-			return int(a.ended - b.ended)
-		}
-		if a.at != b.at {
-			return cmp.Compare(b.at, a.at)
-		}
-		return cmp.Compare(b.ref, a.ref)
-	}
-	var hits []hit
-	wanted, total, trimmed := page*pageSize, 0, false
+	top := topHits{wanted: page * pageSize}
 	q.snap.view.ScanTasks(func(f *offer.Framework) bool { return (framework == "" || f.ID == framework) && q.seesFramework(f) },
 		func(t *mastercore.TaskBrief) bool {
 			if !keep(t) {
 				return true
 			}
-			total++
 			h := hit{ref: t.Ref, at: math.MaxInt64} // without a status it has just been launched
 			if !t.Time.IsZero() {
 				h.at = t.Time.UnixNano()
@@ -158,18 +141,11 @@ func (q *request) findTasks(framework offer.FrameworkID, keep func(*mastercore.T
 			if t.State.Terminal() {
 				h.ended = 1
 			}
-			if trimmed && order(h, hits[wanted-1]) > 0 {
-				return true
-			}
-			if hits = append(hits, h); len(hits) >= 4*wanted {
-				slices.SortFunc(hits, order)
-				hits, trimmed = hits[:wanted], true
-			}
+			top.add(h)
 			return true
 		})
-	slices.SortFunc(hits, order)
-	list := taskList{Pager: q.pager(page, total)}
-	for _, h := range hits[list.Pager.From-1 : list.Pager.To] {
+	list := taskList{Pager: q.pager(page, top.total)}
+	for _, h := range top.sorted()[list.Pager.From-1 : list.Pager.To] {
 		t := q.snap.view.TaskAt(h.ref)
 		list.Rows = append(list.Rows, q.taskRow(&t))
 	}
@@ -181,4 +157,43 @@ func (q *request) taskRow(t *mastercore.Task) taskRow {
 		Framework: t.Framework, FrameworkName: q.frameworkName(t.Framework), Slave: t.Slave, Hostname: q.hostname(t.Slave), Role: t.Role,
 		Resources: amounts(t.Resources.Filter(func(r resource.Resource) bool { return r.Type == resource.ScalarType }).Quantities()),
 		Badge:     stateBadge(t.Latest, t.Status.Healthy != nil && !*t.Status.Healthy), Time: t.Status.Time}
+}
+
+// A hit is a task that a search has found.
+type hit struct {
+	ended int8
+	ref   uint32
+	at    int64
+}
+
+func compareHits(a, b hit) int {
+	if a.ended != b.ended {
+		return int(a.ended - b.ended)
+	}
+	if a.at != b.at {
+		return cmp.Compare(b.at, a.at)
+	}
+	return cmp.Compare(b.ref, a.ref)
+}
+
+// topHits counts hits and keeps the first wanted ones in order, without holding or sorting them all.
+type topHits struct {
+	wanted, total int
+	hits          []hit
+	trimmed       bool // hits begins with wanted sorted ones
+}
+
+func (t *topHits) add(h hit) {
+	t.total++
+	if t.trimmed && compareHits(h, t.hits[t.wanted-1]) > 0 {
+		return
+	}
+	if t.hits = append(t.hits, h); len(t.hits) >= 4*t.wanted {
+		t.hits, t.trimmed = t.sorted(), true
+	}
+}
+
+func (t *topHits) sorted() []hit {
+	slices.SortFunc(t.hits, compareHits)
+	return t.hits[:min(len(t.hits), t.wanted)]
 }

@@ -27,7 +27,7 @@ export const resolve = (path) => new URL(path, bases[current]).href;
 export async function request(path, options = {}) {
   const used = current;
   const headers = new Headers(options.headers);
-  headers.set("Meros-Console", "1");
+  if (options.method === "POST") headers.set("Content-Type", "application/json");
   // The cookie is bound to the first master's host.
   if (used !== 0 && meta("session")) headers.set("Authorization", `Bearer ${meta("session")}`);
   const timeout = new AbortController();
