@@ -249,8 +249,11 @@ func TestCallIsKilled(t *testing.T) {
 // A call ends while its launcher, the master and the slave are all down. Its result still arrives,
 // from the first attempt.
 func TestResultSurvivesRestart(t *testing.T) {
+	testenv.Integration(t) // a new master waits 10 s for the old launcher
 	inBothModes(t, func(t *testing.T, o task.Options) {
-		ctx, c := deadline(t), clustertest.Start(t, clustertest.Config{})
+		ctx, c := deadline(t), clustertest.Start(t, clustertest.Config{Configure: func(_ int, cfg *meros.Config) {
+			cfg.Slave.ExecutorReregistrationTimeout = testenv.Timeout // a busy machine must not cost the worker its life
+		}})
 		l, stop := startLauncher(t, c)
 		g, f := newGate(t), obey.With(o)
 		require.NoError(t, f.Submit(ctx, l, "a", g.order("hold")))

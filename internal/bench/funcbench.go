@@ -90,7 +90,7 @@ func (o *funcOptions) run(ctx context.Context, r *report) (err error) {
 		if err != nil {
 			return err
 		}
-		single, err := c.batch(ctx, warm, o.singles, 1)
+		single, err := c.batch(ctx, addition.With(task.Options{Warm: true}), o.singles, 1)
 		if err != nil {
 			return err
 		}
