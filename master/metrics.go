@@ -18,10 +18,10 @@ type measures struct {
 func newMeasures() *measures {
 	s := metrics.NewSet()
 	return &measures{set: s,
-		busy: s.NewTimer("meros_master_busy_seconds", "Time for which the core was busy with one event, or with up to 16 that had come together. "+
-			"The sum rises by one a second when the master can do no more."),
-		commit:     s.NewTimer("meros_master_registry_commit_seconds", "Time until an entry of the registry was on the disks of a majority of masters, or could not be."),
-		allocation: s.NewTimer("meros_master_allocation_seconds", "Time of a decision on who is offered what, with the sending of the offers."),
+		busy: s.NewTimer("meros_master_busy_seconds", "Time that the core spent on one batch of up to 16 events. "+
+			"The sum rises by one each second when the master is saturated."),
+		commit:     s.NewTimer("meros_master_registry_commit_seconds", "Time until a registry write was committed by a majority of masters, or failed."),
+		allocation: s.NewTimer("meros_master_allocation_seconds", "Time of one allocation run, including sending the offers."),
 	}
 }
 
@@ -55,14 +55,14 @@ func (m *Master) figures() []metrics.Figure {
 	m.mu.Unlock()
 	c := m.measures
 	out := []metrics.Figure{
-		{Name: "meros_master_leading", Help: "Whether this master leads: 1 or 0.", Value: metrics.One(r != nil), Mesos: "master/elected"},
-		{Name: "meros_master_connections", Help: "Connections of slaves, frameworks and operators just now.", Value: float64(conns)},
-		{Name: "meros_master_connections_accepted", Total: true, Help: "Connections of slaves, frameworks and operators so far.", Value: float64(m.accepted.Load())},
-		{Name: "meros_master_connections_slow", Total: true, Help: "Connections that were cut because the other side did not read fast enough.",
+		{Name: "meros_master_leading", Help: "1 if this master is the leader, else 0.", Value: metrics.One(r != nil), Mesos: "master/elected"},
+		{Name: "meros_master_connections", Help: "Open connections of slaves, frameworks and operators.", Value: float64(conns)},
+		{Name: "meros_master_connections_accepted", Total: true, Help: "Accepted connections of slaves, frameworks and operators.", Value: float64(m.accepted.Load())},
+		{Name: "meros_master_connections_slow", Total: true, Help: "Connections that were closed because the peer read too slowly.",
 			Value: float64(c.slow.Load())},
-		{Name: "meros_master_events", Total: true, Help: "Events that the core has taken: messages, commits, ticks.", Value: float64(c.steps.Load())},
+		{Name: "meros_master_events", Total: true, Help: "Events that the core has processed: messages, commits and ticks.", Value: float64(c.steps.Load())},
 		{Name: "meros_master_events_waiting", Help: "Events that wait for the core.", Value: float64(waiting), Mesos: "master/event_queue_messages"},
-		{Name: "meros_master_registry_failed", Total: true, Help: "Entries of the registry that were not committed, or perhaps not.",
+		{Name: "meros_master_registry_failed", Total: true, Help: "Registry writes that failed or whose outcome is unknown.",
 			Value: float64(c.uncommitted.Load())},
 		{Mesos: "registrar/state_store_ms", Value: 1000 * c.commit.Last().Seconds()},
 		{Mesos: "allocator/mesos/allocation_runs", Value: float64(c.allocation.Times())},
@@ -70,5 +70,6 @@ func (m *Master) figures() []metrics.Figure {
 	}
 	out = append(out, c.notes.Figures("master", map[string]string{"slave admitted": "master/slave_registrations", "slave registered": "master/slave_reregistrations",
 		"slave removed": "master/slave_removals", "slave unreachable": "master/slave_unreachable_completed"})...)
+	out = append(out, metrics.Certificate(m.cfg.TLS)...)
 	return append(out, metrics.Start("master", m.made)...)
 }

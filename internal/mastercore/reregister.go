@@ -262,7 +262,7 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 		s.info = d.info
 	}
 	s.conn, s.misses, s.asked, s.renewal = d.conn, 0, false, 0
-	s.registered.add(c.tick)
+	s.registered.add(c.tick, !fresh)
 	c.setState(s, slaveRegistered)
 	cn.kind, cn.of, cn.pending = connSlave, n, false
 	c.slaveDue(n, s, c.in(c.cfg.PingInterval))

@@ -89,16 +89,17 @@ type Slave struct {
 // Registered says when a slave or a framework registered with this leader.
 type Registered struct {
 	FirstRegistered time.Time // zero if it has not
-	LastRegistered  time.Time // zero unless it has registered more than once
+	LastRegistered  time.Time // zero unless it has re-registered, as a slave does after a failover
 }
 
 // registrations is the core's form of Registered.
 type registrations struct{ first, last moment }
 
-func (r *registrations) add(now moment) {
+func (r *registrations) add(now moment, again bool) {
 	if r.first == 0 {
 		r.first = now
-	} else {
+	}
+	if again {
 		r.last = now
 	}
 }

@@ -111,7 +111,8 @@ func frameworks(v *mastercore.View) iter.Seq[*mesosv1.OperatorResponse_GetFramew
 func shownFramework(f *mastercore.Framework, held *allotments) *mesosv1.OperatorResponse_GetFrameworks_Framework {
 	out := &mesosv1.OperatorResponse_GetFrameworks_Framework{FrameworkInfo: mesosv1.FrameworkOf(&f.Framework), Active: new(f.Connected && !f.Completed),
 		Connected: &f.Connected, Recovered: new(recovered(f)), OfferConstraints: mesosv1.ConstraintsOf(f.Constraints),
-		RegisteredTime: mesosv1.TimeOf(f.FirstRegistered), ReregisteredTime: mesosv1.TimeOf(f.LastRegistered), UnregisteredTime: mesosv1.TimeOf(f.Removed)}
+		ReregisteredTime: mesosv1.TimeOf(cmp.Or(f.LastRegistered, f.FirstRegistered)), // as in Mesos, also for a first subscription
+		RegisteredTime:   mesosv1.TimeOf(f.FirstRegistered), UnregisteredTime: mesosv1.TimeOf(f.Removed)}
 	if held != nil {
 		out.Offers, out.InverseOffers = held.offers[f.ID], held.inverse[f.ID]
 		for _, role := range f.Roles {
