@@ -2,4 +2,4 @@ package main
 
 import "github.com/spf13/cobra"
 
-func newAppsCommands() []*cobra.Command { return nil }
+func newAppsCommands() []*cobra.Command { return []*cobra.Command{newApply(), newApps(), newJobs()} }

@@ -1,0 +1,266 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+)
+
+// The actions of a change.
+const (
+	actionCreate = "create"
+	actionUpdate = "update"
+	actionRemove = "remove"
+	actionNone   = "none"
+)
+
+// A change is what applying does to one app, pod or job.
+type change struct {
+	Kind        string          `json:"kind"`
+	ID          string          `json:"id"`
+	Action      string          `json:"action"`
+	Differences []difference    `json:"differences,omitempty"`
+	Fit         *fit            `json:"fit,omitempty"` // in a dry run
+	Before      json.RawMessage `json:"before,omitempty"`
+	After       json.RawMessage `json:"after,omitempty"`
+}
+
+// A difference is one field of an update. A side that lacks the field is empty.
+type difference struct {
+	Field  string          `json:"field"`
+	Before json.RawMessage `json:"before,omitempty"`
+	After  json.RawMessage `json:"after,omitempty"`
+}
+
+func isNull(raw json.RawMessage) bool { return len(raw) == 0 || string(raw) == "null" }
+
+func hasField(object json.RawMessage, name string) bool {
+	var fields map[string]json.RawMessage
+	return json.Unmarshal(object, &fields) == nil && fields[name] != nil
+}
+
+// complete derives the other fields from Before and After.
+func (c *change) complete(job bool) {
+	switch c.Kind = kindApp; {
+	case job:
+		c.Kind = kindJob
+	case hasField(c.Before, "containers") || hasField(c.After, "containers"):
+		c.Kind = kindPod
+	}
+	switch {
+	case isNull(c.Before):
+		c.Action = actionCreate
+	case isNull(c.After):
+		c.Action = actionRemove
+	default:
+		c.Action, c.Differences = actionUpdate, differences(c.Before, c.After)
+	}
+}
+
+func differences(before, after json.RawMessage) (out []difference) {
+	was, is := map[string]json.RawMessage{}, map[string]json.RawMessage{}
+	flatten(was, "", before)
+	flatten(is, "", after)
+	fields := maps.Clone(was)
+	maps.Copy(fields, is)
+	for _, field := range slices.Sorted(maps.Keys(fields)) {
+		if string(was[field]) != string(is[field]) && field != "/version" && !strings.HasPrefix(field, "/versionInfo/") {
+			out = append(out, difference{field[1:], was[field], is[field]})
+		}
+	}
+	return out
+}
+
+// flatten stores every plain value under its path.
+func flatten(to map[string]json.RawMessage, path string, raw json.RawMessage) {
+	var object map[string]json.RawMessage
+	var list []json.RawMessage
+	switch {
+	case json.Unmarshal(raw, &object) == nil:
+		for key, v := range object {
+			flatten(to, path+"/"+key, v)
+		}
+	case json.Unmarshal(raw, &list) == nil:
+		for i, v := range list {
+			flatten(to, path+"/"+strconv.Itoa(i), v)
+		}
+	case path != "":
+		to[path] = raw
+	}
+}
+
+func (c *change) print(out io.Writer, dryRun bool) {
+	switch {
+	case c.Action == actionNone:
+		printLine(out, "%s %s: unchanged", c.Kind, c.ID)
+	case dryRun:
+		printLine(out, "%s %s: would be %sd", c.Kind, c.ID, c.Action)
+	default:
+		printLine(out, "%s %s: %sd", c.Kind, c.ID, c.Action)
+	}
+	for _, d := range c.Differences {
+		if dryRun { // values may be secret, and the output of a real run often goes to a log
+			printLine(out, "  %s: %s -> %s", d.Field, cmp.Or(string(d.Before), "(none)"), cmp.Or(string(d.After), "(none)"))
+		}
+	}
+	if c.Fit != nil {
+		printLine(out, "  %s", c.Fit.Text)
+	}
+}
+
+// A fit estimates whether the instances of a definition would find room.
+type fit struct {
+	Instances int    `json:"instances"`
+	Room      int    `json:"room"` // for how many of them
+	Text      string `json:"text"`
+}
+
+var sizeNames = [...]string{"cpus", "mem", "disk", "gpus"}
+
+// A size has the amounts of sizeNames.
+type size [len(sizeNames)]float64
+
+func (s *size) add(o size, times float64) {
+	for i := range s {
+		s[i] += o[i] * times
+	}
+}
+
+// holds returns how many times, up to most, o fits into s.
+func (s size) holds(o size, most int) int {
+	n := float64(most)
+	for i := range s {
+		if o[i] > 0 {
+			n = min(n, math.Floor(s[i]/o[i]+1e-6))
+		}
+	}
+	return int(max(n, 0))
+}
+
+func (s size) String() string {
+	var parts []string
+	for i, amount := range s {
+		if amount > 0 {
+			parts = append(parts, fmt.Sprintf("%s:%.10g", sizeNames[i], amount))
+		}
+	}
+	return strings.Join(parts, ";")
+}
+
+func sizeOfAmounts(a client.Amounts) (s size) {
+	for i, name := range sizeNames {
+		s[i] = a.Scalar(name)
+	}
+	return s
+}
+
+// sizeOf returns what one instance of a definition needs, and the number of instances.
+func sizeOf(kind string, def json.RawMessage) (s size, instances int) {
+	var app *spec.App
+	switch {
+	case isNull(def):
+	case kind == kindJob:
+		var fields client.Amounts
+		_ = json.Unmarshal(def, &fields) // Chronos wrote it
+		return sizeOfAmounts(fields), 1
+	case kind == kindPod:
+		app, _ = spec.LoadPod(def)
+	default:
+		app, _ = spec.LoadApp("", def)
+	}
+	if app == nil {
+		return s, 0
+	}
+	parts := []*spec.App{app}
+	if app.Pod != nil {
+		parts = app.Pod.Parts()
+	}
+	for _, p := range parts {
+		for i, name := range sizeNames {
+			s[i] += p.Resources().Scalar(name).Float()
+		}
+	}
+	return s, app.Instances
+}
+
+// A room is the capacity of one slave that takes tasks.
+type room struct {
+	id          offer.SlaveID
+	total, free size
+}
+
+// estimateFit places all changes, in order, on what is free once their old instances are gone.
+func (a *applier) estimateFit(ctx context.Context, master *client.Client) error {
+	slaves, err := master.Slaves(ctx)
+	if err != nil {
+		return fmt.Errorf("list the slaves, to see what fits: %w", err)
+	}
+	var rooms []*room
+	byID := map[offer.SlaveID]*room{}
+	for _, s := range slaves {
+		if s.State == "connected" && !s.Deactivated {
+			r := &room{s.ID, sizeOfAmounts(s.Resources), sizeOfAmounts(s.Resources)}
+			r.free.add(sizeOfAmounts(s.Used), -1)
+			rooms, byID[s.ID] = append(rooms, r), r
+		}
+	}
+	var running []appRow
+	if a.marathon != nil {
+		if running, err = listApps(ctx, a.marathon, ""); err != nil {
+			return err
+		}
+	}
+	var changes []*change
+	for _, d := range a.defs {
+		for i := range d.changes {
+			changes = append(changes, &d.changes[i])
+		}
+	}
+	for _, c := range changes {
+		old, _ := sizeOf(c.Kind, c.Before)
+		for _, id := range findRow(running, c.ID).slaves {
+			if r := byID[id]; r != nil {
+				r.free.add(old, 1)
+			}
+		}
+	}
+	for _, c := range changes {
+		if each, n := sizeOf(c.Kind, c.After); n > 0 {
+			c.Fit = place(rooms, each, n, c.Kind != kindJob)
+		}
+	}
+	return nil
+}
+
+// place finds room for n instances. With keep, they stay there; a job's run does not.
+func place(rooms []*room, each size, n int, keep bool) *fit {
+	f, ever := &fit{Instances: n}, false
+	for _, r := range rooms {
+		here := r.free.holds(each, n-f.Room)
+		if keep {
+			r.free.add(each, -float64(here))
+		}
+		f.Room += here
+		ever = ever || r.total.holds(each, 1) == 1
+	}
+	switch {
+	case f.Room == n:
+		f.Text = fmt.Sprintf("fits: %d x %s", n, each)
+	case ever:
+		f.Text = fmt.Sprintf("would wait: there is room for %d of %d x %s", f.Room, n, each)
+	default:
+		f.Text = fmt.Sprintf("does not fit: no active slave has %s", each)
+	}
+	return f
+}

@@ -1,0 +1,246 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+)
+
+func TestApplyReadsDefinitions(t *testing.T) {
+	t.Parallel()
+	laughs := "a0: &a0 [x, x, x, x, x, x, x, x]\n"
+	for i := range 12 {
+		laughs += fmt.Sprintf("a%d: &a%[1]d [%s]\n", i+1, strings.Repeat(fmt.Sprintf("*a%d, ", i), 8))
+	}
+	for text, want := range map[string]string{
+		"\ufeff{\r\n\t\"id\": \"a\\/b\"\r\n}\r\n{\"name\": \"j\"}":           "-:1 app /a/b {\r\n\t\"id\": \"a\\/b\"\r\n}|-:4 job j {\"name\": \"j\"}",
+		`[{"id": "p", "containers": []}, {"id": "g", "apps": []}]`:           `-:1 pod /p {"id": "p", "containers": []}|-:1 group /g {"id": "g", "apps": []}`,
+		"{\"apps\": [\n{\"id\": \"a\"}]}":                                    `-:2 app /a {"id": "a"}`,
+		"\ufeff---\r\nid: a\r\n---\r\n# nothing\r\n---\r\nname: j\r\n":       `-:2 app /a {"id":"a"}|-:6 job j {"name":"j"}`,
+		"id: a\nenv: {A: 1.10, B: 0755, C: 2026-01-02, D: True, E: no, F: }": `-:1 app /a {"id":"a","env":{"A":1.10,"B":"0755","C":"2026-01-02","D":true,"E":"no","F":null}}`,
+		"- &a {id: a, mem: 1}\n- {<<: *a, id: b}":                            `-:1 app /a {"id":"a","mem":1}|-:2 app /b {"id":"b","mem":1}`,
+
+		"":                               "-: is empty",
+		"{\n\"id\": \"a\",\n\"mem\" 1}":  "-:3: is not JSON",
+		"{\n\"id\": \"a\"":               "-:2: is not JSON",
+		"id: a\n\tmem: 1":                "-:2: is not YAML",
+		"id: a\nid: b":                   "-:2: id: is there twice",
+		"id: a\ncmd: \xff":               "-:2: is not valid UTF-8",
+		"cmd: x":                         "-:1: has neither id",
+		"cmd: x\nid: 7":                  "-:2: id: is 7",
+		"id: A B":                        "-:1: id: ",
+		"hello":                          `-:1: "hello": is not an app`,
+		"- id: a\n- id: /a":              "-:2: app /a: is already defined at -:1",
+		"- {id: g, apps: []}\n- id: g/a": "-:2: app /g/a: id: is inside the group at -:1",
+		strings.Repeat("[", 200):         "-:1: is nested too deeply",
+		"a: &a\n  b: *a":                 "is nested too deeply",
+		"a: &a\n  <<: *a":                "is nested too deeply",
+		laughs:                           "the file expands to too much",
+	} {
+		defs, problems := readDefinitions(strings.NewReader(text), []string{"-"})
+		if len(problems) > 0 {
+			require.Contains(t, problems[0], want, "%.80q", text)
+			continue
+		}
+		var got []string
+		for _, d := range defs {
+			got = append(got, fmt.Sprintf("%s %s %s %s", d.at(""), d.kind, d.id, d.raw))
+		}
+		require.Equal(t, want, strings.Join(got, "|"))
+	}
+}
+
+func TestApplyFindsTheLineOfAField(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"id: a\nchecks:\n- x: 1\n- x: 1\n  port:\n    2", "{\"id\": \"a\",\n\"checks\": [\n{\"x\": 1},\n{\"x\": 1,\n\"port\":\n2}]}"} {
+		docs, err := parseDocuments([]byte(text), false)
+		require.NoError(t, err)
+		for field, line := range map[string]int{"/checks/1/port": 5, "Checks[1].port": 5, "/checks/1/none": 4, "/checks/7": 2, "/none": 1, "": 1} {
+			require.Equal(t, line, docs[0].lineOf(field), field)
+		}
+	}
+}
+
+func FuzzApplyParse(f *testing.F) {
+	for _, seed := range []string{`{"id": "a", "x": [1, {}]} []`, "- &a {id: a}\n- {<<: [*a], b: !!int 1}\n---\nname: j", "{a: 1}"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		docs, _ := parseDocuments(text, true)
+		for _, doc := range docs {
+			for _, v := range splitDocument(doc) {
+				require.True(t, json.Valid(v.raw), "%s", v.raw)
+				_, _ = classify(v)
+			}
+		}
+	})
+}
+
+func TestAppsArePickedByName(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]string{"/shop/web": "/shop/web", "SHOP/WEB": "/shop/web", "web": "/web", "db": "/shop/db", "shop/d": "/shop/db",
+		"shop": "is ambiguous: it matches /shop/db, /shop/web, /shop/web2", "x": "no such app", "/": "no such app"} {
+		got, err := pickByName("app", name, []string{"/shop/db", "/shop/web", "/shop/web2", "/web"}, func(id string) string { return id })
+		if strings.HasPrefix(want, "/") {
+			require.Equal(t, want, got)
+		} else {
+			require.ErrorContains(t, err, want)
+		}
+	}
+}
+
+func TestAppsProgressFailsAfterARollback(t *testing.T) {
+	t.Parallel()
+	p, ours := progress{out: io.Discard, said: map[string]string{}}, []rollout{{Version: "2", ids: []string{"/a"}}}
+	done, err := p.update([]appRow{{ID: "/a", Version: "2", deployments: []string{"2"}}}, ours)
+	require.NoError(t, err)
+	require.False(t, done)
+	_, err = p.update([]appRow{{ID: "/a", Version: "3"}}, ours)
+	require.ErrorContains(t, err, "rolled back")
+}
+
+// An appsCluster has one slave of 2 cpus, with Marathon and Chronos.
+type appsCluster struct {
+	*cluster
+	marathon, chronos web
+}
+
+func startAppsCluster(t *testing.T) *appsCluster {
+	c := &appsCluster{cluster: startCluster(t, 1, 1)}
+	_, c.marathon = c.serve("marathon")
+	_, c.chronos = c.serve("chronos")
+	c.marathon.gets(t, 200, "GET", "/v2/apps", "")
+	c.chronos.gets(t, 200, "GET", "/v1/scheduler/jobs", "")
+	testenv.Eventually(t, "the slave and both frameworks are listed", func() bool {
+		_, state := web{url: "http://" + c.seeds}.call("GET", "/state-summary", "")
+		return strings.Count(state, `"connected":true`) == 2 && strings.Contains(state, `"state":"connected"`)
+	})
+	return c
+}
+
+// sh runs a command line in the cluster's directory and returns all that it prints.
+func (c *appsCluster) sh(code int, line string) string {
+	c.t.Helper()
+	cmd := exec.Command("sh", "-c", strings.NewReplacer("http://old-marathon:8080", c.marathon.url, "http://old-chronos:4400", c.chronos.url, "127.0.0.1:5050", c.seeds).Replace(line))
+	cmd.Dir, cmd.Env = c.dir, append(os.Environ(), "MEROS_MASTER="+c.seeds, "MEROS_BINARY="+binary)
+	cmd.Args[2] = `meros() { "$MEROS_BINARY" "$@"; }; ` + cmd.Args[2]
+	out, _ := cmd.CombinedOutput()
+	require.Equal(c.t, code, cmd.ProcessState.ExitCode(), "%s: %s", line, out)
+	return string(out)
+}
+
+func (c *appsCluster) write(name, text string) {
+	require.NoError(c.t, os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600))
+}
+
+// TestApplyManual runs the commands of docs/apply.md.
+func TestApplyManual(t *testing.T) {
+	t.Parallel()
+	c := startAppsCluster(t)
+	page, err := os.ReadFile(filepath.Join(root, "docs/apply.md"))
+	require.NoError(t, err)
+	c.write("shop.yaml", string(regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(page)[1]))
+	want := []string{
+		"app /shop/web: would be created\n  fits: 2 x cpus:0.1;mem:32\njob backup: would be created",
+		"(?s)app /shop/web: created\njob backup: created\n.*/shop/web: done, 2 of 2 running\n$",
+		`/shop/web +app +2/2 +- +running`, "done, 3 of 3 running\n$", "done, 3 of 3 running\n$", `"instances": 3`,
+		`backup +0 3 \* \* \* +\S+T03:00\S+ +- +idle`, "job backup: a run is queued", "job backup: deleted", "/shop/web: deleted\n$",
+	}
+	lines := commandsOf(t, "docs/apply.md")
+	require.Len(t, lines, len(want))
+	for i, line := range lines {
+		require.Regexp(t, want[i], c.sh(0, line))
+		if line == "meros jobs run backup" {
+			testenv.Eventually(t, "the run has succeeded", func() bool { return strings.Contains(c.sh(0, "meros jobs --json"), `"status": "success"`) })
+		}
+	}
+	require.Equal(t, "[]\n[]\n", c.sh(0, "meros apps --json && meros jobs --json"))
+}
+
+func TestApplyChecksEverythingFirst(t *testing.T) {
+	testenv.Integration(t)
+	testenv.Programs(t, "curl")
+	t.Parallel()
+	c := startAppsCluster(t)
+	const app = "{id: web, cmd: exec sleep 3600, cpus: 0.1, mem: 32}\n"
+	c.write("bad.yaml", "- "+app+"- id: db\n  cmd: x\n  colour: red\n  mem: much\n- name: j\n  command: x\n  epsilon: soon\n")
+	require.Regexp(t, "^bad.yaml:5: app /db: mem: .*much.*\nbad.yaml:8: job j: epsilon: .*soon.*\nmeros: nothing was applied\n$", c.sh(1, "meros apply bad.yaml"))
+	c.write("bad.yaml", "- "+app+"- {name: a, command: x, parents: [b]}\n- {name: b, command: x, parents: [a]}\n- {name: c, command: x, parents: [none]}")
+	require.Regexp(t, `bad.yaml:3: job b: parents: "a" would depend on itself\nbad.yaml:4: job c: parents: "none" is no job`, c.sh(1, "meros apply bad.yaml"))
+	c.write("bad.yaml", "- {id: a, cmd: x, dependencies: [b]}\n- {id: b, cmd: x, dependencies: [a]}")
+	require.Contains(t, c.sh(1, "meros apply bad.yaml"), "do not work together")
+	require.Equal(t, "[]\n[]\n", c.sh(0, "meros apps --json && meros jobs --json"))
+
+	c.write("all.yaml", `
+- {name: child, command: "true", parents: [parent]}
+- {name: parent, command: "true", schedule: R//PT24H, colour: red}
+- {id: shop, apps: [`+strings.TrimSpace(app)+`, {id: idle, cmd: x, instances: 0}]}
+- {id: pod, containers: [{name: c, resources: {cpus: 0.1, mem: 32}, exec: {command: {shell: exec sleep 3600}}}]}
+`)
+	out := c.sh(0, "meros apply all.yaml")
+	for _, want := range []string{"all.yaml:3: job parent: colour: warning", "job parent: created\njob child: created", "/pod: done, 1 of 1", "/shop/web: done, 1 of 1"} {
+		require.Contains(t, out, want)
+	}
+	require.Equal(t, 4, strings.Count(c.sh(0, "meros apply all.yaml"), ": unchanged"))
+	for _, line := range commandsOf(t, "docs/migration.md") {
+		out = c.sh(0, line)
+	}
+	require.Equal(t, 5, strings.Count(out, ": unchanged"), "exported definitions can be applied")
+	require.Contains(t, c.sh(0, "meros apps scale pod 2"), "done, 2 of 2")
+	require.Contains(t, c.sh(0, "meros apps delete pod"), "/pod: deleted")
+
+	c.write("less.yaml", "{id: shop, apps: [{id: web, cmd: exec sleep 3600, cpus: 0.5, mem: 32, instances: 9}]}")
+	require.Contains(t, c.sh(1, "meros apply less.yaml"), "would remove /shop/idle")
+	require.Regexp(t, "app /shop/idle: would be removed\napp /shop/web: would be updated\n  cpus: 0.1 -> 0.5\n  instances: 1 -> 9\n  would wait: there is room for [34] of 9 x",
+		c.sh(0, "meros apply --dry-run less.yaml"))
+
+	c.write("big.json", `{"id": "big", "cmd": "x", "cpus": 64}`)
+	require.Contains(t, c.sh(0, "meros apply --dry-run big.json"), "does not fit: no active slave has cpus:64")
+	require.Contains(t, c.sh(1, "meros apply --timeout 1s big.json"), "not finished after 1s")
+	require.Regexp(t, "(?s)unchanged.*not finished", c.sh(1, "meros apply --timeout 1s big.json"), "the same file waits again")
+	testenv.Eventually(t, "the reason for the wait is shown", func() bool { return regexp.MustCompile("waiting: .*cpus").MatchString(c.sh(0, "meros apps")) })
+	c.write("big.json", `{"id": "big", "cmd": "exit 3", "cpus": 0.1, "healthChecks": [{"protocol": "COMMAND", "command": {"value": "false"}}]}`)
+	require.Contains(t, c.sh(1, "meros apply big.json"), "cancel it with --force")
+	failing := background(t, "apply", "--master", c.seeds, "--force", filepath.Join(c.dir, "big.json"))
+	testenv.Eventually(t, "the failure is shown", func() bool { return regexp.MustCompile("failed: .*3").MatchString(failing.stderr.String()) })
+	c.sh(0, "meros apps scale big 0 --force")
+	require.Equal(t, 1, failing.wait())
+	c.sh(0, "meros apps delete web")
+}
+
+// TestMaintenanceManual runs the commands of docs/maintenance.md against a slave with a task.
+func TestMaintenanceManual(t *testing.T) {
+	testenv.Programs(t, "curl")
+	t.Parallel()
+	c := startAppsCluster(t)
+	c.sh(0, `echo '{"id": "web", "cmd": "exec sleep 3600", "cpus": 0.1, "mem": 32}' | meros apply -`)
+	running := func(n int) func() bool {
+		return func() bool { return strings.Contains(c.sh(0, "meros apps --json"), fmt.Sprintf(`"running": %d`, n)) }
+	}
+	lines := commandsOf(t, "docs/maintenance.md")
+	require.Len(t, lines, 4)
+	c.sh(0, lines[0])
+	testenv.Eventually(t, "Marathon is listed for the machine", func() bool { return strings.Contains(c.sh(0, lines[1]), `"UNKNOWN"`) })
+	require.True(t, running(1)())
+	c.sh(0, lines[2])
+	testenv.Eventually(t, "the task is killed", running(0))
+
+	master := c.masters[c.seeds]
+	master.kill()
+	master.start()
+	web{url: "http://" + c.seeds}.gets(t, 200, "GET", "/maintenance/status", "")
+	require.Contains(t, c.sh(0, lines[1]), `"down_machines":[{"hostname":"slave-1"}]`)
+	c.sh(0, lines[3])
+	testenv.Eventually(t, "the task runs again", running(1))
+	c.sh(0, "meros apps delete web")
+}

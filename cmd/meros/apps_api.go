@@ -1,0 +1,135 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/master/client"
+)
+
+// The default framework names, which are also the flags that say where they are.
+const marathonName, chronosName = "marathon", "chronos"
+
+// A restSession finds Marathon and Chronos for one command.
+type restSession struct {
+	flags     masterFlags
+	addresses map[string]*string
+	master    *client.Client
+	opened    []*client.Client
+}
+
+// restCommand is clientCommand for a command that talks to the named frameworks.
+func restCommand(use, short string, names []string, run func(*cobra.Command, *restSession, []string) error) *cobra.Command {
+	s := &restSession{addresses: map[string]*string{}}
+	cmd := &cobra.Command{Use: use, Short: short, Args: argsOfUse}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		defer func() {
+			for _, c := range s.opened {
+				c.Close()
+			}
+		}()
+		return s.flags.with(func(c *client.Client) error {
+			s.master = c
+			return run(cmd, s, args)
+		})
+	}
+	s.flags.add(cmd)
+	for _, name := range names {
+		s.addresses[name] = cmd.Flags().String(name, "", "`HOST:PORT` or URL of its REST API; by default the masters are asked for the framework "+name)
+	}
+	return cmd
+}
+
+// apiCommand is restCommand for one framework.
+func apiCommand(use, short, name string, run func(*cobra.Command, *restAPI, []string) error) *cobra.Command {
+	return restCommand(use, short, []string{name}, func(cmd *cobra.Command, s *restSession, args []string) error {
+		api, err := s.find(cmd.Context(), name)
+		if err != nil {
+			return err
+		}
+		return run(cmd, api, args)
+	})
+}
+
+// find tries the flag, the masters' /service/NAME, and the address that the framework has
+// registered. A token is never sent to that address, because any framework can take a name.
+func (s *restSession) find(ctx context.Context, name string) (*restAPI, error) {
+	address := *s.addresses[name]
+	if address == "" {
+		api := &restAPI{s.master, "/service/" + name}
+		err := api.do(ctx, http.MethodGet, "/ping", nil, nil)
+		if !errors.Is(err, client.ErrNotFound) {
+			return api, err
+		}
+		f, err := s.master.FindFramework(ctx, name)
+		switch {
+		case errors.Is(err, client.ErrNotFound) || err == nil && (!f.Connected || f.Name != name || f.WebURL == ""):
+			return nil, fmt.Errorf("no framework %s is running: start one with meros %[1]s, or give its address with --%[1]s", name)
+		case err != nil:
+			return nil, err
+		case s.flags.token != "" || s.flags.tokenFile != "":
+			return nil, fmt.Errorf("framework %s says that it is at %s; to send your token there, confirm it with --%[1]s", name, f.WebURL)
+		}
+		address = f.WebURL
+	}
+	c, err := s.master.Service(address)
+	if err != nil {
+		return nil, usagef("--%s: %v", name, err)
+	}
+	s.opened = append(s.opened, c)
+	return &restAPI{client: c}, nil
+}
+
+// A restAPI is that of Marathon or Chronos.
+type restAPI struct {
+	client *client.Client
+	prefix string
+}
+
+// do is client.Client.Do, with Marathon's details in the message of a refusal.
+func (a *restAPI) do(ctx context.Context, method, path string, in, out any) error {
+	err := a.client.Do(ctx, method, a.prefix+path, in, out)
+	var said spec.Error
+	if refusal, ok := errors.AsType[*client.Error](err); ok && json.Unmarshal(refusal.Body, &said) == nil {
+		if len(said.Deployments) > 0 {
+			refusal.Message = fmt.Sprintf("deployment %s is in progress: wait for its end, or cancel it with --force", said.Deployments[0].ID)
+		} else if len(said.Details) > 0 {
+			refusal.Message = said.Error()
+		}
+	}
+	return err
+}
+
+// pickByName finds an app or a job by its ID, by the last part of its ID, or by a unique prefix.
+func pickByName[T any](kind, name string, items []T, id func(T) string) (none T, err error) {
+	bare := func(s string) string { return strings.ToLower(strings.TrimPrefix(s, "/")) }
+	for _, matches := range []func(string) bool{
+		func(id string) bool { return id == name },
+		func(id string) bool { return bare(id) == bare(name) },
+		func(id string) bool { return path.Base(bare(id)) == strings.ToLower(name) },
+		func(id string) bool { return bare(name) != "" && strings.HasPrefix(bare(id), bare(name)) },
+	} {
+		var found []string
+		var last T
+		for _, item := range items {
+			if matches(id(item)) {
+				found, last = append(found, id(item)), item
+			}
+		}
+		if len(found) == 1 {
+			return last, nil
+		}
+		if len(found) > 1 {
+			return none, &client.AmbiguousError{Kind: kind, Name: name, Candidates: found}
+		}
+	}
+	return none, fmt.Errorf("%s %.200q: no such %[1]s; meros %[1]ss lists them", kind, name)
+}
