@@ -28,7 +28,7 @@ const (
 	commitBytes   = 256 << 10
 	// lazyCommit is how long a submission that is only waited for may stay unwritten. As a rule it
 	// is placed sooner, and is then stored together with its launch.
-	lazyCommit  = 5 * time.Millisecond
+	lazyCommit  = 100 * time.Millisecond
 	retryCommit = 250 * time.Millisecond
 	sweepEvery  = 10 * time.Second
 	// maxReserved bounds the tasks for whose results room is reserved in the store: 1 MiB.
@@ -39,7 +39,7 @@ var errFull = fmt.Errorf("launcher: nothing was submitted: %w; wait for tasks to
 	"or raise the store's limit", store.ErrFull)
 
 // A journal does the group commit. Changed records line up in order, and one commit at a time takes
-// all that wait, each in its latest version.
+// all that are due, each in its latest version.
 type journal struct {
 	reserve  *headroom.Reserve
 	reserved int // tasks; it only grows, so that the padding is not rewritten all the time
@@ -77,16 +77,16 @@ type deletion struct {
 }
 
 func (q *queue) writeNew(j *job, joined bool) {
-	j.queued = true
 	q.entries = append(q.entries, entry{j, joined})
 	q.appended++
+	j.queued = q.appended
 }
 
 func (q *queue) write(j *job) {
-	if !j.queued {
+	if j.queued == 0 {
 		q.writeNew(j, false)
 	}
-	q.urgent = q.appended
+	q.urgent = max(q.urgent, j.queued)
 }
 
 // whenStored answers a call when everything that is known now is stored.
@@ -110,7 +110,7 @@ func (q *queue) flush() {
 		position := q.appended
 		q.after(lazyCommit, func() {
 			q.lazy, q.urgent = false, max(q.urgent, position)
-			if len(q.entries) == 0 && len(q.deletions) > 0 && !q.busy && !q.closed {
+			if len(q.deletions) > 0 && !q.busy && !q.closed {
 				q.commit()
 			}
 			q.flush()
@@ -144,7 +144,8 @@ func (q *queue) commit() {
 	}
 	bytes, joined := 0, false
 	for _, e := range q.entries {
-		if q.full && b.deletions > 0 || !joined && (len(b.jobs) >= commitRecords || bytes >= commitBytes) {
+		enough := len(b.jobs) >= commitRecords || bytes >= commitBytes || q.written+uint64(b.entries) >= q.urgent
+		if q.full && b.deletions > 0 || enough && !joined {
 			break // in a full store, deletions go first and alone
 		}
 		b.entries, joined = b.entries+1, e.joined
@@ -152,7 +153,7 @@ func (q *queue) commit() {
 		if j.commit == q.commits || j.refused != nil || j.settled {
 			continue
 		}
-		j.commit, j.queued = q.commits, false
+		j.commit, j.queued = q.commits, 0
 		c := store.Change{Key: jobPrefix + j.id, Value: encode(make([]byte, 0, len(j.Spec)+256), &j.record)}
 		final := 0
 		if j.Ended != 0 {

@@ -19,7 +19,8 @@ import (
 // One mutex guards it, its queue and its uplink. It is taken before that of a Launcher. Users'
 // callbacks run after it is released.
 type durable struct {
-	l *Launcher
+	l       *Launcher
+	encoder encoder
 
 	mu      sync.Mutex
 	calls   map[uint64]*call

@@ -182,7 +182,7 @@ func TestDurableRequests(t *testing.T) {
 			x.Until(time.Minute, func() bool { return x.Running() == 1 })
 			require.NoError(t, x.l[i].Kill("long", nil))
 			require.Equal(t, offer.Killed, x.wait(i, "long").State)
-			require.ErrorContains(t, x.wait(i, "last").Err(), `TASK_DROPPED: not started: dependency "next"`)
+			require.ErrorContains(t, x.wait(i, "last").Err(), `TASK_DROPPED: not started because of a dependency: task "long" ended as TASK_KILLED`)
 			require.NoError(t, x.submit(i, job("late", "1s", "long")))
 			require.Equal(t, offer.Dropped, x.wait(i, "late").State)
 			require.Len(t, x.runs("a"), 1)

@@ -83,7 +83,7 @@ func (l *Launcher) do(e core.Effect) {
 		}
 		l.note("reconcile", s.Reconcile(refs...))
 	case core.Refused:
-		l.log.Warn("refused", "err", e.Refusal)
+		l.log.Warn("the launcher refused an event", "err", e.Refusal)
 	default:
 		panic(fmt.Sprintf("launcher: effect %T is not known", e))
 	}
@@ -92,7 +92,7 @@ func (l *Launcher) do(e core.Effect) {
 // note logs a call that failed: the session has ended, or what it says is said again later.
 func (l *Launcher) note(call string, err error) {
 	if err != nil {
-		l.log.Warn("a call failed", "call", call, "err", err)
+		l.log.Warn("a call to the session failed", "call", call, "err", err)
 	}
 }
 
@@ -149,7 +149,7 @@ func (l *Launcher) accept(e core.Accept) {
 		return
 	}
 	// They were checked by the same rules when they were submitted and prepared, so that nothing good goes down with something bad.
-	l.log.Warn("an accept was refused", "err", err)
+	l.log.Warn("the session refused a launch; its tasks end as TASK_ERROR", "err", err)
 	l.note("decline", l.session.Decline(e.Offers, framework.Refuse(e.Refuse)))
 	l.fail(tasks, err)
 }
@@ -235,7 +235,7 @@ func (l *Launcher) OperationStatus(ctx context.Context, s *framework.Session, st
 	return nil
 }
 
-var errUnwritten = errors.New("launcher: it is not written down yet")
+var errUnwritten = errors.New("launcher: the outcome is not persisted yet")
 
 // Rescinded implements framework.Rescinder.
 func (l *Launcher) Rescinded(ctx context.Context, s *framework.Session, offers []offer.OfferID) {

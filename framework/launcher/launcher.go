@@ -102,10 +102,11 @@ type Config struct {
 	// "launcher/" and "headroom/", and continues with them after a restart or a takeover. Use
 	// store.InCluster() with framework.Config.StandBy. Defaults to none.
 	Store store.Store
-	// KeepFor, KeepCount and KeepBytes limit the records of ended tasks in Store by age, number and
-	// size; the oldest expire first. An expired ID is unknown, and runs again if it is submitted
-	// again. They default to DefaultKeepFor, DefaultKeepCount and DefaultKeepBytes.
-	KeepFor              time.Duration
+	// KeepFor is how long Store keeps the record of an ended task. An expired ID is unknown, and runs
+	// again if it is submitted again. Defaults to DefaultKeepFor.
+	KeepFor time.Duration
+	// KeepCount and KeepBytes limit the number and the size of these records; the oldest expire first.
+	// Defaults to DefaultKeepCount and DefaultKeepBytes.
 	KeepCount, KeepBytes int
 
 	// Load is for programs that persist outcomes themselves. It is called as a handler after the first

@@ -3,6 +3,7 @@ package launcher
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
@@ -103,8 +104,7 @@ func (b *ledger) launches(tasks []offer.Task, wait bool) {
 
 // wrote takes the first n outcomes off.
 func (b *ledger) wrote(n int) {
-	clear(b.outcomes[:n])
-	b.outcomes = b.outcomes[n:]
+	b.outcomes = slices.Delete(b.outcomes, 0, n)
 	b.written += uint64(n)
 }
 
@@ -125,7 +125,7 @@ func (l *Launcher) tell(ctx context.Context) bool {
 	n, err := b.telling, b.answer
 	b.telling, b.answered, b.answer = 0, false, nil
 	if err != nil {
-		l.log.Warn("outcomes could not be told", "count", n, "err", err)
+		l.log.Warn("failed to persist outcomes; they will be delivered again", "count", n, "err", err)
 		l.tellAt = l.now().Add(l.cfg.TellAgain)
 		return false
 	}
@@ -198,7 +198,7 @@ func (l *Launcher) done(turn uint64, err error) {
 // untold is the error that ends the session when more waits to be told than may.
 func (l *Launcher) untold() error {
 	if n := len(l.ledger.outcomes); n > l.cfg.MaxUntold {
-		return fmt.Errorf("launcher: Config.MaxUntold %d: %d outcomes wait to be written down", l.cfg.MaxUntold, n)
+		return fmt.Errorf("launcher: Config.MaxUntold %d: %d outcomes wait to be persisted", l.cfg.MaxUntold, n)
 	}
 	return nil
 }

@@ -49,9 +49,9 @@ type job struct {
 	released   bool   // the launcher has it
 	waiters    []*call
 
-	stored   bool // some version of the record is in the store
-	settled  bool // the final version is
-	queued   bool // it is in the journal and not being written yet
+	stored   bool   // some version of the record is in the store
+	settled  bool   // the final version is
+	queued   uint64 // its position in the journal, until it is being written; else 0
 	commit   uint64
 	bytes    int // of the stored final version
 	deleting bool
@@ -289,7 +289,13 @@ func (q *queue) start(j *job) {
 }
 
 func (q *queue) drop(j, failed *job) {
-	q.endUnlaunched(j, offer.Dropped, fmt.Sprintf("not started: dependency %q ended as %v", failed.id, failed.result(failed.id).State))
+	const prefix = "not started because of a dependency: "
+	r := failed.result(failed.id)
+	why := fmt.Sprintf("%s%.500s", prefix, r.Err())
+	if _, cause, dropped := strings.Cut(r.Message, prefix); dropped && r.Attempts == 0 {
+		why = prefix + cause // name the task that really failed
+	}
+	q.endUnlaunched(j, offer.Dropped, why)
 }
 
 // release hands a job to the launcher, with whatever its record says of earlier attempts.
@@ -431,7 +437,7 @@ func (q *queue) persist(outcomes []Outcome, done func(error)) {
 		done(nil)
 		return
 	}
-	q.barriers = append(q.barriers, barrier{position: q.appended, done: done})
+	q.barriers = append(q.barriers, barrier{position: q.urgent, done: done})
 	q.flush()
 }
 

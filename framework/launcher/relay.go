@@ -103,7 +103,7 @@ func decodeFrame(data []byte, cfg core.Config) (*frame, error) {
 		}
 		if fc.err == nil {
 			fc.call = &call{action: fc.Action, age: fc.Age}
-			fc.err = fc.call.prepare(specs, cfg)
+			fc.err = fc.call.prepare(specs, cfg, new(encoder))
 		}
 	}
 	return f, nil

@@ -183,7 +183,7 @@ func (l *Launcher) send(r Request, done func(Result, error)) (stop func(), err e
 		specs = append(specs, spec{Group: &g})
 	}
 	c := &call{action: action{Wait: r.Wait, Lookup: r.Lookup, Cancel: r.Cancel, Policy: r.Policy, Forget: r.Forget}, done: done}
-	if err := c.prepare(specs, l.cfg.Core); err != nil {
+	if err := c.prepare(specs, l.cfg.Core, &l.durable.encoder); err != nil {
 		return nil, err
 	}
 	return l.durable.add(c)
@@ -229,7 +229,7 @@ func invalid(format string, args ...any) error {
 }
 
 // prepare validates a call and fills in its items.
-func (c *call) prepare(specs []spec, cfg core.Config) error {
+func (c *call) prepare(specs []spec, cfg core.Config, enc *encoder) error {
 	if len(specs) > MaxRequestTasks {
 		return invalid("a request has %d tasks and groups (allowed: at most %d): submit them in parts, dependencies first", len(specs), MaxRequestTasks)
 	}
@@ -238,7 +238,7 @@ func (c *call) prepare(specs []spec, cfg core.Config) error {
 		if err := s.validate(cfg); err != nil {
 			return err
 		}
-		raw, err := appendSparse(make([]byte, 0, 384), reflect.ValueOf(&s))
+		raw, err := enc.append(make([]byte, 0, 384), reflect.ValueOf(&s))
 		if err != nil {
 			return invalid("%v", err)
 		}

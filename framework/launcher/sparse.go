@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"reflect"
 	"strconv"
+	"sync/atomic"
 	"unicode/utf8"
+
+	"github.com/meros-project/meros/offer/resource"
 )
 
 var (
@@ -22,10 +25,35 @@ func (e *textError) Error() string {
 	return fmt.Sprintf("%s %.40q: must be valid UTF-8; put other bytes into Task.Data", e.path[1:], e.value)
 }
 
-// appendSparse appends v as JSON that encoding/json reads back, without its zero and empty fields.
+// An encoder is safe for concurrent use. Tasks usually share their Resources, which are the most
+// costly field, so it keeps the encoding of the last ones.
+type encoder struct {
+	last atomic.Pointer[encodedResources]
+}
+
+type encodedResources struct {
+	resources resource.Resources
+	text      []byte
+}
+
+func (e *encoder) appendResources(b []byte, r resource.Resources) ([]byte, error) {
+	if last := e.last.Load(); last != nil && last.resources.Same(r) {
+		return append(b, last.text...), nil
+	}
+	text, err := r.MarshalJSON()
+	if err == nil {
+		e.last.Store(&encodedResources{r, text})
+	}
+	return append(b, text...), err
+}
+
+// append appends v as JSON that encoding/json reads back, without its zero and empty fields.
 // A task's encoding, and so its hash, thereby stays the same when a release adds fields to Task.
-func appendSparse(b []byte, v reflect.Value) (_ []byte, err error) {
+func (e *encoder) append(b []byte, v reflect.Value) (_ []byte, err error) {
 	t := v.Type()
+	if t == reflect.TypeFor[resource.Resources]() {
+		return e.appendResources(b, v.Interface().(resource.Resources))
+	}
 	if t.NumMethod() > 0 && (t.Implements(jsonMarshaler) || t.Implements(textMarshaler)) {
 		return appendJSON(b, v)
 	}
@@ -40,9 +68,9 @@ func appendSparse(b []byte, v reflect.Value) (_ []byte, err error) {
 		if v.IsNil() {
 			return append(b, "null"...), nil
 		}
-		return appendSparse(b, v.Elem())
+		return e.append(b, v.Elem())
 	case reflect.Struct:
-		b, err = appendFields(append(b, '{'), v)
+		b, err = e.appendFields(append(b, '{'), v)
 		return append(b, '}'), err
 	case reflect.Slice:
 		if t.Elem().Kind() == reflect.Uint8 {
@@ -53,14 +81,14 @@ func appendSparse(b []byte, v reflect.Value) (_ []byte, err error) {
 			if i > 0 {
 				b = append(b, ',')
 			}
-			b, err = appendSparse(b, v.Index(i))
+			b, err = e.append(b, v.Index(i))
 		}
 		return append(b, ']'), err
 	}
 	return appendJSON(b, v)
 }
 
-func appendFields(b []byte, v reflect.Value) (_ []byte, err error) {
+func (e *encoder) appendFields(b []byte, v reflect.Value) (_ []byte, err error) {
 	for i := range v.NumField() {
 		f := v.Field(i)
 		if f.IsZero() || f.Kind() == reflect.Slice && f.Len() == 0 {
@@ -68,7 +96,7 @@ func appendFields(b []byte, v reflect.Value) (_ []byte, err error) {
 		}
 		field := v.Type().Field(i)
 		if field.Anonymous {
-			if b, err = appendFields(b, f); err != nil {
+			if b, err = e.appendFields(b, f); err != nil {
 				return nil, err
 			}
 			continue
@@ -80,7 +108,7 @@ func appendFields(b []byte, v reflect.Value) (_ []byte, err error) {
 		b = append(append(append(b, '"'), name...), `":`...)
 		if raw, is := rawJSON(f); is {
 			b = append(b, raw...)
-		} else if b, err = appendSparse(b, f); err != nil {
+		} else if b, err = e.append(b, f); err != nil {
 			if text, is := err.(*textError); is {
 				text.path = "." + name + text.path
 			}
@@ -117,7 +145,7 @@ func appendJSON(b []byte, v reflect.Value) ([]byte, error) {
 
 // encode encodes one of the launcher's own records, whose strings are known to be valid.
 func encode(b []byte, v any) []byte {
-	b, err := appendSparse(b, reflect.ValueOf(v))
+	b, err := new(encoder).append(b, reflect.ValueOf(v))
 	if err != nil {
 		panic(fmt.Sprintf("launcher: encode %T: %v", v, err))
 	}
