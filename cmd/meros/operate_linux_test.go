@@ -42,7 +42,7 @@ func TestAnOperatorDrainsSlavesAndSaysWhatRolesGet(t *testing.T) {
 	do(0, "", "reactivate", slave)
 	do(1, `slave "s-99": no such slave`, "drain", "s-99")
 	do(2, "--grace", "drain", slave, "--grace", "-1s")
-	do(2, "required is SLAVE", "drain")
+	do(2, "expected SLAVE", "drain")
 
 	quota := func(want ...string) {
 		t.Helper()

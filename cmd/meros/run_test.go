@@ -261,7 +261,7 @@ func TestTasksAreListedAndFiltered(t *testing.T) {
 	out, errs, code := meros(t, c.args("tasks", "--state", "TASK_FINISHED", "--json")...)
 	require.Zero(t, code, errs)
 	require.Equal(t, "[]\n", out)
-	_, errs, code = meros(t, c.args("tasks", "--state", "running")...)
+	_, errs, code = meros(t, c.args("tasks", "--state", "walking")...)
 	require.Equal(t, 2, code)
 	require.Contains(t, errs, "TASK_RUNNING")
 

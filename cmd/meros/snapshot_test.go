@@ -192,7 +192,7 @@ func TestASnapshotThatCannotBeTakenOrTakenUpSaysWhy(t *testing.T) {
 		{[]string{"restore", file, "--work-dir", empty, "--advertise", "0.0.0.0:5050"}, 2, []string{"--advertise", "by which others reach this master"}},
 		{[]string{"restore", file, "--work-dir", empty, "--id", "a b"}, 1, []string{"NodeID", "a b"}},
 		{[]string{"restore", "--work-dir", empty}, 2, []string{"exactly one"}},
-		{[]string{"save", file, "--master", c.seeds}, 1, []string{"is there already"}},
+		{[]string{"save", file, "--master", c.seeds}, 1, []string{"already exists"}},
 		{[]string{"save", filepath.Join(c.dir, "no", "folder"), "--master", c.seeds}, 1, []string{"no such file"}},
 		{[]string{"save", filepath.Join(c.dir, "new"), "--master", reservePorts(t, 1)[0]}, 1, []string{"refused"}},
 		{[]string{"save", filepath.Join(c.dir, "new"), "--master", "half:"}, 2, []string{"--master", "HOST:PORT"}},

@@ -122,8 +122,9 @@ func TestAWholeClusterOverTLS(t *testing.T) {
 	require.Equal(t, uint16(tls.VersionTLS13), resp.TLS.Version)
 	_, err = get(&tls.Config{RootCAs: pool, Certificates: []tls.Certificate{pair}, MaxVersion: tls.VersionTLS12})
 	require.ErrorContains(t, err, "protocol version")
-	_, err = get(&tls.Config{RootCAs: pool})
-	require.ErrorContains(t, err, "certificate required")
+	resp, err = get(&tls.Config{RootCAs: pool})
+	require.NoError(t, err, "a client may have a token instead")
+	require.Equal(t, http.StatusUnauthorized, resp.StatusCode)
 
 	for _, test := range []struct {
 		why   string
@@ -236,20 +237,20 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 	}
 	errs, code := command(thief, "run", "--", "true")
 	require.Equal(t, 1, code, errs)
-	require.Contains(t, errs, `the certificate of "slave.east" is not for a framework`)
+	require.Contains(t, errs, `"slave.east" is not allowed framework.subscribe`)
 	errs, code = command(thief, "members", "--token")
 	require.Equal(t, 1, code, errs)
-	require.Contains(t, errs, "the certificate is not an operator's")
+	require.Contains(t, errs, "is not allowed master.manage")
 	for _, name := range []string{"slave.east@another", "framework.east@another"} {
 		errs, code = command(ours.flags(ours.ca(), name), "weight", "web", "2")
 		require.Equal(t, 1, code, errs)
-		require.Contains(t, errs, "is not for an operator")
+		require.Contains(t, errs, "is not allowed role.set")
 	}
 	errs, code = command(c.tls, "weight", "web", "2")
 	require.Zero(t, code, errs)
 	_, errs, code = meros(t, slices.Concat([]string{"snapshot", "save", file, "--master", c.seeds}, thief)...)
 	require.Equal(t, 1, code, errs)
-	require.Contains(t, errs, "the certificate is not an operator's")
+	require.Contains(t, errs, "is not allowed snapshot.save")
 	require.NoFileExists(t, file)
 	require.Equal(t, http.StatusForbidden, files(thief))
 	scheduler := func(tls []string) (int, string) {
@@ -259,7 +260,7 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 	}
 	status, text := scheduler(thief)
 	require.Equal(t, http.StatusForbidden, status, text)
-	require.Contains(t, text, "the certificate is not a framework's")
+	require.Contains(t, text, "is not allowed framework.subscribe")
 	status, text = scheduler(as("framework.east"))
 	require.Equal(t, http.StatusBadRequest, status, text)
 	require.Contains(t, text, "is not subscribed at this master")
@@ -287,6 +288,6 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 
 	stranger := startNode(t, c.dir, "stranger", slices.Concat([]string{"slave", "--listen", at[1], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "stranger")},
 		ours.flags(ours.ca(), "framework.east"))...)
-	testenv.Eventually(t, "a framework is no slave", func() bool { return strings.Contains(stranger.said(), `is not for a slave`) })
+	testenv.Eventually(t, "a framework is no slave", func() bool { return strings.Contains(stranger.said(), `is not allowed slave.register`) })
 	require.Len(t, c.members(), 3)
 }

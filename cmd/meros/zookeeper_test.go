@@ -91,7 +91,7 @@ func TestFlagsOfZooKeeperThatAreRefused(t *testing.T) {
 		"all servers stand before the one path":                                           master("--zk", "zk://u:secret@h1/p,h2"),
 		"must have user:password before the @":                                            master("--zk", "zk://secret@h1/p"),
 		"server \"\" must be host":                                                        master("--zk", "zk://h1,/p"),
-		"--master: unknown scheme \"http\": must be HOST:PORT":                            {"tasks", "--master", "http://u:secret@h:5050"},
+		"--master: an address has a user name":                                            {"tasks", "--master", "http://u:secret@h:5050"},
 		"--master: must be HOST:PORT, as in 127.0.0.1:5050, or zk://":                     {"slave", "--work-dir", dir, "--master", "zk:/u:sec,secret@h1,h2/p"},
 		"--zk-tls-ca, --zk-tls-cert and --zk-tls-key: need --zk\n":                        master("--zk-tls-ca", ours.ca()),
 		"need --master zk://HOST,.../PATH":                                                {"tasks", "--zk-tls-ca", ours.ca(), "--master", "127.0.0.1:5050"},

@@ -126,8 +126,11 @@ func (c *Client) parseEndpoint(text string) (endpoint, error) {
 	if !isURL {
 		full = c.scheme() + "://" + text
 	}
+	if strings.Contains(text, "@") { // not quoted, because it may hold a password
+		return endpoint{}, errors.New("an address has a user name (allowed: HOST:PORT, or a URL without one)")
+	}
 	u, err := url.Parse(full)
-	if err != nil || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || !isURL && (u.Port() == "" || u.Path != "") {
+	if err != nil || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || !isURL && (u.Port() == "" || u.Path != "") {
 		return endpoint{}, fmt.Errorf("address %.100q (allowed: HOST:PORT, or a URL such as https://example.com/cluster)", text)
 	}
 	if u.Scheme != c.scheme() {
