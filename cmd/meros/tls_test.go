@@ -135,7 +135,7 @@ func TestAWholeClusterOverTLS(t *testing.T) {
 		{"plain text", nil, 1, "the master wants TLS"},
 		{"an authority alone", []string{"--tls-ca", ours.ca()}, 2, "--tls-cert"},
 		{"all of another authority", theirs.flags(theirs.ca(), "stranger"), 1, "is not trusted by --tls-ca"},
-		{"a certificate of another authority", theirs.flags(ours.ca(), "liar"), 1, "does not trust --tls-cert"},
+		{"a certificate of another authority", theirs.flags(ours.ca(), "liar"), 1, "certificate signed by unknown authority"},
 		{"no such file", []string{"--tls-ca", "/none", "--tls-cert", cert, "--tls-key", key}, 2, "/none"},
 		{"key of another", []string{"--tls-ca", ours.ca(), "--tls-cert", cert, "--tls-key", theirs.ca()}, 2, "--tls-cert"},
 	} {
