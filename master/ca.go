@@ -112,9 +112,9 @@ func (m *Master) RotateCA(ctx context.Context) error {
 	return nil
 }
 
-// RetireCA stops trusting the authority that RotateCA replaced, and closes the connections that were
-// opened with its certificates; nodes reconnect. Unless force is set, it refuses with
-// offer.ReasonInUse while a holder has not renewed. Call it on the leader.
+// RetireCA stops trusting the authority that RotateCA replaced. It refuses with offer.ReasonInUse while
+// a holder has not renewed, and leaves open connections alone. With force it locks such holders out,
+// and closes every connection that was opened with an older certificate. Call it on the leader.
 func (m *Master) RetireCA(ctx context.Context, force bool) error {
 	err := m.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
 		status, err := m.CAStatus()
@@ -135,7 +135,7 @@ func (m *Master) RetireCA(ctx context.Context, force bool) error {
 			return state, offer.Refuse(offer.ReasonInUse, fmt.Sprintf("certificates that have not been renewed since the rotation would be locked out: %d, such as %s",
 				len(behind), strings.Join(behind[:min(len(behind), 5)], ", ")))
 		}
-		return state.Retire(time.Now()), nil
+		return state.Retire(force, time.Now()), nil
 	})
 	if err != nil {
 		return fmt.Errorf("master: retire the previous CA: %w", err)

@@ -142,9 +142,12 @@ func (m *Master) holderOf(r *http.Request) (ca.Subject, error) {
 		return ca.Subject{}, err
 	}
 	if !transport.Known(r.TLS) {
-		return ca.Subject{}, unauthenticated("a client certificate is required")
+		return ca.Subject{}, unauthenticated("a valid client certificate is required")
 	}
 	direct, err := m.certificatePrincipal(r)
+	if err == nil {
+		err = m.pki.identity.Check(r.TLS.VerifiedChains)
+	}
 	if err != nil {
 		return ca.Subject{}, unauthenticated("%v", err)
 	}

@@ -90,12 +90,14 @@ func (m *Master) awaitRevocation(ctx context.Context, id string) {
 }
 
 // checkCertificate returns an error if a request comes with a certificate that is revoked, expired or
-// of another authority.
+// of another authority. A connection outlives the expiry of its certificate.
 func (m *Master) checkCertificate(r *http.Request) (err error) {
 	switch id := m.pki.identity; {
 	case id == nil || r.TLS == nil || len(r.TLS.PeerCertificates) == 0:
 	case transport.Known(r.TLS):
-		err = id.Check(r.TLS.VerifiedChains)
+		if id.Revoked(r.TLS.VerifiedChains[0][0]) {
+			err = ca.ErrRevoked
+		}
 	default:
 		_, err = id.VerifyClient(r.TLS.PeerCertificates)
 	}

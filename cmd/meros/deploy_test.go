@@ -121,8 +121,8 @@ func execOf(t *testing.T, values map[string][]string, fill *strings.Replacer) []
 
 func TestTheServicesAreSound(t *testing.T) {
 	t.Parallel()
-	for _, role := range []string{"master", "slave"} {
-		text := deployed(t, "systemd/meros-"+role+".service")
+	for path, role := range map[string]string{"meros-master": "master", "meros-slave": "slave", "outside-ca/meros-master": "master", "outside-ca/meros-slave": "slave"} {
+		text := deployed(t, "systemd/"+path+".service")
 		values, err := unit(text)
 		require.NoError(t, err)
 		args := execOf(t, values, strings.NewReplacer("%S", "/var/lib", "${CREDENTIALS_DIRECTORY}", "/run/credentials", "${MEROS_LISTEN}", "10.0.0.1:5050",
@@ -132,7 +132,7 @@ func TestTheServicesAreSound(t *testing.T) {
 		require.Contains(t, args, "/var/lib/"+values["StateDirectory"][0], "the work directory survives")
 		for _, c := range values["LoadCredential"] {
 			name, _, _ := strings.Cut(c, ":")
-			if name == "token" { // for masters that join
+			if name == "token" && strings.HasPrefix(path, "outside-ca") { // for masters that join
 				require.Contains(t, deployed(t, "install"), "/run/credentials/meros-"+role+".service/"+name)
 				continue
 			}
@@ -186,7 +186,7 @@ func TestAMachineIsInstalledForANewClusterOrForOneThatRuns(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), info.Mode().Perm(), "a token is nobody else's")
 	require.Equal(t, "MEROS_LISTEN=10.0.0.4:5051\nMEROS_MASTERS=10.0.0.1:5050\n", installed(t, machine, "slave", "10.0.0.4", "10.0.0.1"))
-	for _, wrong := range []string{"", "kit master 10.0.0.4", "kit slave 10.0.0.4 --token x", "kit other 10.0.0.4 10.0.0.1", "kit master 10.0.0.4 10.0.0.1 x",
+	for _, wrong := range []string{"", "kit master 10.0.0.4", "kit init 10.0.0.4 x", "kit slave 10.0.0.4 --token x", "kit other 10.0.0.4 10.0.0.1", "kit master 10.0.0.4 10.0.0.1 x",
 		"kit master 10.0.0.4 10.0.0.1:5050", "kit slave 10.0.0.4 10.0.0.1,10.0.0.2:5050", "kit master 10.0.0.4 --masters"} {
 		cmd := exec.Command("sh", "-c", "DESTDIR="+machine+" ../../deploy/install "+wrong)
 		require.Error(t, cmd.Run(), wrong)
@@ -316,7 +316,7 @@ func TestTheUserDataIsSound(t *testing.T) {
 			path := file["path"].(string)
 			require.True(t, filepath.IsAbs(path), path)
 			files[path] = file["content"].(string)
-			if strings.HasSuffix(path, ".key") || strings.HasSuffix(path, "/token") {
+			if strings.HasSuffix(path, ".token") {
 				require.Equal(t, "0600", file["permissions"], "a secret is for root alone")
 			}
 		}
@@ -330,7 +330,7 @@ func TestTheUserDataIsSound(t *testing.T) {
 		out, err := exec.Command("sh", "-n", "-c", script).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		require.Contains(t, script, "> "+values["EnvironmentFile"][0]+"\n")
-		for _, path := range regexp.MustCompile(`/etc/meros/(?:[a-z]+\.(?:pem|key)|token)`).FindAllString(files["/etc/systemd/system/meros-"+role+".service"], -1) {
+		for _, path := range regexp.MustCompile(`/etc/meros/[a-z]+\.token`).FindAllString(files["/etc/systemd/system/meros-"+role+".service"], -1) {
 			require.Contains(t, files, path)
 		}
 		require.Contains(t, script, "systemctl enable --now meros-"+role+"\n")
@@ -367,8 +367,9 @@ func TestTheVagrantfileIsSound(t *testing.T) {
 	addresses := regexp.MustCompile(`192\.168\.56\.\d+`).FindAllString(text, -1)
 	require.Len(t, addresses, 6)
 	for _, a := range addresses {
-		require.Contains(t, string(quickstart), a, "its certificate is in the kit")
+		require.Contains(t, string(quickstart), a, "the page names the same addresses")
 	}
-	require.Contains(t, text, `"/meros/deploy/install /meros/kit #{role} #{address} #{MASTERS.join(",")}"`)
+	require.Contains(t, text, `deploy/install kit init #{address} > kit/commands`)
+	require.Contains(t, text, `sed -n 's/.* #{role} ADDRESS //p' kit/commands`)
 	require.Contains(t, text, `config.vm.synced_folder "..", "/meros"`)
 }

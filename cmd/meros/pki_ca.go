@@ -25,7 +25,7 @@ Without a subcommand, list the certificates that have not expired.`
 	addJSON(cmd)
 	rotate := clientCommand("rotate", "Sign with a new CA key; running nodes renew their certificates at once", rotateCA)
 	retire := clientCommand("retire", "Stop trusting the CA key that the last rotation replaced", retireCA)
-	retire.Flags().Bool("force", false, "also lock out the holders that have not renewed; off by default")
+	retire.Flags().Bool("force", false, "lock out holders that have not renewed, and close connections opened with older certificates; off by default")
 	cmd.AddCommand(
 		clientCommand("pem", "Print the trusted CA certificates, for curl, Prometheus or a browser", printAuthorities),
 		clientCommand("revoke ID", "Revoke a certificate and close its connections", revokeCertificate),

@@ -37,6 +37,8 @@ type State struct {
 	Chain [][]byte `json:"chain"`
 	// Revoked maps a holder's ID to the Unix time at which its last certificate expires.
 	Revoked map[string]int64 `json:"revoked,omitempty"`
+	// Purged is the Version of the last retirement that closed the retired authority's connections.
+	Purged int64 `json:"purged,omitempty"`
 	// Masters are the masters' addresses.
 	Masters []string `json:"masters"`
 	// SealedKey is the signing key, encrypted with the seal that only masters have. That keeps it out
@@ -109,9 +111,12 @@ func (s State) Rotate(seal Seal, now time.Time) (State, error) {
 	return s, nil
 }
 
-// Retire returns the state in which only the signing authority is trusted.
-func (s State) Retire(now time.Time) State {
-	s = s.Next(now)
+// Retire returns the state in which only the signing authority is trusted. Open connections stay unless
+// purge is set, because a framework without a failover timeout loses its tasks with its connection.
+func (s State) Retire(purge bool, now time.Time) State {
+	if s = s.Next(now); purge {
+		s.Purged = s.Version
+	}
 	s.Roots = s.Roots[len(s.Roots)-1:]
 	return s
 }

@@ -52,14 +52,18 @@ func (id *Identity) publish(m material) {
 	for _, root := range m.roots {
 		m.pool.AddCert(root)
 	}
-	if old := id.current.Swap(&m); old != nil {
-		close(old.replaced)
+	old := id.current.Swap(&m)
+	if old == nil {
+		return
 	}
+	close(old.replaced)
+	purge := id.files != nil || m.stored.State.Purged > old.stored.State.Purged
 	id.mu.Lock()
 	defer id.mu.Unlock()
 	for c := range id.conns {
-		if err := m.check(c.chains); err != nil {
-			id.log.Info("closing a connection", "remote", c.RemoteAddr(), "principal", c.chains[0][0].Subject.CommonName, "err", err)
+		if revoked := m.revoked(c.chains[0][0]); revoked || purge && m.check(c.chains) != nil {
+			id.log.Info("closing the connection of a peer that is no longer trusted", "remote", c.RemoteAddr(),
+				"principal", c.chains[0][0].Subject.CommonName, "revoked", revoked)
 			delete(id.conns, c)
 			_ = c.Conn.Close()
 		}
@@ -78,7 +82,7 @@ func (m *material) check(chains [][]*x509.Certificate) error {
 	if len(chains) == 0 {
 		return nil
 	}
-	if _, revoked := m.stored.State.Revoked[chains[0][0].Subject.SerialNumber]; revoked {
+	if m.revoked(chains[0][0]) {
 		return ErrRevoked
 	}
 	for _, chain := range chains {
@@ -89,6 +93,11 @@ func (m *material) check(chains [][]*x509.Certificate) error {
 	return errors.New("the certificate's authority is no longer trusted")
 }
 
+func (m *material) revoked(cert *x509.Certificate) bool {
+	_, revoked := m.stored.State.Revoked[cert.Subject.SerialNumber]
+	return revoked
+}
+
 // trusts compares keys, because a root also appears cross-signed.
 func (m *material) trusts(cert *x509.Certificate) bool {
 	return slices.ContainsFunc(m.roots, func(root *x509.Certificate) bool {
@@ -96,7 +105,10 @@ func (m *material) trusts(cert *x509.Certificate) bool {
 	})
 }
 
-// Check applies revocations and retirements to a connection that was verified earlier.
+// Revoked reports whether a certificate's holder has been revoked.
+func (id *Identity) Revoked(cert *x509.Certificate) bool { return id.current.Load().revoked(cert) }
+
+// Check applies revocations and retirements to verified chains.
 func (id *Identity) Check(chains [][]*x509.Certificate) error { return id.current.Load().check(chains) }
 
 // VerifyClient verifies the certificates that a client presented.

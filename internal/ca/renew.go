@@ -38,14 +38,19 @@ func (id *Identity) followTrust(ctx context.Context) error {
 	client := NewClient(id.TLS())
 	defer client.Close()
 	var b backoff
+	leaf := id.Leaf()
 	for next := rand.IntN(1 << 10); ; {
+		if renewed := id.Leaf(); renewed != leaf {
+			leaf = renewed
+			client.Close() // the next connection presents it
+		}
 		known, _ := id.State()
 		masters := id.Masters()
 		var state State
 		err := client.call(ctx, TrustWait+dialTimeout+time.Second, http.MethodGet, masters[next%len(masters)],
 			fmt.Sprintf("%s?after=%d", TrustPath, known.Version), nil, &state)
 		status, _ := errors.AsType[*StatusError](err)
-		refused := status != nil && status.Status == http.StatusUnauthorized
+		refused := status != nil && status.Status == http.StatusUnauthorized && id.Leaf() == leaf
 		if err == nil || refused {
 			id.logUnsaved(id.update(func(s *stored) bool {
 				changed := s.Refused != refused

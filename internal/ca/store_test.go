@@ -98,7 +98,7 @@ func TestRotationWithOldRoots(t *testing.T) {
 		require.NoError(t, accepts(next), "before this node has heard of the rotation")
 		require.NoError(t, id.Adopt(next))
 		require.NoError(t, accepts(state))
-		require.NoError(t, id.Adopt(next.Retire(time.Now())))
+		require.NoError(t, id.Adopt(next.Retire(false, time.Now())))
 		require.NoError(t, id.Adopt(state), "a follower that lags")
 		require.ErrorContains(t, accepts(state), "no longer trusted")
 		require.NoError(t, accepts(next))

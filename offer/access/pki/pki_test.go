@@ -1,6 +1,7 @@
 package pki_test
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/ecdsa"
@@ -9,6 +10,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -26,6 +28,7 @@ import (
 	"github.com/meros-project/meros/internal/ca"
 	"github.com/meros-project/meros/internal/testutil/ports"
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -121,7 +124,7 @@ func (c *cluster) expect(status int, text string, cfg *tls.Config, method, path,
 	got, err := io.ReadAll(answer.Body)
 	require.NoError(c.t, err)
 	require.Equal(c.t, status, answer.StatusCode, "%s", got)
-	require.Contains(c.t, string(got), text)
+	require.True(c.t, strings.Contains(string(got), text), "no %q in %.500s", text, got)
 	return string(got)
 }
 
@@ -336,6 +339,29 @@ func TestRotation(t *testing.T) {
 	c.expect(401, "authority", absent.TLS(), "GET", "/slaves", "", "")
 	c.expect(200, "", startedWith, "GET", "/slaves", "", "")
 	c.expect(200, "", c.join(c.tokens.Admin).TLS(), "GET", "/ca", "", "")
+}
+
+// A framework without a failover timeout would lose its tasks with its connection.
+func TestPlannedRetirementKeepsConnections(t *testing.T) {
+	c := newCluster(t)
+	holder := c.viewer("holder")
+	conn, err := transport.Dialer{TLS: holder.TLS()}.Dial(t.Context(), c.address, transport.HTTP)
+	require.NoError(t, err)
+	defer conn.Close()
+	answers := bufio.NewReader(conn)
+	get := func() {
+		_, err := io.WriteString(conn, "GET /slaves HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		require.NoError(t, err)
+		answer, err := http.ReadResponse(answers, nil)
+		require.NoError(t, err)
+		require.NoError(t, answer.Body.Close())
+		require.Equal(t, http.StatusOK, answer.StatusCode)
+	}
+	get()
+	require.NoError(t, c.RotateCA(t.Context()))
+	require.NoError(t, errors.Join(holder.Renew(t.Context()), c.own.Renew(t.Context())))
+	require.NoError(t, c.RetireCA(t.Context(), false))
+	get()
 }
 
 func TestRecoverAdmin(t *testing.T) {
