@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/ca"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
@@ -63,6 +64,11 @@ func (f *credentialFlags) open(ctx context.Context, t *tlsFlags, workDir, addres
 	}
 	if host, _, _ := net.SplitHostPort(address); address != "" && everyAddress(host) {
 		return nil, badFlag("advertise", address, "must have a host by which others reach this node, for its certificate")
+	}
+	if group == access.GroupMaster {
+		if err := os.MkdirAll(workDir, 0o700); err != nil { // Open would let others enter it
+			return nil, err
+		}
 	}
 	c, err := pki.Open(ctx, pki.Config{Dir: dir, Token: token, Address: address, Hosts: f.hosts, Groups: []string{group}, Logger: log})
 	if errors.Is(err, pki.ErrNoCredentials) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -59,6 +60,9 @@ func (f *initFlags) run(cmd *cobra.Command) error {
 	}
 	if f.cfg.Masters < 1 || f.cfg.Slaves < 1 {
 		return usagef("--master-uses %d, --slave-uses %d: must be at least 1", f.cfg.Masters, f.cfg.Slaves)
+	}
+	if err := os.MkdirAll(f.workDir, 0o700); err != nil { // Init would let others enter it
+		return err
 	}
 	tokens, err := pki.Init(f.cfg)
 	if errors.Is(err, pki.ErrInitialized) {

@@ -22,18 +22,18 @@ import (
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
-// A user runs commands with a context file of their own.
-type user struct {
+// A cliUser runs commands with a context file of their own.
+type cliUser struct {
 	t   *testing.T
 	env []string
 }
 
-func newUser(t *testing.T) user {
-	return user{t, []string{"MEROS_CONFIG=" + filepath.Join(t.TempDir(), "config.yaml")}}
+func newUser(t *testing.T) cliUser {
+	return cliUser{t, []string{"MEROS_CONFIG=" + filepath.Join(t.TempDir(), "config.yaml")}}
 }
 
 // try returns the command's output, and an error with what it said if it fails.
-func (u user) try(args ...string) (string, error) {
+func (u cliUser) try(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*testenv.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, args...)
@@ -46,28 +46,28 @@ func (u user) try(args ...string) (string, error) {
 	return string(out), err
 }
 
-func (u user) must(args ...string) string {
+func (u cliUser) must(args ...string) string {
 	u.t.Helper()
 	out, err := u.try(args...)
 	require.NoError(u.t, err)
 	return out
 }
 
-func (u user) fails(want string, args ...string) {
+func (u cliUser) fails(want string, args ...string) {
 	u.t.Helper()
 	_, err := u.try(args...)
 	require.ErrorContains(u.t, err, want)
 }
 
 // decode leaves v alone if the command fails, as it may during an election.
-func (u user) decode(v any, args ...string) {
+func (u cliUser) decode(v any, args ...string) {
 	u.t.Helper()
 	if out, err := u.try(append(args, "--json")...); err == nil {
 		require.NoError(u.t, json.Unmarshal([]byte(out), v), out)
 	}
 }
 
-func (u user) leader() (address string) {
+func (u cliUser) leader() (address string) {
 	testenv.Eventually(u.t, "a master leads", func() bool {
 		var rows []memberRow
 		u.decode(&rows, "members")
@@ -81,7 +81,7 @@ func (u user) leader() (address string) {
 }
 
 // certificate returns the newest certificate of the holder with this address or principal.
-func (u user) certificate(who string) (found pki.Certificate) {
+func (u cliUser) certificate(who string) (found pki.Certificate) {
 	var status pki.Status
 	u.decode(&status, "ca")
 	for _, c := range status.Certificates {
@@ -96,7 +96,7 @@ func (u user) certificate(who string) (found pki.Certificate) {
 type secureCluster struct {
 	t       *testing.T
 	dir     string
-	admin   user
+	admin   cliUser
 	printed []string         // first master, further master, slave, login
 	nodes   map[string]*node // by address
 }

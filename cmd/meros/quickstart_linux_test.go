@@ -37,7 +37,7 @@ func TestTheQuickstartRuns(t *testing.T) {
 type quickstart struct {
 	t     *testing.T
 	dir   string
-	user  user
+	user  cliUser
 	net   string   // the first three numbers of the machines' addresses
 	here  []string // pairs of the page's text and what stands for it
 	one   []string // flags of the one machine's clients, until there are six

@@ -15,7 +15,6 @@ import (
 	mathrand "math/rand/v2"
 	"net"
 	"net/http"
-	"os"
 	"time"
 )
 
@@ -215,7 +214,7 @@ func pinned(pin string) *tls.Config {
 // Join makes a key, has it certified by the token's masters, and stores the credentials in dir. It
 // waits for the masters until ctx ends. The request has every field but CSR and Token.
 func Join(ctx context.Context, dir string, token Token, request Request, log *slog.Logger) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil { // before the token is spent
+	if err := makeDir(dir, 0o700); err != nil { // before the token is spent
 		return err
 	}
 	key, csr, err := newRequest()

@@ -142,7 +142,7 @@ func encodePEM(kind string, blocks ...[]byte) (text []byte) {
 func writeState(dir string, s stored) error {
 	text, err := integrity.MarshalJSON(s)
 	if err == nil {
-		err = os.MkdirAll(dir, 0o700)
+		err = makeDir(dir, 0o700)
 	}
 	if err == nil {
 		err = election.WriteFileDurably(filepath.Join(dir, CAFile), encodePEM("CERTIFICATE", s.State.Roots...))
@@ -151,6 +151,22 @@ func writeState(dir string, s stored) error {
 		err = election.WriteFileDurably(filepath.Join(dir, stateFile), text)
 	}
 	return err
+}
+
+// makeDir gives missing parents mode 0711, whatever the umask: one may be a slave's work directory,
+// through which tasks of other users reach their sandboxes.
+func makeDir(dir string, mode fs.FileMode) error {
+	dir = filepath.Clean(dir)
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || filepath.Dir(dir) == dir {
+		return err
+	}
+	if err := makeDir(filepath.Dir(dir), 0o711); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, mode); err != nil {
+		return err
+	}
+	return os.Chmod(dir, mode)
 }
 
 func writeCertificate(dir string, cert tls.Certificate) error {

@@ -45,6 +45,16 @@ func found(t *testing.T) *Identity {
 	return id
 }
 
+func TestParentsCanBeEntered(t *testing.T) {
+	work := filepath.Join(t.TempDir(), "work")
+	require.NoError(t, makeDir(filepath.Join(work, "pki"), 0o700))
+	for dir, mode := range map[string]os.FileMode{work: 0o711, filepath.Join(work, "pki"): 0o700} {
+		info, err := os.Stat(dir)
+		require.NoError(t, err)
+		require.Equal(t, mode, info.Mode().Perm())
+	}
+}
+
 func TestOpenRefusesDamagedState(t *testing.T) {
 	path := filepath.Join(found(t).dir, stateFile)
 	text, err := os.ReadFile(path)
