@@ -177,7 +177,7 @@ func TestSecurityPage(t *testing.T) {
 			newUser(t).fails("revoked", "slaves", "--master", first, "--tls-ca", filepath.Join(here, "ca.pem"), "--token-file", filepath.Join(here, "prometheus.token"))
 		case strings.HasPrefix(line, "meros ca recover"):
 			c.admin = newUser(t)
-			c.admin.must(splitWords(t, out)[1:]...)
+			c.admin.must(splitWords(t, strings.TrimSpace(out))[1:]...)
 			c.admin.must("token")
 		}
 	}
