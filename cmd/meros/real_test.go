@@ -480,7 +480,7 @@ func TestEveryWrongFlagGetsOneLineAndStatusTwo(t *testing.T) {
 		{[]string{"slave", "--work-dir", "x", "--master", "127.0.0.1:5050", "--resources", "cpus:many"}, []string{"--resources", "cpus"}},
 		{[]string{"slave", "--work-dir", "x", "--master", "127.0.0.1:5050", "--attributes", "rack"}, []string{"--attributes", "NAME:VALUE"}},
 		{[]string{"slave", "--work-dir", "x", "--master", "127.0.0.1:5050", "--listen", "0.0.0.0:5051"}, []string{"--listen", "loopback", "--insecure"}},
-		{[]string{"slave", "--work-dir", "x", "--master", "127.0.0.1:5050", "--fetch-files", "/no/such"}, []string{"--fetch-files", "/no/such", "exists"}},
+		{[]string{"slave", "--work-dir", "x", "--master", "127.0.0.1:5050", "--fetch-files", "/no/such"}, []string{"--fetch-files", "/no/such", "existing"}},
 		{[]string{"slave", "--work-dir", "x", "--master", "127.0.0.1:5050", "--fetch-allow", "127.0.0.1"}, []string{"--fetch-allow", "127.0.0.0/8"}},
 		{[]string{"slave", "--work-dir", "x", "--master", "127.0.0.1:5050", "--fetch-cache", "-1"}, []string{"--fetch-cache", "-1"}},
 		{[]string{"run", "--uri", "ftp://h/x", "--", "true"}, []string{"--uri", "ftp://h/x", "https://"}},
