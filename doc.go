@@ -1,5 +1,5 @@
-// Package meros is the front page of a library for building resource-scheduling clusters. With its
-// packages, a Go program spreads work over many machines and shares them fairly between teams.
+// Package meros embeds a resource-scheduling cluster in a Go program. With it, a program spreads
+// work over many machines and shares them fairly between teams.
 //
 // A cluster has masters, slaves and frameworks. Slaves report their resources to the leading
 // master, the master offers them to frameworks, frameworks decide what to run, and slaves run it
@@ -9,17 +9,29 @@
 // Meros is not a container platform: it has no image registry, no overlay network and no database
 // of desired state.
 //
-// # Where to start
+// # Nodes
 //
-//   - To run tasks, submit them to [github.com/meros-project/meros/framework/launcher], which
-//     places and retries them.
+// A [Node] is a master, a slave or both, together with the program's own frameworks:
+//
+//	node, err := meros.New(meros.Config{Dir: dir, Listen: address, Masters: peers, Credentials: creds})
+//	err = node.Register("jobs", jobs.Serve) // leads on one node, stands by on the others
+//	mux.Handle("/cluster/", node.Handler()) // the API and the console
+//	err = node.Run(ctx)
+//
+// The zero [Config] is a cluster of one node.
+//
+// # Where to go next
+//
+//   - To run Go functions, use [github.com/meros-project/meros/framework/task]. To run any task,
+//     submit it to [github.com/meros-project/meros/framework/launcher], which places and retries it.
 //   - To write your own scheduler, implement three methods of
-//     [github.com/meros-project/meros/framework], and test it in a simulated cluster with
-//     [github.com/meros-project/meros/framework/frameworktest].
-//   - To embed the cluster in your program, use [github.com/meros-project/meros/master] and
-//     [github.com/meros-project/meros/slave].
+//     [github.com/meros-project/meros/framework], and register it with
+//     [github.com/meros-project/meros/framework/service].
+//   - Test in a simulated cluster with [github.com/meros-project/meros/framework/frameworktest], and
+//     in a real one with [github.com/meros-project/meros/framework/clustertest].
+//   - To link less, use [github.com/meros-project/meros/master] or
+//     [github.com/meros-project/meros/slave] without this package.
 //   - [github.com/meros-project/meros/offer] has the types that all of them share.
 //
-// The examples of each package run as tests, with real masters and slaves on loopback. The manual
-// is in the docs directory of the repository.
+// The manual is in the docs directory of the repository; start with docs/tutorial.md.
 package meros

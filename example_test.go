@@ -3,26 +3,123 @@ package meros_test
 import (
 	"context"
 	"fmt"
+	"log"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
+	"os/signal"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
+	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/chronos"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/marathon"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access/pki"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
 )
 
 func TestMain(m *testing.M) {
-	slave.Supervise(nil) // in a program this is the first line of main
+	slave.Supervise(task.Funcs(countWords)) // in a program this is the first line of main
 	os.Exit(m.Run())
 }
 
-// A whole cluster in one process: a master, a slave, and a framework that runs one command.
+var countWords = task.Func("count-words", func(_ context.Context, text string) (int, error) {
+	return len(strings.Fields(text)), nil
+})
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// A whole cluster in one process, which runs a Go function as a task.
 func Example() {
+	node, err := meros.New(meros.Config{}) // set Dir, Listen and Masters for a cluster of several
+	check(err)
+	jobs, err := launcher.New(launcher.Config{Store: store.InCluster()})
+	check(err)
+	check(node.Register("words", jobs.Serve)) // leads on one node, stands by on the others
+
+	ctx, stop := context.WithCancel(context.Background())
+	go func() {
+		defer stop()
+		fmt.Println(countWords.Call(ctx, jobs, "job-1", "to be or not to be"))
+	}()
+	check(node.Run(ctx))
+	// Output: 6 <nil>
+}
+
+// One of three nodes that share a list of masters, with Marathon and Chronos.
+func ExampleNode_Register() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	creds, err := pki.Load(pki.Files{CA: "ca.pem", Cert: "node.pem", Key: "node.key"})
+	check(err)
+	node, err := meros.New(meros.Config{
+		Dir:         "/var/lib/product",
+		Listen:      "10.0.0.1:5050",
+		Masters:     []string{"10.0.0.1:5050", "10.0.0.2:5050", "10.0.0.3:5050"},
+		Credentials: creds,
+		Slave:       slave.Config{Listen: "10.0.0.1:5051"},
+	})
+	check(err)
+	check(node.Register("marathon", marathon.Service(marathon.Config{})))
+	check(node.Register("chronos", chronos.Service(chronos.Config{})))
+	check(node.Run(ctx))
+}
+
+// The API and the console in the program's own server, behind its own authentication.
+func ExampleNode_Handler() {
+	node, err := meros.New(meros.Config{NoSlave: true})
+	check(err)
+	requireStaff := func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("X-Staff") == "" { // stands for the program's own check
+				http.Error(w, "sign in first", http.StatusUnauthorized)
+				return
+			}
+			next.ServeHTTP(w, r)
+		})
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/cluster/", requireStaff(node.Handler()))
+
+	ctx, stop := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- node.Run(ctx) }()
+	select {
+	case <-node.Ready():
+	case err := <-done:
+		log.Fatal(err)
+	}
+
+	for _, staff := range []string{"", "yes"} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/cluster/state", nil)
+		r.Header.Set("X-Staff", staff)
+		mux.ServeHTTP(w, r)
+		fmt.Println(w.Code)
+	}
+	stop()
+	check(<-done)
+	// Output:
+	// 401
+	// 200
+}
+
+// The same parts without a Node: a master, a slave, and a framework that runs one command.
+func Example_parts() {
 	ctx, stop := context.WithCancel(context.Background())
 	var nodes sync.WaitGroup
 	defer nodes.Wait()

@@ -1,0 +1,33 @@
+package meros_test
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// Each Go block of these pages is an excerpt of code that the tests compile.
+func TestDocsQuoteCompiledCode(t *testing.T) {
+	t.Parallel()
+	read := func(path string) string {
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		return string(text)
+	}
+	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	var code string
+	for _, path := range []string{"example_test.go", "examples/tutorial/main.go", "examples/tutorial/prepare.go", "examples/tutorial/prepare_test.go"} {
+		code += words(read(path))
+	}
+	for _, page := range []string{"docs/tutorial.md", "docs/embedding.md"} {
+		blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read(page), -1)
+		require.NotEmpty(t, blocks, page)
+		for _, block := range blocks {
+			assert.True(t, strings.Contains(code, words(block[1])), "%s has code that no test compiles:\n%s", page, block[1])
+		}
+	}
+}
