@@ -2,12 +2,12 @@ package master
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"strings"
 
 	"github.com/meros-project/meros/internal/console/host"
 	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -63,9 +63,18 @@ func (m *Master) consoleSource() host.Source {
 			return own == 0 && leader.Known && m.forward(w, r, leader.Address)
 		},
 		Members: m.Members,
-		Events:  func() []host.Event { return nil },
-		Drain:   m.Drain, Reactivate: m.Reactivate,
-		Kill:      func(context.Context, offer.FrameworkID, offer.TaskID) error { return errors.ErrUnsupported },
+		Events: func() []host.Event {
+			recent := m.recentEvents()
+			events := make([]host.Event, len(recent))
+			for i, e := range recent {
+				events[i] = host.Event{Time: e.Time, Name: e.Event, Slave: e.Slave, Framework: e.Framework, Task: e.Task, Text: e.Text}
+			}
+			return events
+		},
+		Kill: func(ctx context.Context, framework offer.FrameworkID, task offer.TaskID) error {
+			return m.operate(ctx, "kill task "+string(task), message.Operate{Verb: message.VerbKill, Framework: framework, Task: task})
+		},
+		Drain: m.Drain, Reactivate: m.Reactivate,
 		NewSignIn: m.newSignIn, RedeemSignIn: m.redeemSignIn, EndSignIn: m.endSignIn,
 		TLS: m.cfg.TLS, Version: m.cfg.Version,
 	}

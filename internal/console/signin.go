@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros/offer"
@@ -45,8 +46,13 @@ func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, next http.
 	if gate.open {
 		return
 	}
-	err := failf(gate.status, "Access cannot be checked just now. Try again.")
-	if gate.status == http.StatusUnauthorized {
+	err := failf(gate.status, "The leading master does not answer. If it has died, the others elect a new one.")
+	switch {
+	case gate.status == http.StatusBadGateway && r.Method == http.MethodPost:
+		err = failf(gate.status, "The leading master did not answer, so the outcome is unknown. Check before you try again.")
+	case gate.status == http.StatusTooManyRequests:
+		err = failf(gate.status, "You have exceeded your rate limit. Try again.")
+	case gate.status == http.StatusUnauthorized:
 		err = failf(gate.status, "Your credentials are missing, have expired or were revoked.")
 		if token != "" {
 			s.setSession(w, "", time.Time{})
@@ -66,8 +72,8 @@ func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	s.writeDocument(w, f)
 }
 
-// A gateWriter discards the answer to a request that has not passed authentication, and
-// renews the write deadline for one that has.
+// A gateWriter discards the answer to a request that has not passed authentication or has not
+// reached the leader, and renews the write deadline for the others.
 type gateWriter struct {
 	http.ResponseWriter
 	open   bool
@@ -75,7 +81,12 @@ type gateWriter struct {
 }
 
 func (g *gateWriter) WriteHeader(status int) {
-	if g.status = status; g.open {
+	g.status = status
+	// The console never answers in plain text. The forwarder does, when it cannot reach the leader.
+	if status >= http.StatusBadGateway && strings.HasPrefix(g.Header().Get("Content-Type"), "text/plain") {
+		g.open = false
+	}
+	if g.open {
 		g.ResponseWriter.WriteHeader(status)
 	}
 }
