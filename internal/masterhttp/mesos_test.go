@@ -130,8 +130,15 @@ func TestStateValues(t *testing.T) {
 	} {
 		require.Equal(t, x[2], field(t, h, x[0], x[1]), "%s %s", x[0], x[1])
 	}
+	require.Equal(t, 400, serve(h, "GET", "/metrics/snapshot?timeout=soon", "").Code)
+	require.Equal(t, 200, serve(h, "GET", "/metrics/snapshot?timeout=1.5secs", "").Code)
 	require.Equal(t, 200, serve(h, "POST", "/master/state", "").Code)
 	require.Equal(t, 405, serve(masterhttp.New(c.liveSource(false)), "POST", "/state", "").Code)
+
+	c.step(mastercore.Received{Conn: 1, Message: &message.StatusUpdate{Framework: "f-1", Latest: offer.Failed,
+		Status: &offer.Status{TaskID: "t1", State: offer.Failed, Source: offer.SourceExecutor, UUID: offer.UUID{4}, Time: c.now}}})
+	require.Contains(t, field(t, h, "/tasks", "tasks.0.statuses.0"), `"ip_address":"10.0.0.7"`)
+	require.NotContains(t, field(t, masterhttp.New(c.liveSource(false)), "/tasks", "tasks.0.statuses.0"), "ip_address")
 
 	require.Equal(t, 200, serve(h, "POST", "/teardown", "frameworkId=f-1").Code)
 	require.Equal(t, fmt.Sprint(c.now.Unix()), field(t, h, "/state", "completed_frameworks.0.unregistered_time"))

@@ -1,7 +1,9 @@
 package masterhttp
 
 import (
+	"fmt"
 	"net/http"
+	"regexp"
 
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/message"
@@ -34,7 +36,14 @@ var messageKeys = map[message.Kind]string{
 	message.KindRequest:              "resource_request",
 }
 
+var mesosDuration = regexp.MustCompile(`^[0-9]+(\.[0-9]+)?(ns|us|ms|secs|mins|hrs|days|weeks)$`)
+
+// metricsOfMesos has no use for Mesos' parameter timeout, because no metric blocks.
 func (h *handler) metricsOfMesos(w http.ResponseWriter, r *http.Request) {
+	if timeout := r.URL.Query().Get("timeout"); h.s.MesosCompat && timeout != "" && !mesosDuration.MatchString(timeout) {
+		http.Error(w, fmt.Sprintf("timeout %.40q: must be a duration such as 5secs", timeout), http.StatusBadRequest)
+		return
+	}
 	metrics.WriteMesos(w, h.mesosFigures(r))
 }
 

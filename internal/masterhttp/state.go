@@ -222,7 +222,13 @@ func (m *taskMaker) show(t *mastercore.Task) mesosjson.Task {
 		out.Container = json.RawMessage(`{"type":"MESOS"}`)
 	}
 	if !t.Status.Time.IsZero() { // else nobody has said anything yet
-		out.Statuses = append(out.Statuses, mesosjson.StatusOf(&t.Status, t.Address))
+		status := mesosjson.StatusOf(&t.Status, t.Address)
+		if m.compat && t.Status.State.Terminal() && t.Status.Source != offer.SourceMaster { // Mesos still shows where it ran
+			ran := t.Status
+			ran.State = offer.Running
+			status.Container = mesosjson.StatusOf(&ran, t.Address).Container
+		}
+		out.Statuses = append(out.Statuses, status)
 	}
 	return out
 }

@@ -156,6 +156,8 @@ func TestEvents(t *testing.T) {
 		{"failure of a slave", &message.Failure{Slave: "s-1"}, Dialect{}},
 		{"error", &message.Error{Message: "no", Final: true}, Dialect{}},
 		{"refusal", &message.Error{Message: "not this"}, Dialect{}},
+		{"inverse offers", &message.InverseOffers{Framework: "f-1", Rescinded: []offer.OfferID{"i-1"},
+			Offers: []message.InverseOffer{{ID: "i-2", Slave: "s-1", Address: "10.0.0.1:5051", Unavailability: offer.Unavailability{Start: at, Duration: time.Second}}}}, Dialect{}},
 		{"heartbeat", &message.Heartbeat{}, Dialect{}},
 	}
 	datadriven.RunTest(t, "testdata/events.txt", func(t *testing.T, d *datadriven.TestData) string {
