@@ -48,6 +48,7 @@ type Error struct {
 	cause error
 }
 
+// Error implements error.
 func (e *Error) Error() string {
 	return fmt.Sprintf("task: call %q of %s: %s", e.ID, e.Function, e.Text)
 }
