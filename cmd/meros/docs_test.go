@@ -71,8 +71,11 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 		"go test ./cmd/meros -run Surface -grow-surface": func(t *testing.T, _ string) {
 			require.NotNil(t, flag.Lookup("grow-surface"))
 		},
-		"go test ./...":                         there("go.mod"),
-		"go run ./examples/cluster":             there("examples/cluster/*_test.go"), // which runs it
+		"go test ./...":             there("go.mod"),
+		"go run ./examples/cluster": there("examples/cluster/*_test.go"), // which runs it
+		"go run ./cmd/meros dev --demo": func(t *testing.T, line string) { // dev_test.go runs it
+			require.NoError(t, parses(strings.Fields(line)[3:]))
+		},
 		"git diff internal/mastercore/testdata": there("internal/mastercore/testdata/*.txt"),
 		".ci/run": func(t *testing.T, line string) {
 			shell(t, "test -x .ci/run && bash -n .ci/run")
@@ -117,7 +120,7 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 	}
 	real := &hosts{t: t}
 	seen := map[string]bool{}
-	for _, page := range []string{"README.md", "CONTRIBUTING.md"} {
+	for _, page := range []string{"README.md", "CONTRIBUTING.md", "docs/own-certificates.md"} {
 		for _, line := range commandsOf(t, page) {
 			if seen[line] = true; strings.HasPrefix(line, "meros ") {
 				real.run(line)
@@ -137,7 +140,7 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 // mayHaveImages reports whether tasks of this machine's slaves can have images.
 func mayHaveImages() bool { return runtime.GOOS == "linux" && os.Geteuid() == 0 }
 
-// hosts run the README's commands for real hosts on loopback.
+// hosts run the manual's commands for real hosts on loopback.
 type hosts struct {
 	t         *testing.T
 	ran       []string
