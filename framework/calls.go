@@ -17,13 +17,14 @@ type callOptions struct {
 	policy *offer.KillPolicy
 }
 
-// Refuse says for how long the resources that a Decline gives back, or an Accept leaves unused, are not to be offered to this framework
-// again: offer.NoFilter for no time at all. Without it offer.DefaultRefuse.
+// Refuse sets how long the resources that a Decline returns, or an Accept leaves unused, are not
+// offered to this framework again. Use offer.NoFilter for no delay. The default is
+// offer.DefaultRefuse.
 func Refuse(d time.Duration) Option {
 	return func(o *callOptions) { o.filter.Refuse = d }
 }
 
-// WithPolicy kills by another policy than the task's own.
+// WithPolicy overrides the task's own kill policy.
 func WithPolicy(p offer.KillPolicy) Option {
 	return func(o *callOptions) { o.policy = &p }
 }
@@ -35,9 +36,10 @@ func options(opts []Option) (o callOptions) {
 	return o
 }
 
-// Accept uses offers, which must be of one slave and one role, for operations; what is left over is declined. The outcome of tasks comes
-// by Scheduler.Status, that of operations with an id by OperationReceiver. A task above offer.MaxTaskBytes, or a group above offer.MaxGroupBytes, is
-// refused with offer.ReasonTooLarge, and nothing of the call is done.
+// Accept applies operations to offers of one slave and one role, and declines what is left.
+// Scheduler.Status reports on the tasks, and OperationReceiver on operations with an ID. A task
+// larger than offer.MaxTaskBytes, or a group larger than offer.MaxGroupBytes, fails the whole call
+// with offer.ReasonTooLarge.
 func (s *Session) Accept(offers []offer.OfferID, ops []offer.Operation, opts ...Option) error {
 	if err := validateOffers("accept", offers); err != nil {
 		return err
@@ -50,12 +52,14 @@ func (s *Session) Accept(offers []offer.OfferID, ops []offer.Operation, opts ...
 	return s.call(&message.Accept{Last: true, Offers: clone(offers), Operations: clone(ops), Filter: options(opts).filter})
 }
 
-// Launch accepts one offer for tasks, which start one by one; what they leave over is declined for offer.DefaultRefuse. See Accept.
+// Launch starts independent tasks on one offer, and declines the rest of it for offer.DefaultRefuse.
+// See Accept.
 func (s *Session) Launch(o offer.Offer, tasks ...offer.Task) error {
 	return s.Accept([]offer.OfferID{o.ID}, []offer.Operation{offer.Launch(tasks...)})
 }
 
-// Decline gives offers back; of none it does nothing. What is declined is not offered again for offer.DefaultRefuse, or as Refuse says.
+// Decline returns offers to the master. Their resources are not offered again for
+// offer.DefaultRefuse, or for the time given with Refuse. An empty list does nothing.
 func (s *Session) Decline(offers []offer.OfferID, opts ...Option) error {
 	if len(offers) == 0 {
 		return nil
@@ -74,7 +78,8 @@ func (s *Session) Suppress(roles ...string) error {
 	return s.call(&message.Suppress{Roles: clone(roles)})
 }
 
-// Kill asks for the end of a task; a Status tells when it has ended. Slave may be empty. Killing twice does no harm.
+// Kill requests the end of a task; a status reports when it has ended. Slave may be empty. Repeating
+// a kill is harmless.
 func (s *Session) Kill(task offer.TaskID, slave offer.SlaveID, opts ...Option) error {
 	if err := validateID("kill: task", string(task)); err != nil {
 		return err
@@ -82,23 +87,24 @@ func (s *Session) Kill(task offer.TaskID, slave offer.SlaveID, opts ...Option) e
 	return s.call(&message.KillTask{Task: task, Slave: slave, Policy: options(opts).policy})
 }
 
-// Acknowledge takes over a status for which Scheduler.Status has returned ErrHeld, or is about to. St is what the handler was given. For any other
-// status it does nothing.
+// Acknowledge acknowledges a status for which Scheduler.Status has returned ErrHeld, or is about to.
+// St is the value that the handler received. For any other status it does nothing.
 func (s *Session) Acknowledge(st offer.Status) error {
 	return s.call(&message.Update{Status: &st})
 }
 
-// A TaskRef names a task for Reconcile. Slave may be empty; with it the answer about a task that nobody knows is sharper.
+// A TaskRef names a task for Reconcile. Slave may be empty, but with it the master can say more
+// about a task that it does not know.
 type TaskRef struct {
 	Task  offer.TaskID
 	Slave offer.SlaveID
-	// Lease is that of the task, if it has one: a leader that knows nothing of the task tells then when it is gone. A session knows the
-	// leases of what it has launched itself, and asks with them.
+	// Lease is the task's lease, if it has one. It lets a master that does not know the task report
+	// when the task is certainly gone. The session fills it in for tasks that it launched itself.
 	Lease time.Duration
 }
 
-// Reconcile asks for the state of the named tasks, or of all if none is named. The answers come by Scheduler.Status. The session asks for
-// all by itself after each subscription.
+// Reconcile asks for the state of the named tasks, or of all tasks if none is named. The answers
+// arrive at Scheduler.Status. The session reconciles all tasks by itself after each subscription.
 func (s *Session) Reconcile(tasks ...TaskRef) error {
 	refs := make([]message.TaskRef, len(tasks))
 	for i, t := range tasks {
@@ -135,7 +141,8 @@ func (s *Session) Message(slave offer.SlaveID, executor offer.ExecutorID, data [
 	return s.call(&message.ToExecutor{Slave: slave, Executor: executor, Data: clone(data)})
 }
 
-// ShutdownExecutor ends an executor and its tasks, after the executor's own grace. Statuses tell of the tasks, FailureReceiver of the executor.
+// ShutdownExecutor ends an executor and its tasks, after the executor's grace period. Statuses
+// report on the tasks, and FailureReceiver on the executor.
 func (s *Session) ShutdownExecutor(slave offer.SlaveID, executor offer.ExecutorID) error {
 	if err := validateID("shutdown executor: slave", string(slave)); err != nil {
 		return err
@@ -154,8 +161,9 @@ func (s *Session) Request(role string, needs ...resource.Quantities) error {
 	return s.call(&message.Request{Role: role, Needs: clone(needs)})
 }
 
-// UpdateFramework changes roles, suppressed roles, labels, failover timeout and the like without a new subscription. What Config says
-// about identity (ID, Principal, User, NoCheckpoint, StandBy, and Name with StandBy) cannot change, and what it says about the connection is not read.
+// UpdateFramework changes roles, suppressed roles, labels, the failover timeout and similar settings
+// without subscribing again. ID, Principal, User, NoCheckpoint and StandBy cannot change, nor can
+// Name with StandBy. The connection settings are ignored.
 func (s *Session) UpdateFramework(c Config) error {
 	c.Masters, c.Detector, c.Network = s.cfg.Masters, s.cfg.Detector, s.cfg.Network
 	if c.ID == "" {
@@ -185,8 +193,9 @@ func (s *Session) UpdateFramework(c Config) error {
 	return s.call(&message.UpdateFramework{Framework: is, Suppressed: clone(c.Suppressed)})
 }
 
-// Teardown ends the framework: its tasks are killed and its id is retired. It is said again, to the next leader if need be, until a master has
-// confirmed it; then Run returns nil. After a minute without, Run returns a refusal. No handler is called for anything new meanwhile.
+// Teardown removes the framework: its tasks are killed and its ID is retired. The call is repeated,
+// also to a new leader, until a master confirms it; Run then returns nil. Without a confirmation
+// within a minute, Run returns a refusal. No new events reach the handlers meanwhile.
 func (s *Session) Teardown() error { return s.call(&message.Teardown{}) }
 
 func clone[T any](list []T) []T { return append([]T(nil), list...) }

@@ -22,67 +22,79 @@ const DefaultFailoverTimeout = time.Minute
 // is long because the framework's store in the cluster is deleted with the framework.
 const DefaultStandByFailoverTimeout = 7 * 24 * time.Hour
 
-// Config says who the framework is and how it finds the master. Name and one of Masters and Detector are required.
+// Config identifies the framework and says how it finds the master. Name is required, and so is one
+// of Masters and Detector.
 type Config struct {
 	// Name is shown to operators. Required.
 	Name string
-	// ID resumes the framework that was given this id, with its tasks. Defaults to empty: a new framework.
+	// ID resumes the framework that was given this ID, with its tasks. Defaults to empty: a new
+	// framework.
 	ID offer.FrameworkID
-	// Roles are those in which resources are offered. Defaults to "*".
+	// Roles are the roles in which the framework is offered resources. Defaults to "*".
 	Roles []string
-	// Suppressed are roles that want no offers until Session.Revive. Defaults to none.
+	// Suppressed are the roles that get no offers until Session.Revive. Defaults to none.
 	Suppressed []string
-	// StandBy makes all programs that subscribe under the same Name and Principal instances of one framework: one leads, the others stand by without being
-	// called, and the first of them takes over within seconds when the leader is gone. No ID need be kept. What the next leader must know belongs into a
-	// store.InCluster, where nobody writes any more who was replaced. Run of an instance that was replaced returns an *offer.Refusal with
-	// offer.ReasonFrameworkConflict: run a new session to stand by again. Under TLS their certificates need the same common name: one with the Name of others
-	// and another Principal is refused with offer.ReasonPrincipalChanged. Neither this nor Name can change later. Defaults to false.
+	// StandBy makes all programs with the same Name and Principal instances of one framework. One
+	// leads. The others stand by, and one of them takes over within seconds when the leader is gone.
+	// No ID has to be kept. Put what the next leader must know into a store.InCluster, which refuses
+	// writes from a replaced instance.
+	//
+	// Run of a replaced instance returns an *offer.Refusal with offer.ReasonFrameworkConflict; run a
+	// new session to stand by again, as store.Serve does. Under TLS, all instances need certificates
+	// with the same common name, or they are refused with offer.ReasonPrincipalChanged. Neither
+	// StandBy nor Name can change later. Defaults to false.
 	StandBy bool
-	// FailoverTimeout is how long the cluster keeps the tasks while no session is connected: the time in which a scheduler that died
-	// can come back with its ID. Negative means not at all. Defaults to DefaultFailoverTimeout.
+	// FailoverTimeout is how long the cluster keeps the framework while no session is connected.
+	// After that its tasks are killed and its store in the cluster is deleted. Negative means at
+	// once. Defaults to DefaultFailoverTimeout, and with StandBy to DefaultStandByFailoverTimeout.
 	FailoverTimeout time.Duration
-	// Principal is the identity that the master checks against the authenticated one, which is the common name of the certificate in TLS.
-	// Defaults to empty: the authenticated one.
+	// Principal is the framework's identity. The master checks it against the authenticated one,
+	// which under TLS is the certificate's common name. Defaults to the authenticated one.
 	Principal string
 	// User is the operating system user of the tasks. Defaults to the slave's.
 	User string
 	// Hostname and WebURL are shown to operators. Default to empty.
 	Hostname, WebURL string
-	// Labels are kept for whoever lists frameworks. Default to none.
+	// Labels are shown in lists of frameworks. Default to none.
 	Labels []resource.Label
-	// NoCheckpoint lets the tasks die with their slave process. Defaults to false.
+	// NoCheckpoint makes tasks end when their slave's process ends. Defaults to false.
 	NoCheckpoint bool
-	// Capabilities is what the scheduler understands. Defaults to PartitionAware and KillingState.
+	// Capabilities are the optional features that the scheduler supports. Defaults to PartitionAware
+	// and KillingState.
 	Capabilities offer.Capabilities
-	// MinAllocatable is, role by role, the smallest offer worth making. Defaults to the cluster's.
+	// MinAllocatable is the smallest useful offer for each role. Defaults to the cluster's.
 	MinAllocatable map[string][]resource.Quantities
-	// Constraints are, role by role, which slaves are worth offering: those that pass any one of the groups. Default to all slaves.
+	// Constraints limits each role's offers to slaves that satisfy at least one of the groups.
+	// Defaults to all slaves.
 	Constraints map[string][]offer.ConstraintGroup
 
-	// Masters are host:port addresses; each answers who leads, so that a part of them is enough. Required if Detector is nil.
+	// Masters are the masters' host:port addresses. Each master knows the leader, so a subset is
+	// enough. Required if Detector is nil.
 	Masters []string
-	// Detector tells who leads. The masters that an election.Hearsay names are asked. Defaults to asking Masters.
+	// Detector finds the leading master. The masters that an election.Hearsay names are asked.
+	// Defaults to asking Masters.
 	Detector election.Detector
 	// TLS authenticates both sides. Defaults to plain text, which is refused for anything but loopback unless Insecure is set.
 	TLS *tls.Config
-	// TLSDomain, if set, is where certificates say what they are for, by a DNS name: only master.DOMAIN is taken for a master, and the session's own must have
-	// framework.DOMAIN or operator.DOMAIN. Defaults to empty: any certificate is good for everything.
+	// TLSDomain makes certificates state their role in a DNS name. A master's must have
+	// master.DOMAIN, and the session's own framework.DOMAIN or operator.DOMAIN. Defaults to empty:
+	// any certificate is accepted in any role.
 	TLSDomain string
 	// Insecure allows plain text to other hosts. Defaults to false.
 	Insecure bool
-	// Network is where connections come from. Defaults to TCP.
+	// Network opens the connections. Defaults to TCP.
 	Network Network
 
 	// Logger defaults to none.
 	Logger *slog.Logger
-	// MaxPending bounds the calls that wait for the session's loop; a caller waits beyond it. Defaults to 16,384.
+	// MaxPending bounds the session's queued calls; further callers block. Defaults to 16,384.
 	MaxPending int
 	// Seed makes ids and jitter repeatable, for tests. Defaults to a random one.
 	Seed uint64
 }
 
-// A Network is where sockets come from. Master, slave and framework have the same one, so that one value serves all three; a
-// session only dials.
+// A Network opens sockets. Master, slave and framework use the same interface, so one value serves
+// all three. A session only dials.
 type Network interface {
 	// Listen opens a listener on address, host:port. The caller closes it.
 	Listen(ctx context.Context, address string) (net.Listener, error)

@@ -28,7 +28,8 @@
 // To survive its own death, a program must persist its tasks and the ID that it learns in
 // Subscribed ([Session.ID], for Config.ID). With [Config].StandBy it need not keep the ID and can
 // run on several machines: one instance leads, and another takes over when the leader is gone.
-// Package framework/store persists the remaining state.
+// Package framework/store persists the remaining state. A store in the cluster can be read only after
+// subscribing, so answer statuses with [ErrHeld] until it is loaded; the launcher does that for you.
 //
 // # Checks
 //

@@ -10,8 +10,11 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A Driver runs a scheduler without a connection, a clock or a goroutine: somebody else decides when it is told what. It is what
-// framework/frameworktest is made of, and of no use elsewhere.
+// A Driver runs a scheduler without a connection, a clock or a goroutine; its caller delivers the
+// events.
+//
+// It is an implementation detail of framework/frameworktest. It keeps compiling, but it is not
+// supported for other uses.
 type Driver struct {
 	s   *Session
 	h   *handlers
@@ -21,7 +24,8 @@ type Driver struct {
 // simulated is where the master of a driven session is, as its scheduler sees it.
 const simulated = "simulated:5050"
 
-// NewDriver makes a session that is driven. Config.Masters and Config.Detector are not needed. The context is what handlers get.
+// NewDriver returns a Driver. Config.Masters and Config.Detector are not needed. Handlers receive
+// ctx.
 func NewDriver(ctx context.Context, cfg Config, scheduler Scheduler) (*Driver, error) {
 	if cfg.Detector == nil && len(cfg.Masters) == 0 {
 		cfg.Masters = []string{simulated}
@@ -42,17 +46,17 @@ func NewDriver(ctx context.Context, cfg Config, scheduler Scheduler) (*Driver, e
 	return &Driver{s: s, h: s.calls, ctx: ctx}, nil
 }
 
-// Session is what the handlers get. Its calls go where Bind said.
+// Session returns the handlers' session. Its calls go to the function given to Bind.
 func (d *Driver) Session() *Session { return d.s }
 
-// Describe is what the framework says about itself.
+// Describe returns the framework's description.
 func (d *Driver) Describe() offer.Framework {
 	f := d.s.cfg.framework()
 	f.ID = d.s.ID()
 	return f
 }
 
-// Bind says where calls go.
+// Bind sets the receiver of the session's calls.
 func (d *Driver) Bind(call func(message.Message)) { d.s.direct = call }
 
 // BindClock gives the session its time: now, and a way to have something done later. An error of do ends the session.
@@ -61,8 +65,8 @@ func (d *Driver) BindClock(now func() time.Time, after func(d time.Duration, do 
 	d.s.announceStart()
 }
 
-// Handle hands a message to the scheduler. Ok acknowledges a status; held means that the scheduler keeps it and calls Session.Acknowledge later. An
-// error ends the session.
+// Handle delivers a message to the scheduler. Ok acknowledges a status, and held means that the
+// scheduler will call Session.Acknowledge later. An error ends the session.
 func (d *Driver) Handle(m message.Message) (ok, held bool, err error) {
 	d.s.told(m)
 	return d.h.deliver(d.ctx, m)

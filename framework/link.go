@@ -184,7 +184,7 @@ func (l *link) flush() {
 	l.mu.Unlock()
 	if c != nil {
 		if err := c.Send(l.pending...); err != nil && c.Err() == nil { // one that is closed ends where it is read
-			l.log.Error("a message cannot be sent", "err", err)
+			l.log.Error("failed to send a message to the master", "err", err)
 		}
 	}
 	clear(l.pending)

@@ -7,54 +7,60 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A Scheduler is the user's program. Its methods, and those of the optional interfaces below, are called one at a time on one goroutine
-// of the session: a slow one slows only its own framework, and the next call waits for it. The context ends with the session. A panic
-// ends the session with an error.
+// A Scheduler is the user's program. Its methods, and those of the optional interfaces, are the
+// session's handlers. They are called one at a time on one goroutine, so a slow handler delays only
+// its own framework. The context ends with the session. A panic ends the session with an error.
 type Scheduler interface {
-	// Subscribed says that the session is subscribed, first and again after each lost connection. An error ends the session.
+	// Subscribed is called after the first subscription and after each reconnection. An error ends
+	// the session.
 	Subscribed(ctx context.Context, s *Session) error
-	// Offers brings new offers. They may be kept, until they are accepted, declined or rescinded, or their time at the master is over.
-	// An error ends the session.
+	// Offers delivers new offers. They stay valid until they are accepted, declined or rescinded, or
+	// until they time out at the master. An error ends the session.
 	Offers(ctx context.Context, s *Session, offers []offer.Offer) error
-	// Status reports on a task. Nil means that the program has taken it over: it is acknowledged and not told again. With an error it
-	// will be told again later, but for ErrHeld: then it is acknowledged when the program calls Session.Acknowledge. The same status may come more
-	// than once.
+	// Status delivers a task's status update. Returning nil acknowledges it. After ErrHeld the
+	// program acknowledges it later with Session.Acknowledge. After any other error it is delivered
+	// again. The same status may arrive more than once.
 	Status(ctx context.Context, s *Session, st offer.Status) error
 }
 
-// ErrHeld is what Scheduler.Status returns for a status that the program keeps, and will acknowledge by Session.Acknowledge once it has written it
-// down, say. Other handlers are called meanwhile. The status does not come again in this session, also if the connection or the leader changes; what a
-// program has not acknowledged when it dies comes to the next one. A session lets a program keep 20,000 statuses; those beyond it are told again later.
-var ErrHeld = errors.New("framework: the status is kept, and will be acknowledged")
+// ErrHeld is what Scheduler.Status returns for a status that the program will acknowledge later with
+// Session.Acknowledge, typically once it is persisted. Other handlers run meanwhile. The status is
+// not delivered again in this session, even after a master failover; if the program dies first, the
+// next one receives it. A session holds at most 20,000 statuses and delivers further ones again
+// later.
+var ErrHeld = errors.New("framework: the status is held and will be acknowledged later")
 
-// A Rescinder is told that offers are no longer valid. Using one afterwards does no harm: its tasks are answered with Dropped.
+// A Rescinder is notified when offers are no longer valid. Using such an offer is harmless: its
+// tasks end as TASK_DROPPED.
 type Rescinder interface {
 	Rescinded(ctx context.Context, s *Session, offers []offer.OfferID)
 }
 
-// A MessageReceiver gets the bytes that executors send. They may be lost or come twice.
+// A MessageReceiver receives messages from executors. They may be lost or duplicated.
 type MessageReceiver interface {
 	Message(ctx context.Context, s *Session, slave offer.SlaveID, executor offer.ExecutorID, data []byte)
 }
 
-// A FailureReceiver is told that a slave was lost (executor is empty) or that an executor has ended (exit is set). Best effort.
+// A FailureReceiver is notified when a slave is lost (executor is empty) or an executor has ended
+// (exit is set). Delivery is best effort.
 type FailureReceiver interface {
 	Failed(ctx context.Context, s *Session, slave offer.SlaveID, executor offer.ExecutorID, exit *offer.Exit)
 }
 
-// An OperationReceiver is told the outcome of operations that had an id. Nil acknowledges, as in Scheduler.Status.
+// An OperationReceiver receives the outcomes of operations that have an ID. Returning nil
+// acknowledges one, as in Scheduler.Status.
 type OperationReceiver interface {
 	OperationStatus(ctx context.Context, s *Session, st offer.OperationStatus) error
 }
 
-// A Disconnecter is told that the connection to the leading master is lost. Offers that were kept are void; Subscribed follows when
-// the session is back.
+// A Disconnecter is notified when the connection to the leading master is lost. All offers are void
+// then. Subscribed follows when the session has reconnected.
 type Disconnecter interface {
 	Disconnected(ctx context.Context, s *Session)
 }
 
-// An ErrorReceiver is told that the master refused a call that the session could not check by itself. An error that ends the session
-// is returned by Run instead.
+// An ErrorReceiver is notified when the master refuses a call that the session could not validate
+// itself. An error that ends the session is returned by Run instead.
 type ErrorReceiver interface {
 	Refused(ctx context.Context, s *Session, refusal *offer.Refusal)
 }

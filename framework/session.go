@@ -16,8 +16,9 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A Session is one framework's life with the cluster. Its methods are safe for concurrent use, from the handlers too. They return as
-// soon as the call is queued: an *offer.Refusal for input that can be seen to be wrong, or ErrEnded.
+// A Session is a framework's connection to the cluster, across master failovers. Its methods are
+// safe for concurrent use, also from handlers. They return as soon as the call is queued, or with an
+// *offer.Refusal for invalid input, or with ErrEnded.
 type Session struct {
 	cfg       Config
 	scheduler Scheduler
@@ -60,7 +61,7 @@ func Run(ctx context.Context, cfg Config, scheduler Scheduler) error {
 	return s.Run(ctx)
 }
 
-// New makes a session that does nothing until Run: no connection, no goroutine.
+// New returns a session. It opens no connection and starts no goroutine until Run.
 func New(cfg Config, scheduler Scheduler) (*Session, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -88,8 +89,9 @@ func New(cfg Config, scheduler Scheduler) (*Session, error) {
 	return s, nil
 }
 
-// Run serves the session until ctx ends or Teardown is done (then it returns nil), a handler fails or panics, or the master refuses the
-// framework (an *offer.Refusal). Its last goroutine has ended when it returns. Ending ctx leaves the tasks running for the failover
+// Run serves the session. It returns nil when ctx ends or a Teardown completes, and an error when a
+// handler fails or panics or when the master refuses the framework (an *offer.Refusal). All of the
+// session's goroutines have ended by then. Ending ctx leaves the tasks running for the failover
 // timeout. Run may be called once.
 func (s *Session) Run(ctx context.Context) error {
 	if s.started.Swap(true) || s.loop == nil {
@@ -161,7 +163,8 @@ func (s *Session) Ready() <-chan struct{} { return s.ready }
 // ID is the framework's id: Config.ID, or the one the cluster gave; empty before the first subscription of a new framework.
 func (s *Session) ID() offer.FrameworkID { return s.id.Load().(offer.FrameworkID) }
 
-// Master is the leading master that the session is connected to; false while it looks for one.
+// Master returns the leading master that the session is connected to, or false while it is
+// searching.
 func (s *Session) Master() (election.Peer, bool) {
 	s.link.mu.Lock()
 	defer s.link.mu.Unlock()
@@ -201,7 +204,11 @@ func (s *Session) perform(effects []frameworkcore.Effect) error {
 		case frameworkcore.Send:
 			s.link.send(e.Conn, e.Message)
 		case frameworkcore.Reconnect:
-			s.log.Info("reconnecting", "why", text(e.Refusal))
+			if e.Refusal != nil {
+				s.log.Info("reconnecting to the leading master", "why", e.Refusal.Error())
+			} else {
+				s.log.Info("reconnecting to the leading master")
+			}
 			s.link.reconnect()
 		case frameworkcore.Deliver:
 			s.told(e.Message)
@@ -219,11 +226,4 @@ func (s *Session) perform(effects []frameworkcore.Effect) error {
 		}
 	}
 	return nil
-}
-
-func text(r *offer.Refusal) string {
-	if r == nil {
-		return ""
-	}
-	return r.Error()
 }

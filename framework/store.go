@@ -12,9 +12,12 @@ import (
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// CommitStore makes all changes to the framework's store in the masters' log, or none. Done is called once, with the outcome, like a handler: never at the
-// same time as one, in the order of the calls. When the session ends first, the reason is ReasonShuttingDown, or ReasonFrameworkConflict if another instance
-// has taken over, and the changes may have been made. Package framework/store makes a Store of it, which is what programs use.
+// CommitStore applies all changes to the framework's store in the masters' log, or none. Programs
+// use package framework/store instead.
+//
+// Done is called once, as a handler, in the order of the calls. If the session ends first, the
+// reason is ReasonShuttingDown, or ReasonFrameworkConflict after a takeover, and the changes may
+// have been applied.
 func (s *Session) CommitStore(changes []keyvalue.Change, done func(keyvalue.Outcome)) {
 	s.callStore(func(token uint64) message.Message {
 		return &message.CommitStore{Seq: token, Last: true, Commits: [][]keyvalue.Change{changes}}
@@ -27,16 +30,17 @@ func (s *Session) CommitStore(changes []keyvalue.Change, done func(keyvalue.Outc
 	})
 }
 
-// ListStore reads the entries whose keys begin with prefix or, with one set, that whose key is prefix. Done is called as by CommitStore, with ReasonNone if
-// they could be read.
+// ListStore reads the entries whose keys begin with prefix or, if one is set, the entry whose key is
+// prefix. Done is called as in CommitStore, with ReasonNone on success.
 func (s *Session) ListStore(prefix string, one bool, done func([]keyvalue.Entry, offer.Reason)) {
 	s.callStore(func(token uint64) message.Message {
 		return &message.ReadStore{Seq: token, Prefix: prefix, One: one}
 	}, func(m *message.StoreAnswer) { done(m.Entries, m.Reason) })
 }
 
-// AnswerStore calls f once, like a handler: never at the same time as one. When the session ends first, or has ended, a goroutine of its own calls f, with
-// the reason, as those of CommitStore and ListStore. It is for a store in this process that answers as one in the cluster does.
+// AnswerStore calls f once, as a handler. If the session ends first, f is called on another
+// goroutine with the reason, as in CommitStore. It lets an in-process store answer like one in the
+// cluster.
 func (s *Session) AnswerStore(f func(offer.Reason)) {
 	token := s.store.add(func(m *message.StoreAnswer) { f(m.Reason) })
 	s.After(0, func(context.Context, *Session) error {

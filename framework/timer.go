@@ -18,8 +18,9 @@ type clock struct {
 	after func(d time.Duration, do func() error)
 }
 
-// Now is the time by the session's clock: time.Now in production, virtual time in framework/frameworktest. A scheduler that asks nobody
-// else for the time can be tested there through hours in which something is late.
+// Now returns the session's time: time.Now in production, and virtual time in
+// framework/frameworktest. A scheduler that uses no other clock can be tested there through hours of
+// delays.
 func (s *Session) Now() time.Time {
 	if s.clock != nil {
 		return s.clock.now()
@@ -27,10 +28,10 @@ func (s *Session) Now() time.Time {
 	return time.Now()
 }
 
-// After calls f once, when d has passed by the session's clock: like a handler, that is never at the same time as one, with the handlers'
-// context, and an error or a panic ends the session. It is what a scheduler has in the place of goroutines, time.AfterFunc and time.Sleep.
-// f is not called any more when stop was called by a handler, or when the session has ended. Timers end with the process: a scheduler
-// that is started again sets its own anew. After may be called before Run, and by any goroutine.
+// After calls f once, as a handler, when d has passed on the session's clock. An error or a panic in
+// f ends the session. Use it instead of goroutines, time.AfterFunc and time.Sleep. F is not called
+// once a handler has called stop, or after the session has ended. Timers do not survive the process.
+// After may be called from any goroutine, also before Run.
 func (s *Session) After(d time.Duration, f func(ctx context.Context, s *Session) error) (stop func()) {
 	t := &timer{f: f}
 	h := s.calls

@@ -70,7 +70,7 @@ func (d *diary) finish(c *Cluster) {
 
 func (d *diary) part(c *Cluster, first, second string) {
 	d.apart = true
-	c.complain("the second run of the seed went another way than the first: does the scheduler, or Config.Runs, ask for the real time (time.Now, "+
+	c.complain("the second run of the seed differed from the first: does the scheduler, or Config.Runs, ask for the real time (time.Now, "+
 		"time.AfterFunc, a context with a deadline: use Session.Now and Session.After), range over a map, draw from a random source without a "+
 		"seed, or keep something from one run to the next?\n\tfirst  %s\n\tsecond %s", first, second)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A Cluster is a simulated one. It belongs to the test's goroutine.
+// A Cluster is a simulated cluster. Use it only from the test's goroutine.
 type Cluster struct {
 	t          testing.TB
 	cfg        Config
@@ -37,8 +37,9 @@ type Cluster struct {
 // A trouble is a time in which faults strike.
 type trouble struct{ from, to time.Time }
 
-// New makes a cluster at the beginning of its time: masters elect a leader and slaves register once time passes. It is for tests that
-// have steps of their own; others call Run. With Config.Roles, time passes until a leader has stored them.
+// New returns a cluster for a test with its own steps; other tests call Run. The masters elect a
+// leader and the slaves register once time passes. With Config.Roles, time passes until a leader has
+// stored them.
 func New(t testing.TB, cfg Config) *Cluster {
 	t.Helper()
 	return newCluster(t, cfg.withDefaults(t))
@@ -58,8 +59,8 @@ func newCluster(t testing.TB, cfg Config) *Cluster {
 	return c
 }
 
-// Start starts a framework. Of cfg, what concerns the connection is not needed. With Config.StandBy, all that are started under the same Name and
-// Principal are instances of one.
+// Start starts a framework; connection settings in cfg are not needed. With Config.StandBy,
+// frameworks with the same Name and Principal are instances of one.
 func (c *Cluster) Start(cfg framework.Config, scheduler framework.Scheduler) *Framework {
 	c.t.Helper()
 	f := &Framework{c: c, cfg: cfg, book: &book{tasks: map[key]*task{}}}
@@ -75,7 +76,8 @@ func (c *Cluster) Start(cfg framework.Config, scheduler framework.Scheduler) *Fr
 	return f
 }
 
-// Now is the true virtual time. The scheduler has a clock of its own, Session.Now, which may jump and drift if faults say so.
+// Now returns the true virtual time. The scheduler's clock, Session.Now, may jump and drift under
+// clock faults.
 func (c *Cluster) Now() time.Time { return c.world.Now() }
 
 // Run lets time pass.
@@ -92,13 +94,14 @@ func (c *Cluster) Until(limit time.Duration, cond func() bool) {
 	end := c.world.Now().Add(limit)
 	for !cond() {
 		if !c.world.Now().Before(end) {
-			c.fatal("nothing came of it within %v", limit)
+			c.fatal("the condition was not met within %v", limit)
 		}
 		c.advance(100 * time.Millisecond)
 	}
 }
 
-// Trouble lets the faults of Config.Faults strike for a while, and then heals everything. It lets time pass if they are Calm.
+// Trouble injects the faults of Config.Faults for d, and then heals everything. With Calm it only
+// lets time pass.
 func (c *Cluster) Trouble(d time.Duration) {
 	c.t.Helper()
 	if c.cfg.Faults == Calm {
@@ -147,11 +150,12 @@ func (c *Cluster) calm(from, to time.Time) time.Duration {
 // Leader returns the name of the leading master for Part, such as m2, or "" if none leads.
 func (c *Cluster) Leader() string { return c.world.Leader() }
 
-// KillLeader kills the leading master, which starts again after a while. It fails the test when nobody leads.
+// KillLeader kills the leading master and restarts it after the given time. It fails the test if no
+// master leads.
 func (c *Cluster) KillLeader(after time.Duration) {
 	c.t.Helper()
 	if !c.world.KillLeader(after) {
-		c.fatal("nobody leads")
+		c.fatal("no master leads")
 	}
 }
 
@@ -160,8 +164,8 @@ func (c *Cluster) KillMaster(i int, after time.Duration) {
 	c.world.KillMaster(i%c.world.Masters(), after)
 }
 
-// Part keeps some nodes and all others from hearing each other for a while: masters m1, m2 and so on, slaves s1, s2, ..., and frameworks by
-// Framework.Node. It fails the test when there is no node of a name.
+// Part partitions the named nodes from all others for d. Masters are m1, m2 and so on, slaves s1, s2
+// and so on, and Framework.Node names a framework. An unknown name fails the test.
 func (c *Cluster) Part(d time.Duration, nodes ...string) {
 	c.t.Helper()
 	if unknown := c.world.Part(nodes, d); unknown != "" {
@@ -183,7 +187,7 @@ func (c *Cluster) CutSlave(i int, d time.Duration) { c.world.CutSlave(i%c.world.
 // Running is how many processes of tasks run in the cluster.
 func (c *Cluster) Running() int { return c.world.Running() }
 
-// Hash is that of everything that has happened: the same seed and scheduler give the same.
+// Hash returns a hash of all events so far. The same seed and scheduler give the same hash.
 func (c *Cluster) Hash() uint64 { return c.world.Hash() }
 
 // check fails the test when a rule of the cluster is broken, a session has ended with an error, or a scheduler has left the world.

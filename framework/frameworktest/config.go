@@ -12,9 +12,10 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// Config of a simulated cluster. The zero value is three masters and four slaves, whose tasks take a second.
+// Config describes a simulated cluster. The zero value is three masters and four slaves, whose tasks
+// take a second.
 type Config struct {
-	// Seed decides everything that is left to chance. Defaults to 1. The test flag -meros.seed goes before it.
+	// Seed determines all random choices. The test flag -meros.seed overrides it. Defaults to 1.
 	Seed uint64
 	// Seeds is how many seeds Run goes through: Seed, Seed+1 and so on. Defaults to 1.
 	Seeds int
@@ -35,21 +36,23 @@ type Config struct {
 	// Runs says how long a task runs and how it ends; random is the world's own. Defaults to one second and exit status 0.
 	Runs func(random *rand.Rand, task *offer.Task) (time.Duration, offer.Exit)
 
-	// Checks answers a task's check, or its health check, when the task has run for so long; random is one of its own. Defaults to what is
-	// good: a command that exits with 0, HTTP status 200, a connection. Nobody is asked about tasks of custom executors.
+	// Checks returns the result of a task's check or health check after the task has run for the
+	// given time; random is a separate source. It is not called for tasks of custom executors.
+	// Defaults to success: exit status 0, HTTP status 200 or an open connection.
 	Checks func(random *rand.Rand, task *offer.Task, check *offer.Check, runs time.Duration) offer.CheckResult
 
-	// Faults are the kinds of trouble that may strike. Defaults to all, of which each seed draws about half.
+	// Faults are the kinds of fault to inject. Defaults to all, of which each seed picks about half.
 	Faults Faults
-	// FaultEvery is the mean time between two of those that strike now and then. Defaults to 4 s.
+	// FaultEvery is the mean time between two intermittent faults. Defaults to 4 s.
 	FaultEvery time.Duration
-	// Trouble is how long they strike in Run. Defaults to 5 min.
+	// Trouble is how long Run injects faults. Defaults to 5 min.
 	Trouble time.Duration
-	// Patience is how long everything may take in Run to come to its end when trouble is over. Defaults to 1 h.
+	// Patience is how long Run waits for its expectations after the faults have ended. Defaults to 1
+	// h.
 	Patience time.Duration
 
-	// Framework is what Run's scheduler says about itself. What concerns the connection is not needed. Name defaults to the test's, and
-	// FailoverTimeout to a week: a framework that is cut off for longer is over, and no scheduler could help it.
+	// Framework configures the framework in Run; connection settings are not needed. Name defaults
+	// to the test's, and FailoverTimeout to a week.
 	Framework framework.Config
 	// Keep is how many lines of the trace a failure prints. Defaults to 100.
 	Keep int

@@ -9,7 +9,8 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// An Expectation is something that must be true of a framework in the end. Run waits for it; Framework.Expect asks at once.
+// An Expectation is a condition that must hold for a framework in the end. Run waits for it, and
+// Framework.Expect checks it immediately.
 type Expectation struct {
 	name   string
 	check  func(f *Framework) error
@@ -55,9 +56,9 @@ func each(check func(f *Framework, t *task) error) func(f *Framework) error {
 	}
 }
 
-// AllFinished expects that the scheduler has launched something, and was told of each task that it has finished. It is for Calm, and for kinds
-// of trouble in which no launch is lost and no task is killed, such as SlowDisks and DatesJump. In others some tasks are dropped before they
-// start, or end with their machine, and the scheduler must try again: Finished counts what was done in the end.
+// AllFinished expects that the scheduler has launched at least one task and has received
+// TASK_FINISHED for each. Use it with Calm, or with faults that lose no launch and kill no task,
+// such as SlowDisks and DatesJump. Under other faults a scheduler must retry, so use Finished.
 func AllFinished() Expectation {
 	finished := each(func(_ *Framework, t *task) error {
 		if t.told == offer.Finished {
@@ -73,7 +74,7 @@ func AllFinished() Expectation {
 	}}
 }
 
-// Finished expects that the scheduler was told of at least n tasks that they have finished.
+// Finished expects that the scheduler has received TASK_FINISHED for at least n tasks.
 func Finished(n int) Expectation {
 	return Expectation{name: fmt.Sprintf("Finished(%d)", n), check: func(f *Framework) error {
 		states, finished := map[offer.State]int{}, 0
@@ -100,8 +101,8 @@ func NoDuplicate() Expectation {
 	})}
 }
 
-// NoDuplicateOf expects that no two tasks of the same job have succeeded, which is exit status 0 on the machine, whether or not the scheduler
-// was told. Job says which job a task is of: it is for schedulers that try again under another id.
+// NoDuplicateOf expects that no two tasks of one job have exited with status 0, whether or not the
+// scheduler learned of it. Job maps a task to its job, for schedulers that retry under a new ID.
 func NoDuplicateOf(job func(offer.TaskID) string) Expectation {
 	return Expectation{name: "NoDuplicateOf", safety: true, check: func(f *Framework) error {
 		by := map[string]offer.TaskID{}
@@ -121,8 +122,8 @@ func NoDuplicateOf(job func(offer.TaskID) string) Expectation {
 	}}
 }
 
-// StartedWithin expects that each task's process was started on a machine at most d after the call that launched it, the time in which
-// faults strike (Trouble) not counted. Tasks that have ended without a start, because the launch was lost or refused, do not count.
+// StartedWithin expects that each task's process started at most d after its launch, not counting
+// time with faults. Tasks whose launch was lost or refused are ignored.
 func StartedWithin(d time.Duration) Expectation {
 	return Expectation{name: fmt.Sprintf("StartedWithin(%v)", d), safety: true, check: each(func(f *Framework, t *task) error {
 		began := f.life(t).Began
@@ -147,8 +148,8 @@ func NothingLeft() Expectation {
 	})}
 }
 
-// Converged expects that a master leads, every slave is registered, every framework that has not ended is subscribed, and each was told
-// everything that the slaves know of its tasks.
+// Converged expects that a master leads, every slave is registered, and every live framework is
+// subscribed and has received all of its tasks' statuses.
 func Converged() Expectation {
 	return Expectation{name: "Converged", check: func(f *Framework) error {
 		if why := f.c.world.Unsettled(); why != "" {
@@ -169,7 +170,8 @@ func Ended() Expectation {
 	}}
 }
 
-// Holds expects something of the test's own. What says it in words; cond gets the framework, whose Scheduler is the one of this run.
+// Holds expects a condition of the test's own, described by what. Cond receives the framework of the
+// current run.
 func Holds(what string, cond func(f *Framework) bool) Expectation {
 	return Expectation{name: "Holds", check: func(f *Framework) error {
 		if cond(f) {

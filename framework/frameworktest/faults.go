@@ -6,11 +6,11 @@ import (
 	"github.com/meros-project/meros/internal/sim"
 )
 
-// Faults is a set of kinds of trouble; join them with |. The zero value stands for all of them, of which each seed draws about half. How
-// often and how hard each strikes is drawn from the seed as well.
+// Faults is a set of kinds of fault; combine them with |. The zero value means all of them, of which
+// each seed picks about half. The seed also determines how frequent and how severe each is.
 type Faults uint64
 
-// The kinds of trouble. None of them needs an operator's help: when trouble is over, everything comes back by itself.
+// The kinds of fault. The cluster recovers from each without an operator.
 const (
 	SlowMessages       Faults = 1 << iota // messages take up to 20 s
 	DoubledRequests                       // a request arrives twice
@@ -59,21 +59,21 @@ const (
 
 // Sets of kinds.
 const (
-	// Calm is no trouble at all.
+	// Calm injects no faults.
 	Calm = calm
 	// AllFaults is every kind, all at once in each seed.
 	AllFaults = endFaults - 1
-	// NetworkFaults strike what connects the machines.
+	// NetworkFaults affect the connections between machines.
 	NetworkFaults = SlowMessages | DoubledRequests | LateMessages | BrokenConnections | Partitions | OneWayPartitions | FlappingLinks | CloggedNodes |
 		DamagedFrames | NarrowLinks | ConnectionsRunOut
-	// MasterFaults strike the masters and their log.
+	// MasterFaults affect the masters and their log.
 	MasterFaults = LeaderDies | MastersDie | LeaderDeposed | CommitsUnknown | MastersLag | LeaderHandsOver | MastersLoop | SnapshotsInstalled |
 		MasterDisks
-	// SlaveFaults strike the slaves' processes and not the tasks.
+	// SlaveFaults affect the slaves' processes, but not the tasks.
 	SlaveFaults = SlavesDie | SlavesLoop | SlavesStop | AddressesChange | AddressesSwapped
 	// TaskFaults end tasks before their time, or keep them from starting: a scheduler must try again.
 	TaskFaults = Reboots | TasksFailToStart | FailingDisks | FullDisks | ProcessesRunOut | SupervisorsDie | TasksFallIll
-	// ClockFaults strike what machines take for the time.
+	// ClockFaults affect the machines' clocks.
 	ClockFaults = DatesJump | ClocksDrift | MachinesSuspended
 )
 

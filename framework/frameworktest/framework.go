@@ -9,7 +9,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A Framework is one that was started on a Cluster.
+// A Framework is a scheduler that runs on a Cluster.
 type Framework struct {
 	c         *Cluster
 	cfg       framework.Config
@@ -52,10 +52,11 @@ func (f *Framework) Node() string { return f.guest.Name() }
 // Kill kills the scheduler's process, and leaves it dead until Restart.
 func (f *Framework) Kill() { f.guest.Kill() }
 
-// Pause lets the scheduler's process stand still for a while, and then go on as if nothing had been.
+// Pause suspends the scheduler's process for d.
 func (f *Framework) Pause(d time.Duration) { f.guest.Pause(d) }
 
-// Restart kills the scheduler's process and starts another one under the same id: it knows what it brings along, and nothing else.
+// Restart kills the scheduler's process and starts the given scheduler in its place, under the same
+// framework ID.
 func (f *Framework) Restart(scheduler framework.Scheduler) {
 	f.c.t.Helper()
 	if f.cfg.ID = f.session.ID(); f.cfg.StandBy {
@@ -66,12 +67,13 @@ func (f *Framework) Restart(scheduler framework.Scheduler) {
 	o.bindClock()
 }
 
-// Ended reports whether the session is over, and with what; nil after a teardown. That of an instance that stands by for others (Config.StandBy) ends
-// with offer.ReasonFrameworkConflict when one of them has taken its place, and Restart lets it stand by again.
+// Ended reports whether the session has ended, and its error; nil after a teardown. With
+// Config.StandBy, a replaced instance ends with offer.ReasonFrameworkConflict, and Restart makes it
+// stand by again.
 func (f *Framework) Ended() (err error, ended bool) { return f.guest.Ended() }
 
-// Started is how often a process of one of the framework's tasks was started, on any machine: the cluster promises once at most for each
-// launch.
+// Started returns how many processes were started for a task, on any machine. The cluster guarantees
+// at most one for each launch.
 func (f *Framework) Started(task offer.TaskID) int {
 	id := f.session.ID()
 	for _, other := range f.c.frameworks {
@@ -82,7 +84,7 @@ func (f *Framework) Started(task offer.TaskID) int {
 	return f.c.world.Life(id, task).Starts
 }
 
-// A Process is one that a machine has started for a task. It is the truth, whatever the scheduler was told.
+// A Process is what a machine really ran for a task, whatever the scheduler was told.
 type Process struct {
 	Task         *offer.Task // not to be changed
 	Slave        int         // counted from 0
@@ -90,7 +92,8 @@ type Process struct {
 	Exit         offer.Exit  // once it has ended
 }
 
-// Processes are all that were started for the framework's tasks, in the order of their starts.
+// Processes returns the processes of the framework's tasks in the order of their starts. Instances
+// that stand by for each other share them.
 func (f *Framework) Processes() []Process {
 	all := make([]Process, 0, len(f.guest.Processes()))
 	for _, r := range f.guest.Processes() {

@@ -227,9 +227,9 @@ func TestASchedulerThatLeavesTheWorldIsToldSo(t *testing.T) {
 		"a_worker":              "the function given to Run has started a goroutine that outlives it:\n(?s).*run_test.go:\\d+",
 		"a_call_of_a_goroutine": "Session.Suppress was called by a goroutine of the scheduler's own:\n(?s).*run_test.go:\\d+",
 		"a_sleep":               "the handler of Offers waited for 1ms by the machine's clock",
-		"the_real_time":         "seed 40: the second run of the seed went another way than the first(?s).*\n.*second .*: Session.Suppress",
+		"the_real_time":         "seed 40: the second run of the seed differed from the first(?s).*\n.*second .*: Session.Suppress",
 		"a_timer":               "Session.Revive was called by a goroutine of the scheduler's own:\n(?s).*run_test.go:\\d+",
-		"a_random_number":       "seed 40: the second run of the seed went another way than the first(?s).*\n.*first .*: Session.KillTask .*\n.*second .*: Session.KillTask",
+		"a_random_number":       "seed 40: the second run of the seed differed from the first(?s).*\n.*first .*: Session.KillTask .*\n.*second .*: Session.KillTask",
 		"a_seed_that's_unlucky": "seed 8: NoDuplicate: task t0 was started \\d times",
 	} {
 		found := false

@@ -13,6 +13,19 @@
 // A [Launcher] is a framework.Scheduler, so it also runs in the simulated cluster of package
 // framework/frameworktest.
 //
+// # Surviving restarts
+//
+// With Config.Store the launcher is durable. It stores tasks and results, adopts running tasks after
+// a restart or a takeover, and never runs a finished task again:
+//
+//	l, err := launcher.New(launcher.Config{Store: store.InCluster()})
+//	go l.Run(ctx, framework.Config{Name: "jobs", StandBy: true, Masters: masters}) // on every node
+//	result, err := l.Do(ctx, task) // on any node
+//
+// Submitting is idempotent by ID, and Task.After makes tasks depend on each other. See
+// [Launcher.Enqueue] and docs/launcher.md. A program that keeps its own state uses Config.Load and
+// Config.OnOutcomes instead.
+//
 // # Placing tasks
 //
 // A task chooses its slave with a [Policy] (Spread, BestFit or Pack) and with constraints, which
@@ -46,8 +59,8 @@
 //     unreachable, which is killed if it comes back; Unreachable.Replace of Wait rules that out. Each
 //     attempt has its own ID: the task's, followed by ".2", ".3" and so on.
 //   - [Config.OnOutcomes] receives an attempt before it is launched. A program that persists its
-//     outcomes can recover: it submits the tasks that were not launched, and adopts the others with
-//     the Placed that it received.
+//     outcomes can recover in Config.Load: it submits the tasks that were not launched, and adopts
+//     the others with the Placed that it received.
 //   - Outcomes are delivered in order, and again until they are persisted. Only then is a status
 //     acknowledged to the cluster, so no task's end is lost with the process.
 //   - Tasks, demands, offers, undelivered outcomes and the work of one step are all bounded.

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -254,11 +255,16 @@ func TestDurableDoesNotRepeatAnExpiredRequest(t *testing.T) {
 // Under faults that lose no task, every task runs exactly once, after its dependencies.
 func TestDurableUnderFaults(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(durableSeeds) {
+	seeds := uint64(3)
+	if testenv.IntegrationBuild {
+		seeds = 60
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
 			t.Parallel()
 			x := newFleet(t, 3, launcher.Config{Core: core.Config{Unreachable: launcher.Unreachable{Replace: launcher.Wait}}},
-				frameworktest.Config{Seed: seed + 1, Faults: frameworktest.NetworkFaults | frameworktest.MasterFaults | frameworktest.SlowScheduler})
+				frameworktest.Config{Seed: seed + 1, Faults: frameworktest.NetworkFaults | frameworktest.MasterFaults | frameworktest.SlowScheduler |
+					frameworktest.Pauses | frameworktest.SlavesDie})
 			random := rand.New(rand.NewPCG(seed, 0))
 			var requests []launcher.Request
 			answers := make([][]*answer, len(x.l))
@@ -307,8 +313,6 @@ func TestDurableUnderFaults(t *testing.T) {
 		})
 	}
 }
-
-const durableSeeds = 4
 
 // A program with its own state, with and without Config.Load, adopts a task that has ended meanwhile.
 func TestAdoptAfterTheFinalStatus(t *testing.T) {

@@ -201,7 +201,7 @@ func (l *Launcher) Offers(ctx context.Context, s *framework.Session, offers []of
 	return err
 }
 
-// Status implements framework.Scheduler. A status is held until what came of it, and of what was before it, is written down.
+// Status implements framework.Scheduler. A status is held until its outcome and all earlier ones are persisted.
 func (l *Launcher) Status(ctx context.Context, s *framework.Session, st offer.Status) error {
 	l = l.current()
 	if taken, err := l.intercept(s, st); taken {
@@ -219,7 +219,7 @@ func (l *Launcher) Status(ctx context.Context, s *framework.Session, st offer.St
 	return nil
 }
 
-// OperationStatus implements framework.OperationReceiver. It comes again until what follows from it is written down.
+// OperationStatus implements framework.OperationReceiver. The status is delivered again until its outcome is persisted.
 func (l *Launcher) OperationStatus(ctx context.Context, s *framework.Session, st offer.OperationStatus) error {
 	if l = l.current(); l.isLoading() {
 		return errLoading

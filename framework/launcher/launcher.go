@@ -15,33 +15,59 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// What can be asked for, and what comes of it.
+// A Task is one thing to run, with its placement and retry rules. Only the field Task is required.
+//
+//	Task           offer.Task      ID, Resources, and a Command, Function or Executor
+//	After          []string        IDs that must finish first; needs Config.Store
+//	Priority       int             higher ones are placed first
+//	Preempt        bool            displace lower priorities of the same role
+//	Retry          *Retry          which failures and losses are retried
+//	Backoff        string          tasks of one name share a retry delay
+//	Unreachable    *Unreachable    when to replace a task on a silent slave
+//	Role           string          the role whose offers it uses
+//	AcceptedRoles  []string        whose reservations it may use
+//	Policy         Policy          Spread, BestFit or Pack
+//	Constraints    []Constraint    conditions on the slave
+//	Set            string          tasks that constraints and Spread count together
+//	Ports          int             how many ports it needs
+//	Volumes        []Volume        persistent volumes
+//	Home           offer.SlaveID   the slave that already has the volumes
+//	Attempts       int             attempts made before this submission
+//
+// [core.Task] has the details and defaults: go doc framework/launcher/core.Task.
+type Task = core.Task
+
+// A Group is a gang: its Tasks start together or not at all, and are retried together. It has an ID,
+// and Priority, Preempt, Retry, Backoff and After as a Task has. See [core.Group].
+type Group = core.Group
+
+// A Retry says how many Failures and Losses are retried, whether a Finished task restarts, and how
+// the delay grows from First by Factor up to Max. See [core.Retry].
+type Retry = core.Retry
+
+// An Outcome is an event of a Task or a Group: its Kind, the attempt (Placed) and the cluster's
+// Status. See [core.Outcome].
+type Outcome = core.Outcome
+
+// Further types that package core defines.
 type (
-	// Task is one thing that should run, and where.
-	Task = core.Task
-	// Volume is a persistent folder of a task.
+	// Volume is a task's persistent directory, with a Path and a Size. See [core.Volume].
 	Volume = core.Volume
-	// Group is tasks of which all run or none.
-	Group = core.Group
-	// Constraint asks one thing of the slave that a task is to run on.
+	// Constraint compares a slave's Field with Value by Op. See [core.Constraint].
 	Constraint = core.Constraint
-	// Operator is what a Constraint asks.
+	// Operator is the comparison of a Constraint.
 	Operator = core.Operator
-	// Policy says which of the slaves that could take a task gets it.
+	// Policy chooses among the slaves that could take a task.
 	Policy = core.Policy
-	// Retry says what is tried again, and when.
-	Retry = core.Retry
-	// Unreachable says what is done about a task whose slave does not answer.
+	// Unreachable says when to Replace a task whose slave does not answer. See [core.Unreachable].
 	Unreachable = core.Unreachable
-	// Placed is where an attempt was launched.
+	// Placed says where an attempt was launched. See [core.Placed].
 	Placed = core.Placed
-	// Outcome tells what became of a task.
-	Outcome = core.Outcome
-	// Kind is what an Outcome says.
+	// Kind is the type of an Outcome. See [core.Kind].
 	Kind = core.Kind
-	// Waiting is a task that waits, and why.
+	// Waiting is a waiting Task, with the reason in Why. See [core.Waiting].
 	Waiting = core.Waiting
-	// Considered is what the waiting tasks of a set were offered, and what was wrong with it.
+	// Considered counts the offers that a set's tasks rejected, by reason. See [core.Considered].
 	Considered = core.Considered
 )
 
@@ -82,7 +108,7 @@ const (
 	Wiped     = core.Wiped
 )
 
-// Values with a meaning of their own: Retry.Failures Forever, Retry.Losses Never, Unreachable.Replace Wait.
+// Special values: Forever for Retry.Failures, Never for Retry.Losses, Wait for Unreachable.Replace.
 const (
 	Forever = core.Forever
 	Never   = core.Never
@@ -160,8 +186,8 @@ func (cfg Config) Validate() error {
 	return cfg.Core.Validate()
 }
 
-// A Launcher runs what it is told to. Its methods are safe for concurrent use; in a simulated cluster they are for handlers and the test's own
-// goroutine, as those of the session.
+// A Launcher places, launches and retries tasks. Its methods are safe for concurrent use. In a
+// simulated cluster, call them only from handlers and from the test's goroutine.
 type Launcher struct {
 	cfg     Config
 	log     *slog.Logger

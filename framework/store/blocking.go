@@ -2,7 +2,8 @@ package store
 
 import "context"
 
-// Get waits for a key's entry, which has Revision 0 if there is none. Not for handlers: a callback that waits for the store waits for ever.
+// Get returns a key's entry, with Revision 0 if there is none. It blocks, so handlers and store
+// callbacks must not call it: they would wait forever.
 func Get(ctx context.Context, s Store, key string) (Entry, error) {
 	entry, err := wait(ctx, func(done func([]Entry, error)) {
 		if one, is := s.(interface {
@@ -19,13 +20,13 @@ func Get(ctx context.Context, s Store, key string) (Entry, error) {
 	return Entry{Key: key}, err
 }
 
-// All waits for the entries whose keys begin with prefix, in the order of keys. Not for handlers, as Get.
+// All returns the entries whose keys begin with prefix, sorted by key. It blocks, as Get does.
 func All(ctx context.Context, s Store, prefix string) ([]Entry, error) {
 	return wait(ctx, func(done func([]Entry, error)) { s.List(prefix, done) })
 }
 
-// Put sets a key and waits until that is durable. It returns the key's new revision. When ctx ends first, the key may have been set, or be set
-// later. Not for handlers, as Get.
+// Put sets a key, waits until that is durable, and returns the key's new revision. If ctx ends
+// first, the key may still be set. It blocks, as Get does.
 func Put(ctx context.Context, s Store, key string, value []byte, cond Condition) (revision uint64, err error) {
 	return Commit(ctx, s, Change{Key: key, Value: value, If: cond})
 }

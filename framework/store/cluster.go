@@ -18,12 +18,13 @@ type cluster struct {
 	asking  bool                       // such a list is on its way
 }
 
-// InCluster returns the framework's store in the masters' log: it outlives any machine, and ends with the framework, by a teardown or when the failover
-// timeout is over. It works from the first [Bind] on; what is called before waits for that. Callbacks are handlers of the session: they never run beside
-// another one.
+// InCluster returns the framework's store in the masters' replicated log. It survives the loss of
+// any machine. It is deleted with the framework, by a teardown or after the failover timeout. Calls
+// wait for the first [Bind], and callbacks are handlers of the session.
 //
-// Only the instance of the framework that leads can use it: once another one is subscribed, its commits fail with ErrFenced, also those that are on
-// their way. That is why Watch needs to tell no more than what is committed by way of this value.
+// Only the leading instance can use it. After a takeover, commits of the old instance fail with
+// ErrFenced, including those in flight. Watch therefore reports only the commits made through this
+// value.
 func InCluster() Store { return &cluster{} }
 
 func (c *cluster) bind(s *framework.Session) {

@@ -1,7 +1,9 @@
 package store
 
-// Confirm finds out whether the instance that uses s leads still: one that was replaced while it was cut off or stood still does not know it. Done gets nil if
-// it did at some moment after the call, and is called as those of the Store's methods are. A store InCluster asks the masters once for all who call meanwhile.
+// Confirm checks that the instance that uses s still leads; one that was replaced while it was cut
+// off or paused does not know it. Done receives nil if the instance led at some moment after the
+// call, and is called like the Store's other callbacks. An InCluster store answers concurrent calls
+// with one request to the masters.
 func Confirm(s Store, done func(error)) {
 	c, is := s.(*cluster)
 	if !is {

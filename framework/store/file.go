@@ -79,7 +79,8 @@ func openError(path string, err error) error {
 	return fmt.Errorf("store: open %s: %w", path, err)
 }
 
-// Close ends the store when what was called before is done. Later calls get ErrClosed. It must not be called by a callback.
+// Close waits for earlier calls to complete and closes the store. Later calls fail with ErrClosed. A
+// callback must not call it.
 func (f *File) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

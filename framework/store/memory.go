@@ -13,9 +13,10 @@ type memory struct {
 	session *framework.Session
 }
 
-// Memory returns a store that forgets everything with the process, for tests: otherwise it is like a file's. Bound to a session (see Bind) it
-// calls back as the session's handlers are called, in virtual time in a simulated cluster. Kept while the scheduler is restarted there, it is to
-// the next one what a file would be. When the session has ended, calls get ErrClosed until the next one is bound. It needs no closing.
+// Memory returns a store for tests that behaves like a file but lives in memory. Once bound to a
+// session (see Bind) it calls back as a handler, in virtual time in a simulated cluster. Keep it
+// across a simulated restart to stand in for a file. After its session has ended, calls fail with
+// ErrClosed until the next Bind. It needs no closing.
 func Memory() Store { return &memory{local: newLocal()} }
 
 // bind lets the handlers' goroutine of a session do the work, on a queue of its own: what a former session has not been answered is not carried out.

@@ -10,7 +10,7 @@ import (
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// What a store takes at most.
+// The limits of a store.
 const (
 	MaxKey     = keyvalue.MaxKey     // bytes of a key
 	MaxChanges = keyvalue.MaxChanges // changes of a commit
@@ -24,52 +24,57 @@ type Entry = keyvalue.Entry
 // A Change sets or deletes one key, under a condition or none.
 type Change = keyvalue.Change
 
-// A Condition says what a key must have before a commit: Any, Absent, or At(revision).
+// A Condition is what a commit requires of a key: Any, Absent or At(revision).
 type Condition = keyvalue.Condition
 
 const (
-	// Any is met whatever the key has.
+	// Any is always met.
 	Any = keyvalue.Any
-	// Absent is met while the key is not there.
+	// Absent is met if the key does not exist.
 	Absent = keyvalue.Absent
 )
 
-// At is met while the key has an entry of that revision. At(0) is Absent: it is what Get tells of a key that is not there.
+// At is met if the key has this revision. At(0) is Absent, because Get reports revision 0 for a
+// missing key.
 func At(revision uint64) Condition { return keyvalue.At(revision) }
 
-// A Store keeps a framework's own state. It is linearizable: a commit takes place as a whole at one moment between its call and its done, and
-// whoever reads afterwards sees it.
+// A Store keeps a framework's own state. It is linearizable: a commit takes effect atomically
+// between its call and its done, and every later read sees it.
 //
-// Its methods do not block, are safe for concurrent use, and call done exactly once, in the order of the calls, on a goroutine of the store's (in
-// a simulated cluster the one there is). No two callbacks run at the same time. They must not block; they may call the Store.
+// Its methods do not block and are safe for concurrent use. They call done exactly once, in the
+// order of the calls, on one of the store's goroutines. No two callbacks run at the same time. A
+// callback may call the Store, but must not block.
 type Store interface {
-	// Commit makes all changes or none. Done gets the commit's revision once they are durable, or the error: a *Conflict, ErrTooLarge, ErrFull,
-	// ErrBusy, ErrFenced, ErrClosed, or a refusal that names what is wrong with the changes. The store may keep the slice.
+	// Commit applies all changes or none. Done receives the commit's revision once it is durable, or
+	// an error: a *Conflict, ErrTooLarge, ErrFull, ErrBusy, ErrFenced, ErrClosed, or a refusal of
+	// invalid changes. The store may keep the slice.
 	Commit(changes []Change, done func(revision uint64, err error))
-	// List reads the entries whose keys begin with prefix, in the order of keys, all as of one moment that is not before the call. Done may
-	// keep the slice.
+	// List reads the entries whose keys begin with prefix, sorted by key, as of one moment after the
+	// call. Done may keep the slice.
 	List(prefix string, done func(entries []Entry, err error))
-	// Watch tells the commits that touch keys beginning with prefix from now on, in order, each with its changes of such keys. Told is
-	// called before the commit's own done, and before the done of any List that sees it, so that a List and what was told after it add up. Stop ends
-	// it; called by a callback, it does so at once.
+	// Watch reports each later commit that touches keys with this prefix, in order, with its changes
+	// to those keys. Told is called before the commit's own done and before the done of any List
+	// that sees the commit, so a List and the reports after it give the full state. Stop ends the
+	// watch; from a callback it does so immediately.
 	Watch(prefix string, told func(revision uint64, changes []Change)) (stop func())
 }
 
-// What done gets beside *Conflict. Nothing of the commit was made, but after ErrFenced and ErrClosed it may have been.
+// The errors of a store, besides *Conflict. The commit was not applied, except that after ErrFenced
+// and ErrClosed it may have been.
 var (
 	// ErrTooLarge is a commit with more than MaxChanges changes or MaxCommit bytes.
 	ErrTooLarge = fmt.Errorf("store: a commit has at most %d changes and %d bytes", MaxChanges, MaxCommit)
-	// ErrFull is a commit after which the store would have more than it may.
-	ErrFull = errors.New("store: it is full: delete something first")
-	// ErrBusy is a commit that came while too much waited to be made durable.
-	ErrBusy = errors.New("store: too much waits to be written: go on when some of it is done")
-	// ErrFenced is a call of an instance that does not lead any more: another one has taken over.
+	// ErrFull means that the commit would exceed the store's size limit.
+	ErrFull = errors.New("store: the store is full")
+	// ErrBusy means that too many commits are waiting to be written.
+	ErrBusy = errors.New("store: too many commits are waiting; retry when some have completed")
+	// ErrFenced means that another instance of the framework has taken over.
 	ErrFenced = errors.New("store: another instance of the framework leads")
-	// ErrClosed is a call after Close or after the end of the session, or one whose answer that has cut off.
-	ErrClosed = errors.New("store: it is closed")
+	// ErrClosed means that the store was closed or its session ended, before or during the call.
+	ErrClosed = errors.New("store: the store is closed")
 )
 
-// A Conflict says which condition of a commit was not met. Nothing of the commit was made.
+// A Conflict names the condition that a commit did not meet. The commit was not applied.
 type Conflict struct {
 	Key      string
 	Revision uint64 // that the key has; 0 if it is not there
@@ -78,7 +83,7 @@ type Conflict struct {
 // Error implements error.
 func (c *Conflict) Error() string {
 	if c.Revision == 0 {
-		return fmt.Sprintf("store: key %.80q is not there", c.Key)
+		return fmt.Sprintf("store: key %.80q does not exist", c.Key)
 	}
 	return fmt.Sprintf("store: key %.80q has revision %d", c.Key, c.Revision)
 }
@@ -112,9 +117,10 @@ func failure(o keyvalue.Outcome, bad *offer.Refusal) error {
 	return refusal(o.Reason)
 }
 
-// Bind tells a store which session it serves. A program that was given a Store calls it whenever it is subscribed, before it uses it: a store InCluster
-// begins to work then, a file notes whose state it has, and a Memory calls back as the session's handlers are called, in virtual time in a simulated
-// cluster. A program that has a File of its own and uses Run need not.
+// Bind connects a store to a session. Call it in the Subscribed handler, before using the store. An
+// InCluster store starts to work then, a file records which framework it belongs to, and a Memory
+// store calls back as a handler, in virtual time in a simulated cluster. A program that uses a File
+// with Run need not call it.
 func Bind(s Store, session *framework.Session) {
 	if b, is := s.(interface{ bind(*framework.Session) }); is {
 		b.bind(session)
@@ -142,10 +148,11 @@ func Serve(ctx context.Context, s Store, cfg framework.Config, scheduler framewo
 	}
 }
 
-// Run runs a session as framework.Run does, of the framework whose state s has: a program that is started again with the file that it had finds its tasks
-// again, too. The file learns whose state it has with the first commit after the subscription. That is so with every Config without an ID and without
-// StandBy, which have ways of their own. A framework whose failover timeout was over meanwhile is no more, and a new one takes its place. Made, if it is
-// not nil, is told each session before it runs.
+// Run runs a session as framework.Run does, for the framework that s belongs to. A program that
+// restarts with its File therefore finds its tasks again. The file records the framework's ID with
+// the first commit after the subscription. A Config with ID or StandBy identifies the framework by
+// itself. If the failover timeout has passed meanwhile, a new framework replaces the old one. Made,
+// if not nil, receives each session before it runs.
 func Run(ctx context.Context, s Store, cfg framework.Config, scheduler framework.Scheduler, made func(*framework.Session)) error {
 	kept := false
 	file, is := s.(*File)

@@ -1,6 +1,9 @@
 // Package stream is how a session inside a running container travels: as frames on one connection, from whoever types to the slave and from the
 // slave to the container's supervisor.
 //
+// This package is an implementation detail: it keeps compiling, but its behavior may change.
+// Use package master/client to run a command in a task.
+//
 // A frame is a byte that says what it is, the length of its body in four bytes with the highest first, and the body. The side that asks sends
 // Start, and is answered by Started or Refused. Then it sends Stdin, Resize and Signal, the other side Stdout, Stderr and at the end Exit. Who
 // sends Stdin sends at most [InputWindow] bytes more than the other side has said by Window that it has used, so that nobody has to keep

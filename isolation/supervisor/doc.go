@@ -1,5 +1,8 @@
 // Package supervisor runs containers as real processes that outlive the slave.
 //
+// This package is an implementation detail: it keeps compiling, but its behavior may change.
+// Use packages slave and isolation.
+//
 // Each container has a supervisor: a process in a session of its own, started by [Runner]. The supervisor claims the container's run with
 // a file that can be made only once, starts the first process behind a gate, lets it through when the slave has put it under control, waits
 // for it, kills whatever it leaves behind, and writes down how it ended before it ends itself. The slave holds a connection to each supervisor: its end is how it learns, without polling, that there

@@ -1,6 +1,9 @@
 // Package core is the state machine of package chronos. It decides which jobs are due, which may
 // run, and what must be stored first.
 //
+// This package is an implementation detail: it keeps compiling, but its behavior may change.
+// Use package framework/chronos; the types that it exposes are supported.
+//
 // A Core changes only in Step. It has no clock, I/O or goroutine: time is an argument, and package
 // chronos performs the effects in order. Time zones and crontab expressions are passed in as values
 // ([time.Location], [Calendar]).

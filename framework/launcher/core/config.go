@@ -21,16 +21,19 @@ type Config struct {
 	Unreachable Unreachable
 	// Gather is how long plain offers are collected before they are matched, so that there is a choice; negative: not at all. Defaults to 10 ms.
 	Gather time.Duration
-	// Hold is how long a group that lacks a part keeps the plain offers it has found, and how long it leaves them to others afterwards. It applies
-	// only to a group that the master does not plan for. Defaults to 10 s.
+	// Hold is how long an incomplete group keeps the plain offers that it has found, and how long it
+	// then leaves them to others. It applies only when the master does not plan for the group.
+	// Defaults to 10 s.
 	Hold time.Duration
-	// Refuse is for how long the master is asked not to offer again what could not be used, while something waits. Defaults to 10 s.
+	// Refuse is how long unusable offers are declined while tasks wait. Defaults to 10 s.
 	Refuse time.Duration
-	// ReviveEvery is the least time between two calls that end refusals. Defaults to 1 s.
+	// ReviveEvery is the minimum interval between two revive calls. Defaults to 1 s.
 	ReviveEvery time.Duration
-	// KillAgain is the time after which a kill is repeated that has not ended its task. Defaults to 10 s.
+	// KillAgain is the interval at which a kill is repeated until the task has ended. Defaults to 10
+	// s.
 	KillAgain time.Duration
-	// Silence is the time after which the state of a task is asked for of which nothing was heard since its launch. Defaults to 1 min.
+	// Silence is how long after its launch a task without any status is reconciled. Defaults to 1
+	// min.
 	Silence time.Duration
 	// MaxTasks bounds the tasks that wait and run. Defaults to 200,000.
 	MaxTasks int
@@ -40,7 +43,8 @@ type Config struct {
 	Work int
 	// Look is how many offers that are large enough are compared for a task before the best is taken. Defaults to 64.
 	Look int
-	// KillStrangers kills tasks of this framework that nobody has submitted or adopted. Defaults to false: they are told of.
+	// KillStrangers kills the framework's tasks that were neither submitted nor adopted. A launcher
+	// with a store always does. Defaults to false: they are only reported.
 	KillStrangers bool
 }
 

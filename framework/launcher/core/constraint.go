@@ -23,16 +23,15 @@ type Operator uint8
 
 // The operators. What has no such attribute passes Unlike only.
 const (
-	// Unique asks for a value that no other task of the set has.
+	// Unique requires a value that no other task of the set has.
 	Unique Operator = iota + 1
-	// Cluster asks for Value; without one, for the value of the set's first task, which goes anywhere.
+	// Cluster requires Value or, without one, the value of the set's first task.
 	Cluster
-	// GroupBy spreads the set evenly over the values. With a number as Value over that many, at most, of which none has more than its share of the
-	// set; without, a value is good that no task has yet, or that as few have as any.
+	// GroupBy spreads the set evenly over the values. Value, if set, is the number of values to use.
 	GroupBy
-	// Like asks that the regular expression Value matches from end to end.
+	// Like requires that the regular expression Value matches the whole attribute.
 	Like
-	// Unlike asks that it does not.
+	// Unlike requires that it does not.
 	Unlike
 	// MaxPer asks for a value that fewer than Value tasks of the set have.
 	MaxPer
@@ -60,7 +59,7 @@ func ParseOperator(name string) (Operator, error) {
 	return 0, bad("operator", within(name), "must be UNIQUE, CLUSTER, GROUP_BY, LIKE, UNLIKE, MAX_PER or IS")
 }
 
-// A Constraint asks one thing of the slave that a task is to run on.
+// A Constraint is a condition on the slave of a task.
 type Constraint struct {
 	// Field is the name of an attribute, or FieldHostname, FieldRegion or FieldZone.
 	Field string

@@ -147,27 +147,31 @@ func (Reconcile) effect() {}
 func (Tell) effect()      {}
 func (Refused) effect()   {}
 
-// A Kind is what an Outcome says.
+// A Kind is the type of an Outcome.
 type Kind uint8
 
 // The kinds of outcomes.
 const (
-	// Launching comes before a task is launched, each attempt. Placed says where.
+	// Launching precedes the launch of each attempt. Placed says where it will run.
 	Launching Kind = iota + 1
-	// Changed brings a Status that is not the end of the attempt. In a group it also says that one member has ended, or was unreachable for too
-	// long, while others have not: Retrying or Ended follows for all when the last one has.
+	// Changed carries a Status that does not end the attempt. In a group it also reports a member
+	// that has ended, or was unreachable for too long, while others still run; Retrying or Ended
+	// follows for all members after the last one.
 	Changed
-	// Retrying says that the attempt has ended, as Status says, and that another one follows, not before Again.
+	// Retrying means that the attempt has ended with Status and that another follows, not before
+	// Again.
 	Retrying
 	// Replacing says that the attempt was unreachable for too long and that another one follows. The old one is killed if it comes back.
 	Replacing
-	// Returned says that the attempt came back before it was replaced, and goes on.
+	// Returned means that an unreachable attempt came back before its replacement was launched, and
+	// continues.
 	Returned
-	// Ended is the last word about a task: Status says how it ended.
+	// Ended is the last outcome of a task. Status says how it ended.
 	Ended
-	// Stranger brings the Status of a task that nobody has submitted or adopted; or of an attempt that was replaced.
+	// Stranger carries the Status of an unknown task, or of an attempt that was replaced.
 	Stranger
-	// Wiped says that the volumes of a task are destroyed, and what was reserved for it is given back. Of Placed it has the Slave.
+	// Wiped means that a task's volumes are destroyed and its reservations released. Only
+	// Placed.Slave is set.
 	Wiped
 )
 
@@ -181,19 +185,20 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// An Outcome tells what became of a task.
+// An Outcome reports an event in the life of a task.
 type Outcome struct {
 	Kind Kind
 	// Task is the ID that was submitted, Group that of its group if it has one.
 	Task  offer.TaskID
 	Group string
-	// Placed is the attempt that it is about; zero if there was none.
+	// Placed is the attempt in question; zero if there was none.
 	Placed Placed
-	// Status is what the cluster said. For a task that was killed while it waited it has the State TASK_KILLED and nothing else.
+	// Status is the cluster's report. For a task that was killed while it waited, only State
+	// (TASK_KILLED) is set.
 	Status offer.Status
-	// Again is when the next attempt may begin, of Retrying.
+	// Again is the earliest start of the next attempt, for Retrying.
 	Again time.Time
-	// Why says in words what is not in Status.
+	// Why adds an explanation that Status lacks.
 	Why string
 	// Failures and Losses count the attempts that have failed or were lost so far, as Retry does.
 	Failures, Losses int

@@ -27,23 +27,27 @@ const (
 // maxTime bounds every time that can be configured.
 const maxTime = 365 * 24 * time.Hour
 
-// A Retry says what is tried again, and when. The zero value tries again what was lost and nothing else.
+// A Retry says which attempts are repeated, and when. The zero value retries losses and nothing
+// else.
 //
-// A failure is the task's own: it ended with another status than 0, broke a limit, or was killed for its health. A loss is not: it was never
-// started, its slave is gone or being drained, its lease ran out. A task that is invalid (TASK_ERROR) is never tried again.
-// A preempted task is queued again at once and counts as neither, unless Losses is Never.
+// A failure is the task's own fault: it exited with a status other than 0, broke a limit, or failed
+// its health check. A loss is not: the task never started, its slave is gone or being drained, or
+// its lease ran out. An invalid task (TASK_ERROR) is never retried. A preempted task is queued again
+// at once and counts as neither, unless Losses is Never.
 type Retry struct {
 	// Failures is how many failures are followed by another attempt; Forever for all. Defaults to 0: none.
 	Failures int
 	// Losses is how many losses are followed by another attempt; Never for none. Defaults to 0: all.
 	Losses int
-	// Finished starts a task anew that has ended well: for services. It is counted as a failure. Defaults to false.
+	// Finished restarts a task that has succeeded, for services. That counts as a failure. Defaults
+	// to false.
 	Finished bool
 	// First is the delay after the first failure, and after a loss without having run. Defaults to DefaultRetryFirst.
 	First time.Duration
 	// Factor multiplies the delay with each further one, from 1 to 100. Defaults to DefaultRetryFactor.
 	Factor float64
-	// Max is the longest delay. A delay that has not grown for so long begins at First again. Defaults to DefaultRetryMax.
+	// Max is the longest delay. After this long without a failure, the delay starts at First again.
+	// Defaults to DefaultRetryMax.
 	Max time.Duration
 }
 
@@ -78,14 +82,14 @@ func (r Retry) withDefaults() Retry {
 	return r
 }
 
-// An Unreachable says what is done about a task whose slave does not answer.
+// An Unreachable says what happens to a task whose slave does not answer.
 //
-// When its time is over, another attempt takes its place. If the old one comes back before the new one was launched, it goes on and the new one
-// is not needed; after that, the old one is killed.
+// After the timeout another attempt replaces it. If the old attempt returns before the new one is
+// launched, it continues; if it returns later, it is killed.
 type Unreachable struct {
-	// Replace is how long the task is waited for; Wait for ever: then only its certain end, such as that of its lease, is followed by another
-	// attempt. A task with a Lease is always waited for, because its master says when the lease and offer.LeaseMargin are over. Defaults to
-	// DefaultReplace.
+	// Replace is how long to wait for the task. With Wait, only its certain end, such as that of its
+	// lease, leads to another attempt. A task with a Lease is always waited for, because the master
+	// reports when the lease and offer.LeaseMargin have passed. Defaults to DefaultReplace.
 	Replace time.Duration
 }
 

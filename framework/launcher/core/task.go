@@ -26,17 +26,18 @@ const (
 	MaxConstraints = 32
 )
 
-// A Policy says which of the slaves that could take a task gets it.
+// A Policy chooses among the slaves that could take a task.
 type Policy uint8
 
 // The policies. The zero value stands for the configured one.
 const (
-	// Spread takes the slave with the fewest tasks of the same set; among those the one with the most left.
+	// Spread prefers the slave with the fewest tasks of the same set, and then the most free
+	// resources.
 	Spread Policy = iota + 1
-	// BestFit takes the slave that has the least left.
+	// BestFit prefers the slave with the least free resources.
 	BestFit
-	// Pack takes a slave that runs tasks of this framework already, the one with the least left, before any other. Where the master
-	// places demands, it is the same as BestFit.
+	// Pack prefers slaves that already run tasks of this framework, and then the least free
+	// resources. When the master places demands, it is the same as BestFit.
 	Pack
 )
 
@@ -57,51 +58,58 @@ func (p Policy) String() string {
 
 // A Task is one thing that should run, and where.
 type Task struct {
-	// Task is what runs. Its ID is that of the first attempt; later ones have ".2", ".3" and so on behind it. Numbers are left out, also the first, whose
-	// id another task has, or an attempt that may still run: Placed.Task is the id of each. SlaveID and Priority are not read. Resources may name ports
-	// ("ports:[8080-8080]"), reservations and volumes, which are then taken as they are.
+	// Task is what runs. Its ID is that of the first attempt. Later attempts append ".2", ".3" and
+	// so on, skipping IDs that are in use; Placed.Task has each attempt's ID. SlaveID and Priority
+	// are ignored. Resources may name ports ("ports:[8080-8080]"), reservations and volumes, which
+	// are then matched exactly.
 	Task offer.Task
-	// Role is that of the offers it may use. Defaults to the first one configured.
+	// Role is the role whose offers the task may use. Defaults to the first configured one.
 	Role string
-	// AcceptedRoles says what it may take of these offers: what is reserved for one of these roles and, with "*", what is reserved for nobody. Defaults
-	// to all of it.
+	// AcceptedRoles limits the task to resources reserved for one of these roles; "*" stands for
+	// unreserved ones. Defaults to all resources of the offers.
 	AcceptedRoles []string
-	// Priority decides who is first when there is not enough: higher ones, and among equals those submitted earlier. Defaults to 0.
+	// Priority orders the queue: higher first, and among equals the older. Defaults to 0.
 	Priority int
 	// Preempt lets the task displace running tasks of lower priority in its role, of any framework, when it does not fit otherwise. To limit
 	// how many tasks of a set may be displaced, give them the same Task.Budget. Defaults to false.
 	Preempt bool
 	// Policy defaults to the configured one.
 	Policy Policy
-	// Ports is how many ports it needs, whichever they are: the lowest that are offered. They are in the resources of what is launched, and a
-	// command finds them in its environment as PORT0, PORT1 and so on, PORT (the first) and PORTS (all, with commas between). Defaults to none.
+	// Ports is how many ports the task needs; it gets the lowest offered. A command finds them in
+	// its environment as PORT0, PORT1 and so on, PORT (the first) and PORTS (all, separated by
+	// commas). Defaults to none.
 	Ports int
 	// Set names the tasks that constraints and Spread count together, such as the instances of one app. Defaults to its own ID: a set of one.
 	Set string
-	// Constraints say where it may run, all of them at once. Default to none.
+	// Constraints must all hold for the task's slave. Default to none.
 	Constraints []Constraint
-	// Backoff names those that are delayed together when one of them fails, such as the instances of one version. Defaults to itself alone.
+	// Backoff names tasks that share one retry delay, such as the instances of one version. Defaults
+	// to a delay of the task's own.
 	Backoff string
 	// Retry defaults to the configured one.
 	Retry *Retry
 	// Unreachable defaults to the configured one.
 	Unreachable *Unreachable
-	// Volumes are persistent. They are made where the task is launched first, and what it needs but for its ports is reserved for it there; every later
-	// attempt runs on the same slave and finds what is in them, however long that takes: only when an operator says that the slave is gone are there
-	// new ones elsewhere. They stay when the task has ended, until Abandoned. Role must not be "*". Default to none.
+	// Volumes are persistent. They are created on the slave of the first attempt, where the task's
+	// resources except ports are reserved. Later attempts wait for that slave, unless an operator
+	// marks it gone. The volumes outlive the task until Launcher.Wipe. Role must not be "*". Default
+	// to none.
 	Volumes []Volume
-	// Home is the slave that has the volumes, if they were made before this process began: that of the last Placed. Defaults to none: they are made.
+	// Home is the slave that has the volumes, if an earlier process created them: Placed.Slave of
+	// the last attempt. Defaults to none, and the volumes are created.
 	Home offer.SlaveID
-	// Attempts is how many there were before the task was submitted: the ids of the next ones go on from there. Defaults to 0.
+	// Attempts is the number of attempts before this submission; attempt IDs continue from it.
+	// Defaults to 0.
 	Attempts int
 	// After lists the IDs of tasks and groups that must finish successfully before this task starts.
 	// It needs a launcher with a store. Defaults to none.
 	After []string
 }
 
-// A Group is tasks of which all run or none, each on a slave of its own or not, as constraints and policies have it. All are launched at the same
-// time. When a member ends otherwise than by TASK_FINISHED, the others are killed, and the group is tried again as a whole or has ended,
-// as Retry says. Members have no Priority, Preempt, Backoff, Retry and Volumes of their own, and a common Role.
+// A Group is a gang: all its tasks are launched at the same time or none is, on one slave or
+// several. If a member ends with anything but TASK_FINISHED, the others are killed, and Retry
+// applies to the group as a whole. Members share one Role and have no Priority, Preempt, Backoff,
+// Retry, Volumes or After of their own.
 type Group struct {
 	// ID is unique among groups and tasks.
 	ID       string
@@ -115,8 +123,8 @@ type Group struct {
 	After []string
 }
 
-// A Placed is where an attempt was launched. Hand it to Adopt for tasks that run already. Who does not know all of it any more needs Task only: the
-// slave is learned from the master's answer, but constraints do not count such a task, and Pack and Spread do only then.
+// A Placed says where an attempt was launched. Pass it to Adopt after a restart. Only Task is
+// required there: the slave is then learned from the master, but constraints do not count the task.
 type Placed struct {
 	Task       offer.TaskID // of the attempt
 	Attempt    int          // counted from 1
@@ -160,13 +168,13 @@ func (g *Group) validate(cfg Config, known map[Constraint]*rule) error {
 		field := fmt.Sprintf("Group.Tasks[%d]", i)
 		switch {
 		case t.Priority != 0:
-			return bad(field+".Priority", t.Priority, "must be 0, that of a group counts")
+			return bad(field+".Priority", t.Priority, "must be 0; set it on the group")
 		case t.Preempt:
-			return bad(field+".Preempt", true, "must be false, that of a group counts")
+			return bad(field+".Preempt", true, "must be false; set it on the group")
 		case t.Backoff != "":
-			return bad(field+".Backoff", within(t.Backoff), "must be empty, that of a group counts")
+			return bad(field+".Backoff", within(t.Backoff), "must be empty; set it on the group")
 		case t.Retry != nil:
-			return bad(field+".Retry", "", "must be nil, that of a group counts")
+			return bad(field+".Retry", "", "must be nil; set it on the group")
 		case len(t.After) > 0:
 			return bad(field+".After", fmt.Sprintf("of %d", len(t.After)), "must be empty; set Group.After instead")
 		case t.resident():

@@ -1,6 +1,9 @@
 // Package core is the state machine of package marathon. It holds the apps and their instances,
 // and decides what to start and to kill.
 //
+// This package is an implementation detail: it keeps compiling, but its behavior may change.
+// Use package framework/marathon; the types that it exposes are supported.
+//
 // A Core changes only in Step. It has no clock, I/O or goroutine: package marathon performs its
 // effects in order and reports the results as events.
 //

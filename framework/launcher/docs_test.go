@@ -1,0 +1,70 @@
+package launcher_test
+
+import (
+	"context"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros"
+	"github.com/meros-project/meros/framework/clustertest"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+func docsRegister(node *meros.Node, out **launcher.Launcher) error {
+	jobs, err := launcher.New(launcher.Config{Store: store.InCluster()})
+	if err != nil {
+		return err
+	}
+	if err := node.Register("jobs", jobs.Serve); err != nil {
+		return err
+	}
+	*out = jobs
+	return nil
+}
+
+func docsSubmit(ctx context.Context, jobs *launcher.Launcher) error {
+	build := launcher.Task{Task: offer.Task{ID: "build-17", Resources: resource.Must("cpus:1;mem:256"),
+		Command: &offer.Command{Shell: true, Value: "echo building"}}}
+	build.Retry = &launcher.Retry{Failures: 2}
+
+	test := launcher.Task{Task: offer.Task{ID: "test-17", Resources: resource.Must("cpus:1;mem:256"),
+		Command: &offer.Command{Shell: true, Value: "echo testing"}}}
+	test.After = []string{"build-17"}
+
+	if err := jobs.Enqueue(ctx, build, test); err != nil {
+		return err
+	}
+	result, err := jobs.Wait(ctx, "test-17")
+	if err != nil {
+		return err
+	}
+	return result.Err()
+}
+
+// The code of docs/launcher.md is in this file, and runs on the leading and on a stand-by instance.
+func TestDocs(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/launcher.md")
+	require.NoError(t, err)
+	source, err := os.ReadFile("docs_test.go")
+	require.NoError(t, err)
+	words := func(s string) string { return strings.Join(strings.Fields(s), " ") }
+	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(page), -1)
+	require.NotEmpty(t, blocks)
+	for _, block := range blocks {
+		require.Contains(t, words(string(source)), words(block[1]))
+	}
+
+	var jobs [2]*launcher.Launcher
+	clustertest.Start(t, clustertest.Config{Slaves: 2, Setup: func(i int, n *meros.Node) { require.NoError(t, docsRegister(n, &jobs[i])) }})
+	for _, l := range jobs {
+		require.NoError(t, docsSubmit(t.Context(), l))
+	}
+}
