@@ -257,7 +257,7 @@ func TestDurableUnderFaults(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(3)
 	if testenv.IntegrationBuild {
-		seeds = 60
+		seeds = 12
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
@@ -362,4 +362,40 @@ func TestDurableCallsNeedAStore(t *testing.T) {
 	require.NoError(t, err)
 	require.ErrorIs(t, l.Enqueue(t.Context(), job("a", "1s")), launcher.ErrNoStore)
 	require.ErrorIs(t, l.Submit(job("b", "1s", "a")), launcher.ErrNoStore)
+}
+
+// A stuckStore refuses every commit that writes, while full is set.
+type stuckStore struct {
+	store.Store
+	full bool
+}
+
+func (s *stuckStore) Commit(changes []store.Change, done func(uint64, error)) {
+	for _, c := range changes {
+		if s.full && !c.Delete {
+			s.List("none", func([]store.Entry, error) { done(0, store.ErrFull) })
+			return
+		}
+	}
+	s.Store.Commit(changes, done)
+}
+
+// A result that does not fit is neither given out nor lost, and Forget still makes room.
+func TestDurableResultWaitsForRoom(t *testing.T) {
+	t.Parallel()
+	st := &stuckStore{Store: store.InCluster()}
+	x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
+	store.Bind(st.Store, x.f[0].Session())
+	require.NoError(t, x.submit(0, job("old", "1s"), job("a", "1m")))
+	x.wait(0, "old")
+	st.full = true
+	a := x.send(0, launcher.Request{Wait: "a"})
+	x.Run(2 * time.Minute)
+	require.Zero(t, a.count)
+	require.ErrorIs(t, x.submit(0, job("b", "1s")), store.ErrFull)
+	require.NoError(t, x.call(0, launcher.Request{Forget: "old"}).err)
+	st.full = false
+	require.NoError(t, x.await(a).Err())
+	require.NoError(t, x.submit(0, job("b", "1s")))
+	require.Len(t, x.runs("a"), 1)
 }

@@ -154,6 +154,9 @@ func Serve(ctx context.Context, s Store, cfg framework.Config, scheduler framewo
 // itself. If the failover timeout has passed meanwhile, a new framework replaces the old one. Made,
 // if not nil, receives each session before it runs.
 func Run(ctx context.Context, s Store, cfg framework.Config, scheduler framework.Scheduler, made func(*framework.Session)) error {
+	if _, is := s.(*cluster); is && cfg.FailoverTimeout == 0 {
+		cfg.FailoverTimeout = framework.DefaultStandByFailoverTimeout // the store ends with the framework
+	}
 	kept := false
 	file, is := s.(*File)
 	if is && cfg.ID == "" && !cfg.StandBy {
