@@ -181,18 +181,22 @@ func amount(kind string, n resource.Scalar) string {
 func amounts(q resource.Quantities) string {
 	var parts []string
 	for _, x := range q {
-		parts = append(parts, amount(x.Name, x.Amount)+" "+x.Name)
+		name := x.Name
+		if x.Amount == resource.Units(1) && (name == resource.CPUs || name == resource.GPUs) {
+			name = strings.TrimSuffix(name, "s")
+		}
+		parts = append(parts, amount(x.Name, x.Amount)+" "+name)
 	}
 	return clip(200, strings.Join(parts, ", "))
 }
 
-// short writes a duration in its largest unit or two.
+// short writes a duration roughly, in one unit.
 func short(d time.Duration) string {
 	switch {
-	case d < time.Minute:
-		return decimal(d.Seconds()) + " s"
+	case d < time.Minute || d > time.Minute && d < 2*time.Minute:
+		return decimal(math.Round(d.Seconds())) + " s"
 	case d < time.Hour:
-		return decimal(math.Round(d.Minutes()*10)/10) + " min"
+		return decimal(math.Round(d.Minutes())) + " min"
 	}
 	return decimal(math.Round(d.Hours()*10)/10) + " h"
 }

@@ -50,7 +50,9 @@ func buildOverview(q *request) (any, error) {
 		o.addSlaves(q)
 	}
 	o.addWork(q)
-	o.Events = q.events(overviewEvents, func(*host.Event) bool { return true })
+	o.Events = q.events(overviewEvents, func(e *host.Event) bool {
+		return !strings.HasSuffix(e.Name, " admitted") // "registered" or "subscribed" follows at once
+	})
 	return o, nil
 }
 
@@ -145,7 +147,7 @@ func (o *overview) addWork(q *request) {
 	}
 	o.report(away, warn, "framework", "is disconnected", "are disconnected", "frameworks?state=disconnected")
 	o.report(unhealthy, warn, "task", "fails its health check", "fail their health checks", "tasks?state=unhealthy")
-	o.report(infeasible, warn, "demand", "can never start as it is", "can never start as they are", "queue?state=infeasible")
+	o.report(infeasible, warn, "demand", "can never start: it is too large for the cluster or its quota", "can never start: they are too large for the cluster or their quotas", "queue?state=infeasible")
 }
 
 type eventRow struct {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/registry"
@@ -69,8 +70,10 @@ func buildQueue(q *request) (any, error) {
 func (q *request) demandRow(d *mastercore.QueuedDemand) demandRow {
 	tones := map[offer.DemandState]string{offer.DemandWaiting: warn, offer.DemandGranted: good, offer.DemandInfeasible: bad}
 	row := demandRow{QueuedDemand: d, Badge: badge{cmp.Or(tones[d.State], busy), capital(d.State.String())}}
-	// The position has a column of its own.
-	row.Reason = sentence("it " + strings.TrimPrefix(d.Message, fmt.Sprintf("is number %d in the queue and ", d.Position)))
+	// The position and the planned start are shown beside the sentence, and amounts get their units.
+	row.Reason = sentence("it " + strings.NewReplacer(
+		fmt.Sprintf("is number %d in the queue and ", d.Position), "", " and starts by "+d.Start.Format(time.RFC3339), "",
+		"lacks "+d.Lacks.String(), "lacks "+amounts(d.Lacks), "("+d.TooLarge.String()+")", "("+amounts(d.TooLarge)+")").Replace(d.Message))
 	for _, v := range d.Victims {
 		if len(row.Blockers) < maxVictims && q.sees(v.Framework) {
 			row.Blockers = append(row.Blockers, v)

@@ -133,6 +133,9 @@ func (r *roleRow) measure(kinds []string, total resource.Quantities) {
 		whole, guarantee, limit := total.Get(kind), r.Guarantee.Get(kind), r.Limit.Get(kind)
 		used, _ := amountOf(r.used, kind)
 		share := resource.Scalar(math.Round(r.share * float64(whole)))
+		if limit > 0 {
+			share = min(share, limit)
+		}
 		g := gauge{Percent: percent(used.Float(), whole.Float()), Caption: amount(kind, used) + " used"}
 		for _, m := range []struct {
 			class string

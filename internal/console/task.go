@@ -149,7 +149,7 @@ func (p *taskPage) measure(q *request) {
 		p.UsageNote = failureOf(err).Message
 		return
 	}
-	p.UsageNote = "The slave has no measurements of this task."
+	p.UsageNote = "The slave measures them only with its cgroup isolator."
 	for _, c := range containers {
 		if c.Statistics == nil || c.Framework != t.Framework || c.Source != string(t.ID) && c.Source != string(t.Executor) {
 			continue

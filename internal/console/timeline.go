@@ -13,8 +13,8 @@ const (
 	timelineTasks, timelineDemands = 10, 6
 	// maxDeadlines bounds the recent launches with a time limit that are looked at.
 	maxDeadlines = 1000
-	// nowAt is where the present is on the axis, in percent.
-	nowAt = 30
+	// nowAt is where the present is on the axis, in percent. The template has it too.
+	nowAt = 20
 )
 
 // A timeline shows the running work that matters most to the queue, and the first demands.
@@ -71,14 +71,14 @@ func (q *request) timeline(demands []*mastercore.QueuedDemand) *timeline {
 		}
 	}
 	past := future * nowAt / (100 - nowAt)
-	t.Past, t.Future = short(past.Round(time.Second)), short(future)
+	t.Past, t.Future = short(past), short(future)
 	at := func(when time.Time) float64 {
 		return percent((when.Sub(q.now) + past).Seconds(), (past + future).Seconds())
 	}
 	for i := range t.Rows {
 		r := &t.Rows[i]
 		r.From, r.To, r.Open = min(at(r.start), nowAt), max(at(r.end), nowAt), r.end.IsZero()
-		left := short(max(r.end.Sub(q.now), 0).Round(time.Second))
+		left := short(max(r.end.Sub(q.now), 0))
 		switch {
 		case r.Open && r.Demand:
 			r.Note = "no planned start"
