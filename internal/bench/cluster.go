@@ -10,7 +10,10 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/access/auditlog"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
 )
@@ -18,6 +21,8 @@ import (
 // A cluster is three masters and some slaves with simulated executors, all in this process and real.
 type cluster struct {
 	stays     bool // what the slaves run does so until it is killed
+	secured   bool // the masters enforce a policy and write an audit log
+	audit     *auditlog.File
 	dir       string
 	masters   *masters
 	executors []*executors
@@ -43,13 +48,39 @@ func (w *cluster) start(ctx context.Context, slaves int, resources string, via n
 	if w.dir, err = os.MkdirTemp("", "meros-bench-"); err != nil {
 		return w, err
 	}
-	if w.masters, err = startMasters(ctx, w.dir, 3, logger, via.listener); err != nil {
+	var options []func(*master.Config)
+	if w.secured {
+		if w.audit, err = auditlog.Open(auditlog.Config{Path: filepath.Join(w.dir, "audit.log")}); err != nil {
+			return w, err
+		}
+		options = append(options, func(cfg *master.Config) { cfg.Auditor = w.audit })
+	}
+	if w.masters, err = startMasters(ctx, w.dir, 3, logger, via.listener, options...); err != nil {
 		return w, err
 	}
 	if _, err = w.masters.awaitLeader(ctx); err != nil {
 		return w, err
 	}
+	if w.secured {
+		if err = w.setPolicy(ctx); err != nil {
+			return w, err
+		}
+	}
 	return w, w.startSlaves(ctx, w.masters.addresses, slaves, resources, via, logger)
+}
+
+// setPolicy admits the benchmark's nodes by the last of a thousand rules.
+func (w *cluster) setPolicy(ctx context.Context) error {
+	local := []string{"group:" + access.GroupLocal}
+	p := tenantPolicy(998, 998)
+	p.Rules = append(p.Rules, access.Rule{Principals: local, Grant: "slave"}, access.Rule{Principals: local, Grant: "tenant", Roles: []string{"*"}})
+	p.Limits = []access.Limit{{Principals: local, Rate: 1e6}}
+	for _, m := range w.masters.nodes {
+		if _, leads := m.Leading(); leads {
+			return m.SetPolicy(ctx, p)
+		}
+	}
+	return errElection
 }
 
 // startSlaves returns once every slave is registered.
@@ -146,6 +177,9 @@ func (w *cluster) stop() error {
 	errs := w.errs
 	if w.masters != nil {
 		errs = append(errs, w.masters.stop())
+	}
+	if w.audit != nil {
+		errs = append(errs, w.audit.Close())
 	}
 	if w.dir != "" {
 		errs = append(errs, os.RemoveAll(w.dir))

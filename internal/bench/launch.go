@@ -33,6 +33,7 @@ func launchBenchmark() benchmark {
 			fs.IntVar(&o.rounds, "rounds", 5, "rounds; the figures are medians")
 			fs.IntVar(&o.gc, "gogc", 400, "garbage collection target in percent for the process, which holds the whole cluster")
 			fs.BoolVar(&o.unpaired, "unpaired", false, "leave out the runs with one message a frame, and the ratio")
+			fs.BoolVar(&o.access, "access", false, "compare with and without a policy and an audit log; the figure access_cost is in percent")
 			return o.run
 		},
 	}
@@ -40,7 +41,8 @@ func launchBenchmark() benchmark {
 
 type launchOptions struct {
 	tasks, slaves, parallel, rounds, gc int
-	unpaired                            bool
+	unpaired, access                    bool
+	secured                             bool // this run has the policy and the audit log
 }
 
 // run launches tasks on real slaves whose executors are simulated: three masters, the slaves and the framework's session are the real ones,
@@ -59,6 +61,9 @@ func (o *launchOptions) run(ctx context.Context, r *report) error {
 	first.tasks = max(o.tasks/8, 1)
 	if _, err := first.steady(ctx, r, network{}); err != nil {
 		return err
+	}
+	if o.access {
+		return o.compareAccess(ctx, r)
 	}
 	var batched, ratios, processor []float64
 	for i := range o.rounds {
@@ -80,6 +85,30 @@ func (o *launchOptions) run(ctx context.Context, r *report) error {
 		r.print("ratios: %.2f, of processor time: %.2f", ratios, processor)
 		r.set("ratio", median(ratios))
 	}
+	return nil
+}
+
+// compareAccess interleaves runs with and without access control, in the order that pair uses.
+func (o *launchOptions) compareAccess(ctx context.Context, r *report) error {
+	var rates, costs []float64
+	for i := range o.rounds {
+		sides := map[bool]*launchResult{false: {}, true: {}}
+		for _, secured := range []bool{true, false, false, true} {
+			half := *o
+			half.tasks, half.secured = max(o.tasks/2, 1), secured
+			one, err := half.steady(ctx, r, network{})
+			if err != nil {
+				return err
+			}
+			sides[secured].add(one)
+		}
+		r.say("round %d: with access control %s; without %s", i+1, sides[true], sides[false])
+		rates, costs = append(rates, sides[true].rate()), append(costs, 100*(1-sides[true].rate()/sides[false].rate()))
+	}
+	r.print("tasks/s: %.0f, cost in percent: %.1f", rates, costs)
+	r.goals = []goal{{key: "access_cost", most: true, limit: 15}}
+	r.set("tasks_per_s", median(rates))
+	r.set("access_cost", median(costs))
 	return nil
 }
 
@@ -150,7 +179,7 @@ func (o *launchOptions) once(ctx context.Context, via network, logger *slog.Logg
 	via.writes = new(atomic.Int64)
 	ctx, cancel := context.WithTimeoutCause(ctx, 3*time.Minute, errors.New("no result in three minutes"))
 	defer cancel()
-	w, err := startCluster(ctx, o.slaves, fmt.Sprintf("cpus:%d;mem:%d", o.parallel, 32*o.parallel), via, logger)
+	w, err := (&cluster{secured: o.secured}).start(ctx, o.slaves, fmt.Sprintf("cpus:%d;mem:%d", o.parallel, 32*o.parallel), via, logger)
 	if err != nil {
 		return out, err
 	}
