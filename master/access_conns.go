@@ -15,7 +15,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meros-project/meros/internal/httpguard"
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/review"
 	"github.com/meros-project/meros/offer"
@@ -33,13 +32,12 @@ const taskLabel = "meros.task-user"
 type peer struct {
 	principal access.Principal
 	from      string
-	identify  func() access.Principal // nil, or finds out whether a local peer is a task, which is slow
-	metered   bool                    // false for the scheduler API, whose requests have been counted
+	metered   bool // false for the scheduler API, whose requests have been counted
 
 	id        atomic.Pointer[offer.FrameworkID] // set by the loop, before the framework hears of it
 	framework *offer.Framework                  // as on record; of the goroutine that reads
 
-	mu    sync.Mutex // for the fields below, and for writing principal
+	mu    sync.Mutex // for the fields below
 	slave bool
 	roles []string
 }
@@ -64,20 +62,41 @@ func (m *Master) peerOn(ctx context.Context, nc net.Conn) (*peer, error) {
 		}
 	}
 	if !m.verifiesClients() {
-		p.principal = review.Local(httpguard.Caller{UID: -1})
-		p.identify = func() access.Principal { return review.Local(m.access.callers.OfConn(nc)) }
+		p.principal = review.Local(m.access.callers.OfConn(nc))
 	}
 	return p, nil
 }
 
+// withoutTasks keeps tasks on plain loopback from speaking to the elector as if they were masters.
+func (m *Master) withoutTasks(ln net.Listener) net.Listener {
+	if m.verifiesClients() || m.cfg.Insecure {
+		return ln
+	}
+	return tasklessListener{ln, m}
+}
+
+type tasklessListener struct {
+	net.Listener
+	m *Master
+}
+
+func (l tasklessListener) Accept() (net.Conn, error) {
+	for {
+		nc, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		caller := l.m.access.callers.OfConn(nc)
+		if !caller.Task {
+			return nc, nil
+		}
+		l.m.log.Debug("refused an elector's connection", "caller", caller.String())
+		_ = nc.Close()
+	}
+}
+
 // asking returns the context in which a message of p is checked.
 func (m *Master) asking(ctx context.Context, p *peer, request string) context.Context {
-	if p.identify != nil && request != "register" {
-		principal := p.identify()
-		p.mu.Lock()
-		p.principal, p.identify = principal, nil
-		p.mu.Unlock()
-	}
 	return m.access.checker.Context(ctx, p.principal, p.from, request)
 }
 

@@ -146,5 +146,12 @@ func (m *Master) setPolicy(ctx context.Context, p *access.Policy, version *uint6
 }
 
 func (m *Master) accessSource() masterhttp.AccessSource {
-	return masterhttp.AccessSource{Policy: m.policy, SetPolicy: m.setPolicy, Review: m.review}
+	s := masterhttp.AccessSource{Policy: m.policy, SetPolicy: m.setPolicy, Review: m.review}
+	switch {
+	case !m.verifiesClients():
+		s.Warning = "the masters ask for no certificates, so whoever can connect, except a task on their host, can pose as a master and bypass the policy"
+	case m.cfg.TLSDomain == "":
+		s.Warning = "the cluster has no TLS domain, so the holder of any certificate can pose as a master and bypass the policy"
+	}
+	return s
 }

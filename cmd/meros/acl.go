@@ -30,7 +30,8 @@ func newACLCommand() *cobra.Command {
 }
 
 type policyAnswer struct {
-	Policy *access.Policy `json:"policy"`
+	Policy  *access.Policy `json:"policy"`
+	Warning string         `json:"warning"`
 }
 
 func newACLShow() *cobra.Command {
@@ -127,8 +128,12 @@ func newACLSet() *cobra.Command {
 			return err
 		}
 		p.Mode = cmp.Or(access.Mode(mode), p.Mode, access.Enforce)
-		if err := c.Do(cmd.Context(), http.MethodPut, masterhttp.PolicyPath, p, nil); err != nil {
+		var got policyAnswer
+		if err := c.Do(cmd.Context(), http.MethodPut, masterhttp.PolicyPath, p, &got); err != nil {
 			return err
+		}
+		if got.Warning != "" {
+			printNotice(cmd.ErrOrStderr(), "warning: %s", got.Warning)
 		}
 		printLine(cmd.OutOrStdout(), "policy set: mode %s, rules %d, limits %d", p.Mode, len(p.Rules), len(p.Limits))
 		return nil
@@ -203,8 +208,8 @@ or ID, owner:PRINCIPAL for any framework of that principal, an app's ID, or a jo
 OBJECT the question is about all of them; for task.run it is about the slave's default user.`
 	cmd.Example = `  meros acl check alice task.exec owner:bob --group framework
   meros acl check group:viewer metrics.view --file policy.yaml`
-	cmd.Flags().StringVar(&file, "file", "", "check the policy in this `file`, not the cluster's")
-	cmd.Flags().StringSliceVar(&groups, "group", nil, "`groups` that the principal's certificate or token is in")
+	cmd.Flags().StringVar(&file, "file", "", "check the policy in this `file`; by default the cluster's")
+	cmd.Flags().StringSliceVar(&groups, "group", nil, "`groups` that the principal's certificate or token is in; by default none")
 	return cmd
 }
 

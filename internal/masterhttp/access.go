@@ -20,6 +20,8 @@ type AccessSource struct {
 	Policy func() (*access.Policy, uint64, error)
 	// SetPolicy replaces the policy, or removes it if p is nil. Unless version is nil, it must match.
 	SetPolicy func(ctx context.Context, p *access.Policy, version *uint64) error
+	// Warning says why a policy cannot keep callers apart in this cluster; empty if it can.
+	Warning string
 	// Review answers for a caller of another server. r is that server's own request.
 	Review func(r *http.Request, q review.Question) (review.Answer, error)
 }
@@ -45,7 +47,11 @@ func (h *handler) policy(w http.ResponseWriter, _ *http.Request) {
 		return
 	}
 	w.Header().Set("ETag", fmt.Sprintf(`"%d"`, version))
-	reply(w, map[string]any{"policy": p, "version": version})
+	reply(w, struct {
+		Policy  *access.Policy `json:"policy"`
+		Version uint64         `json:"version"`
+		Warning string         `json:"warning,omitempty"`
+	}{p, version, h.s.Access.Warning})
 }
 
 func (h *handler) setPolicy(w http.ResponseWriter, r *http.Request) {

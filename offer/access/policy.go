@@ -127,7 +127,8 @@ func (p *Policy) Validate() error {
 }
 
 // Initial returns the policy of a new cluster. Each ready-made role goes to the group of the same name,
-// and frameworks are tenants of the default role.
+// and frameworks are tenants of the default role. The principal "marathon" also gets the role of that
+// name, in which Marathon subscribes by default.
 func Initial() *Policy {
 	p := &Policy{Mode: Enforce}
 	for _, g := range []string{GroupAdmin, GroupOperator, GroupViewer, GroupSlave} {
@@ -135,7 +136,8 @@ func Initial() *Policy {
 	}
 	frameworks := []string{"group:" + GroupFramework}
 	p.Rules = append(p.Rules, Rule{Name: "frameworks", Principals: frameworks, Grant: "tenant", Roles: []string{"*"}},
-		Rule{Name: "services", Principals: frameworks, Actions: []Action{Review}})
+		Rule{Name: "services", Principals: frameworks, Actions: []Action{Review}},
+		Rule{Name: "marathon", Principals: []string{"marathon"}, Actions: []Action{Subscribe}, Roles: []string{"marathon"}})
 	return p
 }
 
