@@ -12,8 +12,8 @@ var commandGroups = []struct{ title, commands string }{
 	{"Run work", "run apply apps jobs exec attach kill"},
 	{"See what is happening", "status ui tasks logs events queue explain frameworks slaves roles"},
 	{"Start servers", "dev master slave marathon chronos"},
-	{"Manage the cluster", "members drain deactivate reactivate gone maintenance quota weight teardown"},
-	{"Connect and control access", "context init join login whoami token acl ca"},
+	{"Manage the cluster", "members drain deactivate reactivate gone quota weight teardown"},
+	{"Connect and control access", "context init login token acl ca"},
 	{"Back up, repair and debug", "snapshot verify recover-quorum replay"},
 }
 

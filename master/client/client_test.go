@@ -113,3 +113,14 @@ func TestFindNeverTakesWholeIDAsPrefix(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 2, framework.Tasks, "a master with MesosCompat lists the tasks")
 }
+
+func TestPingReportsRejectedCredentials(t *testing.T) {
+	t.Parallel()
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error": "the token has expired"}`, http.StatusUnauthorized)
+	}))
+	defer master.Close()
+	permanent, err := newClient(t, Config{Token: "old"}, master.URL).Ping(t.Context())
+	require.ErrorContains(t, err, "the token has expired")
+	require.True(t, permanent)
+}

@@ -42,7 +42,13 @@ func (c *Client) failover(ctx context.Context, try func(endpoint) error) error {
 	if err != nil {
 		return err
 	}
-	probes, stop := c.probeAll(ctx, endpoints)
+	probe := func(ctx context.Context, e endpoint) error {
+		if c.direct {
+			return nil
+		}
+		return c.probe(ctx, e, probeTimeout)
+	}
+	probes, stop := probeAll(ctx, endpoints, probe)
 	defer stop()
 	failed, waiting := make(failures, len(endpoints)), len(endpoints)
 	begun, again := time.Now(), time.NewTicker(retryPause)
@@ -52,7 +58,7 @@ func (c *Client) failover(ctx context.Context, try func(endpoint) error) error {
 		select {
 		case p := <-probes:
 			waiting--
-			if failed[p.index] = p.err; p.err == nil {
+			if failed[p.index] = p.err; final(p.err) {
 				ready = append(ready, p.index)
 			}
 		case <-again.C:
@@ -103,32 +109,25 @@ type probeResult struct {
 }
 
 // probeAll probes the endpoints at once and delivers one result for each. Stop ends the probes.
-func (c *Client) probeAll(ctx context.Context, endpoints []endpoint) (_ <-chan probeResult, stop func()) {
+func probeAll(ctx context.Context, endpoints []endpoint, probe func(context.Context, endpoint) error) (_ <-chan probeResult, stop func()) {
 	results := make(chan probeResult, len(endpoints))
-	if c.direct {
-		results <- probeResult{}
-		return results, func() {}
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	for i, e := range endpoints {
-		wg.Go(func() { results <- probeResult{i, c.probe(ctx, e, probeTimeout)} })
+		wg.Go(func() { results <- probeResult{i, probe(ctx, e)} })
 	}
 	return results, func() { cancel(); wg.Wait() }
 }
 
 // Ping returns nil as soon as any master answers, whether or not there is a leader. Otherwise it
-// returns why none does, and permanent is true if every failure is a SecurityError.
+// returns why none does, and permanent is true if every failure is a SecurityError or a
+// rejection of the credentials.
 func (c *Client) Ping(ctx context.Context) (permanent bool, err error) {
 	endpoints, err := c.discover(ctx)
 	if err != nil {
 		return false, err
 	}
-	if c.direct {
-		err := c.probe(ctx, endpoints[0], probeTimeout)
-		return errors.As(err, new(*SecurityError)), err
-	}
-	probes, stop := c.probeAll(ctx, endpoints)
+	probes, stop := probeAll(ctx, endpoints, func(ctx context.Context, e endpoint) error { return c.probe(ctx, e, probeTimeout) })
 	defer stop()
 	failed := make(failures, len(endpoints))
 	for range endpoints {
@@ -138,6 +137,6 @@ func (c *Client) Ping(ctx context.Context) (permanent bool, err error) {
 		}
 		failed[p.index] = p.err
 	}
-	transient := slices.ContainsFunc(failed, func(err error) bool { return !errors.As(err, new(*SecurityError)) })
+	transient := slices.ContainsFunc(failed, func(err error) bool { return !final(err) && !errors.As(err, new(*SecurityError)) })
 	return !transient, fmt.Errorf("no master answers: %w", failed)
 }

@@ -166,14 +166,15 @@ func (c *Client) send(ctx context.Context, first endpoint, method, path string, 
 		if prefix, ok := strings.CutSuffix(target, path); ok {
 			e.prefix, target = prefix, path
 		}
-		if err := c.probe(ctx, e, leaderProbeTimeout); err != nil {
+		if err := c.probe(ctx, e, leaderProbeTimeout); !final(err) {
 			return nil, unreachable(err)
 		}
 	}
 	return nil, fmt.Errorf("%s: %w: too many redirects", first, ErrNoLeader)
 }
 
-// probe reports why a server gives no HTTP response, of any status, within the timeout.
+// probe reports why a server gives no HTTP response within the timeout. Any status will do, except
+// one that rejects the credentials.
 func (c *Client) probe(ctx context.Context, e endpoint, timeout time.Duration) error {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -183,6 +184,8 @@ func (c *Client) probe(ctx context.Context, e endpoint, timeout time.Duration) e
 	}
 	resp, err := c.http.Do(req)
 	switch {
+	case err == nil && resp.StatusCode == http.StatusUnauthorized:
+		return errorOf(resp)
 	case err == nil:
 		return resp.Body.Close()
 	case errors.Is(limited.Err(), context.DeadlineExceeded) && ctx.Err() == nil:
