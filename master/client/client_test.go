@@ -116,8 +116,10 @@ func TestFindNeverTakesWholeIDAsPrefix(t *testing.T) {
 
 func TestPingReportsRejectedCredentials(t *testing.T) {
 	t.Parallel()
-	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, `{"error": "the token has expired"}`, http.StatusUnauthorized)
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/health" {
+			http.Error(w, `{"error": "the token has expired"}`, http.StatusUnauthorized)
+		}
 	}))
 	defer master.Close()
 	permanent, err := newClient(t, Config{Token: "old"}, master.URL).Ping(t.Context())

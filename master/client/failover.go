@@ -46,7 +46,7 @@ func (c *Client) failover(ctx context.Context, try func(endpoint) error) error {
 		if c.direct {
 			return nil
 		}
-		return c.probe(ctx, e, probeTimeout)
+		return c.probe(ctx, e, "/health", probeTimeout)
 	}
 	probes, stop := probeAll(ctx, endpoints, probe)
 	defer stop()
@@ -127,7 +127,8 @@ func (c *Client) Ping(ctx context.Context) (permanent bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	probes, stop := probeAll(ctx, endpoints, func(ctx context.Context, e endpoint) error { return c.probe(ctx, e, probeTimeout) })
+	// Unlike /health, /version checks the credentials.
+	probes, stop := probeAll(ctx, endpoints, func(ctx context.Context, e endpoint) error { return c.probe(ctx, e, "/version", probeTimeout) })
 	defer stop()
 	failed := make(failures, len(endpoints))
 	for range endpoints {

@@ -166,7 +166,7 @@ func (c *Client) send(ctx context.Context, first endpoint, method, path string, 
 		if prefix, ok := strings.CutSuffix(target, path); ok {
 			e.prefix, target = prefix, path
 		}
-		if err := c.probe(ctx, e, leaderProbeTimeout); !final(err) {
+		if err := c.probe(ctx, e, "/health", leaderProbeTimeout); !final(err) {
 			return nil, unreachable(err)
 		}
 	}
@@ -175,10 +175,10 @@ func (c *Client) send(ctx context.Context, first endpoint, method, path string, 
 
 // probe reports why a server gives no HTTP response within the timeout. Any status will do, except
 // one that rejects the credentials.
-func (c *Client) probe(ctx context.Context, e endpoint, timeout time.Duration) error {
+func (c *Client) probe(ctx context.Context, e endpoint, path string, timeout time.Duration) error {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	req, err := c.newRequest(limited, e, http.MethodGet, "/health", nil)
+	req, err := c.newRequest(limited, e, http.MethodGet, path, nil)
 	if err != nil {
 		return err
 	}

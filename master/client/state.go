@@ -40,7 +40,7 @@ func (c *Client) Masters(ctx context.Context) ([]Master, error) {
 	// A master that was removed from the cluster knows only the past, so ask the others too.
 	for _, e := range c.endpoints {
 		var other struct{ Members []Master }
-		if c.probe(ctx, e, leaderProbeTimeout) != nil {
+		if c.probe(ctx, e, "/health", leaderProbeTimeout) != nil {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, c.cfg.LeaderWait)
