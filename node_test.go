@@ -23,6 +23,7 @@ import (
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/testutil/ports"
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -226,4 +227,48 @@ func TestHandlerUnderPrefix(t *testing.T) {
 	follower := c.Masters()[(c.Leader()+1)%3]
 	status, _ := request(t, http.MethodGet, "http://"+follower+"/slaves", "")
 	require.Equal(t, http.StatusTemporaryRedirect, status, "the master's own port redirects, as Mesos' does")
+}
+
+// The program's own users reach the leader as themselves, through any node.
+func TestHandlerKeepsTheCallersIdentity(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Config{Masters: 3, Slaves: 4,
+		Configure: func(_ int, cfg *meros.Config) {
+			cfg.Authenticator = access.AuthenticatorFunc(func(r *http.Request) (access.Principal, error) {
+				if r.URL == nil {
+					return access.Principal{}, nil
+				}
+				return access.Principal{Name: r.URL.Query().Get("user")}, nil
+			})
+			cfg.Authorizer = access.AuthorizerFunc(func(_ context.Context, p access.Principal, a access.Action, o access.Object) error {
+				if p.Name == "ann" || p.In(access.GroupLocal) && a != access.ViewCluster && a != access.UseService {
+					return nil
+				}
+				return &access.Denial{Principal: p, Action: a, Object: o}
+			})
+		},
+		Setup: func(_ int, n *meros.Node) {
+			require.NoError(t, n.Register("who", func(ctx context.Context, env service.Env) error {
+				env.Handle(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					p, _ := access.PrincipalFrom(r.Context())
+					_, _ = io.WriteString(w, "hello "+p.Name)
+				}))
+				return idle(ctx, env)
+			}))
+		}})
+	for i := range c.Len() {
+		host := httptest.NewServer(c.Node(i).Handler())
+		defer host.Close()
+		pages := map[string]string{"/service/who/": "hello ann"}
+		if c.Node(i).Master() != nil {
+			pages["/slaves"] = "node3"
+		}
+		for path, text := range pages {
+			awaitText(t, host.URL+path+"?user=ann", text)
+			for _, base := range []string{host.URL, "http://" + c.Node(i).Addr()} {
+				status, answer := request(t, http.MethodGet, base+path+"?user=bob", "")
+				require.Equal(t, http.StatusForbidden, status, "node %d, %s: %s", i, base+path, answer)
+			}
+		}
+	}
 }
