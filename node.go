@@ -95,7 +95,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	p := &parts{ctx: ctx, stop: stop}
-	if err := n.startParts(p, dir.path); err != nil {
+	if err := n.startParts(p, dir.path); err != nil && ctx.Err() == nil {
 		p.fail(err)
 	}
 	if n.awaitCluster(ctx) {
@@ -125,15 +125,41 @@ func (n *Node) startParts(p *parts, dir string) error {
 		}
 	}
 	if !n.cfg.NoSlave {
-		s, err := slave.New(n.cfg.slave(dir, n.Addr()))
-		if err != nil {
+		if err := n.startSlave(p, dir); err != nil {
 			return err
 		}
-		n.slave.Store(s)
-		p.run(s.Run)
 	}
 	p.run(n.runFrameworks)
 	return nil
+}
+
+func (n *Node) startSlave(p *parts, dir string) error {
+	cfg := n.cfg.slave(dir, n.Addr())
+	if given := n.cfg.Slave; given.Listen == "" && given.Listener == nil && given.Advertise == "" && given.Network == nil {
+		// The free port is advertised with the node's host, which is the one in its certificate.
+		ln, err := new(net.ListenConfig).Listen(p.ctx, "tcp", cfg.Listen)
+		if err != nil {
+			return fmt.Errorf("meros: open the slave's port: %w", err)
+		}
+		cfg.Listener, cfg.Advertise = ln, withPortOf(ln, n.Addr())
+	}
+	s, err := slave.New(cfg)
+	if err != nil {
+		if cfg.Listener != nil {
+			_ = cfg.Listener.Close()
+		}
+		return err
+	}
+	n.slave.Store(s)
+	p.run(s.Run)
+	return nil
+}
+
+// withPortOf returns the host of address with the port of ln.
+func withPortOf(ln net.Listener, address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	_, port, _ := net.SplitHostPort(ln.Addr().String())
+	return net.JoinHostPort(host, port)
 }
 
 // startMaster returns once the master accepts connections, so that the slave's first attempt works.
@@ -189,9 +215,7 @@ func (n *Node) listen(ctx context.Context) (net.Listener, error) {
 		return nil, fmt.Errorf("meros: Config.Listen: %w", err)
 	}
 	if n.cfg.Advertise == "" {
-		host, _, _ := net.SplitHostPort(n.cfg.Listen)
-		_, port, _ := net.SplitHostPort(ln.Addr().String())
-		address := net.JoinHostPort(host, port)
+		address := withPortOf(ln, n.cfg.Listen)
 		n.address.Store(&address)
 	}
 	return ln, nil

@@ -103,6 +103,15 @@ func TestNodeZeroConfig(t *testing.T) {
 	require.ErrorContains(t, n.Register("late", idle), "has stopped")
 }
 
+// The slave's free port is advertised under the node's host name, which a certificate can state.
+func TestNodeAdvertisesItsHostForTheSlave(t *testing.T) {
+	t.Parallel()
+	address := freeAddress(t)
+	n := newNode(t, meros.Config{Listen: address, Advertise: strings.Replace(address, "127.0.0.1", "localhost", 1)})
+	run(t, n)
+	awaitText(t, "http://"+address+"/slaves", "slave(1)@localhost:")
+}
+
 func TestNodeConfigErrors(t *testing.T) {
 	t.Parallel()
 	three := []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}
