@@ -28,7 +28,7 @@ type pkiState struct {
 	swept    *registry.View // that revokeGoneSlaves last finished; of runPKI
 
 	mu     sync.Mutex
-	slaves map[offer.SlaveID]string // holder IDs that are not yet in the registry
+	slaves map[offer.SlaveID]slaveHolder // that are not yet in the registry
 }
 
 // authority returns the authority as committed, and the version of its item.

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	slaveHolderKind = "slave-holder" // by slave ID, the ID of the certificate with which it registered
+	slaveHolderKind = "slave-holder" // by slave ID, each a slaveHolder
 	removalKind     = "removal"      // by member ID, the address of a master that is being removed
 
 	upkeepInterval = 500 * time.Millisecond
@@ -24,6 +24,12 @@ const (
 	// goneGrace lets a slave that was marked gone hear of it before its connection is closed.
 	goneGrace = 2 * time.Second
 )
+
+// A slaveHolder says with which certificate a slave has registered, and since when. It is a stored format.
+type slaveHolder struct {
+	Holder string    `json:"holder"`
+	Since  time.Time `json:"since"`
+}
 
 // runPKI applies the committed authority to this master's identity. While the master leads, it also
 // stores a new authority, revokes removed nodes and deletes expired records.
@@ -184,29 +190,30 @@ func (r *reign) noteSlaveHolder(n mastercore.Note) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.slaves == nil {
-			p.slaves = map[offer.SlaveID]string{}
+			p.slaves = map[offer.SlaveID]slaveHolder{}
 		}
-		p.slaves[n.Slave] = holder
+		p.slaves[n.Slave] = slaveHolder{holder, time.Now().UTC()}
 	}
 }
 
 func (m *Master) storeSlaveHolders(ctx context.Context) error {
 	m.pki.mu.Lock()
 	items := m.items()
-	maps.DeleteFunc(m.pki.slaves, func(slave offer.SlaveID, holder string) bool {
-		it, ok := items.Get(slaveHolderKind, string(slave))
-		return holder == "" || ok && string(it.Value) == holder
+	maps.DeleteFunc(m.pki.slaves, func(slave offer.SlaveID, seen slaveHolder) bool {
+		var stored slaveHolder
+		getItem(items, slaveHolderKind, string(slave), &stored)
+		return seen.Holder == "" || seen.Holder == stored.Holder
 	})
 	var changes []registry.ItemChange
-	for slave, holder := range m.pki.slaves {
-		changes = append(changes, registry.ItemChange{Kind: slaveHolderKind, Key: string(slave), Version: registry.AnyVersion, Value: []byte(holder)})
+	for slave, seen := range m.pki.slaves {
+		changes = append(changes, putItem(slaveHolderKind, string(slave), registry.AnyVersion, seen))
 	}
 	m.pki.mu.Unlock()
 	return m.changeInBatches(ctx, changes)
 }
 
 // revokeGoneSlaves revokes the certificates of slaves that were marked gone. It spares a certificate
-// that is also a master's, or with which the host has since registered under a new slave ID.
+// that is also a master's, or that the host had already taken on to a new slave ID.
 func (m *Master) revokeGoneSlaves(ctx context.Context) error {
 	view := m.fsm.view()
 	if view == m.pki.swept {
@@ -225,7 +232,10 @@ func (m *Master) revokeGoneSlaves(ctx context.Context) error {
 	}
 	for _, it := range gone {
 		var h ca.Holder
-		if getItem(view.Items(), holderKind, string(it.Value), &h) != nil && !slices.Contains(h.Groups, access.GroupMaster) && !hasSuccessor(view, it) {
+		var used slaveHolder
+		getItem(view.Items(), slaveHolderKind, it.Key, &used)
+		if getItem(view.Items(), holderKind, used.Holder, &h) != nil && !slices.Contains(h.Groups, access.GroupMaster) &&
+			!hasSuccessor(view, offer.SlaveID(it.Key), h.ID) {
 			if err := m.revoke(ctx, h, "slave "+it.Key+" was marked gone"); err != nil {
 				return err
 			}
@@ -240,10 +250,12 @@ func (m *Master) revokeGoneSlaves(ctx context.Context) error {
 	return nil
 }
 
-// hasSuccessor reports whether another slave was admitted with the same certificate and still is.
-func hasSuccessor(view *registry.View, gone *registry.Item) bool {
-	for it := range view.Items().OfKind(slaveHolderKind) {
-		if string(it.Value) == string(gone.Value) {
+// hasSuccessor reports whether an admitted slave had the same certificate before this one was marked
+// gone. A later one does not count, or a restart would undo the removal.
+func hasSuccessor(view *registry.View, gone offer.SlaveID, holder string) bool {
+	record, known := view.Slave(gone)
+	for it, other := range decodedItems[slaveHolder](view.Items(), slaveHolderKind) {
+		if other.Holder == holder && (!known || other.Since.Before(record.Since)) {
 			if slave, ok := view.Slave(offer.SlaveID(it.Key)); ok && slave.State == registry.SlaveAdmitted {
 				return true
 			}
@@ -265,8 +277,8 @@ func (m *Master) pruneExpired(ctx context.Context) error {
 			changes = append(changes, deleteItem(it))
 		}
 	}
-	for it := range items.OfKind(slaveHolderKind) {
-		if _, ok := items.Get(holderKind, string(it.Value)); !ok {
+	for it, used := range decodedItems[slaveHolder](items, slaveHolderKind) {
+		if _, ok := items.Get(holderKind, used.Holder); !ok {
 			changes = append(changes, deleteItem(it))
 		}
 	}
