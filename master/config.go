@@ -20,7 +20,7 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// Config says what a master is made of. Election and one of Listener and Listen are required.
+// Config configures a master. Election and one of Listener and Listen are required.
 type Config struct {
 	// Election elects the leader among the masters and keeps the registry's log. Required; one Elector for one Master.
 	Election election.Elector
@@ -28,22 +28,24 @@ type Config struct {
 	Listener net.Listener
 	// Listen is the host:port to listen on, read when Listener is nil. Required then.
 	Listen string
-	// Advertise is the host:port under which others reach this master. Defaults to the listener's address; required
-	// when that is every address of the machine.
+	// Advertise is the host:port at which others reach this master. Defaults to the listener's
+	// address; required if that is a wildcard.
 	Advertise string
-	// ClusterName is the beginning of the cluster's identity, fixed by the first master that ever leads; a master with another name than
-	// its data folder's cluster refuses to run. Defaults to "meros".
+	// ClusterName is the prefix of the cluster's ID, which the first leader fixes. A master refuses
+	// to run on the data directory of a cluster with another name. Defaults to "meros".
 	ClusterName string
-	// TLS authenticates both sides; TLS 1.3 between nodes. It needs Certificates for this master, RootCAs for the other masters, and ClientCAs:
-	// with it, nodes must show a certificate that it signed, whose common name (or first DNS name) is their principal; without it, whoever
-	// can connect is taken for a node. Defaults to plain text, which is refused on anything but loopback unless Insecure is set.
+	// TLS authenticates both sides, with TLS 1.3 between nodes. It needs this master's certificate,
+	// RootCAs for the other masters, and ClientCAs. With ClientCAs, nodes must present a
+	// certificate, whose common name (or first DNS name) is their principal. Without, anyone who
+	// can connect is accepted as a node. Defaults to plain text, which is refused beyond loopback
+	// unless Insecure is set.
 	//
-	// With the TLS of pki.Credentials the master follows renewals and revocations, refuses anonymous
-	// callers, and serves the built-in certificate authority if the credentials are of that.
+	// With the TLS of pki.Credentials, the master also follows renewals and revocations, refuses
+	// anonymous callers, and serves the built-in certificate authority if that issued them.
 	TLS *tls.Config
-	// TLSDomain, if set, is where certificates say what they are for, by a DNS name: master.DOMAIN, slave.DOMAIN, framework.DOMAIN, or operator.DOMAIN,
-	// which is good for frameworks too. Then a slave's key makes nobody a master, a framework or an operator. Defaults to empty: any certificate is
-	// good for everything.
+	// TLSDomain makes certificates name their role with a DNS name: master.DOMAIN, slave.DOMAIN,
+	// framework.DOMAIN, operator.DOMAIN, admin.DOMAIN or viewer.DOMAIN. A slave's key then cannot
+	// act in another role. Defaults to empty: every certificate has every role.
 	TLSDomain string
 	// Insecure allows plain text beyond loopback. Defaults to false.
 	Insecure bool
@@ -68,11 +70,13 @@ type Config struct {
 	// Hooks feed metrics and tests. Default to none.
 	Hooks Hooks
 
-	// Recorder records what the core is told while this master leads. Defaults to nothing.
+	// Recorder records the inputs of the master's decisions while it leads. Defaults to no
+	// recording.
 	Recorder Recorder
 
-	// OfferTimeout is how long an offer may stay unanswered before it is rescinded. Defaults to two minutes; negative means for ever. Who answers
-	// no offer at all is not asked again, about the same slave, for as long as that has been so.
+	// OfferTimeout is how long an offer may stay unanswered before it is rescinded. A framework
+	// that answers no offers is not offered that slave again for as long as it has been silent.
+	// Defaults to two minutes; negative means no limit.
 	OfferTimeout time.Duration
 	// PingInterval is the time between two pings of a slave. Defaults to 15 s.
 	PingInterval time.Duration
@@ -97,7 +101,8 @@ type Config struct {
 	// docs/http.md. It lets any web page read the cluster's state. Defaults to false.
 	MesosCompat bool
 
-	// MaxStore is how many bytes one framework may keep in the masters' log, and MaxStores how many all of them together. Default to 256 MiB and 1 GiB.
+	// MaxStore limits the bytes that one framework keeps in the masters' log, and MaxStores those
+	// of all frameworks. They default to 256 MiB and 1 GiB.
 	MaxStore, MaxStores int64
 	// MaxConns bounds the node connections. Defaults to 131,072.
 	MaxConns int
@@ -111,7 +116,8 @@ type Config struct {
 	Seed uint64
 }
 
-// A Network is where sockets come from. Master, slave and framework have the same one, so that one value serves all three.
+// A Network provides sockets. Packages master, slave and framework declare the same interface, so
+// one value serves all three.
 type Network interface {
 	// Listen opens a listener on address, host:port. The caller closes it.
 	Listen(ctx context.Context, address string) (net.Listener, error)
@@ -119,17 +125,17 @@ type Network interface {
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Hooks are functions that are called when something has happened; nil ones are not. They must return at once.
+// Hooks are optional callbacks. They must not block.
 type Hooks struct {
 	// Elected is called when this master begins to lead.
 	Elected func(reign uint64)
-	// Deposed is called when it has ceased to.
+	// Deposed is called when it stops leading.
 	Deposed func(reign uint64)
-	// Note is called for each decision that is worth a line in the log.
+	// Note is called for each event that is logged.
 	Note func(Note)
 }
 
-// A Note is one decision of the leading master. Fields that do not apply are empty.
+// A Note is an event: one decision of the leading master. Fields that do not apply are empty.
 type Note struct {
 	Event     string // stable name in lower case, such as "slave admitted"
 	Slave     offer.SlaveID

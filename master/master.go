@@ -26,9 +26,10 @@ import (
 
 // A Master is one of the masters of a cluster. Its methods are safe for concurrent use.
 //
-// The calls of operators (Drain, Deactivate, Reactivate, MarkGone, Teardown, SetWeight, SetQuota) are made on the leader. Nil means that the
-// order is committed, on the disks of a majority; tasks end later. A refusal is an *offer.Refusal, with offer.ReasonNotLeader where this master
-// does not lead. When ctx ends first, the outcome is unknown and the call may be repeated.
+// Call the operator methods, such as Drain and SetQuota, on the leader. A nil error means that the
+// change is committed on a majority of the masters; tasks may end later. A refusal is an
+// *offer.Refusal, with offer.ReasonNotLeader on a follower. If ctx ends first, the outcome is
+// unknown and the call may be repeated.
 type Master struct {
 	cfg       Config
 	log       *slog.Logger
@@ -72,17 +73,19 @@ func New(cfg Config) (*Master, error) {
 	return m, nil
 }
 
-// Ready is closed once the master takes connections. Whether anybody leads by then is another matter; see Leader.
+// Ready is closed once the master accepts connections. There may be no leader yet; see Leader.
 func (m *Master) Ready() <-chan struct{} { return m.ready }
 
-// Handler serves the master's HTTP endpoints in JSON: GET /health, /metrics, /metrics/snapshot, /state, /state-summary, /slaves, /frameworks, /tasks,
-// /roles, /explain and /members, POST /members, DELETE /members/{id}, POST /members/{id}/lead, POST /tokens and POST /snapshot, and to
-// frameworks in any language POST /api/v1/scheduler, as Mesos 1.x has it. Masters that do not lead redirect to the leader's own port (307) what only the
-// leader knows. Run serves it on the master's own port too. It asks nobody who they are: that is up to the program that mounts it.
-// Where too many ask for the state at once, some are answered 503, with Retry-After.
+// Handler serves the master's HTTP API, which docs/http.md lists; Run also serves it on the
+// master's own port. A follower forwards to the leader the requests that only the leader can
+// answer.
+//
+// Without a policy, an Authenticator or an Authorizer, the handler trusts its callers, so the
+// program that mounts it must authenticate them. Otherwise callers need a token, or an identity
+// from the Authenticator. When too many ask for the state at once, some get 503 with Retry-After.
 func (m *Master) Handler() http.Handler { return m.handler }
 
-// Leading reports whether this master leads, and in which reign.
+// Leading reports whether this master leads, and in which reign (leader epoch).
 func (m *Master) Leading() (reign uint64, ok bool) {
 	if r := m.current.Load(); r != nil {
 		return r.term.Reign(), true
@@ -93,9 +96,9 @@ func (m *Master) Leading() (reign uint64, ok bool) {
 // Leader reports who leads, as far as this master knows.
 func (m *Master) Leader() (election.Peer, bool) { return m.cfg.Election.Leader() }
 
-// Run takes part in the cluster until ctx ends (then it returns nil) or until a failure that this master must not survive: its disk, its
-// listener, a log it does not understand, or its own core. When it returns, its last goroutine has ended, but for what
-// election.ErrDiskStalled says. Run may be called once.
+// Run takes part in the cluster until ctx ends, and then returns nil. It returns an error if the
+// master's disk, listener or state machine fails, or it cannot read the log. Its goroutines have
+// ended when it returns, except as election.ErrDiskStalled describes. Run may be called once.
 func (m *Master) Run(ctx context.Context) error {
 	if m.started.Swap(true) {
 		return errors.New("master: Run was called twice")
@@ -205,7 +208,7 @@ func (m *Master) opening(then ...registry.Op) []byte {
 	}
 	entry, err := wire.AppendEntry(nil, registry.Entry{Commands: commands})
 	if err != nil {
-		m.log.Error("the opening entry cannot be encoded", "err", err)
+		m.log.Error("failed to encode the leader's first log entry", "err", err)
 		return nil
 	}
 	return entry
@@ -232,7 +235,7 @@ func (m *Master) reigns(ctx context.Context) error {
 func (m *Master) reign(ctx context.Context, term election.Term) error {
 	cluster := string(m.fsm.view().ClusterID())
 	if !strings.HasPrefix(cluster, m.cfg.ClusterName+"-") || len(cluster) != len(m.cfg.ClusterName)+1+clusterDigits {
-		return fmt.Errorf("master: the data folder is of cluster %q, Config.ClusterName is %q", cluster, m.cfg.ClusterName)
+		return fmt.Errorf("master: the data directory belongs to cluster %q, but Config.ClusterName is %q", cluster, m.cfg.ClusterName)
 	}
 	r := newReign(m, term)
 	m.log.Info("leading", "reign", term.Reign(), "cluster", cluster)

@@ -520,7 +520,7 @@ func TestAMasterRefusesTheDataFolderOfAnotherCluster(t *testing.T) {
 		return m.Run(ctx)
 	}
 	require.NoError(t, run("meros-eu"))
-	require.ErrorContains(t, run(""), `the data folder is of cluster "meros-eu-`)
+	require.ErrorContains(t, run(""), `the data directory belongs to cluster "meros-eu-`)
 	require.ErrorContains(t, run("meros-eu-1"), `Config.ClusterName is "meros-eu-1"`)
 	require.NoError(t, run("meros-eu"))
 }

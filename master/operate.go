@@ -11,12 +11,13 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// Drain empties a slave: it gets no new tasks, and those it has are killed, as their disruption budgets allow until how.Deadline. It stays so until Reactivate.
+// Drain empties a slave: it gets no new tasks, and its tasks are killed as their disruption budgets
+// allow, or at how.Deadline. It stays drained until Reactivate.
 func (m *Master) Drain(ctx context.Context, slave offer.SlaveID, how offer.Drain) error {
 	return m.operate(ctx, "drain slave "+string(slave), message.Operate{Verb: message.VerbDrain, Slave: slave, Drain: how})
 }
 
-// Deactivate keeps a slave out of offers; its tasks go on.
+// Deactivate stops offering a slave's resources. Its tasks keep running.
 func (m *Master) Deactivate(ctx context.Context, slave offer.SlaveID) error {
 	return m.operate(ctx, "deactivate slave "+string(slave), message.Operate{Verb: message.VerbDeactivate, Slave: slave})
 }
@@ -26,7 +27,8 @@ func (m *Master) Reactivate(ctx context.Context, slave offer.SlaveID) error {
 	return m.operate(ctx, "reactivate slave "+string(slave), message.Operate{Verb: message.VerbReactivate, Slave: slave})
 }
 
-// MarkGone retires a slave for ever: the operator vouches that nothing of it runs any more. Its tasks become GoneByOperator.
+// MarkGone removes a slave permanently: the operator asserts that none of its tasks still run. They
+// become GoneByOperator. The built-in certificate authority revokes the slave's certificate.
 func (m *Master) MarkGone(ctx context.Context, slave offer.SlaveID) error {
 	return m.operate(ctx, "mark slave "+string(slave)+" gone", message.Operate{Verb: message.VerbMarkGone, Slave: slave})
 }
@@ -41,15 +43,16 @@ func (m *Master) SetWeight(ctx context.Context, role string, weight resource.Sca
 	return m.operate(ctx, "set weight of role "+role, message.Operate{Verb: message.VerbSetWeight, Role: role, Weight: weight})
 }
 
-// SetQuota sets what a role is guaranteed and what it may have at most, instead of what was set before. Kinds that limit does not name have no
-// limit. A quota that cannot be kept is refused, see ForceQuota; offers that stand against it are rescinded.
+// SetQuota replaces a role's guarantee and limit. Resources that limit does not name are unlimited.
+// A quota that cannot be met is refused; see ForceQuota. Offers that conflict with it are
+// rescinded.
 func (m *Master) SetQuota(ctx context.Context, role string, guarantee, limit resource.Quantities) error {
 	return m.operate(ctx, "set quota of role "+role,
 		message.Operate{Verb: message.VerbSetQuota, Role: role, Guarantee: guarantee, Limit: limit})
 }
 
-// ForceQuota is SetQuota for a quota that it refuses: one that the cluster is too small for, that does not agree with those of the roles above
-// or below, or whose limit the role is beyond already. Nothing is taken back from tasks.
+// ForceQuota is SetQuota without its checks. It accepts a quota that exceeds the cluster, conflicts
+// with those of parent or child roles, or whose limit the role already exceeds. No task is killed.
 func (m *Master) ForceQuota(ctx context.Context, role string, guarantee, limit resource.Quantities) error {
 	return m.operate(ctx, "set quota of role "+role,
 		message.Operate{Verb: message.VerbSetQuota, Role: role, Guarantee: guarantee, Limit: limit, Force: true})
@@ -110,8 +113,9 @@ func (m *Master) Members(ctx context.Context) ([]election.Member, error) {
 	return e.Members(ctx)
 }
 
-// AddMember makes a master a voter, or gives it a new address. To be called on the leader: elsewhere it is refused with
-// offer.ReasonNotLeader. It returns when the master has caught up and the change is committed; one that is cut short by ctx may be repeated.
+// AddMember makes a master a voter, or gives it a new address. It returns when that master has
+// caught up and the change is committed, and may be repeated if ctx ends first. Call it on the
+// leader: a follower refuses with offer.ReasonNotLeader.
 func (m *Master) AddMember(ctx context.Context, p election.Peer) error {
 	if err := checkMember(p); err != nil {
 		return err
@@ -123,7 +127,8 @@ func (m *Master) AddMember(ctx context.Context, p election.Peer) error {
 	return m.member("add", p.ID, e.Add(ctx, p))
 }
 
-// RemoveMember takes a master out, and returns when that is committed. To be called on the leader, as AddMember.
+// RemoveMember removes a master, and returns when that is committed. The built-in certificate
+// authority then revokes its certificate. Call it on the leader.
 func (m *Master) RemoveMember(ctx context.Context, id string) error {
 	e, err := m.membership()
 	if err != nil {
@@ -132,8 +137,8 @@ func (m *Master) RemoveMember(ctx context.Context, id string) error {
 	return m.member("remove", id, m.removeAndRevoke(ctx, e, id))
 }
 
-// Transfer hands leadership to the master with this id, which must have a vote: before the leader's host is serviced, for one. To be called
-// on the leader, as AddMember.
+// Transfer hands leadership to the voter with this ID, for example before the leader's host is
+// serviced. Call it on the leader.
 func (m *Master) Transfer(ctx context.Context, id string) error {
 	e, ok := m.cfg.Election.(election.Transferer)
 	if !ok {

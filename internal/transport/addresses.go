@@ -176,9 +176,9 @@ func (a *AddressDetector) learn(addr, cluster string, l *message.Leader) error {
 	if a.cluster != "" && cluster != "" && cluster != a.cluster {
 		if a.foreign != addr {
 			a.foreign = addr
-			a.logger.Warn("a master of another cluster is passed over", "master", addr, "cluster", cluster, "own", a.cluster)
+			a.logger.Warn("ignoring a master of another cluster", "master", addr, "cluster", cluster, "own", a.cluster)
 		}
-		return fmt.Errorf("it is of cluster %.60q", cluster)
+		return fmt.Errorf("it belongs to cluster %.60q", cluster)
 	}
 	a.leader = election.Peer{}
 	if l.Known && l.Address != "" {
@@ -225,7 +225,7 @@ func (a *AddressDetector) run() {
 		if a.ctx.Err() != nil {
 			return
 		}
-		a.logger.Debug("master does not tell who leads", "address", addr, "error", err)
+		a.logger.Debug("master did not name a leader", "address", addr, "error", err)
 		if answered {
 			failures, reasons = 0, nil
 			trouble.Over()
@@ -266,8 +266,8 @@ func (a *AddressDetector) reason(addr string, err error) string {
 }
 
 var (
-	errNobody = errors.New("nobody says that it is a master")
-	errLeads  = errors.New("it leads itself: if it hangs, only the others say who does after it")
+	errNobody = errors.New("no master has been discovered")
+	errLeads  = errors.New("it is the leader; watching a follower instead")
 )
 
 // news is what a master has said.

@@ -299,7 +299,7 @@ func TestHearsayIsAskedForProof(t *testing.T) {
 			require.Less(t, took, 2*time.Second)
 			require.NoError(t, d.Close())
 		}
-		require.Contains(t, log.String(), `msg="a master of another cluster is passed over" master=other:1 cluster=b own=a`)
+		require.Contains(t, log.String(), `msg="ignoring a master of another cluster" master=other:1 cluster=b own=a`)
 
 		// Whoever belongs to no cluster yet may come to any.
 		d := Leaders(told{"other:1"}, nil, Dialer{Network: n}, nil)

@@ -38,7 +38,7 @@ func CheckDuty(cfg *tls.Config, domain string, duties ...Duty) error {
 	case domain == "":
 		return nil
 	case cfg == nil || cfg.RootCAs == nil || cfg.ClientCAs == nil && duties[0] != FrameworkDuty:
-		return errors.New("needs TLS with an authority of the cluster's own")
+		return errors.New("needs TLS with the cluster's own certificate authority")
 	}
 	leaf, err := Leaf(cfg)
 	if leaf == nil { // it may be chosen for each connection

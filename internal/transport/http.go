@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"strings"
 	"time"
 )
@@ -72,20 +71,6 @@ func NoStranger(ctx context.Context) {
 	if forget, ok := ctx.Value(strangerKey{}).(func()); ok {
 		forget()
 	}
-}
-
-// KnownHost turns away requests that name a host which is neither an address, nor localhost, nor the advertised one: what is open to this
-// machine only must not be open to a web page whose name was made to point here.
-func KnownHost(advertise string, next http.Handler) http.Handler {
-	own := hostOf(advertise)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		host := hostOf(r.Host)
-		if _, err := netip.ParseAddr(host); err != nil && host != own && host != "localhost" && !strings.HasSuffix(host, ".localhost") {
-			http.Error(w, "the host is not one of this node", http.StatusForbidden)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
 }
 
 // hostOf cuts the port off.

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,18 +13,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
-
-func TestAForeignHostIsTurnedAway(t *testing.T) {
-	h := KnownHost("node-7.example:5051", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }))
-	for host, want := range map[string]int{"127.0.0.1:5051": 200, "[::1]:5051": 200, "localhost:5051": 200, "x.localhost": 200, "Node-7.example:5051": 200,
-		"evil.example": 403, "evil.example:5051": 403, "localhost.evil.example": 403, "": 403} {
-		r := httptest.NewRequest(http.MethodGet, "/health", nil)
-		r.Host = host
-		w := httptest.NewRecorder()
-		h.ServeHTTP(w, r)
-		require.Equal(t, want, w.Code, host)
-	}
-}
 
 func TestServeHTTPEndsWithItsContext(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

@@ -213,7 +213,7 @@ func (m *Mux) serve(e *list.Element) {
 	}
 	if err != nil {
 		_ = n.Close()
-		m.cfg.Logger.Debug("connection turned away", "remote", n.RemoteAddr(), "error", err)
+		m.cfg.Logger.Debug("connection rejected", "remote", n.RemoteAddr(), "error", err)
 	}
 }
 
@@ -280,7 +280,7 @@ func (m *Mux) shake(nc net.Conn) (_ Protocol, _ net.Conn, err error) {
 	case m.tls.ClientCAs != nil && len(state.VerifiedChains) == 0:
 		return 0, nil, fmt.Errorf("%s without a certificate", p)
 	case p == Raft && !Entitled(&state, m.cfg.Domain, MasterDuty):
-		return 0, nil, fmt.Errorf("%s with the certificate of %q, who is no master", p, state.VerifiedChains[0][0].Subject.CommonName)
+		return 0, nil, fmt.Errorf("%s with the certificate of %q, which is not a master's", p, state.VerifiedChains[0][0].Subject.CommonName)
 	default:
 		return p, t, nil
 	}

@@ -403,7 +403,7 @@ func TestInADomainOnlyMastersAreMasters(t *testing.T) {
 		require.Equal(t, "node: hi\n", answer)
 	}
 	_, err = say("slave.west", "west", Node)
-	require.ErrorContains(t, err, `its certificate, of "master.east", is no master's: it has no name master.west`)
+	require.ErrorContains(t, err, `the certificate of "master.east" is not a master's: it lacks the DNS name master.west`)
 
 	require.NoError(t, CheckDuty(nil, "", MasterDuty))
 	require.NoError(t, CheckDuty(ca.config(t, "operator.east"), "east", FrameworkDuty, OperatorDuty))

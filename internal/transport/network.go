@@ -148,7 +148,7 @@ func (d Dialer) greet(ctx context.Context, nc net.Conn, addr string, p Protocol)
 		return nil, fmt.Errorf("the peer does not speak %s", alpns[p])
 	}
 	if !Entitled(&state, d.Domain, MasterDuty) {
-		return nil, fmt.Errorf("its certificate, of %q, is no master's: it has no name %s.%s", state.PeerCertificates[0].Subject.CommonName, MasterDuty, d.Domain)
+		return nil, fmt.Errorf("the certificate of %q is not a master's: it lacks the DNS name %s.%s", state.PeerCertificates[0].Subject.CommonName, MasterDuty, d.Domain)
 	}
 	return t, nil
 }
