@@ -76,13 +76,13 @@ func New(cfg Config) (*Master, error) {
 // Ready is closed once the master accepts connections. There may be no leader yet; see Leader.
 func (m *Master) Ready() <-chan struct{} { return m.ready }
 
-// Handler serves the master's HTTP API, which docs/http.md lists; Run also serves it on the
-// master's own port. A follower forwards to the leader the requests that only the leader can
-// answer.
+// Handler serves the master's HTTP API, which docs/http.md lists. A follower forwards to the leader
+// what only the leader can answer. Run serves the same API on the master's own port, where a
+// follower redirects (307) instead. When too many ask for the state at once, some get 503.
 //
-// Without a policy, an Authenticator or an Authorizer, the handler trusts its callers, so the
-// program that mounts it must authenticate them. Otherwise callers need a token, or an identity
-// from the Authenticator. When too many ask for the state at once, some get 503 with Retry-After.
+// Unless a policy is enforced or Config has an Authenticator or Authorizer, the handler trusts its
+// callers, so the program that mounts it must authenticate them. Otherwise callers need a token or
+// an identity from the Authenticator; client certificates of the program's own server are ignored.
 func (m *Master) Handler() http.Handler { return m.handler }
 
 // Leading reports whether this master leads, and in which reign (leader epoch).
@@ -127,7 +127,7 @@ func (m *Master) Run(ctx context.Context) error {
 	}
 	nodes, masters, web := mux.Listener(transport.Node), mux.Listener(transport.Raft), mux.Listener(transport.HTTP)
 	changed := m.cfg.Election.LeaderChanged()
-	part(func() error { return m.elect(ctx, masters) })
+	part(func() error { return m.elect(ctx, m.withoutTasks(masters)) })
 	part(func() error { return m.reigns(ctx) })
 	part(func() error { return m.accept(ctx, nodes) })
 	part(func() error { return m.serveHTTP(ctx, web) })

@@ -8,6 +8,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -72,7 +73,8 @@ func (m *Master) operate(ctx context.Context, what string, call message.Operate)
 		return fmt.Errorf("master: %s: %w", what, m.notLeading())
 	}
 	answer := make(chan *offer.Refusal, 1)
-	r.operate(ctx, "", call, func(refusal *offer.Refusal) { answer <- refusal })
+	caller, _ := access.PrincipalFrom(ctx)
+	r.operate(ctx, caller.Name, call, func(refusal *offer.Refusal) { answer <- refusal })
 	select {
 	case refusal := <-answer:
 		if refusal != nil {
