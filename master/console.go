@@ -43,6 +43,8 @@ func (c *consoleState) run(ctx context.Context) {
 	}
 }
 
+func (c *consoleState) fromPeer(r *http.Request) bool { return c.server != nil && c.server.FromPeer(r) }
+
 func (c *consoleState) sent(e mastercore.Send) {
 	if c.server != nil {
 		c.server.Sent(e)

@@ -40,6 +40,7 @@ type chart struct {
 	Title, Tone, Now, Span string
 	Percent                int
 	Line, Area, Capacity   string
+	Last                   float64 // the height of the newest point
 }
 
 type point struct {
@@ -74,7 +75,7 @@ func chartOf(title, tone string, points []point, spans ...time.Duration) chart {
 		fmt.Fprintf(&capacity, "%.0f,%.0f ", x, 100-percent(p.total, top))
 	}
 	c := chart{Title: title, Tone: tone, Span: short(span), Line: line.String(), Capacity: capacity.String(),
-		Area: fmt.Sprintf("%.0f,100 %s1000,100", first, line.String())}
+		Area: fmt.Sprintf("%.0f,100 %s1000,100", first, line.String()), Last: 100 - percent(last.used, top)}
 	if last.total > 0 {
 		c.Percent = int(math.Round(100 * last.used / last.total))
 	}

@@ -107,11 +107,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		serveStatic(w, r, file)
 		return
 	}
+	r = r.Clone(r.Context())
 	if s.allowPeer(w, r) {
 		return
 	}
-	r = r.Clone(r.Context())
-	r.Header.Del("Origin") // answered above; the leader must not answer it again
 	// A page of another origin cannot send this type without a preflight, which only masters pass.
 	if kind := r.Header.Get("Content-Type"); r.Method != http.MethodGet && r.Method != http.MethodHead && !strings.EqualFold(kind, "application/json") {
 		replyError(w, failf(http.StatusUnsupportedMediaType, "The Content-Type of a change is %.60q (allowed: application/json).", kind))

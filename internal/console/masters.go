@@ -115,20 +115,27 @@ func (s *Server) peerOrigins(ctx context.Context) []string {
 	return origins
 }
 
-// allowPeer lets the pages of other masters read this one's answers. It reports whether the request
-// was their preflight, which it answers.
-func (s *Server) allowPeer(w http.ResponseWriter, r *http.Request) bool {
+// FromPeer reports whether r is for the console and was sent by a page of one of the masters.
+func (s *Server) FromPeer(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	u, err := url.Parse(origin)
-	if origin == "" || err != nil {
+	if origin == "" || err != nil || !strings.HasPrefix(r.URL.Path, "/ui/") {
 		return false
 	}
 	peers := s.peerOrigins(r.Context())
-	if !slices.Contains(peers, origin) && (u.Hostname() != "localhost" || !slices.Contains(peers, u.Scheme+"://127.0.0.1:"+u.Port())) {
+	return slices.Contains(peers, origin) || u.Hostname() == "localhost" && slices.Contains(peers, u.Scheme+"://127.0.0.1:"+u.Port())
+}
+
+// allowPeer lets the pages of other masters read this one's answers. It reports whether the request
+// was their preflight, which it answers. It changes r, so that the leader does not decide again.
+func (s *Server) allowPeer(w http.ResponseWriter, r *http.Request) bool {
+	if !s.FromPeer(r) {
 		return false
 	}
 	h := w.Header()
-	h.Set("Access-Control-Allow-Origin", origin)
+	h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
+	r.Header.Del("Origin")
+	r.Header.Del("Sec-Fetch-Site")
 	h.Set("Access-Control-Allow-Credentials", "true")
 	h.Add("Vary", "Origin")
 	if r.Method != http.MethodOptions {

@@ -166,7 +166,11 @@ func usageCharts(readings []reading, limits resource.Resources) []chart {
 		mem = append(mem, point{at, cmp.Or(r.Memory, r.RSS), cmp.Or(r.MemoryLimit, limits.Mem().Float()*(1<<20))})
 		if i > 0 {
 			before := readings[i-1]
-			cpu = append(cpu, point{at, max(r.User+r.System-before.User-before.System, 0) / (r.Timestamp - before.Timestamp), limits.CPUs().Float()})
+			rate := max(r.User+r.System-before.User-before.System, 0) / (r.Timestamp - before.Timestamp)
+			if i == 1 {
+				cpu = append(cpu, point{mem[0].at, rate, limits.CPUs().Float()})
+			}
+			cpu = append(cpu, point{at, rate, limits.CPUs().Float()})
 		}
 	}
 	cpuChart := chart{Title: "CPU", Tone: busy, Now: "measuring", Span: short(time.Minute)}

@@ -59,6 +59,9 @@ type Event struct {
 type Server interface {
 	// ServeHTTP serves /ui and the paths below it.
 	http.Handler
+	// FromPeer reports whether a request is for the console and was sent by a page of one of the
+	// masters. A page turns to another master when its own dies.
+	FromPeer(*http.Request) bool
 	// Run samples the cluster's use until ctx ends.
 	Run(ctx context.Context)
 	// Sent sees each message that the leader sends. It runs on the master's loop and never waits.

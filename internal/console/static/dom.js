@@ -89,7 +89,8 @@ function relative(milliseconds) {
   const seconds = Math.abs(milliseconds) / 1000;
   if (seconds < 2) return "now";
   let text = `${Math.round(seconds / 86400)} d`;
-  if (seconds < 90) text = `${Math.round(seconds)} s`;
+  if (seconds > 730 * 86400) text = `${Math.round(seconds / 86400 / 365.25)} years`;
+  else if (seconds < 90) text = `${Math.round(seconds)} s`;
   else if (seconds < 90 * 60) text = `${Math.round(seconds / 60)} min`;
   else if (seconds < 48 * 3600) text = `${Math.round(seconds / 3600)} h`;
   return milliseconds < 0 ? `${text} ago` : `in ${text}`;
