@@ -18,6 +18,8 @@ type Config struct {
 	Hosts []string
 	// Origins may use the interface from a browser. "*" lets every other page read.
 	Origins []string
+	// Trusts reports further requests that a page of another origin may send. They get no CORS.
+	Trusts func(*http.Request) bool
 	// Streams reports the requests whose bodies are streams, with limits of their own.
 	Streams func(*http.Request) bool
 	// Refuse writes a refusal. The default is plain text.
@@ -58,7 +60,7 @@ func (g *guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			"(allowed: an IP address, localhost, or the name that it advertises or was configured with)", r.Host))
 		return
 	}
-	if g.origins.Check(r) != nil {
+	if g.origins.Check(r) != nil && (g.Trusts == nil || !g.Trusts(r)) {
 		g.Refuse(w, r, http.StatusForbidden, "A page of another origin may not change anything here.")
 		return
 	}
