@@ -304,6 +304,9 @@ func usersOf(f *offer.Framework, op *offer.Operation, t *offer.Task) iter.Seq[st
 			if e != nil && e.Command != nil && !yield(cmp.Or(e.Command.User, f.User)) {
 				return
 			}
+			if e != nil && (e.Function != "" || e.Command == nil && !e.Default) && !yield(f.User) {
+				return
+			}
 		}
 		executor := t.Executor
 		if op.Kind == offer.OperationLaunchGroup {

@@ -63,8 +63,9 @@ func TestATenantLaunchesOnlyAsItsUsers(t *testing.T) {
 		custom := &offer.Executor{ID: "e", Command: &offer.Command{Value: "x", User: "bob"}}
 		useOffer(p, on, offer.Launch(taskAs("own", "alice"), taskAs("foreign", "bob"), taskAs("inherited", ""),
 			offer.Task{ID: "function", Resources: each, Function: "f"}, offer.Task{ID: "executor", Resources: each, Executor: custom}),
-			offer.LaunchGroup(taskAs("member", "alice"), taskAs("bad-member", "bob")))
-		forbidden(t, p, "foreign", "inherited", "function", "executor", "member", "bad-member")
+			offer.LaunchGroup(taskAs("member", "alice"), taskAs("bad-member", "bob")),
+			offer.Operation{Kind: offer.OperationLaunchGroup, Executor: &offer.Executor{ID: "w", Function: "f"}, Tasks: []offer.Task{taskAs("worker", "alice")}})
+		forbidden(t, p, "foreign", "inherited", "function", "executor", "member", "bad-member", "worker")
 		require.Equal(t, []offer.TaskID{"own"}, launched(slave))
 		results := map[string]access.Result{}
 		for _, r := range s.audited() {

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"time"
 
 	"github.com/meros-project/meros/offer/access"
 )
@@ -13,7 +12,7 @@ import (
 func authBenchmarks() []benchmark {
 	return []benchmark{{
 		name:  "auth/check",
-		what:  "nanoseconds for one access decision, in the slower of two policies: a rule per principal, and all rules for one",
+		what:  "nanoseconds of processor time for one access decision, in the slower of two policies: a rule per principal, and all rules for one",
 		goals: []goal{{key: "ns", most: true, limit: 1000}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			rules := fs.Int("rules", 10_000, "rules of the policy")
@@ -49,14 +48,14 @@ func runAuthCheck(ctx context.Context, r *report, rules, checks int) error {
 		questions := authQuestions(rules-1, principals)
 		var rounds []float64
 		for range 5 {
-			began := time.Now()
+			began := cpuTime()
 			for i := range checks {
 				q := &questions[i%len(questions)]
 				if err := table.Authorize(ctx, q.who, q.action, q.object); (err == nil) != q.allowed {
 					return fmt.Errorf("%s, %s on %s: got %v", q.who, q.action, q.object, err)
 				}
 			}
-			rounds = append(rounds, float64(time.Since(began))/float64(checks))
+			rounds = append(rounds, float64(cpuTime()-began)/float64(checks))
 		}
 		r.print("%d rules for %d principals: ns %.0f", rules, principals, rounds)
 		worst = max(worst, median(rounds))

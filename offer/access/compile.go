@@ -133,6 +133,16 @@ func (c *compiler) addRule(where string, number int32, r *Rule) error {
 	}
 	for _, a := range actions {
 		list := patterns[actionTable[a].scope]
+		if actionTable[a].action == UseService && r.Grant != "" {
+			// Marathon and Chronos check each request themselves.
+			list = slices.Clone(list)
+			if len(r.Apps) > 0 {
+				list = append(list, pattern{matchName, "marathon"})
+			}
+			if len(r.Jobs) > 0 {
+				list = append(list, pattern{matchName, "chronos"})
+			}
+		}
 		if err := c.grow(len(subjects) * len(list)); err != nil {
 			return err
 		}

@@ -157,7 +157,8 @@ func Default() *Table {
 		{Name: "default: frameworks", Principals: groups(GroupFramework), Grant: "tenant", Roles: []string{"**"}, Users: all},
 		{Name: "default: tasks", Principals: groups(GroupTask), Actions: []Action{Subscribe, RunAs}, Roles: []string{"**"}, Users: []string{ownUser}},
 		{Name: "default: services", Principals: groups(GroupFramework, GroupTask), Actions: []Action{Review}},
-		{Name: "default: definitions", Principals: groups(GroupFramework, GroupTask, GroupViewer), Actions: []Action{ViewApp, ViewJob}, Apps: all, Jobs: all},
+		{Name: "default: definitions", Principals: groups(GroupFramework, GroupTask, GroupViewer), Actions: []Action{ViewApp, ViewJob, UseService},
+			Apps: all, Jobs: all, Frameworks: []string{"name:marathon", "name:chronos"}},
 	}})
 	if err != nil {
 		panic(err) // the rules above are constant

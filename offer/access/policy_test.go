@@ -46,6 +46,8 @@ func TestDecideNamesTheFirstRule(t *testing.T) {
 		{member, access.Subscribe, o{Role: "a"}, 2}, {member, access.Subscribe, o{Role: "a/b/c"}, 2}, {member, access.Subscribe, o{Role: "*"}, 2},
 		{member, access.Subscribe, o{Role: "ab"}, 0}, {member, access.Subscribe, o{Role: "b/a"}, 0}, {member, access.Subscribe, o{}, 0},
 		{alice, access.Subscribe, o{Role: "a"}, 2}, {alice, access.Subscribe, o{Role: "b"}, 7}, {bob, access.Subscribe, o{Role: "*"}, 0},
+		{alice, access.UseService, o{FrameworkName: "marathon"}, 2}, {alice, access.ExecTask, o{FrameworkName: "marathon"}, 0},
+		{bob, access.UseService, o{FrameworkName: "marathon"}, 0},
 		{alice, access.SetRole, o{Role: "a"}, 0},
 		{alice, access.RunAs, o{User: "alice"}, 2}, {alice, access.RunAs, o{}, 0}, {bob, access.RunAs, o{}, 3}, {bob, access.RunAs, o{User: "bob"}, 0},
 		{alice, access.WriteApp, o{Name: "/a"}, 2}, {alice, access.WriteApp, o{Name: "/a/web"}, 2}, {alice, access.WriteApp, o{Name: "/tmp-1/x"}, 2},
