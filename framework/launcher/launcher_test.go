@@ -19,13 +19,9 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
-	"github.com/meros-project/meros/slave"
 )
 
-func TestMain(m *testing.M) {
-	slave.Supervise(nil)
-	goleak.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // seeds is n in the integration tier, and a fifth of it otherwise.
 func seeds(n int) int {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/clustertest"
@@ -16,7 +17,14 @@ import (
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave"
 )
+
+func TestMain(m *testing.M) {
+	slave.Supervise(nil)
+	goleak.VerifyTestMain(m)
+}
 
 // runLauncher runs a launcher on st until stop is called, or the test ends.
 func runLauncher(t *testing.T, c *clustertest.Cluster, st store.Store) (l *launcher.Launcher, stop func()) {
@@ -37,9 +45,8 @@ func runLauncher(t *testing.T, c *clustertest.Cluster, st store.Store) (l *launc
 }
 
 func script(id, text string, after ...string) launcher.Task {
-	t := job(id, text, after...)
-	t.Task.Command.Shell = true
-	return t
+	return launcher.Task{After: after,
+		Task: offer.Task{ID: offer.TaskID(id), Resources: resource.Must("cpus:1;mem:32"), Command: &offer.Command{Shell: true, Value: text}}}
 }
 
 // sharedDir returns a directory that tasks can write.

@@ -51,7 +51,7 @@ func docsSubmit(ctx context.Context, jobs *launcher.Launcher) error {
 // The code of docs/launcher.md is in this file, and runs on the leading and on a stand-by instance.
 func TestDocs(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/launcher.md")
+	page, err := os.ReadFile("../../../docs/launcher.md")
 	require.NoError(t, err)
 	source, err := os.ReadFile("docs_test.go")
 	require.NoError(t, err)
