@@ -96,10 +96,11 @@ func (o *uiOptions) run(ctx context.Context, r *report) (err error) {
 		return err
 	}
 
-	// The probe's slaves are reserved for it, and larger than any other that it could be offered.
-	const probes, size = 10, "10000000"
-	t := newTurner(math.MaxInt, probes)
-	f := newFleet(fleetConfig{masters: masters, slaves: probes, resources: resource.Must("cpus(probe):4;mem(probe):" + size), executing: true,
+	// The probe's slave is reserved for it, and larger than any other that it could be offered. With
+	// one slave it holds no offer, which the master would rescind for other frameworks.
+	const size = "10000000"
+	t := newTurner(math.MaxInt, 1)
+	f := newFleet(fleetConfig{masters: masters, slaves: 1, resources: resource.Must("cpus(probe):4;mem(probe):" + size), executing: true,
 		finishing: func(offer.SlaveID, offer.TaskID) { t.ending() }, seed: 1})
 	f.start(ctx)
 	defer f.stop()
