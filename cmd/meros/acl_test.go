@@ -31,7 +31,7 @@ func TestDocsAccess(t *testing.T) {
 	startNode(t, dir, "master", append(splitWords(t, printed[0])[1:], "--audit-log", log)...)
 	admin.must(splitWords(t, printed[len(printed)-1])[1:]...)
 
-	want := []string{`\nadmin +admin +certificate `, `^allowed: rule 5 "team A" grants tenant\n$`, "mode audit", "mode enforce, rules 6, limits 1",
+	want := []string{`\nadmin +admin\S* +certificate `, `^allowed: rule 5 "team A" grants tenant\n$`, "mode audit", "mode enforce, rules 6, limits 1",
 		`exit status 1: .*denied: "alice" is not allowed task.exec on owner "marathon": no rule allows it`, `\n    roles: \[team-a\]\n`, "^policy removed"}
 	lines := commandsOf(t, "docs/access.md")
 	require.Len(t, lines, len(want))

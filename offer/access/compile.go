@@ -21,7 +21,7 @@ const (
 // Compile checks a policy's values and indexes its rules. The table shares memory with p, which must
 // not be changed afterwards. Unlike Validate, it accepts a policy without an admin.
 func Compile(p *Policy) (*Table, error) {
-	t := &Table{policy: p, subjects: map[subjectName]*subject{}, entries: map[entry]int32{}}
+	t := &Table{policy: p, subjects: map[subjectName]*subject{}}
 	switch Mode(strings.ToLower(string(p.Mode))) {
 	case "", Enforce:
 	case AuditOnly:
@@ -148,7 +148,7 @@ func (c *compiler) addRule(where string, number int32, r *Rule) error {
 		}
 		for _, s := range subjects {
 			for _, p := range list {
-				c.add(s, a, p, number)
+				s.add(a, p, number)
 			}
 		}
 	}
@@ -249,7 +249,7 @@ func parsePattern(s scope, text string) (p pattern, allowed string) {
 }
 
 // add records that a rule allows an action on a pattern, unless an earlier rule does.
-func (c *compiler) add(s *subject, action int, p pattern, rule int32) {
+func (s *subject) add(action int, p pattern, rule int32) {
 	switch p.match {
 	case matchAll:
 		s.all[action] = cmp.Or(s.all[action], rule)
@@ -257,10 +257,33 @@ func (c *compiler) add(s *subject, action int, p pattern, rule int32) {
 		s.own[action] = cmp.Or(s.own[action], rule)
 	default:
 		s.listed |= 1 << action
-		key := entry{s, uint8(action), p}
-		c.entries[key] = cmp.Or(c.entries[key], rule)
+		switch i := slices.IndexFunc(s.few, func(l listing) bool { return l.rule == rule && l.pattern == p }); {
+		case i >= 0:
+			s.few[i].actions |= 1 << action
+		case len(s.few) < maxListings && s.many == nil:
+			s.few = append(s.few, listing{p, 1 << action, rule})
+		default:
+			for _, l := range append(s.few, listing{p, 1 << action, rule}) {
+				s.index(l)
+			}
+			s.few = nil
+		}
 		if p.match == matchPrefix && !slices.Contains(s.prefixes, uint8(len(p.text))) {
 			s.prefixes = append(s.prefixes, uint8(len(p.text)))
+		}
+	}
+}
+
+func (s *subject) index(l listing) {
+	if s.many == nil {
+		s.many = new([len(actionTable)][matchName + 1]map[string]int32)
+	}
+	for action := range actionTable {
+		if rules := &s.many[action][l.pattern.match]; l.actions&(1<<action) != 0 {
+			if *rules == nil {
+				*rules = map[string]int32{}
+			}
+			(*rules)[l.pattern.text] = cmp.Or((*rules)[l.pattern.text], l.rule)
 		}
 	}
 }

@@ -110,6 +110,21 @@ func TestBadPoliciesNameTheFieldAndWhatIsAllowed(t *testing.T) {
 	}
 }
 
+func TestManyRulesForOnePrincipal(t *testing.T) {
+	t.Parallel()
+	var p access.Policy
+	for i := range 100 {
+		p.Rules = append(p.Rules, access.Rule{Principals: []string{"a"}, Grant: "tenant", Roles: []string{fmt.Sprint("r", i%50)}})
+	}
+	table, err := access.Compile(&p)
+	require.NoError(t, err)
+	for i := range 51 {
+		o := access.Object{Role: fmt.Sprint("r", i, "/x")}
+		assert.Equal(t, (i+1)%51, table.Decide(access.Principal{Name: "a"}, access.Subscribe, o).Rule)
+		assert.False(t, table.Decide(access.Principal{Name: "a"}, access.SetRole, o).Allowed)
+	}
+}
+
 func TestDecideDoesNotAllocate(t *testing.T) {
 	table, who := compile(t, sample), access.Principal{Name: "m", Groups: []string{"a"}}
 	assert.Zero(t, testing.AllocsPerRun(100, func() { table.Decide(who, access.WriteApp, access.Object{Name: "/a/b/c"}) }))

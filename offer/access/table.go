@@ -12,8 +12,7 @@ import (
 type Table struct {
 	policy   *Policy
 	subjects map[subjectName]*subject
-	entries  map[entry]int32 // the number of the first rule, from 1
-	fallback *Table          // decides in audit mode
+	fallback *Table // decides in audit mode
 	builtIn  bool
 }
 
@@ -31,11 +30,22 @@ func subjectNamed(text string) subjectName {
 
 // A subject is what the rules say about one name, one group, or everybody.
 type subject struct {
-	all, own [len(actionTable)]int32 // the first rule for all objects, and for the caller's own
-	listed   uint32                  // a bit for each action that has entries
-	prefixes []uint8                 // the lengths of its prefixes
+	listed   uint32 // a bit for each action that has patterns
+	few      []listing
+	many     *[len(actionTable)][matchName + 1]map[string]int32 // replaces few; the first rule by action, match and text
+	prefixes []uint8                                            // the lengths of its prefixes
+	all, own [len(actionTable)]int32                            // the first rule for all objects, and for the caller's own
 	limit    *Limit
 }
+
+// A listing is a pattern of a subject that has only a few, which are quicker to scan than to hash.
+type listing struct {
+	pattern pattern
+	actions uint32
+	rule    int32
+}
+
+const maxListings = 12
 
 type match uint8
 
@@ -51,12 +61,6 @@ const (
 type pattern struct {
 	match match
 	text  string
-}
-
-type entry struct {
-	subject *subject
-	action  uint8
-	pattern pattern
 }
 
 // A Decision is the answer of a Table.
@@ -77,11 +81,11 @@ func (t *Table) Decide(p Principal, a Action, o Object) Decision {
 	if action < 0 {
 		return Decision{}
 	}
-	rule := t.find(t.subjects[subjectName{false, p.Name}], &p, action, &o)
+	rule := find(t.subjects[subjectName{false, p.Name}], &p, action, &o)
 	for _, g := range p.Groups {
-		rule = first(rule, t.find(t.subjects[subjectName{true, g}], &p, action, &o))
+		rule = first(rule, find(t.subjects[subjectName{true, g}], &p, action, &o))
 	}
-	rule = first(rule, t.find(t.subjects[subjectName{true, "*"}], &p, action, &o))
+	rule = first(rule, find(t.subjects[subjectName{true, "*"}], &p, action, &o))
 	return Decision{Allowed: rule != 0, Rule: int(rule)}
 }
 
@@ -93,7 +97,7 @@ func first(a, b int32) int32 {
 }
 
 // find returns the first rule of one subject that allows an action, or zero.
-func (t *Table) find(s *subject, p *Principal, action int, o *Object) int32 {
+func find(s *subject, p *Principal, action int, o *Object) int32 {
 	if s == nil {
 		return 0
 	}
@@ -104,7 +108,16 @@ func (t *Table) find(s *subject, p *Principal, action int, o *Object) int32 {
 	if s.listed&(1<<action) == 0 {
 		return rule
 	}
-	try := func(m match, text string) { rule = first(rule, t.entries[entry{s, uint8(action), pattern{m, text}}]) }
+	try := func(m match, text string) {
+		for i := range s.few {
+			if l := &s.few[i]; l.actions&(1<<action) != 0 && l.pattern.match == m && l.pattern.text == text {
+				rule = first(rule, l.rule)
+			}
+		}
+		if s.many != nil {
+			rule = first(rule, s.many[action][m][text])
+		}
+	}
 	path := o.Name
 	switch on {
 	case onUser:
