@@ -101,7 +101,7 @@ func (o *uiOptions) run(ctx context.Context, r *report) (err error) {
 	const size = "10000000"
 	t := newTurner(math.MaxInt, 1)
 	f := newFleet(fleetConfig{masters: masters, slaves: 1, resources: resource.Must("cpus(probe):4;mem(probe):" + size), executing: true,
-		finishing: func(offer.SlaveID, offer.TaskID) { t.ending() }, seed: 1})
+		finishing: func(offer.SlaveID, offer.TaskID) { t.ending() }, seed: 2})
 	f.start(ctx)
 	defer f.stop()
 	least, _ := resource.ParseQuantities("mem:" + size)
