@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/framework/chronos"
 	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master/client"
@@ -130,22 +131,29 @@ func (r reader) follow(path string) func(text string) chunk {
 	}
 }
 
-// runFramework runs a framework with one task that runs and one that never fits. It returns the
-// query that names the first, and its sandbox.
-func runFramework(t *testing.T, c *clustertest.Cluster, name string) (query, sandbox string) {
-	l, err := launcher.New(launcher.Config{})
+func runLauncher(t *testing.T, c *clustertest.Cluster, name, role string) *launcher.Launcher {
+	l, err := launcher.New(launcher.Config{Core: core.Config{Roles: []string{role}}})
 	require.NoError(t, err)
-	command := &offer.Command{Value: "echo hello from " + name + "; pwd >&2; exec sleep 3600", Shell: true}
-	require.NoError(t, l.Submit(
-		launcher.Task{Task: offer.Task{ID: offer.TaskID(name + "-task"), Resources: resource.Must("cpus:1;mem:32"), Command: command}},
-		launcher.Task{Task: offer.Task{ID: offer.TaskID(name + "-huge"), Resources: resource.Must("cpus:999;mem:32"), Command: command}}))
+	cfg := c.Framework(name)
+	cfg.Roles = []string{role}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
-	go func() { done <- l.Run(ctx, c.Framework(name)) }()
+	go func() { done <- l.Run(ctx, cfg) }()
 	t.Cleanup(func() {
 		cancel()
 		require.NoError(t, <-done)
 	})
+	return l
+}
+
+// runFramework runs a framework with one task that runs and one that never fits. It returns the
+// query that names the first, and its sandbox.
+func runFramework(t *testing.T, c *clustertest.Cluster, name string) (query, sandbox string) {
+	l := runLauncher(t, c, name, "*")
+	command := &offer.Command{Value: "echo hello from " + name + "; pwd >&2; exec sleep 3600", Shell: true}
+	require.NoError(t, l.Submit(
+		launcher.Task{Task: offer.Task{ID: offer.TaskID(name + "-task"), Resources: resource.Must("cpus:1;mem:32"), Command: command}},
+		launcher.Task{Task: offer.Task{ID: offer.TaskID(name + "-huge"), Resources: resource.Must("cpus:999;mem:32"), Command: command}}))
 	testenv.Eventually(t, "the subscription", func() bool { return l.Session() != nil })
 	query = fmt.Sprintf("?framework=%s&id=%s-task", l.Session().ID(), name)
 	r := newReader(t, c, 0)
@@ -190,6 +198,14 @@ func TestRequests(t *testing.T) {
 			answer, _ = r.with("Origin", origin).do(method, "/ui/", "")
 			require.Equal(t, want, answer.Header.Values("Access-Control-Allow-Origin"), origin)
 		}
+	}
+
+	for origin, want := range map[string]int{peer: http.StatusOK, "http://127.0.0.1:1": http.StatusForbidden} {
+		page := r.with("Origin", origin).with("Sec-Fetch-Site", "same-site")
+		status, text := page.post("/ui/signout", "")
+		require.Equal(t, want, status, text)
+		status, _ = page.post("/operate", "{}")
+		require.Equal(t, http.StatusForbidden, status, "only the console is open to other masters' pages")
 	}
 
 	c.Kill(c.Leader())
@@ -320,4 +336,29 @@ func TestTenants(t *testing.T) {
 	status, _ := ann.post("/ui/signout", "")
 	require.Equal(t, http.StatusOK, status)
 	require.NotContains(t, ann.page("tasks", http.StatusUnauthorized, "meros ui"), "alpha")
+}
+
+func TestVolumesPreemptionsAndPods(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Config{Setup: func(_ int, n *meros.Node) {
+		require.NoError(t, n.Register("marathon", marathon.Service(marathon.Config{})))
+	}})
+	r := newReader(t, c, 0)
+	testenv.Eventually(t, "the pod", func() bool {
+		status, _ := r.post("/service/marathon/v2/pods", `{"id": "/team/pair", "containers": [
+			{"name": "main", "resources": {"cpus": 0.1, "mem": 32}, "exec": {"command": {"shell": "exec sleep 3600"}}}]}`)
+		return status/100 == 2
+	})
+	r.page("services", http.StatusOK, "pod of 1 container", "1 of 1 running", "q=team_pair.")
+	r.page("tasks?q=team_pair.", http.StatusOK, "Running")
+
+	l := runLauncher(t, c, "db", "data")
+	task := func(id, resources string) offer.Task {
+		return offer.Task{ID: offer.TaskID(id), Resources: resource.Must(resources), Command: &offer.Command{Value: "exec sleep 3600", Shell: true}}
+	}
+	require.NoError(t, l.Submit(launcher.Task{Task: task("low", "cpus:3;mem:32")},
+		launcher.Task{Task: task("store", "cpus:0.1;mem:32"), Priority: 9, Volumes: []launcher.Volume{{Path: "tables", Size: resource.Units(64)}}}))
+	r.page("slave?id=s-1", http.StatusOK, "64 MiB disk at tables, role data", "In use", "dynamic", ">low<")
+	require.NoError(t, l.Submit(launcher.Task{Task: task("high", "cpus:3;mem:32"), Priority: 5, Preempt: true}))
+	r.page("roles", http.StatusOK, "Task preempted", ">low<", "1 under this leader")
 }

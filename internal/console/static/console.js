@@ -48,7 +48,7 @@ function listen() {
   /** @param {number} status */
   const trouble = (status) => {
     if (status === 401 || status === 403) go(location.href, "replace");
-    else if (status === 429) showState(false, "Too many consoles are open. This page is not updated.");
+    else if (status === 429) showState(false, "The master gets too many requests. This page may be out of date.");
     else showState(false, "Reconnecting to the leading master. This page may be out of date.");
   };
   follow(() => path, stop.signal, update, trouble);
