@@ -293,8 +293,7 @@ func TestTenants(t *testing.T) {
 	policy := access.Initial()
 	policy.Rules = append(policy.Rules, access.Rule{Principals: []string{"group:local"}, Grant: "admin"},
 		access.Rule{Principals: []string{"ann"}, Grant: "tenant", Roles: []string{"*"}, Frameworks: []string{"name:alpha"},
-			Apps: []string{"/alpha"}, Jobs: []string{"alpha-*"}},
-		access.Rule{Principals: []string{"ann"}, Actions: []access.Action{access.UseService}, Frameworks: []string{"name:marathon", "name:chronos"}})
+			Apps: []string{"/alpha"}, Jobs: []string{"alpha-*"}})
 	require.NoError(t, m.SetPolicy(t.Context(), policy))
 	token, err := m.CreateToken(t.Context(), pki.TokenSpec{Principal: "ann"})
 	require.NoError(t, err)
