@@ -17,11 +17,13 @@ import (
 	"github.com/meros-project/meros/internal/integrity"
 )
 
-// Errors of OpenFolder. The errors that carry them name both values.
+// Errors of OpenFolder.
 var (
-	// ErrFolderInUse says that another process, or another elector of this one, holds the data folder.
+	// ErrFolderInUse means that another process, or another elector in this one, holds the data
+	// directory.
 	ErrFolderInUse = errors.New("election: data folder is in use")
-	// ErrFolderForeign says that the data folder belongs to another cluster, another node or another kind of elector.
+	// ErrFolderForeign means that the data directory belongs to another cluster, node or kind of
+	// elector. The error that wraps it names both values.
 	ErrFolderForeign = errors.New("election: data folder is not this node's")
 )
 
@@ -30,33 +32,34 @@ const (
 	identityFile = "identity"
 )
 
-// An Identity is what a data folder says about whom it belongs to.
+// An Identity records the owner of a data directory.
 type Identity struct {
-	// Elector is the kind of elector that wrote the folder: "standalone", "raft".
+	// Elector is the kind of elector that wrote the directory, such as "standalone" or "raft".
 	Elector string `json:"elector"`
 	// Cluster is the cluster's name. Empty in OpenFolder's argument accepts any.
 	Cluster string `json:"cluster"`
-	// Node is the master's id. Empty in OpenFolder's argument accepts any, and makes one up at first start.
+	// Node is the master's id. Empty in OpenFolder's argument accepts any, and generates one at the
+	// first start.
 	Node string `json:"node"`
-	// Created is when the folder was first opened.
+	// Created is when the directory was first opened.
 	Created time.Time `json:"created"`
 }
 
-// A Folder is a data folder held by this process. The hold ends with Close or with the process.
+// A Folder is a data directory that this process has locked, until Close or the end of the process.
 type Folder struct {
-	// Dir is the absolute path of the folder.
+	// Dir is the absolute path of the directory.
 	Dir string
-	// Identity is what the folder's identity file says.
+	// Identity is the content of the directory's identity file.
 	Identity Identity
-	// Fresh tells that the folder had no identity before.
+	// Fresh is true if the directory had no identity before.
 	Fresh bool
 
 	lock *os.File
 }
 
-// OpenFolder takes the data folder dir for this process, creating it (mode 0700) where it is missing, and checks that it is the one
-// that want describes; a new folder is given want as its identity. A folder in use is refused with ErrFolderInUse, one of another
-// cluster, node or kind of elector with ErrFolderForeign.
+// OpenFolder locks the data directory dir, creating it with mode 0700 if necessary, and checks that
+// its identity is want. A new directory gets want as its identity. It returns ErrFolderInUse if the
+// directory is locked, and ErrFolderForeign if it has another owner.
 func OpenFolder(dir string, want Identity) (*Folder, error) {
 	abs, err := filepath.Abs(dir)
 	if err != nil {
@@ -77,7 +80,7 @@ func OpenFolder(dir string, want Identity) (*Folder, error) {
 	return f, nil
 }
 
-// Close lets another process take the folder.
+// Close unlocks the directory.
 func (f *Folder) Close() error {
 	if f.lock == nil {
 		return nil
@@ -181,8 +184,8 @@ func newNodeID() string {
 	return "m-" + hex.EncodeToString(b[:])
 }
 
-// WriteFileDurably replaces the file at path by data: after a crash at any moment the file has either the old content or the new,
-// and after it returned nil the new.
+// WriteFileDurably replaces the file at path atomically. After a crash the file has either the old
+// content or the new; once it has returned nil, the new.
 func WriteFileDurably(path string, data []byte) error {
 	tmp := path + ".tmp"
 	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)

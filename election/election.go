@@ -10,47 +10,48 @@ import (
 	"github.com/meros-project/meros/internal/integrity"
 )
 
-// Errors that Propose hands to done, and that Run returns.
+// Errors that Propose passes to done, and that Run returns.
 var (
-	// ErrDeposed says that the entry was never committed: this master did not lead, or ceased to before the entry was in its log.
+	// ErrDeposed means that the entry was not committed: this master was not the leader, or lost the
+	// leadership before the entry was in its log.
 	ErrDeposed = errors.New("election: deposed: the entry was not committed")
-	// ErrUnknown says that leadership was lost while the entry was in flight: it may or may not be committed. Repeat it under its
-	// idempotency key, in a later reign.
+	// ErrUnknown means that the leadership was lost while the entry was in flight, so it may or may
+	// not be committed. Propose it again in a later Term, with the same idempotency key.
 	ErrUnknown = errors.New("election: unknown outcome: leadership was lost while the entry was in flight")
-	// ErrTooLarge says that the entry is longer than MaxEntry.
+	// ErrTooLarge means that the entry is longer than MaxEntry.
 	ErrTooLarge = errors.New("election: entry is longer than the limit of 131072 bytes")
-	// ErrDiskStalled is returned by Run when an append or a flush of the log did not return within ten seconds. The goroutine that
-	// is stuck in the system call cannot be ended and is the one that outlives Run.
+	// ErrDiskStalled is returned by Run when an append or a flush of the log takes more than ten
+	// seconds. The goroutine that is stuck in the system call outlives Run.
 	ErrDiskStalled = errors.New("election: the disk has not answered for 10 s")
 	// ErrDamaged is wrapped by the error of Run when a file in the data directory does not hold what
 	// was written to it. The error names the file.
 	ErrDamaged = integrity.ErrDamaged
 )
 
-// MaxEntry is the longest log entry, in bytes. Larger values are cut into chunks by whoever stores them.
+// MaxEntry is the size of the largest log entry, in bytes. Callers split larger values into chunks.
 const MaxEntry = 128 << 10
 
-// A Peer is one master as others reach it.
+// A Peer is a master's identity and address.
 type Peer struct {
-	ID      string // unique in the cluster, chosen at first start and kept in the data folder
+	ID      string // unique in the cluster; chosen at the first start and kept in the data directory
 	Address string // host:port
 }
 
-// A StateMachine is what every master applies the committed entries to. The three methods that change or read state are called from
-// one goroutine at a time.
+// A StateMachine is the replicated state, to which every master applies the committed entries. Its
+// methods are called from one goroutine at a time.
 type StateMachine interface {
-	// Apply applies one committed entry. It must be deterministic and must not keep entry. On the master that proposed the entry,
-	// result is handed to the proposer's done. An error is final: the elector stops and Run returns it, wrapped with the index;
-	// it is meant for entries of a kind this program does not know.
+	// Apply applies one committed entry. It must be deterministic and must not keep entry. On the
+	// master that proposed the entry, result is passed to the proposer's done. An error is fatal,
+	// and is meant for entries that this program does not understand: Run returns it with the index.
 	Apply(index uint64, entry []byte) (result any, err error)
-	// Snapshot captures the state at this instant without copying it all; the returned value is written out concurrently with later
-	// Apply calls.
+	// Snapshot captures the current state without copying all of it. The result is written out
+	// concurrently with later calls of Apply.
 	Snapshot() (Snapshot, error)
-	// Restore replaces the state by a snapshot written earlier. After an error the state is as before; the error is final, as that of Apply.
+	// Restore replaces the state with a snapshot. An error leaves the state unchanged, and is fatal.
 	Restore(r io.Reader) error
 }
 
-// A Snapshot is an instant of a StateMachine.
+// A Snapshot is a point-in-time copy of a StateMachine.
 type Snapshot interface {
 	WriteTo(w io.Writer) (int64, error)
 	Release() // called once, when the snapshot is no longer needed
@@ -60,104 +61,114 @@ type Snapshot interface {
 type Env struct {
 	// StateMachine receives the committed entries. Required.
 	StateMachine StateMachine
-	// Opening returns the entry that opens a reign. The elector proposes it each time this master wins, before it announces the
-	// Term; the result of applying it must be the reign as a uint64. Required.
+	// Opening returns the entry that opens a leader epoch (reign). The elector proposes it each time
+	// this master is elected, before it announces the Term. Applying it must return the epoch as a
+	// uint64. Required.
 	Opening func() []byte
-	// AfterLoss returns the entry that opens the first reign after committed entries may have been lost: the log was restored from an older
-	// copy, or goes on without the others that had it. What was counted in those entries must not be counted again. An elector that cannot
-	// tell does not call it. Defaults to Opening.
+	// AfterLoss replaces Opening for the first epoch after committed entries may have been lost, as
+	// after a restore from a backup or the loss of a quorum. Its entry advances all counters, so
+	// that no id is issued twice. An elector that cannot detect such a loss never calls it. Defaults
+	// to Opening.
 	AfterLoss func() []byte
-	// Identity tells what the state that was applied so far says that the cluster is: a name that was drawn at random when it was founded and has been
-	// in the state ever since, or "" before that; at most 256 bytes. By it masters that have never met know each other to be of one cluster.
-	// It is called from any goroutine and must not wait. Defaults to none: then a master only knows those that its configuration has.
+	// Identity returns the cluster's random id from the applied state, at most 256 bytes, or ""
+	// before it has one. Masters that have never met recognize each other by it. It is called from
+	// any goroutine and must not block. Defaults to none: a master then accepts only those in its
+	// configuration.
 	Identity func() string
-	// Level is the highest level of entries and snapshots that this master's program can read. The masters tell each other, see Member. Defaults to 0:
-	// it does not say.
+	// Level is the highest feature level of entries and snapshots that this master can read. Masters
+	// exchange it; see Member. Defaults to 0: unknown.
 	Level uint32
-	// Needs tells the level of the log as it is: a master that says that it cannot read that is not added. It is called from any goroutine and must not
-	// wait. Defaults to none.
+	// Needs returns the feature level of the log. A master with a lower Level is not added. It is
+	// called from any goroutine and must not block. Defaults to none.
 	Needs func() uint32
-	// Advertise is the host:port under which the other masters reach this one, and slaves and frameworks find it. Required.
+	// Advertise is the host:port at which masters, slaves and frameworks reach this master.
+	// Required.
 	Advertise string
-	// Listener yields the connections that other masters opened to this elector, already told apart from other traffic on the port
-	// (and, with TLS, authenticated). Closed by the elector when Run returns. Nil where an elector needs none.
+	// Listener accepts the other masters' connections to this elector, already separated from the
+	// port's other traffic and, with TLS, authenticated. The elector closes it when Run returns. Nil
+	// if the elector needs none.
 	Listener net.Listener
-	// Dial opens such a connection to another master. Nil where an elector needs none.
+	// Dial opens such a connection to another master. Nil if the elector needs none.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Logger defaults to none.
 	Logger *slog.Logger
 }
 
-// An Elector elects one leader among the masters and keeps the log that outlives it. Its methods are safe for concurrent use.
+// An Elector elects one leader among the masters and keeps the replicated log. Its methods are safe
+// for concurrent use.
 type Elector interface {
-	// Run takes part in elections until ctx ends (then it returns nil, having handed leadership over where it can) or until a
-	// failure that this master must not survive. It returns when its last goroutine has ended; see ErrDiskStalled. Committed
-	// entries reach every master in the same order. Run may be called once.
+	// Run takes part in elections until ctx ends or a fatal error occurs. When ctx ends, it hands
+	// the leadership over if it can, and returns nil. It returns after its last goroutine; see
+	// ErrDiskStalled. Committed entries reach every master in the same order. Run may be called
+	// once.
 	Run(ctx context.Context, env Env) error
-	// Terms yields a Term each time this master begins to lead, after its opening entry is applied here. A Term that nobody has
-	// received is dropped when it ends. Closed when Run returns.
+	// Terms yields a Term each time this master becomes the leader, after its opening entry is
+	// applied here. A Term that ends before it is received is dropped. The channel is closed when
+	// Run returns.
 	Terms() <-chan Term
-	// Leader reports who leads, as far as this master knows.
+	// Leader returns the leader, as far as this master knows.
 	Leader() (Peer, bool)
-	// LeaderChanged returns a channel that is closed at the next change of what Leader reports.
+	// LeaderChanged returns a channel that is closed when the result of Leader next changes.
 	LeaderChanged() <-chan struct{}
 }
 
-// A Term is one reign of this master. It ends when leadership is lost or resigned, never to return: the next reign is another Term.
+// A Term is one period of this master's leadership. Once it has ended, it never resumes.
 type Term interface {
-	// Reign is the number that the opening entry was given: it rises by at least one from leader to leader, for ever.
+	// Reign is the leader epoch, a fencing token. It rises by at least one from leader to leader.
 	Reign() uint64
 	// Propose appends entry to the log. It does not block and keeps the order of calls. done is called exactly once, from another
 	// goroutine: with the result of Apply, or with ErrDeposed, ErrUnknown or ErrTooLarge. The elector owns entry from then on.
 	Propose(entry []byte, done func(index uint64, result any, err error))
-	// Done is closed when the reign has ended.
+	// Done is closed when the term has ended.
 	Done() <-chan struct{}
-	// Resign ends the reign and, where it can, hands leadership to another master. It returns when the reign has ended.
+	// Resign ends the term and, if it can, hands the leadership to another master. It returns when
+	// the term has ended.
 	Resign(ctx context.Context) error
 }
 
-// A Detector tells who leads, to slaves and frameworks.
+// A Detector finds the leader for slaves and frameworks.
 type Detector interface {
 	// Detect returns the leader as soon as it differs from previous (the zero Peer at first), or ctx's error.
 	Detect(ctx context.Context, previous Peer) (Peer, error)
 }
 
-// Hearsay is implemented by detectors that only know what others say of themselves, as gossip does. Slaves and frameworks do not take their word:
-// they ask the masters that Masters names, one after the other until one knows who leads.
+// Hearsay is implemented by detectors whose information is not authoritative, such as gossip. Slaves
+// and frameworks ask the masters that it lists, in turn, until one knows the leader.
 type Hearsay interface {
 	Detector
-	// Masters returns the addresses, host:port, of those that say that they are masters. It does not block.
+	// Masters returns the host:port addresses of the nodes that claim to be masters. It does not
+	// block.
 	Masters() []string
 }
 
 // A Member is one master in an elector's configuration.
 type Member struct {
 	Peer
-	Voter  bool // it counts in elections and for commits
-	Leader bool // as far as the one who was asked knows
-	// Level is the Env.Level that it said last. The leader knows that of each master that has answered it. 0: it is not known.
+	Voter  bool // counts in elections and for commits
+	Leader bool // as far as the answering master knows
+	// Level is the Env.Level that the member last reported to the leader; 0 if it is unknown.
 	Level uint32
 }
 
-// Membership is implemented by electors whose set of masters can change while they run, and by those that tell Member.Level: with other electors of
-// several masters nothing is written that only later versions can read. All calls but Members must be made on the leader and return ErrDeposed
-// elsewhere. One change is made at a time.
+// Membership is implemented by electors whose set of masters can change at run time, and by those
+// that report Member.Level. Without it, a cluster of several masters never raises its feature level.
+// All methods but Members return ErrDeposed except on the leader. One change is made at a time.
 type Membership interface {
 	// Members lists the masters, as far as this one knows.
 	Members(ctx context.Context) ([]Member, error)
 	// Add makes the master with this id a voter, or gives it a new address.
 	Add(ctx context.Context, p Peer) error
-	// Remove takes a master out. One that is not among them, or is the last with a vote, is an error, and so is one without which too few that answer
-	// are left to elect a leader: those that do not answer are to be removed first.
+	// Remove removes a master. It fails for an unknown master, for the last voter, and if too few
+	// reachable voters would be left to elect a leader: remove unreachable masters first.
 	Remove(ctx context.Context, id string) error
 }
 
-// NonVoters is implemented by electors whose masters may follow the log without a vote: copies in another place, and those that are to have
-// a vote once they have caught up, see Membership.Add.
+// NonVoters is implemented by electors whose masters can follow the log without a vote, as remote
+// replicas or while they catch up; see Membership.Add.
 type NonVoters interface {
 	Membership
-	// AddNonVoter adds a master without a vote. It must be called on the leader and returns ErrDeposed elsewhere. A master that has a
-	// vote, or an id or address that is another's, is an error.
+	// AddNonVoter adds a master without a vote. It returns ErrDeposed except on the leader. It fails
+	// for a voter, and for an id or address of another master.
 	AddNonVoter(ctx context.Context, p Peer) error
 }
 
@@ -169,7 +180,7 @@ type Transferer interface {
 
 // Snapshotter is implemented by electors that keep snapshots and can take one on demand.
 type Snapshotter interface {
-	// TakeSnapshot returns when a snapshot of everything applied so far is kept. It returns ErrDeposed on a master that does not lead,
-	// where only the leader takes snapshots.
+	// TakeSnapshot returns when a snapshot of everything applied so far is stored. If only the
+	// leader takes snapshots, other masters return ErrDeposed.
 	TakeSnapshot(ctx context.Context) error
 }

@@ -15,7 +15,8 @@ import (
 	"time"
 )
 
-// ErrSaved is wrapped by what OpenSaved and KeepSaved refuse: a file that is damaged, cut short, no saved state, or of a later format.
+// ErrSaved is wrapped by the errors of OpenSaved and KeepSaved for a file that is damaged,
+// truncated, not a snapshot, or of a later format.
 var ErrSaved = errors.New("election: not a saved state that can be used")
 
 // A saved state is: 8 bytes of magic, the last of which is the format, a u32 length and that many bytes of JSON (Saved), what
@@ -26,16 +27,17 @@ const (
 	maxSavedHead = 4096
 )
 
-// Saved says what a saved state is of. It is the same whichever elector kept the log, so that a state may move from one to another.
+// Saved is the header of a snapshot file. The format is the same for every elector, so a cluster can
+// move from one to another.
 type Saved struct {
 	Cluster   string    `json:"cluster"`    // the cluster's name
 	ClusterID string    `json:"cluster_id"` // its identity, which slaves and frameworks remember
-	Reign     uint64    `json:"reign"`      // in which it was saved
+	Reign     uint64    `json:"reign"`      // the leader epoch in which it was saved
 	Index     uint64    `json:"index"`      // of the last entry that it covers
 	Taken     time.Time `json:"taken"`
 }
 
-// WriteSaved writes snap, and what it is of, to w. It needs no more memory than snap itself.
+// WriteSaved writes a snapshot file to w. It needs no more memory than snap itself.
 func WriteSaved(w io.Writer, about Saved, snap Snapshot) error {
 	head, err := json.Marshal(about)
 	if err != nil {
@@ -63,14 +65,15 @@ func WriteSaved(w io.Writer, about Saved, snap Snapshot) error {
 	return nil
 }
 
-// A SavedFile is an open file whose checksum has been found to be right. It must be closed.
+// A SavedFile is an open snapshot file whose checksum was verified. It must be closed.
 type SavedFile struct {
 	Saved
 	file        *os.File
 	from, bytes int64
 }
 
-// OpenSaved opens a file that WriteSaved wrote and reads all of it once, to see that it is whole. What it refuses wraps ErrSaved.
+// OpenSaved opens a file that WriteSaved wrote, and verifies all of it. An error about its content
+// wraps ErrSaved.
 func OpenSaved(path string) (*SavedFile, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -129,14 +132,14 @@ func (s *SavedFile) check() error {
 	return nil
 }
 
-// State reads what the state machine wrote, from its beginning: it is what StateMachine.Restore takes.
+// State returns a reader of the snapshot from its beginning, for StateMachine.Restore.
 func (s *SavedFile) State() io.Reader { return io.NewSectionReader(s.file, s.from, s.bytes) }
 
 // Close closes the file.
 func (s *SavedFile) Close() error { return s.file.Close() }
 
-// KeepSaved writes what r gives, which WriteSaved wrote elsewhere, to a new file at path. Once it returned nil the file is whole and survives
-// a power cut; before, or after an error, there is none. A file that is there already is never replaced.
+// KeepSaved verifies a snapshot file from r and stores it durably at path. After an error there is
+// no file. It never replaces an existing one.
 func KeepSaved(path string, r io.Reader) (about Saved, err error) {
 	if _, err := os.Lstat(path); err == nil {
 		return about, fmt.Errorf("election: save: %s is there already", path)

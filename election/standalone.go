@@ -25,11 +25,13 @@ const (
 // A StandaloneOption changes what Standalone returns.
 type StandaloneOption func(*standalone)
 
-// InDir keeps the log in the folder dir, which is created where it is missing: each entry is on disk before it is applied, and
-// entries that queue while the disk works share the next fsync. Without it everything ends with the process.
+// InDir keeps the log in the directory dir, which is created if necessary. Each entry is on disk
+// before it is applied, and concurrent entries share an fsync. Without this option the state ends
+// with the process.
 func InDir(dir string) StandaloneOption { return func(s *standalone) { s.dir = dir } }
 
-// ForCluster names the cluster, so that a data folder of another cluster is refused. Without it any name is accepted.
+// ForCluster names the cluster, so that another cluster's data directory is refused. Without it any
+// name is accepted.
 func ForCluster(name string) StandaloneOption { return func(s *standalone) { s.cluster = name } }
 
 // SnapshotEvery takes a snapshot, and drops the log before it, each time entries have been applied since the last one.
@@ -60,7 +62,7 @@ func Standalone(opts ...StandaloneOption) Elector {
 	return s
 }
 
-// IsStandalone tells whether Standalone returned e: then there are no other masters.
+// IsStandalone reports whether e is from Standalone, and so has no peers.
 func IsStandalone(e Elector) bool {
 	_, is := e.(*standalone)
 	return is

@@ -29,7 +29,7 @@ func (k CheckKind) String() string {
 	return "CHECK(" + itoa(int(k)) + ")"
 }
 
-// What Mesos' checks do when they do not say otherwise.
+// The defaults of checks, which are those of Mesos.
 const (
 	DefaultCheckDelay    = 15 * time.Second
 	DefaultCheckInterval = 10 * time.Second
@@ -38,7 +38,7 @@ const (
 	DefaultFailures      = 3
 )
 
-// The most and the least that a check may ask for.
+// The limits of checks.
 const (
 	MinCheckInterval = 100 * time.Millisecond
 	MinCheckTimeout  = 10 * time.Millisecond
@@ -49,32 +49,37 @@ const (
 	MaxFailures      = 1_000_000
 )
 
-// A Check looks at a task again and again while it runs, and has its results told with the task's statuses; it never acts. Mesos: CheckInfo.
-// The slave makes it, for tasks with a container of their own: commands, functions, and members of groups of the built-in executor. A custom
-// executor is handed the checks of its tasks and makes them itself.
+// A Check probes a running task periodically and reports the results in the task's statuses. It
+// never kills the task. Mesos: CheckInfo.
+//
+// The slave runs the checks of tasks that have their own container: commands, functions, and members
+// of groups under the built-in executor. A custom executor runs its tasks' checks itself.
 type Check struct {
 	Kind CheckKind
-	// Command runs in the task's container, as the task's user and in its sandbox, with the task's environment and that of the Command behind it.
-	// User and URIs are not used. Of a command check only.
+	// Command runs in the task's container and sandbox, as the task's user. Its environment is added
+	// to the task's, and its User and URIs are ignored. Only for command checks.
 	Command *Command
 	// Port is where the task listens, at 127.0.0.1 of its network. Of HTTP and TCP checks only.
 	Port uint16
 	// Path is what an HTTP check asks for, with its query if it has one. Defaults to "/".
 	Path string
-	// Scheme of an HTTP check is "http" or "https"; whose certificate it is, is not looked at. Defaults to "http".
+	// Scheme of an HTTP check is "http" or "https"; the certificate is not verified. Defaults to
+	// "http".
 	Scheme string
 
 	Delay    time.Duration // from the task's start to the first probe; zero means DefaultCheckDelay, negative none
 	Interval time.Duration // from the end of a probe to the next; zero means DefaultCheckInterval
-	Timeout  time.Duration // after which a probe has come to nothing; zero means DefaultCheckTimeout
+	Timeout  time.Duration // of one probe; zero means DefaultCheckTimeout
 }
 
-// A HealthCheck is a Check that tells good from bad, and has its slave kill the task, by its KillPolicy, when it is bad too often. Good are a
-// command that exits with 0, an HTTP answer of 200 to 399 (a redirect is not followed), a connection. Mesos: HealthCheck.
+// A HealthCheck is a Check that makes the slave kill the task, by its KillPolicy, after too many
+// failures. A probe passes if the command exits with 0, the HTTP status is 200 to 399 (redirects are
+// not followed), or the connection opens. Mesos: HealthCheck.
 type HealthCheck struct {
 	Check
-	// Grace is the time from the task's start in which failures do not count, until the first success ends it. It includes Delay. Zero means
-	// DefaultHealthGrace, negative none. A slave that was restarted gives it anew.
+	// Grace is the time after the task's start, including Delay, in which failures do not count. The
+	// first success ends it, and a slave restart renews it. Zero means DefaultHealthGrace, negative
+	// none.
 	Grace time.Duration
 	// Failures is how many in a row kill the task. Zero means DefaultFailures.
 	Failures int
@@ -96,7 +101,7 @@ func (c *Check) EffectiveDelay() time.Duration { return within(c.Delay, DefaultC
 // EffectiveInterval returns the time between two probes.
 func (c *Check) EffectiveInterval() time.Duration { return within(c.Interval, DefaultCheckInterval) }
 
-// EffectiveTimeout returns the time that a probe has.
+// EffectiveTimeout returns the timeout of one probe.
 func (c *Check) EffectiveTimeout() time.Duration { return within(c.Timeout, DefaultCheckTimeout) }
 
 // EffectiveGrace returns the time in which failures do not count.
@@ -110,17 +115,18 @@ func (h *HealthCheck) EffectiveFailures() int {
 	return h.Failures
 }
 
-// A CheckResult is what a Check has last come to. Mesos: CheckStatusInfo.
+// A CheckResult is the latest result of a Check. Mesos: CheckStatusInfo.
 type CheckResult struct {
 	Kind CheckKind
-	// Known is false before the first probe has ended, and when the last one came to nothing: it took too long, or nobody answered it.
+	// Known is false before the first probe has ended, and when the last one timed out or got no
+	// answer.
 	Known     bool
 	ExitCode  int  // of a command
 	Status    int  // of an HTTP answer
 	Succeeded bool // there was a connection
 }
 
-// Healthy reports whether a HealthCheck takes the result for good.
+// Healthy reports whether the result passes a HealthCheck.
 func (r CheckResult) Healthy() bool {
 	switch {
 	case !r.Known:
@@ -133,7 +139,7 @@ func (r CheckResult) Healthy() bool {
 	return r.Kind == CheckTCP && r.Succeeded
 }
 
-// String says it in words, such as "HTTP status 200".
+// String describes the result, as in "HTTP status 200".
 func (r CheckResult) String() string {
 	switch {
 	case !r.Known:
@@ -148,7 +154,8 @@ func (r CheckResult) String() string {
 	return "no connection"
 }
 
-// ValidateChecks checks what a task says about its checks; the error names the field, the value and what is allowed.
+// ValidateChecks validates a task's checks. The error names the field, the value and what is
+// allowed.
 func ValidateChecks(t *Task) error {
 	if t.Check != nil {
 		if err := t.Check.validate(); err != nil {

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Bounds of the constraints of a framework, so that what it sends costs little to keep and to evaluate.
+// Limits of a framework's constraints, which keep them cheap to store and to evaluate.
 const (
 	// MaxConstraintGroups bounds the alternatives of one role.
 	MaxConstraintGroups = 64
@@ -21,10 +21,10 @@ const (
 	MaxPatternsSize = 20_000
 )
 
-// A ConstraintSubject is what of a slave a Constraint looks at.
+// A ConstraintSubject is the property of a slave that a Constraint tests.
 type ConstraintSubject uint8
 
-// The subjects. All but the first are texts; one that is empty is missing.
+// The subjects. All but the first are strings, and an empty one counts as missing.
 const (
 	// OfAttribute is the first attribute of the slave with the constraint's name.
 	OfAttribute ConstraintSubject = iota
@@ -36,22 +36,23 @@ const (
 	OfZone
 )
 
-// A ConstraintOp is what a Constraint asks of its subject. The zero value is not valid.
+// A ConstraintOp is the test that a Constraint applies. The zero value is not valid.
 type ConstraintOp uint8
 
-// The operations. The last four are about texts: a scalar and ranges pass all of them, and their framework looks again.
+// The operations. The last four test strings: scalar and range attributes pass them all, so the
+// framework must check those itself.
 const (
-	// Exists asks that the subject is there.
+	// Exists requires the subject to be present.
 	Exists ConstraintOp = iota + 1
-	// NotExists asks that it is not.
+	// NotExists requires it to be missing.
 	NotExists
-	// Equals asks for this text. What is missing is not equal.
+	// Equals requires this value. A missing subject fails.
 	Equals
-	// NotEquals asks for another text. What is missing passes.
+	// NotEquals requires another value. A missing subject passes.
 	NotEquals
-	// Matches asks for a text that the regular expression matches from end to end. What is missing does not match.
+	// Matches requires the regular expression to match the whole value. A missing subject fails.
 	Matches
-	// NotMatches asks for a text that it does not match from end to end. What is missing passes.
+	// NotMatches requires it not to match the whole value. A missing subject passes.
 	NotMatches
 )
 
@@ -66,7 +67,7 @@ func (op ConstraintOp) String() string {
 	return constraintOps[op]
 }
 
-// A Constraint asks one thing of a slave. Mesos: AttributeConstraint.
+// A Constraint is one requirement on a slave. Mesos: AttributeConstraint.
 type Constraint struct {
 	Of        ConstraintSubject
 	Attribute string // the name, OfAttribute only
@@ -290,7 +291,7 @@ func ValidateConstraints(byRole map[string][]ConstraintGroup, roles []string) er
 	return fmt.Errorf("constraints: role %.64q is not among the framework's (allowed: %.255q)", first, roles)
 }
 
-// A Miss is why a slave does not pass.
+// A Miss explains why a slave fails a role's constraints.
 type Miss struct {
 	Group      int        // of the role's alternatives, from 0: the first of those in which the fewest constraints fail
 	Failed     int        // how many of its constraints fail
@@ -299,7 +300,8 @@ type Miss struct {
 	Missing    bool       // it has no such attribute, hostname, region or zone
 }
 
-// Nearest returns what keeps a slave from passing, in the group that comes nearest to it; false when it passes.
+// Nearest returns why a slave fails, for the group that it comes closest to passing. It returns
+// false if the slave passes.
 func (c *Constraints) Nearest(s *Slave) (miss Miss, missed bool) {
 	if c.Pass(s) {
 		return Miss{}, false

@@ -7,7 +7,8 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// What a framework may say of itself, and a slave. Every master computes these alike: changing one needs a new feature level.
+// Limits on the descriptions of frameworks and slaves. All masters must agree on them, so changing
+// one needs a new feature level.
 const (
 	// MaxText is the longest text in a description, in bytes, but for names, which have at most MaxID.
 	MaxText = 4096
@@ -26,7 +27,7 @@ func invalid(field, value, want string) *Refusal {
 	return Refuse(ReasonInvalidField, fmt.Sprintf("%s %q: %s", field, value, want))
 }
 
-// ValidateText checks a text that people read: limit is its length in bytes. Field is its name, for the refusal.
+// ValidateText checks human-readable text of at most limit bytes. The error names field.
 func ValidateText(field, value string, limit int) *Refusal {
 	if len(value) > limit {
 		return invalid(field, value, fmt.Sprintf("has %d bytes (allowed: at most %d)", len(value), limit))
@@ -42,7 +43,7 @@ func ValidateText(field, value string, limit int) *Refusal {
 	return nil
 }
 
-// ValidateFramework checks a framework's description as a master does that is to admit it; nil means that it would take it.
+// ValidateFramework checks a framework's description as a master does at subscription.
 func ValidateFramework(f *Framework) *Refusal {
 	size := 0
 	for _, t := range [...]struct {
@@ -135,7 +136,7 @@ func ValidateRoles(roles []string) *Refusal {
 	return nil
 }
 
-// ValidateQuantities checks amounts of which some may be 0. Field is their name, for the refusal.
+// ValidateQuantities checks amounts, which may be 0. The error names field.
 func ValidateQuantities(field string, q resource.Quantities) *Refusal {
 	if len(q) > maxKinds {
 		return Refuse(ReasonTooLarge, fmt.Sprintf("%s: %d kinds are more than the allowed %d", field, len(q), maxKinds))

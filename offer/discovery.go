@@ -2,8 +2,8 @@ package offer
 
 import "github.com/meros-project/meros/offer/resource"
 
-// A Discovery is how a task is to be found by service discovery, which reads it from the state that masters show. Nobody else acts on it. Mesos:
-// DiscoveryInfo.
+// A Discovery describes a task for service discovery, which reads it from the masters' state. The
+// cluster itself does not act on it. Mesos: DiscoveryInfo.
 type Discovery struct {
 	Visibility  Visibility
 	Name        string // of the service
@@ -22,7 +22,7 @@ type DiscoveryPort struct {
 	Labels   []resource.Label
 }
 
-// A Visibility says for whom a task is there.
+// A Visibility says to whom a service is advertised.
 type Visibility uint8
 
 // The visibilities. The numbers are Mesos'.

@@ -1,6 +1,11 @@
-// Package offer is the currency of a cluster: every noun that crosses a boundary between master, slave and framework.
+// Package offer has the types that a framework uses to receive offers, describe tasks and follow
+// their status. Masters and slaves share them.
 //
-// Reading order: [Slave] and [Framework] (who takes part), [Offer] (what a framework is offered), [Operation] and [Filter] (what it
-// answers), [Task] and [State] (what runs), [Status] and [Reason] (what is told about it). Amounts are in offer/resource, in
-// thousandths. Everything here is a plain value: copy it freely, and treat slices and maps inside a received value as read-only.
+// Start with [Slave] and [Framework], the participants. A framework receives an [Offer], or asks for
+// one with a [Demand], and answers with an [Operation] or a [Filter]. A [Task] runs, and its
+// [Status] reports its [State] and a [Reason]. Amounts are in package offer/resource, in
+// thousandths.
+//
+// Everything here is a plain value. Copy it freely, and treat the slices and maps of a received
+// value as read-only.
 package offer

@@ -1,7 +1,7 @@
 package offer
 
-// A Refusal is an error with a Reason: what a node answers to a request it will not carry out. It crosses the wire, so that
-// errors.As finds it, and errors.Is compares it by Reason, on the other side too.
+// A Refusal is a node's error for a request that it will not carry out. It crosses the wire, so
+// errors.As finds it at the caller too, and errors.Is compares it by Reason.
 type Refusal struct {
 	Reason  Reason
 	Message string

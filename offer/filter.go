@@ -6,13 +6,13 @@ import "time"
 const (
 	DefaultRefuse = 5 * time.Second
 	MaxRefuse     = 365 * 24 * time.Hour
-	// NoFilter in Filter.Refuse means that the same resources may be offered again at once, or, where an offer is not used at all, as soon
-	// as others have had their look: after milliseconds.
+	// NoFilter in Filter.Refuse lets the same resources be offered again at once. A wholly declined
+	// offer first goes to other frameworks, which takes milliseconds.
 	NoFilter = time.Duration(-1)
 )
 
-// A Filter says for how long a framework does not want to see, in the same role and from the same slave, resources that are
-// contained in those it refuses. A larger offer passes.
+// A Filter says how long a framework does not want declined resources offered again, in the same
+// role and from the same slave. A larger offer passes the filter.
 type Filter struct {
 	// Refuse defaults to DefaultRefuse; NoFilter sets none; more than MaxRefuse counts as MaxRefuse.
 	Refuse time.Duration

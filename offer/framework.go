@@ -41,9 +41,10 @@ type Capabilities uint32
 
 // The capabilities.
 const (
-	// PartitionAware frameworks are told Unreachable, Dropped, Gone, GoneByOperator and Unknown; others are told Lost instead.
+	// PartitionAware frameworks receive Unreachable, Dropped, Gone, GoneByOperator and Unknown;
+	// others receive Lost instead.
 	PartitionAware Capabilities = 1 << iota
-	// KillingState frameworks are told Killing.
+	// KillingState frameworks receive Killing.
 	KillingState
 	// RevocableResources frameworks are offered revocable resources.
 	RevocableResources
@@ -55,8 +56,9 @@ const (
 	ReservationRefinement
 	// RegionAware frameworks are offered slaves outside the master's region.
 	RegionAware
-	// StandBy frameworks are one framework for all that subscribe under the same name and principal: one instance leads, the others wait on their
-	// connections and take over when it is gone. Who comes under the name and another principal is refused. Neither this nor the name can change.
+	// StandBy makes all instances with the same name and principal one framework. One leads, and the
+	// others wait connected and take over when it is gone. The same name with another principal is
+	// refused. Neither this capability nor the name can change later.
 	StandBy
 )
 

@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// Ids are opaque text. Those that the cluster hands out (slaves, frameworks, offers) never repeat in the life of a cluster; those that
-// a framework chooses (tasks, executors, operations) must be unique among the framework's live ones. The id of a task is free again once its end is
-// acknowledged: when Scheduler.Status has returned nil for it, and not in that call yet.
+// IDs are opaque strings. The cluster never reuses those that it assigns (slaves, frameworks,
+// offers). Those that a framework chooses (tasks, executors, operations) must be unique among its
+// live ones. A task's id may be reused once its terminal status is acknowledged, that is, after
+// Scheduler.Status has returned nil for it.
 type (
 	ClusterID   string
 	SlaveID     string
@@ -22,8 +23,9 @@ type (
 // MaxID is the longest id, in bytes.
 const MaxID = 255
 
-// ValidateID checks an id that a stranger chose and that may become part of a path: 1 to MaxID bytes, not "." or "..", no '/', no
-// '\\', no white space at the ends and no control characters. What is the name of the field, for the error.
+// ValidateID checks an untrusted id that may become part of a path: 1 to MaxID bytes, not "." or
+// "..", and without '/', '\\', control characters, or white space at the ends. The error names the
+// field what.
 func ValidateID(what, id string) error {
 	bad := func(why string) error {
 		shown := id

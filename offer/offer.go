@@ -2,8 +2,8 @@ package offer
 
 import "github.com/meros-project/meros/offer/resource"
 
-// An Offer is a promise: these resources of this slave are yours, in this role, until you accept, decline, or are told that the offer
-// is rescinded. It is used at most once.
+// An Offer gives a framework the exclusive use of a slave's resources in one role, until the
+// framework accepts or declines it or the master rescinds it. It is used at most once.
 type Offer struct {
 	ID             OfferID
 	FrameworkID    FrameworkID

@@ -2,7 +2,7 @@ package offer
 
 import "github.com/meros-project/meros/offer/resource"
 
-// OperationKind tells operations apart.
+// OperationKind is the type of an Operation.
 type OperationKind uint8
 
 // The operations. The numbers travel on the wire and are append-only.
@@ -29,7 +29,7 @@ var operationNames = [...]string{OperationLaunch: "LAUNCH", OperationLaunchGroup
 // An Operation is one step of an accept. Steps apply in order to a running copy of the offered resources, so that what one reserves
 // the next may use. A bad step is refused with a Reason and the others go on.
 type Operation struct {
-	ID   OperationID // set it to be told the outcome of Reserve, Unreserve, Create and Destroy
+	ID   OperationID // set it to get the outcome of Reserve, Unreserve, Create and Destroy
 	Kind OperationKind
 	// Tasks are what Launch starts one by one and LaunchGroup starts all or none.
 	Tasks []Task
@@ -43,10 +43,10 @@ type Operation struct {
 // Launch starts tasks one by one.
 func Launch(tasks ...Task) Operation { return Operation{Kind: OperationLaunch, Tasks: tasks} }
 
-// LaunchGroup starts all of tasks or none, under the built-in executor. When one fails, the others are killed, each under its own kill
-// policy; when one finishes well, they go on. Each has a container of its own, with its own limits, sandbox and output, so that none
-// can use up what another has asked for; those that set Task.ShareCgroups share their limits, which Mesos has all do unless told otherwise. A
-// slave that is started again knows the group as one.
+// LaunchGroup starts all of tasks or none, under the built-in executor. When one fails, the others
+// are killed, each by its own kill policy; when one finishes successfully, they continue. Each has
+// its own container, limits, sandbox and output. Those that set Task.ShareCgroups share their
+// limits, which is Mesos' default. The group survives a slave restart.
 func LaunchGroup(tasks ...Task) Operation {
 	return Operation{Kind: OperationLaunchGroup, Tasks: tasks}
 }
@@ -71,7 +71,7 @@ func Destroy(rs resource.Resources) Operation {
 	return Operation{Kind: OperationDestroy, Resources: rs}
 }
 
-// An OperationStatus tells the outcome of an operation that had an id.
+// An OperationStatus reports the outcome of an operation that had an id.
 type OperationStatus struct {
 	ID      OperationID
 	SlaveID SlaveID

@@ -50,7 +50,7 @@ const (
 // Reasons of this project's own.
 const (
 	ReasonWrongCluster        Reason = 1000 + iota // the peer belongs to another cluster
-	ReasonOldReign                                 // the message is of a master that has been succeeded
+	ReasonOldReign                                 // the message is from a deposed master
 	ReasonNotLeader                                // this master does not lead
 	ReasonSlaveGone                                // the slave was marked gone and may not return
 	ReasonSlaveConflict                            // another machine holds this slave id
@@ -78,7 +78,7 @@ const (
 	ReasonFunctionUnknown                          // the slave's host program registers no function of this name
 	ReasonUnsupported                              // the peer does not know this, or cannot do it on its machine
 	ReasonLeaseExpired                             // the task's lease was not renewed in time
-	ReasonConditionFailed                          // a key of a store does not have what a commit was to find there
+	ReasonConditionFailed                          // a key of a store did not meet a commit's condition
 	endReasons
 )
 

@@ -37,7 +37,7 @@ type Unavailability struct {
 	Duration time.Duration
 }
 
-// A Drain is an operator's wish to empty a slave.
+// A Drain is an operator's request to empty a slave.
 type Drain struct {
 	MaxGrace time.Duration // caps the grace of each kill; negative means no cap, zero means kill at once
 	MarkGone bool          // when the last task has ended, the slave is marked gone and may never come back

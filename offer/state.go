@@ -17,7 +17,7 @@ const (
 	Finished       State = 2  // it ended by itself with exit status 0
 	Failed         State = 3  // it ended by itself with another status, or was stopped for breaking a limit
 	Killed         State = 4  // it was killed on request
-	Lost           State = 5  // what frameworks that are not partition-aware are told for Unreachable, Dropped, Gone, GoneByOperator, Unknown
+	Lost           State = 5  // replaces Unreachable, Dropped, Gone, GoneByOperator and Unknown unless the framework is PartitionAware
 	Staging        State = 6  // the master has accepted it
 	Error          State = 7  // its description is invalid
 	Killing        State = 8  // it is being killed
@@ -87,13 +87,14 @@ var follows = [states]uint16{
 	Unknown:     ended | set(Unknown, Unreachable, Staging, Starting, Running, Killing),
 }
 
-// CanFollow reports whether a task in state from may be told to be in state to next. Nothing follows a terminal state.
+// CanFollow reports whether a task may go from state from to state to. Nothing follows a terminal
+// state.
 func CanFollow(from, to State) bool {
 	return from.Valid() && to.Valid() && follows[from]&(1<<to) != 0
 }
 
-// ForFramework translates a state for a framework: those that are not partition-aware are told Lost for the states that Mesos added
-// for partitions, those without KillingState are told Running for Killing.
+// ForFramework translates a state for a framework's capabilities. Without PartitionAware the states
+// for partitions become Lost, and without KillingState, Killing becomes Running.
 func (s State) ForFramework(c Capabilities) State {
 	switch s {
 	case Unreachable, Dropped, Gone, GoneByOperator, Unknown:

@@ -29,8 +29,9 @@ func (s Source) String() string {
 	return "SOURCE(" + itoa(int(s)) + ")"
 }
 
-// A Status is one report about a task. A status with a UUID comes from a slave, is delivered at least once and in order for its task,
-// and is repeated until acknowledged; one without comes from the master and is told once.
+// A Status is one report about a task. A status with a UUID comes from a slave, and is delivered in
+// order for its task and repeated until it is acknowledged. One without comes from the master, and
+// is sent once.
 type Status struct {
 	TaskID          TaskID
 	SlaveID         SlaveID
@@ -42,12 +43,12 @@ type Status struct {
 	Data            []byte    // the executor's own
 	Time            time.Time // when Source made it, by its own clock
 	UUID            UUID
-	Healthy         *bool              // what Task.Health says; nil: nothing yet. With a terminal state: false if that is why it was killed
+	Healthy         *bool              // the result of Task.Health, nil before the first; false in a terminal status if that killed the task
 	UnreachableTime time.Time          // with Unreachable: since when
 	Exit            *Exit              // with a terminal state of a process: how it ended
 	Container       *Container         // once the slave has one
 	Limitation      resource.Resources // what was exceeded, with a limitation reason
-	Check           *CheckResult       // what Task.Check has last come to; nil: the task has none
+	Check           *CheckResult       // the latest result of Task.Check; nil if the task has none
 }
 
 // An Exit is how a process ended: by itself with Code, or by Signal if that is not zero.
@@ -59,7 +60,7 @@ type Exit struct {
 // Success reports an exit by itself with status 0.
 func (e Exit) Success() bool { return e.Code == 0 && e.Signal == 0 }
 
-// String says it in words, such as "exited with status 3" or "ended by signal 9".
+// String describes the exit, as in "exited with status 3" or "ended by signal 9".
 func (e Exit) String() string {
 	if e.Signal != 0 {
 		return "ended by signal " + itoa(e.Signal)

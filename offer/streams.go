@@ -2,15 +2,15 @@ package offer
 
 import "fmt"
 
-// Streams are what goes in and out of a task beside its network and files.
+// Streams configures a task's standard input, output and error.
 type Streams struct {
-	// Stdin keeps the task's standard input open for those who attach to the task; otherwise it reads nothing.
+	// Stdin keeps the task's standard input open for clients that attach; otherwise it is empty.
 	Stdin bool
-	// Terminal gives the task a terminal of that size, which is its standard input, output and error: all that it prints is stdout. Nil gives
-	// it none.
+	// Terminal gives the task a terminal of this size as its standard input, output and error; all
+	// output then goes to stdout. Nil means none.
 	Terminal *TerminalSize
-	// OutputBytes is how large each of the files stdout and stderr in the sandbox may grow. One that is full is renamed to stdout.1, what was
-	// that to stdout.2, and so on. From MinOutputBytes to MaxOutputBytes; zero means the slave's default.
+	// OutputBytes is the size at which the sandbox's stdout and stderr are rotated to stdout.1,
+	// stdout.2 and so on: from MinOutputBytes to MaxOutputBytes. Zero means the slave's default.
 	OutputBytes int64
 	// OutputFiles is how many of the renamed files are kept of each, at most MaxOutputFiles. Zero means the slave's default, negative none.
 	OutputFiles int
@@ -19,7 +19,7 @@ type Streams struct {
 // A TerminalSize is the size of a terminal in characters.
 type TerminalSize struct{ Rows, Columns uint16 }
 
-// The bounds of Streams. A page at least, as with the logger of Mesos.
+// The limits of Streams. The smallest file is one page, as with Mesos' logger.
 const (
 	MinOutputBytes = 4 << 10
 	MaxOutputBytes = 1 << 40

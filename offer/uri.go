@@ -5,30 +5,31 @@ import (
 	"strings"
 )
 
-// A URI is a file that the slave brings into the sandbox before the command is started, as the task's user. Mesos: CommandInfo.URI.
+// A URI is a file that the slave fetches into the sandbox, as the task's user, before the command
+// starts. Mesos: CommandInfo.URI.
 type URI struct {
-	// Value is what to fetch: http://, https://, or file:// with an absolute path of the slave's machine. Which addresses and which paths may
-	// be used, the slave decides.
+	// Value is an http:// or https:// URL, or file:// and an absolute path on the slave's host. The
+	// slave's configuration says which addresses and paths are allowed.
 	Value string
 	// Extract unpacks an archive into the sandbox instead of keeping it: .tar, .tar.gz, .tgz, .tar.bz2, .tbz2, .tar.xz, .txz, .gz or .zip by its name;
 	// anything else is kept as it is. Mesos' default is true; here, as everywhere, a field that is not set is false.
 	Extract bool
 	// Executable gives the file its executable bit. Not together with Extract.
 	Executable bool
-	// Cache keeps what was downloaded on the slave: tasks of the same user that ask for the same Value, then or later, share one download.
-	// Nothing asks whether the original has changed.
+	// Cache keeps the download on the slave, for all tasks of the same user with the same Value. It
+	// is never revalidated.
 	Cache bool
-	// OutputFile is the name in the sandbox, with folders if it has any; the last part of Value's path by default.
+	// OutputFile is the relative path in the sandbox; by default the last element of Value's path.
 	OutputFile string
 }
 
-// The most that is allowed of a Command's URIs.
+// The limits of a Command's URIs.
 const (
 	MaxURIs = 128  // of one Command
 	MaxURI  = 4096 // bytes of a Value or an OutputFile
 )
 
-// ValidateURIs checks what a stranger asks to fetch; the error names the field, the value and what is allowed.
+// ValidateURIs checks untrusted URIs. The error names the field, the value and what is allowed.
 func ValidateURIs(uris []URI) error {
 	if len(uris) > MaxURIs {
 		return fmt.Errorf("uris: %d of them (allowed: at most %d)", len(uris), MaxURIs)
@@ -107,17 +108,18 @@ func hasControl(s string) bool {
 	return false
 }
 
-// An Image is what a container has as its root folder instead of the slave's machine's.
+// An Image is a container's root file system.
 type Image struct {
-	// Reference names an OCI image: HOST[:PORT]/NAME[:TAG][@sha256:DIGEST] in a registry, layout:/FOLDER[:TAG] for a folder in OCI layout, or
-	// archive:/FILE[:TAG] for a tarball of one or of `docker save`. Which registries and paths may be used, the slave decides. The TAG is
-	// "latest" by default. A short name such as "nginx:1" is one on Docker Hub.
+	// Reference names an OCI image: HOST[:PORT]/NAME[:TAG][@sha256:DIGEST] in a registry,
+	// layout:/DIR[:TAG] for a directory in OCI layout, or archive:/FILE[:TAG] for a tarball of one
+	// or of `docker save`. The slave's configuration says which registries and paths are allowed.
+	// TAG defaults to "latest", and a short name such as "nginx:1" means Docker Hub.
 	Reference string
 	// Pull says when the registry is asked. Slaves of older versions ignore it.
 	Pull PullPolicy `json:",omitzero"`
 }
 
-// DockerReference is the Reference of an image as Docker's users write it, who leave out docker.io: docker.io/library/nginx for nginx.
+// DockerReference expands a name as Docker does: nginx becomes docker.io/library/nginx.
 func DockerReference(image string) string {
 	host, _, found := strings.Cut(image, "/")
 	switch {
@@ -134,7 +136,8 @@ func DockerReference(image string) string {
 // MaxReference is the longest Reference, in bytes.
 const MaxReference = 1024
 
-// ValidateImage checks an image that a stranger chose, nil included; that it exists, the slave finds out.
+// ValidateImage checks the form of an untrusted image reference; nil is valid. It does not check
+// that the image exists.
 func ValidateImage(i *Image) error {
 	switch {
 	case i == nil:

@@ -5,16 +5,16 @@ import (
 	"strings"
 )
 
-// A Network is the network that a container has.
+// A Network is a container's network mode.
 type Network uint8
 
 const (
-	// NetworkHost is the slave's machine's.
+	// NetworkHost shares the network of the slave's host.
 	NetworkHost Network = iota
-	// NetworkNone is one of the container's own with a loopback and nothing else: it reaches nobody, and nobody reaches it.
+	// NetworkNone is a private network with only a loopback interface.
 	NetworkNone
-	// NetworkBridge is one of the container's own behind the slave's machine: it reaches what the machine reaches, in the machine's name, and is
-	// reached through the machine's ports that Task.Ports lead to it. Not each slave has such networks.
+	// NetworkBridge is a private network behind NAT on the host. Task.Ports forwards host ports to
+	// it. Only slaves with a bridge support it.
 	NetworkBridge
 )
 
@@ -28,7 +28,8 @@ func (n Network) String() string {
 	return fmt.Sprintf("Network(%d)", uint8(n))
 }
 
-// A PortMapping leads a port of the slave's machine to one of a container whose network is NetworkBridge. Mesos: NetworkInfo.PortMapping.
+// A PortMapping forwards a host port to a container with NetworkBridge. Mesos:
+// NetworkInfo.PortMapping.
 type PortMapping struct {
 	Host      uint16 // one of the task's own ports, as of its Resources
 	Container uint16 // where the task listens
@@ -65,27 +66,30 @@ func ValidatePorts(t *Task) error {
 	return nil
 }
 
-// A Volume is something that a container sees at a path of its own. Exactly one of HostPath, SandboxPath, Shared and Secret is set. Persistent
-// volumes come as resources instead. Mesos: Volume.
+// A Volume is a mount in a container. Exactly one of HostPath, SandboxPath, Shared and Secret is
+// set. Persistent volumes are resources instead. Mesos: Volume.
 type Volume struct {
-	// ContainerPath is where the container sees it: absolute, or relative to its sandbox. What is missing on the way is made; an absolute one
-	// must exist where the container has the machine's root folder.
+	// ContainerPath is the mount point: absolute, or relative to the sandbox. Missing directories
+	// are created, except for an absolute path in a container without an image.
 	ContainerPath string
 	// ReadOnly keeps the container from writing to it. A secret always is.
 	ReadOnly bool
-	// HostPath is the absolute path of a file or folder on the slave's machine. Which ones may be used, the slave decides.
+	// HostPath is the absolute path of a file or directory on the host. The slave's configuration
+	// says which are allowed.
 	HostPath string
-	// SandboxPath is a path in the container's sandbox, made as a folder where it is missing.
+	// SandboxPath is a path in the container's sandbox; a directory is created if it is missing.
 	SandboxPath string
-	// Shared names a folder on the slave that those containers of the framework see which name it, such as the members of a group: see ValidateID. It is
-	// made for the first of them, as a folder of its user, and kept as long as sandboxes are. Each may fill it as far as its own sandbox.
+	// Shared names a directory that a framework's containers on one slave share, such as the members
+	// of a group; see ValidateID. It belongs to the first container's user and is kept as long as
+	// sandboxes are. Each container may fill it up to its own disk limit.
 	Shared string
-	// Secret is the content of a file that only the task's user can read, in memory that is never swapped out where the system can promise it.
+	// Secret is the content of a file that only the task's user can read. It is kept in memory, and
+	// never swapped out if the kernel can promise that.
 	Secret Secret
 }
 
-// A Secret is content that is not for everybody. It is part of the task's description, and is kept where that is kept; but formatted
-// it is not shown.
+// A Secret is confidential content. It is stored wherever the task's description is, but never
+// formatted.
 type Secret []byte
 
 // String hides the content.
@@ -94,15 +98,15 @@ func (s Secret) String() string { return fmt.Sprintf("(%d bytes)", len(s)) }
 // Format hides the content whatever the verb.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = fmt.Fprint(f, s.String()) }
 
-// The most that is allowed of Volumes.
+// The limits of Volumes.
 const (
 	MaxVolumes = 64       // of one container
 	MaxPath    = 4096     // bytes of a path
 	MaxSecret  = 64 << 10 // bytes of a Secret
 )
 
-// ValidateContainer checks what a stranger wants a container to be like; the error names the field, the value and what is allowed. Whether the
-// slave can give it, the slave finds out.
+// ValidateContainer checks untrusted container settings. The error names the field, the value and
+// what is allowed. It does not check that a slave supports them.
 func ValidateContainer(image *Image, network Network, volumes []Volume) error {
 	if err := ValidateImage(image); err != nil {
 		return err

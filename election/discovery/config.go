@@ -16,7 +16,7 @@ const (
 	TagRole    = "role"          // "master", "slave", or the program's own word
 	TagAddress = "address"       // host:port at which the member serves, not that of its gossip
 	TagVersion = "version"       // of the program
-	TagLeader  = "leader"        // the reign, of the master that leads
+	TagLeader  = "leader"        // the leader epoch (reign); only the leading master has it
 	TagCluster = "meros-cluster" // Config.Cluster; added in Serf mode only
 )
 
@@ -29,7 +29,8 @@ const (
 
 // Config configures a Gossip. The zero value gossips alone on loopback.
 type Config struct {
-	// Name is this member's name, unique in the cluster: an id from a data folder, for one. Defaults to a random one.
+	// Name is this member's name, unique in the cluster, such as a node id. Defaults to a random
+	// one.
 	Name string
 	// Bind is the host:port, TCP and UDP, to listen on; port 0 picks a free one. Defaults to "127.0.0.1:7946".
 	Bind string
@@ -39,7 +40,8 @@ type Config struct {
 	// Key encrypts and authenticates all gossip: 16, 24 or 32 bytes, the same for everyone. Defaults to none, which is accepted on
 	// loopback only.
 	Key []byte
-	// MoreKeys are understood beside Key, while a cluster changes from one to another: see Gossip.SetKeys. At most seven. Defaults to none.
+	// MoreKeys also decrypt messages, during a key rotation; see Gossip.SetKeys. At most seven.
+	// Defaults to none.
 	MoreKeys [][]byte
 	// Insecure accepts gossip without a Key on any address. Defaults to false.
 	Insecure bool
@@ -51,8 +53,8 @@ type Config struct {
 	Serf bool
 	// Tags are what the others see of this member, at most 512 bytes in all with two bytes for each of them. Defaults to none.
 	Tags map[string]string
-	// Join are the gossip addresses, host:port, of members to start from; one that answers is enough, and they are tried until one
-	// does. Defaults to none: the first member.
+	// Join lists the host:port gossip addresses of members to start from. They are tried until one
+	// answers. Defaults to none, for the first member.
 	Join []string
 	// Forget is how long a member that left or failed is still listed. Defaults to 1 h.
 	Forget time.Duration
@@ -85,7 +87,7 @@ func newName() string {
 	return "g-" + hex.EncodeToString(b[:])
 }
 
-// Validate tells which field is wrong and what is allowed.
+// Validate reports the first invalid field and its allowed values.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	if err := checkName("Name", c.Name, maxName); err != nil {

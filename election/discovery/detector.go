@@ -57,13 +57,14 @@ func (r rivals) look(g *Gossip, now time.Time) {
 	}
 }
 
-// RoleMaster is the TagRole of masters: only they are looked at by a Detector.
+// RoleMaster is the TagRole of masters. A Detector ignores other members.
 const RoleMaster = "master"
 
 type detector struct{ g *Gossip }
 
-// Detector returns a detector of the leading master: the one whose TagLeader has the highest reign. It works while g runs. Slaves and frameworks use
-// it as election.Hearsay: who claims to lead and does not keeps none of them from the one that does.
+// Detector returns a detector of the master with the highest TagLeader. It works while g runs. It
+// implements election.Hearsay, so a false claim to lead cannot keep slaves and frameworks from the
+// real leader.
 func (g *Gossip) Detector() election.Hearsay { return detector{g} }
 
 // Masters implements election.Hearsay. One that has failed, as the gossip has it, may be there all the same.

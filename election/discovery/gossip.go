@@ -78,8 +78,8 @@ func New(cfg Config) (*Gossip, error) {
 	return g, nil
 }
 
-// Run gossips until ctx ends, then tells the others that it leaves and returns nil. It joins in the background and goes on trying
-// while nobody answers. Run may be called once.
+// Run gossips until ctx ends, then announces that it leaves and returns nil. It joins in the
+// background, and retries until a member answers. Run may be called once.
 func (g *Gossip) Run(ctx context.Context) error {
 	if g.started.Swap(true) {
 		return errors.New("discovery: Run was called twice")
@@ -116,14 +116,14 @@ func (g *Gossip) Ready() <-chan struct{} { return g.ready }
 // Joined is closed when the first of Config.Join has answered; without any, at once.
 func (g *Gossip) Joined() <-chan struct{} { return g.joined }
 
-// Met is closed when each of Config.Join has answered once; without any, at once. Whoever decides by how many there are waits for that: those who
-// are there may be behind the one that did not answer.
+// Met is closed when every address of Config.Join has answered once; without any, at once. Wait for
+// it before counting members, because some may be known only to the one that has not answered.
 func (g *Gossip) Met() <-chan struct{} { return g.met }
 
-// Name tells this member's name.
+// Name returns this member's name.
 func (g *Gossip) Name() string { return g.cfg.Name }
 
-// Address tells the gossip address that others can join, host:port; empty before Ready.
+// Address returns the host:port gossip address that others can join; it is empty before Ready.
 func (g *Gossip) Address() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -198,8 +198,8 @@ func (g *Gossip) leads() bool {
 	return g.tags[TagLeader] != ""
 }
 
-// Lead announces that this master leads with the given reign; reign 0 takes it back. It returns at once, so that
-// a program calls it from master.Hooks: with the reign from Elected, with 0 from Deposed.
+// Lead announces that this master leads in the given epoch (reign); 0 withdraws that. It does not
+// block, so call it from master.Hooks: with the epoch from Elected, and with 0 from Deposed.
 func (g *Gossip) Lead(reign uint64) error {
 	v := ""
 	if reign > 0 {

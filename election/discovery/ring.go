@@ -77,16 +77,15 @@ func (r *ring) open(sealed, extra []byte) ([]byte, error) {
 	return nil, errKey
 }
 
-// KeyMark tells one key from another without giving it away: the first eight digits of its SHA-256, for a tag or a log.
+// KeyMark returns a key's fingerprint for a tag or a log: the first eight digits of its SHA-256.
 func KeyMark(key []byte) string {
 	sum := sha256.Sum256(key)
 	return hex.EncodeToString(sum[:4])
 }
 
-// SetKeys replaces the keys of a member that has some: the first encrypts what it says, and what others say is understood if it is
-// encrypted with any of them. To change the key of a cluster without a moment in which two members do not understand each other, give
-// every member the old key and the new one, in this order; when all have both, the new one and the old one; when all have changed
-// over, the new one alone. An error leaves the keys as they were.
+// SetKeys replaces the keys of a member that has some. The first encrypts, and all of them decrypt.
+// To rotate a key without an outage, give every member (old, new), then (new, old), then (new), and
+// finish each step everywhere before the next. An error leaves the keys unchanged.
 func (g *Gossip) SetKeys(keys ...[]byte) error {
 	if (len(keys) == 0) != (g.ring.Load() == nil) {
 		return errors.New("discovery: a running member does not change between plain and encrypted gossip")

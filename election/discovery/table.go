@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// A State says how a member is, as far as this one knows.
+// A State is a member's state, as this member sees it.
 type State string
 
 // The states of a member.
 const (
 	Alive  State = "alive"
-	Left   State = "left"   // it said so
+	Left   State = "left"   // it announced that it left
 	Failed State = "failed" // it stopped answering
 )
 

@@ -19,8 +19,9 @@ import (
 	"github.com/meros-project/meros/internal/integrity"
 )
 
-// ErrMetOthers is returned by Run of a master that has met others than one of those that it has met, so that no cluster can be formed. More
-// masters were started than were expected, or some with an old folder: empty the folders of all, and start as many as are expected.
+// ErrMetOthers is returned by Run when masters with Config.Meet disagree on the members of a new
+// cluster. Too many masters were started, or one has an old data directory. Empty all the
+// directories, and start exactly the expected number.
 var ErrMetOthers = errors.New("raft: the masters of a new cluster have not all met the same others")
 
 const (

@@ -11,31 +11,35 @@ import (
 	"github.com/meros-project/meros/election"
 )
 
-// ErrRolledBack is returned by Run when the data folder is older than what this node is known to have had: it was restored from a
-// copy. Remove the node from the configuration and add it with an empty folder, or, knowing that the entries and votes in between
-// are lost, set Config.Recover once.
+// ErrRolledBack is returned by Run when the data directory is older than this node's known progress,
+// as after a restore from a copy. Remove the node from the cluster and add it again with an empty
+// directory. Or set Config.Recover once, which accepts the loss of the entries and votes in between.
 var ErrRolledBack = errors.New("raft: the data folder is older than this node once was")
 
 // Config configures an Elector. The zero value of every field but Dir is meaningful.
 type Config struct {
-	// Dir is the data folder: log, snapshots, identity. Created where it is missing, held by one process at a time. Required.
+	// Dir is the data directory for the log, snapshots and identity. It is created if necessary, and
+	// locked while Run runs. Required.
 	Dir string
-	// NodeID is this master's id, unique in the cluster for ever. Defaults to the id in Bootstrap of the peer with this master's
-	// address, or else to a random one; it is kept in the data folder from then on.
+	// NodeID is this master's id, which must never be reused in the cluster. It is kept in the data
+	// directory. Defaults to the id of this master's address in Bootstrap, or else to a random one.
 	NodeID string
 	// Cluster is the cluster's name; masters of different names never talk. Defaults to "meros".
 	Cluster string
-	// Bootstrap is the first configuration of a new cluster, the same on each of its masters and including this one. An empty ID
-	// is derived from the address. Ignored once the data folder has a log. Defaults to this master alone.
+	// Bootstrap is the first configuration of a new cluster. It must be the same on each master, and
+	// include this one. An empty ID is derived from the address. It is ignored once the data
+	// directory has a log. Defaults to this master alone.
 	Bootstrap []election.Peer
-	// Meet makes Bootstrap what this master believes, and the others may not: it is written to the log when every master in it has said that
-	// it has the same list, so that masters that have met by chance form one cluster or none. See ErrMetOthers. Defaults to false: the
-	// list was given to all by somebody who knows.
+	// Meet treats Bootstrap as a proposal, for masters that found each other by gossip. It is
+	// written to the log only when every master in it has confirmed the same list, so they form one
+	// cluster or none; see ErrMetOthers. Defaults to false.
 	Meet bool
-	// Join starts an empty data folder without a configuration: the master waits until the leader adds it. Defaults to false.
+	// Join starts with an empty data directory and no configuration, and waits until the leader adds
+	// this master. Defaults to false.
 	Join bool
-	// Recover accepts a data folder that was rolled back; see ErrRolledBack. The next reign of this master begins with Env.AfterLoss. To be set
-	// for one start, also where nothing has told that the folder is older: a master that is alone cannot know. Defaults to false.
+	// Recover accepts a data directory that was rolled back; see ErrRolledBack. This master's next
+	// term begins with Env.AfterLoss. Set it for one start after any restore from a copy, because a
+	// lone master cannot detect the rollback. Defaults to false.
 	Recover bool
 
 	// HeartbeatTimeout is how long a follower waits for its leader before it stands for election. Defaults to 500 ms.
@@ -44,27 +48,28 @@ type Config struct {
 	ElectionTimeout time.Duration
 	// LeaseTimeout is how long a leader leads without hearing from a majority. At most HeartbeatTimeout. Defaults to 4/5 of it.
 	LeaseTimeout time.Duration
-	// CommitTimeout is how long followers wait at most, without new entries, to hear that the last ones were committed. Defaults
-	// to 50 ms.
+	// CommitTimeout is the longest that followers wait to learn of a commit when there are no new
+	// entries. Defaults to 50 ms.
 	CommitTimeout time.Duration
 
 	// SnapshotThreshold is how many entries are applied between two snapshots. Defaults to 8192.
 	SnapshotThreshold uint64
-	// SnapshotInterval is how often the threshold is looked at. Defaults to 30 s.
+	// SnapshotInterval is how often SnapshotThreshold is checked. Defaults to 30 s.
 	SnapshotInterval time.Duration
 	// TrailingLogs is how many entries are kept behind a snapshot, for followers that lag. Defaults to 8192.
 	TrailingLogs uint64
-	// LogBytes bounds the same by size, for entries that are large: a snapshot is taken when so many bytes of them, or as many as the last snapshot
-	// had, if that is more, have been applied since; and no more than so many are kept behind it. Defaults to 64 MiB.
+	// LogBytes limits the log by size. A snapshot is taken after this many bytes of entries, or the
+	// size of the last snapshot if that is more, and at most this many are kept behind it. Defaults
+	// to 64 MiB.
 	LogBytes int64
-	// MaxSnapshot is the largest snapshot that is taken from another master, in bytes. Defaults to 4 GiB.
+	// MaxSnapshot is the largest snapshot that is accepted from another master, in bytes. Defaults
+	// to 4 GiB.
 	MaxSnapshot int64
 
-	// MaxInFlight is how many entries are with the log at once; what is proposed beyond waits in the order of the calls. Defaults
-	// to 128.
+	// MaxInFlight limits the entries in flight; further proposals wait in order. Defaults to 128.
 	MaxInFlight int
-	// MaxTermJump is how far ahead of this master's term another's may be; beyond, its messages are refused. A master with an empty
-	// log takes any. Defaults to 10,000.
+	// MaxTermJump is how far another master's Raft term may be ahead before its messages are
+	// refused. A master with an empty log accepts any. Defaults to 10,000.
 	MaxTermJump uint64
 	// StallHeartbeats is how long a write to the disk may take before this master stops leading. Defaults to 5 s.
 	StallHeartbeats time.Duration
@@ -114,7 +119,7 @@ const (
 	maxPeers = 15
 )
 
-// Validate tells which field is wrong and what is allowed.
+// Validate reports the first invalid field and its allowed values.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	if c.Dir == "" {

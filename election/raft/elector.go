@@ -100,8 +100,8 @@ func (e *Elector) LeaderChanged() <-chan struct{} {
 	return e.changed
 }
 
-// Self tells this master's id and address once Run knows them: with a new data folder the id may be made up there. Another master's
-// Add takes it.
+// Self returns this master's id and address, for another master's Add, once Run knows them. Run
+// generates the id of a new data directory.
 func (e *Elector) Self(ctx context.Context) (election.Peer, error) {
 	select {
 	case <-e.running:

@@ -18,7 +18,7 @@ const (
 )
 
 var (
-	// ErrRefused is wrapped by what a connection to another master fails with when one of the two refuses the other.
+	// ErrRefused is wrapped by the error of a connection between masters when one refuses the other.
 	ErrRefused = errors.New("raft: connection refused")
 
 	errForeign = errors.New("not of this cluster")

@@ -73,7 +73,7 @@ func voters(of []hraft.Server) (n int) {
 	return n
 }
 
-// Members implements election.Membership. It may be called on any master and tells what that one knows.
+// Members implements election.Membership. On a follower it returns that follower's view.
 func (e *Elector) Members(context.Context) ([]election.Member, error) {
 	r, err := e.library()
 	if err != nil {
@@ -92,8 +92,9 @@ func (e *Elector) Members(context.Context) ([]election.Member, error) {
 	return out, nil
 }
 
-// Add implements election.Membership. A new master gets the log first and its vote once it has caught up, so that one that is slow
-// or away never holds up the cluster: when ctx ends before, it stays a member without a vote, and Add may be repeated.
+// Add implements election.Membership. A new master gets its vote only when it has caught up, so a
+// slow one never blocks the cluster. If ctx ends first, it stays a non-voter, and Add may be
+// repeated.
 func (e *Elector) Add(ctx context.Context, p election.Peer) error {
 	r, known, err := e.candidate(p)
 	if err != nil {
@@ -252,7 +253,8 @@ func (e *Elector) AddNonVoter(ctx context.Context, p election.Peer) error {
 	return e.wait(ctx, func() hraft.Future { return r.AddNonvoter(hraft.ServerID(p.ID), hraft.ServerAddress(p.Address), 0, 0) })
 }
 
-// Remove implements election.Membership. The leader may remove itself: its reign ends when that is committed.
+// Remove implements election.Membership. The leader may remove itself: its term ends when that is
+// committed.
 func (e *Elector) Remove(ctx context.Context, id string) error {
 	r, err := e.library()
 	if err != nil {

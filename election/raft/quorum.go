@@ -19,10 +19,12 @@ import (
 )
 
 var (
-	// ErrStillThere is returned by RecoverQuorum while another master of the configuration answers, and by a dial function of its caller's for
-	// an address that takes connections but could not be asked.
+	// ErrStillThere is returned by RecoverQuorum while another master of the configuration answers.
+	// The caller's dial function returns it for an address that accepts connections but could not be
+	// queried.
 	ErrStillThere = errors.New("raft: another master is still there")
-	// ErrExpelled is returned by Run of a master that a cluster has been recovered without. Empty its folder and let it join.
+	// ErrExpelled is returned by Run when the cluster was recovered without this master. Empty its
+	// data directory and let it join again.
 	ErrExpelled = errors.New("raft: the cluster was recovered without this master")
 )
 
@@ -34,21 +36,25 @@ const (
 	quorumTerms = 100
 )
 
-// Recovered is what RecoverQuorum has done.
+// Recovered is the result of RecoverQuorum.
 type Recovered struct {
-	Self  election.Peer   // the master that is a cluster now
-	Lost  []election.Peer // those that were in the configuration, too
+	Self  election.Peer   // the cluster's only master now
+	Lost  []election.Peer // the masters that were removed
 	Term  uint64          // of the last entry that was kept
-	Entry uint64          // index of that
+	Entry uint64          // the index of that entry
 }
 
-// RecoverQuorum makes the master whose folder cfg.Dir is a cluster of its own, for when so many others are lost for ever that those left
-// can elect nobody. The master must not run. Every other master of the configuration is asked by dial whether it is there, and if one is, or
-// an error of dial wraps ErrStillThere, nothing is changed and ErrStillThere says which. Of several that are left, the one whose log goes
-// furthest is to be taken, by the term of its last entry and then by its index: the refusals tell. It has all that was committed and that any of them
-// has. What was committed by those that are lost alone is lost; all that this master has is kept, and the next reign begins with Env.AfterLoss.
-// The others must not run again with their folders. Those that do hear ErrExpelled, when they reach this one.
-// Of cfg, Dir, NodeID and Cluster count.
+// RecoverQuorum turns the stopped master in cfg.Dir into a cluster of one, after a majority of the
+// masters is permanently lost. Of cfg, only Dir, NodeID and Cluster are used.
+//
+// It first contacts every other master with dial. If one answers, or dial's error wraps
+// ErrStillThere, it changes nothing and returns ErrStillThere with that master's name and last
+// entry. Of several survivors, recover the one whose last entry has the highest term, and then the
+// highest index.
+//
+// Everything in this master's log is kept, and entries that only the lost masters had are lost. The
+// next term begins with Env.AfterLoss. The other masters must not run again with their directories;
+// if they do, they get ErrExpelled.
 func RecoverQuorum(ctx context.Context, cfg Config, dial func(ctx context.Context, address string) (net.Conn, error)) (r Recovered, err error) {
 	if err := errors.Join(cfg.Validate(), checkSeeded(cfg.Dir)); err != nil {
 		return r, err

@@ -16,9 +16,10 @@ import (
 // seedingFile is in a folder while Seed fills it.
 const seedingFile = "seeding"
 
-// Seed fills cfg.Dir, which must be empty or missing, with the log of a cluster of one master that begins with the state snap, as that of
-// entry index, which must be positive. The master has the id cfg.NodeID, or else one that is derived from address, and is to be run with that
-// address; others are added to it. Of cfg, Dir, NodeID and Cluster count. After an error, or a crash, the folder must be emptied.
+// Seed creates a cluster of one master in cfg.Dir, which must be empty or missing. Its state is
+// snap, at the positive log index index. Run the master at address; its id is cfg.NodeID, or one
+// derived from address. Of cfg, only Dir, NodeID and Cluster are used. After an error or a crash,
+// empty the directory.
 func Seed(cfg Config, address string, index uint64, snap election.Snapshot) (election.Peer, error) {
 	if cfg.NodeID == "" {
 		cfg.NodeID = DeriveID(address)

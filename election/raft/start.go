@@ -18,7 +18,8 @@ import (
 	"github.com/meros-project/meros/election"
 )
 
-// IsNew reports that dir was never a data folder: an elector that opens it reads Config.Bootstrap.
+// IsNew reports whether dir has never been a data directory, so that an elector would use
+// Config.Bootstrap.
 func IsNew(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, identityFile))
 	return errors.Is(err, fs.ErrNotExist)

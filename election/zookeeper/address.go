@@ -14,7 +14,7 @@ const (
 	maxServers  = 31
 )
 
-// IsAddress tells whether s is meant to be an address of a path on a ZooKeeper ensemble, rather than of a master.
+// IsAddress reports whether s is meant as a ZooKeeper address rather than a master's.
 func IsAddress(s string) bool { return strings.HasPrefix(s, scheme) }
 
 // An Address is a path on an ensemble, as in zk://user:password@host1:2181,host2/path.

@@ -14,38 +14,41 @@ import (
 
 // Errors that Run wraps.
 var (
-	// ErrForeign says that the path belongs to another cluster, or to something else, or that the registry that was there is gone.
+	// ErrForeign means that the path belongs to another cluster or program, or that its registry has
+	// disappeared.
 	ErrForeign = errors.New("zookeeper: the path is not this cluster's")
-	// ErrNotAllowed says that the ensemble does not let these credentials read or write below the path.
+	// ErrNotAllowed means that the ensemble's ACLs deny these credentials access to the path.
 	ErrNotAllowed = errors.New("zookeeper: not allowed with these credentials")
-	// ErrSASL says that the ensemble lets in only who authenticates by a scheme of SASL, which is not supported.
+	// ErrSASL means that the ensemble requires SASL, which is not supported.
 	ErrSASL = errors.New("zookeeper: sasl: not supported; use digest or TLS")
-	// ErrDuplicateID says that another master runs under this master's id.
+	// ErrDuplicateID means that another master is running with this master's id.
 	ErrDuplicateID = errors.New("zookeeper: another master has this id")
-	// ErrDamaged says that a node does not hold what a master writes.
+	// ErrDamaged means that a ZooKeeper node does not hold what a master wrote.
 	ErrDamaged = errors.New("zookeeper: damaged")
 )
 
 // Config says where the ensemble is and who this master is. Only Address is required.
 type Config struct {
-	// Address is the path of the cluster on the ensemble: zk://user:password@host1:2181,host2/path. With user and password all that is
-	// written can be changed, and all but who leads be read, by them alone: they are for the digest scheme. SASL (Kerberos, DIGEST-MD5) is
-	// not supported; use digest, or TLS, or both. Required.
+	// Address is the cluster's path on the ensemble: zk://user:password@host1:2181,host2/path. The
+	// user and password are for the digest scheme. With them, only the masters can write, and others
+	// can read only who leads. SASL (Kerberos, DIGEST-MD5) is not supported; use digest, TLS or
+	// both. Required.
 	Address string
-	// Cluster is the cluster's name; a path of another is refused. Defaults to "meros".
+	// Cluster is the cluster's name; another cluster's path is refused. Defaults to "meros".
 	Cluster string
 	// NodeID is this master's id, unique in the cluster. Defaults to one that is derived from Env.Advertise.
 	NodeID string
-	// Dir is a folder in which this master remembers which registry it belongs to, so that one that was lost or replaced is refused
-	// rather than begun anew. Defaults to none.
+	// Dir is a directory in which this master records its registry, so that it refuses a lost or
+	// replaced one instead of starting a new cluster. Defaults to none.
 	Dir string
-	// SessionTimeout is after how long without a word the ensemble gives this master up and another may lead; the ensemble may impose
-	// another time. Defaults to 10 s.
+	// SessionTimeout is how long this master may be silent before the ensemble lets another lead.
+	// The ensemble may impose another value. Defaults to 10 s.
 	SessionTimeout time.Duration
-	// SnapshotEvery is after how many entries a snapshot takes the place of the entries before it. Defaults to 8192.
+	// SnapshotEvery is the number of entries between two snapshots. Defaults to 8192.
 	SnapshotEvery int
-	// MaxSnapshot bounds a snapshot, in bytes. An ensemble keeps the last two, and the log after them, in memory; while the state is larger, the log
-	// grows. Defaults to 2 GiB: half of it is for what frameworks store, as much as a master allows by default, and half for all else.
+	// MaxSnapshot limits a snapshot, in bytes. The ensemble keeps the last two, and the log after
+	// them, in memory. While the state is larger, the log grows instead. Defaults to 2 GiB, twice
+	// the default limit of the frameworks' stores.
 	MaxSnapshot int64
 	// Dial opens connections to servers. Defaults to TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -76,7 +79,7 @@ const (
 	maxName    = 128
 )
 
-// Validate tells which field is wrong and what is allowed.
+// Validate reports the first invalid field and its allowed values.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	if _, err := ParseAddress(c.Address); err != nil {

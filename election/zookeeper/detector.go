@@ -17,7 +17,7 @@ import (
 type DetectorConfig struct {
 	// Address is the path of the cluster, as in Config. Credentials are not needed to find the leader. Required.
 	Address string
-	// SessionTimeout is after how long a server that says nothing is given up. Defaults to 10 s.
+	// SessionTimeout is how long a server may be silent before another is tried. Defaults to 10 s.
 	SessionTimeout time.Duration
 	// Dial opens connections to servers. Defaults to TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -66,9 +66,9 @@ func NewDetector(cfg DetectorConfig) (*Detector, error) {
 	return &Detector{cfg: cfg, address: address, ctx: ctx, cancel: cancel, changed: make(chan struct{})}, nil
 }
 
-// Detect returns the leader as soon as it differs from previous. While the ensemble does not answer, the leader that was last known is
-// taken for the leader. It returns net.ErrClosed after Close, the ensemble's refusal where the record may not be read, and with ctx's error
-// why no server could be reached, if none could.
+// Detect returns the leader as soon as it differs from previous. While the ensemble is unreachable,
+// the last known leader stands. It returns net.ErrClosed after Close, and the ensemble's error if
+// the record may not be read. When ctx ends, the error includes why no server was reached.
 func (d *Detector) Detect(ctx context.Context, previous election.Peer) (election.Peer, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -115,8 +115,8 @@ func (e *Elector) compare() {
 	}
 }
 
-// Run implements election.Elector. An ensemble that does not answer is waited for; one that refuses this master, or whose path is not
-// this cluster's, ends it.
+// Run implements election.Elector. It waits for an unreachable ensemble, and fails if the ensemble
+// refuses this master or the path is another cluster's.
 func (e *Elector) Run(ctx context.Context, env election.Env) error {
 	if e.started.Swap(true) {
 		return errors.New("zookeeper: Run was called twice")

@@ -15,7 +15,7 @@ import (
 
 var _ election.Membership = (*Elector)(nil)
 
-// ErrByThemselves is returned by Add and Remove: a master takes part for as long as it runs.
+// ErrByThemselves is returned by Add and Remove: with ZooKeeper, a master is a member while it runs.
 var ErrByThemselves = errors.New("zookeeper: masters come and go by themselves: start the one that is to come, stop the one that is to go")
 
 // Add implements election.Membership. It returns ErrByThemselves.

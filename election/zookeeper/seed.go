@@ -14,9 +14,10 @@ import (
 	"github.com/meros-project/meros/internal/integrity"
 )
 
-// Seed makes cfg.Address, a path that is empty or missing, that of a cluster which begins with the state snap, as that of entry index, which must be
-// positive. Masters that are started with the same address and empty folders go on from there; before Seed has returned nil they are refused. After an
-// error it may be called again, and begins anew. It waits for an ensemble that does not answer until ctx ends.
+// Seed creates a cluster at cfg.Address, which must be empty or missing. Its state is snap, at the
+// positive log index index. Start the masters with that address and empty directories; they are
+// refused until Seed has returned nil. It may be repeated after an error, and waits for an
+// unreachable ensemble until ctx ends.
 func Seed(ctx context.Context, cfg Config, index uint64, snap election.Snapshot) error {
 	e, err := New(cfg)
 	if err != nil {

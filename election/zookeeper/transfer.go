@@ -16,9 +16,10 @@ type heir struct {
 	done chan error // has what became of the hand-over
 }
 
-// Transfer implements election.Transferer. The master must run and stand in the queue; those between are sent to its end, in one step with
-// the leader itself, so that nobody leads for as long as after a resignation, and no longer. It returns when that master leads, and an error
-// that says who does if another was first.
+// Transfer implements election.Transferer. The master must be a running candidate. The leader and
+// the candidates before it move to the end of the queue in one transaction, so the gap is no longer
+// than after a resignation. Transfer returns when that master leads, or an error that names another
+// winner.
 func (e *Elector) Transfer(ctx context.Context, id string) error {
 	e.mu.Lock()
 	t := e.term
