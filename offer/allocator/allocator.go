@@ -7,21 +7,24 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// An Allocator decides who is offered what. It is pure: it has no clock, and the same events and runs with the same times give the
-// same allotments. It is not safe for concurrent use.
+// An Allocator decides which resources are offered to which framework. It is deterministic and has
+// no clock: the same events and runs, at the same times, give the same allotments. It is not safe
+// for concurrent use.
 type Allocator interface {
-	// Apply tells the allocator what has happened. Events about slaves and frameworks that it does not know are ignored, but for those
-	// that make them known. What Validate refuses changes nothing.
+	// Apply updates the allocator with an event. Events about unknown slaves and frameworks are
+	// ignored, except those that add them. An event that Validate refuses changes nothing.
 	Apply(now time.Time, ev Event) error
 	// Validate returns the error that Apply would return now, and changes nothing. It names the field, the value and what is allowed.
 	Validate(ev Event) error
-	// Run decides: it appends to out what is to be offered now and counts it as allocated from then on. It looks only at what has
-	// changed since the last run; when nothing has, it costs nothing. A run may leave work over; see Deadline.
+	// Run appends the resources to offer now to out, and counts them as allocated from then on. It
+	// examines only what has changed since the last run, so an idle run costs nothing. A run may
+	// leave work for the next; see Deadline.
 	Run(now time.Time, out []Allotment) []Allotment
-	// Deadline reports when a Run or an Inverse is next worth making: a time that is not after now while work is pending, the expiry of
-	// the next filter, or the zero time.
+	// Deadline reports when Run or Inverse should next be called: a time not after now while work is
+	// pending, the expiry of the next filter, or the zero time.
 	Deadline() time.Time
-	// Inverse appends to out what frameworks are to be asked to give back because of maintenance; see SlaveUnavailable.
+	// Inverse appends to out the inverse offers that planned maintenance calls for; see
+	// SlaveUnavailable.
 	Inverse(now time.Time, out []Inverse) []Inverse
 }
 
@@ -33,7 +36,8 @@ type Allotment struct {
 	Resources resource.Resources
 }
 
-// An Inverse is one future inverse offer: a framework holds something on a slave that is planned to be out of service.
+// An Inverse is a future inverse offer: a framework holds resources on a slave with planned
+// maintenance.
 type Inverse struct {
 	Framework      offer.FrameworkID
 	Slave          offer.SlaveID
@@ -43,7 +47,7 @@ type Inverse struct {
 // An Event is one of the plain structs below.
 type Event interface{ event() }
 
-// SlaveAdded brings a slave in, or back. Used is what its tasks, executors and volumes in use hold already.
+// SlaveAdded adds or re-adds a slave. Used is what its tasks, executors and volumes already use.
 type SlaveAdded struct {
 	Slave    offer.Slave // Resources is the total
 	Used     []Allotment // Slave fields are ignored
@@ -53,16 +57,16 @@ type SlaveAdded struct {
 // SlaveUpdated replaces a slave's total, attributes and domain.
 type SlaveUpdated struct{ Slave offer.Slave }
 
-// SlaveActive says whether a slave takes part in offers.
+// SlaveActive says whether a slave's resources are offered.
 type SlaveActive struct {
 	Slave  offer.SlaveID
 	Active bool
 }
 
-// SlaveRemoved takes a slave and everything allocated on it out.
+// SlaveRemoved removes a slave and all allocations on it.
 type SlaveRemoved struct{ Slave offer.SlaveID }
 
-// FrameworkAdded brings a framework in. Suppressed roles start without offers.
+// FrameworkAdded adds a framework. Suppressed roles start without offers.
 type FrameworkAdded struct {
 	Framework  offer.Framework
 	Suppressed []string
@@ -75,28 +79,31 @@ type FrameworkUpdated struct {
 	Suppressed []string
 }
 
-// FrameworkActive says whether a framework takes part in offers. Going inactive clears its filters.
+// FrameworkActive says whether a framework receives offers. Deactivation clears its filters.
 type FrameworkActive struct {
 	Framework offer.FrameworkID
 	Active    bool
 }
 
-// FrameworkRemoved takes a framework out. What it holds, such as tasks that are still being killed, stays held until it is recovered.
+// FrameworkRemoved removes a framework. Its resources, such as those of tasks that are still being
+// killed, stay allocated until they are recovered.
 type FrameworkRemoved struct{ Framework offer.FrameworkID }
 
-// Used tells of resources that a framework holds and that did not come from this allocator's allotments, such as a task that a slave
-// brings back.
+// Used reports resources that a framework holds but that this allocator did not allot, such as those
+// of a task on a re-registering slave.
 type Used struct{ Allotment }
 
-// Recovered returns allotted or used resources. Refuse above zero sets a filter: until now+Refuse, nothing contained in the resources is
-// allotted to the same framework in the same role on the same slave. An allotment that is larger in any way passes.
+// Recovered returns allotted or used resources to the pool. A positive Refuse sets a filter: until
+// now+Refuse, no subset of the resources is allotted to the same framework in the same role on the
+// same slave. An allotment that is larger in any way passes the filter.
 type Recovered struct {
 	Allotment
 	Refuse time.Duration
 }
 
-// Converted replaces, on one slave and in what one framework holds there, From by To: a reservation or a volume was made or undone. The
-// slave's total changes likewise. An empty Framework converts unallocated resources (an operator's operation).
+// Converted replaces From by To in a slave's total and in one framework's allocation there, after a
+// reservation or a volume was created or removed. An empty Framework converts unallocated resources
+// (an operator's operation).
 type Converted struct {
 	Framework offer.FrameworkID
 	Role      string
@@ -104,22 +111,25 @@ type Converted struct {
 	From, To  resource.Resources
 }
 
-// Answered says that the offer made of an allotment is not outstanding any more: it was accepted, declined or rescinded. There is exactly one
-// for each allotment that Run has returned; the removal of the slave or of the framework counts as the answers of theirs.
+// Answered reports that an allotment's offer was accepted, declined or rescinded. Send exactly one
+// for each allotment that Run returned. Removing the slave or the framework counts as answering its
+// offers.
 type Answered struct {
 	Framework offer.FrameworkID
 	Role      string
 	Slave     offer.SlaveID
 }
 
-// SlaveUnavailable says when a slave is planned to be out of service; nil ends it. It does not stop offers. Each framework that holds
-// something there is asked for it back, see Inverse: once, and again when the plan has changed or its refusal has ended.
+// SlaveUnavailable sets a slave's maintenance window; nil clears it. It does not stop offers. Each
+// framework with resources there gets one inverse offer (see Inverse), and another when the window
+// changes or its refusal expires.
 type SlaveUnavailable struct {
 	Slave          offer.SlaveID
 	Unavailability *offer.Unavailability
 }
 
-// InverseAnswered is a framework's answer to an inverse offer. While Refuse lasts there is no new one, whatever the answer was.
+// InverseAnswered is a framework's answer to an inverse offer. It gets no new one until Refuse has
+// passed, whatever the answer was.
 type InverseAnswered struct {
 	Framework offer.FrameworkID
 	Slave     offer.SlaveID
@@ -127,8 +137,8 @@ type InverseAnswered struct {
 	Refuse    time.Duration
 }
 
-// Whitelist names the hosts whose slaves take part in offers. All, as at the beginning, lifts it. A slave that is not listed is as an
-// inactive one.
+// Whitelist names the hosts whose slaves are offered. All, the initial state, removes the
+// restriction. An unlisted slave is treated as inactive.
 type Whitelist struct {
 	All   bool
 	Hosts []string
@@ -146,16 +156,18 @@ type Revived struct {
 	Roles     []string
 }
 
-// Requested replaces what a framework says it could use in a role; see message Request of the scheduler API. While there are needs, only
-// what contains one of them is allotted to it, and slaves that have one of them free are served first. No needs end the hint.
+// Requested replaces a framework's resource requests in a role (the scheduler API's Request call).
+// While it has needs, it gets only allotments that contain one of them, and slaves that can meet one
+// are served first. An empty list removes the hint.
 type Requested struct {
 	Framework offer.FrameworkID
 	Role      string
 	Needs     []resource.Quantities
 }
 
-// RoleSet sets what a role is entitled to. Weight is in thousandths; zero means the default of 1000. Force has it even if the cluster is
-// too small for the guarantees, the roles above or below do not agree, or the role consumes more than the limit already.
+// RoleSet sets a role's weight and quota. Weight is in thousandths; zero means the default of 1000.
+// Force sets the quota even if the cluster is too small for the guarantees, it conflicts with a
+// parent or child role, or the role already consumes more than the limit.
 type RoleSet struct {
 	Role      string
 	Weight    resource.Scalar

@@ -7,9 +7,10 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// Check compares everything that is kept incrementally with what it must be, and returns an error that names the first difference. It
-// takes time in proportion to the whole state and is for tests. What is held and what is free on a slave must add up to its total
-// exactly (R1), nothing twice (R2), unless the slave's total was reduced below what is held there.
+// Check recomputes all incrementally maintained state and returns an error for the first difference.
+// It is for tests, and takes time proportional to the whole state. A slave's allocated and free
+// resources must add up to exactly its total (R1), with nothing counted twice (R2), unless the total
+// was reduced below the allocation.
 func (a *Hierarchical) Check() error {
 	var total, available vec
 	held := make([]vec, len(a.clients))

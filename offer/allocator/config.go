@@ -17,7 +17,7 @@ const maxKinds = 256
 // maxFiltersPerPair bounds the filters of one framework in one role on one slave; the one that expires first gives way.
 const maxFiltersPerPair = 8
 
-// Bounds of what Config.Validate and Validate let in.
+// Limits that Config.Validate and Validate enforce.
 const (
 	// MaxScarce bounds Config.Scarce.
 	MaxScarce = 32
@@ -34,15 +34,18 @@ type Policy uint8
 
 // The policies.
 const (
-	// DominantShares has the lowest weighted dominant share come first, at every level of the tree of roles.
+	// DominantShares serves the lowest weighted dominant share first, at every level of the role
+	// tree.
 	DominantShares Policy = iota
-	// Random draws an order for each slave, at every level of the tree: who comes first is chosen in proportion to the weights.
+	// Random draws an order for each slave, at every level of the role tree. The chance of being
+	// first is proportional to the weight.
 	Random
 )
 
 // A Config configures a Hierarchical. The zero value is meaningful.
 type Config struct {
-	// Seed chooses among the orders in which slaves are tried, and those of the Random policy. Any value will do, the default of 0 as well.
+	// Seed determines the order in which slaves are tried, and the draws of the Random policy.
+	// Defaults to 0, which is as good as any other value.
 	Seed uint64
 
 	// Policy is how frameworks are ordered. Defaults to DominantShares.
@@ -52,14 +55,16 @@ type Config struct {
 	// for plain offers. Defaults to none.
 	Order Order
 
-	// MinAllocatable is the smallest offer worth making: one goes out only if it contains any one of the sets. A framework may override it
-	// role by role. A list with one empty set lets every offer that is not empty through. Defaults to cpus:0.01 or mem:32.
+	// MinAllocatable is the minimum size of an offer: it must contain at least one of the sets. A
+	// framework may override it for each role. A list with one empty set allows every non-empty
+	// offer. Defaults to cpus:0.01 or mem:32.
 	MinAllocatable []resource.Quantities
 
 	// ExcludeFromFairness names scalars that do not count in dominant shares. Defaults to none.
 	ExcludeFromFairness []string
 
-	// MaxWork bounds one Run, in frameworks and slaves looked at; the rest is carried over. Defaults to DefaultMaxWork.
+	// MaxWork limits the frameworks and slaves that one Run examines; the rest is left for the next.
+	// Defaults to DefaultMaxWork.
 	MaxWork int
 
 	// Region is the master's fault domain: slaves in another region are offered to RegionAware frameworks only. Defaults to none, and then
@@ -69,16 +74,18 @@ type Config struct {
 	// GPUsToAll offers slaves with GPUs also to frameworks without GPUResources. Defaults to hiding such slaves from them.
 	GPUsToAll bool
 
-	// Scarce names scalars that few slaves have. A slave that has any of one is offered only to frameworks that have asked for it in that
-	// role, with a need that has it (Requested). GPUs are scarce unless GPUsToAll says otherwise; GPUResources counts as having asked.
-	// Defaults to none but GPUs.
+	// Scarce names scalars that few slaves have. A slave with such a resource is offered only to
+	// frameworks that have requested it in that role (see Requested). GPUs are scarce unless
+	// GPUsToAll is set, and the GPUResources capability counts as a request for them. Defaults to
+	// GPUs only.
 	Scarce []string
 
-	// MaxOutstanding bounds the allotments of one framework that are not Answered. Defaults to 0: no bound, and Answered says nothing.
+	// MaxOutstanding limits a framework's allotments that are not Answered. Defaults to 0: there is
+	// no limit, and Answered has no effect.
 	MaxOutstanding int
 
-	// OfferShare is what part of a slave's total one allotment may take, in thousandths; see the package comment. Defaults to 0, which is
-	// the same as 1000: whole slaves.
+	// OfferShare is the fraction of a slave's total that one allotment may take, in thousandths; see
+	// the package comment. Defaults to 0, which means 1000: whole slaves.
 	OfferShare resource.Scalar
 }
 
@@ -118,8 +125,9 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// Hierarchical is an Allocator that shares by weighted dominant resource fairness over a tree of roles. New makes one. It is not safe for
-// concurrent use, and keeps no reference to what it is given but for resources, which are immutable.
+// Hierarchical is an Allocator that applies weighted dominant resource fairness (DRF) to a tree of
+// roles. Create one with New. It is not safe for concurrent use. It keeps no reference to its
+// arguments, except to resources, which are immutable.
 type Hierarchical struct {
 	cfg   Config
 	kinds kinds
@@ -191,7 +199,8 @@ type Hierarchical struct {
 	run   run
 }
 
-// New returns an allocator that knows no slave, no framework and no role. It panics with the error of a Config that is not valid.
+// New returns an allocator without slaves, frameworks or roles. It panics if the Config is not
+// valid.
 func New(cfg Config) *Hierarchical {
 	if err := cfg.Validate(); err != nil {
 		panic("allocator: " + err.Error())

@@ -8,8 +8,9 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// Describe prints the state as aligned tables, sorted by name: the roles with their shares and quotas, the frameworks in their roles, the
-// slaves, planned maintenance and who was asked because of it, and the filters. Shares are percentages of the cluster, before weights.
+// Describe prints the state as tables sorted by name: roles with their shares and quotas,
+// frameworks, slaves, planned maintenance with its inverse offers, and filters. Shares are
+// percentages of the cluster, before weights.
 func (a *Hierarchical) Describe() string {
 	var b strings.Builder
 	table(&b, "role\tweight\tshare\tcount\tconsumed\tguarantee\tlimit", func(row func(string, ...any)) {

@@ -10,9 +10,10 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// Bounds of one Explain.
+// Limits of one call of Explain.
 const (
-	// MaxExplained bounds the pairs of a role and a slave that are looked at; Explanation.Unseen counts the others.
+	// MaxExplained limits the (role, slave) pairs that are examined; Explanation.Unseen counts the
+	// rest.
 	MaxExplained = 1 << 17
 	// MaxFindings bounds Explanation.Findings; Explanation.More counts the others.
 	MaxFindings = 64
@@ -24,53 +25,59 @@ const (
 	maxNamed = 3
 )
 
-// A Cause is why a framework is offered nothing of a slave, or that it is. They are in the order in which a run looks at them.
+// A Cause says why a slave's resources are not offered to a framework, or that they are. Causes are
+// numbered in the order in which a run checks them.
 type Cause uint8
 
 // The causes. Those up to TooManyOffers concern the framework and are the same for all slaves.
 const (
 	// NotSubscribed: the framework is not subscribed to the role.
 	NotSubscribed Cause = iota + 1
-	// Inactive: the framework is not connected, or takes no part in offers for another reason.
+	// Inactive: the framework is disconnected or otherwise inactive.
 	Inactive
 	// SuppressedRole: the framework wants no offers in the role.
 	SuppressedRole
-	// TooManyOffers: as many offers of the framework are outstanding as Config.MaxOutstanding allows. Want are outstanding, Have are allowed.
+	// TooManyOffers: the framework has reached Config.MaxOutstanding. Want is the number of
+	// outstanding offers, and Have is the limit.
 	TooManyOffers
 	// NoSlaves: there is no slave at all.
 	NoSlaves
-	// SlaveInactive: the slave takes no part in offers; it is draining, deactivated or not connected.
+	// SlaveInactive: the slave is draining, deactivated or not connected.
 	SlaveInactive
 	// NotListed: the slave's host, Of, is not on the whitelist.
 	NotListed
 	// Constrained: the slave does not meet the constraints of the role; see Miss.
 	Constrained
-	// NotCompared: no run has compared the constraints with the slave yet, and there are too many such slaves to do it now.
+	// NotCompared: no run has checked the constraints against the slave yet, and there are too many
+	// such slaves to check now.
 	NotCompared
 	// ScarceKind: the slave has some of Of, which is scarce, and the framework has not asked for it.
 	ScarceKind
 	// Remote: the slave is in the region Of, and the framework is not RegionAware.
 	Remote
-	// Reserved: what would be enough is reserved to the role Of. Resources are some of it; the framework sees Have of Name, and Want is
-	// needed.
+	// Reserved: the missing resources are reserved for the role Of, and Resources lists some of
+	// them. The framework can use Have of the scalar Name, and needs Want.
 	Reserved
-	// Hidden: what would be enough is of a sort that the framework does not understand; Capability says which. Resources, Name, Have and Want as of Reserved.
+	// Hidden: the missing resources need a Capability that the framework lacks. Resources, Name,
+	// Have and Want are as for Reserved.
 	Hidden
-	// Filtered: the framework has refused Resources, and Wait is left.
+	// Filtered: the framework has declined Resources, and the filter expires after Wait.
 	Filtered
 	// OverLimit: the limit of the role Of leaves Have of the scalar Name, and Want is needed. Limit and Consumed are the role's.
 	OverLimit
-	// KeptBack: of the scalar Name the guarantees, some of which are in Promises, leave Have, and Want is needed.
+	// KeptBack: quota guarantees, some of which are in Promises, leave Have of the scalar Name, and
+	// Want is needed.
 	KeptBack
-	// BelowMinimum: the slave has Have of the scalar Name for the framework, and Want, in Set, is the least that is worth an offer. Total is
-	// what it would have if nobody held anything.
+	// BelowMinimum: the slave has Have of the scalar Name for the framework, but the minimum
+	// allocatable, Set, requires Want. Total is the amount if nothing were allocated.
 	BelowMinimum
-	// NotNeeded: it is not what the framework has said it needs. Set is what comes nearest; Name, Have, Want and Total as of BelowMinimum.
+	// NotNeeded: the free resources meet none of the framework's requests. Set is the closest
+	// request; Name, Have, Want and Total are as for BelowMinimum.
 	NotNeeded
-	// OthersTurn: Rival comes first, or holds what is missing if its Resources are not empty.
+	// OthersTurn: Rival comes first or, if its Resources are not empty, holds the missing resources.
 	OthersTurn
-	// Holding: the framework holds Resources there, offered or used, and there is nothing more. Offers of them are known to be outstanding,
-	// if Config.MaxOutstanding has them counted.
+	// Holding: the framework already holds Resources there, offered or used, and nothing else is
+	// free. Offers counts its outstanding offers if Config.MaxOutstanding is set.
 	Holding
 	// NextRun: the framework will be offered Resources, or more, in the next run.
 	NextRun
@@ -89,17 +96,17 @@ func (c Cause) String() string {
 	return causes[c]
 }
 
-// A Finding is one cause, for one slave or for as many as it is the same for.
+// A Finding is one cause, with the slaves to which it applies.
 type Finding struct {
 	Cause    Cause
-	Role     string          // of the framework, that it is about
-	Slaves   int             // how many slaves it is so for
-	Examples []offer.SlaveID // at most 3 of them: where most is missing, or it takes longest, first
+	Role     string          // the framework's role that the finding is about
+	Slaves   int             // the number of slaves to which it applies
+	Examples []offer.SlaveID // at most 3 of them, with the largest shortfall or longest wait first
 
-	// The rest depends on the cause, and is about one slave: the one where least is missing.
-	Slave      offer.SlaveID // empty for what concerns the framework alone
+	// The other fields depend on the cause, and describe the slave with the smallest shortfall.
+	Slave      offer.SlaveID // empty if the cause concerns only the framework
 	Of         string        // a role, a host, a scarce kind or a region
-	Name       string        // of a scalar; empty if nothing at all is there
+	Name       string        // a scalar's name; empty if nothing is free
 	Want, Have resource.Scalar
 	Total      resource.Scalar
 	Limit      resource.Scalar
@@ -107,24 +114,25 @@ type Finding struct {
 	Set        resource.Quantities
 	Resources  resource.Resources
 	Wait       time.Duration
-	Offers     int // outstanding ones, as far as they are counted
+	Offers     int // outstanding offers, if they are counted
 	Miss       *offer.Miss
 	Capability offer.Capabilities
 	Promises   []Promise
 	Rival      *Rival
 
-	Change Change // the smallest that would end this cause
+	Change Change // the smallest change that would remove this cause
 }
 
-// A Promise is a guarantee that is not met: Guarantee of a scalar, of which Consumed is.
+// A Promise is an unmet quota guarantee for a scalar: the role uses Consumed of Guarantee.
 type Promise struct {
 	Role                string
 	Guarantee, Consumed resource.Scalar
 }
 
-// A Rival is another framework that comes before the one that was asked about. Both have a common role, Level ("" is the top), and below it
-// they part: Mine and Its are the roles or frameworks there, and MyShare and ItsShare their weighted dominant shares in millionths of the
-// cluster. Under the Random policy the shares are 0, and the order is drawn for each slave.
+// A Rival is a framework that comes before the one being explained. Level is their closest common
+// role ("" is the root). Mine and Its are its two children, roles or frameworks, that lead to them.
+// MyShare and ItsShare are those children's weighted dominant shares, in millionths of the cluster.
+// Under the Random policy both shares are 0, and the order is drawn for each slave.
 type Rival struct {
 	Framework         offer.FrameworkID
 	Role              string
@@ -132,7 +140,7 @@ type Rival struct {
 	Mine, Its         string
 	MyShare, ItsShare int64
 	Later             bool               // it comes later now; it came first when it got Resources
-	Resources         resource.Resources // what it holds of the slave
+	Resources         resource.Resources // its allocation on the slave
 	random            bool
 	guaranteed        bool // it comes first because of its guarantee
 }
@@ -142,19 +150,20 @@ type Explanation struct {
 	Framework offer.FrameworkID
 	Role      string        // as asked; empty for all
 	Slave     offer.SlaveID // as asked; empty for all
-	Slaves    int           // how many there are, or 1
+	Slaves    int           // the number of slaves, or 1 if Slave is set
 	Findings  []Finding
 	More      int // findings beyond MaxFindings
-	Unseen    int // pairs of a role and a slave beyond MaxExplained
+	Unseen    int // (role, slave) pairs beyond MaxExplained
 }
 
-// Explain says why a framework is offered nothing in a role of a slave, or that it will be, and what would change that. An empty role stands for
-// all roles that the framework is subscribed to, an empty slave for all slaves; findings that are alike are then one. What stands in the way is
-// found independently: each finding must be changed. Times are relative to now.
+// Explain reports why a framework gets no offer in a role on a slave, or that it will get one, and
+// what would change that. An empty role means all of the framework's roles, and an empty slave means
+// all slaves; equal findings are merged. Findings are independent, so all must be resolved. Times
+// are relative to now. It fails if the framework or the slave is unknown.
 //
-// It changes nothing and is computed from what the allocator has for its own use, so that it costs nothing when nobody asks. One slave costs as
-// much as a run that looks at it, and as one look at each rival if it is somebody's turn. All slaves cost O(slaves + what is held on them), with
-// one walk from the role to the root for each, and at most MaxExplained looks. It fails if the framework or the slave is not known.
+// Explain changes nothing and needs no extra state. One slave costs as much as a run that examines
+// it, plus one check of each rival. All slaves cost O(slaves + their allocations), with one walk
+// from the role to the root for each, for at most MaxExplained pairs.
 func (a *Hierarchical) Explain(now time.Time, framework offer.FrameworkID, role string, on offer.SlaveID) (Explanation, error) {
 	out := Explanation{Framework: framework, Role: role, Slave: on}
 	f := a.frameworks[framework]

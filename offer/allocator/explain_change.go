@@ -8,10 +8,10 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// A ChangeKind is what is to be done; its fields are in Change.
+// A ChangeKind is a kind of remedy. Its parameters are fields of Change.
 type ChangeKind uint8
 
-// The changes. The zero value is none: nothing need be done.
+// The remedies. The zero value means that nothing needs to change.
 const (
 	// Subscribe: the framework subscribes to Role.
 	Subscribe ChangeKind = iota + 1
@@ -21,7 +21,7 @@ const (
 	Revive
 	// AnswerOffers: the framework accepts or declines as many of its offers as Amount says.
 	AnswerOffers
-	// AddSlave: a slave is added that has more.
+	// AddSlave: a slave with more resources is added.
 	AddSlave
 	// ActivateSlave: Slave is reactivated, or connects again.
 	ActivateSlave
@@ -35,7 +35,7 @@ const (
 	AddCapability
 	// Unreserve: Amount of Name on Slave is no longer reserved to Role.
 	Unreserve
-	// WaitOrRevive: nothing for as long as Wait says, or the framework revives Role.
+	// WaitOrRevive: the time Wait passes, or the framework revives Role.
 	WaitOrRevive
 	// RaiseLimit: the limit of Role for Name goes from From to To.
 	RaiseLimit
@@ -43,11 +43,11 @@ const (
 	FreeAnywhere
 	// FreeOn: Amount of Name becomes free on Slave.
 	FreeOn
-	// AskLess: the framework makes do with less of Name in Role: Slave has Amount in all.
+	// AskLess: the framework requests less of Name in Role, because Slave has only Amount in total.
 	AskLess
 	// RaiseWeight: the weight of Role goes from From to To.
 	RaiseWeight
-	// AwaitTurn: nothing but time: shares change with what is launched and what ends.
+	// AwaitTurn: the framework waits, because shares change as tasks start and end.
 	AwaitTurn
 )
 
@@ -64,7 +64,7 @@ func (k ChangeKind) String() string {
 	return changeNames[k]
 }
 
-// A Change is what would end a cause.
+// A Change is a remedy for a Cause.
 type Change struct {
 	Kind       ChangeKind
 	Role       string
@@ -77,7 +77,7 @@ type Change struct {
 	Capability offer.Capabilities
 }
 
-// String says it to an operator, in the imperative; empty for none.
+// String returns the remedy as an instruction to an operator, or "" if there is none.
 func (c Change) String() string {
 	switch c.Kind {
 	case Subscribe:

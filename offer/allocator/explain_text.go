@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// String says it in sentences, one line for each finding.
+// String returns one line of text for each finding.
 func (e Explanation) String() string {
 	var b strings.Builder
 	for i := range e.Findings {
@@ -20,7 +20,7 @@ func (e Explanation) String() string {
 	return b.String()
 }
 
-// String says it in a sentence.
+// String describes the finding in a sentence.
 func (f Finding) String() string { return f.sentence(0) }
 
 // sentence says where of so many slaves, why, and what would change it.
@@ -154,7 +154,7 @@ func (f *Finding) whyConstrained() string {
 	return fmt.Sprintf("alternative %d of the constraints comes nearest: %s fails%s, the slave %s", f.Miss.Group+1, f.Miss.Constraint, more, value)
 }
 
-// String compares the two.
+// String compares the rival with the framework being explained.
 func (r *Rival) String() string {
 	who := fmt.Sprintf("%s in %s", r.Framework, r.Role)
 	if len(r.Resources) > 0 {

@@ -2,7 +2,7 @@ package allocator
 
 import "time"
 
-// Apply takes in what has happened; see Allocator.
+// Apply implements Allocator.
 func (a *Hierarchical) Apply(now time.Time, ev Event) error {
 	if err := a.Validate(ev); err != nil {
 		return err
@@ -52,7 +52,7 @@ func (a *Hierarchical) Apply(now time.Time, ev Event) error {
 	return nil
 }
 
-// Deadline reports when to run next; see Allocator.
+// Deadline implements Allocator.
 func (a *Hierarchical) Deadline() time.Time {
 	a.wakeShort()
 	if a.pending() || len(a.maintained.slaves) > 0 && (a.maintained.all || a.maintained.stale) {

@@ -95,7 +95,8 @@ func (a *Hierarchical) forgetAsked(f *framework) {
 	}
 }
 
-// Inverse says what is to be asked back; see Allocator. Slaves come in the order of their arrival, and so do the frameworks of each.
+// Inverse implements Allocator. Slaves, and the frameworks on each, are in the order in which they
+// were added.
 func (a *Hierarchical) Inverse(now time.Time, out []Inverse) []Inverse {
 	at := a.clock.read(now)
 	if !a.inverseDue(at) {

@@ -68,7 +68,7 @@ type proposal struct {
 	trimmed    lot // built on demand
 }
 
-// Run decides; see Allocator.
+// Run implements Allocator.
 func (a *Hierarchical) Run(now time.Time, out []Allotment) []Allotment {
 	at := a.clock.read(now)
 	a.sweep()

@@ -8,7 +8,7 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// Validate says whether Apply would refuse an event now, and why; see Allocator.
+// Validate implements Allocator.
 func (a *Hierarchical) Validate(ev Event) error {
 	switch ev := ev.(type) {
 	case SlaveAdded:

@@ -2,7 +2,7 @@ package resource
 
 import "strconv"
 
-// Error is what this package returns for input that is not valid. It is a value that a caller may show to whoever sent the input.
+// Error describes invalid input. It is safe to show to the sender of the input.
 type Error struct {
 	// Field says which part is wrong, such as "cpus" or "reservations[1].role".
 	Field string

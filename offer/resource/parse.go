@@ -9,10 +9,11 @@ import (
 // MaxTextBytes is the longest text or JSON that Parse and UnmarshalJSON read.
 const MaxTextBytes = 4 << 20
 
-// Parse reads Mesos' text form: entries "name:value" or, reserved statically, "name(role):value", separated by semicolons. A
-// value is a decimal number, ranges "[31000-32000,8080]" or a set "{a,b}". Spaces around entries, names and values do not count;
-// nor do empty entries, nor amounts of zero. Text that begins with '[' is read as JSON, which can also say dynamic reservations,
-// volumes, revocable and shared. The error is an *Error.
+// Parse reads Mesos' text form: entries "name:value", or "name(role):value" for a static
+// reservation, separated by semicolons. A value is a decimal number, ranges "[31000-32000,8080]" or
+// a set "{a,b}". Surrounding spaces, empty entries and zero amounts are ignored. Text that begins
+// with '[' is read as JSON, which can also express dynamic reservations, volumes, and revocable and
+// shared resources. The error is an *Error.
 func Parse(text string) (Resources, error) {
 	items, err := parseItems(text)
 	if err != nil {

@@ -105,7 +105,7 @@ func (q Quantities) Add(o Quantities) Quantities {
 	return append(append(out, q[i:]...), o[j:]...)
 }
 
-// Sub returns the difference for each name. What would be zero or less is left out, as headroom that is used up.
+// Sub returns the difference for each name, and omits results of zero or less.
 func (q Quantities) Sub(o Quantities) Quantities {
 	var out Quantities
 	j := 0

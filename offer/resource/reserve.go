@@ -46,8 +46,8 @@ func (r Resources) Unreserve() (Resources, error) {
 	return canonical(out), nil
 }
 
-// WithVolume makes r, which is one entry of reserved disk, the persistent volume v: what offer.Create takes. It fails with an *Error when r is
-// anything else, or v is not a volume that Validate allows.
+// WithVolume turns r, which must be one entry of reserved disk, into the persistent volume v, for
+// use with offer.Create. It returns an *Error if r is anything else or v is not valid.
 func (r Resources) WithVolume(v Volume) (Resources, error) {
 	if len(r) != 1 {
 		return nil, conflict(Disk, "a persistent volume is made of exactly one entry")
@@ -63,8 +63,8 @@ func (r Resources) WithVolume(v Volume) (Resources, error) {
 	return Resources{e}, nil
 }
 
-// Unstacked returns the same amounts with all reservations and volumes taken off, as if nothing had ever been reserved: what a
-// slave has, for totals and for comparing. A shared volume counts once; revocable stays apart.
+// Unstacked returns the same amounts without reservations and volumes, for totals and comparisons. A
+// shared volume counts once, and revocable resources stay separate.
 func (r Resources) Unstacked() Resources {
 	out := make(Resources, len(r))
 	for i := range r {

@@ -67,7 +67,8 @@ func (t ReservationType) String() string {
 	return "UNKNOWN"
 }
 
-// Label is a note on a reservation. Labels are part of a reservation's identity; their order is not.
+// Label is a key and value on a reservation. Labels are part of a reservation's identity; their
+// order is not.
 type Label struct{ Key, Value string }
 
 // Reservation keeps a resource for one role and the roles below it.
@@ -103,7 +104,7 @@ type Volume struct {
 	ReadOnly bool
 }
 
-// Resource is one entry: an amount of one name, with everything that tells it from other amounts of that name.
+// Resource is one entry: an amount of a named resource, with its reservations, volume and flags.
 type Resource struct {
 	// Name is the kind of resource, such as CPUs.
 	Name string

@@ -97,8 +97,8 @@ func (r Resources) Add(o Resources) Resources {
 	return append(append(out, r[i:]...), o[j:]...)
 }
 
-// Times returns what n of r are together, or false where that is not simply more of the same: r holds anything but scalars, or an amount
-// does not fit.
+// Times returns r multiplied by n. It returns false if r holds anything but scalars, or an amount
+// overflows.
 func (r Resources) Times(n int64) (Resources, bool) {
 	if n < 1 {
 		return nil, false
@@ -202,8 +202,9 @@ func (r Resources) Sub(o Resources) (Resources, bool) {
 	return out, true
 }
 
-// Contains reports whether all of o is in r, entry by entry: what is reserved does not stand in for what is not. A shared volume
-// is contained when r holds it at least once, whatever the counts.
+// Contains reports whether all of o is in r, entry by entry: reserved resources do not substitute
+// for unreserved ones. A shared volume is contained if r holds it at least once, whatever the
+// counts.
 func (r Resources) Contains(o Resources) bool { return r.covers(o, false) }
 
 func (r Resources) covers(o Resources, counting bool) bool {
@@ -245,8 +246,8 @@ func (r Resources) ContainsAny(o Resources) bool {
 	return false
 }
 
-// Same reports whether r and o are one and the same value in memory, so that what was found out about the one holds for the other. It is
-// cheap; two that are merely equal need not be the same.
+// Same reports whether r and o share the same memory, which makes it a cheap check for cached
+// results. Equal values need not be the same.
 func (r Resources) Same(o Resources) bool {
 	return len(r) == len(o) && (len(r) == 0 || &r[0] == &o[0])
 }

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// AnyRole is the role of what is not reserved.
+// AnyRole is the role of unreserved resources.
 const AnyRole = "*"
 
 const maxNameBytes = 255

@@ -26,7 +26,7 @@ func (r Resources) Named(name string) Resources {
 	return r.Filter(func(e Resource) bool { return e.Name == name })
 }
 
-// Unreserved returns the entries that are reserved to nobody.
+// Unreserved returns the entries without a reservation.
 func (r Resources) Unreserved() Resources {
 	return r.Filter(func(e Resource) bool { return !e.Reserved() })
 }
