@@ -21,14 +21,14 @@ func (t JoinToken) hash() registry.Key {
 	return registry.Key(sum[:16])
 }
 
-// The least and the most that a token may live.
+// The shortest and longest lifetime of a token.
 const (
 	MinTokenLife = time.Second
 	MaxTokenLife = 7 * 24 * time.Hour
 )
 
-// NewToken makes a token that can be used once until life is over, MinTokenLife to MaxTokenLife from now. It is kept by the masters, whoever
-// leads them. To be called on the leader, as AddMember.
+// NewToken creates a single-use token with a lifetime between MinTokenLife and MaxTokenLife. The
+// token is replicated, so it survives a change of leader. Call it on the leader.
 func (m *Master) NewToken(ctx context.Context, life time.Duration) (token JoinToken, expires time.Time, err error) {
 	if life < MinTokenLife || life > MaxTokenLife {
 		return token, expires, offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("life of a token %s: allowed is %s to %s", life, MinTokenLife, MaxTokenLife))
@@ -49,9 +49,10 @@ func (m *Master) NewToken(ctx context.Context, life time.Duration) (token JoinTo
 	return token, expires, nil
 }
 
-// JoinMember uses up a token and adds a new master without a vote, see PromoteMember. attempt is drawn at random for each attempt of a new
-// master and kept while it is repeated, so that an answer that was lost does not cost the token. A master whose id or address is a member's
-// is refused, and the token stays good. To be called on the leader, as AddMember.
+// JoinMember consumes a token and adds a new master as a non-voter; see PromoteMember. The new
+// master chooses attempt at random and reuses it in retries, so that a lost answer does not waste
+// the token. If the id or address belongs to a member, the call is refused and the token stays
+// valid. Call it on the leader.
 func (m *Master) JoinMember(ctx context.Context, p election.Peer, token JoinToken, attempt [16]byte) error {
 	if err := checkMember(p); err != nil {
 		return err
@@ -80,7 +81,7 @@ func (m *Master) JoinMember(ctx context.Context, p election.Peer, token JoinToke
 	return m.member("join", p.ID, e.AddNonVoter(ctx, p))
 }
 
-// AddNonVoter adds a master that follows the log without a vote. To be called on the leader, as AddMember.
+// AddNonVoter adds a master that replicates the log but does not vote. Call it on the leader.
 func (m *Master) AddNonVoter(ctx context.Context, p election.Peer) error {
 	if err := checkMember(p); err != nil {
 		return err
@@ -92,7 +93,8 @@ func (m *Master) AddNonVoter(ctx context.Context, p election.Peer) error {
 	return m.member("add", p.ID, e.AddNonVoter(ctx, p))
 }
 
-// PromoteMember gives a member its vote, as AddMember does, but never takes in one that is not a member any more.
+// PromoteMember makes a member a voter. Unlike AddMember, it never adds back a master that was
+// removed.
 func (m *Master) PromoteMember(ctx context.Context, p election.Peer) error {
 	e, err := m.membership()
 	if err != nil {

@@ -8,16 +8,20 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// Recorder says where a master records what its core is told while it leads, so that `meros replay` can go through its decisions again. It costs
-// little, and nothing waits for the disk: one that cannot keep up cuts the recording, with a line in the log, and not the master. While a
-// master records, its core's clock is the wall clock at the beginning of the reign, moved on by the monotonic one.
+// Recorder configures the recording of a leader's input events, from which `meros replay` repeats
+// its decisions. Recording is cheap and never blocks the master: if the disk cannot keep up, it
+// stops and logs that. While recording, the state machine's clock is the wall clock at the start of
+// the reign (leader epoch) plus the monotonic time since.
 //
-// The files hold what frameworks and slaves send, commands and environments included, and can be read by their owner alone. Each can be played
-// without the ones before it, by the same build of the program.
+// The files contain everything that frameworks and slaves send, including commands and environments,
+// so only their owner can read them. Each file can be replayed on its own, by the same build of the
+// program.
 type Recorder struct {
-	// Dir is the folder for the files, of this master alone; it is made if it is not there. Defaults to "", which records nothing.
+	// Dir is the directory for the files. It is created if needed, and must not be shared with
+	// another master. Defaults to "", which records nothing.
 	Dir string
-	// MaxBytes is the size of one file, about; a file may be twice as large as the state that it begins with. Defaults to 256 MiB.
+	// MaxBytes is the approximate size of one file. A file may grow to twice the size of the state
+	// that it begins with. Defaults to 256 MiB.
 	MaxBytes int64
 	// MaxFiles is how many files are kept; the oldest are removed. Defaults to 8.
 	MaxFiles int

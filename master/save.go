@@ -17,8 +17,9 @@ const (
 	skippedFrameworks = 1 << 18
 )
 
-// Save writes the registry to w as election.OpenSaved reads it, with everything that was committed before the call. It is made on the leader:
-// elsewhere, and on one that is deposed meanwhile, it is refused with offer.ReasonNotLeader.
+// Save writes a snapshot of the registry to w, in the format that election.OpenSaved reads. It
+// includes everything that was committed before the call. A master that does not lead, or loses
+// leadership meanwhile, refuses with offer.ReasonNotLeader.
 func (m *Master) Save(ctx context.Context, w io.Writer) error {
 	r := m.current.Load()
 	if r == nil {
@@ -63,9 +64,10 @@ func (m *Master) commit(ctx context.Context, r *reign, key registry.Key, op regi
 	}
 }
 
-// TakeUp reads a registry that Save wrote, for a log that is to begin with it. The cluster keeps its identity; reigns and ids go on above all
-// that the saved cluster can have handed out since, so that slaves believe the new masters, and one that was admitted after the registry was
-// saved comes back under its id. It refuses what a later program has written.
+// TakeUp reads a snapshot that Save wrote, to restore a cluster from it. The cluster keeps its
+// identity. The reign (leader epoch) and the ID counters advance past any value that the old cluster
+// could have reached. Slaves therefore accept the restored masters, and a slave that was admitted
+// after the snapshot keeps its ID. A snapshot from a later version is refused.
 func TakeUp(saved *election.SavedFile) (election.Snapshot, error) {
 	state, err := newFSM().read(saved.State())
 	if err != nil {

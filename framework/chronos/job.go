@@ -7,29 +7,30 @@ import (
 	"net/http"
 )
 
-// A Job is the JSON of the interface. Make one with NewJob, which has its defaults; the zero value of a field that has another default asks for what
-// it says: a Job literal is a program without a shell, for example.
+// A Job is a job definition, as in the REST API's JSON. Create one with NewJob, which sets the
+// defaults. A Job literal does not get them: for example, its command runs without a shell.
 type Job struct {
 	Name        string `json:"name"` // letters, digits, '_', '-' and '.'
 	Command     string `json:"command"`
 	Description string `json:"description"`
 	// Schedule is R[n]/[start]/period, or a crontab expression of five fields. Without Schedule and Parents it runs once, now.
 	Schedule string `json:"schedule,omitempty"`
-	// Parents are jobs after which it runs.
+	// Parents are the jobs that this job depends on.
 	Parents []string `json:"parents,omitempty"`
-	// ScheduleTimeZone is the name of the zone in which Schedule is read; one in Schedule itself is not looked at then.
+	// ScheduleTimeZone is the name of the time zone for Schedule. It overrides an offset in
+	// Schedule.
 	ScheduleTimeZone string `json:"scheduleTimeZone"`
-	Epsilon          string `json:"epsilon"`    // how late a target may start, such as PT60S
-	CatchUp          string `json:"catchup"`    // what becomes of targets that could not start in time: none, last, all
-	AtMostOnce       bool   `json:"atMostOnce"` // no second attempt of what may have started
-	Lease            string `json:"lease"`      // of tasks that may not overlap, such as PT30S
-	Async            bool   `json:"async"`      // the job reports its end itself
+	Epsilon          string `json:"epsilon"`    // how late a run may start, such as PT60S
+	CatchUp          string `json:"catchup"`    // which missed runs are made up: none, last or all
+	AtMostOnce       bool   `json:"atMostOnce"` // never retry a run that may have started
+	Lease            string `json:"lease"`      // the task lease of runs that must not overlap, such as PT30S
+	Async            bool   `json:"async"`      // the job reports its own completion
 	Retries          int    `json:"retries"`
 	Disabled         bool   `json:"disabled"`
-	SoftError        bool   `json:"softError"`  // its dependents run also when it has failed
+	SoftError        bool   `json:"softError"`  // dependents run even if it fails
 	Concurrent       bool   `json:"concurrent"` // runs may overlap
 	HighPriority     bool   `json:"highPriority"`
-	Owner            string `json:"owner"` // mail addresses with commas between
+	Owner            string `json:"owner"` // comma-separated mail addresses
 	OwnerName        string `json:"ownerName"`
 
 	Shell          bool       `json:"shell"`
@@ -39,33 +40,33 @@ type Job struct {
 	Disk           float64    `json:"disk"` // MiB
 	RunAsUser      string     `json:"runAsUser"`
 	Environment    []Variable `json:"environmentVariables"`
-	URIs           []string   `json:"uris"` // Fetch with its defaults
+	URIs           []string   `json:"uris"` // like Fetch, with default options
 	Fetch          []Fetch    `json:"fetch"`
 	Constraints    [][]string `json:"constraints"` // attribute, EQUALS LIKE or UNLIKE, value
 	Container      *Container `json:"container,omitempty"`
-	MaxCompletion  int64      `json:"maxCompletionTime"` // s; 0: no limit
-	Executor       string     `json:"executor"`          // must be empty, like the two after it
+	MaxCompletion  int64      `json:"maxCompletionTime"` // seconds; 0 means no limit
+	Executor       string     `json:"executor"`          // must be empty, like the next two fields
 	ExecutorFlags  string     `json:"executorFlags"`
 	TaskInfoData   string     `json:"taskInfoData"`
-	DataProcessing bool       `json:"dataProcessingJobType"` // its tasks say how many elements they have processed
+	DataProcessing bool       `json:"dataProcessingJobType"` // its tasks report how many elements they have processed
 
-	// What follows is told; it is not read.
+	// The remaining fields are output only, and ignored in requests.
 	SuccessCount           uint32 `json:"successCount"`
 	ErrorCount             uint32 `json:"errorCount"`
 	ErrorsSinceLastSuccess uint32 `json:"errorsSinceLastSuccess"`
-	MissedCount            uint64 `json:"missedCount"` // targets that have not started
+	MissedCount            uint64 `json:"missedCount"` // scheduled runs that did not start
 	LastSuccess            string `json:"lastSuccess"`
 	LastError              string `json:"lastError"`
-	NextRun                string `json:"nextRun"` // empty: the clock does not start it again
+	NextRun                string `json:"nextRun"` // empty if no further run is scheduled
 }
 
-// A Variable is one of a job's environment.
+// A Variable is an environment variable of a job.
 type Variable struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 }
 
-// A Fetch is a file that is brought into the sandbox.
+// A Fetch is a file to download into the sandbox.
 type Fetch struct {
 	URI        string `json:"uri"`
 	Executable bool   `json:"executable"`
@@ -74,7 +75,7 @@ type Fetch struct {
 	OutputFile string `json:"output_file,omitempty"`
 }
 
-// UnmarshalJSON has Extract default to true.
+// UnmarshalJSON decodes a Fetch. Extract defaults to true.
 func (f *Fetch) UnmarshalJSON(b []byte) error {
 	type plain Fetch
 	p := plain{Extract: true}
@@ -85,7 +86,7 @@ func (f *Fetch) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// A Container says what a job's root folder is.
+// A Container sets a job's image, network and volumes.
 type Container struct {
 	Type           string            `json:"type"`
 	Image          string            `json:"image"`
@@ -97,7 +98,7 @@ type Container struct {
 	ForcePullImage bool              `json:"forcePullImage"`       // fail the run if the registry cannot confirm the cached image
 }
 
-// A Volume is a folder of the slave's machine that the job sees.
+// A Volume mounts a directory of the slave's host into the job's container.
 type Volume struct {
 	ContainerPath string          `json:"containerPath"`
 	HostPath      string          `json:"hostPath"`
@@ -105,15 +106,16 @@ type Volume struct {
 	External      json.RawMessage `json:"external,omitempty"`
 }
 
-// NewJob is a job with the defaults of the interface. What Config has defaults for is empty or zero.
+// NewJob returns a job with the REST API's defaults. Fields whose defaults come from Config stay
+// zero.
 func NewJob(name, command string) Job {
 	return Job{Name: name, Command: command, Shell: true, Retries: 2, CatchUp: "none"}
 }
 
-// An Error says why a call was not done, or that it may have been.
+// An Error says why a call failed, or that its outcome is unknown.
 type Error struct {
-	Status  int    // of HTTP: 400, 404, 409, 413, 415, 422, 429, 503 (it was not done), 504 (it may have been, or still be)
-	Field   string // that is wrong, as the JSON calls it; empty: none is
+	Status  int    // the HTTP status: 400, 404, 409, 413, 415, 422, 429, 503 (not done) or 504 (outcome unknown)
+	Field   string // the JSON name of the invalid field, if any
 	Message string
 }
 

@@ -10,13 +10,14 @@ import (
 	"github.com/wneessen/go-mail"
 )
 
-// Mail is a Notifier that writes to the owners of a job over SMTP. Jobs without an owner are not written about.
+// Mail is a Notifier that mails a job's owners over SMTP. It skips jobs without an owner.
 type Mail struct {
 	Server         string // host:port
 	From           string
-	User, Password string // empty: the server is asked for no login
+	User, Password string // empty means no authentication
 	TLS            *tls.Config
-	// ImplicitTLS speaks TLS from the first byte, as on port 465. Otherwise STARTTLS is used where the server has it, and always for a login.
+	// ImplicitTLS uses TLS from the first byte, as on port 465. Otherwise STARTTLS is used if the
+	// server supports it, and is required for authentication.
 	ImplicitTLS bool
 }
 

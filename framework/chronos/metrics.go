@@ -6,7 +6,7 @@ import (
 	"github.com/meros-project/meros/framework/web"
 )
 
-// Describe prints jobs and what runs of them, for people. Times are from now on.
+// Describe prints the jobs and their runs as text, for debugging. Times are relative to now.
 func (c *Chronos) Describe() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,14 +10,15 @@ import (
 	"github.com/meros-project/meros/framework/chronos/core"
 )
 
-// A Notice is what the owners of a job are told: it has failed for good, was disabled, or was deleted.
+// A Notice notifies a job's owners that it failed after all retries, was disabled or was deleted.
 type Notice struct {
 	Subject, Message string
 	To               []string // the owners' addresses
 	Job              Job
 }
 
-// A Notifier tells of jobs. Notify may block; it is called for one notice at a time, and an error is logged. Mail, Slack and Webhook are Notifiers.
+// A Notifier delivers notices. Notify may block. It is called for one notice at a time, and its
+// error is logged. Mail, Slack and Webhook implement it.
 type Notifier interface {
 	Notify(ctx context.Context, n Notice) error
 }

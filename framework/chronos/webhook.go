@@ -24,7 +24,7 @@ func (s Slack) Notify(ctx context.Context, n Notice) error {
 // Webhook is a Notifier that posts JSON whose values are all strings.
 type Webhook struct {
 	URL            string
-	User, Password string // of basic authentication; empty: none
+	User, Password string // for basic authentication; empty means none
 }
 
 // Notify implements Notifier.
