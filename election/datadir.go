@@ -21,10 +21,10 @@ import (
 var (
 	// ErrFolderInUse means that another process, or another elector in this one, holds the data
 	// directory.
-	ErrFolderInUse = errors.New("election: data folder is in use")
+	ErrFolderInUse = errors.New("election: data directory is in use")
 	// ErrFolderForeign means that the data directory belongs to another cluster, node or kind of
 	// elector. The error that wraps it names both values.
-	ErrFolderForeign = errors.New("election: data folder is not this node's")
+	ErrFolderForeign = errors.New("election: data directory belongs to another node")
 )
 
 const (
@@ -63,10 +63,10 @@ type Folder struct {
 func OpenFolder(dir string, want Identity) (*Folder, error) {
 	abs, err := filepath.Abs(dir)
 	if err != nil {
-		return nil, fmt.Errorf("election: data folder %q: %w", dir, err)
+		return nil, fmt.Errorf("election: data directory %q: %w", dir, err)
 	}
 	if err := os.MkdirAll(abs, 0o700); err != nil {
-		return nil, fmt.Errorf("election: create data folder: %w", err)
+		return nil, fmt.Errorf("election: create data directory: %w", err)
 	}
 	lock, err := lockFolder(abs)
 	if err != nil {
@@ -94,7 +94,7 @@ func lockFolder(dir string) (*os.File, error) {
 	path := filepath.Join(dir, lockFile)
 	lock, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("election: open lock of data folder: %w", err)
+		return nil, fmt.Errorf("election: open lock file of data directory: %w", err)
 	}
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		holder := "unknown"
@@ -111,7 +111,7 @@ func lockFolder(dir string) (*os.File, error) {
 	pid := fmt.Appendf(nil, "%d\n", os.Getpid())
 	if err := errors.Join(lock.Truncate(0), writeAt(lock, pid)); err != nil {
 		_ = release(lock)
-		return nil, fmt.Errorf("election: write lock of data folder: %w", err)
+		return nil, fmt.Errorf("election: write lock file of data directory: %w", err)
 	}
 	return lock, nil
 }
@@ -141,7 +141,7 @@ func (f *Folder) identify(want Identity) error {
 		{"node", f.Identity.Node, want.Node},
 	} {
 		if c.want != "" && c.has != c.want {
-			return fmt.Errorf("%w: %s is of %s %q, this is %s %q", ErrFolderForeign, f.Dir, c.what, c.has, c.what, c.want)
+			return fmt.Errorf("%w: %s belongs to %s %q, but this is %s %q", ErrFolderForeign, f.Dir, c.what, c.has, c.what, c.want)
 		}
 	}
 	if !sealed {

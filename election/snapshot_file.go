@@ -17,7 +17,7 @@ import (
 
 // ErrSaved is wrapped by the errors of OpenSaved and KeepSaved for a file that is damaged,
 // truncated, not a snapshot, or of a later format.
-var ErrSaved = errors.New("election: not a saved state that can be used")
+var ErrSaved = errors.New("election: not a usable snapshot file")
 
 // A saved state is: 8 bytes of magic, the last of which is the format, a u32 length and that many bytes of JSON (Saved), what
 // Snapshot.WriteTo gave, and the SHA-256 of all that.
@@ -44,7 +44,7 @@ func WriteSaved(w io.Writer, about Saved, snap Snapshot) error {
 		return fmt.Errorf("election: save: %w", err)
 	}
 	if len(head) > maxSavedHead {
-		return fmt.Errorf("election: save: the heading has %d bytes, at most %d are allowed", len(head), maxSavedHead)
+		return fmt.Errorf("election: save: the header has %d bytes, at most %d are allowed", len(head), maxSavedHead)
 	}
 	sum := sha256.New()
 	buffered := bufio.NewWriterSize(w, 1<<16)
@@ -92,13 +92,13 @@ func (s *SavedFile) check() error {
 		return err
 	}
 	if !info.Mode().IsRegular() {
-		return errors.New("is no file")
+		return errors.New("is not a regular file")
 	}
 	opening := make([]byte, len(savedMagic)+5)
 	if n, err := s.file.ReadAt(opening, 0); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	} else if !bytes.HasPrefix(opening, []byte(savedMagic)) {
-		return fmt.Errorf("opens with %q, a saved state with %q", opening[:min(n, len(savedMagic))], savedMagic)
+		return fmt.Errorf("begins with %q, but a snapshot file begins with %q", opening[:min(n, len(savedMagic))], savedMagic)
 	}
 	if f := opening[len(savedMagic)]; f != savedFormat {
 		return fmt.Errorf("has format %q, this program knows %q: use the program that wrote it, or a later one", f, savedFormat)
@@ -124,10 +124,10 @@ func (s *SavedFile) check() error {
 		return err
 	}
 	if err := json.Unmarshal(head, &s.Saved); err != nil {
-		return fmt.Errorf("has a heading that cannot be read: %w", err)
+		return fmt.Errorf("has an unreadable header: %w", err)
 	}
 	if s.Cluster == "" || s.Index == 0 {
-		return errors.New("does not say what it is of")
+		return errors.New("has an incomplete header")
 	}
 	return nil
 }
@@ -142,7 +142,7 @@ func (s *SavedFile) Close() error { return s.file.Close() }
 // no file. It never replaces an existing one.
 func KeepSaved(path string, r io.Reader) (about Saved, err error) {
 	if _, err := os.Lstat(path); err == nil {
-		return about, fmt.Errorf("election: save: %s is there already", path)
+		return about, fmt.Errorf("election: save: %s already exists", path)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return about, fmt.Errorf("election: save: %w", err)
 	}

@@ -48,7 +48,7 @@ func TestASavedStateComesBackAsItWas(t *testing.T) {
 		}
 		require.NoError(t, f.Close())
 		_, err = KeepSaved(path, bytes.NewReader(data))
-		require.ErrorContains(t, err, "is there already")
+		require.ErrorContains(t, err, "already exists")
 		left, err := os.ReadDir(dir)
 		require.NoError(t, err)
 		require.Len(t, left, 1)

@@ -111,7 +111,7 @@ func (l *standaloneLoop) run(ctx context.Context) error {
 			}
 		case <-l.stall.C:
 			if l.busy {
-				l.s.log.Error("the disk does not answer", "dir", l.s.dir, "after", l.s.diskStall)
+				l.s.log.Error("the disk is not responding", "dir", l.s.dir, "after", l.s.diskStall)
 				fail(l.batch, ErrUnknown)
 				return ErrDiskStalled
 			}

@@ -122,7 +122,7 @@ func validateTask(t *offer.Task, grouped, member, checked bool) (field string, e
 		return strings.TrimSuffix(field, ":"), errors.New(why)
 	}
 	if t.ShareCgroups && !member {
-		return "shareCgroups", errors.New("is set, but there is nobody to share with (allowed: for members of a group under the built-in executor)")
+		return "shareCgroups", errors.New("is set, but the task cannot share (allowed: for members of a group under the built-in executor)")
 	}
 	if t.Executor != nil {
 		if err := offer.ValidateID("value", string(t.Executor.ID)); err != nil {

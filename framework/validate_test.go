@@ -20,7 +20,7 @@ func TestWhatIsWrongWithATaskIsSaidBeforeItIsSent(t *testing.T) {
 	custom := offer.LaunchGroup(shares)
 	custom.Executor = &offer.Executor{ID: "x", Command: &offer.Command{Value: "true"}}
 	for want, op := range map[string]offer.Operation{
-		"shareCgroups: is set, but there is nobody to share with (allowed: for members of a group under the built-in executor)": offer.Launch(shares),
+		"shareCgroups: is set, but the task cannot share (allowed: for members of a group under the built-in executor)": offer.Launch(shares),
 		`hostname: "a_b": the label "a_b" (allowed: 1 to 63 letters, digits and inner dashes)`:                                  offer.Launch(named),
 	} {
 		err := validateOperation("accept", &op)

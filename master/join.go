@@ -31,7 +31,7 @@ const (
 // token is replicated, so it survives a change of leader. Call it on the leader.
 func (m *Master) NewToken(ctx context.Context, life time.Duration) (token JoinToken, expires time.Time, err error) {
 	if life < MinTokenLife || life > MaxTokenLife {
-		return token, expires, offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("life of a token %s: allowed is %s to %s", life, MinTokenLife, MaxTokenLife))
+		return token, expires, offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("token lifetime %s: allowed is %s to %s", life, MinTokenLife, MaxTokenLife))
 	}
 	if _, ok := m.cfg.Election.(election.NonVoters); !ok {
 		return token, expires, ErrFixedMembership

@@ -14,7 +14,7 @@ import (
 
 const (
 	levelPause  = time.Second // between two looks at what the masters can read
-	notYetKnown = "it is not known yet who they are"
+	notYetKnown = "the list of masters is not known yet"
 )
 
 // encode makes an entry of the log. Commands that not all masters can read are refused.
@@ -37,10 +37,10 @@ func (r *reign) raise(ctx context.Context) {
 	for r.m.fsm.level() < r.m.fsm.reads {
 		level, behind := r.m.common(ctx)
 		if behind != "" && r.behind.Swap(behind) != behind {
-			r.log.Info("what is new in this version waits until all masters can read it", "behind", behind)
+			r.log.Info("new features stay disabled until all masters are upgraded", "behind", behind)
 		}
 		if level > r.m.fsm.level() && r.m.commit(ctx, r, randomKey(), &registry.SetLevel{Level: level}) == nil {
-			r.log.Info("the log has a new level: masters of earlier versions cannot come back", "level", level)
+			r.log.Info("raised the log's feature level; masters of earlier versions can no longer rejoin", "level", level)
 			continue
 		}
 		select {
@@ -58,7 +58,7 @@ func (m *Master) common(ctx context.Context) (level uint32, behind string) {
 	}
 	e, err := m.membership()
 	if err != nil {
-		return registry.OldestLevel, "this elector does not tell what they can read, see election.Membership"
+		return registry.OldestLevel, "this elector does not report their feature levels, see election.Membership"
 	}
 	members, err := e.Members(ctx)
 	level = m.fsm.reads
@@ -70,7 +70,7 @@ func (m *Master) common(ctx context.Context) (level uint32, behind string) {
 		case o.Level >= m.fsm.reads:
 			continue
 		case o.Level == 0:
-			old = append(old, fmt.Sprintf("%s at %s has not said what it can read: it is away, or older", o.ID, o.Address))
+			old = append(old, fmt.Sprintf("%s at %s has not reported its feature level: it is unreachable, or runs an older version", o.ID, o.Address))
 		default:
 			old = append(old, fmt.Sprintf("%s at %s can read up to level %d", o.ID, o.Address, o.Level))
 		}

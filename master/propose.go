@@ -98,7 +98,7 @@ func (p *proposer) next() ([]mastercore.Propose, []byte, bool) {
 			p.drop(n)
 			return batch, entry, true
 		case n == 1:
-			p.log.Error("a registry write is refused", "bytes", len(entry), "err", err, "commands", len(e.Commands))
+			p.log.Error("refused a registry write", "bytes", len(entry), "err", err, "commands", len(e.Commands))
 			bad := offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("a registry write of %d bytes (allowed: at most %d)", len(entry), election.MaxEntry))
 			if err != nil && !errors.As(err, &bad) {
 				bad = offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("a registry write cannot be encoded: %v", err))

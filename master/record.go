@@ -61,7 +61,7 @@ func (r *reign) record(now time.Time) {
 	}
 	rec, err := recording.Start(recording.Config{Dir: c.Dir, MaxBytes: c.MaxBytes, MaxFiles: c.MaxFiles, Logger: r.log}, now, r.core)
 	if err != nil {
-		r.log.Error("nothing is recorded in this reign", "err", err)
+		r.log.Error("failed to start recording; this leader epoch (reign) is not recorded", "err", err)
 		return
 	}
 	r.recorder = rec

@@ -71,11 +71,11 @@ func (m *Master) commit(ctx context.Context, r *reign, key registry.Key, op regi
 func TakeUp(saved *election.SavedFile) (election.Snapshot, error) {
 	state, err := newFSM().read(saved.State())
 	if err != nil {
-		return nil, fmt.Errorf("master: take up the registry: %w", err)
+		return nil, fmt.Errorf("master: restore the registry: %w", err)
 	}
 	head := state.View().Header()
 	if string(head.Cluster) != saved.ClusterID || head.Reign != saved.Reign {
-		return nil, fmt.Errorf("master: take up the registry: it is of cluster %q in reign %d, its heading says %q in reign %d",
+		return nil, fmt.Errorf("master: restore the registry: it is of cluster %q in reign %d, but its header says %q in reign %d",
 			head.Cluster, head.Reign, saved.ClusterID, saved.Reign)
 	}
 	state.Skip(skippedReigns, skippedSlaves, skippedFrameworks)

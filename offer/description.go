@@ -94,7 +94,7 @@ func ValidateFramework(f *Framework) *Refusal {
 		}
 	}
 	if size+extra > MaxDescription {
-		return Refuse(ReasonTooLarge, fmt.Sprintf("Labels: with all else that describes the framework %d bytes (allowed: at most %d)", size+extra, MaxDescription))
+		return Refuse(ReasonTooLarge, fmt.Sprintf("Labels: the framework's description has %d bytes in total (allowed: at most %d)", size+extra, MaxDescription))
 	}
 	return nil
 }

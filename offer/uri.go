@@ -143,7 +143,7 @@ func ValidateImage(i *Image) error {
 	case i == nil:
 		return nil
 	case i.Reference == "":
-		return fmt.Errorf("image.reference: is empty (allowed: HOST/NAME:TAG, layout:/FOLDER or archive:/FILE)")
+		return fmt.Errorf("image.reference: is empty (allowed: HOST/NAME:TAG, layout:/DIRECTORY or archive:/FILE)")
 	case len(i.Reference) > MaxReference:
 		return fmt.Errorf("image.reference: has %d bytes (allowed: at most %d)", len(i.Reference), MaxReference)
 	case hasControl(i.Reference) || strings.Contains(i.Reference, " "):

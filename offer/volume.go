@@ -59,7 +59,7 @@ func ValidatePorts(t *Task) error {
 		}
 		for j, q := range t.Ports[:i] {
 			if q.Host == p.Host && q.UDP == p.UDP {
-				return fmt.Errorf("ports[%d].host: %d leads to the port that ports[%d] says already", i, p.Host, j)
+				return fmt.Errorf("ports[%d].host: %d is already mapped by ports[%d]", i, p.Host, j)
 			}
 		}
 	}
@@ -123,7 +123,7 @@ func ValidateContainer(image *Image, network Network, volumes []Volume) error {
 		}
 		for j := range volumes[:i] {
 			if overlap(volumes[j].ContainerPath, volumes[i].ContainerPath) {
-				return fmt.Errorf("volumes[%d].containerPath %.80q: is, holds or lies in that of volumes[%d] (allowed: a path apart from the others)",
+				return fmt.Errorf("volumes[%d].containerPath %.80q: overlaps that of volumes[%d] (allowed: a path apart from the others)",
 					i, volumes[i].ContainerPath, j)
 			}
 		}
@@ -168,7 +168,7 @@ func (v *Volume) validate() error {
 		return fmt.Errorf("hostPath %.80q: is relative (allowed: an absolute path)", v.HostPath)
 	}
 	if v.SandboxPath != "" && overlap(v.SandboxPath, v.ContainerPath) {
-		return fmt.Errorf("sandboxPath %.80q: is, holds or lies in containerPath %.80q", v.SandboxPath, v.ContainerPath)
+		return fmt.Errorf("sandboxPath %.80q: overlaps containerPath %.80q", v.SandboxPath, v.ContainerPath)
 	}
 	return nil
 }

@@ -39,13 +39,13 @@ func TestVolumesOfStrangersAreChecked(t *testing.T) {
 		{offer.Volume{ContainerPath: "a", HostPath: "b"}, `volumes[0].hostPath "b": is relative`},
 		{offer.Volume{ContainerPath: "a", HostPath: "/b/../c"}, `volumes[0].hostPath "/b/../c": is not plain`},
 		{offer.Volume{ContainerPath: "a", SandboxPath: "/b"}, `volumes[0].sandboxPath "/b": is not a path inside the sandbox`},
-		{offer.Volume{ContainerPath: "a/b", SandboxPath: "a"}, `volumes[0].sandboxPath "a": is, holds or lies in containerPath "a/b"`},
+		{offer.Volume{ContainerPath: "a/b", SandboxPath: "a"}, `volumes[0].sandboxPath "a": overlaps containerPath "a/b"`},
 		{offer.Volume{ContainerPath: "a", Secret: make(offer.Secret, offer.MaxSecret+1)}, "volumes[0].secret: has 65537 bytes"},
 	} {
 		require.ErrorContains(t, offer.ValidateContainer(nil, 0, []offer.Volume{c.v}), c.want)
 	}
 	twice := []offer.Volume{{ContainerPath: "/a/b", HostPath: "/b"}, {ContainerPath: "/a", SandboxPath: "c"}}
-	require.ErrorContains(t, offer.ValidateContainer(nil, 0, twice), `volumes[1].containerPath "/a": is, holds or lies in that of volumes[0]`)
+	require.ErrorContains(t, offer.ValidateContainer(nil, 0, twice), `volumes[1].containerPath "/a": overlaps that of volumes[0]`)
 	require.ErrorContains(t, offer.ValidateContainer(nil, 0, make([]offer.Volume, offer.MaxVolumes+1)), "65 of them (allowed: at most 64)")
 	require.ErrorContains(t, offer.ValidateContainer(nil, 7, nil), "network: 7 (allowed: HOST, NONE, BRIDGE)")
 	require.ErrorContains(t, offer.ValidateContainer(&offer.Image{}, 0, nil), "image.reference: is empty")
@@ -74,7 +74,7 @@ func TestPortsLeadToATaskWithANetworkOfItsOwn(t *testing.T) {
 		"ports: 257 of them (allowed: at most 256)":                                     task(make([]offer.PortMapping, 257)...),
 		"ports[0].container: is 0 (allowed: 1 to 65535)":                                task(offer.PortMapping{Host: 31000}),
 		"ports[0].host: 80 is no port of the task (allowed: those among its resources)": task(offer.PortMapping{Host: 80, Container: 80}),
-		"ports[1].host: 31000 leads to the port that ports[0] says already":             task(offer.PortMapping{Host: 31000, Container: 80}, offer.PortMapping{Host: 31000, Container: 81}),
+		"ports[1].host: 31000 is already mapped by ports[0]":             task(offer.PortMapping{Host: 31000, Container: 80}, offer.PortMapping{Host: 31000, Container: 81}),
 	} {
 		require.EqualError(t, offer.ValidatePorts(bad), want)
 	}

@@ -230,7 +230,7 @@ func orderJobs(jobs []*definition, existing []chronos.Job) (ordered []*definitio
 		_, known := parents[name]
 		switch finished, seen := done[name]; {
 		case !known:
-			problems = append(problems, from.problem("parents", "%q is no job, here or in Chronos", name))
+			problems = append(problems, from.problem("parents", "%q is not a job, here or in Chronos", name))
 		case seen && !finished:
 			problems = append(problems, from.problem("parents", "%q would depend on itself", name))
 		case !seen:

@@ -176,7 +176,7 @@ func TestApplyChecksEverythingFirst(t *testing.T) {
 	c.write("bad.yaml", "- "+app+"- id: db\n  cmd: x\n  colour: red\n  mem: much\n- name: j\n  command: x\n  epsilon: soon\n")
 	require.Regexp(t, "^bad.yaml:5: app /db: mem: .*much.*\nbad.yaml:8: job j: epsilon: .*soon.*\nmeros: nothing was applied\n$", c.sh(1, "meros apply bad.yaml"))
 	c.write("bad.yaml", "- "+app+"- {name: a, command: x, parents: [b]}\n- {name: b, command: x, parents: [a]}\n- {name: c, command: x, parents: [none]}")
-	require.Regexp(t, `bad.yaml:3: job b: parents: "a" would depend on itself\nbad.yaml:4: job c: parents: "none" is no job`, c.sh(1, "meros apply bad.yaml"))
+	require.Regexp(t, `bad.yaml:3: job b: parents: "a" would depend on itself\nbad.yaml:4: job c: parents: "none" is not a job`, c.sh(1, "meros apply bad.yaml"))
 	c.write("bad.yaml", "- {id: a, cmd: x, dependencies: [b]}\n- {id: b, cmd: x, dependencies: [a]}")
 	require.Contains(t, c.sh(1, "meros apply bad.yaml"), "do not work together")
 	require.Equal(t, "[]\n[]\n", c.sh(0, "meros apps --json && meros jobs --json"))

@@ -233,7 +233,7 @@ func TestTwoClustersThatMeetStayTwo(t *testing.T) {
 		cancel()
 		require.NoError(t, <-ended)
 	}()
-	const line = "another master says that it leads"
+	const line = "a second master claims to lead"
 	for i, m := range masters {
 		testenv.Eventually(t, "the leader says that there is another", func() bool { return strings.Contains(m.said(), line) })
 		require.Contains(t, m.said(), "master="+both[1-i].seeds)

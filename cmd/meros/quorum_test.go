@@ -93,7 +93,7 @@ func TestASurvivingMasterGoesOnAfterALostQuorum(t *testing.T) {
 
 	_, errs, code = meros(t, "recover-quorum", "--work-dir", filepath.Join(c.dir, "nothing"))
 	require.Equal(t, 1, code)
-	require.Contains(t, errs, "is no master's folder")
+	require.Contains(t, errs, "is not a master's data directory")
 	require.NoDirExists(t, filepath.Join(c.dir, "nothing"))
 	_, errs, code = meros(t, "recover-quorum")
 	require.Equal(t, 2, code)

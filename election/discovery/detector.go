@@ -51,8 +51,8 @@ func (r rivals) look(g *Gossip, now time.Time) {
 			r[name] = now
 		case !since.IsZero() && now.Sub(since) >= rivalFor:
 			r[name] = time.Time{}
-			g.cfg.Logger.Warn("another master says that it leads: it is of another cluster that has the same name and key, or it lies; nodes stay with the cluster that they "+
-				"are of, and new ones may come to either; give one cluster another key", "master", m.Tags[TagAddress], "reign", m.Tags[TagLeader], "cluster", g.cfg.Cluster)
+			g.cfg.Logger.Warn("a second master claims to lead: it is an impostor, or another cluster has the same name and gossip key; existing nodes stay with their "+
+				"cluster, but new nodes may join either; give one cluster another key", "master", m.Tags[TagAddress], "reign", m.Tags[TagLeader], "cluster", g.cfg.Cluster)
 		}
 	}
 }

@@ -186,7 +186,7 @@ func (g *Gossip) repeat(ctx context.Context, list *memberlist.Memberlist) {
 		}
 		g.again.Add(-1)
 		if err := list.UpdateNode(tagTimeout); err != nil {
-			g.cfg.Logger.Info("tags are announced late", "err", err) // they are sent with the next exchange of states
+			g.cfg.Logger.Info("failed to announce gossip tags in time", "err", err) // they are sent with the next exchange of states
 		}
 	}
 }
@@ -304,7 +304,7 @@ func (g *Gossip) join(ctx context.Context, list *memberlist.Memberlist) {
 			case n > 0:
 				second = false
 			case all:
-				g.cfg.Logger.Warn("nobody to join answers: is it running, with the same cluster name and key?",
+				g.cfg.Logger.Warn("no gossip peer answers; check that one is running with the same cluster name and key",
 					"join", g.cfg.Join, "cluster", g.cfg.Cluster, "err", err)
 			}
 			if n == 0 || len(strange) > 0 {
@@ -405,7 +405,7 @@ type crowd struct{ g *Gossip }
 func (c crowd) NotifyAlive(n *memberlist.Node) error {
 	if c.g.serf != nil {
 		if tags, _, _ := decodeMeta(n.Meta); tags[TagCluster] != "" && tags[TagCluster] != c.g.cfg.Cluster {
-			return fmt.Errorf("it is of cluster %.40q, this is cluster %q", tags[TagCluster], c.g.cfg.Cluster)
+			return fmt.Errorf("it belongs to cluster %.40q, but this is cluster %q", tags[TagCluster], c.g.cfg.Cluster)
 		}
 	}
 	if n.Name == c.g.cfg.Name || c.g.table.hasRoom(n.Name) {

@@ -274,14 +274,14 @@ func TestTwoClustersThatMeetAreNoticed(t *testing.T) {
 	seen, now := rivals{}, time.Now()
 	seen.look(a.Gossip, now)
 	seen.look(a.Gossip, now.Add(rivalFor/2))
-	require.NotContains(t, a.log.String(), "another master says that it leads")
+	require.NotContains(t, a.log.String(), "a second master claims to lead")
 	for _, m := range []*running{a, b} {
-		testenv.Eventually(t, "the log line", func() bool { return strings.Contains(m.log.String(), "another master says that it leads") })
+		testenv.Eventually(t, "the log line", func() bool { return strings.Contains(m.log.String(), "a second master claims to lead") })
 	}
 	require.Contains(t, a.log.String(), "master=b:5050 reign=7 cluster=test")
 	seen.look(a.Gossip, now.Add(time.Hour))
 	seen.look(a.Gossip, now.Add(2*time.Hour))
-	require.Equal(t, 2, strings.Count(a.log.String(), "another master says that it leads"), "its own line, and this test's")
+	require.Equal(t, 2, strings.Count(a.log.String(), "a second master claims to lead"), "its own line, and this test's")
 	require.NoError(t, b.Lead(0))
 	testenv.Eventually(t, "the expected members", a.lists(func(all []Member) bool { return all[1].leads() == 0 }))
 	seen.look(a.Gossip, now.Add(3*time.Hour))

@@ -62,12 +62,12 @@ func (r *ring) seal(out, plain, extra []byte) []byte {
 	return r.aeads[0].Seal(out, out[at:at+nonceSize], plain, extra)
 }
 
-var errKey = &refusal{"key", "it is encrypted with a key that this member does not hold, or was changed on its way"}
+var errKey = &refusal{"key", "it is encrypted with a key that this member does not hold, or was altered in transit"}
 
 // open returns what seal was given, by whichever key.
 func (r *ring) open(sealed, extra []byte) ([]byte, error) {
 	if len(sealed) < sealOverhead || sealed[0] != sealVersion {
-		return nil, &refusal{"plain", "it is not encrypted as this cluster's gossip is"}
+		return nil, &refusal{"plain", "it does not use this cluster's gossip encryption"}
 	}
 	for _, a := range r.aeads {
 		if plain, err := a.Open(nil, sealed[1:1+nonceSize], sealed[1+nonceSize:], extra); err == nil {
@@ -88,7 +88,7 @@ func KeyMark(key []byte) string {
 // finish each step everywhere before the next. An error leaves the keys unchanged.
 func (g *Gossip) SetKeys(keys ...[]byte) error {
 	if (len(keys) == 0) != (g.ring.Load() == nil) {
-		return errors.New("discovery: a running member does not change between plain and encrypted gossip")
+		return errors.New("discovery: a running member cannot switch between plain and encrypted gossip")
 	}
 	r, err := newRing(keys)
 	if err != nil {

@@ -53,7 +53,7 @@ type refusal struct{ kind, why string }
 func (r *refusal) Error() string { return r.why }
 
 func malformed(format string, args ...any) error {
-	return &refusal{"malformed", "it is no message of gossip: " + fmt.Sprintf(format, args...)}
+	return &refusal{"malformed", "not a gossip message: " + fmt.Sprintf(format, args...)}
 }
 
 func oversized(what string, n, limit int) error {
@@ -371,7 +371,7 @@ func checkPart(b []byte) error {
 // end refuses what stands behind a message.
 func (c *cursor) end() error {
 	if c.src == nil && c.pos != len(c.buf) {
-		return malformed("%d bytes stand behind it", len(c.buf)-c.pos)
+		return malformed("it has %d trailing bytes", len(c.buf)-c.pos)
 	}
 	return nil
 }

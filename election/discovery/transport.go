@@ -132,16 +132,16 @@ func (t *transport) checkLabel(label string) error {
 	case label == "":
 		return errNoLabel
 	case t.label == "":
-		return &refusal{"label", fmt.Sprintf("it is of cluster %.40q and not in Serf mode, and this member is", label)}
+		return &refusal{"label", fmt.Sprintf("it belongs to cluster %.40q and is not in Serf mode, but this member is", label)}
 	}
-	return &refusal{"label", fmt.Sprintf("it is of cluster %.40q, this is cluster %q", label, t.label)}
+	return &refusal{"label", fmt.Sprintf("it belongs to cluster %.40q, but this is cluster %q", label, t.label)}
 }
 
 // accept reads what another member sends before the library gets the stream.
 func (t *transport) accept(conn net.Conn) {
 	g := &guarded{Conn: conn, t: t, inbound: true}
 	if t.open.Add(1) > maxStreams {
-		t.refuse("tcp", conn.RemoteAddr(), &refusal{"many", fmt.Sprintf("there are %d streams already", maxStreams)})
+		t.refuse("tcp", conn.RemoteAddr(), &refusal{"many", fmt.Sprintf("too many streams are open (%d)", maxStreams)})
 		_ = g.Close()
 		return
 	}
@@ -183,7 +183,7 @@ type guarded struct {
 	once   sync.Once
 }
 
-var errNothing = errors.New("nothing was said") // as when somebody looks whether the port is open
+var errNothing = errors.New("the peer sent nothing") // as when somebody looks whether the port is open
 
 // load reads the message that the other side sends.
 func (g *guarded) load() error {
@@ -229,7 +229,7 @@ func readLabel(r *bufio.Reader) (string, error) {
 func (g *guarded) take(n int) error {
 	g.held += int64(n)
 	if g.t.held.Add(int64(n)) > maxHeld {
-		return &refusal{"memory", fmt.Sprintf("all messages together have more than %d bytes just now", maxHeld)}
+		return &refusal{"memory", fmt.Sprintf("incoming messages exceed %d bytes in total", maxHeld)}
 	}
 	return nil
 }

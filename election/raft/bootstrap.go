@@ -22,7 +22,7 @@ import (
 // ErrMetOthers is returned by Run when masters with Config.Meet disagree on the members of a new
 // cluster. Too many masters were started, or one has an old data directory. Empty all the
 // directories, and start exactly the expected number.
-var ErrMetOthers = errors.New("raft: the masters of a new cluster have not all met the same others")
+var ErrMetOthers = errors.New("raft: the masters of a new cluster do not agree on their peers")
 
 const (
 	meetingFile  = "meeting"
@@ -86,10 +86,10 @@ func promise(dir string, peers []election.Peer) (*meeting, error) {
 // meet waits until all others of the list have promised it, or one of them knows that all have.
 func (e *Elector) meet(ctx context.Context, g *gate, m *meeting) error {
 	if e.env.Dial == nil {
-		return errors.New("raft: Env.Dial is nil, this master can meet nobody")
+		return errors.New("raft: Env.Dial is nil, so this master cannot reach its peers")
 	}
 	missing := slices.DeleteFunc(slices.Clone(m.peers), func(p election.Peer) bool { return p.ID == e.nodeID })
-	e.log.Info("asking the other masters whether they have met the same", "others", missing)
+	e.log.Info("checking that the other masters have the same bootstrap peers", "others", missing)
 	warn := time.Now().Add(meetingQuiet)
 	for {
 		answers := make([]hello, len(missing))
@@ -108,7 +108,7 @@ func (e *Elector) meet(ctx context.Context, g *gate, m *meeting) error {
 			case other.Node != p.ID || other.Cluster != e.cfg.Cluster || other.Meeting == "":
 				still = append(still, p)
 			case other.Meeting != m.hash:
-				return fmt.Errorf("%w: %s at %s has met others than this one, which has met %v", ErrMetOthers, p.ID, p.Address, m.peers)
+				return fmt.Errorf("%w: %s at %s has other peers than this master, which has %v", ErrMetOthers, p.ID, p.Address, m.peers)
 			case other.Formed:
 				return nil
 			}
@@ -117,7 +117,7 @@ func (e *Elector) meet(ctx context.Context, g *gate, m *meeting) error {
 			return nil
 		}
 		if now := time.Now(); now.After(warn) {
-			e.log.Warn("no cluster can be formed before these masters have met the same: are they running?", "waiting_for", missing)
+			e.log.Warn("cannot bootstrap the cluster until these masters confirm their peers; check that they are running", "waiting_for", missing)
 			warn = now.Add(6 * meetingQuiet)
 		}
 		select {

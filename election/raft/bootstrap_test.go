@@ -81,7 +81,7 @@ func gather(t *testing.T, r *rand.Rand, lists [][]election.Peer) (leaders, voter
 		for _, m := range runs {
 			if err := <-m.ended; err != nil {
 				require.ErrorIs(t, err, ErrMetOthers)
-				require.ErrorContains(t, err, "has met others than this one")
+				require.ErrorContains(t, err, "has other peers than this master")
 			}
 		}
 	})

@@ -14,7 +14,7 @@ import (
 // ErrRolledBack is returned by Run when the data directory is older than this node's known progress,
 // as after a restore from a copy. Remove the node from the cluster and add it again with an empty
 // directory. Or set Config.Recover once, which accepts the loss of the entries and votes in between.
-var ErrRolledBack = errors.New("raft: the data folder is older than this node once was")
+var ErrRolledBack = errors.New("raft: the data directory was rolled back to an older state")
 
 // Config configures an Elector. The zero value of every field but Dir is meaningful.
 type Config struct {
@@ -123,7 +123,7 @@ const (
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	if c.Dir == "" {
-		return errors.New("raft: Config.Dir is empty, a folder is required")
+		return errors.New("raft: Config.Dir is empty, a directory is required")
 	}
 	if err := checkName("Config.Cluster", c.Cluster); err != nil {
 		return err

@@ -65,6 +65,6 @@ func (e *Elector) reload(r *hraft.Raft, change func(*hraft.ReloadableConfig)) {
 	c := r.ReloadableConfig()
 	change(&c)
 	if err := r.ReloadConfig(c); err != nil {
-		e.log.Warn("a setting of the library was not changed", "err", err)
+		e.log.Warn("failed to reload the raft configuration", "err", err)
 	}
 }

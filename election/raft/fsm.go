@@ -11,7 +11,7 @@ import (
 	"github.com/meros-project/meros/election"
 )
 
-var errStopped = errors.New("raft: an entry or a snapshot before this one could not be applied")
+var errStopped = errors.New("raft: an earlier entry or snapshot could not be applied")
 
 // An outcome is what applying an entry gave, as the proposer's future carries it.
 type outcome struct {

@@ -70,7 +70,7 @@ func readHello(r io.Reader) (hello, error) {
 		return h, err
 	}
 	if string(head[:4]) != helloMagic {
-		return h, fmt.Errorf("%w: it opens with %q, a master opens with %q", ErrRefused, head[:4], helloMagic)
+		return h, fmt.Errorf("%w: it sent %q, but a master's handshake begins with %q", ErrRefused, head[:4], helloMagic)
 	}
 	n := int(binary.BigEndian.Uint16(head[4:]))
 	if n > maxHello {
@@ -126,7 +126,7 @@ func (g *gate) check(other hello) error {
 	case other.Version != helloVersion:
 		return fmt.Errorf("%w: node %s speaks version %d, this node %s speaks %d", ErrRefused, other.Node, other.Version, g.self.Node, helloVersion)
 	case other.Cluster != g.self.Cluster:
-		return fmt.Errorf("%w: %w: node %s is of cluster %q, this node %s is of %q", ErrRefused, errForeign,
+		return fmt.Errorf("%w: %w: node %s belongs to cluster %q, but this node %s belongs to %q", ErrRefused, errForeign,
 			other.Node, other.Cluster, g.self.Node, g.self.Cluster)
 	case other.Node == g.self.Node && other.Run != g.self.Run:
 		return fmt.Errorf("%w: two masters have the id %s", ErrRefused, other.Node)
@@ -137,7 +137,7 @@ func (g *gate) check(other hello) error {
 		// members alone. Ids prove nothing, they are derived from addresses; and whom this node knows it could not ask, they may be gone for good.
 		switch {
 		case g.expelled[other.Node]:
-			return fmt.Errorf("%w: %w: node %s must begin anew, with an empty folder, and join", ErrRefused, ErrExpelled, other.Node)
+			return fmt.Errorf("%w: %w: node %s must start with an empty data directory and join again", ErrRefused, ErrExpelled, other.Node)
 		case other.Identity == "" || other.Identity != g.identity() || !g.joined(other.Node, other.At):
 			return fmt.Errorf("%w: node %q is not in the configuration that node %s has", ErrRefused, other.Node, g.self.Node)
 		}
@@ -157,7 +157,7 @@ func (g *gate) accept(conn net.Conn) (hello, error) {
 		answer.Formed = g.meeting.formed.Load()
 	}
 	if g.meeting != nil && !answer.Formed {
-		err = fmt.Errorf("%w: node %s has not met all others of its cluster yet", ErrRefused, g.self.Node)
+		err = fmt.Errorf("%w: node %s has not reached all of its bootstrap peers yet", ErrRefused, g.self.Node)
 	} else {
 		err = g.check(other)
 	}
@@ -193,7 +193,7 @@ func (g *gate) dial(conn net.Conn, address string) (hello, error) {
 	for id, at := range g.members() {
 		// Two masters that have swapped addresses must not have their votes counted for each other.
 		if at == address && id != other.Node {
-			return other, fmt.Errorf("%w: at %s is node %q, the configuration has %q there", ErrRefused, address, other.Node, id)
+			return other, fmt.Errorf("%w: the node at %s is %q, but the configuration expects %q", ErrRefused, address, other.Node, id)
 		}
 	}
 	return other, nil

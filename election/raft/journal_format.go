@@ -102,7 +102,7 @@ func parseJournal(data []byte) (g generation, logs []*hraft.Log, err error) {
 		}
 	}
 	if at := g.flushedAfter(data, end); at > 0 {
-		return g, nil, fmt.Errorf("the record at offset %d is invalid, but it is no torn write: the journal goes on at offset %d", end, at)
+		return g, nil, fmt.Errorf("the record at offset %d is invalid, but it is not a torn write: the journal continues at offset %d", end, at)
 	}
 	return g, logs, verifyEntries(logs...)
 }
@@ -139,7 +139,7 @@ func parseHeadings(data []byte) (newest generation, err error) {
 			}
 		case newest.number == 1 && bytes.Equal(b, make([]byte, headingBytes)): // as earlier releases create it
 		default:
-			return newest, fmt.Errorf("it has no heading at offset %d", at)
+			return newest, fmt.Errorf("it has no header at offset %d", at)
 		}
 	}
 	return newest, nil

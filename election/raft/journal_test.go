@@ -118,7 +118,7 @@ func TestAJournalHoldsAllOfAWriteOrNothing(t *testing.T) {
 
 func TestADamagedJournalIsRefused(t *testing.T) {
 	t.Parallel()
-	for says, b := range map[string][]byte{"has 3 bytes": []byte("abc"), "it has no heading": make([]byte, journalBytes)} {
+	for says, b := range map[string][]byte{"has 3 bytes": []byte("abc"), "it has no header": make([]byte, journalBytes)} {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, journalFile), b, 0o600))
 		_, err := openStore(filepath.Join(dir, logFile))

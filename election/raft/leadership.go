@@ -144,14 +144,14 @@ func (l *leadership) open(r *hraft.Raft) {
 func (l *leadership) settle(o opening) {
 	l.opening = false
 	if o.err != nil {
-		l.e.log.Info("the opening entry was not committed", "err", o.err)
+		l.e.log.Info("failed to commit the new leader's first entry", "err", o.err)
 		l.again.Reset(openingPause)
 		return
 	}
 	if l.n.lost { // committed: whoever leads next has that entry
 		l.n.lost = false
 		if err := os.Remove(filepath.Join(l.n.folder.Dir, lossFile)); err != nil {
-			l.e.log.Warn("the note of a loss stays: it will be made up for once more", "err", err)
+			l.e.log.Warn("failed to clear the data-loss marker; the next leader will advance the ID counters again", "err", err)
 		}
 	}
 	reign, ok := o.result.(uint64)
@@ -198,7 +198,7 @@ func (l *leadership) abdicate(orderly bool) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*l.e.cfg.ElectionTimeout)
 		defer cancel()
 		if err := l.e.wait(ctx, func() hraft.Future { return r.LeadershipTransfer() }); err != nil {
-			l.e.log.Info("leadership was not handed over", "err", err)
+			l.e.log.Info("failed to transfer leadership", "err", err)
 		}
 	}
 }

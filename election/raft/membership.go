@@ -170,7 +170,7 @@ func (e *Elector) lasting(ctx context.Context, r *hraft.Raft, next []hraft.Serve
 		return len(silent) < (voters(next)+1)/2
 	})
 	if patience.Err() != nil && ctx.Err() == nil {
-		return fmt.Errorf("of the %d masters with a vote too few would be there to elect a leader: there is no answer from %s: start or remove those first",
+		return fmt.Errorf("too few of the %d voters would be reachable to elect a leader: there is no answer from %s: start or remove those first",
 			voters(next), strings.Join(silent, ", "))
 	}
 	return err
@@ -193,7 +193,7 @@ func (e *Elector) candidate(p election.Peer) (r *hraft.Raft, known hraft.Server,
 		case string(s.ID) == p.ID:
 			known = s
 		case string(s.Address) == p.Address:
-			return nil, known, fmt.Errorf("raft: add master %s: address %s is that of master %s", p.ID, p.Address, s.ID)
+			return nil, known, fmt.Errorf("raft: add master %s: address %s belongs to master %s", p.ID, p.Address, s.ID)
 		}
 	}
 	if known.ID == "" && len(servers) >= maxPeers {
@@ -269,7 +269,7 @@ func (e *Elector) Remove(ctx context.Context, id string) error {
 		return fmt.Errorf("raft: remove master %q: it is not in the configuration", id)
 	}
 	if voters(left) == 0 {
-		return fmt.Errorf("raft: remove master %s: it is the last one with a vote", id)
+		return fmt.Errorf("raft: remove master %s: it is the last voter", id)
 	}
 	if err := e.lasting(ctx, r, left); err != nil {
 		return fmt.Errorf("raft: remove master %s: %w", id, err)

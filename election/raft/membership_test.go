@@ -48,7 +48,7 @@ func TestMastersAreAddedRemovedAndReplacedWhileRunning(t *testing.T) {
 
 		// The second dies and is replaced at the same address.
 		w.nodes[1].stop()
-		require.ErrorContains(t, first.Add(ctx, election.Peer{ID: "m-new", Address: "m1:1"}), "is that of master")
+		require.ErrorContains(t, first.Add(ctx, election.Peer{ID: "m-new", Address: "m1:1"}), "belongs to master")
 		require.NoError(t, first.Remove(ctx, w.nodes[1].nodeID))
 		require.ErrorContains(t, first.Remove(ctx, w.nodes[1].nodeID), "not in the configuration")
 		w.nodes[1] = w.start("m1:1", t.TempDir(), newMemDisk(), joins)
@@ -136,7 +136,7 @@ func TestTheLastMasterIsNotRemovedAndBadPeersAreRefused(t *testing.T) {
 		ctx := context.Background()
 		w := newWorld(t, 1)
 		first, _ := w.leader(w.nodes...)
-		require.ErrorContains(t, first.Remove(ctx, first.nodeID), "the last one")
+		require.ErrorContains(t, first.Remove(ctx, first.nodeID), "the last voter")
 		require.ErrorContains(t, first.Add(ctx, election.Peer{ID: "", Address: "a:1"}), "Peer.ID")
 		require.ErrorContains(t, first.Add(ctx, election.Peer{ID: "a\nb", Address: "a:1"}), "Peer.ID")
 		require.ErrorContains(t, first.Add(ctx, election.Peer{ID: "x", Address: "nonsense"}), "host:port")
@@ -162,7 +162,7 @@ func TestTwoMastersWithOneIDAreRefused(t *testing.T) {
 			require.ErrorContains(t, err, was)
 			require.ErrorContains(t, leader.AddNonVoter(ctx, election.Peer{ID: id, Address: "elsewhere:1"}), "remove it first")
 		}
-		require.ErrorContains(t, leader.AddNonVoter(ctx, election.Peer{ID: "m-new", Address: other.addr}), "is that of master "+other.nodeID)
+		require.ErrorContains(t, leader.AddNonVoter(ctx, election.Peer{ID: "m-new", Address: other.addr}), "belongs to master "+other.nodeID)
 		require.ErrorContains(t, leader.AddNonVoter(ctx, election.Peer{ID: "m-new", Address: "half:"}), "host:port")
 		require.ErrorIs(t, other.AddNonVoter(ctx, second.self()), election.ErrDeposed)
 		after, err := leader.Members(ctx)

@@ -22,7 +22,7 @@ var (
 	// ErrStillThere is returned by RecoverQuorum while another master of the configuration answers.
 	// The caller's dial function returns it for an address that accepts connections but could not be
 	// queried.
-	ErrStillThere = errors.New("raft: another master is still there")
+	ErrStillThere = errors.New("raft: another master is still running")
 	// ErrExpelled is returned by Run when the cluster was recovered without this master. Empty its
 	// data directory and let it join again.
 	ErrExpelled = errors.New("raft: the cluster was recovered without this master")
@@ -61,7 +61,7 @@ func RecoverQuorum(ctx context.Context, cfg Config, dial func(ctx context.Contex
 	}
 	cfg = cfg.withDefaults()
 	if IsNew(cfg.Dir) {
-		return r, fmt.Errorf("raft: recover: %s is no master's folder", cfg.Dir)
+		return r, fmt.Errorf("raft: recover: %s is not a master's data directory", cfg.Dir)
 	}
 	folder, err := election.OpenFolder(cfg.Dir, election.Identity{Elector: "raft", Cluster: cfg.Cluster, Node: nodeID(cfg)})
 	if err != nil {
@@ -95,9 +95,9 @@ func RecoverQuorum(ctx context.Context, cfg Config, dial func(ctx context.Contex
 	}
 	switch {
 	case r.Self == election.Peer{}:
-		return r, fmt.Errorf("raft: recover: this master, %s, is not in the configuration that it has: it was removed, or never added", folder.Identity.Node)
+		return r, fmt.Errorf("raft: recover: this master, %s, is not in its own configuration: it was removed, or never added", folder.Identity.Node)
 	case len(r.Lost) == 0:
-		return r, fmt.Errorf("raft: recover: this master, %s, is the only one of its configuration: nothing is to be recovered", r.Self.ID)
+		return r, fmt.Errorf("raft: recover: this master, %s, is the only member: there is nothing to recover", r.Self.ID)
 	}
 	self := hello{Version: helloVersion, Cluster: cfg.Cluster, Node: r.Self.ID, Run: newRun(), Opening: found}
 	if err := askAll(ctx, dial, self, mark{Term: entryTerm, Index: found.Index}, r.Lost); err != nil {
@@ -233,5 +233,5 @@ func probe(ctx context.Context, dial func(context.Context, string) (net.Conn, er
 			return other, nil
 		}
 	}
-	return hello{}, fmt.Errorf("%w: something at %s takes connections and does not say who it is: %w", ErrStillThere, address, err)
+	return hello{}, fmt.Errorf("%w: something at %s accepts connections but does not identify itself: %w", ErrStillThere, address, err)
 }

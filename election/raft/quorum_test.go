@@ -176,7 +176,7 @@ func TestAFolderWithoutALostQuorumIsLeftAlone(t *testing.T) {
 		w := newWorld(t, 0)
 		missing := filepath.Join(t.TempDir(), "missing")
 		_, err := RecoverQuorum(context.Background(), Config{Dir: missing}, w.net.dialer("m0:1"))
-		require.ErrorContains(t, err, "is no master's folder")
+		require.ErrorContains(t, err, "is not a master's data directory")
 		require.NoDirExists(t, missing)
 
 		alone := w.start("m0:1", t.TempDir(), nil)
@@ -185,7 +185,7 @@ func TestAFolderWithoutALostQuorumIsLeftAlone(t *testing.T) {
 		waiting := w.start("m1:1", t.TempDir(), nil, joins)
 		_ = waiting.self()
 		waiting.stop()
-		for m, want := range map[*master]string{alone: "nothing is to be recovered", waiting: "removed, or never added"} {
+		for m, want := range map[*master]string{alone: "there is nothing to recover", waiting: "removed, or never added"} {
 			before := content(t, m.dir)
 			_, err = w.recover(m)
 			require.ErrorContains(t, err, want)

@@ -22,7 +22,7 @@ type errScan struct{ why string }
 func (e errScan) Error() string { return "raft: refused message: " + e.why }
 
 // errKey: the decoder takes an array of small numbers for a string, so that a field could be named in a way that the scanner does not read.
-var errKey = errScan{"a field's name is no string"}
+var errKey = errScan{"a field name is not a string"}
 
 // A scanner follows a stream of msgpack values, byte by byte and without recursion or allocation, and fails before a decoder that
 // is given the same bytes could allocate more than the limits above allow.
@@ -185,7 +185,7 @@ func (s *scanner) blob(n int) error {
 		s.keyLen = 0
 	}
 	if s.sizeOf {
-		return errScan{"its size is no number"}
+		return errScan{"its size is not a number"}
 	}
 	if s.skip = n; n == 0 {
 		s.blobDone()
@@ -209,7 +209,7 @@ func (s *scanner) open(n int, isMap bool) error {
 		return errKey
 	}
 	if s.sizeOf {
-		return errScan{"its size is no number"}
+		return errScan{"its size is not a number"}
 	}
 	if s.requests && s.depth == 0 && !isMap {
 		return errScan{"it is an array, not a map"} // the decoder would take the fields by position, Size among them

@@ -37,7 +37,7 @@ func Seed(cfg Config, address string, index uint64, snap election.Snapshot) (ele
 		return self, fmt.Errorf("raft: seed: %w", err)
 	}
 	if len(entries) > 0 {
-		return self, fmt.Errorf("raft: seed: folder %s is not empty: it has %s", cfg.Dir, entries[0].Name())
+		return self, fmt.Errorf("raft: seed: directory %s is not empty: it has %s", cfg.Dir, entries[0].Name())
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return self, fmt.Errorf("raft: seed: %w", err)
@@ -61,7 +61,7 @@ func checkSeeded(dir string) error {
 	_, err := os.Lstat(filepath.Join(dir, seedingFile))
 	switch {
 	case err == nil:
-		return fmt.Errorf("raft: folder %s was not filled to the end: empty it and begin again", dir)
+		return fmt.Errorf("raft: the restore into %s was interrupted: empty the directory and restore again", dir)
 	case !errors.Is(err, fs.ErrNotExist): // it may hold the last log that is left
 		return fmt.Errorf("raft: %w", err)
 	}

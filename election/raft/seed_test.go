@@ -102,7 +102,7 @@ func TestOnlyAnEmptyFolderIsSeededAndOnlyWhollySo(t *testing.T) {
 	}
 	_, err := Seed(cfg, "m0:1", 1, brokenSnapshot{})
 	require.ErrorIs(t, err, errBroken)
-	require.ErrorContains(t, runOnce(t, dir, "m0:1"), "was not filled to the end")
+	require.ErrorContains(t, runOnce(t, dir, "m0:1"), "was interrupted")
 	_, err = Seed(cfg, "m0:1", 1, ledgerSnapshot{})
 	require.ErrorContains(t, err, "is not empty")
 	require.NoError(t, os.RemoveAll(dir))
@@ -119,6 +119,6 @@ func TestNobodyIsToldToEmptyAFolderThatCannotBeRead(t *testing.T) {
 	_, recovering := RecoverQuorum(t.Context(), Config{Dir: dir}, nil)
 	for _, err := range []error{runOnce(t, dir, "m0:1"), recovering} {
 		require.ErrorIs(t, err, syscall.ENOTDIR)
-		require.NotContains(t, err.Error(), "empty it")
+		require.NotContains(t, err.Error(), "empty the directory")
 	}
 }

@@ -46,7 +46,7 @@ func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, met
 		r := current.Load()
 		return r != nil && e.help(func() {
 			if err := r.Snapshot().Error(); err != nil && !errors.Is(err, hraft.ErrNothingNewToSnapshot) && !errors.Is(err, hraft.ErrRaftShutdown) {
-				e.log.Warn("no snapshot was taken; the log goes on growing until the next try", "err", err)
+				e.log.Warn("failed to take a snapshot; the log grows until the next attempt", "err", err)
 			}
 		})
 	}
@@ -139,7 +139,7 @@ func newRun() string {
 func newLibrary(conf *hraft.Config, n *node, logs hraft.LogStore, snaps hraft.SnapshotStore) (r *hraft.Raft, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("the library gave up: %v", p)
+			err = fmt.Errorf("the raft library panicked: %v", p)
 		}
 	}()
 	n.disk.starting.Store(true)

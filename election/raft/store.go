@@ -20,7 +20,7 @@ type logStore interface {
 
 var (
 	keyTerm     = "CurrentTerm"
-	errDiskDead = errors.New("raft: the log store failed before and is not used again")
+	errDiskDead = errors.New("raft: the log store is disabled after an earlier failure")
 )
 
 // A watchedStore measures how long writes take and stops trusting the disk after the first that fails: what an fsync that failed

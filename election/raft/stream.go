@@ -180,7 +180,7 @@ func (a streamAddr) String() string { return string(a) }
 // Dial implements hraft.StreamLayer.
 func (s *stream) Dial(address hraft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if s.dialer == nil {
-		return nil, errors.New("raft: Env.Dial is nil, this master can only be alone")
+		return nil, errors.New("raft: Env.Dial is nil, so this master cannot have peers")
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, min(timeout, dialTimeout))
 	defer cancel()

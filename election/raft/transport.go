@@ -11,7 +11,7 @@ import (
 	hraft "github.com/hashicorp/raft"
 )
 
-var errStalled = errors.New("raft: this master's disk does not answer, it must not look alive as a leader")
+var errStalled = errors.New("raft: heartbeat withheld because this master's disk is not responding")
 
 // A transport is the library's, with four rules put around it: a leader whose disk hangs sends nothing, absurd terms are refused
 // both ways, what followers confirm is remembered, and those who joined while this master was away are voted for. Embedding keeps the optional interfaces, WithPreVote above all.
@@ -111,7 +111,7 @@ func (t *transport) checkTerm(term uint64) error {
 	if term <= own || term-own <= t.maxJump || t.fresh() && term < 1<<48 {
 		return nil
 	}
-	return fmt.Errorf("raft: refused term %d: this node is at term %d and takes at most %d more", term, own, t.maxJump)
+	return fmt.Errorf("raft: refused term %d: this node is at term %d and accepts a jump of at most %d", term, own, t.maxJump)
 }
 
 func (t *transport) Consumer() <-chan hraft.RPC { return t.consume }

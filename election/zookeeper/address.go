@@ -95,14 +95,14 @@ func parseServer(s string) (string, error) {
 
 func checkPath(path string) error {
 	if path == "/" {
-		return fmt.Errorf("path %q is the root, which many may use: give the cluster a path of its own, as in /meros", path)
+		return fmt.Errorf("path %q is the shared root: give the cluster a path of its own, as in /meros", path)
 	}
 	if strings.Contains(path, ",") {
 		return fmt.Errorf("path %q must not have a comma: all servers stand before the one path", path)
 	}
 	for part := range strings.SplitSeq(path[1:], "/") {
 		if part == "" || part == "." || part == ".." || part == "zookeeper" && strings.HasPrefix(path, "/zookeeper") {
-			return fmt.Errorf("path %q must be names with slashes between, none of them empty, a dot or two, and not below /zookeeper", path)
+			return fmt.Errorf("path %q must be slash-separated names that are not empty, . or .., and must not be below /zookeeper", path)
 		}
 		for _, r := range part {
 			if r < 0x21 || r > 0x7e {

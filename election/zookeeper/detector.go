@@ -133,7 +133,7 @@ func (d *Detector) learn(p election.Peer, err error) {
 func (d *Detector) run() {
 	for d.ctx.Err() == nil {
 		if err := d.live(); err != nil && !errors.Is(err, errSession) && d.ctx.Err() == nil {
-			d.cfg.Logger.Warn("the leader cannot be found", "err", err)
+			d.cfg.Logger.Warn("failed to find the leader", "err", err)
 			d.learn(election.Peer{}, err)
 		}
 		select {

@@ -119,7 +119,7 @@ func (d *dialer) cut(forGood bool) {
 
 const maxHandshake = 1024
 
-var errHandshake = errors.New("zookeeper: what answers is not a ZooKeeper server")
+var errHandshake = errors.New("zookeeper: the peer is not a ZooKeeper server")
 
 // A conn looks at the first answer of the server: its length, the protocol's version, the session's timeout in milliseconds.
 //

@@ -47,7 +47,7 @@ func (e *Elector) settle(s *session) error {
 	data, _, err := s.get(e.base())
 	if errors.Is(err, zk.ErrNoNode) {
 		if e.known != "" {
-			return fmt.Errorf("%w: %s is empty, and this master knows the registry %s that was there; to begin anew, start it with an empty folder", ErrForeign, e.address, e.known)
+			return fmt.Errorf("%w: %s is empty, but this master last saw registry %s there; to create a new cluster, start it with an empty data directory", ErrForeign, e.address, e.known)
 		}
 		if err := e.found(s, owner{Format: format, Cluster: e.cfg.Cluster, ID: newID()}); err != nil {
 			return s.explain(root, err)
@@ -67,7 +67,7 @@ func (e *Elector) settle(s *session) error {
 	case o.Cluster != e.cfg.Cluster:
 		return fmt.Errorf("%w: %s belongs to the cluster %q, this master to %q", ErrForeign, e.address, o.Cluster, e.cfg.Cluster)
 	case o.Seeding:
-		return fmt.Errorf("%w: %s is being filled with a saved state, or was not to the end: then it must be filled again", ErrForeign, e.address)
+		return fmt.Errorf("%w: %s is being restored from a snapshot; if that restore was interrupted, repeat it", ErrForeign, e.address)
 	case e.known != "" && e.known != o.ID:
 		return fmt.Errorf("%w: %s holds the registry %s, this master knows %s", ErrForeign, e.address, o.ID, e.known)
 	}
@@ -211,7 +211,7 @@ func (e *Elector) register(ctx context.Context, s *session) error {
 			continue
 		case first != stat.Czxid:
 			first, since = stat.Czxid, time.Now()
-			s.log.Info("this master's id is taken; an earlier life of it?", "id", e.self.ID, "by", other.Address)
+			s.log.Info("this master's id is in use, perhaps by its own previous session", "id", e.self.ID, "by", other.Address)
 		case time.Since(since) > 2*time.Duration(other.TimeoutMS)*time.Millisecond+time.Second:
 			return fmt.Errorf("%w: %s, at %s; this one is at %s", ErrDuplicateID, e.self.ID, other.Address, e.self.Address)
 		}

@@ -88,7 +88,7 @@ func (l *leadership) open(ctx context.Context) (bool, error) {
 		if w.err == nil || errors.Is(w.err, errSession) {
 			return false, w.err
 		}
-		l.e.log.Info("the opening entry was not committed", "err", w.err)
+		l.e.log.Info("failed to commit the new leader's first entry", "err", w.err)
 		return false, l.pause(ctx)
 	}
 	result, err := l.e.apply(entry)
@@ -198,7 +198,7 @@ func (l *leadership) run(ctx context.Context) error {
 			return errSession
 		case <-lease.C:
 			if !l.s.valid() {
-				l.e.log.Warn("nothing heard of the ensemble: the reign ends before the session can", "reign", l.t.reign, "timeout", l.s.timeout())
+				l.e.log.Warn("no answer from ZooKeeper; stepping down before the session can expire", "reign", l.t.reign, "timeout", l.s.timeout())
 				return nil
 			}
 			lease.Reset(time.Until(l.s.until()) + time.Millisecond)

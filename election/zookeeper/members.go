@@ -16,7 +16,7 @@ import (
 var _ election.Membership = (*Elector)(nil)
 
 // ErrByThemselves is returned by Add and Remove: with ZooKeeper, a master is a member while it runs.
-var ErrByThemselves = errors.New("zookeeper: masters come and go by themselves: start the one that is to come, stop the one that is to go")
+var ErrByThemselves = errors.New("zookeeper: membership is automatic: start a master to add it, or stop it to remove it")
 
 // Add implements election.Membership. It returns ErrByThemselves.
 func (e *Elector) Add(context.Context, election.Peer) error { return ErrByThemselves }
@@ -44,7 +44,7 @@ func (e *Elector) watchMembers(s *session) {
 			e.members = list
 			e.mu.Unlock()
 		} else if !errors.Is(err, errSession) {
-			e.log.Warn("the masters cannot be listed", "err", err)
+			e.log.Warn("failed to list the masters", "err", err)
 		}
 		var again <-chan time.Time
 		if err != nil {

@@ -60,7 +60,7 @@ func TestWhatIsNotThisClustersIsRefused(t *testing.T) {
 		refused(t, 1, Config{Address: own.Address, Cluster: "b"}, ErrForeign, `belongs to the cluster "a", this master to "b"`)
 	})
 	t.Run("a folder of another registry", func(t *testing.T) {
-		refused(t, 0, Config{Address: "zk://" + host + "/prod/b", Cluster: "a", Dir: dir}, ErrForeign, "is empty, and this master knows the registry")
+		refused(t, 0, Config{Address: "zk://" + host + "/prod/b", Cluster: "a", Dir: dir}, ErrForeign, "is empty, but this master last saw registry")
 	})
 	require.Equal(t, before, tree(t, servers[0], "meros:secret"), "one that was refused has changed something")
 	c := client(t, servers[0], "")

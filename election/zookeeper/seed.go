@@ -68,7 +68,7 @@ func (e *Elector) seed(s *session, index uint64, snap election.Snapshot) error {
 		return s.explain(e.base(), err)
 	}
 	if !bytes.Equal(is, begun) {
-		return fmt.Errorf("%w: somebody else has just begun to use %s", ErrForeign, e.address)
+		return fmt.Errorf("%w: another process has just begun to use %s", ErrForeign, e.address)
 	}
 	w := e.chunks(index, func(path string, data []byte) error {
 		return s.retry(func() error { _, err := s.conn.Create(path, data, 0, s.private()); return err })

@@ -47,7 +47,7 @@ func TestMastersGoOnFromAStateThatAPathWasFilledWith(t *testing.T) {
 
 	// What was not filled to the end is no cluster's, and is begun anew.
 	require.ErrorIs(t, Seed(ctx, cfg, 40, halfSnapshot{}), errHalf)
-	refused(t, 0, cfg, ErrForeign, "it must be filled again")
+	refused(t, 0, cfg, ErrForeign, "if that restore was interrupted, repeat it")
 	require.NoError(t, Seed(ctx, cfg, 40, stateOf(t, "a", long)))
 	nodes := 0
 	for path := range tree(t, servers[0], "meros:secret") {

@@ -110,7 +110,7 @@ func (e *Elector) awaitLeader(ctx context.Context, id string) error {
 	}
 }
 
-var errHeirGone = errors.New("it is gone: whoever is next leads")
+var errHeirGone = errors.New("it has stopped, so the next candidate will lead")
 
 // leave takes this master, which has resigned, from the head of the queue.
 func (e *Elector) leave(s *session, own string, t *term) error {

@@ -96,7 +96,7 @@ func TestAsyncJobWithoutReportDoesNotBlockLaterRuns(t *testing.T) {
 	c.cluster.Run(16 * time.Second)
 	require.Len(t, c.f.Processes(), 6)
 	require.Zero(t, c.job("async-a").MissedCount)
-	require.Contains(t, history(t, c.cluster, c.Chronos, "async-a")[0], "FAILURE it has not reported its end in time")
+	require.Contains(t, history(t, c.cluster, c.Chronos, "async-a")[0], "FAILURE it did not report its result in time")
 
 	require.NoError(t, c.wait(func(done func(error)) { c.DeleteJob("async-a", done) }))
 	c.add(`{"name":"once","command":"true","async":true}`)

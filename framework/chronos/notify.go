@@ -44,7 +44,7 @@ func (n *notifier) add(notice Notice) {
 	select {
 	case n.queue <- notice:
 	default:
-		n.log.Warn("a notice is lost: too many wait", "subject", notice.Subject)
+		n.log.Warn("dropping a notification: too many are waiting", "subject", notice.Subject)
 	}
 }
 
@@ -65,7 +65,7 @@ func (n *notifier) send(ctx context.Context, to Notifier, notice Notice) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	if err := to.Notify(ctx, notice); err != nil {
-		n.log.Warn("a notice could not be sent", "subject", notice.Subject, "err", err)
+		n.log.Warn("failed to send a notification", "subject", notice.Subject, "err", err)
 	}
 }
 

@@ -125,7 +125,7 @@ func (c *Chronos) refit(jobs, size []store.Entry, done func()) {
 		var next func(error)
 		next = func(err error) {
 			if err != nil {
-				c.log.Warn("the jobs' histories do not fit their new size", "err", err)
+				c.log.Warn("failed to resize the job histories", "err", err)
 			}
 			if err != nil || len(batches) == 0 {
 				done()

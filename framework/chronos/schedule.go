@@ -200,7 +200,7 @@ func parseCrontab(text string, location *time.Location, now time.Time) (*core.Sc
 	}
 	spec.Location = location
 	if spec.Next(now).IsZero() {
-		return nil, "", wrong("schedule", text, "must be due some day")
+		return nil, "", wrong("schedule", text, "must match at least one future time")
 	}
 	return &core.Schedule{Calendar: crontab{spec}, Text: text + " " + location.String(), Count: core.Forever}, text, nil
 }

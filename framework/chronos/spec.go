@@ -42,7 +42,7 @@ func (c *Chronos) check(j Job, now time.Time) (*core.Job, *Error) {
 	case len(j.Parents) > maxParents:
 		return nil, wrong("parents", fmt.Sprint(len(j.Parents)), fmt.Sprintf("must be at most %d", maxParents))
 	case len(j.URIs) > 0 && len(j.Fetch) > 0 && !mirrored(&j):
-		return nil, wrong("uris", j.URIs[0], "must be empty for a job with fetch, which can say the same")
+		return nil, wrong("uris", j.URIs[0], "must be empty for a job with fetch; list the URIs there")
 	}
 	if j.Schedule = strings.TrimSpace(j.Schedule); j.Schedule == "" && len(j.Parents) == 0 {
 		j.Schedule = "R1//PT24H"

@@ -33,7 +33,7 @@ func (m *Marathon) openCallback(url string, l *listener) bool {
 		deliver(ctx, l, func(ctx context.Context, data []byte) error {
 			err := poster.Post(ctx, url, "", "", data)
 			if err != nil {
-				m.log.Warn("an event could not be posted", "url", url, "err", err)
+				m.log.Warn("failed to post an event to a subscriber", "url", url, "err", err)
 			}
 			return err
 		}, func(ctx context.Context) { sleep(ctx, postPause) })

@@ -43,7 +43,7 @@ func (p *prober) probe(q Probe, done func(Probed)) {
 		defer func() { <-p.free }()
 		done(p.look(ctx, q))
 	}) {
-		done(Probed{Cause: "nobody makes probes outside of Run"})
+		done(Probed{Cause: "network checks run only under Run; set Config.Probe"})
 	}
 }
 

@@ -199,7 +199,7 @@ func TestClientsOfMarathonFindWhatTheyKnow(t *testing.T) {
 		{`POST /v2/groups {"id":"/shop"}`, 409, `already created`},
 		{`GET /v2/groups/shop?embed=group.apps&embed=group.apps.taskStats`, 200, `"totalSummary":`},
 		{`PATCH /v2/groups/shop {"apps":[]}`, 422, `must have enforceRole and nothing else`},
-		{`PATCH /v2/groups/shop/inner {"enforceRole":true}`, 400, `stands in the root`},
+		{`PATCH /v2/groups/shop/inner {"enforceRole":true}`, 400, `a top-level group`},
 		{`PUT /v2/groups/shop {"scaleBy":1.5}`, 200, `"version":"20`},
 		{`wait /v2/apps/shop/web "tasksRunning":3`, 0, ``},
 		{`HEAD /v2/pods`, 200, ``},

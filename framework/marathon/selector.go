@@ -57,12 +57,12 @@ func parseSelector(text string) (selector, error) {
 				t.values = []string{value.text}
 			case "in", "notin":
 				if next().text != "(" {
-					return nil, fmt.Errorf("has no ( behind %s", t.op)
+					return nil, fmt.Errorf("has no ( after %s", t.op)
 				}
 				for {
 					value, sep := next(), next()
 					if !value.name || sep.text != "," && sep.text != ")" {
-						return nil, fmt.Errorf("has a list behind %s that is not like (a, b)", t.op)
+						return nil, fmt.Errorf("has a list after %s that is not like (a, b)", t.op)
 					}
 					if t.values = append(t.values, value.text); sep.text == ")" {
 						break

@@ -25,7 +25,7 @@ type acceptParts struct {
 func (c *Core) accept(n uint32, f *framework, cn *conn, m *message.Accept) {
 	if m.Part == 0 {
 		if cn.accept != nil {
-			c.refuse(f, offer.ReasonMalformed, "accept: a new one began before the last part of the other")
+			c.refuse(f, offer.ReasonMalformed, "accept: a new accept began before the previous one was complete")
 			c.invalidAccept(n, f, cn.accept, "an accept was cut short")
 		}
 		cn.accept = &acceptParts{offers: m.Offers, filter: m.Filter}

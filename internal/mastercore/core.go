@@ -329,7 +329,7 @@ func (c *Core) committed(ev Committed) {
 		return
 	}
 	if len(ev.Results) != len(p.commands) {
-		c.resign(offer.Refuse(offer.ReasonInternal, "a commit has another number of results than commands"))
+		c.resign(offer.Refuse(offer.ReasonInternal, "a commit's results do not match its commands"))
 		return
 	}
 	if slices.ContainsFunc(ev.Results, func(r registry.Result) bool { return r.Err != nil && r.Err.Reason == offer.ReasonOldReign }) {

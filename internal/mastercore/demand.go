@@ -83,7 +83,7 @@ func compareDemands(a, b *demand) int {
 func (c *Core) changeDemands(n uint32, f *framework, m *message.Demands) {
 	p := &c.planner
 	if p.alloc == nil {
-		c.refuse(f, offer.ReasonUnsupported, "demands: this master's allocator does not plan")
+		c.refuse(f, offer.ReasonUnsupported, "demands: this master's allocator does not support demands")
 		return
 	}
 	c.declareBudgets(n, f, m.Budgets)

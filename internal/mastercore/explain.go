@@ -42,7 +42,7 @@ func (c *Core) Explain(now time.Time, id offer.FrameworkID, role string, on offe
 	}
 	a, ok := c.cfg.Allocator.(explainer)
 	if !ok {
-		return Why{}, offer.Refuse(offer.ReasonUnsupported, "this allocator does not explain itself")
+		return Why{}, offer.Refuse(offer.ReasonUnsupported, "this allocator does not support explain")
 	}
 	n, known := registry.FrameworkNumber(id)
 	var f *framework
@@ -79,7 +79,7 @@ func (c *Core) Explain(now time.Time, id offer.FrameworkID, role string, on offe
 		})
 	}
 	if pl := c.planner.main; pl != nil && pl.demand.client.Framework != id {
-		why.Notes = append(why.Notes, fmt.Sprintf("%s kept for demand %s of %s, and only what that does not need is offered there",
+		why.Notes = append(why.Notes, fmt.Sprintf("%s kept for demand %s of %s, and only the resources that the demand does not need are offered there",
 			plural(len(pl.slots), "slave"), short(string(pl.demand.id)), pl.demand.client.Framework))
 	}
 	if offers := c.offersTo(f, role, on); len(offers) > 0 {
@@ -160,9 +160,9 @@ func (c *Core) explainable(id offer.SlaveID) *offer.Refusal {
 	case s.state == slaveGone:
 		return offer.Refuse(offer.ReasonSlaveGone, "slave "+string(id)+": is gone")
 	case s.state == slaveUnreachable:
-		return offer.Refuse(offer.ReasonSlaveDisconnected, "slave "+string(id)+": is unreachable, and nothing of it is offered until it is back")
+		return offer.Refuse(offer.ReasonSlaveDisconnected, "slave "+string(id)+": is unreachable, and its resources are not offered until it re-registers")
 	case !s.allocated:
-		return offer.Refuse(offer.ReasonSlaveDisconnected, "slave "+string(id)+": has not come back to this leader yet")
+		return offer.Refuse(offer.ReasonSlaveDisconnected, "slave "+string(id)+": has not re-registered with this leader yet")
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func (c *Core) answer(to answerTo, bad *offer.Refusal) {
 // operate carries out an operator's call. Who may call is the shell's to decide.
 func (c *Core) operate(principal string, m *message.Operate, to answerTo) {
 	if len(c.proposals) >= c.cfg.MaxProposals {
-		c.answer(to, offer.Refuse(offer.ReasonLimitReached, "too many registry writes are under way"))
+		c.answer(to, offer.Refuse(offer.ReasonLimitReached, "too many registry writes are in flight"))
 		return
 	}
 	switch m.Verb {
@@ -128,7 +128,7 @@ func (c *Core) operateSlave(m *message.Operate, to answerTo) {
 		if more := s.more(); more.call == nil {
 			more.call = &slaveCall{*m, to}
 		} else {
-			c.answer(to, offer.Refuse(offer.ReasonLimitReached, "other changes of slave "+string(m.Slave)+" are under way"))
+			c.answer(to, offer.Refuse(offer.ReasonLimitReached, "other changes of slave "+string(m.Slave)+" are in flight"))
 		}
 		return
 	}
@@ -194,9 +194,9 @@ func (c *Core) checkRoleChange(r *roleChange) *offer.Refusal {
 	switch {
 	case bad != nil:
 	case c.changing[op.Role]:
-		bad = offer.Refuse(offer.ReasonLimitReached, "another change of role "+short(op.Role)+" is under way")
+		bad = offer.Refuse(offer.ReasonLimitReached, "another change of role "+short(op.Role)+" is in flight")
 	case r.quota() && c.changing[someQuota]:
-		bad = offer.Refuse(offer.ReasonLimitReached, "another change of a quota is under way")
+		bad = offer.Refuse(offer.ReasonLimitReached, "another quota change is in flight")
 	}
 	return bad
 }

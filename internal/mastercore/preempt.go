@@ -40,9 +40,9 @@ func (c *Core) operatePreempt(op *registry.SetPreempt, to answerTo) {
 	switch {
 	case bad != nil:
 	case c.planner.alloc == nil && op.Mode != offer.PreemptNone:
-		bad = offer.Refuse(offer.ReasonUnsupported, "preempt: this master's allocator does not plan")
+		bad = offer.Refuse(offer.ReasonUnsupported, "preempt: this master's allocator does not support demands")
 	case c.changing[op.Role]:
-		bad = offer.Refuse(offer.ReasonLimitReached, "another change of role "+short(op.Role)+" is under way")
+		bad = offer.Refuse(offer.ReasonLimitReached, "another change of role "+short(op.Role)+" is in flight")
 	}
 	if bad != nil {
 		c.answer(to, bad)

@@ -38,7 +38,7 @@ func (c *Core) reconcile(n uint32, f *framework, m *message.Reconcile) {
 func (c *Core) addJob(f *framework, j job) {
 	const most = 4
 	if f.jobs >= most {
-		c.refuse(f, offer.ReasonLimitReached, "reconcile: the answers to "+utoa(most)+" others are under way")
+		c.refuse(f, offer.ReasonLimitReached, "reconcile: the answers to "+utoa(most)+" others are in flight")
 		return
 	}
 	f.jobs++

@@ -117,7 +117,7 @@ func (c *Core) reregister(d *reregistration) {
 		return
 	}
 	if s.owner != (registry.Key{}) && s.owner != d.owner {
-		c.refuseSlave(d.conn, offer.ReasonForbidden, "slave "+string(d.info.ID)+": was admitted as somebody else", false)
+		c.refuseSlave(d.conn, offer.ReasonForbidden, "slave "+string(d.info.ID)+": was admitted with other credentials", false)
 		return
 	}
 	if s.busy || s.extra != nil && s.extra.call != nil {

@@ -227,7 +227,7 @@ func (c *Core) slaveRegister(id ConnID, cn *conn, m *message.SlaveRegister) {
 		c.refuseSlave(id, offer.ReasonInvalidField, "nonce: must not be zero", false)
 		return
 	case len(c.proposals) >= c.cfg.MaxProposals:
-		c.refuseSlave(id, offer.ReasonLimitReached, "too many registry writes are under way", false)
+		c.refuseSlave(id, offer.ReasonLimitReached, "too many registry writes are in flight", false)
 		return
 	}
 	if bad := registry.ValidateSlave(&m.Slave); bad != nil {

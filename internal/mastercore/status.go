@@ -270,7 +270,7 @@ func (c *Core) killTask(n uint32, f *framework, m *message.KillTask) {
 func (c *Core) killUnknown(n uint32, f *framework, m *message.KillTask) {
 	if _, s, ok := c.slaveOf(m.Slave); ok && (s.state == slaveRecovering || s.state == slaveUnreachable) && offer.ValidateID("task id", string(m.Task)) == nil {
 		if !c.remember(s, awayQuestion{framework: n, task: m.Task, kill: true}, m.Policy) {
-			c.refuse(f, offer.ReasonLimitReached, "kill "+short(string(m.Task))+": too much waits for slave "+string(s.info.ID)+" to come back")
+			c.refuse(f, offer.ReasonLimitReached, "kill "+short(string(m.Task))+": too many messages wait for slave "+string(s.info.ID)+" to come back")
 			return
 		}
 		if s.state == slaveRecovering {

@@ -67,7 +67,7 @@ func (c *Core) subscribe(id ConnID, cn *conn, m *message.Subscribe) {
 		return
 	}
 	if len(c.proposals) >= c.cfg.MaxProposals {
-		c.dismiss(id, offer.ReasonLimitReached, "too many registry writes are under way")
+		c.dismiss(id, offer.ReasonLimitReached, "too many registry writes are in flight")
 		return
 	}
 	cn.pending, cn.wants = true, connFramework

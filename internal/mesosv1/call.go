@@ -235,7 +235,7 @@ func (a *Call_Accept) messages(f *offer.Framework) (out, answers []message.Messa
 			op.Kind = offer.OperationDestroy
 			op.Resources, bad = readResources("destroy.volumes", o.GetDestroy().GetVolumes())
 		default:
-			bad = fmt.Errorf("type %s: is not done here (allowed: LAUNCH, LAUNCH_GROUP, RESERVE, UNRESERVE, CREATE, DESTROY)", o.GetType())
+			bad = fmt.Errorf("type %s: is not supported (allowed: LAUNCH, LAUNCH_GROUP, RESERVE, UNRESERVE, CREATE, DESTROY)", o.GetType())
 		}
 		if bad != nil { // the others are carried out, as with Mesos
 			if op.ID != "" {

@@ -47,7 +47,7 @@ func (c *OperatorCall) Changes() ([]message.Operate, error) {
 		return one(machinesChange(message.VerbMachinesUp, c.StopMaintenance.GetMachines()))
 	case OperatorCall_RESERVE_RESOURCES:
 		if len(c.ReserveResources.GetSource()) > 0 {
-			return nil, errors.New("reserve_resources.source: is set, and what is reserved cannot be reserved for another in one step (allowed: UNRESERVE_RESOURCES first)")
+			return nil, errors.New("reserve_resources.source: is set, but a reservation cannot move to another role in one step (allowed: UNRESERVE_RESOURCES first)")
 		}
 		return one(withResources(slave(message.VerbReserve, c.ReserveResources), "reserve_resources.resources", c.ReserveResources.GetResources()))
 	case OperatorCall_UNRESERVE_RESOURCES:

@@ -77,7 +77,7 @@ func messagesIn(b []byte, d protoreflect.MessageDescriptor, depth int) (n int) {
 func ReadCall(m Media, b []byte) (*Call, error) {
 	c := &Call{}
 	if err := read(m, b, c); err != nil {
-		return nil, fmt.Errorf("body: is no call of the scheduler API: %w", err)
+		return nil, fmt.Errorf("body: is not a call of the scheduler API: %w", err)
 	}
 	return c, nil
 }
@@ -86,7 +86,7 @@ func ReadCall(m Media, b []byte) (*Call, error) {
 func ReadOperatorCall(m Media, b []byte) (*OperatorCall, error) {
 	c := &OperatorCall{}
 	if err := read(m, b, c); err != nil {
-		return nil, fmt.Errorf("body: is no call of the operator API: %w", err)
+		return nil, fmt.Errorf("body: is not a call of the operator API: %w", err)
 	}
 	return c, nil
 }

@@ -69,9 +69,9 @@ func (out *container) readDocker(d *ContainerInfo_DockerInfo) (err error) {
 	case d.GetPrivileged():
 		return errors.New("docker.privileged: is set (allowed: false)")
 	case len(d.GetParameters()) > 0:
-		return fmt.Errorf("docker.parameters: %d of them (allowed: none, for there is no Docker)", len(d.GetParameters()))
+		return fmt.Errorf("docker.parameters: %d of them (allowed: none, because slaves do not use Docker)", len(d.GetParameters()))
 	case d.GetNetwork() == ContainerInfo_DockerInfo_USER:
-		return errors.New("docker.network USER: slaves have no networks of users (allowed: HOST, BRIDGE, NONE)")
+		return errors.New("docker.network USER: user-defined networks are not supported (allowed: HOST, BRIDGE, NONE)")
 	}
 	out.image = &offer.Image{Reference: offer.DockerReference(d.GetImage())}
 	out.network = map[ContainerInfo_DockerInfo_Network]offer.Network{ContainerInfo_DockerInfo_BRIDGE: offer.NetworkBridge,
@@ -89,7 +89,7 @@ func (out *container) readImage(i *Image) error {
 	case i == nil:
 		return nil
 	case i.GetType() != Image_DOCKER:
-		return fmt.Errorf("mesos.image.type %s: is not run (allowed: DOCKER)", i.GetType())
+		return fmt.Errorf("mesos.image.type %s: is not supported (allowed: DOCKER)", i.GetType())
 	case i.GetDocker().GetConfig() != nil:
 		return errors.New("mesos.image.docker.config: is set (allowed: none, slaves have their own credentials for registries)")
 	}
@@ -122,9 +122,9 @@ func (out *container) lead(host, inside uint32, protocol string) error {
 	udp := strings.EqualFold(protocol, "udp")
 	switch {
 	case host > 65535 || inside > 65535:
-		return fmt.Errorf("host_port %d, container_port %d: are no ports (allowed: 1 to 65535)", host, inside)
+		return fmt.Errorf("host_port %d, container_port %d: are not valid ports (allowed: 1 to 65535)", host, inside)
 	case protocol != "" && !udp && !strings.EqualFold(protocol, "tcp"):
-		return fmt.Errorf("protocol %.60q: is not led through (allowed: tcp, udp)", protocol)
+		return fmt.Errorf("protocol %.60q: cannot be forwarded (allowed: tcp, udp)", protocol)
 	}
 	out.ports = append(out.ports, offer.PortMapping{Host: uint16(host), Container: uint16(inside), UDP: udp})
 	return nil
@@ -175,12 +175,12 @@ func readVolume(v *Volume, group string) (offer.Volume, error) {
 		return out, nil
 	case Volume_Source_SECRET:
 		if source.GetSecret().GetType() != Secret_VALUE {
-			return out, errors.New("source.secret.type: is no VALUE (allowed: VALUE, there is no store of secrets)")
+			return out, errors.New("source.secret.type: is not VALUE (allowed: VALUE, because there is no secret store)")
 		}
 		out.Secret, out.ReadOnly = source.GetSecret().GetValue().GetData(), true
 		return out, nil
 	default:
-		return out, fmt.Errorf("source.type %s: slaves have no drivers of volumes (allowed: HOST_PATH, SANDBOX_PATH, SECRET)", source.GetType())
+		return out, fmt.Errorf("source.type %s: volume drivers are not supported (allowed: HOST_PATH, SANDBOX_PATH, SECRET)", source.GetType())
 	}
 	if strings.HasPrefix(path, "/") {
 		out.HostPath = path

@@ -72,7 +72,7 @@ func readFramework(f *FrameworkInfo, suppressed []string, constraints *OfferCons
 	}
 	for _, r := range suppressed {
 		if !slices.Contains(out.Roles, r) {
-			return out, nil, fmt.Errorf("suppressed_roles %.60q: is none of the framework's roles (allowed: %.255q)", r, out.Roles)
+			return out, nil, fmt.Errorf("suppressed_roles %.60q: is not one of the framework's roles (allowed: %.255q)", r, out.Roles)
 		}
 	}
 	return out, suppressed, nil
@@ -129,7 +129,7 @@ func readConstraint(a *AttributeConstraint) (x offer.Constraint, err error) {
 	case *AttributeConstraint_Predicate_TextNotMatches_:
 		x.Op, x.Value = offer.NotMatches, p.TextNotMatches.GetRegex()
 	default:
-		return x, fmt.Errorf("predicate: none is set that is known")
+		return x, fmt.Errorf("predicate: is missing or unknown")
 	}
 	return x, nil
 }

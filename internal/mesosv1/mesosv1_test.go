@@ -28,7 +28,7 @@ func TestCalls(t *testing.T) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			call, err := ReadCall(JSON, []byte(d.Input))
 			if err != nil { // in the words of the library, which change
-				return "is no call\n"
+				return "is not a call\n"
 			}
 			binary, err := proto.Marshal(call)
 			require.NoError(t, err)

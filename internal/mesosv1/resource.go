@@ -43,7 +43,7 @@ func readResource(r *Resource) (out resource.Resource, err error) {
 	case Value_SET:
 		out.Type, out.Set = resource.SetType, r.GetSet().GetItem()
 	default:
-		return out, fmt.Errorf("type %s: is not one of a resource (allowed: SCALAR, RANGES, SET)", r.GetType())
+		return out, fmt.Errorf("type %s: is not a resource type (allowed: SCALAR, RANGES, SET)", r.GetType())
 	}
 	switch {
 	case r.ProviderId != nil:

@@ -60,7 +60,7 @@ func readDiscovery(d *DiscoveryInfo) (*offer.Discovery, error) {
 		Version: d.GetVersion(), Labels: readLabels(d.GetLabels())}
 	for i, p := range d.GetPorts().GetPorts() {
 		if p.GetNumber() > math.MaxUint16 {
-			return nil, fmt.Errorf("discovery.ports.ports[%d].number %d: is no port (allowed: 0 to %d)", i, p.GetNumber(), math.MaxUint16)
+			return nil, fmt.Errorf("discovery.ports.ports[%d].number %d: is not a valid port (allowed: 0 to %d)", i, p.GetNumber(), math.MaxUint16)
 		}
 		out.Ports = append(out.Ports, offer.DiscoveryPort{Number: uint16(p.GetNumber()), Name: p.GetName(), Protocol: p.GetProtocol(), Labels: readLabels(p.GetLabels())})
 	}
@@ -90,7 +90,7 @@ func readCommand(field string, c *CommandInfo) (*offer.Command, error) {
 	}
 	for i, v := range c.GetEnvironment().GetVariables() {
 		if v.GetType() == Environment_Variable_SECRET {
-			return nil, fmt.Errorf("%s.environment.variables[%d].type SECRET: what is in an environment is no secret here (allowed: VALUE, or a volume of type SECRET)", field, i)
+			return nil, fmt.Errorf("%s.environment.variables[%d].type SECRET: secrets in environment variables are not supported (allowed: VALUE, or a volume of type SECRET)", field, i)
 		}
 		out.Environment = append(out.Environment, offer.Variable{Name: v.GetName(), Value: v.GetValue()})
 	}

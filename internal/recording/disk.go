@@ -37,7 +37,7 @@ func (r *Recorder) write() {
 		}
 	}
 	if err := r.spool.memory.close(); err != nil {
-		r.cfg.Logger.Warn("the memory of a recording could not be given back", "err", err)
+		r.cfg.Logger.Warn("failed to release a recording's buffer", "err", err)
 	}
 }
 
@@ -85,7 +85,7 @@ func (d *disk) begin(h *Header, parts [][]byte) error {
 	if err != nil {
 		d.close()
 		if gone := os.Remove(path); gone != nil && !errors.Is(gone, os.ErrNotExist) {
-			d.cfg.Logger.Warn("a recording that could not be begun could not be removed", "err", gone)
+			d.cfg.Logger.Warn("failed to remove an incomplete recording", "err", gone)
 		}
 		return err
 	}
@@ -105,7 +105,7 @@ func (d *disk) write(b []byte) error {
 func (d *disk) close() {
 	if d.file != nil {
 		if err := d.file.Close(); err != nil {
-			d.cfg.Logger.Warn("a recording could not be closed", "err", err)
+			d.cfg.Logger.Warn("failed to close a recording", "err", err)
 		}
 	}
 	d.file = nil
@@ -158,6 +158,6 @@ func (d *disk) prune() {
 		files = files[1:]
 	}
 	if err != nil {
-		d.cfg.Logger.Warn("old recordings could not be removed", "err", err)
+		d.cfg.Logger.Warn("failed to remove old recordings", "err", err)
 	}
 }

@@ -99,7 +99,7 @@ func NewReader(src io.Reader) (*Reader, error) {
 	for int64(len(r.image)) < r.Header.Checkpoint {
 		body, err := r.blocks.next(maxBody)
 		if err != nil || body[0] != blockPart || int64(len(r.image)+len(body)-1) > r.Header.Checkpoint {
-			return nil, fmt.Errorf("%w: the checkpoint is not whole: %w", ErrFormat, orMissing(err))
+			return nil, fmt.Errorf("%w: the checkpoint is incomplete: %w", ErrFormat, orMissing(err))
 		}
 		r.image = append(r.image, body[1:]...)
 	}

@@ -242,7 +242,7 @@ func (r *Recorder) hand() bool {
 
 // cut ends the file at hand visibly. What is in the spool is still written, if the disk comes back.
 func (r *Recorder) cut(why string) {
-	r.cfg.Logger.Warn("the recording is cut; the master goes on", "why", why)
+	r.cfg.Logger.Warn("recording stopped; the master keeps running", "why", why)
 	r.on, r.left, r.why, r.since = false, 0, why, time.Now()
 	r.missed += r.events
 	r.spool.end(why)
@@ -278,6 +278,6 @@ func (r *Recorder) Close(why string) {
 	select {
 	case <-r.done:
 	case <-timer.C:
-		r.cfg.Logger.Error("the disk of the recording hangs; its last events are not written", "dir", r.cfg.Dir)
+		r.cfg.Logger.Error("the recording's disk is not responding; its last events are lost", "dir", r.cfg.Dir)
 	}
 }

@@ -94,7 +94,7 @@ func NewReplay(r *Reader) (*Replay, error) {
 	}
 	r.image = nil
 	if err := inOrder(core); err != nil {
-		return nil, fmt.Errorf("recording: the checkpoint is not in order: %w", err)
+		return nil, fmt.Errorf("recording: the checkpoint is inconsistent: %w", err)
 	}
 	return &Replay{Core: core, At: r.Header.At, r: r, digest: newDigest()}, nil
 }

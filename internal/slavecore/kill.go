@@ -37,7 +37,7 @@ func (c *Core) grace(t *task, policy *offer.KillPolicy) time.Duration {
 func (c *Core) kill(m *message.Kill) {
 	t := c.task(m.Framework, m.Task)
 	if t == nil {
-		c.answer(offer.Framework{ID: m.Framework}, "", m.Task, offer.Dropped, offer.ReasonTaskUnknown, "asked to kill a task that is not here")
+		c.answer(offer.Framework{ID: m.Framework}, "", m.Task, offer.Dropped, offer.ReasonTaskUnknown, "asked to kill an unknown task")
 		return
 	}
 	c.killTask(t, c.grace(t, m.Policy), m.Reason, m.Message)

@@ -56,7 +56,7 @@ func (c *Core) affords(e *executor, bytes int) bool {
 	own, all = own.Add(messageShare*cost), all.Add(cost)
 	if full := c.now.Add(messagePeriod); own.After(full) || all.After(full) {
 		if c.seldom(&c.surplus) {
-			c.note("message dropped", e.fw.id, "", offer.ReasonLimitReached, fmt.Sprintf("executor %.60q, or all together, send more than is passed on", e.info.ID))
+			c.note("message dropped", e.fw.id, "", offer.ReasonLimitReached, fmt.Sprintf("executor %.60q, or all executors together, exceed the message rate limit", e.info.ID))
 		}
 		return false
 	}
@@ -94,7 +94,7 @@ func (c *Core) subscribe(conn uint64, m *message.ExecutorSubscribe) {
 		if c.seldom(&c.strangers) {
 			c.note("executor refused", "", "", offer.ReasonUnauthenticated, fmt.Sprintf("%.80q of %.80q", m.Executor, m.Framework))
 		}
-		c.emit(CloseExecutor{Conn: conn, Refusal: offer.Refuse(offer.ReasonUnauthenticated, "slave: no such executor, or not its token")})
+		c.emit(CloseExecutor{Conn: conn, Refusal: offer.Refuse(offer.ReasonUnauthenticated, "slave: unknown executor, or wrong token")})
 		return
 	}
 	if other := c.executors[conn]; other != nil && other != e {
@@ -162,7 +162,7 @@ func (c *Core) executorUpdate(e *executor, st offer.Status) {
 	t := e.fw.tasks.get(st.TaskID)
 	switch {
 	case !st.State.Valid() || st.State == offer.Staging || st.State == offer.Unreachable || st.State == offer.Unknown || st.State == offer.GoneByOperator:
-		c.cutExecutor(e, offer.ReasonInvalidField, fmt.Sprintf("slave: update of task %.60q: state %v is not an executor's to report", st.TaskID, st.State))
+		c.cutExecutor(e, offer.ReasonInvalidField, fmt.Sprintf("slave: update of task %.60q: state %v cannot be reported by an executor", st.TaskID, st.State))
 		return
 	case st.UUID.IsZero():
 		c.cutExecutor(e, offer.ReasonInvalidField, fmt.Sprintf("slave: update of task %.60q: has no uuid", st.TaskID))

@@ -126,7 +126,7 @@ func (c *Core) retry(t *task) {
 		return
 	}
 	if t.bare && t.stream.tries >= c.cfg.MaxAnswers {
-		c.note("answer given up", t.fw.id, t.info.ID, h.value.Reason, "nobody acknowledges it")
+		c.note("answer given up", t.fw.id, t.info.ID, h.value.Reason, "it was never acknowledged")
 		c.forget(t, h.uuid, nil)
 		return
 	}

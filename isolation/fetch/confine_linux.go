@@ -74,7 +74,7 @@ func onlyOwners() error {
 	data := [2]unix.CapUserData{{Effective: keep, Permitted: keep}}
 	_, _, errno := psx.Syscall3(unix.SYS_CAPSET, uintptr(unsafe.Pointer(&header)), uintptr(unsafe.Pointer(&data[0])), 0)
 	if errno != 0 {
-		return fmt.Errorf("give up the rights of root: %w", errno)
+		return fmt.Errorf("drop root privileges: %w", errno)
 	}
 	return nil
 }

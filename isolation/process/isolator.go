@@ -112,7 +112,7 @@ func New(cfg Config) *Isolator {
 		p.cfg.Capabilities = append(p.cfg.Capabilities, capabilityName(name))
 	}
 	if os.Geteuid() != 0 {
-		p.lacks = append(p.lacks, "no other user for tasks than the slave's own, which is not root")
+		p.lacks = append(p.lacks, "tasks run as the slave's own user, because the slave is not root")
 	}
 	switch why := filterLacks(cfg.AllowPrivileges); {
 	case len(cfg.AllowCalls) == 1 && cfg.AllowCalls[0] == AllCalls:

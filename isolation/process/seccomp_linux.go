@@ -210,9 +210,9 @@ func filterLacks(privileges bool) string {
 	_, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_GET_ACTION_AVAIL, 0, uintptr(unsafe.Pointer(&action)))
 	switch {
 	case errno != 0:
-		return "no filter of system calls, which this system does not have"
+		return "no seccomp filter, because this system does not support it"
 	case privileges && unix.Geteuid() != 0:
-		return "no filter of system calls, which only root can impose on tasks that may gain privileges"
+		return "no seccomp filter, which only root can impose on tasks that may gain privileges"
 	}
 	return ""
 }

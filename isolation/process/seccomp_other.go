@@ -8,5 +8,5 @@ func DeniedCalls() []string { return nil }
 func callsOf([]string) []string { return nil }
 
 func filterLacks(bool) string {
-	return "no filter of system calls, which is for Linux on amd64 and arm64"
+	return "no seccomp filter, which needs Linux on amd64 and arm64"
 }

@@ -116,7 +116,7 @@ func (s *supervisorState) attach(raw net.Conn, conn *stream.Conn, spec *isolatio
 		return errEnded
 	case feeds && t.feeding:
 		t.mu.Unlock()
-		return refusal{refusedFailed, "somebody else is attached to the task's input (allowed: one at a time)"}
+		return refusal{refusedFailed, "another client is attached to the task's input (allowed: one at a time)"}
 	}
 	t.feeding = t.feeding || feeds
 	t.listeners[l] = true

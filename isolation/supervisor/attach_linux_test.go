@@ -131,7 +131,7 @@ func TestWhoIsAttachedSeesWhatIsPrintedFromThenOnAndTheEnd(t *testing.T) {
 	first, got, out1, errs1 := b.attach("a", true)
 	require.Equal(t, isolation.Attached{Stdin: true}, got)
 	_, _, err := b.r.Attach(context.Background(), "a", isolation.AttachSpec{Stdin: true})
-	require.ErrorContains(t, err, "somebody else is attached")
+	require.ErrorContains(t, err, "another client is attached")
 	second, got, out2, _ := b.attach("a", false)
 	require.Equal(t, isolation.Attached{}, got)
 	gone, _, _, _ := b.attach("a", false)

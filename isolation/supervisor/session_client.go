@@ -171,7 +171,7 @@ func (s *session) run() {
 			return
 		}
 		if err != nil {
-			s.err = fmt.Errorf("the session's output is not taken: %w", err)
+			s.err = fmt.Errorf("the session's output is not being read: %w", err)
 			return
 		}
 	}

@@ -109,7 +109,7 @@ func (c *Config) Validate() error {
 			return fmt.Errorf("scarce %q: must not be listed twice", name)
 		}
 		if name == resource.GPUs && c.GPUsToAll {
-			return fmt.Errorf("scarce %q: must not be listed when gpus are for all", name)
+			return fmt.Errorf("scarce %q: must not be listed together with GPUsToAll", name)
 		}
 	}
 	for _, name := range c.ExcludeFromFairness {

@@ -97,7 +97,7 @@ func ExampleHierarchical_Validate() {
 	fmt.Println(a.Validate(allocator.RoleSet{Role: "web", Guarantee: quota, Force: true}))
 	fmt.Println(a.Validate(allocator.RoleSet{Role: "web", Weight: -1}))
 	// Output:
-	// guarantee cpus:6 of role web: must not have all guarantees promise 6, over the cluster's 4
+	// guarantee cpus:6 of role web: would raise the sum of all guarantees to 6, over the cluster's 4
 	// <nil>
 	// weight -0.001 of role web: must be between 0.001 and 1000000, or 0 for the default of 1
 }

@@ -12,7 +12,7 @@ func (e Explanation) String() string {
 		fmt.Fprintf(&b, "%s %s\n", e.Framework, e.Findings[i].sentence(e.Slaves))
 	}
 	if e.More > 0 {
-		fmt.Fprintf(&b, "and %d causes more; ask for one role and one slave\n", e.More)
+		fmt.Fprintf(&b, "and %d more causes; ask for one role and one slave\n", e.More)
 	}
 	if e.Unseen > 0 {
 		fmt.Fprintf(&b, "%d pairs of a role and a slave were not looked at; ask for one role or one slave\n", e.Unseen)
@@ -87,7 +87,7 @@ func (f *Finding) why() string {
 	case NoSlaves:
 		return "no slave is registered"
 	case SlaveInactive:
-		return "the slave takes no part in offers: it is draining, deactivated or not connected"
+		return "the slave is excluded from offers: it is draining, deactivated or not connected"
 	case NotListed:
 		return fmt.Sprintf("host %q is not on the whitelist", f.Of)
 	case Constrained:
@@ -123,7 +123,7 @@ func (f *Finding) whyNotEnough() string {
 		if f.Name == "" {
 			return "the slave has nothing free"
 		}
-		return fmt.Sprintf("%s of %s %s free, and %s is the least worth an offer", f.Have, f.Total, f.Name, f.Set)
+		return fmt.Sprintf("%s of %s %s free, and %s is the minimum for an offer", f.Have, f.Total, f.Name, f.Set)
 	case NotNeeded:
 		return fmt.Sprintf("%s of %s %s free, and it needs %s", f.Have, f.Total, f.Name, f.Set)
 	case OthersTurn:
@@ -175,11 +175,11 @@ func (r *Rival) String() string {
 	case r.guaranteed:
 		return who + ": its guarantee is not met"
 	case r.random:
-		return fmt.Sprintf("%s: %s and %s%s draw their order for each slave", who, r.Mine, r.Its, level)
+		return fmt.Sprintf("%s: %s and %s%s are ordered at random for each slave", who, r.Mine, r.Its, level)
 	}
 	equal := ""
 	if r.ItsShare == r.MyShare {
-		equal = ", and equals go by the number of offers so far, then by arrival or name"
+		equal = ", and ties are broken by the number of offers so far, then by arrival or name"
 	}
 	return fmt.Sprintf("%s: %s has a weighted share of %s, %s%s of %s%s", who, r.Its, ofMillion(r.ItsShare), r.Mine, level, ofMillion(r.MyShare), equal)
 }

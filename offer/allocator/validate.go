@@ -259,7 +259,7 @@ func (a *Hierarchical) validateGuarantee(ev RoleSet, name string, kids map[*role
 			below = addPromise(below, int64(ev.Guarantee.Get(name)))
 		}
 		if bad == nil && own > 0 && below > own && (r == target || resource.IsDescendant(ev.Role, r.name)) {
-			bad = fmt.Errorf("guarantee %s:%s of role %s: must not have the roles below %s promised %s, over its guarantee of %s",
+			bad = fmt.Errorf("guarantee %s:%s of role %s: would raise the guarantees of the roles below %s to %s, over its guarantee of %s",
 				name, ev.Guarantee.Get(name), ev.Role, r.name, resource.Scalar(below), resource.Scalar(own))
 		}
 		all, limit := max(own, below), noLimit
@@ -270,14 +270,14 @@ func (a *Hierarchical) validateGuarantee(ev RoleSet, name string, kids map[*role
 			limit = r.limit[k]
 		}
 		if bad == nil && limit != noLimit && all > limit && (r == target || resource.IsDescendant(ev.Role, r.name)) {
-			bad = fmt.Errorf("limit %s:%s of role %s: must not be under the %s that it and the roles below are promised", name,
+			bad = fmt.Errorf("limit %s:%s of role %s: must not be under the %s that it and the roles below it are guaranteed", name,
 				resource.Scalar(limit), r.name, resource.Scalar(all))
 		}
 		return all
 	}
 	sum := promise(a.root)
 	if bad == nil && ev.Guarantee.Get(name) > 0 && sum > at(a.total) {
-		bad = fmt.Errorf("guarantee %s:%s of role %s: must not have all guarantees promise %s, over the cluster's %s",
+		bad = fmt.Errorf("guarantee %s:%s of role %s: would raise the sum of all guarantees to %s, over the cluster's %s",
 			name, ev.Guarantee.Get(name), ev.Role, resource.Scalar(sum), resource.Scalar(at(a.total)))
 	}
 	return bad

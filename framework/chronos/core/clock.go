@@ -107,20 +107,20 @@ func (c *Core) expiry(j *job, r *run) int64 {
 // whyLate says why a run has not started in time.
 func (c *Core) whyLate(j *job, r *run) string {
 	if j.def.CatchUp == CatchLast {
-		return "the target after it was due before it could start"
+		return "the next run was due before it could start"
 	}
 	if r.why != "" {
 		return r.why
 	}
 	if r.Due+j.def.Epsilon.Milliseconds() <= c.began {
-		return "nobody led the framework while it could have started"
+		return "Chronos had no leader while it could have started"
 	}
 	for _, x := range j.runs {
 		if x != r && x.Stage > Waiting {
 			return fmt.Sprintf("the run of %s was not over", time.UnixMilli(x.Due).UTC().Format(time.RFC3339))
 		}
 	}
-	return "it was not looked after in time"
+	return "Chronos did not process it in time"
 }
 
 // miss writes down that a run will not start.

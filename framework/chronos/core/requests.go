@@ -24,7 +24,7 @@ func (c *Core) runNow(ev RunNow) {
 		}
 	}
 	if waiting >= c.cfg.MaxQueued {
-		c.refuse(ev.ID, &Refusal{TooMany, "name", fmt.Sprintf("%q: %d runs by hand wait already, which is all that is allowed", ev.Name, waiting)})
+		c.refuse(ev.ID, &Refusal{TooMany, "name", fmt.Sprintf("%q: %d manual runs are already waiting, the most that is allowed", ev.Name, waiting)})
 		return
 	}
 	c.extra(j, ByHand, ev.Arguments)
@@ -40,7 +40,7 @@ func (c *Core) kill(ev Kill) {
 	for _, r := range append([]*run(nil), j.runs...) {
 		switch {
 		case r.Stage == Reporting:
-			c.finish(r, Killed, "it was killed while its report was waited for", nil)
+			c.finish(r, Killed, "it was killed before it reported its result", nil)
 		case r.Stage == Launching:
 			r.Killed = true
 			c.withdraw(r)
@@ -94,7 +94,7 @@ func (c *Core) report(ev Report) {
 	case r == nil:
 		return
 	case !r.Async:
-		c.refuse(ev.ID, &Refusal{Conflict, "task", fmt.Sprintf("%.120q: its job is not async: its end is that of its command", ev.Task)})
+		c.refuse(ev.ID, &Refusal{Conflict, "task", fmt.Sprintf("%.120q: its job is not async, so it ends with its command", ev.Task)})
 		return
 	case r.Stage < Launched:
 		c.refuse(ev.ID, notStarted(ev.Task))

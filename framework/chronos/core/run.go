@@ -23,7 +23,7 @@ func (c *Core) sift(j *job) {
 				if j.def.MaxCompletion == 0 { // a retry would hold up the next target again
 					r.Failures = max(r.Failures, j.def.Retries)
 				}
-				c.finish(r, Failure, "it has not reported its end in time", nil)
+				c.finish(r, Failure, "it did not report its result in time", nil)
 			}
 		case r.Stage != Waiting && r.Stage != Submitted, r.fresh && r.change == j.change:
 			continue
@@ -202,7 +202,7 @@ func (c *Core) prepared(task string) {
 		c.effect(Veto{"the run was withdrawn"})
 	case at != 0 && at <= c.ms:
 		r.withdrawn = true
-		c.effect(Veto{"a place for it was found too late"})
+		c.effect(Veto{"resources for it were found too late"})
 	default:
 		r.Stage = Launched
 		c.effect(Start{r.Run})

@@ -380,7 +380,7 @@ func (c *Core) allowed(ch *change) *Refusal {
 		return nil
 	}
 	if !exists && c.live+len(c.store.writing) >= c.cfg.MaxJobs {
-		return &Refusal{TooMany, "name", fmt.Sprintf("%q: there are %d jobs already, which is all that is allowed", ch.name, c.live)}
+		return &Refusal{TooMany, "name", fmt.Sprintf("%q: there are %d jobs already, the most that is allowed", ch.name, c.live)}
 	}
 	for i, p := range ch.def.Parents {
 		field := fmt.Sprintf("parents[%d]", i)
@@ -468,7 +468,7 @@ func (c *Core) committed(ev Committed) {
 		}
 		if ev.Result == Refused && len(changes) == 1 {
 			l.alone = max(l.alone-1, 0)
-			c.refuse(changes[0].id, &Refusal{Code: Unavailable, Message: "the store does not take it: " + ev.Why})
+			c.refuse(changes[0].id, &Refusal{Code: Unavailable, Message: "the store refused the change: " + ev.Why})
 			return
 		}
 		if l.changes = append(changes, l.changes...); ev.Result == Refused {
@@ -581,7 +581,7 @@ func (c *Core) answer(j *job) {
 func (c *Core) depose(why string) {
 	c.deposed = true
 	l := &c.store
-	doubt := &Refusal{Code: Doubtful, Message: "this instance does not lead any more, and does not know whether it was done: " + why}
+	doubt := &Refusal{Code: Doubtful, Message: "this instance is no longer the leader, and the outcome is unknown: " + why}
 	for _, ch := range l.changes {
 		c.refuse(ch.id, doubt)
 	}

@@ -110,7 +110,7 @@ func (cfg *Config) allows(a *spec.App, r *spec.Reader) *spec.Error {
 	case len(a.Secrets) > 0 && !cfg.HasSecrets:
 		return spec.Invalid("/secrets", "has %d, must have none: no source of secrets is configured", len(a.Secrets))
 	case a.Resident() && role == "*":
-		return spec.Invalid("/role", "is *, must be another one for an app with persistent volumes, of %q: nothing can be reserved for all", cfg.Roles)
+		return spec.Invalid("/role", "is *, must be another one for an app with persistent volumes, of %q: resources cannot be reserved for *", cfg.Roles)
 	}
 	if a.Pod != nil {
 		path = "/scheduling/placement" + path

@@ -97,7 +97,7 @@ func (c *Core) checkCycles(f *draft) *spec.Error {
 	}
 	for _, id := range suspects {
 		if g.depth(id) == cyclic {
-			return spec.Invalid("/dependencies", "lead in a circle: %s depends on itself", id)
+			return spec.Invalid("/dependencies", "form a cycle: %s depends on itself", id)
 		}
 	}
 	return nil

@@ -186,13 +186,13 @@ func (o *object) container() (c *Container, network string) {
 		o.text("secret", &v.Secret)
 		o.child("persistent", func(o *object) { v.Persistent = o.persistent() })
 		if _, there := o.take("external"); there {
-			o.add(o.path+"/external", "is set, must not be: volumes are folders of the host, persistent ones or secrets")
+			o.add(o.path+"/external", "is set, must not be: volumes are directories of the host, persistent ones or secrets")
 		}
 		c.Volumes = append(c.Volumes, v)
 	})
 	o.mappings(&c.PortMappings)
 	if raw, there := o.take("linuxInfo"); there {
-		o.add(o.path+"/linuxInfo", "is %s, must not be set: slaves decide about it", shown(raw))
+		o.add(o.path+"/linuxInfo", "is %s, must not be set: it is configured on the slaves", shown(raw))
 	}
 	return c, network
 }

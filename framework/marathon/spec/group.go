@@ -90,7 +90,7 @@ func (r *groupReader) group(o *object, id, base string, depth int) *Group {
 	}
 	o.ignore("version")
 	if g.HasEnforceRole = o.flag("enforceRole", &g.EnforceRole); g.EnforceRole && (g.ID == "/" || Parent(g.ID) != "/") {
-		o.add(o.path+"/enforceRole", "is true, must only be so for a group that stands in the root")
+		o.add(o.path+"/enforceRole", "is true, must only be so for a top-level group")
 	}
 	if o.texts("dependencies", &g.Dependencies) {
 		if len(g.Dependencies) > maxList {
@@ -138,7 +138,7 @@ func (r *groupReader) check(err *Error, path string) {
 
 func (r *groupReader) inside(o *object, id, group string) {
 	if id != "" && id != "/" && Parent(id) != group {
-		r.check(Invalid("/id", "is %s, must stand in the group %s", id, group), o.path)
+		r.check(Invalid("/id", "is %s, must be inside the group %s", id, group), o.path)
 	}
 }
 

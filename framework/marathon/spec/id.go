@@ -58,7 +58,7 @@ func checkName(part string) string {
 	}
 	for _, r := range reserved {
 		if part == r {
-			return "has the name " + r + ", which is one of the interface's"
+			return "has the name " + r + ", which the REST API reserves"
 		}
 	}
 	for i := range len(part) {

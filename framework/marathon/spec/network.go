@@ -114,7 +114,7 @@ func (a *App) fixed(i int) int {
 	return 0
 }
 
-const hostOnly = "must be host or container/bridge: slaves give their containers no network of another kind"
+const hostOnly = "must be host or container/bridge: other network modes are not supported"
 
 func (o *object) networks(to *[]Network) (given bool) {
 	var out []Network
@@ -133,7 +133,7 @@ func (o *object) networks(to *[]Network) (given bool) {
 		*to, given = out, true
 	}
 	if _, there := o.take("ipAddress"); there {
-		o.add(o.path+"/ipAddress", "is set, must not be: slaves give their containers no addresses of their own")
+		o.add(o.path+"/ipAddress", "is set, must not be: IP-per-container is not supported")
 	}
 	return given
 }
@@ -227,7 +227,7 @@ func (o *object) mappings(to *[]Mapping) {
 		o.labels("labels", &m.Labels)
 		var names []string
 		if o.texts("networkNames", &names) && len(names) > 0 {
-			o.add(o.path+"/networkNames", "has %d, must have none: slaves have no networks by name", len(names))
+			o.add(o.path+"/networkNames", "has %d, must have none: named networks are not supported", len(names))
 		}
 		out = append(out, m)
 	}) {

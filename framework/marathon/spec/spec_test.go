@@ -175,7 +175,7 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 	_, err = ReadGroup("/", []byte(deep))
 	require.ErrorContains(t, err, "deep")
 	_, err = ReadGroup("", []byte(`{"id":"a","apps":[{"id":"/b/x","cmd":"x"}]}`))
-	require.ErrorContains(t, err, "must stand in the group /a")
+	require.ErrorContains(t, err, "must be inside the group /a")
 	_, err = ReadGroup("", []byte(`{"id":"a","groups":[{"id":"b","apps":[{"id":"x","cmd":"x","instances":-1}]}]}`))
 	require.Equal(t, "/groups/0/apps/0/instances", err.Details[0].Path)
 	_, err = ReadGroup("", []byte(`{"id":"a","dependencies":["/b"`+strings.Repeat(`,"/b"`, maxList)+`]}`))

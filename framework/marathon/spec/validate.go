@@ -203,7 +203,7 @@ func (c *checker) resident(a *App) {
 		a.UpgradeStrategy.MaximumOverCapacity)
 	c.need(len(a.AcceptedResourceRoles) == 0 || slices.Contains(a.AcceptedResourceRoles, "*"), "/acceptedResourceRoles",
 		"is %q, must have * with persistent volumes: they are made of unreserved resources", a.AcceptedResourceRoles)
-	c.need(a.Role != resource.AnyRole, "/role", "is *, must be another one with persistent volumes: nothing can be reserved for all roles")
+	c.need(a.Role != resource.AnyRole, "/role", "is *, must be another one with persistent volumes: resources cannot be reserved for * roles")
 	c.need(a.UnreachableStrategy.Disabled, "/unreachableStrategy", "must be \"disabled\" with persistent volumes")
 }
 
