@@ -17,7 +17,7 @@ func (c *Chronos) ask(done func(error), request func(id uint64) core.Event) {
 	c.mu.Lock()
 	if c.ended {
 		c.mu.Unlock()
-		done(&Error{Status: http.StatusServiceUnavailable, Message: "this instance has ended"})
+		done(&Error{Status: http.StatusServiceUnavailable, Message: "this instance has stopped"})
 		return
 	}
 	defer c.mu.Unlock()
@@ -27,8 +27,9 @@ func (c *Chronos) ask(done func(error), request func(id uint64) core.Event) {
 	c.work()
 }
 
-// AddJob adds a job, or replaces the one of that name. Done gets nil when it is durable and nothing can start any more by the definition before;
-// otherwise an *Error, as with all calls here. The calls return at once.
+// AddJob adds a job, or replaces the job of that name. Done gets nil once the change is durable and
+// no run of the old definition can start. Like the other calls that take a callback, it returns
+// immediately and reports failure as an *Error.
 func (c *Chronos) AddJob(j Job, done func(error)) {
 	now := c.clock()
 	c.resume(&j)
@@ -58,22 +59,24 @@ func (c *Chronos) DeleteJob(name string, done func(error)) {
 	c.ask(done, func(id uint64) core.Event { return core.Delete{ID: id, Name: name} })
 }
 
-// RunNow runs a job once beside its schedule, also a disabled one. Arguments, if there are any, take the place of the job's; a shell gets none.
+// RunNow runs a job once outside its schedule, even if it is disabled. Any arguments replace the
+// job's own; a shell command gets none.
 func (c *Chronos) RunNow(name, arguments string, done func(error)) {
 	c.ask(done, func(id uint64) core.Event { return core.RunNow{ID: id, Name: name, Arguments: arguments} })
 }
 
-// KillTasks kills all runs of a job, and what would be tried again. Its schedule goes on.
+// KillTasks kills all runs of a job and cancels their retries. Its schedule continues.
 func (c *Chronos) KillTasks(name string, done func(error)) {
 	c.ask(done, func(id uint64) core.Event { return core.Kill{ID: id, Name: name} })
 }
 
-// MarkSuccess counts a success of a job that has not run, and lets those that depend on it run.
+// MarkSuccess records a success without running the job, which lets its dependents run.
 func (c *Chronos) MarkSuccess(name string, done func(error)) {
 	c.ask(done, func(id uint64) core.Event { return core.Succeed{ID: id, Name: name} })
 }
 
-// Report is the end of a run of an async job: status 0 is success. What comes before its command has ended counts when it has.
+// Report ends a run of an async job; status 0 means success. A report that arrives before the
+// command has exited takes effect when it does.
 func (c *Chronos) Report(task string, status int, done func(error)) {
 	c.ask(done, func(id uint64) core.Event { return core.Report{ID: id, Task: task, Code: status} })
 }
@@ -83,20 +86,22 @@ func (c *Chronos) Progress(task string, elements uint64, done func(error)) {
 	c.ask(done, func(id uint64) core.Event { return core.Progress{ID: id, Task: task, Elements: elements} })
 }
 
-// Leading reports whether this instance has its jobs and runs them.
+// Leading reports whether this instance is the leader and has loaded its jobs.
 func (c *Chronos) Leading() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.core.Loaded() && !c.ended
 }
 
-// Confirm finds out whether this instance leads still: one that was replaced while it was cut off or stood still does not know it. What Job, Jobs and their
-// like show once done got nil is not older than the call. An *Error says that it does not, or that nobody knows.
+// Confirm checks that this instance is still the leader; one that was replaced during a partition or
+// a pause may not know yet. After done gets nil, Job, Jobs and similar methods return state at least
+// as new as the call. An *Error means that it is not the leader, or that this could not be
+// confirmed.
 func (c *Chronos) Confirm(done func(error)) {
 	store.Confirm(c.cfg.Store, func(err error) {
 		switch {
 		case err != nil:
-			err = &Error{Status: http.StatusServiceUnavailable, Message: "this instance does not know whether it leads: " + err.Error()}
+			err = &Error{Status: http.StatusServiceUnavailable, Message: "this instance cannot confirm that it is the leader: " + err.Error()}
 		case !c.Leading():
 			err = &Error{Status: http.StatusServiceUnavailable, Message: "this instance does not lead"}
 		}
@@ -104,7 +109,7 @@ func (c *Chronos) Confirm(done func(error)) {
 	})
 }
 
-// Job shows a job; false if there is none, or this instance does not lead.
+// Job returns a job, or false if there is none or this instance does not lead.
 func (c *Chronos) Job(name string) (Job, bool) {
 	c.mu.Lock()
 	v, known := c.core.Job(name)
@@ -115,7 +120,7 @@ func (c *Chronos) Job(name string) (Job, bool) {
 	return show(&v), true
 }
 
-// Jobs shows all jobs by name.
+// Jobs returns all jobs, sorted by name.
 func (c *Chronos) Jobs() []Job {
 	views := c.views()
 	list := make([]Job, len(views))
@@ -183,26 +188,27 @@ func stamp(ms int64) string {
 	return core.Time(ms).Format("2006-01-02T15:04:05.000Z")
 }
 
-// A Row is one line of a job's history. A target of the clock ends in one row that is MISSED, or in one for each attempt that may have started.
+// A Row is one entry of a job's history. Each scheduled time (target) gets one MISSED row, or one
+// row for each attempt that may have started.
 type Row struct {
 	Target   time.Time `json:"target"`          // when it was due
 	Attempt  int       `json:"attempt"`         // counted from 0
-	Token    uint64    `json:"token,omitempty"` // its RUN_TOKEN; 0: it was not launched
-	Status   string    `json:"status"`          // SUCCESS, FAILURE, KILLED, LOST (it may have run wholly, partly or not at all) or MISSED (it has surely not started)
+	Token    uint64    `json:"token,omitempty"` // its RUN_TOKEN; 0 if it was not launched
+	Status   string    `json:"status"`          // SUCCESS, FAILURE, KILLED, LOST (it may or may not have run) or MISSED (it certainly did not start)
 	Reason   string    `json:"reason,omitempty"`
 	TaskID   string    `json:"taskId,omitempty"`
 	Slave    string    `json:"slave,omitempty"` // its hostname
-	Start    time.Time `json:"start,omitzero"`  // by the slave's clock; zero: it is not known
+	Start    time.Time `json:"start,omitzero"`  // by the slave's clock; zero if unknown
 	End      time.Time `json:"end,omitzero"`
-	ExitCode *int      `json:"exitCode,omitempty"` // 128 and the signal's number for what a signal has ended; nil: none is known
-	Elements uint64    `json:"elements,omitempty"` // that it has processed, as it has said by Progress
+	ExitCode *int      `json:"exitCode,omitempty"` // 128 plus the signal's number if a signal ended it; nil if unknown
+	Elements uint64    `json:"elements,omitempty"` // processed elements, as reported with Progress
 }
 
 func showRow(r *core.Row) Row {
 	return Row{core.Time(r.Target), r.Attempt, r.Token, string(r.Verdict), r.Reason, r.Task, r.Slave, core.Time(r.Start), core.Time(r.End), r.Exit, r.Elements}
 }
 
-// History reads what is kept of a job's past, the oldest first.
+// History reads a job's stored history, oldest first.
 func (c *Chronos) History(name string, done func([]Row, error)) {
 	if !names.MatchString(name) {
 		done(nil, &Error{http.StatusNotFound, "name", fmt.Sprintf("%.80q: there is no such job", name)})
@@ -229,7 +235,7 @@ func (c *Chronos) History(name string, done func([]Row, error)) {
 	})
 }
 
-// A Summary says in short how a job is.
+// A Summary is the status of a job in brief.
 type Summary struct {
 	Name     string   `json:"name"`
 	Status   string   `json:"status"` // of its last run: success, failure or fresh
@@ -239,7 +245,7 @@ type Summary struct {
 	Disabled bool     `json:"disabled"`
 }
 
-// Summaries says in short how all jobs are, by name.
+// Summaries returns the summaries of all jobs, sorted by name.
 func (c *Chronos) Summaries() []Summary {
 	views := c.views()
 	list := make([]Summary, len(views))
@@ -264,7 +270,7 @@ func (c *Chronos) Summaries() []Summary {
 	return list
 }
 
-// GraphDOT draws which job runs after which, for Graphviz.
+// GraphDOT returns the dependency graph in Graphviz format.
 func (c *Chronos) GraphDOT() string { return graphDOT(c.Summaries()) }
 
 func graphDOT(jobs []Summary) string {
@@ -279,7 +285,7 @@ func graphDOT(jobs []Summary) string {
 	return b.String() + "}\n"
 }
 
-// GraphCSV has the same as lines "node,NAME,STATUS,STATE" and "link,PARENT,NAME".
+// GraphCSV returns the dependency graph as lines "node,NAME,STATUS,STATE" and "link,PARENT,NAME".
 func (c *Chronos) GraphCSV() string { return graphCSV(c.Summaries()) }
 
 func graphCSV(jobs []Summary) string {

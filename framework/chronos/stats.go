@@ -12,7 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/chronos/core"
 )
 
-// A Histogram is how long the successful runs of a job have taken that are in its history, in seconds.
+// A Histogram summarizes the durations, in seconds, of the successful runs in a job's history.
 type Histogram struct {
 	P75    float64 `json:"75thPercentile"`
 	P95    float64 `json:"95thPercentile"`

@@ -138,7 +138,7 @@ func (m *Marathon) confirmed(ctx context.Context) error {
 	case err := <-answer:
 		return err
 	case <-ctx.Done():
-		return spec.Errorf(503, "No master has said in time whether this instance leads. Try again in a moment.")
+		return spec.Errorf(503, "No master confirmed in time that this instance is the leader. Try again in a moment.")
 	}
 }
 

@@ -59,7 +59,7 @@ func (c *call) events(path string) *spec.Error {
 		return err
 	}
 	if !strings.Contains(c.r.Header.Get("Accept"), "text/event-stream") {
-		return spec.Errorf(405, "Events are sent to those who accept text/event-stream.")
+		return spec.Errorf(405, "The Accept header must allow text/event-stream.")
 	}
 	l, err := c.m.bus.listen(c.r.URL.Query()["event_type"])
 	if err != nil {
@@ -168,7 +168,7 @@ func (c *call) abdicate(path string) *spec.Error {
 	}
 	for _, name := range []string{"backup", "restore"} {
 		if c.r.URL.Query().Has(name) {
-			return spec.Errorf(400, "The parameter %s must be absent: the state is saved where it is kept, which is the masters' log or a file.", name)
+			return spec.Errorf(400, "The parameter %s must be absent: back up the store instead, which is the masters' log or a file.", name)
 		}
 	}
 	c.reply(200, map[string]any{"message": "Leadership abdicated"})

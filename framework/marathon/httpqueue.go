@@ -137,7 +137,7 @@ func (c *call) queue(path string) *spec.Error {
 			item.App, item.Pod = nil, q.App.Pod
 		}
 		if q.Delay > 0 {
-			item.Why = append(item.Why, fmt.Sprintf("rests for %v after failures", q.Delay.Round(time.Millisecond)))
+			item.Why = append(item.Why, fmt.Sprintf("backs off for %v after failures", q.Delay.Round(time.Millisecond)))
 		}
 		for _, id := range q.Tasks {
 			w, waits := c.l.launcher.Explain(id)

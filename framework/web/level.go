@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Levels is what /logging tells: the lowest level that a logger writes.
+// Levels is the response of /logging: the lowest level that a logger writes.
 func Levels(log *slog.Logger) map[string]string {
 	for _, l := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError} {
 		if log.Enabled(context.Background(), l) {
@@ -20,7 +20,7 @@ func Levels(log *slog.Logger) map[string]string {
 	return map[string]string{"ROOT": "OFF"}
 }
 
-// SetLevel does what a POST to /logging asks for: {"level": "debug"}.
+// SetLevel applies the body of a POST to /logging, such as {"level": "debug"}.
 func SetLevel(level *slog.LevelVar, body []byte) error {
 	if level == nil {
 		return errors.New("the level of this program's log cannot be changed while it runs")
@@ -38,7 +38,7 @@ func SetLevel(level *slog.LevelVar, body []byte) error {
 	var to slog.Level
 	switch {
 	case q.Logger != "" && !strings.EqualFold(q.Logger, "ROOT"):
-		return fmt.Errorf("logger is %.40q, must be ROOT: there is one", q.Logger)
+		return fmt.Errorf("logger is %.40q, must be ROOT, the only logger", q.Logger)
 	case q.Duration != nil:
 		return errors.New("durationSeconds is set, must be absent: the level stays until it is changed again")
 	case to.UnmarshalText([]byte(q.Level)) != nil:

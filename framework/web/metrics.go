@@ -9,15 +9,16 @@ import (
 	"github.com/meros-project/meros/internal/metrics"
 )
 
-// A Figure is something that is counted. Total says that it only rises while the program runs.
+// A Figure is a metric. Total marks a counter, which only rises while the program runs.
 type Figure struct {
 	Name  string // such as apps.active
 	Value int64
 	Total bool
 }
 
-// Metrics answers with figures: as Prometheus reads them when it asks, or on a path that ends so, else as the JSON of the original frameworks. Prefix comes
-// before each name.
+// Metrics serves metrics, each name preceded by prefix. It uses Prometheus' text format if the
+// request or the end of its path asks for that, and otherwise the JSON of the original Marathon and
+// Chronos.
 func Metrics(w http.ResponseWriter, r *http.Request, prefix string, figures []Figure) {
 	accept := r.Header.Get("Accept")
 	if !strings.HasSuffix(strings.TrimRight(r.URL.Path, "/"), "/prometheus") && !strings.Contains(accept, "version=0.0.4") && !strings.Contains(accept, "openmetrics") {
@@ -40,7 +41,7 @@ func Metrics(w http.ResponseWriter, r *http.Request, prefix string, figures []Fi
 	metrics.Write(w, r, nil, all)
 }
 
-// Version is that of the program, as its module has it.
+// Version returns the version of the program's module.
 func Version() string {
 	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
 		return info.Main.Version
@@ -48,7 +49,7 @@ func Version() string {
 	return "(devel)"
 }
 
-// One is 1 for true: a Figure that says whether something is so.
+// One returns 1 for true and 0 for false, for boolean metrics.
 func One(is bool) int64 {
 	if is {
 		return 1

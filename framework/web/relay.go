@@ -27,7 +27,7 @@ const (
 	maxAnswer   = 64 << 20
 )
 
-// A Relay hands requests on to that instance of a framework which leads. It is safe for concurrent use.
+// A Relay forwards requests to a framework's leading instance. It is safe for concurrent use.
 type Relay struct {
 	cfg    framework.Config
 	via    string
@@ -42,8 +42,9 @@ type Relay struct {
 	first   string        // the master that has answered last; of the one who looks
 }
 
-// NewRelay makes a Relay for an instance whose own interface is at cfg.WebURL, by which the others know it. The masters are asked where the leader's is. Via
-// is the header that marks requests which were handed on: they are not handed on again. Refuse answers those that can go nowhere.
+// NewRelay creates a Relay for the instance whose HTTP API is at cfg.WebURL. It asks the masters for
+// the leader's URL. The header via marks forwarded requests, which are not forwarded again. The
+// function refuse answers requests that cannot be forwarded.
 func NewRelay(cfg framework.Config, via string, refuse func(w http.ResponseWriter, r *http.Request, status int, why string)) *Relay {
 	r := &Relay{cfg: cfg, via: via, refuse: refuse, log: cfg.Logger}
 	if r.log == nil {
@@ -52,11 +53,11 @@ func NewRelay(cfg framework.Config, via string, refuse func(w http.ResponseWrite
 	return r
 }
 
-// Address returns where the interface of the instance that leads is, host:port; empty if that is not known.
+// Address returns the host:port of the leading instance's HTTP API, or "" if it is not known.
 func (r *Relay) Address(ctx context.Context) string {
 	leader, err := r.leader(ctx)
 	if err != nil {
-		r.log.Debug("the instance that leads is not known", "err", err)
+		r.log.Debug("the leading instance is not known", "err", err)
 	}
 	_, address, _ := strings.Cut(leader, "://")
 	address, _, _ = strings.Cut(address, "/")
@@ -194,10 +195,10 @@ func (r *Relay) ask(ctx context.Context, master string) (string, error) {
 			}
 		}
 	}
-	return "", fmt.Errorf("no instance of %s leads that has told where its interface is", r.cfg.Name)
+	return "", fmt.Errorf("%s has no leader that has published its HTTP address", r.cfg.Name)
 }
 
-// ServeHTTP hands a request on to the instance that leads. It is for instances that do not.
+// ServeHTTP forwards a request to the leading instance. Use it on instances that do not lead.
 func (r *Relay) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	const nobody = "this instance is not the leader, and no leader is known: try again in a moment"
 	if q.Header.Get(r.via) != "" {
@@ -206,7 +207,7 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	}
 	leader, err := r.leader(q.Context())
 	if err != nil || leader == strings.TrimRight(r.cfg.WebURL, "/") { // which is about to lead
-		r.log.Debug("the instance that leads is not known", "err", err)
+		r.log.Debug("the leading instance is not known", "err", err)
 		r.refuse(w, q, http.StatusServiceUnavailable, nobody)
 		return
 	}
@@ -234,7 +235,7 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, q *http.Request, err error) {
-			r.refuse(w, q, http.StatusBadGateway, fmt.Sprintf("the instance that leads, %s, does not answer: %v", leader, err))
+			r.refuse(w, q, http.StatusBadGateway, fmt.Sprintf("the leading instance, %s, does not answer: %v", leader, err))
 		}}
 	p.ServeHTTP(w, q)
 }

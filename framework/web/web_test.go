@@ -53,7 +53,7 @@ func TestPosterRefusesForbiddenAddressesAndRedirects(t *testing.T) {
 	defer server.Close()
 	// Without the guard, the unspecified address would lead to the test's own server.
 	forbidden := strings.Replace(server.URL, "127.0.0.1", "0.0.0.0", 1)
-	require.ErrorContains(t, p.Post(t.Context(), forbidden, "", "", nil), "is not an address to which anything is posted")
+	require.ErrorContains(t, p.Post(t.Context(), forbidden, "", "", nil), "is not an allowed webhook address")
 	require.Empty(t, asked)
 	require.NoError(t, p.Post(t.Context(), server.URL+"/hook", "me", "x", []byte(`{}`)))
 	require.Equal(t, "/hook application/json me:x {}", <-asked)

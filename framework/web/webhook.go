@@ -18,11 +18,11 @@ import (
 // webhookPolicy allows loopback, because a subscriber often runs beside its framework.
 func webhookPolicy() egress.Policy { return egress.Policy{Loopback: true} }
 
-// CheckHost refuses a host, of a URL that a client has sent, at which clouds tell a machine its secrets. Only what can be said without looking up a name is:
-// a Poster checks again when it connects.
+// CheckHost refuses the host of a client's URL if it is a link-local or cloud metadata address. It
+// does not resolve names; a Poster checks again when it connects.
 func CheckHost(host string) error {
 	if webhookPolicy().CheckHost(host) != nil {
-		return errors.New("must not be the address of a link, such as that of a metadata service")
+		return errors.New("must not be a link-local address, such as that of a metadata service")
 	}
 	return nil
 }
@@ -36,15 +36,16 @@ func CheckURL(text string) error {
 	return CheckHost(u.Hostname())
 }
 
-// A Poster posts JSON to addresses that others have chosen: to none that concerns a machine alone, whatever name leads there, and it follows no redirect. It
-// is safe for concurrent use.
+// A Poster sends JSON webhooks to URLs that clients chose. It refuses link-local and cloud metadata
+// addresses, whatever name resolves to them, and follows no redirects. It is safe for concurrent
+// use.
 type Poster struct{ client *http.Client }
 
 // NewPoster makes a Poster; timeout bounds each Post. Close it when done.
 func NewPoster(timeout time.Duration) *Poster {
 	d := &net.Dialer{Timeout: timeout, ControlContext: func(ctx context.Context, network, address string, c syscall.RawConn) error {
 		if webhookPolicy().Control(ctx, network, address, c) != nil {
-			return fmt.Errorf("%s is not an address to which anything is posted", address)
+			return fmt.Errorf("%s is not an allowed webhook address", address)
 		}
 		return nil
 	}}
@@ -52,7 +53,7 @@ func NewPoster(timeout time.Duration) *Poster {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
 }
 
-// Close ends the connections that are idle.
+// Close closes idle connections.
 func (p *Poster) Close() { p.client.CloseIdleConnections() }
 
 // Post posts JSON, with basic authentication if user is not empty. A status of 300 or more is an error.

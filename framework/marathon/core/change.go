@@ -104,7 +104,7 @@ func (c *Core) ask(ev Asked) {
 	case c.change == nil:
 		c.serve(ev)
 	case len(c.asked) >= c.cfg.MaxAsked:
-		c.refuse(ev, spec.Errorf(503, "%d requests wait already. Try again later.", len(c.asked)))
+		c.refuse(ev, spec.Errorf(503, "%d requests are already waiting. Try again later.", len(c.asked)))
 	default:
 		c.asked = append(c.asked, ev)
 	}
@@ -207,7 +207,7 @@ func fits(changes []Change) *spec.Error {
 		bytes += len(changes[n].Key) + len(changes[n].Value)
 	}
 	if len(changes) > keyvalue.MaxChanges || bytes > keyvalue.MaxCommit {
-		return spec.Errorf(422, "The request changes %d apps, groups and tasks with %d bytes at once, must be at most %d with %d bytes: ask for less of it at a time.",
+		return spec.Errorf(422, "The request changes %d apps, groups and tasks with %d bytes at once, must be at most %d with %d bytes: split it into smaller requests.",
 			len(changes), bytes, keyvalue.MaxChanges, keyvalue.MaxCommit)
 	}
 	return nil
@@ -424,7 +424,7 @@ func (c *Core) check(f *draft) *spec.Error {
 		return spec.Invalid("/instances", "makes %d with those of all other apps, must be at most %d", instances, c.cfg.MaxInstances)
 	}
 	if apps > max(c.cfg.MaxApps, c.totals.apps) {
-		return spec.Invalid("/id", "is that of one app too many, there must be at most %d", c.cfg.MaxApps)
+		return spec.Invalid("/id", "exceeds the limit on apps, there must be at most %d", c.cfg.MaxApps)
 	}
 	for _, id := range f.ids() {
 		if f.apps[id].def == nil || c.latest(id).def != nil {
@@ -432,7 +432,7 @@ func (c *Core) check(f *draft) *spec.Error {
 		}
 		for g := spec.Parent(id); g != "/"; g = spec.Parent(g) {
 			if c.defined(f, g) != nil {
-				return spec.Invalid("/id", "is %s, which stands in %s: that is an app, must be a group", id, g)
+				return spec.Invalid("/id", "is %s, but its parent %s is an app, must be a group", id, g)
 			}
 		}
 		if c.isGroup(f, id) {
@@ -497,7 +497,7 @@ func (c *Core) conflicts(h *change) *spec.Error {
 		}
 	}
 	if h.draft.keepsApps() && len(c.deployments)-len(h.conflicts) >= c.cfg.MaxDeployments {
-		return spec.Errorf(403, "%d deployments are running, which is the most that may. Wait for one of them to end.", len(c.deployments))
+		return spec.Errorf(403, "%d deployments are running, which is the limit. Wait for one of them to end.", len(c.deployments))
 	}
 	return nil
 }

@@ -103,7 +103,7 @@ func (c *Core) putApp(h *change, id string, body []byte, do Verb) *spec.Error {
 		return spec.Errorf(409, "An app with id [%s] already exists.", def.ID)
 	}
 	if h.draft.apps[def.ID] != nil {
-		return spec.Invalid("/id", "is %s, which is there twice", def.ID)
+		return spec.Invalid("/id", "is %s, which is listed twice", def.ID)
 	}
 	h.draft.set(def.ID, def)
 	h.result.App, h.result.Created = def, before == nil

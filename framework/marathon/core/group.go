@@ -108,7 +108,7 @@ func (c *Core) putGroup(f *draft, g *spec.Group) *spec.Error {
 	f.groups[g.ID] = &info
 	for _, a := range append(g.Apps[:len(g.Apps):len(g.Apps)], g.Pods...) {
 		if f.apps[a.ID] != nil {
-			return spec.Invalid("/id", "is %s, which is there twice", a.ID)
+			return spec.Invalid("/id", "is %s, which is listed twice", a.ID)
 		}
 		f.set(a.ID, a)
 	}
