@@ -22,11 +22,13 @@ import (
 
 // Config configures a master. Election and one of Listener and Listen are required.
 type Config struct {
-	// Election elects the leader among the masters and keeps the registry's log. Required; one Elector for one Master.
+	// Election elects the leader and replicates the registry's log. Required. Each Master needs its
+	// own Elector.
 	Election election.Elector
-	// Listener takes the connections of nodes, masters and HTTP clients. The master closes it. Defaults to one on Listen.
+	// Listener accepts the connections of nodes, masters and HTTP clients. The master closes it.
+	// Defaults to a listener on Listen.
 	Listener net.Listener
-	// Listen is the host:port to listen on, read when Listener is nil. Required then.
+	// Listen is the host:port to listen on. Required when Listener is nil, and ignored otherwise.
 	Listen string
 	// Advertise is the host:port at which others reach this master. Defaults to the listener's
 	// address; required if that is a wildcard.
@@ -85,12 +87,14 @@ type Config struct {
 	// ReregisterTimeout is how long a new leader waits for the slaves in the registry before it counts them as unreachable. Defaults to 10
 	// minutes.
 	ReregisterTimeout time.Duration
-	// HeartbeatInterval is the longest time that a framework's connection is quiet. Defaults to 15 s.
+	// HeartbeatInterval is the longest time between two messages to a framework. Defaults to 15 s.
 	HeartbeatInterval time.Duration
-	// MinAllocatable is the smallest offer worth making: one that contains any one of the sets. Defaults to 0.01 cpus, or 32 MiB.
+	// MinAllocatable is the minimum size of an offer: it must contain at least one of the sets.
+	// Defaults to 0.01 cpus, or 32 MiB.
 	MinAllocatable []resource.Quantities
-	// Allocation is how resources are shared out: the order of frameworks, scarce kinds, shares of slaves, regions. Its Seed and
-	// MinAllocatable default to those of the master, its MaxOutstanding to 20,000.
+	// Allocation configures the allocator: the order of frameworks, scarce resources, partial offers
+	// and regions. Its Seed and MinAllocatable default to the master's, and its MaxOutstanding to
+	// 20,000.
 	Allocation allocator.Config
 	// NewAllocator makes the allocator each time this master becomes the leader, from Allocation with its defaults filled in. Demands
 	// and preemption need one that implements allocator.Planning; with any other, frameworks get plain offers only. Recorder
@@ -106,11 +110,12 @@ type Config struct {
 	MaxStore, MaxStores int64
 	// MaxConns bounds the node connections. Defaults to 131,072.
 	MaxConns int
-	// MaxPending bounds the messages that wait for the core; connections wait beyond it. Defaults to 16,384.
+	// MaxPending limits the messages queued for the master's state machine. When the queue is full,
+	// connections are not read. Defaults to 16,384.
 	MaxPending int
-	// Version is that of the host program, for operators. Defaults to none.
+	// Version is the host program's version, which operators see. Defaults to none.
 	Version string
-	// MaxCalls bounds the operators' calls in flight. Defaults to 1,024.
+	// MaxCalls limits the operator calls in flight. Defaults to 1,024.
 	MaxCalls int
 	// Seed makes ids and jitter repeatable, for tests. Defaults to a random one.
 	Seed uint64
@@ -127,7 +132,7 @@ type Network interface {
 
 // Hooks are optional callbacks. They must not block.
 type Hooks struct {
-	// Elected is called when this master begins to lead.
+	// Elected is called when this master becomes the leader.
 	Elected func(reign uint64)
 	// Deposed is called when it stops leading.
 	Deposed func(reign uint64)

@@ -59,7 +59,7 @@ type Master struct {
 	stopping bool
 }
 
-// New makes a master that does nothing until Run: no file, no socket, no goroutine.
+// New creates a master. It opens no file or socket and starts no goroutine until Run.
 func New(cfg Config) (*Master, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func (m *Master) Leading() (reign uint64, ok bool) {
 	return 0, false
 }
 
-// Leader reports who leads, as far as this master knows.
+// Leader returns the leader, as far as this master knows.
 func (m *Master) Leader() (election.Peer, bool) { return m.cfg.Election.Leader() }
 
 // Run takes part in the cluster until ctx ends, and then returns nil. It returns an error if the

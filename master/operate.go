@@ -90,10 +90,10 @@ func (m *Master) notLeading() *offer.Refusal {
 	if leader, ok := m.Leader(); ok {
 		return offer.Refuse(offer.ReasonNotLeader, "this master does not lead; "+leader.Address+" does")
 	}
-	return offer.Refuse(offer.ReasonNotLeader, "this master does not lead, and knows nobody who does")
+	return offer.Refuse(offer.ReasonNotLeader, "this master does not lead, and no leader is known")
 }
 
-// ErrFixedMembership is returned where the Elector's set of masters cannot change, or leadership cannot be moved.
+// ErrFixedMembership is returned if the Elector cannot change its members or transfer leadership.
 var ErrFixedMembership = errors.New("master: this elector has a fixed set of masters")
 
 func (m *Master) membership() (election.Membership, error) {

@@ -29,7 +29,8 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// A Network is where sockets come from. Master, slave and framework have the same one, so that one value serves all three.
+// A Network opens listeners and connections. Packages master, slave and framework declare the same
+// interface, so one value serves all three.
 type Network interface {
 	// Listen opens a listener on address, host:port. The caller closes it.
 	Listen(ctx context.Context, address string) (net.Listener, error)
@@ -52,7 +53,8 @@ type Config struct {
 	// Masters are the host:port addresses of masters; any of them knows the leader. Defaults to none;
 	// Detector is then required.
 	Masters []string
-	// Detector finds the leader some other way. The caller closes it. The masters that an election.Hearsay names are asked. Defaults to asking Masters.
+	// Detector finds the leader some other way. The caller closes it. If it is an election.Hearsay,
+	// the masters that it names are asked. Defaults to asking Masters.
 	Detector election.Detector
 	// Cluster is the id of the cluster that the slave must belong to. Run fails if WorkDir, or the
 	// master that a new slave finds, is of another. Defaults to any.
@@ -85,11 +87,11 @@ type Config struct {
 	// with their default amounts. If it is set, an empty Resources has no default of its own.
 	// Defaults to none.
 	DetectResources []string
-	// Attributes are facts that frameworks place by. Defaults to none.
+	// Attributes are labels for frameworks' placement constraints. Defaults to none.
 	Attributes []offer.Attribute
 	// Domain is the fault domain. Defaults to unknown.
 	Domain offer.Domain
-	// Version is that of the host program, for operators. Defaults to none.
+	// Version is the host program's version, which operators see. Defaults to none.
 	Version string
 
 	// Isolators names the built-in isolators to use: "process", which is required, "gpu", "cgroup",
@@ -161,18 +163,19 @@ type Config struct {
 	Auditor access.Auditor
 	// Insecure allows plain text beyond loopback. Defaults to false.
 	Insecure bool
-	// Network is where sockets come from. Defaults to TCP.
+	// Network opens listeners and connections. Defaults to TCP.
 	Network Network
 
 	// Sessions lets callers run commands in tasks and attach to them, with the rights of the task's
 	// user. The listener allows it to operators and to the task's own framework. Defaults to false.
 	Sessions bool
 
-	// OutputBytes is how large stdout and stderr in a sandbox may each grow, in bytes, before they are renamed to stdout.1 and stderr.1, from
-	// offer.MinOutputBytes to offer.MaxOutputBytes. Tasks can say otherwise. It is not used with a Runner. Defaults to 10 MiB.
+	// OutputBytes is the size at which a task's stdout and stderr are rotated to stdout.1 and
+	// stderr.1, from offer.MinOutputBytes to offer.MaxOutputBytes. A task can override it. It is not
+	// used with a Runner. Defaults to 10 MiB.
 	OutputBytes int64
-	// OutputFiles is how many of the renamed files are kept of each, at most offer.MaxOutputFiles; negative means none. Tasks can say otherwise.
-	// It is not used with a Runner. Defaults to 1.
+	// OutputFiles is how many rotated files of each are kept, at most offer.MaxOutputFiles; negative
+	// means none. A task can override it. It is not used with a Runner. Defaults to 1.
 	OutputFiles int
 
 	// Leave makes the end of Run's context final: the slave kills its tasks, reports their ends and
@@ -191,7 +194,8 @@ type Config struct {
 	PingTimeout time.Duration
 	// StopTimeout is how long a slave that leaves waits for its tasks to end, and for their ends to be on disk. Defaults to 1 min.
 	StopTimeout time.Duration
-	// MaxTasks bounds the tasks that the slave holds at once; a master takes back at most twice the default. Defaults to 25,000.
+	// MaxTasks limits the tasks on the slave. A master accepts at most twice the default in a
+	// re-registration. Defaults to 25,000.
 	MaxTasks int
 	// MaxProbes limits the task checks that run at once. One framework gets at most half of them.
 	// Defaults to 64.
@@ -202,7 +206,7 @@ type Config struct {
 	// DiskHeadroom is the share of the disk, up to 1, to keep free. With less free, every unused
 	// sandbox is deleted. Defaults to 0.1; negative means none.
 	DiskHeadroom float64
-	// CollectEvery is how often the slave looks whether there are sandboxes to delete. Defaults to 1 min.
+	// CollectEvery is how often the slave checks for sandboxes to delete. Defaults to 1 min.
 	CollectEvery time.Duration
 	// CompactBytes is the size below which the journal is not rewritten. Defaults to 16 MiB.
 	CompactBytes int64
@@ -216,7 +220,7 @@ type Config struct {
 // An Observer receives a slave's events. Its functions may be called from any goroutine until Run
 // returns, and must not block. Any may be nil.
 type Observer struct {
-	// Registered is called when a master has welcomed the slave, the first time and after every interruption.
+	// Registered is called each time the slave registers or re-registers with a master.
 	Registered func(id offer.SlaveID)
 	// Disconnected is called when the connection to the master is lost or given up; refusal, if not nil, says why.
 	Disconnected func(refusal *offer.Refusal)
@@ -224,7 +228,7 @@ type Observer struct {
 	Started func(container string, pid int)
 	// Ended is called when a container has ended or could not be started.
 	Ended func(ev isolation.Event)
-	// Noted is called for what an operator may want to know: event is a short fixed phrase.
+	// Noted is called for events of interest to an operator. The event is a short, stable phrase.
 	Noted func(event string, framework offer.FrameworkID, task offer.TaskID, reason offer.Reason, text string)
 }
 

@@ -60,7 +60,7 @@ func TestATaskThatFillsTheDiskFailsWithTheNumbers(t *testing.T) {
 func TestATaskThatListensOnAPortOfSomebodyElsesIsLoggedOrKilled(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
-		t.Skipf("%s does not tell who listens on which port", runtime.GOOS)
+		t.Skipf("cannot list the listening sockets on %s", runtime.GOOS)
 	}
 	for _, enforce := range []bool{false, true} {
 		network, log := memtransport.New(), &lines{}

@@ -17,25 +17,26 @@ import (
 	"github.com/meros-project/meros/offer/access"
 )
 
-// How sessions are asked for: POST SessionPath with frames of package stream in SessionType, the first of which is a Start with a SessionRequest,
-// and answered by frames of which the first is a Started with an isolation.Attached or a Refused with a SessionRefusal, and the last an Exit
-// with an offer.Exit or a Refused. Both directions are open until then.
+// The session protocol. A client POSTs frames of package stream to SessionPath, with the content
+// type SessionType. Its first frame is a Start with a SessionRequest. The first frame of the
+// response is a Started with an isolation.Attached, or a Refused with a SessionRefusal. The last is
+// an Exit with an offer.Exit, or a Refused. Both directions stay open until then.
 const (
 	SessionPath = "/containers/session"
 	SessionType = "application/vnd.meros.session"
 )
 
-// A SessionRequest says in which container a session is, and what it does there. Exactly one of Exec and Attach is set.
+// A SessionRequest names a session's container and action. Exactly one of Exec and Attach is set.
 type SessionRequest struct {
 	Framework offer.FrameworkID
 	Task      offer.TaskID
-	Executor  offer.ExecutorID // a custom executor, whose container it is if Task has none of its own
+	Executor  offer.ExecutorID // the custom executor whose container is used if Task has none of its own
 
 	Exec   *isolation.ExecSpec
 	Attach *isolation.AttachSpec
 }
 
-// A SessionRefusal says why there is no session, or no more.
+// A SessionRefusal says why a session was refused or ended.
 type SessionRefusal struct{ Message string }
 
 // The bounds of sessions. Half of those that a container may have are left for checks.

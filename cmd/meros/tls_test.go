@@ -150,7 +150,7 @@ func TestAWholeClusterOverTLS(t *testing.T) {
 	}
 
 	for n, want := range strangers {
-		testenv.Eventually(t, n.name+" says why it waits", func() bool { return strings.Contains(n.said(), `level=WARN msg="no master tells who leads"`) })
+		testenv.Eventually(t, n.name+" says why it waits", func() bool { return strings.Contains(n.said(), `level=WARN msg="no master reports a leader"`) })
 		require.Contains(t, n.said(), want)
 	}
 

@@ -235,7 +235,7 @@ func (a *AddressDetector) run() {
 		}
 		if len(reasons) > 0 && len(reasons) >= len(masters) {
 			slices.Sort(reasons)
-			trouble.Failed(a.logger, "no master tells who leads", strings.Join(reasons, "; "))
+			trouble.Failed(a.logger, "no master reports a leader", strings.Join(reasons, "; "))
 			reasons = nil
 		}
 		rounds := min(failures/max(len(masters), 1), 6)
@@ -258,9 +258,9 @@ func (a *AddressDetector) reason(addr string, err error) string {
 	switch {
 	case !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET):
 	case a.dialer.TLS == nil:
-		why += " (it hangs up on plain text: perhaps it wants TLS)"
+		why += " (it closed the plain-text connection: perhaps it requires TLS)"
 	default:
-		why += " (it hangs up on TLS: perhaps it speaks plain text)"
+		why += " (it closed the TLS connection: perhaps it speaks plain text)"
 	}
 	return why
 }

@@ -43,7 +43,7 @@ func TestWhoCannotFindALeaderSaysWhyAndDoesNotFloodTheLog(t *testing.T) {
 		require.Empty(t, search(2*time.Second), "this may be a change of leaders")
 		lines := search(8 * time.Second)
 		require.Len(t, lines, 1)
-		require.Contains(t, lines[0], "no master tells who leads")
+		require.Contains(t, lines[0], "no master reports a leader")
 		require.Contains(t, lines[0], "gone:1: ")
 		require.Contains(t, lines[0], "; lost:1: ")
 		require.InDelta(t, 10, len(search(10*time.Minute)), 1, "once a minute, and a little more than that")
@@ -82,7 +82,7 @@ func TestAComplaintIsMadeOnceForAReasonThatOnlyHasAnotherPort(t *testing.T) {
 
 func TestAMasterThatHangsUpMaySpeakTLSOrPlainText(t *testing.T) {
 	plain, secure := &AddressDetector{}, &AddressDetector{dialer: Dialer{TLS: &tls.Config{}}}
-	require.Equal(t, "m:1: EOF (it hangs up on plain text: perhaps it wants TLS)", plain.reason("m:1", fmt.Errorf("transport: dial m:1: %w", io.EOF)))
+	require.Equal(t, "m:1: EOF (it closed the plain-text connection: perhaps it requires TLS)", plain.reason("m:1", fmt.Errorf("transport: dial m:1: %w", io.EOF)))
 	require.Contains(t, secure.reason("m:1", io.EOF), "perhaps it speaks plain text")
 	require.Equal(t, "m:1: no answer", plain.reason("m:1", errors.New("no answer")))
 }

@@ -20,7 +20,7 @@ const mostDescriptors = 1 << 18
 
 func supported() error {
 	if _, err := os.Stat("/proc/self/net/tcp"); err != nil {
-		return fmt.Errorf("the system does not tell who listens on which port: %w", err)
+		return fmt.Errorf("cannot list the listening sockets: %w", err)
 	}
 	return nil
 }

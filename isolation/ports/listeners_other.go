@@ -11,7 +11,7 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-func supported() error { return fmt.Errorf("%s does not tell who listens on which port", runtime.GOOS) }
+func supported() error { return fmt.Errorf("cannot list the listening sockets on %s", runtime.GOOS) }
 
 func rootsOf(int) []process.ID { return nil }
 
