@@ -81,7 +81,7 @@ func TestADamagedSavedStateIsRefused(t *testing.T) {
 	later := bytes.Clone(data)
 	later[len(savedMagic)] = '2'
 	require.Contains(t, refused(later), `has format '2', this program knows '1'`)
-	require.Contains(t, refused([]byte("#!/bin/sh\n")), `opens with "#!/bin/"`)
+	require.Contains(t, refused([]byte("#!/bin/sh\n")), `begins with "#!/bin/"`)
 	require.Contains(t, refused(append(bytes.Clone(data), 0)), "cut short or damaged")
 
 	_, err := KeepSaved(path, io.MultiReader(bytes.NewReader(data[:10]), brokenReader{}))

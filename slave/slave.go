@@ -70,7 +70,7 @@ type Slave struct {
 	wg          sync.WaitGroup
 }
 
-// New returns a Slave that has opened nothing and started nothing yet. It fails if Config.Validate does.
+// New creates a Slave, which opens and starts nothing until Run. It fails if Config.Validate does.
 func New(cfg Config) (*Slave, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func New(cfg Config) (*Slave, error) {
 	return s, nil
 }
 
-// Ready is closed once a master has welcomed the slave.
+// Ready is closed once the slave has registered with a master.
 func (s *Slave) Ready() <-chan struct{} { return s.ready }
 
 // ID is the id that the master has assigned, empty before the first registration.
@@ -122,9 +122,10 @@ func (s *Slave) Stats() Stats {
 // errStop ends the loop when the core has said Stop.
 var errStop = errors.New("stop")
 
-// Run runs the slave until ctx ends, and returns when its last goroutine has ended. It returns nil then: tasks go on under their
-// supervisors, unless Config.Leave is set. An error says that the slave cannot go on: its folder cannot be used, the disk has failed, or
-// the master has turned it away for good (an offer.Refusal). Run may be called once.
+// Run runs the slave until ctx ends, and then returns nil. Tasks keep running under their
+// supervisors, unless Config.Leave is set. It returns an error if the work directory cannot be used,
+// the disk has failed, or the master has refused the slave permanently (an offer.Refusal). All its
+// goroutines have ended when it returns. Run may be called once.
 func (s *Slave) Run(ctx context.Context) error {
 	if !s.used.CompareAndSwap(false, true) {
 		return errUsed

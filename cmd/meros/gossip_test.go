@@ -163,7 +163,7 @@ func TestMoreMastersThanExpectedAreRefused(t *testing.T) {
 	testenv.Eventually(t, "two form a cluster", func() bool { return len(list[memberRow](t, "members", "--master", seeds)) == 2 })
 	_, errs, code := meros(t, args(2)...)
 	require.Equal(t, 2, code, errs)
-	require.Contains(t, lastLine(errs), "3 masters have met")
+	require.Contains(t, lastLine(errs), "3 masters were discovered")
 	require.Contains(t, lastLine(errs), addresses[0])
 	require.Len(t, list[memberRow](t, "members", "--master", seeds), 2)
 }
@@ -190,7 +190,7 @@ func TestSixMastersThatExpectThreeFormNeverTwoClusters(t *testing.T) {
 	for i := 3; i < 6; i++ {
 		late = append(late, start(i, 3))
 	}
-	ended := func(m *node) bool { return strings.Contains(lastLine(m.said()), "masters have met (") }
+	ended := func(m *node) bool { return strings.Contains(lastLine(m.said()), "masters were discovered (") }
 	testenv.Eventually(t, "somebody has heard of too many", func() bool { return slices.ContainsFunc(slices.Concat(early, late), ended) })
 	leads := func(m *node) bool { return strings.Contains(m.said(), "msg=leading") }
 	require.Never(t, func() bool { return slices.ContainsFunc(early, leads) && slices.ContainsFunc(late, leads) }, 3*time.Second, 50*time.Millisecond)

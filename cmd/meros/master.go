@@ -155,7 +155,7 @@ func (f *masterNodeFlags) check() error {
 	case f.expect > 0 && len(f.masters) > 0:
 		return badFlag("expect", fmt.Sprint(f.expect), "must not be set with --masters, which says how many there are")
 	case f.expect > 0 && !f.gossip.enabled():
-		return badFlag("expect", fmt.Sprint(f.expect), "needs --gossip or --join, by which the masters meet")
+		return badFlag("expect", fmt.Sprint(f.expect), "needs --gossip or --join, so that the masters can find each other")
 	case f.expect == 0 && len(f.gossip.join) > 0 && len(f.masters) == 0 && !f.newMember && !f.zk.enabled():
 		return badFlag("expect", "0", "must be set with --join, or --masters, or --new-member: how many masters form the cluster?")
 	case f.newMember && (f.expect > 0 || len(f.masters) > 0):
@@ -257,7 +257,7 @@ func (f *masterNodeFlags) peers(ctx context.Context, members *gossip, log *slog.
 		if addresses, err = members.masters(ctx, f.expect); err != nil {
 			return nil, err
 		}
-		log.Info("the masters have met", "masters", addresses)
+		log.Info("discovered all masters", "masters", addresses)
 	}
 	var peers []election.Peer
 	for _, a := range addresses {

@@ -216,7 +216,7 @@ func TestAChangeOfMastersThatIsRefusedSaysWhy(t *testing.T) {
 	}{
 		{[]string{"--remove", "m-0"}, 1, []string{"m-0", "not in the configuration"}},
 		{[]string{"--remove", "127.0.0.1:1"}, 1, []string{"127.0.0.1:1", "no master has the address"}},
-		{[]string{"--remove", c.seeds}, 1, []string{"last one with a vote"}},
+		{[]string{"--remove", c.seeds}, 1, []string{"last voter"}},
 		{[]string{"--remove", "a", "--add", "127.0.0.1:1"}, 2, []string{"--add and --remove", "one change at a time"}},
 		{[]string{"--token", "--transfer", "a"}, 2, []string{"one change at a time"}},
 		{[]string{"--transfer", "m-0"}, 1, []string{"m-0", "not in the configuration"}},

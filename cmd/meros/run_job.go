@@ -138,7 +138,7 @@ func (j *runJob) Disconnected(ctx context.Context, s *framework.Session) {
 	j.mu.Lock()
 	j.joined = ""
 	j.mu.Unlock()
-	j.noticef("the master is lost, looking for the next one; the command keeps running")
+	j.noticef("lost the connection to the master, looking for the leader; the command keeps running")
 	j.Launcher.Disconnected(ctx, s)
 }
 
@@ -175,7 +175,7 @@ func (j *runJob) onOutcomes(l *launcher.Launcher, outcomes []launcher.Outcome, d
 			j.killing = true
 		case st.State == offer.Unreachable:
 			m.lost = true
-			j.noticef("the slave does not answer since %s; %s may still run", st.UnreachableTime.Format(time.TimeOnly), j.subject(m.id))
+			j.noticef("the slave has not answered since %s; %s may still run", st.UnreachableTime.Format(time.TimeOnly), j.subject(m.id))
 		case st.State.Terminal() && st.State != offer.Finished && (j.cause == nil || launcher.Preempted(st)):
 			j.cause = &st
 		}

@@ -172,7 +172,7 @@ func TestACommandThatIsNotWellIsKilled(t *testing.T) {
 	require.NoError(t, os.Remove(well))
 	require.Equal(t, 143, p.wait())
 	require.Contains(t, p.stderr.String(), "meros: the command is unhealthy: health check: exit status 1\n")
-	require.Contains(t, p.stderr.String(), "it failed its health check 2 times in a row, at last with: exit status 1 (REASON_TASK_HEALTH_CHECK_STATUS_UPDATED)")
+	require.Contains(t, p.stderr.String(), "it failed its health check 2 times in a row, most recently with: exit status 1 (REASON_TASK_HEALTH_CHECK_STATUS_UPDATED)")
 }
 
 func TestRunSaysWhatTheCheckOfItsCommandComesTo(t *testing.T) {

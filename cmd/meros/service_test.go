@@ -321,7 +321,7 @@ func TestMarathonGivesAppsTheSecretsOfAFolder(t *testing.T) {
 	marathon.kill()
 	_, at = c.serve("marathon")
 	at.gets(t, 200, http.MethodDelete, "/v2/apps/good/tasks", "")
-	fails(at, "good", `secret \"/db/password\": nobody is configured who knows secrets`)
+	fails(at, "good", `secret \"/db/password\": no source of secrets is configured`)
 	shows("good", "first\nsecond\n")
 	status, answer := at.call(http.MethodPost, "/v2/apps", app("more", "db/password"))
 	require.Equal(t, 422, status, answer)

@@ -85,7 +85,7 @@ func TestAWholeClusterOverTLS(t *testing.T) {
 		command, want string
 		flags         []string
 	}{
-		{"slave", "it hangs up on plain text: perhaps it wants TLS", nil},
+		{"slave", "it closed the plain-text connection: perhaps it requires TLS", nil},
 		{"slave", "certificate signed by unknown authority", theirs.flags(theirs.ca(), "stranger")},
 		{"marathon", "remote error: tls:", theirs.flags(ours.ca(), "liar")},
 	} {

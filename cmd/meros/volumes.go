@@ -46,7 +46,7 @@ func readSecret(f *os.File, err error) ([]byte, error) {
 	defer f.Close()
 	content, err := io.ReadAll(io.LimitReader(f, offer.MaxSecret+1))
 	if err == nil && len(content) == 0 {
-		err = errors.New("the file is empty (allowed: one with something in it)")
+		err = errors.New("the file is empty (allowed: a file with content)")
 	}
 	return content, err
 }

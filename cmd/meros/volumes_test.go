@@ -34,7 +34,7 @@ func TestRunTakesVolumesAndANetwork(t *testing.T) {
 		`--volume "sandbox:../a=/b": sandboxPath "../a": is not a path inside the sandbox`:     {"--volume", "sandbox:../a=/b"},
 		`--volume "host:/a=/b/c": containerPath "/b/c": is, holds or lies in that of volumes[`: {"--volume", "host:/a=/b", "--volume", "host:/a=/b/c"},
 		`no such file or directory`:                             {"--volume", "secret:" + dir + "/none=/b"},
-		`the file is empty (allowed: one with something in it)`: {"--volume", "secret:" + nothing + "=/b"},
+		`the file is empty (allowed: a file with content)`: {"--volume", "secret:" + nothing + "=/b"},
 		`--network "wide": must be host, none or bridge`:        {"--network", "wide"},
 		`--hostname "web_1": must be labels of 1 to 63`:         {"--hostname", "web_1"},
 	} {

@@ -100,15 +100,15 @@ func attacks(t *testing.T) []attack {
 	wrong := bytes.Repeat([]byte("w"), 32)
 	deep := message(msgPushPull, []byte("\x81\xa1x"), bytes.Repeat([]byte{0x91}, 1<<20))
 	return []attack{
-		{"another cluster, udp", nil, true, append(appendLabel(nil, "other"), alive("ghost")...), `of cluster \"other\", this is cluster \"test\"`},
-		{"another cluster, tcp", nil, false, append(appendLabel(nil, "other"), exchange(1, 1)...), `of cluster \"other\", this is cluster \"test\"`},
-		{"another cluster with the same key, udp", key, true, sealed(t, key, "other", alive("ghost")), `of cluster \"other\"`},
+		{"another cluster, udp", nil, true, append(appendLabel(nil, "other"), alive("ghost")...), `belongs to cluster \"other\", but this is cluster \"test\"`},
+		{"another cluster, tcp", nil, false, append(appendLabel(nil, "other"), exchange(1, 1)...), `belongs to cluster \"other\", but this is cluster \"test\"`},
+		{"another cluster with the same key, udp", key, true, sealed(t, key, "other", alive("ghost")), `belongs to cluster \"other\"`},
 		{"a label that was exchanged, udp", key, true, labelled(sealed(t, key, "other", alive("ghost"))[labelOverhead+5:]), "a key that this member does not hold"},
 		{"no cluster, udp", nil, true, alive("ghost"), "names no cluster"},
 		{"no cluster, tcp", nil, false, exchange(1, 1), "names no cluster"},
 		{"another key, udp", key, true, sealed(t, wrong, "test", alive("ghost")), "a key that this member does not hold"},
 		{"another key, tcp", key, false, sealedStream(t, wrong, exchange(1, 1)), "a key that this member does not hold"},
-		{"no key, udp", key, true, labelled(alive("ghost")), "not encrypted"},
+		{"no key, udp", key, true, labelled(alive("ghost")), "does not use this cluster's gossip encryption"},
 		{"no key, tcp", key, false, labelled(exchange(1, 1)), "it is not encrypted, and this member has a key"},
 		{"a key where there is none, tcp", nil, false, sealedStream(t, key, exchange(1, 1)), "encrypted, and this member has no key"},
 		{"a key where there is none, udp", nil, true, sealed(t, key, "test", alive("ghost")), "not a gossip message"},

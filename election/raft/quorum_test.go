@@ -216,7 +216,7 @@ func TestAMasterThatStandsStillIsThere(t *testing.T) {
 		}()
 		_, err := w.recover(m)
 		require.ErrorIs(t, err, ErrStillThere)
-		require.ErrorContains(t, err, "something at m1:1 takes connections")
+		require.ErrorContains(t, err, "something at m1:1 accepts connections")
 		require.NoError(t, l.Close())
 		_, err = w.recover(m)
 		require.NoError(t, err)

@@ -98,7 +98,7 @@ func checkPath(path string) error {
 		return fmt.Errorf("path %q is the shared root: give the cluster a path of its own, as in /meros", path)
 	}
 	if strings.Contains(path, ",") {
-		return fmt.Errorf("path %q must not have a comma: all servers stand before the one path", path)
+		return fmt.Errorf("path %q must not have a comma: list all servers before the path", path)
 	}
 	for part := range strings.SplitSeq(path[1:], "/") {
 		if part == "" || part == "." || part == ".." || part == "zookeeper" && strings.HasPrefix(path, "/zookeeper") {

@@ -20,8 +20,8 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A Chronos runs jobs. Its methods are safe for concurrent use; in a simulated cluster they are for handlers and the test's own goroutine, as those
-// of the session.
+// A Chronos runs jobs. Its methods are safe for concurrent use. In a simulated cluster, call them
+// only from handlers and the test's own goroutine.
 type Chronos struct {
 	cfg   Config
 	log   *slog.Logger
@@ -54,7 +54,7 @@ var _ interface {
 	framework.Disconnecter
 } = (*Chronos)(nil)
 
-// New makes a Chronos that does nothing until it is run. Calls may be made before.
+// New creates a Chronos, which does nothing until it is run. Its methods may be called before that.
 func New(cfg Config) (*Chronos, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -68,9 +68,10 @@ func New(cfg Config) (*Chronos, error) {
 	return c, c.begin()
 }
 
-// Run serves jobs until ctx ends (then it returns nil) or the session or the store fails. Its last goroutine has ended when it returns; tasks go on,
-// and the next Run with the same Store takes them over. With Config.Framework.StandBy it stands by while another instance leads, and again when it was
-// replaced. It may be called once.
+// Run schedules jobs until ctx ends, and then returns nil. It returns an error if the session or the
+// store fails. All its goroutines have ended when it returns. Tasks keep running, and the next Run
+// with the same Store adopts them. With Config.Framework.StandBy it stands by whenever another
+// instance leads. Run may be called once.
 func (c *Chronos) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	inner, stop := context.WithCancel(ctx)

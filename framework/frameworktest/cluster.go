@@ -159,7 +159,8 @@ func (c *Cluster) KillLeader(after time.Duration) {
 	}
 }
 
-// KillMaster kills a master, counted from 0, whether it leads or not; it starts again after a while.
+// KillMaster kills a master, counted from 0, whether it leads or not, and restarts it after the
+// given time.
 func (c *Cluster) KillMaster(i int, after time.Duration) {
 	c.world.KillMaster(i%c.world.Masters(), after)
 }
@@ -173,7 +174,8 @@ func (c *Cluster) Part(d time.Duration, nodes ...string) {
 	}
 }
 
-// CrashSlave kills the process of a slave, counted from 0; its tasks go on, and it starts again after a while.
+// CrashSlave kills the process of a slave, counted from 0, and restarts it after the given time. Its
+// tasks keep running.
 func (c *Cluster) CrashSlave(i int, after time.Duration) {
 	c.world.CrashSlave(i%c.world.Slaves(), after)
 }

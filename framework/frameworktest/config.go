@@ -33,7 +33,8 @@ type Config struct {
 	// NewAllocator makes the allocator of each leading master, like master.Config.NewAllocator.
 	// Defaults to allocator.New.
 	NewAllocator func(allocator.Config) allocator.Allocator
-	// Runs says how long a task runs and how it ends; random is the world's own. Defaults to one second and exit status 0.
+	// Runs returns how long a task runs and how it ends; random comes from the simulation's seed.
+	// Defaults to one second and exit status 0.
 	Runs func(random *rand.Rand, task *offer.Task) (time.Duration, offer.Exit)
 
 	// Checks returns the result of a task's check or health check after the task has run for the

@@ -17,7 +17,7 @@ type Expectation struct {
 	safety bool // once broken, it stays so
 }
 
-// Expect fails the test if something is not true now.
+// Expect fails the test unless all expectations hold now.
 func (f *Framework) Expect(expect ...Expectation) {
 	f.c.t.Helper()
 	if failed, _ := f.failures(expect); len(failed) > 0 {
@@ -91,7 +91,7 @@ func Finished(n int) Expectation {
 	}}
 }
 
-// NoDuplicate expects that no task id was started twice, as the machines know it.
+// NoDuplicate expects that no task ID was really started twice, on any machine.
 func NoDuplicate() Expectation {
 	return Expectation{name: "NoDuplicate", safety: true, check: each(func(f *Framework, t *task) error {
 		if n := f.life(t).Starts; n > 1 {
@@ -159,8 +159,8 @@ func Converged() Expectation {
 	}}
 }
 
-// Ended expects that the scheduler has ended its session with a Teardown. A session that ends with an error fails the test without being
-// asked.
+// Ended expects that the scheduler has ended its session with a Teardown. A session that ends with
+// an error always fails the test.
 func Ended() Expectation {
 	return Expectation{name: "Ended", check: func(f *Framework) error {
 		if _, ended := f.Ended(); !ended {

@@ -14,20 +14,20 @@ type Faults uint64
 const (
 	SlowMessages       Faults = 1 << iota // messages take up to 20 s
 	DoubledRequests                       // a request arrives twice
-	LateMessages                          // what an old connection carried arrives after the new one is up
-	BrokenConnections                     // connections break, with what was under way in them
+	LateMessages                          // messages of an old connection arrive after the new one is up
+	BrokenConnections                     // connections break and lose the messages in flight
 	Partitions                            // one node is cut off, halves, a ring, a bridge
 	OneWayPartitions                      // a node can send and not hear, or hear and not send
 	FlappingLinks                         // a node's connections go on and off
 	CloggedNodes                          // nodes are cut off one by one and come back in another order
 	LeaderDies                            // the leading master is killed, and starts again
 	MastersDie                            // any master is killed, or all of them, and starts again
-	LeaderDeposed                         // another master takes over, and the first is the last to know
-	CommitsUnknown                        // a leader is not told whether what it wrote was kept
+	LeaderDeposed                         // another master takes over before the old leader notices
+	CommitsUnknown                        // a leader does not learn whether its write was committed
 	MastersLag                            // a master is behind the log when it takes over
 	SlavesDie                             // a slave's process is killed and starts again; its tasks go on
 	SlavesLoop                            // a slave's process dies again and again
-	DeathsMidway                          // a process of the cluster dies between any two things that it does
+	DeathsMidway                          // a process of the cluster dies between any two of its steps
 	Pauses                                // a process stands still for up to two minutes, the scheduler's too
 	Reboots                               // a machine reboots: its tasks are over
 	SlowDisks                             // writes take long
@@ -39,20 +39,20 @@ const (
 	AddressesSwapped                      // two slaves swap addresses
 	TasksFailToStart                      // a task does not start, or is killed by its machine
 	SlowScheduler                         // the scheduler's process is slow: handlers are called late
-	DamagedFrames                         // bytes are flipped on the way: the connection is given up
-	NarrowLinks                           // a node's connections carry little
-	LeaderHandsOver                       // the leader hands the lead over in good order, again and again
+	DamagedFrames                         // bytes are corrupted in transit, and the connection is closed
+	NarrowLinks                           // a node's connections have little bandwidth
+	LeaderHandsOver                       // the leader repeatedly transfers leadership
 	MastersLoop                           // a master's process dies again and again
 	SnapshotsInstalled                    // a master that has lost everything gets it from the leader, which dies meanwhile
 	MasterDisks                           // a master's disk is full, fails or is slow
-	SlavesStop                            // a slave stops in good order and comes back, also when it has just begun
+	SlavesStop                            // a slave stops cleanly and comes back, even just after starting
 	AddressesChange                       // a slave comes back under another address
-	ConnectionsRunOut                     // a node can open nothing for a while
-	Starved                               // a node gets so little of its processor that it does everything late
+	ConnectionsRunOut                     // a node cannot open connections for a while
+	Starved                               // a node gets so little CPU that it does everything late
 	MachinesSuspended                     // a machine is suspended, and goes on as if no time had passed
 	ProcessesRunOut                       // a machine can start no process for a while
-	SupervisorsDie                        // what watches a task is killed, and nobody knows how the task ended
-	TasksFallIll                          // a task answers its checks badly, and is killed if it has a health check
+	SupervisorsDie                        // a task's supervisor is killed, so its exit status is lost
+	TasksFallIll                          // a task fails its checks, and is killed if it has a health check
 	endFaults
 	calm
 )

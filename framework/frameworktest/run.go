@@ -14,12 +14,13 @@ const (
 	quiet = 30 * time.Second // for which it must hold: longer than offer.DefaultRefuse
 )
 
-// Run runs a scheduler through each of Config.Seeds seeds: a cluster begins, faults strike for Config.Trouble, everything is healed, and
-// what is expected must come true within Config.Patience and stay so for half a minute. New makes a scheduler, for each run a fresh one.
+// Run tests a scheduler with each of Config.Seeds seeds. It starts a cluster, injects faults for
+// Config.Trouble, and heals everything. The expectations must then come true within the timeout
+// Config.Patience, and stay true for half a minute. Each run gets a new scheduler.
 //
-// The test also fails when a rule of the cluster itself is broken, when a handler returns an error or panics, and when the scheduler leaves
-// the simulated world; the package's documentation says how that is found out. The first seed is run twice for it. A failure prints the seed
-// and the line that runs it again.
+// The test also fails if an invariant of the cluster is broken, a handler returns an error or
+// panics, or the scheduler breaks the rules in the package documentation. The first seed is run
+// twice to check those. A failure prints the seed and the command that repeats it.
 func Run(t testing.TB, cfg Config, scheduler func() framework.Scheduler, expect ...Expectation) {
 	t.Helper()
 	cfg = cfg.withDefaults(t)

@@ -21,27 +21,27 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// What can be asked for, and what comes of it.
+// Requests, results and views of the state.
 type (
-	// Request is something that a client wants changed.
+	// Request is a change that a client asks for.
 	Request = core.Request
-	// Result is what came of a Request.
+	// Result is the outcome of a Request.
 	Result = core.Result
-	// Probe is a look at an instance.
+	// Probe is a health or readiness check of an instance.
 	Probe = core.Probe
-	// Probed is what came of it. Instance and Check are filled in.
+	// Probed is the outcome of a Probe. Instance and Check are filled in.
 	Probed = core.Probed
-	// App is an app with what is known of it.
+	// App is an app's definition and current state.
 	App = core.App
 	// Task is an instance.
 	Task = core.Task
-	// Deployment is a change that is under way.
+	// Deployment is a change in progress.
 	Deployment = core.Deployment
-	// Error is an answer that is not what was asked for: an HTTP status, and what is wrong, field by field.
+	// Error is a failed request: an HTTP status, and the problem with each field.
 	Error = spec.Error
 )
 
-// What a Request does. Apps, groups and pods have verbs of their own.
+// The verbs of a Request. Apps, groups and pods each have their own.
 const (
 	Create        = core.Create
 	Put           = core.Put
@@ -62,8 +62,9 @@ const (
 	DeletePod     = core.DeletePod
 )
 
-// A Marathon keeps apps running while it leads. It is a framework.Scheduler; programs call Run. Its other methods are safe for concurrent use; in a
-// simulated cluster they are for handlers and the test's own goroutine.
+// A Marathon keeps apps running while it is the leader. It is a framework.Scheduler, but programs
+// normally call Run. Its other methods are safe for concurrent use. In a simulated cluster, call
+// them only from handlers and the test's own goroutine.
 type Marathon struct {
 	cfg    Config
 	log    *slog.Logger
@@ -83,7 +84,7 @@ var _ interface {
 	framework.OperationReceiver
 } = (*Marathon)(nil)
 
-// New makes a Marathon that does nothing until it is run.
+// New creates a Marathon, which does nothing until it is run.
 func New(cfg Config) (*Marathon, error) {
 	if cfg.Framework.FailoverTimeout == 0 {
 		cfg.Framework.FailoverTimeout = framework.DefaultStandByFailoverTimeout
@@ -103,7 +104,7 @@ func New(cfg Config) (*Marathon, error) {
 	cfg.Core.Roles, cfg.Placement.Roles = slices.Clone(cfg.Framework.Roles), slices.Clone(cfg.Framework.Roles)
 	if cfg.Core.HasSecrets = cfg.Secrets != nil; !cfg.Core.HasSecrets {
 		cfg.Secrets = func(source string) ([]byte, error) { // of apps from a time when there was somebody
-			return nil, fmt.Errorf("secret %.80q: nobody is configured who knows secrets", source)
+			return nil, fmt.Errorf("secret %.80q: no source of secrets is configured", source)
 		}
 	}
 	cfg.Placement.KillStrangers = true // what is not written down was given up
@@ -141,8 +142,9 @@ var errAbdicated = errors.New("marathon: leadership was abdicated")
 // afterAbdication is how long an instance leaves the lead to others.
 const afterAbdication = 5 * time.Second
 
-// Run leads, or with Config.Framework.StandBy stands by, until ctx ends; then it returns nil, and the instances go on. It returns the error when the store
-// or the cluster does not take this program any longer. Its last goroutine has ended when it returns. Run may be called once.
+// Run leads, or stands by if Config.Framework.StandBy is set, until ctx ends. It then returns nil,
+// and the apps keep running. It returns an error if the store or the cluster refuses this process
+// permanently. All its goroutines have ended when it returns. Run may be called once.
 func (m *Marathon) Run(ctx context.Context) error {
 	if !m.crew.begin(ctx) {
 		return errors.New("marathon: Run was called twice")
@@ -251,7 +253,8 @@ func (m *Marathon) Disconnected(ctx context.Context, s *framework.Session) {
 	}
 }
 
-// Do makes a request. Done is called once, with an *Error if it was refused, after everything that it changes is durable; at once or later, on any goroutine. It must not block.
+// Do submits a request and calls done once: when all its changes are durable, or with an *Error if
+// it was refused. Done may be called immediately or later, on any goroutine, and must not block.
 func (m *Marathon) Do(r Request, done func(Result, error)) {
 	if l := m.leading(); l != nil {
 		l.ask(r, done)
@@ -260,9 +263,10 @@ func (m *Marathon) Do(r Request, done func(Result, error)) {
 	done(Result{}, errNobody)
 }
 
-var errNobody = spec.Errorf(503, "This instance does not lead, and nobody is known who does. Try again in a moment.")
+var errNobody = spec.Errorf(503, "This instance is not the leader, and no leader is known. Try again in a moment.")
 
-// Call makes a request and waits for its end. When ctx ends first, it may have been carried out, or be carried out later. Not for handlers.
+// Call submits a request and waits for the result. If ctx ends first, the outcome is unknown. Do not
+// call it from a scheduler's handler.
 func (m *Marathon) Call(ctx context.Context, r Request) (Result, error) {
 	type answer struct {
 		result Result
@@ -274,17 +278,18 @@ func (m *Marathon) Call(ctx context.Context, r Request) (Result, error) {
 	case a := <-answers:
 		return a.result, a.err
 	case <-ctx.Done():
-		return Result{}, spec.Errorf(503, "It took too long; it may be carried out yet: %v", context.Cause(ctx))
+		return Result{}, spec.Errorf(503, "The request timed out and may still be carried out: %v", context.Cause(ctx))
 	}
 }
 
-// Confirm finds out whether this instance leads still: one that was replaced while it was cut off or stood still does not know it. What Apps and the like show
-// once done got nil is not older than the call. An *Error says that it does not, or that nobody knows.
+// Confirm checks that this instance is still the leader; one that was replaced during a partition or
+// a pause may not know yet. After done gets nil, Apps and similar methods return state at least as
+// new as the call. An *Error means that it is not the leader, or that this could not be confirmed.
 func (m *Marathon) Confirm(done func(error)) {
 	store.Confirm(m.cfg.Store, func(err error) {
 		switch {
 		case err != nil:
-			err = spec.Errorf(503, "This instance does not know whether it leads: %v", err)
+			err = spec.Errorf(503, "This instance cannot confirm that it is the leader: %v", err)
 		case m.leading() == nil:
 			err = errNobody
 		}
@@ -292,7 +297,8 @@ func (m *Marathon) Confirm(done func(error)) {
 	})
 }
 
-// Apps returns all apps and pods in the order of their ids, with their instances if tasks is set; none while another instance leads.
+// Apps returns all apps and pods sorted by ID, with their instances if tasks is set. It returns none
+// while another instance leads.
 func (m *Marathon) Apps(tasks bool) (apps []App) {
 	if r := m.leading(); r != nil {
 		r.view(func(c *core.Core) { apps = c.Apps("/", tasks) })
@@ -308,7 +314,7 @@ func (m *Marathon) App(id string) (app App, ok bool) {
 	return app, ok
 }
 
-// Deployments returns those that are under way.
+// Deployments returns the deployments in progress.
 func (m *Marathon) Deployments() (all []Deployment) {
 	if r := m.leading(); r != nil {
 		r.view(func(c *core.Core) { all = c.Deployments() })
@@ -316,7 +322,7 @@ func (m *Marathon) Deployments() (all []Deployment) {
 	return all
 }
 
-// Describe prints what it knows, for people.
+// Describe prints the state as text, for debugging.
 func (m *Marathon) Describe() string {
 	text := "another instance leads\n"
 	if r := m.leading(); r != nil {

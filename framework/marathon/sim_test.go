@@ -386,7 +386,7 @@ func TestTheQueueHasAllItsListsAlsoForAnAppThatRests(t *testing.T) {
 		w := httptest.NewRecorder()
 		s.m.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/v2/queue", nil))
 		queue = w.Body.String()
-		return strings.Contains(queue, "rests for")
+		return strings.Contains(queue, "backs off for")
 	})
 	require.Contains(t, queue, `"rejectSummaryLastOffers":[],"rejectSummaryLaunchAttempt":[]`)
 }

@@ -54,7 +54,7 @@ func (c *Core) standBy(n uint32, f *framework, sub *subscription) bool {
 		return false
 	}
 	if len(f.standbys) >= c.cfg.MaxStandbys {
-		c.dismiss(sub.conn, offer.ReasonLimitReached, "framework "+string(f.info.ID)+": "+utoa(uint64(len(f.standbys)))+" instances stand by already")
+		c.dismiss(sub.conn, offer.ReasonLimitReached, "framework "+string(f.info.ID)+": "+utoa(uint64(len(f.standbys)))+" standby instances are connected already")
 		return true
 	}
 	for _, other := range f.standbys { // the same one, whose connection is no more

@@ -202,7 +202,7 @@ func (c *Core) healthSeen(t *task, ev Probed) {
 	}
 	text := "it failed its " + k.why
 	if k.failures > 1 {
-		text = fmt.Sprintf("it failed its health check %d times in a row, at last with: %s", k.failures, ev.said())
+		text = fmt.Sprintf("it failed its health check %d times in a row, most recently with: %s", k.failures, ev.said())
 	}
 	c.note("task unhealthy", t.fw.id, t.info.ID, offer.ReasonTaskHealthCheckStatusUpdated, text)
 	c.killTask(t, c.grace(t, nil), offer.ReasonTaskHealthCheckStatusUpdated, text)

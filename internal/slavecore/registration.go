@@ -242,7 +242,7 @@ func (c *Core) answerReconcile(refs []message.TaskRef) {
 		t := c.task(ref.Framework, ref.Task)
 		switch {
 		case t == nil:
-			c.answer(offer.Framework{ID: ref.Framework}, "", ref.Task, offer.Dropped, offer.ReasonSlaveRestarted, "the slave never persisted the launch")
+			c.answer(offer.Framework{ID: ref.Framework}, "", ref.Task, offer.Dropped, offer.ReasonSlaveRestarted, "the launch never reached the slave's disk")
 		case len(t.stream.entries) == 0 && t.state != offer.Staging:
 			c.update(t, c.report(t, t.state, offer.ReasonReconciliation, ""), nil)
 		}

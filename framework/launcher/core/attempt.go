@@ -221,7 +221,7 @@ func (c *Core) again(u *unit) (again bool, until time.Time, why string) {
 	case u.killed:
 		return false, until, "it was killed on request"
 	case verdict == endedInvalid:
-		return false, until, "what is invalid is not tried again"
+		return false, until, "invalid tasks are not retried"
 	case verdict == endedWell && !r.Finished:
 		return false, until, ""
 	case verdict == endedLost && Preempted(*u.cause) && r.Losses != Never:

@@ -197,7 +197,7 @@ func (c *Core) waitingOf(m *member) Waiting {
 	switch {
 	case u.phase == resting:
 		w.Until = u.until
-		w.Why = fmt.Sprintf("rests until %s, because %s", u.until.UTC().Format("15:04:05.000"), u.after)
+		w.Why = fmt.Sprintf("backs off until %s, because %s", u.until.UTC().Format("15:04:05.000"), u.after)
 	case !c.subscribed:
 		w.Why = "waits for a master: the session is not subscribed"
 	case c.hold.unit == u:

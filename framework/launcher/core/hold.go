@@ -80,7 +80,7 @@ func (c *Core) giveUp() {
 	why := u.held
 	c.letGo()
 	c.dequeue(u)
-	c.enqueue(u, c.now.Add(c.cfg.Hold), "it held offers in vain: "+why)
+	c.enqueue(u, c.now.Add(c.cfg.Hold), "it held offers without finding enough: "+why)
 }
 
 // letGo declines what is held, where no run will.

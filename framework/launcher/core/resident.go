@@ -97,9 +97,9 @@ func (t *Task) validateVolumes(path string, cfg Config) error {
 	case len(t.Volumes) > MaxVolumes:
 		return bad(path+".Volumes", fmt.Sprintf("of %d", len(t.Volumes)), fmt.Sprintf("must be at most %d", MaxVolumes))
 	case role == resource.AnyRole:
-		return bad(path+".Role", within(role), "must be another one for a task with Volumes: nothing can be reserved for all")
+		return bad(path+".Role", within(role), "must be another one for a task with Volumes: resources cannot be reserved for *")
 	case len(t.AcceptedRoles) > 0 && !slices.Contains(t.AcceptedRoles, resource.AnyRole):
-		return bad(path+".AcceptedRoles", fmt.Sprintf("%.60q", t.AcceptedRoles), "must have * for a task with Volumes: they are made of what is reserved for nobody")
+		return bad(path+".AcceptedRoles", fmt.Sprintf("%.60q", t.AcceptedRoles), "must have * for a task with Volumes: they are created from unreserved resources")
 	case t.Task.Executor != nil:
 		return bad(path+".Task.Executor", within(string(t.Task.Executor.ID)), "must be nil for a task with Volumes")
 	case !t.Task.Resources.Reserved().Empty() || !t.Task.Resources.Revocable().Empty():
@@ -287,7 +287,7 @@ func (c *Core) wiping(t *Task) *offer.Refusal {
 	if w := c.wipes[t.Task.ID]; w == nil || w.done || !t.resident() {
 		return nil
 	}
-	return offer.Refuse(offer.ReasonInUse, fmt.Sprintf("launcher: Task.ID %s: must be another one until Wiped is told: its volumes are being destroyed", within(string(t.Task.ID))))
+	return offer.Refuse(offer.ReasonInUse, fmt.Sprintf("launcher: Task.ID %s: cannot be reused until Wiped is called: its volumes are being destroyed", within(string(t.Task.ID))))
 }
 
 // unwipe forgets the wipe of a task that there is again, whose volumes are to stay. It reports whether it was under way: then it goes on when the task

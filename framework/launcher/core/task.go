@@ -292,7 +292,7 @@ func validateRun(path string, t *offer.Task) error {
 	case t.Resources.Empty():
 		return bad(path+".Task.Resources", `""`, "must not be empty")
 	case t.ShareCgroups:
-		return bad(path+".Task.ShareCgroups", true, "must be false, there is nobody to share with")
+		return bad(path+".Task.ShareCgroups", true, "must be false for a task that runs alone")
 	case t.MaxCompletion < 0:
 		return bad(path+".Task.MaxCompletion", t.MaxCompletion, "must not be negative")
 	case t.Executor != nil && (t.Lease > 0 || t.Streams != nil):

@@ -22,5 +22,5 @@ func TestATaskWhosePortsASessionWouldRefuseIsNotSubmitted(t *testing.T) {
 		Ports: []offer.PortMapping{{Host: 80, Container: 8080}}}}
 	require.NoError(t, task.Validate(Config{}))
 	task.Task.Ports = append(task.Task.Ports, offer.PortMapping{Host: 80, Container: 8081})
-	require.ErrorContains(t, task.Validate(Config{}), "Task.Task.Ports: ports[1].host: 80 leads to the port that ports[0] says already")
+	require.ErrorContains(t, task.Validate(Config{}), "Task.Task.Ports: ports[1].host: 80 is already mapped by ports[0]")
 }
