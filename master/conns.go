@@ -49,7 +49,7 @@ func (c *conn) send(e message.Envelope) {
 func (c *conn) flush(log *slog.Logger) {
 	if len(c.pending) > 0 {
 		if err := c.t.Send(c.pending...); err != nil && c.t.Err() == nil {
-			log.Error("a message cannot be sent", "to", c.t.RemoteAddr(), "err", err)
+			log.Error("failed to send a message", "to", c.t.RemoteAddr(), "err", err)
 		}
 		clear(c.pending)
 		c.pending = c.pending[:0]
@@ -230,7 +230,7 @@ func (r *reign) admit(c *conn, e message.Envelope) error {
 		return errTurnedAway
 	}
 	if e.Reign > r.term.Reign() {
-		r.log.Warn("a peer has seen a later reign", "theirs", e.Reign)
+		r.log.Warn("a peer has seen a later leader epoch (reign)", "theirs", e.Reign)
 		c.tell(message.Envelope{Cluster: r.cluster, Message: &message.Leader{}})
 		return errTurnedAway
 	}

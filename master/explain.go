@@ -15,14 +15,15 @@ const maxQuestions = 8
 // An Explanation says why a framework is offered nothing.
 type Explanation struct {
 	allocator.Explanation          // the causes, by role
-	Notes                 []string // what else the master knows, in sentences
+	Notes                 []string // further observations of the master, as sentences
 }
 
-// String says all of it to an operator, one line for each cause.
+// String returns one line of text for each cause.
 func (e Explanation) String() string { return mastercore.Why(e).String() }
 
-// Explain says why a framework is offered nothing in a role, or in all of its roles if that is empty, on a slave, or on all slaves if that is
-// empty, and what would change that. It changes nothing. To be called on the leader, as the calls of operators; what is not known is refused.
+// Explain reports why a framework gets no offers, and what would change that. An empty role means
+// all of its roles, and an empty slave means all slaves. It changes nothing. Call it on the leader.
+// An unknown framework or slave is refused.
 func (m *Master) Explain(ctx context.Context, framework offer.FrameworkID, role string, slave offer.SlaveID) (Explanation, error) {
 	why, err := m.explain(ctx, framework, role, slave)
 	if err != nil {
@@ -38,7 +39,7 @@ func (m *Master) explain(ctx context.Context, framework offer.FrameworkID, role 
 	}
 	q := &question{ctx: ctx, framework: framework, role: role, slave: slave, answer: make(chan answerOf, 1)}
 	if !r.ask(q) {
-		return mastercore.Why{}, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%d such questions are waiting", maxQuestions))
+		return mastercore.Why{}, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("too many explain requests are waiting (%d)", maxQuestions))
 	}
 	select {
 	case a := <-q.answer:

@@ -182,7 +182,7 @@ func (r *reign) end(err error) {
 	r.conns, r.calls = nil, nil
 	r.mu.Unlock()
 	for _, done := range calls {
-		done(offer.Refuse(offer.ReasonNotLeader, "the master ceased to lead; the outcome is unknown"))
+		done(offer.Refuse(offer.ReasonNotLeader, "the master lost leadership; the outcome is unknown"))
 	}
 	leader, _ := r.m.leaderMessage()
 	if err != nil {
@@ -230,7 +230,7 @@ func (r *reign) operate(ctx context.Context, principal string, call message.Oper
 	}
 	if len(r.calls) >= r.m.cfg.MaxCalls {
 		r.mu.Unlock()
-		done(offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%d operators' calls are in flight", r.m.cfg.MaxCalls)))
+		done(offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%d operator calls are in flight", r.m.cfg.MaxCalls)))
 		return
 	}
 	r.lastTok++

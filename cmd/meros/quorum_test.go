@@ -53,7 +53,7 @@ func TestASurvivingMasterGoesOnAfterALostQuorum(t *testing.T) {
 	survivor.kill()
 	testenv.Eventually(t, "the masters are listed where nobody leads", func() bool {
 		out, errs, code := meros(t, c.args("members")...)
-		return code == 1 && strings.Count(out, "does not answer") == 2 && strings.Count(out, "\n") == 4 && strings.Contains(errs, "nobody leads just now")
+		return code == 1 && strings.Count(out, "does not answer") == 2 && strings.Count(out, "\n") == 4 && strings.Contains(errs, "no master is the leader at the moment")
 	})
 	recover := []string{"recover-quorum", "--work-dir", filepath.Join(c.dir, survivor.name)}
 

@@ -103,7 +103,7 @@ func (h *handler) leader(w http.ResponseWriter) (string, bool) {
 	address, ok := h.s.Leader()
 	if !ok || h.s.Leading() {
 		w.Header().Set("Retry-After", "1")
-		fail(w, http.StatusServiceUnavailable, offer.Refuse(offer.ReasonNotLeader, "nobody leads just now"))
+		fail(w, http.StatusServiceUnavailable, offer.Refuse(offer.ReasonNotLeader, "no master is the leader at the moment"))
 		return "", false
 	}
 	return address, true
@@ -156,7 +156,7 @@ func (h *handler) inTurn(next http.HandlerFunc) http.HandlerFunc {
 		done, ok := h.s.Turn(r)
 		if !ok {
 			w.Header().Set("Retry-After", "1")
-			fail(w, http.StatusServiceUnavailable, offer.Refuse(offer.ReasonLimitReached, "too many ask at once"))
+			fail(w, http.StatusServiceUnavailable, offer.Refuse(offer.ReasonLimitReached, "too many concurrent requests"))
 			return
 		}
 		defer done()

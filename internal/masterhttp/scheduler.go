@@ -54,7 +54,7 @@ func (h *handler) scheduler(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusBadRequest)
 	case !call.Known():
-		http.Error(w, "type: is missing, or no call that this master knows", http.StatusNotImplemented)
+		http.Error(w, "type: is missing, or is not a call that this master supports", http.StatusNotImplemented)
 	case call.GetType() != mesosv1.Call_SUBSCRIBE:
 		h.call(w, r, call)
 	default:
@@ -155,7 +155,7 @@ func badBody(w http.ResponseWriter, err error, most int) {
 
 func busy(w http.ResponseWriter) {
 	w.Header().Set("Retry-After", "1")
-	http.Error(w, "this master cannot take it just now", http.StatusServiceUnavailable)
+	http.Error(w, "this master cannot accept the call at the moment", http.StatusServiceUnavailable)
 }
 
 // A stream is what a framework has subscribed to.

@@ -166,7 +166,7 @@ func TestAFrameworkSpeaksHTTP(t *testing.T) {
 	}{
 		{`400 Content-Type "": must be application/json or application/x-protobuf`, kill, []string{"Content-Type", ""}},
 		{`415 Content-Type "text/plain": must be application/json or application/x-protobuf`, kill, []string{"Content-Type", "text/plain"}},
-		{`501 type: is missing, or no call that this master knows`, `{"type":"DANCE"}`, nil},
+		{`501 type: is missing, or is not a call that this master supports`, `{"type":"DANCE"}`, nil},
 		{`406 Accept "text/html": must allow application/json or application/x-protobuf`, subscribe, []string{"Accept", "text/html", "Mesos-Stream-Id", ""}},
 		{`400 Mesos-Stream-Id: must not be set by a SUBSCRIBE, which makes a new one`, subscribe, nil},
 		{`400 framework_id: is missing`, `{"type":"KILL"}`, nil},
@@ -227,7 +227,7 @@ func TestAClientThatReadsLaterIsNotHeldUp(t *testing.T) {
 	for taken := 0; ; taken++ {
 		answer := c.refused(bad)
 		if answer != "202 " {
-			require.Equal(t, "503 this master cannot take it just now", answer)
+			require.Equal(t, "503 this master cannot accept the call at the moment", answer)
 			require.GreaterOrEqual(t, taken, 10)
 			require.Empty(t, l.sent, "nothing of it is carried out")
 			return
