@@ -21,7 +21,7 @@ func TestWhatIsWrongWithATaskIsSaidBeforeItIsSent(t *testing.T) {
 	custom.Executor = &offer.Executor{ID: "x", Command: &offer.Command{Value: "true"}}
 	for want, op := range map[string]offer.Operation{
 		"shareCgroups: is set, but the task cannot share (allowed: for members of a group under the built-in executor)": offer.Launch(shares),
-		`hostname: "a_b": the label "a_b" (allowed: 1 to 63 letters, digits and inner dashes)`:                                  offer.Launch(named),
+		`hostname: "a_b": the label "a_b" (allowed: 1 to 63 letters, digits and inner dashes)`:                          offer.Launch(named),
 	} {
 		err := validateOperation("accept", &op)
 		require.EqualError(t, err, offer.Refuse(offer.ReasonInvalidField, "accept.tasks[0]."+want).Error())

@@ -54,7 +54,7 @@ var (
 	// ErrSessionLost means that the session's connection broke, so its outcome is unknown.
 	ErrSessionLost = errors.New("isolation: the session is lost")
 	// ErrTooSlow means that an attached client was disconnected for reading too slowly.
-	ErrTooSlow = errors.New("isolation: the output was not taken fast enough")
+	ErrTooSlow = errors.New("isolation: the client did not read the output fast enough")
 )
 
 // An ExecSpec describes an additional command to run in a container.

@@ -6,14 +6,16 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// The most that a task, and a group with its executor, may have, as SizeOfTask counts them, and of a task its name, labels and discovery, which masters keep.
+// Size limits, as SizeOfTask counts: of a task, of a group with its executor, and of a task's name,
+// labels and discovery, which masters keep in memory.
 const (
 	MaxTaskBytes  = 1 << 20
 	MaxGroupBytes = 2 << 20
 	MaxLabelBytes = 32 << 10
 )
 
-// ValidateSize checks a task against MaxTaskBytes and MaxLabelBytes. What is larger belongs into a file that Command.URIs names.
+// ValidateSize checks a task against MaxTaskBytes and MaxLabelBytes. Put larger data in a file, and
+// name it in Command.URIs.
 func ValidateSize(t *Task) error {
 	if n := SizeOfTask(t); n > MaxTaskBytes {
 		return fmt.Errorf("the task has %d bytes (allowed: at most %d)", n, MaxTaskBytes)
@@ -107,7 +109,8 @@ func SizeOfOperation(op *Operation) int {
 	return n
 }
 
-// SizeOfTask estimates how many bytes a task has on its way through the cluster, generously. It is what MaxTaskBytes and MaxGroupBytes count.
+// SizeOfTask returns a generous estimate of a task's encoded size, which MaxTaskBytes and
+// MaxGroupBytes limit.
 func SizeOfTask(t *Task) int {
 	return 256 + len(t.ID) + len(t.Name) + len(t.SlaveID) + len(t.Function) + len(t.Data) + 32*len(t.Limits) + 24*len(t.Ports) +
 		SizeOfResources(t.Resources) + sizeOfCommand(t.Command) + SizeOfExecutor(t.Executor) + sizeOfLabels(t.Labels) + sizeOfImage(t.Image) +

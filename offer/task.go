@@ -10,7 +10,7 @@ import (
 // Function and Executor is set.
 type Task struct {
 	ID        TaskID
-	Name      string  // for people
+	Name      string  // human-readable
 	SlaveID   SlaveID // filled in by the session when the task is launched on an offer
 	Resources resource.Resources
 	Limits    []Limit // upper bounds above the request; empty means the request is the bound
@@ -23,23 +23,23 @@ type Task struct {
 	Kill          KillPolicy
 	MaxCompletion time.Duration // from launch; zero means no limit. A custom executor is asked to end it; see Executor.EndWithLateTask
 	Labels        []resource.Label
-	Image         *Image       // the root folder of a command or a function; nil means the machine's
-	Check         *Check       // reports; nil means none
-	Health        *HealthCheck // reports, and kills the task that fails it; nil means none
-	// Lease ends the task where it runs when its slave has been out of touch with a leading master for this long; see ValidateLease. Zero
-	// means never.
+	Image         *Image       // the root file system of a command or a function; nil means the host's
+	Check         *Check       // a check whose results are only reported; nil means none
+	Health        *HealthCheck // a check whose failure kills the task; nil means none
+	// Lease kills the task when its slave has had no contact with a leading master for this long;
+	// see ValidateLease. Zero means never.
 	Lease   time.Duration
 	Network Network
-	Volumes []Volume // what a command or a function sees beside its root folder and its sandbox
+	Volumes []Volume // mounts for a command or a function
 	Streams *Streams // of a command or a function; nil means output files of the slave's size, and no input
-	// ShareCgroups is for a member of a LaunchGroup under the built-in executor: it is held to what all such members under one executor have
-	// asked for together, and to the bounds of all of them together, instead of to its own; one may use what another leaves. Whichever uses
-	// most is killed when their memory runs out. What each uses is still counted, and each is still ended alone. Mesos: LinuxInfo.share_cgroups,
-	// where sharing is the default for groups.
+	// ShareCgroups makes a member of a LaunchGroup under the built-in executor share its requests
+	// and limits with the other members that set it, so that one may use what another leaves. When
+	// their memory runs out, the one that uses most is killed. Each is still measured and killed
+	// separately. Mesos: LinuxInfo.share_cgroups, where it is the default.
 	ShareCgroups bool
 	Hostname     string        // of a command or a function; see ValidateHostname. Empty means the machine's. Mesos: ContainerInfo.hostname
 	Ports        []PortMapping // with NetworkBridge; see ValidatePorts
-	Discovery    *Discovery    // nil: whoever looks for the task has its name, its labels and its ports
+	Discovery    *Discovery    // nil means that service discovery uses the name, labels and ports
 
 	// Priority decides which tasks are preempted: a Demand with Preempt displaces only lower ones
 	// of its role, and other roles reclaim the lowest first.
@@ -79,14 +79,14 @@ type Executor struct {
 	Labels        []resource.Label
 	// Default marks the built-in executor that runs the members of a LaunchGroup beside each other; it has no Command.
 	Default bool
-	Image   *Image // the root folder of a custom executor and of its tasks; nil means the machine's
+	Image   *Image // the root file system of a custom executor and its tasks; nil means the host's
 	Network Network
-	Volumes []Volume // what a custom executor and its tasks see beside their root folder and sandbox
-	// EndWithLateTask ends a custom executor, and with it all of its tasks, when one of them has not ended ShutdownGrace after it should have:
-	// after the grace of its kill, or after its MaxCompletion. Otherwise such a task is asked to end and the executor is trusted to see to it,
-	// since what a task of a custom executor is, only the executor knows. Mesos does the latter.
+	Volumes []Volume // mounts for a custom executor and its tasks
+	// EndWithLateTask kills a custom executor, with all of its tasks, when one of them is still
+	// running ShutdownGrace after its kill grace or its MaxCompletion. Otherwise the slave only asks
+	// the executor to end the task, as Mesos does.
 	EndWithLateTask bool
-	Hostname        string // of a custom executor and of its tasks; as of a task
+	Hostname        string // of a custom executor and its tasks; see Task.Hostname
 	// Function is a name registered with slave.Supervise. The slave runs that function as the
 	// executor, instead of a Command.
 	Function string
@@ -95,7 +95,7 @@ type Executor struct {
 	IdleTimeout time.Duration
 }
 
-// DefaultKillGrace is the time between the polite and the sure kill. Mesos: KillPolicy.
+// DefaultKillGrace is the time between SIGTERM and SIGKILL. Mesos: KillPolicy.
 const DefaultKillGrace = 3 * time.Second
 
 // A KillPolicy says how a task is killed: SIGTERM, then SIGKILL to whatever is left after Grace.

@@ -55,7 +55,7 @@ func ValidatePorts(t *Task) error {
 		case p.Container == 0:
 			return fmt.Errorf("ports[%d].container: is 0 (allowed: 1 to 65535)", i)
 		case !own.Has(uint64(p.Host)):
-			return fmt.Errorf("ports[%d].host: %d is no port of the task (allowed: those among its resources)", i, p.Host)
+			return fmt.Errorf("ports[%d].host: %d is not a port of the task (allowed: those among its resources)", i, p.Host)
 		}
 		for j, q := range t.Ports[:i] {
 			if q.Host == p.Host && q.UDP == p.UDP {

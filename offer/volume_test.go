@@ -70,11 +70,11 @@ func TestPortsLeadToATaskWithANetworkOfItsOwn(t *testing.T) {
 	plain := task(offer.PortMapping{Host: 31000, Container: 80})
 	plain.Network = offer.NetworkHost
 	for want, bad := range map[string]*offer.Task{
-		"ports: 1 of them with the network HOST (allowed: only with BRIDGE)":            plain,
-		"ports: 257 of them (allowed: at most 256)":                                     task(make([]offer.PortMapping, 257)...),
-		"ports[0].container: is 0 (allowed: 1 to 65535)":                                task(offer.PortMapping{Host: 31000}),
-		"ports[0].host: 80 is no port of the task (allowed: those among its resources)": task(offer.PortMapping{Host: 80, Container: 80}),
-		"ports[1].host: 31000 is already mapped by ports[0]":             task(offer.PortMapping{Host: 31000, Container: 80}, offer.PortMapping{Host: 31000, Container: 81}),
+		"ports: 1 of them with the network HOST (allowed: only with BRIDGE)":               plain,
+		"ports: 257 of them (allowed: at most 256)":                                        task(make([]offer.PortMapping, 257)...),
+		"ports[0].container: is 0 (allowed: 1 to 65535)":                                   task(offer.PortMapping{Host: 31000}),
+		"ports[0].host: 80 is not a port of the task (allowed: those among its resources)": task(offer.PortMapping{Host: 80, Container: 80}),
+		"ports[1].host: 31000 is already mapped by ports[0]":                               task(offer.PortMapping{Host: 31000, Container: 80}, offer.PortMapping{Host: 31000, Container: 81}),
 	} {
 		require.EqualError(t, offer.ValidatePorts(bad), want)
 	}

@@ -57,7 +57,7 @@ func TestAnImageIsNoUseWithoutWhatMakesItTheRoot(t *testing.T) {
 	m.send(launch(ofImage("t-1", "registry.example.org/x", offer.Command{Value: "true", Shell: true})))
 	st := m.state("t-1", offer.Failed)
 	require.Equal(t, offer.ReasonUnsupported, st.Reason)
-	require.Contains(t, st.Message, "a root folder of its own")
+	require.Contains(t, st.Message, "its own root file system")
 }
 
 func TestTheConfigurationOfImagesIsChecked(t *testing.T) {
@@ -184,7 +184,7 @@ func TestATaskWhoseImageIsNoGoodFailsAndSaysWhy(t *testing.T) {
 	m.state("t-6", offer.Running)
 	st := m.state("t-6", offer.Failed)
 	require.Equal(t, offer.ReasonContainerLimitationDisk, st.Reason)
-	require.Contains(t, st.Message, "the sandbox, with what was written to the root folder, holds ")
+	require.Contains(t, st.Message, "the sandbox, with what was written to the root file system, holds ")
 	require.Empty(t, leftRoots(t, dir))
 }
 

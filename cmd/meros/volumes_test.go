@@ -27,16 +27,16 @@ func TestRunTakesVolumesAndANetwork(t *testing.T) {
 	require.Equal(t, []offer.Volume{{ContainerPath: "/data", HostPath: "/srv/data", ReadOnly: true}, {ContainerPath: "/var/cache", SandboxPath: "cache"},
 		{ContainerPath: "etc/key", Secret: offer.Secret("hunter2")}}, task.Volumes)
 	for want, args := range map[string][]string{
-		`--volume "/a:/b": must be KIND:WHAT=PATH`:                                             {"--volume", "/a:/b"},
-		`--volume "disk:/a=/b": must begin with host:, sandbox: or secret:`:                    {"--volume", "disk:/a=/b"},
-		`--volume "host:a=/b": hostPath "a": is relative (allowed: an absolute path)`:          {"--volume", "host:a=/b"},
-		`--volume "host:/a=/../b": containerPath "/../b": is not plain`:                        {"--volume", "host:/a=/../b"},
-		`--volume "sandbox:../a=/b": sandboxPath "../a": is not a path inside the sandbox`:     {"--volume", "sandbox:../a=/b"},
-		`--volume "host:/a=/b/c": containerPath "/b/c": is, holds or lies in that of volumes[`: {"--volume", "host:/a=/b", "--volume", "host:/a=/b/c"},
-		`no such file or directory`:                             {"--volume", "secret:" + dir + "/none=/b"},
-		`the file is empty (allowed: a file with content)`: {"--volume", "secret:" + nothing + "=/b"},
-		`--network "wide": must be host, none or bridge`:        {"--network", "wide"},
-		`--hostname "web_1": must be labels of 1 to 63`:         {"--hostname", "web_1"},
+		`--volume "/a:/b": must be KIND:WHAT=PATH`:                                         {"--volume", "/a:/b"},
+		`--volume "disk:/a=/b": must begin with host:, sandbox: or secret:`:                {"--volume", "disk:/a=/b"},
+		`--volume "host:a=/b": hostPath "a": is relative (allowed: an absolute path)`:      {"--volume", "host:a=/b"},
+		`--volume "host:/a=/../b": containerPath "/../b": is not plain`:                    {"--volume", "host:/a=/../b"},
+		`--volume "sandbox:../a=/b": sandboxPath "../a": is not a path inside the sandbox`: {"--volume", "sandbox:../a=/b"},
+		`--volume "host:/a=/b/c": containerPath "/b/c": overlaps that of volumes[`:         {"--volume", "host:/a=/b", "--volume", "host:/a=/b/c"},
+		`no such file or directory`:                                                        {"--volume", "secret:" + dir + "/none=/b"},
+		`the file is empty (allowed: a file with content)`:                                 {"--volume", "secret:" + nothing + "=/b"},
+		`--network "wide": must be host, none or bridge`:                                   {"--network", "wide"},
+		`--hostname "web_1": must be labels of 1 to 63`:                                    {"--hostname", "web_1"},
 	} {
 		_, errs, code := meros(t, append(append([]string{"run", "--master", "127.0.0.1:1"}, args...), "--", "true")...)
 		require.Equal(t, 2, code, errs)

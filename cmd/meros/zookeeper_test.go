@@ -88,7 +88,7 @@ func TestFlagsOfZooKeeperThatAreRefused(t *testing.T) {
 		"--zk: unknown scheme \"etcd\": must be zk://":                                    master("--zk", "etcd://u:secret@h1,h2/p"),
 		"--zk: unknown scheme \"zookeeper\": must be zk://":                               master("--zk", "zookeeper://u:secret@h/p"),
 		"--zk: must be zk://[USER:PASSWORD@]HOST[:PORT],.../PATH, or file:// and":         master("--zk", "zk:/u:secret@h/p"),
-		"list all servers before the path":                                           master("--zk", "zk://u:secret@h1/p,h2"),
+		"list all servers before the path":                                                master("--zk", "zk://u:secret@h1/p,h2"),
 		"must have user:password before the @":                                            master("--zk", "zk://secret@h1/p"),
 		"server \"\" must be host":                                                        master("--zk", "zk://h1,/p"),
 		"--master: an address has a user name":                                            {"tasks", "--master", "http://u:secret@h:5050"},

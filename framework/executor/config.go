@@ -10,7 +10,8 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// Config is how an executor reaches its slave. FromEnvironment reads it from what the slave has left in the environment.
+// Config says how an executor reaches its slave. FromEnvironment reads it from the variables that
+// the slave sets.
 type Config struct {
 	// Socket is the path of the slave's socket for executors. Required.
 	Socket string
@@ -20,7 +21,7 @@ type Config struct {
 	Framework offer.FrameworkID
 	// Executor is the executor's own id. Required.
 	Executor offer.ExecutorID
-	// Sandbox is the executor's own folder. Defaults to none.
+	// Sandbox is the executor's directory. Defaults to none.
 	Sandbox string
 	// RecoveryTimeout is how long the slave may be away before Run gives up. Defaults to 15 min.
 	RecoveryTimeout time.Duration

@@ -1,4 +1,5 @@
-// Package executor is the SDK for custom executors: programs that a slave starts once for a framework and that run many of its tasks.
+// Package executor lets you write a custom executor: a program that a slave starts once for a
+// framework, and that runs many of its tasks.
 //
 //	func main() {
 //		cfg, err := executor.FromEnvironment()
@@ -6,9 +7,9 @@
 //		err = executor.Run(ctx, cfg, myExecutor{})
 //	}
 //
-// The session keeps what the slave has not taken over yet, and reconnects when the slave was restarted, so that an executor need not
-// notice.
+// The session buffers status updates until the slave has acknowledged them, and reconnects after a
+// restart of the slave.
 //
-// Tasks come with their Check and Health as the scheduler has described them. Of tasks that a custom executor runs the slave makes none:
-// an executor that does says what it has found in Check and Healthy of an update of TASK_RUNNING.
+// The slave does not run the Check and Health of a custom executor's tasks. An executor that runs
+// them itself reports the results in the Check and Healthy fields of a TASK_RUNNING update.
 package executor

@@ -10,17 +10,21 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// An Executor runs tasks. Its methods are called one after another, in the order in which the slave sent the orders, so that they start
-// and stop things and return; what takes time belongs in a goroutine that ends with ctx. ctx ends with Run. An error ends Run.
+// An Executor runs tasks. Its methods are called one at a time, in the order of the slave's
+// requests, so they should return quickly. Do slow work in a goroutine that ends with ctx, which
+// ends with Run. An error ends Run.
 type Executor interface {
-	// Launch begins a task. Tell how it fares with Session.Update: at least that it runs, and how it ended.
+	// Launch starts a task. Report its status with Session.Update: at least that it runs, and how it
+	// ended.
 	Launch(ctx context.Context, s *Session, task offer.Task) error
-	// Kill ends a task. policy is the one that counts: the kill's own, or else the task's. The end is told with Session.Update.
+	// Kill ends a task. The policy is the kill request's, or else the task's. Report the end with
+	// Session.Update.
 	Kill(ctx context.Context, s *Session, task offer.TaskID, policy offer.KillPolicy) error
 }
 
-// A Shutdowner is told to end all its tasks. When it returns, what it has told is delivered and Run returns nil. The slave waits for
-// the executor's grace and then kills it. Without it, ctx just ends.
+// A Shutdowner is asked to end all its tasks. When it returns, its updates are delivered and Run
+// returns nil. The slave kills the executor after its grace period. For an Executor that is not a
+// Shutdowner, ctx just ends.
 type Shutdowner interface {
 	Shutdown(ctx context.Context, s *Session) error
 }
@@ -38,7 +42,7 @@ type GroupLauncher interface {
 // Errors that Run returns.
 var (
 	// ErrSlaveLost says that the slave did not come back within the recovery timeout.
-	ErrSlaveLost = errors.New("executor: the slave has not come back")
+	ErrSlaveLost = errors.New("executor: the slave did not reconnect")
 	// ErrPanic says that a method of the Executor has panicked.
 	ErrPanic = errors.New("executor: panic")
 )

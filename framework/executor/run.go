@@ -112,7 +112,7 @@ func (s *Session) stay(ctx context.Context, queue chan<- message.Message) error 
 		case errors.Is(err, &offer.Refusal{Reason: offer.ReasonUnauthenticated}), errors.Is(err, &offer.Refusal{Reason: offer.ReasonFrameworkConflict}):
 			return fmt.Errorf("executor: the slave has refused: %w", err)
 		case welcomed && s.cfg.NoCheckpoint:
-			return fmt.Errorf("%w, and without checkpoints it is not waited for: %w", ErrSlaveLost, err)
+			return fmt.Errorf("%w, and the executor does not wait for it without checkpointing: %w", ErrSlaveLost, err)
 		case welcomed:
 			last, pause = time.Now(), minPause
 		case time.Since(last) > s.cfg.RecoveryTimeout:

@@ -13,7 +13,8 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A Session is an executor's side of its slave. Its methods are safe for concurrent use and do not block.
+// A Session is an executor's connection to its slave. Its methods are safe for concurrent use and do
+// not block.
 type Session struct {
 	cfg Config
 
@@ -56,9 +57,10 @@ func (s *Session) Info() offer.Executor {
 	return s.info
 }
 
-// Update reports how a task fares. TaskID and State are required; UUID, time and source are filled in. It is kept until the slave has it
-// on disk, and sent again after an interruption. It fails for a state that is not an executor's to report, and
-// where Message and Data, or Limitation, have more than 64 KiB.
+// Update reports a task's status. TaskID and State are required; UUID, time and source are filled
+// in. The update is kept until the slave has persisted it, and is sent again after a reconnection.
+// Update fails for a state that an executor may not report, and if Message and Data together, or
+// Limitation, exceed 64 KiB.
 func (s *Session) Update(st offer.Status) error {
 	if err := offer.ValidateID("TaskID", string(st.TaskID)); err != nil {
 		return fmt.Errorf("executor: update: %w", err)
@@ -121,8 +123,9 @@ func (s *Session) pass() {
 	}
 }
 
-// Message sends bytes, at most 1 MiB, to the framework. They may be lost: an executor that goes on to send more than
-// 256 KiB a second is not passed on in full. It fails for more than 1 MiB, and while there is no connection to send them on.
+// Message sends at most 1 MiB to the framework. Messages may be lost, and some are dropped if the
+// executor keeps sending more than 256 KiB a second. Message fails if the data is too large or the
+// slave is not connected.
 func (s *Session) Message(data []byte) error {
 	if len(data) > message.MaxDataBytes {
 		return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("executor: message: data has %d bytes (allowed: at most %d)", len(data), message.MaxDataBytes))

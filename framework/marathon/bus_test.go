@@ -38,7 +38,7 @@ func TestAListenerThatDoesNotKeepUpIsCutAndAnAddressMissesEvents(t *testing.T) {
 	picky, bad := b.listen([]string{"other"})
 	require.Nil(t, bad)
 	_, bad = b.listen(nil)
-	require.ErrorContains(t, bad, "which is the limit")
+	require.ErrorContains(t, bad, "Too many event listeners")
 	b.add("http://somewhere")
 	for range maxUnheard + 10 {
 		b.publish(core.Notice{Type: "some"})

@@ -25,7 +25,7 @@ func (c *Core) validateTask(r *running, t *offer.Task, size int, group *offer.Op
 	case t.SlaveID != "" && t.SlaveID != r.s.info.ID:
 		return invalid("slave id %s: the offer is of slave %s", short(string(t.SlaveID)), r.s.info.ID)
 	case c.tasks.find(r.n, t.ID) != 0:
-		return offer.Refuse(offer.ReasonDuplicateID, "task id "+short(string(t.ID))+": is in use by a task whose end is not known, or not acknowledged yet")
+		return offer.Refuse(offer.ReasonDuplicateID, "task id "+short(string(t.ID))+": is in use by a task that has not ended, or whose terminal status is not acknowledged yet")
 	case len(t.Resources) == 0:
 		return invalid("resources: must not be empty")
 	case t.MaxCompletion < 0:
@@ -95,11 +95,11 @@ func (c *Core) validateKind(r *running, t *offer.Task, group *offer.Operation) *
 	case t.Command != nil && t.Command.Value == "" && len(t.Command.Arguments) == 0 && t.Image == nil: // an image says what it runs
 		return offer.Refuse(offer.ReasonTaskInvalid, "command: must not be empty")
 	case t.Executor != nil && t.Image != nil:
-		return offer.Refuse(offer.ReasonTaskInvalid, "image: a task of an executor runs in the executor's")
+		return offer.Refuse(offer.ReasonTaskInvalid, "image: a task with an executor uses the executor's image")
 	case (t.Executor != nil || group != nil && group.Executor != nil && !group.Executor.Default) && (t.Network != offer.NetworkHost || len(t.Volumes) > 0 || t.Hostname != ""):
-		return offer.Refuse(offer.ReasonTaskInvalid, "network, volumes, hostname: a task of an executor has the executor's")
+		return offer.Refuse(offer.ReasonTaskInvalid, "network, volumes, hostname: a task with an executor uses the executor's")
 	case t.ShareCgroups && (group == nil || group.Executor != nil && !group.Executor.Default):
-		return offer.Refuse(offer.ReasonTaskInvalid, "share cgroups: the task shares with nobody (allowed: a member of a group under the built-in executor)")
+		return offer.Refuse(offer.ReasonTaskInvalid, "share cgroups: the task is not in a group that can share (allowed: a member of a group under the built-in executor)")
 	}
 	if err := fetched(t.Command, t.Image, t.Network, t.Volumes); err != nil {
 		return offer.Refuse(offer.ReasonTaskInvalid, err.Error())

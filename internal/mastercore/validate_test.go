@@ -68,7 +68,7 @@ func TestEachFaultOfATaskIsNamed(t *testing.T) {
 		"ports that are not its own": {change: func(t *offer.Task) {
 			t.Network, t.Ports = offer.NetworkBridge, []offer.PortMapping{{Host: 80, Container: 80}}
 		},
-			reason: offer.ReasonTaskInvalid, text: "ports[0].host: 80 is no port of the task"},
+			reason: offer.ReasonTaskInvalid, text: "ports[0].host: 80 is not a port of the task"},
 		"host name":             {change: func(t *offer.Task) { t.Hostname = "web-1.example.org" }},
 		"bad host name":         {change: func(t *offer.Task) { t.Hostname = "web_1" }, reason: offer.ReasonTaskInvalid, text: `hostname "web_1": the label "web_1"`},
 		"host name of a member": {change: func(t *offer.Task) { t.Command, t.Hostname = nil, "web" }, group: &custom, reason: offer.ReasonTaskInvalid, text: "has the executor's"},

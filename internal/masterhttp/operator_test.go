@@ -112,7 +112,7 @@ func TestOperatorsCallsAreRefusedByName(t *testing.T) {
 		`400 Content-Type "": must be`:           {"Content-Type", ""},
 		`415 Content-Type "text/plain": must be`: {"Content-Type", "text/plain"},
 		`406 Accept "text/html": must allow`:     {"Accept", "text/html"},
-		`400 body: is not a call`:                   {"Content-Type", "application/x-protobuf"},
+		`400 body: is not a call`:                {"Content-Type", "application/x-protobuf"},
 	} {
 		require.Contains(t, asked(h, `{"type":"GET_HEALTH"}`, headers...), want)
 	}

@@ -89,7 +89,7 @@ func (c *Core) exited(ev Exited) {
 	case ev.Known:
 		st = c.report(t, offer.Failed, offer.ReasonNone, or2(ev.Message, ev.Exit.String()))
 	default:
-		st = c.report(t, offer.Failed, offer.ReasonExecutorTerminated, or2(ev.Message, "it ended while nobody watched; its exit status is not known"))
+		st = c.report(t, offer.Failed, offer.ReasonExecutorTerminated, or2(ev.Message, "it ended while it was not supervised; its exit status is not known"))
 	}
 	st.Data = ev.Result
 	if ev.Known {

@@ -186,7 +186,7 @@ func (c *Core) checkTask(f *framework, t *offer.Task, ex *offer.Executor, member
 		}
 		if e := f.executors.get(ex.ID); e != nil {
 			if !sameExecutor(&e.info, ex) {
-				return offer.Error, offer.ReasonTaskInvalid, fmt.Sprintf("executor %q runs here with another description", ex.ID)
+				return offer.Error, offer.ReasonTaskInvalid, fmt.Sprintf("executor %q is already running with a different definition", ex.ID)
 			}
 			if e.phase == execStopping {
 				return offer.Dropped, offer.ReasonExecutorTerminated, fmt.Sprintf("executor %q is about to end", ex.ID)

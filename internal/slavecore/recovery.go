@@ -106,7 +106,7 @@ func (c *Core) replayTotal(total resource.Resources) error {
 	used := c.used()
 	if !ok || !rest.Add(made).Contains(used) {
 		return fmt.Errorf("slave: config: resources are %.300s, but %.300s were registered, of which %.300s are reserved and %.300s in use "+
-			"(allowed: at least those, or a new work folder)", c.cfg.Slave.Resources.String(), total.String(),
+			"(allowed: at least those, or a new work directory)", c.cfg.Slave.Resources.String(), total.String(),
 			cmp.Or(made.String(), "none"), cmp.Or(used.String(), "none"))
 	}
 	c.slave.Resources = rest.Add(made)
@@ -306,7 +306,7 @@ func (c *Core) dropTorn() {
 		}
 	}
 	for _, t := range c.torn {
-		c.update(t, c.report(t, offer.Dropped, offer.ReasonTaskGroupInvalid, "the launch of its group never reached the slave's disk as a whole"), nil)
+		c.update(t, c.report(t, offer.Dropped, offer.ReasonTaskGroupInvalid, "the launch of its group was not completely persisted by the slave"), nil)
 	}
 }
 

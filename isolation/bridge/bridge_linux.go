@@ -278,7 +278,7 @@ func (i *isolator) plug(m *member, cable string, pid int) error {
 	}
 	defer here.Close()
 	if own.Equal(here) {
-		return fmt.Errorf("process %d has the machine's", pid)
+		return fmt.Errorf("process %d is in the host's network namespace", pid)
 	}
 	bridge, err := netlink.LinkByName(i.link)
 	if err != nil {
@@ -288,7 +288,7 @@ func (i *isolator) plug(m *member, cable string, pid int) error {
 	attrs.Name, attrs.MasterIndex = cable, bridge.Attrs().Index
 	veth := &netlink.Veth{LinkAttrs: attrs, PeerName: "eth0", PeerNamespace: netlink.NsFd(own)}
 	if err := netlink.LinkAdd(veth); err != nil {
-		return fmt.Errorf("make a cable: %w", err)
+		return fmt.Errorf("create a veth pair: %w", err)
 	}
 	// A container that asks for its own port by the machine's name gets the packet back on the way on which it came.
 	if err := errors.Join(netlink.LinkSetHairpin(veth, true), netlink.LinkSetUp(veth)); err != nil {
@@ -339,7 +339,7 @@ func unplug(cable string) error {
 		err = netlink.LinkDel(link)
 	}
 	if err != nil && !errors.As(err, new(netlink.LinkNotFoundError)) && !errors.Is(err, unix.ENODEV) {
-		return fmt.Errorf("network: remove cable %s: %w", cable, err)
+		return fmt.Errorf("network: remove veth %s: %w", cable, err)
 	}
 	return nil
 }

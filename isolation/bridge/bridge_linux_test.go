@@ -191,7 +191,7 @@ func TestContainersBehindAMachine(t *testing.T) {
 		s.Network = offer.NetworkBridge
 		require.NoError(t, second.Prepare(ctx, s, &isolation.Plan{}))
 		return second.Attach(ctx, "c", os.Getpid())
-	}(), "has the machine's")
+	}(), "is in the host's network namespace")
 	for range 2 {
 		for _, name := range []string{"a", "b", "c", "never-heard-of"} {
 			require.NoError(t, second.Cleanup(ctx, name))

@@ -152,7 +152,7 @@ func TestASlaveThatMayNotUseBPFSaysSo(t *testing.T) {
 	})
 	wg.Wait()
 	require.NoError(t, err)
-	require.Equal(t, []string{"the kernel takes no filter for devices (load: operation not permitted), so that they are not restricted"}, i.Lacks())
+	require.Equal(t, []string{"the kernel refuses the device filter (load: operation not permitted), so devices are not restricted"}, i.Lacks())
 	require.NoError(t, i.Prepare(ctx, isolationtest.Spec(t, "c", "true"), &isolation.Plan{}))
 	require.NoError(t, i.Cleanup(ctx, "c"))
 }

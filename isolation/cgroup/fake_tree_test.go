@@ -185,7 +185,7 @@ func TestAKernelThatTakesNoFilterForDevicesIsNamedAndGoodForTheRest(t *testing.T
 	f, _ := second(t)
 	f.without = []string{"bpf"}
 	i := f.isolator()
-	require.Equal(t, []string{"the kernel takes no filter for devices (operation not permitted), so that they are not restricted"}, i.Lacks())
+	require.Equal(t, []string{"the kernel refuses the device filter (operation not permitted), so devices are not restricted"}, i.Lacks())
 	require.NoError(t, i.Prepare(ctx, isolationtest.Spec(t, "c", "true"), &isolation.Plan{}))
 	require.NoError(t, i.Cleanup(ctx, "c"))
 }

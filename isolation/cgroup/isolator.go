@@ -124,7 +124,7 @@ func (i *Isolator) look(g group) {
 	case i.with(cpu) == nil:
 		lack("no cpu controller, so that cpu time is not limited")
 	case !i.bandwidth:
-		lack("the kernel bounds no cpu time, so that it is shared by weight only")
+		lack("the kernel has no CFS bandwidth control, so cpu time is shared by weight only")
 	}
 	switch {
 	case i.with(memory) == nil:
@@ -146,7 +146,7 @@ func (i *Isolator) look(g group) {
 		if err == nil {
 			i.filter = filter
 		} else {
-			lack("the kernel takes no filter for devices (%v), so that they are not restricted", err)
+			lack("the kernel refuses the device filter (%v), so devices are not restricted", err)
 		}
 	}
 }

@@ -234,7 +234,7 @@ func TestWhatIsWrittenToTheRootFolderCountsToo(t *testing.T) {
 	fill(t, filepath.Join(root, "etc", "more"), 2<<20)
 	l := take(t, limited)
 	require.Equal(t, offer.ReasonContainerLimitationDisk, l.Reason)
-	require.Contains(t, l.Message, "disk limit of 3.0 MiB exceeded: the sandbox, with what was written to the root folder, holds 4.0 MiB in ")
+	require.Contains(t, l.Message, "disk limit of 3.0 MiB exceeded: the sandbox, with what was written to the root file system, holds 4.0 MiB in ")
 	require.Empty(t, other)
 }
 

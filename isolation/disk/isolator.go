@@ -47,7 +47,7 @@ func New(cfg Config) (*Isolator, error) {
 	if cfg.Dir != "" {
 		var err error
 		if i.projects, err = newProjects(cfg.Dir); err != nil {
-			i.lacks = []string{fmt.Sprintf("no project quotas (%v), so that a limit can be broken between two looks", err)}
+			i.lacks = []string{fmt.Sprintf("no project quotas (%v), so a limit can be exceeded between two scans", err)}
 		}
 	}
 	return i, nil

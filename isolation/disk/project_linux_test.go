@@ -221,6 +221,6 @@ func TestWhereThereAreNoQuotasItIsSaid(t *testing.T) {
 		t.Skip("this machine's temporary folder has project quotas")
 	}
 	require.Len(t, i.Lacks(), 1)
-	require.Regexp(t, `^no project quotas \(.*\), so that a limit can be broken between two looks$`, i.Lacks()[0])
+	require.Regexp(t, `^no project quotas \(.*\), so a limit can be exceeded between two scans$`, i.Lacks()[0])
 	require.Empty(t, newIsolator(t, Config{}).Lacks())
 }

@@ -180,7 +180,7 @@ func (f *found) broken() *isolation.Limitation {
 	}
 	what := "the sandbox"
 	if f.place.root != "" {
-		what = "the sandbox, with what was written to the root folder,"
+		what = "the sandbox, with what was written to the root file system,"
 	}
 	if f.place.shared != "" {
 		what = fmt.Sprintf("the shared directory %q", f.place.shared)

@@ -41,7 +41,7 @@ func confine(c Confinement) error {
 		}
 	}
 	if _, _, errno := psx.Syscall6(unix.SYS_PRCTL, unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0, 0); errno != 0 {
-		return fmt.Errorf("ban new privileges: %w", errno)
+		return fmt.Errorf("set no_new_privs: %w", errno)
 	}
 	if c.Owners { // before /proc is out of reach, where psx finds the threads
 		if err := onlyOwners(); err != nil {

@@ -48,7 +48,7 @@ func (w *worker) run() (err error) {
 	}
 	if w.job.CAFile != "" {
 		if w.job.authorities, err = os.ReadFile(w.job.CAFile); err != nil {
-			return fmt.Errorf("the slave's file of certificates: %w", cause(err))
+			return fmt.Errorf("the slave's CA file: %w", cause(err))
 		}
 	}
 	if err := Confine(w.job.confinement()); err != nil {

@@ -412,7 +412,7 @@ func TestReferencesAreChecked(t *testing.T) {
 	}
 	closed := newStore(t, func(c *StoreConfig) { c.Folders = nil })
 	_, err := closed.Get(context.Background(), "c", "layout:/tmp/x")
-	require.ErrorContains(t, err, "this slave allows no images of its own disk")
+	require.ErrorContains(t, err, "this slave allows no images from its local disk")
 	_, err = closed.Get(context.Background(), "c", "docker.io/library/busybox")
 	require.ErrorContains(t, err, "this slave pulls from no registry")
 	for want, cfg := range map[string]StoreConfig{"Dir is": {}, "Folders[0] is": {Dir: "/x", Folders: []string{"y"}}, "Registries[0].Host is": {Dir: "/x", Registries: []Registry{{}}},

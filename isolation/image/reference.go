@@ -42,7 +42,7 @@ func parse(c StoreConfig, text string) (*reference, error) {
 		}
 	}
 	if len(c.Folders) == 0 {
-		return nil, notAllowed("this slave allows no images of its own disk")
+		return nil, notAllowed("this slave allows no images from its local disk")
 	}
 	return nil, notAllowed("this slave allows no images there (allowed: below " + strings.Join(c.Folders, ", ") + ")")
 }

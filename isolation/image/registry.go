@@ -91,7 +91,7 @@ func (c StoreConfig) client(r Registry) (*http.Client, error) {
 	if c.CAFile != "" {
 		b, err := os.ReadFile(c.CAFile)
 		if err != nil {
-			return nil, fmt.Errorf("the slave's file of certificates: %w", err)
+			return nil, fmt.Errorf("the slave's CA file: %w", err)
 		}
 		if !pool.AppendCertsFromPEM(b) {
 			return nil, errors.New("the slave's CA file has no certificates")

@@ -113,7 +113,7 @@ func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 	for n, m := range plan.Mounts {
 		for _, before := range plan.Mounts[:n] {
 			if a, b := inContainer(sandbox, before.Target), inContainer(sandbox, m.Target); a == b || below(a, b) || below(b, a) {
-				return refuse(offer.ReasonInvalidField, "%s.containerPath %.80q: is, holds or lies in that of %s (allowed: a path apart from the others)",
+				return refuse(offer.ReasonInvalidField, "%s.containerPath %.80q: overlaps that of %s (allowed: a path apart from the others)",
 					m.Field, m.Target, before.Field)
 			}
 		}

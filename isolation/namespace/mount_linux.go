@@ -101,7 +101,7 @@ func (v view) open(name string) (int, error) {
 func explain(err error) error {
 	switch {
 	case errors.Is(err, unix.ELOOP):
-		return errors.New("is or passes a link (allowed: a path without)")
+		return errors.New("is or contains a symbolic link (allowed: a path without links)")
 	case errors.Is(err, unix.EXDEV):
 		return errors.New("leads out of its allowed directory")
 	}

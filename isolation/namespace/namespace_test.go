@@ -132,7 +132,7 @@ func TestVolumesDoNotCoverPersistentOnes(t *testing.T) {
 	spec.Volumes = []offer.Volume{{ContainerPath: filepath.Join(spec.Sandbox, "data"), SandboxPath: "x"}}
 	plan := &isolation.Plan{Mounts: []isolation.Mount{{Field: `resources: volume "v"`, Target: "data/here"}}}
 	err := isolator(t, Config{}).Prepare(context.Background(), spec, plan)
-	require.ErrorContains(t, err, `is, holds or lies in that of resources: volume "v"`)
+	require.ErrorContains(t, err, `overlaps that of resources: volume "v"`)
 }
 
 func TestShmSizeOfATask(t *testing.T) {

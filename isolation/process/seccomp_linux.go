@@ -294,11 +294,11 @@ const longestFilter = 1 << 8
 func assemble(f isolation.Seccomp) (*unix.SockFprog, error) {
 	code := compile(f)
 	if len(code) > longestFilter {
-		return nil, fmt.Errorf("filter of system calls: %d instructions (allowed: %d)", len(code), longestFilter)
+		return nil, fmt.Errorf("seccomp filter: %d instructions (allowed: %d)", len(code), longestFilter)
 	}
 	raw, err := bpf.Assemble(code)
 	if err != nil {
-		return nil, fmt.Errorf("filter of system calls: %w", err)
+		return nil, fmt.Errorf("seccomp filter: %w", err)
 	}
 	filter := make([]unix.SockFilter, len(raw))
 	for i, r := range raw {

@@ -163,7 +163,7 @@ func (s *supervisorState) attach(raw net.Conn, conn *stream.Conn, spec *isolatio
 	}
 	switch {
 	case l.slow:
-		return refusal{refusedSlow, "the output was not taken fast enough"}
+		return refusal{refusedSlow, "the client did not read the output fast enough"}
 	case l.exit != nil:
 		return conn.SendJSON(stream.Exit, l.exit)
 	}

@@ -121,7 +121,7 @@ func (r *roll) confine() error {
 		}
 	}
 	if p.NoNewPrivileges {
-		r.add(mustWork, unix.SYS_PRCTL, "ban new privileges", unix.PR_SET_NO_NEW_PRIVS, 1)
+		r.add(mustWork, unix.SYS_PRCTL, "set no_new_privs", unix.PR_SET_NO_NEW_PRIVS, 1)
 	}
 	if filter != nil {
 		prog, err := process.CompileFilter(*filter)
@@ -129,7 +129,7 @@ func (r *roll) confine() error {
 			return err
 		}
 		r.keep = append(r.keep, prog)
-		r.add(mustWork, unix.SYS_SECCOMP, "filter of system calls", unix.SECCOMP_SET_MODE_FILTER, 0, address(prog))
+		r.add(mustWork, unix.SYS_SECCOMP, "seccomp filter", unix.SECCOMP_SET_MODE_FILTER, 0, address(prog))
 	}
 	caps, err := process.CapabilityBits(p.Capabilities)
 	if err != nil {

@@ -76,11 +76,11 @@ func TestVolumesAtWrongPathsFailTheStartAndAreNamed(t *testing.T) {
 		want string
 	}{
 		{offer.Volume{ContainerPath: "/there/is/none", HostPath: shown}, `volumes[0]: containerPath "/there/is/none": does not exist`},
-		{offer.Volume{ContainerPath: shown + "/link", HostPath: shown}, "is or passes a link (allowed: a path without)"},
-		{offer.Volume{ContainerPath: shown + "/link/ssl", HostPath: shown}, "is or passes a link (allowed: a path without)"},
-		{offer.Volume{ContainerPath: "planted", HostPath: shown}, "is or passes a link (allowed: a path without)"},
-		{offer.Volume{ContainerPath: "planted/x", Secret: offer.Secret("x")}, "is or passes a link (allowed: a path without)"},
-		{offer.Volume{ContainerPath: "x", SandboxPath: "planted"}, "is or passes a link (allowed: a path without)"},
+		{offer.Volume{ContainerPath: shown + "/link", HostPath: shown}, "is or contains a symbolic link (allowed: a path without links)"},
+		{offer.Volume{ContainerPath: shown + "/link/ssl", HostPath: shown}, "is or contains a symbolic link (allowed: a path without links)"},
+		{offer.Volume{ContainerPath: "planted", HostPath: shown}, "is or contains a symbolic link (allowed: a path without links)"},
+		{offer.Volume{ContainerPath: "planted/x", Secret: offer.Secret("x")}, "is or contains a symbolic link (allowed: a path without links)"},
+		{offer.Volume{ContainerPath: "x", SandboxPath: "planted"}, "is or contains a symbolic link (allowed: a path without links)"},
 		{offer.Volume{ContainerPath: "/dev/shm", HostPath: shown}, "something is mounted there"},
 		{offer.Volume{ContainerPath: "/proc/1", HostPath: shown}, "is in /proc or /sys (allowed: a path elsewhere)"}, // where the container's init, as root, looks for itself
 		{offer.Volume{ContainerPath: shown + "/file", HostPath: shown}, "is a file, but the volume is a directory"},
@@ -192,7 +192,7 @@ func TestARootFolderCannotMoveWhatIsMasked(t *testing.T) {
 	b.r.Start(b.rootedSpec("a", "cat /p/sys/kernel/msgmax; sleep 1"), false)
 	ev := b.next()
 	require.Equal(t, isolation.StartFailed, ev.Kind, "%+v", ev)
-	require.Contains(t, ev.Message, "/proc: is or passes a link (allowed: a path without)")
+	require.Contains(t, ev.Message, "/proc: is or contains a symbolic link (allowed: a path without links)")
 
 	// A volume is mounted after that, wherever its path leads.
 	root = makeRoot(t, "sh", "cat")
