@@ -61,7 +61,7 @@ func TestEachFaultOfATaskIsNamed(t *testing.T) {
 		"streams of a member": {change: func(t *offer.Task) { t.Command, t.Streams = nil, &offer.Streams{} }, group: &custom, reason: offer.ReasonTaskInvalid, text: "has the executor's"},
 		"network":             {change: func(t *offer.Task) { t.Network = 9 }, reason: offer.ReasonTaskInvalid, text: "network: 9"},
 		"volume":              {change: func(t *offer.Task) { t.Volumes = []offer.Volume{{ContainerPath: "a"}} }, reason: offer.ReasonTaskInvalid, text: "volumes[0].hostPath"},
-		"network of a member": {change: func(t *offer.Task) { t.Command, t.Network = nil, offer.NetworkNone }, group: &custom, reason: offer.ReasonTaskInvalid, text: "has the executor's"},
+		"network of a member": {change: func(t *offer.Task) { t.Command, t.Network = nil, offer.NetworkNone }, group: &custom, reason: offer.ReasonTaskInvalid, text: "uses the executor's"},
 		"volume of an executor": {change: func(t *offer.Task) {
 			t.Command, t.Executor = nil, &offer.Executor{ID: "x", Command: command, Volumes: []offer.Volume{{}}}
 		}, reason: offer.ReasonTaskInvalid, text: "executor: volumes[0].containerPath"},
@@ -71,7 +71,7 @@ func TestEachFaultOfATaskIsNamed(t *testing.T) {
 			reason: offer.ReasonTaskInvalid, text: "ports[0].host: 80 is not a port of the task"},
 		"host name":             {change: func(t *offer.Task) { t.Hostname = "web-1.example.org" }},
 		"bad host name":         {change: func(t *offer.Task) { t.Hostname = "web_1" }, reason: offer.ReasonTaskInvalid, text: `hostname "web_1": the label "web_1"`},
-		"host name of a member": {change: func(t *offer.Task) { t.Command, t.Hostname = nil, "web" }, group: &custom, reason: offer.ReasonTaskInvalid, text: "has the executor's"},
+		"host name of a member": {change: func(t *offer.Task) { t.Command, t.Hostname = nil, "web" }, group: &custom, reason: offer.ReasonTaskInvalid, text: "uses the executor's"},
 		"bad host name of an executor": {change: func(t *offer.Task) {
 			t.Command, t.Executor = nil, &offer.Executor{ID: "x", Command: command, Hostname: "-"}
 		}, reason: offer.ReasonTaskInvalid, text: `executor: hostname "-"`},
