@@ -368,6 +368,12 @@ func (o *sink) flush() error {
 	return nil
 }
 
+// isSlave reports whether the caller is a slave, whose scheduler calls are answered with 403.
+func isSlave(r *http.Request) bool {
+	p, _ := access.PrincipalFrom(r.Context())
+	return p.In(access.GroupSlave)
+}
+
 // call carries out a call of a framework that has subscribed.
 func (h *handler) call(w http.ResponseWriter, r *http.Request, call *mesosv1.Call) {
 	id := offer.FrameworkID(call.GetFrameworkId().GetValue())
@@ -376,6 +382,8 @@ func (h *handler) call(w http.ResponseWriter, r *http.Request, call *mesosv1.Cal
 	switch {
 	case id == "":
 		bad = "framework_id: is missing"
+	case s == nil && isSlave(r) && !access.Allow(w, r, access.Subscribe, access.Object{}):
+		return
 	case s == nil && h.disconnected(r.Context(), id):
 		http.Error(w, fmt.Sprintf("framework_id %.60q: is disconnected and must subscribe again", id), http.StatusForbidden)
 		return
