@@ -23,7 +23,7 @@ type deployFlags struct {
 func (f *deployFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.force, "force", false, "cancel deployments of the same apps that are in progress")
 	cmd.Flags().BoolVarP(&f.detach, "detach", "d", false, "do not wait for the deployment")
-	cmd.Flags().DurationVar(&f.timeout, "timeout", 0, "fail if the deployment has not ended after this long; it continues all the same; 0 means no limit")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", 0, "fail if the deployment has not ended after this long; it continues all the same; no limit by default")
 }
 
 // A rollout is one accepted request to Marathon, decoded from its answer.

@@ -520,8 +520,8 @@ func TestEveryWrongFlagGetsOneLineAndStatusTwo(t *testing.T) {
 		{[]string{"replay", "x", "--add-framework", "batch=web,none,cpus:1"}, []string{"--add-framework", "100000"}},
 		{[]string{"replay", "x", "--for", "0s"}, []string{"--for", "0s"}},
 		{[]string{"replay", "x", "--explain", "a b"}, []string{"--explain", "a b"}},
-		{[]string{"explain"}, []string{"explain", "one framework"}},
-		{[]string{"explain", "f-1", "f-2"}, []string{"explain", "one framework"}},
+		{[]string{"explain"}, []string{"explain", "expected FRAMEWORK"}},
+		{[]string{"explain", "f-1", "f-2"}, []string{"explain", "expected FRAMEWORK"}},
 		{[]string{"explain", "f-1", "--master", "nowhere"}, []string{"--master", "nowhere", "HOST:PORT"}},
 		{[]string{"version", "please"}, []string{"please"}},
 	} {
