@@ -59,25 +59,13 @@ func (s *Slave) authenticate(next http.Handler) http.Handler {
 	if checker.Authorizer == nil {
 		checker.Authorizer = s.callers.review
 	}
-	checked := checker.Handler(httpguard.Reauthenticate(checker.Authenticator, keepSlavesOut(next)))
+	checked := checker.Handler(httpguard.Reauthenticate(checker.Authenticator, httpguard.KeepSlavesOut(next)))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isOpen(r) {
 			next.ServeHTTP(w, r)
 		} else {
 			checked.ServeHTTP(w, r)
 		}
-	})
-}
-
-// keepSlavesOut refuses other slaves, which have no business here even where everybody may read.
-func keepSlavesOut(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if p, _ := access.PrincipalFrom(r.Context()); len(p.Groups) == 1 && p.In(access.GroupSlave) {
-			access.Log(r.Context(), access.ViewCluster, access.Object{}, access.Denied)
-			access.WriteError(w, &access.Denial{Principal: p, Action: access.ViewCluster, Why: "slaves do not answer each other"})
-			return
-		}
-		next.ServeHTTP(w, r)
 	})
 }
 

@@ -17,7 +17,7 @@ type auditFlags struct {
 }
 
 func (f *auditFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.path, "audit-log", "", "`file` that gets a JSON line for each change, each access to a task and each denial")
+	cmd.Flags().StringVar(&f.path, "audit-log", "", "`file` that gets a JSON line for each change, each access to a task and each denial; none by default")
 	cmd.Flags().IntVar(&f.size, "audit-log-size", 100, "size in `MiB` at which the audit log is rotated")
 	cmd.Flags().IntVar(&f.keep, "audit-log-keep", 10, "`number` of rotated audit logs to keep")
 }

@@ -283,8 +283,9 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 	config, err := (&tlsFlags{ca: thief[1], cert: thief[3], key: thief[5]}).config()
 	require.NoError(t, err)
 	status, answer := web{chronos.url, config}.call(http.MethodGet, "/v1/scheduler/jobs", "")
-	require.Zero(t, status, answer)
-	require.Contains(t, answer, "remote error: tls: ", "who may write jobs can run commands on all slaves")
+	require.Equal(t, http.StatusForbidden, status, answer)
+	status, answer = web{chronos.url, config}.call(http.MethodPost, "/v1/scheduler/iso8601", `{"name":"x","command":"true"}`)
+	require.Equal(t, http.StatusForbidden, status, "a job can run commands on all slaves: %s", answer)
 
 	stranger := startNode(t, c.dir, "stranger", slices.Concat([]string{"slave", "--listen", at[1], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "stranger")},
 		ours.flags(ours.ca(), "framework.east"))...)

@@ -102,7 +102,7 @@ func TestFlagsOfZooKeeperThatAreRefused(t *testing.T) {
 		"--zk-tls-cert \"" + ours.ca() + "\": tls: private key does not match public key": master("--zk", "zk://h/p", "--zk-tls-ca", ours.ca(), "--zk-tls-cert", ours.ca(), "--zk-tls-key", key),
 		"--zk: must be zk://":                                                             master("--zk", "127.0.0.1:2181"),
 		"has no path":                                                                     master("--zk", "zk://u:secret@h1,h2"),
-		"is the root":                                                                     master("--zk", "zk://u:secret@h1,h2/"),
+		"is the shared root":                                                              master("--zk", "zk://u:secret@h1,h2/"),
 		"--zk \"file:///none\": stat /none":                                               master("--zk", "file:///none"),
 		"--zk: zookeeper: address \"\" must be zk://":                                     master("--zk", "file://"+empty),
 		"must be a file with one line":                                                    master("--zk", "file://"+dir),

@@ -201,9 +201,9 @@ func TestAFolderOfAnotherOrInUseIsRefused(t *testing.T) {
 		m.stop()
 		err = runOnce(t, dir, "m0:1", func(c *Config) { c.Cluster = "west" })
 		require.ErrorIs(t, err, election.ErrFolderForeign)
-		require.ErrorContains(t, err, `cluster "east", this is cluster "west"`)
+		require.ErrorContains(t, err, `cluster "east", but this is cluster "west"`)
 		err = runOnce(t, dir, "m0:1", func(c *Config) { c.Cluster, c.NodeID = "east", "m-two" })
-		require.ErrorContains(t, err, `node "m-one", this is node "m-two"`)
+		require.ErrorContains(t, err, `node "m-one", but this is node "m-two"`)
 		require.NoError(t, runOnce(t, dir, "m0:1", func(c *Config) { c.Cluster = "east" }))
 	})
 }
@@ -336,7 +336,7 @@ func copyStore(t *testing.T, from, to *memDisk) {
 // Two clusters that were bootstrapped apart and then told of each other stay apart (L9).
 func TestTwoClustersDoNotMix(t *testing.T) {
 	t.Parallel()
-	for name, says := range map[string]string{"west": `of cluster "east"`, "east": "is not in the configuration that node"} {
+	for name, says := range map[string]string{"west": `belongs to cluster "east"`, "east": "is not in the configuration that node"} {
 		t.Run(name, func(t *testing.T) { twoClusters(t, name, says) })
 	}
 }

@@ -51,6 +51,8 @@ func TestAccessKeepsTenantsApart(t *testing.T) {
 	status, _, body = tenant.call("POST", "/v2/apps", `{"id":"/a/web","cmd":"true","cpus":99}`)
 	require.Equal(t, 201, status, body)
 
+	s.until("/v2/queue", "/hidden/web")
+	s.until("/v2/queue", "/a/web")
 	for _, path := range []string{"/v2/apps", "/v2/apps/*", "/v2/groups", "/v2/groups/a", "/v2/deployments", "/v2/queue", "/v2/apps/a/web", "/v2/pods", "/v2/pods::status"} {
 		status, _, body := tenant.call("GET", path, "")
 		require.Equal(t, 200, status, path)
