@@ -3,14 +3,12 @@ package main
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"fmt"
 	"net"
 	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
@@ -55,20 +53,6 @@ func (f *tlsFlags) pool() (*x509.CertPool, error) {
 		return nil, badFlag("tls-ca", f.ca, "must hold at least one PEM certificate")
 	}
 	return pool, nil
-}
-
-// demand has connections made with the configuration fail where the other side's certificate is for none of the duties, if there is a domain.
-func (f *tlsFlags) demand(config *tls.Config, duties ...transport.Duty) {
-	if f.domain == "" {
-		return
-	}
-	verify := config.VerifyConnection
-	config.VerifyConnection = func(s tls.ConnectionState) error {
-		if !transport.Entitled(&s, f.domain, duties...) {
-			return fmt.Errorf("the certificate of %q is not for a %s in --tls-domain %s", s.PeerCertificates[0].Subject.CommonName, duties[0], f.domain)
-		}
-		return verify(s)
-	}
 }
 
 func checkAddresses(flag string, addresses []string) error {

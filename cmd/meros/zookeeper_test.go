@@ -193,7 +193,7 @@ func TestMastersThatAreRefusedOnZooKeeper(t *testing.T) {
 	}
 	_, errs, code := meros(t, append([]string{"tasks", "--master", "zk://" + zk.SecureAddress + "/test"}, secure(theirs, "y")...)...)
 	require.Equal(t, 1, code)
-	require.Contains(t, errs, "the ensemble does not answer: server "+zk.SecureAddress+": tls: failed to verify certificate")
+	require.Contains(t, errs, "the election service does not answer: server "+zk.SecureAddress+": tls: failed to verify certificate")
 	require.Equal(t, 1, strings.Count(errs, "\n"), errs)
 
 	testenv.Eventually(t, "the first master leads, and is the only one", func() bool { return len(rows()) == 1 && rows()[0].Leader })

@@ -451,7 +451,7 @@ func TestNoRootFolderKeepsASlaveFromStarting(t *testing.T) {
 		stray := i.store.path("roots", "0") // no folder, and the first that is looked at
 		require.NoError(t, os.WriteFile(stray, nil, 0o600))
 		require.NoError(t, i.Recover(ctx, nil))
-		require.Contains(t, log.String(), "cannot be removed")
+		require.Contains(t, log.String(), "failed to remove")
 		require.Equal(t, 1, strings.Count(log.String(), "\n"), log)
 		require.NoError(t, os.Remove(stray))
 		nothing(t, i)

@@ -47,7 +47,7 @@ func Init(cfg InitConfig) (InitTokens, error) {
 	fail := func(err error) (InitTokens, error) { return InitTokens{}, fmt.Errorf("pki: init: %w", err) }
 	switch {
 	case cfg.Dir == "" || cfg.Address == "":
-		return fail(errors.New("Dir and Address are required"))
+		return fail(errors.New("InitConfig.Dir and InitConfig.Address are required"))
 	case ca.Exists(cfg.Dir):
 		return fail(fmt.Errorf("%s: %w", cfg.Dir, ErrInitialized))
 	}
