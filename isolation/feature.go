@@ -21,13 +21,13 @@ const FeatureImage Feature = "an image"
 
 // FeatureRootfs makes Plan.Rootfs the container's root, and hides all host files that are not
 // mounted.
-const FeatureRootfs Feature = "its own root file system"
+const FeatureRootfs Feature = "a root folder of its own"
 
 // FeatureNetwork gives a container its own network, initially with only a loopback interface.
 const FeatureNetwork Feature = "a network of its own"
 
 // FeatureBridge connects a container's own network to others through the host.
-const FeatureBridge Feature = "a bridge network"
+const FeatureBridge Feature = "a network behind the machine's"
 
 // FeatureVolumes mounts files in a container at another path, or read-only.
 const FeatureVolumes Feature = "volumes"

@@ -112,5 +112,5 @@ func TestWhatNoIsolatorGivesIsRefused(t *testing.T) {
 	}
 	// An image is of use only to who can make it the root: a task is not started on the machine's instead.
 	err := isolation.Chain{&isolationtest.Isolator{Gives: []isolation.Feature{isolation.FeatureImage}}}.Prepare(context.Background(), &isolation.Spec{Image: &offer.Image{Reference: "h/a:1"}}, &isolation.Plan{})
-	require.ErrorContains(t, err, "its own root file system")
+	require.ErrorContains(t, err, "a root folder of its own")
 }

@@ -57,7 +57,7 @@ func TestAnImageIsNoUseWithoutWhatMakesItTheRoot(t *testing.T) {
 	m.send(launch(ofImage("t-1", "registry.example.org/x", offer.Command{Value: "true", Shell: true})))
 	st := m.state("t-1", offer.Failed)
 	require.Equal(t, offer.ReasonUnsupported, st.Reason)
-	require.Contains(t, st.Message, "its own root file system")
+	require.Contains(t, st.Message, "a root folder of its own")
 }
 
 func TestTheConfigurationOfImagesIsChecked(t *testing.T) {
