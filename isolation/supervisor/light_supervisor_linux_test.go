@@ -64,8 +64,9 @@ func TestAMinderSeesAnOrdinaryTaskToItsEndAlsoWithoutTheSlave(t *testing.T) {
 	require.Equal(t, "err\n", b.output("a", "stderr"))
 }
 
+// Not parallel: another test's fork would keep the task's output pipe open until it executes, and a
+// minder whose pipe outlives the task grows up.
 func TestAMinderWritesDownEveryExitStatus(t *testing.T) {
-	t.Parallel()
 	b := newBench(t)
 	for line, want := range map[string]offer.Exit{"exit 0": {}, "exit 9": {Code: 9}, "exit 10": {Code: 10}, "exit 255": {Code: 255},
 		"kill -KILL $$": {Signal: 9}, "kill -TERM $$": {Signal: 15}} {
