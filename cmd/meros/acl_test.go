@@ -31,7 +31,7 @@ func TestDocsAccess(t *testing.T) {
 	startNode(t, dir, "master", append(splitWords(t, printed[0])[1:], "--audit-log", log)...)
 	admin.must(splitWords(t, printed[len(printed)-1])[1:]...)
 
-	want := []string{`\nadmin +admin\S* +certificate `, `^allowed: rule 5 "team A" grants tenant\n$`, "mode audit", "mode enforce, rules 6, limits 1",
+	want := []string{`\nadmin +admin\S* +certificate `, `^allowed: rule 5 "team A" grants tenant\n$`, "mode audit", "mode enforce, rules 7, limits 1",
 		`exit status 1: .*denied: "alice" is not allowed task.exec on owner "marathon": no rule allows it`, `\n    roles: \[team-a\]\n`, "^policy removed"}
 	lines := commandsOf(t, "docs/access.md")
 	require.Len(t, lines, len(want))
@@ -55,6 +55,18 @@ func TestDocsAccess(t *testing.T) {
 		require.NotContains(t, string(text), strings.TrimSpace(secret))
 		return regexp.MustCompile(`"principal":"prometheus".*"action":"policy.set","result":"denied"`).Match(text)
 	})
+}
+
+// A stand-by instance finds its leader in the masters' list of frameworks.
+func TestDocsAccessLetsMarathonFindItsLeader(t *testing.T) {
+	t.Parallel()
+	policy, err := parsePolicy(policyOfThePage(t))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	for _, a := range []access.Action{access.ViewCluster, access.ViewFramework, access.Review} {
+		require.True(t, table.Decide(access.Principal{Name: "marathon"}, a, access.Object{Owner: "marathon"}).Allowed, a)
+	}
 }
 
 func TestPolicyFilesWithMistakes(t *testing.T) {
