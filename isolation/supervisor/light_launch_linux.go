@@ -48,7 +48,7 @@ func (c *container) entrust(attempt int, o *order) (_ net.Conn, err error) {
 	m.Limit = o.OutputBytes
 	err = m.task.minded(m.Tasks)
 	if err == nil {
-		err = m.told(c.dir, attempt)
+		err = m.told(c.dir, attempt, o)
 	}
 	if err == nil {
 		err = c.r.nursery.give(m, fds)
@@ -162,9 +162,17 @@ func (r *roll) minded(cgroups int) error {
 }
 
 // told is what the minder needs to claim the run, and to grow up.
-func (m *minder) told(dir string, attempt int) error {
+func (m *minder) told(dir string, attempt int, o *order) error {
+	// Without the task's data, which can be large and which only a function reads.
+	encoded, err := json.Marshal(orderRead{Spec: &specRead{Sandbox: o.Spec.Sandbox, Streams: o.Spec.Streams}, Plan: o.Plan,
+		OutputBytes: o.OutputBytes, OutputFiles: o.OutputFiles})
+	if err != nil {
+		return err
+	}
+	m.order = uintptr(len(encoded))
 	r := &m.task
-	for i, text := range map[int]string{textRun: runPath(dir), textClaim: claimPath(dir, attempt), textClaimed: claimRun, textProgram: "/proc/self/exe"} {
+	for i, text := range map[int]string{textRun: runPath(dir), textClaim: claimPath(dir, attempt), textClaimed: claimRun,
+		textProgram: "/proc/self/exe", textOrder: string(encoded)} {
 		at, err := r.text(text)
 		if err != nil {
 			return err

@@ -22,6 +22,7 @@ import (
 type minder struct {
 	task  roll
 	texts [mindedTexts]uintptr
+	order uintptr // length of textOrder
 	apart uintptr // flags of the namespaces that the first process begins in; zero: it has none of its own
 	mindedState
 }
@@ -34,6 +35,7 @@ const (
 	textProgram            // what a minder becomes that grows up, and with what arguments and environment
 	textArguments          //
 	textEnvironment        //
+	textOrder              // an orderRead as JSON, so that an upgrade survives damage to the run's file
 	mindedTexts
 )
 
@@ -567,6 +569,7 @@ func (m *minder) grow() {
 		fd, e := system(unix.SYS_MEMFD_CREATE, m.texts[textClaimed], 0, 0, 0)
 		if e == 0 {
 			system(unix.SYS_WRITE, fd, uintptr(unsafe.Pointer(&m.mindedState)), unsafe.Sizeof(m.mindedState), 0)
+			system(unix.SYS_WRITE, fd, m.texts[textOrder], m.order, 0)
 			system(unix.SYS_LSEEK, fd, 0, 0, 0)
 			system(unix.SYS_DUP3, fd, orderDescriptor, 0, 0)
 			system(unix.SYS_CLOSE, fd, 0, 0, 0)

@@ -228,7 +228,7 @@ func TestAnImageHoldsNoAddressOfAnotherProcess(t *testing.T) {
 	t.Parallel()
 	m := newMinder(&isolation.Plan{Argv: []string{"true"}, Directory: "/"}, gateTimeout)
 	require.NoError(t, m.task.minded(0))
-	require.NoError(t, m.told("/dir", 1))
+	require.NoError(t, m.told("/dir", 1, &order{Spec: &isolation.Spec{}}))
 	_, err := imageOf(m, 1<<40)
 	require.NoError(t, err)
 	m.task.add(mustWork, unix.SYS_CHDIR, "stray", address(new(int)))
@@ -237,4 +237,24 @@ func TestAnImageHoldsNoAddressOfAnotherProcess(t *testing.T) {
 	m.task.keep = append(m.task.keep, new(int))
 	_, err = imageOf(m, 1<<40)
 	require.EqualError(t, err, "a *int cannot be given to another process")
+}
+
+func TestAnUpgradeDoesNotDependOnTheOrderOnDisk(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	b.r.Start(b.spec("a", untilStopped+"exit 5"), false)
+	supervisor := b.supervisorOf(b.started("a"))
+	require.True(t, isMinder(t, supervisor))
+	b.damage("a", `"Container"`)
+
+	var out bytes.Buffer
+	s, err := b.r.Exec(t.Context(), "a", isolation.ExecSpec{Command: offer.Command{Shell: true, Value: "echo $MESOS_TASK_ID"}, Stdout: &out})
+	require.NoError(t, err)
+	_, err = s.Wait()
+	require.NoError(t, err)
+	require.Equal(t, "t-a\n", out.String())
+	require.False(t, isMinder(t, supervisor))
+
+	b.stop("a")
+	require.Equal(t, offer.Exit{Code: 5}, b.exited("a").Exit)
 }

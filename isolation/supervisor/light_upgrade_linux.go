@@ -5,6 +5,7 @@ package supervisor
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -33,8 +34,12 @@ func (s *supervisorState) takeOver(attempt string) error {
 	b, err := io.ReadAll(known)
 	_ = known.Close()
 	m := &mindedState{}
-	if size := unsafe.Sizeof(*m); err == nil && uintptr(len(b)) != size {
-		err = fmt.Errorf("lightweight supervisor state has %d bytes (allowed: %d)", len(b), size)
+	size := int(unsafe.Sizeof(*m))
+	if err == nil && len(b) < size {
+		err = fmt.Errorf("lightweight supervisor state has %d bytes (allowed: at least %d)", len(b), size)
+	}
+	if err == nil {
+		err = json.Unmarshal(b[size:], &s.order)
 	}
 	if err == nil {
 		s.attempt, err = strconv.Atoi(attempt)
@@ -42,16 +47,13 @@ func (s *supervisorState) takeOver(attempt string) error {
 	if err != nil {
 		return err
 	}
-	copy(unsafe.Slice((*byte)(unsafe.Pointer(m)), len(b)), b)
+	copy(unsafe.Slice((*byte)(unsafe.Pointer(m)), size), b)
 	var given [givenTask]*os.File
 	for fd := givenFirst; fd < givenTask; fd++ {
 		syscall.CloseOnExec(fd)
 		given[fd] = os.NewFile(uintptr(fd), "given")
 	}
 	_ = given[givenRun].Close()
-	if err := readRecord(s.dir, orderRecord, &s.order); err != nil {
-		return err
-	}
 	if m.PID == 0 {
 		return appendExit(s.dir, report{Failed: fmt.Sprintf("start: %v", syscall.Errno(m.Failed))})
 	}
