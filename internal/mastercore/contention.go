@@ -25,15 +25,19 @@ func (c *Core) mature(o *outstanding) bool {
 	return o.grant == nil && c.cfg.OfferTimeout > 0 && c.tick >= o.made+moment(offerMaturity)
 }
 
-// rescindFor rescinds mature offers of a slave, the oldest first, until want is free.
-func (c *Core) rescindFor(s *slave, want resource.Resources) {
-	for i := 0; i < len(s.offers) && !c.planner.alloc.Free(s.info.ID).Contains(want); {
-		if o, _ := c.offers.Get(s.offers[i]); c.mature(o) && o.resources.ContainsAny(want) {
-			c.rescind(s.offers[i:i+1], offer.ReasonOfferTimeout)
-		} else {
-			i++
+// rescindFor rescinds mature offers of a slave, the oldest first, until a demand may have want.
+func (c *Core) rescindFor(d *demand, n uint32, want resource.Resources) {
+	var numbers []uint64
+	var returned resource.Resources
+	for _, number := range c.slaves.get(n).offers {
+		if o, _ := c.offers.Get(number); c.mature(o) && o.resources.ContainsAny(want) {
+			if c.roomFor(d, n, returned).Contains(want) {
+				break
+			}
+			numbers, returned = append(numbers, number), returned.Add(o.resources.NonShared())
 		}
 	}
+	c.rescind(numbers, offer.ReasonOfferTimeout)
 }
 
 // rescindForQuota rescinds mature offers that use up the quota room that a demand lacks. It

@@ -41,10 +41,10 @@ func (c *Core) grantSlots(d *demand, slots []slot, planned bool) {
 	for i := range slots {
 		sl := &slots[i]
 		s := c.slaves.mut(sl.slave)
-		c.rescindFor(s, sl.got.NonShared())
+		c.rescindFor(d, sl.slave, sl.got.NonShared())
 		ps := &p.slaves[sl.slave]
 		ps.turnEnds = 0
-		if ps.plan != nil && ps.plan != d.plan && !ps.surplus.Contains(sl.got) {
+		if ps.plan != nil && ps.plan != d.plan && !c.booked(ps, d) && !ps.surplus(nil).Contains(sl.got) {
 			b.backfilled = true
 		}
 		a := allocator.Allotment{Framework: d.client.Framework, Role: d.client.Role, Slave: s.info.ID, Resources: sl.got}

@@ -96,6 +96,9 @@ func (c *Core) offerAllotments() {
 			batches[fn] = make([]offer.Offer, 0, sizes[a.Framework])
 		}
 		batches[fn] = append(batches[fn], c.makeOffer(fn, f, sn, s, a, nil))
+		if p := &c.planner; int(sn) < len(p.slaves) && p.slaves[sn].plan != nil {
+			p.touch(sn) // the offer uses up the plan's surplus, which a grant must not get as well
+		}
 	}
 	clear(c.allotments)
 	for _, fn := range order {

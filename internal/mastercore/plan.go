@@ -351,18 +351,13 @@ func (c *Core) fitNow(d *demand) *fit {
 
 func (c *Core) fitOn(d *demand, maxSlots int, offered bool) *fit {
 	p := &c.planner
-	booked := func(ps *planSlave) bool { return ps.plan != nil && ps.plan != d.plan && !c.endsBefore(d, ps.plan) }
 	avail := func(n uint32) resource.Resources {
-		free := c.freeWith(c.slaves.get(n), func(o *outstanding) bool { return offered && c.mature(o) })
-		if ps := &p.slaves[n]; booked(ps) {
-			return free.Intersect(ps.surplus)
-		}
-		return free
+		return c.roomFor(d, n, c.inOffers(c.slaves.get(n), func(o *outstanding) bool { return offered && c.mature(o) }))
 	}
 	slaves := func(u *unit, yield func(uint32) bool) {
 		c.slavesWithRoom(u, false, func(n uint32) bool {
 			ps := &p.slaves[n]
-			return booked(ps) && !ps.unbooked.covers(&u.amounts) || yield(n)
+			return c.booked(ps, d) && !ps.unbooked.covers(&u.amounts) || yield(n)
 		})
 	}
 	rooms := c.rooms(d)

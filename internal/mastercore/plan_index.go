@@ -56,9 +56,16 @@ type planSlave struct {
 	reserving bool   // it is open and has reservations
 	turnEnds  moment // until when frameworks that come first in the fair order get plain offers of it
 
-	plan    *plan
-	need    resource.Resources // by the plan
-	surplus resource.Resources // what others may hold beyond the plan's start
+	plan *plan
+	need resource.Resources // by the plan
+	sure resource.Resources // free at the plan's start, even if all plain offers are accepted
+}
+
+// surplus returns what others may hold beyond the plan's start if these plain offers come back.
+func (ps *planSlave) surplus(returned resource.Resources) resource.Resources {
+	all := ps.sure.Add(returned)
+	rest, _ := all.Sub(all.Intersect(ps.need))
+	return rest
 }
 
 // freeKey orders slaves by their free cpus.
@@ -146,14 +153,14 @@ func (c *Core) refreshNext() {
 		p.main.moved = true
 	}
 	p.work += costRefresh
-	var free resource.Resources
+	var offered resource.Resources
 	if ps.open {
-		free = c.freeWith(s, func(o *outstanding) bool { return o.grant == nil })
-		ps.total, ps.free = amountsOf(s.info.Resources), amountsOf(free)
+		offered = c.inOffers(s, func(o *outstanding) bool { return o.grant == nil })
+		ps.total, ps.free = amountsOf(s.info.Resources), amountsOf(p.alloc.Free(s.info.ID).Add(offered))
 		ps.unbooked = ps.free
 	}
 	if ps.plan != nil && c.refreshPlanned(ps, s) {
-		ps.unbooked = ps.free.min(amountsOf(ps.surplus))
+		ps.unbooked = ps.free.min(amountsOf(ps.surplus(offered)))
 	}
 	p.free, p.unbooked = p.free.plus(ps.free, 1), p.unbooked.plus(ps.unbooked, 1)
 	if moved := wasFree[0] != ps.free[0] || wasOpen != ps.open; moved {
@@ -169,13 +176,17 @@ func (c *Core) refreshNext() {
 
 // freeWith returns what is free on a slave if some of its offers come back.
 func (c *Core) freeWith(s *slave, counts func(*outstanding) bool) resource.Resources {
-	free := c.planner.alloc.Free(s.info.ID)
+	return c.planner.alloc.Free(s.info.ID).Add(c.inOffers(s, counts))
+}
+
+// inOffers returns what some of a slave's offers hold.
+func (c *Core) inOffers(s *slave, counts func(*outstanding) bool) (held resource.Resources) {
 	for _, number := range s.offers {
 		if o, _ := c.offers.Get(number); counts(o) {
-			free = free.Add(o.resources.NonShared())
+			held = held.Add(o.resources.NonShared())
 		}
 	}
-	return free
+	return held
 }
 
 // slavesWithRoom yields the slaves that may have room for a unit now: those with the fewest free

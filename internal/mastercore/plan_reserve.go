@@ -60,6 +60,20 @@ func (c *Core) endsBefore(d *demand, pl *plan) bool {
 	return d.duration > 0 && pl.kind == planMain && pl.start != 0 && endOfGrant(c.tick, d.duration) <= pl.start
 }
 
+// booked reports whether another demand's plan leaves a demand only the surplus of a slave.
+func (c *Core) booked(ps *planSlave, d *demand) bool {
+	return ps.plan != nil && ps.plan != d.plan && !c.endsBefore(d, ps.plan)
+}
+
+// roomFor returns what a demand may have on a slave if these plain offers come back.
+func (c *Core) roomFor(d *demand, n uint32, returned resource.Resources) resource.Resources {
+	free := c.planner.alloc.Free(c.slaves.get(n).info.ID).Add(returned)
+	if ps := &c.planner.slaves[n]; c.booked(ps, d) {
+		return free.Intersect(ps.surplus(returned))
+	}
+	return free
+}
+
 // release is resources that become free at a known time.
 type release struct {
 	at        moment
@@ -116,8 +130,8 @@ func (c *Core) refreshPlanned(ps *planSlave, s *slave) bool {
 			return false
 		}
 	}
-	ps.surplus, _ = sure.Sub(sure.Intersect(ps.need))
-	p.alloc.Restrict(s.info.ID, ps.surplus)
+	ps.sure = sure
+	p.alloc.Restrict(s.info.ID, ps.surplus(nil))
 	return true
 }
 
@@ -334,7 +348,7 @@ func (c *Core) dropPlan(pl *plan) {
 
 func (c *Core) releaseSlave(n uint32) {
 	p := &c.planner
-	p.slaves[n].plan, p.slaves[n].need, p.slaves[n].surplus = nil, nil, nil
+	p.slaves[n].plan, p.slaves[n].need, p.slaves[n].sure = nil, nil, nil
 	p.alloc.Unrestrict(c.slaves.get(n).info.ID)
 	p.touch(n)
 }
