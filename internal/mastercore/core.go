@@ -45,11 +45,12 @@ type Core struct {
 	nextOffer, nextToken, nextUUID uint64
 	proposals                      map[uint64]*proposal // looked up, never ranged over
 	admitting                      map[registry.Key]*admission
+	overtaken                      map[uint32]bool       // framework numbers below maxFramework whose admission is not confirmed yet
 	changing                       map[string]bool       // roles, see operateRole
 	allotments                     []allocator.Allotment // scratch
 	returned                       returned
-	standing                       map[string][]uint32 // frameworks whose instances stand by, by name; looked up
-	naming                         map[string]string   // principals for which a framework of such a name is being admitted
+	standing                       map[string][]uint32      // frameworks whose instances stand by, by name; looked up
+	naming                         map[string]*subscription // the first instance, while a framework of such a name is being admitted
 
 	counts    counts
 	brake     brake
@@ -97,7 +98,7 @@ func New(now time.Time, cfg Config) *Core {
 	cfg = cfg.withDefaults()
 	c := &Core{cfg: cfg, base: now, now: now, tick: 1, conns: map[ConnID]*conn{}, tasks: newTaskTable(cfg.Seed), killing: map[uint32]*offer.KillPolicy{},
 		proposals: map[uint64]*proposal{}, admitting: map[registry.Key]*admission{}, changing: map[string]bool{},
-		standing: map[string][]uint32{}, naming: map[string]string{}}
+		standing: map[string][]uint32{}, naming: map[string]*subscription{}, overtaken: map[uint32]bool{}}
 	c.base = now.Add(-1)
 	c.terms, c.sets, c.planner.owners = map[uint32]*terms{}, map[setKey]*taskSet{}, map[offer.FrameworkID]*demander{}
 	c.planner.alloc, _ = cfg.Allocator.(allocator.Planning)

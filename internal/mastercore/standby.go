@@ -31,7 +31,10 @@ func (c *Core) knowName(n uint32, f *framework) {
 // oneOf finds the framework of which somebody new is an instance; empty if it is the first. Two of one name that show different certificates would both
 // lead, each with a store of its own, and whoever started them takes them for one: the second is refused.
 func (c *Core) oneOf(info *offer.Framework) (id offer.FrameworkID, bad *offer.Refusal) {
-	whose, taken := c.naming[info.Name]
+	whose, taken := "", false
+	if first := c.naming[info.Name]; first != nil {
+		whose, taken = first.info.Principal, true
+	}
 	for _, n := range c.standing[info.Name] {
 		f := &c.frameworks.get(n).info
 		if f.Principal == info.Principal {

@@ -1,6 +1,8 @@
 package mastercore
 
 import (
+	"slices"
+
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/offer"
@@ -15,6 +17,7 @@ type subscription struct {
 	instance offer.UUID
 	led      bool // it was subscribed before
 	described
+	behind []*subscription // other instances of a new framework, which wait for its id
 }
 
 // described is what a framework says of itself, until that is committed.
@@ -66,6 +69,12 @@ func (c *Core) subscribe(id ConnID, cn *conn, m *message.Subscribe) {
 		c.resubscribe(sub)
 		return
 	}
+	if first := c.naming[info.Name]; stands && first != nil {
+		// With two admissions in flight, the answers would not say whose instance is on record.
+		cn.pending, cn.wants = true, connFramework
+		first.behind = append(slices.DeleteFunc(first.behind, func(o *subscription) bool { return c.conns[o.conn] == nil }), sub)
+		return
+	}
 	if len(c.proposals) >= c.cfg.MaxProposals {
 		c.dismiss(id, offer.ReasonLimitReached, "too many registry writes are in flight")
 		return
@@ -74,7 +83,7 @@ func (c *Core) subscribe(id ConnID, cn *conn, m *message.Subscribe) {
 	admit := &registry.AdmitFramework{Framework: info}
 	if stands {
 		admit.Instance = sub.instance
-		c.naming[info.Name] = info.Principal
+		c.naming[info.Name] = sub
 	}
 	c.proposeKeyed(key, sub, admit)
 }
@@ -99,10 +108,19 @@ func (c *Core) checkSubscribe(cn *conn, info *offer.Framework, suppressed []stri
 }
 
 func (sub *subscription) committed(c *Core, results []registry.Result) {
-	r := results[0]
+	r, behind := results[0], sub.behind
 	if sub.info.Capabilities.Has(offer.StandBy) {
 		delete(c.naming, sub.info.Name)
+		sub.behind = nil
 	}
+	c.admitted(sub, r)
+	for _, other := range behind {
+		c.admitted(other, r)
+	}
+}
+
+// admitted answers a subscription with the result of its framework's admission.
+func (c *Core) admitted(sub *subscription, r registry.Result) {
 	if r.Err != nil {
 		c.dismiss(sub.conn, r.Err.Reason, r.Err.Message)
 		return
@@ -114,10 +132,15 @@ func (sub *subscription) committed(c *Core, results []registry.Result) {
 	}
 	n := uint32(num)
 	sub.info.ID = r.Framework
-	known := n <= c.maxFramework
+	// A retried write is confirmed after later ones, so a lower number can still be new.
+	known := n <= c.maxFramework && !c.overtaken[n]
+	delete(c.overtaken, n)
+	for earlier := c.maxFramework + 1; earlier < n; earlier++ {
+		c.overtaken[earlier] = true
+	}
 	c.maxFramework = max(c.maxFramework, n)
 	if known {
-		// An earlier attempt of the same session was admitted and its answer lost.
+		// Another instance was admitted, or an earlier attempt whose answer was lost.
 		if cn := c.conns[sub.conn]; cn != nil {
 			cn.pending = false
 			c.resubscribe(sub)
