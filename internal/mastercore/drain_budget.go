@@ -50,14 +50,18 @@ func (c *Core) continueDrain(n uint32, s *slave) {
 	if s.drain == nil || !s.connected() { // it begins again when the slave registers
 		return
 	}
-	if c.tick < more.drainBy {
-		c.evictWithinBudgets(s)
+	next := c.in(drainRetry)
+	if !s.busy { // else the registry may already have ended the drain
+		if c.tick < more.drainBy {
+			c.evictWithinBudgets(s)
+		}
+		if c.tick >= more.drainBy || !c.budgeted(s) {
+			c.sendDrain(s)
+			return
+		}
+		next = min(next, more.drainBy)
 	}
-	if c.tick >= more.drainBy || !c.budgeted(s) {
-		c.sendDrain(s)
-		return
-	}
-	more.drainDue = min(c.in(drainRetry), more.drainBy)
+	more.drainDue = next
 	c.timers.set(timerDrain, uint64(n), more.drainDue)
 }
 
