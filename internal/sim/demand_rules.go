@@ -336,10 +336,11 @@ func (x *demandWatch) poll() {
 		if x.r.ended {
 			return
 		}
-		x.demands = slices.DeleteFunc(x.demands, func(d *knownDemand) bool { return !x.r.watch.hears(d.link, d.framework) })
+		x.demands = slices.DeleteFunc(x.demands, func(d *knownDemand) bool { return !x.r.office.live(d.link) || d.link.dismissed })
 		able := !m.paused && m.cost == 0 && m.stood < from
 		for _, d := range x.demands {
-			if v := x.r.core.Look(); able && d.granted == 0 {
+			// Until the leader notices that a connection has broken, it still acts for its demands.
+			if v := x.r.core.Look(); able && d.granted == 0 && x.r.watch.hears(d.link, d.framework) {
 				x.checkProgress(v, d)
 				x.checkPromise(v, d)
 			} else {
