@@ -25,31 +25,9 @@ import (
 // Config.Access, Config.Hosts and Config.Origins decide who may use it.
 func (c *Chronos) Handler() http.Handler {
 	mux := http.NewServeMux()
-	on := func(pattern string, a access.Action, serve http.HandlerFunc) {
-		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			if err := c.allow(r, a, access.Object{}); err != nil {
-				refuse(w, r, err)
-				return
-			}
-			serve(w, r)
-		})
+	for pattern, serve := range c.routes() {
+		mux.HandleFunc(pattern, serve)
 	}
-	for _, base := range []string{"/scheduler", "/v1/scheduler"} {
-		c.routes(mux, base)
-		on("GET "+base+"/leader", access.ViewCluster, c.serveLeader)
-		on("GET "+base+"/info", access.ViewCluster, func(w http.ResponseWriter, r *http.Request) {
-			if err := c.serveInfo(w, r); err != nil {
-				refuse(w, r, err)
-			}
-		})
-	}
-	on("GET /leader", access.ViewCluster, c.serveLeader)
-	on("GET /ping", access.Public, func(w http.ResponseWriter, _ *http.Request) { text(w, "pong") })
-	on("GET /metrics", access.ViewMetrics, c.serveMetrics)
-	on("GET /metrics/prometheus", access.ViewMetrics, c.serveMetrics)
-	on("GET /logging", access.ViewCluster, func(w http.ResponseWriter, _ *http.Request) { answer(w, web.Levels(c.log)) })
-	on("POST /logging", access.ManageService, c.serveLevel)
-	on("GET /{$}", access.ViewJob, func(w http.ResponseWriter, _ *http.Request) { text(w, c.Describe()) })
 	guard := httpguard.Config{Hosts: append([]string{c.cfg.Address, c.cfg.Framework.Hostname}, c.cfg.Hosts...), Origins: c.cfg.Origins,
 		Refuse: func(w http.ResponseWriter, r *http.Request, status int, why string) {
 			refuse(w, r, &Error{Status: status, Message: why})
@@ -78,6 +56,37 @@ func (c *Chronos) Handler() http.Handler {
 	}))
 }
 
+// routes returns the handlers by pattern. TestAccessOfEveryRoute needs a row for each.
+func (c *Chronos) routes() map[string]http.HandlerFunc {
+	routes := map[string]http.HandlerFunc{}
+	on := func(pattern string, a access.Action, serve http.HandlerFunc) {
+		routes[pattern] = func(w http.ResponseWriter, r *http.Request) {
+			if err := c.allow(r, a, access.Object{}); err != nil {
+				refuse(w, r, err)
+				return
+			}
+			serve(w, r)
+		}
+	}
+	for _, base := range []string{"/scheduler", "/v1/scheduler"} {
+		c.addJobRoutes(routes, base)
+		on("GET "+base+"/leader", access.ViewCluster, c.serveLeader)
+		on("GET "+base+"/info", access.ViewCluster, func(w http.ResponseWriter, r *http.Request) {
+			if err := c.serveInfo(w, r); err != nil {
+				refuse(w, r, err)
+			}
+		})
+	}
+	on("GET /leader", access.ViewCluster, c.serveLeader)
+	on("GET /ping", access.Public, func(w http.ResponseWriter, _ *http.Request) { text(w, "pong") })
+	on("GET /metrics", access.ViewMetrics, c.serveMetrics)
+	on("GET /metrics/prometheus", access.ViewMetrics, c.serveMetrics)
+	on("GET /logging", access.ViewCluster, func(w http.ResponseWriter, _ *http.Request) { answer(w, web.Levels(c.log)) })
+	on("POST /logging", access.ManageService, c.serveLevel)
+	on("GET /{$}", access.ViewJob, func(w http.ResponseWriter, _ *http.Request) { text(w, c.Describe()) })
+	return routes
+}
+
 // own reports whether every instance answers for itself on a path.
 func own(path string) bool {
 	return path == "/ping" || path == "/logging" || strings.HasPrefix(path, "/metrics") || strings.HasSuffix(path, "/leader") || strings.HasSuffix(path, "scheduler/info")
@@ -100,10 +109,10 @@ func (c *Chronos) leads(ctx context.Context) string {
 	return c.relay.Address(ctx)
 }
 
-func (c *Chronos) routes(mux *http.ServeMux, base string) {
+func (c *Chronos) addJobRoutes(routes map[string]http.HandlerFunc, base string) {
 	on := func(pattern string, serve func(w http.ResponseWriter, r *http.Request) error) {
 		method, path, _ := strings.Cut(pattern, " ")
-		mux.HandleFunc(method+" "+base+path, func(w http.ResponseWriter, r *http.Request) {
+		routes[method+" "+base+path] = func(w http.ResponseWriter, r *http.Request) {
 			err := c.allowRoute(r)
 			if err == nil {
 				err = serve(w, r)
@@ -111,7 +120,7 @@ func (c *Chronos) routes(mux *http.ServeMux, base string) {
 			if err != nil {
 				refuse(w, r, err)
 			}
-		})
+		}
 	}
 	on("DELETE /task/all", func(http.ResponseWriter, *http.Request) error {
 		return wrong("task", "all", "there is no queue to purge: a run that waits longer than its epsilon is missed. Disable the job, or kill its tasks by its name")

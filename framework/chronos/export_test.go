@@ -1,0 +1,4 @@
+package chronos
+
+// Routes returns the handlers by pattern.
+var Routes = (*Chronos).routes
