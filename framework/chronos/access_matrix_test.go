@@ -117,4 +117,11 @@ func TestAccessOfEveryRoute(t *testing.T) {
 			}
 		}
 	}
+
+	// The right is checked on the task's job, so the answer must not depend on the job in the path.
+	progress := func(name string) string {
+		w := ask("other", "POST", "/scheduler/job/"+name+"/task/ct:1:0:bob-job/progress", "{}")
+		return strings.ReplaceAll(w.Body.String(), name, "")
+	}
+	require.Equal(t, progress("alice-none"), progress("alice-job"))
 }

@@ -312,12 +312,12 @@ func (c *Chronos) serveProgress(w http.ResponseWriter, r *http.Request) error {
 	name, id := r.PathValue("name"), r.PathValue("id")
 	j, known := c.Job(name)
 	switch {
+	case !strings.HasSuffix(id, ":"+name): // first, because the caller's right was checked on the task's job
+		return &Error{http.StatusNotFound, "task", fmt.Sprintf("%.120q: is not one of %s", id, name)}
 	case !known:
 		return &Error{http.StatusNotFound, "name", fmt.Sprintf("%.80q: there is no such job", name)}
 	case !j.DataProcessing:
 		return &Error{http.StatusConflict, "dataProcessingJobType", "\"false\": must be true for a job whose elements are counted"}
-	case !strings.HasSuffix(id, ":"+name):
-		return &Error{http.StatusNotFound, "task", fmt.Sprintf("%.120q: is not one of %s", id, name)}
 	}
 	b, err := body(r)
 	if err != nil {
