@@ -29,6 +29,7 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
 )
@@ -66,7 +67,9 @@ func (d *disk) Commit(changes []store.Change, done func(uint64, error)) {
 
 func open(t *testing.T) *site { return openWith(t, "cpus:8;mem:4096;disk:1000;ports:[31000-31099]") }
 
-func openWith(t *testing.T, resources string) *site {
+func openWith(t *testing.T, resources string) *site { return openChecked(t, resources, nil) }
+
+func openChecked(t *testing.T, resources string, checker *access.Checker) *site {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -88,7 +91,7 @@ func openWith(t *testing.T, resources string) *site {
 	level := &slog.LevelVar{}
 	level.Set(slog.LevelWarn)
 	log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: level}))
-	s.m, err = marathon.New(marathon.Config{Store: s.disk, Address: door.Listener.Addr().String(), Origins: []string{"https://ui.example", "*"}, Level: level, Logger: log, Framework: framework.Config{Name: "marathon", Masters: s.masters}})
+	s.m, err = marathon.New(marathon.Config{Store: s.disk, Access: checker, Address: door.Listener.Addr().String(), Origins: []string{"https://ui.example", "*"}, Level: level, Logger: log, Framework: framework.Config{Name: "marathon", Masters: s.masters}})
 	require.NoError(t, err)
 	door.Config.Handler = s.m.Handler()
 	door.Start()
