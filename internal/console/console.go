@@ -54,18 +54,24 @@ func New(src host.Source) *Server {
 	s := &Server{src: src, templates: sync.OnceValue(parseTemplates), client: newClient(src.TLS),
 		requests: make(chan struct{}, maxRequests), streams: make(chan struct{}, maxStreams)}
 	mux := http.NewServeMux()
-	for _, p := range pages() {
-		mux.HandleFunc("GET /ui/"+p.pattern, func(w http.ResponseWriter, r *http.Request) { s.servePage(w, r, p) })
+	for pattern, serve := range s.handlers() {
+		mux.HandleFunc(pattern, serve)
 	}
-	for name, do := range actions() {
-		mux.HandleFunc("POST /ui/"+name, func(w http.ResponseWriter, r *http.Request) { s.serveAction(w, r, do) })
-	}
-	mux.HandleFunc("GET /ui/log", s.serveLog)
-	mux.HandleFunc("GET /ui/download", s.serveDownload)
-	mux.HandleFunc("POST /ui/link", s.serveLink)
-	mux.HandleFunc("POST /ui/signout", s.serveSignOut)
 	s.routes = mux
 	return s
+}
+
+// handlers returns the routes behind authentication, by pattern. The access test needs a row for each.
+func (s *Server) handlers() map[string]http.HandlerFunc {
+	all := map[string]http.HandlerFunc{"GET /ui/log": s.serveLog, "GET /ui/download": s.serveDownload,
+		"POST /ui/link": s.serveLink, "POST /ui/signout": s.serveSignOut}
+	for _, p := range pages() {
+		all["GET /ui/"+p.pattern] = func(w http.ResponseWriter, r *http.Request) { s.servePage(w, r, p) }
+	}
+	for name, do := range actions() {
+		all["POST /ui/"+name] = func(w http.ResponseWriter, r *http.Request) { s.serveAction(w, r, do) }
+	}
+	return all
 }
 
 // A page is one view of the console. Its template has the same name.

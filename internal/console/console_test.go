@@ -293,7 +293,9 @@ func TestTenants(t *testing.T) {
 	policy := access.Initial()
 	policy.Rules = append(policy.Rules, access.Rule{Principals: []string{"group:local"}, Grant: "admin"},
 		access.Rule{Principals: []string{"ann"}, Grant: "tenant", Roles: []string{"*"}, Frameworks: []string{"name:alpha"},
-			Apps: []string{"/alpha"}, Jobs: []string{"alpha-*"}})
+			Apps: []string{"/alpha"}, Jobs: []string{"alpha-*"}},
+		access.Rule{Principals: []string{"bob"}, Grant: "tenant", Roles: []string{"*"}, Frameworks: []string{"name:omega"},
+			Apps: []string{"/omega"}, Jobs: []string{"omega-*"}})
 	require.NoError(t, m.SetPolicy(t.Context(), policy))
 	token, err := m.CreateToken(t.Context(), pki.TokenSpec{Principal: "ann"})
 	require.NoError(t, err)
@@ -331,6 +333,7 @@ func TestTenants(t *testing.T) {
 		require.Equal(t, want, status, "%s: %s", action, text)
 	}
 	ann.page("task"+own, http.StatusOK, "Killed")
+	t.Run("EveryRoute", func(t *testing.T) { checkEveryRoute(t, c, own) })
 
 	status, _ := ann.post("/ui/signout", "")
 	require.Equal(t, http.StatusOK, status)

@@ -1,0 +1,4 @@
+package console
+
+// Handlers returns the routes behind authentication, by pattern.
+var Handlers = new(Server).handlers
