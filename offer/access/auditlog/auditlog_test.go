@@ -9,9 +9,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/auditlog"
 )
@@ -78,4 +80,42 @@ func TestAFailureIsReportedOnceAndCounted(t *testing.T) {
 	require.Equal(t, []string{"again"}, principals(t, path))
 	require.Equal(t, 2, strings.Count(log.String(), "\n"))
 	require.Contains(t, log.String(), "dropped=2")
+}
+
+// Operators keep old logs and parse them with their own tools, so names and values must stay. The
+// fixture has every field and every result.
+func TestFixtureOpens(t *testing.T) {
+	t.Parallel()
+	at := time.Date(2026, 3, 2, 9, 30, 0, 500_000_000, time.UTC)
+	want := []access.Record{
+		{Time: at, Component: "marathon", Principal: "alice", Groups: []string{"team-a"}, Credential: "token 3f2a9c01", From: "10.0.0.9:40112",
+			Request: "POST /v2/apps", Action: access.WriteApp, Object: access.Object{Name: "/team-a/web", Owner: "marathon"}, Result: access.Allowed, Status: 201},
+		{Time: at, Component: "master", Principal: "alice", From: "10.0.0.9:40113", Request: "Accept", Action: access.RunAs,
+			Object: access.Object{Role: "team-a", User: "root"}, Tasks: []offer.TaskID{"t-1", "t-2"}, Result: access.WouldDeny},
+		{Time: at, Component: "slave", Principal: "bob", From: "10.0.0.8:40114", Request: "GET /files/read", Action: access.ReadTask,
+			Object: access.Object{Framework: "f-1", FrameworkName: "etl", Owner: "alice", Task: "t-1", Slave: "s-1"}, Result: access.Denied},
+		{Time: at, Component: "chronos", From: "10.0.0.7:40115", Request: "GET /scheduler/jobs", Result: access.Unauthenticated},
+	}
+	stored, err := os.ReadFile("testdata/audit.jsonl")
+	require.NoError(t, err)
+	var got []access.Record
+	for line := range bytes.Lines(stored) {
+		var r access.Record
+		require.NoError(t, json.Unmarshal(line, &r))
+		got = append(got, r)
+	}
+	require.Equal(t, want, got)
+
+	// The log is continued after the old lines, in the same format.
+	path := filepath.Join(t.TempDir(), "audit.log")
+	require.NoError(t, os.WriteFile(path, stored, 0o600))
+	f, err := auditlog.Open(auditlog.Config{Path: path})
+	require.NoError(t, err)
+	for _, r := range want {
+		f.Audit(r)
+	}
+	require.NoError(t, f.Close())
+	written, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Equal(t, string(stored)+string(stored), string(written))
 }
