@@ -36,6 +36,17 @@ func TestOpenFixture(t *testing.T) {
 	require.ErrorContains(t, err, "unseal", "the registry's copy of the key is of no use by itself")
 }
 
+// The fixture is the master of testdata/v1 after a rotation and a forced retirement.
+func TestOpenPurgedFixture(t *testing.T) {
+	id, err := Open("testdata/purged", nil)
+	require.NoError(t, err)
+	state, _ := id.State()
+	require.Equal(t, int64(1798281040788422), state.Purged)
+	require.Equal(t, state.Version, state.Purged)
+	require.Len(t, state.Roots, 1)
+	require.Len(t, state.Chain, 2)
+}
+
 func found(t *testing.T) *Identity {
 	dir := t.TempDir()
 	_, err := Found(dir, Subject{Principal: "master", Groups: []string{"master"}, Lifetime: time.Hour}, "m1:5050", nil)
