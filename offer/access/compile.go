@@ -158,7 +158,11 @@ func (c *compiler) addRule(where string, number int32, r *Rule) error {
 // actionsOf returns the rows of the actions that a rule allows, and adds the objects that it implies.
 func actionsOf(where string, r *Rule, patterns *[onJob + 1][]pattern) (actions []int, err error) {
 	grant := grantOf(strings.ToLower(r.Grant))
-	if grant == 0 && (r.Grant != "" || len(r.Actions) == 0) || grant != 0 && len(r.Actions) > 0 {
+	if grant != 0 && len(r.Actions) > 0 {
+		return nil, offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf(
+			"policy: %sgrant %q and actions: are both set (allowed: either a grant or a list of actions)", where, r.Grant))
+	}
+	if grant == 0 && (r.Grant != "" || len(r.Actions) == 0) {
 		return nil, invalid(where+"grant", r.Grant, "admin, operator, tenant, viewer or slave; or no grant and a list of actions")
 	}
 	var used [onJob + 1]bool

@@ -91,7 +91,7 @@ func TestBadPoliciesNameTheFieldAndWhatIsAllowed(t *testing.T) {
 		`{"rules": [{"principals": ["group:"], "grant": "admin"}]}`:             `principals "group:"`,
 		`{"limits": [{"principals": ["a"]}]}`:                                   `limit 1: rate "0"`,
 		rule(`"grant": "boss"`):                                                 `rule 2: grant "boss"`,
-		rule(`"grant": "viewer", "actions": ["task.run"]`):                      "rule 2: grant",
+		rule(`"grant": "viewer", "actions": ["task.run"]`):                      `rule 2: grant "viewer" and actions: are both set (allowed: either a grant or a list of actions)`,
 		rule(`"grant": "operator", "roles": ["a"]`):                             "roles: would have no effect",
 		rule(`"actions": ["task.run"], "roles": ["a"]`):                         "a list of the objects for task.run",
 		rule(`"actions": ["public"]`):                                           "allowed: access.review, app.view",
