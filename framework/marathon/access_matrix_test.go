@@ -58,6 +58,7 @@ func routeRows() []routeRow {
 
 		{"GET", "/v2/apps", "", listers},
 		{"POST", "/v2/apps", `{"id":"/alice/new","cmd":"true","instances":0}`, owners},
+		{"POST", "/v2/apps", app, owners},
 		{"PUT PATCH", "/v2/apps", "[" + app + "]", owners},
 		{"GET", "/v2/apps/alice/*", "", listers},
 		{"GET", "/v2/apps/alice/*/tasks", "", listers},
@@ -69,6 +70,7 @@ func routeRows() []routeRow {
 
 		{"GET", "/v2/groups", "", listers},
 		{"POST", "/v2/groups", group, owners},
+		{"POST", "/v2/groups", `{"id":"/alice"}`, owners},
 		{"PUT PATCH DELETE", "/v2/groups", "{}", "operator"},
 		{"GET", "/v2/groups/versions", "", "operator"},
 		{"GET POST PUT PATCH DELETE", "/v2/groups/alice", "{}", owners},
@@ -80,6 +82,7 @@ func routeRows() []routeRow {
 
 		{"GET", "/v2/pods", "", listers},
 		{"POST", "/v2/pods", strings.Replace(pod, "/pod", "/new-pod", 1), owners},
+		{"POST", "/v2/pods", pod, owners},
 		{"GET POST", "/v2/pods/::status", "", listers}, // both only list
 		{"GET PUT", "/v2/pods/alice/pod", pod, owners},
 		{"GET", "/v2/pods/alice/pod::status", "", owners},

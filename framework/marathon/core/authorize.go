@@ -27,6 +27,15 @@ func (h *change) claim(ids ...string) *spec.Error {
 	return nil
 }
 
+// exists refuses to create an id that is taken. It claims the id first, so that a caller without
+// the right is denied and audited, and does not learn what exists.
+func (h *change) exists(format, id string) *spec.Error {
+	if err := h.claim(id); err != nil {
+		return err
+	}
+	return spec.Errorf(409, format, id)
+}
+
 // claimDraft claims everything that the request names, also what would stay as it is.
 func (h *change) claimDraft() *spec.Error {
 	ids := slices.Concat(h.draft.ids(), sortedKeys(h.draft.groups))

@@ -100,7 +100,7 @@ func (c *Core) putApp(h *change, id string, body []byte, do Verb) *spec.Error {
 		return spec.Invalid("/", "says nothing about the app")
 	}
 	if do == Create && c.latest(def.ID).def != nil {
-		return spec.Errorf(409, "An app with id [%s] already exists.", def.ID)
+		return h.exists("An app with id [%s] already exists.", def.ID)
 	}
 	if h.draft.apps[def.ID] != nil {
 		return spec.Invalid("/id", "is %s, which is listed twice", def.ID)

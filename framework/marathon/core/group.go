@@ -24,7 +24,7 @@ func (c *Core) editGroup(h *change) *spec.Error {
 	}
 	if r.Do == CreateGroup {
 		if c.latest(g.ID).def != nil || g.ID != "/" && c.isGroup(nil, g.ID) {
-			return spec.Errorf(409, "Group %s is already created. Use PUT to change this group.", g.ID)
+			return h.exists("Group %s is already created. Use PUT to change this group.", g.ID)
 		}
 	}
 	switch {

@@ -245,7 +245,7 @@ func (c *Core) editPod(h *change) *spec.Error {
 		return err
 	}
 	if r.Do == CreatePod && c.latest(def.ID).def != nil {
-		return spec.Errorf(409, "Pod \"%s\" already exists", def.ID)
+		return h.exists("Pod \"%s\" already exists", def.ID)
 	}
 	f.set(def.ID, def)
 	h.result.App, h.result.Created = def, before == nil
