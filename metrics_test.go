@@ -19,6 +19,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -77,7 +78,7 @@ func TestAMasterAndASlaveTellWhatTheyHaveDone(t *testing.T) {
 	masters := []string{ln.Addr().String()}
 	m, err := master.New(master.Config{Election: election.Standalone(), Listener: ln})
 	require.NoError(t, err)
-	s, err := slave.New(slave.Config{Masters: masters, Listen: "127.0.0.1:0", WorkDir: t.TempDir(), Resources: resource.Must("cpus:4;mem:256;disk:100")})
+	s, err := slave.New(slave.Config{Masters: masters, Listen: "127.0.0.1:0", WorkDir: testenv.WorkDir(t), Resources: resource.Must("cpus:4;mem:256;disk:100")})
 	require.NoError(t, err)
 
 	before := scrape(t, m.Handler()) // one that does not lead has nothing to say of the cluster

@@ -15,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -90,7 +91,7 @@ func TestATaskIsFoundWhereServiceDiscoveryForMesosLooksForIt(t *testing.T) {
 	masters := []string{at[0].Addr().String()}
 	m, err := master.New(master.Config{Election: election.Standalone(), Listener: at[0]})
 	require.NoError(t, err)
-	s, err := slave.New(slave.Config{Masters: masters, Listener: at[1], WorkDir: t.TempDir(), Leave: true, Resources: resource.Must("cpus:2;mem:256;ports:[31000-31009]")})
+	s, err := slave.New(slave.Config{Masters: masters, Listener: at[1], WorkDir: testenv.WorkDir(t), Leave: true, Resources: resource.Must("cpus:2;mem:256;ports:[31000-31009]")})
 	require.NoError(t, err)
 	nodes.Go(func() { _ = m.Run(ctx) })
 	nodes.Go(func() { _ = s.Run(ctx) })

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -617,5 +618,22 @@ func TestTheListenerServesOverTCPAndRefusesPlainTextBeyondLoopback(t *testing.T)
 	s = startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Runner: &isolationtest.Runner{}, Listener: ln, Insecure: true})
 	reg = take(t, "a registration", m.register).(*message.SlaveRegister)
 	require.Equal(t, fmt.Sprintf("here:%d", ln.Addr().(*net.TCPAddr).Port), reg.Slave.Address)
+	s.stop()
+}
+
+// A work directory whose path is too long for sockets gets a runtime directory in /tmp.
+func TestRuntimeDirOfLongWorkDir(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(workDir(t), strings.Repeat("x", 100))
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(runtimeDir(dir))) })
+	network := memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	s := startSlave(t, Config{WorkDir: dir, Masters: []string{"master:5050"}, Network: network})
+	take(t, "a registration", m.register)
+	m.send(launch(command("t-1", "true")))
+	m.state("t-1", offer.Running)
+	m.state("t-1", offer.Finished)
+	require.Equal(t, "/tmp", filepath.Dir(runtimeDir(dir)))
+	require.DirExists(t, filepath.Join(runtimeDir(dir), executorFolder))
 	s.stop()
 }

@@ -288,7 +288,7 @@ func (c *cluster) running(name string) int {
 
 // folder is a folder for a test's processes. At the end, after they were killed, nothing that they have started may be left.
 func folder(t *testing.T) string {
-	dir := t.TempDir()
+	dir := testenv.WorkDir(t)
 	t.Cleanup(func() {
 		left := processesOf(dir)
 		for deadline := time.Now().Add(20 * time.Second); len(left) > 0 && time.Now().Before(deadline); left = processesOf(dir) {
