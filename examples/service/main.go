@@ -39,7 +39,7 @@ const web = `{
   "args": [%q, "serve", "one"],
   "cpus": 0.1, "mem": 64,
   "healthChecks": [{"protocol": "HTTP", "path": "/health", "intervalSeconds": 1, "timeoutSeconds": 1}],
-  "upgradeStrategy": {"minimumHealthCapacity": 1, "maximumOverCapacity": 0.5},
+  "upgradeStrategy": {"minimumHealthCapacity": 1, "maximumOverCapacity": 0.7},
   "taskKillGracePeriodSeconds": 10
 }`
 
