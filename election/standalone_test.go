@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -370,6 +369,7 @@ func TestAFailedFsyncIsFatal(t *testing.T) {
 
 // crashingMaster prints each entry once it was confirmed, until it is killed.
 func crashingMaster(dir string) {
+	testenv.ExitWithParent()
 	e := Standalone(InDir(dir), SnapshotEvery(16))
 	go func() {
 		_ = e.Run(context.Background(), Env{StateMachine: &ledger{}, Opening: func() []byte { return []byte(opening) }})
@@ -389,8 +389,7 @@ func TestNothingConfirmedIsLostToSIGKILL(t *testing.T) {
 	dir := t.TempDir()
 	var confirmed []string
 	for range 4 {
-		cmd := exec.Command(os.Args[0])
-		cmd.Env = append(os.Environ(), "ELECTION_TEST_CRASH_DIR="+dir)
+		cmd := testenv.Child("ELECTION_TEST_CRASH_DIR=" + dir)
 		out, err := cmd.StdoutPipe()
 		require.NoError(t, err)
 		require.NoError(t, cmd.Start())

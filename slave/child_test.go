@@ -39,6 +39,7 @@ func childMain() {
 	if dir == "" {
 		return
 	}
+	testenv.ExitWithParent()
 	resources := os.Getenv("MEROS_TEST_RESOURCES")
 	if resources == "" {
 		resources = "cpus:4;mem:1024"
@@ -79,8 +80,7 @@ func askAll(base string) error {
 }
 
 func startChild(t *testing.T, dir, master string, env ...string) *exec.Cmd {
-	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), "MEROS_TEST_SLAVE="+dir, "MEROS_TEST_MASTER="+master)
+	cmd := testenv.Child("MEROS_TEST_SLAVE="+dir, "MEROS_TEST_MASTER="+master)
 	cmd.Env = append(cmd.Env, env...)
 	cmd.Stderr = os.Stderr
 	require.NoError(t, cmd.Start())

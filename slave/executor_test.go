@@ -28,6 +28,7 @@ func executorMain() {
 	if os.Getenv("MEROS_TEST_EXECUTOR") == "" {
 		return
 	}
+	testenv.ExitWithParent()
 	cfg, err := executor.FromEnvironment()
 	if err == nil {
 		err = executor.Run(context.Background(), cfg, testExecutor{})
@@ -82,7 +83,7 @@ func executorTask(id offer.TaskID, data string) offer.Task {
 	}
 	return offer.Task{ID: id, SlaveID: "s-1", Data: []byte(data), Executor: &offer.Executor{ID: "e-1", Resources: resource.Must("cpus:0.1;mem:32"),
 		Command: &offer.Command{Value: self, Arguments: []string{self},
-			Environment: []offer.Variable{{Name: "MEROS_TEST_EXECUTOR", Value: "1"}}}}}
+			Environment: []offer.Variable{{Name: "MEROS_TEST_EXECUTOR", Value: "1"}, {Name: testenv.ParentVariable, Value: fmt.Sprint(os.Getpid())}}}}}
 }
 
 func executorLaunch(tasks ...offer.Task) *message.Launch {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation"
@@ -158,7 +159,7 @@ func TestAnUpgradeOfTheProgramDoesNotTouchWhatRuns(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(binary, b, 0o755))
 	cmd := exec.Command(binary)
-	cmd.Env = append(os.Environ(), "MEROS_TEST_SLAVE="+dir, "MEROS_TEST_MASTER="+m.address)
+	cmd.Env = append(os.Environ(), testenv.ParentEnv(), "MEROS_TEST_SLAVE="+dir, "MEROS_TEST_MASTER="+m.address)
 	cmd.Stderr = os.Stderr
 	require.NoError(t, cmd.Start())
 	defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()

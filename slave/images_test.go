@@ -240,6 +240,8 @@ func TestACustomExecutorRunsInAnImage(t *testing.T) {
 		task.Executor.Image = &offer.Image{Reference: "layout:" + folder}
 		task.Executor.Command.Value = "/bin/" + filepath.Base(os.Args[0])
 		task.Executor.Command.Arguments = []string{"executor"}
+		// In its own PID namespace the executor cannot see the test, and would exit at once.
+		task.Executor.Command.Environment = []offer.Variable{{Name: "MEROS_TEST_EXECUTOR", Value: "1"}}
 		return task
 	}
 	m.send(executorLaunch(task("t-1")))

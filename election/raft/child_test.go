@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/stretchr/testify/require"
 )
 
@@ -27,6 +28,7 @@ func slowEnough(c *Config) {
 
 // childMain is a master in a process of its own: it prints the reigns it wins and the entries that were confirmed, until it is killed.
 func childMain() {
+	testenv.ExitWithParent()
 	cfg := Config{Dir: os.Getenv("RAFT_TEST_NODE"), SnapshotInterval: 50 * time.Millisecond}
 	if os.Getenv("RAFT_TEST_SLOW") == "true" {
 		slowEnough(&cfg)
@@ -92,8 +94,8 @@ func startFleet(t testing.TB, addresses []string, slow bool) *fleet {
 }
 
 func (f *fleet) start(addr, dir string) *child {
-	c := &child{cmd: exec.Command(os.Args[0]), addr: addr, dir: dir}
-	c.cmd.Env = append(os.Environ(), "RAFT_TEST_NODE="+dir, "RAFT_TEST_ADDRESS="+addr, "RAFT_TEST_PEERS="+strings.Join(f.addresses, ","),
+	c := &child{addr: addr, dir: dir}
+	c.cmd = testenv.Child("RAFT_TEST_NODE="+dir, "RAFT_TEST_ADDRESS="+addr, "RAFT_TEST_PEERS="+strings.Join(f.addresses, ","),
 		fmt.Sprint("RAFT_TEST_SLOW=", f.slow))
 	c.cmd.Stderr = os.Stderr
 	out, err := c.cmd.StdoutPipe()

@@ -29,6 +29,7 @@ import (
 func TestMain(m *testing.M) {
 	slave.Supervise(task.Funcs(primes))
 	if len(os.Args) > 1 && os.Args[1] == "-dir" { // the test binary as a node
+		testenv.ExitWithParent()
 		main()
 		return
 	}
@@ -80,7 +81,7 @@ func (c *cluster) start(i int) {
 	require.NoError(c.t, err)
 	defer log.Close()
 	n := exec.Command(c.program, "-dir", c.path(i), "-listen", c.listen[i], "-masters", strings.Join(c.listen[:], ","), "-http", c.api[i])
-	n.Stderr = log
+	n.Env, n.Stderr = append(os.Environ(), testenv.ParentEnv()), log
 	require.NoError(c.t, n.Start())
 	c.nodes[i] = n
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/executor"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/master"
@@ -25,10 +26,14 @@ import (
 func TestMain(m *testing.M) {
 	slave.Supervise(nil)
 	if os.Getenv("EXAMPLE_EXECUTOR") != "" {
+		testenv.ExitWithParent()
 		executorMain()
 	}
 	goleak.VerifyTestMain(m)
 }
+
+// asExecutor is the environment in which the test program is the executor.
+var asExecutor = []offer.Variable{{Name: "EXAMPLE_EXECUTOR", Value: "1"}, {Name: testenv.ParentVariable, Value: fmt.Sprint(os.Getpid())}}
 
 // executorMain is the main of a program that is an executor.
 func executorMain() {
@@ -69,7 +74,7 @@ func Example() {
 		return
 	}
 	adder := &offer.Executor{ID: "adder", Resources: resource.Must("cpus:0.1;mem:32"), Command: &offer.Command{Value: self,
-		Environment: []offer.Variable{{Name: "EXAMPLE_EXECUTOR", Value: "1"}}}}
+		Environment: asExecutor}}
 	task := func(id offer.TaskID, digit string) offer.Task {
 		return offer.Task{ID: id, Resources: resource.Must("cpus:0.1;mem:1"), Executor: adder, Data: []byte(digit)}
 	}

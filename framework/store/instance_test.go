@@ -23,6 +23,7 @@ const masterOf = "MEROS_TEST_STORE_MASTER"
 
 func TestMain(m *testing.M) {
 	if address := os.Getenv(masterOf); address != "" {
+		testenv.ExitWithParent()
 		if err := instance(address); err != nil {
 			fmt.Println("error", err)
 		}
@@ -78,8 +79,7 @@ type process struct {
 
 func startInstance(t *testing.T, master string) *process {
 	t.Helper()
-	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), masterOf+"="+master)
+	cmd := testenv.Child(masterOf + "=" + master)
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/fetch"
 	"github.com/meros-project/meros/offer"
@@ -21,6 +22,7 @@ func childMain() {
 	var err error
 	switch {
 	case os.Getenv("MEROS_TEST_PROVIDER") != "":
+		testenv.ExitWithParent()
 		err = provide(os.Getenv("MEROS_TEST_PROVIDER"), os.Getenv("MEROS_TEST_IMAGE"))
 	case os.Getenv("MEROS_TEST_PULLER") != "":
 		err = tryToBreakOut(os.Getenv("MEROS_TEST_PULLER"))

@@ -357,7 +357,7 @@ func TestWhatAKilledSlaveLeavesIsFoundAgain(t *testing.T) {
 		ref := "layout:" + layoutOf(t, map[string]*made{"latest": makeImage(nil, archive("a a"))})
 		cfg := jsonOf(i.cfg)
 		cmd := exec.Command("/proc/self/exe")
-		cmd.Env = append(os.Environ(), "MEROS_TEST_PROVIDER="+string(cfg), "MEROS_TEST_IMAGE="+ref)
+		cmd.Env = append(os.Environ(), testenv.ParentEnv(), "MEROS_TEST_PROVIDER="+string(cfg), "MEROS_TEST_IMAGE="+ref)
 		out, err := cmd.StdoutPipe()
 		require.NoError(t, err)
 		cmd.Stderr = os.Stderr
@@ -514,7 +514,7 @@ func TestAPullerEndsWithItsSlave(t *testing.T) {
 	})
 	i := newIsolator(t, func(c *Config) { c.Store.Registries = []Registry{{Host: address}} })
 	cmd := exec.Command("/proc/self/exe")
-	cmd.Env = append(os.Environ(), "MEROS_TEST_PROVIDER="+string(jsonOf(i.cfg)), "MEROS_TEST_IMAGE="+address+"/x/y:v1")
+	cmd.Env = append(os.Environ(), testenv.ParentEnv(), "MEROS_TEST_PROVIDER="+string(jsonOf(i.cfg)), "MEROS_TEST_IMAGE="+address+"/x/y:v1")
 	require.NoError(t, cmd.Start())
 	wait := func(ch chan struct{}, what string) {
 		select {
