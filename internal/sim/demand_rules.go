@@ -30,6 +30,7 @@ type knownDemand struct {
 	unit      offer.Unit // Count is what has not been accepted
 	granted   int        // units in outstanding grants
 	reserved  []offer.SlaveID
+	preempts  bool  // it waits for its victims to end
 	fitsSince int64 // zero: it does not fit
 	promise   *promise
 }
@@ -266,6 +267,7 @@ func (x *demandWatch) explained(l *link, st *offer.DemandStatus) {
 	if d == nil {
 		return
 	}
+	d.preempts = st.State == offer.DemandPreempting
 	if st.State != offer.DemandPlanned && st.State != offer.DemandPreempting {
 		d.reserved, d.promise = nil, nil
 		return

@@ -89,6 +89,7 @@ func (x *demandWatch) checkPreemption(v *mastercore.View, d *knownDemand, victim
 	blame := func(t *mastercore.Task, format string, args ...any) {
 		w.violate("D4", "%s preempts %s in role %s for %s in role %s, %s", x.r.m.id, t.ID, t.Role, d.ID, d.Role, fmt.Sprintf(format, args...))
 	}
+	d.preempts = true
 	free := freeCPUs(v)
 	for t := range v.Tasks() {
 		if _, isUsable := free[t.Slave]; isUsable && !t.Latest.Terminal() && (!x.stays(&t) || t.Latest == offer.Killing) {
@@ -167,8 +168,14 @@ func (x *demandWatch) checkReclaim(v *mastercore.View, d *knownDemand, role stri
 		}
 	}
 	left := x.holds(v, role)
+	var coming resource.Scalar // what the role gets at most when the victims of its own demands have ended
+	for _, own := range x.demands {
+		if own.preempts && own.Role == role {
+			coming += own.unit.Resources.CPUs() * resource.Scalar(own.unit.Count-own.granted)
+		}
+	}
 	for r := range v.Roles() {
-		if guarantee := r.Guarantee.Get(resource.CPUs); r.Role == role && left+largest <= guarantee {
+		if guarantee := r.Guarantee.Get(resource.CPUs); r.Role == role && left+coming+largest <= guarantee {
 			w.violate("D4", "%s takes %v cpus from role %s for %s and leaves it %v, below its guarantee of %v", x.r.m.id, taken, role, d.ID, left, guarantee)
 		}
 	}
