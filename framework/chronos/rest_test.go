@@ -54,7 +54,7 @@ func startSiteWith(t *testing.T, cfg chronos.Config, resources string) *site {
 	require.NoError(t, err)
 	m, err := master.New(master.Config{Election: election.Standalone(), Listener: ln})
 	require.NoError(t, err)
-	s, err := slave.New(slave.Config{Masters: []string{ln.Addr().String()}, Listen: "127.0.0.1:0", WorkDir: t.TempDir(), Resources: resource.Must(resources),
+	s, err := slave.New(slave.Config{Masters: []string{ln.Addr().String()}, Listen: "127.0.0.1:0", WorkDir: testenv.WorkDir(t), Resources: resource.Must(resources),
 		Fetch: fetch.Config{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}})
 	require.NoError(t, err)
 	if cfg.Store == nil {
