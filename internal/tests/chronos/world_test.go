@@ -1,6 +1,7 @@
 package chronos
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -42,6 +43,29 @@ type instance struct {
 	alive bool
 }
 
+// A witness records the launches that never began. The cron's own history does not show them all,
+// because it gives the latest reason for a miss and has no row for a retry that it repeats.
+type witness struct {
+	*chronos.Chronos
+	w *world
+}
+
+func (x witness) Status(ctx context.Context, s *framework.Session, st offer.Status) error {
+	if w := x.w; (st.State.Terminal() || st.State == offer.Unreachable) && w.crons[0].f.Started(st.TaskID) == 0 {
+		job, target, attempt := w.parse(st.TaskID)
+		w.history.Strays = append(w.history.Strays, cronjudge.Stray{At: w.now(), Job: job, Target: target, Attempt: attempt})
+	}
+	return x.Chronos.Status(ctx, s, st)
+}
+
+// parse takes the ID of a run's task apart.
+func (w *world) parse(id offer.TaskID) (job string, target time.Duration, attempt int) {
+	var due int64
+	_, err := fmt.Sscanf(string(id), "ct:%d:%d:%s", &due, &attempt, &job)
+	require.NoError(w.t, err, "%s", id)
+	return job, time.UnixMilli(due).Sub(w.began), attempt
+}
+
 // A step is something that happens from outside.
 type step struct {
 	at time.Duration
@@ -60,7 +84,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	cfg := framework.Config{Name: "chronos", FailoverTimeout: 24 * time.Hour, StandBy: kindOf(seed) == aPair}
 	for len(w.crons) == 0 || cfg.StandBy && len(w.crons) == 1 {
 		i := &instance{Chronos: w.newChronos(), alive: true}
-		i.f = w.cluster.Start(cfg, i.Chronos)
+		i.f = w.cluster.Start(cfg, witness{i.Chronos, w})
 		w.crons = append(w.crons, i)
 		w.history.Instances = append(w.history.Instances, i.f.Node())
 	}
@@ -87,7 +111,7 @@ func (w *world) supervise() {
 func (w *world) restart(i *instance) {
 	w.lose(i)
 	i.Chronos, i.alive = w.newChronos(), true
-	i.f.Restart(i.Chronos)
+	i.f.Restart(witness{i.Chronos, w})
 }
 
 // lose has the clients of a process wait in vain.
@@ -188,10 +212,7 @@ func (w *world) record() {
 	}
 	for _, p := range w.crons[0].f.Processes() {
 		r := cronjudge.Run{Slave: h.Slaves[p.Slave], Began: p.Began.Sub(w.began), Ended: cronjudge.Never, Exit: p.Exit.Code}
-		var due int64
-		_, err := fmt.Sscanf(string(p.Task.ID), "ct:%d:%d:%s", &due, &r.Attempt, &r.Job)
-		require.NoError(w.t, err, "%s", p.Task.ID)
-		r.Target = time.UnixMilli(due).Sub(w.began)
+		r.Job, r.Target, r.Attempt = w.parse(p.Task.ID)
 		if !p.Ended.IsZero() {
 			r.Ended = p.Ended.Sub(w.began)
 		}
@@ -200,6 +221,7 @@ func (w *world) record() {
 		}
 		for _, v := range p.Task.Command.Environment {
 			if v.Name == "RUN_TOKEN" {
+				var err error
 				r.Token, err = strconv.ParseUint(v.Value, 10, 64)
 				require.NoError(w.t, err)
 			}

@@ -19,6 +19,7 @@ type History struct {
 	Missed []Missed
 	Told   bool // the cron's own history was asked for, and is in Rows
 	Rows   []Row
+	Strays []Stray
 	Faults []Fault
 	Logs   []Line
 	Vacant []Vacancy
@@ -84,6 +85,14 @@ type Run struct {
 	Slave        string
 	Began, Ended time.Duration // Ended is Never if nobody has seen it end
 	Exit         int           // negative if it was killed, or nobody knows
+}
+
+// A Stray is a launch that the cron was told had ended, or could not be reached, before it had begun.
+type Stray struct {
+	At      time.Duration // when it was told
+	Job     string
+	Target  time.Duration
+	Attempt int
 }
 
 // A Missed is the cron's record of a target that it did not run.

@@ -14,6 +14,7 @@ type job struct {
 	runs   []*Run
 	missed []*Missed
 	rows   []*Row
+	strays []Stray
 }
 
 // jobs sorts a history by jobs, in the order of their names, and each one's runs by their beginnings.
@@ -40,6 +41,10 @@ func (h *History) jobs() []*job {
 	for i := range h.Missed {
 		j := of(h.Missed[i].Job)
 		j.missed = append(j.missed, &h.Missed[i])
+	}
+	for _, s := range h.Strays {
+		j := of(s.Job)
+		j.strays = append(j.strays, s)
 	}
 	for i := range h.Rows {
 		j := of(h.Rows[i].Job)

@@ -45,6 +45,7 @@ func (x *judge) target(j *job, s *Schedule, t time.Duration) {
 	told := slices.ContainsFunc(j.rows, func(r *Row) bool { return r.Target == t })
 	// A launch that was on its way to a struck slave cannot be repeated elsewhere until its fate is
 	// known. That excuses a target only if the cron did launch it, as far as the history can show.
+	undelivered = undelivered || slices.ContainsFunc(j.strays, func(s Stray) bool { return s.Target == t })
 	launched := told || undelivered || len(runs) > 0 || !x.h.Told || j.forgotten()
 	struck := launched && x.health.struck(t, t+s.Epsilon)
 	switch {
@@ -112,9 +113,10 @@ func (x *judge) free(j *job, s *Schedule, t time.Duration) (at time.Duration, bu
 }
 
 // astray reports whether another attempt for an earlier target may have been on its way to a slave that did not answer, at a time that is not known: it is
-// on record as lost, and nothing has run.
+// on record as lost, and nothing has run; or the cron learned only after t that it had not begun.
 func (j *job) astray(t time.Duration) bool {
-	return slices.ContainsFunc(j.rows, func(row *Row) bool {
+	late := slices.ContainsFunc(j.strays, func(s Stray) bool { return s.Attempt > 0 && s.Target < t && s.At > t })
+	return late || slices.ContainsFunc(j.rows, func(row *Row) bool {
 		return row.Outcome == Lost && row.Attempt > 0 && row.Target < t &&
 			!slices.ContainsFunc(j.runs, func(r *Run) bool { return r.Target == row.Target && r.Attempt == row.Attempt })
 	})

@@ -20,6 +20,7 @@ import (
 //	52 52.1 kill backup
 //	10.02 12 run backup target=10 attempt=0 token=1 on=s1 exit=0
 //	missed backup target=70 no slave
+//	80 stray backup target=70 attempt=0
 //	told
 //	row backup exited target=10 attempt=0 exit=0
 //	100 120 parted m1 s1
@@ -122,6 +123,10 @@ func (p *parser) line(h *History) {
 		r := Run{Began: from, Ended: to, Job: p.next("the job")}
 		p.options(map[string]any{"target": &r.Target, "attempt": &r.Attempt, "token": &r.Token, "on": &r.Slave, "exit": &r.Exit})
 		h.Runs = append(h.Runs, r)
+	case "stray":
+		s := Stray{At: from, Job: p.next("the job")}
+		p.options(map[string]any{"target": &s.Target, "attempt": &s.Attempt})
+		h.Strays = append(h.Strays, s)
 	case "missed":
 		m := Missed{Job: p.next("the job")}
 		target := p.fields[:min(1, len(p.fields))]
@@ -222,6 +227,9 @@ func (h *History) String() string {
 	}
 	for _, r := range h.Runs {
 		line("%s %s run %s target=%s attempt=%d token=%d on=%s exit=%d", sec(r.Began), sec(r.Ended), r.Job, sec(r.Target), r.Attempt, r.Token, r.Slave, r.Exit)
+	}
+	for _, s := range h.Strays {
+		line("%s stray %s target=%s attempt=%d", sec(s.At), s.Job, sec(s.Target), s.Attempt)
 	}
 	for _, m := range h.Missed {
 		line("missed %s target=%s %s", m.Job, sec(m.Target), m.Why)
