@@ -26,7 +26,16 @@ func (t Task) SetResult(data []byte) error {
 		return fmt.Errorf("set result: it has %d bytes (allowed: at most %d)", len(data), MaxResult)
 	}
 	// t.Sandbox is the working directory, which Task.WorkingDir may have moved.
-	if err := os.WriteFile(resultFile(cmp.Or(os.Getenv("MESOS_SANDBOX"), t.Sandbox), t.Container), data, 0o600); err != nil {
+	path := resultFile(cmp.Or(os.Getenv("MESOS_SANDBOX"), t.Sandbox), t.Container)
+	err := os.WriteFile(path, data, 0o600)
+	if errors.Is(err, fs.ErrPermission) {
+		// The task's user may not search a directory above the work directory, such as /root.
+		dir, _ := os.Getwd()
+		if near, relErr := filepath.Rel(dir, path); relErr == nil {
+			err = os.WriteFile(near, data, 0o600)
+		}
+	}
+	if err != nil {
 		return fmt.Errorf("set result: %w", err)
 	}
 	return nil

@@ -40,6 +40,7 @@ func TestMain(m *testing.M) {
 			fmt.Printf("hello %s from %s\n", task.Data, task.Task)
 			return nil
 		},
+		"answer": func(_ context.Context, task Task) error { return task.SetResult([]byte("42")) },
 		"refuse": func(context.Context, Task) error { return errors.New("not today") },
 		"wait": func(ctx context.Context, _ Task) error {
 			fmt.Println("waiting")
