@@ -249,7 +249,8 @@ func (c Config) slave(dir, address string) slave.Config {
 	}
 	s.ClusterName = cmp.Or(s.ClusterName, c.Name)
 	s.TLS, s.TLSDomain, s.Insecure = cmp.Or(s.TLS, c.TLS), cmp.Or(s.TLSDomain, c.TLSDomain), s.Insecure || c.Insecure
-	s.Authenticator, s.Authorizer, s.Auditor = or(s.Authenticator, c.Authenticator), or(s.Authorizer, c.Authorizer), or(s.Auditor, c.Auditor)
+	// The slave's own Authenticator would replace tokens and certificates. A master applies ours for it.
+	s.Authorizer, s.Auditor = or(s.Authorizer, c.Authorizer), or(s.Auditor, c.Auditor)
 	s.Logger = cmp.Or(s.Logger, c.Logger)
 	return s
 }

@@ -30,8 +30,9 @@ const (
 //	mux.Handle("/cluster/", node.Handler())
 //
 // With Config.Authenticator, Config.Authorizer or an access policy, the handler checks every caller.
-// Otherwise it trusts them, so put the program's own authentication in front of it. It answers 503
-// until Run has started the node.
+// So does that of a node without a master, if the cluster uses client certificates. Otherwise it
+// trusts them, so put the program's own authentication in front of it. It answers 503 until Run has
+// started the node.
 func (n *Node) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		http.StripPrefix(mountPrefix(r), http.HandlerFunc(n.serve)).ServeHTTP(w, r)
@@ -46,7 +47,7 @@ func (n *Node) serve(w http.ResponseWriter, r *http.Request) {
 	case n.cfg.NoMaster && strings.HasPrefix(r.URL.Path, servicePrefix):
 		n.workerServices().ServeHTTP(w, r)
 	case n.cfg.NoMaster && s != nil:
-		s.Handler().ServeHTTP(w, r)
+		n.workerSlave().ServeHTTP(w, r)
 	default:
 		unavailable(w, "the node is not running a master or a slave")
 	}
@@ -103,19 +104,30 @@ func unavailable(w http.ResponseWriter, why string) {
 	http.Error(w, why, http.StatusServiceUnavailable)
 }
 
-// checkedServices applies the checks that a master applies to /service/, on a node without one.
-func (n *Node) checkedServices() http.Handler {
-	cfg := n.Framework("service")
-	checker := web.ClusterAccess(cfg)
+// checked identifies the callers of a node without a master, by asking one.
+func (n *Node) checked(component string, next http.Handler) http.Handler {
+	checker := web.ClusterAccess(n.Framework(component))
 	checker.Authenticator, checker.Authorizer = or(n.cfg.Authenticator, checker.Authenticator), or(n.cfg.Authorizer, checker.Authorizer)
 	checker.Auditor = n.cfg.Auditor
+	return checker.Handler(httpguard.Reauthenticate(checker.Authenticator, next))
+}
+
+// checkedSlave applies the checks that the slave applies on its own port.
+func (n *Node) checkedSlave() http.Handler {
+	return n.checked("slave", httpguard.KeepSlavesOut(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		n.Slave().Handler().ServeHTTP(w, r)
+	})))
+}
+
+// checkedServices applies the checks that a master applies to /service/.
+func (n *Node) checkedServices() http.Handler {
 	services := n.services(nil)
-	return checker.Handler(httpguard.Reauthenticate(checker.Authenticator, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return n.checked("service", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, servicePrefix), "/")
 		if access.Allow(w, r, access.UseService, access.Object{FrameworkName: name}) {
 			services.ServeHTTP(w, r)
 		}
-	})))
+	}))
 }
 
 // serveServices serves the frameworks' APIs on a node that has no master's port to serve them on.

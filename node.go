@@ -27,7 +27,7 @@ type Node struct {
 	master  atomic.Pointer[master.Master]
 	slave   atomic.Pointer[slave.Slave]
 
-	workerServices func() http.Handler // for a node without a master
+	workerServices, workerSlave func() http.Handler // for a node without a master
 
 	mu         sync.Mutex
 	frameworks map[string]*registration
@@ -43,7 +43,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{cfg: cfg.withDefaults(), ready: make(chan struct{}), frameworks: map[string]*registration{}}
-	n.workerServices = sync.OnceValue(n.checkedServices)
+	n.workerServices, n.workerSlave = sync.OnceValue(n.checkedServices), sync.OnceValue(n.checkedSlave)
 	return n, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -73,6 +74,9 @@ func request(t *testing.T, method, url, body string) (status int, answer string)
 	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
 	require.NoError(t, err)
 	req.Header.Set("Content-Type", "application/json")
+	if password, ok := req.URL.User.Password(); ok {
+		req.SetBasicAuth(req.URL.User.Username(), password)
+	}
 	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 	require.NoError(t, err)
 	defer resp.Body.Close()
@@ -279,5 +283,34 @@ func TestHandlerKeepsTheCallersIdentity(t *testing.T) {
 				require.Equal(t, http.StatusForbidden, status, "node %d, %s: %s", i, base+path, answer)
 			}
 		}
+		if c.Node(i).Master() == nil {
+			awaitText(t, host.URL+"/state?user=ann", "node3")
+			status, answer := request(t, http.MethodGet, host.URL+"/state?user=bob", "")
+			require.Equal(t, http.StatusForbidden, status, "a worker's slave API: %s", answer)
+			status, answer = request(t, http.MethodGet, host.URL+"/state", "")
+			require.Equal(t, http.StatusUnauthorized, status, "a worker's slave API: %s", answer)
+		}
 	}
+}
+
+// An Authenticator that does not know a caller leaves it to the cluster, on a slave's port too.
+func TestSlaveKeepsItsCallersBesideAnAuthenticator(t *testing.T) {
+	t.Parallel()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	address := ln.Addr().String()
+	clustertest.Start(t, clustertest.Config{Masters: 1, Slaves: 1,
+		Configure: func(_ int, cfg *meros.Config) {
+			cfg.Slave.Listener = ln
+			cfg.Authenticator = access.AuthenticatorFunc(func(r *http.Request) (access.Principal, error) {
+				if _, password, ok := r.BasicAuth(); ok && password != "right" {
+					return access.Principal{}, errors.New("wrong password")
+				}
+				return access.Principal{}, nil
+			})
+		}})
+	awaitText(t, "http://"+address+"/state", "node0")
+	status, answer := request(t, http.MethodGet, "http://ann:wrong@"+address+"/state", "")
+	require.Equal(t, http.StatusUnauthorized, status)
+	require.Contains(t, answer, "wrong password")
 }
