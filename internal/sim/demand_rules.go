@@ -376,7 +376,7 @@ func (x *demandWatch) checkProgress(v *mastercore.View, d *knownDemand) {
 		}
 	}
 	switch {
-	case !d.fits(v, free) || len(d.unit.Spread) > 0 && !d.Gang || quotaMayHold(v, d, free): // earlier grants count in a spread
+	case !d.fits(v, free) || len(d.unit.Spread) > 0 && !d.Gang || x.quotaMayHold(v, d, free): // earlier grants count in a spread
 		d.fitsSince = 0
 	case d.fitsSince == 0:
 		d.fitsSince = w.ns
@@ -387,20 +387,27 @@ func (x *demandWatch) checkProgress(v *mastercore.View, d *knownDemand) {
 }
 
 // quotaMayHold reports whether a limit or other roles' guarantees may keep a demand from free cpus.
-func quotaMayHold(v *mastercore.View, d *knownDemand, free map[offer.SlaveID]resource.Scalar) bool {
+// What the guarantees leave goes first to a demand with a reservation.
+func (x *demandWatch) quotaMayHold(v *mastercore.View, d *knownDemand, free map[offer.SlaveID]resource.Scalar) bool {
 	spare := -d.unit.Resources.CPUs() * resource.Scalar(d.next())
 	for _, cpus := range free { // a sum does not depend on the order
 		spare += max(cpus, 0)
 	}
+	var guaranteed resource.Scalar
 	for role := range v.Roles() {
 		if role.Role == d.Role && len(role.Limit) > 0 {
 			return true
 		}
 		if role.Role != d.Role {
-			spare -= role.Guarantee.Get(resource.CPUs)
+			guaranteed += role.Guarantee.Get(resource.CPUs)
 		}
 	}
-	return spare < 0 || v.Summary().QuotaHeld
+	for _, other := range x.demands {
+		if guaranteed > 0 && other != d && len(other.reserved) > 0 {
+			spare -= other.unit.Resources.CPUs() * resource.Scalar(other.next())
+		}
+	}
+	return spare < guaranteed || v.Summary().QuotaHeld
 }
 
 // checkPromise looks for the cause when a planned start has passed (D3). It blames the leader if the
