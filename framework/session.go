@@ -220,7 +220,7 @@ func (s *Session) perform(effects []frameworkcore.Effect) error {
 			}
 			return errEnd
 		case frameworkcore.Note:
-			s.log.Debug(e.Event, "task", e.Task, "reason", e.Reason.String(), "text", e.Text)
+			s.log.Debug(e.Event, runloop.Fields("task", string(e.Task), "reason", e.Reason.String(), "text", e.Text)...)
 		default:
 			panic(fmt.Sprintf("framework: effect %T is not known", e))
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/runloop"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -125,7 +126,8 @@ func (r *reign) note(n mastercore.Note) {
 	r.m.events.add(n)
 	r.m.measures.notes.Add(n.Event)
 	if r.log.Enabled(context.Background(), slog.LevelInfo) {
-		r.log.Info(n.Event, "slave", n.Slave, "framework", n.Framework, "task", n.Task, "reason", n.Reason.String(), "text", n.Text)
+		r.log.Info(n.Event, runloop.Fields("slave", string(n.Slave), "framework", string(n.Framework), "task", string(n.Task),
+			"reason", n.Reason.String(), "text", n.Text)...)
 	}
 	if f := r.m.cfg.Hooks.Note; f != nil {
 		f(Note{Event: n.Event, Slave: n.Slave, Framework: n.Framework, Task: n.Task, Reason: n.Reason, Text: n.Text})

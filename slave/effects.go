@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/runloop"
 	"github.com/meros-project/meros/internal/slavecore"
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/isolation"
@@ -178,7 +179,8 @@ func (s *Slave) note(e slavecore.Note) {
 	if e.Event == "refused" && e.Reason != offer.ReasonNotLeader { // the slave stays unregistered
 		level = slog.LevelWarn
 	}
-	s.cfg.Logger.Log(context.Background(), level, e.Event, "framework", e.Framework, "task", e.Task, "reason", e.Reason.String(), "text", e.Text)
+	s.cfg.Logger.Log(context.Background(), level, e.Event,
+		runloop.Fields("framework", string(e.Framework), "task", string(e.Task), "reason", e.Reason.String(), "text", e.Text)...)
 	if f := s.cfg.Observer.Noted; f != nil {
 		f(e.Event, e.Framework, e.Task, e.Reason, e.Text)
 	}
