@@ -58,6 +58,7 @@ type demander struct {
 
 	declines, timeouts, wasted int    // since it last used a grant: declined, ignored, planned in vain
 	struck                     uint64 // the last batch of grants that was counted there
+	timedOutAt                 moment // when a grant last timed out and counted
 	pausedUntil, noPlanUntil   moment
 }
 

@@ -181,7 +181,7 @@ func backoff(first time.Duration, n int, most time.Duration) time.Duration {
 }
 
 func (o *demander) resetBackoff() {
-	o.declines, o.timeouts, o.wasted, o.pausedUntil, o.noPlanUntil = 0, 0, 0, 0, 0
+	o.declines, o.timeouts, o.wasted, o.timedOutAt, o.pausedUntil, o.noPlanUntil = 0, 0, 0, 0, 0, 0
 }
 
 // grantUnused pauses a framework that has declined a grant or let it time out, so that others get
@@ -199,11 +199,14 @@ func (c *Core) grantUnused(o *outstanding, filter time.Duration, timedOut bool) 
 	if owner.struck == o.grant.first || d.gone && !timedOut && !o.grant.planned {
 		return
 	}
+	if timedOut && o.made < owner.timedOutAt { // the same stall
+		return
+	}
 	owner.struck = o.grant.first
 	pause := backoff(c.cfg.MinRefuse, owner.declines-freeDeclines, maxDeclinePause)
 	if timedOut {
 		pause = backoff(timeoutPause, owner.timeouts, maxPause)
-		owner.timeouts++
+		owner.timeouts, owner.timedOutAt = owner.timeouts+1, c.tick
 	} else {
 		owner.declines++
 	}
