@@ -119,7 +119,18 @@ func (x *demandWatch) asked(l *link, m message.Message) {
 		x.accepted(l, m)
 	case *message.Decline:
 		for _, id := range m.Offers {
-			x.answered(id)
+			x.unused(id)
+		}
+	}
+}
+
+// unused takes back a declined or rescinded offer. A framework that does not use a grant may lose
+// the reservations of all its demands.
+func (x *demandWatch) unused(id offer.OfferID) {
+	o, _ := x.answered(id)
+	for _, d := range x.demands {
+		if o.demand != nil && d.framework == o.demand.framework {
+			d.promise = nil
 		}
 	}
 }
@@ -183,7 +194,7 @@ func (x *demandWatch) told(l *link, m message.Message) {
 			x.ignored[l.stream]++
 		}
 		for _, id := range m.Offers {
-			x.answered(id)
+			x.unused(id)
 		}
 	case *message.SlaveRegistered: // it was away, however briefly
 		x.void(m.ID, 0)
