@@ -75,7 +75,7 @@ func newDemandWatch(r *reign) *demandWatch {
 		return nil
 	}
 	x := &demandWatch{r: r, offers: map[offer.OfferID]sentOffer{}, ignored: map[offer.FrameworkID]int{}}
-	x.killed = map[taskKey]bool{}
+	x.killed, x.givenUp = map[taskKey]bool{}, map[taskKey]bool{}
 	x.poll()
 	return x
 }

@@ -16,6 +16,7 @@ import (
 // A preemptWatch is the part of a demandWatch that checks preemption (D4 and D5).
 type preemptWatch struct {
 	killed   map[taskKey]bool // the leader has sent a kill, for any reason; looked up
+	givenUp  map[taskKey]bool // those among them whose framework asked for it; looked up
 	victims  []victim         // of the current step
 	returned *link            // of a slave that has registered in the current step: its kills were decided earlier
 	reclaims []reclaim
@@ -39,6 +40,9 @@ func (x *demandWatch) kills(l *link, m *message.Kill) {
 	key := taskKey{m.Framework, m.Task}
 	if m.Reason == offer.ReasonContainerPreempted && !x.killed[key] && l != x.returned {
 		x.victims = append(x.victims, victim{key, offer.DemandID(demandID.FindString(m.Message))})
+	}
+	if !x.killed[key] && m.Reason == 0 {
+		x.givenUp[key] = true
 	}
 	x.killed[key] = true
 }
@@ -168,7 +172,14 @@ func (x *demandWatch) checkReclaim(v *mastercore.View, d *knownDemand, role stri
 		}
 	}
 	left := x.holds(v, role)
-	var coming resource.Scalar // what the role gets at most when the victims of its own demands have ended
+	// The role also has what its own preemptions are about to free, and tasks that it is killing
+	// itself: it might as well have killed them a moment later.
+	var coming resource.Scalar
+	for t := range v.Tasks() {
+		if t.Role == role && !t.Latest.Terminal() && x.givenUp[taskKey{t.Framework, t.ID}] {
+			coming += t.Resources.CPUs()
+		}
+	}
 	for _, own := range x.demands {
 		if own.preempts && own.Role == role {
 			coming += own.unit.Resources.CPUs() * resource.Scalar(own.unit.Count-own.granted)
