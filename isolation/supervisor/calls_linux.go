@@ -295,7 +295,10 @@ func forkAndCall(number uintptr, clone [2]uintptr, r *roll) (pid uintptr, errno 
 		}
 		if c.kind == begets && e == 0 {
 			if n != 0 {
-				stay(n, r)
+				// Through a variable: without optimization, the linker's limit on nosplit frames
+				// has no room for both functions.
+				f := stay
+				f(n, r)
 			}
 			continue
 		}

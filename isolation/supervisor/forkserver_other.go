@@ -1,4 +1,4 @@
-//go:build !linux || (!amd64 && !arm64)
+//go:build !linux || (!amd64 && !arm64) || meros_debug
 
 package supervisor
 
@@ -8,7 +8,8 @@ import (
 	"net"
 )
 
-// A nursery is what forks supervisors that are no programs of Go. Here there is none.
+// A nursery forks lightweight supervisors. Here there is none. The tag meros_debug leaves them out
+// because their nosplit frames exceed the linker's limit in builds for debuggers and fuzzers.
 type nursery struct{}
 
 func (*nursery) close() {}
