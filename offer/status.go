@@ -49,6 +49,7 @@ type Status struct {
 	Container       *Container         // once the slave has one
 	Limitation      resource.Resources // what was exceeded, with a limitation reason
 	Check           *CheckResult       // the latest result of Task.Check; nil if the task has none
+	Labels          []resource.Label   // from a custom executor; they share the size limit of Message and Data
 }
 
 // An Exit is how a process ended: by itself with Code, or by Signal if that is not zero.

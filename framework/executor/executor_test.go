@@ -323,7 +323,7 @@ func TestAnUpdateThatTheSlaveWouldRefuseIsRefusedAtOnce(t *testing.T) {
 	half := make([]byte, message.MaxUpdateBytes/2)
 	require.NoError(t, s.Update(offer.Status{TaskID: "a", State: offer.Running, Message: string(half), Data: half}))
 	err := s.Update(offer.Status{TaskID: "a", State: offer.Running, Message: string(half) + "x", Data: half})
-	require.EqualError(t, err, `executor: update of task "a": Message and Data have 65537 bytes together (allowed: at most 65536)`)
+	require.EqualError(t, err, `executor: update of task "a": Message, Data and Labels have 65537 bytes together (allowed: at most 65536)`)
 	require.Len(t, s.pending, 1)
 	var many resource.Resources
 	for i := range 1000 {

@@ -59,8 +59,8 @@ func (s *Session) Info() offer.Executor {
 
 // Update reports a task's status. TaskID and State are required; UUID, time and source are filled
 // in. The update is kept until the slave has persisted it, and is sent again after a reconnection.
-// Update fails for a state that an executor may not report, and if Message and Data together, or
-// Limitation, exceed 64 KiB.
+// Update fails for a state that an executor may not report, and if Message, Data and Labels
+// together, or Limitation, exceed 64 KiB.
 func (s *Session) Update(st offer.Status) error {
 	if err := offer.ValidateID("TaskID", string(st.TaskID)); err != nil {
 		return fmt.Errorf("executor: update: %w", err)
@@ -68,9 +68,9 @@ func (s *Session) Update(st offer.Status) error {
 	switch {
 	case !st.State.Valid() || st.State == offer.Staging || st.State == offer.Unreachable || st.State == offer.Unknown || st.State == offer.GoneByOperator:
 		return fmt.Errorf("executor: update of task %q: state is %v (allowed: Starting, Running, Killing, or how it ended)", st.TaskID, st.State)
-	case len(st.Message)+len(st.Data) > message.MaxUpdateBytes:
-		return fmt.Errorf("executor: update of task %q: Message and Data have %d bytes together (allowed: at most %d)", st.TaskID,
-			len(st.Message)+len(st.Data), message.MaxUpdateBytes)
+	case message.PayloadSize(&st) > message.MaxUpdateBytes:
+		return fmt.Errorf("executor: update of task %q: Message, Data and Labels have %d bytes together (allowed: at most %d)", st.TaskID,
+			message.PayloadSize(&st), message.MaxUpdateBytes)
 	case offer.SizeOfResources(st.Limitation) > message.MaxUpdateBytes:
 		return fmt.Errorf("executor: update of task %q: Limitation has %d bytes (allowed: at most %d)", st.TaskID, offer.SizeOfResources(st.Limitation),
 			message.MaxUpdateBytes)
@@ -93,7 +93,7 @@ func (s *Session) Update(st offer.Status) error {
 const maxFlight = 1 << 20
 
 func sizeOf(st *offer.Status) int {
-	return 256 + len(st.TaskID) + len(st.Message) + len(st.Data) + offer.SizeOfResources(st.Limitation)
+	return 256 + len(st.TaskID) + message.PayloadSize(st) + offer.SizeOfResources(st.Limitation)
 }
 
 // next takes what may be sent now of what waits.

@@ -48,6 +48,7 @@ type Status struct {
 	State     offer.State `json:"state"`
 	Timestamp float64     `json:"timestamp"` // seconds since 1970
 	Healthy   *bool       `json:"healthy,omitempty"`
+	Labels    []Label     `json:"labels,omitempty"`
 	Container *Container  `json:"container_status,omitempty"`
 }
 
@@ -76,7 +77,7 @@ type Address struct {
 // StatusOf shows a status. Reached is the address of the slave, host:port, or only its host: containers are reached at their machine's, those behind a
 // bridge by the ports that are led to them.
 func StatusOf(st *offer.Status, reached string) Status {
-	out := Status{State: st.State, Timestamp: Seconds(st.Time), Healthy: st.Healthy}
+	out := Status{State: st.State, Timestamp: Seconds(st.Time), Healthy: st.Healthy, Labels: Labels(st.Labels)}
 	c := &Container{}
 	if st.Container != nil {
 		c.ID = &ContainerID{st.Container.ID}

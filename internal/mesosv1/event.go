@@ -145,7 +145,7 @@ func Master(id, at, version string) *MasterInfo {
 
 func writeStatus(s *offer.Status) *TaskStatus {
 	out := &TaskStatus{TaskId: &TaskID{Value: proto.String(string(s.TaskID))}, State: TaskState(s.State).Enum(), Source: TaskStatus_Source(s.Source).Enum(),
-		AgentId: agent(s.SlaveID), Message: text(s.Message), Data: s.Data, Healthy: s.Healthy}
+		AgentId: agent(s.SlaveID), Message: text(s.Message), Data: s.Data, Healthy: s.Healthy, Labels: writeLabels(s.Labels)}
 	if n, known := s.Reason.Number(); known {
 		out.Reason = TaskStatus_Reason(n).Enum()
 	} else if s.Reason != offer.ReasonNone { // one that Mesos has no number for

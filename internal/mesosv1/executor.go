@@ -71,11 +71,11 @@ func (c *ExecutorCall) Translate() (message.Message, error) {
 // readExecutorStatus refuses what would make the slave end the executor's subscription.
 func readExecutorStatus(s *TaskStatus, from offer.ExecutorID) (st offer.Status, err error) {
 	st = offer.Status{TaskID: offer.TaskID(s.GetTaskId().GetValue()), State: offer.State(s.GetState()), Message: s.GetMessage(), Data: s.GetData(),
-		Healthy: s.Healthy}
+		Healthy: s.Healthy, Labels: readLabels(s.GetLabels())}
 	if st.UUID, err = readUUID("uuid", s.GetUuid()); err != nil {
 		return st, err
 	}
-	switch size := len(st.Message) + len(st.Data); {
+	switch size := message.PayloadSize(&st); {
 	case st.UUID.IsZero():
 		return st, errors.New("uuid: is zero (allowed: 16 random bytes)")
 	case !st.State.Valid() || st.State == offer.Staging || st.State == offer.Unreachable || st.State == offer.Unknown || st.State == offer.GoneByOperator:
@@ -83,7 +83,7 @@ func readExecutorStatus(s *TaskStatus, from offer.ExecutorID) (st offer.Status, 
 	case s.GetExecutorId() != nil && s.GetExecutorId().GetValue() != string(from):
 		return st, fmt.Errorf("executor_id %.60q: is not that of the call", s.GetExecutorId().GetValue())
 	case size > message.MaxUpdateBytes:
-		return st, fmt.Errorf("data: has %d bytes with message (allowed: at most %d)", size, message.MaxUpdateBytes)
+		return st, fmt.Errorf("data: has %d bytes with message and labels (allowed: at most %d)", size, message.MaxUpdateBytes)
 	}
 	if s.Reason != nil {
 		if r := offer.Reason(s.GetReason() + 1); isMesosReason(r) {

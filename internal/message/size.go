@@ -7,12 +7,21 @@ import "github.com/meros-project/meros/offer"
 
 // SizeOfStatus estimates a status.
 func SizeOfStatus(s *offer.Status) int {
-	n := 192 + len(s.TaskID) + len(s.SlaveID) + len(s.ExecutorID) + len(s.Message) + len(s.Data) + offer.SizeOfResources(s.Limitation)
+	n := 192 + len(s.TaskID) + len(s.SlaveID) + len(s.ExecutorID) + PayloadSize(s) + offer.SizeOfResources(s.Limitation)
 	if s.Check != nil {
 		n += 48
 	}
 	if s.Container != nil {
 		n += 64 + len(s.Container.ID) + len(s.Container.Sandbox)
+	}
+	return n
+}
+
+// PayloadSize returns the bytes of a status that count against MaxUpdateBytes: its message, data and labels.
+func PayloadSize(s *offer.Status) int {
+	n := len(s.Message) + len(s.Data)
+	for _, l := range s.Labels {
+		n += 16 + len(l.Key) + len(l.Value)
 	}
 	return n
 }

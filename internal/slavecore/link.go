@@ -167,9 +167,9 @@ func (c *Core) executorUpdate(e *executor, st offer.Status) {
 	case st.UUID.IsZero():
 		c.cutExecutor(e, offer.ReasonInvalidField, fmt.Sprintf("slave: update of task %.60q: has no uuid", st.TaskID))
 		return
-	case len(st.Message)+len(st.Data) > c.cfg.MaxUpdateBytes:
-		c.cutExecutor(e, offer.ReasonTooLarge, fmt.Sprintf("slave: update of task %.60q: message and data have %d bytes (allowed: %d)", st.TaskID,
-			len(st.Message)+len(st.Data), c.cfg.MaxUpdateBytes))
+	case message.PayloadSize(&st) > c.cfg.MaxUpdateBytes:
+		c.cutExecutor(e, offer.ReasonTooLarge, fmt.Sprintf("slave: update of task %.60q: message, data and labels have %d bytes (allowed: %d)", st.TaskID,
+			message.PayloadSize(&st), c.cfg.MaxUpdateBytes))
 		return
 	case offer.SizeOfResources(st.Limitation) > c.cfg.MaxUpdateBytes:
 		c.cutExecutor(e, offer.ReasonTooLarge, fmt.Sprintf("slave: update of task %.60q: limitation has %d bytes (allowed: %d)", st.TaskID,

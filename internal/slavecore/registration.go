@@ -127,6 +127,7 @@ func (c *Core) reregister() {
 				st = h.value.Status
 			}
 			st.Message, st.Data, st.Limitation = strings.ToValidUTF8(st.Message[:min(len(st.Message), 512)], ""), nil, nil
+			st.Labels = nil
 			next(t.described + message.SizeOfStatus(&st))
 			if part.Tasks == nil {
 				part.Tasks = make([]message.SlaveTask, 0, min(left, 128))

@@ -142,9 +142,12 @@ func (r *report) begin() *offer.Status {
 
 // status leaves out of the array what most do not have: everything after the container.
 func (c *codec) status(v *offer.Status) {
-	fields := 16
-	if c.enc && len(v.Limitation) == 0 && v.Check == nil {
-		fields = 14
+	fields := 17
+	if c.enc && len(v.Labels) == 0 {
+		fields = 16
+		if len(v.Limitation) == 0 && v.Check == nil {
+			fields = 14
+		}
 	}
 	o := c.open(fields)
 	text(c, &v.TaskID)
@@ -164,6 +167,9 @@ func (c *codec) status(v *offer.Status) {
 	if fields > 14 && (c.enc || c.left > 0) {
 		c.resources(&v.Limitation)
 		optional(c, &v.Check, (*codec).checkResult)
+	}
+	if fields > 16 && (c.enc || c.left > 0) {
+		c.labels(&v.Labels)
 	}
 	c.shut(o)
 }
