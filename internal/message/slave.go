@@ -45,8 +45,9 @@ type SlaveExecutor struct {
 // SlaveUnregister says that the slave stops for good: its tasks are gone.
 type SlaveUnregister struct{}
 
-// Pong answers Ping.
-type Pong struct{}
+// Pong answers Ping. With Restarting it is a slave's last message before a clean stop: its tasks
+// keep running and it expects to be back soon.
+type Pong struct{ Restarting bool }
 
 // StatusUpdate carries the head of one task's update stream. Latest lets the master free resources before its framework has
 // acknowledged its way to the end.
@@ -92,6 +93,7 @@ type Renew struct{ Seq uint64 }
 type SlaveRegistered struct {
 	ID        offer.SlaveID
 	Reconcile []TaskRef
+	PingLimit time.Duration // as in Ping
 }
 
 // SlaveRefused turns a slave away. With Shutdown it must kill its tasks and stop for good; without, it may try again later.
@@ -103,7 +105,11 @@ type SlaveRefused struct {
 
 // Ping is sent by the master every ping interval. Connected is false when the master does not count the slave as registered: it must
 // register again.
-type Ping struct{ Connected bool }
+type Ping struct {
+	Connected bool
+	// Limit is how long the master waits for a silent slave; zero if it does not say.
+	Limit time.Duration
+}
 
 // Launch starts tasks of one framework in one role. With Group all are started or none, under Executor (nil: the built-in one).
 type Launch struct {

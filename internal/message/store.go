@@ -58,7 +58,8 @@ type Relay struct {
 }
 
 // Alive answers Heartbeat, in the name of an instance that others stand by for: one that is silent is replaced.
-type Alive struct{}
+// With Leaving it is the instance's last message before a clean stop.
+type Alive struct{ Leaving bool }
 
 // StoreCallBytes is how much of keys and values a session puts into one CommitStore, with StoreChangeBytes for each change and each commit. The
 // registry takes half as much more.

@@ -142,7 +142,7 @@ func slaveMessages(t *[256]kind[message.Message]) {
 		c.uuid(&v.Proof)
 	}))
 	t[message.KindSlaveUnregister] = msg(none[message.SlaveUnregister])
-	t[message.KindPong] = msg(none[message.Pong])
+	t[message.KindPong] = msg(fields(1, func(c *codec, v *message.Pong) { c.flag(&v.Restarting) }))
 	t[message.KindStatusUpdate] = ofMade[message.Message](func() *message.StatusUpdate {
 		var m struct {
 			message.StatusUpdate
@@ -176,16 +176,20 @@ func slaveMessages(t *[256]kind[message.Message]) {
 }
 
 func masterToSlave(t *[256]kind[message.Message]) {
-	t[message.KindSlaveRegistered] = msg(fields(2, func(c *codec, v *message.SlaveRegistered) {
+	t[message.KindSlaveRegistered] = msg(fields(3, func(c *codec, v *message.SlaveRegistered) {
 		text(c, &v.ID)
 		list(c, &v.Reconcile, (*codec).taskRef)
+		signed(c, &v.PingLimit)
 	}))
 	t[message.KindSlaveRefused] = msg(fields(3, func(c *codec, v *message.SlaveRefused) {
 		number(c, &v.Reason)
 		text(c, &v.Message)
 		c.flag(&v.Shutdown)
 	}))
-	t[message.KindPing] = msg(fields(1, func(c *codec, v *message.Ping) { c.flag(&v.Connected) }))
+	t[message.KindPing] = msg(fields(2, func(c *codec, v *message.Ping) {
+		c.flag(&v.Connected)
+		signed(c, &v.Limit)
+	}))
 	t[message.KindLaunch] = msg(fields(5, func(c *codec, v *message.Launch) {
 		c.framework(&v.Framework)
 		text(c, &v.Role)

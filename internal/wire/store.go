@@ -26,7 +26,7 @@ func init() {
 		list(c, &v.Entries, (*codec).storeEntry)
 		c.storePlace(&v.Next)
 	}))
-	messages[message.KindAlive] = msg(none[message.Alive])
+	messages[message.KindAlive] = msg(fields(1, func(c *codec, v *message.Alive) { c.flag(&v.Leaving) }))
 	messages[message.KindStandBy] = msg(fields(2, func(c *codec, v *message.StandBy) {
 		signed(c, &v.Heartbeat)
 		c.flag(&v.Relays)
