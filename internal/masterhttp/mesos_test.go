@@ -83,12 +83,17 @@ func TestMaintenanceEndpoints(t *testing.T) {
 	require.Equal(t, "true", field(t, h, "/slaves", "slaves.0.deactivated"))
 	for body, want := range map[string]string{
 		`{}`: "is down and cannot leave", `{`: "is not JSON", `{"windows":[{}]}`: "unavailability",
-		strings.Replace(schedule, "10.0.0.7", "10.0.0", 1): `windows[0].machine_ids[0].ip "10.0.0": is not an IP address`,
+		strings.Replace(schedule, "windows", "window", 1):   `schedule: unknown key "window" (allowed: windows)`,
+		strings.Replace(schedule, "duration", "duraton", 1): `windows[0].unavailability: unknown key "duraton" (allowed: start, duration)`,
+		strings.Replace(schedule, "10.0.0.7", "10.0.0", 1):  `windows[0].machine_ids[0].ip "10.0.0": is not an IP address`,
 	} {
 		w := serve(h, "POST", "/maintenance/schedule", body)
 		require.Equal(t, 400, w.Code)
 		require.Contains(t, w.Body.String(), want)
 	}
+	require.Equal(t, schedule, serve(h, "GET", "/maintenance/schedule", "").Body.String())
+	require.Contains(t, asked(h, `{"type":"UPDATE_QUOTA","updateQuota":{"quotaConfigs":[{"role":"a","limit":{}}]}}`),
+		`400 update_quota.quotaConfigs[0]: unknown key "limit"`)
 	require.Equal(t, "200 \n", asked(h, `{"type":"STOP_MAINTENANCE","stop_maintenance":{"machines":[`+machine+`]}}`))
 	require.Equal(t, "{}", status())
 	require.Equal(t, "false", field(t, h, "/slaves", "slaves.0.deactivated"))

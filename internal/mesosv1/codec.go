@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"mime"
+	"net/http"
 	"strconv"
 	"strings"
 
@@ -27,6 +28,16 @@ func MediaOf(contentType string) (Media, bool) {
 	base, _, err := mime.ParseMediaType(contentType)
 	m := Media(base)
 	return m, err == nil && (m == JSON || m == Protobuf)
+}
+
+// LastHeader returns the last value of a header. Mesos lets a repeated header replace the earlier
+// ones, and mesos-go relies on that for Accept.
+func LastHeader(h http.Header, name string) string {
+	values := h.Values(name)
+	if len(values) == 0 {
+		return ""
+	}
+	return values[len(values)-1]
 }
 
 // Accepted chooses a form by an Accept header, which may be empty; false if it allows neither.
@@ -87,6 +98,11 @@ func ReadOperatorCall(m Media, b []byte) (*OperatorCall, error) {
 	c := &OperatorCall{}
 	if err := read(m, b, c); err != nil {
 		return nil, fmt.Errorf("body: is not a call of the operator API: %w", err)
+	}
+	if m == JSON {
+		if err := checkKeys(c, b); err != nil {
+			return nil, err
+		}
 	}
 	return c, nil
 }
