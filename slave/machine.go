@@ -38,6 +38,7 @@ func DetectableResources() []string {
 
 // detectResources returns Resources with the machine's share added. WorkDir exists.
 func (c Config) detectResources() (resource.Resources, error) {
+	c.warnAboutResourceNames()
 	detect := c.DetectResources
 	if len(detect) == 0 && c.Resources.Empty() {
 		detect = DetectableResources()
