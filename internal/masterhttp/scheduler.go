@@ -116,9 +116,10 @@ func contentOf(w http.ResponseWriter, r *http.Request) (mesosv1.Media, bool) {
 
 // acceptedBy says in which form a client wants its answer, and tells one that wants none.
 func acceptedBy(w http.ResponseWriter, r *http.Request) (mesosv1.Media, bool) {
-	media, ok := mesosv1.Accepted(r.Header.Get("Accept"))
+	accept := mesosv1.LastHeader(r.Header, "Accept")
+	media, ok := mesosv1.Accepted(accept)
 	if !ok {
-		http.Error(w, fmt.Sprintf("Accept %.60q: must allow %s or %s", r.Header.Get("Accept"), mesosv1.JSON, mesosv1.Protobuf), http.StatusNotAcceptable)
+		http.Error(w, fmt.Sprintf("Accept %.60q: must allow %s or %s", accept, mesosv1.JSON, mesosv1.Protobuf), http.StatusNotAcceptable)
 	}
 	return media, ok
 }
@@ -285,9 +286,6 @@ func (h *handler) subscribe(w http.ResponseWriter, r *http.Request, sub *message
 				return
 			}
 		}
-		if out.flush() != nil {
-			return
-		}
 	}
 }
 
@@ -316,7 +314,7 @@ type output struct {
 	beat      time.Time // of the last heartbeat
 }
 
-// tell writes what a message says, some of it at the next flush. Clients wait for heartbeats also when there is much to say otherwise.
+// tell writes the events of a message. Clients wait for heartbeats also when there is much to say otherwise.
 func (o *output) tell(m message.Message) error {
 	if !o.begun {
 		o.begun, o.beat = true, time.Now()
@@ -339,27 +337,25 @@ func (o *output) tell(m message.Message) error {
 		if o.buffer, err = mesosv1.AppendRecord(o.buffer, o.media, e); err != nil {
 			return err
 		}
-		if len(o.buffer) >= eventPart {
-			if err := o.flush(); err != nil {
-				return err
-			}
+		if err := o.flush(); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// flush writes what waits, each part of it in its own time.
+// flush sends the buffer as one HTTP chunk, and allows eventPause for each eventPart of it. Mesos
+// sends one event in each chunk and some clients rely on that, so its streams flush after each.
 func (o *sink) flush() error {
-	for b := o.buffer; len(b) > 0; {
-		n := min(len(b), eventPart)
-		_ = o.control.SetWriteDeadline(time.Now().Add(eventPause))
-		if _, err := o.w.Write(b[:n]); err != nil {
+	if len(o.buffer) > 0 {
+		parts := 1 + len(o.buffer)/eventPart
+		_ = o.control.SetWriteDeadline(time.Now().Add(time.Duration(parts) * eventPause))
+		if _, err := o.w.Write(o.buffer); err != nil {
 			return err
 		}
 		if err := o.control.Flush(); err != nil {
 			return err
 		}
-		b = b[n:]
 	}
 	_ = o.control.SetWriteDeadline(time.Time{}) // HTTP/2 ends a stream when it passes, also if there is nothing to write
 	if o.buffer = o.buffer[:0]; cap(o.buffer) > 2*eventPart {

@@ -47,7 +47,7 @@ func (h *handler) watch(w http.ResponseWriter, r *http.Request, media mesosv1.Me
 		}
 		for e := range eventsSince(seen, now) {
 			out.buffer, _ = mesosv1.AppendRecord(out.buffer, media, e) // all that is required is there
-			if len(out.buffer) >= eventPart && out.flush() != nil {
+			if out.flush() != nil {
 				return
 			}
 		}

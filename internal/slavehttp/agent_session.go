@@ -49,7 +49,7 @@ type outputStream struct {
 }
 
 func newOutputStream(w http.ResponseWriter, r *http.Request) (*outputStream, error) {
-	header, wrapped := "Accept", strings.Contains(r.Header.Get("Accept"), recordIO)
+	header, wrapped := "Accept", strings.Contains(mesosv1.LastHeader(r.Header, "Accept"), recordIO)
 	if wrapped {
 		header = "Message-Accept"
 	}

@@ -39,7 +39,7 @@ func fail(w http.ResponseWriter, err error) {
 
 // contentType returns the encoding that a header names.
 func contentType(r *http.Request, header string) (mesosv1.Media, error) {
-	value := r.Header.Get(header)
+	value := mesosv1.LastHeader(r.Header, header)
 	media, ok := mesosv1.MediaOf(value)
 	if ok {
 		return media, nil
@@ -53,9 +53,10 @@ func contentType(r *http.Request, header string) (mesosv1.Media, error) {
 
 // accepted returns an encoding that a header allows.
 func accepted(r *http.Request, header string) (mesosv1.Media, error) {
-	media, ok := mesosv1.Accepted(r.Header.Get(header))
+	value := mesosv1.LastHeader(r.Header, header)
+	media, ok := mesosv1.Accepted(value)
 	if !ok {
-		return "", errorf(http.StatusNotAcceptable, "%s %.60q (allowed: %s or %s)", header, r.Header.Get(header), mesosv1.JSON, mesosv1.Protobuf)
+		return "", errorf(http.StatusNotAcceptable, "%s %.60q (allowed: %s or %s)", header, value, mesosv1.JSON, mesosv1.Protobuf)
 	}
 	return media, nil
 }

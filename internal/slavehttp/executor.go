@@ -171,12 +171,16 @@ func (a *executorAPI) register(key executorKey, sub *subscription) (unregister f
 	}
 }
 
-func writeEvents(out *recordStream, media mesosv1.Media, events ...*mesosv1.ExecutorEvent) (err error) {
-	var records []byte
+// writeEvents sends each event in an HTTP chunk of its own, as Mesos does.
+func writeEvents(out *recordStream, media mesosv1.Media, events ...*mesosv1.ExecutorEvent) error {
 	for _, e := range events {
-		if records, err = mesosv1.AppendRecord(records, media, e); err != nil {
+		record, err := mesosv1.AppendRecord(nil, media, e)
+		if err != nil {
+			return err
+		}
+		if err := out.write(record); err != nil {
 			return err
 		}
 	}
-	return out.write(records)
+	return nil
 }
