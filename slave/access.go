@@ -55,6 +55,11 @@ func (s *Slave) visibleView(ctx context.Context) *slavecore.View {
 		v.Frameworks = slices.DeleteFunc(v.Frameworks, func(f slavecore.FrameworkView) bool {
 			return !access.Can(ctx, access.ViewFramework, access.OfFramework(*f.Framework))
 		})
+		if !access.Can(ctx, access.ViewFramework, access.Object{}) {
+			v.Operations = slices.DeleteFunc(v.Operations, func(o slavecore.OperationView) bool {
+				return !slices.ContainsFunc(v.Frameworks, func(f slavecore.FrameworkView) bool { return f.ID == o.Framework })
+			})
+		}
 	}
 	return v
 }

@@ -3,7 +3,10 @@ package slave
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/http"
+	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/meros-project/meros/internal/metrics"
@@ -16,6 +19,8 @@ func (s *Slave) newAgentHandler(source slavehttp.Source) http.Handler {
 	return slavehttp.NewAgentAPI(slavehttp.Agent{
 		Source:            source,
 		Metrics:           func(ctx context.Context) map[string]float64 { return metrics.OfMesos(s.figures(ctx)) },
+		Flags:             s.flags(),
+		Verbose:           func(ctx context.Context) bool { return s.cfg.Logger.Enabled(ctx, slog.LevelDebug) },
 		Containers:        func(ctx context.Context) ([]slavehttp.Container, error) { return s.measureContainers(ctx, "") },
 		OpenFile:          s.openPlain,
 		ListDir:           s.listDir,
@@ -23,6 +28,19 @@ func (s *Slave) newAgentHandler(source slavehttp.Source) http.Handler {
 		ObjectOfContainer: s.objectOfContainer,
 		OpenSession:       s.openAgentSession,
 	})
+}
+
+// flags returns the settings for GET_FLAGS, under Mesos' names where it has them.
+func (s *Slave) flags() map[string]string {
+	return map[string]string{
+		"hostname":     s.cfg.Hostname,
+		"master":       strings.Join(s.cfg.Masters, ","),
+		"work_dir":     s.cfg.WorkDir,
+		"resources":    s.cfg.Resources.String(),
+		"advertise":    s.cfg.Advertise,
+		"tls":          strconv.FormatBool(s.cfg.TLS != nil),
+		"mesos_compat": strconv.FormatBool(s.cfg.MesosCompat),
+	}
 }
 
 // openAgentSession opens a session under the same switch and limits as SessionPath.

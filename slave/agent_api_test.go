@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -14,9 +15,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/mesosv1"
+	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // An agentRig is a slave with one task, and a client of its agent API.
@@ -131,6 +134,10 @@ func TestAgentAPIStateAndFiles(t *testing.T) {
 	for _, r.media = range []mesosv1.Media{mesosv1.JSON, mesosv1.Protobuf} {
 		require.True(t, r.ask("GET_HEALTH", "").GetGetHealth().GetHealthy())
 		require.Equal(t, "1.2.3", r.ask("GET_VERSION", "").GetGetVersion().GetVersionInfo().GetVersion())
+		require.True(t, slices.ContainsFunc(r.ask("GET_FLAGS", "").GetGetFlags().GetFlags(), func(f *mesosv1.Flag) bool {
+			return f.GetName() == "master" && f.GetValue() == "master:5050"
+		}))
+		require.NotNil(t, r.ask("GET_LOGGING_LEVEL", "").GetGetLoggingLevel().Level)
 		require.Equal(t, "here", r.ask("GET_AGENT", "").GetGetAgent().GetAgentInfo().GetHostname())
 		require.Equal(t, "f-1", r.ask("GET_FRAMEWORKS", "").GetGetFrameworks().GetFrameworks()[0].GetFrameworkInfo().GetId().GetValue())
 		require.Empty(t, r.ask("GET_EXECUTORS", "").GetGetExecutors().GetExecutors())
@@ -231,4 +238,55 @@ func FuzzAgentRecords(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestAgentAPI_ListsUnacknowledgedOperations(t *testing.T) {
+	t.Parallel()
+	r := newAgentRig(t, false, command("t-1", "exec sleep 1000"))
+	require.Empty(t, r.ask("GET_OPERATIONS", "").GetGetOperations().GetOperations())
+	reserved, err := resource.Parse("cpus(web):0.1")
+	require.NoError(t, err)
+	r.master.send(&message.Apply{Framework: "f-1", UUID: offer.UUID{1}, Operation: offer.Operation{ID: "op-1", Kind: offer.OperationReserve, Resources: reserved}})
+	var listed []*mesosv1.Operation
+	testenv.Eventually(t, "the operation is listed", func() bool {
+		listed = r.ask("GET_OPERATIONS", "").GetGetOperations().GetOperations()
+		return len(listed) == 1
+	})
+	require.Equal(t, mesosv1.Offer_Operation_RESERVE, listed[0].GetInfo().GetType())
+	require.Equal(t, "op-1", listed[0].GetLatestStatus().GetOperationId().GetValue())
+}
+
+// mesos-go sends its default Accept header and then the one that it means.
+func TestAgentAPI_LastAcceptHeaderCounts(t *testing.T) {
+	t.Parallel()
+	r := newAgentRig(t, true, command("t-1", "exec sleep 1000"))
+	body := `{"type":"LAUNCH_NESTED_CONTAINER_SESSION","launch_nested_container_session":{` + r.nested("a") + `,"command":{"value":"true"}}}`
+	request := httptest.NewRequest("POST", "/api/v1", strings.NewReader(body))
+	request.Header = http.Header{"Content-Type": {"application/json"}, "Accept": {"application/x-protobuf", "application/recordio"},
+		"Message-Accept": {"application/json"}}
+	w := httptest.NewRecorder()
+	r.slave.Handler().ServeHTTP(w, request)
+	require.Equal(t, "application/recordio", w.Header().Get("Content-Type"), w.Body.String())
+	require.Equal(t, "application/json", w.Header().Get("Message-Content-Type"))
+}
+
+func TestMesosCompat_JSONP(t *testing.T) {
+	t.Parallel()
+	for _, compat := range []bool{false, true} {
+		network := memtransport.New()
+		m := newMaster(t, network, "master:5050", 1)
+		s := startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process"},
+			Leave: true, MesosCompat: compat})
+		<-s.Ready()
+		m.send(launch(command("t-1", "exec sleep 1000")))
+		m.state("t-1", offer.Running)
+		for path, want := range map[string]string{"/slave(1)/state?": `"directory":"/frameworks/f-1/tasks/t-1"`,
+			"/files/browse?path=/frameworks/f-1/tasks/t-1&": "stdout", "/files/read?path=/frameworks/f-1/tasks/t-1/stdout&": `"offset":0`} {
+			w := httptest.NewRecorder()
+			s.Handler().ServeHTTP(w, httptest.NewRequest("GET", path+"jsonp=show", nil))
+			require.Contains(t, w.Body.String(), want)
+			require.Equal(t, compat, strings.HasPrefix(w.Body.String(), "show(") && strings.HasSuffix(w.Body.String(), ");"), path)
+		}
+		s.stop()
+	}
 }

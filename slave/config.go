@@ -93,6 +93,9 @@ type Config struct {
 	Domain offer.Domain
 	// Version is the host program's version, which operators see. Defaults to none.
 	Version string
+	// MesosCompat makes the HTTP API report Mesos' version and honour the parameter jsonp, which the
+	// web pages of Mesos and Marathon need. Any web page can then read the state and tasks' files.
+	MesosCompat bool
 
 	// Isolators names the built-in isolators to use: "process", which is required, "gpu", "cgroup",
 	// "namespace", "bridge", "image", "disk" and "ports". Run fails if a named one does not work on

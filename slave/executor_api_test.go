@@ -27,6 +27,7 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // An apiClient posts calls that are written in JSON, in either encoding.
@@ -116,7 +117,8 @@ func (c apiClient) event(stream *bufio.Reader, want mesosv1.ExecutorEvent_Type) 
 
 // updateOf is an update whose uuid begins with a letter.
 func updateOf(task, state, letter string) string {
-	return `{"status":{"task_id":{"value":"` + task + `"},"state":"` + state + `","uuid":"` + letter + `AAAAAAAAAAAAAAAAAAAAA==","data":"aGk=","healthy":true}}`
+	return `{"status":{"task_id":{"value":"` + task + `"},"state":"` + state + `","uuid":"` + letter + `AAAAAAAAAAAAAAAAAAAAA==","data":"aGk=","healthy":true,` +
+		`"labels":{"labels":[{"key":"wallTime","value":"3"}]}}}`
 }
 
 // An executorRig is a slave whose executors are played by the test.
@@ -182,6 +184,7 @@ func TestExecutorAPIAcrossARestart(t *testing.T) {
 		st := r.state("t-1", offer.Running)
 		require.Equal(t, "hi", string(st.Data))
 		require.True(t, *st.Healthy)
+		require.Equal(t, []resource.Label{{Key: "wallTime", Value: "3"}}, st.Labels)
 		require.Equal(t, st.UUID[:], c.event(stream, mesosv1.ExecutorEvent_ACKNOWLEDGED).GetAcknowledged().GetUuid())
 		c.executorCall(202, "e-1", `"type":"HEARTBEAT"`)
 		c.executorCall(202, "e-1", `"type":"MESSAGE","message":{"data":"dXA="}`)

@@ -19,6 +19,9 @@ import (
 // routes returns the handlers by pattern. Those without a check here authorize each call or object.
 func (s *Slave) routes() map[string]http.HandlerFunc {
 	source := slavehttp.Source{View: s.visibleView, Master: s.masterAddress, Made: time.Now(), Version: s.cfg.Version}
+	if s.cfg.MesosCompat {
+		source.Version = mesosjson.MesosVersion
+	}
 	shown := slavehttp.New(source).ServeHTTP
 	routes := map[string]http.HandlerFunc{
 		"GET /health":             func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) },
@@ -51,7 +54,11 @@ func (s *Slave) newHandler() http.Handler {
 	}
 	mux.Handle("/slave(1)"+slavehttp.ExecutorPath, routes[slavehttp.ExecutorPath])
 	mux.Handle("POST /slave(1)"+slavehttp.AgentPath, routes["POST "+slavehttp.AgentPath])
-	return mesosjson.Below("/slave(1)", mux)
+	handler := mesosjson.Below("/slave(1)", mux)
+	if s.cfg.MesosCompat {
+		return mesosjson.WithJSONP(handler)
+	}
+	return handler
 }
 
 func (s *Slave) secureListener() bool {

@@ -54,6 +54,7 @@ type slaveFlags struct {
 	fetchAllow     []string
 	fetchCache     int64
 	sessions       bool
+	mesosCompat    bool
 	outputSize     int64
 	outputKeep     int
 }
@@ -108,6 +109,7 @@ set it to zero, as in disk:0 or ports:[].`,
 	flags.BoolVar(&f.sessions, "sessions", true, "let clients of --listen run commands in tasks' containers and attach to tasks")
 	flags.Int64Var(&f.outputSize, "output-size", 10, "`MB` at which a task's stdout and stderr are rotated to stdout.1 and stderr.1")
 	flags.IntVar(&f.outputKeep, "output-files", 1, "rotated files to keep of stdout and of stderr; 0 to 100")
+	flags.BoolVar(&f.mesosCompat, "mesos-compat", false, "report Mesos' version and honour jsonp, so that the web pages of Mesos and Marathon show logs;\nany other web page can then read them too; off by default")
 	f.gossip.add(cmd)
 	flags.Lookup("cluster").Usage = "`name` of the cluster: gossip with other names is refused and, if the flag is given, so are their masters"
 	f.tls.add(cmd)
@@ -180,7 +182,7 @@ func (f *slaveFlags) keep(cfg *slave.Config) error {
 
 func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 	cfg := slave.Config{Masters: f.masters, Listen: f.listen, Advertise: f.advertise, WorkDir: f.workDir, Hostname: f.hostname, Insecure: f.tls.insecure, TLSDomain: f.tls.domain,
-		Version: version(), Logger: log}
+		Version: version(), MesosCompat: f.mesosCompat, Logger: log}
 	if err := checkMasters("master", f.masters, &f.zk); err != nil {
 		return cfg, err
 	}

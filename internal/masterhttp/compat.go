@@ -2,19 +2,14 @@ package masterhttp
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/meros-project/meros/internal/mesosv1"
 	"github.com/meros-project/meros/internal/message"
 )
-
-// MesosVersion is the version that a master reports with Source.MesosCompat.
-const MesosVersion = "1.11.0"
 
 // Route returns the path that a POST is served under. As in Mesos, the API paths match by prefix
 // and may begin with /master. Access checks must use it too.
@@ -110,50 +105,4 @@ func withMesosRouting(api *http.ServeMux, next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
-}
-
-var callbackName = regexp.MustCompile(`^[A-Za-z_$][\w$.]{0,127}$`)
-
-// withJSONP wraps JSON answers in the function that the parameter jsonp names.
-func withJSONP(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		callback := r.URL.Query().Get("jsonp")
-		switch {
-		case callback == "" || r.Method != http.MethodGet:
-			next.ServeHTTP(w, r)
-		case !callbackName.MatchString(callback):
-			http.Error(w, fmt.Sprintf("jsonp %.60q: is not a function name (allowed: up to 128 letters, digits, '_', '$' and '.')", callback), http.StatusBadRequest)
-		default:
-			padded := &jsonpWriter{ResponseWriter: w, callback: callback}
-			next.ServeHTTP(padded, r)
-			if padded.wraps {
-				_, _ = io.WriteString(w, ");")
-			}
-		}
-	})
-}
-
-type jsonpWriter struct {
-	http.ResponseWriter
-	callback     string
-	begun, wraps bool
-}
-
-func (w *jsonpWriter) WriteHeader(code int) {
-	w.begun = true
-	w.wraps = code == http.StatusOK && strings.HasPrefix(w.Header().Get("Content-Type"), "application/json")
-	if w.wraps {
-		w.Header().Set("Content-Type", "text/javascript")
-	}
-	w.ResponseWriter.WriteHeader(code)
-	if w.wraps {
-		_, _ = io.WriteString(w.ResponseWriter, w.callback+"(")
-	}
-}
-
-func (w *jsonpWriter) Write(b []byte) (int, error) {
-	if !w.begun {
-		w.WriteHeader(http.StatusOK)
-	}
-	return w.ResponseWriter.Write(b)
 }

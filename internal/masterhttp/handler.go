@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/mesosjson"
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/metrics"
 	"github.com/meros-project/meros/offer"
@@ -75,7 +76,7 @@ const (
 // New returns the endpoints.
 func New(s Source) http.Handler {
 	if s.MesosCompat {
-		s.Version = MesosVersion
+		s.Version = mesosjson.MesosVersion
 	}
 	h := &handler{s: s, streams: streams{by: map[string]*stream{}}, watchers: make(chan struct{}, maxWatchers)}
 	return h.serve()

@@ -60,7 +60,7 @@ func (h *handler) serve() http.Handler {
 	}
 	aliased := mesosjson.Below("/master", api)
 	if h.s.MesosCompat {
-		aliased = withMesosRouting(api, withJSONP(aliased))
+		aliased = withMesosRouting(api, mesosjson.WithJSONP(aliased))
 	}
 	aliased = routed(aliased)
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

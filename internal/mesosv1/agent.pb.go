@@ -652,14 +652,17 @@ type AgentResponse struct {
 	state               protoimpl.MessageState             `protogen:"open.v1"`
 	Type                *AgentResponse_Type                `protobuf:"varint,1,opt,name=type,enum=mesos.v1.agent.AgentResponse_Type" json:"type,omitempty"`
 	GetHealth           *AgentResponse_GetHealth           `protobuf:"bytes,2,opt,name=get_health,json=getHealth" json:"get_health,omitempty"`
+	GetFlags            *AgentResponse_GetFlags            `protobuf:"bytes,3,opt,name=get_flags,json=getFlags" json:"get_flags,omitempty"`
 	GetVersion          *AgentResponse_GetVersion          `protobuf:"bytes,4,opt,name=get_version,json=getVersion" json:"get_version,omitempty"`
 	GetMetrics          *AgentResponse_GetMetrics          `protobuf:"bytes,5,opt,name=get_metrics,json=getMetrics" json:"get_metrics,omitempty"`
+	GetLoggingLevel     *AgentResponse_GetLoggingLevel     `protobuf:"bytes,6,opt,name=get_logging_level,json=getLoggingLevel" json:"get_logging_level,omitempty"`
 	ListFiles           *AgentResponse_ListFiles           `protobuf:"bytes,7,opt,name=list_files,json=listFiles" json:"list_files,omitempty"`
 	ReadFile            *AgentResponse_ReadFile            `protobuf:"bytes,8,opt,name=read_file,json=readFile" json:"read_file,omitempty"`
 	GetState            *AgentResponse_GetState            `protobuf:"bytes,9,opt,name=get_state,json=getState" json:"get_state,omitempty"`
 	GetContainers       *AgentResponse_GetContainers       `protobuf:"bytes,10,opt,name=get_containers,json=getContainers" json:"get_containers,omitempty"`
 	GetFrameworks       *AgentResponse_GetFrameworks       `protobuf:"bytes,11,opt,name=get_frameworks,json=getFrameworks" json:"get_frameworks,omitempty"`
 	GetExecutors        *AgentResponse_GetExecutors        `protobuf:"bytes,12,opt,name=get_executors,json=getExecutors" json:"get_executors,omitempty"`
+	GetOperations       *AgentResponse_GetOperations       `protobuf:"bytes,18,opt,name=get_operations,json=getOperations" json:"get_operations,omitempty"`
 	GetTasks            *AgentResponse_GetTasks            `protobuf:"bytes,13,opt,name=get_tasks,json=getTasks" json:"get_tasks,omitempty"`
 	GetAgent            *AgentResponse_GetAgent            `protobuf:"bytes,15,opt,name=get_agent,json=getAgent" json:"get_agent,omitempty"`
 	WaitNestedContainer *AgentResponse_WaitNestedContainer `protobuf:"bytes,14,opt,name=wait_nested_container,json=waitNestedContainer" json:"wait_nested_container,omitempty"`
@@ -712,6 +715,13 @@ func (x *AgentResponse) GetGetHealth() *AgentResponse_GetHealth {
 	return nil
 }
 
+func (x *AgentResponse) GetGetFlags() *AgentResponse_GetFlags {
+	if x != nil {
+		return x.GetFlags
+	}
+	return nil
+}
+
 func (x *AgentResponse) GetGetVersion() *AgentResponse_GetVersion {
 	if x != nil {
 		return x.GetVersion
@@ -722,6 +732,13 @@ func (x *AgentResponse) GetGetVersion() *AgentResponse_GetVersion {
 func (x *AgentResponse) GetGetMetrics() *AgentResponse_GetMetrics {
 	if x != nil {
 		return x.GetMetrics
+	}
+	return nil
+}
+
+func (x *AgentResponse) GetGetLoggingLevel() *AgentResponse_GetLoggingLevel {
+	if x != nil {
+		return x.GetLoggingLevel
 	}
 	return nil
 }
@@ -764,6 +781,13 @@ func (x *AgentResponse) GetGetFrameworks() *AgentResponse_GetFrameworks {
 func (x *AgentResponse) GetGetExecutors() *AgentResponse_GetExecutors {
 	if x != nil {
 		return x.GetExecutors
+	}
+	return nil
+}
+
+func (x *AgentResponse) GetGetOperations() *AgentResponse_GetOperations {
+	if x != nil {
+		return x.GetOperations
 	}
 	return nil
 }
@@ -1656,6 +1680,138 @@ func (x *AgentResponse_GetHealth) GetHealthy() bool {
 	return false
 }
 
+type AgentResponse_GetFlags struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Flags         []*Flag                `protobuf:"bytes,1,rep,name=flags" json:"flags,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AgentResponse_GetFlags) Reset() {
+	*x = AgentResponse_GetFlags{}
+	mi := &file_agent_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AgentResponse_GetFlags) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AgentResponse_GetFlags) ProtoMessage() {}
+
+func (x *AgentResponse_GetFlags) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AgentResponse_GetFlags.ProtoReflect.Descriptor instead.
+func (*AgentResponse_GetFlags) Descriptor() ([]byte, []int) {
+	return file_agent_proto_rawDescGZIP(), []int{1, 1}
+}
+
+func (x *AgentResponse_GetFlags) GetFlags() []*Flag {
+	if x != nil {
+		return x.Flags
+	}
+	return nil
+}
+
+type AgentResponse_GetLoggingLevel struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Level         *uint32                `protobuf:"varint,1,req,name=level" json:"level,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AgentResponse_GetLoggingLevel) Reset() {
+	*x = AgentResponse_GetLoggingLevel{}
+	mi := &file_agent_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AgentResponse_GetLoggingLevel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AgentResponse_GetLoggingLevel) ProtoMessage() {}
+
+func (x *AgentResponse_GetLoggingLevel) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AgentResponse_GetLoggingLevel.ProtoReflect.Descriptor instead.
+func (*AgentResponse_GetLoggingLevel) Descriptor() ([]byte, []int) {
+	return file_agent_proto_rawDescGZIP(), []int{1, 2}
+}
+
+func (x *AgentResponse_GetLoggingLevel) GetLevel() uint32 {
+	if x != nil && x.Level != nil {
+		return *x.Level
+	}
+	return 0
+}
+
+type AgentResponse_GetOperations struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Operations    []*Operation           `protobuf:"bytes,1,rep,name=operations" json:"operations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AgentResponse_GetOperations) Reset() {
+	*x = AgentResponse_GetOperations{}
+	mi := &file_agent_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AgentResponse_GetOperations) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AgentResponse_GetOperations) ProtoMessage() {}
+
+func (x *AgentResponse_GetOperations) ProtoReflect() protoreflect.Message {
+	mi := &file_agent_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AgentResponse_GetOperations.ProtoReflect.Descriptor instead.
+func (*AgentResponse_GetOperations) Descriptor() ([]byte, []int) {
+	return file_agent_proto_rawDescGZIP(), []int{1, 3}
+}
+
+func (x *AgentResponse_GetOperations) GetOperations() []*Operation {
+	if x != nil {
+		return x.Operations
+	}
+	return nil
+}
+
 type AgentResponse_GetVersion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	VersionInfo   *VersionInfo           `protobuf:"bytes,1,req,name=version_info,json=versionInfo" json:"version_info,omitempty"`
@@ -1665,7 +1821,7 @@ type AgentResponse_GetVersion struct {
 
 func (x *AgentResponse_GetVersion) Reset() {
 	*x = AgentResponse_GetVersion{}
-	mi := &file_agent_proto_msgTypes[17]
+	mi := &file_agent_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1677,7 +1833,7 @@ func (x *AgentResponse_GetVersion) String() string {
 func (*AgentResponse_GetVersion) ProtoMessage() {}
 
 func (x *AgentResponse_GetVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[17]
+	mi := &file_agent_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1690,7 +1846,7 @@ func (x *AgentResponse_GetVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetVersion.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetVersion) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 1}
+	return file_agent_proto_rawDescGZIP(), []int{1, 4}
 }
 
 func (x *AgentResponse_GetVersion) GetVersionInfo() *VersionInfo {
@@ -1709,7 +1865,7 @@ type AgentResponse_GetMetrics struct {
 
 func (x *AgentResponse_GetMetrics) Reset() {
 	*x = AgentResponse_GetMetrics{}
-	mi := &file_agent_proto_msgTypes[18]
+	mi := &file_agent_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1877,7 @@ func (x *AgentResponse_GetMetrics) String() string {
 func (*AgentResponse_GetMetrics) ProtoMessage() {}
 
 func (x *AgentResponse_GetMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[18]
+	mi := &file_agent_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1890,7 @@ func (x *AgentResponse_GetMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetMetrics.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetMetrics) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 2}
+	return file_agent_proto_rawDescGZIP(), []int{1, 5}
 }
 
 func (x *AgentResponse_GetMetrics) GetMetrics() []*Metric {
@@ -1753,7 +1909,7 @@ type AgentResponse_ListFiles struct {
 
 func (x *AgentResponse_ListFiles) Reset() {
 	*x = AgentResponse_ListFiles{}
-	mi := &file_agent_proto_msgTypes[19]
+	mi := &file_agent_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1765,7 +1921,7 @@ func (x *AgentResponse_ListFiles) String() string {
 func (*AgentResponse_ListFiles) ProtoMessage() {}
 
 func (x *AgentResponse_ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[19]
+	mi := &file_agent_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1778,7 +1934,7 @@ func (x *AgentResponse_ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_ListFiles.ProtoReflect.Descriptor instead.
 func (*AgentResponse_ListFiles) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 3}
+	return file_agent_proto_rawDescGZIP(), []int{1, 6}
 }
 
 func (x *AgentResponse_ListFiles) GetFileInfos() []*AgentFile {
@@ -1798,7 +1954,7 @@ type AgentResponse_ReadFile struct {
 
 func (x *AgentResponse_ReadFile) Reset() {
 	*x = AgentResponse_ReadFile{}
-	mi := &file_agent_proto_msgTypes[20]
+	mi := &file_agent_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1810,7 +1966,7 @@ func (x *AgentResponse_ReadFile) String() string {
 func (*AgentResponse_ReadFile) ProtoMessage() {}
 
 func (x *AgentResponse_ReadFile) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[20]
+	mi := &file_agent_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1823,7 +1979,7 @@ func (x *AgentResponse_ReadFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_ReadFile.ProtoReflect.Descriptor instead.
 func (*AgentResponse_ReadFile) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 4}
+	return file_agent_proto_rawDescGZIP(), []int{1, 7}
 }
 
 func (x *AgentResponse_ReadFile) GetSize() uint64 {
@@ -1851,7 +2007,7 @@ type AgentResponse_GetState struct {
 
 func (x *AgentResponse_GetState) Reset() {
 	*x = AgentResponse_GetState{}
-	mi := &file_agent_proto_msgTypes[21]
+	mi := &file_agent_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1863,7 +2019,7 @@ func (x *AgentResponse_GetState) String() string {
 func (*AgentResponse_GetState) ProtoMessage() {}
 
 func (x *AgentResponse_GetState) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[21]
+	mi := &file_agent_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1876,7 +2032,7 @@ func (x *AgentResponse_GetState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetState.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetState) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 5}
+	return file_agent_proto_rawDescGZIP(), []int{1, 8}
 }
 
 func (x *AgentResponse_GetState) GetGetTasks() *AgentResponse_GetTasks {
@@ -1909,7 +2065,7 @@ type AgentResponse_GetContainers struct {
 
 func (x *AgentResponse_GetContainers) Reset() {
 	*x = AgentResponse_GetContainers{}
-	mi := &file_agent_proto_msgTypes[22]
+	mi := &file_agent_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1921,7 +2077,7 @@ func (x *AgentResponse_GetContainers) String() string {
 func (*AgentResponse_GetContainers) ProtoMessage() {}
 
 func (x *AgentResponse_GetContainers) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[22]
+	mi := &file_agent_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1934,7 +2090,7 @@ func (x *AgentResponse_GetContainers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetContainers.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetContainers) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 6}
+	return file_agent_proto_rawDescGZIP(), []int{1, 9}
 }
 
 func (x *AgentResponse_GetContainers) GetContainers() []*AgentResponse_GetContainers_Container {
@@ -1954,7 +2110,7 @@ type AgentResponse_GetFrameworks struct {
 
 func (x *AgentResponse_GetFrameworks) Reset() {
 	*x = AgentResponse_GetFrameworks{}
-	mi := &file_agent_proto_msgTypes[23]
+	mi := &file_agent_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1966,7 +2122,7 @@ func (x *AgentResponse_GetFrameworks) String() string {
 func (*AgentResponse_GetFrameworks) ProtoMessage() {}
 
 func (x *AgentResponse_GetFrameworks) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[23]
+	mi := &file_agent_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1979,7 +2135,7 @@ func (x *AgentResponse_GetFrameworks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetFrameworks.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetFrameworks) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 7}
+	return file_agent_proto_rawDescGZIP(), []int{1, 10}
 }
 
 func (x *AgentResponse_GetFrameworks) GetFrameworks() []*AgentResponse_GetFrameworks_Framework {
@@ -2006,7 +2162,7 @@ type AgentResponse_GetExecutors struct {
 
 func (x *AgentResponse_GetExecutors) Reset() {
 	*x = AgentResponse_GetExecutors{}
-	mi := &file_agent_proto_msgTypes[24]
+	mi := &file_agent_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2174,7 @@ func (x *AgentResponse_GetExecutors) String() string {
 func (*AgentResponse_GetExecutors) ProtoMessage() {}
 
 func (x *AgentResponse_GetExecutors) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[24]
+	mi := &file_agent_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2187,7 @@ func (x *AgentResponse_GetExecutors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetExecutors.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetExecutors) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 8}
+	return file_agent_proto_rawDescGZIP(), []int{1, 11}
 }
 
 func (x *AgentResponse_GetExecutors) GetExecutors() []*AgentResponse_GetExecutors_Executor {
@@ -2061,7 +2217,7 @@ type AgentResponse_GetTasks struct {
 
 func (x *AgentResponse_GetTasks) Reset() {
 	*x = AgentResponse_GetTasks{}
-	mi := &file_agent_proto_msgTypes[25]
+	mi := &file_agent_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2229,7 @@ func (x *AgentResponse_GetTasks) String() string {
 func (*AgentResponse_GetTasks) ProtoMessage() {}
 
 func (x *AgentResponse_GetTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[25]
+	mi := &file_agent_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2242,7 @@ func (x *AgentResponse_GetTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetTasks.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetTasks) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 9}
+	return file_agent_proto_rawDescGZIP(), []int{1, 12}
 }
 
 func (x *AgentResponse_GetTasks) GetPendingTasks() []*Task {
@@ -2135,7 +2291,7 @@ type AgentResponse_GetAgent struct {
 
 func (x *AgentResponse_GetAgent) Reset() {
 	*x = AgentResponse_GetAgent{}
-	mi := &file_agent_proto_msgTypes[26]
+	mi := &file_agent_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2147,7 +2303,7 @@ func (x *AgentResponse_GetAgent) String() string {
 func (*AgentResponse_GetAgent) ProtoMessage() {}
 
 func (x *AgentResponse_GetAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[26]
+	mi := &file_agent_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2160,7 +2316,7 @@ func (x *AgentResponse_GetAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_GetAgent.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetAgent) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 10}
+	return file_agent_proto_rawDescGZIP(), []int{1, 13}
 }
 
 func (x *AgentResponse_GetAgent) GetAgentInfo() *AgentInfo {
@@ -2197,7 +2353,7 @@ type AgentResponse_WaitNestedContainer struct {
 
 func (x *AgentResponse_WaitNestedContainer) Reset() {
 	*x = AgentResponse_WaitNestedContainer{}
-	mi := &file_agent_proto_msgTypes[27]
+	mi := &file_agent_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2209,7 +2365,7 @@ func (x *AgentResponse_WaitNestedContainer) String() string {
 func (*AgentResponse_WaitNestedContainer) ProtoMessage() {}
 
 func (x *AgentResponse_WaitNestedContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[27]
+	mi := &file_agent_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2222,7 +2378,7 @@ func (x *AgentResponse_WaitNestedContainer) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use AgentResponse_WaitNestedContainer.ProtoReflect.Descriptor instead.
 func (*AgentResponse_WaitNestedContainer) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 11}
+	return file_agent_proto_rawDescGZIP(), []int{1, 14}
 }
 
 func (x *AgentResponse_WaitNestedContainer) GetExitStatus() int32 {
@@ -2273,7 +2429,7 @@ type AgentResponse_WaitContainer struct {
 
 func (x *AgentResponse_WaitContainer) Reset() {
 	*x = AgentResponse_WaitContainer{}
-	mi := &file_agent_proto_msgTypes[28]
+	mi := &file_agent_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2441,7 @@ func (x *AgentResponse_WaitContainer) String() string {
 func (*AgentResponse_WaitContainer) ProtoMessage() {}
 
 func (x *AgentResponse_WaitContainer) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[28]
+	mi := &file_agent_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +2454,7 @@ func (x *AgentResponse_WaitContainer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentResponse_WaitContainer.ProtoReflect.Descriptor instead.
 func (*AgentResponse_WaitContainer) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 12}
+	return file_agent_proto_rawDescGZIP(), []int{1, 15}
 }
 
 func (x *AgentResponse_WaitContainer) GetExitStatus() int32 {
@@ -2350,7 +2506,7 @@ type AgentResponse_GetContainers_Container struct {
 
 func (x *AgentResponse_GetContainers_Container) Reset() {
 	*x = AgentResponse_GetContainers_Container{}
-	mi := &file_agent_proto_msgTypes[29]
+	mi := &file_agent_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2362,7 +2518,7 @@ func (x *AgentResponse_GetContainers_Container) String() string {
 func (*AgentResponse_GetContainers_Container) ProtoMessage() {}
 
 func (x *AgentResponse_GetContainers_Container) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[29]
+	mi := &file_agent_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2375,7 +2531,7 @@ func (x *AgentResponse_GetContainers_Container) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use AgentResponse_GetContainers_Container.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetContainers_Container) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 6, 0}
+	return file_agent_proto_rawDescGZIP(), []int{1, 9, 0}
 }
 
 func (x *AgentResponse_GetContainers_Container) GetFrameworkId() *FrameworkID {
@@ -2429,7 +2585,7 @@ type AgentResponse_GetFrameworks_Framework struct {
 
 func (x *AgentResponse_GetFrameworks_Framework) Reset() {
 	*x = AgentResponse_GetFrameworks_Framework{}
-	mi := &file_agent_proto_msgTypes[30]
+	mi := &file_agent_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2597,7 @@ func (x *AgentResponse_GetFrameworks_Framework) String() string {
 func (*AgentResponse_GetFrameworks_Framework) ProtoMessage() {}
 
 func (x *AgentResponse_GetFrameworks_Framework) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[30]
+	mi := &file_agent_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2610,7 @@ func (x *AgentResponse_GetFrameworks_Framework) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use AgentResponse_GetFrameworks_Framework.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetFrameworks_Framework) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 7, 0}
+	return file_agent_proto_rawDescGZIP(), []int{1, 10, 0}
 }
 
 func (x *AgentResponse_GetFrameworks_Framework) GetFrameworkInfo() *FrameworkInfo {
@@ -2473,7 +2629,7 @@ type AgentResponse_GetExecutors_Executor struct {
 
 func (x *AgentResponse_GetExecutors_Executor) Reset() {
 	*x = AgentResponse_GetExecutors_Executor{}
-	mi := &file_agent_proto_msgTypes[31]
+	mi := &file_agent_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +2641,7 @@ func (x *AgentResponse_GetExecutors_Executor) String() string {
 func (*AgentResponse_GetExecutors_Executor) ProtoMessage() {}
 
 func (x *AgentResponse_GetExecutors_Executor) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[31]
+	mi := &file_agent_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +2654,7 @@ func (x *AgentResponse_GetExecutors_Executor) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use AgentResponse_GetExecutors_Executor.ProtoReflect.Descriptor instead.
 func (*AgentResponse_GetExecutors_Executor) Descriptor() ([]byte, []int) {
-	return file_agent_proto_rawDescGZIP(), []int{1, 8, 0}
+	return file_agent_proto_rawDescGZIP(), []int{1, 11, 0}
 }
 
 func (x *AgentResponse_GetExecutors_Executor) GetExecutorInfo() *ExecutorInfo {
@@ -2518,7 +2674,7 @@ type ProcessIO_Data struct {
 
 func (x *ProcessIO_Data) Reset() {
 	*x = ProcessIO_Data{}
-	mi := &file_agent_proto_msgTypes[32]
+	mi := &file_agent_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2530,7 +2686,7 @@ func (x *ProcessIO_Data) String() string {
 func (*ProcessIO_Data) ProtoMessage() {}
 
 func (x *ProcessIO_Data) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[32]
+	mi := &file_agent_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2571,7 +2727,7 @@ type ProcessIO_Control struct {
 
 func (x *ProcessIO_Control) Reset() {
 	*x = ProcessIO_Control{}
-	mi := &file_agent_proto_msgTypes[33]
+	mi := &file_agent_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2583,7 +2739,7 @@ func (x *ProcessIO_Control) String() string {
 func (*ProcessIO_Control) ProtoMessage() {}
 
 func (x *ProcessIO_Control) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[33]
+	mi := &file_agent_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2629,7 +2785,7 @@ type ProcessIO_Control_Heartbeat struct {
 
 func (x *ProcessIO_Control_Heartbeat) Reset() {
 	*x = ProcessIO_Control_Heartbeat{}
-	mi := &file_agent_proto_msgTypes[34]
+	mi := &file_agent_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +2797,7 @@ func (x *ProcessIO_Control_Heartbeat) String() string {
 func (*ProcessIO_Control_Heartbeat) ProtoMessage() {}
 
 func (x *ProcessIO_Control_Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_agent_proto_msgTypes[34]
+	mi := &file_agent_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2668,7 +2824,7 @@ var File_agent_proto protoreflect.FileDescriptor
 
 const file_agent_proto_rawDesc = "" +
 	"\n" +
-	"\vagent.proto\x12\x0emesos.v1.agent\x1a\vmesos.proto\"\xd0\x17\n" +
+	"\vagent.proto\x12\x0emesos.v1.agent\x1a\vmesos.proto\x1a\x0eoperator.proto\"\xd0\x17\n" +
 	"\tAgentCall\x122\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1e.mesos.v1.agent.AgentCall.TypeR\x04type\x12B\n" +
 	"\n" +
@@ -2756,15 +2912,17 @@ const file_agent_proto_rawDesc = "" +
 	"\x1fUPDATE_RESOURCE_PROVIDER_CONFIG\x10\x1c\x12#\n" +
 	"\x1fREMOVE_RESOURCE_PROVIDER_CONFIG\x10\x1d\x12\x1f\n" +
 	"\x1bMARK_RESOURCE_PROVIDER_GONE\x10 \x12\x10\n" +
-	"\fPRUNE_IMAGES\x10\x1e\"\x86\x1f\n" +
+	"\fPRUNE_IMAGES\x10\x1e\"\xa9\"\n" +
 	"\rAgentResponse\x126\n" +
 	"\x04type\x18\x01 \x01(\x0e2\".mesos.v1.agent.AgentResponse.TypeR\x04type\x12F\n" +
 	"\n" +
-	"get_health\x18\x02 \x01(\v2'.mesos.v1.agent.AgentResponse.GetHealthR\tgetHealth\x12I\n" +
+	"get_health\x18\x02 \x01(\v2'.mesos.v1.agent.AgentResponse.GetHealthR\tgetHealth\x12C\n" +
+	"\tget_flags\x18\x03 \x01(\v2&.mesos.v1.agent.AgentResponse.GetFlagsR\bgetFlags\x12I\n" +
 	"\vget_version\x18\x04 \x01(\v2(.mesos.v1.agent.AgentResponse.GetVersionR\n" +
 	"getVersion\x12I\n" +
 	"\vget_metrics\x18\x05 \x01(\v2(.mesos.v1.agent.AgentResponse.GetMetricsR\n" +
-	"getMetrics\x12F\n" +
+	"getMetrics\x12Y\n" +
+	"\x11get_logging_level\x18\x06 \x01(\v2-.mesos.v1.agent.AgentResponse.GetLoggingLevelR\x0fgetLoggingLevel\x12F\n" +
 	"\n" +
 	"list_files\x18\a \x01(\v2'.mesos.v1.agent.AgentResponse.ListFilesR\tlistFiles\x12C\n" +
 	"\tread_file\x18\b \x01(\v2&.mesos.v1.agent.AgentResponse.ReadFileR\breadFile\x12C\n" +
@@ -2772,13 +2930,22 @@ const file_agent_proto_rawDesc = "" +
 	"\x0eget_containers\x18\n" +
 	" \x01(\v2+.mesos.v1.agent.AgentResponse.GetContainersR\rgetContainers\x12R\n" +
 	"\x0eget_frameworks\x18\v \x01(\v2+.mesos.v1.agent.AgentResponse.GetFrameworksR\rgetFrameworks\x12O\n" +
-	"\rget_executors\x18\f \x01(\v2*.mesos.v1.agent.AgentResponse.GetExecutorsR\fgetExecutors\x12C\n" +
+	"\rget_executors\x18\f \x01(\v2*.mesos.v1.agent.AgentResponse.GetExecutorsR\fgetExecutors\x12R\n" +
+	"\x0eget_operations\x18\x12 \x01(\v2+.mesos.v1.agent.AgentResponse.GetOperationsR\rgetOperations\x12C\n" +
 	"\tget_tasks\x18\r \x01(\v2&.mesos.v1.agent.AgentResponse.GetTasksR\bgetTasks\x12C\n" +
 	"\tget_agent\x18\x0f \x01(\v2&.mesos.v1.agent.AgentResponse.GetAgentR\bgetAgent\x12e\n" +
 	"\x15wait_nested_container\x18\x0e \x01(\v21.mesos.v1.agent.AgentResponse.WaitNestedContainerR\x13waitNestedContainer\x12R\n" +
 	"\x0ewait_container\x18\x10 \x01(\v2+.mesos.v1.agent.AgentResponse.WaitContainerR\rwaitContainer\x1a%\n" +
 	"\tGetHealth\x12\x18\n" +
-	"\ahealthy\x18\x01 \x02(\bR\ahealthy\x1aF\n" +
+	"\ahealthy\x18\x01 \x02(\bR\ahealthy\x1a7\n" +
+	"\bGetFlags\x12+\n" +
+	"\x05flags\x18\x01 \x03(\v2\x15.mesos.v1.master.FlagR\x05flags\x1a'\n" +
+	"\x0fGetLoggingLevel\x12\x14\n" +
+	"\x05level\x18\x01 \x02(\rR\x05level\x1aK\n" +
+	"\rGetOperations\x12:\n" +
+	"\n" +
+	"operations\x18\x01 \x03(\v2\x1a.mesos.v1.master.OperationR\n" +
+	"operations\x1aF\n" +
 	"\n" +
 	"GetVersion\x128\n" +
 	"\fversion_info\x18\x01 \x02(\v2\x15.mesos.v1.VersionInfoR\vversionInfo\x1a8\n" +
@@ -2931,7 +3098,7 @@ func file_agent_proto_rawDescGZIP() []byte {
 }
 
 var file_agent_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_agent_proto_goTypes = []any{
 	(AgentCall_Type)(0),                            // 0: mesos.v1.agent.AgentCall.Type
 	(AgentCall_AttachContainerInput_Type)(0),       // 1: mesos.v1.agent.AgentCall.AttachContainerInput.Type
@@ -2956,43 +3123,48 @@ var file_agent_proto_goTypes = []any{
 	(*AgentCall_KillContainer)(nil),                // 20: mesos.v1.agent.AgentCall.KillContainer
 	(*AgentCall_RemoveContainer)(nil),              // 21: mesos.v1.agent.AgentCall.RemoveContainer
 	(*AgentResponse_GetHealth)(nil),                // 22: mesos.v1.agent.AgentResponse.GetHealth
-	(*AgentResponse_GetVersion)(nil),               // 23: mesos.v1.agent.AgentResponse.GetVersion
-	(*AgentResponse_GetMetrics)(nil),               // 24: mesos.v1.agent.AgentResponse.GetMetrics
-	(*AgentResponse_ListFiles)(nil),                // 25: mesos.v1.agent.AgentResponse.ListFiles
-	(*AgentResponse_ReadFile)(nil),                 // 26: mesos.v1.agent.AgentResponse.ReadFile
-	(*AgentResponse_GetState)(nil),                 // 27: mesos.v1.agent.AgentResponse.GetState
-	(*AgentResponse_GetContainers)(nil),            // 28: mesos.v1.agent.AgentResponse.GetContainers
-	(*AgentResponse_GetFrameworks)(nil),            // 29: mesos.v1.agent.AgentResponse.GetFrameworks
-	(*AgentResponse_GetExecutors)(nil),             // 30: mesos.v1.agent.AgentResponse.GetExecutors
-	(*AgentResponse_GetTasks)(nil),                 // 31: mesos.v1.agent.AgentResponse.GetTasks
-	(*AgentResponse_GetAgent)(nil),                 // 32: mesos.v1.agent.AgentResponse.GetAgent
-	(*AgentResponse_WaitNestedContainer)(nil),      // 33: mesos.v1.agent.AgentResponse.WaitNestedContainer
-	(*AgentResponse_WaitContainer)(nil),            // 34: mesos.v1.agent.AgentResponse.WaitContainer
-	(*AgentResponse_GetContainers_Container)(nil),  // 35: mesos.v1.agent.AgentResponse.GetContainers.Container
-	(*AgentResponse_GetFrameworks_Framework)(nil),  // 36: mesos.v1.agent.AgentResponse.GetFrameworks.Framework
-	(*AgentResponse_GetExecutors_Executor)(nil),    // 37: mesos.v1.agent.AgentResponse.GetExecutors.Executor
-	(*ProcessIO_Data)(nil),                         // 38: mesos.v1.agent.ProcessIO.Data
-	(*ProcessIO_Control)(nil),                      // 39: mesos.v1.agent.ProcessIO.Control
-	(*ProcessIO_Control_Heartbeat)(nil),            // 40: mesos.v1.agent.ProcessIO.Control.Heartbeat
-	(*TimeInfo)(nil),                               // 41: mesos.v1.TimeInfo
-	(*ContainerID)(nil),                            // 42: mesos.v1.ContainerID
-	(*CommandInfo)(nil),                            // 43: mesos.v1.CommandInfo
-	(*ContainerInfo)(nil),                          // 44: mesos.v1.ContainerInfo
-	(*VersionInfo)(nil),                            // 45: mesos.v1.VersionInfo
-	(*Metric)(nil),                                 // 46: mesos.v1.Metric
-	(*Task)(nil),                                   // 47: mesos.v1.Task
-	(*AgentInfo)(nil),                              // 48: mesos.v1.AgentInfo
-	(*DrainConfig)(nil),                            // 49: mesos.v1.DrainConfig
-	(TaskState)(0),                                 // 50: mesos.v1.TaskState
-	(TaskStatus_Reason)(0),                         // 51: mesos.v1.TaskStatus.Reason
-	(*TaskResourceLimitation)(nil),                 // 52: mesos.v1.TaskResourceLimitation
-	(*FrameworkID)(nil),                            // 53: mesos.v1.FrameworkID
-	(*ExecutorID)(nil),                             // 54: mesos.v1.ExecutorID
-	(*ContainerStatus)(nil),                        // 55: mesos.v1.ContainerStatus
-	(*FrameworkInfo)(nil),                          // 56: mesos.v1.FrameworkInfo
-	(*ExecutorInfo)(nil),                           // 57: mesos.v1.ExecutorInfo
-	(*TTYInfo)(nil),                                // 58: mesos.v1.TTYInfo
-	(*DurationInfo)(nil),                           // 59: mesos.v1.DurationInfo
+	(*AgentResponse_GetFlags)(nil),                 // 23: mesos.v1.agent.AgentResponse.GetFlags
+	(*AgentResponse_GetLoggingLevel)(nil),          // 24: mesos.v1.agent.AgentResponse.GetLoggingLevel
+	(*AgentResponse_GetOperations)(nil),            // 25: mesos.v1.agent.AgentResponse.GetOperations
+	(*AgentResponse_GetVersion)(nil),               // 26: mesos.v1.agent.AgentResponse.GetVersion
+	(*AgentResponse_GetMetrics)(nil),               // 27: mesos.v1.agent.AgentResponse.GetMetrics
+	(*AgentResponse_ListFiles)(nil),                // 28: mesos.v1.agent.AgentResponse.ListFiles
+	(*AgentResponse_ReadFile)(nil),                 // 29: mesos.v1.agent.AgentResponse.ReadFile
+	(*AgentResponse_GetState)(nil),                 // 30: mesos.v1.agent.AgentResponse.GetState
+	(*AgentResponse_GetContainers)(nil),            // 31: mesos.v1.agent.AgentResponse.GetContainers
+	(*AgentResponse_GetFrameworks)(nil),            // 32: mesos.v1.agent.AgentResponse.GetFrameworks
+	(*AgentResponse_GetExecutors)(nil),             // 33: mesos.v1.agent.AgentResponse.GetExecutors
+	(*AgentResponse_GetTasks)(nil),                 // 34: mesos.v1.agent.AgentResponse.GetTasks
+	(*AgentResponse_GetAgent)(nil),                 // 35: mesos.v1.agent.AgentResponse.GetAgent
+	(*AgentResponse_WaitNestedContainer)(nil),      // 36: mesos.v1.agent.AgentResponse.WaitNestedContainer
+	(*AgentResponse_WaitContainer)(nil),            // 37: mesos.v1.agent.AgentResponse.WaitContainer
+	(*AgentResponse_GetContainers_Container)(nil),  // 38: mesos.v1.agent.AgentResponse.GetContainers.Container
+	(*AgentResponse_GetFrameworks_Framework)(nil),  // 39: mesos.v1.agent.AgentResponse.GetFrameworks.Framework
+	(*AgentResponse_GetExecutors_Executor)(nil),    // 40: mesos.v1.agent.AgentResponse.GetExecutors.Executor
+	(*ProcessIO_Data)(nil),                         // 41: mesos.v1.agent.ProcessIO.Data
+	(*ProcessIO_Control)(nil),                      // 42: mesos.v1.agent.ProcessIO.Control
+	(*ProcessIO_Control_Heartbeat)(nil),            // 43: mesos.v1.agent.ProcessIO.Control.Heartbeat
+	(*TimeInfo)(nil),                               // 44: mesos.v1.TimeInfo
+	(*ContainerID)(nil),                            // 45: mesos.v1.ContainerID
+	(*CommandInfo)(nil),                            // 46: mesos.v1.CommandInfo
+	(*ContainerInfo)(nil),                          // 47: mesos.v1.ContainerInfo
+	(*Flag)(nil),                                   // 48: mesos.v1.master.Flag
+	(*Operation)(nil),                              // 49: mesos.v1.master.Operation
+	(*VersionInfo)(nil),                            // 50: mesos.v1.VersionInfo
+	(*Metric)(nil),                                 // 51: mesos.v1.Metric
+	(*Task)(nil),                                   // 52: mesos.v1.Task
+	(*AgentInfo)(nil),                              // 53: mesos.v1.AgentInfo
+	(*DrainConfig)(nil),                            // 54: mesos.v1.DrainConfig
+	(TaskState)(0),                                 // 55: mesos.v1.TaskState
+	(TaskStatus_Reason)(0),                         // 56: mesos.v1.TaskStatus.Reason
+	(*TaskResourceLimitation)(nil),                 // 57: mesos.v1.TaskResourceLimitation
+	(*FrameworkID)(nil),                            // 58: mesos.v1.FrameworkID
+	(*ExecutorID)(nil),                             // 59: mesos.v1.ExecutorID
+	(*ContainerStatus)(nil),                        // 60: mesos.v1.ContainerStatus
+	(*FrameworkInfo)(nil),                          // 61: mesos.v1.FrameworkInfo
+	(*ExecutorInfo)(nil),                           // 62: mesos.v1.ExecutorInfo
+	(*TTYInfo)(nil),                                // 63: mesos.v1.TTYInfo
+	(*DurationInfo)(nil),                           // 64: mesos.v1.DurationInfo
 }
 var file_agent_proto_depIdxs = []int32{
 	0,  // 0: mesos.v1.agent.AgentCall.type:type_name -> mesos.v1.agent.AgentCall.Type
@@ -3009,77 +3181,82 @@ var file_agent_proto_depIdxs = []int32{
 	21, // 11: mesos.v1.agent.AgentCall.remove_container:type_name -> mesos.v1.agent.AgentCall.RemoveContainer
 	2,  // 12: mesos.v1.agent.AgentResponse.type:type_name -> mesos.v1.agent.AgentResponse.Type
 	22, // 13: mesos.v1.agent.AgentResponse.get_health:type_name -> mesos.v1.agent.AgentResponse.GetHealth
-	23, // 14: mesos.v1.agent.AgentResponse.get_version:type_name -> mesos.v1.agent.AgentResponse.GetVersion
-	24, // 15: mesos.v1.agent.AgentResponse.get_metrics:type_name -> mesos.v1.agent.AgentResponse.GetMetrics
-	25, // 16: mesos.v1.agent.AgentResponse.list_files:type_name -> mesos.v1.agent.AgentResponse.ListFiles
-	26, // 17: mesos.v1.agent.AgentResponse.read_file:type_name -> mesos.v1.agent.AgentResponse.ReadFile
-	27, // 18: mesos.v1.agent.AgentResponse.get_state:type_name -> mesos.v1.agent.AgentResponse.GetState
-	28, // 19: mesos.v1.agent.AgentResponse.get_containers:type_name -> mesos.v1.agent.AgentResponse.GetContainers
-	29, // 20: mesos.v1.agent.AgentResponse.get_frameworks:type_name -> mesos.v1.agent.AgentResponse.GetFrameworks
-	30, // 21: mesos.v1.agent.AgentResponse.get_executors:type_name -> mesos.v1.agent.AgentResponse.GetExecutors
-	31, // 22: mesos.v1.agent.AgentResponse.get_tasks:type_name -> mesos.v1.agent.AgentResponse.GetTasks
-	32, // 23: mesos.v1.agent.AgentResponse.get_agent:type_name -> mesos.v1.agent.AgentResponse.GetAgent
-	33, // 24: mesos.v1.agent.AgentResponse.wait_nested_container:type_name -> mesos.v1.agent.AgentResponse.WaitNestedContainer
-	34, // 25: mesos.v1.agent.AgentResponse.wait_container:type_name -> mesos.v1.agent.AgentResponse.WaitContainer
-	3,  // 26: mesos.v1.agent.ProcessIO.type:type_name -> mesos.v1.agent.ProcessIO.Type
-	38, // 27: mesos.v1.agent.ProcessIO.data:type_name -> mesos.v1.agent.ProcessIO.Data
-	39, // 28: mesos.v1.agent.ProcessIO.control:type_name -> mesos.v1.agent.ProcessIO.Control
-	41, // 29: mesos.v1.agent.AgentFile.mtime:type_name -> mesos.v1.TimeInfo
-	42, // 30: mesos.v1.agent.AgentCall.WaitNestedContainer.container_id:type_name -> mesos.v1.ContainerID
-	42, // 31: mesos.v1.agent.AgentCall.KillNestedContainer.container_id:type_name -> mesos.v1.ContainerID
-	42, // 32: mesos.v1.agent.AgentCall.RemoveNestedContainer.container_id:type_name -> mesos.v1.ContainerID
-	42, // 33: mesos.v1.agent.AgentCall.LaunchNestedContainerSession.container_id:type_name -> mesos.v1.ContainerID
-	43, // 34: mesos.v1.agent.AgentCall.LaunchNestedContainerSession.command:type_name -> mesos.v1.CommandInfo
-	44, // 35: mesos.v1.agent.AgentCall.LaunchNestedContainerSession.container:type_name -> mesos.v1.ContainerInfo
-	1,  // 36: mesos.v1.agent.AgentCall.AttachContainerInput.type:type_name -> mesos.v1.agent.AgentCall.AttachContainerInput.Type
-	42, // 37: mesos.v1.agent.AgentCall.AttachContainerInput.container_id:type_name -> mesos.v1.ContainerID
-	8,  // 38: mesos.v1.agent.AgentCall.AttachContainerInput.process_io:type_name -> mesos.v1.agent.ProcessIO
-	42, // 39: mesos.v1.agent.AgentCall.AttachContainerOutput.container_id:type_name -> mesos.v1.ContainerID
-	42, // 40: mesos.v1.agent.AgentCall.WaitContainer.container_id:type_name -> mesos.v1.ContainerID
-	42, // 41: mesos.v1.agent.AgentCall.KillContainer.container_id:type_name -> mesos.v1.ContainerID
-	42, // 42: mesos.v1.agent.AgentCall.RemoveContainer.container_id:type_name -> mesos.v1.ContainerID
-	45, // 43: mesos.v1.agent.AgentResponse.GetVersion.version_info:type_name -> mesos.v1.VersionInfo
-	46, // 44: mesos.v1.agent.AgentResponse.GetMetrics.metrics:type_name -> mesos.v1.Metric
-	9,  // 45: mesos.v1.agent.AgentResponse.ListFiles.file_infos:type_name -> mesos.v1.agent.AgentFile
-	31, // 46: mesos.v1.agent.AgentResponse.GetState.get_tasks:type_name -> mesos.v1.agent.AgentResponse.GetTasks
-	30, // 47: mesos.v1.agent.AgentResponse.GetState.get_executors:type_name -> mesos.v1.agent.AgentResponse.GetExecutors
-	29, // 48: mesos.v1.agent.AgentResponse.GetState.get_frameworks:type_name -> mesos.v1.agent.AgentResponse.GetFrameworks
-	35, // 49: mesos.v1.agent.AgentResponse.GetContainers.containers:type_name -> mesos.v1.agent.AgentResponse.GetContainers.Container
-	36, // 50: mesos.v1.agent.AgentResponse.GetFrameworks.frameworks:type_name -> mesos.v1.agent.AgentResponse.GetFrameworks.Framework
-	36, // 51: mesos.v1.agent.AgentResponse.GetFrameworks.completed_frameworks:type_name -> mesos.v1.agent.AgentResponse.GetFrameworks.Framework
-	37, // 52: mesos.v1.agent.AgentResponse.GetExecutors.executors:type_name -> mesos.v1.agent.AgentResponse.GetExecutors.Executor
-	37, // 53: mesos.v1.agent.AgentResponse.GetExecutors.completed_executors:type_name -> mesos.v1.agent.AgentResponse.GetExecutors.Executor
-	47, // 54: mesos.v1.agent.AgentResponse.GetTasks.pending_tasks:type_name -> mesos.v1.Task
-	47, // 55: mesos.v1.agent.AgentResponse.GetTasks.queued_tasks:type_name -> mesos.v1.Task
-	47, // 56: mesos.v1.agent.AgentResponse.GetTasks.launched_tasks:type_name -> mesos.v1.Task
-	47, // 57: mesos.v1.agent.AgentResponse.GetTasks.terminated_tasks:type_name -> mesos.v1.Task
-	47, // 58: mesos.v1.agent.AgentResponse.GetTasks.completed_tasks:type_name -> mesos.v1.Task
-	48, // 59: mesos.v1.agent.AgentResponse.GetAgent.agent_info:type_name -> mesos.v1.AgentInfo
-	49, // 60: mesos.v1.agent.AgentResponse.GetAgent.drain_config:type_name -> mesos.v1.DrainConfig
-	41, // 61: mesos.v1.agent.AgentResponse.GetAgent.estimated_drain_start_time:type_name -> mesos.v1.TimeInfo
-	50, // 62: mesos.v1.agent.AgentResponse.WaitNestedContainer.state:type_name -> mesos.v1.TaskState
-	51, // 63: mesos.v1.agent.AgentResponse.WaitNestedContainer.reason:type_name -> mesos.v1.TaskStatus.Reason
-	52, // 64: mesos.v1.agent.AgentResponse.WaitNestedContainer.limitation:type_name -> mesos.v1.TaskResourceLimitation
-	50, // 65: mesos.v1.agent.AgentResponse.WaitContainer.state:type_name -> mesos.v1.TaskState
-	51, // 66: mesos.v1.agent.AgentResponse.WaitContainer.reason:type_name -> mesos.v1.TaskStatus.Reason
-	52, // 67: mesos.v1.agent.AgentResponse.WaitContainer.limitation:type_name -> mesos.v1.TaskResourceLimitation
-	53, // 68: mesos.v1.agent.AgentResponse.GetContainers.Container.framework_id:type_name -> mesos.v1.FrameworkID
-	54, // 69: mesos.v1.agent.AgentResponse.GetContainers.Container.executor_id:type_name -> mesos.v1.ExecutorID
-	42, // 70: mesos.v1.agent.AgentResponse.GetContainers.Container.container_id:type_name -> mesos.v1.ContainerID
-	55, // 71: mesos.v1.agent.AgentResponse.GetContainers.Container.container_status:type_name -> mesos.v1.ContainerStatus
-	10, // 72: mesos.v1.agent.AgentResponse.GetContainers.Container.resource_statistics:type_name -> mesos.v1.agent.AgentStatistics
-	56, // 73: mesos.v1.agent.AgentResponse.GetFrameworks.Framework.framework_info:type_name -> mesos.v1.FrameworkInfo
-	57, // 74: mesos.v1.agent.AgentResponse.GetExecutors.Executor.executor_info:type_name -> mesos.v1.ExecutorInfo
-	4,  // 75: mesos.v1.agent.ProcessIO.Data.type:type_name -> mesos.v1.agent.ProcessIO.Data.Type
-	5,  // 76: mesos.v1.agent.ProcessIO.Control.type:type_name -> mesos.v1.agent.ProcessIO.Control.Type
-	58, // 77: mesos.v1.agent.ProcessIO.Control.tty_info:type_name -> mesos.v1.TTYInfo
-	40, // 78: mesos.v1.agent.ProcessIO.Control.heartbeat:type_name -> mesos.v1.agent.ProcessIO.Control.Heartbeat
-	59, // 79: mesos.v1.agent.ProcessIO.Control.Heartbeat.interval:type_name -> mesos.v1.DurationInfo
-	80, // [80:80] is the sub-list for method output_type
-	80, // [80:80] is the sub-list for method input_type
-	80, // [80:80] is the sub-list for extension type_name
-	80, // [80:80] is the sub-list for extension extendee
-	0,  // [0:80] is the sub-list for field type_name
+	23, // 14: mesos.v1.agent.AgentResponse.get_flags:type_name -> mesos.v1.agent.AgentResponse.GetFlags
+	26, // 15: mesos.v1.agent.AgentResponse.get_version:type_name -> mesos.v1.agent.AgentResponse.GetVersion
+	27, // 16: mesos.v1.agent.AgentResponse.get_metrics:type_name -> mesos.v1.agent.AgentResponse.GetMetrics
+	24, // 17: mesos.v1.agent.AgentResponse.get_logging_level:type_name -> mesos.v1.agent.AgentResponse.GetLoggingLevel
+	28, // 18: mesos.v1.agent.AgentResponse.list_files:type_name -> mesos.v1.agent.AgentResponse.ListFiles
+	29, // 19: mesos.v1.agent.AgentResponse.read_file:type_name -> mesos.v1.agent.AgentResponse.ReadFile
+	30, // 20: mesos.v1.agent.AgentResponse.get_state:type_name -> mesos.v1.agent.AgentResponse.GetState
+	31, // 21: mesos.v1.agent.AgentResponse.get_containers:type_name -> mesos.v1.agent.AgentResponse.GetContainers
+	32, // 22: mesos.v1.agent.AgentResponse.get_frameworks:type_name -> mesos.v1.agent.AgentResponse.GetFrameworks
+	33, // 23: mesos.v1.agent.AgentResponse.get_executors:type_name -> mesos.v1.agent.AgentResponse.GetExecutors
+	25, // 24: mesos.v1.agent.AgentResponse.get_operations:type_name -> mesos.v1.agent.AgentResponse.GetOperations
+	34, // 25: mesos.v1.agent.AgentResponse.get_tasks:type_name -> mesos.v1.agent.AgentResponse.GetTasks
+	35, // 26: mesos.v1.agent.AgentResponse.get_agent:type_name -> mesos.v1.agent.AgentResponse.GetAgent
+	36, // 27: mesos.v1.agent.AgentResponse.wait_nested_container:type_name -> mesos.v1.agent.AgentResponse.WaitNestedContainer
+	37, // 28: mesos.v1.agent.AgentResponse.wait_container:type_name -> mesos.v1.agent.AgentResponse.WaitContainer
+	3,  // 29: mesos.v1.agent.ProcessIO.type:type_name -> mesos.v1.agent.ProcessIO.Type
+	41, // 30: mesos.v1.agent.ProcessIO.data:type_name -> mesos.v1.agent.ProcessIO.Data
+	42, // 31: mesos.v1.agent.ProcessIO.control:type_name -> mesos.v1.agent.ProcessIO.Control
+	44, // 32: mesos.v1.agent.AgentFile.mtime:type_name -> mesos.v1.TimeInfo
+	45, // 33: mesos.v1.agent.AgentCall.WaitNestedContainer.container_id:type_name -> mesos.v1.ContainerID
+	45, // 34: mesos.v1.agent.AgentCall.KillNestedContainer.container_id:type_name -> mesos.v1.ContainerID
+	45, // 35: mesos.v1.agent.AgentCall.RemoveNestedContainer.container_id:type_name -> mesos.v1.ContainerID
+	45, // 36: mesos.v1.agent.AgentCall.LaunchNestedContainerSession.container_id:type_name -> mesos.v1.ContainerID
+	46, // 37: mesos.v1.agent.AgentCall.LaunchNestedContainerSession.command:type_name -> mesos.v1.CommandInfo
+	47, // 38: mesos.v1.agent.AgentCall.LaunchNestedContainerSession.container:type_name -> mesos.v1.ContainerInfo
+	1,  // 39: mesos.v1.agent.AgentCall.AttachContainerInput.type:type_name -> mesos.v1.agent.AgentCall.AttachContainerInput.Type
+	45, // 40: mesos.v1.agent.AgentCall.AttachContainerInput.container_id:type_name -> mesos.v1.ContainerID
+	8,  // 41: mesos.v1.agent.AgentCall.AttachContainerInput.process_io:type_name -> mesos.v1.agent.ProcessIO
+	45, // 42: mesos.v1.agent.AgentCall.AttachContainerOutput.container_id:type_name -> mesos.v1.ContainerID
+	45, // 43: mesos.v1.agent.AgentCall.WaitContainer.container_id:type_name -> mesos.v1.ContainerID
+	45, // 44: mesos.v1.agent.AgentCall.KillContainer.container_id:type_name -> mesos.v1.ContainerID
+	45, // 45: mesos.v1.agent.AgentCall.RemoveContainer.container_id:type_name -> mesos.v1.ContainerID
+	48, // 46: mesos.v1.agent.AgentResponse.GetFlags.flags:type_name -> mesos.v1.master.Flag
+	49, // 47: mesos.v1.agent.AgentResponse.GetOperations.operations:type_name -> mesos.v1.master.Operation
+	50, // 48: mesos.v1.agent.AgentResponse.GetVersion.version_info:type_name -> mesos.v1.VersionInfo
+	51, // 49: mesos.v1.agent.AgentResponse.GetMetrics.metrics:type_name -> mesos.v1.Metric
+	9,  // 50: mesos.v1.agent.AgentResponse.ListFiles.file_infos:type_name -> mesos.v1.agent.AgentFile
+	34, // 51: mesos.v1.agent.AgentResponse.GetState.get_tasks:type_name -> mesos.v1.agent.AgentResponse.GetTasks
+	33, // 52: mesos.v1.agent.AgentResponse.GetState.get_executors:type_name -> mesos.v1.agent.AgentResponse.GetExecutors
+	32, // 53: mesos.v1.agent.AgentResponse.GetState.get_frameworks:type_name -> mesos.v1.agent.AgentResponse.GetFrameworks
+	38, // 54: mesos.v1.agent.AgentResponse.GetContainers.containers:type_name -> mesos.v1.agent.AgentResponse.GetContainers.Container
+	39, // 55: mesos.v1.agent.AgentResponse.GetFrameworks.frameworks:type_name -> mesos.v1.agent.AgentResponse.GetFrameworks.Framework
+	39, // 56: mesos.v1.agent.AgentResponse.GetFrameworks.completed_frameworks:type_name -> mesos.v1.agent.AgentResponse.GetFrameworks.Framework
+	40, // 57: mesos.v1.agent.AgentResponse.GetExecutors.executors:type_name -> mesos.v1.agent.AgentResponse.GetExecutors.Executor
+	40, // 58: mesos.v1.agent.AgentResponse.GetExecutors.completed_executors:type_name -> mesos.v1.agent.AgentResponse.GetExecutors.Executor
+	52, // 59: mesos.v1.agent.AgentResponse.GetTasks.pending_tasks:type_name -> mesos.v1.Task
+	52, // 60: mesos.v1.agent.AgentResponse.GetTasks.queued_tasks:type_name -> mesos.v1.Task
+	52, // 61: mesos.v1.agent.AgentResponse.GetTasks.launched_tasks:type_name -> mesos.v1.Task
+	52, // 62: mesos.v1.agent.AgentResponse.GetTasks.terminated_tasks:type_name -> mesos.v1.Task
+	52, // 63: mesos.v1.agent.AgentResponse.GetTasks.completed_tasks:type_name -> mesos.v1.Task
+	53, // 64: mesos.v1.agent.AgentResponse.GetAgent.agent_info:type_name -> mesos.v1.AgentInfo
+	54, // 65: mesos.v1.agent.AgentResponse.GetAgent.drain_config:type_name -> mesos.v1.DrainConfig
+	44, // 66: mesos.v1.agent.AgentResponse.GetAgent.estimated_drain_start_time:type_name -> mesos.v1.TimeInfo
+	55, // 67: mesos.v1.agent.AgentResponse.WaitNestedContainer.state:type_name -> mesos.v1.TaskState
+	56, // 68: mesos.v1.agent.AgentResponse.WaitNestedContainer.reason:type_name -> mesos.v1.TaskStatus.Reason
+	57, // 69: mesos.v1.agent.AgentResponse.WaitNestedContainer.limitation:type_name -> mesos.v1.TaskResourceLimitation
+	55, // 70: mesos.v1.agent.AgentResponse.WaitContainer.state:type_name -> mesos.v1.TaskState
+	56, // 71: mesos.v1.agent.AgentResponse.WaitContainer.reason:type_name -> mesos.v1.TaskStatus.Reason
+	57, // 72: mesos.v1.agent.AgentResponse.WaitContainer.limitation:type_name -> mesos.v1.TaskResourceLimitation
+	58, // 73: mesos.v1.agent.AgentResponse.GetContainers.Container.framework_id:type_name -> mesos.v1.FrameworkID
+	59, // 74: mesos.v1.agent.AgentResponse.GetContainers.Container.executor_id:type_name -> mesos.v1.ExecutorID
+	45, // 75: mesos.v1.agent.AgentResponse.GetContainers.Container.container_id:type_name -> mesos.v1.ContainerID
+	60, // 76: mesos.v1.agent.AgentResponse.GetContainers.Container.container_status:type_name -> mesos.v1.ContainerStatus
+	10, // 77: mesos.v1.agent.AgentResponse.GetContainers.Container.resource_statistics:type_name -> mesos.v1.agent.AgentStatistics
+	61, // 78: mesos.v1.agent.AgentResponse.GetFrameworks.Framework.framework_info:type_name -> mesos.v1.FrameworkInfo
+	62, // 79: mesos.v1.agent.AgentResponse.GetExecutors.Executor.executor_info:type_name -> mesos.v1.ExecutorInfo
+	4,  // 80: mesos.v1.agent.ProcessIO.Data.type:type_name -> mesos.v1.agent.ProcessIO.Data.Type
+	5,  // 81: mesos.v1.agent.ProcessIO.Control.type:type_name -> mesos.v1.agent.ProcessIO.Control.Type
+	63, // 82: mesos.v1.agent.ProcessIO.Control.tty_info:type_name -> mesos.v1.TTYInfo
+	43, // 83: mesos.v1.agent.ProcessIO.Control.heartbeat:type_name -> mesos.v1.agent.ProcessIO.Control.Heartbeat
+	64, // 84: mesos.v1.agent.ProcessIO.Control.Heartbeat.interval:type_name -> mesos.v1.DurationInfo
+	85, // [85:85] is the sub-list for method output_type
+	85, // [85:85] is the sub-list for method input_type
+	85, // [85:85] is the sub-list for extension type_name
+	85, // [85:85] is the sub-list for extension extendee
+	0,  // [0:85] is the sub-list for field type_name
 }
 
 func init() { file_agent_proto_init() }
@@ -3088,13 +3265,14 @@ func file_agent_proto_init() {
 		return
 	}
 	file_mesos_proto_init()
+	file_operator_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_agent_proto_rawDesc), len(file_agent_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   35,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -12,6 +12,7 @@ import (
 type operation struct {
 	framework       offer.FrameworkID
 	uuid            offer.UUID
+	kind            offer.OperationKind // zero after a restart: the journal holds only the outcome
 	stream          stream[offer.OperationStatus]
 	retry           timer
 	create, destroy resource.Resources
@@ -29,6 +30,7 @@ func (c *Core) apply(m *message.Apply) {
 		return
 	}
 	o := c.addOperation(m.Framework, m.UUID)
+	o.kind = m.Operation.Kind
 	st := offer.OperationStatus{ID: m.Operation.ID, SlaveID: c.slave.ID, State: offer.OperationFinished, UUID: m.UUID}
 	total, err := transform(c.slave.Resources, &m.Operation)
 	user := c.userOf(&m.Operation)

@@ -6,6 +6,14 @@ import "github.com/meros-project/meros/offer"
 type View struct {
 	Slave      offer.Slave // with the id once assigned, and the total as checkpointed
 	Frameworks []FrameworkView
+	Operations []OperationView
+}
+
+// An OperationView is an operation whose outcome is not acknowledged yet.
+type OperationView struct {
+	Framework offer.FrameworkID
+	Kind      offer.OperationKind // zero if the operation was recovered from the journal
+	Status    offer.OperationStatus
 }
 
 // A FrameworkView is one framework with what it has here.
@@ -56,6 +64,11 @@ func (c *Core) View() *View {
 			out.Executors = append(out.Executors, ExecutorView{e.info, e.role, e.container})
 		}
 		v.Frameworks = append(v.Frameworks, out)
+	}
+	for o := range c.operations.all {
+		if h := o.stream.head(); h != nil {
+			v.Operations = append(v.Operations, OperationView{o.framework, o.kind, h.value})
+		}
 	}
 	return v
 }

@@ -32,6 +32,10 @@ type Agent struct {
 	Source
 	// Metrics returns the values of /metrics/snapshot.
 	Metrics func(context.Context) map[string]float64
+	// Flags are the slave's settings, under Mesos' names where it has them.
+	Flags map[string]string
+	// Verbose reports whether the slave logs debug messages.
+	Verbose func(context.Context) bool
 	// Containers returns the running containers with their usage.
 	Containers func(context.Context) ([]Container, error)
 	// OpenFile and ListDir take paths in sandboxes, as /files/read and /files/browse do.
@@ -135,13 +139,25 @@ func (a *agentAPI) answer(w http.ResponseWriter, r *http.Request, call *mesosv1.
 		out.GetHealth = &mesosv1.AgentResponse_GetHealth{Healthy: new(true)}
 	case mesosv1.AgentCall_GET_VERSION:
 		out.GetVersion = &mesosv1.AgentResponse_GetVersion{VersionInfo: &mesosv1.VersionInfo{Version: &a.Version}}
+	case mesosv1.AgentCall_GET_FLAGS:
+		out.GetFlags = &mesosv1.AgentResponse_GetFlags{}
+		for _, name := range slices.Sorted(maps.Keys(a.Flags)) {
+			out.GetFlags.Flags = append(out.GetFlags.Flags, &mesosv1.Flag{Name: &name, Value: new(a.Flags[name])})
+		}
+	case mesosv1.AgentCall_GET_LOGGING_LEVEL:
+		var level uint32
+		if a.Verbose(ctx) {
+			level = 1
+		}
+		out.GetLoggingLevel = &mesosv1.AgentResponse_GetLoggingLevel{Level: &level}
 	case mesosv1.AgentCall_GET_METRICS:
 		values := a.Metrics(ctx)
 		out.GetMetrics = &mesosv1.AgentResponse_GetMetrics{}
 		for _, name := range slices.Sorted(maps.Keys(values)) {
 			out.GetMetrics.Metrics = append(out.GetMetrics.Metrics, &mesosv1.Metric{Name: &name, Value: new(values[name])})
 		}
-	case mesosv1.AgentCall_GET_STATE, mesosv1.AgentCall_GET_TASKS, mesosv1.AgentCall_GET_EXECUTORS, mesosv1.AgentCall_GET_FRAMEWORKS, mesosv1.AgentCall_GET_AGENT:
+	case mesosv1.AgentCall_GET_STATE, mesosv1.AgentCall_GET_TASKS, mesosv1.AgentCall_GET_EXECUTORS, mesosv1.AgentCall_GET_FRAMEWORKS, mesosv1.AgentCall_GET_AGENT,
+		mesosv1.AgentCall_GET_OPERATIONS:
 		v := a.View(ctx)
 		if v == nil {
 			return errorf(http.StatusServiceUnavailable, "the slave is not running")
@@ -193,6 +209,11 @@ func describe(v *slavecore.View, out *mesosv1.AgentResponse) {
 		out.GetExecutors = state.GetExecutors
 	case mesosv1.AgentResponse_GET_FRAMEWORKS:
 		out.GetFrameworks = state.GetFrameworks
+	case mesosv1.AgentResponse_GET_OPERATIONS:
+		out.GetOperations = &mesosv1.AgentResponse_GetOperations{}
+		for _, o := range v.Operations {
+			out.GetOperations.Operations = append(out.GetOperations.Operations, mesosv1.OperationOf(o.Framework, o.Kind, o.Status.UUID, &o.Status))
+		}
 	case mesosv1.AgentResponse_GET_AGENT:
 		out.GetAgent = &mesosv1.AgentResponse_GetAgent{AgentInfo: mesosv1.AgentOf(&v.Slave)}
 	}
