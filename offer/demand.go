@@ -29,6 +29,8 @@ const (
 	MaxUnitPorts = 1000
 	// MaxSpreads bounds Unit.Spread, and MaxUnitRoles bounds Unit.Roles.
 	MaxSpreads, MaxUnitRoles = 32, 32
+	// MaxAvoided bounds Unit.Avoid.
+	MaxAvoided = 256
 	// MaxPriority is the highest priority of a demand or a task; its negative is the lowest.
 	MaxPriority = 1_000_000
 	// MaxDemandTime bounds Demand.MaxDuration and Demand.Age.
@@ -96,6 +98,13 @@ type Unit struct {
 	Slave SlaveID
 	// Spread limits how many units share a host, a zone or the value of an attribute.
 	Spread []Spread
+	// Avoid lists slaves that get no grant for the unit, the worst first. If no other slave could
+	// hold it even when empty, the master disregards entries from the end until one can. Older
+	// masters ignore the field.
+	Avoid []SlaveID
+	// Function excludes slaves whose program does not register this function, unless no slave's
+	// does. Older slaves do not list their functions and always qualify.
+	Function string
 }
 
 // A Spread allows at most Max units for each value of a subject. All units of a demand that have
@@ -252,7 +261,10 @@ func SizeOfDemand(d *Demand) int {
 	n := 96 + len(d.ID) + len(d.Role)
 	for i := range d.Units {
 		u := &d.Units[i]
-		n += 64 + len(u.Slave) + SizeOfResources(u.Resources)
+		n += 64 + len(u.Slave) + len(u.Function) + SizeOfResources(u.Resources)
+		for _, id := range u.Avoid {
+			n += 16 + len(id)
+		}
 		for _, r := range u.Roles {
 			n += 16 + len(r)
 		}
@@ -343,6 +355,8 @@ func (u *Unit) validate() *Refusal {
 		return outOfRange("Constraints: length", len(u.Constraints), 0, MaxConstraints)
 	case len(u.Spread) > MaxSpreads:
 		return outOfRange("Spread: length", len(u.Spread), 0, MaxSpreads)
+	case len(u.Avoid) > MaxAvoided:
+		return outOfRange("Avoid: length", len(u.Avoid), 0, MaxAvoided)
 	}
 	if err := u.Resources.Validate(resource.Limits{}); err != nil {
 		return field("Resources", err)

@@ -21,4 +21,9 @@ type Offer struct {
 	// how many the offer is cut for.
 	Demand DemandID
 	Units  []int
+
+	// Build identifies the slave's program, and changes when it is replaced. It is empty if the
+	// program registers no functions, and with an older master or slave. Put it into the ID of an
+	// Executor with a Function, so that new tasks do not go to a process of the old program.
+	Build string
 }

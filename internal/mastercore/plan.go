@@ -449,6 +449,8 @@ func (c *Core) checkFeasible(d *demand) bool {
 			return true
 		}
 		why = causeOverLimit
+	} else if len(d.grants) == 0 && c.relaxPreferences(d) {
+		return c.checkFeasible(d)
 	}
 	if len(d.grants) > 0 { // they count in its spread, and may come back
 		return false

@@ -23,6 +23,7 @@ type unit struct {
 	constraints    []offer.Constraint
 	rules          *offer.Constraints
 	spread         []spreadLimit
+	prefer         preference
 }
 
 type spreadLimit struct {
@@ -46,7 +47,7 @@ func (c *Core) compileUnits(spec *offer.Demand) (units []unit, spread []spreadCo
 	for i := range spec.Units {
 		from := &spec.Units[i]
 		u := unit{resources: from.Resources, amounts: amountsOf(from.Resources), count: from.Count, ports: from.Ports, roles: from.Roles,
-			constraints: from.Constraints}
+			constraints: from.Constraints, prefer: compilePreference(from)}
 		u.scalars = u.ports == 0 && !slices.ContainsFunc(u.resources, func(e resource.Resource) bool {
 			return e.Type != resource.ScalarType || e.Revocable || exact(e)
 		})
@@ -83,7 +84,7 @@ func (c *Core) compileUnits(spec *offer.Demand) (units []unit, spread []spreadCo
 func sameUnits(a, b []unit, counts bool) bool {
 	return slices.EqualFunc(a, b, func(x, y unit) bool {
 		return x.resources.Equal(y.resources) && x.ports == y.ports && x.slave == y.slave && slices.Equal(x.roles, y.roles) &&
-			slices.Equal(x.constraints, y.constraints) && slices.Equal(x.spread, y.spread) && (!counts || x.count == y.count)
+			slices.Equal(x.constraints, y.constraints) && slices.Equal(x.spread, y.spread) && x.prefer.same(&y.prefer) && (!counts || x.count == y.count)
 	})
 }
 
@@ -222,7 +223,7 @@ func (f *fit) allows(u *unit, n uint32) bool {
 	c, s := f.c, f.c.slaves.get(n)
 	c.planner.work += costAllows
 	return (u.slave == 0 || u.slave == n) && (f.declined || f.d.declined[n] <= c.tick) && u.rules.Pass(&s.info) &&
-		f.spreadRoom(u, s) > 0 && c.planner.alloc.Admits(f.d.client.Client, s.info.ID, u.resources)
+		u.prefer.allows(n, s) && f.spreadRoom(u, s) > 0 && c.planner.alloc.Admits(f.d.client.Client, s.info.ID, u.resources)
 }
 
 // spreadRoom returns how many more of a unit its spread limits allow on a slave.

@@ -45,8 +45,9 @@ type slave struct {
 	remnants    []remnant  // as executors, but may grow in place
 	offers      []uint64   // outstanding on it, ascending; not read by views
 	extra       *slaveExtra
-	maintenance *Maintenance // nil unless its machine is in the schedule
-	operations  []operation  // sent to it and not acknowledged; as executors
+	program     *message.Program // as last registered; nil: not known
+	maintenance *Maintenance     // nil unless its machine is in the schedule
+	operations  []operation      // sent to it and not acknowledged; as executors
 	registered  registrations
 	owner       registry.Key // of the id; zero: whoever comes first
 }
@@ -201,10 +202,11 @@ func (c *Core) fromSlave(id ConnID, cn *conn, m message.Message) {
 
 // admission is a new slave that waits for its id.
 type admission struct {
-	key   registry.Key
-	conn  ConnID // of the latest attempt
-	info  offer.Slave
-	owner registry.Key
+	key     registry.Key
+	conn    ConnID // of the latest attempt
+	info    offer.Slave
+	owner   registry.Key
+	program *message.Program
 }
 
 // ownerOf is what a slave's proof must come to: the registry, of which there are copies, holds no more than a hash.
@@ -240,7 +242,7 @@ func (c *Core) slaveRegister(id ConnID, cn *conn, m *message.SlaveRegister) {
 		a.conn = id
 		return
 	}
-	a := &admission{key: key, conn: id, info: m.Slave, owner: ownerOf(m.Proof)}
+	a := &admission{key: key, conn: id, info: m.Slave, owner: ownerOf(m.Proof), program: m.Program}
 	c.admitting[key] = a
 	c.proposeKeyed(key, a, &registry.AdmitSlave{Slave: m.Slave, Owner: a.owner})
 }
@@ -260,7 +262,7 @@ func (a *admission) committed(c *Core, results []registry.Result) {
 	n := uint32(num)
 	c.maxSlave = max(c.maxSlave, n)
 	a.info.ID = r.Slave
-	data := &reregistration{conn: a.conn, info: a.info, owner: a.owner}
+	data := &reregistration{conn: a.conn, info: a.info, owner: a.owner, program: a.program}
 	s := c.slaves.mut(n)
 	if s.state != slaveAbsent {
 		c.reregister(data) // admitted by an earlier attempt whose answer was lost

@@ -1,6 +1,10 @@
 package message
 
-import "github.com/meros-project/meros/offer"
+import (
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
 
 // ExecutorSubscribe announces an executor to its slave, first and after every lost connection.
 type ExecutorSubscribe struct {
@@ -22,6 +26,9 @@ type ExecutorSubscribed struct {
 type ExecutorLaunch struct {
 	Tasks []offer.Task
 	Group bool
+	// Sent is set for an executor that is a function. Each task's MaxCompletion is then what was
+	// left of it at that time.
+	Sent time.Time
 }
 
 // ExecutorKill asks an executor to stop a task.

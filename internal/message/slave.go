@@ -11,6 +11,21 @@ type SlaveRegister struct {
 	Nonce offer.UUID // the same in every attempt, so that an attempt whose answer was lost is not admitted twice
 	Slave offer.Slave
 	Proof offer.UUID // a secret that the slave will show when it comes back, so that nobody else can come under its id; zero: none
+
+	Program *Program // nil: not known
+}
+
+// Limits of a Program. A slave with more functions does not list them.
+const (
+	MaxFunctions     = 1024
+	MaxFunctionBytes = 255
+)
+
+// Program describes the program that a slave runs function tasks with. Masters do not replicate it.
+type Program struct {
+	Build     string
+	Functions []string // sorted
+	Unlisted  bool     // the functions exceed the limits
 }
 
 // SlaveReregister announces a slave that has an id, to a new leader or after a lost connection. It travels in parts: each but the
@@ -23,6 +38,7 @@ type SlaveReregister struct {
 	Executors []SlaveExecutor
 	Draining  *offer.Drain // as last told to the slave
 	Proof     offer.UUID   // with which it was admitted, read from the first
+	Program   *Program     // read from the first; nil: not known
 }
 
 // SlaveTask is one task that a slave holds: not yet terminal, or with updates that are not acknowledged.

@@ -31,7 +31,7 @@ func (c *codec) demand(v *offer.Demand) {
 }
 
 func (c *codec) unit(v *offer.Unit) {
-	o := c.open(7)
+	o := c.open(9)
 	c.resources(&v.Resources)
 	signed(c, &v.Ports)
 	signed(c, &v.Count)
@@ -39,6 +39,8 @@ func (c *codec) unit(v *offer.Unit) {
 	list(c, &v.Constraints, (*codec).constraint)
 	text(c, &v.Slave)
 	list(c, &v.Spread, (*codec).spread)
+	list(c, &v.Avoid, text)
+	text(c, &v.Function)
 	c.shut(o)
 }
 

@@ -127,12 +127,13 @@ func anyMessages(t *[256]kind[message.Message]) {
 }
 
 func slaveMessages(t *[256]kind[message.Message]) {
-	t[message.KindSlaveRegister] = msg(fields(3, func(c *codec, v *message.SlaveRegister) {
+	t[message.KindSlaveRegister] = msg(fields(4, func(c *codec, v *message.SlaveRegister) {
 		c.uuid(&v.Nonce)
 		c.slave(&v.Slave)
 		c.uuid(&v.Proof)
+		optional(c, &v.Program, (*codec).program)
 	}))
-	t[message.KindSlaveReregister] = msg(fields(7, func(c *codec, v *message.SlaveReregister) {
+	t[message.KindSlaveReregister] = msg(fields(8, func(c *codec, v *message.SlaveReregister) {
 		c.slave(&v.Slave)
 		number(c, &v.Part)
 		c.flag(&v.Last)
@@ -140,6 +141,7 @@ func slaveMessages(t *[256]kind[message.Message]) {
 		list(c, &v.Executors, (*codec).slaveExecutor)
 		optional(c, &v.Draining, (*codec).drain)
 		c.uuid(&v.Proof)
+		optional(c, &v.Program, (*codec).program)
 	}))
 	t[message.KindSlaveUnregister] = msg(none[message.SlaveUnregister])
 	t[message.KindPong] = msg(fields(1, func(c *codec, v *message.Pong) { c.flag(&v.Restarting) }))
@@ -290,10 +292,11 @@ func frameworkMessages(t *[256]kind[message.Message]) {
 }
 
 func masterToFramework(t *[256]kind[message.Message]) {
-	t[message.KindSubscribed] = msg(fields(3, func(c *codec, v *message.Subscribed) {
+	t[message.KindSubscribed] = msg(fields(4, func(c *codec, v *message.Subscribed) {
 		text(c, &v.ID)
 		signed(c, &v.Heartbeat)
 		c.flag(&v.Demands)
+		number(c, &v.Reign)
 	}))
 	t[message.KindOffers] = msg(fields(1, func(c *codec, v *message.Offers) { list(c, &v.Offers, (*codec).offer) }))
 	t[message.KindRescind] = msg(fields(1, func(c *codec, v *message.Rescind) { list(c, &v.Offers, text) }))
@@ -331,9 +334,10 @@ func executorMessages(t *[256]kind[message.Message]) {
 		c.framework(&v.Framework)
 		c.executor(&v.Executor)
 	}))
-	t[message.KindExecutorLaunch] = msg(fields(2, func(c *codec, v *message.ExecutorLaunch) {
+	t[message.KindExecutorLaunch] = msg(fields(3, func(c *codec, v *message.ExecutorLaunch) {
 		c.tasks(&v.Tasks)
 		c.flag(&v.Group)
+		c.moment(&v.Sent)
 	}))
 	t[message.KindExecutorKill] = msg(fields(2, func(c *codec, v *message.ExecutorKill) {
 		text(c, &v.Task)
@@ -361,4 +365,12 @@ func DecodeRefusal(b []byte) (*offer.Refusal, error) {
 		return nil, err
 	}
 	return r, nil
+}
+
+func (c *codec) program(v *message.Program) {
+	o := c.open(3)
+	text(c, &v.Build)
+	list(c, &v.Functions, text)
+	c.flag(&v.Unlisted)
+	c.shut(o)
 }

@@ -274,7 +274,7 @@ func (c *codec) slave(v *offer.Slave) {
 }
 
 func (c *codec) offer(v *offer.Offer) {
-	o := c.open(13)
+	o := c.open(14)
 	text(c, &v.ID)
 	text(c, &v.FrameworkID)
 	text(c, &v.SlaveID)
@@ -288,6 +288,7 @@ func (c *codec) offer(v *offer.Offer) {
 	optional(c, &v.Unavailability, (*codec).unavailability)
 	text(c, &v.Demand)
 	list(c, &v.Units, signed)
+	text(c, &v.Build)
 	c.shut(o)
 }
 
