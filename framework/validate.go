@@ -117,6 +117,10 @@ func validateTask(t *offer.Task, grouped, member, checked bool) (field string, e
 		field, why, _ := strings.Cut(err.Error(), " ")
 		return strings.TrimSuffix(field, ":"), errors.New(why)
 	}
+	if err := offer.ValidateSecrets(t); err != nil {
+		field, why, _ := strings.Cut(err.Error(), " ")
+		return strings.TrimSuffix(field, ":"), errors.New(why)
+	}
 	if err := offer.ValidatePorts(t); err != nil {
 		field, why, _ := strings.Cut(err.Error(), " ")
 		return strings.TrimSuffix(field, ":"), errors.New(why)

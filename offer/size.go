@@ -69,6 +69,9 @@ func sizeOfCommand(cmd *Command) int {
 	for _, v := range cmd.Environment {
 		n += 24 + len(v.Name) + len(v.Value)
 	}
+	for _, name := range cmd.SecretVariables {
+		n += 8 + len(name)
+	}
 	for _, u := range cmd.URIs {
 		n += 48 + len(u.Value) + len(u.OutputFile)
 	}
@@ -79,7 +82,17 @@ func sizeOfVolumes(volumes []Volume) int {
 	n := 0
 	for i := range volumes {
 		v := &volumes[i]
-		n += 96 + len(v.ContainerPath) + len(v.HostPath) + len(v.SandboxPath) + len(v.Shared) + len(v.Secret)
+		n += 96 + len(v.ContainerPath) + len(v.HostPath) + len(v.SandboxPath) + len(v.Shared) + len(v.Secret) + len(v.Owner)
+	}
+	return n
+}
+
+// sizeOfSecrets counts each ticket before the master has set it.
+func sizeOfSecrets(refs []SecretRef) int {
+	n := 0
+	for i := range refs {
+		s := &refs[i]
+		n += 256 + len(s.Name) + len(s.Variable) + len(s.Path) + len(s.Owner)
 	}
 	return n
 }
@@ -115,7 +128,7 @@ func SizeOfTask(t *Task) int {
 	return 256 + len(t.ID) + len(t.Name) + len(t.SlaveID) + len(t.Function) + len(t.Data) + 32*len(t.Limits) + 24*len(t.Ports) +
 		SizeOfResources(t.Resources) + sizeOfCommand(t.Command) + SizeOfExecutor(t.Executor) + sizeOfLabels(t.Labels) + sizeOfImage(t.Image) +
 		sizeOfChecks(t) + sizeOfVolumes(t.Volumes) + sizeOfDiscovery(t.Discovery) + len(t.Gang) + len(t.Budget.Name) +
-		len(t.WorkingDir) + 48*len(t.Rlimits)
+		len(t.WorkingDir) + 48*len(t.Rlimits) + sizeOfSecrets(t.Secrets)
 }
 
 func sizeOfChecks(t *Task) int {

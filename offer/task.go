@@ -51,6 +51,8 @@ type Task struct {
 	WorkingDir string   // absolute, in the container; empty means the image's, or the sandbox
 	Rlimits    []Rlimit // the slave caps them at its own
 	ShmSize    uint64   // bytes of /dev/shm; zero means the slave's default
+
+	Secrets []SecretRef // from the cluster's store, for a command or a function
 }
 
 // A Command is a program to run.
@@ -61,6 +63,8 @@ type Command struct {
 	Environment []Variable
 	User        string // empty means the framework's
 	URIs        []URI  // fetched into the sandbox before the command is started
+	// SecretVariables names the entries of Environment whose values are inline secrets; see Secret.
+	SecretVariables []string
 }
 
 // A Variable is one entry of an environment.

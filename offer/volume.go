@@ -2,6 +2,7 @@ package offer
 
 import (
 	"fmt"
+	"io/fs"
 	"strings"
 )
 
@@ -83,13 +84,19 @@ type Volume struct {
 	// of a group; see ValidateID. It belongs to the first container's user and is kept as long as
 	// sandboxes are. Each container may fill it up to its own disk limit.
 	Shared string
-	// Secret is the content of a file that only the task's user can read. It is kept in memory, and
-	// never swapped out if the kernel can promise that.
+	// Secret is the content of a file. It is kept in memory, and never swapped out if the kernel can
+	// promise that.
 	Secret Secret
+	// Owner is the secret file's owner as the container sees it: "UID" or "UID:GID". Defaults to the
+	// task's user and group.
+	Owner string
+	// Mode is the secret file's permission bits. Defaults to 0o400.
+	Mode fs.FileMode
 }
 
-// A Secret is confidential content. It is stored wherever the task's description is, but never
-// formatted.
+// A Secret is confidential content that travels inline, with the task. It is never formatted, and
+// Meros never stores it: a task that has not started when its slave or durable launcher restarts
+// fails. Task.Secrets has no such limit.
 type Secret []byte
 
 // String hides the content.
@@ -170,7 +177,7 @@ func (v *Volume) validate() error {
 	if v.SandboxPath != "" && overlap(v.SandboxPath, v.ContainerPath) {
 		return fmt.Errorf("sandboxPath %.80q: overlaps containerPath %.80q", v.SandboxPath, v.ContainerPath)
 	}
-	return nil
+	return v.validateOwnership()
 }
 
 // checkPath says what is wrong with an absolute or relative path.

@@ -69,6 +69,12 @@ func (c *Core) validateTask(r *running, t *offer.Task, size int, group *offer.Op
 	if err := offer.ValidateProcess(t); err != nil {
 		return invalid("%v", err)
 	}
+	if err := offer.ValidateSecrets(t); err != nil {
+		return invalid("%v", err)
+	}
+	if len(t.Secrets) > 0 && group != nil && group.Executor != nil && !group.Executor.Default {
+		return invalid("secrets: %d of them in a task of a custom executor (allowed: in a command or a function)", len(t.Secrets))
+	}
 	if err := offer.ValidateScheduling(t); err != nil {
 		return invalid("%v", err)
 	}

@@ -1,6 +1,10 @@
 package wire
 
-import "github.com/meros-project/meros/offer"
+import (
+	"slices"
+
+	"github.com/meros-project/meros/offer"
+)
 
 // What a task is described by, as in offer.go.
 
@@ -21,9 +25,13 @@ func (c *codec) variable(v *offer.Variable) {
 // command leaves out of the array what many do not have: everything after the value. A short one has all its fields, because what is read
 // may not need much more memory than it has bytes.
 func (c *codec) command(v *offer.Command) {
-	fields := 6
-	if c.enc && len(v.Value) > 2 && !v.Shell && len(v.Arguments) == 0 && len(v.Environment) == 0 && v.User == "" && len(v.URIs) == 0 {
-		fields = 1
+	const released = 6
+	fields := 7
+	if c.enc && len(v.SecretVariables) == 0 {
+		fields = released
+		if len(v.Value) > 2 && !v.Shell && len(v.Arguments) == 0 && len(v.Environment) == 0 && v.User == "" && len(v.URIs) == 0 {
+			fields = 1
+		}
 	}
 	o := c.open(fields)
 	text(c, &v.Value)
@@ -33,6 +41,9 @@ func (c *codec) command(v *offer.Command) {
 		list(c, &v.Environment, (*codec).variable)
 		text(c, &v.User)
 		list(c, &v.URIs, (*codec).uri)
+		if fields > released {
+			list(c, &v.SecretVariables, text)
+		}
 	}
 	c.shut(o)
 }
@@ -83,14 +94,57 @@ func (c *codec) executor(v *offer.Executor) {
 
 // mount is a volume that is no resource.
 func (c *codec) mount(v *offer.Volume) {
-	o := c.open(6)
+	const released = 6
+	fields := 8
+	if c.enc && v.Owner == "" && v.Mode == 0 {
+		fields = released
+	}
+	o := c.open(fields)
 	text(c, &v.ContainerPath)
 	c.flag(&v.ReadOnly)
 	text(c, &v.HostPath)
 	text(c, &v.SandboxPath)
 	c.blob((*[]byte)(&v.Secret))
 	text(c, &v.Shared)
+	if fields > released {
+		text(c, &v.Owner)
+		number(c, &v.Mode)
+	}
 	c.shut(o)
+}
+
+func (c *codec) secretRef(v *offer.SecretRef) {
+	o := c.open(6)
+	text(c, &v.Name)
+	text(c, &v.Variable)
+	text(c, &v.Path)
+	text(c, &v.Owner)
+	number(c, &v.Mode)
+	text(c, &v.Ticket)
+	c.shut(o)
+}
+
+// secretsGuard is an invalid mount point that follows the volumes of a task with stored secrets. A node
+// that does not know Task.Secrets would run the task without them. It refuses the task instead, and
+// quotes this text.
+const secretsGuard = "this task uses stored secrets: upgrade the masters and slaves/"
+
+func (c *codec) taskVolumes(v *offer.Task) {
+	if c.enc && len(v.Secrets) > 0 {
+		guarded := append(slices.Clip(v.Volumes), offer.Volume{ContainerPath: secretsGuard})
+		list(c, &guarded, (*codec).mount)
+		return
+	}
+	list(c, &v.Volumes, (*codec).mount)
+}
+
+func (c *codec) taskSecrets(v *offer.Task) {
+	list(c, &v.Secrets, (*codec).secretRef)
+	if last := len(v.Volumes) - 1; !c.enc && len(v.Secrets) > 0 && last >= 0 && v.Volumes[last].ContainerPath == secretsGuard {
+		if v.Volumes = v.Volumes[:last]; last == 0 {
+			v.Volumes = nil
+		}
+	}
 }
 
 func (c *codec) killPolicy(v *offer.KillPolicy) {
@@ -134,7 +188,7 @@ func (c *codec) checkResult(v *offer.CheckResult) {
 // command has.
 func (c *codec) task(v *offer.Task) {
 	const plain = 6
-	fields := 29
+	fields := 30
 	if c.enc && len(v.ID) > 3 && !furnished(v) {
 		fields = plain
 	}
@@ -156,7 +210,8 @@ func furnished(v *offer.Task) bool {
 	return v.Function != "" || v.Executor != nil || len(v.Data) > 0 || v.Kill != (offer.KillPolicy{}) || v.MaxCompletion != 0 ||
 		len(v.Labels) > 0 || v.Image != nil || v.Check != nil || v.Health != nil || v.Lease != 0 || v.Network != 0 ||
 		len(v.Volumes) > 0 || v.Streams != nil || v.ShareCgroups || v.Hostname != "" || len(v.Ports) > 0 || v.Discovery != nil ||
-		v.Priority != 0 || v.Gang != "" || v.Budget != (offer.Budget{}) || v.WorkingDir != "" || len(v.Rlimits) > 0 || v.ShmSize != 0
+		v.Priority != 0 || v.Gang != "" || v.Budget != (offer.Budget{}) || v.WorkingDir != "" || len(v.Rlimits) > 0 || v.ShmSize != 0 ||
+		len(v.Secrets) > 0
 }
 
 func (c *codec) furnishing(v *offer.Task) {
@@ -171,7 +226,7 @@ func (c *codec) furnishing(v *offer.Task) {
 	optional(c, &v.Health, (*codec).healthCheck)
 	signed(c, &v.Lease)
 	number(c, &v.Network)
-	list(c, &v.Volumes, (*codec).mount)
+	c.taskVolumes(v)
 	optional(c, &v.Streams, (*codec).streams)
 	c.flag(&v.ShareCgroups)
 	text(c, &v.Hostname)
@@ -183,6 +238,7 @@ func (c *codec) furnishing(v *offer.Task) {
 	text(c, &v.WorkingDir)
 	list(c, &v.Rlimits, (*codec).rlimit)
 	number(c, &v.ShmSize)
+	c.taskSecrets(v)
 }
 
 func (c *codec) rlimit(v *offer.Rlimit) {

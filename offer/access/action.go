@@ -34,6 +34,9 @@ const (
 	ViewJob  Action = "job.view"  // see a Chronos job, with its environment: Name
 	WriteJob Action = "job.write" // create, change, run or delete one: Name
 
+	UseSecret   Action = "secret.use"   // give a stored secret to a task, which can then read it: Name
+	WriteSecret Action = "secret.write" // create, replace or delete one: Name
+
 	UseService    Action = "service.use"    // call the API that a framework serves through the masters: Owner, Framework, FrameworkName
 	ManageService Action = "service.manage" // change the leader, log level or settings of Marathon or Chronos
 	RegisterSlave Action = "slave.register" // join the cluster as a slave

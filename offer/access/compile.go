@@ -106,7 +106,7 @@ func (c *compiler) addLimit(where string, l Limit) error {
 }
 
 // objectFields are the names of a rule's lists, by scope.
-var objectFields = [...]string{onRole: "roles", onUser: "users", onFramework: "frameworks", onApp: "apps", onJob: "jobs"}
+var objectFields = [...]string{onRole: "roles", onUser: "users", onFramework: "frameworks", onApp: "apps", onJob: "jobs", onSecret: "secrets"}
 
 func (c *compiler) addRule(where string, number int32, r *Rule) error {
 	if r.Name != "" && !plainText(r.Name) {
@@ -116,7 +116,7 @@ func (c *compiler) addRule(where string, number int32, r *Rule) error {
 	if err != nil {
 		return err
 	}
-	lists := [...][]string{onRole: r.Roles, onUser: r.Users, onFramework: r.Frameworks, onApp: r.Apps, onJob: r.Jobs}
+	lists := [...][]string{onRole: r.Roles, onUser: r.Users, onFramework: r.Frameworks, onApp: r.Apps, onJob: r.Jobs, onSecret: r.Secrets}
 	var patterns [len(lists)][]pattern
 	for s, list := range lists {
 		for _, text := range list {
@@ -156,7 +156,7 @@ func (c *compiler) addRule(where string, number int32, r *Rule) error {
 }
 
 // actionsOf returns the rows of the actions that a rule allows, and adds the objects that it implies.
-func actionsOf(where string, r *Rule, patterns *[onJob + 1][]pattern) (actions []int, err error) {
+func actionsOf(where string, r *Rule, patterns *[onSecret + 1][]pattern) (actions []int, err error) {
 	grant := grantOf(strings.ToLower(r.Grant))
 	if grant != 0 && len(r.Actions) > 0 {
 		return nil, offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf(
@@ -165,7 +165,7 @@ func actionsOf(where string, r *Rule, patterns *[onJob + 1][]pattern) (actions [
 	if grant == 0 && (r.Grant != "" || len(r.Actions) == 0) {
 		return nil, invalid(where+"grant", r.Grant, "admin, operator, tenant, viewer or slave; or no grant and a list of actions")
 	}
-	var used [onJob + 1]bool
+	var used [onSecret + 1]bool
 	for _, name := range r.Actions {
 		a := indexOf(Action(strings.ToLower(string(name))))
 		if a < 0 {
@@ -177,7 +177,7 @@ func actionsOf(where string, r *Rule, patterns *[onJob + 1][]pattern) (actions [
 		}
 		actions, used[s] = append(actions, a), true
 	}
-	for s := onRole; s <= onJob; s++ {
+	for s := onRole; s <= onSecret; s++ {
 		// A list that restricts nothing would mislead its author.
 		if len(patterns[s]) > 0 && !used[s] && grant != tenant {
 			return nil, offer.Refuse(offer.ReasonInvalidField, "policy: "+where+objectFields[s]+
@@ -235,6 +235,13 @@ func parsePattern(s scope, text string) (p pattern, allowed string) {
 			return p, "own, owner:PRINCIPAL, id:ID, name:NAME or *"
 		}
 		return pattern{m, value}, ""
+	case onSecret:
+		switch text = strings.TrimSuffix(text, "/"); {
+		case star && offer.ValidateSecretName(prefix+"x") == nil:
+			return pattern{matchPrefix, prefix}, ""
+		case offer.ValidateSecretName(text) != nil:
+			return p, "a name such as team-a, which includes team-a/db; a prefix such as team-*; or *"
+		}
 	case onApp, onJob:
 		switch {
 		case s == onApp && (text[0] != '/' || strings.Contains(prefix, "*")):

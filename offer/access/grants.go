@@ -12,6 +12,7 @@ const (
 	onFramework
 	onApp
 	onJob
+	onSecret
 )
 
 // The ready-made roles, as bits.
@@ -57,6 +58,8 @@ var actionTable = [...]actionRow{
 	{ManageTokens, onCluster, 0},
 	{ManageCA, onCluster, 0},
 	{Review, onCluster, operator | slave},
+	{UseSecret, onSecret, operator | tenant},
+	{WriteSecret, onSecret, operator | tenant},
 }
 
 // indexOf returns the row of an action in actionTable, or -1.
@@ -83,8 +86,8 @@ func grantOf(name string) uint8 {
 	return map[string]uint8{"admin": admin, "operator": operator, "tenant": tenant, "viewer": viewer, "slave": slave}[name]
 }
 
-// Objects names the list of a Rule that an action applies to: "roles", "users", "frameworks", "apps" or
-// "jobs". It is empty for an action on the whole cluster.
+// Objects names the list of a Rule that an action applies to: "roles", "users", "frameworks", "apps",
+// "jobs" or "secrets". It is empty for an action on the whole cluster.
 func (a Action) Objects() string {
 	if i := indexOf(a); i >= 0 {
 		return objectFields[actionTable[i].scope]

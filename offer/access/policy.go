@@ -57,6 +57,8 @@ type Rule struct {
 	Apps []string `json:"apps,omitempty"`
 	// Jobs are names of Chronos jobs, or prefixes that end in "*".
 	Jobs []string `json:"jobs,omitempty"`
+	// Secrets are names of stored secrets, each with the names below it, or prefixes that end in "*".
+	Secrets []string `json:"secrets,omitempty"`
 }
 
 // A Limit bounds the rate of requests of each of its principals, at each server. A limit for a name
@@ -105,7 +107,7 @@ func explainJSON(err error) string {
 	}
 	if field, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
 		return fmt.Sprintf("unknown field %.80s (allowed: mode, rules, limits; in a rule name, principals, grant, actions, roles, users, "+
-			"frameworks, apps, jobs; in a limit principals, rate, burst)", field)
+			"frameworks, apps, jobs, secrets; in a limit principals, rate, burst)", field)
 	}
 	return "is not a JSON object: " + err.Error()
 }
@@ -157,6 +159,7 @@ func Default() *Table {
 		{Name: "default: frameworks", Principals: groups(GroupFramework), Grant: "tenant", Roles: []string{"**"}, Users: all},
 		{Name: "default: tasks", Principals: groups(GroupTask), Actions: []Action{Subscribe, RunAs}, Roles: []string{"**"}, Users: []string{ownUser}},
 		{Name: "default: services", Principals: groups(GroupFramework, GroupTask), Actions: []Action{Review}},
+		{Name: "default: secrets", Principals: groups(GroupFramework), Actions: []Action{UseSecret}, Secrets: all},
 		{Name: "default: definitions", Principals: groups(GroupFramework, GroupTask, GroupViewer), Actions: []Action{ViewApp, ViewJob, UseService},
 			Apps: all, Jobs: all, Frameworks: []string{"name:marathon", "name:chronos"}},
 	}})
