@@ -1,17 +1,33 @@
 package offer
 
-import "github.com/meros-project/meros/offer/resource"
+import (
+	"time"
 
-// A Discovery describes a task for service discovery, which reads it from the masters' state. The
-// cluster itself does not act on it. Mesos: DiscoveryInfo.
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// A Discovery describes a task for service discovery. While the task is available, it is an
+// Endpoint of the service Name. Available means running, healthy if it has a health check, up for
+// MinUptime, ready if AwaitReady is set, and not being killed. Mesos: DiscoveryInfo.
 type Discovery struct {
 	Visibility  Visibility
-	Name        string // of the service
+	Name        string // of the service; see ValidateServiceName
 	Environment string
 	Location    string
 	Version     string
 	Ports       []DiscoveryPort
 	Labels      []resource.Label
+
+	// AwaitReady keeps the task out of discovery until its framework calls Session.SetReady.
+	AwaitReady bool `json:",omitzero"`
+	// MinUptime is how long the task must have run to be available. Zero means DefaultMinUptime, or
+	// none with AwaitReady, where the framework decides. Negative means none.
+	MinUptime time.Duration `json:",omitzero"`
+	// StopDelay is the time between leaving discovery and the stop signal, after which the kill's
+	// grace begins. A kill without grace, and one of a task that was never available, has no delay.
+	// Zero means DefaultStopDelay for a task with Ports on a slave that serves names, and none
+	// otherwise. Negative means none.
+	StopDelay time.Duration `json:",omitzero"`
 }
 
 // A DiscoveryPort is a port where a task serves.
@@ -20,6 +36,13 @@ type DiscoveryPort struct {
 	Name     string
 	Protocol string // as in tcp
 	Labels   []resource.Label
+
+	// VirtualPort is the port that clients use with the service's name. Zero means the port of a
+	// label VIP_0 such as "/db:5432", else the container's port if Number is mapped, else Number.
+	VirtualPort uint16 `json:",omitzero"`
+	// ServicePort is served on every slave that serves names. It belongs to one service at a time.
+	// Zero means none.
+	ServicePort uint16 `json:",omitzero"`
 }
 
 // A Visibility says to whom a service is advertised.

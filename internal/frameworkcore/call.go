@@ -32,6 +32,8 @@ func (c *Core) called(call message.Message) {
 		c.sendOrOwe(m)
 	case *message.KillTask:
 		c.killTask(m)
+	case *message.SetReady:
+		c.setReady(m)
 	case *message.Reconcile:
 		c.userReconcile(m)
 	case *message.ToExecutor:

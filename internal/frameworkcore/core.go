@@ -45,6 +45,8 @@ type Core struct {
 	store     storing
 	ending    ending
 	ended     bool
+
+	services bool // the master understands SetReady
 }
 
 // New returns a core that waits for its first connection.

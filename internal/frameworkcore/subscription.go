@@ -154,13 +154,18 @@ func (c *Core) welcome(cluster offer.ClusterID, m *message.Subscribed) {
 	c.payOwed()
 	c.demands.supported = m.Demands
 	c.resendDemands()
+	c.services = m.Services
+	c.resendReady()
 	c.killAgain()
 	calls := c.calls
 	c.calls = nil
 	for _, call := range calls {
-		if kill, is := call.(*message.KillTask); is {
-			c.killTask(kill)
-		} else {
+		switch call := call.(type) {
+		case *message.KillTask:
+			c.killTask(call)
+		case *message.SetReady:
+			c.setReady(call)
+		default:
 			c.send(call)
 		}
 	}

@@ -19,6 +19,7 @@ type known struct {
 	heard bool          // its slave has told of it, or a master that had heard so
 	state offer.State
 	kill  *message.KillTask // asked, and repeated after each subscription
+	ready *message.SetReady // likewise
 	named bool              // known by its kill alone: a task that is launched under its id is another
 	asked bool              // the user wants to hear its state, even if it is not news
 	ends  int               // told of it, and queued or in the handler's hands

@@ -150,6 +150,7 @@ type Subscribed struct {
 	Heartbeat time.Duration // between Heartbeats; after five without any message the connection counts as dead
 	Demands   bool          // the master plans for demands
 	Reign     uint64        // the leader epoch; zero from an older master
+	Services  bool          // the master understands SetReady
 }
 
 // Offers are new offers, each of one slave and one role.

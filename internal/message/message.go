@@ -31,6 +31,8 @@ const (
 	KindExecutorExited
 	KindFromExecutor
 	KindRenew
+	KindTaskService
+	KindFollowServices
 )
 
 // From the master to a slave.
@@ -49,6 +51,8 @@ const (
 	KindDrain
 	KindResend
 	KindRenewed
+	KindTaskReady
+	KindServices
 )
 
 // From a framework to the master.
@@ -72,6 +76,7 @@ const (
 	KindAlive
 	KindDemands
 	KindAnswerInverse
+	KindSetReady
 )
 
 // From the master to a framework.

@@ -49,6 +49,7 @@ type SlaveTask struct {
 	Latest    offer.State   // the newest state the slave knows
 	Status    offer.Status  // the head of the update stream, or the last acknowledged one
 	Elapsed   time.Duration // since the launch, as MaxCompletion counts; zero if unknown
+	Service   *ServiceState // nil if the task has no discovery info, or the slave is of an older release
 }
 
 // SlaveExecutor is one executor that runs on a slave.
@@ -110,6 +111,7 @@ type SlaveRegistered struct {
 	ID        offer.SlaveID
 	Reconcile []TaskRef
 	PingLimit time.Duration // as in Ping
+	Services  bool          // the master understands TaskService and FollowServices
 }
 
 // SlaveRefused turns a slave away. With Shutdown it must kill its tasks and stop for good; without, it may try again later.

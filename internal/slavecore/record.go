@@ -27,6 +27,7 @@ const (
 	RecordExecutorEnded
 	RecordBoot
 	RecordKilled
+	RecordReadied
 )
 
 // Registered fixes the slave's identity.
@@ -107,6 +108,13 @@ type Killed struct {
 	Reason    offer.Reason // why, where it was not the framework that asked
 }
 
+// Readied records a framework's verdict on a task with Discovery.AwaitReady.
+type Readied struct {
+	Framework offer.FrameworkID
+	Task      offer.TaskID
+	Ready     bool
+}
+
 func (*Registered) RecordKind() RecordKind      { return RecordRegistered }
 func (*Reign) RecordKind() RecordKind           { return RecordReign }
 func (*Launched) RecordKind() RecordKind        { return RecordLaunched }
@@ -118,3 +126,4 @@ func (*ExecutorStarted) RecordKind() RecordKind { return RecordExecutorStarted }
 func (*ExecutorEnded) RecordKind() RecordKind   { return RecordExecutorEnded }
 func (*Boot) RecordKind() RecordKind            { return RecordBoot }
 func (*Killed) RecordKind() RecordKind          { return RecordKilled }
+func (*Readied) RecordKind() RecordKind         { return RecordReadied }

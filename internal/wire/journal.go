@@ -95,6 +95,11 @@ var journal = [256]kind[slavecore.Record]{
 		text(c, &v.Executor)
 	}),
 	slavecore.RecordBoot: line(1, func(c *codec, v *slavecore.Boot) { text(c, &v.ID) }),
+	slavecore.RecordReadied: line(3, func(c *codec, v *slavecore.Readied) {
+		text(c, &v.Framework)
+		text(c, &v.Task)
+		c.flag(&v.Ready)
+	}),
 	slavecore.RecordKilled: line(4, func(c *codec, v *slavecore.Killed) {
 		text(c, &v.Framework)
 		text(c, &v.Task)

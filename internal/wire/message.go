@@ -109,6 +109,7 @@ func init() {
 	executorMessages(&messages)
 	demandMessages(&messages)
 	maintenanceMessages(&messages)
+	serviceMessages(&messages)
 }
 
 func anyMessages(t *[256]kind[message.Message]) {
@@ -178,10 +179,11 @@ func slaveMessages(t *[256]kind[message.Message]) {
 }
 
 func masterToSlave(t *[256]kind[message.Message]) {
-	t[message.KindSlaveRegistered] = msg(fields(3, func(c *codec, v *message.SlaveRegistered) {
+	t[message.KindSlaveRegistered] = msg(fields(4, func(c *codec, v *message.SlaveRegistered) {
 		text(c, &v.ID)
 		list(c, &v.Reconcile, (*codec).taskRef)
 		signed(c, &v.PingLimit)
+		c.flag(&v.Services)
 	}))
 	t[message.KindSlaveRefused] = msg(fields(3, func(c *codec, v *message.SlaveRefused) {
 		number(c, &v.Reason)
@@ -292,11 +294,12 @@ func frameworkMessages(t *[256]kind[message.Message]) {
 }
 
 func masterToFramework(t *[256]kind[message.Message]) {
-	t[message.KindSubscribed] = msg(fields(4, func(c *codec, v *message.Subscribed) {
+	t[message.KindSubscribed] = msg(fields(5, func(c *codec, v *message.Subscribed) {
 		text(c, &v.ID)
 		signed(c, &v.Heartbeat)
 		c.flag(&v.Demands)
 		number(c, &v.Reign)
+		c.flag(&v.Services)
 	}))
 	t[message.KindOffers] = msg(fields(1, func(c *codec, v *message.Offers) { list(c, &v.Offers, (*codec).offer) }))
 	t[message.KindRescind] = msg(fields(1, func(c *codec, v *message.Rescind) { list(c, &v.Offers, text) }))

@@ -402,13 +402,14 @@ func (c *codec) operationRef(v *message.OperationRef) {
 }
 
 func (c *codec) slaveTask(v *message.SlaveTask) {
-	o := c.open(6)
+	o := c.open(7)
 	text(c, &v.Framework)
 	text(c, &v.Role)
 	c.task(&v.Task)
 	number(c, &v.Latest)
 	c.status(&v.Status)
 	signed(c, &v.Elapsed)
+	optional(c, &v.Service, (*codec).serviceState)
 	c.shut(o)
 }
 

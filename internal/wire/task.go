@@ -250,7 +250,7 @@ func (c *codec) rlimit(v *offer.Rlimit) {
 }
 
 func (c *codec) discovery(v *offer.Discovery) {
-	o := c.open(7)
+	o := c.open(10)
 	number(c, &v.Visibility)
 	text(c, &v.Name)
 	text(c, &v.Environment)
@@ -258,15 +258,20 @@ func (c *codec) discovery(v *offer.Discovery) {
 	text(c, &v.Version)
 	list(c, &v.Ports, (*codec).discoveryPort)
 	c.labels(&v.Labels)
+	c.flag(&v.AwaitReady)
+	signed(c, &v.MinUptime)
+	signed(c, &v.StopDelay)
 	c.shut(o)
 }
 
 func (c *codec) discoveryPort(v *offer.DiscoveryPort) {
-	o := c.open(4)
+	o := c.open(6)
 	number(c, &v.Number)
 	text(c, &v.Name)
 	text(c, &v.Protocol)
 	c.labels(&v.Labels)
+	number(c, &v.VirtualPort)
+	number(c, &v.ServicePort)
 	c.shut(o)
 }
 

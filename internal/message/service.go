@@ -1,0 +1,84 @@
+package message
+
+import "github.com/meros-project/meros/offer"
+
+// The messages of service discovery. Older peers do not know them: slaves and frameworks send them
+// only if the master's welcome has Services set, and the master sends them only to a slave that
+// has sent one, or has reported a ServiceState.
+
+// SetReady is a framework's verdict on a task with Discovery.AwaitReady.
+type SetReady struct {
+	Task  offer.TaskID
+	Slave offer.SlaveID
+	Ready bool
+}
+
+// TaskReady passes SetReady on to the task's slave, which stores it for the next leader.
+type TaskReady struct {
+	Framework offer.FrameworkID
+	Task      offer.TaskID
+	Ready     bool
+}
+
+// ServiceState is what a slave knows about a task that has discovery info.
+type ServiceState struct {
+	IP    string // where the slave's ports are reached
+	Up    bool   // running, healthy, up for its minimum time, and not being killed
+	Ready bool   // the last TaskReady
+}
+
+// TaskService reports a change of a task's ServiceState. It bypasses the task's status stream,
+// which stalls while the framework is away.
+type TaskService struct {
+	Framework offer.FrameworkID
+	Task      offer.TaskID
+	State     ServiceState
+}
+
+// MaxFollowed is how many names one slave may follow.
+const MaxFollowed = 16384
+
+// FollowServices changes the names whose endpoints a slave receives. The master answers each
+// followed name with a ServiceUpdate.
+type FollowServices struct {
+	Begin    bool // replaces all earlier names, and asks for a full copy with the service ports
+	Follow   []string
+	Unfollow []string
+}
+
+// Services updates a slave's copy of the endpoints. A leader that still waits for slaves sends
+// neither Reset nor Replace, so that endpoints which it has not heard of yet stay.
+type Services struct {
+	Reset   bool // drop all endpoints and service ports first
+	All     bool // the slave receives every name, followed or not
+	More    bool // another part follows; apply them together
+	Updates []ServiceUpdate
+	Ports   []ServicePort
+}
+
+// ServiceUpdate changes the endpoints of one name.
+type ServiceUpdate struct {
+	Name    string
+	Exists  bool // a live task has this name, available or not
+	Replace bool // drop the name's endpoints first
+	Changes []EndpointChange
+}
+
+// EndpointChange adds or replaces an endpoint, or with Remove drops that of the same task.
+type EndpointChange struct {
+	Endpoint offer.Endpoint
+	Remove   bool
+}
+
+// ServicePort gives a port of every slave to a service. An empty Name releases it.
+type ServicePort struct {
+	Port uint16
+	UDP  bool
+	Name string
+}
+
+func (*SetReady) Kind() Kind       { return KindSetReady }
+func (*TaskReady) Kind() Kind      { return KindTaskReady }
+func (*TaskService) Kind() Kind    { return KindTaskService }
+func (*FollowServices) Kind() Kind { return KindFollowServices }
+func (*Services) Kind() Kind       { return KindServices }
