@@ -18,6 +18,9 @@ type Config struct {
 	Seed uint64
 	// Nonce makes the attempts of one first registration recognisable. Random, drawn anew by each run.
 	Nonce offer.UUID
+	// JournalLost says that the Registered record comes from a backup. The slave may have run tasks
+	// that it no longer knows.
+	JournalLost bool
 
 	// RetryMin is the time after which an update that is not acknowledged is sent again; it doubles each time. Defaults to 10 s.
 	RetryMin time.Duration

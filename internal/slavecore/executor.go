@@ -389,6 +389,8 @@ func (c *Core) endWithExecutor(t *task, ev Exited) {
 		st.Limitation = ev.Limitation
 	case undelivered:
 		st = c.report(t, offer.Dropped, offer.ReasonExecutorTerminated, or2(ev.Message, "its executor ended before it got the task"))
+	case !ev.Known: // the supervisor was lost: not the task's failure
+		st = c.report(t, offer.Gone, offer.ReasonExecutorTerminated, or2(ev.Message, "its executor ended while it was not supervised"))
 	default:
 		st = c.report(t, offer.Failed, offer.ReasonExecutorTerminated, or2(ev.Message, "its executor ended: "+ev.Exit.String()))
 	}

@@ -77,7 +77,7 @@ func (c *Core) exited(ev Exited) {
 	delete(c.containers, ev.Container)
 	var st *report
 	switch {
-	case ev.Known && ev.Exit.Success() && ev.Reason == offer.ReasonNone:
+	case ev.Known && ev.Exit.Success() && ev.Reason == offer.ReasonNone && !t.stoppedByLimit():
 		st = c.report(t, offer.Finished, offer.ReasonNone, ev.Message)
 	case ev.Reason == offer.ReasonLeaseExpired:
 		st = c.report(t, offer.Gone, ev.Reason, ev.Message)
@@ -88,8 +88,8 @@ func (c *Core) exited(ev Exited) {
 		st = c.report(t, c.killedState(t), t.kill.reason, or2(t.kill.text, ev.Message))
 	case ev.Known:
 		st = c.report(t, offer.Failed, offer.ReasonNone, or2(ev.Message, ev.Exit.String()))
-	default:
-		st = c.report(t, offer.Failed, offer.ReasonExecutorTerminated, or2(ev.Message, "it ended while it was not supervised; its exit status is not known"))
+	default: // the supervisor was lost, as when the node's container restarts: not the task's failure
+		st = c.report(t, offer.Gone, offer.ReasonExecutorTerminated, or2(ev.Message, "it ended while it was not supervised; its exit status is not known"))
 	}
 	st.Data = ev.Result
 	if ev.Known {

@@ -20,6 +20,8 @@ type killing struct {
 	polite bool // SIGTERM was asked
 	sure   bool // SIGKILL was asked
 	timer  timer
+
+	replayed bool // begun by an earlier run of the slave
 }
 
 // grace is the time between the polite and the sure kill: the policy's or the task's own, within the cap of a drain.
@@ -37,7 +39,7 @@ func (c *Core) grace(t *task, policy *offer.KillPolicy) time.Duration {
 func (c *Core) kill(m *message.Kill) {
 	t := c.task(m.Framework, m.Task)
 	if t == nil {
-		c.answer(offer.Framework{ID: m.Framework}, "", m.Task, offer.Dropped, offer.ReasonTaskUnknown, "asked to kill an unknown task")
+		c.answerUnknown(m.Framework, m.Task, offer.ReasonTaskUnknown, "asked to kill an unknown task")
 		return
 	}
 	c.killTask(t, c.grace(t, m.Policy), m.Reason, m.Message)
@@ -148,16 +150,23 @@ func (c *Core) graceOver(t *task) {
 	c.destroyExecutor(e, offer.ReasonExecutorTerminated)
 }
 
-// completionOver ends a task that has run for too long, without grace.
+// completionOver ends a task that has run for too long: the stop signal now, SIGKILL after its grace.
 func (c *Core) completionOver(t *task) {
 	if t.state.Terminal() {
 		return
 	}
 	text := "it ran longer than " + t.info.MaxCompletion.String()
-	if t.kill != nil && t.kill.reason == offer.ReasonNone && c.now.Before(t.kill.at) {
+	grace := c.grace(t, nil)
+	if t.kill != nil && t.kill.reason == offer.ReasonNone && c.now.Add(grace).Before(t.kill.at) {
 		t.kill.reason, t.kill.text = offer.ReasonMaxCompletionTimeReached, text
 	}
-	c.killTask(t, 0, offer.ReasonMaxCompletionTimeReached, text)
+	c.killTask(t, grace, offer.ReasonMaxCompletionTimeReached, text)
+}
+
+// stoppedByLimit reports whether the task got the stop signal for its time limit. Exit status 0 then
+// means a tidy stop, not finished work. A task that ended in time while the slave was down got none.
+func (t *task) stoppedByLimit() bool {
+	return t.kill != nil && t.kill.reason == offer.ReasonMaxCompletionTimeReached && (t.kill.polite || t.kill.replayed)
 }
 
 // killedState is how a task ends that was killed: an operator who drains a slave to mark it gone vouches for its tasks, too.
@@ -171,4 +180,14 @@ func (c *Core) killedState(t *task) offer.State {
 		return offer.GoneByOperator
 	}
 	return offer.Killed
+}
+
+// answerUnknown reports a task that the slave has no record of. Dropped promises that it never
+// started, which only a slave with its whole journal can know.
+func (c *Core) answerUnknown(f offer.FrameworkID, id offer.TaskID, reason offer.Reason, text string) {
+	state := offer.Dropped
+	if c.cfg.JournalLost {
+		state, reason, text = offer.Gone, offer.ReasonSlaveRestarted, "the slave lost its journal, and killed its tasks"
+	}
+	c.answer(offer.Framework{ID: f}, "", id, state, reason, text)
 }

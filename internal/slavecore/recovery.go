@@ -229,7 +229,7 @@ func (c *Core) replayKilled(r *Killed) {
 	if r.Policy != nil {
 		grace = r.Policy.Duration()
 	}
-	k := &killing{at: c.now.Add(grace), grace: grace, reason: r.Reason}
+	k := &killing{at: c.now.Add(grace), grace: grace, reason: r.Reason, replayed: true}
 	k.timer.kind, k.timer.task = timerKill, t
 	t.kill = k
 }

@@ -194,6 +194,9 @@ func (c *Core) welcomed(cluster offer.ClusterID, m *message.SlaveRegistered) {
 		c.persist(&Registered{Cluster: c.cluster, Slave: c.slave, Proof: c.proof}, then{})
 		c.note("registered", "", "", offer.ReasonNone, string(m.ID))
 	}
+	if c.cfg.JournalLost && r.epoch == 0 { // not earlier: a run that restarts before this must know of the loss
+		c.persist(&Registered{Cluster: c.cluster, Slave: c.slave, Proof: c.proof}, then{})
+	}
 	repeated := r.registered
 	r.registered = true
 	c.timers.stop(&r.timer)
@@ -243,7 +246,7 @@ func (c *Core) answerReconcile(refs []message.TaskRef) {
 		t := c.task(ref.Framework, ref.Task)
 		switch {
 		case t == nil:
-			c.answer(offer.Framework{ID: ref.Framework}, "", ref.Task, offer.Dropped, offer.ReasonSlaveRestarted, "the launch never reached the slave's disk")
+			c.answerUnknown(ref.Framework, ref.Task, offer.ReasonSlaveRestarted, "the launch never reached the slave's disk")
 		case len(t.stream.entries) == 0 && t.state != offer.Staging:
 			c.update(t, c.report(t, t.state, offer.ReasonReconciliation, ""), nil)
 		}

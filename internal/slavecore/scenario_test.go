@@ -2,6 +2,7 @@ package slavecore
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -102,6 +103,10 @@ func (w *world) runSlave(cmd string, a args) bool {
 			w.cfg.Slave.Resources = resource.Must("cpus:" + n + ";mem:1024;disk:" + a.str("disk", "1000"))
 		}
 	case "boot": // a run of the slave begins; what was not on disk is lost
+		w.boot()
+	case "lose-journal": // a run begins with only the identity, from its backup
+		i := slices.IndexFunc(w.disk, func(r Record) bool { return r.RecordKind() == RecordRegistered })
+		w.disk, w.cfg.JournalLost = []Record{w.disk[i]}, true
 		w.boot()
 	case "connect":
 		w.conn++
