@@ -147,7 +147,7 @@ func (f *masterNodeFlags) check() error {
 	}
 	switch {
 	case len(f.refillFrom) > 0 && f.zk.enabled():
-		return badFlag("refill-from", strings.Join(f.refillFrom, ","), "must not be set with --zk: the state is on the ensemble, so an empty work directory is enough")
+		return badFlag("refill-from", strings.Join(f.refillFrom, ","), "must not be set with --zk: the state is on the ensemble, so it is enough to remove identity and zookeeper.json from the work directory")
 	case len(f.refillFrom) > 0 && f.recover:
 		return badFlag("refill-from", strings.Join(f.refillFrom, ","), "must not be set with --recover: one discards the work directory, the other accepts it")
 	case f.expect < 0 || f.expect > 9:

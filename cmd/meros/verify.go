@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	zooKeeperAdvice  = "The cluster's state is on the ZooKeeper ensemble: start this master with an empty work directory"
+	zooKeeperAdvice  = "The cluster's state is on the ZooKeeper ensemble: remove identity and zookeeper.json from the work directory and start this master again. Keep pki, which holds its credentials"
 	standaloneAdvice = "A standalone master has no peers: restore the directory from a backup, or see meros snapshot restore --help"
 )
 
