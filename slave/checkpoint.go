@@ -30,6 +30,7 @@ type journal struct {
 	open    func(path string, flag int) (journalFile, error)
 	answer  func(token uint64, err error) // of this checkpoint and all before it; called on the journal's goroutine
 	took    func(time.Duration)           // is told of each write and its flush
+	flushed func([]slavecore.Record)      // receives records once they are on disk, before the answer
 	flushes uint64
 	buf     []byte // kept from write to write, as is records
 	records []slavecore.Record
@@ -84,6 +85,7 @@ func newJournal(path string) *journal {
 	j := &journal{path: path, wake: make(chan struct{}, 1), done: make(chan struct{}), took: func(time.Duration) {}}
 	j.open = func(path string, flag int) (journalFile, error) { return os.OpenFile(path, os.O_WRONLY|flag, 0o600) }
 	j.full = func(context.Context, int, error) {}
+	j.flushed = func([]slavecore.Record) {}
 	j.closing, j.cancel = context.WithCancel(context.Background())
 	return j
 }
@@ -189,6 +191,9 @@ func (j *journal) some(items []journalItem, failure error) ([]journalItem, error
 	}
 	if failure == nil {
 		failure = j.write(records)
+	}
+	if failure == nil {
+		j.flushed(records)
 	}
 	clear(records)
 	j.records = records[:0]

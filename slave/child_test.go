@@ -49,6 +49,7 @@ func childMain() {
 	if folder := os.Getenv("MEROS_TEST_IMAGES"); folder != "" {
 		cfg.Image.Store.Folders = []string{folder}
 	}
+	cfg.Process.AllowRoot = os.Getenv("MEROS_TEST_ALLOW_ROOT") != ""
 	s, err := New(cfg)
 	if err == nil {
 		err = s.Run(context.Background())

@@ -57,7 +57,7 @@ func loadJournal(path string) (loadedJournal, error) {
 	if err != nil {
 		return loadedJournal{}, fmt.Errorf("slave: journal: %w", err)
 	}
-	const wayOut = "tasks keep running; restore the file, or remove it to start as a new slave, which kills them"
+	const wayOut = "tasks keep running; restore the file, or remove it: the slave then kills them, and keeps its reservations and volumes"
 	records, length, err := readJournal(file)
 	if err != nil {
 		return loadedJournal{}, fmt.Errorf("slave: journal %s: %w (%s)", path, err, wayOut)

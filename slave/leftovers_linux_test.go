@@ -212,7 +212,7 @@ func TestNothingIsLeftOfTasksHoweverTheyEnd(t *testing.T) {
 	take(t, "a re-registration", m.register)
 	m.send(&message.Kill{Framework: "f-1", Task: "is-killed-later"})
 	stop("goes-on")
-	want := map[offer.TaskID]offer.State{"ends-meanwhile": offer.Failed, "goes-on": offer.Finished, "loses-supervisor": offer.Failed,
+	want := map[offer.TaskID]offer.State{"ends-meanwhile": offer.Failed, "goes-on": offer.Finished, "loses-supervisor": offer.Gone,
 		"is-killed-later": offer.Killed}
 	for len(want) > 0 {
 		if st := take(t, fmt.Sprint("the end of ", want), m.updates).Status; st.State.Terminal() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -40,13 +41,21 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	if j.cut > 0 {
 		s.cfg.Logger.Warn("discarding torn write at end of journal", "file", j.path, "bytes", j.cut)
 	}
+	backup := &reservationBackup{path: s.folder.reservations(), log: s.cfg.Logger}
+	records, restored, err := backup.restore(records)
+	if err != nil {
+		return nil, err
+	}
 	if err := s.checkIdentity(records); err != nil {
 		return nil, err
 	}
+	backup.update(records)
+	j.flushed = backup.update
 	cfg, err := s.coreConfig()
 	if err != nil {
 		return nil, err
 	}
+	cfg.JournalLost = restored
 	if s.core, err = slavecore.New(time.Now(), cfg, records); err != nil {
 		return nil, err
 	}
@@ -56,6 +65,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	s.live.init()
 	s.meter, _ = s.cfg.Runner.(isolation.Meter)
 	s.makeVolumes(nil, destroyed(records)) // the last run may have ended before it had deleted them
+	tryLaunch := func() error { return nil }
 	if s.runner = s.cfg.Runner; s.runner == nil {
 		chain, err := s.chain()
 		if err != nil {
@@ -79,8 +89,9 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 		}
 		chain = append(chain, fetcher) // last: it works as the user that the others have decided on
 		s.meter = chain
-		s.runner = supervisor.New(supervisor.Config{Dir: s.cfg.RuntimeDir, Memory: s.cfg.memoryDir(), Isolation: chain, Ready: s.cfg.ReadySupervisors,
+		runner := supervisor.New(supervisor.Config{Dir: s.cfg.RuntimeDir, Memory: s.cfg.memoryDir(), Isolation: chain, Ready: s.cfg.ReadySupervisors,
 			OutputBytes: s.cfg.OutputBytes, OutputFiles: s.cfg.OutputFiles, Logger: s.cfg.Logger})
+		s.runner, tryLaunch = runner, func() error { return s.tryLaunch(ctx, runner, chain) }
 	}
 	if err := s.executors.open(s); err != nil {
 		return nil, err
@@ -92,6 +103,9 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	known := survey(s.core.Compact()) // what is over is left out
 	if err := s.runner.Open(known, s.containerEvent); err != nil {
 		return closers, fmt.Errorf("slave: %w", err)
+	}
+	if err := tryLaunch(); err != nil {
+		return closers, errors.Join(err, s.runner.Close())
 	}
 	opened = true
 	return closers, nil

@@ -20,6 +20,7 @@ import (
 //	lock                                          the process that holds the folder
 //	meta/journal                                  what the slave must remember
 //	meta/journal.end                              how much of the journal is flushed
+//	meta/reservations                             a backup of the slave's ID, reservations and volumes
 //	slaves/SLAVE/frameworks/F/tasks/T             sandboxes of tasks,
 //	slaves/SLAVE/frameworks/F/executors/E         of executors,
 //	slaves/SLAVE/frameworks/F/old/...             and of earlier runs under the same id
@@ -96,6 +97,8 @@ func takeLock(ctx context.Context, f *os.File) error {
 }
 
 func (f *folder) journal() string { return filepath.Join(f.dir, "meta", "journal") }
+
+func (f *folder) reservations() string { return filepath.Join(f.dir, "meta", "reservations") }
 
 // close gives the folder back. The file stays: another process may wait for the same lock already.
 func (f *folder) close() error {

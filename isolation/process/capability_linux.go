@@ -2,6 +2,7 @@ package process
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/moby/sys/capability"
 	"golang.org/x/sys/unix"
@@ -39,4 +40,18 @@ func CapabilityBits(names []string) (Capabilities, error) {
 		}
 	}
 	return out, nil
+}
+
+// missingCapabilities returns the named capabilities that this process lacks, as in "CAP_CHOWN".
+func missingCapabilities(names ...string) (missing []string) {
+	var mine [2]unix.CapUserData
+	if unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &mine[0]) != nil {
+		return nil
+	}
+	for _, name := range names {
+		if c, _ := findCapability(name); mine[c/32].Effective&(1<<(c%32)) == 0 {
+			missing = append(missing, "CAP_"+strings.ToUpper(name))
+		}
+	}
+	return missing
 }

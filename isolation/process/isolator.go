@@ -3,7 +3,6 @@ package process
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -19,7 +18,8 @@ type Config struct {
 	// User is whom a task runs as when neither it nor its framework names a user. It counts only where the slave runs as root;
 	// elsewhere tasks run as the slave's user. Defaults to "nobody".
 	User string
-	// AllowRoot lets tasks run as user 0 when they, or User, ask for it. Defaults to false.
+	// AllowRoot lets tasks run as user 0 when they, or User, ask for it, and when the slave is root
+	// without the capabilities to switch users. Defaults to false.
 	AllowRoot bool
 	// Path is the PATH that tasks get. Defaults to DefaultPath.
 	Path string
@@ -79,9 +79,11 @@ func (c Config) Validate() error {
 // An Isolator is the process isolator.
 type Isolator struct {
 	cfg     Config
-	invalid error // of cfg; every Prepare returns it
+	invalid error // of cfg, or on this host; every Prepare returns it
 	filter  *isolation.Seccomp
 	lacks   []string
+	// switches says that tasks can run as other users: the slave is root, with the capabilities.
+	switches bool
 }
 
 var (
@@ -111,9 +113,7 @@ func New(cfg Config) *Isolator {
 	for _, name := range cfg.Capabilities {
 		p.cfg.Capabilities = append(p.cfg.Capabilities, capabilityName(name))
 	}
-	if os.Geteuid() != 0 {
-		p.lacks = append(p.lacks, "tasks run as the slave's own user, because the slave is not root")
-	}
+	p.detectUserSwitch()
 	switch why := filterLacks(cfg.AllowPrivileges); {
 	case len(cfg.AllowCalls) == 1 && cfg.AllowCalls[0] == AllCalls:
 	case why != "":
@@ -155,7 +155,7 @@ func (p *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 		}
 		plan.Rlimits = append(plan.Rlimits, l)
 	}
-	if os.Geteuid() == 0 {
+	if p.switches {
 		plan.User = u
 	}
 	return Own(spec.Sandbox, plan.User)

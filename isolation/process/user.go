@@ -5,14 +5,37 @@ import (
 	"os"
 	"os/user"
 	"strconv"
+	"strings"
 
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
 
+// detectUserSwitch finds out whether tasks can run as other users. If root cannot switch, its tasks
+// would own the slave's files, so that takes AllowRoot.
+func (p *Isolator) detectUserSwitch() {
+	if os.Geteuid() != 0 {
+		p.lacks = append(p.lacks, "tasks run as the slave's own user, because the slave is not root")
+		return
+	}
+	missing := strings.Join(missingCapabilities("chown", "dac_override", "setgid", "setuid"), ", ")
+	switch {
+	case missing == "":
+		p.switches = true
+		if len(missingCapabilities("kill")) > 0 {
+			p.lacks = append(p.lacks, "stop signals do not reach tasks of other users, because the slave lacks CAP_KILL")
+		}
+	case p.cfg.AllowRoot:
+		p.lacks = append(p.lacks, "tasks run as root, because the slave lacks "+missing)
+	case p.invalid == nil:
+		p.invalid = fmt.Errorf("the slave is root but lacks %s, so it cannot run tasks as another user (allowed: grant those "+
+			"capabilities, run the slave as an ordinary user, or let tasks run as root with --allow-root-tasks or Process.AllowRoot)", missing)
+	}
+}
+
 // user decides whom the container runs as.
 func (p *Isolator) user(spec *isolation.Spec) (*isolation.User, error) {
-	if os.Geteuid() != 0 {
+	if !p.switches {
 		u, err := current()
 		if err != nil {
 			return nil, err
