@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,7 +34,7 @@ func TestAnOperatorDrainsSlavesAndSaysWhatRolesGet(t *testing.T) {
 	job, _ := c.task("echo ready; exec sleep 1000")
 	slave := c.tasks()[0].SlaveID
 	do(0, "", "drain", slave, "--grace", "30s")
-	require.Equal(t, 143, job.wait())
+	endDrained(t, job)
 	state("connected, draining")
 	do(0, "", "reactivate", slave)
 	state("connected")
@@ -139,7 +140,7 @@ func TestOperatorsSpeakToMastersAsToMesos(t *testing.T) {
 			require.Zero(t, code, errs)
 			require.Contains(t, strings.Join(strings.Fields(text), " "), "web none cpus:4")
 		case "DRAIN_AGENT":
-			require.Equal(t, 143, job.wait())
+			endDrained(t, job)
 			require.Empty(t, c.slaveIDs(), "it is not connected and nothing else")
 			hears(`"TASK_(KILLED|UNKNOWN)"`)
 		case "REACTIVATE_AGENT":
@@ -152,4 +153,12 @@ func TestOperatorsSpeakToMastersAsToMesos(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{"GET_TASKS", "UPDATE_QUOTA", "DRAIN_AGENT", "REACTIVATE_AGENT", "TEARDOWN", "SUBSCRIBE"}, ran)
+}
+
+// endDrained stops a `meros run` that waits for another slave, because its own is being drained.
+func endDrained(t *testing.T, job *job) {
+	t.Helper()
+	testenv.Eventually(t, "meros run reports the drain", func() bool { return strings.Contains(job.stderr.String(), "is being drained") })
+	require.NoError(t, job.cmd.Process.Signal(syscall.SIGTERM))
+	require.Equal(t, 143, job.wait())
 }

@@ -56,7 +56,7 @@ type runMember struct {
 }
 
 // start makes the launcher and submits the first attempt. The job queues later attempts itself,
-// because the launcher would also repeat a command whose slave was lost or drained.
+// because the launcher would also repeat a command whose slave was lost.
 func (j *runJob) start(role string) (err error) {
 	j.ended = make(chan struct{})
 	j.Launcher, err = launcher.New(launcher.Config{
@@ -176,7 +176,7 @@ func (j *runJob) onOutcomes(l *launcher.Launcher, outcomes []launcher.Outcome, d
 		case st.State == offer.Unreachable:
 			m.lost = true
 			j.noticef("the slave has not answered since %s; %s may still run", st.UnreachableTime.Format(time.TimeOnly), j.subject(m.id))
-		case st.State.Terminal() && st.State != offer.Finished && (j.cause == nil || launcher.Preempted(st)):
+		case st.State.Terminal() && st.State != offer.Finished && (j.cause == nil || displaced(&st)):
 			j.cause = &st
 		}
 		if o.Kind != launcher.Ended {
@@ -203,16 +203,29 @@ func (j *runJob) reportChecks(m *runMember, st *offer.Status) {
 	m.checked = *st.Check
 }
 
-// requeue submits another attempt if the last one never started or was preempted. An interactive
-// command is not repeated after preemption, since it has consumed its input.
+// displaced reports whether the cluster ended a task to free its resources, by preemption or a drain.
+func displaced(st *offer.Status) bool {
+	return launcher.Preempted(*st) || st.Reason == offer.ReasonSlaveDraining
+}
+
+// displacement says why a displaced task was ended.
+func (j *runJob) displacement(st *offer.Status) string {
+	if st.Reason == offer.ReasonSlaveDraining {
+		return fmt.Sprintf("slave %s (%s) is being drained", st.SlaveID, j.members[j.ranks[st.TaskID]].host)
+	}
+	return oneLine(errors.New(st.Message))
+}
+
+// requeue submits another attempt if the last one never started or was displaced. An interactive
+// command that has started is not repeated, since it has consumed its input.
 func (j *runJob) requeue() bool {
 	switch st := j.cause; {
 	case st == nil || j.killed:
 		return false
 	case st.State == offer.Dropped:
 		j.noticef("not started (%s): waiting for another offer", st.Reason)
-	case launcher.Preempted(*st) && !j.interactive:
-		j.noticef("%s; the command is queued again and starts over", oneLine(errors.New(st.Message)))
+	case displaced(st) && !j.interactive:
+		j.noticef("%s; the command is queued again and starts over", j.displacement(st))
 	default:
 		return false
 	}
@@ -243,7 +256,7 @@ func (j *runJob) outcome() error {
 	if j.count > 1 {
 		who = j.subject(st.TaskID) + ": "
 	}
-	if st.Exit == nil || st.Exit.Success() {
+	if st.Exit == nil || st.Exit.Success() { // also a command that exits 0 when its time limit stops it
 		return fmt.Errorf("%s%s: %s (%s)", who, st.State, st.Message, st.Reason)
 	}
 	// The exit status alone does not say why the slave has ended a command.
@@ -254,8 +267,10 @@ func (j *runJob) outcome() error {
 	case st.Reason == offer.ReasonMaxCompletionTimeReached:
 		j.noticef("%skilled after --max-time %v (%s)", who, j.task.Task.MaxCompletion, st.Reason)
 	case st.Reason == offer.ReasonContainerLimitation, st.Reason == offer.ReasonContainerLimitationMemory,
-		st.Reason == offer.ReasonContainerLimitationDisk, st.Reason == offer.ReasonTaskHealthCheckStatusUpdated, launcher.Preempted(*st):
+		st.Reason == offer.ReasonContainerLimitationDisk, st.Reason == offer.ReasonTaskHealthCheckStatusUpdated:
 		j.noticef("%s%s (%s)", who, message, st.Reason)
+	case displaced(st):
+		j.noticef("%s%s (%s)", who, j.displacement(st), st.Reason)
 	case st.State == offer.Killed && !j.killed && strings.HasPrefix(message, "killed by "): // meros kill
 		j.noticef("%s%s", who, message)
 	case j.count > 1 && !j.killed:

@@ -371,6 +371,19 @@ func TestRunPreemptsALowerPriorityWhichStartsOver(t *testing.T) {
 	require.Equal(t, 143, low.wait())
 }
 
+func TestRun_StartsOverAfterADrain(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, 2)
+	job := background(t, c.args("run", "--mem", "32", "--", "sh", "-c", "echo started; case $MESOS_TASK_ID in *.*) echo ended;; *) exec sleep 1000;; esac")...)
+	testenv.Eventually(t, "it runs", func() bool { return job.stdout.String() == "started\n" })
+	slave := c.tasks()[0].SlaveID
+	_, errs, code := meros(t, c.args("drain", slave)...)
+	require.Zero(t, code, errs)
+	require.Zero(t, job.wait(), job.stderr.String())
+	require.Equal(t, "started\nstarted\nended\n", job.stdout.String())
+	require.Regexp(t, "slave "+slave+` \(slave-\d\) is being drained; the command is queued again`, job.stderr.String())
+}
+
 func TestRunTheCommandsOfTheSchedulingPage(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
