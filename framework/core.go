@@ -10,7 +10,7 @@ import (
 )
 
 // newCore makes the session's mind. The nonce tells this session's attempts to subscribe from those of any other.
-func newCore(cfg Config) (*frameworkcore.Core, error) {
+func newCore(cfg Config, scheduler Scheduler) (*frameworkcore.Core, error) {
 	var random [24]byte
 	_, _ = rand.Read(random[:]) // never fails, see its documentation
 	seed := cfg.Seed
@@ -20,10 +20,12 @@ func newCore(cfg Config) (*frameworkcore.Core, error) {
 		binary.LittleEndian.PutUint64(random[:8], seed)
 		binary.LittleEndian.PutUint64(random[8:16], ^seed)
 	}
+	_, drains := scheduler.(DrainReceiver)
 	return frameworkcore.New(time.Now(), frameworkcore.Config{
 		Framework:  cfg.framework(),
 		Suppressed: cfg.Suppressed,
 		Nonce:      offer.UUID(random[:16]),
+		Drains:     drains,
 		Seed:       seed,
 	})
 }

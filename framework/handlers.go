@@ -162,6 +162,10 @@ func (h *handlers) deliverOptional(ctx context.Context, m message.Message) strin
 		}
 	case *message.DemandStatuses:
 		s.deliverDemandStatuses(ctx, m.Statuses)
+	case *message.Draining:
+		if u, is := user.(DrainReceiver); is {
+			u.Draining(ctx, s, m.Notice)
+		}
 	case *message.FromExecutor:
 		if u, is := user.(MessageReceiver); is {
 			u.Message(ctx, s, m.Slave, m.Executor, m.Data)

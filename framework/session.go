@@ -30,6 +30,7 @@ type Session struct {
 	clock     *clock                // set by a Driver
 	calls     *handlers
 	store     storeCalls
+	problems  problems
 
 	started atomic.Bool
 	ready   chan struct{}
@@ -74,7 +75,7 @@ func New(cfg Config, scheduler Scheduler) (*Session, error) {
 		s.log = slog.New(slog.DiscardHandler)
 	}
 	s.id.Store(cfg.ID)
-	core, err := newCore(cfg)
+	core, err := newCore(cfg, scheduler)
 	if err != nil {
 		return nil, err
 	}

@@ -178,7 +178,7 @@ func boundMessages(alice offer.FrameworkID, slave offer.SlaveID) []message.Messa
 		&message.Acknowledge{Slave: slave, Task: task, UUID: offer.UUID{1}}, &message.AcknowledgeOperation{Slave: slave, Operation: "o", UUID: offer.UUID{1}},
 		&message.ShutdownExecutor{Slave: slave, Executor: "e"}, &message.ToExecutor{Framework: alice, Slave: slave, Executor: "e"},
 		&message.Decline{}, &message.Revive{Roles: []string{"team-alice"}}, &message.Suppress{}, &message.Request{Role: "team-alice"}, &message.Alive{},
-		&message.ReconcileOperations{}, &message.Demands{}, &message.AnswerInverse{}, &message.Relay{Data: []byte("stolen")},
+		&message.ReconcileOperations{}, &message.Demands{}, &message.AnswerInverse{}, &message.Problems{}, &message.Relay{Data: []byte("stolen")},
 		&message.ReadStore{Seq: 1}, &message.CommitStore{Seq: 2, Last: true, Commits: [][]keyvalue.Change{{{Key: "k", Value: []byte("stolen")}}}},
 		&message.SetReady{Task: task, Slave: slave}, &message.TaskService{Framework: alice, Task: task}, &message.FollowServices{Begin: true},
 		&message.Teardown{},

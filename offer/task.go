@@ -105,6 +105,11 @@ const DefaultKillGrace = 3 * time.Second
 // A KillPolicy says how a task is killed: SIGTERM, then SIGKILL to whatever is left after Grace.
 type KillPolicy struct {
 	Grace time.Duration // zero means DefaultKillGrace; negative means at once
+	// WithinBudget, in the policy of a kill call, has the master delay the kill while the task's
+	// Budget needs the task, for DefaultDrainDeadline at most. It keeps a rolling upgrade and a
+	// simultaneous drain or preemption from each taking the last spare task. With it, a Grace of
+	// zero means the task's own. Older masters kill at once.
+	WithinBudget bool `json:",omitzero"`
 }
 
 // Duration returns the effective grace.

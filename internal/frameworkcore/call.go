@@ -20,6 +20,8 @@ func (c *Core) called(call message.Message) {
 		c.decline(m)
 	case *message.Demands:
 		c.changeDemands(m)
+	case *message.Problems:
+		c.reportProblems(m)
 	case *message.Revive:
 		c.revive(m)
 	case *message.Suppress:

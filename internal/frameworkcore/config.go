@@ -17,6 +17,8 @@ type Config struct {
 	Suppressed []string
 	// Nonce makes the attempts of one session recognisable. Random, drawn anew by each session.
 	Nonce offer.UUID
+	// Drains asks the master for drain notices.
+	Drains bool
 	// Seed feeds jitter.
 	Seed uint64
 

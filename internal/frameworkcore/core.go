@@ -37,6 +37,7 @@ type Core struct {
 
 	offers    map[offer.OfferID]openOffer
 	demands   demands
+	problems  problems
 	tasks     map[offer.TaskID]*known
 	calls     []message.Message // wait for a subscription
 	deliver   deliveries

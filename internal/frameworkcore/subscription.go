@@ -32,7 +32,8 @@ func (c *Core) unlink() {
 func (c *Core) subscribe() {
 	c.attempts++
 	c.asked = true
-	c.send(&message.Subscribe{Nonce: c.cfg.Nonce, Framework: c.framework, Suppressed: c.suppress.list(c.framework.Roles), Led: c.led})
+	c.send(&message.Subscribe{Nonce: c.cfg.Nonce, Framework: c.framework, Suppressed: c.suppress.list(c.framework.Roles), Led: c.led,
+		Drains: c.cfg.Drains})
 	wait := c.cfg.SubscribeBackoff << min(c.attempts, 16)
 	c.subscribeAt = c.now.Add(c.jitter(min(wait, c.cfg.SubscribeBackoffMax)))
 }
@@ -119,6 +120,8 @@ func (c *Core) fromMaster(ev FromMaster) {
 		if m.Executor == "" {
 			c.slaveLost(m.Slave)
 		}
+	case *message.Draining:
+		c.push(delivery{message: m, keep: true})
 	case *message.FromExecutor:
 		c.push(delivery{message: m})
 	default:
@@ -154,6 +157,8 @@ func (c *Core) welcome(cluster offer.ClusterID, m *message.Subscribed) {
 	c.payOwed()
 	c.demands.supported = m.Demands
 	c.resendDemands()
+	c.problems.supported = m.Problems
+	c.reportProblems(c.problems.last)
 	c.services = m.Services
 	c.resendReady()
 	c.killAgain()

@@ -15,6 +15,7 @@ type Subscribe struct {
 	Suppressed []string // roles that want no offers yet
 	Led        bool     // the session was subscribed before: if another instance has led since, its time is over
 	Inverse    bool     // the framework understands InverseOffers
+	Drains     bool     // the framework wants Draining
 }
 
 // Accept uses offers of one slave and role for operations; what is left is declined with Filter. A large one travels in parts: each but
@@ -151,6 +152,7 @@ type Subscribed struct {
 	Demands   bool          // the master plans for demands
 	Reign     uint64        // the leader epoch; zero from an older master
 	Services  bool          // the master understands SetReady
+	Problems  bool          // the master takes Problems
 }
 
 // Offers are new offers, each of one slave and one role.

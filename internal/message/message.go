@@ -77,6 +77,7 @@ const (
 	KindDemands
 	KindAnswerInverse
 	KindSetReady
+	KindProblems
 )
 
 // From the master to a framework.
@@ -92,6 +93,7 @@ const (
 	KindStandBy
 	KindDemandStatuses
 	KindInverseOffers
+	KindDraining
 )
 
 // Between a slave and its executors.

@@ -109,6 +109,7 @@ func init() {
 	executorMessages(&messages)
 	demandMessages(&messages)
 	maintenanceMessages(&messages)
+	problemMessages(&messages)
 	serviceMessages(&messages)
 }
 
@@ -239,12 +240,13 @@ func masterToSlave(t *[256]kind[message.Message]) {
 }
 
 func frameworkMessages(t *[256]kind[message.Message]) {
-	t[message.KindSubscribe] = msg(fields(5, func(c *codec, v *message.Subscribe) {
+	t[message.KindSubscribe] = msg(fields(6, func(c *codec, v *message.Subscribe) {
 		c.uuid(&v.Nonce)
 		c.framework(&v.Framework)
 		list(c, &v.Suppressed, text)
 		c.flag(&v.Led)
 		c.flag(&v.Inverse)
+		c.flag(&v.Drains)
 	}))
 	t[message.KindAccept] = msg(fields(5, func(c *codec, v *message.Accept) {
 		number(c, &v.Part)
@@ -294,12 +296,13 @@ func frameworkMessages(t *[256]kind[message.Message]) {
 }
 
 func masterToFramework(t *[256]kind[message.Message]) {
-	t[message.KindSubscribed] = msg(fields(5, func(c *codec, v *message.Subscribed) {
+	t[message.KindSubscribed] = msg(fields(6, func(c *codec, v *message.Subscribed) {
 		text(c, &v.ID)
 		signed(c, &v.Heartbeat)
 		c.flag(&v.Demands)
 		number(c, &v.Reign)
 		c.flag(&v.Services)
+		c.flag(&v.Problems)
 	}))
 	t[message.KindOffers] = msg(fields(1, func(c *codec, v *message.Offers) { list(c, &v.Offers, (*codec).offer) }))
 	t[message.KindRescind] = msg(fields(1, func(c *codec, v *message.Rescind) { list(c, &v.Offers, text) }))

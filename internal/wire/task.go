@@ -148,8 +148,9 @@ func (c *codec) taskSecrets(v *offer.Task) {
 }
 
 func (c *codec) killPolicy(v *offer.KillPolicy) {
-	o := c.open(1)
+	o := c.open(2)
 	signed(c, &v.Grace)
+	c.flag(&v.WithinBudget)
 	c.shut(o)
 }
 

@@ -1,0 +1,16 @@
+package frameworkcore
+
+import "github.com/meros-project/meros/internal/message"
+
+// problems is the session's copy of what it reports, which it sends again after each subscription.
+type problems struct {
+	supported bool // by the master of the current subscription
+	last      *message.Problems
+}
+
+func (c *Core) reportProblems(m *message.Problems) {
+	c.problems.last = m
+	if m != nil && c.problems.supported {
+		c.sendOrDrop(m)
+	}
+}

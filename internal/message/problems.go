@@ -1,0 +1,28 @@
+package message
+
+import (
+	"strings"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// Problems replaces the problems that a framework reports. A framework may send it only if
+// Subscribed.Problems is set: an older master closes the connection.
+type Problems struct{ Problems []offer.Problem }
+
+// Draining goes only to a framework that subscribed with Drains.
+type Draining struct{ Notice offer.DrainNotice }
+
+func (*Problems) Kind() Kind { return KindProblems }
+func (*Draining) Kind() Kind { return KindDraining }
+
+// ClipProblems returns a copy of list within offer.MaxProblems and offer.MaxProblemText.
+func ClipProblems(list []offer.Problem) (out []offer.Problem) {
+	clip := func(s string) string {
+		return strings.Clone(strings.ToValidUTF8(s[:min(len(s), offer.MaxProblemText)], ""))
+	}
+	for _, p := range list[:min(len(list), offer.MaxProblems)] {
+		out = append(out, offer.Problem{Kind: clip(p.Kind), Subject: clip(p.Subject), Message: clip(p.Message), Since: p.Since})
+	}
+	return out
+}
