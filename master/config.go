@@ -80,13 +80,26 @@ type Config struct {
 	// that answers no offers is not offered that slave again for as long as it has been silent.
 	// Defaults to two minutes; negative means no limit.
 	OfferTimeout time.Duration
-	// PingInterval is the time between two pings of a slave. Defaults to 15 s.
+	// PingInterval is the time between two pings of a slave. A slave that misses one gets no new work
+	// until it answers. Defaults to 3 s up to 1,000 slaves, growing to 15 s at 10,000; with
+	// MesosCompat, to 15 s.
 	PingInterval time.Duration
-	// MaxMissedPings is how many pings may go unanswered before the slave counts as unreachable. Defaults to 5.
+	// MaxMissedPings times PingInterval is the ping limit: a slave that is silent or disconnected for
+	// that long is unreachable. Defaults to 5.
 	MaxMissedPings int
-	// ReregisterTimeout is how long a new leader waits for the slaves in the registry before it counts them as unreachable. Defaults to 10
-	// minutes.
+	// ReregisterTimeout is how long a slave has to register after an election or after its connection
+	// closed. Defaults to the ping limit, and after an election to at least the default one; with
+	// MesosCompat, to 10 minutes after an election.
 	ReregisterTimeout time.Duration
+	// RestartTimeout is how long a slave that stopped cleanly has to come back. Defaults to 2 minutes.
+	RestartTimeout time.Duration
+	// TakeoverDelay is how long the leading instance of a framework has to reconnect, after its
+	// connection closed or after an election, before a standby takes over. Defaults to 1 s; after an
+	// election that grows with the fleet as PingInterval does.
+	TakeoverDelay time.Duration
+	// TakeoverSilence is how long the leading instance may be silent while others stand by. It is
+	// rounded up to whole seconds. Defaults to 3 s.
+	TakeoverSilence time.Duration
 	// HeartbeatInterval is the longest time between two messages to a framework. Defaults to 15 s.
 	HeartbeatInterval time.Duration
 	// MinAllocatable is the minimum size of an offer: it must contain at least one of the sets.
@@ -102,7 +115,8 @@ type Config struct {
 	NewAllocator func(allocator.Config) allocator.Allocator
 
 	// MesosCompat turns on the HTTP answers and endpoints that some Mesos clients need; see
-	// docs/http.md. It lets any web page read the cluster's state. Defaults to false.
+	// docs/http.md. It lets any web page read the cluster's state. It also gives PingInterval and
+	// ReregisterTimeout Mesos' defaults. Defaults to false.
 	MesosCompat bool
 
 	// MaxStore limits the bytes that one framework keeps in the masters' log, and MaxStores those
@@ -188,7 +202,8 @@ func (c Config) Validate() error {
 	for _, f := range []struct {
 		name  string
 		value time.Duration
-	}{{"PingInterval", c.PingInterval}, {"ReregisterTimeout", c.ReregisterTimeout}, {"HeartbeatInterval", c.HeartbeatInterval}} {
+	}{{"PingInterval", c.PingInterval}, {"ReregisterTimeout", c.ReregisterTimeout}, {"HeartbeatInterval", c.HeartbeatInterval},
+		{"RestartTimeout", c.RestartTimeout}, {"TakeoverDelay", c.TakeoverDelay}, {"TakeoverSilence", c.TakeoverSilence}} {
 		if f.value < 0 {
 			return bad(f.name, f.value, "must not be negative")
 		}

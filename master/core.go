@@ -1,6 +1,7 @@
 package master
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"time"
@@ -25,18 +26,27 @@ func (m *Master) newCore(now time.Time, reign uint64, view *registry.View) *mast
 	if alloc == nil {
 		alloc = allocator.New(m.cfg.allocation(seed))
 	}
-	return mastercore.New(now, mastercore.Config{
-		MasterID:          m.advertise,
-		Reign:             reign,
-		Allocator:         alloc,
-		Registry:          view,
-		Seed:              seed,
-		OfferTimeout:      m.cfg.OfferTimeout,
-		PingInterval:      m.cfg.PingInterval,
-		PingMisses:        m.cfg.MaxMissedPings,
-		ReregisterTimeout: m.cfg.ReregisterTimeout,
-		Heartbeat:         m.cfg.HeartbeatInterval,
-		MaxStoreBytes:     m.cfg.MaxStore,
-		MaxAllStoreBytes:  m.cfg.MaxStores,
-	})
+	return mastercore.New(now, m.cfg.withTimeouts(mastercore.Config{
+		MasterID:         m.advertise,
+		Reign:            reign,
+		Allocator:        alloc,
+		Registry:         view,
+		Seed:             seed,
+		OfferTimeout:     m.cfg.OfferTimeout,
+		Heartbeat:        m.cfg.HeartbeatInterval,
+		MaxStoreBytes:    m.cfg.MaxStore,
+		MaxAllStoreBytes: m.cfg.MaxStores,
+	}))
+}
+
+// withTimeouts adds how long the core waits for slaves and for the leading instances of frameworks.
+func (c *Config) withTimeouts(core mastercore.Config) mastercore.Config {
+	core.PingInterval, core.PingMisses, core.RestartTimeout = c.PingInterval, c.MaxMissedPings, c.RestartTimeout
+	core.ReregisterTimeout, core.ReconnectTimeout = c.ReregisterTimeout, c.ReregisterTimeout
+	core.StandByGrace, core.ReturnGrace, core.SilenceLimit = c.TakeoverDelay, c.TakeoverDelay, c.TakeoverSilence
+	if c.MesosCompat {
+		core.PingInterval = cmp.Or(core.PingInterval, mastercore.MesosPingInterval)
+		core.ReregisterTimeout = cmp.Or(core.ReregisterTimeout, mastercore.MesosReregisterTimeout)
+	}
+	return core
 }

@@ -94,6 +94,7 @@ func (r *reign) sort(effects []mastercore.Effect) {
 // has just been told of its commit may have the next write, which then shares the entry.
 func (r *reign) pause() {
 	r.reply()
+	r.reportIdle()
 	if !r.propose.ready() {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/masterhttp"
+	"github.com/meros-project/meros/internal/registry"
 )
 
 // compatSource also puts the master's logger under the operator API's control, so New must call it
@@ -22,12 +23,20 @@ func (m *Master) compatSource() masterhttp.CompatSource {
 func (m *Master) flags() map[string]string {
 	cfg := &m.cfg
 	seconds := func(d, otherwise time.Duration) string { return fmt.Sprintf("%gsecs", cmp.Or(d, otherwise).Seconds()) }
+	slaves := 0
+	for s := range m.fsm.view().Slaves() {
+		if s.State == registry.SlaveAdmitted {
+			slaves++
+		}
+	}
+	core := cfg.withTimeouts(mastercore.Config{})
+	ping, reregister := core.Timeouts(slaves)
 	out := map[string]string{
 		"cluster":                  cfg.ClusterName,
 		"advertise":                m.advertise,
-		"agent_ping_timeout":       seconds(cfg.PingInterval, mastercore.DefaultPingInterval),
+		"agent_ping_timeout":       seconds(ping, 0),
 		"max_agent_ping_timeouts":  fmt.Sprint(cmp.Or(cfg.MaxMissedPings, mastercore.DefaultPingMisses)),
-		"agent_reregister_timeout": seconds(cfg.ReregisterTimeout, mastercore.DefaultReregisterTimeout),
+		"agent_reregister_timeout": seconds(reregister, 0),
 		"heartbeat_interval":       seconds(cfg.HeartbeatInterval, mastercore.DefaultHeartbeat),
 		"tls":                      fmt.Sprint(cfg.TLS != nil),
 		"mesos_compat":             fmt.Sprint(cfg.MesosCompat),

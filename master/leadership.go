@@ -34,6 +34,8 @@ type reign struct {
 	decided uint64           // allocations that were timed; of the loop
 	behind  atomic.Value     // string: which masters keep the log at its level
 
+	idle atomic.Pointer[chan struct{}] // closed when nothing is left to do; see flush
+
 	recorder *recording.Recorder // nil when nothing is recorded
 
 	view        atomic.Pointer[publishedView]

@@ -115,9 +115,11 @@ func (m *Master) Run(ctx context.Context) error {
 			return fmt.Errorf("master: Config.Advertise %q: must be the host:port by which others reach this master: it listens on every address, %s", "", m.advertise)
 		}
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
+	outer := ctx
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(outer))
 	defer cancel(nil)
 	var parts sync.WaitGroup
+	parts.Go(func() { m.stopAfterFlush(outer, ctx, func() { cancel(nil) }) })
 	part := func(f func() error) {
 		parts.Go(func() {
 			if err := f(); err != nil {

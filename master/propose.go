@@ -57,6 +57,13 @@ func (p *proposer) ready() bool {
 	return !p.busy && len(p.queue) > 0
 }
 
+// idle reports whether all proposals have been answered.
+func (p *proposer) idle() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.busy && len(p.queue) == 0
+}
+
 // pump fills an entry from the queue.
 func (p *proposer) pump() {
 	p.mu.Lock()

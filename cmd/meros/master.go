@@ -27,6 +27,7 @@ type masterNodeFlags struct {
 	audit       auditFlags
 	gossip      gossipFlags
 	zk          zkFlags
+	timeouts    timeoutFlags
 	listen      string
 	advertise   string
 	workDir     string
@@ -85,10 +86,11 @@ and --refill-from to have it fetch the state from the other masters.`,
 	flags.StringVar(&f.record, "record", "", "`directory`, not shared, in which the leader records its inputs for meros replay, including tasks' secrets; none by default")
 	flags.IntVar(&f.recordMiB, "record-mib", recording.DefaultMaxBytes>>20, "approximate `size` in MiB of each --record file")
 	flags.IntVar(&f.recordN, "record-files", recording.DefaultMaxFiles, "`number` of files that --record keeps; the oldest are removed")
-	flags.BoolVar(&f.mesosCompat, "mesos-compat", false, "answer as Mesos does where Meros differs: its version, task lists, JSONP and the form-encoded endpoints; off by default")
+	flags.BoolVar(&f.mesosCompat, "mesos-compat", false, "answer as Mesos does where Meros differs: its version, task lists, JSONP, the form-encoded endpoints and its timeouts for slaves; off by default")
 	flags.StringSliceVar(&f.zk.address, "zk", nil, "elect the leader on a ZooKeeper ensemble: `zk://USER:PASSWORD@HOST:PORT,.../PATH`, or file://PATH;\nUSER and PASSWORD are for digest, SASL is not supported; by default the masters use Raft")
 	f.zk.tls.add(cmd)
 	flags.DurationVar(&f.zk.timeout, "zk-session-timeout", 10*time.Second, "with --zk: how long the leader may be silent before another master takes over")
+	f.timeouts.add(cmd)
 	f.gossip.add(cmd)
 	f.tls.add(cmd)
 	f.creds.add(cmd)
@@ -140,6 +142,9 @@ func (f *masterNodeFlags) check() error {
 		return badFlag("masters", strings.Join(f.masters, ","), "must contain this master's own address "+f.advertise)
 	}
 	if err := checkAddresses("refill-from", f.refillFrom); err != nil {
+		return err
+	}
+	if err := f.timeouts.check(); err != nil {
 		return err
 	}
 	if err := f.zk.check(f); err != nil {
@@ -217,6 +222,7 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 		Credentials: creds, Insecure: f.tls.insecure, Auditor: auditor, Logger: log,
 		Master: master.Config{TLS: tlsConfig, Version: version(), OfferTimeout: f.offers, Recorder: f.recorder(), MesosCompat: f.mesosCompat,
 			Hooks: master.Hooks{Elected: members.leads, Deposed: func(uint64) { members.leads(0) }}}}
+	f.timeouts.apply(&cfg.Master)
 	if err := f.configureElection(cmd.Context(), &cfg, members); err != nil {
 		return err
 	}

@@ -21,12 +21,19 @@ type Config struct {
 	Registry  *registry.View      // as it was when the reign began
 	Seed      uint64              // of the hash of task ids, so that no stranger can choose ids that collide
 
-	// PingInterval is the time between pings of a slave, PingMisses how many may go unanswered before it is marked unreachable.
-	// Default to 15 s and 5.
+	// PingInterval is the time between pings of a slave, and PingMisses how many may go unanswered
+	// before it is marked unreachable. Their product is the ping limit. They default to 3 s, which
+	// grows with the fleet (see scaled), and 5.
 	PingInterval time.Duration
 	PingMisses   int
-	// ReregisterTimeout is how long a slave may stay away after its connection broke or a new leader came. Defaults to 10 min.
-	ReregisterTimeout time.Duration
+	// ReregisterTimeout is how long a new leader waits for a slave, and ReconnectTimeout how long a
+	// slave may stay away after its connection closed. Both default to the ping limit.
+	ReregisterTimeout, ReconnectTimeout time.Duration
+	// RestartTimeout is how long a slave may stay away after it announced a clean stop. Defaults to 2 min.
+	RestartTimeout time.Duration
+	// AbsenceInterval is how often the time left of silent slaves is recorded for the next leader.
+	// Defaults to the ping interval; negative means never.
+	AbsenceInterval time.Duration
 	// ResubscribeTimeout is the least time that frameworks have to come to a new leader, whatever their failover timeout. Defaults to 1 min.
 	ResubscribeTimeout time.Duration
 	// OfferTimeout is how long an offer may go unanswered. Defaults to 2 min; negative means for ever.
@@ -40,9 +47,9 @@ type Config struct {
 	// with much time left.
 	CountDownInterval time.Duration
 	// StandByGrace is how long the leading instance of a framework may be away before one that stands by takes its place, and ReturnGrace how long under
-	// a new master, which it must find first. Default to 2 s and 10 s.
+	// a new master, which it must find first. Both default to 1 s; ReturnGrace grows with the fleet.
 	StandByGrace, ReturnGrace time.Duration
-	// SilenceLimit is how long the leading instance may be silent on its connection while others stand by. Defaults to 10 s.
+	// SilenceLimit is how long the leading instance may be silent on its connection while others stand by. Defaults to 3 s.
 	SilenceLimit time.Duration
 	// RetryDelay and MaxRetries say how often a write that was not committed is proposed again under its key before the master resigns.
 	// Default to 1 s and 5.
@@ -53,7 +60,8 @@ type Config struct {
 	PruneCount              int
 
 	// The brake: while more than BrakePercent of at least BrakeMinimum slaves are silent, a master assumes that the fault is its own and
-	// marks none unreachable for BrakeHold; then at most a twentieth of them each PingInterval. Default to 50, 5 and 10 min.
+	// marks none unreachable for BrakeHold; then at most a twentieth of them each PingInterval, or each 15 s if that is not set.
+	// Default to 50, 5 and 10 min.
 	BrakePercent, BrakeMinimum int
 	BrakeHold                  time.Duration
 	// QuotaPercent of the known slaves must be back after an election before roles with a quota get offers. Defaults to 80.
@@ -87,19 +95,23 @@ type Config struct {
 
 // The defaults that a master shows among its flags.
 const (
-	DefaultPingInterval      = 15 * time.Second
-	DefaultPingMisses        = 5
-	DefaultReregisterTimeout = 10 * time.Minute
-	DefaultOfferTimeout      = 2 * time.Minute
-	DefaultHeartbeat         = 15 * time.Second
+	DefaultPingInterval = 3 * time.Second
+	DefaultPingMisses   = 5
+	DefaultOfferTimeout = 2 * time.Minute
+	DefaultHeartbeat    = 15 * time.Second
+)
+
+// Mesos' defaults, for masters that are to behave like it.
+const (
+	MesosPingInterval      = 15 * time.Second
+	MesosReregisterTimeout = 10 * time.Minute
 )
 
 func (c Config) withDefaults() Config {
 	c.ClusterID = cmp.Or(c.ClusterID, c.Registry.ClusterID())
 	c.Reign = cmp.Or(c.Reign, c.Registry.Reign())
-	c.PingInterval = cmp.Or(c.PingInterval, DefaultPingInterval)
 	c.PingMisses = cmp.Or(c.PingMisses, DefaultPingMisses)
-	c.ReregisterTimeout = cmp.Or(c.ReregisterTimeout, DefaultReregisterTimeout)
+	c.RestartTimeout = cmp.Or(c.RestartTimeout, 2*time.Minute)
 	c.ResubscribeTimeout = cmp.Or(c.ResubscribeTimeout, time.Minute)
 	c.OfferTimeout = cmp.Or(c.OfferTimeout, DefaultOfferTimeout)
 	c.MinRefuse = cmp.Or(c.MinRefuse, 5*time.Millisecond)
@@ -134,8 +146,7 @@ func (c Config) withDefaults() Config {
 	c.MaxStandbys = cmp.Or(c.MaxStandbys, 16)
 	c.MaxStoreBytes = cmp.Or(c.MaxStoreBytes, 256<<20)
 	c.MaxAllStoreBytes = cmp.Or(c.MaxAllStoreBytes, 1<<30)
-	c.StandByGrace = cmp.Or(c.StandByGrace, 2*time.Second)
-	c.SilenceLimit = cmp.Or(c.SilenceLimit, 10*time.Second)
-	c.ReturnGrace = cmp.Or(c.ReturnGrace, 10*time.Second)
+	c.StandByGrace = cmp.Or(c.StandByGrace, time.Second)
+	c.SilenceLimit = cmp.Or(c.SilenceLimit, 3*time.Second)
 	return c
 }

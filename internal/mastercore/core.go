@@ -1,6 +1,7 @@
 package mastercore
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
@@ -54,6 +55,7 @@ type Core struct {
 
 	counts    counts
 	brake     brake
+	absences  absences
 	confirm   confirmations
 	countAt   moment // when the next count-down is written
 	quotaHeld bool   // roles with a quota get no offers yet
@@ -114,6 +116,8 @@ func New(now time.Time, cfg Config) *Core {
 	for r := range cfg.Registry.Slaves() {
 		c.loadSlave(r)
 	}
+	c.awaitSlaves(cfg.Registry.Items())
+	c.cfg.ReturnGrace = cmp.Or(cfg.ReturnGrace, scaled(time.Second, c.counts.admitted))
 	c.setSchedule(loadSchedule(cfg.Registry.Items()))
 	for n := range cfg.Registry.GoneNumbers() {
 		c.slaves.mut(uint32(n)).state = slaveGone

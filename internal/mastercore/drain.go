@@ -6,7 +6,6 @@ import (
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/allocator"
 )
 
 // slaveChange is an operator's change of one slave that waits for the registry.
@@ -69,12 +68,7 @@ func (x *slaveExtra) next() *slaveExtra {
 // setInactive takes a slave out of the offers, or puts it back.
 func (c *Core) setInactive(s *slave, inactive bool) {
 	s.inactive = inactive
-	if inactive {
-		c.rescindSlave(s)
-	}
-	if s.allocated {
-		c.apply(allocator.SlaveActive{Slave: s.info.ID, Active: !s.withheld() && s.hears()})
-	}
+	c.updateOfferable(s)
 }
 
 func (c *Core) drainSlave(n uint32, s *slave, to answerTo, drain offer.Drain) {

@@ -49,13 +49,14 @@ type framework struct {
 
 	budgets []*taskSet // that it has declared; not read by views
 
-	store    *storing        // nil if it has stored nothing in this reign
-	instance offer.UUID      // that leads, as the registry has it: see registry.FrameworkRecord
-	standbys []*subscription // instances that wait, in order
-	kept     moment          // until when the place of the one on record is kept
-	stood    moment          // when those who wait are looked at next; zero: no timer is set
-	told     moment          // when they hear a heartbeat next
-	heard    moment          // when the one that leads was last heard of, while others wait
+	store      *storing        // nil if it has stored nothing in this reign
+	instance   offer.UUID      // that leads, as the registry has it: see registry.FrameworkRecord
+	standbys   []*subscription // instances that wait, in order
+	kept       moment          // until when the place of the one on record is kept
+	stood      moment          // when those who wait are looked at next; zero: no timer is set
+	told       moment          // when they hear a heartbeat next
+	unanswered int             // heartbeats since the one that leads was last heard of, while others wait
+	extended   bool            // kept was moved, because this master was stalled
 }
 
 // loadFramework takes a framework over from the registry. Its time to come back starts again from what was recorded, so that no clock of
@@ -65,6 +66,9 @@ func (c *Core) loadFramework(r *registry.FrameworkRecord) {
 	n := uint32(num)
 	f := c.frameworks.mut(n)
 	*f = framework{info: r.Framework, state: frameworkLive, recorded: r.Connected, instance: r.Instance, kept: c.in(c.cfg.ReturnGrace)}
+	if f.instance == noInstance() {
+		f.kept = 0
+	}
 	c.knowName(n, f)
 	left := r.Remaining
 	if r.Connected {
@@ -126,15 +130,16 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 		return
 	}
 	n := cn.of
-	if len(f.standbys) > 0 {
-		f.heard = c.tick
-	}
+	f.unanswered = 0
 	switch m.(type) {
 	case *message.Accept, *message.Decline, *message.Revive, *message.Suppress:
 		f.silent = 0
 	}
 	switch m := m.(type) {
 	case *message.Alive:
+		if m.Leaving {
+			c.instanceLeaves(n, f)
+		}
 	case *message.Accept:
 		c.accept(n, f, cn, m)
 	case *message.Decline:
@@ -214,7 +219,7 @@ func (c *Core) frameworkLost(n uint32, f *framework) {
 		return
 	}
 	c.counts.away++
-	f.kept = c.in(c.cfg.StandByGrace)
+	f.kept, f.extended = c.in(c.cfg.StandByGrace), false
 	if len(f.standbys) > 0 {
 		c.standByDue(n, f)
 	}

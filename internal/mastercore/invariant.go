@@ -30,8 +30,8 @@ func (c *Core) checkBook() (err error) {
 			err = invariant.Violated("R2", "offer %d has the id %s", n, o.id)
 		case f.state != frameworkLive || f.conn == 0:
 			err = invariant.Violated("R2", "offer %s is outstanding for %s, which is not connected", o.id, f.info.ID)
-		case !s.hears() || s.withheld():
-			err = invariant.Violated("R2", "offer %s is of slave %s, which is not connected, does not hear or is not active", o.id, s.info.ID)
+		case !s.offerable():
+			err = invariant.Violated("R2", "offer %s is of slave %s, which is not connected, does not hear, is silent or is not active", o.id, s.info.ID)
 		case !slices.Contains(f.info.Roles, o.role):
 			err = invariant.Violated("R9", "offer %s is for role %s, which %s does not have", o.id, o.role, f.info.ID)
 		case count(f.offers, n) != 1 || count(s.offers, n) != 1:

@@ -31,6 +31,7 @@ func office(t *testing.T) *Core {
 	tick := func() {
 		now = now.Add(2 * time.Second)
 		step(Tick{})
+		step(Received{Conn: 1, Message: &message.Pong{}})
 	}
 	step(Received{Conn: 1, Message: &message.SlaveRegister{Nonce: offer.UUID{1}, Slave: offer.Slave{Hostname: "h", Resources: resource.Must("cpus:4;mem:4096")}}})
 	step(Received{Conn: 2, Message: &message.Subscribe{Nonce: offer.UUID{2}, Framework: offer.Framework{Name: "f", Roles: []string{"*"}, FailoverTimeout: time.Hour}}})

@@ -1,7 +1,9 @@
 package mastercore
 
 import (
-	"github.com/meros-project/meros/internal/message"
+	"cmp"
+	"time"
+
 	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/offer"
 )
@@ -12,6 +14,17 @@ type brake struct {
 	since  moment   // when the first of them was held back
 	set    bool     // a timer is set
 	marked int      // slaves that were marked since; they count as silent ones
+
+	before time.Duration // how long earlier leaders have held slaves back
+	next   moment        // when the next twentieth of the fleet may be marked
+}
+
+// brakedFor is how long slaves have been held back, by this leader and those before it.
+func (c *Core) brakedFor() time.Duration {
+	if c.brake.since == 0 {
+		return c.brake.before
+	}
+	return c.brake.before + time.Duration(c.tick-c.brake.since)
 }
 
 // braking reports whether so many slaves are silent that the fault is rather the master's own.
@@ -34,7 +47,7 @@ func (c *Core) markUnreachable(n uint32, s *slave) {
 		}
 		if !c.brake.set {
 			c.brake.set = true
-			c.timers.set(timerBrake, 0, c.in(c.cfg.PingInterval))
+			c.timers.set(timerBrake, 0, c.in(c.pingInterval()))
 		}
 		return
 	}
@@ -51,7 +64,8 @@ func (c *Core) releaseBrake() {
 	allowed := len(held)
 	if c.braking() {
 		allowed = 0
-		if c.tick >= c.brake.since+moment(c.cfg.BrakeHold) {
+		if c.brakedFor() >= c.cfg.BrakeHold && c.tick >= c.brake.next {
+			c.brake.next = c.in(cmp.Or(c.cfg.PingInterval, MesosPingInterval))
 			allowed = (c.counts.admitted+c.brake.marked)/20 + 1
 		}
 	}
@@ -62,7 +76,7 @@ func (c *Core) releaseBrake() {
 		case s.due != 0:
 			// It came back and is on its own timer again.
 		case s.connected() && int(s.misses) < c.cfg.PingMisses:
-			c.slaveDue(n, s, c.in(c.cfg.PingInterval))
+			c.slaveDue(n, s, c.in(c.pingInterval()))
 		case allowed > 0 && !s.busy:
 			allowed--
 			s.busy = true
@@ -70,15 +84,15 @@ func (c *Core) releaseBrake() {
 		default:
 			c.brake.held = append(c.brake.held, n)
 			if s.connected() {
-				c.send(s.conn, &message.Ping{Connected: true}) // it may answer yet
+				c.ping(s) // it may answer yet
 			}
 		}
 	}
 	if len(c.brake.held) > 0 {
 		c.brake.set = true
-		c.timers.set(timerBrake, 0, c.in(c.cfg.PingInterval))
+		c.timers.set(timerBrake, 0, c.in(c.pingInterval()))
 	} else if c.brake.since != 0 {
-		c.brake.since, c.brake.marked = 0, 0
+		c.brake.since, c.brake.marked, c.brake.before = 0, 0, 0
 		c.note(Note{Event: "brake off"})
 	}
 }

@@ -140,7 +140,7 @@ func (c *Core) refreshNext() {
 	wasOpen, wasFree := ps.open, ps.free
 	p.free, p.unbooked = p.free.plus(ps.free, -1), p.unbooked.plus(ps.unbooked, -1)
 	ps.dirty, ps.free, ps.unbooked = false, amounts{}, amounts{}
-	ps.open = s != nil && s.allocated && s.hears() && !s.withheld()
+	ps.open = s != nil && s.allocated && s.offerable()
 	if reserving := ps.open && slices.ContainsFunc(s.info.Resources, resource.Resource.Reserved); reserving != ps.reserving {
 		ps.reserving = reserving
 		if reserving {

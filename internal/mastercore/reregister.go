@@ -167,7 +167,7 @@ func (c *Core) silent(s *slave) bool {
 	more := s.more()
 	if more.doubted == 0 {
 		more.doubted = c.in(holderPatience)
-		c.send(s.conn, &message.Ping{Connected: true})
+		c.ping(s)
 	}
 	return c.tick >= more.doubted
 }
@@ -267,7 +267,8 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 	s.registered.add(c.tick, !fresh)
 	c.setState(s, slaveRegistered)
 	cn.kind, cn.of, cn.pending = connSlave, n, false
-	c.slaveDue(n, s, c.in(c.cfg.PingInterval))
+	c.slaveDue(n, s, c.in(c.pingInterval()))
+	c.slaveReturned(s)
 	s.trust()
 
 	b := &homecoming{n: n}
@@ -312,10 +313,10 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 // welcome tells a slave that it is registered, and which tasks it is asked for: in more than one message if they would not fit a frame.
 func (c *Core) welcome(s *slave, missing []message.TaskRef) {
 	if len(missing) == 0 {
-		c.send(s.conn, &message.SlaveRegistered{ID: s.info.ID})
+		c.send(s.conn, &message.SlaveRegistered{ID: s.info.ID, PingLimit: c.pingLimit()})
 	}
 	for part := range parts(missing, c.cfg.MaxLaunchBytes, message.SizeOfTaskRef) {
-		c.send(s.conn, &message.SlaveRegistered{ID: s.info.ID, Reconcile: part})
+		c.send(s.conn, &message.SlaveRegistered{ID: s.info.ID, Reconcile: part, PingLimit: c.pingLimit()})
 	}
 }
 

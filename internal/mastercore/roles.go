@@ -61,7 +61,8 @@ func (c *Core) holdQuotaRoles(f *framework) {
 // checkQuotaHold ends the hold once enough of the slaves known at the beginning of the reign are back, or their time is over.
 func (c *Core) checkQuotaHold() {
 	back := c.counts.atStart - c.counts.recovering
-	if !c.quotaHeld || back*100 < c.counts.atStart*c.cfg.QuotaPercent && c.tick < moment(c.cfg.ReregisterTimeout) {
+	_, wait := c.cfg.Timeouts(c.counts.atStart)
+	if !c.quotaHeld || back*100 < c.counts.atStart*c.cfg.QuotaPercent && c.tick < moment(wait) {
 		return
 	}
 	c.quotaHeld = false

@@ -52,8 +52,11 @@ func configure(t *testing.T, cfg *Config, key, value string) {
 	switch key {
 	case "offer-timeout":
 		cfg.OfferTimeout = w.duration(value)
+	case "clock": // the product's defaults for slaves, in place of slowClock
+		require.Equal(t, "default", value)
+		cfg.PingMisses = DefaultPingMisses
 	case "reregister-timeout":
-		cfg.ReregisterTimeout = w.duration(value)
+		cfg.ReregisterTimeout, cfg.ReconnectTimeout = w.duration(value), w.duration(value)
 	case "max-offers":
 		cfg.MaxOffers = number()
 	case "max-tasks":

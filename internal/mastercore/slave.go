@@ -1,6 +1,7 @@
 package mastercore
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -27,19 +28,21 @@ type slave struct {
 	state       slaveState
 	inactive    bool
 	drained     bool
-	silent      bool // counted in counts.silent
-	busy        bool // a proposal about it is under way
-	allocated   bool // the allocator knows it
-	over        bool // it reported more in use than it has
-	asked       bool // to register again, because its total is in doubt
-	misses      uint8
+	silent      bool   // counted in counts.silent
+	busy        bool   // a proposal about it is under way
+	allocated   bool   // the allocator knows it
+	over        bool   // it reported more in use than it has
+	asked       bool   // to register again, because its total is in doubt
+	recorded    bool   // it is in the record of absences
+	misses      int32  // pings since it was last heard of
 	conn        ConnID // zero when it is not connected
 	drain       *offer.Drain
-	since       time.Time // unreachable or gone since
-	due         moment    // of the next ping, or of the end of its time to come back
-	leased      moment    // no lease here counts from later
-	lapse       moment    // when to look for leases that are over; zero: never
-	renewal     uint64    // asked for and not proposed; zero: none
+	since       time.Time     // unreachable or gone since
+	due         moment        // of the next ping, or of the next step of its time to come back
+	wait        time.Duration // its time to come back after due
+	leased      moment        // no lease here counts from later
+	lapse       moment        // when to look for leases that are over; zero: never
+	renewal     uint64        // asked for and not proposed; zero: none
 	tasks       list
 	executors   []executor // replaced as a whole, or grown in place; never written to
 	remnants    []remnant  // as executors, but may grow in place
@@ -92,13 +95,11 @@ func (s *slave) hears() bool { return s.connected() && !s.asked }
 // loadSlave takes a slave over from the registry at the beginning of a reign.
 func (c *Core) loadSlave(r *registry.SlaveRecord) {
 	num, _ := registry.SlaveNumber(r.Slave.ID)
-	n := uint32(num)
-	s := c.slaves.mut(n)
+	s := c.slaves.mut(uint32(num))
 	*s = slave{info: r.Slave, inactive: r.Inactive, drain: r.Drain, drained: r.Drained, since: r.Since, owner: r.Owner}
 	switch r.State {
 	case registry.SlaveAdmitted:
 		c.setState(s, slaveRecovering)
-		c.slaveDue(n, s, c.in(c.cfg.ReregisterTimeout))
 	case registry.SlaveUnreachable:
 		s.state = slaveUnreachable
 	case registry.SlaveGone:
@@ -125,17 +126,19 @@ func (c *Core) setState(s *slave, to slaveState) {
 	c.checkQuotaHold()
 }
 
-// setSilent keeps the count of slaves that do not answer.
-func (c *Core) setSilent(s *slave) {
+// setSilent keeps the count of slaves that do not answer, and reports whether s is one.
+func (c *Core) setSilent(s *slave) bool {
 	silent := s.state == slaveRecovering || s.state == slaveRegistered && (s.conn == 0 || s.misses >= 2)
 	if silent != s.silent {
 		s.silent = silent
 		if silent {
 			c.counts.silent++
+			c.scheduleAbsences()
 		} else {
 			c.counts.silent--
 		}
 	}
+	return silent
 }
 
 func (c *Core) refuseSlave(to ConnID, reason offer.Reason, text string, shutdown bool) {
@@ -171,11 +174,12 @@ func (c *Core) fromSlave(id ConnID, cn *conn, m message.Message) {
 		}
 		return
 	}
-	s.misses = 0
-	s.trust()
-	c.setSilent(s)
+	c.heard(s)
 	switch m := m.(type) {
 	case *message.Pong:
+		if m.Restarting {
+			c.slaveRestarts(cn.of, s)
+		}
 	case *message.Renew:
 		c.renew(cn.of, s, m.Seq)
 	case *message.SlaveUnregister:
@@ -220,7 +224,7 @@ func ownerOf(proof offer.UUID) registry.Key {
 func (c *Core) slaveRegister(id ConnID, cn *conn, m *message.SlaveRegister) {
 	switch {
 	case cn.kind == connSlave && c.slaves.mut(cn.of).conn == id:
-		c.send(id, &message.SlaveRegistered{ID: c.slaves.mut(cn.of).info.ID}) // asked twice
+		c.send(id, &message.SlaveRegistered{ID: c.slaves.mut(cn.of).info.ID, PingLimit: c.pingLimit()}) // asked twice
 		return
 	case m.Slave.ID != "":
 		c.refuseSlave(id, offer.ReasonInvalidField, "slave id "+short(string(m.Slave.ID))+": must be empty in a first registration", false)
@@ -280,7 +284,8 @@ func (a *admission) committed(c *Core, results []registry.Result) {
 // awaitSlave gives an admitted slave that is not here its time to come.
 func (c *Core) awaitSlave(n uint32, s *slave) {
 	c.setState(s, slaveRecovering)
-	c.slaveDue(n, s, c.in(c.cfg.ReregisterTimeout))
+	_, wait := c.cfg.Timeouts(c.counts.admitted)
+	c.waitFor(n, s, wait)
 }
 
 // slaveLost notes that the connection of a registered slave broke: its offers are rescinded, its tasks stay.
@@ -295,25 +300,7 @@ func (c *Core) slaveLost(n uint32, s *slave) {
 	if s.allocated {
 		c.apply(allocator.SlaveActive{Slave: s.info.ID, Active: false})
 	}
-	c.slaveDue(n, s, c.in(c.cfg.ReregisterTimeout))
-}
-
-// slaveTimer pings a connected slave, and marks one unreachable that did not answer or did not come back.
-func (c *Core) slaveTimer(n uint32, s *slave) {
-	s.due = 0
-	switch {
-	case s.state == slaveRegistered && s.conn != 0:
-		if int(s.misses) < c.cfg.PingMisses {
-			s.misses++
-			c.setSilent(s)
-			c.send(s.conn, &message.Ping{Connected: true})
-			c.slaveDue(n, s, c.in(c.cfg.PingInterval))
-			return
-		}
-		c.markUnreachable(n, s)
-	case s.state == slaveRegistered || s.state == slaveRecovering:
-		c.markUnreachable(n, s)
-	}
+	c.waitFor(n, s, cmp.Or(c.cfg.ReconnectTimeout, c.pingsLeft(s)))
 }
 
 // slaveUnregister removes a slave that stops for good.

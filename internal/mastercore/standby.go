@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -12,6 +13,9 @@ import (
 // by the nonce of its session. The others wait on their connections, in the order in which they came. The first of them leads when the one on record
 // has been away for StandByGrace; under a new master it has ReturnGrace to come back, because it must first find that. While somebody waits, the one
 // that leads is asked every second whether it is there: a machine without power closes no connection.
+//
+// A wrong guess costs only a takeover, because the store fences the replaced instance. So nobody waits
+// for an instance that has announced its stop, was silent already, or has restarted.
 
 // instanceOf names the instance that a session is: by its nonce, or as one that cannot be told from others.
 func instanceOf(nonce offer.UUID) offer.UUID {
@@ -20,6 +24,9 @@ func instanceOf(nonce offer.UUID) offer.UUID {
 	}
 	return nonce
 }
+
+// noInstance is on record after the leading instance has left. No session has it.
+func noInstance() offer.UUID { return offer.UUID{0: 0xff, 15: 0xfe} }
 
 // knowName makes a framework known by its name, if its instances stand by.
 func (c *Core) knowName(n uint32, f *framework) {
@@ -53,7 +60,14 @@ func (c *Core) oneOf(info *offer.Framework) (id offer.FrameworkID, bad *offer.Re
 // that stand by stays so: the registry refuses.
 func (c *Core) standBy(n uint32, f *framework, sub *subscription) bool {
 	if !sub.info.Capabilities.Has(offer.StandBy) || !f.info.Capabilities.Has(offer.StandBy) ||
-		sub.instance == f.instance || sub.conn == f.conn || c.vacant(f) {
+		sub.instance == f.instance || sub.conn == f.conn {
+		return false
+	}
+	if f.conn == 0 && f.kept != 0 && len(f.standbys) == 0 {
+		// The first standby shows that this master can be reached. The leading instance gets a moment more.
+		f.kept = max(f.kept, c.in(c.cfg.StandByGrace/2))
+	}
+	if c.vacant(f) || f.conn == 0 && !f.busy && restarted(&f.info, &sub.info) {
 		return false
 	}
 	if len(f.standbys) >= c.cfg.MaxStandbys {
@@ -70,13 +84,17 @@ func (c *Core) standBy(n uint32, f *framework, sub *subscription) bool {
 	cn := c.conns[sub.conn]
 	cn.pending, cn.wants, cn.stands = true, connFramework, n
 	if f.standbys = append(f.standbys, sub); len(f.standbys) == 1 {
-		f.heard = c.tick
+		f.unanswered = 0
 	}
 	c.send(sub.conn, c.standByMessage())
 	c.note(Note{Event: "framework instance stands by", Framework: f.info.ID})
 	c.standByDue(n, f)
 	return true
 }
+
+// restarted reports whether a new instance serves at the address of the one on record, which must
+// then have ended.
+func restarted(was, is *offer.Framework) bool { return is.WebURL != "" && is.WebURL == was.WebURL }
 
 func (c *Core) standByMessage() *message.StandBy {
 	return &message.StandBy{Heartbeat: c.cfg.Heartbeat, Relays: true}
@@ -119,29 +137,78 @@ func (c *Core) standByDue(n uint32, f *framework) {
 
 const (
 	standByPause = 100 * time.Millisecond // between two looks while a change of the framework is under way
+	standByLate  = 250 * time.Millisecond // a timer that is later shows that this master was stalled
 	standByLook  = time.Second            // between two questions to the one that leads
 )
 
-func (c *Core) standByTimer(n uint32, f *framework) {
+// instanceLeaves hands a framework over whose leading instance stops cleanly. With no standby to
+// take over, the vacancy is recorded, so that no later master waits for the instance either.
+func (c *Core) instanceLeaves(n uint32, f *framework) {
+	if !f.info.Capabilities.Has(offer.StandBy) {
+		return
+	}
+	c.note(Note{Event: "framework instance leaves", Framework: f.info.ID})
+	c.emit(Close{Conn: f.conn})
+	c.dropLeader(n, f)
+	if !f.busy && f.conn == 0 {
+		f.busy = true
+		c.propose(&vacated{n}, &registry.LeadFramework{ID: f.info.ID, Instance: noInstance()})
+	}
+}
+
+type vacated struct{ n uint32 }
+
+func (v *vacated) committed(c *Core, results []registry.Result) {
+	f := c.frameworks.mut(v.n)
+	f.busy = false
+	if results[0].Err == nil {
+		f.instance = noInstance()
+	}
+	c.goOn(v.n, f)
+	c.promoteStandby(f)
+}
+
+// dropLeader lets a standby take over at once from the instance whose connection is being closed.
+func (c *Core) dropLeader(n uint32, f *framework) {
+	c.frameworkLost(n, f)
+	f.kept = 0
+	c.promoteStandby(f)
+}
+
+// promoteStandby lets the first standby lead, if the place is vacant.
+func (c *Core) promoteStandby(f *framework) {
+	if len(f.standbys) == 0 || f.state != frameworkLive || !c.vacant(f) {
+		return
+	}
+	first := f.standbys[0]
+	f.standbys, f.kept = slices.Delete(f.standbys, 0, 1), 0
+	cn := c.conns[first.conn]
+	cn.pending, cn.stands = false, 0
+	first.info.ID = f.info.ID
+	c.note(Note{Event: "framework instance takes over", Framework: f.info.ID})
+	c.resubscribe(first)
+}
+
+// standByTimer looks after a framework's standbys. Silence is counted in heartbeats and not in time,
+// and a late timer extends the grace once, so that a stalled master does not blame the instance.
+func (c *Core) standByTimer(n uint32, f *framework, late time.Duration) {
 	f.stood = 0
-	if len(f.standbys) > 0 && f.state == frameworkLive && c.vacant(f) {
-		first := f.standbys[0]
-		f.standbys = slices.Delete(f.standbys, 0, 1)
-		cn := c.conns[first.conn]
-		cn.pending, cn.stands = false, 0
-		first.info.ID = f.info.ID
-		c.note(Note{Event: "framework instance takes over", Framework: f.info.ID})
-		c.resubscribe(first)
+	if late > standByLate && f.conn == 0 && f.kept != 0 && !f.extended {
+		f.kept, f.extended = max(f.kept, c.in(c.cfg.StandByGrace)), true
+	}
+	c.promoteStandby(f)
+	switch {
+	case len(f.standbys) == 0 || f.conn == 0:
+	case times(standByLook, f.unanswered) >= c.cfg.SilenceLimit:
+		c.note(Note{Event: "framework instance silent", Framework: f.info.ID})
+		c.dismiss(f.conn, offer.ReasonFrameworkConflict, "framework "+string(f.info.ID)+": this instance did not answer, and another takes its place")
+		c.dropLeader(n, f)
+	default:
+		f.unanswered++
+		c.toFramework(f, &message.Heartbeat{})
 	}
 	if len(f.standbys) == 0 {
 		return
-	}
-	if f.conn != 0 && c.tick-f.heard >= moment(c.cfg.SilenceLimit) {
-		c.note(Note{Event: "framework instance silent", Framework: f.info.ID})
-		c.emit(Close{f.conn, offer.Refuse(offer.ReasonSlowConsumer, "framework "+string(f.info.ID)+": its instance does not answer, and others stand by")})
-		f.heard = c.tick
-	} else if f.conn != 0 {
-		c.toFramework(f, &message.Heartbeat{})
 	}
 	if c.tick >= f.told {
 		f.told = c.in(c.cfg.Heartbeat)

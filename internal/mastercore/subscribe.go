@@ -298,7 +298,7 @@ func (c *Core) subscribed(sub *subscription, f *framework) {
 		}
 	}
 	cn.kind, cn.of, cn.pending, cn.accept, cn.instance = connFramework, sub.n, false, nil, sub.instance
-	f.conn, f.deadline, f.heard = sub.conn, 0, c.tick
+	f.conn, f.deadline, f.unanswered = sub.conn, 0, 0
 	f.registered.add(c.tick, f.registered.first != 0)
 	c.replaceInfo(f, sub.info, sub.suppressed)
 	c.toFramework(f, &message.Subscribed{ID: f.info.ID, Heartbeat: c.cfg.Heartbeat, Demands: c.planner.alloc != nil, Reign: c.cfg.Reign})

@@ -1,6 +1,9 @@
 package mastercore
 
-import "container/heap"
+import (
+	"container/heap"
+	"time"
+)
 
 // moment is a time of the core: nanoseconds since it was made, by the monotonic part of the times it is given where they have one, so that
 // a jump of the wall clock expires nothing. Zero means never.
@@ -22,6 +25,7 @@ const (
 	timerGrant
 	timerContention
 	timerDrain
+	timerAbsence
 )
 
 // timer is one entry of the queue. It counts only if its owner still has the same due moment when it comes up.
@@ -110,7 +114,7 @@ func (c *Core) runTimers() {
 			}
 		case timerStandBy:
 			if f := c.frameworks.mut(uint32(t.of)); f.stood == t.at {
-				c.standByTimer(uint32(t.of), f)
+				c.standByTimer(uint32(t.of), f, time.Duration(c.tick-t.at))
 			}
 		case timerPlanner:
 			c.planner.changed()
@@ -121,6 +125,10 @@ func (c *Core) runTimers() {
 		case timerDrain:
 			if s := c.slaves.mut(uint32(t.of)); s.extra != nil && s.extra.drainDue == t.at {
 				c.continueDrain(uint32(t.of), s)
+			}
+		case timerAbsence:
+			if c.absences.due == t.at {
+				c.recordAbsences()
 			}
 		case timerConfirm:
 			if c.confirm.timer == t.at {

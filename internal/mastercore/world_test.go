@@ -3,6 +3,7 @@ package mastercore
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -44,7 +45,19 @@ type sentTask struct {
 	at   time.Time
 }
 
+// slowClock gives slaves long timeouts, which keeps pings out of scenarios about other rules. A
+// configuration that sets PingMisses stays as it is.
+func slowClock(cfg Config) Config {
+	if cfg.PingMisses == 0 {
+		cfg.PingInterval, cfg.AbsenceInterval = MesosPingInterval, -1
+		cfg.ReregisterTimeout = cmp.Or(cfg.ReregisterTimeout, MesosReregisterTimeout)
+		cfg.ReconnectTimeout = cfg.ReregisterTimeout
+	}
+	return cfg
+}
+
 func newWorld(t testing.TB, cfg Config) *world {
+	cfg = slowClock(cfg)
 	w := &world{t: t, now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), state: registry.New(), cfg: cfg, nonce: map[string]byte{}, closed: map[ConnID]int{},
 		declared: map[string]offer.Demand{}, launched: map[offer.DemandID]int{}, sent: map[string]sentTask{}}
 	w.lead()
@@ -83,6 +96,8 @@ func (w *world) line(text string) string {
 		w.idle = true
 		w.wait(w.duration(f[1]))
 		w.idle = false
+	case "stall": // the master stands still: time passes, and its timers come late
+		w.now = w.now.Add(w.duration(f[1]))
 	case "leader":
 		w.lead()
 	case "manual":
@@ -310,7 +325,7 @@ func (w *world) message(verb string, f []string) message.Message {
 	case "reregister":
 		return w.reregister(plain, named, lists)
 	case "pong":
-		return &message.Pong{}
+		return &message.Pong{Restarting: slices.Contains(plain, "restarting")}
 	case "renew":
 		n, err := strconv.ParseUint(arg(0), 10, 64)
 		require.NoError(w.t, err)
@@ -354,7 +369,7 @@ func (w *world) message(verb string, f []string) message.Message {
 	case "budget":
 		return &message.Demands{Budgets: []offer.Budget{{Name: arg(0), MinRunning: w.number(arg(1))}}}
 	case "alive":
-		return &message.Alive{}
+		return &message.Alive{Leaving: slices.Contains(plain, "leaving")}
 	case "store", "read":
 		return w.store(verb, f)
 	case "update":
@@ -478,7 +493,8 @@ func (w *world) reregister(plain []string, named map[string]string, lists map[st
 }
 
 func (w *world) framework(name string, named map[string]string) offer.Framework {
-	f := offer.Framework{Name: name, ID: offer.FrameworkID(named["id"]), Roles: split(named["roles"]), Principal: named["principal"], User: named["user"]}
+	f := offer.Framework{Name: name, ID: offer.FrameworkID(named["id"]), Roles: split(named["roles"]), Principal: named["principal"], User: named["user"],
+		WebURL: named["url"]}
 	if named["timeout"] != "" {
 		f.FailoverTimeout = w.duration(named["timeout"])
 	}

@@ -333,7 +333,7 @@ func (q *quotaWatch) begin(r *reign) {
 // anything. A clock may be fast.
 const (
 	quotaShare = 80
-	quotaTime  = 9 * time.Minute
+	quotaTime  = 13 * time.Second
 )
 
 // offered checks the hold after a failover, and now and then that what is offered keeps the limits too.

@@ -174,7 +174,7 @@ func (p *pair) welcomed(r *reign, l *link, m message.Message) {
 	if !is || p == nil || p.reign != r || sub.ID != p.of || p.heir.IsZero() {
 		return
 	}
-	if after := time.Duration(p.w.ns - p.began); p.asked[l] != p.heir && after < 8*time.Second {
+	if after := time.Duration(p.w.ns - p.began); p.asked[l] != p.heir && after < 900*time.Millisecond {
 		p.w.violate("F8", "%s takes over %v after reign %d has begun: the one that led could not come back", l.client.name(), after, r.number)
 	}
 	p.heir = offer.UUID{}
