@@ -108,6 +108,18 @@ func (a authorizer) Authorize(ctx context.Context, p access.Principal, action ac
 	return stored.table.Authorize(ctx, p, action, o)
 }
 
+func (a authorizer) TableFor(ctx context.Context, p access.Principal) (*access.Table, error) {
+	switch own := a.m.cfg.Authorizer.(type) {
+	case nil:
+		return a.m.storedPolicy().table, nil
+	case interface {
+		TableFor(context.Context, access.Principal) (*access.Table, error)
+	}:
+		return own.TableFor(ctx, p)
+	}
+	return nil, nil
+}
+
 func (a authorizer) LimitOf(p access.Principal) (access.Limit, bool) {
 	if limits, ok := a.m.cfg.Authorizer.(interface {
 		LimitOf(access.Principal) (access.Limit, bool)

@@ -64,7 +64,8 @@ type Object struct {
 	Owner         string            `json:"owner,omitempty"`
 	// Name is a Marathon ID such as "/team/web", a Chronos job's name, or the name of anything else.
 	Name string `json:"name,omitempty"`
-	// Task and Slave appear in messages and in the audit log. No rule refers to them.
+	// Task and Slave appear in messages and in the audit log. The ID of a task of Marathon or Chronos
+	// also says which app or job it belongs to.
 	Task  offer.TaskID  `json:"task,omitempty"`
 	Slave offer.SlaveID `json:"slave,omitempty"`
 }

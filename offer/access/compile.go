@@ -43,6 +43,9 @@ func Compile(p *Policy) (*Table, error) {
 			return nil, err
 		}
 	}
+	if err := c.addTerms(); err != nil {
+		return nil, err
+	}
 	return t, nil
 }
 

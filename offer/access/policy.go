@@ -20,6 +20,10 @@ type Policy struct {
 	Rules []Rule `json:"rules"`
 	// Limits default to none. At most MaxRules.
 	Limits []Limit `json:"limits,omitempty"`
+	// Names, Admission and Caps default to none. Each has at most MaxRules entries.
+	Names     []Reservation `json:"names,omitempty"`
+	Admission []Admission   `json:"admission,omitempty"`
+	Caps      []Cap         `json:"caps,omitempty"`
 }
 
 // A Mode says whether a policy is applied.
@@ -102,12 +106,14 @@ func ParsePolicy(text []byte) (*Policy, error) {
 
 func explainJSON(err error) string {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		want := map[string]string{"slice": "a list", "struct": "an object", "string": "a string", "int": "a whole number", "float64": "a number"}
+		want := map[string]string{"slice": "a list", "struct": "an object", "map": "an object", "string": "a string", "int": "a whole number", "float64": "a number"}
 		return fmt.Sprintf("%s: is of type %.40s (allowed: %s)", strings.TrimPrefix("document."+e.Field, "document."), e.Value, want[e.Type.Kind().String()])
 	}
 	if field, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
-		return fmt.Sprintf("unknown field %.80s (allowed: mode, rules, limits; in a rule name, principals, grant, actions, roles, users, "+
-			"frameworks, apps, jobs, secrets; in a limit principals, rate, burst)", field)
+		return fmt.Sprintf("unknown field %.80s (allowed: mode, rules, limits, names, admission, caps; in a rule name, principals, grant, actions, roles, users, "+
+			"frameworks, apps, jobs, secrets; in a limit principals, rate, burst; in names principals, frameworks; "+
+			"in admission principals, host_paths, images, networks, limits, limit_ratio; "+
+			"in caps principals, streams, frameworks, store_mib, deployments, apps, instances, jobs)", field)
 	}
 	return "is not a JSON object: " + err.Error()
 }

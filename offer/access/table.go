@@ -14,6 +14,7 @@ type Table struct {
 	subjects map[subjectName]*subject
 	fallback *Table // decides in audit mode
 	builtIn  bool
+	terms    termIndex
 }
 
 type subjectName struct {
@@ -86,6 +87,12 @@ func (t *Table) Decide(p Principal, a Action, o Object) Decision {
 		rule = first(rule, find(t.subjects[subjectName{true, g}], &p, action, &o))
 	}
 	rule = first(rule, find(t.subjects[subjectName{true, "*"}], &p, action, &o))
+	if rule == 0 && o.Task != "" && (a == ViewFramework || a == ReadTask) {
+		// Whoever may write an app or a job decides what its tasks run, so may see them and their files.
+		if write, name := definitionOf(&o); name != "" {
+			return t.Decide(p, write, Object{Name: name})
+		}
+	}
 	return Decision{Allowed: rule != 0, Rule: int(rule)}
 }
 
@@ -196,11 +203,7 @@ func (t *Table) LimitOf(p Principal) (Limit, bool) {
 	if len(t.policy.Limits) == 0 || t.fallback != nil || p.In(GroupMaster) {
 		return Limit{}, false
 	}
-	names := []subjectName{{false, p.Name}}
-	for _, g := range p.Groups {
-		names = append(names, subjectName{true, g})
-	}
-	for _, name := range append(names, subjectName{true, "*"}) {
+	for _, name := range subjectsOf(p) {
 		if s := t.subjects[name]; s != nil && s.limit != nil {
 			return *s.limit, true
 		}
@@ -230,5 +233,6 @@ func (t *Table) For(p Principal) *Policy {
 		l.Principals = everybody
 		out.Limits = []Limit{l}
 	}
+	t.copyTerms(out, p)
 	return out
 }

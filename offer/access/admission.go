@@ -1,0 +1,187 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// An Admission restricts what the tasks of its principals may use. One entry applies to a caller:
+// that for its name, else the first for one of its groups, else that for "*". A nil list allows
+// everything, and an empty one nothing.
+type Admission struct {
+	// Principals are required, and as in a Rule.
+	Principals []string `json:"principals"`
+	// HostPaths may be mounted, or fetched with file://. "/srv/a" is that path alone, and "/srv/a/*"
+	// also those below it. The suffix ":ro" allows reading only.
+	HostPaths []string `json:"host_paths,omitzero"`
+	// Images are full names such as "docker.io/library/nginx", each with its tags and the names
+	// below it, or prefixes that end in "*". ":none" allows tasks without an image.
+	Images []string `json:"images,omitzero"`
+	// Networks are "host", "bridge" and "none".
+	Networks []string `json:"networks,omitzero"`
+	// Limits are the most of each resource that one task may request or have as its limit.
+	Limits map[string]resource.Scalar `json:"limits,omitempty"`
+	// LimitRatio is how many times its request a task's limit may be, at least 1. Zero means any.
+	LimitRatio float64 `json:"limit_ratio,omitempty"`
+}
+
+const noImage = ":none"
+
+func (a Admission) validate(where string) error {
+	for _, text := range a.HostPaths {
+		if dir, _, _ := parseHostPath(text); !plainText(text) || !path.IsAbs(dir) || path.Clean(dir) != dir || strings.ContainsAny(dir, "*:") {
+			return invalid(where+"host_paths", text, "an absolute path such as /srv/a, or /srv/a/* with those below it; either may end in :ro")
+		}
+	}
+	for _, text := range a.Images {
+		prefix := strings.TrimSuffix(text, "*")
+		full := prefix == "" || offer.DockerReference(prefix+"/x") == prefix+"/x"
+		if !plainText(text) || strings.Contains(prefix, "*") || !full {
+			return invalid(where+"images", text, "a name with its registry, such as docker.io/library/nginx; a prefix that ends in *; or :none")
+		}
+	}
+	for _, text := range a.Networks {
+		if !slices.Contains([]string{"host", "bridge", "none"}, strings.ToLower(text)) {
+			return invalid(where+"networks", text, "host, bridge, none")
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(a.Limits)) {
+		if resource.ValidateName(name) != nil || name != strings.ToLower(name) || a.Limits[name] < 0 {
+			return invalid(where+"limits", name+": "+a.Limits[name].String(), "a resource in lower case, such as mem, with an amount of 0 or more")
+		}
+	}
+	if a.LimitRatio != 0 && !(a.LimitRatio >= 1 && a.LimitRatio <= 1e6) {
+		return invalid(where+"limit_ratio", fmt.Sprint(a.LimitRatio), "1 to 1000000")
+	}
+	return nil
+}
+
+func parseHostPath(text string) (dir string, below, readOnly bool) {
+	text, readOnly = strings.CutSuffix(text, ":ro")
+	if text == "/*" {
+		return "/", true, readOnly
+	}
+	dir, below = strings.CutSuffix(text, "/*")
+	return dir, below, readOnly
+}
+
+// Admit checks everything that a finished task asks for, except its user and its role. Masters call
+// it for each launch, and Marathon and Chronos for the tasks that a definition makes. Group is the
+// executor of the task's launch group, or nil. A denial is audited as one of RunAs on o.
+func (t Terms) Admit(ctx context.Context, o Object, task *offer.Task, group *offer.Executor) error {
+	for i := range task.Secrets {
+		if err := Check(ctx, UseSecret, Object{Name: task.Secrets[i].Name, Framework: o.Framework, Task: task.ID}); err != nil {
+			return err
+		}
+	}
+	if t.table == nil {
+		return nil
+	}
+	if n, ok := t.table.terms.admission.find(&t.principal); ok {
+		if why := t.table.policy.Admission[n].refuses(task, group); why != "" {
+			return t.Deny(ctx, RunAs, o, why)
+		}
+	}
+	return nil
+}
+
+// refuses returns why a task may not run, or "".
+func (a *Admission) refuses(t *offer.Task, group *offer.Executor) string {
+	for _, e := range [...]*offer.Executor{group, t.Executor} {
+		if e != nil {
+			asTask := offer.Task{Command: e.Command, Image: e.Image, Network: e.Network, Volumes: e.Volumes, Resources: e.Resources}
+			if why := a.refusesContainer(&asTask, !e.Default); why != "" {
+				return "its executor: " + why
+			}
+		}
+	}
+	return a.refusesContainer(t, t.Command != nil || t.Function != "")
+}
+
+// refusesContainer checks one container. Unless it runs a process, its defaults mean nothing.
+func (a *Admission) refusesContainer(t *offer.Task, runs bool) string {
+	refusal := func(what, value string, allowed []string) string {
+		return fmt.Sprintf("the admission rules refuse the %s %.200q (allowed: %.200q)", what, value, allowed[:min(len(allowed), 20)])
+	}
+	switch {
+	case a.Images == nil:
+	case t.Image != nil && !a.allowsImage(offer.DockerReference(t.Image.Reference)):
+		return refusal("image", t.Image.Reference, a.Images)
+	case t.Image == nil && runs && !slices.Contains(a.Images, noImage):
+		return refusal("image", noImage, a.Images)
+	}
+	network := strings.ToLower(t.Network.String())
+	if a.Networks != nil && (runs || t.Network != offer.NetworkHost) &&
+		!slices.ContainsFunc(a.Networks, func(text string) bool { return strings.EqualFold(text, network) }) {
+		return refusal("network", network, a.Networks)
+	}
+	for i := range t.Volumes {
+		if v := &t.Volumes[i]; v.HostPath != "" && !a.allowsPath(v.HostPath, v.ReadOnly) {
+			return refusal("host path", v.HostPath+map[bool]string{true: ":ro"}[v.ReadOnly], a.HostPaths)
+		}
+	}
+	if t.Command != nil && a.HostPaths != nil {
+		for _, source := range t.Command.URIs {
+			u, err := url.Parse(source.Value)
+			if err != nil {
+				return "the admission rules refuse a URI that cannot be parsed"
+			}
+			if u.Scheme != "http" && u.Scheme != "https" && !a.allowsPath(u.Path, true) {
+				return refusal("host path", u.Path+":ro", a.HostPaths)
+			}
+		}
+	}
+	return a.refusesAmounts(t)
+}
+
+func (a *Admission) allowsImage(image string) bool {
+	return !strings.Contains(image, "/..") && slices.ContainsFunc(a.Images, func(text string) bool {
+		prefix, star := strings.CutSuffix(text, "*")
+		rest, ok := strings.CutPrefix(image, prefix)
+		if !ok || star || rest == "" || strings.HasSuffix(prefix, "/") {
+			return ok
+		}
+		// After a bare host, a colon begins a port and so names another registry.
+		return rest[0] == '/' || (rest[0] == ':' || rest[0] == '@') && strings.Contains(prefix, "/")
+	})
+}
+
+func (a *Admission) allowsPath(name string, readOnly bool) bool {
+	return a.HostPaths == nil || path.Clean(name) == name && slices.ContainsFunc(a.HostPaths, func(text string) bool {
+		dir, below, onlyReads := parseHostPath(text)
+		return (readOnly || !onlyReads) && (name == dir || below && strings.HasPrefix(name, strings.TrimSuffix(dir, "/")+"/"))
+	})
+}
+
+func (a *Admission) refusesAmounts(t *offer.Task) string {
+	if len(a.Limits) == 0 && a.LimitRatio == 0 {
+		return ""
+	}
+	requests := t.Resources.Quantities()
+	for _, q := range requests {
+		if most, ok := a.Limits[q.Name]; ok && q.Amount > most {
+			return fmt.Sprintf("the admission rules refuse a request of %v %s (allowed: at most %v)", q.Amount, q.Name, most)
+		}
+	}
+	for _, l := range t.Limits {
+		most, bounded := a.Limits[l.Name]
+		if byRatio := resource.Scalar(min(a.LimitRatio*float64(requests.Get(l.Name)), 1<<62)); a.LimitRatio > 0 && (!bounded || byRatio < most) {
+			most, bounded = byRatio, true
+		}
+		switch {
+		case bounded && l.Amount == offer.NoLimit:
+			return fmt.Sprintf("the admission rules refuse unlimited %.40s (allowed: a limit of at most %v)", l.Name, most)
+		case bounded && l.Amount > most:
+			return fmt.Sprintf("the admission rules refuse a limit of %v %.40s (allowed: at most %v)", l.Amount, l.Name, most)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,91 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// The framework names by which clients and the console find Marathon and Chronos.
+const marathonName, chronosName = "marathon", "chronos"
+
+// A Reservation keeps framework names for its principals.
+type Reservation struct {
+	// Principals are required, and as in a Rule.
+	Principals []string `json:"principals"`
+	// Frameworks are names, or prefixes that end in "*", in any letter case. Required.
+	Frameworks []string `json:"frameworks"`
+}
+
+func (r Reservation) validate(where string) error {
+	const allowed = "a name, or a prefix such as team-*"
+	if len(r.Frameworks) == 0 {
+		return invalid(where+"frameworks", "", "a list, each entry "+allowed)
+	}
+	for _, text := range r.Frameworks {
+		if prefix := strings.TrimSuffix(text, "*"); !plainText(prefix) || strings.Contains(prefix, "*") {
+			return invalid(where+"frameworks", text, allowed)
+		}
+	}
+	return nil
+}
+
+func (r Reservation) covers(name string) bool {
+	return slices.ContainsFunc(r.Frameworks, func(text string) bool {
+		prefix, star := strings.CutSuffix(strings.ToLower(text), "*")
+		return name == prefix || star && strings.HasPrefix(name, prefix)
+	})
+}
+
+// MayName reports whether p may run a framework of a name, whatever the mode, and whether the name
+// is reserved. Unless the policy lists them, "marathon" and "chronos" are reserved for those who are
+// allowed Review, as these two must be.
+func (t *Table) MayName(p Principal, name string) (allowed, reserved bool) {
+	name = strings.ToLower(strings.TrimSpace(name))
+	subjects := subjectsOf(p)
+	for _, r := range t.policy.Names {
+		if r.covers(name) {
+			reserved = true
+			allowed = allowed || slices.ContainsFunc(r.Principals, func(text string) bool { return slices.Contains(subjects, subjectNamed(text)) })
+		}
+	}
+	if !reserved && !t.builtIn && (name == marathonName || name == chronosName) {
+		return t.Decide(p, Review, Object{}).Allowed, true
+	}
+	return allowed || !reserved || p.In(GroupMaster), reserved
+}
+
+// CheckName denies a framework name that is reserved for others.
+func (t Terms) CheckName(ctx context.Context, name string) error {
+	if t.table == nil {
+		return nil
+	}
+	if allowed, _ := t.table.MayName(t.principal, name); allowed {
+		return nil
+	}
+	return t.Deny(ctx, Subscribe, Object{FrameworkName: name}, fmt.Sprintf("the policy reserves the name %.80q for others", name))
+}
+
+// definitionOf returns the app or job that a task of Marathon or Chronos belongs to, and the action
+// that changes it. The task's ID names it: "team_web.UUID" or "ct:DUE:ATTEMPT:JOB". A pod's tasks
+// end in the container's name.
+func definitionOf(o *Object) (write Action, name string) {
+	id := string(o.Task)
+	switch o.FrameworkName {
+	case chronosName:
+		if parts := strings.SplitN(id, ":", 4); len(parts) == 4 && parts[0] == "ct" {
+			return WriteJob, parts[3]
+		}
+	case marathonName:
+		// From the right, because a part of the app's ID may look like a UUID. So may a container's
+		// name, but the result then has a suffix that only Marathon chooses.
+		parts := strings.Split(id, ".")
+		for i := len(parts) - 1; i > 0; i-- {
+			if len(parts[i]) == 36 && strings.Count(parts[i], "-") == 4 {
+				return WriteApp, "/" + strings.ReplaceAll(strings.Join(parts[:i], "."), "_", "/")
+			}
+		}
+	}
+	return "", ""
+}
