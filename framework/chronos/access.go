@@ -1,21 +1,29 @@
 package chronos
 
 import (
+	"cmp"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/framework/chronos/core"
 	"github.com/meros-project/meros/framework/internal/httpaccess"
 	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // allow is access.Check with Chronos' form of error.
 func (c *Chronos) allow(r *http.Request, a access.Action, o access.Object) error {
 	o.Owner = c.relay.Principal()
-	if err := access.Check(r.Context(), a, o); err != nil {
-		return &Error{Status: httpaccess.Status(err), Message: err.Error()}
+	return accessError(access.Check(r.Context(), a, o))
+}
+
+func accessError(err error) error {
+	if err == nil {
+		return nil
 	}
-	return nil
+	return &Error{Status: httpaccess.Status(err), Message: err.Error()}
 }
 
 // allowRoute checks what a request's path alone decides. Lists are filtered, and new jobs are checked
@@ -37,19 +45,83 @@ func (c *Chronos) allowRoute(r *http.Request) error {
 	return c.allow(r, access.WriteJob, access.Object{Name: name})
 }
 
-// allowJob checks a definition. A parent cannot be deleted while it has children, so depending on a
-// job counts as changing it.
+// allowJob puts a tenant's job into its role, and checks the task that it makes. A parent cannot be
+// deleted while it has children, so depending on a job counts as changing it.
 func (c *Chronos) allowJob(r *http.Request, j *Job) error {
 	for _, name := range append([]string{j.Name}, j.Parents...) {
 		if err := c.allow(r, access.WriteJob, access.Object{Name: name}); err != nil {
 			return err
 		}
 	}
-	user := j.RunAsUser
-	if user == c.cfg.User {
-		user = ""
+	ctx, o := r.Context(), access.Object{Name: j.Name, Owner: c.relay.Principal()}
+	terms, err := access.TermsOf(ctx)
+	if err != nil {
+		return accessError(err)
 	}
-	return c.allow(r, access.RunAs, access.Object{User: user})
+	home, roles := terms.Role(access.WriteJob, j.Name), append(slices.Clip(c.cfg.Framework.Roles), resource.AnyRole)
+	j.Role = cmp.Or(j.Role, home)
+	c.resume(j)
+	def, bad := c.check(*j, c.clock())
+	if bad != nil {
+		return bad
+	}
+	stored, err := decodeSpec(def.Spec)
+	if err != nil {
+		return err
+	}
+	t, bad := task(&stored, core.Run{})
+	if bad != nil {
+		return bad
+	}
+	if err := httpaccess.CheckRole(ctx, terms, access.WriteJob, o, t.Role, roles[0]); err != nil {
+		return accessError(err)
+	}
+	// Chronos joins each role, so a tenant must not be able to invent them.
+	if listed := terms.Roles(); home != "" && !slices.Contains(listed, t.Role) && !slices.Contains(roles, t.Role) {
+		return wrong("role", t.Role, fmt.Sprintf("must be one that the policy lists for you: %q", listed))
+	}
+	if t.Task.Command.User == c.cfg.User {
+		t.Task.Command.User = ""
+	}
+	return accessError(httpaccess.CheckTask(ctx, terms, o, &t.Task))
+}
+
+// storeMiB is the default size of a framework's store.
+const storeMiB = 256
+
+// addWithinCaps adds a job unless that takes the caller beyond its share of the jobs or of the store.
+func (c *Chronos) addWithinCaps(r *http.Request, j Job) error {
+	terms, err := access.TermsOf(r.Context())
+	if err != nil {
+		return accessError(err)
+	}
+	if k := terms.Cap(); terms.Capped() || k.Jobs+k.StoreMiB > 0 {
+		c.capping.Lock()
+		defer c.capping.Unlock()
+		c.mu.Lock()
+		all := c.core.Jobs()
+		c.mu.Unlock()
+		own, bytes, isNew := 1, len(encodeSpec(j)), true
+		for i := range all {
+			if other := all[i].Job; other.Name == j.Name {
+				isNew = false
+			} else if terms.Allows(access.WriteJob, access.Object{Name: other.Name}) {
+				own, bytes = own+1, bytes+len(other.Spec)
+			}
+		}
+		full := func(what string, most int) error {
+			return &Error{Status: http.StatusTooManyRequests, Message: fmt.Sprintf("there would be too many %s (allowed: %d)", what, most)}
+		}
+		switch jobs, store := terms.Share(c.cfg.MaxJobs, k.Jobs), terms.Share(storeMiB, k.StoreMiB); {
+		case isNew && own > jobs.Own:
+			return full("jobs of yours", jobs.Own)
+		case isNew && len(all) >= jobs.All:
+			return full("jobs of all tenants", jobs.All)
+		case (bytes-1)>>20 >= store.Own:
+			return full("MiB of your jobs' definitions", store.Own)
+		}
+	}
+	return c.wait(r, func(done func(error)) { c.AddJob(j, done) })
 }
 
 func (c *Chronos) sees(r *http.Request, name string) bool {

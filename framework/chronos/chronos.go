@@ -29,6 +29,8 @@ type Chronos struct {
 	tell  *notifier
 	relay *web.Relay // to the instance that leads
 
+	capping sync.Mutex // from the check of a tenant's caps until its job is stored
+
 	mu       sync.Mutex
 	core     *core.Core
 	launcher *launcher.Launcher
@@ -107,7 +109,7 @@ func (c *Chronos) begin() error {
 	reign := c.reign
 	l, err := launcher.New(launcher.Config{
 		// What is tried again is decided here, where it is known what may have started.
-		Core: launchercore.Config{Roles: c.cfg.Framework.Roles, Retry: launcher.Retry{Losses: launcher.Never}, Unreachable: launcher.Unreachable{Replace: launcher.Wait},
+		Core: launchercore.Config{Roles: c.cfg.Framework.Roles, JoinRoles: true, Retry: launcher.Retry{Losses: launcher.Never}, Unreachable: launcher.Unreachable{Replace: launcher.Wait},
 			ReviveEvery: 50 * time.Millisecond},
 		Load: func(_ *launcher.Launcher, s *framework.Session, done func(error)) { c.load(reign, s, done) },
 		OnOutcomes: func(_ *launcher.Launcher, outcomes []launcher.Outcome, done func(error)) {

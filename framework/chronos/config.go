@@ -19,7 +19,7 @@ type Config struct {
 	// Store keeps jobs, runs and history. Required. It is not closed.
 	Store store.Store
 	// Framework says how Run finds the cluster. Name defaults to "chronos", FailoverTimeout to a week, and
-	// Hostname to the host of Address. In a simulated cluster it is not read.
+	// Hostname to the host of Address; the default Capabilities include GPUResources. In a simulated cluster it is not read.
 	Framework framework.Config
 
 	// Epsilon is how late a run may start, for jobs without an epsilon. Defaults to 60 s.
@@ -145,6 +145,12 @@ func (cfg Config) withDefaults() Config {
 		if *f.value == 0 {
 			*f.value = f.def
 		}
+	}
+	if cfg.Framework.Capabilities == 0 {
+		cfg.Framework.Capabilities = offer.PartitionAware | offer.KillingState | offer.GPUResources
+	}
+	if cfg.MaxJobs == 0 {
+		cfg.MaxJobs = 200_000
 	}
 	if cfg.History == 0 {
 		cfg.History = 20

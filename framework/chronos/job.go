@@ -38,6 +38,8 @@ type Job struct {
 	CPUs           float64    `json:"cpus"`
 	Mem            float64    `json:"mem"`  // MiB
 	Disk           float64    `json:"disk"` // MiB
+	GPUs           int        `json:"gpus,omitempty"`
+	Role           string     `json:"role,omitempty"` // whose share and quota its runs use; defaults to the framework's first
 	RunAsUser      string     `json:"runAsUser"`
 	Environment    []Variable `json:"environmentVariables"`
 	URIs           []string   `json:"uris"` // like Fetch, with default options

@@ -25,7 +25,6 @@ func (c *Chronos) servePlan(w http.ResponseWriter, r *http.Request) error {
 	if err := c.allow(r, access.ViewJob, access.Object{Name: j.Name}); err != nil {
 		return err
 	}
-	c.resume(&j)
 	def, bad := c.check(j, c.clock())
 	if bad != nil {
 		return bad

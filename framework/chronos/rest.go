@@ -237,7 +237,7 @@ func (c *Chronos) serveAdd(w http.ResponseWriter, r *http.Request, kind string, 
 	if _, known := c.Job(j.Name); replace && !known {
 		return &Error{http.StatusNotFound, "name", fmt.Sprintf("%.80q: there is no such job to replace", j.Name)}
 	}
-	if err := c.wait(r, func(done func(error)) { c.AddJob(j, done) }); err != nil {
+	if err := c.addWithinCaps(r, j); err != nil {
 		return err
 	}
 	if len(d.warnings) > 0 {

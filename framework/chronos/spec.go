@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // Bounds of a job.
@@ -25,6 +26,7 @@ const (
 	maxName       = 200
 	maxJob        = 64 << 10 // bytes of JSON
 	maxParents    = 100
+	maxGPUs       = 1000
 	maxRetries    = 1000
 	maxCompletion = 366 * 24 * 3600
 )
@@ -155,6 +157,12 @@ func checkRun(j *Job) *Error {
 			return wrong(f.field, fmt.Sprint(f.value), "must be from 0.001 on, or 0 for the default")
 		}
 	}
+	if j.GPUs < 0 || j.GPUs > maxGPUs {
+		return wrong("gpus", fmt.Sprint(j.GPUs), fmt.Sprintf("must be from 0 to %d", maxGPUs))
+	}
+	if err := resource.ValidateRole(cmp.Or(j.Role, resource.AnyRole)); err != nil {
+		return wrong("role", j.Role, err.Error())
+	}
 	if j.MaxCompletion < 0 || j.MaxCompletion > maxCompletion {
 		return wrong("maxCompletionTime", fmt.Sprint(j.MaxCompletion), fmt.Sprintf("must be from 0 to %d seconds", maxCompletion))
 	}
@@ -200,7 +208,7 @@ func checkRun(j *Job) *Error {
 	if err != nil {
 		return err
 	}
-	t.Task.ID = "ct:0:0:job"
+	t.Task.ID, t.Role = "ct:0:0:job", ""
 	if err := t.Validate(launcher.Config{}.Core); err != nil {
 		return wrong("job", j.Name, err.Error())
 	}

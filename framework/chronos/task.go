@@ -18,7 +18,7 @@ import (
 
 // task is what runs for a run of a job.
 func task(j *Job, r core.Run) (launcher.Task, *Error) {
-	t := launcher.Task{Set: j.Name, Unreachable: unreachable(r)}
+	t := launcher.Task{Set: j.Name, Role: j.Role, Unreachable: unreachable(r)}
 	if j.HighPriority {
 		t.Priority = 1
 	}
@@ -26,6 +26,9 @@ func task(j *Job, r core.Run) (launcher.Task, *Error) {
 	resources, err := resource.New(resource.NewScalar("cpus", milli(j.CPUs)), resource.NewScalar("mem", milli(j.Mem)), resource.NewScalar("disk", milli(j.Disk)))
 	if err != nil {
 		return t, wrong("cpus", fmt.Sprint(j.CPUs), err.Error())
+	}
+	if j.GPUs > 0 {
+		resources = resources.Add(resource.Resources{resource.NewScalar(resource.GPUs, resource.Units(int64(j.GPUs)))})
 	}
 	t.Task = offer.Task{ID: offer.TaskID(core.TaskID(r.Due, r.Attempt, j.Name)), Name: "ChronosTask:" + j.Name, Resources: resources, Lease: r.Lease,
 		Command: command(j, r), MaxCompletion: time.Duration(j.MaxCompletion) * time.Second}

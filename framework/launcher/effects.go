@@ -66,6 +66,8 @@ func (l *Launcher) do(e core.Effect) {
 		l.note("decline", s.Decline(e.Offers, framework.Refuse(e.Refuse)))
 	case core.Declare:
 		l.declare(e)
+	case core.Join:
+		l.note("join roles", s.JoinRoles(e.Roles, e.Suppressed))
 	case core.Suppress:
 		l.note("suppress", s.Suppress(e.Role))
 	case core.Revive:

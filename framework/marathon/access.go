@@ -11,15 +11,20 @@ import (
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // check is access.Check with Marathon's form of error.
 func (m *Marathon) check(ctx context.Context, a access.Action, o access.Object) *spec.Error {
 	o.Owner = m.relay.Principal()
-	if err := access.Check(ctx, a, o); err != nil {
-		return spec.Errorf(httpaccess.Status(err), "%v", err)
+	return accessError(access.Check(ctx, a, o))
+}
+
+func accessError(err error) *spec.Error {
+	if err == nil {
+		return nil
 	}
-	return nil
+	return spec.Errorf(httpaccess.Status(err), "%v", err)
 }
 
 func (c *call) check(a access.Action, name string) *spec.Error {
@@ -65,40 +70,56 @@ func (c *call) prune(g *core.Group) bool {
 	return g.ID == "/" || len(g.Apps)+len(g.Pods)+len(g.Groups) > 0 || c.sees(g.ID)
 }
 
-// authorizer returns Request.Authorize for the caller. It checks, and so audits, each right once.
-func (c *call) authorizer() func(core.Claim) *spec.Error {
-	type right struct {
-		action access.Action
-		object access.Object
-	}
-	ctx, granted := c.r.Context(), map[right]bool{}
+// authorizer returns Request.Authorize for the caller. It checks, and so audits, each ID once.
+func (c *call) authorizer(terms access.Terms) func(core.Claim) *spec.Error {
+	ctx, granted := c.r.Context(), map[string]bool{}
 	return func(claim core.Claim) *spec.Error {
-		rights := []right{{access.WriteApp, access.Object{Name: claim.ID}}}
-		if def := claim.Definition; def != nil {
-			parts := []*spec.App{def}
-			if def.Pod != nil {
-				parts = def.Pod.Parts()
+		if !granted[claim.ID] {
+			if err := c.check(access.WriteApp, claim.ID); err != nil {
+				return err
 			}
-			for _, part := range parts {
-				rights = append(rights, right{access.RunAs, access.Object{User: part.User}})
-				for _, name := range slices.Sorted(maps.Keys(part.Secrets)) {
-					rights = append(rights, right{access.ViewApp, access.Object{Name: secretName(part.Secrets[name].Source)}})
-				}
-			}
-			// The first role is open to every app. An app of an unknown role runs in it, too.
-			if slices.Index(c.m.cfg.Core.Roles, def.Role) > 0 {
-				rights = append(rights, right{access.Subscribe, access.Object{Role: def.Role}})
+			granted[claim.ID] = true
+		}
+		o, def := access.Object{Name: claim.ID, Owner: c.m.relay.Principal()}, claim.Definition
+		if def == nil && terms.Role(access.WriteApp, claim.ID) != "" {
+			def = claim.Grown
+		}
+		if def == nil {
+			return nil
+		}
+		roles := append(slices.Clip(c.m.cfg.Core.Roles), resource.AnyRole)
+		if err := httpaccess.CheckRole(ctx, terms, access.WriteApp, o, def.Role, roles[0]); err != nil || claim.Definition == nil {
+			return accessError(err)
+		}
+		for _, t := range def.FinishedTasks() {
+			if err := httpaccess.CheckTask(ctx, terms, o, &t); err != nil {
+				return accessError(err)
 			}
 		}
-		for _, r := range rights {
-			if !granted[r] {
-				if err := c.m.check(ctx, r.action, r.object); err != nil {
-					return err
-				}
-				granted[r] = true
+		for _, name := range slices.Sorted(maps.Keys(def.Secrets)) {
+			if err := c.check(access.ViewApp, secretName(def.Secrets[name].Source)); err != nil {
+				return err
 			}
 		}
 		return nil
+	}
+}
+
+// tenantOf returns Request.Tenant for a caller; nil if the policy gives it no roles and no caps.
+func tenantOf(terms access.Terms) *core.Tenant {
+	k, roles := terms.Cap(), terms.Roles()
+	if !terms.Capped() && k.Principals == nil && roles == nil {
+		return nil
+	}
+	caps := [...]int{core.LimitDeployments: k.Deployments, core.LimitApps: k.Apps, core.LimitInstances: k.Instances, core.LimitStoreMiB: k.StoreMiB}
+	return &core.Tenant{
+		Roles: roles,
+		Role:  func(id string) string { return terms.Role(access.WriteApp, id) },
+		Owns:  func(id string) bool { return terms.Allows(access.WriteApp, access.Object{Name: id}) },
+		Share: func(of core.Limit, limit int) (own, all int) {
+			s := terms.Share(limit, caps[of])
+			return s.Own, s.All
+		},
 	}
 }
 

@@ -32,7 +32,7 @@ func TestHandlerAcceptsOrdinaryDefinitions(t *testing.T) {
 		{"docker-parameters", "/v2/apps", `"parameters":[{"key":"label","value":"team=billing"}]`, ""},
 		{"enum-case", "/v2/apps", `"protocol":"HTTP"`, ""},
 		{"ports-both", "/v2/apps", `"portMappings":[{"containerPort":9200`, "/ports: ignored"},
-		{"group-role", "/v2/apps", `"role":"billing"`, `/role: /billing/api runs in the role \"*\"`},
+		{"group-role", "/v2/apps", `"role":"billing"`, ""},
 		{"bom", "/v2/apps", `"id":"/bom-a"`, ""},
 		{"number-form", "/v2/apps", `"instances":2,`, ""},
 		{"decimals", "/v2/apps", `"cpus":0.3,`, ""},

@@ -1,6 +1,7 @@
 package marathon
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -236,7 +237,18 @@ func (c *call) do(r Request) (Result, *spec.Error) {
 		return Result{}, err
 	}
 	r.Force, r.URI = force, c.r.URL.Path
-	r.Client, r.Authorize = client(c.r), c.authorizer()
+	terms, denied := access.TermsOf(c.r.Context())
+	if denied != nil {
+		return Result{}, accessError(denied)
+	}
+	if r.Tenant = tenantOf(terms); r.Tenant != nil {
+		release, full := c.m.requests.Take(c.r.Context(), "requests", cmp.Or(c.m.cfg.Core.MaxAsked, core.DefaultMaxAsked))
+		if full != nil {
+			return Result{}, spec.Errorf(503, "%v", full)
+		}
+		defer release()
+	}
+	r.Client, r.Authorize = client(c.r), c.authorizer(terms)
 	result, bad := c.m.Call(c.r.Context(), r)
 	for _, w := range lenient.WarningHeaders(result.Warnings) {
 		c.w.Header().Add("Warning", w)

@@ -61,6 +61,11 @@ func (c *call) events(path string) *spec.Error {
 	if !strings.Contains(c.r.Header.Get("Accept"), "text/event-stream") {
 		return spec.Errorf(405, "The Accept header must allow text/event-stream.")
 	}
+	release, full := c.m.streams.Take(c.r.Context(), "event streams", c.m.cfg.MaxListeners)
+	if full != nil {
+		return spec.Errorf(503, "Too many event listeners: %v.", full)
+	}
+	defer release()
 	l, err := c.m.bus.listen(c.r.URL.Query()["event_type"])
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -46,16 +47,28 @@ type victim struct {
 	Agent     offer.SlaveID     `json:"agentId"`
 }
 
-func showDemand(s *offer.DemandStatus) demand {
+func (c *call) showDemand(s *offer.DemandStatus) demand {
 	d := demand{ID: s.ID, State: s.State, Position: s.Position, Waiting: s.Waiting, Lacks: map[string]resource.Scalar{}, PlannedStart: spec.TimeOf(s.Start),
 		Agents: append([]offer.SlaveID{}, s.Slaves...), Victims: []victim{}}
 	for _, q := range s.Lacks {
 		d.Lacks[q.Name] = q.Amount
 	}
 	for _, v := range s.Victims {
+		if !c.seesTask(v.Framework, v.Task) {
+			v.Framework, v.Task = "", ""
+		}
 		d.Victims = append(d.Victims, victim{v.Framework, v.Task, v.Slave})
 	}
 	return d
+}
+
+// seesTask reports whether the caller may know of a task, which may be another framework's.
+func (c *call) seesTask(framework offer.FrameworkID, task offer.TaskID) bool {
+	o := access.Object{Framework: framework}
+	if framework == c.l.session.ID() {
+		o.FrameworkName, o.Task = "marathon", task // whatever its name, its task IDs are Marathon's
+	}
+	return access.Can(c.r.Context(), access.ViewFramework, o)
 }
 
 type delay struct {
@@ -145,7 +158,7 @@ func (c *call) queue(path string) *spec.Error {
 				item.Why = append(item.Why, w.Why)
 			}
 			if w.Demand != nil && !slices.ContainsFunc(item.Demands, func(d demand) bool { return d.ID == w.Demand.ID }) {
-				item.Demands = append(item.Demands, showDemand(w.Demand))
+				item.Demands = append(item.Demands, c.showDemand(w.Demand))
 			}
 		}
 		items = append(items, item)

@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // Requests, results and views of the state.
@@ -66,12 +67,13 @@ const (
 // normally call Run. Its other methods are safe for concurrent use. In a simulated cluster, call
 // them only from handlers and the test's own goroutine.
 type Marathon struct {
-	cfg    Config
-	log    *slog.Logger
-	bus    *bus
-	crew   crew
-	prober *prober
-	relay  *web.Relay // to the instance that leads
+	cfg               Config
+	log               *slog.Logger
+	bus               *bus
+	crew              crew
+	prober            *prober
+	streams, requests access.Slots
+	relay             *web.Relay // to the instance that leads
 
 	mu    sync.Mutex
 	reign *reign // nil while another instance leads
@@ -107,6 +109,7 @@ func New(cfg Config) (*Marathon, error) {
 			return nil, fmt.Errorf("secret %.80q: no source of secrets is configured", source)
 		}
 	}
+	cfg.Placement.JoinRoles = true
 	cfg.Placement.KillStrangers = true // what is not written down was given up
 	if cfg.Placement.Silence == 0 {
 		cfg.Placement.Silence = 10 * time.Second
@@ -120,7 +123,7 @@ func New(cfg Config) (*Marathon, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	m := &Marathon{cfg: cfg, log: cfg.Logger}
+	m := &Marathon{cfg: cfg, log: cfg.Logger, requests: access.Slots{Requests: true}}
 	if m.log == nil {
 		m.log = slog.New(slog.DiscardHandler)
 	}

@@ -13,6 +13,9 @@ import (
 type Config struct {
 	// Roles are those of the framework. Default to "*".
 	Roles []string
+	// JoinRoles lets tasks name any role. The launcher then adds that role to the framework's, if the
+	// access policy allows it; otherwise the task waits. Defaults to false.
+	JoinRoles bool
 	// Policy defaults to Spread.
 	Policy Policy
 	// Retry is for tasks and groups without one of their own. Defaults to its zero value.
@@ -117,7 +120,9 @@ func (cfg Config) withDefaults() Config {
 	return cfg
 }
 
-func (cfg *Config) hasRole(role string) bool { return slices.Contains(cfg.Roles, role) }
+func (cfg *Config) hasRole(role string) bool {
+	return slices.Contains(cfg.Roles, role) || cfg.JoinRoles && resource.ValidateRole(role) == nil
+}
 
 // full is the refusal of what does not fit any more.
 func (cfg *Config) full(n int) *offer.Refusal {

@@ -112,6 +112,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	default:
 		panic(fmt.Sprintf("launcher: event %T is not known", ev))
 	}
+	c.join()
 	c.due()
 	c.match()
 	switch ev.(type) {

@@ -258,7 +258,7 @@ func (c *Core) declare() {
 		if d.count == 0 {
 			continue
 		}
-		if d.notBefore.After(c.now) || d.is(offer.DemandRefused) || !d.expressible() {
+		if d.notBefore.After(c.now) || d.is(offer.DemandRefused) && !d.awaitsRole() || !d.expressible() {
 			all.unlist(d)
 		} else if !d.listed {
 			all.list(d)
@@ -317,6 +317,10 @@ func (c *Core) explained(statuses []offer.DemandStatus) {
 		d.status = &st
 		if st.State == offer.DemandRefused {
 			c.demands.unlist(d)
+		}
+		if d.awaitsRole() {
+			d.notBefore = c.now.Add(volumeSearch) // the same delay keeps the list in order
+			c.demands.delayed = append(c.demands.delayed, d)
 		}
 		d.updatePlain()
 	}

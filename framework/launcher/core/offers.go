@@ -83,6 +83,9 @@ func (c *Core) offered(offers []offer.Offer) {
 			continue
 		}
 		r := c.roles[o.Role]
+		if r != nil {
+			r.offered = true
+		}
 		away := outOfService(o.Unavailability, c.now)
 		if away && r != nil {
 			r.away++

@@ -265,12 +265,12 @@ func (c *Core) abandoned(ev Abandoned) {
 		role = c.cfg.Roles[0]
 	}
 	switch {
-	case c.roles[role] == nil:
+	case !c.cfg.hasRole(role):
 		c.refuse(bad("Role", within(role), fmt.Sprintf("must be one of %q", c.cfg.Roles)))
 	case len(c.wipes) >= maxWipes && !c.forgetWiped():
 		c.refuse(offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("launcher: the volumes of %d tasks wait to be destroyed already", len(c.wipes))))
 	default:
-		c.wipeOut(ev.Task, role)
+		c.wipeOut(ev.Task, c.roleNamed(role).name)
 	}
 }
 

@@ -216,6 +216,7 @@ func (c *Core) unit(id string, group bool, tasks []Task, priority int, key strin
 	if u.role = tasks[0].Role; u.role == "" {
 		u.role = c.cfg.Roles[0]
 	}
+	c.roleNamed(u.role)
 	if group {
 		c.groups[id] = u
 	}

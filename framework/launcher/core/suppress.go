@@ -9,6 +9,8 @@ type role struct {
 	wipes   int // tasks whose volumes are to be destroyed
 	away    int // offers of slaves in maintenance, since the last run
 
+	joined  bool // it is not a configured one
+	offered bool // in this subscription, which proves that the framework is in the role
 	planned bool // the master plans for demands
 	plain   int  // demands that need plain offers too
 	newest  *demand
@@ -34,7 +36,7 @@ func (r *role) ready(n int) {
 func (r *role) changed() { r.fresh = true }
 
 // renew forgets what an earlier master was told.
-func (r *role) renew() { r.told, r.refused, r.revived = false, false, time.Time{} }
+func (r *role) renew() { r.told, r.offered, r.refused, r.revived = false, false, false, time.Time{} }
 
 // idleRefuse is how long offers are refused for which there is no use at all: until a revive.
 const idleRefuse = 10 * time.Minute
@@ -53,7 +55,7 @@ func (c *Core) suppressOrRevive() {
 	for _, r := range c.order {
 		r.reviveAt = time.Time{}
 		switch {
-		case !c.subscribed:
+		case !c.subscribed || r.joined && !r.offered: // the master might refuse the call
 		case r.idle():
 			if !r.told || !r.suppressed {
 				r.told, r.suppressed = true, true

@@ -44,6 +44,7 @@ type version struct {
 	def   *spec.App // nil: there was none
 	since spec.Time // names the configuration: the version that began with it. Instances of another one are to be replaced
 	users int       // instances of this version
+	size  int       // bytes in the store; zero until a tenant's share needs it
 }
 
 // A mode is how an app gets to where it should be.

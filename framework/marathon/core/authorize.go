@@ -12,6 +12,8 @@ type Claim struct {
 	ID string
 	// Definition is what an app or a pod is to become, if more than its scale changes.
 	Definition *spec.App
+	// Grown is what it is to become if nothing changes but that it gets more instances.
+	Grown *spec.App
 }
 
 // claim asks whether the request may change the apps, pods and groups.
@@ -45,17 +47,25 @@ func (h *change) claimDraft() *spec.Error {
 	return h.claim(ids...)
 }
 
-// claimDefinitions claims the users, roles and secrets of new configurations.
+// claimDefinitions claims new configurations and further instances.
 func (c *Core) claimDefinitions(h *change) *spec.Error {
 	if h.ask.Request.Authorize == nil {
 		return nil
 	}
 	for _, id := range h.draft.ids() {
 		def, from := h.draft.apps[id].def, c.latest(id).def
-		if def == nil || from != nil && def.SameConfig(from) {
+		claim := Claim{ID: id}
+		switch {
+		case def == nil:
+			continue
+		case from == nil || !def.SameConfig(from):
+			claim.Definition = def
+		case def.Instances > from.Instances:
+			claim.Grown = def
+		default:
 			continue
 		}
-		if err := h.ask.Request.Authorize(Claim{ID: id, Definition: def}); err != nil {
+		if err := h.ask.Request.Authorize(claim); err != nil {
 			return err
 		}
 	}

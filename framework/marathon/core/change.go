@@ -152,7 +152,7 @@ func (c *Core) propose(h *change) *spec.Error {
 	if err := h.claimDraft(); err != nil {
 		return err
 	}
-	if err := c.settle(f, &h.reader); err != nil {
+	if err := c.settle(f, h.ask.Request.Tenant); err != nil {
 		return err
 	}
 	if err := c.claimDefinitions(h); err != nil {
@@ -163,6 +163,9 @@ func (c *Core) propose(h *change) *spec.Error {
 		h.result.App = c.defined(f, made.ID)
 	}
 	if err := c.check(f); err != nil {
+		return err
+	}
+	if err := c.checkShares(f, h.ask.Request.Tenant); err != nil {
 		return err
 	}
 	if err := c.conflicts(h); err != nil {
@@ -317,7 +320,7 @@ func (c *Core) unkill(f *draft) {
 }
 
 // settle gives what changes its version, and forgets what does not.
-func (c *Core) settle(f *draft, r *spec.Reader) *spec.Error {
+func (c *Core) settle(f *draft, tenant *Tenant) *spec.Error {
 	used := map[int]bool{}
 	for _, v := range f.apps { // a set
 		if v.def != nil {
@@ -346,13 +349,13 @@ func (c *Core) settle(f *draft, r *spec.Reader) *spec.Error {
 			if def.Role != role {
 				return spec.Invalid("/role", "is %q, must be %q: its group has enforceRole", def.Role, role)
 			}
-			if !slices.Contains(c.cfg.Roles, role) {
-				return spec.Invalid("/role", "is %q, must be one of %q", role, c.cfg.Roles)
-			}
 		}
-		def = *c.cfg.withVolumeRole(&def)
+		def = *c.cfg.withVolumeRole(tenant.withRole(&def, from.def))
+		if def.Role != "" && back == 0 && !c.offers(def.Role, id, tenant) {
+			return spec.Invalid("/role", "is %q, must be the app's top-level group, a role that the policy lists for you, or one of %q", def.Role, c.cfg.Roles)
+		}
 		// An app that is only scaled or restarted was accepted before, perhaps under other rules.
-		if err := c.cfg.allows(&def, r); err != nil && (from.def == nil || !def.SameConfig(from.def)) {
+		if err := c.cfg.allows(&def); err != nil && (from.def == nil || !def.SameConfig(from.def)) {
 			return err
 		}
 		if err := c.fitsHome(from.def, &def); err != nil && back == 0 {
@@ -496,8 +499,8 @@ func (c *Core) conflicts(h *change) *spec.Error {
 			return err
 		}
 	}
-	if h.draft.keepsApps() && len(c.deployments)-len(h.conflicts) >= c.cfg.MaxDeployments {
-		return spec.Errorf(403, "%d deployments are running, which is the limit. Wait for one of them to end.", len(c.deployments))
+	if h.draft.keepsApps() {
+		return c.checkDeployments(h)
 	}
 	return nil
 }

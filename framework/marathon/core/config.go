@@ -3,17 +3,19 @@ package core
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
-	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
+
+// DefaultMaxAsked is the default of Config.MaxAsked.
+const DefaultMaxAsked = 1_000
 
 // Config of a Core. The zero value is meaningful.
 type Config struct {
 	// Roles are those of the framework. Apps without a role get the first, or the second if the
-	// first is "*" and they have persistent volumes. Default to "*".
+	// first is "*" and they have persistent volumes. An app may also name its top-level group.
+	// Default to "*".
 	Roles []string
 	// Seed makes the ids of instances and deployments. It must be another one in each process that shares a store, or the store the same. Defaults to 0.
 	Seed uint64
@@ -46,7 +48,7 @@ func (cfg Config) withDefaults() Config {
 		value *int
 		def   int
 	}{{&cfg.PortMin, 10_000}, {&cfg.PortMax, 20_000}, {&cfg.MaxVersions, 50}, {&cfg.MaxApps, 10_000}, {&cfg.MaxInstances, 150_000}, {&cfg.MaxDeployments, 100},
-		{&cfg.MaxAsked, 1_000}, {&cfg.Work, 1_000}} {
+		{&cfg.MaxAsked, DefaultMaxAsked}, {&cfg.Work, 1_000}} {
 		if *f.value == 0 {
 			*f.value = f.def
 		}
@@ -73,19 +75,6 @@ func (cfg Config) Validate() error {
 	return nil
 }
 
-// assignRole moves a task to the default role if the framework does not have the one that it names.
-func (cfg *Config) assignRole(t *launcher.Task) {
-	if t.Role == "" || slices.Contains(cfg.Roles, t.Role) {
-		return
-	}
-	t.AcceptedRoles = slices.Clone(t.AcceptedRoles)
-	if n := slices.Index(t.AcceptedRoles, t.Role); n >= 0 {
-		t.AcceptedRoles[n] = cfg.Roles[0]
-		t.AcceptedRoles = slices.Compact(t.AcceptedRoles)
-	}
-	t.Role = ""
-}
-
 // withVolumeRole gives an app with persistent volumes and no role one in which resources can be
 // reserved, if the default role is "*".
 func (cfg *Config) withVolumeRole(a *spec.App) *spec.App {
@@ -96,15 +85,7 @@ func (cfg *Config) withVolumeRole(a *spec.App) *spec.App {
 }
 
 // allows checks what depends on the configuration.
-func (cfg *Config) allows(a *spec.App, r *spec.Reader) *spec.Error {
-	if a.Role != "" && !slices.Contains(cfg.Roles, a.Role) {
-		if top, inside := topGroup(a.ID); !inside || top != a.Role || a.Resident() {
-			return spec.Invalid("/role", "is %q, must be one of %q", a.Role, cfg.Roles)
-		}
-		if err := r.Ignore("/role", fmt.Sprintf("%s runs in the role %q, because the framework has only the roles %q", a.ID, cfg.Roles[0], cfg.Roles)); err != nil {
-			return err
-		}
-	}
+func (cfg *Config) allows(a *spec.App) *spec.Error {
 	role, path := cmp.Or(a.Role, cfg.Roles[0]), "/acceptedResourceRoles"
 	switch {
 	case len(a.Secrets) > 0 && !cfg.HasSecrets:

@@ -70,7 +70,6 @@ func (c *Core) start(a *app, n int) (more bool) {
 	if a.templated != a.want && !pod {
 		a.template, a.templated = a.want.def.Task("template", nil), a.want
 		a.template.Task.Budget = budget(a.id, a.want.def)
-		c.cfg.assignRole(&a.template)
 	}
 	for range min(n, c.cfg.Work) {
 		id, at := spec.Safe(a.id)+"."+c.uuid(), (*home)(nil)

@@ -122,7 +122,6 @@ func (c *Core) partTask(p *part) launcher.Task {
 		t.Constraints = append(t.Constraints, launcher.Constraint{Field: launcher.FieldHostname, Op: launcher.Cluster})
 	}
 	t.Task.Budget = budget(p.of.app.id, p.of.def())
-	c.cfg.assignRole(&t)
 	return t
 }
 

@@ -32,6 +32,8 @@ type Request struct {
 	// Authorize is asked for each right that the request needs, before anything changes, and refuses
 	// the whole request with an error. It must not block. Nil allows everything.
 	Authorize func(Claim) *spec.Error
+	// Tenant gives the client a role and shares of the limits. Nil means neither.
+	Tenant *Tenant
 
 	reason string // of a Cancel that the core has asked for itself
 }

@@ -242,9 +242,8 @@ func (c *Core) loadInstance(e Entry) error {
 	return nil
 }
 
-// adopt hands what runs to the launcher, whatever roles are configured now: it takes neither one that is gone, nor volumes of which none can be reserved.
+// adopt hands what runs to the launcher, without volumes if the default role has become one that cannot reserve.
 func (c *Core) adopt(t launcher.Task, at launcher.Placed, state offer.State) {
-	c.cfg.assignRole(&t)
 	if t.Role == "" && c.cfg.Roles[0] == "*" {
 		t.Volumes = nil
 	}

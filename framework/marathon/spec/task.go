@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -134,6 +135,21 @@ func (a *App) Task(id string, secrets map[string][]byte) core.Task {
 	}
 	return core.Task{Task: t, Volumes: a.Persistent(), Role: a.Role, AcceptedRoles: a.AcceptedResourceRoles, Ports: anywhere, Set: a.ID, Constraints: a.Rules(), Retry: &core.Retry{Losses: core.Never},
 		Unreachable: &core.Unreachable{Replace: core.Wait}}
+}
+
+// FinishedTasks returns the tasks of one instance as a slave would get them, with stand-ins for what
+// is known only at the launch: the host, its ports and the content of secrets.
+func (a *App) FinishedTasks() (tasks []offer.Task) {
+	parts := []*App{a}
+	if a.Pod != nil {
+		parts = a.Pod.parts
+	}
+	for _, part := range parts {
+		t := part.Task(Safe(a.ID)+".instance", nil).Task
+		part.Complete(&t, "host", slices.Repeat([]int{1}, len(part.Served())), nil, "")
+		tasks = append(tasks, t)
+	}
+	return tasks
 }
 
 // VolumeOwner returns the app itself, or the container of a pod, that has persistent volumes; nil

@@ -1,0 +1,131 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+)
+
+// A Tenant is a client as an access policy sees it. Its functions are required, and must not block.
+type Tenant struct {
+	// Role returns the role of an app that names none; empty for the default.
+	Role func(id string) string
+	// Roles may be named by apps, besides the configured ones and their top-level group.
+	Roles []string
+	// Owns reports whether an app counts against the tenant's shares.
+	Owns func(id string) bool
+	// Share returns how much of one of the limits the tenant may have, and how much all clients
+	// together may have before the tenant is refused.
+	Share func(of Limit, limit int) (own, all int)
+}
+
+// A Limit is something that all clients share.
+type Limit uint8
+
+// The limits.
+const (
+	LimitDeployments Limit = iota
+	LimitApps
+	LimitInstances
+	LimitStoreMiB // of the latest definitions
+)
+
+// storeMiB is the default size of a framework's store.
+const storeMiB = 256
+
+// withRole puts a tenant's app without a role into the tenant's. An app from before stays where it
+// is until it changes or grows, and always if it has persistent volumes.
+func (t *Tenant) withRole(def, from *spec.App) *spec.App {
+	if t == nil || def.Role != "" || from != nil && def.Instances <= from.Instances && def.SameConfig(from) {
+		return def
+	}
+	role := t.Role(def.ID)
+	if role != "" && from != nil && from.Resident() {
+		role = from.Role
+	}
+	if role == "" {
+		return def
+	}
+	return def.WithRole(role)
+}
+
+// offers reports whether an app may name a role. The client's right to it is claimed separately.
+func (c *Core) offers(role, id string, t *Tenant) bool {
+	top, inside := topGroup(id)
+	from := c.latest(id).def
+	return slices.Contains(c.cfg.Roles, role) || inside && top == role || from != nil && from.Role == role ||
+		t != nil && slices.Contains(t.Roles, role)
+}
+
+// A usage is what apps take, by Limit; the store in bytes.
+type usage [LimitStoreMiB + 1]int
+
+func (u *usage) add(v *version, sign int) {
+	if v.def == nil {
+		return
+	}
+	if v.size == 0 {
+		v.size = len(v.entry(v.def.ID, 0).Value)
+	}
+	u[LimitApps] += sign
+	u[LimitInstances] += sign * v.def.Instances
+	u[LimitStoreMiB] += sign * v.size
+}
+
+// checkShares refuses a draft that takes a tenant beyond its share. What does not grow is never refused.
+func (c *Core) checkShares(f *draft, t *Tenant) *spec.Error {
+	if t == nil {
+		return nil
+	}
+	var growth, own usage
+	for _, id := range f.ids() {
+		growth.add(f.apps[id], 1)
+		growth.add(c.latest(id), -1)
+	}
+	if slices.Max(growth[:]) <= 0 {
+		return nil
+	}
+	c.apps.Scan(func(id string, a *app) bool {
+		if t.Owns(id) {
+			own.add(a.latest(), 1)
+		}
+		return true
+	})
+	for _, l := range []struct {
+		of               Limit
+		name             string
+		limit, all, unit int
+	}{{LimitApps, "apps", c.cfg.MaxApps, c.totals.apps, 1}, {LimitInstances, "instances", c.cfg.MaxInstances, c.totals.instances, 1},
+		{LimitStoreMiB, "MiB of definitions", storeMiB, 0, 1 << 20}} {
+		most, all := t.Share(l.of, l.limit)
+		switch more := growth[l.of]; {
+		case more <= 0:
+		case (own[l.of]+more-1)/l.unit >= most:
+			return spec.Errorf(403, "You would have too many %s (allowed by the policy's caps: %d).", l.name, most)
+		case l.all > 0 && l.all+more > all:
+			return spec.Errorf(403, "There would be too many %s (allowed for all tenants together: %d).", l.name, all)
+		}
+	}
+	return nil
+}
+
+// checkDeployments refuses one more deployment than the client may have.
+func (c *Core) checkDeployments(h *change) *spec.Error {
+	all, t := c.cfg.MaxDeployments, h.ask.Request.Tenant
+	if t != nil {
+		own, most := 0, 0
+		most, all = t.Share(LimitDeployments, all)
+		for _, d := range c.deployments {
+			if !slices.Contains(h.conflicts, d) && slices.ContainsFunc(d.ids(), t.Owns) {
+				own++
+			}
+		}
+		if own >= most {
+			return spec.Errorf(403, "%d deployments of your apps are running, which is your limit. Wait for one of them to end, or cancel it.", own)
+		}
+	}
+	if len(c.deployments)-len(h.conflicts) >= all {
+		return spec.Errorf(403, "%d deployments are running, which is the limit. Wait for one of them to end.", len(c.deployments))
+	}
+	return nil
+}

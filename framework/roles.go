@@ -1,0 +1,32 @@
+package framework
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// JoinRoles gives the framework further roles besides those of its Config, in place of those of an
+// earlier call. Where the access policy denies one of them, the framework goes without it until the
+// policy changes, and is not refused. Like UpdateFramework, the call replaces the suppressed roles;
+// the rest of the description is that of the Config.
+func (s *Session) JoinRoles(roles, suppressed []string) error {
+	f := s.cfg.framework()
+	if len(f.Roles) == 0 {
+		f.Roles = []string{resource.AnyRole}
+	}
+	f.Labels = append(clone(f.Labels), resource.Label{Key: message.RequiredRolesLabel, Value: strconv.Itoa(len(f.Roles))})
+	f.Roles = clone(f.Roles)
+	for _, role := range roles {
+		if !slices.Contains(f.Roles, role) {
+			f.Roles = append(f.Roles, role)
+		}
+	}
+	if bad := offer.ValidateRoles(f.Roles); bad != nil {
+		return bad
+	}
+	return s.call(&message.UpdateFramework{Framework: f, Suppressed: clone(suppressed)})
+}
