@@ -193,7 +193,8 @@ type Config struct {
 	// ExecutorShutdownGrace is what executors without a grace of their own get. Defaults to 5 s.
 	ExecutorShutdownGrace time.Duration
 	// PingTimeout is how long the master may be silent before the slave drops the connection. When
-	// another master is known to lead, the slave moves at once. Defaults to 75 s.
+	// another master is known to lead, the slave moves at once. Defaults to the master's ping limit,
+	// which is 15 s by default, and to 75 s under masters that do not name one.
 	PingTimeout time.Duration
 	// StopTimeout is how long a slave that leaves waits for its tasks to end, and for their ends to be on disk. Defaults to 1 min.
 	StopTimeout time.Duration

@@ -32,7 +32,8 @@ type Config struct {
 	RegisterBackoffMax time.Duration
 	// RegisterAttempts is how many attempts on one connection go unanswered before it is dropped. Defaults to 5.
 	RegisterAttempts int
-	// PingTimeout is how long the master may be silent before the connection is dropped. Defaults to 75 s.
+	// PingTimeout is how long the master may be silent before the connection is dropped. Defaults to
+	// the ping limit that the master names, or else to 75 s.
 	PingTimeout time.Duration
 	// ExecutorRegistrationTimeout is how long a new executor has to subscribe. Defaults to 1 min.
 	ExecutorRegistrationTimeout time.Duration

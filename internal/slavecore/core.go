@@ -23,6 +23,7 @@ type Core struct {
 	boot    string
 
 	registration registration
+	expiry       expiry
 	held         []*message.Envelope // wait for a reign to be on disk
 	reignWrites  int                 // checkpoints of reigns that are under way
 
@@ -58,6 +59,7 @@ type Core struct {
 // New replays a journal and returns a core that will carry on from there with its first Step. An error says that the journal or the
 // configuration cannot be used: nothing has been done then.
 func New(now time.Time, cfg Config, records []Record) (*Core, error) {
+	explicit := cfg.PingTimeout != 0
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -68,6 +70,7 @@ func New(now time.Time, cfg Config, records []Record) (*Core, error) {
 	c.timers.base = now
 	c.registration.timer.kind = timerRegister
 	c.registration.ping.kind = timerPing
+	c.expiry.explicit, c.expiry.timer.kind = explicit, timerExpiry
 	c.leases.timer.kind = timerRenew
 	if err := c.replay(records); err != nil {
 		return nil, err
@@ -122,8 +125,14 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 }
 
 func (c *Core) handle(ev Event) {
+	if _, is := ev.(FromMaster); !is { // those are looked at first: see hear
+		c.expireLaunches()
+	}
 	switch ev := ev.(type) {
 	case Connected:
+		if ev.Conn > c.registration.conn {
+			c.expiry.active = c.now
+		}
 		c.connected(ev)
 	case Disconnected:
 		c.disconnected(ev.Conn)
@@ -157,6 +166,8 @@ func (c *Core) fire(t *timer) {
 		c.registerAgain()
 	case timerPing:
 		c.pingMissed()
+	case timerExpiry:
+		c.expireLaunches()
 	case timerRetry:
 		c.retry(t.task)
 	case timerKill:

@@ -31,7 +31,9 @@ func (c *Core) fromMaster(ev FromMaster) {
 		c.reconnect(offer.ReasonOldReign, text)
 		return
 	}
-	c.timers.arm(&r.ping, c.now.Add(c.cfg.PingTimeout))
+	if !c.hear(env.Message) {
+		return
+	}
 	if env.Reign > c.reign {
 		c.reign = env.Reign
 		c.reignWrites++

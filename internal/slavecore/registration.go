@@ -286,6 +286,6 @@ func (c *Core) pingMissed() {
 	if !c.registration.linked {
 		return
 	}
-	c.note("master silent", "", "", offer.ReasonMasterDisconnected, c.cfg.PingTimeout.String())
+	c.note("master silent", "", "", offer.ReasonMasterDisconnected, c.pingTimeout().String())
 	c.reconnect(offer.ReasonNone, "")
 }

@@ -132,6 +132,8 @@ func (w *world) runSlave(cmd string, a args) bool {
 		w.writing, w.core = nil, nil
 	case "fail-write":
 		w.step(CheckpointFailed{Token: w.writing[0].token, Error: "no space left on device"})
+	case "pause": // time passes, and no timer fires before the next event
+		w.now = w.now.Add(a.dur("for", 0))
 	case "advance":
 		d, err := time.ParseDuration(a.pos(0))
 		require.NoError(w.t, err)
@@ -185,7 +187,7 @@ func (w *world) runMaster(cmd string, a args) bool {
 		w.reign = uint64(a.num("n", 1))
 		w.cluster = offer.ClusterID(a.str("cluster", string(w.cluster)))
 	case "registered":
-		m := &message.SlaveRegistered{ID: offer.SlaveID(a.pos(0))}
+		m := &message.SlaveRegistered{ID: offer.SlaveID(a.pos(0)), PingLimit: a.dur("limit", 0)}
 		if r := a.str("reconcile", ""); r != "" {
 			for _, s := range strings.Split(r, ",") {
 				f, t := pair(s)
@@ -198,7 +200,7 @@ func (w *world) runMaster(cmd string, a args) bool {
 	case "leader":
 		w.master(&message.Leader{})
 	case "ping":
-		w.master(&message.Ping{Connected: !a.has("disowned")})
+		w.master(&message.Ping{Connected: !a.has("disowned"), Limit: a.dur("limit", 0)})
 	case "launch":
 		w.master(w.launchMessage(a))
 	case "kill":

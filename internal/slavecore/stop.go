@@ -39,6 +39,9 @@ func (c *Core) stopAsked(leave bool) {
 			}
 		}
 	}
+	if c.registration.registered {
+		c.send(&message.Pong{Restarting: true})
+	}
 	c.flush()
 	c.halt(nil)
 }

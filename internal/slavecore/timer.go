@@ -19,6 +19,7 @@ const (
 	timerHealth                          // a task's health is to be looked at
 	timerCheck                           // a task's check is to be made
 	timerRenew                           // ask for leases again
+	timerExpiry                          // launches that were not started expire
 	timerLease                           // a lease has run out
 )
 

@@ -317,6 +317,9 @@ func (w *world) say(m message.Message) string {
 	case *message.Renew:
 		return fmt.Sprintf("renew %d", m.Seq)
 	case *message.Pong:
+		if m.Restarting {
+			return "restarting"
+		}
 		return "pong"
 	case *message.ExecutorSubscribed:
 		return "subscribed " + string(m.Executor.ID)
