@@ -41,8 +41,7 @@ type Session struct {
 	supportsDemands atomic.Bool
 	demandWatcher   atomic.Pointer[DemandReceiver]
 
-	closing atomic.Bool // the handlers have ended
-	stop    func()      // ends the loop
+	stop func() // ends the loop
 
 	ended   bool  // set by Perform, on the loop's goroutine
 	outcome error // why, if ended
@@ -112,8 +111,7 @@ func (s *Session) Run(ctx context.Context) error {
 		if err := s.calls.run(ctx); err != nil {
 			cancel(err)
 		}
-		s.closing.Store(true)
-		s.loop.Complete(frameworkcore.Tick{})
+		s.loop.Complete(frameworkcore.Stopping{})
 	})
 	err := s.guard(inner)
 	cancel(nil)
@@ -138,7 +136,7 @@ func (t stepper) Deadline() time.Time { return t.s.core.Deadline() }
 
 func (t stepper) Step(now time.Time, ev frameworkcore.Event, out []frameworkcore.Effect) []frameworkcore.Effect {
 	out = t.s.core.Step(now, ev, out)
-	if _, tick := ev.(frameworkcore.Tick); tick && t.s.closing.Load() {
+	if _, last := ev.(frameworkcore.Stopping); last {
 		t.s.stop()
 	}
 	return out

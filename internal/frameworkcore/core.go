@@ -122,6 +122,8 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.called(ev.Call)
 	case Handled:
 		c.handled(ev)
+	case Stopping:
+		c.leave()
 	case Tick:
 	}
 	c.expire()

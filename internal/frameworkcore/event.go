@@ -31,6 +31,9 @@ type Handled struct {
 	Ok, Held bool
 }
 
+// Stopping is the last event of a session that ends while its framework goes on.
+type Stopping struct{}
+
 // Tick says that Deadline has come, or nothing at all.
 type Tick struct{}
 
@@ -39,6 +42,7 @@ func (Disconnected) event() {}
 func (FromMaster) event()   {}
 func (Called) event()       {}
 func (Handled) event()      {}
+func (Stopping) event()     {}
 func (Tick) event()         {}
 
 // An Effect is one of the structs below: what the shell is to do, in order.

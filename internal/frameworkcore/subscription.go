@@ -129,6 +129,13 @@ func (c *Core) fromMaster(ev FromMaster) {
 	}
 }
 
+// leave tells the master that the leading instance stops, so that a standby takes over at once.
+func (c *Core) leave() {
+	if c.subscribed && !c.ending.asked && c.framework.Capabilities.Has(offer.StandBy) {
+		c.send(&message.Alive{Leaving: true})
+	}
+}
+
 // listen sets the time at which a silent master counts as lost.
 func (c *Core) listen() {
 	c.silentAt = c.now.Add(c.heartbeat * time.Duration(c.cfg.HeartbeatMisses))
