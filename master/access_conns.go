@@ -17,6 +17,7 @@ import (
 
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/review"
+	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
@@ -72,27 +73,15 @@ func (m *Master) withoutTasks(ln net.Listener) net.Listener {
 	if m.verifiesClients() || m.cfg.Insecure {
 		return ln
 	}
-	return tasklessListener{ln, m}
-}
-
-type tasklessListener struct {
-	net.Listener
-	m *Master
-}
-
-func (l tasklessListener) Accept() (net.Conn, error) {
-	for {
-		nc, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
+	// Identifying a caller may read /proc, slowest for one that has given up waiting. Checked in turn,
+	// a backlog of those would make every later caller give up as well.
+	return transport.Filter(ln, func(nc net.Conn) bool {
+		caller := m.access.callers.OfConn(nc)
+		if caller.Task {
+			m.log.Debug("refused an elector's connection", "caller", caller.String())
 		}
-		caller := l.m.access.callers.OfConn(nc)
-		if !caller.Task {
-			return nc, nil
-		}
-		l.m.log.Debug("refused an elector's connection", "caller", caller.String())
-		_ = nc.Close()
-	}
+		return !caller.Task
+	})
 }
 
 // asking returns the context in which a message of p is checked.

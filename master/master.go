@@ -129,7 +129,9 @@ func (m *Master) Run(ctx context.Context) error {
 	}
 	nodes, masters, web := mux.Listener(transport.Node), mux.Listener(transport.Raft), mux.Listener(transport.HTTP)
 	changed := m.cfg.Election.LeaderChanged()
-	part(func() error { return m.elect(ctx, m.withoutTasks(masters)) })
+	masters = m.withoutTasks(masters)
+	defer masters.Close()
+	part(func() error { return m.elect(ctx, masters) })
 	part(func() error { return m.reigns(ctx) })
 	part(func() error { return m.accept(ctx, nodes) })
 	part(func() error { return m.serveHTTP(ctx, web) })
