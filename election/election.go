@@ -148,6 +148,9 @@ type Member struct {
 	Leader bool // as far as the answering master knows
 	// Level is the Env.Level that the member last reported to the leader; 0 if it is unknown.
 	Level uint32
+	// Unresponsive is true if the member has not answered the leader's recent calls, so that it does not
+	// follow the log. Only the leader reports it, and not every elector does.
+	Unresponsive bool
 }
 
 // Membership is implemented by electors whose set of masters can change at run time, and by those

@@ -211,6 +211,9 @@ func masterRows(ctx context.Context, c *client.Client) (rows []memberRow, err er
 		case m.Voter:
 			row.State = "voter"
 		}
+		if m.Unresponsive {
+			row.State += notAnswering
+		}
 		rows = append(rows, row)
 	}
 	return rows, err
@@ -234,7 +237,7 @@ func addVersions(ctx context.Context, c *client.Client, rows []memberRow) {
 				err = master.Do(ctx, http.MethodGet, "/version", nil, &said)
 			}
 			rows[i].Version = said.Version
-			if err != nil && !errors.As(err, new(*client.Error)) {
+			if err != nil && !errors.As(err, new(*client.Error)) && !strings.HasSuffix(rows[i].State, notAnswering) {
 				rows[i].State += notAnswering
 			}
 		})

@@ -53,6 +53,7 @@ type Elector struct {
 	nodeID string
 	raft   *hraft.Raft
 	guard  *guard
+	calls  *unanswered
 	greet  hello // what this master says of itself
 
 	reloading sync.Mutex // see reload

@@ -87,6 +87,7 @@ func (e *Elector) Members(context.Context) ([]election.Member, error) {
 		out = append(out, election.Member{
 			Peer:  election.Peer{ID: string(s.ID), Address: string(s.Address)},
 			Voter: s.Suffrage == hraft.Voter, Leader: s.ID == leader, Level: levels[string(s.ID)],
+			Unresponsive: string(leader) == e.nodeID && e.calls.longerThan(unresponsiveAfter*e.cfg.HeartbeatTimeout, s.ID, r.CurrentTerm()),
 		})
 	}
 	return out, nil

@@ -111,6 +111,7 @@ func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, met
 		r := current.Load()
 		return r != nil && r.LastIndex() == 0
 	}, e.cfg.MaxTermJump, g, n.ahead.written, e.die)
+	e.calls = n.transport.calls
 	r, err := newLibrary(conf, n, cache, snaps)
 	if err != nil {
 		_ = n.transport.Close()

@@ -25,6 +25,7 @@ type transport struct {
 	written func(index uint64) error // returns when this node's disk has its entries up to index
 	fatal   func(error)
 	stalled atomic.Bool
+	calls   *unanswered
 
 	stop     chan struct{}
 	stopOnce sync.Once
@@ -41,7 +42,7 @@ func newTransport(inner *hraft.NetworkTransport, term func() uint64, fresh func(
 	written func(uint64) error, fatal func(error)) *transport {
 	t := &transport{
 		NetworkTransport: inner, consume: make(chan hraft.RPC), term: term, fresh: fresh, maxJump: maxJump, gate: g, written: written,
-		fatal: fatal, stop: make(chan struct{}),
+		fatal: fatal, calls: new(unanswered), stop: make(chan struct{}),
 	}
 	t.done.Go(t.forward)
 	return t
@@ -142,9 +143,11 @@ func (t *transport) AppendEntries(id hraft.ServerID, target hraft.ServerAddress,
 		t.fatal(fmt.Errorf("raft: send to %s: %w", id, err))
 		return err
 	}
+	t.calls.called(id, args.Term)
 	if err := t.NetworkTransport.AppendEntries(id, target, args, resp); err != nil {
 		return err
 	}
+	t.calls.answered(id)
 	if err := t.checkTerm(resp.Term); err != nil {
 		*resp = hraft.AppendEntriesResponse{}
 		return err

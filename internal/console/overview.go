@@ -73,7 +73,7 @@ func (o *overview) addMasters(q *request) {
 		switch {
 		case m.Address == q.snap.figures.Master:
 			row.Badge = badge{good, "Leader"}
-		case down[m.Address]:
+		case down[m.Address] || m.Unresponsive:
 			row.Badge = badge{bad, "Not answering"}
 			silent++
 		case !m.Voter:

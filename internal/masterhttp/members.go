@@ -19,6 +19,8 @@ type Member struct {
 	Address string `json:"address"`
 	Voter   bool   `json:"voter"`
 	Leader  bool   `json:"leader"`
+	// Unresponsive is true if it has not answered the leader's recent calls.
+	Unresponsive bool `json:"unresponsive,omitempty"`
 }
 
 // A Joining is a master that is to be added: as a voter, or at most one of the others.

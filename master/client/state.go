@@ -28,6 +28,8 @@ type Master struct {
 	Address string `json:"address"`
 	Voter   bool   `json:"voter"`
 	Leader  bool   `json:"leader"`
+	// Unresponsive is true if it has not answered the leader's recent calls.
+	Unresponsive bool `json:"unresponsive,omitempty"`
 }
 
 // Masters lists the masters as the leader knows them. Without a leader it returns what one master

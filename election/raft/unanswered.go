@@ -1,0 +1,44 @@
+package raft
+
+import (
+	"sync"
+	"time"
+
+	hraft "github.com/hashicorp/raft"
+)
+
+// unresponsiveAfter is how many heartbeat timeouts a member may leave the leader's calls unanswered
+// before Members reports it.
+const unresponsiveAfter = 4
+
+// unanswered remembers since when each follower has not answered this leader.
+type unanswered struct {
+	mu    sync.Mutex
+	term  uint64
+	since map[hraft.ServerID]time.Time
+}
+
+func (u *unanswered) called(id hraft.ServerID, term uint64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if term > u.term {
+		u.term, u.since = term, map[hraft.ServerID]time.Time{}
+	}
+	if _, waiting := u.since[id]; !waiting && term == u.term && u.since != nil {
+		u.since[id] = time.Now()
+	}
+}
+
+func (u *unanswered) answered(id hraft.ServerID) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	delete(u.since, id)
+}
+
+// longerThan reports whether a follower has owed an answer in this term for longer than d.
+func (u *unanswered) longerThan(d time.Duration, id hraft.ServerID, term uint64) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	since, waiting := u.since[id]
+	return waiting && term == u.term && time.Since(since) > d
+}
