@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/meros-project/meros/internal/masterhttp"
 	"github.com/meros-project/meros/internal/registry"
@@ -142,7 +143,17 @@ func (m *Master) setPolicy(ctx context.Context, p *access.Policy, version *uint6
 				"(required: a rule that allows you policy.set; another admin can remove it later)", caller))
 		}
 	}
+	if needsTenantLevel(p) {
+		if err := m.raiseLevel(ctx, registry.TenantLevel, "a policy with secrets, names, admission or caps"); err != nil {
+			return err
+		}
+	}
 	return m.changeItems(ctx, change)
+}
+
+// needsTenantLevel reports whether a policy has anything that masters of level 6 cannot parse.
+func needsTenantLevel(p *access.Policy) bool {
+	return len(p.Names)+len(p.Admission)+len(p.Caps) > 0 || slices.ContainsFunc(p.Rules, func(r access.Rule) bool { return len(r.Secrets) > 0 })
 }
 
 func (m *Master) accessSource() masterhttp.AccessSource {

@@ -82,6 +82,22 @@ func (m *Master) common(ctx context.Context) (level uint32, behind string) {
 	return level, strings.Join(old, "; ")
 }
 
+// raiseLevel makes sure that the log has reached a level, for stored data that older masters would misread.
+func (m *Master) raiseLevel(ctx context.Context, needed uint32, what string) error {
+	if m.fsm.level() >= needed {
+		return nil
+	}
+	r := m.current.Load()
+	if r == nil {
+		return m.notLeading()
+	}
+	level, behind := m.common(ctx)
+	if level < needed {
+		return offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("%s needs feature level %d on all masters: %s", what, needed, behind))
+	}
+	return m.commit(ctx, r, randomKey(), &registry.SetLevel{Level: level})
+}
+
 // checkLevel is an error if this program cannot follow the log any more.
 func (f *fsm) checkLevel(level uint32) error {
 	if level > f.reads {

@@ -13,8 +13,12 @@ const preemptLevel = 5
 // itemLevel adds the item table.
 const itemLevel = 6
 
+// TenantLevel adds the access policy's secrets, names, admission rules and caps. Older masters cannot
+// parse such a policy, and would deny everything.
+const TenantLevel = 7
+
 // newest has the newest kind of command of each level. A kind that no level has yet is never written.
-var newest = [...]OpKind{OldestLevel: OpSetLevel, preemptLevel: OpSetPreempt, itemLevel: OpChangeItems}
+var newest = [...]OpKind{OldestLevel: OpSetLevel, preemptLevel: OpSetPreempt, itemLevel: OpChangeItems, TenantLevel: OpChangeItems}
 
 // NewestLevel is what this program can read.
 const NewestLevel = uint32(len(newest) - 1)

@@ -89,7 +89,7 @@ func TestTheLevelOfTheLogNeverFalls(t *testing.T) {
 func TestAKindWithoutALevelNeedsOneThatNoProgramCanRead(t *testing.T) {
 	require.EqualValues(t, OldestLevel, Needs(OpOpen))
 	require.EqualValues(t, OldestLevel, Needs(OpSetLevel))
-	require.Equal(t, NewestLevel, Needs(newest[NewestLevel]))
+	require.LessOrEqual(t, Needs(newest[NewestLevel]), NewestLevel)
 	require.Equal(t, NewestLevel+1, Needs(newest[NewestLevel]+1))
 }
 
