@@ -87,6 +87,19 @@ func sizeOfVolumes(volumes []Volume) int {
 	return n
 }
 
+func sizeOfResolver(r *Resolver) (n int) {
+	if r == nil {
+		return 0
+	}
+	for _, h := range r.Hosts {
+		n += 16 + len(h.Name) + len(h.Address)
+	}
+	for _, address := range r.Nameservers {
+		n += 8 + len(address)
+	}
+	return n
+}
+
 // sizeOfSecrets counts each ticket before the master has set it.
 func sizeOfSecrets(refs []SecretRef) int {
 	n := 0
@@ -128,7 +141,7 @@ func SizeOfTask(t *Task) int {
 	return 256 + len(t.ID) + len(t.Name) + len(t.SlaveID) + len(t.Function) + len(t.Data) + 32*len(t.Limits) + 24*len(t.Ports) +
 		SizeOfResources(t.Resources) + sizeOfCommand(t.Command) + SizeOfExecutor(t.Executor) + sizeOfLabels(t.Labels) + sizeOfImage(t.Image) +
 		sizeOfChecks(t) + sizeOfVolumes(t.Volumes) + sizeOfDiscovery(t.Discovery) + len(t.Gang) + len(t.Budget.Name) +
-		len(t.WorkingDir) + 48*len(t.Rlimits) + sizeOfSecrets(t.Secrets)
+		len(t.WorkingDir) + 48*len(t.Rlimits) + sizeOfSecrets(t.Secrets) + sizeOfResolver(t.Resolver)
 }
 
 func sizeOfChecks(t *Task) int {

@@ -52,7 +52,8 @@ type Task struct {
 	Rlimits    []Rlimit // the slave caps them at its own
 	ShmSize    uint64   // bytes of /dev/shm; zero means the slave's default
 
-	Secrets []SecretRef // from the cluster's store, for a command or a function
+	Secrets  []SecretRef // from the cluster's store, for a command or a function
+	Resolver *Resolver   // needs an Image; nil means the host's settings
 }
 
 // A Command is a program to run.

@@ -26,6 +26,9 @@ type storeCall struct {
 func (c *Core) commitStore(n uint32, f *framework, cn *conn, m *message.CommitStore) {
 	op := &registry.CommitStore{Framework: f.info.ID, Instance: cn.instance, Seq: m.Seq, Part: m.Part, Last: m.Last, Commits: m.Commits,
 		Limit: c.cfg.MaxStoreBytes, Total: c.cfg.MaxAllStoreBytes}
+	if m.Limit > 0 {
+		op.Limit = min(op.Limit, m.Limit)
+	}
 	c.callStore(n, f, cn, m.Seq, op, registry.ValidateCommitStore(op))
 }
 

@@ -15,6 +15,9 @@ type CommitStore struct {
 	Part    uint32
 	Last    bool
 	Commits [][]keyvalue.Change
+	// Limit, if positive, lowers the size in bytes to which the store may grow. The master's shell sets
+	// it from the caps of the access policy.
+	Limit int64
 }
 
 // ReadStore reads a page of the framework's store: entries whose keys begin with Prefix or, with One set, that whose key is Prefix. Answered by

@@ -7,11 +7,12 @@ import (
 )
 
 func init() {
-	messages[message.KindCommitStore] = msg(fields(4, func(c *codec, v *message.CommitStore) {
+	messages[message.KindCommitStore] = msg(fields(5, func(c *codec, v *message.CommitStore) {
 		number(c, &v.Seq)
 		number(c, &v.Part)
 		c.flag(&v.Last)
 		list(c, &v.Commits, (*codec).storeCommit)
+		signed(c, &v.Limit)
 	}))
 	messages[message.KindReadStore] = msg(fields(4, func(c *codec, v *message.ReadStore) {
 		number(c, &v.Seq)

@@ -189,7 +189,7 @@ func (c *codec) checkResult(v *offer.CheckResult) {
 // command has.
 func (c *codec) task(v *offer.Task) {
 	const plain = 6
-	fields := 30
+	fields := 31
 	if c.enc && len(v.ID) > 3 && !furnished(v) {
 		fields = plain
 	}
@@ -212,7 +212,7 @@ func furnished(v *offer.Task) bool {
 		len(v.Labels) > 0 || v.Image != nil || v.Check != nil || v.Health != nil || v.Lease != 0 || v.Network != 0 ||
 		len(v.Volumes) > 0 || v.Streams != nil || v.ShareCgroups || v.Hostname != "" || len(v.Ports) > 0 || v.Discovery != nil ||
 		v.Priority != 0 || v.Gang != "" || v.Budget != (offer.Budget{}) || v.WorkingDir != "" || len(v.Rlimits) > 0 || v.ShmSize != 0 ||
-		len(v.Secrets) > 0
+		len(v.Secrets) > 0 || v.Resolver != nil
 }
 
 func (c *codec) furnishing(v *offer.Task) {
@@ -240,6 +240,21 @@ func (c *codec) furnishing(v *offer.Task) {
 	list(c, &v.Rlimits, (*codec).rlimit)
 	number(c, &v.ShmSize)
 	c.taskSecrets(v)
+	optional(c, &v.Resolver, (*codec).resolver)
+}
+
+func (c *codec) resolver(v *offer.Resolver) {
+	o := c.open(2)
+	list(c, &v.Hosts, (*codec).hostEntry)
+	list(c, &v.Nameservers, text)
+	c.shut(o)
+}
+
+func (c *codec) hostEntry(v *offer.HostEntry) {
+	o := c.open(2)
+	text(c, &v.Name)
+	text(c, &v.Address)
+	c.shut(o)
 }
 
 func (c *codec) rlimit(v *offer.Rlimit) {
