@@ -86,6 +86,7 @@ type conn struct {
 	of        uint32   // number of the slave or framework
 	pending   bool     // its registration or subscription waits for the registry
 	wants     connKind // of what is pending
+	drains    bool     // the framework wants drain notices
 	inverse   bool     // the framework understands inverse offers
 	principal string
 	key       registry.Key    // of its subscription

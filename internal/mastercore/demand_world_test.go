@@ -110,6 +110,9 @@ func (w *world) answerGrants(conn ConnID, use bool, named map[string]string) {
 				if name, least, ok := strings.Cut(named["budget"], "/"); ok {
 					t.Budget = offer.Budget{Name: name, MinRunning: w.number(least)}
 				}
+				if named["checked"] != "" {
+					t.Health = &offer.HealthCheck{Check: offer.Check{Kind: offer.CheckTCP, Port: 80}}
+				}
 				tasks = append(tasks, t)
 			}
 		}

@@ -100,6 +100,7 @@ func (a *activates) apply(c *Core, _ uint32, s *slave) {
 	c.setInactive(s, !a.active)
 	if a.active && s.drain != nil {
 		s.drain, s.drained = nil, false
+		c.cancelDrainNotices(s)
 		if s.connected() {
 			c.send(s.conn, &message.Drain{Config: s.wantedDrain()})
 		}

@@ -27,6 +27,7 @@ func (c *Core) beginDrain(n uint32, s *slave) {
 }
 
 func (c *Core) sendDrain(s *slave) {
+	s.drainWait = nil
 	if s.extra != nil {
 		s.extra.drainDue = 0
 	}
@@ -36,12 +37,20 @@ func (c *Core) sendDrain(s *slave) {
 // budgeted reports whether a slave runs a task that a budget protects.
 func (c *Core) budgeted(s *slave) bool {
 	for slot := s.tasks.head; slot != 0 && len(c.terms) > 0; slot = c.tasks.records.get(slot).slaveNext {
-		_, killed := c.killing[slot]
-		if x := c.terms[slot]; x != nil && x.budget.set != nil && x.budget.set.least > 0 && !killed && c.tasks.records.get(slot).has(taskHolds) {
+		if c.protectedBy(slot) != nil {
 			return true
 		}
 	}
 	return false
+}
+
+// protectedBy returns the budget of a task that has not ended and is not being killed, if any.
+func (c *Core) protectedBy(slot uint32) *taskSet {
+	_, killed := c.killing[slot]
+	if x := c.terms[slot]; x != nil && x.budget.set != nil && x.budget.set.least > 0 && !killed && c.tasks.records.get(slot).has(taskHolds) {
+		return x.budget.set
+	}
+	return nil
 }
 
 func (c *Core) continueDrain(n uint32, s *slave) {
@@ -59,6 +68,7 @@ func (c *Core) continueDrain(n uint32, s *slave) {
 			c.sendDrain(s)
 			return
 		}
+		c.announceDrain(s)
 		next = min(next, more.drainBy)
 	}
 	more.drainDue = next
@@ -77,34 +87,51 @@ func (c *Core) evictWithinBudgets(s *slave) {
 		if x != nil && x.gang.set != nil { // a gang stays while any of its members is needed
 			group = x.gang.set.slots
 		}
+		here := c.tasks.records.get(slot).slave
+		taken := map[*taskSet]int{} // by the members on this slave; looked up
 		if slices.ContainsFunc(group, func(member uint32) bool {
 			set := c.budgetOf(member)
-			if _, ok := spare[set]; set != nil && !ok {
+			if set == nil {
+				return false
+			}
+			if _, ok := spare[set]; !ok {
 				spare[set] = c.spare(set)
 			}
-			return set != nil && spare[set] <= 0
+			if c.tasks.records.get(member).slave == here {
+				taken[set]++
+			}
+			return spare[set] < max(taken[set], 1)
 		}) {
 			continue
 		}
-		if set := c.budgetOf(slot); set != nil {
-			spare[set]--
+		for _, member := range group {
+			if _, killed := c.killing[member]; killed || c.tasks.records.get(member).slave != here || !c.tasks.records.get(member).has(taskHolds) {
+				continue
+			}
+			if set := c.budgetOf(member); set != nil {
+				spare[set]--
+			}
+			c.evict(member, why, c.drainPolicy(s, member))
 		}
-		grace := offer.DefaultKillGrace
-		if x != nil {
-			grace = x.grace
-		}
-		var policy *offer.KillPolicy
-		if most := s.drain.MaxGrace; most >= 0 && most < grace {
-			policy = &offer.KillPolicy{Grace: cmp.Or(most, -1)}
-		}
-		c.evict(slot, why, policy)
 	}
+}
+
+// drainPolicy caps a task's grace as the drain asks; nil leaves the task its own.
+func (c *Core) drainPolicy(s *slave, slot uint32) *offer.KillPolicy {
+	grace := offer.DefaultKillGrace
+	if x := c.terms[slot]; x != nil {
+		grace = x.grace
+	}
+	if most := s.drain.MaxGrace; most >= 0 && most < grace {
+		return &offer.KillPolicy{Grace: cmp.Or(most, -1)}
+	}
+	return nil
 }
 
 // budgetOf returns the budget that a task's end would count against, if any.
 func (c *Core) budgetOf(slot uint32) *taskSet {
-	if x := c.terms[slot]; x != nil && x.budget.set != nil && x.budget.set.least > 0 && c.serving(slot) {
-		return x.budget.set
+	if set := c.protectedBy(slot); set != nil && c.serving(slot) {
+		return set
 	}
 	return nil
 }

@@ -47,7 +47,8 @@ type framework struct {
 	registered registrations
 	removed    moment // when it was retired
 
-	budgets []*taskSet // that it has declared; not read by views
+	problems []offer.Problem // as its present connection has reported; replaced as a whole
+	budgets  []*taskSet      // that it has declared; not read by views
 
 	store      *storing        // nil if it has stored nothing in this reign
 	instance   offer.UUID      // that leads, as the registry has it: see registry.FrameworkRecord
@@ -111,7 +112,7 @@ func (c *Core) dismiss(id ConnID, reason offer.Reason, text string) {
 
 func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 	if m, ok := m.(*message.Subscribe); ok {
-		cn.inverse = m.Inverse
+		cn.inverse, cn.drains = m.Inverse, m.Drains
 		c.subscribe(id, cn, m)
 		return
 	}
@@ -148,6 +149,8 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 		c.answerInverse(f, m)
 	case *message.Demands:
 		c.changeDemands(n, f, m)
+	case *message.Problems:
+		f.problems = message.ClipProblems(m.Problems)
 	case *message.Revive:
 		c.revive(f, m.Roles)
 	case *message.Suppress:

@@ -233,6 +233,8 @@ func show(m message.Message) string {
 		return s
 	case *message.DemandStatuses:
 		return showDemandStatuses(m)
+	case *message.Draining:
+		return fmt.Sprintf("draining %s for %v cancelled=%v", m.Notice.Slave, m.Notice.Remaining, m.Notice.Cancelled)
 	case *message.InverseOffers:
 		return showInverse(m)
 	case *message.Rescind:

@@ -28,14 +28,15 @@ type slave struct {
 	state       slaveState
 	inactive    bool
 	drained     bool
-	silent      bool   // counted in counts.silent
-	busy        bool   // a proposal about it is under way
-	allocated   bool   // the allocator knows it
-	over        bool   // it reported more in use than it has
-	asked       bool   // to register again, because its total is in doubt
-	recorded    bool   // it is in the record of absences
-	misses      int32  // pings since it was last heard of
-	conn        ConnID // zero when it is not connected
+	drainWait   *drainWait // nil unless the drain waits for budgets
+	silent      bool       // counted in counts.silent
+	busy        bool       // a proposal about it is under way
+	allocated   bool       // the allocator knows it
+	over        bool       // it reported more in use than it has
+	asked       bool       // to register again, because its total is in doubt
+	recorded    bool       // it is in the record of absences
+	misses      int32      // pings since it was last heard of
+	conn        ConnID     // zero when it is not connected
 	drain       *offer.Drain
 	since       time.Time     // unreachable or gone since
 	due         moment        // of the next ping, or of the next step of its time to come back
@@ -71,6 +72,7 @@ type slaveExtra struct {
 	asked             map[awayQuestion]*offer.KillPolicy // the same, for kills with their policy; looked up, never ranged over
 	askers            map[uint32]int                     // how many are of each framework; likewise
 	drainBy, drainDue moment                             // until when a drain honours budgets, and when it next looks at them
+	drainNotified     []ConnID                           // of the frameworks that know of the drain
 	doubted           moment                             // when it counts as gone if it does not say a word; zero: nobody else claims its id
 }
 

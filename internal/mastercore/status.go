@@ -244,7 +244,7 @@ func (c *Core) acknowledge(n uint32, f *framework, m *message.Acknowledge) {
 	}
 }
 
-// killTask passes a kill on, and remembers it as long as the task lives: it may be lost with the slave's connection, or the slave may be away.
+// killTask carries out a framework's kill.
 func (c *Core) killTask(n uint32, f *framework, m *message.KillTask) {
 	slot := c.tasks.find(n, m.Task)
 	if slot == 0 {
@@ -259,16 +259,20 @@ func (c *Core) killTask(n uint32, f *framework, m *message.KillTask) {
 		}
 		return
 	}
-	c.killing[slot] = m.Policy
-	if s.hears() {
-		c.send(s.conn, &message.Kill{Framework: f.info.ID, Task: m.Task, Policy: m.Policy})
+	policy := m.Policy
+	if withinBudget(m) {
+		if policy = plainPolicy(policy); c.holdKill(slot, policy) {
+			return
+		}
 	}
+	c.sendKill(slot, policy)
 }
 
 // killUnknown remembers a kill of a task that may be on a slave which is away. One that may be back any time answers itself; of any other the
 // framework is told what it would be told if it had asked.
 func (c *Core) killUnknown(n uint32, f *framework, m *message.KillTask) {
-	if _, s, ok := c.slaveOf(m.Slave); ok && (s.state == slaveRecovering || s.state == slaveUnreachable) && offer.ValidateID("task id", string(m.Task)) == nil {
+	// A kill within a budget cannot be judged yet. The session repeats it when it hears that the task runs.
+	if _, s, ok := c.slaveOf(m.Slave); ok && !withinBudget(m) && (s.state == slaveRecovering || s.state == slaveUnreachable) && offer.ValidateID("task id", string(m.Task)) == nil {
 		if !c.remember(s, awayQuestion{framework: n, task: m.Task, kill: true}, m.Policy) {
 			c.refuse(f, offer.ReasonLimitReached, "kill "+short(string(m.Task))+": too many messages wait for slave "+string(s.info.ID)+" to come back")
 			return

@@ -16,6 +16,9 @@ type terms struct {
 	gang, budget membership
 	// killed is the reason and message for its terminal status, once the master has killed it.
 	killed *offer.Refusal
+	held   *heldKill
+	// checked is set if the task has a health check, which it must pass to count for its budget.
+	checked bool
 }
 
 // taskSet is the live tasks of a gang or of a disruption budget.
@@ -44,7 +47,7 @@ func (c *Core) keepTerms(slot uint32, t *offer.Task, gang string, elapsed time.D
 	if t.MaxCompletion <= 0 && t.Priority == 0 && gang == "" && t.Budget.Name == "" && t.Kill.Grace == 0 {
 		return
 	}
-	x := &terms{started: c.tick - moment(min(max(elapsed, 0), maxWait)), grace: t.Kill.Duration(), priority: t.Priority}
+	x := &terms{started: c.tick - moment(min(max(elapsed, 0), maxWait)), grace: t.Kill.Duration(), priority: t.Priority, checked: t.Health != nil}
 	if t.MaxCompletion > 0 {
 		x.end = max(1, x.started+moment(min(t.MaxCompletion, maxWait)+min(x.grace, maxWait/2)))
 	}
@@ -140,6 +143,9 @@ func (c *Core) sweepBudgets(f *framework, all bool) {
 // serving reports whether a task counts as running for its budget.
 func (c *Core) serving(slot uint32) bool {
 	t := c.tasks.records.get(slot)
+	if x := c.terms[slot]; x != nil && x.checked && !t.has(taskHealthy) {
+		return false
+	}
 	_, killed := c.killing[slot]
 	return t.latest == offer.Running && t.has(taskHolds) && !t.has(taskUnhealthy) && !killed && c.slaves.get(t.slave).connected()
 }

@@ -25,6 +25,7 @@ const (
 	timerGrant
 	timerContention
 	timerDrain
+	timerHeldKill
 	timerAbsence
 )
 
@@ -130,6 +131,8 @@ func (c *Core) runTimers() {
 			if c.absences.due == t.at {
 				c.recordAbsences()
 			}
+		case timerHeldKill:
+			c.retryHeldKill(uint32(t.of), t.at)
 		case timerConfirm:
 			if c.confirm.timer == t.at {
 				c.confirm.timer = 0

@@ -77,7 +77,8 @@ type Slave struct {
 	Active      bool       // takes part in offers, once connected
 	Drain       *offer.Drain
 	Drained     bool
-	Tasks       int // live ones
+	DrainWait   *DrainWait // nil unless the drain waits for disruption budgets
+	Tasks       int        // live ones
 	Executors   []Executor
 	Remnants    []Remnant
 	Used        resource.Resources // by tasks, executors and remnants
@@ -167,9 +168,10 @@ type Framework struct {
 	Completed  bool          // retired; shown for a while
 	Remaining  time.Duration // failover time left, while it is not connected
 	Suppressed []string
-	Tasks      int       // live ones, unreachable included
-	Ended      int       // remembered after their end
-	Removed    time.Time // zero unless it is completed
+	Tasks      int             // live ones, unreachable included
+	Ended      int             // remembered after their end
+	Problems   []offer.Problem // that it reports, while it is connected
+	Removed    time.Time       // zero unless it is completed
 	Registered
 }
 
@@ -277,7 +279,7 @@ func (s *slave) inWords() SlaveState {
 
 func (v *View) slave(s *slave) Slave {
 	out := Slave{Slave: s.info, State: s.inWords(), Since: s.since, Active: !s.withheld(), Drain: s.drain, Drained: s.drained, Tasks: s.tasks.count,
-		Maintenance: s.maintenance, Registered: v.registered(s.registered)}
+		DrainWait: v.drainWait(s), Maintenance: s.maintenance, Registered: v.registered(s.registered)}
 	for i := range s.executors {
 		if e := &s.executors[i]; !v.hidden[e.framework] {
 			out.Executors = append(out.Executors, Executor{v.frameworks.get(e.framework).info.ID, e.id, e.role, e.resources})
@@ -348,6 +350,9 @@ func (v *View) find(id offer.FrameworkID) *framework {
 func (v *View) framework(f *framework) Framework {
 	out := Framework{Framework: f.info, Connected: f.conn != 0, Completed: f.state == frameworkCompleted, Suppressed: f.suppressed,
 		Tasks: f.tasks.count, Ended: f.ended.count, Removed: v.timeOf(f.removed), Registered: v.registered(f.registered)}
+	if f.conn != 0 {
+		out.Problems = f.problems
+	}
 	if f.deadline != 0 && f.state == frameworkLive && f.conn == 0 {
 		out.Remaining = time.Duration(max(f.deadline-v.tick, 0))
 	}

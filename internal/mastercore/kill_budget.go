@@ -1,0 +1,66 @@
+package mastercore
+
+import (
+	"time"
+
+	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/offer"
+)
+
+// heldKillRetry is how often a kill that waits for its budget looks at it again.
+const heldKillRetry = 250 * time.Millisecond
+
+// A heldKill is a framework's kill with KillPolicy.WithinBudget that its budget does not allow yet.
+// The master alone sees both its own evictions and the framework's kills, so it must arbitrate.
+type heldKill struct {
+	policy   *offer.KillPolicy
+	due, end moment
+}
+
+func withinBudget(m *message.KillTask) bool { return m.Policy != nil && m.Policy.WithinBudget }
+
+// plainPolicy returns the policy to pass on to the slave.
+func plainPolicy(p *offer.KillPolicy) *offer.KillPolicy {
+	if p.Grace == 0 {
+		return nil
+	}
+	return &offer.KillPolicy{Grace: p.Grace}
+}
+
+// holdKill reports whether a kill must wait for the task's budget, and if so schedules its retry.
+func (c *Core) holdKill(slot uint32, policy *offer.KillPolicy) bool {
+	set := c.budgetOf(slot)
+	if set == nil || c.spare(set) > 0 {
+		return false
+	}
+	x := c.terms[slot]
+	if x.held == nil {
+		x.held = &heldKill{end: c.in(offer.DefaultDrainDeadline)}
+	}
+	if c.tick >= x.held.end {
+		return false
+	}
+	x.held.policy, x.held.due = policy, c.in(heldKillRetry)
+	c.timers.set(timerHeldKill, uint64(slot), x.held.due)
+	return true
+}
+
+func (c *Core) retryHeldKill(slot uint32, at moment) {
+	x := c.terms[slot]
+	if x == nil || x.held == nil || x.held.due != at {
+		return
+	}
+	if _, killed := c.killing[slot]; !killed && c.tasks.records.get(slot).has(taskHolds) && !c.holdKill(slot, x.held.policy) {
+		c.sendKill(slot, x.held.policy)
+	}
+}
+
+// sendKill passes a framework's kill on, and remembers it as long as the task lives: it may be lost
+// with the slave's connection, or the slave may be away.
+func (c *Core) sendKill(slot uint32, policy *offer.KillPolicy) {
+	c.killing[slot] = policy
+	t := c.tasks.records.get(slot)
+	if s := c.slaves.get(t.slave); s.hears() {
+		c.send(s.conn, &message.Kill{Framework: c.frameworks.get(t.framework).info.ID, Task: t.id(), Policy: policy})
+	}
+}
