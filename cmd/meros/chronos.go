@@ -1,7 +1,9 @@
 package main
 
 import (
-	"encoding/json"
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
 	"net"
 	"net/url"
 	"os"
@@ -9,30 +11,31 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"gopkg.in/natefinch/lumberjack.v2"
 
 	"github.com/meros-project/meros/framework/chronos"
 )
 
 type chronosFlags struct {
-	service   serviceFlags
-	epsilon   time.Duration
-	retry     time.Duration
-	failures  int
-	history   int
-	rows      string
-	mail      string
-	from      string
-	mailUser  string
-	password  string
-	mailTLS   bool
-	slack     string
-	notify    string
-	login     string
-	cpus      float64
-	mem       float64
-	disk      float64
-	clusterID string
+	service      serviceFlags
+	epsilon      time.Duration
+	retry        time.Duration
+	failures     int
+	history      int
+	rows         string
+	mail         string
+	from         string
+	mailUser     string
+	password     string
+	mailTLS      bool
+	mailCA       string
+	mailInsecure bool
+	slack        string
+	notify       string
+	login        string
+	cpus         float64
+	mem          float64
+	disk         float64
+	clusterID    string
 }
 
 func newChronos() *cobra.Command {
@@ -62,6 +65,8 @@ Jobs and their history are stored in the masters' log. Start it on two hosts, an
 	flags.StringVar(&f.mailUser, "mail-user", "", "user of the SMTP server; no login by default")
 	flags.StringVar(&f.password, "mail-password", "", "`FILE` with the password of --mail-user; required with it")
 	flags.BoolVar(&f.mailTLS, "mail-ssl", false, "speak TLS with the SMTP server from the first byte")
+	flags.StringVar(&f.mailCA, "mail-ca", "", "PEM `FILE` with the SMTP server's self-signed certificate or its CA; the system's CAs by default")
+	flags.BoolVar(&f.mailInsecure, "mail-insecure", false, "accept any certificate from the SMTP server; an impostor can then read the mail and the password")
 	flags.StringVar(&f.slack, "slack-url", "", "`URL` of an incoming webhook of Slack or Mattermost that is notified of failures; none by default")
 	flags.StringVar(&f.notify, "http-notification-url", "", "`URL` to post failures to as JSON; none by default")
 	flags.StringVar(&f.login, "http-notification-credentials", "", "`FILE` with USER:PASSWORD for --http-notification-url; none by default")
@@ -76,25 +81,20 @@ func (f *chronosFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	rows := &lumberjack.Logger{Filename: f.rows, MaxSize: 100, MaxBackups: 10}
-	defer rows.Close()
+	var history *historyFile
+	if f.rows != "" {
+		if history, err = openHistoryFile(f.rows); err != nil {
+			return badFlag("history-file", f.rows, err.Error())
+		}
+		defer history.close()
+	}
 	return f.service.run(cmd, func(s service) (instance, error) {
 		cfg := chronos.Config{Store: s.store, Framework: s.framework, Epsilon: f.epsilon, RetryAfter: f.retry, DisableAfter: f.failures, History: f.history,
 			User: f.service.user, CPUs: f.cpus, Mem: f.mem, Disk: f.disk, Address: s.address, Cluster: f.clusterID, Notify: notify, Logger: s.log, Level: s.level,
 			Access: s.access, Hosts: f.service.hosts, Origins: f.service.origins}
-		if f.rows != "" {
-			if _, err := rows.Write(nil); err != nil { // a file that cannot be written is told now
-				return nil, badFlag("history-file", f.rows, err.Error())
-			}
+		if history != nil {
 			cfg.OnRow = func(job string, r chronos.Row) {
-				line, err := json.Marshal(struct {
-					Job string `json:"job"`
-					chronos.Row
-				}{job, r})
-				if err == nil {
-					_, err = rows.Write(append(line, '\n'))
-				}
-				if err != nil {
+				if err := history.append(job, r); err != nil {
 					s.log.Warn("failed to write a run to the history file", "job", job, "task", r.TaskID, "err", err)
 				}
 			}
@@ -110,13 +110,16 @@ func (f *chronosFlags) notifiers() (out []chronos.Notifier, err error) {
 		}
 	}
 	for _, part := range []struct{ flag, value, of, needs string }{{"mail-from", f.from, "mail-server", f.mail}, {"mail-user", f.mailUser, "mail-server", f.mail},
-		{"mail-password", f.password, "mail-user", f.mailUser}, {"http-notification-credentials", f.login, "http-notification-url", f.notify}} {
+		{"mail-ca", f.mailCA, "mail-server", f.mail}, {"mail-password", f.password, "mail-user", f.mailUser}, {"http-notification-credentials", f.login, "http-notification-url", f.notify}} {
 		if part.value != "" && part.needs == "" {
 			return nil, badFlag(part.flag, part.value, "needs --"+part.of)
 		}
 	}
 	if f.mailTLS && f.mail == "" {
 		return nil, badFlag("mail-ssl", "true", "needs --mail-server")
+	}
+	if f.mailInsecure && (f.mail == "" || f.mailCA != "") {
+		return nil, badFlag("mail-insecure", "true", "needs --mail-server, and no --mail-ca")
 	}
 	if f.mail != "" {
 		if host, port, err := net.SplitHostPort(f.mail); err != nil || host == "" || port == "" {
@@ -126,6 +129,9 @@ func (f *chronosFlags) notifiers() (out []chronos.Notifier, err error) {
 			return nil, badFlag("mail-from", "", "must be set with --mail-server")
 		}
 		m := chronos.Mail{Server: f.mail, From: f.from, User: f.mailUser, ImplicitTLS: f.mailTLS}
+		if m.TLS, err = f.mailTrust(); err != nil {
+			return nil, err
+		}
 		if f.mailUser != "" {
 			if m.Password, err = secretLine("mail-password", f.password); err != nil {
 				return nil, err
@@ -151,6 +157,25 @@ func (f *chronosFlags) notifiers() (out []chronos.Notifier, err error) {
 		out = append(out, h)
 	}
 	return out, nil
+}
+
+// mailTrust returns how the SMTP server's certificate is checked, or nil for the system's CAs.
+func (f *chronosFlags) mailTrust() (*tls.Config, error) {
+	if f.mailInsecure {
+		return &tls.Config{InsecureSkipVerify: true}, nil
+	}
+	if f.mailCA == "" {
+		return nil, nil
+	}
+	text, err := os.ReadFile(f.mailCA)
+	if err != nil {
+		return nil, badFlag("mail-ca", f.mailCA, err.Error())
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(bytes.TrimPrefix(text, []byte("\ufeff"))) {
+		return nil, badFlag("mail-ca", f.mailCA, "must hold a certificate in PEM form")
+	}
+	return &tls.Config{RootCAs: roots}, nil
 }
 
 // secretLine reads the file that a flag names, whose one line is a secret.

@@ -6,12 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
-	"strconv"
 	"sync"
 
+	"github.com/meros-project/meros/internal/logfile"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -35,9 +33,7 @@ type File struct {
 	cfg Config
 
 	mu     sync.Mutex
-	file   *os.File // nil after a failure to open it
-	size   int64
-	torn   bool // the file does not end with a newline
+	file   *logfile.File
 	lost   int
 	closed bool
 }
@@ -56,30 +52,11 @@ func Open(cfg Config) (*File, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	f := &File{cfg: cfg}
-	if err := f.open(); err != nil {
+	file, err := logfile.Open(cfg.Path, cfg.MaxSize, cfg.Keep)
+	if err != nil {
 		return nil, fmt.Errorf("auditlog: %w", err)
 	}
-	return f, nil
-}
-
-func (f *File) open() error {
-	file, err := os.OpenFile(f.cfg.Path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	info, err := file.Stat()
-	if err == nil && !info.Mode().IsRegular() {
-		err = fmt.Errorf("%s is not a regular file", f.cfg.Path) // rotation would rename it
-	}
-	if err != nil {
-		_ = file.Close()
-		return err
-	}
-	last := []byte{'\n'}
-	_, _ = file.ReadAt(last, max(info.Size()-1, 0))
-	f.file, f.size, f.torn = file, info.Size(), last[0] != '\n'
-	return nil
+	return &File{cfg: cfg, file: file}, nil
 }
 
 // Audit appends one line.
@@ -92,7 +69,7 @@ func (f *File) Audit(r access.Record) {
 		return
 	}
 	if err == nil {
-		err = f.write(append(line, '\n'))
+		err = f.file.WriteLine(line)
 	}
 	switch {
 	case err != nil:
@@ -105,59 +82,10 @@ func (f *File) Audit(r access.Record) {
 	}
 }
 
-func (f *File) write(line []byte) error {
-	if f.file != nil && f.size > 0 && f.size+int64(len(line)) > f.cfg.MaxSize {
-		if err := f.rotate(); err != nil {
-			return err
-		}
-	}
-	if f.file == nil {
-		if err := f.open(); err != nil {
-			return err
-		}
-	}
-	if f.torn {
-		line = append([]byte{'\n'}, line...)
-	}
-	n, err := f.file.Write(line)
-	if f.size += int64(n); n > 0 {
-		f.torn = line[n-1] != '\n'
-	}
-	return err
-}
-
-func (f *File) rotate() error {
-	name := func(i int) string {
-		if i == 0 {
-			return f.cfg.Path
-		}
-		return f.cfg.Path + "." + strconv.Itoa(i)
-	}
-	// Shifting only up to the first gap keeps a rotation that fails repeatedly from eating old files.
-	gap := 1
-	for ; gap < f.cfg.Keep; gap++ {
-		if _, err := os.Lstat(name(gap)); err != nil {
-			break
-		}
-	}
-	for i := gap; i > 0; i-- {
-		if err := os.Rename(name(i-1), name(i)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	_ = f.file.Close()
-	f.file = nil
-	return nil
-}
-
 // Close flushes the file to disk and closes it. Later records are dropped.
 func (f *File) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	file := f.file
-	f.file, f.closed = nil, true
-	if file == nil {
-		return nil
-	}
-	return errors.Join(file.Sync(), file.Close())
+	f.closed = true
+	return f.file.Close()
 }
