@@ -326,6 +326,7 @@ func (c *Core) addTask(r *running, t *offer.Task, gang string) {
 	c.tasks.enter(slot)
 	c.tasks.records.mut(slot).flags |= taskLive | taskHolds
 	c.keepTerms(slot, t, gang, 0)
+	c.addInstance(slot, t, nil)
 	if c.planner.started {
 		c.planner.touch(r.sn)
 		c.planner.slaves[r.sn].turnEnds = 0

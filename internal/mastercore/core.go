@@ -35,6 +35,7 @@ type Core struct {
 	evicted     []evictedTask
 	planner     planner
 	maintenance maintenanceState
+	services    services
 	offers      btree.Map[uint64, *outstanding]
 	timers      timers
 	jobs        []job
@@ -277,6 +278,7 @@ func (c *Core) disconnected(id ConnID) {
 	}
 	switch cn.kind {
 	case connSlave:
+		c.dropFollower(id)
 		if s := c.slaves.mut(cn.of); s.conn == id {
 			c.slaveLost(cn.of, s)
 		}

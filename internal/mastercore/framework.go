@@ -155,6 +155,8 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 		c.revive(f, m.Roles)
 	case *message.Suppress:
 		c.suppress(f, m.Roles)
+	case *message.SetReady:
+		c.setReady(n, m)
 	case *message.KillTask:
 		c.killTask(n, f, m)
 	case *message.Acknowledge:

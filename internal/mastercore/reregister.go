@@ -299,6 +299,7 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 		c.send(s.conn, &message.FrameworkShutdown{Framework: id})
 	}
 	c.resendKills(s, b)
+	c.servicesRegistered(n, s)
 	if !sameDrain(s.wantedDrain(), d.draining) {
 		c.beginDrain(n, s)
 	}
@@ -313,10 +314,10 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 // welcome tells a slave that it is registered, and which tasks it is asked for: in more than one message if they would not fit a frame.
 func (c *Core) welcome(s *slave, missing []message.TaskRef) {
 	if len(missing) == 0 {
-		c.send(s.conn, &message.SlaveRegistered{ID: s.info.ID, PingLimit: c.pingLimit()})
+		c.send(s.conn, &message.SlaveRegistered{Services: true, ID: s.info.ID, PingLimit: c.pingLimit()})
 	}
 	for part := range parts(missing, c.cfg.MaxLaunchBytes, message.SizeOfTaskRef) {
-		c.send(s.conn, &message.SlaveRegistered{ID: s.info.ID, Reconcile: part, PingLimit: c.pingLimit()})
+		c.send(s.conn, &message.SlaveRegistered{Services: true, ID: s.info.ID, Reconcile: part, PingLimit: c.pingLimit()})
 	}
 }
 
@@ -400,6 +401,7 @@ func (c *Core) takeTask(s *slave, st *message.SlaveTask, b *homecoming) {
 	} else {
 		t.state, t.latest = offer.Staging, st.Latest
 	}
+	c.addInstance(slot, &st.Task, st.Service)
 	if !t.latest.Terminal() {
 		t.flags |= taskHolds
 		c.killAgain(slot, b)

@@ -126,6 +126,7 @@ func (c *Core) setState(s *slave, to slaveState) {
 	s.state = to
 	c.setSilent(s)
 	c.checkQuotaHold()
+	c.checkRebuilt()
 }
 
 // setSilent keeps the count of slaves that do not answer, and reports whether s is one.
@@ -186,6 +187,10 @@ func (c *Core) fromSlave(id ConnID, cn *conn, m message.Message) {
 		c.renew(cn.of, s, m.Seq)
 	case *message.SlaveUnregister:
 		c.slaveUnregister(cn.of, s)
+	case *message.TaskService:
+		c.taskService(cn.of, m)
+	case *message.FollowServices:
+		c.followServices(id, m)
 	case *message.StatusUpdate:
 		c.statusUpdate(cn.of, s, m)
 	case *message.OperationUpdate:
@@ -226,7 +231,7 @@ func ownerOf(proof offer.UUID) registry.Key {
 func (c *Core) slaveRegister(id ConnID, cn *conn, m *message.SlaveRegister) {
 	switch {
 	case cn.kind == connSlave && c.slaves.mut(cn.of).conn == id:
-		c.send(id, &message.SlaveRegistered{ID: c.slaves.mut(cn.of).info.ID, PingLimit: c.pingLimit()}) // asked twice
+		c.send(id, &message.SlaveRegistered{Services: true, ID: c.slaves.mut(cn.of).info.ID, PingLimit: c.pingLimit()}) // asked twice
 		return
 	case m.Slave.ID != "":
 		c.refuseSlave(id, offer.ReasonInvalidField, "slave id "+short(string(m.Slave.ID))+": must be empty in a first registration", false)

@@ -124,6 +124,7 @@ func (c *Core) takeStatus(slot uint32, s *slave, st *offer.Status, latest offer.
 		c.apply(allocator.Used{Allotment: allocator.Allotment{Framework: c.frameworks.get(t.framework).info.ID, Role: c.roleOf(t),
 			Slave: s.info.ID, Resources: used}})
 	case latest.Terminal():
+		c.dropInstance(t)
 		c.releaseTask(t, s)
 		if st.UUID.IsZero() && st.State.Terminal() {
 			c.finishTask(slot) // there is nothing to acknowledge
@@ -158,6 +159,7 @@ func (c *Core) finishTask(slot uint32) {
 	t := c.tasks.records.mut(slot)
 	s, f := c.slaves.mut(t.slave), c.frameworks.mut(t.framework)
 	c.releaseTask(t, s)
+	c.dropInstance(t)
 	c.tasks.cutSlave(&s.tasks, slot)
 	c.tasks.cutOwner(&f.tasks, slot)
 	if !t.has(taskShadow) {
@@ -178,6 +180,7 @@ func (c *Core) finishTask(slot uint32) {
 // setByMaster gives a task a state that no slave has reported.
 func (c *Core) setByMaster(t *task, state offer.State, reason offer.Reason, text string) {
 	t.setStatus(&offer.Status{State: state, Source: offer.SourceMaster, Reason: reason, Message: text, Time: c.now}, state)
+	c.loseInstance(t)
 }
 
 // tellTask sends a framework the status of a task as the master has it: without a UUID, told once.

@@ -66,6 +66,9 @@ func (c *Core) validateTask(r *running, t *offer.Task, size int, group *offer.Op
 	if err := offer.ValidatePorts(t); err != nil {
 		return invalid("%v", err)
 	}
+	if err := offer.ValidateDiscovery(t); err != nil {
+		return invalid("%v", err)
+	}
 	if err := offer.ValidateProcess(t); err != nil {
 		return invalid("%v", err)
 	}

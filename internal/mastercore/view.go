@@ -29,6 +29,8 @@ type View struct {
 	offers                 *btree.Map[uint64, *outstanding]
 	records                *btree.Map[string, *registry.RoleRecord]
 	queue                  *btree.Map[uint64, *QueuedDemand]
+	services               *btree.Map[string, *listing]
+	servicePorts           *btree.Map[portKey, []portClaim]
 	waitingUnits           int
 	schedule               Schedule
 	counts                 counts
@@ -42,6 +44,7 @@ func (c *Core) View() *View {
 	v := c.Look()
 	v.slaves, v.frameworks, v.tasks = c.slaves.snapshot(), c.frameworks.snapshot(), c.tasks.records.snapshot()
 	v.labels, v.roles, v.resources = c.tasks.labels.entries.snapshot(), c.tasks.roles.entries.snapshot(), c.tasks.resources.entries.snapshot()
+	v.services, v.servicePorts = c.services.byName.Copy(), c.services.ports.Copy()
 	v.offers, v.records, v.queue = c.offers.Copy(), c.roles.Copy(), c.planner.shown.Copy()
 	return v
 }
@@ -53,6 +56,7 @@ func (c *Core) Look() *View {
 		slaves: c.slaves, frameworks: c.frameworks, tasks: c.tasks.records,
 		labels: c.tasks.labels.entries, roles: c.tasks.roles.entries, resources: c.tasks.resources.entries,
 		offers: &c.offers, records: &c.roles, counts: c.counts, madeOffers: c.nextOffer, quotaHeld: c.quotaHeld, brake: len(c.brake.held) > 0,
+		services: &c.services.byName, servicePorts: &c.services.ports,
 		queue: &c.planner.shown, waitingUnits: c.planner.waitingUnits, schedule: c.maintenance.schedule,
 	}
 }

@@ -1,0 +1,346 @@
+package mastercore
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/btree"
+
+	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// services is the leader's directory of the tasks that have discovery info. It is rebuilt from
+// re-registrations after a failover. Its maps are looked up, never ranged over.
+type services struct {
+	instances  map[taskKey]*instance
+	byName     btree.Map[string, *listing] // by listing.key; shared with views
+	ports      btree.Map[portKey, []portClaim]
+	early      map[uint32]map[taskKey]bool // verdicts on tasks of slaves that are not back yet, by slave
+	earlyCount int                         // of all slaves
+	publisher
+}
+
+const maxIPBytes = 45 // of an IPv6 address as text
+
+type taskKey struct {
+	framework uint32
+	id        offer.TaskID
+}
+
+// An instance is a live task with discovery info.
+type instance struct {
+	*listing
+	slave    uint32
+	gated    bool // Discovery.AwaitReady
+	decided  bool // the framework has given this leader its verdict
+	ready    bool
+	reported bool // the slave has sent state; one of an older release never does
+	state    message.ServiceState
+}
+
+// A listing is an instance as views and slaves see it. It is replaced, never changed.
+type listing struct {
+	name      string // empty if the task's name is no valid service name
+	framework uint32
+	endpoint  offer.Endpoint
+	available bool
+}
+
+func (l *listing) key() string {
+	return l.name + " " + string(l.endpoint.Framework) + " " + string(l.endpoint.Task)
+}
+
+// listings ranges over the instances of a name, or of all names in order if it is empty.
+func listings(all *btree.Map[string, *listing], name string) iter.Seq[*listing] {
+	return func(yield func(*listing) bool) {
+		all.Ascend(name, func(_ string, l *listing) bool { return (name == "" || l.name == name) && yield(l) })
+	}
+}
+
+// A portKey is twice a service port, plus one for UDP.
+type portKey uint32
+
+func portKeyOf(p offer.EndpointPort) portKey {
+	if p.UDP {
+		return portKey(p.ServicePort)<<1 | 1
+	}
+	return portKey(p.ServicePort) << 1
+}
+
+func (k portKey) givenTo(name string) message.ServicePort {
+	return message.ServicePort{Port: uint16(k >> 1), UDP: k&1 != 0, Name: name}
+}
+
+// A portClaim counts the instances of a name that ask for a service port. The first claim holds
+// the port, and the others wait. Their tasks are not refused, because two Marathons may have
+// assigned the same port long before any slave served it.
+type portClaim struct {
+	name      string
+	instances int
+}
+
+// addInstance lists a task that was launched, or that its slave has named. State may be nil.
+func (c *Core) addInstance(slot uint32, d *offer.Task, state *message.ServiceState) {
+	t := c.tasks.records.get(slot)
+	if d.Discovery == nil || t.has(taskShadow|taskLapsed) {
+		return
+	}
+	sv, key := &c.services, taskKey{t.framework, t.id()}
+	in := sv.instances[key]
+	if in == nil {
+		name, ports := d.Service()
+		ports = slices.DeleteFunc(ports, func(p offer.EndpointPort) bool { return !ownsPort(d, p.Number) })
+		in = &instance{slave: t.slave, gated: d.Discovery.AwaitReady, listing: &listing{name: name, framework: t.framework,
+			endpoint: offer.Endpoint{Framework: c.frameworks.get(t.framework).info.ID, Task: key.id, Slave: c.slaves.get(t.slave).info.ID, Ports: ports}}}
+		in.ready, in.decided = sv.early[t.slave][key]
+		if sv.instances == nil {
+			sv.instances = map[taskKey]*instance{}
+		}
+		sv.instances[key] = in
+		if name != "" {
+			c.claimPorts(in.listing, 1)
+			c.list(in, in.listing)
+		} else if err := offer.ValidateServiceName(d.Discovery.Name); d.Discovery.Name != "" && len(d.Discovery.Ports) > 0 {
+			c.note(Note{Event: "service not published", Framework: in.endpoint.Framework, Task: key.id, Reason: offer.ReasonInvalidField, Text: err.Error()})
+		}
+	}
+	if state != nil {
+		in.state, in.reported = *state, true
+	}
+	if t.latest.Terminal() {
+		c.dropInstance(t)
+		return
+	}
+	c.refreshInstance(in)
+}
+
+// ownsPort reports whether a port is among a task's resources. Other ports are not published: a
+// task could otherwise have every slave forward to a port of its host, such as the slave's own.
+func ownsPort(t *offer.Task, port uint16) bool {
+	return slices.ContainsFunc(t.Resources, func(r resource.Resource) bool {
+		return r.Name == resource.Ports && r.Ranges.Has(uint64(port))
+	})
+}
+
+// dropInstance takes out a task that has ended.
+func (c *Core) dropInstance(t *task) {
+	sv := &c.services
+	if len(sv.instances) == 0 || t.has(taskShadow) {
+		return
+	}
+	key := taskKey{t.framework, t.id()}
+	in := sv.instances[key]
+	if in == nil {
+		return
+	}
+	delete(sv.instances, key)
+	if in.name != "" {
+		sv.byName.Delete(in.key())
+		c.claimPorts(in.listing, -1)
+		c.publishEnd(in.listing)
+	}
+}
+
+// loseInstance takes out a task that the master has declared ended or unreachable. The latter
+// keeps its name and service ports, because it may come back.
+func (c *Core) loseInstance(t *task) {
+	if t.latest.Terminal() {
+		c.dropInstance(t)
+	} else if in := c.instanceOf(t); in != nil {
+		in.state.Up = false
+		c.refreshInstance(in)
+	}
+}
+
+func (c *Core) instanceOf(t *task) *instance {
+	if len(c.services.instances) == 0 || t.has(taskShadow) {
+		return nil
+	}
+	return c.services.instances[taskKey{t.framework, t.id()}]
+}
+
+// unavailable reports whether a task with discovery info is known not to be available.
+func (c *Core) unavailable(slot uint32) bool {
+	in := c.instanceOf(c.tasks.records.get(slot))
+	return in != nil && (in.reported && !in.available || in.gated && in.decided && !in.ready)
+}
+
+// refreshInstance publishes an instance whose availability or address has changed.
+func (c *Core) refreshInstance(in *instance) {
+	if !in.decided {
+		in.ready = in.state.Ready
+	}
+	available := in.state.Up && (in.ready || !in.gated)
+	if available == in.available && (!available || in.state.IP == in.endpoint.IP) {
+		return
+	}
+	next := *in.listing
+	next.available, next.endpoint.IP = available, strings.Clone(in.state.IP)
+	c.list(in, &next)
+}
+
+func (c *Core) list(in *instance, l *listing) {
+	in.listing = l
+	if l.name != "" {
+		c.services.byName.Set(l.key(), l)
+		c.publishChange(l.name, l.change())
+	}
+}
+
+func (l *listing) change() message.EndpointChange {
+	if n := len(l.endpoint.IP); l.available && n > 0 && n <= maxIPBytes {
+		return message.EndpointChange{Endpoint: l.endpoint}
+	}
+	return l.removal()
+}
+
+func (l *listing) removal() message.EndpointChange {
+	return message.EndpointChange{Endpoint: offer.Endpoint{Framework: l.endpoint.Framework, Task: l.endpoint.Task}, Remove: true}
+}
+
+// claimPorts adds an instance to the claims on its service ports, or with -1 takes it off.
+func (c *Core) claimPorts(l *listing, n int) {
+	for _, p := range l.endpoint.Ports {
+		if p.ServicePort == 0 {
+			continue
+		}
+		key := portKeyOf(p)
+		claims, _ := c.services.ports.Get(key)
+		claims = slices.Clone(claims) // views share them
+		i := slices.IndexFunc(claims, func(x portClaim) bool { return x.name == l.name })
+		if i < 0 {
+			if i, claims = len(claims), append(claims, portClaim{name: l.name}); i > 0 {
+				c.note(Note{Event: "service port taken", Framework: l.endpoint.Framework, Task: l.endpoint.Task, Reason: offer.ReasonInvalidField,
+					Text: portTaken(p, l.name, claims[0].name)})
+			}
+		}
+		before := claims[i].instances
+		claims[i].instances += n
+		if claims[i].instances == 0 {
+			claims = slices.Delete(claims, i, i+1)
+		}
+		holder := ""
+		if len(claims) == 0 {
+			c.services.ports.Delete(key)
+		} else {
+			c.services.ports.Set(key, claims)
+			holder = claims[0].name
+		}
+		if i == 0 && (before == 0 || holder != l.name) {
+			c.publishPort(key.givenTo(holder))
+		}
+	}
+}
+
+func portTaken(p offer.EndpointPort, name, holder string) string {
+	return fmt.Sprintf("service port %d of %s is not served: it is taken by %s", p.ServicePort, name, holder)
+}
+
+// taskService takes a slave's report on one of its tasks.
+func (c *Core) taskService(n uint32, m *message.TaskService) {
+	fn, _, ok := c.frameworkOf(m.Framework)
+	in := c.services.instances[taskKey{fn, m.Task}]
+	if !ok || in == nil || in.slave != n {
+		return
+	}
+	first := !in.reported
+	in.state, in.reported = m.State, true
+	c.refreshInstance(in)
+	if first {
+		c.storeVerdict(in, false)
+	}
+}
+
+// setReady takes a framework's verdict. It counts at once, so that it stays ahead of a kill that
+// the framework sends next.
+func (c *Core) setReady(n uint32, m *message.SetReady) {
+	sv, key := &c.services, taskKey{n, m.Task}
+	if in := sv.instances[key]; in != nil {
+		changed := in.ready != m.Ready
+		in.ready, in.decided = m.Ready, true
+		c.refreshInstance(in)
+		c.storeVerdict(in, changed)
+		return
+	}
+	sn, s, ok := c.slaveOf(m.Slave)
+	if !ok || s.state != slaveRecovering && s.state != slaveUnreachable || offer.ValidateID("task", string(m.Task)) != nil {
+		return
+	}
+	if sv.early == nil {
+		sv.early = map[uint32]map[taskKey]bool{}
+	}
+	if sv.early[sn] == nil {
+		sv.early[sn] = map[taskKey]bool{}
+	}
+	if _, known := sv.early[sn][key]; known || len(sv.early[sn]) < c.cfg.MaxRemembered && sv.earlyCount < c.cfg.MaxAllQuestions {
+		if !known {
+			sv.earlyCount++
+		}
+		sv.early[sn][key] = m.Ready
+	}
+}
+
+// storeVerdict sends a verdict to the task's slave if it is new, or if the slave has another.
+func (c *Core) storeVerdict(in *instance, changed bool) {
+	if s := c.slaves.get(in.slave); in.gated && in.reported && s.hears() && (changed || in.ready != in.state.Ready) {
+		c.send(s.conn, &message.TaskReady{Framework: in.endpoint.Framework, Task: in.endpoint.Task, Ready: in.ready})
+	}
+}
+
+// servicesRegistered sends a slave that was just welcomed the verdicts that it has missed.
+func (c *Core) servicesRegistered(n uint32, s *slave) {
+	c.services.earlyCount -= len(c.services.early[n])
+	delete(c.services.early, n)
+	if len(c.services.instances) == 0 {
+		return
+	}
+	for slot := s.tasks.head; slot != 0; {
+		t := c.tasks.records.get(slot)
+		if in := c.instanceOf(t); in != nil {
+			c.storeVerdict(in, false)
+		}
+		slot = t.slaveNext
+	}
+}
+
+// A Service is the instances of one name in a View.
+type Service struct {
+	Name      string
+	Instances int              // live tasks, available or not
+	Endpoints []offer.Endpoint // the available ones
+	Problems  []string         // service ports that other names hold
+}
+
+// Services returns the service of a canonical name, or all services in order if name is empty.
+// Complete is false while the leader waits for slaves, whose endpoints are missing until then.
+func (v *View) Services(name string) (out []Service, complete bool) {
+	for l := range listings(v.services, name) {
+		if v.hidden[l.framework] {
+			continue
+		}
+		if len(out) == 0 || out[len(out)-1].Name != l.name {
+			out = append(out, Service{Name: l.name})
+		}
+		s := &out[len(out)-1]
+		s.Instances++
+		for _, p := range l.endpoint.Ports {
+			if claims, _ := v.servicePorts.Get(portKeyOf(p)); len(claims) > 1 && claims[0].name != l.name {
+				holder := claims[0].name
+				if len(v.hidden) > 0 {
+					holder = "another service"
+				}
+				if text := portTaken(p, l.name, holder); !slices.Contains(s.Problems, text) {
+					s.Problems = append(s.Problems, text)
+				}
+			}
+		}
+		if ch := l.change(); !ch.Remove {
+			s.Endpoints = append(s.Endpoints, ch.Endpoint)
+		}
+	}
+	return out, v.counts.recovering == 0
+}
