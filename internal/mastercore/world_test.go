@@ -456,7 +456,7 @@ func (w *world) slave(id string, plain []string, named map[string]string) offer.
 // proof=HOST as which it was admitted, if not by its own name.
 func (w *world) reregister(plain []string, named map[string]string, lists map[string][]string) message.Message {
 	m := &message.SlaveReregister{Last: named["part"] == "" || named["last"] != ""}
-	m.Slave = w.slave(plain[0], plain[1:], named)
+	m.Slave, m.JournalLost = w.slave(plain[0], plain[1:], named), named["journal"] == "lost"
 	m.Proof = w.nonceOf("s" + cmp.Or(named["proof"], plain[1]))
 	if named["part"] != "" {
 		n, err := strconv.Atoi(named["part"])

@@ -39,6 +39,8 @@ type SlaveReregister struct {
 	Draining  *offer.Drain // as last told to the slave
 	Proof     offer.UUID   // with which it was admitted, read from the first
 	Program   *Program     // read from the first; nil: not known
+	// JournalLost, read from the first, says that the slave may have run tasks that it does not name.
+	JournalLost bool
 }
 
 // SlaveTask is one task that a slave holds: not yet terminal, or with updates that are not acknowledged.

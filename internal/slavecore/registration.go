@@ -97,7 +97,7 @@ func (c *Core) reregister() {
 	for f := range c.frameworks.all {
 		left += f.tasks.len()
 	}
-	part := &message.SlaveReregister{Slave: c.slave, Draining: c.draining, Proof: c.proof}
+	part := &message.SlaveReregister{Slave: c.slave, Draining: c.draining, Proof: c.proof, JournalLost: c.cfg.JournalLost}
 	size := message.SizeOfSlave(&c.slave)
 	next := func(n int) {
 		if size > 0 && size+n > c.cfg.PartBytes && len(part.Tasks)+len(part.Executors) > 0 {

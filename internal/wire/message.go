@@ -135,7 +135,7 @@ func slaveMessages(t *[256]kind[message.Message]) {
 		c.uuid(&v.Proof)
 		optional(c, &v.Program, (*codec).program)
 	}))
-	t[message.KindSlaveReregister] = msg(fields(8, func(c *codec, v *message.SlaveReregister) {
+	t[message.KindSlaveReregister] = msg(fields(9, func(c *codec, v *message.SlaveReregister) {
 		c.slave(&v.Slave)
 		number(c, &v.Part)
 		c.flag(&v.Last)
@@ -144,6 +144,7 @@ func slaveMessages(t *[256]kind[message.Message]) {
 		optional(c, &v.Draining, (*codec).drain)
 		c.uuid(&v.Proof)
 		optional(c, &v.Program, (*codec).program)
+		c.flag(&v.JournalLost)
 	}))
 	t[message.KindSlaveUnregister] = msg(none[message.SlaveUnregister])
 	t[message.KindPong] = msg(fields(1, func(c *codec, v *message.Pong) { c.flag(&v.Restarting) }))
