@@ -103,6 +103,9 @@ func (i *isolator) raise() error {
 	if err != nil {
 		return fmt.Errorf("make %s: %w", i.link, err)
 	}
+	if err := i.pinMAC(bridge); err != nil {
+		return fmt.Errorf("set the MAC address of %s: %w", i.link, err)
+	}
 	taken, err := whole(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_V4) })
 	if err != nil {
 		return fmt.Errorf("addresses of this machine: %w", err)
@@ -133,6 +136,32 @@ func (i *isolator) raise() error {
 		}
 	}
 	return nil
+}
+
+// pinMAC keeps the bridge's MAC address from changing. Unless one is set, a bridge borrows the lowest
+// of its ports, and when that container stops, the others keep sending to it until their ARP
+// entries expire. A bridge that has ports keeps the address that its containers know.
+func (i *isolator) pinMAC(bridge netlink.Link) error {
+	mac := bridge.Attrs().HardwareAddr
+	if !slices.ContainsFunc(mac, func(b byte) bool { return b != 0 }) { // it has lost its last port
+		sum := sha256.Sum256([]byte(i.link))
+		mac = append(net.HardwareAddr{0x02}, sum[:5]...) // locally administered
+	}
+	return netlink.LinkSetHardwareAddr(bridge, mac)
+}
+
+// Mapped returns the container's address to which a port of the host leads.
+func (i *isolator) Mapped(hostPort uint16, udp bool) (netip.AddrPort, bool) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, m := range i.held {
+		for _, p := range m.ports {
+			if p.Host == hostPort && p.UDP == udp {
+				return netip.AddrPortFrom(m.address, p.Container), true
+			}
+		}
+	}
+	return netip.AddrPort{}, false
 }
 
 // listTries is how often something is listed while others change it.
