@@ -147,7 +147,7 @@ func (c *Core) serving(slot uint32) bool {
 		return false
 	}
 	_, killed := c.killing[slot]
-	return t.latest == offer.Running && t.has(taskHolds) && !t.has(taskUnhealthy) && !killed && c.slaves.get(t.slave).connected()
+	return t.latest == offer.Running && t.has(taskHolds) && !t.has(taskUnhealthy) && !killed && !c.unavailable(slot) && c.slaves.get(t.slave).connected()
 }
 
 // spare returns how many more tasks of a budget may be disrupted.

@@ -337,6 +337,9 @@ func (w *world) message(verb string, f []string) message.Message {
 		if named["lease"] == "over" {
 			st.Reason = offer.ReasonLeaseExpired
 		}
+		if named["healthy"] != "" {
+			st.Healthy = new(named["healthy"] == "yes")
+		}
 		latest := st.State
 		if named["latest"] != "" {
 			latest = state(w.t, named["latest"])
@@ -357,7 +360,7 @@ func (w *world) message(verb string, f []string) message.Message {
 		return &message.ToExecutor{Slave: offer.SlaveID(arg(0)), Executor: offer.ExecutorID(arg(1)), Data: w.data(arg(2), named)}
 	case "subscribe":
 		return &message.Subscribe{Nonce: w.nonceOf("f" + arg(0) + named["instance"]), Framework: w.framework(arg(0), named), Suppressed: split(named["suppressed"]),
-			Led: named["led"] != "", Inverse: named["inverse"] != ""}
+			Led: named["led"] != "", Inverse: named["inverse"] != "", Drains: named["drains"] != ""}
 	case "demand":
 		m := &message.Demands{Declare: []offer.Demand{w.demand(plain, named)}}
 		if named["twice"] != "" {
@@ -388,6 +391,9 @@ func (w *world) message(verb string, f []string) message.Message {
 		m := &message.KillTask{Task: offer.TaskID(arg(0)), Slave: offer.SlaveID(named["slave"])}
 		if named["grace"] != "" {
 			m.Policy = &offer.KillPolicy{Grace: w.duration(named["grace"])}
+		}
+		if slices.Contains(plain, "within-budget") {
+			m.Policy = &offer.KillPolicy{WithinBudget: true}
 		}
 		return m
 	case "ack": // slave task uuid

@@ -153,6 +153,9 @@ func (c *Core) elapsed(t *task) time.Duration {
 func outline(t *offer.Task) offer.Task {
 	out := offer.Task{ID: t.ID, Name: t.Name, SlaveID: t.SlaveID, Labels: t.Labels, Resources: t.Resources, Lease: t.Lease, Discovery: t.Discovery,
 		Priority: t.Priority, Gang: t.Gang, Budget: t.Budget, MaxCompletion: t.MaxCompletion, Kill: t.Kill}
+	if t.Health != nil && t.Budget.Name != "" { // it counts for its budget only once it is healthy
+		out.Health = &offer.HealthCheck{}
+	}
 	if t.Executor != nil {
 		out.Executor = &offer.Executor{ID: t.Executor.ID}
 	}
