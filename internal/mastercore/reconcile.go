@@ -139,6 +139,9 @@ func (c *Core) answerReconcile(n uint32, f *framework, ref message.TaskRef, conf
 		return
 	case s.state == slaveRegistered:
 		st.State = offer.Gone
+		if s.journalLost { // without a message, frameworks conclude that the task never started
+			st.Message = "the slave lost its journal, so the task may have run"
+		}
 	case s.state == slaveUnreachable:
 		st.State, st.UnreachableTime = offer.Unreachable, s.since
 		c.askAway(n, sn, c.slaves.mut(sn), ref)

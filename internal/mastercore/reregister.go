@@ -23,12 +23,15 @@ type reregistration struct {
 	executors []message.SlaveExecutor
 	draining  *offer.Drain
 	program   *message.Program
+
+	journalLost bool
 }
 
 func (c *Core) slaveReregister(id ConnID, cn *conn, m *message.SlaveReregister) {
 	data := cn.rereg
 	if m.Part == 0 {
-		data = &reregistration{conn: id, info: m.Slave, owner: ownerOf(m.Proof), draining: m.Draining, program: m.Program}
+		data = &reregistration{conn: id, info: m.Slave, owner: ownerOf(m.Proof), draining: m.Draining, program: m.Program,
+			journalLost: m.JournalLost}
 		cn.rereg = data
 	}
 	if data == nil || m.Part != data.next || int(m.Part) >= c.cfg.MaxParts {
@@ -263,7 +266,7 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 		s.info = d.info
 	}
 	s.conn, s.misses, s.asked, s.renewal = d.conn, 0, false, 0
-	s.program = boundedProgram(d.program)
+	s.program, s.journalLost = boundedProgram(d.program), d.journalLost
 	s.registered.add(c.tick, !fresh)
 	c.setState(s, slaveRegistered)
 	cn.kind, cn.of, cn.pending = connSlave, n, false

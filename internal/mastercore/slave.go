@@ -35,6 +35,7 @@ type slave struct {
 	over        bool       // it reported more in use than it has
 	asked       bool       // to register again, because its total is in doubt
 	recorded    bool       // it is in the record of absences
+	journalLost bool       // it may have run tasks that it did not name
 	misses      int32      // pings since it was last heard of
 	conn        ConnID     // zero when it is not connected
 	drain       *offer.Drain
