@@ -172,7 +172,7 @@ func TestATaskWhoseImageIsNoGoodFailsAndSaysWhy(t *testing.T) {
 		"t-1": {"layout:/etc", "", offer.ReasonForbidden, "image layout:/etc: this slave allows no images there"},
 		"t-2": {"registry.example.org/x", "", offer.ReasonForbidden, "this slave pulls from no registry"},
 		"t-3": {"layout:" + broken, "", offer.ReasonContainerLaunchFailed, "has no image of tag"},
-		"t-5": {"layout:" + folder, "nobody-knows", offer.ReasonInvalidField, "is known neither in the image nor on this machine"},
+		"t-5": {"layout:" + folder, "nobody-knows", offer.ReasonInvalidField, "is not known on this machine"},
 	} {
 		m.send(launch(ofImage(id, c.ref, offer.Command{User: c.user})))
 		st := m.state(id, offer.Failed)

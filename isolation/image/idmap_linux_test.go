@@ -83,7 +83,7 @@ func TestIsolatorMapsUsersAndOwners(t *testing.T) {
 			require.NoFileExists(t, plan.Rootfs+"/gone")
 		}
 
-		_, plan, err := provide("root", "db")
+		_, plan, err := provide("root", "999")
 		require.NoError(t, err)
 		require.Nil(t, plan.ContainerUser, "a user that the task names is the host's")
 		require.Equal(t, 999, plan.User.UID)

@@ -178,12 +178,12 @@ func TestAnImageOfManyLayersFitsIntoAMount(t *testing.T) {
 func TestWhatTheImageSaysIsUsedUnlessTheTaskSaysIt(t *testing.T) {
 	i := newIsolator(t, nil)
 	lists := archive("etc/", "etc/passwd root:x:0:0:root:/root:/bin/sh\napp:x:1234:2345:app:/home/app:/bin/sh\nzero:x:1235:0::/:\n"+
-		"odd:x\ndeep:x:4294967295:1::/:\n", "etc/group root:x:0:\nstaff:x:777:app,other\nwheel:x:0:app\nusers:x:2345:\n", "link -> /etc", "cmd/", "file x")
+		"odd:x\nnobody:x:1234:2345::/nest:\ndeep:x:4294967295:1::/:\n", "etc/group root:x:0:\nstaff:x:777:app,other\nwheel:x:0:app\nusers:x:2345:\n", "link -> /etc", "cmd/", "file x")
 	images := map[string]*made{"latest": makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) {
 		c.Config.Env = []string{"PATH=/app/bin", "MINE=image", "THEIRS=image", "MESOS_TASK_ID=image", "bad", "=worse"}
 		c.Config.User, c.Config.WorkingDir = "app", "/link/new/deep"
 	}, lists), "bare": makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) { c.Config = ocispec.ImageConfig{} }, lists)}
-	for user, tag := range map[string]string{"0": "root", "root": "named", "app:staff": "grouped", "app:none": "nogroup", "1236": "number", "zero": "zero", "nobody-knows": "unknown", "4294967295": "minus"} {
+	for user, tag := range map[string]string{"0": "root", "app:staff": "grouped", "1236": "number"} {
 		images[tag] = makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) { c.Config = ocispec.ImageConfig{User: user} }, lists)
 	}
 	images["blocked"] = makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) { c.Config.WorkingDir = "/file/x" }, lists)
@@ -200,12 +200,13 @@ func TestWhatTheImageSaysIsUsedUnlessTheTaskSaysIt(t *testing.T) {
 	spec, plan, err := run("latest", func(s *isolation.Spec) {
 		s.Command = &offer.Command{Environment: []offer.Variable{{Name: "MINE", Value: "task"}}}
 		s.Environment = []offer.Variable{{Name: "MESOS_TASK_ID", Value: "t-1"}}
+		s.User = "1234"
 	})
 	require.NoError(t, err)
 	require.Equal(t, []string{"/bin/app", "serve"}, plan.Argv)
 	require.Equal(t, "/link/new/deep", plan.Directory)
-	require.Equal(t, &isolation.User{UID: 1234, GID: 2345, Groups: []int{777}, Name: "app", Home: "/home/app"}, plan.User)
-	for name, want := range map[string]string{"PATH": "/app/bin", "MINE": "task", "THEIRS": "image", "MESOS_TASK_ID": "t-1", "USER": "app", "HOME": spec.Sandbox, "bad": ""} {
+	require.Equal(t, &isolation.User{UID: 1234, GID: 1234, Name: "1234", Home: "/home/app"}, plan.User, "the image gives it no groups")
+	for name, want := range map[string]string{"PATH": "/app/bin", "MINE": "task", "THEIRS": "image", "MESOS_TASK_ID": "t-1", "USER": "1234", "HOME": spec.Sandbox, "bad": ""} {
 		require.Equal(t, want, plan.Getenv(name), name)
 	}
 	st, err := os.Stat(spec.Sandbox)
@@ -222,7 +223,7 @@ func TestWhatTheImageSaysIsUsedUnlessTheTaskSaysIt(t *testing.T) {
 	_, plan, err = run("latest", command(offer.Command{Arguments: []string{"-v"}}))
 	require.NoError(t, err)
 	require.Equal(t, []string{"/bin/app", "-v"}, plan.Argv)
-	_, plan, err = run("latest", func(s *isolation.Spec) { s.User = "1236:staff" })
+	_, plan, err = run("latest", func(s *isolation.Spec) { s.User = "1236:777" })
 	require.NoError(t, err)
 	require.Equal(t, &isolation.User{UID: 1236, GID: 777, Name: "1236"}, plan.User)
 
@@ -241,12 +242,18 @@ func TestWhatTheImageSaysIsUsedUnlessTheTaskSaysIt(t *testing.T) {
 	_, plan, err = run("bare", command(offer.Command{Arguments: []string{"/bin/x", "y"}}))
 	require.NoError(t, err)
 	require.Equal(t, []string{"/bin/x", "y"}, plan.Argv)
-	_, plan, err = run("grouped", nil)
+
+	// Without a user namespace, neither an image's user nor its /etc/passwd chooses a host ID.
+	hostsNobody := plan.User.UID
+	for _, tag := range []string{"latest", "root", "grouped", "number"} {
+		_, plan, err = run(tag, command(offer.Command{Value: "ls"}))
+		require.NoError(t, err)
+		require.Equal(t, hostsNobody, plan.User.UID, tag)
+	}
+	_, plan, err = run("latest", func(s *isolation.Spec) { s.User = "nobody" })
 	require.NoError(t, err)
-	require.Equal(t, &isolation.User{UID: 1234, GID: 777, Name: "app", Home: "/home/app"}, plan.User)
-	_, plan, err = run("number", nil)
-	require.NoError(t, err)
-	require.Equal(t, &isolation.User{UID: 1236, GID: 1236, Name: "1236"}, plan.User)
+	require.Equal(t, hostsNobody, plan.User.UID)
+	require.NotEqual(t, 2345, plan.User.GID)
 
 	for _, c := range []struct {
 		tag    string
@@ -255,14 +262,11 @@ func TestWhatTheImageSaysIsUsedUnlessTheTaskSaysIt(t *testing.T) {
 		want   string
 	}{
 		{"bare", command(offer.Command{}), offer.ReasonInvalidField, "command.value: is empty, and the image has no entrypoint or command"},
-		{"root", nil, offer.ReasonForbidden, `the image's user "0": tasks may not run as user 0 on this slave`},
-		{"named", nil, offer.ReasonForbidden, "tasks may not run as user 0 on this slave"},
-		{"zero", nil, offer.ReasonForbidden, "tasks may not run as group 0 on this slave (allowed: another one, as in 1235:1235)"},
-		{"unknown", nil, offer.ReasonInvalidField, `"nobody-knows": is known neither in the image nor on this machine`},
-		{"minus", nil, offer.ReasonInvalidField, "is known neither in the image"},
-		{"nogroup", nil, offer.ReasonInvalidField, "its group is not known in the image"},
+		{"latest", func(s *isolation.Spec) { s.User = "app" }, offer.ReasonInvalidField, `"app": is not known on this machine`},
+		{"latest", func(s *isolation.Spec) { s.User = "4294967295" }, offer.ReasonInvalidField, "is not known on this machine"},
+		{"latest", func(s *isolation.Spec) { s.User = "1234:no-such-group" }, offer.ReasonInvalidField, "its group is not known on this machine"},
 		{"latest", func(s *isolation.Spec) { s.User = "root" }, offer.ReasonForbidden, `user "root": tasks may not run as user 0`},
-		{"latest", func(s *isolation.Spec) { s.User = "app:0" }, offer.ReasonForbidden, "tasks may not run as group 0"},
+		{"latest", func(s *isolation.Spec) { s.User = "1234:0" }, offer.ReasonForbidden, "tasks may not run as group 0"},
 	} {
 		_, _, err := run(c.tag, c.change)
 		var refusal *offer.Refusal
@@ -285,7 +289,11 @@ func TestAnImagesLinksLeadNowhereElse(t *testing.T) {
 			"up": makeImage(func(c *ocispec.Image, _ *ocispec.Manifest) { c.Config.WorkingDir, c.Config.User = "/up/made", "" },
 				archive("up -> ../../../../../../../../../.."+outside))}
 		dir := layoutOf(t, images)
-		_, _, err := withImage(t, i, "c-1", "layout:"+dir+":latest", nil)
+		spec, plan := isolationtest.Spec(t, "c-1", "true"), &isolation.Plan{}
+		spec.Image = &offer.Image{Reference: "layout:" + dir + ":latest"}
+		chain := mappingChain(t, i) // an image's users count only in a user namespace
+		require.NoError(t, chain.Prepare(ctx, spec, plan))
+		err := chain.Provide(ctx, spec, plan)
 		require.ErrorContains(t, err, "is known neither in the image nor on this machine")
 		_, _, err = withImage(t, i, "c-2", "layout:"+dir+":up", nil)
 		require.ErrorContains(t, err, "cannot be made")

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"os/user"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,27 +31,30 @@ func namesRoot(text string) bool {
 	})
 }
 
-// user decides whom a container with an image runs as: the task's or framework's user, else the image's.
-// If neither names one, that is root in a user namespace (mapped), and otherwise nil.
-// Names are those of the image, and, where it has none of that name, of the machine. A list that is missing or cannot be read is an empty one.
+// user decides whom a container with an image runs as. In a user namespace (mapped) that is the task's
+// user, else the image's, else root, and names are the image's. Outside one the IDs are the host's, and
+// whoever builds an image must not choose them: only the task's user counts, and the host says what it
+// means. Without one the result is nil, which keeps the slave's task user.
 func (i *Isolator) user(root *os.File, spec *isolation.Spec, s *Settings, mapped bool) (*isolation.User, error) {
 	text, whose := spec.User, "user"
-	if text == "" {
-		text, whose = s.User, "the image's user"
-	}
 	if text == "" && !mapped {
 		return nil, nil
 	}
+	if text == "" {
+		text, whose = s.User, "the image's user"
+	}
+	userOf, groupOf := hostUser, hostGroup
+	if mapped {
+		userOf, groupOf = findUser, findGroup
+	}
 	name, group, grouped := strings.Cut(cmp.Or(text, "0"), ":")
-	u, err := findUser(root, name, mapped)
+	u, err := userOf(root, name)
+	if err == nil && grouped {
+		u.Groups = nil
+		u.GID, err = groupOf(root, group)
+	}
 	if err != nil {
 		return nil, refuseUser(offer.ReasonInvalidField, "%s %.100q: %v", whose, text, err)
-	}
-	if grouped {
-		u.Groups = nil
-		if u.GID, err = findGroup(root, group); err != nil {
-			return nil, refuseUser(offer.ReasonInvalidField, "%s %.100q: %v", whose, text, err)
-		}
 	}
 	if i.cfg.AllowRoot || mapped {
 		return u, nil
@@ -81,7 +85,31 @@ func number(text string) (int, bool) {
 	return int(n), err == nil && n < 1<<32-1
 }
 
-func findUser(root *os.File, name string, mapped bool) (*isolation.User, error) {
+// hostUser looks a user up on the host. The image gives it only its home directory.
+func hostUser(root *os.File, name string) (*isolation.User, error) {
+	u, err := process.Lookup(name)
+	if err != nil {
+		return nil, errors.New("is not known on this machine (allowed: a user of the host or a number; without a user, the task runs as the image's)")
+	}
+	if inImage, err := findUser(root, name); err == nil && inImage.Home != "" {
+		u.Home = inImage.Home
+	}
+	return u, nil
+}
+
+func hostGroup(_ *os.File, name string) (int, error) {
+	if id, numeric := number(name); numeric || name == "root" {
+		return id, nil
+	}
+	g, err := user.LookupGroup(name)
+	if err != nil {
+		return 0, errors.New("its group is not known on this machine (allowed: a group of the host or a number)")
+	}
+	return strconv.Atoi(g.Gid)
+}
+
+// findUser looks a user up in the image, and then on the host. A list that cannot be read is empty.
+func findUser(root *os.File, name string) (*isolation.User, error) {
 	if name == "" {
 		return nil, errors.New("is empty (allowed: a name or a number)")
 	}
@@ -99,10 +127,8 @@ func findUser(root *os.File, name string, mapped bool) (*isolation.User, error) 
 	case found != nil:
 		found.Groups = groupsOf(root, found)
 		return found, nil
-	case numeric && mapped: // in group 0, as with Docker
+	case numeric: // in group 0, as with Docker
 		return &isolation.User{UID: id, Name: name}, nil
-	case numeric:
-		return &isolation.User{UID: id, GID: id, Name: name}, nil
 	}
 	u, err := process.Lookup(name)
 	if err != nil {
