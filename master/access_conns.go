@@ -35,12 +35,15 @@ type peer struct {
 	from      string
 	metered   bool // false for the scheduler API, whose requests have been counted
 
-	id        atomic.Pointer[offer.FrameworkID] // set by the loop, before the framework hears of it
-	framework *offer.Framework                  // as on record; of the goroutine that reads
+	id           atomic.Pointer[offer.FrameworkID] // set by the loop, before the framework hears of it
+	storeLimit   int64                             // for its commits, as of storeChecked; of the goroutine that reads
+	storeChecked time.Time
+	framework    *offer.Framework // as on record; of the goroutine that reads
 
-	mu    sync.Mutex // for the fields below
-	slave bool
-	roles []string
+	mu       sync.Mutex // for the fields below
+	slave    bool
+	roles    []string
+	withheld []string // optional roles that it was denied
 }
 
 // peerOn authenticates a connection to the master's own port.
@@ -114,6 +117,8 @@ func (m *Master) permit(ctx context.Context, c *conn, msg message.Message) (mess
 		refusal = func(why string) message.Message { return &message.Error{Reason: offer.ReasonForbidden, Message: why} }
 	case *message.Accept:
 		return m.permitAccept(m.asking(ctx, p, "accept"), c, asked)
+	case *message.CommitStore:
+		return m.capStore(ctx, p, asked)
 	case *message.KillTask:
 		m.logOwn(ctx, p, "kill", access.KillTask, asked.Task)
 	case *message.ShutdownExecutor:
@@ -180,10 +185,20 @@ func (m *Master) permitSubscribe(ctx context.Context, p *peer, asked *message.Su
 		marked.Framework = p.marked(*f)
 		asked = &marked
 	}
-	if len(f.Roles) == 0 {
-		return asked, p.enterRoles(ctx, []string{resource.AnyRole})
+	admitted, err := p.admitFramework(ctx, asked.Framework)
+	if err == nil {
+		err = m.checkFrameworkCap(ctx, p, f)
 	}
-	return asked, p.enterRoles(ctx, f.Roles)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(f.Roles) == 0:
+		return asked, p.enterRoles(ctx, []string{resource.AnyRole})
+	case len(admitted.Roles) < len(f.Roles):
+		asked = new(*asked)
+		asked.Framework = admitted
+	}
+	return asked, p.enterRoles(ctx, admitted.Roles)
 }
 
 // checkTaskResumes lets a task resume only a framework that a task of the same user has started.
@@ -214,10 +229,14 @@ func (p *peer) update(ctx context.Context, asked *message.UpdateFramework) (mess
 	if p.principal.In(access.GroupTask) {
 		asked = &message.UpdateFramework{Framework: p.marked(asked.Framework), Suppressed: asked.Suppressed}
 	}
-	if len(asked.Framework.Roles) == 0 { // it keeps those that it has
-		return asked, nil
+	admitted, err := p.admitFramework(ctx, asked.Framework)
+	switch {
+	case err != nil || len(admitted.Roles) == 0: // without roles, it keeps those that it has
+		return asked, err
+	case len(admitted.Roles) < len(asked.Framework.Roles):
+		asked = &message.UpdateFramework{Framework: admitted, Suppressed: asked.Suppressed}
 	}
-	return asked, p.enterRoles(ctx, asked.Framework.Roles)
+	return asked, p.enterRoles(ctx, admitted.Roles)
 }
 
 // frameworkOf returns a connection's framework as it is on record. A framework's user is fixed when it
@@ -234,16 +253,33 @@ func (m *Master) frameworkOf(p *peer) *offer.Framework {
 	return p.framework
 }
 
-// permitAccept removes the launches that the framework may not make, and answers them with TASK_ERROR.
+// permitAccept removes the launches and reservations that the framework may not make, and answers them.
 func (m *Master) permitAccept(ctx context.Context, c *conn, asked *message.Accept) (message.Message, error) {
 	f := m.frameworkOf(c.peer)
+	terms, err := access.TermsOf(ctx)
+	if err != nil {
+		return nil, errRetry
+	}
+	const whole = -1
+	refused := map[[2]int]error{} // by operation, and by task or whole
 	byUser := map[string][]offer.TaskID{}
 	for i := range asked.Operations {
 		op := &asked.Operations[i]
+		if err := m.checkReservation(ctx, terms, f, op); err != nil {
+			refused[[2]int{i, whole}] = err
+			continue
+		}
 		logConversion(ctx, f, op)
 		for j := range op.Tasks {
-			for user := range usersOf(f, op, &op.Tasks[j]) {
-				byUser[user] = append(byUser[user], op.Tasks[j].ID)
+			t := &op.Tasks[j]
+			if err := terms.Admit(ctx, access.Object{Framework: f.ID, Task: t.ID}, t, op.Executor); errors.Is(err, access.ErrUnavailable) {
+				return nil, errRetry
+			} else if err != nil {
+				refused[[2]int{i, j}] = err
+				continue
+			}
+			for user := range usersOf(f, op, t) {
+				byUser[user] = append(byUser[user], t.ID)
 			}
 		}
 	}
@@ -257,14 +293,19 @@ func (m *Master) permitAccept(ctx context.Context, c *conn, asked *message.Accep
 			denied[user] = err
 		}
 	}
-	if len(denied) == 0 {
+	if len(denied)+len(refused) == 0 {
 		return asked, nil
 	}
 	rest := *asked
 	rest.Operations = nil
-	for _, op := range asked.Operations {
+	for i, op := range asked.Operations {
+		if err := refused[[2]int{i, whole}]; err != nil {
+			c.refuseOperation(f, &op, err)
+			continue
+		}
 		denials := make([]error, len(op.Tasks))
 		for j := range op.Tasks {
+			denials[j] = refused[[2]int{i, j}]
 			for user := range usersOf(f, &op, &op.Tasks[j]) {
 				denials[j] = cmp.Or(denials[j], denied[user])
 			}
@@ -378,7 +419,13 @@ func (m *Master) stillAdmitted(ctx context.Context, p *peer) bool {
 	if id := p.id.Load(); id != nil { // the core may have refused the roles that it last asked for
 		if r, ok := m.fsm.view().Framework(*id); ok {
 			roles = r.Framework.Roles
+			if terms, err := access.TermsOf(ctx); err == nil && terms.CheckName(ctx, r.Framework.Name) != nil {
+				return false
+			}
 		}
+	}
+	if slices.ContainsFunc(p.withheld, func(role string) bool { return access.Can(ctx, access.Subscribe, access.Object{Role: role}) }) {
+		return false // it gets the role when it subscribes again
 	}
 	return !slices.ContainsFunc(roles, func(role string) bool { return !recheck(access.Subscribe, access.Object{Role: role}) })
 }

@@ -52,6 +52,7 @@ func (s *Slave) objectOfContainer(ctx context.Context, container string) access.
 func (s *Slave) visibleView(ctx context.Context) *slavecore.View {
 	v := s.view(ctx)
 	if v != nil {
+		v.Slave.Resources = access.VisibleResources(ctx, v.Slave.Resources)
 		v.Frameworks = slices.DeleteFunc(v.Frameworks, func(f slavecore.FrameworkView) bool {
 			return !access.Can(ctx, access.ViewFramework, access.OfFramework(*f.Framework))
 		})

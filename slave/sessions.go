@@ -57,6 +57,8 @@ type sessionCounts struct {
 	mu  sync.Mutex
 	all int
 	in  map[string]int // by container
+
+	callers access.Slots
 }
 
 func (c *sessionCounts) enter(container string) bool {
@@ -175,6 +177,11 @@ func (s *Slave) converse(ctx context.Context, conn *stream.Conn, control *http.R
 		return errTooManySessions
 	}
 	defer s.sessions.leave(container)
+	release, err := s.sessions.callers.Take(ctx, "sessions", maxSessions)
+	if err != nil {
+		return err
+	}
+	defer release()
 	told := make(chan struct{})
 	session, got, err := s.beginSession(ctx, container, conn, told, req)
 	if err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -60,7 +61,7 @@ func apiCommand(use, short, name string, run func(*cobra.Command, *restAPI, []st
 }
 
 // find tries the flag, the masters' /service/NAME, and the address that the framework has
-// registered. A token is never sent to that address, because any framework can take a name.
+// registered. A token is sent to that address only if the masters vouch for the name.
 func (s *restSession) find(ctx context.Context, name string) (*restAPI, error) {
 	address := *s.addresses[name]
 	if address == "" {
@@ -69,16 +70,16 @@ func (s *restSession) find(ctx context.Context, name string) (*restAPI, error) {
 		if !errors.Is(err, client.ErrNotFound) {
 			return api, err
 		}
-		f, err := s.master.FindFramework(ctx, name)
+		f, err := s.lookUp(ctx, name)
 		switch {
-		case errors.Is(err, client.ErrNotFound) || err == nil && (!f.Connected || f.Name != name || f.WebURL == ""):
+		case errors.Is(err, client.ErrNotFound):
 			return nil, fmt.Errorf("no framework %s is running: start one with meros %[1]s, or give its address with --%[1]s", name)
 		case err != nil:
 			return nil, err
-		case s.flags.token != "" || s.flags.tokenFile != "":
-			return nil, fmt.Errorf("framework %s says that it is at %s; to send your token there, confirm it with --%[1]s", name, f.WebURL)
+		case !f.Verified && (s.flags.token != "" || s.flags.tokenFile != ""):
+			return nil, fmt.Errorf("framework %s says that it is at %s; to send your token there, confirm it with --%[1]s", name, f.URL)
 		}
-		address = f.WebURL
+		address = f.URL
 	}
 	c, err := s.master.Service(address)
 	if err != nil {
@@ -86,6 +87,26 @@ func (s *restSession) find(ctx context.Context, name string) (*restAPI, error) {
 	}
 	s.opened = append(s.opened, c)
 	return &restAPI{client: c}, nil
+}
+
+// A serviceAddress is where a framework serves its API.
+type serviceAddress struct {
+	URL      string
+	Verified bool
+}
+
+// lookUp finds the connected framework that has exactly a name.
+func (s *restSession) lookUp(ctx context.Context, name string) (found serviceAddress, err error) {
+	if err = s.master.Do(ctx, http.MethodGet, "/access/services/"+name, nil, &found); !errors.Is(err, client.ErrNotFound) {
+		return found, err
+	}
+	frameworks, listErr := s.master.Frameworks(ctx) // masters of older versions lack that route
+	for _, f := range frameworks {
+		if f.Name == name && f.Connected && f.WebURL != "" {
+			return serviceAddress{URL: f.WebURL}, nil
+		}
+	}
+	return found, cmp.Or(listErr, err)
 }
 
 // A restAPI is that of Marathon or Chronos.

@@ -9,6 +9,7 @@ import (
 	"github.com/meros-project/meros/internal/console/host"
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -187,6 +188,9 @@ func (q *request) events(most int, keep func(*host.Event) bool) []eventRow {
 
 func (q *request) frameworkName(id offer.FrameworkID) string {
 	f, _ := q.snap.view.Framework(id)
+	if !q.seesFramework(&f.Framework) && !access.SharesTasks(f.Name) {
+		return string(id)
+	}
 	return cmp.Or(f.Name, string(id))
 }
 

@@ -30,21 +30,29 @@ type scheduler struct {
 	Problem string // why its answer is missing
 }
 
-// scheduler finds the frameworks that have kind in their name and a web address, and picks the one
-// that the parameter framework names, or else the first that is connected. A tenant may see apps and
-// jobs without seeing the framework that runs them.
+// scheduler picks the framework whose name is exactly kind, which a policy reserves. A tenant may see
+// its apps and jobs without seeing that framework. Frameworks with similar names are offered as links
+// to a reader who may see them, but get a request only if the parameter framework has their ID.
 func (q *request) scheduler(kind string) (scheduler, error) {
 	var s scheduler
 	var chosen *mastercore.Framework
 	id := offer.FrameworkID(q.param("framework"))
+	usual, found := q.snap.view.Service(kind)
+	if found {
+		s.Choices = append(s.Choices, usual)
+		if id == "" || id == usual.ID {
+			chosen = &usual
+		}
+	}
 	for f := range q.snap.view.Frameworks() {
-		if f.Completed || f.WebURL == "" || !strings.Contains(strings.ToLower(f.Name), kind) {
+		listed := f.ID == id || strings.Contains(strings.ToLower(f.Name), kind)
+		if f.Completed || f.WebURL == "" || f.ID == usual.ID || !listed || !q.seesFramework(&f.Framework) {
 			continue
 		}
 		if len(s.Choices) < maxSchedulers {
 			s.Choices = append(s.Choices, f)
 		}
-		if f.ID == id || id == "" && (chosen == nil || f.Connected && !chosen.Connected) {
+		if f.ID == id {
 			chosen = &f
 		}
 	}

@@ -50,8 +50,8 @@ func (q *request) task() (*mastercore.Task, access.Object, error) {
 		if f.ID != framework {
 			return false
 		}
-		object = access.OfFramework(*f)
-		return q.seesFramework(f)
+		object = access.OfTask(*f, id)
+		return q.can(access.ViewFramework, object)
 	}, func(t *mastercore.TaskBrief) bool {
 		// An ID can be used again after its task has ended. The latest use counts.
 		if t.ID == id && (found == nil || !t.State.Terminal() || t.Time.After(found.Status.Time)) {

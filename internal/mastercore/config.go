@@ -12,6 +12,9 @@ import (
 // DefaultMaxOffers is the default of Config.MaxOffers, and what the allocator is to be told as its MaxOutstanding.
 const DefaultMaxOffers = 20_000
 
+// The defaults of Config.MaxStoreBytes and MaxAllStoreBytes.
+const DefaultMaxStoreBytes, DefaultMaxAllStoreBytes = 256 << 20, 1 << 30
+
 // Config is all that a Core starts from. Allocator and Registry must be set; a zero in any other field means its default.
 type Config struct {
 	MasterID  string              // of this master, for Describe and for people
@@ -144,8 +147,8 @@ func (c Config) withDefaults() Config {
 	c.MaxQuestions = cmp.Or(c.MaxQuestions, 100000)
 	c.MaxAllQuestions = cmp.Or(c.MaxAllQuestions, 500000)
 	c.MaxStandbys = cmp.Or(c.MaxStandbys, 16)
-	c.MaxStoreBytes = cmp.Or(c.MaxStoreBytes, 256<<20)
-	c.MaxAllStoreBytes = cmp.Or(c.MaxAllStoreBytes, 1<<30)
+	c.MaxStoreBytes = cmp.Or(c.MaxStoreBytes, DefaultMaxStoreBytes)
+	c.MaxAllStoreBytes = cmp.Or(c.MaxAllStoreBytes, DefaultMaxAllStoreBytes)
 	c.StandByGrace = cmp.Or(c.StandByGrace, time.Second)
 	c.SilenceLimit = cmp.Or(c.SilenceLimit, 3*time.Second)
 	return c

@@ -23,6 +23,42 @@ func (v *View) Filtered(visible func(offer.Framework) bool) *View {
 	return &out
 }
 
+// HiddenTasks returns those tasks of the hidden frameworks that pass both tests, with the ended ones or without.
+func (v *View) HiddenTasks(ended bool, of func(*offer.Framework) bool, keep func(*offer.Framework, offer.TaskID) bool) iter.Seq[Task] {
+	return func(yield func(Task) bool) {
+		for n := uint32(1); n <= v.maxFramework && v.hidden != nil; n++ {
+			f := v.frameworks.get(n)
+			if !v.hidden[n] || !of(&f.info) {
+				continue
+			}
+			kept := func(t Task) bool { return !keep(&f.info, t.ID) || yield(t) }
+			if !v.walk(f.tasks.head, kept) || ended && !v.walk(f.ended.head, kept) {
+				return
+			}
+		}
+	}
+}
+
+// Service returns the framework with a web address that has exactly a name. Of several, it prefers
+// one that is connected, then one with StandBy, whose name nobody else can have, then the oldest.
+func (v *View) Service(name string) (best Framework, found bool) {
+	rank := func(f *Framework) (n int) {
+		if f.Connected {
+			n = 2
+		}
+		if f.Capabilities.Has(offer.StandBy) {
+			n++
+		}
+		return n
+	}
+	for f := range v.Frameworks() {
+		if f.Name == name && !f.Completed && f.WebURL != "" && (!found || rank(&f) > rank(&best)) {
+			best, found = f, true
+		}
+	}
+	return best, found
+}
+
 // Shows reports whether the view has a framework.
 func (v *View) Shows(id offer.FrameworkID) bool { return v.find(id) != nil }
 

@@ -1,16 +1,23 @@
 package masterhttp
 
-import "github.com/meros-project/meros/offer/access"
+import (
+	"context"
+
+	"github.com/meros-project/meros/offer/access"
+)
 
 // CLISource is what the routes for the command line need from the master.
 type CLISource struct {
 	// Events returns this master's recent decisions, oldest first.
 	Events func() []Event
+	// Service returns the connected framework of a name, or the zero Service, and its object.
+	Service func(ctx context.Context, name string) (Service, access.Object)
 }
 
 func (h *handler) cliRoutes() []route {
 	return []route{
 		{pattern: "GET /events", action: access.ViewCluster, serve: h.leading(h.events)},
+		{pattern: "GET /access/services/{name}", action: access.UseService, scoped: true, serve: h.leading(h.service)},
 		// Source.Operate checks the action that belongs to the verb.
 		{pattern: "POST /operate", action: access.ManageSlaves, scoped: true, serve: h.leading(h.operate)},
 	}

@@ -2,6 +2,7 @@ package masterhttp
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"iter"
 	"math"
@@ -14,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/mesosjson"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 type taskJSON struct {
@@ -38,7 +40,7 @@ func (h *handler) tasks(w http.ResponseWriter, r *http.Request, v *mastercore.Vi
 		}
 		errLimit, errOffset = nil, nil
 	}
-	all, err := h.selectTasks(r.URL.Query(), v)
+	all, err := h.selectTasks(r.Context(), r.URL.Query(), v)
 	if err := cmp.Or(errLimit, errOffset, err); err != nil {
 		fail(w, http.StatusBadRequest, err)
 		return
@@ -64,7 +66,7 @@ func (h *handler) tasks(w http.ResponseWriter, r *http.Request, v *mastercore.Vi
 // selectTasks applies the filters and the order of a query. The order "none", framework by
 // framework, has ended tasks only if one framework is asked for. The others are Mesos': they go by
 // the time of the last status, and include ended tasks.
-func (h *handler) selectTasks(q url.Values, v *mastercore.View) (iter.Seq[mastercore.Task], error) {
+func (h *handler) selectTasks(ctx context.Context, q url.Values, v *mastercore.View) (iter.Seq[mastercore.Task], error) {
 	order := strings.ToLower(q.Get("order"))
 	if order != "asc" && order != "none" && h.s.MesosCompat {
 		order = "des"
@@ -88,10 +90,16 @@ func (h *handler) selectTasks(q url.Values, v *mastercore.View) (iter.Seq[master
 	default:
 		sources = append(sources, v.Tasks())
 	}
+	// A tenant sees the tasks of its apps and jobs, although it does not see Marathon or Chronos.
+	sources = append(sources, v.HiddenTasks(framework != "" || direction != 0,
+		func(f *offer.Framework) bool { return access.SharesTasks(f.Name) },
+		func(f *offer.Framework, id offer.TaskID) bool {
+			return access.Can(ctx, access.ViewFramework, access.OfTask(*f, id))
+		}))
 	matching := func(yield func(mastercore.Task) bool) {
 		for _, source := range sources {
 			for t := range source {
-				if (slave == "" || t.Slave == slave) && (id == "" || t.ID == id) && !yield(t) {
+				if (framework == "" || t.Framework == framework) && (slave == "" || t.Slave == slave) && (id == "" || t.ID == id) && !yield(t) {
 					return
 				}
 			}

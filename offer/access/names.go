@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/meros-project/meros/offer"
 )
 
 // The framework names by which clients and the console find Marathon and Chronos.
@@ -38,22 +40,33 @@ func (r Reservation) covers(name string) bool {
 	})
 }
 
-// MayName reports whether p may run a framework of a name, whatever the mode, and whether the name
-// is reserved. Unless the policy lists them, "marathon" and "chronos" are reserved for those who are
-// allowed Review, as these two must be.
-func (t *Table) MayName(p Principal, name string) (allowed, reserved bool) {
+// MayName reports whether p may run a framework of a name, whatever the mode, and whether the
+// policy's names list it. Unless they do, "marathon" and "chronos" are reserved for services.
+func (t *Table) MayName(p Principal, name string) (allowed, listed bool) {
 	name = strings.ToLower(strings.TrimSpace(name))
 	subjects := subjectsOf(p)
 	for _, r := range t.policy.Names {
 		if r.covers(name) {
-			reserved = true
+			listed = true
 			allowed = allowed || slices.ContainsFunc(r.Principals, func(text string) bool { return slices.Contains(subjects, subjectNamed(text)) })
 		}
 	}
-	if !reserved && !t.builtIn && (name == marathonName || name == chronosName) {
-		return t.Decide(p, Review, Object{}).Allowed, true
+	if !listed && !t.builtIn && (name == marathonName || name == chronosName) {
+		return p.Name == name || t.isService(p), false
 	}
-	return allowed || !reserved || p.In(GroupMaster), reserved
+	return allowed || !listed || p.In(GroupMaster), listed
+}
+
+// IsService reports whether the caller can be a Marathon or a Chronos: it is allowed Review, and
+// unless it is an operator, no rule lists apps or jobs for it. It is true without a policy.
+func (t Terms) IsService() bool { return t.table == nil || t.table.isService(t.principal) }
+
+func (t *Table) isService(p Principal) bool {
+	writes := uint32(1)<<indexOf(WriteApp) | 1<<indexOf(WriteJob)
+	customer := slices.ContainsFunc(subjectsOf(p), func(name subjectName) bool {
+		return t.subjects[name] != nil && t.subjects[name].listed&writes != 0
+	})
+	return t.Decide(p, Review, Object{}).Allowed && (!customer || t.Decide(p, ManageSlaves, Object{}).Allowed)
 }
 
 // CheckName denies a framework name that is reserved for others.
@@ -65,6 +78,17 @@ func (t Terms) CheckName(ctx context.Context, name string) error {
 		return nil
 	}
 	return t.Deny(ctx, Subscribe, Object{FrameworkName: name}, fmt.Sprintf("the policy reserves the name %.80q for others", name))
+}
+
+// SharesTasks reports whether the framework of a name runs tasks for others, who may then see and read
+// theirs; see OfTask.
+func SharesTasks(framework string) bool { return framework == marathonName || framework == chronosName }
+
+// OfTask returns the object for one task of a framework.
+func OfTask(f offer.Framework, task offer.TaskID) Object {
+	o := OfFramework(f)
+	o.Task = task
+	return o
 }
 
 // definitionOf returns the app or job that a task of Marathon or Chronos belongs to, and the action
