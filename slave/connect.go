@@ -178,6 +178,9 @@ func (s *Slave) attend(ctx context.Context, leader election.Peer) (answered bool
 		}
 		events = spareEvents.Room(events, len(envs))
 		for _, env := range envs {
+			if m, ok := env.Message.(*message.SlaveRegistered); ok && m.PingLimit > 0 {
+				conn.ExpectWithin(m.PingLimit)
+			}
 			events = append(events, slavecore.FromMaster{Conn: n, Envelope: env})
 		}
 		if err = s.loop.PostAll(ctx, events); err != nil {

@@ -88,6 +88,7 @@ type Conn struct {
 	greeted   bool // a frame has come; of the receiver
 	encoded   []byte
 	frames    atomic.Uint64 // that have come
+	look      atomic.Int64  // nanoseconds between two checks of Successor; zero: the default
 
 	mu       sync.Mutex
 	out      []byte // frames that wait, from a pool

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -8,12 +9,13 @@ import (
 	"github.com/meros-project/meros/election"
 )
 
-// lookEvery is how often it is checked whether a leader is silent. Two checks are longer than the
-// default time between pings, and leave time to find a new leader before it gives up on the slave.
-const lookEvery = 3 * time.Second
+// The pause between two checks whether a leader is silent. Two checks are longer than masters stay
+// silent by default; the first comes early, before the master has said how often it pings.
+const firstLook, lookEvery = 3 * time.Second, 10 * time.Second
 
-// askEvery is how many silent checks pass between two questions to the detector.
-const askEvery = 4
+// ExpectWithin tells Successor that the leader gives up on this peer after limit, and pings it five
+// times as often. A successor is then looked for early enough to reach it within that limit.
+func (c *Conn) ExpectWithin(limit time.Duration) { c.look.Store(int64(max(limit/5, firstLook))) }
 
 // Successor returns the master that leads in place of the leader at the other end of conn, as soon as the detector tells of one, or its error. Whoever
 // should tell it may hang, too: while the leader is silent, the detector is asked anew. To be silent is no reason to be left.
@@ -23,9 +25,9 @@ func Successor(ctx context.Context, d election.Detector, leader election.Peer, c
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() {
-		look := time.NewTicker(lookEvery)
+		look := time.NewTimer(firstLook)
 		defer look.Stop()
-		heard, silent := conn.frames.Load(), 0
+		heard, silent := conn.frames.Load(), false
 		for {
 			select {
 			case <-look.C:
@@ -33,11 +35,11 @@ func Successor(ctx context.Context, d election.Detector, leader election.Peer, c
 				return
 			}
 			before := heard
-			if heard = conn.frames.Load(); heard != before {
-				silent = 0
-			} else if silent++; silent%askEvery == 2 {
+			if heard = conn.frames.Load(); heard == before && silent {
 				_, _ = d.Detect(ctx, election.Peer{}) // what it finds out, it tells below
 			}
+			silent = heard == before
+			look.Reset(min(cmp.Or(time.Duration(conn.look.Load()), lookEvery), lookEvery))
 		}
 	})
 	return d.Detect(ctx, leader)

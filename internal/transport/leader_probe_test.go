@@ -41,6 +41,7 @@ func TestASilentLeaderIsLeftWhenAnotherLeads(t *testing.T) {
 		}
 
 		before := asked()
+		time.AfterFunc(time.Second, func() { leader.tell(leader.addr) }) // the welcome
 		pings := time.NewTicker(15 * time.Second)
 		stopped := make(chan struct{})
 		go func() {
@@ -62,6 +63,7 @@ func TestASilentLeaderIsLeftWhenAnotherLeads(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded, "a silent leader is left while the others say that it leads")
 		require.Less(t, asked()-before, 400)
 
+		conn.ExpectWithin(15 * time.Second)
 		leader.hang(true)
 		masters[watched].hang(true)
 		next := masters[3-watched]
@@ -69,6 +71,6 @@ func TestASilentLeaderIsLeftWhenAnotherLeads(t *testing.T) {
 		found, took, err := successor()
 		require.NoError(t, err)
 		require.Equal(t, peer(next.addr), found)
-		require.Less(t, took, 35*time.Second)
+		require.Less(t, took, 12*time.Second, "the new leader waits 15 s")
 	})
 }
