@@ -90,8 +90,9 @@ func (c *Core) expireLaunches() {
 	}
 }
 
-// recoveredLaunchExpired reports whether a launch of an earlier run is too old to be started now.
-func (c *Core) recoveredLaunchExpired(t *task) bool {
+// oldLaunchExpired reports whether a launch that a restart interrupted, or that was lost on the way
+// to its executor, is too old to be started now.
+func (c *Core) oldLaunchExpired(t *task) bool {
 	life := recoveredLaunchLife
 	if c.expiry.explicit {
 		life = c.cfg.PingTimeout

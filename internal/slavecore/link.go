@@ -147,6 +147,9 @@ func (c *Core) tellAgain(e *executor, m *message.ExecutorSubscribe) {
 		case lost && t.kill != nil:
 			t.phase = phaseQueued
 			c.carryKill(t, 0)
+		case lost && c.oldLaunchExpired(t):
+			t.phase = phaseQueued
+			c.update(t, c.report(t, offer.Dropped, offer.ReasonSlaveDisconnected, "the launch expired before it reached its executor"), nil)
 		case lost:
 			t.phase = phaseQueued
 			e.queue = append(e.queue, t)

@@ -356,7 +356,7 @@ func (c *Core) recoverTask(t *task) {
 		t.phase = phaseSent // perhaps; the executor says when it subscribes
 		c.armCompletion(t)
 		c.armLate(t)
-	case t.state == offer.Staging && t.kill == nil && !c.recoveredLaunchExpired(t):
+	case t.state == offer.Staging && t.kill == nil && !c.oldLaunchExpired(t):
 		c.startContainer(t, true)
 	default: // it was started, or must not be started any more
 		t.phase, t.asked = phaseStarting, true
