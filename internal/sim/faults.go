@@ -72,6 +72,8 @@ const (
 	FaultKeeper      // two instances of a scheduler that stores stand by for each other, and die, stand still and are cut off (F1f)
 	FaultTardy       // executors subscribe late, some when their time is over (P4)
 	FaultShare       // members of groups share what they may use
+	FaultVanish      // a machine dies for good when the other faults end (P9)
+	FaultBroken      // a slave fails every task, also after the other faults have ended (M4)
 	endFaults
 	// AllFaults is every class.
 	AllFaults = endFaults - 1
@@ -81,7 +83,7 @@ var faultNames = []string{"delay", "duplicate", "reorder", "cut", "partition", "
 	"lag", "slave", "framework", "loop", "point", "pause", "reboot", "leave", "slow-disk", "disk-fails", "disk-full", "disk-hangs", "jump", "drift",
 	"swap", "runtime", "user", "hostile", "operator", "corrupt", "narrow", "address", "descriptors", "starve", "fork", "suspend", "spin", "stop",
 	"supervisor", "blunder", "transfer", "members", "install", "restore", "master-disk", "poison", "rot", "resize", "forge", "twin", "manners",
-	"transient", "foreign", "sick", "lease", "keeper", "tardy", "share"}
+	"transient", "foreign", "sick", "lease", "keeper", "tardy", "share", "vanish", "broken"}
 
 // String lists the names of the classes in a set.
 func (f Fault) String() string {
@@ -474,6 +476,7 @@ func (w *World) heal(some bool) {
 		s.resume()
 		s.restart()
 	}
+	w.lastingFaults()
 	for i, f := range w.frameworks {
 		if f.outside() {
 			f.restart()
@@ -504,6 +507,7 @@ func (w *World) back() {
 		m.away = false
 	}
 	for _, s := range w.slaves {
+		s.vanished, s.broken = false, false
 		if s.away {
 			s.restart()
 		}

@@ -10,7 +10,7 @@ import (
 // What must become of things within a time, once the faults are over.
 
 const (
-	// settled is how long all may take to be told after the last fault: the time that a slave may stay away, and a minute.
+	// settled is how long all may take to be told after the last fault: the longest wait before an update is repeated, and a minute.
 	settledWithin = 10*time.Minute + time.Minute
 	// fedWithin is how long a framework with a demand may go without an offer while there is room: an offer that another hoards comes back
 	// after two minutes, the longest filter of the programs here lasts for twenty seconds, and the rest is for cycles.
@@ -23,6 +23,7 @@ func (h *history) settling(step int) {
 		h.deliveries()
 	}
 	h.hunger()
+	h.checkRecovery()
 	if step >= 16 && step&(step-1) == 0 { // ever more seldom: it costs as much as there is
 		h.phantoms()
 	}
@@ -77,7 +78,7 @@ func (h *history) room(r *reign, p *program) (offer.SlaveID, bool) {
 		if s.State != mastercore.SlaveConnected || !s.Active || s.Drain != nil || len(p.info.Constraints) > 0 && s.Attributes[0].Text == "r1" {
 			continue
 		}
-		if r.demands.reserves(s.ID) {
+		if m := h.machines[s.ID]; r.demands.reserves(s.ID) || m != nil && (m.broken || m.away) {
 			continue
 		}
 		free, ok := s.Resources.Sub(s.Used.Add(s.Offered).NonShared())

@@ -20,6 +20,8 @@ type node struct {
 	deaf    uint32 // masters that this node does not hear
 	away    bool   // is not healed in this round
 	stood   int64  // when it last went on after a pause
+	stopped int64  // when its last pause began
+	woke    int64  // when it last went on after a pause longer than the ping limit
 	failed  int    // attempts to find the leader since it was last heard
 
 	rate      int64 // bytes a second of its connections; zero: as many as it likes
@@ -68,7 +70,7 @@ func (n *node) pause(d time.Duration) {
 	if n.paused || !n.alive {
 		return
 	}
-	n.paused = true
+	n.paused, n.stopped = true, n.w.ns
 	n.w.note(n.id, "stands still for %v", d)
 	life := n.life
 	n.w.after(d, func() {
@@ -84,6 +86,9 @@ func (n *node) resume() {
 		return
 	}
 	n.w.note(n.id, "goes on")
+	if n.asleep == 0 && n.w.ns-n.stopped > int64(longPause) { // after a suspend only the date tells, and it may jump
+		n.woke = n.w.ns
+	}
 	n.wake()
 	n.paused, n.stood = false, n.w.ns
 	work := n.backlog

@@ -13,7 +13,8 @@ import (
 )
 
 // Plants are the bugs that can be named in a scenario file. Each returns one that has seen nothing yet.
-var Plants = byName(slavePlants, diskPlants, masterPlants, answerPlants, offerPlants, logPlants, frameworkPlants, storePlants, demandPlants)
+var Plants = byName(slavePlants, diskPlants, masterPlants, answerPlants, offerPlants, logPlants, frameworkPlants, storePlants, demandPlants,
+	recoveryPlants)
 
 func byName(parts ...[]func() *Plant) map[string]func() *Plant {
 	all := map[string]func() *Plant{}

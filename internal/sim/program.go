@@ -25,9 +25,10 @@ type program struct {
 	byID       map[offer.TaskID]*job
 	past       map[offer.TaskID]bool // that were pruned; looked up
 	suppressed bool
-	resting    bool            // from reviving offers
-	silent     int64           // until when it acknowledges nothing
-	impatient  int64           // until when it declines without a filter
+	resting    bool  // from reviving offers
+	silent     int64 // until when it acknowledges nothing
+	impatient  int64 // until when it declines without a filter
+	recovery   recovery
 	accepted   *message.Accept // the last
 	demander   *demander       // nil: it uses plain offers
 }
@@ -270,6 +271,9 @@ func (p *program) offers(f *framework, offers []offer.Offer) {
 // use launches what fits and is wanted; the rest of the offer goes back. It reports whether there was any use for it.
 func (p *program) use(f *framework, o *offer.Offer) bool {
 	w := f.w
+	if w.ns < p.recovery.avoided[o.SlaveID] {
+		return false
+	}
 	ops, left := p.release(f, o)
 	for n := p.open(); n > 0 && left.Contains(need); n = p.open() {
 		kind := 9
@@ -313,6 +317,7 @@ func (p *program) decline(f *framework, offers ...offer.OfferID) {
 // task makes a task and remembers it.
 func (p *program) task(f *framework, o *offer.Offer, rs resource.Resources) offer.Task {
 	p.started++
+	p.placed(f.w, o.SlaveID)
 	t := offer.Task{ID: offer.TaskID(fmt.Sprintf("%s-t%d", f.id, p.started)), SlaveID: o.SlaveID, Resources: rs,
 		Command: &offer.Command{Value: "work", Shell: true}}
 	j := &job{id: t.ID, slave: o.SlaveID, state: offer.Staging, heard: f.life}
@@ -487,6 +492,8 @@ func (p *program) status(f *framework, st offer.Status) {
 	}
 	if j.state == offer.Finished || j.killed {
 		p.well++
+	} else {
+		p.failedOn(w, j.slave)
 	}
 	switch shutdown := (&message.ShutdownExecutor{Slave: j.slave, Executor: j.executor}); {
 	case strings.HasPrefix(string(j.executor), "v-"): // it gets no other task, and has its volume for itself for a while

@@ -243,6 +243,7 @@ func resourceCases(t *testing.T) map[string]func(*lab) {
 		"R8 an offer before the slaves are back": func(l *lab) {
 			q := &l.r.office.quotas
 			q.held["*"], q.missed[l.s.sid], q.known = true, true, 2
+			l.r.office.began = l.h.w.ns
 			l.h.told(l.r, l.stream(), &message.Offers{Offers: []offer.Offer{{ID: "o", Role: "free"}, {ID: "p", Role: "*"}}})
 		},
 		"R9 a role that the framework does not have": func(l *lab) {

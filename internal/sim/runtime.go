@@ -62,7 +62,7 @@ func (r *runtime) start(s *slave, life int, e slavecore.Start) {
 		}
 		r.fork(s, e)
 	}
-	if soon := w.chance(0.5); soon && !s.barren && !s.exhausted { // forked at once, told later: the slave may die in between
+	if soon := w.chance(0.5); soon && !s.barren && !s.broken && !s.exhausted { // forked at once, told later: the slave may die in between
 		launch()
 	}
 	var told func()
@@ -75,7 +75,7 @@ func (r *runtime) start(s *slave, life int, e slavecore.Start) {
 			s.step(slavecore.StartFailed{Container: e.Container, Reason: offer.ReasonContainerLaunchFailed, Error: "out of luck"})
 			return
 		}
-		if r.containers[e.Container] == nil && (s.barren || s.exhausted) {
+		if r.containers[e.Container] == nil && (s.barren || s.broken || s.exhausted) {
 			w.states.reach(StateForkFailed)
 			w.history.unstarted(e)
 			s.step(slavecore.StartFailed{Container: e.Container, Reason: offer.ReasonContainerLaunchFailed, Error: "resource temporarily unavailable"})

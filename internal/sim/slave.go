@@ -39,6 +39,10 @@ type slave struct {
 	shrunk    bool               // the process is told that there are less
 	moves     int                // to other addresses
 	budgeted  bool               // it was given a task with a disruption budget
+	broken    bool               // fails every task until the next round
+	vanished  bool               // stays off until the next round
+	announced bool               // it has ever announced a clean stop
+	linked    int64              // when it last connected
 	barren    bool               // can start no process
 	back      time.Duration      // after which the process that is asked to stop comes back; zero: it was not asked
 }
@@ -53,7 +57,7 @@ func (w *World) uuid() (u offer.UUID) {
 }
 
 func (s *slave) restart() {
-	if !s.alive {
+	if !s.alive && !s.vanished {
 		s.begin()
 	}
 }
@@ -155,6 +159,7 @@ func (s *slave) connect() {
 			}
 			s.conn = l
 			s.connNo++
+			s.linked = s.w.ns
 			s.step(slavecore.Connected{Conn: s.connNo})
 		})
 	})
@@ -235,6 +240,7 @@ func (s *slave) again(ev slavecore.Event) func() {
 
 func (s *slave) perform(e slavecore.Effect) {
 	w, life := s.w, s.life
+	s.checkExpiry(e)
 	switch e := e.(type) {
 	case slavecore.Send:
 		w.history.reported(s, e.Message)
