@@ -126,6 +126,7 @@ func (h *handlers) deliver(ctx context.Context, m message.Message) (ok, held boo
 	case *message.Subscribed:
 		method = "Subscribed"
 		s.supportsDemands.Store(m.Demands)
+		s.leaderEpoch.Store(m.Reign)
 		return fatal(user.Subscribed(ctx, s))
 	case *message.Offers:
 		method = "Offers"

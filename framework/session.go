@@ -39,6 +39,7 @@ type Session struct {
 	ctx     atomic.Value // of Run, for calls that wait
 
 	supportsDemands atomic.Bool
+	leaderEpoch     atomic.Uint64
 	demandWatcher   atomic.Pointer[DemandReceiver]
 
 	stop func() // ends the loop

@@ -215,7 +215,7 @@ func (s *Slave) containerEvent(ev isolation.Event) {
 		}
 		s.loop.Complete(slavecore.StartFailed{Container: ev.Container, Reason: reason, Error: ev.Message})
 	case isolation.Exited:
-		result := s.result(ev.Container)
+		result := s.result(&ev)
 		s.leaveSandbox(&ev)
 		s.loop.Complete(slavecore.Exited{Container: ev.Container, Exit: ev.Exit, Known: ev.Known, Reason: ev.Reason, Message: ev.Message,
 			Limitation: ev.Limitation, Result: result})

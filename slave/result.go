@@ -1,9 +1,17 @@
 package slave
 
-import "github.com/meros-project/meros/isolation/supervisor"
+import (
+	"errors"
 
-// result returns the bytes that an exited function task passed to FuncTask.SetResult.
-func (s *Slave) result(container string) []byte {
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/supervisor"
+	"github.com/meros-project/meros/offer"
+)
+
+// result returns the bytes that an exited function task passed to FuncTask.SetResult. If the task
+// owed a result and exited with status 0 without it, ev becomes a failure.
+func (s *Slave) result(ev *isolation.Event) []byte {
+	container := ev.Container
 	s.live.mu.Lock()
 	spec := s.live.specs[container]
 	s.live.mu.Unlock()
@@ -12,7 +20,11 @@ func (s *Slave) result(container string) []byte {
 		return nil
 	}
 	data, err := supervisor.ReadResult(spec.Sandbox, container)
-	if err != nil {
+	if errors.Is(err, supervisor.ErrResultMissing) {
+		if ev.Known && ev.Exit.Success() && ev.Reason == offer.ReasonNone {
+			ev.Reason, ev.Message = offer.ReasonCommandExecutorFailed, "exited with status 0 before the function returned"
+		}
+	} else if err != nil {
 		s.cfg.Logger.Warn("discarding the result of a function task", "framework", spec.Framework, "task", spec.Task, "err", err)
 	}
 	return data

@@ -29,6 +29,10 @@ type Config struct {
 	NoCheckpoint bool
 	// ShutdownGrace is how long updates may take to be delivered after a shutdown. Defaults to 5 s.
 	ShutdownGrace time.Duration
+	// LaunchExpiry reports a task as TASK_DROPPED instead of launching it, if it has taken this long
+	// to arrive from the slave: the process was paused, and the task may have been replaced. It
+	// applies only to an executor that is a function. Defaults to 0: never.
+	LaunchExpiry time.Duration
 	// Logger defaults to none.
 	Logger *slog.Logger
 }

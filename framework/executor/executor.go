@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"time"
 
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/offer"
@@ -15,7 +16,7 @@ import (
 // ends with Run. An error ends Run.
 type Executor interface {
 	// Launch starts a task. Report its status with Session.Update: at least that it runs, and how it
-	// ended.
+	// ended. In an executor that is a function, task.MaxCompletion is what is left of it.
 	Launch(ctx context.Context, s *Session, task offer.Task) error
 	// Kill ends a task. The policy is the kill request's, or else the task's. Report the end with
 	// Session.Update.
@@ -50,6 +51,26 @@ var (
 // errShutdown ends the handler when the executor was told to shut down.
 var errShutdown = errors.New("shut down")
 
+// dropExpired reports tasks as dropped if their launch is too old. Otherwise it takes the launch's
+// age off their time limits.
+func (s *Session) dropExpired(sent time.Time, tasks []offer.Task) bool {
+	if sent.IsZero() {
+		return false
+	}
+	age := max(time.Since(sent), 0)
+	expired := s.cfg.LaunchExpiry > 0 && age > s.cfg.LaunchExpiry
+	for i := range tasks {
+		if t := &tasks[i]; expired {
+			// The status is valid and small, so Update cannot refuse it.
+			_ = s.Update(offer.Status{TaskID: t.ID, State: offer.Dropped, Reason: offer.ReasonSlaveDisconnected,
+				Message: fmt.Sprintf("the launch expired: it took %v to reach its executor", age.Round(time.Millisecond))})
+		} else if t.MaxCompletion > 0 {
+			t.MaxCompletion = max(t.MaxCompletion-age, 1)
+		}
+	}
+	return expired
+}
+
 // handle calls the Executor for one order.
 func (s *Session) handle(ctx context.Context, ex Executor, m message.Message) (err error) {
 	defer func() {
@@ -61,10 +82,16 @@ func (s *Session) handle(ctx context.Context, ex Executor, m message.Message) (e
 	case *message.ExecutorLaunch:
 		tasks := s.remember(m.Tasks)
 		if g, ok := ex.(GroupLauncher); ok && m.Group && len(tasks) > 0 {
+			if s.dropExpired(m.Sent, tasks) {
+				return nil
+			}
 			return g.LaunchGroup(ctx, s, tasks)
 		}
-		for _, t := range tasks {
-			if err := ex.Launch(ctx, s, t); err != nil {
+		for i := range tasks {
+			if s.dropExpired(m.Sent, tasks[i:i+1]) {
+				continue
+			}
+			if err := ex.Launch(ctx, s, tasks[i]); err != nil {
 				return err
 			}
 		}

@@ -84,6 +84,8 @@ func (l *Launcher) do(e core.Effect) {
 			refs[i] = framework.TaskRef{Task: t.Task, Slave: t.Slave, Lease: t.Lease}
 		}
 		l.note("reconcile", s.Reconcile(refs...))
+	case core.Avoiding:
+		l.reportAvoided(e.Slaves)
 	case core.Refused:
 		l.log.Warn("the launcher refused an event", "err", e.Refusal)
 	default:
@@ -190,7 +192,7 @@ func (l *Launcher) Subscribed(ctx context.Context, s *framework.Session) error {
 	if l.startLoad(s) {
 		return nil
 	}
-	_, err := l.handle(ctx, s, core.Subscribed{Demands: s.SupportsDemands()})
+	_, err := l.handle(ctx, s, core.Subscribed{Demands: s.SupportsDemands(), EndsKept: l.endsKept(s)})
 	return err
 }
 

@@ -32,7 +32,7 @@ func storedRequest() launcher.Request {
 	}
 }
 
-// The records of the first release open, keep their results and hashes, and their tasks go on.
+// The records of every release open, keep their results and hashes, and their tasks go on.
 func TestStoredFormat(t *testing.T) {
 	t.Parallel()
 	if *writeFixture != "" {
@@ -52,7 +52,13 @@ func TestStoredFormat(t *testing.T) {
 		})
 		x.Run(time.Second)
 	}
-	text, err := os.ReadFile("testdata/store-v1.json")
+	for _, fixture := range []string{"store-v1.json", "store-v2.json"} {
+		t.Run(fixture, func(t *testing.T) { continueFixture(t, "testdata/"+fixture) })
+	}
+}
+
+func continueFixture(t *testing.T, path string) {
+	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	var entries map[string]json.RawMessage
 	require.NoError(t, json.Unmarshal(text, &entries))

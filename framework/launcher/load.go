@@ -88,6 +88,13 @@ func (l *Launcher) loaded(ctx context.Context, s *framework.Session) error {
 	return l.Subscribed(ctx, s)
 }
 
+// endsKept reports whether a task that its slave does not know never ran: see core.Subscribed.
+func (l *Launcher) endsKept(s *framework.Session) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.takeover.wantResults && s.Checkpointed()
+}
+
 func (l *Launcher) isLoading() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -63,6 +63,7 @@ func newQueue(ctx context.Context, d *durable) (*queue, error) {
 	cfg := d.l.cfg
 	cfg.Store, cfg.OnOutcome, cfg.OnOutcomes, cfg.Load = nil, nil, q.onOutcomes, q.load
 	cfg.Core.KillStrangers = true // every attempt is stored before its launch, so a stranger was given up
+	cfg.Core.RetryUnstarted = true
 	l, err := New(cfg)
 	if err != nil {
 		return nil, err
@@ -310,7 +311,7 @@ func (q *queue) release(j *job) {
 	}
 	j.released = true
 	if j.Cancelled {
-		q.l.note("kill", q.launcher.Kill(j.id, j.Policy))
+		q.l.note("kill", q.launcher.ask(core.Killed{ID: j.id, Policy: j.Policy, Release: true}))
 	}
 	for i := 0; i < len(j.At) && i < len(j.Ends); i++ { // members whose end was acknowledged
 		if j.Ends[i].State != "" {
@@ -329,7 +330,7 @@ func (q *queue) cancel(j *job, policy *offer.KillPolicy) {
 	default:
 		j.Cancelled, j.Policy = true, cmp.Or(policy, j.Policy)
 		q.write(j)
-		_ = q.launcher.Kill(j.id, policy) // it is unknown there if its Ended is on the way
+		_ = q.launcher.ask(core.Killed{ID: j.id, Policy: policy, Release: true}) // it is unknown there if its Ended is on the way
 	}
 }
 
@@ -487,7 +488,8 @@ func (q *queue) apply(j *job, o *Outcome) bool {
 
 // storedPlace is what adoption needs of a place. Only constraints read more than the slave.
 func storedPlace(at Placed, t *Task) Placed {
-	out := Placed{Task: at.Task, Attempt: at.Attempt, Slave: at.Slave, Hostname: validText(at.Hostname)}
+	out := Placed{Task: at.Task, Attempt: at.Attempt, Slave: at.Slave, Hostname: validText(at.Hostname),
+		Launched: at.Launched.UTC().Truncate(time.Millisecond)}
 	if len(t.Constraints) > 0 {
 		out.Domain = offer.Domain{Region: validText(at.Domain.Region), Zone: validText(at.Domain.Zone)}
 		for _, a := range at.Attributes {

@@ -10,7 +10,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// The keys in the store. The fixture in testdata/store-v1.json holds the format: fields may be
+// The keys in the store. The fixtures in testdata hold the format: fields may be
 // added, but not renamed or removed.
 const (
 	keyPrefix  = "launcher/"

@@ -127,7 +127,8 @@ func (l *Launcher) Lookup(ctx context.Context, id string) (Result, error) {
 }
 
 // Cancel kills a task or a group, and returns when the cancellation is stored. It does nothing to
-// one that has ended.
+// one that has ended. Waiters get the result when the task has ended, or after a second if its slave
+// does not confirm the kill and it has no lease. It is then killed when the slave returns.
 func (l *Launcher) Cancel(ctx context.Context, id string) error {
 	_, err := l.Call(ctx, Request{Cancel: id})
 	return err

@@ -112,6 +112,8 @@ func unknownFunction() *failure {
 	return failf(kindUnknown, "the slave's program does not register this function; add it to task.Funcs in that program's call of slave.Supervise")
 }
 
+func timedOut() *failure { return failf(kindTimeout, "it ran longer than its time limit") }
+
 // truncate returns valid UTF-8 of at most n bytes.
 func truncate(text string, n int) string {
 	const more = " [truncated]"

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/offer"
 )
@@ -32,7 +33,8 @@ type definition struct {
 
 // Func defines a function. The name identifies it across machines and releases of the program: 1 to
 // 64 ASCII letters, digits, '-', '_' or '.', not beginning with "meros.". In and Out must survive a
-// round trip through encoding/json. The context of f ends when the call is killed.
+// round trip through encoding/json. The context of f ends when the call is killed, and has
+// the deadline of Options.Timeout.
 //
 // Func is meant for package-level variables, and panics if the name is invalid or f is nil.
 func Func[In, Out any](name string, f func(ctx context.Context, in In) (Out, error)) *Function[In, Out] {
@@ -147,7 +149,7 @@ func (f *Function[In, Out]) Task(id string, in In) (launcher.Task, error) {
 	}
 	if o.Warm {
 		// A task cannot have both a Function and an Executor, so the name travels with the input.
-		t.Task.Executor, t.Task.Data = f.worker, joinCall(f.def.name, input)
+		t.Task.Executor, t.Task.Data = f.worker, warmcall.Join(f.def.name, input)
 	} else {
 		t.Task.Function, t.Task.Data = f.def.name, input
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -25,14 +26,16 @@ type Options struct {
 	// Retry says which calls are tried again. An error, a panic, a timeout and a crash of the process
 	// each count as a failure. Defaults to the launcher's policy.
 	Retry *launcher.Retry
-	// Timeout kills an attempt that runs for longer. Defaults to none.
+	// Timeout is the deadline of each attempt's context. An attempt that has not returned 3 s later is
+	// killed. Defaults to none.
 	Timeout time.Duration
 	// Priority orders waiting calls, highest first. Defaults to 0.
 	Priority int
 
 	// Warm runs calls as goroutines of a long-lived worker process, which may use the sum of their
-	// resources. Calls in a worker share its memory, sandbox and output, and all fail if it crashes.
-	// A call that ignores being killed takes the worker down. Defaults to false.
+	// resources. Calls in a worker share its memory, sandbox and output. If it crashes, or is killed
+	// because a call ignores its context, its calls run again apart from each other, and only one that
+	// crashes alone has failed. Defaults to false.
 	Warm bool
 	// Worker names the worker, with the characters of a function's name. Calls with different names
 	// never share a process. Defaults to none: the framework's one worker on each slave.
@@ -81,7 +84,7 @@ func (o Options) executor() *offer.Executor {
 	if idle != DefaultIdleTimeout {
 		id += "@" + idle.String()
 	}
-	return &offer.Executor{ID: offer.ExecutorID(id), Function: workerFunction, IdleTimeout: idle, EndWithLateTask: true}
+	return &offer.Executor{ID: offer.ExecutorID(id), Function: warmcall.Worker, IdleTimeout: idle, EndWithLateTask: true}
 }
 
 const (

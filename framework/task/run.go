@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/offer"
 )
@@ -28,7 +29,7 @@ func Funcs(functions ...AnyFunction) supervisor.Funcs {
 		}
 		byName[d.name], funcs[d.name] = d, d.runProcess
 	}
-	funcs[workerFunction] = func(ctx context.Context, _ supervisor.Task) error { return runWorker(ctx, byName) }
+	funcs[warmcall.Worker] = func(ctx context.Context, _ supervisor.Task) error { return runWorker(ctx, byName) }
 	return funcs
 }
 
@@ -61,8 +62,14 @@ func (d *definition) start(ctx context.Context, id offer.TaskID, input []byte, d
 
 // runProcess is the whole life of a process that runs one call. Its error goes to the task's stderr.
 func (d *definition) runProcess(ctx context.Context, t supervisor.Task) error {
+	if err := t.RequireResult(); err != nil {
+		return err
+	}
 	ended := make(chan error, 1)
 	d.start(ctx, offer.TaskID(t.Task), t.Data, func(result []byte, f *failure) {
+		if ctx.Err() == context.DeadlineExceeded {
+			f = timedOut()
+		}
 		if f == nil {
 			ended <- t.SetResult(result)
 			return

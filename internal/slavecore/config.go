@@ -12,6 +12,8 @@ import (
 type Config struct {
 	// Slave describes the machine. Its ID is ignored: the journal knows it, or the master assigns it.
 	Slave offer.Slave
+	// Program is what the slave runs functions with; nil if that is not known.
+	Program *message.Program
 	// BootID names the boot of the machine. After another one no process of an earlier run lives (S2).
 	BootID string
 	// Seed feeds identifiers and jitter. It must differ from run to run, as Nonce must: together they keep UUIDs from repeating.

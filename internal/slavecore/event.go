@@ -131,6 +131,7 @@ type Start struct {
 	Recovered bool               // the launch was checkpointed by an earlier run: start it only if that run never did, and it has no lease
 	Group     string             // of a member of a launch group under the built-in executor: the same for all members that have one executor
 	Beside    resource.Resources // what that executor has for itself
+	Deadline  time.Time          // of a function task with MaxCompletion
 	Renewal   uint64             // of a task with a lease: it counts from when Renew with this Seq was sent. Zero: not known, of one that is recovered
 }
 

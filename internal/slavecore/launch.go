@@ -266,6 +266,9 @@ func (c *Core) startContainer(t *task, recovered bool) {
 	if t.lease != nil {
 		start.Renewal = c.leases.by
 	}
+	if t.info.Function != "" && t.info.MaxCompletion > 0 {
+		start.Deadline = t.at.Add(t.info.MaxCompletion)
+	}
 	start.Group, start.Beside = t.pod()
 	c.emit(start)
 	if t.kill != nil {

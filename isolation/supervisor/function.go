@@ -7,6 +7,9 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
+
+	"github.com/meros-project/meros/internal/timelimit"
 )
 
 // dataDescriptor is where a function task finds its Data.
@@ -30,8 +33,14 @@ func runFunction(name string, funcs Funcs) int {
 		Container: os.Getenv("MEROS_CONTAINER_ID"), Data: data, Sandbox: dir}
 	_ = os.Unsetenv(roleVariable)
 	os.Args = []string{name}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	defer stop()
+	deadline, _ := time.Parse(time.RFC3339Nano, os.Getenv("MEROS_TASK_DEADLINE")) // zero without a limit
+	ctx, stop := timelimit.Context(context.Background(), deadline)
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGTERM)
+	go func() { // ends with the process
+		<-signals
+		stop()
+	}()
 	if err := f(ctx, task); err != nil {
 		fmt.Fprintf(os.Stderr, "function %q: %v\n", name, err)
 		return 1

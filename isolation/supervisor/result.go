@@ -41,6 +41,16 @@ func (t Task) SetResult(data []byte) error {
 	return nil
 }
 
+// ErrResultMissing means that a task called RequireResult and then did not call SetResult.
+var ErrResultMissing = errors.New("the function ended without its result")
+
+// pendingResult stands in the result file from RequireResult until SetResult.
+const pendingResult = "\x00meros: result pending\x00"
+
+// RequireResult makes the task fail if its process exits before the next SetResult, even with
+// status 0, as it does when the function calls os.Exit(0).
+func (t Task) RequireResult() error { return t.SetResult([]byte(pendingResult)) }
+
 // ReadResult returns the result of a container that has ended, or nil if it set none. The task
 // controls the sandbox and the caller may be root, so only a regular file of the sandbox's owner is
 // read, and no link is followed.
@@ -70,6 +80,9 @@ func ReadResult(sandbox, container string) ([]byte, error) {
 	}
 	if len(data) > MaxResult {
 		return nil, fmt.Errorf("%s has %d bytes (allowed: at most %d)", f.Name(), file.Size(), MaxResult)
+	}
+	if string(data) == pendingResult {
+		return nil, ErrResultMissing
 	}
 	return data, nil
 }

@@ -48,7 +48,10 @@ func (c *Core) updated(st *offer.Status) {
 		}
 	default:
 		m.unreachable = time.Time{}
-		m.ran = m.ran || st.State == offer.Running
+		if st.State == offer.Running && !m.ran {
+			m.ran = true
+			c.awaitProof(u)
+		}
 	}
 	m.state = st.State
 	if u.phase == placed && c.allHeard(u) {
@@ -93,11 +96,16 @@ func (c *Core) strange(st *offer.Status) {
 			c.effect(Kill{Task: st.TaskID, Slave: st.SlaveID})
 		}
 		return
+	case st.State == offer.Finished && !st.UUID.IsZero() && s.mayReturn(): // its result is as good as a new one
+		m := s.member
+		c.back(s, st)
+		c.ended(m, st)
+		return
 	case st.State.Terminal():
 		c.unstray(s)
 	case quiet:
 		return
-	case s.member != nil && !s.member.unit.killed && s.member.unit.phase != placed:
+	case s.mayReturn():
 		c.back(s, st)
 		return
 	case st.State != offer.Killing:
@@ -105,6 +113,11 @@ func (c *Core) strange(st *offer.Status) {
 	}
 	o.Placed, o.Group = s.at, s.group
 	c.tell(o)
+}
+
+// mayReturn reports whether no other attempt has taken a stray's place yet.
+func (s *stray) mayReturn() bool {
+	return s.member != nil && !s.member.unit.killed && s.member.unit.phase != placed
 }
 
 func (c *Core) unstray(s *stray) {
@@ -126,7 +139,9 @@ func (c *Core) back(s *stray, st *offer.Status) {
 	c.slaves[m.at.Slave]++
 	m.class.set.count(m, 1)
 	o := m.outcome(Returned)
-	o.Status = *st
+	if o.Status = *st; st.State.Terminal() { // the end is an outcome of its own
+		o.Status = offer.Status{TaskID: st.TaskID, SlaveID: st.SlaveID, State: offer.Running, Time: st.Time}
+	}
 	c.tell(o)
 	c.ring(u)
 }
@@ -149,7 +164,7 @@ func (c *Core) ended(m *member, st *offer.Status) {
 	bad := judge(st) != endedWell
 	// A member may fail because another one was preempted, and be reported first.
 	if u.cause == nil && bad && !m.ending || Preempted(*st) {
-		u.cause = m.status
+		u.cause = m
 	}
 	rest := 0
 	for _, x := range u.members {
@@ -201,55 +216,9 @@ func (c *Core) finished(u *unit) {
 	}
 	after := "it finished"
 	if cause != nil {
-		after = describeStatus(cause)
+		after = describeStatus(cause.status)
 	}
 	c.enqueue(u, until, after)
-}
-
-// again decides whether and when a unit is tried again.
-func (c *Core) again(u *unit) (again bool, until time.Time, why string) {
-	r := &u.retry
-	ran := true
-	for _, m := range u.members {
-		ran = ran && m.ran
-	}
-	verdict := endedWell
-	if u.cause != nil {
-		verdict = judge(u.cause)
-	}
-	switch {
-	case u.killed:
-		return false, until, "it was killed on request"
-	case verdict == endedInvalid:
-		return false, until, "invalid tasks are not retried"
-	case verdict == endedWell && !r.Finished:
-		return false, until, ""
-	case verdict == endedLost && Preempted(*u.cause) && r.Losses != Never:
-		return true, c.rest(u), "it was preempted"
-	case verdict == endedLost:
-		if u.losses++; r.Losses == Never || r.Losses > 0 && u.losses > r.Losses {
-			return false, until, fmt.Sprintf("it was lost for the %s time", ordinal(u.losses))
-		}
-		if ran || notItsFault(u.cause) {
-			return true, c.rest(u), ""
-		}
-		return true, c.fail(u), ""
-	}
-	u.failures++
-	until = c.fail(u)
-	if r.Failures != Forever && u.failures > r.Failures {
-		return false, time.Time{}, fmt.Sprintf("it ended for the %s time", ordinal(u.failures))
-	}
-	return true, until, ""
-}
-
-// notItsFault reports a loss that says nothing about task and slave: the offer was gone.
-func notItsFault(st *offer.Status) bool {
-	switch st.Reason {
-	case offer.ReasonInvalidOffers, offer.ReasonOfferTimeout, offer.ReasonMasterDisconnected:
-		return st.State == offer.Dropped || st.State == offer.Lost
-	}
-	return false
 }
 
 func ordinal(n int) string {
@@ -279,7 +248,10 @@ func (c *Core) kill(ev Killed) {
 		c.refuse(offer.Refuse(offer.ReasonUnknownID, fmt.Sprintf("launcher: id %s: is not that of a task or a group", within(ev.ID))))
 		return
 	}
-	u.killed = true
+	if !u.killed {
+		u.killed, u.killedAt = true, c.now
+	}
+	u.release = u.release || ev.Release
 	if ev.Policy != nil {
 		policy := *ev.Policy
 		u.policy = &policy
@@ -332,6 +304,10 @@ func (c *Core) wake(u *unit) {
 		c.ring(u)
 		return
 	}
+	if c.wakeHistory(u); u.phase == waiting {
+		c.ring(u)
+		return
+	}
 	if !u.killAt.IsZero() && !u.killAt.After(c.now) {
 		c.killAgain(u)
 	}
@@ -340,7 +316,7 @@ func (c *Core) wake(u *unit) {
 		c.askAfter(u)
 	}
 	for _, m := range u.members {
-		if replace := m.patience(c); !m.unreachable.IsZero() && !m.gone && replace != Wait && !m.unreachable.Add(replace).After(c.now) {
+		if at := m.giveUpAt(c); !at.IsZero() && !at.After(c.now) {
 			c.replace(m)
 			return // the unit may be gone
 		}
@@ -386,6 +362,9 @@ func (c *Core) replace(m *member) {
 		c.unstray(oldest)
 	}
 	st := offer.Status{TaskID: m.at.Task, SlaveID: m.at.Slave, State: m.state, UnreachableTime: m.unreachable, Time: c.now}
+	if m.released() {
+		st.State, st.Message = offer.Killed, "its slave does not answer; the task may still run, and is killed when the slave returns"
+	}
 	if u.killed || u.group {
 		c.ended(m, &st)
 		return

@@ -28,6 +28,7 @@ type class struct {
 	given    *grant // what the last task got of a plain slot
 	exact    bool   // the vector does not say everything
 	executor *offer.Executor
+	function string
 	accepted []string // roles whose reservations it may use; none: all
 	resident bool     // it is to be reserved what it gets
 
@@ -52,7 +53,7 @@ func (c *Core) classOf(m *member, set *set) *class {
 		return found
 	}
 	k := &class{key: string(key), refs: 1, role: m.unit.role, policy: t.Policy, set: set, want: t.need(), resident: t.resident(), ports: t.Ports,
-		accepted: t.AcceptedRoles}
+		accepted: t.AcceptedRoles, function: t.function()}
 	k.shape = k.key
 	if t.Set == "" {
 		k.shape = k.key[:len(k.key)-len(set.name)]
@@ -101,7 +102,7 @@ func (c *Core) classKey(m *member, set *set) []byte {
 	}
 	t := &m.task
 	b := append(c.buf[:0], 0, 0, 0, 0, byte(t.Policy))
-	b = text(b, m.unit.role)
+	b = text(text(b, m.unit.role), t.function())
 	b = binary.AppendUvarint(b, uint64(t.Ports))
 	b = binary.AppendUvarint(b, uint64(len(t.Constraints)))
 	for _, con := range t.Constraints {

@@ -49,6 +49,9 @@ type Config struct {
 	// KillStrangers kills the framework's tasks that were neither submitted nor adopted. A launcher
 	// with a store always does. Defaults to false: they are only reported.
 	KillStrangers bool
+	// RetryUnstarted repeats an attempt that certainly never started, even if Retry.Losses is Never.
+	// A launcher with a store always does. Defaults to false: such a task ends as TASK_DROPPED.
+	RetryUnstarted bool
 }
 
 // Validate reports the first field with a value that is not allowed.
@@ -99,7 +102,6 @@ func (cfg Config) withDefaults() Config {
 	if cfg.Policy == 0 {
 		cfg.Policy = Spread
 	}
-	cfg.Unreachable = cfg.Unreachable.withDefaults()
 	for _, f := range []struct {
 		value *time.Duration
 		def   time.Duration

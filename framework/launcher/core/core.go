@@ -35,6 +35,16 @@ type Core struct {
 	slaves   map[offer.SlaveID]int // how many attempts run on each
 	wipes    map[offer.TaskID]*wipe
 
+	endsKept      bool // see Subscribed
+	crashSuspects int  // units that run apart from other warm calls
+
+	records    map[offer.SlaveID]*slaveRecord
+	avoided    []*slaveRecord        // the worst first
+	avoidedIDs []offer.SlaveID       // of these; replaced, never changed
+	avoidUntil time.Time             // the earliest end among them
+	lineages   map[string][]*history // of ended tasks, oldest first
+	bequests   []*history            // the same in one list, with some that were inherited since
+
 	demands demands
 
 	book book
@@ -52,7 +62,8 @@ func New(cfg Config) (*Core, error) {
 	}
 	c := &Core{cfg: cfg.withDefaults(), roles: map[string]*role{}, groups: map[string]*unit{}, tasks: map[offer.TaskID]*member{},
 		attempts: map[offer.TaskID]*member{}, strays: map[offer.TaskID]*stray{}, sets: map[string]*set{}, classes: map[string]*class{}, rules: map[Constraint]*rule{},
-		backoffs: map[string]*backoff{}, slaves: map[offer.SlaveID]int{}, wipes: map[offer.TaskID]*wipe{}}
+		backoffs: map[string]*backoff{}, slaves: map[offer.SlaveID]int{}, wipes: map[offer.TaskID]*wipe{},
+		records: map[offer.SlaveID]*slaveRecord{}, lineages: map[string][]*history{}}
 	options := btree.Options{NoLocks: true}
 	c.lost = btree.NewBTreeGOptions(lessStray, options)
 	c.fading = btree.NewBTreeGOptions(lessBackoff, options)
@@ -77,6 +88,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	c.out = out
 	switch ev := ev.(type) {
 	case Subscribed:
+		c.endsKept = ev.EndsKept
 		c.connected()
 		c.useDemands(ev.Demands)
 	case Disconnected:
@@ -145,6 +157,7 @@ func (c *Core) Deadline() time.Time {
 	sooner(c.book.due)
 	sooner(c.declarationDue())
 	sooner(c.hold.until)
+	sooner(c.avoidUntil)
 	for _, r := range c.order {
 		sooner(r.reviveAt)
 	}
@@ -167,6 +180,7 @@ func (c *Core) due() {
 		c.wake(a.unit)
 	}
 	c.forget()
+	c.expireAvoidance()
 	if c.hold.unit != nil && !c.hold.until.After(c.now) && c.run == nil {
 		c.giveUp()
 	}
@@ -199,6 +213,7 @@ func (c *Core) connected() {
 				add(&m.at, m.task.Task.Lease)
 			}
 		}
+		u.killedAt = c.now
 		c.killAgain(u)
 		c.ring(u)
 	}

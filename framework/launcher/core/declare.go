@@ -47,14 +47,16 @@ func (d *demand) expressible() bool {
 // describeDemand returns a demand as the master gets it.
 func (c *Core) describeDemand(d *demand) offer.Demand {
 	u := d.head
-	out := offer.Demand{ID: d.id, Role: u.role, Gang: u.group, Priority: u.priority, Preempt: u.preempt, MaxDuration: u.maxDuration(),
+	out := offer.Demand{ID: d.id, Role: u.role, Gang: u.group, Priority: u.priority, MaxDuration: u.maxDuration(),
 		Age: min(max(c.now.Sub(d.since), 0), offer.MaxDemandTime)}
-	k := u.first.class
+	// A preference for another slave is no reason to displace the tasks there.
+	out.Preempt = u.preempt && len(u.shunned()) == 0
+	k, avoid := u.first.class, c.avoidList(u)
 	if k.policy == Spread {
 		out.Placement = offer.PlaceSpread
 	}
 	if !u.group {
-		x := k.unit(d.count)
+		x := k.unit(d.count, avoid)
 		k.preferOtherHosts(&x)
 		out.Units = []offer.Unit{x}
 		return out
@@ -63,7 +65,7 @@ func (c *Core) describeDemand(d *demand) offer.Demand {
 		d.shapes = byShape(u.members)
 	}
 	for _, members := range d.shapes {
-		out.Units = append(out.Units, members[0].class.unit(len(members)))
+		out.Units = append(out.Units, members[0].class.unit(len(members), avoid))
 	}
 	return out
 }
@@ -95,8 +97,8 @@ func byShape(members []*member) (shapes [][]*member) {
 
 // unit describes count tasks of the class. Every grant is checked against the rules again, so a
 // rule that has no exact counterpart is described by a weaker one.
-func (k *class) unit(count int) offer.Unit {
-	x := offer.Unit{Resources: k.want, Ports: k.ports, Count: count, Roles: k.accepted}
+func (k *class) unit(count int, avoid []offer.SlaveID) offer.Unit {
+	x := offer.Unit{Resources: k.want, Ports: k.ports, Count: count, Roles: k.accepted, Avoid: avoid, Function: k.function}
 	if k.resident {
 		x.Roles = []string{resource.AnyRole}
 	}

@@ -106,13 +106,14 @@ func (c *Core) useDemands(enabled bool) {
 }
 
 // joinDemand adds a waiting unit to a demand. It joins only the newest demand of its role, which
-// keeps the order of submission, or the one demand of a class with limits.
+// keeps the order of submission, or the one demand of a class with limits. Each function has a
+// newest demand of its own, or else calls of two functions in turn would need a demand each.
 func (c *Core) joinDemand(u *unit) {
 	if !c.demands.enabled {
 		return
 	}
 	r, k := c.roles[u.role], u.first.class
-	d := r.newest
+	d := r.newest[k.function]
 	if k.limited {
 		d = k.demand
 	}
@@ -134,7 +135,7 @@ func (c *Core) joinDemand(u *unit) {
 func interchangeable(a, b *unit) bool {
 	x, y := &a.first, &b.first
 	return !a.group && !b.group && !x.task.resident() && !y.task.resident() && a.priority == b.priority && a.preempt == b.preempt &&
-		x.task.Task.MaxCompletion == y.task.Task.MaxCompletion && x.class.shape == y.class.shape
+		x.task.Task.MaxCompletion == y.task.Task.MaxCompletion && x.class.shape == y.class.shape && slices.Equal(a.shunned(), b.shunned())
 }
 
 func (c *Core) newDemand(r *role, u *unit) *demand {
@@ -142,7 +143,10 @@ func (c *Core) newDemand(r *role, u *unit) *demand {
 	all.serial++
 	d := &demand{id: offer.DemandID(u.id + "#" + strconv.FormatUint(all.serial, 36)), role: r, priority: u.priority, seq: u.seq,
 		serial: all.serial, since: u.submitted}
-	all.byID[d.id], r.newest = d, d
+	if r.newest == nil {
+		r.newest = map[string]*demand{}
+	}
+	all.byID[d.id], r.newest[u.first.class.function] = d, d
 	if k := u.first.class; k.limited && !u.group {
 		d.class, k.demand = k, d
 	}
@@ -183,8 +187,8 @@ func (c *Core) leaveDemand(u *unit) {
 	all.unlist(d)
 	d.wantPlain(false)
 	delete(all.byID, d.id)
-	if d.role.newest == d {
-		d.role.newest = nil
+	if function := u.first.class.function; d.role.newest[function] == d {
+		delete(d.role.newest, function)
 	}
 	if d.class != nil && d.class.demand == d {
 		d.class.demand = nil

@@ -38,6 +38,8 @@ func showDeclare(e Declare) string {
 			add(u.Ports > 0, " ports=%d", u.Ports)
 			add(len(u.Roles) > 0, " roles=%v", u.Roles)
 			add(len(u.Constraints) > 0, " %v", u.Constraints)
+			add(len(u.Avoid) > 0, " avoid=%v", u.Avoid)
+			add(u.Function != "", " function=%s", u.Function)
 			for _, s := range u.Spread {
 				field := map[offer.ConstraintSubject]string{offer.OfAttribute: s.Attribute, offer.OfHostname: "host"}[s.Of]
 				add(true, " per-%s=%d taken=%v", field, s.Max, s.Taken)

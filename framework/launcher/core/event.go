@@ -15,6 +15,9 @@ type (
 	// Subscribed says that the session is subscribed.
 	Subscribed struct {
 		Demands bool // the master plans for demands
+		// EndsKept says that slaves keep this framework's tasks until their ends are acknowledged,
+		// and that no attempt is restored or adopted whose end was acknowledged.
+		EndsKept bool
 	}
 	// Disconnected says that it is not any more, and that all offers are void.
 	Disconnected struct{}
@@ -53,6 +56,9 @@ type (
 	Killed struct {
 		ID     string
 		Policy *offer.KillPolicy // nil: the task's own
+		// Release ends the task as TASK_KILLED without waiting for a slave that is silent, unless it
+		// has a lease. The attempt is killed when the slave returns.
+		Release bool
 	}
 	// Forgiven ends the delay of those that fail together.
 	Forgiven struct{ Backoff string }
@@ -126,6 +132,8 @@ type (
 	Reconcile struct{ Tasks []Ref }
 	// Tell brings an outcome to the user.
 	Tell struct{ Outcome Outcome }
+	// Avoiding says that the slaves that are avoided have changed, and lists them all.
+	Avoiding struct{ Slaves []Avoided }
 	// Refused answers the event before it.
 	Refused struct{ Refusal *offer.Refusal }
 )
@@ -145,6 +153,7 @@ func (Revive) effect()    {}
 func (Kill) effect()      {}
 func (Reconcile) effect() {}
 func (Tell) effect()      {}
+func (Avoiding) effect()  {}
 func (Refused) effect()   {}
 
 // A Kind is the type of an Outcome.

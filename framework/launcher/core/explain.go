@@ -218,5 +218,8 @@ func (c *Core) waitingOf(m *member) Waiting {
 			w.Why = d.status.Message
 		}
 	}
+	if own := u.shunned(); len(own) > 0 && u.phase == waiting {
+		w.Why += fmt.Sprintf("; it has failed on %s, and waits for another slave until %s", own[0], u.history.preferUntil.UTC().Format("15:04:05.000"))
+	}
 	return w
 }

@@ -4,7 +4,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -30,7 +32,11 @@ func (c *Core) accept(s *slot) {
 		c.begun(m)
 		c.tell(m.outcome(Launching))
 		before = append(before, m.furnish(l, s)...)
-		tasks = append(tasks, m.launched(l))
+		t := m.launched(l)
+		if warmcall.Is(&t) {
+			t.Executor = c.worker(m, s)
+		}
+		tasks = append(tasks, t)
 	}
 	refuse := offer.NoFilter
 	if s.demand == "" {
@@ -58,6 +64,9 @@ func (c *Core) collides(u *unit) bool {
 // begin forgets the attempt before.
 func (m *member) begin() {
 	m.state, m.last, m.status, m.heard, m.ran, m.gone, m.ending = offer.Staging, offer.UUID{}, nil, false, false, false, false
+	if h := m.unit.history; h != nil {
+		h.proveAt = time.Time{}
+	}
 	if m.old != nil {
 		m.old.member, m.old = nil, nil
 	}

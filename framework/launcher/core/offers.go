@@ -33,17 +33,19 @@ type slot struct {
 	ordered bool // it is in the run's orders
 	rest         // with what is above, all that most searches look at
 
-	score      int64 // in the run's orders
-	offers     []offer.OfferID
-	demand     offer.DemandID // of a grant, which is in neither the book nor a run
-	host       string
-	address    string
-	attributes []offer.Attribute
-	domain     offer.Domain
-	executors  []offer.ExecutorID
-	homes      []home // reserved for resident tasks, and not in rest
-	cleared    []home // of these, those that are given back
-	launches   []launch
+	score            int64 // in the run's orders
+	offers           []offer.OfferID
+	demand           offer.DemandID // of a grant, which is in neither the book nor a run
+	host             string
+	address          string
+	attributes       []offer.Attribute
+	domain           offer.Domain
+	executors        []offer.ExecutorID
+	build            string
+	workerOf, worker *offer.Executor // the last warm call's executor, as submitted and as launched
+	homes            []home          // reserved for resident tasks, and not in rest
+	cleared          []home          // of these, those that are given back
+	launches         []launch
 }
 
 // A launch is a task with what it gets.
@@ -128,7 +130,8 @@ func outOfService(u *offer.Unavailability, now time.Time) bool {
 }
 
 func newSlot(o *offer.Offer) *slot {
-	return &slot{slotKey: slotKey{o.SlaveID, o.Role}, host: o.Hostname, address: o.Address, attributes: o.Attributes, domain: o.Domain}
+	return &slot{slotKey: slotKey{o.SlaveID, o.Role}, host: o.Hostname, address: o.Address, attributes: o.Attributes, domain: o.Domain,
+		build: o.Build}
 }
 
 // enter adds an offer to the slot of its slave and role.

@@ -31,9 +31,10 @@ const maxTime = 365 * 24 * time.Hour
 // else.
 //
 // A failure is the task's own fault: it exited with a status other than 0, broke a limit, or failed
-// its health check. A loss is not: the task never started, its slave is gone or being drained, or
-// its lease ran out. An invalid task (TASK_ERROR) is never retried. A preempted task is queued again
-// at once and counts as neither, unless Losses is Never.
+// its health check. A loss is not: the task never started, its slave or its supervisor is gone, or
+// its lease ran out. An invalid task (TASK_ERROR) is never retried. Unless Losses is Never, these
+// are retried and count as neither: a preemption, a drain, a slave that lacks the task's function,
+// and the crash of a warm worker that other calls shared. A retry prefers another slave.
 type Retry struct {
 	// Failures is how many failures are followed by another attempt; Forever for all. Defaults to 0: none.
 	Failures int
@@ -89,7 +90,8 @@ func (r Retry) withDefaults() Retry {
 type Unreachable struct {
 	// Replace is how long to wait for the task. With Wait, only its certain end, such as that of its
 	// lease, leads to another attempt. A task with a Lease is always waited for, because the master
-	// reports when the lease and offer.LeaseMargin have passed. Defaults to DefaultReplace.
+	// reports when the lease and offer.LeaseMargin have passed. Defaults to a tenth of the time that
+	// the attempt had run, and DefaultReplace at most; with Retry.Losses Never, to DefaultReplace.
 	Replace time.Duration
 }
 
@@ -98,13 +100,6 @@ func (u *Unreachable) validate(path string) error {
 		return bad(path+".Replace", u.Replace, "must be from 0 to a year, or -1 to wait for ever")
 	}
 	return nil
-}
-
-func (u Unreachable) withDefaults() Unreachable {
-	if u.Replace == 0 {
-		u.Replace = DefaultReplace
-	}
-	return u
 }
 
 // An end is what the end of an attempt means.
@@ -124,7 +119,7 @@ func Preempted(st offer.Status) bool {
 
 // judge tells failures from losses.
 func judge(st *offer.Status) end {
-	if Preempted(*st) {
+	if Preempted(*st) || supervisorLost(st) {
 		return endedLost
 	}
 	switch st.State {

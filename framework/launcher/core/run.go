@@ -214,7 +214,11 @@ func (c *Core) place(f *forest, m *member) bool {
 		return false
 	}
 	c.prepare(k, f)
-	s, got := c.search(f, k)
+	avoid := c.avoidList(m.unit)
+	s, got := c.search(f, k, avoid)
+	if s == nil && c.hunt.avoided && !c.worthWaiting(m) {
+		s, got = c.search(f, k, nil)
+	}
 	if s == nil {
 		return false
 	}

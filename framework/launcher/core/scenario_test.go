@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/internal/testutil/scenario"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -38,14 +39,14 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 	w.t = t
 	var out strings.Builder
 	if d.Cmd == "core" {
-		w.cfg = Config{Gather: -1}
+		w.cfg, w.demands = Config{Gather: -1}, false
 		for _, a := range d.CmdArgs {
 			w.configure(a.Key, strings.Join(a.Vals, ","))
 		}
 		c, err := New(w.cfg)
 		require.NoError(t, err)
 		w.c = c
-		w.step(&out, Subscribed{Demands: w.demands})
+		w.step(&out, Subscribed{Demands: w.demands, EndsKept: w.cfg.RetryUnstarted})
 		return out.String()
 	}
 	switch d.Cmd {
@@ -124,6 +125,8 @@ func (w *world) configure(key, value string) {
 		w.cfg.Retry.Factor = float64(w.number(value))
 	case "demands":
 		w.demands = true
+	case "unstarted":
+		w.cfg.RetryUnstarted = true
 	case "strangers":
 		w.cfg.KillStrangers = true
 	case "roles":
@@ -181,6 +184,13 @@ func (w *world) task(f []string) Task {
 			limit, err := time.ParseDuration(value)
 			require.NoError(w.t, err)
 			t.Task.MaxCompletion = limit
+		case key == "lineage":
+			t.Lineage = value
+		case key == "function":
+			t.Task.Command, t.Task.Function = nil, value
+		case key == "warm":
+			t.Task.Command, t.Task.Data = nil, warmcall.Join(value, nil)
+			t.Task.Executor = &offer.Executor{ID: "worker", Function: warmcall.Worker}
 		case key == "never":
 			t.Retry = &Retry{Losses: Never}
 		default:
@@ -208,6 +218,10 @@ func (w *world) offer(f []string) offer.Offer {
 			for n := range strings.SplitSeq(units, ",") {
 				o.Units = append(o.Units, w.number(n))
 			}
+			continue
+		}
+		if build, is := strings.CutPrefix(a, "build="); is {
+			o.Build = build
 			continue
 		}
 		if a == "maintained" {
@@ -257,7 +271,16 @@ func (w *world) event(out *strings.Builder, d *datadriven.TestData, f []string) 
 		w.uuid++
 		status := offer.Status{TaskID: offer.TaskID(f[0]), State: st, UUID: offer.UUID{w.uuid}, SlaveID: "s"}
 		for _, a := range f[2:] {
-			require.NoError(w.t, status.Reason.UnmarshalText([]byte("REASON_"+a)))
+			switch a {
+			case "by-master":
+				status.UUID = offer.UUID{}
+			case "by-slave":
+				status.Source = offer.SourceSlave
+			case "signal":
+				status.Exit = &offer.Exit{Signal: 9}
+			default:
+				require.NoError(w.t, status.Reason.UnmarshalText([]byte("REASON_"+a)))
+			}
 		}
 		w.step(out, Updated{Status: status})
 	case "explained": // DEMAND STATE MESSAGE...
@@ -265,7 +288,7 @@ func (w *world) event(out *strings.Builder, d *datadriven.TestData, f []string) 
 		require.NoError(w.t, st.State.UnmarshalText([]byte(f[1])))
 		w.step(out, Explained{Statuses: []offer.DemandStatus{st}})
 	case "kill":
-		w.step(out, Killed{ID: f[0]})
+		w.step(out, Killed{ID: f[0], Release: d.HasArg("release")})
 	case "wipe":
 		w.step(out, Abandoned{Task: offer.TaskID(f[0])})
 	case "operated": // OPERATION STATE
@@ -322,7 +345,11 @@ func show(e Effect) string {
 	case Accept:
 		var tasks []string
 		for _, t := range e.Tasks {
-			tasks = append(tasks, fmt.Sprintf("%s(%s)", t.ID, t.Resources))
+			text := fmt.Sprintf("%s(%s)", t.ID, t.Resources)
+			if t.Executor != nil {
+				text += " in " + string(t.Executor.ID)
+			}
+			tasks = append(tasks, text)
 		}
 		var before strings.Builder
 		for _, b := range e.Before {
@@ -336,6 +363,15 @@ func show(e Effect) string {
 		return fmt.Sprintf("decline %v for %v", e.Offers, e.Refuse)
 	case Declare:
 		return showDeclare(e)
+	case Avoiding:
+		s := "avoiding"
+		for _, a := range e.Slaves {
+			s += fmt.Sprintf(" %s until %s: %s", a.Slave, a.Until.Format("15:04:05"), a.Why)
+		}
+		if len(e.Slaves) == 0 {
+			s += " no slave"
+		}
+		return s
 	case Suppress:
 		return "suppress " + e.Role
 	case Revive:

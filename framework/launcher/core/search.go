@@ -1,5 +1,11 @@
 package core
 
+import (
+	"slices"
+
+	"github.com/meros-project/meros/offer"
+)
+
 // enough is how many slots without a task of the set are compared by what is left of them.
 const enough = 4
 
@@ -9,6 +15,9 @@ type hunt struct {
 	f      *forest
 	k      *class
 	driven bool // by the values of the driver's field, which need not be looked at again
+
+	avoid   []offer.SlaveID
+	avoided bool // a slot was passed over for that
 
 	best     *slot
 	got      *grant
@@ -22,12 +31,13 @@ type hunt struct {
 }
 
 // search finds the slot that the policy wants, or notes why there is none.
-func (c *Core) search(f *forest, k *class) (*slot, *grant) {
+func (c *Core) search(f *forest, k *class, avoid []offer.SlaveID) (*slot, *grant) {
 	x := &c.hunt // used again and again: it is large
 	for i := range k.rules {
 		x.rejected[i], x.example[i] = 0, nil
 	}
 	x.c, x.f, x.k, x.driven, x.best, x.got = c, f, k, false, nil, nil
+	x.avoid, x.avoided = avoid, false
 	x.count, x.score, x.looked, x.good, x.unfit = 0, 0, 0, 0, 0
 	if k.policy != Spread {
 		f.orders(c)
@@ -54,7 +64,9 @@ func (x *hunt) ordered(f *forest) { x.inOrder(f.used.Ascend) }
 
 func (x *hunt) done() (*slot, *grant) {
 	if x.best == nil {
-		x.k.failAfter(x)
+		if !x.avoided { // other tasks of the class may take that slot
+			x.k.failAfter(x)
+		}
 		return nil, nil
 	}
 	if !x.k.exact {
@@ -88,6 +100,10 @@ func (x *hunt) inOrder(ascend func(pivot *slot, visit func(*slot) bool)) (all bo
 
 // accepts looks at a slot that is large enough: the constraints, and what amounts do not say.
 func (x *hunt) accepts(s *slot) bool {
+	if slices.Contains(x.avoid, s.slave) {
+		x.avoided = true
+		return false
+	}
 	k := x.k
 	x.looked++
 	for i, r := range k.rules {

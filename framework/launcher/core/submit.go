@@ -94,6 +94,7 @@ func (c *Core) restore(ev Restored) {
 		c.resume(u, ev.At, offer.Staging)
 		return
 	}
+	c.inherit(u)
 	until := c.rest(u)
 	if ev.NotBefore.After(until) {
 		until = ev.NotBefore
@@ -246,6 +247,10 @@ func (c *Core) unit(id string, group bool, tasks []Task, priority int, key strin
 // drop forgets a unit that has ended.
 func (c *Core) drop(u *unit) {
 	c.dequeue(u)
+	c.bequeath(u)
+	if u.suspect {
+		c.crashSuspects--
+	}
 	if c.hold.unit == u {
 		c.letGo()
 	}

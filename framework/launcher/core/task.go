@@ -24,6 +24,8 @@ const (
 	MaxAcceptedRoles = 32
 	// MaxConstraints is how many constraints a task may have.
 	MaxConstraints = 32
+	// MaxLineage is the longest Task.Lineage, in bytes.
+	MaxLineage = 1024
 )
 
 // A Policy chooses among the slaves that could take a task.
@@ -86,6 +88,11 @@ type Task struct {
 	// Backoff names tasks that share one retry delay, such as the instances of one version. Defaults
 	// to a delay of the task's own.
 	Backoff string
+	// Lineage names tasks that do the same work, for programs that retry by submitting a new task.
+	// After a failure, the next task of the lineage counts as its retry: it prefers another slave,
+	// and its success counts against the slave of the failure. A group has that of its first
+	// member. Defaults to none.
+	Lineage string
 	// Retry defaults to the configured one.
 	Retry *Retry
 	// Unreachable defaults to the configured one.
@@ -231,6 +238,8 @@ func (t *Task) validate(path string, cfg Config, known map[Constraint]*rule) err
 		return bad(path+".Ports", t.Ports, fmt.Sprintf("must be 0 to %d", MaxPorts))
 	case len(t.Set) > offer.MaxID || strings.HasPrefix(t.Set, "\x00"):
 		return bad(path+".Set", within(t.Set), fmt.Sprintf("must have at most %d bytes, of which the first is not zero", offer.MaxID))
+	case len(t.Lineage) > MaxLineage:
+		return bad(path+".Lineage", within(t.Lineage), fmt.Sprintf("must have at most %d bytes", MaxLineage))
 	case len(t.Constraints) > MaxConstraints:
 		return bad(path+".Constraints", fmt.Sprintf("of %d", len(t.Constraints)), fmt.Sprintf("must be at most %d", MaxConstraints))
 	}

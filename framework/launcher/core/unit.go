@@ -41,8 +41,12 @@ type unit struct {
 	since    time.Time // it waits or rests
 	until    time.Time // it rests
 	after    string    // what it rests after
-	cause    *offer.Status
+	cause    *member   // whose end ends the attempt; nil if all have finished
+	history  *history
+	suspect  bool // of having crashed a warm worker
 	killed   bool
+	release  bool      // see Killed
+	killedAt time.Time // or subscribed since
 	policy   *offer.KillPolicy
 	held     string // why it has not all its offers
 	alarm    time.Time
@@ -65,6 +69,7 @@ type member struct {
 	state       offer.State
 	heard       bool
 	ran         bool
+	alone       bool          // it has a warm worker to itself
 	gone        bool          // the attempt has ended
 	ending      bool          // it was asked to end because another member has
 	settled     bool          // it is certain that the volumes of a resident task were made, on task.Home; if that is empty, they are to be
@@ -147,11 +152,10 @@ func (c *Core) ring(u *unit) {
 		sooner(u.killAt)
 		sooner(u.silentAt)
 		for _, m := range u.members {
-			if replace := m.patience(c); !m.unreachable.IsZero() && !m.gone && replace != Wait {
-				sooner(m.unreachable.Add(replace))
-			}
+			sooner(m.giveUpAt(c))
 		}
 	}
+	sooner(u.historyDue())
 	if at.Equal(u.alarm) {
 		return
 	}
@@ -161,25 +165,6 @@ func (c *Core) ring(u *unit) {
 	if u.alarm = at; !at.IsZero() {
 		c.alarms.Load(u.due()) // most come in their order
 	}
-}
-
-// patience is how long a member is waited for that is unreachable. With a lease it is the master who says when it is gone for sure, if it knows the
-// slave; a slave that no master knows gets no new leases.
-func (m *member) patience(c *Core) time.Duration {
-	if m.task.resident() {
-		return Wait
-	}
-	replace := c.cfg.Unreachable.Replace
-	if m.task.Unreachable != nil {
-		replace = m.task.Unreachable.withDefaults().Replace
-	}
-	if lease := m.task.Task.Lease; lease > 0 && replace != Wait {
-		if m.state == offer.Unreachable {
-			return Wait
-		}
-		return max(replace, lease+offer.LeaseMargin(lease))
-	}
-	return replace
 }
 
 // enqueue has a unit wait for offers, or rest before.
@@ -199,6 +184,7 @@ func (c *Core) markWaiting(u *unit) {
 	c.queue.Load(u.turn()) // most come in their order
 	c.roles[u.role].ready(1)
 	c.joinDemand(u)
+	c.beginPreference(u)
 }
 
 // markPlaced takes a unit whose members all have a slave out of the queue.

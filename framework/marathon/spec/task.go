@@ -133,7 +133,8 @@ func (a *App) Task(id string, secrets map[string][]byte) core.Task {
 			anywhere++
 		}
 	}
-	return core.Task{Task: t, Volumes: a.Persistent(), Role: a.Role, AcceptedRoles: a.AcceptedResourceRoles, Ports: anywhere, Set: a.ID, Constraints: a.Rules(), Retry: &core.Retry{Losses: core.Never},
+	return core.Task{Task: t, Volumes: a.Persistent(), Role: a.Role, AcceptedRoles: a.AcceptedResourceRoles, Ports: anywhere, Set: a.ID, Constraints: a.Rules(),
+		Lineage: a.ID + "@" + a.Version.String(), Retry: &core.Retry{Losses: core.Never},
 		Unreachable: &core.Unreachable{Replace: core.Wait}}
 }
 

@@ -1,0 +1,30 @@
+// Package warmcall defines how a warm function call is written as a task. Package task makes and
+// runs such tasks, and the launcher's core chooses their worker processes.
+package warmcall
+
+import (
+	"bytes"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// Worker is the function that a worker process runs, as offer.Executor.Function.
+const Worker = "meros.worker"
+
+// Is reports whether a task is a warm call. A worker that was given resources of its own is an
+// ordinary executor: another copy of it would need more of them.
+func Is(t *offer.Task) bool {
+	return t.Executor != nil && t.Executor.Function == Worker && t.Executor.Resources.Empty()
+}
+
+// Join makes the Data of a call: the function's name, a line break and the input.
+func Join(name string, input []byte) []byte {
+	data := make([]byte, 0, len(name)+1+len(input))
+	return append(append(append(data, name...), '\n'), input...)
+}
+
+// Split undoes Join.
+func Split(data []byte) (name, input []byte) {
+	name, input, _ = bytes.Cut(data, []byte{'\n'})
+	return name, input
+}

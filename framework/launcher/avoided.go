@@ -1,0 +1,32 @@
+package launcher
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
+)
+
+// An Avoided is a Slave that gets no tasks that another one could run, Until a time and for the
+// reason in Why. See [core.Avoided].
+type Avoided = core.Avoided
+
+// Avoided returns the slaves where tasks fail that then succeed elsewhere, the worst first. The
+// master lists them among the cluster's problems. A stand-by instance knows of none.
+func (l *Launcher) Avoided() []Avoided {
+	l = l.current()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.core.Avoided()
+}
+
+func (l *Launcher) reportAvoided(slaves []Avoided) {
+	var problems []offer.Problem
+	for _, a := range slaves {
+		problems = append(problems, offer.Problem{Kind: "slave", Subject: string(a.Slave), Since: a.Since,
+			Message: fmt.Sprintf("(%s) is avoided until %s: %s", a.Hostname, a.Until.UTC().Format(time.TimeOnly+" MST"), a.Why)})
+	}
+	l.log.Warn("the set of avoided slaves has changed", "slaves", problems)
+	l.note("report problems", l.session.SetProblems("launcher", problems))
+}

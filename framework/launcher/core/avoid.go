@@ -1,0 +1,178 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
+
+const (
+	// avoidAfter is how many tasks must fail on a slave and then succeed elsewhere, with no success
+	// on that slave in between.
+	avoidAfter = 2
+	// A slave is avoided for avoidFirst. If its next task fails too, the time doubles.
+	avoidFirst = 30 * time.Second
+	avoidMax   = 10 * time.Minute
+	// forgetFailures is how long a slave's record outlasts its last failure and its avoidance.
+	forgetFailures = 10 * time.Minute
+	maxRecords     = 16_384
+	maxAvoided     = offer.MaxAvoided - maxSetbacks
+)
+
+// An Avoided is a slave that gets no tasks that another slave could run.
+type Avoided struct {
+	Slave    offer.SlaveID
+	Hostname string
+	// Since is its first failure. At Until it gets tasks again.
+	Since, Until time.Time
+	// Why is one sentence, with the last failure.
+	Why string
+}
+
+// A slaveRecord is the failures on a slave since its last success.
+type slaveRecord struct {
+	Avoided
+	last    time.Time
+	example string        // the last failure
+	strikes int           // tasks that then succeeded elsewhere
+	backoff time.Duration // of the last avoidance; zero: it was never avoided
+}
+
+func (r *slaveRecord) stale(now time.Time) bool {
+	return now.Sub(r.last) > forgetFailures && now.Sub(r.Until) > forgetFailures
+}
+
+// Avoided returns the slaves that are avoided now, the worst first.
+func (c *Core) Avoided() []Avoided {
+	var out []Avoided
+	for _, r := range c.avoided {
+		out = append(out, r.Avoided)
+	}
+	return out
+}
+
+// failedOn notes a failure that may be the slave's fault.
+func (c *Core) failedOn(m *member) {
+	id := m.at.Slave
+	if id == "" || m.task.resident() {
+		return
+	}
+	r := c.records[id]
+	if r == nil || r.stale(c.now) {
+		if len(c.records) >= maxRecords {
+			maps.DeleteFunc(c.records, func(_ offer.SlaveID, r *slaveRecord) bool { return !r.Until.After(c.now) })
+		}
+		r = &slaveRecord{Avoided: Avoided{Slave: id, Hostname: m.at.Hostname, Since: c.now}}
+		c.records[id] = r
+	}
+	r.last, r.example = c.now, fmt.Sprintf("%s (%s)", within(string(m.at.Task)), describeStatus(m.status))
+	if r.backoff > 0 && !m.at.Launched.Before(r.Until) { // it was given another chance
+		c.avoid(r)
+	}
+	c.setBack(m, r)
+}
+
+// succeeded clears the slaves of a unit's attempt, and blames those where it failed before.
+func (c *Core) succeeded(u *unit) {
+	if len(c.records) > 0 {
+		for _, m := range u.members {
+			// An attempt from before the failures says nothing about the slave's present state.
+			if r := c.records[m.at.Slave]; r != nil && !m.at.Launched.Before(r.Since) {
+				delete(c.records, r.Slave)
+				c.stopAvoiding(func(x *slaveRecord) bool { return x == r })
+			}
+		}
+	}
+	if u.history == nil {
+		return
+	}
+	for _, s := range u.history.setbacks {
+		if r := s.record; r != nil && c.records[s.slave] == r && !r.stale(c.now) {
+			if r.strikes++; r.strikes >= avoidAfter && r.backoff == 0 {
+				c.avoid(r)
+			}
+		}
+	}
+	u.history = nil
+}
+
+func (c *Core) avoid(r *slaveRecord) {
+	if len(c.avoided) >= maxAvoided || slices.Contains(c.avoided, r) {
+		return
+	}
+	r.backoff = min(max(2*r.backoff, avoidFirst), avoidMax)
+	r.Until = c.now.Add(r.backoff)
+	r.Why = fmt.Sprintf("%d tasks failed there and then succeeded elsewhere; the last failure was %s", r.strikes, r.example)
+	c.avoided = append(c.avoided, r)
+	slices.SortStableFunc(c.avoided, func(a, b *slaveRecord) int { return cmp.Compare(b.backoff, a.backoff) })
+	c.avoidedChanged()
+}
+
+func (c *Core) stopAvoiding(which func(*slaveRecord) bool) {
+	n := len(c.avoided)
+	if c.avoided = slices.DeleteFunc(c.avoided, which); len(c.avoided) < n {
+		c.avoidedChanged()
+	}
+}
+
+// expireAvoidance gives slaves whose time is over another chance.
+func (c *Core) expireAvoidance() {
+	if !c.avoidUntil.IsZero() && !c.avoidUntil.After(c.now) {
+		c.stopAvoiding(func(r *slaveRecord) bool { return !r.Until.After(c.now) })
+	}
+}
+
+func (c *Core) avoidedChanged() {
+	c.avoidUntil, c.avoidedIDs = time.Time{}, nil
+	for _, r := range c.avoided {
+		c.avoidedIDs = append(c.avoidedIDs, r.Slave)
+		if c.avoidUntil.IsZero() || r.Until.Before(c.avoidUntil) {
+			c.avoidUntil = r.Until
+		}
+	}
+	c.demands.declared.Scan(func(d *demand) bool { c.demands.touch(d); return true })
+	for _, r := range c.order {
+		r.changed()
+	}
+	c.effect(Avoiding{c.Avoided()})
+}
+
+// avoidList returns the slaves that a unit should not go to, in the order of offer.Unit.Avoid.
+func (c *Core) avoidList(u *unit) []offer.SlaveID {
+	own := u.shunned()
+	if len(own) == 0 {
+		return c.avoidedIDs
+	}
+	var list []offer.SlaveID
+	for _, s := range u.history.setbacks {
+		if s.record == nil { // it lacks the function, so even an avoided slave is better
+			list = append(list, s.slave)
+		}
+	}
+	for _, id := range slices.Concat(c.avoidedIDs, own) {
+		if !slices.Contains(list, id) {
+			list = append(list, id)
+		}
+	}
+	return list
+}
+
+// worthWaiting reports whether a unit should pass up plain offers that are all of slaves to avoid.
+// Without the master's plan, the only sign of another slave is that tasks run there.
+func (c *Core) worthWaiting(m *member) bool {
+	u := m.unit
+	if d := u.demand; d != nil && d.declared && !d.plain {
+		return true
+	}
+	own, others := u.shunned(), len(c.slaves)
+	for _, id := range own {
+		if c.slaves[id] > 0 {
+			others--
+		}
+	}
+	return len(own) > 0 && others > 0 && len(m.class.rules) == 0 && !u.group
+}

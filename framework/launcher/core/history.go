@@ -1,0 +1,187 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
+
+const (
+	// A retry waits preferFirst for another slave, and ten times as long after each further
+	// failure on the same one, up to preferMax. The limit matters when the others stay full.
+	preferFirst = 2 * time.Second
+	preferMax   = 5 * time.Minute
+	// maxSetbacks bounds the slaves that one task remembers.
+	maxSetbacks = 16
+	// An attempt counts as a success when it has run for proveAfter, and twice as long as those
+	// that failed. Services never finish.
+	proveAfter = 10 * time.Second
+	// A history waits for the next task of its lineage for inheritWithin, among maxBequests at most.
+	inheritWithin = time.Hour
+	maxBequests   = 10_000
+)
+
+// A history is where the earlier attempts of a unit have failed. Most units have none.
+type history struct {
+	setbacks []setback     // the worst first
+	longest  time.Duration // that a failed attempt ran
+	last     time.Time     // of the last failure
+	refusals int           // for lack of the function, by slaves that had refused before
+
+	shunned     []offer.SlaveID // by the next attempt; nil once it has waited for long enough
+	patience    time.Duration   // how long that is
+	preferUntil time.Time       // set when it begins to wait
+	proveAt     time.Time       // when the running attempt counts as a success
+
+	lineage string // while it waits in Core.lineages
+}
+
+// A setback is the failures of one unit on one slave.
+type setback struct {
+	slave  offer.SlaveID
+	count  int
+	record *slaveRecord // nil if the slave only lacked the function
+}
+
+// shunned returns the slaves that the unit's next attempt should not go to.
+func (u *unit) shunned() []offer.SlaveID {
+	if u.history == nil {
+		return nil
+	}
+	return u.history.shunned
+}
+
+// setBack notes that an attempt has failed on its slave. It reports whether that slave is a new one
+// for the unit, as far as it can remember.
+func (c *Core) setBack(m *member, record *slaveRecord) (fresh bool) {
+	u := m.unit
+	if u.history == nil || c.now.Sub(u.history.last) > forgetFailures { // rare crashes do not add up
+		u.history = &history{}
+	}
+	h, entry := u.history, setback{slave: m.at.Slave, count: 1, record: record}
+	if i := slices.IndexFunc(h.setbacks, func(s setback) bool { return s.slave == entry.slave }); i >= 0 {
+		entry.count += h.setbacks[i].count
+		h.setbacks = slices.Delete(h.setbacks, i, i+1)
+	} else if fresh = len(h.setbacks) < maxSetbacks; !fresh {
+		h.setbacks = h.setbacks[:maxSetbacks-1]
+	}
+	at := 0
+	for at < len(h.setbacks) && h.setbacks[at].count > entry.count {
+		at++
+	}
+	h.setbacks = slices.Insert(h.setbacks, at, entry)
+	h.last, h.patience = c.now, preferFirst
+	for n := 1; n < entry.count && h.patience < preferMax; n++ {
+		h.patience = min(10*h.patience, preferMax)
+	}
+	if !m.at.Launched.IsZero() {
+		h.longest = max(h.longest, min(c.now.Sub(m.at.Launched), maxTime))
+	}
+	h.shunned, h.preferUntil = nil, time.Time{}
+	for _, s := range h.setbacks {
+		h.shunned = append(h.shunned, s.slave)
+	}
+	return fresh
+}
+
+// beginPreference starts the time for which a unit that joins the queue waits for another slave.
+func (c *Core) beginPreference(u *unit) {
+	if h := u.history; h != nil && h.shunned != nil {
+		if h.preferUntil.IsZero() {
+			h.preferUntil = c.now.Add(h.patience)
+		}
+		c.ring(u)
+	}
+}
+
+// historyDue is when wakeHistory has something to do; zero means never.
+func (u *unit) historyDue() time.Time {
+	switch h := u.history; {
+	case h != nil && u.phase == waiting && h.shunned != nil:
+		return h.preferUntil
+	case h != nil && u.phase == placed:
+		return h.proveAt
+	}
+	return time.Time{}
+}
+
+func (c *Core) wakeHistory(u *unit) {
+	if at := u.historyDue(); at.IsZero() || at.After(c.now) {
+		return
+	}
+	if u.phase == placed {
+		u.history.proveAt = time.Time{}
+		if !slices.ContainsFunc(u.members, func(m *member) bool { return m.state != offer.Running }) {
+			c.succeeded(u)
+		}
+		return
+	}
+	// Other tasks find out whether a slave that is known to be bad has recovered.
+	h, bad := u.history, []offer.SlaveID(nil)
+	for _, s := range h.setbacks {
+		if r := s.record; r != nil && r.backoff > 0 && c.records[s.slave] == r && !r.stale(c.now) {
+			bad = append(bad, s.slave)
+		}
+	}
+	h.preferUntil = c.now.Add(avoidFirst)
+	if !slices.Equal(bad, h.shunned) {
+		c.leaveDemand(u)
+		h.shunned = bad
+		c.joinDemand(u)
+		c.roles[u.role].changed()
+	}
+}
+
+// awaitProof follows the start of an attempt.
+func (c *Core) awaitProof(u *unit) {
+	if h := u.history; h != nil {
+		h.proveAt, h.preferUntil = c.now.Add(max(proveAfter, 2*h.longest)), time.Time{}
+	}
+}
+
+// bequeath keeps the history of a task that has ended for the next task of its lineage.
+func (c *Core) bequeath(u *unit) {
+	h, lineage := u.history, u.first.task.Lineage
+	if h == nil || lineage == "" {
+		return
+	}
+	h.lineage, h.proveAt = lineage, time.Time{}
+	c.lineages[lineage], c.bequests = append(c.lineages[lineage], h), append(c.bequests, h)
+	for len(c.bequests) > maxBequests || c.now.Sub(c.bequests[0].last) > inheritWithin {
+		oldest := c.bequests[0]
+		c.bequests[0], c.bequests = nil, c.bequests[1:]
+		if list := c.lineages[oldest.lineage]; len(list) > 0 && list[0] == oldest {
+			c.takeBequest(oldest.lineage)
+		}
+		if len(c.bequests) == 0 {
+			return
+		}
+	}
+}
+
+func (c *Core) takeBequest(lineage string) *history {
+	list := c.lineages[lineage]
+	if len(list) == 0 {
+		return nil
+	}
+	if c.lineages[lineage] = list[1:]; len(list) == 1 {
+		delete(c.lineages, lineage)
+	}
+	return list[0]
+}
+
+// inherit makes a new task the retry of an earlier one of its lineage.
+func (c *Core) inherit(u *unit) {
+	lineage := u.first.task.Lineage
+	if lineage == "" {
+		return
+	}
+	for h := c.takeBequest(lineage); h != nil; h = c.takeBequest(lineage) {
+		if c.now.Sub(h.last) <= inheritWithin {
+			own := *h // h stays in c.bequests
+			u.history = &own
+			return
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// maxRefusals is how often a call returns, free of charge, to slaves that lack its function. That
+// bridges a deploy, and then reports a function that no slave has.
+const maxRefusals = 5
+
+// again decides whether and when a unit is tried again, and whose fault the end of its attempt was.
+func (c *Core) again(u *unit) (again bool, until time.Time, why string) {
+	r, m := &u.retry, u.cause
+	verdict := endedWell
+	if m != nil {
+		verdict = judge(m.status)
+	}
+	switch {
+	case u.killed:
+		return false, until, "it was killed on request"
+	case verdict == endedInvalid:
+		return false, until, "invalid tasks are not retried"
+	case verdict == endedLost:
+		return c.afterLoss(u)
+	case verdict == endedWell && !r.Finished:
+		c.succeeded(u)
+		return false, until, ""
+	case verdict == endedWell:
+	case m.status.Reason == offer.ReasonFunctionUnknown:
+		fresh := c.setBack(m, nil)
+		if r.Losses == Never && (u.group || !c.cfg.RetryUnstarted) {
+			break
+		}
+		const lacks = "its slave lacks the function"
+		if fresh {
+			return true, c.rest(u), lacks
+		}
+		if u.history.refusals++; u.history.refusals <= maxRefusals {
+			return true, c.fail(u), lacks
+		}
+	case m.sharedCrash():
+		if c.isolate(u); r.Losses != Never {
+			return true, c.rest(u), "its worker crashed, perhaps because of another call"
+		}
+	default:
+		if m.workerDied(offer.ReasonMaxCompletionTimeReached) { // it has ignored its timeout
+			c.isolate(u)
+		}
+		c.failedOn(m)
+	}
+	u.failures++
+	until = c.fail(u)
+	if r.Failures != Forever && u.failures > r.Failures {
+		return false, time.Time{}, fmt.Sprintf("it ended for the %s time", ordinal(u.failures))
+	}
+	return true, until, ""
+}
+
+func (c *Core) afterLoss(u *unit) (again bool, until time.Time, why string) {
+	r, st := &u.retry, u.cause.status
+	ran := !slices.ContainsFunc(u.members, func(m *member) bool { return !m.ran })
+	unstarted := c.cfg.RetryUnstarted && !slices.ContainsFunc(u.members, func(m *member) bool { return !c.unstarted(m) })
+	if supervisorLost(st) {
+		c.failedOn(u.cause)
+	}
+	switch {
+	case r.Losses != Never && Preempted(*st):
+		return true, c.rest(u), "it was preempted"
+	case r.Losses != Never && st.Reason == offer.ReasonSlaveDraining && ran:
+		return true, c.rest(u), "its slave was drained"
+	case unstarted && (notItsFault(st) || st.Reason == offer.ReasonReconciliation):
+		return true, c.rest(u), "it was never started"
+	case unstarted && r.Losses == Never, r.Losses != Never && st.Reason == offer.ReasonSlaveDraining:
+		return true, c.fail(u), "its slave did not start it"
+	}
+	if u.losses++; r.Losses == Never || r.Losses > 0 && u.losses > r.Losses {
+		return false, until, fmt.Sprintf("it was lost for the %s time", ordinal(u.losses))
+	}
+	if ran && !supervisorLost(st) || notItsFault(st) { // a task may be what kills its supervisor
+		return true, c.rest(u), ""
+	}
+	return true, c.fail(u), ""
+}
+
+// notItsFault reports a loss that says nothing about task and slave: the offer or the launch expired.
+func notItsFault(st *offer.Status) bool {
+	switch st.Reason {
+	case offer.ReasonInvalidOffers, offer.ReasonOfferTimeout, offer.ReasonMasterDisconnected:
+		return st.State == offer.Dropped || st.State == offer.Lost
+	case offer.ReasonSlaveDisconnected:
+		return st.State == offer.Dropped
+	}
+	return false
+}
+
+// supervisorLost reports a task whose supervisor ended without a result. Older slaves call that
+// TASK_FAILED.
+func supervisorLost(st *offer.Status) bool {
+	return (st.State == offer.Gone || st.State == offer.Failed) && st.Reason == offer.ReasonExecutorTerminated && st.Exit == nil &&
+		st.Source == offer.SourceSlave
+}
+
+// unstarted reports whether an attempt that has ended certainly never ran.
+//
+// A master says TASK_GONE, and no more, of a task that its registered slave does not have. A slave
+// keeps a task until its end is acknowledged, so if no end was, the launch never arrived. The
+// exception is a task whose lease is over, which the master acknowledges; half of the lease leaves
+// room for clocks that differ.
+func (c *Core) unstarted(m *member) bool {
+	st, lease := m.status, m.task.Task.Lease
+	if m.ran || st.State == offer.Dropped {
+		return !m.ran
+	}
+	return c.endsKept && st.State == offer.Gone && st.Reason == offer.ReasonReconciliation && st.UUID.IsZero() && st.Message == "" &&
+		(lease == 0 || c.now.Sub(m.at.Launched).Abs() < lease/2)
+}

@@ -1,0 +1,25 @@
+// Package timelimit makes the context of a function task.
+package timelimit
+
+import (
+	"context"
+	"time"
+)
+
+// skew is how much earlier than the deadline a slave's stop signal for that deadline may arrive.
+const skew = 10 * time.Millisecond
+
+// Context returns a context that ends at the deadline, unless that is zero, or when stop is called.
+// A slave asks a task to stop at its deadline, too. Stop lets the deadline win that race, so that a
+// function can tell a timeout from a cancellation by the context's error.
+func Context(parent context.Context, deadline time.Time) (ctx context.Context, stop context.CancelFunc) {
+	if deadline.IsZero() {
+		return context.WithCancel(parent)
+	}
+	ctx, cancel := context.WithDeadline(parent, deadline)
+	return ctx, func() {
+		if time.Until(deadline) > skew {
+			cancel()
+		}
+	}
+}

@@ -1,0 +1,28 @@
+package slave
+
+import (
+	"slices"
+
+	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/isolation/supervisor"
+)
+
+// program describes the host program's functions and build to the master.
+func (s *Slave) program() *message.Program {
+	if !supervisor.Entered() { // a runtime of the user's own may have any function
+		return nil
+	}
+	p := &message.Program{Functions: supervisor.Functions()}
+	if len(p.Functions) == 0 {
+		return p
+	}
+	var err error
+	if p.Build, err = supervisor.Build(); err != nil {
+		s.cfg.Logger.Warn("failed to identify the program's build; warm workers may keep running old code after a deploy", "err", err)
+	}
+	tooLong := func(name string) bool { return len(name) > message.MaxFunctionBytes }
+	if len(p.Functions) > message.MaxFunctions || slices.ContainsFunc(p.Functions, tooLong) {
+		p.Functions, p.Unlisted = nil, true
+	}
+	return p
+}
