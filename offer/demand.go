@@ -47,7 +47,8 @@ const (
 // forgets a demand whose counts reach zero. Declining a grant keeps the units waiting and keeps
 // that slave from this demand for the time of the Filter.
 //
-// Demands are soft state. The master forgets them when the framework's connection ends.
+// Demands are soft state. The master forgets them when the framework's connection ends, but keeps
+// their planned starts for two minutes, for equal demands that are declared again.
 type Demand struct {
 	ID    DemandID
 	Role  string // one of the framework's; empty means its first
@@ -68,6 +69,36 @@ type Demand struct {
 	Age time.Duration
 	// Placement chooses among the slaves that fit.
 	Placement Placement
+	// KillGrace is the longest KillPolicy.Grace of the tasks. Backfill adds it to MaxDuration, and
+	// shortens a longer grace of a backfilled task as far as a plan needs.
+	KillGrace time.Duration
+	// Endless says that the tasks are services; see Task.Endless.
+	Endless bool
+	// Colocate places all units of a gang on slaves that agree in each of these subjects, such as on
+	// any one rack. Older masters ignore it.
+	Colocate []Topology
+}
+
+// A Topology names what slaves may have in common: a host name, a zone, a region or an attribute.
+type Topology struct {
+	Of        ConstraintSubject
+	Attribute string // the name, OfAttribute only
+}
+
+// TimeLimits bound the MaxCompletion of a role's tasks, except for services. Zero sets no bound.
+type TimeLimits struct {
+	// Default is given to tasks without a limit. If it is zero, they get Max.
+	Default time.Duration `json:"default,omitempty"`
+	// Max refuses tasks with a longer limit.
+	Max time.Duration `json:"max,omitempty"`
+}
+
+// ForUnlimited returns the limit that a task without one gets, or zero.
+func (l TimeLimits) ForUnlimited() time.Duration {
+	if l.Default == 0 || l.Max > 0 && l.Max < l.Default {
+		return l.Max
+	}
+	return l.Default
 }
 
 // Count returns the sum of the counts of all units.
@@ -224,14 +255,17 @@ func (s *DemandState) UnmarshalText(b []byte) error {
 type DemandStatus struct {
 	ID    DemandID
 	State DemandState
-	// Position is the place in the cluster's queue, from 1; zero if the demand is not queued.
+	// Position is the place of the next unit in the cluster's queue, from 1; zero if the demand is not
+	// queued. It counts tasks, and assumes that roles take turns by their weights.
 	Position int
+	// LastPosition is the place of the last waiting unit. Older masters leave it zero.
+	LastPosition int
 	// Waiting is the number of units that are not granted.
 	Waiting int
 	// Lacks is how much more would have to be free for the next unit, or for the whole gang.
 	Lacks resource.Quantities
-	// Start is the planned start, by the master's clock; zero without a plan, or if the plan
-	// waits for tasks that have no MaxCompletion.
+	// Start is the latest start of the gang or the next unit, by the master's clock; zero without a
+	// plan, or if the plan can promise none, as when it waits for tasks that have no MaxCompletion.
 	Start time.Time
 	// Slaves are those of the plan, and Victims the tasks that are being preempted or, if the
 	// state is not DemandPreempting, would have to be. Both are cut at MaxStatusItems.
@@ -259,6 +293,9 @@ type Victim struct {
 // SizeOfDemand estimates a demand, see SizeOfTask. A pattern counts as what it takes compiled.
 func SizeOfDemand(d *Demand) int {
 	n := 96 + len(d.ID) + len(d.Role)
+	for _, t := range d.Colocate {
+		n += 24 + len(t.Attribute)
+	}
 	for i := range d.Units {
 		u := &d.Units[i]
 		n += 64 + len(u.Slave) + len(u.Function) + SizeOfResources(u.Resources)
@@ -317,6 +354,17 @@ func ValidateDemand(d *Demand) *Refusal {
 		return outOfRange("Age", d.Age, 0, MaxDemandTime)
 	case d.Placement > PlaceSpread:
 		return outOfRange("Placement", d.Placement, PlacePack, PlaceSpread)
+	case d.KillGrace > MaxDemandTime:
+		return outOfRange("KillGrace", d.KillGrace, -1, MaxDemandTime)
+	case len(d.Colocate) > MaxSpreads:
+		return outOfRange("Colocate: length", len(d.Colocate), 0, MaxSpreads)
+	case len(d.Colocate) > 0 && !d.Gang:
+		return Refuse(ReasonInvalidField, "Colocate: is set without Gang (allowed: for a gang only)")
+	}
+	for i, t := range d.Colocate {
+		if err := (Constraint{Of: t.Of, Attribute: t.Attribute, Op: Exists}).Validate(); err != nil {
+			return Refuse(ReasonInvalidField, fmt.Sprintf("Colocate[%d]: %v", i, err))
+		}
 	}
 	if n := SizeOfDemand(d); n > MaxDemandBytes {
 		return Refuse(ReasonTooLarge, fmt.Sprintf("Units: the demand has %d bytes (allowed: at most %d)", n, MaxDemandBytes))

@@ -54,6 +54,10 @@ type Task struct {
 
 	Secrets  []SecretRef // from the cluster's store, for a command or a function
 	Resolver *Resolver   // needs an Image; nil means the host's settings
+
+	// Endless marks a service: a task that is not meant to end. The master holds no slaves for work that
+	// waits for its end, and does not apply its role's TimeLimits.
+	Endless bool `json:",omitzero"`
 }
 
 // A Command is a program to run.

@@ -26,7 +26,8 @@ const (
 	VerbSchedule     // Windows replace the maintenance schedule
 	VerbMachinesDown // Machines
 	VerbMachinesUp
-	VerbKill // Framework, Task
+	VerbKill          // Framework, Task
+	VerbSetTimeLimits // Role, Times
 )
 
 // Operate is one operator's call; only the fields that the verb names are read. Answered by Operated with the same Seq.
@@ -47,6 +48,7 @@ type Operate struct {
 	Windows   []Window
 	Machines  []Machine
 	Task      offer.TaskID
+	Times     offer.TimeLimits
 }
 
 // A Quota is one role's part of VerbSetQuotas.

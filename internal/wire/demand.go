@@ -17,7 +17,7 @@ func demandMessages(t *[256]kind[message.Message]) {
 }
 
 func (c *codec) demand(v *offer.Demand) {
-	o := c.open(9)
+	o := c.open(12)
 	text(c, &v.ID)
 	text(c, &v.Role)
 	list(c, &v.Units, (*codec).unit)
@@ -27,6 +27,16 @@ func (c *codec) demand(v *offer.Demand) {
 	c.flag(&v.Preempt)
 	signed(c, &v.Age)
 	number(c, &v.Placement)
+	signed(c, &v.KillGrace)
+	c.flag(&v.Endless)
+	list(c, &v.Colocate, (*codec).topology)
+	c.shut(o)
+}
+
+func (c *codec) topology(v *offer.Topology) {
+	o := c.open(2)
+	number(c, &v.Of)
+	text(c, &v.Attribute)
 	c.shut(o)
 }
 
@@ -68,7 +78,7 @@ func (c *codec) disruptionBudget(v *offer.Budget) {
 }
 
 func (c *codec) demandStatus(v *offer.DemandStatus) {
-	o := c.open(10)
+	o := c.open(11)
 	text(c, &v.ID)
 	number(c, &v.State)
 	signed(c, &v.Position)
@@ -79,6 +89,7 @@ func (c *codec) demandStatus(v *offer.DemandStatus) {
 	list(c, &v.Victims, (*codec).victim)
 	number(c, &v.Reason)
 	text(c, &v.Message)
+	signed(c, &v.LastPosition)
 	c.shut(o)
 }
 

@@ -109,7 +109,7 @@ func init() {
 }
 
 func (c *codec) operate(v *message.Operate) {
-	o := c.open(16)
+	o := c.open(18)
 	number(c, &v.Seq)
 	number(c, &v.Verb)
 	text(c, &v.Slave)
@@ -126,6 +126,8 @@ func (c *codec) operate(v *message.Operate) {
 	list(c, &v.Windows, (*codec).window)
 	list(c, &v.Machines, (*codec).machine)
 	text(c, &v.Task)
+	signed(c, &v.Times.Default)
+	signed(c, &v.Times.Max)
 	c.shut(o)
 }
 

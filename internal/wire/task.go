@@ -189,7 +189,7 @@ func (c *codec) checkResult(v *offer.CheckResult) {
 // command has.
 func (c *codec) task(v *offer.Task) {
 	const plain = 6
-	fields := 31
+	fields := 32
 	if c.enc && len(v.ID) > 3 && !furnished(v) {
 		fields = plain
 	}
@@ -212,7 +212,7 @@ func furnished(v *offer.Task) bool {
 		len(v.Labels) > 0 || v.Image != nil || v.Check != nil || v.Health != nil || v.Lease != 0 || v.Network != 0 ||
 		len(v.Volumes) > 0 || v.Streams != nil || v.ShareCgroups || v.Hostname != "" || len(v.Ports) > 0 || v.Discovery != nil ||
 		v.Priority != 0 || v.Gang != "" || v.Budget != (offer.Budget{}) || v.WorkingDir != "" || len(v.Rlimits) > 0 || v.ShmSize != 0 ||
-		len(v.Secrets) > 0 || v.Resolver != nil
+		len(v.Secrets) > 0 || v.Resolver != nil || v.Endless
 }
 
 func (c *codec) furnishing(v *offer.Task) {
@@ -241,6 +241,7 @@ func (c *codec) furnishing(v *offer.Task) {
 	number(c, &v.ShmSize)
 	c.taskSecrets(v)
 	optional(c, &v.Resolver, (*codec).resolver)
+	c.flag(&v.Endless)
 }
 
 func (c *codec) resolver(v *offer.Resolver) {
