@@ -181,6 +181,7 @@ func (c *Core) carryOut(n uint32, f *framework, a *acceptParts) {
 			r.granted, a.filter = true, offer.Filter{Refuse: offer.NoFilter}
 		}
 	}
+	a.operations = c.underTimeLimits(r.role, a.operations)
 	if len(a.operations) > 0 {
 		c.counts.accepted += uint64(len(list))
 	} else { // to do nothing with them is to decline
@@ -327,10 +328,7 @@ func (c *Core) addTask(r *running, t *offer.Task, gang string) {
 	c.tasks.records.mut(slot).flags |= taskLive | taskHolds
 	c.keepTerms(slot, t, gang, 0)
 	c.addInstance(slot, t, nil)
-	if c.planner.started {
-		c.planner.touch(r.sn)
-		c.planner.slaves[r.sn].turnEnds = 0
-	}
+	c.taskLaunched(r, slot, t)
 	if t.Lease > 0 {
 		c.leaseGiven(r.sn, r.s)
 		if at := r.s.lapses(t.Lease); at < r.s.lapse {

@@ -33,7 +33,7 @@ type Core struct {
 	terms       map[uint32]*terms            // of live tasks that have any, by slot; likewise
 	sets        map[setKey]*taskSet          // gangs and budgets; likewise
 	evicted     []evictedTask
-	planner     planner
+	planner     planning
 	maintenance maintenanceState
 	services    services
 	offers      btree.Map[uint64, *outstanding]
@@ -104,8 +104,8 @@ func New(now time.Time, cfg Config) *Core {
 		proposals: map[uint64]*proposal{}, admitting: map[registry.Key]*admission{}, changing: map[string]bool{},
 		standing: map[string][]uint32{}, naming: map[string]*subscription{}, overtaken: map[uint32]bool{}}
 	c.base = now.Add(-1)
-	c.terms, c.sets, c.planner.owners = map[uint32]*terms{}, map[setKey]*taskSet{}, map[offer.FrameworkID]*demander{}
-	c.planner.alloc, _ = cfg.Allocator.(allocator.Planning)
+	c.terms, c.sets = map[uint32]*terms{}, map[setKey]*taskSet{}
+	c.initPlanning()
 	head := cfg.Registry.Header()
 	c.maxSlave, c.maxFramework = uint32(head.NextSlave), uint32(head.NextFramework)
 	for r := range cfg.Registry.Roles() {
@@ -130,6 +130,7 @@ func New(now time.Time, cfg Config) *Core {
 		c.loadFramework(r)
 	}
 	c.timers.set(timerPrune, 0, c.tick+moment(cfg.PruneInterval))
+	c.restorePlanning(cfg.Registry.Items())
 	c.cfg.Registry = nil // read
 	return c
 }
@@ -143,6 +144,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	if now != c.now { // events of a batch share their time, and Sub is slow for times without a monotonic reading
 		if t := moment(now.Sub(c.base)); t > c.tick {
 			c.tick, c.now = t, now
+			c.planner.setTime(t, now)
 		}
 	}
 	c.out = out
@@ -174,7 +176,7 @@ func (c *Core) Deadline() time.Time {
 	if c.done {
 		return time.Time{}
 	}
-	if len(c.jobs) > 0 || c.returned.times > 0 || c.planner.busy() {
+	if len(c.jobs) > 0 || c.returned.times > 0 || c.planner.busy(c.tick) {
 		return c.now
 	}
 	var at moment
@@ -186,10 +188,7 @@ func (c *Core) Deadline() time.Time {
 	if len(c.timers.queue) > 0 {
 		earliest(c.timers.queue[0].at)
 	}
-	if p := &c.planner; p.demands > 0 {
-		earliest(p.wakeAt)
-		earliest(p.report.due)
-	}
+	earliest(c.planner.deadline())
 	if _, o, ok := c.offers.Min(); ok {
 		earliest(o.expires)
 	}
@@ -215,10 +214,7 @@ func (c *Core) apply(ev allocator.Event) {
 }
 
 func (c *Core) tellAllocator(ev allocator.Event) {
-	if c.planner.started {
-		c.planner.observe(ev)
-	}
-	if err := c.cfg.Allocator.Apply(c.now, ev); err != nil {
+	if err := c.cfg.Allocator.Apply(c.now, c.observe(ev)); err != nil {
 		c.note(Note{Event: "allocator refused", Text: err.Error()})
 	}
 }

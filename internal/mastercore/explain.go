@@ -72,15 +72,11 @@ func (c *Core) Explain(now time.Time, id offer.FrameworkID, role string, on offe
 		}
 	}
 	why.Notes = append(why.Notes, c.demandNotes(id, role)...)
-	if o := c.planner.owners[id]; o != nil && len(o.list) > 0 {
+	if c.hasDemands(id, "") {
 		why.Findings = slices.DeleteFunc(why.Findings, func(g allocator.Finding) bool {
 			// In a role with demands, what concerns plain offers alone is beside the point.
-			return plainOnly(g.Cause) && slices.ContainsFunc(o.list, func(d *demand) bool { return g.Role == "" || d.client.Role == g.Role })
+			return plainOnly(g.Cause) && c.hasDemands(id, g.Role)
 		})
-	}
-	if pl := c.planner.main; pl != nil && pl.demand.client.Framework != id {
-		why.Notes = append(why.Notes, fmt.Sprintf("%s kept for demand %s of %s, and only the resources that the demand does not need are offered there",
-			plural(len(pl.slots), "slave"), short(string(pl.demand.id)), pl.demand.client.Framework))
 	}
 	if offers := c.offersTo(f, role, on); len(offers) > 0 {
 		why.Notes = append(why.Notes, fmt.Sprintf("%s: has outstanding offers: %s", id, listed(offers)))
@@ -94,54 +90,6 @@ func plainOnly(cause allocator.Cause) bool {
 		return true
 	}
 	return false
-}
-
-// reclaimNote says what a demand would preempt if its role reclaimed its guarantee, and is empty if
-// that would not start it.
-func (c *Core) reclaimNote(d *demand) string {
-	p := &c.planner
-	if _, mode := c.reclaimer(d.client.Role); mode != offer.PreemptNone || d.waiting == 0 || d.parked || len(p.dirty) > 0 {
-		return ""
-	}
-	defer func(cursor uint32, work int) { p.cursor, p.work = cursor, work }(p.cursor, p.work) // Explain changes nothing
-	for _, role := range lineage(d.client.Role) {
-		h := c.newSearch(d, role, claimGuarantee).run()
-		if h == nil || len(h.victims) == 0 {
-			continue
-		}
-		var names []string
-		for _, slot := range h.victims {
-			t := c.tasks.records.get(slot)
-			names = append(names, short(string(t.id()))+" of "+string(c.frameworks.get(t.framework).info.ID))
-		}
-		return fmt.Sprintf("role %s is below its guarantee and does not preempt: `meros quota %s --preempt` would start demand %s by killing %s",
-			role, role, short(string(d.id)), listed(names))
-	}
-	return ""
-}
-
-// demandNotes explains the first demands of a framework, in a role or in all.
-func (c *Core) demandNotes(id offer.FrameworkID, role string) (notes []string) {
-	const most = 10
-	o := c.planner.owners[id]
-	if o == nil {
-		return nil
-	}
-	list := slices.DeleteFunc(slices.Clone(o.list), func(d *demand) bool { return role != "" && d.client.Role != role })
-	slices.SortFunc(list, compareDemands)
-	for _, d := range list[:min(len(list), most)] {
-		q, _ := c.planner.shown.Get(d.number)
-		notes = append(notes, fmt.Sprintf("%s in %s: demand %s %s", id, q.Role, short(string(d.id)), q.Message))
-	}
-	if len(list) > 0 {
-		if note := c.reclaimNote(list[0]); note != "" {
-			notes = append(notes, note)
-		}
-	}
-	if len(list) > most {
-		notes = append(notes, fmt.Sprintf("%s: has %d more demands", id, len(list)-most))
-	}
-	return notes
 }
 
 // explainable refuses a slave that takes no part in anything, and says why.

@@ -96,9 +96,7 @@ func (c *Core) offerAllotments() {
 			batches[fn] = make([]offer.Offer, 0, sizes[a.Framework])
 		}
 		batches[fn] = append(batches[fn], c.makeOffer(fn, f, sn, s, a, nil))
-		if p := &c.planner; int(sn) < len(p.slaves) && p.slaves[sn].plan != nil {
-			p.touch(sn) // the offer uses up the plan's surplus, which a grant must not get as well
-		}
+		c.plainOffered(sn)
 	}
 	clear(c.allotments)
 	for _, fn := range order {
@@ -174,9 +172,7 @@ func (c *Core) giveBack(o *outstanding, refuse time.Duration) {
 	c.takeOffer(o)
 	if o.grant != nil {
 		refuse = 0 // filters are for plain offers
-		if d := o.grant.demand; !d.gone && d.waiting > 0 && d.cause == causeGranted {
-			c.show(d, c.whyWaiting(d), 0)
-		}
+		c.grantReturned(o)
 	}
 	c.recover(c.slaves.mut(o.slave), o.framework, o.role, o.resources, refuse)
 }

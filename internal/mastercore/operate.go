@@ -51,6 +51,8 @@ func (c *Core) operate(principal string, m *message.Operate, to answerTo) {
 		c.operateRole(&registry.SetRole{Role: m.Role, Weight: &weight}, to)
 	case message.VerbSetPreempt:
 		c.operatePreempt(&registry.SetPreempt{Role: m.Role, Mode: m.Preempt}, to)
+	case message.VerbSetTimeLimits:
+		c.operateTimeLimits(m, to)
 	case message.VerbSetQuota:
 		guarantee, limit := m.Guarantee, m.Limit
 		if bad := c.checkQuota(m); bad != nil {

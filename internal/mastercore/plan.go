@@ -24,6 +24,7 @@ type planner struct {
 	alloc   allocator.Planning              // nil if the allocator cannot plan
 	owners  map[offer.FrameworkID]*demander // looked up
 	started bool
+	times   timeLimits
 
 	slaves         []planSlave // by number
 	dirty          []uint32
@@ -92,7 +93,7 @@ func (p *planner) changed() {
 }
 
 // busy reports whether the planner wants a Tick at once.
-func (p *planner) busy() bool {
+func (p *planner) busy(moment) bool {
 	return p.demands > 0 && (p.again || p.unfinished > 0 || len(p.report.order) > 0)
 }
 

@@ -93,7 +93,7 @@ func (c *Core) removeFramework(n uint32, f *framework, byOperator bool) {
 		c.counts.away--
 	}
 	c.sweepBudgets(f, true)
-	delete(c.planner.owners, f.info.ID)
+	c.forgetDemands(f)
 	c.apply(allocator.FrameworkRemoved{Framework: f.info.ID})
 	if f.info.Capabilities.Has(offer.StandBy) {
 		c.standing[f.info.Name] = slices.DeleteFunc(c.standing[f.info.Name], func(other uint32) bool { return other == n })

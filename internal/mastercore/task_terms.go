@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/resource"
 )
 
 // terms is what the planner needs of a live task beyond its record. Most tasks have none.
@@ -12,6 +11,8 @@ type terms struct {
 	started      moment
 	end          moment // by its MaxCompletion and its kill grace; zero: unknown
 	grace        time.Duration
+	lost         time.Duration // by earlier attempts that were preempted
+	endless      bool
 	priority     int
 	gang, budget membership
 	// killed is the reason and message for its terminal status, once the master has killed it.
@@ -44,10 +45,10 @@ type membership struct {
 
 // keepTerms records the terms of a task that was launched so long ago.
 func (c *Core) keepTerms(slot uint32, t *offer.Task, gang string, elapsed time.Duration) {
-	if t.MaxCompletion <= 0 && t.Priority == 0 && gang == "" && t.Budget.Name == "" && t.Kill.Grace == 0 {
+	if t.MaxCompletion <= 0 && t.Priority == 0 && gang == "" && t.Budget.Name == "" && t.Kill.Grace == 0 && !t.Endless {
 		return
 	}
-	x := &terms{started: c.tick - moment(min(max(elapsed, 0), maxWait)), grace: t.Kill.Duration(), priority: t.Priority, checked: t.Health != nil}
+	x := &terms{started: c.tick - moment(min(max(elapsed, 0), maxWait)), grace: t.Kill.Duration(), priority: t.Priority, endless: t.Endless, checked: t.Health != nil}
 	if t.MaxCompletion > 0 {
 		x.end = max(1, x.started+moment(min(t.MaxCompletion, maxWait)+min(x.grace, maxWait/2)))
 	}
@@ -158,18 +159,5 @@ func (c *Core) spare(set *taskSet) int {
 			n++
 		}
 	}
-	c.planner.work += 3 * len(set.slots)
 	return n
-}
-
-// beingKilled returns what the tasks of a slave hold that are being killed.
-func (c *Core) beingKilled(s *slave) (held resource.Resources) {
-	for slot := s.tasks.head; slot != 0 && len(c.killing) > 0; {
-		t := c.tasks.records.get(slot)
-		if _, killed := c.killing[slot]; killed && t.has(taskHolds) {
-			held = held.Add(c.tasks.resources.of(t.resources).NonShared())
-		}
-		slot = t.slaveNext
-	}
-	return held
 }

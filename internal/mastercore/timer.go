@@ -118,7 +118,7 @@ func (c *Core) runTimers() {
 				c.standByTimer(uint32(t.of), f, time.Duration(c.tick-t.at))
 			}
 		case timerPlanner:
-			c.planner.changed()
+			c.planningTimer(t.of)
 		case timerGrant:
 			c.grantDue(t.of)
 		case timerContention:

@@ -31,6 +31,7 @@ type View struct {
 	queue                  *btree.Map[uint64, *QueuedDemand]
 	services               *btree.Map[string, *listing]
 	servicePorts           *btree.Map[portKey, []portClaim]
+	times                  *timeLimits
 	waitingUnits           int
 	schedule               Schedule
 	counts                 counts
@@ -45,7 +46,8 @@ func (c *Core) View() *View {
 	v.slaves, v.frameworks, v.tasks = c.slaves.snapshot(), c.frameworks.snapshot(), c.tasks.records.snapshot()
 	v.labels, v.roles, v.resources = c.tasks.labels.entries.snapshot(), c.tasks.roles.entries.snapshot(), c.tasks.resources.entries.snapshot()
 	v.services, v.servicePorts = c.services.byName.Copy(), c.services.ports.Copy()
-	v.offers, v.records, v.queue = c.offers.Copy(), c.roles.Copy(), c.planner.shown.Copy()
+	v.offers, v.records, v.queue = c.offers.Copy(), c.roles.Copy(), c.planner.queue().Copy()
+	v.times = c.planner.times.Copy()
 	return v
 }
 
@@ -57,7 +59,7 @@ func (c *Core) Look() *View {
 		labels: c.tasks.labels.entries, roles: c.tasks.roles.entries, resources: c.tasks.resources.entries,
 		offers: &c.offers, records: &c.roles, counts: c.counts, madeOffers: c.nextOffer, quotaHeld: c.quotaHeld, brake: len(c.brake.held) > 0,
 		services: &c.services.byName, servicePorts: &c.services.ports,
-		queue: &c.planner.shown, waitingUnits: c.planner.waitingUnits, schedule: c.maintenance.schedule,
+		times: &c.planner.times, queue: c.planner.queue(), waitingUnits: c.planner.waiting(), schedule: c.maintenance.schedule,
 	}
 }
 

@@ -167,39 +167,3 @@ func loadAt(list *[]Load, i uint32) *Load {
 	}
 	return &(*list)[i]
 }
-
-// An Obstacle is what keeps a demand from starting.
-type Obstacle uint8
-
-// The obstacles.
-const (
-	ObstacleNone       Obstacle = iota // it is new, granted, planned or preempting: see its state
-	ObstacleResources                  // too little is free
-	ObstacleBooked                     // what is free is reserved, offered, or on unsuitable slaves
-	ObstacleLimit                      // the quota limit of its role or of an ancestor
-	ObstacleGuarantees                 // the guarantees of other roles
-	ObstaclePaused                     // its framework has left grants unused
-	ObstacleRecovery                   // slaves are not back after a failover
-	ObstacleSize                       // it would not fit the empty cluster
-)
-
-// Obstacle returns what keeps the demand from starting.
-func (q *QueuedDemand) Obstacle() Obstacle {
-	switch q.cause {
-	case causeResources:
-		return ObstacleResources
-	case causeBooked:
-		return ObstacleBooked
-	case causeLimit, causeOverLimit:
-		return ObstacleLimit
-	case causeHeadroom:
-		return ObstacleGuarantees
-	case causePaused:
-		return ObstaclePaused
-	case causeQuotaHeld, causeRecovering:
-		return ObstacleRecovery
-	case causeTooLarge:
-		return ObstacleSize
-	}
-	return ObstacleNone
-}

@@ -152,7 +152,7 @@ func (c *Core) elapsed(t *task) time.Duration {
 // outline is what a master keeps of a task, and all that a registration says of it: the rest may be a thousand times as much.
 func outline(t *offer.Task) offer.Task {
 	out := offer.Task{ID: t.ID, Name: t.Name, SlaveID: t.SlaveID, Labels: t.Labels, Resources: t.Resources, Lease: t.Lease, Discovery: t.Discovery,
-		Priority: t.Priority, Gang: t.Gang, Budget: t.Budget, MaxCompletion: t.MaxCompletion, Kill: t.Kill}
+		Priority: t.Priority, Gang: t.Gang, Budget: t.Budget, MaxCompletion: t.MaxCompletion, Kill: t.Kill, Endless: t.Endless}
 	if t.Health != nil && t.Budget.Name != "" { // it counts for its budget only once it is healthy
 		out.Health = &offer.HealthCheck{}
 	}
