@@ -54,6 +54,9 @@ func (t *task) compact(out []Record) []Record {
 	for i := range t.stream.entries {
 		out = append(out, &Updated{Framework: t.fw.id, Status: &t.stream.entries[i].value.Status})
 	}
+	if t.instance != nil && t.instance.ready {
+		out = append(out, &Readied{Framework: t.fw.id, Task: t.info.ID, Ready: true})
+	}
 	if t.kill != nil && !t.state.Terminal() {
 		out = append(out, &Killed{Framework: t.fw.id, Task: t.info.ID, Policy: exactPolicy(t.kill.grace), Reason: t.kill.reason})
 	}

@@ -23,6 +23,8 @@ type Config struct {
 	// JournalLost says that the Registered record comes from a backup. The slave may have run tasks
 	// that it no longer knows.
 	JournalLost bool
+	// ServesNames says that the shell answers DNS and balances connections, and so wants endpoints.
+	ServesNames bool
 
 	// RetryMin is the time after which an update that is not acknowledged is sent again; it doubles each time. Defaults to 10 s.
 	RetryMin time.Duration

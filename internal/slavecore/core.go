@@ -154,6 +154,8 @@ func (c *Core) handle(ev Event) {
 		c.executorDisconnected(ev.Conn)
 	case Probed:
 		c.probed(ev)
+	case Follow:
+		c.follow(ev)
 	case Tick:
 	case StopAsked:
 		c.stopAsked(ev.Leave)
@@ -186,6 +188,8 @@ func (c *Core) fire(t *timer) {
 		c.stopLate()
 	case timerRenew:
 		c.askRenewal()
+	case timerUptime:
+		c.uptimeReached(t.task)
 	case timerLease:
 		c.leaseOver(t.task)
 	}

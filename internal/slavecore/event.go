@@ -15,6 +15,7 @@ type Event interface{ event() }
 type Connected struct {
 	Conn    uint64
 	Address string // that others reach this slave at now; empty: the same as before
+	IP      string // at which other hosts reach the tasks' ports; empty if unknown
 }
 
 // Disconnected says that the connection has ended.

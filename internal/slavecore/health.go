@@ -210,6 +210,7 @@ func (c *Core) healthSeen(t *task, ev Probed) {
 
 // tellChecks tells what checks have found if that is not what was told, as soon as there is room for it.
 func (c *Core) tellChecks(t *task) {
+	c.reportService(t) // at once, even if the stream has no room
 	k := t.checks
 	if k == nil || k.seen == k.told || t.phase != phaseRunning || t.kill != nil || t.state != offer.Running ||
 		len(t.stream.entries) >= maxCheckUpdates {

@@ -22,6 +22,9 @@ type killing struct {
 	timer  timer
 
 	replayed bool // begun by an earlier run of the slave
+
+	signalAt time.Time // the end of the stop delay
+	delayed  bool      // timer runs until signalAt
 }
 
 // grace is the time between the polite and the sure kill: the policy's or the task's own, within the cap of a drain.
@@ -51,7 +54,7 @@ func (c *Core) killTask(t *task, grace time.Duration, reason offer.Reason, text 
 	if t.state.Terminal() {
 		return
 	}
-	at := c.now.Add(grace)
+	signalAt, at := c.killTimes(t, grace)
 	if t.kill != nil {
 		if !at.Before(t.kill.at) {
 			return
@@ -63,6 +66,8 @@ func (c *Core) killTask(t *task, grace time.Duration, reason offer.Reason, text 
 		c.endChecks(t)
 	}
 	t.kill.grace = grace
+	t.kill.signalAt = signalAt
+	c.reportService(t)
 	if t.phase != phaseLaunching && t.phase != phaseQueued {
 		c.persistFor(t.fw, &Killed{Framework: t.fw.id, Task: t.info.ID, Policy: exactPolicy(grace), Reason: t.kill.reason}, then{})
 	}
@@ -78,6 +83,9 @@ func exactPolicy(grace time.Duration) *offer.KillPolicy {
 }
 
 func (c *Core) carryKill(t *task, grace time.Duration) {
+	if c.delaySignal(t) {
+		return
+	}
 	switch t.phase {
 	case phaseLaunching, phaseQueued:
 		reason, text := t.kill.reason, t.kill.text
@@ -99,6 +107,9 @@ func (c *Core) carryKill(t *task, grace time.Duration) {
 
 // signal carries out a kill on a task that runs.
 func (c *Core) signal(t *task) {
+	if c.delaySignal(t) {
+		return
+	}
 	k := t.kill
 	if !k.at.After(c.now) {
 		c.killSurely(t)
@@ -138,6 +149,10 @@ func (c *Core) armLate(t *task) {
 // graceOver follows the end of a kill's grace: a task of its own is killed surely, and a custom executor that did not see to its task's end in
 // time is ended with all that it has.
 func (c *Core) graceOver(t *task) {
+	if t.kill.delayed {
+		c.carryKill(t, max(t.kill.at.Sub(c.now), 0))
+		return
+	}
 	if t.own() {
 		c.killSurely(t)
 		return

@@ -102,6 +102,12 @@ func (c *Core) obey(cluster offer.ClusterID, m message.Message) {
 		c.toExecutor(m)
 	case *message.Drain:
 		c.drain(m.Config)
+	case *message.TaskReady:
+		c.taskReady(m)
+	case *message.Services:
+		if c.cfg.ServesNames {
+			c.emit(UpdateServices{m})
+		}
 	case *message.Renewed:
 		c.renewed(m)
 	default:

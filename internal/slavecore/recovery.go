@@ -36,6 +36,8 @@ func (c *Core) replay(records []Record) error {
 			c.replayUpdated(r)
 		case *Acked:
 			c.replayAcked(r)
+		case *Readied:
+			c.replayReadied(r)
 		case *Killed:
 			c.replayKilled(r)
 		case *ExecutorStarted:
@@ -171,6 +173,7 @@ func (c *Core) replayUpdated(r *Updated) {
 	t.stream.push(&report{Status: *r.Status}, r.Status.UUID)
 	t.stream.durable(r.Status.UUID)
 	t.checks.replay(r.Status)
+	t.replayInstance(r.Status)
 	if r.Status.Container != nil {
 		t.where = r.Status.Container
 	}

@@ -20,6 +20,8 @@ type registration struct {
 	timer      timer
 	ping       timer
 	endings    []message.Message // of executors and tasks that a registration under way may still name
+	services   bool              // the master has service discovery
+	ip         string            // Connected.IP
 }
 
 func (c *Core) connected(ev Connected) {
@@ -29,6 +31,7 @@ func (c *Core) connected(ev Connected) {
 	}
 	c.unlink()
 	r.conn, r.linked, r.attempts = ev.Conn, true, 0
+	r.ip = ev.IP
 	c.slave.Address = cmp.Or(ev.Address, c.slave.Address)
 	c.dropLate()
 	c.timers.arm(&r.ping, c.now.Add(c.cfg.PingTimeout))
@@ -134,7 +137,7 @@ func (c *Core) reregister() {
 			}
 			left--
 			part.Tasks = append(part.Tasks, message.SlaveTask{Framework: f.id, Role: t.role, Task: outline(t.info), Latest: t.latest(), Status: st,
-				Elapsed: c.elapsed(t)})
+				Service: c.describeService(t), Elapsed: c.elapsed(t)})
 		}
 	}
 	part.Last = true
@@ -155,6 +158,9 @@ func outline(t *offer.Task) offer.Task {
 		Priority: t.Priority, Gang: t.Gang, Budget: t.Budget, MaxCompletion: t.MaxCompletion, Kill: t.Kill, Endless: t.Endless}
 	if t.Health != nil && t.Budget.Name != "" { // it counts for its budget only once it is healthy
 		out.Health = &offer.HealthCheck{}
+	}
+	if t.Discovery != nil {
+		out.Ports = t.Ports // they give virtual ports their defaults
 	}
 	if t.Executor != nil {
 		out.Executor = &offer.Executor{ID: t.Executor.ID}
@@ -204,6 +210,7 @@ func (c *Core) welcomed(cluster offer.ClusterID, m *message.SlaveRegistered) {
 	r.registered = true
 	c.timers.stop(&r.timer)
 	c.answerReconcile(m.Reconcile)
+	c.servicesWelcomed(m, repeated)
 	if repeated { // the answer to an attempt that was repeated: everything is under way
 		return
 	}

@@ -34,6 +34,7 @@ func (c *Core) update(t *task, st *report, from *executor) {
 	was := t.state
 	t.state = st.State
 	t.stream.push(st, st.UUID)
+	c.reportService(t)
 	after := then{kind: thenUpdated, task: t, uuid: st.UUID, exec: from}
 	if t.bare {
 		c.carryOut(&after)

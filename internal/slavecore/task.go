@@ -58,9 +58,10 @@ type task struct {
 	retry      timer
 	kill       *killing
 	completion *timer
-	checks     *checks // nil: there are none for the slave to make
-	lease      *lease  // nil without one
-	described  int     // bytes of it and its executor in a registration, see outline
+	checks     *checks   // nil: there are none for the slave to make
+	lease      *lease    // nil without one
+	described  int       // bytes of it and its executor in a registration, see outline
+	instance   *instance // nil without discovery info
 }
 
 // seen remembers the newest uuids that an executor has sent for a task, so that a repeat is not taken for news.
@@ -145,6 +146,7 @@ func (c *Core) settle(f *framework) {
 }
 
 func (c *Core) addTask(t *task) {
+	t.instance = newInstance(t)
 	t.retry.kind, t.retry.task = timerRetry, t
 	t.fw.tasks.put(t.info.ID, t)
 	c.tasks++
@@ -191,6 +193,9 @@ func (c *Core) forget(t *task, uuid offer.UUID, last *message.StatusUpdate) {
 }
 
 func (c *Core) stopTaskTimers(t *task) {
+	if t.instance != nil {
+		c.timers.stop(&t.instance.uptime)
+	}
 	c.timers.stop(t.completion)
 	c.endChecks(t)
 	if t.kill != nil {

@@ -21,6 +21,7 @@ const (
 	timerRenew                           // ask for leases again
 	timerExpiry                          // launches that were not started expire
 	timerLease                           // a lease has run out
+	timerUptime                          // a task has been up for its minimum time
 )
 
 // A timer is one entry of the core's ordered timers. It belongs to its owner, which arms and stops it.
