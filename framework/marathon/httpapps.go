@@ -230,7 +230,7 @@ func (c *call) showTasks(apps []App, wanted func(*Task) bool) {
 			for i, p := range a.Served() {
 				line := fmt.Sprintf("%s\t%d\t", strings.ReplaceAll(strings.TrimPrefix(a.ID, "/"), "/", "_"), p.Port)
 				for _, t := range a.Tasks {
-					if wanted(&t) && i < len(t.Ports) && t.State == offer.Running {
+					if wanted(&t) && i < len(t.Ports) && t.Available {
 						line += fmt.Sprintf("%s:%d\t", t.Host, t.Ports[i])
 					}
 				}
@@ -313,6 +313,18 @@ func (c *call) killOne(path, task string) *spec.Error {
 	})
 }
 
+// listVersions returns the versions of an app or a pod, or nil if there is none. With
+// ?available=true it returns only those that were fully available.
+func (c *call) listVersions(id string) (all []spec.Time, err *spec.Error) {
+	available, err := c.flag("available", false)
+	c.view(func(k *core.Core) {
+		if all = k.Versions(id); all != nil && available {
+			all = k.AvailableVersions(id)
+		}
+	})
+	return all, err
+}
+
 func (c *call) versions(path, version string) *spec.Error {
 	id, err := c.appID(path)
 	if err != nil {
@@ -322,8 +334,10 @@ func (c *call) versions(path, version string) *spec.Error {
 		return err
 	}
 	if version == "" {
-		var all []spec.Time
-		c.view(func(k *core.Core) { all = k.Versions(id) })
+		all, err := c.listVersions(id)
+		if err != nil {
+			return err
+		}
 		if all == nil {
 			return noApp(id)
 		}

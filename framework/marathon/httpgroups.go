@@ -250,8 +250,10 @@ func (c *call) podVersions(id, version string) *spec.Error {
 		return err
 	}
 	if version == "" {
-		var all []spec.Time
-		c.view(func(k *core.Core) { all = k.Versions(id) })
+		all, err := c.listVersions(id)
+		if err != nil {
+			return err
+		}
 		if all == nil {
 			return noPod(id)
 		}

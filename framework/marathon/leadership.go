@@ -244,6 +244,12 @@ func (r *reign) perform(e core.Effect) {
 		if err := r.launcher.SetBudget(e.Budget); err != nil {
 			r.m.log.Warn("failed to set a disruption budget", "app", e.Budget.Name, "err", err)
 		}
+	case core.SetReady:
+		if err := r.session.SetReady(e.Task, e.Slave, e.Ready); err != nil && !errors.Is(err, framework.ErrEnded) {
+			r.m.log.Warn("failed to declare an instance's availability", "task", e.Task, "err", err)
+		}
+	case core.SetProblems:
+		_ = r.session.SetProblems("marathon", e.Problems) // it fails only once the session has ended
 	case core.Wipe:
 		if err := r.launcher.Wipe(offer.TaskID(e.Instance), e.Role); err != nil {
 			r.m.log.Warn("failed to destroy persistent volumes", "instance", e.Instance, "err", err)

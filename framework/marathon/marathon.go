@@ -83,6 +83,7 @@ var _ interface {
 	framework.Scheduler
 	framework.Rescinder
 	framework.Disconnecter
+	framework.DrainReceiver
 	framework.OperationReceiver
 } = (*Marathon)(nil)
 
@@ -253,6 +254,13 @@ func (m *Marathon) Disconnected(ctx context.Context, s *framework.Session) {
 	}
 	if r := m.current(); r != nil {
 		r.launcher.Disconnected(ctx, s)
+	}
+}
+
+// Draining implements framework.DrainReceiver.
+func (m *Marathon) Draining(_ context.Context, _ *framework.Session, notice offer.DrainNotice) {
+	if r := m.current(); r != nil {
+		r.step(core.Draining(notice))
 	}
 }
 

@@ -41,5 +41,6 @@ func TestRestartReplacesEndedInstancesAtOnce(t *testing.T) {
 	store.Bind(slow, s.f.Session())
 	s.c.Run(time.Second)
 	require.Equal(t, 2, started)
+	s.c.Run(2 * time.Second) // its minimum uptime
 	require.True(t, s.serves("/web", 1))
 }

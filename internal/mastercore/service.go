@@ -166,7 +166,7 @@ func (c *Core) instanceOf(t *task) *instance {
 // unavailable reports whether a task with discovery info is known not to be available.
 func (c *Core) unavailable(slot uint32) bool {
 	in := c.instanceOf(c.tasks.records.get(slot))
-	return in != nil && (in.reported && !in.available || in.gated && in.decided && !in.ready)
+	return in != nil && (in.reported && !in.available || in.gated && !in.ready)
 }
 
 // refreshInstance publishes an instance whose availability or address has changed.

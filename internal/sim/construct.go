@@ -96,6 +96,7 @@ func (f *framework) newCore() (*frameworkcore.Core, error) {
 	info := f.user.describe()
 	info.ID = f.fid
 	cfg := frameworkcore.Config{Framework: info, Nonce: w.uuid(), Seed: w.random.Uint64()}
+	_, cfg.Drains = f.user.(guest) // a scheduler that is no DrainReceiver ignores the notices
 	if p := w.cfg.Plant; p != nil && p.Framework != nil {
 		p.Framework(&cfg)
 	}

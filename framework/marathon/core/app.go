@@ -25,17 +25,18 @@ type app struct {
 	template  launcher.Task                // an instance of want
 	templated *version                     // of which it is one
 
-	delay   time.Duration  // of the last failure; zero: none
-	until   time.Time      // nothing is started before
-	calm    *alarm         // ends the delay
-	wake    *alarm         // at until
-	waiting int            // instances without a place
-	since   time.Time      // since when there are any
-	failure *Failure       // the last one
-	homes   []*home        // of persistent volumes that no instance uses, the oldest first
-	indexed *spec.App      // the definition that is counted in the totals
-	watch   *progressWatch // nil unless an upgrade may be rolled back
-	dirty   bool
+	delay     time.Duration  // of the last failure; zero: none
+	until     time.Time      // nothing is started before
+	calm      *alarm         // ends the delay
+	wake      *alarm         // at until
+	waiting   int            // instances without a place
+	since     time.Time      // since when there are any
+	failure   *Failure       // the last one
+	homes     []*home        // of persistent volumes that no instance uses, the oldest first
+	indexed   *spec.App      // the definition that is counted in the totals
+	watch     *progressWatch // nil unless an upgrade may be rolled back
+	condition appCondition
+	dirty     bool
 }
 
 // A version is what an app was at a time.
@@ -44,7 +45,9 @@ type version struct {
 	def   *spec.App // nil: there was none
 	since spec.Time // names the configuration: the version that began with it. Instances of another one are to be replaced
 	users int       // instances of this version
-	size  int       // bytes in the store; zero until a tenant's share needs it
+	// available is set once all instances of this version were available at the same time.
+	available bool
+	size      int // bytes in the store; zero until a tenant's share needs it
 }
 
 // A mode is how an app gets to where it should be.
@@ -109,11 +112,12 @@ func (a *app) target() int {
 type class uint8
 
 const (
-	stale   class = 1 << iota // it is to be replaced
-	good                      // it runs, is healthy and, in a deployment, ready
-	doomed                    // it was asked to end
-	away                      // its host has not answered for so long that it does not count
-	classes = 1 << iota
+	stale      class = 1 << iota // it is to be replaced
+	good                         // it is available
+	doomed                       // it was asked to end
+	away                         // its host has not answered for so long that it does not count
+	evacuating                   // its slave is being drained, and it is to be replaced elsewhere
+	classes    = 1 << iota
 )
 
 // count is how many instances have all of the bits in has and none of those in not.
@@ -149,7 +153,10 @@ func (i *instance) classify() (k class) {
 	if i.away {
 		k |= away
 	}
-	if k&(doomed|away) == 0 && i.runs() && i.healthy() && (i.ready || k&stale != 0 || a.mode == steady) {
+	if i.draining && !i.def().Resident() { // a resident instance cannot leave its volumes
+		k |= evacuating
+	}
+	if k&(doomed|away) == 0 && i.available() {
 		k |= good
 	}
 	return k
@@ -163,19 +170,19 @@ func (c *Core) reclass(i *instance) {
 		i.class = k
 		c.touch(i.app)
 	}
+	c.declareAvailability(i)
 }
 
 // aim has an app want a version, in a mode.
 func (c *Core) aim(a *app, v *version, m mode) {
 	if a.want.since != v.since {
 		c.forgive(a)
+		a.condition.failures = 0
 	}
 	a.want, a.mode = v, m
+	a.condition.best, a.condition.progressAt = 0, c.now
 	c.declareBudget(a)
 	a.instances.Scan(func(_ uint64, i *instance) bool {
-		if m != steady && !i.ready {
-			c.askReady(i)
-		}
 		c.reclass(i)
 		return true
 	})

@@ -1,6 +1,9 @@
 package core
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -16,6 +19,35 @@ func budget(id string, def *spec.App) offer.Budget {
 		least *= len(def.Pod.Containers)
 	}
 	return offer.Budget{Name: id, MinRunning: min(least, offer.MaxUnitCount)}
+}
+
+// retire kills an instance that its app no longer needs. A drain or a preemption may have taken
+// another one without this leader knowing yet, so the master checks the kill against the budget.
+func (c *Core) retire(i *instance) {
+	i.surplus = true
+	c.end(i)
+}
+
+// killPolicy returns the policy for the task of an instance, or of one of its containers.
+func (i *instance) killPolicy(task *spec.App) *offer.KillPolicy {
+	if !i.surplus || !i.countedByBudget() {
+		return task.Grace()
+	}
+	policy := cmp.Or(task.Grace(), &offer.KillPolicy{})
+	policy.WithinBudget = true
+	return policy
+}
+
+// countedByBudget reports whether the master's count of tasks agrees with the count of instances
+// that upgrades use. Otherwise it might hold a kill for a budget that cannot be met.
+func (i *instance) countedByBudget() bool {
+	def := i.app.want.def
+	if def == nil {
+		return false
+	}
+	least, _ := upgradeBounds(def)
+	return least > 0 && least*max(len(i.parts), 1) == budget(i.app.id, def).MinRunning &&
+		!slices.ContainsFunc(i.parts, func(p *part) bool { return p.ended != nil })
 }
 
 // declareBudget updates the budget of an app's running tasks after the app has changed.

@@ -449,6 +449,9 @@ func (c *Core) check(f *draft) *spec.Error {
 			}
 		}
 	}
+	if err := c.checkServices(f); err != nil {
+		return err
+	}
 	return c.checkCycles(f)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
@@ -34,6 +35,9 @@ type Config struct {
 	MaxAsked int
 	// Work bounds how many instances of an app one Step starts; the rest is for the next. Defaults to 1,000.
 	Work int
+	// MinUptime is how long an instance must have run before it counts as available, unless its app
+	// sets upgradeStrategy.minUptimeSeconds. Negative means none. Defaults to 2 s.
+	MinUptime time.Duration
 	// EnvPrefix begins the names of the variables that tell an instance its host and its ports, such as HOST and PORT0. Defaults to empty.
 	EnvPrefix string
 	// HasSecrets says that there is somebody who knows secrets. Defaults to false: apps with secrets are refused.
@@ -44,6 +48,7 @@ func (cfg Config) withDefaults() Config {
 	if len(cfg.Roles) == 0 {
 		cfg.Roles = []string{"*"}
 	}
+	cfg.MinUptime = cmp.Or(cfg.MinUptime, defaultMinUptime)
 	for _, f := range []struct {
 		value *int
 		def   int

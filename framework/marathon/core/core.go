@@ -41,6 +41,13 @@ type Core struct {
 
 	sentenced []*instance // that are to end, and are killed once that is written down
 
+	proven []*app // whose latest version has become fully available in this Step
+	drains btree.Map[offer.SlaveID, *drain]
+
+	reviewed btree.Map[string, *app] // the apps that may have problems
+	review   *alarm
+	problems []offer.Problem // as last reported
+
 	apart  bool      // there is no connection to a master
 	answer time.Time // when any instance has last answered a health check
 }
@@ -79,6 +86,11 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.probed(&ev)
 	case Apart:
 		c.apart = ev.Now
+		if !ev.Now {
+			c.doubtDrains()
+		}
+	case Draining:
+		c.setDraining(ev.Slave, !ev.Cancelled)
 	case Tick:
 	default:
 		panic(fmt.Sprintf("marathon: event %T is not known", ev))
@@ -86,6 +98,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	c.ring()
 	c.tendAll()
 	c.execute()
+	c.storeAvailableVersions()
 	out, c.out = c.out, nil
 	return out
 }

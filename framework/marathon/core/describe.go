@@ -19,7 +19,8 @@ func (c *Core) Describe() string {
 		for _, k := range []struct {
 			name     string
 			has, not class
-		}{{"new", 0, stale | doomed | away}, {"old", stale, doomed | away}, {"good", good, 0}, {"ending", doomed, 0}, {"away", away, 0}} {
+		}{{"new", 0, stale | doomed | away}, {"old", stale, doomed | away}, {"good", good, 0}, {"ending", doomed, 0}, {"away", away, 0},
+			{"draining", evacuating, doomed}} {
 			if n := a.count(k.has, k.not); n > 0 {
 				fmt.Fprintf(&b, ", %d %s", n, k.name)
 			}

@@ -44,6 +44,8 @@ type (
 	}
 	// Apart says that there is no connection to a master, or that there is one again.
 	Apart struct{ Now bool }
+	// Draining says that a slave is being drained, or no longer is.
+	Draining offer.DrainNotice
 	// Tick says that Deadline has passed.
 	Tick struct{}
 )
@@ -54,6 +56,7 @@ func (Committed) event() {}
 func (Told) event()      {}
 func (Probed) event()    {}
 func (Apart) event()     {}
+func (Draining) event()  {}
 func (Tick) event()      {}
 
 // An Effect is something that a Core wants done.
@@ -85,6 +88,14 @@ type (
 		Instance string
 		Policy   *offer.KillPolicy
 	}
+	// SetReady declares whether a running task is available.
+	SetReady struct {
+		Task  offer.TaskID
+		Slave offer.SlaveID
+		Ready bool
+	}
+	// SetProblems replaces the problems that operators are shown.
+	SetProblems struct{ Problems []offer.Problem }
 	// SetBudget changes the disruption budget of an app.
 	SetBudget struct{ Budget offer.Budget }
 	// Wipe destroys the persistent volumes of an instance that has ended.
@@ -124,6 +135,8 @@ func (LaunchGroup) effect() {}
 func (Adopt) effect()       {}
 func (Kill) effect()        {}
 func (SetBudget) effect()   {}
+func (SetReady) effect()    {}
+func (SetProblems) effect() {}
 func (Wipe) effect()        {}
 func (Probe) effect()       {}
 func (Answer) effect()      {}

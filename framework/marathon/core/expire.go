@@ -64,9 +64,13 @@ func (c *Core) expire(f *draft) {
 // forget forgets the n oldest versions of an app but those that are in use, and adds that to changes, as far as one commit takes it.
 func (c *Core) forget(a *app, n int, changes []Change) []Change {
 	old := a.versions[:min(n, keyvalue.MaxChanges-len(changes))]
+	fallback := a.lastAvailable(a.latest().at)
+	if d := a.deployment; d != nil && fallback == a.latest() { // the deployment may still be cancelled
+		fallback = a.lastAvailable(d.From[a.id])
+	}
 	a.versions = slices.DeleteFunc(slices.Clone(a.versions), func(v *version) bool {
 		from := a.deployment != nil && a.deployment.From[a.id] == v.at
-		if v.users > 0 || v == a.want && v.def != nil || from || !slices.Contains(old, v) {
+		if v.users > 0 || v == a.want && v.def != nil || from || v == fallback || !slices.Contains(old, v) {
 			return false
 		}
 		changes = append(changes, Change{Key: versionKey(a.id, v.at)})

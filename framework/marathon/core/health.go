@@ -111,6 +111,7 @@ func (c *Core) probed(ev *Probed) {
 	} else {
 		h.failed, h.cause = c.now, ev.Cause
 		if h.first.IsZero() && c.now.Before(i.started.Add(spec.Seconds(k.GracePeriodSeconds))) {
+			c.reclass(i)
 			return
 		}
 		h.alive = false
@@ -186,22 +187,16 @@ type ReadyMessage struct {
 	Body        string `json:"body"`
 }
 
-// askReady has an instance of a deployment looked at until it is ready.
+// askReady probes a running instance until it is ready.
 func (c *Core) askReady(i *instance) {
 	if i.asking != nil || i.ready || i.doomed || !i.heard || i.state != offer.Running {
 		return
 	}
 	r := &i.def().ReadinessChecks[0]
 	// Should the answer get lost, this asks again.
-	i.asking = c.at(c.now.Add(spec.Seconds(r.TimeoutSeconds+r.IntervalSeconds)), func() { i.asking = nil; c.askAgain(i) })
+	i.asking = c.at(c.now.Add(spec.Seconds(r.TimeoutSeconds+r.IntervalSeconds)), func() { i.asking = nil; c.askReady(i) })
 	c.effect(Probe{Instance: i.id, Check: Readiness, Host: i.at.Hostname, Port: spec.PortOf(new(i.def().PortNamed(r.PortName)), nil, i.ports),
 		Protocol: r.Protocol, Path: r.Path, Timeout: spec.Seconds(r.TimeoutSeconds)})
-}
-
-func (c *Core) askAgain(i *instance) {
-	if i.app.mode != steady {
-		c.askReady(i)
-	}
 }
 
 func (c *Core) answered(i *instance, ev *Probed) {
@@ -222,7 +217,9 @@ func (c *Core) answered(i *instance, ev *Probed) {
 	i.asking = nil
 	c.touch(i.app) // more is known of it
 	if !i.ready {
-		i.asking = c.at(c.now.Add(spec.Seconds(r.IntervalSeconds)), func() { i.asking = nil; c.askAgain(i) })
+		i.asking = c.at(c.now.Add(spec.Seconds(r.IntervalSeconds)), func() { i.asking = nil; c.askReady(i) })
+	} else if !i.doomed && i.leaving == nil {
+		c.commit([]Change{i.entry()}, false, func(string) {}) // if it is lost, the next leader probes again
 	}
 	c.reclass(i)
 }

@@ -42,7 +42,12 @@ type instance struct {
 	parts    []*part // of a pod
 	adopted  bool    // it was launched by an earlier leader
 	separate bool    // the launcher knows its parts one by one, not as a group
-	ready    bool
+	warm     bool    // it has run for its minimum uptime
+	warming  *alarm
+	declared *bool  // its availability as last declared to the cluster
+	draining bool   // its slave is being drained
+	surplus  bool   // it is killed only if its disruption budget allows
+	ready    bool   // it has passed its readiness check once, or has none
 	asking   *alarm // the next readiness check
 	response *Readied
 }
@@ -79,7 +84,7 @@ func (c *Core) start(a *app, n int) (more bool) {
 			}
 		}
 		i := c.enter(id, a, a.want)
-		i.state, i.since, i.moved, i.ready = offer.Staging, c.now, at, i.ready || a.mode == steady // which is asked for in deployments only
+		i.state, i.since, i.moved = offer.Staging, c.now, at
 		if pod {
 			c.launchPod(i)
 			c.changed(i, "Scheduled")
@@ -116,6 +121,7 @@ func (c *Core) enter(id string, a *app, v *version) *instance {
 func (c *Core) leave(i *instance) {
 	c.unset(i.lost)
 	c.unset(i.asking)
+	c.unset(i.warming)
 	for _, h := range i.health {
 		c.unset(h.next)
 	}
@@ -173,7 +179,7 @@ func (c *Core) kill(i *instance) {
 	}
 	i.killed = true
 	if i.parts == nil || !i.separate {
-		c.effect(Kill{i.id, i.def().Grace()})
+		c.effect(Kill{i.id, i.killPolicy(i.def())})
 		return
 	}
 	for _, p := range i.parts {
@@ -386,6 +392,7 @@ func (c *Core) updated(i *instance, st *offer.Status) (write bool) {
 		c.touch(i.app)
 	}
 	i.state, i.heard, i.check = st.State, true, st.Check
+	_, i.draining = c.drains.Get(i.at.Slave) // the notice may have come before the instance was loaded
 	if st.Healthy != nil {
 		c.toldHealth(i, *st.Healthy)
 	}
@@ -396,6 +403,9 @@ func (c *Core) updated(i *instance, st *offer.Status) (write bool) {
 		c.unset(i.lost)
 		i.lost, i.away = nil, false
 	}
+	if st.State == offer.Running {
+		c.beginUptime(i)
+	}
 	if st.State == offer.Running && i.started.IsZero() {
 		i.started, write = st.Time, true
 		if i.started.IsZero() {
@@ -405,9 +415,7 @@ func (c *Core) updated(i *instance, st *offer.Status) (write bool) {
 	if st.State == offer.Running && i.health == nil {
 		c.beginHealth(i)
 	}
-	if st.State == offer.Running && !i.ready && i.app.mode != steady {
-		c.askReady(i)
-	}
+	c.askReady(i)
 	c.reclass(i)
 	if before != st.State || write {
 		c.status(i, st)
@@ -466,6 +474,7 @@ func (c *Core) ended(i *instance, st *offer.Status, why string) *Change {
 // recordFailure sets an app's lastTaskFailure and returns the change that stores it.
 func (c *Core) recordFailure(i *instance, state offer.State, message string) Change {
 	a := i.app
+	a.condition.noteFailure(c.now)
 	a.failure = &Failure{AppID: a.id, Host: i.at.Hostname, Message: message, State: state.String(), TaskID: i.id, Timestamp: spec.TimeOf(c.now),
 		Version: i.version.at, SlaveID: string(i.at.Slave)}
 	return entry(failurePrefix+a.id, a.failure)

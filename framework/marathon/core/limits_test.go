@@ -75,8 +75,7 @@ func TestAnInstanceOfAVersionThatIsForgottenHasEnded(t *testing.T) {
 	w.begin()
 	w.request(Request{Do: Create, Body: []byte(`{"id":"web","cmd":"x"}`)})
 	w.place(1)
-	w.status(w.id("web1"), offer.Running)
-	w.broken = true
+	w.broken = true // it never runs: a version that was available would be kept for rollbacks
 	w.status(w.id("web1"), offer.Failed)
 	w.broken, w.telling = false, 1 // the launcher does not tell it again yet
 	for n := range 3 {

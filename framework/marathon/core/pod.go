@@ -109,7 +109,7 @@ func (c *Core) killPart(p *part) {
 	case p.deferred:
 		p.state, p.ended = offer.Killed, &offer.Status{State: offer.Killed}
 	default:
-		c.effect(Kill{p.id, p.def.Grace()})
+		c.effect(Kill{p.id, p.of.killPolicy(p.def)})
 	}
 }
 
@@ -121,7 +121,7 @@ func (c *Core) partTask(p *part) launcher.Task {
 	} else {
 		t.Constraints = append(t.Constraints, launcher.Constraint{Field: launcher.FieldHostname, Op: launcher.Cluster})
 	}
-	t.Task.Budget = budget(p.of.app.id, p.of.def())
+	t.Task.Budget, t.Task.Gang = budget(p.of.app.id, p.of.def()), p.of.id
 	return t
 }
 
@@ -261,6 +261,7 @@ type PodStatus struct {
 	TerminationHistory []Termination `json:"terminationHistory"`
 	LastUpdated        spec.Time     `json:"lastUpdated"`
 	LastChanged        spec.Time     `json:"lastChanged"`
+	VersionAvailable   bool          `json:"versionAvailable"` // all instances of this version were once available
 }
 
 // Termination is how an instance has ended that should not have. Of these the last is known.
@@ -310,7 +311,7 @@ func (c *Core) Pod(id string) (PodStatus, bool) {
 	}
 	now := spec.TimeOf(c.now)
 	v := PodStatus{ID: id, Spec: a.latest().def.Pod, Status: "STABLE", StatusSince: a.latest().at, Instances: []PodInstance{}, TerminationHistory: []Termination{},
-		LastUpdated: now, LastChanged: a.latest().at}
+		LastUpdated: now, LastChanged: a.latest().at, VersionAvailable: a.latest().available}
 	if n := a.latest().def.Instances; a.want != a.latest() || a.count(good, stale) != n || a.count(0, 0) != n {
 		v.Status = "DEGRADED"
 	}

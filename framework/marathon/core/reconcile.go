@@ -13,6 +13,9 @@ import (
 // tend compares what runs of an app with what should, and starts and ends instances. It reports whether more is left for the next Step.
 func (c *Core) tend(a *app) (more bool) {
 	c.noteProgress(a)
+	c.noteAvailableVersion(a)
+	c.noteCondition(a)
+	c.finishEvacuation(a)
 	n := a.target()
 	restart := a.mode == restarting && a.want.def != nil
 	if (n == 0 || restart && a.count(good, stale) >= n) && a.count(away, doomed) > 0 { // nobody needs those of them that are away: they may serve
@@ -20,14 +23,17 @@ func (c *Core) tend(a *app) (more bool) {
 			c.end(i)
 		}
 	}
-	active := a.count(0, doomed|away)
+	active := a.count(0, doomed|away|evacuating)
 	switch {
 	case restart:
 		return c.roll(a, n)
 	case active < n:
-		return c.start(a, n-active)
+		_, most := upgradeBounds(a.want.def) // replacements for a drain stay within it
+		if room := min(n-active, most-a.count(0, doomed|away)); room > 0 {
+			return c.start(a, room)
+		}
 	case active > n:
-		c.trim(a, active-n, doomed|away)
+		c.trim(a, active-n, doomed|away|evacuating)
 	}
 	return false
 }
@@ -45,7 +51,7 @@ func (c *Core) trim(a *app, n int, not class) {
 		return
 	}
 	for _, i := range c.victims(a, n, may) {
-		c.end(i)
+		c.retire(i)
 	}
 }
 
@@ -61,45 +67,44 @@ func bounds(n int, s spec.UpgradeStrategy) (least, most int) {
 	return least, most
 }
 
-// roll replaces old instances by new ones: old ones end as soon as there are enough that are well, new ones start as soon as there is room.
-func (c *Core) roll(a *app, n int) (more bool) {
-	least, most := bounds(n, a.want.def.UpgradeStrategy)
-	if a.want.def.Resident() { // a new instance moves into the home of an old one
-		most = min(most, max(n, 1))
+// upgradeBounds is bounds for a definition.
+func upgradeBounds(def *spec.App) (least, most int) {
+	least, most = bounds(def.Instances, def.UpgradeStrategy)
+	if def.Resident() { // a new instance moves into the home of an old one
+		most = min(most, max(def.Instances, 1))
 		least = min(least, most-1)
 	}
-	old, fresh := a.count(stale, doomed|away), a.count(0, stale|doomed|away)
+	return least, most
+}
+
+// roll replaces old instances, and those on draining slaves, by new ones. Old ones end as soon as
+// enough are available without them, and new ones start as soon as there is room.
+func (c *Core) roll(a *app, n int) (more bool) {
+	const outgoing = stale | evacuating
+	least, most := upgradeBounds(a.want.def)
+	fresh := a.count(0, outgoing|doomed|away)
+	old := a.count(0, doomed|away) - fresh
 	well := a.count(good, 0)
-	keep := max(0, least-a.count(good, stale)) // that many old ones are still needed
+	keep := max(0, least-a.count(good, outgoing)) // that many old ones are still needed
 	if old > keep {
-		for _, i := range c.victims(a, old-keep, func(i *instance) bool { return i.class&(doomed|away) == 0 && i.class&stale != 0 && !i.doubtful() }) {
+		for _, i := range c.victims(a, old-keep, func(i *instance) bool { return i.class&(doomed|away) == 0 && i.class&outgoing != 0 && !i.doubtful() }) {
 			if i.class&good != 0 {
 				if well <= least {
 					break
 				}
 				well--
 			}
-			c.end(i)
+			c.retire(i)
 		}
 	}
 	if fresh > n {
-		c.trim(a, fresh-n, doomed|away|stale)
+		c.trim(a, fresh-n, doomed|away|outgoing)
 	}
 	// Those that are about to end take their place until they have.
 	if room := min(n-fresh, most-a.count(0, away)); room > 0 {
 		return c.start(a, room)
 	}
 	return false
-}
-
-// doubtful reports whether an instance that a leader before has launched may be well, and nobody has looked yet.
-func (i *instance) doubtful() bool {
-	if !i.adopted || i.class&good != 0 {
-		return false
-	}
-	checked := len(i.def().HealthChecks) > 0 || slices.ContainsFunc(i.parts, func(p *part) bool { return len(p.def.HealthChecks) > 0 })
-	unasked := i.app.mode != steady && !i.ready && i.response == nil
-	return !i.heard || i.state == offer.Running && (checked && !i.known() || unasked)
 }
 
 // victims chooses n instances to end among those that may: first those that are of the least use.
@@ -160,8 +165,12 @@ func (i *instance) use() int {
 		return 3
 	case !i.healthy(), !i.ready && (!i.adopted || i.response != nil):
 		return 4
+	case !i.warm && i.heard:
+		return 5
+	case i.class&evacuating != 0:
+		return 6
 	}
-	return 5
+	return 7
 }
 
 // value is that of a constraint's field where the instance is.

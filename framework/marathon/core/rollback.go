@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
@@ -9,7 +10,7 @@ import (
 // A progressWatch rolls an upgrade back when it stalls.
 type progressWatch struct {
 	deadline *alarm
-	best     int // the most new instances that were healthy and ready at once
+	best     int // the most new instances that were available at once
 }
 
 // watchProgress starts the deadline of an upgrade that asks for automatic rollback, and ends an
@@ -30,7 +31,7 @@ func (c *Core) stopWatch(a *app) {
 	}
 }
 
-// noteProgress extends the deadline when more new instances are healthy than ever before, so that
+// noteProgress extends the deadline when more new instances are available than ever before, so that
 // an instance that flaps gains no time.
 func (c *Core) noteProgress(a *app) {
 	if a.watch != nil && a.count(good, stale) > a.watch.best {
@@ -42,11 +43,12 @@ func (c *Core) noteProgress(a *app) {
 func (c *Core) extendDeadline(a *app) {
 	seconds := a.want.def.UpgradeStrategy.RollbackAfterSeconds
 	c.unset(a.watch.deadline)
-	a.watch.deadline = c.at(c.now.Add(spec.Seconds(seconds)), func() {
+	wait := max(spec.Seconds(seconds), c.minUptime(a.want.def)+time.Second) // or no upgrade could succeed
+	a.watch.deadline = c.at(c.now.Add(wait), func() {
 		c.extendDeadline(a) // for another try, should the rollback not be stored
 		if a.count(good, stale) < a.target() && !c.apart {
 			c.ask(Asked{Request: Request{Do: Cancel, ID: a.deployment.ID,
-				reason: fmt.Sprintf("it was rolled back: no new instance of %s became healthy and ready within %d s", a.id, seconds)}})
+				reason: fmt.Sprintf("it was rolled back: no new instance of %s became available within %d s", a.id, seconds)}})
 		}
 	})
 }

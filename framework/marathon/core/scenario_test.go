@@ -39,6 +39,7 @@ type world struct {
 	untold  []launcher.Outcome // that are not written down, in order
 	telling int                // so many of them are in the core's hands
 	silent  bool               // probes come to nothing
+	cluster bool               // what is declared to the cluster is shown
 	events  bool               // notices are shown
 	names   map[string]string  // of instances, by id: as the output has them
 	ids     map[string]string  // and back
@@ -57,6 +58,7 @@ func TestScenarios(t *testing.T) {
 }
 
 func newWorld(t *testing.T, cfg Config) *world {
+	cfg.MinUptime = -1 // the tests that are about it set minUptimeSeconds
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	return &world{t: t, cfg: cfg, now: start, start: start, store: map[string][]byte{}, names: map[string]string{}, ids: map[string]string{},
 		counts: map[string]int{}, out: &strings.Builder{}}
@@ -135,6 +137,10 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 		w.showGroup(w.c.Group(arg, at, false))
 	case "events":
 		w.events = !w.events
+	case "declarations":
+		w.cluster = !w.cluster
+	case "drain", "undrain":
+		w.step(Draining{Slave: offer.SlaveID(arg), Cancelled: d.Cmd == "undrain"})
 	case "tell-again": // what could not be written
 		w.tell()
 	case "store":
@@ -415,7 +421,18 @@ func (w *world) show(e Effect) string {
 	case Wipe:
 		return "wipe " + w.name(e.Instance)
 	case Kill:
+		if w.cluster && e.Policy != nil && e.Policy.WithinBudget {
+			return "kill " + w.name(e.Instance) + " within its budget"
+		}
 		return "kill " + w.name(e.Instance)
+	case SetReady:
+		if w.cluster {
+			return fmt.Sprintf("%s available: %v", w.name(string(e.Task)), e.Ready)
+		}
+	case SetProblems:
+		if w.cluster {
+			return fmt.Sprintf("problems: %q", e.Problems)
+		}
 	case Probe:
 		what := "ready"
 		if e.Check != Readiness {

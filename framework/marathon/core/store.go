@@ -44,6 +44,8 @@ type storedVersion struct {
 	App   json.RawMessage  `json:"app,omitempty"`
 	Pod   json.RawMessage  `json:"pod,omitempty"`
 	Info  spec.VersionInfo `json:"Info,omitzero"`
+	// Available is set once the version was fully available.
+	Available bool `json:"available,omitempty"`
 }
 
 // entry is a version as it is stored. With gone set it is no longer than without.
@@ -51,7 +53,7 @@ func (v *version) entry(id string, gone spec.Time) Change {
 	s := storedVersion{Since: v.since, Gone: gone}
 	if v.def != nil {
 		if gone == 0 {
-			s.Info = v.def.VersionInfo
+			s.Info, s.Available = v.def.VersionInfo, v.available
 		}
 		if v.def.Pod != nil {
 			s.Pod = entry("", v.def.Pod).Value
@@ -77,6 +79,7 @@ type storedInstance struct {
 	Doomed  bool            `json:"doomed,omitempty"`
 	Wiped   bool            `json:"wiped,omitempty"`
 	Moved   bool            `json:"moved,omitempty"` // into a home that there was: its volumes hold something though it may never have run
+	Ready   bool            `json:"ready,omitempty"` // it has passed its readiness check
 	// Parts are where the containers of a pod are, in their order.
 	Parts []launcher.Placed `json:"parts,omitempty"`
 	// Done are those of them, by number, that have ended well while others go on.
@@ -85,6 +88,7 @@ type storedInstance struct {
 
 func (i *instance) entry() Change {
 	s := storedInstance{App: i.app.id, Version: i.version.at, At: i.at, Started: i.started, Doomed: i.doomed, Wiped: i.wiped, Moved: i.moved != nil}
+	s.Ready = i.ready && len(i.def().ReadinessChecks) > 0
 	if i.leaving != nil { // whatever is written behind that says it, too
 		s.Doomed, s.Wiped = true, s.Wiped || i.leaving.wipe
 	}
@@ -162,7 +166,7 @@ func (c *Core) loadVersion(e Entry) error {
 	if err := json.Unmarshal(e.Value, &s); err != nil {
 		return err
 	}
-	v := &version{at: at, since: s.Since}
+	v := &version{at: at, since: s.Since, available: s.Available}
 	switch {
 	case s.App != nil:
 		v.def, err = spec.LoadApp(id, s.App)
@@ -206,6 +210,7 @@ func (c *Core) loadInstance(e Entry) error {
 	i := c.enter(e.Key[len(instancePrefix):], a, a.at(s.Version))
 	a.homes = slices.DeleteFunc(a.homes, func(h *home) bool { return h.ID == i.homeID() }) // it lives there
 	i.at, i.started, i.doomed, i.wiped, i.since = s.At, s.Started, s.Doomed, s.Wiped, c.now
+	i.ready, i.surplus = i.ready || s.Ready, s.Doomed
 	if s.Moved {
 		i.moved = &home{}
 	}
@@ -235,9 +240,6 @@ func (c *Core) loadInstance(e Entry) error {
 		t := c.partTask(p)
 		t.Constraints, t.Retry = nil, &launcher.Retry{Losses: launcher.Never}
 		c.adopt(t, p.at, i.state)
-	}
-	if i.doomed {
-		c.kill(i)
 	}
 	return nil
 }
@@ -280,6 +282,9 @@ func (c *Core) resume() {
 			c.aim(a, a.latest(), m)
 		case from[id] != 0 && a.at(from[id]) != nil:
 			c.aim(a, a.at(from[id]), steady)
+		}
+		for _, i := range a.those(func(i *instance) bool { return i.doomed }) { // now that its budget is known
+			c.kill(i)
 		}
 		c.watchProgress(a)
 		c.touch(a) // the step that is under way may be done

@@ -30,6 +30,10 @@ type Task struct {
 	Region             string             `json:"region,omitempty"`
 	Zone               string             `json:"zone,omitempty"`
 	Role               string             `json:"role,omitempty"`
+	// Available is set while the instance is running, healthy, ready and up for its minimum time.
+	Available bool `json:"available"`
+	// Outdated is set if the instance has another configuration than the app's latest.
+	Outdated bool `json:"outdated"`
 }
 
 // IPAddress is one under which an instance is reached.
@@ -95,6 +99,8 @@ type App struct {
 	TasksRunning          int        `json:"tasksRunning"`
 	TasksHealthy          int        `json:"tasksHealthy"`
 	TasksUnhealthy        int        `json:"tasksUnhealthy"`
+	TasksAvailable        int        `json:"tasksAvailable"`
+	VersionAvailable      bool       `json:"versionAvailable"` // all instances of this version were once available
 	Deployments           []spec.Ref `json:"deployments"`
 	Tasks                 []Task     `json:"tasks,omitempty"`
 	ReadinessCheckResults []*Readied `json:"readinessCheckResults,omitempty"`
@@ -145,7 +151,8 @@ type Queued struct {
 func (c *Core) taskOf(i *instance) Task {
 	t := Task{ID: i.id, AppID: i.app.id, Host: i.at.Hostname, Ports: nonNil(i.ports), ServicePorts: []int{}, SlaveID: i.at.Slave, State: i.state,
 		StagedAt: spec.TimeOf(i.since), StartedAt: spec.TimeOf(i.started), Version: i.version.at, IPAddresses: i.addresses(), CheckResult: i.check, LocalVolumes: []LocalVolume{},
-		Region: i.at.Domain.Region, Zone: i.at.Domain.Zone, Role: i.def().Role}
+		Region: i.at.Domain.Region, Zone: i.at.Domain.Zone, Role: i.def().Role, Available: i.class&good != 0,
+		Outdated: i.version.since != i.app.latest().since}
 	if !i.at.Launched.IsZero() {
 		t.StagedAt = spec.TimeOf(i.at.Launched)
 	}
@@ -186,7 +193,7 @@ func NewApp(def *spec.App) App {
 
 func (c *Core) appView(a *app, def *spec.App, tasks bool) App {
 	v := NewApp(def)
-	v.LastTaskFailure = a.failure
+	v.LastTaskFailure, v.TasksAvailable, v.VersionAvailable = a.failure, a.count(good, 0), a.latest().available
 	if a.deployment != nil {
 		v.Deployments = append(v.Deployments, spec.Ref{ID: a.deployment.ID})
 	}

@@ -116,9 +116,12 @@ type Secret struct {
 type UpgradeStrategy struct {
 	MinimumHealthCapacity float64 `json:"minimumHealthCapacity"`
 	MaximumOverCapacity   float64 `json:"maximumOverCapacity"`
-	// RollbackAfterSeconds rolls an upgrade back when no further new instance has become healthy
-	// and ready for this long. Zero means never.
+	// RollbackAfterSeconds rolls an upgrade back when no further new instance has become available
+	// for this long. Zero means never.
 	RollbackAfterSeconds int `json:"rollbackAfterSeconds,omitempty"`
+	// MinUptimeSeconds is how long an instance must have run before it counts as available. Nil
+	// means the framework's default.
+	MinUptimeSeconds *int `json:"minUptimeSeconds,omitempty"`
 }
 
 // Unreachable says what is done about an instance whose host does not answer.

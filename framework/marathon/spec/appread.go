@@ -214,6 +214,9 @@ func (o *object) upgrade(name string, to *UpgradeStrategy) {
 		o.number("minimumHealthCapacity", &s.MinimumHealthCapacity)
 		o.number("maximumOverCapacity", &s.MaximumOverCapacity)
 		o.integer("rollbackAfterSeconds", &s.RollbackAfterSeconds)
+		if uptime := 0; o.integer("minUptimeSeconds", &uptime) {
+			s.MinUptimeSeconds = &uptime
+		}
 		*to = s
 	})
 }

@@ -182,6 +182,11 @@ func (c *checker) strategy(a *App) {
 		c.need(a.UpgradeStrategy.MinimumHealthCapacity == 0 && a.UpgradeStrategy.MaximumOverCapacity == 0, "/upgradeStrategy", "must be 0 and 0 for an app with the label %s", singleInstance)
 	}
 	c.seconds("/upgradeStrategy/rollbackAfterSeconds", a.UpgradeStrategy.RollbackAfterSeconds, 0, maxSeconds)
+	if uptime := a.UpgradeStrategy.MinUptimeSeconds; uptime != nil {
+		c.seconds("/upgradeStrategy/minUptimeSeconds", *uptime, 0, maxSeconds)
+		deadline := a.UpgradeStrategy.RollbackAfterSeconds
+		c.need(deadline == 0 || deadline > *uptime, "/upgradeStrategy/rollbackAfterSeconds", "is %d, must be more than minUptimeSeconds, which is %d", deadline, *uptime)
+	}
 	c.seconds("/backoffSeconds", a.BackoffSeconds, 0, maxSeconds)
 	c.seconds("/maxLaunchDelaySeconds", a.MaxLaunchDelaySeconds, 0, maxSeconds)
 	c.need(a.BackoffFactor >= 1 && a.BackoffFactor <= 100, "/backoffFactor", "is %v, must be 1 to 100", a.BackoffFactor)

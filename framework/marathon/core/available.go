@@ -1,0 +1,129 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/offer"
+)
+
+const defaultMinUptime = 2 * time.Second
+
+// available reports whether an instance is running, healthy, ready and up for its minimum time.
+// Upgrades, rollbacks, drains, budgets, discovery and status all use this one definition.
+func (i *instance) available() bool { return i.runs() && i.healthy() && i.ready && i.warm }
+
+// doubtful reports whether an instance that an earlier leader launched may be available, although
+// this leader's checks have not said so yet.
+func (i *instance) doubtful() bool {
+	if !i.adopted || i.class&good != 0 {
+		return false
+	}
+	return !i.heard || i.state == offer.Running && (i.unchecked() || !i.ready && i.response == nil)
+}
+
+// unchecked reports whether a health check has no result yet, while none has failed.
+func (i *instance) unchecked() bool {
+	if i.parts != nil {
+		return !i.known() && slices.ContainsFunc(i.parts, func(p *part) bool { return len(p.def.HealthChecks) > 0 })
+	}
+	bySlave := slices.ContainsFunc(i.def().HealthChecks, func(k spec.HealthCheck) bool { return k.BySlave() })
+	return !i.unhealthy() && (bySlave && i.told == nil || slices.ContainsFunc(i.health, func(h *health) bool { return !h.looked }))
+}
+
+func (c *Core) minUptime(def *spec.App) time.Duration {
+	if seconds := def.UpgradeStrategy.MinUptimeSeconds; seconds != nil {
+		return spec.Seconds(*seconds)
+	}
+	return c.cfg.MinUptime
+}
+
+// beginUptime starts to count a running instance's minimum uptime, on this leader's clock. Only an
+// instance that ran under an earlier leader is credited with the time since its slave started it.
+func (c *Core) beginUptime(i *instance) {
+	if i.warm || i.warming != nil {
+		return
+	}
+	left := c.minUptime(i.def())
+	if i.adopted && !i.started.IsZero() {
+		left -= max(c.now.Sub(i.started), 0)
+	}
+	if left <= 0 {
+		i.warm = true
+		return
+	}
+	i.warming = c.at(c.now.Add(left), func() {
+		i.warm, i.warming = true, nil
+		c.reclass(i)
+	})
+}
+
+// declareAvailability tells the cluster when a running instance becomes available or stops being
+// so. Until a new leader knows, the previous leader's declaration stands.
+func (c *Core) declareAvailability(i *instance) {
+	ready := i.available()
+	if !i.runs() || !i.placed() || !ready && i.doubtful() {
+		return
+	}
+	if i.declared == nil && !ready && !i.adopted || i.declared != nil && *i.declared == ready {
+		return
+	}
+	i.declared = &ready
+	if i.parts == nil {
+		c.effect(SetReady{i.at.Task, i.at.Slave, ready})
+	}
+	for _, p := range i.parts {
+		if p.ended == nil {
+			c.effect(SetReady{p.at.Task, p.at.Slave, ready})
+		}
+	}
+}
+
+// noteAvailableVersion marks an app's latest version once all its instances are available, which
+// makes it a target for rollbacks.
+func (c *Core) noteAvailableVersion(a *app) {
+	v := a.want
+	if v.available || v.def == nil || v != a.latest() || a.count(good, stale) < a.target() {
+		return
+	}
+	v.available = true
+	c.proven = append(c.proven, a)
+}
+
+// storeAvailableVersions persists the marks of this Step. One that is not stored is made again by
+// the next leader, if the version is still running.
+func (c *Core) storeAvailableVersions() {
+	var changes []Change
+	for _, a := range c.proven {
+		// A deletion in a full store rewrites the same key, and must not be overwritten.
+		if v := a.latest(); v.available && (c.change == nil || c.change.draft.apps[a.id] == nil) {
+			changes = append(changes, v.entry(a.id, 0))
+		}
+	}
+	c.proven = nil
+	if len(changes) > 0 {
+		c.commit(distinct(changes), true, func(string) {})
+	}
+}
+
+// lastAvailable returns the newest version up to the given one that was fully available, or nil.
+// It does not look past a deletion.
+func (a *app) lastAvailable(upTo spec.Time) *version {
+	for _, v := range slices.Backward(a.versions) {
+		switch {
+		case v.at > upTo:
+		case v.def == nil:
+			return nil
+		case v.available:
+			return v
+		}
+	}
+	return nil
+}
+
+// AvailableVersions returns the versions of an app that were fully available, newest first.
+func (c *Core) AvailableVersions(id string) []spec.Time {
+	a, _ := c.apps.Get(id)
+	return slices.DeleteFunc(nonNil(c.Versions(id)), func(at spec.Time) bool { return !a.at(at).available })
+}

@@ -1,0 +1,117 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
+
+const (
+	// problemInterval is how often the problems are reviewed while any app is not as it should be.
+	problemInterval = 2 * time.Second
+	// startAllowance is how long an app may lack instances, without any failure, before it is reported.
+	startAllowance = 30 * time.Second
+	// stuckAfter is how long a deployment may make no progress before it is reported.
+	stuckAfter = time.Minute
+	// crashLoop is how many failures, each within failureWindow of the last, count as a loop.
+	crashLoop     = 3
+	failureWindow = 2 * time.Minute
+)
+
+// An appCondition is what an app's problems are judged from. A new leader starts it again.
+type appCondition struct {
+	shortSince time.Time // since when too few instances are available; zero while there are enough
+	progressAt time.Time // when its deployment began, or last had more new instances available than before
+	best       int       // the most new instances that were available at once
+	failedAt   time.Time
+	failures   int // in a row, each within failureWindow of the last
+}
+
+func (k *appCondition) noteFailure(now time.Time) {
+	if now.Sub(k.failedAt) > failureWindow {
+		k.failures = 0
+	}
+	k.failedAt = now
+	k.failures++
+}
+
+func (k *appCondition) looping(now time.Time) bool {
+	return k.failures >= crashLoop && now.Sub(k.failedAt) <= failureWindow
+}
+
+// noteCondition follows a change of an app, and has the app reviewed until it is as it should be.
+func (c *Core) noteCondition(a *app) {
+	k := &a.condition
+	if a.count(good, 0) >= a.target() {
+		k.shortSince = time.Time{}
+	} else if k.shortSince.IsZero() {
+		k.shortSince = c.now
+	}
+	if n := a.count(good, stale); n > k.best {
+		k.best, k.progressAt = n, c.now
+	}
+	if c.needsReview(a) {
+		c.reviewed.Set(a.id, a)
+		c.scheduleReview()
+	}
+}
+
+func (c *Core) needsReview(a *app) bool {
+	return a.want.def != nil && (!a.condition.shortSince.IsZero() || a.mode != steady || a.condition.looping(c.now))
+}
+
+func (c *Core) scheduleReview() {
+	if c.review == nil {
+		c.review = c.at(c.now.Add(problemInterval), c.reviewProblems)
+	}
+}
+
+// reviewProblems reports the problems if they have changed.
+func (c *Core) reviewProblems() {
+	c.review = nil
+	var problems []offer.Problem
+	for _, a := range c.reviewed.Values() {
+		if !c.needsReview(a) {
+			c.reviewed.Delete(a.id)
+		} else if len(problems) < offer.MaxProblems {
+			problems = append(problems, c.problemsOf(a)...)
+		}
+	}
+	if !slices.Equal(problems, c.problems) {
+		c.problems = problems
+		c.effect(SetProblems{problems})
+	}
+	if c.reviewed.Len() > 0 {
+		c.scheduleReview()
+	}
+}
+
+func (c *Core) problemsOf(a *app) (out []offer.Problem) {
+	k := &a.condition
+	failedSince := func(t time.Time) bool { return k.failures > 0 && !k.failedAt.Before(t) }
+	cause := func(since time.Time) string {
+		switch {
+		case a.failure != nil && (failedSince(since) || k.looping(c.now)):
+			return "; last error: " + a.failure.Message
+		case a.waiting > 0:
+			return fmt.Sprintf("; %d waiting for resources (meros queue says why)", a.waiting)
+		}
+		return ""
+	}
+	switch short := !k.shortSince.IsZero(); {
+	case short && (failedSince(k.shortSince) || k.looping(c.now) || c.now.Sub(k.shortSince) >= startAllowance):
+		out = append(out, offer.Problem{Kind: "service", Subject: a.id, Since: k.shortSince,
+			Message: fmt.Sprintf("has %d of %d instances available%s", a.count(good, 0), a.target(), cause(k.shortSince))})
+	case k.looping(c.now) && a.mode == steady:
+		out = append(out, offer.Problem{Kind: "service", Subject: a.id, Message: "keeps losing instances" + cause(k.failedAt)})
+	}
+	// An app that only starts or scales is covered by the above.
+	stuck := c.now.Sub(k.progressAt) >= stuckAfter || failedSince(k.progressAt) && k.looping(c.now)
+	if n := a.count(good, stale); a.mode == restarting && a.deployment != nil && stuck && n < a.target() {
+		out = append(out, offer.Problem{Kind: "deployment", Subject: a.id, Since: k.progressAt,
+			Message: fmt.Sprintf("is stuck with %d of %d new instances available%s", n, a.target(), cause(k.progressAt))})
+	}
+	return out
+}
