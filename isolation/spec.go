@@ -1,6 +1,8 @@
 package isolation
 
 import (
+	"context"
+	"io/fs"
 	"time"
 
 	"github.com/meros-project/meros/offer"
@@ -72,6 +74,11 @@ type Spec struct {
 	Rlimits []offer.Rlimit
 	// ShmSize is the size of the container's /dev/shm in bytes; zero means the isolator's default.
 	ShmSize uint64
+
+	// ResolveSecrets is set if the container has secrets. A Runner calls it before it prepares the
+	// container, and prepares the Spec that it returns, which has their values. It may wait for a
+	// master. Neither that Spec, nor this one's inline secrets, nor the Plan may be written to disk.
+	ResolveSecrets func(context.Context) (*Spec, error) `json:"-"`
 }
 
 // A Group is the containers of one launch group under the built-in executor.
@@ -190,6 +197,9 @@ type Mount struct {
 	Make bool
 	// Secret is the content of a file, instead of Source.
 	Secret []byte
+	// Owner and Mode are those of a Secret, as in offer.Volume.
+	Owner string      `json:",omitempty"`
+	Mode  fs.FileMode `json:",omitempty"`
 	// ReadOnly keeps the container from writing to it.
 	ReadOnly bool
 	// Persistent marks Source as a persistent volume, a directory that the slave made as root. A

@@ -76,10 +76,10 @@ func routeRows() []routeRow {
 		}
 	}
 	add(public, "GET /health", "GET /version", "GET /redirect", "GET /access/whoami", "GET /help", "GET /help/master", "GET /help/master/{path...}",
-		"GET /ca/trust", "POST /ca/join", "POST /ca/renew")
+		"GET /ca/trust", "POST /ca/join", "POST /ca/renew", "POST /access/sso/start", "POST /access/sso/login")
 	add(monitors, "GET /metrics", "GET /metrics/snapshot")
 	add(readers, "GET /state", "GET /state-summary", "GET /slaves", "GET /frameworks", "GET /tasks", "GET /roles", "GET /queue", "GET /quota",
-		"GET /weights", "GET /members", "GET /flags", "GET /maintenance/schedule", "GET /maintenance/status", "GET /events")
+		"GET /weights", "GET /members", "GET /flags", "GET /maintenance/schedule", "GET /maintenance/status", "GET /secrets", "GET /events")
 	add(operators, "GET /access/policy")
 	add(admins, "POST /members", "DELETE /members/{id}", "POST /members/{id}/lead", "POST /tokens", "POST /snapshot", "PUT /access/policy",
 		"DELETE /access/policy", "GET /files/debug", "GET /files/browse", "GET /files/read", "GET /files/download",
@@ -88,6 +88,9 @@ func routeRows() []routeRow {
 		routeRow{"GET /explain", "/explain?framework=ALICE", "", allowed{ops + " viewer alice", all}},
 		routeRow{"GET /service/", "/service/secret-name/x", "", owner},
 		routeRow{"POST /service/", "/service/unknown/x", "", operators},
+		routeRow{"PUT /secrets/{name...}", "/secrets/x", `{"value":"eA=="}`, operators},
+		routeRow{"DELETE /secrets/{name...}", "/secrets/none", "", operators},
+		routeRow{"POST /access/secret", "", "[]", allowed{"admin slave", ops + " slave"}},
 		routeRow{"POST /access/review", "", "{}", allowed{ops + " slave", ops + " slave alice bob carol task"}},
 		routeRow{"POST /api/v1/scheduler", "", `{"type":"SUBSCRIBE","subscribe":{"framework_info":{"user":"alice","name":"http","role":"ROLE"}}}`, inRole},
 		routeRow{"POST /operate", "", `{"verb":"deactivate","slave_id":"s-99"}`, operators},

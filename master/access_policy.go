@@ -157,7 +157,7 @@ func needsTenantLevel(p *access.Policy) bool {
 }
 
 func (m *Master) accessSource() masterhttp.AccessSource {
-	s := masterhttp.AccessSource{Policy: m.policy, SetPolicy: m.setPolicy, Review: m.review}
+	s := masterhttp.AccessSource{Policy: m.policy, SetPolicy: m.setPolicy, Review: m.review, Defaults: m.defaultsOf}
 	switch {
 	case !m.verifiesClients():
 		s.Warning = "the masters ask for no certificates, so whoever can connect, except a task on their host, can pose as a master and bypass the policy"

@@ -2,6 +2,7 @@ package master
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 	"slices"
@@ -25,10 +26,12 @@ const (
 type pkiState struct {
 	identity *ca.Identity   // nil unless Config.TLS is from package pki
 	joining  sync.Mutex     // so that joins do not compete for a token's uses
+	secrets  sync.Mutex     // so that writers of secrets neither compete for a new key nor overrun a limit
 	swept    *registry.View // that revokeGoneSlaves last finished; of runPKI
 
-	mu     sync.Mutex
-	slaves map[offer.SlaveID]slaveHolder // that are not yet in the registry
+	mu       sync.Mutex
+	slaves   map[offer.SlaveID]slaveHolder  // that are not yet in the registry
+	unlisted map[string][]*x509.Certificate // by holder ID; see recordUnlisted
 }
 
 // authority returns the authority as committed, and the version of its item.
@@ -155,7 +158,7 @@ func (m *Master) RevokeCertificate(ctx context.Context, id string) error {
 	}
 	var h ca.Holder
 	if getItem(m.items(), holderKind, strings.ToLower(id), &h) == nil {
-		return fail(offer.Refuse(offer.ReasonUnknownID, fmt.Sprintf("certificate %.16q: does not exist", id)))
+		return fail(errUnlisted(id))
 	}
 	if slices.Contains(h.Groups, access.GroupMaster) && m.isMember(state, h) {
 		return fail(offer.Refuse(offer.ReasonInUse, fmt.Sprintf("certificate %s: belongs to the master at %s; remove that master instead", h.ID, h.Address)))

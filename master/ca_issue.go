@@ -1,6 +1,7 @@
 package master
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -68,10 +69,10 @@ func (m *Master) admitHolder(r *http.Request, in ca.Request) (answer ca.Response
 	if err != nil {
 		return answer, h, err
 	}
-	if err := checkJoin(in, g); err != nil {
+	if err := cmp.Or(checkJoin(in, g), state.Permits(in.Hosts)); err != nil {
 		return answer, h, offer.Refuse(offer.ReasonInvalidField, err.Error())
 	}
-	subject := ca.Subject{ID: ca.IDOf(csr.RawSubjectPublicKeyInfo), Principal: g.Principal, Groups: g.Groups, Hosts: in.Hosts, Lifetime: g.Lifetime}
+	subject := ca.Subject{ID: ca.IDOf(csr.RawSubjectPublicKeyInfo), Principal: g.Principal, Groups: g.Groups, Hosts: in.Hosts, Lifetime: g.Lifetime, SSO: g.SSO}
 	var earlier ca.Holder
 	repeated := getItem(m.items(), holderKind, subject.ID, &earlier) != nil
 	_, revoked := state.Revoked[subject.ID]
@@ -164,6 +165,9 @@ func (m *Master) renewNode(r *http.Request, in ca.Request) (ca.Response, error) 
 	if err != nil {
 		return ca.Response{}, err
 	}
+	if subject.SSO {
+		return ca.Response{}, offer.Refuse(offer.ReasonForbidden, "a certificate from single sign-on cannot be renewed; run meros login --sso")
+	}
 	if time.Now().After(r.TLS.VerifiedChains[0][0].NotAfter) {
 		return ca.Response{}, unauthenticated("the certificate has expired")
 	}
@@ -186,6 +190,7 @@ func (m *Master) renewNode(r *http.Request, in ca.Request) (ca.Response, error) 
 	if err := m.changeItems(r.Context(), putItem(holderKind, h.ID, registry.AnyVersion, h)); err != nil {
 		return ca.Response{}, err
 	}
+	access.Log(r.Context(), "", access.Object{Name: certificateCredential + h.ID}, access.Allowed)
 	return answer, nil
 }
 

@@ -61,6 +61,12 @@ type Config struct {
 	Authorizer access.Authorizer
 	// Auditor receives a record of each change and each denial. Defaults to none.
 	Auditor access.Auditor
+	// OIDC lets people sign in through an OpenID Connect provider. Defaults to none.
+	OIDC OIDC
+	// SecretKeys encrypt stored secrets: the first encrypts, and all decrypt. Each is at least 32 random
+	// bytes, and all masters need the same. Defaults to the key in the built-in certificate authority's
+	// credentials, and without those to a key in the registry itself, which protects nothing.
+	SecretKeys []offer.Secret
 	// Services serves the paths below /service/, on every master. Defaults to none.
 	Services http.Handler
 	// Console is the web console, served at /ui/: pass console.New() from package master/console.
@@ -217,7 +223,12 @@ func (c Config) Validate() error {
 			return bad(f.name, f.value, "must not be negative")
 		}
 	}
-	if err := c.Recorder.validate(); err != nil {
+	for i, key := range c.SecretKeys {
+		if len(key) < minSecretKey {
+			return bad(fmt.Sprintf("SecretKeys[%d]", i), key, fmt.Sprintf("must have at least %d bytes", minSecretKey))
+		}
+	}
+	if err := cmp.Or(c.OIDC.validate(), c.Recorder.validate()); err != nil {
 		return err
 	}
 	if c.Recorder.Dir != "" && c.Allocation.Order != nil {

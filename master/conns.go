@@ -186,9 +186,15 @@ func (m *Master) take(ctx context.Context, c *conn, envs []message.Envelope) err
 		if err := c.reign.admit(c, e); err != nil {
 			return err
 		}
+		if m.refuseTakeover(ctx, c, e.Message) {
+			return errTurnedAway
+		}
 		msg, err := m.permit(ctx, c, e.Message)
 		if err != nil {
 			return err
+		}
+		if accept, ok := msg.(*message.Accept); ok {
+			msg = m.issueTickets(c, accept)
 		}
 		if changed = changed || msg != e.Message; msg != nil {
 			events = append(events, mastercore.Received{Conn: c.id, Principal: c.peer.principal.Name, Message: msg})

@@ -78,6 +78,6 @@ func (m *Master) consoleSource() host.Source {
 		},
 		Drain: m.Drain, Reactivate: m.Reactivate,
 		NewSignIn: m.newSignIn, RedeemSignIn: m.redeemSignIn, EndSignIn: m.endSignIn,
-		TLS: m.cfg.TLS, Version: m.cfg.Version,
+		SSO: m.consoleSSO(), TLS: m.cfg.TLS, Version: m.cfg.Version,
 	}
 }

@@ -112,6 +112,8 @@ func (m *Master) newHandler() http.Handler {
 		MesosCompat: m.cfg.MesosCompat,
 		TLS:         m.cfg.TLS != nil,
 		PKI:         m.pkiSource(),
+		Secrets:     m.secretSource(),
+		SSO:         m.ssoSource(),
 		CLI:         m.cliSource(),
 		Compat:      m.compatSource(),
 		Access:      m.accessSource(),

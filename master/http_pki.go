@@ -15,7 +15,8 @@ import (
 )
 
 func (m *Master) pkiSource() masterhttp.PKISource {
-	return masterhttp.PKISource{Manager: m, Join: m.joinNode, Renew: m.renewNode, Trust: m.awaitTrust}
+	return masterhttp.PKISource{Manager: m, Join: m.joinNode, Renew: m.renewNode, Trust: m.awaitTrust,
+		RevokeUnlisted: m.RevokeUnlistedCertificate}
 }
 
 // refusesAnonymous reports whether callers without credentials may use only public routes. The
@@ -40,6 +41,7 @@ func (m *Master) certificatePrincipal(r *http.Request) (access.Principal, error)
 	p := access.FromCertificate(r.TLS, m.cfg.TLSDomain)
 	if transport.Known(r.TLS) && m.pki.identity.BuiltIn() {
 		p.Credential = certificateCredential + r.TLS.VerifiedChains[0][0].Subject.SerialNumber
+		m.noteIfUnlisted(r.TLS.VerifiedChains[0])
 	}
 	return p, nil
 }

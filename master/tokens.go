@@ -97,7 +97,7 @@ func (m *Master) CreateToken(ctx context.Context, spec pki.TokenSpec) (pki.Token
 	}
 	count := 0
 	for _, other := range decodedItems[ca.Grant](m.items(), tokenKind) {
-		if other.Kind == ca.KindBearer || other.Kind == ca.KindJoin {
+		if !other.SSO && (other.Kind == ca.KindBearer || other.Kind == ca.KindJoin) {
 			count++
 		}
 	}
@@ -108,7 +108,11 @@ func (m *Master) CreateToken(ctx context.Context, spec pki.TokenSpec) (pki.Token
 		return fail(err)
 	}
 	made := describeToken(token.ID, g)
-	made.Token = token.String()
+	made.Token, made.Warning = token.String(), m.groupWarning(g.Groups)
+	access.Annotate(ctx, "token", token.ID)
+	access.Annotate(ctx, "kind", g.Kind)
+	access.Annotate(ctx, "holder", g.Principal)
+	access.Annotate(ctx, "groups", strings.Join(g.Groups, ","))
 	return made, nil
 }
 
@@ -245,22 +249,27 @@ func (m *Master) newSignIn(ctx context.Context, p access.Principal) (code string
 	if !p.Expires.IsZero() {
 		g.Lifetime = min(g.Lifetime, p.Expires.Sub(now))
 	}
+	token := g.NewToken()
+	if err := m.storeSession(ctx, token.ID, g); err != nil {
+		return "", expires, err
+	}
+	return token.String(), g.Expires, nil
+}
+
+// storeSession stores a token that a sign-in has made, and deletes its principal's oldest beyond maxSessions.
+func (m *Master) storeSession(ctx context.Context, id string, g ca.Grant) error {
 	var own []*registry.Item
 	for it, other := range decodedItems[ca.Grant](m.items(), tokenKind) {
-		if other.Principal == p.Name && (other.Kind == ca.KindSignIn || other.Kind == ca.KindSession) {
+		if other.Principal == g.Principal && (other.SSO || other.Kind == ca.KindSignIn || other.Kind == ca.KindSession) {
 			own = append(own, it)
 		}
 	}
 	slices.SortFunc(own, func(a, b *registry.Item) int { return cmp.Compare(b.Version, a.Version) })
-	token := g.NewToken()
-	changes := []registry.ItemChange{putItem(tokenKind, token.ID, 0, g)}
+	changes := []registry.ItemChange{putItem(tokenKind, id, 0, g)}
 	for _, it := range own[min(len(own), maxSessions-1):min(len(own), registry.MaxItemChanges)] {
 		changes = append(changes, registry.ItemChange{Kind: tokenKind, Key: it.Key, Version: registry.AnyVersion})
 	}
-	if err := m.changeItems(ctx, changes...); err != nil {
-		return "", expires, err
-	}
-	return token.String(), g.Expires, nil
+	return m.changeItems(ctx, changes...)
 }
 
 // redeemSignIn exchanges a code for a bearer token, once. An invalid code is refused with

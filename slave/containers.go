@@ -43,6 +43,7 @@ func (s *Slave) spec(e *slavecore.Start) *isolation.Spec {
 		spec.User = spec.Command.User
 	}
 	spec.Environment = s.environment(e, spec.Sandbox)
+	spec.ResolveSecrets = s.secretResolver(spec, e)
 	s.live.started(spec)
 	s.live.share(spec)
 	return spec

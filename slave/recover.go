@@ -59,6 +59,10 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	if s.core, err = slavecore.New(time.Now(), cfg, records); err != nil {
 		return nil, err
 	}
+	if slices.ContainsFunc(records, holdsSecrets) {
+		j.replace(s.core.Compact())
+		s.renewals++
+	}
 	s.id.Store(s.core.SlaveID())
 	s.loop = runloop.New(runloop.Config[slavecore.Event, slavecore.Effect]{Core: s.core, Tick: slavecore.Tick{}, Perform: s.perform,
 		Settled: s.settled, Busy: s.measures.stepped})

@@ -75,13 +75,25 @@ func (s State) Next(now time.Time) State {
 }
 
 // Rotate returns the state with a new signing key. On the zero State it creates the first authority.
+// The name constraints stay.
 func (s State) Rotate(seal Seal, now time.Time) (State, error) {
+	var permitted []string
+	if roots, err := s.Authorities(); err == nil {
+		permitted = permittedBy(roots[len(roots)-1])
+	}
+	return s.rotate(seal, now, permitted)
+}
+
+func (s State) rotate(seal Seal, now time.Time, permitted []string) (State, error) {
 	key, err := newKey()
 	if err != nil {
 		return s, err
 	}
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: "Meros CA " + randomHex(4)}, NotBefore: now.Add(-backdate),
 		NotAfter: now.Add(rootLifetime), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
+	if err := constrain(template, permitted); err != nil {
+		return s, err
+	}
 	root, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return s, err
@@ -182,7 +194,14 @@ func (s State) Issue(seal Seal, subject Subject, publicKey any, now time.Time) (
 		NotBefore: now.Add(-backdate), NotAfter: now.Add(subject.Lifetime), BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	for _, group := range subject.Groups {
-		template.DNSNames = append(template.DNSNames, group+"."+Domain)
+		if IsBuiltInGroup(group) {
+			template.DNSNames = append(template.DNSNames, group+"."+Domain)
+		} else {
+			template.Subject.OrganizationalUnit = append(template.Subject.OrganizationalUnit, groupUnit+group)
+		}
+	}
+	if subject.SSO {
+		template.Subject.OrganizationalUnit = append(template.Subject.OrganizationalUnit, ssoUnit)
 	}
 	if len(subject.Hosts) > 0 {
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)

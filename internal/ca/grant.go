@@ -21,6 +21,9 @@ const (
 
 var certificateGroups = []string{access.GroupAdmin, access.GroupOperator, access.GroupViewer, access.GroupFramework, access.GroupSlave, access.GroupMaster}
 
+// IsBuiltInGroup reports whether a certificate names a group as GROUP.DOMAIN.
+func IsBuiltInGroup(group string) bool { return slices.Contains(certificateGroups, group) }
+
 // IsNode reports whether groups are those of a server, whose certificate may name hosts.
 func IsNode(groups []string) bool {
 	return slices.ContainsFunc(groups, func(g string) bool {
@@ -56,7 +59,7 @@ func (g *Grant) Complete(ttl time.Duration, now time.Time) error {
 		return fmt.Errorf("uses %d, certificate lifetime %v: only a join token has them", g.Uses, g.Lifetime)
 	case g.Kind == KindJoin && (g.Uses < 1 || g.Uses > maxUses):
 		return fmt.Errorf("uses %d: must be from 1 to %d", g.Uses, maxUses)
-	case g.Kind == KindJoin && (g.Lifetime < 5*time.Second || g.Lifetime > 5*year):
+	case g.Kind == KindJoin && (g.Lifetime < 5*time.Second || g.Lifetime > MaxLifetime):
 		return fmt.Errorf("certificate lifetime %v: must be from 5s to 43800h", g.Lifetime)
 	case len(g.Groups) > maxGroups:
 		return fmt.Errorf("groups: %d are given (allowed: at most %d)", len(g.Groups), maxGroups)
@@ -67,8 +70,6 @@ func (g *Grant) Complete(ttl time.Duration, now time.Time) error {
 			return fmt.Errorf("group %.80q: must be 1 to 63 letters, digits and dashes", group)
 		case group == access.GroupTask || group == access.GroupLocal || group == access.GroupCertified:
 			return fmt.Errorf("group %q: is assigned by the cluster, and cannot be in a token", group)
-		case g.Kind == KindJoin && !slices.Contains(certificateGroups, group):
-			return fmt.Errorf("group %q: cannot be in a certificate (allowed: %s)", group, strings.Join(certificateGroups, ", "))
 		case g.Kind != KindJoin && (group == access.GroupMaster || group == access.GroupSlave):
 			return fmt.Errorf("group %q: needs a join token, because nodes use certificates", group)
 		}

@@ -85,9 +85,13 @@ func Open(dir string, log *slog.Logger) (*Identity, error) {
 }
 
 // Found creates an authority in dir, with a certificate for its first master and the given tokens.
-func Found(dir string, founder Subject, address string, grants map[string]Grant) (State, error) {
+// Permitted are its name constraints: DNS domains and CIDR ranges.
+func Found(dir string, founder Subject, address string, grants map[string]Grant, permitted ...string) (State, error) {
 	now, seal := time.Now(), NewSeal()
-	state, err := State{Masters: []string{address}}.Rotate(seal, now)
+	state, err := State{Masters: []string{address}}.rotate(seal, now, permitted)
+	if err == nil {
+		err = state.Permits(founder.Hosts)
+	}
 	if err != nil {
 		return state, err
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 )
@@ -18,6 +19,12 @@ const (
 	MaxHosts = 16
 	// backdate lets a host whose clock is behind accept a new certificate.
 	backdate = 5 * time.Minute
+	// MaxLifetime is the longest life of a certificate.
+	MaxLifetime = 5 * year
+
+	// Organizational units: groupUnit precedes a group that is not built in, and ssoUnit marks Subject.SSO.
+	groupUnit = "meros-group:"
+	ssoUnit   = "meros-sso"
 )
 
 // A Subject is what a certificate says about its holder. It stays the same across renewals. It is a
@@ -29,6 +36,19 @@ type Subject struct {
 	Groups    []string      `json:"groups,omitempty"`
 	Hosts     []string      `json:"hosts,omitempty"`
 	Lifetime  time.Duration `json:"lifetime_ns"`
+	// SSO means that the certificate comes from single sign-on, and cannot be renewed.
+	SSO bool `json:"sso,omitempty"`
+}
+
+// IsTransient reports whether the subject lives no longer than one that Impersonate makes.
+func (s Subject) IsTransient() bool { return s.Lifetime <= backdate }
+
+// IsTenant reports whether the policy alone says what a certificate is for: it has a group that is not
+// built in, or it is of the built-in authority and has no group.
+func IsTenant(cert *x509.Certificate) bool {
+	groups := SubjectOf(cert).Groups
+	return len(groups) == 0 && IsID(cert.Subject.SerialNumber) ||
+		slices.ContainsFunc(cert.Subject.OrganizationalUnit, func(unit string) bool { return strings.HasPrefix(unit, groupUnit) })
 }
 
 // A Holder is what the registry stores about a certificate. It is a stored format.
@@ -48,6 +68,12 @@ func SubjectOf(cert *x509.Certificate) Subject {
 		if !strings.HasSuffix(name, "."+Domain) {
 			s.Hosts = append(s.Hosts, name)
 		}
+	}
+	for _, unit := range cert.Subject.OrganizationalUnit {
+		if group, ok := strings.CutPrefix(unit, groupUnit); ok {
+			s.Groups = append(s.Groups, group)
+		}
+		s.SSO = s.SSO || unit == ssoUnit
 	}
 	for _, ip := range cert.IPAddresses {
 		s.Hosts = append(s.Hosts, ip.String())

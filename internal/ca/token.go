@@ -115,6 +115,8 @@ type Grant struct {
 	Lifetime time.Duration `json:"lifetime_ns,omitempty"`
 	// Parent is the credential that signed in. Revoking it ends the session.
 	Parent string `json:"parent,omitempty"`
+	// SSO means that single sign-on made it.
+	SSO bool `json:"sso,omitempty"`
 }
 
 func hashOf(secret string) string {

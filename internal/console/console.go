@@ -130,6 +130,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.serveSignIn(w, r)
 		return
 	}
+	if name == "sso" && r.Method == http.MethodGet && s.src.SSO != nil {
+		s.serveSSO(w, r)
+		return
+	}
 	s.authenticate(w, r, func(w http.ResponseWriter, r *http.Request) {
 		if !s.src.Forward(w, r) {
 			s.setHeaders(w, r)

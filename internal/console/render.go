@@ -88,9 +88,18 @@ func problem(err error) *frame {
 		Static: why.Status == http.StatusUnauthorized || why.Status == http.StatusForbidden}
 }
 
+// A problemPage is the data of the template "problem".
+type problemPage struct {
+	*failure
+	SSO bool // the master has single sign-on
+}
+
 // render executes the whole "document" or only its live part, "app".
 func (s *Server) render(out *bytes.Buffer, f *frame, part string) (string, error) {
 	out.Reset()
+	if why, ok := f.Data.(*failure); ok {
+		f.Data = problemPage{why, s.src.SSO != nil}
+	}
 	err := s.templates()[f.template].ExecuteTemplate(out, part, f)
 	return printable(out.String()), err
 }

@@ -1,6 +1,7 @@
 package masterhttp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ type AccessSource struct {
 	Warning string
 	// Review answers for a caller of another server. r is that server's own request.
 	Review func(r *http.Request, q review.Question) (review.Answer, error)
+	// Defaults returns the role and the user of a principal that may not use the default ones. It may be nil.
+	Defaults func(access.Principal) (role, user string)
 }
 
 // PolicyPath is where the policy is read and written.
@@ -56,7 +59,7 @@ func (h *handler) policy(w http.ResponseWriter, _ *http.Request) {
 
 func (h *handler) setPolicy(w http.ResponseWriter, r *http.Request) {
 	var version *uint64
-	if match := r.Header.Get("If-Match"); match != "" {
+	if match := cmp.Or(r.Header.Get("If-Match"), r.URL.Query().Get("version")); match != "" {
 		n, err := strconv.ParseUint(strings.Trim(match, `"`), 10, 63)
 		if err != nil {
 			fail(w, http.StatusBadRequest, offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("If-Match %.40q: is not a version (allowed: a number)", match)))
@@ -82,6 +85,9 @@ func (h *handler) setPolicy(w http.ResponseWriter, r *http.Request) {
 		fail(w, statusOf(err), err)
 		return
 	}
+	if _, now, err := h.s.Access.Policy(); err == nil {
+		access.Annotate(r.Context(), "version", strconv.FormatUint(now, 10))
+	}
 	h.policy(w, r)
 }
 
@@ -102,6 +108,14 @@ func (h *handler) review(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *handler) whoami(w http.ResponseWriter, r *http.Request) {
-	p, _ := access.PrincipalFrom(r.Context())
-	reply(w, p)
+	var out struct {
+		access.Principal
+		DefaultRole string `json:"default_role,omitempty"`
+		DefaultUser string `json:"default_user,omitempty"`
+	}
+	out.Principal, _ = access.PrincipalFrom(r.Context())
+	if h.s.Access.Defaults != nil {
+		out.DefaultRole, out.DefaultUser = h.s.Access.Defaults(out.Principal)
+	}
+	reply(w, out)
 }

@@ -61,10 +61,12 @@ type Source struct {
 	// Forward may answer a request by passing it on to the leader; it reports whether it did. Optional.
 	Forward func(w http.ResponseWriter, r *http.Request, leader string) bool
 
-	Access AccessSource
-	PKI    PKISource
-	CLI    CLISource
-	Compat CompatSource
+	Access  AccessSource
+	PKI     PKISource
+	Secrets SecretSource
+	SSO     SSOSource
+	CLI     CLISource
+	Compat  CompatSource
 }
 
 const (

@@ -24,6 +24,7 @@ type PKISource struct {
 		RetireCA(ctx context.Context, force bool) error
 		RevokeCertificate(ctx context.Context, id string) error
 	}
+	RevokeUnlisted func(ctx context.Context, id string) error
 	// Join, Renew and Trust authenticate the request themselves, by its join token or its certificate.
 	Join, Renew func(*http.Request, ca.Request) (ca.Response, error)
 	// Trust returns nil if there is no state with a version above after.
@@ -92,7 +93,11 @@ func (h *handler) retireCA(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *handler) revokeCertificate(w http.ResponseWriter, r *http.Request) {
-	answerPKI(w, struct{}{}, h.s.PKI.Manager.RevokeCertificate(r.Context(), r.PathValue("id")))
+	revoke := h.s.PKI.Manager.RevokeCertificate
+	if r.URL.Query().Get("unlisted") == "true" {
+		revoke = h.s.PKI.RevokeUnlisted
+	}
+	answerPKI(w, struct{}{}, revoke(r.Context(), r.PathValue("id")))
 }
 
 func certify(issue func(*http.Request, ca.Request) (ca.Response, error)) http.HandlerFunc {

@@ -374,6 +374,9 @@ func isSlave(r *http.Request) bool {
 func (h *handler) call(w http.ResponseWriter, r *http.Request, call *mesosv1.Call) {
 	id := offer.FrameworkID(call.GetFrameworkId().GetValue())
 	s := h.streams.find(r.Header.Get(streamHeader))
+	if call.GetType() == mesosv1.Call_TEARDOWN && (s == nil || s.framework.Load().ID != id || s.principal != h.s.Principal(r)) {
+		access.Log(r.Context(), access.Teardown, access.Object{Framework: id[:min(len(id), offer.MaxID)]}, access.Denied)
+	}
 	bad := ""
 	switch {
 	case id == "":

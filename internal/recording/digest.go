@@ -111,7 +111,8 @@ func whole[T any](d *digest, sum memimage.Sum, scratch *T, v T) memimage.Sum {
 func (d *digest) launch(sum memimage.Sum, m *message.Launch) memimage.Sum {
 	sum = sum.Text(string(m.Framework.ID)).Text(m.Role)
 	if m.Executor != nil {
-		sum = memimage.Add(d.hasher, sum, &m.Executor)
+		executor := m.Executor.Redacted() // as a replay sees it
+		sum = memimage.Add(d.hasher, sum, &executor)
 	}
 	sum = sum.Word(uint64(len(m.Tasks)))
 	for i := range m.Tasks {

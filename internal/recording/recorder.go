@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/internal/mastercore"
@@ -86,6 +87,9 @@ type Recorder struct {
 	why    string    // there is a gap
 	since  time.Time // of the gap
 	missed uint64
+
+	secretPart time.Time // of the last part of an accept that had secrets and was not its last
+	postponed  time.Time // since when the next file waits for such an accept
 }
 
 // Start begins to record with the core as it is. It must not be stepped before Start has returned. The error is that of a core that cannot be
@@ -136,6 +140,9 @@ type arrival struct {
 // has it at hand, so that Event need not encode its messages again. The events are a Received for each of them, in order, and are to be stepped
 // one after the other. The first is changed into one that only Event and Plain understand.
 func (r *Recorder) Arrived(frame []byte, events []mastercore.Event) {
+	if slices.ContainsFunc(events, hasSecrets) {
+		return // each event is then encoded, without them
+	}
 	from := events[0].(mastercore.Received)
 	if file, number := r.spool.frame(from.Conn, from.Principal, frame); file != 0 {
 		events[0] = &arrival{Event: events[0], file: file, number: number, messages: len(events)}
@@ -168,6 +175,9 @@ func (r *Recorder) Follows(now time.Time) bool {
 func (r *Recorder) Event(now time.Time, ev mastercore.Event, effects []mastercore.Effect) mastercore.Event {
 	r.Effects(effects)
 	r.now = now
+	if isSecretPart(ev) {
+		r.secretPart = now
+	}
 	if r.enter(ev); r.on {
 		r.run, r.longest, r.from = 1, min(r.left, maxRun), len(effects)
 	} else {
@@ -209,7 +219,7 @@ func (r *Recorder) enter(ev mastercore.Event) {
 		r.entries = binary.AppendUvarint(r.entries, a.number)
 	default: // also the messages of a frame that stands in the file before
 		var err error
-		if r.scratch, err = wire.AppendEvent(r.scratch[:0], Plain(ev)); err == nil && len(r.scratch) > maxEntry {
+		if r.scratch, err = wire.AppendEvent(r.scratch[:0], redact(Plain(ev))); err == nil && len(r.scratch) > maxEntry {
 			err = fmt.Errorf("it has %d bytes (allowed: %d)", len(r.scratch), maxEntry)
 		}
 		if err != nil {
@@ -253,6 +263,9 @@ func (r *Recorder) cut(why string) {
 func (r *Recorder) Settled() {
 	r.Effects(nil)
 	if r.on && r.hand() && r.spool.mayBegin() || !r.on && r.spool.idle() && time.Since(r.since) >= r.cfg.Retry {
+		if r.postponeCheckpoint() {
+			return
+		}
 		if err := r.begin(); err != nil {
 			r.cut(err.Error())
 		}

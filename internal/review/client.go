@@ -263,7 +263,7 @@ func (c *Client) ask(ctx context.Context, body []byte, withoutPolicy *answer) (*
 	for i, most := 0, 2*len(masters); i < min(len(masters), most); i++ {
 		var resp *http.Response
 		var text []byte
-		if resp, text, err = c.post(ctx, masters[i], body); err != nil {
+		if resp, text, err = c.post(ctx, masters[i], Path, body); err != nil {
 			continue
 		}
 		err = fmt.Errorf("master %s answers %s: %.300s", masters[i], resp.Status, bytes.TrimSpace(text))
@@ -286,10 +286,10 @@ func (c *Client) ask(ctx context.Context, body []byte, withoutPolicy *answer) (*
 	return nil, err
 }
 
-func (c *Client) post(ctx context.Context, address string, body []byte) (*http.Response, []byte, error) {
+func (c *Client) post(ctx context.Context, address, path string, body []byte) (*http.Response, []byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+Path, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -432,7 +432,12 @@ func (c *Core) toExecutor(m *message.ToExecutor) {
 }
 
 // sameExecutor reports whether two descriptions of one id agree, so that the executor can be shared.
+// After a restart, a's inline secrets are redacted.
 func sameExecutor(a, b *offer.Executor) bool {
+	return equalExecutors(a, b) || b.HasInlineSecrets() && equalExecutors(a, b.Redacted())
+}
+
+func equalExecutors(a, b *offer.Executor) bool {
 	return a.Name == b.Name && a.Default == b.Default && a.ShutdownGrace == b.ShutdownGrace && string(a.Data) == string(b.Data) &&
 		slices.Equal(a.Labels, b.Labels) && a.Resources.Equal(b.Resources) && sameCommand(a.Command, b.Command) &&
 		sameImage(a.Image, b.Image) && a.Network == b.Network && a.Hostname == b.Hostname &&
@@ -450,7 +455,7 @@ func sameCommand(a, b *offer.Command) bool {
 
 func sameVolume(a, b offer.Volume) bool {
 	return a.ContainerPath == b.ContainerPath && a.ReadOnly == b.ReadOnly && a.HostPath == b.HostPath && a.SandboxPath == b.SandboxPath &&
-		a.Shared == b.Shared && string(a.Secret) == string(b.Secret)
+		a.Shared == b.Shared && string(a.Secret) == string(b.Secret) && a.Owner == b.Owner && a.Mode == b.Mode
 }
 
 func sameImage(a, b *offer.Image) bool { return a == b || a != nil && b != nil && *a == *b }

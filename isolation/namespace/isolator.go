@@ -139,7 +139,7 @@ func (i *Isolator) mount(spec *isolation.Spec, n int, others []isolation.Mount) 
 	m := isolation.Mount{Field: fmt.Sprintf("volumes[%d]", n), Target: v.ContainerPath, ReadOnly: v.ReadOnly}
 	switch {
 	case len(v.Secret) > 0:
-		m.Secret, m.ReadOnly = v.Secret, true
+		m.Secret, m.Owner, m.Mode, m.ReadOnly = v.Secret, v.Owner, v.Mode, true
 	case v.Shared != "":
 		m.Source, m.Within, m.Make = filepath.Join(spec.Shared, v.Shared), spec.Shared, true
 	case v.SandboxPath != "":

@@ -408,7 +408,7 @@ func (r *room) sources() ([]int, error) {
 	for i, m := range r.plan.Mounts {
 		tree, err := -1, error(nil)
 		if m.Secret != nil {
-			tree, err = r.secret(m.Secret)
+			tree, err = r.secret(&m)
 		} else {
 			var fd int
 			if err = r.giveVolume(m); err == nil {
@@ -431,15 +431,6 @@ func (r *room) sources() ([]int, error) {
 		}
 	}
 	return all, nil
-}
-
-// secret makes a file that only the task's user can read.
-func (r *room) secret(content []byte) (int, error) {
-	uid, gid := 0, 0
-	if u := r.plan.User; u != nil {
-		uid, gid = u.UID, u.GID
-	}
-	return newFile(content, uid, gid, 0o400)
 }
 
 // mount shows the container one of its volumes.

@@ -31,18 +31,19 @@ const maxSaid = 512
 
 // A container is the slave's side of one. One goroutine carries it from start to end.
 type container struct {
-	r        *Runner
-	id       string
-	dir      string
-	spec     *isolation.Spec
-	orphan   bool
-	earlier  bool               // an earlier run of the slave has started it
-	program  *supervisorProcess // the supervisor, if this process started it
-	wasReady bool               // before there was the container
-	minded   bool               // by a minder that has not said yet what it has started
-	counted  bool               // among those that are being started
-	free     bool               // the supervisor is free again
-	wake     chan struct{}
+	r          *Runner
+	id         string
+	dir        string
+	spec       *isolation.Spec
+	secretPlan *isolation.Plan // the whole plan, if the order's file lacks its secrets
+	orphan     bool
+	earlier    bool               // an earlier run of the slave has started it
+	program    *supervisorProcess // the supervisor, if this process started it
+	wasReady   bool               // before there was the container
+	minded     bool               // by a minder that has not said yet what it has started
+	counted    bool               // among those that are being started
+	free       bool               // the supervisor is free again
+	wake       chan struct{}
 
 	mu         sync.Mutex
 	kill       int
@@ -173,18 +174,21 @@ func (c *container) prepareAndLaunch(attempt int) (net.Conn, error) {
 		cancel()
 	}
 	c.mu.Unlock()
-	if !c.takeSlot() {
+	spec, err := c.spec, error(nil)
+	if spec.ResolveSecrets != nil {
+		spec, err = spec.ResolveSecrets(ctx)
+	}
+	if c.r.ctx.Err() != nil || !c.takeSlot() {
 		return nil, errClosed
 	}
 	plan := &isolation.Plan{Directory: c.spec.Sandbox, Cgroups: &isolation.Cgroups{}}
-	err := ctx.Err()
-	if err == nil {
-		err = c.r.cfg.Isolation.Prepare(ctx, c.spec, plan)
+	if err = cmp.Or(err, ctx.Err()); err == nil {
+		err = c.r.cfg.Isolation.Prepare(ctx, spec, plan)
 	}
-	if err == nil && c.r.cfg.Isolation.Provides(c.spec) {
+	if err == nil && c.r.cfg.Isolation.Provides(spec) {
 		<-c.r.slots
 		c.starting(false)
-		err = c.provide(ctx, plan)
+		err = c.provide(ctx, spec, plan)
 		if !c.takeSlot() {
 			return nil, cmp.Or(err, errClosed)
 		}
@@ -208,7 +212,7 @@ func (c *container) prepareAndLaunch(attempt int) (net.Conn, error) {
 }
 
 // provide has the container be held to its disk while that is filled from elsewhere.
-func (c *container) provide(ctx context.Context, plan *isolation.Plan) error {
+func (c *container) provide(ctx context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	watched, cancel := context.WithCancel(ctx)
@@ -216,7 +220,7 @@ func (c *container) provide(ctx context.Context, plan *isolation.Plan) error {
 	if c.r.cfg.Isolation.Watches() {
 		wg.Go(func() { c.watch(watched) })
 	}
-	return c.r.cfg.Isolation.Provide(ctx, c.spec, plan)
+	return c.r.cfg.Isolation.Provide(ctx, spec, plan)
 }
 
 func (c *container) takeSlot() bool {
@@ -234,7 +238,10 @@ func (c *container) launch(attempt int, plan *isolation.Plan) (net.Conn, error) 
 	o := order{Spec: c.spec, Plan: plan, Boot: process.BootID(), LeaseUntil: c.leasedUntil()}
 	o.OutputBytes, o.OutputFiles = c.r.cfg.output(c.spec)
 	plan.Setenv(markName, c.dir)
-	if err := writeOrder(c.dir, &o); err != nil {
+	if c.spec.ResolveSecrets != nil {
+		c.secretPlan = plan
+	}
+	if err := writeOrder(c.dir, o.withoutSecrets()); err != nil {
 		return nil, err
 	}
 	if conn, err := c.entrust(attempt, &o); err == nil {
@@ -265,7 +272,7 @@ func (c *container) engage(attempt int, ready bool) (net.Conn, error) {
 		if p == nil {
 			break
 		}
-		if p.assign(a, lf) == nil {
+		if c.assignTo(p, a, lf) == nil {
 			c.program, c.wasReady = p, true
 			return p.conn, nil
 		}
@@ -275,7 +282,7 @@ func (c *container) engage(attempt int, ready bool) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the supervisor: %w", err)
 	}
-	if err := p.assign(a, lf); err != nil {
+	if err := c.assignTo(p, a, lf); err != nil {
 		p.end()
 		return nil, fmt.Errorf("send the launch request to the supervisor: %w", err)
 	}

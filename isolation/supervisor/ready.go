@@ -33,6 +33,8 @@ type assignment struct {
 	Dir     string
 	Attempt int  // which claim to take
 	Again   bool // when the container has ended, to wait for another one
+
+	plan *os.File // as received: a pipe with the plan, in place of that in the order; nil without secrets
 }
 
 // A supervisorProcess is a supervisor that this process has started, and the connection to it. Whoever has it ends it or hands it on.
@@ -116,7 +118,7 @@ func (p *supervisorProcess) said() string {
 }
 
 // assign gives the supervisor its order.
-func (p *supervisorProcess) assign(a assignment, listener *os.File) error {
+func (p *supervisorProcess) assign(a assignment, files ...*os.File) error {
 	b, err := json.Marshal(a)
 	if err != nil {
 		return err
@@ -124,7 +126,11 @@ func (p *supervisorProcess) assign(a assignment, listener *os.File) error {
 	if len(b) >= maxOrder {
 		return fmt.Errorf("an assignment of %d bytes (allowed: %d)", len(b), maxOrder-1)
 	}
-	_, _, err = p.conn.WriteMsgUnix(append(b, '\n'), unix.UnixRights(int(listener.Fd())), nil)
+	var fds []int
+	for _, f := range files {
+		fds = append(fds, int(f.Fd()))
+	}
+	_, _, err = p.conn.WriteMsgUnix(append(b, '\n'), unix.UnixRights(fds...), nil)
 	return err
 }
 
@@ -144,7 +150,7 @@ func newOrderLine(conn *net.UnixConn) *orderLine {
 
 // Read implements io.Reader. The system never hands out more than what one descriptor came with.
 func (l *orderLine) Read(b []byte) (int, error) {
-	oob := make([]byte, unix.CmsgSpace(4))
+	oob := make([]byte, unix.CmsgSpace(8))
 	n, nOob, _, _, err := l.ReadMsgUnix(b, oob)
 	if err != nil {
 		return 0, err // n is less than zero
@@ -178,8 +184,10 @@ func (l *orderLine) next() ([]byte, error) {
 func (l *orderLine) listener(line []byte) (a assignment, ln *net.UnixListener, err error) {
 	fds := l.fds
 	l.fds = nil
-	if len(fds) != 1 {
-		return a, nil, fmt.Errorf("an assignment with %d descriptors (allowed: 1)", len(fds))
+	if len(fds) == 2 {
+		a.plan = os.NewFile(uintptr(fds[1]), "plan")
+	} else if len(fds) != 1 {
+		return a, nil, fmt.Errorf("an assignment with %d descriptors (allowed: 1 or 2)", len(fds))
 	}
 	f := os.NewFile(uintptr(fds[0]), "listener")
 	defer f.Close()

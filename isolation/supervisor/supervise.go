@@ -141,6 +141,11 @@ func (s *supervisorState) run(line []byte) ([]byte, error) {
 	if err := readRecord(s.dir, orderRecord, &s.order); err != nil {
 		return nil, err
 	}
+	if a.plan != nil {
+		if err := errors.Join(json.NewDecoder(a.plan).Decode(s.order.Plan), a.plan.Close()); err != nil {
+			return nil, fmt.Errorf("read the plan: %w", err)
+		}
+	}
 	mine, err := claim(s.dir, s.attempt, claimRun)
 	if err != nil {
 		return nil, fmt.Errorf("claim the run: %w", err)

@@ -25,6 +25,12 @@ type Record struct {
 	Result Result         `json:"result"`
 	// Status is the HTTP status with which an allowed change was answered.
 	Status int `json:"status,omitempty"`
+	// Details are what Annotate has added, such as a new token's ID or a policy's version.
+	Details map[string]string `json:"details,omitempty"`
+	// Limited means that the principal has reached its limit for this action and result, so that further
+	// such records are left out for now. Omitted is how many were left out before this one.
+	Limited bool `json:"limited,omitempty"`
+	Omitted int  `json:"omitted,omitempty"`
 }
 
 // A Result is how an access check ended.
@@ -38,8 +44,9 @@ const (
 	Unauthenticated Result = "unauthenticated" // the credentials were not valid
 )
 
-// An Auditor receives each change, each access to a task and each denial. It must be safe for
-// concurrent use. The request waits while Audit runs.
+// An Auditor receives each change, each access to a task and each denial, up to a limit for each
+// principal; see Record.Limited. It must be safe for concurrent use.
+// The request waits while Audit runs.
 type Auditor interface {
 	Audit(Record)
 }

@@ -25,6 +25,7 @@ type Checker struct {
 	Auditor Auditor
 
 	limiter limiter
+	filter  auditFilter
 }
 
 // A caller is what a context knows about the request or connection that it belongs to.
@@ -190,7 +191,7 @@ func (c *caller) audit(a Action, o Object, result Result, tasks ...offer.TaskID)
 	}
 	c.mu.Unlock()
 	if !hold {
-		c.checker.Auditor.Audit(r)
+		c.checker.write(r)
 	}
 }
 
@@ -202,7 +203,7 @@ func (c *caller) release(status int) {
 	c.mu.Unlock()
 	for _, r := range held {
 		r.Status = status
-		c.checker.Auditor.Audit(r)
+		c.checker.write(r)
 	}
 }
 

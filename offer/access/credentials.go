@@ -11,7 +11,8 @@ import (
 
 // FromCertificate returns the principal of a connection's verified client certificate, or the zero
 // Principal if there is none. With a domain, the DNS name GROUP.DOMAIN puts it in that group, if the
-// group is admin, operator, viewer, framework, slave or master. Without one it is in GroupCertified.
+// group is admin, operator, viewer, framework, slave or master. The organizational unit
+// "meros-group:NAME" puts it in any other group. Without a domain it is in GroupCertified.
 func FromCertificate(state *tls.ConnectionState, domain string) Principal {
 	if state == nil || len(state.VerifiedChains) == 0 || len(state.VerifiedChains[0]) == 0 {
 		return Principal{}
@@ -32,6 +33,15 @@ func FromCertificate(state *tls.ConnectionState, domain string) Principal {
 		// Other names in the domain are hosts, and must not become groups.
 		switch group, ok := strings.CutSuffix(name, "."+domain); group {
 		case GroupAdmin, GroupOperator, GroupViewer, GroupFramework, GroupSlave, GroupMaster:
+			if ok {
+				p.Groups = append(p.Groups, group)
+			}
+		}
+	}
+	for _, unit := range leaf.Subject.OrganizationalUnit {
+		switch group, ok := strings.CutPrefix(unit, "meros-group:"); group {
+		case GroupAdmin, GroupOperator, GroupViewer, GroupFramework, GroupSlave, GroupMaster, GroupTask, GroupLocal, GroupCertified:
+		default:
 			if ok {
 				p.Groups = append(p.Groups, group)
 			}

@@ -39,10 +39,19 @@ type Source struct {
 	RedeemSignIn func(ctx context.Context, code string) (token string, expires time.Time, err error)
 	EndSignIn    func(ctx context.Context, token string) error
 
+	// SSO is nil unless the master has single sign-on.
+	SSO *SSO
+
 	// TLS is for calls to slaves, frameworks and other masters; nil on a cluster without TLS.
 	TLS *tls.Config
 	// Version is that of the host program; may be empty.
 	Version string
+}
+
+// SSO is the two steps of a sign-in with an identity provider. Finish returns a bearer token.
+type SSO struct {
+	Start  func(r *http.Request, verifier, redirect string) (address, state string, err error)
+	Finish func(r *http.Request, verifier, redirect, code string) (token string, expires time.Time, err error)
 }
 
 // An Event is something that happened in the cluster. Fields that do not apply are empty.

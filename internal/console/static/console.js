@@ -105,7 +105,7 @@ document.addEventListener("click", (event) => {
     return;
   }
   const link = target?.getAttribute("href");
-  if (!target || !link || link.startsWith("#")) return;
+  if (!target || !link || link.startsWith("#") || target.hasAttribute("target")) return;
   const href = new URL(link, location.href).href;
   if (!href.startsWith(root)) return;
   if (target.hasAttribute("download")) {

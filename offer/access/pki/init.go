@@ -29,6 +29,9 @@ type InitConfig struct {
 	TokenTTL time.Duration
 	// CertLifetime is how long the nodes' certificates are valid. Defaults to 30 days.
 	CertLifetime time.Duration
+	// PermittedHosts are DNS domains and CIDR ranges. They become the authority's name constraints, so
+	// that it can never certify another host. Defaults to no constraints.
+	PermittedHosts []string
 }
 
 // InitTokens are the first join tokens of a cluster. Only their hashes are stored.
@@ -72,7 +75,7 @@ func Init(cfg InitConfig) (InitTokens, error) {
 		byID[tokens[i].ID] = *g
 	}
 	founder := ca.Subject{Principal: grants[0].Principal, Groups: grants[0].Groups, Hosts: hosts, Lifetime: grants[0].Lifetime}
-	state, err := ca.Found(cfg.Dir, founder, cfg.Address, byID)
+	state, err := ca.Found(cfg.Dir, founder, cfg.Address, byID, cfg.PermittedHosts...)
 	if err != nil {
 		return fail(err)
 	}

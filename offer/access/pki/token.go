@@ -74,6 +74,8 @@ type Token struct {
 	// Creator is the principal that made the token.
 	Creator string `json:"creator,omitempty"`
 	Note    string `json:"note,omitempty"`
+	// Warning is set when the token is made, if no rule of the policy names one of its groups.
+	Warning string `json:"warning,omitempty"`
 }
 
 // A Status describes the built-in authority.

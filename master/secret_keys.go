@@ -1,0 +1,77 @@
+package master
+
+import (
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+
+	"github.com/meros-project/meros/internal/registry"
+)
+
+// secretKeyKind is one item with an empty key: the key of a cluster that has no better place for it.
+const secretKeyKind = "secret-key"
+
+// minSecretKey is the shortest entry of Config.SecretKeys, in bytes.
+const minSecretKey = 32
+
+// Where a key is kept, as offer.SecretInfo reports it.
+const (
+	keyConfigured    = "configured"
+	keyInCredentials = "credentials"
+	keyInRegistry    = "registry"
+)
+
+// A secretKey is key material, from which each use derives a key of its own.
+type secretKey struct {
+	place    string
+	material []byte
+}
+
+func (k secretKey) derive(use string) []byte {
+	key, _ := hkdf.Key(sha256.New, k.material, nil, "meros secrets: "+use, 32) // fails only for a long output
+	return key
+}
+
+func (k secretKey) id() string { return hex.EncodeToString(k.derive("id")[:8]) }
+
+func (k secretKey) cipher() cipher.AEAD {
+	block, _ := aes.NewCipher(k.derive("values")) // the key has a valid length
+	aead, _ := cipher.NewGCMWithRandomNonce(block)
+	return aead
+}
+
+// secretKeys returns the keys that this master can read with. It writes with the first.
+func (m *Master) secretKeys() (keys []secretKey) {
+	for _, material := range m.cfg.SecretKeys {
+		keys = append(keys, secretKey{keyConfigured, material})
+	}
+	if m.pki.identity.BuiltIn() && len(m.pki.identity.Seal()) > 0 {
+		keys = append(keys, secretKey{keyInCredentials, m.pki.identity.Seal()})
+	}
+	if it, ok := m.items().Get(secretKeyKind, ""); ok {
+		keys = append(keys, secretKey{keyInRegistry, it.Value})
+	}
+	return keys
+}
+
+func (m *Master) secretKeyByID(id string) (secretKey, bool) {
+	for _, k := range m.secretKeys() {
+		if k.id() == id {
+			return k, true
+		}
+	}
+	return secretKey{}, false
+}
+
+// writingKey returns the key for new values. A master that has none stores one in the registry.
+func (m *Master) writingKey(ctx context.Context) (secretKey, error) {
+	if keys := m.secretKeys(); len(keys) > 0 {
+		return keys[0], nil
+	}
+	key := secretKey{keyInRegistry, []byte(rand.Text() + rand.Text())}
+	return key, m.changeItems(ctx, registry.ItemChange{Kind: secretKeyKind, Value: key.material})
+}

@@ -1,0 +1,107 @@
+package master
+
+import (
+	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/review"
+	"github.com/meros-project/meros/offer"
+)
+
+// A ticket shows that a master has let one task have one secret. Only that task's slave receives it, so
+// a slave cannot fetch the secrets of tasks elsewhere. Any master can verify it, also after a failover.
+// It is "EXPIRY.MAC", with the expiry in Unix seconds.
+const ticketLife = time.Hour
+
+func (k secretKey) ticket(framework offer.FrameworkID, task offer.TaskID, name string, expires int64) string {
+	mac := hmac.New(sha256.New, k.derive("tickets"))
+	fmt.Fprintf(mac, "%q %q %q %d", framework, task, name, expires)
+	return fmt.Sprintf("%d.%x", expires, mac.Sum(nil))
+}
+
+// fetchSecret answers a slave that is starting a task.
+func (m *Master) fetchSecret(q review.SecretRequest) (offer.Secret, error) {
+	text, _, _ := strings.Cut(q.Ticket, ".")
+	expires, _ := strconv.ParseInt(text, 10, 64)
+	valid := slices.ContainsFunc(m.secretKeys(), func(k secretKey) bool {
+		return hmac.Equal([]byte(k.ticket(q.Framework, q.Task, q.Name, expires)), []byte(q.Ticket))
+	})
+	switch {
+	case !valid:
+		return nil, offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("secret %.200q: the task was not launched with it, or under another key", q.Name))
+	case time.Now().Unix() > expires:
+		return nil, offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("secret %q: the task did not start within %v of its launch", q.Name, ticketLife))
+	}
+	return m.openSecret(q.Name)
+}
+
+// issueTickets gives tickets to the tasks of an accept that has passed the policy. It removes the tasks
+// that name a secret which cannot be read, and answers them with TASK_ERROR.
+func (m *Master) issueTickets(c *conn, asked *message.Accept) *message.Accept {
+	namesSecrets := func(op offer.Operation) bool {
+		for i := range op.Tasks {
+			if len(op.Tasks[i].Secrets) > 0 {
+				return true
+			}
+		}
+		return false
+	}
+	if !slices.ContainsFunc(asked.Operations, namesSecrets) {
+		return asked
+	}
+	issuer := ticketIssuer{m: m, framework: m.frameworkOf(c.peer).ID, expires: time.Now().Add(ticketLife).Unix(), keys: map[string]secretKey{}}
+	out := *asked
+	out.Operations = nil
+	for _, op := range asked.Operations {
+		op.Tasks = slices.Clone(op.Tasks)
+		failures := make([]error, len(op.Tasks))
+		for i := range op.Tasks {
+			failures[i] = issuer.issue(&op.Tasks[i])
+		}
+		if cmp.Or(failures...) != nil {
+			if op.Tasks = c.refuseTasks(&op, failures); len(op.Tasks) == 0 {
+				continue
+			}
+		}
+		out.Operations = append(out.Operations, op)
+	}
+	return &out
+}
+
+type ticketIssuer struct {
+	m         *Master
+	framework offer.FrameworkID
+	expires   int64
+	keys      map[string]secretKey // by the secret's name
+}
+
+func (s ticketIssuer) issue(t *offer.Task) error {
+	if err := offer.ValidateSecrets(t); err != nil {
+		return err
+	}
+	t.Secrets = slices.Clone(t.Secrets)
+	for i := range t.Secrets {
+		ref := &t.Secrets[i]
+		key, ok := s.keys[ref.Name]
+		if !ok {
+			var h secretHeader
+			if getItem(s.m.items(), secretKind, ref.Name, &h) == nil {
+				return errors.New(errNoSecret(ref.Name).Message)
+			}
+			if key, ok = s.m.secretKeyByID(h.KeyID); !ok {
+				return errors.New(errNoKey(ref.Name).Message)
+			}
+			s.keys[ref.Name] = key
+		}
+		ref.Ticket = key.ticket(s.framework, t.ID, ref.Name, s.expires)
+	}
+	return nil
+}

@@ -1,0 +1,137 @@
+package master
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/meros-project/meros/internal/masterhttp"
+	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+const (
+	secretKind = "secret" // items by name, each a storedSecret
+
+	// A principal that may not write every secret has room for maxSecretBytesEach. Each secret counts
+	// secretOverhead more than its value.
+	maxSecretBytesEach = 2 << 20
+	secretOverhead     = 1 << 10
+)
+
+// A storedSecret is a stored format.
+type storedSecret struct {
+	secretHeader
+	// Sealed is the value in AES-256-GCM, with the name as additional data.
+	Sealed []byte `json:"sealed"`
+}
+
+type secretHeader struct {
+	Bytes   int       `json:"bytes"`
+	Updated time.Time `json:"updated"`
+	By      string    `json:"by,omitempty"`
+	Key     string    `json:"key"` // where it is kept
+	KeyID   string    `json:"key_id"`
+}
+
+func (h secretHeader) info(name string) offer.SecretInfo {
+	return offer.SecretInfo{Name: name, Bytes: h.Bytes, Updated: h.Updated, By: h.By, Key: h.Key}
+}
+
+// SetSecret creates or replaces a stored secret of 1 to offer.MaxSecret bytes. Running tasks keep the
+// value that they started with. Call it on the leader. A refusal is an *offer.Refusal.
+func (m *Master) SetSecret(ctx context.Context, name string, value offer.Secret) (offer.SecretInfo, error) {
+	fail := func(err error) (offer.SecretInfo, error) {
+		return offer.SecretInfo{}, fmt.Errorf("master: set a secret: %w", err)
+	}
+	if err := offer.ValidateSecretName(name); err != nil {
+		return fail(offer.Refuse(offer.ReasonInvalidField, err.Error()))
+	}
+	if len(value) == 0 || len(value) > offer.MaxSecret {
+		return fail(offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("secret %q: has %d bytes (allowed: 1 to %d)", name, len(value), offer.MaxSecret)))
+	}
+	m.pki.secrets.Lock()
+	defer m.pki.secrets.Unlock()
+	caller, _ := access.PrincipalFrom(ctx)
+	if !access.Can(ctx, access.WriteSecret, access.Object{}) {
+		used := len(value) + secretOverhead
+		for it, h := range decodedItems[secretHeader](m.items(), secretKind) {
+			if h.By == caller.Name && it.Key != name {
+				used += h.Bytes + secretOverhead
+			}
+		}
+		if used > maxSecretBytesEach {
+			return fail(offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf(
+				"secret %q: the secrets of %s would take %d bytes (allowed: %d, counting %d more for each); delete some",
+				name, caller, used, maxSecretBytesEach, secretOverhead)))
+		}
+	}
+	key, err := m.writingKey(ctx)
+	if err != nil {
+		return fail(err)
+	}
+	stored := storedSecret{secretHeader{Bytes: len(value), Updated: time.Now().UTC().Truncate(time.Second), By: caller.Name, Key: key.place, KeyID: key.id()},
+		key.cipher().Seal(nil, nil, value, []byte(name))}
+	if err := m.changeItems(ctx, putItem(secretKind, name, registry.AnyVersion, stored)); err != nil {
+		return fail(err)
+	}
+	return stored.info(name), nil
+}
+
+// Secrets lists the stored secrets by name. No call returns a value. A follower's list may lag.
+func (m *Master) Secrets() []offer.SecretInfo {
+	known := map[string]bool{}
+	for _, k := range m.secretKeys() {
+		known[k.id()] = true
+	}
+	list := []offer.SecretInfo{}
+	for it, h := range decodedItems[secretHeader](m.items(), secretKind) {
+		info := h.info(it.Key)
+		info.Unreadable = !known[h.KeyID]
+		list = append(list, info)
+	}
+	return list
+}
+
+// DeleteSecret deletes a stored secret. Running tasks keep its value. Call it on the leader.
+func (m *Master) DeleteSecret(ctx context.Context, name string) error {
+	var err error = errNoSecret(name)
+	if _, ok := m.items().Get(secretKind, name); ok || m.current.Load() == nil {
+		err = m.changeItems(ctx, registry.ItemChange{Kind: secretKind, Key: name, Version: registry.AnyVersion})
+	}
+	if err != nil {
+		return fmt.Errorf("master: delete a secret: %w", err)
+	}
+	return nil
+}
+
+func errNoSecret(name string) *offer.Refusal {
+	return offer.Refuse(offer.ReasonUnknownID, fmt.Sprintf("secret %.200q: does not exist", name))
+}
+
+// openSecret decrypts a stored secret.
+func (m *Master) openSecret(name string) (offer.Secret, error) {
+	var stored storedSecret
+	if getItem(m.items(), secretKind, name, &stored) == nil {
+		return nil, errNoSecret(name)
+	}
+	key, ok := m.secretKeyByID(stored.KeyID)
+	if !ok {
+		return nil, errNoKey(name)
+	}
+	value, err := key.cipher().Open(nil, nil, stored.Sealed, []byte(name))
+	if err != nil {
+		return nil, offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("secret %q: is damaged; set it again", name))
+	}
+	return value, nil
+}
+
+func errNoKey(name string) *offer.Refusal {
+	return offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf(
+		"secret %q: the leading master does not have the key that it was encrypted with; restore the key, or set the secret again", name))
+}
+
+func (m *Master) secretSource() masterhttp.SecretSource {
+	return masterhttp.SecretSource{Set: m.SetSecret, List: m.Secrets, Delete: m.DeleteSecret, Fetch: m.fetchSecret}
+}

@@ -1,0 +1,104 @@
+package slave
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/meros-project/meros/internal/review"
+	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/offer"
+)
+
+// secretTimeout is how long a task waits for a master to hand out its secrets.
+const secretTimeout = 10 * time.Minute
+
+// secretResolver returns Spec.ResolveSecrets for a container; nil if it has no secrets.
+func (s *Slave) secretResolver(spec *isolation.Spec, e *slavecore.Start) func(context.Context) (*isolation.Spec, error) {
+	var refs []offer.SecretRef
+	if e.Task != nil {
+		refs = e.Task.Secrets
+	}
+	if len(refs) == 0 && !(&offer.Task{Command: spec.Command, Volumes: spec.Volumes}).HasInlineSecrets() {
+		return nil
+	}
+	return func(ctx context.Context) (*isolation.Spec, error) {
+		if lost := redactedSecret(spec); lost != "" {
+			return nil, fmt.Errorf("the inline secret for %s is gone: it was kept only in memory, and the slave or the framework "+
+				"restarted before the task started; submit the task again, or use a stored secret", lost)
+		}
+		ctx, cancel := context.WithTimeout(ctx, secretTimeout)
+		defer cancel()
+		full := *spec
+		full.Environment, full.Volumes = slices.Clone(spec.Environment), slices.Clone(spec.Volumes)
+		for _, ref := range refs {
+			value, err := s.callers.review.FetchSecret(ctx, review.SecretRequest{Framework: spec.Framework, Task: spec.Task, Name: ref.Name, Ticket: ref.Ticket})
+			switch {
+			case err != nil:
+				return nil, err
+			case ref.Path != "":
+				full.Volumes = append(full.Volumes, ref.File(value))
+			case bytes.IndexByte(value, 0) >= 0 || !utf8.Valid(value):
+				return nil, fmt.Errorf("secret %q: is not text, so it cannot be the variable %s (allowed: UTF-8 without NUL, or a file)", ref.Name, ref.Variable)
+			default:
+				full.Environment = append(full.Environment, offer.Variable{Name: ref.Variable, Value: string(value)})
+			}
+		}
+		return &full, nil
+	}
+}
+
+// redactedSecret names the first inline secret whose value did not survive a restart, if there is one.
+func redactedSecret(spec *isolation.Spec) string {
+	for _, v := range spec.Volumes {
+		if v.Secret.IsRedacted() {
+			return fmt.Sprintf("the file %q", v.ContainerPath)
+		}
+	}
+	if c := spec.Command; c != nil {
+		for _, v := range c.Environment {
+			if slices.Contains(c.SecretVariables, v.Name) && offer.Secret(v.Value).IsRedacted() {
+				return fmt.Sprintf("the variable %q", v.Name)
+			}
+		}
+	}
+	return ""
+}
+
+// redactRecord returns a record as the journal may hold it.
+func redactRecord(r slavecore.Record) slavecore.Record {
+	switch r := r.(type) {
+	case *slavecore.Launched:
+		if r.Task.HasInlineSecrets() {
+			out := *r
+			out.Task = r.Task.Redacted()
+			return &out
+		}
+	case *slavecore.ExecutorStarted:
+		if r.Executor.HasInlineSecrets() {
+			out := *r
+			out.Executor = *r.Executor.Redacted()
+			return &out
+		}
+	}
+	return r
+}
+
+// holdsSecrets reports whether a record that an earlier release wrote has a secret's value.
+func holdsSecrets(r slavecore.Record) bool {
+	var volumes []offer.Volume
+	switch r := r.(type) {
+	case *slavecore.Launched:
+		volumes = r.Task.Volumes
+		if r.Task.Executor != nil {
+			volumes = r.Task.Executor.Volumes
+		}
+	case *slavecore.ExecutorStarted:
+		volumes = r.Executor.Volumes
+	}
+	return slices.ContainsFunc(volumes, func(v offer.Volume) bool { return len(v.Secret) > 0 && !v.Secret.IsRedacted() })
+}
