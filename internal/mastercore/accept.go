@@ -325,7 +325,8 @@ func (c *Core) addTask(r *running, t *offer.Task, gang string) {
 	c.tasks.pushSlave(&r.s.tasks, slot)
 	c.tasks.pushOwner(&r.f.tasks, slot)
 	c.tasks.enter(slot)
-	c.tasks.records.mut(slot).flags |= taskLive | taskHolds
+	c.tasks.records.mut(slot).flags |= taskLive
+	c.setHolds(c.tasks.records.mut(slot), true)
 	c.keepTerms(slot, t, gang, 0)
 	c.addInstance(slot, t, nil)
 	c.taskLaunched(r, slot, t)

@@ -70,6 +70,13 @@ type Config struct {
 	// QuotaPercent of the known slaves must be back after an election before roles with a quota get offers. Defaults to 80.
 	QuotaPercent int
 
+	// OverdueAfter is how long a demand is among the first of its role before it precedes all others.
+	// Defaults to 4 h; negative means never.
+	OverdueAfter time.Duration
+	// UsageInterval is how often the use of roles is committed; zero means that it is not counted.
+	// With a FairShareHalfLife, past use enters the shares of roles, and the interval defaults to 1 min.
+	UsageInterval, FairShareHalfLife time.Duration
+
 	// Bounds. Passing one is refused with ReasonLimitReached or ReasonTooLarge.
 	MaxOffers              int // outstanding for one framework; defaults to DefaultMaxOffers
 	MaxTasks               int // live, of one framework; defaults to 500,000
@@ -117,6 +124,9 @@ func (c Config) withDefaults() Config {
 	c.RestartTimeout = cmp.Or(c.RestartTimeout, 2*time.Minute)
 	c.ResubscribeTimeout = cmp.Or(c.ResubscribeTimeout, time.Minute)
 	c.OfferTimeout = cmp.Or(c.OfferTimeout, DefaultOfferTimeout)
+	if c.FairShareHalfLife > 0 {
+		c.UsageInterval = cmp.Or(c.UsageInterval, DefaultUsageInterval)
+	}
 	c.MinRefuse = cmp.Or(c.MinRefuse, 5*time.Millisecond)
 	c.Heartbeat = cmp.Or(c.Heartbeat, DefaultHeartbeat)
 	c.CountDownInterval = cmp.Or(c.CountDownInterval, 2*time.Second)

@@ -27,7 +27,7 @@ func (c *Core) leaveTask(t *task, s *slave) {
 	if !t.has(taskHolds) {
 		return
 	}
-	t.flags &^= taskHolds
+	c.setHolds(t, false)
 	s.remnants = append(s.remnants, remnant{remnantKey{framework: c.frameworks.get(t.framework).info.ID, task: t.id()}, c.roleOf(t),
 		c.tasks.resources.of(t.resources)})
 }

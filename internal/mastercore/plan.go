@@ -24,6 +24,7 @@ type planner struct {
 	alloc   allocator.Planning              // nil if the allocator cannot plan
 	owners  map[offer.FrameworkID]*demander // looked up
 	started bool
+	usage   roleUsage
 	times   timeLimits
 
 	slaves         []planSlave // by number

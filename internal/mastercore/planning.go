@@ -21,7 +21,10 @@ func (c *Core) initPlanning() {
 	c.planner.alloc, _ = c.cfg.Allocator.(allocator.Planning)
 }
 
-func (c *Core) restorePlanning(items *registry.Items) { c.loadTimeLimits(items) }
+func (c *Core) restorePlanning(items *registry.Items) {
+	c.loadTimeLimits(items)
+	c.loadUsage(items)
+}
 
 func (p *planner) setTime(moment, time.Time) {}
 
@@ -46,7 +49,18 @@ func (c *Core) observe(ev allocator.Event) allocator.Event {
 	return ev
 }
 
-func (c *Core) planningTimer(uint64) { c.planner.changed() }
+// What a timerPlanner is for.
+const (
+	forPass = iota
+	forUsage
+)
+
+func (c *Core) planningTimer(of uint64) {
+	if of == forUsage {
+		c.recordUsage()
+	}
+	c.planner.changed()
+}
 
 func (c *Core) taskLaunched(r *running, _ uint32, _ *offer.Task) {
 	if c.planner.started {

@@ -406,7 +406,7 @@ func (c *Core) takeTask(s *slave, st *message.SlaveTask, b *homecoming) {
 	}
 	c.addInstance(slot, &st.Task, st.Service)
 	if !t.latest.Terminal() {
-		t.flags |= taskHolds
+		c.setHolds(t, true)
 		c.killAgain(slot, b)
 	}
 }
@@ -440,7 +440,7 @@ func (c *Core) missingTasks(s *slave, b *homecoming) (missing []message.TaskRef)
 			c.finishTask(slot)
 		default:
 			if t.state != offer.Unreachable {
-				t.flags |= taskHolds
+				c.setHolds(t, true)
 			}
 			missing = append(missing, message.TaskRef{Framework: c.frameworks.mut(t.framework).info.ID, Task: t.id(), Slave: s.info.ID})
 			c.killAgain(slot, b)

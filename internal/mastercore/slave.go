@@ -371,7 +371,7 @@ func (c *Core) setStateOut(n uint32, s *slave) {
 func (c *Core) forgetAllocation(s *slave) {
 	for slot := s.tasks.head; slot != 0; {
 		t := c.tasks.records.mut(slot)
-		t.flags &^= taskHolds
+		c.setHolds(t, false)
 		slot = t.slaveNext
 	}
 	if s.allocated {

@@ -120,7 +120,7 @@ func (c *Core) takeStatus(slot uint32, s *slave, st *offer.Status, latest offer.
 			c.rescindSlave(s)
 			s.over = s.over || !c.freeOn(s).Contains(used)
 		}
-		t.flags |= taskHolds
+		c.setHolds(t, true)
 		c.apply(allocator.Used{Allotment: allocator.Allotment{Framework: c.frameworks.get(t.framework).info.ID, Role: c.roleOf(t),
 			Slave: s.info.ID, Resources: used}})
 	case latest.Terminal():
@@ -137,7 +137,7 @@ func (c *Core) releaseTask(t *task, s *slave) {
 	if !t.has(taskHolds) {
 		return
 	}
-	t.flags &^= taskHolds
+	c.setHolds(t, false)
 	c.ended(s, t.framework, c.roleOf(t), c.tasks.resources.of(t.resources))
 }
 

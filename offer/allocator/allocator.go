@@ -174,6 +174,9 @@ type RoleSet struct {
 	Guarantee resource.Quantities
 	Limit     resource.Quantities
 	Force     bool
+	// Lend lets other roles use the idle part of the guarantee, because the role can preempt them.
+	// Only demands preempt, so nothing is lent while a framework in the role takes plain offers.
+	Lend bool
 }
 
 func (SlaveAdded) event()       {}

@@ -178,7 +178,7 @@ func (a *Hierarchical) checkRoles(held, consumed []vec) error {
 			return err
 		}
 		for k := range a.kinds.names {
-			want := max(0, r.guarantee.at(k)-r.consumed.at(k), r.childRequire.at(k))
+			want := max(r.kept(k), r.childRequire.at(k))
 			if r.required.at(k) != want {
 				return fmt.Errorf("role %s: %d of %s are kept free for it, must be %d", r.name, r.required.at(k), a.kinds.names[k], want)
 			}

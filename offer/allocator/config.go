@@ -160,9 +160,10 @@ type Hierarchical struct {
 	total vec    // of the cluster, all scalars
 	epoch uint64 // counts changes of total
 
-	available vec // unreserved, not revocable, free, on active slaves
-	limits    int // roles with a limit
-	promises  int // roles with a guarantee
+	available vec            // unreserved, not revocable, free, on active slaves
+	limits    int            // roles with a limit
+	promises  int            // roles with a guarantee
+	past      map[string]vec // see SetPastUse; looked up
 	short     []*role
 	shortAt   vec // lowest surplus at which a role in short was cut
 

@@ -332,10 +332,10 @@ type childrenOf struct {
 
 func (x childrenOf) rank(h int32) rank {
 	if h == virtualLeaf {
-		return rank{x.a.key(x.a.share(x.of.direct), x.of.name, nil), x.of.directCount}
+		return rank{x.a.key(x.a.share(x.of.direct)+x.a.pastShare(x.of, true), x.of.name, nil), x.of.directCount}
 	}
 	r := x.a.roles[h]
-	return rank{x.a.key(weighted(x.a.share(r.held), r.weight), r.name, nil), r.count}
+	return rank{x.a.key(weighted(x.a.share(r.held)+x.a.pastShare(r, false), r.weight), r.name, nil), r.count}
 }
 func (x childrenOf) stored(h int32) *rank {
 	if h == virtualLeaf {

@@ -152,9 +152,9 @@ func (a *Hierarchical) precedes(x, y *client) bool {
 	xShort, yShort := false, false
 	for r != q {
 		if r.depth >= q.depth {
-			from, xShort, r = r.handle, r.needs, r.parent
+			from, xShort, r = r.handle, r.belowGuarantee(), r.parent
 		} else {
-			to, yShort, q = q.handle, q.needs, q.parent
+			to, yShort, q = q.handle, q.belowGuarantee(), q.parent
 		}
 	}
 	if xShort != yShort {
@@ -283,25 +283,6 @@ func (a *Hierarchical) HasShare(who Client) bool {
 	return float64(a.share(c.held)+1)/(1<<shareBits) >= a.fairShare(c.role, true)/float64(rivals)
 }
 
-// fairShare divides the cluster by weight among the roles that hold something or wait, and
-// optionally those that take plain offers.
-func (a *Hierarchical) fairShare(r *role, takers bool) float64 {
-	share := 1.0
-	for n := r; n != a.root; n = n.parent {
-		weights := n.weight
-		for _, o := range a.roles {
-			if o != nil && o != n && o.parent == n.parent && (!o.held.zero() || o.queue != nil && o.queue.waiting > 0 || takers && o.enabled > 0) {
-				weights += o.weight
-			}
-		}
-		if p := n.parent; !p.direct.zero() || p.queue != nil && p.queue.clients.n > 0 || takers && p.clients.n > 0 {
-			weights += defaultWeight
-		}
-		share *= float64(n.weight) / float64(weights)
-	}
-	return share
-}
-
 func (a *Hierarchical) quantitiesOf(v vec) (out resource.Quantities) {
 	for k, x := range v {
 		if x > 0 {
@@ -320,4 +301,25 @@ func (a *Hierarchical) DominantShare(q resource.Quantities) float64 {
 		}
 	}
 	return float64(a.share(v)) / (1 << shareBits)
+}
+
+// fairShare divides the cluster by weight among the roles that hold something or wait, and
+// optionally those that take plain offers. Past use counts as a part of a role's share.
+func (a *Hierarchical) fairShare(r *role, takers bool) float64 {
+	if r == a.root {
+		return 1
+	}
+	p, own := r.parent, a.pastShare(r, false)
+	weights, past := r.weight, own
+	for _, o := range a.roles {
+		if o != nil && o != r && o.parent == p && (!o.held.zero() || o.queue != nil && o.queue.waiting > 0 || takers && o.enabled > 0) {
+			weights, past = weights+o.weight, past+a.pastShare(o, false)
+		}
+	}
+	if !p.direct.zero() || p.queue != nil && p.queue.clients.n > 0 || takers && p.clients.n > 0 {
+		weights, past = weights+defaultWeight, past+a.pastShare(p, true)
+	}
+	whole := a.fairShare(p, takers)
+	share := float64((whole+float64(past)/(1<<shareBits))*(float64(r.weight)/float64(weights))) - float64(own)/(1<<shareBits)
+	return min(max(share, 0), whole)
 }

@@ -127,17 +127,17 @@ func (a *Hierarchical) Queue(yield func(Client) bool) {
 func (a *Hierarchical) walkQueue(r *role, yield func(Client) bool) bool {
 	q := r.queue
 	fresh(&q.below, a.epoch, a.queuedBelow(r))
-	short := !r.childRequire.zero()
+	short := !r.childRequire.zero() || r.lenders > 0
 	if short {
 		for h := range q.below.all() {
-			if h != virtualLeaf && a.roles[h].needs && !a.walkQueue(a.roles[h], yield) {
+			if h != virtualLeaf && a.roles[h].belowGuarantee() && !a.walkQueue(a.roles[h], yield) {
 				return false
 			}
 		}
 	}
 	for h := range q.below.all() {
 		if h != virtualLeaf {
-			if n := a.roles[h]; !(short && n.needs) && !a.walkQueue(n, yield) {
+			if n := a.roles[h]; !(short && n.belowGuarantee()) && !a.walkQueue(n, yield) {
 				return false
 			}
 			continue

@@ -31,6 +31,9 @@ type role struct {
 	required     vec // what must be kept free for it and below: max(0, guarantee-consumed, childRequired)
 	childRequire vec // sum of the children's
 	needs        bool
+	lend         bool  // see RoleSet.Lend
+	lent         bool  // it is below a guarantee that is not kept free
+	lenders      int   // roles with lent set, itself and below
 	blocked      bool  // a limit or the headroom has cut what its subtree would have been offered
 	isShort      bool  // in Hierarchical.short
 	starved      bool  // no room for the smallest offer of what is plain; until it is woken
@@ -126,6 +129,11 @@ func (a *Hierarchical) enable(c *client, on bool) {
 			}
 		}
 	}
+	for n := r; n != a.root; n = n.parent {
+		if n.lend {
+			a.require(n)
+		}
+	}
 	a.countOpen(r)
 	if on {
 		a.catchUp(c)
@@ -165,7 +173,7 @@ func (a *Hierarchical) setRole(ev RoleSet) {
 	}
 	a.limits -= flag(r.limit != nil)
 	a.promises -= flag(!r.guarantee.zero())
-	r.limit, r.guarantee = nil, nil
+	r.limit, r.guarantee, r.lend = nil, nil, ev.Lend
 	for _, q := range ev.Limit {
 		k := a.kinds.intern(q.Name)
 		for len(r.limit) <= k {
@@ -249,14 +257,15 @@ func (a *Hierarchical) consume(n *role, k int, x int64) {
 
 // require recomputes what must be kept free for r and those above it.
 func (a *Hierarchical) require(r *role) {
-	if a.promises == 0 && a.root.childRequire.zero() {
+	if a.promises == 0 && a.root.childRequire.zero() && a.root.lenders == 0 {
 		return
 	}
 	for n := r; n != a.root; n = n.parent {
 		kinds := max(len(n.guarantee), len(n.required), len(n.childRequire))
 		n.needs = false
+		a.markLent(n)
 		for k := range kinds {
-			want := max(0, n.guarantee.at(k)-n.consumed.at(k), n.childRequire.at(k))
+			want := max(n.kept(k), n.childRequire.at(k))
 			n.needs = n.needs || want > 0
 			was := n.required.at(k)
 			if want == was {
@@ -269,4 +278,28 @@ func (a *Hierarchical) require(r *role) {
 			}
 		}
 	}
+}
+
+func (r *role) lending() bool { return r.lend && r.enabled == 0 }
+
+// kept returns how much of a kind is kept free for the role's own guarantee.
+func (r *role) kept(k int) int64 {
+	if r.lending() {
+		return 0
+	}
+	return max(0, r.guarantee.at(k)-r.consumed.at(k))
+}
+
+// belowGuarantee reports whether the role or one below it lacks some of its guarantee, lent or not.
+func (r *role) belowGuarantee() bool { return r.needs || r.lenders > 0 }
+
+func (a *Hierarchical) markLent(r *role) {
+	lent := false
+	for k := 0; r.lending() && k < len(r.guarantee); k++ {
+		lent = lent || r.guarantee[k] > r.consumed.at(k)
+	}
+	for n := r; n != nil && lent != r.lent; n = n.parent {
+		n.lenders += 2*flag(lent) - 1
+	}
+	r.lent = lent
 }
