@@ -109,6 +109,8 @@ type Config struct {
 	Namespace namespace.Config
 	// Bridge is the configuration of the bridge isolator, whose Name is filled in. Defaults to none: a task that asks for offer.NetworkBridge is refused.
 	Bridge bridge.Config
+	// Discovery makes the slave serve the names of services to its tasks. Defaults to off.
+	Discovery DiscoveryConfig
 	// Image configures the image isolator; AllowRoot is that of Process. Defaults to a Store.Dir in
 	// WorkDir, and to no allowed registry or image directory.
 	Image image.Config
@@ -307,7 +309,8 @@ func (c Config) Validate() error {
 	if err := c.validateDescription(); err != nil {
 		return fmt.Errorf("slave: config: %w", err)
 	}
-	for _, err := range []error{c.Disk.Validate(), c.Ports.Validate(), c.Namespace.Validate(), c.Bridge.Validate(), c.image().Validate(), c.GPU.Validate()} {
+	for _, err := range []error{c.Disk.Validate(), c.Ports.Validate(), c.Namespace.Validate(), c.Bridge.Validate(), c.validateDiscovery(),
+		c.image().Validate(), c.GPU.Validate()} {
 		if err != nil {
 			return fmt.Errorf("slave: config: %w", err)
 		}

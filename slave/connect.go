@@ -157,7 +157,7 @@ func (s *Slave) attend(ctx context.Context, leader election.Peer) (answered bool
 	defer cancel()
 	defer stop()
 	defer conn.Close()
-	if err := s.loop.Post(ctx, slavecore.Connected{Conn: n, Address: s.reachedAt(nc.LocalAddr())}); err != nil {
+	if err := s.loop.Post(ctx, slavecore.Connected{Conn: n, Address: s.reachedAt(nc.LocalAddr()), IP: s.taskIP(nc.LocalAddr())}); err != nil {
 		return false, err
 	}
 	var envs []message.Envelope

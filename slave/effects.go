@@ -75,6 +75,10 @@ func (s *Slave) effect(e slavecore.Effect) error {
 	case slavecore.CloseExecutor:
 		s.flushOut()
 		s.executors.cut(e.Conn, e.Refusal)
+	case slavecore.ServicesOffered:
+		s.discovery.server.Connected()
+	case slavecore.UpdateServices:
+		s.discovery.server.Update(e.Services)
 	case slavecore.MakeVolumes:
 		s.makeVolumes(e.Create, e.Destroy)
 	case slavecore.Stop:

@@ -137,7 +137,7 @@ func (s *Slave) chain() (isolation.Chain, error) {
 		}
 	}
 	first := &sandboxes{s: s}
-	chain = slices.Concat(isolation.Chain{first}, chain, s.cfg.ExtraIsolators)
+	chain = slices.Concat(isolation.Chain{first}, s.withResolver(chain), s.cfg.ExtraIsolators)
 	first.mounts = slices.Contains(chain.Enforces(), isolation.FeatureVolumes)
 	var names []string
 	for _, iso := range chain[1:] {

@@ -61,6 +61,7 @@ type Slave struct {
 	images      *image.Isolator  // nil if tasks cannot have images
 	holder      *cgroup.Isolator // holds what the slave starts for its own ends; nil if nothing does
 	probers     probers
+	discovery   discovery
 	registered  bool
 	lonely      sync.Once     // that others cannot reach this slave was said
 	renewals    uint64        // how often the journal will have been rewritten when all that was asked for is done
@@ -156,7 +157,7 @@ func (s *Slave) Run(ctx context.Context) error {
 	s.wg.Go(s.journal.run)
 	s.wg.Go(func() { s.collect(inner) })
 	s.wg.Go(func() { s.watchSpace(inner) })
-	servers := []func(context.Context) error{s.connect, s.serveHTTP, s.serveExecutors}
+	servers := []func(context.Context) error{s.connect, s.serveHTTP, s.serveExecutors, s.serveNames}
 	for _, ln := range s.executorAPI.listeners {
 		servers = append(servers, func(ctx context.Context) error {
 			return transport.ServeHTTP(ctx, ln, s.executorAPI.handler, nil, nil, s.cfg.Logger)
@@ -208,6 +209,10 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 		s.detector, s.asker = own, own
 		closers = append(closers, func() { _ = own.Close() })
 	}
+	if err := s.openDiscovery(ctx); err != nil {
+		return closers, err
+	}
+	closers = append(closers, s.closeDiscovery)
 	close, err := s.recover(ctx)
 	closers = append(closers, close...)
 	if err != nil {

@@ -1,0 +1,11 @@
+// Package services is a slave's side of service discovery. It keeps a copy of the endpoints that
+// the master sends, answers DNS from it, and has nftables balance connections over it.
+//
+// Each name gets a virtual IP from a subnet that is private to the slave. The subnet's first
+// address is the resolver of tasks. It is the address of an empty bridge device, which gives the
+// subnet a route. One nftables table rewrites the destination of each new connection to a virtual
+// IP or a service port, so open connections do not depend on the slave's process.
+//
+// The copy is also written to disk, so that a slave that restarts while no master leads carries on
+// with it. The package needs Linux, root and the nft program.
+package services

@@ -1,0 +1,24 @@
+//go:build !linux
+
+package services
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+)
+
+var errUnsupported = errors.New("service discovery needs Linux")
+
+// Supported says why this host cannot serve names.
+func Supported() error { return errUnsupported }
+
+// Remove has nothing to delete on this system.
+func Remove(context.Context, string) error { return nil }
+
+func prepareHost(*Config) (netip.Prefix, error) { return netip.Prefix{}, errUnsupported }
+func nft(context.Context, string) error         { return errUnsupported }
+func forgetFlows([]frontend) error              { return errUnsupported }
+func portInUse(port) bool                       { return true }
+func originalPort(*net.TCPConn) (uint16, error) { return 0, errUnsupported }
