@@ -103,6 +103,9 @@ func (g *Gossip) Run(ctx context.Context) error {
 	close(g.ready)
 	var repeats sync.WaitGroup
 	repeats.Go(func() { g.repeat(ctx, list) })
+	if g.serf != nil {
+		repeats.Go(func() { g.serf.forwardRelays(ctx, list) })
+	}
 	g.join(ctx, list)
 	repeats.Wait()
 	err = g.leave(list)

@@ -16,12 +16,14 @@ const (
 	serfPushPull = 2
 	serfEvent    = 3
 	serfQuery    = 4
+	serfResponse = 5
+	serfRelay    = 9
 
 	// The range of Serf's protocol versions. memberlist refuses a member outside it.
 	serfProtocolMin = 2
 	serfProtocol    = 5
 
-	maxRelayed = 1024 // messages waiting to be passed on
+	maxRelayed = 1024 // messages waiting to be passed on, of each kind
 	maxSeen    = 8192 // messages remembered, so that each is passed on once
 )
 
@@ -31,9 +33,10 @@ var serfIntent = []rule{{"LTime", true, between(0, 1<<62)}, {"Node", true, name}
 // a member that left from one that failed by an intent that the member broadcasts, ordered by a
 // Lamport clock. Events and queries are passed on but not handled.
 type serfPeer struct {
-	name  string
-	table *table
-	queue *memberlist.TransmitLimitedQueue
+	name   string
+	table  *table
+	queue  *memberlist.TransmitLimitedQueue
+	relays chan relay
 
 	mu      sync.Mutex
 	clock   uint64
@@ -44,13 +47,17 @@ type serfPeer struct {
 
 func newSerfPeer(name string, t *table) *serfPeer {
 	return &serfPeer{
-		name: name, table: t, seen: [2]map[uint64]bool{{}, {}},
+		name: name, table: t, relays: make(chan relay, maxRelayed), seen: [2]map[uint64]bool{{}, {}},
 		queue: &memberlist.TransmitLimitedQueue{NumNodes: t.size, RetransmitMult: memberlist.DefaultLANConfig().RetransmitMult},
 	}
 }
 
 // NotifyMsg implements memberlist.Delegate, as do the next two methods.
 func (s *serfPeer) NotifyMsg(msg []byte) {
+	if len(msg) > 0 && msg[0] == serfRelay {
+		s.queueRelay(msg)
+		return
+	}
 	if len(msg) == 0 || msg[0] > serfQuery || msg[0] == serfPushPull || !s.isNew(msg) {
 		return
 	}

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"net"
 	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
+	"github.com/hashicorp/memberlist"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/ports"
@@ -83,6 +85,7 @@ func FuzzSerfMessages(f *testing.F) {
 	f.Add(msgpack(f, serfTagsMark, map[string]string{"role": "web", "long": strings.Repeat("x", 40)}))
 	f.Add(msgpack(f, serfPushPull, map[string]any{"Events": []any{nil, []int{1}}, "LTime": 3}))
 	f.Add(msgpack(f, serfLeave, map[string]any{"LTime": 3, "Node": "self"}))
+	f.Add(relayTo(f, []byte{127, 0, 0, 1}, 1, serfResponse))
 	f.Add([]byte{serfPushPull, map32, 0xff, 0xff, 0xff, 0xff, 0xa0, array32, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s := newSerfPeer("self", newTable(time.Hour))
@@ -103,6 +106,7 @@ func FuzzSerfMessages(f *testing.F) {
 type serfAgent struct {
 	t            *testing.T
 	address, rpc string
+	log          *logText
 }
 
 func startSerf(t *testing.T, name string, key []byte, more ...string) *serfAgent {
@@ -113,7 +117,8 @@ func startSerf(t *testing.T, name string, key []byte, more ...string) *serfAgent
 		t.Cleanup(p.Free)
 		addresses[i] = p.Address()
 	}
-	s, log := &serfAgent{t, addresses[0], addresses[1]}, &logText{}
+	log := &logText{}
+	s := &serfAgent{t, addresses[0], addresses[1], log}
 	cmd := exec.Command("serf", append([]string{"agent", "-node", name, "-bind", s.address, "-rpc-addr", s.rpc, "-tag", "role=web",
 		"-encrypt=" + base64.StdEncoding.EncodeToString(key)}, more...)...)
 	cmd.Stdout, cmd.Stderr = log, log
@@ -188,4 +193,37 @@ func TestSerfAgentJoins(t *testing.T) {
 			require.NotContains(t, a.log.String(), "gossip refused")
 		})
 	}
+}
+
+func relayTo(t testing.TB, ip []byte, port int, kind byte) []byte {
+	header := map[string]any{"DestAddr": map[string]any{"IP": ip, "Port": port, "Zone": ""}, "DestName": "agent"}
+	return append(msgpack(t, serfRelay, header), kind, fixMap)
+}
+
+func TestSerfRelay_OnlyAnswersToMembers(t *testing.T) {
+	t.Parallel()
+	members := newTable(time.Hour)
+	members.put(time.Now(), "agent", "127.0.0.1:1", nil)
+	s := newSerfPeer("self", members)
+	s.NotifyMsg(relayTo(t, []byte{127, 0, 0, 1}, 2, serfResponse))
+	s.NotifyMsg(relayTo(t, []byte{127, 0, 0, 1}, 1, serfRelay))
+	require.Empty(t, s.relays)
+	s.NotifyMsg(relayTo(t, net.IPv4(127, 0, 0, 1), 1, serfResponse))
+	require.Len(t, s.relays, 1)
+	require.Equal(t, relay{memberlist.Address{Addr: "127.0.0.1:1", Name: "agent"}, []byte{serfResponse, fixMap}}, <-s.relays)
+}
+
+// The agent answers its own query once directly, and once through the only other member.
+func TestSerfRelay_RealAgent(t *testing.T) {
+	testenv.Programs(t, "serf")
+	t.Parallel()
+	a := start(t, "a", serfMode, func(c *Config) { c.Key = nil })
+	agent := startSerf(t, "serf", nil, "-join", a.Address(), "-log-level", "debug")
+	queries := 0
+	testenv.Eventually(t, "an answer arrives twice", func() bool {
+		queries++
+		_, err := agent.run("query", "-relay-factor", "1", "-timeout", "200ms", "ping")
+		require.NoError(t, err)
+		return strings.Count(agent.log.String(), "messageQueryResponseType: serf") > queries
+	})
 }

@@ -120,6 +120,18 @@ func (t *table) size() int {
 	return len(t.members)
 }
 
+// nameAt returns the live member that gossips at an address.
+func (t *table) nameAt(address string) (string, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name, e := range t.members {
+		if e.Address == address && e.State == Alive {
+			return name, true
+		}
+	}
+	return "", false
+}
+
 // hasRoom tells whether a member of this name may be put.
 func (t *table) hasRoom(name string) bool {
 	t.mu.Lock()
