@@ -1,10 +1,13 @@
 package chronos
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
+	"net/textproto"
 	"strconv"
 
 	"github.com/wneessen/go-mail"
@@ -14,25 +17,76 @@ import (
 type Mail struct {
 	Server         string // host:port
 	From           string
-	User, Password string // empty means no authentication
-	TLS            *tls.Config
+	User, Password string      // empty means no authentication
+	TLS            *tls.Config // nil trusts the system's CAs
 	// ImplicitTLS uses TLS from the first byte, as on port 465. Otherwise STARTTLS is used if the
 	// server supports it, and is required for authentication.
 	ImplicitTLS bool
 }
 
-// Notify implements Notifier.
+// Notify implements Notifier. Each owner gets a message of their own, so that an address that the
+// server refuses does not cost the others theirs.
 func (m Mail) Notify(ctx context.Context, n Notice) error {
 	if len(n.To) == 0 {
 		return nil
 	}
+	client, err := m.newClient()
+	if err != nil {
+		return err
+	}
+	if err := client.DialWithContext(ctx); err != nil {
+		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+			return fmt.Errorf("%w; trust the server with --mail-ca, --mail-insecure or Mail.TLS", err)
+		}
+		if reply, ok := errors.AsType[*textproto.Error](err); ok && reply.Code >= 500 {
+			return err
+		}
+		return &temporaryError{err, n.To}
+	}
+	defer client.Close()
+	var failures []error
+	var deferred []string
+	for _, to := range n.To {
+		err := m.send(client, n, to)
+		if err == nil {
+			continue
+		}
+		failures = append(failures, fmt.Errorf("mail to %.100q: %w", to, err))
+		// An error without a reply code means that the connection broke.
+		if refusal, ok := errors.AsType[*mail.SendError](err); ok && refusal.ErrorCode() < 500 {
+			deferred = append(deferred, to)
+		}
+	}
+	if len(deferred) > 0 {
+		return &temporaryError{errors.Join(failures...), deferred}
+	}
+	return errors.Join(failures...)
+}
+
+func (m Mail) send(client *mail.Client, n Notice, to string) error {
+	message := mail.NewMsg()
+	if err := message.From(m.From); err != nil {
+		return err
+	}
+	if err := message.To(to); err != nil {
+		return err
+	}
+	message.Subject(n.Subject)
+	message.SetBodyString(mail.TypeTextPlain, n.Message+"\n")
+	if err := client.Send(message); err != nil && !message.IsDelivered() {
+		return err
+	}
+	return nil
+}
+
+func (m Mail) newClient() (*mail.Client, error) {
 	host, text, err := net.SplitHostPort(m.Server)
 	if err != nil {
-		return fmt.Errorf("chronos: Mail.Server %q: must be host:port: %w", m.Server, err)
+		return nil, fmt.Errorf("chronos: Mail.Server %q: must be host:port: %w", m.Server, err)
 	}
 	port, err := strconv.Atoi(text)
 	if err != nil {
-		return fmt.Errorf("chronos: Mail.Server %q: must be host:port: %w", m.Server, err)
+		return nil, fmt.Errorf("chronos: Mail.Server %q: must be host:port: %w", m.Server, err)
 	}
 	opts := []mail.Option{mail.WithPort(port), mail.WithTLSPolicy(mail.TLSOpportunistic)}
 	if m.User != "" {
@@ -42,20 +96,9 @@ func (m Mail) Notify(ctx context.Context, n Notice) error {
 		opts = append(opts, mail.WithSSL())
 	}
 	if m.TLS != nil {
-		opts = append(opts, mail.WithTLSConfig(m.TLS))
+		config := m.TLS.Clone()
+		config.ServerName = cmp.Or(config.ServerName, host)
+		opts = append(opts, mail.WithTLSConfig(config))
 	}
-	client, err := mail.NewClient(host, opts...)
-	if err != nil {
-		return err
-	}
-	message := mail.NewMsg()
-	if err := message.From(m.From); err != nil {
-		return err
-	}
-	if err := message.To(n.To...); err != nil {
-		return err
-	}
-	message.Subject(n.Subject)
-	message.SetBodyString(mail.TypeTextPlain, n.Message+"\n")
-	return client.DialAndSendWithContext(ctx, message)
+	return mail.NewClient(host, opts...)
 }

@@ -2,8 +2,10 @@ package chronos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,19 +20,43 @@ type Notice struct {
 }
 
 // A Notifier delivers notices. Notify may block. It is called for one notice at a time, and its
-// error is logged. Mail, Slack and Webhook implement it.
+// error is logged. Mail, Slack and Webhook implement it, and Chronos repeats
+// their temporary failures for a day.
 type Notifier interface {
 	Notify(ctx context.Context, n Notice) error
 }
 
-// maxNotices is how many notices wait at most; those that come then are logged and lost.
-const maxNotices = 1000
+const (
+	maxNotices = 1000 // that wait for their first attempt, and as many for another; more are logged and lost
+
+	// A temporary failure is retried after a delay that doubles from firstRetry to longestRetry.
+	firstRetry   = 5 * time.Second
+	longestRetry = 15 * time.Minute
+	retryFor     = 24 * time.Hour
+)
+
+// A temporaryError is a failure to deliver a notice that may pass by itself.
+type temporaryError struct {
+	error
+	to []string // the owners who have not got the notice
+}
+
+func (e *temporaryError) Unwrap() error { return e.error }
+
+// A delivery is one notice for one Notifier.
+type delivery struct {
+	to         Notifier
+	notice     Notice
+	first, due time.Time
+	delay      time.Duration // before the latest attempt
+}
 
 // A notifier takes notices off the core's hands.
 type notifier struct {
-	to    []Notifier
-	queue chan Notice
-	log   *slog.Logger
+	to      []Notifier
+	queue   chan Notice
+	log     *slog.Logger
+	retries []delivery // by due time; used only by run
 }
 
 func newNotifier(to []Notifier, log *slog.Logger) *notifier {
@@ -50,23 +76,44 @@ func (n *notifier) add(notice Notice) {
 
 func (n *notifier) run(ctx context.Context) {
 	for {
+		var retry <-chan time.Time
+		if len(n.retries) > 0 {
+			retry = time.After(time.Until(n.retries[0].due))
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case notice := <-n.queue:
 			for _, to := range n.to {
-				n.send(ctx, to, notice)
+				n.send(ctx, delivery{to: to, notice: notice, first: time.Now()})
 			}
+		case <-retry:
+			d := n.retries[0]
+			n.retries = n.retries[1:]
+			n.send(ctx, d)
 		}
 	}
 }
 
-func (n *notifier) send(ctx context.Context, to Notifier, notice Notice) {
+// send makes one attempt, and schedules another after a temporary failure.
+func (n *notifier) send(ctx context.Context, d delivery) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	if err := to.Notify(ctx, notice); err != nil {
-		n.log.Warn("failed to send a notification", "subject", notice.Subject, "err", err)
+	err := d.to.Notify(ctx, d.notice)
+	if err == nil {
+		return
 	}
+	temporary, ok := errors.AsType[*temporaryError](err)
+	if !ok || time.Since(d.first) > retryFor || len(n.retries) >= maxNotices {
+		n.log.Warn("failed to send a notification", "subject", d.notice.Subject, "err", err)
+		return
+	}
+	d.notice.To = temporary.to
+	d.delay = min(max(2*d.delay, firstRetry), longestRetry)
+	d.due = time.Now().Add(d.delay)
+	n.log.Warn("failed to send a notification; will retry", "subject", d.notice.Subject, "in", d.delay, "err", err)
+	at, _ := slices.BinarySearchFunc(n.retries, d.due, func(d delivery, t time.Time) int { return d.due.Compare(t) })
+	n.retries = slices.Insert(n.retries, at, d)
 }
 
 func (c *Chronos) notify(e core.Notify) {

@@ -73,7 +73,15 @@ func (p *Poster) Post(ctx context.Context, url, user, password string, json []by
 	defer answer.Body.Close()
 	_, _ = io.CopyN(io.Discard, answer.Body, 64<<10) // so that the connection can be used again
 	if answer.StatusCode >= 300 {
-		return fmt.Errorf("%s answers %s", r.URL.Redacted(), answer.Status)
+		return statusError{fmt.Errorf("%s answers %s", r.URL.Redacted(), answer.Status), answer.StatusCode}
 	}
 	return nil
 }
+
+type statusError struct {
+	error
+	code int
+}
+
+// Temporary reports whether the same request may succeed later.
+func (e statusError) Temporary() bool { return e.code == http.StatusTooManyRequests || e.code >= 500 }
