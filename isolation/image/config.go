@@ -156,4 +156,6 @@ type Unpacked struct {
 	// something from a folder that no lower layer has, overlayfs lists a name that cannot be opened.
 	Overlay bool
 	Config  Settings
+
+	inherited map[string]dirAttributes // see inheritedAttributes
 }

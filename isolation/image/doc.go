@@ -18,7 +18,8 @@
 // checked against both its digests, compressed and uncompressed, before it is used. Devices and fifos
 // are left out, extended attributes such as file capabilities are dropped, and setuid bits are
 // stripped unless [StoreConfig].Setuid is set. Whiteouts are recorded beside the layer for [Flatten]
-// and, where possible, in the form that overlayfs reads.
+// and, where possible, in the form that overlayfs reads. A directory that a layer has no entry for
+// keeps the owner and mode of the layers below. A download that is cut off is resumed three times.
 //
 // Images are untrusted, so a separate process parses them: the puller, a copy of the host program
 // entered through [Main] and confined like the fetcher of package fetch. It can write to one
@@ -33,7 +34,7 @@
 // On disk:
 //
 //	layers/HEX/fs           a layer's content; HEX is the SHA-256 of its tar archive
-//	layers/HEX/layer.json   its size and its whiteouts
+//	layers/HEX/layer.json   its size, its whiteouts, and the directories that it only implies
 //	images/HEX.json         an image's layers and settings; HEX is the SHA-256 of its manifest
 //	names/HEX.json          the image that a reference last stood for, for pull policies
 //	refs/HEX.json           the image that a container uses; HEX follows from the container's ID

@@ -52,7 +52,10 @@ func flatten(ctx context.Context, u *Unpacked, dir string, ids *isolation.IDMap)
 			return fmt.Errorf("image: flatten %s: %w", filepath.Base(filepath.Dir(layer)), err)
 		}
 	}
-	return f.modes()
+	if err := f.modes(); err != nil {
+		return err
+	}
+	return u.restoreInherited(dir, ids)
 }
 
 type flattener struct {

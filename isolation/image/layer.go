@@ -28,6 +28,7 @@ type layerInfo struct {
 	Entries int      // files, directories and links, with the folder that all are in
 	Removed []string // paths that lower layers may have and that are gone with this one
 	Opaque  []string // folders of this layer that hide those of lower ones
+	Implied []string `json:",omitempty"` // directories that only occur in the paths of other entries
 	Overlay bool     // that is said in the form of overlayfs too
 }
 
@@ -85,7 +86,7 @@ func (c *checked) Read(b []byte) (int, error) {
 
 // stream unpacks a layer as it comes, and says at the end whether it was the right one.
 func (c StoreConfig) stream(ctx context.Context, l *layer, root *os.Root, w *whiteouts, most int64) error {
-	body, err := l.open(ctx)
+	body, err := openResuming(ctx, l)
 	if err != nil {
 		return err
 	}
@@ -132,6 +133,7 @@ func sum(h hash.Hash) string { return "sha256:" + hex.EncodeToString(h.Sum(nil))
 type whiteouts struct {
 	removed, opaque map[string]bool
 	bytes           int // of their names
+	listed          directoryListing
 }
 
 // maxWhiteouts bounds the names of what a layer removes, in bytes.
@@ -146,6 +148,7 @@ const (
 func (w *whiteouts) entry(name string) (keep bool, err error) {
 	dir, base := path.Split(name)
 	dir = path.Clean(dir)
+	w.listed.add(name)
 	if !strings.HasPrefix(base, whiteoutPrefix) {
 		return true, nil
 	}
@@ -169,7 +172,7 @@ func (w *whiteouts) entry(name string) (keep bool, err error) {
 
 // settle decides what the whiteouts come to once the layer is there. They are about lower layers only, wherever they stand in the archive.
 func (w *whiteouts) settle(root *os.Root) (*layerInfo, error) {
-	info := &layerInfo{}
+	info := &layerInfo{Implied: w.listed.implied()}
 	for _, name := range sorted(w.removed) {
 		ok, err := realFolder(root, path.Dir(name))
 		if err != nil {

@@ -34,11 +34,12 @@ func (i *Isolator) provision(ctx context.Context, u *Unpacked, dir string, ids *
 		return err
 	}
 	if !i.cfg.Copy && i.copy == "" && u.Overlay {
-		if ids == nil {
-			return mountLayers(u.Layers, dir, i.cfg.Store.Setuid)
+		mounted, err := i.mountOverlay(u, dir, ids)
+		if err != nil {
+			return err
 		}
-		if ns := i.userNamespace(*ids); ns != nil {
-			return mountMapped(i.store.path("layers"), u.Layers, dir, ns, *ids, i.cfg.Store.Setuid)
+		if mounted {
+			return u.restoreInherited(root, ids)
 		}
 	}
 	if err := flatten(ctx, u, root, ids); err != nil {
@@ -58,6 +59,18 @@ func (i *Isolator) provision(ctx context.Context, u *Unpacked, dir string, ids *
 		return err
 	}
 	return os.WriteFile(filepath.Join(dir, copyName), b, 0o600)
+}
+
+// mountOverlay mounts the layers, unless ids is set and overlayfs cannot map them.
+func (i *Isolator) mountOverlay(u *Unpacked, dir string, ids *isolation.IDMap) (mounted bool, err error) {
+	if ids == nil {
+		return true, mountLayers(u.Layers, dir, i.cfg.Store.Setuid)
+	}
+	ns := i.userNamespace(*ids)
+	if ns == nil {
+		return false, nil
+	}
+	return true, mountMapped(i.store.path("layers"), u.Layers, dir, ns, *ids, i.cfg.Store.Setuid)
 }
 
 // makeOpen makes a folder that others can look into, whatever the slave's mask is.

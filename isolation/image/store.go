@@ -247,6 +247,7 @@ func (s *Store) known(container, digest string) (*Unpacked, error) {
 	}
 	defer s.keep(&img)() // instead of the lock, so that launches do not wait for each other's I/O
 	u := &Unpacked{Digest: digest, Config: img.Config, Overlay: true}
+	var infos []layerInfo
 	for _, id := range img.Layers {
 		lhex := id[len("sha256:"):]
 		var info layerInfo
@@ -255,6 +256,10 @@ func (s *Store) known(container, digest string) (*Unpacked, error) {
 		}
 		u.Overlay = u.Overlay && info.Overlay
 		u.Layers = append(u.Layers, s.path("layers", lhex, "fs"))
+		infos = append(infos, info)
+	}
+	if u.inherited, err = inheritedAttributes(u.Layers, infos); err != nil {
+		return nil, err
 	}
 	now := time.Now()
 	_ = os.Chtimes(s.path("images", hex+".json"), now, now)                          // the order in which images are thrown out

@@ -1,0 +1,48 @@
+package image
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+	"github.com/stretchr/testify/require"
+)
+
+func TestStore_ResumesACutOffLayer(t *testing.T) {
+	t.Parallel()
+	m := makeImage(nil, archive("a b"))
+	layer := layersOf(t, m, &ocispec.Manifest{})[0].Digest
+	for _, c := range []struct {
+		cuts   int64
+		ranges bool
+		want   string
+	}{{cuts: 2}, {cuts: 1, ranges: true}, {cuts: 100, want: "the download broke off at byte"}} {
+		var requests atomic.Int64
+		host := fakeRegistry(t, m, func(w http.ResponseWriter, r *http.Request, name string) bool {
+			blob := m.blobs[layer]
+			switch {
+			case name != string(layer):
+				return false
+			case requests.Add(1) <= c.cuts:
+				w.Header().Set("Content-Length", fmt.Sprint(len(blob)))
+				_, _ = w.Write(blob[:len(blob)/2])
+				return true
+			case c.ranges:
+				http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(blob))
+			}
+			return c.ranges
+		})
+		u, err := newStore(t, func(c *StoreConfig) { c.Registries = []Registry{{Host: host}} }).Get(t.Context(), "c", host+"/x/y:v1")
+		if c.want != "" {
+			require.ErrorContains(t, err, c.want)
+			require.EqualValues(t, 1+maxResumes, requests.Load())
+			continue
+		}
+		require.NoError(t, err)
+		require.Equal(t, []string{"a b"}, flat(t, u))
+	}
+}
