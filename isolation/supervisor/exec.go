@@ -231,7 +231,11 @@ func (x *execution) openStreams(spec *isolation.ExecSpec, user *isolation.User) 
 }
 
 // giveTo makes a pipe or terminal the user's, who can then open it by its name in /dev, too.
+// A pipe is opened to all, for a task that changes its user; only its holders have a path to it.
 func giveTo(u *isolation.User, f *os.File) error {
+	if st, err := f.Stat(); err == nil && st.Mode()&os.ModeNamedPipe != 0 {
+		_ = f.Chmod(0o666) // not every system lets a pipe have a mode
+	}
 	if u == nil {
 		return nil
 	}

@@ -116,6 +116,7 @@ func (c *container) belongings(m *minder, o *order) (fds []int, closeAll func(),
 			return nil, closeAll, err
 		}
 		own(output[i][:]...)
+		_ = unix.Fchmod(output[i][1], 0o666) // see giveTo
 		err := unix.SetNonblock(output[i][0], true)
 		if u := o.Plan.User; err == nil && u != nil {
 			err = unix.Fchown(output[i][1], u.UID, u.GID)
