@@ -35,17 +35,24 @@ func (c *collector) init() {
 	c.recovered, c.destroyed = make(chan struct{}), make(chan struct{}, 1)
 }
 
-// diskUsage is the share of a disk that is used, of what anybody but the system may use.
+// diskUsage returns the used share of a disk's blocks or of its inodes, whichever is larger.
 func diskUsage(dir string) (float64, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return 0, err
 	}
+	return usedShare(&st), nil
+}
+
+func usedShare(st *unix.Statfs_t) (share float64) {
 	used := float64(st.Blocks) - float64(st.Bfree)
-	if all := used + float64(st.Bavail); all > 0 {
-		return used / all, nil
+	if all := used + float64(st.Bavail); all > 0 { // without the blocks that are reserved for root
+		share = used / all
 	}
-	return 0, nil
+	if st.Files > 0 { // some file systems have no limit
+		share = max(share, 1-float64(st.Ffree)/float64(st.Files))
+	}
+	return share
 }
 
 // collect works until ctx ends.

@@ -20,6 +20,8 @@ const (
 	minFreeInodes = 64
 	// lowSpace caps the free space that is kept for tasks that have not said how much they need.
 	lowSpace = 256 << 20
+	// lowInodes caps the inodes that are kept free.
+	lowInodes = 50_000
 	// spaceCheckEvery is how often the free space is checked between collections.
 	spaceCheckEvery = time.Second
 )
@@ -39,7 +41,13 @@ func spaceOf(dir string) diskSpace {
 	if unix.Statfs(dir, &st) != nil {
 		return diskSpace{}
 	}
-	return diskSpace{free: st.Bavail * uint64(st.Bsize), total: st.Blocks * uint64(st.Bsize), noInodes: st.Files > 0 && st.Ffree < minFreeInodes}
+	return diskSpace{free: st.Bavail * uint64(st.Bsize), total: st.Blocks * uint64(st.Bsize), noInodes: lacksInodes(&st)}
+}
+
+// lacksInodes reports whether fewer than a twentieth of the inodes are free, within the bounds
+// minFreeInodes and lowInodes. A sandbox takes several, and a task needs more of its own.
+func lacksInodes(st *unix.Statfs_t) bool {
+	return st.Files > 0 && st.Ffree < min(max(st.Files/20, minFreeInodes), lowInodes)
 }
 
 // A spaceNeed is the free space that is wanted: bytes, or else a share of the disk up to lowSpace.
