@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/meros-project/meros/internal/syntax"
 )
 
 const (
@@ -87,7 +89,7 @@ func parseDocuments(text []byte, maybeYAML bool) ([]*value, error) {
 			return nil, &lineError{i + 1, "is not valid UTF-8"}
 		}
 	}
-	if start := bytes.TrimSpace(text); len(start) > 0 && (start[0] == '{' || start[0] == '[') {
+	if syntax.LooksLikeJSON(text) {
 		if docs, err := parseJSON(text); err == nil || !maybeYAML {
 			return docs, err
 		}
@@ -105,9 +107,14 @@ func parseJSON(text []byte) (docs []*value, err error) {
 	p := &jsonParser{text: text, decoder: json.NewDecoder(bytes.NewReader(text)), line: 1}
 	p.decoder.UseNumber()
 	for p.next() < len(text) {
+		start, firstLine := p.seen, p.line
 		v, err := p.value(0)
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			err = errors.New("the file ends within a value")
+		} else if errors.As(err, new(*json.SyntaxError)) {
+			if line, cause := syntax.JSON(text[start:]); line > 0 {
+				err = &lineError{firstLine + line - 1, "is not JSON: " + cause}
+			}
 		}
 		if err != nil && !errors.As(err, new(*lineError)) {
 			p.next()
@@ -185,12 +192,8 @@ func parseYAML(text []byte) (docs []*value, err error) {
 		if err := decoder.Decode(&doc); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
-			bad := &lineError{1, strings.TrimPrefix(err.Error(), "yaml: ")}
-			if _, err := fmt.Sscanf(bad.message, "line %d:", &bad.line); err == nil {
-				_, bad.message, _ = strings.Cut(bad.message, ": ")
-			}
-			bad.message = "is not YAML: " + bad.message
-			return nil, bad
+			line, cause := syntax.YAML(text, err)
+			return nil, &lineError{line, "is not YAML: " + cause}
 		}
 		if len(doc.Content) == 0 || doc.Content[0].ShortTag() == "!!null" {
 			continue

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/meros-project/meros/internal/syntax"
 )
 
 // serverCommands take --config FILE. They ignore contexts and the environment, so that a service
@@ -41,7 +43,8 @@ func parseMapping(content []byte) (*yaml.Node, error) {
 	}
 	switch {
 	case !errors.Is(err, io.EOF):
-		return nil, err
+		line, cause := syntax.YAML(content, err)
+		return nil, fmt.Errorf("line %d: is not YAML: %s", line, cause)
 	case len(doc.Content) == 0:
 		return &yaml.Node{Kind: yaml.MappingNode}, nil
 	}

@@ -31,8 +31,12 @@ func (d *decoder) job(body []byte) (Job, *Error) {
 	default:
 		return j, malformed(strings.ReplaceAll(problem.Path[1:], "/", "."), problem.Message)
 	}
-	if err := d.value("", body, reflect.ValueOf(&j).Elem()); err != nil || j.Container == nil {
+	if err := d.value("", body, reflect.ValueOf(&j).Elem()); err != nil {
 		return j, err
+	}
+	d.warnAboutCounters(&j)
+	if j.Container == nil {
+		return j, nil
 	}
 	for i, raw := range j.Container.Parameters {
 		if key, err := setParameter(new(lenient.Docker), raw); errors.Is(err, lenient.ErrIgnored) {
@@ -42,6 +46,20 @@ func (d *decoder) job(body []byte) (Job, *Error) {
 		}
 	}
 	return j, nil
+}
+
+// warnAboutCounters names the results of past runs that a request tries to set. The original takes
+// them over. They are no error in strict mode, because clients send back what they have read.
+func (d *decoder) warnAboutCounters(j *Job) {
+	for _, field := range []struct {
+		name string
+		set  bool
+	}{{"successCount", j.SuccessCount != 0}, {"errorCount", j.ErrorCount != 0}, {"errorsSinceLastSuccess", j.ErrorsSinceLastSuccess != 0},
+		{"lastSuccess", j.LastSuccess != ""}, {"lastError", j.LastError != ""}} {
+		if field.set {
+			d.warnings = append(d.warnings, field.name+": ignored: it is counted from the job's runs, and cannot be set")
+		}
+	}
 }
 
 func malformed(field, message string) *Error { return &Error{http.StatusBadRequest, field, message} }

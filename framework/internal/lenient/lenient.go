@@ -11,6 +11,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/meros-project/meros/internal/syntax"
 )
 
 // MaxDepth is the deepest nesting of objects and lists that Clean accepts.
@@ -30,7 +32,8 @@ func Clean(doc []byte) ([]byte, *Problem) {
 	}
 	doc = bytes.TrimPrefix(doc, []byte("\xef\xbb\xbf"))
 	if !json.Valid(doc) {
-		return nil, &Problem{Message: fmt.Sprintf("is not JSON: %v", json.Unmarshal(doc, new(json.RawMessage)))}
+		line, cause := syntax.JSON(doc)
+		return nil, &Problem{Message: fmt.Sprintf("is not JSON: line %d: %s", line, cause)}
 	}
 	s := scanner{doc: doc}
 	if p := s.value(0); p != nil {
@@ -156,6 +159,20 @@ func Integer(raw []byte) (int64, bool) {
 		return 0, false
 	}
 	return int64(*f), true
+}
+
+// Unquote returns the number or boolean that a JSON string holds, such as "0.5", and any other
+// value unchanged.
+func Unquote(raw []byte) []byte {
+	var text string
+	if json.Unmarshal(raw, &text) != nil {
+		return raw
+	}
+	text = strings.ToLower(strings.TrimSpace(text))
+	if !json.Valid([]byte(text)) || strings.IndexByte("-0123456789tf", text[0]) < 0 {
+		return raw
+	}
+	return []byte(text)
 }
 
 // Text is a string that can also be decoded from a number or a boolean, which it keeps as written.

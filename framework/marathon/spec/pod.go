@@ -226,7 +226,8 @@ func (o *object) pod(p *Pod) {
 		o.upper("killSelection", &s.KillSelection)
 		o.unreachable(&s.UnreachableStrategy)
 	})
-	o.ignore("version", "executorResources")
+	o.ignore("version")
+	o.noEffect("executorResources", "a pod has no executor here, and gets only the resources of its containers")
 }
 
 func (p *Pod) bridged() bool { return len(p.Networks) > 0 && p.Networks[0].Mode == Bridged }
@@ -264,7 +265,7 @@ func (o *object) podContainer(bridged bool) PodContainer {
 		o.upper("kind", &k.Image.Kind)
 		o.text("id", &k.Image.ID)
 		o.flag("forcePull", &k.Image.ForcePull)
-		o.ignore("labels")
+		o.noEffect("labels", "an image is chosen by its id alone")
 	})
 	o.environment("environment", &k.Environment)
 	o.text("user", &k.User)
@@ -299,7 +300,7 @@ func (o *object) exec() *Exec {
 		o.text("shell", &e.Command.Shell)
 		o.texts("argv", &e.Command.Argv)
 	})
-	o.ignore("overrideEntrypoint")
+	o.noEffect("overrideEntrypoint", "shell replaces an image's entry point, and argv is passed to it")
 	return e
 }
 
@@ -337,6 +338,24 @@ func (p *Pod) app() *App {
 	return a
 }
 
+// transport returns the endpoint's protocols as an app's port has them. The original takes any
+// name, such as http, and everything but udp runs over TCP.
+func (e *Endpoint) transport() string {
+	udp := slices.Contains(e.Protocol, "udp")
+	tcp := slices.ContainsFunc(e.Protocol, func(name string) bool { return name != "udp" })
+	switch {
+	case udp && tcp:
+		return "udp,tcp"
+	case udp:
+		return "udp"
+	}
+	return "tcp"
+}
+
+// podPaths translates the fields of an app to those of the container that it stands for.
+var podPaths = strings.NewReplacer("/portDefinitions", "/endpoints", "/container/portMappings", "/endpoints", "/container/volumes", "/volumeMounts",
+	"/containerPath", "/mountPath", "/container/docker/image", "/image/id", "/healthChecks/0", "/healthCheck", "/fetch", "/artifacts", "/env/", "/environment/")
+
 // part is a container as an app of its own.
 func (p *Pod) part(k *PodContainer) *App {
 	a := NewApp(p.ID)
@@ -361,7 +380,7 @@ func (p *Pod) part(k *PodContainer) *App {
 	a.Fetch = k.Artifacts
 	c := &Container{Type: "MESOS", Volumes: []Volume{}}
 	for _, e := range k.Endpoints {
-		protocol := normalProtocol(strings.Join(e.Protocol, ","))
+		protocol := e.transport()
 		if p.bridged() {
 			a.Networks = p.Networks
 			c.PortMappings = append(c.PortMappings, Mapping{ContainerPort: e.ContainerPort, HostPort: e.HostPort, Protocol: protocol, Name: e.Name, Labels: e.Labels})
@@ -428,6 +447,13 @@ func (p *Pod) validate(a *App) *Error {
 		}
 		names[k.Name] = true
 		if err := part.Validate(); err != nil {
+			for n := range err.Details {
+				detail := &err.Details[n]
+				detail.Path = podPaths.Replace(detail.Path)
+				if strings.HasPrefix(detail.Path, "/endpoints/") && strings.HasSuffix(detail.Path, "/port") {
+					detail.Path = strings.TrimSuffix(detail.Path, "port") + "hostPort"
+				}
+			}
 			return err.In(path)
 		}
 	}

@@ -77,7 +77,7 @@ func read[T any](o *object, name string, to *T, want string) bool {
 		return false
 	}
 	var value T
-	if err := json.Unmarshal(raw, &value); err != nil {
+	if json.Unmarshal(raw, &value) != nil && json.Unmarshal(lenient.Unquote(raw), &value) != nil {
 		o.add(o.path+"/"+name, "is %s, must be %s", shown(raw), want)
 		return false
 	}
@@ -117,7 +117,7 @@ func (o *object) urlPath(to *string) {
 type whole int
 
 func (w *whole) UnmarshalJSON(raw []byte) error {
-	n, ok := lenient.Integer(raw)
+	n, ok := lenient.Integer(lenient.Unquote(raw))
 	if !ok || n > math.MaxInt || n < math.MinInt {
 		return errors.New("not a whole number")
 	}
@@ -243,6 +243,14 @@ func (o *object) objects(name string, f func(*object)) bool {
 func (o *object) ignore(names ...string) {
 	for _, n := range names {
 		delete(o.fields, n)
+	}
+}
+
+// noEffect leaves out a setting of the original that changes nothing here, with a warning. Unlike an
+// unknown field, it is accepted in strict mode too.
+func (o *object) noEffect(name, reason string) {
+	if _, there := o.take(name); there {
+		o.reader.warn(o.path+"/"+name, "ignored: "+reason)
 	}
 }
 

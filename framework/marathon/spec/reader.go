@@ -23,10 +23,14 @@ func (r *Reader) Ignore(path, reason string) *Error {
 	if r.Strict {
 		return Invalid(path, "%s", reason)
 	}
-	if len(r.Warnings) < maxProblems {
-		r.Warnings = append(r.Warnings, path+": "+reason)
-	}
+	r.warn(path, reason)
 	return nil
+}
+
+func (r *Reader) warn(path, text string) {
+	if len(r.Warnings) < maxProblems {
+		r.Warnings = append(r.Warnings, path+": "+text)
+	}
 }
 
 // ignored reports a field that is left out while a definition is read.

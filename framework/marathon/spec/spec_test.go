@@ -82,7 +82,7 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 		{400, "/id", `{"id":"/"}`},
 		{400, "/id", `{"id":"` + strings.Repeat("a", 300) + `"}`},
 		{400, "/instanses", `{"instanses":2}`},
-		{400, "/instances", `{"instances":"2"}`},
+		{400, "/instances", `{"instances":"two"}`},
 		{400, "/instances", `{"instances":1.5}`},
 		{400, "/instances", `{"instances":1e99}`},
 		{400, "/cpus", `{"cpus":-1}`},

@@ -1,0 +1,19 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestParseDocuments_NamesTheMistake(t *testing.T) {
+	for text, want := range map[string]string{
+		"// web\n{\"id\": \"web\"}":        "1: is not JSON: JSON allows no comments",
+		"{}\n{\n  \"id\": \"web\",\n}":     "3: is not JSON: JSON allows no trailing comma",
+		"name: a\nschedule: */5 * * * *\n": "2: is not YAML: a value that begins with * must be put in quotes",
+		"id: a\nenv:\n\tA: b\n":            "3: is not YAML: the line is indented with a tab",
+	} {
+		_, err := parseDocuments([]byte(text), false)
+		require.ErrorContains(t, err, want)
+	}
+}
