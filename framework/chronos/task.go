@@ -1,6 +1,7 @@
 package chronos
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"path"
@@ -61,7 +62,7 @@ func task(j *Job, r core.Run) (launcher.Task, *Error) {
 		for _, v := range k.Volumes {
 			t.Task.Volumes = append(t.Task.Volumes, offer.Volume{ContainerPath: folder(v.ContainerPath), HostPath: folder(v.HostPath), ReadOnly: strings.EqualFold(v.Mode, "RO")})
 		}
-		if err := offer.ValidateContainer(t.Task.Image, t.Task.Network, t.Task.Volumes); err != nil {
+		if err := cmp.Or(offer.ValidateContainer(t.Task.Image, t.Task.Network, t.Task.Volumes), offer.ValidateProcess(&t.Task)); err != nil {
 			return t, wrong("container", k.Image, err.Error())
 		}
 	}

@@ -22,6 +22,8 @@ type Docker struct {
 	WorkingDir  string
 	Ulimits     []offer.Rlimit
 	ShmSize     uint64 // bytes
+	Volumes     []offer.Volume
+	Resolver    offer.Resolver
 }
 
 // ErrIgnored is returned by Set for a parameter that is harmless to leave out.
@@ -77,12 +79,48 @@ func (d *Docker) Set(key, value string) error {
 			return bad("a size from 1 byte to 1t, such as 256m")
 		}
 		d.ShmSize = size
+	case "volume":
+		v, ok := parseVolume(value)
+		if !ok {
+			return bad("HOST:CONTAINER[:ro|:rw] with two absolute paths")
+		}
+		d.Volumes = append(d.Volumes, v)
+	case "add-host":
+		if !assigns {
+			name, rest, _ = strings.Cut(value, ":")
+		}
+		d.Resolver.Hosts = append(d.Resolver.Hosts, offer.HostEntry{Name: name, Address: strings.Trim(rest, "[]")})
+		if !validResolver(offer.Resolver{Hosts: d.Resolver.Hosts[len(d.Resolver.Hosts)-1:]}) {
+			return bad("NAME:ADDRESS with an IP address")
+		}
+	case "dns":
+		if !validResolver(offer.Resolver{Nameservers: []string{value}}) {
+			return bad("an IP address")
+		}
+		d.Resolver.Nameservers = append(d.Resolver.Nameservers, value)
 	case "log-driver", "log-opt":
 		return ErrIgnored
 	default:
-		return errors.New("is not supported (allowed: env, hostname, label, log-driver, log-opt, shm-size, ulimit, user, workdir)")
+		return errors.New("is not supported (allowed: add-host, dns, env, hostname, label, log-driver, log-opt, shm-size, ulimit, user, volume, workdir)")
 	}
 	return nil
+}
+
+func validResolver(r offer.Resolver) bool {
+	return offer.ValidateProcess(&offer.Task{Image: &offer.Image{}, Resolver: &r}) == nil
+}
+
+// parseVolume reads a bind mount. Named and anonymous volumes have no equivalent.
+func parseVolume(text string) (v offer.Volume, ok bool) {
+	parts := strings.Split(text, ":")
+	if len(parts) == 2 {
+		parts = append(parts, "rw")
+	}
+	if len(parts) != 3 || !path.IsAbs(parts[0]) || !path.IsAbs(parts[1]) {
+		return v, false
+	}
+	v = offer.Volume{HostPath: path.Clean(parts[0]), ContainerPath: path.Clean(parts[1]), ReadOnly: strings.EqualFold(parts[2], "ro")}
+	return v, (v.ReadOnly || strings.EqualFold(parts[2], "rw")) && offer.ValidateContainer(nil, offer.NetworkHost, []offer.Volume{v}) == nil
 }
 
 func parseLimit(text string) (uint64, bool) {
@@ -116,6 +154,10 @@ func (d *Docker) Apply(t *offer.Task) {
 		t.Labels = append(t.Labels, resource.Label{Key: l[0], Value: l[1]})
 	}
 	t.Hostname, t.WorkingDir, t.Rlimits, t.ShmSize = d.Hostname, d.WorkingDir, d.Ulimits, d.ShmSize
+	t.Volumes = append(t.Volumes, d.Volumes...)
+	if len(d.Resolver.Hosts)+len(d.Resolver.Nameservers) > 0 {
+		t.Resolver = new(d.Resolver)
+	}
 	if d.User != "" {
 		t.Command.User = d.User
 	}

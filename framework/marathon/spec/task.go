@@ -220,7 +220,7 @@ func (a *App) volumes(id string, secrets map[string][]byte) (out []offer.Volume)
 		}
 		out = append(out, v.task(id, content))
 	}
-	return out
+	return append(out, a.dockerOptions().Volumes...)
 }
 
 const maxLabelVariable = 512 // bytes of name and of value of a label that becomes a variable

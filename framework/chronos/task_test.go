@@ -1,0 +1,26 @@
+package chronos
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// The fixture is a job as encodeSpec wrote it when roles and GPUs were introduced.
+func TestTask_StoredJobWithRoleGPUsAndParameters(t *testing.T) {
+	stored, err := os.ReadFile("testdata/stored-role.json")
+	require.NoError(t, err)
+	j, err := decodeSpec(stored)
+	require.NoError(t, err)
+	got, bad := task(&j, core.Run{})
+	require.Nil(t, bad)
+	require.Equal(t, "a", got.Role)
+	require.Equal(t, resource.Units(2), got.Task.Resources.Scalar(resource.GPUs))
+	require.Equal(t, []offer.Volume{{HostPath: "/srv/a", ContainerPath: "/data", ReadOnly: true}}, got.Task.Volumes)
+	require.Equal(t, &offer.Resolver{Hosts: []offer.HostEntry{{Name: "db", Address: "192.0.2.1"}}, Nameservers: []string{"192.0.2.53"}}, got.Task.Resolver)
+}
