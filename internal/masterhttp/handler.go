@@ -81,6 +81,7 @@ func New(s Source) http.Handler {
 		s.Version = mesosjson.MesosVersion
 	}
 	h := &handler{s: s, streams: streams{by: map[string]*stream{}}, watchers: make(chan struct{}, maxWatchers)}
+	h.serviceWatchers = make(chan struct{}, maxServiceWatchers)
 	return h.serve()
 }
 
@@ -88,6 +89,8 @@ type handler struct {
 	s        Source
 	streams  streams
 	watchers chan struct{} // one for each operator that watches
+
+	serviceWatchers chan struct{} // one for each followed service
 }
 
 // leading passes on what only the leader can do, and redirects the rest to it.
