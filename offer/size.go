@@ -82,7 +82,7 @@ func sizeOfVolumes(volumes []Volume) int {
 	n := 0
 	for i := range volumes {
 		v := &volumes[i]
-		n += 96 + len(v.ContainerPath) + len(v.HostPath) + len(v.SandboxPath) + len(v.Shared) + len(v.Secret) + len(v.Owner)
+		n += 96 + len(v.ContainerPath) + len(v.HostPath) + len(v.SandboxPath) + len(v.Shared) + len(v.Persistent) + len(v.Secret) + len(v.Owner)
 	}
 	return n
 }

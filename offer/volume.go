@@ -84,6 +84,9 @@ type Volume struct {
 	// of a group; see ValidateID. It belongs to the first container's user and is kept as long as
 	// sandboxes are. Each container may fill it up to its own disk limit.
 	Shared string
+	// Persistent is the ID of a persistent volume on the slave that is reserved for the task's role
+	// and that another task holds, as in a pod. The mount does not keep it from being destroyed.
+	Persistent string
 	// Secret is the content of a file. It is kept in memory, and never swapped out if the kernel can
 	// promise that.
 	Secret Secret
@@ -148,14 +151,14 @@ func (v *Volume) validate() error {
 		}
 	}
 	kinds := 0
-	for _, set := range [...]bool{v.HostPath != "", v.SandboxPath != "", v.Shared != "", len(v.Secret) > 0} {
+	for _, set := range [...]bool{v.HostPath != "", v.SandboxPath != "", v.Shared != "", v.Persistent != "", len(v.Secret) > 0} {
 		if set {
 			kinds++
 		}
 	}
 	switch {
 	case kinds != 1:
-		return fmt.Errorf("hostPath: %d of hostPath, sandboxPath, shared and secret are set (allowed: exactly one)", kinds)
+		return fmt.Errorf("hostPath: %d of hostPath, sandboxPath, shared, persistent and secret are set (allowed: exactly one)", kinds)
 	case len(v.Secret) > MaxSecret:
 		return fmt.Errorf("secret: has %d bytes (allowed: at most %d)", len(v.Secret), MaxSecret)
 	case v.HostPath != "" && v.HostPath != "/":
@@ -164,6 +167,10 @@ func (v *Volume) validate() error {
 		}
 	case v.Shared != "":
 		if err := ValidateID("shared", v.Shared); err != nil {
+			return err
+		}
+	case v.Persistent != "":
+		if err := ValidateID("persistent", v.Persistent); err != nil {
 			return err
 		}
 	case v.SandboxPath != "":

@@ -34,7 +34,7 @@ func TestVolumesOfStrangersAreChecked(t *testing.T) {
 		{offer.Volume{ContainerPath: "/dev", HostPath: "/srv"}, "is /dev or lies in it"},
 		{offer.Volume{ContainerPath: "stdout", Secret: offer.Secret("x")}, "is stdout or lies in it"},
 		{offer.Volume{ContainerPath: "a", Shared: "a/b"}, `volumes[0].shared "a/b": contains a path separator`},
-		{offer.Volume{ContainerPath: "a"}, "volumes[0].hostPath: 0 of hostPath, sandboxPath, shared and secret are set (allowed: exactly one)"},
+		{offer.Volume{ContainerPath: "a"}, "volumes[0].hostPath: 0 of hostPath, sandboxPath, shared, persistent and secret are set (allowed: exactly one)"},
 		{offer.Volume{ContainerPath: "a", HostPath: "/b", SandboxPath: "c"}, "2 of hostPath"},
 		{offer.Volume{ContainerPath: "a", HostPath: "b"}, `volumes[0].hostPath "b": is relative`},
 		{offer.Volume{ContainerPath: "a", HostPath: "/b/../c"}, `volumes[0].hostPath "/b/../c": is not plain`},

@@ -95,6 +95,7 @@ type Config struct {
 	Version string
 	// MesosCompat makes the HTTP API report Mesos' version and honour the parameter jsonp, which the
 	// web pages of Mesos and Marathon need. Any web page can then read the state and tasks' files.
+	// Defaults to false.
 	MesosCompat bool
 
 	// Isolators names the built-in isolators to use: "process", which is required, "gpu", "cgroup",

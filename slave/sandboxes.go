@@ -59,8 +59,32 @@ func (x *sandboxes) Prepare(ctx context.Context, spec *isolation.Spec, plan *iso
 			return err
 		}
 	}
+	for _, v := range spec.Volumes {
+		if v.Persistent == "" {
+			continue
+		}
+		if err := x.showBorrowed(spec, plan, v); err != nil {
+			return err
+		}
+	}
 	x.s.executors.show(spec, plan)
 	return nil
+}
+
+// showBorrowed mounts a persistent volume that another task holds. Volumes are stored by role, so
+// the task finds only those of its own.
+func (x *sandboxes) showBorrowed(spec *isolation.Spec, plan *isolation.Plan, v offer.Volume) error {
+	r := &resource.Resource{Reservations: []resource.Reservation{{Role: spec.Role}},
+		Volume: &resource.Volume{ID: v.Persistent, ContainerPath: v.ContainerPath, ReadOnly: v.ReadOnly}}
+	dir, err := x.s.volume(r)
+	if err == nil {
+		_, err = os.Stat(dir)
+	}
+	if err != nil {
+		return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf(
+			"volumes: persistent %.80q: is not on this slave (allowed: a volume that is reserved for role %q)", v.Persistent, spec.Role))
+	}
+	return x.show(spec, plan, r)
 }
 
 // make makes the folder anew.

@@ -95,8 +95,8 @@ func (c *codec) executor(v *offer.Executor) {
 // mount is a volume that is no resource.
 func (c *codec) mount(v *offer.Volume) {
 	const released = 6
-	fields := 8
-	if c.enc && v.Owner == "" && v.Mode == 0 {
+	fields := 9
+	if c.enc && v.Owner == "" && v.Mode == 0 && v.Persistent == "" {
 		fields = released
 	}
 	o := c.open(fields)
@@ -109,6 +109,7 @@ func (c *codec) mount(v *offer.Volume) {
 	if fields > released {
 		text(c, &v.Owner)
 		number(c, &v.Mode)
+		text(c, &v.Persistent)
 	}
 	c.shut(o)
 }

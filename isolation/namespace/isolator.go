@@ -104,6 +104,9 @@ func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 		}
 	}
 	for n := range spec.Volumes {
+		if spec.Volumes[n].Persistent != "" {
+			continue // the slave has planned it with the other persistent volumes
+		}
 		m, err := i.mount(spec, n, plan.Mounts)
 		if err != nil {
 			return err
