@@ -17,7 +17,7 @@ type CLISource struct {
 func (h *handler) cliRoutes() []route {
 	return []route{
 		{pattern: "GET /events", action: access.ViewCluster, serve: h.leading(h.events)},
-		{pattern: "GET /access/services/{name}", action: access.UseService, scoped: true, serve: h.leading(h.endpoints)},
+		{pattern: "GET /access/services/{name}", action: access.UseService, scoped: true, serve: h.leading(h.service)},
 		{pattern: "GET /services", action: access.ViewCluster, serve: h.view(h.services)},
 		{pattern: "GET /services/{name}", action: access.ViewCluster, serve: h.leading(h.endpoints)},
 		// Source.Operate checks the action that belongs to the verb.
