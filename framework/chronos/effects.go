@@ -50,6 +50,11 @@ func (c *Chronos) perform(reign uint64, e core.Effect) {
 		}
 	case core.Answer:
 		c.answer(e)
+	case core.Problems:
+		c.mu.Lock()
+		s := c.session
+		c.mu.Unlock()
+		_ = s.SetProblems("chronos", e.Problems) // it fails only once the session has ended
 	case core.Notify:
 		c.notify(e)
 	default:

@@ -135,7 +135,8 @@ type Core struct {
 	deleted   map[string]int64 // when jobs of these names were, as far as that is remembered
 	forgot    int64            // until when others may have been
 
-	store log
+	failures failures
+	store    log
 }
 
 // New makes a Core that waits for Loaded.
@@ -174,6 +175,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	if c.loaded && !c.deposed {
 		c.due()
 		c.tendTouched()
+		c.reportFailures()
 		c.write()
 	}
 	out, c.out = c.out, nil
@@ -382,6 +384,7 @@ func (c *Core) tend(j *job) {
 	c.submit(j)
 	c.retire(j)
 	c.answer(j)
+	c.noteFailing(j)
 	if j.removed && len(j.runs) == 0 && j.queued == 0 && j.pend == nil && c.jobs[j.def.Name] == j {
 		delete(c.jobs, j.def.Name)
 	}
