@@ -50,6 +50,7 @@ func buildOverview(q *request) (any, error) {
 		o.addMasters(q)
 		o.addSlaves(q)
 	}
+	o.addProblems(q)
 	o.addWork(q)
 	o.Events = q.events(overviewEvents, func(e *host.Event) bool {
 		return !strings.HasSuffix(e.Name, " admitted") // "registered" or "subscribed" follows at once

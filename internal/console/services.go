@@ -74,6 +74,7 @@ type app struct {
 	Instances                                               int
 	CPUs, Mem                                               resource.Scalar
 	TasksStaged, TasksRunning, TasksHealthy, TasksUnhealthy int
+	TasksAvailable                                          *int // nil with an older Marathon
 	HealthChecks, Deployments                               []struct{}
 	Container                                               struct{ Docker struct{ Image string } }
 	Version                                                 stamp
@@ -106,12 +107,16 @@ func (a app) Badge() badge {
 	switch {
 	case a.TasksUnhealthy > 0:
 		return badge{bad, "Unhealthy"}
+	case a.TasksAvailable != nil && *a.TasksAvailable == 0 && a.Instances > 0 && a.LastTaskFailure != nil && a.LastTaskFailure.Timestamp >= a.Version:
+		return badge{bad, "Failing"}
 	case len(a.Deployments) > 0:
 		return badge{busy, "Deploying"}
 	case a.Instances == 0:
 		return badge{idle, "Suspended"}
 	case a.TasksRunning < a.Instances:
 		return badge{warn, "Waiting"}
+	case a.TasksAvailable != nil && *a.TasksAvailable < a.Instances:
+		return badge{busy, "Starting"}
 	case len(a.HealthChecks) > 0 && a.TasksHealthy >= a.Instances:
 		return badge{good, "Healthy"}
 	}
@@ -251,7 +256,7 @@ type servicePage struct {
 	App         app
 	Tasks       []appTask
 	Pager       pager
-	Versions    []stamp
+	History     versionHistory
 	Deployments []deployment
 	Why         []string
 	CanWrite    bool
@@ -280,7 +285,6 @@ func buildService(q *request) (any, error) {
 	}
 	q.title = id
 	p := &servicePage{scheduler: s, App: one.App, CanWrite: q.can(access.WriteApp, access.Object{Name: id})}
-	var history struct{ Versions []stamp }
 	var waiting struct {
 		Queue []struct {
 			App struct{ ID string }
@@ -288,7 +292,9 @@ func buildService(q *request) (any, error) {
 		}
 	}
 	p.Deployments, err = s.deployments(id)
-	err = cmp.Or(err, s.get(path+"/versions", &history))
+	var errHistory error
+	p.History, errHistory = s.history(path, &p.App)
+	err = cmp.Or(err, errHistory)
 	if p.App.TasksRunning < p.App.Instances {
 		err = cmp.Or(err, s.get("/v2/queue", &waiting))
 	}
@@ -300,8 +306,6 @@ func buildService(q *request) (any, error) {
 			p.Why = capped(item.Why)
 		}
 	}
-	slices.SortFunc(history.Versions, func(a, b stamp) int { return b.Time().Compare(a.Time()) })
-	p.Versions = history.Versions[:min(len(history.Versions), maxVersions)]
 	p.Tasks, p.Pager, err = paged(q, p.App.Tasks)
 	return p, err
 }
@@ -333,9 +337,9 @@ func restartService(q *request) (string, error) {
 // rollBackService deploys an earlier version. It replaces a deployment in progress, because a
 // deployment that hangs is the usual reason to roll back.
 func rollBackService(q *request) (string, error) {
-	version := stamp(q.param("version"))
-	if version.Time().IsZero() {
-		return "", failf(http.StatusBadRequest, "The parameter version is %.40q (allowed: a time such as 2026-01-02T15:04:05.000Z).", version)
+	version, err := q.version("version", "")
+	if err != nil {
+		return "", err
 	}
 	s, id, path, err := q.app(access.WriteApp)
 	if err != nil {

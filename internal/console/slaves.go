@@ -135,6 +135,7 @@ type slavePage struct {
 	Reservations []reservation
 	Volumes      []reservation
 	Tasks        taskList
+	Holds        []mastercore.DrainHold // that the reader may see
 	CanManage    bool
 }
 
@@ -163,6 +164,9 @@ func buildSlave(q *request) (any, error) {
 	q.title = s.Hostname
 	p := &slavePage{slaveRow: rowOfSlave(brief), Slave: s, Attributes: capped(s.Attributes),
 		CanManage: s.State != mastercore.SlaveGone && q.can(access.ManageSlaves, access.Object{Slave: id})}
+	if s.DrainWait != nil {
+		p.Holds = capped(slices.DeleteFunc(s.DrainWait.Holds, func(h mastercore.DrainHold) bool { return !q.sees(h.Framework) }))
+	}
 	for _, total := range capped(s.Resources.Quantities()) {
 		if s.Resources.Scalar(total.Name) > 0 {
 			p.Gauges = append(p.Gauges, namedGauge{total.Name, gaugeOf(total.Name, s.Used.Scalar(total.Name), total.Amount)})

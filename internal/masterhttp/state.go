@@ -39,6 +39,7 @@ type slaveJSON struct {
 	Domain       json.RawMessage           `json:"domain,omitempty"`
 	DrainInfo    json.RawMessage           `json:"drain_info,omitempty"`
 	Capabilities []string                  `json:"capabilities"`
+	drainWaitJSON
 	registeredJSON
 	*slaveDetails
 }
@@ -98,7 +99,8 @@ func slaveOf(s mastercore.Slave) slaveJSON {
 		Resources: mesosjson.Amounts(total), Used: mesosjson.Amounts(s.Used), Offered: mesosjson.Amounts(s.Offered),
 		Reserved: mesosjson.Reserved(total), Unreserved: mesosjson.Amounts(total.Unreserved()), Attributes: mesosjson.Attributes(s.Attributes),
 		RegionOfHost: s.Domain.Region, Zone: s.Domain.Zone, Domain: mesosv1.RawJSON(mesosv1.DomainOf(s.Domain)),
-		DrainInfo: mesosv1.RawJSON(mesosv1.DrainOf(s.Drain, s.Drained)), Capabilities: slaveCapabilities, registeredJSON: registeredOf(s.Registered)}
+		DrainInfo: mesosv1.RawJSON(mesosv1.DrainOf(s.Drain, s.Drained)), drainWaitJSON: drainWaitOf(s.DrainWait),
+		Capabilities: slaveCapabilities, registeredJSON: registeredOf(s.Registered)}
 	if !s.Since.IsZero() {
 		out.Since = &s.Since
 	}
@@ -157,6 +159,7 @@ type frameworkInfo struct {
 	Recovered       bool              `json:"recovered"`         // known from the registry, and not back under this leader yet
 	Unregistered    float64           `json:"unregistered_time"` // seconds since 1970; 0 unless it is completed
 	Constraints     json.RawMessage   `json:"offer_constraints"`
+	Problems        []offer.Problem   `json:"problems,omitempty"`
 	registeredJSON
 }
 
@@ -166,7 +169,7 @@ func infoOf(f mastercore.Framework) frameworkInfo {
 	out := frameworkInfo{ID: f.ID, Name: f.Name, User: f.User, Roles: f.Roles, Principal: f.Principal, Hostname: f.Hostname, WebURL: f.WebURL,
 		Labels: mesosjson.Labels(f.Labels), Capabilities: mesosv1.Capabilities(f.Capabilities), Checkpoint: !f.NoCheckpoint,
 		Active: f.Connected && !f.Completed, Connected: f.Connected, Completed: f.Completed, FailoverTimeout: f.FailoverTimeout.Seconds(),
-		Remaining: f.Remaining.Seconds(), Suppressed: f.Suppressed, StandBy: f.Framework.Capabilities.Has(offer.StandBy),
+		Remaining: f.Remaining.Seconds(), Problems: f.Problems, Suppressed: f.Suppressed, StandBy: f.Framework.Capabilities.Has(offer.StandBy),
 		Recovered: recovered(&f), Unregistered: mesosjson.Seconds(f.Removed), registeredJSON: registeredOf(f.Registered),
 		Constraints: mesosv1.RawJSON(mesosv1.ConstraintsOf(f.Constraints))}
 	if len(f.Roles) == 1 {

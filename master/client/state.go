@@ -65,19 +65,32 @@ type Slave struct {
 	Hostname string        `json:"hostname"`
 	Address  string        `json:"address"` // HOST:PORT of its HTTP API; empty if it has none
 	// State is connected, disconnected, recovering (not yet back after a failover), unreachable or gone.
-	State       string         `json:"state"`
-	Since       time.Time      `json:"since,omitzero"` // when it became unreachable or gone
-	Deactivated bool           `json:"deactivated"`
-	Draining    bool           `json:"draining"`
-	Drained     bool           `json:"drained"`
-	Version     string         `json:"version,omitempty"`
-	Tasks       int            `json:"tasks"`
-	Resources   Amounts        `json:"resources"`
-	Used        Amounts        `json:"used_resources"`
-	Offered     Amounts        `json:"offered_resources"`
-	Attributes  map[string]any `json:"attributes"`
-	Region      string         `json:"region,omitempty"`
-	Zone        string         `json:"zone,omitempty"`
+	State       string    `json:"state"`
+	Since       time.Time `json:"since,omitzero"` // when it became unreachable or gone
+	Deactivated bool      `json:"deactivated"`
+	Draining    bool      `json:"draining"`
+	Drained     bool      `json:"drained"`
+	// DrainDeadline and DrainHolds are set while a drain waits for disruption budgets. At the
+	// deadline the remaining tasks are killed regardless.
+	DrainDeadline time.Time      `json:"drain_deadline,omitzero"`
+	DrainHolds    []DrainHold    `json:"drain_holds,omitempty"`
+	Version       string         `json:"version,omitempty"`
+	Tasks         int            `json:"tasks"`
+	Resources     Amounts        `json:"resources"`
+	Used          Amounts        `json:"used_resources"`
+	Offered       Amounts        `json:"offered_resources"`
+	Attributes    map[string]any `json:"attributes"`
+	Region        string         `json:"region,omitempty"`
+	Zone          string         `json:"zone,omitempty"`
+}
+
+// A DrainHold is a disruption budget that needs tasks on a draining slave.
+type DrainHold struct {
+	Framework  offer.FrameworkID `json:"framework_id"`
+	Budget     string            `json:"budget"` // its name; for Marathon, the app's ID
+	MinRunning int               `json:"min_running"`
+	Available  int               `json:"available"` // tasks of the budget, on any slave
+	Tasks      int               `json:"tasks"`     // on this slave
 }
 
 // Slaves lists the slaves in the order in which they joined, including unreachable and gone ones.
@@ -117,7 +130,8 @@ type Framework struct {
 	Connected  bool              `json:"connected"`
 	Completed  bool              `json:"completed"` // it was removed and cannot return
 	Tasks      int               `json:"tasks"`
-	EndedTasks int               `json:"completed_tasks"` // that the master still remembers
+	EndedTasks int               `json:"completed_tasks"`    // that the master still remembers
+	Problems   []offer.Problem   `json:"problems,omitempty"` // that it reports, such as a service that is down
 }
 
 type frameworkRow struct {
