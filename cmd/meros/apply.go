@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/framework/chronos"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/jsondiff"
 	"github.com/meros-project/meros/master/client"
 )
 
@@ -37,7 +38,8 @@ A file holds JSON or YAML, with one definition, a list or several documents; "-"
 Every definition is checked first, and if one has an error, nothing is applied. A definition
 replaces the current one: fields that it leaves out get their defaults.
 
-The command follows the deployments to their end and says why instances wait.`
+The command follows the deployments to their end and says why instances wait. It exits with
+status 1 if a deployment is rolled back or cancelled, or if its new instances keep failing.`
 	cmd.Example = "  meros apply web.yaml backup.json\n  meros apply --dry-run web.yaml"
 	cmd.Flags().BoolVar(&a.dryRun, "dry-run", false, "show what would change and whether it would fit, and change nothing")
 	cmd.Flags().BoolVar(&a.prune, "prune", false, "allow a group to remove the apps and pods that it no longer lists")
@@ -143,7 +145,7 @@ func (a *applier) plan(ctx context.Context, d *definition) error {
 		printLine(a.cmd.ErrOrStderr(), "%s", d.problem(field, "warning: %s", text))
 	}
 	d.changes = answer.Changes
-	if d.kind == kindJob && len(differences(answer.Before, answer.After)) > 0 {
+	if d.kind == kindJob && len(jsondiff.Definitions(answer.Before, answer.After)) > 0 {
 		d.changes = []change{{ID: d.id, Before: answer.Before, After: answer.After}}
 	}
 	for i := range d.changes {

@@ -1,18 +1,15 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"math"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/jsondiff"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
@@ -27,20 +24,13 @@ const (
 
 // A change is what applying does to one app, pod or job.
 type change struct {
-	Kind        string          `json:"kind"`
-	ID          string          `json:"id"`
-	Action      string          `json:"action"`
-	Differences []difference    `json:"differences,omitempty"`
-	Fit         *fit            `json:"fit,omitempty"` // in a dry run
-	Before      json.RawMessage `json:"before,omitempty"`
-	After       json.RawMessage `json:"after,omitempty"`
-}
-
-// A difference is one field of an update. A side that lacks the field is empty.
-type difference struct {
-	Field  string          `json:"field"`
-	Before json.RawMessage `json:"before,omitempty"`
-	After  json.RawMessage `json:"after,omitempty"`
+	Kind        string                `json:"kind"`
+	ID          string                `json:"id"`
+	Action      string                `json:"action"`
+	Differences []jsondiff.Difference `json:"differences,omitempty"`
+	Fit         *fit                  `json:"fit,omitempty"` // in a dry run
+	Before      json.RawMessage       `json:"before,omitempty"`
+	After       json.RawMessage       `json:"after,omitempty"`
 }
 
 func isNull(raw json.RawMessage) bool { return len(raw) == 0 || string(raw) == "null" }
@@ -64,39 +54,7 @@ func (c *change) complete(job bool) {
 	case isNull(c.After):
 		c.Action = actionRemove
 	default:
-		c.Action, c.Differences = actionUpdate, differences(c.Before, c.After)
-	}
-}
-
-func differences(before, after json.RawMessage) (out []difference) {
-	was, is := map[string]json.RawMessage{}, map[string]json.RawMessage{}
-	flatten(was, "", before)
-	flatten(is, "", after)
-	fields := maps.Clone(was)
-	maps.Copy(fields, is)
-	for _, field := range slices.Sorted(maps.Keys(fields)) {
-		if string(was[field]) != string(is[field]) && field != "/version" && !strings.HasPrefix(field, "/versionInfo/") {
-			out = append(out, difference{field[1:], was[field], is[field]})
-		}
-	}
-	return out
-}
-
-// flatten stores every plain value under its path.
-func flatten(to map[string]json.RawMessage, path string, raw json.RawMessage) {
-	var object map[string]json.RawMessage
-	var list []json.RawMessage
-	switch {
-	case json.Unmarshal(raw, &object) == nil:
-		for key, v := range object {
-			flatten(to, path+"/"+key, v)
-		}
-	case json.Unmarshal(raw, &list) == nil:
-		for i, v := range list {
-			flatten(to, path+"/"+strconv.Itoa(i), v)
-		}
-	case path != "":
-		to[path] = raw
+		c.Action, c.Differences = actionUpdate, jsondiff.Definitions(c.Before, c.After)
 	}
 }
 
@@ -111,7 +69,7 @@ func (c *change) print(out io.Writer, dryRun bool) {
 	}
 	for _, d := range c.Differences {
 		if dryRun { // values may be secret, and the output of a real run often goes to a log
-			printLine(out, "  %s: %s -> %s", d.Field, cmp.Or(string(d.Before), "(none)"), cmp.Or(string(d.After), "(none)"))
+			printLine(out, "  %s", d)
 		}
 	}
 	if c.Fit != nil {

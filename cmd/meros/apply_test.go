@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -97,16 +96,6 @@ func TestAppsArePickedByName(t *testing.T) {
 			require.ErrorContains(t, err, want)
 		}
 	}
-}
-
-func TestAppsProgressFailsAfterARollback(t *testing.T) {
-	t.Parallel()
-	p, ours := progress{out: io.Discard, said: map[string]string{}}, []rollout{{Version: "2", ids: []string{"/a"}}}
-	done, err := p.update([]appRow{{ID: "/a", Version: "2", deployments: []string{"2"}}}, ours)
-	require.NoError(t, err)
-	require.False(t, done)
-	_, err = p.update([]appRow{{ID: "/a", Version: "3"}}, ours)
-	require.ErrorContains(t, err, "rolled back")
 }
 
 // An appsCluster has one slave of 2 cpus, with Marathon and Chronos.

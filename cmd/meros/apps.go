@@ -10,9 +10,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -22,15 +24,19 @@ type appRow struct {
 	Kind        string      `json:"kind"`
 	Instances   int         `json:"instances"`
 	Running     int         `json:"running"`
-	Outdated    int         `json:"outdated"`          // of the running ones, those with an older configuration
-	Healthy     *int        `json:"healthy,omitempty"` // nil without health checks
+	Outdated    int         `json:"outdated"`            // of the running ones, those with an older configuration
+	Healthy     *int        `json:"healthy,omitempty"`   // nil without health checks
+	Available   *int        `json:"available,omitempty"` // nil with an older Marathon
 	Deploying   bool        `json:"deploying"`
 	Waiting     []string    `json:"waiting,omitempty"` // why instances wait
 	Version     string      `json:"version"`
 	LastFailure *appFailure `json:"last_failure,omitempty"`
 
-	slaves      []offer.SlaveID // one for each instance
-	deployments []string        // the versions of those in progress
+	availableNew  int   // available, and of the current configuration
+	proven        *bool // all instances of Version were once available; nil with an older Marathon
+	rollbackAfter time.Duration
+	slaves        []offer.SlaveID // one for each instance
+	deployments   []string        // the versions of those in progress
 }
 
 type appFailure struct {
@@ -112,24 +118,32 @@ func appRows(ctx context.Context, api *restAPI, part string) (rows []appRow, err
 			Instances, TasksHealthy int
 			VersionInfo             struct{ LastConfigChangeAt string }
 			HealthChecks            []struct{}
+			TasksAvailable          *int
+			VersionAvailable        *bool
+			UpgradeStrategy         spec.UpgradeStrategy
 			LastTaskFailure         *appFailure
 			Tasks                   []struct {
-				State, Version string
-				SlaveID        offer.SlaveID
+				State, Version      string
+				SlaveID             offer.SlaveID
+				Outdated, Available bool
 			}
 		}
 	}
 	err = api.do(ctx, http.MethodGet, "/v2/apps?embed=apps.tasks&embed=apps.lastTaskFailure&id="+url.QueryEscape(part), nil, &answer)
 	for _, a := range answer.Apps {
-		r := appRow{ID: a.ID, Kind: kindApp, Instances: a.Instances, Version: a.Version, LastFailure: a.LastTaskFailure}
+		r := appRow{ID: a.ID, Kind: kindApp, Instances: a.Instances, Version: a.Version, LastFailure: a.LastTaskFailure,
+			Available: a.TasksAvailable, proven: a.VersionAvailable, rollbackAfter: spec.Seconds(a.UpgradeStrategy.RollbackAfterSeconds)}
 		if len(a.HealthChecks) > 0 {
 			r.Healthy = &a.TasksHealthy
 		}
 		for _, t := range a.Tasks {
 			r.slaves = append(r.slaves, t.SlaveID)
+			if t.Available && !t.Outdated {
+				r.availableNew++
+			}
 			if t.State == offer.Running.String() {
 				r.Running++
-				if t.Version < a.VersionInfo.LastConfigChangeAt {
+				if t.Outdated || r.proven == nil && t.Version < a.VersionInfo.LastConfigChangeAt {
 					r.Outdated++
 				}
 			}
@@ -143,20 +157,29 @@ func podRows(ctx context.Context, api *restAPI) (rows []appRow, err error) {
 	var pods []struct {
 		ID   string
 		Spec struct {
-			Version string
-			Scaling struct{ Instances int }
+			Version    string
+			Scaling    struct{ Instances int }
+			Scheduling struct{ Upgrade spec.UpgradeStrategy }
 		}
-		Instances []struct {
-			Status  string
-			AgentID offer.SlaveID
+		VersionAvailable *bool
+		Instances        []struct {
+			Status, SpecReference string
+			AgentID               offer.SlaveID
 		}
 		TerminationHistory []struct{ InstanceID, TerminatedAt, Message string }
 	}
 	err = api.do(ctx, http.MethodGet, "/v2/pods/::status", nil, &pods)
 	for _, p := range pods {
-		r := appRow{ID: p.ID, Kind: kindPod, Instances: p.Spec.Scaling.Instances, Version: p.Spec.Version}
+		r := appRow{ID: p.ID, Kind: kindPod, Instances: p.Spec.Scaling.Instances, Version: p.Spec.Version,
+			Available: new(0), proven: p.VersionAvailable, rollbackAfter: spec.Seconds(p.Spec.Scheduling.Upgrade.RollbackAfterSeconds)}
 		for _, i := range p.Instances {
 			r.slaves = append(r.slaves, i.AgentID)
+			if i.Status == "STABLE" {
+				*r.Available++
+				if strings.HasSuffix(i.SpecReference, r.Version) {
+					r.availableNew++
+				}
+			}
 			if i.Status == "STABLE" || i.Status == "DEGRADED" {
 				r.Running++
 			}
@@ -183,6 +206,8 @@ func (r *appRow) status() string {
 		return "starting"
 	case r.Healthy != nil && *r.Healthy < r.Instances:
 		return "unhealthy"
+	case r.Available != nil && *r.Available < r.Instances:
+		return "starting"
 	}
 	return "running"
 }
@@ -190,7 +215,7 @@ func (r *appRow) status() string {
 func (r *appRow) path() string { return "/v2/" + r.Kind + "s" + r.ID }
 
 func newApps() *cobra.Command {
-	cmd := apiCommand("apps", "List, scale, restart and delete Marathon's apps and pods", marathonName, func(cmd *cobra.Command, api *restAPI, _ []string) error {
+	cmd := apiCommand("apps", "List, scale, restart, roll back and delete Marathon's apps and pods", marathonName, func(cmd *cobra.Command, api *restAPI, _ []string) error {
 		rows, err := listApps(cmd.Context(), api, "")
 		if err != nil {
 			return err
@@ -207,6 +232,7 @@ func newApps() *cobra.Command {
 	remove := deployCommand("delete APP", "Delete an app or a pod and kill its instances", deleteApp)
 	addYes(remove)
 	cmd.AddCommand(apiCommand("show APP", "Print the definition of an app or a pod as JSON", marathonName, showApp), remove,
+		newAppsVersions(), newAppsRollback(),
 		deployCommand("scale APP INSTANCES", "Set the number of instances of an app or a pod", scaleApp),
 		deployCommand("restart APP", "Replace the instances of an app, as its upgrade strategy allows", restartApp))
 	return cmd
@@ -240,6 +266,7 @@ func showApp(cmd *cobra.Command, api *restAPI, args []string) error {
 type appRequest struct {
 	method, path string
 	body         any
+	force        bool // also without --force
 }
 
 // deployCommand returns a command that changes the app that its first argument names.
@@ -255,7 +282,7 @@ func deployCommand(use, short string, prepare func(cmd *cobra.Command, api *rest
 			return err
 		}
 		var answer []byte // empty when a pod is deleted
-		if err := api.do(cmd.Context(), request.method, fmt.Sprintf("%s?force=%v", request.path, f.force), request.body, &answer); err != nil {
+		if err := api.do(cmd.Context(), request.method, fmt.Sprintf("%s?force=%v", request.path, f.force || request.force), request.body, &answer); err != nil {
 			return err
 		}
 		r := rollout{ids: []string{app.ID}}
@@ -272,7 +299,7 @@ func scaleApp(cmd *cobra.Command, api *restAPI, app *appRow, args []string) (app
 		return appRequest{}, usagef("scale: INSTANCES %.40q: must be a whole number from 0", args[0])
 	}
 	if app.Kind == kindApp {
-		return appRequest{http.MethodPatch, app.path(), map[string]int{"instances": n}}, nil
+		return appRequest{method: http.MethodPatch, path: app.path(), body: map[string]int{"instances": n}}, nil
 	}
 	var pod map[string]json.RawMessage
 	var scaling map[string]any
@@ -284,7 +311,7 @@ func scaleApp(cmd *cobra.Command, api *restAPI, app *appRow, args []string) (app
 	}
 	scaling["instances"] = n
 	pod["scaling"], err = json.Marshal(scaling)
-	return appRequest{http.MethodPut, app.path(), pod}, err
+	return appRequest{method: http.MethodPut, path: app.path(), body: pod}, err
 }
 
 func restartApp(_ *cobra.Command, _ *restAPI, app *appRow, _ []string) (appRequest, error) {

@@ -23,7 +23,7 @@ type deployFlags struct {
 func (f *deployFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.force, "force", false, "cancel deployments of the same apps that are in progress")
 	cmd.Flags().BoolVarP(&f.detach, "detach", "d", false, "do not wait for the deployment")
-	cmd.Flags().DurationVar(&f.timeout, "timeout", 0, "fail if the deployment has not ended after this long; it continues all the same; no limit by default")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", 0, "fail if the deployment has not ended after this long; it continues all the same; by default only if its instances keep failing")
 }
 
 // A rollout is one accepted request to Marathon, decoded from its answer.
@@ -50,7 +50,8 @@ func (f *deployFlags) follow(cmd *cobra.Command, api *restAPI, rollouts []rollou
 	if len(rollouts) == 1 && len(rollouts[0].ids) == 1 {
 		only = rollouts[0].ids[0]
 	}
-	p := progress{out: cmd.ErrOrStderr(), said: map[string]string{}}
+	p := newProgress(cmd.ErrOrStderr())
+	p.patient = f.timeout > 0
 	answered := time.Now()
 	for pause := 50 * time.Millisecond; ; pause = min(pause*3/2, time.Second) {
 		rows, err := listApps(ctx, api, only)
@@ -58,7 +59,7 @@ func (f *deployFlags) follow(cmd *cobra.Command, api *restAPI, rollouts []rollou
 		switch {
 		case err == nil:
 			answered = time.Now()
-			if done, err := p.update(rows, rollouts); done || err != nil {
+			if done, err := p.update(answered, rows, rollouts); done || err != nil {
 				return err
 			}
 		case refused && refusal.Status < 500 || time.Since(answered) > outageLimit:
@@ -74,8 +75,42 @@ func (f *deployFlags) follow(cmd *cobra.Command, api *restAPI, rollouts []rollou
 
 // progress prints a line about an app only when it differs from the last of its sort.
 type progress struct {
-	out  io.Writer
-	said map[string]string
+	out     io.Writer
+	said    map[string]string
+	patient bool // failing instances do not end the wait
+	stalls  map[string]*stall
+	defined map[string]bool // the apps that were seen in the version that is followed
+}
+
+func newProgress(out io.Writer) *progress {
+	return &progress{out: out, said: map[string]string{}, stalls: map[string]*stall{}, defined: map[string]bool{}}
+}
+
+// A deployment counts as failed when stallFailures of an app's instances have failed, and no more
+// have become available for stallLimit, beyond the time that an automatic rollback may take.
+const (
+	stallFailures = 3
+	stallLimit    = 30 * time.Second
+)
+
+// A stall is the time since an app's deployment last made progress.
+type stall struct {
+	since  time.Time
+	best   int
+	failed map[string]bool // tasks
+}
+
+// stalled reports whether the deployment of an app has failed. Failure is its last one, or nil.
+func (p *progress) stalled(now time.Time, app *appRow, failure *appFailure) bool {
+	s := p.stalls[app.ID]
+	if s == nil || app.availableNew > s.best {
+		s = &stall{now, app.availableNew, map[string]bool{}}
+		p.stalls[app.ID] = s
+	}
+	if failure != nil && len(s.failed) < stallFailures {
+		s.failed[failure.TaskID] = true
+	}
+	return !p.patient && len(s.failed) == stallFailures && now.Sub(s.since) >= stallLimit+app.rollbackAfter
 }
 
 func (p *progress) say(id, sort, text string) {
@@ -85,20 +120,31 @@ func (p *progress) say(id, sort, text string) {
 	}
 }
 
-// update reports whether all rollouts have ended. It fails if another version has taken the place
-// of one.
-func (p *progress) update(rows []appRow, rollouts []rollout) (done bool, err error) {
+// update reports whether all rollouts have ended. It fails if one has been replaced, has been
+// cancelled or has stalled.
+func (p *progress) update(now time.Time, rows []appRow, rollouts []rollout) (done bool, err error) {
 	done = true
 	for _, r := range rollouts {
 		for _, id := range r.ids {
 			app := findRow(rows, id)
+			var failure *appFailure
 			if f := app.LastFailure; f != nil && r.Version != "" && f.Timestamp >= r.Version {
+				failure = f
 				p.say(id, "failure", fmt.Sprintf("%s failed: %s", f.TaskID, f.Message))
 			}
 			if r.Version != "" && app.Version > r.Version {
 				return false, fmt.Errorf("%s: the deployment was rolled back, or replaced by another change, at %s", id, app.Version)
 			}
 			pending := slices.Contains(app.deployments, r.Version) || r.Version == "" && app.Deploying
+			switch {
+			case pending && p.stalled(now, app, failure):
+				return false, fmt.Errorf("%s: the deployment has failed: its instances keep failing; Marathon keeps trying until you apply a fix with --force or run meros apps rollback", id)
+			case app.Version == "" && p.defined[id]:
+				return false, fmt.Errorf("%s: the deployment was cancelled, and the app removed", id)
+			case !pending && app.Version == r.Version && app.proven != nil && !*app.proven:
+				return false, fmt.Errorf("%s: the deployment was cancelled before all instances were available", id)
+			}
+			p.defined[id] = app.Version != "" && app.Version == r.Version
 			done = done && !pending
 			p.say(id, "count", describeProgress(app, pending))
 			if pending && len(app.Waiting) > 0 {
@@ -122,6 +168,9 @@ func describeProgress(app *appRow, pending bool) string {
 	}
 	if app.Healthy != nil {
 		parts = append(parts, fmt.Sprintf("%d healthy", *app.Healthy))
+	}
+	if pending && app.Available != nil {
+		parts = append(parts, fmt.Sprintf("%d available", app.availableNew))
 	}
 	if !pending {
 		return "done, " + strings.Join(parts, ", ")

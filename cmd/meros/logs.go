@@ -27,11 +27,15 @@ type logsFlags struct {
 
 func newLogs() *cobra.Command {
 	f := &logsFlags{}
-	cmd := clientCommand("logs TASK", "Print the output of a running or ended task", f.run)
+	cmd := clientCommand("logs TASK|APP", "Print the output of a task, or of all instances of an app", f.run)
 	cmd.Long = `Print what a running or ended task wrote to its standard output. TASK is an id, a name or a unique
 id prefix. The output is read from the task's slave.
 
-A file or a pipe gets the output byte for byte. On a terminal, binary data and control sequences
+With the ID of a Marathon app or pod, or its last part, print the output of all its instances, each
+line with the instance's name in front. If none runs, print that of the last one. With --follow,
+new instances are added as they start, up to 100 at a time, until the command is interrupted.
+
+A file or a pipe gets a task's output byte for byte. On a terminal, binary data and control sequences
 other than colours are escaped.`
 	cmd.Example = `  meros logs web --tail 20 -f
   meros logs run-1a2b3c --stderr`
@@ -52,7 +56,11 @@ func (f *logsFlags) run(cmd *cobra.Command, c *client.Client, args []string) err
 	if f.tail == 0 && cmd.Flags().Changed("tail") {
 		opts.Tail = -1
 	}
-	task, err := findTask(cmd, c, args[0])
+	var task client.Task
+	app, err := findAppLogs(cmd, c, args[0])
+	if app == nil && err == nil {
+		task, err = findTask(cmd, c, args[0])
+	}
 	if err != nil {
 		return err
 	}
@@ -62,6 +70,10 @@ func (f *logsFlags) run(cmd *cobra.Command, c *client.Client, args []string) err
 		screen := &screenWriter{out: out}
 		defer screen.finish()
 		out = screen
+	}
+	if app != nil {
+		err = app.print(cmd.Context(), &checkedWriter{out: out}, opts)
+		return cmpError(interrupted(cmd.Context()), err)
 	}
 	err = c.Output(cmd.Context(), task, &checkedWriter{out: out}, opts)
 	if errors.As(err, new(*net.OpError)) {

@@ -36,7 +36,7 @@ func slaveOperation(use, short string, do func(*client.Client, context.Context, 
 
 func newDrain() *cobra.Command {
 	var grace, deadline time.Duration
-	var gone bool
+	var gone, wait bool
 	cmd := clientCommand("drain SLAVE", "Empty a slave: kill its tasks and give it no new ones", func(cmd *cobra.Command, c *client.Client, args []string) error {
 		how := offer.Drain{MaxGrace: -1, MarkGone: gone}
 		switch {
@@ -59,11 +59,15 @@ func newDrain() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return c.Drain(cmd.Context(), id, how)
+		if err := c.Drain(cmd.Context(), id, how); err != nil || !wait {
+			return err
+		}
+		return waitDrained(cmd.Context(), c, id, cmd.ErrOrStderr())
 	})
 	cmd.Long = `Kill the tasks of a slave, so that their frameworks start them elsewhere, and give it no new ones
-until meros reactivate. SLAVE is an id or a host name. The command does not wait: meros slaves shows
-when the slave is drained.`
+until meros reactivate. SLAVE is an id or a host name. A task with a disruption budget, such as a
+Marathon instance, stays until its service has enough others available, or until the deadline.`
+	cmd.Flags().BoolVar(&wait, "wait", false, "print the progress until the slave is empty")
 	cmd.Flags().DurationVar(&grace, "grace", 0, "the longest that a task may take to shut down; by default its own grace period")
 	cmd.Flags().DurationVar(&deadline, "deadline", offer.DefaultDrainDeadline, "how long to honour disruption budgets before killing the remaining tasks; 0 ignores them")
 	cmd.Flags().BoolVar(&gone, "gone", false, "once the slave is empty, remove it permanently, as meros gone does")

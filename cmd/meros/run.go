@@ -59,6 +59,9 @@ type runFlags struct {
 	lease     time.Duration
 	stdin     bool
 	terminal  bool
+	publish   []string
+	entryArgs bool
+	mappings  []offer.PortMapping // parsed from publish
 }
 
 func newRun() *cobra.Command {
@@ -72,7 +75,9 @@ func newRun() *cobra.Command {
   meros run --cpus 1 --mem 64 --health-http 8080/health -- ./server
   meros run --count 4 --max-time 10m -- sh -c 'echo $MEROS_RANK of $MEROS_COUNT on $MEROS_HOSTS'
   meros run --priority 10 --preempt --gpus 1 -- ./train
-  meros run --image registry.example.org/team/app:v1 -- app --serve`,
+  meros run --image registry.example.org/team/app:v1 -- app --serve
+  meros run --image nginx --publish 80
+  meros run --image redis --args -- --save 60 1`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 && f.image == "" {
 				return usagef("run: no command: write it after --, as in: meros run --cpus 1 --mem 64 -- echo hi")
@@ -93,7 +98,7 @@ func newRun() *cobra.Command {
 	flags.IntVar(&f.count, "count", 1, "`number` of copies, up to 1000, that start together or not at all; each has $MEROS_RANK (from 0), $MEROS_COUNT\nand $MEROS_HOSTS (by rank, with commas); when one fails, the others are killed")
 	flags.IntVar(&f.priority, "priority", 0, "`number` that orders the waiting work of the role, the highest first; 0 by default")
 	flags.BoolVar(&f.preempt, "preempt", false, "if there is no room, kill tasks of the role that have a lower --priority")
-	flags.DurationVar(&f.maxTime, "max-time", 0, "kill the command after this long; a short limit lets it start ahead of larger work that waits; none by default")
+	flags.DurationVar(&f.maxTime, "max-time", 0, "kill the command after this long, not counting up to 10 minutes for --image and --uri;\na short limit lets it start ahead of larger work that waits; none by default")
 	flags.StringVar(&f.pull, "pull", "", "`POLICY` for asking the registry for --image: always, if-not-present or never; the slave's by default")
 	flags.StringVar(&f.name, "name", "", "name that operators see; the command's by default")
 	flags.StringVar(&f.role, "role", resource.AnyRole, "role in which resources are offered")
@@ -101,6 +106,8 @@ func newRun() *cobra.Command {
 	flags.StringArrayVar(&f.uris, "uri", nil, "`URL[,extract|,executable][,cache][,as=NAME]` to fetch into the command's directory first: http, https or file;\nmay be repeated; none by default")
 	flags.StringArrayVar(&f.volumes, "volume", nil, "`KIND:WHAT=PATH[,ro]` to mount at PATH: host:/DIRECTORY on the slave, if it allows that, sandbox:DIRECTORY,\nor secret:FILE on this machine, which only the command can read; PATH is absolute or relative to the sandbox; may be repeated; none by default")
 	flags.StringVar(&f.network, "network", "host", "`NETWORK` of the command: host, none (loopback only), or bridge (a private network, on slaves with --bridge)")
+	flags.StringArrayVarP(&f.publish, "publish", "p", nil, "publish a port of the command, as `[HOST:]PORT[/udp]`; HOST is one of the ports that a slave offers, by default any;\nimplies --network bridge; may be repeated; none by default")
+	flags.BoolVar(&f.entryArgs, "args", false, "give the words after -- to the entry point of --image, instead of running them; implied if the first begins with -")
 	flags.StringVar(&f.hostname, "hostname", "", "host `NAME` for the command; the machine's by default")
 	flags.StringVar(&f.image, "image", "", "`IMAGE` that is the command's root directory: [HOST/]NAME[:TAG][@sha256:DIGEST] of a registry (docker.io without a HOST),\nlayout:/DIRECTORY[:TAG] or archive:/FILE[:TAG]\nof the slave's disk, as the slave allows; without a COMMAND the image's is run; none by default")
 	flags.StringVar(&f.asUser, "user", "", "operating system user for the command; the slave's by default")
@@ -146,7 +153,10 @@ func (f *runFlags) task(args []string) (offer.Task, error) {
 		Resources: wanted,
 		Command:   &offer.Command{Arguments: args, User: f.asUser},
 	}
-	if len(args) > 0 {
+	if f.entryArgs && f.image == "" {
+		return offer.Task{}, badFlag("args", "true", "needs --image")
+	}
+	if len(args) > 0 && !f.entryArgs && (f.image == "" || !strings.HasPrefix(args[0], "-")) {
 		task.Command.Value = args[0]
 	}
 	if f.image != "" {
@@ -166,7 +176,6 @@ func (f *runFlags) task(args []string) (offer.Task, error) {
 	if f.maxTime < 0 {
 		return offer.Task{}, badFlag("max-time", f.maxTime.String(), "must be above zero, or 0 for no limit")
 	}
-	task.MaxCompletion = f.maxTime
 	if task.Name == "" {
 		task.Name = cmp.Or(task.Command.Value, f.image)
 	}
@@ -188,6 +197,7 @@ func (f *runFlags) task(args []string) (offer.Task, error) {
 		}
 		task.Command.URIs = append(task.Command.URIs, u)
 	}
+	task.MaxCompletion = slaveTimeLimit(&task, f.maxTime)
 	if err := f.room(&task); err != nil {
 		return offer.Task{}, err
 	}
@@ -231,12 +241,18 @@ func parseURI(text string) offer.URI {
 }
 
 func (f *runFlags) run(cmd *cobra.Command, args []string) error {
+	if len(f.publish) > 0 && !cmd.Flags().Changed("network") {
+		f.network = "bridge"
+	}
 	task, err := f.task(args)
 	if err != nil {
 		return err
 	}
 	spec, err := f.schedule(task)
 	if err != nil {
+		return err
+	}
+	if f.mappings, err = f.publishPorts(&spec); err != nil {
 		return err
 	}
 	log, err := f.log.logger()
@@ -270,7 +286,8 @@ func (f *runFlags) launch(cmd *cobra.Command, c *client.Client, cfg framework.Co
 		permanent, err := c.Ping(ctx)
 		return err, permanent
 	}
-	job := &runJob{task: spec, count: f.count, on: f.constrain, notices: cmd.ErrOrStderr(), trouble: trouble}
+	job := &runJob{task: spec, count: f.count, on: f.constrain, notices: cmd.ErrOrStderr(), trouble: trouble,
+		publish: f.mappings, maxTime: f.maxTime}
 	stdout, stderr, broken := cmd.OutOrStdout(), cmd.ErrOrStderr(), make(chan error, 1)
 	job.unwritten = broken
 	files := func(stdout, stderr io.Writer) *follower {

@@ -23,6 +23,8 @@ type runJob struct {
 	task        launcher.Task
 	count       int
 	on          []string // as given in --on
+	publish     []offer.PortMapping
+	maxTime     time.Duration
 	interactive bool
 	notices     io.Writer
 	newOutput   func() taskOutput
@@ -42,17 +44,19 @@ type runJob struct {
 	left      int           // members that have not ended
 	launched  bool          // the current attempt
 	killed    bool          // by this program
+	late      bool          // and that for --max-time
 	killing   bool          // a slave has confirmed the kill
 	cause     *offer.Status // the first end that was not a success
 }
 
 // A runMember is one copy of the command in the current attempt.
 type runMember struct {
-	id      offer.TaskID
-	host    string
-	output  taskOutput
-	checked offer.CheckResult // as last reported
-	lost    bool              // its slave is unreachable
+	id             offer.TaskID
+	host           string
+	output         taskOutput
+	checked        offer.CheckResult // as last reported
+	started, ended bool
+	lost           bool // its slave is unreachable
 }
 
 // start makes the launcher and submits the first attempt. The job queues later attempts itself,
@@ -98,7 +102,7 @@ func (j *runJob) submit() error {
 
 // prepare tells a copy its rank and the hosts of all copies. The launcher reports the places of a
 // whole group before it prepares the first member. Variables given with --env take precedence.
-func (j *runJob) prepare(task *offer.Task, _ launcher.Placed) error {
+func (j *runJob) prepare(task *offer.Task, at launcher.Placed) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	hosts := make([]string, len(j.members))
@@ -111,7 +115,7 @@ func (j *runJob) prepare(task *offer.Task, _ launcher.Placed) error {
 		{Name: "MEROS_COUNT", Value: strconv.Itoa(j.count)},
 		{Name: "MEROS_HOSTS", Value: strings.Join(hosts, ",")},
 	}, command.Environment)
-	task.Command = &command
+	task.Command, task.Ports = &command, assignPorts(j.publish, at.Ports)
 	return nil
 }
 
@@ -171,6 +175,11 @@ func (j *runJob) onOutcomes(l *launcher.Launcher, outcomes []launcher.Outcome, d
 			m.lost = false
 			m.output.start(o.Placed.Address, l.Session().ID(), m.id)
 			j.reportChecks(m, &st)
+			if !m.started {
+				m.started = true
+				j.announcePorts(m.id, o.Placed)
+				j.startClock(l.Session(), m)
+			}
 		case st.State == offer.Killing:
 			j.killing = true
 		case st.State == offer.Unreachable:
@@ -183,6 +192,7 @@ func (j *runJob) onOutcomes(l *launcher.Launcher, outcomes []launcher.Outcome, d
 			continue
 		}
 		j.copying.Go(m.output.finish)
+		m.ended = true
 		j.left--
 		if j.left == 0 && !j.requeue() {
 			close(j.ended)
@@ -256,6 +266,14 @@ func (j *runJob) outcome() error {
 	if j.count > 1 {
 		who = j.subject(st.TaskID) + ": "
 	}
+	if j.late {
+		why := fmt.Sprintf("%skilled after --max-time %v", who, j.maxTime)
+		if st.Exit == nil || st.Exit.Success() {
+			return errors.New(why)
+		}
+		j.noticef("%s", why)
+		return statusOf(*st.Exit)
+	}
 	if st.Exit == nil || st.Exit.Success() { // also a command that exits 0 when its time limit stops it
 		return fmt.Errorf("%s%s: %s (%s)", who, st.State, st.Message, st.Reason)
 	}
@@ -265,7 +283,7 @@ func (j *runJob) outcome() error {
 	case st.State == offer.Gone:
 		j.noticef("%s%s: %s (%s)", who, st.State, message, st.Reason)
 	case st.Reason == offer.ReasonMaxCompletionTimeReached:
-		j.noticef("%skilled after --max-time %v (%s)", who, j.task.Task.MaxCompletion, st.Reason)
+		j.noticef("%skilled after --max-time %v (%s)", who, j.maxTime, st.Reason)
 	case st.Reason == offer.ReasonContainerLimitation, st.Reason == offer.ReasonContainerLimitationMemory,
 		st.Reason == offer.ReasonContainerLimitationDisk, st.Reason == offer.ReasonTaskHealthCheckStatusUpdated:
 		j.noticef("%s%s (%s)", who, message, st.Reason)

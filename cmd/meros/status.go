@@ -96,6 +96,9 @@ func readClusterStatus(ctx context.Context, c *client.Client) (*clusterStatus, e
 		if s.Frameworks[frameworkState(f)]++; !f.Connected {
 			problem("framework %s (%s) is disconnected", f.ID, f.Name)
 		}
+		for _, p := range f.Problems {
+			problem("%s: %s", f.Name, p)
+		}
 	}
 	for state, n := range summary.Tasks {
 		if !state.Terminal() {

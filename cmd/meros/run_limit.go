@@ -1,0 +1,38 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/offer"
+)
+
+// pullAllowance is added to the slave's time limit for a task with an image or URIs. That limit
+// counts from the launch, because the planner relies on it, so meros run enforces --max-time itself.
+const pullAllowance = 10 * time.Minute
+
+// slaveTimeLimit returns the task's MaxCompletion for --max-time.
+func slaveTimeLimit(task *offer.Task, maxTime time.Duration) time.Duration {
+	if maxTime == 0 || task.Image == nil && len(task.Command.URIs) == 0 {
+		return maxTime
+	}
+	return max(maxTime, maxTime+pullAllowance) // the sum may overflow
+}
+
+// startClock kills the current attempt if the copy that has just started outlives --max-time.
+func (j *runJob) startClock(s *framework.Session, m *runMember) {
+	if j.maxTime == j.task.Task.MaxCompletion {
+		return
+	}
+	s.After(j.maxTime, func(context.Context, *framework.Session) error {
+		j.mu.Lock()
+		late := !m.ended && !j.killed
+		j.late = j.late || late
+		j.mu.Unlock()
+		if late {
+			j.kill()
+		}
+		return nil
+	})
+}
