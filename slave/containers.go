@@ -69,6 +69,9 @@ func (s *Slave) environment(e *slavecore.Start, sandbox string) []offer.Variable
 	if e.Task != nil {
 		env = append(env, offer.Variable{Name: "MESOS_TASK_ID", Value: string(e.Task.ID)})
 	}
+	if !e.Deadline.IsZero() {
+		env = append(env, offer.Variable{Name: "MEROS_TASK_DEADLINE", Value: e.Deadline.UTC().Format(time.RFC3339Nano)})
+	}
 	if x := e.Executor; x != nil {
 		checkpoint := "1"
 		if e.Framework.NoCheckpoint {

@@ -195,7 +195,7 @@ func (s *Slave) coreConfig() (slavecore.Config, error) {
 	return slavecore.Config{
 		Slave: offer.Slave{Hostname: c.Hostname, Address: address, Resources: c.Resources, Attributes: c.Attributes, Domain: c.Domain,
 			Version: c.Version},
-		BootID: process.BootID(), Seed: binary.BigEndian.Uint64(random[:]), Nonce: offer.UUID(random[8:]),
+		Program: s.program(), BootID: process.BootID(), Seed: binary.BigEndian.Uint64(random[:]), Nonce: offer.UUID(random[8:]),
 		PingTimeout: c.PingTimeout, ExecutorRegistrationTimeout: c.ExecutorRegistrationTimeout,
 		ExecutorReregistrationTimeout: c.ExecutorReregistrationTimeout, ExecutorShutdownGrace: c.ExecutorShutdownGrace,
 		StopTimeout: c.StopTimeout, MaxTasks: c.MaxTasks, MaxProbes: c.MaxProbes, ServesNames: s.discovery.server != nil,

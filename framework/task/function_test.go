@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/offer"
 )
@@ -72,7 +73,7 @@ func TestStoredFormat(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, call, made.Task.Data)
 	require.Equal(t, &offer.Executor{ID: "worker", Function: "meros.worker", IdleTimeout: time.Minute, EndWithLateTask: true}, made.Task.Executor)
-	name, input := splitCall(call)
+	name, input := warmcall.Split(call)
 	require.Equal(t, []string{"resize", "[640,480]"}, []string{string(name), string(input)})
 
 	failed, err := os.ReadFile("testdata/v1/failure.json")
@@ -89,7 +90,7 @@ func FuzzFailure(f *testing.F) {
 	f.Add(`{"meros_failure":1}`, uint16(1))
 	f.Fuzz(func(t *testing.T, text string, times uint16) {
 		require.NotNil(t, decodeFailure(&launcher.Result{State: offer.Failed, Data: []byte(text)}))
-		name, input := splitCall(joinCall("f", []byte(text)))
+		name, input := warmcall.Split(warmcall.Join("f", []byte(text)))
 		require.Equal(t, []string{"f", text}, []string{string(name), string(input)})
 
 		text = strings.Repeat(text[:min(len(text), 16)], int(times))

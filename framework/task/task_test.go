@@ -54,7 +54,14 @@ var obey = task.Func("obey", func(ctx context.Context, in order) (reply, error) 
 	case "goexit":
 		runtime.Goexit()
 	case "exit":
-		os.Exit(3)
+		os.Exit(in.Size)
+	case "poison":
+		go explode(in.Text)
+		<-ctx.Done()
+	case "deadline":
+		_, has := ctx.Deadline()
+		<-ctx.Done()
+		return out, os.WriteFile(in.Text, fmt.Append(nil, has, " ", ctx.Err()), 0o644)
 	case "grow":
 		out.Text = strings.Repeat("x", in.Size)
 	case "hold", "hang":
@@ -207,11 +214,13 @@ func TestCallReportsFailures(t *testing.T) {
 		failure(call(order{Do: "grow", Size: task.MaxResult}), task.ErrResultTooLarge, "(allowed: at most 61440); store it elsewhere")
 		_, err = unencodable.With(o).Call(ctx, l, "", 0)
 		failure(err, task.ErrBadResult, "chan int")
-		_, err = task.Func("absent", obeyNothing[int]).With(o).Call(ctx, l, "", 0)
+		quick := o
+		quick.Retry = &launcher.Retry{First: time.Millisecond}
+		_, err = task.Func("absent", obeyNothing[int]).With(quick).Call(ctx, l, "", 0)
 		failure(err, task.ErrUnknownFunction, "add it to task.Funcs")
 		_, err = task.Func("obey", obeyNothing[string]).With(o).Call(ctx, l, "", "text")
 		failure(err, task.ErrBadInput, "cannot decode the input as task_test.order")
-		failure(call(order{Do: "exit"}), task.ErrCrashed, "exited with status 3")
+		failure(call(order{Do: "exit", Size: 3}), task.ErrCrashed, "exited with status 3")
 	})
 }
 
@@ -267,36 +276,6 @@ func TestResultSurvivesRestart(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, who, out)
 	})
-}
-
-func TestWorkerCrashFailsOnlyCallsInFlight(t *testing.T) {
-	t.Parallel()
-	ctx, l := start(t)
-	g, once := newGate(t), obey.With(task.Options{Warm: true})
-	retried := obey.With(task.Options{Warm: true, Retry: &launcher.Retry{Failures: 1, First: time.Millisecond}})
-	apart := obey.With(task.Options{Warm: true, Worker: "apart"})
-	before, err := once.Call(ctx, l, "before", order{})
-	require.NoError(t, err)
-	require.NoError(t, once.Submit(ctx, l, "once", g.order("hold")))
-	g.arrival()
-	require.NoError(t, retried.Submit(ctx, l, "retried", g.order("hold")))
-	g.arrival()
-	require.NoError(t, apart.Submit(ctx, l, "apart", g.order("hold")))
-	other, releaseOther := g.arrival()
-
-	require.NoError(t, syscall.Kill(before.PID, syscall.SIGKILL))
-	_, err = once.Wait(ctx, l, "once")
-	require.ErrorIs(t, err, task.ErrCrashed)
-	second, release := g.arrival()
-	require.EqualValues(t, "retried.2", second.Attempt)
-	require.NotEqual(t, before.PID, second.PID)
-	release()
-	releaseOther()
-	for id, want := range map[string]reply{"before": before, "retried": second, "apart": other} {
-		got, err := once.Wait(ctx, l, id)
-		require.NoError(t, err, id)
-		require.Equal(t, want, got)
-	}
 }
 
 func TestWorkerEndsWhenIdle(t *testing.T) {

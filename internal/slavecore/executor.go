@@ -208,6 +208,12 @@ func (c *Core) deliver(e *executor) {
 		}
 		size += n
 		m.Tasks = append(m.Tasks, *t.info)
+		if e.info.Function != "" {
+			m.Sent = c.now
+			if limit := &m.Tasks[len(m.Tasks)-1].MaxCompletion; *limit > 0 {
+				*limit = max(t.at.Add(*limit).Sub(c.now), 1)
+			}
+		}
 		t.phase = phaseSent
 		c.armCompletion(t)
 	}
