@@ -103,7 +103,8 @@ func (q *queue) flush() {
 	if q.busy || q.closed {
 		return
 	}
-	if q.urgent > q.written || len(q.deletions) >= commitRecords || slices.ContainsFunc(q.deletions, func(d deletion) bool { return d.call != nil }) {
+	if q.urgent > q.written || q.hold.wanted != q.hold.stored && !q.full ||
+		len(q.deletions) >= commitRecords || slices.ContainsFunc(q.deletions, func(d deletion) bool { return d.call != nil }) {
 		q.commit()
 	} else if len(q.entries)+len(q.deletions) > 0 && !q.lazy {
 		q.lazy = true
@@ -120,18 +121,19 @@ func (q *queue) flush() {
 
 // A batch is the content of one commit.
 type batch struct {
-	entries   int // from the start of the journal
-	deletions int
-	expired   int64
-	jobs      []*job
-	final     []int // by job: the size of a final record, or 0
-	fresh     bool  // it has new submissions
+	entries    int // from the start of the journal
+	deletions  int
+	expired    int64
+	leadership leadership
+	jobs       []*job
+	final      []int // by job: the size of a final record, or 0
+	fresh      bool  // it has new submissions
 }
 
 func (q *queue) commit() {
 	q.busy = true
 	q.commits++
-	b := batch{deletions: min(len(q.deletions), commitRecords), expired: q.expiring}
+	b := batch{deletions: min(len(q.deletions), commitRecords), expired: q.expiring, leadership: q.hold.stored}
 	var changes []store.Change
 	for _, d := range q.deletions[:b.deletions] {
 		if d.job.commit != q.commits && q.jobs[d.job.id] == d.job {
@@ -141,6 +143,10 @@ func (q *queue) commit() {
 	}
 	if b.expired > q.expired {
 		changes = append(changes, store.Change{Key: expiredKey, Value: strconv.AppendInt(nil, b.expired, 10)})
+	}
+	if q.hold.wanted != q.hold.stored && !q.full {
+		b.leadership = q.hold.wanted
+		changes = append(changes, store.Change{Key: leadershipKey, Value: encode(nil, &b.leadership)})
 	}
 	bytes, joined := 0, false
 	for _, e := range q.entries {
@@ -207,7 +213,8 @@ func (q *queue) committed(b *batch, err error) {
 func (q *queue) advance(b *batch) {
 	clear(q.entries[:b.entries])
 	q.entries, q.written = q.entries[b.entries:], q.written+uint64(b.entries)
-	q.expired, q.full = max(q.expired, b.expired), q.full && b.entries == 0
+	q.expired, q.full = max(q.expired, b.expired), q.full && b.entries == 0 && len(q.entries) > 0
+	q.leadershipStored(b.leadership)
 	deleted := q.deletions[:b.deletions]
 	q.deletions = q.deletions[b.deletions:]
 	for _, d := range deleted {

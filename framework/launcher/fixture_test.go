@@ -52,7 +52,7 @@ func TestStoredFormat(t *testing.T) {
 		})
 		x.Run(time.Second)
 	}
-	for _, fixture := range []string{"store-v1.json", "store-v2.json"} {
+	for _, fixture := range []string{"store-v1.json", "store-v2.json", "store-v3.json"} {
 		t.Run(fixture, func(t *testing.T) { continueFixture(t, "testdata/"+fixture) })
 	}
 }

@@ -134,6 +134,10 @@ type Config struct {
 	// KeepCount and KeepBytes limit the number and the size of these records; the oldest expire first.
 	// Defaults to DefaultKeepCount and DefaultKeepBytes.
 	KeepCount, KeepBytes int
+	// Paused makes a launcher with a Store serve requests, but launch and kill nothing and collect no
+	// results, until [Launcher.Resume]. A Resume is stored, and holds until a snapshot is restored or
+	// an instance leads without Paused. Defaults to false.
+	Paused bool
 
 	// Load is for programs that persist outcomes themselves. It is called as a handler after the first
 	// subscription, and must not block. It reads the program's state, calls Adopt and Submit, and then
@@ -174,6 +178,8 @@ func (cfg Config) Validate() error {
 		return bad("OnOutcome", "and OnOutcomes", "must not both be set")
 	case cfg.Store != nil && cfg.Load != nil:
 		return bad("Store", "and Load", "must not both be set")
+	case cfg.Paused && cfg.Store == nil:
+		return bad("Paused", true, "must be false without a Store")
 	case cfg.KeepFor < 0 || cfg.KeepFor > 10*365*24*time.Hour:
 		return bad("KeepFor", cfg.KeepFor, "must be from 0 to ten years, 0 for the default")
 	case cfg.KeepCount < 0:

@@ -3,6 +3,7 @@ package launcher
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/framework"
@@ -33,6 +34,7 @@ type takeover struct {
 
 	unclaimed map[offer.TaskID]offer.Status // final statuses of unknown tasks; nil after adoptWithin
 
+	rolledBack  bool                    // the store may be older than what slaves have run
 	wantResults bool                    // wait for the slave's own final status
 	awaited     map[offer.TaskID]func() // stops the timer that ends that wait
 }
@@ -92,7 +94,26 @@ func (l *Launcher) loaded(ctx context.Context, s *framework.Session) error {
 func (l *Launcher) endsKept(s *framework.Session) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.takeover.wantResults && s.Checkpointed()
+	return l.takeover.wantResults && !l.takeover.rolledBack && s.Checkpointed()
+}
+
+// distrustStore notes that attempts may have ended of which the store knows nothing.
+func (l *Launcher) distrustStore() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.takeover.rolledBack = true
+}
+
+func (l *Launcher) earlyStatuses() []offer.Status {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.takeover.early)
+}
+
+func (l *Launcher) isLive(attempt offer.TaskID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.core.Live(attempt)
 }
 
 func (l *Launcher) isLoading() bool {

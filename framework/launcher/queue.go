@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -33,6 +34,7 @@ type queue struct {
 	seq     uint64
 
 	journal
+	hold     hold
 	peers    map[framework.Instance]*peer
 	replying bool // a timer will send the peers' replies
 }
@@ -61,8 +63,8 @@ type job struct {
 func newQueue(ctx context.Context, d *durable) (*queue, error) {
 	q := &queue{durable: d, ctx: ctx, jobs: map[string]*job{}, members: map[string]*job{}, peers: map[framework.Instance]*peer{}}
 	cfg := d.l.cfg
-	cfg.Store, cfg.OnOutcome, cfg.OnOutcomes, cfg.Load = nil, nil, q.onOutcomes, q.load
-	cfg.Core.KillStrangers = true // every attempt is stored before its launch, so a stranger was given up
+	cfg.Paused, cfg.Store, cfg.OnOutcome, cfg.OnOutcomes, cfg.Load = false, nil, nil, q.onOutcomes, q.load
+	cfg.Core.KillStrangers = false // see queue.stranger
 	cfg.Core.RetryUnstarted = true
 	l, err := New(cfg)
 	if err != nil {
@@ -88,18 +90,21 @@ func (q *queue) load(_ *Launcher, s *framework.Session, done func(error)) {
 			defer q.unlock()
 			if err == nil && !q.closed {
 				q.reserve = headroom.New(st, padding)
-				err = q.restore(entries)
+				err = q.restore(entries, done)
 			}
 			if err != nil {
 				err = sessionError("load the stored tasks", err)
 			}
-			done(err)
+			if q.hold.loaded == nil {
+				done(err)
+			}
 		})
 	})
 }
 
 // restore continues where the stored records left off, and then serves the calls that have waited.
-func (q *queue) restore(entries []store.Entry) error {
+// If that begins a hold, loaded is called at its end.
+func (q *queue) restore(entries []store.Entry, loaded func(error)) error {
 	var open []*job
 	for _, e := range entries {
 		id, is := strings.CutPrefix(e.Key, jobPrefix)
@@ -110,6 +115,8 @@ func (q *queue) restore(entries []store.Entry) error {
 			j.record, j.spec, err = decodeRecord(id, e.Value)
 		case e.Key == expiredKey:
 			q.expired, err = strconv.ParseInt(string(e.Value), 10, 64)
+		case e.Key == leadershipKey:
+			err = json.Unmarshal(e.Value, &q.hold.stored)
 		}
 		if err != nil {
 			return fmt.Errorf("entry %.80q is damaged (%w): restore the store from a backup, or delete the entry to give that task up", e.Key, err)
@@ -128,6 +135,7 @@ func (q *queue) restore(entries []store.Entry) error {
 	slices.SortStableFunc(q.finished, func(a, b *job) int { return cmp.Compare(a.Ended, b.Ended) })
 	slices.SortStableFunc(open, func(a, b *job) int { return cmp.Compare(a.Seq, b.Seq) })
 	q.ready = true
+	q.beginHold(loaded)
 	for _, j := range open {
 		q.start(j)
 	}
@@ -150,6 +158,8 @@ func (q *queue) serve(c *call) {
 	id := cmp.Or(c.Wait, c.Lookup, c.Cancel, c.Forget)
 	j := q.jobs[id]
 	switch {
+	case c.Resume:
+		q.resume(c)
 	case id == "", j == nil && c.Forget != "":
 		q.whenStored(c)
 	case j == nil:
@@ -281,10 +291,10 @@ func (q *queue) start(j *job) {
 			dep.dependents = append(dep.dependents, j)
 		}
 	}
-	switch {
+	switch q.adopt(j); {
 	case failed != nil:
 		q.drop(j, failed)
-	case j.blockers == 0:
+	case j.blockers == 0, len(j.At) > 0: // after a restore, a job may run whose dependencies run again
 		q.release(j)
 	}
 }
@@ -301,6 +311,9 @@ func (q *queue) drop(j, failed *job) {
 
 // release hands a job to the launcher, with whatever its record says of earlier attempts.
 func (q *queue) release(j *job) {
+	if q.hold.loaded != nil {
+		return
+	}
 	ev := core.Restored{Task: j.spec.Task, Group: j.spec.Group, Attempts: j.Attempts, Failures: j.Failures, Losses: j.Losses, At: j.At}
 	if j.NotBefore != 0 {
 		ev.NotBefore = time.Unix(0, j.NotBefore)
@@ -326,7 +339,7 @@ func (q *queue) cancel(j *job, policy *offer.KillPolicy) {
 	switch {
 	case j.Ended != 0:
 	case !j.released:
-		q.endUnlaunched(j, offer.Killed, "cancelled while it waited for its dependencies")
+		q.endUnlaunched(j, offer.Killed, "cancelled while it waited for its dependencies, or for the launcher to resume")
 	default:
 		j.Cancelled, j.Policy = true, cmp.Or(policy, j.Policy)
 		q.write(j)
@@ -379,7 +392,7 @@ func (q *queue) settle(j *job) {
 	q.answerWaiters(j, result, nil)
 	for _, next := range j.dependents {
 		switch next.blockers--; {
-		case next.Ended != 0 || next.refused != nil:
+		case next.Ended != 0 || next.refused != nil || next.released:
 		case result.State != offer.Finished:
 			q.drop(next, j)
 		case next.blockers == 0:
@@ -430,7 +443,11 @@ func (q *queue) persist(outcomes []Outcome, done func(error)) {
 	changed := false
 	for i := range outcomes {
 		o := &outcomes[i]
-		if j := q.jobs[cmp.Or(o.Group, string(o.Task))]; j != nil && j.released && j.Ended == 0 && o.Kind != Stranger {
+		if o.Kind == Stranger {
+			if o.Placed.Task == "" { // the launcher sees to those that it has replaced itself
+				q.stranger(o.Status)
+			}
+		} else if j := q.jobs[cmp.Or(o.Group, string(o.Task))]; j != nil && j.released && j.Ended == 0 {
 			changed = q.apply(j, o) || changed
 		}
 	}

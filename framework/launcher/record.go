@@ -13,9 +13,10 @@ import (
 // The keys in the store. The fixtures in testdata hold the format: fields may be
 // added, but not renamed or removed.
 const (
-	keyPrefix  = "launcher/"
-	jobPrefix  = keyPrefix + "task/"   // + ID: a record
-	expiredKey = keyPrefix + "expired" // the latest end time of a record that has expired
+	keyPrefix     = "launcher/"
+	jobPrefix     = keyPrefix + "task/"      // + ID: a record
+	expiredKey    = keyPrefix + "expired"    // the latest end time of a record that has expired
+	leadershipKey = keyPrefix + "leadership" // to recognize a restore
 )
 
 // maxGroupResults bounds Data and Message of all members of a group together, so that the group's

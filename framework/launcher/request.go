@@ -44,7 +44,7 @@ var (
 )
 
 // A Request is one call to a launcher with a store; see [Launcher.Send]. Tasks and Groups are
-// submitted first, all or none. At most one of Wait, Lookup, Cancel and Forget may be set.
+// submitted first, all or none. At most one of Wait, Lookup, Cancel, Forget and Resume may be set.
 type Request struct {
 	// Tasks and Groups may depend on each other, in any order, and on earlier submissions. The
 	// launcher keeps them, so do not change them afterwards.
@@ -59,6 +59,8 @@ type Request struct {
 	Policy *offer.KillPolicy
 	// Forget is the ID of an ended task or group whose record is to be deleted.
 	Forget string
+	// Resume lifts Config.Paused.
+	Resume bool
 }
 
 // A Result says how a task or a group has ended.
@@ -183,7 +185,7 @@ func (l *Launcher) send(r Request, done func(Result, error)) (stop func(), err e
 	for _, g := range r.Groups {
 		specs = append(specs, spec{Group: &g})
 	}
-	c := &call{action: action{Wait: r.Wait, Lookup: r.Lookup, Cancel: r.Cancel, Policy: r.Policy, Forget: r.Forget}, done: done}
+	c := &call{action: action{Wait: r.Wait, Lookup: r.Lookup, Cancel: r.Cancel, Policy: r.Policy, Forget: r.Forget, Resume: r.Resume}, done: done}
 	if err := c.prepare(specs, l.cfg.Core, &l.durable.encoder); err != nil {
 		return nil, err
 	}
@@ -204,6 +206,7 @@ func (l *Launcher) post(r Request) error {
 type action struct {
 	Wait, Lookup, Cancel, Forget string
 	Policy                       *offer.KillPolicy
+	Resume                       bool
 }
 
 // An item is a valid spec with its encoding.
@@ -251,6 +254,9 @@ func (c *call) prepare(specs []spec, cfg core.Config, enc *encoder) error {
 		c.items = append(c.items, item{s, raw, sum[:15]})
 	}
 	ids := 0
+	if c.Resume {
+		ids++
+	}
 	for _, id := range [...]string{c.Wait, c.Lookup, c.Cancel, c.Forget} {
 		if id == "" {
 			continue
