@@ -16,6 +16,7 @@ import (
 	queue "github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/stall"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 	"github.com/meros-project/meros/slave"
@@ -46,7 +47,7 @@ type operands struct{ A, B int }
 var addition = task.Func("add", func(_ context.Context, in operands) (int, error) { return in.A + in.B, nil })
 
 // benchFuncs are the functions that this program's slaves run.
-func benchFuncs() slave.Funcs { return task.Funcs(addition) }
+func benchFuncs() slave.Funcs { return task.Funcs(append(stall.Funcs(), addition)...) }
 
 // run calls a function through a durable launcher whose store is in the cluster. The three masters,
 // the slave and the launcher share this process and use TCP and fsync. The worker is a real process

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/meros-project/meros/internal/testutil/stall"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -31,7 +32,7 @@ func benchmarks() []benchmark {
 		launchBenchmark(), offerBenchmark(), failoverBenchmark(), recoverBenchmark(), recordBenchmark(), memoryBenchmark(),
 		startsBenchmark(), slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(),
 		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(),
-		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(),
+		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(), stallBenchmark(),
 		traceBenchmark(), gpuBenchmark(), planBenchmark(),
 	}, allocBenchmarks(), funcBenchmarks(), clusterBenchmarks(), authBenchmarks(), uiBenchmarks())
 }
@@ -48,6 +49,7 @@ func main() {
 
 // asChild ends the process if it was started as a master, a slave or a member of the gossip.
 func asChild() {
+	stall.Child()
 	switch {
 	case isChild():
 		os.Exit(childMain())

@@ -5,6 +5,7 @@
 //
 //	go run ./internal/tests/multihost/run -seed 1 -time 5m
 //	go run ./internal/tests/multihost/run -seed 1 -long
+//	go run ./internal/tests/multihost/run -embedded
 package main
 
 import (
@@ -19,11 +20,16 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/tests/multihost"
 	"github.com/meros-project/meros/internal/testutil/cronjudge"
+	"github.com/meros-project/meros/internal/testutil/stall"
+	"github.com/meros-project/meros/slave"
 )
 
 func main() {
+	slave.Supervise(task.Funcs(stall.Funcs()...))
+	stall.Child()
 	multihost.Framework() // does not return in the processes that are frameworks
 	seed := flag.Uint64("seed", 1, "the list of faults; with an odd one everybody speaks TLS")
 	length := flag.Duration("time", 5*time.Minute, "how long faults come")
@@ -31,6 +37,7 @@ func main() {
 	bound := flag.Duration("bound", 0, "how long after a fault everything must be well again; 4m by default")
 	only := flag.String("only", "", "the kinds of faults to have, with commas; all by default")
 	keep := flag.String("keep", "", "a folder for logs, ledgers and notes when something is wrong; none by default")
+	embedded := flag.Bool("embedded", false, "run embedded nodes with a durable launcher through one fault of each kind; of the other flags only -only counts")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		fmt.Fprintf(os.Stderr, "run: argument %q: none is allowed\n", flag.Arg(0))
@@ -51,6 +58,14 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	if *embedded {
+		if err := multihost.RunEmbedded(ctx, strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }), os.Stdout); err != nil {
+			fmt.Fprintln(os.Stderr, "run:", err)
+			os.Exit(1)
+		}
+		fmt.Println("lab embedded violations=0")
+		return
+	}
 	report, err := multihost.Run(ctx, cfg)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "run:", err)

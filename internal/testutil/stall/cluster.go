@@ -1,0 +1,173 @@
+package stall
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+)
+
+const (
+	launcherName   = "jobs"
+	slaveResources = "cpus:4;mem:2048;disk:1024;ports:[31000-31099]"
+)
+
+// A cluster is the nodes of one run.
+type cluster struct {
+	cfg   Config
+	dir   string
+	nodes []*node
+	// reconnect undoes Config.Cut; nil while no node is cut off.
+	reconnect func() error
+}
+
+func newCluster(cfg Config, r row) (*cluster, error) {
+	if cfg.Start == nil {
+		cfg.Start = func(_ int, cmd *exec.Cmd) error { return cmd.Start() }
+	}
+	c := &cluster{cfg: cfg, dir: filepath.Join(cfg.Dir, r.name)}
+	for i, address := range cfg.Addresses[:r.nodes] {
+		name := fmt.Sprint("n", i+1)
+		c.nodes = append(c.nodes, &node{index: i, cfg: &c.cfg, spec: nodeSpec{Name: name, Dir: filepath.Join(c.dir, name), Address: address,
+			Masters: cfg.Addresses[:r.nodes], CgroupRoot: cfg.CgroupRoot, Marathon: r.marathon}})
+	}
+	if err := os.Mkdir(c.dir, 0o711); err != nil {
+		return nil, err
+	}
+	return c, os.Chmod(c.dir, 0o711)
+}
+
+// start starts the nodes that are down, and waits until all are ready.
+func (c *cluster) start(ctx context.Context) error {
+	for _, n := range c.nodes {
+		if n.cmd != nil {
+			continue
+		}
+		if err := n.start(); err != nil {
+			return err
+		}
+	}
+	for _, n := range c.nodes {
+		if err := n.awaitReady(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// heal undoes every fault, and waits until all nodes are ready.
+func (c *cluster) heal(ctx context.Context) error {
+	if reconnect := c.reconnect; reconnect != nil {
+		c.reconnect = nil
+		if err := reconnect(); err != nil {
+			return err
+		}
+	}
+	for _, n := range c.nodes {
+		if n.cmd != nil {
+			_ = n.cmd.Process.Signal(syscall.SIGCONT)
+		}
+	}
+	return c.start(ctx)
+}
+
+// close ends the nodes. Those that are down are started first, because only its own slave removes
+// a task's processes and cgroups.
+func (c *cluster) close(ctx context.Context) error {
+	errs := make([]error, len(c.nodes)+1)
+	errs[len(c.nodes)] = c.heal(ctx)
+	var stopping sync.WaitGroup
+	for i, n := range c.nodes {
+		if n.cmd != nil {
+			stopping.Go(func() { errs[i] = n.stop(ctx, true) })
+		}
+	}
+	stopping.Wait()
+	return errors.Join(errs...)
+}
+
+func (c *cluster) cut(n *node) (err error) {
+	if c.cfg.Cut == nil {
+		return errors.New("these hosts cannot be cut off")
+	}
+	c.reconnect, err = c.cfg.Cut(n.index)
+	return err
+}
+
+func (c *cluster) others(n *node) []*node {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })
+}
+
+// leaders says which nodes lead.
+type leaders struct {
+	master, launcher *node
+	reign            uint64
+}
+
+func (c *cluster) leaders(ctx context.Context) (l leaders, _ error) {
+	for _, n := range c.nodes {
+		reign, err := ask[uint64](ctx, n, "Reign", true)
+		if err != nil {
+			return l, err
+		}
+		if reign > l.reign {
+			l.master, l.reign = n, reign
+		}
+	}
+	if l.master == nil {
+		return l, errors.New("no master leads")
+	}
+	var listed struct {
+		Frameworks []struct {
+			Name      string
+			Connected bool
+			URL       string `json:"webui_url"`
+		}
+	}
+	if err := l.master.get(ctx, "/frameworks", &listed); err != nil {
+		return l, err
+	}
+	for _, f := range listed.Frameworks {
+		for _, n := range c.nodes {
+			if f.Name == launcherName && f.Connected && strings.Contains(f.URL, "//"+n.spec.Address+"/") {
+				l.launcher = n
+				return l, nil
+			}
+		}
+	}
+	return l, errors.New("no launcher leads")
+}
+
+// arrange moves the masters' leadership onto the leading launcher's node, or away from it, and
+// returns the launcher's node.
+func (c *cluster) arrange(ctx context.Context, together bool) (*node, error) {
+	var l leaders
+	err := await(ctx, "the leaders are in place", func(ctx context.Context) (err error) {
+		if l, err = c.leaders(ctx); err != nil || (l.master == l.launcher) == together {
+			return err
+		}
+		to := l.launcher
+		if !together {
+			to = c.others(to)[0]
+		}
+		_, err = ask[bool](ctx, l.master, "Transfer", to.spec.Address)
+		return errors.Join(err, errors.New("the masters' leadership is moving"))
+	})
+	return l.launcher, err
+}
+
+func (c *cluster) lastLogLines() string {
+	var out []string
+	for _, n := range c.nodes {
+		log, _ := os.ReadFile(n.logFile())
+		lines := strings.Split(strings.TrimSpace(string(log)), "\n")
+		out = append(out, lines[max(0, len(lines)-15):]...)
+	}
+	return strings.Join(out, "\n")
+}
