@@ -294,7 +294,7 @@ func (x *matrix) routes(who string) {
 			assert.True(x.t, row.who == public || status != http.StatusUnauthorized && status != http.StatusForbidden, what)
 			assert.NotContains(x.t, answer, "404 page not found", what)
 			if x.enforced && who == "bob" {
-				assert.NotContains(x.t, answer, "secret", what)
+				assert.NotContains(x.t, answer, "secret-", what)
 				assert.NotContains(x.t, answer, `"`+string(x.alice)+`"`, what)
 			}
 			continue
@@ -307,7 +307,7 @@ func (x *matrix) routes(who string) {
 		_ = json.Unmarshal([]byte(answer), &refusal)
 		assert.Equal(x.t, want, status, what)
 		assert.Regexp(x.t, namesAction, refusal.Error, what)
-		assert.NotContains(x.t, answer, "secret", what)
+		assert.NotContains(x.t, answer, "secret-", what)
 		assert.True(x.t, denied, "audited: %s", what)
 	}
 }

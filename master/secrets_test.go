@@ -85,7 +85,8 @@ func TestSecrets_Tickets(t *testing.T) {
 			t.Secrets = []offer.SecretRef{{Name: name, Variable: "X", Ticket: "chosen by the framework"}}
 			return t
 		}
-		for name, want := range map[string]string{"alice/none": `secret "alice/none": does not exist`} {
+		for name, want := range map[string]string{"alice/none": `secret "alice/none": does not exist`, "bob/db": `secret.use on name "bob/db"`,
+			"bob/none": `secret.use on name "bob/none"`} {
 			useOffer(alice, on, offer.Launch(with("refused", name)))
 			status := next[*message.Update](alice).Status
 			assert.Equal(t, offer.Error, status.State)

@@ -1,7 +1,6 @@
 package master
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -33,7 +32,11 @@ func (m *Master) refuseTakeover(ctx context.Context, c *conn, msg message.Messag
 		return false
 	}
 	access.Log(m.asking(ctx, c.peer, "subscribe"), access.Subscribe, access.OfFramework(owned), access.Denied)
-	c.tell(c.reign.envelope(&message.Error{Reason: offer.ReasonPrincipalChanged, Final: true,
-		Message: fmt.Sprintf("framework %.255q has another principal than %q", cmp.Or(string(f.ID), f.Name), name)}))
+	why := fmt.Sprintf("framework %q has another principal than %q", f.ID, name)
+	if f.ID == "" {
+		why = fmt.Sprintf("framework %q has another principal than %q: instances that stand by for each other need certificates "+
+			"with the same common name, and another framework needs another name", f.Name, name)
+	}
+	c.tell(c.reign.envelope(&message.Error{Reason: offer.ReasonPrincipalChanged, Final: true, Message: why}))
 	return true
 }

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,7 +15,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-func TestWhatIsSecretInATaskIsOnDiskOnlyWhereNoOtherUserCanReadIt(t *testing.T) {
+func TestInlineSecrets_AreNotOnDisk(t *testing.T) {
 	t.Parallel()
 	testenv.Root(t)
 	network := memtransport.New()
@@ -26,6 +25,7 @@ func TestWhatIsSecretInATaskIsOnDiskOnlyWhereNoOtherUserCanReadIt(t *testing.T) 
 	<-s.Ready()
 	task := command("t-1", `test "$(cat key) $PASSWORD" = "hunter-2 hunter-2" && exec sleep 1000`)
 	task.Command.Environment = []offer.Variable{{Name: "PASSWORD", Value: "hunter-2"}}
+	task.Command.SecretVariables = []string{"PASSWORD"}
 	task.Volumes = []offer.Volume{{ContainerPath: "key", Secret: offer.Secret("hunter-2")}}
 	m.send(launch(task))
 	m.state("t-1", offer.Running)
@@ -39,18 +39,15 @@ func TestWhatIsSecretInATaskIsOnDiskOnlyWhereNoOtherUserCanReadIt(t *testing.T) 
 			return err
 		}
 		found = append(found, path)
-		st, err := e.Info()
-		require.NoError(t, err)
-		require.Equal(t, fs.FileMode(0o600), st.Mode().Perm(), path)
-		folder, err := os.Stat(filepath.Dir(path))
-		require.NoError(t, err)
-		require.Equal(t, fs.FileMode(0o700), folder.Mode().Perm(), path)
 		return nil
 	}))
-	require.Contains(t, found, filepath.Join(dir, "meta/journal"))
-	for _, path := range found {
-		require.Regexp(t, "^(meta/journal|run/[^/]+/[^/]+)$", strings.TrimPrefix(path, dir+"/"), "the slave's, or the supervisor's")
-	}
+	require.Empty(t, found)
+	require.FileExists(t, filepath.Join(dir, "meta/journal"))
+
+	lost := command("t-2", "true") // as a journal or a store gives it back
+	lost.Volumes = task.Volumes
+	m.send(launch(*lost.Redacted()))
+	require.Contains(t, m.state("t-2", offer.Failed).Message, `the inline secret for the file "key" is gone`)
 	m.send(&message.Kill{Framework: "f-1", Task: "t-1"})
 	m.state("t-1", offer.Killing)
 	m.state("t-1", offer.Killed)

@@ -32,6 +32,7 @@ func newACLCommand() *cobra.Command {
 type policyAnswer struct {
 	Policy  *access.Policy `json:"policy"`
 	Warning string         `json:"warning"`
+	Version uint64         `json:"version"`
 }
 
 func newACLShow() *cobra.Command {
@@ -92,7 +93,7 @@ func readPolicy(cmd *cobra.Command, path string) (*access.Policy, error) {
 	}
 	p, err := parsePolicy(text)
 	if refusal, ok := errors.AsType[*offer.Refusal](err); ok {
-		return nil, usagef("%s: %s", path, strings.TrimPrefix(refusal.Message, "policy: "))
+		return nil, usagef("%s: %s", path, locatePolicyError(text, strings.TrimPrefix(refusal.Message, "policy: ")))
 	} else if err != nil {
 		return nil, usagef("%s: %v", path, err)
 	}
@@ -128,6 +129,9 @@ func newACLSet() *cobra.Command {
 			return err
 		}
 		p.Mode = cmp.Or(access.Mode(mode), p.Mode, access.Enforce)
+		if err := keepLocalAccess(cmd, c, p); err != nil {
+			return err
+		}
 		var got policyAnswer
 		if err := c.Do(cmd.Context(), http.MethodPut, masterhttp.PolicyPath, p, &got); err != nil {
 			return err
@@ -204,7 +208,7 @@ func newACLCheck() *cobra.Command {
 	cmd.Long = `Say whether the policy allows an action, and name the rule that decides. The exit status is 1 for a denial.
 
 PRINCIPAL is a name or group:NAME. OBJECT depends on the action: a role, a user, a framework's name
-or ID, owner:PRINCIPAL for any framework of that principal, an app's ID, or a job's name. Without
+or ID, owner:PRINCIPAL for any framework of that principal, an app's ID, or a job's or secret's name. Without
 OBJECT the question is about all of them; for task.run it is about the slave's default user.`
 	cmd.Example = `  meros acl check alice task.exec owner:bob --group framework
   meros acl check group:viewer metrics.view --file policy.yaml`
@@ -245,7 +249,7 @@ func objectFor(cmd *cobra.Command, c *client.Client, action access.Action, text 
 		return access.Object{User: strings.TrimPrefix(text, ":default")}, nil
 	case "apps":
 		return access.Object{Name: "/" + strings.Trim(text, "/")}, nil
-	case "jobs":
+	case "jobs", "secrets":
 		return access.Object{Name: text}, nil
 	case "frameworks":
 		if owner, ok := strings.CutPrefix(text, "owner:"); ok {

@@ -24,6 +24,7 @@ type masterFlags struct {
 	zk        zkTLS
 	tokenFile string
 	token     string // from MEROS_TOKEN; there is no flag, because other users can see arguments
+	anonymous bool   // --tls-ca needs no credentials beside it
 }
 
 func (f *masterFlags) add(cmd *cobra.Command) {
@@ -91,7 +92,7 @@ func (f *masterFlags) with(do func(*client.Client) error) (err error) {
 	if cfg.Token, err = f.readToken(); err != nil {
 		return err
 	}
-	if cfg.Token != "" && f.tls.ca != "" && f.tls.cert == "" && f.tls.key == "" {
+	if (cfg.Token != "" || f.anonymous) && f.tls.ca != "" && f.tls.cert == "" && f.tls.key == "" {
 		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS13}
 		cfg.TLS.RootCAs, err = f.tls.pool()
 	} else {

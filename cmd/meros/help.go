@@ -13,7 +13,7 @@ var commandGroups = []struct{ title, commands string }{
 	{"See what is happening", "status ui tasks logs events queue explain frameworks slaves roles"},
 	{"Start servers", "dev master slave marathon chronos"},
 	{"Manage the cluster", "members drain deactivate reactivate gone quota weight teardown"},
-	{"Connect and control access", "context init login token acl ca"},
+	{"Connect and control access", "context init login token acl tenant secret ca"},
 	{"Back up, repair and debug", "snapshot verify recover-quorum replay"},
 }
 

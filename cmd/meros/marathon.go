@@ -46,7 +46,7 @@ Apps, their versions and their instances are stored in the masters' log. Start i
 	flags.IntVar(&f.deployments, "max-running-deployments", 100, "how many deployments may run at once")
 	flags.StringVar(&f.prefix, "env-vars-prefix", "", "prefix of the variables HOST, PORT0 and so on in tasks; none by default")
 	flags.StringVar(&f.secrets, "secrets", "", "`DIR` with the secrets of apps; the source db/password is that file in it, read whenever an instance starts; "+
-		"by default apps with secrets are refused")
+		"by default only sources of the form store:NAME work")
 	return cmd
 }
 

@@ -24,6 +24,7 @@ type masterNodeFlags struct {
 	log         logFlags
 	tls         tlsFlags
 	creds       credentialFlags
+	access      masterAccessFlags
 	audit       auditFlags
 	gossip      gossipFlags
 	zk          zkFlags
@@ -83,7 +84,7 @@ and --refill-from to have it fetch the state from the other masters.`,
 	flags.StringSliceVar(&f.refillFrom, "refill-from", nil, "if --work-dir is damaged, move its files aside and rejoin under a new id through the masters at these `HOST:PORT`, comma-separated;\nan intact directory is left alone; by default a damaged master exits")
 	flags.DurationVar(&f.heartbeat, "election-timeout", 0, "how long followers wait for the leader before they start an election; 500ms by default")
 	flags.DurationVar(&f.offers, "offer-timeout", 0, "how long an offer may stay unanswered, negative for no limit; 2m by default")
-	flags.StringVar(&f.record, "record", "", "`directory`, not shared, in which the leader records its inputs for meros replay, including tasks' secrets; none by default")
+	flags.StringVar(&f.record, "record", "", "`directory`, not shared, in which the leader records its inputs for meros replay, with tasks' environments but without secrets; none by default")
 	flags.IntVar(&f.recordMiB, "record-mib", recording.DefaultMaxBytes>>20, "approximate `size` in MiB of each --record file")
 	flags.IntVar(&f.recordN, "record-files", recording.DefaultMaxFiles, "`number` of files that --record keeps; the oldest are removed")
 	flags.BoolVar(&f.mesosCompat, "mesos-compat", false, "answer as Mesos does where Meros differs: its version, task lists, JSONP, the form-encoded endpoints and its timeouts for slaves; off by default")
@@ -95,6 +96,7 @@ and --refill-from to have it fetch the state from the other masters.`,
 	f.tls.add(cmd)
 	f.creds.add(cmd)
 	f.audit.add(cmd)
+	f.access.add(cmd)
 	f.log.add(cmd)
 	return cmd
 }
@@ -223,6 +225,9 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 		Master: master.Config{TLS: tlsConfig, Version: version(), OfferTimeout: f.offers, Recorder: f.recorder(), MesosCompat: f.mesosCompat,
 			Hooks: master.Hooks{Elected: members.leads, Deposed: func(uint64) { members.leads(0) }}}}
 	f.timeouts.apply(&cfg.Master)
+	if err := f.access.configure(&cfg.Master); err != nil {
+		return err
+	}
 	if err := f.configureElection(cmd.Context(), &cfg, members); err != nil {
 		return err
 	}

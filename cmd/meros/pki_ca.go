@@ -26,10 +26,11 @@ Without a subcommand, list the certificates that have not expired.`
 	rotate := clientCommand("rotate", "Sign with a new CA key; running nodes renew their certificates at once", rotateCA)
 	retire := clientCommand("retire", "Stop trusting the CA key that the last rotation replaced", retireCA)
 	retire.Flags().Bool("force", false, "lock out holders that have not renewed, and close connections opened with older certificates; off by default")
+	revoke := clientCommand("revoke ID", "Revoke a certificate and close its connections", revokeCertificate)
+	revoke.Flags().Bool("unlisted", false, "accept an ID that meros ca does not list, as after a restore; off by default")
 	cmd.AddCommand(
 		clientCommand("pem", "Print the trusted CA certificates, for curl, Prometheus or a browser", printAuthorities),
-		clientCommand("revoke ID", "Revoke a certificate and close its connections", revokeCertificate),
-		rotate, retire,
+		revoke, rotate, retire,
 		clientCommand("renew", "Renew your own certificate from meros login, and refresh its context", renewCertificate),
 		newRecoverAdmin())
 	return cmd
@@ -62,12 +63,18 @@ func listCertificates(cmd *cobra.Command, c *client.Client, _ []string) error {
 	})
 }
 
+const systemTrustWarning = "do not trust the cluster's CA system-wide: whoever has a node's join token can get a certificate for " +
+	"any host name that meros init --permit-hosts has not excluded"
+
 func printAuthorities(cmd *cobra.Command, c *client.Client, _ []string) error {
 	status, err := caStatus(cmd, c)
 	for _, a := range status.Authorities {
 		if err == nil {
 			_, err = fmt.Fprint(cmd.OutOrStdout(), a.PEM)
 		}
+	}
+	if err == nil {
+		printNotice(cmd.ErrOrStderr(), "warning: %s", systemTrustWarning)
 	}
 	return err
 }
@@ -77,7 +84,11 @@ func revokeCertificate(cmd *cobra.Command, c *client.Client, args []string) erro
 	if !ca.IsID(id) {
 		return usagef("ID %.40q: must be 16 hexadecimal digits, as meros ca lists them", args[0])
 	}
-	if err := c.Do(cmd.Context(), http.MethodDelete, "/ca/certificates/"+id, nil, nil); err != nil {
+	path := "/ca/certificates/" + id
+	if unlisted, _ := cmd.Flags().GetBool("unlisted"); unlisted {
+		path += "?unlisted=true"
+	}
+	if err := c.Do(cmd.Context(), http.MethodDelete, path, nil, nil); err != nil {
 		return err
 	}
 	printLine(cmd.OutOrStdout(), "revoked certificate %s", id)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -42,6 +41,7 @@ only once; meros token create makes more.`,
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:5050", "`HOST:PORT` on which that master will listen")
 	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` at which others reach --listen; the same by default")
 	flags.StringSliceVar(&f.cfg.Hosts, "tls-host", nil, "further `names` or IP addresses for its certificate; by default only the advertised one")
+	flags.StringSliceVar(&f.cfg.PermittedHosts, "permit-hosts", nil, "DNS `domains` and CIDR ranges to which the CA is limited for good, as name constraints; by default it can certify any host")
 	flags.IntVar(&f.cfg.Masters, "master-uses", 2, "`number` of masters that may join with the masters' token")
 	flags.IntVar(&f.cfg.Slaves, "slave-uses", 100, "`number` of slaves that may join with the slaves' token")
 	flags.DurationVar(&f.cfg.TokenTTL, "ttl", 24*time.Hour, "how long the tokens are valid")
@@ -81,6 +81,10 @@ func (f *initFlags) run(cmd *cobra.Command) error {
 	if f.advertise != "" {
 		start += " --advertise " + shellWord(f.advertise)
 	}
+	start += " --audit-log " + shellWord(filepath.Join(f.workDir, "audit.log"))
+	if len(f.cfg.PermittedHosts) == 0 {
+		defer printNotice(cmd.ErrOrStderr(), "warning: %s", systemTrustWarning)
+	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), `Start the first master on this host:
   %s
 
@@ -109,14 +113,26 @@ func shellWord(text string) string {
 
 func newLogin() *cobra.Command {
 	var name string
+	var sso ssoFlags
 	cmd := &cobra.Command{
-		Use:   "login TOKEN",
-		Short: "Get a certificate with a join token, and save it as the current context",
+		Use:   "login [TOKEN]",
+		Short: "Sign in with a join token or single sign-on, and save that as the current context",
 		Long: `Make a key, have the cluster certify it, and save a context that later commands use. TOKEN comes from
-meros init or meros token create --join; file:// and a path reads it from a file.`,
+meros init or meros token create --join; file:// and a path reads it from a file.
+
+With --sso, sign in at the identity provider of the cluster that --master and --tls-ca, or the current context, name.`,
 		Args: argsOfUse,
-		RunE: func(cmd *cobra.Command, args []string) error { return login(cmd, args[0], name) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case sso.on == (len(args) == 1):
+				return usagef("login: expected either TOKEN or --sso")
+			case sso.on:
+				return sso.login(cmd, name)
+			}
+			return login(cmd, args[0], name)
+		},
 	}
+	sso.add(cmd)
 	cmd.Flags().StringVar(&name, "name", "", "`name` of the context; by default the principal and the first master's host")
 	return cmd
 }
@@ -144,15 +160,12 @@ func login(cmd *cobra.Command, text, name string) error {
 	if err != nil {
 		return err
 	}
-	if name == "" {
-		host, _, _ := net.SplitHostPort(token.Masters[0])
-		name = strings.TrimLeft(c.Principal()+"@"+strings.ReplaceAll(host[:min(len(host), 60)], ":", "-"), "._@-")
-	}
+	name = cmp.Or(name, contextNameFor(c.Principal(), token.Masters[0]))
 	files := c.Files()
 	path, err := saveContext(name, map[string]string{"master": strings.Join(c.Masters(), ","), "tls-ca": files.CA, "tls-cert": files.Cert,
 		"tls-key": files.Key, "tls-domain": files.Domain}, true)
 	if err == nil {
-		printLine(cmd.OutOrStdout(), "logged in as %s until %s; context %s in %s is now the current one", c.Principal(), c.Expires().Format(time.DateOnly), name, path)
+		printLoggedIn(cmd, c.Principal(), c.Expires(), name, path)
 	}
 	return err
 }

@@ -30,7 +30,7 @@ Without a subcommand, list the tokens that have not expired.`
 func listTokens(cmd *cobra.Command, c *client.Client, _ []string) error {
 	var answer struct{ Tokens []pki.Token }
 	if err := c.Do(cmd.Context(), http.MethodGet, tokensPath, nil, &answer); err != nil {
-		return err
+		return orUpgrade(err)
 	}
 	return printList(cmd, answer.Tokens, "ID\tKIND\tPRINCIPAL\tGROUPS\tUSES LEFT\tEXPIRES\tNOTE", func(t pki.Token) []string {
 		uses := "-"
@@ -47,7 +47,10 @@ func newTokenCreate() *cobra.Command {
 		spec.Principal = strings.Join(args, "")
 		var token pki.Token
 		if err := c.Do(cmd.Context(), http.MethodPost, tokensPath, spec, &token); err != nil {
-			return err
+			return orUpgrade(err)
+		}
+		if token.Warning != "" {
+			printNotice(cmd.ErrOrStderr(), "warning: %s", token.Warning)
 		}
 		if wantsJSON(cmd) {
 			return printJSON(cmd.OutOrStdout(), token)
@@ -63,7 +66,7 @@ A token for masters or slaves needs no PRINCIPAL.`
   meros token create alice --join --group operator`
 	flags := cmd.Flags()
 	flags.BoolVar(&spec.Join, "join", false, "make a join token, for --join-token or meros login; by default a bearer token")
-	flags.StringSliceVar(&spec.Groups, "group", nil, "the holder's `groups`, such as viewer, operator, admin, framework, slave or master; none by default")
+	flags.StringSliceVar(&spec.Groups, "group", nil, "the holder's `groups`, such as viewer, operator, admin, framework, slave, master or a tenant's; none by default")
 	flags.DurationVar(&spec.TTL, "ttl", 0, "how long the token is valid; by default 2160h, or 24h with --join")
 	flags.IntVar(&spec.Uses, "uses", 0, "with --join: `number` of certificates that the token is good for; 1 by default")
 	flags.DurationVar(&spec.CertLifetime, "cert-lifetime", 0, "with --join: how long these are valid; by default 720h for masters, slaves and frameworks, else 8760h")

@@ -57,6 +57,7 @@ type runFlags struct {
 	check     checkFlags
 	health    healthFlags
 	lease     time.Duration
+	secrets   []string
 	stdin     bool
 	terminal  bool
 	publish   []string
@@ -101,10 +102,11 @@ func newRun() *cobra.Command {
 	flags.DurationVar(&f.maxTime, "max-time", 0, "kill the command after this long, not counting up to 10 minutes for --image and --uri;\na short limit lets it start ahead of larger work that waits; none by default")
 	flags.StringVar(&f.pull, "pull", "", "`POLICY` for asking the registry for --image: always, if-not-present or never; the slave's by default")
 	flags.StringVar(&f.name, "name", "", "name that operators see; the command's by default")
-	flags.StringVar(&f.role, "role", resource.AnyRole, "role in which resources are offered")
+	flags.StringVar(&f.role, "role", resource.AnyRole, "role in which resources are offered; for a tenant, its own by default")
 	flags.StringArrayVarP(&f.env, "env", "e", nil, "environment variable for the command, as `NAME=VALUE`; may be repeated; none by default")
 	flags.StringArrayVar(&f.uris, "uri", nil, "`URL[,extract|,executable][,cache][,as=NAME]` to fetch into the command's directory first: http, https or file;\nmay be repeated; none by default")
-	flags.StringArrayVar(&f.volumes, "volume", nil, "`KIND:WHAT=PATH[,ro]` to mount at PATH: host:/DIRECTORY on the slave, if it allows that, sandbox:DIRECTORY,\nor secret:FILE on this machine, which only the command can read; PATH is absolute or relative to the sandbox; may be repeated; none by default")
+	flags.StringArrayVar(&f.volumes, "volume", nil, "`KIND:WHAT=PATH[,ro]` to mount at PATH: host:/DIRECTORY on the slave, if it allows that, sandbox:DIRECTORY,\nor secret:FILE on this machine, which only the command can read\nunless ,owner=UID[:GID] or ,mode=OCTAL follows; PATH is absolute or relative to the sandbox; may be repeated; none by default")
+	flags.StringArrayVar(&f.secrets, "secret", nil, "`NAME,env=VARIABLE` or NAME,file=PATH[,owner=UID[:GID]][,mode=OCTAL] gives the command a secret of meros secret set;\nmay be repeated; none by default")
 	flags.StringVar(&f.network, "network", "host", "`NETWORK` of the command: host, none (loopback only), or bridge (a private network, on slaves with --bridge)")
 	flags.StringArrayVarP(&f.publish, "publish", "p", nil, "publish a port of the command, as `[HOST:]PORT[/udp]`; HOST is one of the ports that a slave offers, by default any;\nimplies --network bridge; may be repeated; none by default")
 	flags.BoolVar(&f.entryArgs, "args", false, "give the words after -- to the entry point of --image, instead of running them; implied if the first begins with -")
@@ -201,6 +203,9 @@ func (f *runFlags) task(args []string) (offer.Task, error) {
 	if err := f.room(&task); err != nil {
 		return offer.Task{}, err
 	}
+	if err := addSecrets(&task, f.secrets); err != nil {
+		return offer.Task{}, err
+	}
 	if task.Check, err = f.check.check(); err != nil {
 		return offer.Task{}, err
 	}
@@ -244,6 +249,7 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 	if len(f.publish) > 0 && !cmd.Flags().Changed("network") {
 		f.network = "bridge"
 	}
+	f.useTenantDefaults(cmd)
 	task, err := f.task(args)
 	if err != nil {
 		return err

@@ -107,7 +107,7 @@ func TestChronosRunsJobsAndAnotherInstanceGoesOnWithThem(t *testing.T) {
 	testenv.Eventually(t, "the job has run twice", func() bool { return count() >= 2 })
 	_, errs, code := meros(t, c.args("chronos", "--http", reservePorts(t, 1)[0])...)
 	require.Equal(t, 1, code, "with the certificate of a node it would be another one, and lead too: %s", errs)
-	require.Contains(t, errs, `framework "chronos" has the principal "chronos", not "node": instances that stand by for each other need certificates with the same common name`)
+	require.Contains(t, errs, `framework "chronos" has another principal than "node": instances that stand by for each other need certificates with the same common name`)
 
 	var told struct{ Leader string }
 	require.NoError(t, json.Unmarshal([]byte(last.gets(t, 200, http.MethodGet, "/leader", "")), &told))

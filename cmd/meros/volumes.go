@@ -10,10 +10,29 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// parseVolume reads KIND:WHAT=PATH[,ro]. A file's name may have a '=', a path in a container may not here.
+// parseVolume reads KIND:WHAT=PATH[,ro][,owner=UID[:GID]][,mode=OCTAL]. A file's name may have a '=', a path in a container may not here.
 func parseVolume(text string) (offer.Volume, error) {
 	var v offer.Volume
-	rest, readOnly := strings.CutSuffix(text, ",ro")
+	rest, readOnly := text, false
+	for {
+		comma := strings.LastIndexByte(rest, ',')
+		option := rest[comma+1:]
+		if comma < 0 {
+			break
+		} else if owner, ok := strings.CutPrefix(option, "owner="); ok {
+			v.Owner = owner
+		} else if mode, ok := strings.CutPrefix(option, "mode="); ok {
+			var err error
+			if v.Mode, err = parseFileMode(mode); err != nil {
+				return v, badFlag("volume", text, err.Error())
+			}
+		} else if option == "ro" {
+			readOnly = true
+		} else {
+			break
+		}
+		rest = rest[:comma]
+	}
 	kind, rest, found := strings.Cut(rest, ":")
 	at := strings.LastIndexByte(rest, '=')
 	if !found || at <= 0 {

@@ -42,6 +42,7 @@ type Job struct {
 	Role           string     `json:"role,omitempty"` // whose share and quota its runs use; defaults to the framework's first
 	RunAsUser      string     `json:"runAsUser"`
 	Environment    []Variable `json:"environmentVariables"`
+	Secrets        []Secret   `json:"secrets,omitempty"`
 	URIs           []string   `json:"uris"` // like Fetch, with default options
 	Fetch          []Fetch    `json:"fetch"`
 	Constraints    [][]string `json:"constraints"` // attribute, EQUALS LIKE or UNLIKE, value

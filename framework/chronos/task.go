@@ -66,7 +66,8 @@ func task(j *Job, r core.Run) (launcher.Task, *Error) {
 			return t, wrong("container", k.Image, err.Error())
 		}
 	}
-	return t, nil
+	bad := addSecrets(&t.Task, j.Secrets)
+	return t, bad
 }
 
 // unreachable has a run without a lease, whose end may never be told, be given up when it is killed. The others are waited for.

@@ -153,7 +153,7 @@ func (u *uplink) send(ping bool) {
 			u.d.stamp(c)
 			fc := frameCall{N: c.number, Action: c.action, Age: c.age}
 			for _, it := range c.items {
-				fc.Specs, bytes = append(fc.Specs, it.raw), bytes+len(it.raw)
+				fc.Specs, bytes = append(fc.Specs, it.whole()), bytes+len(it.raw)
 			}
 			f.Calls, bytes = append(f.Calls, fc), bytes+64+len(c.Wait+c.Lookup+c.Cancel+c.Forget)
 		}

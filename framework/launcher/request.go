@@ -242,7 +242,7 @@ func (c *call) prepare(specs []spec, cfg core.Config, enc *encoder) error {
 		if err := s.validate(cfg); err != nil {
 			return err
 		}
-		raw, err := enc.append(make([]byte, 0, 384), reflect.ValueOf(&s))
+		raw, err := enc.append(make([]byte, 0, 384), reflect.ValueOf(s.redacted()))
 		if err != nil {
 			return invalid("%v", err)
 		}

@@ -97,6 +97,9 @@ func (c *call) authorizer(terms access.Terms) func(core.Claim) *spec.Error {
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(def.Secrets)) {
+			if _, stored := def.Secrets[name].Stored(); stored {
+				continue // checked with the finished task
+			}
 			if err := c.check(access.ViewApp, secretName(def.Secrets[name].Source)); err != nil {
 				return err
 			}

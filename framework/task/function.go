@@ -151,7 +151,7 @@ func (f *Function[In, Out]) Task(id string, in In) (launcher.Task, error) {
 		// A task cannot have both a Function and an Executor, so the name travels with the input.
 		t.Task.Executor, t.Task.Data = f.worker, warmcall.Join(f.def.name, input)
 	} else {
-		t.Task.Function, t.Task.Data = f.def.name, input
+		t.Task.Function, t.Task.Data, t.Task.Secrets = f.def.name, input, o.Secrets
 	}
 	return t, nil
 }

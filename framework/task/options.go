@@ -31,6 +31,9 @@ type Options struct {
 	Timeout time.Duration
 	// Priority orders waiting calls, highest first. Defaults to 0.
 	Priority int
+	// Secrets are given to each call's process, as variables or files. They cannot be combined with
+	// Warm. Default to none.
+	Secrets []offer.SecretRef
 
 	// Warm runs calls as goroutines of a long-lived worker process, which may use the sum of their
 	// resources. Calls in a worker share its memory, sandbox and output. If it crashes, or is killed
@@ -53,6 +56,8 @@ func (o Options) Validate() error {
 		return fmt.Errorf("task: Options.Timeout is %v (allowed: more than zero, or 0 for none)", o.Timeout)
 	case o.IdleTimeout < 0:
 		return fmt.Errorf("task: Options.IdleTimeout is %v (allowed: more than zero, or 0 for the default)", o.IdleTimeout)
+	case o.Warm && len(o.Secrets) > 0:
+		return fmt.Errorf("task: Options.Secrets has %d entries (allowed: none with Warm, whose calls share one process)", len(o.Secrets))
 	case !o.Warm && o.Worker != "":
 		return fmt.Errorf("task: Options.Worker is %.80q (allowed: only together with Warm)", o.Worker)
 	case !o.Warm && o.IdleTimeout != 0:

@@ -175,7 +175,7 @@ func readVolume(v *Volume, group string) (offer.Volume, error) {
 		return out, nil
 	case Volume_Source_SECRET:
 		if source.GetSecret().GetType() != Secret_VALUE {
-			return out, errors.New("source.secret.type: is not VALUE (allowed: VALUE, because there is no secret store)")
+			return out, errors.New("source.secret.type: is not VALUE (allowed: VALUE; stored secrets are not available through this API)")
 		}
 		out.Secret, out.ReadOnly = source.GetSecret().GetValue().GetData(), true
 		return out, nil

@@ -320,6 +320,7 @@ func validateRun(path string, t *offer.Task) error {
 		next("Gang", func() error { return offer.ValidateScheduling(&offer.Task{Gang: t.Gang}) })
 	}
 	next("Check", func() error { return offer.ValidateChecks(t) })
+	next("Secrets", func() error { return offer.ValidateSecrets(t) })
 	next("Ports", func() error { return offer.ValidatePorts(t) })
 	next("Streams", func() error { return offer.ValidateStreams(t.Streams) })
 	next("Hostname", func() error { return offer.ValidateHostname(t.Hostname) })

@@ -93,8 +93,8 @@ func (cfg *Config) withVolumeRole(a *spec.App) *spec.App {
 func (cfg *Config) allows(a *spec.App) *spec.Error {
 	role, path := cmp.Or(a.Role, cfg.Roles[0]), "/acceptedResourceRoles"
 	switch {
-	case len(a.Secrets) > 0 && !cfg.HasSecrets:
-		return spec.Invalid("/secrets", "has %d, must have none: no source of secrets is configured", len(a.Secrets))
+	case a.NeedsSecretSource() && !cfg.HasSecrets:
+		return spec.Invalid("/secrets", "has %d, must have none but those with the source store:NAME: no source of secrets is configured", len(a.Secrets))
 	case a.Resident() && role == "*":
 		return spec.Invalid("/role", "is *, must be another one for an app with persistent volumes, of %q: resources cannot be reserved for *", cfg.Roles)
 	}

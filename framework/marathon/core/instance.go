@@ -500,6 +500,9 @@ func (c *Core) Complete(t *offer.Task, secrets func(source string) ([]byte, erro
 	}
 	known := map[string][]byte{}
 	for _, name := range slices.Sorted(maps.Keys(def.Secrets)) {
+		if _, stored := def.Secrets[name].Stored(); stored {
+			continue
+		}
 		content, err := secrets(def.Secrets[name].Source)
 		if err != nil {
 			return err

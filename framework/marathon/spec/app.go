@@ -109,6 +109,10 @@ func (a *App) Resident() bool {
 
 // A Secret says where its content comes from.
 type Secret struct {
+	// Owner ("UID" or "UID:GID") and Mode (octal, such as "0440") apply where the secret is a file.
+	Owner string `json:"owner,omitempty"`
+	Mode  string `json:"mode,omitempty"`
+
 	Source string `json:"source"`
 }
 

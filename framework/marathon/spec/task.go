@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -126,7 +127,7 @@ func (a *App) Task(id string, secrets map[string][]byte) core.Task {
 	if a.apart() {
 		t.Network = offer.NetworkBridge
 	}
-	t.Volumes = a.volumes(id, secrets)
+	t.Volumes, t.Secrets = a.volumes(id, secrets), a.storedSecrets()
 	anywhere := 0
 	for i := range a.Served() {
 		if a.fixed(i) == 0 {
@@ -181,6 +182,7 @@ func (a *App) Persistent() (out []core.Volume) {
 func (a *App) Complete(t *offer.Task, host string, ports []int, secrets map[string][]byte, prefix string) {
 	c := *t.Command
 	c.Environment = a.environment(string(t.ID), host, ports, secrets, prefix)
+	a.markSecrets(&c)
 	t.Command = &c
 	t.Ports, t.Discovery = a.leads(ports), a.discovery(ports)
 	inside := a.inside(ports) // where the slave looks, too
@@ -211,14 +213,19 @@ func (a *App) volumes(id string, secrets map[string][]byte) (out []offer.Volume)
 	}
 	for i := range a.Container.Volumes {
 		v := &a.Container.Volumes[i]
-		if v.Persistent != nil {
+		if v.Persistent != nil || v.Secret != "" && a.isStored(v.Secret) {
 			continue
 		}
 		content := secrets[v.Secret]
 		if len(content) == 0 {
 			content = []byte{0} // until it is known
 		}
-		out = append(out, v.task(id, content))
+		volume := v.task(id, content)
+		if v.Secret != "" {
+			volume.Owner = a.Secrets[v.Secret].Owner
+			volume.Mode, _ = lenient.SecretMode(a.Secrets[v.Secret].Mode) // checked when the app was accepted
+		}
+		out = append(out, volume)
 	}
 	return append(out, a.dockerOptions().Volumes...)
 }
