@@ -1,15 +1,23 @@
 package master
 
 import (
+	"cmp"
+	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"net/url"
 	"time"
 
+	"github.com/meros-project/meros/internal/ca"
 	"github.com/meros-project/meros/internal/console/host"
 	"github.com/meros-project/meros/internal/masterhttp"
+	"github.com/meros-project/meros/internal/oidc"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/access/pki"
 )
 
 // OIDC configures single sign-on with an OpenID Connect provider, for `meros login --sso` and the
@@ -31,6 +39,9 @@ type OIDC struct {
 	// Lifetime is how long a sign-in lasts, from 5 seconds to 12 hours. Defaults to 8 hours.
 	Lifetime time.Duration
 }
+
+// maxSSOCertificates is how many unexpired certificates one person may have from single sign-on.
+const maxSSOCertificates = 100
 
 func (c OIDC) validate() error {
 	bad := func(field string, value any, allowed string) error {
@@ -54,6 +65,123 @@ func isLoopback(name string) bool {
 	return name == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
-func (m *Master) ssoSource() masterhttp.SSOSource { return masterhttp.SSOSource{} }
+// singleSignOn is the sign-in of a master with Config.OIDC.
+type singleSignOn struct {
+	m        *Master
+	provider *oidc.Provider
+	lifetime time.Duration
+}
 
-func (m *Master) consoleSSO() *host.SSO { return nil }
+// newSSO returns nil without Config.OIDC.
+func (m *Master) newSSO() *singleSignOn {
+	c := m.cfg.OIDC
+	if c.Issuer == "" {
+		return nil
+	}
+	if c.Scopes == nil {
+		c.Scopes = []string{"email", "profile"}
+	}
+	return &singleSignOn{m: m, lifetime: cmp.Or(c.Lifetime, 8*time.Hour), provider: oidc.New(oidc.Config{Issuer: c.Issuer, ClientID: c.ClientID,
+		ClientSecret: string(c.ClientSecret), UsernameClaim: cmp.Or(c.UsernameClaim, "email"), GroupsClaim: cmp.Or(c.GroupsClaim, "groups"),
+		Scopes: c.Scopes, RootCAs: c.RootCAs})}
+}
+
+func (m *Master) ssoSource() masterhttp.SSOSource {
+	if s := m.newSSO(); s != nil {
+		return masterhttp.SSOSource{Start: s.start, Login: s.login}
+	}
+	return masterhttp.SSOSource{}
+}
+
+// ssoError blames the caller for every error that is not the provider's.
+func ssoError(err error) error {
+	if errors.Is(err, oidc.ErrProvider) {
+		return err
+	}
+	return unauthenticated("%v", err)
+}
+
+func checkSSORequest(r *http.Request) error {
+	if from, err := netip.ParseAddrPort(r.RemoteAddr); r.TLS == nil && err == nil && !from.Addr().Unmap().IsLoopback() {
+		return unauthenticated("single sign-on works only over TLS or on loopback")
+	}
+	return nil
+}
+
+func (s *singleSignOn) start(r *http.Request, verifier, redirect string) (address, state string, err error) {
+	if err := checkSSORequest(r); err != nil {
+		return "", "", err
+	}
+	if address, state, err = s.provider.Start(r.Context(), verifier, redirect); err != nil {
+		return "", "", ssoError(err)
+	}
+	return address, state, nil
+}
+
+// login exchanges the provider's word for a short-lived credential of the cluster. Nothing asks the
+// provider afterwards.
+func (s *singleSignOn) login(r *http.Request, in masterhttp.SSOLogin) (token pki.Token, err error) {
+	if err := checkSSORequest(r); err != nil {
+		return token, err
+	}
+	var who access.Principal
+	if in.IDToken != "" {
+		who, err = s.provider.Verify(r.Context(), in.IDToken)
+	} else {
+		who, err = s.provider.Finish(r.Context(), in.Verifier, in.Redirect, in.Code)
+	}
+	if err != nil {
+		if !errors.Is(err, oidc.ErrProvider) {
+			access.Log(s.m.access.checker.Context(r.Context(), access.Principal{}, r.RemoteAddr, "single sign-on"), "", access.Object{}, access.Unauthenticated)
+		}
+		return token, ssoError(err)
+	}
+	if token, err = s.issue(r.Context(), who, in.Certificate); err == nil {
+		who.Credential = tokenCredential + token.ID
+		access.Log(s.m.access.checker.Context(r.Context(), who, r.RemoteAddr, "single sign-on"), "", access.Object{}, access.Allowed)
+	}
+	return token, err
+}
+
+// issue makes a session token or, if the caller wants a certificate and the cluster can sign one, a join token.
+func (s *singleSignOn) issue(ctx context.Context, who access.Principal, certificate bool) (pki.Token, error) {
+	m, now := s.m, time.Now().UTC()
+	g := ca.Grant{Kind: ca.KindSession, Principal: who.Name, Groups: who.Groups, Creator: who.Name, Note: "single sign-on", SSO: true,
+		Expires: now.Add(s.lifetime)}
+	token := g.NewToken()
+	if certificate && m.pki.identity.BuiltIn() {
+		state, _, err := m.authority()
+		if err != nil {
+			return pki.Token{}, err
+		}
+		held := 0
+		for _, h := range decodedItems[ca.Holder](m.items(), holderKind) {
+			if h.SSO && h.Principal == who.Name && now.Before(h.Expires) {
+				held++
+			}
+		}
+		if held >= maxSSOCertificates {
+			return pki.Token{}, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%s has %d certificates that have not expired, the most that is allowed", who, held))
+		}
+		g.Kind, g.Uses, g.Lifetime, g.Expires = ca.KindJoin, 1, s.lifetime, now.Add(signInTTL)
+		token.Pin, token.Masters = state.Issuer(), state.Masters
+	}
+	if err := m.storeSession(ctx, token.ID, g); err != nil {
+		return pki.Token{}, err
+	}
+	made := describeToken(token.ID, g)
+	made.Token = token.String()
+	return made, nil
+}
+
+// consoleSSO returns nil without Config.OIDC.
+func (m *Master) consoleSSO() *host.SSO {
+	s := m.newSSO()
+	if s == nil {
+		return nil
+	}
+	return &host.SSO{Start: s.start, Finish: func(r *http.Request, verifier, redirect, code string) (string, time.Time, error) {
+		token, err := s.login(r, masterhttp.SSOLogin{Verifier: verifier, Redirect: redirect, Code: code})
+		return token.Token, token.Expires, err
+	}}
+}

@@ -1,0 +1,243 @@
+//go:build integration
+
+package sso
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/zitadel/oidc/v3/example/server/exampleop"
+	"github.com/zitadel/oidc/v3/example/server/storage"
+	"github.com/zitadel/oidc/v3/pkg/oidc"
+	"github.com/zitadel/oidc/v3/pkg/op"
+)
+
+// The provider's example user.
+const username, password, email = "test-user2", "verysecure", "test-user2@zitadel.ch"
+
+// withGroups adds a claim of groups to the ID tokens of the provider's example storage.
+type withGroups struct{ *storage.Storage }
+
+func (s withGroups) SetUserinfoFromRequest(ctx context.Context, info *oidc.UserInfo, token op.IDTokenRequest, _ []string) error {
+	err := s.Storage.SetUserinfoFromRequest(ctx, info, token, []string{oidc.ScopeOpenID, oidc.ScopeEmail})
+	info.AppendClaims("groups", []string{"team-a", "admin"})
+	return err
+}
+
+type world struct {
+	t                   *testing.T
+	dir, master, issuer string
+	down                atomic.Bool // the provider drops every connection
+	storage             withGroups
+	browser             *http.Client
+}
+
+func (w *world) command(user string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(w.t.Context(), filepath.Join(w.dir, "meros"), args...)
+	cmd.Env = append(os.Environ(), "MEROS_CONFIG="+filepath.Join(w.dir, user, "config.yaml"))
+	return cmd
+}
+
+func (w *world) meros(user string, args ...string) string {
+	w.t.Helper()
+	var said strings.Builder
+	cmd := w.command(user, args...)
+	cmd.Stderr = &said
+	out, err := cmd.Output()
+	require.NoError(w.t, err, "%v: %s", args, &said)
+	return string(out)
+}
+
+// start runs a provider that is down, and a master that uses it.
+func start(t *testing.T) *world {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	w := &world{t: t, dir: t.TempDir(), master: ln.Addr().String()}
+	build := exec.Command("go", "build", "-o", filepath.Join(w.dir, "meros"), "./cmd/meros")
+	build.Dir = "../../.."
+	out, err := build.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+
+	server := httptest.NewUnstartedServer(nil)
+	w.issuer = "http://" + server.Listener.Addr().String() + "/"
+	client := storage.NativeClient("meros", "http://127.0.0.1/callback", "https://"+w.master+"/ui/sso")
+	w.storage = withGroups{storage.NewStorageWithClients(storage.NewUserStore(w.issuer), map[string]*storage.Client{"meros": client})}
+	provider := exampleop.SetupServer(w.issuer, w.storage, slog.New(slog.DiscardHandler), false)
+	server.Config.Handler = http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		if w.down.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		provider.ServeHTTP(rw, r)
+	})
+	w.down.Store(true)
+	server.Start()
+	t.Cleanup(server.Close)
+
+	work := filepath.Join(w.dir, "master")
+	var tokens map[string]string
+	require.NoError(t, json.Unmarshal([]byte(w.meros("admin", "init", "--work-dir", work, "--listen", w.master, "--json")), &tokens))
+	require.NoError(t, ln.Close())
+	master := w.command("master", "master", "--work-dir", work, "--listen", w.master, "--oidc-issuer", w.issuer, "--oidc-client-id", "meros",
+		"--oidc-lifetime", "1h", "--audit-log", filepath.Join(w.dir, "audit.log"))
+	require.NoError(t, master.Start())
+	t.Cleanup(func() { _ = master.Wait() })
+	w.meros("admin", "login", tokens["admin_token"])
+	pem, roots := w.meros("admin", "ca", "pem"), x509.NewCertPool()
+	require.NoError(t, os.WriteFile(filepath.Join(w.dir, "ca.pem"), []byte(pem), 0o600))
+	require.True(t, roots.AppendCertsFromPEM([]byte(pem)))
+	jar, _ := cookiejar.New(nil)
+	w.browser = &http.Client{Jar: jar, Timeout: time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
+	return w
+}
+
+func (w *world) read(resp *http.Response, err error) (int, string) {
+	w.t.Helper()
+	require.NoError(w.t, err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	require.NoError(w.t, err)
+	return resp.StatusCode, string(body)
+}
+
+// signIn follows an address to the provider's form, fills it in, and returns the last page.
+func (w *world) signIn(address string) (int, string) {
+	w.t.Helper()
+	_, form := w.read(w.browser.Get(address))
+	id := regexp.MustCompile(`name="id" value="([^"]+)"`).FindStringSubmatch(form)
+	require.NotNil(w.t, id, form)
+	return w.read(w.browser.PostForm(w.issuer+"login/username", url.Values{"id": {id[1]}, "username": {username}, "password": {password}}))
+}
+
+func (w *world) exchange(idToken string) (int, string) {
+	return w.read(w.browser.Post("https://"+w.master+"/access/sso/login", "application/json", strings.NewReader(fmt.Sprintf(`{"id_token": %q}`, idToken))))
+}
+
+// documentedLogin returns the arguments of the command in docs/sso.md, for this world.
+func (w *world) documentedLogin() []string {
+	page, err := os.ReadFile("../../../docs/sso.md")
+	require.NoError(w.t, err)
+	line := string(regexp.MustCompile("(?m)^meros login .*").Find(page))
+	return strings.Fields(strings.NewReplacer("10.0.0.1:5050", w.master, "ca.pem", filepath.Join(w.dir, "ca.pem")).Replace(line))[1:]
+}
+
+func (w *world) login(args ...string) {
+	cmd := w.command("person", append(args, "--no-browser", "--sso-port", "0")...)
+	stderr, err := cmd.StderrPipe()
+	require.NoError(w.t, err)
+	require.NoError(w.t, cmd.Start())
+	var said []string
+	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+		if said = append(said, lines.Text()); strings.HasPrefix(lines.Text(), w.issuer) {
+			w.signIn(lines.Text())
+		}
+	}
+	require.NoError(w.t, cmd.Wait(), "%q", said)
+}
+
+func TestSingleSignOn(t *testing.T) {
+	w := start(t)
+	w.meros("admin", "tenant", "add", "team-a", "--principal", "group:sso:team-a")
+	out, err := w.command("person", w.documentedLogin()...).CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(out), "the identity provider does not answer")
+	w.down.Store(false)
+
+	w.login(w.documentedLogin()...)
+	w.login("login", "--sso") // with the context
+	var me struct {
+		Name    string
+		Groups  []string
+		Expires time.Time
+	}
+	require.NoError(t, json.Unmarshal([]byte(w.meros("person", "acl", "whoami", "--json")), &me))
+	assert.Equal(t, email, me.Name)
+	assert.ElementsMatch(t, []string{"sso:admin", "sso:team-a"}, me.Groups)
+	assert.WithinDuration(t, time.Now().Add(time.Hour), me.Expires, 5*time.Minute)
+	for want, args := range map[string][]string{"cannot be renewed": {"ca", "renew"}, "is not allowed token.manage": {"token"}} {
+		out, err := w.command("person", args...).CombinedOutput()
+		assert.Error(t, err)
+		assert.Contains(t, string(out), want)
+	}
+
+	console := "https://" + w.master + "/ui/"
+	status, page := w.read(w.browser.Get(console))
+	assert.Equal(t, http.StatusUnauthorized, status)
+	assert.Contains(t, page, `href="sso"`)
+	status, _ = w.read(w.browser.Get(console + "sso?code=x&state=of-another-browser"))
+	assert.Equal(t, http.StatusUnauthorized, status)
+	status, page = w.signIn(console + "sso")
+	assert.Equal(t, http.StatusOK, status)
+	assert.Contains(t, page, email)
+
+	w.checkIDTokens()
+
+	w.down.Store(true)
+	w.meros("admin", "roles")
+	w.meros("person", "secret", "list")
+	status, _ = w.read(w.browser.Get(console))
+	assert.Equal(t, http.StatusOK, status, "a session needs no provider")
+	log, err := os.ReadFile(filepath.Join(w.dir, "audit.log"))
+	require.NoError(t, err)
+	assert.Regexp(t, `"principal":"`+email+`".*"request":"single sign-on","result":"allowed"`, string(log))
+}
+
+func (w *world) checkIDTokens() {
+	t := w.t
+	key, err := w.storage.SigningKey(t.Context())
+	require.NoError(t, err)
+	otherKey, err := rsa.GenerateKey(rand.Reader, 2048)
+	require.NoError(t, err)
+	now := time.Now().Unix()
+	sign := func(with any, changes map[string]any) string {
+		claims := map[string]any{"iss": w.issuer, "aud": "meros", "sub": "1", "email": email, "iat": now, "exp": now + 600}
+		maps.Copy(claims, changes)
+		payload, _ := json.Marshal(claims)
+		signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: jose.JSONWebKey{Key: with, KeyID: key.ID()}}, nil)
+		require.NoError(t, err)
+		signed, err := signer.Sign(payload)
+		require.NoError(t, err)
+		text, err := signed.CompactSerialize()
+		require.NoError(t, err)
+		return text
+	}
+	status, answer := w.exchange(sign(key.Key(), nil))
+	assert.Equal(t, http.StatusOK, status, answer)
+	assert.Contains(t, answer, `"kind":"session"`)
+	for name, token := range map[string]string{
+		"issuer":        sign(key.Key(), map[string]any{"iss": w.issuer + "other"}),
+		"audience":      sign(key.Key(), map[string]any{"aud": "other"}),
+		"expired":       sign(key.Key(), map[string]any{"exp": now - 1}),
+		"not yet valid": sign(key.Key(), map[string]any{"nbf": now + 3600}),
+		"future":        sign(key.Key(), map[string]any{"iat": now + 3600}),
+		"signature":     sign(otherKey, nil),
+		"malformed":     "a.b.c",
+	} {
+		status, answer := w.exchange(token)
+		assert.Equal(t, http.StatusUnauthorized, status, "%s: %s", name, answer)
+	}
+}
