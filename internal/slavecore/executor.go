@@ -461,7 +461,7 @@ func sameCommand(a, b *offer.Command) bool {
 
 func sameVolume(a, b offer.Volume) bool {
 	return a.ContainerPath == b.ContainerPath && a.ReadOnly == b.ReadOnly && a.HostPath == b.HostPath && a.SandboxPath == b.SandboxPath &&
-		a.Shared == b.Shared && string(a.Secret) == string(b.Secret) && a.Owner == b.Owner && a.Mode == b.Mode
+		a.Shared == b.Shared && a.Persistent == b.Persistent && string(a.Secret) == string(b.Secret) && a.Owner == b.Owner && a.Mode == b.Mode
 }
 
 func sameImage(a, b *offer.Image) bool { return a == b || a != nil && b != nil && *a == *b }
