@@ -122,7 +122,7 @@ func (p *player) perform(e Effect) {
 		}
 	case Notify:
 		p.say("notify %s: %s", e.Job.Name, e.Text)
-	case Problems: // see TestChronos_ReportsFailingJobs
+	case Problems: // see TestProblems in internal/console
 	default:
 		p.t.Fatalf("effect %T", e)
 	}

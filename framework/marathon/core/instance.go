@@ -510,6 +510,9 @@ func (c *Core) Complete(t *offer.Task, secrets func(source string) ([]byte, erro
 		known[name] = content
 	}
 	def.Complete(t, at.Hostname, ports, known, c.cfg.EnvPrefix)
+	if p := c.parts[id]; p != nil && slices.ContainsFunc(p.of.parts, func(other *part) bool { return len(other.def.Served()) > 0 }) {
+		t.Discovery.StopDelay = offer.DefaultStopDelay // so that a sidecar does not end before the container that serves
+	}
 	if !slices.ContainsFunc(t.Command.Environment, func(v offer.Variable) bool { return v.Name == enforceVariable }) {
 		t.Command.Environment = append(t.Command.Environment, offer.Variable{Name: enforceVariable, Value: strconv.FormatBool(c.enforced(nil, def.ID) != "")})
 	}

@@ -1,8 +1,54 @@
 package spec
 
+import (
+	"strings"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
 // ServesClients reports whether the app declares a port of its own, or has a check of its default
 // port. Every app has that port, whether it listens on it or not.
 func (a *App) ServesClients() bool {
 	served := a.Served()
 	return len(served) > 1 || len(served) == 1 && (served[0].Name != "default" || len(a.HealthChecks)+len(a.ReadinessChecks) > 0)
+}
+
+// discovery describes an instance that has these ports of its host. Marathon decides when it is
+// available, because only Marathon knows its readiness and some of its health checks.
+func (a *App) discovery(ports []int) *offer.Discovery {
+	out := &offer.Discovery{Name: Reversed(a.ID), AwaitReady: true}
+	if a.ServesClients() { // also without built-in discovery, for proxies that poll
+		out.StopDelay = offer.DefaultStopDelay
+	}
+	published := offer.ValidateServiceName(out.Name) == nil && 2*len(ports) <= offer.MaxServicePorts
+	for i, p := range a.Served()[:len(ports)] {
+		for protocol := range strings.SplitSeq(p.Protocol, ",") {
+			port := offer.DiscoveryPort{Number: uint16(ports[i]), Name: p.Name, Protocol: protocol}
+			for _, k := range sortedKeys(p.Labels) {
+				port.Labels = append(port.Labels, resource.Label{Key: k, Value: p.Labels[k]})
+			}
+			if published {
+				port.VirtualPort, port.ServicePort = a.servicePorts(i, p)
+			}
+			out.Ports = append(out.Ports, port)
+		}
+	}
+	return out
+}
+
+// servicePorts returns the ports that clients use for the ith port: with the app's name, and on
+// every slave. Zero leaves the first to the cluster's rule, and is none for the second.
+func (a *App) servicePorts(i int, p Port) (virtual, service uint16) {
+	virtual, service = uint16(p.Port), uint16(p.Port)
+	if a.bridged() && a.Container.PortMappings[i].ContainerPort != 0 {
+		virtual = uint16(a.Container.PortMappings[i].ContainerPort)
+	}
+	if p.Labels["VIP_0"] != "" {
+		virtual = 0
+	}
+	if a.fixed(i) == p.Port { // the instance itself listens there
+		service = 0
+	}
+	return virtual, service
 }

@@ -192,21 +192,6 @@ func (a *App) Complete(t *offer.Task, host string, ports []int, secrets map[stri
 	}
 }
 
-// discovery is how an instance is found that has these ports of its host.
-func (a *App) discovery(ports []int) *offer.Discovery {
-	out := &offer.Discovery{Name: Reversed(a.ID)}
-	for i, p := range a.Served()[:len(ports)] {
-		for protocol := range strings.SplitSeq(p.Protocol, ",") {
-			port := offer.DiscoveryPort{Number: uint16(ports[i]), Name: p.Name, Protocol: protocol}
-			for _, k := range sortedKeys(p.Labels) {
-				port.Labels = append(port.Labels, resource.Label{Key: k, Value: p.Labels[k]})
-			}
-			out.Ports = append(out.Ports, port)
-		}
-	}
-	return out
-}
-
 func (a *App) volumes(id string, secrets map[string][]byte) (out []offer.Volume) {
 	if a.Container == nil {
 		return nil

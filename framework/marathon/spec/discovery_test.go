@@ -1,0 +1,26 @@
+package spec
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestApp_Discovery(t *testing.T) {
+	const bridge = `"networks":[{"mode":"container/bridge"}],"container":{"type":"MESOS","portMappings":[%s]}`
+	for _, c := range []struct{ id, fields, want string }{
+		{"/shop/db", `"portDefinitions":[{"port":5432}]`, "db.shop 5432 5432 2s"},
+		{"/shop/db", fmt.Sprintf(bridge, `{"containerPort":5432,"servicePort":15432}`), "db.shop 5432 15432 2s"},
+		{"/db", `"portDefinitions":[{"port":10001,"labels":{"VIP_0":"/db:5432"}}]`, "db 0 10001 2s"},
+		{"/db", `"requirePorts":true,"portDefinitions":[{"port":31000}]`, "db 31000 0 2s"},
+		{"/worker", `"portDefinitions":[{"port":10000,"name":"default"}]`, "worker 10000 10000 0s"},
+		{"/a..b", `"portDefinitions":[{"port":80}]`, "a..b 0 0 2s"}, // from an earlier release: it runs, unpublished
+	} {
+		app, err := LoadApp(c.id, fmt.Appendf(nil, `{"id":%q,"cmd":"x",%s}`, c.id, c.fields))
+		require.NoError(t, err)
+		d := app.discovery([]int{31000})
+		require.True(t, d.AwaitReady)
+		require.Equal(t, c.want, fmt.Sprint(d.Name, " ", d.Ports[0].VirtualPort, d.Ports[0].ServicePort, d.StopDelay))
+	}
+}
