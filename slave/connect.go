@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/message"
 	"github.com/meros-project/meros/internal/slavecore"
 	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -163,8 +164,12 @@ func (s *Slave) attend(ctx context.Context, leader election.Peer) (answered bool
 	var envs []message.Envelope
 	var events []slavecore.Event
 	defer s.leader.Store(nil)
+	suspends := newSuspendWatch(process.Clock)
 	for {
 		if envs, err = conn.Receive(envs); err != nil {
+			break
+		}
+		if err = suspends.check(envs); err != nil {
 			break
 		}
 		if l := leaderOf(envs); l != nil {

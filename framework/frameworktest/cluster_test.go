@@ -107,7 +107,7 @@ func TestNothingIsLostInTroubleAndTheSameSeedDoesTheSame(t *testing.T) {
 			return time.Duration(1+r.IntN(20)) * time.Second, offer.Exit{}
 		}})
 		b := newBatch(60)
-		f := c.Start(framework.Config{Name: "batch"}, b)
+		f := c.Start(framework.Config{Name: "batch", FailoverTimeout: time.Hour}, b) // the trouble may outlast the default
 		c.Trouble(2 * time.Minute)
 		c.Until(time.Hour, func() bool { return b.finished == 60 })
 		for id, st := range b.known {

@@ -86,7 +86,7 @@ func (n *node) resume() {
 		return
 	}
 	n.w.note(n.id, "goes on")
-	if n.asleep == 0 && n.w.ns-n.stopped > int64(longPause) { // after a suspend only the date tells, and it may jump
+	if n.asleep == 0 && n.w.ns-n.stopped > int64(longPause) { // a suspend is the shell's to notice
 		n.woke = n.w.ns
 	}
 	n.wake()

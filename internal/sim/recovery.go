@@ -33,12 +33,15 @@ type recovery struct {
 }
 
 // checkExpiry is T15: a slave that was paused for longer than the ping limit starts no task until
-// it has connected again.
+// it registers again.
 func (s *slave) checkExpiry(e slavecore.Effect) {
 	switch e := e.(type) {
 	case slavecore.Send:
-		if m, is := e.Message.(*message.Pong); is && m.Restarting {
-			s.announced = true
+		switch m := e.Message.(type) {
+		case *message.Pong:
+			s.announced = s.announced || m.Restarting
+		case *message.SlaveRegister, *message.SlaveReregister:
+			s.linked = s.w.ns
 		}
 	case slavecore.Start:
 		if e.Task != nil && !e.Recovered && s.linked < s.woke {

@@ -42,7 +42,7 @@ type slave struct {
 	broken    bool               // fails every task until the next round
 	vanished  bool               // stays off until the next round
 	announced bool               // it has ever announced a clean stop
-	linked    int64              // when it last connected
+	linked    int64              // when it last asked to register
 	barren    bool               // can start no process
 	back      time.Duration      // after which the process that is asked to stop comes back; zero: it was not asked
 }
@@ -159,7 +159,6 @@ func (s *slave) connect() {
 			}
 			s.conn = l
 			s.connNo++
-			s.linked = s.w.ns
 			s.step(slavecore.Connected{Conn: s.connNo})
 		})
 	})

@@ -22,7 +22,6 @@ type expiry struct {
 	explicit bool          // Config.PingTimeout was set
 	heard    time.Time     // when a master last spoke; zero once the launches have expired
 	active   time.Time     // when the connection was made, or last carried a message
-	checked  time.Time
 	timer    timer
 }
 
@@ -36,11 +35,7 @@ func (c *Core) pingTimeout() time.Duration {
 	return c.pingLimit()
 }
 
-// passed reports whether d has passed since t. The date counts too, because the monotonic clock
-// stands still while a machine is suspended.
-func (c *Core) passed(t time.Time, d time.Duration) bool {
-	return c.now.Sub(t) >= d || c.now.Round(0).Sub(t.Round(0)) >= d
-}
+func (c *Core) passed(t time.Time, d time.Duration) bool { return c.now.Sub(t) >= d }
 
 // hear takes note of a master's message, and reports whether it is recent enough to be obeyed.
 func (c *Core) hear(m message.Message) bool {
@@ -71,10 +66,7 @@ func (c *Core) hear(m message.Message) bool {
 // heard for the ping limit. It runs before anything that could start one.
 func (c *Core) expireLaunches() {
 	x := &c.expiry
-	if x.heard.IsZero() || x.checked == c.now {
-		return
-	}
-	if x.checked = c.now; !c.passed(x.heard, c.pingLimit()) {
+	if x.heard.IsZero() || !c.passed(x.heard, c.pingLimit()) {
 		return
 	}
 	x.heard = time.Time{}
