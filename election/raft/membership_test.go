@@ -2,6 +2,7 @@ package raft
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -142,6 +143,34 @@ func TestTheLastMasterIsNotRemovedAndBadPeersAreRefused(t *testing.T) {
 		require.ErrorContains(t, first.Add(ctx, election.Peer{ID: "x", Address: "nonsense"}), "host:port")
 		require.ErrorContains(t, first.Transfer(ctx, "nobody"), "not in the configuration")
 		w.close()
+	})
+}
+
+func TestMembers_ReportsAVoterThatDoesNotAnswer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		defer w.close()
+		leader, _ := w.leader(w.nodes...)
+		unresponsive := func() (ids []string) {
+			time.Sleep(10 * time.Second)
+			members, err := leader.Members(t.Context())
+			require.NoError(t, err)
+			for _, m := range members {
+				if m.Unresponsive {
+					ids = append(ids, m.ID)
+				}
+			}
+			return ids
+		}
+		require.Empty(t, unresponsive())
+		follower := w.nodes[0]
+		if follower == leader {
+			follower = w.nodes[1]
+		}
+		follower.stop()
+		w.nodes = slices.DeleteFunc(w.nodes, func(m *master) bool { return m == follower })
+		require.Equal(t, []string{follower.nodeID}, unresponsive())
 	})
 }
 
