@@ -74,6 +74,8 @@ type Spec struct {
 	Rlimits []offer.Rlimit
 	// ShmSize is the size of the container's /dev/shm in bytes; zero means the isolator's default.
 	ShmSize uint64
+	// Resolver changes /etc/hosts and /etc/resolv.conf; nil means the host's. It needs an Image.
+	Resolver *offer.Resolver
 
 	// ResolveSecrets is set if the container has secrets. A Runner calls it before it prepares the
 	// container, and prepares the Spec that it returns, which has their values. It may wait for a
@@ -179,6 +181,9 @@ type Namespaces struct {
 	// Hostname is the container's host name; empty keeps the host's. With its own root file system,
 	// it is also written to /etc/hostname and /etc/hosts.
 	Hostname string
+	// Resolver is written to /etc/hosts and /etc/resolv.conf of its own root file system. Its name
+	// servers replace any mount at /etc/resolv.conf.
+	Resolver *offer.Resolver `json:",omitempty"`
 }
 
 // A Mount makes a host path or a secret visible in a container.

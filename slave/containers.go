@@ -23,6 +23,7 @@ func (s *Slave) spec(e *slavecore.Start) *isolation.Spec {
 		spec.Network, spec.Ports, spec.Volumes = t.Network, t.Ports, t.Volumes
 		spec.Streams, spec.Hostname = t.Streams, t.Hostname
 		spec.WorkingDir, spec.Rlimits, spec.ShmSize = t.WorkingDir, t.Rlimits, t.ShmSize
+		spec.Resolver = t.Resolver
 		if e.Group != "" {
 			spec.Group = &isolation.Group{ID: e.Group, Resources: e.Beside, Shared: t.ShareCgroups}
 		}

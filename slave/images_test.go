@@ -117,6 +117,13 @@ func TestATaskRunsInItsImage(t *testing.T) {
 			m.state("t-1", offer.Finished)
 			require.Equal(t, "hello from the image\n1234\n2345 777\nimage\n/\n", stdoutOf(t, dir, "t-1"))
 
+			named := ofImage("t-names", ref, offer.Command{Shell: true, Value: "head -n 1 /etc/hosts; cat /etc/resolv.conf"})
+			named.Resolver = &offer.Resolver{Hosts: []offer.HostEntry{{Name: "db", Address: "192.0.2.1"}}, Nameservers: []string{"192.0.2.53", "::1"}}
+			m.send(launch(named))
+			m.state("t-names", offer.Running)
+			m.state("t-names", offer.Finished)
+			require.Equal(t, "192.0.2.1\tdb\nnameserver 192.0.2.53\nnameserver ::1\n", stdoutOf(t, dir, "t-names"))
+
 			// Of the machine's files there is nothing, not even the sandbox's own path; its sandbox is where Mesos has it, and is its own.
 			m.send(launch(ofImage("t-2", ref, offer.Command{Shell: true, Value: "ls -d " + dir + " /work /home /usr/bin; cd $MESOS_SANDBOX && pwd && echo mine > file && ls; id -u",
 				User: "4321"})))

@@ -83,7 +83,7 @@ const maxShmBytes = 1 << 40
 func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
 	shm := cmp.Or(int64(min(spec.ShmSize, maxShmBytes)), i.cfg.ShmBytes)
 	plan.Namespaces = &isolation.Namespaces{Network: spec.Network != offer.NetworkHost, Sandbox: spec.Sandbox, ShmBytes: shm,
-		Masked: masked, ReadOnly: readOnly, Hostname: spec.Hostname}
+		Masked: masked, ReadOnly: readOnly, Hostname: spec.Hostname, Resolver: spec.Resolver}
 	sandbox := spec.Sandbox
 	if spec.Image != nil {
 		sandbox = isolation.SandboxPath

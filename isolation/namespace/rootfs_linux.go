@@ -3,9 +3,7 @@ package namespace
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -69,6 +67,9 @@ func Furnish(p *isolation.Plan, processes int) error {
 	}
 	if p.Rootfs == "" {
 		return nil
+	}
+	if err := r.writeNameservers(); err != nil { // after the mounts, one of which may be a resolv.conf
+		return fmt.Errorf("name servers: %w", err)
 	}
 	return r.enter()
 }
@@ -272,9 +273,9 @@ func (r *room) settings() error {
 	if r.plan.Namespaces.Network {
 		files = files[:1]
 	}
-	if name := r.plan.Namespaces.Hostname; name != "" {
+	if ns := r.plan.Namespaces; ns.Hostname != "" || ns.Resolver != nil {
 		files = files[1:]
-		if err := r.sayName(name); err != nil {
+		if err := r.writeHosts(); err != nil {
 			return err
 		}
 	}
@@ -303,44 +304,6 @@ func (r *room) name() error {
 		return nil
 	}
 	return unix.Sethostname([]byte(r.plan.Namespaces.Hostname))
-}
-
-// mostHosts bounds what is read of the machine's /etc/hosts, in bytes.
-const mostHosts = 1 << 20
-
-// sayName shows the container its host name in files. It leads to an address of the loopback that is not localhost's; the rest of /etc/hosts is the
-// machine's.
-func (r *room) sayName(name string) error {
-	hosts := []byte("127.0.1.1\t" + name)
-	if short, _, long := strings.Cut(name, "."); long {
-		hosts = append(hosts, " "+short...)
-	}
-	hosts = append(hosts, '\n')
-	f, err := os.Open("/etc/hosts")
-	if err == nil {
-		var rest []byte
-		rest, err = io.ReadAll(io.LimitReader(f, mostHosts))
-		hosts = append(hosts, rest...)
-		_ = f.Close()
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	for at, content := range map[string][]byte{"/etc/hostname": []byte(name + "\n"), "/etc/hosts": hosts} {
-		root := r.containerRoot()
-		tree, err := newFile(content, root.uid, root.gid, 0o444)
-		if err != nil {
-			return err
-		}
-		if err := restrict(tree, harmless|unix.MOUNT_ATTR_RDONLY); err != nil {
-			_ = unix.Close(tree)
-			return err
-		}
-		if err := r.put(tree, at, false); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // sandbox is where the container's sandbox is looked up, mounted in its own root folder if it has one.

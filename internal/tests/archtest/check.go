@@ -107,7 +107,8 @@ func checkImport(f file, r room, target string) []string {
 		return bad
 	}
 	if standard(target) {
-		if r.pure && (under(target, pureForbidden) || strings.HasPrefix(target, "log/")) {
+		// net/netip only parses and prints addresses.
+		if r.pure && target != "net/netip" && (under(target, pureForbidden) || strings.HasPrefix(target, "log/")) {
 			refuse("pure heart: what decides has no clock, I/O, goroutine, lock, logger or global")
 		}
 		return bad

@@ -1,0 +1,69 @@
+package namespace
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// mostHosts bounds what is read of the machine's /etc/hosts, in bytes.
+const mostHosts = 1 << 20
+
+// writeHosts gives the container the host's /etc/hosts, preceded by its own entries. Its host name
+// gets a loopback address other than localhost's.
+func (r *room) writeHosts() error {
+	var hosts []byte
+	ns := r.plan.Namespaces
+	if ns.Resolver != nil {
+		for _, h := range ns.Resolver.Hosts {
+			hosts = append(hosts, h.Address+"\t"+h.Name+"\n"...)
+		}
+	}
+	if name := ns.Hostname; name != "" {
+		if err := r.writeFile("/etc/hostname", []byte(name+"\n")); err != nil {
+			return err
+		}
+		if short, _, long := strings.Cut(name, "."); long {
+			name += " " + short
+		}
+		hosts = append(hosts, "127.0.1.1\t"+name+"\n"...)
+	}
+	f, err := os.Open("/etc/hosts")
+	if err == nil {
+		var rest []byte
+		rest, err = io.ReadAll(io.LimitReader(f, mostHosts))
+		hosts = append(hosts, rest...)
+		_ = f.Close()
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return r.writeFile("/etc/hosts", hosts)
+}
+
+// writeNameservers replaces the container's /etc/resolv.conf if its task names servers.
+func (r *room) writeNameservers() error {
+	own := r.plan.Namespaces.Resolver
+	if own == nil || len(own.Nameservers) == 0 {
+		return nil
+	}
+	return r.writeFile("/etc/resolv.conf", []byte("nameserver "+strings.Join(own.Nameservers, "\nnameserver ")+"\n"))
+}
+
+// writeFile mounts a read-only file in the container.
+func (r *room) writeFile(at string, content []byte) error {
+	root := r.containerRoot()
+	tree, err := newFile(content, root.uid, root.gid, 0o444)
+	if err != nil {
+		return err
+	}
+	if err := restrict(tree, harmless|unix.MOUNT_ATTR_RDONLY); err != nil {
+		_ = unix.Close(tree)
+		return err
+	}
+	return r.put(tree, at, false)
+}
