@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 const (
@@ -212,6 +213,7 @@ func visible(ctx context.Context, v *mastercore.View) *mastercore.View {
 	if access.Can(ctx, access.ViewFramework, access.Object{}) {
 		return v
 	}
+	v = v.Redacted(func(r resource.Resources) resource.Resources { return access.VisibleResources(ctx, r) })
 	return v.Filtered(func(f offer.Framework) bool { return access.Can(ctx, access.ViewFramework, access.OfFramework(f)) })
 }
 

@@ -21,7 +21,7 @@ func actions() map[string]action {
 }
 
 func (s *Server) serveAction(w http.ResponseWriter, r *http.Request, do action) {
-	leave, ok := enter(w, s.requests)
+	leave, ok := enter(w, r, &s.requests)
 	if !ok {
 		return
 	}

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/console/host"
+	"github.com/meros-project/meros/offer/access"
 )
 
 //go:embed static templates
@@ -40,7 +41,7 @@ type Server struct {
 	templates func() map[string]*template.Template
 	client    *http.Client
 
-	requests, streams chan struct{} // semaphores
+	requests, streams access.Slots
 	pace              pacer
 	snapshots         snapshots
 	masters           masters
@@ -52,7 +53,7 @@ type Server struct {
 // New returns a console that does nothing until it gets a request or is run.
 func New(src host.Source) *Server {
 	s := &Server{src: src, templates: sync.OnceValue(parseTemplates), client: newClient(src.TLS),
-		requests: make(chan struct{}, maxRequests), streams: make(chan struct{}, maxStreams)}
+		requests: access.Slots{Requests: true}}
 	mux := http.NewServeMux()
 	for pattern, serve := range s.handlers() {
 		mux.HandleFunc(pattern, serve)
@@ -176,13 +177,15 @@ func serveStatic(w http.ResponseWriter, r *http.Request, name string) {
 }
 
 // enter takes a place in a semaphore, or answers the request if there is none.
-func enter(w http.ResponseWriter, places chan struct{}) (leave func(), ok bool) {
-	select {
-	case places <- struct{}{}:
-		return func() { <-places }, true
-	default:
-		w.Header().Set("Retry-After", "1")
-		replyError(w, failf(http.StatusTooManyRequests, "The console is serving %d such requests, which is its limit. Try again.", cap(places)))
-		return nil, false
+func enter(w http.ResponseWriter, r *http.Request, places *access.Slots) (leave func(), ok bool) {
+	what, limit := "live pages and logs", maxStreams
+	if places.Requests {
+		what, limit = "requests", maxRequests
 	}
+	leave, err := places.Take(r.Context(), what, limit)
+	if err != nil {
+		w.Header().Set("Retry-After", "1")
+		replyError(w, failf(http.StatusTooManyRequests, "The console is at its limit: %v. Try again.", err))
+	}
+	return leave, err == nil
 }

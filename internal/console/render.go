@@ -109,7 +109,7 @@ func (s *Server) servePage(w http.ResponseWriter, r *http.Request, p page) {
 		s.streamPage(w, r, p)
 		return
 	}
-	leave, ok := enter(w, s.requests)
+	leave, ok := enter(w, r, &s.requests)
 	if !ok {
 		return
 	}

@@ -223,7 +223,7 @@ func (s *Server) beginRead(r *http.Request) (q *request, t *mastercore.Task, fil
 
 // serveLog streams a file as it grows or, with the parameter before, sends one earlier chunk.
 func (s *Server) serveLog(w http.ResponseWriter, r *http.Request) {
-	leave, ok := enter(w, s.streams)
+	leave, ok := enter(w, r, &s.streams)
 	if !ok {
 		return
 	}
@@ -278,7 +278,7 @@ func (s *Server) serveLog(w http.ResponseWriter, r *http.Request) {
 // serveDownload passes a file on as an attachment. No header of the slave's that a browser could
 // take for a type is passed on.
 func (s *Server) serveDownload(w http.ResponseWriter, r *http.Request) {
-	leave, ok := enter(w, s.streams)
+	leave, ok := enter(w, r, &s.streams)
 	if !ok {
 		return
 	}

@@ -94,7 +94,7 @@ func (e *eventStream) wait(d time.Duration) bool {
 
 // streamPage sends a page again whenever it has changed.
 func (s *Server) streamPage(w http.ResponseWriter, r *http.Request, p page) {
-	leave, ok := enter(w, s.streams)
+	leave, ok := enter(w, r, &s.streams)
 	if !ok {
 		return
 	}

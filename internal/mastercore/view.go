@@ -36,7 +36,8 @@ type View struct {
 	schedule               Schedule
 	counts                 counts
 	madeOffers             uint64
-	hidden                 map[uint32]bool // frameworks, by number; see Filtered. Looked up
+	hidden                 map[uint32]bool                             // frameworks, by number; see Filtered. Looked up
+	redact                 func(resource.Resources) resource.Resources // nil shows all; see Redacted
 	quotaHeld, brake       bool
 }
 
@@ -231,7 +232,7 @@ func (v *View) Slaves() iter.Seq[Slave] {
 		for n := uint32(1); n <= v.maxSlave; n++ {
 			if s := v.slaves.get(n); s != nil && s.state != slaveAbsent && s.info.ID != "" {
 				out := v.slave(s)
-				out.Offered = offered[n]
+				out.Offered = v.redacted(offered[n])
 				if !yield(out) {
 					return
 				}
@@ -262,7 +263,7 @@ func (v *View) Slave(id offer.SlaveID) (Slave, bool) {
 	out := v.slave(s)
 	v.offers.Scan(func(_ uint64, o *outstanding) bool {
 		if o.slave == uint32(num) {
-			out.Offered = out.Offered.Add(o.resources)
+			out.Offered = out.Offered.Add(v.redacted(o.resources))
 		}
 		return true
 	})
@@ -297,6 +298,7 @@ func (v *View) slave(s *slave) Slave {
 		}
 	}
 	v.eachUse(s, func(_ uint32, _ string, r resource.Resources) { out.Used = out.Used.Add(r) })
+	out.Resources, out.Used = v.redacted(out.Resources), v.redacted(out.Used)
 	return out
 }
 

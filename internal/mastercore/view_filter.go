@@ -23,6 +23,20 @@ func (v *View) Filtered(visible func(offer.Framework) bool) *View {
 	return &out
 }
 
+// Redacted returns a view in which the resources of slaves have passed through redact.
+func (v *View) Redacted(redact func(resource.Resources) resource.Resources) *View {
+	out := *v
+	out.redact = redact
+	return &out
+}
+
+func (v *View) redacted(r resource.Resources) resource.Resources {
+	if v.redact == nil {
+		return r
+	}
+	return v.redact(r)
+}
+
 // HiddenTasks returns those tasks of the hidden frameworks that pass both tests, with the ended ones or without.
 func (v *View) HiddenTasks(ended bool, of func(*offer.Framework) bool, keep func(*offer.Framework, offer.TaskID) bool) iter.Seq[Task] {
 	return func(yield func(Task) bool) {
@@ -73,7 +87,7 @@ func (v *View) UsedByRole(id offer.SlaveID) (out []allocator.Allotment) {
 		if i < 0 {
 			i, out = len(out), append(out, allocator.Allotment{Role: role})
 		}
-		out[i].Resources = out[i].Resources.Add(r)
+		out[i].Resources = out[i].Resources.Add(v.redacted(r))
 	})
 	return out
 }

@@ -47,13 +47,12 @@ func (h *handler) events(w http.ResponseWriter, r *http.Request) {
 	}
 	follow := r.URL.Query().Get("follow") == "true"
 	if follow {
-		select {
-		case h.watchers <- struct{}{}:
-			defer func() { <-h.watchers }()
-		default:
-			fail(w, http.StatusTooManyRequests, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("too many event streams are open (allowed: %d)", maxWatchers)))
+		release, err := h.watchers.Take(r.Context(), "event streams", maxWatchers)
+		if err != nil {
+			fail(w, http.StatusTooManyRequests, err)
 			return
 		}
+		defer release()
 	}
 	feed := eventFeed{decisions: h.s.CLI.Events}
 	var recent []Event

@@ -80,7 +80,7 @@ func New(s Source) http.Handler {
 	if s.MesosCompat {
 		s.Version = mesosjson.MesosVersion
 	}
-	h := &handler{s: s, streams: streams{by: map[string]*stream{}}, watchers: make(chan struct{}, maxWatchers)}
+	h := &handler{s: s, streams: streams{by: map[string]*stream{}}}
 	h.serviceWatchers = make(chan struct{}, maxServiceWatchers)
 	return h.serve()
 }
@@ -88,7 +88,7 @@ func New(s Source) http.Handler {
 type handler struct {
 	s        Source
 	streams  streams
-	watchers chan struct{} // one for each operator that watches
+	watchers access.Slots // one for each event stream
 
 	serviceWatchers chan struct{} // one for each followed service
 }

@@ -51,7 +51,7 @@ func (h *handler) metricsOfMesos(w http.ResponseWriter, r *http.Request) {
 func (h *handler) mesosFigures(r *http.Request) []metrics.Figure {
 	out := h.s.Figures()
 	add := func(name string, value float64) { out = append(out, metrics.Figure{Mesos: name, Value: value}) }
-	add("master/operator_event_stream_subscribers", float64(len(h.watchers)))
+	add("master/operator_event_stream_subscribers", float64(h.watchers.Len()))
 	v := h.s.View(r.Context())
 	if v == nil {
 		return out

@@ -22,13 +22,13 @@ const (
 // watch tells an operator the state, and then what has changed, by comparing two views again and again: who reads slowly misses states in between, and
 // nobody waits for him. It ends with the reign, or when nothing is read for eventPause.
 func (h *handler) watch(w http.ResponseWriter, r *http.Request, media mesosv1.Media) {
-	select {
-	case h.watchers <- struct{}{}:
-		defer func() { <-h.watchers }()
-	default:
-		busy(w)
+	release, err := h.watchers.Take(r.Context(), "event streams", maxWatchers)
+	if err != nil {
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
+	defer release()
 	out := newSink(w)
 	seen := h.beginWatch(&out, r, media)
 	if seen == nil {

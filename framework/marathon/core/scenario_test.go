@@ -319,7 +319,7 @@ func (w *world) work(todo []Effect) {
 		case LaunchGroup:
 			w.waits = append(w.waits, e.Group.Tasks...)
 		case Adopt:
-			require.NoError(w.t, e.Task.Validate(launcher.Config{Roles: w.cfg.Roles}), "the reign would end")
+			require.NoError(w.t, e.Task.Validate(launcher.Config{Roles: w.cfg.Roles, JoinRoles: true}), "the reign would end")
 		case Kill:
 			w.waits = slices.DeleteFunc(w.waits, func(t launcher.Task) bool {
 				ends := string(t.Task.ID) == e.Instance || strings.HasPrefix(string(t.Task.ID), e.Instance+".")
