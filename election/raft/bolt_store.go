@@ -2,157 +2,173 @@ package raft
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
-	"math"
+	"fmt"
+	"os"
+	"runtime/debug"
+	"sync"
+	"time"
 
-	"github.com/hashicorp/go-msgpack/v2/codec"
 	hraft "github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/meros-project/meros/internal/boltfile"
 	"github.com/meros-project/meros/internal/integrity"
 )
 
-// The file has the layout of hashicorp/raft-boltdb, which earlier releases use: entries in msgpack
-// by big-endian index, and the term and vote by name. Each entry is followed by a trailer with its
-// checksum, which their decoder ignores.
-const (
-	logsBucket   = "logs"
-	stableBucket = "conf"
-	trailerMagic = "\xc1CRC" // msgpack never uses 0xc1
-	trailerBytes = len(trailerMagic) + 4
-)
+var errNotFound = raftboltdb.ErrKeyNotFound // the library compares its text
 
-var errNotFound = errors.New("not found") // the library compares this text
-
-// A boltStore keeps the log, the term and the vote in raft.db. The file is verified as a whole when
-// it is opened, and each entry again when it is read. It shrinks after entries have been removed.
+// A boltStore keeps the log, the term and the vote in raft.db with hashicorp/raft-boltdb, and adds
+// the detection of damage that the library lacks. The file is verified before the library sees it,
+// each entry is compared with its checksum when it is read, and each write is followed by a seal;
+// see bolt_inventory.go.
 type boltStore struct {
-	db    *boltfile.DB
-	codec codec.MsgpackHandle
-}
+	path string
 
-func newBoltStore(db *boltfile.DB) *boltStore {
-	s := &boltStore{db: db}
-	s.codec.TimeNotBuiltin = true
-	return s
+	mu        sync.RWMutex // held exclusively to write
+	lib       *raftboltdb.BoltStore
+	file      *os.File // the library's
+	inventory *inventory
+
+	panicked sync.Once
+	broken   chan struct{} // closed once the library has panicked; it may hold its locks for ever
 }
 
 func openBolt(path string) (*boltStore, error) {
-	db, err := boltfile.Open(path, logsBucket, stableBucket)
+	if err := boltfile.Create(path, logsBucket, stableBucket); err != nil {
+		return nil, err
+	}
+	found, err := readInventory(path)
 	if err != nil {
 		return nil, err
 	}
-	s := newBoltStore(db)
-	if !db.Sealed() {
-		if err = s.verify(); err == nil {
-			err = db.Update(func(*boltfile.Tx) error { return nil })
-		}
+	s, err := attachBolt(path, found)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		err = db.Shrink()
+	if err = s.seal(); err == nil {
+		err = s.shrink()
 	}
 	if err != nil {
-		return nil, errors.Join(err, db.Close())
+		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
-// verify decodes every entry.
-func (s *boltStore) verify() error {
-	return s.db.View(func(tx *boltfile.Tx) error {
-		return tx.ForEach(logsBucket, func(key, value []byte) error {
-			index, err := s.number(key)
-			if err != nil {
-				return err
-			}
-			return s.decode(index, value, new(hraft.Log))
-		})
-	})
-}
-
-func uint64Bytes(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
-
-// number decodes an index or a term. A nil b is zero.
-func (s *boltStore) number(b []byte) (uint64, error) {
-	switch len(b) {
-	case 0:
-		return 0, nil
-	case 8:
-		return binary.BigEndian.Uint64(b), nil
+// attachBolt hands a new or verified file to the library.
+func attachBolt(path string, found *inventory) (s *boltStore, err error) {
+	s = &boltStore{path: path, inventory: found, broken: make(chan struct{})}
+	s.lib, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
+		Timeout: time.Second, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
+		OpenFile: func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
+			s.file, err = os.OpenFile(name, flag, mode)
+			return s.file, err
+		},
+	}})
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
-	return 0, integrity.Damaged(s.db.Path(), "a number has %d bytes", len(b))
+	return s, nil
 }
 
-func (s *boltStore) encode(l *hraft.Log) ([]byte, error) {
-	b := make([]byte, 0, len(l.Data)+128)
-	if err := codec.NewEncoderBytes(&b, &s.codec).Encode(l); err != nil {
-		return nil, err
+// call runs f, which uses the library. It turns the panics and memory faults of a file that is
+// damaged while it is open into an error, which every later call returns too.
+func (s *boltStore) call(f func() error) (err error) {
+	if s.isBroken() {
+		return integrity.Damaged(s.path, "it changed while it was open")
 	}
-	sum := integrity.Checksum(b)
-	return binary.BigEndian.AppendUint32(append(b, trailerMagic...), sum), nil
-}
-
-func (s *boltStore) decode(index uint64, value []byte, l *hraft.Log) error {
-	value = bytes.Clone(value) // the decoder may keep parts of it
-	if n := len(value) - trailerBytes; n >= 0 && bytes.HasPrefix(value[n:], []byte(trailerMagic)) {
-		if integrity.Checksum(value[:n]) != binary.BigEndian.Uint32(value[n+len(trailerMagic):]) {
-			return integrity.Damaged(s.db.Path(), "the checksum of entry %d does not match", index)
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if p := recover(); p != nil {
+			s.panicked.Do(func() { close(s.broken) })
+			err = integrity.Damaged(s.path, "it changed while it was open: %v", p)
 		}
+	}()
+	return f()
+}
+
+func (s *boltStore) isBroken() bool {
+	select {
+	case <-s.broken:
+		return true
+	default:
+		return false
 	}
-	*l = hraft.Log{}
-	if err := codec.NewDecoderBytes(value, &s.codec).Decode(l); err != nil {
-		return integrity.Damaged(s.db.Path(), "entry %d cannot be decoded: %v", index, err)
+}
+
+// write runs f, which commits one transaction and updates the inventory, and seals the file.
+func (s *boltStore) write(f func() error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.call(f); err != nil {
+		return err
 	}
-	if l.Index != index {
-		return integrity.Damaged(s.db.Path(), "entry %d has the index %d", index, l.Index)
+	return s.seal()
+}
+
+// seal stores the digest of the inventory, in a transaction of its own.
+func (s *boltStore) seal() error {
+	last, err := boltfile.LastTransaction(s.file)
+	if err != nil {
+		return err
 	}
-	if err := verifyEntries(l); err != nil {
-		return integrity.Damaged(s.db.Path(), "%v", err)
-	}
-	return nil
+	return s.call(func() error { return s.lib.Set([]byte(sealKey), s.inventory.seal(last+1)) })
 }
 
 // FirstIndex implements hraft.LogStore, as do the methods below.
-func (s *boltStore) FirstIndex() (index uint64, err error) {
-	err = s.db.View(func(tx *boltfile.Tx) error {
-		key, _ := tx.Seek(logsBucket, nil)
-		index, err = s.number(key)
-		return err
-	})
-	return index, err
-}
+func (s *boltStore) FirstIndex() (uint64, error) { return s.bound((*raftboltdb.BoltStore).FirstIndex) }
+func (s *boltStore) LastIndex() (uint64, error)  { return s.bound((*raftboltdb.BoltStore).LastIndex) }
 
-func (s *boltStore) LastIndex() (index uint64, err error) {
-	err = s.db.View(func(tx *boltfile.Tx) error {
-		index, err = s.number(tx.Last(logsBucket))
+func (s *boltStore) bound(find func(*raftboltdb.BoltStore) (uint64, error)) (index uint64, err error) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	err = s.call(func() error {
+		index, err = find(s.lib)
 		return err
 	})
+	if err == nil && len(s.inventory.entries) > 0 && !s.inventory.has(index) {
+		return 0, integrity.Damaged(s.path, "it ends at entry %d, which was never stored", index)
+	}
 	return index, err
 }
 
 func (s *boltStore) GetLog(index uint64, l *hraft.Log) error {
-	return s.db.View(func(tx *boltfile.Tx) error {
-		value := tx.Get(logsBucket, uint64Bytes(index))
-		if value == nil {
-			return hraft.ErrLogNotFound
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.getLog(index, l)
+}
+
+func (s *boltStore) getLog(index uint64, l *hraft.Log) error {
+	want, stored := s.inventory.entries[index]
+	if !stored {
+		return hraft.ErrLogNotFound
+	}
+	*l = hraft.Log{}
+	return s.call(func() error {
+		err := s.lib.GetLog(index, l)
+		switch {
+		case errors.Is(err, bolterrors.ErrDatabaseNotOpen):
+			return err
+		case err != nil:
+			return integrity.Damaged(s.path, "entry %d cannot be read: %v", index, err)
+		case summarize(l) != want:
+			return integrity.Damaged(s.path, "the checksum of entry %d does not match", index)
 		}
-		return s.decode(index, value, l)
+		return nil
 	})
 }
 
 func (s *boltStore) StoreLog(l *hraft.Log) error { return s.StoreLogs([]*hraft.Log{l}) }
 
 func (s *boltStore) StoreLogs(logs []*hraft.Log) error {
-	return s.db.Update(func(tx *boltfile.Tx) error {
+	return s.write(func() error {
+		if err := s.lib.StoreLogs(logs); err != nil {
+			return err
+		}
 		for _, l := range logs {
-			value, err := s.encode(l)
-			if err == nil {
-				err = tx.Append(logsBucket, uint64Bytes(l.Index), value)
-			}
-			if err != nil {
-				return err
-			}
+			s.inventory.add(l)
 		}
 		return nil
 	})
@@ -162,29 +178,44 @@ func (s *boltStore) DeleteRange(first, last uint64) error {
 	if err := s.deleteRange(first, last); err != nil {
 		return err
 	}
-	return s.db.Shrink()
+	return s.shrink()
 }
 
 func (s *boltStore) deleteRange(first, last uint64) error {
-	return s.db.Update(func(tx *boltfile.Tx) error {
-		_, err := tx.DeleteRange(logsBucket, uint64Bytes(first), uint64Bytes(last), math.MaxInt)
-		return err
+	return s.write(func() error {
+		if err := s.lib.DeleteRange(first, last); err != nil {
+			return err
+		}
+		for index := range s.inventory.entries {
+			if first <= index && index <= last {
+				s.inventory.remove(index)
+			}
+		}
+		return nil
 	})
 }
 
 // Set implements hraft.StableStore, as do the methods below.
 func (s *boltStore) Set(key, value []byte) error {
-	return s.db.Update(func(tx *boltfile.Tx) error { return tx.Put(stableBucket, key, append([]byte{}, value...)) })
-}
-
-func (s *boltStore) Get(key []byte) (value []byte, err error) {
-	err = s.db.View(func(tx *boltfile.Tx) error {
-		if value = bytes.Clone(tx.Get(stableBucket, key)); value == nil {
-			return errNotFound
+	value = append([]byte{}, value...)
+	return s.write(func() error {
+		if err := s.lib.Set(key, value); err != nil {
+			return err
 		}
+		s.inventory.values[string(key)] = value
 		return nil
 	})
-	return value, err
+}
+
+// Get answers from the inventory, which cannot have changed since it was verified.
+func (s *boltStore) Get(key []byte) ([]byte, error) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	value, found := s.inventory.values[string(key)]
+	if !found {
+		return nil, errNotFound
+	}
+	return bytes.Clone(value), nil
 }
 
 func (s *boltStore) SetUint64(key []byte, n uint64) error { return s.Set(key, uint64Bytes(n)) }
@@ -194,8 +225,16 @@ func (s *boltStore) GetUint64(key []byte) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return s.number(value)
+	return parseUint64(s.path, value)
 }
 
-// Close closes the file.
-func (s *boltStore) Close() error { return s.db.Close() }
+// Close closes the file. After a panic the library's memory map is abandoned.
+func (s *boltStore) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isBroken() {
+		boltfile.Unlock(s.file)
+		return s.file.Close()
+	}
+	return s.lib.Close()
+}

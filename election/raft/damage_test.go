@@ -83,13 +83,18 @@ func TestElectorSurvivesDamage(t *testing.T) {
 
 func TestElectorOpensFixture(t *testing.T) {
 	t.Parallel()
-	dir := damage.Fixture(t, "testdata/sealed.zip", writeCrashed)
+	for _, fixture := range []string{"sealed.zip", "boltdb-sealed.zip"} { // format version 2, and today's
+		requireFixtureOpens(t, damage.Fixture(t, "testdata/"+fixture, writeCrashed))
+	}
+}
+
+func requireFixtureOpens(t *testing.T, dir string) {
 	v, err := Verify(dir)
 	require.NoError(t, err)
 	require.Equal(t, Verified{Node: DeriveID("m0:1"), Term: 3, LastIndex: 45, Snapshots: 1}, v)
 	got, err := loadMaster(t, dir)
 	require.NoError(t, err)
-	want := "[{{" + DeriveID("m0:1") + " m0:1} true true 7}] reign 3"
+	want := "[{{" + DeriveID("m0:1") + " m0:1} true true 7 false}] reign 3"
 	for i := range 40 {
 		want += "\n" + numbered(i)
 	}
@@ -179,7 +184,7 @@ func FuzzParseJournal(f *testing.F) {
 	})
 }
 
-// Earlier releases keep raft.db with raft-boltdb. Each side reads what the other has written.
+// Format version 1 is raft-boltdb without a seal. Each side reads what the other has written.
 func TestBoltStoreIsCompatibleWithRaftBoltDB(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), logFile)
@@ -346,4 +351,28 @@ func TestRefillFailures(t *testing.T) {
 	v, err = Verify(dir)
 	require.NoError(t, err)
 	require.True(t, isRefilled(v.Node))
+}
+
+// Shrinking must not give a damaged entry a valid seal.
+func TestBoltStore_ShrinkFindsDamage(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), logFile)
+	s, err := openBolt(path)
+	require.NoError(t, err)
+	defer s.Close()
+	require.NoError(t, s.StoreLogs([]*hraft.Log{{Index: 1, Data: make([]byte, 2<<20)}, {Index: 2, Data: []byte(numbered(2))}}))
+	overwrite(t, path, "entry-02")
+	require.ErrorIs(t, s.DeleteRange(1, 1), election.ErrDamaged)
+}
+
+// The seal is current only if raft-boltdb commits exactly one transaction for Set.
+func TestRaftBoltDB_SetIsOneTransaction(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), logFile)
+	s, err := openBolt(path)
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(s.StoreLog(&hraft.Log{Index: 1}), s.Close()))
+	found, err := readInventory(path)
+	require.NoError(t, err)
+	require.True(t, found.sealed)
 }

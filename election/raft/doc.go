@@ -1,6 +1,6 @@
 // Package raft is the default [election.Elector]. It runs the Raft consensus algorithm (Ongaro and
 // Ousterhout, "In Search of an Understandable Consensus Algorithm", 2014) among three or five
-// masters, on hashicorp/raft with a log in bbolt.
+// masters, on hashicorp/raft with its log in hashicorp/raft-boltdb.
 //
 // # Membership
 //

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	hraft "github.com/hashicorp/raft"
+
 	"github.com/meros-project/meros/election"
 )
 
@@ -198,7 +199,12 @@ func (e *Elector) judge(n *node, snaps *snapshotStore) (mark, error) {
 	if err != nil {
 		return found, err
 	}
-	if err := checkCoverage(n.folder.Dir, n.disk, snaps.newest); err != nil {
+	lastStored, err := n.disk.LastIndex()
+	if err != nil {
+		return found, fmt.Errorf("raft: %w", err)
+	}
+	has := func(index uint64) bool { return n.disk.GetLog(index, new(hraft.Log)) == nil }
+	if err := checkCoverage(n.folder.Dir, snaps.newest, lastStored, has); err != nil {
 		return found, err
 	}
 	if voted, err := getUint64(n.disk, "LastVoteTerm"); err != nil {

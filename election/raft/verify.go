@@ -7,8 +7,6 @@ import (
 	"os"
 	"path/filepath"
 
-	hraft "github.com/hashicorp/raft"
-
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/boltfile"
 	"github.com/meros-project/meros/internal/integrity"
@@ -20,8 +18,9 @@ type Verified struct {
 	Term      uint64 // its current term
 	LastIndex uint64 // of its last entry, committed or not
 	Snapshots int
-	// Legacy is true if a release without checksums wrote the log last. Then the structure of the log
-	// was checked, but a changed byte inside an entry may have gone unnoticed.
+	// Legacy is true if a release without checksums wrote the log last, or a crash came between a write
+	// and its checksum. Then the structure of the log was checked, but a changed byte inside an entry
+	// may have gone unnoticed.
 	Legacy bool
 }
 
@@ -72,29 +71,29 @@ func Verify(dir string) (v Verified, err error) {
 	return v, err
 }
 
-// readLog verifies raft.db and the journal. v.LastIndex is that of the newest snapshot on entry.
-func (v *Verified) readLog(dir string, db *boltfile.DB) (err error) {
-	log := &journaledStore{boltStore: newBoltStore(db)}
-	if _, log.recent, err = readJournal(filepath.Join(dir, journalFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("raft: %w", err)
-	}
-	if err := log.verify(); err != nil {
-		return fmt.Errorf("raft: %w", err)
-	}
-	if v.Term, err = log.GetUint64([]byte(keyTerm)); err != nil && !errors.Is(err, errNotFound) {
-		return fmt.Errorf("raft: %w", err)
-	}
-	if err := checkCoverage(dir, log, v.LastIndex); err != nil {
-		return err
-	}
-	// The journal may be a generation that raft.db has absorbed and gone past.
-	stored, err := log.boltStore.LastIndex()
+// readLog verifies the journal and its fit with raft.db. v.LastIndex is that of the newest snapshot
+// on entry.
+func (v *Verified) readLog(dir string, db *boltfile.DB) error {
+	stored, err := takeInventory(db)
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
-	journaled, err := log.LastIndex()
-	v.LastIndex, v.Legacy = max(v.LastIndex, stored, journaled), !db.Sealed()
-	return err
+	_, journaled, err := readJournal(filepath.Join(dir, journalFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("raft: %w", err)
+	}
+	if v.Term, err = parseUint64(filepath.Join(dir, logFile), stored.values[keyTerm]); err != nil {
+		return fmt.Errorf("raft: %w", err)
+	}
+	for _, l := range journaled {
+		stored.add(l)
+	}
+	snapshot := v.LastIndex
+	for index := range stored.entries {
+		v.LastIndex = max(v.LastIndex, index)
+	}
+	v.Legacy = !stored.sealed
+	return checkCoverage(dir, snapshot, v.LastIndex, stored.has)
 }
 
 // checkFiles reports a missing file. A new directory gets its identity, raft.db and the journal in
@@ -120,25 +119,17 @@ func checkFiles(dir string, acceptLoss bool) error {
 
 // hasTerm reports whether raft.db can be read and holds a term.
 func hasTerm(dir string) bool {
-	db, err := boltfile.OpenReadOnly(filepath.Join(dir, logFile), logsBucket, stableBucket)
-	if err != nil {
-		return false
-	}
-	defer db.Close()
-	_, err = newBoltStore(db).Get([]byte(keyTerm))
-	return err == nil
+	stored, err := readInventory(filepath.Join(dir, logFile))
+	return err == nil && stored.values[keyTerm] != nil
 }
 
-// checkCoverage makes sure that the log has every entry after the newest snapshot.
-func checkCoverage(dir string, log hraft.LogStore, snapshot uint64) error {
-	last, err := log.LastIndex()
-	for index := snapshot + 1; index <= last && err == nil; index++ {
-		if err = log.GetLog(index, new(hraft.Log)); errors.Is(err, hraft.ErrLogNotFound) {
-			err = integrity.Damaged(filepath.Join(dir, logFile), "entry %d is missing, and no snapshot in %s covers it", index, filepath.Join(dir, snapshotsDir))
+// checkCoverage makes sure that the log has every entry from the newest snapshot up to last.
+func checkCoverage(dir string, snapshot, last uint64, has func(index uint64) bool) error {
+	for index := snapshot + 1; index <= last; index++ {
+		if !has(index) {
+			return fmt.Errorf("raft: %w", integrity.Damaged(filepath.Join(dir, logFile),
+				"entry %d is missing, and no snapshot in %s covers it", index, filepath.Join(dir, snapshotsDir)))
 		}
-	}
-	if err != nil {
-		return fmt.Errorf("raft: %w", err)
 	}
 	return nil
 }

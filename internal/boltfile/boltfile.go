@@ -38,10 +38,9 @@ type DB struct {
 	sealed  bool
 	broken  atomic.Pointer[error] // set once bbolt has panicked
 
-	writing sync.Mutex // held by Update and Shrink
+	writing sync.Mutex // held by Update
 	digest  uint64     // guarded by writing
 
-	mu   sync.RWMutex // held exclusively to replace bolt and file
 	bolt *bbolt.DB
 	file *os.File
 }
@@ -108,7 +107,7 @@ func open(path string, flag int, buckets []string) (*DB, error) {
 		err = db.check(f)
 	}
 	if err != nil {
-		unlock(f)
+		Unlock(f)
 		return nil, errors.Join(err, f.Close())
 	}
 	if err := db.attach(f, flag == os.O_RDONLY); err != nil {
@@ -133,9 +132,9 @@ func lock(f *os.File, shared bool) error {
 	return fmt.Errorf("%s: %w", f.Name(), ErrLocked)
 }
 
-// unlock releases the lock at once. Closing f does not, while a child that another goroutine has
+// Unlock releases the lock at once. Closing f does not, while a child that another goroutine has
 // forked still has a copy of the descriptor.
-func unlock(f *os.File) { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }
+func Unlock(f *os.File) { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }
 
 func (db *DB) check(f *os.File) error {
 	info, err := f.Stat()
@@ -180,14 +179,12 @@ func (db *DB) Sealed() bool { return db.sealed }
 
 // Close closes the file. Later transactions fail.
 func (db *DB) Close() error {
-	db.mu.RLock()
-	defer db.mu.RUnlock()
 	if db.broken.Load() != nil { // bbolt may still hold its locks, so its memory map is abandoned
-		unlock(db.file)
+		Unlock(db.file)
 		return db.file.Close()
 	}
 	if db.bolt.IsReadOnly() { // bbolt unlocks only a writable file
-		unlock(db.file)
+		Unlock(db.file)
 	}
 	return db.bolt.Close()
 }
@@ -226,8 +223,6 @@ func (db *DB) Update(f func(*Tx) error) error {
 // transact turns the panics and memory faults of a file that is damaged while it is open into an
 // error, which every later transaction returns too.
 func (db *DB) transact(writable bool, f func(*Tx) error) (err error) {
-	db.mu.RLock()
-	defer db.mu.RUnlock()
 	if broken := db.broken.Load(); broken != nil {
 		return *broken
 	}

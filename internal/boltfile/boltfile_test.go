@@ -78,7 +78,6 @@ func TestOpenAcceptsIntactFiles(t *testing.T) {
 			require.NoError(t, tx.Put("a", key(), []byte("rolled back")))
 			return os.ErrInvalid
 		}), os.ErrInvalid)
-		require.NoError(t, db.Shrink())
 		require.NoError(t, db.Update(func(*Tx) error { return nil }))
 		require.NoError(t, db.Close())
 	}
@@ -162,28 +161,6 @@ func TestViewSurvivesTruncationWhileOpen(t *testing.T) {
 	require.ErrorIs(t, err, integrity.ErrDamaged)
 	require.ErrorIs(t, db.Update(func(*Tx) error { return nil }), integrity.ErrDamaged)
 	require.NoError(t, db.Close())
-}
-
-// Shrinking must not give damaged content a valid digest.
-func TestShrinkFindsDamage(t *testing.T) {
-	t.Parallel()
-	path := fill(t, 200, 4000)
-	db, err := Open(path, "a", "b")
-	require.NoError(t, err)
-	defer db.Close()
-	require.NoError(t, db.Update(func(tx *Tx) error {
-		_, err := tx.DeleteRange("a", nil, []byte("z"), 1000)
-		require.NoError(t, err)
-		return tx.Put("a", []byte("key"), []byte("precious"))
-	}))
-	content, err := os.ReadFile(path)
-	require.NoError(t, err)
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	require.NoError(t, err)
-	defer f.Close()
-	_, err = f.WriteAt([]byte("P"), int64(bytes.Index(content, []byte("precious"))))
-	require.NoError(t, err)
-	require.ErrorIs(t, db.Shrink(), integrity.ErrDamaged)
 }
 
 // The fuzzer patches a valid file, since it would never find a meta page's checksum by itself.

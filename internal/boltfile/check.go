@@ -8,6 +8,9 @@ import (
 	"hash/fnv"
 	"io"
 	"math"
+	"os"
+
+	"github.com/meros-project/meros/internal/integrity"
 )
 
 // The layout of a bbolt file, version 2. Numbers are in the machine's byte order.
@@ -92,6 +95,19 @@ func scan(file io.ReaderAt, size int64) (found contents, err error) {
 		return found, err
 	}
 	return found, c.checkFreelist()
+}
+
+// LastTransaction returns the ID of the last transaction that was committed to an open bbolt file.
+func LastTransaction(f *os.File) (uint64, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	c := &checker{file: f, size: info.Size()}
+	if err = c.readMetas(); err != nil && !errors.As(err, new(readError)) {
+		err = integrity.Damaged(f.Name(), "%v", err)
+	}
+	return c.meta.txid, err
 }
 
 func (c *checker) read(at, n uint64) ([]byte, error) {

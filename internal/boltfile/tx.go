@@ -13,6 +13,9 @@ type Tx struct {
 	digest uint64
 }
 
+// ID returns the transaction's ID. For one that only reads, it is that of the last commit.
+func (tx *Tx) ID() uint64 { return uint64(tx.bolt.ID()) }
+
 // Get returns the value of key, or nil.
 func (tx *Tx) Get(bucket string, key []byte) []byte {
 	if b := tx.bolt.Bucket([]byte(bucket)); b != nil {

@@ -1,0 +1,89 @@
+package raft
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	hraft "github.com/hashicorp/raft"
+
+	"github.com/meros-project/meros/internal/integrity"
+)
+
+const (
+	shrinkAbove = 1 << 20 // smaller files are left alone
+	shrinkRatio = 8       // of the file's size to its entries'; pages are half full and the file doubles
+	shrinkBatch = 4 << 20 // bytes copied in one transaction
+)
+
+// shrink rewrites the file if most of it is unused: bbolt reuses pages but never gives one back.
+// An error means that the store must not be used any more. Failing to make the copy, on a full disk
+// for example, is no error: the file stays as it is.
+func (s *boltStore) shrink() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	temporary := s.path + ".new"
+	if err := os.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a crash
+		return nil
+	}
+	info, err := s.file.Stat()
+	if err != nil || info.Size() < max(shrinkAbove, s.inventory.bytes*shrinkRatio) {
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(s.path)) // now, while running out of descriptors is harmless
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	smaller, err := attachBolt(temporary, newInventory())
+	if err != nil {
+		return nil
+	}
+	if err := s.copyTo(smaller); err != nil {
+		_ = smaller.Close()
+		_ = os.Remove(temporary)
+		if errors.Is(err, integrity.ErrDamaged) {
+			return err
+		}
+		return nil
+	}
+	if err = os.Rename(temporary, s.path); err == nil {
+		err = dir.Sync()
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("shrink %s: %w", s.path, err), smaller.Close())
+	}
+	old := s.lib
+	s.lib, s.file = smaller.lib, smaller.file
+	return old.Close()
+}
+
+// copyTo verifies each entry as it copies it, or damage would get a valid seal.
+func (s *boltStore) copyTo(to *boltStore) error {
+	var batch []*hraft.Log
+	size := 0
+	for _, index := range slices.Sorted(maps.Keys(s.inventory.entries)) {
+		l := new(hraft.Log)
+		if err := s.getLog(index, l); err != nil {
+			return err
+		}
+		batch = append(batch, l)
+		size += len(l.Data)
+		if size >= shrinkBatch {
+			if err := to.StoreLogs(batch); err != nil {
+				return err
+			}
+			batch, size = nil, 0
+		}
+	}
+	for key, value := range s.inventory.values {
+		if err := to.Set([]byte(key), value); err != nil {
+			return err
+		}
+	}
+	return to.StoreLogs(batch)
+}
