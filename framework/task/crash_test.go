@@ -96,7 +96,11 @@ func TestCall_ExitZeroIsACrash(t *testing.T) {
 func TestCall_ContextHasTheDeadline(t *testing.T) {
 	inBothModes(t, func(t *testing.T, o task.Options) {
 		ctx, l := start(t)
-		seen := filepath.Join(t.TempDir(), "seen")
+		dir, err := meros.TempDir("task")
+		require.NoError(t, err)
+		defer os.RemoveAll(dir)
+		require.NoError(t, os.Chmod(dir, 0o777)) // calls may run as another user
+		seen := filepath.Join(dir, "seen")
 		// On a busy machine the time may be over before the function begins.
 		for o.Timeout = 200 * time.Millisecond; ; o.Timeout *= 2 {
 			_, err := obey.With(o).Call(ctx, l, "", order{Do: "deadline", Text: seen})

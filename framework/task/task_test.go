@@ -86,9 +86,16 @@ func explode(text string) { panic(text) }
 var unencodable = task.Func("unencodable", func(context.Context, int) (chan int, error) { return make(chan int), nil })
 
 func TestMain(m *testing.M) {
-	funcs := task.Funcs(obey, unencodable, wordCount)
+	functions := []task.AnyFunction{obey, unencodable, wordCount, release}
+	if isNewRelease() {
+		functions = append(functions, added)
+	}
+	funcs := task.Funcs(functions...)
 	funcs["plain"] = func(_ context.Context, t slave.FuncTask) error { return t.SetResult(t.Data) }
 	slave.Supervise(funcs)
+	if os.Getenv(workerDir) != "" {
+		runWorkerNode()
+	}
 	testenv.SetParallel(8)
 	os.Exit(m.Run())
 }

@@ -20,7 +20,7 @@ func (w *world) number(s string) int {
 }
 
 // demand reads: id, then units as resources*count, and gang=, for=, priority=, preempt=, age=, role=,
-// spread=, and for all units ports=, on=SLAVE, rack=VALUE, per=hostname|ATTRIBUTE/MAX[/TAKEN...].
+// spread=, and for all units ports=, on=SLAVE, avoid=SLAVE,..., function=, rack=VALUE, per=hostname|ATTRIBUTE/MAX[/TAKEN...].
 func (w *world) demand(plain []string, named map[string]string) offer.Demand {
 	d := offer.Demand{ID: offer.DemandID(plain[0]), Role: named["role"], Gang: named["gang"] != "", Preempt: named["preempt"] != "",
 		Priority: w.number(named["priority"]), MaxDuration: w.duration(cmp.Or(named["for"], "0s")), Age: w.duration(cmp.Or(named["age"], "0s"))}
@@ -30,6 +30,10 @@ func (w *world) demand(plain []string, named map[string]string) offer.Demand {
 	for _, text := range plain[1:] {
 		res, count, _ := strings.Cut(text, "*")
 		u := offer.Unit{Resources: resourcesJSON(w.t, res), Count: w.number(cmp.Or(count, "1")), Ports: w.number(named["ports"]), Slave: offer.SlaveID(named["on"])}
+		u.Function = named["function"]
+		for id := range strings.FieldsFuncSeq(named["avoid"], func(r rune) bool { return r == ',' }) {
+			u.Avoid = append(u.Avoid, offer.SlaveID(id))
+		}
 		if named["rack"] != "" {
 			u.Constraints = []offer.Constraint{{Attribute: "rack", Op: offer.Equals, Value: named["rack"]}}
 		}

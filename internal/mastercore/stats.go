@@ -25,6 +25,7 @@ type Figures struct {
 	Slaves      map[SlaveState]int // on record; a state that none is in is left out
 	Deactivated int                // of the slaves that are connected, those that take no part in offers
 	Connected   int                // frameworks; Summary.Away are the others
+	Problems    map[string]int     // that connected frameworks report, by kind
 
 	Tasks  [offer.Unknown + 1]int    // that live, by the state that their slaves know, or Unreachable
 	Untold int                       // tasks that have ended, and whose frameworks have not acknowledged it
@@ -50,7 +51,7 @@ type Figures struct {
 // Figures adds up the view. It reads each task's record once, one after the other in memory, so that 100,000 take milliseconds.
 func (v *View) Figures() Figures {
 	t := &v.counts.tally
-	f := Figures{Summary: v.Summary(), Slaves: map[SlaveState]int{}, Ended: t.ended, Messages: t.messages,
+	f := Figures{Summary: v.Summary(), Slaves: map[SlaveState]int{}, Problems: map[string]int{}, Ended: t.ended, Messages: t.messages,
 		Made: v.madeOffers, Accepted: t.accepted, Declined: t.declined, Rescinded: t.rescinded,
 		Demands: v.queue.Len(), WaitingUnits: v.waitingUnits, Grants: t.grants, DemandsServed: t.served, Preemptions: t.preempted, DemandWaitSeconds: t.waited}
 	for n := uint32(1); n <= v.maxSlave; n++ {
@@ -76,6 +77,9 @@ func (v *View) Figures() Figures {
 	for n := uint32(1); n <= v.maxFramework; n++ {
 		if o := v.frameworks.get(n); o != nil && o.state == frameworkLive && o.conn != 0 {
 			f.Connected++
+			for _, p := range o.problems {
+				f.Problems[p.Kind]++
+			}
 		}
 	}
 	v.addTasks(&f)

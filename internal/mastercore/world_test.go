@@ -321,7 +321,11 @@ func (w *world) message(verb string, f []string) message.Message {
 	switch verb {
 	case "register":
 		nonce := w.nonceOf("s" + arg(0))
-		return &message.SlaveRegister{Nonce: nonce, Slave: w.slave("", plain, named), Proof: nonce}
+		m := &message.SlaveRegister{Nonce: nonce, Slave: w.slave("", plain, named), Proof: nonce}
+		if named["function"] != "" {
+			m.Program = &message.Program{Functions: []string{named["function"]}}
+		}
+		return m
 	case "reregister":
 		return w.reregister(plain, named, lists)
 	case "pong":

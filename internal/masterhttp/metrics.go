@@ -21,6 +21,24 @@ func (h *handler) figures(r *http.Request) []metrics.Figure {
 	return out
 }
 
+// problemFigures counts kinds that frameworks make up as "other", to bound the label's values.
+func problemFigures(byKind map[string]int) (out []metrics.Figure) {
+	add := func(kind string, n int) {
+		out = append(out, metrics.Figure{Name: "meros_master_problems", Label: "kind", Of: kind, Value: float64(n),
+			Help: "Problems that frameworks report, as meros status lists them. Those of kind slave are avoided slaves."})
+	}
+	other := 0
+	for _, n := range byKind {
+		other += n
+	}
+	for _, kind := range []string{"service", "deployment", "job", "slave"} {
+		add(kind, byKind[kind])
+		other -= byKind[kind]
+	}
+	add("other", other)
+	return out
+}
+
 func figuresOf(f *mastercore.Figures) []metrics.Figure {
 	out := []metrics.Figure{
 		{Name: "meros_master_reign", Help: "Leader epoch (reign). It grows with each election.", Value: float64(f.Reign)},
@@ -59,6 +77,7 @@ func figuresOf(f *mastercore.Figures) []metrics.Figure {
 			Mesos: "master/frameworks_" + s.state})
 	}
 	out = append(out, metrics.Figure{Mesos: "master/frameworks_active", Value: float64(f.Connected)})
+	out = append(out, problemFigures(f.Problems)...)
 	out = append(out, metrics.Tasks("master", f.Tasks[:], f.Ended[:])...)
 	return append(out, metrics.Resources("master", f.Total, f.Used, f.Offered)...)
 }

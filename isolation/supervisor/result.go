@@ -27,18 +27,29 @@ func (t Task) SetResult(data []byte) error {
 	}
 	// t.Sandbox is the working directory, which Task.WorkingDir may have moved.
 	path := resultFile(cmp.Or(os.Getenv("MESOS_SANDBOX"), t.Sandbox), t.Container)
-	err := os.WriteFile(path, data, 0o600)
+	err := overwrite(path, data)
 	if errors.Is(err, fs.ErrPermission) {
 		// The task's user may not search a directory above the work directory, such as /root.
 		dir, _ := os.Getwd()
 		if near, relErr := filepath.Rel(dir, path); relErr == nil {
-			err = os.WriteFile(near, data, 0o600)
+			err = overwrite(near, data)
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("set result: %w", err)
 	}
 	return nil
+}
+
+// overwrite is os.WriteFile without emptying the file first, after which ext4 would flush it to
+// the disk when it is closed.
+func overwrite(path string, data []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	return errors.Join(err, f.Truncate(int64(len(data))), f.Close())
 }
 
 // ErrResultMissing means that a task called RequireResult and then did not call SetResult.

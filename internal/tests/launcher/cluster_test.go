@@ -28,11 +28,15 @@ func TestMain(m *testing.M) {
 
 // runLauncher runs a launcher on st until stop is called, or the test ends.
 func runLauncher(t *testing.T, c *clustertest.Cluster, st store.Store) (l *launcher.Launcher, stop func()) {
+	return runLauncherAs(t, c, st, false)
+}
+
+func runLauncherAs(t *testing.T, c *clustertest.Cluster, st store.Store, standBy bool) (l *launcher.Launcher, stop func()) {
 	l, err := launcher.New(launcher.Config{Store: st})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cfg, ended := c.Framework("jobs"), make(chan struct{})
-	cfg.StandBy = false
+	cfg.StandBy = standBy
 	go func() {
 		defer close(ended)
 		if err := l.Run(ctx, cfg); err != nil {

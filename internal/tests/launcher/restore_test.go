@@ -1,0 +1,70 @@
+package launcher_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros"
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/election/raft"
+	"github.com/meros-project/meros/framework/clustertest"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/master"
+)
+
+// The launcher recognizes a restore by itself, and takes over tasks that began after the snapshot.
+func TestDurable_RestoredSnapshotRunsNoRunningTaskAgain(t *testing.T) {
+	testenv.Integration(t) // it waits 15 s for slaves
+	t.Parallel()
+	dir, ctx, logDir, restoredDir := sharedDir(t), t.Context(), t.TempDir(), t.TempDir()
+	c := clustertest.Start(t, clustertest.Config{Configure: func(_ int, cfg *meros.Config) { cfg.Raft.Dir = logDir }})
+	run := func() (*launcher.Launcher, func()) { return runLauncherAs(t, c, store.InCluster(), true) }
+	until := func(file string) string { return "until [ -e " + dir + "/" + file + " ]; do sleep 0.05; done" }
+	counted := func(id string, after ...string) launcher.Task {
+		return script(id, "echo run >>"+dir+"/"+id+"; "+until("end"), after...)
+	}
+	l, stop := run()
+	require.NoError(t, l.Enqueue(ctx, script("gate", until("open")), counted("known", "gate")))
+
+	backup, err := os.Create(filepath.Join(t.TempDir(), "backup"))
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(c.Node(0).Master().Save(ctx, backup), backup.Close()))
+	require.NoError(t, os.WriteFile(dir+"/open", nil, 0o644))
+	require.NoError(t, l.Enqueue(ctx, counted("later")))
+	for _, id := range []string{"known", "later"} {
+		testenv.Eventually(t, id+" runs", func() bool { _, err := os.Stat(dir + "/" + id); return err == nil })
+	}
+	stop()
+	c.Kill(0)
+
+	saved, err := election.OpenSaved(backup.Name())
+	require.NoError(t, err)
+	defer saved.Close()
+	state, err := master.TakeUp(saved)
+	require.NoError(t, err)
+	logDir = restoredDir
+	_, err = raft.Seed(raft.Config{Dir: logDir, Cluster: saved.Cluster}, c.Masters()[0], saved.Index, state)
+	require.NoError(t, err)
+	c.Restart(0)
+
+	l, _ = run()
+	_, err = l.Wait(ctx, "gate")
+	require.NoError(t, err)
+	_, err = l.Lookup(ctx, "later")
+	require.ErrorIs(t, err, launcher.ErrUnknownTask)
+	require.NoError(t, l.Enqueue(ctx, counted("later")))
+	require.NoError(t, os.WriteFile(dir+"/end", nil, 0o644))
+	for _, id := range []string{"known", "later"} {
+		r, err := l.Wait(ctx, id)
+		require.NoError(t, errors.Join(err, r.Err()))
+		runs, err := os.ReadFile(dir + "/" + id)
+		require.NoError(t, err)
+		require.Equal(t, "run\n", string(runs), id)
+	}
+}
