@@ -133,6 +133,7 @@ func (c *Core) loseSlave(n uint32, s *slave) {
 				latest = t.latest
 			}
 			t.setStatus(&offer.Status{State: offer.Unreachable, Source: offer.SourceMaster, Reason: offer.ReasonSlaveRemoved, Time: c.now}, latest)
+			c.loseInstance(t)
 			c.tellTask(slot, s)
 		}
 		slot = t.slaveNext

@@ -92,6 +92,7 @@ func (w *world) run(d *datadriven.TestData) string {
 func (w *world) runSlave(cmd string, a args) bool {
 	switch cmd {
 	case "config":
+		w.cfg.ServesNames = w.cfg.ServesNames || a.has("serves-names")
 		w.cfg.PartBytes = a.num("part", w.cfg.PartBytes)
 		w.cfg.MaxTasks = a.num("max-tasks", w.cfg.MaxTasks)
 		w.cfg.MaxProbes = a.num("max-probes", w.cfg.MaxProbes)
@@ -117,7 +118,7 @@ func (w *world) runSlave(cmd string, a args) bool {
 		w.boot()
 		w.conn++
 		w.step(Connected{Conn: w.conn})
-		w.master(&message.SlaveRegistered{ID: "s-1"})
+		w.master(&message.SlaveRegistered{ID: "s-1", Services: a.has("services")})
 		w.out.Reset()
 	case "disk":
 		w.manual = a.pos(0) == "manual"
@@ -187,7 +188,7 @@ func (w *world) runMaster(cmd string, a args) bool {
 		w.reign = uint64(a.num("n", 1))
 		w.cluster = offer.ClusterID(a.str("cluster", string(w.cluster)))
 	case "registered":
-		m := &message.SlaveRegistered{ID: offer.SlaveID(a.pos(0)), PingLimit: a.dur("limit", 0)}
+		m := &message.SlaveRegistered{ID: offer.SlaveID(a.pos(0)), Services: a.has("services"), PingLimit: a.dur("limit", 0)}
 		if r := a.str("reconcile", ""); r != "" {
 			for _, s := range strings.Split(r, ",") {
 				f, t := pair(s)
@@ -203,6 +204,9 @@ func (w *world) runMaster(cmd string, a args) bool {
 		w.master(&message.Ping{Connected: !a.has("disowned"), Limit: a.dur("limit", 0)})
 	case "launch":
 		w.master(w.launchMessage(a))
+	case "ready":
+		f, t := pair(a.pos(0))
+		w.master(&message.TaskReady{Framework: offer.FrameworkID(f), Task: offer.TaskID(t), Ready: true})
 	case "kill":
 		f, t := pair(a.pos(0))
 		m := &message.Kill{Framework: offer.FrameworkID(f), Task: offer.TaskID(t)}
@@ -304,6 +308,9 @@ func (w *world) launchMessage(a args) *message.Launch {
 			MaxCompletion: a.dur("max", 0), Lease: a.dur("lease", 0), ShareCgroups: a.has("share"), Hostname: a.str("hostname", "")}
 		if a.has("max-first") && len(m.Tasks) > 0 {
 			t.MaxCompletion = 0
+		}
+		if name := a.str("service", ""); name != "" {
+			t.Discovery = &offer.Discovery{Name: name, Ports: []offer.DiscoveryPort{{Number: 31000}}, AwaitReady: a.has("await-ready")}
 		}
 		if of := a.str("health", ""); of != "" {
 			t.Health = &offer.HealthCheck{Check: checkOf(a, of), Grace: a.dur("forgiving", 0), Failures: a.num("failures", 0)}

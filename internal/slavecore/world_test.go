@@ -244,6 +244,8 @@ func (w *world) perform(e Effect) {
 		p("volumes create=%v destroy=%v", e.Create, e.Destroy)
 	case Stop:
 		p("stop%s", refusal(e.Refusal))
+	case ServicesOffered:
+		p("services offered")
 	case Note:
 		p("note %s %s/%s %v %s", e.Event, e.Framework, e.Task, e.Reason, e.Text)
 	default:
@@ -293,12 +295,17 @@ func (w *world) status(s offer.Status) string {
 
 func (w *world) say(m message.Message) string {
 	switch m := m.(type) {
+	case *message.TaskService:
+		return fmt.Sprintf("service %s up=%v ready=%v", m.Task, m.State.Up, m.State.Ready)
 	case *message.SlaveRegister:
 		return fmt.Sprintf("register nonce=%x%s", m.Nonce[0], at(m.Slave.Address))
 	case *message.SlaveReregister:
 		var parts []string
 		for _, t := range m.Tasks {
 			parts = append(parts, fmt.Sprintf("%s/%s %v", t.Framework, t.Task.ID, t.Latest))
+			if s := t.Service; s != nil {
+				parts[len(parts)-1] += fmt.Sprintf(" up=%v ready=%v", s.Up, s.Ready)
+			}
 		}
 		for _, e := range m.Executors {
 			parts = append(parts, fmt.Sprintf("%s/executor %s", e.Framework, e.Executor.ID))
@@ -363,6 +370,8 @@ func (w *world) sayRecord(r Record) string {
 		return "executor-started(" + string(r.Executor.ID) + ")"
 	case *ExecutorEnded:
 		return "executor-ended(" + string(r.Executor) + ")"
+	case *Readied:
+		return "readied(" + string(r.Task) + ")"
 	case *Boot:
 		return "boot(" + r.ID + ")"
 	}

@@ -31,6 +31,9 @@ type Admission struct {
 	Limits map[string]resource.Scalar `json:"limits,omitempty"`
 	// LimitRatio is how many times its request a task's limit may be, at least 1. Zero means any.
 	LimitRatio float64 `json:"limit_ratio,omitempty"`
+	// ServicePorts are ports or ranges such as "10080-10089". If it is nil, Marathon apps may have any,
+	// and the tasks of the principal's own frameworks none.
+	ServicePorts []string `json:"service_ports,omitzero"`
 }
 
 const noImage = ":none"
@@ -56,6 +59,11 @@ func (a Admission) validate(where string) error {
 	for _, name := range slices.Sorted(maps.Keys(a.Limits)) {
 		if resource.ValidateName(name) != nil || name != strings.ToLower(name) || a.Limits[name] < 0 {
 			return invalid(where+"limits", name+": "+a.Limits[name].String(), "a resource in lower case, such as mem, with an amount of 0 or more")
+		}
+	}
+	for _, text := range a.ServicePorts {
+		if _, _, ok := parsePortRange(text); !ok {
+			return invalid(where+"service_ports", text, "a port from 1 to 65535, or a range such as 10080-10089")
 		}
 	}
 	if a.LimitRatio != 0 && !(a.LimitRatio >= 1 && a.LimitRatio <= 1e6) {
@@ -90,7 +98,7 @@ func (t Terms) Admit(ctx context.Context, o Object, task *offer.Task, group *off
 			return t.Deny(ctx, RunAs, o, why)
 		}
 	}
-	return nil
+	return t.admitService(ctx, o, task)
 }
 
 // refuses returns why a task may not run, or "".

@@ -1,0 +1,227 @@
+package mastercore
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/offer"
+)
+
+// serviceWorld adds the messages of service discovery to a world. Slave s-N is on connection cN,
+// and the framework f-1 on c99.
+type serviceWorld struct{ *world }
+
+func newServiceWorld(t *testing.T, slaves int) serviceWorld {
+	w := serviceWorld{newWorld(t, Config{ReregisterTimeout: time.Minute})}
+	for n := 1; n <= slaves; n++ {
+		w.step(Received{Conn: ConnID(n), Message: w.message("register", []string{fmt.Sprint("host-", n), "cpus:4;mem:4096;ports:[31000-32000]"})})
+	}
+	w.step(Received{Conn: frameworkConn, Message: w.message("subscribe", []string{"web", "can=partitions", "timeout=1h"})})
+	w.settle()
+	return w
+}
+
+const frameworkConn = 99_999
+
+// send steps a message and the Ticks that follow, and returns the messages of service discovery.
+func (w serviceWorld) send(conn ConnID, m message.Message) (lines []string) {
+	w.t.Helper()
+	return w.drain(w.core.Step(w.now, Received{Conn: conn, Message: m}, nil))
+}
+
+func (w serviceWorld) drain(effects []Effect) (lines []string) {
+	for len(w.core.jobs) > 0 {
+		effects = w.core.Step(w.now, Tick{}, effects)
+	}
+	for _, e := range effects {
+		switch e := e.(type) {
+		case Propose:
+			results := w.state.Apply(registry.Entry{Reign: w.core.cfg.Reign, Commands: e.Commands})
+			lines = append(lines, w.drain(w.core.Step(w.now, Committed{e.Token, results}, nil))...)
+		case Note:
+			if strings.HasPrefix(e.Event, "service") {
+				lines = append(lines, e.Text)
+			}
+		case Send:
+			switch m := e.Message.(type) {
+			case *message.TaskReady:
+				lines = append(lines, fmt.Sprintf("c%d ready %s %v", e.Conn, m.Task, m.Ready))
+			case *message.Services:
+				lines = append(lines, fmt.Sprintf("c%d%s", e.Conn, showServices(m)))
+			case *message.Update:
+				if m.Status.State == offer.Error {
+					lines = append(lines, m.Status.Message)
+				}
+			}
+		}
+	}
+	return lines
+}
+
+func showServices(m *message.Services) (text string) {
+	flag := func(set bool, word string) string { return map[bool]string{true: " " + word}[set] }
+	text = flag(m.Reset, "reset") + flag(m.All, "all")
+	for _, u := range m.Updates {
+		text += " " + u.Name + flag(!u.Exists, "gone") + flag(u.Replace, "=")
+		for _, ch := range u.Changes {
+			text += map[bool]string{true: " -", false: " +"}[ch.Remove] + string(ch.Endpoint.Task)
+		}
+	}
+	for _, p := range m.Ports {
+		text += fmt.Sprintf(" %d:%s", p.Port, p.Name)
+	}
+	return text
+}
+
+func (w serviceWorld) serviceTask(id, name string, servicePort uint16) offer.Task {
+	port := 31000 + uint16(id[len(id)-1])
+	return offer.Task{ID: offer.TaskID(id), Command: &offer.Command{Value: "true"}, Resources: parse(w.t, fmt.Sprintf("cpus:1;mem:64;ports:[%d-%[1]d]", port)),
+		Discovery: &offer.Discovery{Name: name, Ports: []offer.DiscoveryPort{{Number: port, ServicePort: servicePort}}}}
+}
+
+// launch starts tasks with the offer of a slave.
+func (w serviceWorld) launch(slave uint32, tasks ...offer.Task) []string {
+	id := fmt.Sprintf("o-%d-%d", w.core.cfg.Reign, w.core.slaves.get(slave).offers[0])
+	return w.send(frameworkConn, &message.Accept{Last: true, Offers: []offer.OfferID{offer.OfferID(id)}, Operations: []offer.Operation{offer.Launch(tasks...)}})
+}
+
+func (w serviceWorld) report(slave ConnID, task offer.TaskID, up bool) []string {
+	return w.send(slave, &message.TaskService{Framework: "f-1", Task: task, State: message.ServiceState{IP: "10.0.0.1", Up: up}})
+}
+
+// comeBackWith re-registers a slave with one running task.
+func (w serviceWorld) comeBackWith(slave int, t offer.Task, state message.ServiceState) []string {
+	m := w.message("reregister", []string{fmt.Sprint("s-", slave), fmt.Sprint("host-", slave), "cpus:4;mem:4096;ports:[31000-32000]"}).(*message.SlaveReregister)
+	state.IP = "10.0.0.1"
+	m.Tasks = []message.SlaveTask{{Framework: "f-1", Role: "*", Task: t, Latest: offer.Running, Status: offer.Status{TaskID: t.ID, State: offer.Running}, Service: &state}}
+	return w.send(ConnID(slave), m)
+}
+
+func (w serviceWorld) expect(got []string, want ...string) {
+	w.t.Helper()
+	require.Equal(w.t, want, got)
+	require.NoError(w.t, w.core.Check())
+}
+
+func TestServices_FollowAvailability(t *testing.T) {
+	w := newServiceWorld(t, 2)
+	w.expect(w.send(2, &message.FollowServices{Begin: true}), "c2 reset all")
+	w.expect(w.launch(1, w.serviceTask("t1", "DB.shop", 10000)), "c2 db.shop -t1", "c2 10000:db.shop")
+	w.expect(w.report(2, "t1", true)) // not its task
+	w.expect(w.report(1, "t1", true), "c2 db.shop +t1")
+	before := w.core.View()
+	w.expect(w.report(1, "t1", false), "c2 db.shop -t1")
+	require.True(t, w.core.unavailable(w.core.tasks.find(1, "t1")))
+	w.expect(w.send(1, &message.StatusUpdate{Framework: "f-1", Status: &offer.Status{TaskID: "t1", State: offer.Failed}, Latest: offer.Failed}),
+		"c2 db.shop gone -t1", "c2 10000:")
+
+	found, complete := before.Services("db.shop")
+	require.True(t, complete)
+	require.Equal(t, []Service{{Name: "db.shop", Instances: 1, Endpoints: []offer.Endpoint{{Framework: "f-1", Task: "t1", Slave: "s-1", IP: "10.0.0.1",
+		Ports: []offer.EndpointPort{{Number: 31049, VirtualPort: 31049, ServicePort: 10000}}}}}}, found)
+	found, _ = before.Filtered(func(offer.Framework) bool { return false }).Services("")
+	require.Empty(t, found)
+}
+
+func TestServices_ReadinessGate(t *testing.T) {
+	w := newServiceWorld(t, 1)
+	task := w.serviceTask("t1", "db", 0)
+	task.Discovery.AwaitReady = true
+	w.launch(1, task)
+	w.send(1, &message.FollowServices{Begin: true})
+	// A slave that has not reported may be of a release that does not know the message.
+	w.expect(w.send(frameworkConn, &message.SetReady{Task: "t1", Ready: true}))
+	w.expect(w.report(1, "t1", true), "c1 ready t1 true", "c1 db +t1")
+	w.expect(w.send(frameworkConn, &message.SetReady{Task: "t1"}), "c1 ready t1 false", "c1 db -t1")
+
+	// A new leader takes the slave's word, unless the framework has spoken.
+	w.lead()
+	w.comeBackWith(1, task, message.ServiceState{Up: true, Ready: true})
+	w.expect(w.send(1, &message.FollowServices{Begin: true}), "c1 reset all db = +t1")
+	w.lead()
+	w.send(frameworkConn, w.message("subscribe", []string{"web", "can=partitions", "timeout=1h", "id=f-1"}))
+	w.send(frameworkConn, &message.SetReady{Task: "t1", Slave: "s-1"})
+	w.expect(w.comeBackWith(1, task, message.ServiceState{Up: true, Ready: true}), "c1 ready t1 false")
+	w.expect(w.send(1, &message.FollowServices{Begin: true}), "c1 reset all db =")
+}
+
+func TestServices_NewLeaderWipesNothingEarly(t *testing.T) {
+	w := newServiceWorld(t, 3)
+	w.lead()
+	w.comeBackWith(1, w.serviceTask("t1", "db", 0), message.ServiceState{Up: true})
+	w.expect(w.send(1, &message.FollowServices{Begin: true}), "c1 all db +t1")
+	w.expect(w.comeBackWith(2, w.serviceTask("t2", "db", 0), message.ServiceState{Up: true}), "c1 db -t2 +t2")
+	w.send(2, &message.StatusUpdate{Framework: "f-1", Status: &offer.Status{TaskID: "t2", State: offer.Failed}, Latest: offer.Failed})
+	w.expect(w.send(2, &message.FollowServices{Begin: true}), "c2 all db -t2 +t1")
+	_, complete := w.core.View().Services("db")
+	require.False(t, complete)
+	w.expect(w.comeBackWith(3, w.serviceTask("t3", "db", 0), message.ServiceState{Up: true}),
+		"c1 db -t3 +t3", "c2 db -t3 +t3", "c1 reset all db = +t1 +t3", "c2 reset all db = +t1 +t3")
+}
+
+func TestServices_UnreachableSlaveLeaves(t *testing.T) {
+	w := newServiceWorld(t, 1)
+	task := w.serviceTask("t1", "db", 0)
+	w.launch(1, task)
+	w.report(1, "t1", true)
+	endpoints := func() int {
+		found, _ := w.core.View().Services("db")
+		return len(found[0].Endpoints)
+	}
+	w.line("c1 closes")
+	require.Equal(t, 1, endpoints(), "a slave that restarts keeps its tasks")
+	w.line("idle 5m")
+	require.Equal(t, 0, endpoints())
+	w.comeBackWith(1, task, message.ServiceState{Up: true})
+	require.Equal(t, 1, endpoints())
+}
+
+func TestServices_BadInput(t *testing.T) {
+	w := newServiceWorld(t, 1)
+	foreign := w.serviceTask("t5", "ssh", 2222)
+	foreign.Discovery.Ports[0].Number = 22
+	const label = `service name "My_DB": "my_db" is not a valid DNS label (allowed: 1 to 63 letters, digits and inner hyphens)`
+	w.expect(w.launch(1, w.serviceTask("t1", "a", 10000), w.serviceTask("t2", "b", 10000), w.serviceTask("t3", "My_DB", 0), w.serviceTask("t4", "My_DB", 10001), foreign),
+		"service port 10000 of b is not served: it is taken by a", label, "discovery: "+label)
+	found, _ := w.core.View().Services("b")
+	require.Equal(t, []string{"service port 10000 of b is not served: it is taken by a"}, found[0].Problems)
+	w.expect(w.send(1, &message.FollowServices{Begin: true}), "c1 reset all a = b = ssh = 10000:a")
+	w.expect(w.send(1, &message.StatusUpdate{Framework: "f-1", Status: &offer.Status{TaskID: "t1", State: offer.Failed}, Latest: offer.Failed}),
+		"c1 a gone -t1", "c1 10000:b")
+}
+
+// In a large cluster a change goes only to the slaves that use the name, also if it has a service port.
+func TestServices_ChangeGoesToFollowersOnly(t *testing.T) {
+	w := newServiceWorld(t, maxFullCopies+1)
+	w.launch(1, w.serviceTask("t1", "db", 10000))
+	for n := range ConnID(maxFullCopies + 1) {
+		require.Equal(t, []string{fmt.Sprintf("c%d reset 10000:db", n+1)}, w.send(n+1, &message.FollowServices{Begin: true}))
+	}
+	w.expect(w.send(7, &message.FollowServices{Follow: []string{"db", "none"}}), "c7 db = none gone =")
+	w.send(8, &message.FollowServices{Follow: []string{"db"}})
+	w.expect(w.report(1, "t1", true), "c7 db +t1", "c8 db +t1")
+	w.send(7, &message.FollowServices{Unfollow: []string{"db"}})
+	w.step(Disconnected{8})
+	w.expect(w.report(1, "t1", false))
+}
+
+func TestSplitServices_KeepsEveryChange(t *testing.T) {
+	changes := make([]message.EndpointChange, 10_000)
+	for i := range changes {
+		changes[i].Endpoint.Task = offer.TaskID(fmt.Sprint(i))
+	}
+	parts := splitServices(message.Services{Reset: true, Updates: []message.ServiceUpdate{{Name: "db", Replace: true, Changes: changes}}})
+	require.Greater(t, len(parts), 2)
+	var joined []message.EndpointChange
+	for i, p := range parts {
+		require.Equal(t, []bool{i == 0, i == 0, i < len(parts)-1}, []bool{p.Reset, p.Updates[0].Replace, p.More})
+		joined = append(joined, p.Updates[0].Changes...)
+	}
+	require.Equal(t, changes, joined)
+}

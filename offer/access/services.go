@@ -1,0 +1,82 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// admitService checks the name and the service ports under which a task is published. The name
+// db.shop belongs to those who may write the app /shop/db, or run in the role shop/db. Marathon and
+// Chronos publish for others, whose definitions they have checked.
+func (t Terms) admitService(ctx context.Context, o Object, task *offer.Task) error {
+	name, ports := task.Service()
+	if name == "" || t.Allows(Review, Object{}) {
+		return nil
+	}
+	labels := strings.Split(name, ".")
+	slices.Reverse(labels)
+	path := strings.Join(labels, "/")
+	isApp := strings.HasPrefix(o.Name, "/")
+	switch {
+	case t.Allows(WriteApp, Object{Name: "/" + path}), t.Allows(Subscribe, Object{Role: path}):
+	case isApp && t.listsGroupOf(o.Name):
+	case isApp || t.table.assigns(path): // Marathon sees only the caller's rules
+		return t.Deny(ctx, RunAs, o, fmt.Sprintf("the service name %q belongs to those who may write the app /%[2]s or use the role %[2]s", name, path))
+	}
+	var allowed []string
+	if n, ok := t.table.terms.admission.find(&t.principal); ok {
+		allowed = t.table.policy.Admission[n].ServicePorts
+	}
+	if allowed == nil && isApp { // Marathon gives a port to one app only
+		return nil
+	}
+	for _, p := range ports {
+		if p.ServicePort != 0 && !slices.ContainsFunc(allowed, func(text string) bool {
+			first, last, _ := parsePortRange(text)
+			return first <= p.ServicePort && p.ServicePort <= last
+		}) {
+			return t.Deny(ctx, RunAs, o, fmt.Sprintf("the admission rules refuse the service port %d (allowed: service_ports %.200q)", p.ServicePort, allowed))
+		}
+	}
+	return nil
+}
+
+// listsGroupOf reports whether a rule gives the caller an app, or its top-level group, by its full
+// name and not by a prefix. The operator has then chosen a name with dots, such as /www.example.com.
+func (t Terms) listsGroupOf(app string) bool {
+	top, _, _ := strings.Cut(app[1:], "/")
+	return t.Allows(WriteApp, Object{Name: app}) && !t.Allows(WriteApp, Object{Name: "/" + top + "-"}) && strings.Contains(top, ".")
+}
+
+// assigns reports whether a rule lists apps or roles that cover a path. Names that no rule covers
+// are free, so frameworks keep the discovery info that they had.
+func (t *Table) assigns(path string) bool {
+	covers := func(text string) bool {
+		prefix, star := strings.CutSuffix(strings.ToLower(strings.TrimPrefix(text, "/")), "*")
+		if prefix == "" || prefix == "*" {
+			return false // everything, or the default role
+		}
+		return star && strings.HasPrefix(path, prefix) || strings.HasPrefix(path+"/", strings.TrimSuffix(prefix, "/")+"/")
+	}
+	for i := range t.policy.Rules {
+		if r := &t.policy.Rules[i]; slices.ContainsFunc(r.Apps, covers) || slices.ContainsFunc(r.Roles, covers) {
+			return true
+		}
+	}
+	return false
+}
+
+func parsePortRange(text string) (first, last uint16, ok bool) {
+	from, to, isRange := strings.Cut(text, "-")
+	if !isRange {
+		to = from
+	}
+	a, errFirst := strconv.ParseUint(from, 10, 16)
+	b, errLast := strconv.ParseUint(to, 10, 16)
+	return uint16(a), uint16(b), errFirst == nil && errLast == nil && a > 0 && a <= b
+}

@@ -1,0 +1,54 @@
+package access
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
+)
+
+func TestAdmit_ServiceNamesAndPorts(t *testing.T) {
+	policy := &Policy{Mode: Enforce, Rules: []Rule{
+		{Principals: []string{"alice"}, Grant: "tenant", Roles: []string{"shop"}, Apps: []string{"/shop", "/www.example.com"}},
+		{Principals: []string{"bob"}, Grant: "tenant", Roles: []string{"lab/ml"}, Apps: []string{"/bob*"}},
+		{Principals: []string{"marathon"}, Actions: []Action{Review}},
+	}, Admission: []Admission{{Principals: []string{"alice"}, ServicePorts: []string{"443", "10080-10089"}}}}
+	table, err := Compile(policy)
+	require.NoError(t, err)
+	for _, c := range []struct {
+		caller, app, name string
+		port              uint16
+		denied            string
+	}{
+		{caller: "alice", name: "db.shop"},
+		{caller: "bob", name: "train.ml.lab"},
+		{caller: "bob", name: "kafka"}, // nobody's
+		{caller: "bob", name: "not a name.shop"},
+		{caller: "bob", name: "db.shop", denied: `service name "db.shop"`},
+		{caller: "bob", name: "DB.Shop.meros.", denied: `service name "db.shop"`},
+		{caller: "alice", name: "train.ml.lab", denied: "role lab/ml/train"},
+		{caller: "bob", app: "/bob/web", name: "web.bob", port: 10000},
+		{caller: "bob", app: "/bob.shop", name: "bob.shop", denied: "app /shop/bob"},
+		{caller: "alice", app: "/www.example.com", name: "www.example.com"},
+		{caller: "alice", name: "db.shop", port: 10085},
+		{caller: "alice", app: "/shop/db", name: "db.shop", port: 10090, denied: "service port 10090"},
+		{caller: "bob", name: "web.bob", port: 10085, denied: "service port 10085"},
+		{caller: "marathon", name: "db.shop", port: 10085},
+	} {
+		task := &offer.Task{Discovery: &offer.Discovery{Name: c.name, Ports: []offer.DiscoveryPort{{Number: 31000, ServicePort: c.port}}}}
+		terms := Terms{table, Principal{Name: c.caller}}
+		if c.app != "" { // Marathon gets only the caller's part of the policy
+			terms.table, err = Compile(table.For(terms.principal))
+			require.NoError(t, err)
+		}
+		if err := terms.Admit(t.Context(), Object{Name: c.app}, task, nil); c.denied == "" {
+			require.NoError(t, err, "%+v", c)
+		} else {
+			require.ErrorContains(t, err, c.denied, "%+v", c)
+		}
+	}
+	policy.Admission[0].ServicePorts = []string{"9-8"}
+	_, err = Compile(policy)
+	require.ErrorContains(t, err, "service_ports")
+}
