@@ -30,6 +30,7 @@ type devFlags struct {
 	workDir     string
 	resources   string
 	isolation   isolationFlags
+	discovery   discoveryFlags
 	images      imageFlags
 	gpus        gpuFlags
 }
@@ -59,6 +60,7 @@ and sleep.`,
 	flags.StringVar(&f.workDir, "work-dir", "", "`directory` to keep everything in; a temporary one by default, removed at the end")
 	flags.StringVar(&f.resources, "resources", "", "`resources` to offer, as in cpus:4;mem:8192, or file://PATH; those omitted are detected by default")
 	f.isolation.add(cmd)
+	f.discovery.add(cmd, "auto", "127.0.0.1:0")
 	f.images.add(cmd)
 	f.gpus.add(cmd)
 	f.audit.add(cmd)
@@ -103,6 +105,10 @@ func (f *devFlags) config() (cfg embedded.Config, err error) {
 	if err := f.isolation.config(s); err != nil {
 		return cfg, err
 	}
+	if s.Discovery, err = f.discovery.config(); err != nil {
+		return cfg, err
+	}
+	s.Discovery.LoopbackOnly = true
 	if s.Image, err = f.images.config(); err != nil {
 		return cfg, err
 	}
@@ -159,7 +165,7 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 	})
 	select {
 	case <-n.Ready():
-		f.greet(cmd.OutOrStdout(), n.Addr(), cfg.Dir, services)
+		f.greet(cmd.OutOrStdout(), n.Addr(), n.Slave().DNS(), cfg.Dir, services)
 		if f.demo {
 			err = runDemo(ctx, n, cfg)
 		} else {
@@ -173,12 +179,17 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 }
 
 // greet prints where everything is and what to try next, in one write.
-func (f *devFlags) greet(w io.Writer, address, dir string, services devServices) {
+func (f *devFlags) greet(w io.Writer, address, dns, dir string, services devServices) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "ready: master on %s, slave on %s, data in %s\n\n", address, f.slaveListen, dir)
 	fmt.Fprintf(&b, "  console   http://%s/ui/\n", address)
 	for _, s := range services {
 		fmt.Fprintf(&b, "  %-9s %s\n", s.name, s.status)
+	}
+	if dns != "" {
+		fmt.Fprintf(&b, "  names     tasks reach each other as NAME.meros; DNS on %s\n", dns)
+	} else {
+		b.WriteString("  names     off; --discovery needs Linux, root and nftables\n")
 	}
 	fmt.Fprintf(&b, "\ntry:   meros run --master %s --cpus 0.1 --mem 32 -- echo hello\n", address)
 	fmt.Fprintf(&b, "       meros tasks --master %s\n", address)

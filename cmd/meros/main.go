@@ -130,7 +130,7 @@ Start with:
 		return usagef("%v; see %s --help", err, cmd.CommandPath())
 	})
 	root.AddCommand(newDev(), newMaster(), newSlave(), newRun(), newChronos(), newMarathon(), newExec(), newAttach(), newTasks(), newExplain(), newMembers(), newSnapshot(), newRecoverQuorum(), newReplay(), newVersion(),
-		newVerify(), newQueue(), newContext(), newLogs(), newKill(), newStatus(), newFrameworks(), newSlaves(), newRoles(), newEvents())
+		newVerify(), newQueue(), newServices(), newContext(), newLogs(), newKill(), newStatus(), newFrameworks(), newSlaves(), newRoles(), newEvents())
 	root.AddCommand(newOperations()...)
 	root.AddCommand(slices.Concat(newAccessCommands(), newPKICommands(), newUICommands(), newAppsCommands())...)
 	for _, cmd := range root.Commands() {

@@ -29,6 +29,7 @@ func TestMain(m *testing.M) {
 	flag.StringVar(&binary, "binary", "", "test this build of meros, not the one in the checkout")
 	flag.Parse()
 	testenv.SetParallel(6)
+	os.Setenv("MEROS_DISCOVERY", "off") // as root, meros dev would add rules to this machine's own network
 	if binary != "" {
 		os.Exit(m.Run())
 	}

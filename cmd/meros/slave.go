@@ -45,6 +45,7 @@ type slaveFlags struct {
 	grants         []string
 	calls          []string
 	isolation      isolationFlags
+	discovery      discoveryFlags
 	ready          int
 	images         imageFlags
 	gpus           gpuFlags
@@ -98,6 +99,7 @@ set it to zero, as in disk:0 or ports:[].`,
 	flags.StringVar(&f.isolation.cgroupRoot, "cgroup-root", "meros", "parent `cgroup` of all tasks, relative to the cgroup mount point")
 	flags.IntVar(&f.isolation.processes, "task-processes", 4096, "maximum processes and threads per task, 0 for no limit; needs the cgroup isolator")
 	f.isolation.add(cmd)
+	f.discovery.add(cmd, "off", slave.DefaultDNS)
 	flags.IntVar(&f.ready, "ready-supervisors", 2, "idle supervisor processes kept so that tasks start faster, a few MB each; 0 for none")
 	f.images.add(cmd)
 	f.gpus.add(cmd)
@@ -230,6 +232,9 @@ func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 		return cfg, err
 	}
 	if err := f.isolation.config(&cfg); err != nil {
+		return cfg, err
+	}
+	if cfg.Discovery, err = f.discovery.config(); err != nil {
 		return cfg, err
 	}
 	if cfg.Fetch, err = f.fetch(); err != nil {
