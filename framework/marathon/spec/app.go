@@ -90,7 +90,8 @@ type Volume struct {
 	// Persistent is set for a folder that outlives its instance, which comes back to where it is.
 	Persistent *Persistent `json:"persistent,omitempty"`
 
-	shared string // of a pod's volume without a host: its name
+	shared   string // of a pod's volume without a host: its name
+	borrowed string // of a pod's persistent volume that another mount holds: its ID after the instance's
 }
 
 // Persistent is what is said about a persistent volume.

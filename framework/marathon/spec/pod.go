@@ -332,8 +332,9 @@ func (p *Pod) app() *App {
 		a.Constraints = append(a.Constraints, one)
 	}
 	p.parts = nil
+	held := p.heldMounts()
 	for i := range p.Containers {
-		p.parts = append(p.parts, p.part(&p.Containers[i]))
+		p.parts = append(p.parts, p.part(&p.Containers[i], held))
 	}
 	return a
 }
@@ -357,7 +358,7 @@ var podPaths = strings.NewReplacer("/portDefinitions", "/endpoints", "/container
 	"/containerPath", "/mountPath", "/container/docker/image", "/image/id", "/healthChecks/0", "/healthCheck", "/fetch", "/artifacts", "/env/", "/environment/")
 
 // part is a container as an app of its own.
-func (p *Pod) part(k *PodContainer) *App {
+func (p *Pod) part(k *PodContainer, held []Mount) *App {
 	a := NewApp(p.ID)
 	a.User, a.PortDefinitions, a.RequirePorts, a.Secrets = p.User, []Port{}, true, p.Secrets
 	if k.User != "" {
@@ -378,7 +379,7 @@ func (p *Pod) part(k *PodContainer) *App {
 	}
 	a.CPUs, a.Mem, a.Disk, a.GPUs = k.Resources.CPUs, k.Resources.Mem, k.Resources.Disk, k.Resources.GPUs
 	a.Fetch = k.Artifacts
-	c := &Container{Type: "MESOS", Volumes: []Volume{}}
+	c := &Container{Type: "MESOS", Volumes: p.volumesOf(k, held)}
 	for _, e := range k.Endpoints {
 		protocol := e.transport()
 		if p.bridged() {
@@ -390,9 +391,6 @@ func (p *Pod) part(k *PodContainer) *App {
 	}
 	if k.Image != nil {
 		c.Docker = &Docker{Image: k.Image.ID, ForcePullImage: k.Image.ForcePull}
-	}
-	for _, m := range k.VolumeMounts {
-		c.Volumes = append(c.Volumes, p.mount(m))
 	}
 	a.Container = c
 	if a.Resident() { // the pod's own settings count; these only let the container be validated

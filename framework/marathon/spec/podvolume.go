@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -20,7 +21,8 @@ func (p *Pod) persistent(m Mount) bool {
 	return v != nil && v.Persistent != nil
 }
 
-// VolumeOwner returns the index of the container that mounts the persistent volumes; -1 if none does.
+// VolumeOwner returns the index of the container that holds the persistent volumes: the first that
+// mounts one. It is -1 if none does.
 func (p *Pod) VolumeOwner() int {
 	for i := range p.Containers {
 		if slices.ContainsFunc(p.Containers[i].VolumeMounts, p.persistent) {
@@ -28,6 +30,56 @@ func (p *Pod) VolumeOwner() int {
 		}
 	}
 	return -1
+}
+
+// heldMounts returns one mount for each persistent volume in use, as the owner holds them. Their
+// order numbers the volumes on the slave. A volume that the owner does not write to is held at a
+// path in its sandbox.
+func (p *Pod) heldMounts() (held []Mount) {
+	owner := p.VolumeOwner()
+	if owner < 0 {
+		return nil
+	}
+	hold := func(m Mount) {
+		if p.persistent(m) && !slices.ContainsFunc(held, func(h Mount) bool { return h.Name == m.Name }) {
+			held = append(held, m)
+		}
+	}
+	for _, m := range p.Containers[owner].VolumeMounts {
+		if !m.ReadOnly {
+			hold(m)
+		}
+	}
+	for i := range p.Containers {
+		for _, m := range p.Containers[i].VolumeMounts {
+			hold(Mount{Name: m.Name, MountPath: ".volume-" + m.Name})
+		}
+	}
+	return held
+}
+
+// volumesOf returns the volumes that a container would have as an app. Each mount of a persistent
+// volume either holds it or borrows it from the one that does.
+func (p *Pod) volumesOf(k *PodContainer, held []Mount) []Volume {
+	out := []Volume{}
+	var owner *PodContainer
+	if len(held) > 0 {
+		owner = &p.Containers[p.VolumeOwner()]
+	}
+	for _, m := range k.VolumeMounts {
+		v := p.mount(m)
+		n := slices.IndexFunc(held, func(h Mount) bool { return h.Name == m.Name })
+		if n >= 0 && (k != owner || m != held[n]) {
+			v.Persistent, v.borrowed = nil, core.VolumeID(offer.TaskID(owner.Name), n)
+		}
+		out = append(out, v)
+	}
+	for _, m := range held {
+		if k == owner && !slices.Contains(k.VolumeMounts, m) {
+			out = append(out, p.mount(m))
+		}
+	}
+	return out
 }
 
 // mount converts a container's mount to the volume that an app would have.
@@ -50,16 +102,10 @@ func (c *checker) podVolumes(p *Pod) {
 		c.add("/volumes", "has %d, must have at most %d", len(p.Volumes), maxList)
 		return
 	}
-	owner, mounted := p.VolumeOwner(), map[string]bool{}
 	for i := range p.Containers {
 		for j, m := range p.Containers[i].VolumeMounts {
 			path := fmt.Sprintf("/containers/%d/volumeMounts/%d/name", i, j)
 			c.need(p.volume(m.Name) != nil, path, "is %s, must be the name of one of volumes", clip(m.Name))
-			if p.persistent(m) {
-				c.need(i == owner && !mounted[m.Name], path, "is %s, but persistent volumes must be mounted once, and all by one container (%s)",
-					clip(m.Name), clip(p.Containers[owner].Name))
-				mounted[m.Name] = true
-			}
 		}
 	}
 	for i := range p.Volumes {

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -40,8 +41,12 @@ func (f *Fetch) task() offer.URI {
 
 // task is the volume of a task, for whose instance all have the same folder that share one.
 func (v *Volume) task(id string, secret []byte) offer.Volume {
+	instance := id[:max(0, strings.LastIndexByte(id, '.'))]
+	if v.borrowed != "" {
+		return offer.Volume{ContainerPath: v.ContainerPath, ReadOnly: v.Mode == "RO", Persistent: cmp.Or(instance, "pod") + "." + v.borrowed}
+	}
 	if v.shared != "" {
-		sum := sha256.Sum256([]byte(id[:max(0, strings.LastIndexByte(id, '.'))] + "/" + v.shared))
+		sum := sha256.Sum256([]byte(instance + "/" + v.shared))
 		return offer.Volume{ContainerPath: v.ContainerPath, ReadOnly: v.Mode == "RO", Shared: hex.EncodeToString(sum[:16])}
 	}
 	if v.Secret != "" {
