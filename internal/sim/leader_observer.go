@@ -102,7 +102,7 @@ func (x *oversight) asked(l *link, m message.Message) {
 	case *message.Reconcile:
 		x.mustAnswer(l, id, m.Tasks)
 	case *message.KillTask:
-		x.mustKill(l, id, m.Task)
+		x.mustKill(l, id, m.Task, m.Policy)
 	}
 }
 
@@ -332,17 +332,20 @@ func (x *oversight) mustAnswer(l *link, id offer.FrameworkID, refs []message.Tas
 }
 
 // mustKill expects that a kill gets to the slave on which the task runs (T7).
-func (x *oversight) mustKill(l *link, id offer.FrameworkID, task offer.TaskID) {
+func (x *oversight) mustKill(l *link, id offer.FrameworkID, task offer.TaskID, policy *offer.KillPolicy) {
 	h := &x.r.m.w.history
 	rec := h.find(id, task)
 	if id == "" || x.current[id] != l || rec == nil || !rec.running || rec.slave == nil || !x.at(rec.slave) {
 		return
 	}
 	s := rec.slave
-	to := s.conn
-	x.later(answerTime, func() {
+	to, within := s.conn, answerTime
+	if policy != nil && policy.WithinBudget { // it may wait for its budget, by a clock that may drift
+		within = offer.DefaultDrainDeadline * 4 / 3
+	}
+	x.later(within, func() {
 		if rec.running && s.conn == to && x.at(s) && x.hears(l, id) && x.kills[rec.key] != to {
-			h.w.violate("T7", "%s was asked %v ago to kill %s, and has not told %s", x.r.m.id, answerTime, rec.key, s.id)
+			h.w.violate("T7", "%s was asked %v ago to kill %s, and has not told %s", x.r.m.id, within, rec.key, s.id)
 		}
 	})
 }
