@@ -76,7 +76,7 @@ func (m *Master) newHandler() http.Handler {
 			members, err := m.Members(ctx)
 			out := make([]masterhttp.Member, len(members))
 			for i, p := range members {
-				out[i] = masterhttp.Member{ID: p.ID, Address: p.Address, Voter: p.Voter, Leader: p.Leader}
+				out[i] = masterhttp.Member{ID: p.ID, Address: p.Address, Voter: p.Voter, Leader: p.Leader, Unresponsive: p.Unresponsive}
 			}
 			return out, err
 		},
