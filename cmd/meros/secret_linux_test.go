@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,7 +20,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
@@ -100,20 +99,21 @@ func TestSecrets_NoFileOrAnswerHoldsAValue(t *testing.T) {
 	run()
 	const stay = `echo $MEROS_RUN > supervisor && exec sleep 600`
 	definitions := map[string]string{
-		"/service/marathon/v2/apps": fmt.Sprintf(`{"id": "/team-a/web", "user": "nobody", "cpus": 0.1, "cmd": %q,
+		ports[1] + "/v2/apps": fmt.Sprintf(`{"id": "/team-a/web", "user": "nobody", "cpus": 0.1, "cmd": %q,
 			"secrets": {"a": {"source": "store:team-a/db"}, "b": {"source": "team-a/inline"}}, "env": {"A": {"secret": "a"}, "B": {"secret": "b"}},
 			"container": {"type": "MESOS", "volumes": [{"containerPath": "a", "secret": "a"}, {"containerPath": "b", "secret": "b"}]}}`,
 			is(storedValue, "$A")+is(inlineValue, "$B")+is(storedValue, "$(cat a)")+is(inlineValue, "$(cat b)")+stay),
-		"/service/chronos/v1/scheduler/iso8601": fmt.Sprintf(`{"name": "team-a-job", "runAsUser": "nobody", "command": %q, "secrets": [{"name": "team-a/db", "variable": "A"}]}`,
+		ports[2] + "/v1/scheduler/iso8601": fmt.Sprintf(`{"name": "team-a-job", "runAsUser": "nobody", "command": %q, "secrets": [{"name": "team-a/db", "variable": "A"}]}`,
 			is(storedValue, "$A")+stay),
 	}
-	for path, definition := range definitions {
-		var err error
-		defer func() { assert.NoError(t, err, path) }()
-		testenv.Eventually(t, path+" takes the definition", func() bool {
-			err = tenant.client(first).Do(t.Context(), http.MethodPost, path, json.RawMessage(definition), nil)
-			return err == nil
+	for url, definition := range definitions {
+		var status int
+		var answer []byte
+		testenv.Eventually(t, url+" is served", func() bool {
+			status, answer = tenant.request(http.MethodPost, url, definition)
+			return status != 0 && status != http.StatusServiceUnavailable
 		})
+		require.Less(t, status, 300, "%s: %s", url, answer)
 	}
 	var supervisors []string
 	testenv.Eventually(t, "the app and the job have checked their secrets", func() bool {
@@ -127,15 +127,13 @@ func TestSecrets_NoFileOrAnswerHoldsAValue(t *testing.T) {
 	})
 
 	for address, paths := range map[string]string{
-		first: "/state /tasks /frameworks /events /secrets /metrics /queue /ui/tasks /service/marathon/v2/apps?embed=apps.tasks /service/marathon/v2/queue /service/chronos/v1/scheduler/jobs",
-		slave: "/state /containers /metrics"} {
+		first:    "/state /tasks /frameworks /events /secrets /metrics /queue /ui/tasks",
+		ports[1]: "/v2/apps?embed=apps.tasks /v2/queue",
+		ports[2]: "/v1/scheduler/jobs",
+		slave:    "/state /containers /metrics"} {
 		for _, path := range strings.Fields(paths) {
-			var answer []byte
-			resp, err := (&http.Client{Transport: &http.Transport{TLSClientConfig: admin.credentials().TLS(), DisableKeepAlives: true}}).Get("https://" + address + path)
-			require.NoError(t, err)
-			answer, err = io.ReadAll(resp.Body)
-			require.NoError(t, errors.Join(err, resp.Body.Close()))
-			require.Equal(t, http.StatusOK, resp.StatusCode, path)
+			status, answer := admin.request(http.MethodGet, address+path, "")
+			require.Equal(t, http.StatusOK, status, path)
 			assertNoSecret(t, path, answer)
 		}
 	}
@@ -184,21 +182,30 @@ func TestSecrets_NoFileOrAnswerHoldsAValue(t *testing.T) {
 	_, err = late.try("acl", "whoami")
 	assert.Error(t, err)
 	admin.must("ca", "revoke", "--unlisted", "0123456789abcdef")
+
+	for _, name := range []string{"marathon", "chronos"} {
+		admin.must("teardown", name, "--yes")
+	}
+	testenv.Eventually(t, "the app and the job have ended", func() bool {
+		return !slices.ContainsFunc(supervisors, func(dir string) bool { _, err := os.Stat(dir); return err == nil })
+	})
 }
 
-// credentials opens what meros login has saved.
-func (u cliUser) credentials() *pki.Credentials {
+// request calls a server with the credentials that meros login has saved. The status is zero if there is no answer.
+func (u cliUser) request(method, url, body string) (status int, answer []byte) {
 	_, config, _ := strings.Cut(u.env[0], "=")
 	dirs, _ := filepath.Glob(filepath.Join(filepath.Dir(config), "credentials", "*"))
 	require.Len(u.t, dirs, 1)
 	c, err := pki.Open(u.t.Context(), pki.Config{Dir: dirs[0]})
 	require.NoError(u.t, err)
-	return c
-}
-
-func (u cliUser) client(master string) *client.Client {
-	c, err := client.New(client.Config{Masters: []string{master}, TLS: u.credentials().TLS()})
+	r, err := http.NewRequestWithContext(u.t.Context(), method, "https://"+url, strings.NewReader(body))
 	require.NoError(u.t, err)
-	u.t.Cleanup(func() { c.Close() })
-	return c
+	r.Header.Set("Content-Type", "application/json")
+	resp, err := (&http.Transport{TLSClientConfig: c.TLS(), DisableKeepAlives: true}).RoundTrip(r)
+	if err != nil {
+		return 0, nil
+	}
+	answer, err = io.ReadAll(resp.Body)
+	require.NoError(u.t, errors.Join(err, resp.Body.Close()))
+	return resp.StatusCode, answer
 }

@@ -1,0 +1,77 @@
+package master
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"os"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/transport/memtransport"
+	"github.com/meros-project/meros/offer"
+)
+
+var writeSecretsFixture = flag.Bool("write-secrets-fixture", false, "write testdata/secrets-v1.json; a released fixture must never change")
+
+// The fixture has one secret under the registry's key and one under a configured key.
+func TestSecrets_Fixture(t *testing.T) {
+	const file = "testdata/secrets-v1.json"
+	old, current := offer.Secret(bytes.Repeat([]byte("o"), 32)), offer.Secret(bytes.Repeat([]byte("n"), 32))
+	with := func(items []registry.ItemChange, keys []offer.Secret, do func(*testing.T, *Master)) {
+		synctest.Test(t, func(t *testing.T) {
+			m, err := New(Config{Election: election.Standalone(), Listen: "m1:5050", Network: memtransport.New(), Insecure: true, SecretKeys: keys})
+			require.NoError(t, err)
+			ctx, cancel := context.WithCancel(t.Context())
+			done := make(chan error)
+			go func() { done <- m.Run(ctx) }()
+			defer func() {
+				cancel()
+				require.NoError(t, <-done)
+			}()
+			<-m.Ready()
+			synctest.Wait()
+			require.NoError(t, m.changeItems(ctx, items...))
+			do(t, m)
+		})
+	}
+	var items []registry.ItemChange
+	if *writeSecretsFixture {
+		for name, keys := range map[string][]offer.Secret{"plain": nil, "team/keyed": {old}} {
+			with(nil, keys, func(t *testing.T, m *Master) {
+				_, err := m.SetSecret(t.Context(), name, offer.Secret("value of "+name))
+				require.NoError(t, err)
+				for _, kind := range []string{secretKind, secretKeyKind} {
+					for it := range m.items().OfKind(kind) {
+						items = append(items, registry.ItemChange{Kind: it.Kind, Key: it.Key, Value: it.Value})
+					}
+				}
+			})
+		}
+		text, _ := json.MarshalIndent(items, "", " ")
+		require.NoError(t, os.WriteFile(file, append(text, '\n'), 0o644))
+	}
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(text, &items))
+
+	with(items, []offer.Secret{current, old}, func(t *testing.T, m *Master) {
+		for _, name := range []string{"plain", "team/keyed"} {
+			value, err := m.openSecret(name)
+			require.NoError(t, err)
+			assert.Equal(t, "value of "+name, string(value))
+		}
+	})
+	with(items, []offer.Secret{current}, func(t *testing.T, m *Master) {
+		_, err := m.openSecret("team/keyed")
+		assert.ErrorContains(t, err, `secret "team/keyed": the leading master does not have the key`)
+		list := m.Secrets()
+		assert.Equal(t, []bool{false, true}, []bool{list[0].Unreadable, list[1].Unreadable})
+	})
+}
