@@ -91,6 +91,7 @@ func (c *checker) run(a *App) {
 	c.need(a.Executor == "" || a.Executor == "//cmd", "/executor", "is %s, must be empty or //cmd", clip(a.Executor))
 	c.need(len(a.User) <= offer.MaxID && !strings.ContainsFunc(a.User, control), "/user", "is %s, must be the name of a user", clip(a.User))
 	c.environment("/env", a.Env, a.Secrets)
+	c.secrets("/secrets", a.Secrets)
 	c.need(len(a.Labels) <= maxList*10, "/labels", "has %d, must have at most %d", len(a.Labels), maxList*10)
 	for i := range a.Fetch {
 		f := &a.Fetch[i]
