@@ -37,5 +37,6 @@ runcmd:
   - chmod 755 /usr/local/bin/meros
   - address=$(hostname -I | cut -d ' ' -f 1):5051
   - echo "MEROS_LISTEN=$address" > /etc/meros/slave.env
+  - echo "MEROS_DISCOVERY=auto" >> /etc/meros/slave.env
   - systemctl daemon-reload
   - systemctl enable --now meros-slave
