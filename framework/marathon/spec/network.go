@@ -14,6 +14,9 @@ import (
 const (
 	Host    = "host"
 	Bridged = "container/bridge"
+	// ownAddress asks for an address for each instance on a named network. It is Bridged, except that
+	// every instance has a network of its own.
+	ownAddress = "container"
 )
 
 // A Network says how an app's ports are written down.
@@ -39,10 +42,13 @@ type Mapping struct {
 	Labels        map[string]string `json:"labels,omitempty"`
 }
 
-func (a *App) bridged() bool { return a.Networks[0].Mode == Bridged && a.Container != nil }
+func (a *App) bridged() bool { return a.Networks[0].Mode != Host && a.Container != nil }
 
 // apart reports whether instances need networks of their own: one that listens on a port that is not its host's. Others have their host's network.
 func (a *App) apart() bool {
+	if a.Networks[0].Mode == ownAddress {
+		return true
+	}
 	return a.bridged() && slices.ContainsFunc(a.Container.PortMappings, func(m Mapping) bool { return m.ContainerPort != 0 && m.ContainerPort != m.HostPort })
 }
 
@@ -114,15 +120,19 @@ func (a *App) fixed(i int) int {
 	return 0
 }
 
-const hostOnly = "must be host or container/bridge: other network modes are not supported"
+const onBridge = "runs on each slave's bridge instead: others reach its declared ports by the app's name, and not its own address"
 
 func (o *object) networks(to *[]Network) (given bool) {
 	var out []Network
 	if o.objects("networks", func(o *object) {
-		n := Network{Mode: "container"}
+		n := Network{Mode: ownAddress}
 		o.lower("mode", &n.Mode)
-		if n.Mode != Host && n.Mode != Bridged {
-			o.add(o.path+"/mode", "is %s, %s", clip(n.Mode), hostOnly)
+		switch n.Mode {
+		case Host, Bridged:
+		case ownAddress:
+			o.reader.warn(o.path, onBridge)
+		default:
+			o.add(o.path+"/mode", "is %s, must be host, container/bridge or container", clip(n.Mode))
 		}
 		o.ignore("name", "labels")
 		out = append(out, n)
@@ -132,30 +142,56 @@ func (o *object) networks(to *[]Network) (given bool) {
 		}
 		*to, given = out, true
 	}
-	if _, there := o.take("ipAddress"); there {
-		o.add(o.path+"/ipAddress", "is set, must not be: IP-per-container is not supported")
-	}
 	return given
+}
+
+// ipAddress reads the old way to ask for an address for each instance, and returns its ports.
+func (o *object) ipAddress() (ports []Mapping, given bool) {
+	given = o.child("ipAddress", func(o *object) {
+		o.reader.warn(o.path, onBridge)
+		o.ignore("groups", "labels", "networkName")
+		o.child("discovery", func(o *object) {
+			o.objects("ports", func(o *object) {
+				m := Mapping{Protocol: "tcp"}
+				o.integer("number", &m.ContainerPort)
+				o.protocol(&m.Protocol)
+				o.text("name", &m.Name)
+				o.labels("labels", &m.Labels)
+				ports = append(ports, m)
+			})
+		})
+	})
+	return ports, given
 }
 
 // wiring reads where an app's ports stand: its networks, its container, and its portDefinitions.
 func (o *object) wiring(a *App) {
 	was := a.bridged()
 	chosen := o.networks(&a.Networks)
+	declared, addressed := o.ipAddress()
+	if addressed && chosen && a.Networks[0].Mode != ownAddress {
+		o.add(o.path+"/ipAddress", "is set, must be absent with other networks")
+	}
 	docker := ""
 	if !o.child("container", func(o *object) { a.Container, docker = o.container() }) && was && a.Networks[0].Mode == Host {
 		c := *a.Container
 		a.Container, c.PortMappings = &c, nil
 	}
-	if mode := map[string]string{"HOST": Host, "BRIDGE": Bridged}[strings.ToUpper(docker)]; docker != "" {
+	if mode := map[string]string{"HOST": Host, "BRIDGE": Bridged, "USER": ownAddress}[strings.ToUpper(docker)]; docker != "" {
 		switch {
 		case mode == "":
-			o.add(o.path+"/container/docker/network", "is %s, must be HOST or BRIDGE", clip(docker))
+			o.add(o.path+"/container/docker/network", "is %s, must be HOST, BRIDGE or USER", clip(docker))
 		case chosen && a.Networks[0].Mode != mode:
 			o.add(o.path+"/container/docker/network", "is %s, must be absent with other networks", clip(docker))
 		default:
 			a.Networks = []Network{{mode}}
 		}
+		if mode == ownAddress && !chosen && !addressed {
+			o.reader.warn(o.path+"/container/docker/network", onBridge)
+		}
+	}
+	if addressed {
+		a.Networks = []Network{{ownAddress}}
 	}
 	if a.Networks[0].Mode == Host {
 		if a.Container != nil && len(a.Container.PortMappings) > 0 {
@@ -172,9 +208,12 @@ func (o *object) wiring(a *App) {
 	if a.Container == nil {
 		a.Container = &Container{Type: "MESOS", Volumes: []Volume{}}
 	}
-	if a.Container.PortMappings == nil {
+	if a.Container.PortMappings == nil || len(a.Container.PortMappings) == 0 && len(declared) > 0 {
 		c := *a.Container
 		c.PortMappings = []Mapping{{Protocol: "tcp", Name: "default"}}
+		if a.Networks[0].Mode == ownAddress {
+			c.PortMappings = append([]Mapping{}, declared...)
+		}
 		a.Container = &c
 	}
 	a.RequirePorts, a.PortDefinitions = false, nil
@@ -225,10 +264,7 @@ func (o *object) mappings(to *[]Mapping) {
 		o.protocol(&m.Protocol)
 		o.text("name", &m.Name)
 		o.labels("labels", &m.Labels)
-		var names []string
-		if o.texts("networkNames", &names) && len(names) > 0 {
-			o.add(o.path+"/networkNames", "has %d, must have none: named networks are not supported", len(names))
-		}
+		o.texts("networkNames", new([]string)) // there is one network
 		out = append(out, m)
 	}) {
 		*to = out
@@ -250,6 +286,11 @@ func (c *checker) served(a *App) {
 				c.need(m.HostPort == 0 || !taken[port], path+"/hostPort", "is %d, must not repeat for %s", m.HostPort, clip(protocol))
 				taken[port] = true
 			}
+		}
+	}
+	for i := range a.HealthChecks {
+		if h := &a.HealthChecks[i]; a.Networks[0].Mode == ownAddress && !h.BySlave() && h.Port != nil {
+			c.need(false, fmt.Sprintf("/healthChecks/%d/port", i), "is %d, which Marathon cannot reach on a slave's bridge; use portIndex, or the protocol MESOS_%s", *h.Port, h.Protocol)
 		}
 	}
 	c.need(len(ports) <= MaxPorts, list, "has %d, must have at most %d", len(ports), MaxPorts)

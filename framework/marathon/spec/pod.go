@@ -182,7 +182,9 @@ func (o *object) pod(p *Pod) {
 	o.labels("labels", &p.Labels)
 	o.text("user", &p.User)
 	o.text("role", &p.Role)
-	o.networks(&p.Networks)
+	if o.networks(&p.Networks) && p.Networks[0].Mode == ownAddress {
+		p.Networks[0].Mode = Bridged
+	}
 	o.environment("environment", &p.Environment)
 	read(o, "secrets", &p.Secrets, "an object such as {\"password\":{\"source\":\"/db/password\"}}")
 	o.objects("containers", func(o *object) { p.Containers = append(p.Containers, o.podContainer(p.bridged())) })

@@ -1,0 +1,37 @@
+package spec
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
+)
+
+func TestApp_NamedNetworkRunsOnTheBridge(t *testing.T) {
+	for path, fields := range map[string]string{
+		"/networks/0":               `"networks":[{"mode":"container","name":"dcos"}],"container":{"type":"MESOS","portMappings":[{"containerPort":80,"networkNames":["dcos"]}]}`,
+		"/container/docker/network": `"container":{"docker":{"image":"x","network":"USER","portMappings":[{"containerPort":80}]}}`,
+		"/ipAddress":                `"ipAddress":{"networkName":"dcos","groups":[],"discovery":{"ports":[{"number":80,"name":"http","protocol":"tcp"}]}}`,
+	} {
+		var r Reader
+		change, err := r.App(NewApp(""), "/", []byte(`{"id":"/web","cmd":"serve",`+fields+`}`))
+		require.Nil(t, err, path)
+		require.Equal(t, []string{path + ": " + onBridge}, r.Warnings)
+		stored, _ := json.Marshal(change.App)
+		for _, a := range []*App{change.App, readApp(t, string(stored))} {
+			task := a.Task("web.1", nil).Task
+			a.Complete(&task, "host", []int{31000}, nil, "")
+			require.Equal(t, offer.NetworkBridge, task.Network, path)
+			require.Equal(t, []offer.PortMapping{{Host: 31000, Container: 80}}, task.Ports, path)
+			_, ports := task.Service()
+			require.EqualValues(t, 80, ports[0].VirtualPort, path)
+		}
+	}
+	worker := readApp(t, `{"id":"/worker","cmd":"work","ipAddress":{}}`)
+	require.Equal(t, offer.NetworkBridge, worker.Task("worker.1", nil).Task.Network, "also without ports")
+
+	_, err := new(Reader).App(NewApp(""), "/", []byte(`{"id":"/web","cmd":"serve","ipAddress":{},"healthChecks":[{"protocol":"HTTP","port":80}]}`))
+	require.ErrorContains(t, err, "MESOS_HTTP")
+}
