@@ -46,7 +46,7 @@ func (f *isolationFlags) add(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.hostPaths, "host-volumes", nil, "host `directory` that tasks may mount, with its subdirectories; repeatable; none by default; needs the\nnamespace isolator")
 	flags.BoolVar(&f.sharedTmp, "shared-tmp", false, "give tasks without an image the host's /tmp and /var/tmp; by default each task has its own in its sandbox,\n"+
 		"except the one that contains the work directory")
-	flags.BoolVar(&f.noUserNamespaces, "no-user-namespaces", false, "run an image's user with its own ID on the host and without capabilities")
+	flags.BoolVar(&f.noUserNamespaces, "no-user-namespaces", false, "run an image as the task's user, whichever it names itself, and without capabilities")
 	flags.IntVar(&f.idBase, "user-namespace-base", namespace.DefaultIDBase, "first of the 1048576 host `ID`s that stand for users in containers")
 	flags.StringVar(&f.bridge, "bridge", "", "unused IPv4 `SUBNET` for containers on the bridge network, as in 172.30.0.0/16; none by default; needs the\nbridge and namespace isolators, and nftables")
 	flags.BoolVar(&f.diskEnforce, "disk-enforce", true, "kill tasks whose sandbox or volume exceeds its disk; false only logs it; needs the disk isolator")

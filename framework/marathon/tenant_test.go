@@ -11,7 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -24,15 +26,18 @@ const tenantsPolicy = `{"rules": [
 "admission": [{"principals": ["a"], "host_paths": ["/srv/a"], "images": ["r.example/a", ":none"], "networks": ["host"], "limit_ratio": 2}],
 "caps": [{"principals": ["b"], "apps": 3, "instances": 5}, {"principals": ["c"], "store_mib": 1}]}`
 
+func checkerFor(t *testing.T, name string) *access.Checker {
+	policy, err := access.ParsePolicy([]byte(tenantsPolicy))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	return &access.Checker{Authorizer: table,
+		Authenticator: access.AuthenticatorFunc(func(*http.Request) (access.Principal, error) { return access.Principal{Name: name}, nil })}
+}
+
 // as returns the site as a principal of tenantsPolicy sees it.
 func (s *site) as(name string) *site {
-	policy, err := access.ParsePolicy([]byte(tenantsPolicy))
-	require.NoError(s.t, err)
-	table, err := access.Compile(policy)
-	require.NoError(s.t, err)
-	checker := &access.Checker{Authorizer: table,
-		Authenticator: access.AuthenticatorFunc(func(*http.Request) (access.Principal, error) { return access.Principal{Name: name}, nil })}
-	server := httptest.NewServer(checker.Handler(s.m.Handler()))
+	server := httptest.NewServer(checkerFor(s.t, name).Handler(s.m.Handler()))
 	s.t.Cleanup(server.Close)
 	out := *s
 	out.url = server.URL
@@ -127,4 +132,17 @@ func TestGroupRole_QuotaAndVolumes(t *testing.T) {
 		require.Len(t, s.f.Processes(), 3, "two instances fill the quota")
 		s.f.Restart(s.next())
 	}
+}
+
+func TestTenant_QueueHidesOthersVictims(t *testing.T) {
+	s := serve(t, frameworktest.Config{Slaves: 1})
+	s.put(map[string]any{"id": "/b/web", "cmd": "serve", "cpus": 1})
+	s.submit(2, launcher.Task{Task: offer.Task{MaxCompletion: 10 * time.Minute}})
+	s.c.Until(time.Minute, func() bool { return s.c.Running() == 3 })
+	s.put(map[string]any{"id": "/a/web", "cmd": "serve", "cpus": 3, "role": "a"})
+	require.NotEmpty(t, s.demand(offer.DemandPlanned).Victims)
+	w := httptest.NewRecorder()
+	checkerFor(t, "a").Handler(s.m.Handler()).ServeHTTP(w, httptest.NewRequest("GET", "/v2/queue", nil))
+	require.Contains(t, w.Body.String(), `"victims":[{`)
+	require.NotRegexp(t, "batch-|b_web", w.Body.String())
 }

@@ -282,6 +282,15 @@ func TestTenants(t *testing.T) {
 		require.NoError(t, n.Register("chronos", chronos.Service(chronos.Config{})))
 	}})
 	admin, m := newReader(t, c, 0), c.Node(0).Master()
+	lookalike := c.Node(0).Framework("omega-marathon-chronos")
+	lookalike.WebURL = "http://" + c.Masters()[0] + "/nowhere"
+	idle, err := launcher.New(launcher.Config{})
+	require.NoError(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- idle.Run(ctx, lookalike) }()
+	defer func() { stop(); <-ended }()
+	admin.page("frameworks", http.StatusOK, lookalike.Name)
 	own, _ := runFramework(t, c, "alpha")
 	other, _ := runFramework(t, c, "omega")
 	for _, name := range []string{"alpha", "omega"} {

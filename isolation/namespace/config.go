@@ -21,7 +21,7 @@ type Config struct {
 	Executors string
 	// ShmBytes bounds the files in a container's /dev/shm, which count as its memory too. Defaults to 64 MiB.
 	ShmBytes int64
-	// NoUserNamespaces runs an image's user with its own ID on the host and without capabilities,
+	// NoUserNamespaces runs an image as the task's user, whichever it names itself, and without capabilities,
 	// as on a host that has no user namespaces. Defaults to false.
 	NoUserNamespaces bool
 	// IDBase is the start of the 1,048,576 host user and group IDs that stand for those in user

@@ -1,0 +1,18 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestDocsTenants_SectionsExtendTheExamplePolicy(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join(root, "docs/tenants.md"))
+	require.NoError(t, err)
+	p, err := parsePolicy(append(policyOfThePage(t), regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(page)[1]...))
+	require.NoError(t, err)
+	require.Equal(t, "8192", p.Admission[0].Limits["mem"].String())
+}

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+)
+
+// Two tenants share a Marathon and a Chronos that run as processes of their own, in a cluster with TLS.
+func TestTenants_ShareMarathonAndChronos(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	ports, commands := reservePorts(t, 3), regexp.MustCompile(`(?m)^  meros .*`)
+	c := &secureCluster{t: t, dir: folder(t), admin: newUser(t), nodes: map[string]*node{}}
+	admin, a, b := c.admin, newUser(t), newUser(t)
+	c.printed = commands.FindAllString(admin.must("init", "--work-dir", c.workDir(ports[0]), "--listen", ports[0], "--permit-hosts", "127.0.0.0/8"), -1)
+	c.nodes[ports[0]] = startNode(t, c.dir, "first", splitWords(t, c.printed[0])[1:]...)
+	c.login()
+	c.join("slave")
+	for i, name := range []string{"marathon", "chronos"} {
+		token := strings.TrimSpace(admin.must("token", "create", name, "--join", "--group", "framework"))
+		startNode(t, c.dir, name, name, "--http", ports[1+i], "--tls-dir", filepath.Join(c.dir, name), "--join-token", token)
+	}
+	a.must(splitWords(t, commands.FindString(admin.must("tenant", "add", "team-a", "--user", "nobody", "--limit", "cpus:0.35")))[1:]...)
+	b.must(splitWords(t, commands.FindString(admin.must("tenant", "add", "team-b", "--user", "nobody")))[1:]...)
+
+	for i, definition := range []string{
+		`{"id":"/team-a/web","user":"nobody","cmd":"echo from the app; exec sleep 600","cpus":0.1,"mem":32,"instances":1}`,
+		`{"name":"team-a-once","runAsUser":"nobody","command":"echo from the job","schedule":"R1//PT1H","cpus":0.05,"mem":32,"disk":1}`,
+	} {
+		file := filepath.Join(c.dir, fmt.Sprint(i, ".json"))
+		require.NoError(t, os.WriteFile(file, []byte(definition), 0o600))
+		testenv.Eventually(t, "the tenant applies its definition", func() bool {
+			_, err := a.try("apply", "-f", file)
+			return err == nil
+		})
+	}
+	for name, want := range map[string]string{"team-a_web": "from the app\n", "ChronosTask:team-a-once": "from the job\n"} {
+		testenv.Eventually(t, "the tenant reads the output of "+name, func() bool {
+			out, _ := a.try("logs", name)
+			return out == want
+		})
+		_, err := b.try("logs", name)
+		require.Error(t, err)
+	}
+	require.Contains(t, a.must("apps"), "/team-a/web")
+	require.NotContains(t, b.must("apps")+b.must("jobs")+b.must("tasks", "--all"), "team-a")
+
+	token := filepath.Join(c.dir, "token")
+	require.NoError(t, os.WriteFile(token, []byte(admin.must("token", "create", "ann", "--group", "team-a")), 0o600))
+	require.Contains(t, admin.must("apps", "--token-file", token), "/team-a/web")
+	require.Regexp(t, `(?m)^team-a .*0\.1`, admin.must("roles"), "the app counts against the tenant's role")
+}
