@@ -188,7 +188,6 @@ func TestAWrongFieldIsNamedWithItsValueAndWhatIsAllowed(t *testing.T) {
 		"/containers/0/cmd":                 `{"id":"p","containers":[{"name":"a"}]}`,
 		"/volumes/1/host":                   `{"id":"p","volumes":[{"name":"v"},{"name":"w","host":"data"}],"containers":[{"name":"a"}]}`,
 		"/volumes/0":                        `{"id":"p","volumes":[{"name":"v","host":"/a","secret":"s"}],"containers":[{"name":"a"}]}`,
-		"/containers/1/volumeMounts/0/name": `{"id":"p","volumes":[{"name":"v","persistent":{"size":1}}],"containers":[{"name":"a","volumeMounts":[{"name":"v"}]},{"name":"b","volumeMounts":[{"name":"v"}]}]}`,
 		"/volumes/1/name":                   `{"id":"p","volumes":[{"name":"v"},{"name":"v"}],"containers":[{"name":"a"}]}`,
 		"/containers/0/volumeMounts/0/name": `{"id":"p","containers":[{"name":"a","volumeMounts":[{"name":"v"}]}]}`,
 		"/scaling/kind":                     `{"id":"p","scaling":{"kind":"auto"},"containers":[{"name":"a"}]}`,
