@@ -1,4 +1,4 @@
-//go:build !linux || (!amd64 && !arm64) || meros_debug
+//go:build !linux || !amd64 || meros_debug
 
 package supervisor
 
@@ -8,8 +8,8 @@ import (
 	"net"
 )
 
-// A nursery forks lightweight supervisors. Here there is none. The tag meros_debug leaves them out
-// because their nosplit frames exceed the linker's limit in builds for debuggers and fuzzers.
+// A nursery forks lightweight supervisors. Here there is none. Their nosplit frames exceed the
+// linker's limit on arm64, and in builds for debuggers and fuzzers, which use the tag meros_debug.
 type nursery struct{}
 
 func (*nursery) close() {}

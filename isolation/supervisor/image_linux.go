@@ -1,4 +1,4 @@
-//go:build (amd64 || arm64) && !meros_debug
+//go:build amd64 && !meros_debug
 
 package supervisor
 

@@ -60,7 +60,7 @@ func TestUserNamespaceRoot(t *testing.T) {
 	s := b.rootedSpec("a", `set -e; `+facts+`
 echo x > /data/root; echo x > /data/db; chown 999:998 /data/db /data /made/here; echo x > here
 stat -c '%u:%g' /dev /made /etc /key; chroot / cat /key
-setpriv --reuid 5 --regid 6 --clear-groups grep CapEff /proc/self/status
+setpriv --reuid 5 --regid 6 --clear-groups sh -c 'grep CapEff /proc/self/status > /dev/stdout'
 for denied in 'kill -0 1' 'cat /proc/1/environ' 'mknod /dev/node c 1 3' 'mount -t tmpfs tmpfs /made'; do
 	if $denied 2>/dev/null; then echo "allowed: $denied"; fi
 done
