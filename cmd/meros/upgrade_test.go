@@ -15,25 +15,33 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
-// releasedCommit is the oldest release whose programs and data must keep working.
-const releasedCommit = "fb81836"
+// releasedCommits are the releases whose programs and data must keep working.
+var releasedCommits = []string{"fb81836", "6368abf"}
 
-// buildReleased builds the released program from the history of the checkout.
-func buildReleased(t *testing.T) string {
+// buildReleased builds a released program from the history of the checkout.
+func buildReleased(t *testing.T, commit string) string {
 	testenv.Programs(t, "git", "tar")
 	dir := t.TempDir()
-	shell(t, fmt.Sprintf("git archive %s | tar -x -C '%[2]s' && cd '%[2]s' && go build -trimpath -ldflags=-w ./cmd/meros", releasedCommit, dir))
+	shell(t, fmt.Sprintf("git archive %s | tar -x -C '%[2]s' && cd '%[2]s' && go build -trimpath -ldflags=-w ./cmd/meros", commit, dir))
 	for _, d := range []string{dir, filepath.Dir(dir)} { // supervisors run it as the task's user
 		require.NoError(t, os.Chmod(d, 0o755))
 	}
 	return filepath.Join(dir, "meros")
 }
 
-// A cluster of the released version is upgraded node by node while a task runs. At each step,
+// A cluster of a released version is upgraded node by node while a task runs. At each step,
 // commands of both versions run tasks on it.
-func TestRollingUpgradeFromTheRelease(t *testing.T) {
+func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	released := buildReleased(t)
+	for _, commit := range releasedCommits {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			upgradeNodeByNode(t, buildReleased(t, commit))
+		})
+	}
+}
+
+func upgradeNodeByNode(t *testing.T, released string) {
 	free := reservePorts(t, 5)
 	c := &cluster{t: t, dir: folder(t), seeds: strings.Join(free[:3], ",")}
 	start := func(name string, args ...string) *node {
@@ -68,7 +76,7 @@ func TestRollingUpgradeFromTheRelease(t *testing.T) {
 		})
 	}
 	works("before the upgrade")
-	_, errs, code := meros(t, c.args("weight", "web", "2")...) // over the node protocol: these masters lack POST /operate
+	_, errs, code := meros(t, c.args("weight", "web", "2")...) // over the node protocol: the oldest masters lack POST /operate
 	require.Zero(t, code, errs)
 	for _, n := range nodes {
 		n.signal(syscall.SIGTERM)
