@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"syscall"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/transport"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
@@ -78,4 +80,22 @@ func TestTrialLaunch_RootWithoutCapabilities(t *testing.T) {
 	m.send(launch(command("t-1", `test "$(id -u)" = 0`)))
 	m.state("t-1", offer.Running)
 	m.state("t-1", offer.Finished)
+}
+
+// In /dev/shm, only a task with an image can see its sandbox.
+func TestTrialLaunch_WorkDirInSharedMemory(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	dir, err := os.MkdirTemp("/dev/shm", "ms")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	network := memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	cfg := Config{WorkDir: dir, Masters: []string{"master:5050"}, Network: network, ReadySupervisors: -1}
+	require.ErrorContains(t, take(t, "the end of Run", startSlave(t, cfg).done), "cannot start tasks on this host")
+
+	cfg.Image = image.Config{Store: image.StoreConfig{Folders: []string{t.TempDir()}}}
+	s := startSlave(t, cfg)
+	take(t, "a registration", m.register)
+	s.stop()
 }

@@ -149,8 +149,11 @@ func (c *cluster) leaders(ctx context.Context) (l leaders, _ error) {
 func (c *cluster) arrange(ctx context.Context, together bool) (*node, error) {
 	var l leaders
 	err := await(ctx, "the leaders are in place", func(ctx context.Context) (err error) {
-		if l, err = c.leaders(ctx); err != nil || (l.master == l.launcher) == together {
+		if l, err = c.leaders(ctx); err != nil {
 			return err
+		}
+		if (l.master == l.launcher) == together {
+			return c.expectAllSlaves(ctx, l.master)
 		}
 		to := l.launcher
 		if !together {
@@ -160,6 +163,19 @@ func (c *cluster) arrange(ctx context.Context, together bool) (*node, error) {
 		return errors.Join(err, errors.New("the masters' leadership is moving"))
 	})
 	return l.launcher, err
+}
+
+// expectAllSlaves fails while a slave has not registered with the leader, and so would get no work.
+func (c *cluster) expectAllSlaves(ctx context.Context, leader *node) error {
+	type slave struct{ Active bool }
+	var listed struct{ Slaves []slave }
+	if err := leader.get(ctx, "/slaves", &listed); err != nil {
+		return err
+	}
+	if n := len(slices.DeleteFunc(listed.Slaves, func(s slave) bool { return !s.Active })); n < len(c.nodes) {
+		return fmt.Errorf("%d of %d slaves are active", n, len(c.nodes))
+	}
+	return nil
 }
 
 func (c *cluster) lastLogLines() string {

@@ -56,7 +56,10 @@ func (c *cluster) machineDies(ctx context.Context) ([]Figure, error) {
 	}
 	if err := await(ctx, "the calls run", func(ctx context.Context) error {
 		var listed struct{ Tasks []runningTask }
-		return errors.Join(observer.get(ctx, "/tasks", &listed), expectRunning(listed.Tasks, calls+instances))
+		if err := observer.get(ctx, "/tasks", &listed); err != nil {
+			return err
+		}
+		return expectRunning(listed.Tasks, calls+instances)
 	}); err != nil {
 		return nil, err
 	}
