@@ -27,12 +27,12 @@ func (t Task) SetResult(data []byte) error {
 	}
 	// t.Sandbox is the working directory, which Task.WorkingDir may have moved.
 	path := resultFile(cmp.Or(os.Getenv("MESOS_SANDBOX"), t.Sandbox), t.Container)
-	err := overwrite(path, data)
+	err := writeInPlace(path, data)
 	if errors.Is(err, fs.ErrPermission) {
 		// The task's user may not search a directory above the work directory, such as /root.
 		dir, _ := os.Getwd()
 		if near, relErr := filepath.Rel(dir, path); relErr == nil {
-			err = overwrite(near, data)
+			err = writeInPlace(near, data)
 		}
 	}
 	if err != nil {
@@ -41,9 +41,9 @@ func (t Task) SetResult(data []byte) error {
 	return nil
 }
 
-// overwrite is os.WriteFile without emptying the file first, after which ext4 would flush it to
+// writeInPlace is os.WriteFile without emptying the file first, after which ext4 would flush it to
 // the disk when it is closed.
-func overwrite(path string, data []byte) error {
+func writeInPlace(path string, data []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
