@@ -31,7 +31,7 @@ func benchmarks() []benchmark {
 	return slices.Concat([]benchmark{
 		launchBenchmark(), offerBenchmark(), failoverBenchmark(), recoverBenchmark(), recordBenchmark(), memoryBenchmark(),
 		startsBenchmark(), slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(),
-		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(),
+		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(), servicesBenchmark(),
 		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(), stallBenchmark(),
 		traceBenchmark(), gpuBenchmark(), planBenchmark(),
 	}, allocBenchmarks(), funcBenchmarks(), clusterBenchmarks(), authBenchmarks(), uiBenchmarks())
