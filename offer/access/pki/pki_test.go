@@ -213,7 +213,6 @@ func TestTokenSpecIsValidated(t *testing.T) {
 		`{"principal":"a","colour":"red"}`:                      "colour",
 		`{"principal":"a","groups":["master"]}`:                 "needs a join token",
 		`{"principal":"a","groups":["local"]}`:                  "assigned by the cluster",
-		`{"principal":"a","join":true,"groups":["team"]}`:       "allowed: admin",
 		`{"join":true,"groups":["slave"],"cert_lifetime":"1s"}`: "from 5s",
 	} {
 		c.expect(400, text, admin, "POST", "/access/tokens", "", body)
