@@ -26,7 +26,7 @@ func TestBasicPackagesLinkLittle(t *testing.T) {
 	for pkg, modules := range map[string][]string{
 		"/framework": common,
 		"/master":    slices.Concat(common, metrics),
-		"/slave":     slices.Concat(common, metrics, isolation),
+		"/slave":     slices.Concat(common, metrics, isolation, []string{"github.com/miekg/dns"}),
 	} {
 		out, err := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{$.ImportPath}}{{end}}", "."+pkg).Output()
 		require.NoError(t, err)

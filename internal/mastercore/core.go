@@ -162,6 +162,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	case Tick:
 		c.runTimers()
 		c.expireOffers()
+		c.publishServices()
 		c.runJobs()
 		c.allocate()
 		c.makeInverseOffers()
@@ -176,7 +177,7 @@ func (c *Core) Deadline() time.Time {
 	if c.done {
 		return time.Time{}
 	}
-	if len(c.jobs) > 0 || c.returned.times > 0 || c.planner.busy(c.tick) {
+	if len(c.jobs) > 0 || c.services.pending() || c.returned.times > 0 || c.planner.busy(c.tick) {
 		return c.now
 	}
 	var at moment

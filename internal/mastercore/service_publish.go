@@ -32,7 +32,6 @@ type publisher struct {
 	changes     btree.Map[string, []message.EndpointChange]
 	portChanges []message.ServicePort
 	needCopy    btree.Set[ConnID]
-	scheduled   bool
 
 	// rebuilt is set once every slave has re-registered or was given up. Until then the directory
 	// has gaps, and slaves keep the endpoints that this leader does not mention.
@@ -52,7 +51,6 @@ func (c *Core) publishChange(name string, ch message.EndpointChange) {
 	}
 	changes, _ := p.changes.Get(name)
 	p.changes.Set(name, append(changes, ch))
-	c.schedulePublishing()
 }
 
 func (c *Core) publishEnd(l *listing) {
@@ -68,7 +66,6 @@ func (c *Core) publishEnd(l *listing) {
 func (c *Core) publishPort(port message.ServicePort) {
 	if p := &c.services.publisher; p.followers.Len() > 0 && (!c.rebuilding() || p.followers.Len() == p.ofAll.Len()) {
 		p.portChanges = append(p.portChanges, port)
-		c.schedulePublishing()
 	}
 }
 
@@ -85,7 +82,6 @@ func (c *Core) checkRebuilt() {
 	p.ended.Clear()
 	p.followers.Scan(func(id ConnID, _ *follower) bool {
 		p.needCopy.Insert(id)
-		c.schedulePublishing()
 		return true
 	})
 }
@@ -100,7 +96,6 @@ func (c *Core) followServices(id ConnID, m *message.FollowServices) {
 			p.ofAll.Insert(id)
 		}
 		p.needCopy.Insert(id)
-		c.schedulePublishing()
 	}
 	f, ok := p.followers.Get(id)
 	if !ok || f.all {
@@ -221,20 +216,16 @@ func (c *Core) sendParts(to ConnID, parts []*message.Services) {
 	}
 }
 
-func (c *Core) schedulePublishing() {
-	if p := &c.services.publisher; !p.scheduled {
-		p.scheduled = true
-		c.jobs = append(c.jobs, publishing{})
-	}
+func (p *publisher) pending() bool {
+	return p.changes.Len() > 0 || len(p.portChanges) > 0 || p.needCopy.Len() > 0
 }
 
-// publishing is the job that sends what the publisher has queued.
-type publishing struct{}
-
-func (publishing) owner() uint32 { return 0 }
-
-func (publishing) run(c *Core) bool {
+// publishServices sends a bounded part of what is pending.
+func (c *Core) publishServices() {
 	p := &c.services.publisher
+	if !p.pending() {
+		return
+	}
 	work := 0
 	broadcast := func(parts []*message.Services) func(ConnID) bool {
 		return func(id ConnID) bool {
@@ -271,6 +262,4 @@ func (publishing) run(c *Core) bool {
 			work += 1 + len(m.Updates[i].Changes)
 		}
 	}
-	p.scheduled = p.changes.Len() > 0 || p.needCopy.Len() > 0
-	return p.scheduled
 }

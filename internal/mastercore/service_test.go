@@ -36,7 +36,7 @@ func (w serviceWorld) send(conn ConnID, m message.Message) (lines []string) {
 }
 
 func (w serviceWorld) drain(effects []Effect) (lines []string) {
-	for len(w.core.jobs) > 0 {
+	for w.core.services.pending() {
 		effects = w.core.Step(w.now, Tick{}, effects)
 	}
 	for _, e := range effects {
@@ -224,4 +224,15 @@ func TestSplitServices_KeepsEveryChange(t *testing.T) {
 		joined = append(joined, p.Updates[0].Changes...)
 	}
 	require.Equal(t, changes, joined)
+}
+
+// A recording's checkpoint may be taken while changes wait to be published.
+func TestServices_SurviveACheckpoint(t *testing.T) {
+	w := newServiceWorld(t, 1)
+	w.launch(1, w.serviceTask("t1", "db", 10000))
+	w.send(1, &message.FollowServices{Begin: true})
+	w.core.Step(w.now, Received{Conn: 1, Message: &message.TaskService{Framework: "f-1", Task: "t1", State: message.ServiceState{IP: "10.0.0.1", Up: true}}}, nil)
+	w.restore(coreImages(t))
+	require.Equal(t, w.now, w.core.Deadline())
+	w.expect(w.drain(nil), "c1 db +t1")
 }
