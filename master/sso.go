@@ -14,7 +14,7 @@ import (
 	"github.com/meros-project/meros/internal/ca"
 	"github.com/meros-project/meros/internal/console/host"
 	"github.com/meros-project/meros/internal/masterhttp"
-	"github.com/meros-project/meros/internal/oidc"
+	"github.com/meros-project/meros/internal/signon"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -25,6 +25,8 @@ import (
 type OIDC struct {
 	// Issuer is the provider's URL: https, or http on loopback. Defaults to none, which turns it off.
 	Issuer string
+	// Client is required with Issuer: pass oidc.New() from package master/oidc.
+	Client OIDCClient
 	// ClientID is required with Issuer. ClientSecret defaults to none, for a public client.
 	ClientID     string
 	ClientSecret offer.Secret
@@ -40,6 +42,12 @@ type OIDC struct {
 	Lifetime time.Duration
 }
 
+// An OIDCClient speaks to a provider. Package master/oidc makes one.
+type OIDCClient interface {
+	// Open is called by New.
+	Open(signon.Config) signon.Provider
+}
+
 // maxSSOCertificates is how many unexpired certificates one person may have from single sign-on.
 const maxSSOCertificates = 100
 
@@ -52,6 +60,8 @@ func (c OIDC) validate() error {
 	case c.Issuer == "" && c.ClientID == "":
 	case err != nil || u.Host == "" || u.Scheme != "https" && (u.Scheme != "http" || !isLoopback(u.Hostname())):
 		return bad("Issuer", c.Issuer, "must be an https URL, or an http URL on loopback")
+	case c.Client == nil:
+		return bad("Client", "nil", "is required with an issuer: pass oidc.New() from package master/oidc")
 	case c.ClientID == "":
 		return bad("ClientID", "", "is required with an issuer")
 	case c.Lifetime != 0 && (c.Lifetime < 5*time.Second || c.Lifetime > sessionTTL):
@@ -68,7 +78,7 @@ func isLoopback(name string) bool {
 // singleSignOn is the sign-in of a master with Config.OIDC.
 type singleSignOn struct {
 	m        *Master
-	provider *oidc.Provider
+	provider signon.Provider
 	lifetime time.Duration
 }
 
@@ -81,7 +91,7 @@ func (m *Master) newSSO() *singleSignOn {
 	if c.Scopes == nil {
 		c.Scopes = []string{"email", "profile"}
 	}
-	return &singleSignOn{m: m, lifetime: cmp.Or(c.Lifetime, 8*time.Hour), provider: oidc.New(oidc.Config{Issuer: c.Issuer, ClientID: c.ClientID,
+	return &singleSignOn{m: m, lifetime: cmp.Or(c.Lifetime, 8*time.Hour), provider: c.Client.Open(signon.Config{Issuer: c.Issuer, ClientID: c.ClientID,
 		ClientSecret: string(c.ClientSecret), UsernameClaim: cmp.Or(c.UsernameClaim, "email"), GroupsClaim: cmp.Or(c.GroupsClaim, "groups"),
 		Scopes: c.Scopes, RootCAs: c.RootCAs})}
 }
@@ -95,7 +105,7 @@ func (m *Master) ssoSource() masterhttp.SSOSource {
 
 // ssoError blames the caller for every error that is not the provider's.
 func ssoError(err error) error {
-	if errors.Is(err, oidc.ErrProvider) {
+	if errors.Is(err, signon.ErrProvider) {
 		return err
 	}
 	return unauthenticated("%v", err)
@@ -131,7 +141,7 @@ func (s *singleSignOn) login(r *http.Request, in masterhttp.SSOLogin) (token pki
 		who, err = s.provider.Finish(r.Context(), in.Verifier, in.Redirect, in.Code)
 	}
 	if err != nil {
-		if !errors.Is(err, oidc.ErrProvider) {
+		if !errors.Is(err, signon.ErrProvider) {
 			access.Log(s.m.access.checker.Context(r.Context(), access.Principal{}, r.RemoteAddr, "single sign-on"), "", access.Object{}, access.Unauthenticated)
 		}
 		return token, ssoError(err)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/oidc"
 )
 
 // masterAccessFlags configure a master's single sign-on and the keys of its secret store.
@@ -56,5 +57,6 @@ func (f *masterAccessFlags) configure(cfg *master.Config) error {
 		}
 	}
 	cfg.OIDC = f.oidc
+	cfg.OIDC.Client = oidc.New()
 	return nil
 }

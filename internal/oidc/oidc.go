@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -21,6 +20,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
+	"github.com/meros-project/meros/internal/signon"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -36,16 +36,8 @@ const (
 	maxName   = 128 // bytes of a name or a group
 )
 
-// ErrProvider is wrapped by errors that are the provider's fault, and not the caller's.
-var ErrProvider = errors.New("the identity provider does not answer")
-
-// Config is master.OIDC with its defaults filled in.
-type Config struct {
-	Issuer, ClientID, ClientSecret string
-	UsernameClaim, GroupsClaim     string
-	Scopes                         []string
-	RootCAs                        *x509.CertPool
-}
+// Config describes the provider and the claims.
+type Config signon.Config
 
 // A Provider is safe for concurrent use. It contacts the provider only when somebody signs in.
 type Provider struct {
@@ -81,14 +73,14 @@ func (p *Provider) with(ctx context.Context, do func(context.Context, *oidc.Prov
 	case p.calls <- struct{}{}:
 		defer func() { <-p.calls }()
 	default:
-		return fmt.Errorf("%w: %d sign-ins are waiting for it", ErrProvider, maxCalls)
+		return fmt.Errorf("%w: %d sign-ins are waiting for it", signon.ErrProvider, maxCalls)
 	}
 	ctx = oidc.ClientContext(ctx, p.client)
 	found := p.found.Load()
 	if found == nil {
 		var err error
 		if found, err = oidc.NewProvider(ctx, p.cfg.Issuer); err != nil {
-			return fmt.Errorf("%w: %s: %.300v", ErrProvider, p.cfg.Issuer, err.Error())
+			return fmt.Errorf("%w: %s: %.300v", signon.ErrProvider, p.cfg.Issuer, err.Error())
 		}
 		p.found.Store(found)
 	}
@@ -124,7 +116,7 @@ func (p *Provider) Finish(ctx context.Context, verifier, redirect, code string) 
 		if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refused.Response.StatusCode < 500 {
 			return fmt.Errorf("the identity provider refused the code: %.60q %.200q", refused.ErrorCode, refused.ErrorDescription)
 		} else if err != nil {
-			return fmt.Errorf("%w: %.300v", ErrProvider, err.Error())
+			return fmt.Errorf("%w: %.300v", signon.ErrProvider, err.Error())
 		}
 		raw, _ := token.Extra("id_token").(string)
 		who, err = p.verify(ctx, found, raw, derive("nonce", verifier))
@@ -147,7 +139,7 @@ func (p *Provider) verify(ctx context.Context, found *oidc.Provider, raw, nonce 
 	var claims map[string]any
 	switch {
 	case err != nil && strings.Contains(err.Error(), "fetching keys"):
-		return access.Principal{}, fmt.Errorf("%w: %.300v", ErrProvider, err.Error())
+		return access.Principal{}, fmt.Errorf("%w: %.300v", signon.ErrProvider, err.Error())
 	case err != nil:
 	case nonce != "" && token.Nonce != nonce:
 		err = errors.New("it belongs to another sign-in")

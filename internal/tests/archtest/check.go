@@ -108,7 +108,9 @@ func checkImport(f file, r room, target string) []string {
 	}
 	if standard(target) {
 		// net/netip only parses and prints addresses.
-		if r.pure && target != "net/netip" && (under(target, pureForbidden) || strings.HasPrefix(target, "log/")) {
+		// These two use only the value type fs.FileMode.
+		fileMode := target == "io/fs" && (r.path == "offer" || r.path == "framework/internal/lenient")
+		if r.pure && !fileMode && target != "net/netip" && (under(target, pureForbidden) || strings.HasPrefix(target, "log/")) {
 			refuse("pure heart: what decides has no clock, I/O, goroutine, lock, logger or global")
 		}
 		return bad
