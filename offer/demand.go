@@ -186,8 +186,9 @@ const (
 
 // A Budget is a disruption budget: preemption leaves at least MinRunning of the framework's tasks
 // with this Name running, and so does a drain until its deadline. A task counts as running in
-// TASK_RUNNING unless it is reported unhealthy or is being killed. Where tasks disagree, the one
-// launched last counts, unless the framework has declared the budget to the master.
+// TASK_RUNNING once it has passed its health check and, if it has a Discovery, is available, and
+// until it is being killed. Where tasks disagree, the one launched last counts, unless the
+// framework has declared the budget to the master.
 type Budget struct {
 	Name       string // empty means no budget
 	MinRunning int
