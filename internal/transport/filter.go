@@ -3,11 +3,15 @@ package transport
 import (
 	"net"
 	"sync"
+	"time"
 )
 
 // maxChecks bounds the connections that a filtered listener checks at once. Further ones are closed,
 // and their clients try again.
 const maxChecks = 1024
+
+// acceptTimeout is how long a checked connection waits for Accept. Some electors never call it.
+const acceptTimeout = 5 * time.Second
 
 // Filter returns a listener that yields only the connections which keep accepts. Each is checked on
 // a goroutine of its own, so a slow check delays no other connection. The first error of ln ends
@@ -50,12 +54,15 @@ func (l *filteredListener) run(keep func(net.Conn) bool) {
 }
 
 func (l *filteredListener) hand(nc net.Conn) bool {
+	timeout := time.NewTimer(acceptTimeout)
+	defer timeout.Stop()
 	select {
 	case l.kept <- nc:
 		return true
 	case <-l.ended:
-		return false
+	case <-timeout.C:
 	}
+	return false
 }
 
 func (l *filteredListener) Accept() (net.Conn, error) {

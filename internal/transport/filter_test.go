@@ -33,9 +33,9 @@ func TestFilter_SlowCheckDelaysNobodyElse(t *testing.T) {
 		require.ErrorIs(t, err, io.EOF)
 
 		close(release)
-		require.NoError(t, ln.Close())
 		_, err = slowClient.Read(make([]byte, 1))
 		require.ErrorIs(t, err, io.EOF, "a connection that nobody accepted is closed")
+		require.NoError(t, ln.Close())
 		_, err = ln.Accept()
 		require.ErrorIs(t, err, net.ErrClosed)
 	})
