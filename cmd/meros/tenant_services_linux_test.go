@@ -37,10 +37,11 @@ func TestTenants_ShareMarathonAndChronos(t *testing.T) {
 	} {
 		file := filepath.Join(c.dir, fmt.Sprint(i, ".json"))
 		require.NoError(t, os.WriteFile(file, []byte(definition), 0o600))
-		testenv.Eventually(t, "the tenant applies its definition", func() bool {
-			_, err := a.try("apply", "-f", file)
+		testenv.Eventually(t, "the tenant reaches the framework", func() bool {
+			_, err := a.try([]string{"apps", "jobs"}[i])
 			return err == nil
 		})
+		a.must("apply", file)
 	}
 	for name, want := range map[string]string{"team-a_web": "from the app\n", "ChronosTask:team-a-once": "from the job\n"} {
 		testenv.Eventually(t, "the tenant reads the output of "+name, func() bool {
@@ -57,4 +58,9 @@ func TestTenants_ShareMarathonAndChronos(t *testing.T) {
 	require.NoError(t, os.WriteFile(token, []byte(admin.must("token", "create", "ann", "--group", "team-a")), 0o600))
 	require.Contains(t, admin.must("apps", "--token-file", token), "/team-a/web")
 	require.Regexp(t, `(?m)^team-a .*0\.1`, admin.must("roles"), "the app counts against the tenant's role")
+
+	file := filepath.Join(c.dir, "stop.json")
+	require.NoError(t, os.WriteFile(file, []byte(`{"id":"/team-a/web","user":"nobody","cmd":"true","instances":0}`), 0o600))
+	a.must("apply", file)
+	testenv.Eventually(t, "the app's task has ended", func() bool { return !strings.Contains(admin.must("tasks"), "team-a_web") })
 }
