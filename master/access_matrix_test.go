@@ -87,7 +87,7 @@ func routeRows() []routeRow {
 		"GET /access/tokens", "POST /access/tokens", "DELETE /access/tokens/{id}", "GET /ca", "POST /ca/rotate", "POST /ca/retire", "DELETE /ca/certificates/{id}")
 	rows = append(rows,
 		routeRow{"GET /explain", "/explain?framework=ALICE", "", allowed{ops + " viewer alice", all}},
-		routeRow{"GET /access/services/{name}", "/access/services/secret-name", "", operators},
+		routeRow{"GET /access/services/{name}", "/access/services/unknown", "", operators},
 		routeRow{"GET /service/", "/service/secret-name/x", "", owner},
 		routeRow{"POST /service/", "/service/unknown/x", "", operators},
 		routeRow{"PUT /secrets/{name...}", "/secrets/x", `{"value":"eA=="}`, operators},

@@ -78,7 +78,7 @@ func fieldRows() map[string]fieldRow {
 		"has rows of its own":                      {"Task.Command", "Task.Executor", "Task.Volumes", "Volume.ReadOnly", "Executor.Default"},
 		"task.run decides":                         {"Command.User"},
 		"must be in the offer":                     {"Task.SlaveID", "Task.Ports"},
-		"counts only within its role":              {"Task.Priority"},
+		"counts only within its role":              {"Task.Priority", "Volume.Persistent"},
 		"counts only within its framework":         {"Task.ID", "Task.Gang", "Task.ShareCgroups", "Volume.Shared", "Executor.ID"},
 		"delays preemption and drains only so far": {"Task.Budget", "Task.Kill", "Executor.ShutdownGrace"},
 		"decides how the task is listed":           {"Task.Name", "Task.Labels", "Task.Discovery", "Executor.Name", "Executor.Labels"},
