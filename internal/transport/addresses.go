@@ -28,6 +28,7 @@ const (
 	longestTime = time.Second // between two tries, once all masters have failed again and again
 	shortStay   = time.Second // with a master that leads itself, before another is watched; at random, because many are told at once
 	longStay    = 5 * time.Second
+	checkLeader = 500 * time.Millisecond // between two questions during that stay
 )
 
 // An AddressDetector finds the leader by asking masters whose addresses are known: it keeps a watch open on one of them and goes on to the
@@ -316,7 +317,11 @@ func (a *AddressDetector) watch(addr string) (answered bool, err error) {
 		case n := <-said:
 			asking = false
 			answered = answered || n.known
-			timer.Reset(lostFor)
+			if n.leads && a.vain == 0 && len(a.masters()) > 1 {
+				timer.Reset(checkLeader)
+			} else {
+				timer.Reset(lostFor)
+			}
 			switch {
 			case n.leads && leave == nil:
 				leave = time.After((shortStay + rand.N(longStay-shortStay)) << min(a.vain, 6))
@@ -347,8 +352,15 @@ func (a *AddressDetector) watch(addr string) (answered bool, err error) {
 				return answered, fmt.Errorf("no answer in %s", askTimeout)
 			case lost:
 				return false, errors.New("it knows no leader")
+			case leave != nil && a.vain == 0 && len(a.masters()) > 1: // if it hangs, only the others know its successor
+				if err := conn.Send(watchMessage); err != nil {
+					return answered, err
+				}
+				asking = true
+				timer.Reset(askTimeout)
+			default:
+				timer.Reset(lostFor)
 			}
-			timer.Reset(lostFor)
 		}
 	}
 }

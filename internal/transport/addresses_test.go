@@ -183,7 +183,7 @@ func TestAnyMasterTellsTheLeaderAndItsChanges(t *testing.T) {
 		for _, m := range masters {
 			total += m.asked()
 		}
-		require.LessOrEqual(t, total, 2, "one watch is enough, of a master that does not lead")
+		require.LessOrEqual(t, total, 2+int(longStay/checkLeader), "one watch is enough, of a master that does not lead")
 	})
 }
 
@@ -396,4 +396,23 @@ type counting struct {
 func (c *counting) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	c.dials++
 	return c.Network.Dial(ctx, addr)
+}
+
+// A detector stays with a new leader for some seconds, in which that one may fall silent too.
+func TestAddressDetector_LeavesWatchedLeaderThatHangs(t *testing.T) {
+	for range 20 { // the stay is random
+		withMasters(t, func(t *testing.T, masters []*fakeMaster, d *AddressDetector) {
+			tellAll(masters, "elsewhere:5050")
+			first, _ := detect(t, d, election.Peer{})
+			watched := slices.IndexFunc(masters, (*fakeMaster).watched)
+			tellAll(masters, masters[watched].addr)
+			first, _ = detect(t, d, first)
+			masters[watched].hang(true)
+			next := masters[(watched+1)%3].addr
+			tellAll(masters, next)
+			successor, took := detect(t, d, first)
+			require.Equal(t, peer(next), successor)
+			require.Less(t, took, 1700*time.Millisecond)
+		})
+	}
 }
