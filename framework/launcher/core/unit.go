@@ -44,6 +44,8 @@ type unit struct {
 	cause    *member   // whose end ends the attempt; nil if all have finished
 	history  *history
 	suspect  bool // of having crashed a warm worker
+	crashes  int  // of warm workers that it was in
+	unsure   bool // of the present attempt: see Restored
 	killed   bool
 	release  bool      // see Killed
 	killedAt time.Time // or subscribed since

@@ -15,6 +15,9 @@ const (
 	// suspectWorkers shared ones, so that a crash does not start thousands of processes.
 	maxAlone       = 64
 	suspectWorkers = 16
+	// maxSharedCrashes is how many crashes get a call its own worker in any case. If many calls are at
+	// fault, dividing them clears none.
+	maxSharedCrashes = 3
 	// suspectIdle is how long the workers of suspects outlive their calls.
 	suspectIdle = 100 * time.Millisecond
 	// maxWorkerID leaves room for what worker appends to an executor's ID.
@@ -37,7 +40,7 @@ func (t *Task) function() string {
 // that outlived a deploy gets no new calls. A suspect of a crash runs apart from other calls.
 func (c *Core) worker(m *member, s *slot) *offer.Executor {
 	base, u := m.task.Task.Executor, m.unit
-	m.alone = u.suspect && (u.group || c.crashSuspects <= maxAlone)
+	m.alone = u.suspect && (u.group || c.crashSuspects <= maxAlone || u.crashes >= maxSharedCrashes)
 	if s.build == "" && !u.suspect || len(base.ID) > maxWorkerID {
 		return base
 	}
@@ -77,6 +80,7 @@ func (m *member) sharedCrash() bool {
 
 // isolate has all further attempts of a unit run apart from ordinary calls.
 func (c *Core) isolate(u *unit) {
+	u.crashes++
 	if !u.suspect {
 		u.suspect = true
 		c.crashSuspects++
