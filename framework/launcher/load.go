@@ -34,7 +34,6 @@ type takeover struct {
 
 	unclaimed map[offer.TaskID]offer.Status // final statuses of unknown tasks; nil after adoptWithin
 
-	rolledBack  bool                    // the store may be older than what slaves have run
 	wantResults bool                    // wait for the slave's own final status
 	awaited     map[offer.TaskID]func() // stops the timer that ends that wait
 }
@@ -94,14 +93,7 @@ func (l *Launcher) loaded(ctx context.Context, s *framework.Session) error {
 func (l *Launcher) endsKept(s *framework.Session) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.takeover.wantResults && !l.takeover.rolledBack && s.Checkpointed()
-}
-
-// distrustStore notes that attempts may have ended of which the store knows nothing.
-func (l *Launcher) distrustStore() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.takeover.rolledBack = true
+	return l.takeover.wantResults && s.Checkpointed()
 }
 
 func (l *Launcher) earlyStatuses() []offer.Status {

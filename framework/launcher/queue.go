@@ -314,7 +314,8 @@ func (q *queue) release(j *job) {
 	if q.hold.loaded != nil {
 		return
 	}
-	ev := core.Restored{Task: j.spec.Task, Group: j.spec.Group, Attempts: j.Attempts, Failures: j.Failures, Losses: j.Losses, At: j.At}
+	ev := core.Restored{Task: j.spec.Task, Group: j.spec.Group, Attempts: j.Attempts, Failures: j.Failures, Losses: j.Losses, At: j.At,
+		Unsure: q.unsure()}
 	if j.NotBefore != 0 {
 		ev.NotBefore = time.Unix(0, j.NotBefore)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -125,8 +126,7 @@ func TestDurable_FailoversDropNoAtMostOnceJob(t *testing.T) {
 	for round := range 16 {
 		var tasks []launcher.Task
 		for i := range 4 {
-			once := job(fmt.Sprint("job-", round, "-", i), "1s")
-			once.Retry, once.Unreachable = &launcher.Retry{Losses: launcher.Never}, &launcher.Unreachable{Replace: launcher.Wait}
+			once := onceJob(fmt.Sprint("job-", round, "-", i), "1s")
 			tasks, ids = append(tasks, once), append(ids, string(once.Task.ID))
 		}
 		require.NoError(t, x.l[0].Submit(tasks...))
@@ -147,4 +147,26 @@ func TestDurable_FailoversDropNoAtMostOnceJob(t *testing.T) {
 		repeated += r.Attempts - 1
 	}
 	require.Positive(t, repeated, "no failover has hit a launch")
+}
+
+func onceJob(id, command string) launcher.Task {
+	t := job(id, command)
+	t.Retry, t.Unreachable = &launcher.Retry{Losses: launcher.Never}, &launcher.Unreachable{Replace: launcher.Wait}
+	return t
+}
+
+// A store outside the cluster outlives it. The next cluster's slaves have the same IDs, and never
+// had the attempt.
+func TestDurable_AtMostOnceJobIsNotRepeatedInAnotherCluster(t *testing.T) {
+	t.Parallel()
+	st := store.InCluster()
+	x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
+	require.NoError(t, x.submit(0, onceJob("once", "1h")))
+	x.Run(5 * time.Second)
+	require.Len(t, x.runs("once"), 1)
+
+	y := newFleet(t, 1, launcher.Config{Store: snapshot(t, x, st)}, frameworktest.Config{})
+	y.Run(time.Minute)
+	require.Empty(t, y.runs("once"))
+	require.Equal(t, offer.Gone, y.wait(0, "once").State)
 }

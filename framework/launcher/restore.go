@@ -3,12 +3,14 @@ package launcher
 import (
 	"cmp"
 	"context"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -81,6 +83,14 @@ func (q *queue) beginHold(loaded func(error)) {
 	}
 }
 
+// unsure reports whether a stored attempt may have run although no slave knows it. A store outside
+// the cluster may be a backup, or have outlived the cluster or the framework's ID.
+func (q *queue) unsure() bool {
+	return q.hold.restored || reflect.TypeOf(q.l.cfg.Store) != inClusterType
+}
+
+var inClusterType = reflect.TypeOf(store.InCluster())
+
 // noteEpoch has the next commit store the master's epoch, if the stored one is far behind.
 func (q *queue) noteEpoch() {
 	if epoch := q.session.LeaderEpoch(); q.hold.wanted.Epoch == 0 || epoch > q.hold.wanted.Epoch+restoreGap/2 {
@@ -136,7 +146,6 @@ func (q *queue) endHold() {
 			}
 		}
 		q.noteEpoch()
-		q.launcher.distrustStore()
 		q.flush()
 		loaded(nil)
 	})

@@ -16,7 +16,7 @@ type (
 	Subscribed struct {
 		Demands bool // the master plans for demands
 		// EndsKept says that slaves keep this framework's tasks until their ends are acknowledged,
-		// and that no attempt is restored or adopted whose end was acknowledged.
+		// and that no attempt is restored whose end was acknowledged, unless it is Restored.Unsure.
 		EndsKept bool
 	}
 	// Disconnected says that it is not any more, and that all offers are void.
@@ -51,6 +51,9 @@ type (
 		// attempt begins no earlier than NotBefore.
 		At        []Placed
 		NotBefore time.Time
+		// Unsure says that the attempt may have run although no slave knows it, because the record
+		// is old or from another cluster.
+		Unsure bool
 	}
 	// Killed ends a task or a group. It is answered with a Refused effect if there is none of that id.
 	Killed struct {

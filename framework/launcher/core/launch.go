@@ -64,6 +64,7 @@ func (c *Core) collides(u *unit) bool {
 // begin forgets the attempt before.
 func (m *member) begin() {
 	m.state, m.last, m.status, m.heard, m.ran, m.gone, m.ending = offer.Staging, offer.UUID{}, nil, false, false, false, false
+	m.unit.unsure = false
 	if h := m.unit.history; h != nil {
 		h.proveAt = time.Time{}
 	}

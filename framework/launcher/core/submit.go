@@ -91,6 +91,7 @@ func (c *Core) restore(ev Restored) {
 	}
 	u.attempt, u.failures, u.losses = max(u.attempt, ev.Attempts), ev.Failures, ev.Losses
 	if len(ev.At) > 0 {
+		u.unsure = ev.Unsure
 		c.resume(u, ev.At, offer.Staging)
 		return
 	}

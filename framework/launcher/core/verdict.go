@@ -109,11 +109,17 @@ func supervisorLost(st *offer.Status) bool {
 // A master says TASK_GONE, and no more, of a task that its registered slave does not have. A slave
 // keeps a task until its end is acknowledged, so if no end was, the launch never arrived. The
 // exception is a task whose lease is over, which the master acknowledges; half of the lease leaves
-// room for clocks that differ.
+// room for clocks that differ. An attempt without a launch time was adopted, or stored by a release
+// whose snapshots are not recognized when they are restored.
 func (c *Core) unstarted(m *member) bool {
 	st, lease := m.status, m.task.Task.Lease
-	if m.ran || st.State == offer.Dropped {
-		return !m.ran
+	switch {
+	case m.ran:
+		return false
+	case st.State == offer.Dropped: // without checkpoints, a restarted slave says so of tasks that it ran
+		return c.endsKept || st.Reason != offer.ReasonSlaveRestarted
+	case m.unit.unsure || m.at.Launched.IsZero():
+		return false
 	}
 	return c.endsKept && st.State == offer.Gone && st.Reason == offer.ReasonReconciliation && st.UUID.IsZero() && st.Message == "" &&
 		(lease == 0 || c.now.Sub(m.at.Launched).Abs() < lease/2)
