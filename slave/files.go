@@ -38,8 +38,9 @@ func splitVirtual(virtual string) ([]string, error) {
 	return elements, nil
 }
 
-// openFile opens a file of a sandbox. It never leaves the framework's directory, whatever links a
-// task has made, and opens only regular files and directories, because a pipe or device could block.
+// openFile opens a file of a sandbox. It never leaves that sandbox, whatever links a task has made,
+// because the framework's other tasks may be other tenants'. It opens only regular files and
+// directories, because a pipe or device could block.
 func (s *Slave) openFile(virtual string) (*os.File, fs.FileInfo, error) {
 	id, dir := s.ID(), s.serving.Load()
 	if dir == nil || id == "" {
@@ -49,12 +50,17 @@ func (s *Slave) openFile(virtual string) (*os.File, fs.FileInfo, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	root, err := os.OpenRoot(filepath.Join(*dir, "slaves", string(id), "frameworks", elements[1]))
+	framework, err := os.OpenRoot(filepath.Join(*dir, "slaves", string(id), "frameworks", elements[1]))
+	if err != nil {
+		return nil, nil, notFound(virtual)
+	}
+	defer framework.Close()
+	root, err := framework.OpenRoot(filepath.Join(elements[2:4]...))
 	if err != nil {
 		return nil, nil, notFound(virtual)
 	}
 	defer root.Close()
-	f, err := root.OpenFile(filepath.FromSlash(strings.Join(elements[2:], "/")), os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	f, err := root.OpenFile(filepath.Clean(filepath.Join(elements[4:]...)), os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, nil, notFound(virtual)
 	}

@@ -198,6 +198,11 @@ func TestRequestsForFilesThatAreNotServed(t *testing.T) {
 	<-s.Ready()
 	alive(m, "t-1")
 	box := filepath.Join(work, "slaves/s-1/frameworks/f-1/tasks/t-1")
+	// Another task of Marathon or Chronos may be another tenant's.
+	require.NoError(t, os.Mkdir(filepath.Join(box, "../t-2"), 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(box, "../t-2/key"), []byte("root:"), 0o600))
+	require.NoError(t, os.Symlink("../t-2/key", filepath.Join(box, "neighbour")))
+	require.NoError(t, os.Symlink("stdout", filepath.Join(box, "own")))
 	require.NoError(t, os.Symlink("/", filepath.Join(box, "root")))
 	require.NoError(t, os.Symlink("..", filepath.Join(box, "up")))
 	require.NoError(t, os.Symlink("loop", filepath.Join(box, "loop")))
@@ -214,7 +219,10 @@ func TestRequestsForFilesThatAreNotServed(t *testing.T) {
 	}
 	at := "/frameworks/f-1/tasks/t-1/"
 	require.Equal(t, http.StatusOK, get("read", at+"stdout"))
-	for _, path := range []string{at + "root/etc/passwd", at + "root", at + "loop", at + "zero", at + "pipe", at + "device", at + "../../../../../../meta/journal",
+	require.Equal(t, http.StatusOK, get("read", at+"own"))
+	require.Equal(t, http.StatusOK, get("browse", at))
+	for _, path := range []string{at + "neighbour", at + "up", at + "up/t-2/key",
+		at + "root/etc/passwd", at + "root", at + "loop", at + "zero", at + "pipe", at + "device", at + "../../../../../../meta/journal",
 		"../../meta/journal", "/meta/journal", "/etc/passwd", "frameworks/../../../meta/journal", at + "%2e%2e/%2e%2e/x", at + "stdout\x00", at + `..\..\x`,
 		"/frameworks", "", strings.Repeat("/x", 100_000), at + strings.Repeat("x", 5000)} {
 		for _, endpoint := range []string{"read", "browse", "download"} {
