@@ -165,15 +165,19 @@ func TestTerms_Caps(t *testing.T) {
 			require.Zero(t, store(s.subscribed("alice", name)))
 		}
 
-		for who, want := range map[string]int{"bob": 2, "alice": 8} {
+		for _, c := range []struct {
+			who, path    string
+			tries, opens int
+		}{{"bob", "/events", 3, 2}, {"alice", "/events", 9, 8}, {"bob", "/services/db.shop", 3, 2}, {"alice", "/services/db.shop", 9, 9}} {
+			who := c.who
 			client := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return s.dialAs(ctx, who, transport.HTTP) }}
-			for n := range want + 1 {
-				r, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+masterAddress+"/events?follow=true", nil)
+			for n := range c.tries {
+				r, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+masterAddress+c.path+"?follow=true", nil)
 				require.NoError(t, err)
 				answer, err := client.RoundTrip(r)
 				require.NoError(t, err)
 				defer answer.Body.Close()
-				require.Equal(t, n < want, answer.StatusCode == 200, "%s: stream %d", who, n+1)
+				require.Equal(t, n < c.opens, answer.StatusCode == 200, "%s: stream %d of %s", who, n+1, c.path)
 			}
 		}
 		status, _ := s.ask("operator", "GET /events?follow=true", "")

@@ -3,7 +3,6 @@ package masterhttp
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"time"
 
@@ -54,13 +53,12 @@ func (h *handler) endpoints(w http.ResponseWriter, r *http.Request) {
 		h.view(func(w http.ResponseWriter, _ *http.Request, v *mastercore.View) { reply(w, servicesOf(v, name)[0]) })(w, r)
 		return
 	}
-	select {
-	case h.serviceWatchers <- struct{}{}:
-		defer func() { <-h.serviceWatchers }()
-	default:
-		fail(w, http.StatusTooManyRequests, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("too many services are watched (allowed: %d)", maxServiceWatchers)))
+	release, err := h.serviceWatchers.Take(r.Context(), "service watches", maxServiceWatchers)
+	if err != nil {
+		fail(w, http.StatusTooManyRequests, err)
 		return
 	}
+	defer release()
 	v := h.s.View(r.Context())
 	if v == nil {
 		h.redirect(w, r)

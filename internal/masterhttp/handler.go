@@ -81,7 +81,6 @@ func New(s Source) http.Handler {
 		s.Version = mesosjson.MesosVersion
 	}
 	h := &handler{s: s, streams: streams{by: map[string]*stream{}}}
-	h.serviceWatchers = make(chan struct{}, maxServiceWatchers)
 	return h.serve()
 }
 
@@ -90,7 +89,7 @@ type handler struct {
 	streams  streams
 	watchers access.Slots // one for each event stream
 
-	serviceWatchers chan struct{} // one for each followed service
+	serviceWatchers access.Slots // one for each followed service
 }
 
 // leading passes on what only the leader can do, and redirects the rest to it.
