@@ -114,13 +114,17 @@ func tenantOf(terms access.Terms) *core.Tenant {
 	if !terms.Capped() && k.Principals == nil && roles == nil {
 		return nil
 	}
-	caps := [...]int{core.LimitDeployments: k.Deployments, core.LimitApps: k.Apps, core.LimitInstances: k.Instances, core.LimitStoreMiB: k.StoreMiB}
+	caps := [...]int{core.LimitDeployments: k.Deployments, core.LimitApps: k.Apps, core.LimitInstances: k.Instances, core.LimitStoreMiB: k.StoreMiB,
+		core.LimitGroups: 0, core.LimitServicePorts: 0}
 	return &core.Tenant{
 		Roles: roles,
 		Role:  func(id string) string { return terms.Role(access.WriteApp, id) },
 		Owns:  func(id string) bool { return terms.Allows(access.WriteApp, access.Object{Name: id}) },
 		Share: func(of core.Limit, limit int) (own, all int) {
 			s := terms.Share(limit, caps[of])
+			if of == core.LimitGroups || of == core.LimitServicePorts { // the cap on apps only ever raises these
+				s.Own = max(s.Own, k.Apps)
+			}
 			return s.Own, s.All
 		},
 	}

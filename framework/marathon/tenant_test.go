@@ -23,7 +23,8 @@ const tenantsPolicy = `{"rules": [
 	{"principals": ["a"], "grant": "tenant", "roles": ["team-a"], "users": [":default", "a"], "apps": ["/a"]},
 	{"principals": ["b"], "grant": "tenant", "roles": ["team-b"], "users": [":default", "b"], "apps": ["/b"]},
 	{"principals": ["c"], "grant": "tenant", "apps": ["/c"]}],
-"admission": [{"principals": ["a"], "host_paths": ["/srv/a"], "images": ["r.example/a", ":none"], "networks": ["host"], "limit_ratio": 2}],
+"admission": [{"principals": ["a"], "host_paths": ["/srv/a"], "images": ["r.example/a", ":none"], "networks": ["host"], "limit_ratio": 2,
+	"limits": {"disk": 100}}],
 "caps": [{"principals": ["b"], "apps": 3, "instances": 5}, {"principals": ["c"], "store_mib": 1}]}`
 
 func checkerFor(t *testing.T, name string) *access.Checker {
@@ -117,6 +118,28 @@ func TestTenant_Shares(t *testing.T) {
 		c.expect(201, "", "PUT", fmt.Sprint("/v2/apps/c/", n), large)
 	}
 	c.expect(403, "MiB", "PUT", "/v2/apps/c/more", large)
+}
+
+// Apps without instances and groups without apps take no resources, so no quota bounds them.
+func TestTenant_ServicePortsAndGroups(t *testing.T) {
+	s := open(t)
+	a := s.as("a")
+	app := `{"cmd":"x","instances":0,"portDefinitions":[` + strings.Repeat(`{"port":0},`, 99) + `{"port":0}]}`
+	for n := range 25 {
+		a.expect(201, "", "PUT", fmt.Sprint("/v2/apps/a/", n), app)
+	}
+	a.expect(403, "service ports", "PUT", "/v2/apps/a/more", app)
+	s.as("b").expect(201, "", "PUT", "/v2/apps/b/web", app)
+
+	groups := func(count int) string {
+		list := make([]string, count)
+		for n := range list {
+			list[n] = fmt.Sprintf(`{"id":"g%d"}`, n)
+		}
+		return `{"id":"/a/groups","groups":[` + strings.Join(list, ",") + `]}`
+	}
+	a.expect(403, "too many groups", "POST", "/v2/groups", groups(2500))
+	a.expect(201, "", "POST", "/v2/groups", groups(10))
 }
 
 func TestGroupRole_QuotaAndVolumes(t *testing.T) {

@@ -27,7 +27,9 @@ const (
 	LimitDeployments Limit = iota
 	LimitApps
 	LimitInstances
-	LimitStoreMiB // of the latest definitions
+	LimitStoreMiB     // of the latest definitions
+	LimitGroups       // that were defined, and so exist without apps
+	LimitServicePorts // of those that Marathon assigns
 )
 
 // storeMiB is the default size of a framework's store.
@@ -58,9 +60,9 @@ func (c *Core) offers(role, id string, t *Tenant) bool {
 }
 
 // A usage is what apps take, by Limit; the store in bytes.
-type usage [LimitStoreMiB + 1]int
+type usage [LimitServicePorts + 1]int
 
-func (u *usage) add(v *version, sign int) {
+func (u *usage) add(cfg *Config, v *version, sign int) {
 	if v.def == nil {
 		return
 	}
@@ -70,7 +72,20 @@ func (u *usage) add(v *version, sign int) {
 	u[LimitApps] += sign
 	u[LimitInstances] += sign * v.def.Instances
 	u[LimitStoreMiB] += sign * v.size
+	for _, p := range v.def.Served() {
+		if cfg.assigns(p.Port) {
+			u[LimitServicePorts] += sign
+		}
+	}
 }
+
+func (u *usage) addGroup(g *spec.GroupInfo, sign int) {
+	if g != nil {
+		u[LimitGroups] += sign
+	}
+}
+
+func (cfg *Config) assigns(port int) bool { return cfg.PortMin <= port && port <= cfg.PortMax }
 
 // checkShares refuses a draft that takes a tenant beyond its share. What does not grow is never refused.
 func (c *Core) checkShares(f *draft, t *Tenant) *spec.Error {
@@ -79,24 +94,39 @@ func (c *Core) checkShares(f *draft, t *Tenant) *spec.Error {
 	}
 	var growth, own usage
 	for _, id := range f.ids() {
-		growth.add(f.apps[id], 1)
-		growth.add(c.latest(id), -1)
+		growth.add(&c.cfg, f.apps[id], 1)
+		growth.add(&c.cfg, c.latest(id), -1)
+	}
+	for _, id := range sortedKeys(f.groups) {
+		growth.addGroup(f.groups[id], 1)
+		growth.addGroup(c.group(nil, id), -1)
 	}
 	if slices.Max(growth[:]) <= 0 {
 		return nil
 	}
 	c.apps.Scan(func(id string, a *app) bool {
 		if t.Owns(id) {
-			own.add(a.latest(), 1)
+			own.add(&c.cfg, a.latest(), 1)
 		}
 		return true
 	})
+	c.groups.Scan(func(id string, _ []groupVersion) bool {
+		if t.Owns(id) {
+			own.addGroup(c.group(nil, id), 1)
+		}
+		return true
+	})
+	ports := 0
+	for port := c.cfg.PortMin; port <= c.cfg.PortMax; port++ {
+		ports += min(c.totals.ports[port], 1)
+	}
 	for _, l := range []struct {
 		of               Limit
 		name             string
 		limit, all, unit int
 	}{{LimitApps, "apps", c.cfg.MaxApps, c.totals.apps, 1}, {LimitInstances, "instances", c.cfg.MaxInstances, c.totals.instances, 1},
-		{LimitStoreMiB, "MiB of definitions", storeMiB, 0, 1 << 20}} {
+		{LimitStoreMiB, "MiB of definitions", storeMiB, 0, 1 << 20}, {LimitGroups, "groups", c.cfg.MaxApps, 0, 1},
+		{LimitServicePorts, "service ports", c.cfg.PortMax - c.cfg.PortMin + 1, ports, 1}} {
 		most, all := t.Share(l.of, l.limit)
 		switch more := growth[l.of]; {
 		case more <= 0:
