@@ -175,7 +175,7 @@ func (m *Master) checkCall(ctx context.Context, call *message.Operate) error {
 	switch call.Verb {
 	case message.VerbTeardown:
 		return access.Check(ctx, access.Teardown, m.frameworkObject(call.Framework))
-	case message.VerbSetWeight, message.VerbSetQuota, message.VerbSetPreempt:
+	case message.VerbSetWeight, message.VerbSetQuota, message.VerbSetPreempt, message.VerbSetTimeLimits:
 		return access.Check(ctx, access.SetRole, access.Object{Role: call.Role})
 	case message.VerbReserve, message.VerbUnreserve, message.VerbCreate, message.VerbDestroy:
 		roles := []string{}

@@ -108,6 +108,12 @@ type Config struct {
 	TakeoverSilence time.Duration
 	// HeartbeatInterval is the longest time between two messages to a framework. Defaults to 15 s.
 	HeartbeatInterval time.Duration
+	// OverdueAfter is how long a demand may be among the first of its role before it precedes the
+	// demands of all other roles. Defaults to 4 h; negative means never.
+	OverdueAfter time.Duration
+	// FairShareHalfLife adds the past use of a role to its share; use of this age counts half. It
+	// needs an allocator that implements allocator.History. Defaults to zero: only present use counts.
+	FairShareHalfLife time.Duration
 	// MinAllocatable is the minimum size of an offer: it must contain at least one of the sets.
 	// Defaults to 0.01 cpus, or 32 MiB.
 	MinAllocatable []resource.Quantities
@@ -209,7 +215,8 @@ func (c Config) Validate() error {
 		name  string
 		value time.Duration
 	}{{"PingInterval", c.PingInterval}, {"ReregisterTimeout", c.ReregisterTimeout}, {"HeartbeatInterval", c.HeartbeatInterval},
-		{"RestartTimeout", c.RestartTimeout}, {"TakeoverDelay", c.TakeoverDelay}, {"TakeoverSilence", c.TakeoverSilence}} {
+		{"RestartTimeout", c.RestartTimeout}, {"TakeoverDelay", c.TakeoverDelay}, {"TakeoverSilence", c.TakeoverSilence},
+		{"FairShareHalfLife", c.FairShareHalfLife}} {
 		if f.value < 0 {
 			return bad(f.name, f.value, "must not be negative")
 		}

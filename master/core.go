@@ -27,15 +27,18 @@ func (m *Master) newCore(now time.Time, reign uint64, view *registry.View) *mast
 		alloc = allocator.New(m.cfg.allocation(seed))
 	}
 	return mastercore.New(now, m.cfg.withTimeouts(mastercore.Config{
-		MasterID:         m.advertise,
-		Reign:            reign,
-		Allocator:        alloc,
-		Registry:         view,
-		Seed:             seed,
-		OfferTimeout:     m.cfg.OfferTimeout,
-		Heartbeat:        m.cfg.HeartbeatInterval,
-		MaxStoreBytes:    m.cfg.MaxStore,
-		MaxAllStoreBytes: m.cfg.MaxStores,
+		MasterID:          m.advertise,
+		Reign:             reign,
+		Allocator:         alloc,
+		Registry:          view,
+		Seed:              seed,
+		OverdueAfter:      m.cfg.OverdueAfter,
+		UsageInterval:     mastercore.DefaultUsageInterval,
+		FairShareHalfLife: m.cfg.FairShareHalfLife,
+		OfferTimeout:      m.cfg.OfferTimeout,
+		Heartbeat:         m.cfg.HeartbeatInterval,
+		MaxStoreBytes:     m.cfg.MaxStore,
+		MaxAllStoreBytes:  m.cfg.MaxStores,
 	}))
 }
 

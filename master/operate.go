@@ -59,6 +59,12 @@ func (m *Master) ForceQuota(ctx context.Context, role string, guarantee, limit r
 		message.Operate{Verb: message.VerbSetQuota, Role: role, Guarantee: guarantee, Limit: limit, Force: true})
 }
 
+// SetTimeLimits replaces the default and the maximum time limit of new tasks in a role and in the
+// roles below it.
+func (m *Master) SetTimeLimits(ctx context.Context, role string, limits offer.TimeLimits) error {
+	return m.operate(ctx, "set time limits of role "+role, message.Operate{Verb: message.VerbSetTimeLimits, Role: role, Times: limits})
+}
+
 // SetPreempt lets the demands of a role, and of the roles below it, reclaim its guarantee or its fair share by killing tasks of
 // roles that are above theirs. It is refused until all masters run a version that knows preemption.
 func (m *Master) SetPreempt(ctx context.Context, role string, mode offer.PreemptMode) error {

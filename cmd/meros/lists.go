@@ -108,7 +108,7 @@ func newRoles() *cobra.Command {
 			return err
 		}
 		return printList(cmd, roles, "ROLE\tWEIGHT\tFRAMEWORKS\tUSED\tGUARANTEE\tLIMIT\tPREEMPT", func(r client.Role) []string {
-			return []string{r.Name, r.Weight.String(), strconv.Itoa(len(r.Frameworks)), amountsText(r.Allocated),
+			return []string{r.Name, r.Weight.String(), strconv.Itoa(len(r.Frameworks)), amountsText(usedBelow(roles, r.Name)),
 				orDash(sorted(r.Guarantee).String()), orDash(sorted(r.Limit).String()), r.Preempt.String()}
 		})
 	})

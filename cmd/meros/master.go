@@ -42,6 +42,8 @@ type masterNodeFlags struct {
 	refillFrom  []string
 	heartbeat   time.Duration
 	offers      time.Duration
+	overdue     time.Duration
+	halfLife    time.Duration
 	record      string
 	recordMiB   int
 	mesosCompat bool
@@ -83,6 +85,8 @@ and --refill-from to have it fetch the state from the other masters.`,
 	flags.BoolVar(&f.recover, "recover", false, "accept a work directory that was restored from an older copy: decisions may be lost; off by default")
 	flags.StringSliceVar(&f.refillFrom, "refill-from", nil, "if --work-dir is damaged, move its files aside and rejoin under a new id through the masters at these `HOST:PORT`, comma-separated;\nan intact directory is left alone; by default a damaged master exits")
 	flags.DurationVar(&f.heartbeat, "election-timeout", 0, "how long followers wait for the leader before they start an election; 500ms by default")
+	flags.DurationVar(&f.overdue, "overdue-after", 0, "how long a demand may be among the first of its role before it precedes all others, negative for never; 4h by default")
+	flags.DurationVar(&f.halfLife, "fair-share-half-life", 0, "add a role's past use to its share, with use of this age counting half; off by default")
 	flags.DurationVar(&f.offers, "offer-timeout", 0, "how long an offer may stay unanswered, negative for no limit; 2m by default")
 	flags.StringVar(&f.record, "record", "", "`directory`, not shared, in which the leader records its inputs for meros replay, with tasks' environments but without secrets; none by default")
 	flags.IntVar(&f.recordMiB, "record-mib", recording.DefaultMaxBytes>>20, "approximate `size` in MiB of each --record file")
@@ -223,6 +227,7 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 	cfg := embedded.Config{NoSlave: true, Listen: f.listen, Advertise: f.advertise, Name: f.gossip.cluster,
 		Credentials: creds, Insecure: f.tls.insecure, Auditor: auditor, Logger: log,
 		Master: master.Config{TLS: tlsConfig, Version: version(), OfferTimeout: f.offers, Recorder: f.recorder(), MesosCompat: f.mesosCompat,
+			OverdueAfter: f.overdue, FairShareHalfLife: f.halfLife,
 			Hooks: master.Hooks{Elected: members.leads, Deposed: func(uint64) { members.leads(0) }}}}
 	f.timeouts.apply(&cfg.Master)
 	if err := f.access.configure(&cfg.Master); err != nil {

@@ -3,8 +3,10 @@ package main
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,12 +17,13 @@ import (
 
 type quotaFlags struct {
 	guarantee, limit, preempt string
+	defaultTime, maxTime      string
 	force                     bool
 }
 
 func newQuota() *cobra.Command {
 	f := &quotaFlags{}
-	cmd := clientCommand("quota ROLE", "Show or set a role's guarantee, limit and preemption", f.run)
+	cmd := clientCommand("quota ROLE", "Show or set a role's guarantee, limit, preemption and time limits", f.run)
 	cmd.Long = `Show or set a role's guarantee and limit, summed over all slaves: a number of cpus, and MB of mem
 and disk. A setting that is not given stays as it is.
 
@@ -28,11 +31,14 @@ and disk. A setting that is not given stays as it is.
   meros quota web --guarantee 'cpus:8;mem:4096' --limit cpus:16
   meros quota web --preempt                                  kill others' tasks to get the guarantee
   meros quota web --preempt=share                            and also the fair share
+  meros quota batch --default-time 1h --max-time 24h         limit how long its tasks run
   meros quota web --guarantee none --limit none              remove the quota`
 	cmd.Flags().StringVar(&f.guarantee, "guarantee", "", "`RESOURCES` guaranteed to the role, or none; unchanged by default")
 	cmd.Flags().StringVar(&f.limit, "limit", "", "`RESOURCES` that the role may have at most, or none; kinds that are not named have no limit; unchanged by default")
 	cmd.Flags().StringVar(&f.preempt, "preempt", "", "`what` the role's demands may reclaim by preemption: guarantee, share or none; unchanged by default")
 	cmd.Flags().Lookup("preempt").NoOptDefVal = offer.PreemptGuarantee.String()
+	cmd.Flags().StringVar(&f.defaultTime, "default-time", "", "time limit for new tasks that have none, except services: a `duration`, or none; unchanged by default")
+	cmd.Flags().StringVar(&f.maxTime, "max-time", "", "longest time limit of new tasks, except services: a `duration`, or none; unchanged by default")
 	cmd.Flags().BoolVar(&f.force, "force", false, "set the quota even if the cluster is too small for it, it conflicts with other roles' quotas, or the role already has more")
 	addJSON(cmd)
 	return cmd
@@ -70,16 +76,45 @@ func (f *quotaFlags) run(cmd *cobra.Command, c *client.Client, args []string) (e
 	if !changed("limit") {
 		quota.Limit = sorted(role.Limit)
 	}
+	var times offer.TimeLimits
+	if times.Default, err = parseTimeLimit("default-time", f.defaultTime, role.DefaultTime, changed("default-time")); err != nil {
+		return err
+	}
+	if times.Max, err = parseTimeLimit("max-time", f.maxTime, role.MaxTime, changed("max-time")); err != nil {
+		return err
+	}
+	timed := changed("default-time") || changed("max-time")
+	if timed && times.Max > 0 && times.Default > times.Max {
+		return badFlag("default-time", times.Default.String(), "must be at most the role's --max-time of "+times.Max.String())
+	}
 	switch {
 	case changed("guarantee") || changed("limit"):
 		err = c.SetQuota(ctx, role.Name, quota)
-	case !changed("preempt"):
+	case !changed("preempt") && !timed:
 		return printQuota(cmd, role)
 	}
 	if err == nil && changed("preempt") {
 		err = c.SetPreempt(ctx, role.Name, preempt)
 	}
+	if err == nil && timed {
+		err = c.SetTimeLimits(ctx, role.Name, times)
+	}
 	return err
+}
+
+// parseTimeLimit reads the value of a flag if it was given, and otherwise the role's present limit.
+func parseTimeLimit(flag, text, present string, given bool) (time.Duration, error) {
+	if !given {
+		text = cmp.Or(present, "none")
+	}
+	if strings.EqualFold(text, "none") {
+		return 0, nil
+	}
+	d, err := time.ParseDuration(strings.ToLower(text))
+	if err != nil || d < time.Second || d > offer.MaxDemandTime {
+		return 0, badFlag(flag, text, "must be a duration from 1s to 100 years, as in 90m or 24h, or none")
+	}
+	return d, nil
 }
 
 func printQuota(cmd *cobra.Command, role client.Role) error {
@@ -89,6 +124,9 @@ func printQuota(cmd *cobra.Command, role client.Role) error {
 	heading, row := "ROLE\tGUARANTEE\tLIMIT", []string{role.Name, cmp.Or(sorted(role.Guarantee).String(), "none"), cmp.Or(sorted(role.Limit).String(), "none")}
 	if role.Preempt != offer.PreemptNone {
 		heading, row = heading+"\tPREEMPT", append(row, role.Preempt.String())
+	}
+	if role.DefaultTime != "" || role.MaxTime != "" {
+		heading, row = heading+"\tDEFAULT TIME\tMAX TIME", append(row, cmp.Or(role.DefaultTime, "none"), cmp.Or(role.MaxTime, "none"))
 	}
 	return printTable(cmd.OutOrStdout(), heading, [][]string{row})
 }
@@ -115,4 +153,17 @@ func sorted(amounts map[string]resource.Scalar) (q resource.Quantities) {
 		q = append(q, resource.Quantity{Name: name, Amount: amounts[name]})
 	}
 	return q
+}
+
+// usedBelow sums what a role and the roles below it use, which is what its quota applies to.
+func usedBelow(roles []client.Role, top string) client.Amounts {
+	sum := client.Amounts{}
+	for _, r := range roles {
+		for name := range r.Allocated {
+			if r.Name == top || resource.IsDescendant(r.Name, top) {
+				sum[name] = math.Round(1000*(sum.Scalar(name)+r.Allocated.Scalar(name))) / 1000
+			}
+		}
+	}
+	return sum
 }

@@ -398,5 +398,5 @@ func TestRunTheCommandsOfTheSchedulingPage(t *testing.T) {
 		require.Equal(t, "meros", words[0])
 		output.WriteString(shell(t, strings.Join(slices.Concat([]string{binary}, c.args(words[1]), words[2:]), " ")))
 	}
-	require.Regexp(t, `(?s)urgent\n.*rank 2 of 3 on slave-\d,slave-\d,slave-\d\n.*now\n`, output.String())
+	require.Regexp(t, `(?s)urgent\n.*rank 1 of 2 on slave-\d,slave-\d\n.*now\n`, output.String())
 }

@@ -34,6 +34,8 @@ type Role struct {
 	Guarantee, Limit resource.Quantities
 	// Preempt is what the role may reclaim from other roles. Defaults to nothing.
 	Preempt offer.PreemptMode
+	// TimeLimits are the default and the maximum time limit of its tasks. They default to none.
+	TimeLimits offer.TimeLimits
 }
 
 // machines lists the slaves of the groups one by one.
@@ -66,6 +68,7 @@ func (c *Cluster) SetRole(r Role) {
 		{Verb: message.VerbSetWeight, Role: r.Name, Weight: cmp.Or(r.Weight, resource.Units(1))},
 		{Verb: message.VerbSetQuota, Role: r.Name, Guarantee: r.Guarantee, Limit: r.Limit, Force: true},
 		{Verb: message.VerbSetPreempt, Role: r.Name, Preempt: r.Preempt},
+		{Verb: message.VerbSetTimeLimits, Role: r.Name, Times: r.TimeLimits},
 	} {
 		if err := c.world.Operate(op); err != nil {
 			c.fatal("set role %q: %v", r.Name, err)

@@ -182,7 +182,7 @@ func TestSharing_BackfillUsesTheGapBeforeAPlan(t *testing.T) {
 	require.WithinDuration(t, x.began("first").Add(10*time.Minute+5*time.Second), gang.Demand.Start, 10*time.Second)
 	require.Equal(t, gang.Demand.Message, gang.Why)
 	long, _ := x.Explain("long")
-	require.Equal(t, 2, long.Demand.Position)
+	require.Equal(t, 3, long.Demand.Position, "behind the two tasks of the gang")
 
 	c.Run(12 * time.Minute)
 	require.WithinDuration(t, x.began("first").Add(10*time.Minute), x.began("gang-0"), time.Second)

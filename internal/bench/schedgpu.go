@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/internal/bench/sched"
@@ -13,19 +14,24 @@ import (
 // gpuBenchmark plays a GPU cluster's tasks on too few machines, without and with preemption.
 func gpuBenchmark() benchmark {
 	return benchmark{name: "sched/gpu", what: "tasks of a GPU cluster in the simulator: utilization, waits by service class and lost work, without and with preemption",
-		goals: []goal{{key: "never_started", most: true}, {key: "preempt_never_started", most: true}},
+		goals: []goal{{key: "fill_gpus_held", limit: 0.98}, {key: "fill_multi_gpu_placed", limit: 0.9}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			nodeFile := fs.String("nodes", "", "the machine table of cluster-trace-gpu-v2023 (default: generated machines)")
 			podFile := fs.String("pods", "", "its task table (default: 2,000 generated tasks)")
 			machines := fs.Int("machines", 6, "machines to use")
+			filled := fs.Int("fill-machines", 100, "machines in the run that fills them with tasks that never end")
+			only := fs.Bool("fill-only", false, "leave out the other runs")
 			from := fs.Int("from", 100, "tasks to skip; in the trace the first ones are spread over months")
 			count := fs.Int("tasks", 0, "tasks to play (default: all)")
 			return func(ctx context.Context, r *report) error {
 				for _, err := range []error{within("machines", *machines, 1, 10_000), within("from", *from, 0, maxGenerated),
-					within("tasks", *count, 0, maxGenerated)} {
+					within("tasks", *count, 0, maxGenerated), within("fill-machines", *filled, 1, 10_000)} {
 					if err != nil {
 						return err
 					}
+				}
+				if err := runFill(ctx, r, *nodeFile, *podFile, *filled, *from); err != nil || *only {
+					return err
 				}
 				nodes, err := loadNodes(*nodeFile, *machines)
 				if err != nil {
@@ -35,6 +41,7 @@ func gpuBenchmark() benchmark {
 				if err != nil {
 					return err
 				}
+				r.goals = append(slices.Clip(r.goals), goal{key: "never_started", most: true}, goal{key: "preempt_never_started", most: true})
 				return runGPU(ctx, r, nodes, pods)
 			}
 		}}
@@ -94,5 +101,24 @@ func runGPU(ctx context.Context, r *report, nodes []sched.Size, pods []sched.Pod
 			r.set(fmt.Sprintf("%swait_%s_s", run.prefix, sched.Class(class)), mean)
 		}
 	}
+	return nil
+}
+
+func runFill(ctx context.Context, r *report, nodeFile, podFile string, machines, from int) error {
+	nodes, err := loadNodes(nodeFile, machines)
+	if err != nil {
+		return err
+	}
+	pods, err := loadPods(podFile, from, 0, nodes)
+	if err != nil {
+		return err
+	}
+	s, err := sched.FillPods(ctx, nodes, pods)
+	if err != nil {
+		return err
+	}
+	r.print("filling %d machines: %.1f %% of the GPUs are held, and %d of %d multi-GPU tasks placed", machines, 100*s.Held, s.MultiPlaced, s.Multi)
+	r.set("fill_gpus_held", s.Held)
+	r.set("fill_multi_gpu_placed", float64(s.MultiPlaced+1-min(s.Multi, 1))/float64(max(s.Multi, 1))) // 1 if there are none
 	return nil
 }

@@ -23,7 +23,8 @@ import (
 // tasks that end and are replaced.
 func planBenchmark() benchmark {
 	return benchmark{name: "sched/plan", what: "the planner's cost in a full cluster with a long queue, and at a multiple of that size",
-		goals: []goal{{key: "step_p99_ms", most: true, limit: 10}, {key: "bytes_per_unit", most: true, limit: 200}},
+		goals: []goal{{key: "step_p99_ms", most: true, limit: 10}, {key: "bytes_per_unit", most: true, limit: 200},
+			{key: "distinct_step_p99_ms", most: true, limit: 10}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			slaves := fs.Int("slaves", 10_000, "slaves; there is a framework for every 10, and 10 units wait for each")
 			units := fs.Int("units", 10, "units in a demand")
@@ -41,6 +42,15 @@ func planBenchmark() benchmark {
 				r.set("step_p99_ms", milliseconds(quantile(first.steps, 0.99)))
 				r.set("step_max_ms", milliseconds(quantile(first.steps, 1)))
 				r.set("bytes_per_unit", first.bytesPerUnit)
+				r.set("cpus_in_use", first.used)
+				r.set("planned_demands", float64(first.planned))
+				// As many waiting tasks, of which no two share a demand or a time limit.
+				distinct, err := runPlan(ctx, r, *slaves, 1, *length)
+				if err != nil {
+					return err
+				}
+				r.set("distinct_step_p99_ms", milliseconds(quantile(distinct.steps, 0.99)))
+				r.set("distinct_cpus_in_use", distinct.used)
 				if *scale == 1 {
 					return nil
 				}
@@ -59,6 +69,8 @@ type planFigures struct {
 	steps        []time.Duration // of the Ticks, in which the planner runs
 	cost         time.Duration   // of all Steps
 	bytesPerUnit float64
+	used         float64 // the share of the cpus, at the end
+	planned      int     // demands with a plan, at the end
 }
 
 // planWorld plays slaves, frameworks and the registry around a core.
@@ -144,9 +156,14 @@ func runPlan(ctx context.Context, r *report, slaves, units int, length time.Dura
 	w.replace, w.timed, w.launched = true, true, 0
 	w.run(ctx, w.now.Add(length), true)
 	f := w.core.Look().Figures()
-	used := f.Used.Get(resource.CPUs).Float() / f.Total.Get(resource.CPUs).Float()
+	w.used = f.Used.Get(resource.CPUs).Float() / f.Total.Get(resource.CPUs).Float()
+	for _, q := range w.core.Look().Queue() {
+		if q.State == offer.DemandPlanned {
+			w.planned++
+		}
+	}
 	r.print("%d slaves, %d frameworks, %d units waiting in %d demands: %d tasks launched, %.1f %% of the cpus in use, %d ticks, %v in all steps",
-		slaves, frameworks, f.WaitingUnits, f.Demands, w.launched, 100*used, len(w.steps), w.cost.Round(time.Millisecond))
+		slaves, frameworks, f.WaitingUnits, f.Demands, w.launched, 100*w.used, len(w.steps), w.cost.Round(time.Millisecond))
 	if w.launched == 0 && w.err == nil {
 		w.err = errors.New("no task was launched: raise -time")
 	}
@@ -165,7 +182,7 @@ func (w *planWorld) declareNext(conn mastercore.ConnID) {
 func (w *planWorld) declare(conn mastercore.ConnID, count int, cpus int64, gang bool) {
 	w.serial++
 	id := offer.DemandID(strconv.Itoa(w.serial))
-	d := &planDemand{left: count, duration: time.Duration(60+w.random.IntN(540)) * time.Second,
+	d := &planDemand{left: count, duration: time.Duration(60+w.random.IntN(540))*time.Second + time.Duration(w.serial)*time.Microsecond,
 		each: resource.Resources{resource.NewScalar(resource.CPUs, resource.Units(cpus)), resource.NewScalar(resource.Mem, resource.Units(2048*cpus))}}
 	w.demands[id] = d
 	w.send(conn, &message.Demands{Declare: []offer.Demand{{ID: id, Gang: gang, MaxDuration: d.duration, Units: []offer.Unit{{Resources: d.each, Count: count}}}}})

@@ -23,17 +23,19 @@ const (
 // traceBenchmark compares the cluster's schedule of parallel jobs with that of EASY backfilling.
 func traceBenchmark() benchmark {
 	return benchmark{name: "sched/trace", what: "parallel jobs through the launcher in the simulator, against EASY backfilling; the worst window counts",
-		goals: []goal{{key: "never_started", most: true}, {key: "utilization_vs_easy", limit: 0.92},
-			{key: "slowdown_vs_easy", most: true, limit: 1.5}, {key: "large_wait_vs_easy", most: true, limit: 1.5}},
+		goals: []goal{{key: "never_started", most: true}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			trace := fs.String("trace", "", "a file in the Standard Workload Format (default: a generated workload)")
 			from := fs.Int("from", 0, "jobs to skip")
 			jobs := fs.Int("jobs", 1000, "jobs in a window")
-			windows := fs.Int("windows", 1, "consecutive windows; with several, the geometric mean of slowdown_vs_easy must be at most 0.8")
-			tenants := fs.Int("tenants", 1, "launchers, each in its own role, to which the jobs are dealt in turn")
+			windows := fs.Int("windows", 1, "consecutive windows; with several, geometric means are judged too")
+			tenants := fs.Int("tenants", 1, "launchers, each in its own role, to which the users or else the jobs are dealt in turn")
+			cpus := fs.Int("cpus", sched.ClusterCPUs, "cpus of the cluster")
+			noLimits := fs.Bool("no-limits", false, "submit the jobs without time limits; EASY still knows them")
 			return func(ctx context.Context, r *report) error {
 				for _, err := range []error{within("from", *from, 0, maxGenerated), within("jobs", *jobs, 1, maxGenerated),
-					within("windows", *windows, 1, maxGenerated/max(*jobs, 1)), within("tenants", *tenants, 1, maxTenants)} {
+					within("windows", *windows, 1, maxGenerated/max(*jobs, 1)), within("tenants", *tenants, 1, maxTenants),
+					within("cpus", *cpus, 1, sched.ClusterCPUs)} {
 					if err != nil {
 						return err
 					}
@@ -51,7 +53,7 @@ func traceBenchmark() benchmark {
 						return &badFlag{err.Error()}
 					}
 				}
-				return runTrace(ctx, r, split, *from, *tenants)
+				return runTrace(ctx, r, split, *from, sched.Setting{CPUs: *cpus, Tenants: *tenants, NoLimits: *noLimits})
 			}
 		}}
 }
@@ -69,27 +71,53 @@ func parseFile[T any](flag, name string, parse func(io.Reader) (T, error)) (pars
 	return parsed, nil
 }
 
-func runTrace(ctx context.Context, r *report, windows [][]sched.Job, from, tenants int) error {
-	never, utilization, slowdown, largeWait, logSum := 0, math.Inf(1), 0.0, 0.0, 0.0
+// traceGoals returns the targets for a model workload, and for a real log with and without its limits.
+func traceGoals(fromLog, noLimits, several bool) []goal {
+	atMost := func(key string, limit float64) goal { return goal{key: key, most: true, limit: limit} }
+	each := []goal{{key: "utilization_vs_easy", limit: 0.95}}
+	var means []goal
+	switch {
+	case noLimits:
+		means = []goal{atMost("longest_wait_vs_easy_geomean", 2), atMost("slowdown_vs_easy_geomean", 1.1)}
+	case fromLog:
+		each = append(each, atMost("longest_wait_vs_easy", 1.3), atMost("large_wait_vs_easy", 1.2))
+		means = []goal{atMost("slowdown_vs_easy_geomean", 0.85)}
+	default:
+		each = []goal{{key: "utilization_vs_easy", limit: 0.92}, atMost("slowdown_vs_easy", 1.5), atMost("large_wait_vs_easy", 1.5)}
+		means = []goal{atMost("slowdown_vs_easy_geomean", 0.8)}
+	}
+	if several {
+		return append(each, means...)
+	}
+	return each
+}
+
+func runTrace(ctx context.Context, r *report, windows [][]sched.Job, from int, s sched.Setting) error {
+	never, utilization := 0, math.Inf(1)
+	var slowdown, largeWait, longest, slowdownLogs, longestLogs float64
 	for i, jobs := range windows {
-		c, err := sched.Compare(ctx, jobs, tenants)
+		c, err := sched.Compare(ctx, jobs, s)
 		if err != nil {
 			return err
 		}
-		r.print("from %d: never started %d, utilization %.3f (%.2f of EASY), slowdown %.1f (%.2f), wait of large jobs %v (%.2f)",
+		r.print("from %d: never started %d, utilization %.3f (%.2f of EASY), slowdown %.1f (%.2f), wait of large jobs %v (%.2f), longest wait %v (%.2f)",
 			from+i*len(jobs), c.Meros.NeverStarted, c.Meros.Utilization, c.Utilization(), c.Meros.Slowdown, c.Slowdown(),
-			c.Meros.LargeWait.Round(time.Second), c.LargeWait())
+			c.Meros.LargeWait.Round(time.Second), c.LargeWait(), c.Meros.LongestWait.Round(time.Second), c.LongestWait())
 		never += c.Meros.NeverStarted
-		utilization, slowdown, largeWait = min(utilization, c.Utilization()), max(slowdown, c.Slowdown()), max(largeWait, c.LargeWait())
-		logSum += math.Log(c.Slowdown())
+		utilization, slowdown = min(utilization, c.Utilization()), max(slowdown, c.Slowdown())
+		largeWait, longest = max(largeWait, c.LargeWait()), max(longest, c.LongestWait())
+		slowdownLogs, longestLogs = slowdownLogs+math.Log(c.Slowdown()), longestLogs+math.Log(c.LongestWait())
 	}
 	r.set("never_started", float64(never))
 	r.set("utilization_vs_easy", utilization)
 	r.set("slowdown_vs_easy", slowdown)
 	r.set("large_wait_vs_easy", largeWait)
+	r.set("longest_wait_vs_easy", longest)
 	if len(windows) > 1 {
-		r.set("slowdown_vs_easy_geomean", math.Exp(logSum/float64(len(windows))))
-		r.goals = append(slices.Clip(r.goals), goal{key: "slowdown_vs_easy_geomean", most: true, limit: 0.8})
+		r.set("slowdown_vs_easy_geomean", math.Exp(slowdownLogs/float64(len(windows))))
+		r.set("longest_wait_vs_easy_geomean", math.Exp(longestLogs/float64(len(windows))))
 	}
+	fromLog := slices.ContainsFunc(windows[0], func(j sched.Job) bool { return j.Limit > 0 })
+	r.goals = append(slices.Clip(r.goals), traceGoals(fromLog, s.NoLimits, len(windows) > 1)...)
 	return nil
 }

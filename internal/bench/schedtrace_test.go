@@ -19,13 +19,16 @@ func TestSchedTrace_File(t *testing.T) {
 }
 
 func TestSchedGPU_Generated(t *testing.T) {
-	f := figures(t, "sched/gpu", "-machines", "2", "-tasks", "30")
-	for _, key := range []string{"gpu_utilization", "wait_ls_s", "wait_be_s", "preempt_gpu_utilization", "preempt_wait_ls_s"} {
+	f := figures(t, "sched/gpu", "-machines", "2", "-tasks", "30", "-fill-machines", "4")
+	for _, key := range []string{"gpu_utilization", "wait_ls_s", "wait_be_s", "preempt_gpu_utilization", "preempt_wait_ls_s", "fill_gpus_held"} {
 		require.Positive(t, f[key], key)
 	}
 	require.Zero(t, f["work_lost"])
 }
 
 func TestSchedPlan_Small(t *testing.T) {
-	require.NotEmpty(t, figures(t, "sched/plan", "-slaves", "100", "-scale", "2", "-time", "60s"))
+	f := figures(t, "sched/plan", "-slaves", "100", "-scale", "1", "-time", "60s")
+	require.Greater(t, f["cpus_in_use"], 0.9, "what ends is replaced, although plans hold slaves")
+	require.Greater(t, f["distinct_cpus_in_use"], 0.9)
+	require.Positive(t, f["planned_demands"])
 }

@@ -15,7 +15,7 @@ func StateTypes() []any {
 
 		&admission{}, &counted{}, &drainedGone{}, &frameworkUpdate{}, &pruned{}, &readmission{}, &resubscription{}, &retirement{}, &roleChange{},
 		&slaveChange{}, &slaveLeaves{}, &subscription{}, &unreachable{}, &confirmed{}, &storeCall{}, &preemptChange{},
-		&quotasChange{}, &timeLimitsChange{}, &usageWritten{}, &scheduleChange{}, &absencesRecorded{}, &vacated{},
+		&quotasChange{}, &timeLimitsChange{}, &usageWritten{}, &plansWritten{}, &planCluster{}, &scheduleChange{}, &absencesRecorded{}, &vacated{},
 
 		&activates{}, &drains{}, &goes{}, &hasDrained{},
 

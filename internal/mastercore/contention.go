@@ -3,71 +3,21 @@ package mastercore
 import (
 	"time"
 
+	"github.com/meros-project/meros/internal/planner"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
-	"github.com/meros-project/meros/offer/resource"
 )
 
-// How long a framework may hold what another one waits for.
 const (
-	// offerMaturity is the age from which a plain offer is rescinded for a demand.
-	offerMaturity = time.Second
-	// grantPatience is the age from which a grant is rescinded, and grantRecheck how often one
-	// that nobody else waited for is looked at again.
-	grantPatience, grantRecheck = 1500 * time.Millisecond, 500 * time.Millisecond
+	// grantRecheck is how often a grant that nobody else waited for is looked at again.
+	grantRecheck = 500 * time.Millisecond
 	// offerPatience is the age from which a plain offer is rescinded for another framework's plain
 	// offer, and contentionPeriod how often that is checked.
 	offerPatience, contentionPeriod = 9 * time.Second, time.Second
 )
 
-// mature reports whether a demand may have what a plain offer holds.
-func (c *Core) mature(o *outstanding) bool {
-	return o.grant == nil && c.cfg.OfferTimeout > 0 && c.tick >= o.made+moment(offerMaturity)
-}
-
-// rescindFor rescinds mature offers of a slave, the oldest first, until a demand may have want.
-func (c *Core) rescindFor(d *demand, n uint32, want resource.Resources) {
-	var numbers []uint64
-	var returned resource.Resources
-	for _, number := range c.slaves.get(n).offers {
-		if o, _ := c.offers.Get(number); c.mature(o) && o.resources.ContainsAny(want) {
-			if c.roomFor(d, n, returned).Contains(want) {
-				break
-			}
-			numbers, returned = append(numbers, number), returned.Add(o.resources.NonShared())
-		}
-	}
-	c.rescind(numbers, offer.ReasonOfferTimeout)
-}
-
-// rescindForQuota rescinds mature offers that use up the quota room that a demand lacks. It
-// reports whether there were enough of them.
-func (c *Core) rescindForQuota(d *demand, lack resource.Quantities, ofLimit bool) bool {
-	var numbers []uint64
-	top := topRole(d.client.Role)
-	c.offers.Scan(func(n uint64, o *outstanding) bool {
-		c.planner.work++
-		if c.mature(o) && (!ofLimit || topRole(o.role) == top) {
-			if left := lack.Sub(o.resources.Quantities()); !left.Equal(lack) {
-				lack, numbers = left, append(numbers, n)
-			}
-		}
-		return len(lack) > 0 && o.made+moment(offerMaturity) <= c.tick && len(numbers) < maxTimers
-	})
-	if len(lack) > 0 {
-		return false
-	}
-	c.rescind(numbers, offer.ReasonOfferTimeout)
-	c.refreshSlaves()
-	return true
-}
-
-func topRole(role string) string {
-	if above := resource.RoleAncestors(role); len(above) > 0 {
-		return above[len(above)-1]
-	}
-	return role
-}
+// mature reports whether an offer is old enough to be rescinded for others.
+func (c *Core) mature(o *outstanding) bool { return c.tick >= o.made+moment(planner.OfferMaturity) }
 
 func (c *Core) wanted(o *outstanding) bool {
 	c.tellReturned()
@@ -84,7 +34,7 @@ func (c *Core) grantDue(first uint64) {
 			return false
 		}
 		numbers = append(numbers, n)
-		contended = contended || c.planner.queued > o.grant.demand.client.owner.queued || c.wanted(o)
+		contended = contended || c.planner.Waits(o.grant.Grant) || c.wanted(o)
 		return true
 	})
 	switch {
@@ -98,23 +48,19 @@ func (c *Core) grantDue(first uint64) {
 // watchOffers sets the timers that outstanding plain offers need.
 func (c *Core) watchOffers() {
 	p := &c.planner
-	if p.alloc == nil || c.cfg.OfferTimeout < 0 || c.offers.Len() == p.grants {
+	if p.alloc == nil || c.cfg.OfferTimeout < 0 || c.offers.Len() == p.Grants() {
 		return
 	}
 	if p.contendAt == 0 && p.alloc.Takers() > 1 {
 		p.contendAt = c.in(contentionPeriod)
 		c.timers.set(timerContention, 0, p.contendAt)
 	}
-	if p.queued == 0 {
+	if !p.Waits(nil) {
 		return
 	}
 	c.offers.Ascend(p.matured+1, func(n uint64, o *outstanding) bool {
-		if o.grant == nil && !c.mature(o) {
-			p.wake(o.made + moment(offerMaturity))
+		if o.grant == nil && !p.Matures(time.Duration(o.made)) {
 			return false
-		}
-		if o.grant == nil && o.made+moment(offerMaturity) > p.passedAt {
-			p.again = true
 		}
 		p.matured = n
 		return true
@@ -122,7 +68,7 @@ func (c *Core) watchOffers() {
 }
 
 // checkContention rescinds plain offers that have been held for long and that another framework
-// would take. A framework that has answered none for that long gets only offerMaturity for new ones.
+// would take. A framework that has answered none for that long gets only a second for new ones.
 func (c *Core) checkContention() {
 	const most = 1024 // offers for one Step
 	p := &c.planner
@@ -140,10 +86,10 @@ func (c *Core) checkContention() {
 		if silent := c.frameworks.get(o.framework).silent; silent != 0 {
 			since = min(since, silent)
 		}
-		if c.mature(o) && c.tick >= since+moment(offerPatience) && c.wanted(o) {
+		if o.grant == nil && c.mature(o) && c.tick >= since+moment(offerPatience) && c.wanted(o) {
 			late = append(late, n)
 		}
-		return o.made+moment(offerMaturity) <= c.tick
+		return c.mature(o)
 	})
 	c.rescind(late, offer.ReasonOfferTimeout)
 }

@@ -10,10 +10,9 @@
 //
 // # Demands
 //
-// Frameworks may declare demands (demand.go). The planner (plan.go) grants them in fair order (plan_fit.go, grant.go), reserves slaves
-// for the first that does not fit and backfills around it (plan_reserve.go), preempts where that was asked for (preempt.go,
-// preempt_victims.go), and explains what waits (plan_report.go). contention.go rescinds offers that others wait for. The allocator
-// decides whose turn it is and what quotas allow; the planner decides where and when.
+// Frameworks may declare demands (demand.go). Package planner decides where and when they run. It sees the core through
+// plan_cluster.go, its grants become offers in grant.go, and plan_store.go replicates its plans.
+// contention.go rescinds offers that others wait for, and role_usage.go counts what roles have used.
 //
 // # Where to start
 //

@@ -1,189 +1,132 @@
 package mastercore
 
 import (
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/tidwall/btree"
 
+	"github.com/meros-project/meros/internal/invariant"
+	"github.com/meros-project/meros/internal/planner"
 	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
-	"github.com/meros-project/meros/offer/resource"
 )
 
-// The rest of the core reaches the planner only through this file, demand.go and grant.go.
-type planning = planner
+// planning is the planner, and what the core keeps around it.
+type planning struct {
+	*planner.Planner
+	alloc    allocator.Planning // nil if the allocator cannot plan; no demand is taken then
+	reclaims int                // roles with a preempt mode
+	times    timeLimits
+	usage    roleUsage
+	saved    savedPlans
+	pending  []pendingOffers
 
-func (c *Core) initPlanning() {
-	c.planner.owners = map[offer.FrameworkID]*demander{}
-	c.planner.alloc, _ = c.cfg.Allocator.(allocator.Planning)
-}
-
-func (c *Core) restorePlanning(items *registry.Items) {
-	c.loadTimeLimits(items)
-	c.loadUsage(items)
-}
-
-func (p *planner) setTime(moment, time.Time) {}
-
-func (p *planner) deadline() moment {
-	if p.demands == 0 {
-		return 0
-	}
-	if p.wakeAt == 0 || p.report.due == 0 {
-		return max(p.wakeAt, p.report.due)
-	}
-	return min(p.wakeAt, p.report.due)
-}
-
-func (p *planner) queue() *btree.Map[uint64, *QueuedDemand] { return &p.shown }
-
-func (p *planner) waiting() int { return p.waitingUnits }
-
-func (c *Core) observe(ev allocator.Event) allocator.Event {
-	if c.planner.started {
-		c.planner.observe(ev)
-	}
-	return ev
+	matured   uint64 // offers up to this number are not waited for any more
+	contendAt moment
+	contended uint64 // the offer at which checkContention goes on
 }
 
 // What a timerPlanner is for.
 const (
-	forPass = iota
-	forUsage
+	forUsage = iota
+	forPlans
 )
+
+func (c *Core) initPlanning() {
+	p := &c.planner
+	p.alloc, _ = c.cfg.Allocator.(allocator.Planning)
+	p.Planner = planner.New(planner.Config{Allocator: p.alloc, Cluster: &planCluster{c}, OverdueAfter: c.cfg.OverdueAfter,
+		KeepOffers: c.cfg.OfferTimeout < 0, MinRefuse: c.cfg.MinRefuse})
+	p.setTime(c.tick, c.now)
+}
+
+// restorePlanning takes over what earlier leaders have committed. Slaves and frameworks are loaded.
+func (c *Core) restorePlanning(items *registry.Items) {
+	c.loadTimeLimits(items)
+	c.loadUsage(items)
+	c.loadPlans(items)
+}
+
+func (p *planning) setTime(tick moment, now time.Time) { p.SetTime(time.Duration(tick), now) }
+
+func (p *planning) changed() { p.Changed() }
+
+func (p *planning) deadline() moment { return moment(p.Deadline()) }
+
+// busy reports whether the planner wants a Tick at once.
+func (p *planning) busy(now moment) bool { return p.deadline() == now }
+
+func (p *planning) queue() *btree.Map[uint64, *QueuedDemand] { return p.Queue() }
+
+func (p *planning) waiting() int { return p.WaitingUnits() }
+
+// runPlanner does a bounded part of a pass, and reports whether plain offers may be made now.
+func (c *Core) runPlanner() bool {
+	open := c.planner.Run()
+	c.sendGrants()
+	c.watchPlans()
+	return open
+}
+
+// observe shows the planner an event for the allocator, and returns the event to apply.
+func (c *Core) observe(ev allocator.Event) allocator.Event {
+	c.planner.Observe(ev)
+	if set, ok := ev.(allocator.RoleSet); ok && c.planner.alloc != nil {
+		set.Lend = c.role(set.Role).Preempt != offer.PreemptNone
+		return set
+	}
+	return ev
+}
 
 func (c *Core) planningTimer(of uint64) {
-	if of == forUsage {
+	switch of {
+	case forUsage:
 		c.recordUsage()
-	}
-	c.planner.changed()
-}
-
-func (c *Core) taskLaunched(r *running, _ uint32, _ *offer.Task) {
-	if c.planner.started {
-		c.planner.touch(r.sn)
-		c.planner.slaves[r.sn].turnEnds = 0
-	}
-}
-
-func (c *Core) plainOffered(n uint32) {
-	if p := &c.planner; int(n) < len(p.slaves) && p.slaves[n].plan != nil {
-		p.touch(n) // the offer uses up the plan's surplus, which a grant must not get as well
-	}
-}
-
-func (c *Core) grantReturned(o *outstanding) {
-	if d := o.grant.demand; !d.gone && d.waiting > 0 && d.cause == causeGranted {
-		c.show(d, c.whyWaiting(d), 0)
-	}
-}
-
-func (c *Core) forgetDemands(f *framework) { delete(c.planner.owners, f.info.ID) }
-
-func (c *Core) hasDemands(id offer.FrameworkID, role string) bool {
-	o := c.planner.owners[id]
-	return o != nil && slices.ContainsFunc(o.list, func(d *demand) bool { return role == "" || d.client.Role == role })
-}
-
-// reclaimNote says what a demand would preempt if its role reclaimed its guarantee, and is empty if
-// that would not start it.
-func (c *Core) reclaimNote(d *demand) string {
-	p := &c.planner
-	if _, mode := c.reclaimer(d.client.Role); mode != offer.PreemptNone || d.waiting == 0 || d.parked || len(p.dirty) > 0 {
-		return ""
-	}
-	defer func(cursor uint32, work int) { p.cursor, p.work = cursor, work }(p.cursor, p.work) // Explain changes nothing
-	for _, role := range lineage(d.client.Role) {
-		h := c.newSearch(d, role, claimGuarantee).run()
-		if h == nil || len(h.victims) == 0 {
-			continue
+		if c.cfg.FairShareHalfLife > 0 {
+			c.planner.Changed()
 		}
-		var names []string
-		for _, slot := range h.victims {
-			t := c.tasks.records.get(slot)
-			names = append(names, short(string(t.id()))+" of "+string(c.frameworks.get(t.framework).info.ID))
-		}
-		return fmt.Sprintf("role %s is below its guarantee and does not preempt: `meros quota %s --preempt` would start demand %s by killing %s",
-			role, role, short(string(d.id)), listed(names))
+	case forPlans:
+		c.savePlans()
 	}
-	return ""
 }
 
-// demandNotes explains the first demands of a framework, in a role or in all.
-func (c *Core) demandNotes(id offer.FrameworkID, role string) (notes []string) {
-	const most = 10
-	o := c.planner.owners[id]
-	if o == nil {
-		o = &demander{}
+func (c *Core) taskLaunched(r *running, slot uint32, t *offer.Task) {
+	if lost := c.planner.Launched(r.sn, r.n, t.Resources); lost > 0 {
+		c.termsOf(slot).lost = lost
 	}
-	list := slices.DeleteFunc(slices.Clone(o.list), func(d *demand) bool { return role != "" && d.client.Role != role })
-	slices.SortFunc(list, compareDemands)
-	for _, d := range list[:min(len(list), most)] {
-		q, _ := c.planner.shown.Get(d.number)
-		notes = append(notes, fmt.Sprintf("%s in %s: demand %s %s", id, q.Role, short(string(d.id)), q.Message))
-	}
-	if len(list) > 0 {
-		if note := c.reclaimNote(list[0]); note != "" {
-			notes = append(notes, note)
-		}
-	}
-	if len(list) > most {
-		notes = append(notes, fmt.Sprintf("%s: has %d more demands", id, len(list)-most))
-	}
-	if pl := c.planner.main; pl != nil && pl.demand.client.Framework != id {
-		notes = append(notes, fmt.Sprintf("%s kept for demand %s of %s, and only the resources that the demand does not need are offered there",
-			plural(len(pl.slots), "slave"), short(string(pl.demand.id)), pl.demand.client.Framework))
-	}
-	return notes
 }
 
-// beingKilled returns what the tasks of a slave hold that are being killed.
-func (c *Core) beingKilled(s *slave) (held resource.Resources) {
-	for slot := s.tasks.head; slot != 0 && len(c.killing) > 0; {
+func (c *Core) plainOffered(slave uint32) { c.planner.Offered(slave) }
+
+// checkPlanner is D0: the planner's counts, queues and plans agree with demands, offers and tasks.
+func (c *Core) checkPlanner() error {
+	err := c.planner.Check(func(yield func(offer.FrameworkID, []string) bool) {
+		for n := uint32(1); n <= c.maxFramework; n++ {
+			switch f := c.frameworks.get(n); {
+			case f == nil:
+			case f.conn == 0 && !yield(f.info.ID, nil), f.conn != 0 && !yield(f.info.ID, f.info.Roles):
+				return
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return c.checkTerms()
+}
+
+func (c *Core) checkTerms() error {
+	for slot, x := range c.terms { // in any order
 		t := c.tasks.records.get(slot)
-		if _, killed := c.killing[slot]; killed && t.has(taskHolds) {
-			held = held.Add(c.tasks.resources.of(t.resources).NonShared())
+		if !t.has(taskLive) {
+			return invariant.Violated("D0", "task %s has ended and still has terms", t.id())
 		}
-		slot = t.slaveNext
+		for _, m := range [...]membership{x.gang, x.budget} {
+			if m.set != nil && (c.sets[m.set.key] != m.set || m.set.slots[m.index] != slot) {
+				return invariant.Violated("D0", "task %s is not listed in its gang or budget", t.id())
+			}
+		}
 	}
-	return held
-}
-
-// An Obstacle is what keeps a demand from starting.
-type Obstacle uint8
-
-// The obstacles.
-const (
-	ObstacleNone       Obstacle = iota // it is new, granted, planned or preempting: see its state
-	ObstacleResources                  // too little is free
-	ObstacleBooked                     // what is free is reserved, offered, or on unsuitable slaves
-	ObstacleLimit                      // the quota limit of its role or of an ancestor
-	ObstacleGuarantees                 // the guarantees of other roles
-	ObstaclePaused                     // its framework has left grants unused
-	ObstacleRecovery                   // slaves are not back after a failover
-	ObstacleSize                       // it would not fit the empty cluster
-)
-
-// Obstacle returns what keeps the demand from starting.
-func (q *QueuedDemand) Obstacle() Obstacle {
-	switch q.cause {
-	case causeResources:
-		return ObstacleResources
-	case causeBooked:
-		return ObstacleBooked
-	case causeLimit, causeOverLimit:
-		return ObstacleLimit
-	case causeHeadroom:
-		return ObstacleGuarantees
-	case causePaused:
-		return ObstaclePaused
-	case causeQuotaHeld, causeRecovering:
-		return ObstacleRecovery
-	case causeTooLarge:
-		return ObstacleSize
-	}
-	return ObstacleNone
+	return nil
 }

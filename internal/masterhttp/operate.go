@@ -19,7 +19,7 @@ import (
 var operateVerbs = map[string]message.Verb{
 	"drain": message.VerbDrain, "deactivate": message.VerbDeactivate, "reactivate": message.VerbReactivate, "gone": message.VerbMarkGone,
 	"teardown": message.VerbTeardown, "kill": message.VerbKill,
-	"weight": message.VerbSetWeight, "quota": message.VerbSetQuota, "preempt": message.VerbSetPreempt,
+	"weight": message.VerbSetWeight, "quota": message.VerbSetQuota, "preempt": message.VerbSetPreempt, "time-limits": message.VerbSetTimeLimits,
 }
 
 // An operateRequest is the body of POST /operate. Only the fields of its verb are read.
@@ -39,6 +39,9 @@ type operateRequest struct {
 	Limit     map[string]resource.Scalar `json:"limit"`
 	Force     bool                       `json:"force"`
 	Preempt   offer.PreemptMode          `json:"preempt"`
+
+	DefaultTime string `json:"default_time"` // empty: none
+	MaxTime     string `json:"max_time"`
 }
 
 func (in *operateRequest) call() (message.Operate, error) {
@@ -46,6 +49,12 @@ func (in *operateRequest) call() (message.Operate, error) {
 		Role: in.Role, Weight: in.Weight, Guarantee: sortedQuantities(in.Guarantee), Limit: sortedQuantities(in.Limit), Force: in.Force, Preempt: in.Preempt}
 	if call.Verb == 0 {
 		return call, fmt.Errorf("verb %.40q (allowed: %s)", in.Verb, strings.Join(slices.Sorted(maps.Keys(operateVerbs)), ", "))
+	}
+	if call.Verb == message.VerbSetTimeLimits {
+		first, errDefault := durationOf("default_time", in.DefaultTime, 0)
+		most, errMax := durationOf("max_time", in.MaxTime, 0)
+		call.Times = offer.TimeLimits{Default: first, Max: most}
+		return call, errors.Join(errDefault, errMax)
 	}
 	if call.Verb != message.VerbDrain {
 		return call, nil

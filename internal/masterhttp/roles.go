@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/http"
+	"slices"
 
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/mesosv1"
@@ -18,6 +19,9 @@ type roleJSON struct {
 	Guarantee map[string]resource.Scalar `json:"guarantee,omitempty"`
 	Limit     map[string]resource.Scalar `json:"limit,omitempty"`
 	Preempt   offer.PreemptMode          `json:"preempt,omitempty"`
+
+	DefaultTime string `json:"default_time,omitempty"`
+	MaxTime     string `json:"max_time,omitempty"`
 
 	Frameworks []string `json:"frameworks"`
 	roleUse
@@ -116,6 +120,20 @@ func (h *handler) roles(w http.ResponseWriter, _ *http.Request, v *mastercore.Vi
 		row.Weight, row.Guarantee, row.Limit, row.Preempt = cmp.Or(s.Weight, row.Weight), countsOf(s.Guarantee), countsOf(s.Limit), s.Preempt
 		row.Quota.Role, row.Quota.Guarantee, row.Quota.Limit, row.Quota.Consumed = name, row.Guarantee, row.Limit, row.consumed
 		list = append(list, row)
+	}
+	for name, limits := range v.TimeLimits {
+		i, found := slices.BinarySearchFunc(list, name, func(r roleJSON, name string) int { return cmp.Compare(r.Name, name) })
+		if !found {
+			list = slices.Insert(list, i, roleJSON{Name: name, Weight: registry.DefaultWeight, Frameworks: []string{}, roleUse: *uses.of(name)})
+			q := &list[i].Quota
+			q.Role, q.Guarantee, q.Limit, q.Consumed = name, counts{}, counts{}, list[i].consumed
+		}
+		if limits.Default > 0 {
+			list[i].DefaultTime = limits.Default.String()
+		}
+		if limits.Max > 0 {
+			list[i].MaxTime = limits.Max.String()
+		}
 	}
 	reply(w, map[string]any{"roles": list})
 }

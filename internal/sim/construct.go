@@ -64,6 +64,10 @@ func (m *master) newCore() *mastercore.Core {
 	w := m.w
 	cfg := mastercore.Config{MasterID: m.id, Registry: m.state.View(), Seed: w.cfg.Seed,
 		Allocator: w.cfg.NewAllocator(allocator.Config{Seed: w.cfg.Seed, MaxOutstanding: mastercore.DefaultMaxOffers})}
+	cfg.OverdueAfter, cfg.FairShareHalfLife = w.cfg.OverdueAfter, w.cfg.FairShareHalfLife
+	if w.cfg.Demanders > 0 {
+		cfg.UsageInterval = mastercore.DefaultUsageInterval
+	}
 	if p := w.cfg.Plant; p != nil && p.Master != nil {
 		p.Master(&cfg)
 	}

@@ -107,10 +107,16 @@ func drawWish(w *World, id offer.DemandID, open int, modest bool) *wish {
 		if w.chance(0.05) {
 			x.runs *= 2 // it outlives what it has stated
 		}
+	} else {
+		x.Endless = w.chance(0.3) // a service, which crashes in the end
 	}
 	switch w.random.IntN(10) {
 	case 0:
 		u.Constraints = []offer.Constraint{{Attribute: "rack", Op: offer.NotEquals, Value: "r1"}}
+	case 5:
+		if len(w.slaves) > 2 { // the other pool
+			u.Constraints = []offer.Constraint{{Attribute: "rack", Op: offer.Equals, Value: "r1"}}
+		}
 	case 1:
 		u.Spread = []offer.Spread{{Of: offer.OfHostname, Max: 1}}
 	case 2, 3, 4:

@@ -19,6 +19,8 @@ type demandWatch struct {
 	demands []*knownDemand
 	offers  map[offer.OfferID]sentOffer // outstanding; looked up
 	ignored map[offer.FrameworkID]int   // rescinds of grants since the framework last accepted one; looked up
+	kept    map[offer.SlaveID]int64     // until when a slave may be reserved for a framework that has left; looked up
+	began   int64
 	preemptWatch
 }
 
@@ -30,8 +32,10 @@ type knownDemand struct {
 	unit      offer.Unit // Count is what has not been accepted
 	granted   int        // units in outstanding grants
 	reserved  []offer.SlaveID
-	preempts  bool  // it waits for its victims to end
-	fitsSince int64 // zero: it does not fit
+	last      []offer.SlaveID // of its latest reservation, and of the grants since
+	preempts  bool            // it waits for its victims to end
+	fitsSince int64           // zero: it does not fit
+	declared  int64
 	promise   *promise
 }
 
@@ -66,6 +70,10 @@ const (
 	// grantWithin bounds the wait of a demand that fits, beyond the back-off of a framework that
 	// ignores its grants.
 	grantWithin = 90 * time.Second
+	// planLasts is how long a plan waits for its framework, also under a new leader.
+	planLasts = 2*time.Minute + watchEvery
+	// grantPatience is how long a framework has for a grant.
+	grantPatience = 1500 * time.Millisecond
 	// promiseSlack is how late a planned start may be before its cause is looked for.
 	promiseSlack = 20 * time.Second
 )
@@ -76,6 +84,7 @@ func newDemandWatch(r *reign) *demandWatch {
 	}
 	x := &demandWatch{r: r, offers: map[offer.OfferID]sentOffer{}, ignored: map[offer.FrameworkID]int{}}
 	x.killed, x.givenUp = map[taskKey]bool{}, map[taskKey]bool{}
+	x.kept, x.began = map[offer.SlaveID]int64{}, r.m.w.ns
 	x.poll()
 	return x
 }
@@ -104,7 +113,7 @@ func (x *demandWatch) asked(l *link, m message.Message) {
 		for _, in := range m.Declare {
 			d := x.find(l, in.ID)
 			if d == nil {
-				d = &knownDemand{link: l, framework: l.stream}
+				d = &knownDemand{link: l, framework: l.stream, declared: x.r.m.w.ns}
 				x.demands = append(x.demands, d)
 			}
 			d.Demand, d.unit, d.promise = in, in.Units[0], nil
@@ -119,17 +128,17 @@ func (x *demandWatch) asked(l *link, m message.Message) {
 		x.accepted(l, m)
 	case *message.Decline:
 		for _, id := range m.Offers {
-			x.unused(id)
+			x.unused(id, true)
 		}
 	}
 }
 
 // unused takes back a declined or rescinded offer. A framework that does not use a grant may lose
-// the reservations of all its demands.
-func (x *demandWatch) unused(id offer.OfferID) {
+// the reservations of all its demands. A leader that rescinds sooner than it must is not excused.
+func (x *demandWatch) unused(id offer.OfferID, declined bool) {
 	o, _ := x.answered(id)
 	for _, d := range x.demands {
-		if o.demand != nil && d.framework == o.demand.framework {
+		if o.demand != nil && d.framework == o.demand.framework && (declined || x.r.m.w.ns-o.at >= int64(grantPatience)*9/10) {
 			d.promise = nil
 		}
 	}
@@ -158,8 +167,8 @@ func (x *demandWatch) accepted(l *link, m *message.Accept) {
 				x.forget(d)
 			}
 		}
-		if o.demand == nil { // a plan counts plain offers as free, and may lose that bet
-			x.void(o.SlaveID, o.at)
+		if x.r.m.w.ns-o.at > int64(promiseSlack) && o.demand != nil { // its tasks end later than planned
+			x.void(o.SlaveID, 0)
 		}
 		for i := range m.Operations {
 			for j := range m.Operations[i].Tasks {
@@ -194,7 +203,7 @@ func (x *demandWatch) told(l *link, m message.Message) {
 			x.ignored[l.stream]++
 		}
 		for _, id := range m.Offers {
-			x.unused(id)
+			x.unused(id, false)
 		}
 	case *message.SlaveRegistered: // it was away, however briefly
 		x.void(m.ID, 0)
@@ -223,10 +232,10 @@ func (x *demandWatch) offered(l *link, offers []offer.Offer) {
 		d := x.find(l, o.Demand)
 		x.offers[o.ID] = sentOffer{o, d, w.ns}
 		if d == nil {
-			x.fairTurn(o.SlaveID)
 			continue
 		}
 		units[d] += o.Units[0]
+		d.last = append(d.last, o.SlaveID)
 		if d.Preempt || w.preemptMode(d.Role) != offer.PreemptNone { // it may take a reservation over
 			x.void(o.SlaveID, 0)
 		}
@@ -258,21 +267,8 @@ func (x *demandWatch) offered(l *link, offers []offer.Offer) {
 	}
 }
 
-// fairTurn sees a plain offer. Once a plan's resources are free, a framework that comes before the
-// demand in the fair order may get its turn on them. That is no backfill, and ends the promise.
-func (x *demandWatch) fairTurn(s offer.SlaveID) {
-	for _, d := range x.demands {
-		if d.promise == nil || !slices.Contains(d.promise.slaves, s) {
-			continue
-		}
-		if v := x.r.core.Look(); d.fits(v, freeCPUs(v)) {
-			d.promise = nil
-		}
-	}
-}
-
-// explained notes a demand's reservation. A promise stands until the demand is granted or gives up
-// its reservation, even if the leader announces a later start.
+// explained notes a demand's reservation. A promise stands until the demand is granted, whatever the
+// leader announces later.
 func (x *demandWatch) explained(l *link, st *offer.DemandStatus) {
 	d := x.find(l, st.ID)
 	if d == nil {
@@ -280,13 +276,17 @@ func (x *demandWatch) explained(l *link, st *offer.DemandStatus) {
 	}
 	d.preempts = st.State == offer.DemandPreempting
 	if st.State != offer.DemandPlanned && st.State != offer.DemandPreempting {
-		d.reserved, d.promise = nil, nil
+		d.reserved = nil
 		return
 	}
-	d.reserved = st.Slaves
-	if st.State == offer.DemandPreempting { // it may have taken a reservation over
+	d.reserved, d.last = st.Slaves, slices.Clone(st.Slaves)
+	if st.State == offer.DemandPreempting || d.Preempt || x.r.m.w.preemptMode(d.Role) != offer.PreemptNone { // it may have taken a reservation over
 		for _, s := range st.Slaves {
+			own := d.promise
 			x.void(s, 0)
+			if st.State != offer.DemandPreempting {
+				d.promise = own
+			}
 		}
 	}
 	if st.Start.IsZero() || len(st.Slaves) == offer.MaxStatusItems {
@@ -299,7 +299,12 @@ func (x *demandWatch) explained(l *link, st *offer.DemandStatus) {
 
 // reserves reports whether the leader keeps a slave for a demand.
 func (x *demandWatch) reserves(s offer.SlaveID) bool {
-	return x != nil && slices.ContainsFunc(x.demands, func(d *knownDemand) bool { return slices.Contains(d.reserved, s) })
+	return x != nil && (x.mayBeKept(s) || slices.ContainsFunc(x.demands, func(d *knownDemand) bool { return slices.Contains(d.reserved, s) }))
+}
+
+// mayBeKept reports whether a slave may be reserved for a demand that this leader does not have.
+func (x *demandWatch) mayBeKept(s offer.SlaveID) bool {
+	return x.r.m.w.ns < max(x.kept[s], x.began+int64(planLasts))
 }
 
 // usable reports whether the leader may grant anything on a slave.
@@ -332,7 +337,7 @@ func (d *knownDemand) fits(v *mastercore.View, free map[offer.SlaveID]resource.S
 	for s := range v.Slaves() {
 		here := int(max(free[s.ID], 0) / d.unit.Resources.CPUs())
 		switch {
-		case here == 0, len(d.unit.Constraints) > 0 && len(s.Attributes) > 0 && s.Attributes[0].Text == "r1":
+		case here == 0, len(d.unit.Constraints) > 0 && (len(s.Attributes) > 0 && s.Attributes[0].Text == "r1") != (d.unit.Constraints[0].Op == offer.Equals):
 		case len(d.unit.Spread) > 0:
 			n += min(here, 1)
 		default:
@@ -349,7 +354,13 @@ func (x *demandWatch) poll() {
 		if x.r.ended {
 			return
 		}
-		x.demands = slices.DeleteFunc(x.demands, func(d *knownDemand) bool { return !x.r.office.live(d.link) || d.link.dismissed })
+		x.demands = slices.DeleteFunc(x.demands, func(d *knownDemand) bool {
+			left := !x.r.office.live(d.link) || d.link.dismissed
+			for i := 0; left && i < len(d.last); i++ {
+				x.kept[d.last[i]] = m.w.ns + int64(planLasts)
+			}
+			return left
+		})
 		able := !m.paused && m.cost == 0 && m.stood < from
 		for _, d := range x.demands {
 			// Until the leader notices that a connection has broken, it still acts for its demands.
@@ -374,20 +385,30 @@ func (x *demandWatch) checkProgress(v *mastercore.View, d *knownDemand) {
 		idle = false
 		break
 	}
-	for _, other := range x.demands {
-		for _, s := range other.reserved {
-			if other != d && !idle {
-				delete(free, s)
-			}
-		}
-	}
 	for o := range v.Offers() {
 		if x.offers[o.ID].demand != nil {
 			free[o.SlaveID] -= o.Resources.CPUs()
 		}
 	}
+	held := x.quotaMayHold(v, d, free, idle)
+	for _, other := range x.demands {
+		away := slices.ContainsFunc(other.reserved, func(id offer.SlaveID) bool {
+			s, _ := v.Slave(id)
+			return s.State != mastercore.SlaveConnected
+		})
+		for _, s := range other.reserved {
+			if other != d && (!idle || away) {
+				free[s] = 0
+			}
+		}
+	}
+	for s := range v.Slaves() {
+		if x.mayBeKept(s.ID) {
+			free[s.ID] = 0
+		}
+	}
 	switch {
-	case !d.fits(v, free) || len(d.unit.Spread) > 0 && !d.Gang || x.quotaMayHold(v, d, free): // earlier grants count in a spread
+	case !d.fits(v, free) || len(d.unit.Spread) > 0 && !d.Gang || held: // earlier grants count in a spread
 		d.fitsSince = 0
 	case d.fitsSince == 0:
 		d.fitsSince = w.ns
@@ -398,8 +419,9 @@ func (x *demandWatch) checkProgress(v *mastercore.View, d *knownDemand) {
 }
 
 // quotaMayHold reports whether a limit or other roles' guarantees may keep a demand from free cpus.
-// What the guarantees leave goes first to a demand with a reservation.
-func (x *demandWatch) quotaMayHold(v *mastercore.View, d *knownDemand, free map[offer.SlaveID]resource.Scalar) bool {
+// What the guarantees leave goes first to a demand with a reservation, unless the cluster is idle.
+// free includes the reserved slaves, so that no reservation counts twice.
+func (x *demandWatch) quotaMayHold(v *mastercore.View, d *knownDemand, free map[offer.SlaveID]resource.Scalar, idle bool) bool {
 	spare := -d.unit.Resources.CPUs() * resource.Scalar(d.next())
 	for _, cpus := range free { // a sum does not depend on the order
 		spare += max(cpus, 0)
@@ -414,8 +436,8 @@ func (x *demandWatch) quotaMayHold(v *mastercore.View, d *knownDemand, free map[
 		}
 	}
 	for _, other := range x.demands {
-		if guaranteed > 0 && other != d && len(other.reserved) > 0 {
-			spare -= other.unit.Resources.CPUs() * resource.Scalar(other.next())
+		if guaranteed > 0 && !idle && other != d && len(other.reserved) > 0 {
+			spare -= other.unit.Resources.CPUs() * resource.Scalar(max(other.next(), min(len(other.reserved), other.unit.Count)))
 		}
 	}
 	return spare < guaranteed || v.Summary().QuotaHeld

@@ -74,7 +74,11 @@ type record struct {
 	began     int64  // when its first process was started
 	boot      int    // of the machine at that time
 	over      int64  // when its end was on disk
-	doomed    bool   // somebody has asked for its end
+	// Its time limit, and when that began to count: by its slave's clock, and at the latest by the true one.
+	limit     time.Duration
+	accepted  time.Time
+	flushedAt int64
+	doomed    bool // somebody has asked for its end
 	grouped   bool
 	group     uint64   // its number on the slave; zero: none
 	shares    bool     // what it may use, with others of its group
@@ -123,7 +127,7 @@ func (h *history) flushed(s *slave, rec slavecore.Record) {
 			w.violate("T5", "%s is launched a second time, on %s", r.key, s.id)
 		}
 		r.launched, r.slave, r.resources, r.container = true, s, rec.Task.Resources, rec.Container
-		r.doomed = r.doomed || rec.Task.MaxCompletion > 0 // S1: its time limit is a reason
+		r.limit, r.accepted, r.flushedAt = rec.Task.MaxCompletion, rec.At, w.ns
 		r.group, r.shares = rec.Group, rec.Task.ShareCgroups
 		if r.grouped = rec.Group != 0; r.grouped {
 			w.states.reach(StateGroup)

@@ -273,7 +273,7 @@ func (h *history) reconciling(r *reign, l *link, m *message.Reconcile) {
 			if o.asked[key] != from { // answered, and asked for again
 				continue
 			}
-			due := known[key] || !o.confirms.mayWait(w.ns, from)
+			due := known[key] || !o.confirms.mayWait(w.ns, from) && !readmits(r, h.find(key.framework, key.task))
 			if due && !r.ended && !r.m.paused && r.m.cost == 0 && r.m.stood < from && o.live(l) && !l.severed && !l.dismissed {
 				w.violate("T8", "%s has not answered %s about %s for two seconds", r.m.id, key.framework, key.task)
 			}
@@ -428,4 +428,13 @@ func offered(v *mastercore.View, role string) (sum resource.Resources) {
 		}
 	}
 	return sum
+}
+
+// readmits reports whether the return of a task's slave waits for the log. An answer about the task
+// waits for that too.
+func readmits(r *reign, rec *record) bool {
+	return rec != nil && rec.slave != nil && slices.ContainsFunc(r.core.Pending(), func(p mastercore.Propose) bool {
+		op, is := p.Commands[0].Op.(*registry.MarkReachable)
+		return is && op.Slave.ID == rec.slave.sid
+	})
 }

@@ -111,12 +111,16 @@ func (h *history) ordered(s *slave, e *message.Envelope) {
 
 // signalled sees a slave kill a container: one that it has found running when it began is not killed for no reason (S1). The reasons are that
 // a master has said so, that the slave is to be emptied, that the framework is over, that another of its group has ended,
-// and that the task is unhealthy.
+// that the task is unhealthy, and that its time limit has passed.
 func (h *history) signalled(s *slave, c *container) {
 	if c == nil || c.task == "" || c.born == s.life || s.emptied {
 		return
 	}
-	if r := h.tasks[c.task]; r != nil && r.running && !r.doomed && !r.grouped && !h.retired[r.framework] && !h.torn[r.framework] {
+	r := h.tasks[c.task]
+	if r != nil && r.limit > 0 && (!s.time().Before(r.accepted.Add(r.limit)) || h.w.ns >= r.flushedAt+int64(r.limit)) {
+		return
+	}
+	if r != nil && r.running && !r.doomed && !r.grouped && !h.retired[r.framework] && !h.torn[r.framework] {
 		h.w.violate("S1", "%s kills %s, which an earlier run of it has started, and nobody has asked for that", s.id, r.key)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/internal/mastercore"
 	"github.com/meros-project/meros/internal/message"
@@ -57,6 +58,14 @@ func (x *demandWatch) stepped() {
 		return
 	}
 	w, v := x.r.m.w, x.r.core.Look()
+	for _, q := range v.Queue() { // a kill does not name the demand of another principal
+		for i := range x.victims {
+			if one := &x.victims[i]; one.demand == "" && q.State == offer.DemandPreempting &&
+				slices.ContainsFunc(q.Victims, func(o offer.Victim) bool { return one.taskKey == taskKey{o.Framework, o.Task} }) {
+				one.demand = q.ID
+			}
+		}
+	}
 	for len(x.victims) > 0 {
 		id := x.victims[0].demand
 		var tasks []mastercore.Task
@@ -87,6 +96,23 @@ func (x *demandWatch) stays(t *mastercore.Task) bool {
 	return !t.Latest.Terminal() && t.State != offer.Unreachable && !x.killed[taskKey{t.Framework, t.ID}]
 }
 
+// endsSoon reports whether a demand may wait for a task's time limit instead of preempting it.
+func (x *demandWatch) endsSoon(t *mastercore.Task) bool {
+	const patience = 15 * time.Second
+	deadline := x.placement(t).deadline
+	return deadline != 0 && deadline <= x.r.m.w.ns+int64(patience)
+}
+
+// outranksBudgets reports whether a demand has waited so long for a guarantee that budgets give way.
+func (x *demandWatch) outranksBudgets(v *mastercore.View, d *knownDemand) bool {
+	for r := range v.Roles() {
+		if r.Role == d.Role && len(r.Guarantee) > 0 {
+			return x.r.m.w.ns-d.declared >= int64(offer.DefaultDrainDeadline)*3/4 // the leader's clock may drift
+		}
+	}
+	return false
+}
+
 // checkPreemption checks the victims that were chosen for one demand (D4).
 func (x *demandWatch) checkPreemption(v *mastercore.View, d *knownDemand, victims []mastercore.Task) {
 	w := x.r.m.w
@@ -96,7 +122,7 @@ func (x *demandWatch) checkPreemption(v *mastercore.View, d *knownDemand, victim
 	d.preempts = true
 	free := freeCPUs(v)
 	for t := range v.Tasks() {
-		if _, isUsable := free[t.Slave]; isUsable && !t.Latest.Terminal() && (!x.stays(&t) || t.Latest == offer.Killing) {
+		if _, isUsable := free[t.Slave]; isUsable && !t.Latest.Terminal() && (!x.stays(&t) || t.Latest == offer.Killing || x.endsSoon(&t)) {
 			free[t.Slave] += t.Resources.CPUs()
 		}
 	}
@@ -124,7 +150,7 @@ func (x *demandWatch) checkPreemption(v *mastercore.View, d *knownDemand, victim
 				running++
 			}
 		}
-		if t.State == offer.Running && t.Latest == offer.Running && !p.checked && running < p.budget.MinRunning {
+		if t.State == offer.Running && t.Latest == offer.Running && !p.checked && running < p.budget.MinRunning && (t.Role == d.Role || !x.outranksBudgets(v, d)) {
 			blame(t, "and leaves %d tasks of a budget of %d", running, p.budget.MinRunning)
 		}
 		if t.Role == d.Role {

@@ -63,6 +63,12 @@ func (c *Client) SetPreempt(ctx context.Context, role string, mode offer.Preempt
 	return c.operate(ctx, message.Operate{Verb: message.VerbSetPreempt, Role: role, Preempt: mode})
 }
 
+// SetTimeLimits replaces the default and the maximum time limit of a role's new tasks.
+func (c *Client) SetTimeLimits(ctx context.Context, role string, limits offer.TimeLimits) error {
+	request := map[string]any{"verb": "time-limits", "role": role, "default_time": limits.Default.String(), "max_time": limits.Max.String()}
+	return c.Do(ctx, http.MethodPost, "/operate", request, nil)
+}
+
 // Kill asks a task's slave to kill it, with the task's own grace period, and does not wait for
 // that. The framework sees TASK_KILLED and may start a replacement. A failover just after Kill can
 // lose the request.

@@ -183,6 +183,9 @@ type Role struct {
 	Frameworks []offer.FrameworkID        `json:"frameworks"`
 	Allocated  Amounts                    `json:"allocated"`
 	Offered    Amounts                    `json:"offered"`
+	// DefaultTime and MaxTime are the time limits that were set for this role, such as "1h0m0s".
+	DefaultTime string `json:"default_time,omitempty"`
+	MaxTime     string `json:"max_time,omitempty"`
 }
 
 // Roles lists every role that has a setting, a framework or resources.

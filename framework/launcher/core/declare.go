@@ -27,8 +27,8 @@ func (d *demand) expressible() bool {
 			if !r.moves() {
 				continue
 			}
-			// The verdict of these depends on the order in which the members are placed.
-			if r.Op == GroupBy || r.Op == Cluster {
+			// An older master ignores Colocate, and its grant shows that.
+			if (r.Op == GroupBy || r.Op == Cluster) && (d.inexact || !u.allowsTopology(k.set, r)) {
 				return false
 			}
 			// The master counts all units of a demand together.
@@ -44,11 +44,23 @@ func (d *demand) expressible() bool {
 	return true
 }
 
+// allowsTopology reports whether a demand can say exactly what GROUP_BY, or CLUSTER without a value,
+// asks of a group: the group must be the whole set, and GROUP_BY must divide it evenly.
+func (u *unit) allowsTopology(s *set, r *rule) bool {
+	if s.members != len(u.members) || r.Op == GroupBy && (r.number == 0 || s.members%r.number != 0 && s.members > r.number) {
+		return false
+	}
+	return !slices.ContainsFunc(u.members, func(m *member) bool {
+		return m.class.set != s || !slices.ContainsFunc(m.class.rules, func(o *rule) bool { return o.Constraint == r.Constraint })
+	})
+}
+
 // describeDemand returns a demand as the master gets it.
 func (c *Core) describeDemand(d *demand) offer.Demand {
 	u := d.head
 	out := offer.Demand{ID: d.id, Role: u.role, Gang: u.group, Priority: u.priority, MaxDuration: u.maxDuration(),
 		Age: min(max(c.now.Sub(d.since), 0), offer.MaxDemandTime)}
+	out.KillGrace, out.Endless = u.killGrace(), !slices.ContainsFunc(u.members, func(m *member) bool { return !m.task.Task.Endless })
 	// A preference for another slave is no reason to displace the tasks there.
 	out.Preempt = u.preempt && len(u.shunned()) == 0
 	k, avoid := u.first.class, c.avoidList(u)
@@ -65,7 +77,15 @@ func (c *Core) describeDemand(d *demand) offer.Demand {
 		d.shapes = byShape(u.members)
 	}
 	for _, members := range d.shapes {
-		out.Units = append(out.Units, members[0].class.unit(len(members), avoid))
+		x := members[0].class.unit(len(members), avoid)
+		x.Count = len(members) // with Colocate, the first member does not choose for the others
+		out.Units = append(out.Units, x)
+	}
+	for _, r := range k.rules {
+		if k.limited && r.Op == Cluster && r.moves() {
+			of, attribute := subjectOf(r.Field)
+			out.Colocate = append(out.Colocate, offer.Topology{Of: of, Attribute: attribute})
+		}
 	}
 	return out
 }
@@ -78,6 +98,16 @@ func (u *unit) maxDuration() (longest time.Duration) {
 			return 0
 		}
 		longest = max(longest, d)
+	}
+	return longest
+}
+
+// killGrace is the longest kill grace of the members, or zero if none is above the default.
+func (u *unit) killGrace() (longest time.Duration) {
+	for _, m := range u.members {
+		if grace := m.task.Task.Kill.Grace; grace > offer.DefaultKillGrace {
+			longest = max(longest, min(grace, offer.MaxDemandTime))
+		}
 	}
 	return longest
 }

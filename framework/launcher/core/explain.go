@@ -157,7 +157,7 @@ type Waiting struct {
 	// Why is one sentence without its subject, such as "needs 4 cpus; the largest of 12 offers had 2 (s-7)".
 	Why string
 	// Demand is the master's latest explanation: the place in the cluster's queue, what is lacking, the planned start and the tasks that are
-	// preempted. Tasks that share a demand share it; do not change it. It is nil until the master has sent one, and always with a master that
+	// preempted. Equal tasks may share it; do not change it. It is nil until the master has sent one, and always with a master that
 	// does not plan for demands.
 	Demand *offer.DemandStatus
 }
@@ -211,15 +211,36 @@ func (c *Core) waitingOf(m *member) Waiting {
 		}
 	}
 	if d := u.demand; d != nil && d.status != nil && c.subscribed {
-		w.Demand = d.status
+		w.Demand = d.statusOf(u)
 		if compared := u.held != "" || m.class.note.trouble != noOffers; d.plain && compared {
-			w.Why += "; " + d.status.Message
+			w.Why += "; " + w.Demand.Message
 		} else {
-			w.Why = d.status.Message
+			w.Why = w.Demand.Message
 		}
 	}
 	if own := u.shunned(); len(own) > 0 && u.phase == waiting {
 		w.Why += fmt.Sprintf("; it has failed on %s, and waits for another slave until %s", own[0], u.history.preferUntil.UTC().Format("15:04:05.000"))
 	}
 	return w
+}
+
+// statusOf returns the master's explanation as it applies to one of the demand's tasks. The master
+// speaks of the next one, and gives the place of the last.
+func (d *demand) statusOf(u *unit) *offer.DemandStatus {
+	st := *d.status
+	if u == d.head || st.LastPosition <= st.Position || st.State != offer.DemandWaiting && st.State != offer.DemandPlanned {
+		return d.status
+	}
+	part := 1.0
+	if d.head.seq < u.seq && u.seq < d.tail.seq {
+		part = float64(u.seq-d.head.seq) / float64(d.tail.seq-d.head.seq)
+	}
+	const format = "is number %d in the queue and "
+	why := strings.TrimPrefix(st.Message, fmt.Sprintf(format, st.Position))
+	if st.State == offer.DemandPlanned {
+		st.State, st.Start, st.Slaves, st.Victims, why = offer.DemandWaiting, time.Time{}, nil, nil, "waits behind equal tasks"
+	}
+	st.Position += max(1, int(float64(part*float64(st.LastPosition-st.Position))+0.5))
+	st.Message = fmt.Sprintf(format, st.Position) + why
+	return &st
 }

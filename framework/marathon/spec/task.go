@@ -101,6 +101,7 @@ func (a *App) Ports(given []uint64) []int {
 // Task is an instance of the app for the launcher, without what depends on its place. Roles default to the launcher's first. Secrets are by name.
 func (a *App) Task(id string, secrets map[string][]byte) core.Task {
 	t := offer.Task{ID: offer.TaskID(id), Name: Reversed(a.ID), Resources: a.Resources(), Image: a.taskImage()}
+	t.Endless = true
 	c := &offer.Command{User: a.User}
 	switch {
 	case a.Cmd != "":

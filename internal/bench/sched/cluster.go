@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/planner"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -27,7 +28,7 @@ type cluster struct {
 
 func newCluster(ctx context.Context, machines []sim.Machine, roles ...string) (*cluster, error) {
 	c := &cluster{ctx: ctx, world: sim.New(sim.Config{Seed: 1, Masters: 1, Machines: machines, Frameworks: -1,
-		Faults: sim.NoFaults, MaxSteps: 1 << 40, Runs: runTime})}
+		Faults: sim.NoFaults, MaxSteps: 1 << 40, Runs: runTime, OverdueAfter: planner.DefaultOverdueAfter / Speedup})}
 	c.world.Calm()
 	for _, role := range roles {
 		l, err := launcher.New(launcher.Config{Core: core.Config{Roles: []string{role}}, OnOutcome: c.count})

@@ -8,8 +8,8 @@ import (
 )
 
 // EASY returns each job's start under first-come-first-served EASY backfilling (Lifka 1995) on one
-// pool of cpus, with no overhead. Like the master, it knows only each job's limit: the run time
-// plus margin. The jobs are in order of submission, and none is larger than the pool.
+// pool of cpus, with no overhead. Like the master, it knows only each job's limit: its user's,
+// or else the run time plus margin. The jobs are in order of submission, and none is larger than the pool.
 func EASY(jobs []Job, cpus int, margin time.Duration) []time.Duration {
 	var (
 		starts         = make([]time.Duration, len(jobs))
@@ -18,6 +18,7 @@ func EASY(jobs []Job, cpus int, margin time.Duration) []time.Duration {
 		free           = cpus
 	)
 	end := func(i int) time.Duration { return starts[i] + jobs[i].Run }
+	bound := func(i int) time.Duration { return starts[i] + jobs[i].limit(margin) }
 	start := func(i int) {
 		starts[i], free = now, free-jobs[i].CPUs
 		running = append(running, i)
@@ -47,18 +48,18 @@ func EASY(jobs []Job, cpus int, margin time.Duration) []time.Duration {
 		}
 
 		// Reserve the earliest start for the head of the queue, and backfill around it.
-		slices.SortFunc(running, func(a, b int) int { return cmp.Compare(end(a), end(b)) })
+		slices.SortFunc(running, func(a, b int) int { return cmp.Compare(bound(a), bound(b)) })
 		var reserved time.Duration
 		surplus := free - jobs[queue[0]].CPUs
 		for _, i := range running {
-			if surplus >= 0 && end(i)+margin > reserved {
+			if surplus >= 0 && bound(i) > reserved {
 				break
 			}
-			surplus, reserved = surplus+jobs[i].CPUs, end(i)+margin
+			surplus, reserved = surplus+jobs[i].CPUs, bound(i)
 		}
 		queue = slices.DeleteFunc(queue, func(i int) bool {
 			j := &jobs[i]
-			inTime := now+j.Run+margin <= reserved
+			inTime := now+j.limit(margin) <= reserved
 			if j.CPUs > free || !inTime && j.CPUs > surplus {
 				return false
 			}

@@ -35,11 +35,9 @@ func (s Size) resources() (resource.Resources, error) {
 // PlayPods submits the pods to one launcher, with their class as priority and without a time limit.
 // With preempt, a pod may displace lower classes, which then start again from the beginning.
 func PlayPods(ctx context.Context, nodes []Size, pods []Pod, preempt bool) (s PodStats, err error) {
-	machines := make([]sim.Machine, len(nodes))
-	for i, n := range nodes {
-		if machines[i].Resources, err = n.resources(); err != nil {
-			return s, fmt.Errorf("machine %d: %w", i, err)
-		}
+	machines, err := machinesOf(nodes)
+	if err != nil {
+		return s, err
 	}
 	s.TooLarge = len(pods)
 	pods = slices.DeleteFunc(slices.Clone(pods), func(p Pod) bool {
@@ -101,4 +99,61 @@ func PlayPods(ctx context.Context, nodes []Size, pods []Pod, preempt bool) (s Po
 	s.Utilization = busy / (float64(totalGPUs(nodes)) * span.Seconds())
 	s.WorkLost = lost / max(all, 1)
 	return s, nil
+}
+
+func machinesOf(nodes []Size) (machines []sim.Machine, err error) {
+	machines = make([]sim.Machine, len(nodes))
+	for i, n := range nodes {
+		if machines[i].Resources, err = n.resources(); err != nil {
+			return nil, fmt.Errorf("machine %d: %w", i, err)
+		}
+	}
+	return machines, nil
+}
+
+// FillStats describe how well machines were filled.
+type FillStats struct {
+	Held               float64 // the share of all GPUs
+	Multi, MultiPlaced int     // pods that need several GPUs, and those of them that run
+}
+
+// FillPods submits pods that never end, one after the other and with default settings, until they
+// ask for all GPUs of the nodes.
+func FillPods(ctx context.Context, nodes []Size, pods []Pod) (s FillStats, err error) {
+	const gap, forever = 2 * time.Second, 1000 * time.Hour
+	machines, err := machinesOf(nodes)
+	if err != nil {
+		return s, err
+	}
+	c, err := newCluster(ctx, machines, "gpu")
+	if err != nil {
+		return s, err
+	}
+	asked, all := int64(0), totalGPUs(nodes)
+	for i := 0; i < len(pods) && asked < all; i++ {
+		p := &pods[i]
+		if asked+p.GPUs > all || !slices.ContainsFunc(nodes, func(n Size) bool { return n.holds(p.Size) }) {
+			continue
+		}
+		asked += p.GPUs
+		if p.GPUs > 1 {
+			s.Multi++
+		}
+		needs, err := p.resources()
+		if err == nil {
+			err = c.launchers[0].Submit(launcher.Task{Task: sleeper(fmt.Sprint("pod", i), i, forever, needs)})
+		}
+		if err = errors.Join(err, c.advance(c.now()+gap)); err != nil {
+			return s, fmt.Errorf("pod %d: %w", i, err)
+		}
+	}
+	err = c.advance(c.now() + 5*time.Minute)
+	for _, p := range c.processes() {
+		gpus := pods[jobOf(p.Task)].GPUs
+		s.Held += float64(gpus) / float64(all)
+		if gpus > 1 {
+			s.MultiPlaced++
+		}
+	}
+	return s, err
 }

@@ -27,12 +27,18 @@ const byteOrderMark = "\ufeff"
 type Job struct {
 	Submit, Run time.Duration
 	CPUs        int
+	Limit       time.Duration // as its user asked; zero if unknown
+	User        int           // zero if unknown
 }
+
+// limit is the job's time limit: its user's, but at least margin above its run time.
+func (j *Job) limit(margin time.Duration) time.Duration { return max(j.Limit, j.Run+margin) }
 
 // ParseSWF reads a trace in the Standard Workload Format and returns its jobs in order of
 // submission. It reads field 2 (submit time), field 4 (run time) and field 5 (allocated
-// processors), or field 8 (requested processors) where field 5 is unknown. It skips jobs that never
-// ran: those with an unknown (negative) time or without processors.
+// processors), or field 8 (requested processors) where field 5 is unknown, and fields 9 (requested
+// time) and 12 (user) where they are known. It skips jobs that never ran:
+// those with an unknown (negative) time or without processors.
 func ParseSWF(in io.Reader) ([]Job, error) {
 	var jobs []Job
 	lines := bufio.NewScanner(in)
@@ -76,6 +82,9 @@ func parseJob(fields []string) (job Job, ran bool, err error) {
 		cpus = field(8, "requested processors", maxCPUs)
 	}
 	job = Job{Submit: seconds(submit), Run: seconds(run), CPUs: int(math.Ceil(cpus))}
+	if len(fields) >= 12 {
+		job.Limit, job.User = seconds(max(0, field(9, "requested time", maxSeconds))), int(max(0, field(12, "user", maxCPUs)))
+	}
 	return job, submit >= 0 && run >= 0 && cpus > 0, err
 }
 
@@ -125,7 +134,7 @@ func Window(jobs []Job, from, n int) ([]Job, error) {
 		if j.CPUs > ClusterCPUs {
 			return nil, fmt.Errorf("job %d has %d processors (allowed: at most %d)", from+i+1, j.CPUs, ClusterCPUs)
 		}
-		j.Submit, j.Run = (j.Submit-jobs[from].Submit)/Speedup, j.Run/Speedup
+		j.Submit, j.Run, j.Limit = (j.Submit-jobs[from].Submit)/Speedup, j.Run/Speedup, j.Limit/Speedup
 	}
 	return window, nil
 }

@@ -16,7 +16,7 @@ const cleanSWF = `; MaxNodes: 256
 `
 
 func TestParseSWF(t *testing.T) {
-	want := []Job{{20 * time.Second, 2500 * time.Millisecond, 4}, {100 * time.Second, 50 * time.Second, 16}}
+	want := []Job{{Submit: 20 * time.Second, Run: 2500 * time.Millisecond, CPUs: 4}, {Submit: 100 * time.Second, Run: 50 * time.Second, CPUs: 16}}
 	for name, text := range map[string]string{
 		"clean":        cleanSWF,
 		"BOM and CRLF": byteOrderMark + strings.ReplaceAll(cleanSWF, "\n", "\r\n"),
@@ -72,10 +72,10 @@ func requireValid(t *testing.T, jobs []Job, starts []time.Duration) {
 }
 
 func TestWindow(t *testing.T) {
-	jobs := []Job{{0, 0, 257}, {100 * time.Second, 50 * time.Second, 1}, {130 * time.Second, time.Second, 2}}
+	jobs := []Job{{Submit: 0, Run: 0, CPUs: 257}, {Submit: 100 * time.Second, Run: 50 * time.Second, CPUs: 1}, {Submit: 130 * time.Second, Run: time.Second, CPUs: 2}}
 	window, err := Window(jobs, 1, 2)
 	require.NoError(t, err)
-	require.Equal(t, []Job{{0, 5 * time.Second, 1}, {3 * time.Second, 100 * time.Millisecond, 2}}, window)
+	require.Equal(t, []Job{{Submit: 0, Run: 5 * time.Second, CPUs: 1}, {Submit: 3 * time.Second, Run: 100 * time.Millisecond, CPUs: 2}}, window)
 	_, err = Window(jobs, 2, 2)
 	require.EqualError(t, err, "2 jobs after the first 2 are wanted, but the trace has 3")
 	_, err = Window(jobs, 0, 1)
@@ -84,13 +84,13 @@ func TestWindow(t *testing.T) {
 
 func TestEASY(t *testing.T) {
 	jobs := []Job{
-		{0, 100, 6}, // starts at once
-		{1, 100, 8}, // gets the reservation at 105, with a surplus of 2
-		{2, 500, 3}, // fits now, but would delay the reservation
-		{3, 500, 2}, // fits in the surplus
-		{4, 500, 1}, // the surplus is used up
-		{5, 95, 1},  // its limit ends just in time
-		{6, 95, 1},  // its limit does not
+		{Submit: 0, Run: 100, CPUs: 6}, // starts at once
+		{Submit: 1, Run: 100, CPUs: 8}, // gets the reservation at 105, with a surplus of 2
+		{Submit: 2, Run: 500, CPUs: 3}, // fits now, but would delay the reservation
+		{Submit: 3, Run: 500, CPUs: 2}, // fits in the surplus
+		{Submit: 4, Run: 500, CPUs: 1}, // the surplus is used up
+		{Submit: 5, Run: 95, CPUs: 1},  // its limit ends just in time
+		{Submit: 6, Run: 95, CPUs: 1},  // its limit does not
 	}
 	require.Equal(t, []time.Duration{0, 100, 200, 3, 200, 5, 200}, EASY(jobs, 10, 5))
 
@@ -100,11 +100,19 @@ func TestEASY(t *testing.T) {
 
 func TestMeasure(t *testing.T) {
 	const s = time.Second
-	jobs := []Job{{0, 100 * s, 128}, {0, s, 256}, {50 * s, 50 * s, 1}}
-	got := Measure(jobs, []time.Duration{0, 99 * s, Never}, 150*s)
+	jobs := []Job{{Submit: 0, Run: 100 * s, CPUs: 128}, {Submit: 0, Run: s, CPUs: 256}, {Submit: 50 * s, Run: 50 * s, CPUs: 1}}
+	got := Measure(jobs, ClusterCPUs, []time.Duration{0, 99 * s, Never}, 150*s)
 	require.Equal(t, 1, got.NeverStarted)
 	require.Equal(t, 200*s, got.Makespan)
 	require.InDelta(t, 51.0/200, got.Utilization, 1e-9)
 	require.InDelta(t, (1.0+10+3)/3, got.Slowdown, 1e-9)
 	require.Equal(t, 99*s/2, got.LargeWait)
+	require.Equal(t, 100*s, got.LongestWait)
+}
+
+func TestParseSWF_LimitsAndUsers(t *testing.T) {
+	jobs, err := ParseSWF(strings.NewReader("1 0 -1 50 16 -1 -1 16 600 -1 1 7 -1\n2 0 -1 90 16 -1 -1 16 600 -1 1 3 -1\n3 0 -1 1 1 -1 -1 1 60 -1 1 9 -1"))
+	require.NoError(t, err)
+	require.Equal(t, Job{Run: 50 * time.Second, CPUs: 16, Limit: 10 * time.Minute, User: 7}, jobs[0])
+	require.Equal(t, []int{1, 0, 0}, deal(jobs, 2), "users go to tenants by their rank in total work")
 }

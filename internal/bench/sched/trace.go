@@ -1,8 +1,10 @@
 package sched
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -18,26 +20,52 @@ const (
 	ClusterCPUs = Slaves * SlaveCPUs
 	// Speedup divides all times of a trace.
 	Speedup = 10
-	// Margin is how far a task's MaxCompletion is above its run time.
+	// Margin is how far a task's MaxCompletion is above its run time, at least.
 	Margin = 5 * time.Second
 	// SlowdownBound is the shortest run time that a slowdown is computed with.
 	SlowdownBound = 10 * time.Second
-	// LargeJob is the number of cpus from which a job counts as large.
-	LargeJob = 128
 )
 
 // Never is the start of a job that did not start.
 const Never time.Duration = -1
 
-// Play deals the jobs in turn to tenants, each a launcher in its own role, and returns when each
-// job's last task started. It gives up at the limit.
-func Play(ctx context.Context, jobs []Job, tenants int, limit time.Duration) ([]time.Duration, error) {
-	roles := make([]string, tenants)
+// A Setting says how a workload is played.
+type Setting struct {
+	CPUs    int // of the cluster, on slaves of SlaveCPUs and one with the rest
+	Tenants int // launchers, each in its own role
+	// NoLimits keeps the jobs' time limits from the cluster. EASY still knows them.
+	NoLimits bool
+}
+
+// deal returns each job's tenant. Users go to the tenants in turn, by their rank in total work. A
+// job without a user goes to the next tenant.
+func deal(jobs []Job, tenants int) []int {
+	work := map[int]float64{}
+	for _, j := range jobs {
+		work[j.User] += j.Run.Seconds() * float64(j.CPUs)
+	}
+	users := slices.SortedFunc(maps.Keys(work), func(a, b int) int { return cmp.Or(cmp.Compare(work[b], work[a]), cmp.Compare(a, b)) })
+	out := make([]int, len(jobs))
+	for i, j := range jobs {
+		out[i] = i % tenants
+		if j.User != 0 {
+			out[i] = slices.Index(users, j.User) % tenants
+		}
+	}
+	return out
+}
+
+// Play returns when each job's last task started. It gives up at the limit.
+func Play(ctx context.Context, jobs []Job, s Setting, limit time.Duration) ([]time.Duration, error) {
+	roles, tenant := make([]string, s.Tenants), deal(jobs, s.Tenants)
 	for i := range roles {
 		roles[i] = fmt.Sprint("tenant", i+1)
 	}
-	slave := sim.Machine{Resources: resource.Must(fmt.Sprint("cpus:", SlaveCPUs, ";mem:65536"))}
-	c, err := newCluster(ctx, slices.Repeat([]sim.Machine{slave}, Slaves), roles...)
+	var machines []sim.Machine
+	for left := s.CPUs; left > 0; left -= SlaveCPUs {
+		machines = append(machines, sim.Machine{Resources: resource.Must(fmt.Sprint("cpus:", min(left, SlaveCPUs), ";mem:65536"))})
+	}
+	c, err := newCluster(ctx, machines, roles...)
 	if err != nil {
 		return nil, err
 	}
@@ -49,9 +77,11 @@ func Play(ctx context.Context, jobs []Job, tenants int, limit time.Duration) ([]
 		g := launcher.Group{ID: fmt.Sprint("job", i), Tasks: make([]launcher.Task, j.CPUs)}
 		for k := range g.Tasks {
 			g.Tasks[k].Task = sleeper(fmt.Sprint(g.ID, "-", k), i, j.Run, needs)
-			g.Tasks[k].Task.MaxCompletion = j.Run + Margin
+			if !s.NoLimits {
+				g.Tasks[k].Task.MaxCompletion = j.limit(Margin)
+			}
 		}
-		if err := c.launchers[i%tenants].SubmitGroup(g); err != nil {
+		if err := c.launchers[tenant[i]].SubmitGroup(g); err != nil {
 			return nil, fmt.Errorf("submit job %d: %w", i, err)
 		}
 		tasks += j.CPUs
@@ -81,11 +111,12 @@ type Stats struct {
 	Makespan     time.Duration // from the first submission to the last end
 	Utilization  float64       // of the cluster over the makespan
 	Slowdown     float64       // mean bounded slowdown
-	LargeWait    time.Duration // mean wait of large jobs
+	LargeWait    time.Duration // mean wait of jobs that need half of the cluster or more
+	LongestWait  time.Duration
 }
 
 // Measure computes the statistics of a schedule.
-func Measure(jobs []Job, starts []time.Duration, limit time.Duration) (s Stats) {
+func Measure(jobs []Job, cpus int, starts []time.Duration, limit time.Duration) (s Stats) {
 	work, large := 0.0, 0
 	for i, j := range jobs {
 		start := starts[i]
@@ -98,13 +129,14 @@ func Measure(jobs []Job, starts []time.Duration, limit time.Duration) (s Stats) 
 		wait := start - j.Submit
 		s.Makespan = max(s.Makespan, start+j.Run)
 		s.Slowdown += max(1, float64(wait+j.Run)/float64(max(j.Run, SlowdownBound))) / float64(len(jobs))
-		if j.CPUs >= LargeJob {
+		s.LongestWait = max(s.LongestWait, wait)
+		if 2*j.CPUs >= cpus {
 			s.LargeWait += wait
 			large++
 		}
 	}
 	s.LargeWait /= time.Duration(max(large, 1))
-	s.Utilization = work / (ClusterCPUs * max(s.Makespan, time.Millisecond).Seconds())
+	s.Utilization = work / (float64(cpus) * max(s.Makespan, time.Millisecond).Seconds())
 	return s
 }
 
@@ -113,14 +145,17 @@ type Comparison struct{ Meros, EASY Stats }
 
 // Compare plays the jobs both ways. The cluster gets twice the time that EASY needs, and at least
 // a minute.
-func Compare(ctx context.Context, jobs []Job, tenants int) (Comparison, error) {
-	easy := Measure(jobs, EASY(jobs, ClusterCPUs, Margin), 0)
+func Compare(ctx context.Context, jobs []Job, s Setting) (Comparison, error) {
+	if i := slices.IndexFunc(jobs, func(j Job) bool { return j.CPUs > s.CPUs }); i >= 0 {
+		return Comparison{}, fmt.Errorf("job %d of the window has %d processors (allowed: at most %d)", i+1, jobs[i].CPUs, s.CPUs)
+	}
+	easy := Measure(jobs, s.CPUs, EASY(jobs, s.CPUs, Margin), 0)
 	limit := max(2*easy.Makespan, time.Minute)
-	starts, err := Play(ctx, jobs, tenants, limit)
+	starts, err := Play(ctx, jobs, s, limit)
 	if err != nil {
 		return Comparison{}, err
 	}
-	return Comparison{Meros: Measure(jobs, starts, limit), EASY: easy}, nil
+	return Comparison{Meros: Measure(jobs, s.CPUs, starts, limit), EASY: easy}, nil
 }
 
 // Utilization is the cluster's utilization divided by EASY's; 1 for jobs that take no time.
@@ -138,4 +173,9 @@ func (c Comparison) Slowdown() float64 { return c.Meros.Slowdown / c.EASY.Slowdo
 // SlowdownBound, because EASY's may be zero.
 func (c Comparison) LargeWait() float64 {
 	return float64(max(c.Meros.LargeWait, SlowdownBound)) / float64(max(c.EASY.LargeWait, SlowdownBound))
+}
+
+// LongestWait is the longest wait divided by that under EASY, both as in LargeWait.
+func (c Comparison) LongestWait() float64 {
+	return float64(max(c.Meros.LongestWait, SlowdownBound)) / float64(max(c.EASY.LongestWait, SlowdownBound))
 }

@@ -16,7 +16,7 @@ import (
 func TestPlay_WholeClusterGangsOfFourTenants(t *testing.T) {
 	t.Parallel()
 	jobs := slices.Repeat([]Job{{Run: time.Minute, CPUs: ClusterCPUs}}, 8)
-	starts, err := Play(t.Context(), jobs, 4, 2*time.Hour)
+	starts, err := Play(t.Context(), jobs, Setting{CPUs: ClusterCPUs, Tenants: 4}, 2*time.Hour)
 	require.NoError(t, err)
 	slices.Sort(starts)
 	for i, at := range starts {
@@ -37,7 +37,7 @@ func TestCompare_AgainstEASY(t *testing.T) {
 	for _, tenants := range []int{1, 4} {
 		t.Run(fmt.Sprint(tenants, " tenants"), func(t *testing.T) {
 			t.Parallel()
-			c, err := Compare(t.Context(), jobs, tenants)
+			c, err := Compare(t.Context(), jobs, Setting{CPUs: ClusterCPUs, Tenants: tenants})
 			require.NoError(t, err)
 			t.Logf("%+v", c)
 			require.Greater(t, c.EASY.Slowdown, 2.0, "the workload must make jobs wait")
@@ -74,4 +74,14 @@ func TestPlayPods_PreemptionTradesLostWorkForWaits(t *testing.T) {
 		longWait[preempt] = waits[len(waits)*3/4]
 	}
 	require.Less(t, longWait[true], longWait[false]/2)
+}
+
+func TestFillPods_KeepsWholeMachinesForLargeTasks(t *testing.T) {
+	t.Parallel()
+	nodes := GenerateNodes(8)
+	s, err := FillPods(t.Context(), nodes, GeneratePods(1, 100, nodes))
+	require.NoError(t, err)
+	require.Positive(t, s.Multi)
+	require.Equal(t, s.Multi, s.MultiPlaced)
+	require.GreaterOrEqual(t, s.Held, 0.98)
 }

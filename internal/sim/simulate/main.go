@@ -39,7 +39,7 @@ func main() {
 	flag.IntVar(&o.masters, "masters", 3, "masters")
 	flag.IntVar(&o.slaves, "slaves", 20, "slaves")
 	flag.IntVar(&o.frameworks, "frameworks", 4, "frameworks")
-	flag.IntVar(&o.demanders, "demanders", -1, "frameworks that declare demands, beside the others; -1: three in every eighth seed")
+	flag.IntVar(&o.demanders, "demanders", -1, "frameworks that declare demands, beside the others; -1: three in every third seed")
 	flag.IntVar(&o.tasks, "tasks", 60, "tasks that each framework gets to run in an hour")
 	flag.IntVar(&o.trace, "trace", 40, "lines of the trace to print for a seed that fails")
 	flag.IntVar(&o.workers, "workers", runtime.GOMAXPROCS(0), "seeds at the same time")
@@ -169,7 +169,7 @@ func (c *campaign) config(seed uint64) sim.Config {
 	switch {
 	case c.demanders >= 0:
 		cfg.Demanders = c.demanders
-	case seed%8 == 3:
+	case seed%3 == 0:
 		cfg.Demanders = 3
 	}
 	if c.storm {

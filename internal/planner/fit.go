@@ -1,4 +1,4 @@
-package mastercore
+package planner
 
 import (
 	"cmp"
@@ -6,87 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meros-project/meros/internal/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
-
-// unit is an offer.Unit, ready to be matched.
-type unit struct {
-	resources      resource.Resources
-	amounts        amounts
-	count, granted int
-	ports          int
-	slave          uint32 // the only one that will do; zero: any
-	scalars        bool   // it asks for nothing but scalars, whatever their reservation
-	roles          []string
-	constraints    []offer.Constraint
-	rules          *offer.Constraints
-	spread         []spreadLimit
-	prefer         preference
-}
-
-type spreadLimit struct {
-	index int // in demand.spread
-	most  int // zero: no limit
-}
-
-func (u *unit) waiting() int { return max(0, u.count-u.granted) }
-
-// quantities is the scalars of one unit.
-func (u *unit) quantities() resource.Quantities { return scalarsOf(u.resources) }
-
-func scalarsOf(r resource.Resources) resource.Quantities {
-	return r.Filter(func(e resource.Resource) bool { return e.Type == resource.ScalarType }).Quantities()
-}
-
-func exact(e resource.Resource) bool { return e.Reserved() || e.Volume != nil }
-
-func (c *Core) compileUnits(spec *offer.Demand) (units []unit, spread []spreadCount) {
-	units = make([]unit, len(spec.Units))
-	for i := range spec.Units {
-		from := &spec.Units[i]
-		u := unit{resources: from.Resources, amounts: amountsOf(from.Resources), count: from.Count, ports: from.Ports, roles: from.Roles,
-			constraints: from.Constraints, prefer: compilePreference(from)}
-		u.scalars = u.ports == 0 && !slices.ContainsFunc(u.resources, func(e resource.Resource) bool {
-			return e.Type != resource.ScalarType || e.Revocable || exact(e)
-		})
-		if from.Slave != "" {
-			u.slave = math.MaxUint32
-			if n, ok := registry.SlaveNumber(from.Slave); ok && n > 0 && n < math.MaxUint32 {
-				u.slave = uint32(n)
-			}
-		}
-		if len(from.Constraints) > 0 {
-			u.rules, _ = offer.CompileConstraints([]offer.ConstraintGroup{from.Constraints}) // validated
-		}
-		for _, s := range from.Spread {
-			at := slices.IndexFunc(spread, func(o spreadCount) bool { return o.subject.Of == s.Of && o.subject.Attribute == s.Attribute })
-			if at < 0 {
-				at = len(spread)
-				spread = append(spread, spreadCount{offer.Spread{Of: s.Of, Attribute: s.Attribute}, make(map[string]int, len(s.Taken))})
-				for _, t := range s.Taken {
-					spread[at].counts[t.Value] += t.Count
-				}
-			}
-			if j := slices.IndexFunc(u.spread, func(l spreadLimit) bool { return l.index == at }); j < 0 {
-				u.spread = append(u.spread, spreadLimit{at, s.Max})
-			} else if l := &u.spread[j]; l.most == 0 || s.Max > 0 && s.Max < l.most {
-				l.most = s.Max
-			}
-		}
-		units[i] = u
-	}
-	return units, spread
-}
-
-// sameUnits reports whether a plan for one list of units serves the other.
-func sameUnits(a, b []unit, counts bool) bool {
-	return slices.EqualFunc(a, b, func(x, y unit) bool {
-		return x.resources.Equal(y.resources) && x.ports == y.ports && x.slave == y.slave && slices.Equal(x.roles, y.roles) &&
-			slices.Equal(x.constraints, y.constraints) && slices.Equal(x.spread, y.spread) && x.prefer.same(&y.prefer) && (!counts || x.count == y.count)
-	})
-}
 
 // slot is the part of a fit on one slave.
 type slot struct {
@@ -97,7 +19,7 @@ type slot struct {
 
 // fit is one attempt to place a demand's units. It changes nothing outside itself.
 type fit struct {
-	c        *Core
+	p        *Planner
 	d        *demand
 	caps     offer.Capabilities
 	want     []int // by unit, not placed yet
@@ -111,17 +33,104 @@ type fit struct {
 	spread   []map[string]int // placed so far, beside demand.spread; looked up
 }
 
-func (c *Core) newFit(d *demand, most int, avail func(uint32) resource.Resources) *fit {
-	f := &fit{c: c, d: d, caps: c.frameworks.get(d.client.owner.framework).info.Capabilities, want: make([]int, len(d.units)),
-		most: min(most, d.waiting), maxSlots: offer.MaxGangCount, avail: avail}
-	for i := range d.units {
-		f.want[i] = d.units[i].waiting()
-	}
+// newFit begins to place the units of a demand that have no plan, or those of its plan own.
+func (p *Planner) newFit(d *demand, own *plan, most int, avail func(uint32) resource.Resources) *fit {
+	f := &fit{p: p, d: d, caps: p.cluster.Framework(d.client.owner.framework).Capabilities, want: make([]int, len(d.units)),
+		maxSlots: offer.MaxGangCount, avail: avail}
 	for range d.spread {
 		f.spread = append(f.spread, map[string]int{})
 	}
-	c.planner.work += costFit + len(d.units)
+	ownsSlots := own != nil && len(own.slots) > 0
+	for i := range d.units {
+		if !ownsSlots {
+			f.want[i] = max(0, d.units[i].waiting()-d.units[i].planned)
+		}
+	}
+	for _, pl := range d.plans {
+		for _, sl := range pl.slots {
+			for i, n := range sl.units {
+				if pl == own {
+					f.want[i] += n
+				} else {
+					f.countSpread(&d.units[i], sl.slave, n)
+				}
+			}
+		}
+	}
+	for _, n := range f.want {
+		f.most = min(most, f.most+n)
+	}
+	p.work += costFit + len(d.units) + len(d.plans)
 	return f
+}
+
+func (f *fit) countSpread(u *unit, n uint32, count int) {
+	for _, l := range u.spread {
+		value, _ := f.d.spread[l.index].subject.Value(f.p.info(n))
+		f.spread[l.index][value] += count
+	}
+}
+
+func (p *Planner) totalOf(n uint32) resource.Resources { return p.info(n).Resources.NonShared() }
+
+// A slaveSource yields the slaves to try for a unit, in order of preference.
+type slaveSource func(u *unit, yield func(uint32) bool)
+
+func among(slaves []uint32) slaveSource {
+	return func(_ *unit, yield func(uint32) bool) {
+		for _, n := range slaves {
+			if !yield(n) {
+				return
+			}
+		}
+	}
+}
+
+// domains groups the slaves of a source by the subjects that a gang is colocated in.
+func (p *Planner) domains(d *demand, slaves slaveSource) (list [][]uint32) {
+	index, seen := map[string]int{}, map[uint32]bool{} // looked up
+	for i := range d.units {
+		slaves(&d.units[i], func(n uint32) bool {
+			p.work += costAllows
+			if seen[n] {
+				return true
+			}
+			seen[n] = true
+			key := ""
+			for _, t := range d.colocate {
+				value, ok := (&offer.Spread{Of: t.Of, Attribute: t.Attribute}).Value(p.info(n))
+				if !ok {
+					return true
+				}
+				key += value + "\x00"
+			}
+			if _, known := index[key]; !known {
+				index[key], list = len(list), append(list, nil)
+			}
+			list[index[key]] = append(list[index[key]], n)
+			return true
+		})
+	}
+	return list
+}
+
+// pack is fill in the first domain that has room, if the demand is colocated.
+func (f *fit) pack(slaves slaveSource) bool {
+	if len(f.d.colocate) == 0 {
+		return f.fill(slaves)
+	}
+	for _, domain := range f.p.domains(f.d, slaves) {
+		try := *f // of which nothing is placed yet
+		try.want, try.rooms, try.spread = slices.Clone(f.want), slices.Clone(f.rooms), nil
+		for range f.spread {
+			try.spread = append(try.spread, map[string]int{})
+		}
+		if try.fill(among(domain)) {
+			*f = try
+			return true
+		}
+	}
+	return false
 }
 
 // found reports whether the fit is worth granting: all of a gang, or anything of another demand.
@@ -137,7 +146,7 @@ func (f *fit) order() []int {
 	}
 	if f.d.gang && len(order) > 1 {
 		ties := func(u *unit) int {
-			return 1000*min(int(u.slave), 1) + len(u.constraints) + len(u.roles) + len(u.spread) + int(min(u.amounts[3], 1))
+			return 1000*min(int(u.slave), 1) + len(u.constraints) + len(u.roles) + len(u.spread) + int(min(u.amounts[gpus], 1))
 		}
 		slices.SortStableFunc(order, func(i, j int) int {
 			a, b := &f.d.units[i], &f.d.units[j]
@@ -147,8 +156,8 @@ func (f *fit) order() []int {
 	return order
 }
 
-// pack fills slaves in the order in which slaves yields them, and reports found.
-func (f *fit) pack(slaves func(u *unit, yield func(uint32) bool)) bool {
+// fill fills slaves in the order in which slaves yields them, and reports found.
+func (f *fit) fill(slaves slaveSource) bool {
 	for _, i := range f.order() {
 		if f.most == 0 {
 			break
@@ -167,8 +176,9 @@ func (f *fit) pack(slaves func(u *unit, yield func(uint32) bool)) bool {
 func (f *fit) wants(i int) bool { return f.want[i] > 0 && f.most > 0 && len(f.slots) < f.maxSlots }
 
 // deal spreads units over the slaves with the most free cpus, those with the fewest tasks of the
-// demand's set first.
-func (f *fit) deal() {
+// demand's set first. It leaves slaves with GPUs to pack, unless it deals out a service or all slaves
+// have GPUs that it does not need.
+func (f *fit) deal(slaves slaveSource) {
 	const look = 32 // slaves beyond the number of units
 	for _, i := range f.order() {
 		u := &f.d.units[i]
@@ -178,7 +188,11 @@ func (f *fit) deal() {
 		}
 		var hosts []host
 		fresh, enough := 0, min(f.want[i], f.most, f.maxSlots)
-		f.c.slavesWithRoom(u, true, func(n uint32) bool {
+		packed := u.amounts[gpus] > 0 && !f.d.service || u.amounts[gpus] == 0 && f.p.byFree[0].Len() > 0
+		slaves(u, func(n uint32) bool {
+			if packed && f.p.slaves[n].tier() > 0 {
+				return false
+			}
 			if f.allows(u, n) {
 				hosts = append(hosts, host{n, f.tasksOn(u, n)})
 				if hosts[len(hosts)-1].tasks == 0 {
@@ -206,7 +220,7 @@ func (f *fit) deal() {
 func (f *fit) tasksOn(u *unit, n uint32) (tasks int) {
 	for _, l := range u.spread {
 		if sc := &f.d.spread[l.index]; sc.subject.Of == offer.OfHostname {
-			host := f.c.slaves.get(n).info.Hostname
+			host := f.p.info(n).Hostname
 			return sc.counts[host] + f.spread[l.index][host]
 		}
 	}
@@ -218,20 +232,25 @@ func (f *fit) tasksOn(u *unit, n uint32) (tasks int) {
 	return tasks
 }
 
-// allows reports whether a unit may go to a slave, resources aside.
+// suits reports whether a unit may ever go to a slave, resources aside.
+func (p *Planner) suits(d *demand, u *unit, n uint32, s *Slave) bool {
+	p.work += costAllows
+	return (u.slave == 0 || u.slave == n) && u.rules.Pass(s.Slave) && u.prefer.allows(n, s) &&
+		(s.Presence != Open || p.alloc.Admits(d.client.Client, s.ID, u.resources))
+}
+
+// allows reports whether a unit may go to a slave now, resources aside.
 func (f *fit) allows(u *unit, n uint32) bool {
-	c, s := f.c, f.c.slaves.get(n)
-	c.planner.work += costAllows
-	return (u.slave == 0 || u.slave == n) && (f.declined || f.d.declined[n] <= c.tick) && u.rules.Pass(&s.info) &&
-		u.prefer.allows(n, s) && f.spreadRoom(u, s) > 0 && c.planner.alloc.Admits(f.d.client.Client, s.info.ID, u.resources)
+	s := f.p.cluster.Slave(n)
+	return s.Presence == Open && f.p.suits(f.d, u, n, &s) && f.spreadRoom(u, s.Slave) > 0 && (f.declined || !f.p.waitsFor(f.d.declined[n]))
 }
 
 // spreadRoom returns how many more of a unit its spread limits allow on a slave.
-func (f *fit) spreadRoom(u *unit, s *slave) int {
+func (f *fit) spreadRoom(u *unit, s *offer.Slave) int {
 	most := math.MaxInt
 	for _, l := range u.spread {
 		sc := &f.d.spread[l.index]
-		switch value, ok := sc.subject.Value(&s.info); {
+		switch value, ok := sc.subject.Value(s); {
 		case l.most == 0:
 		case !ok:
 			return 0
@@ -252,7 +271,7 @@ func (f *fit) leftOn(n uint32) resource.Resources {
 
 // put places up to most of unit i on a slave, and returns how many.
 func (f *fit) put(i int, n uint32, most int) int {
-	u, s := &f.d.units[i], f.c.slaves.get(n)
+	u, s := &f.d.units[i], f.p.info(n)
 	if !f.allows(u, n) {
 		return 0
 	}
@@ -278,10 +297,7 @@ func (f *fit) put(i int, n uint32, most int) int {
 	sl.units[i] += count
 	f.want[i] -= count
 	f.most -= count
-	for _, l := range u.spread {
-		value, _ := f.d.spread[l.index].subject.Value(&s.info)
-		f.spread[l.index][value] += count
-	}
+	f.countSpread(u, n, count)
 	if f.rooms != nil {
 		f.clip(got.Filter(func(e resource.Resource) bool { return e.Volume == nil }), f.rooms)
 	}
@@ -333,8 +349,8 @@ func (f *fit) clip(r resource.Resources, rooms []room) (out resource.Resources) 
 }
 
 // cut picks up to most units out of from. Shared volumes are checked but not returned.
-func (f *fit) cut(u *unit, s *slave, from resource.Resources, most int) (count int, got resource.Resources) {
-	f.c.planner.work += costCut
+func (f *fit) cut(u *unit, s *offer.Slave, from resource.Resources, most int) (count int, got resource.Resources) {
+	f.p.work += costCut
 	if u.scalars {
 		pool := f.pool(u, from, f.rooms)
 		for i := range u.resources {
@@ -353,14 +369,14 @@ func (f *fit) cut(u *unit, s *slave, from resource.Resources, most int) (count i
 		return most, want
 	}
 	named := u.resources.Filter(exact)
-	if slices.ContainsFunc(named, func(e resource.Resource) bool { return !f.visible(e) }) || !s.info.Resources.Contains(named.Shared()) {
+	if slices.ContainsFunc(named, func(e resource.Resource) bool { return !f.visible(e) }) || !s.Resources.Contains(named.Shared()) {
 		return 0, nil
 	}
 	named = named.NonShared()
 	loose := u.resources.Filter(func(e resource.Resource) bool { return !exact(e) })
 	rooms := slices.Clone(f.rooms)
 	for ; count < most; count++ {
-		f.c.planner.work += costCut
+		f.p.work += costCut
 		rest, ok := from.Sub(named)
 		if !ok {
 			break

@@ -1,0 +1,114 @@
+package planner
+
+import "time"
+
+// Backoff of a framework that does not use its grants. Using one resets all of it.
+const (
+	freeDeclines    = 8 // in a row, before the pause grows
+	maxDeclinePause = 250 * time.Millisecond
+	timeoutPause    = 2 * time.Second
+	wastedPlanPause = 5 * time.Second
+	maxPause        = 10 * time.Minute
+)
+
+// countGrant adds a grant's units to its demand's granted ones, or takes them off.
+func (p *Planner) countGrant(g *Grant, sign int) {
+	d := g.demand
+	for i, n := range g.Units[:min(len(g.Units), len(d.units))] {
+		d.units[i].granted += sign * n
+	}
+	p.countSpread(g, sign)
+}
+
+func (p *Planner) countSpread(g *Grant, sign int) {
+	d := g.demand
+	for i, n := range g.Units[:min(len(g.Units), len(d.units))] {
+		for _, l := range d.units[i].spread {
+			sc := &d.spread[l.index]
+			value, _ := sc.subject.Value(p.info(g.Slave))
+			sc.counts[value] += sign * n
+		}
+	}
+}
+
+// GrantEnded must see every grant that stops being outstanding. Its units wait again, unless
+// GrantAccepted follows; if not, GrantReturned does.
+func (p *Planner) GrantEnded(g *Grant) {
+	d := g.demand
+	p.grants--
+	g.open--
+	p.Touch(g.Slave)
+	last := d.grants[len(d.grants)-1]
+	d.grants[g.index], last.index = last, g.index
+	d.grants = d.grants[:len(d.grants)-1]
+	if !d.gone {
+		p.countGrant(g, -1)
+		p.recount(d)
+	}
+}
+
+// GrantReturned shows a grant's demand as waiting again.
+func (p *Planner) GrantReturned(g *Grant) {
+	if d := g.demand; !d.gone && d.waiting > 0 && d.cause == causeGranted {
+		p.show(d, p.whyWaiting(d), place{})
+	}
+}
+
+// GrantAccepted takes a grant's units off its demand. If that serves the demand in full, it returns
+// how long the demand has waited at this master.
+func (p *Planner) GrantAccepted(g *Grant) (waited time.Duration, served bool) {
+	d := g.demand
+	if d.gone {
+		return 0, false
+	}
+	p.countSpread(g, 1)
+	left := 0
+	for i := range d.units {
+		u := &d.units[i]
+		if i < len(g.Units) {
+			u.count = max(0, u.count-g.Units[i])
+		}
+		left += u.count
+	}
+	if left > 0 && !d.gang {
+		p.recount(d)
+		return 0, false
+	}
+	p.remove(d)
+	return p.now - d.arrived, true
+}
+
+// GrantUsed ends the backoff of a grant's framework.
+func (p *Planner) GrantUsed(g *Grant) {
+	o := g.demand.client.owner
+	o.declines, o.timeouts, o.wasted, o.timedOutAt, o.pausedUntil, o.noPlanUntil = 0, 0, 0, 0, 0, 0
+}
+
+// GrantUnused pauses a framework that has declined a grant or let it time out, so that others get
+// the resources, and keeps the slave from the demand for the time of the filter.
+func (p *Planner) GrantUnused(g *Grant, filter time.Duration, timedOut bool) {
+	d := g.demand
+	if filter > 0 && !d.gone {
+		if d.declined == nil {
+			d.declined = map[uint32]moment{}
+		}
+		d.declined[g.Slave] = p.now + min(filter, horizon)
+	}
+	o := d.client.owner
+	if o.struck == g.batch || d.gone && !timedOut && g.plan == nil || timedOut && g.made < o.timedOutAt { // the last is the same stall
+		return
+	}
+	o.struck = g.batch
+	pause := backoff(p.cfg.MinRefuse, o.declines-freeDeclines, maxDeclinePause)
+	if timedOut {
+		pause = backoff(timeoutPause, o.timeouts, maxPause)
+		o.timeouts, o.timedOutAt = o.timeouts+1, p.now
+	} else {
+		o.declines++
+	}
+	o.pausedUntil = max(o.pausedUntil, p.now+pause)
+	if g.plan != nil || timedOut {
+		o.noPlanUntil = p.now + pause + backoff(wastedPlanPause, o.wasted, maxPause)
+		o.wasted++
+	}
+}

@@ -1,0 +1,120 @@
+package planner
+
+import (
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/allocator"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// Cluster is the master as the planner sees it. Slaves, frameworks and tasks have numbers above
+// zero. The methods that act may call the planner's Observe, Touch and GrantEnded.
+type Cluster interface {
+	State() State
+	Slave(n uint32) Slave
+	Framework(n uint32) Framework
+	Role(name string) Role
+	// Tasks appends the tasks of a set that hold resources.
+	Tasks(of TaskSet, number uint32, out []Task) []Task
+	// Spare returns how many more tasks of a task's disruption budget may be killed.
+	Spare(task uint32) int
+	// Offers yields the outstanding offers of a slave, or of all if that is zero, oldest first.
+	Offers(slave uint32, yield func(Offer) bool)
+
+	// Offer sends the grants of one decision, which the allocator has counted already.
+	Offer(grants []*Grant)
+	// OfferPlain makes plain offers.
+	OfferPlain(list []allocator.Allotment)
+	// Rescind takes plain offers back.
+	Rescind(offers []uint64)
+	// Preempt kills a task.
+	Preempt(task uint32, why *offer.Refusal)
+	// Report sends statuses to a framework.
+	Report(framework uint32, statuses []offer.DemandStatus)
+	// Expired logs that a plan was given up.
+	Expired(framework offer.FrameworkID, demand offer.DemandID)
+}
+
+// State is what concerns the whole cluster.
+type State struct {
+	LastSlave  uint32
+	Offers     int  // outstanding, grants included
+	Quotas     bool // some role has settings
+	Reclaims   bool // some role has a preempt mode
+	Recovering bool // some slaves have not registered with this leader yet
+	QuotaHeld  bool // too few of them have, to know what roles use
+}
+
+// Presence says whether a slave can be used.
+type Presence uint8
+
+// The presences.
+const (
+	Closed Presence = iota // unknown, unreachable, gone or deactivated
+	Away                   // expected back soon
+	Open
+)
+
+// A Slave is valid until the cluster next changes.
+type Slave struct {
+	*offer.Slave // nil if the number is unknown
+	Presence     Presence
+	Registered   bool // or expected to register again, even if it is deactivated
+	// Functions are those that it can run, sorted. If Unlisted is set it may have any.
+	Functions []string
+	Unlisted  bool
+}
+
+// A Framework is valid until the cluster next changes.
+type Framework struct {
+	*offer.Framework
+	OfferSlots int      // how many more offers it may hold
+	Held       []string // roles that get nothing while State.QuotaHeld
+}
+
+// Role is a role's settings.
+type Role struct {
+	Weight           resource.Scalar
+	Guarantee, Limit resource.Quantities
+	Preempt          offer.PreemptMode
+	Times            offer.TimeLimits // in force, inherited ones included
+}
+
+// TaskSet selects tasks for Cluster.Tasks.
+type TaskSet uint8
+
+// The sets.
+const (
+	OnSlave TaskSet = iota // on the slave with the number
+	InGang                 // in the gang of the task with the number
+	Evicted                // that the master is killing; the number is ignored
+)
+
+// A Task is one that holds resources. Its times are on the clock of Planner.SetTime.
+type Task struct {
+	Number, Slave, Framework uint32
+	Role                     string
+	Resources                resource.Resources
+	Started                  time.Duration
+	End                      time.Duration // by its time limit and kill grace; zero if unknown
+	Grace                    time.Duration
+	Lost                     time.Duration // as Planner.Launched returned it
+	Priority                 int
+	// Gang and Budget identify its gang and its disruption budget; zero means none.
+	Gang, Budget uint32
+	Service      bool
+	Serving      bool // it counts as running for its budget
+	Killed       bool // it is being killed
+	Name         offer.Victim
+}
+
+// An Offer is an outstanding one.
+type Offer struct {
+	Number    uint64
+	Slave     uint32
+	Role      string
+	Resources resource.Resources
+	Made      time.Duration
+	Grant     *Grant // nil for a plain offer
+}

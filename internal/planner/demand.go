@@ -1,0 +1,353 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/allocator"
+)
+
+// queue is the demands of all frameworks.
+type queue struct {
+	owners map[offer.FrameworkID]*owner // looked up
+	// fronts are the demands that are among the first of their roles, in the order in which they got
+	// there. It may hold some that are gone.
+	fronts   []*demand
+	arrivals uint64
+
+	demands, waitingUnits, grants int
+	queued                        int // clients in the allocator's queue
+}
+
+// demand is a declared offer.Demand.
+type demand struct {
+	id       offer.DemandID
+	client   *client
+	number   uint64 // order of arrival at this master
+	since    moment // by the age that its framework states; may be negative
+	arrived  moment
+	front    moment // since when it is among the first of its role; zero if it is not
+	duration time.Duration
+	grace    time.Duration
+	span     time.Duration // from a grant until its tasks have ended; never if unknown
+	priority int
+	bytes    int
+	index    int // in its owner's list
+	units    []unit
+	spread   []spreadCount
+	colocate []offer.Topology
+	grants   []*Grant          // outstanding
+	declined map[uint32]moment // slaves that it does not want, and until when; looked up
+	plans    []*plan
+
+	waiting int     // units that are neither accepted nor granted
+	planned int     // those of them that have a plan
+	least   amounts // what must be free in the cluster for anything to be granted
+
+	gang, preempts, spreads, service bool
+	assumed                          bool // duration is its role's default
+	parked                           bool // infeasible, and not in its client's queue
+	blocked                          bool // by services, as of the last search
+	heldBack                         bool // by another hold, as of the last search
+	gone                             bool
+	yielded                          bool // a plan has let plain offers go first since the last grant
+	unsent                           bool // in report.unsent
+	cause                            cause
+
+	failed    uint64 // the pass in which it did not fit
+	searched  uint64 // the pass in which it got no plan
+	feasible  uint64 // the index's shape for which it was found feasible
+	expired   int    // plans that ran out
+	planAfter moment // no plan before
+	holdAfter moment // no hold before
+	growAfter moment // no plan for its role's share before
+	poolAfter moment // until then it is assumed to have no slaves but those that others plan for
+	preemptAt moment // no search for victims before
+	budgeted  moment // since when disruption budgets keep it from its role's guarantee
+	sentAt    moment
+}
+
+// owner is a framework's demands, and its record of using grants.
+type owner struct {
+	framework uint32
+	byID      map[offer.DemandID]*demand // looked up
+	list      []*demand
+	clients   []*client
+	bytes     int
+	queued    int // clients in the allocator's queue
+
+	declines, timeouts, wasted int    // since it last used a grant: declined, ignored, planned in vain
+	struck                     *batch // the last grants that were counted there
+	timedOutAt                 moment // when a grant last timed out and counted
+	pausedUntil, noPlanUntil   moment
+}
+
+// client is a framework's demands in one role.
+type client struct {
+	allocator.Client
+	owner  *owner
+	queue  []*demand // by priority, then age
+	queued bool
+}
+
+func compareDemands(a, b *demand) int {
+	return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(a.since, b.since), cmp.Compare(a.number, b.number))
+}
+
+func (d *demand) unplanned() int { return d.waiting - d.planned }
+
+// planSize is how many units a plan is for.
+func (d *demand) planSize() int {
+	if d.gang {
+		return d.waiting
+	}
+	return 1
+}
+
+// Declare withdraws and declares demands of a connected framework. It returns the statuses of those
+// that it refuses.
+func (p *Planner) Declare(framework uint32, withdraw []offer.DemandID, specs []offer.Demand) (refused []offer.DemandStatus) {
+	f := p.cluster.Framework(framework)
+	o := p.owners[f.ID]
+	if o == nil {
+		o = &owner{framework: framework, byID: map[offer.DemandID]*demand{}}
+		p.owners[f.ID] = o
+	}
+	for _, id := range withdraw {
+		if d := o.byID[id]; d != nil {
+			p.remove(d)
+		}
+	}
+	seen := make(map[offer.DemandID]bool, len(specs))
+	for i := range specs {
+		spec := &specs[i]
+		bad := p.validate(f.Framework, o, spec, seen[spec.ID])
+		seen[spec.ID] = true
+		if bad == nil {
+			p.declare(f.Framework, o, spec)
+			continue
+		}
+		if d := o.byID[spec.ID]; d != nil {
+			p.remove(d)
+		}
+		refused = append(refused, offer.DemandStatus{ID: spec.ID[:min(len(spec.ID), offer.MaxID+1)], State: offer.DemandRefused,
+			Reason: bad.Reason, Message: "demand " + short(string(spec.ID)) + ": " + bad.Message})
+	}
+	p.adopt(f.ID, o, specs)
+	return refused
+}
+
+func (p *Planner) validate(f *offer.Framework, o *owner, spec *offer.Demand, repeated bool) *offer.Refusal {
+	count, bytes := len(o.list)+1, o.bytes+offer.SizeOfDemand(spec)
+	if old := o.byID[spec.ID]; old != nil {
+		count, bytes = count-1, bytes-old.bytes
+	}
+	switch {
+	case repeated:
+		return offer.Refuse(offer.ReasonDuplicateID, "ID: is declared twice in one call (allowed: once)")
+	case spec.Role != "" && !slices.Contains(f.Roles, spec.Role):
+		return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("Role %s: is not among the framework's (allowed: %.255q)", short(spec.Role), f.Roles))
+	case count > offer.MaxDemands:
+		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("ID: the framework would have %d demands (allowed: at most %d)", count, offer.MaxDemands))
+	case bytes > offer.MaxAllDemandBytes:
+		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("Units: the framework's demands would have %d bytes (allowed: at most %d)", bytes, offer.MaxAllDemandBytes))
+	}
+	role := cmp.Or(spec.Role, f.Roles[0])
+	if most := p.cluster.Role(role).Times.Max; most > 0 && spec.MaxDuration > most && !spec.Endless {
+		return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("MaxDuration %v: is over the maximum time limit of role %s (allowed: at most %v)", spec.MaxDuration, short(role), most))
+	}
+	return offer.ValidateDemand(spec) // last, because it compiles patterns
+}
+
+// declare adds a valid demand, or replaces the one of its id.
+func (p *Planner) declare(f *offer.Framework, o *owner, spec *offer.Demand) {
+	p.start()
+	role := cmp.Or(spec.Role, f.Roles[0])
+	d := o.byID[spec.ID]
+	if d != nil && d.client.Role != role {
+		p.remove(d)
+		d = nil
+	}
+	units, spread := compileUnits(spec)
+	duration := spec.MaxDuration
+	if duration == 0 && !spec.Endless {
+		duration = p.cluster.Role(role).Times.ForUnlimited()
+	}
+	grace, span := offer.KillPolicy{Grace: spec.KillGrace}.Duration(), never
+	if duration > 0 && max(duration, grace) < horizon {
+		span = GrantPatience + duration + grace
+	}
+	if d == nil {
+		p.arrivals++
+		d = &demand{id: spec.ID, client: o.client(f.ID, role), number: p.arrivals, since: p.now - spec.Age, arrived: p.now, index: len(o.list)}
+		o.byID[d.id], o.list = d, append(o.list, d)
+		p.demands++
+	} else {
+		if d.gang != spec.Gang || span > d.span || !sameUnits(d.units, units, d.gang) || !slices.Equal(d.colocate, spec.Colocate) {
+			p.dropPlans(d)
+			d.planAfter, d.poolAfter, d.blocked = min(d.planAfter, d.holdAfter), 0, false
+		}
+		for i := range min(len(units), len(d.units)) {
+			units[i].planned = d.units[i].planned
+		}
+		p.dequeue(d)
+	}
+	size := offer.SizeOfDemand(spec)
+	o.bytes += size - d.bytes
+	d.bytes, d.units, d.spread, d.colocate, d.feasible, d.failed = size, units, spread, spec.Colocate, 0, 0
+	d.duration, d.grace, d.span, d.assumed, d.priority = duration, grace, span, duration != spec.MaxDuration, spec.Priority
+	d.gang, d.preempts, d.spreads, d.service = spec.Gang, spec.Preempt, spec.Placement == offer.PlaceSpread, spec.Endless
+	for _, g := range d.grants {
+		p.countGrant(g, 1)
+	}
+	p.enqueue(d)
+	p.recount(d)
+	p.showDeclared(d, f)
+}
+
+func (o *owner) client(id offer.FrameworkID, role string) *client {
+	for _, cl := range o.clients {
+		if cl.Role == role {
+			return cl
+		}
+	}
+	cl := &client{Client: allocator.Client{Framework: id, Role: role}, owner: o}
+	o.clients = append(o.clients, cl)
+	return cl
+}
+
+func (p *Planner) enqueue(d *demand) {
+	q := &d.client.queue
+	at, _ := slices.BinarySearchFunc(*q, d, compareDemands)
+	*q = slices.Insert(*q, at, d)
+}
+
+// dequeue takes a demand out of its client's queue, or out of the parked ones.
+func (p *Planner) dequeue(d *demand) {
+	if d.parked {
+		d.parked = false // the list of parked demands keeps it until it is next looked at
+		return
+	}
+	q := &d.client.queue
+	switch at, found := slices.BinarySearchFunc(*q, d, compareDemands); {
+	case !found:
+	case at == 0:
+		(*q)[0], *q = nil, (*q)[1:]
+	default:
+		*q = slices.Delete(*q, at, at+1)
+	}
+}
+
+// recount derives what follows from the counts of a demand's units, and drops the plans that it
+// no longer needs, the newest first.
+func (p *Planner) recount(d *demand) {
+	p.waitingUnits -= d.waiting
+	d.waiting, d.least = 0, amounts{}
+	for i := range d.units {
+		u := &d.units[i]
+		switch n := u.waiting(); {
+		case n == 0 || d.gang && len(d.grants) > 0:
+			continue
+		case d.gang:
+			d.least = d.least.plus(u.amounts, int64(n))
+		case d.waiting == 0:
+			d.least = u.amounts
+		default:
+			d.least = d.least.min(u.amounts)
+		}
+		d.waiting += u.waiting()
+	}
+	p.waitingUnits += d.waiting
+	for len(d.plans) > 0 && (d.waiting == 0 || slices.ContainsFunc(d.units, func(u unit) bool { return u.planned > u.waiting() })) {
+		p.dropPlan(d.plans[len(d.plans)-1])
+	}
+	p.requeue(d.client)
+	p.Changed()
+}
+
+// requeue tells the allocator which demand of a client is first.
+func (p *Planner) requeue(cl *client) {
+	const most = 64 // of fully granted demands to pass over
+	var first *demand
+	for i, d := range cl.queue {
+		if d.waiting > 0 || i == most {
+			first = d
+			break
+		}
+	}
+	if queued := first != nil; queued != cl.queued {
+		cl.queued = queued
+		step := 1
+		if !queued {
+			step = -1
+			p.alloc.SetWaiting(cl.Client, nil)
+		}
+		p.queued += step
+		cl.owner.queued += step
+	}
+	if first != nil {
+		p.alloc.SetWaiting(cl.Client, &allocator.Waiting{Priority: first.priority, Arrival: first.number})
+	}
+}
+
+// remove forgets a demand. Its outstanding grants stay valid.
+func (p *Planner) remove(d *demand) {
+	o := d.client.owner
+	p.dequeue(d)
+	d.gone = true
+	p.dropPlans(d)
+	d.units, d.spread = nil, nil
+	p.recount(d)
+	last := o.list[len(o.list)-1]
+	o.list[d.index], last.index = last, d.index
+	o.list[len(o.list)-1], o.list = nil, o.list[:len(o.list)-1]
+	delete(o.byID, d.id)
+	o.bytes -= d.bytes
+	p.demands--
+	p.report.shown.Delete(d.number)
+}
+
+// KeepRoles refuses a framework's demands in the roles that it has left.
+func (p *Planner) KeepRoles(framework offer.FrameworkID, roles []string) {
+	o := p.owners[framework]
+	if o == nil {
+		return
+	}
+	for _, d := range slices.Backward(slices.Clone(o.list)) {
+		if !slices.Contains(roles, d.client.Role) {
+			p.cluster.Report(o.framework, []offer.DemandStatus{{ID: d.id, State: offer.DemandRefused, Reason: offer.ReasonInvalidField,
+				Message: "demand " + short(string(d.id)) + ": the framework has left role " + short(d.client.Role)}})
+			p.remove(d)
+		}
+	}
+	o.clients = slices.DeleteFunc(o.clients, func(cl *client) bool { return !slices.Contains(roles, cl.Role) })
+}
+
+// Disconnect forgets the demands of a framework whose connection has ended. Its settled plans wait
+// for the demands to be declared again. Call it before the framework's grants are taken back.
+func (p *Planner) Disconnect(framework offer.FrameworkID) {
+	o := p.owners[framework]
+	if o == nil {
+		return
+	}
+	for len(o.list) > 0 {
+		d := o.list[len(o.list)-1]
+		p.orphan(d)
+		p.remove(d)
+	}
+	o.clients = nil
+}
+
+// Forget drops all that is left of a framework that is removed.
+func (p *Planner) Forget(framework offer.FrameworkID) {
+	p.Disconnect(framework)
+	delete(p.owners, framework)
+	for _, pl := range slices.Clone(p.plans) {
+		if pl.who.Framework == framework {
+			p.dropPlan(pl)
+		}
+	}
+}

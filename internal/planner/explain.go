@@ -1,0 +1,264 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// cause is why a demand waits.
+type cause uint8
+
+const (
+	causeNew cause = iota
+	causeResources
+	causeServices
+	causeBooked
+	causeLimit
+	causeHeadroom
+	causePaused
+	causeQuotaHeld
+	causeRecovering
+	causePlanned
+	causePreempting
+	causeGranted
+	causeTooLarge
+	causeOverLimit
+)
+
+// An Obstacle is what keeps a demand from starting.
+type Obstacle uint8
+
+// The obstacles.
+const (
+	ObstacleNone       Obstacle = iota // it is new, granted, planned or preempting: see its state
+	ObstacleResources                  // too little is free
+	ObstacleBooked                     // what is free is reserved, offered, or on unsuitable slaves
+	ObstacleLimit                      // the quota limit of its role or of an ancestor
+	ObstacleGuarantees                 // the guarantees of other roles
+	ObstaclePaused                     // its framework has left grants unused
+	ObstacleRecovery                   // slaves are not back after a failover
+	ObstacleSize                       // it would not fit the empty cluster
+)
+
+// Obstacle returns what keeps the demand from starting.
+func (q *Entry) Obstacle() Obstacle {
+	switch q.cause {
+	case causeResources, causeServices:
+		return ObstacleResources
+	case causeBooked:
+		return ObstacleBooked
+	case causeLimit, causeOverLimit:
+		return ObstacleLimit
+	case causeHeadroom:
+		return ObstacleGuarantees
+	case causePaused:
+		return ObstaclePaused
+	case causeQuotaHeld, causeRecovering:
+		return ObstacleRecovery
+	case causeTooLarge:
+		return ObstacleSize
+	}
+	return ObstacleNone
+}
+
+func (p *Planner) whyWaiting(d *demand) cause {
+	switch pl := d.firstPlan(); {
+	case d.waiting == 0:
+		return causeGranted
+	case pl != nil && pl.killed > 0:
+		return causePreempting
+	case pl != nil && len(pl.slots) > 0:
+		return causePlanned
+	case d.client.owner.pausedUntil > p.now:
+		return causePaused
+	case p.quotaHeld(d.client):
+		return causeQuotaHeld
+	}
+	if rooms := p.rooms(d, d.firstPlan()); rooms != nil {
+		switch limit, headroom := quotaLack(rooms, d.next()); {
+		case len(limit) > 0:
+			return causeLimit
+		case len(headroom) > 0 && p.free.covers(&d.least):
+			return causeHeadroom
+		}
+	}
+	switch {
+	case d.blocked && d.failed == p.pass.number, d.blocked && !p.free.covers(&d.least):
+		return causeServices
+	case p.free.covers(&d.least):
+		return causeBooked
+	}
+	return causeResources
+}
+
+// lack returns how much more must be free for a demand's gang or next unit.
+func (p *Planner) lack(d *demand, why cause) (lack resource.Quantities) {
+	switch why {
+	case causePlanned, causePreempting:
+		return p.planLack(d.firstPlan())
+	case causeLimit:
+		lack, _ = quotaLack(p.rooms(d, d.firstPlan()), d.next())
+		return lack
+	case causeHeadroom:
+		_, lack = quotaLack(p.rooms(d, d.firstPlan()), d.next())
+		return lack
+	case causeResources, causeServices, causeBooked:
+	default:
+		return nil
+	}
+	have := p.unbooked
+	for tier := int(min(d.least[gpus], 1)); tier < len(p.byFree) && !d.gang; tier++ {
+		if key, _, ok := p.byFree[tier].Max(); ok {
+			have = p.slaves[uint32(key)].unbooked
+			break
+		}
+	}
+	for k, name := range amountNames {
+		if d.least[k] > have[k] {
+			lack = lack.Add(resource.Quantities{{Name: name, Amount: resource.Scalar(d.least[k] - have[k])}})
+		}
+	}
+	return lack
+}
+
+// sentence says a status in words.
+func (p *Planner) sentence(d *demand, why cause, st *offer.DemandStatus) string {
+	what := "its next unit"
+	if d.gang {
+		what = "the gang"
+	}
+	text := ""
+	switch pl := d.firstPlan(); why {
+	case causeGranted:
+		return "is granted, and the framework has not answered yet"
+	case causeTooLarge:
+		return fmt.Sprintf("is infeasible: %s (%v) would not fit the slaves that it may use even if they were empty", what, d.next())
+	case causeOverLimit:
+		return fmt.Sprintf("is infeasible: %s (%v) is more than the quota limit of role %s", what, d.next(), p.overLimit(d, d.next()))
+	case causeRecovering:
+		return "waits for slaves to come back to this master"
+	case causePreempting:
+		text = fmt.Sprintf("is preempting %s on %s", plural(pl.killed, "task"), plural(len(pl.slots), "slave"))
+	case causePlanned:
+		text = fmt.Sprintf("has a reservation on %s and starts %s", plural(len(pl.slots), "slave"), startText(pl, st.Start))
+	case causeLimit:
+		text = "waits for room under the quota limit of role " + p.limiting(d, st.Lacks[0].Name)
+	case causeHeadroom:
+		text = "waits because what is free is kept for the guarantees of other roles"
+	case causePaused:
+		text = "is paused because the framework has not used its grants"
+	case causeQuotaHeld:
+		text = "waits until enough slaves are back to enforce its role's quota"
+	case causeServices:
+		text = "waits for a service to end, or an executor: nothing else would make room for " + what
+	case causeBooked:
+		text = "waits because what is free is reserved, offered, or on slaves that do not suit " + what
+	default:
+		text = "waits for resources"
+	}
+	if len(st.Lacks) > 0 {
+		text += "; it lacks " + st.Lacks.String()
+	}
+	if st.Position == 0 {
+		return text
+	}
+	return fmt.Sprintf("is number %d in the queue and %s", st.Position, text)
+}
+
+func startText(pl *plan, start time.Time) string {
+	switch {
+	case !start.IsZero():
+		return "by " + start.Format(time.RFC3339)
+	case pl.kind == planHold:
+		return "when tasks without a deadline have ended"
+	case pl.short:
+		return "when enough is free beside the guarantees of other roles"
+	}
+	return "when the frameworks that use plain offers have had their turn"
+}
+
+// HasDemands reports whether a framework has demands in a role, or in any if that is empty.
+func (p *Planner) HasDemands(framework offer.FrameworkID, role string) bool {
+	o := p.owners[framework]
+	return o != nil && slices.ContainsFunc(o.list, func(d *demand) bool { return role == "" || d.client.Role == role })
+}
+
+// Explain says in sentences why the first demands of a framework wait, in a role or in all, and
+// what is reserved for others. It changes nothing.
+func (p *Planner) Explain(framework offer.FrameworkID, role string) (notes []string) {
+	const most = 10
+	var list []*demand
+	if o := p.owners[framework]; o != nil {
+		list = slices.DeleteFunc(slices.Clone(o.list), func(d *demand) bool { return role != "" && d.client.Role != role })
+	}
+	slices.SortFunc(list, compareDemands)
+	for _, d := range list[:min(len(list), most)] {
+		q, _ := p.report.shown.Get(d.number)
+		notes = append(notes, fmt.Sprintf("%s in %s: demand %s %s", framework, q.Role, short(string(d.id)), q.Message))
+	}
+	if len(list) > 0 {
+		if note := p.reclaimNote(list[0]); note != "" {
+			notes = append(notes, note)
+		}
+	}
+	if len(list) > most {
+		notes = append(notes, fmt.Sprintf("%s: has %d more demands", framework, len(list)-most))
+	}
+	others := slices.DeleteFunc(slices.Clone(p.plans), func(pl *plan) bool { return pl.kind > planHold || pl.growth || pl.who.Framework == framework })
+	for _, pl := range others[:min(len(others), planDepth)] {
+		notes = append(notes, fmt.Sprintf("%s kept for demand %s of %s, and only the resources that the demand does not need are offered there",
+			plural(len(pl.slots), "slave"), short(string(pl.id)), pl.who.Framework))
+	}
+	return notes
+}
+
+// reclaimNote says what a demand would preempt if its role reclaimed its guarantee, and is empty if
+// that would not start it.
+func (p *Planner) reclaimNote(d *demand) string {
+	const most = 5
+	if _, mode := p.reclaimer(d.client.Role); mode != offer.PreemptNone || d.waiting == 0 || d.parked || len(p.dirty) > 0 {
+		return ""
+	}
+	defer func(cursor uint32, work int, wake moment) { p.cursor, p.work, p.pass.wakeAt = cursor, work, wake }(p.cursor, p.work, p.pass.wakeAt)
+	for _, role := range lineage(d.client.Role) {
+		h := p.newSearch(d, role, claimGuarantee).run()
+		if h == nil || len(h.victims) == 0 {
+			continue
+		}
+		var names []string
+		for _, t := range h.victims[:min(len(h.victims), most)] {
+			names = append(names, short(string(t.Name.Task))+" of "+string(t.Name.Framework))
+		}
+		text, own := strings.Join(names, ", "), p.cluster.Framework(d.client.owner.framework).Principal
+		if slices.ContainsFunc(h.victims, func(t *Task) bool { return p.cluster.Framework(t.Framework).Principal != own }) {
+			text = plural(len(h.victims), "task") // those of other principals are not named
+		} else if more := len(h.victims) - most; more > 0 {
+			text += fmt.Sprintf(" and %d more", more)
+		}
+		return fmt.Sprintf("role %s is below its guarantee and does not preempt: `meros quota %s --preempt` would start demand %s by killing %s",
+			role, role, short(string(d.id)), text)
+	}
+	return ""
+}
+
+func plural(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// short quotes a user's text, cut to a length that suits a message.
+func short(s string) string {
+	const most = 64
+	if len(s) > most {
+		return strconv.Quote(s[:most]) + "..."
+	}
+	return strconv.Quote(s)
+}

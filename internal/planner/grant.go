@@ -1,0 +1,445 @@
+package planner
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/allocator"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// How long a framework may hold what another one waits for.
+const (
+	// OfferMaturity is the age from which a plain offer is rescinded for a demand.
+	OfferMaturity = time.Second
+	// GrantPatience is the age from which a grant is rescinded. For a settled plan it is slip.
+	GrantPatience = 1500 * time.Millisecond
+)
+
+// maxGrantSlots bounds the offers of one decision, except for a gang.
+const maxGrantSlots = 256
+
+// A Grant is an offer for a demand, on one slave.
+type Grant struct {
+	*batch
+	Slave     uint32
+	Resources resource.Resources
+	Units     []int
+	needBy    moment // when a plan needs its resources; zero if none does
+	index     int    // in its demand's grants
+}
+
+// batch is what the grants of one decision share.
+type batch struct {
+	Framework uint32
+	Role      string
+	Demand    offer.DemandID
+	Gang      bool
+	Patience  time.Duration // before it is rescinded for others
+
+	demand *demand
+	plan   *plan // that it serves, if any
+	made   moment
+	open   int // grants that are outstanding
+	// The demand's terms at that time.
+	duration, grace, span time.Duration
+	priority              int
+	assumed, service      bool
+	backfilled            bool // it was made on the promise that its tasks end in time
+}
+
+func (b *batch) answered() bool { return b.open == 0 || b.demand.gone }
+
+// SameDemand reports whether two grants are for one demand.
+func (g *Grant) SameDemand(o *Grant) bool { return g.demand == o.demand }
+
+// Binds reports whether a grant implies anything for its tasks.
+func (g *Grant) Binds() bool { return g.Gang || g.priority != 0 || g.service || g.backfilled }
+
+// Bind gives a task what its grant implies: the demand's priority where it names none, and the end
+// that backfill has relied on.
+func (p *Planner) Bind(g *Grant, t *offer.Task) {
+	if t.Priority == 0 {
+		t.Priority = g.priority
+	}
+	t.Endless = t.Endless || g.service
+	if !g.backfilled {
+		return
+	}
+	if t.MaxCompletion == 0 || t.MaxCompletion > g.duration && !g.assumed {
+		t.MaxCompletion = g.duration
+	}
+	// Frameworks of older releases do not declare their kill grace.
+	if grace := t.Kill.Duration(); g.needBy != 0 && grace > g.grace && t.MaxCompletion <= g.duration {
+		t.Kill.Grace = min(grace, max(g.grace, g.needBy-p.now-t.MaxCompletion, 1))
+	}
+}
+
+// freeFor returns how much of the cluster a demand may use at most.
+func (p *Planner) freeFor(d *demand, own *plan) *amounts {
+	if own == nil && d.span == never {
+		return &p.unbooked
+	}
+	return &p.free
+}
+
+// grantNow grants what is free for the units of a demand that have no plan. It reports whether the
+// demand, or a framework that comes before it, was offered anything.
+func (p *Planner) grantNow(d *demand) bool {
+	if d.failed == p.pass.number || d.unplanned() == 0 || d.parked {
+		return false
+	}
+	var room *plan // for quota room, which is its own to use
+	if len(d.plans) > 0 && len(d.plans[0].slots) == 0 {
+		room = d.plans[0]
+	}
+	f := p.fitNow(d, room)
+	if f == nil {
+		d.failed = p.pass.number
+		return false
+	}
+	if room != nil || !p.offerAhead(d, nil, f.slots) {
+		p.grant(d, room, f.slots)
+	}
+	return true
+}
+
+// startPlan grants a plan's units if they fit now, anywhere.
+func (p *Planner) startPlan(pl *plan) bool {
+	if !p.mayGrant(pl.demand.client) {
+		return false
+	}
+	if pl.kind != planPreempt {
+		if f := p.fitNow(pl.demand, pl); f != nil {
+			if !p.yields(pl) || !p.offerAhead(pl.demand, pl, f.slots) {
+				p.grant(pl.demand, pl, f.slots)
+			}
+			return pl.dropped
+		}
+	}
+	return len(pl.slots) > 0 && p.startAsPlanned(pl)
+}
+
+// yields reports whether a plan lets plain offers go first. Below its fair share a demand does so
+// only once, or a stream of small tasks could break its plans for ever.
+func (p *Planner) yields(pl *plan) bool {
+	return pl.contested && (!pl.demand.yielded || p.alloc.HasShare(pl.who))
+}
+
+// startAsPlanned grants a plan exactly as it was made: a gang when all its slots are free, another
+// demand slot by slot. It reports whether nothing is left of the plan.
+func (p *Planner) startAsPlanned(pl *plan) bool {
+	d := pl.demand
+	var ready, rest []slot
+	for _, sl := range pl.slots {
+		s, need := &p.slaves[sl.slave], amountsOf(sl.got)
+		switch {
+		case s.open() && s.free.covers(&need) && p.exactRoomNow(sl.slave, p.inOffers(sl.slave, p.mature), p.until(d), pl).Contains(sl.got.NonShared()):
+			ready = append(ready, sl)
+		case d.gang:
+			return false
+		default:
+			rest = append(rest, sl)
+		}
+	}
+	if len(ready) == 0 {
+		return false
+	}
+	f := p.newFit(d, pl, d.waiting, nil)
+	for _, sl := range ready {
+		for i, n := range sl.units {
+			if n > 0 && (!f.allows(&d.units[i], sl.slave) || f.spreadRoom(&d.units[i], p.info(sl.slave)) < n) {
+				p.dropPlan(pl) // the demand has changed, or the framework has declined the slave
+				return true
+			}
+		}
+	}
+	need := chargeOfSlots(ready)
+	limit, headroom := quotaLack(p.rooms(d, pl), need)
+	if len(limit) > 0 || len(headroom) > 0 && pl.kind != planPreempt || len(ready) > p.cluster.Framework(d.client.owner.framework).OfferSlots ||
+		p.yields(pl) && p.offerAhead(d, pl, ready) {
+		return false
+	}
+	if len(rest) == 0 {
+		p.grant(d, pl, ready)
+		return true
+	}
+	d.countPlanned(ready, -1)
+	pl.slots, pl.need = rest, pl.need.Sub(need)
+	p.offer(d, pl, ready)
+	for i := range ready {
+		p.unbookSlave(pl, ready[i].slave)
+	}
+	p.afterGrant(d)
+	return pl.dropped
+}
+
+// until is when a grant that is made now is free again.
+func (p *Planner) until(d *demand) moment { return after(p.now, d.span) }
+
+// mayFit is a quick test that a demand without a plan could fit now.
+func (p *Planner) mayFit(d *demand) bool {
+	return p.freeFor(d, nil).covers(&d.least) && p.enoughRoom(d, nil)
+}
+
+// enoughRoom reports whether slaves have room for each shape of a gang, or for any of another demand.
+func (p *Planner) enoughRoom(d *demand, own *plan) bool {
+	for i := range d.units {
+		u := &d.units[i]
+		missing := u.waiting()
+		if missing == 0 {
+			continue
+		}
+		if !d.gang {
+			missing = 1
+		}
+		p.eachWithRoom(u, p.until(d), own, false, func(_ uint32, room *amounts) bool {
+			missing -= room.holds(&u.amounts, missing)
+			return missing > 0
+		})
+		if (missing > 0) == d.gang {
+			return !d.gang
+		}
+	}
+	return d.gang
+}
+
+// fitNow places a demand, or the units of its plan own, on what is free, or else on that and on
+// mature plain offers.
+func (p *Planner) fitNow(d *demand, own *plan) *fit {
+	if !p.freeFor(d, own).covers(&d.least) {
+		return nil
+	}
+	slots, plain := p.cluster.Framework(d.client.owner.framework).OfferSlots, p.cluster.State().Offers > p.grants
+	if slots <= 0 || !p.enoughRoom(d, own) {
+		return nil
+	}
+	if f := p.fitOn(d, own, slots, false); f != nil || !plain {
+		return f
+	}
+	if f := p.fitOn(d, own, slots, true); f != nil {
+		return f
+	}
+	limit, headroom := quotaLack(p.rooms(d, own), d.next())
+	if len(limit) > 0 && p.rescindForQuota(d, limit, true) || len(limit) == 0 && len(headroom) > 0 && p.rescindForQuota(d, headroom, false) {
+		return p.fitOn(d, own, slots, true)
+	}
+	return nil
+}
+
+func (p *Planner) fitOn(d *demand, own *plan, maxSlots int, offered bool) *fit {
+	until := p.until(d)
+	avail := func(n uint32) resource.Resources {
+		return p.exactRoomNow(n, p.inOffers(n, func(o Offer) bool { return offered && p.mature(o) }), until, own)
+	}
+	source := func(emptiest bool) slaveSource {
+		return func(u *unit, yield func(uint32) bool) {
+			p.eachWithRoom(u, until, own, emptiest, func(n uint32, _ *amounts) bool { return yield(n) })
+		}
+	}
+	rooms := p.rooms(d, own)
+	if limit, headroom := quotaLack(rooms, d.next()); len(limit)+len(headroom) > 0 && (d.gang || len(d.units) == 1) && p.reserving == 0 {
+		return nil
+	}
+	most := p.portion(d)
+	if own != nil && len(own.slots) > 0 {
+		most = d.planSize()
+	}
+	for deal := d.spreads && len(d.colocate) == 0; ; deal = false {
+		f := p.newFit(d, own, most, avail)
+		f.rooms, f.maxSlots = slices.Clone(rooms), maxSlots
+		if !d.gang {
+			f.maxSlots = min(maxSlots, maxGrantSlots)
+		}
+		if deal {
+			f.deal(source(true))
+		}
+		if f.pack(source(false)) {
+			return f
+		}
+		if !deal || !d.gang || len(d.units) == 1 { // else packing may succeed where dealing has not
+			return nil
+		}
+	}
+}
+
+// portion returns how many units of a demand one decision grants. With rivals it is a part of
+// what is free, so that the fair order is consulted again before all is gone.
+func (p *Planner) portion(d *demand) int {
+	rivals := p.queued + p.alloc.Takers()
+	if d.gang || rivals <= 1 {
+		return d.waiting
+	}
+	return max(1, p.free.holds(&d.least, offer.MaxUnitCount)/(4*rivals))
+}
+
+// offerAhead gives frameworks that use plain offers and come before a demand in the fair order
+// their turn on the slaves that the demand would get. The turn on a slave lasts OfferMaturity.
+func (p *Planner) offerAhead(d *demand, own *plan, slots []slot) bool {
+	if p.alloc.Takers() == 0 || !p.alloc.Ahead(d.client.Client) {
+		return false
+	}
+	var list []allocator.Allotment
+	for i := range slots {
+		n := slots[i].slave
+		s, id := &p.slaves[n], p.info(n).ID
+		if s.turnEnds != 0 && s.turnEnds <= p.now {
+			continue
+		}
+		if own != nil && s.future != nil {
+			start := own.start
+			own.start = never // a turn may last long, so all other plans count
+			p.alloc.Restrict(id, p.exactRoomNow(n, nil, never, own))
+			own.start = start
+			p.Touch(n)
+		}
+		before := len(list)
+		list = p.alloc.RunAhead(p.wall, d.client.Client, id, list)
+		p.work += costGrant
+		if len(list) > before && s.turnEnds == 0 {
+			s.turnEnds = p.now + OfferMaturity
+		}
+	}
+	d.yielded = d.yielded || len(list) > 0 && own != nil
+	made := len(list) > 0
+	p.cluster.OfferPlain(list)
+	p.refresh()
+	return made
+}
+
+// grant offers slots to a demand. They serve its plan pl in full, if it is not nil.
+func (p *Planner) grant(d *demand, pl *plan, slots []slot) {
+	p.offer(d, pl, slots)
+	if pl != nil {
+		d.waiting, p.waitingUnits = 0, p.waitingUnits-d.waiting // so that it is not shown as waiting again
+		p.dropPlan(pl)
+		pl.slots, pl.start = slots, p.now // for Save, until the grants are answered
+	}
+	p.afterGrant(d)
+}
+
+// offer makes the grants. Plain offers that stand in the way are rescinded.
+func (p *Planner) offer(d *demand, pl *plan, slots []slot) {
+	b := &batch{Framework: d.client.owner.framework, Role: d.client.Role, Demand: d.id, Gang: d.gang, Patience: GrantPatience, demand: d, plan: pl,
+		made: p.now, duration: d.duration, grace: d.grace, span: d.span, priority: d.priority, assumed: d.assumed, service: d.service}
+	if pl != nil && p.settled(pl) && d.client.owner.timeouts == 0 {
+		b.Patience = slip
+		p.granted = append(slices.DeleteFunc(p.granted, (*batch).answered), b)
+	}
+	list := make([]*Grant, len(slots))
+	for i := range slots {
+		sl := &slots[i]
+		s, want := &p.slaves[sl.slave], sl.got.NonShared()
+		p.rescindFor(sl.slave, want, p.until(d), pl)
+		g := &Grant{batch: b, Slave: sl.slave, Resources: sl.got, Units: sl.units, index: len(d.grants)}
+		if d.span != never && s.future != nil {
+			g.needBy = p.neededAt(sl.slave, want, p.until(d), pl)
+			b.backfilled = b.backfilled || g.needBy != 0
+		}
+		s.turnEnds = 0
+		p.alloc.Grant(allocator.Allotment{Framework: d.client.Framework, Role: d.client.Role, Slave: p.info(sl.slave).ID, Resources: sl.got})
+		list[i], d.grants = g, append(d.grants, g)
+		p.countGrant(g, 1)
+		p.Touch(sl.slave)
+		p.work += costGrant
+	}
+	p.grants, b.open = p.grants+len(slots), len(slots)
+	p.cluster.Offer(list)
+}
+
+// neededAt returns the first start of a plan, from some time on, that needs some of want on a slave;
+// zero if none does.
+func (p *Planner) neededAt(n uint32, want resource.Resources, from moment, own *plan) (at moment) {
+	s, free := &p.slaves[n], p.alloc.Free(p.info(n).ID)
+	for _, b := range s.bookings {
+		start, _ := p.window(b.plan)
+		if b.plan != own && start >= from && (at == 0 || start < at) {
+			if own != nil {
+				own.ignored = true
+			}
+			if !p.exactRoom(s, s.future, free, start, start+1, nil).Contains(want) {
+				at = start
+			}
+		}
+	}
+	if own != nil {
+		own.ignored = false
+	}
+	return at
+}
+
+func (p *Planner) afterGrant(d *demand) {
+	d.yielded, d.front, d.blocked = false, 0, false
+	p.recount(d)
+	p.refresh()
+	if d.waiting == 0 {
+		p.show(d, causeGranted, place{})
+	} else if d.cause == causePlanned || d.cause == causePreempting {
+		p.showPlan(d)
+	}
+}
+
+// mature reports whether a demand may have what an offer holds.
+func (p *Planner) mature(o Offer) bool {
+	return o.Grant == nil && !p.cfg.KeepOffers && p.now >= o.Made+OfferMaturity
+}
+
+// rescindFor rescinds mature offers of a slave, the oldest first, until there is room for want.
+func (p *Planner) rescindFor(n uint32, want resource.Resources, until moment, own *plan) {
+	var numbers []uint64
+	var returned resource.Resources
+	p.cluster.Offers(n, func(o Offer) bool {
+		if p.mature(o) && o.Resources.ContainsAny(want) {
+			if p.exactRoomNow(n, returned, until, own).Contains(want) {
+				return false
+			}
+			numbers, returned = append(numbers, o.Number), returned.Add(o.Resources.NonShared())
+		}
+		return true
+	})
+	if len(numbers) > 0 {
+		p.cluster.Rescind(numbers)
+	}
+}
+
+// rescindForQuota rescinds mature offers that use up the quota room that a demand lacks. It
+// reports whether there were enough of them.
+func (p *Planner) rescindForQuota(d *demand, lack resource.Quantities, ofLimit bool) bool {
+	const most = 4096
+	var numbers []uint64
+	roles := lineage(d.client.Role)
+	p.cluster.Offers(0, func(o Offer) bool {
+		p.work++
+		if p.mature(o) && (!ofLimit || within(o.Role, roles[len(roles)-1])) {
+			if left := lack.Sub(o.Resources.Quantities()); !left.Equal(lack) {
+				lack, numbers = left, append(numbers, o.Number)
+			}
+		}
+		return len(lack) > 0 && o.Made+OfferMaturity <= p.now && len(numbers) < most
+	})
+	if len(lack) > 0 {
+		return false
+	}
+	p.cluster.Rescind(numbers)
+	p.refresh()
+	return true
+}
+
+// Matures asks for a pass when a plain offer that was made at some time may be rescinded for a
+// demand. It reports whether that time has come.
+func (p *Planner) Matures(made time.Duration) bool {
+	at := made + OfferMaturity
+	if at <= p.now && at > p.pass.began {
+		p.pass.due = true
+	}
+	return !p.waitsFor(at)
+}
+
+// Waits reports whether demands wait, apart from those of a grant's framework if g is not nil.
+func (p *Planner) Waits(g *Grant) bool {
+	if g != nil {
+		return p.queued > g.demand.client.owner.queued
+	}
+	return p.queued > 0
+}

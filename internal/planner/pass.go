@@ -1,0 +1,328 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer/allocator"
+)
+
+// pass is the state of one walk over plans and demands, which may take several Runs.
+type pass struct {
+	number uint64 // also grows when a plan is dropped, to try again what has failed
+	began  moment
+	due    bool
+	runs   int    // that it has taken without ending; zero between passes
+	wakeAt moment // of the next pass if nothing changes
+	served uint64 // plans up to this serial have been looked at
+
+	list     []*demand // scratch: the demands that are looked at, by role
+	roles    int       // of the list
+	smallest amounts   // no demand of the list needs less
+	crowded  *demand   // the last one that was found to be behind enough plans
+
+	parked      []*demand // infeasible when last looked at; may hold some that are not parked any more
+	parkedShape uint64
+	unparkAt    moment
+}
+
+const (
+	// maxDepth bounds the demands that one pass looks at, and minDepth is each client's part of that
+	// at least. The others get their turn when their status is reported.
+	maxDepth, minDepth = 1024, 16
+	// maxPassRuns is for how many Runs plain offers wait for a pass to end.
+	maxPassRuns = 16
+)
+
+// Run does a bounded part of a pass, and reports whether plain offers may be made now.
+func (p *Planner) Run() bool {
+	s := &p.pass
+	if s.wakeAt != 0 && s.wakeAt <= p.now {
+		s.wakeAt = 0
+		p.Changed()
+	}
+	if !p.active() {
+		s.due, s.runs, s.wakeAt, s.parked, p.fronts = false, 0, 0, nil, nil
+		p.report.reset()
+		return true
+	}
+	p.work = 0
+	if s.runs == 0 && s.due {
+		s.number++
+		s.due, s.wakeAt, s.began, s.runs, s.served = false, 0, p.now, 1, 0
+	}
+	if s.runs > 0 {
+		due := s.due
+		s.runs++
+		if p.continuePass() {
+			s.runs = 0
+		}
+		s.due = due // the pass has seen its own changes
+	}
+	if s.runs == 0 {
+		p.runReport()
+	}
+	return s.runs%maxPassRuns == 0
+}
+
+// continuePass reports whether the pass has ended.
+func (p *Planner) continuePass() bool {
+	for len(p.dirty) > 0 {
+		if p.work > maxWork {
+			return false
+		}
+		p.refreshNext()
+	}
+	p.unpark()
+	if !p.servePlans() {
+		return false
+	}
+	for p.work <= maxWork {
+		if !p.serveOverdue() && !p.serveFirst() && !p.serveRoles() {
+			return true
+		}
+	}
+	return false
+}
+
+// mayGrant reports whether a client may be granted anything now.
+func (p *Planner) mayGrant(cl *client) bool {
+	return !p.waitsFor(cl.owner.pausedUntil) && !p.quotaHeld(cl)
+}
+
+func (p *Planner) quotaHeld(cl *client) bool {
+	return p.cluster.State().QuotaHeld && slices.Contains(p.cluster.Framework(cl.owner.framework).Held, cl.Role)
+}
+
+// eachClient yields the clients that may be granted something, in fair order.
+func (p *Planner) eachClient(yield func(*client) bool) {
+	p.alloc.Queue(func(who allocator.Client) bool {
+		p.work += 2
+		cl := p.owners[who.Framework].client(who.Framework, who.Role)
+		return !p.mayGrant(cl) || yield(cl)
+	})
+}
+
+func (p *Planner) overdue(d *demand) bool {
+	return d.front != 0 && !d.gone && !d.parked && p.cfg.OverdueAfter > 0 && p.now-d.front >= p.cfg.OverdueAfter
+}
+
+// The serve functions report whether they have changed anything, or must be called again.
+
+func (p *Planner) serveOverdue() bool {
+	p.pass.crowded = nil
+	for _, d := range p.fronts {
+		switch {
+		case d.front == 0 || d.gone || d.parked:
+		case !p.overdue(d):
+			if p.cfg.OverdueAfter > 0 {
+				p.wake(after(d.front, min(p.cfg.OverdueAfter, horizon)))
+			}
+			return false
+		case d.unplanned() == 0 || !p.mayGrant(d.client):
+		case p.work > maxWork || p.grantNow(d):
+			return true
+		case len(d.plans) == 0 && !p.crowded(d) && p.makeRoom(d):
+			return true
+		}
+	}
+	return false
+}
+
+// serveFirst is the short way for a cluster with room: it grants the first demand.
+func (p *Planner) serveFirst() bool {
+	var first *demand
+	if len(p.plans) == 0 {
+		p.eachClient(func(cl *client) bool {
+			if i := slices.IndexFunc(p.depth(cl), func(d *demand) bool { return d.waiting > 0 }); i >= 0 {
+				first = cl.queue[i]
+			}
+			return false
+		})
+	}
+	return first != nil && p.grantNow(first)
+}
+
+// depth returns the part of a client's queue that a pass looks at.
+func (p *Planner) depth(cl *client) []*demand {
+	return cl.queue[:min(len(cl.queue), max(minDepth, maxDepth/max(p.queued, 1)))]
+}
+
+// serveRoles gives each role its turn.
+func (p *Planner) serveRoles() bool {
+	list, looked, backfills := p.pass.list[:0], 0, false
+	p.pass.smallest = amounts{maxAmount, maxAmount, maxAmount, maxAmount}
+	p.pass.roles = 0
+	p.eachClient(func(cl *client) bool {
+		for _, d := range p.depth(cl) {
+			looked++
+			if d.waiting > 0 {
+				p.pass.roles += count(len(list) == 0 || list[len(list)-1].client.Role != cl.Role)
+				list, p.pass.smallest = append(list, d), p.pass.smallest.min(d.least)
+				backfills = backfills || d.unplanned() > 0 && p.free.covers(&d.least)
+			}
+		}
+		return looked < maxDepth
+	})
+	p.work += 3 * looked
+	p.pass.list = list
+	defer clear(list)
+	if backfills && p.improvePlans() {
+		return true
+	}
+	var deferred []*demand
+	for len(list) > 0 {
+		n := prefix(list, func(d *demand) bool { return d.client.Role == list[0].client.Role })
+		if p.serveRole(list[:n], &deferred) {
+			return true
+		}
+		list = list[n:]
+	}
+	for _, d := range deferred {
+		if p.work > maxWork || !p.crowded(d) && p.makeRoom(d) {
+			return true
+		}
+	}
+	return false
+}
+
+// prefix counts the first elements of a list that pass a test.
+func prefix[T any](list []T, test func(T) bool) (n int) {
+	for n < len(list) && test(list[n]) {
+		n++
+	}
+	return n
+}
+
+// serveRole serves the demands of one role, one priority after the other. If the role has a plan
+// and, with it, its share, its next plan is deferred until the other roles have had their turn.
+func (p *Planner) serveRole(list []*demand, deferred *[]*demand) bool {
+	slices.SortStableFunc(list, func(a, b *demand) int { return cmp.Compare(b.priority, a.priority) })
+	role := p.standing(list[0].client.Role)
+	for rest := list; len(rest) > 0; {
+		level := rest[:prefix(rest, func(d *demand) bool { return d.priority == rest[0].priority })]
+		rest = rest[len(level):]
+		var behind []*demand
+		for _, d := range level {
+			switch {
+			case p.work > maxWork:
+				return true
+			case d.unplanned() == 0:
+				if p.preemptFor(d) {
+					return true
+				}
+			case d.priority > role.lowest && (p.grantNow(d) || p.takeOver(d)):
+				return true
+			case p.minimal(d) && p.planLight(role, d):
+				return true
+			case p.minimal(d) || p.crowded(d):
+				behind = append(behind, d)
+			case role.plans > 0 && p.queued > 1 && len(p.rivals(d)) > 0 && role.spare(p, nil) <= 0:
+				behind, *deferred = append(behind, d), append(*deferred, d)
+			case p.grantNow(d) || p.makeRoom(d):
+				return true
+			}
+		}
+		if p.backfill(behind) {
+			return true
+		}
+	}
+	return p.grow(role, list)
+}
+
+// backfill tries demands of one role and priority that are behind the plans, the shortest first.
+func (p *Planner) backfill(list []*demand) bool {
+	var fitting []*demand
+	for _, d := range list {
+		if d.failed != p.pass.number && p.freeFor(d, nil).covers(&d.least) {
+			fitting = append(fitting, d)
+		}
+	}
+	slices.SortStableFunc(fitting, func(a, b *demand) int { return cmp.Compare(a.span, b.span) })
+	p.work += len(list) + 4*len(fitting)
+	// Short limits must not win a framework more than its share of its role.
+	shared := slices.ContainsFunc(fitting, func(d *demand) bool { return d.client != fitting[0].client })
+	var sated []*demand
+	for _, d := range fitting {
+		switch {
+		case p.work > maxWork:
+			return true
+		case shared && p.mayFit(d) && p.alloc.HasShare(d.client.Client):
+			sated = append(sated, d)
+		case p.grantNow(d):
+			return true
+		}
+	}
+	for _, d := range list { // in fair order again
+		if p.work > maxWork || slices.Contains(sated, d) && p.grantNow(d) || p.preemptFor(d) {
+			return true
+		}
+	}
+	return false
+}
+
+// makeRoom preempts or plans for a demand that does not fit now.
+func (p *Planner) makeRoom(d *demand) bool {
+	return p.checkFeasible(d) && (p.preemptFor(d) || p.reserve(d, false))
+}
+
+// checkFeasible reports whether a demand would fit the empty cluster and its role's limits. One
+// that would not is parked until slaves or quotas change.
+func (p *Planner) checkFeasible(d *demand) bool {
+	if d.feasible == p.shape || d.waiting == 0 || d.planned > 0 {
+		return true
+	}
+	if d.parked {
+		return false
+	}
+	f := p.newFit(d, nil, d.planSize(), p.totalOf)
+	f.declined = true
+	why := causeTooLarge
+	if f.pack(func(u *unit, yield func(uint32) bool) { p.eachSlave(u, 0, yield) }) {
+		if p.overLimit(d, chargeOfSlots(f.slots)) == "" {
+			d.feasible = p.shape
+			return true
+		}
+		why = causeOverLimit
+	} else if len(d.grants) == 0 && p.relaxPreferences(d) {
+		p.wake(p.now)
+		return p.checkFeasible(d)
+	}
+	if len(d.grants) > 0 { // they count in its spread, and may come back
+		return false
+	}
+	p.dropPlans(d)
+	p.dequeue(d)
+	s := &p.pass
+	if len(s.parked) == 0 {
+		s.parkedShape = p.shape
+	} else if len(s.parked) > 2*p.demands+maxDepth {
+		s.parked = slices.DeleteFunc(s.parked, func(o *demand) bool { return !o.parked })
+	}
+	d.parked, s.parked = true, append(s.parked, d)
+	p.requeue(d.client)
+	if why == causeTooLarge && p.cluster.State().Recovering {
+		why = causeRecovering
+	}
+	p.show(d, why, place{})
+	return false
+}
+
+// unpark queues the infeasible demands again after slaves or quotas have changed.
+func (p *Planner) unpark() {
+	s := &p.pass
+	if len(s.parked) == 0 || s.parkedShape == p.shape || p.waitsFor(s.unparkAt) {
+		return
+	}
+	s.unparkAt = p.now + time.Duration(len(s.parked))*time.Millisecond
+	for _, d := range s.parked {
+		if d.parked {
+			d.parked = false
+			p.enqueue(d)
+			p.requeue(d.client)
+			p.work += costFit
+		}
+	}
+	s.parked = nil
+}

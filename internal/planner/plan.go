@@ -1,0 +1,414 @@
+package planner
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/allocator"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// schedule is the plans.
+type schedule struct {
+	plans   []*plan  // oldest first
+	granted []*batch // of settled plans; it may hold some that are answered
+	serial  uint64
+	version uint64 // counts the changes of timed plans
+	tasks   []Task // scratch
+}
+
+type planKind uint8
+
+const (
+	planTimed    planKind = iota // starts when time limits have freed its slaves
+	planHold                     // waits for tasks without a limit
+	planPreempt                  // waits for its victims
+	planLimit                    // holds no slaves, only room under its role's limit
+	planHeadroom                 // holds no slaves, only room beside other roles' guarantees
+)
+
+// plan keeps resources for a gang or a unit. One that preempts may be for several units.
+type plan struct {
+	demand *demand // nil while its framework is away
+	who    allocator.Client
+	id     offer.DemandID
+	shape  uint64 // of its demand, see fingerprint
+	serial uint64
+	kind   planKind
+	slots  []slot
+	look   outlook // that it was made with
+	need   resource.Quantities
+	lack   resource.Quantities // the part of need that is not free
+
+	start   moment // promised, or expected if it is a hold
+	span    time.Duration
+	made    moment
+	expires moment
+	since   moment // when its demand arrived, as of the last describe
+	absent  moment // since when its framework is away
+
+	improveAt moment // when an earlier start may be looked for
+	seen      uint64 // index.changes at the last search
+
+	growth    bool // it brings its role up to its share, and does not count among competing plans
+	light     bool // for a unit that any release makes room for; it does not count either
+	renews    bool // it waits for tasks of its own role, so it adds nothing to that role's share
+	contested bool // frameworks with plain offers may get their turn first; see yields
+	short     bool // it also needs other slaves to free what guarantees keep
+	exposed   bool // it needs what plain offers hold
+	ignored   bool // its bookings are left out of one calculation
+	dirty     bool // one of its slaves has changed
+	regranted bool // its framework has left once without answering its grants
+	dropped   bool
+
+	victims []offer.Victim // the first of them
+	killed  int
+}
+
+const (
+	// maxPlans bounds the plans at one time. Those for shares and for quota room get half.
+	maxPlans = 256
+	// settle is the age from which a plan lasts through absences, each of at most absence.
+	settle, absence = 5 * time.Second, 2 * time.Minute
+	// A hold lasts for at most 1/holdShare of the time that its demand has waited, or minHold.
+	holdShare, minHold = 16, time.Minute
+	// overdueHoldShare replaces holdShare for a demand that is overdue.
+	overdueHoldShare = 8
+	// maxRest bounds the doubling pause of a demand whose plans expire.
+	maxRest = 8 * time.Minute
+	// improveEvery is the least time between two searches for an earlier start.
+	improveEvery = 250 * time.Millisecond
+)
+
+func (p *Planner) settled(pl *plan) bool { return pl.kind == planTimed && p.now >= pl.made+settle }
+
+// ordinary reports whether a plan counts among those that compete for slaves.
+func (pl *plan) ordinary() bool { return pl.kind <= planHold && !pl.growth && !pl.light }
+
+// holdLimit is how long slaves may be held for a demand without a known start.
+func (p *Planner) holdLimit(d *demand) time.Duration {
+	if p.overdue(d) {
+		return max(minHold, (p.now-d.arrived)/overdueHoldShare)
+	}
+	return max(minHold, (p.now-d.arrived)/holdShare)
+}
+
+// addPlan books a plan's slots. If it replaces another plan, it takes that one's place and age.
+func (p *Planner) addPlan(pl, replaces *plan) {
+	if old := replaces; old != nil {
+		p.unbook(old)
+		p.plans[slices.Index(p.plans, old)] = pl
+		pl.serial, pl.made, pl.growth, pl.contested, pl.short = old.serial, old.made, old.growth, old.contested, old.short
+		pl.regranted, pl.light, pl.renews = old.regranted, old.light, old.renews
+	} else {
+		p.serial++
+		p.plans, pl.serial = append(p.plans, pl), p.serial
+		if pl.made == 0 {
+			pl.made = p.now
+		}
+	}
+	for i := range pl.slots {
+		sl := &pl.slots[i]
+		sl.left = nil
+		pl.need = pl.need.Add(scalarsOf(sl.got))
+		p.Touch(sl.slave)
+		s := &p.slaves[sl.slave]
+		s.bookings = append(s.bookings, booking{pl, sl.got.NonShared(), amountsOf(sl.got)})
+	}
+	if pl.expires == 0 {
+		pl.expires = pl.start + slip
+	}
+	p.version += uint64(count(pl.kind == planTimed))
+	if d := pl.demand; d != nil {
+		pl.demand = nil
+		p.attach(pl, d)
+		p.refresh()
+		pl.lack = p.planLack(pl)
+		pl.exposed = p.isExposed(pl)
+		p.showPlan(d)
+	}
+	pl.improveAt, pl.seen = p.now+improveEvery, p.changes
+}
+
+func (p *Planner) attach(pl *plan, d *demand) {
+	pl.demand, pl.who, pl.id, pl.span, pl.absent = d, d.client.Client, d.id, d.span, 0
+	d.plans = append(d.plans, pl)
+	d.countPlanned(pl.slots, 1)
+}
+
+func (pl *plan) detach() {
+	if d := pl.demand; d != nil {
+		d.plans = slices.DeleteFunc(d.plans, func(o *plan) bool { return o == pl })
+		d.countPlanned(pl.slots, -1)
+	}
+}
+
+func (d *demand) countPlanned(slots []slot, sign int) {
+	for _, sl := range slots {
+		for i, n := range sl.units {
+			d.units[i].planned += sign * n
+			d.planned += sign * n
+		}
+	}
+}
+
+func (p *Planner) unbook(pl *plan) {
+	pl.detach()
+	pl.dropped = true
+	for i := range pl.slots {
+		p.unbookSlave(pl, pl.slots[i].slave)
+	}
+	p.version += uint64(count(pl.kind == planTimed))
+	p.pass.number++ // what has failed may fit now
+}
+
+func (p *Planner) unbookSlave(pl *plan, n uint32) {
+	s := &p.slaves[n]
+	s.bookings = slices.DeleteFunc(s.bookings, func(b booking) bool { return b.plan == pl })
+	if info := p.info(n); len(s.bookings) == 0 && info != nil {
+		s.bookings = nil
+		p.alloc.Unrestrict(info.ID)
+	}
+	p.Touch(n)
+}
+
+func (p *Planner) dropPlan(pl *plan) {
+	p.Changed()
+	p.unbook(pl)
+	p.plans = slices.DeleteFunc(p.plans, func(o *plan) bool { return o == pl })
+	p.changes++
+	if pl.demand != nil {
+		p.showPlan(pl.demand)
+	}
+}
+
+func (p *Planner) dropPlans(d *demand) {
+	for len(d.plans) > 0 {
+		p.dropPlan(d.plans[0])
+	}
+}
+
+// planLack returns how much of what a plan needs is not free.
+func (p *Planner) planLack(pl *plan) (lack resource.Quantities) {
+	switch pl.kind {
+	case planLimit:
+		lack, _ = quotaLack(p.rooms(pl.demand, pl), pl.need)
+	case planHeadroom:
+		_, lack = quotaLack(p.rooms(pl.demand, pl), pl.need)
+	}
+	for i := range pl.slots {
+		sl := &pl.slots[i]
+		missing := sl.got.NonShared()
+		if p.slaves[sl.slave].open() {
+			missing = minus(missing, p.freeWith(sl.slave, isPlain))
+		}
+		lack = lack.Add(missing.Quantities())
+		p.work += costCut
+	}
+	return lack
+}
+
+// servePlans starts the plans that fit now, and repairs or gives up those that cannot be kept. It
+// reports whether it has seen them all.
+func (p *Planner) servePlans() bool {
+	for _, pl := range slices.Clone(p.plans) {
+		if p.work > maxWork {
+			return false
+		}
+		if !pl.dropped && pl.serial > p.pass.served {
+			p.pass.served = pl.serial
+			p.servePlan(pl)
+			p.refresh()
+		}
+	}
+	return true
+}
+
+func (p *Planner) servePlan(pl *plan) {
+	d := pl.demand
+	if d == nil {
+		if !p.waitsFor(pl.absent+absence) || p.broken(pl) {
+			p.dropPlan(pl)
+		}
+		return
+	}
+	o := d.client.owner
+	if o.noPlanUntil > p.now && (!p.settled(pl) || o.wasted > 1) {
+		p.dropPlan(pl)
+		return
+	}
+	if pl.exposed && slices.ContainsFunc(pl.slots, func(sl slot) bool { return !p.fitsSlot(pl, &sl, p.inOffers(sl.slave, isPlain)) }) {
+		p.replan(pl) // an offer that it counted on was accepted
+		return
+	}
+	if p.startPlan(pl) || pl.dropped {
+		return
+	}
+	expires := pl.expires
+	if p.settled(pl) && slices.ContainsFunc(pl.slots, func(sl slot) bool { return p.slaves[sl.slave].presence == Away }) {
+		expires += absence
+	}
+	if pl.dirty || pl.exposed || expires <= p.now {
+		pl.dirty = false
+		if p.broken(pl) || expires > pl.expires && expires <= p.now {
+			p.replan(pl)
+			return
+		}
+		if len(pl.slots) > 0 {
+			pl.lack = p.planLack(pl)
+			p.secure(pl)
+		}
+	}
+	switch {
+	case len(pl.slots) == 0 && len(p.planLack(pl)) == 0:
+		p.dropPlan(pl) // it needs slaves now
+	case !p.waitsFor(expires):
+		p.expire(pl)
+	case pl.kind == planTimed:
+		p.waitsFor(pl.start)
+	}
+}
+
+// broken reports whether a plan has lost a slave, or would start too late on one.
+func (p *Planner) broken(pl *plan) bool {
+	for i := range pl.slots {
+		sl := &pl.slots[i]
+		s, need := &p.slaves[sl.slave], sl.got.NonShared()
+		switch {
+		case s.presence == Away && p.settled(pl):
+		case !s.open() || !p.info(sl.slave).Resources.Contains(need):
+			return true
+		case pl.kind == planTimed:
+			if pl.start+slip <= p.now {
+				s.future = p.timeline(sl.slave, outlook{}) // without the tasks that are overdue by now
+			}
+			if !p.sureBy(sl.slave, max(pl.start, p.now)+slip).Add(p.inOffers(sl.slave, isPlain)).Contains(need) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// sureBy returns what is free on a booked slave at some time, even if all plain offers are accepted.
+func (p *Planner) sureBy(n uint32, at moment) resource.Resources {
+	free := p.alloc.Free(p.info(n).ID)
+	for _, r := range p.slaves[n].future.by(at) {
+		free = free.Add(r.resources)
+		p.work += costAllows
+	}
+	return free
+}
+
+// fitsSlot reports whether a timed plan has room on one of its slaves beside all other plans, if
+// these plain offers come back.
+func (p *Planner) fitsSlot(pl *plan, sl *slot, returned resource.Resources) bool {
+	s := &p.slaves[sl.slave]
+	if s.future == nil {
+		return true
+	}
+	start, end := p.window(pl)
+	for _, b := range s.bookings {
+		if o := b.plan; o == pl || o.light && o.kind == planHold { // see planSearch.best
+			o.ignored = true
+			defer func() { o.ignored = false }()
+		}
+	}
+	return p.exactRoom(s, s.future, p.alloc.Free(p.info(sl.slave).ID).Add(returned), start, end, nil).Contains(sl.got.NonShared())
+}
+
+// exposedOn reports whether accepting the plain offers on a slot's slave would delay a timed plan.
+func (p *Planner) exposedOn(pl *plan, sl *slot) bool {
+	return pl.kind == planTimed && p.inOffers(sl.slave, isPlain).ContainsAny(sl.got) && !p.fitsSlot(pl, sl, nil)
+}
+
+func (p *Planner) isExposed(pl *plan) bool {
+	return p.cluster.State().Offers > p.grants && slices.ContainsFunc(pl.slots, func(sl slot) bool { return p.exposedOn(pl, &sl) })
+}
+
+// secure rescinds the mature plain offers that a timed plan counts on. Only then is its start a promise.
+func (p *Planner) secure(pl *plan) {
+	if !p.isExposed(pl) {
+		pl.exposed = false
+		return
+	}
+	var numbers []uint64
+	for i := range pl.slots {
+		if sl := &pl.slots[i]; p.exposedOn(pl, sl) {
+			p.cluster.Offers(sl.slave, func(o Offer) bool {
+				if p.mature(o) && o.Resources.ContainsAny(sl.got) {
+					numbers = append(numbers, o.Number)
+				}
+				return true
+			})
+		}
+	}
+	p.cluster.Rescind(numbers)
+	p.refresh()
+	pl.exposed = p.isExposed(pl)
+}
+
+// replan replaces a broken plan before anybody else gets its slaves, or drops it.
+func (p *Planner) replan(old *plan) {
+	if old.kind == planTimed {
+		old.start = never // it is not due, so all other plans count
+		if pl := (planSearch{p: p, d: old.demand, own: old}).run(false); pl != nil {
+			p.addPlan(pl, old)
+			p.startPlan(pl)
+			p.wake(max(pl.start, p.now+improveEvery))
+			return
+		}
+	}
+	p.dropPlan(old)
+}
+
+// improvePlans brings plans forward after tasks have ended early, gives holds a start once they can
+// have one, and moves plans to busier slaves. It reports whether it has changed any.
+func (p *Planner) improvePlans() (changed bool) {
+	for i := 0; i < len(p.plans) && p.work <= maxWork; i++ {
+		old := p.plans[i]
+		if old.kind > planHold || old.growth || old.demand == nil || old.seen == p.changes || old.kind == planTimed && old.start <= p.now || p.waitsFor(old.improveAt) {
+			continue
+		}
+		before := p.work
+		pl := planSearch{p: p, d: old.demand, own: old, look: old.look}.run(false)
+		next := p.now + improveEvery + time.Duration(p.work-before)*time.Microsecond
+		old.improveAt, old.seen = next, p.changes
+		switch {
+		case pl == nil || pl.start > old.start && old.kind == planTimed || pl.start > old.expires:
+			continue
+		case pl.start < old.start:
+			p.changes++
+		case old.kind == planTimed && slices.EqualFunc(pl.slots, old.slots, func(a, b slot) bool { return a.slave == b.slave && a.got.Equal(b.got) }):
+			continue
+		}
+		p.addPlan(pl, old)
+		pl.improveAt, changed = next, true
+		if !p.startPlan(pl) {
+			p.wake(max(pl.start, p.now+improveEvery))
+		}
+	}
+	return changed
+}
+
+// expire gives up a plan that has not started in time, unless it is gaining quota room.
+func (p *Planner) expire(pl *plan) {
+	d := pl.demand
+	rest := backoff(minHold, d.expired, maxRest)
+	if len(pl.slots) == 0 {
+		rest = max(rest, p.holdLimit(d))
+		if lack := p.planLack(pl); lack.Fits(pl.lack) && !lack.Equal(pl.lack) {
+			pl.expires, pl.lack = p.now+rest, lack
+			p.wake(pl.expires)
+			return
+		}
+	}
+	if pl.kind == planHold {
+		d.holdAfter = p.now + (p.now - pl.made)
+	} else {
+		d.expired, d.planAfter, d.holdAfter = d.expired+1, p.now+rest, p.now+rest
+	}
+	p.cluster.Expired(pl.who.Framework, d.id)
+	p.dropPlan(pl)
+}

@@ -1,0 +1,138 @@
+package planner
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"github.com/tidwall/btree"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/allocator"
+)
+
+// moment is a time on the master's monotonic clock. Zero means none.
+type moment = time.Duration
+
+const (
+	// never is later than all moments, and horizon the longest duration that counts as known.
+	never   = moment(math.MaxInt64 / 2)
+	horizon = 10 * 365 * 24 * time.Hour
+)
+
+// after adds without overflow.
+func after(t moment, d time.Duration) moment { return min(t+d, never) }
+
+// DefaultOverdueAfter is the default of Config.OverdueAfter.
+const DefaultOverdueAfter = 4 * time.Hour
+
+// Config is what a Planner starts from.
+type Config struct {
+	Allocator allocator.Planning
+	Cluster   Cluster
+	// OverdueAfter is how long a demand is among the first of its role before it precedes all
+	// others. Negative means never.
+	OverdueAfter time.Duration
+	// KeepOffers forbids rescinding offers.
+	KeepOffers bool
+	// MinRefuse is the shortest pause of a framework that has declined a grant.
+	MinRefuse time.Duration
+}
+
+// A Planner belongs to one leader and one goroutine. It costs nothing until the first demand.
+type Planner struct {
+	cfg     Config
+	alloc   allocator.Planning
+	cluster Cluster
+	now     moment
+	wall    time.Time
+
+	queue
+	index
+	schedule
+	preemption preemption
+	report     report
+	pass       pass
+	work       int // done in this Run
+}
+
+// Units of work, each about 20 ns, and how many one Run may use before it starts nothing new.
+const (
+	costAllows  = 5
+	costFit     = 20
+	costCut     = 30
+	costRefresh = 40
+	costGrant   = 200
+	maxWork     = 100_000
+)
+
+// New returns a planner without demands.
+func New(cfg Config) *Planner {
+	cfg.OverdueAfter = cmp.Or(cfg.OverdueAfter, DefaultOverdueAfter)
+	p := &Planner{cfg: cfg, alloc: cfg.Allocator, cluster: cfg.Cluster}
+	p.owners = map[offer.FrameworkID]*owner{}
+	return p
+}
+
+// SetTime moves the clock. now is monotonic and above zero; wall is the same time for people.
+func (p *Planner) SetTime(now time.Duration, wall time.Time) { p.now, p.wall = now, wall }
+
+func (p *Planner) timeOf(m moment) time.Time { return p.wall.Add(m - p.now).UTC().Round(0) }
+
+func (p *Planner) active() bool { return p.demands > 0 || len(p.plans) > 0 }
+
+// Changed asks for a pass, after a change that Observe and Touch do not cover.
+func (p *Planner) Changed() {
+	if p.active() {
+		p.pass.due, p.report.stale = true, true
+	}
+}
+
+func (p *Planner) wake(at moment) {
+	if at < never && (p.pass.wakeAt == 0 || at < p.pass.wakeAt) {
+		p.pass.wakeAt = at
+	}
+}
+
+// waitsFor reports whether a moment is still to come, and then asks for a pass at it.
+func (p *Planner) waitsFor(at moment) bool {
+	if at > p.now {
+		p.wake(at)
+	}
+	return at > p.now
+}
+
+// Deadline returns when Run is next due, or zero. It is the present while work is left.
+func (p *Planner) Deadline() time.Duration {
+	switch wake, report := p.pass.wakeAt, p.report.due; {
+	case !p.active():
+		return 0
+	case p.pass.due || p.pass.runs > 0 || p.report.round != nil:
+		return p.now
+	case wake == 0 || report == 0:
+		return max(wake, report)
+	default:
+		return min(wake, report)
+	}
+}
+
+// Queue returns the explanations of all demands, in order of arrival. The caller may copy the map
+// but must not change it.
+func (p *Planner) Queue() *btree.Map[uint64, *Entry] { return &p.report.shown }
+
+// WaitingUnits counts the units that are not granted.
+func (p *Planner) WaitingUnits() int { return p.waitingUnits }
+
+// Grants counts the outstanding grants.
+func (p *Planner) Grants() int { return p.grants }
+
+// costly returns the pause after a search that began at so much work. If every demand that a pass
+// looks at repeats its search at this pace, they take about a fiftieth of the master's time.
+func (p *Planner) costly(before int) time.Duration {
+	return time.Duration((p.work-before)*min(p.demands, maxDepth)) * time.Microsecond
+}
+
+// backoff doubles first n times, up to most.
+func backoff(first time.Duration, n int, most time.Duration) time.Duration {
+	return min(first<<min(max(n, 0), 20), most)
+}

@@ -1,0 +1,189 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+const (
+	// maxPreemptUnits bounds the units that one plan preempts for, except for a gang.
+	maxPreemptUnits = 128
+	// maxPreemptLook bounds the slaves that one search for victims looks at, beyond two for each unit.
+	maxPreemptLook = 256
+	// preemptRetry is the least time between two failed searches for one demand.
+	preemptRetry = time.Second
+	// preemptPatience is how long a demand waits for a task's time limit rather than preempt.
+	preemptPatience = 15 * time.Second
+	// preemptTruce is how long a role does not preempt a role that has preempted it.
+	preemptTruce = 5 * time.Minute
+	// A task that was preempted is safe from claims to a fair share until it has run twice as long
+	// as it has lost, or minProtection. Its framework has creditLife to launch it again.
+	minProtection, creditLife = 10 * time.Minute, 24 * time.Hour
+	maxCredits                = 1024
+)
+
+// preemption is what is remembered of past preemptions.
+type preemption struct {
+	recent  []reclaim
+	credits []credit // oldest first
+}
+
+// reclaim records that one role has preempted another.
+type reclaim struct {
+	by, of string
+	at     moment
+}
+
+// A credit stands for preempted tasks of one size. Frameworks name each attempt anew, so the next
+// tasks of that size are taken for their successors.
+type credit struct {
+	framework uint32
+	amounts   amounts
+	tasks     int
+	lost      time.Duration // by one of them, over all its attempts
+	at        moment
+}
+
+// Launched must see every new task. It returns how much running time the task has lost to
+// preemption, which the cluster must give back as Task.Lost.
+func (p *Planner) Launched(slave, framework uint32, r resource.Resources) (lost time.Duration) {
+	if p.slaves == nil {
+		return 0
+	}
+	p.Touch(slave)
+	p.slaves[slave].turnEnds = 0
+	credits := p.preemption.credits
+	for len(credits) > 0 && credits[0].at+creditLife <= p.now {
+		credits = credits[1:]
+	}
+	if i := slices.IndexFunc(credits, func(c credit) bool { return c.framework == framework && c.amounts == amountsOf(r) }); i >= 0 {
+		lost = credits[i].lost
+		if credits[i].tasks--; credits[i].tasks == 0 {
+			credits = slices.Delete(credits, i, i+1)
+		}
+	}
+	p.preemption.credits = credits
+	return lost
+}
+
+func (p *Planner) remember(by string, t *Task) {
+	m := &p.preemption
+	m.recent = slices.DeleteFunc(m.recent, func(x reclaim) bool { return x.at+preemptTruce <= p.now || x.by == by && x.of == t.Role })
+	if by != t.Role {
+		m.recent = append(m.recent, reclaim{by, t.Role, p.now})
+	}
+	c := credit{t.Framework, amountsOf(t.Resources), 1, min(max(t.Lost+p.now-t.Started, time.Second), horizon), p.now}
+	if n := len(m.credits) - 1; n >= 0 && m.credits[n].at == c.at && m.credits[n].framework == c.framework && m.credits[n].amounts == c.amounts {
+		m.credits[n].tasks++
+		m.credits[n].lost = max(m.credits[n].lost, c.lost)
+		return
+	}
+	m.credits = append(m.credits[max(0, len(m.credits)-maxCredits):], c)
+}
+
+// reclaimer returns the nearest role, from role upwards, that has a preempt mode.
+func (p *Planner) reclaimer(role string) (string, offer.PreemptMode) {
+	if p.cluster.State().Reclaims {
+		for _, name := range lineage(role) {
+			if mode := p.cluster.Role(name).Preempt; mode != offer.PreemptNone {
+				return name, mode
+			}
+		}
+	}
+	return "", offer.PreemptNone
+}
+
+// preemptFor kills tasks to make room for a demand, if that is allowed and makes it fit. It
+// reports whether the demand has a plan for what they free.
+func (p *Planner) preemptFor(d *demand) bool {
+	role, mode := p.reclaimer(d.client.Role)
+	if !d.preempts && mode == offer.PreemptNone || d.waiting == 0 || len(p.plans) >= maxPlans || p.cluster.State().QuotaHeld ||
+		len(d.plans) > 0 && d.plans[0].kind == planPreempt || p.waitsFor(max(d.preemptAt, d.client.owner.noPlanUntil)) || !p.checkFeasible(d) {
+		return false
+	}
+	before := p.work
+	var h *search
+	if mode != offer.PreemptNone {
+		h = p.claimGuarantee(d, role)
+	}
+	if h == nil && mode == offer.PreemptShare {
+		h = p.newSearch(d, role, claimShare).run()
+	}
+	if h == nil && d.preempts {
+		h = p.newSearch(d, d.client.Role, claimPriority).run()
+	}
+	if h == nil {
+		d.preemptAt = p.now + preemptRetry + p.costly(before)
+		p.wake(d.preemptAt)
+		return false
+	}
+	d.preemptAt = p.now + preemptRetry/10
+	p.carryOut(h)
+	return true
+}
+
+// claimGuarantee searches for victims within their budgets, and without regard to these once they
+// have kept the role from its guarantee for as long as a drain would wait.
+func (p *Planner) claimGuarantee(d *demand, role string) *search {
+	h := p.newSearch(d, role, claimGuarantee)
+	found := h.run()
+	switch {
+	case found != nil:
+	case !h.budgets:
+		d.budgeted = 0
+	case d.budgeted == 0:
+		d.budgeted = p.now
+	case p.now >= d.budgeted+offer.DefaultDrainDeadline:
+		h = p.newSearch(d, role, claimGuarantee)
+		h.force = true
+		return h.run()
+	}
+	return found
+}
+
+// carryOut kills a search's victims, and books what they free.
+func (p *Planner) carryOut(h *search) {
+	d := h.d
+	pl := &plan{demand: d, kind: planPreempt, slots: h.fit.slots, start: p.now + OfferMaturity, killed: len(h.victims)}
+	for _, t := range h.victims {
+		if len(pl.victims) < offer.MaxStatusItems {
+			pl.victims = append(pl.victims, t.Name)
+		}
+		p.remember(d.client.Role, t)
+		p.cluster.Preempt(t.Number, offer.Refuse(offer.ReasonContainerPreempted, p.preemptedFor(d, t)+": "+h.reason()))
+		pl.start = max(pl.start, p.now+min(t.Grace, horizon))
+	}
+	for _, sl := range pl.slots {
+		tasks := h.tasksOn(sl.slave)
+		for i := range tasks {
+			if h.endsSoon(&tasks[i]) {
+				pl.start = max(pl.start, tasks[i].End)
+			}
+		}
+	}
+	p.dropPlans(d)
+	for _, sl := range pl.slots {
+		for _, b := range slices.Clone(p.slaves[sl.slave].bookings) {
+			if !b.plan.dropped && (b.plan.kind != planTimed || b.plan.start < after(p.now+preemptPatience, d.span)) {
+				p.dropPlan(b.plan)
+			}
+		}
+	}
+	p.addPlan(pl, nil)
+	if !p.startAsPlanned(pl) {
+		p.wake(pl.expires)
+	}
+}
+
+// preemptedFor names the beneficiary to a victim, unless they are of different principals.
+func (p *Planner) preemptedFor(d *demand, victim *Task) string {
+	f := p.cluster.Framework(d.client.owner.framework)
+	if f.Principal != p.cluster.Framework(victim.Framework).Principal {
+		return "preempted"
+	}
+	return fmt.Sprintf("preempted for demand %s of framework %s (%s)", short(string(d.id)), f.ID, short(f.Name))
+}

@@ -1,0 +1,176 @@
+package planner
+
+import (
+	"slices"
+
+	"github.com/meros-project/meros/offer/allocator"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// room is what quotas leave a demand's role of one scalar.
+type room struct {
+	name string
+	allocator.Room
+}
+
+// rooms returns what quotas leave a demand, or its plan own, of each scalar that it asks for; nil if
+// none applies. The room that earlier plans need is kept for them.
+func (p *Planner) rooms(d *demand, own *plan) []room {
+	return p.roomsFor(d, own, own != nil && own.kind == planPreempt)
+}
+
+// roomsFor is rooms; a demand that preempts gives way only to others that do.
+func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room) {
+	if !p.cluster.State().Quotas {
+		return nil
+	}
+	for i := range d.units {
+		for _, e := range d.units[i].resources {
+			if slices.ContainsFunc(rooms, func(r room) bool { return r.name == e.Name }) {
+				continue
+			}
+			r := p.alloc.Room(d.client.Role, e.Name)
+			if r.Limit == allocator.Unlimited && r.Headroom == allocator.Unlimited {
+				continue
+			}
+			p.work += len(p.plans)
+			for _, pl := range p.plans {
+				if !p.keepsRoom(pl, d, own, preempting) {
+					continue
+				}
+				need := pl.need.Get(e.Name)
+				if r.Limit != allocator.Unlimited && pl.who.Role == d.client.Role {
+					r.Limit = max(0, r.Limit-need)
+				}
+				if r.Headroom == allocator.Unlimited || pl.kind == planPreempt || pl.kind == planLimit {
+					continue
+				}
+				if pl.kind != planHeadroom && !pl.short { // its slaves will free the rest
+					need -= pl.lack.Get(e.Name)
+				}
+				r.Headroom = max(r.Guaranteed, r.Headroom-max(0, need))
+			}
+			rooms = append(rooms, room{e.Name, r})
+		}
+	}
+	return rooms
+}
+
+// keepsRoom reports whether a plan comes before a demand, or its plan own, for quota room.
+func (p *Planner) keepsRoom(pl *plan, d *demand, own *plan, preempting bool) bool {
+	switch theirs := pl.kind == planPreempt; {
+	case pl == own || pl.ignored || pl.kind == planTimed && p.until(d) <= pl.start:
+		return false
+	case theirs != preempting:
+		return theirs
+	case own == nil:
+		return true
+	case own.kind == planTimed && own.start <= p.now:
+		return p.blocks(pl, own)
+	}
+	return pl.serial < own.serial || pl.kind == planTimed && (own.kind != planTimed || pl.start < own.start)
+}
+
+// headroomPossible reports whether the guarantees of other roles would leave room for a demand if
+// all tasks ended.
+func (p *Planner) headroomPossible(d *demand) bool {
+	var total amounts
+	for n := range p.slaves {
+		if s := &p.slaves[n]; s.presence != Closed {
+			total = total.plus(s.total, 1)
+		}
+	}
+	p.work += len(p.slaves) / 2
+	need := d.next()
+	for k, name := range amountNames {
+		r := p.alloc.Room(d.client.Role, name)
+		if r.Headroom != allocator.Unlimited && need.Get(name) > r.Headroom+max(0, resource.Scalar(total[k]-p.free[k])-r.Deficit)+p.inPlainOffers(name) {
+			return false
+		}
+	}
+	return true
+}
+
+func (p *Planner) inPlainOffers(name string) (sum resource.Scalar) {
+	p.cluster.Offers(0, func(o Offer) bool {
+		if p.work++; o.Grant == nil {
+			sum += o.Resources.Scalar(name)
+		}
+		return true
+	})
+	return sum
+}
+
+// next returns the scalars that count against quotas of what a demand needs next: its whole
+// gang, or its first waiting unit.
+func (d *demand) next() (need resource.Quantities) {
+	for i := range d.units {
+		u := &d.units[i]
+		n := u.waiting()
+		if n == 0 {
+			continue
+		}
+		one := scalarsOf(u.resources.Filter(func(e resource.Resource) bool { return !exact(e) && !e.Revocable }))
+		if !d.gang {
+			return one
+		}
+		need = need.Add(one.Scale(int64(n)))
+	}
+	return need
+}
+
+// quotaLack returns how much of need the limits, and the guarantees of other roles, leave no room for.
+func quotaLack(rooms []room, need resource.Quantities) (limit, headroom resource.Quantities) {
+	for _, r := range rooms {
+		want := need.Get(r.name)
+		if want > r.Limit {
+			limit = limit.Add(resource.Quantities{{Name: r.name, Amount: want - r.Limit}})
+		}
+		if want > r.Headroom {
+			headroom = headroom.Add(resource.Quantities{{Name: r.name, Amount: want - r.Headroom + r.Deficit}})
+		}
+	}
+	return limit, headroom
+}
+
+// chargeOf returns what holding r adds to a role's consumption: reservations count already.
+func chargeOf(r resource.Resources) resource.Quantities {
+	return scalarsOf(r.NonRevocable().Unreserved())
+}
+
+func chargeOfSlots(slots []slot) (sum resource.Quantities) {
+	for i := range slots {
+		sum = sum.Add(chargeOf(slots[i].got))
+	}
+	return sum
+}
+
+// overLimit returns the nearest role, from the demand's own upwards, whose limit is below need; it
+// is empty if there is none.
+func (p *Planner) overLimit(d *demand, need resource.Quantities) string {
+	if p.cluster.State().Quotas {
+		for _, role := range lineage(d.client.Role) {
+			if slices.ContainsFunc(p.cluster.Role(role).Limit, func(l resource.Quantity) bool { return need.Get(l.Name) > l.Amount }) {
+				return role
+			}
+		}
+	}
+	return ""
+}
+
+// limiting returns the role, from the demand's own upwards, whose limit leaves the least of a scalar.
+func (p *Planner) limiting(d *demand, name string) string {
+	roles := lineage(d.client.Role)
+	least := p.alloc.Room(roles[0], name).Limit
+	for i := 1; i < len(roles); i++ {
+		if p.alloc.Room(roles[i], name).Limit > least {
+			return roles[i-1]
+		}
+	}
+	return roles[len(roles)-1]
+}
+
+// lineage returns a role and those above it, the nearest first.
+func lineage(role string) []string { return append([]string{role}, resource.RoleAncestors(role)...) }
+
+func within(role, top string) bool { return role == top || resource.IsDescendant(role, top) }

@@ -1,0 +1,366 @@
+package planner
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// planDepth is how many plans may compete for the same slaves. More would raise the mean wait.
+const planDepth = 2
+
+// mayUse reports whether a slave could ever run a part of a demand.
+func (p *Planner) mayUse(d *demand, n uint32) bool {
+	s := p.cluster.Slave(n)
+	for i := range d.units[:min(len(d.units), 8)] {
+		if u := &d.units[i]; u.count > 0 && p.slaves[n].total.covers(&u.amounts) && p.suits(d, u, n, &s) {
+			return true
+		}
+	}
+	return false
+}
+
+// competes reports whether a plan has slaves that a demand could use, judging by a sample.
+func (p *Planner) competes(pl *plan, d *demand) bool {
+	const sample = 8
+	for i := range min(len(pl.slots), sample) {
+		if p.mayUse(d, pl.slots[i*(len(pl.slots)-1)/max(1, min(len(pl.slots), sample)-1)].slave) {
+			return true
+		}
+	}
+	return false
+}
+
+// rivals returns the ordinary plans on slaves that a demand could use.
+func (p *Planner) rivals(d *demand) (list []*plan) {
+	p.work += len(p.plans) / 8
+	for _, pl := range p.plans {
+		if pl.ordinary() && !pl.ignored && p.competes(pl, d) {
+			list = append(list, pl)
+		}
+	}
+	return list
+}
+
+// crowdedOn reports whether the demands of enough rivals could use a slave.
+func (p *Planner) crowdedOn(n uint32, rivals []*plan) bool {
+	if len(rivals) < planDepth {
+		return false
+	}
+	found := 0
+	for _, pl := range rivals {
+		found += count(pl.demand == nil || p.mayUse(pl.demand, n))
+	}
+	return found >= planDepth
+}
+
+// covers reports whether a can plainly use every slave that b can.
+func (p *Planner) covers(a, b *demand) bool {
+	if a == nil {
+		return true
+	}
+	x := &a.units[0]
+	for i := range b.units {
+		y := &b.units[i]
+		if x.slave != 0 && x.slave != y.slave || x.rules != nil && !slices.Equal(x.constraints, y.constraints) ||
+			!y.amounts.covers(&x.amounts) && !p.smallest.covers(&x.amounts) {
+			return false
+		}
+	}
+	return true
+}
+
+// crowded reports whether enough plans compete for all slaves that a demand could be planned on.
+func (p *Planner) crowded(d *demand) bool {
+	p.work++
+	if last := p.pass.crowded; last != nil && last.client == d.client && !last.gone && p.covers(last, d) && p.covers(d, last) {
+		return true
+	}
+	rivals, covering := p.rivals(d), 0
+	if len(rivals) < planDepth {
+		return false
+	}
+	for _, pl := range rivals {
+		covering += count(p.covers(pl.demand, d))
+	}
+	if covering >= planDepth {
+		p.pass.crowded = d
+		return true
+	}
+	if d.poolAfter > p.now {
+		return true
+	}
+	before, s := p.work, planSearch{p: p, d: d, rivals: rivals}
+	if s.onEmpty(s.all) != nil {
+		return false
+	}
+	d.poolAfter = p.now + time.Second + p.costly(before)
+	return true
+}
+
+// mayPlan reports whether it is time to look for a plan for a demand.
+func (p *Planner) mayPlan(d *demand) bool {
+	return d.searched != p.pass.number && (d.planAfter <= p.now || d.heldBack && !p.holding()) && !p.waitsFor(d.client.owner.noPlanUntil) && len(p.plans) < maxPlans &&
+		!slices.ContainsFunc(d.plans, func(pl *plan) bool { return pl.kind > planHold })
+}
+
+func (p *Planner) holding() bool {
+	return slices.ContainsFunc(p.plans, func(pl *plan) bool { return pl.kind == planHold && pl.ordinary() })
+}
+
+// minimal reports whether nothing that waits is smaller than a demand's next unit. Such a demand
+// cannot be starved, and a plan would commit what comes free before its turn is known.
+func (p *Planner) minimal(d *demand) bool {
+	return d.planSize() == 1 && p.pass.smallest.covers(&d.least)
+}
+
+// planLight grants or plans the first minimal demand of a role, so that it is told when it starts.
+// One such plan is made for the same slaves, and none for a role that has its share while others wait.
+func (p *Planner) planLight(role *standing, d *demand) bool {
+	if role.light {
+		return false
+	}
+	role.light = true
+	if p.grantNow(d) {
+		return true
+	}
+	if !p.checkFeasible(d) || !p.mayPlan(d) || slices.ContainsFunc(p.plans, func(pl *plan) bool { return pl.light && p.competes(pl, d) }) {
+		return false
+	}
+	return p.preemptFor(d) || (p.pass.roles == 1 || role.spare(p, d.next()) >= -2*shareSlack) && !p.crowded(d) && p.reserve(d, true)
+}
+
+// reserve makes a plan for a demand that does not fit now.
+func (p *Planner) reserve(d *demand, light bool) bool {
+	if !p.mayPlan(d) {
+		return false
+	}
+	if p.improvePlans() {
+		return true
+	}
+	d.searched = p.pass.number
+	rooms := p.rooms(d, nil)
+	switch limit, headroom := quotaLack(rooms, d.next()); {
+	case len(limit) > 0:
+		return p.reserveRoom(d, planLimit)
+	case len(headroom) > 0 && !p.headroomPossible(d):
+		return false
+	case len(headroom) > 0 && p.free.covers(&d.least):
+		return p.reserveRoom(d, planHeadroom)
+	}
+	s := planSearch{p: p, d: d, rivals: p.rivals(d)}
+	var pl *plan
+	retry := p.now + time.Second
+	switch excess := p.excess(d); {
+	case excess >= 1:
+	case excess >= 0:
+		s.look.only = d.client.Role
+		if pl = s.run(false); pl != nil {
+			break
+		}
+		s.look.only = ""
+		fallthrough
+	default:
+		pl, retry = p.findPlan(s)
+	}
+	if pl == nil {
+		d.planAfter = retry
+		return false
+	}
+	pl.light = light
+	p.enter(pl)
+	return true
+}
+
+// excess returns by how many of a demand's units its role is above its share, if smaller work of
+// another role waits for the same slaves; otherwise it is negative. A plan would then keep the role
+// from giving anything back. At its share, a role plans for what its own tasks release.
+func (p *Planner) excess(d *demand) float64 {
+	p.work += len(p.pass.list) / 4
+	if d.planSize() > 1 || p.overdue(d) || !slices.ContainsFunc(p.pass.list, func(o *demand) bool {
+		return o != nil && o.client.Role != d.client.Role && o.unplanned() > 0 && d.least.covers(&o.least) &&
+			(o.cause == causeResources || o.cause == causePlanned) && p.covers(o, d)
+	}) {
+		return -1
+	}
+	return (shareSlack - p.standing(d.client.Role).spare(p, nil)) / max(p.alloc.DominantShare(d.next()), shareSlack)
+}
+
+// enter adds a new plan, and starts it if it fits now.
+func (p *Planner) enter(pl *plan) {
+	d := pl.demand
+	d.searched = 0
+	pl.contested = p.alloc.Takers() > 0 && p.alloc.Ahead(d.client.Client) && (pl.kind == planHold || p.alloc.HasShare(d.client.Client))
+	p.tasks = p.cluster.Tasks(OnSlave, pl.slots[0].slave, p.tasks[:0])
+	pl.renews = !pl.growth && slices.ContainsFunc(p.tasks, func(t Task) bool { return t.Role == d.client.Role && t.End <= pl.start })
+	p.addPlan(pl, nil)
+	if _, headroom := quotaLack(p.rooms(d, pl), d.next().Sub(pl.lack)); len(headroom) > 0 {
+		pl.short = true
+		p.showPlan(d)
+	}
+	if pl.start > p.now || !p.startPlan(pl) {
+		p.wake(pl.expires)
+		p.waitsFor(pl.start)
+	}
+}
+
+// findPlan returns a timed plan, or a hold that the demand has waited long enough for. Otherwise it
+// returns when to look again.
+func (p *Planner) findPlan(s planSearch) (pl *plan, retry moment) {
+	d, before := s.d, p.work
+	d.heldBack = false
+	// A second hold would only commit what comes free before its turn is known.
+	held := slices.ContainsFunc(s.rivals, func(o *plan) bool { return o.kind == planHold && p.covers(o.demand, d) })
+	resting := d.holdAfter > p.now || held
+	pl, limit, pause := s.run(!resting), p.holdLimit(d), time.Second
+	switch {
+	case pl == nil && held:
+		d.heldBack, pause = true, minHold/4
+	case pl == nil && resting:
+		pause = min(d.holdAfter-p.now, minHold/4)
+	case pl == nil:
+		if s.look.except == "" && len(p.plans) == 0 {
+			d.blocked = true
+		} else if s.look.except == "" { // the plans may be all that is in its way
+			return nil, p.now + time.Second + p.costly(before)
+		}
+		return nil, p.now + minHold/4 + p.costly(before)
+	case pl.kind == planTimed:
+		d.blocked = false
+		return pl, 0
+	case pl.start-p.now <= limit:
+		d.blocked, pl.expires = false, p.now+limit
+		return pl, 0
+	default:
+		d.blocked, pause = false, min((pl.start-p.now-limit)/8, minHold)
+	}
+	return nil, p.now + pause + p.costly(before)
+}
+
+// reserveRoom keeps smaller demands from using, again and again, the quota room that an earlier one
+// waits for.
+func (p *Planner) reserveRoom(d *demand, kind planKind) bool {
+	if len(p.plans) >= maxPlans/2 || slices.ContainsFunc(p.plans, func(pl *plan) bool {
+		return pl.who.Role == d.client.Role || kind == planHeadroom && pl.kind == planHeadroom
+	}) {
+		return false
+	}
+	pl := &plan{demand: d, kind: kind, need: d.next(), expires: p.now + max(backoff(minHold, d.expired, maxRest), p.holdLimit(d))}
+	p.addPlan(pl, nil)
+	p.wake(pl.expires)
+	return true
+}
+
+// takeOver gives a demand the place of its role's plans of lower priority, if it can use it.
+func (p *Planner) takeOver(d *demand) bool {
+	if !p.mayPlan(d) || !p.checkFeasible(d) {
+		return false
+	}
+	var lower []*plan
+	for _, pl := range p.plans {
+		if o := pl.demand; o != nil && pl.who.Role == d.client.Role && o.priority < d.priority && pl.kind != planPreempt && !p.overdue(o) &&
+			(len(pl.slots) == 0 || p.competes(pl, d)) {
+			lower, pl.ignored = append(lower, pl), true
+		}
+	}
+	if len(lower) == 0 {
+		return false
+	}
+	for _, pl := range p.plans { // holds that were made across them are made anew
+		if pl.kind == planHold && !pl.ignored && lower[0].light && pl.serial > lower[0].serial && p.competes(pl, d) {
+			lower, pl.ignored = append(lower, pl), true
+		}
+	}
+	limit, _ := quotaLack(p.rooms(d, nil), d.next())
+	var pl *plan
+	if len(limit) == 0 {
+		d.searched = p.pass.number
+		pl, d.planAfter = p.findPlan(planSearch{p: p, d: d, rivals: p.rivals(d)})
+	}
+	for _, old := range lower {
+		old.ignored = false
+		if pl != nil || len(limit) > 0 {
+			p.dropPlan(old)
+		}
+	}
+	p.refresh()
+	if pl != nil {
+		pl.light = p.minimal(d)
+		p.enter(pl)
+	}
+	return pl != nil || len(limit) > 0 && p.reserve(d, false)
+}
+
+// standing is what a role has and has planned.
+type standing struct {
+	role    string
+	plans   int // ordinary ones
+	lowest  int // priority among its plans
+	planned resource.Quantities
+	light   bool // one of its minimal demands has been looked at
+	known   bool
+	has     resource.Quantities
+	share   float64
+}
+
+func (p *Planner) standing(role string) *standing {
+	s := &standing{role: role, lowest: math.MaxInt}
+	p.work += len(p.plans) / 4
+	for _, pl := range p.plans {
+		if pl.who.Role == role {
+			s.plans += count(pl.ordinary())
+			if !pl.renews {
+				s.planned = s.planned.Add(pl.need)
+			}
+			if pl.demand != nil && pl.kind != planPreempt {
+				s.lowest = min(s.lowest, pl.demand.priority)
+			}
+		}
+	}
+	return s
+}
+
+// spare returns by how much the role would be below its fair share with its plans and so much more.
+func (s *standing) spare(p *Planner, more resource.Quantities) float64 {
+	if !s.known {
+		u := p.alloc.Usage(s.role)
+		s.known, s.has, s.share = true, u.Held.Add(s.planned), u.FairShare
+		p.work += costGrant
+	}
+	p.work += costFit
+	return s.share - p.alloc.DominantShare(s.has.Add(more)) - shareSlack
+}
+
+// grow plans one more unit for a role that is below its fair share. That is needed only where smaller
+// work of others would take the resources as they come free, bit by bit.
+func (p *Planner) grow(role *standing, list []*demand) bool {
+	const tries = 4
+	if len(p.plans) >= maxPlans/2 || p.queued == 1 && p.alloc.Takers() == 0 {
+		return false
+	}
+	tried := 0
+	for _, d := range list {
+		if d.unplanned() == 0 || d.gang && d.waiting > 1 || d.growAfter > p.now || p.minimal(d) && p.alloc.Takers() == 0 {
+			continue
+		}
+		if tried++; tried > tries || role.spare(p, d.next()) < -2*shareSlack {
+			return false
+		}
+		if !p.mayPlan(d) || !p.checkFeasible(d) {
+			continue
+		}
+		if limit, headroom := quotaLack(p.rooms(d, nil), d.next()); len(limit) > 0 || len(headroom) > 0 && p.free.covers(&d.least) {
+			return false
+		}
+		pl, retry := p.findPlan(planSearch{p: p, d: d, look: outlook{except: role.role}})
+		if pl != nil {
+			pl.growth = true
+			p.enter(pl)
+			return true
+		}
+		d.growAfter = retry
+	}
+	return false
+}

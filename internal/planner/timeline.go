@@ -1,0 +1,207 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// slip is how late a task may end, and a plan start, before that counts as a failure.
+const slip = 30 * time.Second
+
+// A booking is a plan's part of one slave.
+type booking struct {
+	plan    *plan
+	need    resource.Resources
+	amounts amounts
+}
+
+// A release is resources that become free.
+type release struct {
+	at        moment
+	resources resource.Resources
+	sum       amounts // of this release and all earlier ones
+}
+
+// A timeline is the releases on one slave, the earliest first.
+type timeline struct{ releases []release }
+
+// An outlook says which uncertain releases a timeline counts on.
+type outlook struct {
+	offers bool   // plain offers come back
+	guess  bool   // tasks without a limit run as long again as they have run
+	except string // the tasks of this role stay, because it would replace them
+	only   string // the tasks of all other roles stay
+}
+
+func (l outlook) stays(role string) bool { return role == l.except || l.only != "" && role != l.only }
+
+func (p *Planner) timeline(n uint32, look outlook) *timeline {
+	var list []release
+	var victimsBy moment
+	for _, b := range p.slaves[n].bookings {
+		if b.plan.kind == planPreempt {
+			victimsBy = b.plan.start
+		}
+	}
+	p.tasks = p.cluster.Tasks(OnSlave, n, p.tasks[:0])
+	for i := range p.tasks {
+		var at moment
+		switch t := &p.tasks[i]; {
+		case victimsBy != 0 && (t.Killed || t.End != 0 && t.End <= victimsBy):
+			at = p.now
+		case look.stays(t.Role) || t.End > p.now+horizon:
+			continue
+		case t.End != 0 && p.now < t.End+slip:
+			at = t.End
+		case look.guess && t.Killed:
+			at = p.now + min(t.Grace, horizon)
+		case look.guess && !t.Service:
+			at = p.now + min(max(p.now-t.Started, time.Second), horizon)
+		default:
+			continue
+		}
+		list = append(list, release{at: at, resources: p.tasks[i].Resources.NonShared()})
+	}
+	p.cluster.Offers(n, func(o Offer) bool {
+		var at moment
+		switch g := o.Grant; {
+		case g == nil && look.offers && !p.cfg.KeepOffers:
+			at = o.Made + OfferMaturity
+		case g == nil || look.stays(o.Role):
+			return true
+		case g.span != never:
+			at = o.Made + g.span
+		case look.guess && !g.demand.service:
+			at = p.now + GrantPatience
+		default:
+			return true
+		}
+		list = append(list, release{at: at, resources: o.Resources.NonShared()})
+		return true
+	})
+	slices.SortStableFunc(list, func(a, b release) int { return cmp.Compare(a.at, b.at) })
+	var sum amounts
+	for i := range list {
+		sum = sum.plus(amountsOf(list[i].resources), 1)
+		list[i].sum = sum
+	}
+	p.work += costRefresh + 5*len(p.tasks) + 10*len(list)
+	return &timeline{list}
+}
+
+// by returns the releases up to a time.
+func (t *timeline) by(at moment) []release {
+	return t.releases[:sort.Search(len(t.releases), func(i int) bool { return t.releases[i].at > at })]
+}
+
+// window returns from when until when a plan occupies its slaves. One that is late moves with the clock.
+func (p *Planner) window(pl *plan) (start, end moment) {
+	switch pl.kind {
+	case planTimed:
+		return max(pl.start, p.now), after(max(pl.start, p.now), pl.span)
+	case planHold:
+		return max(pl.start, p.now), never
+	}
+	return p.now, never
+}
+
+// blocks reports whether a plan's bookings are in the way of own, which is nil for work without a plan.
+func (p *Planner) blocks(pl, own *plan) bool {
+	switch {
+	case pl == own || pl.ignored:
+		return false
+	case own == nil || pl.kind == planPreempt:
+		return true
+	case own.kind == planPreempt:
+		return false
+	case own.kind == planTimed && own.start <= p.now && !own.exposed: // all later plans have allowed for it
+		return pl.kind == planTimed && cmp.Or(cmp.Compare(pl.start, own.start), cmp.Compare(pl.serial, own.serial)) < 0
+	case (own.kind == planHold || own.light) && pl.kind == planHold:
+		return pl.serial < own.serial
+	}
+	return true
+}
+
+// eachLow yields the moments of an interval at which a slave can have the least free: its beginning,
+// and the starts of bookings.
+func (p *Planner) eachLow(s *slave, from, until moment, own *plan, yield func(moment)) {
+	yield(from)
+	for _, b := range s.bookings {
+		if start, _ := p.window(b.plan); from < start && start < until && p.blocks(b.plan, own) {
+			yield(start)
+		}
+	}
+}
+
+func (p *Planner) occupies(b *booking, at moment, own *plan) bool {
+	start, end := p.window(b.plan)
+	return start <= at && at < end && p.blocks(b.plan, own)
+}
+
+// room returns what stays free on a slave throughout an interval, if base is free now.
+func (p *Planner) room(s *slave, t *timeline, base amounts, from, until moment, own *plan) amounts {
+	least := s.total
+	p.eachLow(s, from, until, own, func(at moment) {
+		free := base
+		if by := t.by(at); len(by) > 0 {
+			free = free.plus(by[len(by)-1].sum, 1)
+		}
+		for i := range s.bookings {
+			if b := &s.bookings[i]; p.occupies(b, at, own) {
+				free = free.plus(b.amounts, -1)
+			}
+		}
+		least = least.min(free)
+		p.work += 2 + len(s.bookings)
+	})
+	return least
+}
+
+// exactRoom is room for all kinds of resources.
+func (p *Planner) exactRoom(s *slave, t *timeline, base resource.Resources, from, until moment, own *plan) (least resource.Resources) {
+	p.eachLow(s, from, until, own, func(at moment) {
+		free := base
+		for _, r := range t.by(at) {
+			free = free.Add(r.resources)
+			p.work += costAllows
+		}
+		for i := range s.bookings {
+			if b := &s.bookings[i]; p.occupies(b, at, own) {
+				free = minus(free, b.need)
+			}
+		}
+		if at != from {
+			free = free.Intersect(least)
+		}
+		least = free
+		p.work += costCut
+	})
+	return least
+}
+
+// minus returns what is left of r if as much as possible of o is taken.
+func minus(r, o resource.Resources) resource.Resources {
+	rest, _ := r.Sub(r.Intersect(o))
+	return rest
+}
+
+// roomNow returns what work that starts now may hold on a slave until some time.
+func (p *Planner) roomNow(s *slave, until moment, own *plan) amounts {
+	if s.future == nil {
+		return s.free
+	}
+	return s.free.min(p.room(s, s.future, s.free, p.now, until, own))
+}
+
+// exactRoomNow is roomNow for all kinds of resources, if only these plain offers come back.
+func (p *Planner) exactRoomNow(n uint32, returned resource.Resources, until moment, own *plan) resource.Resources {
+	s, free := &p.slaves[n], p.alloc.Free(p.info(n).ID).Add(returned)
+	if s.future == nil {
+		return free
+	}
+	return free.Intersect(p.exactRoom(s, s.future, free, p.now, until, own))
+}

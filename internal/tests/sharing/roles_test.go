@@ -1,0 +1,135 @@
+package sharing
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/offer"
+)
+
+// A tiny task reclaims its role's share again and again, a little sooner than a gang would finish.
+func TestPreempt_VictimFinishes(t *testing.T) {
+	c := newCluster(t, frameworktest.Config{Slaves: 1, Roles: []frameworktest.Role{{Name: "tiny", Preempt: offer.PreemptShare}}})
+	x, tiny := c.tenant("batch"), c.tenant("tiny")
+	x.gang(2, unlimited("gang", 2, 12*time.Minute))
+	for i := range 3 {
+		c.Run(11 * time.Minute)
+		tiny.submit(limited(fmt.Sprint("t", i), 1, 10*time.Second))
+	}
+	require.Equal(t, 2, x.killed(), "the gang is killed once")
+	require.Len(t, x.f.Processes(), 4)
+	require.Zero(t, x.holds())
+	require.Len(t, tiny.f.Processes(), 3)
+}
+
+func TestPreempt_WaitsForATaskThatIsAboutToEnd(t *testing.T) {
+	c := newCluster(t, frameworktest.Config{Slaves: 2})
+	low := limited("ending", 4, time.Minute)
+	low.Priority = 20
+	x := c.tenant("team", unlimited("long", 4, day), low)
+	x.submit(copies(8, unlimited("backlog", 1, day))...)
+	c.Run(x.process("ending").Began.Add(57 * time.Second).Sub(c.Now()))
+	urgent := limited("urgent", 4, time.Minute)
+	urgent.Priority, urgent.Preempt = 10, true
+	x.submit(urgent)
+	x.startsWithin("urgent", 3*time.Second)
+	require.Zero(t, x.killed())
+}
+
+func TestPreempt_TakesFromTheRoleFurthestAboveItsShare(t *testing.T) {
+	c := newCluster(t, frameworktest.Config{})
+	task := unlimited("t", 1, day)
+	small := c.tenant("small", copies(4, task)...)
+	task.Priority = 1
+	large := c.tenant("large", copies(12, task)...)
+	c.SetRole(frameworktest.Role{Name: "web", Guarantee: cpus(4), Preempt: offer.PreemptGuarantee})
+	web := c.tenant("web", copies(4, task)...)
+	c.Run(15 * time.Second)
+	require.Equal(t, []int{4, 8, 4}, []int{small.holds(), large.holds(), web.holds()})
+}
+
+func TestPreempt_GuaranteeOutranksABudgetAfterTenMinutes(t *testing.T) {
+	c := newCluster(t, frameworktest.Config{})
+	task := unlimited("t", 1, day)
+	task.Task.Budget = offer.Budget{Name: "all", MinRunning: 1000}
+	greedy := c.tenant("greedy", copies(16, task)...)
+	c.SetRole(frameworktest.Role{Name: "web", Guarantee: cpus(4), Preempt: offer.PreemptShare})
+	web := c.tenant("web", copies(8, unlimited("w", 1, day))...)
+	c.Run(9*time.Minute + 50*time.Second)
+	require.Zero(t, web.holds())
+	c.Run(time.Minute)
+	require.Equal(t, []int{4, 12}, []int{web.holds(), greedy.holds()}, "a fair share outranks no budget")
+}
+
+func TestGuarantee_IsLentIfItsOwnerMayPreempt(t *testing.T) {
+	roles := func(mode offer.PreemptMode) frameworktest.Config {
+		return frameworktest.Config{SlaveGroups: []frameworktest.SlaveGroup{slaves(1, "cpus:10", "a")},
+			Roles: []frameworktest.Role{{Name: "red", Guarantee: cpus(5), Preempt: mode}, {Name: "blue", Guarantee: cpus(5), Preempt: mode}}}
+	}
+	t.Run("JobsBeyondBothGuarantees", func(t *testing.T) {
+		c := newCluster(t, roles(offer.PreemptGuarantee))
+		red, blue := c.tenant("red", unlimited("job", 6, time.Minute)), c.tenant("blue", unlimited("job", 6, time.Minute))
+		require.Equal(t, []int{6, 0}, []int{red.holds(), blue.holds()})
+		blue.startsWithin("job", time.Minute)
+		require.Zero(t, red.killed())
+	})
+	t.Run("TakenBack", func(t *testing.T) {
+		c := newCluster(t, roles(offer.PreemptGuarantee))
+		red := c.tenant("red", copies(10, unlimited("t", 1, day))...)
+		require.Equal(t, 10, red.holds())
+		blue := c.tenant("blue", copies(10, unlimited("t", 1, day))...)
+		c.Run(10 * time.Second)
+		require.Equal(t, []int{5, 5}, []int{red.holds(), blue.holds()})
+	})
+	t.Run("KeptWithoutPreemption", func(t *testing.T) {
+		c := newCluster(t, roles(offer.PreemptNone))
+		red := c.tenant("red", unlimited("job", 6, day))
+		red.submit(copies(10, unlimited("t", 1, day))...)
+		require.Equal(t, 5, red.holds(), "a job that can never start holds nothing")
+	})
+}
+
+// One role has had the cluster for two half-lives when another arrives.
+func TestHistory_OldRoleYieldsToANewcomer(t *testing.T) {
+	for name, tc := range map[string]struct {
+		halfLife    time.Duration
+		least, most int
+	}{"Off": {0, 4, 4}, "On": {10 * time.Minute, 6, 7}} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, frameworktest.Config{Slaves: 2, Masters: 3, FairShareHalfLife: tc.halfLife})
+			old := c.tenant("old", copies(8, limited("first", 1, 20*time.Minute))...)
+			old.submit(copies(100, limited("t", 1, 30*time.Second))...)
+			c.Run(19 * time.Minute)
+			c.KillLeader(time.Second) // the next one knows the past
+			c.Run(20 * time.Second)
+			newcomer := c.tenant("new", copies(100, limited("t", 1, 30*time.Second))...)
+			c.Run(80 * time.Second)
+			require.Equal(t, 8, newcomer.holds()+old.holds())
+			require.GreaterOrEqual(t, newcomer.holds(), tc.least)
+			require.LessOrEqual(t, newcomer.holds(), tc.most)
+		})
+	}
+}
+
+func TestTimeLimits_OfARole(t *testing.T) {
+	limits := offer.TimeLimits{Default: time.Minute, Max: 2 * time.Minute}
+	c := newCluster(t, frameworktest.Config{Slaves: 1, Masters: 3, Roles: []frameworktest.Role{{Name: "org", TimeLimits: limits}}})
+	c.KillLeader(time.Second)
+	c.Run(20 * time.Second)
+	x := c.tenant("org/a", unlimited("default", 1, day), limited("own", 1, 90*time.Second), service("service", 1), limited("over", 1, time.Hour))
+	x.submit(unlimited("large", 3, time.Second))
+	require.WithinDuration(t, c.Now().Add(95*time.Second), x.status("large").Start, 10*time.Second, "the default allows a promise")
+	c.Run(3 * time.Minute)
+	ran := func(id offer.TaskID) float64 { return x.process(id).Ended.Sub(x.process(id).Began).Seconds() }
+	require.InDelta(t, 60, ran("default"), 5)
+	require.InDelta(t, 90, ran("own"), 1)
+	require.NotZero(t, x.process("service").Began)
+	require.Zero(t, x.process("service").Ended)
+	require.Zero(t, x.process("over").Began)
+	_, waits := x.Explain("over")
+	require.False(t, waits, "it has ended with an error")
+}
