@@ -31,7 +31,12 @@ func (k secretKey) ticket(framework offer.FrameworkID, task offer.TaskID, name s
 func (m *Master) fetchSecret(q review.SecretRequest) (offer.Secret, error) {
 	text, _, _ := strings.Cut(q.Ticket, ".")
 	expires, _ := strconv.ParseInt(text, 10, 64)
+	var h secretHeader
+	keptApart := getItem(m.items(), secretKind, q.Name, &h) != nil && h.Key != keyInRegistry
 	valid := slices.ContainsFunc(m.secretKeys(), func(k secretKey) bool {
+		if k.place == keyInRegistry && keptApart { // whoever has a snapshot could sign with it
+			return false
+		}
 		return hmac.Equal([]byte(k.ticket(q.Framework, q.Task, q.Name, expires)), []byte(q.Ticket))
 	})
 	switch {

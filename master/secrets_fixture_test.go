@@ -8,12 +8,14 @@ import (
 	"os"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/review"
 	"github.com/meros-project/meros/internal/transport/memtransport"
 	"github.com/meros-project/meros/offer"
 )
@@ -66,6 +68,13 @@ func TestSecrets_Fixture(t *testing.T) {
 			value, err := m.openSecret(name)
 			require.NoError(t, err)
 			assert.Equal(t, "value of "+name, string(value))
+		}
+		// The key that a snapshot reveals makes no tickets for the secrets under other keys.
+		revealed := m.secretKeys()[2]
+		require.Equal(t, keyInRegistry, revealed.place)
+		for name, want := range map[string]bool{"plain": true, "team/keyed": false} {
+			_, err := m.fetchSecret(review.SecretRequest{Name: name, Ticket: revealed.ticket("", "", name, time.Now().Unix()+1)})
+			assert.Equal(t, want, err == nil, name)
 		}
 	})
 	with(items, []offer.Secret{current}, func(t *testing.T, m *Master) {
