@@ -15,7 +15,7 @@ import (
 // Chronos publish for others, whose definitions they have checked.
 func (t Terms) admitService(ctx context.Context, o Object, task *offer.Task) error {
 	name, ports := task.Service()
-	if name == "" || t.Allows(Review, Object{}) {
+	if name == "" || t.publishesForOthers() {
 		return nil
 	}
 	labels := strings.Split(name, ".")
@@ -44,6 +44,16 @@ func (t Terms) admitService(ctx context.Context, o Object, task *offer.Task) err
 		}
 	}
 	return nil
+}
+
+// publishesForOthers reports whether the caller can be a Marathon. Review alone does not show that: a
+// tenant in the group framework has it too.
+func (t Terms) publishesForOthers() bool {
+	if !t.Allows(Review, Object{}) {
+		return false
+	}
+	named, _ := t.table.MayName(t.principal, marathonName)
+	return named || t.IsService()
 }
 
 // listsGroupOf reports whether a rule gives the caller an app, or its top-level group, by its full

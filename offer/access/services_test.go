@@ -12,7 +12,8 @@ func TestAdmit_ServiceNamesAndPorts(t *testing.T) {
 	policy := &Policy{Mode: Enforce, Rules: []Rule{
 		{Principals: []string{"alice"}, Grant: "tenant", Roles: []string{"shop"}, Apps: []string{"/shop", "/www.example.com"}},
 		{Principals: []string{"bob"}, Grant: "tenant", Roles: []string{"lab/ml"}, Apps: []string{"/bob*"}},
-		{Principals: []string{"marathon"}, Actions: []Action{Review}},
+		{Principals: []string{"marathon"}, Grant: "tenant", Apps: []string{"/own"}},
+		{Principals: []string{"marathon", "marathon-2", "bob"}, Actions: []Action{Review}},
 	}, Admission: []Admission{{Principals: []string{"alice"}, ServicePorts: []string{"443", "10080-10089"}}}}
 	table, err := Compile(policy)
 	require.NoError(t, err)
@@ -35,6 +36,7 @@ func TestAdmit_ServiceNamesAndPorts(t *testing.T) {
 		{caller: "alice", app: "/shop/db", name: "db.shop", port: 10090, denied: "service port 10090"},
 		{caller: "bob", name: "web.bob", port: 10085, denied: "service port 10085"},
 		{caller: "marathon", name: "db.shop", port: 10085},
+		{caller: "marathon-2", name: "db.shop", port: 10085},
 	} {
 		task := &offer.Task{Discovery: &offer.Discovery{Name: c.name, Ports: []offer.DiscoveryPort{{Number: 31000, ServicePort: c.port}}}}
 		terms := Terms{table, Principal{Name: c.caller}}
