@@ -34,6 +34,9 @@ type Admission struct {
 	// ServicePorts are ports or ranges such as "10080-10089". If it is nil, Marathon apps may have any,
 	// and the tasks of the principal's own frameworks none.
 	ServicePorts []string `json:"service_ports,omitzero"`
+	// Endless, if false, refuses tasks that are marked as services, which a role's time limits do not
+	// bind. Marathon's apps are. Defaults to true.
+	Endless *bool `json:"endless,omitempty"`
 }
 
 const noImage = ":none"
@@ -103,6 +106,9 @@ func (t Terms) Admit(ctx context.Context, o Object, task *offer.Task, group *off
 
 // refuses returns why a task may not run, or "".
 func (a *Admission) refuses(t *offer.Task, group *offer.Executor) string {
+	if t.Endless && a.Endless != nil && !*a.Endless {
+		return "the admission rules refuse an endless task, such as an app's (allowed: tasks under the role's time limits)"
+	}
 	for _, e := range [...]*offer.Executor{group, t.Executor} {
 		if e != nil {
 			asTask := offer.Task{Command: e.Command, Image: e.Image, Network: e.Network, Volumes: e.Volumes, Resources: e.Resources}

@@ -112,7 +112,7 @@ func explainJSON(err error) string {
 	if field, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
 		return fmt.Sprintf("unknown field %.80s (allowed: mode, rules, limits, names, admission, caps; in a rule name, principals, grant, actions, roles, users, "+
 			"frameworks, apps, jobs, secrets; in a limit principals, rate, burst; in names principals, frameworks; "+
-			"in admission principals, host_paths, images, networks, limits, limit_ratio; "+
+			"in admission principals, host_paths, images, networks, limits, limit_ratio, service_ports, endless; "+
 			"in caps principals, streams, frameworks, store_mib, deployments, apps, instances, jobs)", field)
 	}
 	return "is not a JSON object: " + err.Error()

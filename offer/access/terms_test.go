@@ -21,7 +21,7 @@ const twoTenants = `{"rules": [
 "names": [{"principals": ["a"], "frameworks": ["A-*"]}],
 "admission": [
 	{"principals": ["*"], "host_paths": [], "images": ["r.example/b", "docker.io/library/nginx"], "networks": ["Bridge"],
-		"limits": {"cpus": 2, "mem": 1024, "gpus": 0}, "limit_ratio": 2},
+		"limits": {"cpus": 2, "mem": 1024, "gpus": 0}, "limit_ratio": 2, "endless": false},
 	{"principals": ["a"], "host_paths": ["/srv/a", "/data/*:ro"], "images": ["r.example", ":none"]}],
 "caps": [{"principals": ["b"], "streams": 3}]}`
 
@@ -65,6 +65,7 @@ func fieldRows() map[string]fieldRow {
 		"Task.Function":      {edit: func(t *offer.Task) { t.Command, t.Image, t.Function = nil, nil, "f" }},
 		"Task.Network":       {edit: func(t *offer.Task) { t.Network = offer.NetworkHost }},
 		"Task.Secrets":       {edit: func(t *offer.Task) { t.Secrets = []offer.SecretRef{{Name: "a/db"}} }},
+		"Task.Endless":       {edit: func(t *offer.Task) { t.Endless = true }},
 		"Volume.HostPath":    {edit: func(t *offer.Task) { t.Volumes = mount }},
 		"Command.URIs":       {edit: func(t *offer.Task) { t.Command.URIs = file }},
 		"Executor.Command":   executor(func(e *offer.Executor) { e.Command.URIs = file }),
@@ -82,7 +83,6 @@ func fieldRows() map[string]fieldRow {
 		"counts only within its framework":         {"Task.ID", "Task.Gang", "Task.ShareCgroups", "Volume.Shared", "Executor.ID"},
 		"delays preemption and drains only so far": {"Task.Budget", "Task.Kill", "Executor.ShutdownGrace"},
 		"decides how the task is listed":           {"Task.Name", "Task.Labels", "Task.Discovery", "Executor.Name", "Executor.Labels"},
-		"decides only how the master plans":        {"Task.Endless"},
 		"the slave bounds it":                      {"Task.Streams", "Task.Rlimits", "Task.ShmSize"},
 		"affects only its own container": {"Task.Data", "Task.MaxCompletion", "Task.Check", "Task.Health", "Task.Lease", "Task.Hostname",
 			"Task.WorkingDir", "Task.Resolver", "Command.Value", "Command.Shell", "Command.Arguments", "Command.Environment",
