@@ -261,7 +261,7 @@ func (r *reign) perform(e core.Effect) {
 		})
 	case core.Answer:
 		if len(e.Result.Warnings) > 0 {
-			r.m.log.Warn("ignored fields of a request", "deployment", e.Result.Deployment, "fields", e.Result.Warnings)
+			r.m.log.Warn("accepted a request with warnings", "deployment", e.Result.Deployment, "fields", e.Result.Warnings)
 		}
 		if !e.Recalled {
 			r.answer(e)

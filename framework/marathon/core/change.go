@@ -165,6 +165,9 @@ func (c *Core) propose(h *change) *spec.Error {
 	if err := c.check(f); err != nil {
 		return err
 	}
+	if err := c.checkServices(h); err != nil {
+		return err
+	}
 	if err := c.checkShares(f, h.ask.Request.Tenant); err != nil {
 		return err
 	}
@@ -448,9 +451,6 @@ func (c *Core) check(f *draft) *spec.Error {
 				return spec.Invalid("/id", "is %s, but %s is an app, must be a group", id, g)
 			}
 		}
-	}
-	if err := c.checkServices(f); err != nil {
-		return err
 	}
 	return c.checkCycles(f)
 }

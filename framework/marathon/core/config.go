@@ -38,6 +38,9 @@ type Config struct {
 	// MinUptime is how long an instance must have run before it counts as available, unless its app
 	// sets upgradeStrategy.minUptimeSeconds. Negative means none. Defaults to 2 s.
 	MinUptime time.Duration
+	// CheckServices refuses a service port that another app has, and a new serving app whose ID is no
+	// DNS name. Set it if the slaves serve names. Defaults to false: these get a warning.
+	CheckServices bool
 	// EnvPrefix begins the names of the variables that tell an instance its host and its ports, such as HOST and PORT0. Defaults to empty.
 	EnvPrefix string
 	// HasSecrets says that there is somebody who knows secrets. Defaults to false: apps with secrets are refused.

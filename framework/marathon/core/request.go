@@ -77,7 +77,7 @@ type Result struct {
 	Steps []Step
 	// Differences are the apps and pods that DryRun would change, by id.
 	Differences []Difference
-	// Warnings name the fields of the request that were ignored.
+	// Warnings name the fields of the request that were ignored, or will not work as written.
 	Warnings []string
 }
 

@@ -51,7 +51,7 @@ type world struct {
 
 func TestScenarios(t *testing.T) {
 	scenario.Each(t, func(t *testing.T, path string) {
-		w := newWorld(t, Config{Seed: 1, Roles: []string{"*", "db"}})
+		w := newWorld(t, Config{Seed: 1, Roles: []string{"*", "db"}, CheckServices: true})
 		w.begin()
 		datadriven.RunTest(t, path, w.run)
 	})
