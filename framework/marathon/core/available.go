@@ -122,6 +122,22 @@ func (a *app) lastAvailable(upTo spec.Time) *version {
 	return nil
 }
 
+// rollbackTarget returns the version that replaces a deployment which began at from: the last one
+// that was fully available or, if there is none, that of from. The app keeps any scaling since, or
+// one instance that lacks a place would make the rollback kill all that were added.
+func (a *app) rollbackTarget(from spec.Time) *version {
+	proven := a.lastAvailable(from)
+	if proven == nil {
+		return a.at(from)
+	}
+	for _, v := range slices.Backward(a.versions) {
+		if v.at <= from && v.def != nil && v.since == proven.since {
+			return v
+		}
+	}
+	return proven
+}
+
 // AvailableVersions returns the versions of an app that were fully available, newest first.
 func (c *Core) AvailableVersions(id string) []spec.Time {
 	a, _ := c.apps.Get(id)

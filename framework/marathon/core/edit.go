@@ -191,8 +191,7 @@ func (c *Core) killInstances(h *change) *spec.Error {
 	return nil
 }
 
-// cancel stops a deployment. Unless it is forced, each app goes back to its last version that was
-// fully available or, if there is none, to the one before the deployment.
+// cancel stops a deployment. Unless it is forced, each app goes back to its rollbackTarget.
 func (c *Core) cancel(h *change) (done bool, err *spec.Error) {
 	r := &h.ask.Request
 	n := slices.IndexFunc(c.deployments, func(d *deployment) bool { return d.ID == r.ID })
@@ -212,7 +211,7 @@ func (c *Core) cancel(h *change) (done bool, err *spec.Error) {
 	for _, id := range d.ids() {
 		h.draft.set(id, nil)
 		if a, ok := c.apps.Get(id); ok && d.From[id] != 0 {
-			if v := cmp.Or(a.lastAvailable(d.From[id]), a.at(d.From[id])); v != nil {
+			if v := a.rollbackTarget(d.From[id]); v != nil {
 				h.draft.back(id, v)
 			}
 		}
