@@ -10,10 +10,8 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// The fixture is a store as this package wrote it when versions and instances first recorded their
-// availability: "good" ran and was ready, and "bad" and then "worse" were deployed over it.
-func TestLoad_AvailabilityFixture(t *testing.T) {
-	text, err := os.ReadFile("../testdata/store-availability.json")
+func loadFixture(t *testing.T, name string) *world {
+	text, err := os.ReadFile("../testdata/" + name)
 	require.NoError(t, err)
 	var stored map[string]string
 	require.NoError(t, json.Unmarshal(text, &stored))
@@ -22,6 +20,13 @@ func TestLoad_AvailabilityFixture(t *testing.T) {
 		w.store[key] = []byte(value)
 	}
 	w.begin()
+	return w
+}
+
+// The fixture is a store as this package wrote it when versions and instances first recorded their
+// availability: "good" ran and was ready, and "bad" and then "worse" were deployed over it.
+func TestLoad_AvailabilityFixture(t *testing.T) {
+	w := loadFixture(t, "store-availability.json")
 	require.Len(t, w.c.Versions("/web"), 3)
 	require.Equal(t, w.c.Versions("/web")[2:], w.c.AvailableVersions("/web"))
 
@@ -30,4 +35,18 @@ func TestLoad_AvailabilityFixture(t *testing.T) {
 	app, _ := w.c.App("/web", false)
 	require.Equal(t, "good", app.Cmd)
 	require.Equal(t, 1, app.TasksAvailable, "without another readiness check")
+}
+
+// The fixture is a store as this package wrote it for namedNetworkApp, with one running instance,
+// when it first accepted the network mode "container".
+func TestLoad_NamedNetworkFixture(t *testing.T) {
+	const namedNetworkApp = `{"id":"web","cmd":"serve","networks":[{"mode":"container","name":"shop"}],
+		"container":{"type":"MESOS","portMappings":[{"containerPort":80,"name":"http"}]}}`
+	w := loadFixture(t, "store-named-network.json")
+	w.status(w.id("web1"), offer.Running)
+	app, _ := w.c.App("/web", false)
+	require.Equal(t, "container", app.Networks[0].Mode)
+	require.Equal(t, 80, app.Container.PortMappings[0].ContainerPort)
+	require.Equal(t, 1, app.TasksAvailable)
+	require.NotContains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(namedNetworkApp)}), "launch", "it is the same app")
 }
