@@ -179,8 +179,9 @@ func (c *catalog) assignIPs() {
 // too many names are followed.
 func (c *catalog) use(name string, outside bool, now time.Time) (follow, ok bool) {
 	if s := c.Services[name]; s != nil {
-		s.Used = true
-		return false, true
+		// Also while all names are sent: the next leader may already send only the followed ones.
+		follow, s.Used = !s.Used, true
+		return follow, true
 	}
 	if c.All {
 		return false, true

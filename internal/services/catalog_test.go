@@ -96,6 +96,17 @@ func TestCatalog_BoundsUnknownNames(t *testing.T) {
 	require.Equal(t, []string{"db"}, c.followed())
 }
 
+func TestCatalog_FollowsANameFirstUsedWhileTheClusterOutgrowsFullCopies(t *testing.T) {
+	c := newCatalog(testSubnet)
+	c.update(fullCopy("db", up("a", "10.0.0.1", 1)), testTime)
+	require.Empty(t, c.followed(), "so the new leader is asked for no name")
+	c.update(&message.Services{}, testTime) // it waits for slaves, and resets the copy later
+	follow, _ := c.use("db", false, testTime)
+	require.True(t, follow)
+	follow, _ = c.use("db", false, testTime)
+	require.False(t, follow)
+}
+
 var writeFixture = flag.Bool("write-fixture", false, "write the fixture of the stored copy, if it is missing")
 
 const fixture = "testdata/endpoints-v1.json"
