@@ -208,6 +208,9 @@ func (i *isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 				return nil // the container sees it as it is
 			}
 		}
+		if slices.ContainsFunc(plan.Mounts, func(m isolation.Mount) bool { return m.Target == at }) {
+			return nil // the task brings its own
+		}
 		plan.Mounts = append(plan.Mounts, isolation.Mount{Field: "network", Target: at, Source: file, ReadOnly: true})
 	}
 	return nil

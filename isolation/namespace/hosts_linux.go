@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -52,6 +53,20 @@ func (r *room) writeNameservers() error {
 		return nil
 	}
 	return r.writeFile("/etc/resolv.conf", []byte("nameserver "+strings.Join(own.Nameservers, "\nnameserver ")+"\n"))
+}
+
+// isNameFile reports whether target is one of the files that configure name resolution. A mount may
+// cover another one there: settings mounts them in an image, and so does a host that is itself a container.
+func (r *room) isNameFile(target string) bool {
+	for _, name := range []string{"/etc/resolv.conf", "/etc/hosts"} {
+		if r.plan.Rootfs == "" {
+			name, _ = filepath.EvalSymlinks(name) // empty if it is missing
+		}
+		if name == target {
+			return true
+		}
+	}
+	return false
 }
 
 // writeFile mounts a read-only file in the container.

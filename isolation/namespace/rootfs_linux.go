@@ -428,7 +428,7 @@ func (r *room) mount(m *isolation.Mount, source int, sandbox view) error {
 	switch {
 	case err != nil:
 		return err
-	case isMount(fd) && !slices.Contains(r.plan.Namespaces.Temporary, m.Target):
+	case isMount(fd) && !slices.Contains(r.plan.Namespaces.Temporary, m.Target) && !r.isNameFile(m.Target):
 		return fmt.Errorf("containerPath %.80q: something is mounted there (allowed: a path where nothing is)", m.Target)
 	case folder && !there:
 		return fmt.Errorf("containerPath %.80q: is a file, but the volume is a directory", m.Target)

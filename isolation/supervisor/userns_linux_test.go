@@ -101,6 +101,19 @@ func TestUserNamespaceOtherUser(t *testing.T) {
 	require.Equal(t, [2]uint32{1234, 998}, ownerOf(t, volume, "foreign"))
 }
 
+// Service discovery mounts its resolv.conf in the same way as these volumes.
+func TestRootfs_MountsReplaceHostNameFiles(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	b := rooted(t, makeRoot(t, "sh", "cat"))
+	s := b.rootedSpec("a", "cat /etc/resolv.conf /etc/hosts")
+	s.Volumes = []offer.Volume{
+		{ContainerPath: "/etc/resolv.conf", Secret: offer.Secret("nameserver 192.0.2.53\n")},
+		{ContainerPath: "/etc/hosts", Secret: offer.Secret("192.0.2.1 db\n")},
+	}
+	require.Equal(t, "nameserver 192.0.2.53\n192.0.2.1 db\n", b.run(s))
+}
+
 func TestRootfsWithDanglingLinks(t *testing.T) {
 	t.Parallel()
 	testenv.Root(t)
