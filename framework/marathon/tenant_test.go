@@ -66,6 +66,7 @@ func TestTenant_FinishedTaskIsChecked(t *testing.T) {
 		`"resourceLimits":{"mem":"unlimited"}`:     "unlimited mem",
 		`"container":{"docker":{"image":"nginx"}}`: "image",
 		`"networks":[{"mode":"container/bridge"}],"container":{"docker":{"image":"r.example/a/x"},"portMappings":[{"containerPort":80}]}`: "network",
+		`"container":{"type":"MESOS","volumes":[{"containerPath":"d","mode":"RW","persistent":{"size":101}}]}`:                            "101 disk",
 		`"fetch":[{"uri":"file:///srv/b/key"}]`:                                                          "host path",
 		`"container":{"type":"MESOS","volumes":[{"containerPath":"d","hostPath":"/srv/b","mode":"RO"}]}`: "host path",
 	} {

@@ -155,6 +155,11 @@ func (a *App) FinishedTasks() (tasks []offer.Task) {
 	for _, part := range parts {
 		t := part.Task(Safe(a.ID)+".instance", nil).Task
 		part.Complete(&t, "host", slices.Repeat([]int{1}, len(part.Served())), nil, "")
+		if part == a.VolumeOwner() { // the launcher adds these
+			for _, v := range a.Persistent() {
+				t.Resources = t.Resources.Add(resource.Resources{resource.NewScalar(resource.Disk, v.Size)})
+			}
+		}
 		tasks = append(tasks, t)
 	}
 	return tasks
