@@ -301,8 +301,10 @@ func (p *Planner) offerAhead(d *demand, own *plan, slots []slot) bool {
 			s.turnEnds = p.now + OfferMaturity
 		}
 	}
-	d.yielded = d.yielded || len(list) > 0 && own != nil
 	made := len(list) > 0
+	if made && own != nil { // this plan gives way if the offers are accepted, and no other
+		d.yielded, own.exposed = true, own.kind == planTimed
+	}
 	p.cluster.OfferPlain(list)
 	p.refresh()
 	return made

@@ -329,8 +329,7 @@ func (p *Planner) isExposed(pl *plan) bool {
 
 // secure rescinds the mature plain offers that a timed plan counts on. Only then is its start a promise.
 func (p *Planner) secure(pl *plan) {
-	if !p.isExposed(pl) {
-		pl.exposed = false
+	if pl.exposed = pl.exposed && p.isExposed(pl); !pl.exposed {
 		return
 	}
 	var numbers []uint64
