@@ -8,6 +8,7 @@ import (
 	"time"
 
 	hraft "github.com/hashicorp/raft"
+
 	"github.com/meros-project/meros/election"
 )
 
@@ -32,6 +33,9 @@ type watchedStore struct {
 	// The library writes its term once before it starts goroutines of its own: starting is set before that, inside from then on.
 	starting, inside atomic.Bool
 	running          atomic.Bool // the library has started: only its goroutines read entries from now on
+
+	termMu sync.Mutex
+	term   uint64 // the highest that was stored in this run
 
 	mu     sync.Mutex
 	writes map[uint64]time.Time // in flight, by ticket
@@ -117,10 +121,10 @@ func (w *watchedStore) Set(k, v []byte) error {
 }
 
 func (w *watchedStore) SetUint64(k []byte, v uint64) error {
-	err := w.write(func() error { return w.logStore.SetUint64(k, v) })
 	if string(k) != keyTerm {
-		return err
+		return w.write(func() error { return w.logStore.SetUint64(k, v) })
 	}
+	err := w.raiseTerm(v)
 	if err != nil {
 		// The library answers an error here with a panic, which would take the host program down. Run has been told; the goroutine
 		// that cannot go on without its term ends.
@@ -132,6 +136,20 @@ func (w *watchedStore) SetUint64(k []byte, v uint64) error {
 	w.inside.Store(w.starting.Load())
 	w.voted(v)
 	return nil
+}
+
+// raiseTerm stores a term unless a higher one is stored. The library handles heartbeats on another
+// goroutine than elections, so a heartbeat of the old term can be written just after the new term.
+func (w *watchedStore) raiseTerm(term uint64) error {
+	w.termMu.Lock()
+	defer w.termMu.Unlock()
+	return w.write(func() error {
+		if term < w.term {
+			return nil
+		}
+		w.term = term
+		return w.logStore.SetUint64([]byte(keyTerm), term)
+	})
 }
 
 // watch calls slow with true when a write has taken longer than soft and with false when it is over, and dead once when one has taken
