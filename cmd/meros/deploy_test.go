@@ -185,7 +185,7 @@ func TestAMachineIsInstalledForANewClusterOrForOneThatRuns(t *testing.T) {
 	info, err := os.Stat(token)
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o600), info.Mode().Perm(), "a token is nobody else's")
-	require.Equal(t, "MEROS_LISTEN=10.0.0.4:5051\nMEROS_MASTERS=10.0.0.1:5050\n", installed(t, machine, "slave", "10.0.0.4", "10.0.0.1"))
+	require.Equal(t, "MEROS_LISTEN=10.0.0.4:5051\nMEROS_MASTERS=10.0.0.1:5050\nMEROS_DISCOVERY=auto\n", installed(t, machine, "slave", "10.0.0.4", "10.0.0.1"))
 	for _, wrong := range []string{"", "kit master 10.0.0.4", "kit init 10.0.0.4 x", "kit slave 10.0.0.4 --token x", "kit other 10.0.0.4 10.0.0.1", "kit master 10.0.0.4 10.0.0.1 x",
 		"kit master 10.0.0.4 10.0.0.1:5050", "kit slave 10.0.0.4 10.0.0.1,10.0.0.2:5050", "kit master 10.0.0.4 --masters"} {
 		cmd := exec.Command("sh", "-c", "DESTDIR="+machine+" ../../deploy/install "+wrong)

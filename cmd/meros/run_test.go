@@ -24,6 +24,7 @@ import (
 func TestRunCopiesOutputByteForByte(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 1)
+	c.awaitSlaves()
 	copied := filepath.Join(openFolder(t), "copy")
 	out, errs, code := meros(t, c.args("run", "--cpus", "0.1", "--mem", "32", "--", "sh", "-c",
 		"echo to stderr >&2; head -c 5000000 /dev/urandom | tee "+copied+"; echo at the end >&2")...)
@@ -178,6 +179,7 @@ func TestACommandThatIsNotWellIsKilled(t *testing.T) {
 func TestRunSaysWhatTheCheckOfItsCommandComesTo(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, 1)
+	c.awaitSlaves()
 	status := filepath.Join(openFolder(t), "status")
 	say := func(code string) { // what is looked at is never half written
 		require.NoError(t, os.WriteFile(status+".new", []byte(code), 0o644))
@@ -399,4 +401,9 @@ func TestRunTheCommandsOfTheSchedulingPage(t *testing.T) {
 		output.WriteString(shell(t, strings.Join(slices.Concat([]string{binary}, c.args(words[1]), words[2:]), " ")))
 	}
 	require.Regexp(t, `(?s)urgent\n.*rank 1 of 2 on slave-\d,slave-\d\n.*now\n`, output.String())
+}
+
+// awaitSlaves keeps `meros run` from reporting that it waits, for tests that check all it prints.
+func (c *cluster) awaitSlaves() {
+	testenv.Eventually(c.t, "the slaves have registered", func() bool { return len(c.slaveIDs()) == len(c.slaves) })
 }

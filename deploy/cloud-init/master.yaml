@@ -22,7 +22,7 @@ write_files:
       [Service]
       EnvironmentFile=/etc/meros/master.env
       LoadCredential=token:/etc/meros/master.token
-      ExecStart=/usr/local/bin/meros master --listen ${MEROS_LISTEN} --work-dir %S/meros-master --join-token file://${CREDENTIALS_DIRECTORY}/token
+      ExecStart=/usr/local/bin/meros master --listen ${MEROS_LISTEN} --work-dir %S/meros-master --audit-log %S/meros-master/audit.log --join-token file://${CREDENTIALS_DIRECTORY}/token
       DynamicUser=yes
       StateDirectory=meros-master
       StateDirectoryMode=0700

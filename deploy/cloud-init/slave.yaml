@@ -19,7 +19,7 @@ write_files:
 
       [Service]
       EnvironmentFile=/etc/meros/slave.env
-      ExecStart=/usr/local/bin/meros slave --listen ${MEROS_LISTEN} --work-dir %S/meros-slave --join-token file:///etc/meros/slave.token
+      ExecStart=/usr/local/bin/meros slave --listen ${MEROS_LISTEN} --work-dir %S/meros-slave --audit-log %S/meros-slave/audit.log --join-token file:///etc/meros/slave.token
       StateDirectory=meros-slave
       StateDirectoryMode=0711
       # Tasks and their supervisors outlive the slave, and do not count against its limits.
