@@ -70,7 +70,11 @@ func (c *Core) hasDemands(id offer.FrameworkID, role string) bool {
 }
 
 func (c *Core) demandNotes(id offer.FrameworkID, role string) []string {
-	return c.planner.Explain(id, role)
+	_, f, _ := c.frameworkOf(id) // the caller has found it
+	return c.planner.Explain(id, role, func(other offer.FrameworkID) bool {
+		_, o, ok := c.frameworkOf(other)
+		return ok && o.info.Principal == f.info.Principal
+	})
 }
 
 func (c *Core) sendDemandStatuses(f *framework, list []offer.DemandStatus) {

@@ -191,7 +191,7 @@ func (p *Planner) HasDemands(framework offer.FrameworkID, role string) bool {
 
 // Explain says in sentences why the first demands of a framework wait, in a role or in all, and
 // what is reserved for others. It changes nothing.
-func (p *Planner) Explain(framework offer.FrameworkID, role string) (notes []string) {
+func (p *Planner) Explain(framework offer.FrameworkID, role string, samePrincipal func(offer.FrameworkID) bool) (notes []string) {
 	const most = 10
 	var list []*demand
 	if o := p.owners[framework]; o != nil {
@@ -212,8 +212,12 @@ func (p *Planner) Explain(framework offer.FrameworkID, role string) (notes []str
 	}
 	others := slices.DeleteFunc(slices.Clone(p.plans), func(pl *plan) bool { return pl.kind > planHold || pl.growth || pl.who.Framework == framework })
 	for _, pl := range others[:min(len(others), planDepth)] {
-		notes = append(notes, fmt.Sprintf("%s kept for demand %s of %s, and only the resources that the demand does not need are offered there",
-			plural(len(pl.slots), "slave"), short(string(pl.id)), pl.who.Framework))
+		whose := fmt.Sprintf("demand %s of %s", short(string(pl.id)), pl.who.Framework)
+		if !samePrincipal(pl.who.Framework) { // a demand's ID often has a task's in it
+			whose = "a demand of another principal"
+		}
+		notes = append(notes, fmt.Sprintf("%s kept for %s, and only the resources that the demand does not need are offered there",
+			plural(len(pl.slots), "slave"), whose))
 	}
 	return notes
 }

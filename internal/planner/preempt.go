@@ -179,10 +179,11 @@ func (p *Planner) carryOut(h *search) {
 	}
 }
 
-// preemptedFor names the beneficiary to a victim, unless they are of different principals.
+// preemptedFor names the beneficiary to a victim, unless they are of different principals, or in
+// different roles of a named one, as Marathon's tenants are.
 func (p *Planner) preemptedFor(d *demand, victim *Task) string {
 	f := p.cluster.Framework(d.client.owner.framework)
-	if f.Principal != p.cluster.Framework(victim.Framework).Principal {
+	if f.Principal != p.cluster.Framework(victim.Framework).Principal || f.Principal != "" && d.client.Role != victim.Role {
 		return "preempted"
 	}
 	return fmt.Sprintf("preempted for demand %s of framework %s (%s)", short(string(d.id)), f.ID, short(f.Name))
