@@ -199,7 +199,19 @@ func (a *App) Complete(t *offer.Task, host string, ports []int, secrets map[stri
 	inside := a.inside(ports) // where the slave looks, too
 	t.Health, t.Check = slaveHealth(a.HealthChecks, inside), a.Check.task(inside)
 	if len(secrets) > 0 {
-		t.Volumes = a.volumes(string(t.ID), secrets)
+		a.fillSecretFiles(t, secrets)
+	}
+}
+
+// fillSecretFiles gives the task's secret files their content. Its other volumes stay: their names
+// follow from the ID of the first attempt, and t may be a later one.
+func (a *App) fillSecretFiles(t *offer.Task, secrets map[string][]byte) {
+	t.Volumes = slices.Clone(t.Volumes)
+	for _, file := range a.volumes(string(t.ID), secrets) {
+		n := slices.IndexFunc(t.Volumes, func(v offer.Volume) bool { return v.ContainerPath == file.ContainerPath })
+		if len(file.Secret) > 0 && n >= 0 {
+			t.Volumes[n] = file
+		}
 	}
 }
 
