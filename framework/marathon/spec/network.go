@@ -122,7 +122,10 @@ func (a *App) fixed(i int) int {
 
 const onBridge = "runs on each slave's bridge instead: others reach its declared ports by the app's name, and not its own address"
 
-func (o *object) networks(to *[]Network) (given bool) {
+const podOnBridge = "runs as container/bridge instead: a container that maps a port runs on each slave's bridge, and the others on the host's network"
+
+// networks reads the list of networks. warning says what becomes of the mode ownAddress.
+func (o *object) networks(to *[]Network, warning string) (given bool) {
 	var out []Network
 	if o.objects("networks", func(o *object) {
 		n := Network{Mode: ownAddress}
@@ -130,7 +133,7 @@ func (o *object) networks(to *[]Network) (given bool) {
 		switch n.Mode {
 		case Host, Bridged:
 		case ownAddress:
-			o.reader.warn(o.path, onBridge)
+			o.reader.warn(o.path, warning)
 		default:
 			o.add(o.path+"/mode", "is %s, must be host, container/bridge or container", clip(n.Mode))
 		}
@@ -167,7 +170,7 @@ func (o *object) ipAddress() (ports []Mapping, given bool) {
 // wiring reads where an app's ports stand: its networks, its container, and its portDefinitions.
 func (o *object) wiring(a *App) {
 	was := a.bridged()
-	chosen := o.networks(&a.Networks)
+	chosen := o.networks(&a.Networks, onBridge)
 	declared, addressed := o.ipAddress()
 	if addressed && chosen && a.Networks[0].Mode != ownAddress {
 		o.add(o.path+"/ipAddress", "is set, must be absent with other networks")

@@ -35,3 +35,12 @@ func TestApp_NamedNetworkRunsOnTheBridge(t *testing.T) {
 	_, err := new(Reader).App(NewApp(""), "/", []byte(`{"id":"/web","cmd":"serve","ipAddress":{},"healthChecks":[{"protocol":"HTTP","port":80}]}`))
 	require.ErrorContains(t, err, "MESOS_HTTP")
 }
+
+func TestPod_NamedNetworkWarnsOfTheHostNetwork(t *testing.T) {
+	var r Reader
+	p, err := r.Pod("", []byte(`{"id":"p","networks":[{"mode":"container","name":"dcos"}],"containers":[{"name":"a","image":{"id":"x"}}]}`))
+	require.Nil(t, err, "%v", err)
+	require.Equal(t, offer.NetworkHost, p.FinishedTasks()[0].Network)
+	require.Len(t, r.Warnings, 1)
+	require.Contains(t, r.Warnings[0], "the host's network")
+}

@@ -182,7 +182,7 @@ func (o *object) pod(p *Pod) {
 	o.labels("labels", &p.Labels)
 	o.text("user", &p.User)
 	o.text("role", &p.Role)
-	if o.networks(&p.Networks) && p.Networks[0].Mode == ownAddress {
+	if o.networks(&p.Networks, podOnBridge) && p.Networks[0].Mode == ownAddress {
 		p.Networks[0].Mode = Bridged
 	}
 	o.environment("environment", &p.Environment)
