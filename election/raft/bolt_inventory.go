@@ -112,9 +112,15 @@ func takeInventory(db *boltfile.DB) (*inventory, error) {
 		if err != nil {
 			return err
 		}
+		if db.Sealed() {
+			// Format version 2 wrote last and vouches for the file. Its shrinking restarts the
+			// transaction IDs, so a seal that it carried along may look current.
+			delete(v.values, sealKey)
+			v.sealed = true
+			return nil
+		}
 		return v.checkSeal(path, tx.ID())
 	})
-	v.sealed = v.sealed || db.Sealed()
 	return v, err
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/boltfile"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -216,4 +217,24 @@ func TestALogGoesOnWhileThereAreTooManyOpenFiles(t *testing.T) {
 	require.NoError(t, store.Close())
 	_, err = store.FirstIndex()
 	require.Error(t, err, "a closed store reports an error")
+}
+
+// After a downgrade, the earlier release can stop at the very transaction ID of a seal that it kept.
+func TestOpenBolt_IgnoresASealThatAnEarlierReleaseKept(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), logFile)
+	db, err := boltfile.Open(path, logsBucket, stableBucket)
+	require.NoError(t, err)
+	require.NoError(t, db.Update(func(tx *boltfile.Tx) error {
+		require.NoError(t, tx.Put(stableBucket, []byte(sealKey), newInventory().seal(tx.ID())))
+		return tx.Put(stableBucket, []byte(keyTerm), uint64Bytes(3))
+	}))
+	require.NoError(t, db.Close())
+
+	store, err := openBolt(path)
+	require.NoError(t, err)
+	term, err := store.GetUint64([]byte(keyTerm))
+	require.NoError(t, err)
+	require.Equal(t, uint64(3), term)
+	require.NoError(t, store.Close())
 }
