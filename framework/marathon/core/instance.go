@@ -448,9 +448,25 @@ func (c *Core) unreached(i *instance) {
 	})
 }
 
+// asKilled turns the last status of a task that exited with 0 on its stop signal into a kill, and
+// reports whether it did. Such a task has neither done its work nor failed by itself.
+func asKilled(before offer.State, healthy *bool, st offer.Status) (offer.Status, bool) {
+	if before != offer.Killing || st.State != offer.Finished {
+		return st, false
+	}
+	st.State = offer.Killed
+	if healthy != nil && !*healthy {
+		st.Reason = offer.ReasonTaskHealthCheckStatusUpdated
+	}
+	return st, true
+}
+
 // ended takes the end of an instance. It returns what is to be written down of a failure.
 func (c *Core) ended(i *instance, st *offer.Status, why string) *Change {
 	a := i.app
+	if end, stopped := asKilled(i.state, i.told, *st); stopped {
+		st = &end
+	}
 	i.state = st.State
 	c.status(i, st)
 	c.changed(i, condition(st.State))

@@ -128,6 +128,7 @@ func (c *Core) partTask(p *part) launcher.Task {
 // toldPart takes what the launcher says of a container.
 func (c *Core) toldPart(p *part, o *launcher.Outcome) (changes []Change) {
 	i := p.of
+	end, stopped := asKilled(p.state, p.told, o.Status)
 	switch o.Kind {
 	case launcher.Launching:
 		p.at, p.ports = o.Placed, p.def.Ports(o.Placed.Ports)
@@ -162,9 +163,9 @@ func (c *Core) toldPart(p *part, o *launcher.Outcome) (changes []Change) {
 		return nil
 	}
 	if p.ended == nil {
-		st := o.Status
-		p.ended = &st
-		if st.State != offer.Finished && i.separate && !i.doomed {
+		p.ended, p.state = &end, end.State
+		// The slave ends the rest of a launch group, but not after exit status 0.
+		if end.State != offer.Finished && (i.separate || stopped) && !i.doomed {
 			for _, other := range i.parts {
 				c.killPart(other)
 			}

@@ -167,9 +167,9 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 		x, err := time.ParseDuration(arg)
 		require.NoError(t, err)
 		w.pass(x)
-	case "run", "end", "finish", "lose", "kill-done":
+	case "run", "end", "finish", "lose", "killing", "kill-done":
 		for _, name := range strings.Fields(d.Input) {
-			state := map[string]offer.State{"run": offer.Running, "end": offer.Failed, "finish": offer.Finished, "lose": offer.Unreachable, "kill-done": offer.Killed}[d.Cmd]
+			state := map[string]offer.State{"run": offer.Running, "end": offer.Failed, "finish": offer.Finished, "lose": offer.Unreachable, "killing": offer.Killing, "kill-done": offer.Killed}[d.Cmd]
 			w.status(w.id(name), state)
 		}
 	case "well", "ill":
