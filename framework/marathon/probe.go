@@ -47,10 +47,23 @@ func (p *prober) probe(q Probe, done func(Probed)) {
 	}
 }
 
+// reachableHost returns the probe's host name, or its IP if this machine cannot resolve the name.
+func reachableHost(ctx context.Context, q Probe) string {
+	if q.IP == "" || q.IP == q.Host {
+		return q.Host
+	}
+	ctx, cancel := context.WithTimeout(ctx, q.Timeout/2) // leaves time for the check
+	defer cancel()
+	if _, err := net.DefaultResolver.LookupHost(ctx, q.Host); err != nil {
+		return q.IP
+	}
+	return q.Host
+}
+
 func (p *prober) look(ctx context.Context, q Probe) Probed {
 	ctx, cancel := context.WithTimeout(ctx, q.Timeout)
 	defer cancel()
-	address := net.JoinHostPort(q.Host, strconv.Itoa(q.Port))
+	address := net.JoinHostPort(reachableHost(ctx, q), strconv.Itoa(q.Port))
 	if q.Protocol == spec.TCP {
 		var d net.Dialer
 		c, err := d.DialContext(ctx, "tcp", address)

@@ -105,6 +105,7 @@ type (
 		Instance string
 		Check    int // index of the health check, or Readiness
 		Host     string
+		IP       string // the slave's advertised IP, if it has one, for a Host that does not resolve
 		Port     int
 		Protocol string // spec.HTTP, spec.HTTPS or spec.TCP
 		Path     string

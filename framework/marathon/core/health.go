@@ -72,8 +72,16 @@ func (c *Core) beginHealth(i *instance) {
 func (c *Core) probe(i *instance, h *health) {
 	h.next = nil
 	k := &i.def().HealthChecks[h.index]
-	c.effect(Probe{Instance: i.id, Check: h.index, Host: i.at.Hostname, Port: spec.PortOf(k.PortIndex, k.Port, i.ports), Protocol: k.Protocol, Path: k.Path,
+	c.effect(Probe{Instance: i.id, Check: h.index, Host: i.at.Hostname, IP: i.ip(), Port: spec.PortOf(k.PortIndex, k.Port, i.ports), Protocol: k.Protocol, Path: k.Path,
 		Timeout: spec.Seconds(k.TimeoutSeconds)})
+}
+
+// ip returns the IP that the instance's slave advertises, or "".
+func (i *instance) ip() string {
+	if all := i.addresses(); len(all) > 0 {
+		return all[0].IPAddress
+	}
+	return ""
 }
 
 func (c *Core) probed(ev *Probed) {
@@ -195,7 +203,7 @@ func (c *Core) askReady(i *instance) {
 	r := &i.def().ReadinessChecks[0]
 	// Should the answer get lost, this asks again.
 	i.asking = c.at(c.now.Add(spec.Seconds(r.TimeoutSeconds+r.IntervalSeconds)), func() { i.asking = nil; c.askReady(i) })
-	c.effect(Probe{Instance: i.id, Check: Readiness, Host: i.at.Hostname, Port: spec.PortOf(new(i.def().PortNamed(r.PortName)), nil, i.ports),
+	c.effect(Probe{Instance: i.id, Check: Readiness, Host: i.at.Hostname, IP: i.ip(), Port: spec.PortOf(new(i.def().PortNamed(r.PortName)), nil, i.ports),
 		Protocol: r.Protocol, Path: r.Path, Timeout: spec.Seconds(r.TimeoutSeconds)})
 }
 

@@ -98,7 +98,7 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 		case a.waiting > 0:
 			return fmt.Sprintf("; %d waiting for resources (meros queue says why)", a.waiting)
 		}
-		return ""
+		return a.failingCheck()
 	}
 	switch short := !k.shortSince.IsZero(); {
 	case short && (failedSince(k.shortSince) || k.looping(c.now) || c.now.Sub(k.shortSince) >= startAllowance):
@@ -114,4 +114,17 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 			Message: fmt.Sprintf("is stuck with %d of %d new instances available%s", n, a.target(), cause(k.progressAt))})
 	}
 	return out
+}
+
+// failingCheck describes a health check that has never passed for one of the app's instances. In the
+// grace period, which is 5 minutes by default, nothing else says why the instance is not available.
+func (a *app) failingCheck() string {
+	for _, i := range a.instances.Values() {
+		for _, h := range i.health {
+			if !i.doomed && h.first.IsZero() && h.cause != "" {
+				return fmt.Sprintf("; last error: its %s health check failed: %s", i.def().HealthChecks[h.index].Protocol, h.cause)
+			}
+		}
+	}
+	return ""
 }
