@@ -260,6 +260,9 @@ func (j *runJob) outcome() error {
 	defer j.mu.Unlock()
 	st := j.cause
 	if st == nil {
+		if j.late { // every copy has exited with 0 on the stop signal
+			return fmt.Errorf("killed after --max-time %v", j.maxTime)
+		}
 		return nil
 	}
 	who := ""
