@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -80,7 +81,10 @@ func newDisruption(t *testing.T, seed uint64, p plant) *disruption {
 			return forever(r, task)
 		},
 		Checks: func(_ *rand.Rand, task *offer.Task, check *offer.Check, runs time.Duration) offer.CheckResult {
-			return offer.CheckResult{Kind: check.Kind, Known: true, Succeeded: d.canServe(task, runs)}
+			if d.canServe(task, runs) {
+				return offer.CheckResult{Kind: check.Kind, Known: true, Succeeded: true}
+			}
+			return offer.CheckResult{Kind: check.Kind, Known: true, ExitCode: 1}
 		}})
 	instances, capacity := 1+d.rnd.IntN(5), []float64{0.5, 0.75, 1}[d.rnd.IntN(3)]
 	d.minimum = int(math.Ceil(float64(instances) * capacity))
@@ -105,7 +109,7 @@ func newDisruption(t *testing.T, seed uint64, p plant) *disruption {
 
 // canServe is the truth about a process that has run for so long.
 func (d *disruption) canServe(task *offer.Task, runs time.Duration) bool {
-	return strings.HasPrefix(task.Command.Value, "serve") && runs >= d.warmup
+	return (strings.HasPrefix(task.Command.Value, "serve") || strings.HasSuffix(task.Command.Value, "sleep 900")) && runs >= d.warmup
 }
 
 func (d *disruption) nextProcess() observed {
@@ -225,5 +229,54 @@ func TestAvailability_DrainStartsReplacementsFirst(t *testing.T) {
 		d.c.Run(20 * time.Second)
 		require.Equal(t, p == noPlant, !d.f.Processes()[n].Ended.IsZero())
 		require.Empty(t, d.shortage(from))
+	}
+}
+
+// deployFile replaces the seeded app by the first definition in a file, and returns the others.
+func deployFile(t *testing.T, name string, warmup time.Duration, instances, minimum int) (*disruption, []map[string]any) {
+	text, err := os.ReadFile("testdata/" + name)
+	require.NoError(t, err)
+	if text[0] != '[' {
+		text = fmt.Appendf(nil, "[%s]", text)
+	}
+	var apps []map[string]any
+	require.NoError(t, json.Unmarshal(text, &apps))
+	d := newDisruption(t, 4, noPlant)
+	d.put(map[string]any{"id": "/web", "instances": 0})
+	d.c.Until(time.Minute, func() bool { return d.serves("/web", 0) })
+	d.app, d.warmup, d.minimum = apps[0], warmup, minimum
+	d.app["id"] = "/" + d.app["id"].(string)
+	d.put(d.app)
+	d.c.Until(time.Minute, func() bool { return d.serves(d.app["id"].(string), instances) })
+	return d, apps[1:]
+}
+
+func TestAvailability_RollbackSkipsABrokenVersion(t *testing.T) {
+	t.Parallel()
+	d, broken := deployFile(t, "rollback-twice-a.json", 0, 2, 2)
+	from := d.c.Now()
+	for _, app := range broken {
+		app["id"] = "/twice-a"
+		d.put(app)
+		d.c.Run(2 * time.Second)
+	}
+	d.c.Until(time.Minute, func() bool { return d.serves("/twice-a", 2) })
+	app, _ := d.m.App("/twice-a")
+	require.Equal(t, d.app["cmd"], app.Cmd)
+	require.Empty(t, d.shortage(from))
+}
+
+func TestAvailability_DrainKeepsTheMinimum(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		file               string
+		warmup             time.Duration
+		instances, minimum int
+	}{{"drain-floor-a.json", 4 * time.Second, 4, 3}, {"drain-single-a.json", 0, 1, 1}} {
+		d, _ := deployFile(t, c.file, c.warmup, c.instances, c.minimum)
+		from, n := d.c.Now(), len(d.f.Processes())-1
+		d.c.DrainSlave(d.f.Processes()[n].Slave, time.Hour)
+		d.c.Until(time.Minute, func() bool { return !d.f.Processes()[n].Ended.IsZero() && d.serves(d.app["id"].(string), c.instances) })
+		require.Empty(t, d.shortage(from), c.file)
 	}
 }
