@@ -371,6 +371,10 @@ func taskCases() map[string]func(*lab) {
 			l.h.ordered(l.s, &message.Envelope{Reign: l.s.reign, Message: &message.Kill{Framework: l.f.fid, Task: l.task.id()}})
 			l.wait(time.Minute)
 		},
+		"T7 a kill within a budget that is never passed on": func(l *lab) {
+			l.r.watch.asked(l.stream(), &message.KillTask{Task: l.task.id(), Policy: &offer.KillPolicy{WithinBudget: true}})
+			l.wait(offer.DefaultDrainDeadline * 3 / 2)
+		},
 		"T7 a kill of a new reign without effect": func(l *lab) {
 			l.h.ordered(l.s, &message.Envelope{Reign: l.s.reign + 1, Message: &message.Kill{Framework: l.f.fid, Task: l.task.id()}})
 			l.wait(time.Minute)
