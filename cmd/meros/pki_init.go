@@ -92,7 +92,7 @@ Join up to %d more masters, each with its own address for HOST:
   meros master --work-dir /var/lib/meros-master --listen HOST:5050 --join-token %s
 
 Join up to %d slaves:
-  meros slave --work-dir /var/lib/meros-slave --listen HOST:5051 --join-token %s
+  meros slave --work-dir /var/lib/meros-slave --listen HOST:5051 --discovery auto --join-token %s
 
 When the masters have joined, set up one operator:
   meros login %s

@@ -106,6 +106,7 @@ func initCluster(t *testing.T, flags ...string) (c *secureCluster, first string)
 	out := c.admin.must(append([]string{"init", "--work-dir", c.workDir(first), "--listen", first}, flags...)...)
 	c.printed = regexp.MustCompile(`(?m)^  meros .*`).FindAllString(out, -1)
 	require.Len(t, c.printed, 4, out)
+	require.Contains(t, c.printed[2], "--discovery auto")
 	c.nodes[first] = startNode(t, c.dir, "first", splitWords(t, c.printed[0])[1:]...)
 	return c, first
 }
@@ -116,7 +117,8 @@ func (c *secureCluster) workDir(address string) string {
 
 func (c *secureCluster) join(role string) (address string) {
 	address = reservePorts(c.t, 1)[0]
-	line := strings.NewReplacer("/var/lib/meros-"+role, c.workDir(address), "HOST:5050", address, "HOST:5051", address+" --resources cpus:4").
+	line := strings.NewReplacer("/var/lib/meros-"+role, c.workDir(address), "HOST:5050", address, "HOST:5051", address+" --resources cpus:4",
+		"--discovery auto", "--discovery off"). // the slaves share this machine, whose network must not change
 		Replace(c.printed[map[string]int{"master": 1, "slave": 2}[role]])
 	c.nodes[address] = startNode(c.t, c.dir, role+"-"+filepath.Base(c.workDir(address)), splitWords(c.t, line)[1:]...)
 	return address
