@@ -16,6 +16,7 @@ import (
 
 	embedded "github.com/meros-project/meros"
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/services"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -148,7 +149,8 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return &usageError{err}
 	}
-	services, err := f.startServices(cmd, n, cfg.Logger)
+	discovery := cfg.Slave.Discovery.Enabled && services.Supported() == nil
+	services, err := f.startServices(cmd, n, discovery, cfg.Logger)
 	defer services.close()
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/chronos"
 	"github.com/meros-project/meros/framework/marathon"
+	"github.com/meros-project/meros/framework/marathon/core"
 	registered "github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/internal/httpguard"
 )
@@ -29,7 +30,7 @@ type devServices []devService
 
 // startServices registers Marathon and Chronos with the node and serves each on its usual port.
 // The caller closes the result, also after an error.
-func (f *devFlags) startServices(cmd *cobra.Command, n *embedded.Node, log *slog.Logger) (devServices, error) {
+func (f *devFlags) startServices(cmd *cobra.Command, n *embedded.Node, discovery bool, log *slog.Logger) (devServices, error) {
 	roles := []string{"*", "marathon"}
 	if f.demo {
 		roles = []string{demoServiceRole}
@@ -39,7 +40,7 @@ func (f *devFlags) startServices(cmd *cobra.Command, n *embedded.Node, log *slog
 		name, address string
 		run           registered.Func
 	}{
-		{"marathon", f.marathon, marathon.Service(marathon.Config{Framework: framework.Config{Roles: roles}})},
+		{"marathon", f.marathon, marathon.Service(marathon.Config{Framework: framework.Config{Roles: roles}, Core: core.Config{CheckServices: discovery}})},
 		{"chronos", f.chronos, chronos.Service(chronos.Config{})},
 	} {
 		if strings.EqualFold(s.address, "none") {
