@@ -140,11 +140,23 @@ func (n *Node) serveServices(ctx context.Context, ln net.Listener) error {
 		defer cancel()
 		sorted <- mux.Run(ctx)
 	}()
-	handler := httpguard.Wrap(httpguard.Config{Hosts: []string{n.Addr()}}, n.workerServices())
+	handler := httpguard.Wrap(httpguard.Config{Hosts: []string{n.Addr()}}, onlyServices(n.workerServices()))
 	err := transport.ServeHTTP(ctx, requests, handler, nil, transport.NewLimit(maxAnonymous, maxAnonymous/4), n.cfg.Logger)
 	cancel()
 	if err = cmp.Or(<-sorted, err); err != nil {
 		return fmt.Errorf("meros: serve on %s: %w", ln.Addr(), err)
 	}
 	return nil
+}
+
+// onlyServices answers requests for a master's API with 503, so that a client that was given the
+// addresses of all nodes tries the next one.
+func onlyServices(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.URL.Path, servicePrefix) {
+			unavailable(w, "this node runs no master, and serves only "+servicePrefix+"NAME/ on this port: use a master's address")
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }

@@ -237,6 +237,10 @@ func TestHandlerUnderPrefix(t *testing.T) {
 			}
 		}
 	}
+	code, answer := request(t, http.MethodGet, "http://"+c.Node(3).Addr()+"/members", "")
+	require.Equal(t, http.StatusServiceUnavailable, code, "a client must go on to a master's address")
+	require.Contains(t, answer, "this node runs no master")
+
 	follower := c.Masters()[(c.Leader()+1)%3]
 	status, _ := request(t, http.MethodGet, "http://"+follower+"/slaves", "")
 	require.Equal(t, http.StatusTemporaryRedirect, status, "the master's own port redirects, as Mesos' does")
