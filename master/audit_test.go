@@ -56,6 +56,11 @@ func TestAudit_RefusedTakeoverAndTeardown(t *testing.T) {
 			assert.NotContains(t, refusal.Message, "alice")
 			denied(access.Subscribe)
 		}
+		code, text := s.ask("bob", "POST /api/v1/scheduler", fmt.Sprintf(`{"type": "SUBSCRIBE", "framework_id": {"value": %[1]q}, "subscribe":
+			{"framework_info": {"id": {"value": %[1]q}, "user": "bob", "name": "mine", "role": "team-bob"}}}`, id))
+		assert.Equal(t, 200, code, "a client would retry an HTTP error for ever")
+		assert.Contains(t, text, "has another principal")
+		denied(access.Subscribe)
 		s.ask("bob", "POST /api/v1/scheduler", fmt.Sprintf(`{"type": "TEARDOWN", "framework_id": {"value": %q}}`, id))
 		denied(access.Teardown)
 	})

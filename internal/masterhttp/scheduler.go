@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -242,7 +243,8 @@ func (h *handler) subscribe(w http.ResponseWriter, r *http.Request, sub *message
 	out := &output{sink: newSink(w), media: media, stream: s, address: func(id offer.SlaveID) string { return slaves.of(ctx, id) },
 		master: func() *mesosv1.MasterInfo { return mesosv1.Master(h.s.Address(), h.s.Address(), h.s.Version) }}
 	_ = out.control.SetWriteDeadline(time.Time{})
-	if link.Send(message.Envelope{Message: sub}) != nil {
+	// A master that closes the link may have said why, which the loop passes on.
+	if err := link.Send(message.Envelope{Message: sub}); err != nil && !errors.Is(err, net.ErrClosed) {
 		busy(w)
 		return
 	}
