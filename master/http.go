@@ -214,6 +214,9 @@ func visible(ctx context.Context, v *mastercore.View) *mastercore.View {
 		return v
 	}
 	v = v.Redacted(func(r resource.Resources) resource.Resources { return access.VisibleResources(ctx, r) })
+	v = v.Sharing(func(f *offer.Framework, id offer.TaskID) bool {
+		return access.SharesTasks(f.Name) && access.Can(ctx, access.ViewFramework, access.OfTask(*f, id))
+	})
 	return v.Filtered(func(f offer.Framework) bool { return access.Can(ctx, access.ViewFramework, access.OfFramework(f)) })
 }
 

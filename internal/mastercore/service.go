@@ -319,7 +319,7 @@ type Service struct {
 // Complete is false while the leader waits for slaves, whose endpoints are missing until then.
 func (v *View) Services(name string) (out []Service, complete bool) {
 	for l := range listings(v.services, name) {
-		if v.hidden[l.framework] {
+		if v.hidden[l.framework] && (v.shared == nil || !v.shared(&v.frameworks.get(l.framework).info, l.endpoint.Task)) {
 			continue
 		}
 		if len(out) == 0 || out[len(out)-1].Name != l.name {

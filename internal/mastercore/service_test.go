@@ -127,6 +127,11 @@ func TestServices_FollowAvailability(t *testing.T) {
 		Ports: []offer.EndpointPort{{Number: 31049, VirtualPort: 31049, ServicePort: 10000}}}}}}, found)
 	found, _ = before.Filtered(func(offer.Framework) bool { return false }).Services("")
 	require.Empty(t, found)
+	for task, want := range map[offer.TaskID]int{"t1": 1, "other": 0} {
+		shared := before.Sharing(func(_ *offer.Framework, id offer.TaskID) bool { return id == task })
+		found, _ = shared.Filtered(func(offer.Framework) bool { return false }).Services("")
+		require.Len(t, found, want, task)
+	}
 }
 
 func TestServices_ReadinessGate(t *testing.T) {

@@ -38,6 +38,7 @@ type View struct {
 	madeOffers             uint64
 	hidden                 map[uint32]bool                             // frameworks, by number; see Filtered. Looked up
 	redact                 func(resource.Resources) resource.Resources // nil shows all; see Redacted
+	shared                 func(*offer.Framework, offer.TaskID) bool   // nil for none; see Sharing
 	quotaHeld, brake       bool
 }
 

@@ -23,6 +23,13 @@ func (v *View) Filtered(visible func(offer.Framework) bool) *View {
 	return &out
 }
 
+// Sharing returns a view whose services include those tasks of hidden frameworks that shared accepts.
+func (v *View) Sharing(shared func(*offer.Framework, offer.TaskID) bool) *View {
+	out := *v
+	out.shared = shared
+	return &out
+}
+
 // Redacted returns a view in which the resources of slaves have passed through redact.
 func (v *View) Redacted(redact func(resource.Resources) resource.Resources) *View {
 	out := *v
