@@ -272,7 +272,11 @@ func (m *Master) permitAccept(ctx context.Context, c *conn, asked *message.Accep
 		logConversion(ctx, f, op)
 		for j := range op.Tasks {
 			t := &op.Tasks[j]
-			if err := terms.Admit(ctx, access.Object{Framework: f.ID, Task: t.ID}, t, op.Executor); errors.Is(err, access.ErrUnavailable) {
+			o := access.Object{User: f.User, Framework: f.ID, Task: t.ID}
+			if t.Command != nil {
+				o.User = cmp.Or(t.Command.User, f.User)
+			}
+			if err := terms.Admit(ctx, o, t, op.Executor); errors.Is(err, access.ErrUnavailable) {
 				return nil, errRetry
 			} else if err != nil {
 				refused[[2]int{i, j}] = err
