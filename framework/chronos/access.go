@@ -45,7 +45,7 @@ func (c *Chronos) allowRoute(r *http.Request) error {
 	return c.allow(r, access.WriteJob, access.Object{Name: name})
 }
 
-// allowJob puts a tenant's job into its role, and checks the task that it makes. A parent cannot be
+// allowJob gives a tenant's job its role and user, and checks the task that it makes. A parent cannot be
 // deleted while it has children, so depending on a job counts as changing it.
 func (c *Chronos) allowJob(r *http.Request, j *Job) error {
 	for _, name := range append([]string{j.Name}, j.Parents...) {
@@ -59,7 +59,7 @@ func (c *Chronos) allowJob(r *http.Request, j *Job) error {
 		return accessError(err)
 	}
 	home, roles := terms.Role(access.WriteJob, j.Name), append(slices.Clip(c.cfg.Framework.Roles), resource.AnyRole)
-	j.Role = cmp.Or(j.Role, home)
+	j.Role, j.RunAsUser = cmp.Or(j.Role, home), cmp.Or(j.RunAsUser, terms.User(access.WriteJob, j.Name))
 	c.resume(j)
 	def, bad := c.check(*j, c.clock())
 	if bad != nil {

@@ -20,7 +20,7 @@ func TestTenant_FinishedTaskRoleAndCaps(t *testing.T) {
 	x := startIdleSite(t, chronos.Config{})
 	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["admin"], "grant": "admin"},
 		{"principals": ["a"], "grant": "tenant", "roles": ["a"], "users": [":default", "a"], "jobs": ["a-*"]},
-		{"principals": ["b"], "grant": "tenant", "roles": ["b"], "jobs": ["b-*"]}],
+		{"principals": ["b"], "grant": "tenant", "roles": ["b"], "users": ["b"], "jobs": ["b-*"]}],
 		"admission": [{"principals": ["a"], "host_paths": ["/srv/a"], "images": ["r.example/a", ":none"], "networks": ["host"], "limits": {"gpus": 1}}],
 		"caps": [{"principals": ["a"], "jobs": 2}, {"principals": ["b"], "store_mib": 1}]}`))
 	require.NoError(t, err)
@@ -66,6 +66,8 @@ func TestTenant_FinishedTaskRoleAndCaps(t *testing.T) {
 		expect(204, "", fmt.Sprint("b-", n), large)
 	}
 	expect(429, "MiB", "b-more", large)
+	job, _ = x.c.Job("b-0")
+	require.Equal(t, "b", job.RunAsUser, "a tenant who may not use the default user gets its own")
 }
 
 func TestRole_QuotaBoundsRuns(t *testing.T) {

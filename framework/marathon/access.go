@@ -119,6 +119,7 @@ func tenantOf(terms access.Terms) *core.Tenant {
 	return &core.Tenant{
 		Roles: roles,
 		Role:  func(id string) string { return terms.Role(access.WriteApp, id) },
+		User:  func(id string) string { return terms.User(access.WriteApp, id) },
 		Owns:  func(id string) bool { return terms.Allows(access.WriteApp, access.Object{Name: id}) },
 		Share: func(of core.Limit, limit int) (own, all int) {
 			s := terms.Share(limit, caps[of])

@@ -84,6 +84,23 @@ func (t Terms) Role(a Action, name string) string {
 	return roles[0]
 }
 
+// User returns the operating system user of the caller's app or job unless it names one; the action
+// is WriteApp or WriteJob. That is the first user that the rule which allows the action names. User is
+// empty if the caller may use the slave's default user, or no policy is enforced.
+func (t Terms) User(a Action, name string) string {
+	if !t.enforced() || t.Allows(RunAs, Object{}) {
+		return ""
+	}
+	if d := t.table.Decide(t.principal, a, Object{Name: name}); d.Rule > 0 {
+		for _, user := range t.table.policy.Rules[d.Rule-1].Users {
+			if !strings.HasPrefix(user, ":") && !strings.Contains(user, "*") {
+				return user
+			}
+		}
+	}
+	return ""
+}
+
 // Roles returns the entries of the lists of roles in which the caller may subscribe, in the
 // policy's order.
 func (t Terms) Roles() (roles []string) {

@@ -353,7 +353,7 @@ func (c *Core) settle(f *draft, tenant *Tenant) *spec.Error {
 				return spec.Invalid("/role", "is %q, must be %q: its group has enforceRole", def.Role, role)
 			}
 		}
-		def = *c.cfg.withVolumeRole(tenant.withRole(&def, from.def))
+		def = *c.cfg.withVolumeRole(tenant.withUser(tenant.withRole(&def, from.def), from.def))
 		if def.Role != "" && back == 0 && !c.offers(def.Role, id, tenant) {
 			return spec.Invalid("/role", "is %q, must be the app's top-level group, a role that the policy lists for you, or one of %q", def.Role, c.cfg.Roles)
 		}

@@ -10,6 +10,8 @@ import (
 type Tenant struct {
 	// Role returns the role of an app that names none; empty for the default.
 	Role func(id string) string
+	// User returns the user of an app that names none; empty for the default.
+	User func(id string) string
 	// Roles may be named by apps, besides the configured ones and their top-level group.
 	Roles []string
 	// Owns reports whether an app counts against the tenant's shares.
@@ -34,6 +36,18 @@ const (
 
 // storeMiB is the default size of a framework's store.
 const storeMiB = 256
+
+// withUser gives a tenant's app without a user the tenant's. An app from before keeps the default user
+// until its configuration changes, and always if that user owns files in its persistent volumes.
+func (t *Tenant) withUser(def, from *spec.App) *spec.App {
+	if t == nil || def.RunsAs() != "" || from != nil && (def.SameConfig(from) || from.Resident() && from.RunsAs() == "") {
+		return def
+	}
+	if user := t.User(def.ID); user != "" {
+		return def.WithUser(user)
+	}
+	return def
+}
 
 // withRole puts a tenant's app without a role into the tenant's. An app from before stays where it
 // is until it changes or grows, and always if it has persistent volumes.

@@ -172,3 +172,29 @@ func (a *App) WithRole(role string) *App {
 	}
 	return &out
 }
+
+// RunsAs returns the user that the app or pod names. A pod's containers may name others.
+func (a *App) RunsAs() string {
+	if a.Pod != nil {
+		return a.Pod.User
+	}
+	return a.User
+}
+
+// WithUser returns a copy of the app or pod that names a user.
+func (a *App) WithUser(user string) *App {
+	out := *a
+	if a.Pod == nil {
+		out.User = user
+		return &out
+	}
+	pod := *a.Pod
+	pod.User, pod.parts, out.Pod = user, nil, &pod
+	for i, part := range a.Pod.parts {
+		if pod.Containers[i].User == "" {
+			part = part.WithUser(user)
+		}
+		pod.parts = append(pod.parts, part)
+	}
+	return &out
+}
