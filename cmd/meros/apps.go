@@ -106,6 +106,9 @@ func listApps(ctx context.Context, api *restAPI, part string) ([]appRow, error) 
 		r := findRow(rows, cmp.Or(q.App.ID, q.Pod.ID))
 		if r.Waiting = q.Why; q.Delay.TimeLeftSeconds > 0 {
 			r.Waiting = []string{"backing off after a failure"}
+			if f := r.LastFailure; f != nil && f.Message != "" {
+				r.Waiting[0] += fmt.Sprintf(": %.200s", f.Message)
+			}
 		}
 	}
 	return rows, nil

@@ -86,7 +86,21 @@ func (f *tenantFlags) add(cmd *cobra.Command, c *client.Client, args []string) e
 			return err
 		}
 	}
+	if other := tenantWithUser(current.Policy, user, name); other != "" {
+		printNotice(cmd.ErrOrStderr(), "warning: tenant %s also runs as the user %s, so on a slave nothing keeps their files apart; "+
+			"give each its own user with meros acl set", other, user)
+	}
 	return printTenant(cmd, c, name, user, current.Warning)
+}
+
+// tenantWithUser returns a tenant other than except whose rule lists a user, or "".
+func tenantWithUser(p *access.Policy, user, except string) string {
+	for _, r := range p.Rules {
+		if name, ok := strings.CutPrefix(r.Name, "tenant "); ok && name != except && slices.Contains(r.Users, user) {
+			return name
+		}
+	}
+	return ""
 }
 
 // addTenantRules reports whether p lacked them.

@@ -23,6 +23,9 @@ func TestAddTenantRules(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, want, changed)
 	}
+	assert.Equal(t, "team-a", tenantWithUser(p, "team-a", "team-b"))
+	assert.Empty(t, tenantWithUser(p, "team-a", "team-a"))
+	assert.Empty(t, tenantWithUser(p, "team-b", "team-b"))
 	_, err := addTenantRules(p, "team-a", "root", nil)
 	assert.ErrorContains(t, err, `has another rule "tenant team-a"`)
 	for _, name := range []string{"team", "team-a-b"} {
