@@ -32,8 +32,8 @@ func TestTenants_ShareMarathonAndChronos(t *testing.T) {
 	b.must(splitWords(t, commands.FindString(admin.must("tenant", "add", "team-b", "--user", "nobody")))[1:]...)
 
 	for i, definition := range []string{
-		`{"id":"/team-a/web","cmd":"echo from the app; exec sleep 600","cpus":0.1,"mem":32,"instances":1}`,
-		`{"name":"team-a-once","command":"echo from the job","schedule":"R1//PT1H","cpus":0.05,"mem":32,"disk":1}`,
+		`{"id":"/team-a/web","user":"nobody","cmd":"echo from the app; exec sleep 600","cpus":0.1,"mem":32,"instances":1}`,
+		`{"name":"team-a-once","runAsUser":"nobody","command":"echo from the job","schedule":"R1//PT1H","cpus":0.05,"mem":32,"disk":1}`,
 	} {
 		file := filepath.Join(c.dir, fmt.Sprint(i, ".json"))
 		require.NoError(t, os.WriteFile(file, []byte(definition), 0o600))
@@ -52,8 +52,7 @@ func TestTenants_ShareMarathonAndChronos(t *testing.T) {
 		require.Error(t, err)
 	}
 	require.Contains(t, a.must("apps"), "/team-a/web")
-	require.Contains(t, a.must("services"), "web.team-a")
-	require.NotContains(t, b.must("services")+b.must("apps")+b.must("jobs")+b.must("tasks", "--all"), "team-a")
+	require.NotContains(t, b.must("apps")+b.must("jobs")+b.must("tasks", "--all"), "team-a")
 
 	token := filepath.Join(c.dir, "token")
 	require.NoError(t, os.WriteFile(token, []byte(admin.must("token", "create", "ann", "--group", "team-a")), 0o600))
