@@ -24,7 +24,7 @@ func (c *Core) beginReconcile(isNew bool) {
 	r := &c.reconcile
 	r.waiting = make(map[offer.TaskID]bool, len(c.tasks))
 	for id, t := range c.tasks {
-		if !t.over() {
+		if t.recheck = t.over(); !t.recheck {
 			r.waiting[id] = true
 		}
 	}
@@ -73,7 +73,10 @@ func (c *Core) askFor(which func(id offer.TaskID, t *known) bool) {
 		return
 	}
 	for id, t := range c.tasks { // in any order: what comes of it is a set
-		if !t.over() && which(id, t) {
+		if !which(id, t) {
+			continue
+		}
+		if t.recheck = t.over(); !t.recheck {
 			c.askSoon(id)
 		}
 	}
@@ -92,10 +95,11 @@ func (c *Core) askSoon(id offer.TaskID) {
 }
 
 // slaveLost asks for the tasks of a slave of which a leader that has never seen them there does not tell: those that were unreachable, and
-// those for which there was no answer as long as the slave could come back.
+// those for which there was no answer as long as the slave could come back. It also asks for those whose end the handler has refused,
+// because the slave will not repeat it.
 func (c *Core) slaveLost(id offer.SlaveID) {
 	c.askFor(func(task offer.TaskID, t *known) bool {
-		return t.slave == id && (t.state == offer.Unreachable || c.reconcile.waiting[task])
+		return t.slave == id && (t.ended || t.state == offer.Unreachable || c.reconcile.waiting[task])
 	})
 }
 

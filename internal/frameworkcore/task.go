@@ -23,6 +23,9 @@ type known struct {
 	named bool              // known by its kill alone: a task that is launched under its id is another
 	asked bool              // the user wants to hear its state, even if it is not news
 	ends  int               // told of it, and queued or in the handler's hands
+
+	ended   bool // its slave has reported its end, so a master says nothing more when the slave is lost
+	recheck bool // a question was skipped while the handler had its end; ask if the handler refuses it
 }
 
 // over reports whether the session has heard of the task's end. The handler takes it in its own time; to ask for the task, or to kill it, would
@@ -62,6 +65,7 @@ func (c *Core) updated(m *message.Update) {
 	}
 	// What a master knows to run it knows from the slave, which may have told another session of this framework before.
 	t.named = false
+	t.ended = t.ended || !st.UUID.IsZero() && st.State.Terminal()
 	c.killThere(t, st)
 	t.heard = t.heard || !st.UUID.IsZero() || st.State == offer.Starting || st.State == offer.Running || st.State == offer.Killing
 	if st.UUID.IsZero() && st.Reason == offer.ReasonReconciliation && t.told && t.state == st.State && !t.asked {
@@ -112,6 +116,9 @@ func (c *Core) updateHandled(st *offer.Status, t *known, ok bool) {
 		c.note("update not taken over", st.TaskID, st.Reason, st.State.String())
 		if st.UUID.IsZero() {
 			c.keepForLater(st)
+		} else if t != nil && t.recheck && !t.over() && c.subscribed { // otherwise the next subscription asks
+			t.recheck = false
+			c.askSoon(st.TaskID)
 		}
 		return
 	}
