@@ -45,7 +45,7 @@ type batch struct {
 	// The demand's terms at that time.
 	duration, grace, span time.Duration
 	priority              int
-	assumed, service      bool
+	assumed               bool
 	backfilled            bool // it was made on the promise that its tasks end in time
 }
 
@@ -55,7 +55,7 @@ func (b *batch) answered() bool { return b.open == 0 || b.demand.gone }
 func (g *Grant) SameDemand(o *Grant) bool { return g.demand == o.demand }
 
 // Binds reports whether a grant implies anything for its tasks.
-func (g *Grant) Binds() bool { return g.Gang || g.priority != 0 || g.service || g.backfilled }
+func (g *Grant) Binds() bool { return g.Gang || g.priority != 0 || g.backfilled }
 
 // Bind gives a task what its grant implies: the demand's priority where it names none, and the end
 // that backfill has relied on.
@@ -63,7 +63,6 @@ func (p *Planner) Bind(g *Grant, t *offer.Task) {
 	if t.Priority == 0 {
 		t.Priority = g.priority
 	}
-	t.Endless = t.Endless || g.service
 	if !g.backfilled {
 		return
 	}
@@ -324,7 +323,7 @@ func (p *Planner) grant(d *demand, pl *plan, slots []slot) {
 // offer makes the grants. Plain offers that stand in the way are rescinded.
 func (p *Planner) offer(d *demand, pl *plan, slots []slot) {
 	b := &batch{Framework: d.client.owner.framework, Role: d.client.Role, Demand: d.id, Gang: d.gang, Patience: GrantPatience, demand: d, plan: pl,
-		made: p.now, duration: d.duration, grace: d.grace, span: d.span, priority: d.priority, assumed: d.assumed, service: d.service}
+		made: p.now, duration: d.duration, grace: d.grace, span: d.span, priority: d.priority, assumed: d.assumed}
 	if pl != nil && p.settled(pl) && d.client.owner.timeouts == 0 {
 		b.Patience = slip
 		p.granted = append(slices.DeleteFunc(p.granted, (*batch).answered), b)

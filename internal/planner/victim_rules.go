@@ -151,7 +151,8 @@ func (h *search) exceeds(group []*Task, after map[string]usage) bool {
 		if h.claim == claimShare && i == len(roles)-1 && p.alloc.DominantShare(u.held) <= u.fairShare+shareSlack {
 			return false
 		}
-		if !aboveGuarantee(p.cluster.Role(role).Guarantee, u.consumed, chargeOf(held), len(group) == 1) {
+		if guarantee := p.cluster.Role(role).Guarantee; !aboveGuarantee(guarantee, u.consumed, chargeOf(held), len(group) == 1 || h.gangs) {
+			h.spared = h.spared || h.claim == claimGuarantee && aboveGuarantee(guarantee, u.consumed, chargeOf(held), true)
 			return false
 		}
 		u.release(held)
@@ -161,8 +162,8 @@ func (h *search) exceeds(group []*Task, after map[string]usage) bool {
 }
 
 // aboveGuarantee reports whether a role may lose something. It must be above its guarantee in some
-// kind that it loses, and fall below it in none, unless a single task straddles the guarantee.
-func aboveGuarantee(guarantee, consumed, lost resource.Quantities, single bool) bool {
+// kind that it loses, and fall below it in none, unless what it loses may straddle the guarantee.
+func aboveGuarantee(guarantee, consumed, lost resource.Quantities, mayStraddle bool) bool {
 	named, above := false, false
 	for _, g := range guarantee {
 		have, less := consumed.Get(g.Name), lost.Get(g.Name)
@@ -170,7 +171,7 @@ func aboveGuarantee(guarantee, consumed, lost resource.Quantities, single bool) 
 			continue
 		}
 		named, above = true, above || have > g.Amount
-		if have >= g.Amount && have-less < g.Amount && !(single && have > g.Amount) {
+		if have >= g.Amount && have-less < g.Amount && !(mayStraddle && have > g.Amount) {
 			return false
 		}
 	}

@@ -25,6 +25,8 @@ type search struct {
 	claim   claim
 	force   bool // disruption budgets are ignored
 	budgets bool // one of them has kept a task from being a victim
+	gangs   bool // a gang that straddles its role's guarantee may be a victim
+	spared  bool // such a gang was passed over
 	fit     *fit
 	victims []*Task
 	chosen  map[uint32]bool
@@ -135,8 +137,20 @@ func (h *search) entitled(more resource.Quantities) bool {
 // shareSlack absorbs the rounding of shares.
 const shareSlack = 1e-9
 
-// run returns a search that has found a place for the demand, or nil.
+// run returns a search that has found a place for the demand, or nil. A gang that straddles its role's
+// guarantee is the last resort: without it, a guarantee that was lent to a gang would not come back.
 func (h *search) run() *search {
+	if found := h.find(); found != nil || !h.spared {
+		return found
+	}
+	again := h.p.newSearch(h.d, h.role, h.claim)
+	again.force, again.gangs = h.force, true
+	found := again.find()
+	h.budgets = h.budgets || again.budgets
+	return found
+}
+
+func (h *search) find() *search {
 	p, d := h.p, h.d
 	if d.gang && !h.entitled(d.needs()) {
 		return nil
@@ -153,13 +167,13 @@ func (h *search) run() *search {
 	domains := p.domains(d, all)
 	for _, domain := range domains[:min(len(domains), maxDomains)] {
 		one := p.newSearch(d, h.role, h.claim)
-		one.force = h.force
+		one.force, one.gangs = h.force, h.gangs
 		if one.place(among(domain)) {
 			if c := one.costOf(one.victims); best == nil || cmp.Or(cmp.Compare(c.lost, least.lost), cmp.Compare(c.tasks, least.tasks)) < 0 {
 				best, least = one, c
 			}
 		}
-		h.budgets = h.budgets || one.budgets
+		h.budgets, h.spared = h.budgets || one.budgets, h.spared || one.spared
 	}
 	return best
 }

@@ -1,12 +1,14 @@
 package sharing
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/offer"
 )
@@ -85,6 +87,17 @@ func TestGuarantee_IsLentIfItsOwnerMayPreempt(t *testing.T) {
 		c.Run(10 * time.Second)
 		require.Equal(t, []int{5, 5}, []int{red.holds(), blue.holds()})
 	})
+	t.Run("TakenBackFromAGang", func(t *testing.T) {
+		c := newCluster(t, roles(offer.PreemptGuarantee))
+		red := c.tenant("red")
+		red.gang(4, unlimited("gang", 2, day))
+		require.Equal(t, 8, red.holds())
+		blue := c.tenant("blue", unlimited("job", 5, day))
+		c.Run(10 * time.Second)
+		require.Equal(t, []int{0, 5}, []int{red.holds(), blue.holds()})
+		c.Run(10 * time.Minute)
+		require.Zero(t, blue.killed())
+	})
 	t.Run("KeptWithoutPreemption", func(t *testing.T) {
 		c := newCluster(t, roles(offer.PreemptNone))
 		red := c.tenant("red", unlimited("job", 6, day))
@@ -132,4 +145,26 @@ func TestTimeLimits_OfARole(t *testing.T) {
 	require.Zero(t, x.process("over").Began)
 	_, waits := x.Explain("over")
 	require.False(t, waits, "it has ended with an error")
+}
+
+// Admission rules see only the task, so a demand must not be able to make a service of it.
+func TestTimeLimits_BindATaskOfAnEndlessDemand(t *testing.T) {
+	c := newCluster(t, frameworktest.Config{Slaves: 1, Roles: []frameworktest.Role{{Name: "org", TimeLimits: offer.TimeLimits{Max: time.Minute}}}})
+	task := unlimited("t", 1, day).Task
+	x := tenant{c: c, f: c.Start(framework.Config{Name: "org", Roles: []string{"org"}, Suppressed: []string{"org"}}, framework.Funcs{
+		OnSubscribed: func(_ context.Context, s *framework.Session) error {
+			return s.Declare(offer.Demand{ID: "d", Endless: true, Units: []offer.Unit{{Resources: task.Resources, Count: 1}}})
+		},
+		OnOffers: func(_ context.Context, s *framework.Session, offers []offer.Offer) error {
+			if offers[0].Demand == "" {
+				return s.Decline([]offer.OfferID{offers[0].ID})
+			}
+			return s.Launch(offers[0], task)
+		},
+	})}
+	c.Run(30 * time.Second)
+	require.Equal(t, 1, x.holds())
+	c.Run(time.Minute)
+	require.Equal(t, 1, x.killed())
+	require.Zero(t, x.holds())
 }
