@@ -209,7 +209,7 @@ func (p *program) launchOn(f *framework, grants []offer.Offer) {
 		u.Count -= len(tasks)
 		for i := range tasks {
 			t := p.task(f, o, u.Resources)
-			t.Priority, t.Budget, t.MaxCompletion = x.Priority, x.budget, x.MaxDuration
+			t.Priority, t.Budget, t.MaxCompletion, t.Endless = x.Priority, x.budget, x.MaxDuration, x.Endless
 			t.Command = &offer.Command{Value: timedCommand, Arguments: []string{x.runs.String()}}
 			if x.Gang {
 				t.Gang = string(id)

@@ -151,7 +151,7 @@ func TestTimeLimits_OfARole(t *testing.T) {
 func TestTimeLimits_BindATaskOfAnEndlessDemand(t *testing.T) {
 	c := newCluster(t, frameworktest.Config{Slaves: 1, Roles: []frameworktest.Role{{Name: "org", TimeLimits: offer.TimeLimits{Max: time.Minute}}}})
 	task := unlimited("t", 1, day).Task
-	x := tenant{c: c, f: c.Start(framework.Config{Name: "org", Roles: []string{"org"}, Suppressed: []string{"org"}}, framework.Funcs{
+	x := tenant{c: c, f: c.Start(framework.Config{Name: "org", Roles: []string{"org"}}, framework.Funcs{
 		OnSubscribed: func(_ context.Context, s *framework.Session) error {
 			return s.Declare(offer.Demand{ID: "d", Endless: true, Units: []offer.Unit{{Resources: task.Resources, Count: 1}}})
 		},
