@@ -21,7 +21,8 @@ import (
 	"github.com/meros-project/meros/isolation/unpack"
 )
 
-// The archives in testdata/v1 were written by a build of commit fb81836, with
+// The archives in testdata/v1 were written by a build of commit fb81836, and those in testdata/v2 by
+// one of 6368abf, with
 //
 //	go test -tags integration ./cmd/meros -run StoredData/ -binary BUILD -write-fixtures testdata/v1
 //
@@ -195,8 +196,8 @@ func unpackFixture(t *testing.T, name string) string {
 	return dir.Name()
 }
 
-func openFixture(t *testing.T, kind string) *storedCluster {
-	c := &storedCluster{cluster: &cluster{t: t, dir: unpackFixture(t, "v1/"+kind)}, kind: kind}
+func openFixture(t *testing.T, version, kind string) *storedCluster {
+	c := &storedCluster{cluster: &cluster{t: t, dir: unpackFixture(t, version+"/"+kind)}, kind: kind}
 	c.letTasksIn()
 	c.startZooKeeper()
 	return c
@@ -219,26 +220,37 @@ func TestStoredData(t *testing.T) {
 				c.write(filepath.Join(*writeFixtures, kind+".tar.gz"))
 				return
 			}
-			c := openFixture(t, kind)
-			if kind == "raft" {
-				found, err := filepath.Glob(c.path("master/snapshots/*/state.bin"))
-				require.NoError(t, err)
-				require.NotEmpty(t, found, "the fixture holds a Raft snapshot")
-			}
-			c.useStoredAddress()
-			c.check()
+			forEachFormat(t, func(t *testing.T, version string) {
+				c := openFixture(t, version, kind)
+				if kind == "raft" {
+					found, err := filepath.Glob(c.path("master/snapshots/*/state.bin"))
+					require.NoError(t, err)
+					require.NotEmpty(t, found, "the fixture holds a Raft snapshot")
+				}
+				c.useStoredAddress()
+				c.check()
+			})
 		})
+	}
+}
+
+// forEachFormat runs test for one format version after the other: their masters share an address.
+func forEachFormat(t *testing.T, test func(t *testing.T, version string)) {
+	for _, version := range []string{"v1", "v2"} {
+		t.Run(version, func(t *testing.T) { test(t, version) })
 	}
 }
 
 func TestStoredSnapshotIsRestored(t *testing.T) {
 	t.Parallel()
-	c := openFixture(t, "raft")
-	require.NoError(t, os.RemoveAll(c.path("master")))
-	c.seeds = reservePorts(t, 1)[0]
-	_, errs, code := meros(t, "snapshot", "restore", c.path("saved"), "--work-dir", c.path("master"), "--advertise", c.seeds)
-	require.Zero(t, code, errs)
-	c.check()
+	forEachFormat(t, func(t *testing.T, version string) {
+		c := openFixture(t, version, "raft")
+		require.NoError(t, os.RemoveAll(c.path("master")))
+		c.seeds = reservePorts(t, 1)[0]
+		_, errs, code := meros(t, "snapshot", "restore", c.path("saved"), "--work-dir", c.path("master"), "--advertise", c.seeds)
+		require.Zero(t, code, errs)
+		c.check()
+	})
 }
 
 // The fixture has a standalone master's directory and a saved snapshot, both with preempt modes.
