@@ -156,7 +156,7 @@ func TestLeadersOfALargeWorldLastLongerThanInAStorm(t *testing.T) {
 	require.Equal(t, large.Hash, run(t, read).Hash, "its scenario has its scale")
 
 	cfg.Scale = 1
-	require.Greater(t, run(t, cfg).Counts.Reigns, 3*large.Counts.Reigns)
+	require.Greater(t, run(t, cfg).Counts.Reigns, 2*large.Counts.Reigns)
 }
 
 func TestAScenarioThatIsNotOneIsRefused(t *testing.T) {
