@@ -168,6 +168,11 @@ func (p *Planner) serveRoles() bool {
 	p.work += 3 * looked
 	p.pass.list = list
 	defer clear(list)
+	for _, pl := range p.plans { // a demand that waited alone can be starved once smaller work arrives
+		if pl.light && pl.demand != nil && !p.pass.smallest.covers(&pl.demand.least) {
+			pl.light = false
+		}
+	}
 	if backfills && p.improvePlans() {
 		return true
 	}
