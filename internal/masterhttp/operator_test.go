@@ -57,7 +57,14 @@ func aBusyView(t *testing.T) *mastercore.View {
 	task := offer.Task{ID: "lost", Name: "lost", Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "true", Shell: true}}
 	accept("away", offer.Launch(task))
 	c.step(mastercore.Disconnected{Conn: 3})
-	c.now = c.now.Add(time.Hour)
+	later := c.now.Add(time.Hour)
+	for range mastercore.DefaultPingMisses - 1 { // a slave's clock advances by one ping at a time
+		c.now = c.now.Add(mastercore.DefaultPingInterval)
+		c.step(mastercore.Received{Conn: 1, Message: &message.Pong{}})
+		c.step(mastercore.Tick{})
+	}
+	c.step(mastercore.Received{Conn: 1, Message: &message.Pong{}})
+	c.now = later
 	c.step(mastercore.Tick{})
 
 	c.step(mastercore.Received{Conn: 5, Message: &message.SlaveRegister{Nonce: offer.UUID{6}, Slave: offer.Slave{Hostname: "h2", Address: "10.0.0.2:5051", Version: "v1",

@@ -192,7 +192,7 @@ func TestAFewOperatorsWatchAtOnce(t *testing.T) {
 			require.Equal(t, "SUBSCRIBED\n", w.next())
 			all = append(all, w)
 		}
-		require.Equal(t, "503 this master cannot accept the call at the moment\n", asked(h, `{"type":"SUBSCRIBE"}`))
+		require.Equal(t, "503 too many event streams are open (allowed: 32) (REASON_LIMIT_REACHED)\n", asked(h, `{"type":"SUBSCRIBE"}`))
 		all[0].leave()
 		<-all[0].done
 		all[0] = watch(t, h)
