@@ -194,7 +194,7 @@ func boundMessages(alice offer.FrameworkID, slave offer.SlaveID) []message.Messa
 }
 
 // notForMasters are the messages that a master refuses from everybody.
-const notForMasters = `Leader Operated SlaveRegistered SlaveRefused Ping Launch Kill StatusAck Apply OperationAck FrameworkShutdown ExecutorShutdown Drain
+const notForMasters = `Draining Leader Operated SlaveRegistered SlaveRefused Ping Launch Kill StatusAck Apply OperationAck FrameworkShutdown ExecutorShutdown Drain
 	Resend Renewed TaskReady Services Subscribed Offers Rescind Update Failure Error Heartbeat StoreAnswer StandBy DemandStatuses InverseOffers ExecutorSubscribe
 	ExecutorSubscribed ExecutorLaunch ExecutorKill ExecutorUpdate ExecutorAck ExecutorMessage ExecutorStop`
 
