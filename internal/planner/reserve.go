@@ -242,15 +242,19 @@ func (p *Planner) findPlan(s planSearch) (pl *plan, retry moment) {
 // reserveRoom keeps smaller demands from using, again and again, the quota room that an earlier one
 // waits for.
 func (p *Planner) reserveRoom(d *demand, kind planKind) bool {
-	if len(p.plans) >= maxPlans/2 || slices.ContainsFunc(p.plans, func(pl *plan) bool {
-		return pl.who.Role == d.client.Role || kind == planHeadroom && pl.kind == planHeadroom
-	}) {
+	if !p.mayReserveRoom(d, kind) {
 		return false
 	}
 	pl := &plan{demand: d, kind: kind, need: d.next(), expires: p.now + max(backoff(minHold, d.expired, maxRest), p.holdLimit(d))}
 	p.addPlan(pl, nil)
 	p.wake(pl.expires)
 	return true
+}
+
+func (p *Planner) mayReserveRoom(d *demand, kind planKind) bool {
+	return len(p.plans) < maxPlans/2 && !slices.ContainsFunc(p.plans, func(pl *plan) bool {
+		return !pl.ignored && (pl.who.Role == d.client.Role || kind == planHeadroom && pl.kind == planHeadroom)
+	})
 }
 
 // takeOver gives a demand the place of its role's plans of lower priority, if it can use it.
@@ -279,9 +283,11 @@ func (p *Planner) takeOver(d *demand) bool {
 		d.searched = p.pass.number
 		pl, d.planAfter = p.findPlan(planSearch{p: p, d: d, rivals: p.rivals(d)})
 	}
+	// Plans that are dropped in vain are made again at once, and dropped again for the next demand.
+	room := len(limit) > 0 && p.mayReserveRoom(d, planLimit)
 	for _, old := range lower {
 		old.ignored = false
-		if pl != nil || len(limit) > 0 {
+		if pl != nil || room {
 			p.dropPlan(old)
 		}
 	}
@@ -290,7 +296,7 @@ func (p *Planner) takeOver(d *demand) bool {
 		pl.light = p.minimal(d)
 		p.enter(pl)
 	}
-	return pl != nil || len(limit) > 0 && p.reserve(d, false)
+	return pl != nil || room && p.reserve(d, false)
 }
 
 // standing is what a role has and has planned.
