@@ -26,7 +26,7 @@ type options struct {
 	faults                             sim.Fault
 	every                              time.Duration
 	trace, workers, shrink             int
-	twice, storm, crowded              bool
+	twice, storm, crowded, allStates   bool
 	resources                          string
 	runs, last                         time.Duration
 }
@@ -45,6 +45,7 @@ func main() {
 	flag.IntVar(&o.workers, "workers", runtime.GOMAXPROCS(0), "seeds at the same time")
 	flag.IntVar(&o.shrink, "shrink", 60, "runs to spend on making a seed that fails smaller")
 	flag.BoolVar(&o.crowded, "crowded", false, "small, crowded worlds with demands, as in the tests; the flags for size and faults do not apply")
+	flag.BoolVar(&o.allStates, "all-states", false, "fail unless every interesting state is reached, however short the campaign is")
 	flag.BoolVar(&o.twice, "twice", false, "run each seed twice and compare the traces")
 	flag.BoolVar(&o.storm, "storm", false, "with 40 slaves or more: keep the chances of faults and the manners of frameworks that were made for 20;\n"+
 		"leaders then last for seconds, and it is many times slower")
@@ -254,6 +255,6 @@ func (c *campaign) summary() bool {
 	speed := c.hours * 3600 / cpu().Seconds()
 	fmt.Printf("sim seeds=%d hours=%.1f events=%d faults=%d violations=%d sometimes=%s speed=%.0fx\n", c.done, c.hours, c.events, c.faults, c.failed,
 		sometimes, speed)
-	whole := c.options.faults == sim.AllFaults && c.demanders != 0 && !c.crowded && c.hours >= enough
+	whole := c.allStates || c.options.faults == sim.AllFaults && c.demanders != 0 && !c.crowded && c.hours >= enough
 	return c.failed == 0 && (len(missing) == 0 || !whole)
 }
