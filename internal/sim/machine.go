@@ -117,8 +117,12 @@ func (h *history) signalled(s *slave, c *container) {
 		return
 	}
 	r := h.tasks[c.task]
-	if r != nil && r.limit > 0 && (!s.time().Before(r.accepted.Add(r.limit)) || h.w.ns >= r.flushedAt+int64(r.limit)) {
-		return
+	if r != nil && r.limit > 0 {
+		// A journal keeps only the date, which runs on through a suspend while the monotonic clock stops.
+		now, end := s.time(), r.accepted.Add(r.limit)
+		if !now.Before(end) || !now.Round(0).Before(end) || h.w.ns >= r.flushedAt+int64(r.limit) {
+			return
+		}
 	}
 	if r != nil && r.running && !r.doomed && !r.grouped && !h.retired[r.framework] && !h.torn[r.framework] {
 		h.w.violate("S1", "%s kills %s, which an earlier run of it has started, and nobody has asked for that", s.id, r.key)

@@ -558,6 +558,11 @@ func slaveCases() map[string]func(*lab) {
 			l.c.born = l.s.life - 1
 			l.s.perform(slavecore.Kill{Container: l.c.id})
 		},
+		"S1 what runs is killed just before its time limit": func(l *lab) {
+			l.c.born = l.s.life - 1
+			l.task.limit = l.s.time().Sub(l.task.accepted) + time.Millisecond
+			l.s.perform(slavecore.Kill{Container: l.c.id})
+		},
 		"S2 what ran before the boot runs": func(l *lab) {
 			l.s.boots++
 			l.h.reported(l.s, &message.SlaveReregister{Tasks: []message.SlaveTask{{Framework: l.f.fid, Task: offer.Task{ID: l.task.id()}, Latest: offer.Running}}})
