@@ -57,7 +57,8 @@ func (c *Core) updated(m *message.Update) {
 			c.pushUpdate(nil, m)
 			return
 		}
-		t = &known{state: offer.Staging}
+		// This session did not launch it, or has seen its end already: it may have run.
+		t = &known{state: offer.Staging, heard: true}
 		c.tasks[st.TaskID] = t
 	}
 	if st.SlaveID != "" {
