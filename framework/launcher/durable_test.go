@@ -263,8 +263,8 @@ func TestDurableUnderFaults(t *testing.T) {
 		t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
 			t.Parallel()
 			x := newFleet(t, 3, launcher.Config{Core: core.Config{Unreachable: launcher.Unreachable{Replace: launcher.Wait}}},
-				frameworktest.Config{Seed: seed + 1, Faults: frameworktest.NetworkFaults | frameworktest.MasterFaults | frameworktest.SlowScheduler |
-					frameworktest.Pauses | frameworktest.SlavesDie})
+				frameworktest.Config{Seed: seed + 1, Faults: frameworktest.NetworkFaults&^frameworktest.ConnectionsRunOut | // that one fails starts too
+					frameworktest.MasterFaults | frameworktest.SlowScheduler | frameworktest.Pauses | frameworktest.SlavesDie})
 			random := rand.New(rand.NewPCG(seed, 0))
 			var requests []launcher.Request
 			answers := make([][]*answer, len(x.l))
