@@ -2,6 +2,8 @@ package main
 
 import (
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -31,6 +33,10 @@ func (f *auditFlags) open(log *slog.Logger) (access.Auditor, func(), error) {
 		return nil, nil, badFlag("audit-log-size", strconv.Itoa(f.size), "must be from 1 to 1048576")
 	case f.keep < 1 || f.keep > 1000:
 		return nil, nil, badFlag("audit-log-keep", strconv.Itoa(f.keep), "must be from 1 to 1000")
+	}
+	// The log may be in a work directory that does not exist yet. Tasks must pass through a slave's.
+	if err := os.MkdirAll(filepath.Dir(f.path), 0o711); err != nil {
+		return nil, nil, badFlag("audit-log", f.path, err.Error())
 	}
 	file, err := auditlog.Open(auditlog.Config{Path: f.path, MaxSize: int64(f.size) << 20, Keep: f.keep, Logger: log})
 	if err != nil {
