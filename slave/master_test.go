@@ -112,6 +112,7 @@ func (m *scriptedMaster) got(c *transport.Conn, msg message.Message) {
 		m.mu.Unlock()
 		_ = c.Send(m.envelope(&message.SlaveRegistered{ID: msg.Slave.ID}))
 		m.register <- msg
+	case *message.Pong: // announces a clean stop, if it is sent before the connection closes
 	case *message.Renew:
 		if !m.mute.Load() {
 			_ = c.Send(m.envelope(&message.Renewed{Seq: msg.Seq}))

@@ -23,7 +23,7 @@ func TestInlineSecrets_AreNotOnDisk(t *testing.T) {
 	dir := workDir(t)
 	s := startSlave(t, Config{WorkDir: dir, Masters: []string{"master:5050"}, Network: network})
 	<-s.Ready()
-	task := command("t-1", `test "$(cat key) $PASSWORD" = "hunter-2 hunter-2" && exec sleep 1000`)
+	task := command("t-1", `test "$(cat key) $PASSWORD" = "hunter""-2 hunter""-2" && exec sleep 1000`) // the command is stored
 	task.Command.Environment = []offer.Variable{{Name: "PASSWORD", Value: "hunter-2"}}
 	task.Command.SecretVariables = []string{"PASSWORD"}
 	task.Volumes = []offer.Volume{{ContainerPath: "key", Secret: offer.Secret("hunter-2")}}
