@@ -9,7 +9,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/meros-project/meros/internal/osfile"
+	"github.com/meros-project/meros/internal/base/osfile"
 )
 
 // A directory is Config.Dir, or its temporary stand-in, while a node holds it.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/web"
-	"github.com/meros-project/meros/internal/httpguard"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer/access"
 )
 

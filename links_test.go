@@ -22,7 +22,7 @@ func TestBasicPackagesLinkLittle(t *testing.T) {
 	isolation := []string{"github.com/landlock-lsm/", "kernel.org/pub/linux/libs/security/libcap/psx", "github.com/moby/sys/capability",
 		"github.com/vishvananda/", "github.com/klauspost/compress", "github.com/ulikunitz/xz", "golang.org/x/net", "golang.org/x/text"}
 	heavy := []string{"", "/framework", "/master", "/slave", "/election/raft", "/election/zookeeper", "/election/discovery",
-		"/framework/marathon", "/framework/chronos", "/framework/launcher", "/master/console", "/internal/console", "/internal/sim"}
+		"/framework/marathon", "/framework/chronos", "/framework/launcher", "/master/console", "/internal/api/console", "/internal/sim"}
 	for pkg, modules := range map[string][]string{
 		"/framework": common,
 		"/master":    slices.Concat(common, metrics),

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/integrity"
-	"github.com/meros-project/meros/internal/osfile"
+	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // Errors of OpenFolder.

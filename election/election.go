@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"net"
 
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // Errors that Propose passes to done, and that Run returns.

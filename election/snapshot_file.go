@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/meros-project/meros/internal/osfile"
+	"github.com/meros-project/meros/internal/base/osfile"
 )
 
 // ErrSaved is wrapped by the errors of OpenSaved and KeepSaved for a file that is damaged,

@@ -11,8 +11,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/meros-project/meros/internal/integrity"
-	"github.com/meros-project/meros/internal/osfile"
+	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // A snapshot file is: 8 bytes of magic, the index (u64, big endian), the state, and the CRC-32C of all that (u32, big endian).

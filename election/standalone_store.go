@@ -11,8 +11,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/meros-project/meros/internal/boltfile"
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/boltfile"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // A standaloneStore keeps the log of a standalone elector. Its methods are called from one goroutine at a time.

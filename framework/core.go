@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/meros-project/meros/internal/frameworkcore"
+	"github.com/meros-project/meros/internal/core/frameworkcore"
 	"github.com/meros-project/meros/offer"
 )
 

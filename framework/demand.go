@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -17,9 +17,9 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/transport"
-	"github.com/meros-project/meros/internal/transport/memtransport"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )

@@ -7,8 +7,8 @@ import (
 	"runtime/debug"
 	"sync"
 
-	"github.com/meros-project/meros/internal/frameworkcore"
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/frameworkcore"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 

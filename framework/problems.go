@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 

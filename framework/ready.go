@@ -1,7 +1,7 @@
 package framework
 
 import (
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/frameworkcore"
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/runloop"
+	"github.com/meros-project/meros/internal/core/frameworkcore"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/host/runloop"
 	"github.com/meros-project/meros/offer"
 )
 

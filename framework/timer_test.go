@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/internal/transport/memtransport"
+	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 )
 
 func TestAfterCallsAFunctionLaterBetweenHandlersUnlessItIsStopped(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/meros-project/meros/internal/httpguard"
-	"github.com/meros-project/meros/internal/masterhttp"
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/review"
+	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/api/review"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )

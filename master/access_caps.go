@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/internal/httpguard"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )

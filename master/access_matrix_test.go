@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/mesosv1"
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/proto/mesosv1"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -260,7 +260,7 @@ func TestEveryMessageHasARow(t *testing.T) {
 	for _, m := range messages {
 		have = append(have, reflect.TypeOf(m).Elem().Name())
 	}
-	files, err := filepath.Glob("../internal/message/*.go")
+	files, err := filepath.Glob("../internal/core/message/*.go")
 	require.NoError(t, err)
 	var defined []string
 	for _, file := range files {

@@ -9,8 +9,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/meros-project/meros/internal/masterhttp"
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )

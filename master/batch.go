@@ -6,8 +6,8 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/meros-project/meros/internal/batchhost"
-	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/api/batchhost"
+	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )

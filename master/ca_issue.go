@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/internal/ca"
-	"github.com/meros-project/meros/internal/registry"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )

@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/meros-project/meros/internal/console/host"
-	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/api/console/host"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -16,7 +16,7 @@
 //
 // # Source guide
 //
-// The leader runs the state machine of internal/mastercore, "the core", in an event loop and passes
+// The leader runs the state machine of internal/core/mastercore, "the core", in an event loop and passes
 // it every message from slaves and frameworks. Each leader epoch ("reign" in the API) builds a new
 // core from the registry; nothing else survives a change of leader.
 //
@@ -86,10 +86,10 @@
 // Decided elsewhere:
 //
 //   - When slaves, frameworks and offers time out; kills, drains and standby takeovers:
-//     internal/mastercore.
-//   - What happens when a registry write fails: internal/mastercore/propose.go.
+//     internal/core/mastercore.
+//   - What happens when a registry write fails: internal/core/mastercore/propose.go.
 //   - Elections, and when a leader without a majority steps down: election/raft.
 //   - Who gets the next offer, fair shares and quotas: offer/allocator.
-//   - When a peer that reads too slowly is disconnected: internal/transport/conn.go.
-//   - When a node renews its certificate: internal/ca/renew.go.
+//   - When a peer that reads too slowly is disconnected: internal/proto/transport/conn.go.
+//   - When a node renews its certificate: internal/auth/ca/renew.go.
 package master

@@ -7,8 +7,8 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/runloop"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/host/runloop"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/masterhttp"
+	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/core/mastercore"
 )
 
 // An eventLog keeps the last decisions that this master made as leader. The zero value is empty.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/core/mastercore"
 )
 
 func TestEventLogKeepsTheNewestInOrder(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
 )

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -9,8 +9,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/meros-project/meros/internal/httpclient"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/base/httpclient"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer/access"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/registry"
-	"github.com/meros-project/meros/internal/wire"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/proto/wire"
 )
 
 // An fsm is the registry as the elector's state machine. One goroutine at a time applies entries,

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/core/mastercore"
 )
 
 // flushTimeout bounds how long a stopping leader waits for its pending writes.

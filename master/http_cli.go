@@ -1,6 +1,6 @@
 package master
 
-import "github.com/meros-project/meros/internal/masterhttp"
+import "github.com/meros-project/meros/internal/api/masterhttp"
 
 func (m *Master) cliSource() masterhttp.CLISource {
 	return masterhttp.CLISource{Service: m.service, Events: m.recentEvents, History: m.askHistory}

@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/masterhttp"
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/registry"
 )
 
 // compatSource also puts the master's logger under the operator API's control, so New must call it

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/ca"
-	"github.com/meros-project/meros/internal/masterhttp"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer/access"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/recording"
-	"github.com/meros-project/meros/internal/runloop"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/host/recording"
+	"github.com/meros-project/meros/internal/host/runloop"
 	"github.com/meros-project/meros/offer"
 )
 

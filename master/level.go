@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/registry"
-	"github.com/meros-project/meros/internal/wire"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/offer"
 )
 

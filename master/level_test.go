@@ -15,9 +15,9 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
-	"github.com/meros-project/meros/internal/registry"
-	"github.com/meros-project/meros/internal/transport/memtransport"
-	"github.com/meros-project/meros/internal/wire"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 )

@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/batchhost"
-	"github.com/meros-project/meros/internal/ca"
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/registry"
-	"github.com/meros-project/meros/internal/transport"
-	"github.com/meros-project/meros/internal/wire"
+	"github.com/meros-project/meros/internal/api/batchhost"
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/offer"
 )
 

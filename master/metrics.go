@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meros-project/meros/internal/metrics"
+	"github.com/meros-project/meros/internal/api/metrics"
 )
 
 // instruments holds a master's own metrics, across all its epochs.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"

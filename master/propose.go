@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/transport/memtransport"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 )

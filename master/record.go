@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meros-project/meros/internal/recording"
+	"github.com/meros-project/meros/internal/host/recording"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/core/registry"
 )
 
 // After a restore or a loss of entries, the epoch and the ID counters advance by these amounts.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/review"
+	"github.com/meros-project/meros/internal/api/review"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meros-project/meros/internal/masterhttp"
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/ca"
+	"github.com/meros-project/meros/internal/auth/ca"
 )
 
 // The fixture has the values of two registry items, as putItem wrote them for a single sign-on. Without

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/core/mastercore"
 )
 
 func TestConfig_SlaveTimeouts(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/ca"
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"

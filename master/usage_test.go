@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/usage"
+	"github.com/meros-project/meros/internal/api/usage"
 	"github.com/meros-project/meros/master"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/meros-project/meros/internal/metrics"
-	"github.com/meros-project/meros/internal/slavehttp"
+	"github.com/meros-project/meros/internal/api/metrics"
+	"github.com/meros-project/meros/internal/api/slavehttp"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )

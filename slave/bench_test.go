@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/transport/memtransport"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"

@@ -9,9 +9,9 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/meros-project/meros/internal/httpguard"
-	"github.com/meros-project/meros/internal/review"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/api/review"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer/access"
 )

@@ -15,7 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/bridge"
 	"github.com/meros-project/meros/isolation/cgroup"

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/slavecore"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )

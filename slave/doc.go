@@ -52,7 +52,7 @@
 //
 // # Source
 //
-// The state machine in internal/slavecore, "the core", decides about tasks. This package does its
+// The state machine in internal/core/slavecore, "the core", decides about tasks. This package does its
 // I/O, and has the rules below.
 //
 // Starting and connecting:
@@ -122,13 +122,13 @@
 //
 // Decided elsewhere:
 //
-//   - When a status update is sent again: internal/slavecore/status_stream.go.
+//   - When a status update is sent again: internal/core/slavecore/status_stream.go.
 //   - When a silent master is given up, and how often registration is retried: ping.go and
-//     registration.go in internal/slavecore.
-//   - Which tasks survive a restart or a reboot: internal/slavecore/recovery.go.
+//     registration.go in internal/core/slavecore.
+//   - Which tasks survive a restart or a reboot: internal/core/slavecore/recovery.go.
 //   - Kill grace periods, time limits, failed health checks, lease expiry and executor timeouts:
-//     internal/slavecore.
-//   - When a silent slave is marked unreachable: internal/mastercore/slave_timeout.go.
+//     internal/core/slavecore.
+//   - When a silent slave is marked unreachable: internal/core/mastercore/slave_timeout.go.
 //   - When output is rotated: isolation/supervisor/rotate.go.
 //   - Kills for too much memory or disk: isolation/cgroup and isolation/disk.
 package slave

@@ -4,10 +4,10 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/runloop"
-	"github.com/meros-project/meros/internal/slavecore"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/host/runloop"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/slavecore"
-	"github.com/meros-project/meros/internal/slavehttp"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/api/slavehttp"
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation/ports"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"

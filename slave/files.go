@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"unicode/utf8"
 
-	"github.com/meros-project/meros/internal/osfile"
-	"github.com/meros-project/meros/internal/slavehttp"
+	"github.com/meros-project/meros/internal/api/slavehttp"
+	"github.com/meros-project/meros/internal/base/osfile"
 )
 
 // maxRead is the most that one /files/read returns. Mesos: 16 pages of 4 KiB.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/meros-project/meros/internal/slavehttp"
+	"github.com/meros-project/meros/internal/api/slavehttp"
 	"github.com/meros-project/meros/offer"
 )
 

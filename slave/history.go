@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meros-project/meros/internal/history"
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/slavecore"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -33,7 +33,7 @@ var hostile = map[string][]string{
 	"archives with .., absolute names, links":    {"isolation/unpack/unpack_test.go TestHostileArchivesAreRefused", "isolation/unpack/unpack_test.go TestHostileZipArchivesAreRefused"},
 	"archives with devices and setuid bits":      {"isolation/unpack/unpack_test.go TestHostileArchivesAreRefused", "isolation/unpack/unpack_test.go TestSetuidBitsAndClosedFoldersAreTamed"},
 	"archives that are bombs":                    {"isolation/unpack/unpack_test.go TestBombsAreStopped"},
-	"URLs that lead to loopback or metadata":     {"internal/egress/egress_test.go TestPolicyCheck", "isolation/fetch/address_test.go TestFetchRefusesForbiddenAddresses", "isolation/fetch/fetch_test.go TestWhatCannotBeFetchedIsSaidInWords", "isolation/fetch/fetch_test.go TestARedirectToPlainTextIsRefused"},
+	"URLs that lead to loopback or metadata":     {"internal/base/egress/egress_test.go TestPolicyCheck", "isolation/fetch/address_test.go TestFetchRefusesForbiddenAddresses", "isolation/fetch/fetch_test.go TestWhatCannotBeFetchedIsSaidInWords", "isolation/fetch/fetch_test.go TestARedirectToPlainTextIsRefused"},
 	"writing over the supervisor's executable":   {"isolation/supervisor/harden_linux_test.go TestNobodyCanWriteToWhatASupervisorRunsFrom"},
 	"speaking to its supervisor":                 {"isolation/supervisor/harden_linux_test.go TestATaskCannotSpeakToItsSupervisor"},
 	"mount, ptrace, bpf, raw sockets":            {"isolation/supervisor/harden_linux_test.go TestCallsThatNoOrdinaryProgramNeedsAreDenied", "isolation/supervisor/harden_linux_test.go TestTheFilterDeniesAndNotTheSystem"},

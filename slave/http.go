@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/ca"
-	"github.com/meros-project/meros/internal/httpguard"
-	"github.com/meros-project/meros/internal/mesosjson"
-	"github.com/meros-project/meros/internal/slavehttp"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/api/slavehttp"
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/proto/mesosjson"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer/access"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/slavecore"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 )
 

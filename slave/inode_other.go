@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/meros-project/meros/internal/osfile"
+	"github.com/meros-project/meros/internal/base/osfile"
 )
 
 // fileIdentity returns a file's inode number, which is unique only among existing files.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/core/slavecore"
 )
 
 const maxKeptBuffer = 1 << 20 // larger write buffers are not reused

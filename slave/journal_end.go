@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/core/slavecore"
 )
 
 // The end file, next to the journal, records how much of the journal has been flushed:

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"github.com/meros-project/meros/internal/slavecore"
-	"github.com/meros-project/meros/internal/wire"
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/proto/wire"
 )
 
 // A journal is journalMagic and then blocks, each written and flushed as one:

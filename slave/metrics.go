@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meros-project/meros/internal/metrics"
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/api/metrics"
+	"github.com/meros-project/meros/internal/core/slavecore"
 )
 
 // instruments holds the slave's metrics other than its stats.

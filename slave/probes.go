@@ -13,8 +13,8 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/meros-project/meros/internal/httpclient"
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/base/httpclient"
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )

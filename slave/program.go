@@ -3,8 +3,8 @@ package slave
 import (
 	"slices"
 
-	"github.com/meros-project/meros/internal/envelope"
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/isolation/supervisor"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/meros-project/meros/internal/runloop"
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/host/runloop"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
 	"github.com/meros-project/meros/isolation/disk"

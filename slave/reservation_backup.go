@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer/resource"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/meros-project/meros/internal/envelope"
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/offer"

@@ -9,8 +9,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/meros-project/meros/internal/review"
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/api/review"
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/meros-project/meros/internal/slavehttp"
+	"github.com/meros-project/meros/internal/api/slavehttp"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )

@@ -4,7 +4,7 @@ import (
 	"os"
 	"sync/atomic"
 
-	"github.com/meros-project/meros/internal/services"
+	"github.com/meros-project/meros/internal/host/services"
 	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/isolation/supervisor"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/message"
 )
 
 // A suspendWatch notices that the machine was suspended for longer than the master's ping limit.

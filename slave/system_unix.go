@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meros-project/meros/internal/osfile"
+	"github.com/meros-project/meros/internal/base/osfile"
 )
 
 // checkSystem returns an error if no slave can run on this operating system.

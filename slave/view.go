@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/core/slavecore"
 )
 
 // viewTimeout is how long a query waits for the core.

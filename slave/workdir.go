@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/osfile"
+	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/isolation/process"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/apply"
+	"github.com/meros-project/meros/internal/cli/apply"
 )
 
 type applyFlags struct {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/apply"
-	"github.com/meros-project/meros/internal/marathonapi"
+	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/cli/apply"
 )
 
 func newApps() *cobra.Command {

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
-	"github.com/meros-project/meros/internal/marathonapi"
+	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/master/client"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
-	"github.com/meros-project/meros/internal/history"
-	"github.com/meros-project/meros/internal/jobclient"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/storage/history"
 )
 
 func newBatch() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/jobclient"
+	"github.com/meros-project/meros/internal/api/jobclient"
 )
 
 // batchLeaderWait lets a script that submits jobs outlast a failover, also one on ZooKeeper.

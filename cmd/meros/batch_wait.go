@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
-	"github.com/meros-project/meros/internal/jobclient"
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/master/client"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros/framework/chronos"
-	"github.com/meros-project/meros/internal/logfile"
+	"github.com/meros-project/meros/internal/base/logfile"
 )
 
 // A historyFile gets a line of JSON for each run of Chronos that has ended.

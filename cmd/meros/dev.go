@@ -16,7 +16,7 @@ import (
 
 	embedded "github.com/meros-project/meros"
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/services"
+	"github.com/meros-project/meros/internal/host/services"
 	"github.com/meros-project/meros/master/batch"
 	"github.com/meros-project/meros/slave"
 )

@@ -14,7 +14,7 @@ import (
 	embedded "github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/internal/httpclient"
+	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/isolation/bridge"
 	"github.com/meros-project/meros/isolation/gpu"
 	"github.com/meros-project/meros/offer"

@@ -16,7 +16,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/marathon/core"
 	registered "github.com/meros-project/meros/framework/service"
-	"github.com/meros-project/meros/internal/httpguard"
+	"github.com/meros-project/meros/internal/api/httpguard"
 )
 
 // A devService is Marathon or Chronos in meros dev.

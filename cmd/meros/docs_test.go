@@ -100,7 +100,7 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 		"go run ./cmd/meros dev --demo": func(t *testing.T, line string) { // dev_test.go runs it
 			require.NoError(t, parses(strings.Fields(line)[3:]))
 		},
-		"git diff internal/mastercore/testdata": there("internal/mastercore/testdata/*.txt"),
+		"git diff internal/core/mastercore/testdata": there("internal/core/mastercore/testdata/*.txt"),
 		".ci/run": func(t *testing.T, line string) {
 			shell(t, "test -x .ci/run && bash -n .ci/run")
 		},
@@ -112,7 +112,7 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 			shell(t, line, "GOBIN="+bin)
 			require.FileExists(t, filepath.Join(bin, "meros"))
 		},
-		"go test ./internal/mastercore -rewrite": func(t *testing.T, line string) {
+		"go test ./internal/core/mastercore -rewrite": func(t *testing.T, line string) {
 			shell(t, line+" -run NoSuchTest") // the flag is known; nothing is written
 		},
 		"go run ./internal/sim/simulate -seeds 100 -hours 3": func(t *testing.T, line string) {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
-	"github.com/meros-project/meros/internal/marathonapi"
+	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/offer"
 )
 

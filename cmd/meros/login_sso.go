@@ -19,8 +19,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/ca"
-	"github.com/meros-project/meros/internal/masterhttp"
+	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/access/pki"
 )

@@ -15,7 +15,7 @@ import (
 	embedded "github.com/meros-project/meros"
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
-	"github.com/meros-project/meros/internal/recording"
+	"github.com/meros-project/meros/internal/host/recording"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/batch"
 	"github.com/meros-project/meros/offer/access"

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/meros-project/meros/internal/osfile"
+	"github.com/meros-project/meros/internal/base/osfile"
 )
 
 // keepOwner gives what root has left in a master's folder to the folder's owner, as whom the master runs. Links are neither followed nor given away.

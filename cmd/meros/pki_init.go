@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/ca"
+	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/election/raft"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/proto/transport"
 )
 
 type quorumFlags struct {

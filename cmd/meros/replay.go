@@ -16,9 +16,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/recording"
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/host/recording"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/meros-project/meros/framework/chronos"
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
-	"github.com/meros-project/meros/internal/jobclient"
-	"github.com/meros-project/meros/internal/marathonapi"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/meros-project/meros/internal/syntax"
+	"github.com/meros-project/meros/internal/base/syntax"
 )
 
 // serverCommands take --config FILE. They ignore contexts and the environment, so that a service

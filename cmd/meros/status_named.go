@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/chronos"
-	"github.com/meros-project/meros/internal/marathonapi"
+	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/master/client"
 )
 

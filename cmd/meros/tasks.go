@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/history"
+	"github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/usage"
+	"github.com/meros-project/meros/internal/api/usage"
 	"github.com/meros-project/meros/master/client"
 )
 

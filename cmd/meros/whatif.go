@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/meros-project/meros/internal/recording"
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/host/recording"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	hraft "github.com/hashicorp/raft"
 
-	"github.com/meros-project/meros/internal/boltfile"
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/boltfile"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // raft-boltdb keeps entries in msgpack by big-endian index, and the term and vote by name.

@@ -11,8 +11,8 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 
-	"github.com/meros-project/meros/internal/integrity"
-	"github.com/meros-project/meros/internal/osfile"
+	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 const (

@@ -14,9 +14,9 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/meros-project/meros/internal/boltfile"
-	"github.com/meros-project/meros/internal/integrity"
-	"github.com/meros-project/meros/internal/osfile"
+	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/storage/boltfile"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 var errNotFound = raftboltdb.ErrKeyNotFound // the library compares its text

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/boltfile"
+	"github.com/meros-project/meros/internal/storage/boltfile"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 

@@ -18,7 +18,7 @@ import (
 	hraft "github.com/hashicorp/raft"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // ErrMetOthers is returned by Run when masters with Config.Meet disagree on the members of a new

@@ -6,7 +6,7 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // newEntry returns a proposal with the checksum of data in the first four bytes of Extensions. The

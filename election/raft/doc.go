@@ -104,5 +104,5 @@
 //   - Who wins an election, log matching, and when a lagging follower is sent a snapshot: the
 //     library.
 //   - When a leader resigns because its registry writes keep failing:
-//     internal/mastercore/propose.go.
+//     internal/core/mastercore/propose.go.
 package raft

@@ -10,7 +10,7 @@ import (
 	hraft "github.com/hashicorp/raft"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // The journal has a fixed size, so that a flush writes no metadata. It consists of:

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 const guardFile = "guard"

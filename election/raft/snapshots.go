@@ -17,7 +17,7 @@ import (
 	hraft "github.com/hashicorp/raft"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // The library keeps a snapshot in snapshots/TERM-INDEX-MILLISECONDS.

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/boltfile"
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/boltfile"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // Verified describes a data directory in which Verify found no damage.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // pointer is the data of PATH/meros/snapshot.

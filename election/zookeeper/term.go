@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // A term is one reign of this master.

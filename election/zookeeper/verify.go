@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/integrity"
 )
 
 // Verify checks the files in a master's data directory and changes none of them. It does not

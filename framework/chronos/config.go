@@ -9,7 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/store"
-	"github.com/meros-project/meros/internal/httpguard"
+	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )

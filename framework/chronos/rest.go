@@ -16,7 +16,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/httpaccess"
 	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/web"
-	"github.com/meros-project/meros/internal/httpguard"
+	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/offer/access"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -6,7 +6,7 @@ import (
 	"hash/maphash"
 	"time"
 
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/message"
 )
 
 // maxDiary is how many calls are compared one by one. What comes later is compared as a whole.

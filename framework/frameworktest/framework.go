@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 )

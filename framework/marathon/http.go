@@ -17,7 +17,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
-	"github.com/meros-project/meros/internal/httpguard"
+	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/offer/access"
 )
 

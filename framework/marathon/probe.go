@@ -11,7 +11,7 @@ import (
 
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
-	"github.com/meros-project/meros/internal/httpclient"
+	"github.com/meros-project/meros/internal/base/httpclient"
 )
 
 // maxProbes is how many probes are made at the same time. The core has at most one of each check under way.

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/internal/boltfile"
-	"github.com/meros-project/meros/internal/integrity"
+	"github.com/meros-project/meros/internal/storage/boltfile"
+	"github.com/meros-project/meros/internal/storage/integrity"
 	"github.com/meros-project/meros/offer"
 )
 

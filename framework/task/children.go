@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/launcher"
-	"github.com/meros-project/meros/internal/envelope"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher"
-	"github.com/meros-project/meros/internal/envelope"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/meros-project/meros/framework/launcher"
-	"github.com/meros-project/meros/internal/envelope"
+	"github.com/meros-project/meros/internal/base/envelope"
 )
 
 // MaxHeaders is the size limit of a call's headers: the bytes of all names and values.

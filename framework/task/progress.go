@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meros-project/meros/internal/envelope"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 )
 

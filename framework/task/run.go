@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
-	"github.com/meros-project/meros/internal/envelope"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/isolation/function"
 	"github.com/meros-project/meros/offer"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/meros-project/meros/framework/executor"
 	"github.com/meros-project/meros/framework/internal/warmcall"
-	"github.com/meros-project/meros/internal/envelope"
-	"github.com/meros-project/meros/internal/timelimit"
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/timelimit"
 	"github.com/meros-project/meros/offer"
 )
 

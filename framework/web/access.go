@@ -6,8 +6,8 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/internal/review"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/api/review"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer/access"
 )
 

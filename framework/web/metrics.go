@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/meros-project/meros/internal/metrics"
+	"github.com/meros-project/meros/internal/api/metrics"
 )
 
 // A Figure is a metric. Total marks a counter, which only rises while the program runs.

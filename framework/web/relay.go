@@ -17,8 +17,8 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/internal/httpclient"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/base/httpclient"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer/access"
 )
 

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/meros-project/meros/internal/egress"
-	"github.com/meros-project/meros/internal/httpclient"
+	"github.com/meros-project/meros/internal/base/egress"
+	"github.com/meros-project/meros/internal/base/httpclient"
 )
 
 // webhookPolicy allows loopback, because a subscriber often runs beside its framework.

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/internal/history"
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/transport"
-	"github.com/meros-project/meros/internal/wire"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/proto/wire"
+	"github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )

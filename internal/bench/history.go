@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/internal/history"
+	"github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"

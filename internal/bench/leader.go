@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/proto/transport"
 )
 
 // A compass knows who leads, for all light slaves of a process together: ten thousand slaves that share a host's gossip would do likewise.

@@ -5,7 +5,7 @@ import (
 	"net"
 	"sync/atomic"
 
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/proto/transport"
 )
 
 // A network is TCP whose connections ask the transport for one message a frame and one flush a message, if unbatched.

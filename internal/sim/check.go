@@ -4,9 +4,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/meros-project/meros/internal/invariant"
-	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/base/invariant"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/registry"
 )
 
 // confirmWatch knows which commits a leader has needed to see that it leads: without one it says nothing of what it does not know (T8).

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/registry"
-	"github.com/meros-project/meros/internal/wire"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/core/slavecore"
 )
 
 // A disk holds a slave's journal: what is flushed, and what is only written. A crash keeps a prefix of the latter.

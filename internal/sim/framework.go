@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meros-project/meros/internal/frameworkcore"
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/frameworkcore"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 

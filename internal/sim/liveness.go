@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 )
 

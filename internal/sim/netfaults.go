@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meros-project/meros/internal/wire"
+	"github.com/meros-project/meros/internal/proto/wire"
 )
 
 // corrupted draws whether the message that was just encoded is damaged on its way. A reader without TLS refuses most of it and may take the

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/message"
 )
 
 // A node is what machines have in common: a clock, a process that may stand still, and connections that may be cut in either direction.

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
 )
 

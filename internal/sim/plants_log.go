@@ -4,7 +4,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer/resource"
 )
 

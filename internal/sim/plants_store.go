@@ -3,10 +3,10 @@ package sim
 import (
 	"time"
 
-	"github.com/meros-project/meros/internal/frameworkcore"
-	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/registry"
+	"github.com/meros-project/meros/internal/core/frameworkcore"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/registry"
 )
 
 // Bugs of the frameworks' stores, and of instances that stand by for each other.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/internal/mastercore"
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
 )
 

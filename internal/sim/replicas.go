@@ -3,8 +3,8 @@ package sim
 import (
 	"bytes"
 
-	"github.com/meros-project/meros/internal/registry"
-	"github.com/meros-project/meros/internal/wire"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/proto/wire"
 )
 
 // What the observer sees of the replicas of the registry.

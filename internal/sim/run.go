@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/meros-project/meros/internal/mastercore"
+	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
 	"github.com/meros-project/meros/offer/resource"
@@ -30,7 +30,7 @@ type Config struct {
 	FaultEvery time.Duration // mean time between faults that strike; defaults to 4 s
 	Patience   time.Duration // how long all may take to settle once it is calm; defaults to 1 h, and to four times Lasting more
 	MaxSteps   int           // defaults to 2,000,000
-	Wire       bool          // messages, entries, snapshots and journals go through internal/wire
+	Wire       bool          // messages, entries, snapshots and journals go through internal/proto/wire
 	// NoPreemption keeps demanders from preempting and from using priorities. Both end promises, so
 	// only then do most promises stand until D3 can judge them.
 	NoPreemption bool

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/slavecore"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )

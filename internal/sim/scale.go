@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/meros-project/meros/internal/message"
+	"github.com/meros-project/meros/internal/core/message"
 )
 
 // What Config.Scale changes. Chances and manners were chosen for a cluster of baseSlaves. Unchanged, with fifty times as many slaves, a leader

@@ -3,10 +3,10 @@ package sim
 import (
 	"slices"
 
-	"github.com/meros-project/meros/internal/message"
-	"github.com/meros-project/meros/internal/registry"
-	"github.com/meros-project/meros/internal/slavecore"
-	"github.com/meros-project/meros/internal/wire"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/wire"
+	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/offer"
 )
 

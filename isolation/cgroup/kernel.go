@@ -10,7 +10,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/meros-project/meros/internal/osfile"
+	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/isolation/process"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"syscall"
 
-	"github.com/meros-project/meros/internal/egress"
+	"github.com/meros-project/meros/internal/base/egress"
 )
 
 // Proxy names the HTTP proxies for downloads. The zero value connects directly. The library does not

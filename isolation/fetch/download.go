@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/meros-project/meros/internal/egress"
+	"github.com/meros-project/meros/internal/base/egress"
 )
 
 // A source is an open download.

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/meros-project/meros/internal/envelope"
-	"github.com/meros-project/meros/internal/timelimit"
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/timelimit"
 )
 
 // A Task describes the task that a Func runs as.

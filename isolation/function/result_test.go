@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/envelope"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 

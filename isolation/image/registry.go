@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/meros-project/meros/internal/egress"
-	"github.com/meros-project/meros/internal/httpclient"
+	"github.com/meros-project/meros/internal/base/egress"
+	"github.com/meros-project/meros/internal/base/httpclient"
 )
 
 // An Opener opens an image in a registry, by HOST/NAME:TAG or HOST/NAME@DIGEST, with a client that decides where it may connect to, in plain

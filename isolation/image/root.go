@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/internal/osfile"
+	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/disk"
 )

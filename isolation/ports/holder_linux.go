@@ -6,7 +6,7 @@ import (
 	"os"
 	"strconv"
 
-	"github.com/meros-project/meros/internal/procnet"
+	"github.com/meros-project/meros/internal/base/procnet"
 )
 
 // HeldBy reports whether one of the processes that pids returns holds the client's end of a TCP

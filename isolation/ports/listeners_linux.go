@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/internal/procnet"
+	"github.com/meros-project/meros/internal/base/procnet"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer/resource"
 )

@@ -3,7 +3,7 @@ package ports
 import (
 	"net/netip"
 
-	"github.com/meros-project/meros/internal/procnet"
+	"github.com/meros-project/meros/internal/base/procnet"
 )
 
 // Owners finds the user who opened a connection from this network namespace. The zero value is

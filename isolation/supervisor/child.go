@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/meros-project/meros/internal/mpi"
+	"github.com/meros-project/meros/internal/host/mpi"
 	"github.com/meros-project/meros/isolation"
 )
 

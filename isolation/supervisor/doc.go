@@ -100,9 +100,9 @@
 // Decided elsewhere:
 //
 //   - The grace period, and when the stop signal (SIGTERM) becomes SIGKILL:
-//     internal/slavecore/kill.go.
-//   - When a task is killed at its time limit: internal/slavecore/time_limit.go.
-//   - Which state an exit gives a task: internal/slavecore/exit.go.
+//     internal/core/slavecore/kill.go.
+//   - When a task is killed at its time limit: internal/core/slavecore/time_limit.go.
+//   - Which state an exit gives a task: internal/core/slavecore/exit.go.
 //   - CPU and memory limits, and detecting an out-of-memory kill: isolation/cgroup. Disk limits:
 //     isolation/disk.
 package supervisor

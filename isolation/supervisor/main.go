@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/meros-project/meros/internal/mpi"
+	"github.com/meros-project/meros/internal/host/mpi"
 	"github.com/meros-project/meros/isolation/fetch"
 )
 

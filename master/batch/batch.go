@@ -23,7 +23,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/service"
 	"github.com/meros-project/meros/framework/store"
-	"github.com/meros-project/meros/internal/batchhost"
+	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/httpclient"
-	"github.com/meros-project/meros/internal/transport"
+	"github.com/meros-project/meros/internal/base/httpclient"
+	"github.com/meros-project/meros/internal/proto/transport"
 )
 
 // Config says where the masters are and how to authenticate.

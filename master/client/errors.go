@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/httpclient"
+	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/offer"
 )
 

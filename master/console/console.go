@@ -5,8 +5,8 @@
 package console
 
 import (
-	"github.com/meros-project/meros/internal/console"
-	"github.com/meros-project/meros/internal/console/host"
+	"github.com/meros-project/meros/internal/api/console"
+	"github.com/meros-project/meros/internal/api/console/host"
 	"github.com/meros-project/meros/master"
 )
 

@@ -3,8 +3,8 @@
 package oidc
 
 import (
-	"github.com/meros-project/meros/internal/oidc"
-	"github.com/meros-project/meros/internal/signon"
+	"github.com/meros-project/meros/internal/auth/oidc"
+	"github.com/meros-project/meros/internal/auth/signon"
 	"github.com/meros-project/meros/master"
 )
 

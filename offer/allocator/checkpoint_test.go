@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/meros-project/meros/internal/memimage"
+	"github.com/meros-project/meros/internal/storage/memimage"
 )
 
 // TestAnAllocatorThatWasKeptAtAnyEventGoesOnTheSame replaces the twin of the model by what comes out of its image, as a recording does.

@@ -199,9 +199,9 @@
 // Decided elsewhere:
 //
 //   - How long a decline filter lasts: the framework says, and offer/filter.go has the default and
-//     the maximum. internal/mastercore/offer.go applies a minimum.
-//   - When an offer times out or is rescinded: offer.go and contention.go in internal/mastercore.
+//     the maximum. internal/core/mastercore/offer.go applies a minimum.
+//   - When an offer times out or is rescinded: offer.go and contention.go in internal/core/mastercore.
 //   - How long roles with a quota get no offers after an election:
-//     internal/mastercore/quota_hold.go.
-//   - Backfill, and which tasks are preempted: internal/planner.
+//     internal/core/mastercore/quota_hold.go.
+//   - Backfill, and which tasks are preempted: internal/core/planner.
 package allocator

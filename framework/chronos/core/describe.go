@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meros-project/meros/internal/describe"
+	"github.com/meros-project/meros/internal/base/describe"
 )
 
 var stages = [...]string{"waiting", "submitted", "launching", "launched", "running", "reporting"}

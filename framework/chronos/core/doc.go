@@ -51,8 +51,8 @@
 // Decided elsewhere:
 //
 //   - Which slave a run gets: framework/launcher/core.
-//   - When a run with a lease counts as lost on a silent slave: internal/mastercore/lease.go.
-//   - When a run is killed at its time limit: internal/slavecore/time_limit.go.
-//   - When a standby Chronos takes over: internal/mastercore/standby.go.
+//   - When a run with a lease counts as lost on a silent slave: internal/core/mastercore/lease.go.
+//   - When a run is killed at its time limit: internal/core/slavecore/time_limit.go.
+//   - When a standby Chronos takes over: internal/core/mastercore/standby.go.
 //   - Sending mail and webhooks: framework/chronos.
 package core

@@ -122,7 +122,7 @@ func (p *player) perform(e Effect) {
 		}
 	case Notify:
 		p.say("notify %s: %s", e.Job.Name, e.Text)
-	case Problems: // see TestProblems in internal/console
+	case Problems: // see TestProblems in internal/api/console
 	default:
 		p.t.Fatalf("effect %T", e)
 	}

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/meros-project/meros/internal/httpguard"
+	"github.com/meros-project/meros/internal/api/httpguard"
 	"github.com/meros-project/meros/offer/access"
 )
 

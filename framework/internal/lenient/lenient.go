@@ -12,7 +12,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/meros-project/meros/internal/syntax"
+	"github.com/meros-project/meros/internal/base/syntax"
 )
 
 // MaxDepth is the deepest nesting of objects and lists that Clean accepts.

@@ -87,7 +87,7 @@
 //
 //   - Dependencies, periodic jobs, limits by key and the expiry of jobs:
 //     framework/launcher/internal/queue.
-//   - Which demand is granted next, and which tasks are preempted: internal/planner.
-//   - Resubscribing, and periodic reconciliation: internal/frameworkcore.
-//   - Time limits and kill grace periods: time_limit.go and kill.go in internal/slavecore.
+//   - Which demand is granted next, and which tasks are preempted: internal/core/planner.
+//   - Resubscribing, and periodic reconciliation: internal/core/frameworkcore.
+//   - Time limits and kill grace periods: time_limit.go and kill.go in internal/core/slavecore.
 package core

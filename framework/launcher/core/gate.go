@@ -3,7 +3,7 @@ package core
 import (
 	"time"
 
-	"github.com/meros-project/meros/internal/envelope"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 )
 

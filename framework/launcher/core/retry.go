@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/internal/envelope"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -80,7 +80,7 @@
 //   - Which slave an instance gets, constraints, how often a kill is repeated, and killing unknown
 //     tasks: framework/launcher/core.
 //   - MESOS_* and COMMAND health checks, which slaves run, and kill grace periods: health.go and
-//     kill.go in internal/slavecore.
-//   - When a standby Marathon takes over: internal/mastercore/standby.go.
+//     kill.go in internal/core/slavecore.
+//   - When a standby Marathon takes over: internal/core/mastercore/standby.go.
 //   - Which app definitions are valid: framework/marathon/spec.
 package core

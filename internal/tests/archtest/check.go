@@ -154,7 +154,7 @@ func checkCalls(f file) []string {
 }
 
 // httpClients is the package that builds HTTP clients. Any package that does I/O may import it.
-const httpClients = "internal/httpclient"
+const httpClients = "internal/base/httpclient"
 
 // checkHTTPClients looks for an HTTP client or transport that the product builds elsewhere.
 func checkHTTPClients(f file) []string {

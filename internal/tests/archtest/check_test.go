@@ -98,19 +98,19 @@ func TestEveryFieldOfAConfigSaysItsDefaultOrThatItIsRequired(t *testing.T) {
 // TestBreachesAreFound proves that the checks can fail.
 func TestBreachesAreFound(t *testing.T) {
 	for _, c := range []struct{ pkg, source, want string }{
-		{"internal/mastercore", `import "os"`, "pure heart"},
-		{"internal/mastercore", `import "log/slog"`, "pure heart"},
-		{"internal/mastercore", `import "github.com/google/uuid"`, "only data structures"},
-		{"internal/mastercore", "import \"time\"\nvar x = time.Now", "time is an argument"},
-		{"internal/mastercore", "import \"math/rand/v2\"\nvar x = rand.IntN(3)", "from a seed"},
-		{"internal/mastercore", "func f() { go f() }", "go statement"},
-		{"internal/mastercore", "var c chan int", "channel"},
-		{"internal/mastercore", `import "github.com/meros-project/meros/master"`, "arrows go down"},
+		{"internal/core/mastercore", `import "os"`, "pure heart"},
+		{"internal/core/mastercore", `import "log/slog"`, "pure heart"},
+		{"internal/core/mastercore", `import "github.com/google/uuid"`, "only data structures"},
+		{"internal/core/mastercore", "import \"time\"\nvar x = time.Now", "time is an argument"},
+		{"internal/core/mastercore", "import \"math/rand/v2\"\nvar x = rand.IntN(3)", "from a seed"},
+		{"internal/core/mastercore", "func f() { go f() }", "go statement"},
+		{"internal/core/mastercore", "var c chan int", "channel"},
+		{"internal/core/mastercore", `import "github.com/meros-project/meros/master"`, "arrows go down"},
 		{"slave", `import "github.com/hashicorp/raft"`, "only election/raft"},
-		{"master", `import "github.com/vmihailenco/msgpack/v5"`, "only internal/wire"},
+		{"master", `import "github.com/vmihailenco/msgpack/v5"`, "only internal/proto/wire"},
 		{"cmd/meros", `import "github.com/meros-project/meros/internal/testutil/testenv"`, "only tests and benchmarks"},
 		{"internal/bench", `import "github.com/meros-project/meros/internal/tests/multihost"`, "nothing imports a test suite"},
-		{"master", "import \"net/http\"\nvar c = &http.Client{}", "use internal/httpclient"},
+		{"master", "import \"net/http\"\nvar c = &http.Client{}", "use internal/base/httpclient"},
 		{"brandnew", `import "fmt"`, "has no room"},
 	} {
 		dir := t.TempDir()

@@ -16,7 +16,7 @@ func TestIndexesNameEveryFile(t *testing.T) {
 	entry := regexp.MustCompile(`(?m)^//   - ([\w*]+\.go): `)
 	for _, pkg := range []string{
 		"election/raft", "framework/chronos/core", "framework/launcher/core", "framework/marathon/core",
-		"internal/frameworkcore", "internal/mastercore", "internal/registry", "internal/slavecore",
+		"internal/core/frameworkcore", "internal/core/mastercore", "internal/core/registry", "internal/core/slavecore",
 		"isolation/supervisor", "master", "offer/allocator", "slave",
 	} {
 		dir := filepath.Join("../../..", pkg)

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/internal/transport/memtransport"
+	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 )
 
 // A network is memtransport's, with hosts whose connections may be slow.

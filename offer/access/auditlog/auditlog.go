@@ -9,7 +9,7 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/meros-project/meros/internal/logfile"
+	"github.com/meros-project/meros/internal/base/logfile"
 	"github.com/meros-project/meros/offer/access"
 )
 

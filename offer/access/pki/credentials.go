@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
-	"github.com/meros-project/meros/internal/ca"
+	"github.com/meros-project/meros/internal/auth/ca"
 )
 
 // Domain is the TLS domain of the built-in authority: a certificate in group G has the DNS name G.meros.

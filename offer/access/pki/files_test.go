@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/meros-project/meros/internal/transport"
-	"github.com/meros-project/meros/internal/transport/memtransport"
+	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 

@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/meros-project/meros/internal/ca"
+	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/offer/access"
 )
 

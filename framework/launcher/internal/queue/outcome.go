@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/internal/envelope"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
-	"github.com/meros-project/meros/internal/envelope"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/meros-project/meros/framework/launcher/job"
-	"github.com/meros-project/meros/internal/envelope"
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 )
 

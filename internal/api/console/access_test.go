@@ -1,0 +1,100 @@
+package console_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/clustertest"
+	"github.com/meros-project/meros/internal/api/console"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/access/pki"
+)
+
+// checkEveryRoute runs every route against every kind of caller, for the objects of ann in the
+// cluster of TestTenants. The query task names her task.
+func checkEveryRoute(t *testing.T, c *clustertest.Cluster, task string) {
+	// A caller without a token would be a local admin here, so nobody has an invalid one.
+	tokens := map[string]string{"nobody": "invalid"}
+	for caller, spec := range map[string]pki.TokenSpec{
+		"owner":    {Principal: "ann"},
+		"other":    {Principal: "bob"},
+		"viewer":   {Principal: "prometheus", Groups: []string{access.GroupViewer}},
+		"operator": {Principal: "ops", Groups: []string{access.GroupOperator}},
+		"stranger": {Principal: "carol"}, // has no rule
+	} {
+		token, err := c.Node(0).Master().CreateToken(t.Context(), spec)
+		require.NoError(t, err)
+		tokens[caller] = token.Token
+	}
+	r := newReader(t, c, 0).with("Content-Type", "application/json")
+	const (
+		owners  = "owner operator"
+		readers = "owner other viewer operator"
+		named   = readers + " stranger" // lists are filtered
+	)
+	type row struct{ route, query, allowed string }
+	rows := []row{
+		{"GET /ui", "", named + " nobody"},
+		{"GET /ui/static/console.js", "", named + " nobody"},
+		{"GET /ui/signin", "?code=wrong", ""}, // only the code counts
+		{"GET /ui/{other}", "", named},
+		{"GET /ui/{$}", "", named},
+		{"GET /ui/queue", "", named},
+		{"GET /ui/roles", "", readers},
+		{"GET /ui/usage", "", readers},
+		{"GET /ui/slaves", "", readers},
+		{"GET /ui/slave", "?id=s-1", readers},
+		{"GET /ui/frameworks", "", named},
+		{"GET /ui/tasks", "", named},
+		{"GET /ui/task", task, owners + " viewer"},
+		{"GET /ui/log", task + "&file=stdout&before=100", owners},
+		{"GET /ui/download", task + "&file=stdout", owners},
+		{"GET /ui/services", "", named},
+		{"GET /ui/service", "?id=/alpha/web", owners},
+		{"GET /ui/jobs", "", named},
+		{"GET /ui/job", "?name=alpha-job", owners},
+		{"GET /ui/batch", "", named},
+		{"GET /ui/batchjob", "?id=alpha-call", owners},
+		{"POST /ui/cancel", "?id=alpha-call", owners},
+		{"POST /ui/retry", "?id=alpha-call", owners},
+		{"POST /ui/cancelall", "?name=alpha-function", owners + " other"}, // who selects none
+		{"POST /ui/retryall", "?name=alpha-function", owners + " other"},
+		{"POST /ui/kill", task, owners},
+		{"POST /ui/drain", "?id=s-99", "operator"},
+		{"POST /ui/reactivate", "?id=s-99", "operator"},
+		{"POST /ui/scale", "?id=/alpha/web&instances=2", owners},
+		{"POST /ui/restart", "?id=/alpha/web", owners},
+		{"POST /ui/rollback", "?id=/alpha/web&version=2026-01-01T00:00:00Z", owners},
+		{"POST /ui/run", "?name=alpha-job", owners},
+		{"POST /ui/link", "", named},
+		{"POST /ui/signout", "", named},
+	}
+	for route := range console.Handlers() {
+		assert.True(t, slices.ContainsFunc(rows, func(r row) bool { return r.route == route }), "%s has no row", route)
+	}
+	for _, row := range rows {
+		method, path, _ := strings.Cut(strings.NewReplacer("{$}", "", "{other}", "nothing").Replace(row.route), " ")
+		for caller, token := range tokens {
+			answer, text := r.with("Authorization", "Bearer "+token).do(method, path+row.query, "")
+			status := answer.StatusCode
+			if _, content, found := strings.Cut(text, "<main"); found {
+				text = content
+			}
+			what := []any{"%s, %s: %d %.500s", caller, row.route, status, text}
+			// A task that the caller may not see is reported as unknown.
+			denied := status == 401 || status == 403 || status == 404 && strings.Contains(text, "that you may see")
+			assert.Equal(t, slices.Contains(strings.Fields(row.allowed), caller), !denied, what...)
+			assert.Less(t, status, 500, what...)
+			if !denied && (caller == "other" || caller == "stranger") {
+				assert.False(t, strings.Contains(text, "alpha"), what...)
+			}
+			if !strings.Contains(owners, caller) {
+				assert.False(t, strings.Contains(text, "hello from alpha"), what...)
+			}
+		}
+	}
+}

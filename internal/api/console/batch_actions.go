@@ -1,0 +1,148 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// isJobID refuses what a server would read as a step in a path.
+func isJobID(id string) bool { return strings.Trim(id, "./") != "" }
+
+// batchJob returns the job that the parameter id names, and checks an action on it.
+func (q *request) batchJob(action access.Action) (a jobsAPI, j job.Job, err error) {
+	id := q.query.Get("id")
+	if !isJobID(id) {
+		return a, j, failf(http.StatusBadRequest, "The parameter id is %.40q (allowed: the ID of a job).", id)
+	}
+	if a, err = q.chosenJobsAPI(); err != nil {
+		return a, j, err
+	}
+	if j, err = a.client.Get(q.Context(), id); err != nil && failureOf(err).Status != http.StatusNotFound {
+		return a, j, err
+	}
+	if err != nil || !q.seesJob(j.Name) { // a denial would tell its name
+		return a, j, failf(http.StatusNotFound, "%s has no job %.80q that you may see. Jobs are forgotten some time after they end.", a.name, id)
+	}
+	return a, j, q.check(action, access.Object{Name: j.Name})
+}
+
+func retryJob(q *request) (string, error) {
+	a, j, err := q.batchJob(access.WriteJob)
+	if err != nil {
+		return "", err
+	}
+	return "Job " + clip(80, j.ID) + " is queued to run.", a.client.Retry(q.Context(), j.ID)
+}
+
+func cancelJob(q *request) (string, error) {
+	a, j, err := q.batchJob(access.WriteJob)
+	if err != nil {
+		return "", err
+	}
+	return "Job " + clip(80, j.ID) + " is being cancelled.", a.client.Cancel(q.Context(), j.ID)
+}
+
+func retryJobs(q *request) (string, error) {
+	return q.changeJobs("Retried", (*jobclient.Client).RetryAll)
+}
+
+func cancelJobs(q *request) (string, error) {
+	return q.changeJobs("Cancelled", (*jobclient.Client).CancelAll)
+}
+
+// changeJobs changes those jobs of the selection that the reader may change.
+func (q *request) changeJobs(verb string, change func(*jobclient.Client, context.Context, job.Filter) (int, error)) (string, error) {
+	s, err := q.selection()
+	if err != nil {
+		return "", err
+	}
+	a, err := q.chosenJobsAPI()
+	if err != nil {
+		return "", err
+	}
+	if err := s.count(a); err != nil {
+		return "", err
+	}
+	names, err := q.changeableNames(s)
+	if err != nil {
+		return "", err
+	}
+	f, changed := s.filter, 0
+	if s.State != "" {
+		f.States = []job.State{s.State}
+	}
+	for some := range slices.Chunk(names, maxNames) {
+		f.Names = some
+		n, err := change(a.client, q.Context(), f)
+		if changed += n; err != nil {
+			why := failureOf(err)
+			return "", failf(why.Status, "%s Some jobs may have been changed; repeat the action for the rest.", why.Message)
+		}
+	}
+	return fmt.Sprintf("%s %s.", verb, plural(changed, "job")), nil
+}
+
+// changeableNames audits and returns the selected names that the reader may change. It is an error if
+// there are others only.
+func (q *request) changeableNames(s *selection) (names []string, err error) {
+	selected := s.selected()
+	for _, c := range selected {
+		if q.changesJob(c.Name) {
+			names = append(names, c.Name)
+		}
+	}
+	audited := names
+	switch {
+	case q.changesJob(""): // all names
+		audited = []string{""}
+	case len(names) == 0 && len(selected) > 0:
+		audited = []string{selected[0].Name}
+	}
+	for _, name := range audited {
+		if err := q.check(access.WriteJob, access.Object{Name: name}); err != nil {
+			return nil, err
+		}
+	}
+	return names, nil
+}
+
+// buttons returns the bulk actions that would change some of the selected jobs.
+func (s *selection) buttons(q *request) (all []button) {
+	const scope = " This covers every job that matches the filter when you confirm, on all pages."
+	own := s.tally(q.changesJob)
+	if s.State != "" {
+		own = tally{s.State: own[s.State]}
+	}
+	// A search that has found only nested jobs must mean the same to the action.
+	nested := ""
+	if s.Nested {
+		nested = "true"
+	}
+	retry := button{Action: s.link("retryall", "nested", nested), Verb: "Retry", Text: "They run again with their full count of retries." + scope}
+	switch n := own[s.State]; {
+	case own[job.Failed] > 0:
+		retry.Label, retry.Title = "Retry "+count(own[job.Failed])+" failed", "Retry "+plural(own[job.Failed], "failed job")+"?"
+	case n > 0 && s.State == job.Cancelled:
+		retry.Label, retry.Title = "Retry "+count(n)+" cancelled", "Retry "+plural(n, "cancelled job")+"?"
+	case n > 0 && (s.State == job.Scheduled || s.State == job.BackingOff):
+		retry.Label, retry.Title = "Run "+count(n)+" now", "Run "+plural(n, "job")+" now?"
+		retry.Verb, retry.Text = "Run now", "They stop waiting for their time."+scope
+	}
+	if retry.Label != "" {
+		all = append(all, retry)
+	}
+	// To cancel all members of an array would only make room for its next ones.
+	if n := own.open(); n > 0 && s.filter.Parent == "" {
+		all = append(all, button{Label: "Cancel " + count(n) + " unfinished", Action: s.link("cancelall", "nested", nested), Danger: true,
+			Verb: "Cancel " + plural(n, "job"), Title: "Cancel " + plural(n, "unfinished job") + "?",
+			Text: "Their tasks are killed, and their members and children are cancelled too." + scope})
+	}
+	return all
+}

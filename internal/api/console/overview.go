@@ -1,0 +1,206 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/api/console/host"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+const (
+	overviewDemands = 5
+	overviewEvents  = 8
+)
+
+type overview struct {
+	Whole      bool // the reader may see the cluster, and not only frameworks
+	Troubles   []trouble
+	Slaves     int
+	Connected  int
+	Frameworks int
+	Running    int
+	Starting   int
+	Waiting    int
+	Units      int
+	Charts     []chart
+	Masters    []masterRow
+	Epoch      uint64
+	Demands    []demandRow
+	Events     []eventRow
+}
+
+// A trouble is something unhealthy, with the page that shows more.
+type trouble struct{ Tone, Text, Link string }
+
+type masterRow struct {
+	ID, Address string
+	Badge       badge
+}
+
+func buildOverview(q *request) (any, error) {
+	f := &q.snap.figures
+	o := &overview{Whole: q.seesCluster(), Epoch: f.Reign}
+	if o.Whole {
+		o.addMasters(q)
+		o.addSlaves(q)
+	}
+	o.addProblems(q)
+	o.addWork(q)
+	o.Events = q.events(overviewEvents, func(e *host.Event) bool {
+		return !strings.HasSuffix(e.Name, " admitted") // "registered" or "subscribed" follows at once
+	})
+	return o, nil
+}
+
+func (o *overview) report(n int, tone, noun, one, many, link string) {
+	if n > 1 {
+		one = many
+	}
+	if n > 0 {
+		o.Troubles = append(o.Troubles, trouble{tone, plural(n, noun) + " " + one + ".", link})
+	}
+}
+
+func (o *overview) addMasters(q *request) {
+	members := q.s.members(q.Context())
+	down, silent := q.downMasters(members), 0
+	for _, m := range members {
+		row := masterRow{m.ID, m.Address, badge{idle, "Follower"}}
+		switch {
+		case m.Address == q.snap.figures.Master:
+			row.Badge = badge{good, "Leader"}
+		case down[m.Address] || m.Unresponsive:
+			row.Badge = badge{bad, "Not answering"}
+			silent++
+		case !m.Voter:
+			row.Badge.Text = "Non-voter"
+		}
+		o.Masters = append(o.Masters, row)
+	}
+	o.report(silent, bad, "master", "does not answer", "do not answer", "")
+}
+
+func (o *overview) addSlaves(q *request) {
+	f := &q.snap.figures
+	o.Slaves, o.Connected = len(q.snap.usage.Slaves)-f.Slaves[mastercore.SlaveGone], f.Slaves[mastercore.SlaveConnected]
+	for state, tone := range map[mastercore.SlaveState]string{mastercore.SlaveUnreachable: bad, mastercore.SlaveDisconnected: bad, mastercore.SlaveRecovering: warn} {
+		o.report(f.Slaves[state], tone, "slave", "is "+string(state), "are "+string(state), link("slaves", "state", state))
+	}
+	slices.SortFunc(o.Troubles, func(a, b trouble) int { return cmp.Or(cmp.Compare(a.Tone, b.Tone), cmp.Compare(a.Link, b.Link)) })
+	if f.Brake {
+		o.Troubles = append(o.Troubles, trouble{bad, "So many slaves are silent that the master has stopped marking them unreachable.", "slaves"})
+	}
+	if f.QuotaHeld {
+		o.Troubles = append(o.Troubles, trouble{warn, "Roles with a quota wait until enough slaves are back.", "roles"})
+	}
+	samples := append(q.s.history.all(), sample{q.now, f.Total, f.Used})
+	for _, kind := range [][3]string{{resource.CPUs, "CPU", busy}, {resource.Mem, "Memory", "second"}, {resource.GPUs, "GPU", warn}} {
+		name := kind[0]
+		if f.Total.Get(name) == 0 {
+			continue
+		}
+		points := make([]point, len(samples))
+		for i, s := range samples {
+			points[i] = point{s.at, s.used.Get(name).Float(), s.total.Get(name).Float()}
+		}
+		c := chartOf(kind[1]+" allocated", kind[2], points, time.Minute, 5*time.Minute, 15*time.Minute, 30*time.Minute, historySpan)
+		c.Now = gaugeOf(name, f.Used.Get(name), f.Total.Get(name)).Caption
+		o.Charts = append(o.Charts, c)
+	}
+}
+
+// addWork counts the frameworks, tasks and demands that the reader may see.
+func (o *overview) addWork(q *request) {
+	away, unhealthy, infeasible, all := 0, 0, 0, true
+	for f := range q.snap.view.Frameworks() {
+		if !q.seesFramework(&f.Framework) {
+			all = false
+		} else if !f.Completed {
+			o.Frameworks++
+			unhealthy += q.snap.usage.Unhealthy[f.ID]
+			if !f.Connected {
+				away++
+			}
+		}
+	}
+	states := q.snap.figures.Tasks
+	if !all {
+		clear(states[:])
+		unhealthy = 0
+		q.scanTasks("", func(t *mastercore.TaskBrief) bool { return !t.State.Terminal() }, func(t *mastercore.TaskBrief) {
+			states[t.State]++
+			if inState(t, "unhealthy") {
+				unhealthy++
+			}
+		})
+	}
+	o.Running, o.Starting = states[offer.Running], states[offer.Staging]+states[offer.Starting]
+	for _, d := range q.demands() {
+		o.Waiting, o.Units = o.Waiting+1, o.Units+d.Waiting
+		if d.State == offer.DemandInfeasible {
+			infeasible++
+		}
+		if len(o.Demands) < overviewDemands {
+			o.Demands = append(o.Demands, q.demandRow(d))
+		}
+	}
+	o.report(away, warn, "framework", "is disconnected", "are disconnected", "frameworks?state=disconnected")
+	o.report(unhealthy, warn, "task", "fails its health check", "fail their health checks", "tasks?state=unhealthy")
+	o.report(infeasible, warn, "demand", "can never start: it is too large for the cluster or its quota", "can never start: they are too large for the cluster or their quotas", "queue?state=infeasible")
+}
+
+type eventRow struct {
+	Time          time.Time
+	Name          string
+	Subject, Link string
+	Text          string
+}
+
+// events returns the newest events that pass keep and that the reader may see.
+func (q *request) events(most int, keep func(*host.Event) bool) []eventRow {
+	var rows []eventRow
+	whole := q.seesCluster()
+	for _, e := range slices.Backward(q.s.src.Events()) {
+		if len(rows) == most {
+			break
+		}
+		if !keep(&e) || e.Framework == "" && !whole || e.Framework != "" && !q.sees(e.Framework) {
+			continue
+		}
+		row := eventRow{Time: e.Time, Name: capital(e.Name), Text: e.Text}
+		switch {
+		case e.Task != "" && e.Framework != "":
+			row.Subject, row.Link = string(e.Task), link("task", "framework", e.Framework, "id", e.Task)
+		case e.Framework != "":
+			row.Subject, row.Link = q.frameworkName(e.Framework), link("tasks", "framework", e.Framework)
+		case e.Slave != "":
+			row.Subject, row.Link = q.hostname(e.Slave), link("slave", "id", e.Slave)
+		}
+		if strings.EqualFold(row.Text, row.Subject) {
+			row.Text = ""
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func (q *request) frameworkName(id offer.FrameworkID) string {
+	f, _ := q.snap.view.Framework(id)
+	if !q.seesFramework(&f.Framework) && !access.SharesTasks(f.Name) {
+		return string(id)
+	}
+	return cmp.Or(f.Name, string(id))
+}
+
+func (q *request) hostname(id offer.SlaveID) string {
+	if s := q.slaveBrief(id); s != nil {
+		return s.Hostname
+	}
+	return string(id)
+}

@@ -1,0 +1,164 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// maxVictims is how many of the tasks that stand in a demand's way are named.
+const maxVictims = 3
+
+type queuePage struct {
+	Search, State string
+	Demands       []demandRow
+	Pager         pager
+	Timeline      *timeline
+}
+
+type demandRow struct {
+	*mastercore.QueuedDemand
+	Badge           badge
+	Reason          string
+	Advice, Command string
+	Blockers        []offer.Victim
+	MoreBlockers    int
+}
+
+// demands returns the queue as far as the reader may see it.
+func (q *request) demands() []*mastercore.QueuedDemand {
+	var list []*mastercore.QueuedDemand
+	visible := map[offer.FrameworkID]bool{}
+	for i := range q.snap.queue {
+		d := &q.snap.queue[i]
+		if _, asked := visible[d.Framework]; !asked {
+			visible[d.Framework] = q.sees(d.Framework)
+		}
+		if visible[d.Framework] {
+			list = append(list, d)
+		}
+	}
+	return list
+}
+
+func buildQueue(q *request) (any, error) {
+	state, err := q.choice("state", "waiting", "planned", "preempting", "granted", "infeasible")
+	if err != nil {
+		return nil, err
+	}
+	p, words, all := &queuePage{Search: q.param("q"), State: state}, q.search(), q.demands()
+	p.Timeline = q.timeline(all)
+	all = slices.DeleteFunc(all, func(d *mastercore.QueuedDemand) bool {
+		return state != "" && d.State.String() != state || !words.matches(string(d.ID), d.FrameworkName, d.Role)
+	})
+	if all, p.Pager, err = paged(q, all); err != nil {
+		return nil, err
+	}
+	for _, d := range all {
+		p.Demands = append(p.Demands, q.demandRow(d))
+	}
+	return p, nil
+}
+
+func (q *request) demandRow(d *mastercore.QueuedDemand) demandRow {
+	tones := map[offer.DemandState]string{offer.DemandWaiting: warn, offer.DemandGranted: good, offer.DemandInfeasible: bad}
+	row := demandRow{QueuedDemand: d, Badge: badge{cmp.Or(tones[d.State], busy), capital(d.State.String())}}
+	// The position and the planned start are shown beside the sentence, and amounts get their units.
+	row.Reason = sentence("it " + strings.NewReplacer(
+		fmt.Sprintf("is number %d in the queue and ", d.Position), "", " and starts by "+d.Start.Format(time.RFC3339), "",
+		"lacks "+d.Lacks.String(), "lacks "+amounts(d.Lacks), "("+d.TooLarge.String()+")", "("+amounts(d.TooLarge)+")").Replace(d.Message))
+	for _, v := range d.Victims {
+		if len(row.Blockers) < maxVictims && q.sees(v.Framework) {
+			row.Blockers = append(row.Blockers, v)
+		}
+	}
+	row.MoreBlockers = len(d.Victims) - len(row.Blockers)
+	row.Advice, row.Command = q.advise(d)
+	return row
+}
+
+// advise returns the smallest change that would let a demand start, and the command for it if
+// there is one.
+func (q *request) advise(d *mastercore.QueuedDemand) (advice, command string) {
+	lacks := amounts(d.Lacks)
+	switch d.Obstacle() {
+	case mastercore.ObstacleLimit:
+		return q.adviseLimit(d)
+	case mastercore.ObstacleSize:
+		return "Add slaves that suit it and have room for " + amounts(d.TooLarge) + ", or ask for less.", ""
+	case mastercore.ObstacleGuarantees:
+		return "Lower the unused guarantees of other roles by " + lacks + ", or add that much.", ""
+	case mastercore.ObstaclePaused:
+		return "Its framework must accept or decline the offers that it gets.", ""
+	case mastercore.ObstacleRecovery:
+		return "Bring the missing slaves back, or mark them gone.", ""
+	}
+	switch {
+	case d.State == offer.DemandPlanned && len(d.Victims) > 0:
+		return "End " + plural(len(d.Victims), "task") + " on its reserved slaves.", ""
+	case d.State == offer.DemandPreempting || d.State == offer.DemandGranted:
+		return "", ""
+	case len(d.Lacks) > 0 && d.Gang:
+		return "Free or add " + lacks + ".", ""
+	case len(d.Lacks) > 0:
+		return "Free " + lacks + " more on the emptiest slave, or add a slave.", ""
+	case d.Obstacle() == mastercore.ObstacleBooked:
+		return "Enough is free in total. Relax its constraints, split it into smaller tasks, or raise its priority.", ""
+	}
+	return "", ""
+}
+
+// adviseLimit finds the nearest role, from the demand's own upwards, whose limit is in the way.
+func (q *request) adviseLimit(d *mastercore.QueuedDemand) (advice, command string) {
+	var chain []*registry.RoleRecord
+	for r := range q.snap.view.Roles() {
+		if len(r.Limit) > 0 && (r.Role == d.Role || resource.IsDescendant(d.Role, r.Role)) {
+			chain = append(chain, r)
+		}
+	}
+	for _, r := range slices.Backward(chain) {
+		var used mastercore.Load
+		for role, load := range q.snap.usage.Roles {
+			if role == r.Role || resource.IsDescendant(role, r.Role) {
+				used.Add(load)
+			}
+		}
+		var more resource.Quantities
+		for _, limit := range r.Limit {
+			lack := d.TooLarge.Get(limit.Name) - limit.Amount
+			if have, counted := amountOf(used, limit.Name); len(d.TooLarge) == 0 && (!counted || have+d.Needs.Get(limit.Name) > limit.Amount) {
+				lack = d.Lacks.Get(limit.Name)
+			}
+			if lack > 0 {
+				more = append(more, resource.Quantity{Name: limit.Name, Amount: lack})
+			}
+		}
+		if len(more) > 0 && q.seesCluster() {
+			return fmt.Sprintf("Raise the limit of role %s by %s.", r.Role, amounts(more)),
+				"meros quota " + shellQuote(r.Role) + " --limit " + shellQuote(r.Limit.Add(more))
+		}
+	}
+	return "Raise the limit of role " + d.Role + ", or end some of its tasks.", ""
+}
+
+// amountOf returns one kind of a load, and false for a kind that loads do not count.
+func amountOf(l mastercore.Load, kind string) (resource.Scalar, bool) {
+	switch kind {
+	case resource.CPUs:
+		return l.CPUs, true
+	case resource.Mem:
+		return l.Mem, true
+	case resource.Disk:
+		return l.Disk, true
+	case resource.GPUs:
+		return l.GPUs, true
+	}
+	return 0, false
+}

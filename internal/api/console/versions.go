@@ -1,0 +1,80 @@
+package console
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/base/jsondiff"
+)
+
+// versionHistory is the part of a service's page that lists and compares its versions.
+type versionHistory struct {
+	Versions  []stamp
+	available []stamp
+	changes   []string // in words, for each of Versions
+	// From and To are the versions that are compared, if the parameter from names one.
+	From, To    stamp
+	Differences []jsondiff.Difference
+	More        int // differences that are not shown
+}
+
+// WasAvailable reports whether all instances of a version were ever available.
+func (h versionHistory) WasAvailable(v stamp) bool { return slices.Contains(h.available, v) }
+
+// Before returns the version before the nth, or nothing for the oldest that is listed.
+func (h versionHistory) Before(n int) stamp {
+	if n+1 < len(h.Versions) {
+		return h.Versions[n+1]
+	}
+	return ""
+}
+
+// version reads a parameter that names a version. An absent one is fallback.
+func (q *request) version(name string, fallback stamp) (stamp, error) {
+	v := stamp(q.param(name))
+	if v == "" {
+		v = fallback
+	}
+	if v.Time().IsZero() {
+		return "", failf(http.StatusBadRequest, "The parameter %s is %.40q (allowed: a time such as 2026-01-02T15:04:05.000Z).", name, v)
+	}
+	return v, nil
+}
+
+// history reads the versions of an app.
+func (s scheduler) history(ref marathonapi.Ref, a *app) (h versionHistory, err error) {
+	ctx, marathon := s.q.Context(), s.marathon()
+	all, err := marathon.Versions(ctx, ref, false)
+	if err != nil {
+		return h, err
+	}
+	slices.SortFunc(all, func(a, b stamp) int { return b.Time().Compare(a.Time()) })
+	h.Versions = all[:min(len(all), maxVersions)]
+	if a.TasksAvailable != nil { // an older Marathon would ignore the filter
+		if h.available, err = marathon.Versions(ctx, ref, true); err != nil {
+			return h, err
+		}
+	}
+	if h.changes, err = s.describeVersions(ref, all, len(h.Versions)); err != nil {
+		return h, err
+	}
+	if s.q.param("from") == "" {
+		return h, nil
+	}
+	var versions [2]stamp
+	var defs [2]json.RawMessage
+	for i, name := range [...]string{"from", "to"} {
+		if versions[i], err = s.q.version(name, a.Version); err != nil {
+			return h, err
+		}
+		if defs[i], err = marathon.Definition(ctx, ref, versions[i]); err != nil {
+			return h, err
+		}
+	}
+	found := jsondiff.Definitions(defs[0], defs[1])
+	h.From, h.To, h.Differences = versions[0], versions[1], capped(found)
+	h.More = len(found) - len(h.Differences)
+	return h, nil
+}

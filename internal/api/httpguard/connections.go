@@ -1,0 +1,48 @@
+package httpguard
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// maxConnections is what the caps on connections to a slave or a framework's API are shares of.
+const maxConnections = 16384
+
+// CapConnections applies AdmitConnection for a server that has only HTTP connections. It belongs
+// inside an access.Checker.
+func CapConnections(next http.Handler) http.Handler {
+	slots := &access.Slots{Connections: true}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if AdmitConnection(w, r, slots, maxConnections) {
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+// AdmitConnection counts a connection against the cap of the first named caller that uses it. When
+// it returns false, it has answered the request.
+func AdmitConnection(w http.ResponseWriter, r *http.Request, slots *access.Slots, limit int) bool {
+	ctx := r.Context()
+	if p, _ := access.PrincipalFrom(ctx); p.Name == "" {
+		return true
+	}
+	err := transport.HoldWithConn(ctx, func() (release func(), err error) {
+		release, err = slots.Take(ctx, "connections", limit)
+		// A tenant with a token must not use up the room for all connections without a certificate.
+		if terms, _ := access.TermsOf(ctx); err == nil && terms.Capped() {
+			transport.NoStranger(ctx)
+		}
+		return release, err
+	})
+	refusal, capped := errors.AsType[*offer.Refusal](err)
+	if capped { // otherwise no master answers, and the handler's own checks decide
+		w.Header().Set("Connection", "close")
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, refusal.Message, http.StatusTooManyRequests)
+	}
+	return !capped
+}

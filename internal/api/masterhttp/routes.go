@@ -1,0 +1,89 @@
+package masterhttp
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+
+	"github.com/meros-project/meros/internal/proto/mesosjson"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// A route is one row of the master's HTTP API.
+type route struct {
+	pattern string // as for http.ServeMux
+	// action is required. It is checked on the whole cluster before serve is called, unless scoped is set.
+	action access.Action
+	serve  http.HandlerFunc
+	// scoped means that the object is in the request: serve checks the action itself, with access.Allow
+	// or through Source.Operate.
+	scoped bool
+	// body limits the request body in bytes. Zero means maxBody, and ownLimit that serve does it.
+	body int64
+}
+
+const ownLimit = -1
+
+func (h *handler) routes() []route {
+	return slices.Concat([]route{
+		{pattern: "GET /health", action: access.Public, serve: h.health},
+		{pattern: "GET /version", action: access.Public, serve: h.buildInfo},
+		{pattern: "GET /redirect", action: access.Public, serve: h.toLeader},
+		{pattern: "GET /metrics", action: access.ViewMetrics, serve: h.inTurn(h.metrics)},
+		{pattern: "GET /metrics/snapshot", action: access.ViewMetrics, serve: h.inTurn(h.metricsOfMesos)},
+		{pattern: "GET /state", action: access.ViewCluster, serve: h.view(h.state)},
+		{pattern: "GET /state-summary", action: access.ViewCluster, serve: h.view(h.summary)},
+		{pattern: "GET /slaves", action: access.ViewCluster, serve: h.view(h.slaves)},
+		{pattern: "GET /frameworks", action: access.ViewCluster, serve: h.view(h.frameworks)},
+		{pattern: "GET /tasks", action: access.ViewCluster, serve: h.view(h.tasks)},
+		{pattern: "GET /roles", action: access.ViewCluster, serve: h.view(h.roles)},
+		{pattern: "GET /queue", action: access.ViewCluster, serve: h.view(h.queue)},
+		{pattern: "GET /usage", action: access.ViewCluster, serve: h.view(h.usage)},
+		{pattern: "GET /quota", action: access.ViewCluster, serve: h.view(h.quota)},
+		{pattern: "GET /weights", action: access.ViewCluster, serve: h.view(h.weights)},
+		{pattern: "GET /explain", action: access.ViewCluster, serve: h.leading(h.inTurn(h.explain))},
+		{pattern: "GET /members", action: access.ViewCluster, serve: h.members},
+		{pattern: "POST /members", action: access.ManageMasters, serve: h.leading(h.addMember)},
+		{pattern: "DELETE /members/{id}", action: access.ManageMasters, serve: h.leading(h.removeMember)},
+		{pattern: "POST /members/{id}/lead", action: access.ManageMasters, serve: h.leading(h.transfer)},
+		{pattern: "POST /tokens", action: access.ManageMasters, serve: h.leading(h.newToken)},
+		{pattern: "POST /snapshot", action: access.SaveSnapshot, serve: h.leading(h.snapshot)},
+		{pattern: "POST " + SchedulerPath, action: access.Subscribe, scoped: true, body: ownLimit, serve: h.leading(h.scheduler)},
+		{pattern: "POST " + OperatorPath, action: access.ViewCluster, serve: h.leading(h.operator)},
+	}, h.accessRoutes(), h.pkiRoutes(), h.secretRoutes(), h.ssoRoutes(), h.cliRoutes(), h.compatRoutes())
+}
+
+// serve returns the handler for all routes.
+func (h *handler) serve() http.Handler {
+	api := http.NewServeMux()
+	for _, r := range h.routes() {
+		api.Handle(r.pattern, r)
+	}
+	aliased := mesosjson.Below("/master", api)
+	if h.s.MesosCompat {
+		aliased = withMesosRouting(api, mesosjson.WithJSONP(aliased))
+	}
+	aliased = routed(aliased)
+	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// These keep a browser from taking answers for anything but data.
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		w.Header().Set("Content-Security-Policy", "default-src 'none'")
+		w.Header().Set("Cache-Control", "no-store")
+		aliased.ServeHTTP(w, r)
+	}))
+}
+
+func (rt route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if rt.body != ownLimit {
+		r.Body = http.MaxBytesReader(w, r.Body, cmp.Or(rt.body, maxBody))
+	}
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if p, checked := access.PrincipalFrom(r.Context()); checked && p.Anonymous() && !reads && rt.action != access.Public {
+		access.Log(r.Context(), rt.action, access.Object{}, access.Denied)
+		access.WriteError(w, &access.Denial{Action: rt.action})
+		return
+	}
+	if rt.scoped || access.Allow(w, r, rt.action, access.Object{}) {
+		rt.serve(w, r)
+	}
+}

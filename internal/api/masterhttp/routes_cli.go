@@ -1,0 +1,30 @@
+package masterhttp
+
+import (
+	"context"
+
+	"github.com/meros-project/meros/internal/storage/history"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// CLISource is what the routes for the command line need from the master.
+type CLISource struct {
+	// Events returns this master's recent decisions, oldest first.
+	Events func() []Event
+	// History asks the slaves for the ended tasks that the caller of ctx may see.
+	History func(ctx context.Context, q history.Query) (history.Result, error)
+	// Service returns the connected framework of a name, or the zero Service, and its object.
+	Service func(ctx context.Context, name string) (Service, access.Object)
+}
+
+func (h *handler) cliRoutes() []route {
+	return []route{
+		{pattern: "GET /events", action: access.ViewCluster, serve: h.leading(h.events)},
+		{pattern: "GET /history", action: access.ViewCluster, serve: h.leading(h.history)},
+		{pattern: "GET /access/services/{name}", action: access.UseService, scoped: true, serve: h.leading(h.service)},
+		{pattern: "GET /services", action: access.ViewCluster, serve: h.view(h.services)},
+		{pattern: "GET /services/{name}", action: access.ViewCluster, serve: h.leading(h.endpoints)},
+		// Source.Operate checks the action that belongs to the verb.
+		{pattern: "POST /operate", action: access.ManageSlaves, scoped: true, serve: h.leading(h.operate)},
+	}
+}

@@ -1,0 +1,189 @@
+// Package oidc signs people in with an OpenID Connect provider, by the authorization code flow with PKCE.
+// It keeps no state between the two steps of a sign-in, so any master can finish one that another began.
+package oidc
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+
+	"github.com/meros-project/meros/internal/auth/signon"
+	"github.com/meros-project/meros/internal/base/httpclient"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// Prefix begins the groups that a provider names, and names other than e-mail addresses. A provider
+// thus cannot make somebody an admin, a slave or Marathon unless a rule says so.
+const Prefix = "sso:"
+
+const (
+	timeout   = 10 * time.Second // of one request to the provider
+	maxAnswer = 1 << 20          // bytes of one of its answers
+	maxCalls  = 16               // sign-ins that wait for it at once
+	maxGroups = 200
+	maxName   = 128 // bytes of a name or a group
+)
+
+// Config describes the provider and the claims.
+type Config signon.Config
+
+// A Provider is safe for concurrent use. It contacts the provider only when somebody signs in.
+type Provider struct {
+	cfg    Config
+	client *http.Client
+	calls  chan struct{}
+	found  atomic.Pointer[oidc.Provider]
+}
+
+// New returns a Provider.
+func New(cfg Config) *Provider {
+	client := httpclient.New(httpclient.Options{
+		TLS: &tls.Config{RootCAs: cfg.RootCAs, MinVersion: tls.VersionTLS12}, Timeout: timeout, CheckRedirect: httpclient.Follow,
+		Wrap: func(t http.RoundTripper) http.RoundTripper { return limited{t} },
+	})
+	return &Provider{cfg: cfg, calls: make(chan struct{}, maxCalls), client: client}
+}
+
+// limited bounds the size of answers.
+type limited struct{ http.RoundTripper }
+
+func (l limited) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := l.RoundTripper.RoundTrip(r)
+	if err == nil {
+		resp.Body = struct {
+			io.Reader
+			io.Closer
+		}{io.LimitReader(resp.Body, maxAnswer), resp.Body}
+	}
+	return resp, err
+}
+
+// with calls do with the provider's discovery document, which is fetched once.
+func (p *Provider) with(ctx context.Context, do func(context.Context, *oidc.Provider) error) error {
+	select {
+	case p.calls <- struct{}{}:
+		defer func() { <-p.calls }()
+	default:
+		return fmt.Errorf("%w: %d sign-ins are waiting for it", signon.ErrProvider, maxCalls)
+	}
+	ctx = oidc.ClientContext(ctx, p.client)
+	found := p.found.Load()
+	if found == nil {
+		var err error
+		if found, err = oidc.NewProvider(ctx, p.cfg.Issuer); err != nil {
+			return fmt.Errorf("%w: %s: %.300v", signon.ErrProvider, p.cfg.Issuer, err.Error())
+		}
+		p.found.Store(found)
+	}
+	return do(ctx, found)
+}
+
+func (p *Provider) oauth(found *oidc.Provider, redirect string) *oauth2.Config {
+	return &oauth2.Config{ClientID: p.cfg.ClientID, ClientSecret: p.cfg.ClientSecret, Endpoint: found.Endpoint(), RedirectURL: redirect,
+		Scopes: append([]string{oidc.ScopeOpenID}, p.cfg.Scopes...)}
+}
+
+// derive makes the state and the nonce from the PKCE verifier, the one secret that the caller keeps.
+func derive(use, verifier string) string {
+	sum := sha256.Sum256([]byte(use + " " + verifier))
+	return hex.EncodeToString(sum[:16])
+}
+
+// Start returns the address at which a browser signs in. The provider then sends the browser to
+// redirect with a code and with state, which the caller must compare.
+func (p *Provider) Start(ctx context.Context, verifier, redirect string) (address, state string, err error) {
+	state = derive("state", verifier)
+	err = p.with(ctx, func(_ context.Context, found *oidc.Provider) error {
+		address = p.oauth(found, redirect).AuthCodeURL(state, oauth2.S256ChallengeOption(verifier), oidc.Nonce(derive("nonce", verifier)))
+		return nil
+	})
+	return address, state, err
+}
+
+// Finish exchanges the code of a sign-in that began with the same verifier and redirect.
+func (p *Provider) Finish(ctx context.Context, verifier, redirect, code string) (who access.Principal, err error) {
+	err = p.with(ctx, func(ctx context.Context, found *oidc.Provider) error {
+		token, err := p.oauth(found, redirect).Exchange(ctx, code, oauth2.VerifierOption(verifier))
+		if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refused.Response.StatusCode < 500 {
+			return fmt.Errorf("the identity provider refused the code: %.60q %.200q", refused.ErrorCode, refused.ErrorDescription)
+		} else if err != nil {
+			return fmt.Errorf("%w: %.300v", signon.ErrProvider, err.Error())
+		}
+		raw, _ := token.Extra("id_token").(string)
+		who, err = p.verify(ctx, found, raw, derive("nonce", verifier))
+		return err
+	})
+	return who, err
+}
+
+// Verify checks an ID token that the caller got from the provider in another way.
+func (p *Provider) Verify(ctx context.Context, idToken string) (who access.Principal, err error) {
+	err = p.with(ctx, func(ctx context.Context, found *oidc.Provider) error {
+		who, err = p.verify(ctx, found, idToken, "")
+		return err
+	})
+	return who, err
+}
+
+func (p *Provider) verify(ctx context.Context, found *oidc.Provider, raw, nonce string) (access.Principal, error) {
+	token, err := found.Verifier(&oidc.Config{ClientID: p.cfg.ClientID}).Verify(ctx, raw)
+	var claims map[string]any
+	switch {
+	case err != nil && strings.Contains(err.Error(), "fetching keys"):
+		return access.Principal{}, fmt.Errorf("%w: %.300v", signon.ErrProvider, err.Error())
+	case err != nil:
+	case nonce != "" && token.Nonce != nonce:
+		err = errors.New("it belongs to another sign-in")
+	case time.Until(token.IssuedAt) > 5*time.Minute: // the leeway that the library gives "nbf"
+		err = errors.New("it was issued in the future")
+	default:
+		err = token.Claims(&claims)
+	}
+	if err != nil {
+		return access.Principal{}, fmt.Errorf("the ID token is not valid: %.300v", err.Error())
+	}
+	return p.cfg.principal(claims)
+}
+
+func (c *Config) principal(claims map[string]any) (who access.Principal, err error) {
+	who.Name, _ = claims[c.UsernameClaim].(string)
+	switch verified := claims["email_verified"]; {
+	case !validName(who.Name):
+		return who, fmt.Errorf("the ID token's claim %q is missing or not valid (allowed: text of 1 to %d bytes without '*')", c.UsernameClaim, maxName)
+	case c.UsernameClaim != "email" || !strings.Contains(who.Name, "@"):
+		who.Name = Prefix + who.Name
+	case verified != nil && verified != true && verified != "true":
+		return who, fmt.Errorf("the identity provider has not verified the address %q", who.Name)
+	}
+	groups, isList := claims[c.GroupsClaim].([]any)
+	if !isList {
+		groups = []any{claims[c.GroupsClaim]}
+	}
+	for _, g := range groups {
+		if name, _ := g.(string); validName(name) { // no rule could name another
+			who.Groups = append(who.Groups, Prefix+name)
+		}
+	}
+	slices.Sort(who.Groups)
+	if who.Groups = slices.Compact(who.Groups); len(who.Groups) > maxGroups {
+		return who, fmt.Errorf("the ID token's claim %q has %d groups (allowed: at most %d)", c.GroupsClaim, len(who.Groups), maxGroups)
+	}
+	return who, nil
+}
+
+func validName(s string) bool {
+	return s != "" && len(s) <= maxName && strings.TrimSpace(s) == s && !strings.ContainsFunc(s, func(r rune) bool { return r == '*' || !unicode.IsPrint(r) })
+}

@@ -1,0 +1,295 @@
+// Package apply is the logic of meros apply. It reads definitions of apps, pods, groups and jobs from
+// JSON or YAML, has Marathon and Chronos check all of them, submits them, and follows the deployments.
+package apply
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/framework/chronos"
+	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/base/jsondiff"
+	"github.com/meros-project/meros/master/client"
+)
+
+// An API sends one request to Marathon or Chronos, as client.Client.Do does.
+type API = func(ctx context.Context, method, path string, in, out any) error
+
+// Options say how definitions are applied.
+type Options struct {
+	// Connect finds the framework "marathon" or "chronos". It is called only if a definition needs it.
+	Connect func(ctx context.Context, framework string) (API, error)
+	// Warn receives each warning about a definition, such as a field that is ignored.
+	Warn func(string)
+	// Force cancels deployments of the same apps that are in progress, and Prune lets a group remove
+	// members. DryRun plans as if both were set.
+	Force, Prune, DryRun bool
+}
+
+// An Applier holds definitions that have passed all checks.
+type Applier struct {
+	Options
+	marathon marathonapi.Client // nil if no definition needs it
+	chronos  API                // likewise
+	defs     []*definition
+	problems Problems
+}
+
+// Problems are the faults in the files, each with its file, line and field.
+type Problems []string
+
+func (p Problems) Error() string { return strings.Join(p, "\n") }
+
+// Plan reads the files, of which "-" is stdin, and asks what each definition would change. It stores
+// nothing. If the files have faults, the error is Problems.
+func Plan(ctx context.Context, stdin io.Reader, files []string, opts Options) (a *Applier, err error) {
+	a = &Applier{Options: opts}
+	a.defs, a.problems = readDefinitions(stdin, files)
+	if len(a.problems) > 0 {
+		return nil, a.problems
+	}
+	for _, d := range a.defs {
+		switch {
+		case d.kind == kindJob && a.chronos == nil:
+			a.chronos, err = a.Connect(ctx, "chronos")
+		case d.kind != kindJob && a.marathon == nil:
+			a.marathon, err = a.Connect(ctx, "marathon")
+		}
+		if err != nil {
+			return nil, err
+		}
+		if err := a.plan(ctx, d); err != nil {
+			return nil, err
+		}
+	}
+	if err := a.planTogether(ctx); err != nil {
+		return nil, err
+	}
+	if len(a.problems) > 0 {
+		return nil, a.problems
+	}
+	return a, nil
+}
+
+// Marathon is nil if the files have only jobs.
+func (a *Applier) Marathon() marathonapi.Client { return a.marathon }
+
+// Changes lists what applying does, with an entry for each unchanged definition too.
+func (a *Applier) Changes() []Change {
+	all := []Change{}
+	for _, d := range a.defs {
+		all = append(all, d.changes...)
+		if len(d.changes) == 0 {
+			all = append(all, Change{Kind: d.kind, ID: d.id, Action: actionNone})
+		}
+	}
+	return all
+}
+
+func (a *Applier) ofKind(kind string) []*definition {
+	return slices.DeleteFunc(slices.Clone(a.defs), func(d *definition) bool { return d.kind != kind })
+}
+
+// planQuery lets a dry run see past a deployment in progress.
+func (a *Applier) planQuery() string { return fmt.Sprintf("?force=%v", a.Force || a.DryRun) }
+
+// plan asks what one definition would change. A refusal is a problem of the file, not an error.
+func (a *Applier) plan(ctx context.Context, d *definition) error {
+	var answer struct {
+		Changes  []Change
+		Change   // of a job
+		Warnings []string
+	}
+	api, path, body, prefix := API(a.marathon), "/v2/plan/pods", any(d.raw), ""
+	switch d.kind {
+	case kindApp:
+		path, body, prefix = "/v2/plan/apps", []json.RawMessage{d.raw}, "/0"
+	case kindGroup:
+		path = "/v2/plan/groups" + d.id
+	case kindJob:
+		api, path = a.chronos, "/v1/scheduler/plan"
+	}
+	if err := api(ctx, http.MethodPost, path+a.planQuery(), body, &answer); err != nil {
+		return a.noteRefusal(d, prefix, err)
+	}
+	for _, w := range answer.Warnings {
+		field, text, _ := strings.Cut(strings.TrimPrefix(w, prefix), ": ")
+		a.Warn(d.problem(field, "warning: %s", text))
+	}
+	d.changes = answer.Changes
+	if d.kind == kindJob && len(jsondiff.Definitions(answer.Before, answer.After)) > 0 {
+		d.changes = []Change{{ID: d.id, Before: answer.Before, After: answer.After}}
+	}
+	for i := range d.changes {
+		c := &d.changes[i]
+		c.complete(d.kind == kindJob)
+		if c.Action == actionRemove && !a.Prune && !a.DryRun {
+			a.problems = append(a.problems, d.problem("", "would remove %s, which it does not list (allowed: with --prune)", c.ID))
+		}
+	}
+	return nil
+}
+
+// noteRefusal adds the problems that a server has found in d, or returns an error of another sort.
+func (a *Applier) noteRefusal(d *definition, prefix string, err error) error {
+	refusal, ok := errors.AsType[*client.Error](err)
+	switch {
+	case !ok || refusal.Status >= 500 || refusal.Status == http.StatusUnauthorized || refusal.Status == http.StatusTooManyRequests:
+		return err
+	case refusal.Status == http.StatusNotFound || refusal.Status == http.StatusMethodNotAllowed:
+		return fmt.Errorf("%w; meros apply needs a Marathon and a Chronos that can check definitions, so upgrade it", err)
+	}
+	var said struct {
+		Field   string
+		Details []spec.Problem
+	}
+	_ = json.Unmarshal(refusal.Body, &said) // without details, the message is shown
+	for _, p := range said.Details {
+		a.problems = append(a.problems, d.problem(strings.TrimPrefix(p.Path, prefix), "%s", strings.Join(p.Errors, "; ")))
+	}
+	if len(said.Details) == 0 {
+		message := strings.TrimLeft(strings.TrimPrefix(refusal.Message, said.Field), ": ")
+		a.problems = append(a.problems, d.problem(said.Field, "%s", message))
+	}
+	return nil
+}
+
+// planTogether checks what no definition shows alone, such as a cycle of dependencies.
+func (a *Applier) planTogether(ctx context.Context) error {
+	if len(a.problems) > 0 {
+		return nil
+	}
+	if apps := a.ofKind(kindApp); len(apps) > 1 {
+		if err := a.marathon(ctx, http.MethodPost, "/v2/plan/apps"+a.planQuery(), bodies(apps), nil); err != nil {
+			return fmt.Errorf("nothing was applied, because the apps do not work together: %w", err)
+		}
+	}
+	if a.chronos == nil {
+		return nil
+	}
+	var existing []chronos.Job
+	if err := a.chronos(ctx, http.MethodGet, "/v1/scheduler/jobs", nil, &existing); err != nil {
+		return err
+	}
+	jobs, problems := orderJobs(a.ofKind(kindJob), existing)
+	a.defs = append(slices.DeleteFunc(a.defs, func(d *definition) bool { return d.kind == kindJob }), jobs...)
+	a.problems = problems
+	return nil
+}
+
+func bodies(defs []*definition) (list []json.RawMessage) {
+	for _, d := range defs {
+		list = append(list, d.raw)
+	}
+	return list
+}
+
+// orderJobs puts parents before their children, and reports missing parents and cycles.
+func orderJobs(jobs []*definition, existing []chronos.Job) (ordered []*definition, problems []string) {
+	parents, defined := map[string][]string{}, map[string]*definition{}
+	for _, j := range existing {
+		parents[j.Name] = j.Parents
+	}
+	for _, d := range jobs {
+		defined[d.id] = d
+		for _, c := range d.changes {
+			var j struct{ Parents []string }
+			_ = json.Unmarshal(c.After, &j) // Chronos wrote it
+			parents[d.id] = j.Parents
+		}
+	}
+	done := map[string]bool{} // false while a job's ancestors are visited
+	var visit func(name string, from *definition)
+	visit = func(name string, from *definition) {
+		_, known := parents[name]
+		switch finished, seen := done[name]; {
+		case !known:
+			problems = append(problems, from.problem("parents", "%q is not a job, here or in Chronos", name))
+		case seen && !finished:
+			problems = append(problems, from.problem("parents", "%q would depend on itself", name))
+		case !seen:
+			done[name] = false
+			if defined[name] != nil {
+				from = defined[name]
+			}
+			for _, p := range parents[name] {
+				visit(p, from)
+			}
+			done[name] = true
+			if defined[name] != nil {
+				ordered = append(ordered, defined[name])
+			}
+		}
+	}
+	for _, d := range jobs {
+		visit(d.id, d)
+	}
+	return ordered, problems
+}
+
+// Submit sends the definitions that change something. All apps go in one request, so that they
+// are deployed in the order of their dependencies.
+func (a *Applier) Submit(ctx context.Context) (started []Rollout, err error) {
+	var applied []string
+	send := func(method, path string, body any, defs ...*definition) {
+		var r Rollout
+		for _, d := range defs {
+			for _, c := range d.changes {
+				r.IDs = append(r.IDs, c.ID)
+			}
+		}
+		if err != nil || len(r.IDs) == 0 && (len(defs) == 0 || defs[0].kind != kindGroup) { // a group has settings of its own
+			return
+		}
+		if defs[0].kind == kindJob {
+			err = a.chronos(ctx, method, path, body, nil)
+		} else if err = a.marathon(ctx, method, path+fmt.Sprintf("?partialUpdate=false&force=%v", a.Force), body, &r); len(r.IDs) > 0 {
+			started = append(started, r)
+		}
+		if err != nil {
+			err = fmt.Errorf("%s: %w; applied before it: %s", defs[0].at(""), err, cmp.Or(strings.Join(applied, ", "), "nothing"))
+		}
+		applied = append(applied, r.IDs...)
+	}
+	for _, d := range a.ofKind(kindGroup) {
+		send(http.MethodPut, "/v2/groups"+d.id, d.raw, d)
+	}
+	send(http.MethodPut, "/v2/apps", bodies(a.ofKind(kindApp)), a.ofKind(kindApp)...)
+	for _, d := range a.ofKind(kindPod) {
+		if len(d.changes) > 0 && d.changes[0].Action == actionCreate {
+			send(http.MethodPost, "/v2/pods", d.raw, d)
+		} else {
+			send(http.MethodPut, "/v2/pods"+d.id, d.raw, d)
+		}
+	}
+	for _, d := range a.ofKind(kindJob) {
+		if len(d.changes) > 0 && hasField(d.changes[0].After, "parents") {
+			send(http.MethodPost, "/v1/scheduler/dependency", d.raw, d)
+		} else {
+			send(http.MethodPost, "/v1/scheduler/iso8601", d.raw, d)
+		}
+	}
+	return started, err
+}
+
+// StillDeploying finds unchanged apps whose deployment has not ended, so that running the command
+// again does not report success too early. It needs a Marathon.
+func (a *Applier) StillDeploying(ctx context.Context, started []Rollout) (earlier []Rollout, err error) {
+	rows, err := a.marathon.Statuses(ctx, "")
+	for _, app := range rows {
+		defines := func(d *definition) bool { return d.id == app.ID || d.kind == kindGroup && spec.Under(app.ID, d.id) }
+		follows := func(r Rollout) bool { return slices.Contains(r.IDs, app.ID) }
+		if app.Deploying && slices.ContainsFunc(a.defs, defines) && !slices.ContainsFunc(started, follows) {
+			earlier = append(earlier, Rollout{Version: app.Deployments[0], IDs: []string{app.ID}})
+		}
+	}
+	return earlier, err
+}

@@ -1,0 +1,154 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/master/client"
+)
+
+// A Rollout is one request that Marathon has accepted.
+type Rollout struct {
+	Version marathonapi.Time // empty if the answer has none
+	IDs     []string         `json:"-"` // of the apps and pods that it changes
+}
+
+// OutageLimit is how long Marathon may be unavailable during a deployment, as in a failover.
+const OutageLimit = time.Minute
+
+// Follow returns when all rollouts have ended. It fails when the instances of one keep failing or,
+// if timeout is not zero, only after that time. It reports each app's progress to say, again and
+// again, with a topic under which a later text replaces an earlier one.
+func Follow(ctx context.Context, marathon marathonapi.Client, rollouts []Rollout, timeout time.Duration, say func(id, topic, text string)) error {
+	if timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("not finished after %v", timeout))
+		defer cancel()
+	}
+	only := ""
+	if len(rollouts) == 1 && len(rollouts[0].IDs) == 1 {
+		only = rollouts[0].IDs[0]
+	}
+	f := newFollower(say, timeout > 0)
+	answered := time.Now()
+	for pause := 50 * time.Millisecond; ; pause = min(pause*3/2, time.Second) {
+		rows, err := marathon.Statuses(ctx, only)
+		refusal, refused := errors.AsType[*client.Error](err)
+		switch {
+		case err == nil:
+			answered = time.Now()
+			if done, err := f.update(answered, rows, rollouts); done || err != nil {
+				return err
+			}
+		case refused && refusal.Status < 500 || time.Since(answered) > OutageLimit:
+			return fmt.Errorf("cannot follow the deployment, which continues: %w", err)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return fmt.Errorf("%w; the deployment continues, and meros apps shows it", context.Cause(ctx))
+		}
+	}
+}
+
+// A follower judges deployments by the statuses of their apps.
+type follower struct {
+	say     func(id, topic, text string)
+	patient bool // failing instances do not end the wait
+	stalls  map[string]*stall
+	defined map[string]bool // the apps that were seen in the version that is followed
+}
+
+func newFollower(say func(id, topic, text string), patient bool) *follower {
+	return &follower{say: say, patient: patient, stalls: map[string]*stall{}, defined: map[string]bool{}}
+}
+
+// A deployment counts as failed when stallFailures of an app's instances have failed, and no more
+// have become available for stallLimit, beyond the time that an automatic rollback may take.
+const (
+	stallFailures = 3
+	stallLimit    = 30 * time.Second
+)
+
+// A stall is the time since an app's deployment last made progress.
+type stall struct {
+	since  time.Time
+	best   int
+	failed map[string]bool // tasks
+}
+
+// stalled reports whether the deployment of an app has failed. Failure is its last one, or nil.
+func (f *follower) stalled(now time.Time, app *marathonapi.Status, failure *marathonapi.Failure) bool {
+	s := f.stalls[app.ID]
+	if s == nil || app.AvailableNew > s.best {
+		s = &stall{now, app.AvailableNew, map[string]bool{}}
+		f.stalls[app.ID] = s
+	}
+	if failure != nil && len(s.failed) < stallFailures {
+		s.failed[failure.TaskID] = true
+	}
+	return !f.patient && len(s.failed) == stallFailures && now.Sub(s.since) >= stallLimit+app.RollbackAfter
+}
+
+// update reports whether all rollouts have ended. It fails if one has been replaced, has been
+// cancelled or has stalled.
+func (f *follower) update(now time.Time, rows []marathonapi.Status, rollouts []Rollout) (done bool, err error) {
+	done = true
+	for _, r := range rollouts {
+		for _, id := range r.IDs {
+			app := marathonapi.Find(rows, id)
+			var failure *marathonapi.Failure
+			if last := app.LastFailure; last != nil && r.Version != "" && last.Timestamp >= r.Version {
+				failure = last
+				f.say(id, "failure", fmt.Sprintf("%s failed: %s", last.TaskID, last.Message))
+			}
+			if r.Version != "" && app.Version > r.Version {
+				return false, fmt.Errorf("%s: the deployment was rolled back, or replaced by another change, at %s", id, app.Version)
+			}
+			pending := slices.Contains(app.Deployments, r.Version) || r.Version == "" && app.Deploying
+			switch {
+			case pending && f.stalled(now, app, failure):
+				return false, fmt.Errorf("%s: the deployment has failed: its instances keep failing; Marathon keeps trying until you apply a fix with --force or run meros apps rollback", id)
+			case app.Version == "" && f.defined[id]:
+				return false, fmt.Errorf("%s: the deployment was cancelled, and the app removed", id)
+			case !pending && app.Version == r.Version && app.Proven != nil && !*app.Proven:
+				return false, fmt.Errorf("%s: the deployment was cancelled before all instances were available", id)
+			}
+			f.defined[id] = app.Version != "" && app.Version == r.Version
+			done = done && !pending
+			f.say(id, "count", describeProgress(app, pending))
+			if pending && len(app.Waiting) > 0 {
+				f.say(id, "waiting", app.Summary())
+			}
+		}
+	}
+	return done, nil
+}
+
+func describeProgress(app *marathonapi.Status, pending bool) string {
+	switch {
+	case app.Version == "" && pending:
+		return "stopping its instances"
+	case app.Version == "":
+		return "deleted"
+	}
+	parts := []string{fmt.Sprintf("%d of %d running", app.Running-app.Outdated, app.Instances)}
+	if app.Outdated > 0 {
+		parts = append(parts, fmt.Sprintf("%d to be replaced", app.Outdated))
+	}
+	if app.Healthy != nil {
+		parts = append(parts, fmt.Sprintf("%d healthy", *app.Healthy))
+	}
+	if pending && app.Available != nil {
+		parts = append(parts, fmt.Sprintf("%d available", app.AvailableNew))
+	}
+	if !pending {
+		return "done, " + strings.Join(parts, ", ")
+	}
+	return strings.Join(parts, ", ")
+}

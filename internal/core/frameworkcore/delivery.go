@@ -1,0 +1,136 @@
+package frameworkcore
+
+import (
+	"time"
+
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
+)
+
+var zeroTime time.Time
+
+// A delivery is one message for the user's handler.
+type delivery struct {
+	message     message.Message
+	uuid        offer.UUID   // of an update that needs an acknowledgement
+	task        *trackedTask // of an update; nil if the task is not tracked
+	mustDeliver bool         // queued even when the queue is full
+	ackedEarly  bool         // acknowledged before the handler returned with Held
+}
+
+// deliveries is the ordered queue of messages for the handler. The shell has at most
+// Config.MaxOutstanding of them at once, so a slow handler slows only its own framework.
+//
+// Every UUID in updates is in exactly one of queue, outstanding, held and recent.
+type deliveries struct {
+	seq         uint64 // of the last delivery given to the shell
+	queue       fifo[delivery]
+	outstanding fifo[delivery] // given to the shell, up to seq; answered ones have no message
+	open        int            // outstanding deliveries without an answer
+	updates     map[offer.UUID]updateStage
+	recent      []offer.UUID           // a ring of the latest acknowledged updates
+	next        int                    // the oldest entry of recent, once it is full
+	held        map[heldKey][]delivery // held by the handler, in order
+	heldCount   int                    // the number of deliveries in held
+}
+
+// An updateStage is the progress of an update that the session has seen. Zero means not seen.
+type updateStage uint8
+
+const (
+	inFlight updateStage = iota + 1 // queued, outstanding or held
+	acknowledged
+)
+
+func (d *deliveries) init() {
+	d.updates, d.held = map[offer.UUID]updateStage{}, map[heldKey][]delivery{}
+}
+
+// markAcknowledged remembers an acknowledged update, and forgets the oldest beyond size.
+func (d *deliveries) markAcknowledged(u offer.UUID, size int) {
+	if len(d.recent) < size {
+		d.recent = append(d.recent, u)
+	} else {
+		delete(d.updates, d.recent[d.next])
+		d.recent[d.next] = u
+		d.next = (d.next + 1) % size
+	}
+	d.updates[u] = acknowledged
+}
+
+// queueFull reports whether messages that can be sent again should be refused.
+func (c *Core) queueFull() bool { return c.deliveries.queue.len() >= c.cfg.MaxQueued }
+
+// enqueue queues a message for the handler, and reports whether there was room. Rescinds and
+// changes of the connection are always queued: they never outnumber the messages that they
+// invalidate.
+func (c *Core) enqueue(d delivery) bool {
+	if c.queueFull() && !d.mustDeliver {
+		switch d.message.(type) {
+		case *message.Rescind, *message.Leader, *message.Subscribed:
+		default:
+			c.logEvent("delivery dropped", "", offer.ReasonSlowConsumer, "the handler is too slow")
+			return false
+		}
+	}
+	if !d.uuid.IsZero() {
+		c.deliveries.updates[d.uuid] = inFlight
+	}
+	c.deliveries.queue.push(d)
+	return true
+}
+
+// dispatch gives the shell as many deliveries as it may hold.
+func (c *Core) dispatch() {
+	d := &c.deliveries
+	for d.queue.len() > 0 && d.open < c.cfg.MaxOutstanding && !c.ended && !c.teardown.requested {
+		d.seq++
+		d.open++
+		next := d.queue.pop()
+		d.outstanding.push(next)
+		c.emit(Deliver{Seq: d.seq, Message: next.message})
+	}
+}
+
+// complete removes and returns an outstanding delivery, or the zero delivery if seq names none.
+// Answers usually come in order.
+func (d *deliveries) complete(seq uint64) (out delivery) {
+	last := uint64(d.outstanding.len())
+	if seq > d.seq || d.seq-seq >= last {
+		return delivery{}
+	}
+	at := d.outstanding.at(int(last - 1 - (d.seq - seq)))
+	if at.message == nil {
+		return delivery{}
+	}
+	out, *at = *at, delivery{}
+	d.open--
+	for d.outstanding.len() > 0 && d.outstanding.at(0).message == nil {
+		d.outstanding.pop()
+	}
+	return out
+}
+
+// handleResult applies the handler's result. An accepted update is acknowledged. A refused one is
+// forgotten, so that its slave's resend is delivered again.
+func (c *Core) handleResult(ev Handled) {
+	d := c.deliveries.complete(ev.Seq)
+	if ev.Held && !ev.Ok {
+		ev.Ok = d.ackedEarly
+		if !ev.Ok && c.hold(d) {
+			return
+		}
+	}
+	if !ev.Ok && !d.uuid.IsZero() {
+		delete(c.deliveries.updates, d.uuid)
+	}
+	switch m := d.message.(type) {
+	case *message.Update:
+		c.finishUpdate(m.Status, d.task, ev.Ok)
+	case *message.OperationUpdate:
+		if ev.Ok && !d.uuid.IsZero() {
+			c.deliveries.markAcknowledged(d.uuid, c.cfg.Window)
+			c.acknowledgeOperation(&m.Status)
+		}
+	}
+}

@@ -1,0 +1,150 @@
+// Package mastercore is the master's state machine. It admits slaves and frameworks, makes offers,
+// launches tasks and forwards their status. It is deterministic: a Core has no clock, goroutine,
+// lock or random source. Core.Step takes one event and returns effects, which the shell (package
+// master) performs in order. A Core lasts for one reign (leader epoch).
+//
+// # Model
+//
+// The registry, which is replicated, holds slaves, frameworks and roles. Tasks are not in it: a new
+// leader learns them when slaves re-register. A change to the registry is proposed with a
+// continuation, and peers hear of it only after the commit. A slave or framework is busy while a
+// proposal about it is in flight, and later changes of it wait.
+//
+// The master reports what it knows at once. A task that it does not know may have been launched by
+// a later leader, and a later leader may have renewed a lease. It therefore reports an unknown task
+// or an expired lease only after a commit has proved that it still leads.
+//
+// Core.Check verifies the invariants that hold after every Step. Comments cite them by their
+// numbers in the project's list (R1, T2, L2 ...).
+//
+// # Source files
+//
+// Start with testdata/hello.txt, which follows one task from launch to end.
+//
+// The loop:
+//
+//   - core.go: Step, which routes each event and does a bounded amount of work.
+//   - propose.go: how often a failed registry write is retried, and when the leader then resigns.
+//   - leader_check.go: how this master proves that it still leads before it renews a lease or calls
+//     a task unknown, and how often.
+//   - config.go: the defaults of all timeouts and limits.
+//
+// Slaves:
+//
+//   - slave.go: when a new slave is admitted or refused; what follows when a slave unregisters or
+//     an executor exits.
+//   - reregister.go: what happens when a slave returns: which of its tasks are kept, killed as
+//     duplicates or asked about; which of two slaves with one ID wins.
+//   - slave_timeout.go: how often slaves are pinged; when a silent, disconnected or restarting
+//     slave is declared unreachable; how long a new leader waits for slaves; when a slave's offers
+//     stop.
+//   - slave_timeout_store.go: how the time that a silent slave has left survives an election.
+//   - unreachable.go: how many slaves may be marked unreachable at once (the brake); what becomes
+//     of their tasks; when unreachable and gone slaves are pruned from the registry.
+//   - drain.go: deactivating, draining and reactivating a slave, and marking it gone; when a drain
+//     is complete.
+//   - drain_budget.go: which tasks a drain kills when, and how long it waits for disruption
+//     budgets.
+//   - drain_notice.go: which frameworks hear of a drain, and when.
+//   - maintenance.go: what happens when a machine goes down for maintenance; sending and rescinding
+//     inverse offers.
+//   - maintenance_schedule.go: which maintenance schedules are valid, and which slaves a window
+//     covers.
+//
+// Frameworks:
+//
+//   - subscribe.go: when a subscription is accepted or refused; which of two schedulers with one ID
+//     wins.
+//   - failover_timeout.go: when a disconnected framework is removed, also across elections; how
+//     often a framework gets a heartbeat.
+//   - standby.go: when a standby instance takes over from a silent or disconnected one.
+//   - framework.go: dispatch of a framework's calls; suppress, revive and changes of its roles.
+//   - remove_framework.go: what a teardown or removal does: it kills the tasks and retires the ID.
+//   - orphan.go: how long the tasks of a removed framework hold their resources.
+//   - framework_store.go: calls of a framework's key-value store enter the log one at a time.
+//
+// Offers:
+//
+//   - offer.go: making offers; when an unanswered offer times out; rescinding; the shortest filter
+//     after a decline.
+//   - contention.go: when an offer is rescinded before its timeout, because others wait for it.
+//   - accept.go: what an accept launches and returns; the answer to an accept with an invalid
+//     offer.
+//   - validate.go: why a task or an executor is refused, such as for an ID in use or a limit.
+//   - reservation.go: when a reservation or a persistent volume may be made or destroyed, by a
+//     framework or an operator; the status of such an operation.
+//   - quota_hold.go: how long a new leader makes no offers to roles with a quota.
+//   - explain.go: why a framework gets no offers.
+//
+// Tasks:
+//
+//   - status.go: forwarding status updates and acknowledgements; when a task's resources are freed;
+//     how many ended tasks are remembered.
+//   - kill.go: what a kill does, also for an unknown task or an absent slave; when a kill is sent
+//     again.
+//   - kill_budget.go: how long a framework's kill waits for its disruption budget.
+//   - reconcile.go: which state explicit and implicit reconciliation report, and when they stay
+//     silent.
+//   - unknown_task.go: why the answer about an unknown task waits for a commit, and how many may
+//     wait.
+//   - lease.go: when leases are renewed; when an expired lease makes a task gone; how long a query
+//     waits for an absent slave.
+//   - preempt.go: how a task is evicted once the planner has chosen it; setting a role's preempt
+//     mode.
+//   - task_plan_info.go: a task's end time and gang; how many more tasks a disruption budget can
+//     spare.
+//   - time_limits.go: which default and maximum time limit a role gives its tasks.
+//
+// Demands:
+//
+//   - demand.go: declaring demands; when they are dropped; sending their statuses.
+//   - grant.go: offers for demands, and what follows when one is declined.
+//   - planning.go: when the planner runs, and when plain offers wait for it.
+//   - plan_store.go: how planned starts survive an election, and how often they are written.
+//
+// Roles and operators:
+//
+//   - operate.go: dispatch of operator calls, and how they wait for a write in flight.
+//   - roles.go: changing a role's weight or quota, and which offers that rescinds.
+//   - quota_batch.go: changing several quotas in one call, all or none.
+//   - role_usage.go: how the use of roles is metered and decays, and how often it is committed.
+//   - usage_store.go: how many days of use are kept.
+//
+// Service discovery:
+//
+//   - service.go: when an instance enters and leaves discovery.
+//   - service_port.go: which name holds a contested service port.
+//   - service_publish.go: when slaves are sent changes or a full copy, also after an election.
+//
+// Files without rules:
+//
+//   - event.go: the events and effects.
+//   - timer.go: the timer heap.
+//   - task.go: the compact record of a task.
+//   - task_discovery.go: packing its discovery info.
+//   - task_check_result.go: packing its check result.
+//   - program.go: a slave's build and functions.
+//   - intern.go: shared copies of resources, roles and labels.
+//   - pages.go: copy-on-write arrays.
+//   - plan_cluster.go: the core as the planner sees it.
+//   - view*.go: snapshots for readers.
+//   - task_changes.go: the difference between two snapshots.
+//   - stats.go: metrics.
+//   - describe.go: the state as tables.
+//   - replay.go: saving and observing a core, for recordings and the simulator.
+//   - invariant.go: Core.Check.
+//   - util.go: small helpers.
+//
+// Decided elsewhere:
+//
+//   - Who gets the next offer, quota enforcement, and what clears a decline filter: offer/allocator.
+//   - How long a decline filter lasts by default: offer/filter.go.
+//   - The order of demands, backfill, and the choice of preemption victims: internal/core/planner.
+//   - When a status update is sent again: internal/core/slavecore/status_stream.go. The master never
+//     repeats one.
+//   - Kill grace periods, the kill at a time limit, and health checks: internal/core/slavecore.
+//   - Whether a lost task is launched again: its framework, such as
+//     framework/launcher/core/retry.go.
+//   - Who may call, rate limits, and the fencing of connections: package master.
+//   - When a leader without a majority steps down: election/raft/library_config.go.
+package mastercore

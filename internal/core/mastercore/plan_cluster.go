@@ -1,0 +1,163 @@
+package mastercore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/planner"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/allocator"
+)
+
+// planCluster shows the core to the planner. Its methods implement planner.Cluster.
+type planCluster struct{ c *Core }
+
+func (x *planCluster) State() planner.State {
+	c := x.c
+	return planner.State{LastSlave: c.maxSlave, Offers: c.offers.Len(), Quotas: c.roles.Len() > 0, Reclaims: c.planner.preemptingRoles > 0,
+		Recovering: c.counts.recovering > 0, QuotaHeld: c.quotaHeld}
+}
+
+func (x *planCluster) Slave(n uint32) planner.Slave {
+	s := x.c.slaves.get(n)
+	if s == nil {
+		return planner.Slave{}
+	}
+	out := planner.Slave{Slave: &s.info, Registered: s.state == slaveRegistered || s.state == slaveRecovering, Unlisted: true}
+	switch {
+	case s.allocated && s.offerable():
+		out.Presence = planner.Open
+	case out.Registered && !s.withheld():
+		out.Presence = planner.Away
+	}
+	if s.program != nil {
+		out.Functions, out.Unlisted = s.program.Functions, s.program.Unlisted
+	}
+	return out
+}
+
+func (x *planCluster) Framework(n uint32) planner.Framework {
+	f := x.c.frameworks.get(n)
+	return planner.Framework{Framework: &f.info, OfferSlots: x.c.cfg.MaxOffers - len(f.offers), Held: f.held}
+}
+
+func (x *planCluster) Role(name string) planner.Role {
+	r := x.c.role(name)
+	times, setBy := x.c.timeLimits(name)
+	return planner.Role{Weight: r.Weight, Guarantee: r.Guarantee, Limit: r.Limit, Preempt: r.Preempt, Times: times, MaxSetBy: setBy}
+}
+
+func (x *planCluster) Tasks(of planner.TaskSet, n uint32, out []planner.Task) []planner.Task {
+	c := x.c
+	switch of {
+	case planner.OnSlave:
+		for slot := c.slaves.get(n).tasks.head; slot != 0; slot = c.tasks.records.get(slot).slaveNext {
+			out = c.appendTask(out, slot)
+		}
+	case planner.InGang:
+		for _, slot := range c.planInfos[n].gang.set.slots {
+			out = c.appendTask(out, slot)
+		}
+	case planner.Evicted:
+		c.sweepEvicted()
+		for _, e := range c.evicted {
+			out = c.appendTask(out, e.slot)
+		}
+	}
+	return out
+}
+
+// appendTask adds a task if it holds resources. The planner identifies a gang or a budget by its
+// first task.
+func (c *Core) appendTask(list []planner.Task, slot uint32) []planner.Task {
+	t := c.tasks.records.get(slot)
+	if !t.has(taskHolds) {
+		return list
+	}
+	out := planner.Task{Number: slot, Slave: t.slave, Framework: t.framework, Role: c.roleOf(t), Resources: c.tasks.resources.of(t.resources),
+		Grace: offer.DefaultKillGrace, Name: offer.Victim{Framework: c.frameworks.get(t.framework).info.ID, Task: t.id(), Slave: c.slaves.get(t.slave).info.ID}}
+	_, out.Killed = c.killing[slot]
+	x := c.planInfos[slot]
+	if x == nil {
+		out.Started = time.Duration(c.startOf(t))
+		return append(list, out)
+	}
+	out.Started, out.End, out.Grace, out.Lost = time.Duration(x.started), time.Duration(x.end), x.grace, x.preemptedRuntime
+	out.Priority, out.Service = x.priority, x.endless
+	if set := x.gang.set; set != nil {
+		out.Gang = set.slots[0]
+	}
+	if set := x.budget.set; set != nil && set.minRunning > 0 {
+		out.Budget, out.Serving = set.slots[0], c.countsForBudget(slot)
+	}
+	return append(list, out)
+}
+
+// startOf estimates when a task without a planInfo has started: its latest status is all that is
+// known.
+func (c *Core) startOf(t *task) moment {
+	if t.time == 0 {
+		return c.tick
+	}
+	return c.tick - moment(min(max(c.now.Sub(epoch.Add(time.Duration(t.time))), 0), maxWait))
+}
+
+func (x *planCluster) Spare(task uint32) int {
+	return x.c.spareInBudget(x.c.planInfos[task].budget.set)
+}
+
+func (x *planCluster) Offers(slave uint32, yield func(planner.Offer) bool) {
+	show := func(_ uint64, o *outstanding) bool {
+		out := planner.Offer{Number: o.number, Slave: o.slave, Role: o.role, Resources: o.resources, Made: time.Duration(o.made)}
+		if o.grant != nil {
+			out.Grant = o.grant.Grant
+		}
+		return yield(out)
+	}
+	if slave == 0 {
+		x.c.offers.Scan(show)
+		return
+	}
+	for _, n := range x.c.slaves.get(slave).offers {
+		if o, _ := x.c.offers.Get(n); !show(n, o) {
+			return
+		}
+	}
+}
+
+func (x *planCluster) Offer(grants []*planner.Grant) { x.c.offerGrants(grants) }
+
+func (x *planCluster) OfferPlain(list []allocator.Allotment) {
+	x.c.allotments = append(x.c.allotments[:0], list...)
+	x.c.offerAllotments()
+}
+
+func (x *planCluster) Rescind(offers []uint64) { x.c.rescind(offers, offer.ReasonOfferTimeout) }
+
+func (x *planCluster) Preempt(slot uint32, why *offer.Refusal) {
+	c := x.c
+	t := c.tasks.records.get(slot)
+	c.evict(slot, why, nil)
+	c.counts.preempted++
+	c.note(Note{Event: "task preempted", Framework: c.frameworks.get(t.framework).info.ID, Task: t.id(), Slave: c.slaves.get(t.slave).info.ID,
+		Reason: why.Reason, Text: why.Message})
+}
+
+// Report leaves out the names of victims that belong to other principals.
+func (x *planCluster) Report(framework uint32, statuses []offer.DemandStatus) {
+	f := x.c.frameworks.mut(framework)
+	for i := range statuses {
+		victims := slices.Clone(statuses[i].Victims)
+		for j, v := range victims {
+			if _, owner, ok := x.c.frameworkOf(v.Framework); !ok || owner.info.Principal != f.info.Principal {
+				victims[j] = offer.Victim{Slave: v.Slave}
+			}
+		}
+		statuses[i].Victims = victims
+	}
+	x.c.sendDemandStatuses(f, statuses)
+}
+
+func (x *planCluster) Expired(framework offer.FrameworkID, demand offer.DemandID) {
+	x.c.note(Note{Event: "plan expired", Framework: framework, Text: string(demand)})
+}

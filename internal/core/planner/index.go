@@ -1,0 +1,369 @@
+package planner
+
+import (
+	"math"
+	"slices"
+
+	"github.com/tidwall/btree"
+
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/allocator"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// amounts is the common scalars of some resources. Comparing them rules out most slaves and
+// demands before the exact and slower algebra of resources is needed.
+type amounts [4]int64
+
+const cpus, gpus = 0, 3 // indexes of amounts
+
+var amountNames = [len(amounts{})]string{resource.CPUs, resource.Mem, resource.Disk, resource.GPUs}
+
+// maxAmount caps one entry, so that sums over all slaves and units cannot overflow.
+const maxAmount = 1 << 40
+
+func amountsOf(r resource.Resources) (a amounts) {
+	for i := range r {
+		if k := slices.Index(amountNames[:], r[i].Name); k >= 0 && !r[i].Shared {
+			a[k] = min(a[k]+int64(r[i].Scalar), maxAmount)
+		}
+	}
+	return a
+}
+
+func (a amounts) plus(b amounts, times int64) amounts {
+	for k := range a {
+		a[k] = max(0, a[k]+b[k]*times)
+	}
+	return a
+}
+
+func (a amounts) min(b amounts) amounts {
+	for k := range a {
+		a[k] = min(a[k], b[k])
+	}
+	return a
+}
+
+func (a *amounts) covers(b *amounts) bool {
+	return a[0] >= b[0] && a[1] >= b[1] && a[2] >= b[2] && a[3] >= b[3]
+}
+
+// holds returns how many times b fits into a, at most limit.
+func (a *amounts) holds(b *amounts, limit int) int {
+	for k, x := range b {
+		if x > 0 {
+			limit = int(min(int64(limit), a[k]/x))
+		}
+	}
+	return limit
+}
+
+// index finds slaves by what they have free.
+type index struct {
+	slaves []slave // by number; nil until the first demand
+	dirty  []uint32
+	// byFree has the open slaves by freeKey: first those without GPUs, then those with.
+	byFree         [2]btree.Map[uint64, struct{}]
+	free, unbooked amounts // sums over slaves
+	smallest       amounts // no slave has less in total
+	noRoom         []want  // for which no slave has room
+	shape          uint64  // counts the changes that can alter what is feasible
+	changes        uint64  // counts the changes that can bring a plan forward
+	openings       uint64  // counts the changes that no search can foresee: those of shape, and ends of services
+	cursor         uint32  // where the next search for slaves to plan on begins
+	reserving      int     // open slaves with reservations, which quotas may not apply to
+}
+
+// want is some amounts until some time.
+type want struct {
+	amounts amounts
+	until   moment
+}
+
+// slave is what the planner knows of the slave with the same number.
+type slave struct {
+	version   uint64             // counts its refreshes
+	exact     resource.Resources // what free sums up
+	total     amounts
+	free      amounts // plain offers count as free
+	unbooked  amounts // the part of free that no plan needs
+	presence  Presence
+	dirty     bool
+	reserving bool   // it is open and has reservations
+	serves    bool   // a search has seen a service here
+	turnEnds  moment // until when frameworks that come first in the fair order get plain offers of it
+	holdAfter moment // until when it rests from a hold that has failed
+	bookings  []booking
+	future    *timeline // while it is open and has bookings
+}
+
+func (s *slave) open() bool { return s.presence == Open }
+
+// unchangedSince reports whether nothing has happened on the slave since it had a version.
+func (s *slave) unchangedSince(version uint64) bool {
+	return version != 0 && version == s.version && !s.dirty
+}
+
+func (s *slave) tier() int { return int(min(s.total[gpus], 1)) }
+
+// freeKey orders slaves by their free cpus, and those with GPUs by their free GPUs first.
+func freeKey(tier int, free *amounts, n uint32) uint64 {
+	if tier == 0 {
+		return uint64(min(free[cpus], math.MaxUint32))<<32 | uint64(n)
+	}
+	return uint64(min(free[gpus]/1000, 1<<8-1))<<56 | uint64(min(free[cpus], 1<<24-1))<<32 | uint64(n)
+}
+
+func (p *Planner) info(n uint32) *offer.Slave { return p.cluster.Slave(n).Slave }
+
+// start builds the index when it is first needed.
+func (p *Planner) start() {
+	if p.slaves != nil {
+		return
+	}
+	p.slaves, p.shape, p.smallest = make([]slave, 1), 1, amounts{maxAmount, maxAmount, maxAmount, maxAmount}
+	p.openings = 1
+	for n, last := uint32(1), p.cluster.State().LastSlave; n <= last; n++ {
+		p.Touch(n)
+	}
+}
+
+// Touch has a slave looked at again, and asks for a pass.
+func (p *Planner) Touch(n uint32) {
+	p.markDirty(n)
+	p.Changed()
+}
+
+// markDirty has a slave looked at again before the next decision. That leads to a pass if what is
+// free there has changed.
+func (p *Planner) markDirty(n uint32) {
+	if p.slaves == nil {
+		return
+	}
+	for len(p.slaves) <= int(n) {
+		p.slaves = append(p.slaves, slave{})
+	}
+	if s := &p.slaves[n]; !s.dirty {
+		s.dirty = true
+		p.dirty = append(p.dirty, n)
+	}
+}
+
+// Observe must see every event that the allocator gets.
+func (p *Planner) Observe(ev allocator.Event) {
+	if p.slaves == nil {
+		return
+	}
+	var id offer.SlaveID
+	reshaped := true
+	switch ev := ev.(type) {
+	case allocator.Recovered:
+		id, reshaped = ev.Slave, false
+	case allocator.Answered:
+		id, reshaped = ev.Slave, false
+	case allocator.Used:
+		id, reshaped = ev.Slave, false
+	case allocator.Converted:
+		id = ev.Slave
+	case allocator.SlaveAdded:
+		id = ev.Slave.ID
+	case allocator.SlaveActive:
+		id = ev.Slave
+	case allocator.SlaveRemoved:
+		id = ev.Slave
+	case allocator.FrameworkActive:
+		if ev.Active {
+			p.returned(ev.Framework)
+		}
+		return
+	case allocator.RoleSet, allocator.FrameworkUpdated, allocator.Requested:
+	default:
+		return
+	}
+	if reshaped {
+		p.shape++
+		p.openings++
+		p.Changed()
+	}
+	if n, ok := registry.SlaveNumber(id); ok {
+		p.markDirty(uint32(n))
+	}
+}
+
+// Offered must see every plain offer. It uses up what plans can spare, which a grant must not get too.
+func (p *Planner) Offered(slave uint32) {
+	if int(slave) < len(p.slaves) && len(p.slaves[slave].bookings) > 0 {
+		p.markDirty(slave)
+	}
+}
+
+// lookAtChanges refreshes the index between passes. Plain offers count as free, so their coming
+// and going is worth a pass at once only if the last one has found them in its way.
+func (p *Planner) lookAtChanges() {
+	if p.pass.wantsOffers || p.pass.runs > 0 {
+		p.Changed()
+	}
+	for len(p.dirty) > 0 && !p.pass.due {
+		s := &p.slaves[p.dirty[len(p.dirty)-1]]
+		was := s.exact
+		p.refreshNext()
+		if p.work > maxWork || !s.open() || !s.exact.Equal(was) {
+			p.Changed()
+		}
+	}
+	p.wake(nextMultiple(p.now, idlePassEvery))
+}
+
+// refresh brings the index up to date with the slaves that have changed.
+func (p *Planner) refresh() {
+	for len(p.dirty) > 0 {
+		p.refreshNext()
+	}
+}
+
+func (p *Planner) refreshNext() {
+	n := p.dirty[len(p.dirty)-1]
+	p.dirty = p.dirty[:len(p.dirty)-1]
+	s, is := &p.slaves[n], p.cluster.Slave(n)
+	was := *s
+	s.dirty, s.presence, s.free, s.unbooked, s.future, s.reserving = false, is.Presence, amounts{}, amounts{}, nil, false
+	s.exact, s.version = nil, s.version+1
+	p.work += costRefresh
+	if s.open() {
+		s.exact = p.freeWith(n, isPlain)
+		s.total, s.free = amountsOf(is.Resources), amountsOf(s.exact)
+		s.unbooked, s.reserving = s.free, slices.ContainsFunc(is.Resources, resource.Resource.Reserved)
+		p.smallest = p.smallest.min(s.total)
+		if len(s.bookings) > 0 {
+			s.future = p.timeline(n, outlook{})
+			s.unbooked = p.roomNow(s, never, nil)
+			p.alloc.Restrict(is.ID, p.exactRoomNow(n, nil, never, nil))
+		}
+	}
+	for _, b := range s.bookings {
+		b.plan.dirty = true
+	}
+	if s.serves && !was.free.covers(&s.free) {
+		s.serves = false
+		p.openings++
+	}
+	p.reserving += count(s.reserving) - count(was.reserving)
+	p.free, p.unbooked = p.free.plus(s.free, 1).plus(was.free, -1), p.unbooked.plus(s.unbooked, 1).plus(was.unbooked, -1)
+	if s.free != was.free || s.open() != was.open() || s.tier() != was.tier() {
+		p.changes++
+		if was.open() {
+			p.byFree[was.tier()].Delete(freeKey(was.tier(), &was.free, n))
+		}
+		if s.open() {
+			p.byFree[s.tier()].Set(freeKey(s.tier(), &s.free, n), struct{}{})
+		}
+	}
+	p.noRoom = slices.DeleteFunc(p.noRoom, func(w want) bool { return s.open() && s.free.covers(&w.amounts) })
+}
+
+func count(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func isPlain(o Offer) bool { return o.Grant == nil }
+
+// freeWith returns what is free on a slave if some of its offers come back.
+func (p *Planner) freeWith(n uint32, counts func(Offer) bool) resource.Resources {
+	return p.alloc.Free(p.info(n).ID).Add(p.inOffers(n, counts))
+}
+
+// inOffers returns what some of a slave's offers hold.
+func (p *Planner) inOffers(n uint32, counts func(Offer) bool) (held resource.Resources) {
+	p.cluster.Offers(n, func(o Offer) bool {
+		if counts(o) {
+			held = held.Add(o.Resources.NonShared())
+		}
+		return true
+	})
+	return held
+}
+
+// eachFree yields the open slaves that have at least need free, the fullest first or the emptiest
+// first. Slaves with GPUs come last, and always the fullest first, to keep whole ones for large tasks.
+func (p *Planner) eachFree(need *amounts, emptiest bool, yield func(uint32) bool) {
+	more := true
+	for tier := int(min(need[gpus], 1)); tier < len(p.byFree) && more; tier++ {
+		lowest := freeKey(tier, need, 0)
+		visit := func(key uint64, _ struct{}) bool {
+			p.work++
+			if key >= lowest && p.slaves[uint32(key)].free.covers(need) {
+				more = yield(uint32(key))
+			}
+			return more && key >= lowest
+		}
+		if emptiest && (tier == 0 || need[gpus] == 0 && p.byFree[0].Len() == 0) {
+			p.byFree[tier].Reverse(visit)
+		} else {
+			p.byFree[tier].Ascend(lowest, visit)
+		}
+	}
+}
+
+// eachWithRoom yields the slaves that may have room for a unit from now until some time, and how
+// much. own is the plan whose bookings are not in the way, if any.
+func (p *Planner) eachWithRoom(u *unit, until moment, own *plan, emptiest bool, yield func(uint32, *amounts) bool) {
+	found := false
+	var room amounts
+	visit := func(n uint32) bool {
+		if room = p.roomNow(&p.slaves[n], until, own); !room.covers(&u.amounts) {
+			return true
+		}
+		found = true
+		return yield(n, &room)
+	}
+	if u.slave != 0 {
+		if int(u.slave) < len(p.slaves) && p.slaves[u.slave].open() {
+			visit(u.slave)
+		}
+		return
+	}
+	if slices.ContainsFunc(p.noRoom, func(w want) bool { return u.amounts.covers(&w.amounts) && until >= w.until }) {
+		if own != nil {
+			for i := range own.slots {
+				if n := own.slots[i].slave; p.slaves[n].open() && !visit(n) {
+					return
+				}
+			}
+		}
+		return
+	}
+	booked := false
+	p.eachFree(&u.amounts, emptiest, func(n uint32) bool {
+		booked = true
+		return visit(n)
+	})
+	const remembered = 32
+	if !found && (own == nil || !booked) {
+		w := want{u.amounts, until * moment(count(booked))}
+		p.noRoom = slices.DeleteFunc(p.noRoom, func(o want) bool { return o.amounts.covers(&w.amounts) && o.until >= w.until })
+		p.noRoom = append(p.noRoom[max(0, len(p.noRoom)-remembered):], w)
+	}
+}
+
+// eachSlave yields the open slaves whose total could hold a unit, beginning after slave from.
+func (p *Planner) eachSlave(u *unit, from uint32, yield func(uint32) bool) {
+	first, count := int(from)+1, len(p.slaves)
+	if u.slave != 0 {
+		first, count = int(u.slave), 1
+		if first >= len(p.slaves) {
+			return
+		}
+	}
+	for i := range count {
+		n := (first + i) % len(p.slaves)
+		p.work += i & 1
+		if s := &p.slaves[n]; s.open() && s.total.covers(&u.amounts) && !yield(uint32(n)) {
+			return
+		}
+	}
+}

@@ -1,0 +1,92 @@
+// Package slavecore is the state machine of a slave: registration, tasks and executors, status
+// update streams, and the order in which they reach the disk.
+//
+// A Core changes only in Step. It has no clock, I/O or goroutine. Package slave, "the shell",
+// performs its effects in order and reports the results as events.
+//
+// # Durability
+//
+// A task is journaled before it starts (T5), and a status update before it is sent. A new leader
+// epoch ("reign") is journaled before any of its messages is obeyed (L1). All records of one Step
+// share one Checkpoint, so a message with a thousand launches costs one flush.
+//
+// # Files
+//
+// The master:
+//
+//   - registration.go: how often the slave tries to register, and when it gives up on a connection;
+//     what it reports; what it does when a master refuses it or orders it to shut down.
+//   - ping.go: when the slave gives up on a silent master and reconnects. Its tasks keep running.
+//   - fencing.go: messages of another cluster or of a deposed leader are refused.
+//   - launch_expiry.go: when a launch that has not started is too old to start, after a partition,
+//     a pause or a restart.
+//   - lease.go: how often leases are renewed; a task waits for its lease, and is killed when it
+//     expires.
+//
+// Tasks:
+//
+//   - launch.go: why a launch is refused; a task is journaled and then started.
+//   - exit.go: which terminal state and reason a failed start or an exit gives.
+//   - kill.go: how long the grace period is; when the stop signal (SIGTERM) becomes SIGKILL, and
+//     how often that is repeated; which state a killed task gets.
+//   - stop_delay.go: how long a killed task is out of discovery before it gets the stop signal.
+//   - time_limit.go: when a task is killed for running longer than its MaxCompletion.
+//   - group.go: when a member that ends takes its group with it.
+//   - health.go: how often checks run, and their grace period; after how many failed health checks
+//     a task is killed.
+//   - service.go: when a task counts as available for discovery.
+//   - drain.go: a drain kills all tasks within its grace and refuses new ones.
+//   - stop.go: which tasks are killed when the slave stops or leaves, or a framework is removed,
+//     and how long a stop waits.
+//   - function.go: when the progress of a function task is reported.
+//
+// Status updates:
+//
+//   - status_stream.go: when an unacknowledged update is sent again, and the backoff; updates go
+//     one at a time, in order; an acknowledged end makes the slave forget the task.
+//   - status.go: creating an update and journaling it; what a task's end releases; the last update
+//     of a removed framework's task.
+//   - operation.go: applying reservations and volumes, and repeating their outcomes.
+//
+// Custom executors:
+//
+//   - executor.go: when one starts; its registration, idle and shutdown timeouts; what becomes of
+//     its tasks when it exits.
+//   - executor_conn.go: its subscription; how long it may be disconnected; the limits on its
+//     updates and messages.
+//   - executor_limits.go: its container's CPU and memory limits.
+//
+// The journal:
+//
+//   - checkpoint.go: what waits for a write; the slave stops when a write fails.
+//   - recovery.go: which tasks and executors are adopted, started or reported as lost after a
+//     restart or a reboot; how long an executor has to reconnect; when changed resources are
+//     refused.
+//   - compact.go: what a compacted journal keeps.
+//
+// Files without rules:
+//
+//   - config.go: the defaults of all timeouts and limits.
+//   - core.go: Step.
+//   - event.go: the events and effects.
+//   - timer.go: the timer heap.
+//   - record.go: the journal's records.
+//   - task.go: the records of frameworks and tasks in memory.
+//   - ordered.go: a map in insertion order.
+//   - uuid.go: UUIDs and jitter.
+//   - history.go: what the shell records of an ended task.
+//   - view.go: snapshots for readers.
+//   - stats.go: metrics.
+//   - describe.go: the state as tables.
+//   - check.go: the invariants. Health checks are in health.go.
+//
+// Decided elsewhere:
+//
+//   - When a silent slave is marked unreachable: internal/core/mastercore/slave_timeout.go.
+//   - Finding the leader, and the pause between connections: slave/connect.go.
+//   - When the journal is compacted, journal damage, a full disk, and deleting sandboxes: package
+//     slave.
+//   - The default grace period: offer.DefaultKillGrace.
+//   - Which processes get a signal: isolation/supervisor/kill.go.
+//   - Kills for too much memory or disk: isolation/cgroup and isolation/disk.
+package slavecore

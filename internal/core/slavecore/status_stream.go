@@ -1,0 +1,156 @@
+package slavecore
+
+import (
+	"time"
+
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
+)
+
+// A stream holds the unacknowledged updates of one task or operation, in order (T3, T4). Only the
+// head is in flight. It is sent once it is on disk, and repeated until it is acknowledged.
+type stream[T any] struct {
+	entries []entry[T]
+	room    [2]entry[T] // for the first entries: most streams never have more at once
+	sentIn  uint64      // the registration.generation in which the head was last sent, or zero
+	tries   int         // how often the first one was sent
+	wait    time.Duration
+}
+
+type entry[T any] struct {
+	value   T
+	uuid    offer.UUID
+	durable bool
+}
+
+func (s *stream[T]) push(v T, uuid offer.UUID) {
+	if len(s.entries) == 0 {
+		s.entries = s.room[:0]
+	}
+	s.entries = append(s.entries, entry[T]{value: v, uuid: uuid})
+}
+
+func (s *stream[T]) head() *entry[T] {
+	if len(s.entries) == 0 {
+		return nil
+	}
+	return &s.entries[0]
+}
+
+// find looks from the end, where new entries are.
+func (s *stream[T]) find(uuid offer.UUID) *entry[T] {
+	for i := len(s.entries) - 1; i >= 0; i-- {
+		if s.entries[i].uuid == uuid {
+			return &s.entries[i]
+		}
+	}
+	return nil
+}
+
+// markDurable marks an entry as being on disk.
+func (s *stream[T]) markDurable(uuid offer.UUID) {
+	if e := s.find(uuid); e != nil {
+		e.durable = true
+	}
+}
+
+// ready reports whether the first entry is to be sent now under this registration.
+func (s *stream[T]) ready(generation uint64) bool {
+	h := s.head()
+	return h != nil && h.durable && s.sentIn != generation
+}
+
+// markSent records that the head was sent, and returns the delay until it is sent again. The delay
+// doubles from first up to most, and starts again with each registration.
+func (s *stream[T]) markSent(generation uint64, first, most time.Duration) time.Duration {
+	if s.sentIn != generation || s.wait == 0 {
+		s.wait = first
+	} else {
+		s.wait = min(s.wait*2, most)
+	}
+	s.sentIn = generation
+	s.tries++
+	return s.wait
+}
+
+// ack takes the first entry off if it has this uuid and is on disk.
+func (s *stream[T]) ack(uuid offer.UUID) (v T, ok bool) {
+	h := s.head()
+	if h == nil || !h.durable || h.uuid != uuid || uuid.IsZero() {
+		return v, false
+	}
+	v = h.value
+	s.entries[0] = entry[T]{}
+	s.entries = s.entries[1:]
+	s.sentIn, s.tries, s.wait = 0, 0, 0
+	return v, true
+}
+
+// sendNext sends the head of a task's stream if it is on disk and not in flight.
+func (c *Core) sendNext(t *task) {
+	if c.registration.registered && !t.gone && t.stream.ready(c.registration.generation) {
+		c.sendHead(t)
+	}
+}
+
+func (c *Core) sendHead(t *task) {
+	st := t.stream.head().value
+	m := &st.first
+	if t.stream.tries > 0 {
+		m = new(message.StatusUpdate) // the first one may be on its way still
+	}
+	*m = message.StatusUpdate{Framework: t.fw.id, Status: &st.Status, Latest: t.latest(), Encoded: st.first.Encoded}
+	wait := t.stream.markSent(c.registration.generation, c.cfg.RetryMin, c.cfg.RetryMax)
+	c.send(m)
+	c.timers.arm(&t.retry, c.now.Add(wait))
+}
+
+// resendUpdates repeats a reconnected framework's unacknowledged updates at once.
+func (c *Core) resendUpdates(id offer.FrameworkID) {
+	f := c.frameworks.get(id)
+	if f == nil {
+		return
+	}
+	for t := range f.tasks.all {
+		if h := t.stream.head(); h != nil && h.durable && !t.gone && t.stream.sentIn == c.registration.generation {
+			t.stream.wait = 0
+			c.sendHead(t)
+		}
+	}
+}
+
+// retryUpdate resends an unacknowledged update. Streams pause while the slave is not registered.
+func (c *Core) retryUpdate(t *task) {
+	h := t.stream.head()
+	if !c.registration.registered || t.gone || h == nil || !h.durable {
+		return
+	}
+	if t.answerOnly && t.stream.tries >= c.cfg.MaxAnswers {
+		c.note("answer given up", t.fw.id, t.info.ID, h.value.Reason, "it was never acknowledged")
+		c.forget(t, h.uuid, nil)
+		return
+	}
+	c.sendHead(t)
+}
+
+// acknowledged takes the head off a stream. Anything but the head's uuid is ignored (T4).
+func (c *Core) acknowledged(m *message.StatusAck) {
+	t := c.task(m.Framework, m.Task)
+	if t == nil {
+		return
+	}
+	st, ok := t.stream.ack(m.UUID)
+	if !ok {
+		c.note("unexpected acknowledgement", m.Framework, m.Task, offer.ReasonUnknownID, m.UUID.String())
+		return
+	}
+	t.last = &st.Status
+	c.timers.pause(&t.retry)
+	if st.State.Terminal() {
+		c.forget(t, m.UUID, nil)
+		return
+	}
+	c.persistFor(t.fw, &Acked{Framework: t.fw.id, Task: t.info.ID, UUID: m.UUID}, continuation{})
+	c.sendNext(t)
+	c.reportChecks(t)
+}

@@ -1,0 +1,262 @@
+package services
+
+import (
+	"cmp"
+	"encoding/binary"
+	"hash/fnv"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
+)
+
+const (
+	// keepGone is how long a name without tasks keeps its virtual IP, which clients may have cached.
+	keepGone = 24 * time.Hour
+	// keepUnknown is how long a name that was asked for, and does not exist, is followed.
+	keepUnknown = time.Minute
+	// maxUnknown bounds such names, separately for tasks and for other hosts. It also bounds the
+	// rate at which queries make work for the master.
+	maxUnknown = 1024
+)
+
+// A catalog is the slave's copy of the endpoints. Its exported fields are the stored format.
+type catalog struct {
+	Version  int                   `json:"version"`
+	All      bool                  `json:"all"` // the master sends every name, so a missing one does not exist
+	Services map[string]*service   `json:"services"`
+	Ports    []message.ServicePort `json:"ports"`
+
+	subnet netip.Prefix
+	parts  []*message.Services // of a message whose last part has not come
+}
+
+// A service is one name in a catalog. Endpoints is replaced, never changed.
+type service struct {
+	IP        netip.Addr       `json:"ip,omitzero"` // zero if the name has never had a task, or the subnet is full
+	Endpoints []offer.Endpoint `json:"endpoints,omitempty"`
+	Exists    bool             `json:"exists,omitempty"`   // a task has this name
+	Answered  bool             `json:"answered,omitempty"` // a master has said so, or that none has
+	Used      bool             `json:"used,omitempty"`     // a client has asked for it, so it is followed
+	Idle      time.Time        `json:"idle,omitzero"`      // since when it does not exist
+
+	outside bool // it was first asked for by another host
+	parent  bool // a master has said that a task has a name below it
+}
+
+const catalogVersion = 1
+
+func newCatalog(subnet netip.Prefix) *catalog {
+	return &catalog{Version: catalogVersion, Services: map[string]*service{}, subnet: subnet}
+}
+
+// update takes a message from the master, and reports whether it was the last of its parts.
+func (c *catalog) update(m *message.Services, now time.Time) bool {
+	if c.parts = append(c.parts, m); m.More {
+		return false
+	}
+	for _, m := range c.parts {
+		if m.Reset || m.All {
+			c.All = m.All
+		}
+		if m.Reset {
+			c.Ports = nil
+			for name, s := range c.Services {
+				s.Endpoints, s.Exists, s.parent = nil, false, false
+				if !c.All && !s.Used {
+					delete(c.Services, name)
+				}
+			}
+		}
+		for _, u := range m.Updates {
+			c.updateService(u)
+		}
+		c.updatePorts(m.Ports)
+	}
+	c.parts = nil
+	for _, s := range c.Services {
+		if s.Exists {
+			s.Idle = time.Time{}
+		} else if s.Idle.IsZero() {
+			s.Idle = now
+		}
+	}
+	c.assignIPs()
+	return true
+}
+
+func (c *catalog) updateService(u message.ServiceUpdate) {
+	s := c.Services[u.Name]
+	if s == nil {
+		if !c.All || offer.ValidateServiceName(u.Name) != nil { // not followed any more
+			return
+		}
+		s = &service{}
+		c.Services[u.Name] = s
+	}
+	type key struct {
+		framework offer.FrameworkID
+		task      offer.TaskID
+	}
+	endpoints := map[key]offer.Endpoint{}
+	if !u.Replace {
+		for _, e := range s.Endpoints {
+			endpoints[key{e.Framework, e.Task}] = e
+		}
+	}
+	for _, ch := range u.Changes {
+		if k := (key{ch.Endpoint.Framework, ch.Endpoint.Task}); ch.Remove {
+			delete(endpoints, k)
+		} else {
+			endpoints[k] = ch.Endpoint
+		}
+	}
+	s.Endpoints = slices.SortedFunc(maps.Values(endpoints), func(a, b offer.Endpoint) int {
+		return cmp.Or(cmp.Compare(a.Framework, b.Framework), cmp.Compare(a.Task, b.Task))
+	})
+	s.Exists, s.Answered, s.parent = u.Exists || len(endpoints) > 0, true, u.Parent
+}
+
+// isParent reports whether a name below this one resolves.
+func (c *catalog) isParent(name string) bool {
+	if s := c.Services[name]; s != nil && s.parent && !c.All { // a slave that gets all names is not told of changes
+		return true
+	}
+	suffix := "." + name
+	for other, s := range c.Services {
+		if strings.HasSuffix(other, suffix) && (s.Exists || s.IP.IsValid()) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *catalog) updatePorts(changes []message.ServicePort) {
+	if len(changes) == 0 {
+		return
+	}
+	holders := map[port]message.ServicePort{}
+	for _, p := range slices.Concat(c.Ports, changes) {
+		if holders[port{p.Port, p.UDP}] = p; p.Name == "" {
+			delete(holders, port{p.Port, p.UDP})
+		}
+	}
+	c.Ports = slices.SortedFunc(maps.Values(holders), func(a, b message.ServicePort) int {
+		return cmp.Or(cmp.Compare(a.Port, b.Port), cmp.Compare(protocol(a.UDP), protocol(b.UDP)))
+	})
+}
+
+// assignIPs gives a virtual IP to each name that exists and has none. The address follows from the
+// name unless that one is taken, so it is mostly the same after the copy was lost.
+func (c *catalog) assignIPs() {
+	var lacking []string
+	for name, s := range c.Services {
+		if s.Exists && !s.IP.IsValid() {
+			lacking = append(lacking, name)
+		}
+	}
+	if len(lacking) == 0 {
+		return
+	}
+	holders := map[netip.Addr]*service{}
+	for _, s := range c.Services {
+		holders[s.IP] = s
+	}
+	slices.Sort(lacking)
+	first := binary.BigEndian.Uint32(c.subnet.Addr().AsSlice()) + 2 // after the network and the resolver
+	size := uint32(1)<<(32-c.subnet.Bits()) - 3
+	for _, name := range lacking {
+		h := fnv.New32a()
+		h.Write([]byte(name))
+		var found netip.Addr
+		for i := range size {
+			ip := netip.AddrFrom4([4]byte(binary.BigEndian.AppendUint32(nil, first+(h.Sum32()%size+i)%size)))
+			if holder := holders[ip]; holder == nil {
+				found = ip
+				break
+			} else if !holder.Exists && (!found.IsValid() || holder.Idle.Before(holders[found].Idle)) {
+				found = ip // a full subnet reuses the address of the name that went first
+			}
+		}
+		if !found.IsValid() {
+			return
+		}
+		if old := holders[found]; old != nil {
+			old.IP = netip.Addr{}
+		}
+		c.Services[name].IP, holders[found] = found, c.Services[name]
+	}
+}
+
+// use marks a name as used. It reports whether the master must be asked for it, and false for ok if
+// too many names are followed.
+func (c *catalog) use(name string, outside bool, now time.Time) (follow, ok bool) {
+	if s := c.Services[name]; s != nil {
+		// Also while all names are sent: the next leader may already send only the followed ones.
+		follow, s.Used = !s.Used, true
+		return follow, true
+	}
+	if c.All {
+		return false, true
+	}
+	unknown := 0
+	for _, s := range c.Services {
+		if !s.IP.IsValid() && s.outside == outside {
+			unknown++
+		}
+	}
+	if unknown >= maxUnknown || len(c.Services) >= message.MaxFollowed {
+		return false, false
+	}
+	c.Services[name] = &service{Used: true, Idle: now, outside: outside}
+	return true, true
+}
+
+func (c *catalog) followed() (names []string) {
+	for name, s := range c.Services {
+		if s.Used && len(names) < message.MaxFollowed {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// expire drops the names that have had no task for long, and returns them.
+func (c *catalog) expire(now time.Time) (dropped []string) {
+	for name, s := range c.Services {
+		if idle := now.Sub(s.Idle); !s.Exists && (idle >= keepGone || !s.IP.IsValid() && idle >= keepUnknown) {
+			delete(c.Services, name)
+			dropped = append(dropped, name)
+		}
+	}
+	slices.Sort(dropped)
+	return dropped
+}
+
+// snapshot returns a copy that later changes do not touch.
+func (c *catalog) snapshot() *catalog {
+	out := &catalog{Version: c.Version, All: c.All, Services: make(map[string]*service, len(c.Services)), Ports: c.Ports, subnet: c.subnet}
+	for name, s := range c.Services {
+		own := *s
+		out.Services[name] = &own
+	}
+	return out
+}
+
+// A port is a TCP or UDP port.
+type port struct {
+	number uint16
+	udp    bool
+}
+
+func protocol(udp bool) string {
+	if udp {
+		return "udp"
+	}
+	return "tcp"
+}

@@ -1,0 +1,191 @@
+package services
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/miekg/dns"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
+)
+
+var task, otherHost = netip.MustParseAddr("198.18.0.1"), netip.MustParseAddr("192.0.2.9")
+
+// offline returns a server that changes nothing on the host. Its resolver is a closed loopback port.
+func offline(t *testing.T, cfg Config) *Server {
+	cfg.Logger, cfg.DNS = slog.New(slog.DiscardHandler), "127.0.0.1:0"
+	if cfg.Dir == "" {
+		cfg.Dir = t.TempDir()
+	}
+	if cfg.Follow == nil {
+		cfg.Follow = func(message.FollowServices) {}
+	}
+	if cfg.Resolvers == nil {
+		cfg.Resolvers = []string{"127.0.0.1:1"}
+	}
+	cfg.Offered = func(uint16) bool { return true }
+	s := newServer(cfg, testSubnet)
+	s.apply = func(context.Context, string) error { return nil }
+	return s
+}
+
+func (s *Server) take(t *testing.T, m *message.Services) {
+	s.Update(m)
+	s.sync(t.Context(), false)
+}
+
+// ask returns the response code and the sorted data of the answers.
+func (s *Server) ask(client netip.Addr, name string, kind uint16) string {
+	reply := s.answer(context.Background(), new(dns.Msg).SetQuestion(name, kind), client, "udp")
+	var data []string
+	for _, rr := range reply.Answer {
+		data = append(data, strings.TrimPrefix(rr.String(), rr.Header().String()))
+	}
+	slices.Sort(data)
+	return strings.Join(append([]string{dns.RcodeToString[reply.Rcode]}, data...), ", ")
+}
+
+func TestDNS_ClusterNames(t *testing.T) {
+	dir := t.TempDir()
+	first := offline(t, Config{Dir: dir})
+	first.take(t, fullCopy("db.shop", up("a", "10.0.0.1", 31000), up("b", "10.0.0.2", 31001)))
+	first.take(t, changes("idle"))
+	vip := func(name string) string { return "NOERROR, " + first.served.Services[name].IP.String() }
+	const srv = "NOERROR, 0 1 31000 ip-10-0-0-1.db.shop.meros., 0 1 31001 ip-10-0-0-2.db.shop.meros."
+	for _, s := range []*Server{first, offline(t, Config{Dir: dir})} { // the second has restarted without a master
+		for _, c := range []struct {
+			client netip.Addr
+			name   string
+			kind   uint16
+			want   string
+		}{
+			{task, "db.shop.meros.", dns.TypeA, vip("db.shop")},
+			{task, "DB.Shop.MEROS.", dns.TypeA, vip("db.shop")},
+			{task, "db.shop.meros.", dns.TypeAAAA, "NOERROR"},
+			{task, "db.shop.meros.", dns.TypeSRV, srv},
+			{task, "_sql._tcp.db.shop.meros.", dns.TypeSRV, srv},
+			{task, "_sql._udp.db.shop.meros.", dns.TypeSRV, "NOERROR"},
+			{task, "ip-10-0-0-2.db.shop.meros.", dns.TypeA, "NOERROR, 10.0.0.2"},
+			{task, "ip-10-9-9-9.db.shop.meros.", dns.TypeA, "NXDOMAIN"},
+			{task, "idle.meros.", dns.TypeA, vip("idle")},
+			{task, "none.meros.", dns.TypeA, "NXDOMAIN"},
+			{otherHost, "shop.meros.", dns.TypeA, "NOERROR"},
+			{otherHost, "hop.meros.", dns.TypeA, "NXDOMAIN"},
+			{otherHost, "_tcp.db.shop.meros.", dns.TypeSRV, "NOERROR"},
+			{otherHost, "_tcp.shop.meros.", dns.TypeSRV, "NXDOMAIN"},
+			{otherHost, "_sql._tcp.shop.meros.", dns.TypeSRV, "NXDOMAIN"},
+			{task, "my_db.meros.", dns.TypeA, "NXDOMAIN"},
+			{otherHost, "db.shop.meros.", dns.TypeA, "NOERROR, 10.0.0.1, 10.0.0.2"},
+			{otherHost, "db.shop.meros.", dns.TypeSRV, srv},
+		} {
+			require.Equal(t, c.want, s.ask(c.client, c.name, c.kind), "%+v", c)
+		}
+	}
+}
+
+func TestDNS_ForwardsForTasksOnly(t *testing.T) {
+	conn, err := net.ListenPacket("udp4", "127.0.0.1:0")
+	require.NoError(t, err)
+	started := make(chan struct{})
+	resolver := &dns.Server{PacketConn: conn, NotifyStartedFunc: func() { close(started) }, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
+		reply := new(dns.Msg).SetReply(q)
+		reply.Answer = []dns.RR{recordA(q.Question[0].Name, netip.MustParseAddr("192.0.2.80"), 1)}
+		_ = w.WriteMsg(reply)
+	})}
+	go func() { _ = resolver.ActivateAndServe() }()
+	<-started
+	defer resolver.Shutdown()
+
+	s := offline(t, Config{Resolvers: []string{"127.0.0.1:1", conn.LocalAddr().String()}, Bridge: netip.MustParsePrefix("172.30.0.0/16")})
+	for _, client := range []netip.Addr{task, netip.MustParseAddr("172.30.0.2"), netip.MustParseAddr("127.0.0.1")} {
+		require.Equal(t, "NOERROR, 192.0.2.80", s.ask(client, "notmeros.", dns.TypeA))
+	}
+	require.Equal(t, "REFUSED", s.ask(otherHost, "example.test.", dns.TypeA))
+	require.Equal(t, "SERVFAIL", offline(t, Config{}).ask(task, "example.test.", dns.TypeA))
+}
+
+func TestUpstream_ReadsTheHostsSettings(t *testing.T) {
+	var u upstream
+	u.init(nil, task)
+	u.path = filepath.Join(t.TempDir(), "resolv.conf")
+	require.NoError(t, os.WriteFile(u.path, []byte("nameserver 198.18.0.1\r\nnameserver 192.0.2.53\r\nsearch a.test b.test\r\n"), 0o600))
+	require.Equal(t, []string{"192.0.2.53:53"}, u.resolvers(), "never itself")
+	require.Equal(t, "nameserver 198.18.0.1\noptions ndots:1\nsearch a.test b.test\n", string(u.resolvConfFor(task)))
+}
+
+func TestDNS_FirstUseAsksTheMaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var followed []string
+		s := offline(t, Config{Follow: func(m message.FollowServices) { followed = append(followed, m.Follow...) }})
+		s.take(t, &message.Services{Reset: true})
+		answer := make(chan string)
+		go func() { answer <- s.ask(otherHost, "db.meros.", dns.TypeA) }()
+		synctest.Wait()
+		require.Equal(t, []string{"db"}, followed)
+		s.take(t, changes("db", up("a", "10.0.0.1", 1)))
+		require.Equal(t, "NOERROR, 10.0.0.1", <-answer)
+
+		require.Equal(t, "SERVFAIL", s.ask(task, "web.meros.", dns.TypeA), "no master answers")
+		s.take(t, &message.Services{Updates: []message.ServiceUpdate{{Name: "web", Replace: true}}})
+		require.Equal(t, "NXDOMAIN", s.ask(task, "web.meros.", dns.TypeA))
+		s.take(t, &message.Services{Updates: []message.ServiceUpdate{{Name: "web", Parent: true}}})
+		require.Equal(t, "NOERROR", s.ask(task, "web.meros.", dns.TypeA), "it has a name below it, which this slave does not follow")
+		followed = nil
+		s.Connected()
+		require.Equal(t, []string{"db", "web"}, followed)
+	})
+}
+
+func TestDNS_Sockets(t *testing.T) {
+	loopback := netip.MustParseAddr("127.0.0.1")
+	s := offline(t, Config{})
+	require.NoError(t, s.listenDNS(t.Context(), loopback))
+	defer s.Close()
+	var many []message.EndpointChange
+	for i := range 100 {
+		many = append(many, up(offer.TaskID(fmt.Sprint(i)), fmt.Sprint("10.0.0.", i), 1))
+	}
+	s.take(t, fullCopy("db", many...))
+	ctx, stop := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer stop()
+	s.serveDNS(ctx, &wg)
+	for network, truncated := range map[string]bool{"udp": true, "tcp": false} {
+		reply, _, err := (&dns.Client{Net: network, Timeout: time.Minute}).Exchange(new(dns.Msg).SetQuestion("db.meros.", dns.TypeSRV), s.DNS())
+		require.NoError(t, err)
+		require.Equal(t, truncated, reply.Truncated)
+		require.Equal(t, truncated, len(reply.Answer) < 100)
+	}
+
+	second := offline(t, Config{})
+	second.cfg.DNS = s.DNS()
+	err := second.listenDNS(t.Context(), loopback)
+	require.ErrorContains(t, err, "listen for DNS on "+s.DNS())
+	require.ErrorContains(t, err, "address already in use")
+}
+
+func FuzzParseQuestion(f *testing.F) {
+	for _, seed := range []string{"db.shop.meros.", "_sql._tcp.db.meros.", "ip-1-2-3-4.a.meros.", "ip-.meros.", "_._tcp..meros.", `a\.b.meros.`} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, name string) {
+		if q, ok := parseQuestion(name); ok {
+			_, valid := dns.IsDomainName(q.service)
+			require.True(t, valid, q.service)
+		}
+	})
+}

@@ -1,0 +1,335 @@
+package services
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/message"
+)
+
+const (
+	// lookupTimeout is how long the first use of a name waits for the master.
+	lookupTimeout = time.Second
+	// checkEvery is how often service ports are checked against the host's listeners, and failed
+	// updates of the rules are retried.
+	checkEvery = 2 * time.Second
+)
+
+func tableOf(name string) string { return "meros_services_" + name }
+
+// A Server serves names on one slave. Its methods are safe for concurrent use.
+type Server struct {
+	cfg      Config
+	layout   layout
+	dns      []dnsSocket
+	relay    *net.TCPListener
+	upstream upstream
+	apply    func(ctx context.Context, script string) error
+	wake     chan struct{}
+
+	mu        sync.Mutex
+	catalog   *catalog
+	dirty     bool          // catalog differs from served
+	served    *catalog      // what the kernel's rules follow; queries are answered from it
+	published chan struct{} // closed when served is replaced
+
+	// The rest belongs to Run.
+	rules       *ruleset // in the kernel; nil if unknown
+	refreshed   time.Time
+	taken       map[port]string // why each service port is left to the host; empty if it is not
+	standby     *standby        // nil if there is none
+	predecessor *net.UnixConn   // to the last run's standby, until it is dismissed
+	failure     string          // the last error that was logged
+}
+
+// Open prepares the host and listens. It leaves the rules of an earlier run in place until Run.
+func Open(ctx context.Context, cfg Config) (_ *Server, err error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
+		return nil, err
+	}
+	subnet, err := prepareHost(&cfg)
+	if err != nil {
+		return nil, err
+	}
+	s := newServer(cfg, subnet)
+	defer func() {
+		if err != nil {
+			s.Close()
+		}
+	}()
+	if err := s.listenDNS(ctx, s.resolver()); err != nil {
+		return nil, err
+	}
+	if s.relay, err = net.ListenTCP("tcp4", net.TCPAddrFromAddrPort(netip.AddrPortFrom(s.resolver(), 0))); err != nil {
+		return nil, err
+	}
+	s.layout.relay = s.relay.Addr().(*net.TCPAddr).AddrPort().Port()
+	// A scratch table shows now whether this kernel and this nft can do what the real one needs.
+	trial := s.layout
+	trial.table += "_trial"
+	backends := []netip.AddrPort{netip.AddrPortFrom(s.resolver(), 1), netip.AddrPortFrom(s.resolver(), 2)}
+	rules := ruleset{backends: map[frontend][]netip.AddrPort{{port: port{number: 1}}: backends}}
+	if err := nft(ctx, trial.base(cfg.LoopbackOnly)+trial.script(rules, ruleset{})+trial.removal()); err != nil {
+		return nil, err
+	}
+	// In place: running tasks have this file mounted.
+	return s, os.WriteFile(s.ResolvConf(), s.upstream.resolvConfFor(s.resolver()), 0o644)
+}
+
+func newServer(cfg Config, subnet netip.Prefix) *Server {
+	s := &Server{cfg: cfg, layout: layout{table: tableOf(cfg.Name), subnet: subnet}, apply: nft, wake: make(chan struct{}, 1),
+		published: make(chan struct{}), dirty: true}
+	s.upstream.init(cfg.Resolvers, s.resolver())
+	var err error
+	if s.catalog, err = loadCatalog(filepath.Join(cfg.Dir, catalogFile), subnet); err != nil {
+		cfg.Logger.Warn("discarding the stored endpoints; names resolve again once a master leads", "err", err)
+	}
+	s.served = s.catalog.snapshot()
+	return s
+}
+
+func (s *Server) resolver() netip.Addr { return s.layout.subnet.Addr().Next() }
+
+// ResolvConf returns the path of the file that tasks get as /etc/resolv.conf.
+func (s *Server) ResolvConf() string { return filepath.Join(s.cfg.Dir, resolvFile) }
+
+// DNS returns the address at which the server answers queries.
+func (s *Server) DNS() string { return s.dns[0].udp.LocalAddr().String() }
+
+// KeepAnswering leaves DNS to the standby until the next Server runs. Call it between Run and Close.
+func (s *Server) KeepAnswering() {
+	if s.standby != nil {
+		s.standby.activate()
+		s.standby = nil
+	}
+}
+
+// dismissPredecessor ends the last run's standby.
+func (s *Server) dismissPredecessor() {
+	if s.predecessor != nil {
+		_, _ = s.predecessor.Write([]byte{0})
+		_ = s.predecessor.Close()
+		s.predecessor = nil
+	}
+}
+
+// ensureStandby starts a standby unless one is alive.
+func (s *Server) ensureStandby() {
+	if !s.cfg.Standby || s.standby != nil && s.standby.alive() {
+		return
+	}
+	if s.standby != nil {
+		s.standby.stop()
+	}
+	var err error
+	if s.standby, err = s.startStandby(); err != nil {
+		s.cfg.Standby = false
+		s.cfg.Logger.Warn("failed to start the DNS standby; tasks will resolve no names while this slave restarts", "err", err)
+	}
+}
+
+// Close closes the sockets and ends the standby. The rules stay; see Remove.
+func (s *Server) Close() {
+	s.closeDNS()
+	if s.standby != nil {
+		s.standby.stop()
+		s.standby = nil
+	}
+	if s.predecessor != nil {
+		_ = s.predecessor.Close()
+	}
+	if s.relay != nil {
+		_ = s.relay.Close()
+	}
+}
+
+// Connected asks a new master for the names in use.
+func (s *Server) Connected() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.catalog.parts = nil
+	s.cfg.Follow(message.FollowServices{Begin: true, Follow: s.catalog.followed()})
+}
+
+// Update takes a message from the master. It does not wait for the kernel.
+func (s *Server) Update(m *message.Services) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.catalog.update(m, time.Now()) {
+		return
+	}
+	for _, p := range s.catalog.Ports {
+		if p.UDP { // a datagram cannot wait in the relay for its first use
+			s.use(p.Name, false)
+		}
+	}
+	s.markDirty()
+}
+
+func (s *Server) markDirty() {
+	s.dirty = true
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (s *Server) use(name string, outside bool) bool {
+	if known := s.catalog.Services[name]; known != nil && !known.Used {
+		s.dirty = true // stored with the next check
+	}
+	follow, ok := s.catalog.use(name, outside, time.Now())
+	if follow {
+		s.cfg.Follow(message.FollowServices{Follow: []string{name}})
+	}
+	return ok
+}
+
+var errNoAnswer = errors.New("no master has answered")
+
+// lookup returns a service as the kernel serves it, or nil if there is no such name. In a large
+// cluster the first use of a name waits for the master.
+func (s *Server) lookup(ctx context.Context, name string, outside bool) (*service, error) {
+	var timeout <-chan time.Time
+	for {
+		s.mu.Lock()
+		ok := s.use(name, outside)
+		found, all, published := s.served.Services[name], s.served.All, s.published
+		s.mu.Unlock()
+		switch {
+		case found != nil && (found.Exists || found.IP.IsValid()):
+			return found, nil
+		case all || found != nil && found.Answered:
+			return nil, nil
+		case !ok:
+			return nil, errNoAnswer
+		case timeout == nil:
+			timeout = time.After(lookupTimeout)
+		}
+		select {
+		case <-published:
+		case <-timeout:
+			return nil, errNoAnswer
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// Run serves until ctx ends. The rules stay in the kernel when it returns.
+func (s *Server) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	s.sync(ctx, true)
+	s.ensureStandby() // first, because serveDNS closes the sockets as soon as ctx ends
+	s.serveDNS(ctx, &wg)
+	s.dismissPredecessor()
+	if s.relay != nil {
+		wg.Go(func() { s.serveRelay(ctx, &wg) })
+	}
+	check := time.NewTicker(checkEvery)
+	defer check.Stop()
+	for {
+		select {
+		case <-s.wake:
+			s.sync(ctx, false)
+		case <-check.C:
+			s.sync(ctx, true)
+			s.ensureStandby()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// sync brings the kernel, the answers and the disk up to date, in this order, so that no address
+// is given out before it works.
+func (s *Server) sync(ctx context.Context, periodic bool) {
+	s.mu.Lock()
+	if dropped := s.catalog.expire(time.Now()); len(dropped) > 0 {
+		s.cfg.Follow(message.FollowServices{Unfollow: dropped})
+		s.dirty = true
+	}
+	cat, dirty := s.served, s.dirty
+	if dirty {
+		cat, s.dirty = s.catalog.snapshot(), false
+	}
+	s.mu.Unlock()
+
+	s.checkPorts(cat, periodic)
+	err := s.program(ctx, s.cfg.rulesFor(cat, s.taken))
+	if dirty {
+		s.mu.Lock()
+		s.served = cat
+		close(s.published)
+		s.published = make(chan struct{})
+		s.mu.Unlock()
+		err = errors.Join(err, cat.save(filepath.Join(s.cfg.Dir, catalogFile)))
+		for name, found := range cat.Services {
+			if found.Exists && !found.IP.IsValid() {
+				err = errors.Join(err, fmt.Errorf("subnet %s has no free address for %s (allowed: a larger subnet)", s.layout.subnet, name))
+				break
+			}
+		}
+	}
+	if err != nil && ctx.Err() == nil && err.Error() != s.failure {
+		s.failure = err.Error()
+		s.cfg.Logger.Error("failed to update service discovery", "err", err)
+	}
+}
+
+// program changes the kernel's rules. If a change fails, as after somebody flushed the ruleset, it
+// replaces the whole table.
+func (s *Server) program(ctx context.Context, next ruleset) error {
+	var old ruleset
+	if s.rules != nil {
+		old = *s.rules
+	}
+	changed := next.changed(old)
+	if s.rules != nil && len(changed) == 0 && slices.Equal(old.relayed, next.relayed) && time.Since(s.refreshed) < refreshEvery {
+		return nil
+	}
+	if s.rules == nil || s.apply(ctx, s.layout.script(next, old)) != nil {
+		s.rules = nil
+		if err := s.apply(ctx, s.layout.base(s.cfg.LoopbackOnly)+s.layout.script(next, ruleset{})); err != nil {
+			return err
+		}
+	}
+	s.rules, s.refreshed = &next, time.Now()
+	return forgetFlows(changed)
+}
+
+// checkPorts finds the service ports that belong to the host. With again it also looks at those
+// that it knows.
+func (s *Server) checkPorts(cat *catalog, again bool) {
+	taken := make(map[port]string, len(cat.Ports))
+	for _, p := range cat.Ports {
+		at := port{p.Port, p.UDP}
+		before, known := s.taken[at]
+		switch {
+		case known && !again:
+			taken[at] = before
+		case s.cfg.Offered != nil && s.cfg.Offered(p.Port):
+			taken[at] = "the slave offers it to tasks"
+		case portInUse(at):
+			taken[at] = "another program on this host listens on it"
+		default:
+			taken[at] = ""
+		}
+		if why := taken[at]; why != "" && why != before {
+			s.cfg.Logger.Error(fmt.Sprintf("service port %d/%s of %s is taken, and not served on this slave: %s", p.Port, protocol(p.UDP), p.Name, why))
+		}
+	}
+	s.taken = taken
+}

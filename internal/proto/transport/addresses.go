@@ -1,0 +1,387 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/core/message"
+)
+
+const (
+	askTimeout  = time.Second            // for the answer to a Watch
+	freshFor    = 200 * time.Millisecond // an answer as old as this still counts as new
+	lostFor     = 2 * time.Second        // a master that knows no leader for so long is left for another, while somebody waits
+	firstPause  = 20 * time.Millisecond
+	longPause   = 100 * time.Millisecond
+	longestTime = time.Second // between two tries, once all masters have failed again and again
+	shortStay   = time.Second // with a master that leads itself, before another is watched; at random, because many are told at once
+	longStay    = 5 * time.Second
+	checkLeader = 500 * time.Millisecond // between two questions during that stay
+)
+
+// An AddressDetector finds the leader by asking masters whose addresses are known: it keeps a watch open on one of them and goes on to the
+// next when that one fails, hangs, or does not know the leader either. It leaves the leader itself, too: one that hangs does not say who leads
+// in its place, while the others tell at once.
+type AddressDetector struct {
+	masters func() []string
+	hearsay bool // the addresses are no better than those who say that they are masters
+	dialer  Dialer
+	logger  *slog.Logger
+	ctx     context.Context
+	stop    context.CancelFunc
+	wg      sync.WaitGroup
+	poke    chan struct{} // somebody wants to know
+	vain    int           // of run: how often in a row the leader was left and none of the others told who leads
+
+	mu      sync.Mutex
+	started bool
+	closed  bool
+	leader  election.Peer // the zero Peer while it is not known
+	told    time.Time     // when a master last said so
+	waiting int           // calls of Detect that wait for a leader while none is known
+	cluster string        // whose masters are listened to; empty for any
+	foreign string        // the address of a master of another cluster that was passed over last
+	changed chan struct{} // closed at each answer
+}
+
+var _ election.Detector = (*AddressDetector)(nil)
+
+// Addresses makes a detector out of the masters' addresses, host:port; one of them is enough, all are better. It asks nothing before the first
+// Detect. A nil logger logs nothing. Close it when done.
+func Addresses(masters []string, d Dialer, logger *slog.Logger) *AddressDetector {
+	masters = slices.Clone(masters)
+	if id := ca.Of(d.TLS); id.BuiltIn() { // the authority's state names the present masters
+		return newDetector(func() []string { return ca.Union(masters, id.Masters()) }, d, logger)
+	}
+	return newDetector(func() []string { return masters }, d, logger)
+}
+
+// Leaders makes the detector of a slave or framework that was given another one, or none but the addresses of masters. It returns nil if the given one is
+// to be believed. The masters that hearsay names are asked; see Belong.
+func Leaders(given election.Detector, masters []string, d Dialer, logger *slog.Logger) *AddressDetector {
+	if given == nil {
+		return Addresses(masters, d, logger)
+	}
+	h, ok := given.(election.Hearsay)
+	if !ok {
+		return nil
+	}
+	a := newDetector(h.Masters, d, logger)
+	a.hearsay = true
+	return a
+}
+
+func newDetector(masters func() []string, d Dialer, logger *slog.Logger) *AddressDetector {
+	if logger == nil {
+		logger = slog.New(slog.DiscardHandler)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	return &AddressDetector{
+		masters: masters, dialer: d, logger: logger, ctx: ctx, stop: cancel,
+		poke: make(chan struct{}, 1), changed: make(chan struct{}),
+	}
+}
+
+// Detect returns the leader as soon as it differs from previous. With the zero Peer it returns who leads by an answer not older than a
+// moment: call it so after a failed or lost connection, with a pause, because masters notice a leader's death later than its peers do. While
+// nobody leads it waits. It returns net.ErrClosed after Close.
+func (a *AddressDetector) Detect(ctx context.Context, previous election.Peer) (election.Peer, error) {
+	if !a.hearsay && len(a.masters()) == 0 {
+		return election.Peer{}, errors.New("transport: no addresses of masters")
+	}
+	asked := time.Now()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.started && !a.closed {
+		a.started = true
+		a.wg.Go(a.run)
+	}
+	for {
+		switch {
+		case a.closed:
+			return election.Peer{}, net.ErrClosed
+		case a.leader == (election.Peer{}) || a.leader == previous:
+		case previous != (election.Peer{}) || !a.told.Before(asked.Add(-freshFor)):
+			return a.leader, nil
+		}
+		changed := a.changed
+		urgent := a.leader == (election.Peer{}) || previous == (election.Peer{})
+		if urgent {
+			a.waiting++
+			select {
+			case a.poke <- struct{}{}:
+			default:
+			}
+		}
+		a.mu.Unlock()
+		var err error
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		a.mu.Lock()
+		if urgent {
+			a.waiting--
+		}
+		if err != nil {
+			return election.Peer{}, err
+		}
+	}
+}
+
+// Belong says of which cluster the one who asks is. Two clusters of one name can meet in one gossip: masters of the other are passed over from now
+// on. Addresses that somebody has listed are another matter: that they are of two clusters is for the one who connects to say.
+func (a *AddressDetector) Belong(cluster string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.hearsay {
+		a.cluster = cluster
+	}
+}
+
+// Close ends the watch and every Detect, and returns when its goroutines have ended.
+func (a *AddressDetector) Close() error {
+	a.mu.Lock()
+	if !a.closed {
+		a.closed = true
+		a.signal()
+	}
+	a.mu.Unlock()
+	a.stop()
+	a.wg.Wait()
+	return nil
+}
+
+func (a *AddressDetector) signal() {
+	close(a.changed)
+	a.changed = make(chan struct{})
+}
+
+// learn takes in what the master at addr says, unless it is of another cluster.
+func (a *AddressDetector) learn(addr, cluster string, l *message.Leader) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.cluster != "" && cluster != "" && cluster != a.cluster {
+		if a.foreign != addr {
+			a.foreign = addr
+			a.logger.Warn("ignoring a master of another cluster", "master", addr, "cluster", cluster, "own", a.cluster)
+		}
+		return fmt.Errorf("it belongs to cluster %.60q", cluster)
+	}
+	a.leader = election.Peer{}
+	if l.Known && l.Address != "" {
+		a.leader = election.Peer{ID: l.ID, Address: l.Address}
+	}
+	a.told = time.Now()
+	if !a.closed {
+		a.signal()
+	}
+	return nil
+}
+
+// forget makes the leader unknown: the master that told of it is lost.
+func (a *AddressDetector) forget() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.leader = election.Peer{}
+}
+
+// somebodyWaits reports whether a Detect waits and the master that is watched has known no leader for too long, or has known one for long
+// enough to be asked again.
+func (a *AddressDetector) somebodyWaits() (lost, stale bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	known, age := a.leader != election.Peer{}, time.Since(a.told)
+	return a.waiting > 0 && !known && age >= lostFor, a.waiting > 0 && known && age > freshFor
+}
+
+// run watches one master after the other, from a random one on.
+func (a *AddressDetector) run() {
+	next, failures := rand.IntN(1<<16), 0
+	var trouble Complaint
+	var reasons []string // of those that failed in this round
+	for a.ctx.Err() == nil {
+		masters := a.masters()
+		var addr string
+		answered, err := false, errNobody
+		if len(masters) > 0 {
+			addr = masters[next%len(masters)]
+			next++
+			answered, err = a.watch(addr)
+		}
+		a.forget()
+		if a.ctx.Err() != nil {
+			return
+		}
+		a.logger.Debug("master did not name a leader", "address", addr, "error", err)
+		if answered {
+			failures, reasons = 0, nil
+			trouble.Over()
+		} else {
+			failures++
+			reasons = append(reasons, a.reason(addr, err))
+		}
+		if len(reasons) > 0 && len(reasons) >= len(masters) {
+			slices.Sort(reasons)
+			trouble.Failed(a.logger, "no master reports a leader", strings.Join(reasons, "; "))
+			reasons = nil
+		}
+		rounds := min(failures/max(len(masters), 1), 6)
+		longest := min(longPause<<rounds, longestTime)
+		pause := time.NewTimer(firstPause + rand.N(longest-firstPause))
+		select {
+		case <-pause.C:
+		case <-a.ctx.Done():
+			pause.Stop()
+		}
+	}
+}
+
+// reason says in a few words why a master does not answer.
+func (a *AddressDetector) reason(addr string, err error) string {
+	if addr == "" {
+		return err.Error()
+	}
+	why := addr + ": " + strings.TrimPrefix(err.Error(), "transport: dial "+addr+": ")
+	switch {
+	case !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET):
+	case a.dialer.TLS == nil:
+		why += " (it closed the plain-text connection: perhaps it requires TLS)"
+	default:
+		why += " (it closed the TLS connection: perhaps it speaks plain text)"
+	}
+	return why
+}
+
+var (
+	errNobody = errors.New("no master has been discovered")
+	errLeads  = errors.New("it is the leader; watching a follower instead")
+)
+
+// news is what a master has said.
+type news struct {
+	known bool // who leads
+	leads bool // itself
+}
+
+// watch asks one master until it fails, or until another should be asked. Answered says that it told of a leader.
+func (a *AddressDetector) watch(addr string) (answered bool, err error) {
+	d := a.dialer
+	if d.Timeout <= 0 || d.Timeout > askTimeout {
+		d.Timeout = askTimeout // a master that hangs must not hold up the search
+	}
+	nc, err := d.Dial(a.ctx, addr, Node)
+	if err != nil {
+		return false, err
+	}
+	conn := NewConn(nc, ConnConfig{MaxQueueBytes: 1 << 10, WriteTimeout: askTimeout})
+	said := make(chan news)
+	ended := make(chan struct{})
+	a.wg.Go(func() { defer close(ended); a.listen(addr, conn, said) })
+	defer func() {
+		_ = conn.Close()
+		for {
+			select {
+			case <-said:
+			case <-ended:
+				return
+			}
+		}
+	}()
+	timer := time.NewTimer(askTimeout)
+	defer timer.Stop()
+	if err := conn.Send(watchMessage); err != nil {
+		return false, err
+	}
+	asking := true
+	var leave <-chan time.Time // set while it leads
+	for {
+		select {
+		case <-a.ctx.Done():
+			return answered, a.ctx.Err()
+		case <-ended:
+			return answered, conn.Err()
+		case n := <-said:
+			asking = false
+			answered = answered || n.known
+			if n.leads && a.vain == 0 && len(a.masters()) > 1 {
+				timer.Reset(checkLeader)
+			} else {
+				timer.Reset(lostFor)
+			}
+			switch {
+			case n.leads && leave == nil:
+				leave = time.After((shortStay + rand.N(longStay-shortStay)) << min(a.vain, 6))
+			case !n.leads:
+				leave = nil
+				if n.known {
+					a.vain = 0
+				}
+			}
+		case <-leave:
+			if len(a.masters()) > 1 {
+				a.vain++
+				return answered, errLeads
+			}
+			leave = time.After(longStay)
+		case <-a.poke:
+			if _, stale := a.somebodyWaits(); stale && !asking {
+				if err := conn.Send(watchMessage); err != nil {
+					return answered, err
+				}
+				asking = true
+				timer.Reset(askTimeout)
+			}
+		case <-timer.C:
+			lost, _ := a.somebodyWaits()
+			switch {
+			case asking:
+				return answered, fmt.Errorf("no answer in %s", askTimeout)
+			case lost:
+				return false, errors.New("it knows no leader")
+			case leave != nil && a.vain == 0 && len(a.masters()) > 1: // if it hangs, only the others know its successor
+				if err := conn.Send(watchMessage); err != nil {
+					return answered, err
+				}
+				asking = true
+				timer.Reset(askTimeout)
+			default:
+				timer.Reset(lostFor)
+			}
+		}
+	}
+}
+
+var watchMessage = message.Envelope{Message: &message.Watch{}}
+
+// listen takes in what the master says.
+func (a *AddressDetector) listen(addr string, conn *Conn, said chan<- news) {
+	for {
+		envs, err := conn.Receive(nil)
+		if err != nil {
+			return
+		}
+		for _, e := range envs {
+			if l, ok := e.Message.(*message.Leader); ok {
+				if err := a.learn(addr, string(e.Cluster), l); err != nil {
+					_ = conn.Close()
+					return
+				}
+				said <- news{known: l.Known, leads: e.Reign > 0}
+			}
+		}
+	}
+}
