@@ -10,13 +10,32 @@ const (
 	MaxProblemText = 512
 )
 
-// A Problem is something that a framework wants operators to see, such as a service that is down.
-// The master shows it in `meros status` and in the console, and does not act on it.
+// ProblemEventTime is how long an event, such as an election, stays in the list of problems.
+const ProblemEventTime = 10 * time.Minute
+
+// Severity says how urgent a Problem is.
+type Severity string
+
+// The severities, most urgent first.
+const (
+	SeverityCritical Severity = "critical" // work cannot start, or a service is down
+	SeverityWarning  Severity = "warning"  // work goes on, but someone should look
+	SeverityInfo     Severity = "info"     // a past event that needs no action
+)
+
+// A Problem is something that operators should see, such as a service that is down. Masters, slaves
+// and frameworks report them. The masters list them, and do not act on them; see docs/problems.md.
 type Problem struct {
-	Kind    string    `json:"kind"`           // what Subject is: service, deployment, job, slave, or a kind of your own
+	Kind    string    `json:"kind"`           // what Subject is: cluster, master, slave, framework, service, deployment, job, or a kind of your own
 	Subject string    `json:"subject"`        // its ID or name
 	Message string    `json:"message"`        // continues "KIND SUBJECT ...", as in "has 0 of 2 instances available"
-	Since   time.Time `json:"since,omitzero"` // zero if unknown
+	Since   time.Time `json:"since,omitzero"` // when it began; defaults to when the master first heard of it
+
+	// Code names the type of problem for programs and alerts, in up to 64 lower-case letters, digits
+	// and dashes, as in "slave-unreachable". Anything else is listed as "other".
+	Code     string   `json:"code,omitempty"`
+	Severity Severity `json:"severity,omitempty"` // defaults to SeverityWarning
+	Advice   string   `json:"advice,omitempty"`   // what to do, in whole sentences
 }
 
 // String returns the problem as a sentence.

@@ -22,7 +22,8 @@ func ClipProblems(list []offer.Problem) (out []offer.Problem) {
 		return strings.Clone(strings.ToValidUTF8(s[:min(len(s), offer.MaxProblemText)], ""))
 	}
 	for _, p := range list[:min(len(list), offer.MaxProblems)] {
-		out = append(out, offer.Problem{Kind: clip(p.Kind), Subject: clip(p.Subject), Message: clip(p.Message), Since: p.Since})
+		out = append(out, offer.Problem{Kind: clip(p.Kind), Subject: clip(p.Subject), Message: clip(p.Message), Since: p.Since,
+			Code: clip(p.Code), Severity: offer.Severity(clip(string(p.Severity))), Advice: clip(p.Advice)})
 	}
 	return out
 }

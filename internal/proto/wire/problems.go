@@ -15,10 +15,13 @@ func problemMessages(t *[256]kind[message.Message]) {
 }
 
 func (c *codec) problem(v *offer.Problem) {
-	o := c.open(4)
+	o := c.open(7)
 	text(c, &v.Kind)
 	text(c, &v.Subject)
 	text(c, &v.Message)
 	c.moment(&v.Since)
+	text(c, &v.Code)
+	text(c, &v.Severity)
+	text(c, &v.Advice)
 	c.shut(o)
 }
