@@ -68,6 +68,7 @@
 //   - http_pki.go: when anonymous callers are refused; a revoked credential ends its streams.
 //   - forward.go: when a follower forwards an HTTP request to the leader, and when it redirects.
 //   - history.go: which slaves are asked for their ended tasks, and which are reported as missing.
+//   - problems.go: which problems a master reports of itself.
 //   - explain.go: how much of the leader's time explain requests may take.
 //   - record.go: recording a leader's input for replay; it stops if the disk cannot keep up.
 //   - batch.go: when the masters' own launcher runs, and with which rights.

@@ -52,6 +52,7 @@ type Master struct {
 	access      accessState
 	pki         pkiState
 	events      eventLog // for GET /events
+	problems    problemState
 	console     consoleState
 	batch       batchhost.Server // nil without Config.Batch
 

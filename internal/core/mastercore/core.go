@@ -34,6 +34,7 @@ type Core struct {
 	planner     planning
 	maintenance maintenanceState
 	services    services
+	problems    problems
 	offers      btree.Map[uint64, *outstanding]
 	timers      timers
 	jobs        []job

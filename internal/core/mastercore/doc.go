@@ -129,6 +129,7 @@
 //   - plan_cluster.go: the core as the planner sees it.
 //   - view*.go: snapshots for readers.
 //   - task_changes.go: the difference between two snapshots.
+//   - problems.go: the list of problems.
 //   - stats.go: metrics.
 //   - describe.go: the state as tables.
 //   - replay.go: saving and observing a core, for recordings and the simulator.

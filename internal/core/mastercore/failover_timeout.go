@@ -11,7 +11,7 @@ import (
 // handleFrameworkDisconnect handles the end of a framework's connection. It recovers the offers and
 // starts the failover timeout. Tasks keep running.
 func (c *Core) handleFrameworkDisconnect(n uint32, f *framework) {
-	f.conn, f.nextUpdate = 0, nil
+	f.conn, f.nextUpdate, f.awaySince = 0, nil, c.tick
 	if f.state != frameworkLive {
 		return
 	}

@@ -45,6 +45,7 @@ type framework struct {
 
 	registered registrations
 	removed    moment // when it was retired
+	awaySince  moment // when it last disconnected; zero if not under this leader
 
 	problems []offer.Problem // as its present connection has reported; replaced as a whole
 	budgets  []*taskSet      // that it has declared; not read by views
@@ -122,7 +123,7 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 	case *message.Demands:
 		c.changeDemands(n, f, m)
 	case *message.Problems:
-		f.problems = message.ClipProblems(m.Problems)
+		f.problems = c.completeProblems(message.ClipProblems(m.Problems), f.problems)
 	case *message.Revive:
 		c.revive(f, m.Roles)
 	case *message.Suppress:

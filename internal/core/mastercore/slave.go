@@ -54,6 +54,9 @@ type slave struct {
 	operations        []operation      // sent to it and not acknowledged; shared with views like executors
 	registered        registrations
 	owner             registry.Key // hash of the ID's proof; zero lets the first claimant have it
+
+	silentSince moment          // when it last fell silent
+	problems    []offer.Problem // as it has reported; replaced as a whole
 }
 
 // executor is one executor that runs on a slave, as far as its resources go.
@@ -137,6 +140,7 @@ func (c *Core) updateSilent(s *slave) bool {
 	if silent != s.silent {
 		s.silent = silent
 		if silent {
+			s.silentSince = c.tick
 			c.counts.silent++
 			c.scheduleAbsences()
 		} else {
