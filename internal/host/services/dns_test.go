@@ -39,6 +39,7 @@ func offline(t *testing.T, cfg Config) *Server {
 	cfg.Offered = func(uint16) bool { return true }
 	s := newServer(cfg, testSubnet)
 	s.apply = func(context.Context, string) error { return nil }
+	s.unanswered = func(string) ([]netip.AddrPort, error) { return nil, nil }
 	return s
 }
 

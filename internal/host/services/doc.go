@@ -5,6 +5,7 @@
 // address is the resolver of tasks. It is the address of an empty bridge device, which gives the
 // subnet a route. One nftables table rewrites the destination of each new connection to a virtual
 // IP or a service port, so open connections do not depend on the slave's process.
+// Instances that have ended or do not answer are left out without a master; see outlier.go.
 //
 // The copy is also written to disk, so that a slave that restarts while no master leads carries on
 // with it. The package needs Linux, root and the nft program.

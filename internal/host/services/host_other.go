@@ -17,11 +17,13 @@ func Supported() error { return errUnsupported }
 // Remove has nothing to delete on this system.
 func Remove(context.Context, string) error { return nil }
 
-func prepareHost(*Config) (netip.Prefix, error) { return netip.Prefix{}, errUnsupported }
-func nft(context.Context, string) error         { return errUnsupported }
-func forgetFlows([]frontend) error              { return errUnsupported }
-func portInUse(port) bool                       { return true }
-func originalPort(*net.TCPConn) (uint16, error) { return 0, errUnsupported }
+func prepareHost(*Config) (netip.Prefix, error)    { return netip.Prefix{}, errUnsupported }
+func nft(context.Context, string) error            { return errUnsupported }
+func forgetFlows([]frontend) error                 { return errUnsupported }
+func forgetAttempts(map[netip.AddrPort]bool) error { return errUnsupported }
+func unanswered(string) ([]netip.AddrPort, error)  { return nil, errUnsupported }
+func portInUse(port) bool                          { return true }
+func originalPort(*net.TCPConn) (uint16, error)    { return 0, errUnsupported }
 
 // IsStandby is false on this system.
 func IsStandby() bool { return false }

@@ -92,8 +92,15 @@ func (s *Server) dialBackend(ctx context.Context, client *net.TCPConn) *net.TCPC
 	if len(backends) == 0 {
 		return nil
 	}
-	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp4", backends[rand.N(len(backends))].String())
+	s.mu.Lock()
+	backends = s.answering(backends)
+	s.mu.Unlock()
+	backend := backends[rand.N(len(backends))]
+	// The kernel watches only the connections that it has balanced itself.
+	defer time.AfterFunc(triedFor, func() { s.suspect(backend) }).Stop()
+	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp4", backend.String())
 	if err != nil {
+		s.suspect(backend)
 		return nil
 	}
 	return conn.(*net.TCPConn)

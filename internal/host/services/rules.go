@@ -146,6 +146,20 @@ func (l layout) base(loopbackOnly bool) string {
 	set tcp_ports { type inet_service; }
 	set udp_ports { type inet_service; }
 	set relayed { type inet_service; timeout %[6]ds; }
+	set tried { type ipv4_addr . inet_service; flags dynamic, timeout; timeout %[9]dms; size 65535; }
+	set answered { type ipv4_addr . inet_service; flags dynamic, timeout; timeout %[10]dms; size 65535; }
+	chain handshake { # at both of its hooks, a packet has the backend's own address
+		ct direction original update @tried { ip daddr . tcp dport }
+		ct direction reply update @answered { ip saddr . tcp sport }
+	}
+	chain watch_prerouting {
+		type filter hook prerouting priority -90
+		tcp flags & syn == syn ct status dnat jump handshake
+	}
+	chain watch_output {
+		type filter hook output priority -90
+		tcp flags & syn == syn ct status dnat jump handshake
+	}
 	chain refuse {
 		meta l4proto { tcp, udp } dnat to %[3]s:1
 		dnat to %[3]s
@@ -175,7 +189,8 @@ func (l layout) base(loopbackOnly bool) string {
 		ct status dnat meta l4proto udp ct original proto-dst @udp_ports masquerade
 	}
 }
-`, l.table, l.subnet, l.subnet.Addr().Next(), l.dns, l.relay, int(relayTimeout.Seconds()), relayAt, strings.TrimSuffix(relayAt, " iif lo"))
+`, l.table, l.subnet, l.subnet.Addr().Next(), l.dns, l.relay, int(relayTimeout.Seconds()), relayAt, strings.TrimSuffix(relayAt, " iif lo"),
+		triedFor.Milliseconds(), answeredFor.Milliseconds())
 }
 
 // script returns the commands that turn the old rules into r, which nft applies atomically.

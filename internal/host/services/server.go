@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -35,15 +36,23 @@ type Server struct {
 	apply    func(ctx context.Context, script string) error
 	wake     chan struct{}
 
+	unanswered func(table string) ([]netip.AddrPort, error)
+	connect    func(context.Context, netip.AddrPort) error
+	suspects   chan netip.AddrPort
+
 	mu        sync.Mutex
 	catalog   *catalog
-	dirty     bool          // catalog differs from served
-	served    *catalog      // what the kernel's rules follow; queries are answered from it
-	published chan struct{} // closed when served is replaced
+	dirty     bool                    // catalog differs from served
+	served    *catalog                // what the kernel's rules follow; queries are answered from it
+	published chan struct{}           // closed when served is replaced
+	backends  map[netip.AddrPort]bool // all with TCP, ejected or not
+	probed    map[netip.AddrPort]bool // the backends being probed; true for the ejected ones
 
 	// The rest belongs to Run.
 	rules       *ruleset // in the kernel; nil if unknown
 	refreshed   time.Time
+	ejected     map[netip.AddrPort]bool // as of the last sync
+	store       func(*catalog) error
 	taken       map[port]string // why each service port is left to the host; empty if it is not
 	standby     *standby        // nil if there is none
 	predecessor *net.UnixConn   // to the last run's standby, until it is dismissed
@@ -89,7 +98,9 @@ func Open(ctx context.Context, cfg Config) (_ *Server, err error) {
 
 func newServer(cfg Config, subnet netip.Prefix) *Server {
 	s := &Server{cfg: cfg, layout: layout{table: tableOf(cfg.Name), subnet: subnet}, apply: nft, wake: make(chan struct{}, 1),
-		published: make(chan struct{}), dirty: true}
+		published: make(chan struct{}), dirty: true,
+		unanswered: unanswered, connect: connect, suspects: make(chan netip.AddrPort, 16), probed: map[netip.AddrPort]bool{}}
+	s.store = func(c *catalog) error { return c.save(filepath.Join(cfg.Dir, catalogFile)) }
 	s.upstream.init(cfg.Resolvers, s.resolver())
 	var err error
 	if s.catalog, err = loadCatalog(filepath.Join(cfg.Dir, catalogFile), subnet); err != nil {
@@ -179,6 +190,10 @@ func (s *Server) Update(m *message.Services) {
 
 func (s *Server) markDirty() {
 	s.dirty = true
+	s.wakeUp()
+}
+
+func (s *Server) wakeUp() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -231,6 +246,7 @@ func (s *Server) lookup(ctx context.Context, name string, outside bool) (*servic
 func (s *Server) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	defer s.storeInBackground()()
 	s.sync(ctx, true)
 	s.ensureStandby() // first, because serveDNS closes the sockets as soon as ctx ends
 	s.serveDNS(ctx, &wg)
@@ -238,6 +254,7 @@ func (s *Server) Run(ctx context.Context) {
 	if s.relay != nil {
 		wg.Go(func() { s.serveRelay(ctx, &wg) })
 	}
+	wg.Go(func() { s.watchBackends(ctx, &wg) })
 	check := time.NewTicker(checkEvery)
 	defer check.Stop()
 	for {
@@ -268,14 +285,20 @@ func (s *Server) sync(ctx context.Context, periodic bool) {
 	s.mu.Unlock()
 
 	s.checkPorts(cat, periodic)
-	err := s.program(ctx, s.cfg.rulesFor(cat, s.taken))
+	rules := s.cfg.rulesFor(cat, s.taken)
+	ejected := s.ejectOutliers(rules)
+	err := s.program(ctx, rules)
+	if len(ejected) > 0 && !maps.Equal(ejected, s.ejected) {
+		err = errors.Join(err, forgetAttempts(ejected))
+	}
+	s.ejected = ejected
 	if dirty {
 		s.mu.Lock()
 		s.served = cat
 		close(s.published)
 		s.published = make(chan struct{})
 		s.mu.Unlock()
-		err = errors.Join(err, cat.save(filepath.Join(s.cfg.Dir, catalogFile)))
+		err = errors.Join(err, s.store(cat))
 		for name, found := range cat.Services {
 			if found.Exists && !found.IP.IsValid() {
 				err = errors.Join(err, fmt.Errorf("subnet %s has no free address for %s (allowed: a larger subnet)", s.layout.subnet, name))

@@ -60,3 +60,33 @@ func (c *catalog) save(path string) error {
 	}
 	return os.Rename(path+".new", path)
 }
+
+// storeInBackground keeps a hung disk from delaying the rules. Only the newest copy waits for the
+// disk, and flush returns when it is written.
+func (s *Server) storeInBackground() (flush func()) {
+	store, newest, done := s.store, make(chan *catalog, 1), make(chan struct{})
+	s.store = func(c *catalog) error {
+		select {
+		case <-newest:
+		default:
+		}
+		newest <- c
+		return nil
+	}
+	go func() {
+		defer close(done)
+		failing := false
+		for c := range newest {
+			err := store(c)
+			if err != nil && !failing {
+				s.cfg.Logger.Error("failed to store the endpoints; a restarted slave will serve older ones until a master leads", "err", err)
+			}
+			failing = err != nil
+		}
+	}()
+	return func() {
+		s.store = store
+		close(newest)
+		<-done
+	}
+}
