@@ -81,6 +81,8 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		s.discovery.server.Connected()
 	case slavecore.UpdateServices:
 		s.discovery.server.Update(e.Services)
+	case slavecore.WithdrawEndpoint:
+		s.discovery.server.Withdraw(e.Name, s.core.SlaveID(), e.Framework, e.Task)
 	case slavecore.MakeVolumes:
 		s.makeVolumes(e.Create, e.Destroy)
 	case slavecore.Stop:

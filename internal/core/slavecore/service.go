@@ -18,17 +18,27 @@ type ServicesOffered struct{}
 // UpdateServices hands the shell a change of its copy of the endpoints.
 type UpdateServices struct{ Services *message.Services }
 
-func (Follow) event()           {}
-func (ServicesOffered) effect() {}
-func (UpdateServices) effect()  {}
+// WithdrawEndpoint says that a task has ended or is being killed. The shell drops it from its copy
+// of the endpoints, since no master may be there to do so. It is emitted only with Config.ServesNames.
+type WithdrawEndpoint struct {
+	Name      string
+	Framework offer.FrameworkID
+	Task      offer.TaskID
+}
+
+func (WithdrawEndpoint) effect() {}
+func (Follow) event()            {}
+func (ServicesOffered) effect()  {}
+func (UpdateServices) effect()   {}
 
 // instance is the availability of a task that has discovery info.
 type instance struct {
-	uptime   timer // runs until the task has been up for its minimum time
-	settled  bool  // that time has passed
-	ready    bool  // its framework calls it ready
-	served   bool  // it has been available, so clients may know it
-	reported message.ServiceState
+	uptime    timer // runs until the task has been up for its minimum time
+	settled   bool  // that time has passed
+	ready     bool  // its framework calls it ready
+	served    bool  // it has been available, so clients may know it
+	withdrawn bool  // WithdrawEndpoint was emitted
+	reported  message.ServiceState
 }
 
 func newInstance(t *task) *instance {
@@ -92,6 +102,11 @@ func (c *Core) reportService(t *task) {
 		} else {
 			in.settled = true
 		}
+	}
+	if c.cfg.ServesNames && !in.withdrawn && (t.kill != nil || t.state.Terminal()) {
+		in.withdrawn = true
+		name, _ := t.info.Service()
+		c.emit(WithdrawEndpoint{Name: name, Framework: t.fw.id, Task: t.info.ID})
 	}
 	state := *c.serviceState(t)
 	if r := &c.registration; r.registered && r.services && state != in.reported {

@@ -244,6 +244,8 @@ func (w *world) perform(e Effect) {
 		p("volumes create=%v destroy=%v", e.Create, e.Destroy)
 	case Stop:
 		p("stop%s", refusal(e.Refusal))
+	case WithdrawEndpoint:
+		p("withdraw %s/%s from %s", e.Framework, e.Task, e.Name)
 	case ServicesOffered:
 		p("services offered")
 	case Note:
