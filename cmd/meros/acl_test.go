@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/cli/admin"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -60,7 +61,7 @@ func TestDocsAccess(t *testing.T) {
 // A stand-by instance finds its leader in the masters' list of frameworks.
 func TestDocsAccessLetsMarathonFindItsLeader(t *testing.T) {
 	t.Parallel()
-	policy, err := parsePolicy(policyOfThePage(t))
+	policy, err := admin.ParsePolicy(policyOfThePage(t))
 	require.NoError(t, err)
 	table, err := access.Compile(policy)
 	require.NoError(t, err)
@@ -69,28 +70,19 @@ func TestDocsAccessLetsMarathonFindItsLeader(t *testing.T) {
 	}
 }
 
-func TestPolicyFilesWithMistakes(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]string{"": "lock out", "rules: [{principals: [*]}]": "in quotes", "rules: [{1: 2}]": "key that is not text",
-		"rule: []": `unknown field "rule"`, "rules: [{users: [1000]}]": "allowed: a string", "rules: []\nrules: []": "already defined"} {
-		_, err := parsePolicy([]byte(text))
-		require.ErrorContains(t, err, want, text)
-	}
-}
-
 func FuzzPolicyFile(f *testing.F) {
 	f.Add(policyOfThePage(f))
 	f.Add([]byte(`{"rules":[{"name":"true","principals":["*","007"],"grant":"admin"}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		p, err := parsePolicy(text)
+		p, err := admin.ParsePolicy(text)
 		if err != nil {
 			return
 		}
 		var printed bytes.Buffer
-		if printPolicy(&printed, p) != nil {
+		if admin.PrintPolicy(&printed, p) != nil {
 			return // YAML does not allow every character that JSON does
 		}
-		again, err := parsePolicy(printed.Bytes())
+		again, err := admin.ParsePolicy(printed.Bytes())
 		require.NoError(t, err, printed.String())
 		encode := func(p *access.Policy) string { b, _ := json.Marshal(p); return string(b) }
 		require.Equal(t, encode(p), encode(again))

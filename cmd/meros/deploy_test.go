@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert/yaml"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/cli"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -28,7 +29,7 @@ func deployed(t *testing.T, path string) string {
 
 // parses fails for a command line, without the word meros, that the program would refuse: an unknown command or flag, a value of the wrong type.
 func parses(args []string) error {
-	cmd, rest, err := newRoot().Find(args)
+	cmd, rest, err := cli.NewRoot().Find(args)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -87,9 +88,9 @@ func TestDocsTutorial(t *testing.T) {
 			ran = append(ran, words[1])
 		case line == "meros members":
 			testenv.Eventually(t, "each machine is a voting master and a slave", func() bool {
-				var rows []memberRow
+				var rows []server.MemberRow
 				user.decode(&rows, "members")
-				return len(rows) == 6 && !slices.ContainsFunc(rows, func(m memberRow) bool { return m.Role == "master" && !m.Voter })
+				return len(rows) == 6 && !slices.ContainsFunc(rows, func(m server.MemberRow) bool { return m.Role == "master" && !m.Voter })
 			})
 			printed := user.must(words[1:]...)
 			for _, machine := range machines {

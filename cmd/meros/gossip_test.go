@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/election/discovery"
+	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -45,13 +46,13 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 		cancel()
 		require.NoError(t, <-ended)
 	}()
-	var rows []memberRow
+	var rows []server.MemberRow
 	testenv.Eventually(t, "all three are listed", func() bool {
-		rows = list[memberRow](t, "members", "--join", addresses[1], "--gossip-key", file)
+		rows = list[server.MemberRow](t, "members", "--join", addresses[1], "--gossip-key", file)
 		return len(rows) == 3 && rows[1].Leader
 	})
 	require.Equal(t, []string{"database", "master", "slave"}, []string{rows[0].Role, rows[1].Role, rows[2].Role})
-	require.Equal(t, memberRow{ID: "db-1", Address: "127.0.0.1:5432", Role: "database", State: "alive",
+	require.Equal(t, server.MemberRow{ID: "db-1", Address: "127.0.0.1:5432", Role: "database", State: "alive",
 		Tags: map[string]string{discovery.TagRole: "database", discovery.TagAddress: "127.0.0.1:5432", "shard": "7"}}, rows[0])
 	require.Equal(t, addresses[0], rows[1].Address)
 	table, errs, code := meros(t, "members", "--join", addresses[1], "--gossip-key", file)
@@ -60,8 +61,8 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 	require.Contains(t, table, "db-1")
 
 	// Gossip is a hint: one that says that it leads, in the highest of reigns, is no master for that, and in no slave's way.
-	masters := func() (found []memberRow) {
-		for _, m := range list[memberRow](t, "members", "--master", addresses[0]) {
+	masters := func() (found []server.MemberRow) {
+		for _, m := range list[server.MemberRow](t, "members", "--master", addresses[0]) {
 			if m.Role == "master" {
 				found = append(found, m)
 			}
@@ -71,7 +72,7 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 	require.NoError(t, database.UpdateTags(map[string]string{discovery.TagRole: discovery.RoleMaster}))
 	require.NoError(t, database.Lead(1<<40))
 	testenv.Eventually(t, "the gossip believes it", func() bool {
-		rows := list[memberRow](t, "members", "--join", addresses[1], "--gossip-key", file)
+		rows := list[server.MemberRow](t, "members", "--join", addresses[1], "--gossip-key", file)
 		return len(rows) == 3 && rows[0].Leader
 	})
 	require.Len(t, masters(), 1)
@@ -82,11 +83,11 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 	require.NoError(t, err)
 	startNode(t, dir, "late", "slave", "--listen", "0.0.0.0:"+port, "--insecure", "--gossip", "127.0.0.1:0", "--join", addresses[1], "--gossip-key", file, "--work-dir", filepath.Join(dir, "late"))
 	testenv.Eventually(t, "the slaves are with their master, whatever is said", func() bool {
-		return len(slices.DeleteFunc(list[memberRow](t, "members", "--master", addresses[0]), func(m memberRow) bool { return m.Role != "slave" || m.State != "connected" })) == 2
+		return len(slices.DeleteFunc(list[server.MemberRow](t, "members", "--master", addresses[0]), func(m server.MemberRow) bool { return m.Role != "slave" || m.State != "connected" })) == 2
 	})
 	for _, from := range [][]string{{"--master", addresses[0]}, {"--join", addresses[1], "--gossip-key", file}} {
 		testenv.Eventually(t, "a slave that listens on all addresses is listed at one that can be reached", func() bool {
-			return slices.ContainsFunc(list[memberRow](t, append([]string{"members"}, from...)...), func(m memberRow) bool { return m.Role == "slave" && strings.HasSuffix(m.Address, late) })
+			return slices.ContainsFunc(list[server.MemberRow](t, append([]string{"members"}, from...)...), func(m server.MemberRow) bool { return m.Role == "slave" && strings.HasSuffix(m.Address, late) })
 		})
 	}
 	require.NoError(t, database.Lead(0))
@@ -160,12 +161,12 @@ func TestMoreMastersThanExpectedAreRefused(t *testing.T) {
 	startNode(t, dir, "master-1", args(0)...)
 	startNode(t, dir, "master-2", args(1)...)
 	seeds := strings.Join(addresses[:2], ",")
-	testenv.Eventually(t, "two form a cluster", func() bool { return len(list[memberRow](t, "members", "--master", seeds)) == 2 })
+	testenv.Eventually(t, "two form a cluster", func() bool { return len(list[server.MemberRow](t, "members", "--master", seeds)) == 2 })
 	_, errs, code := meros(t, args(2)...)
 	require.Equal(t, 2, code, errs)
 	require.Contains(t, lastLine(errs), "3 masters were discovered")
 	require.Contains(t, lastLine(errs), addresses[0])
-	require.Len(t, list[memberRow](t, "members", "--master", seeds), 2)
+	require.Len(t, list[server.MemberRow](t, "members", "--master", seeds), 2)
 }
 
 // Three masters that are told to expect three have met, and are told of a fourth address that nobody answers at. Behind it three others appear. Whoever hears
@@ -259,15 +260,4 @@ func TestTwoClustersThatMeetStayTwo(t *testing.T) {
 		require.True(t, strings.HasSuffix(rows[1].Address, slaves[i]), "%+v", rows)
 		release[i]()
 	}
-}
-
-func TestMastersThatAreAwayMayBeOfACluster(t *testing.T) {
-	t.Parallel()
-	master := func(name, address string, state discovery.State) discovery.Member {
-		return discovery.Member{Name: name, State: state, Tags: map[string]string{discovery.TagRole: discovery.RoleMaster, discovery.TagAddress: address}}
-	}
-	met, away := mastersAmong([]discovery.Member{master("a", "h2:1", discovery.Alive), master("b", "h1:1", discovery.Alive), master("c", "h1:1", discovery.Failed),
-		master("d", "h3:1", discovery.Failed), master("e", "h4:1", discovery.Left), {Name: "f", State: discovery.Alive, Tags: map[string]string{discovery.TagAddress: "h5:1"}}})
-	require.Equal(t, []string{"h1:1", "h2:1"}, met)
-	require.Equal(t, []string{"h3:1"}, away)
 }

@@ -63,3 +63,21 @@ func TestGPUsAreDistinctAcrossASlaveRestart(t *testing.T) {
 		task.stop()
 	}
 }
+
+// writeCDISpec describes three GPUs whose nodes are dir/gpuN. The first has the same path in a
+// container, as a task without an image needs; the others are at /dev/gpuN.
+func writeCDISpec(t *testing.T, dir string) {
+	spec := fmt.Sprintf(`cdiVersion: 0.6.0
+kind: example.com/gpu
+containerEdits:
+  env: [DRIVER=550]
+  mounts: [{hostPath: %[1]s/libgpu.so.550, containerPath: %[1]s/libgpu.so.550, options: [ro, bind]}]
+devices:
+- {name: "0", containerEdits: {deviceNodes: [{path: %[1]s/gpu0}]}}
+- {name: "1", containerEdits: {deviceNodes: [{path: /dev/gpu1, hostPath: %[1]s/gpu1}]}}
+- {name: "2", containerEdits: {deviceNodes: [{path: /dev/gpu2, hostPath: %[1]s/gpu2}]}}
+`, dir)
+	require.NoError(t, os.WriteFile(dir+"/gpus.yaml", []byte(spec), 0o644))
+	require.NoError(t, os.WriteFile(dir+"/libgpu.so.550", []byte("driver\n"), 0o644))
+	require.NoError(t, os.Symlink("libgpu.so.550", dir+"/libgpu.so.1"))
+}

@@ -1,81 +1,15 @@
 package main
 
 import (
-	"bytes"
-	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/offer"
 )
-
-func escapedForScreen(output string, chunk int) string {
-	var shown bytes.Buffer
-	w := &screenWriter{out: &shown}
-	for rest := []byte(output); len(rest) > 0; rest = rest[min(chunk, len(rest)):] {
-		_, _ = w.Write(rest[:min(chunk, len(rest))])
-	}
-	w.finish()
-	return shown.String()
-}
-
-func TestScreenWriterEscapes(t *testing.T) {
-	t.Parallel()
-	for output, want := range map[string]string{
-		"é\t日本\r\n":              "é\t日本\r\n",
-		"\x1b[1;31mred":          "\x1b[1;31mred\x1b[0m",
-		"\x1b[2J\x1b]0;title\a":  `\x1b[2J\x1b]0;title\x07`,
-		"\x00\xff\u009b\xe6\x97": `\x00\xff\xc2\x9b\xe6\x97`,
-	} {
-		require.Equal(t, want, escapedForScreen(output, 1))
-		require.Equal(t, want, escapedForScreen(output, 100))
-	}
-}
-
-func FuzzScreenWriter(f *testing.F) {
-	f.Add("a\x1b[31m\x1b[2J\xff日", uint8(1))
-	colours := regexp.MustCompile("\x1b\\[[0-9;:]*m|[\n\r\t]")
-	f.Fuzz(func(t *testing.T, output string, chunk uint8) {
-		shown := escapedForScreen(output, int(chunk)+1)
-		require.Equal(t, escapedForScreen(output, len(output)), shown)
-		require.True(t, utf8.ValidString(shown))
-		require.False(t, strings.ContainsFunc(colours.ReplaceAllString(shown, ""), unicode.IsControl), "%q", shown)
-	})
-}
-
-func TestOutputEscapesUsersText(t *testing.T) {
-	t.Parallel()
-	var out strings.Builder
-	require.NoError(t, printJSON(&out, "é\u009b\U000e0001"))
-	require.Equal(t, `"é\u009b\udb40\udc01"`+"\n", out.String())
-	require.Equal(t, `task \x1b[2J forged`, oneLine(errors.New("task \x1b[2J\nforged")))
-}
-
-func TestLogLinesOmitEmptyFields(t *testing.T) {
-	t.Parallel()
-	var out strings.Builder
-	slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{ReplaceAttr: omitEmpty})).
-		Info("event", "slave", offer.SlaveID("s-1"), "task", offer.TaskID(""), "text", "", "err", nil, "count", 0, "ok", false)
-	require.Regexp(t, `msg=event slave=s-1 count=0 ok=false\n$`, out.String())
-}
-
-func TestHelpGroupsEveryCommand(t *testing.T) {
-	t.Parallel()
-	for _, cmd := range newRoot().Commands() {
-		if cmd.Name() != "help" && cmd.Name() != "version" && !cmd.Hidden {
-			require.NotEmpty(t, cmd.GroupID, "add %s to commandGroups", cmd.Name())
-		}
-	}
-}
 
 func TestLogsAndNames(t *testing.T) {
 	t.Parallel()

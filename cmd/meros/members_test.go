@@ -10,12 +10,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // voters are the addresses of the masters that have a vote.
-func (c *cluster) voters() map[string]memberRow {
-	out := map[string]memberRow{}
+func (c *cluster) voters() map[string]server.MemberRow {
+	out := map[string]server.MemberRow{}
 	for _, m := range c.members() {
 		if m.Role == "master" && m.Voter {
 			out[m.Address] = m
@@ -86,12 +87,12 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 	// A slave may be asked as well as a master.
 	testenv.Eventually(t, "all say the same", func() bool {
 		all := c.members()
-		at := slices.IndexFunc(all, func(m memberRow) bool { return m.Role == "slave" })
+		at := slices.IndexFunc(all, func(m server.MemberRow) bool { return m.Role == "slave" })
 		if at < 0 {
 			return false
 		}
 		slave := all[at].Address[strings.LastIndexByte(all[at].Address, '@')+1:]
-		return slices.EqualFunc(all, list[memberRow](t, "members", "--master", slave), func(a, b memberRow) bool {
+		return slices.EqualFunc(all, list[server.MemberRow](t, "members", "--master", slave), func(a, b server.MemberRow) bool {
 			return a.ID == b.ID && a.Address == b.Address && a.State == b.State && a.Version == b.Version && a.Leader == b.Leader
 		})
 	})
@@ -119,7 +120,7 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 		}
 		return leader != "" && leader != fourth
 	})
-	var follower memberRow
+	var follower server.MemberRow
 	for a, m := range c.voters() {
 		if a != leader && a != fourth {
 			follower = m
@@ -127,7 +128,7 @@ func TestMastersAreAddedRemovedAndReplacedWhileATaskRuns(t *testing.T) {
 	}
 	c.change("--remove", follower.ID)
 	require.NotContains(t, c.voters(), follower.Address)
-	rows := list[memberRow](t, "members", "--master", follower.Address+","+leader)
+	rows := list[server.MemberRow](t, "members", "--master", follower.Address+","+leader)
 	for _, m := range rows {
 		require.NotEqual(t, follower.Address, m.Address, "%+v", rows)
 	}
@@ -251,7 +252,7 @@ func TestATokenThatIsOfNoUseSaysWhy(t *testing.T) {
 	c := startCluster(t, 1, 0)
 	good, brief, spare := c.token(), c.token("--token-life", "1s"), c.token()
 	foreign := startCluster(t, 1, 0).token()
-	foreign = joinToken{secret: foreign[:32], masters: []string{c.seeds}}.String()
+	foreign = server.JoinToken{Secret: foreign[:32], Masters: []string{c.seeds}}.String()
 	second := reservePorts(t, 1)[0]
 	file := filepath.Join(c.dir, "token")
 	require.NoError(t, os.WriteFile(file, []byte(good+"\n"), 0o600))
@@ -266,7 +267,7 @@ func TestATokenThatIsOfNoUseSaysWhy(t *testing.T) {
 	testenv.Eventually(t, "the two of them lead again", func() bool { return c.leader() != "" })
 
 	empty := filepath.Join(c.dir, "empty")
-	var own memberRow
+	var own server.MemberRow
 	for _, m := range c.voters() {
 		if m.Address == second {
 			own = m

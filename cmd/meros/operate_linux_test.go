@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -27,7 +28,7 @@ func TestAnOperatorDrainsSlavesAndSaysWhatRolesGet(t *testing.T) {
 	state := func(want string) {
 		t.Helper()
 		testenv.Eventually(t, "the slave is "+want, func() bool {
-			return slices.ContainsFunc(c.members(), func(m memberRow) bool { return m.Role == "slave" && m.State == want })
+			return slices.ContainsFunc(c.members(), func(m server.MemberRow) bool { return m.Role == "slave" && m.State == want })
 		})
 	}
 

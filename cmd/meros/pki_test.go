@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/access/pki"
 )
@@ -69,9 +70,9 @@ func (u cliUser) decode(v any, args ...string) {
 
 func (u cliUser) leader() (address string) {
 	testenv.Eventually(u.t, "a master leads", func() bool {
-		var rows []memberRow
+		var rows []server.MemberRow
 		u.decode(&rows, "members")
-		i := slices.IndexFunc(rows, func(m memberRow) bool { return m.Leader })
+		i := slices.IndexFunc(rows, func(m server.MemberRow) bool { return m.Leader })
 		if i >= 0 {
 			address = rows[i].Address
 		}
@@ -126,8 +127,8 @@ func (c *secureCluster) join(role string) (address string) {
 
 func (c *secureCluster) login() { c.admin.must(splitWords(c.t, c.printed[3])[1:]...) }
 
-func (c *secureCluster) member(address string) (found memberRow) {
-	var rows []memberRow
+func (c *secureCluster) member(address string) (found server.MemberRow) {
+	var rows []server.MemberRow
 	c.admin.decode(&rows, "members")
 	for _, m := range rows {
 		if m.Address == address {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/cli/work"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -23,20 +25,20 @@ func TestQueueExplainsAndPreemptionReclaims(t *testing.T) {
 	}
 	filler := background(t, c.args("run", "--name", "filler", "--role", "batch", "--cpus", "2", "--mem", "32", "--", "sleep", "1000")...)
 	testenv.Eventually(t, "the cluster is full", func() bool { return c.running("filler") == 1 })
-	require.Empty(t, list[queueRow](t, c.args("queue")...))
+	require.Empty(t, list[work.QueueRow](t, c.args("queue")...))
 
 	do("quota", "web", "--guarantee", "cpus:1")
 	waiting := background(t, c.args("run", "--name", "front", "--role", "web", "--cpus", "1", "--mem", "32", "--", "echo", "served")...)
-	var queue []queueRow
+	var queue []work.QueueRow
 	testenv.Eventually(t, "the demand is explained", func() bool {
-		queue = list[queueRow](t, c.args("queue", "--role", "web")...)
+		queue = list[work.QueueRow](t, c.args("queue", "--role", "web")...)
 		return len(queue) == 1 && strings.Contains(queue[0].Message, "cpus:1")
 	})
 	require.Equal(t, 1, queue[0].Position)
 	require.Equal(t, 1, queue[0].Waiting)
-	require.Equal(t, "cpus:1;mem:32", sorted(queue[0].Needs).String())
+	require.Equal(t, "cpus:1;mem:32", cmdutil.Sorted(queue[0].Needs).String())
 	require.Regexp(t, `\n1 +`+queue[0].Framework+` .* web .*cpus:1;mem:32`, do("queue"))
-	require.Empty(t, list[queueRow](t, c.args("queue", "--role", "batch")...))
+	require.Empty(t, list[work.QueueRow](t, c.args("queue", "--role", "batch")...))
 	require.Contains(t, do("explain", queue[0].Framework), `demand "`+queue[0].ID+`" is number 1 in the queue`)
 	master := web{url: "http://" + c.seeds}
 	require.Contains(t, master.gets(t, 200, http.MethodGet, "/metrics", ""), "\nmeros_master_demands 1\n")
@@ -63,11 +65,4 @@ func TestQueueAndQuotaRefuseBadFlags(t *testing.T) {
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, want)
 	}
-}
-
-func TestPrintTableEscapesControlCharacters(t *testing.T) {
-	t.Parallel()
-	var out strings.Builder
-	require.NoError(t, printTable(&out, "NAME", [][]string{{"é \x1b[2J\nforged\trow\u202e"}}))
-	require.Equal(t, "NAME\n"+`é \x1b[2J\nforged\trow\u202e`+"\n", out.String())
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -141,7 +142,7 @@ func (q *quickstart) meros(line string) {
 	case "members":
 		testenv.Eventually(t, "all are there", func() bool {
 			rows := q.members()
-			return len(rows) == max(len(q.nodes), 2) && !slices.ContainsFunc(rows, func(m memberRow) bool { return m.Role == "master" && !m.Voter && q.one == nil })
+			return len(rows) == max(len(q.nodes), 2) && !slices.ContainsFunc(rows, func(m server.MemberRow) bool { return m.Role == "master" && !m.Voter && q.one == nil })
 		})
 	case "run":
 		q.last = slices.Insert(args, 1, q.one...)
@@ -156,7 +157,7 @@ func (q *quickstart) meros(line string) {
 	}
 }
 
-func (q *quickstart) members() (rows []memberRow) {
+func (q *quickstart) members() (rows []server.MemberRow) {
 	q.user.decode(&rows, append([]string{"members"}, q.one...)...)
 	return rows
 }

@@ -17,9 +17,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/internal/testutil/ports"
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/stretchr/testify/require"
 )
 
 // binary is the real program, built once for all tests of this package.
@@ -265,8 +267,10 @@ func (c *cluster) args(command string, more ...string) []string {
 	return slices.Concat([]string{command, "--master", c.seeds}, c.tls, more)
 }
 
-func (c *cluster) members() []memberRow { return list[memberRow](c.t, c.args("members")...) }
-func (c *cluster) tasks() []taskRow     { return list[taskRow](c.t, c.args("tasks")...) }
+func (c *cluster) members() []server.MemberRow {
+	return list[server.MemberRow](c.t, c.args("members")...)
+}
+func (c *cluster) tasks() []taskRow { return list[taskRow](c.t, c.args("tasks")...) }
 
 func (c *cluster) leader() string {
 	for _, m := range c.members() {

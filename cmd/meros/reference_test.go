@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/cli"
 )
 
 var writeReference = flag.Bool("write-reference", false, "write docs/commands.md from the command tree")
@@ -31,7 +33,7 @@ func TestCommandReferenceIsCurrent(t *testing.T) {
 			describe(sub)
 		}
 	}
-	describe(newRoot())
+	describe(cli.NewRoot())
 	want := "# Command reference\n\nThis page is generated from the help of `meros`.\n\n| command | what it does |\n|---|---|\n" + index.String() + sections.String()
 
 	page := filepath.Join(root, "docs/commands.md")

@@ -17,8 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/master/client"
-	"github.com/meros-project/meros/offer"
 )
 
 func TestRunCopiesOutputByteForByte(t *testing.T) {
@@ -165,7 +163,7 @@ func TestACommandThatIsNotWellIsKilled(t *testing.T) {
 		"--health-interval", "100ms", "--health-failures", "2", "--health-grace", "0", "--", "sleep", "1000")...)
 	testenv.Eventually(t, "it is healthy", func() bool {
 		tasks := c.tasks()
-		return len(tasks) == 1 && healthOf(client.Task{Healthy: tasks[0].Healthy}) == "healthy"
+		return len(tasks) == 1 && tasks[0].Healthy != nil && *tasks[0].Healthy
 	})
 	table, errs, code := meros(t, c.args("tasks")...)
 	require.Zero(t, code, errs)
@@ -358,9 +356,6 @@ func TestRunRefusesBadSchedulingFlags(t *testing.T) {
 		require.Equal(t, 2, code, flags)
 		require.Contains(t, errs, want)
 	}
-	task, err := (&runFlags{cpus: "1", mem: "64", disk: "0", output: 10, image: "registry.example.org/app:v1", pull: "Never"}).task(nil)
-	require.NoError(t, err)
-	require.Equal(t, offer.PullNever, task.Image.Pull)
 }
 
 func TestRunPreemptsALowerPriorityWhichStartsOver(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/testutil/smtp"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
@@ -72,8 +73,8 @@ func (c *cluster) serve(name string, more ...string) (*node, web) {
 	if len(c.tls) == 0 {
 		return n, web{url: "http://" + at}
 	}
-	f := &tlsFlags{ca: c.tls[1], cert: c.tls[3], key: c.tls[5]}
-	config, err := f.config()
+	f := &cmdutil.TLSFlags{CA: c.tls[1], Cert: c.tls[3], Key: c.tls[5]}
+	config, err := f.Config()
 	require.NoError(c.t, err)
 	return n, web{"https://" + at, config}
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -47,16 +46,4 @@ func TestTasksHistory(t *testing.T) {
 	})
 	require.True(t, ended[0].Ended.Before(ended[1].Ended))
 	await(string(ended[0].ID), "tasks", "--framework", string(ended[0].Framework))
-}
-
-func TestTasksRefusesBadFilters(t *testing.T) {
-	for want, f := range map[string]tasksFlags{
-		"must be an age such as":     {since: "yesterday", limit: 1},
-		"must not be before --since": {since: "1h", until: "2h", limit: 1},
-		"must be a final state":      {failed: true, state: "running", limit: 1},
-		"must be from 1 to":          {},
-	} {
-		_, err := f.filter(time.Now())
-		require.ErrorContains(t, err, want)
-	}
 }

@@ -21,6 +21,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -206,7 +208,7 @@ func TestPlainTextBeyondLoopbackNeedsInsecure(t *testing.T) {
 	require.NoError(t, err)
 	startNode(t, dir, "master", "master", "--insecure", "--listen", "0.0.0.0:"+port, "--advertise", own, "--work-dir", filepath.Join(dir, "m"))
 	testenv.Eventually(t, "it answers when that is allowed", func() bool {
-		rows := list[memberRow](t, "members", "--master", own)
+		rows := list[server.MemberRow](t, "members", "--master", own)
 		return len(rows) == 1 && rows[0].Leader
 	})
 }
@@ -229,8 +231,8 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 		return errs, code
 	}
 	files := func(tls []string) int {
-		f := &tlsFlags{ca: tls[1], cert: tls[3], key: tls[5]}
-		config, err := f.config()
+		f := &cmdutil.TLSFlags{CA: tls[1], Cert: tls[3], Key: tls[5]}
+		config, err := f.Config()
 		require.NoError(t, err)
 		status, _ := web{"https://" + at[0], config}.call(http.MethodGet, "/containers", "")
 		return status
@@ -254,7 +256,7 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 	require.NoFileExists(t, file)
 	require.Equal(t, http.StatusForbidden, files(thief))
 	scheduler := func(tls []string) (int, string) {
-		config, err := (&tlsFlags{ca: tls[1], cert: tls[3], key: tls[5]}).config()
+		config, err := (&cmdutil.TLSFlags{CA: tls[1], Cert: tls[3], Key: tls[5]}).Config()
 		require.NoError(t, err)
 		return web{"https://" + c.seeds, config}.call(http.MethodPost, "/api/v1/scheduler", `{"type":"TEARDOWN","framework_id":{"value":"f-1"}}`)
 	}
@@ -280,7 +282,7 @@ func TestASlavesCertificateIsGoodForASlaveAlone(t *testing.T) {
 	c.tls = as("framework.east")
 	_, chronos := c.serve("chronos")
 	chronos.gets(t, http.StatusOK, http.MethodGet, "/v1/scheduler/jobs", "")
-	config, err := (&tlsFlags{ca: thief[1], cert: thief[3], key: thief[5]}).config()
+	config, err := (&cmdutil.TLSFlags{CA: thief[1], Cert: thief[3], Key: thief[5]}).Config()
 	require.NoError(t, err)
 	status, answer := web{chronos.url, config}.call(http.MethodGet, "/v1/scheduler/jobs", "")
 	require.Equal(t, http.StatusForbidden, status, answer)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -71,7 +72,7 @@ func TestRefillDamagedMaster(t *testing.T) {
 			victim.start()
 		default:
 		}
-		_, err := os.Stat(filepath.Join(dir, wantsVoteFile))
+		_, err := os.Stat(filepath.Join(dir, server.WantsVoteFile))
 		return strings.Contains(c.voters()[addresses[0]].ID, ".refill-") && os.IsNotExist(err)
 	})
 	id := c.voters()[addresses[0]].ID
@@ -106,17 +107,17 @@ func TestVerifyOtherKinds(t *testing.T) {
 	require.NoError(t, s.Close())
 
 	var out strings.Builder
-	require.NoError(t, verify(&out, data))
-	require.NoError(t, verify(&out, file))
+	require.NoError(t, server.Verify(&out, data))
+	require.NoError(t, server.Verify(&out, file))
 	require.Regexp(t, `^ok: .*/master: standalone master m-.*\nok: .*/slave: slave, \d+ journal records.*\nok: .*: framework store, 1 keys\n$`, out.String())
 
 	flipText(t, filepath.Join(data, "master", "standalone.db"), "precious")
 	require.NoError(t, os.WriteFile(filepath.Join(data, "slave", "meta", "journal"), bytes.Repeat([]byte("not a journal"), 100), 0o600))
 	flipText(t, file, "precious")
-	err = verify(&out, data)
+	err = server.Verify(&out, data)
 	require.ErrorContains(t, err, "standalone.db is damaged")
 	require.ErrorContains(t, err, "meta/journal")
-	require.ErrorContains(t, verify(&out, file), "state.db is damaged")
-	require.ErrorContains(t, verify(&out, t.TempDir()), "must be the work directory of")
-	require.ErrorContains(t, verify(&out, ""), "is required")
+	require.ErrorContains(t, server.Verify(&out, file), "state.db is damaged")
+	require.ErrorContains(t, server.Verify(&out, t.TempDir()), "must be the work directory of")
+	require.ErrorContains(t, server.Verify(&out, ""), "is required")
 }

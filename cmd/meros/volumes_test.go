@@ -9,23 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
-	"github.com/meros-project/meros/offer"
 )
 
-func TestRunTakesVolumesAndANetwork(t *testing.T) {
+func TestRun_RefusesBadVolumesAndNetworks(t *testing.T) {
 	t.Parallel()
 	dir := folder(t)
-	key, nothing := filepath.Join(dir, "a=key"), filepath.Join(dir, "nothing")
-	require.NoError(t, os.WriteFile(key, []byte("hunter2"), 0o600))
+	nothing := filepath.Join(dir, "nothing")
 	require.NoError(t, os.WriteFile(nothing, nil, 0o600))
-	f := &runFlags{cpus: "1", mem: "64", disk: "0", output: 10, network: "none", hostname: "web-1",
-		volumes: []string{"host:/srv/data=/data,ro", "sandbox:cache=/var/cache", "secret:" + key + "=etc/key"}}
-	task, err := f.task([]string{"true"})
-	require.NoError(t, err)
-	require.Equal(t, offer.NetworkNone, task.Network)
-	require.Equal(t, "web-1", task.Hostname)
-	require.Equal(t, []offer.Volume{{ContainerPath: "/data", HostPath: "/srv/data", ReadOnly: true}, {ContainerPath: "/var/cache", SandboxPath: "cache"},
-		{ContainerPath: "etc/key", Secret: offer.Secret("hunter2")}}, task.Volumes)
 	for want, args := range map[string][]string{
 		`--volume "/a:/b": must be KIND:WHAT=PATH`:                                         {"--volume", "/a:/b"},
 		`--volume "disk:/a=/b": must begin with host:, sandbox: or secret:`:                {"--volume", "disk:/a=/b"},

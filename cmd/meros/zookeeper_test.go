@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/zkserver"
 )
@@ -66,8 +67,8 @@ func TestAClusterOnZooKeeper(t *testing.T) {
 	submit("--after", "first")
 	masters[leads].start()
 	testenv.Eventually(t, "both masters are members", func() bool {
-		slavesToo := list[memberRow](t, "members", "--master", public)
-		masters := slices.DeleteFunc(slavesToo, func(m memberRow) bool { return m.Role != "master" })
+		slavesToo := list[server.MemberRow](t, "members", "--master", public)
+		masters := slices.DeleteFunc(slavesToo, func(m server.MemberRow) bool { return m.Role != "master" })
 		return len(masters) == 2 && masters[0].Leader != masters[1].Leader
 	})
 	_, errs, code := meros(t, "members", "--master", public, "--remove", "m-1")
@@ -158,7 +159,9 @@ func TestMastersThatAreRefusedOnZooKeeper(t *testing.T) {
 	first := startNode(t, dir, "first", master("first", addresses[0], append(secure(ours, "first"), "--zk", "file://"+secret, "--id", "m-1")...)...)
 	testenv.Eventually(t, "a master leads", func() bool { return strings.Contains(first.said(), "msg=leading") })
 	clients := append([]string{"--master", "zk://" + zk.SecureAddress + "/test"}, secure(ours, "client")...)
-	rows := func() []memberRow { return list[memberRow](t, append([]string{"members"}, clients...)...) }
+	rows := func() []server.MemberRow {
+		return list[server.MemberRow](t, append([]string{"members"}, clients...)...)
+	}
 	testenv.Eventually(t, "the master is found over TLS", func() bool { return len(rows()) == 1 && rows()[0].Leader })
 
 	own := "zk://meros:secret@" + zk.Address + "/test"

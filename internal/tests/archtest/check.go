@@ -101,6 +101,8 @@ func checkImport(f file, r room, target string) []string {
 			refuse("nothing imports a test suite")
 		case matches("internal/testutil/...", own) && !under(f.pkg, []string{"internal/testutil", "internal/tests", "internal/bench"}):
 			refuse("only tests and benchmarks import test helpers")
+		case groupRank(f.pkg) >= 0 && groupRank(own) > groupRank(f.pkg):
+			refuse("a group of internal imports only itself and earlier ones: " + strings.Join(groups, " "))
 		case r.pure && matches("offer/access/...", own):
 			refuse("a pure package may not import one that does I/O")
 		case !allowed:

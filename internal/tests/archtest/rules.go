@@ -1,8 +1,19 @@
 package archtest
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 const module = "github.com/meros-project/meros"
+
+// groups are the directories of internal. Outside tests, each imports only itself and earlier ones.
+var groups = []string{"base", "core", "storage", "auth", "proto", "host", "api", "sim", "cli", "testutil", "bench", "tests"}
+
+// groupRank returns the position of a package's group, or -1 if it is in none.
+func groupRank(pkg string) int {
+	return slices.IndexFunc(groups, func(g string) bool { return matches("internal/"+g+"/...", pkg) })
+}
 
 // A room is a folder, or a folder and all below it, with what its packages may import.
 type room struct {
@@ -148,6 +159,9 @@ var rooms = []room{
 	{path: "internal/tests/multihost/...", ours: []string{"offer", "offer/resource", "framework", "framework/chronos", "framework/store", "internal/testutil/cronjudge",
 		"internal/tests/multihost", "internal/testutil/netns", "internal/testutil/stall", "framework/task", "slave"}},
 	{path: "internal/tests/..."},
+	{path: "internal/cli/...", ours: []string{"..."}},
+	{path: "internal/base"}, {path: "internal/core"}, {path: "internal/storage"}, {path: "internal/auth"},
+	{path: "internal/proto"}, {path: "internal/host"}, {path: "internal/api"},
 	{path: "cmd/...", ours: []string{"..."}},
 	{path: "examples/...", ours: []string{"", "offer/...", "election/...", "isolation/...", "master/...", "slave", "framework/...", "examples/..."}},
 }

@@ -1,0 +1,138 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// newOperations returns the commands that change a cluster's slaves, roles and frameworks.
+func newOperations() []*cobra.Command {
+	return []*cobra.Command{newDrain(), newGone(), newQuota(), newWeight(), newTeardown(),
+		slaveOperation("deactivate SLAVE", "Keep a slave out of offers; its tasks keep running", (*client.Client).Deactivate),
+		slaveOperation("reactivate SLAVE", "Offer a slave again, after drain or deactivate", (*client.Client).Reactivate)}
+}
+
+func slaveOperation(use, short string, do func(*client.Client, context.Context, offer.SlaveID) error) *cobra.Command {
+	return cmdutil.ClientCommand(use, short, func(cmd *cobra.Command, c *client.Client, args []string) error {
+		id, err := cmdutil.SlaveID(cmd.Context(), c, args[0])
+		if err != nil {
+			return err
+		}
+		return do(c, cmd.Context(), id)
+	})
+}
+
+func newDrain() *cobra.Command {
+	var grace, deadline time.Duration
+	var gone, wait bool
+	cmd := cmdutil.ClientCommand("drain SLAVE", "Empty a slave: kill its tasks and give it no new ones", func(cmd *cobra.Command, c *client.Client, args []string) error {
+		how := offer.Drain{MaxGrace: -1, MarkGone: gone}
+		switch {
+		case deadline < 0:
+			return cmdutil.BadFlag("deadline", deadline.String(), "must not be below zero")
+		case deadline == 0:
+			how.Deadline = -1
+		case deadline != offer.DefaultDrainDeadline:
+			how.Deadline = deadline
+		}
+		if cmd.Flags().Changed("grace") {
+			if how.MaxGrace = grace; grace < 0 {
+				return cmdutil.BadFlag("grace", grace.String(), "must not be below zero")
+			}
+		}
+		id, err := cmdutil.SlaveID(cmd.Context(), c, args[0])
+		if err == nil && gone {
+			err = cmdutil.Confirm(cmd, fmt.Sprintf("slave %s can never come back", id))
+		}
+		if err != nil {
+			return err
+		}
+		if err := c.Drain(cmd.Context(), id, how); err != nil || !wait {
+			return err
+		}
+		return waitDrained(cmd.Context(), c, id, cmd.ErrOrStderr())
+	})
+	cmd.Long = `Kill the tasks of a slave, so that their frameworks start them elsewhere, and give it no new ones
+until meros reactivate. SLAVE is an id or a host name. A task with a disruption budget, such as a
+Marathon instance, stays until its service has enough others available, or until the deadline.`
+	cmd.Flags().BoolVar(&wait, "wait", false, "print the progress until the slave is empty")
+	cmd.Flags().DurationVar(&grace, "grace", 0, "the longest that a task may take to shut down; by default its own grace period")
+	cmd.Flags().DurationVar(&deadline, "deadline", offer.DefaultDrainDeadline, "how long to honour disruption budgets before killing the remaining tasks; 0 ignores them")
+	cmd.Flags().BoolVar(&gone, "gone", false, "once the slave is empty, remove it permanently, as meros gone does")
+	cmdutil.AddYes(cmd)
+	return cmd
+}
+
+func newGone() *cobra.Command {
+	cmd := cmdutil.ClientCommand("gone SLAVE", "Remove a slave permanently", func(cmd *cobra.Command, c *client.Client, args []string) error {
+		id, err := cmdutil.SlaveID(cmd.Context(), c, args[0])
+		if err == nil {
+			err = cmdutil.Confirm(cmd, fmt.Sprintf("slave %s can never come back", id))
+		}
+		if err != nil {
+			return err
+		}
+		return c.MarkGone(cmd.Context(), id)
+	})
+	cmd.Long = `Remove a slave permanently. Frameworks are told that its tasks are gone and may start replacements,
+so first make sure that none of them still runs. SLAVE is an id or a host name.`
+	cmdutil.AddYes(cmd)
+	return cmd
+}
+
+func newWeight() *cobra.Command {
+	cmd := cmdutil.ClientCommand("weight ROLE NUMBER", "Set a role's share relative to other roles", func(cmd *cobra.Command, c *client.Client, args []string) error {
+		n, err := resource.ParseScalar(args[1])
+		if err != nil || n == 0 {
+			return cmdutil.Usagef("weight: %q: must be a number above zero of at most three decimals, as in 1.5", args[1])
+		}
+		return c.SetWeight(cmd.Context(), args[0], n)
+	})
+	cmd.Long = "Set a role's share relative to other roles. A role with weight 2 gets twice as much as one with the default weight of 1."
+	return cmd
+}
+
+func newTeardown() *cobra.Command {
+	cmd := cmdutil.ClientCommand("teardown FRAMEWORK", "Remove a framework and kill its tasks", func(cmd *cobra.Command, c *client.Client, args []string) error {
+		id, err := cmdutil.FrameworkID(cmd.Context(), c, args[0])
+		if errors.Is(err, client.ErrNotFound) {
+			return teardownUnseen(cmd, c, offer.FrameworkID(args[0]), err)
+		}
+		if err == nil {
+			err = cmdutil.Confirm(cmd, fmt.Sprintf("the tasks of framework %s are killed, and it can never come back", id))
+		}
+		if err != nil {
+			return err
+		}
+		return c.Teardown(cmd.Context(), id)
+	})
+	cmd.Long = "Remove a framework and kill its tasks. It can never register with the same id again. FRAMEWORK is an id or a name."
+	cmdutil.AddYes(cmd)
+	return cmd
+}
+
+// teardownUnseen asks the master to remove a framework that the caller's list lacks. It may be another
+// tenant's, and only the master can audit the attempt.
+func teardownUnseen(cmd *cobra.Command, c *client.Client, id offer.FrameworkID, notFound error) error {
+	if _, isID := registry.FrameworkNumber(id); isID { // anything else removes nothing
+		if err := cmdutil.Confirm(cmd, fmt.Sprintf("you see no framework %s; if there is one, its tasks are killed, and it can never come back", id)); err != nil {
+			return err
+		}
+	}
+	err := c.Teardown(cmd.Context(), id)
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Status < http.StatusInternalServerError {
+		return notFound
+	}
+	return err
+}

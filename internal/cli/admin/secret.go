@@ -1,0 +1,122 @@
+package admin
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+)
+
+func newSecret() *cobra.Command {
+	cmd := cmdutil.ClientCommand("secret", "Set, list and delete the secrets that tasks can use", listSecrets)
+	cmd.Long = `The masters keep secrets encrypted, and hand one to a slave when it starts a task that names it. No command
+prints a value.
+
+Without a subcommand, list the secrets that you may use or change.`
+	cmd.Example = `  meros secret set team-a/db --file password.txt
+  meros run --secret team-a/db,env=PASSWORD -- ./migrate`
+	cmdutil.AddJSON(cmd)
+	list := cmdutil.ClientCommand("list", "List the secrets that you may use or change", listSecrets)
+	cmdutil.AddJSON(list)
+	cmd.AddCommand(newSecretSet(), list, cmdutil.ClientCommand("delete NAME", "Delete a secret; running tasks keep its value",
+		func(cmd *cobra.Command, c *client.Client, args []string) error {
+			if err := offer.ValidateSecretName(args[0]); err != nil {
+				return &cmdutil.UsageError{Err: err}
+			}
+			if err := c.DeleteSecret(cmd.Context(), args[0]); err != nil {
+				return cmdutil.OrUpgrade(err)
+			}
+			cmdutil.PrintLine(cmd.OutOrStdout(), "deleted secret %s", args[0])
+			return nil
+		}))
+	return cmd
+}
+
+func listSecrets(cmd *cobra.Command, c *client.Client, _ []string) error {
+	secrets, err := c.Secrets(cmd.Context())
+	if err != nil {
+		return cmdutil.OrUpgrade(err)
+	}
+	return cmdutil.PrintList(cmd, secrets, "NAME\tBYTES\tUPDATED\tBY\tKEY", func(s offer.SecretInfo) []string {
+		if s.Unreadable {
+			s.Key += " (missing)"
+		}
+		return []string{s.Name, strconv.Itoa(s.Bytes), s.Updated.Format(time.RFC3339), cmp.Or(s.By, "-"), s.Key}
+	})
+}
+
+func newSecretSet() *cobra.Command {
+	var file string
+	var exact bool
+	cmd := cmdutil.ClientCommand("set NAME", "Create or replace a secret, from a file, standard input or a prompt", func(cmd *cobra.Command, c *client.Client, args []string) error {
+		if err := offer.ValidateSecretName(args[0]); err != nil {
+			return &cmdutil.UsageError{Err: err}
+		}
+		value, err := readSecretValue(cmd, file)
+		if err != nil {
+			return cmdutil.Usagef("secret %q: %v", args[0], err)
+		}
+		if !exact {
+			value = trimLine(value)
+		}
+		if len(value) == 0 {
+			return cmdutil.Usagef("secret %q: is empty (allowed: 1 to %d bytes)", args[0], offer.MaxSecret)
+		} else if len(value) > offer.MaxSecret {
+			return cmdutil.Usagef("secret %q: is too large (allowed: 1 to %d bytes)", args[0], offer.MaxSecret)
+		}
+		info, err := c.SetSecret(cmd.Context(), args[0], value)
+		if err != nil {
+			return cmdutil.OrUpgrade(err)
+		}
+		if info.Key == "registry" {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: the key is stored beside the secret, so a master's files or a snapshot reveal it; "+
+				"give the masters --secret-key-file, or use a cluster from meros init")
+		}
+		cmdutil.PrintLine(cmd.OutOrStdout(), "set secret %s: %d bytes", info.Name, info.Bytes)
+		return nil
+	})
+	cmd.Long = `Create or replace a secret of up to 64 KiB. The value is never an argument, because other users can see those.
+A value that is one line of text loses its line ending and byte order mark; any other is stored unchanged.`
+	cmd.Flags().StringVar(&file, "file", "", "read the value from this `file`; by default from standard input")
+	cmd.Flags().BoolVar(&exact, "exact", false, "keep the line ending of a value that is one line")
+	return cmd
+}
+
+// readSecretValue reads a little more than a secret may have.
+func readSecretValue(cmd *cobra.Command, file string) ([]byte, error) {
+	in := cmd.InOrStdin()
+	if file != "" && file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		in = f
+	} else if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		fmt.Fprint(cmd.ErrOrStderr(), "Value (not shown): ")
+		defer fmt.Fprintln(cmd.ErrOrStderr())
+		return term.ReadPassword(int(f.Fd()))
+	}
+	return io.ReadAll(io.LimitReader(in, offer.MaxSecret+8))
+}
+
+// trimLine removes what an editor or echo puts around one line of text.
+func trimLine(value []byte) []byte {
+	line := bytes.TrimSuffix(bytes.TrimSuffix(bytes.TrimPrefix(value, []byte("\ufeff")), []byte("\n")), []byte("\r"))
+	if !utf8.Valid(line) || bytes.ContainsFunc(line, unicode.IsControl) {
+		return value
+	}
+	return line
+}

@@ -1,0 +1,194 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/access/pki"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+var tenantName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+
+type tenantFlags struct {
+	user, limit string
+	principals  []string
+}
+
+func newTenant() *cobra.Command {
+	f := &tenantFlags{}
+	add := cmdutil.ClientCommand("add NAME", "Create a tenant's role, rules and first join token", f.add)
+	add.Long = `Give the group NAME the role NAME, the apps below /NAME, the jobs NAME-* and the secrets below NAME, and let
+Marathon and Chronos launch them. Print a login command for its first member. Running it again changes nothing,
+and prints another.`
+	add.Example = "  meros tenant add team-b --limit 'cpus:8;mem:16384' --principal group:sso:team-b"
+	add.Flags().StringVar(&f.user, "user", "", "operating system `user` of its tasks, which must exist on the slaves; by default NAME")
+	add.Flags().StringVar(&f.limit, "limit", "", "`RESOURCES` that its role may have at most; no limit by default")
+	add.Flags().StringSliceVar(&f.principals, "principal", nil, "further `principals` of its rule, such as alice or group:sso:team-b; none by default")
+	cmd := &cobra.Command{Use: "tenant", Short: "Add a tenant", Args: cmdutil.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
+	cmd.AddCommand(add)
+	return cmd
+}
+
+func (f *tenantFlags) add(cmd *cobra.Command, c *client.Client, args []string) error {
+	ctx, name := cmd.Context(), strings.ToLower(args[0])
+	taken := []string{"marathon", "chronos", access.BatchName, "node", access.GroupTask, access.GroupLocal, access.GroupCertified}
+	if !tenantName.MatchString(name) || ca.IsBuiltInGroup(name) || slices.Contains(taken, name) {
+		return cmdutil.Usagef("tenant %.80q: is not valid (allowed: up to 63 letters, digits and inner dashes, and not the name of a built-in group or service)", args[0])
+	}
+	user := cmp.Or(f.user, name)
+	if user == "root" && f.user == "" {
+		return cmdutil.Usagef("tenant %q: its tasks would run as root; choose a user with --user", name)
+	}
+	limit, err := resource.ParseQuantities(f.limit)
+	if err != nil && f.limit != "" {
+		return cmdutil.BadFlag("limit", f.limit, err.Error())
+	}
+	var current policyAnswer
+	if err := c.Do(ctx, http.MethodGet, masterhttp.PolicyPath, nil, &current); err != nil {
+		return cmdutil.OrUpgrade(err)
+	}
+	if current.Policy == nil {
+		current.Policy = access.Initial()
+		if err := keepLocalAccess(cmd, c, current.Policy); err != nil {
+			return err
+		}
+		if current.Warning == "" {
+			return errors.New("the cluster has no policy, and a first one may disconnect its frameworks: set one with meros acl set")
+		}
+	}
+	changed, err := addTenantRules(current.Policy, name, user, f.principals)
+	if err != nil {
+		return err
+	}
+	// The quota comes first, so that the tenant is never without it.
+	if err := createRole(ctx, c, name, limit); err != nil {
+		return err
+	}
+	if changed {
+		if err := c.Do(ctx, http.MethodPut, fmt.Sprintf("%s?version=%d", masterhttp.PolicyPath, current.Version), current.Policy, nil); err != nil {
+			return err
+		}
+	}
+	if other := tenantWithUser(current.Policy, user, name); other != "" {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: tenant %s also runs as the user %s, so on a slave nothing keeps their files apart; "+
+			"give each its own user with meros acl set", other, user)
+	}
+	return printTenant(cmd, c, name, user, current.Warning)
+}
+
+// tenantWithUser returns a tenant other than except whose rule lists a user, or "".
+func tenantWithUser(p *access.Policy, user, except string) string {
+	for _, r := range p.Rules {
+		if name, ok := strings.CutPrefix(r.Name, "tenant "); ok && name != except && slices.Contains(r.Users, user) {
+			return name
+		}
+	}
+	return ""
+}
+
+// addTenantRules reports whether p lacked them.
+func addTenantRules(p *access.Policy, name, user string, principals []string) (changed bool, err error) {
+	own := []string{name}
+	rules := []access.Rule{
+		{Name: "tenant " + name, Principals: append([]string{"group:" + name}, principals...), Grant: "tenant", Roles: own, Users: []string{user},
+			Apps: []string{"/" + name}, Jobs: []string{name + "-*"}, Secrets: own},
+		{Name: "services for " + name, Principals: []string{"marathon", "chronos"}, Actions: []access.Action{access.Subscribe, access.RunAs, access.UseSecret},
+			Roles: own, Users: []string{user}, Secrets: own},
+	}
+	for _, r := range p.Rules {
+		for _, jobs := range r.Jobs {
+			prefix, star := strings.CutSuffix(jobs, "*")
+			if star && prefix != "" && prefix != name+"-" && (strings.HasPrefix(prefix, name+"-") || strings.HasPrefix(name+"-", prefix)) &&
+				strings.HasPrefix(r.Name, "tenant ") {
+				return false, cmdutil.Usagef("tenant %q: its jobs %s-* would overlap the jobs %s of %s; choose another name", name, name, jobs, r.Name)
+			}
+		}
+	}
+	for _, rule := range rules {
+		switch i := slices.IndexFunc(p.Rules, func(r access.Rule) bool { return r.Name == rule.Name }); {
+		case i < 0:
+			p.Rules, changed = append(p.Rules, rule), true
+		case !reflect.DeepEqual(p.Rules[i], rule):
+			return false, fmt.Errorf("the policy has another rule %q; change it with meros acl show and meros acl set", rule.Name)
+		}
+	}
+	return changed, p.Validate()
+}
+
+// createRole sets a role's limit. A role exists once it has a setting, so one without a limit gets its default weight.
+func createRole(ctx context.Context, c *client.Client, name string, limit resource.Quantities) error {
+	roles, err := c.Roles(ctx)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(roles, func(r client.Role) bool { return r.Name == name })
+	switch {
+	case len(limit) > 0 && i >= 0 && len(roles[i].Guarantee) > 0:
+		return fmt.Errorf("role %q has a guarantee, which --limit would replace; use meros quota instead", name)
+	case len(limit) > 0:
+		return c.SetQuota(ctx, name, client.Quota{Limit: limit})
+	case i < 0:
+		return c.SetWeight(ctx, name, resource.Units(1))
+	}
+	return nil
+}
+
+func printTenant(cmd *cobra.Command, c *client.Client, name, user, warning string) error {
+	out := cmd.OutOrStdout()
+	if warning != "" {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: %s", warning)
+	}
+	cmdutil.PrintLine(out, "Tenant %[1]s has the role %[1]s, the apps below /%[1]s, the jobs %[1]s-* and the secrets below %[1]s.", name)
+	cmdutil.PrintLine(out, "Its tasks run as the user %s, which must exist on the slaves.", user)
+	spec := pki.TokenSpec{Join: true, Principal: name, Groups: []string{name}, Note: "made with the tenant"}
+	var token pki.Token
+	err := c.Do(cmd.Context(), http.MethodPost, tokensPath, spec, &token)
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Reason == offer.ReasonUnsupported { // no built-in CA
+		spec.Join = false
+		err = c.Do(cmd.Context(), http.MethodPost, tokensPath, spec, &token)
+	}
+	if err != nil {
+		return fmt.Errorf("create the tenant's token: %w", err)
+	}
+	if until := token.Expires.Format(time.RFC3339); spec.Join {
+		cmdutil.PrintLine(out, "Its first member runs this before %s:", until)
+		cmdutil.PrintLine(out, "  meros login %s", cmdutil.ShellWord(token.Token))
+		cmdutil.PrintLine(out, "For further members: meros token create MEMBER --join --group %s", name)
+	} else {
+		cmdutil.PrintLine(out, "The cluster has no CA of its own, so this is a bearer token, valid until %s:", until)
+		cmdutil.PrintLine(out, "  export MEROS_TOKEN=%s", cmdutil.ShellWord(token.Token))
+	}
+	return nil
+}
+
+// keepLocalAccess adds a rule for the callers of a cluster without TLS, such as meros dev, if the caller
+// is one and p would lock it out. It gives nothing away: such a caller can pose as a master.
+func keepLocalAccess(cmd *cobra.Command, c *client.Client, p *access.Policy) error {
+	var me cmdutil.Whoami
+	if err := c.Do(cmd.Context(), http.MethodGet, "/access/whoami", nil, &me); err != nil {
+		return cmdutil.OrUpgrade(err)
+	}
+	if table, err := access.Compile(p); err != nil || !me.In(access.GroupLocal) || table.Decide(me.Principal, access.SetPolicy, access.Object{}).Allowed {
+		return err
+	}
+	p.Rules = append(p.Rules, access.Rule{Name: "callers without TLS", Principals: []string{"group:" + access.GroupLocal}, Grant: "admin"})
+	cmdutil.PrintNotice(cmd.ErrOrStderr(), "this cluster has no TLS, so a rule was added that keeps group:local, which is you and its nodes, an admin")
+	return nil
+}

@@ -1,0 +1,63 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"runtime"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+)
+
+func newUI() *cobra.Command {
+	var open bool
+	cmd := cmdutil.ClientCommand("ui", "Print a link to the web console", func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		link, expires, err := c.ConsoleLink(cmd.Context())
+		if errors.Is(err, client.ErrNotFound) {
+			return errors.New("this master serves no console: it is an older version, or its program left the console out")
+		}
+		if err != nil {
+			return err
+		}
+		if cmdutil.WantsJSON(cmd) {
+			err = cmdutil.PrintJSON(cmd.OutOrStdout(), struct {
+				URL     string    `json:"url"`
+				Expires time.Time `json:"expires,omitzero"`
+			}{link, expires})
+		} else {
+			cmdutil.PrintLine(cmd.OutOrStdout(), "%s", link)
+			if !expires.IsZero() {
+				cmdutil.PrintNotice(cmd.ErrOrStderr(), "This link signs one browser in as you. It expires at %s.", expires.Local().Format(time.TimeOnly))
+			}
+		}
+		if err == nil && open {
+			err = openBrowser(link)
+		}
+		return err
+	})
+	cmd.Long = `Print a link to the web console.
+
+With a certificate or a token, the link signs a browser in with your rights, so
+the browser needs no client certificate. Such a link works once and expires
+after about a minute.`
+	cmd.Flags().BoolVar(&open, "open", false, "also open the link in the default browser")
+	cmdutil.AddJSON(cmd)
+	return cmd
+}
+
+// openBrowser does not wait: some openers last as long as the browser.
+func openBrowser(link string) error {
+	opener := "xdg-open"
+	if runtime.GOOS == "darwin" {
+		opener = "open"
+	}
+	browser := exec.Command(opener, link)
+	if err := browser.Start(); err != nil {
+		return fmt.Errorf("open a browser: %w", err)
+	}
+	return browser.Process.Release()
+}

@@ -1,0 +1,205 @@
+package cmdutil
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/master/client"
+)
+
+// MasterFlags say where the masters are and how to authenticate. The environment and the current
+// context fill in those that are not given; see context.go.
+type MasterFlags struct {
+	Addresses []string
+	TLS       TLSFlags
+	zk        ZKTLS
+	TokenFile string
+	Token     string // from MEROS_TOKEN; there is no flag, because other users can see arguments
+	Anonymous bool   // --tls-ca needs no credentials beside it
+
+	LeaderWait time.Duration // zero means the client's default
+}
+
+func (f *MasterFlags) Add(cmd *cobra.Command) {
+	f.AddOwn(cmd)
+	if !slices.Contains(serverCommands, cmd.Name()) {
+		f.AddToken(cmd)
+		cmd.Flags().Var(&ContextFlag{Target: f}, "context", "take the connection flags from the context with this `name`; by default the current one")
+	}
+}
+
+// AddOwn adds the flags that servers have too.
+func (f *MasterFlags) AddOwn(cmd *cobra.Command) {
+	cmd.Flags().StringSliceVar(&f.Addresses, "master", []string{"127.0.0.1:5050"}, "`HOST:PORT` of one or more masters, separated by commas, or zk://HOST,.../PATH")
+	f.TLS.Add(cmd)
+	f.zk.Add(cmd)
+}
+
+func (f *MasterFlags) AddToken(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.TokenFile, "token-file", "", "`file` with a bearer token, instead of a client certificate; by default $MEROS_TOKEN, if set")
+}
+
+// isURL reports whether the masters are handlers mounted in other servers.
+func (f *MasterFlags) isURL() bool {
+	return slices.ContainsFunc(f.Addresses, func(a string) bool {
+		return strings.HasPrefix(strings.ToLower(a), "http://") || strings.HasPrefix(strings.ToLower(a), "https://")
+	})
+}
+
+// check reports an address that is not allowed.
+func (f *MasterFlags) check() error {
+	if err := CheckMasters("master", f.Addresses, &f.zk); err != nil || IsZK(f.Addresses) {
+		return err
+	}
+	return f.TLS.MayDial(f.Addresses)
+}
+
+// Framework fills in where the masters are. A Detector that is an io.Closer must be closed.
+func (f *MasterFlags) Framework(cfg *framework.Config) error {
+	err := f.check()
+	if err != nil {
+		return err
+	}
+	cfg.Insecure, cfg.TLSDomain = f.TLS.Insecure, f.TLS.Domain
+	if IsZK(f.Addresses) {
+		if cfg.Detector, err = ZKDetector("master", f.Addresses, &f.zk, cfg.Logger); err != nil {
+			return err
+		}
+	} else {
+		cfg.Masters = f.Addresses
+	}
+	cfg.TLS, err = f.TLS.Config()
+	return err
+}
+
+func (f *MasterFlags) Scheme() string {
+	if f.TLS.CA != "" {
+		return "https"
+	}
+	return "http"
+}
+
+// With calls do with a client for the cluster.
+func (f *MasterFlags) With(do func(*client.Client) error) (err error) {
+	cfg := client.Config{Masters: f.Addresses, TLSDomain: f.TLS.Domain, Insecure: f.TLS.Insecure, LeaderWait: f.LeaderWait}
+	if cfg.Token, err = f.readToken(); err != nil {
+		return err
+	}
+	if (cfg.Token != "" || f.Anonymous) && f.TLS.CA != "" && f.TLS.Cert == "" && f.TLS.Key == "" {
+		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS13}
+		cfg.TLS.RootCAs, err = f.TLS.pool()
+	} else {
+		cfg.TLS, err = f.TLS.Config()
+	}
+	if err == nil && !f.isURL() {
+		err = f.check()
+	}
+	if err != nil {
+		return err
+	}
+	if IsZK(f.Addresses) {
+		detector, err := ZKDetector("master", f.Addresses, &f.zk, nil)
+		if err != nil {
+			return err
+		}
+		defer detector.Close()
+		cfg.Masters, cfg.Detector = nil, detector
+	}
+	c, err := client.New(cfg)
+	if err != nil {
+		return Usagef("%s", strings.NewReplacer("client: Config.Masters", "--master", "client: Config.Token", "the token").Replace(err.Error()))
+	}
+	defer c.Close()
+	return do(c)
+}
+
+// Ask sends one request to the leader, as client.Client.Do does.
+func (f *MasterFlags) Ask(ctx context.Context, method, path string, in, out any) error {
+	return f.With(func(c *client.Client) error { return c.Do(ctx, method, path, in, out) })
+}
+
+const maxTokenFile = 8 << 10
+
+func (f *MasterFlags) readToken() (string, error) {
+	if f.TokenFile == "" {
+		return strings.TrimSpace(f.Token), nil
+	}
+	content, err := ReadAtMost(f.TokenFile, maxTokenFile)
+	token := strings.TrimSpace(string(content))
+	if err == nil && token == "" {
+		err = errors.New("the file is empty")
+	}
+	if err != nil {
+		return "", BadFlag("token-file", f.TokenFile, err.Error())
+	}
+	return token, nil
+}
+
+// ReadAtMost reads a small text file, without its byte order mark.
+func ReadAtMost(path string, limit int) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	content, err := io.ReadAll(io.LimitReader(file, int64(limit)+1))
+	if len(content) > limit {
+		return nil, fmt.Errorf("%s is too large (allowed: %d KiB)", path, limit>>10)
+	}
+	return []byte(strings.TrimPrefix(string(content), "\ufeff")), err
+}
+
+// ClientCommand returns a command with the connection flags that calls run with a client. The words
+// of use after the first are its arguments: NAME is required, [NAME] optional, and NAME... repeats.
+func ClientCommand(use, short string, run func(cmd *cobra.Command, c *client.Client, args []string) error) *cobra.Command {
+	f := &MasterFlags{}
+	cmd := &cobra.Command{Use: use, Short: short, Args: ArgsOfUse}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return f.With(func(c *client.Client) error { return run(cmd, c, args) })
+	}
+	f.Add(cmd)
+	return cmd
+}
+
+// ArgsOfUse checks the arguments against the command's Use line.
+func ArgsOfUse(cmd *cobra.Command, args []string) error {
+	words := strings.Fields(strings.ReplaceAll(cmd.Use, "[flags]", ""))[1:]
+	if len(words) == 0 {
+		return NoArgs(cmd, args)
+	}
+	wanted := strings.Join(words, " ")
+	required := len(words) - strings.Count(wanted, "[")
+	if len(args) < required || len(args) > len(words) && !strings.Contains(wanted, "...") {
+		return Usagef("%s: %d arguments: expected %s", cmd.Name(), len(args), wanted)
+	}
+	if slices.Contains(args, "") {
+		return Usagef("%s: an argument is empty: expected %s", cmd.Name(), wanted)
+	}
+	return nil
+}
+
+// inFlagTerms rewords the client's errors about TLS so that they name the flags to change.
+func inFlagTerms(err error) string {
+	if !errors.As(err, new(*client.SecurityError)) {
+		return err.Error()
+	}
+	const flags = "--tls-ca, --tls-cert and --tls-key"
+	return strings.NewReplacer(
+		string(client.PlainTextRefused), string(client.PlainTextRefused)+": set "+flags+", or --insecure",
+		string(client.ServerNotTrusted), "its certificate is not trusted by --tls-ca",
+		string(client.ClientNotTrusted), "it does not trust --tls-cert",
+		string(client.WrongRole), "its certificate does not fit --tls-domain",
+		string(client.ServerWantsTLS), "the master wants TLS: set "+flags,
+		string(client.ServerHasNoTLS), "the master speaks plain text: leave out "+flags,
+	).Replace(err.Error())
+}

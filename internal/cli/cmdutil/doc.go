@@ -1,0 +1,3 @@
+// Package cmdutil holds what commands share: connection flags and contexts, settings files, errors
+// and exit statuses, and output that is safe for a terminal.
+package cmdutil

@@ -1,0 +1,169 @@
+package cmdutil
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access/pki"
+)
+
+// TLSFlags are shared by everything that talks to the cluster.
+type TLSFlags struct {
+	CA, Cert, Key string
+	Domain        string
+	Insecure      bool
+	Credentials   *pki.Credentials // nil until they are loaded
+}
+
+func (f *TLSFlags) Add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.CA, "tls-ca", "", "PEM `file` with the certificate authorities to trust; plain text by default")
+	cmd.Flags().StringVar(&f.Cert, "tls-cert", "", "PEM `file` with this node's certificate; required with --tls-ca")
+	cmd.Flags().StringVar(&f.Key, "tls-key", "", "PEM `file` with the key of --tls-cert; required with --tls-ca")
+	cmd.Flags().StringVar(&f.Domain, "tls-domain", "", "`domain` in which certificates name their role, as a DNS name such as master.DOMAIN, slave.DOMAIN,\nframework.DOMAIN or operator.DOMAIN; by default every certificate has every role")
+	cmd.Flags().BoolVar(&f.Insecure, "insecure", false, "allow plain text beyond loopback: anyone who can reach the port can run commands; off by default")
+}
+
+// Config is nil when no TLS flag is set.
+func (f *TLSFlags) Config() (*tls.Config, error) {
+	if !f.IsSet() {
+		return nil, nil
+	}
+	if f.Credentials == nil {
+		var err error
+		if f.Credentials, err = f.Load(nil); err != nil {
+			return nil, err
+		}
+	}
+	return f.Credentials.TLS(), nil
+}
+
+// pool loads --tls-ca.
+func (f *TLSFlags) pool() (*x509.CertPool, error) {
+	pem, err := os.ReadFile(f.CA)
+	if err != nil {
+		return nil, BadFlag("tls-ca", f.CA, err.Error())
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(pem) {
+		return nil, BadFlag("tls-ca", f.CA, "must hold at least one PEM certificate")
+	}
+	return pool, nil
+}
+
+func CheckAddresses(flag string, addresses []string) error {
+	for _, a := range addresses {
+		if err := CheckAddress(flag, a); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func CheckAddress(flag, address string) error {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || port == "" || strings.ContainsAny(host, " /") {
+		return BadFlag(flag, address, "must be HOST:PORT, as in 127.0.0.1:5050")
+	}
+	if _, err := net.LookupPort("tcp", port); err != nil {
+		return BadFlag(flag, address, "must have a port from 0 to 65535")
+	}
+	return nil
+}
+
+// MayDial refuses masters that are plainly beyond loopback, before anything is tried; names are looked at when they are dialed.
+func (f *TLSFlags) MayDial(masters []string) error {
+	for _, a := range masters {
+		if host, _, _ := net.SplitHostPort(a); net.ParseIP(host) != nil {
+			if err := MayListen("master", a, f.CA != "" || f.Insecure); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (f *TLSFlags) IsSet() bool { return f.CA != "" || f.Cert != "" || f.Key != "" || f.Domain != "" }
+
+// Load reads the files of --tls-ca, --tls-cert and --tls-key. Without a logger it prints warnings.
+func (f *TLSFlags) Load(log *slog.Logger) (*pki.Credentials, error) {
+	for _, need := range []struct{ name, value string }{{"tls-ca", f.CA}, {"tls-cert", f.Cert}, {"tls-key", f.Key}} {
+		if need.value == "" {
+			return nil, BadFlag(need.name, "", "must be set: --tls-ca, --tls-cert and --tls-key go together")
+		}
+	}
+	c, err := pki.Load(pki.Files{CA: f.CA, Cert: f.Cert, Key: f.Key, Domain: f.Domain, Logger: cmp.Or(log, Warnings())})
+	if bad, ok := errors.AsType[*ca.FileError](err); ok {
+		return nil, BadFlag("tls-"+strings.ToLower(bad.Field), bad.Path, bad.Err.Error())
+	}
+	return c, err
+}
+
+// MayListen refuses plain text beyond loopback.
+func MayListen(flag, address string, allowed bool) error {
+	host, _, _ := net.SplitHostPort(address)
+	if ip := net.ParseIP(host); allowed || host == "localhost" || ip != nil && ip.IsLoopback() {
+		return nil
+	}
+	return BadFlag(flag, address, "plain text is allowed on loopback only; set --tls-ca, --tls-cert and --tls-key, or --insecure")
+}
+
+// FrameworkID resolves a framework's id, name or id prefix. An empty name stays empty.
+func FrameworkID(ctx context.Context, c *client.Client, name string) (offer.FrameworkID, error) {
+	if name == "" {
+		return "", nil
+	}
+	f, err := c.FindFramework(ctx, name)
+	if errors.Is(err, client.ErrNotFound) && strings.HasPrefix(name, "f-") { // the leader forgets frameworks sooner than slaves do
+		if h, _ := c.History(ctx, client.HistoryFilter{Framework: offer.FrameworkID(name), Limit: 1}); len(h.Tasks) > 0 {
+			return offer.FrameworkID(name), nil
+		}
+	}
+	return f.ID, WithHint(err, "meros frameworks --all")
+}
+
+// SlaveID is FrameworkID for slaves.
+func SlaveID(ctx context.Context, c *client.Client, name string) (offer.SlaveID, error) {
+	if name == "" {
+		return "", nil
+	}
+	s, err := c.FindSlave(ctx, name)
+	return s.ID, WithHint(err, "meros slaves")
+}
+
+// WithHint completes the error of a Find method.
+func WithHint(err error, lister string) error {
+	switch {
+	case errors.As(err, new(*client.AmbiguousError)):
+		return &UsageError{Err: err}
+	case errors.Is(err, client.ErrNotFound):
+		return fmt.Errorf("%w (%s lists them)", err, lister)
+	}
+	return err
+}
+
+// ReadSecret reads a file that was just opened, up to a byte more than is allowed, and closes it.
+func ReadSecret(f *os.File, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	content, err := io.ReadAll(io.LimitReader(f, offer.MaxSecret+1))
+	if err == nil && len(content) == 0 {
+		err = errors.New("the file is empty (allowed: a file with content)")
+	}
+	return content, err
+}

@@ -1,0 +1,49 @@
+package server
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/isolation/gpu"
+	"github.com/meros-project/meros/isolation/gpu/cdi"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// gpuFlags say which devices stand behind a slave's gpus resource.
+type gpuFlags struct {
+	dirs, devices []string
+}
+
+func (f *gpuFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringSliceVar(&f.dirs, "cdi-dir", nil, "`directory` of Container Device Interface specs for GPUs; may be repeated; /etc/cdi and /var/run/cdi by default")
+	cmd.Flags().StringSliceVar(&f.devices, "gpu-devices", nil, "CDI `NAMES` of the GPUs that tasks get, with commas, as in nvidia.com/gpu=0; by default those of class gpu;\nneeds gpus in --resources")
+}
+
+// config finds a device for each of the slave's GPUs. Without flags and specs, GPUs are only counted.
+func (f *gpuFlags) config(resources resource.Resources, log *slog.Logger) (gpu.Config, error) {
+	want := int(resources.GPUs() / 1000)
+	flag, value := "cdi-dir", strings.Join(f.dirs, ",")
+	if len(f.devices) > 0 {
+		flag, value = "gpu-devices", strings.Join(f.devices, ",")
+	}
+	if want == 0 {
+		if value != "" {
+			return gpu.Config{}, cmdutil.BadFlag(flag, value, "must come with gpus in --resources, as in gpus:2")
+		}
+		return gpu.Config{}, nil
+	}
+	cfg, err := cdi.Load(f.dirs, f.devices)
+	switch {
+	case value == "" && len(cfg.Devices) == 0:
+		log.Warn("GPUs are only counted: no CDI spec in /etc/cdi or /var/run/cdi describes one, so tasks get no device", "err", err)
+	case err != nil:
+		return cfg, cmdutil.BadFlag(flag, value, "must lead to usable CDI devices: "+err.Error())
+	case len(cfg.Devices) < want:
+		return cfg, cmdutil.BadFlag("resources", fmt.Sprint("gpus:", want), fmt.Sprintf("must not have more GPUs than the %d CDI devices %v", len(cfg.Devices), cfg.Devices))
+	}
+	return cfg, nil
+}

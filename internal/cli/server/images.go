@@ -1,0 +1,103 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/isolation/fetch"
+	"github.com/meros-project/meros/isolation/image"
+	"github.com/meros-project/meros/isolation/image/registry"
+)
+
+// imageFlags say which images tasks may have.
+type imageFlags struct {
+	registries     []string
+	credentials    string
+	folders        []string
+	ca             string
+	disk           int64 // MB
+	pull, platform string
+	proxyResolves  bool
+}
+
+func (f *imageFlags) add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringSliceVar(&f.registries, "image-registry", nil, "`HOST[:PORT]` of a registry that images of tasks may be pulled from, over https, or http on loopback;\nmay be repeated; docker.io also allows short names such as nginx:1; none by default")
+	flags.StringVar(&f.credentials, "image-credentials", "", "`file` with logins for registries, a config.json as docker login writes it, with credential helpers;\nit is read for every pull; none by default")
+	flags.StringVar(&f.ca, "image-ca", "", "`file` with certificates of registries, in PEM, trusted in addition to the system's; none by default")
+	flags.StringSliceVar(&f.folders, "image-folder", nil, "`directory` that layout:/ and archive:/ images of tasks may be read from; may be repeated; none by default")
+	flags.Int64Var(&f.disk, "image-disk", 20480, "`MB` of disk for images, beyond which unused images are evicted")
+	flags.StringVar(&f.pull, "image-pull", "default", "pull `POLICY` for tasks that name none: always, if-not-present, never, or default, which looks a tag up\nfor every launch and uses the cached image while the registry is unavailable")
+	flags.StringVar(&f.platform, "image-platform", "", "`ARCH[/VARIANT]` to choose from multi-platform images, as in amd64/v3 or arm/v6; this machine's baseline by default")
+	flags.BoolVar(&f.proxyResolves, "proxy-resolves-names", false, "pass host names that this machine cannot resolve to the proxy of HTTP_PROXY or HTTPS_PROXY, for images and URIs;\ntheir addresses are then not checked")
+}
+
+func (f *imageFlags) config() (image.Config, error) {
+	var cfg image.Config
+	for _, folder := range f.folders {
+		abs, err := filepath.Abs(folder)
+		if err != nil {
+			return cfg, err
+		}
+		if st, err := os.Stat(abs); err != nil || !st.IsDir() {
+			return cfg, cmdutil.BadFlag("image-folder", folder, "must be a directory that exists")
+		}
+		cfg.Store.Folders = append(cfg.Store.Folders, abs)
+	}
+	if f.disk <= 0 || f.disk > 1<<30 {
+		return cfg, cmdutil.BadFlag("image-disk", strconv.FormatInt(f.disk, 10), "must be above zero, and at most 1073741824")
+	}
+	cfg.Store.MaxBytes = f.disk << 20
+	if f.ca != "" {
+		abs, err := filepath.Abs(f.ca)
+		if err != nil {
+			return cfg, err
+		}
+		if st, err := os.Stat(abs); err != nil || !st.Mode().IsRegular() {
+			return cfg, cmdutil.BadFlag("image-ca", f.ca, "must be a file that exists")
+		}
+		cfg.Store.CAFile = abs
+	}
+	if f.pull != "" && cfg.Store.Pull.UnmarshalText([]byte(f.pull)) != nil {
+		return cfg, cmdutil.BadFlag("image-pull", f.pull, "must be default, always, if-not-present or never")
+	}
+	cfg.Store.Architecture, cfg.Store.Variant, _ = strings.Cut(strings.TrimPrefix(strings.ToLower(f.platform), "linux/"), "/")
+	if (image.StoreConfig{Dir: "/any", Variant: cfg.Store.Variant}).Validate() != nil {
+		return cfg, cmdutil.BadFlag("image-platform", f.platform, "must be ARCH or ARCH/VARIANT, as in arm64 or amd64/v3")
+	}
+	var err error
+	if cfg.Store.Proxy, err = f.proxy(os.Getenv); err != nil {
+		return cfg, err
+	}
+	if f.credentials != "" {
+		if cfg.Store.Credentials, err = registry.DockerCredentials(f.credentials); err != nil {
+			return cfg, cmdutil.BadFlag("image-credentials", f.credentials, "must be a config.json as docker login writes it, but "+err.Error())
+		}
+	}
+	for _, host := range f.registries {
+		// What is no host at all would never be met by the name of an image.
+		if u, err := url.Parse("//" + host); err != nil || u.Host != host || u.Hostname() == "" {
+			return cfg, cmdutil.BadFlag("image-registry", host, "must be HOST or HOST:PORT, as in registry.example.org or 127.0.0.1:5000")
+		}
+		cfg.Store.Registries = append(cfg.Store.Registries, image.Registry{Host: host})
+	}
+	return cfg, nil
+}
+
+// proxy reads the proxies for images and URIs from the usual variables, in either letter case.
+func (f *imageFlags) proxy(getenv func(string) string) (fetch.Proxy, error) {
+	get := func(name string) string { return cmp.Or(getenv(name), getenv(strings.ToLower(name))) }
+	p := fetch.Proxy{HTTP: get("HTTP_PROXY"), HTTPS: get("HTTPS_PROXY"), NoProxy: get("NO_PROXY"), ResolvesNames: f.proxyResolves}
+	if err := p.Validate(); err != nil {
+		return p, fmt.Errorf("HTTP_PROXY or HTTPS_PROXY: %w", err)
+	}
+	return p, nil
+}

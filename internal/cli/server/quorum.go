@@ -1,0 +1,77 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/election/raft"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/proto/transport"
+)
+
+type quorumFlags struct {
+	tls              cmdutil.TLSFlags
+	workDir, cluster string
+}
+
+func newRecoverQuorum() *cobra.Command {
+	f := &quorumFlags{}
+	cmd := &cobra.Command{
+		Use:   "recover-quorum",
+		Short: "Restart a cluster from one master after a majority is permanently lost",
+		Long: `Turn the master with this work directory into a one-master cluster, when so many masters are permanently lost that
+the rest cannot elect a leader. Stop this master and all other survivors first: the command contacts every master that
+this one knows, and changes nothing while any answers. Of several survivors, choose the one with the longest log; the
+refusal messages show the lengths. Changes that only the lost masters had are lost.
+
+Then start the master as before, and let others join with empty work directories: see meros members --help.`,
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+	}
+	cmd.Flags().StringVar(&f.workDir, "work-dir", "", "work `directory` of the surviving master; required")
+	cmd.Flags().StringVar(&f.cluster, "cluster", "meros", "`name` of the cluster")
+	f.tls.Add(cmd)
+	return cmd
+}
+
+func (f *quorumFlags) run(cmd *cobra.Command) error {
+	if f.workDir == "" {
+		return cmdutil.BadFlag("work-dir", "", "is required: the work directory of the surviving master")
+	}
+	config, err := f.tls.Config()
+	if err != nil {
+		return err
+	}
+	masters := transport.Dialer{TLS: config, Domain: f.tls.Domain, Insecure: f.tls.Insecure}
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		plain, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return nil, err // nobody is there
+		}
+		_ = plain.Close()
+		conn, err := masters.Dial(ctx, address, transport.Raft)
+		if err != nil {
+			err = fmt.Errorf("%w: something at %s accepts connections, but could not be queried: %w", raft.ErrStillThere, address, err)
+		}
+		return conn, err
+	}
+	done, err := raft.RecoverQuorum(cmd.Context(), raft.Config{Dir: f.workDir, Cluster: f.cluster}, dial)
+	err = errors.Join(err, KeepOwner(f.workDir))
+	switch {
+	case errors.Is(err, raft.ErrStillThere):
+		return fmt.Errorf("nothing was changed: %w", err)
+	case err != nil:
+		return err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "recovered: master %s at %s is a cluster of its own, with the log up to entry %d; left out:", done.Self.ID, done.Self.Address, done.Entry)
+	for _, p := range done.Lost {
+		fmt.Fprintf(cmd.OutOrStdout(), " %s at %s", p.ID, p.Address)
+	}
+	fmt.Fprintln(cmd.OutOrStdout())
+	return nil
+}

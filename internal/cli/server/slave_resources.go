@@ -1,0 +1,98 @@
+package server
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+	"github.com/meros-project/meros/slave"
+)
+
+// configureResources applies --resources. As in Mesos, the standard resources that it does not
+// mention are detected.
+func configureResources(cfg *slave.Config, value string) error {
+	text, err := entriesFlag("resources", value)
+	if err != nil {
+		return err
+	}
+	var named []string
+	if cfg.Resources, named, err = resource.ParseWithNames(text); err != nil {
+		return cmdutil.BadFlag("resources", value, err.Error())
+	}
+	cfg.DetectResources = slices.DeleteFunc(slave.DetectableResources(), func(name string) bool { return slices.Contains(named, name) })
+	if cfg.Resources.Empty() && len(cfg.DetectResources) == 0 {
+		return cmdutil.BadFlag("resources", value, "must offer something: all amounts are zero")
+	}
+	return nil
+}
+
+func parseAttributesFlag(value string) ([]offer.Attribute, error) {
+	text, err := entriesFlag("attributes", value)
+	if err != nil {
+		return nil, err
+	}
+	list, err := offer.ParseAttributes(text)
+	if err != nil {
+		return nil, cmdutil.BadFlag("attributes", value, err.Error())
+	}
+	return list, nil
+}
+
+// entriesFlag returns the value of --resources or --attributes as JSON or as entries separated by
+// semicolons. It reads file://PATH.
+func entriesFlag(flag, value string) (string, error) {
+	path, isFile := strings.CutPrefix(value, "file://")
+	if !isFile {
+		return joinEntries(value), nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return "", cmdutil.BadFlag(flag, value, err.Error())
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, resource.MaxTextBytes+1))
+	if err != nil {
+		return "", cmdutil.BadFlag(flag, value, err.Error())
+	}
+	if len(b) > resource.MaxTextBytes {
+		return "", cmdutil.BadFlag(flag, value, fmt.Sprintf("must name a file of at most %d bytes", resource.MaxTextBytes))
+	}
+	return joinEntries(string(b)), nil
+}
+
+// joinEntries drops a byte order mark and, unless text is JSON, replaces the line ends between
+// entries by semicolons. An entry goes on after a colon and inside a value in brackets or braces.
+func joinEntries(text string) string {
+	text = strings.TrimSpace(strings.TrimPrefix(text, "\ufeff"))
+	if strings.HasPrefix(text, "[") {
+		return text
+	}
+	const (
+		inName = iota
+		beforeValue
+		inValue
+		inList
+	)
+	state, out := inName, []byte(text)
+	for i, c := range out {
+		lineEnd := c == '\n' || c == '\r'
+		switch {
+		case c == ';' || lineEnd && state == inValue:
+			out[i], state = ';', inName
+		case lineEnd:
+			out[i] = ' '
+		case state == inName && c == ':':
+			state = beforeValue
+		case state == beforeValue && (c == '[' || c == '{'):
+			state = inList
+		case state == beforeValue && c != ' ' && c != '\t', state == inList && (c == ']' || c == '}'):
+			state = inValue
+		}
+	}
+	return string(out)
+}

@@ -1,0 +1,183 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/election/raft"
+	"github.com/meros-project/meros/election/zookeeper"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/client"
+)
+
+func newSnapshot() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "snapshot",
+		Short: "Save the cluster's state to a file, or restore a cluster from one",
+		Long: `Save the cluster's replicated state to a file, or restore a cluster from one after a disaster.
+Snapshots work with any election backend. To move a cluster to another backend, or from meros dev to masters:
+
+  meros snapshot save FILE                           from the running masters
+  (stop all of them; slaves and tasks keep running)
+  meros snapshot restore FILE --work-dir EMPTY ...   for one new master
+  meros master --work-dir EMPTY ...                  the others join it, see meros members --help
+or, for masters that use ZooKeeper:
+  meros snapshot restore FILE --zk zk://H1,H2/EMPTY
+  meros master --zk zk://H1,H2/EMPTY ...             each of them`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return cmdutil.Usagef("snapshot: argument %q: must be save or restore", args[0])
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newSnapshotSave(), newSnapshotRestore())
+	return cmd
+}
+
+// oneFile asks for one argument, the file.
+func oneFile(cmd *cobra.Command, args []string) error {
+	if len(args) != 1 || args[0] == "" {
+		return cmdutil.Usagef("snapshot %s: %d arguments: exactly one is required, the file", cmd.Name(), len(args))
+	}
+	return nil
+}
+
+func newSnapshotSave() *cobra.Command {
+	f := &cmdutil.MasterFlags{}
+	cmd := &cobra.Command{
+		Use:   "save FILE",
+		Short: "Save the cluster's state to a new file",
+		Long: `Save the cluster's replicated state to a new file: its identity, slaves, frameworks and their stores, roles
+and quotas. Tasks are not included, because slaves report them. On success the file is complete and flushed to disk.`,
+		Args: oneFile,
+		RunE: func(cmd *cobra.Command, args []string) error { return saveSnapshot(cmd, f, args[0]) },
+	}
+	f.Add(cmd)
+	return cmd
+}
+
+func saveSnapshot(cmd *cobra.Command, f *cmdutil.MasterFlags, path string) error {
+	if _, err := os.Lstat(path); err == nil {
+		return fmt.Errorf("%s already exists, and is not replaced", path)
+	}
+	var about election.Saved
+	err := f.With(func(c *client.Client) error {
+		return c.Stream(cmd.Context(), "POST", "/snapshot", nil, func(r io.Reader) (err error) {
+			about, err = election.KeepSaved(path, r)
+			return err
+		})
+	})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "saved: %s\n", describe(about))
+	return nil
+}
+
+func describe(about election.Saved) string {
+	return fmt.Sprintf("cluster %s, reign %d, entry %d, taken %s", about.ClusterID, about.Reign, about.Index, about.Taken.Format(time.RFC3339))
+}
+
+type restoreFlags struct {
+	workDir, advertise, id, cluster string
+	zk                              zkFlags
+}
+
+func newSnapshotRestore() *cobra.Command {
+	f := &restoreFlags{}
+	cmd := &cobra.Command{
+		Use:   "restore FILE",
+		Short: "Restore a cluster from a saved file",
+		Long: `Restore a snapshot into an empty work directory or, with --zk, an empty path on a ZooKeeper ensemble.
+
+The restored cluster keeps its identity. Its leader epoch (reign) and ID counters advance past any value that the old
+cluster could have reached, so slaves return to it with their tasks. Changes made after the snapshot are lost. Make sure
+that no old master runs, or ever starts again with its old work directory.
+
+Start the master with the same address, and let others join: see meros members --help. On ZooKeeper start all of them, each with an empty
+work directory.`,
+		Args: oneFile,
+		RunE: func(cmd *cobra.Command, args []string) error { return f.restore(cmd, args[0]) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.workDir, "work-dir", "", "empty or missing `directory` for the master's log; this or --zk is required")
+	flags.StringVar(&f.advertise, "advertise", "127.0.0.1:5050", "`HOST:PORT` of the master, as others will reach it: what its --advertise or --listen will be")
+	flags.StringVar(&f.id, "id", "", "the master's `id`; derived from its address by default")
+	flags.StringVar(&f.cluster, "cluster", "meros", "`name` of the cluster; snapshots of other clusters are refused")
+	flags.StringSliceVar(&f.zk.address, "zk", nil, "empty or missing path on a ZooKeeper ensemble: `zk://USER:PASSWORD@HOST:PORT,.../PATH`, or file:// and the path of a file that contains it; none by default")
+	f.zk.tls.Add(cmd)
+	return cmd
+}
+
+func (f *restoreFlags) restore(cmd *cobra.Command, path string) error {
+	if f.zk.enabled() || f.zk.tls.Set() {
+		return f.restoreZK(cmd, path)
+	}
+	if f.workDir == "" {
+		return cmdutil.BadFlag("work-dir", "", "is required: an empty directory; or --zk")
+	}
+	if err := CheckAdvertised(f.advertise); err != nil {
+		return err
+	}
+	return f.takeUp(path, func(saved election.Saved, state election.Snapshot) error {
+		self, err := raft.Seed(raft.Config{Dir: f.workDir, Cluster: f.cluster, NodeID: f.id}, f.advertise, saved.Index, state)
+		if err = errors.Join(err, KeepOwner(f.workDir)); err != nil {
+			return err
+		}
+		fmt.Fprintf(cmd.OutOrStdout(), "restored: %s; start the master %s with: meros master --listen %s --work-dir %s\n",
+			describe(saved), self.ID, self.Address, f.workDir)
+		return nil
+	})
+}
+
+// takeUp hands on what a file holds, if it is this cluster's.
+func (f *restoreFlags) takeUp(path string, to func(election.Saved, election.Snapshot) error) (err error) {
+	saved, err := election.OpenSaved(path)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, saved.Close()) }()
+	if saved.Cluster != f.cluster {
+		return fmt.Errorf("%s is of cluster %q, --cluster is %q", path, saved.Cluster, f.cluster)
+	}
+	state, err := master.TakeUp(saved)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	defer state.Release()
+	return to(saved.Saved, state)
+}
+
+// zkPatience is for an ensemble that does not answer.
+const zkPatience = 30 * time.Second
+
+func (f *restoreFlags) restoreZK(cmd *cobra.Command, path string) error {
+	for _, other := range []string{"work-dir", "advertise", "id"} {
+		if cmd.Flags().Changed(other) {
+			return cmdutil.Usagef("--%s: must not be set with --zk: it applies to Raft masters only", other)
+		}
+	}
+	config, err := f.zk.config(f.cluster)
+	if err != nil {
+		return err
+	}
+	return f.takeUp(path, func(saved election.Saved, state election.Snapshot) error {
+		ctx, cancel := context.WithTimeout(cmd.Context(), zkPatience)
+		defer cancel()
+		if err := zookeeper.Seed(ctx, config, saved.Index, state); err != nil {
+			return err
+		}
+		fmt.Fprintf(cmd.OutOrStdout(), "restored: %s; start the masters with --zk and empty work directories\n", describe(saved))
+		return nil
+	})
+}

@@ -1,0 +1,93 @@
+package work
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/cli/apply"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+)
+
+type applyFlags struct {
+	deployFlags
+	dryRun, prune bool
+	files         []string
+}
+
+func newApply() *cobra.Command {
+	f := &applyFlags{}
+	cmd := restCommand("apply [FILE...]", "Create or update Marathon apps, pods and groups and Chronos jobs", []string{marathonName, chronosName}, f.run)
+	cmd.Long = `Create or update Marathon apps, pods and groups and Chronos jobs.
+
+A file holds JSON or YAML, with one definition, a list or several documents; "-" is standard input.
+Every definition is checked first, and if one has an error, nothing is applied. A definition
+replaces the current one: fields that it leaves out get their defaults.
+
+The command follows the deployments to their end and says why instances wait. It exits with
+status 1 if a deployment is rolled back or cancelled, or if its new instances keep failing.`
+	cmd.Example = "  meros apply web.yaml backup.json\n  meros apply --dry-run -f web.yaml"
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if len(args)+len(f.files) == 0 {
+			return cmdutil.Usagef("apply: no file: name one, or - for standard input")
+		}
+		return cmdutil.ArgsOfUse(cmd, slices.Concat(f.files, args))
+	}
+	cmd.Flags().StringArrayVarP(&f.files, "file", "f", nil, "a `FILE` to apply, like an argument; may be repeated; by default only the arguments")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would change and whether it would fit, and change nothing")
+	cmd.Flags().BoolVar(&f.prune, "prune", false, "allow a group to remove the apps and pods that it no longer lists")
+	f.add(cmd)
+	cmdutil.AddJSON(cmd)
+	return cmd
+}
+
+func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) error {
+	ctx := cmd.Context()
+	warn := func(text string) { cmdutil.PrintLine(cmd.ErrOrStderr(), "%s", text) }
+	connect := func(ctx context.Context, name string) (apply.API, error) {
+		api, err := s.find(ctx, name)
+		return api.do, err
+	}
+	a, err := apply.Plan(ctx, cmd.InOrStdin(), slices.Concat(f.files, args),
+		apply.Options{Connect: connect, Warn: warn, Force: f.force, Prune: f.prune, DryRun: f.dryRun})
+	if problems, ok := errors.AsType[apply.Problems](err); ok {
+		for _, p := range problems {
+			warn(p)
+		}
+		return errors.New("nothing was applied")
+	}
+	if err != nil {
+		return err
+	}
+	var started []apply.Rollout
+	if f.dryRun {
+		err = a.EstimateFit(ctx, s.master)
+	} else {
+		started, err = a.Submit(ctx)
+	}
+	if err == nil {
+		err = f.print(cmd, a.Changes())
+	}
+	if err != nil || f.dryRun || f.detach || a.Marathon() == nil {
+		return err
+	}
+	earlier, err := a.StillDeploying(ctx, started)
+	if err != nil {
+		return err
+	}
+	return f.follow(cmd, a.Marathon(), append(started, earlier...)...)
+}
+
+func (f *applyFlags) print(cmd *cobra.Command, changes []apply.Change) error {
+	if cmdutil.WantsJSON(cmd) {
+		return cmdutil.PrintJSON(cmd.OutOrStdout(), changes)
+	}
+	for _, c := range changes {
+		for _, line := range c.Lines(f.dryRun) {
+			cmdutil.PrintLine(cmd.OutOrStdout(), "%s", line)
+		}
+	}
+	return nil
+}

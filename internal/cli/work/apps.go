@@ -1,0 +1,110 @@
+package work
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/cli/apply"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+)
+
+func newApps() *cobra.Command {
+	cmd := apiCommand("apps", "List, scale, restart, roll back and delete Marathon's apps and pods", marathonName, func(cmd *cobra.Command, api *restAPI, _ []string) error {
+		apps, err := api.marathon().Statuses(cmd.Context(), "")
+		if err != nil {
+			return err
+		}
+		return cmdutil.PrintList(cmd, apps, "ID\tKIND\tRUNNING\tHEALTHY\tSTATUS", func(a marathonapi.Status) []string {
+			return []string{a.ID, a.Kind, fmt.Sprintf("%d/%d", a.Running, a.Instances), countOrDash(a.Healthy), a.Summary()}
+		})
+	})
+	cmdutil.AddJSON(cmd)
+	remove := deployCommand("delete APP", "Delete an app or a pod and kill its instances", deleteApp)
+	cmdutil.AddYes(remove)
+	cmd.AddCommand(apiCommand("show APP", "Print the definition of an app or a pod as JSON", marathonName, showApp), remove,
+		newAppsVersions(), newAppsRollback(),
+		deployCommand("scale APP INSTANCES", "Set the number of instances of an app or a pod", scaleApp),
+		deployCommand("restart APP", "Replace the instances of an app, as its upgrade strategy allows", restartApp))
+	return cmd
+}
+
+func countOrDash(n *int) string {
+	if n == nil {
+		return "-"
+	}
+	return strconv.Itoa(*n)
+}
+
+// A foundApp is an app or a pod with the Marathon that has it.
+type foundApp struct {
+	marathonapi.Status
+	marathon marathonapi.Client
+}
+
+func findApp(ctx context.Context, api *restAPI, name string) (*foundApp, error) {
+	apps, err := api.marathon().Statuses(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	app, err := pickByName("app", name, apps, func(a marathonapi.Status) string { return a.ID })
+	return &foundApp{app, api.marathon()}, err
+}
+
+func showApp(cmd *cobra.Command, api *restAPI, args []string) error {
+	app, err := findApp(cmd.Context(), api, args[0])
+	if err != nil {
+		return err
+	}
+	if app.Version == "" {
+		return fmt.Errorf("%s %s is being removed", app.Kind, app.ID)
+	}
+	def, err := app.marathon.Definition(cmd.Context(), app.Ref, app.Version)
+	if err != nil {
+		return err
+	}
+	return cmdutil.PrintJSON(cmd.OutOrStdout(), def)
+}
+
+// An appChange starts a deployment and returns its version. Args are those after the app's name.
+type appChange func(cmd *cobra.Command, app *foundApp, force bool, args []string) (marathonapi.Time, error)
+
+// deployCommand returns a command that changes the app that its first argument names.
+func deployCommand(use, short string, change appChange) *cobra.Command {
+	var f deployFlags
+	cmd := apiCommand(use, short, marathonName, func(cmd *cobra.Command, api *restAPI, args []string) error {
+		app, err := findApp(cmd.Context(), api, args[0])
+		if err != nil {
+			return err
+		}
+		version, err := change(cmd, app, f.force, args[1:])
+		if err != nil {
+			return err
+		}
+		return f.follow(cmd, app.marathon, apply.Rollout{Version: version, IDs: []string{app.ID}})
+	})
+	f.add(cmd)
+	return cmd
+}
+
+func scaleApp(cmd *cobra.Command, app *foundApp, force bool, args []string) (marathonapi.Time, error) {
+	n, err := strconv.Atoi(args[0])
+	if err != nil || n < 0 {
+		return "", cmdutil.Usagef("scale: INSTANCES %.40q: must be a whole number from 0", args[0])
+	}
+	return app.marathon.Scale(cmd.Context(), app.Ref, n, force)
+}
+
+func restartApp(cmd *cobra.Command, app *foundApp, force bool, _ []string) (marathonapi.Time, error) {
+	return app.marathon.Restart(cmd.Context(), app.Ref, force)
+}
+
+func deleteApp(cmd *cobra.Command, app *foundApp, force bool, _ []string) (marathonapi.Time, error) {
+	if err := cmdutil.Confirm(cmd, fmt.Sprintf("This deletes the %s %s, with its %d running instances and any persistent volumes", app.Kind, app.ID, app.Running)); err != nil {
+		return "", err
+	}
+	return app.marathon.Delete(cmd.Context(), app.Ref, force)
+}

@@ -1,0 +1,54 @@
+package work
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/master/client"
+)
+
+// Commands that wait, such as jobs run --wait and apply, outlast the instance that they found first.
+func TestRestAPI_FollowsAFailover(t *testing.T) {
+	t.Parallel()
+	// The first instance keeps its port after its death, so that no other test gets it.
+	var dead atomic.Bool
+	first := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		if dead.Load() {
+			panic(http.ErrAbortHandler)
+		}
+	}))
+	defer first.Close()
+	second := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode("second") }))
+	defer second.Close()
+	var leader atomic.Pointer[httptest.Server]
+	leader.Store(first)
+	routes := http.NewServeMux()
+	routes.HandleFunc("/access/services/chronos", func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(serviceAddress{URL: leader.Load().URL})
+	})
+	master := httptest.NewServer(routes)
+	defer master.Close()
+	c, err := client.New(client.Config{Masters: []string{master.URL}})
+	require.NoError(t, err)
+	defer c.Close()
+
+	ctx, s := t.Context(), &restSession{master: c}
+	found, err := s.connect(ctx, chronosName, chronosName, "")
+	require.NoError(t, err)
+	given, err := s.connect(ctx, chronosName, chronosName, first.URL)
+	require.NoError(t, err)
+	require.NoError(t, found.do(ctx, http.MethodGet, "/", nil, nil))
+	dead.Store(true)
+	require.Error(t, found.do(ctx, http.MethodGet, "/", nil, nil), "no other instance leads yet")
+	leader.Store(second)
+	require.Error(t, found.do(ctx, http.MethodPut, "/", nil, nil), "a change is not repeated")
+	require.Error(t, given.do(ctx, http.MethodGet, "/", nil, nil), "the user has chosen that address")
+	var name string
+	require.NoError(t, found.do(ctx, http.MethodGet, "/", nil, &name))
+	require.Equal(t, "second", name)
+}

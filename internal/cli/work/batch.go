@@ -1,0 +1,218 @@
+package work
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/storage/history"
+)
+
+func newBatch() *cobra.Command {
+	cmd := newBatchList("batch", "List, show, wait for, cancel and retry batch jobs")
+	cmd.Long = `List, show, wait for, cancel and retry the jobs of meros submit, or with --launcher those of a program.
+Without a command it lists the newest. A JOB is an ID, or a name, which stands for the newest job that has it.`
+	cmd.Example = `  meros batch --state failed --since 24h
+  meros batch list render --state failed
+  meros batch retry render --failed
+  meros batch --launcher jobs --name resize`
+	show := batchCommand("show JOB", "Show a job with its attempts, and why it waits or has failed", showBatchJob)
+	cmdutil.AddJSON(show)
+	cmd.AddCommand(newBatchList("list [JOB]", "List jobs, or the members or children of one"), show, newBatchCancel(), newBatchRetry(),
+		batchCommand("wait JOB...", "Wait for jobs to end, show their progress, and exit with the status of the first that fails", waitForBatchJobs),
+		batchCommand("forget JOB...", "Delete the records of jobs that have ended, so that their IDs can be used again", forgetBatchJobs))
+	return cmd
+}
+
+// batchFilter is the flags that select jobs.
+type batchFilter struct {
+	states, names, labels []string
+	since                 string
+}
+
+func (f *batchFilter) add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringSliceVar(&f.states, "state", nil, "only jobs in these `STATES`: "+batchStateNames()+", or active for all that have not ended; any by default")
+	flags.StringArrayVar(&f.names, "name", nil, "only jobs, or calls of a function, of this `NAME`; may be repeated; any by default")
+	flags.StringArrayVar(&f.labels, "label", nil, "only jobs with this label, as `KEY=VALUE`; may be repeated; any by default")
+	flags.StringVar(&f.since, "since", "", "only jobs that were submitted at this `TIME` or later, such as 24h, 7d or 2026-01-01; any by default")
+}
+
+func (f *batchFilter) empty() bool {
+	return len(f.states)+len(f.names)+len(f.labels) == 0 && f.since == ""
+}
+
+func batchStateNames() string {
+	var names []string
+	for _, s := range jobapi.States() {
+		names = append(names, string(s))
+	}
+	return strings.Join(names, ", ")
+}
+
+// filter selects among the children of parent or, without one, among the jobs that have no parent.
+func (f *batchFilter) filter(parent string) (jobapi.Filter, error) {
+	out := jobapi.Filter{Names: f.names, Parent: parent, TopLevel: parent == "", Labels: map[string]string{}}
+	for _, text := range f.states {
+		switch state := jobapi.State(strings.ToLower(strings.TrimSpace(text))); {
+		case state == "active":
+			out.States = append(out.States, slices.DeleteFunc(jobapi.States(), jobapi.State.Ended)...)
+		case slices.Contains(jobapi.States(), state):
+			out.States = append(out.States, state)
+		default:
+			return out, cmdutil.BadFlag("state", text, "must be active or one of "+batchStateNames())
+		}
+	}
+	for _, text := range f.labels {
+		key, value, found := strings.Cut(text, "=")
+		if _, twice := out.Labels[key]; !found || twice {
+			return out, cmdutil.BadFlag("label", text, "must be KEY=VALUE, once for each key")
+		}
+		out.Labels[key] = value
+	}
+	var err error
+	if out.Since, err = history.ParseTime(f.since, time.Now()); err != nil {
+		return out, cmdutil.BadFlag("since", f.since, err.Error())
+	}
+	return out, nil
+}
+
+// findBatchJob returns the job that a user means.
+func findBatchJob(ctx context.Context, jobs *jobclient.Client, name string) (jobapi.Job, error) {
+	j, err := jobs.Find(ctx, name)
+	if errors.Is(err, jobclient.ErrNoJob) {
+		err = fmt.Errorf("%w, or its record has expired; meros batch lists them", err)
+	}
+	return j, err
+}
+
+// eachBatchJob finds all jobs before it acts on the first, so that a mistyped name changes nothing.
+func eachBatchJob(ctx context.Context, jobs *jobclient.Client, names []string, do func(jobapi.Job) error) (err error) {
+	found := make([]jobapi.Job, len(names))
+	for i, name := range names {
+		if found[i], err = findBatchJob(ctx, jobs, name); err != nil {
+			return err
+		}
+	}
+	for _, j := range found {
+		if err := do(j); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func newBatchCancel() *cobra.Command {
+	var f batchFilter
+	var all bool
+	cmd := batchCommand("cancel [JOB...]", "Cancel jobs and kill their tasks", func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
+		ctx, out := cmd.Context(), cmd.OutOrStdout()
+		if selects := all || !f.empty(); selects == (len(args) > 0) {
+			return cmdutil.Usagef("cancel: name the jobs, or else select them with --all, --state, --name, --label or --since")
+		}
+		if len(args) > 0 {
+			return eachBatchJob(ctx, jobs, args, func(j jobapi.Job) error {
+				if j.State.Ended() {
+					cmdutil.PrintLine(out, "job %s has ended already: %s", j.ID, j.State)
+					return nil
+				}
+				return batchDone(cmd, jobs.Cancel(ctx, j.ID), "job %s is cancelled", j.ID)
+			})
+		}
+		filter, err := f.filter("")
+		if err == nil {
+			err = cmdutil.Confirm(cmd, "This cancels every job that the flags select, and kills its tasks")
+		}
+		if err != nil {
+			return err
+		}
+		n, err := jobs.CancelAll(ctx, filter)
+		return batchDone(cmd, err, "cancelled jobs: %d", n)
+	})
+	f.add(cmd)
+	cmd.Flags().BoolVar(&all, "all", false, "cancel all jobs that you may change")
+	cmdutil.AddYes(cmd)
+	return cmd
+}
+
+func newBatchRetry() *cobra.Command {
+	var f batchFilter
+	var failed bool
+	cmd := batchCommand("retry [JOB...]", "Run failed or cancelled jobs, or such members of arrays, again", func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
+		if failed {
+			f.states = append(f.states, string(jobapi.Failed))
+		}
+		retryAll := func(parent, what string) error {
+			filter, err := f.filter(parent)
+			if err != nil {
+				return err
+			}
+			n, err := jobs.RetryAll(cmd.Context(), filter)
+			return batchDone(cmd, err, "retried %s: %d", what, n)
+		}
+		switch {
+		case len(args) == 0 && f.empty():
+			return cmdutil.Usagef("retry: name the jobs, or select them with --failed, --state, --name, --label or --since")
+		case len(args) == 0:
+			return retryAll("", "jobs")
+		}
+		return eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
+			switch unsuccessful := j.Children[jobapi.Failed] + j.Children[jobapi.Cancelled]; {
+			case !f.empty() && j.Array != nil && j.State == jobapi.Cancelled && !allMembersQueued(cmd.Context(), jobs, &j):
+				return fmt.Errorf("job %s was cancelled before all members were queued; to retry it, leave out the flags", j.ID)
+			case !f.empty() && len(j.Children) > 0:
+				return retryAll(j.ID, "members of "+j.ID)
+			case !f.empty() && !(failed && j.State == jobapi.Failed):
+				return fmt.Errorf("job %s has no members to select from, and its state is %s; to retry it, leave out the flags", j.ID, j.State)
+			case j.State == jobapi.Succeeded:
+				return fmt.Errorf("job %s has succeeded; to run it again, submit it with another ID", j.ID)
+			case unsuccessful == 0 && !j.State.Ended() && j.NextAttempt.IsZero():
+				return fmt.Errorf("job %s has nothing to retry: it is %s", j.ID, j.State)
+			}
+			for _, id := range j.After {
+				if other, err := jobs.Get(cmd.Context(), id); err == nil && other.State.Ended() && other.State != jobapi.Succeeded {
+					return fmt.Errorf("job %s would fail again: it runs after %s, whose state is %s; retry that first", j.ID, id, other.State)
+				}
+			}
+			return batchDone(cmd, jobs.Retry(cmd.Context(), j.ID), "job %s is queued again", j.ID)
+		})
+	})
+	cmd.Long = `Run failed or cancelled jobs again, under the same ID and with their full retries. Of an array, the members that
+have succeeded are not repeated. With a JOB the flags select among its members, and without one among all jobs.`
+	f.add(cmd)
+	cmd.Flags().BoolVar(&failed, "failed", false, "only those that have failed, and not those that were cancelled")
+	return cmd
+}
+
+// allMembersQueued reports whether each cancelled member of an array has a record. It is true if that
+// is not known.
+func allMembersQueued(ctx context.Context, jobs *jobclient.Client, array *jobapi.Job) bool {
+	counts, err := jobs.Count(ctx, jobapi.Filter{Parent: array.ID})
+	missing := array.Children[jobapi.Cancelled]
+	for _, c := range counts {
+		missing -= c.States[jobapi.Cancelled]
+	}
+	return err != nil || missing <= 0
+}
+
+func forgetBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
+	return eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
+		return batchDone(cmd, jobs.Forget(cmd.Context(), j.ID), "job %s is forgotten", j.ID)
+	})
+}
+
+// batchDone reports a change, unless it has failed with err.
+func batchDone(cmd *cobra.Command, err error, format string, args ...any) error {
+	if err == nil {
+		cmdutil.PrintLine(cmd.OutOrStdout(), format, args...)
+	}
+	return err
+}

@@ -1,0 +1,197 @@
+package work
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+)
+
+// maxShownData bounds a job's input and result, except with --json.
+const maxShownData = 500
+
+func newBatchList(use, short string) *cobra.Command {
+	var f batchFilter
+	var limit int
+	var failed bool
+	cmd := batchCommand(use, short, func(cmd *cobra.Command, jobs *jobclient.Client, args []string) (err error) {
+		if limit < 0 {
+			return cmdutil.BadFlag("limit", strconv.Itoa(limit), "must be above zero, or 0 for all")
+		}
+		if failed {
+			f.states = append(f.states, string(jobapi.Failed))
+		}
+		var parent jobapi.Job
+		if len(args) > 0 {
+			if parent, err = findBatchJob(cmd.Context(), jobs, args[0]); err != nil {
+				return err
+			}
+		}
+		filter, err := f.filter(parent.ID)
+		if err != nil {
+			return err
+		}
+		found, more, err := jobs.Collect(cmd.Context(), jobapi.Query{Filter: filter, OldestFirst: parent.ID != ""}, limit)
+		if err != nil {
+			return err
+		}
+		if more {
+			defer cmdutil.PrintNotice(cmd.ErrOrStderr(), "these are the first %d; --limit 0 lists all", len(found))
+		}
+		return cmdutil.PrintList(cmd, found, "JOB\tNAME\tSTATE\tSUBMITTED\tTIME\tEXIT\tNOTE", func(j jobapi.Job) []string {
+			return []string{j.ID, j.Name, string(j.State), batchTime(j.Submitted), cmdutil.OrDash(batchRunTime(&j)), cmdutil.OrDash(batchExit(&j)),
+				cmdutil.OrDash(strings.Join(strings.Fields(batchNote(&j)), " "))}
+		})
+	})
+	f.add(cmd)
+	cmd.Flags().BoolVar(&failed, "failed", false, "the same as --state failed")
+	cmd.Flags().IntVar(&limit, "limit", 50, "the most jobs to list, or 0 for all")
+	cmdutil.AddJSON(cmd)
+	return cmd
+}
+
+// batchNote says in one line how a job is doing.
+func batchNote(j *jobapi.Job) string {
+	switch progress := batchProgress(j); {
+	case progress != "" && j.Why != "":
+		return progress + ": " + j.Why
+	case progress != "" || j.Why != "":
+		return progress + j.Why
+	case j.Error != "" && !j.State.Ended():
+		return "an earlier attempt: " + j.Error
+	}
+	return j.Error
+}
+
+func showBatchJob(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
+	j, err := findBatchJob(cmd.Context(), jobs, args[0])
+	if err != nil {
+		return err
+	}
+	return printBatchJob(cmd, j)
+}
+
+// printBatchJob prints a job from Get, as JSON with --json.
+func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
+	out := cmd.OutOrStdout()
+	if cmdutil.WantsJSON(cmd) {
+		return cmdutil.PrintJSON(out, j)
+	}
+	errorLabel := "Error:"
+	if !j.State.Ended() {
+		errorLabel = "Earlier error:"
+	}
+	rows := [][]string{{"Job:", j.ID}, {"Name:", j.Name}, {"State:", string(j.State)}, {"Why:", j.Why}, {"Progress:", batchProgress(&j)},
+		{errorLabel, j.Error}, {"Exit status:", batchExit(&j)}, {"Command:", jobclient.ShortCommand(j.Command)}, {"Function:", j.Function},
+		{"Array:", batchRange(j.Array)}, {"Parent:", j.Parent}, {"After:", strings.Join(j.After, ", ")},
+		{"Role:", j.Role}, {"Resources:", j.Resources}, {"Submitted:", batchTime(j.Submitted)}, {"Started:", batchTime(j.Started)},
+		{"Ended:", batchTime(j.Ended)}, {"Time:", batchRunTime(&j)}, {"Input:", batchData(j.Input)}, {"Result:", batchData(j.Result)}}
+	if len(j.Members) > 0 {
+		rows = append(rows, []string{"Gang:", fmt.Sprintf("%d tasks, from %s", len(j.Members), j.Members[0])})
+	}
+	for _, key := range slices.Sorted(maps.Keys(j.Labels)) {
+		rows = append(rows, []string{"Label:", key + "=" + j.Labels[key]})
+	}
+	if err := cmdutil.PrintTable(out, "", slices.DeleteFunc(rows, func(r []string) bool { return r[1] == "" })); err != nil || len(j.History) == 0 {
+		return err
+	}
+	var attempts [][]string
+	for _, a := range j.History {
+		attempts = append(attempts, []string{strconv.Itoa(a.Number), a.Task, cmdutil.OrDash(cmp.Or(a.Hostname, a.Slave)), cmdutil.OrDash(batchTime(a.Started)),
+			cmdutil.OrDash(batchSpan(a.Started, a.Ended)), a.State, cmdutil.OrDash(a.Error)})
+	}
+	fmt.Fprintln(out)
+	return cmdutil.PrintTable(out, "ATTEMPT\tTASK\tSLAVE\tSTARTED\tTIME\tSTATE\tERROR", attempts)
+}
+
+// batchProgress counts a job's children by state, or else says what its function has reported.
+func batchProgress(j *jobapi.Job) string {
+	if p := j.Progress; p != nil && len(j.Children) == 0 && !j.State.Ended() {
+		text := strconv.FormatInt(p.Done, 10)
+		if p.Total > 0 {
+			text += "/" + strconv.FormatInt(p.Total, 10)
+		}
+		return strings.TrimSpace(text + " " + p.Note)
+	}
+	all, others := 0, ""
+	for _, state := range slices.Backward(jobapi.States()) {
+		n := j.Children[state]
+		if all += n; n > 0 && state != jobapi.Succeeded {
+			others += fmt.Sprintf(", %d %s", n, strings.ReplaceAll(string(state), "_", " "))
+		}
+	}
+	if all == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d/%d succeeded%s", j.Children[jobapi.Succeeded], all, others)
+}
+
+func batchExit(j *jobapi.Job) string {
+	if j.ExitStatus == nil {
+		return ""
+	}
+	return strconv.Itoa(*j.ExitStatus)
+}
+
+func batchRange(a *jobapi.Array) string {
+	if a == nil {
+		return ""
+	}
+	text := fmt.Sprintf("%d-%d", a.First, a.Last)
+	if a.Step > 1 {
+		text += ":" + strconv.Itoa(a.Step)
+	}
+	if a.Parallel > 0 {
+		text += "%" + strconv.Itoa(a.Parallel)
+	}
+	return text
+}
+
+func batchData(d jobapi.Data) string {
+	if len(d) > maxShownData {
+		return strings.ToValidUTF8(string(d[:maxShownData]), "") + "... (--json has all)"
+	}
+	return string(d)
+}
+
+func batchTime(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.Local().Format(time.DateTime)
+}
+
+// batchRunTime is the length of a job's latest attempt. An array has none, and counts from its submission.
+func batchRunTime(j *jobapi.Job) string {
+	switch {
+	case j.State != jobapi.Running && !j.State.Ended():
+		return ""
+	case j.Array != nil:
+		return batchSpan(j.Submitted, j.Ended)
+	}
+	return batchSpan(j.Started, j.Ended)
+}
+
+// batchSpan measures until now if there is no end.
+func batchSpan(start, end time.Time) string {
+	if start.IsZero() {
+		return ""
+	}
+	if end.IsZero() {
+		end = time.Now()
+	}
+	d := max(end.Sub(start), 0)
+	if d < time.Second {
+		return d.Round(time.Millisecond).String()
+	}
+	return d.Round(time.Second).String()
+}

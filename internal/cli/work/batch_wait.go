@@ -1,0 +1,148 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+)
+
+const (
+	// batchPoll is how long one request waits for a change. Why a job waits may change without one.
+	batchPoll = 5 * time.Second
+	// batchPace is the least time between two requests about an array, which changes all the time.
+	batchPace = 200 * time.Millisecond
+	// batchLogPace is the least time between two lines about the same state, if they go to a file.
+	batchLogPace = 10 * time.Second
+)
+
+func waitForBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
+	var outcome error
+	err := eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
+		err := awaitBatchJob(cmd, jobs, j.ID)
+		if _, ended := errors.AsType[cmdutil.ExitCode](err); ended && cmd.Context().Err() == nil {
+			outcome, err = cmp.Or(outcome, err), nil
+		}
+		return err
+	})
+	return cmp.Or(err, outcome)
+}
+
+// awaitBatchJob shows a job's progress until it ends, and returns its exit status. It outlasts any
+// outage of the masters.
+func awaitBatchJob(cmd *cobra.Command, jobs *jobclient.Client, id string) error {
+	ctx, line := cmd.Context(), &batchProgressLine{out: cmd.ErrOrStderr()}
+	j, connected := jobapi.Job{ID: id}, true
+	for wait := time.Duration(0); ; {
+		began := time.Now()
+		request, cancel := context.WithTimeout(ctx, 2*batchPoll) // a leader that hangs is soon replaced
+		next, err := jobs.Next(request, j, wait)
+		cancel()
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = errors.New("the leading master does not answer")
+		}
+		switch {
+		case ctx.Err() != nil:
+			line.notice("job %s goes on; meros batch cancel %[1]s ends it", id)
+			return cmdutil.Interrupted(ctx)
+		case err == nil && next.State.Ended():
+			return line.finish(&next)
+		case err == nil:
+			j, connected, wait = next, true, batchPoll
+			line.update(&j)
+		case errors.Is(err, client.ErrNotFound):
+			line.clear()
+			return fmt.Errorf("job %s: its record is gone, or the leading master has no launcher: %w", id, err)
+		case !batchMayRecover(err):
+			line.clear()
+			return err
+		case connected:
+			connected = false
+			line.notice("%s; still waiting for job %s", cmdutil.OneLine(err), id)
+		}
+		if err != nil {
+			batchPause(ctx, time.Second)
+		} else if len(j.Children) > 0 || j.Progress != nil {
+			batchPause(ctx, batchPace-time.Since(began))
+		}
+	}
+}
+
+func batchMayRecover(err error) bool {
+	if refusal, refused := errors.AsType[*client.Error](err); refused {
+		return refusal.Status == http.StatusTooManyRequests || refusal.Status >= http.StatusInternalServerError
+	}
+	return !errors.As(err, new(*client.SecurityError))
+}
+
+func batchPause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+// A batchProgressLine is one line that is redrawn on a terminal, and otherwise a line now and then.
+type batchProgressLine struct {
+	out     io.Writer
+	drawn   bool
+	text    string
+	state   jobapi.State
+	printed time.Time
+}
+
+func (l *batchProgressLine) update(j *jobapi.Job) {
+	text := fmt.Sprintf("job %s: %s", j.ID, strings.ReplaceAll(string(j.State), "_", " "))
+	if detail := batchNote(j); detail != "" {
+		text += ": " + detail
+	}
+	if columns := cmdutil.TerminalWidth(l.out); columns > 0 {
+		runes := []rune(cmdutil.EscapeControls(text))
+		fmt.Fprintf(l.out, "\r\x1b[K%s", string(runes[:min(len(runes), columns-1)]))
+		l.drawn = true
+	} else if j.State != l.state || text != l.text && time.Since(l.printed) >= batchLogPace {
+		l.text, l.state, l.printed = text, j.State, time.Now()
+		l.notice("%s", text)
+	}
+}
+
+func (l *batchProgressLine) clear() {
+	if l.drawn {
+		fmt.Fprint(l.out, "\r\x1b[K")
+		l.drawn = false
+	}
+}
+
+func (l *batchProgressLine) notice(format string, args ...any) {
+	l.clear()
+	cmdutil.PrintNotice(l.out, format, args...)
+}
+
+// finish reports the end of a job, and returns its exit status.
+func (l *batchProgressLine) finish(j *jobapi.Job) error {
+	text := fmt.Sprintf("job %s: %s", j.ID, j.State)
+	if j.Array != nil && j.Children[jobapi.Failed] > 0 {
+		text += fmt.Sprintf(": %s; see meros batch list %s --state failed", batchProgress(j), j.ID)
+	} else if detail := cmp.Or(j.Error, batchProgress(j)); detail != "" && detail != string(j.State) {
+		text += ": " + detail
+	}
+	l.notice("%s", text)
+	switch {
+	case j.State == jobapi.Succeeded:
+		return nil
+	case j.ExitStatus != nil && *j.ExitStatus > 0 && *j.ExitStatus < 256:
+		return cmdutil.ExitCode(*j.ExitStatus)
+	}
+	return cmdutil.ExitCode(1)
+}

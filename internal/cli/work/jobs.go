@@ -1,0 +1,88 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/framework/chronos"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+)
+
+// A jobRow is a Chronos job in a list.
+type jobRow struct {
+	chronos.Summary
+	NextRun string `json:"next_run,omitempty"`
+}
+
+func listJobs(ctx context.Context, api *restAPI) (jobs []chronos.Job, err error) {
+	err = api.do(ctx, http.MethodGet, "/v1/scheduler/jobs", nil, &jobs)
+	return jobs, err
+}
+
+func newJobs() *cobra.Command {
+	cmd := apiCommand("jobs", "List, run and delete Chronos' jobs, and show their history", chronosName, printJobs)
+	cmdutil.AddJSON(cmd)
+	remove := jobCommand("delete JOB", "Delete a job with its history, and kill its runs", func(cmd *cobra.Command, api *restAPI, job chronos.Job) error {
+		if err := cmdutil.Confirm(cmd, "This deletes the job "+job.Name+" and kills its runs"); err != nil {
+			return err
+		}
+		return changeJob(cmd, api, http.MethodDelete, job.Name, "deleted")
+	})
+	cmdutil.AddYes(remove)
+	cmd.AddCommand(remove, newJobsRun(), newJobsHistory(),
+		jobCommand("show JOB", "Print a job as JSON", func(cmd *cobra.Command, _ *restAPI, job chronos.Job) error {
+			return cmdutil.PrintJSON(cmd.OutOrStdout(), job)
+		}))
+	return cmd
+}
+
+func printJobs(cmd *cobra.Command, api *restAPI, _ []string) error {
+	var summary struct{ Jobs []jobRow }
+	if err := api.do(cmd.Context(), http.MethodGet, "/v1/scheduler/jobs/summary", nil, &summary); err != nil {
+		return err
+	}
+	jobs, err := listJobs(cmd.Context(), api)
+	if err != nil {
+		return err
+	}
+	next := map[string]string{}
+	for _, j := range jobs {
+		next[j.Name] = j.NextRun
+	}
+	for i := range summary.Jobs {
+		summary.Jobs[i].NextRun = next[summary.Jobs[i].Name]
+	}
+	return cmdutil.PrintList(cmd, summary.Jobs, "NAME\tSCHEDULE\tNEXT RUN\tLAST RUN\tSTATE", func(j jobRow) []string {
+		if j.Disabled {
+			j.State += ", disabled"
+		}
+		return []string{j.Name, cmp.Or(j.Schedule, "after "+strings.Join(j.Parents, ", ")), cmp.Or(j.NextRun, "-"), strings.Replace(j.Status, "fresh", "-", 1), j.State}
+	})
+}
+
+// jobCommand returns a command for the job that its argument names.
+func jobCommand(use, short string, run func(*cobra.Command, *restAPI, chronos.Job) error) *cobra.Command {
+	return apiCommand(use, short, chronosName, func(cmd *cobra.Command, api *restAPI, args []string) error {
+		jobs, err := listJobs(cmd.Context(), api)
+		if err != nil {
+			return err
+		}
+		job, err := pickByName("job", args[0], jobs, func(j chronos.Job) string { return j.Name })
+		if err != nil {
+			return err
+		}
+		return run(cmd, api, job)
+	})
+}
+
+func changeJob(cmd *cobra.Command, api *restAPI, method, name, outcome string) error {
+	if err := api.do(cmd.Context(), method, "/v1/scheduler/job/"+name, nil, nil); err != nil {
+		return err
+	}
+	cmdutil.PrintLine(cmd.OutOrStdout(), "job %s: %s", name, outcome)
+	return nil
+}

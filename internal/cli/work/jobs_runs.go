@@ -1,0 +1,166 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/framework/chronos"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+)
+
+// chronosOutage is how long meros jobs run --wait bears with a Chronos that does not answer.
+const chronosOutage = 5 * time.Minute
+
+// A jobHistory is Chronos' answer about the runs of a job.
+type jobHistory struct {
+	Rows       []chronos.Row
+	Unfinished []time.Time
+}
+
+// unstarted counts the unfinished runs that have had no attempt.
+func (h jobHistory) unstarted() (n int) {
+	for _, target := range h.Unfinished {
+		if !slices.ContainsFunc(h.Rows, func(r chronos.Row) bool { return r.Target.Equal(target) }) {
+			n++
+		}
+	}
+	return n
+}
+
+// firstJobHistory is readJobHistory for a job that was just listed, so that a 404 is of the route.
+func firstJobHistory(ctx context.Context, api *restAPI, name string) (jobHistory, error) {
+	h, err := readJobHistory(ctx, api, name)
+	if errors.Is(err, client.ErrNotFound) {
+		err = fmt.Errorf("the leading Chronos is of a release that does not list runs; upgrade it (%w)", err)
+	}
+	return h, err
+}
+
+func readJobHistory(ctx context.Context, api *restAPI, name string) (h jobHistory, err error) {
+	err = api.do(ctx, http.MethodGet, "/v1/scheduler/history/"+name, nil, &h)
+	return h, err
+}
+
+func newJobsHistory() *cobra.Command {
+	cmd := jobCommand("history JOB", "List the runs of a job, oldest first", func(cmd *cobra.Command, api *restAPI, job chronos.Job) error {
+		h, err := firstJobHistory(cmd.Context(), api, job.Name)
+		if err != nil {
+			return err
+		}
+		return cmdutil.PrintList(cmd, h.Rows, "DUE\tATTEMPT\tSTATUS\tEXIT\tTOOK\tSLAVE\tTASK\tREASON", func(r chronos.Row) []string {
+			exit, took := "-", "-"
+			if r.ExitCode != nil {
+				exit = strconv.Itoa(*r.ExitCode)
+			}
+			if !r.Start.IsZero() && !r.End.IsZero() {
+				took = r.End.Sub(r.Start).Round(time.Millisecond).String()
+			}
+			return []string{r.Target.Local().Format(time.DateTime), strconv.Itoa(r.Attempt + 1), strings.ToLower(r.Status), exit, took,
+				cmp.Or(r.Slave, "-"), cmp.Or(r.TaskID, "-"), cmp.Or(r.Reason, "-")}
+		})
+	})
+	cmdutil.AddJSON(cmd)
+	return cmd
+}
+
+func newJobsRun() *cobra.Command {
+	var wait bool
+	cmd := jobCommand("run JOB", "Run a job now, in addition to its schedule", func(cmd *cobra.Command, api *restAPI, job chronos.Job) error {
+		if !wait {
+			return changeJob(cmd, api, http.MethodPut, job.Name, "a run is queued")
+		}
+		if _, err := firstJobHistory(cmd.Context(), api, job.Name); err != nil {
+			return fmt.Errorf("no run was started, because its end could not be awaited: %w", err)
+		}
+		var run struct{ Target time.Time }
+		if err := api.do(cmd.Context(), http.MethodPut, "/v1/scheduler/job/"+job.Name+"?report=true", nil, &run); err != nil {
+			return err
+		}
+		cmdutil.PrintLine(cmd.OutOrStdout(), "job %s: a run is queued", job.Name)
+		return awaitJobRun(cmd, api, job.Name, run.Target)
+	})
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the run and its retries have ended, and exit with its status; an interrupt leaves it running")
+	return cmd
+}
+
+// awaitJobRun reports each attempt of a run, and returns the outcome of the last.
+func awaitJobRun(cmd *cobra.Command, api *restAPI, name string, target time.Time) error {
+	ctx, answered, reported := cmd.Context(), time.Now(), map[string]bool{}
+	var last *chronos.Row
+	notice := time.Now().Add(firstNotice)
+	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+		select {
+		case <-ctx.Done():
+			return cmdutil.Interrupted(ctx)
+		case <-time.After(pause):
+		}
+		h, err := readJobHistory(ctx, api, name)
+		refusal, refused := errors.AsType[*client.Error](err)
+		if refused && refusal.Status < http.StatusInternalServerError || err != nil && time.Since(answered) > chronosOutage {
+			return err
+		}
+		if err != nil {
+			continue
+		}
+		answered = time.Now()
+		for _, r := range h.Rows {
+			if !r.Target.Equal(target) {
+				continue
+			}
+			last = &r
+			if line := describeAttempt(r); !reported[line] {
+				reported[line] = true
+				cmdutil.PrintLine(cmd.OutOrStdout(), "job %s: %s", name, line)
+			}
+		}
+		switch {
+		case slices.ContainsFunc(h.Unfinished, target.Equal):
+			if last == nil && answered.After(notice) {
+				notice = answered.Add(nextNotice)
+				cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s", whyQueued(ctx, api, name, h))
+			}
+		case last == nil || last.Status == "RUNNING":
+			return fmt.Errorf("job %s: the run has ended, and the job's history does not say how", name)
+		case last.Status == "SUCCESS":
+			return nil
+		case last.ExitCode != nil && *last.ExitCode > 0 && *last.ExitCode < 256:
+			return cmdutil.ExitCode(*last.ExitCode)
+		default:
+			return cmdutil.ExitCode(1)
+		}
+	}
+}
+
+// whyQueued says what a run that has had no attempt waits for.
+func whyQueued(ctx context.Context, api *restAPI, name string, h jobHistory) string {
+	var stat struct{ Waiting string }
+	_ = api.do(ctx, http.MethodGet, "/v1/scheduler/job/stat/"+name, nil, &stat) // the caller's next request reports it
+	switch {
+	case stat.Waiting != "":
+		return "waiting: " + stat.Waiting
+	case len(h.Unfinished) > 1:
+		return "waiting for the job's earlier runs to end"
+	}
+	return "waiting for a slave"
+}
+
+func describeAttempt(r chronos.Row) string {
+	text := fmt.Sprintf("attempt %d: %s", r.Attempt+1, strings.ToLower(r.Status))
+	if r.TaskID != "" {
+		text += fmt.Sprintf(" (task %s on %s)", r.TaskID, r.Slave)
+	}
+	if r.Reason != "" {
+		text += ": " + r.Reason
+	}
+	return text
+}

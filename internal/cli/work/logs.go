@@ -1,0 +1,274 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/signal"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+)
+
+type logsFlags struct {
+	follow, stderr, raw, call bool
+	tail                      int
+}
+
+func newLogs() *cobra.Command {
+	f := &logsFlags{}
+	cmd := resolvingCommand("logs TASK|APP|JOB|RUN", "Print the output of a task, a job, or all instances of an app", f.run)
+	cmd.Long = `Print what a running or ended task wrote to its standard output. The output is read from the task's
+slave. A Chronos job stands for its latest run, and a batch job for its latest attempt. The lines of a
+gang's ranks or an array's members begin with their IDs. With --follow, a job or a run that has not
+started is waited for, and a batch job is followed through its retries and later members.
+
+With the ID of a Marathon app or pod, or its last part, print the output of all its instances, each
+line with the instance's name in front. The last instance that has failed within 6 minutes comes first,
+or the last one that has ended if none runs. With --follow, new instances are added as they start, up
+to 100 at a time, until the command is interrupted.
+
+A file or a pipe gets a task's output byte for byte. On a terminal, binary data and control sequences
+other than colours are escaped.` + namesHelp
+	cmd.Example = `  meros logs web --tail 20 -f
+  meros logs run-1a2b3c --stderr`
+	addFramework(cmd)
+	cmd.Flags().BoolVarP(&f.follow, "follow", "f", false, "keep printing until the task ends")
+	cmd.Flags().BoolVar(&f.stderr, "stderr", false, "print the task's standard error instead")
+	cmd.Flags().BoolVar(&f.call, "call", false, "print only the lines that a function wrote with task.Logger, without those of other calls in its worker")
+	cmd.Flags().IntVar(&f.tail, "tail", 0, "start `N` lines before the end, but at most 16 MiB; by default at the beginning")
+	cmd.Flags().BoolVar(&f.raw, "raw", false, "escape nothing, even on a terminal")
+	return cmd
+}
+
+func (f *logsFlags) run(r *resolver, args []string) error {
+	cmd, c := r.cmd, r.master
+	opts := client.OutputOptions{Stderr: f.stderr, Call: f.call, Follow: f.follow, Tail: f.tail,
+		Warn: func(err error) { cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s", cmdutil.OneLine(err)) }}
+	if f.tail < 0 {
+		return cmdutil.BadFlag("tail", strconv.Itoa(f.tail), "must not be below zero")
+	}
+	if f.tail == 0 && cmd.Flags().Changed("tail") {
+		opts.Tail = -1
+	}
+	s, tasks, err := r.startedTasks(args[0], f.follow)
+	if err != nil {
+		return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
+	}
+	signal.Ignore(syscall.SIGPIPE) // a closed pipe comes as an error
+	out := cmd.OutOrStdout()
+	if file, ok := out.(*os.File); ok && !f.raw && term.IsTerminal(int(file.Fd())) {
+		screen := &screenWriter{out: out}
+		defer screen.finish()
+		out = screen
+	}
+	later := r.laterTasks(s, tasks, f.follow)
+	if s.kind == kindApp || len(tasks) > 1 || s.batch.Array != nil {
+		merged := &mergedLogs{client: c, subject: s, tasks: tasks, later: later}
+		err = merged.print(cmd.Context(), &checkedWriter{out: out}, opts)
+		return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
+	}
+	for len(tasks) > 0 && err == nil {
+		if err = c.Output(cmd.Context(), tasks[0], &checkedWriter{out: out}, opts); err == nil {
+			opts.Tail = 0 // a retry is shown from its beginning
+			tasks, err = later.await(cmd.Context(), opts.Warn)
+		}
+	}
+	if errors.As(err, new(*net.OpError)) {
+		err = fmt.Errorf("%w; the output is kept on that slave only, so try again when it is back", err)
+	}
+	return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
+}
+
+// startedTasks resolves a name and returns the tasks whose output it stands for. With follow it
+// waits for the first, except that an app is followed from none.
+func (r *resolver) startedTasks(name string, follow bool) (*subject, []client.Task, error) {
+	for first := true; ; first = false {
+		s, err := r.resolve(name)
+		if err == nil {
+			err = s.checkOneFramework()
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		tasks, err := r.tasksWithOutput(s)
+		name = s.kind + ":" + s.id
+		switch {
+		case err != nil || len(tasks) > 0 || follow && s.kind == kindApp:
+			return s, tasks, err
+		case s.ended:
+			return nil, nil, fmt.Errorf("%s has ended without starting a task", s)
+		case !follow && (s.job.Status == "success" || s.job.Status == "failure"):
+			return nil, nil, fmt.Errorf("%s has run, but no slave that answers has a record of it; meros jobs history %s says where it ran", s, cmdutil.ShellWord(s.id))
+		case !follow:
+			return nil, nil, fmt.Errorf("%s has no output yet; meros explain %s says why, and --follow waits for it", s, cmdutil.ShellWord(name))
+		case first:
+			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "waiting for %s to start", s)
+		}
+		select {
+		case <-r.cmd.Context().Done():
+			return nil, nil, r.cmd.Context().Err()
+		case <-time.After(logPoll):
+		}
+	}
+}
+
+// tasksWithOutput also asks the slaves for what the leader has forgotten, as after a failover.
+func (r *resolver) tasksWithOutput(s *subject) ([]client.Task, error) {
+	if s.kind == kindBatch {
+		return r.batchTasks(s)
+	}
+	if tasks := s.current(time.Now()); len(tasks) > 0 || s.kind == kindRun && !s.ended {
+		return tasks, nil
+	}
+	filter := client.HistoryFilter{Framework: cmp.Or(s.framework, r.within), Limit: maxLogInstances}
+	switch s.kind {
+	case kindApp:
+		filter.Name = strings.ReplaceAll(s.id[1:], "/", "_") + "."
+	case kindJob:
+		filter.Name = chronosTaskPrefix + s.id
+	default:
+		return r.forgotten(filter)
+	}
+	tasks, err := r.forgotten(filter)
+	slices.Reverse(tasks)
+	// The filter also fits /web.old for /web, another letter case, and other frameworks.
+	s.tasks = slices.DeleteFunc(tasks, func(t client.Task) bool { return !s.owns(t) })
+	return s.current(time.Now()), err
+}
+
+// forgotten returns ended tasks from the slaves, and warns if it finds none while a slave is silent.
+func (r *resolver) forgotten(filter client.HistoryFilter) ([]client.Task, error) {
+	history, err := r.master.History(r.cmd.Context(), filter)
+	if errors.Is(err, client.ErrNotFound) { // an older master
+		return nil, nil
+	}
+	if warning := history.Warning(); len(history.Tasks) == 0 && warning != "" && !r.warned {
+		r.warned = true
+		cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "%s", warning)
+	}
+	return history.Tasks, err
+}
+
+// batchTasks leaves out the tasks that no slave knows, unless that is all of them.
+func (r *resolver) batchTasks(s *subject) (tasks []client.Task, err error) {
+	ctx := r.cmd.Context()
+	attempts, err := s.launcher.Tasks(ctx, s.batch, maxLogInstances)
+	if err != nil {
+		return nil, err
+	}
+	if s.batch.Array != nil && len(attempts) == maxLogInstances {
+		cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "showing at most %d members; give a member's ID for its output", maxLogInstances)
+	}
+	var missing []error
+	for _, a := range attempts {
+		found, err := r.findAttempt(ctx, a)
+		if err != nil {
+			return nil, err
+		}
+		if tasks = append(tasks, found...); len(found) == 0 {
+			missing = append(missing, fmt.Errorf("task %q: no slave that answers has its output", a.ID))
+		}
+	}
+	if len(tasks) == 0 && len(missing) > 0 && s.ended {
+		return nil, missing[0]
+	}
+	if len(tasks) > 0 {
+		for _, err := range missing {
+			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "%v", err)
+		}
+	}
+	return tasks, nil
+}
+
+// findAttempt returns the task of a batch job's attempt, or none.
+func (r *resolver) findAttempt(ctx context.Context, a jobclient.Task) ([]client.Task, error) {
+	found, err := r.master.Tasks(ctx, client.TaskFilter{Framework: a.Framework, ID: a.ID, Ended: true})
+	if err == nil && len(found) == 0 {
+		return r.forgotten(client.HistoryFilter{Framework: a.Framework, ID: a.ID, Limit: 1})
+	}
+	return found, err
+}
+
+// A screenWriter escapes what could clear the terminal, move its cursor or make it answer. It lets
+// line ends, tabs and colours through.
+type screenWriter struct {
+	out      io.Writer
+	pending  []byte // an incomplete character or colour sequence
+	coloured bool
+}
+
+const maxColourSequence = 64
+
+func (s *screenWriter) Write(b []byte) (int, error) {
+	var safe []byte
+	rest := append(s.pending, b...)
+	for len(rest) > 0 && utf8.FullRune(rest) {
+		r, size := utf8.DecodeRune(rest)
+		colour, complete := colourSequence(rest)
+		if !complete {
+			break
+		}
+		switch {
+		case colour > 0:
+			size, s.coloured = colour, true
+			safe = append(safe, rest[:size]...)
+		case r == utf8.RuneError && size == 1, unicode.IsControl(r) && !strings.ContainsRune("\n\r\t", r):
+			safe = appendEscaped(safe, rest[:size])
+		default:
+			safe = append(safe, rest[:size]...)
+		}
+		rest = rest[size:]
+	}
+	s.pending = slices.Clone(rest)
+	_, err := s.out.Write(safe)
+	return len(b), err
+}
+
+// finish writes what is pending and resets the colours.
+func (s *screenWriter) finish() {
+	rest := appendEscaped(nil, s.pending)
+	if s.coloured {
+		rest = append(rest, "\x1b[0m"...)
+	}
+	_, _ = s.out.Write(rest) // a terminal that is gone needs no reset
+}
+
+// colourSequence returns the length of the ESC [ ... m that b begins with, or zero. Complete is false
+// if more bytes are needed to tell.
+func colourSequence(b []byte) (length int, complete bool) {
+	for i, c := range b {
+		switch {
+		case i == 0 && c == 0x1b, i == 1 && c == '[':
+		case i < 2 || i >= maxColourSequence:
+			return 0, true
+		case c == 'm':
+			return i + 1, true
+		case (c < '0' || c > '9') && c != ';' && c != ':':
+			return 0, true
+		}
+	}
+	return 0, false
+}
+
+func appendEscaped(dst, raw []byte) []byte {
+	for _, c := range raw {
+		dst = fmt.Appendf(dst, `\x%02x`, c)
+	}
+	return dst
+}

@@ -1,0 +1,95 @@
+package work
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+)
+
+// A taskFeed returns the tasks that have started since its last call. Last means that no more will.
+// A nil feed has none.
+type taskFeed func(context.Context) (tasks []client.Task, last bool, err error)
+
+// await returns the next tasks, or none at the end. It waits through a failover.
+func (feed taskFeed) await(ctx context.Context, warn func(error)) ([]client.Task, error) {
+	for pause, answered := logPoll/16, true; feed != nil; pause = min(2*pause, logPoll) {
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-time.After(pause):
+		}
+		tasks, last, err := feed(ctx)
+		refusal, refused := errors.AsType[*client.Error](err)
+		switch {
+		case len(tasks) > 0 || err == nil && last:
+			return tasks, nil
+		case refused && (refusal.Status == http.StatusNotFound || refusal.Status == http.StatusForbidden):
+			return nil, err
+		case err != nil && answered && ctx.Err() == nil:
+			warn(fmt.Errorf("cannot look for new tasks, retrying: %w", err))
+		}
+		answered = err == nil
+	}
+	return nil, nil
+}
+
+// laterTasks returns what --follow adds to the first tasks: an app's new instances, or a batch job's
+// retries and members.
+func (r *resolver) laterTasks(s *subject, first []client.Task, follow bool) taskFeed {
+	seen, filter := map[offer.TaskID]bool{}, client.TaskFilter{Ended: true}
+	for _, t := range slices.Concat(s.tasks, first) {
+		seen[t.ID], filter.Framework = true, t.Framework
+	}
+	switch {
+	case follow && s.kind == kindApp:
+		return func(ctx context.Context) ([]client.Task, bool, error) {
+			tasks, err := r.master.Tasks(ctx, filter)
+			return slices.DeleteFunc(tasks, func(t client.Task) bool {
+				if seen[t.ID] || !s.owns(t) {
+					return true
+				}
+				seen[t.ID] = true
+				return false
+			}), false, err
+		}
+	case follow && s.kind == kindBatch && !s.ended:
+		return func(ctx context.Context) ([]client.Task, bool, error) { return r.newAttempts(ctx, s, seen) }
+	}
+	return nil
+}
+
+// newAttempts is the feed of a batch job.
+func (r *resolver) newAttempts(ctx context.Context, s *subject, seen map[offer.TaskID]bool) (tasks []client.Task, last bool, err error) {
+	j, err := s.launcher.Get(ctx, s.id)
+	if err != nil {
+		return nil, false, err
+	}
+	attempts, err := s.launcher.Tasks(ctx, j, maxLogInstances)
+	if err != nil {
+		return nil, false, err
+	}
+	unseen := 0
+	for _, a := range attempts {
+		if seen[a.ID] {
+			continue
+		}
+		unseen++
+		found, err := r.findAttempt(ctx, a)
+		if err != nil {
+			return tasks, false, err
+		}
+		seen[a.ID], tasks = len(found) > 0, append(tasks, found...) // the leader may not list it yet
+	}
+	if unseen == 0 && j.Array != nil && len(attempts) == maxLogInstances {
+		cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "no members are followed beyond the first %d", maxLogInstances)
+		return nil, true, nil
+	}
+	return tasks, j.State.Ended(), nil
+}

@@ -1,0 +1,88 @@
+package work
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+const maxQueueRows = 10_000 // the master's limit for one page
+
+type queueFlags struct {
+	framework, role string
+	limit           int
+}
+
+// A QueueRow holds the fields of GET /queue that the table shows.
+type QueueRow struct {
+	ID            string                     `json:"id"`
+	Framework     string                     `json:"framework_id"`
+	FrameworkName string                     `json:"framework_name"`
+	Role          string                     `json:"role"`
+	State         string                     `json:"state"`
+	Position      int                        `json:"position"`
+	Priority      int                        `json:"priority"`
+	Since         time.Time                  `json:"since"`
+	Waiting       int                        `json:"waiting_units"`
+	Needs         map[string]resource.Scalar `json:"needs"`
+	Message       string                     `json:"message"`
+}
+
+func newQueue() *cobra.Command {
+	f := &queueFlags{}
+	cmd := cmdutil.ClientCommand("queue", "List the demands that wait for resources, and why they wait", f.run)
+	cmd.Long = `List the demands that wait for resources, in the order in which the master serves them. Each row
+says what the demand lacks, when it is planned to start, and which tasks it would preempt.`
+	cmdutil.AddJSON(cmd)
+	cmd.Flags().StringVar(&f.framework, "framework", "", "only those of the framework with this id or `name`; by default of all")
+	cmd.Flags().StringVar(&f.role, "role", "", "only those in this `role`; by default in all")
+	cmd.Flags().IntVar(&f.limit, "limit", 100, "show at most this `number` of demands")
+	return cmd
+}
+
+func (f *queueFlags) run(cmd *cobra.Command, c *client.Client, _ []string) error {
+	if f.limit < 1 || f.limit > maxQueueRows {
+		return cmdutil.BadFlag("limit", strconv.Itoa(f.limit), fmt.Sprint("must be from 1 to ", maxQueueRows))
+	}
+	framework, err := cmdutil.FrameworkID(cmd.Context(), c, f.framework)
+	if err != nil {
+		return err
+	}
+	query := url.Values{"framework": {string(framework)}, "role": {f.role}, "limit": {strconv.Itoa(f.limit)}}
+	var answer struct {
+		Demands json.RawMessage
+		Total   int
+	}
+	if err := c.Do(cmd.Context(), http.MethodGet, "/queue?"+query.Encode(), nil, &answer); err != nil {
+		return err
+	}
+	if answer.Total > f.limit {
+		fmt.Fprintf(cmd.ErrOrStderr(), "showing %d of %d demands; see --limit\n", f.limit, answer.Total)
+	}
+	if cmdutil.WantsJSON(cmd) {
+		return cmdutil.PrintJSON(cmd.OutOrStdout(), answer.Demands)
+	}
+	var demands []QueueRow
+	if err := json.Unmarshal(answer.Demands, &demands); err != nil {
+		return fmt.Errorf("read the queue: %w", err)
+	}
+	var rows [][]string
+	for _, d := range demands {
+		position := "-"
+		if d.Position > 0 {
+			position = strconv.Itoa(d.Position)
+		}
+		rows = append(rows, []string{position, d.Framework + " " + d.FrameworkName, d.ID, d.Role, strconv.Itoa(d.Priority), strconv.Itoa(d.Waiting),
+			cmdutil.Sorted(d.Needs).String(), max(0, time.Since(d.Since)).Round(time.Second).String(), d.State, d.Message})
+	}
+	return cmdutil.PrintTable(cmd.OutOrStdout(), "#\tFRAMEWORK\tDEMAND\tROLE\tPRIORITY\tUNITS\tNEEDS\tWAITED\tSTATE\tWHY", rows)
+}

@@ -1,0 +1,179 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/cli/server"
+	"github.com/meros-project/meros/master/client"
+)
+
+func newStatus() *cobra.Command {
+	cmd := resolvingCommand("status [TASK|APP|JOB|RUN]", "Show the health and use of the cluster, or one task, app, job or run", func(r *resolver, args []string) error {
+		if len(args) == 1 {
+			return r.show(args[0])
+		}
+		cmd := r.cmd
+		status, err := readClusterStatus(cmd.Context(), r.master)
+		switch {
+		case err != nil:
+			return err
+		case cmdutil.WantsJSON(cmd):
+			return cmdutil.PrintJSON(cmd.OutOrStdout(), status)
+		}
+		return status.print(cmd.OutOrStdout())
+	})
+	cmd.Long = `Without an argument, summarize the cluster: masters, slaves, frameworks, tasks, resources, and anything
+that needs attention. With a name, show that task and its last status, or that app, job or run with its
+tasks and the reason why it waits.` + namesHelp
+	addFramework(cmd)
+	cmdutil.AddJSON(cmd)
+	return cmd
+}
+
+// A clusterStatus counts each kind of thing by its state.
+type clusterStatus struct {
+	Cluster    string             `json:"cluster"`
+	Leader     string             `json:"leader"`
+	Masters    map[string]int     `json:"masters"`
+	Slaves     map[string]int     `json:"slaves"`
+	Frameworks map[string]int     `json:"frameworks"`
+	Tasks      map[string]int     `json:"tasks"`
+	Waiting    int                `json:"waiting_demands"`
+	Total      map[string]float64 `json:"resources"` // of connected slaves
+	Used       map[string]float64 `json:"used_resources"`
+	Problems   []string           `json:"problems"`
+}
+
+func readClusterStatus(ctx context.Context, c *client.Client) (*clusterStatus, error) {
+	summary, err := c.Summary(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := &clusterStatus{Cluster: summary.Cluster, Masters: map[string]int{}, Slaves: map[string]int{}, Frameworks: map[string]int{}, Tasks: map[string]int{},
+		Total: map[string]float64{}, Used: map[string]float64{}, Problems: []string{}}
+	problem := func(format string, args ...any) { s.Problems = append(s.Problems, fmt.Sprintf(format, args...)) }
+	masters, err := server.MasterRows(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	server.AddVersions(ctx, c, masters)
+	for _, m := range masters {
+		if s.Masters[m.State]++; m.Leader {
+			s.Leader = m.Address
+		}
+		if strings.HasSuffix(m.State, server.NotAnswering) {
+			problem("master %s at %s does not answer", m.ID, m.Address)
+		}
+	}
+	for _, slave := range summary.Slaves {
+		s.Slaves[slaveState(slave)]++
+		switch slave.State {
+		case "gone":
+		case "connected":
+			for _, name := range commonResources {
+				s.Total[name] += slave.Resources.Scalar(name)
+				s.Used[name] += slave.Used.Scalar(name)
+			}
+		default:
+			problem("slave %s (%s) is %s", slave.ID, slave.Hostname, slave.State)
+		}
+	}
+	if len(s.Total) == 0 {
+		problem("no slave is connected, so no task can run")
+	}
+	if summary.Brake {
+		problem("so many slaves are silent that the master has stopped marking them unreachable: check the network")
+	}
+	for _, f := range summary.Frameworks {
+		if s.Frameworks[frameworkState(f)]++; !f.Connected {
+			problem("framework %s (%s) is disconnected", f.ID, f.Name)
+		}
+		for _, p := range f.Problems {
+			problem("%s: %s", f.Name, p)
+		}
+	}
+	for _, p := range summary.Problems {
+		problem("%s", p)
+	}
+	for state, n := range summary.Tasks {
+		if !state.Terminal() {
+			s.Tasks[state.String()] = n
+		}
+	}
+	var queue struct{ Total int }
+	if err := c.Do(ctx, http.MethodGet, "/queue?limit=0", nil, &queue); err != nil && !errors.Is(err, client.ErrNotFound) { // older masters have none
+		return nil, err
+	}
+	s.Waiting = queue.Total
+	return s, nil
+}
+
+func (s *clusterStatus) print(out io.Writer) error {
+	rows := [][]string{{"Cluster:", s.Cluster}, {"Leader:", cmdutil.OrDash(s.Leader)}, {"Masters:", countsText(s.Masters)}, {"Slaves:", countsText(s.Slaves)},
+		{"Frameworks:", countsText(s.Frameworks)}, {"Tasks:", countsText(s.Tasks)}}
+	if s.Waiting > 0 {
+		rows = append(rows, []string{"Waiting:", fmt.Sprintf("%d in the queue (meros queue says why)", s.Waiting)})
+	}
+	for _, name := range commonResources {
+		if total := s.Total[name]; total > 0 {
+			rows = append(rows, []string{name + ":", fmt.Sprintf("%s of %s used (%.0f%%)", amount(name, s.Used[name]), amount(name, total), 100*s.Used[name]/total)})
+		}
+	}
+	problems := slices.Clone(s.Problems[:min(len(s.Problems), cmdutil.MaxProblemsShown)])
+	if more := len(s.Problems) - len(problems); more > 0 {
+		problems = append(problems, fmt.Sprintf("and %d more (--json lists all)", more))
+	}
+	if len(problems) == 0 {
+		problems = []string{"none"}
+	}
+	for i, p := range problems {
+		rows = append(rows, []string{map[int]string{0: "Problems:"}[i], p})
+	}
+	return cmdutil.PrintTable(out, "", rows)
+}
+
+func countsText(byState map[string]int) string {
+	var parts []string
+	for _, state := range slices.Sorted(maps.Keys(byState)) {
+		parts = append(parts, fmt.Sprint(byState[state], " ", strings.ToLower(strings.TrimPrefix(state, "TASK_"))))
+	}
+	return cmp.Or(strings.Join(parts, "; "), "none")
+}
+
+func showTask(cmd *cobra.Command, c *client.Client, task client.Task) error {
+	task = describeTask(cmd, c, task)
+	if cmdutil.WantsJSON(cmd) {
+		return cmdutil.PrintJSON(cmd.OutOrStdout(), task)
+	}
+	framework, slave := string(task.Framework), string(task.Slave)
+	if f, err := c.FindFramework(cmd.Context(), framework); err == nil { // either may be forgotten by now
+		framework += fmt.Sprintf(" (%s, %s)", f.Name, frameworkState(f))
+	}
+	if s, err := c.FindSlave(cmd.Context(), slave); err == nil {
+		slave += fmt.Sprintf(" (%s, %s)", s.Hostname, slaveState(s))
+	}
+	updated := ""
+	if !task.Updated.IsZero() {
+		updated = fmt.Sprintf("%s (%v ago)", task.Updated.Local().Format(time.DateTime), max(0, time.Since(task.Updated)).Round(time.Second))
+	}
+	rows := [][]string{{"Task:", string(task.ID)}, {"Name:", task.Name}, {"State:", task.State.String()}, {"Health:", healthOf(task)},
+		{"Reason:", task.Reason}, {"Message:", task.Message}, {"Updated:", updated}, {"Framework:", framework}, {"Slave:", slave},
+		{"Executor:", string(task.Executor)}, {"Role:", task.Role}, {"Resources:", amountsText(task.Resources)}}
+	rows = append(rows, historyRows(task)...)
+	for _, l := range task.Labels {
+		rows = append(rows, []string{"Label:", l.Key + "=" + l.Value})
+	}
+	return cmdutil.PrintTable(cmd.OutOrStdout(), "", slices.DeleteFunc(rows, func(r []string) bool { return r[1] == "" || r[1] == "-" }))
+}

@@ -1,0 +1,136 @@
+package work
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/core"
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+func TestParseArray(t *testing.T) {
+	for text, want := range map[string]launcher.Array{
+		"7":          {First: 7, Last: 7, Step: 1},
+		"1-1000%50":  {First: 1, Last: 1000, Step: 1, Parallel: 50},
+		"0-15:4%2":   {Last: 15, Step: 4, Parallel: 2},
+		"1-500000":   {First: 1, Last: 500_000, Step: 1},
+		"0-999999:2": {Last: 999_999, Step: 2},
+	} {
+		got, err := parseArray(text)
+		require.NoError(t, err, text)
+		assert.Equal(t, want, *got, text)
+	}
+}
+
+func FuzzParseArray(f *testing.F) {
+	for _, seed := range []string{"1-1000%50", "0-2147483647:9999", "5-1", "0-2147483647"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		a, err := parseArray(text)
+		if err != nil {
+			return
+		}
+		task := launcher.Task{Array: a, Task: offer.Task{ID: "a", Resources: resource.Must("cpus:1;mem:32"), Command: &offer.Command{Value: "true"}}}
+		require.NoError(t, task.Validate(core.Config{}))
+		again, err := parseArray(batchRange(new(jobapi.Array(*a))))
+		require.NoError(t, err)
+		require.Equal(t, a, again)
+	})
+}
+
+func FuzzParseBatchScript(f *testing.F) {
+	for _, seed := range []string{"\ufeff#!/bin/sh -e\r\necho\r\n", "#!", "#! \t\n:", "\xff\xfe#\x00"} {
+		f.Add("job.sh", seed)
+	}
+	f.Fuzz(func(t *testing.T, name, content string) {
+		if s, err := parseBatchScript(name, content); err == nil {
+			require.True(t, utf8.ValidString(s.text+strings.Join(s.command(nil), " ")))
+			require.NotContains(t, s.text, "\x00")
+			require.NotContains(t, s.interpreter, "")
+		}
+	})
+}
+
+func TestBatchScript_RunsWithItsInterpreterAndArguments(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("it needs /bin/sh")
+	}
+	const name = `it's $(a) "job".sh`
+	for content, want := range map[string]string{
+		`echo "${0##*/}|$1|$2|$MEROS_SCRIPT" '100%\\'`: name + "|a b|$x| 100%",
+		"\ufeff#!/bin/sh -u\r\necho \"$-.\"\r\n":       "u",
+		"#! /usr/bin/env  cat \nas it is":              "#! /usr/bin/env  cat \nas it is",
+	} {
+		s, err := parseBatchScript(name, content)
+		require.NoError(t, err)
+		argv := s.command([]string{"a b", "$x"})
+		if strings.Contains(content, "cat") {
+			argv = s.command(nil)
+		}
+		cmd := exec.Command(argv[0], argv[1:]...)
+		cmd.Env = append(os.Environ(), "MESOS_SANDBOX="+t.TempDir(), scriptVariable+"="+s.text)
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		assert.Contains(t, string(out), want)
+		assert.NotContains(t, string(out), "\r")
+		assert.Equal(t, strings.Join(argv[3:], " "), jobclient.ShortCommand(strings.Join(argv, " ")))
+	}
+}
+
+// Nothing is sent, so there is no master.
+func TestSubmit_RefusesBadInput(t *testing.T) {
+	dir := t.TempDir()
+	file := func(name, content string) string {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+		return filepath.Join(dir, name)
+	}
+	command := func(flags ...string) []string { return append(flags, "--", "true") }
+	for _, c := range []struct {
+		want string
+		args []string
+	}{
+		{`--array "9-1": must not end before it begins; write 1-9`, command("--array", "9-1")},
+		{`--array "": must be one range`, command("--array", "")},
+		{`--array "1,3": must be one range`, command("--array", "1,3")},
+		{"at most 500000 members", command("--array", "0-500000")},
+		{"numbers of at most 2147483647", command("--array", "1-99999999999999999999")},
+		{"STEP of 1 or more", command("--array", "1-9:0")},
+		{"1 or more members run at once", command("--array", "1-9%0")},
+		{"must not be set with --count", command("--array", "1-9", "--count", "2")},
+		{"that is a cycle", command("--id", "a", "--after", "b,a")},
+		{`--after "": must be the IDs`, command("--after", "")},
+		{`--id "": must have 1 to 100`, command("--id", "")},
+		{`--id "a.2": must have 1 to 100`, command("--id", "a.2")},
+		{`--retries "-1": must be from 0`, command("--retries", "-1")},
+		{"use meros secret set", command("--volume", "secret:"+file("key", "k")+"=key")},
+		{"no such file; to run a command of the slaves, write -- before it", []string{filepath.Join(dir, "missing.sh")}},
+		{"script ", []string{dir}},
+		{"it is empty", []string{file("empty", "\ufeff\r\n")}},
+		{"(BOM) of UTF-16", []string{file("wide", "\xff\xfe#\x00")}},
+		{"it is not text", []string{file("binary", "\x7fELF\x00")}},
+		{"it is not UTF-8", []string{file("latin", "echo \xe9")}},
+		{"allowed: 100 KiB", []string{file("large", strings.Repeat("#", maxScript+1))}},
+		{"no script and no command", nil},
+	} {
+		cmd := newSubmit()
+		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		cmd.SetArgs(append([]string{"--master", "not an address"}, c.args...))
+		err := cmd.ExecuteContext(t.Context())
+		assert.ErrorContains(t, err, c.want)
+		assert.ErrorAs(t, err, new(*cmdutil.UsageError), c.want)
+	}
+}
