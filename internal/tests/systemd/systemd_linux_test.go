@@ -31,7 +31,7 @@ const (
 func TestUnitsInVM(t *testing.T) {
 	guest := vm.NewSystemd(t, "install", "sed", "dirname", "mv", "systemd-run")
 	binary := filepath.Join(t.TempDir(), "meros")
-	run(t, "go", "build", "-ldflags=-w", "-o", binary, "github.com/meros-project/meros/cmd/meros")
+	require.NoError(t, testenv.BuildMeros(t.Context(), binary))
 	guest.Program("/kit/meros", binary)
 	guest.Copy("/deploy", "../../../deploy")
 	guest.Write(aliceUnit, aliceService)
