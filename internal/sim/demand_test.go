@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/sim/plants"
 )
 
 // Frameworks with demands keep all rules under all faults, and the seeds reach what D1 to D5 are about.
@@ -25,7 +26,7 @@ func TestDemands_UnderFaults(t *testing.T) {
 func TestDemands_ScenarioRepeatsTheRun(t *testing.T) {
 	t.Parallel()
 	r := run(t, sim.DemandConfig(2))
-	read, err := sim.ParseScenario(strings.NewReader(r.Scenario()))
+	read, err := sim.ParseScenario(strings.NewReader(r.Scenario()), plants.All)
 	require.NoError(t, err)
 	require.Equal(t, r.Hash, run(t, read).Hash)
 }

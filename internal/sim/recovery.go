@@ -187,23 +187,3 @@ func (h *history) stranded(p *program) (found *job, limit time.Duration) {
 	}
 	return found, limit
 }
-
-var recoveryPlants = []func() *Plant{waitsForClosed, launchesNeverExpire}
-
-// waitsForClosed is a master that stops counting pings when a slave's connection closes.
-func waitsForClosed() *Plant {
-	return &Plant{Name: "waits-for-closed", Rules: "T16", Master: func(cfg *mastercore.Config) { cfg.ReconnectTimeout = 10 * time.Minute }}
-}
-
-// launchesNeverExpire is a slave that takes the ping limit for an hour.
-func launchesNeverExpire() *Plant {
-	return fromMaster("launches-never-expire", "T15", func(_ string, e *message.Envelope) bool {
-		switch m := e.Message.(type) {
-		case *message.Ping:
-			e.Message = &message.Ping{Connected: m.Connected, Limit: time.Hour}
-		case *message.SlaveRegistered:
-			e.Message = &message.SlaveRegistered{ID: m.ID, Reconcile: m.Reconcile, PingLimit: time.Hour}
-		}
-		return true
-	})
-}

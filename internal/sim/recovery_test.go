@@ -20,7 +20,7 @@ func TestRecovery_LastingFaults(t *testing.T) {
 		require.Nil(t, r.Violation, "seed %d", seed)
 		require.Equal(t, 2, r.Faults)
 
-		cfg.Plant = waitsForClosed()
+		cfg.Plant = &Plant{Name: "waits-for-closed", Rules: "T16", Master: func(cfg *mastercore.Config) { cfg.ReconnectTimeout = 10 * time.Minute }}
 		if Run(cfg).Breaks() {
 			caught++
 		}

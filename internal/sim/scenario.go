@@ -59,8 +59,8 @@ func (r *Report) Scenario() string {
 	return b.String()
 }
 
-// ParseScenario reads a scenario file.
-func ParseScenario(in io.Reader) (Config, error) {
+// ParseScenario reads a scenario file, which may name one of plants.
+func ParseScenario(in io.Reader, plants map[string]func() *Plant) (Config, error) {
 	c := Config{Faults: NoFaults, MaxSteps: 1 << 40}
 	lines := bufio.NewScanner(in)
 	for n := 1; lines.Scan(); n++ {
@@ -69,14 +69,14 @@ func ParseScenario(in io.Reader) (Config, error) {
 		if key == "" {
 			continue
 		}
-		if err := c.set(key, value); err != nil {
+		if err := c.set(key, value, plants); err != nil {
 			return c, fmt.Errorf("scenario: line %d: %w", n, err)
 		}
 	}
 	return c, lines.Err()
 }
 
-func (c *Config) set(key, value string) (err error) {
+func (c *Config) set(key, value string, plants map[string]func() *Plant) (err error) {
 	number := map[string]*int{"masters": &c.Masters, "slaves": &c.Slaves, "frameworks": &c.Frameworks, "tasks": &c.Tasks, "rounds": &c.Rounds,
 		"scale": &c.Scale, "demanders": &c.Demanders}
 	duration := map[string]*time.Duration{"trouble": &c.Trouble, "fault-every": &c.FaultEvery, "patience": &c.Patience, "lasting": &c.Lasting}
@@ -91,7 +91,7 @@ func (c *Config) set(key, value string) (err error) {
 	case key == "resources":
 		c.Resources, err = resource.Parse(value)
 	case key == "plant":
-		plant, ok := Plants[value]
+		plant, ok := plants[value]
 		if !ok {
 			return fmt.Errorf("plant %q is not known", value)
 		}

@@ -63,7 +63,7 @@ func WriteBank(w io.Writer, seeds []Stored) error {
 }
 
 // ReadBank reads what WriteBank writes.
-func ReadBank(in io.Reader) (seeds []Stored, err error) {
+func ReadBank(in io.Reader, plants map[string]func() *Plant) (seeds []Stored, err error) {
 	base := Config{Faults: NoFaults, MaxSteps: 1 << 40}
 	lines := bufio.NewScanner(in)
 	for n := 1; lines.Scan(); n++ {
@@ -76,7 +76,7 @@ func ReadBank(in io.Reader) (seeds []Stored, err error) {
 			case "rule":
 				s.Rule = value
 			default:
-				err = s.Config.set(key, value)
+				err = s.Config.set(key, value, plants)
 			}
 			if err != nil {
 				return nil, fmt.Errorf("bank: line %d: %w", n, err)

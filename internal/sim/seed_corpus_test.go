@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/sim/plants"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -22,13 +23,13 @@ func TestEachPlantedBugIsFoundByItsSeed(t *testing.T) {
 	f, err := os.Open("testdata/bank.txt")
 	require.NoError(t, err)
 	defer func() { require.NoError(t, f.Close()) }()
-	bank, err := sim.ReadBank(f)
+	bank, err := sim.ReadBank(f, plants.All)
 	require.NoError(t, err)
 	var names []string
 	for _, s := range bank {
 		names = append(names, s.Config.Plant.Name)
 	}
-	require.Equal(t, sim.PlantNames(), names, "go run ./internal/sim/simulate -bank -rewrite")
+	require.Equal(t, plants.Names(), names, "go run ./internal/sim/simulate -bank -rewrite")
 	require.GreaterOrEqual(t, len(names), 40)
 
 	for _, s := range bank {
@@ -38,7 +39,7 @@ func TestEachPlantedBugIsFoundByItsSeed(t *testing.T) {
 			for k := range uint64(near) {
 				cfg := s.Config
 				cfg.Seed += k
-				cfg.Plant = sim.Plants[cfg.Plant.Name]()
+				cfg.Plant = plants.All[cfg.Plant.Name]()
 				r := sim.Run(cfg)
 				if !r.Breaks() {
 					t.Logf("seed %d does not find it any more", cfg.Seed)
@@ -59,11 +60,11 @@ func TestEachPlantedBugIsFoundByItsSeed(t *testing.T) {
 
 func TestABankIsReadAsItIsWritten(t *testing.T) {
 	cfg := sim.BankConfig(7)
-	cfg.Plant = sim.LyingDisk()
+	cfg.Plant = plants.LyingDisk()
 	stored := []sim.Stored{{Rule: "S4", Config: cfg}, {Rule: "T1", Config: cfg}}
 	var first, second bytes.Buffer
 	require.NoError(t, sim.WriteBank(&first, stored))
-	read, err := sim.ReadBank(bytes.NewReader(first.Bytes()))
+	read, err := sim.ReadBank(bytes.NewReader(first.Bytes()), plants.All)
 	require.NoError(t, err)
 	require.Len(t, read, 2)
 	require.Equal(t, cfg.Seed, read[1].Config.Seed)
@@ -71,7 +72,7 @@ func TestABankIsReadAsItIsWritten(t *testing.T) {
 	require.NoError(t, sim.WriteBank(&second, read))
 	require.Equal(t, first.String(), second.String())
 	for _, text := range []string{"plant nothing; rule T1", "plant lying-disk", "plant lying-disk; rule T4", "plant lying-disk; rule T1; color red"} {
-		_, err := sim.ReadBank(strings.NewReader("# none\n" + text))
+		_, err := sim.ReadBank(strings.NewReader("# none\n"+text), plants.All)
 		require.ErrorContains(t, err, "line 2", text)
 	}
 }

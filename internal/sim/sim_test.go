@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/sim/plants"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -97,7 +98,7 @@ func TestWhatWasFoundOnceStaysFixed(t *testing.T) {
 			f, err := os.Open(file)
 			require.NoError(t, err)
 			defer func() { require.NoError(t, f.Close()) }()
-			cfg, err := sim.ParseScenario(f)
+			cfg, err := sim.ParseScenario(f, plants.All)
 			require.NoError(t, err)
 			skipIfLong(t, cfg, 200)
 			t.Parallel()
@@ -108,7 +109,7 @@ func TestWhatWasFoundOnceStaysFixed(t *testing.T) {
 
 func TestASeedThatFailsShrinksToAScenarioThatFailsForTheSameReason(t *testing.T) {
 	cfg := sim.SmallConfig(3)
-	cfg.Rounds, cfg.Plant = 2, sim.LyingDisk()
+	cfg.Rounds, cfg.Plant = 2, plants.LyingDisk()
 	r := sim.Run(cfg)
 	for cfg.Seed < 20 && r.Violation == nil {
 		cfg.Seed++
@@ -120,7 +121,7 @@ func TestASeedThatFailsShrinksToAScenarioThatFailsForTheSameReason(t *testing.T)
 	require.Less(t, bits.OnesCount64(uint64(small.Config.Faults)), bits.OnesCount64(uint64(r.Config.Faults)))
 	require.LessOrEqual(t, small.Config.Slaves, r.Config.Slaves)
 	text := small.Scenario()
-	read, err := sim.ParseScenario(strings.NewReader(text))
+	read, err := sim.ParseScenario(strings.NewReader(text), plants.All)
 	require.NoError(t, err)
 	again := sim.Run(read)
 	require.NotNil(t, again.Violation, "the scenario does not fail:\n%s", text)
@@ -134,7 +135,7 @@ func TestAScenarioSaysWhatSlavesHaveAndHowLongTasksRun(t *testing.T) {
 	cfg.Resources, cfg.Lasting = resource.Must("cpus:2.5;mem:1024;disk:4096;ports:[31000-31009,32000-32009]"), 2*time.Minute
 	r := run(t, cfg)
 	require.Equal(t, time.Hour+8*time.Minute, r.Config.Patience, "tasks that run long leave no less time than others")
-	read, err := sim.ParseScenario(strings.NewReader(r.Scenario()))
+	read, err := sim.ParseScenario(strings.NewReader(r.Scenario()), plants.All)
 	require.NoError(t, err)
 	require.Equal(t, r.Hash, run(t, read).Hash, r.Scenario())
 	for _, key := range []string{"resources", "lasting", "patience"} {
@@ -151,7 +152,7 @@ func TestLeadersOfALargeWorldLastLongerThanInAStorm(t *testing.T) {
 	large := run(t, cfg)
 	require.Greater(t, large.Counts.Reigns, 1)
 	require.Greater(t, large.Counts.Started, 150)
-	read, err := sim.ParseScenario(strings.NewReader(large.Scenario()))
+	read, err := sim.ParseScenario(strings.NewReader(large.Scenario()), plants.All)
 	require.NoError(t, err)
 	require.Equal(t, large.Hash, run(t, read).Hash, "its scenario has its scale")
 
@@ -161,7 +162,7 @@ func TestLeadersOfALargeWorldLastLongerThanInAStorm(t *testing.T) {
 
 func TestAScenarioThatIsNotOneIsRefused(t *testing.T) {
 	for _, text := range []string{"seed x", "masters 3.5", "faults delay,rain", "plant nothing", "color red", "trouble 7", "resources cpus:", "lasting 3"} {
-		_, err := sim.ParseScenario(strings.NewReader("# a comment\n\n" + text))
+		_, err := sim.ParseScenario(strings.NewReader("# a comment\n\n"+text), plants.All)
 		require.ErrorContains(t, err, "line 3", text)
 	}
 }

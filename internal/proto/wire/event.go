@@ -3,12 +3,12 @@ package wire
 import (
 	"fmt"
 
-	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/masterevent"
 	"github.com/meros-project/meros/internal/core/message"
 )
 
 // AppendEvent appends the encoding of one event of a master's core, [kind, [fields...]], to dst.
-func AppendEvent(dst []byte, ev mastercore.Event) ([]byte, error) {
+func AppendEvent(dst []byte, ev masterevent.Event) ([]byte, error) {
 	return write(dst, func(c *codec) {
 		p, number := byPointer(ev)
 		c.event(&p, number)
@@ -16,8 +16,8 @@ func AppendEvent(dst []byte, ev mastercore.Event) ([]byte, error) {
 }
 
 // DecodeEvent reads what AppendEvent wrote; b holds nothing else.
-func DecodeEvent(b []byte) (mastercore.Event, error) {
-	var ev mastercore.Event
+func DecodeEvent(b []byte) (masterevent.Event, error) {
+	var ev masterevent.Event
 	if err := read(b, Limits{}, func(c *codec) { c.event(&ev, 0) }); err != nil {
 		return nil, err
 	}
@@ -35,82 +35,82 @@ const (
 	eventFlush
 )
 
-func (c *codec) event(ev *mastercore.Event, number uint8) {
-	variant(c, "event", &events, func(mastercore.Event) uint8 { return number }, ev)
+func (c *codec) event(ev *masterevent.Event, number uint8) {
+	variant(c, "event", &events, func(masterevent.Event) uint8 { return number }, ev)
 }
 
 // byPointer and byValue turn events, which are values to the core, into what the table of kinds holds, and back. An event that is not known
 // is nil, which cannot be written.
-func byPointer(ev mastercore.Event) (mastercore.Event, uint8) {
+func byPointer(ev masterevent.Event) (masterevent.Event, uint8) {
 	switch ev := ev.(type) {
-	case mastercore.Received:
+	case masterevent.Received:
 		return &ev, eventReceived
-	case mastercore.Disconnected:
+	case masterevent.Disconnected:
 		return &ev, eventDisconnected
-	case mastercore.Committed:
+	case masterevent.Committed:
 		return &ev, eventCommitted
-	case mastercore.NotCommitted:
+	case masterevent.NotCommitted:
 		return &ev, eventNotCommitted
-	case mastercore.Called:
+	case masterevent.Called:
 		return &ev, eventCalled
-	case mastercore.Tick:
+	case masterevent.Tick:
 		return &ev, eventTick
-	case mastercore.Flush:
+	case masterevent.Flush:
 		return &ev, eventFlush
 	}
 	return nil, 0
 }
 
-func byValue(ev mastercore.Event) mastercore.Event {
+func byValue(ev masterevent.Event) masterevent.Event {
 	switch ev := ev.(type) {
-	case *mastercore.Received:
+	case *masterevent.Received:
 		return *ev
-	case *mastercore.Disconnected:
+	case *masterevent.Disconnected:
 		return *ev
-	case *mastercore.Committed:
+	case *masterevent.Committed:
 		return *ev
-	case *mastercore.NotCommitted:
+	case *masterevent.NotCommitted:
 		return *ev
-	case *mastercore.Called:
+	case *masterevent.Called:
 		return *ev
-	case *mastercore.Tick:
+	case *masterevent.Tick:
 		return *ev
-	case *mastercore.Flush:
+	case *masterevent.Flush:
 		return *ev
 	}
 	panic(fmt.Sprintf("wire: event %T is not known", ev))
 }
 
-func event[T any](n int, f func(*codec, *T)) kind[mastercore.Event] {
-	return of[mastercore.Event](fields(n, f))
+func event[T any](n int, f func(*codec, *T)) kind[masterevent.Event] {
+	return of[masterevent.Event](fields(n, f))
 }
 
 // events has the fields of each kind of event, in an order that only ever grows at the end.
-var events [256]kind[mastercore.Event]
+var events [256]kind[masterevent.Event]
 
 func init() {
-	events = [256]kind[mastercore.Event]{
-		eventReceived: event(3, func(c *codec, v *mastercore.Received) {
+	events = [256]kind[masterevent.Event]{
+		eventReceived: event(3, func(c *codec, v *masterevent.Received) {
 			number(c, &v.Conn)
 			text(c, &v.Principal)
 			c.anyMessage(&v.Message)
 		}),
-		eventDisconnected: event(1, func(c *codec, v *mastercore.Disconnected) { number(c, &v.Conn) }),
-		eventCommitted: event(2, func(c *codec, v *mastercore.Committed) {
+		eventDisconnected: event(1, func(c *codec, v *masterevent.Disconnected) { number(c, &v.Conn) }),
+		eventCommitted: event(2, func(c *codec, v *masterevent.Committed) {
 			number(c, &v.Token)
 			list(c, &v.Results, (*codec).result)
 		}),
-		eventNotCommitted: event(2, func(c *codec, v *mastercore.NotCommitted) {
+		eventNotCommitted: event(2, func(c *codec, v *masterevent.NotCommitted) {
 			number(c, &v.Token)
 			c.flag(&v.Unknown)
 		}),
-		eventCalled: event(3, func(c *codec, v *mastercore.Called) {
+		eventCalled: event(3, func(c *codec, v *masterevent.Called) {
 			number(c, &v.Token)
 			text(c, &v.Principal)
 			c.operate(&v.Call)
 		}),
-		eventTick:  of[mastercore.Event](none[mastercore.Tick]),
-		eventFlush: of[mastercore.Event](none[mastercore.Flush]),
+		eventTick:  of[masterevent.Event](none[masterevent.Tick]),
+		eventFlush: of[masterevent.Event](none[masterevent.Flush]),
 	}
 }
 

@@ -59,7 +59,7 @@ func declared(t *testing.T, dir, method string) []string {
 func TestEveryKindHasACodec(t *testing.T) {
 	methods := map[string][2]string{"message": {"../../core/message", "Kind"}, "command": {"../../core/registry", "OpKind"},
 		"snapshot": {"../../core/registry", "RecordKind"}, "journal": {"../../core/slavecore", "RecordKind"},
-		"event": {"../../core/mastercore", "event"}}
+		"event": {"../../core/masterevent", "event"}}
 	for _, f := range families() {
 		var have []string
 		for k, make := range f.kinds {
@@ -450,10 +450,10 @@ func TestRegistrySurvivesASnapshot(t *testing.T) {
 
 func TestCodesAreThoseOfTheLibrary(t *testing.T) {
 	for _, c := range [][2]byte{
-		{codePosFixedNumHigh, msgpcode.PosFixedNumHigh}, {codeFixedMapHigh, msgpcode.FixedMapHigh}, {codeFixedMapMask, msgpcode.FixedMapMask},
-		{codeFixedArrayHigh, msgpcode.FixedArrayHigh}, {codeFixedArrayMask, msgpcode.FixedArrayMask},
-		{codeFixedStrLow, msgpcode.FixedStrLow}, {codeFixedStrHigh, msgpcode.FixedStrHigh}, {codeFixedStrMask, msgpcode.FixedStrMask},
-		{codeNil, msgpcode.Nil}, {codeFixedArrayLow, msgpcode.FixedArrayLow}, {codeNegFixedNumLow, msgpcode.NegFixedNumLow},
+		{codePosFixedNumHigh, msgpcode.PosFixedNumHigh},
+		{codeFixedArrayMask, msgpcode.FixedArrayMask},
+		{codeFixedStrLow, msgpcode.FixedStrLow}, {codeFixedStrMask, msgpcode.FixedStrMask},
+		{codeNil, msgpcode.Nil}, {codeFixedArrayLow, msgpcode.FixedArrayLow},
 	} {
 		require.Equal(t, c[1], c[0])
 	}

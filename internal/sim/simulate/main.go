@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/sim/plants"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -59,7 +60,7 @@ func main() {
 	scenario := flag.String("scenario", "", "run this scenario file and nothing else")
 	bank := flag.Bool("bank", false, "look for each planted bug with fresh seeds, from -seed on")
 	rewrite := flag.Bool("rewrite", false, "with -bank: store the seeds that were found, for the tests")
-	plants := flag.String("plants", "", "with -bank: look for these only, separated by commas")
+	only := flag.String("plants", "", "with -bank: look for these only, separated by commas")
 	budget := flag.Duration("budget", time.Minute, "with -bank: processor time for each bug")
 	profile := flag.String("cpuprofile", "", "write a profile there")
 	flag.Parse()
@@ -87,10 +88,10 @@ func main() {
 	switch {
 	case *scenario != "":
 		ok = replay(*scenario, o.trace)
-	case *bank && *plants != "":
-		ok = hunts(strings.Split(*plants, ","), o.first, *budget, *rewrite)
+	case *bank && *only != "":
+		ok = hunts(strings.Split(*only, ","), o.first, *budget, *rewrite)
 	case *bank:
-		ok = hunts(sim.PlantNames(), o.first, *budget, *rewrite)
+		ok = hunts(plants.Names(), o.first, *budget, *rewrite)
 	default:
 		ok = (&campaign{options: o, shown: time.Now()}).run()
 	}
@@ -112,7 +113,7 @@ func replay(file string, trace int) bool {
 		fail("%v", err)
 	}
 	defer func() { _ = f.Close() }()
-	cfg, err := sim.ParseScenario(f)
+	cfg, err := sim.ParseScenario(f, plants.All)
 	if err != nil {
 		fail("%s: %v", file, err)
 	}

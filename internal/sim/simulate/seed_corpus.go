@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/internal/sim/plants"
 )
 
 // bankFile is where the seeds of the tests are, seen from the root of the module.
@@ -32,8 +33,8 @@ type hunt struct {
 func hunts(names []string, first uint64, budget time.Duration, rewrite bool) bool {
 	var all []*hunt
 	for i, name := range names {
-		if sim.Plants[name] == nil {
-			fail("-plants: %q is not a planted bug (allowed: %s)", name, strings.Join(sim.PlantNames(), ", "))
+		if plants.All[name] == nil {
+			fail("-plants: %q is not a planted bug (allowed: %s)", name, strings.Join(plants.Names(), ", "))
 		}
 		h := &hunt{name: name, others: map[string]int{}}
 		all = append(all, h)
@@ -56,7 +57,7 @@ func hunts(names []string, first uint64, budget time.Duration, rewrite bool) boo
 func (h *hunt) run(first uint64, budget time.Duration, rewrite bool) {
 	began := cpu()
 	for seed := first; h.spent < budget; seed++ {
-		cfg, plant := sim.BankConfig(seed), sim.Plants[h.name]()
+		cfg, plant := sim.BankConfig(seed), plants.All[h.name]()
 		if plant.Demands {
 			cfg = sim.DemandConfig(seed)
 			cfg.NoPreemption = plant.Rules == "D3"
@@ -113,7 +114,7 @@ func store(all []*hunt) error {
 	if err != nil {
 		return err
 	}
-	seeds, err := sim.ReadBank(bytes.NewReader(text))
+	seeds, err := sim.ReadBank(bytes.NewReader(text), plants.All)
 	if err != nil {
 		return fmt.Errorf("%s: %w", bankFile, err)
 	}

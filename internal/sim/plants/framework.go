@@ -1,17 +1,18 @@
-package sim
+package plants
 
 import (
 	"github.com/meros-project/meros/internal/core/frameworkcore"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 )
 
 // Bugs of the session of a framework.
-var frameworkPlants = []func() *Plant{takesAll, acksOnReceipt, neverAcks, amnesia, revivesNothing, firstOnly, wrongAck}
+var frameworkPlants = []func() *sim.Plant{takesAll, acksOnReceipt, neverAcks, amnesia, revivesNothing, firstOnly, wrongAck}
 
 // takesAll acknowledges what the program has refused to take over.
-func takesAll() *Plant {
-	return &Plant{Name: "takes-all", Rules: "T1", FrameworkEvent: func(_ string, ev frameworkcore.Event) (frameworkcore.Event, bool) {
+func takesAll() *sim.Plant {
+	return &sim.Plant{Name: "takes-all", Rules: "T1", FrameworkEvent: func(_ string, ev frameworkcore.Event) (frameworkcore.Event, bool) {
 		if h, ok := ev.(frameworkcore.Handled); ok {
 			h.Ok = true
 			return h, true
@@ -21,9 +22,9 @@ func takesAll() *Plant {
 }
 
 // acksOnReceipt acknowledges an update before the program has seen it.
-func acksOnReceipt() *Plant {
+func acksOnReceipt() *sim.Plant {
 	conns := map[string]uint64{}
-	return &Plant{Name: "acks-on-receipt", Rules: "T1",
+	return &sim.Plant{Name: "acks-on-receipt", Rules: "T1",
 		FrameworkEvent: func(node string, ev frameworkcore.Event) (frameworkcore.Event, bool) {
 			if c, ok := ev.(frameworkcore.Connected); ok {
 				conns[node] = c.Conn
@@ -45,7 +46,7 @@ func acksOnReceipt() *Plant {
 }
 
 // neverAcks acknowledges nothing.
-func neverAcks() *Plant {
+func neverAcks() *sim.Plant {
 	return sessionSays("never-acks", "T1", func(_ string, m message.Message) message.Message {
 		if m.Kind() == message.KindAcknowledge {
 			return nil
@@ -55,7 +56,7 @@ func neverAcks() *Plant {
 }
 
 // wrongAck acknowledges the update before the one that it has got.
-func wrongAck() *Plant {
+func wrongAck() *sim.Plant {
 	last := map[string]offer.UUID{}
 	return sessionSays("wrong-ack", "T1", func(node string, m message.Message) message.Message {
 		a, ok := m.(*message.Acknowledge)
@@ -72,12 +73,12 @@ func wrongAck() *Plant {
 }
 
 // amnesia begins each life without its id.
-func amnesia() *Plant {
-	return &Plant{Name: "amnesia", Rules: "F1 S4", Framework: func(c *frameworkcore.Config) { c.Framework.ID = "" }}
+func amnesia() *sim.Plant {
+	return &sim.Plant{Name: "amnesia", Rules: "F1 S4", Framework: func(c *frameworkcore.Config) { c.Framework.ID = "" }}
 }
 
 // revivesNothing does not pass on that offers are wanted again.
-func revivesNothing() *Plant {
+func revivesNothing() *sim.Plant {
 	return sessionSays("revives-nothing", "T1 R10", func(_ string, m message.Message) message.Message {
 		if m.Kind() == message.KindRevive {
 			return nil
@@ -87,9 +88,9 @@ func revivesNothing() *Plant {
 }
 
 // firstOnly takes a second update of a task for the first one, come again.
-func firstOnly() *Plant {
+func firstOnly() *sim.Plant {
 	first := map[string]offer.UUID{}
-	return &Plant{Name: "first-only", Rules: "T1", FrameworkEvent: func(node string, ev frameworkcore.Event) (frameworkcore.Event, bool) {
+	return &sim.Plant{Name: "first-only", Rules: "T1", FrameworkEvent: func(node string, ev frameworkcore.Event) (frameworkcore.Event, bool) {
 		m, ok := ev.(frameworkcore.FromMaster)
 		if !ok {
 			return ev, true

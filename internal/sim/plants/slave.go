@@ -1,21 +1,22 @@
-package sim
+package plants
 
 import (
 	"slices"
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 // Bugs of the slave, but for those of its disk.
-var slavePlants = []func() *Plant{allIsWell, deafToKill, deafToAcks, neverAgain, gloomy, startsAgain, leaseOfAnyWord, leaseUnsaid, executorUnseen, twoInFlight, newestFirst,
+var slavePlants = []func() *sim.Plant{allIsWell, deafToKill, deafToAcks, neverAgain, gloomy, startsAgain, leaseOfAnyWord, leaseUnsaid, executorUnseen, twoInFlight, newestFirst,
 	freshUUID, deafToShutdown, partOfAGroup, volumesUnmade, volumesTidied, sharedTidied, halfNamed, endsEarly, samePort, overtakes}
 
 // allIsWell takes every end for a good one.
-func allIsWell() *Plant {
-	return &Plant{Name: "all-is-well", Rules: "T9", SlaveEvent: func(_ string, ev slavecore.Event) (slavecore.Event, bool) {
+func allIsWell() *sim.Plant {
+	return &sim.Plant{Name: "all-is-well", Rules: "T9", SlaveEvent: func(_ string, ev slavecore.Event) (slavecore.Event, bool) {
 		if x, ok := ev.(slavecore.Exited); ok {
 			x.Exit = offer.Exit{}
 			return x, true
@@ -25,18 +26,18 @@ func allIsWell() *Plant {
 }
 
 // deafToKill kills nothing.
-func deafToKill() *Plant { return slaveDeaf("deaf-to-kill", "T7", message.KindKill) }
+func deafToKill() *sim.Plant { return slaveDeaf("deaf-to-kill", "T7", message.KindKill) }
 
 // deafToAcks hears no acknowledgement.
-func deafToAcks() *Plant { return slaveDeaf("deaf-to-acks", "T1", message.KindStatusAck) }
+func deafToAcks() *sim.Plant { return slaveDeaf("deaf-to-acks", "T1", message.KindStatusAck) }
 
 // deafToShutdown does not hear that a framework is over.
-func deafToShutdown() *Plant {
+func deafToShutdown() *sim.Plant {
 	return slaveDeaf("deaf-to-shutdown", "F5", message.KindFrameworkShutdown)
 }
 
 // neverAgain sends each update once.
-func neverAgain() *Plant {
+func neverAgain() *sim.Plant {
 	sent := map[offer.UUID]bool{}
 	return slaveSays("never-again", "T1", func(_ string, m message.Message) message.Message {
 		u, ok := update(m)
@@ -52,7 +53,7 @@ func neverAgain() *Plant {
 }
 
 // gloomy says of each task that runs that it has failed.
-func gloomy() *Plant {
+func gloomy() *sim.Plant {
 	return slaveSays("gloomy", "T1 T2 R1 R11", func(_ string, m message.Message) message.Message {
 		if u, ok := update(m); ok && u.Status.State == offer.Running {
 			u.Status.State, u.Latest = offer.Failed, offer.Failed
@@ -63,7 +64,7 @@ func gloomy() *Plant {
 }
 
 // endsEarly says that a task has been killed as soon as its kill has begun, so that what it holds is free before its time.
-func endsEarly() *Plant {
+func endsEarly() *sim.Plant {
 	return slaveSays("ends-early", "R1 R11", func(_ string, m message.Message) message.Message {
 		if u, ok := update(m); ok && u.Latest == offer.Killing {
 			u.Latest = offer.Killed
@@ -75,7 +76,7 @@ func endsEarly() *Plant {
 
 // leaseOfAnyWord takes each answer, and every second question of its master whether it is there, for an answer to its newest question: leases
 // then count from about when something was heard last.
-func leaseOfAnyWord() *Plant {
+func leaseOfAnyWord() *sim.Plant {
 	newest := map[string]uint64{}
 	pings := 0
 	p := fromMaster("lease-of-any-word", "T13", func(node string, e *message.Envelope) bool {
@@ -103,8 +104,8 @@ func leaseOfAnyWord() *Plant {
 }
 
 // leaseUnsaid does not tell supervisors that their tasks have a lease.
-func leaseUnsaid() *Plant {
-	return &Plant{Name: "lease-unsaid", Rules: "T13", SlaveEffects: func(_ string, out []slavecore.Effect) []slavecore.Effect {
+func leaseUnsaid() *sim.Plant {
+	return &sim.Plant{Name: "lease-unsaid", Rules: "T13", SlaveEffects: func(_ string, out []slavecore.Effect) []slavecore.Effect {
 		for i, e := range out {
 			if s, ok := e.(slavecore.Start); ok && s.Task != nil && s.Task.Lease > 0 {
 				task := *s.Task
@@ -117,8 +118,8 @@ func leaseUnsaid() *Plant {
 }
 
 // startsAgain starts what it finds in its journal as if it were new.
-func startsAgain() *Plant {
-	return &Plant{Name: "starts-again", Rules: "T5", SlaveEffects: func(_ string, out []slavecore.Effect) []slavecore.Effect {
+func startsAgain() *sim.Plant {
+	return &sim.Plant{Name: "starts-again", Rules: "T5", SlaveEffects: func(_ string, out []slavecore.Effect) []slavecore.Effect {
 		for i, e := range out {
 			if s, ok := e.(slavecore.Start); ok {
 				s.Recovered = false
@@ -130,9 +131,9 @@ func startsAgain() *Plant {
 }
 
 // executorUnseen does not notice that an executor has ended, and waits for it to come back.
-func executorUnseen() *Plant {
+func executorUnseen() *sim.Plant {
 	executors := map[string]bool{}
-	p := &Plant{Name: "executor-unseen", Rules: "T1 R4"}
+	p := &sim.Plant{Name: "executor-unseen", Rules: "T1 R4"}
 	p.SlaveEffects = func(_ string, out []slavecore.Effect) []slavecore.Effect {
 		for _, e := range out {
 			if s, ok := e.(slavecore.Start); ok && s.Task == nil {
@@ -149,11 +150,11 @@ func executorUnseen() *Plant {
 }
 
 // twoInFlight sends each update as soon as it is on disk, whether or not the one before is acknowledged.
-func twoInFlight() *Plant {
+func twoInFlight() *sim.Plant {
 	waits := map[string][]*slavecore.Updated{}
 	conns := map[string]uint64{}
 	flushed := map[string]bool{}
-	p := &Plant{Name: "two-in-flight", Rules: "T4"}
+	p := &sim.Plant{Name: "two-in-flight", Rules: "T4"}
 	p.SlaveEvent = func(node string, ev slavecore.Event) (slavecore.Event, bool) {
 		switch ev := ev.(type) {
 		case slavecore.Connected:
@@ -185,7 +186,7 @@ func twoInFlight() *Plant {
 }
 
 // newestFirst sends the newest state of a task in place of the oldest that is not acknowledged.
-func newestFirst() *Plant {
+func newestFirst() *sim.Plant {
 	newest := map[string]*offer.Status{}
 	p := slaveSays("newest-first", "T4", func(_ string, m message.Message) message.Message {
 		if u, ok := update(m); ok {
@@ -214,7 +215,7 @@ func newestFirst() *Plant {
 }
 
 // freshUUID gives an update another identity each time it is sent.
-func freshUUID() *Plant {
+func freshUUID() *sim.Plant {
 	var ids counter
 	return slaveSays("fresh-uuid", "T1", func(_ string, m message.Message) message.Message {
 		if u, ok := update(m); ok {
@@ -226,7 +227,7 @@ func freshUUID() *Plant {
 }
 
 // partOfAGroup starts all tasks of a group but the last.
-func partOfAGroup() *Plant {
+func partOfAGroup() *sim.Plant {
 	return fromMaster("part-of-a-group", "T1", func(_ string, e *message.Envelope) bool {
 		if m, ok := e.Message.(*message.Launch); ok && m.Group && len(m.Tasks) > 1 {
 			part := *m
@@ -238,8 +239,8 @@ func partOfAGroup() *Plant {
 }
 
 // volumesUnmade does not make the directories of volumes.
-func volumesUnmade() *Plant {
-	return &Plant{Name: "volumes-unmade", Rules: "R11", SlaveEffects: func(_ string, out []slavecore.Effect) []slavecore.Effect {
+func volumesUnmade() *sim.Plant {
+	return &sim.Plant{Name: "volumes-unmade", Rules: "R11", SlaveEffects: func(_ string, out []slavecore.Effect) []slavecore.Effect {
 		return slices.DeleteFunc(out, func(e slavecore.Effect) bool {
 			v, ok := e.(slavecore.MakeVolumes)
 			return ok && !v.Create.Empty()
@@ -248,14 +249,14 @@ func volumesUnmade() *Plant {
 }
 
 // volumesTidied removes the volumes of a task that has ended along with its sandbox.
-func volumesTidied() *Plant { return tidies("volumes-tidied", resource.Resources.Volumes) }
+func volumesTidied() *sim.Plant { return tidies("volumes-tidied", resource.Resources.Volumes) }
 
 // sharedTidied removes a shared volume when the first of those that use it has ended.
-func sharedTidied() *Plant { return tidies("shared-tidied", resource.Resources.Shared) }
+func sharedTidied() *sim.Plant { return tidies("shared-tidied", resource.Resources.Shared) }
 
-func tidies(name string, volumes func(resource.Resources) resource.Resources) *Plant {
+func tidies(name string, volumes func(resource.Resources) resource.Resources) *sim.Plant {
 	held := map[string]resource.Resources{}
-	return &Plant{Name: name, Rules: "R11", SlaveEffects: func(_ string, out []slavecore.Effect) []slavecore.Effect {
+	return &sim.Plant{Name: name, Rules: "R11", SlaveEffects: func(_ string, out []slavecore.Effect) []slavecore.Effect {
 		for _, e := range slices.Clone(out) {
 			c, ok := e.(slavecore.Checkpoint)
 			if !ok {
@@ -277,7 +278,7 @@ func tidies(name string, volumes func(resource.Resources) resource.Resources) *P
 }
 
 // halfNamed names half of its tasks to a master.
-func halfNamed() *Plant {
+func halfNamed() *sim.Plant {
 	return slaveSays("half-named", "S7", func(_ string, m message.Message) message.Message {
 		if r, ok := m.(*message.SlaveReregister); ok && len(r.Tasks) > 1 {
 			half := *r
@@ -289,7 +290,7 @@ func halfNamed() *Plant {
 }
 
 // samePort gives each task that asks for a port the first one that the slave has.
-func samePort() *Plant {
+func samePort() *sim.Plant {
 	return fromMaster("same-port", "R6", func(_ string, e *message.Envelope) bool {
 		m, ok := e.Message.(*message.Launch)
 		if !ok {
@@ -312,10 +313,10 @@ func samePort() *Plant {
 }
 
 // overtakes sends a later update of a task while the ones before it, and its own record, are on their way.
-func overtakes() *Plant {
+func overtakes() *sim.Plant {
 	conns := map[string]uint64{}
 	seen := map[string]bool{}
-	return &Plant{Name: "overtakes", Rules: "T3",
+	return &sim.Plant{Name: "overtakes", Rules: "T3",
 		SlaveEvent: func(node string, ev slavecore.Event) (slavecore.Event, bool) {
 			if c, ok := ev.(slavecore.Connected); ok {
 				conns[node] = c.Conn

@@ -1,17 +1,18 @@
-package sim
+package plants
 
 import (
 	"slices"
 	"time"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
 	"github.com/meros-project/meros/offer/resource"
 )
 
 // Bugs of the allocator, and of what it is told.
-var offerPlants = []func() *Plant{leaks, freesTwice, offersTwice, offersUsed, offersEveryRole, offersReserved, quotaByOne, quotaUnheard, quotaForced,
+var offerPlants = []func() *sim.Plant{leaks, freesTwice, offersTwice, offersUsed, offersEveryRole, offersReserved, quotaByOne, quotaUnheard, quotaForced,
 	filterUnheard, filterForEver, broughtUnused, offersAcrossRoles}
 
 // between is what stands between a master and its allocator.
@@ -45,8 +46,8 @@ func (b *between) Run(now time.Time, out []allocator.Allotment) []allocator.Allo
 }
 
 // allocates puts something between masters and their allocators.
-func allocates(name, rules string, make func() *between) *Plant {
-	return &Plant{Name: name, Rules: rules, Master: func(c *mastercore.Config) {
+func allocates(name, rules string, make func() *between) *sim.Plant {
+	return &sim.Plant{Name: name, Rules: rules, Master: func(c *mastercore.Config) {
 		b := make()
 		b.Hierarchical, _ = c.Allocator.(*allocator.Hierarchical)
 		c.Allocator = b
@@ -54,7 +55,7 @@ func allocates(name, rules string, make func() *between) *Plant {
 }
 
 // recovers changes what is said of resources that come back.
-func recovers(name, rules string, change func(r allocator.Recovered) []allocator.Event) *Plant {
+func recovers(name, rules string, change func(r allocator.Recovered) []allocator.Event) *sim.Plant {
 	return allocates(name, rules, func() *between {
 		return &between{apply: func(ev allocator.Event) []allocator.Event {
 			if r, ok := ev.(allocator.Recovered); ok {
@@ -66,7 +67,7 @@ func recovers(name, rules string, change func(r allocator.Recovered) []allocator
 }
 
 // leaks does not return what every twentieth task or offer had.
-func leaks() *Plant {
+func leaks() *sim.Plant {
 	n := 0
 	return recovers("leaks", "R4", func(r allocator.Recovered) []allocator.Event {
 		if n++; n%20 == 0 {
@@ -77,7 +78,7 @@ func leaks() *Plant {
 }
 
 // freesTwice returns what every twentieth task or offer had twice.
-func freesTwice() *Plant {
+func freesTwice() *sim.Plant {
 	n := 0
 	return recovers("frees-twice", "R4 R1", func(r allocator.Recovered) []allocator.Event {
 		if n++; n%20 == 0 {
@@ -88,7 +89,7 @@ func freesTwice() *Plant {
 }
 
 // filterUnheard ignores for how long an offer is not wanted again.
-func filterUnheard() *Plant {
+func filterUnheard() *sim.Plant {
 	return recovers("filter-unheard", "R10", func(r allocator.Recovered) []allocator.Event {
 		r.Refuse = min(r.Refuse, 5*time.Millisecond)
 		return []allocator.Event{r}
@@ -96,7 +97,7 @@ func filterUnheard() *Plant {
 }
 
 // filterForEver never offers again what was declined once.
-func filterForEver() *Plant {
+func filterForEver() *sim.Plant {
 	return recovers("filter-for-ever", "T1 R10", func(r allocator.Recovered) []allocator.Event {
 		if r.Refuse > 0 {
 			r.Refuse = 365 * 24 * time.Hour
@@ -106,12 +107,12 @@ func filterForEver() *Plant {
 }
 
 // runs changes what is to be offered.
-func runs(name, rules string, change func(out []allocator.Allotment) []allocator.Allotment) *Plant {
+func runs(name, rules string, change func(out []allocator.Allotment) []allocator.Allotment) *sim.Plant {
 	return allocates(name, rules, func() *between { return &between{run: change} })
 }
 
 // offersTwice offers the same resources twice.
-func offersTwice() *Plant {
+func offersTwice() *sim.Plant {
 	return runs("offers-twice", "R1 R2 R4", func(out []allocator.Allotment) []allocator.Allotment {
 		if len(out) > 0 {
 			out = append(out, out[len(out)-1])
@@ -121,7 +122,7 @@ func offersTwice() *Plant {
 }
 
 // offersUsed offers all that a slave has, whatever is used of it.
-func offersUsed() *Plant {
+func offersUsed() *sim.Plant {
 	return allocates("offers-used", "R1 R4", func() *between {
 		totals := map[offer.SlaveID]resource.Resources{}
 		b := &between{}
@@ -142,7 +143,7 @@ func offersUsed() *Plant {
 }
 
 // offersEveryRole makes offers for a role that was put off.
-func offersEveryRole() *Plant {
+func offersEveryRole() *sim.Plant {
 	return runs("offers-every-role", "R9", func(out []allocator.Allotment) []allocator.Allotment {
 		for i := range out {
 			out[i].Role = "nobody"
@@ -152,7 +153,7 @@ func offersEveryRole() *Plant {
 }
 
 // offersReserved offers what is reserved for one role of a framework to another of its roles.
-func offersReserved() *Plant {
+func offersReserved() *sim.Plant {
 	return runs("offers-reserved", "R7 R9", func(out []allocator.Allotment) []allocator.Allotment {
 		for i := range out {
 			if !out[i].Resources.Reserved().Empty() && out[i].Role != "b" {
@@ -164,7 +165,7 @@ func offersReserved() *Plant {
 }
 
 // entitles changes what a role is entitled to.
-func entitles(name, rules string, change func(r *allocator.RoleSet)) *Plant {
+func entitles(name, rules string, change func(r *allocator.RoleSet)) *sim.Plant {
 	return allocates(name, rules, func() *between {
 		return &between{apply: func(ev allocator.Event) []allocator.Event {
 			if r, ok := ev.(allocator.RoleSet); ok {
@@ -177,7 +178,7 @@ func entitles(name, rules string, change func(r *allocator.RoleSet)) *Plant {
 }
 
 // quotaByOne lets a role have one task more than its limit.
-func quotaByOne() *Plant {
+func quotaByOne() *sim.Plant {
 	return entitles("quota-by-one", "R8", func(r *allocator.RoleSet) {
 		r.Limit = slices.Clone(r.Limit)
 		for i := range r.Limit {
@@ -187,12 +188,12 @@ func quotaByOne() *Plant {
 }
 
 // quotaUnheard does not hear of limits that are set while it leads.
-func quotaUnheard() *Plant {
+func quotaUnheard() *sim.Plant {
 	return entitles("quota-unheard", "R8", func(r *allocator.RoleSet) { r.Limit = nil })
 }
 
 // quotaForced does not hold a role to a limit that is below what it uses.
-func quotaForced() *Plant {
+func quotaForced() *sim.Plant {
 	return allocates("quota-forced", "R8", func() *between {
 		b := &between{}
 		b.apply = func(ev allocator.Event) []allocator.Event {
@@ -210,7 +211,7 @@ func quotaForced() *Plant {
 }
 
 // broughtUnused does not count what the tasks use that a slave brings along.
-func broughtUnused() *Plant {
+func broughtUnused() *sim.Plant {
 	return allocates("brought-unused", "R4 R1", func() *between {
 		return &between{apply: func(ev allocator.Event) []allocator.Event {
 			if a, ok := ev.(allocator.SlaveAdded); ok {
@@ -223,7 +224,7 @@ func broughtUnused() *Plant {
 }
 
 // offersAcrossRoles offers what is reserved for one role of a framework to the framework's next role.
-func offersAcrossRoles() *Plant {
+func offersAcrossRoles() *sim.Plant {
 	return allocates("offers-across-roles", "R7", func() *between {
 		roles := map[offer.FrameworkID][]string{}
 		b := &between{}

@@ -1,4 +1,6 @@
-package sim
+// Package plants holds the bugs that are planted in the simulator to show that its checkers can
+// fail. Only tests and the simulate command import it.
+package plants
 
 import (
 	"maps"
@@ -9,15 +11,16 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 )
 
-// Plants are the bugs that can be named in a scenario file. Each returns one that has seen nothing yet.
-var Plants = byName(slavePlants, diskPlants, masterPlants, answerPlants, offerPlants, logPlants, frameworkPlants, storePlants, demandPlants,
+// All are the bugs that can be named in a scenario file. Each returns one that has seen nothing yet.
+var All = byName(slavePlants, diskPlants, masterPlants, answerPlants, offerPlants, logPlants, frameworkPlants, storePlants, demandPlants,
 	recoveryPlants)
 
-func byName(parts ...[]func() *Plant) map[string]func() *Plant {
-	all := map[string]func() *Plant{}
+func byName(parts ...[]func() *sim.Plant) map[string]func() *sim.Plant {
+	all := map[string]func() *sim.Plant{}
 	for _, part := range parts {
 		for _, plant := range part {
 			name := plant().Name
@@ -30,12 +33,12 @@ func byName(parts ...[]func() *Plant) map[string]func() *Plant {
 	return all
 }
 
-// PlantNames are the names of all plants, sorted.
-func PlantNames() []string { return slices.Sorted(maps.Keys(Plants)) }
+// Names are the names of all plants, sorted.
+func Names() []string { return slices.Sorted(maps.Keys(All)) }
 
 // fromMaster changes what slaves are told; false swallows it.
-func fromMaster(name, rules string, change func(node string, e *message.Envelope) bool) *Plant {
-	return &Plant{Name: name, Rules: rules, SlaveEvent: func(node string, ev slavecore.Event) (slavecore.Event, bool) {
+func fromMaster(name, rules string, change func(node string, e *message.Envelope) bool) *sim.Plant {
+	return &sim.Plant{Name: name, Rules: rules, SlaveEvent: func(node string, ev slavecore.Event) (slavecore.Event, bool) {
 		m, ok := ev.(slavecore.FromMaster)
 		if !ok {
 			return ev, true
@@ -46,13 +49,13 @@ func fromMaster(name, rules string, change func(node string, e *message.Envelope
 }
 
 // slaveDeaf is a slave that does not hear messages of a kind.
-func slaveDeaf(name, rules string, kind message.Kind) *Plant {
+func slaveDeaf(name, rules string, kind message.Kind) *sim.Plant {
 	return fromMaster(name, rules, func(_ string, e *message.Envelope) bool { return e.Message.Kind() != kind })
 }
 
 // slaveSays changes what slaves send; nil swallows it.
-func slaveSays(name, rules string, change func(node string, m message.Message) message.Message) *Plant {
-	return &Plant{Name: name, Rules: rules, SlaveEffects: func(node string, out []slavecore.Effect) []slavecore.Effect {
+func slaveSays(name, rules string, change func(node string, m message.Message) message.Message) *sim.Plant {
+	return &sim.Plant{Name: name, Rules: rules, SlaveEffects: func(node string, out []slavecore.Effect) []slavecore.Effect {
 		kept := make([]slavecore.Effect, 0, len(out))
 		for _, e := range out {
 			if s, ok := e.(slavecore.Send); ok {
@@ -68,8 +71,8 @@ func slaveSays(name, rules string, change func(node string, m message.Message) m
 }
 
 // slaveWrites changes what slaves write; false leaves a record out.
-func slaveWrites(name, rules string, keep func(slavecore.Record) bool) *Plant {
-	return &Plant{Name: name, Rules: rules, SlaveEffects: func(_ string, out []slavecore.Effect) []slavecore.Effect {
+func slaveWrites(name, rules string, keep func(slavecore.Record) bool) *sim.Plant {
+	return &sim.Plant{Name: name, Rules: rules, SlaveEffects: func(_ string, out []slavecore.Effect) []slavecore.Effect {
 		for i, e := range out {
 			if c, ok := e.(slavecore.Checkpoint); ok {
 				c.Records = slices.DeleteFunc(slices.Clone(c.Records), func(r slavecore.Record) bool { return !keep(r) })
@@ -81,8 +84,8 @@ func slaveWrites(name, rules string, keep func(slavecore.Record) bool) *Plant {
 }
 
 // masterHears changes what masters are told; false swallows it.
-func masterHears(name, rules string, change func(node string, r *mastercore.Received) bool) *Plant {
-	return &Plant{Name: name, Rules: rules, MasterEvent: func(node string, ev mastercore.Event) (mastercore.Event, bool) {
+func masterHears(name, rules string, change func(node string, r *mastercore.Received) bool) *sim.Plant {
+	return &sim.Plant{Name: name, Rules: rules, MasterEvent: func(node string, ev mastercore.Event) (mastercore.Event, bool) {
 		r, ok := ev.(mastercore.Received)
 		if !ok {
 			return ev, true
@@ -93,13 +96,13 @@ func masterHears(name, rules string, change func(node string, r *mastercore.Rece
 }
 
 // masterDeaf is a master that does not hear messages of a kind.
-func masterDeaf(name, rules string, kind message.Kind) *Plant {
+func masterDeaf(name, rules string, kind message.Kind) *sim.Plant {
 	return masterHears(name, rules, func(_ string, r *mastercore.Received) bool { return r.Message.Kind() != kind })
 }
 
 // masterSays changes what masters send: what is returned takes the place of the message.
-func masterSays(name, rules string, change func(node string, s mastercore.Send) []mastercore.Send) *Plant {
-	return &Plant{Name: name, Rules: rules, MasterEffects: func(node string, out []mastercore.Effect) []mastercore.Effect {
+func masterSays(name, rules string, change func(node string, s mastercore.Send) []mastercore.Send) *sim.Plant {
+	return &sim.Plant{Name: name, Rules: rules, MasterEffects: func(node string, out []mastercore.Effect) []mastercore.Effect {
 		kept := make([]mastercore.Effect, 0, len(out))
 		for _, e := range out {
 			s, ok := e.(mastercore.Send)
@@ -116,7 +119,7 @@ func masterSays(name, rules string, change func(node string, s mastercore.Send) 
 }
 
 // masterMute is a master that does not send messages of a kind.
-func masterMute(name, rules string, kind message.Kind) *Plant {
+func masterMute(name, rules string, kind message.Kind) *sim.Plant {
 	return masterSays(name, rules, func(_ string, s mastercore.Send) []mastercore.Send {
 		if s.Message.Kind() == kind {
 			return nil
@@ -126,8 +129,8 @@ func masterMute(name, rules string, kind message.Kind) *Plant {
 }
 
 // sessionSays changes what frameworks send; nil swallows it.
-func sessionSays(name, rules string, change func(node string, m message.Message) message.Message) *Plant {
-	return &Plant{Name: name, Rules: rules, FrameworkEffects: func(node string, out []frameworkcore.Effect) []frameworkcore.Effect {
+func sessionSays(name, rules string, change func(node string, m message.Message) message.Message) *sim.Plant {
+	return &sim.Plant{Name: name, Rules: rules, FrameworkEffects: func(node string, out []frameworkcore.Effect) []frameworkcore.Effect {
 		kept := make([]frameworkcore.Effect, 0, len(out))
 		for _, e := range out {
 			if s, ok := e.(frameworkcore.Send); ok {
@@ -143,8 +146,8 @@ func sessionSays(name, rules string, change func(node string, m message.Message)
 }
 
 // applies changes what masters apply; false leaves a command out.
-func applies(name, rules string, change func(node string, c *registry.Command) bool) *Plant {
-	return &Plant{Name: name, Rules: rules, Apply: func(node string, s *registry.State, e registry.Entry) []registry.Result {
+func applies(name, rules string, change func(node string, c *registry.Command) bool) *sim.Plant {
+	return &sim.Plant{Name: name, Rules: rules, Apply: func(node string, s *registry.State, e registry.Entry) []registry.Result {
 		out := registry.Entry{Reign: e.Reign}
 		var kept []int
 		for i, c := range e.Commands {
@@ -183,3 +186,5 @@ func (c *counter) next() (u offer.UUID) {
 	u[0] = 0xbd
 	return u
 }
+
+func keyOf(f offer.FrameworkID, t offer.TaskID) string { return string(f) + "/" + string(t) }

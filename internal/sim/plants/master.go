@@ -1,4 +1,4 @@
-package sim
+package plants
 
 import (
 	"slices"
@@ -6,15 +6,16 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 )
 
 // Bugs of the master that concern who may do what, and what it passes on.
-var masterPlants = []func() *Plant{alwaysFinal, neverRescinds, neverSuppresses, neverRevives, killLost, endLost, launchLost,
+var masterPlants = []func() *sim.Plant{alwaysFinal, neverRescinds, neverSuppresses, neverRevives, killLost, endLost, launchLost,
 	halfHeard, anybody, anySlaveHolder, looseOffers, sameSlave, sameFramework, unreachableUnsaid, executorsStay, drainLost, resurrects, rounds, backIsGone, reignless}
 
 // alwaysFinal ends a session for good with each error.
-func alwaysFinal() *Plant {
+func alwaysFinal() *sim.Plant {
 	return masterSays("always-final", "F1", func(_ string, s mastercore.Send) []mastercore.Send {
 		if e, ok := s.Message.(*message.Error); ok {
 			final := *e
@@ -26,25 +27,25 @@ func alwaysFinal() *Plant {
 }
 
 // neverRescinds takes offers back without a word.
-func neverRescinds() *Plant { return masterMute("never-rescinds", "R2", message.KindRescind) }
+func neverRescinds() *sim.Plant { return masterMute("never-rescinds", "R2", message.KindRescind) }
 
 // neverSuppresses offers to those who want none.
-func neverSuppresses() *Plant { return masterDeaf("never-suppresses", "R9", message.KindSuppress) }
+func neverSuppresses() *sim.Plant { return masterDeaf("never-suppresses", "R9", message.KindSuppress) }
 
 // neverRevives does not hear that offers are wanted again.
-func neverRevives() *Plant { return masterDeaf("never-revives", "T1 R10", message.KindRevive) }
+func neverRevives() *sim.Plant { return masterDeaf("never-revives", "T1 R10", message.KindRevive) }
 
 // killLost does not pass kills on.
-func killLost() *Plant { return masterMute("kill-lost", "T7", message.KindKill) }
+func killLost() *sim.Plant { return masterMute("kill-lost", "T7", message.KindKill) }
 
 // endLost does not tell slaves that a framework is over.
-func endLost() *Plant { return masterMute("end-lost", "F5", message.KindFrameworkShutdown) }
+func endLost() *sim.Plant { return masterMute("end-lost", "F5", message.KindFrameworkShutdown) }
 
 // drainLost does not tell slaves that they are to drain.
-func drainLost() *Plant { return masterMute("drain-lost", "T7", message.KindDrain) }
+func drainLost() *sim.Plant { return masterMute("drain-lost", "T7", message.KindDrain) }
 
 // launchLost does not send every tenth launch.
-func launchLost() *Plant {
+func launchLost() *sim.Plant {
 	n := 0
 	return masterSays("launch-lost", "T1", func(_ string, s mastercore.Send) []mastercore.Send {
 		if s.Message.Kind() == message.KindLaunch {
@@ -57,7 +58,7 @@ func launchLost() *Plant {
 }
 
 // halfHeard reads half of the tasks that a slave brings along.
-func halfHeard() *Plant {
+func halfHeard() *sim.Plant {
 	return masterHears("half-heard", "R1 T6 T8", func(_ string, r *mastercore.Received) bool {
 		if m, ok := r.Message.(*message.SlaveReregister); ok && len(m.Tasks) > 1 {
 			half := *m
@@ -69,10 +70,12 @@ func halfHeard() *Plant {
 }
 
 // executorsStay does not hear that executors have ended.
-func executorsStay() *Plant { return masterDeaf("executors-stay", "R4 T6", message.KindExecutorExited) }
+func executorsStay() *sim.Plant {
+	return masterDeaf("executors-stay", "R4 T6", message.KindExecutorExited)
+}
 
 // anybody does not look at who somebody is that comes under a framework's id.
-func anybody() *Plant {
+func anybody() *sim.Plant {
 	owners := map[offer.FrameworkID]string{}
 	return masterHears("anybody", "F4", func(_ string, r *mastercore.Received) bool {
 		m, ok := r.Message.(*message.Subscribe)
@@ -92,7 +95,7 @@ func anybody() *Plant {
 }
 
 // anySlaveHolder takes everybody that comes under a slave's id for that slave.
-func anySlaveHolder() *Plant {
+func anySlaveHolder() *sim.Plant {
 	proofs := map[offer.SlaveID]offer.UUID{}
 	return masterHears("any-slave-holder", "T2 T8 R3 R4", func(_ string, r *mastercore.Received) bool {
 		m, ok := r.Message.(*message.SlaveReregister)
@@ -110,7 +113,7 @@ func anySlaveHolder() *Plant {
 }
 
 // looseOffers takes an accept of an offer that is gone for one of another offer of that slave to that framework.
-func looseOffers() *Plant {
+func looseOffers() *sim.Plant {
 	slaves := map[offer.OfferID]offer.SlaveID{}
 	open := map[mastercore.ConnID][]offer.OfferID{}
 	p := masterSays("loose-offers", "R3", func(_ string, s mastercore.Send) []mastercore.Send {
@@ -156,7 +159,7 @@ func looseOffers() *Plant {
 }
 
 // sameSlave gives every second new slave the id of the one before.
-func sameSlave() *Plant {
+func sameSlave() *sim.Plant {
 	n, last := 0, offer.SlaveID("")
 	asked := map[mastercore.ConnID]bool{}
 	p := masterSays("same-slave", "S4", func(_ string, s mastercore.Send) []mastercore.Send {
@@ -181,7 +184,7 @@ func sameSlave() *Plant {
 }
 
 // sameFramework gives every second new framework the id of the one before.
-func sameFramework() *Plant {
+func sameFramework() *sim.Plant {
 	n, last := 0, offer.FrameworkID("")
 	asked := map[mastercore.ConnID]bool{}
 	p := masterSays("same-framework", "S4 F4", func(_ string, s mastercore.Send) []mastercore.Send {
@@ -206,7 +209,7 @@ func sameFramework() *Plant {
 }
 
 // unreachableUnsaid does not tell the owners of tasks that their slave is out of reach.
-func unreachableUnsaid() *Plant {
+func unreachableUnsaid() *sim.Plant {
 	return masterSays("unreachable-unsaid", "T1", func(_ string, s mastercore.Send) []mastercore.Send {
 		if m, ok := s.Message.(*message.Update); ok && m.Status.Reason == offer.ReasonSlaveRemoved {
 			return nil
@@ -216,7 +219,7 @@ func unreachableUnsaid() *Plant {
 }
 
 // resurrects takes a slave that is gone in again, because its new entry is of another kind.
-func resurrects() *Plant {
+func resurrects() *sim.Plant {
 	return applies("resurrects", "S5 L4 L5", func(_ string, c *registry.Command) bool {
 		if m, ok := c.Op.(*registry.MarkGone); ok {
 			c.Op = &registry.MarkUnreachable{ID: m.ID, At: m.At}
@@ -226,7 +229,7 @@ func resurrects() *Plant {
 }
 
 // rounds keeps amounts in sixteenths, as a small floating-point number would.
-func rounds() *Plant {
+func rounds() *sim.Plant {
 	return masterSays("rounds", "R5", func(_ string, s mastercore.Send) []mastercore.Send {
 		if m, ok := s.Message.(*message.Launch); ok {
 			less := *m
@@ -245,10 +248,10 @@ func rounds() *Plant {
 }
 
 // backIsGone turns slaves away for good that were out of reach and are back.
-func backIsGone() *Plant {
+func backIsGone() *sim.Plant {
 	unreachable := map[offer.SlaveID]bool{}
 	back := map[mastercore.ConnID]bool{}
-	p := &Plant{Name: "back-is-gone", Rules: "S5"}
+	p := &sim.Plant{Name: "back-is-gone", Rules: "S5"}
 	p.MasterEvent = func(_ string, ev mastercore.Event) (mastercore.Event, bool) {
 		if r, ok := ev.(mastercore.Received); ok {
 			if m, ok := r.Message.(*message.SlaveReregister); ok && m.Part == 0 {
@@ -279,7 +282,7 @@ func backIsGone() *Plant {
 }
 
 // reignless masters and slaves take no notice of reigns.
-func reignless() *Plant {
+func reignless() *sim.Plant {
 	highest := map[string]uint64{}
 	p := fromMaster("reignless", "L1", func(node string, e *message.Envelope) bool {
 		if e.Reign != 0 {

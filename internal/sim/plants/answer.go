@@ -1,16 +1,17 @@
-package sim
+package plants
 
 import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 )
 
 // Bugs of what the master tells frameworks of their tasks.
-var answerPlants = []func() *Plant{wrongFramework, ownUUID, secondEnd, acksItself, acksHalf, buries, neverAnswers, answersNothing, acksLost}
+var answerPlants = []func() *sim.Plant{wrongFramework, ownUUID, secondEnd, acksItself, acksHalf, buries, neverAnswers, answersNothing, acksLost}
 
 // wrongFramework sends every tenth update to another framework.
-func wrongFramework() *Plant {
+func wrongFramework() *sim.Plant {
 	n := 0
 	sessions := map[string][]mastercore.ConnID{}
 	p := masterSays("wrong-framework", "T6", func(node string, s mastercore.Send) []mastercore.Send {
@@ -36,7 +37,7 @@ func wrongFramework() *Plant {
 }
 
 // ownUUID gives the updates that it passes on identities of its own.
-func ownUUID() *Plant {
+func ownUUID() *sim.Plant {
 	var ids counter
 	return masterSays("own-uuid", "T1", func(_ string, s mastercore.Send) []mastercore.Send {
 		if m, ok := s.Message.(*message.Update); ok && !m.Status.UUID.IsZero() {
@@ -49,7 +50,7 @@ func ownUUID() *Plant {
 }
 
 // secondEnd says of a task that has ended that it is lost too.
-func secondEnd() *Plant {
+func secondEnd() *sim.Plant {
 	var ids counter
 	return masterSays("second-end", "T2", func(_ string, s mastercore.Send) []mastercore.Send {
 		if m, ok := s.Message.(*message.Update); ok && !m.Status.UUID.IsZero() && m.Status.State.Terminal() {
@@ -62,14 +63,16 @@ func secondEnd() *Plant {
 }
 
 // acksItself acknowledges updates when it passes them on.
-func acksItself() *Plant { return acknowledges("acks-itself", func(offer.State) bool { return true }) }
+func acksItself() *sim.Plant {
+	return acknowledges("acks-itself", func(offer.State) bool { return true })
+}
 
 // acksHalf acknowledges those updates itself that are not the end of a task.
-func acksHalf() *Plant {
+func acksHalf() *sim.Plant {
 	return acknowledges("acks-half", func(s offer.State) bool { return !s.Terminal() })
 }
 
-func acknowledges(name string, some func(offer.State) bool) *Plant {
+func acknowledges(name string, some func(offer.State) bool) *sim.Plant {
 	var from mastercore.ConnID
 	var framework offer.FrameworkID
 	p := masterSays(name, "T1", func(_ string, s mastercore.Send) []mastercore.Send {
@@ -93,10 +96,10 @@ func acknowledges(name string, some func(offer.State) bool) *Plant {
 }
 
 // buries answers for what it does not know that it was never started, although its slave may not be back yet.
-func buries() *Plant {
+func buries() *sim.Plant {
 	var asked []message.TaskRef
 	var by mastercore.ConnID
-	p := &Plant{Name: "buries", Rules: "T8"}
+	p := &sim.Plant{Name: "buries", Rules: "T8"}
 	p.MasterEvent = func(_ string, ev mastercore.Event) (mastercore.Event, bool) {
 		asked = nil
 		if r, ok := ev.(mastercore.Received); ok {
@@ -127,10 +130,10 @@ func buries() *Plant {
 }
 
 // neverAnswers does not hear what it is asked about tasks.
-func neverAnswers() *Plant { return masterDeaf("never-answers", "T8", message.KindReconcile) }
+func neverAnswers() *sim.Plant { return masterDeaf("never-answers", "T8", message.KindReconcile) }
 
 // answersNothing takes the list of tasks that it is asked about for an empty one.
-func answersNothing() *Plant {
+func answersNothing() *sim.Plant {
 	return masterSays("answers-nothing", "T8", func(_ string, s mastercore.Send) []mastercore.Send {
 		if m, ok := s.Message.(*message.Update); ok && m.Status.Reason == offer.ReasonReconciliation && !m.Status.State.Terminal() {
 			return nil
@@ -140,4 +143,4 @@ func answersNothing() *Plant {
 }
 
 // acksLost does not pass acknowledgements on.
-func acksLost() *Plant { return masterMute("acks-lost", "T1", message.KindStatusAck) }
+func acksLost() *sim.Plant { return masterMute("acks-lost", "T1", message.KindStatusAck) }

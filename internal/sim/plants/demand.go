@@ -1,4 +1,4 @@
-package sim
+package plants
 
 import (
 	"slices"
@@ -6,16 +6,17 @@ import (
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/sim"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
 )
 
 // Bugs of planning and preemption.
-var demandPlants = []func() *Plant{gangInParts, demandLost, backfillUnchecked, preemptsUnasked, preemptsInVain, budgetIgnored, gangSplit,
+var demandPlants = []func() *sim.Plant{gangInParts, demandLost, backfillUnchecked, preemptsUnasked, preemptsInVain, budgetIgnored, gangSplit,
 	sharesAlternate}
 
 // misreads changes the demands that masters hear; false swallows one.
-func misreads(name, rules string, change func(d *offer.Demand) bool) *Plant {
+func misreads(name, rules string, change func(d *offer.Demand) bool) *sim.Plant {
 	p := masterHears(name, rules, func(_ string, r *mastercore.Received) bool {
 		if m, is := r.Message.(*message.Demands); is {
 			changed := &message.Demands{Withdraw: m.Withdraw, Budgets: m.Budgets}
@@ -43,7 +44,7 @@ func changedTasks(tasks []offer.Task, change func(t *offer.Task)) []offer.Task {
 }
 
 // misreadsTasks changes the tasks of the accepts that masters hear.
-func misreadsTasks(name, rules string, change func(t *offer.Task)) *Plant {
+func misreadsTasks(name, rules string, change func(t *offer.Task)) *sim.Plant {
 	p := masterHears(name, rules, func(_ string, r *mastercore.Received) bool {
 		if m, is := r.Message.(*message.Accept); is {
 			changed := *m
@@ -60,7 +61,7 @@ func misreadsTasks(name, rules string, change func(t *offer.Task)) *Plant {
 }
 
 // gangInParts grants a gang like any other demand.
-func gangInParts() *Plant {
+func gangInParts() *sim.Plant {
 	return misreads("gang-in-parts", "D1", func(d *offer.Demand) bool {
 		d.Gang = false
 		return true
@@ -68,7 +69,7 @@ func gangInParts() *Plant {
 }
 
 // demandLost forgets every tenth demand.
-func demandLost() *Plant {
+func demandLost() *sim.Plant {
 	n := 0
 	return misreads("demand-lost", "D2", func(*offer.Demand) bool {
 		n++
@@ -77,7 +78,7 @@ func demandLost() *Plant {
 }
 
 // backfillUnchecked backfills demands of unknown duration as if they were short, and lets them run.
-func backfillUnchecked() *Plant {
+func backfillUnchecked() *sim.Plant {
 	const assumed = time.Second
 	p := misreads("backfill-unchecked", "D3", func(d *offer.Demand) bool {
 		d.MaxDuration = max(d.MaxDuration, assumed)
@@ -99,7 +100,7 @@ func backfillUnchecked() *Plant {
 }
 
 // preemptsUnasked lets every demand preempt.
-func preemptsUnasked() *Plant {
+func preemptsUnasked() *sim.Plant {
 	return misreads("preempts-unasked", "D4", func(d *offer.Demand) bool {
 		d.Preempt = true
 		return true
@@ -107,7 +108,7 @@ func preemptsUnasked() *Plant {
 }
 
 // preemptsInVain makes room for only one unit of a gang.
-func preemptsInVain() *Plant {
+func preemptsInVain() *sim.Plant {
 	return misreads("preempts-in-vain", "D4", func(d *offer.Demand) bool {
 		if d.Preempt && d.Gang && d.Units[0].Count > 2 {
 			d.Units[0].Count = 1
@@ -116,12 +117,12 @@ func preemptsInVain() *Plant {
 	})
 }
 
-func budgetIgnored() *Plant {
+func budgetIgnored() *sim.Plant {
 	return misreadsTasks("budget-ignored", "D4", func(t *offer.Task) { t.Budget = offer.Budget{} })
 }
 
 // gangSplit preempts the members of a gang one by one.
-func gangSplit() *Plant {
+func gangSplit() *sim.Plant {
 	return misreadsTasks("gang-split", "D4", func(t *offer.Task) { t.Gang = string(t.ID) })
 }
 
@@ -145,8 +146,8 @@ func (m *misreporter) Usage(role string) allocator.Usage {
 	return u
 }
 
-func misreports(name, rules string, change func(now time.Time, role string, u *allocator.Usage)) *Plant {
-	return &Plant{Name: name, Rules: rules, Demands: true, Master: func(c *mastercore.Config) {
+func misreports(name, rules string, change func(now time.Time, role string, u *allocator.Usage)) *sim.Plant {
+	return &sim.Plant{Name: name, Rules: rules, Demands: true, Master: func(c *mastercore.Config) {
 		m := &misreporter{change: change}
 		m.Hierarchical, _ = c.Allocator.(*allocator.Hierarchical)
 		c.Allocator = m
@@ -154,7 +155,7 @@ func misreports(name, rules string, change func(now time.Time, role string, u *a
 }
 
 // sharesAlternate gives the whole cluster as its fair share to one role after the other.
-func sharesAlternate() *Plant {
+func sharesAlternate() *sim.Plant {
 	return misreports("shares-alternate", "D5", func(now time.Time, role string, u *allocator.Usage) {
 		u.FairShare = 0
 		if role == []string{"a", "b"}[now.Minute()/6%2] {

@@ -1,4 +1,4 @@
-package sim
+package plants
 
 import (
 	"time"
@@ -7,19 +7,20 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/sim"
 )
 
 // Bugs of the frameworks' stores, and of instances that stand by for each other.
-var storePlants = []func() *Plant{hastyStore, storesTwice, unfenced, letsStandbysIn}
+var storePlants = []func() *sim.Plant{hastyStore, storesTwice, unfenced, letsStandbysIn}
 
 // hastyStore answers that something is stored before it is committed.
-func hastyStore() *Plant { return hasty[*registry.CommitStore]("hasty-store", "F7") }
+func hastyStore() *sim.Plant { return hasty[*registry.CommitStore]("hasty-store", "F7") }
 
 // storesTwice is a session that gives what it repeats another number.
-func storesTwice() *Plant {
+func storesTwice() *sim.Plant {
 	type said struct{ was, now uint64 }
 	last := map[string]said{}
-	return &Plant{Name: "stores-twice", Rules: "F7",
+	return &sim.Plant{Name: "stores-twice", Rules: "F7",
 		FrameworkEffects: func(node string, out []frameworkcore.Effect) []frameworkcore.Effect {
 			for i, e := range out {
 				s, ok := e.(frameworkcore.Send)
@@ -52,9 +53,9 @@ func storesTwice() *Plant {
 
 // unfenced carries out what an instance that was replaced has on its way. That something is on its way for long enough is rare, but for masters that
 // let the next one in at once.
-func unfenced() *Plant {
+func unfenced() *sim.Plant {
 	atOnce := func(cfg *mastercore.Config) { cfg.StandByGrace = time.Millisecond }
-	return &Plant{Name: "unfenced", Rules: "F7", Master: atOnce, Apply: func(_ string, s *registry.State, e registry.Entry) []registry.Result {
+	return &sim.Plant{Name: "unfenced", Rules: "F7", Master: atOnce, Apply: func(_ string, s *registry.State, e registry.Entry) []registry.Result {
 		out := registry.Entry{Reign: e.Reign}
 		for _, c := range e.Commands {
 			if op, ok := c.Op.(*registry.CommitStore); ok {
@@ -71,6 +72,6 @@ func unfenced() *Plant {
 }
 
 // letsStandbysIn is a new master that does not wait for the instance that led.
-func letsStandbysIn() *Plant {
-	return &Plant{Name: "lets-standbys-in", Rules: "F8", Master: func(cfg *mastercore.Config) { cfg.ReturnGrace = time.Millisecond }}
+func letsStandbysIn() *sim.Plant {
+	return &sim.Plant{Name: "lets-standbys-in", Rules: "F8", Master: func(cfg *mastercore.Config) { cfg.ReturnGrace = time.Millisecond }}
 }

@@ -1,0 +1,27 @@
+package archtest
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestLinking_OnlyMastersHaveTheMastersCore(t *testing.T) {
+	files := tree(t)
+	for _, core := range []string{"internal/core/mastercore", "internal/core/planner"} {
+		require.NotEmpty(t, reaches(files, "master", core))
+		for _, from := range []string{"slave", "framework", "framework/executor", "framework/launcher", "master/client"} {
+			assert.Empty(t, reaches(files, from, core))
+		}
+	}
+}
+
+func TestLinking_TheProductHasNoPlantedBugs(t *testing.T) {
+	const plants = "internal/sim/plants"
+	files := tree(t)
+	require.NotEmpty(t, reaches(files, "internal/sim/simulate", plants))
+	for _, from := range []string{"", "cmd/meros", "framework/frameworktest"} {
+		assert.Empty(t, reaches(files, from, plants))
+	}
+}
