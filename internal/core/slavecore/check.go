@@ -76,14 +76,14 @@ func (c *Core) Check() error {
 
 func (c *Core) verifyTimers() error {
 	for i, s := range c.timers.heap {
-		t := s.t
+		t := s.Value
 		if t.pos != i+1 {
 			return fmt.Errorf("timer %d says it is at %d", i+1, t.pos)
 		}
-		if i > 0 && s.before(&c.timers.heap[(i-1)/2]) {
+		if i > 0 && s.Before(&c.timers.heap[(i-1)/2]) {
 			return fmt.Errorf("timer %d comes before its parent", i+1)
 		}
-		if t.at < s.at {
+		if t.at < s.Key {
 			return fmt.Errorf("timer %d fires before its place comes up", i+1)
 		}
 		if t.task != nil && t.task.gone {

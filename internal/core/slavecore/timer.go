@@ -3,6 +3,8 @@ package slavecore
 import (
 	"math"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/minheap"
 )
 
 type timerKind uint8
@@ -45,67 +47,26 @@ func (t *timer) armed() bool { return t.pos != 0 && t.at != never }
 // due, and most messages from the master postpone the ping timeout.
 type timers struct {
 	base time.Time // times are nanoseconds since then
-	heap []slot
+	heap minheap.Heap[*timer]
 	seq  uint64
 }
 
-// A slot is a timer's place in the heap: by its own time, or by an earlier one that it had.
-type slot struct {
-	at  int64
-	seq uint64
-	t   *timer
+// slot returns the heap entry for t's present time. The entry in the heap may have an earlier one.
+func (t *timer) slot() minheap.Entry[*timer] {
+	return minheap.Entry[*timer]{Key: t.at, Seq: t.seq, Value: t}
 }
 
-func (s *slot) before(o *slot) bool { return s.at < o.at || s.at == o.at && s.seq < o.seq }
-
-func (h *timers) put(i int, s slot) {
-	h.heap[i] = s
-	s.t.pos = i + 1
-}
-
-// up places s at i or above.
-func (h *timers) up(i int, s slot) {
-	for i > 0 {
-		p := (i - 1) / 2
-		if !s.before(&h.heap[p]) {
-			break
-		}
-		h.put(i, h.heap[p])
-		i = p
-	}
-	h.put(i, s)
-}
-
-// down places s at i or below.
-func (h *timers) down(i int, s slot) {
-	for {
-		l := 2*i + 1
-		if l >= len(h.heap) {
-			break
-		}
-		if r := l + 1; r < len(h.heap) && h.heap[r].before(&h.heap[l]) {
-			l = r
-		}
-		if !h.heap[l].before(&s) {
-			break
-		}
-		h.put(i, h.heap[l])
-		i = l
-	}
-	h.put(i, s)
-}
+func timerMoved(t *timer, i int) { t.pos = i + 1 }
 
 // arm sets t to fire at the given time, whether or not it was armed.
 func (h *timers) arm(t *timer, at time.Time) {
 	h.seq++
 	t.at, t.seq = int64(at.Sub(h.base)), h.seq
-	s := slot{t.at, t.seq, t}
-	switch {
+	switch s := t.slot(); {
 	case t.pos == 0:
-		h.heap = append(h.heap, s)
-		h.up(len(h.heap)-1, s)
-	case s.before(&h.heap[t.pos-1]):
-		h.up(t.pos-1, s)
+		h.heap.Push(s, timerMoved)
+	case s.Before(&h.heap[t.pos-1]):
+		h.heap.Replace(t.pos-1, s, timerMoved)
 	}
 }
 
@@ -117,32 +78,22 @@ func (h *timers) stop(t *timer) {
 	if t == nil || t.pos == 0 {
 		return
 	}
-	i, last := t.pos-1, len(h.heap)-1
-	s := h.heap[last]
-	h.heap[last] = slot{}
-	h.heap = h.heap[:last]
+	h.heap.Remove(t.pos-1, timerMoved)
 	t.pos = 0
-	switch {
-	case i == last:
-	case i > 0 && s.before(&h.heap[(i-1)/2]):
-		h.up(i, s)
-	default:
-		h.down(i, s)
-	}
 }
 
 // first returns the next timer to fire, or nil. It moves postponed and paused timers out of the
 // way.
 func (h *timers) first() *timer {
 	for len(h.heap) > 0 {
-		s := h.heap[0]
+		t := h.heap[0].Value
 		switch {
-		case s.seq == s.t.seq && s.t.at != never:
-			return s.t
-		case s.t.at == never:
-			h.stop(s.t)
+		case h.heap[0].Seq == t.seq && t.at != never:
+			return t
+		case t.at == never:
+			h.stop(t)
 		default:
-			h.down(0, slot{s.t.at, s.t.seq, s.t})
+			h.heap.Replace(0, t.slot(), timerMoved)
 		}
 	}
 	return nil
@@ -163,5 +114,5 @@ func (h *timers) next() time.Time {
 	if len(h.heap) == 0 {
 		return time.Time{}
 	}
-	return h.base.Add(time.Duration(h.heap[0].at))
+	return h.base.Add(time.Duration(h.heap[0].Key))
 }

@@ -339,7 +339,7 @@ func (w *world) check() {
 		if j.offered {
 			offered[j.template.class]++
 		}
-		if j.heap != nil && j.heap.entries[j.heapPos].job != j {
+		if j.heap != nil && j.heap.entries[j.heapPos].Value != j {
 			t.Fatalf("%s is not at its place in its heap", j.id)
 		}
 		idle := j.state == waiting || j.state == scheduled || j.state == backingOff
