@@ -11,6 +11,8 @@ import (
 	"slices"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/meros-project/meros/internal/base/msgpackhead"
 )
 
 // The library believes what a message says of its own length: a header of twenty bytes makes it allocate 112 MiB, a packet of 16 KiB
@@ -134,46 +136,32 @@ func (c *cursor) value() (v value, err error) {
 	if err != nil {
 		return v, err
 	}
-	var n uint64
-	switch {
-	case b <= 0x7f:
-		return value{kind: 'i', num: int64(b)}, nil
-	case b >= 0xe0:
-		return value{kind: 'i', num: int64(int8(b))}, nil
-	case b >= 0xa0 && b <= 0xbf:
-		n = uint64(b & 0x1f)
-	case b == 0xc0:
+	switch h := msgpackhead.Of(b); h.Kind {
+	case msgpackhead.Nil:
 		return value{kind: 'n'}, nil
-	case b == 0xc2, b == 0xc3:
-		return value{kind: 'b', num: int64(b & 1)}, nil
-	case b >= 0xcc && b <= 0xd3:
-		size := 1 << (b & 3) // 0xcc to 0xcf are without a sign, 0xd0 to 0xd3 with one
-		if n, err = c.number(size); err != nil {
+	case msgpackhead.Bool:
+		return value{kind: 'b', num: h.Number(nil)}, nil
+	case msgpackhead.Int, msgpackhead.Uint:
+		n, err := c.headerNumber(h)
+		if h.Kind == msgpackhead.Uint && uint64(n) > 1<<62 {
+			return v, malformed("a number is %d", uint64(n))
+		}
+		return value{kind: 'i', num: n}, err
+	case msgpackhead.Bytes:
+		n, err := c.headerNumber(h)
+		if err != nil {
 			return v, err
 		}
-		if b >= 0xd0 {
-			shift := 64 - 8*size
-			return value{kind: 'i', num: int64(n<<shift) >> shift}, nil
-		}
-		if n > 1<<62 {
-			return v, malformed("a number is %d", n)
-		}
-		return value{kind: 'i', num: int64(n)}, nil
-	case b == 0xc4, b == 0xd9:
-		n, err = c.number(1)
-	case b == 0xc5, b == 0xda:
-		n, err = c.number(2)
-	case b == 0xc6, b == 0xdb:
-		n, err = c.number(4)
-	default:
-		return v, malformed("a value begins with %#x", b)
+		raw, err := c.next(int(n))
+		return value{kind: 's', raw: raw}, err
 	}
-	if err != nil {
-		return v, err
-	}
-	v.kind = 's'
-	v.raw, err = c.next(int(n))
-	return v, err
+	return v, malformed("a value begins with %#x", b)
+}
+
+// headerNumber reads the rest of a msgpack header.
+func (c *cursor) headerNumber(h msgpackhead.Head) (int64, error) {
+	rest, err := c.next(int(h.Width))
+	return h.Number(rest), err
 }
 
 // object reads a map of fields. What rules does not name may be there and have any value.

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"unicode/utf8"
+
+	"github.com/meros-project/meros/internal/base/msgpackhead"
 )
 
 // Serf's tags are a marker byte and a msgpack map of strings.
@@ -13,14 +15,12 @@ const serfTagsMark = 0xff
 
 // The first bytes of msgpack values.
 const (
-	fixMap   = 0x80
-	fixArray = 0x90
-	fixStr   = 0xa0
-	str16    = 0xda
-	array16  = 0xdc
-	array32  = 0xdd
-	map16    = 0xde
-	map32    = 0xdf
+	fixMap  = 0x80
+	fixStr  = 0xa0
+	str16   = 0xda
+	array32 = 0xdd
+	map16   = 0xde
+	map32   = 0xdf
 )
 
 func appendString(b []byte, s string) []byte {
@@ -88,23 +88,19 @@ func serfClock(state []byte) (uint64, bool) {
 // included. At any other value it reads nothing and returns -1.
 func (c *cursor) container() (values int64, isMap bool, err error) {
 	b, err := c.byte()
-	var n uint64
-	switch {
-	case err != nil:
-	case b&0xf0 == fixMap, b&0xf0 == fixArray:
-		n = uint64(b & 0x0f)
-	case b == map16, b == array16:
-		n, err = c.number(2)
-	case b == map32, b == array32:
-		n, err = c.number(4)
-	default:
+	if err != nil {
+		return 0, false, err
+	}
+	h := msgpackhead.Of(b)
+	if h.Kind != msgpackhead.Map && h.Kind != msgpackhead.Array {
 		c.pos--
 		return -1, false, nil
 	}
-	if isMap = b&0xf0 == fixMap || b == map16 || b == map32; isMap {
-		n *= 2
+	n, err := c.headerNumber(h)
+	if h.Kind == msgpackhead.Map {
+		return 2 * n, true, err
 	}
-	return int64(n), isMap, err
+	return n, false, err
 }
 
 // skip reads one value of any depth, without recursion.

@@ -1,9 +1,10 @@
 package raft
 
 import (
-	"encoding/binary"
 	"fmt"
 	"net"
+
+	"github.com/meros-project/meros/internal/base/msgpackhead"
 )
 
 // Limits of one raft message. The largest is an AppendEntries of 16 entries of election.MaxEntry.
@@ -42,7 +43,7 @@ type scanner struct {
 	length [8]byte        // of the header being read
 	need   int            // bytes of it still missing
 	have   int
-	head   byte
+	head   msgpackhead.Head
 	skip   int // bytes of payload left
 
 	key     [8]byte // the last string seen at depth 1, cut to eight bytes
@@ -118,59 +119,28 @@ func (s *scanner) readFirstByte(b byte) error {
 	if err := s.countBytes(1); err != nil {
 		return err
 	}
-	s.head, s.have = b, 0
-	switch {
-	case b <= 0x7f: // positive fixint
-		return s.endScalar(int64(b), true)
-	case b <= 0x8f:
-		return s.beginContainer(int(b&0x0f), true)
-	case b <= 0x9f:
-		return s.beginContainer(int(b&0x0f), false)
-	case b <= 0xbf:
-		return s.beginBlob(int(b & 0x1f))
-	case b >= 0xe0: // negative fixint
-		return s.endScalar(int64(int8(b)), true)
-	}
-	switch b {
-	case 0xc0, 0xc2, 0xc3: // nil, false, true
-		return s.endScalar(0, false)
-	case 0xc4, 0xd9, 0xcc, 0xd0: // bin8, str8, uint8, int8
-		s.need = 1
-	case 0xc5, 0xda, 0xdc, 0xde, 0xcd, 0xd1: // bin16, str16, array16, map16, uint16, int16
-		s.need = 2
-	case 0xc6, 0xdb, 0xdd, 0xdf, 0xce, 0xd2, 0xca: // bin32, str32, array32, map32, uint32, int32, float32
-		s.need = 4
-	case 0xcf, 0xd3, 0xcb: // uint64, int64, float64
-		s.need = 8
-	default:
+	s.head = msgpackhead.Of(b)
+	if s.head.Kind == msgpackhead.Invalid || s.head.Kind == msgpackhead.Ext {
 		return scanError{fmt.Sprintf("value of kind 0x%02x, which raft does not use", b)}
+	}
+	s.have, s.need = 0, int(s.head.Width)
+	if s.need == 0 {
+		return s.endHeader()
 	}
 	return s.countBytes(s.need)
 }
 
 // endHeader handles a type byte whose length or number has been read.
 func (s *scanner) endHeader() error {
-	var b [8]byte
-	copy(b[8-s.have:], s.length[:s.have])
-	v := binary.BigEndian.Uint64(b[:])
-	switch s.head {
-	case 0xc4, 0xd9, 0xc5, 0xda, 0xc6, 0xdb:
-		return s.beginBlob(int(v))
-	case 0xdc, 0xdd:
-		return s.beginContainer(int(v), false)
-	case 0xde, 0xdf:
-		return s.beginContainer(int(v), true)
-	case 0xd0:
-		return s.endScalar(int64(int8(v)), true)
-	case 0xd1:
-		return s.endScalar(int64(int16(v)), true)
-	case 0xd2:
-		return s.endScalar(int64(int32(v)), true)
-	case 0xca, 0xcb:
-		return s.endScalar(0, false)
-	default:
-		return s.endScalar(int64(v), true)
+	switch n := s.head.Number(s.length[:s.have]); s.head.Kind {
+	case msgpackhead.Bytes:
+		return s.beginBlob(int(n))
+	case msgpackhead.Array, msgpackhead.Map:
+		return s.beginContainer(int(n), s.head.Kind == msgpackhead.Map)
+	case msgpackhead.Int, msgpackhead.Uint:
+		return s.endScalar(n, true)
 	}
+	return s.endScalar(0, false)
 }
 
 // atKey reports whether the value that begins or ends now is a key of the outermost map.

@@ -3,8 +3,7 @@ package wire
 import (
 	"fmt"
 
-	"github.com/vmihailenco/msgpack/v5/msgpcode"
-
+	"github.com/meros-project/meros/internal/base/msgpackhead"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -23,16 +22,11 @@ const (
 // each other.
 const (
 	codePosFixedNumHigh = 0x7f
-	codeFixedMapHigh    = 0x8f
-	codeFixedMapMask    = 0xf
 	codeFixedArrayLow   = 0x90
-	codeFixedArrayHigh  = 0x9f
 	codeFixedArrayMask  = 0xf
 	codeFixedStrLow     = 0xa0
-	codeFixedStrHigh    = 0xbf
 	codeFixedStrMask    = 0x1f
 	codeNil             = 0xc0
-	codeNegFixedNumLow  = 0xe0
 )
 
 func malformed(format string, args ...any) *offer.Refusal {
@@ -111,88 +105,28 @@ func head(b []byte, p int) (size, items int, err error) {
 	if p >= len(b) {
 		return 0, 0, malformed("byte %d: the end came too early", p)
 	}
-	code := b[p]
-	prefix, body := 1, 0
+	h := msgpackhead.Of(b[p])
+	prefix, body := 1+int(h.Width), 0
 	switch {
-	case code <= codePosFixedNumHigh || code >= codeNegFixedNumLow:
-	case code <= codeFixedMapHigh:
-		items = 2 * int(code&codeFixedMapMask)
-	case code <= codeFixedArrayHigh:
-		items = int(code & codeFixedArrayMask)
-	case code <= codeFixedStrHigh:
-		body = int(code & codeFixedStrMask)
-	default:
-		s := shapes[code-codeNil]
-		if s.kind == 0 {
-			return 0, 0, malformed("byte %d: code %#x is not msgpack", p, code)
-		}
-		prefix += int(s.prefix)
-		if len(b)-p < prefix {
-			return 0, 0, malformed("byte %d: the end came too early", p)
-		}
-		n := 0
-		for _, x := range b[p+1 : p+prefix] {
-			n = n<<8 | int(x)
-		}
-		switch s.kind {
-		case 'b':
-			body = int(s.extra) + n
-		case 'a':
-			items = n
-		case 'm':
-			items = 2 * n
-		}
+	case h.Kind == msgpackhead.Invalid:
+		return 0, 0, malformed("byte %d: code %#x is not msgpack", p, b[p])
+	case h.Kind == msgpackhead.Uint || h.Kind == msgpackhead.Int || h.Kind == msgpackhead.Float:
+		prefix, body = 1, int(h.Width) // the value is of no interest
+	case len(b)-p < prefix:
+		return 0, 0, malformed("byte %d: the end came too early", p)
+	}
+	switch n := int(h.Number(b[p+1 : p+prefix])); h.Kind {
+	case msgpackhead.Bytes:
+		body = n
+	case msgpackhead.Ext:
+		body = 1 + n
+	case msgpackhead.Array:
+		items = n
+	case msgpackhead.Map:
+		items = 2 * n
 	}
 	if body > len(b)-p-prefix {
 		return 0, 0, malformed("byte %d: %d bytes declared, %d left", p, body, len(b)-p-prefix)
 	}
 	return prefix + body, items, nil
-}
-
-// A shape says how a code from 0xc0 to 0xdf goes on: a length of prefix bytes, then a body of that many bytes and extra ones ('b'), or that
-// many elements of an array ('a') or map ('m').
-type shape struct {
-	kind          byte
-	prefix, extra uint8
-}
-
-var shapes = shapeOf(map[byte]shape{
-	msgpcode.Nil:      {'b', 0, 0},
-	msgpcode.False:    {'b', 0, 0},
-	msgpcode.True:     {'b', 0, 0},
-	msgpcode.Bin8:     {'b', 1, 0},
-	msgpcode.Bin16:    {'b', 2, 0},
-	msgpcode.Bin32:    {'b', 4, 0},
-	msgpcode.Ext8:     {'b', 1, 1},
-	msgpcode.Ext16:    {'b', 2, 1},
-	msgpcode.Ext32:    {'b', 4, 1},
-	msgpcode.Float:    {'b', 0, 4},
-	msgpcode.Double:   {'b', 0, 8},
-	msgpcode.Uint8:    {'b', 0, 1},
-	msgpcode.Uint16:   {'b', 0, 2},
-	msgpcode.Uint32:   {'b', 0, 4},
-	msgpcode.Uint64:   {'b', 0, 8},
-	msgpcode.Int8:     {'b', 0, 1},
-	msgpcode.Int16:    {'b', 0, 2},
-	msgpcode.Int32:    {'b', 0, 4},
-	msgpcode.Int64:    {'b', 0, 8},
-	msgpcode.FixExt1:  {'b', 0, 2},
-	msgpcode.FixExt2:  {'b', 0, 3},
-	msgpcode.FixExt4:  {'b', 0, 5},
-	msgpcode.FixExt8:  {'b', 0, 9},
-	msgpcode.FixExt16: {'b', 0, 17},
-	msgpcode.Str8:     {'b', 1, 0},
-	msgpcode.Str16:    {'b', 2, 0},
-	msgpcode.Str32:    {'b', 4, 0},
-	msgpcode.Array16:  {'a', 2, 0},
-	msgpcode.Array32:  {'a', 4, 0},
-	msgpcode.Map16:    {'m', 2, 0},
-	msgpcode.Map32:    {'m', 4, 0},
-})
-
-func shapeOf(codes map[byte]shape) (t [codeNegFixedNumLow - codeNil]shape) {
-	for code, s := range codes {
-		t[code-msgpcode.Nil] = s
-	}
-	return t
 }
