@@ -133,19 +133,18 @@ func (c *Core) sortedDemands() []*demand {
 	return slices.SortedFunc(maps.Values(c.demands.byID), func(a, b *demand) int { return cmp.Compare(a.seq, b.seq) })
 }
 
-// consumeGrant takes the units of an accepted grant off its demand, as the master does.
-func (c *Core) consumeGrant(o openOffer) {
+// consumeGrant takes the units of an accepted grant off its demand, as the master does. It
+// reports whether that has ended the demand.
+func (c *Core) consumeGrant(o openOffer) (ended bool) {
 	d := c.demands.byID[o.demand]
 	if d == nil {
-		return
+		return false
 	}
 	d.Units = slices.Clone(d.Units) // a message that is being sent may share them
 	for i := range min(len(d.Units), len(o.units)) {
 		d.Units[i].Count = max(d.Units[i].Count-o.units[i], 0)
 	}
-	if d.Count() == 0 {
-		c.forgetDemand(d.ID)
-	}
+	return (d.Gang || d.Count() == 0) && c.forgetDemand(d.ID)
 }
 
 // handleDemandStatuses delivers the statuses of the demands that still exist.

@@ -61,12 +61,13 @@ func (c *Core) rescindAll() {
 func (c *Core) accept(m *message.Accept) {
 	slave, reason, text := c.checkOffers(m.Offers)
 	var valid []offer.OfferID
+	var ended []offer.DemandID
 	for _, id := range m.Offers {
 		if o, ok := c.offers[id]; ok {
 			delete(c.offers, id)
 			valid = append(valid, id)
-			if reason == offer.ReasonNone && len(m.Operations) > 0 {
-				c.consumeGrant(o)
+			if reason == offer.ReasonNone && len(m.Operations) > 0 && c.consumeGrant(o) {
+				ended = append(ended, o.demand)
 			}
 		}
 	}
@@ -84,6 +85,10 @@ func (c *Core) accept(m *message.Accept) {
 	}
 	for _, p := range whole.Parts(c.cfg.PartBytes) {
 		c.send(p)
+	}
+	// The master keeps a demand if it refuses every launch, or has rescinded the grant meanwhile (D6).
+	if len(ended) > 0 {
+		c.sendDemands(&message.Demands{Withdraw: ended}, nil)
 	}
 }
 
