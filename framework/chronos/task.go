@@ -20,6 +20,7 @@ import (
 // task is what runs for a run of a job.
 func task(j *Job, r core.Run) (launcher.Task, *Error) {
 	t := launcher.Task{Set: j.Name, Lineage: j.Name, Role: j.Role, Unreachable: unreachable(r)}
+	t.LastRetry = r.Failures > 0 && int(r.Failures) == int(j.Retries)
 	if j.HighPriority {
 		t.Priority = 1
 	}

@@ -20,11 +20,15 @@ func (l *Launcher) Avoided() []Avoided {
 	return l.core.Avoided()
 }
 
-func (l *Launcher) reportAvoided(slaves []Avoided) {
+func (l *Launcher) reportAvoided(e core.Avoiding) {
 	var problems []offer.Problem
-	for _, a := range slaves {
+	for _, a := range e.Slaves {
 		problems = append(problems, offer.Problem{Kind: "slave", Subject: string(a.Slave), Since: a.Since,
 			Message: fmt.Sprintf("(%s) is avoided until %s: %s", a.Hostname, a.Until.UTC().Format(time.TimeOnly+" MST"), a.Why)})
+	}
+	for _, a := range e.Suspects {
+		problems = append(problems, offer.Problem{Kind: "slave", Subject: string(a.Slave), Since: a.Since,
+			Message: fmt.Sprintf("(%s) may be faulty: %s", a.Hostname, a.Why)})
 	}
 	l.log.Warn("the set of avoided slaves has changed", "slaves", problems)
 	l.note("report problems", l.session.SetProblems("launcher", problems))

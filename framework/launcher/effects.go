@@ -85,7 +85,7 @@ func (l *Launcher) do(e core.Effect) {
 		}
 		l.note("reconcile", s.Reconcile(refs...))
 	case core.Avoiding:
-		l.reportAvoided(e.Slaves)
+		l.reportAvoided(e)
 	case core.Refused:
 		l.log.Warn("the launcher refused an event", "err", e.Refusal)
 	default:

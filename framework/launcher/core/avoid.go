@@ -40,6 +40,8 @@ type slaveRecord struct {
 	example string        // the last failure
 	strikes int           // tasks that then succeeded elsewhere
 	backoff time.Duration // of the last avoidance; zero: it was never avoided
+
+	lastRetries int // units whose last retry waits for another slave
 }
 
 func (r *slaveRecord) stale(now time.Time) bool {
@@ -85,6 +87,7 @@ func (c *Core) recordSuccess(u *unit) {
 			// An attempt from before the failures says nothing about the slave's present state.
 			if r := c.records[m.at.Slave]; r != nil && !m.at.Launched.Before(r.Since) {
 				delete(c.records, r.Slave)
+				c.clearSuspect(r)
 				c.stopAvoiding(func(x *slaveRecord) bool { return x == r })
 			}
 		}
@@ -142,7 +145,7 @@ func (c *Core) avoidedChanged() {
 	for _, r := range c.order {
 		r.changed()
 	}
-	c.effect(Avoiding{c.Avoided()})
+	c.reportSlaves()
 }
 
 // avoidList returns the slaves that a unit should not go to, in the order of offer.Unit.Avoid.

@@ -42,6 +42,7 @@ type Core struct {
 	avoided        []*slaveRecord        // the worst first
 	avoidedIDs     []offer.SlaveID       // of these; replaced, never changed
 	avoidUntil     time.Time             // the earliest end among them
+	suspects       []*slaveRecord        // slaves because of which last retries wait
 	lineages       map[string][]*history // of ended tasks, oldest first
 	savedHistories []*history            // the same in one list, with some that were inherited since
 

@@ -135,7 +135,7 @@ func (c *Core) joinDemand(u *unit) {
 // interchangeable reports whether a grant for one unit is as good for the other.
 func interchangeable(a, b *unit) bool {
 	x, y := &a.first, &b.first
-	return !a.group && !b.group && !x.task.resident() && !y.task.resident() && a.priority == b.priority && a.preempt == b.preempt &&
+	return !a.group && !b.group && !x.task.resident() && !y.task.resident() && a.priority == b.priority && a.mayPreempt() == b.mayPreempt() &&
 		x.task.Task.MaxCompletion == y.task.Task.MaxCompletion && x.task.Task.Kill.Grace == y.task.Task.Kill.Grace &&
 		x.task.Task.Endless == y.task.Task.Endless && x.class.shape == y.class.shape && slices.Equal(a.excludedSlaves(), b.excludedSlaves())
 }

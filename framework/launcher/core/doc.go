@@ -36,6 +36,7 @@
 //     what counts as a failure and what as a loss.
 //   - backoff.go: how long a retry waits, and when that delay is reset.
 //   - retry_placement.go: how long a retry waits for a slave on which the task has not failed.
+//   - last_retry.go: the last retry waits longer, and when that is reported as a problem.
 //   - avoid.go: when all tasks avoid a slave on which tasks keep failing, and for how long.
 //   - unreachable.go: when a task on a silent slave is replaced, and what happens if it returns;
 //     when an unknown task is killed.

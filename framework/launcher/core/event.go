@@ -151,8 +151,9 @@ type (
 	Reconcile struct{ Tasks []Ref }
 	// Tell delivers an outcome to the user.
 	Tell struct{ Outcome Outcome }
-	// Avoiding says that the slaves that are avoided have changed, and lists them all.
-	Avoiding struct{ Slaves []Avoided }
+	// Avoiding says that the slaves that are avoided have changed, and lists them all. Suspects
+	// still get tasks, but the last retries of several that failed there are waiting.
+	Avoiding struct{ Slaves, Suspects []Avoided }
 	// Refused answers the event before it.
 	Refused struct{ Refusal *offer.Refusal }
 )

@@ -34,6 +34,8 @@ type history struct {
 	preferFor   time.Duration   // how long it waits for another slave
 	preferUntil time.Time       // set when it begins to wait
 	successAt   time.Time       // when the running attempt counts as a success
+	extended    bool            // preferUntil is that of a last retry
+	blamed      *slaveRecord    // counts this unit in its lastRetries; may be nil
 
 	lineage string // while it waits in Core.lineages
 }
@@ -79,7 +81,7 @@ func (c *Core) recordFailure(m *member, record *slaveRecord) (firstThere bool) {
 	if !m.at.Launched.IsZero() {
 		h.longest = max(h.longest, min(c.now.Sub(m.at.Launched), maxTime))
 	}
-	h.excluded, h.preferUntil = nil, time.Time{}
+	h.excluded, h.preferUntil, h.extended = nil, time.Time{}, false
 	for _, s := range h.failedSlaves {
 		h.excluded = append(h.excluded, s.slave)
 	}
@@ -90,7 +92,7 @@ func (c *Core) recordFailure(m *member, record *slaveRecord) (firstThere bool) {
 func (c *Core) beginPreference(u *unit) {
 	if h := u.history; h != nil && h.excluded != nil {
 		if h.preferUntil.IsZero() {
-			h.preferUntil = c.now.Add(h.preferFor)
+			h.preferUntil, h.extended = c.now.Add(h.preferFor), false
 		}
 		c.setTimer(u)
 	}
@@ -120,6 +122,11 @@ func (c *Core) handleHistoryTimer(u *unit) {
 		}
 		return
 	}
+	if u.onLastRetry() && !u.history.extended {
+		c.extendPreference(u)
+		return
+	}
+	c.endLastRetryWait(u)
 	// Other tasks find out whether a slave that is known to be bad has recovered.
 	h, bad := u.history, []offer.SlaveID(nil)
 	for _, s := range h.failedSlaves {

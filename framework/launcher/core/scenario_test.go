@@ -186,6 +186,8 @@ func (w *world) task(f []string) Task {
 			t.Task.MaxCompletion = limit
 		case key == "lineage":
 			t.Lineage = value
+		case key == "last":
+			t.LastRetry = true
 		case key == "function":
 			t.Task.Command, t.Task.Function = nil, value
 		case key == "warm":
@@ -370,6 +372,9 @@ func show(e Effect) string {
 		}
 		if len(e.Slaves) == 0 {
 			s += " no slave"
+		}
+		for _, a := range e.Suspects {
+			s += fmt.Sprintf("; suspecting %s: %s", a.Slave, a.Why)
 		}
 		return s
 	case Suppress:

@@ -97,6 +97,9 @@ type Task struct {
 	// and its success counts against the slave of the failure. A group has that of its first
 	// member. Defaults to none.
 	Lineage string
+	// LastRetry says that the program gives up if this retry of its Lineage fails. It then waits up to
+	// 10 minutes for another slave, like the last of Retry.Failures. Defaults to false.
+	LastRetry bool `json:",omitzero"`
 	// Retry defaults to the configured one.
 	Retry *Retry
 	// Unreachable defaults to the configured one.

@@ -192,8 +192,8 @@ func (c *Core) markWaiting(u *unit) {
 	u.phase = waiting
 	c.queue.Load(u.queueEntry()) // most come in their order
 	c.roles[u.role].addWaiting(1)
-	c.joinDemand(u)
 	c.beginPreference(u)
+	c.joinDemand(u)
 }
 
 // markPlaced takes a unit whose members all have a slave out of the queue.
@@ -208,6 +208,7 @@ func (c *Core) dequeue(u *unit) {
 		c.queue.Delete(u.queueEntry())
 		c.roles[u.role].waiting--
 		c.leaveDemand(u)
+		c.endLastRetryWait(u)
 	}
 }
 
