@@ -119,7 +119,10 @@ type Envelope struct {
 }
 
 // Watch asks any master who leads. It is answered by Leader at once and again at each change, for as long as the connection lives.
-type Watch struct{}
+type Watch struct {
+	Slave offer.SlaveID // set by a slave that reports which masters it reaches; see Masters
+	Reach bool          // asks for Leader.Reach
+}
 
 // Leader says who leads, as far as the sender knows. A master that does not lead also answers everything else with it. The leader itself says it on
 // behalf of its reign, the others on behalf of none.
@@ -127,6 +130,7 @@ type Leader struct {
 	Known   bool
 	ID      string
 	Address string
+	Reach   *Reach // nil unless it was asked for, and from an older master
 }
 
 // TaskRef names a task.

@@ -116,6 +116,7 @@ type SlaveRegistered struct {
 	Reconcile []TaskRef
 	PingLimit time.Duration // as in Ping
 	Services  bool          // the master understands TaskService and FollowServices
+	Masters   *Masters      // as in Ping
 }
 
 // SlaveRefused turns a slave away. With Shutdown it must kill its tasks and stop for good; without, it may try again later.
@@ -131,6 +132,8 @@ type Ping struct {
 	Connected bool
 	// Limit is how long the master waits for a silent slave; zero if it does not say.
 	Limit time.Duration
+	// Masters is nil from a sole master, and from an older one.
+	Masters *Masters
 }
 
 // Launch starts tasks of one framework in one role. With Group all are started or none, under Executor (nil: the built-in one).

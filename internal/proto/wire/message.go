@@ -115,11 +115,15 @@ func init() {
 }
 
 func anyMessages(t *[256]kind[message.Message]) {
-	t[message.KindWatch] = msg(none[message.Watch])
-	t[message.KindLeader] = msg(fields(3, func(c *codec, v *message.Leader) {
+	t[message.KindWatch] = msg(fields(2, func(c *codec, v *message.Watch) {
+		text(c, &v.Slave)
+		c.flag(&v.Reach)
+	}))
+	t[message.KindLeader] = msg(fields(4, func(c *codec, v *message.Leader) {
 		c.flag(&v.Known)
 		text(c, &v.ID)
 		text(c, &v.Address)
+		optional(c, &v.Reach, (*codec).reach)
 	}))
 	t[message.KindOperate] = msg((*codec).operate)
 	t[message.KindOperated] = msg(fields(3, func(c *codec, v *message.Operated) {
@@ -184,20 +188,22 @@ func slaveMessages(t *[256]kind[message.Message]) {
 }
 
 func masterToSlave(t *[256]kind[message.Message]) {
-	t[message.KindSlaveRegistered] = msg(fields(4, func(c *codec, v *message.SlaveRegistered) {
+	t[message.KindSlaveRegistered] = msg(fields(5, func(c *codec, v *message.SlaveRegistered) {
 		text(c, &v.ID)
 		list(c, &v.Reconcile, (*codec).taskRef)
 		signed(c, &v.PingLimit)
 		c.flag(&v.Services)
+		optional(c, &v.Masters, (*codec).masters)
 	}))
 	t[message.KindSlaveRefused] = msg(fields(3, func(c *codec, v *message.SlaveRefused) {
 		number(c, &v.Reason)
 		text(c, &v.Message)
 		c.flag(&v.Shutdown)
 	}))
-	t[message.KindPing] = msg(fields(2, func(c *codec, v *message.Ping) {
+	t[message.KindPing] = msg(fields(3, func(c *codec, v *message.Ping) {
 		c.flag(&v.Connected)
 		signed(c, &v.Limit)
+		optional(c, &v.Masters, (*codec).masters)
 	}))
 	t[message.KindLaunch] = msg(fields(5, func(c *codec, v *message.Launch) {
 		c.framework(&v.Framework)

@@ -1,0 +1,21 @@
+package wire
+
+import "github.com/meros-project/meros/internal/core/message"
+
+func (c *codec) masters(v *message.Masters) {
+	o := c.open(3)
+	list(c, &v.Addresses, text[string])
+	signed(c, &v.PingInterval)
+	c.flag(&v.Survey)
+	c.shut(o)
+}
+
+func (c *codec) reach(v *message.Reach) {
+	o := c.open(5)
+	signed(c, &v.Masters)
+	signed(c, &v.Slaves)
+	c.flag(&v.Stalled)
+	signed(c, &v.Handovers)
+	signed(c, &v.SinceHandover)
+	c.shut(o)
+}
