@@ -78,6 +78,9 @@ type Config struct {
 	// is not set. Default to 50, 5 and 10 min.
 	BrakePercent, BrakeMinimum int
 	BrakeHold                  time.Duration
+	// SmallHold is how long a cluster below BrakeMinimum marks no slave while most are silent; see
+	// unreachable_hold.go. Defaults to 45 s; negative leaves only the brake.
+	SmallHold time.Duration
 	// QuotaPercent of the known slaves must be back after an election before roles with a quota get
 	// offers. Defaults to 80.
 	QuotaPercent int
@@ -154,6 +157,7 @@ func (c Config) withDefaults() Config {
 	c.BrakePercent = cmp.Or(c.BrakePercent, 50)
 	c.BrakeMinimum = cmp.Or(c.BrakeMinimum, 5)
 	c.BrakeHold = cmp.Or(c.BrakeHold, 10*time.Minute)
+	c.SmallHold = cmp.Or(c.SmallHold, 45*time.Second)
 	c.QuotaPercent = cmp.Or(c.QuotaPercent, 80)
 	c.MaxOffers = cmp.Or(c.MaxOffers, DefaultMaxOffers)
 	c.MaxTasks = cmp.Or(c.MaxTasks, 500000)

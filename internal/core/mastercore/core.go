@@ -55,6 +55,7 @@ type Core struct {
 
 	counts    counts
 	brake     brake
+	hold      hold
 	absences  absences
 	confirm   leaderChecks
 	countAt   moment // when failover timeouts are next recorded

@@ -41,6 +41,8 @@
 //   - slave_timeout_store.go: how the time that a silent slave has left survives an election.
 //   - unreachable.go: how many slaves may be marked unreachable at once (the brake); what becomes
 //     of their tasks; when unreachable and gone slaves are pruned from the registry.
+//   - unreachable_hold.go: how long no slave is marked while most are silent, in a small cluster or
+//     one where none can take work.
 //   - drain.go: deactivating, draining and reactivating a slave, and marking it gone; when a drain
 //     is complete.
 //   - drain_budget.go: which tasks a drain kills when, and how long it waits for disruption
@@ -113,6 +115,7 @@
 // Service discovery:
 //
 //   - service.go: when an instance enters and leaves discovery.
+//   - service_fallback.go: when a name keeps its endpoints on unreachable slaves.
 //   - service_port.go: which name holds a contested service port.
 //   - service_publish.go: when slaves are sent changes or a full copy, also after an election.
 //

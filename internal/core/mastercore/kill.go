@@ -120,6 +120,10 @@ func (c *Core) resendKills(s *slave, b *registrationDiff) {
 		})
 	}
 	for _, k := range append(list, b.kill...) {
-		c.send(s.conn, c.killOf(c.findOn(k.framework, k.task, b.n), k.framework, k.task, k.policy))
+		slot := c.findOn(k.framework, k.task, b.n)
+		if slot != 0 {
+			c.withholdKilled(c.tasks.records.get(slot))
+		}
+		c.send(s.conn, c.killOf(slot, k.framework, k.task, k.policy))
 	}
 }

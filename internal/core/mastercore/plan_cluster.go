@@ -29,6 +29,8 @@ func (x *planCluster) Slave(n uint32) planner.Slave {
 		out.Presence = planner.Open
 	case out.Registered && !s.withheld():
 		out.Presence = planner.Away
+	case s.drain != nil && !s.drain.MarkGone, s.state == slaveUnreachable && !s.withheld():
+		out.Presence = planner.Suspended
 	}
 	if s.program != nil {
 		out.Functions, out.Unlisted = s.program.Functions, s.program.Unlisted

@@ -21,6 +21,9 @@ type services struct {
 	ports          btree.Map[portKey, []portClaim]
 	earlyReadiness map[uint32]map[taskKey]bool // readiness of tasks on slaves that are not back yet, by slave
 	earlyCount     int                         // of all slaves
+	available      map[string]int              // how many instances of a name are available
+	fallbacks      map[string]*fallback
+	expiries       []fallbackExpiry
 	publisher
 	holders portHolders
 }
@@ -41,6 +44,9 @@ type instance struct {
 	ready    bool
 	reported bool // the slave has sent state; one of an older release never does
 	state    message.ServiceState
+	killed   bool // a kill awaited its slave's return, so it is not published again
+
+	fallbackUntil moment // zero unless its name may fall back on it
 }
 
 // A listing is an instance as views and slaves see it. It is replaced, never changed.
@@ -50,6 +56,7 @@ type listing struct {
 	gang      string // the tasks of a gang on one slave, such as a pod, are one instance
 	endpoint  offer.Endpoint
 	available bool
+	fallback  bool // it is published although it is not available
 }
 
 func (l *listing) key() string {
@@ -80,6 +87,7 @@ func (c *Core) addServiceInstance(slot uint32, d *offer.Task, state *message.Ser
 		in.ready, in.decided = sv.earlyReadiness[t.slave][key]
 		if sv.instances == nil {
 			sv.instances, sv.below = map[taskKey]*instance{}, map[string]int{}
+			sv.available, sv.fallbacks = map[string]int{}, map[string]*fallback{}
 		}
 		sv.instances[key] = in
 		if name != "" {
@@ -138,6 +146,10 @@ func (c *Core) dropServiceInstance(t *task) {
 	}
 	delete(sv.instances, key)
 	if in.name != "" {
+		c.dropFallback(in)
+		if in.available {
+			c.countAvailable(in.name, -1)
+		}
 		sv.byName.Delete(in.key())
 		c.claimPorts(in.listing, -1)
 		c.countBelowParents(in.name, -1)
@@ -174,13 +186,36 @@ func (c *Core) refreshServiceInstance(in *instance) {
 	if !in.decided {
 		in.ready = in.state.Ready
 	}
-	available := in.state.Up && (in.ready || !in.gated)
+	s := c.slaves.get(in.slave)
+	up, unheard := in.state.Up && !in.killed, s.silent || s.state == slaveUnreachable
+	was, available := in.available, up && (in.ready || !in.gated)
+	if available || !up && !unheard {
+		c.dropFallback(in)
+	}
 	if available == in.available && (!available || in.state.IP == in.endpoint.IP) {
 		return
 	}
 	next := *in.listing
 	next.available, next.endpoint.IP = available, strings.Clone(in.state.IP)
 	c.list(in, &next)
+	switch {
+	case in.name == "" || available == was:
+	case available:
+		c.countAvailable(in.name, 1)
+	default:
+		if unheard {
+			c.addFallback(in)
+		}
+		c.countAvailable(in.name, -1)
+	}
+}
+
+// withholdKilled keeps a task out of discovery that is killed as soon as its slave is back.
+func (c *Core) withholdKilled(t *task) {
+	if in := c.instanceOf(t); in != nil {
+		in.killed = true
+		c.refreshServiceInstance(in)
+	}
 }
 
 func (c *Core) list(in *instance, l *listing) {
@@ -192,7 +227,7 @@ func (c *Core) list(in *instance, l *listing) {
 }
 
 func (l *listing) change() message.EndpointChange {
-	if n := len(l.endpoint.IP); l.available && n > 0 && n <= maxIPBytes {
+	if n := len(l.endpoint.IP); (l.available || l.fallback) && n > 0 && n <= maxIPBytes {
 		return message.EndpointChange{Endpoint: l.endpoint}
 	}
 	return l.removal()
@@ -276,7 +311,7 @@ type Service struct {
 	Name      string
 	Instances int              // live ones, available or not
 	Available int              // instances whose tasks are all available
-	Endpoints []offer.Endpoint // the available ones
+	Endpoints []offer.Endpoint // the available ones, or else those on unreachable slaves
 	Problems  []string         // service ports that other names hold
 }
 
@@ -297,7 +332,7 @@ func (v *View) Services(name string) (out []Service, complete bool) {
 			out = append(out, Service{Name: l.name})
 		}
 		s := &out[len(out)-1]
-		key, up := pod{l.name, l.gang, l.framework, l.endpoint.Slave}, !l.change().Remove
+		key, up := pod{l.name, l.gang, l.framework, l.endpoint.Slave}, l.available && !l.change().Remove
 		switch before, known := pods[key]; {
 		case !known:
 			s.Instances++
@@ -322,7 +357,7 @@ func (v *View) Services(name string) (out []Service, complete bool) {
 				}
 			}
 		}
-		if up {
+		if !l.change().Remove {
 			s.Endpoints = append(s.Endpoints, l.endpoint)
 		}
 	}

@@ -50,6 +50,9 @@ func (c *Core) publishChange(name string, ch message.EndpointChange) {
 		return
 	}
 	changes, _ := p.changes.Get(name)
+	if n := len(changes) - 1; n >= 0 && changes[n].Endpoint.Task == ch.Endpoint.Task && changes[n].Endpoint.Framework == ch.Endpoint.Framework {
+		changes = changes[:n] // superseded
+	}
 	p.changes.Set(name, append(changes, ch))
 }
 

@@ -163,13 +163,13 @@ func TestServices_NewLeaderWipesNothingEarly(t *testing.T) {
 	w.lead()
 	w.comeBackWith(1, w.serviceTask("t1", "db", 0), message.ServiceState{Up: true})
 	w.expect(w.send(1, &message.FollowServices{Begin: true}), "c1 all db +t1")
-	w.expect(w.comeBackWith(2, w.serviceTask("t2", "db", 0), message.ServiceState{Up: true}), "c1 db -t2 +t2")
+	w.expect(w.comeBackWith(2, w.serviceTask("t2", "db", 0), message.ServiceState{Up: true}), "c1 db +t2")
 	w.send(2, &message.StatusUpdate{Framework: "f-1", Status: &offer.Status{TaskID: "t2", State: offer.Failed}, Latest: offer.Failed})
 	w.expect(w.send(2, &message.FollowServices{Begin: true}), "c2 all db -t2 +t1")
 	_, complete := w.core.View().Services("db")
 	require.False(t, complete)
 	w.expect(w.comeBackWith(3, w.serviceTask("t3", "db", 0), message.ServiceState{Up: true}),
-		"c1 db -t3 +t3", "c2 db -t3 +t3", "c1 reset all db = +t1 +t3", "c2 reset all db = +t1 +t3")
+		"c1 db +t3", "c2 db +t3", "c1 reset all db = +t1 +t3", "c2 reset all db = +t1 +t3")
 }
 
 func TestServices_UnreachableSlaveLeaves(t *testing.T) {
@@ -183,7 +183,7 @@ func TestServices_UnreachableSlaveLeaves(t *testing.T) {
 	}
 	w.line("c1 closes")
 	require.Equal(t, 1, endpoints(), "a slave that restarts keeps its tasks")
-	w.line("idle 5m")
+	w.line("idle 15m")
 	require.Equal(t, 0, endpoints())
 	w.comeBackWith(1, task, message.ServiceState{Up: true})
 	require.Equal(t, 1, endpoints())

@@ -35,8 +35,9 @@ type slave struct {
 	reregisterPending bool       // it was asked to re-register, and is not offered until it does
 	recorded          bool       // it is in the record of absences
 	journalLost       bool       // it may have run tasks that it did not name
-	misses            int32      // pings since its last message
-	conn              ConnID     // zero when it is not connected
+	witness           witness
+	misses            int32  // pings since its last message
+	conn              ConnID // zero when it is not connected
 	drain             *offer.Drain
 	since             time.Time     // unreachable or gone since
 	due               moment        // of the next ping, or the next step of its timeout
@@ -137,6 +138,7 @@ func (c *Core) setState(s *slave, to slaveState) {
 // answers to pings. It keeps counts.silent up to date.
 func (c *Core) updateSilent(s *slave) bool {
 	silent := s.state == slaveRecovering || s.state == slaveRegistered && (s.conn == 0 || s.misses >= 2)
+	c.countWitness(s, silent)
 	if silent != s.silent {
 		s.silent = silent
 		if silent {
@@ -349,6 +351,7 @@ func (c *Core) removeSlave(n uint32, s *slave, state offer.State, reason offer.R
 func (c *Core) setStateOut(n uint32, s *slave) {
 	c.setState(s, slaveAbsent)
 	c.setSlaveTimer(n, s, 0)
+	c.planner.Touch(n) // plans may be waiting for it
 }
 
 // forgetAllocation takes a slave and all that is allocated there out of the allocator.

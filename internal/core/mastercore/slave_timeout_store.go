@@ -100,7 +100,7 @@ func (c *Core) recordAbsences() {
 			}
 		}
 	}
-	if !c.braking() {
+	if !c.braking() && !c.hold.active {
 		c.brake.before = 0
 	}
 	change := registry.ItemChange{Kind: absenceKind, Key: absenceKey, Version: registry.AnyVersion}

@@ -27,6 +27,7 @@ const (
 	timerDrain
 	timerHeldKill
 	timerAbsence
+	timerFallback
 )
 
 // timer is an entry of the timer heap. Timers are never cancelled: one is ignored if its owner's
@@ -133,6 +134,8 @@ func (c *Core) runTimers() {
 			if c.absences.due == t.at {
 				c.recordAbsences()
 			}
+		case timerFallback:
+			c.expireFallback()
 		case timerHeldKill:
 			c.retryHeldKill(uint32(t.of), t.at)
 		case timerConfirm:

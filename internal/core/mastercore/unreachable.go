@@ -30,7 +30,7 @@ func (c *Core) brakedFor() time.Duration {
 
 // braking reports whether so many slaves are silent that the fault is probably the master's own.
 func (c *Core) braking() bool {
-	fleet, silent := c.counts.admitted+c.brake.marked, c.counts.silent+c.brake.marked
+	fleet, silent := c.counts.admitted+c.brake.marked, c.hold.mute+c.brake.marked
 	return fleet >= c.cfg.BrakeMinimum && silent*100 > fleet*c.cfg.BrakePercent
 }
 
@@ -41,7 +41,7 @@ func (c *Core) markUnreachable(n uint32, s *slave) {
 		c.setSlaveTimer(n, s, c.in(c.cfg.RetryDelay))
 		return
 	}
-	if c.braking() {
+	if c.holdsVerdicts() {
 		c.brake.held = append(c.brake.held, n)
 		if c.brake.since == 0 {
 			c.brake.since = c.tick
@@ -65,9 +65,9 @@ func (c *Core) releaseBrake() {
 	held := c.brake.held
 	c.brake.held = nil
 	allowed := len(held)
-	if c.braking() {
+	if c.holdsVerdicts() {
 		allowed = 0
-		if c.brakedFor() >= c.cfg.BrakeHold && c.tick >= c.brake.next {
+		if c.braking() && c.brakedFor() >= c.cfg.BrakeHold && c.tick >= c.brake.next {
 			c.brake.next = c.in(cmp.Or(c.cfg.PingInterval, MesosPingInterval))
 			allowed = (c.counts.admitted+c.brake.marked)/20 + 1
 		}

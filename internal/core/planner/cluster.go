@@ -51,8 +51,9 @@ type Presence uint8
 
 // The presences.
 const (
-	Closed Presence = iota // unknown, unreachable, gone or deactivated
-	Away                   // expected back soon
+	Closed    Presence = iota // unknown, gone or deactivated
+	Suspended                 // unreachable or drained; it may come back
+	Away                      // expected back soon
 	Open
 )
 

@@ -37,6 +37,7 @@
 // # Plans last
 //
 // A plan that has stood for some seconds outlives a short absence of a slave or of its framework.
+// It waits 10 minutes for a slave that is unreachable or drained, unless others can keep its start.
 // The master replicates these plans and restores them in the next leader (saved.go).
 //
 // # Preemption

@@ -48,6 +48,7 @@ type plan struct {
 	since   moment // when its demand arrived, as of the last describe
 	absent  moment // since when its framework is away
 
+	suspended moment // since when one of its slaves is suspended; zero while none is
 	improveAt moment // when an earlier start may be looked for
 	seen      uint64 // index.changes at the last search
 
@@ -72,6 +73,8 @@ const (
 	maxPlans = 256
 	// settle is the age from which a plan lasts through absences, each of at most absence.
 	settle, absence = 5 * time.Second, 2 * time.Minute
+	// suspension is how long a settled plan stands while one of its slaves is suspended.
+	suspension = 10 * time.Minute
 	// A hold lasts for at most 1/holdShare of the time that its demand has waited, or minHold.
 	holdShare, minHold = 16, time.Minute
 	// overdueHoldShare replaces holdShare for a demand that is overdue. Behind tasks that all run
@@ -255,8 +258,17 @@ func (p *Planner) servePlan(pl *plan) {
 		return
 	}
 	expires := pl.expires
-	if p.settled(pl) && slices.ContainsFunc(pl.slots, func(sl slot) bool { return p.slaves[sl.slave].presence == Away }) {
+	if p.awaits(pl, Away) {
 		expires += absence
+	}
+	if p.awaits(pl, Suspended) {
+		if !p.stands(pl) {
+			return
+		}
+		expires = max(expires, pl.suspended+suspension)
+	} else if pl.suspended != 0 { // the slave may have to kill replaced tasks first
+		pl.suspended, pl.expires = 0, max(pl.expires, p.now+slip)
+		expires = max(expires, pl.expires)
 	}
 	if pl.dirty || pl.exposed || expires <= p.now {
 		pl.dirty = false
@@ -279,13 +291,36 @@ func (p *Planner) servePlan(pl *plan) {
 	}
 }
 
+// awaits reports whether a plan is settled and has a slave with this presence.
+func (p *Planner) awaits(pl *plan, presence Presence) bool {
+	return p.settled(pl) && slices.ContainsFunc(pl.slots, func(sl slot) bool { return p.slaves[sl.slave].presence == presence })
+}
+
+// stands reports whether a plan goes on waiting for a suspended slave. It is replaced if other
+// slaves can keep its start, or when it has waited too long.
+func (p *Planner) stands(old *plan) bool {
+	if old.suspended == 0 {
+		old.suspended = p.now
+		if pl := (planSearch{p: p, d: old.demand, own: old, look: old.look}).run(false); pl != nil && pl.start <= old.start {
+			p.addPlan(pl, old)
+			p.wake(max(pl.start, p.now+improveEvery))
+			return false
+		}
+	}
+	if !p.waitsFor(old.suspended + suspension) {
+		p.replan(old)
+		return false
+	}
+	return true
+}
+
 // broken reports whether a plan has lost a slave, or would start too late on one.
 func (p *Planner) broken(pl *plan) bool {
 	for i := range pl.slots {
 		sl := &pl.slots[i]
 		s, need := &p.slaves[sl.slave], sl.got.NonShared()
 		switch {
-		case s.presence == Away && p.settled(pl), s.unchangedSince(sl.intact) && p.now < pl.start+slip:
+		case (s.presence == Away || s.presence == Suspended) && p.settled(pl), s.unchangedSince(sl.intact) && p.now < pl.start+slip:
 		case !s.open() || !p.info(sl.slave).Resources.Contains(need):
 			return true
 		case pl.kind == planTimed:

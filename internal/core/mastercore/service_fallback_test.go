@@ -1,0 +1,70 @@
+package mastercore
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
+)
+
+func TestServices_Fallback(t *testing.T) {
+	published := func(w serviceWorld, want ...offer.TaskID) {
+		w.t.Helper()
+		var got []offer.TaskID
+		for _, ch := range w.core.copyOf("db").Changes {
+			got = append(got, ch.Endpoint.Task)
+		}
+		require.Equal(w.t, want, got)
+	}
+	// t1 and t2 are on unreachable slaves, and t3 is starting.
+	begin := func(t *testing.T) serviceWorld {
+		w := newServiceWorld(t, 5)
+		for n, id := range []string{"t1", "t2", "t3"} {
+			w.launch(uint32(n+1), w.serviceTask(id, "db", 0))
+		}
+		w.report(1, "t1", true)
+		w.report(2, "t2", true)
+		w.line("c1 closes")
+		w.line("idle 2m")
+		published(w, "t2")
+		w.line("c2 closes")
+		w.line("idle 2m")
+		published(w, "t1", "t2")
+		return w
+	}
+	t.Run("UntilAnotherIsAvailable", func(t *testing.T) {
+		w := begin(t)
+		found, _ := w.core.View().Services("db")
+		require.Zero(t, found[0].Available)
+		require.Len(t, found[0].Endpoints, 2)
+		w.send(5, &message.FollowServices{Begin: true})
+		w.expect(w.report(3, "t3", true), "c5 db +t3 -t1 -t2")
+		w.expect(w.report(3, "t3", false), "c5 db -t3 +t1 +t2")
+	})
+	t.Run("ForTenMinutes", func(t *testing.T) {
+		w := begin(t)
+		w.line("idle 8m")
+		published(w, "t2")
+		w.line("idle 2m")
+		published(w)
+		require.Empty(t, w.core.services.fallbacks)
+	})
+	t.Run("NotOnceGoneOrUnhealthy", func(t *testing.T) {
+		w := begin(t)
+		w.line("operate gone slave=s-1")
+		published(w, "t2")
+		w.comeBackWith(2, w.serviceTask("t2", "db", 0), message.ServiceState{})
+		published(w)
+	})
+	t.Run("KilledIsNotPublishedAgain", func(t *testing.T) {
+		w := begin(t)
+		w.report(3, "t3", true)
+		w.send(5, &message.FollowServices{Begin: true})
+		w.send(frameworkConn, &message.KillTask{Task: "t1"})
+		w.expect(w.comeBackWith(1, w.serviceTask("t1", "db", 0), message.ServiceState{Up: true}), "c5 db -t1")
+		w.expect(w.report(1, "t1", true))
+		w.expect(w.comeBackWith(2, w.serviceTask("t2", "db", 0), message.ServiceState{Up: true}), "c5 db +t2")
+	})
+}

@@ -1,0 +1,66 @@
+package mastercore
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The last slave of each cluster falls silent for good. The test finds when it is marked.
+func TestHold_Duration(t *testing.T) {
+	const s = time.Second
+	for name, tc := range map[string]struct {
+		slaves, silent int
+		own            int // the slave on the leader's host
+		cfg            Config
+		then           string
+		want           time.Duration
+	}{
+		"OneOfOne":         {slaves: 1, silent: 1, want: 15 * s},
+		"OneOfTwo":         {slaves: 2, silent: 1, own: 1, want: 15 * s},
+		"OneOfThree":       {slaves: 3, silent: 1, own: 1, want: 15 * s},
+		"ThreeOfTen":       {slaves: 10, silent: 3, want: 15 * s},
+		"HalfOfFour":       {slaves: 4, silent: 2, want: 15 * s},
+		"TwoOfThree":       {slaves: 3, silent: 2, want: 45 * s},
+		"OwnIsNoWitness":   {slaves: 4, silent: 2, own: 1, want: 45 * s},
+		"OwnIsSilent":      {slaves: 3, silent: 2, own: 2, want: 15 * s},
+		"All":              {slaves: 3, silent: 3, want: 600 * s},
+		"RestIsInactive":   {slaves: 3, silent: 2, then: "operate deactivate slave=s-1", want: 600 * s},
+		"UntilOneCanWork":  {slaves: 3, silent: 3, then: "idle 100s;c9 register h9 cpus:1", want: 102 * s},
+		"ReturnGivesMore":  {slaves: 3, silent: 2, then: "idle 39s;c2 reregister s-2 h2 cpus:1", want: 54 * s},
+		"ReturnEndsBrake":  {slaves: 5, silent: 3, then: "idle 60s;c3 reregister s-3 h3 cpus:1", want: 75 * s},
+		"ElectionGivesNot": {slaves: 3, then: "leader;idle 9s;c1 reregister s-1 h1 cpus:1;c2 reregister s-2 h2 cpus:1", want: 15 * s},
+		"TurnedOff":        {slaves: 3, silent: 3, cfg: Config{SmallHold: -1}, want: 15 * s},
+		"Shortened":        {slaves: 3, silent: 3, cfg: Config{BrakeHold: 30 * s}, want: 30 * s},
+		"Flapping": {slaves: 3, silent: 2, want: 57 * s,
+			then: strings.Repeat("idle 7s;c2 reregister s-2 h2 cpus:1;c2 closes;", 8)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tc.cfg.PingMisses = DefaultPingMisses
+			w := newWorld(t, tc.cfg)
+			w.core.cfg.MasterID = fmt.Sprintf("h%d:5050", tc.own)
+			for n := 1; n <= tc.slaves; n++ {
+				w.line(fmt.Sprintf("c%d register h%[1]d cpus:1", n))
+			}
+			for n := range tc.silent {
+				w.line(fmt.Sprintf("c%d closes", tc.slaves-n))
+			}
+			began := w.now
+			for line := range strings.FieldsFuncSeq(tc.then, func(r rune) bool { return r == ';' }) {
+				w.line(line)
+			}
+			reported := func() bool { return strings.Contains(fmt.Sprintf("%#v", w.core.Look().Problems()), "unreachable-held") }
+			held := false
+			for w.core.slaves.get(uint32(tc.slaves)).state != slaveUnreachable && w.now.Sub(began) < time.Hour {
+				held = reported()
+				w.line("idle 1s")
+			}
+			require.Equal(t, tc.want, w.now.Sub(began))
+			require.Equal(t, tc.want > 15*s, held)
+			require.False(t, reported())
+		})
+	}
+}
