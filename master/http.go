@@ -119,6 +119,7 @@ func (m *Master) newHandler() http.Handler {
 		CLI:         m.cliSource(),
 		Compat:      m.compatSource(),
 		Access:      m.accessSource(),
+		Problems:    m.problemSource(),
 		Forward:     m.forward,
 	}))
 }

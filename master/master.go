@@ -148,6 +148,8 @@ func (m *Master) Run(ctx context.Context) error {
 	part(func() error { return mux.Run(ctx) })
 	part(func() error { m.announceLeaders(ctx, changed); return nil })
 	part(func() error { return m.runAccess(ctx) })
+	part(func() error { m.pollPeers(ctx); return nil })
+	part(func() error { m.watchPauses(ctx); return nil })
 	part(func() error { m.runPKI(ctx); return nil })
 	part(func() error { m.console.run(ctx); return nil })
 	m.log.Info("serving", "address", m.advertise)
@@ -254,6 +256,7 @@ func (m *Master) lead(ctx context.Context, term election.Term) error {
 	}
 	ep := newEpoch(m, term)
 	m.log.Info("leading", "reign", term.Reign(), "cluster", cluster)
+	m.reportElection(term.Reign())
 	m.current.Store(ep)
 	m.broadcastLeader()
 	if f := m.cfg.Hooks.Elected; f != nil {
@@ -289,6 +292,7 @@ func (m *Master) announceLeaders(ctx context.Context, changed <-chan struct{}) {
 			return
 		}
 		changed = m.cfg.Election.LeaderChanged() // before reading the leader, to miss no change
+		m.recordLeaderChange()
 		m.broadcastLeader()
 	}
 }

@@ -1,6 +1,9 @@
 package master
 
 import (
+	"context"
+	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,6 +15,58 @@ import (
 type problemState struct {
 	mu     sync.Mutex
 	events mastercore.ProblemEvents
+
+	peers         []peerReport // replaced as a whole
+	leaderChanged time.Time
+	wins          []time.Time // of this master's recent elections
+}
+
+// unstableWins is more elections than one master wins in a failover or a rolling restart.
+const unstableWins = 3
+
+// reportElection lists an election that this master has won, unless it is the cluster's first.
+func (m *Master) reportElection(reign uint64) {
+	if reign == 1 {
+		return
+	}
+	s := &m.problems
+	s.mu.Lock()
+	s.wins = append(slices.DeleteFunc(s.wins, func(at time.Time) bool { return time.Since(at) >= offer.ProblemEventTime }), time.Now())
+	wins := len(s.wins)
+	s.mu.Unlock()
+	m.reportEvent(offer.Problem{Code: "leader-changed", Severity: offer.SeverityInfo, Kind: "master",
+		Message: fmt.Sprintf("was elected leader, in epoch %d", reign), Advice: "If nobody restarted a master, read the former leader's log."})
+	if wins >= unstableWins {
+		m.reportEvent(offer.Problem{Code: "leader-unstable", Severity: offer.SeverityWarning, Kind: "master",
+			Message: fmt.Sprintf("was elected %d times within 10 minutes", wins), Advice: "Look for pauses, slow disks and packet loss on the masters."})
+	}
+}
+
+// watchPauses reports pauses of this process, including those too short to cause an election. A sole
+// master has no election to lose, and is not watched.
+func (m *Master) watchPauses(ctx context.Context) {
+	const interval, tolerated = 100 * time.Millisecond, 340 * time.Millisecond
+	for {
+		began, wait := time.Now(), interval
+		if len(m.peerReports()) == 0 {
+			wait = peerInterval
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+		if late := time.Since(began) - wait; late > tolerated && wait == interval {
+			m.reportEvent(offer.Problem{Code: "master-paused", Severity: offer.SeverityInfo, Kind: "master",
+				Message: fmt.Sprintf("was paused for about %v", late.Round(interval)), Advice: "If it recurs, look for swapping or a lack of processor time on its host."})
+		}
+	}
+}
+
+func (m *Master) recordLeaderChange() {
+	m.problems.mu.Lock()
+	defer m.problems.mu.Unlock()
+	m.problems.leaderChanged = time.Now()
 }
 
 // reportEvent lists a problem for offer.ProblemEventTime.

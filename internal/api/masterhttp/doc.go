@@ -15,6 +15,7 @@
 //	GET    /usage             hours by role and day; see docs/usage.md
 //	GET    /quota, /weights   the same, as Mesos has it
 //	GET    /explain           why ?framework= is offered nothing; &role=, &slave=; in plain text with Accept: text/plain
+//	GET    /problems          what needs attention; any master answers
 //	GET    /members           the masters
 //	POST   /members           {"id": "...", "address": "host:port"}, and "non_voter": true, "promote": true (a member without a vote), or
 //	                          "token" and "attempt", 32 hexadecimal digits each

@@ -67,6 +67,8 @@ type Source struct {
 	SSO     SSOSource
 	CLI     CLISource
 	Compat  CompatSource
+
+	Problems ProblemSource
 }
 
 const (

@@ -15,7 +15,11 @@ func (h *handler) metrics(w http.ResponseWriter, r *http.Request) {
 // everything once.
 func (h *handler) figures(r *http.Request) []metrics.Figure {
 	out := h.s.Figures()
-	if v := h.s.View(r.Context()); v != nil {
+	v := h.s.View(r.Context())
+	if counted := h.s.Problems.Counted; counted != nil {
+		out = append(out, problemsByCode(counted(v))...)
+	}
+	if v != nil {
 		out = append(out, figuresOf(new(v.Figures()))...)
 	}
 	return out

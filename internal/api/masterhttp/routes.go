@@ -42,6 +42,7 @@ func (h *handler) routes() []route {
 		{pattern: "GET /quota", action: access.ViewCluster, serve: h.view(h.quota)},
 		{pattern: "GET /weights", action: access.ViewCluster, serve: h.view(h.weights)},
 		{pattern: "GET /explain", action: access.ViewCluster, serve: h.leading(h.inTurn(h.explain))},
+		{pattern: "GET /problems", action: access.ViewCluster, serve: h.problems},
 		{pattern: "GET /members", action: access.ViewCluster, serve: h.members},
 		{pattern: "POST /members", action: access.ManageMasters, serve: h.leading(h.addMember)},
 		{pattern: "DELETE /members/{id}", action: access.ManageMasters, serve: h.leading(h.removeMember)},

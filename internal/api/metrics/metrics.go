@@ -20,6 +20,8 @@ type Figure struct {
 	Of    string  // which of them it is
 	Value float64 // in seconds, bytes, or a number of things
 	Mesos string  // the name in Mesos' /metrics/snapshot; empty: it is not there
+
+	Labels map[string]string // instead of Label and Of, where there are several
 }
 
 // Start says since when a master or a slave runs: whose is "master" or "slave".
@@ -57,7 +59,7 @@ func (l list) Collect(out chan<- prometheus.Metric) {
 		if f.Label != "" {
 			labels, values = []string{f.Label}, []string{f.Of}
 		}
-		out <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, f.Help, labels, nil), kind, f.Value, values...)
+		out <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, f.Help, labels, f.Labels), kind, f.Value, values...)
 	}
 }
 

@@ -1,0 +1,161 @@
+package master
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+func (m *Master) problemSource() masterhttp.ProblemSource {
+	return masterhttp.ProblemSource{
+		List: m.listProblems,
+		Own: func(ctx context.Context) masterhttp.ProblemList {
+			leader, _ := m.leaderMessage()
+			return masterhttp.ProblemList{Leader: leader.Address, Problems: problemsJSON(visibleProblems(ctx, m.localProblems()))}
+		},
+		Counted: func(v *mastercore.View) []masterhttp.Problem {
+			if leader, _ := m.leaderMessage(); v == nil && leader.Known {
+				return nil // the leader counts them
+			}
+			return problemsJSON(m.allProblems(v))
+		},
+	}
+}
+
+// listProblems answers a caller. A follower, which has no view, passes on the leader's list if it
+// can get it.
+func (m *Master) listProblems(r *http.Request, v *mastercore.View) (list masterhttp.ProblemList, err error) {
+	ctx := r.Context()
+	if v != nil {
+		list.Leader = m.advertise
+	} else if leader, _ := m.leaderMessage(); leader.Known && r.Header.Get(forwardedBy) == "" {
+		caller, _ := access.PrincipalFrom(ctx)
+		switch whole, status := m.fetchProblems(ctx, m.peerClient(0), leader.Address+"/problems", caller); {
+		case whole.Leader != "":
+			return whole, nil
+		case status == http.StatusNotFound:
+			return list, offer.Refuse(offer.ReasonUnknownID, "the leader runs an older release, which keeps no list of problems")
+		}
+	}
+	list.Problems = problemsJSON(visibleProblems(ctx, m.allProblems(v)))
+	return list, nil
+}
+
+// localProblems returns this master's part of the list.
+func (m *Master) localProblems() (list []mastercore.Problem) {
+	for _, p := range append(m.ownProblems(), m.silentPeers()...) {
+		list = append(list, m.completeProblem(mastercore.Problem{Problem: p}))
+	}
+	return list
+}
+
+// allProblems returns the whole list, most severe first and then oldest first. The view is nil unless
+// this master leads.
+func (m *Master) allProblems(v *mastercore.View) []mastercore.Problem {
+	list := m.localProblems()
+	for _, r := range m.peerReports() {
+		for _, p := range r.own.Problems {
+			if !slices.ContainsFunc(list, func(q mastercore.Problem) bool { return q.Code == p.Code && q.Subject == p.Subject }) {
+				list = append(list, mastercore.Problem{Problem: p.Problem})
+			}
+		}
+	}
+	if v != nil {
+		list = append(list, v.Problems()...)
+	} else {
+		list = append(list, mastercore.Problem{Problem: m.leaderProblem()})
+	}
+	for i := range list {
+		list[i] = m.completeProblem(list[i])
+	}
+	order := []offer.Severity{offer.SeverityCritical, offer.SeverityWarning, offer.SeverityInfo}
+	slices.SortStableFunc(list, func(a, b mastercore.Problem) int {
+		return cmp.Or(slices.Index(order, a.Severity)-slices.Index(order, b.Severity), a.Since.Compare(b.Since))
+	})
+	return list
+}
+
+// completeProblem fills in what producers may leave out.
+func (m *Master) completeProblem(p mastercore.Problem) mastercore.Problem {
+	p.Severity, p.Since = cmp.Or(p.Severity, offer.SeverityWarning), cmp.Or(p.Since, time.Now()).UTC()
+	if id := offer.FrameworkID(p.Subject); p.Kind == "framework" && p.Framework == nil {
+		p.Framework = &offer.Framework{ID: id} // only those who see the framework may see its problem
+		if r, ok := m.fsm.view().Framework(id); ok {
+			p.Framework, p.Name = &r.Framework, r.Framework.Name
+		}
+	}
+	switch name := "(" + p.Name + ") "; {
+	case p.Kind == "cluster":
+		p.Subject = cmp.Or(p.Subject, m.cfg.ClusterName)
+	case p.Kind == "master":
+		p.Subject = cmp.Or(p.Subject, m.advertise)
+	case p.Name != "" && !strings.HasPrefix(p.Message, name):
+		p.Message = name + p.Message
+	}
+	return p
+}
+
+// leaderProblem says why this master's list lacks the leader's part.
+func (m *Master) leaderProblem() offer.Problem {
+	m.problems.mu.Lock()
+	since := cmp.Or(m.problems.leaderChanged, m.made)
+	m.problems.mu.Unlock()
+	known, _ := m.leaderMessage()
+	leader := known.Address
+	if known.Known {
+		since = time.Now()
+	}
+	for _, r := range m.peerReports() {
+		if r.own.Leader != m.advertise {
+			leader = cmp.Or(leader, r.own.Leader)
+		}
+	}
+	if leader != "" {
+		return offer.Problem{Code: "leader-unreachable", Severity: offer.SeverityWarning, Kind: "master", Since: since,
+			Message: "gets no answer from the leader " + leader + ", so it knows no problems of slaves and frameworks",
+			Advice:  "Ask another master, and check the network between the masters."}
+	}
+	return offer.Problem{Code: "no-leader", Severity: offer.SeverityCritical, Kind: "cluster", Since: since,
+		Message: "has no leader that master " + m.advertise + " knows of: tasks keep running, but none starts",
+		Advice:  "Check that a majority of the masters, or of ZooKeeper's servers, run and reach each other."}
+}
+
+// visibleProblems returns a copy of list with the problems that the caller of ctx may see.
+func visibleProblems(ctx context.Context, list []mastercore.Problem) []mastercore.Problem {
+	return slices.DeleteFunc(slices.Clone(list), func(p mastercore.Problem) bool { return !seesProblem(ctx, p) })
+}
+
+func seesProblem(ctx context.Context, p mastercore.Problem) bool {
+	switch f := p.Framework; {
+	case f == nil:
+		return access.Can(ctx, access.ViewCluster, access.Object{})
+	case access.Can(ctx, access.ViewFramework, access.OfFramework(*f)):
+		return true
+	case !access.SharesTasks(f.Name):
+		return false
+	case p.Code == "framework-disconnected":
+		return access.Can(ctx, access.UseService, access.OfFramework(*f))
+	case p.Kind == "task":
+		return access.Can(ctx, access.ViewFramework, access.OfTask(*f, offer.TaskID(p.Subject)))
+	}
+	return access.SeesProblem(ctx, p.Framework, p.Problem)
+}
+
+func problemsJSON(list []mastercore.Problem) []masterhttp.Problem {
+	out := make([]masterhttp.Problem, len(list))
+	for i, p := range list {
+		out[i].Problem = p.Problem
+		if f := p.Framework; f != nil {
+			out[i].Framework, out[i].FrameworkName = f.ID, f.Name
+		}
+	}
+	return out
+}

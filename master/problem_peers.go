@@ -1,0 +1,130 @@
+package master
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/base/httpclient"
+	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+const (
+	// peerInterval is the pause between two polls of the other masters, and the limit of one request.
+	peerInterval = 2 * time.Second
+	// peerMisses is more than one, so that a pause of this master is not blamed on the others.
+	peerMisses     = 2
+	maxProblemList = 64 << 20 // bytes
+)
+
+// A peerReport is the outcome of polling another master.
+type peerReport struct {
+	election.Member
+	own    masterhttp.ProblemList // empty unless it answered the last poll
+	misses int                    // polls in a row that it failed
+	since  time.Time              // of the first of them
+}
+
+// pollPeers keeps the other masters' reports, so that no reader of the list waits for a silent one.
+func (m *Master) pollPeers(ctx context.Context) {
+	client := m.peerClient(1)
+	defer client.CloseIdleConnections()
+	var last []peerReport
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(peerInterval):
+		}
+		members, _ := m.Members(ctx) // none while the elector starts
+		var reports []peerReport
+		for _, member := range members {
+			var r peerReport
+			if i := slices.IndexFunc(last, func(r peerReport) bool { return r.Peer == member.Peer }); i >= 0 {
+				r = last[i]
+			}
+			if member.Address != m.advertise {
+				r.Member = member
+				reports = append(reports, r)
+			}
+		}
+		var polls sync.WaitGroup
+		for i := range reports {
+			polls.Go(func() { m.pollPeer(ctx, client, &reports[i]) })
+		}
+		polls.Wait()
+		m.problems.mu.Lock()
+		m.problems.peers, last = reports, reports
+		m.problems.mu.Unlock()
+	}
+}
+
+func (m *Master) pollPeer(ctx context.Context, client *http.Client, r *peerReport) {
+	began, self := time.Now(), access.Principal{Name: m.advertise, Groups: []string{access.GroupMaster}}
+	own, status := m.fetchProblems(ctx, client, r.Address+masterhttp.OwnProblemsPath, self)
+	r.own = own
+	if status == 0 || r.Unresponsive { // an older master answers 404
+		r.misses, r.since = r.misses+1, cmp.Or(r.since, began)
+	} else {
+		r.misses, r.since = 0, time.Time{}
+	}
+}
+
+func (m *Master) peerReports() []peerReport {
+	m.problems.mu.Lock()
+	defer m.problems.mu.Unlock()
+	return m.problems.peers
+}
+
+func (m *Master) silentPeers() (list []offer.Problem) {
+	for _, r := range m.peerReports() {
+		if r.misses >= peerMisses {
+			list = append(list, offer.Problem{Code: "master-unreachable", Severity: offer.SeverityWarning, Kind: "master", Subject: r.Address, Since: r.since,
+				Message: "does not answer master " + m.advertise, Advice: "Check its process, its disk and the network between the two."})
+		}
+	}
+	return list
+}
+
+// peerClient returns a client for other masters that keeps idle connections to each. Its dialer does
+// the TLS handshake, and checks that the other side is a master.
+func (m *Master) peerClient(idle int) *http.Client {
+	dialer := transport.Dialer{Network: m.cfg.Network, TLS: m.cfg.TLS, Domain: m.cfg.TLSDomain, Insecure: m.cfg.Insecure}
+	return httpclient.New(httpclient.Options{IdlePerHost: idle, Dial: func(ctx context.Context, _, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, peerInterval) // net/http lets a dial outlive its request
+		defer cancel()
+		return dialer.Dial(ctx, address, transport.HTTP)
+	}})
+}
+
+// fetchProblems asks another master on behalf of a caller. The status is zero if it did not answer.
+func (m *Master) fetchProblems(ctx context.Context, client *http.Client, target string, caller access.Principal) (list masterhttp.ProblemList, status int) {
+	ctx, cancel := context.WithTimeout(ctx, peerInterval)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+target, nil)
+	if err != nil {
+		return list, 0
+	}
+	access.ActFor(r, caller)
+	r.Header.Set(forwardedBy, m.advertise)
+	answer, err := client.Do(r)
+	if err != nil {
+		return list, 0
+	}
+	defer answer.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(answer.Body, maxProblemList))
+	if err != nil || answer.StatusCode == http.StatusOK && json.Unmarshal(body, &list) != nil {
+		return masterhttp.ProblemList{}, 0
+	}
+	return list, answer.StatusCode
+}

@@ -1,0 +1,147 @@
+package master_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/offer"
+)
+
+// problemLines returns "CODE SUBJECT" for each problem in an answer.
+func problemLines(t *testing.T, body string) (lines []string) {
+	t.Helper()
+	var list masterhttp.ProblemList
+	require.NoError(t, json.Unmarshal([]byte(body), &list), body)
+	for _, p := range list.Problems {
+		require.NotZero(t, p.Since, p)
+		require.NotEmpty(t, p.Severity, p)
+		require.True(t, p.Advice != "" || p.Framework != "", p)
+		lines = append(lines, p.Code+" "+p.Subject)
+	}
+	return lines
+}
+
+func (c *trio) read(i int, path string) string {
+	w := httptest.NewRecorder()
+	c.masters[i].Handler().ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+	require.Equal(c.t, 200, w.Code, w.Body)
+	return w.Body.String()
+}
+
+func (c *trio) problems(i int) []string { return problemLines(c.t, c.read(i, "/problems")) }
+
+const problemDelay = 15 * time.Second
+
+func TestProblems_AppearOnEveryMasterAndClear(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTrio(t)
+		at := c.startAll()
+		defer c.stopAll()
+		first := c.leader()
+		require.Equal(t, []string{"no-slaves meros"}, c.problems(first))
+		load := c.load(200, at)
+		defer load.stop(t)
+		time.Sleep(problemDelay)
+		for i := range 3 {
+			require.Empty(t, c.problems(i))
+		}
+
+		a, b := (first+1)%3, (first+2)%3
+		c.network.Cut(host(a), host(b))
+		time.Sleep(problemDelay)
+		for i := range 3 {
+			require.ElementsMatch(t, []string{"master-unreachable " + at[a], "master-unreachable " + at[b]}, c.problems(i), "a link between followers")
+		}
+		require.Contains(t, c.read(first, "/metrics"), `meros_problems{code="master-unreachable",scope="cluster",severity="warning"} 2`)
+		require.NotContains(t, c.read(a, "/metrics"), "master-unreachable")
+		c.network.Heal(host(a), host(b))
+
+		c.cutOff(first)
+		time.Sleep(problemDelay)
+		second := c.successor(first)
+		require.Subset(t, c.problems(first), []string{"no-leader meros", "master-unreachable " + at[a], "master-unreachable " + at[b]})
+		require.Contains(t, c.read(first, "/metrics"), `meros_problems{code="no-leader",scope="cluster",severity="critical"} 1`)
+		require.Equal(t, []string{"master-unreachable " + at[first], "leader-changed " + at[second]}, c.problems(a))
+
+		c.network.Heal(host(first), host(a))
+		c.network.Heal(host(first), host(b))
+		time.Sleep(offer.ProblemEventTime - time.Minute)
+		require.Equal(t, []string{"leader-changed " + at[second]}, c.problems(first))
+		time.Sleep(time.Minute)
+		require.Empty(t, c.problems(first))
+	})
+}
+
+func TestProblems_FollowerAnswersWithoutItsLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTrio(t)
+		at := c.startAll()
+		defer c.stopAll()
+		leader := c.leader()
+		time.Sleep(problemDelay)
+		follower := (leader + 1) % 3
+		c.network.Cut(host(leader), host(follower))
+		require.Contains(t, c.problems(follower), "leader-unreachable "+at[follower])
+	})
+}
+
+func TestProblems_RepeatedElections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTrio(t)
+		at := c.startAll()
+		defer c.stopAll()
+		from := c.leader()
+		to := (from + 1) % 3
+		for range 5 {
+			time.Sleep(5 * time.Second)
+			require.NotContains(t, c.read(from, "/problems"), "leader-unstable")
+			require.NoError(t, c.masters[from].Transfer(t.Context(), c.peers[to].ID))
+			from, to = c.successor(from), from
+		}
+		require.Contains(t, c.problems(from), "leader-unstable "+at[from])
+	})
+}
+
+func TestProblems_TenantsSeeTheirOwn(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := newSecured(t, servicePolicy(), master.Config{})
+		slave, _ := s.slave()
+		marathon := s.dial("carol")
+		marathon.subscribe(offer.Framework{Name: "marathon", Roles: []string{"*"}, FailoverTimeout: time.Hour})
+		marathon.send(&message.Problems{Problems: []offer.Problem{{Code: "a", Kind: "service", Subject: "/alice/web"},
+			{Code: "b", Kind: "deployment", Subject: "/bob/web"}, {Code: "c", Kind: "slave", Subject: "s-1", Severity: offer.SeverityCritical}}})
+		bob := s.subscribed("bob", "mine")
+		bob.send(&message.Problems{Problems: []offer.Problem{{Code: "Not a code", Kind: "service", Subject: "/alice/web"}}})
+		seenBy := func(who string) []string {
+			time.Sleep(100 * time.Millisecond)
+			_, body := s.ask(who, "GET /problems", "")
+			return problemLines(t, body)
+		}
+		require.Equal(t, []string{"a /alice/web"}, seenBy("alice"))
+		require.Equal(t, []string{"b /bob/web", "other /alice/web"}, seenBy("bob"))
+		require.Equal(t, []string{"c s-1", "a /alice/web", "b /bob/web", "other /alice/web"}, seenBy("operator"))
+
+		var many []offer.Problem
+		for n := range offer.MaxProblems {
+			many = append(many, offer.Problem{Code: fmt.Sprint("code-", n)})
+		}
+		bob.send(&message.Problems{Problems: many})
+		require.Len(t, seenBy("operator"), 103)
+		_, metrics := s.ask("operator", "GET /metrics", "")
+		require.Equal(t, 101, strings.Count(metrics, "meros_problems{"), "the rest count as other")
+
+		marathon.c.Close()
+		slave.c.Close()
+		require.ElementsMatch(t, []string{"no-slaves meros", "slave-silent s-1", "framework-disconnected f-1"}, seenBy("alice"))
+	})
+}
