@@ -229,6 +229,10 @@ type Config struct {
 	// DiskHeadroom is the share of the disk, up to 1, to keep free. With less free, every unused
 	// sandbox is deleted. Defaults to 0.1; negative means none.
 	DiskHeadroom float64
+	// MinFreeDisk is the free space, in bytes, below which the slave takes no new work until twice as
+	// much is free. It counts for at most DiskHeadroom, and at most a quarter of the disk. Defaults
+	// to 256 MiB; negative means no minimum.
+	MinFreeDisk int64
 	// CollectEvery is how often the slave checks for sandboxes to delete. Defaults to 1 min.
 	CollectEvery time.Duration
 	// CompactBytes is the size below which the journal is not rewritten. Defaults to 16 MiB.

@@ -122,11 +122,29 @@ type liveContainers struct {
 	specs  map[string]*isolation.Spec // by container; an adopted one has only IDs and Sandbox
 	shared map[string][]string        // shared directories, by container
 	users  map[string]int             // user IDs, by container
+	free   map[string]uint64          // the disk's free bytes when it was prepared, by container
+
+	// deleting keeps sandboxes from being created while an unused directory is removed. The loop takes
+	// mu, so mu must never be held while the disk can hang.
+	deleting sync.RWMutex
 }
 
 func (l *liveContainers) init() {
 	l.specs, l.shared = map[string]*isolation.Spec{}, map[string][]string{}
-	l.users = map[string]int{}
+	l.users, l.free = map[string]int{}, map[string]uint64{}
+}
+
+func (l *liveContainers) recordFree(container string, bytes uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.free[container] = bytes
+}
+
+// freeAtStart is zero for a container of an earlier run.
+func (l *liveContainers) freeAtStart(container string) uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.free[container]
 }
 
 // recordShared records the shared directories of a new or recovered container.
@@ -155,13 +173,15 @@ func (l *liveContainers) add(spec *isolation.Spec) {
 // needed only for a container that is not in specs yet.
 func (l *liveContainers) recordUser(container, sandbox string) {
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	if spec := l.specs[container]; spec != nil {
 		sandbox = spec.Sandbox
 	}
+	l.mu.Unlock()
 	if st, err := os.Lstat(sandbox); err == nil {
 		if uid, ok := ownerOf(st); ok {
+			l.mu.Lock()
 			l.users[container] = uid
+			l.mu.Unlock()
 		}
 	}
 }
@@ -205,6 +225,7 @@ func (l *liveContainers) remove(container string) {
 	delete(l.specs, container)
 	delete(l.shared, container)
 	delete(l.users, container)
+	delete(l.free, container)
 }
 
 // all returns the named container or, for "", all live containers sorted by ID.
@@ -237,21 +258,30 @@ func (l *liveContainers) inUse() map[string]bool {
 	return out
 }
 
-// unlessInUse calls f unless a container uses path, and reports whether it did. f holds the lock,
+// unlessInUse calls f unless a container uses path, and reports whether it did. Launches wait for f,
 // so it must be quick. The parent of a shared directory counts as in use, because that directory
 // may be about to be created.
 func (l *liveContainers) unlessInUse(path string, f func() error) (bool, error) {
+	l.deleting.Lock()
+	defer l.deleting.Unlock()
+	if l.uses(path) {
+		return false, nil
+	}
+	return true, f()
+}
+
+func (l *liveContainers) uses(path string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, spec := range l.specs {
 		if spec.Sandbox == path {
-			return false, nil
+			return true
 		}
 	}
 	for _, dirs := range l.shared {
 		if slices.ContainsFunc(dirs, func(f string) bool { return f == path || filepath.Dir(f) == path }) {
-			return false, nil
+			return true
 		}
 	}
-	return true, f()
+	return false
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -18,6 +19,8 @@ const (
 	minFreeInodes = 64
 	// lowSpace caps the free space that is kept for tasks that have not said how much they need.
 	lowSpace = 256 << 20
+	// lowShare is the share of the disk below which the slave is degraded.
+	lowShare = 0.05
 	// lowInodes caps the inodes that are kept free.
 	lowInodes = 50_000
 	// spaceCheckEvery is how often the free space is checked between collections.
@@ -31,7 +34,29 @@ func isDiskFull(err error) bool {
 // diskSpace is what an ordinary user can write to a disk. A disk of unknown size has total zero.
 type diskSpace struct {
 	free, total uint64
-	noInodes    bool
+	noInodes    bool // few are left
+	outOfInodes bool // too few for a sandbox
+}
+
+func (d diskSpace) usable() uint64 {
+	if d.outOfInodes {
+		return 0
+	}
+	return d.free
+}
+
+func (d diskSpace) share(s float64) uint64 { return uint64(max(0, s) * float64(d.total)) }
+
+// minFree returns the free space below which the slave is unfit.
+func (c *Config) minFree(d diskSpace) uint64 {
+	return min(uint64(max(0, cmp.Or(c.MinFreeDisk, lowSpace))), d.share(min(c.DiskHeadroom, 0.25)))
+}
+
+func (s *Slave) reportSpace(d diskSpace) {
+	s.measured(func(m *slavecore.Checked) {
+		// The collector frees no more than the headroom, and twice LowFree must be within its reach.
+		m.Free, m.MinFree, m.LowFree = d.usable(), s.cfg.minFree(d), d.share(min(lowShare, s.cfg.DiskHeadroom/2))
+	})
 }
 
 // A spaceNeed is the free space that is wanted: bytes, or else a share of the disk up to lowSpace.
@@ -41,7 +66,7 @@ type spaceNeed struct {
 }
 
 func (d diskSpace) meets(n spaceNeed) bool {
-	want := cmp.Or(n.bytes, min(lowSpace, uint64(max(0, n.share)*float64(d.total))))
+	want := cmp.Or(n.bytes, min(lowSpace, d.share(n.share)))
 	return d.total == 0 || d.free >= want+minFreeBytes && !d.noInodes
 }
 
@@ -96,11 +121,12 @@ func sortOldestFirst(list []unusedSandbox) {
 	slices.SortFunc(list, func(a, b unusedSandbox) int { return cmp.Or(a.last.Compare(b.last), strings.Compare(a.path, b.path)) })
 }
 
-// watchSpace keeps a little space free for running tasks until ctx ends.
+// watchSpace keeps a little space free for running tasks, and reports what is left, until ctx ends.
 func (s *Slave) watchSpace(ctx context.Context) {
-	for ctx.Err() == nil {
-		pause(ctx, spaceCheckEvery)
-		s.makeRoom(ctx, spaceNeed{share: s.cfg.DiskHeadroom})
+	for ; ctx.Err() == nil; pause(ctx, spaceCheckEvery) {
+		// An unfit slave needs twice the minimum to recover.
+		s.makeRoom(ctx, spaceNeed{bytes: 2 * s.cfg.minFree(s.collector.space(s.workDir.dir)), share: s.cfg.DiskHeadroom})
+		s.reportSpace(s.collector.space(s.workDir.dir))
 	}
 }
 

@@ -63,7 +63,7 @@
 //   - identity.go: a slave refuses to start under another cluster or host name.
 //   - machine.go: how much of the machine is offered by default.
 //   - resource_names.go: the warning about a misspelt resource.
-//   - trial_launch.go: a slave that can start no task does not register.
+//   - trial_launch.go: a slave that can start no task does not register; when the trial is repeated.
 //   - connect.go: how the leader is found and followed; the pause between attempts; a connection
 //     whose local address is gone is dropped.
 //   - suspend.go: messages that waited while the machine was suspended are not obeyed.
@@ -78,6 +78,8 @@
 //   - reservation_backup.go: reservations and volumes outlive a lost journal.
 //   - gc.go: when old sandboxes, destroyed volumes and unused images are deleted.
 //   - diskfull.go: when sandboxes are deleted early, to make room for a launch or the journal.
+//   - self_check.go: how the disk is probed; reporting a problem to the masters.
+//   - blame.go: when a full disk, and not the task, is to blame for a failure.
 //   - sandboxes.go: creating sandboxes; attaching, creating and destroying persistent volumes.
 //   - history.go: how long the records of ended tasks are kept.
 //

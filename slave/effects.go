@@ -186,7 +186,7 @@ func (s *Slave) compactIfDue() {
 func (s *Slave) logEvent(e slavecore.Note) {
 	s.instruments.notes.Add(e.Event)
 	level := slog.LevelInfo
-	if e.Event == "refused" && e.Reason != offer.ReasonNotLeader { // the slave stays unregistered
+	if e.Event == "problem found" || e.Event == "refused" && e.Reason != offer.ReasonNotLeader {
 		level = slog.LevelWarn
 	}
 	s.cfg.Logger.Log(context.Background(), level, e.Event,
@@ -198,6 +198,7 @@ func (s *Slave) logEvent(e slavecore.Note) {
 
 // checkpointed is the journal's callback. It reports the result of Checkpoints to the core.
 func (s *Slave) checkpointed(token uint64, err error) {
+	s.self.mark(&s.self.journal, false)
 	s.stats.flushes.Store(s.journal.flushes)
 	if err != nil {
 		s.loop.Complete(slavecore.CheckpointFailed{Token: token, Error: err.Error()})
@@ -207,10 +208,11 @@ func (s *Slave) checkpointed(token uint64, err error) {
 }
 
 // containerEvent forwards an event of the runner to the core. Any goroutine may call it.
-func (s *Slave) containerEvent(ev isolation.Event) {
+func (s *Slave) containerEvent(ctx context.Context, ev isolation.Event) {
 	switch ev.Kind {
 	case isolation.Started:
 		s.stats.started.Add(1)
+		s.trials.failedStarts.Store(0)
 		s.loop.Complete(slavecore.Started{Container: ev.Container, PID: ev.PID, Sandbox: ev.Sandbox})
 		if f := s.cfg.Observer.Started; f != nil {
 			f(ev.Container, ev.PID)
@@ -218,6 +220,7 @@ func (s *Slave) containerEvent(ev isolation.Event) {
 		return
 	case isolation.StartFailed:
 		s.stats.failed.Add(1)
+		s.assignBlame(ctx, &ev)
 		s.releaseSandbox(&ev)
 		reason := ev.Reason
 		if reason == offer.ReasonNone {
@@ -230,6 +233,10 @@ func (s *Slave) containerEvent(ev isolation.Event) {
 		exited.Usage = slavecore.Usage{CPUTime: ev.CPUTime, PeakMemory: ev.PeakMemory}
 		s.addResult(&exited)
 		ev.Reason, ev.Message = exited.Reason, exited.Message // for the observer
+		if !exited.Yielded {
+			s.assignBlame(ctx, &ev)
+			exited.Reason, exited.Message = ev.Reason, ev.Message
+		}
 		s.releaseSandbox(&ev)
 		s.loop.Complete(exited)
 	}

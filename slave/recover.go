@@ -51,7 +51,11 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 		return nil, err
 	}
 	backup.update(records)
-	j.onFlushed, j.beforeWrite = backup.update, s.flushHistory
+	j.onFlushed = backup.update
+	j.beforeWrite = func() {
+		s.self.mark(&s.self.journal, true)
+		s.flushHistory()
+	}
 	cfg, err := s.coreConfig()
 	if err != nil {
 		return nil, err
@@ -107,7 +111,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 		return closers, err
 	}
 	known := journaledContainers(s.core.Compact()) // compaction drops finished work
-	if err := s.runner.Open(known, s.containerEvent); err != nil {
+	if err := s.runner.Open(known, func(ev isolation.Event) { s.containerEvent(ctx, ev) }); err != nil {
 		return closers, fmt.Errorf("slave: %w", err)
 	}
 	if err := tryLaunch(); err != nil {

@@ -39,6 +39,9 @@ func (x *sandboxes) Recover(_ context.Context, running []isolation.Recovered) er
 
 func (x *sandboxes) Prepare(ctx context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
 	x.s.makeRoom(ctx, launchNeed(spec.Resources))
+	x.s.live.recordFree(spec.Container, x.s.collector.space(x.s.workDir.dir).free)
+	x.s.live.deleting.RLock()
+	defer x.s.live.deleting.RUnlock()
 	// The collector may concurrently remove parent directories that are empty.
 	err := error(fs.ErrNotExist)
 	for try := 0; try < 5 && errors.Is(err, fs.ErrNotExist); try++ {

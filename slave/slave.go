@@ -59,6 +59,8 @@ type Slave struct {
 	sandboxes         sandboxRoot
 	leases            leaseClock
 	collector         collector
+	self              selfCheck
+	trials            trials
 	history           taskHistory
 	images            *image.Isolator  // nil if tasks cannot have images
 	holder            *cgroup.Isolator // confines helper processes; nil without cgroups
@@ -162,6 +164,9 @@ func (s *Slave) Run(ctx context.Context) error {
 	s.wg.Go(s.journal.run)
 	s.wg.Go(func() { s.runCollector(inner) })
 	s.wg.Go(func() { s.watchSpace(inner) })
+	s.wg.Go(func() { s.watchWrites(inner) })
+	s.wg.Go(func() { s.probeDisk(inner) })
+	s.wg.Go(func() { s.repeatTrials(inner) })
 	s.wg.Go(func() { s.watchProgress(inner) })
 	s.wg.Go(func() { s.watchBridge(inner) })
 	s.wg.Go(func() { s.maintainHistory(inner) })

@@ -4,6 +4,7 @@ package slave
 
 import (
 	"io/fs"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -38,7 +39,8 @@ func spaceOf(dir string) diskSpace {
 	if unix.Statfs(dir, &st) != nil {
 		return diskSpace{}
 	}
-	return diskSpace{free: st.Bavail * uint64(st.Bsize), total: st.Blocks * uint64(st.Bsize), noInodes: lacksInodes(&st)}
+	return diskSpace{free: st.Bavail * uint64(st.Bsize), total: st.Blocks * uint64(st.Bsize), noInodes: lacksInodes(&st),
+		outOfInodes: st.Files > 0 && st.Ffree < minFreeInodes/4}
 }
 
 // lacksInodes reports whether fewer than a twentieth of the inodes are free, within the bounds
@@ -55,4 +57,9 @@ func touch(path string) error {
 func ownerOf(st fs.FileInfo) (int, bool) {
 	inode, ok := osfile.InodeOf(st)
 	return inode.UID, ok
+}
+
+// allocatedBytes returns the space that a file takes, which for a sparse one is less than its size.
+func allocatedBytes(info fs.FileInfo) uint64 {
+	return uint64(info.Sys().(*syscall.Stat_t).Blocks) * 512
 }

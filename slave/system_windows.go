@@ -16,3 +16,4 @@ func diskUsage(string) (float64, error) { return 0, errors.ErrUnsupported }
 func spaceOf(string) diskSpace          { return diskSpace{} }
 func touch(string) error                { return errors.ErrUnsupported }
 func ownerOf(fs.FileInfo) (int, bool)   { return 0, false }
+func allocatedBytes(fs.FileInfo) uint64 { return 0 }

@@ -8,9 +8,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/offer"
@@ -20,7 +23,57 @@ import (
 const (
 	trialTimeout = 30 * time.Second
 	trialProgram = "/bin/sh"
+	// A trial follows trialAfter failed starts in a row, and is repeated every trialEvery while it fails.
+	trialAfter = 3
+	trialEvery = 10 * time.Second
 )
+
+// trials tells a broken host from broken tasks.
+type trials struct {
+	run          func(context.Context) isolation.Event // nil if a trial says nothing about this slave
+	failedStarts atomic.Int32
+
+	mu      sync.Mutex // held during a trial
+	last    time.Time
+	failing bool
+}
+
+// countFailedStart returns when the core has the result of any trial that is due or in progress.
+func (s *Slave) countFailedStart(ctx context.Context) {
+	t := &s.trials
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.run != nil && !t.failing && t.failedStarts.Add(1) >= trialAfter && time.Since(t.last) >= selfCheckEvery {
+		s.runTrial(ctx)
+	}
+}
+
+// repeatTrials finds out when a broken host works again, until ctx ends.
+func (s *Slave) repeatTrials(ctx context.Context) {
+	for pause(ctx, trialEvery); ctx.Err() == nil; pause(ctx, trialEvery) {
+		s.trials.mu.Lock()
+		if s.trials.failing {
+			s.runTrial(ctx)
+		}
+		s.trials.mu.Unlock()
+	}
+}
+
+// runTrial requires trials.mu.
+func (s *Slave) runTrial(ctx context.Context) {
+	t := &s.trials
+	ev := t.run(ctx)
+	t.failedStarts.Store(0)
+	t.last, t.failing = time.Now(), ctx.Err() == nil && launchFailed(ev) && !lacksShell(ev)
+	if !t.failing {
+		ev.Message = ""
+	}
+	s.measured(func(m *slavecore.Checked) { m.LaunchError = ev.Message })
+}
+
+func launchFailed(ev isolation.Event) bool {
+	return ev.Kind == isolation.StartFailed && ev.Reason == offer.ReasonContainerLaunchFailed
+}
 
 // tryLaunch starts a real task before the slave registers. A slave that can start nothing would
 // otherwise be offered, and fail every task. It returns an error only for a lasting fault.
@@ -29,6 +82,9 @@ func (s *Slave) tryLaunch(ctx context.Context, runner *supervisor.Runner, chain 
 	builtin := slices.DeleteFunc(slices.Clone(chain), func(i isolation.Isolator) bool { return !slices.Contains(Isolators(), i.Name()) })
 	if !slices.ContainsFunc(builtin, func(i isolation.Isolator) bool { return i.Name() == "process" }) {
 		return nil
+	}
+	if !s.imagesOnly() {
+		s.trials.run = func(ctx context.Context) isolation.Event { return s.trial(ctx, runner, builtin) }
 	}
 	switch ev := s.trial(ctx, runner, builtin); {
 	case ctx.Err() != nil:
@@ -73,8 +129,7 @@ func lacksShell(ev isolation.Event) bool {
 // the running tasks need their slave meanwhile. A refusal of the default user spares other users.
 func lastingFailure(ev isolation.Event) bool {
 	shortages := []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EAGAIN, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE}
-	return ev.Kind == isolation.StartFailed && ev.Reason == offer.ReasonContainerLaunchFailed &&
-		!slices.ContainsFunc(shortages, func(e syscall.Errno) bool { return strings.Contains(ev.Message, e.Error()) })
+	return launchFailed(ev) && !slices.ContainsFunc(shortages, func(e syscall.Errno) bool { return strings.Contains(ev.Message, e.Error()) })
 }
 
 // imagesOnly reports whether the slave can run images although it can run nothing else: a task's own

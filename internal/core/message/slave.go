@@ -14,6 +14,8 @@ type SlaveRegister struct {
 
 	Program *Program // nil: not known
 	History bool     // the slave answers HistoryQuery
+
+	Condition Condition
 }
 
 // Limits of a Program. A slave with more functions does not list them.
@@ -43,6 +45,8 @@ type SlaveReregister struct {
 	// JournalLost, read from the first, says that the slave may have run tasks that it does not name.
 	JournalLost bool
 	History     bool // read from the first: the slave answers HistoryQuery
+
+	Condition Condition // read from the first
 }
 
 // SlaveTask is one task that a slave holds: not yet terminal, or with updates that are not acknowledged.
@@ -68,7 +72,12 @@ type SlaveUnregister struct{}
 
 // Pong answers Ping. With Restarting it is a slave's last message before a clean stop: its tasks
 // keep running and it expects to be back soon.
-type Pong struct{ Restarting bool }
+// A slave also sends it unasked when its condition or its problems change.
+type Pong struct {
+	Restarting bool
+	Condition  Condition
+	Problems   []offer.Problem
+}
 
 // StatusUpdate carries the head of one task's update stream. Latest lets the master free resources before its framework has
 // acknowledged its way to the end.

@@ -49,6 +49,7 @@ type Core struct {
 	operations ordered[offer.UUID, *operation]
 	leases     leases
 	draining   *offer.Drain
+	self       selfCheck
 
 	writes        writes
 	needsRecovery bool    // the first Step, which recovers, is still to come
@@ -160,6 +161,10 @@ func (c *Core) handle(ev Event) {
 		c.probed(ev)
 	case Follow:
 		c.follow(ev)
+	case Checked:
+		c.checked(ev)
+	case SetProblem:
+		c.setProblem(ev)
 	case Tick:
 	case StopAsked:
 		c.stopAsked(ev.Leave)

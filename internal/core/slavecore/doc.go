@@ -17,6 +17,8 @@
 //   - registration.go: how often the slave tries to register, and when it gives up on a connection;
 //     what it reports; what it does when a master refuses it or orders it to shut down.
 //   - ping.go: when the slave gives up on a silent master and reconnects. Its tasks keep running.
+//   - self_check.go: when the slave reports itself as degraded, unfit or hung, and when that clears;
+//     the problems in its answer to pings.
 //   - fencing.go: messages of another cluster or of a deposed leader are refused.
 //   - launch_expiry.go: when a launch that has not started is too old to start, after a partition,
 //     a pause or a restart.

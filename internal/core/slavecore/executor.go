@@ -383,7 +383,7 @@ func (c *Core) endWithExecutor(t *task, ev Exited) {
 	undelivered := t.phase == phaseQueued || t.phase == phaseLaunching
 	var st *report
 	switch {
-	case t.kill != nil && ev.Reason == offer.ReasonNone:
+	case t.kill != nil && (ev.Reason == offer.ReasonNone || ev.Reason == offer.ReasonDiskFailed):
 		st = c.report(t, c.killedState(t), t.kill.reason, cmp.Or(t.kill.text, "its executor ended"))
 	case e.reason == offer.ReasonExecutorRegistrationTimeout:
 		st = c.report(t, offer.Failed, e.reason, "its executor did not subscribe in time")
@@ -397,6 +397,10 @@ func (c *Core) endWithExecutor(t *task, ev Exited) {
 		st = c.report(t, state, e.reason, e.late)
 	case e.reason != offer.ReasonNone:
 		st = c.report(t, offer.Killed, e.reason, "its executor was shut down")
+	case c.lostToSlave(ev.Reason) && undelivered:
+		st = c.report(t, offer.Dropped, ev.Reason, ev.Message)
+	case c.lostToSlave(ev.Reason):
+		st = c.report(t, offer.Gone, ev.Reason, ev.Message)
 	case ev.Reason != offer.ReasonNone:
 		st = c.report(t, offer.Failed, ev.Reason, ev.Message)
 		st.Limitation = ev.Limitation

@@ -50,7 +50,10 @@ func (c *Core) startFailed(ev StartFailed) {
 	}
 	delete(c.containers, ev.Container)
 	state, text := offer.Failed, ev.Error
-	if reason == offer.ReasonLeaseExpired {
+	switch lost := c.lostToSlave(reason); {
+	case lost && t.firstStart && t.phase == phaseStarting:
+		state = offer.Dropped
+	case lost, reason == offer.ReasonLeaseExpired:
 		state = offer.Gone
 	}
 	if t.kill != nil {
@@ -79,11 +82,14 @@ func (c *Core) exited(ev Exited) {
 		return
 	}
 	delete(c.containers, ev.Container)
+	if ev.Reason == offer.ReasonDiskFailed && t.kill != nil { // the kill explains its end
+		ev.Reason, ev.Message = offer.ReasonNone, ""
+	}
 	var st *report
 	switch {
 	case ev.Known && ev.Exit.Success() && ev.Reason == offer.ReasonNone && !t.stoppedBySignal(&ev):
 		st = c.report(t, offer.Finished, offer.ReasonNone, ev.Message)
-	case ev.Reason == offer.ReasonLeaseExpired:
+	case ev.Reason == offer.ReasonLeaseExpired, c.lostToSlave(ev.Reason):
 		st = c.report(t, offer.Gone, ev.Reason, ev.Message)
 	case ev.Reason != offer.ReasonNone:
 		st = c.report(t, offer.Failed, ev.Reason, ev.Message)

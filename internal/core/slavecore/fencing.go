@@ -39,7 +39,7 @@ func (c *Core) fromMaster(ev FromMaster) {
 		c.reignWrites++
 		c.persist(&Reign{Reign: env.Reign}, continuation{kind: thenReign})
 	}
-	if c.reignWrites > 0 {
+	if c.reignWrites > 0 && !c.bypassesDisk(env.Message) {
 		if len(c.held) >= c.cfg.MaxHeld {
 			c.reconnect(offer.ReasonLimitReached, "slave: too many messages wait for the disk")
 			return
@@ -53,13 +53,37 @@ func (c *Core) fromMaster(ev FromMaster) {
 
 func (c *Core) reignOnDisk() {
 	c.reignWrites--
-	if c.reignWrites > 0 {
-		return
+	c.releaseHeld()
+}
+
+// bypassesDisk reports whether a message of a new epoch is handled before the epoch is on disk. A
+// slave with a stalled disk must not lose its leases and endpoints to an election. These messages
+// start, end and acknowledge nothing.
+func (c *Core) bypassesDisk(m message.Message) bool {
+	if c.self.condition < message.Stalled {
+		return false
 	}
+	switch m := m.(type) {
+	case *message.SlaveRegistered:
+		return c.slave.ID != "" && len(m.Reconcile) == 0
+	case *message.Ping:
+		return m.Connected
+	case *message.Renewed, *message.Services:
+		return c.registration.registered
+	}
+	return false
+}
+
+// releaseHeld dispatches the held messages that no longer have to wait.
+func (c *Core) releaseHeld() {
 	held := c.held
 	c.held = nil
 	for _, env := range held {
-		if c.registration.linked && env.Reign == c.reign && !c.stopped {
+		switch {
+		case !c.registration.linked || env.Reign != c.reign || c.stopped:
+		case c.reignWrites > 0 && !c.bypassesDisk(env.Message):
+			c.held = append(c.held, env)
+		default:
 			c.dispatch(env.Cluster, env.Message)
 		}
 	}

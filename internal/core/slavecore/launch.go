@@ -262,7 +262,7 @@ func (c *Core) start(t *task) {
 }
 
 func (c *Core) startContainer(t *task, recovered bool) {
-	t.phase, t.submitted = phaseStarting, true
+	t.phase, t.submitted, t.firstStart = phaseStarting, true, !recovered
 	t.starts++
 	c.armTimeLimit(t)
 	start := Start{Container: t.container, Framework: t.fw.info, Role: t.role, Task: t.info, Resources: t.info.Resources, Recovered: recovered}

@@ -36,11 +36,14 @@ func (c *Core) expireLaunches() {
 	x.lastContact = time.Time{}
 	c.timers.stop(&x.timer)
 	c.held = nil
-	text := "the launch expired: the slave heard no master for " + c.pingLimit().String()
+	c.dropLaunches(offer.ReasonSlaveDisconnected, "the launch expired: the slave heard no master for "+c.pingLimit().String())
+}
+
+func (c *Core) dropLaunches(reason offer.Reason, text string) {
 	for f := range c.frameworks.all {
 		for t := range f.tasks.all {
 			if !t.state.Terminal() && (t.phase == phaseLaunching || t.phase == phaseQueued) {
-				c.update(t, c.report(t, offer.Dropped, offer.ReasonSlaveDisconnected, text), nil)
+				c.update(t, c.report(t, offer.Dropped, reason, text), nil)
 			}
 		}
 	}

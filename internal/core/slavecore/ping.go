@@ -44,7 +44,7 @@ func (c *Core) noteMasterContact(m message.Message) bool {
 }
 
 func (c *Core) pinged(m *message.Ping) {
-	c.send(&message.Pong{})
+	c.pong()
 	if !m.Connected && c.registration.registered {
 		c.note("disowned", "", "", offer.ReasonSlaveDisconnected, "the master does not count the slave as registered")
 		c.registration.attempts = 0

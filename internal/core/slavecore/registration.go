@@ -74,7 +74,8 @@ func (c *Core) register() {
 	r.registered = false
 	r.attempts++
 	if c.slave.ID == "" {
-		c.send(&message.SlaveRegister{Nonce: c.cfg.Nonce, Slave: c.slave, Program: c.cfg.Program, Proof: c.cfg.Nonce, History: c.cfg.KeepsHistory})
+		c.send(&message.SlaveRegister{Nonce: c.cfg.Nonce, Slave: c.slave, Program: c.cfg.Program, Proof: c.cfg.Nonce, History: c.cfg.KeepsHistory,
+			Condition: c.self.condition})
 	} else {
 		c.reregister()
 	}
@@ -101,7 +102,7 @@ func (c *Core) reregister() {
 		left += f.tasks.len()
 	}
 	part := &message.SlaveReregister{Slave: c.slave, Draining: c.draining, Program: c.cfg.Program, Proof: c.proof, JournalLost: c.cfg.JournalLost,
-		History: c.cfg.KeepsHistory}
+		History: c.cfg.KeepsHistory, Condition: c.self.condition}
 	size := message.SizeOfSlave(&c.slave)
 	next := func(n int) {
 		if size > 0 && size+n > c.cfg.PartBytes && len(part.Tasks)+len(part.Executors) > 0 {
@@ -213,6 +214,9 @@ func (c *Core) handleRegistered(cluster offer.ClusterID, m *message.SlaveRegiste
 	c.timers.stop(&r.timer)
 	c.answerReconcile(m.Reconcile)
 	c.reportServicesSinceRegistration(m, repeated)
+	if c.self.changed || len(c.self.findings) > 0 {
+		c.pong()
+	}
 	if repeated { // a duplicate answer: the streams already run
 		return
 	}

@@ -151,6 +151,9 @@ func (w *world) runSlave(cmd string, a args) bool {
 		ev := Exited{Container: w.conts[a.pos(0)], Known: !a.has("unknown"), Exit: offer.Exit{Code: a.num("code", 0), Signal: a.num("signal", 0)}}
 		ev.Unsignalled, ev.Result = a.has("unsignalled"), []byte(a.str("result", ""))
 		ev.Yielded = a.has("yielded")
+		if a.has("disk-full") {
+			ev.Reason = offer.ReasonDiskFailed
+		}
 		if a.has("memory") {
 			ev.Reason, ev.Message, ev.Limitation = offer.ReasonContainerLimitationMemory, "memory limit exceeded", resource.Must("mem:64")
 		}
@@ -158,6 +161,11 @@ func (w *world) runSlave(cmd string, a args) bool {
 			ev.Reason, ev.Message = offer.ReasonLeaseExpired, "its lease of 30s was not renewed in time"
 		}
 		w.step(ev)
+	case "checked": // free is in MiB
+		w.step(Checked{Free: uint64(a.num("free", 10_000)) << 20, MinFree: 256 << 20, LowFree: 1000 << 20, Writing: a.dur("writing", 0),
+			SlowWrites: a.num("slow", 0), WriteError: a.str("write-error", ""), LaunchError: a.str("launch-error", "")})
+	case "problem":
+		w.step(SetProblem{Problem: offer.Problem{Code: a.pos(0), Message: a.str("text", "")}, Event: a.has("event")})
 	case "progressed":
 		w.step(Progressed{Container: w.conts[a.pos(0)], Data: []byte(a.str("data", ""))})
 	case "probed": // the nth probe of this run, counted from 1

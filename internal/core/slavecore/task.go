@@ -46,6 +46,7 @@ type task struct {
 	phase      phase
 	state      offer.State
 	submitted  bool // Start or Adopt was emitted for its container
+	firstStart bool // this run has emitted Start, and no earlier run can have
 	answerOnly bool // it only carries an answer about an unknown or refused task
 	gone       bool // forgotten
 	starts     int  // Start effects of this run: at most one (T5)

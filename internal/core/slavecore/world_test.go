@@ -329,7 +329,11 @@ func (w *world) say(m message.Message) string {
 		if m.Restarting {
 			return "restarting"
 		}
-		return "pong"
+		text := "pong" + []string{"", " degraded", " unfit", " stalled", " hung"}[m.Condition]
+		for _, p := range m.Problems {
+			text += " " + p.Code
+		}
+		return text
 	case *message.ExecutorSubscribed:
 		return "subscribed " + string(m.Executor.ID)
 	case *message.ExecutorLaunch:

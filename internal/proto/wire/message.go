@@ -134,14 +134,15 @@ func anyMessages(t *[256]kind[message.Message]) {
 }
 
 func slaveMessages(t *[256]kind[message.Message]) {
-	t[message.KindSlaveRegister] = msg(fields(5, func(c *codec, v *message.SlaveRegister) {
+	t[message.KindSlaveRegister] = msg(fields(6, func(c *codec, v *message.SlaveRegister) {
 		c.uuid(&v.Nonce)
 		c.slave(&v.Slave)
 		c.uuid(&v.Proof)
 		optional(c, &v.Program, (*codec).program)
 		c.flag(&v.History)
+		number(c, &v.Condition)
 	}))
-	t[message.KindSlaveReregister] = msg(fields(10, func(c *codec, v *message.SlaveReregister) {
+	t[message.KindSlaveReregister] = msg(fields(11, func(c *codec, v *message.SlaveReregister) {
 		c.slave(&v.Slave)
 		number(c, &v.Part)
 		c.flag(&v.Last)
@@ -152,9 +153,14 @@ func slaveMessages(t *[256]kind[message.Message]) {
 		optional(c, &v.Program, (*codec).program)
 		c.flag(&v.JournalLost)
 		c.flag(&v.History)
+		number(c, &v.Condition)
 	}))
 	t[message.KindSlaveUnregister] = msg(none[message.SlaveUnregister])
-	t[message.KindPong] = msg(fields(1, func(c *codec, v *message.Pong) { c.flag(&v.Restarting) }))
+	t[message.KindPong] = msg(fields(3, func(c *codec, v *message.Pong) {
+		c.flag(&v.Restarting)
+		number(c, &v.Condition)
+		list(c, &v.Problems, (*codec).problem)
+	}))
 	t[message.KindStatusUpdate] = ofMade[message.Message](func() *message.StatusUpdate {
 		var m struct {
 			message.StatusUpdate
