@@ -19,6 +19,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/master"
 )
 
@@ -162,16 +163,7 @@ func (c *children) addresses() []string {
 
 // start starts child i.
 func (c *children) start(i int) error {
-	spec, err := json.Marshal(c.specs[i])
-	if err != nil {
-		return err
-	}
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	cmd := exec.Command(self)
-	cmd.Env = append(os.Environ(), childVariable+"="+string(spec))
+	cmd := proc.Self(childVariable, c.specs[i])
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return err

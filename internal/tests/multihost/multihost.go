@@ -19,6 +19,7 @@ import (
 
 	"github.com/meros-project/meros/internal/testutil/cronjudge"
 	"github.com/meros-project/meros/internal/testutil/netns"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // A Config says what a lab is to do.
@@ -61,7 +62,7 @@ func (r *Report) Worst() (worst time.Duration) {
 // A lab is one cluster.
 type lab struct {
 	cfg       Config
-	claim     *claim
+	claim     *netns.Claim
 	binary    string
 	self      string // the program that frameworks are
 	net       *netns.Network
@@ -101,17 +102,14 @@ func Run(ctx context.Context, cfg Config) (report *Report, err error) {
 			return nil, fmt.Errorf("lab: %q is no kind of fault: there are %v", k, all)
 		}
 	}
-	if err := Sweep(); err != nil {
-		return nil, err
-	}
-	c, err := newClaim()
+	c, err := netns.NewClaim()
 	if err != nil {
 		return nil, err
 	}
 	l := &lab{cfg: cfg, claim: c, processes: map[string]*process{}, moved: map[string]bool{}, born: map[string]bool{}, begun: time.Now()}
 	defer func() {
 		l.stopAll()
-		err = errors.Join(err, c.remove())
+		err = errors.Join(err, c.Remove())
 	}()
 	if err := l.build(ctx); err != nil {
 		return nil, err
@@ -145,7 +143,7 @@ func (l *lab) blamed() []string {
 func (l *lab) tls() bool { return l.cfg.Seed%2 == 1 }
 
 func (l *lab) path(parts ...string) string {
-	return filepath.Join(append([]string{l.claim.dir}, parts...)...)
+	return filepath.Join(append([]string{l.claim.Dir}, parts...)...)
 }
 
 // build makes everything that the processes need.
@@ -154,11 +152,10 @@ func (l *lab) build(ctx context.Context) (err error) {
 		return err
 	}
 	l.binary = l.path("meros")
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", l.binary, "github.com/meros-project/meros/cmd/meros")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build: %w: %s", err, out)
+	if err := testenv.BuildMeros(ctx, l.binary); err != nil {
+		return err
 	}
-	if l.net, err = newNetwork(l.claim.prefix()); err != nil {
+	if l.net, err = newNetwork(l.claim.Prefix()); err != nil {
 		return err
 	}
 	if err := makeJournal(l.path("journal")); err != nil {
@@ -185,7 +182,7 @@ func (l *lab) build(ctx context.Context) (err error) {
 func (l *lab) certificates() error {
 	var config *tls.Config
 	if l.tls() {
-		a, err := newAuthority(l.claim.dir)
+		a, err := newAuthority(l.claim.Dir)
 		if err != nil {
 			return err
 		}
@@ -246,7 +243,7 @@ func (l *lab) command(name string) []string {
 		return append(line, l.security(name)...)
 	case 's':
 		return append([]string{l.binary, "slave", "--listen", "0.0.0.0:5051", "--work-dir", l.path(name), "--hostname", name, "--master", strings.Join(all, ","),
-			"--resources", "cpus:2;mem:1024;disk:1024", "--cgroup-root", l.claim.name, "--ready-supervisors", "1"}, l.security(name)...)
+			"--resources", "cpus:2;mem:1024;disk:1024", "--cgroup-root", l.claim.Name, "--ready-supervisors", "1"}, l.security(name)...)
 	}
 	spec := frameworkSpec{Name: name, Ledger: l.ledger(name), Journal: l.path("journal"), Masters: all}
 	if l.cfg.Cron {

@@ -7,10 +7,8 @@ import (
 	"context"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -47,7 +45,7 @@ func TestManyHostsSurviveFaults(t *testing.T) {
 	require.Empty(t, report.Wrong)
 	require.NotEmpty(t, report.Results)
 	require.Positive(t, report.Started)
-	require.Empty(t, claimOf(os.Getpid()).left(), "nothing of the lab is left on the machine")
+	require.Empty(t, netns.Left(), "nothing of the lab is left on the machine")
 }
 
 // TestAnInterruptedLabLeavesNothing ends a lab in its beginning: everything goes.
@@ -63,65 +61,19 @@ func TestAnInterruptedLabLeavesNothing(t *testing.T) {
 	})
 	_, err := Run(ctx, Config{Seed: 2, Time: time.Hour, Kinds: []Kind{Halves}, Out: stop})
 	require.ErrorIs(t, err, context.Canceled, out.String())
-	require.Empty(t, claimOf(os.Getpid()).left())
+	require.Empty(t, netns.Left())
 }
 
 type writerFunc func(p []byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
-// TestTheNextLabRemovesWhatAKilledOneHasLeft makes what a lab makes in the name of a process that has ended.
-func TestTheNextLabRemovesWhatAKilledOneHasLeft(t *testing.T) {
-	needLab(t)
-	ended := exec.Command("true")
-	require.NoError(t, ended.Run())
-	dead := claimOf(ended.Process.Pid)
-	t.Cleanup(func() { _ = dead.remove() })
-	require.NoError(t, os.Mkdir(dead.dir, 0o755))
-	n, err := newNetwork(dead.prefix())
-	require.NoError(t, err)
-	require.NoError(t, os.Mkdir(filepath.Join(dead.dir, "m3"), 0o755))
-	require.NoError(t, netns.Tool("", "mount", "-t", "tmpfs", "-o", "size=1m", "meros-lab", filepath.Join(dead.dir, "m3")))
-	for _, root := range cgroupRoots() {
-		_ = os.MkdirAll(filepath.Join(root, dead.name, "inner"), 0o755) // where one can be made
-	}
-	left := exec.Command("sleep", "1000")
-	require.NoError(t, n.Node("s1").Do(left.Start))
-	gone := make(chan struct{})
-	go func() {
-		_ = left.Wait()
-		close(gone)
-	}()
-	require.GreaterOrEqual(t, len(dead.left()), 1+masters+slaves+frameworks+3)
-
-	living := claimOf(os.Getppid()) // a lab that is about to begin is left alone
-	require.NoError(t, os.Mkdir(living.dir, 0o755))
-	t.Cleanup(func() { _ = os.RemoveAll(living.dir) })
-
-	require.NoError(t, Sweep())
-	require.Empty(t, dead.left())
-	<-gone
-	require.Equal(t, syscall.SIGKILL, left.ProcessState.Sys().(syscall.WaitStatus).Signal())
-	require.DirExists(t, living.dir)
-
-	elsewhere := netns.Space(living.prefix() + "s1") // a lab whose folder is not here, but below another TMPDIR
-	require.NoError(t, netns.Tool("", "ip", "netns", "add", string(elsewhere)))
-	t.Cleanup(func() { _ = netns.Tool("", "ip", "netns", "del", string(elsewhere)) })
-	require.NoError(t, os.Remove(living.dir))
-	require.NoError(t, Sweep())
-	require.FileExists(t, elsewhere.Path())
-}
-
 func TestTheBridgePartsWhomItIsTold(t *testing.T) {
 	needLab(t)
-	require.NoError(t, Sweep())
-	c, err := newClaim()
+	c, err := netns.NewClaim()
 	require.NoError(t, err)
-	t.Cleanup(func() {
-		require.NoError(t, c.remove())
-		require.NoError(t, c.lock.Close())
-	})
-	n, err := newNetwork(c.prefix())
+	t.Cleanup(func() { require.NoError(t, c.Remove()) })
+	n, err := newNetwork(c.Prefix())
 	require.NoError(t, err)
 	for _, name := range []string{"m1", "s2"} {
 		var ln net.Listener
@@ -177,9 +129,10 @@ func TestTheBridgePartsWhomItIsTold(t *testing.T) {
 
 func TestAProcessThatEndsByItselfIsNoted(t *testing.T) {
 	needLab(t)
-	c := claim{name: claimOf(os.Getpid()).name + "-one", dir: filepath.Join(t.TempDir(), "none")}
-	t.Cleanup(func() { require.NoError(t, c.remove()) })
-	n, err := newNetwork(c.prefix())
+	c, err := netns.NewClaim()
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, c.Remove()) })
+	n, err := newNetwork(c.Prefix())
 	require.NoError(t, err)
 	dir := t.TempDir()
 	blamed := make(chan string, 100)

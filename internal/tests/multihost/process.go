@@ -3,7 +3,6 @@
 package multihost
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/testutil/netns"
+	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
 // A process is one node's program. Like a service of the machine it is started again a second after it has ended by itself; unless it had
@@ -26,8 +26,7 @@ type process struct {
 	blame   func(string)    // told of an end that had no reason
 
 	mu      sync.Mutex
-	cmd     *exec.Cmd
-	ended   chan struct{} // closed when cmd has ended
+	run     *proc.Process // the latest
 	wanted  bool
 	excused bool
 	wg      sync.WaitGroup
@@ -45,43 +44,33 @@ func (p *process) start() error {
 
 // launch starts the program once. The lock is held.
 func (p *process) launch() error {
-	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
 	line := p.command()
 	cmd := exec.Command(line[0], line[1:]...)
-	cmd.Dir = filepath.Dir(p.log)
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = append(os.Environ(), "GOTRACEBACK=all")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // a lab that is killed leaves as little as can be
-	if err := p.space.Do(cmd.Start); err != nil {
+	cmd.Dir, cmd.Env = filepath.Dir(p.log), append(os.Environ(), "GOTRACEBACK=all")
+	run, err := p.space.Start(cmd, p.log)
+	if err != nil {
 		return fmt.Errorf("start %s: %w", p.name, err)
 	}
-	p.cmd, p.ended = cmd, make(chan struct{})
-	p.wg.Add(1)
-	go p.attend(cmd, p.ended)
+	p.run = run
+	p.wg.Go(func() { p.attend(run) })
 	return nil
 }
 
-func (p *process) attend(cmd *exec.Cmd, ended chan struct{}) {
-	defer p.wg.Done()
-	_ = cmd.Wait()
-	close(ended)
+func (p *process) attend(run *proc.Process) {
+	state := run.Wait()
 	p.mu.Lock()
-	byItself, excused := p.wanted && p.cmd == cmd, p.excused // it may have been killed, and another started since
+	byItself, excused := p.wanted && p.run == run, p.excused // it may have been killed, and another started since
 	p.mu.Unlock()
 	if !byItself {
 		return
 	}
 	if !excused {
-		p.blame(fmt.Sprintf("%s has ended by itself (%v): %s", p.name, cmd.ProcessState, p.lastLine()))
+		p.blame(fmt.Sprintf("%s has ended by itself (%v): %s", p.name, state, p.lastLine()))
 	}
 	time.Sleep(restartAfter)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.wanted && p.cmd == cmd {
+	if p.wanted && p.run == run {
 		if err := p.launch(); err != nil {
 			p.blame(err.Error())
 		}
@@ -89,13 +78,8 @@ func (p *process) attend(cmd *exec.Cmd, ended chan struct{}) {
 }
 
 func (p *process) lastLine() string {
-	lines := strings.Split(strings.TrimSpace(p.tail(4000)), "\n")
+	lines := strings.Split(strings.TrimSpace(proc.Tail(p.log, 4000)), "\n")
 	return lines[len(lines)-1]
-}
-
-func (p *process) tail(n int) string {
-	text, _ := os.ReadFile(p.log)
-	return string(bytes.TrimSpace(text[max(0, len(text)-n):]))
 }
 
 // kill is kill -9; the program is not there any more when it returns.
@@ -107,28 +91,19 @@ func (p *process) stop(patience time.Duration) bool { return p.end(syscall.SIGTE
 func (p *process) end(s syscall.Signal, patience time.Duration) (itself bool) {
 	p.mu.Lock()
 	p.wanted = false
-	cmd, ended := p.cmd, p.ended
+	run := p.run
 	p.mu.Unlock()
-	if cmd == nil {
+	if run == nil {
 		return true
 	}
-	_ = cmd.Process.Signal(s)
-	if patience > 0 {
-		select {
-		case <-ended:
-			return cmd.ProcessState.ExitCode() == 0
-		case <-time.After(patience):
-			_ = cmd.Process.Kill()
-		}
-	}
-	<-ended
-	return false
+	_ = run.Signal(s)
+	return run.AwaitExit(patience) == nil
 }
 
 func (p *process) signal(s syscall.Signal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	_ = p.cmd.Process.Signal(s)
+	_ = p.run.Signal(s)
 }
 
 // excuse says whether the program may end by itself from now on.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/testutil/cronjudge"
+	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
 // run is the story: start, one fault after the other, a good end.
@@ -229,7 +230,7 @@ func (l *lab) together(which []string, do func(*process)) {
 
 // tasks are the processes of tasks, which have the journal in their arguments.
 func (l *lab) tasks() []int {
-	return processesWhere(func(dir string) bool {
+	return proc.Where(func(dir string) bool {
 		args, _ := os.ReadFile(filepath.Join(dir, "cmdline"))
 		return strings.HasPrefix(string(args), "sh\x00") && strings.Contains(string(args), l.path("journal"))
 	})
@@ -249,7 +250,7 @@ func (l *lab) searchLogs() {
 // a run's output is kept.
 func (l *lab) explain() {
 	for _, name := range nodeNames() {
-		fmt.Fprintf(l.cfg.Out, "--- the log of %s\n%s\n", name, l.processes[name].tail(2500))
+		fmt.Fprintf(l.cfg.Out, "--- the log of %s\n%s\n", name, proc.Tail(l.processes[name].log, 2500))
 	}
 	for _, w := range l.blamed() {
 		l.printf("WRONG: %s", w)

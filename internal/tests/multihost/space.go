@@ -4,38 +4,10 @@ package multihost
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strconv"
-	"syscall"
 
 	"github.com/meros-project/meros/internal/testutil/netns"
 )
-
-// processesIn are those that are in the namespace.
-func processesIn(s netns.Space) []int {
-	st, err := os.Stat(s.Path())
-	if err != nil {
-		return nil
-	}
-	own := st.Sys().(*syscall.Stat_t).Ino
-	return processesWhere(func(dir string) bool {
-		st, err := os.Stat(filepath.Join(dir, "ns/net"))
-		return err == nil && st.Sys().(*syscall.Stat_t).Ino == own
-	})
-}
-
-// processesWhere lists the processes, but for this one, of whose folder in /proc something is true.
-func processesWhere(is func(dir string) bool) []int {
-	var found []int
-	entries, _ := os.ReadDir("/proc")
-	for _, e := range entries {
-		if pid, err := strconv.Atoi(e.Name()); err == nil && pid != os.Getpid() && is(filepath.Join("/proc", e.Name())) {
-			found = append(found, pid)
-		}
-	}
-	return found
-}
 
 // Addresses: a node has its first one, or after a move its second one; the lab itself looks on from the bridge.
 const bridgeAddress = "10.77.0.1"

@@ -91,3 +91,10 @@ func (n *Network) Filter(rules ...string) error {
 	}
 	return n.Bridge.Do(func() error { return Tool(script, "nft", "-f", "-") })
 }
+
+// Cut replaces the rules by those that drop every packet between two groups of nodes.
+func (n *Network) Cut(some, others []string) error {
+	ports := func(nodes []string) string { return `{ "to-` + strings.Join(nodes, `", "to-`) + `" }` }
+	a, b := ports(some), ports(others)
+	return n.Filter("ether type ip iifname "+a+" oifname "+b+" drop", "ether type ip iifname "+b+" oifname "+a+" drop")
+}

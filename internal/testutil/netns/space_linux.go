@@ -2,14 +2,19 @@ package netns
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
 // Dir is where namespaces have their names.
@@ -46,6 +51,37 @@ func (s Space) Do(f func() error) error {
 	}
 	runtime.UnlockOSThread()
 	return err
+}
+
+// Start is proc.Start in the namespace. The process is killed when this one ends.
+func (s Space) Start(cmd *exec.Cmd, log string) (p *proc.Process, err error) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	err = s.Do(func() error {
+		p, err = proc.Start(cmd, log)
+		return err
+	})
+	return p, err
+}
+
+// DialContext connects from the namespace to an IP address.
+func (s Space) DialContext(ctx context.Context, network, address string) (conn net.Conn, err error) {
+	err = s.Do(func() error {
+		conn, err = new(net.Dialer).DialContext(ctx, network, address)
+		return err
+	})
+	return conn, err
+}
+
+// Processes lists the other processes that are in the namespace.
+func (s Space) Processes() []int {
+	own, err := os.Stat(s.Path())
+	if err != nil {
+		return nil
+	}
+	return proc.Where(func(dir string) bool {
+		other, err := os.Stat(filepath.Join(dir, "ns/net"))
+		return err == nil && os.SameFile(own, other)
+	})
 }
 
 // Tool runs a program of the machine, with input on its standard input. Its error has what the program has printed.

@@ -11,63 +11,89 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/meros-project/meros/internal/testutil/netns"
+	"github.com/meros-project/meros/internal/testutil/proc"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
-// The hosts. Marathon and the commands run on a further one, Outside, at OutsideIP.
+// The hosts of Start. Marathon and the commands run on a further one, Outside, at OutsideIP.
 var (
-	Masters = []string{"m1", "m2", "m3"}
-	Slaves  = []string{"s1", "s2", "s3"}
+	Masters = Hosts("m", 3)
+	Slaves  = Hosts("s", 3)
 )
 
 const (
 	// OutsideIP is also the slaves' resolver for other names, at port 53, where a test may listen.
 	OutsideIP = "10.77.0.254"
-	masters   = "10.77.0.11:5050,10.77.0.12:5050,10.77.0.13:5050"
 	timeout   = 3 * time.Minute // of one command or condition
 )
+
+// Hosts names n masters if kind is "m", or n slaves if it is "s".
+func Hosts(kind string, n int) (names []string) {
+	for i := range n {
+		names = append(names, fmt.Sprint(kind, i+1))
+	}
+	return names
+}
 
 // IP returns the address of a host.
 func IP(host string) string {
 	return map[byte]string{'m': "10.77.0.1", 's': "10.77.0.2"}[host[0]] + host[1:]
 }
 
+// Address returns where a master listens.
+func Address(master string) string { return IP(master) + ":5050" }
+
 // A Cluster is the running processes. It belongs to one goroutine, except for Meros and Resolver.
 type Cluster struct {
-	Dir      string // holds the programs, the work directories and the logs
+	*netns.Claim // its Dir holds the logs, and a work directory with the name of each host
+	Programs
+	Masters, Slaves []string
+	SlaveFlags      []string // beyond addresses and resources
+	Network         *netns.Network
+	Outside         netns.Space
+	Processes       map[string]*proc.Process // those that were not killed
+}
+
+// Programs is the result of Build.
+type Programs struct {
+	meros    string
 	Shop     string // the example's program
 	ShopYAML string // its definition, with that path
-	Outside  netns.Space
+}
 
-	network   *netns.Network
-	processes map[string]*exec.Cmd
+// Build builds the programs in a directory that tasks can read.
+func Build(ctx context.Context, dir string) (Programs, error) {
+	const module = "github.com/meros-project/meros"
+	p := Programs{meros: filepath.Join(dir, "meros"), Shop: filepath.Join(dir, "shop")}
+	if err := testenv.BuildMeros(ctx, p.meros); err != nil {
+		return p, err
+	}
+	if out, err := exec.CommandContext(ctx, "go", "build", "-ldflags=-w", "-o", p.Shop, module+"/examples/shop").CombinedOutput(); err != nil {
+		return p, fmt.Errorf("build: %w: %s", err, out)
+	}
+	source, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", module+"/examples/shop").Output()
+	if err != nil {
+		return p, fmt.Errorf("find examples/shop: %w", err)
+	}
+	yaml, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(source)), "shop.yaml"))
+	p.ShopYAML = strings.ReplaceAll(string(yaml), "/usr/local/bin/shop", p.Shop)
+	return p, err
 }
 
 // Start builds the programs and starts the cluster, without apps. Call Close also after an error.
-func Start(ctx context.Context) (c *Cluster, err error) {
-	c = &Cluster{processes: map[string]*exec.Cmd{}}
-	if missing := netns.Missing(); missing != "" {
-		return c, errors.New("the cluster needs " + missing)
-	}
-	if err := c.build(ctx); err != nil {
+func Start(ctx context.Context) (*Cluster, error) {
+	c, err := New(len(Masters), len(Slaves))
+	if err != nil {
 		return c, err
 	}
-	hosts := map[string]string{}
-	for _, host := range slices.Concat(Masters, Slaves) {
-		hosts[host] = IP(host)
-	}
-	if c.network, err = netns.New(filepath.Base(c.Dir)+"-", OutsideIP, hosts); err != nil {
+	if c.Programs, err = Build(ctx, c.Dir); err != nil {
 		return c, err
 	}
-	c.Outside = c.network.Bridge
-	if err := netns.Tool("", "ip", "-n", string(c.Outside), "link", "set", "lo", "up"); err != nil {
-		return c, err
-	}
+	c.SlaveFlags = []string{"--isolation", "process,namespace,bridge", "--bridge", "172.30.0.0/24"}
 	for _, name := range slices.Concat(Masters, Slaves, []string{"marathon"}) {
 		if err := c.Run(name); err != nil {
 			return c, err
@@ -80,113 +106,91 @@ func Start(ctx context.Context) (c *Cluster, err error) {
 	})
 }
 
-func (c *Cluster) build(ctx context.Context) (err error) {
-	if c.Dir, err = os.MkdirTemp("", "shop"); err != nil {
-		return err
+// New makes the hosts, and starts nothing. Set Programs before Run. Call Close also after an error.
+func New(masters, slaves int) (c *Cluster, err error) {
+	c = &Cluster{Masters: Hosts("m", masters), Slaves: Hosts("s", slaves), Processes: map[string]*proc.Process{}}
+	if missing := netns.Missing(); missing != "" {
+		return c, errors.New("the cluster needs " + missing)
 	}
-	if err := os.Chmod(c.Dir, 0o755); err != nil { // tasks run as nobody
-		return err
+	if c.Claim, err = netns.NewClaim(); err != nil {
+		return c, err
 	}
-	const module = "github.com/meros-project/meros"
-	if out, err := exec.CommandContext(ctx, "go", "build", "-ldflags=-w", "-o", c.Dir+"/", module+"/cmd/meros", module+"/examples/shop").CombinedOutput(); err != nil {
-		return fmt.Errorf("build: %w: %s", err, out)
+	hosts := map[string]string{}
+	for _, host := range slices.Concat(c.Masters, c.Slaves) {
+		hosts[host] = IP(host)
 	}
-	source, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", module+"/examples/shop").Output()
-	if err != nil {
-		return fmt.Errorf("find examples/shop: %w", err)
+	if c.Network, err = netns.New(c.Prefix(), OutsideIP, hosts); err != nil {
+		return c, err
 	}
-	yaml, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(source)), "shop.yaml"))
-	c.Shop = filepath.Join(c.Dir, "shop")
-	c.ShopYAML = strings.ReplaceAll(string(yaml), "/usr/local/bin/shop", c.Shop)
-	return err
+	c.Outside = c.Network.Bridge
+	return c, netns.Tool("", "ip", "-n", string(c.Outside), "link", "set", "lo", "up")
 }
 
 // Host returns the namespace of a master or a slave.
-func (c *Cluster) Host(name string) netns.Space { return c.network.Node(name) }
+func (c *Cluster) Host(name string) netns.Space { return c.Network.Node(name) }
+
+// Addresses returns those of the masters.
+func (c *Cluster) Addresses() (all []string) {
+	for _, name := range c.Masters {
+		all = append(all, Address(name))
+	}
+	return all
+}
 
 // Run starts a master, a slave or "marathon", for the first time or after Kill.
 func (c *Cluster) Run(name string) error {
-	dir := filepath.Join(c.Dir, name)
+	dir, masters := filepath.Join(c.Dir, name), strings.Join(c.Addresses(), ",")
 	space, args := c.Outside, []string{"marathon", "--master", masters, "--http", OutsideIP + ":8080"}
 	switch {
-	case slices.Contains(Masters, name):
-		space, args = c.Host(name), []string{"master", "--listen", IP(name) + ":5050", "--work-dir", dir}
-		if _, err := os.Stat(dir); err != nil {
+	case slices.Contains(c.Masters, name):
+		space, args = c.Host(name), []string{"master", "--listen", Address(name), "--work-dir", dir}
+		if _, err := os.Stat(dir + ".log"); err != nil {
 			args = append(args, "--masters", masters)
 		}
-	case slices.Contains(Slaves, name):
-		space, args = c.Host(name), []string{"slave", "--listen", IP(name) + ":5051", "--work-dir", dir, "--hostname", name, "--master", masters,
-			"--resources", "cpus:4;mem:2048;disk:1024", "--isolation", "process,namespace,bridge", "--bridge", "172.30.0.0/24", "--ready-supervisors", "1",
-			"--discovery", "on", "--dns-resolver", OutsideIP}
+	case slices.Contains(c.Slaves, name):
+		space, args = c.Host(name), append([]string{"slave", "--listen", IP(name) + ":5051", "--work-dir", dir, "--hostname", name, "--master", masters,
+			"--resources", "cpus:4;mem:2048;disk:1024", "--cgroup-root", c.Name, "--ready-supervisors", "1",
+			"--discovery", "on", "--dns-resolver", OutsideIP}, c.SlaveFlags...)
 	}
-	log, err := os.OpenFile(dir+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
+	p, err := space.Start(exec.Command(c.meros, append(args, "--insecure")...), dir+".log")
+	if err == nil {
+		c.Processes[name] = p
 	}
-	defer log.Close()
-	cmd := exec.Command(filepath.Join(c.Dir, "meros"), append(args, "--insecure")...)
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := space.Do(cmd.Start); err != nil {
-		return err
-	}
-	c.processes[name] = cmd
-	return nil
+	return err
 }
 
 // Kill ends a process with SIGKILL. A slave's tasks keep running.
 func (c *Cluster) Kill(name string) {
-	if cmd := c.processes[name]; cmd != nil {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		delete(c.processes, name)
+	if p := c.Processes[name]; p != nil {
+		p.Kill()
+		delete(c.Processes, name)
 	}
 }
 
 // Close ends the tasks and the processes, and removes the namespaces and the files.
-func (c *Cluster) Close() (err error) {
-	for name := range c.processes {
-		c.Kill(name)
-	}
-	if c.Dir == "" {
+func (c *Cluster) Close() error {
+	if c.Claim == nil {
 		return nil
 	}
-	err = Await(context.Background(), "the tasks have ended", func() bool { return c.killTasks() == 0 })
-	if c.network != nil {
-		err = errors.Join(err, c.network.Close())
-	}
-	return errors.Join(err, os.RemoveAll(c.Dir))
-}
-
-// killTasks signals the tasks and their supervisors, which run a program of Dir or in a sandbox
-// below it, and returns how many there were.
-func (c *Cluster) killTasks() (n int) {
-	processes, _ := os.ReadDir("/proc")
-	for _, p := range processes {
-		program, _ := os.Readlink("/proc/" + p.Name() + "/exe")
-		dir, _ := os.Readlink("/proc/" + p.Name() + "/cwd")
-		if pid, err := strconv.Atoi(p.Name()); err == nil && (strings.HasPrefix(program, c.Dir+"/") || strings.HasPrefix(dir, c.Dir+"/")) {
-			_ = syscall.Kill(pid, syscall.SIGKILL)
-			n++
-		}
-	}
-	return n
+	return c.Remove()
 }
 
 // Logs returns the end of each process's log.
 func (c *Cluster) Logs() string {
+	if c.Claim == nil {
+		return ""
+	}
 	var b strings.Builder
 	files, _ := filepath.Glob(filepath.Join(c.Dir, "*.log"))
 	for _, file := range files {
-		text, _ := os.ReadFile(file)
-		fmt.Fprintf(&b, "== %s\n%s", filepath.Base(file), text[max(0, len(text)-2000):])
+		fmt.Fprintf(&b, "== %s\n%s\n", filepath.Base(file), proc.Tail(file, 2000))
 	}
 	return b.String()
 }
 
 // Meros runs a client command, and returns its standard output.
 func (c *Cluster) Meros(ctx context.Context, input string, args ...string) (string, error) {
-	return c.output(ctx, input, filepath.Join(c.Dir, "meros"), args...)
+	return c.output(ctx, input, c.meros, args...)
 }
 
 // Shell runs a line in Dir, with meros on the path, and returns its standard output.
@@ -200,7 +204,7 @@ func (c *Cluster) output(ctx context.Context, input, program string, args ...str
 	var out, errs bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.Dir, strings.NewReader(input), &out, &errs, time.Second
-	cmd.Env = []string{"MEROS_MASTER=" + masters, "MEROS_INSECURE=true", "MEROS_CONFIG=" + filepath.Join(c.Dir, "contexts.yaml"), "PATH=" + c.Dir + ":" + os.Getenv("PATH")}
+	cmd.Env = []string{"MEROS_MASTER=" + strings.Join(c.Addresses(), ","), "MEROS_INSECURE=true", "MEROS_CONFIG=" + filepath.Join(c.Dir, "contexts.yaml"), "PATH=" + filepath.Dir(c.meros) + ":" + os.Getenv("PATH")}
 	err := c.Outside.Do(cmd.Start)
 	if err == nil {
 		err = cmd.Wait()
@@ -221,8 +225,8 @@ func (c *Cluster) Leader(ctx context.Context) (leader string, err error) {
 		out, _ := c.Meros(ctx, "", "members", "--json")
 		_ = json.Unmarshal([]byte(out), &members)
 		for _, m := range members {
-			for _, name := range Masters {
-				if m.Leader && m.Address == IP(name)+":5050" && c.processes[name] != nil {
+			for _, name := range c.Masters {
+				if m.Leader && m.Address == Address(name) && c.Processes[name] != nil {
 					leader = name
 				}
 			}
@@ -233,12 +237,10 @@ func (c *Cluster) Leader(ctx context.Context) (leader string, err error) {
 }
 
 // Dial connects from a host to an IP address.
-func Dial(from netns.Space, network, address string) (conn net.Conn, err error) {
-	err = from.Do(func() error {
-		conn, err = net.DialTimeout(network, address, 20*time.Second)
-		return err
-	})
-	return conn, err
+func Dial(from netns.Space, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	defer cancel()
+	return from.DialContext(ctx, network, address)
 }
 
 // Resolver asks a slave's DNS port from a host. Give it names that end in a dot.

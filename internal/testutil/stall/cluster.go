@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
 const (
@@ -29,7 +31,7 @@ type cluster struct {
 
 func newCluster(cfg Config, r row) (*cluster, error) {
 	if cfg.Start == nil {
-		cfg.Start = func(_ int, cmd *exec.Cmd) error { return cmd.Start() }
+		cfg.Start = func(_ int, cmd *exec.Cmd, log string) (*proc.Process, error) { return proc.Start(cmd, log) }
 	}
 	c := &cluster{cfg: cfg, dir: filepath.Join(cfg.Dir, r.name)}
 	for i, address := range cfg.Addresses[:r.nodes] {
@@ -46,7 +48,7 @@ func newCluster(cfg Config, r row) (*cluster, error) {
 // start starts the nodes that are down, and waits until all are ready.
 func (c *cluster) start(ctx context.Context) error {
 	for _, n := range c.nodes {
-		if n.cmd != nil {
+		if n.process != nil {
 			continue
 		}
 		if err := n.start(); err != nil {
@@ -70,8 +72,8 @@ func (c *cluster) heal(ctx context.Context) error {
 		}
 	}
 	for _, n := range c.nodes {
-		if n.cmd != nil {
-			_ = n.cmd.Process.Signal(syscall.SIGCONT)
+		if n.process != nil {
+			_ = n.process.Signal(syscall.SIGCONT)
 		}
 	}
 	return c.start(ctx)
@@ -84,7 +86,7 @@ func (c *cluster) close(ctx context.Context) error {
 	errs[len(c.nodes)] = c.heal(ctx)
 	var stopping sync.WaitGroup
 	for i, n := range c.nodes {
-		if n.cmd != nil {
+		if n.process != nil {
 			stopping.Go(func() { errs[i] = n.stop(ctx, true) })
 		}
 	}
@@ -96,7 +98,7 @@ func (c *cluster) cut(n *node) (err error) {
 	if c.cfg.Cut == nil {
 		return errors.New("these hosts cannot be cut off")
 	}
-	c.reconnect, err = c.cfg.Cut(n.index)
+	c.reconnect, err = c.cfg.Cut(n.index, (n.index+1)%Nodes, (n.index+2)%Nodes)
 	return err
 }
 
@@ -181,9 +183,7 @@ func (c *cluster) expectAllSlaves(ctx context.Context, leader *node) error {
 func (c *cluster) lastLogLines() string {
 	var out []string
 	for _, n := range c.nodes {
-		log, _ := os.ReadFile(n.logFile())
-		lines := strings.Split(strings.TrimSpace(string(log)), "\n")
-		out = append(out, lines[max(0, len(lines)-15):]...)
+		out = append(out, proc.Tail(n.logFile(), 2500))
 	}
 	return strings.Join(out, "\n")
 }

@@ -4,12 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/rpc"
-	"os"
-	"os/exec"
-	"time"
+
+	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
 // A node is the driver's side of one node. It is started, stopped and killed by one goroutine, while
@@ -20,58 +18,28 @@ type node struct {
 	cfg   *Config
 	slave string // its ID, once the node has been ready
 
-	cmd    *exec.Cmd // nil while the node is down
-	client *rpc.Client
-	ended  chan struct{}
+	process *proc.Process // nil while the node is down
+	client  *rpc.Client
 }
 
 func (n *node) logFile() string { return n.spec.Dir + ".log" }
 
-// self returns a command that starts this program again, with a variable that Child looks for.
-func self(variable, value string) (*exec.Cmd, error) {
-	program, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	cmd := exec.Command(program)
-	cmd.Env = append(os.Environ(), variable+"="+value)
-	return cmd, nil
-}
-
-func (n *node) start() error {
-	spec, err := json.Marshal(n.spec)
-	if err != nil {
-		return err
-	}
-	cmd, err := self(nodeVariable, string(spec))
-	if err != nil {
-		return err
-	}
-	log, err := os.OpenFile(n.logFile(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	if cmd.Stderr = log; n.cfg.Log != nil {
-		cmd.Stderr, cmd.WaitDelay = io.MultiWriter(log, n.cfg.Log), time.Second
+func (n *node) start() (err error) {
+	cmd := proc.Self(nodeVariable, n.spec)
+	if n.cfg.Log != nil {
+		cmd.Stderr = n.cfg.Log
 	}
 	var p pipes
 	if p.WriteCloser, err = cmd.StdinPipe(); err == nil {
 		p.Reader, err = cmd.StdoutPipe()
 	}
 	if err == nil {
-		err = n.cfg.Start(n.index, cmd)
+		n.process, err = n.cfg.Start(n.index, cmd, n.logFile())
 	}
 	if err != nil {
-		_ = log.Close()
 		return fmt.Errorf("start %s: %w", n.spec.Name, err)
 	}
-	ended := make(chan struct{})
-	n.cmd, n.client, n.ended = cmd, rpc.NewClient(p), ended
-	go func() {
-		_ = cmd.Wait()
-		_ = log.Close()
-		close(ended)
-	}()
+	n.client = rpc.NewClient(p)
 	return nil
 }
 
@@ -109,21 +77,15 @@ func (n *node) get(ctx context.Context, path string, into any) error {
 func (n *node) stop(ctx context.Context, leave bool) error {
 	defer n.kill()
 	_, _ = ask[bool](ctx, n, "Stop", leave) // it may exit before it answers
-	select {
-	case <-n.ended:
-	case <-time.After(bound):
-		return fmt.Errorf("%s has not stopped within %v", n.spec.Name, bound)
-	}
-	if state := n.cmd.ProcessState; !state.Success() {
-		return fmt.Errorf("%s has ended with %v", n.spec.Name, state)
+	if err := n.process.AwaitExit(bound); err != nil {
+		return fmt.Errorf("%s %w", n.spec.Name, err)
 	}
 	return nil
 }
 
 // kill sends SIGKILL and waits for the node's end. Its tasks keep running.
 func (n *node) kill() {
-	_ = n.cmd.Process.Kill()
-	<-n.ended
+	n.process.Kill()
 	_ = n.client.Close()
-	n.cmd = nil
+	n.process = nil
 }

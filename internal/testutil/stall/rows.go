@@ -11,6 +11,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
 // machineDies ends the node that leads masters and launcher, the worst case, and keeps it down
@@ -110,7 +112,7 @@ func (c *cluster) leaderIsKilled(ctx context.Context) ([]Figure, error) {
 }
 
 func (c *cluster) launcherIsPaused(ctx context.Context) ([]Figure, error) {
-	return c.measureGap(ctx, PauseGap, false, func(n *node) error { return n.cmd.Process.Signal(syscall.SIGSTOP) })
+	return c.measureGap(ctx, PauseGap, false, func(n *node) error { return n.process.Signal(syscall.SIGSTOP) })
 }
 
 func (c *cluster) launcherIsCutOff(ctx context.Context) ([]Figure, error) {
@@ -281,10 +283,7 @@ func (c *cluster) slavesMarkedUnreachable(ctx context.Context) (sum float64, _ e
 }
 
 func startBusyLoop() (stop func(), _ error) {
-	cmd, err := self(busyVariable, "1")
-	if err != nil {
-		return nil, err
-	}
+	cmd := proc.Self(busyVariable, true)
 	in, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()

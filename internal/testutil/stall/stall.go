@@ -10,11 +10,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"slices"
 	"time"
+
+	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
 // Nodes is the size of a cluster.
@@ -32,17 +33,17 @@ type Config struct {
 	Addresses [Nodes]string
 	// CgroupRoot is the parent cgroup of tasks. Defaults to the slave's default.
 	CgroupRoot string
-	// Start starts a node's process on its host. Defaults to cmd.Start.
-	Start func(node int, cmd *exec.Cmd) error
-	// Cut drops all packets to and from a node, until restore is called. Without it, a machine that
+	// Start starts a node's process on its host. Defaults to proc.Start.
+	Start func(node int, cmd *exec.Cmd, log string) (*proc.Process, error)
+	// Cut drops all packets between a node and others, until restore is called. Without it, a machine that
 	// dies closes its connections, and the row "cut" cannot run.
-	Cut func(node int) (restore func() error, err error)
+	Cut func(node int, from ...int) (restore func() error, err error)
 	// Busy is the length of the row "busy".
 	Busy time.Duration
 	// Printf receives progress, one line a call. Required.
 	Printf func(format string, args ...any)
-	// Log receives the nodes' logs. Defaults to none; the error of a failed run has their last lines.
-	Log io.Writer
+	// Log receives the nodes' logs. Without it, the error of a failed run has their last lines.
+	Log *os.File
 }
 
 // A Figure is one measurement. A key that ends in "_s" is in seconds.

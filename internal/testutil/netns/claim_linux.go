@@ -1,6 +1,4 @@
-//go:build linux
-
-package multihost
+package netns
 
 import (
 	"bytes"
@@ -12,34 +10,46 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meros-project/meros/internal/testutil/netns"
+	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
-const nameOf = "meros-lab-" // followed by the process id, in the names of everything that a lab makes
+// namePrefix begins the name of a claim. The process ID, a dot and a serial number follow.
+const namePrefix = "meros-lab-"
 
 const cgroupsDir = "/sys/fs/cgroup"
 
-// A claim is the folder of one lab, and by its name everything else that the lab makes. The lab holds a lock in it as long as it lives.
-type claim struct {
-	name string
-	dir  string
+var serial atomic.Int64
+
+// A Claim is the directory of one test cluster, a lab, and by its name everything else that the lab
+// makes: namespaces, the processes in them, mounts and cgroups. It holds a lock until Remove.
+type Claim struct {
+	Name string // for the slaves' cgroup root
+	Dir  string
 	lock *os.File
 }
 
-func (c claim) prefix() string { return c.name + "-" }
+// Prefix begins the names of the lab's namespaces.
+func (c Claim) Prefix() string { return c.Name + "-" }
 
-// newClaim makes this process's folder.
-func newClaim() (*claim, error) {
-	c := claimOf(os.Getpid())
-	if err := os.Mkdir(c.dir, 0o755); err != nil {
+// NewClaim makes a claim. The first of a process also removes what interrupted labs have left.
+func NewClaim() (*Claim, error) {
+	n := serial.Add(1)
+	if n == 1 {
+		if err := sweep(); err != nil {
+			return nil, err
+		}
+	}
+	c := claimOf(fmt.Sprintf("%d.%d", os.Getpid(), n))
+	if err := errors.Join(os.Mkdir(c.Dir, 0o755), os.Chmod(c.Dir, 0o755)); err != nil { // tasks run as nobody
 		return nil, err
 	}
-	lock, err := os.OpenFile(filepath.Join(c.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	lock, err := os.OpenFile(filepath.Join(c.Dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err == nil {
 		err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	}
@@ -47,21 +57,20 @@ func newClaim() (*claim, error) {
 	return &c, err
 }
 
-func claimOf(pid int) claim {
-	name := nameOf + strconv.Itoa(pid)
-	return claim{name: name, dir: filepath.Join(os.TempDir(), name)}
+func claimOf(id string) Claim {
+	return Claim{Name: namePrefix + id, Dir: filepath.Join(os.TempDir(), namePrefix+id)}
 }
 
 // stale reports whether the lab of this name was interrupted: its process has ended, or another has its id.
-func (c claim) stale(pid int) bool {
+func (c Claim) stale(pid int) bool {
 	if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
 		return true
 	}
-	st, err := os.Stat(c.dir)
+	st, err := os.Stat(c.Dir)
 	if err != nil || time.Since(st.ModTime()) < time.Minute {
 		return false // its folder may be elsewhere, by another TMPDIR, or it is about to take the lock
 	}
-	lock, err := os.Open(filepath.Join(c.dir, "lock"))
+	lock, err := os.Open(filepath.Join(c.Dir, "lock"))
 	if err != nil {
 		return errors.Is(err, fs.ErrNotExist)
 	}
@@ -69,60 +78,75 @@ func (c claim) stale(pid int) bool {
 	return unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil
 }
 
-// Sweep removes what interrupted labs have left.
-func Sweep() error {
-	pids := map[int]bool{}
-	for _, place := range append([]string{netns.Dir, os.TempDir()}, cgroupRoots()...) {
+// claims returns the claims of which anything exists, each with its process ID.
+func claims() map[Claim]int {
+	found := map[Claim]int{}
+	for _, place := range append([]string{Dir, os.TempDir()}, cgroupRoots()...) {
 		entries, _ := os.ReadDir(place)
 		for _, e := range entries {
-			rest, ours := strings.CutPrefix(e.Name(), nameOf)
-			number, _, _ := strings.Cut(rest, "-")
-			if pid, err := strconv.Atoi(number); ours && err == nil && pid != os.Getpid() {
-				pids[pid] = true
+			rest, ours := strings.CutPrefix(e.Name(), namePrefix)
+			id, _, _ := strings.Cut(rest, "-")
+			number, _, _ := strings.Cut(id, ".")
+			if pid, err := strconv.Atoi(number); ours && err == nil {
+				found[claimOf(id)] = pid
 			}
 		}
 	}
-	var errs []error
-	for pid := range pids {
-		if c := claimOf(pid); c.stale(pid) {
-			errs = append(errs, c.remove())
-		}
-	}
-	return errors.Join(errs...)
+	return found
 }
 
-func (c claim) spaces() []netns.Space {
-	var all []netns.Space
-	entries, _ := os.ReadDir(netns.Dir)
+// sweep removes what interrupted labs have left.
+func sweep() (err error) {
+	for c, pid := range claims() {
+		if pid != os.Getpid() && c.stale(pid) {
+			err = errors.Join(err, c.Remove())
+		}
+	}
+	return err
+}
+
+// Left names what still exists of this process's claims.
+func Left() (all []string) {
+	for c, pid := range claims() {
+		if pid == os.Getpid() {
+			all = append(all, c.left()...)
+		}
+	}
+	return all
+}
+
+func (c Claim) spaces() []Space {
+	var all []Space
+	entries, _ := os.ReadDir(Dir)
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), c.prefix()) {
-			all = append(all, netns.Space(e.Name()))
+		if strings.HasPrefix(e.Name(), c.Prefix()) {
+			all = append(all, Space(e.Name()))
 		}
 	}
 	return all
 }
 
 // processes are those in the lab's namespaces, and those that have its folder in their arguments or run in it.
-func (c claim) processes() []int {
+func (c Claim) processes() []int {
 	var all []int
 	for _, s := range c.spaces() {
-		all = append(all, processesIn(s)...)
+		all = append(all, s.Processes()...)
 	}
-	all = append(all, processesWhere(func(dir string) bool {
+	all = append(all, proc.Where(func(dir string) bool {
 		args, _ := os.ReadFile(filepath.Join(dir, "cmdline"))
 		cwd, _ := os.Readlink(filepath.Join(dir, "cwd"))
-		return bytes.Contains(args, []byte(c.dir+"/")) || strings.HasPrefix(cwd, c.dir+"/")
+		return bytes.Contains(args, []byte(c.Dir+"/")) || strings.HasPrefix(cwd, c.Dir+"/")
 	})...)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
 // mounts are those below the folder, the latest first.
-func (c claim) mounts() []string {
+func (c Claim) mounts() []string {
 	text, _ := os.ReadFile("/proc/self/mountinfo")
 	var all []string
 	for line := range strings.Lines(string(text)) {
-		if f := strings.Fields(line); len(f) > 4 && strings.HasPrefix(f[4], c.dir+"/") {
+		if f := strings.Fields(line); len(f) > 4 && strings.HasPrefix(f[4], c.Dir+"/") {
 			all = append(all, f[4])
 		}
 	}
@@ -143,10 +167,10 @@ func cgroupRoots() []string {
 }
 
 // cgroups are those of the lab's tasks, the innermost first.
-func (c claim) cgroups() []string {
+func (c Claim) cgroups() []string {
 	var all []string
 	for _, root := range cgroupRoots() {
-		_ = filepath.WalkDir(filepath.Join(root, c.name), func(p string, d fs.DirEntry, err error) error {
+		_ = filepath.WalkDir(filepath.Join(root, c.Name), func(p string, d fs.DirEntry, err error) error {
 			if err == nil && d.IsDir() {
 				all = append(all, p)
 			}
@@ -158,7 +182,7 @@ func (c claim) cgroups() []string {
 }
 
 // left names everything of the lab that is still there.
-func (c claim) left() []string {
+func (c Claim) left() []string {
 	var all []string
 	for _, pid := range c.processes() {
 		args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
@@ -173,14 +197,20 @@ func (c claim) left() []string {
 	for _, g := range c.cgroups() {
 		all = append(all, "cgroup "+g)
 	}
-	if _, err := os.Lstat(c.dir); err == nil {
-		all = append(all, "folder "+c.dir)
+	if _, err := os.Lstat(c.Dir); err == nil {
+		all = append(all, "folder "+c.Dir)
 	}
 	return all
 }
 
-// remove ends and removes everything, as often as it takes: what was killed needs a moment to be gone.
-func (c claim) remove() error {
+// Remove ends and removes everything, as often as it takes: what was killed needs a moment to be gone.
+func (c Claim) Remove() error {
+	defer c.lock.Close()
+	for _, m := range c.mounts() {
+		if _, err := os.Stat(m + ".img"); err == nil { // a process that waits for a frozen disk cannot be killed
+			_ = (&Disk{m}).Thaw()
+		}
+	}
 	var err error
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
 		if err = c.removeOnce(); err == nil && len(c.left()) == 0 {
@@ -192,7 +222,7 @@ func (c claim) remove() error {
 	}
 }
 
-func (c claim) removeOnce() error {
+func (c Claim) removeOnce() error {
 	for _, pid := range c.processes() {
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
@@ -200,7 +230,7 @@ func (c claim) removeOnce() error {
 		return errors.New("lab: processes are still ending")
 	}
 	for _, s := range c.spaces() {
-		if err := netns.Tool("", "ip", "netns", "del", string(s)); err != nil {
+		if err := Tool("", "ip", "netns", "del", string(s)); err != nil {
 			return err
 		}
 	}
@@ -214,5 +244,5 @@ func (c claim) removeOnce() error {
 			return err
 		}
 	}
-	return os.RemoveAll(c.dir)
+	return os.RemoveAll(c.Dir)
 }

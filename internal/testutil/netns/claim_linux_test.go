@@ -1,0 +1,52 @@
+package netns
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+)
+
+// TestTheNextLabRemovesWhatAKilledOneHasLeft makes what a lab makes in the name of a process that has ended.
+func TestTheNextLabRemovesWhatAKilledOneHasLeft(t *testing.T) {
+	testenv.Root(t)
+	testenv.Programs(t, "ip", "nft", "mkfs.ext4", "fsfreeze")
+	ended := exec.Command("true")
+	require.NoError(t, ended.Run())
+	dead := claimOf(fmt.Sprint(ended.Process.Pid, ".0"))
+	t.Cleanup(func() { _ = dead.Remove() })
+	require.NoError(t, os.Mkdir(dead.Dir, 0o755))
+	n, err := New(dead.Prefix(), "10.77.0.1", map[string]string{"s1": "10.77.0.2"})
+	require.NoError(t, err)
+	disk, err := dead.MountDisk("s1")
+	require.NoError(t, err)
+	require.NoError(t, disk.Freeze())
+	for _, root := range cgroupRoots() {
+		_ = os.MkdirAll(filepath.Join(root, dead.Name, "inner"), 0o755) // where one can be made
+	}
+	left, err := n.Node("s1").Start(exec.Command("sh", "-c", `: >"$0"/file; exec sleep 1000`, disk.dir), "")
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, len(dead.left()), 5)
+
+	living := claimOf(fmt.Sprint(os.Getppid(), ".0")) // a lab that is about to begin is left alone
+	require.NoError(t, os.Mkdir(living.Dir, 0o755))
+	t.Cleanup(func() { _ = os.RemoveAll(living.Dir) })
+
+	require.NoError(t, sweep())
+	require.Empty(t, dead.left())
+	require.Equal(t, syscall.SIGKILL, left.Wait().Sys().(syscall.WaitStatus).Signal())
+	require.DirExists(t, living.Dir)
+
+	elsewhere := Space(living.Prefix() + "s1") // a lab whose folder is not here, but below another TMPDIR
+	require.NoError(t, Tool("", "ip", "netns", "add", string(elsewhere)))
+	t.Cleanup(func() { _ = Tool("", "ip", "netns", "del", string(elsewhere)) })
+	require.NoError(t, os.Remove(living.Dir))
+	require.NoError(t, sweep())
+	require.FileExists(t, elsewhere.Path())
+}

@@ -1,0 +1,108 @@
+// Package proc starts, ends and finds the child processes of tests and benchmarks.
+package proc
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"time"
+)
+
+// A Process is one run of a program. Its methods are safe for concurrent use.
+type Process struct {
+	cmd  *exec.Cmd
+	done chan struct{}
+}
+
+// Start starts a command. Unless log is empty, the outputs that the command has not set are
+// appended to that file.
+func Start(cmd *exec.Cmd, log string) (*Process, error) {
+	if log != "" {
+		file, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		if cmd.Stdout == nil {
+			cmd.Stdout = file
+		}
+		if cmd.Stderr == nil {
+			cmd.Stderr = file
+		}
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	p := &Process{cmd: cmd, done: make(chan struct{})}
+	go func() {
+		_ = cmd.Wait() // Process.Wait has the outcome
+		close(p.done)
+	}()
+	return p, nil
+}
+
+// Self returns a command that runs this program again, with spec as JSON in a variable.
+func Self(variable string, spec any) *exec.Cmd {
+	program, err := os.Executable()
+	if err != nil {
+		return &exec.Cmd{Err: err}
+	}
+	value, err := json.Marshal(spec)
+	return &exec.Cmd{Path: program, Args: []string{program}, Env: append(os.Environ(), variable+"="+string(value)), Err: err}
+}
+
+// Pid returns the process ID.
+func (p *Process) Pid() int { return p.cmd.Process.Pid }
+
+// Done is closed when the process has ended.
+func (p *Process) Done() <-chan struct{} { return p.done }
+
+// Wait waits for the process to end.
+func (p *Process) Wait() *os.ProcessState {
+	<-p.done
+	return p.cmd.ProcessState
+}
+
+// Signal sends a signal. It fails if the process has ended.
+func (p *Process) Signal(s os.Signal) error { return p.cmd.Process.Signal(s) }
+
+// Kill sends SIGKILL, and waits for the process to end.
+func (p *Process) Kill() {
+	_ = p.Signal(os.Kill)
+	<-p.done
+}
+
+// AwaitExit fails unless the process exits with 0 within the timeout, after which it is killed.
+func (p *Process) AwaitExit(timeout time.Duration) error {
+	select {
+	case <-p.done:
+	case <-time.After(timeout):
+		p.Kill()
+		return fmt.Errorf("has not ended within %v", timeout)
+	}
+	if state := p.Wait(); !state.Success() {
+		return fmt.Errorf("has ended with %v", state)
+	}
+	return nil
+}
+
+// Tail returns the last n bytes of a log.
+func Tail(log string, n int) string {
+	text, _ := os.ReadFile(log)
+	return string(bytes.TrimSpace(text[max(0, len(text)-n):]))
+}
+
+// Where lists the other processes whose directory in /proc matches.
+func Where(matches func(dir string) bool) (pids []int) {
+	entries, _ := os.ReadDir("/proc")
+	for _, e := range entries {
+		if pid, err := strconv.Atoi(e.Name()); err == nil && pid != os.Getpid() && matches(filepath.Join("/proc", e.Name())) {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
