@@ -37,6 +37,9 @@ const maxTime = 365 * 24 * time.Hour
 // its lease ran out. An invalid task (TASK_ERROR) is never retried. Unless Losses is Never, these
 // are retried and count as neither: a preemption, a drain, a slave that lacks the task's function,
 // and the crash of a warm worker that other calls shared. A retry prefers another slave.
+//
+// A failure that a slave blames on its own condition, such as a full disk, is a loss on up to three
+// slaves.
 type Retry struct {
 	// Failures is how many failures are followed by another attempt; Forever for all. Defaults to
 	// 0: none.
@@ -157,6 +160,9 @@ func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 	end := endedSuccessfully
 	if m != nil {
 		end = classifyEnd(m.status)
+		if lostToUnfitSlave(m.status) && !u.excuseOn(m.at.Slave) {
+			end = endedFailed
+		}
 	}
 	switch report := m.report(); {
 	case u.killed:
@@ -217,7 +223,7 @@ func (c *Core) decideRetryAfterLoss(u *unit) (again bool, until time.Time, why s
 	r, st := &u.retry, u.cause.status
 	ran := !slices.ContainsFunc(u.members, func(m *member) bool { return !m.ran })
 	unstarted := c.cfg.RetryUnstarted && !slices.ContainsFunc(u.members, func(m *member) bool { return !c.unstarted(m) })
-	if supervisorLost(st) {
+	if supervisorLost(st) || lostToUnfitSlave(st) {
 		c.recordSlaveFailure(u.cause)
 	}
 	switch {
@@ -234,10 +240,31 @@ func (c *Core) decideRetryAfterLoss(u *unit) (again bool, until time.Time, why s
 	if r.Losses == Never || r.Losses > 0 && u.losses > r.Losses {
 		return false, until, fmt.Sprintf("it was lost for the %s time", ordinal(u.losses))
 	}
-	if ran && !supervisorLost(st) || launchExpired(st) { // a task may be what kills its supervisor
+	if ran && !supervisorLost(st) && !lostToUnfitSlave(st) || launchExpired(st) { // a task may be what kills its supervisor
 		return true, c.backoffUntil(u), ""
 	}
 	return true, c.extendBackoff(u), ""
+}
+
+// maxUnfitSlaves is how many slaves may take the blame for one task, which may be what breaks them.
+const maxUnfitSlaves = 3
+
+// lostToUnfitSlave reports a failure that the slave's self-check explains.
+func lostToUnfitSlave(st *offer.Status) bool {
+	return (st.State == offer.Dropped || st.State == offer.Gone || st.State == offer.Lost) &&
+		(st.Reason == offer.ReasonDiskFailed || st.Reason == offer.ReasonContainerLaunchFailed)
+}
+
+// excuseOn records a loss to an unfit slave, and reports whether it is within maxUnfitSlaves.
+func (u *unit) excuseOn(slave offer.SlaveID) bool {
+	if u.unfitSlaves == nil {
+		u.unfitSlaves = new([maxUnfitSlaves]offer.SlaveID)
+	}
+	i := slices.IndexFunc(u.unfitSlaves[:], func(id offer.SlaveID) bool { return id == slave || id == "" })
+	if i >= 0 {
+		u.unfitSlaves[i] = slave
+	}
+	return i >= 0
 }
 
 // launchExpired reports a loss that says nothing about the task or its slave: the offer or the

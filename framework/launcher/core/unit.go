@@ -42,10 +42,11 @@ type unit struct {
 	attempt       int
 	failures      int
 	losses        int
-	since         time.Time // when it began to wait or back off
-	until         time.Time // the end of its backoff
-	backoffReason string    // why it backs off
-	cause         *member   // the member whose end ended the attempt; nil if all succeeded
+	unfitSlaves   *[maxUnfitSlaves]offer.SlaveID // those that took the blame for a failure; nil if none has
+	since         time.Time                      // when it began to wait or back off
+	until         time.Time                      // the end of its backoff
+	backoffReason string                         // why it backs off
+	cause         *member                        // the member whose end ended the attempt; nil if all succeeded
 	history       *history
 	suspect       bool // it may have crashed a warm worker
 	crashes       int  // crashes of warm workers that ran it

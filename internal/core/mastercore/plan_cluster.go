@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/planner"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
@@ -32,6 +33,7 @@ func (x *planCluster) Slave(n uint32) planner.Slave {
 	case s.drain != nil && !s.drain.MarkGone, s.state == slaveUnreachable && !s.withheld():
 		out.Presence = planner.Suspended
 	}
+	out.Degraded, out.VolumesOnly = s.condition >= message.Degraded, s.volumesOnly
 	if s.program != nil {
 		out.Functions, out.Unlisted = s.program.Functions, s.program.Unlisted
 	}

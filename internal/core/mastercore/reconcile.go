@@ -101,6 +101,10 @@ func (c *Core) sendReconciled(f *framework, t *task) {
 	if t.state == offer.Unreachable && s.state == slaveRecovering {
 		return // the slave was readmitted and has yet to register (L2); the framework asks again
 	}
+	if t.has(taskSuspect) && t.has(taskHolds) {
+		c.sendSuspected(f, t, s)
+		return
+	}
 	st := t.status(s.info.ID)
 	st.UUID, st.Source, st.Time = offer.UUID{}, offer.SourceMaster, c.now
 	if t.reason != offer.ReasonLeaseExpired { // keep this reason: it says that the task is gone for good

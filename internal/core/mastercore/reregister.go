@@ -25,13 +25,14 @@ type reregistration struct {
 	program   *message.Program
 
 	journalLost bool
+	condition   message.Condition
 }
 
 func (c *Core) slaveReregister(id ConnID, cn *conn, m *message.SlaveReregister) {
 	data := cn.rereg
 	if m.Part == 0 {
 		data = &reregistration{conn: id, info: m.Slave, owner: ownerOf(m.Proof), draining: m.Draining, program: m.Program,
-			journalLost: m.JournalLost}
+			journalLost: m.JournalLost, condition: m.Condition}
 		cn.rereg = data
 	}
 	if data == nil || m.Part != data.next || int(m.Part) >= c.cfg.MaxParts {
@@ -273,6 +274,8 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 	}
 	s.conn, s.misses, s.reregisterPending, s.renewal = d.conn, 0, false, 0
 	s.program, s.journalLost = boundedProgram(d.program), d.journalLost
+	s.setCondition(d.condition)
+	c.setSlaveProblems(s, nil) // a Pong follows if it has any
 	s.registered.add(c.tick, !fresh)
 	c.setState(s, slaveRegistered)
 	cn.kind, cn.of, cn.pending = connSlave, n, false
@@ -406,7 +409,8 @@ func (c *Core) mergeTask(s *slave, st *message.SlaveTask, b *registrationDiff) {
 		}
 	}
 	t := c.tasks.records.mut(slot)
-	if t.state == offer.Unreachable || unknown && b.wasUnreachable && !t.has(taskLeaseExpired) {
+	if t.has(taskSuspect) && s.condition != message.Hung || t.state == offer.Unreachable || unknown && b.wasUnreachable && !t.has(taskLeaseExpired) {
+		t.flags &^= taskSuspect
 		b.returned = append(b.returned, slot)
 	}
 	t.flags |= taskReported
@@ -545,7 +549,7 @@ func (c *Core) joinAllocator(s *slave, used []allocator.Allotment) {
 	}
 	s.allocated = true
 	s.maintenance = c.maintenance.index.find(&s.info)
-	c.apply(allocator.SlaveAdded{Slave: s.info, Used: used, Inactive: s.withheld()})
+	c.apply(allocator.SlaveAdded{Slave: s.info, Used: used, Inactive: s.withheld() || !s.takesWork()})
 	c.announceMaintenance(s)
 }
 

@@ -36,8 +36,10 @@ type slave struct {
 	recorded          bool       // it is in the record of absences
 	journalLost       bool       // it may have run tasks that it did not name
 	witness           witness
-	misses            int32  // pings since its last message
-	conn              ConnID // zero when it is not connected
+	condition         message.Condition // by its own report
+	volumesOnly       bool              // it is unfit, and offered only to work that needs its volumes
+	misses            int32             // pings since its last message
+	conn              ConnID            // zero when it is not connected
 	drain             *offer.Drain
 	since             time.Time     // unreachable or gone since
 	due               moment        // of the next ping, or the next step of its timeout
@@ -190,6 +192,8 @@ func (c *Core) fromSlave(id ConnID, cn *conn, m message.Message) {
 	case *message.Pong:
 		if m.Restarting {
 			c.handleSlaveRestart(cn.of, s)
+		} else {
+			c.applySelfCheck(s, m)
 		}
 	case *message.Renew:
 		c.renew(cn.of, s, m.Seq)
@@ -226,6 +230,8 @@ type admission struct {
 	info    offer.Slave
 	owner   registry.Key
 	program *message.Program
+
+	condition message.Condition
 }
 
 // ownerOf returns the hash of a slave's proof. The registry is copied, so it stores only the hash.
@@ -261,7 +267,7 @@ func (c *Core) slaveRegister(id ConnID, cn *conn, m *message.SlaveRegister) {
 		a.conn = id
 		return
 	}
-	a := &admission{key: key, conn: id, info: m.Slave, owner: ownerOf(m.Proof), program: m.Program}
+	a := &admission{key: key, conn: id, info: m.Slave, owner: ownerOf(m.Proof), program: m.Program, condition: m.Condition}
 	c.admitting[key] = a
 	c.proposeKeyed(key, a, &registry.AdmitSlave{Slave: m.Slave, Owner: a.owner})
 }
@@ -281,7 +287,7 @@ func (a *admission) committed(c *Core, results []registry.Result) {
 	n := uint32(num)
 	c.maxSlave = max(c.maxSlave, n)
 	a.info.ID = r.Slave
-	data := &reregistration{conn: a.conn, info: a.info, owner: a.owner, program: a.program}
+	data := &reregistration{conn: a.conn, info: a.info, owner: a.owner, program: a.program, condition: a.condition}
 	s := c.slaves.mut(n)
 	if s.state != slaveAbsent {
 		c.reregister(data) // admitted by an earlier attempt whose answer was lost

@@ -58,7 +58,9 @@ func (c *Core) silenceLeft(s *slave) time.Duration {
 func (c *Core) ping(s *slave) { c.send(s.conn, &message.Ping{Connected: true, Limit: c.pingLimit()}) }
 
 // offerable reports whether a slave's resources may be offered.
-func (s *slave) offerable() bool { return s.acceptsMessages() && !s.silent && !s.withheld() }
+func (s *slave) offerable() bool {
+	return s.acceptsMessages() && !s.silent && !s.withheld() && s.takesWork()
+}
 
 // resetPingClock resets the clock of a connected slave.
 func (c *Core) resetPingClock(s *slave) {

@@ -111,6 +111,7 @@ func (c *Core) applyStatus(slot uint32, s *slave, st *offer.Status, latest offer
 		latest = t.latest
 	}
 	t.setStatus(st, latest)
+	t.flags &^= taskSuspect                                     // the framework gets this status; a slave that still hangs says so again
 	if t.lease > 0 && !st.State.Terminal() && s.leaseDue == 0 { // it was registered as terminal, so no timer was set
 		c.watchLeases(t.slave, s)
 	}

@@ -44,6 +44,7 @@ const (
 	taskUnhealthy                          // the latest status has a health, and it is bad
 	taskExit                               // exitCode and exitSignal are known
 	taskLeaseExpired                       // the master ended it for an expired lease; see hidesStatus
+	taskSuspect                            // its framework was told that it is unreachable, because its slave's disk hangs
 )
 
 // epoch is the beginning of 1970.

@@ -49,7 +49,7 @@ func (c *Core) countWitness(s *slave, silent bool) {
 	h, was := &c.hold, s.witness
 	s.witness = witness{}
 	if s.state == slaveRecovering || s.state == slaveRegistered {
-		s.witness = witness{local: sameHost(s.info.Address, c.cfg.MasterID), mute: silent, recovering: s.state == slaveRecovering}
+		s.witness = witness{local: sameHost(s.info.Address, c.cfg.MasterID), mute: silent || s.diskHung(), recovering: s.state == slaveRecovering}
 	}
 	// Registering in time after an election is no return: it must not delay a dead slave's verdict.
 	returned := was.mute && !s.witness.mute && s.state == slaveRegistered && (!was.recovering || len(c.brake.held) > 0)
@@ -80,7 +80,7 @@ func (c *Core) doubtsItself() bool {
 		return true
 	}
 	for n := uint32(1); n <= c.maxSlave; n++ {
-		if s := c.slaves.get(n); s != nil && s.offerable() {
+		if s := c.slaves.get(n); s != nil && s.offerable() && !s.unfit() {
 			return false
 		}
 	}

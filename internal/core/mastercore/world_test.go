@@ -329,7 +329,7 @@ func (w *world) message(verb string, f []string) message.Message {
 	case "reregister":
 		return w.reregister(plain, named, lists)
 	case "pong":
-		return &message.Pong{Restarting: slices.Contains(plain, "restarting")}
+		return &message.Pong{Restarting: slices.Contains(plain, "restarting"), Condition: condition(named)}
 	case "renew":
 		n, err := strconv.ParseUint(arg(0), 10, 64)
 		require.NoError(w.t, err)
@@ -442,6 +442,10 @@ func (w *world) message(verb string, f []string) message.Message {
 	return nil
 }
 
+func condition(named map[string]string) message.Condition {
+	return message.Condition(slices.Index([]string{"", "degraded", "unfit", "stalled", "hung"}, named["is"]))
+}
+
 func (w *world) nonceOf(name string) (u offer.UUID) {
 	if w.nonce[name] == 0 {
 		w.nonce[name] = byte(len(w.nonce) + 1)
@@ -467,6 +471,7 @@ func (w *world) slave(id string, plain []string, named map[string]string) offer.
 func (w *world) reregister(plain []string, named map[string]string, lists map[string][]string) message.Message {
 	m := &message.SlaveReregister{Last: named["part"] == "" || named["last"] != ""}
 	m.Slave, m.JournalLost = w.slave(plain[0], plain[1:], named), named["journal"] == "lost"
+	m.Condition = condition(named)
 	m.Proof = w.nonceOf("s" + cmp.Or(named["proof"], plain[1]))
 	if named["part"] != "" {
 		n, err := strconv.Atoi(named["part"])

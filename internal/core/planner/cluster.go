@@ -62,6 +62,8 @@ type Slave struct {
 	*offer.Slave // nil if the number is unknown
 	Presence     Presence
 	Registered   bool // or expected to register again, even if it is deactivated
+	Degraded     bool // it is chosen last
+	VolumesOnly  bool // it takes only units that need a volume
 	// Functions are those that it can run, sorted. If Unlisted is set it may have any.
 	Functions []string
 	Unlisted  bool

@@ -194,7 +194,7 @@ func (f *fit) deal(slaves slaveSource) {
 		fresh, enough := 0, min(f.want[i], f.most, f.maxSlots)
 		packed := u.amounts[gpus] > 0 && !f.d.service || u.amounts[gpus] == 0 && f.p.byFree[0].Len() > 0
 		slaves(u, func(n uint32) bool {
-			if packed && f.p.slaves[n].tier() > 0 {
+			if s := &f.p.slaves[n]; packed && s.tier() > 0 || s.degraded && len(hosts) > 0 && !f.p.slaves[hosts[0].n].degraded {
 				return false
 			}
 			if f.allows(u, n) {
@@ -246,6 +246,9 @@ func (p *Planner) suits(d *demand, u *unit, n uint32, s *Slave) bool {
 // allows reports whether a unit may go to a slave now, resources aside.
 func (f *fit) allows(u *unit, n uint32) bool {
 	s := f.p.cluster.Slave(n)
+	if s.VolumesOnly && len(u.resources.Volumes()) == 0 {
+		return false
+	}
 	return s.Presence == Open && f.p.suits(f.d, u, n, &s) && f.spreadRoom(u, s.Slave) > 0 && (f.declined || !f.p.waitsFor(f.d.declined[n]))
 }
 

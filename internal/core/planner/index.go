@@ -91,6 +91,7 @@ type slave struct {
 	unbooked  amounts // the part of free that no plan needs
 	presence  Presence
 	dirty     bool
+	degraded  bool
 	reserving bool   // it is open and has reservations
 	serves    bool   // a search has seen a service here
 	turnEnds  moment // until when frameworks that come first in the fair order get plain offers of it
@@ -229,7 +230,7 @@ func (p *Planner) refreshNext() {
 	s, is := &p.slaves[n], p.cluster.Slave(n)
 	was := *s
 	s.dirty, s.presence, s.free, s.unbooked, s.future, s.reserving = false, is.Presence, amounts{}, amounts{}, nil, false
-	s.exact, s.version = nil, s.version+1
+	s.exact, s.version, s.degraded = nil, s.version+1, is.Degraded
 	p.work += costRefresh
 	if s.open() {
 		s.exact = p.freeWith(n, isPlain)
@@ -290,13 +291,19 @@ func (p *Planner) inOffers(n uint32, counts func(Offer) bool) (held resource.Res
 
 // eachFree yields the open slaves that have at least need free, the fullest first or the emptiest
 // first. Slaves with GPUs come last, and always the fullest first, to keep whole ones for large tasks.
+// Degraded slaves come after all others.
 func (p *Planner) eachFree(need *amounts, emptiest bool, yield func(uint32) bool) {
 	more := true
+	var degraded []uint32
 	for tier := int(min(need[gpus], 1)); tier < len(p.byFree) && more; tier++ {
 		lowest := freeKey(tier, need, 0)
 		visit := func(key uint64, _ struct{}) bool {
 			p.work++
-			if key >= lowest && p.slaves[uint32(key)].free.covers(need) {
+			switch s := &p.slaves[uint32(key)]; {
+			case key < lowest || !s.free.covers(need):
+			case s.degraded:
+				degraded = append(degraded, uint32(key))
+			default:
 				more = yield(uint32(key))
 			}
 			return more && key >= lowest
@@ -306,6 +313,9 @@ func (p *Planner) eachFree(need *amounts, emptiest bool, yield func(uint32) bool
 		} else {
 			p.byFree[tier].Ascend(lowest, visit)
 		}
+	}
+	if more {
+		among(degraded)(nil, yield)
 	}
 }
 

@@ -205,7 +205,7 @@ func (s planSearch) earliest(slaves []uint32, guess bool) *plan {
 	slaves = slices.Clone(slaves)
 	slices.SortStableFunc(slaves, func(a, b uint32) int {
 		x, y := &p.slaves[a], &p.slaves[b]
-		return cmp.Or(cmp.Compare(x.tier(), y.tier()), cmp.Compare(x.unbooked[cpus], y.unbooked[cpus]))
+		return cmp.Or(count(x.degraded)-count(y.degraded), cmp.Compare(x.tier(), y.tier()), cmp.Compare(x.unbooked[cpus], y.unbooked[cpus]))
 	})
 	try := func(at moment) *plan {
 		until := after(at, span)
