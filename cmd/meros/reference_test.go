@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,11 +30,22 @@ func TestCommandReferenceIsCurrent(t *testing.T) {
 			path := sub.CommandPath()
 			fmt.Fprintf(&index, "| [%s](#%s) | %s |\n", path, strings.ReplaceAll(path, " ", "-"), sub.Short)
 			fmt.Fprintf(&sections, "\n## %s\n\n```text\n%s\n```\n", path, strings.TrimSpace(sub.UseLine()+"\n\n"+sub.Long))
-			sections.WriteString(flagTable(sub))
+			topics, shared := cli.FlagSections(sub)
+			for _, topic := range topics {
+				sections.WriteString(flagTable(topic.Title, topic.Flags))
+			}
+			if slices.Contains(shared, "--context") {
+				sections.WriteString("\nIt takes the [connection flags](#connection-flags).\n")
+			} else if len(shared) > 0 {
+				fmt.Fprintf(&sections, "\nIt takes these [connection flags](#connection-flags): `%s`.\n", strings.Join(shared, "`, `"))
+			}
 			describe(sub)
 		}
 	}
-	describe(cli.NewRoot())
+	connection, _, err := cli.NewRoot().Find([]string{"connection"})
+	require.NoError(t, err)
+	sections.WriteString("\n## Connection flags\n" + flagTable("Flags", connection.Flags()))
+	describe(connection.Root())
 	want := "# Command reference\n\nThis page is generated from the help of `meros`.\n\n| command | what it does |\n|---|---|\n" + index.String() + sections.String()
 
 	page := filepath.Join(root, "docs/commands.md")
@@ -45,13 +57,10 @@ func TestCommandReferenceIsCurrent(t *testing.T) {
 	require.Equal(t, want, string(got), "run go test ./cmd/meros -run Reference -write-reference")
 }
 
-func flagTable(cmd *cobra.Command) string {
+func flagTable(title string, flags *pflag.FlagSet) string {
 	cell := strings.NewReplacer("|", `\|`, "\n", " ", "<", "&lt;", "*", `\*`)
 	var rows strings.Builder
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
-			return
-		}
+	flags.VisitAll(func(f *pflag.Flag) {
 		value, usage := pflag.UnquoteUsage(f)
 		name := strings.TrimSpace("--" + f.Name + " " + value)
 		if f.Shorthand != "" {
@@ -63,8 +72,5 @@ func flagTable(cmd *cobra.Command) string {
 		}
 		fmt.Fprintf(&rows, "| `%s` | %s | %s |\n", strings.ReplaceAll(name, "|", `\|`), byDefault, cell.Replace(usage))
 	})
-	if rows.Len() == 0 {
-		return ""
-	}
-	return "\n| flag | default | meaning |\n|---|---|---|\n" + rows.String()
+	return "\n| " + strings.ToLower(title) + " | default | meaning |\n|---|---|---|\n" + rows.String()
 }

@@ -12,9 +12,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/cli"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -45,7 +49,7 @@ func TestSurfaceOnlyGrows(t *testing.T) {
 	_, errs, code := meros(t, c.args("quota", "web", "--guarantee", "cpus:0.1", "--limit", "cpus:1")...)
 	require.Zero(t, code, errs)
 
-	flags := flagsOf(t)
+	flags := allFlags()
 	var found, missing []string
 	defer func() { assert.Empty(t, missing, "these were released and are gone") }()
 	testenv.Eventually(t, "every released flag and metric is there", func() bool {
@@ -86,25 +90,24 @@ func linuxOnly(line string) bool {
 	return runtime.GOOS != "linux" && (strings.Contains(line, " system/") || strings.Contains(line, "_system_"))
 }
 
-// flagsOf lists the flags of a command and of those below it, as their help shows them.
-func flagsOf(t *testing.T, command ...string) (lines []string) {
-	help, errs, code := meros(t, append(slices.Clone(command), "--help")...)
-	require.Zero(t, code, errs)
-	_, usage, _ := strings.Cut(help, "Usage:")
-	commands, flags, _ := strings.Cut(usage, "Flags:")
-	prefix := strings.Join(append([]string{"flag", "meros"}, command...), " ") + " "
-	for _, m := range regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)`).FindAllStringSubmatch(flags, -1) {
-		lines = append(lines, prefix+m[2])
-		if m[1] != "" {
-			lines = append(lines, prefix+m[1])
+// allFlags lists the visible flags of every command.
+func allFlags() (lines []string) {
+	cmdutil.EachCommand(cli.NewRoot(), func(cmd *cobra.Command) {
+		if !cmd.IsAvailableCommand() {
+			return
 		}
-	}
-	_, commands, _ = strings.Cut(commands, "\n\n")
-	for _, m := range regexp.MustCompile(`(?m)^  ([a-z][\w-]*) +[A-Z]`).FindAllStringSubmatch(commands, -1) {
-		if m[1] != "help" && m[1] != "completion" {
-			lines = append(lines, flagsOf(t, append(slices.Clone(command), m[1])...)...)
-		}
-	}
+		cmd.InitDefaultHelpFlag()
+		cmd.InitDefaultVersionFlag()
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			if f.Hidden {
+				return
+			}
+			lines = append(lines, "flag "+cmd.CommandPath()+" --"+f.Name)
+			if f.Shorthand != "" {
+				lines = append(lines, "flag "+cmd.CommandPath()+" -"+f.Shorthand)
+			}
+		})
+	})
 	return lines
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -25,4 +26,30 @@ func TestEveryFlagIsDescribedWithItsDefault(t *testing.T) {
 		}
 	}
 	visit(NewRoot())
+}
+
+func TestHelpGroupsEveryCommand(t *testing.T) {
+	t.Parallel()
+	for _, cmd := range NewRoot().Commands() {
+		if cmd.Name() != "help" && cmd.Name() != "version" && cmd.IsAvailableCommand() {
+			require.NotEmpty(t, cmd.GroupID, "add %s to commandGroups", cmd.Name())
+		}
+	}
+}
+
+func TestHelp_GroupsFlagsAndOnlyNamesSharedOnes(t *testing.T) {
+	help := func(args ...string) string {
+		var out strings.Builder
+		root := NewRoot()
+		root.SetOut(&out)
+		root.SetArgs(args)
+		require.NoError(t, root.Execute())
+		return out.String()
+	}
+	const described = "PEM file with the key of --tls-cert"
+	require.Contains(t, help("help", "connection"), described)
+	run := help("run", "--help")
+	require.NotContains(t, run, described)
+	require.Regexp(t, `(?s)\nChecks:\n +--check-cmd .*see meros help connection.*--tls-key`, run)
+	require.NotContains(t, help("drain", "--help"), "Timeouts:")
 }

@@ -49,6 +49,7 @@ Start with:
 	groupCommands(root)
 	cmdutil.SuggestCommands(root)
 	work.CompleteNames(root)
+	groupFlags(root)
 	return root
 }
 

@@ -16,7 +16,7 @@ type timeLimit struct {
 	Limit string `json:"limit"`
 	From  string `json:"from"`
 
-	Duration time.Duration
+	Duration time.Duration `json:"-"`
 }
 
 func (l timeLimit) TextFor(role string) string {

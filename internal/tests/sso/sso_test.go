@@ -79,6 +79,9 @@ func start(t *testing.T) *world {
 	require.NoError(t, err)
 	w := &world{t: t, dir: t.TempDir(), master: ln.Addr().String()}
 	build := exec.Command("go", "build", "-o", filepath.Join(w.dir, "meros"), "./cmd/meros")
+	if built := os.Getenv("TEST_MEROS"); built != "" {
+		build = exec.Command("cp", built, filepath.Join(w.dir, "meros"))
+	}
 	build.Dir = "../../.."
 	out, err := build.CombinedOutput()
 	require.NoError(t, err, "%s", out)
