@@ -213,7 +213,7 @@ func (l *Launcher) Subscribed(ctx context.Context, s *framework.Session) error {
 	if l.startLoad(s) {
 		return nil
 	}
-	_, err := l.handle(ctx, s, core.Subscribed{Demands: s.SupportsDemands(), EndsKept: l.durable != nil && s.Checkpointed()})
+	_, err := l.handle(ctx, s, core.Subscribed{Demands: s.SupportsDemands(), EndsKept: l.endsKept(s)})
 	l.askAboutGivenUp(s)
 	return err
 }

@@ -31,6 +31,7 @@ import (
 //	AcceptedRoles  []string        whose reservations it may use
 //	Policy         Policy          Spread, BestFit or Pack
 //	Constraints    []Constraint    conditions on the slave
+//	Slave          offer.SlaveID   the only slave that will do
 //	Set            string          tasks that constraints and Spread count together
 //	Ports          int             how many ports it needs
 //	Volumes        []Volume        persistent volumes
@@ -310,10 +311,10 @@ func New(cfg Config) (*Launcher, error) {
 // reset gives the Launcher an empty placement core. One with a store starts each session so.
 func (l *Launcher) reset() {
 	cfg := l.cfg.Core
-	l.takeover = takeover{loading: l.cfg.Load != nil}
+	l.takeover = takeover{loading: l.cfg.Load != nil, awaited: map[offer.TaskID]func(){}}
 	if l.durable != nil { // the queue limits the jobs, and decides about unknown tasks
 		cfg.MaxTasks, cfg.KillStrangers, cfg.RetryUnstarted = maxPlaced, false, true
-		l.takeover = takeover{loading: true, awaited: map[offer.TaskID]func(){}}
+		l.takeover.loading, l.takeover.exact = true, true
 	}
 	l.core, _ = core.New(cfg) // New has validated it
 	l.todo, l.deliverAt = nil, time.Time{}
@@ -385,6 +386,7 @@ func (l *Launcher) SubmitGroup(g Group) error {
 // Adopt takes over a task that an earlier process launched; call it from Config.Load. At is the
 // Placed of its Launching outcome, and state the last one known. A member of a Group is adopted as a
 // task of its own. A launcher with Config.Store adopts its tasks by itself, and refuses Adopt.
+// [Launcher.Restore] also keeps groups, counts and retry delays.
 func (l *Launcher) Adopt(t Task, at Placed, state offer.State) error {
 	if l.durable != nil {
 		return invalid("Adopt is not allowed with Config.Store: stored tasks are adopted automatically")

@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/internal/calendar"
 	"github.com/meros-project/meros/framework/internal/headroom"
+	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/store"
@@ -276,7 +277,7 @@ func (ld *leader) announceHold(e queue.Holding) {
 		l.note("suppress", s.Suppress())
 	}
 	if e.Restored {
-		l.log.Warn("the store was restored from a snapshot: waiting for slaves to report their tasks", "wait", queue.SlaveReturn)
+		l.log.Warn("the store was restored from a snapshot: waiting for slaves to report their tasks", "wait", recovery.SlaveReturn)
 	}
 	var problems []offer.Problem
 	if e.Paused {

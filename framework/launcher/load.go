@@ -18,7 +18,7 @@ const (
 	maxEarly = 20_000
 	// adoptWithin is how long after the first subscription final statuses are kept for Adopt.
 	adoptWithin = 10 * time.Minute
-	// resultWait is how long a launcher with a store waits for the slave's final status once the
+	// resultWait is how long an exact launcher waits for the slave's final status once the
 	// master has said that a task has ended.
 	resultWait = 5 * time.Minute
 )
@@ -27,13 +27,15 @@ var errLoading = errors.New("launcher: the stored state is still being loaded")
 
 // takeover is the state of a Launcher that continues the work of another process.
 type takeover struct {
-	loading   bool // Config.Load has not finished, or the queue is not ready
-	connected bool
-	early     []offer.Status // held by the session until then
+	loading    bool // Config.Load has not finished, or the queue is not ready
+	connected  bool
+	exact      bool           // all outcomes are persisted: there is a store, or Continue was called
+	rolledBack bool           // Continue has found that a snapshot was restored
+	early      []offer.Status // held by the session until then
 
 	unclaimed map[offer.TaskID]offer.Status // final statuses of unknown tasks; nil after adoptWithin
 
-	// awaited has the attempts for which a launcher with a store waits for the slave's own final
+	// awaited has the attempts for which an exact launcher waits for the slave's own final
 	// status. Each function stops the timer that ends that wait.
 	awaited map[offer.TaskID]func()
 }
@@ -63,7 +65,7 @@ func (l *Launcher) startLoad(s *framework.Session) bool {
 				if err != nil {
 					return err
 				}
-				return l.loaded(ctx, s)
+				return l.finishLoad(ctx, s)
 			})
 		})
 	}
@@ -107,7 +109,7 @@ func (l *Launcher) intercept(s *framework.Session, st offer.Status) (taken bool,
 	case t.loading:
 		t.early = append(t.early, st)
 		return true, framework.ErrHeld
-	case l.durable == nil || !st.State.Terminal():
+	case !t.exact || !st.State.Terminal():
 		return false, nil
 	}
 	stop := t.awaited[st.TaskID]

@@ -39,7 +39,7 @@ func (c *Core) handleStatus(st *offer.Status) {
 	if m.at.Slave == "" && st.SlaveID != "" {
 		c.learnSlave(m, st.SlaveID)
 	}
-	m.trackVolumes(st)
+	m.trackVolumes(st, c.continued)
 	switch {
 	case st.State.Terminal():
 		c.endMember(m, st)

@@ -150,6 +150,9 @@ func (c *Core) avoidedChanged() {
 
 // avoidList returns the slaves that a unit should not go to, in the order of offer.Unit.Avoid.
 func (c *Core) avoidList(u *unit) []offer.SlaveID {
+	if u.pinned() {
+		return nil
+	}
 	own := u.excludedSlaves()
 	if len(own) == 0 {
 		return c.avoidedIDs

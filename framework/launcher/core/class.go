@@ -30,8 +30,9 @@ type class struct {
 	exact          bool        // the vector is not enough: full resource lists must be matched
 	executor       *offer.Executor
 	function       string
-	accepted       []string // roles whose reservations it may use; none: all
-	resident       bool     // its tasks have volumes, so their resources get reserved
+	accepted       []string      // roles whose reservations it may use; none: all
+	resident       bool          // its tasks have volumes, so their resources get reserved
+	slave          offer.SlaveID // the only one that will do; empty: any
 
 	failedRun     uint64        // the last run in which it found no slot
 	failedVersion uint64        // the version of its set at that time
@@ -57,7 +58,7 @@ func (c *Core) classOf(m *member, s *set) *class {
 		s = new(set)
 	}
 	k := &class{key: string(key), refs: 1, role: m.unit.role, policy: t.Policy, set: s, want: t.need(), resident: t.resident(), ports: t.Ports,
-		accepted: t.AcceptedRoles, function: t.function()}
+		accepted: t.AcceptedRoles, function: t.function(), slave: t.Slave}
 	k.shape = k.key
 	if t.Set == "" {
 		k.shape = k.key[:len(k.key)-len(s.name)]
@@ -92,7 +93,7 @@ func (c *Core) classOf(m *member, s *set) *class {
 	if k.ports > 0 {
 		k.lastAllocation.found = k.want.Add(resource.Resources{resource.NewRanges(resource.Ports, resource.Range{Begin: 1, End: 1})})
 	}
-	k.exact = k.costlyExecutor() || k.resident || len(k.accepted) > 0 || slices.ContainsFunc(k.want, func(r resource.Resource) bool {
+	k.exact = k.costlyExecutor() || k.resident || k.slave != "" || len(k.accepted) > 0 || slices.ContainsFunc(k.want, func(r resource.Resource) bool {
 		return r.Type != resource.ScalarType || !isPlain(&r) || r.Reserved() || !slices.Contains(dimNames[:dimPorts], r.Name)
 	})
 	c.classes[k.key] = k
@@ -106,7 +107,7 @@ func (c *Core) classKey(m *member, s *set) []byte {
 	}
 	t := m.task
 	b := append(c.buf[:0], 0, 0, 0, 0, byte(t.Policy))
-	b = text(text(b, m.unit.role), t.function())
+	b = text(text(text(b, m.unit.role), t.function()), string(t.Slave))
 	b = binary.AppendUvarint(b, uint64(t.Ports))
 	b = binary.AppendUvarint(b, uint64(len(t.Constraints)))
 	for _, con := range t.Constraints {
@@ -156,6 +157,9 @@ func (k *class) stuck(run uint64) bool {
 func (k *class) fit(s *slot) (*allocation, bool) {
 	if s.plain && !k.exact {
 		return k.allocatePlain(s), true
+	}
+	if k.slave != "" && k.slave != s.slave {
+		return nil, false
 	}
 	want, left := k.want, k.accepts(s.all())
 	if k.executor != nil && slices.Contains(s.executors, k.executor.ID) {

@@ -36,6 +36,8 @@ type Core struct {
 	wipes         map[offer.TaskID]*wipe
 
 	endsKept      bool // see Subscribed
+	continued     bool // see Continued
+	rolledBack    bool // likewise
 	crashSuspects int  // units that run apart from other warm calls
 
 	records        map[offer.SlaveID]*slaveRecord
@@ -113,6 +115,12 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.adopt(ev)
 	case Restored:
 		c.restore(ev)
+	case Saved:
+		c.restoreSaved(ev)
+	case Continued:
+		c.continued, c.rolledBack, c.cfg.RetryUnstarted = true, ev.RolledBack, true
+	case Recovered:
+		c.adoptReported(ev.Statuses)
 	case Parked:
 		c.park(ev.ID)
 	case Released:
@@ -133,7 +141,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	c.fireTimers()
 	c.match()
 	switch ev.(type) {
-	case Submitted, SubmittedGroup, Adopted, Restored, Parked, Released, Killed: // these come in bursts; the next Tick declares them together
+	case Submitted, SubmittedGroup, Adopted, Restored, Saved, Parked, Released, Killed: // these come in bursts; the next Tick declares them together
 	default:
 		c.declare()
 	}
@@ -171,7 +179,12 @@ func (c *Core) Deadline() time.Time {
 
 func (c *Core) effect(e Effect) { c.out = append(c.out, e) }
 
-func (c *Core) emitOutcome(o Outcome) { c.effect(Tell{o}) }
+func (c *Core) emitOutcome(o Outcome) {
+	if c.continued {
+		o.Progress = c.progressOf(&o)
+	}
+	c.effect(Tell{o})
+}
 
 func (c *Core) refuse(r *offer.Refusal) { c.effect(Refused{r}) }
 

@@ -53,6 +53,7 @@
 //   - queuefields.go: which limits, arrays and other fields of durable jobs are valid.
 //   - submit.go: when a task is refused for a duplicate ID or a full queue; adopting running tasks
 //     after a restart.
+//   - continue.go: continuing with what a program has saved, also after a restore.
 //   - unit.go: the order of the queue: by priority, then by age.
 //   - join.go: when the framework joins a further role.
 //

@@ -232,4 +232,6 @@ type Outcome struct {
 	Why string
 	// Failures and Losses count the attempts that have failed or were lost so far, as Retry does.
 	Failures, Losses int
+	// Progress is set after Launcher.Continue, except for Stranger and Wiped.
+	Progress *Progress `json:",omitempty"`
 }

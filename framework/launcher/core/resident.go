@@ -250,11 +250,12 @@ func (c *Core) handleOperation(st *offer.OperationStatus) {
 }
 
 // trackVolumes learns from a status whether the member's volumes exist on its slave.
-func (m *member) trackVolumes(st *offer.Status) {
+func (m *member) trackVolumes(st *offer.Status, continued bool) {
 	switch {
 	case !m.task.resident():
 	case st.State == offer.GoneByOperator, !m.volumesExist && (st.State == offer.Dropped || launchExpired(st)):
 		m.task.Home, m.volumesExist = "", false
+	case continued && st.UUID.IsZero() && st.State != offer.Running: // see volumesMissing
 	case st.State != offer.Unreachable && st.State != offer.Unknown:
 		m.volumesExist = true
 	}

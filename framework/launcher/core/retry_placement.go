@@ -47,9 +47,12 @@ type slaveFailures struct {
 	record *slaveRecord // nil if the slave only lacked the function
 }
 
+// pinned reports whether a task has no other slave to wait for.
+func (u *unit) pinned() bool { return !u.group && u.first.task.Slave != "" }
+
 // excludedSlaves returns the slaves that the unit's next attempt should avoid.
 func (u *unit) excludedSlaves() []offer.SlaveID {
-	if u.history == nil {
+	if u.history == nil || u.pinned() {
 		return nil
 	}
 	return u.history.excluded

@@ -203,6 +203,9 @@ func (c *Core) placeUnit(u *unit) bool {
 	}
 	if !u.group {
 		m := u.members[0]
+		if m.task.Home != "" && c.volumesMissing(f, m) {
+			m.task.Home = ""
+		}
 		if m.task.Home != "" {
 			return c.placeAtVolumes(f, m)
 		}

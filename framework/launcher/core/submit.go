@@ -79,7 +79,8 @@ func (c *Core) admitGroup(g *Group) (*unit, *offer.Refusal) {
 }
 
 // restore admits a task or a group with its history. A new submission is the case without any.
-func (c *Core) restore(ev Restored) {
+// It returns nil after a refusal.
+func (c *Core) restore(ev Restored) *unit {
 	var u *unit
 	r := c.checkPlaces(ev)
 	switch {
@@ -91,14 +92,14 @@ func (c *Core) restore(ev Restored) {
 	}
 	if r != nil {
 		c.refuse(r)
-		return
+		return nil
 	}
 	u.attempt, u.failures, u.losses = max(u.attempt, ev.Attempts), ev.Failures, ev.Losses
 	u.gated, u.wrap = ev.Gated, ev.Wrap
 	if len(ev.At) > 0 {
 		u.unsure = ev.Unsure
 		c.resume(u, ev.At, offer.Staging)
-		return
+		return u
 	}
 	c.inheritLineage(u)
 	until := c.backoffUntil(u)
@@ -112,6 +113,7 @@ func (c *Core) restore(ev Restored) {
 		}
 	}
 	c.enqueue(u, until, "those before it have failed")
+	return u
 }
 
 func (c *Core) checkPlaces(ev Restored) *offer.Refusal {

@@ -89,6 +89,8 @@ type Task struct {
 	Set string
 	// Constraints must all hold for the task's slave. Default to none.
 	Constraints []Constraint
+	// Slave is the only slave on which the task may run; see Session.WatchSlaves. Defaults to any.
+	Slave offer.SlaveID `json:",omitempty"`
 	// Backoff names tasks that share one retry delay, such as the instances of one version. Defaults
 	// to a delay of the task's own.
 	Backoff string
@@ -260,6 +262,8 @@ func (t *Task) validate(path string, cfg Config, known map[Constraint]*rule) err
 		return invalidField(path+".Role", quoteShort(t.Role), fmt.Sprintf("must be a valid name of a role: %v", resource.ValidateRole(t.Role)))
 	case t.Role != "" && !cfg.hasRole(t.Role):
 		return invalidField(path+".Role", quoteShort(t.Role), fmt.Sprintf("must be one of %q", cfg.Roles))
+	case t.Slave != "" && (offer.ValidateID("id", string(t.Slave)) != nil || t.Home != "" && t.Home != t.Slave):
+		return invalidField(path+".Slave", quoteShort(string(t.Slave)), "must be the id of a slave, and that of the task's volumes if it has some")
 	case t.Policy > Pack:
 		return invalidField(path+".Policy", uint8(t.Policy), "must be Spread, BestFit or Pack (1 to 3), or 0 for the configured one")
 	case t.Attempts < 0 || t.Attempts > 1<<30:

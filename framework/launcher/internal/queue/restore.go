@@ -3,23 +3,12 @@ package queue
 import (
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/offer"
-)
-
-const (
-	// restoreGap is a jump of the leader epoch that only a restore explains. The stored epoch is
-	// renewed long before elections add up to it.
-	restoreGap = 1 << 18
-	// SlaveReturn is how long slaves get to register with restored masters.
-	SlaveReturn = 15 * time.Second
-	// maxReported bounds hold.reported.
-	maxReported = 400_000
 )
 
 // leadership is the value of leadershipKey.
@@ -40,38 +29,31 @@ type hold struct {
 	stored, wanted leadership
 	resumers       []*Request // are answered when wanted is stored
 
-	// reported has the latest attempt that slaves know and the store does not, by task ID. Since "a.2"
-	// may be the second attempt of "a" or the first of "a.2", it is entered under both. It is nil
-	// unless there was a hold.
-	reported map[offer.TaskID]report
-}
-
-type report struct {
-	attempt int
-	status  offer.Status
+	// reported has the attempts that the store may not know. It is nil unless there was a hold.
+	reported recovery.Reports
 }
 
 // beginHold decides whether the queue has to wait, once the stored leadership is read.
 func (q *Queue) beginHold(epoch uint64) {
 	h := &q.hold
 	h.epoch = epoch
-	h.restored = h.stored.Epoch != 0 && epoch > h.stored.Epoch+restoreGap
+	h.restored = recovery.RolledBack(h.stored.Epoch, epoch)
 	h.paused = q.cfg.Paused && (h.restored || !h.stored.Resumed)
 	h.wanted = leadership{Epoch: h.stored.Epoch, Resumed: q.cfg.Paused && !h.paused}
 	if !h.restored && !h.paused {
 		h.noteEpoch()
 		return
 	}
-	h.active, h.reported = true, map[offer.TaskID]report{}
+	h.active, h.reported = true, recovery.Reports{}
 	if h.restored {
-		h.settledAt = q.clock.Add(SlaveReturn)
+		h.settledAt = q.clock.Add(recovery.SlaveReturn)
 	}
 	q.effect(Holding{Paused: h.paused, Restored: h.restored})
 }
 
 // noteEpoch has the next commit store the master's epoch, if the stored one is far behind.
 func (h *hold) noteEpoch() {
-	if h.wanted.Epoch == 0 || h.epoch > h.wanted.Epoch+restoreGap/2 {
+	if recovery.EpochOutdated(h.wanted.Epoch, h.epoch) {
 		h.wanted.Epoch = h.epoch
 	}
 }
@@ -113,7 +95,7 @@ func (q *Queue) collectReports() {
 // endHold adopts what slaves have reported, and lets the jobs go on.
 func (q *Queue) endHold(statuses []offer.Status) {
 	for i := range statuses {
-		q.noteReport(&statuses[i])
+		q.hold.reported.Add(&statuses[i])
 	}
 	open, _ := q.find(&selector{states: openStates}, &job.Query{Limit: len(q.jobs) + 1, OldestFirst: true})
 	open = slices.DeleteFunc(open, func(j *record) bool { return j.finished() || j.refused || j.isArray() })
@@ -131,33 +113,6 @@ func (q *Queue) endHold(statuses []offer.Status) {
 	}
 	q.hold.noteEpoch()
 	q.effect(Ready{})
-}
-
-// noteReport remembers the status of an attempt that the store may not know.
-func (q *Queue) noteReport(st *offer.Status) {
-	reported := q.hold.reported
-	if st.State == offer.Unknown || st.State.Terminal() && st.UUID.IsZero() || len(reported) >= maxReported {
-		return // only the slave's own final status has the result
-	}
-	note := func(id offer.TaskID, attempt int) {
-		if old := reported[id]; attempt > old.attempt || attempt == old.attempt && !old.status.State.Terminal() {
-			reported[id] = report{attempt, *st}
-		}
-	}
-	note(st.TaskID, 1)
-	if id, attempt := splitAttempt(st.TaskID); attempt > 1 {
-		note(id, attempt)
-	}
-}
-
-// splitAttempt reads an ID as that of a later attempt; the number is 0 if it cannot be one.
-func splitAttempt(id offer.TaskID) (task offer.TaskID, attempt int) {
-	i := strings.LastIndexByte(string(id), '.')
-	n, err := strconv.Atoi(string(id[i+1:]))
-	if i <= 0 || err != nil || n < 2 || n > 1<<30 || strconv.Itoa(n) != string(id[i+1:]) {
-		return "", 0
-	}
-	return id[:i], n
 }
 
 // adoptReported makes a reported attempt the job's present one, if it is newer than the record. A
@@ -178,11 +133,11 @@ func (q *Queue) adoptReported(j *record) {
 	var statuses []offer.Status
 	for i, id := range ids {
 		r := q.hold.reported[offer.TaskID(id)]
-		if r.attempt <= attempts || i > 0 && r.attempt != at[0].Attempt || r.attempt > 1 && q.jobOf(r.status.TaskID) != nil {
+		if r.Attempt <= attempts || i > 0 && r.Attempt != at[0].Attempt || r.Attempt > 1 && q.jobOf(r.Status.TaskID) != nil {
 			return
 		}
-		at = append(at, core.Placed{Task: r.status.TaskID, Attempt: r.attempt, Slave: r.status.SlaveID})
-		statuses = append(statuses, r.status)
+		at = append(at, core.Placed{Task: r.Status.TaskID, Attempt: r.Attempt, Slave: r.Status.SlaveID})
+		statuses = append(statuses, r.Status)
 	}
 	r := j.history()
 	r.at, r.attempts, r.started, r.ends, r.notBefore = at, at[0].Attempt, q.now, nil, 0
@@ -209,11 +164,11 @@ func (q *Queue) jobOf(id offer.TaskID) *record {
 // before its launch, so it was given up, and is killed. After a hold, one of an unknown job is left
 // running: the store may have lost the job, which may be submitted again.
 func (q *Queue) unknownAttempt(st *offer.Status) {
-	task, _ := splitAttempt(st.TaskID)
+	task, _ := recovery.SplitAttempt(st.TaskID)
 	held := q.hold.reported != nil
 	switch {
 	case held && q.jobOf(st.TaskID) == nil && q.jobOf(task) == nil:
-		q.noteReport(st)
+		q.hold.reported.Add(st)
 	case st.State.Terminal():
 		if held && !st.UUID.IsZero() { // it may have been adopted since this status came
 			q.effect(Orphan{*st})

@@ -321,7 +321,7 @@ func (q *Queue) shapeOf(s Spec) uint64 {
 	for i := range s.size() {
 		t := s.member(i)
 		shape := core.Task{Role: t.Role, AcceptedRoles: t.AcceptedRoles, Priority: t.Priority, Preempt: t.Preempt,
-			Ports: t.Ports, Set: t.Set, Constraints: t.Constraints, Backoff: t.Backoff,
+			Ports: t.Ports, Set: t.Set, Slave: t.Slave, Constraints: t.Constraints, Backoff: t.Backoff,
 			Task: offer.Task{Resources: t.Task.Resources, MaxCompletion: t.Task.MaxCompletion}}
 		if isFunction(t) {
 			shape.Task.Name = NameOf(t)

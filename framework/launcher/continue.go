@@ -1,0 +1,81 @@
+package launcher
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/recovery"
+	"github.com/meros-project/meros/framework/launcher/core"
+)
+
+// Saved is a Task or a Group with what its outcomes said: its Progress and, while an attempt may be
+// running, each member's place (At) and last status (Statuses). See [core.Saved].
+type Saved = core.Saved
+
+// Progress has a task's attempts, failures, retry delay and the slave of its volumes. See [core.Progress].
+type Progress = core.Progress
+
+// Continue gives a program that persists every outcome the guarantees of a launcher with a store. Call
+// it at the start of Config.Load's work, and then Restore for each task that has not ended.
+//
+//   - Outcomes carry Progress.
+//   - A launch that was lost in a failover is repeated, and is no loss.
+//   - A task ends with its slave's own status, which has the result.
+//   - After a snapshot was restored, nothing is launched until the slaves have had 15 s to report.
+//     Attempts that are newer than the saved ones are then adopted.
+//
+// Epoch is the Session.LeaderEpoch that the program stored with its last outcomes; zero if none.
+func (l *Launcher) Continue(epoch uint64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := &l.takeover
+	if l.cfg.Load == nil || !t.loading || l.session == nil {
+		return invalid("Continue is allowed only between the call of Config.Load and its done")
+	}
+	t.exact, t.rolledBack = true, recovery.RolledBack(epoch, l.session.LeaderEpoch())
+	return l.askLocked(core.Continued{RolledBack: t.rolledBack})
+}
+
+// Restore submits a task or a whole group, and continues its attempts, counts and retry delay. It needs
+// [Launcher.Continue].
+func (l *Launcher) Restore(s Saved) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.durable != nil || !l.takeover.exact:
+		return invalid("Restore is allowed only after Continue")
+	case s.Task != nil && s.Task.QueueField() != "":
+		return fmt.Errorf("task %.60q has %s: %w", s.Task.Task.ID, s.Task.QueueField(), ErrNoStore)
+	case s.Group != nil && len(s.Group.After) > 0:
+		return fmt.Errorf("group %.60q has After: %w", s.Group.ID, ErrNoStore)
+	}
+	return l.askLocked(s)
+}
+
+// endsKept returns core.Subscribed.EndsKept.
+func (l *Launcher) endsKept(s *framework.Session) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.takeover.exact && s.Checkpointed()
+}
+
+// finishLoad follows Config.Load. After a rollback it first collects the slaves' reports.
+func (l *Launcher) finishLoad(ctx context.Context, s *framework.Session) error {
+	l.mu.Lock()
+	rolledBack := l.takeover.rolledBack
+	l.mu.Unlock()
+	if !rolledBack {
+		return l.loaded(ctx, s)
+	}
+	l.log.Warn("the store was restored from a snapshot: waiting for slaves to report their tasks", "wait", recovery.SlaveReturn)
+	l.note("suppress", s.Suppress())
+	s.After(recovery.SlaveReturn, func(context.Context, *framework.Session) error { return s.Reconcile() })
+	s.After(recovery.SlaveReturn+reportWait, func(ctx context.Context, s *framework.Session) error {
+		l.mu.Lock()
+		l.step(core.Recovered{Statuses: l.takeover.early})
+		l.mu.Unlock()
+		return l.loaded(ctx, s)
+	})
+	return nil
+}
