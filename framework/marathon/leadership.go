@@ -77,7 +77,7 @@ func (r *reign) load(_ *launcher.Launcher, s *framework.Session, done func(error
 		}
 		r.reserve = headroom.New(r.m.cfg.Store, entries)
 		r.m.bus.callbacks(callbacks)
-		r.step(core.Loaded{Entries: all})
+		r.step(core.Loaded{Entries: all, LeaderEpoch: s.LeaderEpoch()})
 		size := 0
 		r.view(func(c *core.Core) { size = c.Size() })
 		r.reserve.Define(nil, size, func(error) {}) // for a store of an earlier release, if it has room
@@ -241,6 +241,12 @@ func (r *reign) perform(e core.Effect) {
 		if err := r.launcher.Kill(e.Instance, e.Policy); err != nil && !errors.Is(err, &offer.Refusal{Reason: offer.ReasonUnknownID}) {
 			r.m.log.Warn("failed to kill an instance", "instance", e.Instance, "err", err)
 		}
+	case core.KillUnknown:
+		if err := r.session.Kill(e.Task, e.Slave); err != nil && !errors.Is(err, framework.ErrEnded) {
+			r.m.log.Warn("failed to kill an unknown task", "task", e.Task, "err", err)
+		}
+	case core.Reconcile:
+		_ = r.session.Reconcile() // the session repeats it from time to time
 	case core.SetBudget:
 		if err := r.launcher.SetBudget(e.Budget); err != nil {
 			r.m.log.Warn("failed to set a disruption budget", "app", e.Budget.Name, "err", err)

@@ -111,7 +111,7 @@ func New(cfg Config) (*Marathon, error) {
 		}
 	}
 	cfg.Placement.JoinRoles = true
-	cfg.Placement.KillStrangers = true // what is not written down was given up
+	cfg.Placement.KillStrangers = false // the core decides
 	if cfg.Placement.Silence == 0 {
 		cfg.Placement.Silence = 10 * time.Second
 	}

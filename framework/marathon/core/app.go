@@ -25,6 +25,7 @@ type app struct {
 
 	instances btree.Map[uint64, *instance] // in creation order
 	counts    [classes]int                 // of instances, by class
+	replaced  []*instance                  // were unreachable, and are killed once replacements are available
 	template  launcher.Task                // an instance of want
 	templated *version                     // the version that template was built from
 
@@ -171,7 +172,7 @@ func (i *instance) classify() (k class) {
 // reclassify must follow every change of an instance. It updates the app's counts and declares the
 // instance's availability.
 func (c *Core) reclassify(i *instance) {
-	if k := i.classify(); k != i.class {
+	if k := i.classify(); k != i.class || i.replaced {
 		i.app.counts[i.class]--
 		i.app.counts[k]++
 		i.class = k

@@ -69,6 +69,9 @@ func (c *Core) declareAvailability(i *instance) {
 	if i.declared == nil && !ready && !i.adopted || i.declared != nil && *i.declared == ready {
 		return
 	}
+	if !ready && i.app.count(available, 0) == 0 && slices.ContainsFunc(i.health, func(h *health) bool { return h.timedOut }) {
+		return // clients may still reach it, and they have no other
+	}
 	i.declared = &ready
 	if i.parts == nil {
 		c.effect(SetReady{i.at.Task, i.at.Slave, ready})

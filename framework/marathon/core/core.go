@@ -28,6 +28,7 @@ type Core struct {
 	parts       map[string]*part // pod containers by task ID
 	deployments []*deployment    // in the order in which they began
 	totals      totals
+	restore     *restore // nil unless the store was rolled back a short time ago
 
 	queued  []Asked // requests that wait for change
 	change  *change // the request being committed, or nil
@@ -75,7 +76,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	c.out = out
 	switch ev := ev.(type) {
 	case Loaded:
-		c.load(ev.Entries)
+		c.load(ev.Entries, ev.LeaderEpoch)
 	case Asked:
 		c.handleRequest(ev)
 	case Committed:

@@ -32,6 +32,8 @@
 //     reset.
 //   - instance.go: what is stored before a launch or a kill; what follows when an instance ends.
 //   - unreachable.go: when an unreachable instance is replaced, and when it is expunged.
+//   - replaced.go: whether a replaced instance that comes back stays, or its replacement.
+//   - restore.go: when unknown tasks are killed, and how long they serve after a restore.
 //   - health.go: how often Marathon's own health and readiness checks run; when an unhealthy
 //     instance is killed, and why not in a partition.
 //   - available.go: when an instance counts as available; which version a rollback returns to.
@@ -77,8 +79,8 @@
 //
 // Decided elsewhere:
 //
-//   - Which slave an instance gets, constraints, how often a kill is repeated, and killing unknown
-//     tasks: framework/launcher/core.
+//   - Which slave an instance gets, constraints, and how often a kill is repeated:
+//     framework/launcher/core.
 //   - MESOS_* and COMMAND health checks, which slaves run, and kill grace periods: health.go and
 //     kill.go in internal/core/slavecore.
 //   - When a standby Marathon takes over: internal/core/mastercore/standby.go.

@@ -14,7 +14,10 @@ type Event interface{ event() }
 // The events.
 type (
 	// Loaded is the first event. It carries the whole store.
-	Loaded struct{ Entries []Entry }
+	Loaded struct {
+		Entries     []Entry
+		LeaderEpoch uint64 // of the leading master; zero if it is not known
+	}
 	// Asked is a request, answered by an Answer.
 	Asked struct {
 		Ask     uint64
@@ -91,6 +94,13 @@ type (
 		Instance string
 		Policy   *offer.KillPolicy
 	}
+	// KillUnknown ends a task that the launcher does not know.
+	KillUnknown struct {
+		Task  offer.TaskID
+		Slave offer.SlaveID
+	}
+	// Reconcile asks the master for the status of every task.
+	Reconcile struct{}
 	// SetReady declares whether a running task is available.
 	SetReady struct {
 		Task  offer.TaskID
@@ -138,6 +148,8 @@ func (Launch) effect()      {}
 func (LaunchGroup) effect() {}
 func (Adopt) effect()       {}
 func (Kill) effect()        {}
+func (KillUnknown) effect() {}
+func (Reconcile) effect()   {}
 func (SetBudget) effect()   {}
 func (SetReady) effect()    {}
 func (SetProblems) effect() {}

@@ -15,6 +15,10 @@ type health struct {
 	next      *timer
 	hasResult bool // a probe has returned a result
 	alive     bool
+	outdated  bool      // it has not passed since the instance came back
+	repeat    bool      // the probe in flight was sent before the instance came back
+	sentAt    time.Time // of the last probe
+	timedOut  bool      // the last result was no answer at all, after an earlier success
 	failures  int       // in a row
 	since     time.Time // of the first of those failures
 	first     time.Time // the first success, which ends the grace period
@@ -70,7 +74,7 @@ func (c *Core) beginHealth(i *instance) {
 
 // sendProbe runs a health check. Its timer stays nil until the result arrives.
 func (c *Core) sendProbe(i *instance, h *health) {
-	h.next = nil
+	h.next, h.sentAt = nil, c.now
 	k := &i.def().HealthChecks[h.index]
 	c.effect(Probe{Instance: i.id, Check: h.index, Host: i.at.Hostname, IP: i.ip(), Port: spec.PortOf(k.PortIndex, k.Port, i.ports), Protocol: k.Protocol, Path: k.Path,
 		Timeout: spec.Seconds(k.TimeoutSeconds)})
@@ -98,6 +102,11 @@ func (c *Core) handleProbe(ev *Probed) {
 		return
 	}
 	h, k := i.health[n], &i.def().HealthChecks[ev.Check]
+	if h.repeat {
+		h.repeat = false
+		c.sendProbe(i, h)
+		return
+	}
 	h.next = c.setTimer(c.now.Add(spec.Seconds(k.IntervalSeconds)), func() { c.sendProbe(i, h) })
 	if ev.OK || ev.Status > 0 {
 		c.lastProbeAnswer = c.now
@@ -111,11 +120,12 @@ func (c *Core) handleProbe(ev *Probed) {
 		return // it says nothing about the instance
 	}
 	before := h.alive
+	h.timedOut = !ev.OK && ev.Status == 0 && !h.first.IsZero() && c.now.Sub(h.sentAt) >= spec.Seconds(k.TimeoutSeconds)
 	if ev.OK {
 		if h.first.IsZero() {
 			h.first = c.now
 		}
-		h.alive, h.failures, h.last = true, 0, c.now
+		h.alive, h.outdated, h.failures, h.last = true, false, 0, c.now
 	} else {
 		h.failed, h.cause = c.now, ev.Cause
 		if h.first.IsZero() && c.now.Before(i.started.Add(spec.Seconds(k.GracePeriodSeconds))) {
@@ -132,7 +142,9 @@ func (c *Core) handleProbe(ev *Probed) {
 	if before != h.alive {
 		c.healthChanged(i, h.alive)
 	}
-	if !h.alive && k.MaxConsecutiveFailures > 0 && h.failures >= k.MaxConsecutiveFailures && !i.terminating && !c.mayBePartitioned(i, h) {
+	mayBeCut := h.timedOut && h.sentAt.Before(h.since.Add(shortCut)) && c.mayComeBack(i)
+	condemned := i.terminating || i.replaced && mayBeCut
+	if !h.alive && k.MaxConsecutiveFailures > 0 && h.failures >= k.MaxConsecutiveFailures && !condemned && !c.mayBePartitioned(i, h) {
 		for _, kind := range []string{"unhealthy_task_kill_event", "unhealthy_instance_kill_event"} {
 			c.publish(kind, fields{"appId": i.app.id, "taskId": i.id, "instanceId": i.id, "version": i.version.at, "reason": ev.Cause,
 				"host": i.at.Hostname, "slaveId": i.at.Slave})
@@ -140,8 +152,11 @@ func (c *Core) handleProbe(ev *Probed) {
 		failure := c.recordFailure(i, offer.Killed, fmt.Sprintf("killed because its %s health check failed: %s", k.Protocol, ev.Cause))
 		c.supersedeBatch([]Change{failure})
 		c.commit([]Change{failure}, false, func(string) {}) // losing it only loses a diagnostic
-		c.terminateInstance(i)
-		return
+		if !mayBeCut {
+			c.terminateInstance(i)
+			return
+		}
+		i.app.markReplaced(i)
 	}
 	c.reclassify(i)
 }

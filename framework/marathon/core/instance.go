@@ -35,6 +35,7 @@ type instance struct {
 	reused           *idleVolume // the volumes that it took over; nil if it creates its own
 	wiped            bool        // its persistent volumes go with it
 	inactive         bool
+	replaced         bool   // it is in its app's list of that name
 	unreachableTimer *timer // the next step of its unreachable strategy
 
 	health         []*health // by the app's health checks
@@ -128,6 +129,9 @@ func (c *Core) removeInstance(i *instance) {
 		c.stopTimer(h.next)
 	}
 	i.app.stopWaiting(i)
+	if i.replaced {
+		i.app.replaced = slices.DeleteFunc(i.app.replaced, func(x *instance) bool { return x == i })
+	}
 	i.version.users--
 	delete(c.instances, i.id)
 	for _, p := range i.parts {
@@ -282,9 +286,7 @@ func (c *Core) handleOutcomes(ev Told) {
 		case launcher.Wiped:
 			changes = append(changes, Change{Key: volumePrefix + string(o.Task)})
 		case launcher.Stranger:
-			if o.Status.State.Terminal() {
-				c.publishUnknownEnd(&o.Status)
-			}
+			c.handleUnknown(&o.Status)
 		}
 	}
 	changes = distinct(changes)
@@ -398,6 +400,10 @@ func (c *Core) applyStatus(i *instance, st *offer.Status) (write bool) {
 	switch {
 	case unreachable(st.State):
 		c.handleUnreachable(i)
+	case i.replaced:
+		if unreachable(before) {
+			c.recheck(i)
+		}
 	default:
 		c.stopTimer(i.unreachableTimer)
 		i.unreachableTimer, i.inactive = nil, false
@@ -446,7 +452,7 @@ func (c *Core) handleEnd(i *instance, st *offer.Status, why string) *Change {
 	i.state = st.State
 	c.publishStatus(i, st)
 	c.publishCondition(i, condition(st.State))
-	wanted := !i.terminating
+	wanted := !i.terminating && !i.replaced
 	c.removeInstance(i)
 	if !wanted || st.State == offer.Killed && st.Reason != offer.ReasonTaskHealthCheckStatusUpdated {
 		return nil

@@ -82,7 +82,7 @@ func (c *Core) reviewProblems() {
 			byOwner[owner] = append(byOwner[owner], c.problemsOf(a)...)
 		}
 	}
-	var groups [][]offer.Problem
+	groups := [][]offer.Problem{c.restore.problems()}
 	for _, owner := range sortedKeys(byOwner) {
 		groups = append(groups, byOwner[owner])
 	}

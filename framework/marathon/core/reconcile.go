@@ -13,6 +13,10 @@ import (
 // reconcileApp starts and kills instances to bring an app to its target. It reports whether work is
 // left for the next Step.
 func (c *Core) reconcileApp(a *app) (more bool) {
+	if c.restore != nil && c.restore.waiting {
+		return false
+	}
+	c.settleReplaced(a)
 	c.noteProgress(a)
 	c.noteAvailableVersion(a)
 	c.noteCondition(a)

@@ -47,6 +47,8 @@ type world struct {
 	waits   []launcher.Task // for a place
 	probes  []Probe         // that nobody has answered
 	slaves  int
+	epoch   uint64 // of the masters
+	saved   map[string][]byte
 }
 
 func TestScenarios(t *testing.T) {
@@ -73,7 +75,7 @@ func (w *world) begin() {
 	for _, k := range sortedKeys(w.store) {
 		entries = append(entries, Entry{k, w.store[k]})
 	}
-	w.step(Loaded{entries})
+	w.step(Loaded{entries, w.epoch})
 }
 
 var verbs = map[string]Verb{"create": Create, "put": Put, "patch": Patch, "put-all": PutAll, "delete": Delete, "restart": Restart, "kill": KillInstances,
@@ -159,7 +161,23 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 			w.store[k] = bytes.ReplaceAll(w.store[k], []byte(from), []byte(to))
 		}
 		require.NotZero(t, n, "%s is not stored", from)
+	case "save":
+		w.saved = maps.Clone(w.store)
+	case "restore":
+		w.store = maps.Clone(w.saved)
+		w.epoch += 1 << 20
+		w.begin()
+	case "election":
+		w.epoch++
+	case "stored":
+		return string(w.store[arg])
+	case "unknown":
+		for _, name := range strings.Fields(d.Input) {
+			id := offer.TaskID(w.id(name))
+			w.tell(launcher.Outcome{Kind: launcher.Stranger, Task: id, Status: offer.Status{TaskID: id, State: offer.Running}})
+		}
 	case "next-leader":
+		w.cfg.ExpungeAtOnce = has("expunge-at-once")
 		w.begin()
 	case "place":
 		w.place(len(w.waits))
@@ -176,6 +194,11 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 		for _, name := range strings.Fields(d.Input) {
 			w.answer(w.id(name), d.Cmd == "well")
 		}
+	case "time-out": // the oldest probe
+		p := w.probes[0]
+		w.probes = w.probes[1:]
+		w.pass(p.Timeout)
+		w.step(Probed{Instance: p.Instance, Check: p.Check, Cause: "no answer"})
 	case "silence": // nobody answers for so long
 		x, err := time.ParseDuration(arg)
 		require.NoError(t, err)
@@ -418,6 +441,10 @@ func (w *world) show(e Effect) string {
 		return fmt.Sprintf("launch %s of %d%s", w.name(e.Group.ID), len(e.Group.Tasks), accepting(&e.Group.Tasks[0]))
 	case Adopt:
 		return fmt.Sprintf("adopt %s on %s", w.name(string(e.Task.Task.ID)), e.At.Hostname)
+	case KillUnknown:
+		return "kill unknown " + w.name(string(e.Task))
+	case Reconcile:
+		return "reconcile"
 	case Wipe:
 		return "wipe " + w.name(e.Instance)
 	case Kill:

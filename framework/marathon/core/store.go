@@ -16,9 +16,10 @@ import (
 
 // The store's keys and key prefixes.
 const (
-	epochKey         = "epoch" // how many leaders there were
-	appPrefix        = "app"   // app/group/name@MILLISECONDS: a version
-	groupPrefix      = "group" // group/name@MILLISECONDS: its settings, or null
+	epochKey         = "epoch"        // how many leaders there were
+	leaderEpochKey   = "leader-epoch" // of a recent master, in decimal
+	appPrefix        = "app"          // app/group/name@MILLISECONDS: a version
+	groupPrefix      = "group"        // group/name@MILLISECONDS: its settings, or null
 	instancePrefix   = "instance/"
 	failurePrefix    = "failure"
 	volumePrefix     = "home/" // by instance
@@ -103,7 +104,8 @@ func (i *instance) entry() Change {
 
 // load restores the state from the store. An unreadable entry ends this leadership, because the
 // instances that it describes would be killed as unknown.
-func (c *Core) load(entries []Entry) {
+func (c *Core) load(entries []Entry, leaderEpoch uint64) {
+	var storedLeaderEpoch uint64
 	epoch, width := uint64(0), 20 // a fixed width lets a leader start on a full store
 	var versions, instances, rest []Entry
 	for _, e := range entries {
@@ -111,6 +113,8 @@ func (c *Core) load(entries []Entry) {
 		case e.Key == epochKey:
 			epoch, _ = strconv.ParseUint(string(e.Value), 10, 64)
 			width = len(e.Value)
+		case e.Key == leaderEpochKey:
+			storedLeaderEpoch, _ = strconv.ParseUint(string(e.Value), 10, 64)
 		case strings.HasPrefix(e.Key, instancePrefix):
 			instances = append(instances, e)
 		case strings.HasPrefix(e.Key, appPrefix+"/"):
@@ -130,6 +134,7 @@ func (c *Core) load(entries []Entry) {
 	}
 	slices.SortFunc(c.deployments, func(a, b *deployment) int { return int(a.Version - b.Version) })
 	c.mustCommit([]Change{{Key: epochKey, Value: fmt.Appendf(nil, "%0*d", width, epoch+1)}}, false)
+	c.detectRestore(storedLeaderEpoch, leaderEpoch)
 	c.resume()
 	c.loaded = true
 }

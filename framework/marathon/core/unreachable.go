@@ -18,14 +18,19 @@ func (c *Core) handleUnreachable(i *instance) {
 	inactive, most := spec.Seconds(u.InactiveAfterSeconds), spec.Seconds(u.ExpungeAfterSeconds)
 	since := c.now
 	i.unreachableTimer = c.setTimer(since.Add(inactive), func() {
-		if inactive == most {
+		switch {
+		case c.mayComeBack(i):
+			i.unreachableTimer = nil
+			i.app.markReplaced(i)
+		case inactive == most:
 			expunge()
 			return
+		default:
+			i.unreachableTimer = c.setTimer(since.Add(most), expunge)
 		}
 		i.inactive = true
 		c.publishCondition(i, "UnreachableInactive")
 		c.reclassify(i)
-		i.unreachableTimer = c.setTimer(since.Add(most), expunge)
 	})
 }
 

@@ -1,0 +1,91 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+)
+
+// An unreachable instance may still be serving. With the default strategy it is replaced at once,
+// but killed only when a replacement is available. Until then it is inactive, and may come back.
+
+// slaveHealthDelay is how long a returning slave gets to deliver the results of its health checks.
+const slaveHealthDelay = 2 * time.Second
+
+// shortCut is for how long an instance whose health checks time out is treated as unreachable. The
+// checks may notice a cut before the master does.
+const shortCut = time.Minute
+
+// mayComeBack reports whether an unreachable instance is kept until its replacement is available.
+func (c *Core) mayComeBack(i *instance) bool {
+	u := i.def().UnreachableStrategy
+	return !c.cfg.ExpungeAtOnce && i.class&(stale|terminating) == 0 && !u.Disabled && u.ExpungeAfterSeconds == 0 && mayOverlap(i.app.want.def)
+}
+
+// mayOverlap reports whether an instance of the app may run beside its replacement.
+func mayOverlap(def *spec.App) bool {
+	return def != nil && def.UpgradeStrategy.MaximumOverCapacity > 0 && !def.Resident()
+}
+
+// markReplaced queues an instance to be killed: first those that never served, then the oldest loss.
+func (a *app) markReplaced(i *instance) {
+	i.replaced, i.inactive = true, true
+	if i.declared == nil && (!i.adopted || i.started.IsZero()) {
+		a.replaced = slices.Insert(a.replaced, 0, i)
+	} else {
+		a.replaced = append(a.replaced, i)
+	}
+}
+
+// recheck repeats the health checks of a replaced instance that has come back.
+func (c *Core) recheck(i *instance) {
+	for _, h := range i.health {
+		h.outdated, h.repeat = true, h.next == nil
+		if h.next != nil {
+			c.stopTimer(h.next)
+			c.sendProbe(i, h)
+		}
+	}
+	if i.slaveHealth != nil {
+		c.stopTimer(i.unreachableTimer)
+		i.unreachableTimer = c.setTimer(c.now.Add(slaveHealthDelay), func() {
+			i.unreachableTimer = nil
+			c.markDirty(i.app)
+		})
+	}
+}
+
+func (i *instance) passedRecheck() bool {
+	return i.available() && i.unreachableTimer == nil && !slices.ContainsFunc(i.health, func(h *health) bool { return h.outdated })
+}
+
+// settleReplaced kills the replaced instances that the app can do without. Those that are back and
+// healthy count again, in place of replacements that are not available yet.
+func (c *Core) settleReplaced(a *app) {
+	if len(a.replaced) == 0 {
+		return
+	}
+	for _, i := range slices.Clone(a.replaced) {
+		if !c.mayComeBack(i) {
+			c.expunge(i)
+		}
+	}
+	for len(a.replaced) > max(a.target()-a.count(available, stale|evacuating), 0) {
+		first := slices.IndexFunc(a.replaced, func(i *instance) bool { return unreachable(i.state) })
+		c.expunge(a.replaced[max(first, 0)])
+	}
+	back := 0
+	for _, i := range a.replaced {
+		if i.passedRecheck() {
+			back++
+			i.replaced, i.inactive = false, false
+			c.reclassify(i)
+		}
+	}
+	a.replaced = slices.DeleteFunc(a.replaced, func(i *instance) bool { return !i.replaced })
+	const outgoing = stale | terminating | inactive | evacuating
+	if n := min(back, a.count(0, outgoing)-a.target()); n > 0 {
+		c.killSurplus(a, n, outgoing|available)
+	}
+}
