@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/jsonlimit"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/stream"
 	"github.com/meros-project/meros/offer"
@@ -143,6 +144,9 @@ func (s *Slave) serveSession(w http.ResponseWriter, r *http.Request) {
 	var req SessionRequest
 	if err == nil && kind != stream.Start {
 		err = fmt.Errorf("a frame of kind %d (allowed: the first is a Start)", kind)
+	}
+	if err == nil {
+		err = jsonlimit.Limits{}.Check(body)
 	}
 	if err == nil {
 		err = json.Unmarshal(body, &req)

@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/lenient"
 	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/base/jsonlimit"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -199,6 +200,9 @@ func body(r *http.Request) ([]byte, error) {
 		return nil, &Error{Status: http.StatusBadRequest, Message: "read the request body: " + err.Error()}
 	case len(b) > maxJob:
 		return nil, &Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("the body must have at most %d bytes", maxJob)}
+	}
+	if err := (jsonlimit.Limits{Total: 10_000}).Check(b); err != nil {
+		return nil, malformed("", err.Error())
 	}
 	return b, nil
 }

@@ -304,6 +304,7 @@ func TestBadInputIsRefusedByTheNameOfTheFieldAndNothingIsHalfApplied(t *testing.
 		{"iso8601", job(`"executor": "/bin/thing"`), 422, "executor", "not supported"},
 		{"iso8601", job(`"maxCompletionTime": -1`), 422, "maxCompletionTime", "must be from 0"},
 		{"iso8601", job(`"description": "` + strings.Repeat("x", 70000) + `"`), 413, "", "at most"},
+		{"iso8601", job(`"fetch": [` + strings.Repeat("{},", 20000) + `{}]`), 400, "", "too many entries"},
 		{"dependency", job(`"retries": 1`), 422, "parents", "at least one"},
 		{"dependency", job(`"parents": ["a"], "schedule": "@daily"`), 422, "parents", "must be empty"},
 		{"dependency", job(`"parents": ["a", "a"]`), 422, "parents[1]", "must not repeat"},

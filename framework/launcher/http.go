@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/base/jsonlimit"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -129,6 +130,11 @@ func statusOf(err error) int {
 	return http.StatusBadRequest
 }
 
+// bodyLimits has a limit for each list whose entries are large. Tasks include the members of groups,
+// of which no more fit MaxRequestBytes.
+var bodyLimits = jsonlimit.Limits{Opaque: []string{"input"}, Lists: []jsonlimit.List{
+	{Name: "jobs", Entries: MaxRequestTasks}, {Name: "groups", Entries: MaxRequestTasks}, {Name: "tasks", Entries: 20_000}}}
+
 // readBody decodes one JSON value, and refuses fields that v does not have.
 func readBody(r *http.Request, v any) error {
 	body, err := io.ReadAll(r.Body)
@@ -137,6 +143,9 @@ func readBody(r *http.Request, v any) error {
 	}
 	if err != nil {
 		return invalid("read the body: %v", err)
+	}
+	if err := bodyLimits.Check(body); err != nil {
+		return invalid("the body is not valid: %v", err)
 	}
 	d := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(body, []byte("\uFEFF"))))
 	d.DisallowUnknownFields()

@@ -23,6 +23,9 @@ const maxInput = 256 << 10
 
 // taskOf translates a job of the HTTP API. The launcher validates the result like any task.
 func taskOf(s *job.Spec) (Task, error) {
+	if len(s.Resources) > offer.MaxText {
+		return Task{}, fmt.Errorf("resources has %d bytes (allowed: at most %d)", len(s.Resources), offer.MaxText)
+	}
 	resources, err := resource.Parse(cmp.Or(s.Resources, "cpus:1;mem:128"))
 	if err != nil {
 		return Task{}, fmt.Errorf("resources: %w", err)

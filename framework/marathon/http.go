@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -18,6 +19,7 @@ import (
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/base/jsonlimit"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -216,6 +218,10 @@ func (c *call) flag(name string, def bool) (bool, *spec.Error) {
 
 func (c *call) body() ([]byte, *spec.Error) { return readBody(c.r) }
 
+// bodyLimits allows texts as long as Linux does for one argument or variable.
+var bodyLimits = jsonlimit.Limits{Entries: 20_000, Total: 100_000, Text: 128 << 10,
+	Lists: []jsonlimit.List{{Name: "ids", Entries: jsonlimit.MaxEntries}}}
+
 func readBody(r *http.Request) ([]byte, *spec.Error) {
 	b, err := io.ReadAll(io.LimitReader(r.Body, spec.MaxBody+1))
 	if errors.Is(err, httpguard.ErrBusy) {
@@ -223,6 +229,12 @@ func readBody(r *http.Request) ([]byte, *spec.Error) {
 	}
 	if err != nil {
 		return nil, spec.Errorf(400, "The body could not be read: %v", err)
+	}
+	if len(b) > spec.MaxBody {
+		err = fmt.Errorf("has more than %d bytes, must have at most that many", spec.MaxBody)
+	}
+	if err = cmp.Or(err, bodyLimits.Check(b)); err != nil {
+		return nil, &spec.Error{Status: 400, Message: "Invalid JSON", Details: []spec.Problem{{Path: "/", Errors: []string{err.Error()}}}}
 	}
 	return b, nil
 }

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -40,11 +41,26 @@ func (c *checker) open(body []byte) (object, bool) {
 
 func (c *checker) object(path string, raw json.RawMessage) (object, bool) {
 	o := object{checker: c, path: path}
-	if err := json.Unmarshal(raw, &o.fields); err != nil || o.fields == nil {
+	var fields map[string]view
+	if err := json.Unmarshal(raw, &fields); err != nil || fields == nil {
 		c.add(path, "is %s, must be an object", shown(raw))
 		return o, false
 	}
+	o.fields = make(map[string]json.RawMessage, len(fields))
+	for name, value := range fields {
+		o.fields[name] = json.RawMessage(value)
+	}
 	return o, true
+}
+
+// A view is a value inside the text that json.Unmarshal was given. A json.RawMessage would copy the
+// body once for each level of nesting.
+type view []byte
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (v *view) UnmarshalJSON(raw []byte) error {
+	*v = slices.Clip(raw)
+	return nil
 }
 
 // shown is the beginning of a value, for errors.
@@ -61,13 +77,13 @@ func (o *object) take(name string) (json.RawMessage, bool) {
 	o.known = append(o.known, name)
 	raw, there := o.fields[name]
 	delete(o.fields, name)
-	return raw, there && strings.TrimSpace(string(raw)) != "null"
+	return raw, there && string(bytes.TrimSpace(raw)) != "null"
 }
 
 // has reports whether a field is there that was not read yet.
 func (o *object) has(name string) bool {
 	raw, there := o.fields[name]
-	return there && strings.TrimSpace(string(raw)) != "null"
+	return there && string(bytes.TrimSpace(raw)) != "null"
 }
 
 // read reads a field into to, if it is there.
@@ -215,7 +231,7 @@ func (o *object) list(name string, f func(path string, raw json.RawMessage)) boo
 	if !there {
 		return false
 	}
-	var all []json.RawMessage
+	var all []view
 	if err := json.Unmarshal(raw, &all); err != nil {
 		o.add(o.path+"/"+name, "is %s, must be a list", shown(raw))
 		return false
@@ -224,7 +240,7 @@ func (o *object) list(name string, f func(path string, raw json.RawMessage)) boo
 		if len(o.problems) == maxProblems { // no more are told
 			break
 		}
-		f(o.path+"/"+name+"/"+strconv.Itoa(i), one)
+		f(o.path+"/"+name+"/"+strconv.Itoa(i), json.RawMessage(one))
 	}
 	return true
 }

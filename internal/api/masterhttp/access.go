@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/review"
+	"github.com/meros-project/meros/internal/base/jsonlimit"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -90,7 +90,7 @@ func (h *handler) setPolicy(w http.ResponseWriter, r *http.Request) {
 	}
 	var p *access.Policy
 	if r.Method == http.MethodPut {
-		body, err := io.ReadAll(r.Body)
+		body, err := readJSON(r, jsonlimit.Limits{Total: 1 << 20, Lists: []jsonlimit.List{{Name: "rules", Entries: access.MaxRules}}})
 		if err != nil {
 			badBody(w, err, access.MaxPolicyBytes)
 			return

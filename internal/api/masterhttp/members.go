@@ -1,12 +1,16 @@
 package masterhttp
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"io"
 	"net/http"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/jsonlimit"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -49,11 +53,20 @@ func (h *handler) members(w http.ResponseWriter, r *http.Request) {
 	reply(w, map[string]any{"members": members})
 }
 
+// readJSON reads a body that is safe to decode.
+func readJSON(r *http.Request, limits jsonlimit.Limits) ([]byte, error) {
+	body, err := io.ReadAll(r.Body)
+	return body, cmp.Or(err, limits.Check(body))
+}
+
 // decode reads a body of which no field may be unknown, and answers one that is not.
 func decode(w http.ResponseWriter, r *http.Request, in any, want string) bool {
-	d := json.NewDecoder(r.Body)
-	d.DisallowUnknownFields()
-	err := d.Decode(in)
+	body, err := readJSON(r, jsonlimit.Limits{Total: 10_000})
+	if err == nil {
+		d := json.NewDecoder(bytes.NewReader(body))
+		d.DisallowUnknownFields()
+		err = d.Decode(in)
+	}
 	if err != nil {
 		fail(w, http.StatusBadRequest, offer.Refuse(offer.ReasonMalformed, "body: want "+want+": "+err.Error()))
 	}

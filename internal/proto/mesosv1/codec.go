@@ -12,6 +12,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/meros-project/meros/internal/base/jsonlimit"
 )
 
 // A Media is one of the two forms that a message has on the wire.
@@ -62,8 +64,9 @@ const maxMessages = 1 << 17
 // maxDepth is how deep they may be in each other. No call needs more than twenty.
 const maxDepth = 32
 
-// messagesIn counts the messages in one of protobuf's, down to where it has too many.
-func messagesIn(b []byte, d protoreflect.MessageDescriptor, depth int) (n int) {
+// messagesIn counts the messages in one of protobuf's, down to where it has too many. It adds the
+// entries of lists of texts and numbers to scalars; packed numbers count by their bytes.
+func messagesIn(b []byte, d protoreflect.MessageDescriptor, depth int, scalars *int) (n int) {
 	for len(b) > 0 && n <= maxMessages {
 		number, kind, size := protowire.ConsumeTag(b)
 		if size < 0 {
@@ -76,7 +79,12 @@ func messagesIn(b []byte, d protoreflect.MessageDescriptor, depth int) (n int) {
 		if f := d.Fields().ByNumber(number); f != nil && f.Message() != nil && kind == protowire.BytesType {
 			inner, _ := protowire.ConsumeBytes(b)
 			if n++; depth > 0 {
-				n += messagesIn(inner, f.Message(), depth-1)
+				n += messagesIn(inner, f.Message(), depth-1, scalars)
+			}
+		} else if f != nil && f.IsList() {
+			*scalars++
+			if kind == protowire.BytesType && f.Kind() != protoreflect.StringKind && f.Kind() != protoreflect.BytesKind {
+				*scalars += size
 			}
 		}
 		b = b[size:]
@@ -108,11 +116,18 @@ func ReadOperatorCall(m Media, b []byte) (*OperatorCall, error) {
 }
 
 func read(m Media, b []byte, into proto.Message) error {
-	if n := bytes.Count(b, []byte("{")); m == JSON && n > maxMessages || m == Protobuf && messagesIn(b, into.ProtoReflect().Descriptor(), maxDepth) > maxMessages {
+	scalars := 0
+	if n := bytes.Count(b, []byte("{")); m == JSON && n > maxMessages || m == Protobuf && messagesIn(b, into.ProtoReflect().Descriptor(), maxDepth, &scalars) > maxMessages {
 		return fmt.Errorf("it has more than %d objects in it", maxMessages)
+	}
+	if scalars > jsonlimit.MaxTotal {
+		return fmt.Errorf("it has too many entries (allowed: at most %d in all lists together)", jsonlimit.MaxTotal)
 	}
 	if m == Protobuf {
 		return proto.UnmarshalOptions{RecursionLimit: maxDepth}.Unmarshal(b, into)
+	}
+	if err := (jsonlimit.Limits{}).Check(b); err != nil {
+		return err
 	}
 	return protojson.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: maxDepth}.Unmarshal(b, into)
 }

@@ -191,11 +191,18 @@ func TestWhatIsManyTimesLargerInMemoryIsNotRead(t *testing.T) {
 	require.ErrorContains(t, err, "has more than 131072 objects in it")
 	_, err = ReadCall(JSON, []byte(`{"type":"ACCEPT","accept":{"operations":[`+strings.Repeat("{},", maxMessages)+`{}]}}`))
 	require.ErrorContains(t, err, "has more than 131072 objects in it")
+	roles := &Call{Revive: &Call_Revive{Roles: make([]string, 300_000)}}
+	binary, err := proto.Marshal(roles)
+	require.NoError(t, err)
+	for media, body := range map[Media][]byte{Protobuf: binary, JSON: appendJSON(nil, roles.ProtoReflect())} {
+		_, err = ReadCall(media, body)
+		require.ErrorContains(t, err, "has too many entries")
+	}
 	deep := []byte(nil)
 	for range 1000 { // container ids of container ids
 		deep = protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType), deep)
 	}
-	require.Less(t, messagesIn(deep, (&ContainerID{}).ProtoReflect().Descriptor(), maxDepth), 2*maxDepth)
+	require.Less(t, messagesIn(deep, (&ContainerID{}).ProtoReflect().Descriptor(), maxDepth, new(int)), 2*maxDepth)
 }
 
 // TestPartsAddUpToOneMessage joins parts that go on with a list, begin another beside it and one further up, and add nothing.

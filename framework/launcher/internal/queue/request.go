@@ -12,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/jsonlimit"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -174,7 +175,32 @@ func prepareItem(s Spec, cfg *core.Config, enc *sparse.Encoder) (item, error) {
 	if err != nil {
 		return item{}, err
 	}
-	return newItem(s, enc)
+	it, err := newItem(s, enc)
+	if err != nil {
+		return item{}, err
+	}
+	return it, it.validateLengths()
+}
+
+// textLimits leaves commands, variables and data to the limit on a whole task.
+var textLimits = jsonlimit.Limits{Text: offer.MaxText, Opaque: []string{"Value", "Arguments", "Data"}}
+
+// validateLengths bounds the texts of a new job. Stored jobs are not held to it, because earlier
+// releases accepted longer ones.
+func (it *item) validateLengths() (err error) {
+	if len(it.text) > offer.MaxText {
+		err = textLimits.Check(it.text)
+	}
+	for i := range it.size() {
+		err = cmp.Or(err, offer.ValidateLabelSize(&it.member(i).Task))
+	}
+	if i := slices.IndexFunc(it.after(), func(id string) bool { return len(id) > offer.MaxID }); i >= 0 {
+		err = fmt.Errorf("the ID in After[%d] has %d bytes (allowed: at most %d)", i, len(it.after()[i]), offer.MaxID)
+	}
+	if err != nil {
+		return invalid("task %q: %v", it.ID(), err)
+	}
+	return nil
 }
 
 func (r *Request) validateAction(cfg *core.Config, enc *sparse.Encoder) error {
