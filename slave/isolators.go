@@ -48,6 +48,8 @@ var isolatorFactories = []isolatorFactory{
 		if cfg.Logger == nil {
 			cfg.Logger = s.cfg.Logger
 		}
+		machine, _ := process.Machine(s.workDir.dir)
+		cfg.TotalMemory = cmp.Or(cfg.TotalMemory, totalTaskMemory(machine, uint64(s.cfg.Resources.Mem().Float())<<20))
 		i, err := cgroup.New(cfg)
 		if err != nil {
 			return nil, err

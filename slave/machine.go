@@ -31,6 +31,13 @@ func defaultResources(memory, disk uint64) (resource.Resources, error) {
 		resource.NewRanges(resource.Ports, resource.Range{Begin: 31000, End: 32000}))
 }
 
+// totalTaskMemory is the default limit of all tasks together. It keeps the memory that is not offered
+// for the slave and an embedded master: from 256 MiB to 1 GiB, and half of the machine at most.
+func totalTaskMemory(machine, offered uint64) int64 {
+	keep := max(machine-min(offered, machine), 256<<20)
+	return int64(machine - min(keep, 1<<30, machine/2))
+}
+
 // DetectableResources returns the names that Config.DetectResources may hold.
 func DetectableResources() []string {
 	return []string{resource.CPUs, resource.Mem, resource.Disk, resource.Ports}

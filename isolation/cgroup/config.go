@@ -19,6 +19,10 @@ type Config struct {
 	Root string
 	// Processes bounds the processes and threads in a container. Negative means no bound. Defaults to 4,096.
 	Processes int
+	// TotalMemory limits the bytes that all containers in Root use together. A lower limit on a Root
+	// that you name stays. Negative means no limit. Defaults to none, and in a slave to a value that
+	// leaves 256 MiB to 1 GiB of the machine for the slave.
+	TotalMemory int64
 	// NoQuota leaves out the bound on cpu time: containers then share the processors by what they have requested. Defaults to false.
 	NoQuota bool
 	// Swap lets containers use swap beside their memory. Defaults to false.

@@ -34,6 +34,8 @@ type Isolator struct {
 	// former has the Root of containers and groups that an earlier run made elsewhere, by their name.
 	former sync.Map
 
+	limitFailed sync.Once
+
 	filter func(dir string) error // holds a cgroup of version 2 to its devices; nil where the kernel does not
 
 	making sync.Mutex // Root, and what is in it for groups, is not removed while something is made in it; before mu
@@ -113,6 +115,7 @@ func (i *Isolator) probe() error {
 	}
 	if err == nil {
 		i.look(g)
+		i.limitRoot() // Root may be left from an earlier run
 	}
 	return errors.Join(err, i.remove(context.Background(), g))
 }
@@ -296,7 +299,25 @@ func (i *Isolator) makeRoot(h *hierarchy, root string) error {
 		// What containers have requested is kept for them only if there is something to share out.
 		_ = i.kernel.write(filepath.Join(dir, "memory.low"), "max")
 	}
+	if h == i.with(memory) && root == i.cfg.Root {
+		i.limitRoot()
+	}
 	return i.handDown(h, dir)
+}
+
+// limitRoot applies Config.TotalMemory. Containers can run without it, so a failure is only logged.
+func (i *Isolator) limitRoot() {
+	h := i.with(memory)
+	if h == nil || i.cfg.TotalMemory <= 0 {
+		return
+	}
+	file, limit := filepath.Join(h.mount, i.cfg.Root, memoryFiles[h.version].limit), uint64(i.cfg.TotalMemory)
+	if now, err := readNumber(file); err != nil || now == limit || now < limit && !i.defaultRoot {
+		return
+	}
+	if err := i.kernel.write(file, number(limit)); err != nil {
+		i.limitFailed.Do(func() { i.cfg.Logger.Warn("failed to limit the memory of all tasks together", "err", err) })
+	}
 }
 
 func (i *Isolator) handDown(h *hierarchy, dir string) error {

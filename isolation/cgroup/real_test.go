@@ -102,7 +102,7 @@ var ofVersion2 = []string{"TestTheIsolatorKeepsTheContract", "TestLimitsAreSetIn
 	"TestATaskCannotChangeItsLimitsNorLeaveItsCgroup", "TestRecoveryEndsWhatIsNotKnownAndLetsTheRestGoOn", "TestCgroupsThatATaskHasMadeGoWithItsOwn",
 	"TestVersion2KillsAtAWord", "TestWhatMembersOfAGroupShareIsTheSumAndTheOneThatTakesTooMuchIsKilled",
 	"TestAGroupsQuotaIsSharedAndItsKillTakesNoTurns", "TestDevicesThatAreNotNamedCannotBeOpened", "TestADeviceThatIsNamedCanBeUsedAsFarAsItSays",
-	"TestAFilterOutlivesTheSlaveAndNotTheCgroup"}
+	"TestAFilterOutlivesTheSlaveAndNotTheCgroup", "TestTotalMemory_EndsOnlyTheTaskThatTheKernelChose"}
 
 // newNames are what files of version 1 are called in version 2.
 var newNames = map[string]string{"memory.limit_in_bytes": "memory.max", "memory.soft_limit_in_bytes": "memory.low", "memory.oom_control": "memory.events",
@@ -293,6 +293,26 @@ func TestATaskThatUsesTooMuchMemoryIsEndedAndTheNumbersAreTold(t *testing.T) {
 	again, err := i.Watch(over, "c")
 	require.NoError(t, err, "it is told even when nobody has watched")
 	require.Regexp(t, `^memory limit of 48\.0 MiB exceeded: .*, processes killed by the kernel [1-9]$`, again.Message)
+}
+
+func TestTotalMemory_EndsOnlyTheTaskThatTheKernelChose(t *testing.T) {
+	i := real(t, func(c *Config) { c.TotalMemory = 48 * mebi })
+	run(t, i, isolationtest.Spec(t, "small", "exec sleep 1000"))
+	watched, cancel := context.WithCancel(ctx)
+	defer cancel()
+	spared := make(chan error, 1)
+	go func() {
+		_, err := i.Watch(watched, "small")
+		spared <- err
+	}()
+	spec := isolationtest.Spec(t, "large", "sleep 0.2; "+filling(96))
+	spec.Resources = resource.Must("cpus:1;mem:512")
+	require.Error(t, run(t, i, spec).wait(t))
+	l, err := i.Watch(ctx, "large")
+	require.NoError(t, err)
+	require.Contains(t, l.Message, "above the container")
+	cancel()
+	require.ErrorIs(t, <-spared, context.Canceled)
 }
 
 // favour gives a cgroup the largest part when there is not enough for all.

@@ -30,12 +30,13 @@ func (i *Isolator) Watch(ctx context.Context, container string) (isolation.Limit
 			return l, nil
 		}
 		m.await(ctx)
-		if !m.shared || !m.counts() {
+		// The kernel notifies every container below the limit that was reached, which may be that of
+		// a group or of Root, before it has chosen one. Only its count says which.
+		if !m.counts() {
 			break
 		}
 		m.settle(ctx)
 	}
-	// The kernel tells all that share, before it has decided which of them to kill.
 	certain := ctx.Err() == nil
 	if l, broken := m.ranOut(certain); broken {
 		return l, nil
