@@ -87,6 +87,7 @@
 //
 //   - containers.go: a container's spec and environment.
 //   - isolators.go: which isolators are used, and what happens if one does not work.
+//   - supervisor_watch.go: reporting a supervisor that was killed or paused.
 //   - rootless.go: what is hidden from tasks without root.
 //   - probes*.go: when one TCP, HTTP or command check passes.
 //   - secrets.go: how long a task waits for its secrets, which never reach the journal.

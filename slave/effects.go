@@ -231,6 +231,9 @@ func (s *Slave) containerEvent(ctx context.Context, ev isolation.Event) {
 		exited := slavecore.Exited{Container: ev.Container, Exit: ev.Exit, Known: ev.Known, Reason: ev.Reason, Message: ev.Message,
 			Limitation: ev.Limitation, Unsignalled: ev.Unsignalled}
 		exited.Usage = slavecore.Usage{CPUTime: ev.CPUTime, PeakMemory: ev.PeakMemory}
+		if !ev.Known && ev.Reason == offer.ReasonNone {
+			s.reportLostResult(ev.Container, ev.Message)
+		}
 		s.addResult(&exited)
 		ev.Reason, ev.Message = exited.Reason, exited.Message // for the observer
 		if !exited.Yielded {

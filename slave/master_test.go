@@ -21,8 +21,9 @@ type scriptedMaster struct {
 	reign     uint64
 	address   string
 	noAck     bool
-	uncounted bool        // updates may repeat
-	mute      atomic.Bool // leases are not renewed
+	uncounted bool                         // updates may repeat
+	mute      atomic.Bool                  // leases are not renewed
+	pong      atomic.Pointer[message.Pong] // the latest
 
 	mu       sync.Mutex
 	conns    map[*transport.Conn]bool
@@ -112,7 +113,8 @@ func (m *scriptedMaster) got(c *transport.Conn, msg message.Message) {
 		m.mu.Unlock()
 		_ = c.Send(m.envelope(&message.SlaveRegistered{ID: msg.Slave.ID}))
 		m.register <- msg
-	case *message.Pong: // announces a clean stop, if it is sent before the connection closes
+	case *message.Pong:
+		m.pong.Store(msg)
 	case *message.Renew:
 		if !m.mute.Load() {
 			_ = c.Send(m.envelope(&message.Renewed{Seq: msg.Seq}))

@@ -167,6 +167,7 @@ func (s *Slave) Run(ctx context.Context) error {
 	s.wg.Go(func() { s.watchWrites(inner) })
 	s.wg.Go(func() { s.probeDisk(inner) })
 	s.wg.Go(func() { s.repeatTrials(inner) })
+	s.wg.Go(func() { s.watchSupervisors(inner) })
 	s.wg.Go(func() { s.watchProgress(inner) })
 	s.wg.Go(func() { s.watchBridge(inner) })
 	s.wg.Go(func() { s.maintainHistory(inner) })

@@ -3,8 +3,10 @@ package slave
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -106,7 +108,7 @@ func (s *Slave) trial(ctx context.Context, runner *supervisor.Runner, chain isol
 		Resources: resource.Must("cpus:1;mem:128")}
 	_ = os.RemoveAll(spec.Sandbox) // of a run that was killed
 	defer os.RemoveAll(spec.Sandbox)
-	ev := isolation.Event{Kind: isolation.StartFailed, Reason: offer.ReasonContainerLaunchFailed}
+	var ev isolation.Event
 	err := makeDirs(spec.Sandbox)
 	if err == nil {
 		limited, cancel := context.WithTimeout(ctx, trialTimeout)
@@ -114,7 +116,7 @@ func (s *Slave) trial(ctx context.Context, runner *supervisor.Runner, chain isol
 		ev, err = runner.Try(limited, spec, chain)
 	}
 	if err != nil {
-		ev.Message = err.Error()
+		ev = isolation.Event{Kind: isolation.StartFailed, Reason: offer.ReasonContainerLaunchFailed, Message: err.Error(), Err: err}
 	}
 	return ev
 }
@@ -122,14 +124,14 @@ func (s *Slave) trial(ctx context.Context, runner *supervisor.Runner, chain isol
 // lacksShell reports whether a trial failed only at its last step, on a host without a shell.
 func lacksShell(ev isolation.Event) bool {
 	_, err := os.Stat(trialProgram)
-	return err != nil && strings.Contains(ev.Message, trialProgram)
+	return err != nil && errors.Is(ev.Err, exec.ErrNotFound)
 }
 
 // lastingFailure reports whether a trial's end means that no task can start. A shortage passes, and
 // the running tasks need their slave meanwhile. A refusal of the default user spares other users.
 func lastingFailure(ev isolation.Event) bool {
-	shortages := []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EAGAIN, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE}
-	return launchFailed(ev) && !slices.ContainsFunc(shortages, func(e syscall.Errno) bool { return strings.Contains(ev.Message, e.Error()) })
+	shortages := []error{context.DeadlineExceeded, syscall.ENOSPC, syscall.EDQUOT, syscall.EAGAIN, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE}
+	return launchFailed(ev) && !slices.ContainsFunc(shortages, func(e error) bool { return errors.Is(ev.Err, e) })
 }
 
 // imagesOnly reports whether the slave can run images although it can run nothing else: a task's own

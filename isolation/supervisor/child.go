@@ -39,6 +39,7 @@ type child struct {
 	proc        *proc
 	init        *initProcess               // of a new PID namespace; may be set even if start failed
 	explain     func(report []byte) string // nil if the child reports plain text
+	cause       startCause                 // set by explain
 	earlyReport []byte                     // what start has read from reports
 }
 

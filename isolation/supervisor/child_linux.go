@@ -245,6 +245,7 @@ func (c *child) addExec(s *script) error {
 	}
 	c.explain = func(report []byte) string {
 		f := s.failure(report)
+		c.cause = startCause{Errno: f.errno, NoProgram: f.exec && f.errno == syscall.ENOENT}
 		exhausted := searched && uint64(searching)>>min(f.errno, 63)&1 != 0
 		switch {
 		case !f.exec:

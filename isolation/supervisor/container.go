@@ -7,9 +7,11 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -34,7 +36,10 @@ type container struct {
 	recovered  bool               // an earlier run of the slave started it
 	supervisor *supervisorProcess // nil for a recovered container
 	keepsPlace bool               // the Runner was closed before it ended, so it still counts in the pool
+	attachErr  error              // why the isolators could not take its first process
 	wake       chan struct{}      // signals a change of kill or leaseUntil
+
+	earlierSupervisor atomic.Pointer[process.ID] // of a recovered container
 
 	mu            sync.Mutex
 	kill          killLevel
@@ -146,7 +151,7 @@ func (c *container) emitStartFailed(reason offer.Reason, err error) {
 		reason = offer.ReasonTaskKilledDuringLaunch
 	}
 	c.mu.Unlock()
-	c.emit(isolation.Event{Kind: isolation.StartFailed, Reason: reason, Message: message})
+	c.emit(isolation.Event{Kind: isolation.StartFailed, Reason: reason, Message: message, Err: err})
 }
 
 // markPrepared passes on an update that arrived before the isolators knew the container.

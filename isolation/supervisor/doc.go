@@ -56,6 +56,7 @@
 //     supervisor dies or is stuck.
 //   - container.go: the kill for an exceeded limit; a kill is repeated until no process is left;
 //     when resource updates apply.
+//   - resume.go: a stopped supervisor is continued.
 //   - remains.go: which processes are killed after a supervisor's death.
 //   - legacy_*.go: taking over from the supervisors of earlier releases.
 //   - runtime_dir.go: whether a container's files are in memory or on disk.
@@ -64,7 +65,8 @@
 //
 // In the supervisor:
 //
-//   - supervisor.go: when a supervisor exits; what it does on SIGTERM.
+//   - supervisor.go: when a supervisor exits.
+//   - shutdown.go: what it does on SIGTERM, and which tasks then count as lost.
 //   - supervised.go: one container's life; how long a task waits at its gate without a slave; a
 //     tied task ends with its slave.
 //   - kill.go: which processes get the stop signal or SIGKILL, but not when; what a task leaves
@@ -72,6 +74,7 @@
 //   - proctree*.go: finding and killing a tree of processes that keeps forking.
 //   - reaper.go: exit statuses, and when a PID is safe to signal.
 //   - output.go: how long the last output of an ended task is waited for.
+//   - output_cost.go: the processor time for copying output is charged to the task, and limited.
 //   - rotate.go: when stdout and stderr are rotated, and what happens to output on a full disk.
 //   - sandbox.go: links and special files are refused as output files.
 //   - session.go: how many exec and attach sessions a container may have.
@@ -87,6 +90,7 @@
 // Files without rules:
 //
 //   - config.go: Config and its defaults.
+//   - start_error.go: the type of a failed start's error.
 //   - runner_unsupported.go: the Runner of systems that cannot run tasks.
 //   - session_client.go: the slave's side of exec and attach.
 //   - lease_*.go: a timer that counts a suspend.

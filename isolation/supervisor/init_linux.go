@@ -61,7 +61,8 @@ func (c *child) startInit() (init *initProcess, procfs int, err error) {
 	if err == nil {
 		_ = unix.Shutdown(pair[0], unix.SHUT_WR)
 		rest, _ := io.ReadAll(conn)
-		err = errors.New(s.failure(append([]byte{first}, rest...)).String())
+		f := s.failure(append([]byte{first}, rest...))
+		err = startError{f.String(), startCause{Errno: f.errno}}
 	}
 	init.kill(c.reaper)
 	return nil, -1, fmt.Errorf("start the container's init: %w", err)

@@ -32,6 +32,7 @@ func (c *container) takeOver(adopted bool) {
 			c.spec = o.Spec
 		}
 	}
+	c.findSupervisor()
 	c.reconnect()
 	c.finish(adopted)
 }
@@ -112,6 +113,7 @@ func (c *container) monitor(conn net.Conn) (answered bool) {
 				first := st.Process
 				wg.Go(func() { c.retryAttach(ctx, first, &started, err) })
 			case err != nil:
+				c.attachErr = err
 				c.killForLimit(isolation.Limitation{Reason: offer.ReasonContainerLaunchFailed, Message: err.Error()})
 			case !st.Started:
 				_, _ = conn.Write([]byte(commandGo + "\n"))
@@ -191,13 +193,15 @@ func (c *container) finish(adopted bool) {
 			reason = offer.ReasonLeaseExpired
 		}
 		if l != nil {
-			reason, message = l.Reason, l.Message
+			reason, message, rep.startCause = l.Reason, l.Message, causeOf(c.attachErr)
 		}
-		c.emitStartFailed(reason, errors.New(message))
+		c.emitStartFailed(reason, startError{message, rep.startCause})
 		return
 	case err == nil && rep.Failed != "":
 		ev.Known, ev.Exit = false, offer.Exit{}
 		ev.Reason, ev.Message = offer.ReasonContainerLaunchFailed, rep.Failed
+	case rep.Shutdown:
+		ev.Exit, ev.Message = offer.Exit{}, "the task's supervisor got SIGTERM, as when its host shuts down; the task "+rep.Exit.String()
 	case errors.Is(err, errDamaged):
 		ev.Message = "the task's result cannot be read: " + err.Error()
 	case err != nil:
@@ -225,7 +229,7 @@ func (c *container) totals(rep *exitReport) (cpuTime time.Duration, peakMemory u
 			cpuTime, peakMemory = a.Totals(c.id)
 		}
 	}
-	return cmp.Or(cpuTime, rep.CPUTime), cmp.Or(peakMemory, rep.PeakMemory)
+	return cmp.Or(cpuTime, rep.CPUTime) + rep.OutputTime, cmp.Or(peakMemory, rep.PeakMemory)
 }
 
 // supervisorLog returns the supervisor's explanation for a missing result, as the end of a message.

@@ -32,6 +32,7 @@ type taskStreams struct {
 	terminal *os.File // if not nil, it is also stdin
 	sources  []*os.File
 	copiers  sync.WaitGroup
+	cost     outputCost
 
 	mu          sync.Mutex
 	subscribers map[*subscriber]bool
@@ -49,7 +50,7 @@ type taskStreams struct {
 // cannot put links in their place.
 func (s *supervised) openStreams() (files []*os.File, err error) {
 	t, user := &s.streams, s.Plan.User
-	t.subscribers = map[*subscriber]bool{}
+	t.subscribers, t.cost.cpus = map[*subscriber]bool{}, s.OutputCPUs
 	if t.sandbox, err = openSandbox(s.Sandbox); err != nil {
 		return nil, err
 	}
@@ -134,9 +135,12 @@ func (t *taskStreams) copy(from *os.File, kind stream.Kind, to *rotatingFile) {
 	t.copiers.Go(func() {
 		defer from.Close()
 		defer to.close()
+		meter := outputMeter{cost: &t.cost, began: time.Now()}
+		defer meter.stop()
 		readOutput(from, maxReadBytes, func(b []byte) bool {
 			_, _ = to.Write(b)
 			t.publish(kind, b)
+			meter.afterRead()
 			return true
 		})
 	})

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/meros-project/meros/isolation/process"
 )
 
 // maxContainers is how many containers share one supervisor, and so how many are lost if it dies.
@@ -41,6 +43,7 @@ type pool struct {
 // A supervisorProcess is the slave's handle on a supervisor.
 type supervisorProcess struct {
 	process       *os.Process
+	id            process.ID
 	control       *net.UnixConn
 	userNamespace bool
 
@@ -191,6 +194,7 @@ func (p *pool) start() (*supervisorProcess, error) {
 		closeFiles(log)
 		return nil, errors.Join(err, control.Close())
 	}
+	s.id, _ = process.Identify(s.process.Pid) // watch handles one that has ended
 	s.idle = time.AfterFunc(p.idleTimeout, func() { p.endIfIdle(s) })
 	p.all, p.watched[s] = append(p.all, s), true
 	p.wg.Go(func() { p.watch(s, log) })

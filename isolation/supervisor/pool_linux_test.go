@@ -226,7 +226,9 @@ func TestSIGTERMToASupervisorStopsOnlyTasksThatCannotHaveSentIt(t *testing.T) {
 		require.NoError(t, syscall.Kill(supervisor, sig))
 	}
 	if os.Getenv(apartVariable) != "" {
-		require.Equal(t, offer.Exit{Code: 5}, b.exited("a").Exit)
+		ev := b.exited("a")
+		require.False(t, ev.Known)
+		require.Contains(t, ev.Message, "exited with status 5")
 		return
 	}
 	b.exec("a", shell("true")) // the supervisor has had time for the signals

@@ -39,6 +39,7 @@ type assignment struct {
 	LeaseUntil  time.Duration // by process.Clock
 	OutputBytes int64
 	OutputFiles int
+	OutputCPUs  float64
 	GateTimeout time.Duration
 }
 

@@ -53,15 +53,20 @@ func (o launchRecord) ofEarlierBoot() bool { return o.Boot != "" && o.Boot != pr
 // An exitReport says how a container ended.
 type exitReport struct {
 	Exit    offer.Exit
-	Unknown bool   // Exit was lost; only supervisors of earlier releases set it
+	Unknown bool   // Exit was lost, or means nothing
 	Failed  string // why the task never started; empty if it did
 	Expired bool   // it was killed because its lease expired
 
+	startCause
+
+	Shutdown    bool `json:",omitempty"` // the supervisor got SIGTERM; Unknown is set too
 	Unsignalled bool `json:",omitempty"` // it got no stop signal; supervisors of earlier releases never set it
 
 	// These are of the first process; see outcome. Supervisors of earlier releases omit them.
 	CPUTime    time.Duration `json:",omitzero"`
 	PeakMemory uint64        `json:",omitzero"`
+
+	OutputTime time.Duration `json:",omitzero"` // the processor time for copying its output
 }
 
 // errDamaged says that a record is torn, or not what was written.

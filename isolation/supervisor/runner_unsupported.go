@@ -30,6 +30,9 @@ func (*Runner) Try(context.Context, *isolation.Spec, isolation.Chain) (isolation
 	return isolation.Event{}, errUnsupported
 }
 
+// ResumePaused returns nil.
+func (*Runner) ResumePaused() []int { return nil }
+
 // Ready returns 0.
 func (*Runner) Ready() int { return 0 }
 

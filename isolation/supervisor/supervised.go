@@ -39,6 +39,7 @@ type supervised struct {
 
 	sessionGroup sync.WaitGroup
 	execCount    atomic.Uint64
+	shutdownAt   atomic.Pointer[time.Time] // when the supervisor last got SIGTERM; nil if never
 
 	mu       sync.Mutex
 	forkDone bool // the first process exists, and state is valid
@@ -82,7 +83,7 @@ func (s *supervised) run(conn net.Conn, lines *bufio.Reader, listener net.Listen
 	go s.accept(listener)
 	c, err := s.forkTask()
 	if err != nil {
-		return exitReport{Failed: err.Error(), Expired: s.lease.expired()}
+		return exitReport{Failed: err.Error(), startCause: causeOf(err), Expired: s.lease.expired()}
 	}
 	s.mu.Lock()
 	s.forkDone, s.atGate, s.state = true, c, state{Process: s.first}
@@ -99,7 +100,7 @@ func (s *supervised) run(conn net.Conn, lines *bufio.Reader, listener net.Listen
 	signalled := s.stopping
 	s.mu.Unlock()
 	return exitReport{Exit: s.task.exit, Failed: failed, Expired: s.endedByLease(s.task.exit, failed), Unsignalled: !signalled,
-		CPUTime: s.task.cpuTime, PeakMemory: s.task.peakMemory}
+		CPUTime: s.task.cpuTime, PeakMemory: s.task.peakMemory, startCause: c.cause}
 }
 
 // forkTask starts the container's first process, which waits at its gate, and records it.

@@ -10,10 +10,8 @@ import (
 	"math"
 	"net"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -61,26 +59,6 @@ func runSupervisor() int {
 	}
 }
 
-// relayShutdown keeps signals from ending the supervisor before its tasks. SIGTERM, as from a host
-// that shuts down, stops the tasks that have a PID namespace. Any other task may have sent it to its
-// parent, and must not stop its neighbors that way.
-func (sv *supervisor) relayShutdown() {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGABRT)
-	terms := make(chan os.Signal, 1)
-	signal.Notify(terms, syscall.SIGTERM)
-	go func() { // ends with the process
-		for range terms {
-			sv.mu.Lock()
-			for s := range sv.containers {
-				if s.Plan.Namespaces != nil {
-					go s.stop()
-				}
-			}
-			sv.mu.Unlock()
-		}
-	}()
-}
-
 // supervise runs one container, given its connection and its listener. It records the result before
 // it closes the connection: a slave that finds none reports the task as lost.
 func (sv *supervisor) supervise(files []*os.File) error {
@@ -111,8 +89,12 @@ func (sv *supervisor) supervise(files []*os.File) error {
 	sv.mu.Unlock()
 
 	result := s.run(conn, lines, listener)
+	if s.endedByShutdown(&result) {
+		result.Shutdown, result.Unknown, result.Failed = true, true, ""
+	}
 	sv.remove(s)
 	s.streams.drain()
+	result.OutputTime = s.streams.cost.total
 	if err := appendExit(s.Dir, result); err != nil {
 		s.logError(err)
 	}

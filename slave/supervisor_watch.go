@@ -1,0 +1,33 @@
+package slave
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/meros-project/meros/isolation/supervisor"
+	"github.com/meros-project/meros/offer"
+)
+
+const supervisorCheckEvery = 2 * time.Second
+
+// watchSupervisors resumes paused supervisors until ctx ends.
+func (s *Slave) watchSupervisors(ctx context.Context) {
+	runner, ok := s.runner.(*supervisor.Runner)
+	if !ok {
+		return
+	}
+	for pause(ctx, supervisorCheckEvery); ctx.Err() == nil; pause(ctx, supervisorCheckEvery) {
+		if pids := runner.ResumePaused(); len(pids) > 0 {
+			s.reportEvent(offer.Problem{Code: "slave-supervisor-paused", Message: fmt.Sprintf("found its task supervisor %d stopped, and resumed it", pids[0]),
+				Advice: "Find out what sends SIGSTOP on that host."})
+		}
+	}
+}
+
+// reportLostResult reports a container that has ended without an exit status.
+func (s *Slave) reportLostResult(container, why string) {
+	s.cfg.Logger.Warn("a container was lost with its supervisor", "container", container, "text", why)
+	s.reportEvent(offer.Problem{Code: "slave-supervisor-lost", Message: "lost tasks because their supervisor was killed or told to stop",
+		Advice: "The slave's log names the containers. Check the kernel's log for an out-of-memory kill."})
+}
