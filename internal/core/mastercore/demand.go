@@ -47,7 +47,8 @@ func (c *Core) changeDemands(n uint32, f *framework, m *message.Demands) {
 		return
 	}
 	c.declareBudgets(n, f, m.Budgets)
-	if refused := c.planner.Declare(n, m.Withdraw, m.Declare); len(refused) > 0 {
+	withdraw, declare := c.deferEarlyDemands(f, m)
+	if refused := c.planner.Declare(n, withdraw, declare); len(refused) > 0 {
 		c.note(Note{Event: "call refused", Framework: f.info.ID, Reason: refused[0].Reason, Text: refused[0].Message})
 		c.sendDemandStatuses(f, refused)
 	}
@@ -57,6 +58,7 @@ func (c *Core) changeDemands(n uint32, f *framework, m *message.Demands) {
 // connection has ended.
 func (c *Core) dropDemands(f *framework, keep []string) {
 	if keep == nil {
+		f.earlyDemands = nil
 		c.planner.Disconnect(f.info.ID)
 	} else {
 		c.planner.KeepRoles(f.info.ID, keep)

@@ -100,6 +100,7 @@
 // Demands:
 //
 //   - demand.go: declaring demands; when they are dropped; sending their statuses.
+//   - demand_role.go: a demand waits for the commit that adds its role.
 //   - grant.go: offers for demands, and what follows when one is declined.
 //   - planning.go: when the planner runs, and when plain offers wait for it.
 //   - plan_store.go: how planned starts survive an election, and how often they are written.
@@ -132,7 +133,7 @@
 //   - plan_cluster.go: the core as the planner sees it.
 //   - view*.go: snapshots for readers.
 //   - task_changes.go: the difference between two snapshots.
-//   - problems.go: the list of problems.
+//   - problems*.go: the list of problems.
 //   - stats.go: metrics.
 //   - describe.go: the state as tables.
 //   - replay.go: saving and observing a core, for recordings and the simulator.

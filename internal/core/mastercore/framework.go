@@ -50,6 +50,8 @@ type framework struct {
 	problems []offer.Problem // as its present connection has reported; replaced as a whole
 	budgets  []*taskSet      // that it has declared; not read by views
 
+	earlyDemands []offer.Demand // in roles that an uncommitted update adds; not read by views
+
 	store              *storeQueue     // nil if it has stored nothing in this reign
 	instance           offer.UUID      // the leading instance; see registry.FrameworkRecord
 	standbys           []*subscription // in order of arrival
