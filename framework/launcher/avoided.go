@@ -23,7 +23,9 @@ func (l *Launcher) Avoided() []Avoided {
 func (l *Launcher) reportAvoided(e core.Avoiding) {
 	var problems []offer.Problem
 	for _, a := range e.Slaves {
-		problems = append(problems, offer.Problem{Kind: "slave", Subject: string(a.Slave), Since: a.Since,
+		problems = append(problems, offer.Problem{Code: "slave-avoided", Severity: offer.SeverityWarning,
+			Advice: "Find what the failed tasks lacked on this host, or drain it.",
+			Kind:   "slave", Subject: string(a.Slave), Since: a.Since,
 			Message: fmt.Sprintf("(%s) is avoided until %s: %s", a.Hostname, a.Until.UTC().Format(time.TimeOnly+" MST"), a.Why)})
 	}
 	for _, a := range e.Suspects {

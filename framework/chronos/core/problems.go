@@ -98,7 +98,9 @@ func (c *Core) reportFailures() {
 		} else {
 			text += "; last error: " + reason
 		}
-		list = append(list, offer.Problem{Kind: "job", Subject: j.def.Name, Message: text})
+		list = append(list, offer.Problem{Code: "job-failed", Severity: offer.SeverityWarning,
+			Advice: "Read its output with meros logs, then run it again or disable it.",
+			Kind:   "job", Subject: j.def.Name, Message: text})
 	}
 	if !slices.Equal(list, f.reported) {
 		f.reported = list

@@ -14,20 +14,17 @@ import (
 )
 
 const (
-	// membersAge is how long the list of masters, and whether they answer, is reused.
+	// membersAge is how long the list of masters is reused.
 	membersAge = 2 * time.Second
-	// probeTimeout bounds the wait for the list, and for one master's health check.
+	// probeTimeout bounds the wait for the list.
 	probeTimeout = 2 * time.Second
 )
 
-// masters caches who the masters are and which of them are down.
+// masters caches who the masters are.
 type masters struct {
 	mu      sync.Mutex
 	members []election.Member
 	listed  time.Time
-	down    map[string]bool // by address; replaced, never changed
-	probed  time.Time
-	probing bool
 }
 
 func (s *Server) members(ctx context.Context) []election.Member {
@@ -43,52 +40,6 @@ func (s *Server) members(ctx context.Context) []election.Member {
 		m.listed = time.Now()
 	}
 	return m.members
-}
-
-// downMasters returns the masters that fail their health check. One live page at a time probes
-// them; other requests get the last result and never wait.
-func (q *request) downMasters(members []election.Member) map[string]bool {
-	m := &q.s.masters
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !q.refresh || m.probing || time.Since(m.probed) < membersAge {
-		return m.down
-	}
-	m.probing = true
-	m.mu.Unlock()
-	began := time.Now()
-	ctx, cancel := context.WithTimeout(q.Context(), probeTimeout)
-	defer cancel()
-	failed := make([]bool, len(members))
-	var probes sync.WaitGroup
-	for i, member := range members {
-		if !member.Leader {
-			probes.Go(func() { failed[i] = !q.s.answers(ctx, member.Address) })
-		}
-	}
-	probes.Wait()
-	q.waited += time.Since(began)
-	m.mu.Lock()
-	m.probing = false
-	if q.Context().Err() == nil {
-		m.down, m.probed = map[string]bool{}, time.Now()
-		for i, member := range members {
-			m.down[member.Address] = failed[i]
-		}
-	}
-	return m.down
-}
-
-func (s *Server) answers(ctx context.Context, address string) bool {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, s.scheme()+"://"+address+"/health", nil)
-	if err != nil {
-		return false
-	}
-	answer, err := s.client.Do(r)
-	if err == nil {
-		_ = answer.Body.Close()
-	}
-	return err == nil
 }
 
 func (s *Server) scheme() string {

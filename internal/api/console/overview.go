@@ -21,6 +21,7 @@ const (
 type overview struct {
 	Whole      bool // the reader may see the cluster, and not only frameworks
 	Troubles   []trouble
+	Recent     []trouble // past events
 	Slaves     int
 	Connected  int
 	Frameworks int
@@ -34,9 +35,6 @@ type overview struct {
 	Demands    []demandRow
 	Events     []eventRow
 }
-
-// A trouble is something unhealthy, with the page that shows more.
-type trouble struct{ Tone, Text, Link string }
 
 type masterRow struct {
 	ID, Address string
@@ -58,47 +56,27 @@ func buildOverview(q *request) (any, error) {
 	return o, nil
 }
 
-func (o *overview) report(n int, tone, noun, one, many, link string) {
-	if n > 1 {
-		one = many
-	}
-	if n > 0 {
-		o.Troubles = append(o.Troubles, trouble{tone, plural(n, noun) + " " + one + ".", link})
-	}
-}
-
 func (o *overview) addMasters(q *request) {
-	members := q.s.members(q.Context())
-	down, silent := q.downMasters(members), 0
-	for _, m := range members {
+	for _, m := range q.s.members(q.Context()) {
+		down := slices.ContainsFunc(q.snap.problems, func(p mastercore.Problem) bool {
+			return p.Code == "master-unreachable" && p.Subject == m.Address && p.Framework == nil
+		})
 		row := masterRow{m.ID, m.Address, badge{idle, "Follower"}}
 		switch {
 		case m.Address == q.snap.figures.Master:
 			row.Badge = badge{good, "Leader"}
-		case down[m.Address] || m.Unresponsive:
+		case down:
 			row.Badge = badge{bad, "Not answering"}
-			silent++
 		case !m.Voter:
 			row.Badge.Text = "Non-voter"
 		}
 		o.Masters = append(o.Masters, row)
 	}
-	o.report(silent, bad, "master", "does not answer", "do not answer", "")
 }
 
 func (o *overview) addSlaves(q *request) {
 	f := &q.snap.figures
 	o.Slaves, o.Connected = len(q.snap.usage.Slaves)-f.Slaves[mastercore.SlaveGone], f.Slaves[mastercore.SlaveConnected]
-	for state, tone := range map[mastercore.SlaveState]string{mastercore.SlaveUnreachable: bad, mastercore.SlaveDisconnected: bad, mastercore.SlaveRecovering: warn} {
-		o.report(f.Slaves[state], tone, "slave", "is "+string(state), "are "+string(state), link("slaves", "state", state))
-	}
-	slices.SortFunc(o.Troubles, func(a, b trouble) int { return cmp.Or(cmp.Compare(a.Tone, b.Tone), cmp.Compare(a.Link, b.Link)) })
-	if f.Brake {
-		o.Troubles = append(o.Troubles, trouble{bad, "So many slaves are silent that the master has stopped marking them unreachable.", "slaves"})
-	}
-	if f.QuotaHeld {
-		o.Troubles = append(o.Troubles, trouble{warn, "Roles with a quota wait until enough slaves are back.", "roles"})
-	}
 	samples := append(q.s.history.all(), sample{q.now, f.Total, f.Used})
 	for _, kind := range [][3]string{{resource.CPUs, "CPU", busy}, {resource.Mem, "Memory", "second"}, {resource.GPUs, "GPU", warn}} {
 		name := kind[0]
@@ -117,42 +95,28 @@ func (o *overview) addSlaves(q *request) {
 
 // addWork counts the frameworks, tasks and demands that the reader may see.
 func (o *overview) addWork(q *request) {
-	away, unhealthy, infeasible, all := 0, 0, 0, true
+	all := true
 	for f := range q.snap.view.Frameworks() {
 		if !q.seesFramework(&f.Framework) {
 			all = false
 		} else if !f.Completed {
 			o.Frameworks++
-			unhealthy += q.snap.usage.Unhealthy[f.ID]
-			if !f.Connected {
-				away++
-			}
 		}
 	}
 	states := q.snap.figures.Tasks
 	if !all {
 		clear(states[:])
-		unhealthy = 0
 		q.scanTasks("", func(t *mastercore.TaskBrief) bool { return !t.State.Terminal() }, func(t *mastercore.TaskBrief) {
 			states[t.State]++
-			if inState(t, "unhealthy") {
-				unhealthy++
-			}
 		})
 	}
 	o.Running, o.Starting = states[offer.Running], states[offer.Staging]+states[offer.Starting]
 	for _, d := range q.demands() {
 		o.Waiting, o.Units = o.Waiting+1, o.Units+d.Waiting
-		if d.State == offer.DemandInfeasible {
-			infeasible++
-		}
 		if len(o.Demands) < overviewDemands {
 			o.Demands = append(o.Demands, q.demandRow(d))
 		}
 	}
-	o.report(away, warn, "framework", "is disconnected", "are disconnected", "frameworks?state=disconnected")
-	o.report(unhealthy, warn, "task", "fails its health check", "fail their health checks", "tasks?state=unhealthy")
-	o.report(infeasible, warn, "demand", "can never start: it is too large for the cluster or its quota", "can never start: they are too large for the cluster or their quotas", "queue?state=infeasible")
 }
 
 type eventRow struct {

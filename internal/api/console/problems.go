@@ -1,39 +1,67 @@
 package console
 
 import (
+	"net/http"
+
+	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access"
 )
 
-// maxProblems is how many of the frameworks' problems the overview lists.
+// maxProblems is how many problems the overview lists.
 const maxProblems = 10
 
-// addProblems lists what frameworks report: services that are down, stuck deployments and the like.
-func (o *overview) addProblems(q *request) {
-	n := 0
-	for f := range q.snap.view.Frameworks() {
-		whole := len(f.Problems) > 0 && q.seesFramework(&f.Framework)
-		for _, p := range f.Problems {
-			if !whole && !access.SeesProblem(q.Context(), &f.Framework, p) {
-				continue
-			}
-			if n++; n <= maxProblems {
-				o.Troubles = append(o.Troubles, troubleOf(f.ID, p))
-			}
-		}
-	}
-	o.report(n-maxProblems, warn, "more problem", "is listed by meros status --json", "are listed by meros status --json", "")
+// A trouble is a problem, with the page that shows more.
+type trouble struct {
+	offer.Problem
+	Tone, Text, Link string
 }
 
-func troubleOf(framework offer.FrameworkID, p offer.Problem) trouble {
-	t := trouble{bad, capital(clip(400, p)), link("tasks", "framework", framework)}
-	switch p.Kind {
-	case "service", "deployment":
-		t.Link = link("services", "framework", framework, "q", p.Subject) // which lists pods too
-	case "job":
-		t.Link = link("job", "framework", framework, "name", p.Subject)
+func (o *overview) addProblems(q *request) {
+	list := q.s.src.VisibleProblems(q.Context(), q.snap.problems)
+	for i, p := range list {
+		to := &o.Troubles
+		if p.Severity == offer.SeverityInfo {
+			to = &o.Recent
+		}
+		switch {
+		case i == maxProblems:
+			*to = append(*to, trouble{Tone: idle, Text: "meros status --json lists " + plural(len(list)-i, "more problem") + "."})
+			return
+		case len(list) == 1 && p.Code == "no-slaves" && o.Whole && o.Slaves == 0: // the page says how to add the first
+		default:
+			*to = append(*to, troubleOf(p))
+		}
+	}
+}
+
+func troubleOf(p mastercore.Problem) trouble {
+	tones := map[offer.Severity]string{offer.SeverityCritical: bad, offer.SeverityWarning: warn, offer.SeverityInfo: idle}
+	t := trouble{Problem: p.Problem, Tone: tones[p.Severity], Text: capital(clip(400, p))}
+	switch f := p.Framework; {
+	case f == nil && p.Kind == "slave":
+		t.Link = link("slave", "id", p.Subject)
+	case f == nil:
+	case p.Kind == "service" || p.Kind == "deployment":
+		t.Link = link("services", "framework", f.ID, "q", p.Subject) // which lists pods too
+	case p.Kind == "job":
+		t.Link = link("job", "framework", f.ID, "name", p.Subject)
+	case p.Kind == "task":
+		t.Link = link("task", "framework", f.ID, "id", p.Subject)
+	case p.Kind == "demand":
+		t.Link = link("queue", "q", p.Subject)
 	default:
-		t.Tone = warn
+		t.Link = link("tasks", "framework", f.ID)
 	}
 	return t
+}
+
+// explainNoLeader is errNoLeader with what the masters know of the cause.
+func (q *request) explainNoLeader() error {
+	text := failureOf(errNoLeader()).Message
+	for _, p := range q.s.src.VisibleProblems(q.Context(), q.s.src.Problems(nil)) {
+		if p.Code != "no-leader" {
+			text += " " + capital(p.String()) + "."
+		}
+	}
+	return failf(http.StatusServiceUnavailable, "%s", text)
 }

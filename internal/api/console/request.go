@@ -42,7 +42,7 @@ func (s *Server) begin(r *http.Request) (*request, error) {
 	q.snap = s.snapshot(r.Context())
 	q.now = time.Now()
 	if q.snap == nil {
-		return q, errNoLeader()
+		return q, q.explainNoLeader()
 	}
 	return q, nil
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -20,23 +19,20 @@ import (
 )
 
 func newStatus() *cobra.Command {
+	var check bool
 	cmd := resolvingCommand("status [TASK|APP|JOB|RUN]", "Show the health and use of the cluster, or one task, app, job or run", func(r *resolver, args []string) error {
-		if len(args) == 1 {
-			return r.show(args[0])
-		}
-		cmd := r.cmd
-		status, err := readClusterStatus(cmd.Context(), r.master)
 		switch {
-		case err != nil:
-			return err
-		case cmdutil.WantsJSON(cmd):
-			return cmdutil.PrintJSON(cmd.OutOrStdout(), status)
+		case len(args) == 0:
+			return showCluster(r.cmd, r.master, check)
+		case check:
+			return cmdutil.BadFlag("check", "true", "is for the whole cluster, so it takes no name")
 		}
-		return status.print(cmd.OutOrStdout())
+		return r.show(args[0])
 	})
 	cmd.Long = `Without an argument, summarize the cluster: masters, slaves, frameworks, tasks, resources, and anything
 that needs attention. With a name, show that task and its last status, or that app, job or run with its
 tasks and the reason why it waits.` + namesHelp
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 while the cluster has a problem")
 	addFramework(cmd)
 	cmdutil.AddJSON(cmd)
 	return cmd
@@ -53,59 +49,41 @@ type clusterStatus struct {
 	Waiting    int                `json:"waiting_demands"`
 	Total      map[string]float64 `json:"resources"` // of connected slaves
 	Used       map[string]float64 `json:"used_resources"`
-	Problems   []string           `json:"problems"`
+	Problems   []string           `json:"problems"` // as sentences, without past events
+
+	Details []client.ClusterProblem `json:"problem_details"`
 }
 
+// readClusterStatus reads all but the problems. With an error, it returns what it has read.
 func readClusterStatus(ctx context.Context, c *client.Client) (*clusterStatus, error) {
+	s := &clusterStatus{Masters: map[string]int{}, Slaves: map[string]int{}, Frameworks: map[string]int{}, Tasks: map[string]int{},
+		Total: map[string]float64{}, Used: map[string]float64{}, Problems: []string{}, Details: []client.ClusterProblem{}}
 	summary, err := c.Summary(ctx)
 	if err != nil {
-		return nil, err
+		return s, err
 	}
-	s := &clusterStatus{Cluster: summary.Cluster, Masters: map[string]int{}, Slaves: map[string]int{}, Frameworks: map[string]int{}, Tasks: map[string]int{},
-		Total: map[string]float64{}, Used: map[string]float64{}, Problems: []string{}}
-	problem := func(format string, args ...any) { s.Problems = append(s.Problems, fmt.Sprintf(format, args...)) }
+	s.Cluster = summary.Cluster
 	masters, err := server.MasterRows(ctx, c)
 	if err != nil {
-		return nil, err
+		return s, err
 	}
 	server.AddVersions(ctx, c, masters)
 	for _, m := range masters {
 		if s.Masters[m.State]++; m.Leader {
 			s.Leader = m.Address
 		}
-		if strings.HasSuffix(m.State, server.NotAnswering) {
-			problem("master %s at %s does not answer", m.ID, m.Address)
-		}
 	}
 	for _, slave := range summary.Slaves {
 		s.Slaves[slaveState(slave)]++
-		switch slave.State {
-		case "gone":
-		case "connected":
+		if slave.State == "connected" {
 			for _, name := range commonResources {
 				s.Total[name] += slave.Resources.Scalar(name)
 				s.Used[name] += slave.Used.Scalar(name)
 			}
-		default:
-			problem("slave %s (%s) is %s", slave.ID, slave.Hostname, slave.State)
 		}
-	}
-	if len(s.Total) == 0 {
-		problem("no slave is connected, so no task can run")
-	}
-	if summary.Brake {
-		problem("so many slaves are silent that the master has stopped marking them unreachable: check the network")
 	}
 	for _, f := range summary.Frameworks {
-		if s.Frameworks[frameworkState(f)]++; !f.Connected {
-			problem("framework %s (%s) is disconnected", f.ID, f.Name)
-		}
-		for _, p := range f.Problems {
-			problem("%s: %s", f.Name, p)
-		}
-	}
-	for _, p := range summary.Problems {
-		problem("%s", p)
+		s.Frameworks[frameworkState(f)]++
 	}
 	for state, n := range summary.Tasks {
 		if !state.Terminal() {
@@ -114,13 +92,13 @@ func readClusterStatus(ctx context.Context, c *client.Client) (*clusterStatus, e
 	}
 	var queue struct{ Total int }
 	if err := c.Do(ctx, http.MethodGet, "/queue?limit=0", nil, &queue); err != nil && !errors.Is(err, client.ErrNotFound) { // older masters have none
-		return nil, err
+		return s, err
 	}
 	s.Waiting = queue.Total
 	return s, nil
 }
 
-func (s *clusterStatus) print(out io.Writer) error {
+func (s *clusterStatus) rows() [][]string {
 	rows := [][]string{{"Cluster:", s.Cluster}, {"Leader:", cmdutil.OrDash(s.Leader)}, {"Masters:", countsText(s.Masters)}, {"Slaves:", countsText(s.Slaves)},
 		{"Frameworks:", countsText(s.Frameworks)}, {"Tasks:", countsText(s.Tasks)}}
 	if s.Waiting > 0 {
@@ -131,17 +109,7 @@ func (s *clusterStatus) print(out io.Writer) error {
 			rows = append(rows, []string{name + ":", fmt.Sprintf("%s of %s used (%.0f%%)", amount(name, s.Used[name]), amount(name, total), 100*s.Used[name]/total)})
 		}
 	}
-	problems := slices.Clone(s.Problems[:min(len(s.Problems), cmdutil.MaxProblemsShown)])
-	if more := len(s.Problems) - len(problems); more > 0 {
-		problems = append(problems, fmt.Sprintf("and %d more (--json lists all)", more))
-	}
-	if len(problems) == 0 {
-		problems = []string{"none"}
-	}
-	for i, p := range problems {
-		rows = append(rows, []string{map[int]string{0: "Problems:"}[i], p})
-	}
-	return cmdutil.PrintTable(out, "", rows)
+	return rows
 }
 
 func countsText(byState map[string]int) string {

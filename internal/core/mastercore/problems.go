@@ -88,7 +88,7 @@ func (c *Core) completeProblems(list, old []offer.Problem) []offer.Problem {
 // A Problem is one entry in the list of problems.
 type Problem struct {
 	offer.Problem
-	Framework *offer.Framework // that reports it or is its subject; else nil
+	Framework *offer.Framework // that reports it, or is or owns its subject; else nil
 	Name      string           // of a subject that is an ID: a slave's host, or a framework's name
 }
 
@@ -109,6 +109,7 @@ func (v *View) Problems() (out []Problem) {
 	add := func(p offer.Problem) { addFrom(nil, p) }
 	all.slaveProblems(add)
 	all.frameworkProblems(addFrom)
+	all.workProblems(addFrom)
 	for _, p := range append(v.standingProblems.Values(), v.problemEvents.At(v.at)...) {
 		add(p)
 	}

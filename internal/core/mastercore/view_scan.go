@@ -95,13 +95,12 @@ type Usage struct {
 	Slaves     []SlaveBrief // in the order of admission
 	Roles      map[string]Load
 	Frameworks map[offer.FrameworkID]Load
-	Unhealthy  map[offer.FrameworkID]int // running tasks that fail their health check
 }
 
 // Usage adds up the view in one pass over its tasks and one over its slaves. It ignores Filtered.
 func (v *View) Usage() Usage {
 	u := Usage{Slaves: make([]SlaveBrief, 0, v.counts.admitted), Roles: map[string]Load{},
-		Frameworks: map[offer.FrameworkID]Load{}, Unhealthy: map[offer.FrameworkID]int{}}
+		Frameworks: map[offer.FrameworkID]Load{}}
 	var byHandle, byRole []Load
 	bySlave, byFramework := make([]Load, v.maxSlave+1), make([]Load, v.maxFramework+1)
 	for _, page := range v.tasks.dir {
@@ -120,9 +119,6 @@ func (v *View) Usage() Usage {
 			loadAt(&bySlave, t.slave).Add(*load)
 			loadAt(&byFramework, t.framework).Add(*load)
 			loadAt(&byRole, t.role).Add(*load)
-			if t.has(taskUnhealthy) && t.latest == offer.Running {
-				u.Unhealthy[v.frameworks.get(t.framework).info.ID]++
-			}
 		}
 	}
 	addToRole := func(role string, load Load) {

@@ -27,6 +27,10 @@ type Source struct {
 	Forward func(http.ResponseWriter, *http.Request) bool
 	// Members lists the masters.
 	Members func(ctx context.Context) ([]election.Member, error)
+	// Problems returns the whole list of problems. The view is nil unless this master leads.
+	Problems func(*mastercore.View) []mastercore.Problem
+	// VisibleProblems returns those that the caller of ctx may see.
+	VisibleProblems func(ctx context.Context, all []mastercore.Problem) []mastercore.Problem
 	// Events returns the recent events, oldest first.
 	Events func() []Event
 	// History asks the slaves for the ended tasks that the caller of ctx may see.

@@ -1,0 +1,76 @@
+package work
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+)
+
+// showCluster prints the summary and the problems. Without a leader it prints only the problems, and
+// fails.
+func showCluster(cmd *cobra.Command, c *client.Client, check bool) error {
+	s, incomplete := readClusterStatus(cmd.Context(), c)
+	if incomplete != nil && !errors.Is(incomplete, client.ErrNoLeader) {
+		return incomplete
+	}
+	list, err := c.Problems(cmd.Context())
+	if incomplete != nil && len(list) == 0 {
+		return incomplete
+	}
+	if err != nil {
+		return err
+	}
+	var present, past []client.ClusterProblem
+	s.Details = append(s.Details, list...)
+	for _, p := range list {
+		if p.Severity == offer.SeverityInfo {
+			past = append(past, p)
+		} else {
+			present, s.Problems = append(present, p), append(s.Problems, p.String())
+		}
+	}
+	var rows [][]string
+	if incomplete == nil {
+		rows = s.rows()
+	}
+	if len(present) == 0 {
+		rows = append(rows, []string{"Problems:", "none"})
+	}
+	rows = append(rows, problemRows("Problems:", present)...)
+	rows = append(rows, problemRows("Recent:", past)...)
+	if cmdutil.WantsJSON(cmd) {
+		err = cmdutil.PrintJSON(cmd.OutOrStdout(), s)
+	} else {
+		err = cmdutil.PrintTable(cmd.OutOrStdout(), "", rows)
+	}
+	if err == nil && incomplete == nil && check && len(present) > 0 {
+		return cmdutil.ExitCode(1)
+	}
+	return errors.Join(incomplete, err)
+}
+
+// problemRows gives the advice for each code once.
+func problemRows(heading string, list []client.ClusterProblem) (rows [][]string) {
+	advised := map[string]bool{}
+	for i, p := range list {
+		if i == cmdutil.MaxProblemsShown {
+			return append(rows, []string{"", fmt.Sprintf("and %d more (--json lists all)", len(list)-i)})
+		}
+		age := ""
+		if !p.Since.IsZero() {
+			age = ", " + max(time.Since(p.Since), 0).Round(time.Second).String()
+		}
+		rows = append(rows, []string{heading, fmt.Sprintf("%s [%s, %s%s]", p, p.Code, p.Severity, age)})
+		if p.Advice != "" && !advised[p.Code] {
+			rows = append(rows, []string{"", "  " + p.Advice})
+		}
+		heading, advised[p.Code] = "", true
+	}
+	return rows
+}

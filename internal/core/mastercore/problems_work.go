@@ -1,0 +1,40 @@
+package mastercore
+
+import "github.com/meros-project/meros/offer"
+
+// workProblems reports demands that can never start and unhealthy tasks, up to offer.MaxProblems for
+// each framework.
+func (v *View) workProblems(add func(*offer.Framework, offer.Problem)) {
+	if v.quotaHeld && v.records.Len() > 0 {
+		add(nil, offer.Problem{Code: "quota-held", Severity: offer.SeverityWarning, Kind: "cluster", Since: v.timeOf(1),
+			Message: "offers nothing to roles with a quota until enough slaves are back", Advice: "Wait, or check the slaves that are recovering."})
+	}
+	listed := map[offer.FrameworkID]int{} // never ranged over
+	hasRoom := func(f *framework) bool {
+		listed[f.info.ID]++
+		return listed[f.info.ID] <= offer.MaxProblems
+	}
+	v.queue.Scan(func(_ uint64, d *QueuedDemand) bool {
+		if d.State != offer.DemandInfeasible {
+			return true
+		}
+		if f := v.find(d.Framework); f != nil && hasRoom(f) {
+			add(&f.info, offer.Problem{Code: "demand-infeasible", Severity: offer.SeverityWarning, Kind: "demand", Subject: string(d.ID), Since: d.Since,
+				Message: "can never start: it fits no slaves, or exceeds its quota", Advice: "meros queue says why. Ask for less, add slaves or raise the quota."})
+		}
+		return true
+	})
+	for _, page := range v.tasks.dir {
+		for i := 0; page != nil && i < len(page.items); i++ {
+			t := &page.items[i]
+			if !t.has(taskUnhealthy) || !t.has(taskLive) || t.latest != offer.Running {
+				continue
+			}
+			if f := v.frameworks.get(t.framework); hasRoom(f) {
+				task := v.task(t)
+				add(&f.info, offer.Problem{Code: "task-unhealthy", Severity: offer.SeverityWarning, Kind: "task", Subject: string(task.ID), Since: task.Status.Time,
+					Message: "fails its health check", Advice: "Read its output with meros logs."})
+			}
+		}
+	}
+}
