@@ -282,7 +282,9 @@ func (ld *leader) announceHold(e queue.Holding) {
 	var problems []offer.Problem
 	if e.Paused {
 		l.log.Warn("the launcher is paused: nothing is launched until Resume")
-		problems = []offer.Problem{{Kind: "framework", Subject: string(s.ID()), Since: s.Now(),
+		problems = []offer.Problem{{Code: "launcher-paused", Severity: offer.SeverityWarning,
+			Advice: "Cancel the jobs that must not run again, then resume it.",
+			Kind:   "framework", Subject: string(s.ID()), Since: s.Now(),
 			Message: "is paused, and launches nothing until its program calls Launcher.Resume"}}
 	}
 	if e.Paused || !e.Restored {

@@ -118,15 +118,25 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	}
 	switch short := !k.shortSince.IsZero(); {
 	case short && (failedSince(k.shortSince) || k.looping(c.now) || c.now.Sub(k.shortSince) >= startAllowance):
-		out = append(out, offer.Problem{Kind: "service", Subject: a.id, Since: k.shortSince,
+		severity := offer.SeverityWarning
+		if a.count(available, 0) == 0 {
+			severity = offer.SeverityCritical
+		}
+		out = append(out, offer.Problem{Code: "service-unavailable", Severity: severity,
+			Advice: "Look at its instances with meros status and meros logs.",
+			Kind:   "service", Subject: a.id, Since: k.shortSince,
 			Message: fmt.Sprintf("has %d of %d instances available%s", a.count(available, 0), a.target(), cause(k.shortSince))})
 	case k.looping(c.now) && a.mode == steady:
-		out = append(out, offer.Problem{Kind: "service", Subject: a.id, Message: "keeps losing instances" + cause(k.failedAt)})
+		out = append(out, offer.Problem{Code: "service-crash-loop", Severity: offer.SeverityWarning,
+			Advice: "Read the output of its ended instances with meros logs.",
+			Kind:   "service", Subject: a.id, Message: "keeps losing instances" + cause(k.failedAt)})
 	}
 	// An app that only starts or scales is covered by the above.
 	stuck := c.now.Sub(k.progressAt) >= stuckAfter || failedSince(k.progressAt) && k.looping(c.now)
 	if n := a.count(available, stale); a.mode == restarting && a.deployment != nil && stuck && n < a.target() {
-		out = append(out, offer.Problem{Kind: "deployment", Subject: a.id, Since: k.progressAt,
+		out = append(out, offer.Problem{Code: "deployment-stuck", Severity: offer.SeverityWarning,
+			Advice: "Correct the new version, or roll it back.",
+			Kind:   "deployment", Subject: a.id, Since: k.progressAt,
 			Message: fmt.Sprintf("is stuck with %d of %d new instances available%s", n, a.target(), cause(k.progressAt))})
 	}
 	return out
