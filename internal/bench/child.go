@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/batch"
 )
 
 // childVariable, when set, makes this program one master: its value is a childSpec.
@@ -36,6 +37,8 @@ type childSpec struct {
 	Ballast int    // bytes of heap that are held and not used
 	Profile string // CPU profile to write, if it ends in order
 	Record  string // folder to record in
+
+	BatchStore int64 // if not zero, it has the batch launcher with a store of so many bytes
 
 	Alone    bool   // no master: its elector by itself, which says elected when its first write is committed
 	Ensemble string // address of the ZooKeeper servers that Alone elects on; empty: Raft
@@ -95,7 +98,11 @@ func childMain() int {
 	m, err := newMaster(spec.Dir, ln, spec.Peers, master.Recorder{Dir: spec.Record}, master.Hooks{
 		Elected: func(reign uint64) { say("elected", reign) },
 		Deposed: func(reign uint64) { say("deposed", reign) },
-	}, newLogger(spec.Verbose).With("node", fmt.Sprintf("master-%d", spec.Number)))
+	}, newLogger(spec.Verbose).With("node", fmt.Sprintf("master-%d", spec.Number)), func(cfg *master.Config) {
+		if spec.BatchStore > 0 {
+			cfg.Batch, cfg.MaxStore = batch.New(), spec.BatchStore
+		}
+	})
 	if err != nil {
 		return fail(err)
 	}

@@ -39,7 +39,7 @@ func funcBenchmarks() []benchmark {
 			fs.IntVar(&o.rounds, "rounds", 3, "rounds; the figures are medians")
 			return o.run
 		},
-	}, backlogBenchmark()}
+	}, backlogBenchmark(), fullStoreBenchmark()}
 }
 
 type funcOptions struct{ calls, callers, crowd, processes, processCallers, singles, rounds int }

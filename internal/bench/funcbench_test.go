@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestFuncBenchmark(t *testing.T) {
@@ -18,4 +20,11 @@ func TestBacklogBenchmark(t *testing.T) {
 	for _, key := range []string{"bytes_per_job", "list_ms", "restart_s", "takeover_s"} {
 		require.Contains(t, got, key)
 	}
+}
+
+func TestFullStoreBenchmark(t *testing.T) {
+	testenv.Integration(t)
+	got := figures(t, "jobs/full", "-mib", "4")
+	require.Positive(t, got["memory_ratio"])
+	require.Positive(t, got["failover_s"])
 }

@@ -8,8 +8,9 @@ import (
 
 // A memoryUse is what a process has in memory, in bytes.
 type memoryUse struct {
-	resident uint64 // all of it
-	share    uint64 // with what it has in common with others divided among them
+	resident  uint64 // all of it
+	share     uint64 // with what it has in common with others divided among them
+	anonymous uint64 // without pages of files, which the kernel can take back
 }
 
 func memoryOf(pid int) (memoryUse, error) {
@@ -27,6 +28,8 @@ func memoryOf(pid int) (memoryUse, error) {
 		switch name {
 		case "Rss:":
 			u.resident = kilobytes << 10
+		case "Anonymous:":
+			u.anonymous = kilobytes << 10
 		case "Pss:":
 			u.share = kilobytes << 10
 		}
