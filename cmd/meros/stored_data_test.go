@@ -21,8 +21,7 @@ import (
 	"github.com/meros-project/meros/isolation/unpack"
 )
 
-// The archives in testdata/v1 were written by a build of commit fb81836, and those in testdata/v2 by
-// one of 6368abf, with
+// The archives in testdata/v1, v2 and v3 were written by builds of the releasedCommits, with
 //
 //	go test -tags integration ./cmd/meros -run StoredData/ -binary BUILD -write-fixtures testdata/v1
 //
@@ -33,6 +32,7 @@ var writeFixtures = flag.String("write-fixtures", "", "write the fixtures of sto
 type storedCluster struct {
 	*cluster
 	kind       string // raft, standalone or zookeeper
+	version    string // of the fixture that was opened
 	zk         *zkserver.Server
 	nodes      []*node
 	apps, jobs web
@@ -60,7 +60,8 @@ func (c *storedCluster) start() {
 			master = append(master, "--zk", "zk://"+c.zk.Address+"/meros", "--zk-session-timeout", "4s")
 		}
 		c.nodes = []*node{startNode(t, c.dir, "master", master...), startNode(t, c.dir, "slave",
-			slices.Concat([]string{"slave", "--listen", free[1], "--master", free[0], "--work-dir", c.path("slave")}, slave)...)}
+			slices.Concat([]string{"slave", "--listen", free[1], "--master", free[0], "--work-dir", c.path("slave"),
+				"--sandbox-age", "500000h"}, slave)...)}
 	}
 	var marathon, chronos *node
 	marathon, c.apps = c.serve("marathon", apps...)
@@ -124,6 +125,7 @@ func (c *storedCluster) write(archive string) {
 		_, deployments := c.apps.call(http.MethodGet, "/v2/deployments", "")
 		return c.starts() == 1 && strings.Contains(job, `"successCount":1`) && strings.TrimSpace(deployments) == "[]"
 	})
+	c.writeFormat3()
 	if c.kind == "raft" { // enough entries for a Raft snapshot
 		for i := range 8300 {
 			status, answer := web{url: "http://" + c.seeds}.call(http.MethodPost, "/api/v1",
@@ -154,6 +156,49 @@ func (c *storedCluster) write(archive string) {
 	require.NoError(t, err, "%s", out)
 }
 
+// output repeats a command, which may have a subcommand, until it succeeds and prints want.
+func (c *storedCluster) output(want string, args ...string) {
+	var out, errs string
+	defer func() {
+		if c.t.Failed() {
+			c.t.Logf("meros %v printed %q and %q", args, out, errs)
+		}
+	}()
+	testenv.Eventually(c.t, fmt.Sprint(args, " prints ", want), func() bool {
+		var code int
+		out, errs, code = meros(c.t, append(args, "--master", c.seeds)...)
+		return code == 0 && strings.Contains(out, want)
+	})
+}
+
+// writeFormat3 adds a secret, a service with a port, a batch job that has ended and so is in the
+// slave's history, and two that wait.
+func (c *storedCluster) writeFormat3() {
+	value := filepath.Join(c.t.TempDir(), "value")
+	require.NoError(c.t, os.WriteFile(value, []byte("sésame"), 0o600))
+	c.output("", "secret", "set", "shop/key", "--file", value)
+	c.apps.gets(c.t, 201, http.MethodPost, "/v2/apps", `{"id":"/shop/api","cpus":0.1,"mem":32,"cmd":"exec sleep 1000",
+		"portDefinitions":[{"name":"http","port":10080}]}`)
+	c.output("10080", "services")
+	c.operate("submit", "--id", "ended", "--cpus", "0.1", "--mem", "32", "--wait", "--", "echo", "result")
+	c.operate("submit", "--id", "queued", "--cpus", "0.1", "--mem", "32", "--on", "rack=none", "--", "true")
+	c.operate("submit", "--id", "dependent", "--after", "queued", "--array", "1-3", "--", "true")
+	c.output("ended", "tasks", "--since", "2020-01-01")
+}
+
+func (c *storedCluster) checkFormat3() {
+	c.output("waiting", "batch", "show", "queued")
+	c.output("blocked", "batch", "show", "dependent")
+	if c.kind != "standalone" { // meros dev has no --sandbox-age, so its history expires
+		c.output("ended", "tasks", "--since", "2020-01-01")
+	}
+	c.output("10080", "services")
+	out, errs, code := meros(c.t, c.args("run", "--cpus", "0.1", "--mem", "32", "--secret", "shop/key,env=KEY", "--", "printenv", "KEY")...)
+	require.Zero(c.t, code, errs)
+	require.Equal(c.t, "sésame\n", out)
+	c.apps.gets(c.t, 200, http.MethodDelete, "/v2/apps/shop/api?force=true", "")
+}
+
 // check starts the cluster on the unpacked data and finds all that write put there.
 func (c *storedCluster) check() {
 	t := c.t
@@ -180,6 +225,9 @@ func (c *storedCluster) check() {
 	// The task died with its machine. Its successor must get the same slave and volume.
 	testenv.Eventually(t, "the app starts again on its volume", func() bool { return c.starts() == 2 })
 	require.Equal(t, []string{"s-1"}, c.slaveIDs())
+	if c.version >= "v3" {
+		c.checkFormat3()
+	}
 	c.apps.gets(t, 200, http.MethodDelete, "/v2/apps/shop/db?force=true", "")
 	testenv.Eventually(t, "the app has ended", func() bool { return len(c.tasks()) == 0 })
 }
@@ -197,7 +245,7 @@ func unpackFixture(t *testing.T, name string) string {
 }
 
 func openFixture(t *testing.T, version, kind string) *storedCluster {
-	c := &storedCluster{cluster: &cluster{t: t, dir: unpackFixture(t, version+"/"+kind)}, kind: kind}
+	c := &storedCluster{cluster: &cluster{t: t, dir: unpackFixture(t, version+"/"+kind)}, kind: kind, version: version}
 	c.letTasksIn()
 	c.startZooKeeper()
 	return c
@@ -236,7 +284,7 @@ func TestStoredData(t *testing.T) {
 
 // forEachFormat runs test for one format version after the other: their masters share an address.
 func forEachFormat(t *testing.T, test func(t *testing.T, version string)) {
-	for _, version := range []string{"v1", "v2"} {
+	for _, version := range []string{"v1", "v2", "v3"} {
 		t.Run(version, func(t *testing.T) { test(t, version) })
 	}
 }
