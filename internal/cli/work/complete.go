@@ -26,7 +26,9 @@ const (
 // plainWord matches the names that are offered. Others choose the names, and the shells' completion
 // scripts evaluate parts of the command line, so a name must mean nothing to a shell, and must not
 // look like a flag or like one of Cobra's own lines.
-var plainWord = regexp.MustCompile(`^[\pL\pN/][\pL\pN_./:@+,-]{0,254}$`)
+var plainWord = sync.OnceValue(func() *regexp.Regexp { // compiling it takes 10 MB
+	return regexp.MustCompile(`^[\pL\pN/][\pL\pN_./:@+,-]{0,254}$`)
+})
 
 // A nameSource lists the names of one kind of thing. It may return some together with an error.
 type nameSource func(context.Context, *restSession) ([]string, error)
@@ -142,7 +144,7 @@ func askForNames(cmd *cobra.Command, sources []nameSource, typed string) []strin
 func offerNames(names []string, typed string) []string {
 	names = slices.DeleteFunc(names, func(name string) bool {
 		// An app is offered without its slash, unless the user has typed one.
-		return !strings.HasPrefix(name, typed) || !plainWord.MatchString(name) || typed == "" && name[0] == '/'
+		return !strings.HasPrefix(name, typed) || !plainWord().MatchString(name) || typed == "" && name[0] == '/'
 	})
 	slices.Sort(names)
 	names = slices.Compact(names)
