@@ -105,7 +105,7 @@ func TestAJournalCutAnywhereKeepsWhatWasFlushed(t *testing.T) {
 	file, ends := blocks(t, 4)
 	path := filepath.Join(t.TempDir(), "journal")
 	step := 13 // each cut takes several flushes
-	if testenv.IntegrationBuild {
+	if testenv.Thorough(t) {
 		step = 1
 	}
 	for cut := len(file); cut >= len(journalMagic); cut -= step {

@@ -195,7 +195,7 @@ func TestTheOutputAndExitStatusOfQuickSessionsAlwaysCome(t *testing.T) {
 		}},
 	}
 	rounds := 1
-	if testenv.IntegrationBuild {
+	if testenv.Thorough(t) {
 		rounds = 4
 	}
 	for name, server := range sessionServers(t, s) {

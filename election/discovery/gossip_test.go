@@ -168,7 +168,7 @@ func (h hears) NotifyUpdate(n *memberlist.Node) {
 func TestNothingIsLeftBehind(t *testing.T) {
 	t.Parallel() // no other test uses this member's name
 	rounds := 1
-	if testenv.IntegrationBuild {
+	if testenv.Thorough(t) {
 		rounds = 3
 	}
 	for i := range rounds {

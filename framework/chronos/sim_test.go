@@ -89,7 +89,7 @@ func TestJobsRunOnTimeAndAfterEachOther(t *testing.T) {
 func TestEachTargetRunsOrIsMissedThroughTroubleOfAllKinds(t *testing.T) {
 	faults := frameworktest.AllFaults &^ (frameworktest.DatesJump | frameworktest.MachinesSuspended)
 	seeds := uint64(2)
-	if testenv.IntegrationBuild {
+	if testenv.Thorough(t) {
 		seeds = 8
 	}
 	for seed := uint64(1); seed <= seeds; seed++ {

@@ -256,7 +256,7 @@ func TestDurableDoesNotRepeatAnExpiredRequest(t *testing.T) {
 func TestDurableUnderFaults(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(3)
-	if testenv.IntegrationBuild {
+	if testenv.Thorough(t) {
 		seeds = 12
 	}
 	for seed := range seeds {

@@ -24,8 +24,8 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // seeds is n in the integration tier, and a fifth of it otherwise.
-func seeds(n int) int {
-	if testenv.IntegrationBuild {
+func seeds(t testing.TB, n int) int {
+	if testenv.Thorough(t) {
 		return n
 	}
 	return n / 5
@@ -84,7 +84,7 @@ func upTo20Seconds(r *rand.Rand, _ *offer.Task) (time.Duration, offer.Exit) {
 
 func TestEveryTaskFinishesThroughTroubleOfAllKinds(t *testing.T) {
 	cfg := launcher.Config{Core: core.Config{Retry: launcher.Retry{Failures: launcher.Forever}, Unreachable: launcher.Unreachable{Replace: 2 * time.Minute}}}
-	frameworktest.Run(t, frameworktest.Config{Seeds: seeds(20), Slaves: 5, Runs: upTo20Seconds}, func() framework.Scheduler {
+	frameworktest.Run(t, frameworktest.Config{Seeds: seeds(t, 20), Slaves: 5, Runs: upTo20Seconds}, func() framework.Scheduler {
 		return start(t, cfg, newDiary(), many(60)...)
 	}, frameworktest.Finished(60), frameworktest.NoDuplicate(), frameworktest.NothingLeft())
 }
@@ -93,7 +93,7 @@ func TestEveryTaskFinishesThroughTroubleOfAllKinds(t *testing.T) {
 func TestWhatIsNeverTriedAgainIsDoneOnceAtMost(t *testing.T) {
 	cfg := launcher.Config{Core: core.Config{Retry: launcher.Retry{Losses: launcher.Never}, Unreachable: launcher.Unreachable{Replace: launcher.Wait}}}
 	var d *diary
-	frameworktest.Run(t, frameworktest.Config{Seeds: seeds(20), Slaves: 5, Runs: upTo20Seconds}, func() framework.Scheduler {
+	frameworktest.Run(t, frameworktest.Config{Seeds: seeds(t, 20), Slaves: 5, Runs: upTo20Seconds}, func() framework.Scheduler {
 		d = newDiary()
 		return start(t, cfg, d, many(40)...)
 	}, frameworktest.NoDuplicate(), frameworktest.NothingLeft(), frameworktest.Holds("every end is told", func(*frameworktest.Framework) bool {
@@ -107,7 +107,7 @@ func TestWhatIsNeverTriedAgainIsDoneOnceAtMost(t *testing.T) {
 func TestAGroupRunsAsAWholeThroughTroubleOfAllKinds(t *testing.T) {
 	cfg := launcher.Config{Core: core.Config{Hold: 5 * time.Second, Unreachable: launcher.Unreachable{Replace: 2 * time.Minute}}}
 	var d *diary
-	frameworktest.Run(t, frameworktest.Config{Seeds: seeds(10), Slaves: 4, Runs: upTo20Seconds}, func() framework.Scheduler {
+	frameworktest.Run(t, frameworktest.Config{Seeds: seeds(t, 10), Slaves: 4, Runs: upTo20Seconds}, func() framework.Scheduler {
 		d = newDiary()
 		l := start(t, cfg, d)
 		for i := range 3 {
@@ -133,7 +133,7 @@ func TestAGroupRunsAsAWholeThroughTroubleOfAllKinds(t *testing.T) {
 func TestAServiceHasAllItsInstancesAfterTrouble(t *testing.T) {
 	runs := func(*rand.Rand, *offer.Task) (time.Duration, offer.Exit) { return 1000 * time.Hour, offer.Exit{} }
 	cfg := launcher.Config{Core: core.Config{Retry: launcher.Retry{Failures: launcher.Forever, Finished: true}, Unreachable: launcher.Unreachable{Replace: time.Minute}}}
-	for seed := uint64(1); seed <= uint64(seeds(10)); seed++ {
+	for seed := uint64(1); seed <= uint64(seeds(t, 10)); seed++ {
 		c := frameworktest.New(t, frameworktest.Config{Seed: seed, Slaves: 5, Runs: runs, Faults: frameworktest.NetworkFaults | frameworktest.LeaderDies |
 			frameworktest.SlaveFaults | frameworktest.Reboots | frameworktest.TasksFailToStart})
 		var web []launcher.Task

@@ -79,7 +79,7 @@ func (n *notary) launcher(cfg launcher.Config, tasks ...launcher.Task) *launcher
 func TestNothingIsLaunchedBeforeItIsWrittenDownHoweverLongThatTakes(t *testing.T) {
 	cfg := launcher.Config{Core: core.Config{Retry: launcher.Retry{Failures: launcher.Forever}, Unreachable: launcher.Unreachable{Replace: 2 * time.Minute}}}
 	var n *notary
-	frameworktest.Run(t, frameworktest.Config{Seeds: seeds(20), Slaves: 5, Runs: upTo20Seconds}, func() framework.Scheduler {
+	frameworktest.Run(t, frameworktest.Config{Seeds: seeds(t, 20), Slaves: 5, Runs: upTo20Seconds}, func() framework.Scheduler {
 		n = newNotary(t, 5*time.Second, 0.1)
 		return n.launcher(cfg, many(60)...)
 	}, frameworktest.Finished(60), frameworktest.NoDuplicate(), frameworktest.NothingLeft(), frameworktest.Holds("every end is written down", func(*frameworktest.Framework) bool {
@@ -89,7 +89,7 @@ func TestNothingIsLaunchedBeforeItIsWrittenDownHoweverLongThatTakes(t *testing.T
 
 // What a program has not written down when it dies is told to the next one.
 func TestAnEndThatWasNotWrittenDownIsToldToTheNextProcess(t *testing.T) {
-	for seed := uint64(1); seed <= uint64(seeds(5)); seed++ {
+	for seed := uint64(1); seed <= uint64(seeds(t, 5)); seed++ {
 		c := frameworktest.New(t, frameworktest.Config{Seed: seed, Runs: func(*rand.Rand, *offer.Task) (time.Duration, offer.Exit) { return 5 * time.Second, offer.Exit{} }})
 		placed := map[offer.TaskID]launcher.Placed{}
 		var held func(error)

@@ -21,7 +21,7 @@ func TestATaskWithVolumesRunsWhereTheyAreUntilTheyAreDestroyed(t *testing.T) {
 	runs := func(r *rand.Rand, _ *offer.Task) (time.Duration, offer.Exit) {
 		return time.Duration(5+r.IntN(30)) * time.Second, offer.Exit{Code: 1}
 	}
-	for seed := uint64(1); seed <= uint64(seeds(10)); seed++ {
+	for seed := uint64(1); seed <= uint64(seeds(t, 10)); seed++ {
 		c := frameworktest.New(t, frameworktest.Config{Seed: seed, Slaves: 4, Runs: runs,
 			Faults: frameworktest.NetworkFaults | frameworktest.LeaderDies | frameworktest.SlaveFaults | frameworktest.TasksFailToStart})
 		home, attempts, wiped := offer.SlaveID(""), 0, false

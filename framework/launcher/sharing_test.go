@@ -351,7 +351,7 @@ func TestSharing_WithoutAPlannerTheLauncherUsesPlainOffers(t *testing.T) {
 
 // Three roles submit groups and tasks of mixed priorities, some of which preempt, while faults strike.
 func TestSharing_AllWorkFinishesThroughFaults(t *testing.T) {
-	for seed := range seeds(10) {
+	for seed := range seeds(t, 10) {
 		t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
 			c := shared(t, frameworktest.Config{Seed: uint64(seed + 1)})
 			random := rand.New(rand.NewPCG(uint64(seed), 0))

@@ -194,7 +194,7 @@ func (d *disruption) shortage(from time.Time) string {
 func TestAvailability_MinimumHolds(t *testing.T) {
 	t.Parallel()
 	last, ends := uint64(4), map[offer.Reason]int{}
-	if testenv.IntegrationBuild {
+	if testenv.Thorough(t) {
 		last = 16
 	}
 	for seed := uint64(1); seed <= last; seed++ {

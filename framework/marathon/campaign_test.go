@@ -80,7 +80,7 @@ func (c *customer) is(id string, w wish) bool {
 // Whatever is asked for while masters, slaves, networks and Marathon itself fail: what was answered is so, what was refused is not, and a minute after the last
 // fault exactly that runs.
 func TestWhatIsAnsweredIsSoWhateverFails(t *testing.T) {
-	for seed := uint64(1); seed <= seeds(8); seed++ {
+	for seed := uint64(1); seed <= seeds(t, 8); seed++ {
 		s := serve(t, frameworktest.Config{Seed: seed, Slaves: 5, Faults: frameworktest.NetworkFaults | frameworktest.MasterFaults | frameworktest.SlaveFaults |
 			frameworktest.Reboots})
 		c := &customer{service: s, rnd: rand.New(rand.NewPCG(seed, 7)), sure: map[string]wish{}, maybe: map[string][]wish{}}

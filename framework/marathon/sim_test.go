@@ -39,8 +39,8 @@ func forever(*rand.Rand, *offer.Task) (time.Duration, offer.Exit) {
 }
 
 // seeds is how many of a test's seeds run in this tier.
-func seeds(all uint64) uint64 {
-	if testenv.IntegrationBuild {
+func seeds(t testing.TB, all uint64) uint64 {
+	if testenv.Thorough(t) {
 		return all
 	}
 	return 2
@@ -196,7 +196,7 @@ func TestAnInstanceThatWasReplacedDoesNotTellWhatItRemembers(t *testing.T) {
 
 // However masters, slaves, networks and clocks have failed, a minute later there are as many instances as there should be, and so it stays.
 func TestAnAppConvergesWithinAMinuteAfterFaults(t *testing.T) {
-	for seed := uint64(1); seed <= seeds(12); seed++ {
+	for seed := uint64(1); seed <= seeds(t, 12); seed++ {
 		s := serve(t, frameworktest.Config{Seed: seed, Slaves: 5, Faults: frameworktest.NetworkFaults | frameworktest.MasterFaults | frameworktest.SlaveFaults |
 			frameworktest.Reboots | frameworktest.ClockFaults})
 		want := 3 + int(seed%5)
@@ -320,7 +320,7 @@ func TestADatabaseFindsItsVolumesAgain(t *testing.T) {
 func TestWhatWasReservedIsGivenBackThoughTheLeaderDies(t *testing.T) {
 	const moments = 40
 	for n := range moments + 1 {
-		if !testenv.IntegrationBuild && n%10 != 0 {
+		if !testenv.Thorough(t) && n%10 != 0 {
 			continue
 		}
 		s := serve(t, frameworktest.Config{Slaves: 1})

@@ -17,7 +17,7 @@ func TestALeaderThatWasKeptAtAnyEventGoesOnTheSame(t *testing.T) {
 	images, err := memimage.New[mastercore.Core](mastercore.StateTypes(), memimage.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
 	require.NoError(t, err)
 	seeds := uint64(2)
-	if testenv.IntegrationBuild {
+	if testenv.Thorough(t) {
 		seeds = 6
 	}
 	for seed := range seeds {

@@ -14,7 +14,7 @@ import (
 func TestDemands_UnderFaults(t *testing.T) {
 	t.Parallel()
 	var states sim.States
-	for seed := range tier[uint64](6, 30) {
+	for seed := range tier[uint64](t, 6, 30) {
 		states.Add(&run(t, sim.DemandConfig(seed+1)).States)
 	}
 	for _, s := range []sim.State{sim.StateGangGranted, sim.StatePlanServed, sim.StateBackfilled, sim.StatePreemptedByPriority,

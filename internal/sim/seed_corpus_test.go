@@ -46,7 +46,7 @@ func TestEachPlantedBugIsFoundByItsSeed(t *testing.T) {
 					continue
 				}
 				t.Log(r.Violation)
-				if testenv.IntegrationBuild {
+				if testenv.Thorough(t) {
 					cfg.Plant = nil
 					clean := sim.Run(cfg)
 					require.Nil(t, clean.Violation, "seed %d without the bug\n%s", cfg.Seed, clean.Scenario())

@@ -23,8 +23,8 @@ func TestMain(m *testing.M) {
 }
 
 // tier picks the value for plain `go test` or for the integration tests.
-func tier[T any](plain, integration T) T {
-	if testenv.IntegrationBuild {
+func tier[T any](t testing.TB, plain, integration T) T {
+	if testenv.Thorough(t) {
 		return integration
 	}
 	return plain
@@ -50,7 +50,7 @@ func run(t *testing.T, cfg sim.Config) *sim.Report {
 
 func TestNothingIsLostUnderFaultsAndAllWorldsConverge(t *testing.T) {
 	t.Parallel()
-	campaign := tier[uint64](12, 48)
+	campaign := tier[uint64](t, 12, 48)
 	var sum sim.Counts
 	for seed := uint64(1); seed <= campaign; seed++ {
 		c := run(t, sim.SmallConfig(seed)).Counts
@@ -74,8 +74,8 @@ func TestNothingIsLostUnderFaultsAndAllWorldsConverge(t *testing.T) {
 
 func TestTheSameSeedGivesTheSameTrace(t *testing.T) {
 	t.Parallel()
-	for _, seed := range tier([]uint64{2}, []uint64{1, 2, 3, 12}) {
-		for _, cfg := range []sim.Config{sim.SmallConfig(seed), sim.LongConfig(seed, 3, 10, 3, 40, tier(0.05, 0.5))} {
+	for _, seed := range tier(t, []uint64{2}, []uint64{1, 2, 3, 12}) {
+		for _, cfg := range []sim.Config{sim.SmallConfig(seed), sim.LongConfig(seed, 3, 10, 3, 40, tier(t, 0.05, 0.5))} {
 			again, other := cfg, cfg
 			again.Keep, again.CheckEvery = 100, 1 // how closely one looks changes nothing
 			other.Seed += 100

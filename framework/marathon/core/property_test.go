@@ -399,7 +399,7 @@ func (f *fleet) change(cmd string) {
 // However apps are upgraded, scaled and their deployments cancelled, and whatever fails meanwhile: no instance that serves is killed while there are not
 // more than the upgrade strategy wants, or the app, if only its number changes. In the end there are exactly as many as are wanted.
 func TestNoInstanceThatIsNeededIsKilled(t *testing.T) {
-	for seed := range seeds(120) {
+	for seed := range seeds(t, 120) {
 		f := newFleet(t, seed)
 		f.put("serve", f.some())
 		f.settle()
@@ -416,7 +416,7 @@ func TestNoInstanceThatIsNeededIsKilled(t *testing.T) {
 
 // Whatever has failed: a minute later there are exactly as many instances as are wanted.
 func TestAfterFaultsAppsConvergeWithinAMinute(t *testing.T) {
-	for seed := range seeds(50) {
+	for seed := range seeds(t, 50) {
 		f := newFleet(t, seed)
 		f.put("serve", f.some())
 		f.settle()
@@ -431,7 +431,7 @@ func TestAfterFaultsAppsConvergeWithinAMinute(t *testing.T) {
 
 // None of them knows at first how anybody is.
 func TestTwentyLeadersInARowKillNoInstanceThatServes(t *testing.T) {
-	for seed := range seeds(50) {
+	for seed := range seeds(t, 50) {
 		f := newFleet(t, seed)
 		f.put("serve", f.some())
 		f.settle()
@@ -503,8 +503,8 @@ func countOf(keys []string, prefix string) (n int) {
 }
 
 // seeds is how many of a test's seeds run in this tier.
-func seeds(all uint64) uint64 {
-	if testenv.IntegrationBuild {
+func seeds(t testing.TB, all uint64) uint64 {
+	if testenv.Thorough(t) {
 		return all
 	}
 	return all / 8

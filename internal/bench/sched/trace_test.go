@@ -29,7 +29,7 @@ func TestPlay_WholeClusterGangsOfFourTenants(t *testing.T) {
 // the slowdown of EASY.
 func TestCompare_AgainstEASY(t *testing.T) {
 	n := 200
-	if testenv.IntegrationBuild {
+	if testenv.Thorough(t) {
 		n = 1000
 	}
 	jobs, err := Window(GenerateJobs(1, n), 0, n)

@@ -127,8 +127,8 @@ func FuzzStep(f *testing.F) {
 }
 
 // seeds returns how many random scripts a test plays: more in the integration tier.
-func seeds(plain, integration uint64) uint64 {
-	if testenv.IntegrationBuild {
+func seeds(t testing.TB, plain, integration uint64) uint64 {
+	if testenv.Thorough(t) {
 		return integration
 	}
 	return plain
@@ -144,7 +144,7 @@ func randomScript(seed uint64, n int) []byte {
 }
 
 func TestRandomEventsKeepTheInvariants(t *testing.T) {
-	for seed := range seeds(15, 40) {
+	for seed := range seeds(t, 15, 40) {
 		play(t, randomScript(seed+100, 6000))
 	}
 }

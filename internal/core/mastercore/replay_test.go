@@ -30,7 +30,7 @@ func (w *world) restore(images *memimage.Codec[Core]) {
 
 func TestACoreThatWasKeptAtAnyEventGoesOnTheSame(t *testing.T) {
 	images := coreImages(t)
-	for seed := range seeds(8, 80) {
+	for seed := range seeds(t, 8, 80) {
 		data, rarely := randomScript(seed, 4000), 40-int(seed*5%40+seed/8%5)
 		first, second := newWorld(t, Config{OfferTimeout: -1}), newWorld(t, Config{OfferTimeout: -1})
 		s := script{data}

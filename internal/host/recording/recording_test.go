@@ -73,7 +73,7 @@ func play(t testing.TB, path string) (*Replay, *Reader) {
 
 func TestAReplayDecidesAsTheCoreDid(t *testing.T) {
 	seeds := uint64(1)
-	if testenv.IntegrationBuild {
+	if testenv.Thorough(t) {
 		seeds = 3
 	}
 	for seed := range seeds {

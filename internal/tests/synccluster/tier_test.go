@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestRealShellsKeepTheirPromisesUnderFaults(t *testing.T) {
 	count := 2
-	if testenv.IntegrationBuild {
+	if testenv.Thorough(t) {
 		count = 12
 	}
 	for i := range cmp.Or(*seedCount, count) {

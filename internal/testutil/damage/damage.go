@@ -71,7 +71,7 @@ func sweepFile(t *testing.T, dir, name, want string, load func(*testing.T, strin
 	}
 	r := rand.New(rand.NewPCG(*seed, uint64(len(name))))
 	flips := 12
-	if testenv.IntegrationBuild {
+	if testenv.Thorough(t) {
 		flips = 90
 	}
 	offsets := Used(intact)

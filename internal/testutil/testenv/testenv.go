@@ -79,3 +79,12 @@ func SetParallel(n int) {
 		_ = flag.Set("test.parallel", strconv.Itoa(n)) // fails only outside a test binary
 	}
 }
+
+// Thorough reports whether a test that runs in both tiers should try more cases. It logs the line
+// by which .ci/run selects the tests to repeat with the tag.
+func Thorough(t testing.TB) bool {
+	if !IntegrationBuild {
+		t.Log("more cases: run with -tags integration")
+	}
+	return IntegrationBuild
+}

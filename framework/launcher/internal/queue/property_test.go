@@ -22,7 +22,7 @@ import (
 // a success, every job ends, and in the end the store is empty again.
 func TestQueue_RandomHistories(t *testing.T) {
 	seeds := uint64(40)
-	if testenv.IntegrationBuild {
+	if testenv.Thorough(t) {
 		seeds = 1000
 	}
 	for seed := range seeds {
