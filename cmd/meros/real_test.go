@@ -21,6 +21,7 @@ import (
 
 	"github.com/meros-project/meros/internal/cli/server"
 	"github.com/meros-project/meros/internal/testutil/ports"
+	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
@@ -73,7 +74,7 @@ type node struct {
 	env  []string // added to the test's own
 	log  string
 	cmd  *exec.Cmd
-	done chan struct{}
+	done <-chan struct{}
 }
 
 func startNode(t *testing.T, dir, name string, args ...string) *node {
@@ -94,9 +95,7 @@ func launch(n *node) *node {
 	t.Cleanup(func() {
 		n.kill()
 		if t.Failed() {
-			if out, err := os.ReadFile(n.log); err == nil {
-				t.Logf("log of %s:\n%s", name, tail(out, 4000))
-			}
+			t.Logf("log of %s:\n%s", name, proc.Tail(n.log, 4000))
 		}
 	})
 	return n
@@ -106,17 +105,17 @@ func tail(b []byte, n int) []byte { return b[max(0, len(b)-n):] }
 
 func (n *node) start() {
 	n.t.Helper()
-	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	require.NoError(n.t, err)
-	defer log.Close()
 	n.cmd = exec.Command(n.path, n.args...)
-	n.cmd.Env, n.cmd.Stdout, n.cmd.Stderr = append(os.Environ(), n.env...), log, log
-	require.NoError(n.t, n.cmd.Start())
-	n.done = make(chan struct{})
-	go func(cmd *exec.Cmd, done chan struct{}) {
-		_ = cmd.Wait()
-		close(done)
-	}(n.cmd, n.done)
+	n.cmd.Env = append(os.Environ(), n.env...)
+	n.done = spawn(n.t, n.cmd, n.log)
+}
+
+// spawn starts a command, and returns a channel that is closed when it has ended.
+func spawn(t *testing.T, cmd *exec.Cmd, log string) <-chan struct{} {
+	t.Helper()
+	p, err := proc.Start(cmd, log)
+	require.NoError(t, err)
+	return p.Done()
 }
 
 // kill is kill -9, and waits until the process is gone.
@@ -172,7 +171,7 @@ type job struct {
 	t              *testing.T
 	cmd            *exec.Cmd
 	stdout, stderr safeBuffer
-	done           chan struct{}
+	done           <-chan struct{}
 }
 
 // safeBuffer may be read while it is written.
@@ -196,13 +195,9 @@ func (s *safeBuffer) String() string {
 // background starts the program and does not wait for it.
 func background(t *testing.T, args ...string) *job {
 	t.Helper()
-	p := &job{t: t, cmd: exec.Command(binary, args...), done: make(chan struct{})}
+	p := &job{t: t, cmd: exec.Command(binary, args...)}
 	p.cmd.Stdout, p.cmd.Stderr = &p.stdout, &p.stderr
-	require.NoError(t, p.cmd.Start())
-	go func() {
-		_ = p.cmd.Wait()
-		close(p.done)
-	}()
+	p.done = spawn(t, p.cmd, "")
 	t.Cleanup(func() {
 		_ = p.cmd.Process.Kill()
 		<-p.done

@@ -69,14 +69,10 @@ func onScreen(t *testing.T, args ...string) *screen {
 	require.NoError(t, err)
 	defer slave.Close()
 	s := &screen{t: t, master: os.NewFile(uintptr(fd), "screen"), closed: make(chan struct{})}
-	s.job = &job{t: t, cmd: exec.Command(binary, args...), done: make(chan struct{})}
+	s.job = &job{t: t, cmd: exec.Command(binary, args...)}
 	s.job.cmd.Stdin, s.job.cmd.Stdout, s.job.cmd.Stderr = slave, slave, slave
 	s.job.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	require.NoError(t, s.job.cmd.Start())
-	go func() {
-		_ = s.job.cmd.Wait()
-		close(s.job.done)
-	}()
+	s.job.done = spawn(t, s.job.cmd, "")
 	go func() {
 		defer close(s.closed)
 		b := make([]byte, 4096)

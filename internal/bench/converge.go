@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election/discovery"
+	"github.com/meros-project/meros/internal/testutil/proc"
 )
 
 func convergeBenchmark() benchmark {
@@ -72,17 +73,8 @@ type victim struct {
 	stdin io.Closer
 }
 
-func startVictim(cfg discovery.Config) (*victim, error) {
-	text, err := json.Marshal(cfg)
-	if err != nil {
-		return nil, err
-	}
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	v := &victim{name: cfg.Name, cmd: exec.Command(self)}
-	v.cmd.Env = append(os.Environ(), gossipVariable+"="+string(text))
+func startVictim(cfg discovery.Config) (v *victim, err error) {
+	v = &victim{name: cfg.Name, cmd: proc.Self(gossipVariable, cfg)}
 	v.cmd.Stderr = os.Stderr
 	if v.stdin, err = v.cmd.StdinPipe(); err != nil {
 		return nil, err

@@ -13,6 +13,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/testutil/proc"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // runCountBenchmark measures starts as a user of the command sees them.
@@ -81,9 +84,8 @@ func withDev(ctx context.Context, program string, room int, f func(devCommand) e
 	}
 	if program == "" {
 		program = filepath.Join(dir, "meros")
-		build := exec.CommandContext(ctx, "go", "build", "-o", program, "github.com/meros-project/meros/cmd/meros")
-		if out, err := build.CombinedOutput(); err != nil {
-			return fmt.Errorf("build meros: %w: %s", err, out)
+		if err := testenv.BuildMeros(ctx, program); err != nil {
+			return err
 		}
 	}
 	address, stop, err := startDev(ctx, program, dir, room)
@@ -113,22 +115,21 @@ func startDev(ctx context.Context, program, dir string, room int) (address strin
 	dev := exec.Command(program, "dev", "--listen", address, "--slave-listen", "127.0.0.1:0", "--marathon", "none", "--chronos", "none",
 		"--work-dir", filepath.Join(dir, "dev"), "--resources", fmt.Sprintf("cpus:%d;mem:%d", room, 32*room))
 	dev.Env, dev.Stderr = append(os.Environ(), "MEROS_DISCOVERY=off"), &log // leave the host's firewall alone
-	if err := dev.Start(); err != nil {
+	p, err := proc.Start(dev, "")
+	if err != nil {
 		return "", nil, err
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- dev.Wait() }()
 	stop = func() {
-		_ = dev.Process.Signal(os.Interrupt)
-		<-ended
+		_ = p.Signal(os.Interrupt)
+		p.Wait()
 	}
 	for {
 		if conn, err := net.Dial("tcp", address); err == nil {
 			return address, stop, conn.Close()
 		}
 		select {
-		case err := <-ended:
-			return "", nil, fmt.Errorf("meros dev has ended (%v): %s", err, log.String())
+		case <-p.Done():
+			return "", nil, fmt.Errorf("meros dev has ended (%v): %s", p.Wait(), log.String())
 		case <-ctx.Done():
 			stop()
 			return "", nil, ctx.Err()
