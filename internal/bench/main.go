@@ -34,7 +34,7 @@ func benchmarks() []benchmark {
 		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(), servicesBenchmark(),
 		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(), stallBenchmark(),
 		traceBenchmark(), gpuBenchmark(), planBenchmark(),
-	}, allocBenchmarks(), funcBenchmarks(), clusterBenchmarks(), authBenchmarks(), uiBenchmarks())
+	}, partialBenchmarks(), allocBenchmarks(), funcBenchmarks(), clusterBenchmarks(), authBenchmarks(), uiBenchmarks())
 }
 
 func main() {

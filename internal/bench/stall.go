@@ -22,7 +22,7 @@ func stallBenchmark() benchmark {
 		goals: []goal{{stall.DeadCalls, true, 20}, {stall.DeadMarathon, true, 25}, {stall.StopGap, true, 0.5}, {stall.KillGap, true, 2},
 			{stall.PauseGap, true, 5}, {stall.Restart, true, 1}, {stall.BadSlaveFailed, true, 0}, {stall.FalseAlarms, true, 0}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
-			all := slices.DeleteFunc(stall.Rows(), func(row string) bool { return row == "cut" }) // loopback cannot be cut
+			all := slices.DeleteFunc(stall.Rows(), func(row string) bool { return row == "cut" || row == "link" }) // loopback cannot be cut
 			rows := fs.String("rows", strings.Join(all, ","), "the faults to inject, with commas; the goals of the others count as not met")
 			busy := fs.Duration("busy", 5*time.Minute, "how long the row busy runs a busy loop on every core")
 			return func(ctx context.Context, r *report) error {

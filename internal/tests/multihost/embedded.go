@@ -13,11 +13,11 @@ import (
 )
 
 // RunEmbedded injects the faults of package stall into embedded nodes, each in its own network
-// namespace. Empty rows means all but "busy". It judges outcomes, not speed: every call must get
-// exactly one result, and none may fail.
+// namespace. Empty rows means all but "busy", and "link", which package partial runs. It judges
+// outcomes, not speed: every call must get exactly one result, and none may fail.
 func RunEmbedded(ctx context.Context, rows []string, out io.Writer) error {
 	if len(rows) == 0 {
-		rows = slices.DeleteFunc(stall.Rows(), func(row string) bool { return row == "busy" })
+		rows = slices.DeleteFunc(stall.Rows(), func(row string) bool { return row == "busy" || row == "link" })
 	}
 	began := time.Now()
 	for _, row := range rows {

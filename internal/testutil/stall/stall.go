@@ -36,7 +36,7 @@ type Config struct {
 	// Start starts a node's process on its host. Defaults to proc.Start.
 	Start func(node int, cmd *exec.Cmd, log string) (*proc.Process, error)
 	// Cut drops all packets between a node and others, until restore is called. Without it, a machine that
-	// dies closes its connections, and the row "cut" cannot run.
+	// dies closes its connections, and the rows "cut" and "link" cannot run.
 	Cut func(node int, from ...int) (restore func() error, err error)
 	// Busy is the length of the row "busy".
 	Busy time.Duration
@@ -62,6 +62,8 @@ const (
 	CutGap         = "cut_gap_s"        // when that node is cut off
 	Restart        = "restart_s"        // from a restarted single node's Ready to its first result
 	BadSlaveFailed = "bad_slave_failed" // calls that fail although two of three slaves work
+	LinkSlowCalls  = "link_slow_calls"  // calls of over 5 s, from 15 s after one link was cut
+	ProblemListed  = "problem_s"        // from a fault until it is listed as a problem
 	FalseAlarms    = "false_alarms"     // takeovers and unreachable slaves while the machine is busy
 )
 
@@ -78,6 +80,7 @@ var rows = []row{
 	{name: "kill", nodes: Nodes, run: (*cluster).leaderIsKilled},
 	{name: "pause", nodes: Nodes, run: (*cluster).launcherIsPaused},
 	{name: "cut", nodes: Nodes, run: (*cluster).launcherIsCutOff},
+	{name: "link", nodes: Nodes, run: (*cluster).linkIsCut},
 	{name: "restart", nodes: 1, run: (*cluster).singleNodeRestarts},
 	{name: "bad-slave", nodes: Nodes, run: (*cluster).slaveFailsEveryTask},
 	{name: "busy", nodes: Nodes, run: (*cluster).machineIsBusy},

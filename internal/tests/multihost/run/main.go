@@ -6,6 +6,7 @@
 //	go run ./internal/tests/multihost/run -seed 1 -time 5m
 //	go run ./internal/tests/multihost/run -seed 1 -long
 //	go run ./internal/tests/multihost/run -embedded
+//	go run ./internal/tests/multihost/run -partial
 package main
 
 import (
@@ -23,6 +24,7 @@ import (
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/tests/multihost"
 	"github.com/meros-project/meros/internal/testutil/cronjudge"
+	"github.com/meros-project/meros/internal/testutil/partial"
 	"github.com/meros-project/meros/internal/testutil/stall"
 	"github.com/meros-project/meros/slave"
 )
@@ -38,6 +40,7 @@ func main() {
 	only := flag.String("only", "", "the kinds of faults to have, with commas; all by default")
 	keep := flag.String("keep", "", "a folder for logs, ledgers and notes when something is wrong; none by default")
 	embedded := flag.Bool("embedded", false, "run embedded nodes with a durable launcher through one fault of each kind; of the other flags only -only counts")
+	partly := flag.Bool("partial", false, "play partial failures side by side, each in a cluster of its own; of the other flags only -only counts")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		fmt.Fprintf(os.Stderr, "run: argument %q: none is allowed\n", flag.Arg(0))
@@ -58,8 +61,21 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	names := strings.FieldsFunc(*only, func(r rune) bool { return r == ',' })
+	if *partly {
+		rows, err := partial.Rows(names...)
+		if err == nil {
+			_, err = partial.Run(ctx, rows, true, func(format string, args ...any) { fmt.Printf(format+"\n", args...) })
+		}
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "run:", err)
+			os.Exit(1)
+		}
+		fmt.Println("lab partial violations=0")
+		return
+	}
 	if *embedded {
-		if err := multihost.RunEmbedded(ctx, strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }), os.Stdout); err != nil {
+		if err := multihost.RunEmbedded(ctx, names, os.Stdout); err != nil {
 			fmt.Fprintln(os.Stderr, "run:", err)
 			os.Exit(1)
 		}
