@@ -20,9 +20,10 @@ import (
 
 // isolationFlags configure the isolators of tasks.
 type isolationFlags struct {
-	names      []string
-	cgroupRoot string // empty means the default
-	processes  int    // zero means no bound
+	names       []string
+	cgroupRoot  string // empty means the default
+	totalMemory int64  // MB
+	processes   int    // zero means no bound
 
 	diskEnforce, portsEnforce bool
 	hostPaths                 []string
@@ -80,7 +81,10 @@ func (f *isolationFlags) config(cfg *slave.Config) error {
 		}
 	}
 	cfg.Isolators = f.names
-	cfg.Cgroup = cgroup.Config{Root: f.cgroupRoot, Processes: f.processes}
+	if f.totalMemory < -1 || f.totalMemory > 1<<30 {
+		return cmdutil.BadFlag("total-task-mem", strconv.FormatInt(f.totalMemory, 10), "must be from 1 to 1073741824, 0 for the default, or -1 for no limit")
+	}
+	cfg.Cgroup = cgroup.Config{Root: f.cgroupRoot, Processes: f.processes, TotalMemory: f.totalMemory << 20}
 	for _, folder := range f.hostPaths {
 		abs, err := filepath.Abs(folder)
 		if err != nil {

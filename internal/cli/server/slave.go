@@ -54,6 +54,7 @@ type slaveFlags struct {
 	sandboxAge     time.Duration
 	maxSandboxes   int
 	headroom       float64
+	minFreeDisk    int64
 	fetchFiles     []string
 	fetchAllow     []string
 	fetchCache     int64
@@ -101,6 +102,7 @@ set it to zero, as in disk:0 or ports:[].`,
 	flags.StringSliceVar(&f.calls, "allow-task-calls", nil, "comma-separated `NAMES` of normally blocked system calls to allow, as in ptrace,io_uring_setup, or all;\nnone by default; Linux only")
 	flags.StringVar(&f.isolation.cgroupRoot, "cgroup-root", "", "parent `cgroup` of all tasks, relative to the cgroup mount point; by default in the subtree that systemd\ndelegates, else meros")
 	flags.IntVar(&f.isolation.processes, "task-processes", 4096, "maximum processes and threads per task, 0 for no limit; needs the cgroup isolator")
+	flags.Int64Var(&f.isolation.totalMemory, "total-task-mem", 0, "`MB` of memory for all tasks together, -1 for no limit; by default it leaves 256 to 1024 MB of the\nmachine for the slave; needs the cgroup isolator")
 	f.isolation.add(cmd)
 	f.discovery.add(cmd, "off", slave.DefaultDNS)
 	flags.IntVar(&f.ready, "ready-supervisors", 2, "`number` of further tasks for which a running supervisor keeps room, so that they start faster; 0 for none")
@@ -109,6 +111,7 @@ set it to zero, as in disk:0 or ports:[].`,
 	flags.DurationVar(&f.sandboxAge, "sandbox-age", 7*24*time.Hour, "how long an ended task's sandbox is kept on an empty disk; shorter as the disk fills")
 	flags.IntVar(&f.maxSandboxes, "max-sandboxes", 100_000, "`number` of ended tasks' sandboxes that are kept; beyond it the oldest tenth is deleted")
 	flags.Float64Var(&f.headroom, "disk-headroom", 0.1, "`share` of the disk to keep free by deleting ended tasks' sandboxes; 0 for none")
+	flags.Int64Var(&f.minFreeDisk, "min-free-disk", 256, "`MB` of free disk below which the slave takes no new work, capped by --disk-headroom; 0 for no minimum")
 	flags.StringSliceVar(&f.fetchFiles, "fetch-files", nil, "`directory` that tasks' file:// URIs may read; repeatable; none by default")
 	flags.StringSliceVar(&f.fetchAllow, "fetch-allow", nil, "address `range`, as in 127.0.0.0/8, that tasks' URIs and their redirects may reach although it is\nloopback, link-local or cloud metadata; repeatable; none by default")
 	flags.Int64Var(&f.fetchCache, "fetch-cache", 2048, "`MB` of disk for cached URIs; 0 for no cache")
@@ -161,6 +164,8 @@ func (f *slaveFlags) keep(cfg *slave.Config) error {
 	switch {
 	case !(f.headroom >= 0 && f.headroom <= 1):
 		return cmdutil.BadFlag("disk-headroom", fmt.Sprint(f.headroom), "must be at most 1, and not below 0")
+	case f.minFreeDisk < 0 || f.minFreeDisk > 1<<30:
+		return cmdutil.BadFlag("min-free-disk", strconv.FormatInt(f.minFreeDisk, 10), "must be 0 or more, and at most 1073741824")
 	case f.sandboxAge <= 0:
 		return cmdutil.BadFlag("sandbox-age", f.sandboxAge.String(), "must be more than zero, as in 168h")
 	case f.maxSandboxes <= 0:
@@ -172,6 +177,10 @@ func (f *slaveFlags) keep(cfg *slave.Config) error {
 		cfg.ReadySupervisors = -1
 	}
 	cfg.SandboxAge, cfg.MaxSandboxes, cfg.DiskHeadroom = f.sandboxAge, f.maxSandboxes, f.headroom
+	cfg.MinFreeDisk = f.minFreeDisk << 20
+	if f.minFreeDisk == 0 {
+		cfg.MinFreeDisk = -1
+	}
 	if f.headroom == 0 {
 		cfg.DiskHeadroom = -1
 	}
