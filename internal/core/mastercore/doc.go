@@ -38,6 +38,8 @@
 //   - slave_timeout.go: how often slaves are pinged; when a silent, disconnected or restarting
 //     slave is declared unreachable; how long a new leader waits for slaves; when a slave's offers
 //     stop.
+//   - slave_condition.go: what is offered of a slave that reports itself unfit; which tasks may be
+//     replaced while its disk hangs.
 //   - slave_timeout_store.go: how the time that a silent slave has left survives an election.
 //   - unreachable.go: how many slaves may be marked unreachable at once (the brake); what becomes
 //     of their tasks; when unreachable and gone slaves are pruned from the registry.
