@@ -20,9 +20,10 @@ var (
 	ErrUnknown = errors.New("election: unknown outcome: leadership was lost while the entry was in flight")
 	// ErrTooLarge means that the entry is longer than MaxEntry.
 	ErrTooLarge = errors.New("election: entry is longer than the limit of 131072 bytes")
-	// ErrDiskStalled is returned by Run when an append or a flush of the log takes more than ten
-	// seconds. The goroutine that is stuck in the system call outlives Run.
-	ErrDiskStalled = errors.New("election: the disk has not answered for 10 s")
+	// ErrDiskStalled is returned by Run when an append or a flush of the log takes too long, ten
+	// minutes by default, or holds up a shutdown. The goroutine that is stuck in the system call
+	// outlives Run.
+	ErrDiskStalled = errors.New("election: the disk is not responding")
 	// ErrDamaged is wrapped by the error of Run when a file in the data directory does not hold what
 	// was written to it. The error names the file.
 	ErrDamaged = integrity.ErrDamaged

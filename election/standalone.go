@@ -10,15 +10,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/election/internal/stall"
 	"github.com/meros-project/meros/internal/storage/boltfile"
 	"github.com/meros-project/meros/internal/storage/integrity"
+	"github.com/meros-project/meros/offer"
 )
 
 const (
 	standaloneBatch      = 1024    // entries of one fsync
 	standaloneBatchBytes = 4 << 20 // bytes of one fsync
 	defaultSnapshotEvery = 8192
-	defaultDiskStall     = 10 * time.Second
 	reelectionPause      = time.Second
 )
 
@@ -40,6 +41,10 @@ func SnapshotEvery(entries int) StandaloneOption {
 	return func(s *standalone) { s.snapshotEvery = entries }
 }
 
+// StallStop sets how long a write to the disk may take before Run returns ErrDiskStalled. Defaults
+// to 10 minutes.
+func StallStop(d time.Duration) StandaloneOption { return func(s *standalone) { s.diskStall = d } }
+
 // Standalone returns the elector of a cluster with one master: it leads from the moment its log is replayed until it ends. It
 // implements [Elector] and [Snapshotter]. The number of entries in flight is bounded by whoever proposes them.
 func Standalone(opts ...StandaloneOption) Elector {
@@ -51,13 +56,15 @@ func Standalone(opts ...StandaloneOption) Elector {
 		stopped:       make(chan struct{}),
 		resigned:      make(chan struct{}, 1),
 		snapshotEvery: defaultSnapshotEvery,
-		diskStall:     defaultDiskStall,
 	}
 	for _, o := range opts {
 		o(s)
 	}
 	if s.snapshotEvery <= 0 {
 		s.snapshotEvery = defaultSnapshotEvery
+	}
+	if s.diskStall <= 0 {
+		s.diskStall = stall.Stop
 	}
 	return s
 }
@@ -74,6 +81,7 @@ type standalone struct {
 	diskStall     time.Duration
 	newStore      func() (standaloneStore, error) // tests put a disk that hangs or fails here
 
+	stall   stall.Record
 	started atomic.Bool
 	terms   chan Term
 	wake    chan struct{} // has a token when queue has grown
@@ -94,6 +102,9 @@ type standalone struct {
 	log  *slog.Logger
 	self Peer
 }
+
+// Problems reports a stalled disk to the master.
+func (s *standalone) Problems() []offer.Problem { return s.stall.Problems() }
 
 type standaloneEntry struct {
 	data []byte

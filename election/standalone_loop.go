@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/meros-project/meros/election/internal/stall"
 )
 
 // A standaloneLoop is the goroutine of Run while it leads: it applies what the disk goroutine has made durable. At most one append
@@ -14,13 +16,14 @@ type standaloneLoop struct {
 	s     *standalone
 	store standaloneStore
 
-	last  uint64 // index of the last entry applied
-	batch []standaloneEntry
-	busy  bool // a job is on the disk
-	disk  chan func() error
-	done  chan error
-	stall *time.Timer
-	again *time.Timer // fires when a reign is to be opened
+	last    uint64 // index of the last entry applied
+	batch   []standaloneEntry
+	busy    bool // a job is on the disk
+	stalled bool // that job has taken longer than stall.After
+	disk    chan func() error
+	done    chan error
+	stall   *time.Timer
+	again   *time.Timer // fires when a reign is to be opened
 
 	openErr error // why the reign cannot be opened
 
@@ -66,7 +69,7 @@ func (s *standalone) lead(ctx context.Context, store standaloneStore, base, last
 	select {
 	case closeErr := <-closed:
 		return errors.Join(err, closeErr)
-	case <-time.After(s.diskStall):
+	case <-time.After(stall.Shutdown):
 		return errors.Join(err, ErrDiskStalled)
 	}
 }
@@ -89,11 +92,14 @@ func (l *standaloneLoop) run(ctx context.Context) error {
 			l.snapshot()
 		}
 		cancelled := ctx.Done()
-		if l.busy {
+		if l.busy && !l.stalled {
 			cancelled = nil // what is on its way to the disk is applied and answered first
 		}
 		select {
 		case <-cancelled:
+			if l.stalled {
+				return l.abandonWrite()
+			}
 		case <-l.s.wake:
 		case <-l.s.resigned:
 			l.again.Reset(reelectionPause)
@@ -110,13 +116,23 @@ func (l *standaloneLoop) run(ctx context.Context) error {
 				return err
 			}
 		case <-l.stall.C:
+			if l.stalled {
+				return l.abandonWrite()
+			}
 			if l.busy {
-				l.s.log.Error("the disk is not responding", "dir", l.s.dir, "after", l.s.diskStall)
-				fail(l.batch, ErrUnknown)
-				return ErrDiskStalled
+				l.s.log.Warn("a write to the log is stalled; this master waits for it", "dir", l.s.dir)
+				l.stalled = true
+				l.s.stall.Begin(stall.After)
+				l.stall.Reset(l.s.diskStall - stall.After)
 			}
 		}
 	}
+}
+
+func (l *standaloneLoop) abandonWrite() error {
+	l.s.log.Error("the disk is not responding", "dir", l.s.dir)
+	fail(l.batch, ErrUnknown)
+	return ErrDiskStalled
 }
 
 // begin hands the next job, if there is one, to the disk.
@@ -141,13 +157,16 @@ func (l *standaloneLoop) begin() {
 		return
 	}
 	l.busy = true
-	l.stall.Reset(l.s.diskStall)
+	l.stall.Reset(min(stall.After, l.s.diskStall))
 	l.disk <- job
 }
 
 // written applies what the disk has confirmed. A write that failed may have reached the disk or not, so it ends Run.
 func (l *standaloneLoop) written(err error) error {
-	l.busy = false
+	if l.stalled {
+		l.s.stall.End()
+	}
+	l.busy, l.stalled = false, false
 	batch := l.batch
 	l.batch = nil
 	if err != nil {
@@ -243,7 +262,7 @@ func (l *standaloneLoop) endSnapshot() error {
 	select {
 	case <-l.snapDone:
 		return nil
-	case <-time.After(l.s.diskStall):
+	case <-time.After(stall.Shutdown):
 		return ErrDiskStalled
 	}
 }

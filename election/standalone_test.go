@@ -344,11 +344,37 @@ func TestADiskThatHangsEndsRun(t *testing.T) {
 		synctest.Wait()
 		term.Propose([]byte("b"), func(_ uint64, _ any, err error) { queued <- err })
 		require.ErrorIs(t, <-r.ended, ErrDiskStalled)
-		require.Equal(t, 10*time.Second, time.Since(began))
+		require.Equal(t, 10*time.Minute, time.Since(began))
 		require.ErrorIs(t, <-flight, ErrUnknown)
 		require.ErrorIs(t, <-queued, ErrDeposed)
 		<-term.Done()
 		d.answers <- nil // lets go of the goroutine that was left behind
+	})
+}
+
+func TestStandalone_WaitsOutAStall(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := slowDisk{answers: make(chan error, 1)}
+		s := Standalone().(*standalone)
+		s.newStore = func() (standaloneStore, error) { return d, nil }
+		d.answers <- nil
+		r := start(t, s)
+		term := <-r.Terms()
+		time.AfterFunc(9*time.Minute, func() { d.answers <- nil })
+		require.NoError(t, propose(term, "a"))
+		require.Equal(t, "master-disk-recovered", s.Problems()[0].Code)
+		time.Sleep(2 * time.Minute)
+		require.Empty(t, s.Problems())
+
+		term.Propose([]byte("b"), func(uint64, any, error) {})
+		time.Sleep(6 * time.Second)
+		require.Equal(t, "master-disk-stalled", s.Problems()[0].Code)
+		began := time.Now()
+		r.stop()
+		require.ErrorIs(t, <-r.ended, ErrDiskStalled)
+		require.Zero(t, time.Since(began))
+		d.answers <- nil
 	})
 }
 

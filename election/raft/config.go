@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/election/internal/stall"
 )
 
 // ErrRolledBack is returned by Run when the data directory is older than this node's known progress,
@@ -43,13 +45,14 @@ type Config struct {
 	Recover bool
 
 	// HeartbeatTimeout is how long a follower waits for its leader before it stands for election.
-	// Defaults to 500 ms.
+	// It does not wait if a majority sees that the leader's process has ended. Defaults to 1.5 s, or
+	// to a lower ElectionTimeout or LeaseTimeout, but not to less than 500 ms.
 	HeartbeatTimeout time.Duration
 	// ElectionTimeout is how long a candidate waits for votes before it tries again. It is
 	// raised while the disk is too slow to finish an election in it. Defaults to HeartbeatTimeout.
 	ElectionTimeout time.Duration
 	// LeaseTimeout is how long a leader leads without hearing from a majority. At most
-	// HeartbeatTimeout. Defaults to 4/5 of it.
+	// HeartbeatTimeout. Defaults to it.
 	LeaseTimeout time.Duration
 	// CommitTimeout is the longest that followers wait to learn of a commit when there are no new
 	// entries. Defaults to 50 ms.
@@ -75,10 +78,10 @@ type Config struct {
 	// refused. A master with an empty log accepts any. Defaults to 10,000.
 	MaxTermJump uint64
 	// StallHeartbeats is how long a write to the disk may take before this master stops leading.
-	// Defaults to 5 s.
+	// A sole voter goes on leading. Defaults to 5 s.
 	StallHeartbeats time.Duration
 	// StallStop is how long a write to the disk may take before Run returns
-	// election.ErrDiskStalled. Defaults to 10 s.
+	// election.ErrDiskStalled. Defaults to 10 minutes.
 	StallStop time.Duration
 }
 
@@ -91,13 +94,14 @@ func (c Config) withDefaults() Config {
 	if c.Cluster == "" {
 		c.Cluster = "meros"
 	}
-	def(&c.HeartbeatTimeout, 500*time.Millisecond)
+	const timeout = 1500 * time.Millisecond
+	def(&c.HeartbeatTimeout, max(min(timeout, cmp.Or(c.ElectionTimeout, timeout), cmp.Or(c.LeaseTimeout, timeout)), 500*time.Millisecond))
 	def(&c.ElectionTimeout, c.HeartbeatTimeout)
-	def(&c.LeaseTimeout, c.HeartbeatTimeout*4/5)
+	def(&c.LeaseTimeout, c.HeartbeatTimeout)
 	def(&c.CommitTimeout, 50*time.Millisecond)
 	def(&c.SnapshotInterval, 30*time.Second)
-	def(&c.StallHeartbeats, 5*time.Second)
-	def(&c.StallStop, 10*time.Second)
+	def(&c.StallHeartbeats, stall.After)
+	def(&c.StallStop, stall.Stop)
 	if c.SnapshotThreshold == 0 {
 		c.SnapshotThreshold = 8192
 	}

@@ -24,7 +24,7 @@ func TestConfig_Validate(t *testing.T) {
 		"Config.Bootstrap[1] is":               {Dir: "d", Bootstrap: peers(election.Peer{Address: "a:1"}, election.Peer{Address: "a:1"})},
 		"has 16 peers, at most 15":             {Dir: "d", Bootstrap: make([]election.Peer, 16)},
 		"Config.HeartbeatTimeout is 1ms":       {Dir: "d", HeartbeatTimeout: time.Millisecond},
-		"Config.LeaseTimeout is 1s":            {Dir: "d", LeaseTimeout: time.Second},
+		"Config.LeaseTimeout is 2s":            {Dir: "d", LeaseTimeout: 2 * time.Second},
 		"Config.ElectionTimeout is 100ms":      {Dir: "d", ElectionTimeout: 100 * time.Millisecond},
 		"Config.StallStop is 1s":               {Dir: "d", StallStop: time.Second},
 		"Config.MaxInFlight is -1":             {Dir: "d", MaxInFlight: -1},

@@ -61,6 +61,7 @@ func TestFencing_CommittedEntryCannotBeRead(t *testing.T) {
 		last, err := m.disk.LastIndex()
 		require.NoError(t, err)
 
+		m.disk.slowDown(time.Millisecond) // so that its election takes time
 		m = w.start(m.addr, m.dir, m.disk)
 		m.self() // it has checked its log, and applies it once it is elected
 		m.disk.damage(last - 1)

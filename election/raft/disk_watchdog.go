@@ -9,6 +9,7 @@ import (
 	hraft "github.com/hashicorp/raft"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/offer"
 )
 
 // A logStore is the durable state of a Raft node: its log, its term and its vote.
@@ -84,6 +85,8 @@ func (w *watchedStore) write(f func() error) error {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	// A much quicker write shows that the slow write of the term was a stall, and is over.
+	w.termLatency.Store(min(w.termLatency.Load(), int64(4*time.Since(w.writes[ticket]))))
 	delete(w.writes, ticket)
 	if err != nil && !w.disabled {
 		w.disabled = true
@@ -133,16 +136,20 @@ func (w *watchedStore) SetUint64(k []byte, v uint64) error {
 func (w *watchedStore) raiseTerm(term uint64) error {
 	w.termMu.Lock()
 	defer w.termMu.Unlock()
+	if w.term > 0 && term <= w.term {
+		return w.failure()
+	}
 	return w.write(func() error {
-		if w.term > 0 && term <= w.term {
-			return nil
-		}
 		w.term = term
 		began := time.Now()
 		defer func() { w.termLatency.Store(int64(time.Since(began))) }()
 		return w.logStore.SetUint64([]byte(keyTerm), term)
 	})
 }
+
+// Problems reports a write to the log that is stalled, or was in the last minute. The master adds
+// them to the cluster's list. It does not block.
+func (e *Elector) Problems() []offer.Problem { return e.stall.Problems() }
 
 // watchStalls calls slow with true when a write has taken longer than soft, and with false when
 // that write ends. When a write has taken longer than hard, it calls dead and returns. It also

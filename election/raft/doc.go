@@ -55,7 +55,9 @@
 //     steps down, how often heartbeats are sent, and after how many entries a snapshot is taken.
 //   - failure_detection.go: when a follower stands for election; the election timeout on slow
 //     disks.
-//   - votes.go: the vote for a candidate that this master does not know as a voter.
+//   - fast_election.go: when an election starts without a timeout; who succeeds a leader that stops.
+//   - votes.go: the vote for a candidate that this master does not know as a voter; when a failed
+//     pre-vote is repeated.
 //   - leadership.go: when an elected master may begin to act (the opening entry), and resigning. It
 //     follows the library's state, and decides no timeout.
 //   - proposals.go: what a proposal returns when the leader is deposed; how many may be in flight.

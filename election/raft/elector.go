@@ -14,6 +14,7 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/election/internal/stall"
 )
 
 const (
@@ -59,6 +60,7 @@ type Elector struct {
 	health   *followerHealth
 	ownHello hello // sent in probes
 
+	stall     stall.Record
 	reloading sync.Mutex // serializes reloadConfig
 
 	spawnMu     sync.Mutex
@@ -161,6 +163,10 @@ type node struct {
 	termStored chan struct{} // has a token when a term was stored
 	stop       chan struct{} // ends the goroutines in tasks
 	tasks      sync.WaitGroup
+
+	began time.Time // when the library started
+	// crashedAfter is the last contact with a leader that crashed. Any later contact outdates it.
+	crashedAfter atomic.Pointer[time.Time]
 }
 
 // Run implements election.Elector.

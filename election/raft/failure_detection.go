@@ -79,12 +79,16 @@ func (e *Elector) reloadConfig(r *hraft.Raft, change func(*hraft.ReloadableConfi
 // writes in a row: the term and the two keys of the vote, on the candidate and then on a voter.
 const electionWrites = 8
 
+// maxTermLatency caps the latency that the election timeout follows, or one long stall would
+// postpone the next election by minutes.
+const maxTermLatency = 2 * time.Second
+
 // electionTimeout returns the election timeout for a disk that stores a term in termLatency. With a
 // timeout shorter than an election, every candidate would give up before its votes arrive.
 func (e *Elector) electionTimeout(termLatency time.Duration) time.Duration {
 	// The library demands at least the heartbeat timeout, which triggerTimeoutCheck raises by a
 	// nanosecond.
-	return max(e.cfg.ElectionTimeout, electionWrites*termLatency) + time.Nanosecond
+	return max(e.cfg.ElectionTimeout, electionWrites*min(termLatency, maxTermLatency)) + time.Nanosecond
 }
 
 // adaptElectionTimeout fits the timeout of the next election to the last write of the term.

@@ -7,9 +7,11 @@ import (
 	hraft "github.com/hashicorp/raft"
 )
 
-// unresponsiveAfter is how many heartbeat timeouts a member may leave the leader's calls unanswered
-// before Members reports it.
-const unresponsiveAfter = 4
+// unresponsiveAfter is how long a member may leave the leader's calls unanswered before it counts as
+// unreachable. That is many heartbeats, and 2 s by default.
+func (c Config) unresponsiveAfter() time.Duration {
+	return max(c.HeartbeatTimeout*4/3, min(4*c.HeartbeatTimeout, 2*time.Second))
+}
 
 // A followerHealth records since when each follower has owed this leader a response. It holds only
 // the latest term, and its zero value is ready for use.

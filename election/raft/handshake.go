@@ -47,6 +47,11 @@ type hello struct {
 	// At is the end of the node's log, and Identity is Env.Identity. A probe sends neither.
 	At       position `json:"at"`
 	Identity string   `json:"identity,omitempty"`
+
+	// Vacancy says why the node has no leader. It is empty if it has one, and from older versions.
+	Vacancy string `json:"vacancy,omitempty"`
+	// Stalled is true if the node's disk has stalled in the last minute.
+	Stalled bool `json:"stalled,omitempty"`
 }
 
 func writeHello(w io.Writer, h hello) error {
@@ -108,21 +113,28 @@ type handshaker struct {
 	lastEntry func() position
 	// identity returns the cluster's identity, or "" if it is not known.
 	identity func() string
+	// status returns hello.Vacancy and hello.Stalled. It may be nil.
+	status func() (string, bool)
 }
 
 // currentHello returns this node's hello, with the present end of its log.
 func (hs *handshaker) currentHello() hello {
 	h := hs.self
 	h.At, h.Identity = hs.lastEntry(), hs.identity()
+	if hs.status != nil {
+		h.Vacancy, h.Stalled = hs.status()
+	}
 	return h
 }
 
 // isAhead reports whether a log that ends at last is more up to date than this node's. A member's log
 // holds the entry that added it, so a member that joined while this node was away is ahead. A node
 // that was removed and has not heard of it is not.
-func (hs *handshaker) isAhead(last position) bool {
-	at := hs.lastEntry()
-	return last.Term > at.Term || last.Term == at.Term && last.Index > at.Index
+func (hs *handshaker) isAhead(last position) bool { return last.after(hs.lastEntry()) }
+
+// after reports whether a log that ends at m is more up to date than one that ends at o.
+func (m position) after(o position) bool {
+	return m.Term > o.Term || m.Term == o.Term && m.Index > o.Index
 }
 
 // checkPeer returns an error if this node must not talk to the sender of a hello. Both ends of a

@@ -12,6 +12,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -46,6 +47,8 @@ type memNet struct {
 	listeners map[string]*memListener
 	cut       map[[2]string]bool
 	change    func([]byte) []byte
+	dialed    sync.Map // every *memConn that a dial has returned
+	rejected  sync.Map // the links, as in cut, on which a dial is refused
 }
 
 func newMemNet() *memNet {
@@ -114,13 +117,18 @@ func (n *memNet) dialer(from string) func(context.Context, string) (net.Conn, er
 		n.mu.Lock()
 		l := n.listeners[to]
 		n.mu.Unlock()
+		if _, ok := n.rejected.Load([2]string{from, to}); ok {
+			return nil, syscall.ECONNREFUSED
+		}
 		if l == nil || n.dead(from, to) || n.dead(to, from) {
 			return nil, fmt.Errorf("no route from %s to %s", from, to)
 		}
 		a, b := net.Pipe()
 		select {
 		case l.conns <- &memConn{Conn: b, net: n, from: to, to: from}:
-			return &memConn{Conn: a, net: n, from: from, to: to}, nil
+			c := &memConn{Conn: a, net: n, from: from, to: to}
+			n.dialed.Store(c, true)
+			return c, nil
 		case <-l.done:
 		case <-ctx.Done():
 		}

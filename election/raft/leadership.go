@@ -152,10 +152,13 @@ func (l *leaderLoop) beginTerm(o openingResult) {
 
 // setStalled is called by the disk watchdog when the disk hangs and when it responds again.
 func (l *leaderLoop) setStalled(stalled bool) {
-	l.n.transport.stalled.Store(stalled)
+	// No other master could take over from a sole voter, so ending its reign would gain nothing.
+	l.n.transport.stalled.Store(stalled && l.e.countVoters() > 1)
 	if stalled {
-		l.e.log.Warn("a write to the raft log is stalled; this master does not lead until it ends", "longer_than", l.e.cfg.StallHeartbeats)
+		l.e.stall.Begin(l.e.cfg.StallHeartbeats)
+		l.e.log.Warn("a write to the raft log is stalled; this master waits for it, and lets any other lead", "longer_than", l.e.cfg.StallHeartbeats)
 	} else {
+		l.e.stall.End()
 		l.e.log.Info("the stalled write to the raft log has ended")
 	}
 	l.e.signalChange()

@@ -88,7 +88,7 @@ func (e *Elector) Members(context.Context) ([]election.Member, error) {
 		out = append(out, election.Member{
 			Peer:  election.Peer{ID: string(s.ID), Address: string(s.Address)},
 			Voter: s.Suffrage == hraft.Voter, Leader: s.ID == leader, Level: levels[string(s.ID)],
-			Unresponsive: string(leader) == e.nodeID && e.health.silentLongerThan(unresponsiveAfter*e.cfg.HeartbeatTimeout, s.ID, r.CurrentTerm()),
+			Unresponsive: string(leader) == e.nodeID && e.health.silentLongerThan(e.cfg.unresponsiveAfter(), s.ID, r.CurrentTerm()),
 		})
 	}
 	return out, nil
@@ -161,7 +161,7 @@ func (e *Elector) awaitResponses(ctx context.Context, r *hraft.Raft, enough func
 // library uses a new configuration at once, so one that cannot be committed would leave the cluster
 // without a leader and with no way back.
 func (e *Elector) checkQuorumReachable(ctx context.Context, r *hraft.Raft, next []hraft.Server) error {
-	limited, cancel := context.WithTimeout(ctx, 4*e.cfg.HeartbeatTimeout) // many heartbeats
+	limited, cancel := context.WithTimeout(ctx, e.cfg.unresponsiveAfter())
 	defer cancel()
 	var silent []string
 	err := e.awaitResponses(limited, r, func() bool {

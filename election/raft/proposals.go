@@ -90,7 +90,7 @@ func (t *term) Resign(ctx context.Context) error {
 	if t.e.countVoters() < 2 {
 		return nil
 	}
-	return t.e.transferLeadership(ctx, func(r *hraft.Raft) hraft.Future { return r.LeadershipTransfer() })
+	return t.e.transferToBest(ctx)
 }
 
 // end ends the reign. Queued proposals fail with ErrDeposed, and those in flight still get their

@@ -8,6 +8,7 @@ import (
 	hraft "github.com/hashicorp/raft"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/election/internal/stall"
 )
 
 // runUntilStopped runs the leader loop until ctx ends or the elector fails, and then shuts the node
@@ -19,7 +20,11 @@ func (e *Elector) runUntilStopped(ctx context.Context, n *node) error {
 	n.tasks.Go(func() { e.watchLeadership(n) })
 	n.tasks.Go(func() { e.saveGuardLoop(n) })
 	n.tasks.Go(func() { e.detectLeaderLoss(n) })
+	n.tasks.Go(func() { e.electEarly(n) })
 	err := l.run(ctx)
+	if err == nil && n.disk.oldestWrite(time.Now()) > e.cfg.StallHeartbeats {
+		err = election.ErrDiskStalled
+	}
 	close(e.stopping)
 	l.stepDown(err == nil)
 	e.setLeader(election.Peer{})
@@ -35,7 +40,7 @@ func (e *Elector) runUntilStopped(ctx context.Context, n *node) error {
 	case downErr := <-down:
 		l.abandonTerms() // the library does not answer what it had queued
 		return errors.Join(err, downErr)
-	case <-time.After(e.cfg.StallStop):
+	case <-time.After(min(e.cfg.StallStop, stall.Shutdown)):
 		l.abandonTerms()
 		return errors.Join(err, election.ErrDiskStalled)
 	}
@@ -58,7 +63,7 @@ func (l *leaderLoop) stepDown(orderly bool) {
 	if r := l.e.raft; r.State() == hraft.Leader && l.e.countVoters() > 1 {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*l.e.cfg.ElectionTimeout)
 		defer cancel()
-		if err := l.e.awaitFuture(ctx, func() hraft.Future { return r.LeadershipTransfer() }); err != nil {
+		if err := l.e.transferToBest(ctx); err != nil {
 			l.e.log.Info("failed to transfer leadership", "err", err)
 		}
 	}

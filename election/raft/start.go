@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	hraft "github.com/hashicorp/raft"
 
@@ -66,6 +67,7 @@ func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, pro
 		}
 		return atStart
 	}
+	hs.status = func() (string, bool) { return e.vacancy(n), len(e.Problems()) > 0 }
 	hs.self = hello{Version: helloVersion, Cluster: e.cfg.Cluster, Node: e.nodeID, Run: newRunID(), StartPosition: atStart,
 		Recover: e.cfg.Recover, Level: e.env.Level}
 	if proposal != nil {
@@ -92,6 +94,7 @@ func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, pro
 	n.transport = &transport{
 		NetworkTransport: inner, library: &current, startTerm: atStart.Term, maxJump: e.cfg.MaxTermJump, substituteCandidates: tested,
 		handshaker: hs, waitDurable: n.async.waitDurable, fatal: e.fail,
+		preVoteWait: 2 * e.cfg.ElectionTimeout, closing: n.stream.ctx.Done(),
 	}
 	n.transport.start()
 	e.health = &n.transport.health
@@ -107,7 +110,7 @@ func (e *Elector) start(ctx context.Context, n *node, peers []election.Peer, pro
 		}
 	}
 	current.Store(r)
-	e.raft = r
+	e.raft, n.began = r, time.Now()
 	return nil
 }
 

@@ -38,6 +38,7 @@ type stream struct {
 	accepted       chan net.Conn
 	tasks          sync.WaitGroup // the accept loop, handshakes, and handlers of accepted connections
 	handshakeSlots chan struct{}
+	hungUp         chan struct{} // has a token when the last accepted connection of a node has closed
 
 	mu      sync.Mutex
 	closed  bool
@@ -51,7 +52,7 @@ func newStream(self string, l net.Listener, dial func(context.Context, string) (
 	s := &stream{
 		self: hraft.ServerAddress(self), listener: l, dialer: dial, handshaker: hs, maxSnapshot: maxSnapshot, log: log, onRejected: onRejected,
 		ctx: ctx, cancel: cancel, accepted: make(chan net.Conn), handshakeSlots: make(chan struct{}, maxHandshakes),
-		conns: map[net.Conn]struct{}{}, inbound: map[string]int{},
+		conns: map[net.Conn]struct{}{}, inbound: map[string]int{}, hungUp: make(chan struct{}, 1),
 	}
 	if l != nil {
 		s.tasks.Go(s.acceptLoop)
@@ -146,6 +147,12 @@ func (s *stream) countInbound(node string) bool {
 	}
 	s.inbound[node]++
 	return true
+}
+
+func (s *stream) connectedFrom(node string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.inbound[node] > 0
 }
 
 func (s *stream) wrapWithScanner(conn net.Conn, requests bool) *scannedConn {
@@ -246,6 +253,10 @@ func (c *peerConn) Close() error {
 			c.stream.inbound[c.node]--
 			if c.stream.inbound[c.node] <= 0 {
 				delete(c.stream.inbound, c.node)
+				select {
+				case c.stream.hungUp <- struct{}{}:
+				default:
+				}
 			}
 			c.stream.mu.Unlock()
 			c.stream.tasks.Done()

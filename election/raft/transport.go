@@ -35,6 +35,9 @@ type transport struct {
 	fatal                func(error)
 	stalled              atomic.Bool // the disk hangs
 	health               followerHealth
+	failedPreVotes       sync.Map        // failedPreVote by hraft.ServerID
+	preVoteWait          time.Duration   // the longest round of pre-votes
+	closing              <-chan struct{} // closed with the stream
 
 	stop     chan struct{}
 	stopOnce sync.Once
@@ -59,6 +62,7 @@ func (t *transport) forwardRequests() {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
 			if t.admitRequest(rpc) {
+				t.noteCandidate(rpc)
 				t.substituteCandidateID(rpc)
 				t.enqueue(rpc)
 			}
@@ -204,7 +208,12 @@ func (t *transport) RequestVote(id hraft.ServerID, target hraft.ServerAddress, a
 
 func (t *transport) RequestPreVote(id hraft.ServerID, target hraft.ServerAddress, args *hraft.RequestPreVoteRequest,
 	resp *hraft.RequestPreVoteResponse) error {
-	if err := t.NetworkTransport.RequestPreVote(id, target, args, resp); err != nil {
+	err := t.NetworkTransport.RequestPreVote(id, target, args, resp)
+	// An error is logged by the library, which gets it one round late.
+	if !resp.Granted && resp.Term <= args.Term && t.awaitWeakerCandidate(id, position{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
+		err = t.NetworkTransport.RequestPreVote(id, target, args, resp)
+	}
+	if err != nil {
 		return err
 	}
 	if err := t.checkTerm(resp.Term); err != nil {

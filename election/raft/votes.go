@@ -1,6 +1,8 @@
 package raft
 
 import (
+	"time"
+
 	hraft "github.com/hashicorp/raft"
 )
 
@@ -35,4 +37,38 @@ func (t *transport) candidateID(id []byte, last position) []byte {
 		}
 	}
 	return standIn
+}
+
+// A failedPreVote is this node's request to a voter that was away or still had a leader.
+type failedPreVote struct {
+	last  position  // of this node's log
+	retry chan bool // gets one value, from the code that removes it from transport.failedPreVotes
+}
+
+// awaitWeakerCandidate reports whether the voter id stands with a shorter log before this node's next
+// request to it. That voter cannot get this node's vote but would now give its own, so asking it
+// again saves an election timeout.
+func (t *transport) awaitWeakerCandidate(id hraft.ServerID, last position) bool {
+	own := failedPreVote{last, make(chan bool, 1)}
+	if earlier, ok := t.failedPreVotes.Swap(id, own); ok {
+		earlier.(failedPreVote).retry <- false
+	}
+	select {
+	case retry := <-own.retry:
+		return retry
+	case <-time.After(t.preVoteWait):
+		return false
+	case <-t.closing:
+		return false
+	}
+}
+
+// noteCandidate ends awaitWeakerCandidate for the sender of a pre-vote request.
+func (t *transport) noteCandidate(rpc hraft.RPC) {
+	if r, ok := rpc.Command.(*hraft.RequestPreVoteRequest); ok {
+		if v, ok := t.failedPreVotes.LoadAndDelete(hraft.ServerID(r.ID)); ok {
+			own := v.(failedPreVote)
+			own.retry <- own.last.after(position{Term: r.LastLogTerm, Index: r.LastLogIndex})
+		}
+	}
 }
