@@ -76,23 +76,14 @@ func (l *link) run(ctx context.Context, lp *loop) {
 			return
 		}
 		trouble.Failed(l.log, "not connected to the leader", fmt.Sprint(err), "leader", leader.Address, "again_in", backoff)
-		l.pause(ctx, leader, backoff/2+rand.N(backoff/2+1))
+		transport.BackOff(ctx, l.detector, leader, backoff/2+rand.N(backoff/2+1))
 		backoff = min(2*backoff, maxBackoff)
-	}
-}
-
-// pause waits before the next attempt, but not after another leader is known.
-func (l *link) pause(ctx context.Context, failed election.Peer, wait time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	if _, err := l.detector.Detect(ctx, failed); err != nil {
-		<-ctx.Done()
 	}
 }
 
 // session serves one connection to its end. Alive says that the master has answered with more than who leads.
 func (l *link) session(ctx context.Context, lp *loop, leader election.Peer) (alive bool, err error) {
-	nc, err := l.dialer.Dial(ctx, leader.Address, transport.Node)
+	nc, err := l.dialer.DialLeader(ctx, l.detector, leader)
 	if err != nil {
 		return false, err
 	}

@@ -36,6 +36,8 @@ type conn struct {
 
 	cluster atomic.Pointer[offer.ClusterID] // as the peer last named it
 	slave   atomic.Pointer[offer.SlaveID]   // set when the core has registered a slave
+	pinged  atomic.Pointer[time.Time]       // of the first ping since the peer last sent anything
+	report  atomic.Pointer[slaveReport]     // the latest
 	history atomic.Pointer[history.Link]    // nil unless the peer is a slave that keeps a history
 	mu      sync.Mutex
 	watches bool // it is notified of each leader change
@@ -130,6 +132,7 @@ func (m *Master) serveAs(ctx context.Context, nc net.Conn, id mastercore.ConnID,
 	for {
 		var err error
 		if envs, err = c.t.Receive(envs); err == nil {
+			c.pinged.Store(nil)
 			m.throttle(ctx, c, len(envs))
 			err = m.dispatch(ctx, c, envs)
 		}
@@ -189,7 +192,11 @@ func (m *Master) dispatch(ctx context.Context, c *conn, envs []message.Envelope)
 		}
 		switch msg := e.Message.(type) {
 		case *message.Watch:
-			m.watchLeader(c)
+			if *msg == (message.Watch{}) {
+				m.watchLeader(c)
+			} else {
+				m.answerPoll(ctx, c, msg)
+			}
 			continue
 		case *message.Operate:
 			m.dispatchOperate(ctx, c, msg)

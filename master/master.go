@@ -50,6 +50,7 @@ type Master struct {
 	decoders    chan struct{}
 	instruments *instruments
 	access      accessState
+	reach       reachState
 	pki         pkiState
 	events      eventLog // for GET /events
 	problems    problemState
@@ -152,6 +153,7 @@ func (m *Master) Run(ctx context.Context) error {
 	part(func() error { m.watchPauses(ctx); return nil })
 	part(func() error { m.runPKI(ctx); return nil })
 	part(func() error { m.console.run(ctx); return nil })
+	part(func() error { m.watchReach(ctx); return nil })
 	m.log.Info("serving", "address", m.advertise)
 	close(m.ready)
 	<-ctx.Done()

@@ -76,11 +76,16 @@ func (m *Master) reportEvent(p offer.Problem) {
 	m.problems.events = m.problems.events.With(time.Now(), p)
 }
 
+func (m *Master) electorProblems() []offer.Problem {
+	if e, ok := m.cfg.Election.(interface{ Problems() []offer.Problem }); ok {
+		return e.Problems()
+	}
+	return nil
+}
+
 // ownProblems returns what only this master knows. It must not wait for the disk or the network.
 func (m *Master) ownProblems() (list []offer.Problem) {
-	if e, ok := m.cfg.Election.(interface{ Problems() []offer.Problem }); ok {
-		list = append(list, e.Problems()...)
-	}
+	list = append(m.reachProblems(), m.electorProblems()...)
 	m.problems.mu.Lock()
 	defer m.problems.mu.Unlock()
 	return append(list, m.problems.events.At(time.Now())...)

@@ -97,6 +97,7 @@ var spareEvents transport.Spare[slavecore.Event]
 // connect keeps a connection to the leader until ctx ends. An error ends the slave.
 func (s *Slave) connect(ctx context.Context) error {
 	pauses := 0
+	var last election.Peer
 	var outage transport.Complaint
 	for ctx.Err() == nil {
 		leader, err := s.detector.Detect(ctx, election.Peer{})
@@ -118,6 +119,9 @@ func (s *Slave) connect(ctx context.Context) error {
 			return nil
 		}
 		outage.Failed(s.cfg.Logger, "not connected to the leader", fmt.Sprint(err), "leader", leader.Address)
+		if leader != last { // it may have just been elected, and not be ready yet
+			pauses, last = 0, leader
+		}
 		limit := min(minPause<<min(pauses, 8), maxPause)
 		switch {
 		case errors.Is(err, &offer.Refusal{Reason: offer.ReasonWrongCluster}):
@@ -126,7 +130,11 @@ func (s *Slave) connect(ctx context.Context) error {
 			limit = 1000 * maxPause // this slave may have crashed the master; spare the next one
 		}
 		pauses++
-		pause(ctx, minPause/2+rand.N(limit))
+		if wait := minPause/2 + rand.N(limit); limit > maxPause {
+			pause(ctx, wait)
+		} else {
+			transport.BackOff(ctx, s.detector, leader, wait)
+		}
 	}
 	return nil
 }
@@ -135,7 +143,7 @@ func (s *Slave) connect(ctx context.Context) error {
 // or the leader changes. answered reports whether the leader sent anything and the core did not
 // then refuse the connection.
 func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answered bool, err error) {
-	nc, err := s.dialer.Dial(ctx, leader.Address, transport.Node)
+	nc, err := s.dialer.DialLeader(ctx, s.detector, leader)
 	if err != nil {
 		return false, err
 	}
@@ -178,6 +186,7 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 			err = offer.Refuse(offer.ReasonNotLeader, "slave: "+leader.Address+" does not lead")
 			break
 		}
+		s.contact.record(envs)
 		if !answered {
 			answered = true
 			s.leader.Store(&leader.Address)

@@ -48,6 +48,7 @@ type Slave struct {
 	listener          net.Listener
 	port              string // the port of a wildcard listener, if Advertise is empty
 	detector          election.Detector
+	contact           leaderContact
 	ownDetector       *transport.AddressDetector // detector, if the slave created it
 	dialer            transport.Dialer
 	master            masterLink
@@ -172,6 +173,7 @@ func (s *Slave) Run(ctx context.Context) error {
 	s.wg.Go(func() { s.watchBridge(inner) })
 	s.wg.Go(func() { s.maintainHistory(inner) })
 	s.wg.Go(func() { s.answerHistoryQueries(inner) })
+	s.wg.Go(func() { s.reportReach(inner) })
 	servers := []func(context.Context) error{s.connect, s.serveHTTP, s.serveExecutors, s.serveNames}
 	for _, ln := range s.executorAPI.listeners {
 		servers = append(servers, func(ctx context.Context) error {

@@ -142,6 +142,9 @@ func (a *AddressDetector) Detect(ctx context.Context, previous election.Peer) (e
 	}
 }
 
+// Addresses returns the masters that the detector asks. The caller must not change them.
+func (a *AddressDetector) Addresses() []string { return a.masters() }
+
 // Belong says of which cluster the one who asks is. Two clusters of one name can meet in one gossip: masters of the other are passed over from now
 // on. Addresses that somebody has listed are another matter: that they are of two clusters is for the one who connects to say.
 func (a *AddressDetector) Belong(cluster string) {
