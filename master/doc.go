@@ -29,6 +29,8 @@
 //     caused it.
 //   - effects.go: in which order the core's effects are performed; how the master resigns.
 //   - handover.go: how long a stopping leader waits for its pending writes.
+//   - reach.go: which masters and slaves count as reached; when masters ask each other for that.
+//   - reach_judge.go: when the leader hands over to a better connected follower, and how often.
 //   - conns.go: what a follower answers slaves and frameworks; how many may connect, and how long
 //     one may stay silent at first; peers of another cluster or of a later epoch are refused.
 //   - propose.go: when registry writes are batched into one entry, and how large that may be.

@@ -66,6 +66,7 @@
 //   - trial_launch.go: a slave that can start no task does not register; when the trial is repeated.
 //   - connect.go: how the leader is found and followed; the pause between attempts; a connection
 //     whose local address is gone is dropped.
+//   - reach.go: when the slave reports to the masters that do not lead.
 //   - suspend.go: messages that waited while the machine was suspended are not obeyed.
 //   - effects.go: when the journal is compacted; performing the core's effects.
 //

@@ -56,7 +56,8 @@ func newElector(ensemble, dir string, peers []election.Peer) (election.Elector, 
 	if ensemble != "" {
 		return zookeeper.New(zookeeper.Config{Address: ensemble, Cluster: "bench", Dir: filepath.Join(dir, "zookeeper")})
 	}
-	return raft.New(raft.Config{Dir: dir, Cluster: "bench", Bootstrap: peers})
+	// The benchmark of a hung disk waits for the master to give up.
+	return raft.New(raft.Config{Dir: dir, Cluster: "bench", Bootstrap: peers, StallStop: 10 * time.Second})
 }
 
 const writeEvery = 10 * time.Millisecond // by a leader, after its last write was committed
