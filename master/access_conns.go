@@ -120,6 +120,9 @@ func (m *Master) permit(ctx context.Context, c *conn, msg message.Message) (mess
 		refusal = func(why string) message.Message { return &message.Error{Reason: offer.ReasonForbidden, Message: why} }
 	case *message.Accept:
 		return m.permitAccept(m.accessContext(ctx, p, "accept"), c, asked)
+	case *message.ListSlaves:
+		err = access.Check(m.accessContext(ctx, p, "list slaves"), access.ViewCluster, access.Object{})
+		refusal = func(why string) message.Message { return &message.SlaveList{From: asked.From, Refused: why} }
 	case *message.CommitStore:
 		return m.capStore(ctx, p, asked)
 	case *message.KillTask:
@@ -425,7 +428,7 @@ func (m *Master) stillAdmitted(ctx context.Context, p *peer) bool {
 	if id := p.id.Load(); id != nil { // the core may have refused the roles that it last asked for
 		if r, ok := m.fsm.view().Framework(*id); ok {
 			roles = r.Framework.Roles
-			if terms, err := access.TermsOf(ctx); err == nil && terms.CheckName(ctx, r.Framework.Name) != nil {
+			if terms, err := access.TermsOf(ctx); err == nil && terms.CheckFramework(ctx, &r.Framework) != nil {
 				return false
 			}
 		}

@@ -27,7 +27,7 @@ const defaultFrameworkCap = 1000
 func (p *peer) admitFramework(ctx context.Context, f offer.Framework) (offer.Framework, error) {
 	terms, err := access.TermsOf(ctx)
 	if err == nil {
-		err = cmp.Or(p.checkBatchName(&f), terms.CheckName(ctx, f.Name))
+		err = cmp.Or(p.checkBatchName(&f), terms.CheckFramework(ctx, &f))
 	}
 	if err != nil || len(f.Roles) == 0 {
 		return f, err

@@ -143,12 +143,23 @@ func (m *Master) setPolicy(ctx context.Context, p *access.Policy, version *uint6
 				"(required: a rule that allows you policy.set; another admin can remove it later)", caller))
 		}
 	}
+	if needsObjectLevel(p) {
+		if err := m.raiseLevel(ctx, registry.ObjectLevel, "a policy with objects"); err != nil {
+			return err
+		}
+	}
 	if needsTenantLevel(p) {
 		if err := m.raiseLevel(ctx, registry.TenantLevel, "a policy with secrets, names, admission or caps"); err != nil {
 			return err
 		}
 	}
 	return m.changeItems(ctx, change)
+}
+
+// needsObjectLevel reports whether a policy has anything that masters of level 7 cannot parse.
+func needsObjectLevel(p *access.Policy) bool {
+	return slices.ContainsFunc(p.Rules, func(r access.Rule) bool { return len(r.Objects) > 0 }) ||
+		slices.ContainsFunc(p.Caps, func(c access.Cap) bool { return c.Objects > 0 })
 }
 
 // needsTenantLevel reports whether a policy has anything that masters of level 6 cannot parse.

@@ -34,6 +34,9 @@ const (
 	ViewJob  Action = "job.view"  // see a Chronos job, with its environment: Name
 	WriteJob Action = "job.write" // create, change, run or delete one: Name
 
+	ViewObject  Action = "object.view"  // see an object of a controller's kind: Name, which is KIND/NAME
+	WriteObject Action = "object.write" // create, change or delete one: Name
+
 	UseSecret   Action = "secret.use"   // give a stored secret to a task, which can then read it: Name
 	WriteSecret Action = "secret.write" // create, replace or delete one: Name
 
@@ -137,7 +140,7 @@ func (d *Denial) Error() string {
 // changes reports whether an action changes the cluster.
 func (a Action) changes() bool {
 	switch a {
-	case Public, ViewCluster, ViewMetrics, ViewFramework, ViewApp, ViewJob, ViewPolicy, Review, UseService, ReadTask, ExecTask:
+	case Public, ViewCluster, ViewMetrics, ViewFramework, ViewApp, ViewJob, ViewObject, ViewPolicy, Review, UseService, ReadTask, ExecTask:
 		return false
 	}
 	return true

@@ -30,11 +30,13 @@ type Cap struct {
 	// ServiceNames are those of its frameworks' tasks, and separately those of the apps that it may
 	// write. The default for others than operators is 1,000, within Terms.JointServiceNames.
 	ServiceNames int `json:"service_names,omitempty"`
+	// Objects are those that it owns, of each kind. Instances, StoreMiB and ServiceNames apply to each kind, too.
+	Objects int `json:"objects,omitempty"`
 }
 
 func (c Cap) validate(where string) error {
-	names := [...]string{"streams", "frameworks", "store_mib", "deployments", "apps", "instances", "jobs", "connections", "service_names"}
-	for i, n := range [len(names)]int{c.Streams, c.Frameworks, c.StoreMiB, c.Deployments, c.Apps, c.Instances, c.Jobs, c.Connections, c.ServiceNames} {
+	names := [...]string{"streams", "frameworks", "store_mib", "deployments", "apps", "instances", "jobs", "connections", "service_names", "objects"}
+	for i, n := range [len(names)]int{c.Streams, c.Frameworks, c.StoreMiB, c.Deployments, c.Apps, c.Instances, c.Jobs, c.Connections, c.ServiceNames, c.Objects} {
 		if n < 0 || n > 1e8 {
 			return invalid(where+names[i], fmt.Sprint(n), "1 to 100000000, or 0 for the default")
 		}

@@ -109,7 +109,7 @@ func (c *compiler) addLimit(where string, l Limit) error {
 }
 
 // objectFields are the names of a rule's lists, by scope.
-var objectFields = [...]string{onRole: "roles", onUser: "users", onFramework: "frameworks", onApp: "apps", onJob: "jobs", onSecret: "secrets"}
+var objectFields = [...]string{onRole: "roles", onUser: "users", onFramework: "frameworks", onApp: "apps", onJob: "jobs", onObject: "objects", onSecret: "secrets"}
 
 func (c *compiler) addRule(where string, number int32, r *Rule) error {
 	if r.Name != "" && !plainText(r.Name) {
@@ -119,7 +119,7 @@ func (c *compiler) addRule(where string, number int32, r *Rule) error {
 	if err != nil {
 		return err
 	}
-	lists := [...][]string{onRole: r.Roles, onUser: r.Users, onFramework: r.Frameworks, onApp: r.Apps, onJob: r.Jobs, onSecret: r.Secrets}
+	lists := [...][]string{onRole: r.Roles, onUser: r.Users, onFramework: r.Frameworks, onApp: r.Apps, onJob: r.Jobs, onObject: r.Objects, onSecret: r.Secrets}
 	var patterns [len(lists)][]pattern
 	for s, list := range lists {
 		for _, text := range list {
@@ -137,8 +137,13 @@ func (c *compiler) addRule(where string, number int32, r *Rule) error {
 	for _, a := range actions {
 		list := patterns[actionTable[a].scope]
 		if actionTable[a].action == UseService && r.Grant != "" {
-			// Marathon, Chronos and the batch launcher check each request themselves.
+			// Controllers, Marathon, Chronos and the batch launcher check each request themselves.
 			list = slices.Clone(list)
+			for _, text := range r.Objects {
+				if kind, _, ok := strings.Cut(text, "/"); ok {
+					list = append(list, pattern{matchName, kind})
+				}
+			}
 			if len(r.Apps) > 0 {
 				list = append(list, pattern{matchName, "marathon"})
 			}
@@ -244,6 +249,13 @@ func parsePattern(s scope, text string) (p pattern, allowed string) {
 			return pattern{matchPrefix, prefix}, ""
 		case offer.ValidateSecretName(text) != nil:
 			return p, "a name such as team-a, which includes team-a/db; a prefix such as team-*; or *"
+		}
+	case onObject:
+		switch kind, name, _ := strings.Cut(text, "/"); {
+		case kind == "" || name == "" || strings.Contains(name, "/") || strings.Contains(prefix, "*") || text != strings.ToLower(text):
+			return p, "KIND/NAME in lower case; a prefix such as KIND/team-* or KIND/*; or *"
+		case star:
+			return pattern{matchPrefix, prefix}, ""
 		}
 	case onApp, onJob:
 		switch {

@@ -12,6 +12,7 @@ const (
 	onFramework
 	onApp
 	onJob
+	onObject
 	onSecret
 )
 
@@ -60,6 +61,8 @@ var actionTable = [...]actionRow{
 	{Review, onCluster, operator | slave},
 	{UseSecret, onSecret, operator | tenant},
 	{WriteSecret, onSecret, operator | tenant},
+	{ViewObject, onObject, operator | tenant},
+	{WriteObject, onObject, operator | tenant},
 }
 
 // indexOf returns the row of an action in actionTable, or -1.
@@ -87,7 +90,7 @@ func grantOf(name string) uint8 {
 }
 
 // Objects names the list of a Rule that an action applies to: "roles", "users", "frameworks", "apps",
-// "jobs" or "secrets". It is empty for an action on the whole cluster.
+// "jobs", "objects" or "secrets". It is empty for an action on the whole cluster.
 func (a Action) Objects() string {
 	if i := indexOf(a); i >= 0 {
 		return objectFields[actionTable[i].scope]

@@ -66,7 +66,7 @@ func (t *Table) MayName(p Principal, name string) (allowed, listed bool) {
 func (t Terms) IsService() bool { return t.table == nil || t.table.isService(t.principal) }
 
 func (t *Table) isService(p Principal) bool {
-	writes := uint32(1)<<indexOf(WriteApp) | 1<<indexOf(WriteJob)
+	writes := uint32(1)<<indexOf(WriteApp) | 1<<indexOf(WriteJob) | 1<<indexOf(WriteObject)
 	customer := slices.ContainsFunc(subjectsOf(p), func(name subjectName) bool {
 		return t.subjects[name] != nil && t.subjects[name].listed&writes != 0
 	})
@@ -89,6 +89,18 @@ func (t Terms) CheckName(ctx context.Context, name string) error {
 	return t.Deny(ctx, Subscribe, Object{FrameworkName: name}, why)
 }
 
+// CheckFramework is CheckName for a whole framework. One that serves a kind receives every spec of that
+// kind, so its name must be reserved for the caller, unless the caller may write all those objects.
+func (t Terms) CheckFramework(ctx context.Context, f *offer.Framework) error {
+	if err := t.CheckName(ctx, f.Name); err != nil || !f.ServesKind() || t.Allows(WriteObject, Object{Name: f.Name + "/"}) {
+		return err
+	}
+	if _, listed := t.table.MayName(t.principal, f.Name); listed {
+		return nil
+	}
+	return t.Deny(ctx, Subscribe, Object{FrameworkName: f.Name}, "the policy's names do not give it this kind; see meros tenant allow")
+}
+
 // SharesTasks reports whether the framework of a name runs tasks for others, who may then see and read
 // theirs; see OfTask.
 func SharesTasks(framework string) bool {
@@ -103,11 +115,13 @@ func OfTask(f offer.Framework, task offer.TaskID) Object {
 }
 
 // SeesProblem reports whether the caller, who need not see the framework, may see one of its problems.
-// That is so if Marathon or Chronos reports it about an app or a job that the caller may view.
+// That is so if it is about an app, a job or an object that the caller may view.
 func SeesProblem(ctx context.Context, f *offer.Framework, p offer.Problem) bool {
 	switch {
 	case f.Name == marathonName && (p.Kind == "service" || p.Kind == "deployment"):
 		return Can(ctx, ViewApp, Object{Name: p.Subject})
+	case f.ServesKind() && p.Kind == "object" && strings.HasPrefix(p.Subject, f.Name+"/"):
+		return Can(ctx, ViewObject, Object{Name: p.Subject})
 	case f.Name == chronosName && p.Kind == "job":
 		return Can(ctx, ViewJob, Object{Name: p.Subject})
 	}
@@ -121,6 +135,10 @@ func SeesProblem(ctx context.Context, f *offer.Framework, p offer.Problem) bool 
 func definitionOf(o *Object) (write Action, name string) {
 	id := string(o.Task)
 	switch o.FrameworkName {
+	default: // a controller's is KIND:NAME:KEY:SERIAL
+		if parts := strings.SplitN(id, ":", 4); len(parts) == 4 && parts[0] == o.FrameworkName {
+			return WriteObject, parts[0] + "/" + parts[1]
+		}
 	case BatchName:
 		return WriteJob, id
 	case chronosName:

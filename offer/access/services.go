@@ -22,13 +22,14 @@ func (t Terms) admitService(ctx context.Context, o Object, task *offer.Task) err
 	slices.Reverse(labels)
 	path := strings.Join(labels, "/")
 	isApp := strings.HasPrefix(o.Name, "/")
+	isObject := o.FrameworkName != "" && strings.HasPrefix(o.Name, o.FrameworkName+"/")
 	switch {
 	case t.Allows(WriteApp, Object{Name: "/" + path}), t.Allows(Subscribe, Object{Role: path}):
 	case isApp && t.listsGroupOf(o.Name):
-	case isApp || t.table.assigns(path): // Marathon sees only the caller's rules
+	case isApp || isObject || t.table.assigns(path): // Marathon and controllers see only the caller's rules
 		return t.Deny(ctx, RunAs, o, fmt.Sprintf("the service name %q belongs to those who may write the app /%[2]s or use the role %[2]s", name, path))
 	}
-	if _, joint := t.JointServiceNames(); joint > 0 && o.Name != "" && !isApp { // nothing counts the names of jobs
+	if _, joint := t.JointServiceNames(); joint > 0 && o.Name != "" && !isApp && !isObject { // nothing counts the names of jobs
 		return t.Deny(ctx, RunAs, o, fmt.Sprintf("a job may not have the service name %q (allowed: apps, or with service_names in the policy's caps)", name))
 	}
 	allowed := t.servicePorts()

@@ -19,9 +19,13 @@ const itemLevel = 6
 // parse such a policy, and would deny everything.
 const TenantLevel = 7
 
+// ObjectLevel adds the objects of controllers to the access policy.
+const ObjectLevel = 8
+
 // newestOp has the newest kind of command of each level. A kind beyond all of them is never
 // written.
-var newestOp = [...]OpKind{OldestLevel: OpSetLevel, preemptLevel: OpSetPreempt, itemLevel: OpChangeItems, TenantLevel: OpChangeItems}
+var newestOp = [...]OpKind{OldestLevel: OpSetLevel, preemptLevel: OpSetPreempt, itemLevel: OpChangeItems, TenantLevel: OpChangeItems,
+	ObjectLevel: OpChangeItems}
 
 // NewestLevel is the highest level that this build understands.
 const NewestLevel = uint32(len(newestOp) - 1)
