@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/framework/launcher/internal/sparse"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )

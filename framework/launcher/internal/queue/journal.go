@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/framework/launcher/internal/sparse"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 

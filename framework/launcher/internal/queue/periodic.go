@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/framework/launcher/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"

@@ -9,8 +9,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/framework/launcher/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/jsonlimit"
 	"github.com/meros-project/meros/offer"

@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/framework/launcher/internal/sparse"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
