@@ -31,6 +31,7 @@ type Session struct {
 	calls     *handlers
 	store     storeCalls
 	problems  problems
+	slaves    slaveWatch
 
 	servesNames atomic.Bool
 

@@ -20,6 +20,12 @@ func (c *Core) handleCall(call message.Message) {
 		c.decline(m)
 	case *message.Demands:
 		c.changeDemands(m)
+	case *message.ListSlaves:
+		if c.subscribed && !c.listsSlaves {
+			c.enqueue(delivery{message: &message.SlaveList{From: m.From, Refused: "the leading master is too old to list its slaves"}})
+		} else {
+			c.sendOrDrop(m)
+		}
 	case *message.Problems:
 		c.reportProblems(m)
 	case *message.Revive:

@@ -52,6 +52,7 @@ type Core struct {
 	ended        bool
 
 	readySupported bool // the master understands SetReady
+	listsSlaves    bool // the master answers ListSlaves
 }
 
 // New returns a core that waits for its first connection.

@@ -128,7 +128,7 @@ func (c *Core) handleMessage(ev FromMaster) {
 		}
 	case *message.Draining:
 		c.enqueue(delivery{message: m, mustDeliver: true})
-	case *message.FromExecutor:
+	case *message.FromExecutor, *message.SlaveList:
 		c.enqueue(delivery{message: m})
 	default:
 		c.logEvent("unknown message", "", offer.ReasonUnsupported, fmt.Sprintf("message of kind %d", m.Kind()))
@@ -176,7 +176,7 @@ func (c *Core) handleSubscribed(cluster offer.ClusterID, m *message.Subscribed) 
 	c.resendDemands()
 	c.problems.supported = m.Problems
 	c.reportProblems(c.problems.last)
-	c.readySupported = m.Services
+	c.readySupported, c.listsSlaves = m.Services, m.Slaves
 	c.resendReady()
 	c.resendKills()
 	calls := c.calls

@@ -153,6 +153,7 @@ type Subscribed struct {
 	Reign     uint64        // the leader epoch; zero from an older master
 	Services  bool          // the master understands SetReady
 	Problems  bool          // the master takes Problems
+	Slaves    bool          // the master answers ListSlaves
 }
 
 // Offers are new offers, each of one slave and one role.

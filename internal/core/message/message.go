@@ -80,6 +80,7 @@ const (
 	KindAnswerInverse
 	KindSetReady
 	KindProblems
+	KindListSlaves
 )
 
 // From the master to a framework.
@@ -96,6 +97,7 @@ const (
 	KindDemandStatuses
 	KindInverseOffers
 	KindDraining
+	KindSlaveList
 )
 
 // Between a slave and its executors.

@@ -110,6 +110,7 @@ func init() {
 	demandMessages(&messages)
 	maintenanceMessages(&messages)
 	problemMessages(&messages)
+	slaveListMessages(&messages)
 	historyMessages(&messages)
 	serviceMessages(&messages)
 }
@@ -312,13 +313,14 @@ func frameworkMessages(t *[256]kind[message.Message]) {
 }
 
 func masterToFramework(t *[256]kind[message.Message]) {
-	t[message.KindSubscribed] = msg(fields(6, func(c *codec, v *message.Subscribed) {
+	t[message.KindSubscribed] = msg(fields(7, func(c *codec, v *message.Subscribed) {
 		text(c, &v.ID)
 		signed(c, &v.Heartbeat)
 		c.flag(&v.Demands)
 		number(c, &v.Reign)
 		c.flag(&v.Services)
 		c.flag(&v.Problems)
+		c.flag(&v.Slaves)
 	}))
 	t[message.KindOffers] = msg(fields(1, func(c *codec, v *message.Offers) { list(c, &v.Offers, (*codec).offer) }))
 	t[message.KindRescind] = msg(fields(1, func(c *codec, v *message.Rescind) { list(c, &v.Offers, text) }))
