@@ -135,8 +135,10 @@ func (p *Planner) orphan(d *demand) {
 			}
 			return g.batch == b
 		})
-		// A framework that fails at every grant gets this once.
-		if b.Patience == slip && !b.plan.regranted {
+		// A framework that fails at every grant gets this once. A gang that has lost a grant is
+		// planned anew.
+		partial := d.gang && slices.ContainsFunc(d.units, func(u unit) bool { return u.waiting() > 0 })
+		if b.Patience == slip && !b.plan.regranted && !partial {
 			pl.regranted, pl.growth = true, !b.plan.ordinary()
 			p.describe(pl, d)
 			p.addPlan(pl, nil)
