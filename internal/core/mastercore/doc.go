@@ -105,6 +105,7 @@
 //   - demand_role.go: a demand waits for the commit that adds its role.
 //   - grant.go: offers for demands, and what follows when one is declined.
 //   - planning.go: when the planner runs, and when plain offers wait for it.
+//   - plan_problems.go: which absent slaves plans wait for, and how that is reported.
 //   - plan_store.go: how planned starts survive an election, and how often they are written.
 //
 // Roles and operators:

@@ -77,7 +77,7 @@ func (c *Core) drainSlave(n uint32, s *slave, to answerTo, drain offer.Drain) {
 type drainEffect struct{ drain offer.Drain }
 
 func (d *drainEffect) apply(c *Core, n uint32, s *slave) {
-	s.drain, s.drained = &d.drain, false
+	s.drain, s.drained, s.suspendedAt = &d.drain, false, c.tick
 	c.setInactive(s, true)
 	c.note(Note{Event: "slave draining", Slave: s.info.ID})
 	if s.extra != nil {

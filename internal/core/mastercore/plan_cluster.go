@@ -30,7 +30,7 @@ func (x *planCluster) Slave(n uint32) planner.Slave {
 		out.Presence = planner.Open
 	case out.Registered && !s.withheld():
 		out.Presence = planner.Away
-	case s.drain != nil && !s.drain.MarkGone, s.state == slaveUnreachable && !s.withheld():
+	case s.suspended():
 		out.Presence = planner.Suspended
 	}
 	out.Degraded, out.VolumesOnly = s.condition >= message.Degraded, s.volumesOnly

@@ -108,6 +108,7 @@ func (v *View) Problems() (out []Problem) {
 	}
 	add := func(p offer.Problem) { addFrom(nil, p) }
 	all.slaveProblems(add)
+	all.planProblems(add)
 	all.frameworkProblems(addFrom)
 	all.workProblems(addFrom)
 	for _, p := range append(v.standingProblems.Values(), v.problemEvents.At(v.at)...) {

@@ -44,6 +44,7 @@ type slave struct {
 	since             time.Time     // unreachable or gone since
 	due               moment        // of the next ping, or the next step of its timeout
 	wait              time.Duration // the timeout that remains after due
+	suspendedAt       moment        // when this leader last drained it or marked it unreachable
 	leasedAt          moment        // no lease on it started later
 	leaseDue          moment        // of the lease timer; zero if none is set
 	renewal           uint64        // sequence number of a renewal not yet proposed; zero if none

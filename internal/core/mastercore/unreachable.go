@@ -116,7 +116,7 @@ func (u *unreachable) committed(c *Core, results []registry.Result) {
 
 // loseSlave takes an unreachable slave out of use. Its tasks are kept: they may come back.
 func (c *Core) loseSlave(n uint32, s *slave) {
-	s.since = c.now.UTC().Round(0)
+	s.since, s.suspendedAt = c.now.UTC().Round(0), c.tick
 	c.note(Note{Event: "slave unreachable", Slave: s.info.ID})
 	if c.brake.since != 0 {
 		c.brake.marked++

@@ -64,3 +64,21 @@ func TestHold_Duration(t *testing.T) {
 		})
 	}
 }
+
+func TestProblems_PlanHeld(t *testing.T) {
+	w := newWorld(t, Config{})
+	for _, line := range []string{"c1 register h1 cpus:4", "c11 subscribe a roles=* timeout=1h suppressed=*", "c11 demand run cpus:4 for=2h", "c11 use",
+		"c2 register h2 cpus:4", "c11 demand gang cpus:4*2 gang=1 for=1h", "idle 10s"} {
+		w.line(line)
+	}
+	require.Empty(t, w.core.Look().Problems())
+	drained := w.now
+	w.line("operate drain slave=s-2")
+	w.line("idle 5s")
+	found := w.core.Look().Problems()
+	require.Len(t, found, 1)
+	require.Equal(t, "plan-held s-2", found[0].Code+" "+found[0].Subject)
+	require.WithinDuration(t, drained, found[0].Since, 0)
+	w.line("operate reactivate slave=s-2")
+	require.Empty(t, w.core.Look().Problems())
+}

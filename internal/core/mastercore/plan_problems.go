@@ -1,0 +1,24 @@
+package mastercore
+
+import "github.com/meros-project/meros/offer"
+
+// suspended reports whether the slave is out of use but may come back, so that plans wait for it.
+func (s *slave) suspended() bool {
+	return s.drain != nil && !s.drain.MarkGone || s.state == slaveUnreachable && !s.withheld()
+}
+
+// planProblems names the slaves that plans wait for, because other slaves may idle meanwhile.
+func (v *View) planProblems(add func(offer.Problem)) {
+	seen := map[offer.SlaveID]bool{}
+	v.queue.Scan(func(_ uint64, q *QueuedDemand) bool {
+		for _, id := range q.Slaves {
+			if s := v.findSlave(id); s != nil && s.suspended() && q.State == offer.DemandPlanned && !seen[id] {
+				seen[id] = true
+				add(offer.Problem{Code: "plan-held", Severity: offer.SeverityWarning, Kind: "slave", Subject: string(id), Since: v.timeOf(max(s.suspendedAt, 1)),
+					Message: "is drained or unreachable, and a planned start waits up to 10 minutes for it",
+					Advice:  "Bring it back. If it will not return, run: meros gone " + string(id)})
+			}
+		}
+		return true
+	})
+}
