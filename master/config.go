@@ -105,6 +105,12 @@ type Config struct {
 	// RestartTimeout is how long a slave that stopped cleanly has to come back. Defaults to 2
 	// minutes.
 	RestartTimeout time.Duration
+	// UnreachableHold is how long no slave is marked unreachable while most are silent, if there are
+	// five or more, or if none can take work. Defaults to 10 minutes.
+	UnreachableHold time.Duration
+	// SmallClusterHold is that time with fewer than five slaves, of which one can take work. Defaults
+	// to 45 s, and is at most UnreachableHold. If it is negative, such clusters never wait.
+	SmallClusterHold time.Duration
 	// TakeoverDelay is how long the leading instance of a framework has to reconnect, after its
 	// connection closed or after an election, before a standby takes over. Defaults to 1 s; after
 	// an election that grows with the fleet as PingInterval does.
@@ -224,7 +230,7 @@ func (c Config) Validate() error {
 		value time.Duration
 	}{{"PingInterval", c.PingInterval}, {"ReregisterTimeout", c.ReregisterTimeout}, {"HeartbeatInterval", c.HeartbeatInterval},
 		{"RestartTimeout", c.RestartTimeout}, {"TakeoverDelay", c.TakeoverDelay}, {"TakeoverSilence", c.TakeoverSilence},
-		{"FairShareHalfLife", c.FairShareHalfLife}} {
+		{"UnreachableHold", c.UnreachableHold}, {"FairShareHalfLife", c.FairShareHalfLife}} {
 		if f.value < 0 {
 			return bad(f.name, f.value, "must not be negative")
 		}

@@ -18,7 +18,7 @@ type Service struct {
 	Name      string           `json:"name"`      // without ".meros"
 	Instances int              `json:"instances"` // live ones, available or not; a pod's tasks count as one
 	Available int              `json:"available"` // of Instances
-	Endpoints []offer.Endpoint `json:"endpoints"` // the available tasks
+	Endpoints []offer.Endpoint `json:"endpoints"` // the available tasks, or else the last ones on unreachable slaves
 	// Problems name the service ports that it asks for and another service has.
 	Problems []string `json:"problems,omitempty"`
 	// Complete is false while a new leader waits for slaves. Their endpoints are missing until then.

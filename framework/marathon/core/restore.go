@@ -23,7 +23,7 @@ const (
 	// adoptionTime is for how long after a restore unknown tasks are adopted, at least.
 	adoptionTime = 10 * time.Minute
 	// survivorReview is the time between two reviews of the survivors.
-	survivorReview = 5 * time.Second
+	survivorReview = 2 * time.Second
 )
 
 // restore is the state of a leader that has found its store rolled back.

@@ -13,6 +13,7 @@ import (
 // timeoutFlags say how long a master waits for slaves and for the leading instance of a framework.
 type timeoutFlags struct {
 	ping, reregister, restart time.Duration
+	hold, smallHold           time.Duration
 	missedPings               int
 	takeover, silence         time.Duration
 }
@@ -23,6 +24,8 @@ func (f *timeoutFlags) add(cmd *cobra.Command) {
 	flags.IntVar(&f.missedPings, "max-missed-pings", 0, "`number` of ping intervals after which a silent or disconnected slave is unreachable; 5 by default")
 	flags.DurationVar(&f.reregister, "reregister-timeout", 0, "how long a slave has to register after an election or a closed connection;\nby default the ping limit, and 10m after an election with --mesos-compat")
 	flags.DurationVar(&f.restart, "restart-timeout", 0, "how long a slave that stopped cleanly has to come back; 2m by default")
+	flags.DurationVar(&f.hold, "unreachable-hold", 0, "how long no slave is marked unreachable while most are silent,\nif there are five or more or none can take work; 10m by default")
+	flags.DurationVar(&f.smallHold, "small-cluster-hold", 0, "how long no slave is marked unreachable while most of fewer than five are silent;\n45s by default; if negative, such a cluster never waits")
 	flags.DurationVar(&f.takeover, "takeover-delay", 0, "how long a framework's leading instance has to reconnect before a standby takes over; 1s by default")
 	flags.DurationVar(&f.silence, "takeover-silence", 0, "how long a framework's leading instance may be silent before a standby takes over; 3s by default")
 }
@@ -32,7 +35,7 @@ func (f *timeoutFlags) check() error {
 		name  string
 		value time.Duration
 	}{{"ping-interval", f.ping}, {"reregister-timeout", f.reregister}, {"restart-timeout", f.restart},
-		{"takeover-delay", f.takeover}, {"takeover-silence", f.silence}} {
+		{"unreachable-hold", f.hold}, {"takeover-delay", f.takeover}, {"takeover-silence", f.silence}} {
 		if d.value != 0 && d.value < 10*time.Millisecond {
 			return cmdutil.BadFlag(d.name, d.value.String(), "must be at least 10ms")
 		}
@@ -46,5 +49,6 @@ func (f *timeoutFlags) check() error {
 func (f *timeoutFlags) apply(cfg *master.Config) {
 	cfg.PingInterval, cfg.MaxMissedPings = f.ping, f.missedPings
 	cfg.ReregisterTimeout, cfg.RestartTimeout = f.reregister, f.restart
+	cfg.UnreachableHold, cfg.SmallClusterHold = f.hold, f.smallHold
 	cfg.TakeoverDelay, cfg.TakeoverSilence = f.takeover, f.silence
 }

@@ -18,6 +18,18 @@ import (
 	"github.com/meros-project/meros/master"
 )
 
+// restoreSnapshot restarts the only node with a log that is made from a snapshot.
+func restoreSnapshot(t *testing.T, c *clustertest.Cluster, path, logDir string) {
+	saved, err := election.OpenSaved(path)
+	require.NoError(t, err)
+	defer saved.Close()
+	state, err := master.TakeUp(saved)
+	require.NoError(t, err)
+	_, err = raft.Seed(raft.Config{Dir: logDir, Cluster: saved.Cluster}, c.Masters()[0], saved.Index, state)
+	require.NoError(t, err)
+	c.Restart(0)
+}
+
 // The launcher recognizes a restore by itself, and takes over tasks that began after the snapshot.
 func TestDurable_RestoredSnapshotRunsNoRunningTaskAgain(t *testing.T) {
 	testenv.Integration(t) // it waits 15 s for slaves
@@ -43,15 +55,8 @@ func TestDurable_RestoredSnapshotRunsNoRunningTaskAgain(t *testing.T) {
 	stop()
 	c.Kill(0)
 
-	saved, err := election.OpenSaved(backup.Name())
-	require.NoError(t, err)
-	defer saved.Close()
-	state, err := master.TakeUp(saved)
-	require.NoError(t, err)
 	logDir = restoredDir
-	_, err = raft.Seed(raft.Config{Dir: logDir, Cluster: saved.Cluster}, c.Masters()[0], saved.Index, state)
-	require.NoError(t, err)
-	c.Restart(0)
+	restoreSnapshot(t, c, backup.Name(), logDir)
 
 	l, _ = run()
 	_, err = l.Wait(ctx, "gate")
