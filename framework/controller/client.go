@@ -1,0 +1,142 @@
+package controller
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/offer"
+)
+
+// A request without an answer is sent again after firstResend, and then less and less often.
+const (
+	firstResend = 100 * time.Millisecond
+	maxResend   = time.Second
+)
+
+var errStopped = errors.New("controller: this instance has stopped")
+
+// A client sends requests to the leading instance, by way of the instance of this process.
+type client struct {
+	mu       sync.Mutex
+	instance *instance // nil outside Serve
+	stopped  bool
+}
+
+func (c *client) attach(in *instance) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.instance != nil {
+		return false
+	}
+	c.instance, c.stopped = in, false
+	return true
+}
+
+func (c *client) detach(forGood bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.instance, c.stopped = nil, forGood
+}
+
+// call repeats a request until a leader answers it.
+func (c *client) call(ctx context.Context, q core.Request) (core.Reply, error) {
+	q.ID, q.Name = rand.Text()[:16], q.Name[:min(len(q.Name), offer.MaxID)]
+	replies := make(chan core.Reply, 1)
+	for wait := firstResend; ctx.Err() == nil; wait = min(2*wait, maxResend) {
+		c.mu.Lock()
+		in, stopped := c.instance, c.stopped
+		c.mu.Unlock()
+		if stopped {
+			return core.Reply{}, errStopped
+		}
+		forget := func() {}
+		if in != nil {
+			forget = in.send(q, replies)
+		}
+		select {
+		case reply := <-replies:
+			forget()
+			if reply.Err != nil {
+				return core.Reply{}, reply.Err
+			}
+			return reply, nil
+		case <-time.After(wait):
+		case <-ctx.Done():
+		}
+		forget()
+	}
+	return core.Reply{}, fmt.Errorf("controller: no leading instance has answered: %w", ctx.Err())
+}
+
+// watch follows the changes of one object or all, until yield returns false. A new leader begins with
+// all its objects, so those that it does not name were deleted meanwhile.
+func (c *client) watch(ctx context.Context, name string, yield func(kindapi.Event) bool) error {
+	q := core.Request{Verb: core.Changes, Name: name}
+	known, unconfirmed := map[string]*kindapi.Object{}, map[string]*kindapi.Object{}
+	for synced := false; ; {
+		reply, err := c.call(ctx, q)
+		if err != nil {
+			return err
+		}
+		q.Cursor, q.Wait = reply.Cursor, !reply.More
+		if reply.Reset {
+			unconfirmed = maps.Clone(known)
+		}
+		events := slices.Clip(reply.Events)
+		for _, e := range events {
+			delete(unconfirmed, e.Object.Name)
+		}
+		if !reply.More {
+			for _, gone := range slices.Sorted(maps.Keys(unconfirmed)) {
+				events = append(events, kindapi.Event{Type: kindapi.Deleted, Object: unconfirmed[gone]})
+			}
+			clear(unconfirmed)
+		}
+		for _, e := range events {
+			switch o := e.Object; {
+			case e.Type == kindapi.Changed:
+				known[o.Name] = &kindapi.Object{Kind: o.Kind, Name: o.Name}
+			case known[o.Name] == nil:
+				continue
+			default:
+				delete(known, o.Name)
+			}
+			if !yield(e) {
+				return nil
+			}
+		}
+		if !reply.More && !synced && !yield(kindapi.Event{Type: kindapi.Synced}) {
+			return nil
+		}
+		synced = synced || !reply.More
+	}
+}
+
+// list returns the objects that are wanted, sorted by name.
+func (c *client) list(ctx context.Context, wanted func(name string) bool) ([]kindapi.Object, error) {
+	found := map[string]*kindapi.Object{}
+	err := c.watch(ctx, "", func(e kindapi.Event) bool {
+		if e.Type == kindapi.Deleted {
+			delete(found, e.Object.Name)
+		} else if e.Type == kindapi.Changed && wanted(e.Object.Name) {
+			found[e.Object.Name] = e.Object
+		}
+		return e.Type != kindapi.Synced
+	})
+	if err != nil {
+		return nil, err
+	}
+	objects := make([]kindapi.Object, 0, len(found))
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		objects = append(objects, *found[name])
+	}
+	return objects, nil
+}

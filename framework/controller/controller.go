@@ -1,0 +1,193 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/seam"
+	"github.com/meros-project/meros/framework/service"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// Errors of the client, for errors.Is. Other refusals are an *offer.Refusal, too.
+var (
+	// ErrNotFound means that there is no object of that name.
+	ErrNotFound error = &offer.Refusal{Reason: offer.ReasonUnknownID}
+	// ErrConflict means that the object does not have the generation that ApplyIf expects.
+	ErrConflict error = &offer.Refusal{Reason: offer.ReasonConditionFailed}
+)
+
+const maxCount = 1_000_000
+
+// Config configures a Controller. The zero value works.
+type Config struct {
+	// Framework describes the kind's framework, with the fields that [service.Env.Merge] names. Tasks
+	// without a role run in the first of its Roles. If that is "*", tasks with volumes run in the role
+	// that has the kind's name. Defaults to the node's.
+	Framework framework.Config
+	// MaxObjects and MaxTasks bound the whole kind, and may be up to 1,000,000. Default to 10,000 objects
+	// and 100,000 tasks.
+	MaxObjects, MaxTasks int
+	// Access checks and audits the callers of the REST API, and the tasks of their objects. Defaults to
+	// the node's checks for the former, and to the cluster's policy for the latter.
+	Access *access.Checker
+}
+
+// Validate reports the first field with a value that is not allowed.
+func (cfg Config) Validate() error {
+	switch {
+	case cfg.MaxObjects < 0 || cfg.MaxObjects > maxCount:
+		return invalid("Config.MaxObjects %d: is out of range (allowed: 1 to %d, or 0 for the default)", cfg.MaxObjects, maxCount)
+	case cfg.MaxTasks < 0 || cfg.MaxTasks > maxCount:
+		return invalid("Config.MaxTasks %d: is out of range (allowed: 1 to %d, or 0 for the default)", cfg.MaxTasks, maxCount)
+	}
+	return nil
+}
+
+func invalid(format string, args ...any) error {
+	return offer.Refuse(offer.ReasonInvalidField, "controller: "+fmt.Sprintf(format, args...))
+}
+
+type handle = seam.Handle
+
+// A Controller is one instance of a kind's framework, and a client of the instance that leads. Make one
+// for each node. It is safe for concurrent use.
+//
+// The client's methods wait for a leader and carry on through failovers, until their context ends or
+// the node stops. The outcome of a change is then unknown. They are not subject to the access policy.
+type Controller[Spec, Status any] struct {
+	handle
+	kind   Kind[Spec, Status]
+	cfg    Config
+	core   core.Config
+	client client
+}
+
+// New returns a Controller that does nothing until Serve is called.
+func New[Spec, Status any](kind Kind[Spec, Status], cfg Config) (*Controller[Spec, Status], error) {
+	if err := cmp.Or(kind.validate(), cfg.Validate()); err != nil {
+		return nil, err
+	}
+	c := &Controller[Spec, Status]{kind: kind, cfg: cfg, core: core.Config{Kind: kind.Name, Version: kind.Version, Admit: kind.admit, Pass: kind.pass,
+		Limits: core.Usage{Objects: cmp.Or(cfg.MaxObjects, 10_000), Tasks: cmp.Or(cfg.MaxTasks, 100_000)}}}
+	c.handle = seam.Hold(seam.Parts{Admit: kind.admit, Pass: kind.pass, Instance: func(s store.Store, hooks seam.Hooks) seam.Instance {
+		return &instance{cfg: cfg, core: c.core, store: s, hooks: hooks}
+	}})
+	return c, nil
+}
+
+// Serve runs the instance until ctx ends; the tasks go on. It is a [service.Func], and must be
+// registered under the kind's name:
+//
+//	err := node.Register(kind.Name, c.Serve)
+//
+// The node serves the REST API under /service/KIND/.
+func (c *Controller[Spec, Status]) Serve(ctx context.Context, env service.Env) error {
+	if env.Framework.Name != c.kind.Name {
+		return invalid("the kind is registered as %.80q (allowed: its own name, %q, by which clients find it)", env.Framework.Name, c.kind.Name)
+	}
+	in := &instance{cfg: c.cfg, core: c.core, store: env.Store}
+	f := in.Framework(env.Framework)
+	if in.cfg.Access == nil {
+		in.cfg.Access = web.ClusterAccess(f)
+	}
+	if !c.client.attach(in) {
+		return errors.New("controller: Serve is already running; make a Controller for each node")
+	}
+	defer func() { c.client.detach(ctx.Err() != nil) }()
+	defer in.checks.Wait()
+	if env.Handle != nil {
+		env.Handle(newHandler(&c.client, in, c.cfg.Access))
+	}
+	return store.Serve(ctx, env.Store, f, in, in.endSession)
+}
+
+// Apply creates an object or replaces its spec, and returns when that is stored. An equal spec changes
+// nothing. The spec has been acted on when the object's Observed has reached the returned Generation.
+func (c *Controller[Spec, Status]) Apply(ctx context.Context, name string, spec Spec) (Object[Spec, Status], error) {
+	return c.apply(ctx, name, nil, spec)
+}
+
+// ApplyIf is Apply for an object that has a generation; zero means that it must not exist. Otherwise
+// the error is ErrConflict.
+func (c *Controller[Spec, Status]) ApplyIf(ctx context.Context, name string, generation int64, spec Spec) (Object[Spec, Status], error) {
+	return c.apply(ctx, name, &generation, spec)
+}
+
+func (c *Controller[Spec, Status]) apply(ctx context.Context, name string, generation *int64, spec Spec) (Object[Spec, Status], error) {
+	text, err := encode("spec", &spec)
+	if err != nil {
+		return Object[Spec, Status]{}, invalid("%s %.80q: %v", c.kind.Name, name, err)
+	}
+	return c.one(ctx, core.Request{Verb: core.Apply, Name: name, Spec: text, Version: &c.kind.Version, Generation: generation})
+}
+
+// Get returns an object with all changes that were stored before the call, or ErrNotFound. It also
+// fails if this program cannot decode the object.
+func (c *Controller[Spec, Status]) Get(ctx context.Context, name string) (Object[Spec, Status], error) {
+	return c.one(ctx, core.Request{Verb: core.Get, Name: name})
+}
+
+func (c *Controller[Spec, Status]) one(ctx context.Context, q core.Request) (Object[Spec, Status], error) {
+	reply, err := c.client.call(ctx, q)
+	if err != nil {
+		return Object[Spec, Status]{}, err
+	}
+	return c.kind.object(&reply.Object)
+}
+
+// List returns all objects, sorted by name. One that this program cannot decode says so in Error.
+func (c *Controller[Spec, Status]) List(ctx context.Context) ([]Object[Spec, Status], error) {
+	all, err := c.client.list(ctx, func(string) bool { return true })
+	var objects []Object[Spec, Status]
+	for i := range all {
+		o, _ := c.kind.object(&all[i])
+		objects = append(objects, o)
+	}
+	return objects, err
+}
+
+// Watch yields the object of a name, or all objects if it is empty: first as they are, and then after
+// they or their tasks change. It may skip states and repeat them, but always arrives at the latest. An
+// object that is removed comes once more, as Deleted. The sequence ends after an error, such as ctx's.
+func (c *Controller[Spec, Status]) Watch(ctx context.Context, name string) iter.Seq2[Object[Spec, Status], error] {
+	return func(yield func(Object[Spec, Status], error) bool) {
+		err := c.client.watch(ctx, name, func(e kindapi.Event) bool {
+			switch e.Type {
+			case kindapi.Changed:
+				o, _ := c.kind.object(e.Object)
+				return yield(o, nil)
+			case kindapi.Deleted:
+				return yield(Object[Spec, Status]{Name: e.Object.Name, Deleted: true}, nil)
+			}
+			return true
+		})
+		if err != nil {
+			yield(Object[Spec, Status]{}, err)
+		}
+	}
+}
+
+// DeleteOptions say what a deletion may destroy.
+type DeleteOptions struct {
+	// Wipe destroys the object's persistent volumes. Without it, an object that has some is not deleted.
+	Wipe bool
+	// Force skips Finalize, and does not wait until the tasks have ended. It also deletes a frozen object.
+	Force bool
+}
+
+// Delete begins to delete an object, and returns when that is stored, or ErrNotFound. The object is
+// removed once Finalize is done and its tasks have ended.
+func (c *Controller[Spec, Status]) Delete(ctx context.Context, name string, options DeleteOptions) error {
+	_, err := c.client.call(ctx, core.Request{Verb: core.Delete, Name: name, Wipe: options.Wipe, Force: options.Force})
+	return err
+}

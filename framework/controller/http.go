@@ -1,0 +1,230 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/internal/httpaccess"
+	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+const (
+	maxBodyBytes   = 1 << 20
+	maxRequests    = 256 // in flight at one instance
+	maxWatches     = 256
+	requestTimeout = 20 * time.Second
+)
+
+// api is the REST API; docs/controllers.md describes it.
+type api struct {
+	client            *client
+	in                *instance
+	requests, watches access.Slots
+}
+
+func newHandler(c *client, in *instance, checker *access.Checker) http.Handler {
+	a, mux := &api{client: c, in: in, requests: access.Slots{Requests: true}}, http.NewServeMux()
+	mux.Handle("GET /v1/objects", a.route(access.ViewObject, a.get, "watch"))
+	mux.Handle("GET /v1/objects/{name}", a.route(access.ViewObject, a.get, "watch"))
+	mux.Handle("PUT /v1/objects/{name}", a.route(access.WriteObject, a.put, "dry_run"))
+	mux.Handle("DELETE /v1/objects/{name}", a.route(access.WriteObject, a.delete, "wipe", "force"))
+	mux.HandleFunc("GET /metrics", a.metrics)
+	mux.HandleFunc("GET /metrics/prometheus", a.metrics)
+	mux.HandleFunc("GET /ping", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, struct{}{}) })
+	refuse := func(w http.ResponseWriter, _ *http.Request, status int, why string) {
+		writeJSON(w, status, kindapi.Error{Error: why, Reason: offer.ReasonForbidden})
+	}
+	return httpaccess.Wrap(httpguard.Config{Hosts: []string{"*"}, Refuse: refuse}, checker, mux) // the node checks the Host header
+}
+
+// An exchange is a request that has passed the checks which all routes share.
+type exchange struct {
+	w     http.ResponseWriter
+	r     *http.Request
+	ctx   context.Context
+	name  string
+	flags map[string]bool
+}
+
+func (a *api) route(action access.Action, serve func(exchange) error, flags ...string) http.HandlerFunc {
+	checked := func(x exchange) (err error) {
+		if x.flags, err = parseFlags(x.r, flags); err != nil {
+			return err
+		}
+		if x.name != "" {
+			if err := access.Check(x.ctx, action, a.in.policyObject(x.name)); err != nil {
+				return err
+			}
+		}
+		if x.flags["watch"] {
+			return a.watch(x)
+		}
+		release, err := a.requests.Take(x.ctx, "requests", maxRequests)
+		if err != nil {
+			return err
+		}
+		defer release()
+		ctx, cancel := context.WithTimeout(x.ctx, requestTimeout)
+		defer cancel()
+		x.ctx = ctx
+		return serve(x)
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !httpaccess.Admit(w, r, access.ViewObject) {
+			return
+		}
+		if err := checked(exchange{w: w, r: r, ctx: r.Context(), name: strings.ToLower(r.PathValue("name"))}); err != nil {
+			writeError(w, err)
+		}
+	}
+}
+
+// parseFlags refuses unknown parameters: a misspelled dry_run must not change anything.
+func parseFlags(r *http.Request, allowed []string) (map[string]bool, error) {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return nil, badRequest("query: %v", err)
+	}
+	flags := map[string]bool{}
+	for _, given := range slices.Sorted(maps.Keys(query)) {
+		name, value := strings.ToLower(given), query.Get(given)
+		if !slices.Contains(allowed, name) {
+			return nil, badRequest("unknown parameter %.40q (allowed: %s)", given, strings.Join(allowed, ", "))
+		}
+		if flags[name], err = strconv.ParseBool(cmp.Or(strings.ToLower(value), "true")); err != nil {
+			return nil, badRequest("%s %.40q: is not valid (allowed: true, false)", name, value)
+		}
+	}
+	return flags, nil
+}
+
+func (a *api) sees(x exchange, name string) bool {
+	return access.Can(x.ctx, access.ViewObject, a.in.policyObject(name))
+}
+
+func (a *api) get(x exchange) error {
+	if x.name == "" {
+		objects, err := a.client.list(x.ctx, func(name string) bool { return a.sees(x, name) })
+		return x.finish(http.StatusOK, kindapi.List{Kind: a.in.core.Kind, Objects: objects}, err)
+	}
+	reply, err := a.client.call(x.ctx, core.Request{Verb: core.Get, Name: x.name})
+	return x.finish(http.StatusOK, reply.Object, err)
+}
+
+func (a *api) watch(x exchange) error {
+	release, err := a.watches.Take(x.ctx, "watches", maxWatches)
+	if err != nil {
+		return err
+	}
+	defer release()
+	control, lines, begun := http.NewResponseController(x.w), json.NewEncoder(x.w), false
+	x.w.Header().Set("Content-Type", "application/x-ndjson")
+	err = a.client.watch(x.ctx, x.name, func(e kindapi.Event) bool {
+		if e.Object != nil && !a.sees(x, e.Object.Name) {
+			return true
+		}
+		begun = true
+		_ = control.SetWriteDeadline(time.Now().Add(requestTimeout)) // not every server has deadlines
+		defer func() { _ = control.SetWriteDeadline(time.Time{}) }()
+		return lines.Encode(e) == nil && control.Flush() == nil
+	})
+	if begun {
+		return nil
+	}
+	return err
+}
+
+func (a *api) put(x exchange) error {
+	text, err := io.ReadAll(io.LimitReader(x.r.Body, maxBodyBytes+1))
+	if len(text) > maxBodyBytes {
+		return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("body: is too large (allowed: at most %d bytes)", maxBodyBytes))
+	}
+	var body kindapi.Put
+	switch err := cmp.Or(err, decodeStrictly("body", text, &body)); {
+	case err != nil:
+		return badRequest("%v", err)
+	case body.Kind != "" && !strings.EqualFold(body.Kind, a.in.core.Kind):
+		return badRequest("kind %.80q: is not served here (allowed: %q)", body.Kind, a.in.core.Kind)
+	case body.Name != "" && !strings.EqualFold(body.Name, x.name):
+		return badRequest("name %.80q: differs from the path (allowed: %.80q)", body.Name, x.name)
+	}
+	terms, err := access.TermsOf(x.ctx)
+	if err != nil {
+		return err
+	}
+	p, _ := access.PrincipalFrom(x.ctx)
+	reply, err := a.client.call(x.ctx, core.Request{Verb: core.Apply, Name: x.name, Spec: body.Spec, Generation: body.Generation,
+		DryRun: x.flags["dry_run"], Caller: core.Caller{Name: p.Name, Groups: p.Groups, User: p.User, Remote: true}, Share: a.in.shareOf(terms)})
+	if reply.Result == kindapi.Created && !x.flags["dry_run"] {
+		return x.finish(http.StatusCreated, reply.Applied, err)
+	}
+	return x.finish(http.StatusOK, reply.Applied, err)
+}
+
+func (a *api) delete(x exchange) error {
+	reply, err := a.client.call(x.ctx, core.Request{Verb: core.Delete, Name: x.name, Wipe: x.flags["wipe"], Force: x.flags["force"]})
+	return x.finish(http.StatusAccepted, reply.Object, err)
+}
+
+// metrics are this instance's own, so that their sum over all instances is right.
+func (a *api) metrics(w http.ResponseWriter, r *http.Request) {
+	if !access.Allow(w, r, access.ViewMetrics, access.Object{}) {
+		return
+	}
+	var s core.Stats
+	leads := a.in.View(func(c *core.Core) { s = c.Stats() })
+	web.Metrics(w, r, "controller", []web.Figure{{Name: "leading", Value: web.One(leads)},
+		{Name: "objects", Value: s.Objects}, {Name: "objects.failing", Value: s.Failing}, {Name: "objects.deleting", Value: s.Deleting},
+		{Name: "objects.queued", Value: s.Queued}, {Name: "tasks", Value: s.Tasks}, {Name: "tasks.ready", Value: s.Ready},
+		{Name: "passes", Value: s.Passes, Total: true}, {Name: "passes.failed", Value: s.FailedPasses, Total: true},
+		{Name: "commits", Value: s.Commits, Total: true}})
+}
+
+func (x exchange) finish(status int, body any, err error) error {
+	if err == nil {
+		writeJSON(x.w, status, body)
+	}
+	return err
+}
+
+func badRequest(format string, args ...any) error {
+	return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf(format, args...))
+}
+
+func writeJSON(w http.ResponseWriter, status int, body any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body) // the client has gone
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	if _, denied := errors.AsType[*access.Denial](err); denied {
+		access.WriteError(w, err)
+		return
+	}
+	r, refused := errors.AsType[*offer.Refusal](err)
+	if !refused {
+		r = offer.Refuse(offer.ReasonNotLeader, err.Error()+"; a change may still be made")
+	}
+	status := map[offer.Reason]int{offer.ReasonInvalidField: http.StatusBadRequest, offer.ReasonUnknownID: http.StatusNotFound,
+		offer.ReasonConditionFailed: http.StatusConflict, offer.ReasonInUse: http.StatusConflict,
+		offer.ReasonTooLarge: http.StatusRequestEntityTooLarge, offer.ReasonLimitReached: http.StatusTooManyRequests}[r.Reason]
+	writeJSON(w, cmp.Or(status, http.StatusServiceUnavailable), kindapi.Error{Error: r.Message, Reason: r.Reason})
+}

@@ -1,0 +1,158 @@
+package core
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/internal/recovery"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/keyvalue"
+)
+
+// A world is a core that has loaded the fixture, with a store that takes every commit.
+type world struct {
+	*Core
+	time    time.Time
+	entries []keyvalue.Entry
+	effects []Effect
+}
+
+func open(t *testing.T, epoch uint64, pass func(Input, *Result)) *world {
+	text, err := os.ReadFile("testdata/store-v1.txt")
+	require.NoError(t, err)
+	w := &world{time: time.Date(2030, 1, 1, 0, 0, 30, 0, time.UTC), Core: New(Config{Kind: "script", Version: 1, Role: "*",
+		Pass: func(in Input) Result {
+			r := Result{Status: in.Status}
+			if pass != nil {
+				pass(in, &r)
+			}
+			return r
+		}})}
+	for line := range strings.Lines(string(text)) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		w.entries = append(w.entries, keyvalue.Entry{Key: key, Value: []byte(value)})
+	}
+	w.step(Loaded{w.entries, epoch})
+	return w
+}
+
+func (w *world) step(ev Event) {
+	for _, e := range w.Step(w.time, ev, nil) {
+		w.effects = append(w.effects, e)
+		if c, is := e.(Commit); is {
+			w.step(Committed{Token: c.Token})
+		}
+	}
+}
+
+func (w *world) run(d time.Duration) {
+	end := w.time.Add(d)
+	for at := w.Deadline(); !at.IsZero() && !at.After(end); at = w.Deadline() {
+		w.time = at
+		w.step(Tick{})
+	}
+	w.time = end
+}
+
+func effectsOf[E any](w *world) (all []E) {
+	for _, e := range w.effects {
+		if e, is := e.(E); is {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+// The fixture was written by the first version of the format, and must never change.
+func TestLoad_OpensFixture(t *testing.T) {
+	w := open(t, 2, nil)
+	for _, e := range w.entries {
+		path := strings.Split(e.Key+"//", "/")
+		o, _ := w.objects.Get(path[1])
+		switch path[0] + "/" {
+		case objectPrefix:
+			require.JSONEq(t, string(e.Value), string(entry("", &o.Record).Value))
+		case taskPrefix:
+			task, _ := o.tasks.Get(path[2])
+			require.JSONEq(t, string(e.Value), string(entry("", &task.taskRecord).Value))
+		case templatePrefix:
+			task, _ := o.tasks.Get(path[2])
+			text, _ := w.encoder.Append(nil, task.template)
+			require.JSONEq(t, string(e.Value), string(text))
+		}
+	}
+	require.Equal(t, Stats{Counters: Counters{Passes: 5}, Objects: 5, Deleting: 1, Tasks: 6, Ready: 3}, w.Stats())
+	require.Len(t, effectsOf[Launch](w), 4)
+	require.Equal(t, []Kill{{"script~db~1~in69ofleeu", true}}, effectsOf[Kill](w))
+	require.Equal(t, []Wipe{{"script~db~3~in69ofleew", "script"}}, effectsOf[Wipe](w))
+	require.Equal(t, []SetBudget{{Name: "db", MinRunning: 1}}, effectsOf[SetBudget](w))
+}
+
+func TestLoad_HoldsPassesAfterARestore(t *testing.T) {
+	w := open(t, 1<<20, nil)
+	w.run(recovery.SlaveReturn)
+	require.Zero(t, w.counters)
+	w.run(restoreHold)
+	require.Equal(t, Counters{Passes: 5, Commits: 1}, w.counters)
+	require.Equal(t, []keyvalue.Change{{Key: epochKey, Value: []byte("1048576")}}, effectsOf[Commit](w)[0].Changes)
+}
+
+func TestProblems_ComeAndGo(t *testing.T) {
+	failure := "broken"
+	w := open(t, 2, func(in Input, r *Result) {
+		if in.Name == "once" {
+			r.Err = failure
+		}
+	})
+	after := func(d time.Duration) (text string) {
+		w.run(d)
+		lists := effectsOf[SetProblems](w)
+		for _, p := range lists[len(lists)-1] {
+			text += fmt.Sprint(p.Code, " ", p.Subject, ";")
+		}
+		return text
+	}
+	require.Equal(t, "object-crash-loop script/crash;object-failing script/once;", after(reviewEvery))
+	failure = ""
+	require.Equal(t, "object-deletion-stuck script/owned;", after(crashWindow))
+	w.step(Asked{Request: Request{Verb: Delete, Name: "owned", Force: true}})
+	require.Empty(t, after(reviewEvery))
+	require.Zero(t, w.Deadline())
+}
+
+func TestDrain_EndsUnlessConfirmed(t *testing.T) {
+	var draining bool
+	w := open(t, 2, func(in Input, _ *Result) {
+		if in.Name == "gang" {
+			draining = in.Tasks[0].Draining
+		}
+	})
+	w.step(Draining{Slave: "s-1"})
+	w.step(Resubscribed{})
+	w.step(Draining{Slave: "s-1"})
+	w.run(time.Minute)
+	require.True(t, draining)
+	w.step(Resubscribed{})
+	w.run(time.Minute)
+	require.False(t, draining)
+}
+
+func TestSlaves_PassNeedsAList(t *testing.T) {
+	w := open(t, 2, func(in Input, r *Result) {
+		if in.Name == "gang" && len(in.Slaves) == 0 {
+			r.SawSlaves, r.Stops = true, []string{"0"}
+		}
+	})
+	w.step(SlavesListed{Err: "denied"})
+	in, _ := w.Input("gang")
+	require.Equal(t, "Slaves: denied", in.Error)
+	w.step(SlavesListed{Slaves: []offer.ListedSlave{{ID: "s-1"}}})
+	w.run(time.Minute)
+	require.Zero(t, w.Stats().Failing)
+	require.Zero(t, w.counters.Commits)
+}

@@ -1,0 +1,22 @@
+// Package core makes the decisions of package controller. It knows specs and statuses only as JSON,
+// and calls the kind's functions, which are pure, through its Config.
+//
+// Each object has at most one commit in flight. A request or a pass changes the object only once its
+// commit has succeeded, so a refused commit leaves nothing to undo. The launcher's outcomes are facts:
+// they change the object at once, and are stored before its next pass.
+//
+// # Files
+//
+//   - core.go: Step; which of an object's jobs comes next.
+//   - request.go: when an apply or a delete is refused, and who owns an object.
+//   - pass.go: when a pass runs, its rate and its backoff; the steps of a deletion.
+//   - edit.go: how a pass's edits are checked, stored and carried out.
+//   - template.go: the task that the launcher gets: its ID, set, budget and retries.
+//   - task.go: applying outcomes; when a task is ready, and when its record is dropped.
+//   - usage.go: the limits on objects, tasks and bytes, and each owner's share.
+//   - store.go: the stored format; loading; which objects are frozen.
+//   - watch.go: the changes since a cursor.
+//   - problems.go: what counts as a crash loop or a stuck deletion; the metrics.
+//   - view.go: objects as passes and clients see them.
+//   - event.go: the events and effects.
+package core

@@ -1,0 +1,170 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+
+	"github.com/tidwall/btree"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/keyvalue"
+)
+
+// A Start is a new task or group.
+type Start struct {
+	Key, Revision string
+	Template
+}
+
+// commitPass stores what a pass has changed, if anything, and then carries it out.
+func (c *Core) commitPass(o *object, r *Result, share *Share) {
+	next, changed := c.recordAfter(o, r)
+	changes := o.stopEntries(r)
+	if changed {
+		changes = append(changes, entry(objectPrefix+o.name, &next))
+	}
+	var started []*task
+	for _, s := range r.Starts {
+		t, text, err := c.newTask(o, s)
+		if err != nil {
+			c.failPass(o, fmt.Sprintf("Start %q: %v", s.Key, err))
+			return
+		}
+		started = append(started, t)
+		changes = append(changes, entry(o.key(taskPrefix, t), &t.taskRecord), keyvalue.Change{Key: o.key(templatePrefix, t), Value: text})
+	}
+	if len(started) > 0 {
+		usage := o.usage(started...)
+		if err := c.checkUsage(o, o.Owner.Name, usage, share); err != nil {
+			c.failPass(o, err.Message)
+			return
+		}
+		c.charge(o, o.Owner.Name, usage)
+	}
+	if r.WakeAfter > 0 {
+		c.setTimer(&o.wake, r.WakeAfter, func() { c.schedulePass(o) })
+	}
+	if len(changes) == 0 {
+		c.resetBackoff(o)
+		return
+	}
+	c.commit(o, changes, len(started) > 0, func(err *offer.Refusal) {
+		if err != nil {
+			c.failPass(o, "store the pass: "+err.Message)
+			return
+		}
+		c.resetBackoff(o)
+		c.applyPass(o, r, next, started)
+	})
+}
+
+func (c *Core) recordAfter(o *object, r *Result) (next Record, changed bool) {
+	next = o.Record
+	next.Status, next.Observed, next.Finalized = r.Status, o.Generation, r.Finalized
+	if r.Spec != nil {
+		next.Spec, next.Version = r.Spec, c.cfg.Version
+	}
+	if r.Protect != nil && *r.Protect != o.minRunning() {
+		next.Protect = r.Protect
+	}
+	return next, r.Spec != nil || !bytes.Equal(next.Status, o.Status) || next.Observed != o.Observed ||
+		next.Finalized != o.Finalized || next.Protect != o.Protect
+}
+
+// stopEntries returns the records of the tasks that a pass stops or wipes.
+func (o *object) stopEntries(r *Result) (changes []keyvalue.Change) {
+	o.eachStopped(r, func(t *task, wipe bool) {
+		next := t.taskRecord
+		next.Stopping, next.Wipe = true, wipe
+		changes = append(changes, entry(o.key(taskPrefix, t), &next))
+	})
+	return changes
+}
+
+// eachStopped visits the tasks that a pass stops or wipes, unless they are gone by now.
+func (o *object) eachStopped(r *Result, visit func(t *task, wipe bool)) {
+	var wipes btree.Map[string, bool]
+	for _, key := range r.Stops {
+		wipes.Set(key, false)
+	}
+	for _, key := range r.Wipes {
+		wipes.Set(key, true)
+	}
+	wipes.Scan(func(key string, wipe bool) bool {
+		if t, _ := o.tasks.Get(key); t != nil {
+			visit(t, wipe)
+		}
+		return true
+	})
+}
+
+// newTask returns the record of a Start, and its template as it is stored.
+func (c *Core) newTask(o *object, s Start) (*task, []byte, error) {
+	s.Template.SetDefaultRole(c.cfg.Role, c.cfg.Kind)
+	text, err := c.encoder.Append(nil, &s.Template)
+	if err != nil {
+		return nil, nil, err
+	}
+	// Serials follow the clock, so that an ID is not used again after a deletion or a restore.
+	c.serial = max(c.serial+1, c.now.UnixMicro())
+	t := &task{key: s.Key, template: &s.Template, size: len(text), taskRecord: taskRecord{
+		ID:     offer.TaskID(c.cfg.Kind + "~" + o.name + "~" + s.Key + "~" + strconv.FormatInt(c.serial, 36)),
+		Serial: c.serial, Revision: s.Revision, Members: make([]member, len(s.Tasks()))}}
+	for i := range t.Members {
+		t.Members[i].State = offer.Staging
+	}
+	if s.Task != nil && len(s.Task.Volumes) > 0 {
+		t.VolumeRole = s.Task.Role
+	}
+	if idle, _ := o.tasks.Get(s.Key); idle != nil {
+		if idle.VolumeRole != t.VolumeRole {
+			return nil, nil, fmt.Errorf("the key has volumes in role %q (allowed: a task with Volumes in that role, or Wipe first)", idle.VolumeRole)
+		}
+		t.ID, t.Progress = idle.ID, idle.Progress // the launcher finds volumes by the task's ID
+	}
+	return t, text, nil
+}
+
+// applyPass carries out a pass that is stored.
+func (c *Core) applyPass(o *object, r *Result, next Record, started []*task) {
+	budgetChanged := next.Protect != o.Protect
+	o.Record = next
+	if budgetChanged {
+		c.effect(SetBudget(o.budget()))
+	}
+	for _, t := range started {
+		o.tasks.Set(t.key, t)
+		c.launch(o, t)
+	}
+	var kills []*task
+	o.eachStopped(r, func(t *task, wipe bool) {
+		if !t.Ended && (!t.Stopping || o.Deleting) {
+			kills = append(kills, t)
+		}
+		t.Stopping, t.Wipe = true, wipe
+	})
+	c.kill(o, kills)
+	o.eachStopped(r, func(t *task, _ bool) { c.settle(o, t) })
+	if len(started)+len(r.Stops)+len(r.Wipes) > 0 || r.Finalized {
+		c.schedulePass(o)
+	}
+	c.publish(o)
+}
+
+// kill ends stopped tasks. If the others meet the budget, the master checks that again, because a
+// drain may just have taken one. If they do not, the pass has chosen to go below it.
+func (c *Core) kill(o *object, stopped []*task) {
+	if len(stopped) == 0 {
+		return
+	}
+	left := 0
+	for _, t := range o.tasks.Values() {
+		if t.ready() && t.template.endless() {
+			left += len(t.Members)
+		}
+	}
+	for _, t := range stopped {
+		c.effect(Kill{t.ID, o.minRunning() > 0 && left >= o.minRunning()})
+	}
+}

@@ -1,0 +1,238 @@
+package core
+
+import (
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/tidwall/btree"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/keyvalue"
+)
+
+const (
+	// An object gets passBurst passes at once, and then one in each passInterval.
+	passInterval = 100 * time.Millisecond
+	passBurst    = 20
+	// The delay after a failed pass doubles from firstBackoff to maxBackoff.
+	firstBackoff = time.Second
+	maxBackoff   = time.Minute
+)
+
+// Input is all that a pass sees.
+type Input struct {
+	Record
+	Name    string
+	Error   string
+	Tasks   []Task
+	Volumes []string
+	Slaves  []offer.ListedSlave
+	// Now is set by the shell, because the core's time does not follow a clock that is set back.
+	Now time.Time
+}
+
+// Result is all that a pass has done. With Err, only SawSlaves counts.
+type Result struct {
+	Err       string
+	SawSlaves bool
+	// Spec is nil unless it was migrated.
+	Spec, Status json.RawMessage
+	// Starts have keys without a record. Stops and Wipes are keys that are not stopped, or wiped, yet.
+	Starts       []Start
+	Stops, Wipes []string
+	Protect      *int
+	// WakeAfter is the time until the next pass; zero for none.
+	WakeAfter time.Duration
+	// Finalized is set when Finalize is done.
+	Finalized bool
+}
+
+type passState struct {
+	due      bool      // something has changed since its last pass
+	wake     *timer    // of Pass.Wake
+	delay    *timer    // of its backoff or its rate limit
+	refilled time.Time // when it has passBurst passes again
+
+	err          string // of the last pass
+	failingSince time.Time
+	backoff      time.Duration
+
+	pending      *Result // waits for Authorized
+	pendingToken uint64
+	authorized   bool // pending may be committed, within share
+	share        *Share
+}
+
+type slaveList struct {
+	SlavesListed
+	asked, known bool
+	watchers     btree.Map[string, *object]
+}
+
+// markChanged has a pass and the watchers see an object's new spec or tasks.
+func (c *Core) markChanged(o *object) {
+	c.schedulePass(o)
+	c.publish(o)
+}
+
+func (c *Core) schedulePass(o *object) {
+	o.due = true
+	c.enqueue(o)
+}
+
+func (c *Core) mayPass(o *object) bool {
+	return o.due && o.Generation > 0 && o.delay == nil && o.pending == nil && o.unsaved.Len() == 0 && !c.held &&
+		(o.frozen == "" || o.Forced)
+}
+
+func (c *Core) runPass(o *object) {
+	debt := max(o.refilled.Sub(c.now), 0) + passInterval
+	if wait := debt - passBurst*passInterval; wait > 0 {
+		c.setTimer(&o.delay, wait, func() { c.enqueue(o) })
+		return
+	}
+	o.due, o.refilled = false, c.now.Add(debt)
+	c.stopTimer(&o.wake)
+	c.slaves.watchers.Delete(o.name)
+	if o.Finalized {
+		c.dismantle(o)
+		return
+	}
+	c.counters.Passes++
+	r := c.cfg.Pass(c.input(o))
+	if r.SawSlaves && !c.watchSlaves(o) {
+		return
+	}
+	switch callers := o.callers(); {
+	case r.Err != "":
+		c.failPass(o, r.Err)
+	case len(r.Starts) > 0 && len(callers) > 0:
+		c.tokens++
+		o.pending, o.pendingToken = &r, c.tokens
+		c.effect(Authorize{c.tokens, o.name, callers, r.Starts})
+	default:
+		c.commitPass(o, &r, nil)
+	}
+}
+
+// callers returns those whose rights bound an object's tasks. Without its editor, a tenant who may
+// change an operator's object would get the operator's rights.
+func (o *object) callers() (list []Caller) {
+	for _, caller := range [...]Caller{o.Owner, o.Editor} {
+		if caller.Remote {
+			list = append(list, caller)
+		}
+	}
+	return list
+}
+
+func (c *Core) handleAuthorized(ev Authorized) {
+	o, _ := c.objects.Get(ev.Name)
+	if o == nil || o.pending == nil || o.pendingToken != ev.Token {
+		return
+	}
+	if ev.Err != "" {
+		o.pending = nil
+		c.failPass(o, ev.Err)
+		return
+	}
+	o.pending.Starts, o.share, o.authorized = ev.Starts, ev.Share, true
+	c.enqueue(o)
+}
+
+func (c *Core) commitPending(o *object) {
+	r := o.pending
+	o.pending, o.authorized = nil, false
+	c.commitPass(o, r, o.share)
+}
+
+// discardPending drops a pass that has seen a spec which is about to change.
+func (c *Core) discardPending(o *object) {
+	if o.pending != nil {
+		o.pending, o.authorized, o.due = nil, false, true
+	}
+}
+
+func (c *Core) failPass(o *object, why string) {
+	c.counters.FailedPasses++
+	if o.err == "" {
+		o.failingSince = c.now
+	}
+	if why = clip(why, maxErrorBytes); why != o.err {
+		o.err = why
+		c.effect(Warn{o.name, why})
+		c.publish(o)
+	}
+	o.backoff = min(max(2*o.backoff, firstBackoff), maxBackoff)
+	c.setTimer(&o.delay, o.backoff, func() { c.schedulePass(o) })
+}
+
+func (c *Core) resetBackoff(o *object) {
+	if o.err != "" {
+		o.err, o.backoff = "", 0
+		c.stopTimer(&o.delay)
+		c.publish(o)
+	}
+}
+
+// watchSlaves reports whether a pass has seen a true list of slaves. If not, the pass is discarded:
+// it might stop every task.
+func (c *Core) watchSlaves(o *object) bool {
+	s := &c.slaves
+	s.watchers.Set(o.name, o)
+	if !s.asked {
+		s.asked = true
+		c.effect(WatchSlaves{})
+	}
+	if s.Err != "" {
+		c.failPass(o, "Slaves: "+s.Err)
+	}
+	return s.known
+}
+
+func (c *Core) handleSlaves(ev SlavesListed) {
+	c.slaves.SlavesListed, c.slaves.known = ev, ev.Err == ""
+	for _, o := range c.slaves.watchers.Values() {
+		c.schedulePass(o)
+	}
+}
+
+// dismantle takes the place of a pass once Finalize is done. It stops and wipes the tasks, and
+// removes the object after the last.
+func (c *Core) dismantle(o *object) {
+	r, size := Result{Status: o.Status, Finalized: true}, 0
+	if o.Protect != nil {
+		r.Protect = new(0)
+	}
+	for _, t := range o.tasks.Values() {
+		if !t.Wipe && len(r.Wipes) < MaxEdits && size < partBytes {
+			size += len(entry("", &t.taskRecord).Value)
+			r.Stops, r.Wipes = append(r.Stops, t.key), append(r.Wipes, t.key)
+		}
+		c.settle(o, t)
+	}
+	if o.tasks.Len() > 0 || o.minRunning() > 0 {
+		c.commitPass(o, &r, nil)
+		return
+	}
+	for _, key := range o.damaged {
+		c.save(o, key, nil)
+	}
+	o.damaged = nil
+	if o.unsaved.Len() > 0 {
+		o.due = true
+		return
+	}
+	c.commit(o, []keyvalue.Change{entry(objectPrefix+o.name, nil)}, false, func(err *offer.Refusal) {
+		if err != nil {
+			c.failPass(o, fmt.Sprint("store the deletion: ", err.Message))
+			return
+		}
+		o.Record, o.passState, o.frozen = Record{}, passState{}, ""
+		for id, slave, ok := o.spared.PopMin(); ok; id, slave, ok = o.spared.PopMin() {
+			c.effect(KillUnknown{id, slave})
+		}
+		c.publish(o)
+	})
+}

@@ -1,0 +1,128 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tidwall/btree"
+
+	"github.com/meros-project/meros/framework/internal/fair"
+	"github.com/meros-project/meros/offer"
+)
+
+const (
+	reviewEvery = 2 * time.Second
+	// A task is in a crash loop after crashLoop failures, each within crashWindow of the last, until it
+	// has gone without one for that long, or has been ready for stableAfter.
+	crashLoop   = 3
+	crashWindow = 10 * time.Minute
+	stableAfter = time.Minute
+	stuckAfter  = 5 * time.Minute
+)
+
+// problemList looks only at objects that have changed or have a problem, so an idle core sets no timer.
+type problemList struct {
+	suspects btree.Map[string, *object]
+	timer    *timer
+	reported []offer.Problem
+}
+
+func (c *Core) countCrash(t *task) {
+	if c.now.Sub(t.Crashed) > crashWindow {
+		t.Crashes = 0
+	}
+	t.Crashes++
+	t.Crashed = c.now
+}
+
+func (c *Core) crashLooping(t *task) bool {
+	return t.Crashes >= crashLoop && !t.Ended && !t.Stopping && c.now.Sub(t.Crashed) <= crashWindow &&
+		!(t.ready() && c.now.Sub(t.Members[0].At.Launched) > stableAfter)
+}
+
+func (c *Core) reviewLater(o *object) {
+	c.problems.suspects.Set(o.name, o)
+	if c.problems.timer == nil {
+		c.setTimer(&c.problems.timer, reviewEvery, c.reviewProblems)
+	}
+}
+
+func (c *Core) reviewProblems() {
+	var byOwner btree.Map[string, []offer.Problem]
+	suspects := c.problems.suspects.Values()
+	c.problems.suspects.Clear()
+	for _, o := range suspects {
+		found := c.problemsOf(o)
+		if len(found) > 0 || o.Deleting {
+			others, _ := byOwner.Get(o.Owner.Name)
+			byOwner.Set(o.Owner.Name, append(others, found...))
+			c.reviewLater(o)
+		}
+	}
+	if list := fair.Pick(byOwner.Values(), offer.MaxProblems); !slices.Equal(list, c.problems.reported) {
+		c.problems.reported = list
+		c.effect(SetProblems(list))
+	}
+}
+
+func (c *Core) problemsOf(o *object) (list []offer.Problem) {
+	add := func(p offer.Problem) {
+		p.Severity, p.Kind, p.Subject = offer.SeverityWarning, "object", c.cfg.Kind+"/"+o.name
+		list = append(list, p)
+	}
+	get := "`meros get " + c.cfg.Kind + " " + o.name + "`"
+	if o.frozen != "" || o.err != "" {
+		line, _, _ := strings.Cut(o.err, "\n")
+		add(offer.Problem{Code: "object-failing", Since: o.failingSince, Message: cmp.Or(o.frozen, "is not reconciled: "+line),
+			Advice: "Its tasks go on as they are. " + get + " shows the whole error."})
+	}
+	tasks := o.tasks.Values()
+	if i := slices.IndexFunc(tasks, c.crashLooping); i >= 0 {
+		t := tasks[i]
+		add(offer.Problem{Code: "object-crash-loop", Since: t.Crashed,
+			Message: fmt.Sprintf("has a task, %s, that has failed %d times in a row: %s", t.key, t.Crashes, t.Why),
+			Advice:  "Read the task's logs. " + get + " shows its ID."})
+	}
+	if o.Deleting && c.now.Sub(o.Updated) > stuckAfter {
+		why := "its Finalize function is not done"
+		if o.Finalized {
+			why = fmt.Sprintf("the end of %d of its tasks is not confirmed", len(tasks))
+		}
+		add(offer.Problem{Code: "object-deletion-stuck", Since: o.Updated, Message: "is not deleted yet, because " + why,
+			Advice: get + " shows its tasks. Delete it with --force to stop waiting."})
+	}
+	return list
+}
+
+// Counters rise while an instance leads.
+type Counters struct{ Passes, FailedPasses, Commits int64 }
+
+// Stats are the metrics of a kind.
+type Stats struct {
+	Counters
+	Objects, Failing, Deleting, Tasks, Ready, Queued int64
+}
+
+// Stats visits every task.
+func (c *Core) Stats() Stats {
+	s := Stats{Counters: c.counters, Queued: int64(len(c.queue))}
+	for _, o := range c.objects.Values() {
+		if o.Generation == 0 {
+			continue
+		}
+		d := c.describe(o, &o.Record)
+		s.Objects++
+		s.Tasks += int64(d.TaskCount)
+		s.Ready += int64(d.ReadyCount)
+		if d.Error != "" {
+			s.Failing++
+		}
+		if d.Deleting {
+			s.Deleting++
+		}
+	}
+	return s
+}

@@ -1,0 +1,233 @@
+package core
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/framework/internal/recovery"
+	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/offer"
+)
+
+// refusedDelay is how long an endless task waits after the cluster has refused it, as a policy may.
+const refusedDelay = 30 * time.Second
+
+// A task is the task or the group of one key.
+type task struct {
+	taskRecord
+	key      string
+	template *Template // nil if Idle
+	size     int       // of the stored template
+}
+
+type memberRef struct {
+	object *object
+	task   *task
+	index  int
+}
+
+// launch hands a task to the launcher, with whatever its record says of earlier attempts.
+func (c *Core) launch(o *object, t *task) {
+	run := t.template.instantiate(o, t)
+	saved := launcher.Saved{Task: run.Task, Group: run.Group, Progress: t.Progress}
+	c.members[t.ID] = memberRef{o, t, 0}
+	for i := range t.Members {
+		c.members[run.memberID(t.ID, i)] = memberRef{o, t, i}
+		if m := &t.Members[i]; t.Live {
+			saved.At, saved.Statuses = append(saved.At, m.At), append(saved.Statuses, m.status())
+		}
+	}
+	c.effect(Launch{t.ID, saved})
+}
+
+// handleRejected freezes an object whose stored task this program's launcher does not accept.
+func (c *Core) handleRejected(ev Rejected) {
+	if ref, known := c.members[ev.Task]; known {
+		c.freeze(ref.object, fmt.Sprintf("its task %q is not valid: %s", ref.task.key, ev.Why))
+	}
+}
+
+func (c *Core) handleOutcomes(ev Reported) {
+	fresh := c.batch.redelivery.Fresh(ev.Outcomes)
+	for i := range fresh {
+		out := &fresh[i]
+		switch ref, known := c.members[out.Task]; {
+		case out.Kind == launcher.Wiped:
+			c.save(c.system, wipePrefix+string(out.Task), nil)
+		case out.Kind == launcher.Stranger:
+			c.killUnknown(&out.Status)
+		case known:
+			c.applyOutcome(ref, out)
+		}
+	}
+	c.batch.token = ev.Token
+	c.finishBatch(nil)
+}
+
+// killUnknown ends a task without a record, which was therefore given up. A frozen object's record
+// may only be unreadable.
+func (c *Core) killUnknown(st *offer.Status) {
+	_, name, _, _ := kindapi.ParseTaskID(st.TaskID)
+	o, _ := c.objects.Get(name)
+	switch {
+	case st.State.Terminal() || st.State == offer.Killing || silent(st.State):
+	case o != nil && o.frozen != "":
+		o.spared.Set(st.TaskID, st.SlaveID)
+	default:
+		c.effect(KillUnknown{st.TaskID, st.SlaveID})
+	}
+}
+
+func silent(s offer.State) bool { return s == offer.Unreachable || s == offer.Unknown }
+
+func (c *Core) applyOutcome(ref memberRef, out *launcher.Outcome) {
+	o, t := ref.object, ref.task
+	m, last := &t.Members[ref.index], ref.index == len(t.Members)-1
+	switch out.Kind {
+	case launcher.Launching:
+		*m = member{At: out.Placed, State: offer.Staging}
+		t.Live = true
+	case launcher.Changed, launcher.Returned:
+		if out.Kind == launcher.Changed && m.repeats(&out.Status) {
+			return
+		}
+		m.At, t.Live = out.Placed, true
+		m.setStatus(&out.Status, len(t.Members))
+	default:
+		if ref.index == 0 || out.Status.State == offer.Failed {
+			t.Why = describeEnd(out)
+		}
+		m.setStatus(&out.Status, len(t.Members))
+		if !last { // the outcomes of the other members follow in this batch
+			return
+		}
+		t.Live, t.Ended = false, out.Kind == launcher.Ended
+	}
+	failures := t.Progress.Failures
+	t.Progress = *out.Progress
+	if t.Ended && !t.Stopping && t.template.endless() {
+		t.Ended, t.Progress.NotBefore = false, c.now.Add(refusedDelay)
+		t.Progress.Failures++
+		c.launch(o, t)
+	}
+	if t.Progress.Failures > failures {
+		c.countCrash(t)
+	}
+	c.save(o, o.key(taskPrefix, t), &t.taskRecord)
+	c.settle(o, t)
+	c.markChanged(o)
+}
+
+func describeEnd(out *launcher.Outcome) string {
+	st := &out.Status
+	detail := st.Message
+	if detail == "" && st.Exit != nil {
+		detail = st.Exit.String()
+	}
+	if detail = cmp.Or(detail, out.Why); detail != "" {
+		detail = ": " + detail
+	}
+	return clip(st.State.String()+detail, maxWhyBytes)
+}
+
+// repeats reports whether a status is the master's answer to a reconciliation, and has no news.
+func (m *member) repeats(st *offer.Status) bool {
+	return st.UUID.IsZero() && st.State == m.State && (st.Healthy == nil || m.Healthy != nil && *m.Healthy == *st.Healthy)
+}
+
+// setStatus keeps the parts of a status that a pass can use. The members of a group share the room
+// for results.
+func (m *member) setStatus(st *offer.Status, members int) {
+	m.State, m.Source, m.Reason, m.Time, m.Exit = st.State, st.Source, int(st.Reason), st.Time.UTC(), st.Exit
+	m.Message, m.Data = clip(st.Message, maxMessageBytes), bytes.Clone(st.Data)
+	if room := maxResultBytes / members; len(st.Data) > room {
+		m.Message, m.Data = fmt.Sprintf("its result of %d bytes was dropped (allowed: at most %d)", len(st.Data), room), nil
+	}
+	if m.Time.Year() < 0 || m.Time.Year() > 9999 { // JSON has no form for it
+		m.Time = time.Time{}
+	}
+	// A new master may not know the last results of the checks.
+	m.Healthy, m.Check = cmp.Or(st.Healthy, m.Healthy), cmp.Or(st.Check, m.Check)
+}
+
+func (m *member) status() offer.Status {
+	return offer.Status{TaskID: m.At.Task, SlaveID: m.At.Slave, State: m.State, Source: m.Source, Reason: offer.Reason(m.Reason),
+		Message: m.Message, Data: m.Data, Time: m.Time, Healthy: m.Healthy, Exit: m.Exit, Check: m.Check}
+}
+
+func (t *task) ready() bool {
+	if !t.Live || t.Stopping {
+		return false
+	}
+	for i, x := range t.template.Tasks() {
+		if m := &t.Members[i]; m.State != offer.Running || x.Task.Health != nil && (m.Healthy == nil || !*m.Healthy) {
+			return false
+		}
+	}
+	return true
+}
+
+// mayDrop reports whether a stopped task's record is no longer needed. With a lease or a volume, its
+// end must be certain. Any other task is killed when its slave returns.
+func (t *task) mayDrop() bool {
+	answers := func(m member) bool { return !m.State.Terminal() && !silent(m.State) }
+	return t.Ended || t.Live && t.VolumeRole == "" && !t.template.leased() && !slices.ContainsFunc(t.Members, answers)
+}
+
+// settle drops the record of a stopped task when it may. Volumes keep an idle record until they are wiped.
+func (c *Core) settle(o *object, t *task) {
+	if !t.Stopping || t.Idle && !t.Wipe || !t.mayDrop() && !(o.Forced && t.Wipe) {
+		return
+	}
+	delete(c.members, t.ID)
+	for i := range t.Members {
+		delete(c.members, t.template.memberID(t.ID, i))
+	}
+	c.save(o, o.key(templatePrefix, t), nil)
+	c.markChanged(o)
+	p := t.Progress
+	if p.Home != "" && !t.Wipe {
+		*t = task{key: t.key, taskRecord: taskRecord{ID: t.ID, Serial: t.Serial, VolumeRole: t.VolumeRole, Stopping: true, Ended: true, Idle: true,
+			Progress: launcher.Progress{Attempts: p.Attempts, Home: p.Home, HomeUnconfirmed: p.HomeUnconfirmed}}}
+		c.save(o, o.key(taskPrefix, t), &t.taskRecord)
+		return
+	}
+	if p.Home != "" || t.VolumeRole != "" && !t.Ended {
+		c.save(o, wipePrefix+string(t.ID), &wipeRecord{t.VolumeRole, c.now})
+		c.effect(Wipe{t.ID, t.VolumeRole})
+	}
+	o.tasks.Delete(t.key)
+	c.save(o, o.key(taskPrefix, t), nil)
+}
+
+func (c *Core) draining(t *task) bool {
+	return t.Live && slices.ContainsFunc(t.Members, func(m member) bool { return c.drains.Has(m.At.Slave) })
+}
+
+func (c *Core) setDraining(slave offer.SlaveID, draining bool) {
+	if !c.drains.Set(slave, draining) {
+		return
+	}
+	there := func(t *task) bool {
+		return t.Live && slices.ContainsFunc(t.Members, func(m member) bool { return m.At.Slave == slave })
+	}
+	for _, o := range c.objects.Values() {
+		if slices.ContainsFunc(o.tasks.Values(), there) {
+			c.markChanged(o)
+		}
+	}
+}
+
+func (c *Core) doubtDrains() {
+	if c.drains.Doubt() {
+		c.setTimer(&c.drainTimer, recovery.DrainConfirmation, func() {
+			for _, slave := range c.drains.Unconfirmed() {
+				c.setDraining(slave, false)
+			}
+		})
+	}
+}

@@ -1,0 +1,144 @@
+package core
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/meros-project/meros/framework/internal/sparse"
+	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// A Template is a task, or else a group, without IDs. Equal ones are decoded once and shared.
+type Template struct {
+	Task  *launcher.Task
+	Group *launcher.Group
+}
+
+// Tasks returns the task, or the group's members.
+func (t *Template) Tasks() (all []*launcher.Task) {
+	if t.Task != nil {
+		return []*launcher.Task{t.Task}
+	}
+	for i := 0; t.Group != nil && i < len(t.Group.Tasks); i++ {
+		all = append(all, &t.Group.Tasks[i])
+	}
+	return all
+}
+
+func (t *Template) endless() bool {
+	return slices.ContainsFunc(t.Tasks(), func(x *launcher.Task) bool { return x.Task.Endless })
+}
+
+func (t *Template) leased() bool {
+	return slices.ContainsFunc(t.Tasks(), func(x *launcher.Task) bool { return x.Task.Lease > 0 })
+}
+
+// SetDefaultRole gives a role to tasks that have none. Volumes cannot be reserved for "*".
+func (t *Template) SetDefaultRole(role, kind string) {
+	for _, x := range t.Tasks() {
+		if x.Role == "" && len(x.Volumes) > 0 && role == resource.AnyRole {
+			x.Role = kind
+		}
+		x.Role = cmp.Or(x.Role, role)
+	}
+}
+
+// Checked validates a template, and returns it as a later leader would read it from the store. The
+// result shares no memory with t.
+func (t Template) Checked() (out Template, _ error) {
+	text, err := new(sparse.Encoder).Append(nil, &t)
+	if err == nil && len(text) > maxTemplateBytes {
+		err = fmt.Errorf("has %d bytes as JSON (allowed: at most %d)", len(text), maxTemplateBytes)
+	}
+	if err != nil {
+		return out, err
+	}
+	if err := json.Unmarshal(text, &out); err != nil {
+		return out, err
+	}
+	for _, x := range out.Tasks() {
+		switch {
+		case x.QueueField() != "":
+			return out, fmt.Errorf("%s is set (allowed: only in a launcher with a store; order and delay tasks in Reconcile)", x.QueueField())
+		case x.Home != "" || x.Attempts != 0:
+			return out, errors.New("Home or Attempts is set (allowed: neither; the controller keeps them for each key)")
+		case x.Task.Discovery != nil && x.Task.Discovery.AwaitReady:
+			return out, errors.New("Task.Discovery.AwaitReady is set (allowed: false; use Task.Health)")
+		}
+		x.Task.ID, x.Task.Budget = "", offer.Budget{}
+	}
+	cfg := launcher.Config{Roles: []string{"any"}, JoinRoles: true, MaxGroup: maxGroup}
+	sample := out.instantiate(&object{name: "object"}, &task{key: "key", taskRecord: taskRecord{ID: "kind~object~key~serial"}})
+	switch {
+	case out.Task != nil:
+		return out, sample.Task.Validate(cfg)
+	case len(out.Group.After) > 0:
+		return out, errors.New("After is set (allowed: only in a launcher with a store; order tasks in Reconcile)")
+	}
+	out.Group.ID = ""
+	return out, sample.Group.Validate(cfg)
+}
+
+// instantiate returns what the launcher gets for a task of an object.
+func (t Template) instantiate(o *object, of *task) Template {
+	// A digest keeps owners apart whatever their names contain, and has a fixed length.
+	sum := sha256.Sum256([]byte(o.Owner.Name))
+	confine := func(names ...*string) {
+		for _, name := range names {
+			if *name != "" {
+				*name = fmt.Sprintf("%x:%s", sum[:8], *name)
+			}
+		}
+	}
+	var retry **launcher.Retry
+	if t.Task != nil {
+		t.Task = new(*t.Task)
+		retry = &t.Task.Retry
+	} else {
+		t.Group = new(*t.Group)
+		t.Group.ID, t.Group.Tasks, retry = string(of.ID), slices.Clone(t.Group.Tasks), &t.Group.Retry
+		confine(&t.Group.Backoff)
+	}
+	endless := t.endless()
+	if endless {
+		always := *cmp.Or(*retry, &launcher.Retry{})
+		always.Failures, always.Losses, always.Finished = launcher.Forever, 0, true
+		*retry = &always
+	}
+	for i, x := range t.Tasks() {
+		x.Task.ID, x.Task.Name = t.memberID(of.ID, i), cmp.Or(x.Task.Name, o.name+"."+of.key)
+		confine(&x.Set, &x.Backoff, &x.Lineage, &x.Task.Gang)
+		x.Set = cmp.Or(x.Set, o.name)
+		if endless {
+			x.Task.Budget = o.budget()
+		}
+		if x.Task.Executor != nil {
+			x.Task.Executor = new(*x.Task.Executor)
+			confine((*string)(&x.Task.Executor.ID))
+		}
+	}
+	return t
+}
+
+func (t *Template) memberID(id offer.TaskID, i int) offer.TaskID {
+	if t.Task != nil {
+		return id
+	}
+	return id + offer.TaskID("~"+strconv.Itoa(i))
+}
+
+func (o *object) minRunning() int {
+	if o.Protect == nil {
+		return 0
+	}
+	return *o.Protect
+}
+
+func (o *object) budget() offer.Budget { return offer.Budget{Name: o.name, MinRunning: o.minRunning()} }

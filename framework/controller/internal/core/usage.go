@@ -1,0 +1,138 @@
+package core
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// The limits of one object.
+const (
+	MaxEdits         = 2000 // of a pass; each takes up to two changes of a commit
+	maxObjectTasks   = 10_000
+	maxGroup         = 256
+	maxTemplateBytes = 1 << 20
+	maxResultBytes   = 1 << 20
+	maxMessageBytes  = 1 << 10
+	maxErrorBytes    = 8 << 10
+	maxWhyBytes      = 256
+)
+
+// What ValidName and ValidKey accept. Together they fit a task's ID.
+const (
+	AllowedNames = "1 to 63 lower-case letters, digits, dots and dashes, beginning with a letter or a digit"
+	AllowedKeys  = "1 to 80 letters, digits, dots, dashes and underscores"
+)
+
+var (
+	names = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]*$`)
+	keys  = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
+)
+
+// ValidName reports whether a kind or an object may have a name.
+func ValidName(name string) bool { return len(name) <= 63 && names.MatchString(name) }
+
+// ValidKey reports whether a task may have a key.
+func ValidKey(key string) bool { return len(key) <= 80 && keys.MatchString(key) }
+
+func clip(text string, limit int) string {
+	if len(text) > limit {
+		text = text[:limit] + "..."
+	}
+	return strings.ToValidUTF8(text, "?")
+}
+
+// Usage counts what objects hold. As a limit, a zero field means none.
+type Usage struct{ Objects, Tasks, Bytes, ServiceNames int }
+
+func (u Usage) plus(v Usage, times int) Usage {
+	return Usage{u.Objects + times*v.Objects, u.Tasks + times*v.Tasks, u.Bytes + times*v.Bytes, u.ServiceNames + times*v.ServiceNames}
+}
+
+// A Share is what an owner may have, and how much all may have before that owner is refused.
+type Share struct{ Own, All Usage }
+
+type accounts struct {
+	all     Usage
+	byOwner map[string]Usage
+}
+
+// A charge is what the accounts have for an object, including its commit in flight.
+type charge struct {
+	Usage
+	owner string
+}
+
+func (r *Record) usage() Usage {
+	if r.Generation == 0 {
+		return Usage{}
+	}
+	return Usage{Objects: 1, Bytes: len(r.Spec) + len(r.Status)}
+}
+
+// usage counts an object with further tasks. Idle volumes count as a task.
+func (o *object) usage(more ...*task) Usage {
+	u := o.Record.usage()
+	for _, t := range more {
+		if _, replacesIdle := o.tasks.Get(t.key); replacesIdle {
+			u.Tasks--
+		}
+	}
+	var services []string
+	for _, t := range append(o.tasks.Values(), more...) {
+		u.Tasks += max(len(t.Members), 1)
+		u.Bytes += t.size
+		if t.Idle {
+			continue
+		}
+		for i, x := range t.template.Tasks() {
+			u.Bytes += len(t.Members[i].Data)
+			if name, _ := x.Task.Service(); name != "" {
+				services = append(services, name)
+			}
+		}
+	}
+	slices.Sort(services)
+	u.ServiceNames = len(slices.Compact(services))
+	return u
+}
+
+func (c *Core) charge(o *object, owner string, u Usage) {
+	add := func(times int) {
+		a := &c.accounts
+		a.all = a.all.plus(o.charged.Usage, times)
+		a.byOwner[o.charged.owner] = a.byOwner[o.charged.owner].plus(o.charged.Usage, times)
+		if a.byOwner[o.charged.owner] == (Usage{}) {
+			delete(a.byOwner, o.charged.owner)
+		}
+	}
+	add(-1)
+	o.charged = charge{u, owner}
+	add(1)
+}
+
+// checkUsage refuses an object's growth beyond a limit. An object that is over one may still shrink.
+func (c *Core) checkUsage(o *object, owner string, next Usage, share *Share) *offer.Refusal {
+	growth := next.plus(o.charged.Usage, -1)
+	all, own := c.accounts.all.plus(growth, 1), c.accounts.byOwner[owner].plus(growth, 1)
+	if owner != o.charged.owner {
+		own = own.plus(o.charged.Usage, 1)
+	}
+	if share == nil {
+		share = &Share{}
+	}
+	counts := func(u Usage) [4]int { return [...]int{u.Objects, u.Tasks, u.Bytes, u.ServiceNames} }
+	for _, l := range [...]struct {
+		who        string
+		has, limit Usage
+	}{{"it", next, Usage{Tasks: maxObjectTasks}}, {"the kind", all, c.cfg.Limits}, {"its owner", own, share.Own}, {"all tenants", all, share.All}} {
+		for i, what := range [...]string{"objects", "tasks", "bytes", "service names"} {
+			if has, limit := counts(l.has)[i], counts(l.limit)[i]; counts(growth)[i] > 0 && limit > 0 && has > limit {
+				return c.refusal(offer.ReasonLimitReached, o.name, "%s would have %d %s (allowed: at most %d)", l.who, has, what, limit)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+// Package seam lets controllertest and the benchmarks run a controller without a node.
+package seam
+
+import (
+	"encoding/json"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/store"
+)
+
+// Parts are the inside of a Controller.
+type Parts struct {
+	// Admit and Pass call the kind's functions; see core.Config.
+	Admit func(old *core.Record, spec json.RawMessage) (newSpec, status json.RawMessage, err error)
+	Pass  func(core.Input) core.Result
+	// Instance returns the scheduler of one process. It starts no goroutine unless a request has a Caller.
+	Instance func(store.Store, Hooks) Instance
+}
+
+// Hooks are called as handlers. Each may be nil.
+type Hooks struct {
+	// Pass wraps each pass. It must not call the Instance.
+	Pass func(in core.Input, run func(core.Input) core.Result) core.Result
+	// Commit is called before each commit, and after it has succeeded, before anything follows from it.
+	Commit func(stored bool)
+	// Stepped is called after each step of the core and its effects.
+	Stepped func()
+}
+
+// An Instance leads or stands by.
+type Instance interface {
+	framework.Scheduler
+	// Framework completes the configuration of its session.
+	Framework(framework.Config) framework.Config
+	// Do and View return false, and call nothing, unless the instance leads.
+	Do(q core.Request, done func(core.Reply)) bool
+	View(look func(*core.Core)) bool
+}
+
+// A Handle is embedded in a Controller, which thereby exports nothing more.
+type Handle struct{ held *Parts }
+
+// Hold returns a Handle for Of.
+func Hold(p Parts) Handle { return Handle{&p} }
+
+func (h Handle) parts() *Parts { return h.held }
+
+// Of returns the parts of a Controller.
+func Of(c interface{ parts() *Parts }) *Parts { return c.parts() }

@@ -1,0 +1,188 @@
+package controller
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/internal/api/kindapi"
+)
+
+// A Kind is a type of object, with the functions that manage it. Spec is what users write, and Status
+// what passes report and remember. Both are stored with encoding/json.
+//
+// The functions are called one at a time. They must depend only on their arguments, and must not
+// block, do I/O or call the Controller. A panic counts as an error.
+type Kind[Spec, Status any] struct {
+	// Name is required: up to 63 lower-case letters, digits, dots and dashes. The names app, pod, group
+	// and job are reserved.
+	Name string
+	// Version is stored with each object. Raise it when older programs would misread Spec or Status:
+	// they leave newer objects alone. Defaults to 0.
+	Version int
+	// Migrate reads an object of an earlier version. Its next pass stores the result. Defaults to
+	// decoding the JSON as it is.
+	Migrate func(from int, spec, status json.RawMessage) (Spec, Status, error)
+	// Validate refuses a spec, with an error that should name the field. Defaults that it sets in spec
+	// are stored. Old is nil at creation, and if the stored spec does not decode. Optional.
+	Validate func(old, spec *Spec) error
+	// Reconcile is required. It is called after a change of the spec, of a task or of watched slaves,
+	// at Pass.Wake, and after a takeover. After an error the pass is discarded, and repeated later.
+	Reconcile func(*Object[Spec, Status], *Pass) error
+	// Finalize takes the place of Reconcile once the object is being deleted, until it returns true.
+	// All tasks are then stopped. Optional.
+	Finalize func(*Object[Spec, Status], *Pass) (done bool, err error)
+}
+
+// An Object is one thing of a Kind. Of a pass's changes to it, only those to Status are kept.
+type Object[Spec, Status any] struct {
+	// Name has up to 63 lower-case letters, digits, dots and dashes.
+	Name string
+	// Owner is the principal whose rights and caps apply to its tasks; empty if it has none.
+	Owner string
+	// Generation counts the changes of Spec, from 1. Observed is the last one that a pass has handled.
+	Generation, Observed int64
+	// Updated is when Spec last changed, or when the deletion began.
+	Updated time.Time
+	// Deleting means that its deletion has begun. Deleted is set only by Watch, with nothing but Name.
+	Deleting, Deleted bool
+	// Error says why its last pass failed, or why it is frozen; empty otherwise.
+	Error string
+	// Volumes are the keys that have persistent volumes, including stopped ones.
+	Volumes []string
+	Spec    Spec
+	Status  Status
+}
+
+func (k *Kind[S, T]) validate() error {
+	switch {
+	case !core.ValidName(k.Name):
+		return invalid("Kind.Name %.80q: is not valid (allowed: %s)", k.Name, core.AllowedNames)
+	case slices.Contains([]string{"app", "pod", "group", "job", "marathon", "chronos"}, k.Name):
+		return invalid("Kind.Name %q: is reserved (allowed: any but app, pod, group, job, marathon and chronos)", k.Name)
+	case k.Version < 0:
+		return invalid("Kind.Version %d: is negative (allowed: 0 or more)", k.Version)
+	case k.Reconcile == nil:
+		return invalid("Kind.Reconcile: is nil (allowed: a function)")
+	}
+	return nil
+}
+
+// decode reads a stored spec and status.
+func (k *Kind[S, T]) decode(version int, specText, statusText json.RawMessage) (spec S, status T, err error) {
+	defer catchPanic(&err)
+	switch {
+	case version > k.Version:
+		err = fmt.Errorf("this program knows only version %d", k.Version)
+	case version < k.Version && k.Migrate != nil:
+		spec, status, err = k.Migrate(version, slices.Clone(specText), slices.Clone(statusText))
+	default:
+		err = cmp.Or(json.Unmarshal(specText, &spec), json.Unmarshal(statusText, &status))
+	}
+	if err != nil {
+		err = fmt.Errorf("decode the stored object of version %d: %w", version, err)
+	}
+	return spec, status, err
+}
+
+func (k *Kind[S, T]) object(from *kindapi.Object) (o Object[S, T], err error) {
+	o = Object[S, T]{Name: from.Name, Owner: from.Owner, Generation: from.Generation, Observed: from.Observed, Updated: from.Updated,
+		Deleting: from.Deleting, Error: from.Error, Volumes: slices.Clone(from.Volumes)}
+	o.Spec, o.Status, err = k.decode(from.Version, from.Spec, from.Status)
+	if err != nil {
+		o.Error = cmp.Or(o.Error, err.Error())
+	}
+	return o, err
+}
+
+// admit implements core.Config.Admit. It repairs an object that does not decode, and keeps as much of
+// its status as does.
+func (k *Kind[S, T]) admit(stored *core.Record, text json.RawMessage) (specText, statusText json.RawMessage, err error) {
+	defer catchPanic(&err)
+	var spec, previous S
+	var old *S
+	var status T
+	if stored != nil {
+		if previous, status, err = k.decode(stored.Version, stored.Spec, stored.Status); err == nil {
+			old = &previous
+		}
+	}
+	if err := decodeStrictly("spec", text, &spec); err != nil {
+		return nil, nil, err
+	}
+	if k.Validate != nil {
+		if err := k.Validate(old, &spec); err != nil {
+			return nil, nil, err
+		}
+	}
+	if specText, err = encode("spec", &spec); err == nil {
+		statusText, err = encode("status", &status)
+	}
+	return specText, statusText, err
+}
+
+func encode(what string, v any) (json.RawMessage, error) {
+	text, err := json.Marshal(v)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", what, err)
+	case len(text) > maxValueBytes:
+		return nil, fmt.Errorf("%s: has %d bytes as JSON (allowed: at most %d)", what, len(text), maxValueBytes)
+	}
+	return text, nil
+}
+
+// pass implements core.Config.Pass.
+func (k *Kind[S, T]) pass(in core.Input) core.Result {
+	p := newPass(in)
+	if err := k.call(p); err != nil {
+		return core.Result{Err: cmp.Or(err.Error(), "an error without a text"), SawSlaves: p.result.SawSlaves}
+	}
+	return p.result
+}
+
+func (k *Kind[S, T]) call(p *Pass) (err error) {
+	defer catchPanic(&err)
+	in, r := &p.in, &p.result
+	if in.Deleting && k.Finalize == nil {
+		r.Status, r.Finalized = in.Status, true
+		return nil
+	}
+	o, err := k.object(&kindapi.Object{Name: in.Name, Owner: in.Owner.Name, Version: in.Version, Generation: in.Generation,
+		Observed: in.Observed, Updated: in.Updated, Deleting: in.Deleting, Error: in.Error, Volumes: in.Volumes, Spec: in.Spec, Status: in.Status})
+	if err == nil && in.Version != k.Version {
+		r.Spec, err = encode("spec", &o.Spec)
+	}
+	switch {
+	case err != nil:
+	case in.Deleting:
+		r.Finalized, err = k.Finalize(&o, p)
+	default:
+		err = k.Reconcile(&o, p)
+	}
+	if err = cmp.Or(p.err, err); err == nil {
+		r.Status, err = encode("status", &o.Status)
+	}
+	return err
+}
+
+// catchPanic turns a panic into an error with the stack of the kind's code. Unlike debug.Stack, the
+// text is the same each time.
+func catchPanic(err *error) {
+	value := recover()
+	if value == nil {
+		return
+	}
+	var stack strings.Builder
+	callers := make([]uintptr, 32)
+	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers)])
+	for f, more := frames.Next(); more && !strings.Contains(f.Function, "/controller.(*Kind["); f, more = frames.Next() {
+		fmt.Fprintf(&stack, "\n%s\n\t%s:%d", f.Function, f.File, f.Line)
+	}
+	*err = fmt.Errorf("panic: %v%s", value, &stack)
+}

@@ -1,0 +1,230 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/internal/headroom"
+	"github.com/meros-project/meros/framework/internal/leader"
+	"github.com/meros-project/meros/framework/internal/recovery"
+	"github.com/meros-project/meros/framework/launcher"
+	placement "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/offer"
+)
+
+const retryLoad = 250 * time.Millisecond
+
+// A leadership performs the effects of the core of one session. Every step runs as a handler.
+type leadership struct {
+	in       *instance
+	ctx      context.Context // of the session
+	session  *framework.Session
+	epoch    uint64 // of its last subscription
+	core     *core.Core
+	loop     leader.Loop[core.Event, core.Effect]
+	launcher *launcher.Launcher
+	reserve  *headroom.Reserve
+	loaded   atomic.Bool
+
+	asks    leader.Callbacks[func(core.Reply)]
+	asking  map[string]bool // the IDs of the requests in asks
+	batches leader.Callbacks[func(error)]
+}
+
+func newLeadership(ctx context.Context, in *instance, s *framework.Session) (l *leadership, err error) {
+	cfg := in.core
+	cfg.Pass = func(input core.Input) core.Result {
+		input.Now = s.Now().UTC().Round(0)
+		if in.hooks.Pass != nil {
+			return in.hooks.Pass(input, in.core.Pass)
+		}
+		return in.core.Pass(input)
+	}
+	l = &leadership{in: in, ctx: ctx, session: s, core: core.New(cfg), asking: map[string]bool{}}
+	l.loop = leader.Loop[core.Event, core.Effect]{Session: s, Core: l.core, Tick: core.Tick{}, Perform: l.perform, Idle: in.hooks.Stepped}
+	l.launcher, err = launcher.New(launcher.Config{Load: l.load, Logger: in.log,
+		// The core limits the tasks. The launcher also has stopped ones whose slaves are silent.
+		Core: placement.Config{Roles: in.roles, JoinRoles: true, MaxTasks: 2 * maxCount, Silence: 10 * time.Second, ReviveEvery: 250 * time.Millisecond},
+		OnOutcomes: func(_ *launcher.Launcher, outcomes []launcher.Outcome, done func(error)) {
+			l.step(core.Reported{Token: l.batches.Add(done), Outcomes: outcomes})
+		}})
+	return l, err
+}
+
+func (l *leadership) step(ev core.Event) { l.loop.Step(ev) }
+
+// asHandler calls f, unless the session ends first.
+func (l *leadership) asHandler(f func()) {
+	l.session.After(0, func(context.Context, *framework.Session) error {
+		f()
+		return nil
+	})
+}
+
+func (l *leadership) load(_ *launcher.Launcher, s *framework.Session, done func(error)) {
+	store.Bind(l.in.store, s)
+	l.in.store.List("", func(entries []store.Entry, err error) {
+		switch {
+		case errors.Is(err, store.ErrBusy):
+			s.After(retryLoad, func(context.Context, *framework.Session) error {
+				l.load(nil, s, done)
+				return nil
+			})
+		case err != nil:
+			done(fmt.Errorf("controller: read the store: %w", err))
+		default:
+			l.asHandler(func() {
+				l.reserve = headroom.New(l.in.store, entries)
+				l.step(core.Loaded{Entries: entries, Epoch: s.LeaderEpoch()})
+				l.loaded.Store(true)
+				done(nil)
+			})
+		}
+	})
+}
+
+// ask passes a request to the core, unless an earlier copy of it is still there.
+func (l *leadership) ask(q core.Request, done func(core.Reply)) {
+	if q.ID != "" && l.asking[q.ID] {
+		return
+	}
+	l.asking[q.ID], q.Time = true, l.session.Now().UTC().Round(0)
+	l.step(core.Asked{Request: q, Token: l.asks.Add(func(reply core.Reply) {
+		delete(l.asking, q.ID)
+		done(reply)
+	})})
+}
+
+func (l *leadership) perform(e core.Effect) {
+	var err error
+	switch e := e.(type) {
+	case core.Commit:
+		l.commit(e)
+	case core.Answer:
+		l.answer(e)
+	case core.Stored:
+		if done := l.batches.Take(e.Token); e.Err != nil {
+			done(e.Err)
+		} else {
+			done(nil)
+		}
+	case core.Authorize:
+		l.in.checks.Go(func() {
+			verdict := l.in.authorize(l.ctx, e)
+			l.asHandler(func() { l.step(verdict) })
+		})
+	case core.Continue:
+		err = l.launcher.Continue(e.Epoch)
+	case core.Launch:
+		if err := l.launcher.Restore(e.Saved); err != nil {
+			l.step(core.Rejected{Task: e.Task, Why: err.Error()})
+		}
+	case core.Kill:
+		var policy *offer.KillPolicy
+		if e.WithinBudget {
+			policy = &offer.KillPolicy{WithinBudget: true}
+		}
+		_ = l.launcher.Kill(string(e.Task), policy) // it is refused if the task has just ended
+	case core.KillUnknown:
+		err = l.session.Kill(e.Task, e.Slave)
+	case core.Wipe:
+		err = l.launcher.Wipe(e.Task, e.Role)
+	case core.SetBudget:
+		err = l.launcher.SetBudget(offer.Budget(e))
+	case core.WatchSlaves:
+		l.session.WatchSlaves(l.handleSlaves)
+	case core.SetProblems:
+		err = l.session.SetProblems("controller", e)
+	case core.Warn:
+		l.in.log.Warn("an object is not reconciled; its tasks go on", "kind", l.in.core.Kind, "object", e.Name, "err", e.Error)
+	default:
+		panic(fmt.Sprintf("controller: effect %T is not known", e))
+	}
+	if err != nil && !errors.Is(err, framework.ErrEnded) {
+		l.in.log.Warn("a call to the cluster failed", "call", fmt.Sprintf("%T", e), "err", err)
+	}
+}
+
+func (l *leadership) handleSlaves(slaves []offer.ListedSlave, err error) {
+	if err != nil {
+		l.step(core.SlavesListed{Err: err.Error()})
+	} else {
+		l.step(core.SlavesListed{Slaves: slaves})
+	}
+}
+
+func (l *leadership) commit(e core.Commit) {
+	hook := l.in.hooks.Commit
+	done := func(err error) {
+		l.asHandler(func() {
+			switch {
+			case err == nil:
+				if hook != nil {
+					hook(true)
+				}
+				l.step(core.Committed{Token: e.Token})
+			case leader.Rejected(err):
+				l.step(core.Committed{Token: e.Token, Err: storeRefusal(err)})
+			default:
+				l.loop.Fail(fmt.Errorf("controller: %w", err))
+			}
+		})
+	}
+	if hook != nil {
+		hook(false)
+	}
+	if e.Reserve > 0 {
+		l.reserve.Define(e.Changes, e.Reserve, done)
+	} else {
+		l.reserve.Commit(e.Changes, done)
+	}
+}
+
+func storeRefusal(err error) *offer.Refusal {
+	if errors.Is(err, store.ErrFull) {
+		return offer.Refuse(offer.ReasonLimitReached, "the kind's store is full; delete objects, or raise the masters' limit")
+	}
+	return offer.Refuse(offer.ReasonRegistryUnavailable, err.Error())
+}
+
+func (l *leadership) answer(e core.Answer) {
+	if !e.Confirm {
+		l.explain(e.Reply.Object.Tasks)
+		l.asks.Take(e.Token)(e.Reply)
+		return
+	}
+	store.Confirm(l.in.store, func(err error) {
+		switch {
+		case err == nil:
+		case leader.Rejected(err):
+			e.Reply = core.Reply{Err: storeRefusal(err)}
+		default: // the caller asks the next leader
+			l.loop.Fail(fmt.Errorf("controller: %w", err))
+			return
+		}
+		e.Confirm = false
+		l.asHandler(func() { l.answer(e) })
+	})
+}
+
+// explain adds why tasks wait. Passes do not see that, because it changes without an outcome.
+func (l *leadership) explain(tasks []kindapi.Task) {
+	for i := range tasks {
+		t := &tasks[i]
+		id, attempt := recovery.SplitAttempt(t.ID)
+		if attempt == 0 {
+			id = t.ID
+		}
+		if w, waits := l.launcher.Explain(id); waits && t.State == kindapi.Waiting {
+			t.Why = strings.TrimSuffix(fmt.Sprintf("%.512s; last attempt: %s", w.Why, t.Why), "; last attempt: ")
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/offer"
+)
+
+const maxRevisionBytes = 128
+
+// A Task is the record of one key: a task or a group, through all its attempts. Do not change what its
+// slices and pointers refer to.
+type Task struct {
+	// Key and Revision are as they were given to Start.
+	Key, Revision string
+	// At is where it runs, or where it ended. It is zero while the task waits.
+	At launcher.Placed
+	// Status is the last one of its present or last attempt, and TASK_STAGING before the first.
+	Status offer.Status
+	// Ready means that it runs, has passed its health check if it has one, and is not stopping.
+	// Draining means that a drain of its slave waits for a replacement; see Pass.Protect.
+	// Stopping means that Stop was called. Ended means that no further attempt follows.
+	Ready, Draining, Stopping, Ended bool
+	// Failures counts its failed attempts.
+	Failures int
+	// Why says how its last attempt ended; empty if none has.
+	Why string
+	// Places and Statuses are those of a group's members. At is then that of the first member, and Status
+	// that of the one which fares worst: it is TASK_FINISHED only if all are.
+	Places   []launcher.Placed
+	Statuses []offer.Status
+}
+
+// Result returns the task's end as a launcher reports it. Its Err says whether the task succeeded, and
+// task.Function.Result decodes what a function has returned.
+func (t Task) Result() launcher.Result {
+	st := &t.Status
+	return launcher.Result{ID: t.Key, Done: t.Ended, State: st.State, Reason: st.Reason, Message: st.Message, Data: st.Data, Exit: st.Exit,
+		Attempts: t.At.Attempt, Slave: t.At.Slave, Hostname: t.At.Hostname}
+}
+
+// A Slave has an ID, a Hostname, Attributes, a Domain and total Resources, and may be Unreachable or
+// Draining.
+type Slave = offer.ListedSlave
+
+// A Pass shows an object's tasks and collects edits. Tasks that it does not edit stay as they are. An
+// invalid edit discards the whole pass, as an error does. Do not keep a Pass after the call.
+type Pass struct {
+	in     core.Input
+	index  map[string]int // into in.Tasks
+	result core.Result
+	err    error // of the first invalid edit
+}
+
+func newPass(in core.Input) *Pass {
+	p := &Pass{in: in, index: make(map[string]int, len(in.Tasks))}
+	for i := range in.Tasks {
+		p.index[in.Tasks[i].Key] = i
+	}
+	return p
+}
+
+// Now returns the time of the pass, in UTC. Use no other clock.
+func (p *Pass) Now() time.Time { return p.in.Now }
+
+// Tasks returns the object's tasks as they were when the pass began, the oldest first.
+func (p *Pass) Tasks() []Task {
+	tasks := make([]Task, len(p.in.Tasks))
+	for i, t := range p.in.Tasks {
+		tasks[i] = Task(t)
+	}
+	return tasks
+}
+
+// Task returns the one of Tasks that has a key, or false if the key has no record.
+func (p *Pass) Task(key string) (Task, bool) {
+	if i, ok := p.index[key]; ok {
+		return Task(p.in.Tasks[i]), true
+	}
+	return Task{}, false
+}
+
+// Slaves returns the cluster's slaves, the oldest first, and has another pass follow when they change.
+// Set launcher.Task.Slave to run a task on one. A pass that asks before the list is known is discarded
+// and repeated.
+func (p *Pass) Slaves() []Slave {
+	p.result.SawSlaves = true
+	return slices.Clone(p.in.Slaves)
+}
+
+// Start runs a task under a key of up to 80 letters, digits, dots, dashes and underscores. It has no
+// effect while the key has a record, even one that is stopping. Revision is any text of up to 128 bytes
+// by which later passes recognize the task; see [Revision].
+//
+// With Task.Endless the task is restarted until Stop. Any other follows its Retry, and then stays as
+// Ended until Stop. The controller sets Task.ID and Task.Budget, and Set defaults to all tasks of the
+// object. Fields that need a launcher with a store, such as After, Limit and Array, are invalid.
+func (p *Pass) Start(key, revision string, t launcher.Task) {
+	p.start(key, revision, core.Template{Task: &t})
+}
+
+// StartGroup is Start for a gang of up to 256 tasks, which needs no IDs. If a member is endless, the
+// whole group is restarted.
+func (p *Pass) StartGroup(key, revision string, g launcher.Group) {
+	p.start(key, revision, core.Template{Group: &g})
+}
+
+func (p *Pass) start(key, revision string, t core.Template) {
+	switch _, exists := p.index[key]; {
+	case exists || p.err != nil || p.started(key) >= 0:
+	case !core.ValidKey(key):
+		p.fail("Start %.100q: the key is not valid (allowed: %s)", key, core.AllowedKeys)
+	case len(revision) > maxRevisionBytes || !utf8.ValidString(revision):
+		p.fail("Start %q: revision %.40q is not valid (allowed: up to %d bytes of UTF-8)", key, revision, maxRevisionBytes)
+	case slices.Contains(p.result.Wipes, key):
+		p.fail("Start %q: this pass wipes the key (allowed: starting it in the next pass)", key)
+	case p.hasRoom():
+		checked, err := t.Checked()
+		if err != nil {
+			p.fail("Start %q: %v", key, err)
+		}
+		p.result.Starts = append(p.result.Starts, core.Start{Key: key, Revision: revision, Template: checked})
+	}
+}
+
+func (p *Pass) started(key string) int {
+	return slices.IndexFunc(p.result.Starts, func(s core.Start) bool { return s.Key == key })
+}
+
+// Stop kills a key's task if it runs, and then drops its record. With a lease or a volume, the record
+// stays until the task has certainly ended, so its absence is a fence. Volumes are kept for the next
+// Start of the key. Stop does nothing to a key without a record.
+func (p *Pass) Stop(key string) {
+	if i := p.started(key); i >= 0 {
+		p.result.Starts = slices.Delete(p.result.Starts, i, i+1)
+	} else if !p.stopped(key) && p.hasRoom() {
+		p.result.Stops = append(p.result.Stops, key)
+	}
+}
+
+func (p *Pass) stopped(key string) bool {
+	i, exists := p.index[key]
+	return !exists || p.in.Tasks[i].Stopping || slices.Contains(p.result.Stops, key)
+}
+
+// Wipe destroys the volumes of a key, if it has any, once its task has ended. The key must have been
+// stopped, in this pass or before. A Start in a later pass makes new volumes, on any slave.
+func (p *Pass) Wipe(key string) {
+	switch {
+	case !p.stopped(key) || p.started(key) >= 0:
+		p.fail("Wipe %q: the key has a task (allowed: after Stop)", key)
+	case slices.Contains(p.in.Volumes, key) && !slices.Contains(p.result.Wipes, key) && p.hasRoom():
+		p.result.Wipes = append(p.result.Wipes, key)
+	}
+}
+
+// Protect sets the object's disruption budget until it is called again: drains and preemption leave at
+// least so many of its endless tasks running and healthy. A task that holds a drain up is Draining, and
+// is evicted when a replacement is ready. Zero, the default, protects nothing.
+func (p *Pass) Protect(minRunning int) {
+	if minRunning < 0 || minRunning > offer.MaxUnitCount {
+		p.fail("Protect %d: is out of range (allowed: 0 to %d)", minRunning, offer.MaxUnitCount)
+	}
+	p.result.Protect = &minRunning
+}
+
+// Wake asks for another pass at a time, at the latest. Each pass asks anew, and its earliest time
+// counts. The zero time is ignored.
+func (p *Pass) Wake(at time.Time) {
+	const longest = time.Hour // timers do not follow a clock that is set
+	if after := min(max(at.Sub(p.in.Now), 1), longest); !at.IsZero() && (p.result.WakeAfter == 0 || after < p.result.WakeAfter) {
+		p.result.WakeAfter = after
+	}
+}
+
+func (p *Pass) hasRoom() bool {
+	if r := &p.result; len(r.Starts)+len(r.Stops)+len(r.Wipes) >= core.MaxEdits {
+		p.fail("the pass has too many edits (allowed: %d; leave the rest to the pass that follows)", core.MaxEdits)
+	}
+	return p.err == nil
+}
+
+func (p *Pass) fail(format string, args ...any) {
+	if p.err == nil {
+		p.err = fmt.Errorf(format, args...)
+	}
+}

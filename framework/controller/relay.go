@@ -1,0 +1,65 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/offer"
+)
+
+// A relayed is the leader's message to an instance that stands by, whose own are a core.Request.
+// Instances have the same principal, so the leader relies on their checks of callers.
+type relayed struct {
+	ID    string
+	Reply core.Reply
+}
+
+// send has the leader's reply put into replies, until forget is called. Either may be lost.
+func (in *instance) send(q core.Request, replies chan<- core.Reply) (forget func()) {
+	in.waiting.Store(q.ID, replies)
+	local := in.Do(q, func(reply core.Reply) { offerReply(replies, reply) })
+	if s := in.session.Load(); !local && s != nil {
+		text, err := json.Marshal(q)
+		if err != nil || len(text) > framework.MaxInstanceMessage {
+			offerReply(replies, core.Reply{Err: offer.Refuse(offer.ReasonTooLarge, "controller: the request is too large")})
+		} else {
+			_ = s.MessageInstance(framework.LeadingInstance, text) // the caller repeats it
+		}
+	}
+	return func() { in.waiting.Delete(q.ID) }
+}
+
+func offerReply(replies chan<- core.Reply, reply core.Reply) {
+	select {
+	case replies <- reply:
+	default: // it has the reply to an earlier copy of the request
+	}
+}
+
+// Started implements framework.InstanceReceiver.
+func (in *instance) Started(_ context.Context, s *framework.Session) { in.session.Store(s) }
+
+// InstanceMessage implements framework.InstanceReceiver.
+func (in *instance) InstanceMessage(_ context.Context, s *framework.Session, from framework.Instance, data []byte) {
+	var q core.Request
+	var m relayed
+	switch {
+	case from != framework.LeadingInstance && json.Unmarshal(data, &q) == nil:
+		in.Do(q, func(reply core.Reply) {
+			text, _ := json.Marshal(relayed{q.ID, reply}) // its parts have been stored as JSON
+			if len(text) > framework.MaxInstanceMessage {
+				reply.Object.Tasks = nil
+				text, _ = json.Marshal(relayed{q.ID, reply})
+			}
+			_ = s.MessageInstance(from, text) // the caller asks again
+		})
+	case from == framework.LeadingInstance && json.Unmarshal(data, &m) == nil:
+		if replies, waits := in.waiting.Load(m.ID); waits {
+			offerReply(replies.(chan<- core.Reply), m.Reply)
+		}
+	default:
+		in.log.Warn("dropping a message of another instance that does not decode")
+	}
+}

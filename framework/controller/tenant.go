@@ -1,0 +1,97 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/internal/httpaccess"
+	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// policyObject is an object as the policy names it.
+func (in *instance) policyObject(name string) access.Object {
+	return access.Object{Name: in.core.Kind + "/" + name}
+}
+
+// shareOf returns a caller's caps, or nil if it has none.
+func (in *instance) shareOf(terms access.Terms) *core.Share {
+	caps := terms.Cap()
+	if !terms.Capped() && caps.Principals == nil {
+		return nil
+	}
+	objects, tasks := terms.Share(in.core.Limits.Objects, caps.Objects), terms.Share(in.core.Limits.Tasks, caps.Instances)
+	mib := terms.Share(store.MaxStore>>20, min(caps.StoreMiB, 2047))
+	_, names := terms.JointServiceNames()
+	return &core.Share{Own: core.Usage{Objects: objects.Own, Tasks: tasks.Own, Bytes: mib.Own << 20, ServiceNames: terms.ServiceNames()},
+		All: core.Usage{Objects: objects.All, Tasks: tasks.All, Bytes: mib.All << 20, ServiceNames: names}}
+}
+
+// authorize checks a pass's new tasks against the present policy, as if each caller launched them. It
+// may have to ask a master. The tasks get the role and the user of the first caller who is tied to one.
+func (in *instance) authorize(ctx context.Context, e core.Authorize) core.Authorized {
+	verdict, o := core.Authorized{Token: e.Token, Name: e.Name, Starts: e.Starts}, in.policyObject(e.Name)
+	contexts, terms := make([]context.Context, len(e.Callers)), make([]access.Terms, len(e.Callers))
+	var role, user string
+	for i, c := range e.Callers {
+		var err error
+		contexts[i] = in.cfg.Access.Context(ctx, access.Principal{Name: c.Name, Groups: c.Groups, User: c.User}, "", "pass of "+o.Name)
+		if terms[i], err = access.TermsOf(contexts[i]); err == nil && !access.Can(contexts[i], access.WriteObject, o) {
+			err = access.Check(contexts[i], access.WriteObject, o)
+		}
+		if err != nil {
+			verdict.Err = "Start: " + err.Error()
+			return verdict
+		}
+		role, user = cmp.Or(role, terms[i].Role(access.WriteObject, o.Name)), cmp.Or(user, terms[i].User(access.WriteObject, o.Name))
+		verdict.Share = cmp.Or(verdict.Share, in.shareOf(terms[i]))
+	}
+	for _, s := range e.Starts {
+		s.SetDefaultRole(cmp.Or(role, in.core.Role), in.core.Kind)
+		for _, t := range s.Tasks() {
+			if c := t.Task.Command; c != nil {
+				c.User = cmp.Or(c.User, user)
+			}
+			for i := range terms {
+				if err := in.admitTask(contexts[i], terms[i], o, t); err != nil {
+					verdict.Err = fmt.Sprintf("Start %q: %v", s.Key, err)
+					return verdict
+				}
+			}
+		}
+	}
+	return verdict
+}
+
+func (in *instance) admitTask(ctx context.Context, terms access.Terms, o access.Object, t *launcher.Task) error {
+	if err := httpaccess.CheckRole(ctx, terms, access.WriteObject, o, t.Role, in.core.Role); err != nil {
+		return err
+	}
+	switch listed := terms.Roles(); {
+	case !terms.Capped():
+	case t.Role != in.core.Role && !slices.Contains(listed, t.Role) && !slices.Contains(listed, "**"): // the framework joins each role
+		return terms.Deny(ctx, access.Subscribe, access.Object{Role: t.Role}, fmt.Sprintf("the policy does not list it (allowed: %q)", listed))
+	case t.Task.Executor != nil && !warmcall.Is(&t.Task):
+		return terms.Deny(ctx, access.RunAs, o, "a tenant's task has a custom executor (allowed: a command or a function)")
+	}
+	task := t.Task
+	for _, v := range t.Volumes {
+		task.Resources = task.Resources.Add(resource.Resources{resource.NewScalar(resource.Disk, v.Size)})
+	}
+	o.User = in.user
+	if c := cmp.Or(task.Command, cmp.Or(task.Executor, &offer.Executor{}).Command); c != nil {
+		o.User = cmp.Or(c.User, o.User)
+	}
+	o.FrameworkName = in.core.Kind
+	if err := terms.Admit(ctx, o, &task, nil); err != nil {
+		return err
+	}
+	return access.Check(ctx, access.RunAs, o)
+}
