@@ -144,6 +144,11 @@ func (w *World) checkBooks() {
 	awaySlave := func(id offer.SlaveID) bool { m := w.history.machines[id]; return m == nil || m.sid != id || m.away }
 	awayFramework := func(id offer.FrameworkID) bool { f := w.history.owners[id]; return f == nil || f.away || f.fid != id }
 	v := w.log.leader.core.Look()
+	for _, d := range v.Queue() {
+		if !awayFramework(d.Framework) && w.cfg.Demanders > 0 {
+			w.violate("D6", "demand %s of %s is still queued, although all its work has ended", d.ID, d.Framework)
+		}
+	}
 	connected, want := 0, 0
 	for s := range v.Slaves() {
 		if s.State == mastercore.SlaveConnected && !awaySlave(s.ID) {

@@ -13,7 +13,7 @@ import (
 
 // Bugs of planning and preemption.
 var demandPlants = []func() *sim.Plant{gangInParts, demandLost, backfillUnchecked, preemptsUnasked, preemptsInVain, budgetIgnored, gangSplit,
-	sharesAlternate}
+	sharesAlternate, withdrawalLost}
 
 // misreads changes the demands that masters hear; false swallows one.
 func misreads(name, rules string, change func(d *offer.Demand) bool) *sim.Plant {
@@ -75,6 +75,18 @@ func demandLost() *sim.Plant {
 		n++
 		return n%10 != 0
 	})
+}
+
+// withdrawalLost keeps the demands that frameworks withdraw.
+func withdrawalLost() *sim.Plant {
+	p := masterHears("withdrawal-lost", "D6", func(_ string, r *mastercore.Received) bool {
+		if m, is := r.Message.(*message.Demands); is {
+			r.Message = &message.Demands{Declare: m.Declare, Budgets: m.Budgets}
+		}
+		return true
+	})
+	p.Demands = true
+	return p
 }
 
 // backfillUnchecked backfills demands of unknown duration as if they were short, and lets them run.
