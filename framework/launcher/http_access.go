@@ -374,7 +374,12 @@ func (a *api) storeShare(r *http.Request) (*queue.Share, error) {
 		return nil, err
 	}
 	roles, err := a.ownRoles(r, access.WriteJob)
-	return &queue.Share{Names: terms.Jobs(), Roles: roles, MiB: terms.Share(storeMiB, terms.Cap().StoreMiB).Own}, err
+	usual := terms.Share(storeMiB, 0)
+	share := &queue.Share{Names: terms.Jobs(), Roles: roles, MiB: cmp.Or(terms.Cap().StoreMiB, usual.Own)}
+	if terms.Capped() && share.MiB <= usual.Own { // a higher cap stands for a larger store
+		share.PoolMiB = usual.All - DefaultKeepBytes>>20
+	}
+	return share, err
 }
 
 // admitPeriodic checks that the caller may change the periodic job of a name. That name begins the IDs

@@ -16,15 +16,19 @@ const (
 	// fill only a smallWindows-th of its own.
 	sharedWindows = 8
 	smallWindows  = 64
+	// The same holds once their templates have windowBytes, since each is decoded for the core.
+	windowBytes = 16 << 20
 
 	maxPausedNames = 1000
 )
 
 // dispatch holds the waiting jobs, except those at the limit of their key.
 type dispatch struct {
-	paused  btree.Map[string, *heap] // by name
-	classes map[uint64]*class        // by template.shape
-	offered int                      // jobs in the windows of all classes
+	paused    btree.Map[string, *heap] // by name
+	classes   map[uint64]*class        // by template.shape
+	offered   int                      // jobs in the windows of all classes
+	templates map[*template]int        // how many of these jobs have each
+	bytes     int                      // of these templates
 }
 
 // A class is the jobs that fit the same slaves and have the same priority.
@@ -82,16 +86,14 @@ func (q *Queue) enterClass(j *record) {
 func (q *Queue) fillWindow(c *class) {
 	for c.ready.len() > 0 {
 		size := q.cfg.Window
-		if q.dispatch.offered >= sharedWindows*size {
+		if q.dispatch.offered >= sharedWindows*size || q.dispatch.bytes >= windowBytes {
 			size = max(size/smallWindows, 1)
 		}
 		if c.offered >= size {
 			return
 		}
 		j := c.ready.pop()
-		j.offered = true
-		c.offered++
-		q.dispatch.offered++
+		q.countInWindow(j, 1)
 		if j.placed {
 			q.place(core.Released{ID: j.id, Wrap: q.wrapFor(j)})
 		} else {
@@ -100,11 +102,25 @@ func (q *Queue) fillWindow(c *class) {
 	}
 }
 
+// countInWindow records that a job enters its window (n is 1) or leaves it (-1).
+func (q *Queue) countInWindow(j *record, n int) {
+	t, d := j.template, &q.dispatch
+	before := d.templates[t]
+	d.templates[t] = before + n
+	if before == 0 {
+		d.bytes += len(t.text)
+	} else if before+n == 0 {
+		d.bytes -= len(t.text)
+		delete(d.templates, t)
+	}
+	j.offered = n > 0
+	t.class.offered += n
+	d.offered += n
+}
+
 func (q *Queue) leaveWindow(j *record) {
 	if j.offered {
-		j.offered = false
-		j.template.class.offered--
-		q.dispatch.offered--
+		q.countInWindow(j, -1)
 		q.fillWindow(j.template.class)
 	}
 }

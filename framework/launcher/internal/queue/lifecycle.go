@@ -19,7 +19,7 @@ const (
 // register counts a job among those that are not settled. It is undone by unregister.
 func (q *Queue) register(j *record) {
 	q.open += j.template.size
-	j.charge()
+	q.charge(j)
 	for _, id := range j.memberIDs() {
 		q.members[id] = j
 	}
@@ -28,7 +28,7 @@ func (q *Queue) register(j *record) {
 
 func (q *Queue) unregister(j *record) {
 	q.open -= j.template.size
-	j.refund()
+	q.refund(j)
 	for _, id := range j.memberIDs() {
 		delete(q.members, id)
 	}

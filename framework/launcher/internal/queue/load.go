@@ -15,7 +15,8 @@ import (
 )
 
 // Load is the first step of a Queue. It continues where the stored entries left off. Epoch is the
-// leading master's. After an error the Queue must not be used.
+// leading master's. After an error the Queue must not be used. Unless the store is foreign, it takes
+// the templates' values out of entries.
 func (q *Queue) Load(now time.Time, entries []keyvalue.Entry, epoch uint64, out []Effect) ([]Effect, error) {
 	q.beginStep(now, out)
 	q.sweepAt, q.requests.callersBackAt = now, now.Add(callerReturn)
@@ -78,9 +79,12 @@ func damaged(key string, err error) error {
 // decodeEntries reads the store, and returns its jobs in the order of their submission.
 func (q *Queue) decodeEntries(entries []keyvalue.Entry) ([]*record, error) {
 	templates := map[uint64]*template{}
-	for _, e := range entries {
+	for i, e := range entries {
 		if err := q.decodeSetting(e, templates); err != nil {
 			return nil, damaged(e.Key, err)
+		}
+		if !q.cfg.Foreign && strings.HasPrefix(e.Key, templatePrefix) {
+			entries[i].Value = nil // it was copied, and templates can be most of a store
 		}
 	}
 	type numbered struct {

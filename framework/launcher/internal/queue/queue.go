@@ -44,6 +44,7 @@ type Queue struct {
 	jobs    map[string]*record
 	members map[string]*record // groups that have not ended, by the IDs of their members
 	open    int                // tasks that are not settled
+	charged int64              // the bytes of their jobs; see Share
 	seq     uint64
 	timers  heap      // jobs that wait for a time
 	changed []*record // in this step, and with waiters
@@ -72,7 +73,7 @@ func New(cfg Config) *Queue {
 		members:   map[string]*record{},
 		templates: templates{byText: map[string]*template{}},
 		index:     index{terms: map[termKey]*term{}},
-		dispatch:  dispatch{classes: map[uint64]*class{}},
+		dispatch:  dispatch{classes: map[uint64]*class{}, templates: map[*template]int{}},
 		limits:    limits{keys: map[string]*limitKey{}, due: btree.NewBTreeGOptions(dueBefore, btree.Options{NoLocks: true})},
 		requests:  requests{throttledIDs: map[string]int{}},
 	}

@@ -18,7 +18,13 @@ type Share struct {
 	// Roles is as in a job.Filter. It tells apart tenants that share a name.
 	Roles []string
 	MiB   int
+	// PoolMiB is the room for everybody's open jobs, or zero. A tenant must leave as much of it free
+	// as it takes itself, so those that come first cannot fill it.
+	PoolMiB int
 }
+
+// minShare is what a tenant may take however full the pool is.
+const minShare = 1 << 20
 
 // chargeFor estimates the room that a job takes besides its template. An array is charged for all its
 // members from the start: it keeps each that fails, and it cannot be refused later.
@@ -45,24 +51,27 @@ func chargeFor(id string, data []byte, o *options) int32 {
 }
 
 // charge adds an open job to the bytes of its name. A template counts once for all its jobs.
-func (j *record) charge() {
-	t, named := j.template, j.blocks[1].term
-	if t.open == 0 {
-		named.bytes += int64(len(t.text))
+func (q *Queue) charge(j *record) {
+	if j.template.open == 0 {
+		q.addBytes(j, len(j.template.text))
 	}
-	t.open++
+	j.template.open++
 	j.charged = chargeFor(j.id, j.data, j.options)
-	named.bytes += int64(j.charged)
+	q.addBytes(j, int(j.charged))
 }
 
 // refund undoes charge.
-func (j *record) refund() {
-	t, named := j.template, j.blocks[1].term
-	t.open--
-	if t.open == 0 {
-		named.bytes -= int64(len(t.text))
+func (q *Queue) refund(j *record) {
+	j.template.open--
+	if j.template.open == 0 {
+		q.addBytes(j, -len(j.template.text))
 	}
-	named.bytes -= int64(j.charged)
+	q.addBytes(j, -int(j.charged))
+}
+
+func (q *Queue) addBytes(j *record, n int) {
+	j.blocks[1].term.bytes += int64(n)
+	q.charged += int64(n)
 }
 
 // checkShare refuses a request whose new jobs would exceed its Share.
@@ -85,14 +94,23 @@ func (q *Queue) checkShare(r *Request) error {
 		return true
 	})
 	limit := int64(s.MiB) << 20
+	left := max(int64(s.PoolMiB)<<20-q.charged-more, minShare)
+	crowded := s.PoolMiB > 0 && left < limit
+	if crowded {
+		limit = left
+	}
 	if own+more > limit && len(s.Roles) > 0 { // counting by role visits each job, so it comes second
 		own = bytesInRoles(terms, s.Roles)
 	}
 	if more == 0 || own+more <= limit {
 		return nil
 	}
+	allowed := fmt.Sprintf("by the policy's cap store_mib: %d", s.MiB)
+	if crowded {
+		allowed = fmt.Sprintf("while the store is crowded: %.1f", float64(limit)/(1<<20))
+	}
 	return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("launcher: your jobs that have not ended would take %.1f MiB of the store "+
-		"(allowed by the policy's cap store_mib: %d); wait for some to end, or submit less at once", float64(own+more)/(1<<20), s.MiB))
+		"(allowed %s); wait for some to end, or submit less at once", float64(own+more)/(1<<20), allowed))
 }
 
 func bytesInRoles(terms []*term, roles []string) (n int64) {

@@ -1,0 +1,56 @@
+package queue
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
+)
+
+func TestShare_TenantsLeaveRoomForOthers(t *testing.T) {
+	w := newWorld(t)
+	w.total = 0
+	w.lead()
+	data := make([]byte, 255<<10)
+	fill := func(tenant string) (n int, err error) {
+		for ; err == nil; n++ {
+			task := function(fmt.Sprint(tenant, n), tenant, "")
+			task.Task.Data = data
+			w.request(Action{Share: &Share{Names: []string{tenant}, MiB: 4, PoolMiB: 10}}, []Spec{{Task: &task}},
+				func(_ Answer, failure error) { err = failure })
+			w.settle()
+		}
+		return n - 1, err
+	}
+	for i, want := range []int{16, 12, 6, 4, 4} {
+		n, err := fill(string(rune('a' + i)))
+		require.Equal(t, want, n)
+		require.Equal(t, i > 0, strings.Contains(err.Error(), "is crowded"), err)
+	}
+	for i := range 16 {
+		w.request(Action{Cancel: fmt.Sprint("a", i)}, nil, func(_ Answer, err error) { require.NoError(t, err) })
+		w.settle()
+	}
+	n, _ := fill("f")
+	require.Equal(t, 7, n, "jobs that end give their room back")
+}
+
+func TestWindow_IsBoundedByBytes(t *testing.T) {
+	w := newWorld(t)
+	w.total = 0
+	w.lead()
+	w.q.cfg.Window = smallWindows
+	const fit = 32
+	for i := range fit + 2 {
+		task := function(fmt.Sprint(i), "", "")
+		task.Task.Command = &offer.Command{Value: fmt.Sprint(i, strings.Repeat("x", windowBytes/fit))}
+		require.NoError(t, w.submitTask(task))
+	}
+	require.Equal(t, fit, w.q.dispatch.offered)
+	w.request(Action{Cancel: "0"}, nil, func(_ Answer, err error) { require.NoError(t, err) })
+	w.settle()
+	require.Equal(t, fit, w.q.dispatch.offered, "the next job moves up")
+}
