@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/host/gctune"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/master"
@@ -94,6 +95,9 @@ func childMain() int {
 			return fail(err)
 		}
 		return 0
+	}
+	if spec.Ballast == 0 {
+		go gctune.Run(ctx) // as meros master does
 	}
 	m, err := newMaster(spec.Dir, ln, spec.Peers, master.Recorder{Dir: spec.Record}, master.Hooks{
 		Elected: func(reign uint64) { say("elected", reign) },
