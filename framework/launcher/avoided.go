@@ -29,7 +29,9 @@ func (l *Launcher) reportAvoided(e core.Avoiding) {
 			Message: fmt.Sprintf("(%s) is avoided until %s: %s", a.Hostname, a.Until.UTC().Format(time.TimeOnly+" MST"), a.Why)})
 	}
 	for _, a := range e.Suspects {
-		problems = append(problems, offer.Problem{Kind: "slave", Subject: string(a.Slave), Since: a.Since,
+		problems = append(problems, offer.Problem{Code: "slave-suspected", Severity: offer.SeverityWarning,
+			Kind: "slave", Subject: string(a.Slave), Since: a.Since,
+			Advice:  "Read the output of the task that failed. If the host is at fault, repair or drain it.",
 			Message: fmt.Sprintf("(%s) may be faulty: %s", a.Hostname, a.Why)})
 	}
 	l.log.Warn("the set of avoided slaves has changed", "slaves", problems)
