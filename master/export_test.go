@@ -49,3 +49,6 @@ func (m *Master) OfNextLevel(brought ...registry.OpKind) {
 		return registry.Needs(k)
 	}
 }
+
+// SlavesReached is the count of slaves in the evidence for a hand-over.
+func (m *Master) SlavesReached() int { return m.countSlaves() }

@@ -471,6 +471,7 @@ func TestEveryWrongFlagGetsOneLineAndStatusTwo(t *testing.T) {
 		{[]string{"master", "--work-dir", "x", "--expect", "3"}, []string{"--expect", "--gossip"}},
 		{[]string{"master", "--work-dir", "x", "--new-member", "--masters", "127.0.0.1:5050"}, []string{"--new-member", "--masters"}},
 		{[]string{"master", "--work-dir", "x", "--election-timeout", "-1s"}, []string{"--election-timeout", "-1s"}},
+		{[]string{"master", "--work-dir", "x", "--disk-stall-timeout", "1s"}, []string{"--disk-stall-timeout", "1s", "5s"}},
 		{[]string{"master", "--work-dir", "x", "--election-timeout", "1ms"}, []string{"--election-timeout", "1ms", "20ms"}},
 		{[]string{"master", "--work-dir", "x", "--cluster", "two words"}, []string{"two words"}},
 		{[]string{"master", "--work-dir", "x", "--log-level", "loud"}, []string{"--log-level", "loud", "debug"}},

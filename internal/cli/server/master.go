@@ -43,6 +43,7 @@ type masterNodeFlags struct {
 	recover     bool
 	refillFrom  []string
 	heartbeat   time.Duration
+	diskStall   time.Duration
 	offers      time.Duration
 	overdue     time.Duration
 	halfLife    time.Duration
@@ -87,7 +88,8 @@ and --refill-from to have it fetch the state from the other masters.`,
 	flags.StringVar(&f.nodeID, "id", "", "this master's `id`, never reused in the cluster; derived from its address at the first start by default")
 	flags.BoolVar(&f.recover, "recover", false, "accept a work directory that was restored from an older copy: decisions may be lost; off by default")
 	flags.StringSliceVar(&f.refillFrom, "refill-from", nil, "if --work-dir is damaged, move its files aside and rejoin under a new id through the masters at these `HOST:PORT`, comma-separated;\nan intact directory is left alone; by default a damaged master exits")
-	flags.DurationVar(&f.heartbeat, "election-timeout", 0, "how long followers wait for the leader before they start an election; 500ms by default")
+	flags.DurationVar(&f.heartbeat, "election-timeout", 0, "how long followers wait for a silent leader before they start an election; 1.5s by default")
+	flags.DurationVar(&f.diskStall, "disk-stall-timeout", 0, "how long a write to the log may hang before the master exits; 10m by default")
 	flags.DurationVar(&f.overdue, "overdue-after", 0, "how long a demand may be among the first of its role before it precedes all others, negative for never; 4h by default")
 	flags.DurationVar(&f.halfLife, "fair-share-half-life", 0, "add a role's past use to its share, with use of this age counting half; off by default")
 	flags.DurationVar(&f.offers, "offer-timeout", 0, "how long an offer may stay unanswered, negative for no limit; 2m by default")
@@ -180,6 +182,8 @@ func (f *masterNodeFlags) check() error {
 		return cmdutil.BadFlag("non-voter", "true", "needs --token; without one, it is a flag of meros members --add")
 	case f.heartbeat != 0 && (f.heartbeat < 20*time.Millisecond || f.heartbeat > time.Minute):
 		return cmdutil.BadFlag("election-timeout", f.heartbeat.String(), "must be from 20ms to 1m")
+	case f.diskStall != 0 && (f.diskStall < 5*time.Second || f.diskStall > time.Hour):
+		return cmdutil.BadFlag("disk-stall-timeout", f.diskStall.String(), "must be from 5s to 1h")
 	case f.halfLife < 0:
 		return cmdutil.BadFlag("fair-share-half-life", f.halfLife.String(), "must be positive, or 0 for no history")
 	case f.recordMiB < 1 || f.recordMiB > 1<<20:
@@ -269,7 +273,7 @@ func (f *masterNodeFlags) configureElection(ctx context.Context, cfg *embedded.C
 		return nil
 	}
 	cfg.Raft = raft.Config{Dir: f.workDir, NodeID: f.nodeID, Meet: f.expect > 0, Recover: f.recover, HeartbeatTimeout: f.heartbeat,
-		Join: f.newMember || f.expect > 0 && !raft.IsNew(f.workDir)}
+		StallStop: f.diskStall, Join: f.newMember || f.expect > 0 && !raft.IsNew(f.workDir)}
 	cfg.Raft.Bootstrap, err = f.peers(ctx, members, cfg.Logger)
 	return err
 }

@@ -71,7 +71,8 @@ func (f *zkFlags) check(m *masterNodeFlags) error {
 	for _, other := range []struct {
 		flag string
 		set  bool
-	}{{"masters", len(m.masters) > 0}, {"expect", m.expect > 0}, {"new-member", m.newMember}, {"recover", m.recover}, {"election-timeout", m.heartbeat != 0}} {
+	}{{"masters", len(m.masters) > 0}, {"expect", m.expect > 0}, {"new-member", m.newMember}, {"recover", m.recover}, {"election-timeout", m.heartbeat != 0},
+		{"disk-stall-timeout", m.diskStall != 0}} {
 		if other.set {
 			return cmdutil.Usagef("--%s: must not be set with --zk: the ensemble holds the election and the log", other.flag)
 		}

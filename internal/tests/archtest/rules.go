@@ -88,10 +88,11 @@ var rooms = []room{
 	{path: "internal/storage/integrity"},
 	{path: "internal/base/osfile"},
 	{path: "internal/storage/boltfile", ours: []string{"internal/storage/integrity", "internal/base/osfile"}, doors: []string{"go.etcd.io/bbolt"}},
-	{path: "election", ours: []string{"internal/storage/integrity", "internal/storage/boltfile", "internal/base/osfile"}},
+	{path: "election/internal/stall", ours: []string{"offer"}},
+	{path: "election", ours: []string{"offer", "election/internal/stall", "internal/storage/integrity", "internal/storage/boltfile", "internal/base/osfile"}},
 	{path: "election/electiontest", ours: []string{"election"}, doors: []string{"github.com/anishathalye/porcupine"}},
 	{path: "election/discovery", ours: []string{"internal/base/msgpackhead", "election"}, doors: []string{"github.com/hashicorp/memberlist"}},
-	{path: "election/raft", ours: []string{"internal/base/msgpackhead", "election", "internal/storage/integrity", "internal/storage/boltfile", "internal/base/osfile"}, doors: []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb", "go.etcd.io/bbolt", "github.com/hashicorp/go-msgpack",
+	{path: "election/raft", ours: []string{"offer", "election/internal/stall", "internal/base/msgpackhead", "election", "internal/storage/integrity", "internal/storage/boltfile", "internal/base/osfile"}, doors: []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb", "go.etcd.io/bbolt", "github.com/hashicorp/go-msgpack",
 		"github.com/hashicorp/go-hclog", "go.etcd.io/bbolt"}},
 	// What the elector is measured against: the same library without what election/raft puts around it. Only benchmarks import it.
 	{path: "internal/bench/plainraft", doors: []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb", "github.com/hashicorp/go-hclog"}},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
@@ -12,8 +13,9 @@ import (
 // A network is memtransport's, with hosts whose connections may be slow.
 type network struct {
 	*memtransport.Network
-	mu   sync.Mutex
-	slow map[string]time.Duration
+	reads atomic.Int64 // on all connections
+	mu    sync.Mutex
+	slow  map[string]time.Duration
 }
 
 func newNetwork() *network {
@@ -81,6 +83,7 @@ type conn struct {
 // Read hands over what it has read when the host's delay has passed.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
+	c.host.network.reads.Add(1)
 	if d := c.host.network.delayOf(c.host.name); d > 0 && err == nil {
 		time.Sleep(d)
 	}
