@@ -1,8 +1,10 @@
 package master_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -11,10 +13,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // problemLines returns "CODE SUBJECT" for each problem in an answer.
@@ -112,6 +116,19 @@ func TestProblems_RepeatedElections(t *testing.T) {
 	})
 }
 
+// A fixedFollower names the master at masterAddress as its leader.
+type fixedFollower struct{ election.Elector }
+
+func (fixedFollower) Leader() (election.Peer, bool) {
+	return election.Peer{Address: masterAddress}, true
+}
+
+type allowAllViews struct{}
+
+func (allowAllViews) Authorize(context.Context, access.Principal, access.Action, access.Object) error {
+	return nil
+}
+
 func TestProblems_TenantsSeeTheirOwn(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newSecured(t, servicePolicy(), master.Config{})
@@ -130,6 +147,14 @@ func TestProblems_TenantsSeeTheirOwn(t *testing.T) {
 		require.Equal(t, []string{"a /alice/web"}, seenBy("alice"))
 		require.Equal(t, []string{"b /bob/web", "other /alice/web"}, seenBy("bob"))
 		require.Equal(t, []string{"c s-1", "a /alice/web", "b /bob/web", "other /alice/web"}, seenBy("operator"))
+
+		follower, err := master.New(master.Config{Election: fixedFollower{election.Standalone()}, Listen: "m:5051", Network: s.network,
+			TLS: s.tls["master"], TLSDomain: "test", Authorizer: allowAllViews{},
+			Authenticator: access.AuthenticatorFunc(func(*http.Request) (access.Principal, error) { return access.Principal{Name: "alice"}, nil })})
+		require.NoError(t, err)
+		w := httptest.NewRecorder()
+		follower.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/problems", nil))
+		require.Equal(t, []string{"a /alice/web"}, problemLines(t, w.Body.String()), "a follower asks with the caller's rights")
 
 		var many []offer.Problem
 		for n := range offer.MaxProblems {
