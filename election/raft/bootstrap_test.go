@@ -92,7 +92,7 @@ func gather(t *testing.T, r *rand.Rand, lists [][]election.Peer) (leaders, voter
 func TestBootstrap_ExpectedCount(t *testing.T) {
 	t.Parallel()
 	list := views(0, 3, 3)[0]
-	for seed := range uint64(tiered(4, 24)) {
+	for seed := range uint64(tiered(t, 4, 24)) {
 		leaders, voters := gather(t, rand.New(rand.NewPCG(seed, 3)), [][]election.Peer{list, list, list})
 		require.Equal(t, 1, leaders, "seed %d", seed)
 		require.Equal(t, 3, voters, "seed %d", seed)
@@ -104,7 +104,7 @@ func TestBootstrap_TooManyMasters(t *testing.T) {
 	t.Parallel()
 	formed := 0
 	for _, count := range []int{4, 5} {
-		for seed := range uint64(tiered(5, 40)) {
+		for seed := range uint64(tiered(t, 5, 40)) {
 			r := rand.New(rand.NewPCG(seed, uint64(count)))
 			lists := make([][]election.Peer, count)
 			for i := range lists {

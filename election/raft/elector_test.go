@@ -400,7 +400,7 @@ func TestCompaction_LogSizes(t *testing.T) {
 // and nobody is ever deposed that was heard.
 func TestALostLeaderIsReplacedPromptly(t *testing.T) {
 	t.Parallel()
-	for range tiered(4, 20) {
+	for range tiered(t, 4, 20) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTestCluster(t, 3)
 			old, term := w.leader(w.nodes...)
@@ -432,7 +432,7 @@ func TestElection_FlappingLink(t *testing.T) {
 		flaky := w.others(leader)[0]
 		began, before := time.Now(), leader.raft.CurrentTerm()
 		random := rand.New(rand.NewPCG(1, 2))
-		for i := range tiered(40, 200) {
+		for i := range tiered(t, 40, 200) {
 			w.net.set(i%2 == 0, addrs(flaky), addrs(w.others(flaky)...))
 			if random.IntN(2) == 0 {
 				w.net.set(i%2 == 0, addrs(w.others(flaky)...), addrs(flaky))

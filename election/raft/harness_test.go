@@ -34,8 +34,8 @@ func TestMain(m *testing.M) {
 }
 
 // tiered returns how many rounds a test runs: few by default, and many in an integration build.
-func tiered(few, many int) int {
-	if testenv.IntegrationBuild {
+func tiered(t testing.TB, few, many int) int {
+	if testenv.Thorough(t) {
 		return many
 	}
 	return few

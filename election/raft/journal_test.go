@@ -59,7 +59,7 @@ func TestJournal_AtomicWrites(t *testing.T) {
 	}
 	s, model := open(), hraft.NewInmemStore()
 	next, halves := uint64(1), 0
-	for step := range tiered(20, 100) {
+	for step := range tiered(t, 20, 100) {
 		before, was := journal(), logOf(t, s)
 		switch op := r.IntN(20); {
 		case op == 0 && next > 5: // a new leader's entries take the place of some

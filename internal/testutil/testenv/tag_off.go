@@ -2,6 +2,5 @@
 
 package testenv
 
-// IntegrationBuild reports whether the tests were built with the tag `integration`. A test that
-// runs in both tiers can use it to try more cases in the longer one.
-const IntegrationBuild = false
+// integrationBuild reports whether the tests were built with the tag `integration`.
+const integrationBuild = false

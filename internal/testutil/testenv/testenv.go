@@ -22,7 +22,7 @@ const Timeout = 90 * time.Second
 // Integration skips the test unless it was built with the tag `integration`.
 func Integration(t testing.TB) {
 	t.Helper()
-	if !IntegrationBuild {
+	if !integrationBuild {
 		t.Skip("integration test: run with -tags integration")
 	}
 }
@@ -83,8 +83,8 @@ func SetParallel(n int) {
 // Thorough reports whether a test that runs in both tiers should try more cases. It logs the line
 // by which .ci/run selects the tests to repeat with the tag.
 func Thorough(t testing.TB) bool {
-	if !IntegrationBuild {
+	if !integrationBuild {
 		t.Log("more cases: run with -tags integration")
 	}
-	return IntegrationBuild
+	return integrationBuild
 }
