@@ -1,19 +1,15 @@
 package marathon
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
-	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/internal/headroom"
+	"github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
@@ -31,19 +27,10 @@ type reign struct {
 	ended    chan struct{}
 	ready    atomic.Bool // the state is read, and instances are adopted
 
-	mu      sync.Mutex
-	core    *core.Core
-	todo    []core.Effect
-	busy    bool // somebody performs what is to do
-	over    bool
-	last    time.Time     // the session's time when it was last asked for
-	ahead   time.Duration // by how much the core's time is ahead of it, because it was set back
-	numbers uint64
-	asks    map[uint64]func(Result, error)
-	writes  map[uint64]func(error)
-	alarm   time.Time // of the timer that is armed; zero: none is
-	arming  uint64
-	stop    func()
+	core   *core.Core
+	loop   leader.Loop[core.Event, core.Effect]
+	asks   leader.Callbacks[func(Result, error)]
+	writes leader.Callbacks[func(error)]
 }
 
 func newReign(m *Marathon, s *framework.Session) (*reign, error) {
@@ -51,7 +38,8 @@ func newReign(m *Marathon, s *framework.Session) (*reign, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &reign{m: m, session: s, core: c, ended: make(chan struct{}), asks: map[uint64]func(Result, error){}, writes: map[uint64]func(error){}}
+	r := &reign{m: m, session: s, core: c, ended: make(chan struct{})}
+	r.loop = leader.Loop[core.Event, core.Effect]{Session: s, Core: c, Tick: core.Tick{}, Perform: r.perform}
 	r.launcher, err = launcher.New(launcher.Config{Core: m.cfg.Placement, Load: r.load, OnOutcomes: r.forwardOutcomes, Prepare: r.prepare, Logger: m.log})
 	return r, err
 }
@@ -95,125 +83,41 @@ func (r *reign) master() string {
 }
 
 // fail ends the session.
-func (r *reign) fail(err error) {
-	r.session.After(0, func(context.Context, *framework.Session) error { return err })
-}
+func (r *reign) fail(err error) { r.loop.Fail(err) }
 
 // end answers whoever waits.
 func (r *reign) end() {
-	r.mu.Lock()
-	asks := r.asks
-	if !r.over {
+	if r.loop.End() {
 		close(r.ended)
 	}
-	r.over, r.asks, r.todo = true, nil, nil
-	r.mu.Unlock()
-	for _, n := range slices.Sorted(maps.Keys(asks)) {
-		asks[n](Result{}, spec.Errorf(503, "This instance is no longer the leader. The request may have been carried out."))
+	for _, done := range r.asks.Close() {
+		done(Result{}, spec.Errorf(503, "This instance is no longer the leader. The request may have been carried out."))
 	}
 }
 
-// now is the time for the core: that of the session, but it never goes back.
-func (r *reign) now() time.Time {
-	now := r.session.Now()
-	if now.Before(r.last) {
-		r.ahead += r.last.Sub(now)
-	}
-	r.last = now
-	return now.Add(r.ahead)
-}
-
-// step steps the core. Whoever comes first does what follows, in its order, and what comes up meanwhile.
-func (r *reign) step(ev core.Event) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.over {
-		return
-	}
-	r.todo = r.core.Step(r.now(), ev, r.todo)
-	if r.busy {
-		return
-	}
-	r.busy = true
-	for len(r.todo) > 0 {
-		e := r.todo[0]
-		r.todo[0] = nil
-		r.todo = r.todo[1:]
-		r.outside(e)
-	}
-	r.todo, r.busy = nil, false
-	r.arm()
-}
-
-// outside performs an effect without the lock.
-func (r *reign) outside(e core.Effect) {
-	r.mu.Unlock()
-	defer r.mu.Lock()
-	r.perform(e)
-}
-
-// arm has the core ticked when it wants to be.
-func (r *reign) arm() {
-	at := r.core.Deadline()
-	if at.IsZero() || r.over || !r.alarm.IsZero() && !at.Before(r.alarm) {
-		return
-	}
-	if !r.alarm.IsZero() {
-		r.stop()
-	}
-	r.alarm = at
-	r.arming++
-	this := r.arming
-	r.stop = r.session.After(max(at.Sub(r.now()), 0), func(context.Context, *framework.Session) error {
-		r.mu.Lock()
-		old := this != r.arming
-		if !old {
-			r.alarm = time.Time{}
-		}
-		r.mu.Unlock()
-		if !old {
-			r.step(core.Tick{})
-		}
-		return nil
-	})
-}
+func (r *reign) step(ev core.Event) { r.loop.Step(ev) }
 
 // view looks at the core between two steps.
-func (r *reign) view(look func(*core.Core)) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	look(r.core)
-}
+func (r *reign) view(look func(*core.Core)) { r.loop.View(func() { look(r.core) }) }
 
 func (r *reign) ask(q Request, done func(Result, error)) {
-	r.mu.Lock()
-	if r.over {
-		r.mu.Unlock()
+	n := r.asks.Add(done)
+	if n == 0 {
 		done(Result{}, errNobody)
 		return
 	}
-	r.numbers++
-	n := r.numbers
-	r.asks[n] = done
-	r.mu.Unlock()
 	q.CheckServices = q.CheckServices || r.session.ServesNames()
 	r.step(core.Asked{Ask: n, Request: q})
 }
 
 // forwardOutcomes passes the launcher's outcomes to the core.
 func (r *reign) forwardOutcomes(_ *launcher.Launcher, outcomes []launcher.Outcome, done func(error)) {
-	r.mu.Lock()
-	r.numbers++
-	n := r.numbers
-	r.writes[n] = done
-	r.mu.Unlock()
-	r.step(core.Told{Token: n, Outcomes: outcomes})
+	r.step(core.Told{Token: r.writes.Add(done), Outcomes: outcomes})
 }
 
-func (r *reign) prepare(t *offer.Task, _ launcher.Placed) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.core.Complete(t, r.m.cfg.Secrets)
+func (r *reign) prepare(t *offer.Task, _ launcher.Placed) (err error) {
+	r.view(func(c *core.Core) { err = c.Complete(t, r.m.cfg.Secrets) })
+	return err
 }
 
 func (r *reign) publish(kind string, fields map[string]any) {
@@ -281,10 +185,7 @@ func (r *reign) perform(e core.Effect) {
 			r.answer(e)
 		})
 	case core.Written:
-		r.mu.Lock()
-		done := r.writes[e.Token]
-		delete(r.writes, e.Token)
-		r.mu.Unlock()
+		done := r.writes.Take(e.Token)
 		switch {
 		case done == nil:
 		case e.Err != "":
@@ -321,10 +222,7 @@ func (r *reign) adopt(e core.Adopt) {
 
 // answer tells a client what has come of its request, unless that was given up with the reign.
 func (r *reign) answer(e core.Answer) {
-	r.mu.Lock()
-	done := r.asks[e.Ask]
-	delete(r.asks, e.Ask)
-	r.mu.Unlock()
+	done := r.asks.Take(e.Ask)
 	switch {
 	case done == nil:
 	case e.Err != nil:
@@ -359,7 +257,7 @@ func (r *reign) commit(e core.Commit) {
 	}
 	left, failed, full := len(parts), "", false // only touched by the store's callbacks, of which no two run at the same time
 	done := func(err error) {
-		if err != nil && !notTaken(err) { // nothing is certain any more
+		if err != nil && !leader.Rejected(err) { // nothing is certain any more
 			r.fail(fmt.Errorf("marathon: %w", err))
 			return
 		}
@@ -377,10 +275,4 @@ func (r *reign) commit(e core.Commit) {
 			r.reserve.Commit(part, done)
 		}
 	}
-}
-
-// notTaken reports whether an error of the store says that it has not taken a commit, and takes others. Any other one is the disk's, or its end.
-func notTaken(err error) bool {
-	var refusal *offer.Refusal
-	return errors.Is(err, store.ErrBusy) || errors.Is(err, store.ErrFull) || errors.Is(err, store.ErrTooLarge) || errors.As(err, &refusal)
 }

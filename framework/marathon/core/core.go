@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -43,7 +44,8 @@ type Core struct {
 	pendingKills []*instance // killed once they are stored as terminating
 
 	newlyAvailable []*app // whose latest version has become fully available in this Step
-	drains         btree.Map[offer.SlaveID, *drain]
+	drains         recovery.Drains
+	drainTimer     *timer // ends the drains that a new subscription has not confirmed
 
 	reviewed btree.Map[string, *app] // the apps that may have problems
 	review   *timer

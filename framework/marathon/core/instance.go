@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/recovery"
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
@@ -210,7 +211,7 @@ func (c *Core) mustSucceed(err string) {
 // A batch holds the uncommitted changes of outcomes that were already applied in memory. After a
 // failed commit the outcomes are redelivered; they are skipped, and the changes are retried.
 type batch struct {
-	outcomes int
+	outcomes recovery.Redelivery[launcher.Outcome]
 	changes  []Change
 }
 
@@ -251,7 +252,7 @@ func (c *Core) handleOutcomes(ev Told) {
 	outcomes := ev.Outcomes
 	var changes []Change
 	if ev.Token != 0 {
-		outcomes, changes = outcomes[c.batch.outcomes:], c.refreshChanges(c.batch.changes)
+		outcomes, changes = c.batch.outcomes.Fresh(outcomes), c.refreshChanges(c.batch.changes)
 	}
 	for n := range outcomes {
 		o := &outcomes[n]
@@ -292,7 +293,7 @@ func (c *Core) handleOutcomes(ev Told) {
 	changes = distinct(changes)
 	token := ev.Token
 	if token != 0 {
-		c.batch = batch{len(ev.Outcomes), changes}
+		c.batch.changes = changes
 	}
 	written := func(err string) {
 		if token != 0 && err == "" {
@@ -393,7 +394,7 @@ func (c *Core) applyStatus(i *instance, st *offer.Status) (write bool) {
 		c.markDirty(i.app)
 	}
 	i.state, i.heard, i.check = st.State, true, st.Check
-	_, i.draining = c.drains.Get(i.at.Slave) // the notice may have come before the instance was loaded
+	i.draining = c.drains.Has(i.at.Slave) // the notice may have come before the instance was loaded
 	if st.Healthy != nil {
 		c.setSlaveHealth(i, *st.Healthy)
 	}
