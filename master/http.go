@@ -217,7 +217,7 @@ func visible(ctx context.Context, v *mastercore.View) *mastercore.View {
 	}
 	v = v.Redacted(func(r resource.Resources) resource.Resources { return access.VisibleResources(ctx, r) })
 	v = v.Sharing(func(f *offer.Framework, id offer.TaskID) bool {
-		return access.SharesTasks(f.Name) && access.Can(ctx, access.ViewFramework, access.OfTask(*f, id))
+		return access.RunsForOthers(f) && access.Can(ctx, access.ViewFramework, access.OfTask(*f, id))
 	})
 	return v.Filtered(func(f offer.Framework) bool { return access.Can(ctx, access.ViewFramework, access.OfFramework(f)) })
 }

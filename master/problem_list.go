@@ -139,7 +139,7 @@ func seesProblem(ctx context.Context, p mastercore.Problem) bool {
 		return access.Can(ctx, access.ViewCluster, access.Object{})
 	case access.Can(ctx, access.ViewFramework, access.OfFramework(*f)):
 		return true
-	case !access.SharesTasks(f.Name):
+	case !access.RunsForOthers(f):
 		return false
 	case p.Code == "framework-disconnected":
 		return access.Can(ctx, access.UseService, access.OfFramework(*f))

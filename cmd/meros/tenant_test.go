@@ -23,6 +23,8 @@ func TestACL_ExamplePolicyOnDev(t *testing.T) {
 	u.must("acl", "set", file)
 	assert.Contains(t, u.must("tenant", "add", "team-b", "--limit", "cpus:1"), "export MEROS_TOKEN=")
 	assert.Contains(t, u.must("roles"), "team-b")
+	u.must("tenant", "allow", "cache")
+	assert.Contains(t, u.must("acl", "show"), "cache/team-b-*")
 	u.must("secret", "set", "x", "--file", file)
 	u.must("run", "--cpus", "0.1", "--secret", "x,env=X", "--", "sh", "-c", `test -n "$X"`)
 }

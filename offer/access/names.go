@@ -107,6 +107,9 @@ func SharesTasks(framework string) bool {
 	return framework == marathonName || framework == chronosName || framework == BatchName
 }
 
+// RunsForOthers is SharesTasks for any framework: it is also true of a controller.
+func RunsForOthers(f *offer.Framework) bool { return SharesTasks(f.Name) || f.ServesKind() }
+
 // OfTask returns the object for one task of a framework.
 func OfTask(f offer.Framework, task offer.TaskID) Object {
 	o := OfFramework(f)
@@ -135,8 +138,8 @@ func SeesProblem(ctx context.Context, f *offer.Framework, p offer.Problem) bool 
 func definitionOf(o *Object) (write Action, name string) {
 	id := string(o.Task)
 	switch o.FrameworkName {
-	default: // a controller's is KIND:NAME:KEY:SERIAL
-		if parts := strings.SplitN(id, ":", 4); len(parts) == 4 && parts[0] == o.FrameworkName {
+	default: // a controller's is KIND~NAME~KEY~SERIAL
+		if parts := strings.SplitN(id, "~", 4); len(parts) == 4 && parts[0] == o.FrameworkName {
 			return WriteObject, parts[0] + "/" + parts[1]
 		}
 	case BatchName:

@@ -156,7 +156,7 @@ func (q *request) events(most int, keep func(*host.Event) bool) []eventRow {
 
 func (q *request) frameworkName(id offer.FrameworkID) string {
 	f, _ := q.snap.view.Framework(id)
-	if !q.seesFramework(&f.Framework) && !access.SharesTasks(f.Name) {
+	if !q.seesFramework(&f.Framework) && !access.RunsForOthers(&f.Framework) {
 		return string(id)
 	}
 	return cmp.Or(f.Name, string(id))

@@ -84,7 +84,7 @@ func (q *request) scanTasks(framework offer.FrameworkID, keep func(*mastercore.T
 			return false
 		case q.seesFramework(f):
 			return true
-		case access.SharesTasks(f.Name):
+		case access.RunsForOthers(f):
 			shared[f.ID] = f
 			return true
 		}

@@ -128,7 +128,7 @@ func buildTasks(q *request) (any, error) {
 		switch {
 		case known && q.seesFramework(&f.Framework):
 			p.Framework, q.title = new(q.frameworkRow(f)), f.Name
-		case known && access.SharesTasks(f.Name), len(ended.Records) > 0: // only the tasks, without the framework's figures
+		case known && access.RunsForOthers(&f.Framework), len(ended.Records) > 0: // only the tasks, without the framework's figures
 			p.Filtered = true
 		default:
 			return nil, failf(http.StatusNotFound, "The master knows no framework %.80q that you may see.", p.FrameworkID)

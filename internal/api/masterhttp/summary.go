@@ -78,7 +78,7 @@ func definitionsOf(ctx context.Context, v *mastercore.View) definitions {
 		own.Tasks[t.Latest]++
 	}
 	for f := range v.HiddenFrameworks() {
-		if !access.SharesTasks(f.Name) || f.Completed {
+		if !access.RunsForOthers(&f.Framework) || f.Completed {
 			continue
 		}
 		if !f.Connected && access.Can(ctx, access.UseService, access.OfFramework(f.Framework)) {
@@ -96,7 +96,7 @@ func definitionsOf(ctx context.Context, v *mastercore.View) definitions {
 // sharedTasks returns the tasks of a tenant's apps and jobs. It sees them although it does not see
 // Marathon or Chronos.
 func sharedTasks(ctx context.Context, v *mastercore.View, ended bool) iter.Seq[mastercore.Task] {
-	return v.HiddenTasks(ended, func(f *offer.Framework) bool { return access.SharesTasks(f.Name) },
+	return v.HiddenTasks(ended, func(f *offer.Framework) bool { return access.RunsForOthers(f) },
 		func(f *offer.Framework, id offer.TaskID) bool {
 			return access.Can(ctx, access.ViewFramework, access.OfTask(*f, id))
 		})

@@ -254,7 +254,7 @@ func objectFor(cmd *cobra.Command, c *client.Client, action access.Action, text 
 		return access.Object{User: strings.TrimPrefix(text, ":default")}, nil
 	case "apps":
 		return access.Object{Name: "/" + strings.Trim(text, "/")}, nil
-	case "jobs", "secrets":
+	case "jobs", "objects", "secrets":
 		return access.Object{Name: text}, nil
 	case "frameworks":
 		if owner, ok := strings.CutPrefix(text, "owner:"); ok {

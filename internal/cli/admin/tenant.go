@@ -41,8 +41,8 @@ and prints another.`
 	add.Flags().StringVar(&f.user, "user", "", "operating system `user` of its tasks, which must exist on the slaves; by default NAME")
 	add.Flags().StringVar(&f.limit, "limit", "", "`RESOURCES` that its role may have at most; no limit by default")
 	add.Flags().StringSliceVar(&f.principals, "principal", nil, "further `principals` of its rule, such as alice or group:sso:team-b; none by default")
-	cmd := &cobra.Command{Use: "tenant", Short: "Add a tenant", Args: cmdutil.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
-	cmd.AddCommand(add)
+	cmd := &cobra.Command{Use: "tenant", Short: "Add a tenant, or let a controller serve tenants", Args: cmdutil.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
+	cmd.AddCommand(add, newTenantAllow())
 	return cmd
 }
 
@@ -109,10 +109,12 @@ func addTenantRules(p *access.Policy, name, user string, principals []string) (c
 	rules := []access.Rule{
 		{Name: "tenant " + name, Principals: append([]string{"group:" + name}, principals...), Grant: "tenant", Roles: own, Users: []string{user},
 			Apps: []string{"/" + name}, Jobs: []string{name + "-*"}, Secrets: own},
-		{Name: "services for " + name, Principals: []string{"marathon", "chronos"}, Actions: []access.Action{access.Subscribe, access.RunAs, access.UseSecret},
-			Roles: own, Users: []string{user}, Secrets: own},
 	}
+	rules = append(rules, tasksRule("services for "+name, []string{"marathon", "chronos"}, rules[0]))
 	for _, r := range p.Rules {
+		if r.Name == kindRule+name || strings.HasPrefix(r.Name, kindRule) && slices.Contains(r.Principals, name) {
+			return false, cmdutil.Usagef("tenant %q: the name is that of a controller; choose another one", name)
+		}
 		for _, jobs := range r.Jobs {
 			prefix, star := strings.CutSuffix(jobs, "*")
 			if star && prefix != "" && prefix != name+"-" && (strings.HasPrefix(prefix, name+"-") || strings.HasPrefix(name+"-", prefix)) &&
@@ -122,14 +124,14 @@ func addTenantRules(p *access.Policy, name, user string, principals []string) (c
 		}
 	}
 	for _, rule := range rules {
-		switch i := slices.IndexFunc(p.Rules, func(r access.Rule) bool { return r.Name == rule.Name }); {
+		switch i := ruleNamed(p, rule.Name); {
 		case i < 0:
 			p.Rules, changed = append(p.Rules, rule), true
 		case !reflect.DeepEqual(p.Rules[i], rule):
 			return false, fmt.Errorf("the policy has another rule %q; change it with meros acl show and meros acl set", rule.Name)
 		}
 	}
-	return changed, p.Validate()
+	return addKindRules(p) || changed, p.Validate()
 }
 
 // createRole sets a role's limit. A role exists once it has a setting, so one without a limit gets its default weight.

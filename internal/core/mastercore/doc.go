@@ -49,6 +49,7 @@
 //     is complete.
 //   - drain_budget.go: which tasks a drain kills when, and how long it waits for disruption
 //     budgets.
+//   - slave_list.go: which slaves a framework sees without offers.
 //   - drain_notice.go: which frameworks hear of a drain, and when.
 //   - maintenance.go: what happens when a machine goes down for maintenance; sending and rescinding
 //     inverse offers.

@@ -145,7 +145,7 @@ var rooms = []room{
 	{path: "framework/controller/internal/core", pure: true, ours: []string{"offer", "offer/resource", "offer/keyvalue", "internal/api/kindapi",
 		"framework/launcher/core", "framework/internal/fair", "framework/internal/recovery", "framework/internal/sparse"}},
 	{path: "framework/controller/...", ours: []string{"framework/...", "offer", "offer/resource", "offer/access", "internal/api/httpguard",
-		"internal/api/kindapi", "internal/base/syntax"}},
+		"internal/api/kindapi", "internal/base/syntax", "internal/base/jsonlimit"}},
 	{path: "framework/internal/fair", pure: true},
 	{path: "framework/internal/lenient", ours: []string{"internal/base/syntax", "offer", "offer/resource"}, pure: true},
 	{path: "framework/internal/headroom", ours: []string{"framework/store", "framework/store/storetest"}},
