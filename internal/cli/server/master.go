@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/host/gctune"
 	"github.com/meros-project/meros/internal/host/recording"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/batch"
@@ -259,6 +260,7 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 	var asking sync.WaitGroup
 	asking.Go(func() { join.vote(ctx, log) })
 	asking.Go(func() { f.regainVote(ctx, log) })
+	asking.Go(func() { gctune.Run(ctx) })
 	defer asking.Wait()
 	defer cancel()
 	return f.withAdvice(m.Run(ctx))
