@@ -20,7 +20,7 @@ func stallBenchmark() benchmark {
 		name: "e2e/stall",
 		what: "how long work stands still after each kind of fault, and false alarms on a busy machine",
 		goals: []goal{{stall.DeadCalls, true, 20}, {stall.DeadMarathon, true, 25}, {stall.StopGap, true, 0.5}, {stall.KillGap, true, 2},
-			{stall.PauseGap, true, 5}, {stall.Restart, true, 1}, {stall.BadSlaveFailed, true, 0}, {stall.FalseAlarms, true, 0}},
+			{stall.PauseGap, true, 5}, {stall.SilentGap, true, 6.5}, {stall.Restart, true, 1}, {stall.BadSlaveFailed, true, 0}, {stall.FalseAlarms, true, 0}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			all := slices.DeleteFunc(stall.Rows(), func(row string) bool { return row == "cut" || row == "link" }) // loopback cannot be cut
 			rows := fs.String("rows", strings.Join(all, ","), "the faults to inject, with commas; the goals of the others count as not met")

@@ -115,6 +115,10 @@ func (c *cluster) launcherIsPaused(ctx context.Context) ([]Figure, error) {
 	return c.measureGap(ctx, PauseGap, false, func(n *node) error { return n.process.Signal(syscall.SIGSTOP) })
 }
 
+func (c *cluster) leaderFallsSilent(ctx context.Context) ([]Figure, error) {
+	return c.measureGap(ctx, SilentGap, true, func(n *node) error { return n.process.Signal(syscall.SIGSTOP) })
+}
+
 func (c *cluster) launcherIsCutOff(ctx context.Context) ([]Figure, error) {
 	return c.measureGap(ctx, CutGap, false, c.cut)
 }

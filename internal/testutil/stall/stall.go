@@ -60,6 +60,7 @@ const (
 	KillGap        = "kill_gap_s"       // when it is killed
 	PauseGap       = "pause_gap_s"      // when the leading launcher's node is paused
 	CutGap         = "cut_gap_s"        // when that node is cut off
+	SilentGap      = "silent_gap_s"     // when it is paused, and also leads the masters
 	Restart        = "restart_s"        // from a restarted single node's Ready to its first result
 	BadSlaveFailed = "bad_slave_failed" // calls that fail although two of three slaves work
 	LinkSlowCalls  = "link_slow_calls"  // calls of over 5 s, from 15 s after one link was cut
@@ -80,6 +81,7 @@ var rows = []row{
 	{name: "kill", nodes: Nodes, run: (*cluster).leaderIsKilled},
 	{name: "pause", nodes: Nodes, run: (*cluster).launcherIsPaused},
 	{name: "cut", nodes: Nodes, run: (*cluster).launcherIsCutOff},
+	{name: "silent", nodes: Nodes, run: (*cluster).leaderFallsSilent},
 	{name: "link", nodes: Nodes, run: (*cluster).linkIsCut},
 	{name: "restart", nodes: 1, run: (*cluster).singleNodeRestarts},
 	{name: "bad-slave", nodes: Nodes, run: (*cluster).slaveFailsEveryTask},
