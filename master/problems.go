@@ -7,14 +7,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 )
 
 // problemState is what one master remembers for the list of problems, across leader epochs.
 type problemState struct {
 	mu     sync.Mutex
-	events mastercore.ProblemEvents
+	events []offer.Problem // the last of each code
 
 	peers         []peerReport // replaced as a whole
 	leaderChanged time.Time
@@ -73,7 +72,8 @@ func (m *Master) recordLeaderChange() {
 func (m *Master) reportEvent(p offer.Problem) {
 	m.problems.mu.Lock()
 	defer m.problems.mu.Unlock()
-	m.problems.events = m.problems.events.With(time.Now(), p)
+	p.Since = time.Now()
+	m.problems.events = append(slices.DeleteFunc(m.problems.events, func(old offer.Problem) bool { return old.Code == p.Code }), p)
 }
 
 func (m *Master) electorProblems() []offer.Problem {
@@ -88,5 +88,6 @@ func (m *Master) ownProblems() (list []offer.Problem) {
 	list = append(m.reachProblems(), m.electorProblems()...)
 	m.problems.mu.Lock()
 	defer m.problems.mu.Unlock()
-	return append(list, m.problems.events.At(time.Now())...)
+	m.problems.events = slices.DeleteFunc(m.problems.events, func(p offer.Problem) bool { return time.Since(p.Since) >= offer.ProblemEventTime })
+	return append(list, m.problems.events...)
 }

@@ -34,7 +34,6 @@ type Core struct {
 	planner     planning
 	maintenance maintenanceState
 	services    services
-	problems    problems
 	offers      btree.Map[uint64, *outstanding]
 	timers      timers
 	jobs        []job

@@ -1,58 +1,16 @@
 package mastercore
 
 import (
-	"cmp"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/tidwall/btree"
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
 
-// problems holds the problems that a View cannot derive. No decision depends on them.
-type problems struct {
-	standing btree.Map[string, offer.Problem] // by code and subject
-	events   ProblemEvents
-}
-
-// ProblemEvents are problems that clear themselves after offer.ProblemEventTime, oldest first. A
-// value is never modified, so it may be shared.
-type ProblemEvents []offer.Problem
-
-// With adds an event, which replaces one with the same code and subject. It keeps the newest
-// offer.MaxProblems.
-func (e ProblemEvents) With(now time.Time, p offer.Problem) ProblemEvents {
-	p.Since = now
-	e = append(slices.DeleteFunc(slices.Clone(e.At(now)), sameProblem(p)), p)
-	return e[max(len(e)-offer.MaxProblems, 0):]
-}
-
-// At returns the events that have not expired.
-func (e ProblemEvents) At(now time.Time) ProblemEvents {
-	for len(e) > 0 && now.Sub(e[0].Since) >= offer.ProblemEventTime {
-		e = e[1:]
-	}
-	return e
-}
-
 func sameProblem(p offer.Problem) func(offer.Problem) bool {
 	return func(q offer.Problem) bool { return p.Code == q.Code && p.Kind == q.Kind && p.Subject == q.Subject }
 }
-
-func (c *Core) reportEvent(p offer.Problem) { c.problems.events = c.problems.events.With(c.now, p) }
-
-// setProblem lists a problem until clearProblem. A repeat changes its texts and keeps its start.
-func (c *Core) setProblem(p offer.Problem) {
-	key := p.Code + " " + p.Subject
-	old, _ := c.problems.standing.Get(key)
-	p.Since = cmp.Or(old.Since, p.Since, c.now)
-	c.problems.standing.Set(key, p)
-}
-
-func (c *Core) clearProblem(code, subject string) { c.problems.standing.Delete(code + " " + subject) }
 
 // setSlaveProblems replaces the problems that a slave reports. It can speak only of itself.
 func (c *Core) setSlaveProblems(s *slave, list []offer.Problem) {
@@ -111,9 +69,6 @@ func (v *View) Problems() (out []Problem) {
 	all.planProblems(add)
 	all.frameworkProblems(addFrom)
 	all.workProblems(addFrom)
-	for _, p := range append(v.standingProblems.Values(), v.problemEvents.At(v.at)...) {
-		add(p)
-	}
 	return out
 }
 

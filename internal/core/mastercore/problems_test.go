@@ -1,7 +1,6 @@
 package mastercore
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -44,14 +43,4 @@ func TestProblems_ARepeatedReportKeepsItsStart(t *testing.T) {
 	w.core.now = began.Add(time.Minute)
 	list := w.core.completeProblems([]offer.Problem{{Code: "b"}, {Code: "a", Message: "is worse"}}, first)
 	require.Equal(t, []time.Time{w.core.now, began}, []time.Time{list[0].Since, list[1].Since})
-}
-
-func TestProblemEvents_AreBounded(t *testing.T) {
-	var events ProblemEvents
-	now := time.Unix(1, 0)
-	for n := range 2 * offer.MaxProblems {
-		events = events.With(now, offer.Problem{Subject: fmt.Sprint(n)}).With(now, offer.Problem{Subject: "repeated"})
-	}
-	require.Len(t, events, offer.MaxProblems)
-	require.Equal(t, "101", events[0].Subject)
 }

@@ -33,8 +33,6 @@ type View struct {
 	servicePorts           *btree.Map[portKey, []portClaim]
 	times                  *timeLimits
 	usage                  *roleUsage
-	standingProblems       *btree.Map[string, offer.Problem]
-	problemEvents          ProblemEvents
 	waitingUnits           int
 	schedule               Schedule
 	counts                 counts
@@ -54,7 +52,6 @@ func (c *Core) View() *View {
 	v.services, v.servicePorts = c.services.byName.Copy(), c.services.ports.Copy()
 	v.offers, v.records, v.queue = c.offers.Copy(), c.roles.Copy(), c.planner.queue().Copy()
 	v.times, v.usage = c.planner.times.Copy(), c.planner.usage.snapshot()
-	v.standingProblems = c.problems.standing.Copy()
 	return v
 }
 
@@ -66,7 +63,6 @@ func (c *Core) Look() *View {
 		labels: c.tasks.labels.entries, roles: c.tasks.roles.entries, resources: c.tasks.resources.entries,
 		offers: &c.offers, records: &c.roles, counts: c.counts, madeOffers: c.nextOffer, quotaHeld: c.quotaHeld, brake: len(c.brake.held) > 0,
 		services: &c.services.byName, servicePorts: &c.services.ports,
-		standingProblems: &c.problems.standing, problemEvents: c.problems.events,
 		times: &c.planner.times, usage: &c.planner.usage, queue: c.planner.queue(), waitingUnits: c.planner.waiting(), schedule: c.maintenance.schedule,
 	}
 }
