@@ -100,6 +100,7 @@ func (m *Master) capStore(ctx context.Context, p *peer, asked *message.CommitSto
 			return nil, errRetry
 		}
 		p.storeChecked, p.storeLimit = time.Now(), m.storeLeft(terms, p)
+		m.recordStoreCap(m.frameworkOf(p).ID, p.storeLimit)
 	}
 	if p.storeLimit == 0 {
 		return asked, nil

@@ -72,6 +72,7 @@
 //   - history.go: which slaves are asked for their ended tasks, and which are reported as missing.
 //   - problems.go: which problems a master reports of itself.
 //   - problem_peers.go: when another master counts as unreachable.
+//   - store_problems.go: when a store counts as nearly full.
 //   - problem_list.go: the list of problems with and without a leader; who sees which.
 //   - explain.go: how much of the leader's time explain requests may take.
 //   - record.go: recording a leader's input for replay; it stops if the disk cannot keep up.

@@ -69,7 +69,7 @@ func (m *Master) allProblems(v *mastercore.View) []mastercore.Problem {
 		}
 	}
 	if v != nil {
-		list = append(list, v.Problems()...)
+		list = slices.Concat(list, v.Problems(), m.storeProblems())
 	} else {
 		list = append(list, mastercore.Problem{Problem: m.leaderProblem()})
 	}

@@ -18,6 +18,8 @@ type problemState struct {
 	peers         []peerReport // replaced as a whole
 	leaderChanged time.Time
 	wins          []time.Time // of this master's recent elections
+
+	stores storeWatch // has its own lock
 }
 
 // unstableWins is more elections than one master wins in a failover or a rolling restart.

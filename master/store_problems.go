@@ -1,0 +1,74 @@
+package master
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/offer"
+)
+
+// How full a store is, in percent, when it becomes a problem and when that is critical. A full
+// store seldom reaches 100, because the commit that does not fit is refused whole.
+const storeWarning, storeCritical = 80, 98
+
+// storeWatch is what the list of problems needs to know of stores besides their sizes.
+type storeWatch struct {
+	mu    sync.Mutex
+	caps  map[offer.FrameworkID]int64 // the policy's limit at the last commit; zero for none
+	since map[string]time.Time        // by subject
+}
+
+func (m *Master) recordStoreCap(id offer.FrameworkID, limit int64) {
+	w := &m.problems.stores
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.caps[id] == limit {
+		return
+	}
+	if w.caps == nil {
+		w.caps = map[offer.FrameworkID]int64{}
+	}
+	w.caps[id] = limit
+	v := m.fsm.view()
+	maps.DeleteFunc(w.caps, func(id offer.FrameworkID, _ int64) bool {
+		_, exists := v.Framework(id)
+		return !exists
+	})
+}
+
+// storeProblems lists the stores that are nearly full, and all stores together if they are.
+func (m *Master) storeProblems() (list []mastercore.Problem) {
+	w, v := &m.problems.stores, m.fsm.view()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	since := map[string]time.Time{}
+	check := func(p offer.Problem, what string, used, limit int64) {
+		percent := 100 * used / limit
+		if percent < storeWarning {
+			return
+		}
+		if percent >= storeCritical {
+			p.Severity = offer.SeverityCritical
+		}
+		p.Since = cmp.Or(w.since[p.Subject], time.Now())
+		p.Message = fmt.Sprintf("uses %.1f of the %.1f MiB that %s may take", float64(used)/(1<<20), float64(limit)/(1<<20), what)
+		since[p.Subject], list = p.Since, append(list, mastercore.Problem{Problem: p})
+	}
+	each, all := cmp.Or(m.cfg.MaxStore, mastercore.DefaultMaxStoreBytes), int64(0)
+	for r := range v.Frameworks() {
+		id := r.Framework.ID
+		_, used := v.StoreSize(id)
+		all += used
+		check(offer.Problem{Code: "store-full", Kind: "framework", Subject: string(id),
+			Advice: "A full store refuses new work. Cancel or delete jobs or apps, or raise the store's limit."},
+			"its store", used, min(each, cmp.Or(w.caps[id], each)))
+	}
+	check(offer.Problem{Code: "stores-full", Kind: "cluster", Advice: "Tear down frameworks that are not needed, or raise the limit on all stores."},
+		"all frameworks' stores", all, cmp.Or(m.cfg.MaxStores, mastercore.DefaultMaxAllStoreBytes))
+	w.since = since
+	return list
+}
