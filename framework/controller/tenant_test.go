@@ -1,0 +1,97 @@
+package controller
+
+import (
+	"bufio"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros"
+	"github.com/meros-project/meros/framework/clustertest"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/access/pki"
+)
+
+type auditLog struct {
+	mu    sync.Mutex
+	lines []string
+}
+
+func (a *auditLog) Audit(r access.Record) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.lines = append(a.lines, fmt.Sprint(r.Principal, " ", r.Action, " ", r.Object.Name, " ", r.Result))
+}
+
+func (a *auditLog) all() []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clone(a.lines)
+}
+
+func TestTenants(t *testing.T) {
+	audit := new(auditLog)
+	l := startLive(t, scriptKind(), clustertest.Config{Configure: func(_ int, cfg *meros.Config) { cfg.Auditor = audit }})
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["group:local", "root"], "grant": "admin"},
+		{"principals": ["alice"], "grant": "tenant", "roles": ["a"], "objects": ["script/a-*"]},
+		{"principals": ["bob"], "grant": "tenant", "roles": ["b"], "objects": ["script/b-*"]}],
+		"admission": [{"principals": ["alice"], "limits": {"disk": 5}}],
+		"caps": [{"principals": ["alice"], "objects": 2, "instances": 2}]}`))
+	require.NoError(t, err)
+	m, tokens := l.Node(0).Master(), map[string]string{}
+	require.NoError(t, m.SetPolicy(l.ctx, policy))
+	for _, who := range []string{"alice", "bob", "root"} {
+		token, err := m.CreateToken(l.ctx, pki.TokenSpec{Principal: who})
+		require.NoError(t, err)
+		tokens[who] = token.Token
+	}
+	ask := func(who, request string) string { return l.ask(0, tokens[who], request, `{"spec": {}}`) }
+	apply := func(who, name, spec string) scripted {
+		require.Regexp(t, "^20", l.ask(0, tokens[who], "PUT v1/objects/"+name, `{"spec": `+spec+`}`))
+		return l.await(0, name, func(o scripted) bool { return o.Observed == o.Generation || o.Error != "" })
+	}
+
+	require.Empty(t, apply("alice", "a-1", `{"keys": ["k"], "service": "web.a"}`).Error)
+	l.await(0, "a-1", func(o scripted) bool { return o.Status.Ready == 1 })
+	testenv.Eventually(t, "the owner sees it", func() bool { return strings.Contains(ask("alice", "GET /tasks"), "script~a-1~k~") })
+	require.Contains(t, ask("alice", "GET /tasks"), `"role":"a"`)
+	require.Contains(t, ask("alice", "GET v1/objects"), `"owner":"alice"`)
+	for _, request := range []string{"GET v1/objects/a-1", "GET v1/objects/a-1?watch", "PUT v1/objects/a-1", "DELETE v1/objects/a-1", "GET metrics"} {
+		require.Regexp(t, "^403", ask("bob", request), request)
+	}
+	require.Subset(t, audit.all(), []string{"alice object.write script/a-1 allowed", "bob object.write script/a-1 denied"})
+
+	for spec, want := range map[string]string{
+		`"role": "b"`:        `framework.subscribe on role "b"`,
+		`"role": "a/more"`:   "the policy does not list it",
+		`"user": "root"`:     `task.run on user "root"`,
+		`"service": "web.b"`: `the service name "web.b"`,
+		`"volume": true`:     "a request of 10 disk",
+		`"gang": 2`:          "its owner would have 3 tasks (allowed: at most 2)",
+	} {
+		require.Contains(t, apply("alice", "a-2", `{"keys": ["k"], `+spec+`}`).Error, want)
+	}
+	require.Regexp(t, "^429.*its owner would have 3 objects", ask("alice", "PUT v1/objects/a-3"))
+
+	// Neither an owner nor another writer lends its rights to the other.
+	const elsewhere = `{"keys": ["k"], "role": "other"}`
+	require.Contains(t, apply("root", "a-2", elsewhere).Error, `"alice" is not allowed`)
+	apply("root", "a-4", `{}`)
+	o := apply("alice", "a-4", elsewhere)
+	require.Equal(t, "root", o.Owner)
+	require.Contains(t, o.Error, `"alice" is not allowed`)
+
+	testenv.Eventually(t, "the owner sees it", func() bool { return strings.Contains(ask("alice", "GET /problems"), "script/a-2") })
+	for _, request := range []string{"GET v1/objects", "GET /tasks", "GET /problems"} {
+		require.NotRegexp(t, `^[^2]|\ba-\d`, ask("bob", request), request)
+	}
+	watch := l.open(0, tokens["bob"], "GET v1/objects?watch", "")
+	defer watch.Body.Close()
+	first, _ := bufio.NewReader(watch.Body).ReadString('\n')
+	require.JSONEq(t, `{"type": "synced"}`, first)
+}
