@@ -146,7 +146,7 @@ func (n *Node) runFrameworks(ctx context.Context) error {
 func (n *Node) runFramework(ctx context.Context, r *registration) error {
 	for {
 		cfg := n.serviceConfig(r.name)
-		err := r.run(ctx, service.Env{Framework: cfg, Store: store.InCluster(), Address: n.Addr(),
+		err := r.run(ctx, service.Env{Framework: cfg, Store: store.InCluster(), Address: n.Addr(), Auditor: or(n.cfg.Master.Auditor, n.cfg.Auditor),
 			Handle: func(h http.Handler) { r.handler.Store(&h) }})
 		r.handler.Store(nil)
 		switch {

@@ -99,6 +99,7 @@ func (c *Controller[Spec, Status]) Serve(ctx context.Context, env service.Env) e
 	f := in.Framework(env.Framework)
 	if in.cfg.Access == nil {
 		in.cfg.Access = web.ClusterAccess(f)
+		in.cfg.Access.Auditor = env.Auditor
 	}
 	if !c.client.attach(in) {
 		return errors.New("controller: Serve is already running; make a Controller for each node")

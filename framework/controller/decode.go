@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/jsonlimit"
 	"github.com/meros-project/meros/internal/base/syntax"
 )
 
@@ -31,6 +32,9 @@ func decodeStrictly(path string, text []byte, into any) error {
 	}
 	if line, cause := syntax.JSON(text); line > 0 {
 		return fmt.Errorf("%s: line %d: %s", path, line, cause)
+	}
+	if err := (jsonlimit.Limits{Total: jsonlimit.MaxEntries}).Check(text); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
 	}
 	var tree any
 	d := json.NewDecoder(bytes.NewReader(text))

@@ -33,7 +33,7 @@ var badSpecs = map[string]string{
 	`{"env": {"A": 1}}`:              `spec.env["A"] 1: is not valid (allowed: a string)`,
 	`{"every": "soon"}`:              `a duration such as "30s"`,
 	`{"at": "noon"}`:                 `spec.at "noon": parsing time`,
-	`{"any": ` + strings.Repeat("[", 200) + strings.Repeat("]", 200) + `}`: "is nested too deeply",
+	`{"any": ` + strings.Repeat("[", 150) + strings.Repeat("]", 150) + `}`: "is nested too deeply",
 }
 
 func TestDecodeStrictly(t *testing.T) {

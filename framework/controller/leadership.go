@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,7 +21,10 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-const retryLoad = 250 * time.Millisecond
+const (
+	retryLoad   = 250 * time.Millisecond
+	maxAnswered = 256
+)
 
 // A leadership performs the effects of the core of one session. Every step runs as a handler.
 type leadership struct {
@@ -34,9 +38,10 @@ type leadership struct {
 	reserve  *headroom.Reserve
 	loaded   atomic.Bool
 
-	asks    leader.Callbacks[func(core.Reply)]
-	asking  map[string]bool // the IDs of the requests in asks
-	batches leader.Callbacks[func(error)]
+	asks     leader.Callbacks[func(core.Reply)]
+	asking   map[string]bool // the IDs of the requests in asks
+	answered []relayed       // the last replies to changes, the oldest first
+	batches  leader.Callbacks[func(error)]
 }
 
 func newLeadership(ctx context.Context, in *instance, s *framework.Session) (l *leadership, err error) {
@@ -91,14 +96,22 @@ func (l *leadership) load(_ *launcher.Launcher, s *framework.Session, done func(
 	})
 }
 
-// ask passes a request to the core, unless an earlier copy of it is still there.
+// ask passes a request to the core, unless an earlier copy of it is still there or was answered: a
+// change that was refused must not be made after all.
 func (l *leadership) ask(q core.Request, done func(core.Reply)) {
 	if q.ID != "" && l.asking[q.ID] {
+		return
+	}
+	if i := slices.IndexFunc(l.answered, func(r relayed) bool { return r.ID == q.ID }); i >= 0 {
+		done(l.answered[i].Reply)
 		return
 	}
 	l.asking[q.ID], q.Time = true, l.session.Now().UTC().Round(0)
 	l.step(core.Asked{Request: q, Token: l.asks.Add(func(reply core.Reply) {
 		delete(l.asking, q.ID)
+		if q.ID != "" && (q.Verb == core.Apply || q.Verb == core.Delete) {
+			l.answered = append(l.answered[max(len(l.answered)-maxAnswered+1, 0):], relayed{q.ID, reply})
+		}
 		done(reply)
 	})})
 }

@@ -119,6 +119,14 @@ func TestVolumes_StayUntilWiped(t *testing.T) {
 	require.Equal(t, []string{"epoch"}, slices.Collect(maps.Keys(s.entries())), "slaves have confirmed both wipes")
 }
 
+func TestVolumes_LongestNames(t *testing.T) {
+	kind, name := scriptKind(), strings.Repeat("n", 63)
+	kind.Name = name
+	s := simulate(t, 1, kind)
+	s.apply(name, script{Keys: []string{strings.Repeat("k", 80), ".."}, Volume: true})
+	s.await(name, tally{Ready: 2})
+}
+
 func TestDelete_FinalizesFirst(t *testing.T) {
 	kind := scriptKind()
 	kind.Finalize = func(o *scripted, p *Pass) (bool, error) {
@@ -205,7 +213,10 @@ func TestRequests_RepeatsAndLimits(t *testing.T) {
 	}
 	s.Run(10 * time.Second)
 	require.Equal(t, 11, refused)
+	late := core.Request{Verb: core.Apply, Name: "late", Spec: []byte("{}"), ID: "late"}
+	require.NotNil(t, s.do(late).Err)
 	s.remove("a", DeleteOptions{})
+	require.NotNil(t, s.do(late).Err, "its caller may have seen the refusal")
 	s.apply("b", script{})
 }
 
@@ -213,7 +224,8 @@ func TestFaults(t *testing.T) {
 	for seed := range *faultSeeds {
 		t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
 			s := simulate(t, seed+1, scriptKind())
-			specs := map[string]script{"plain": {Protect: 1}, "gang": {Gang: 2}, "leased": {Lease: 20 * time.Second}, "once": {Command: "true"}}
+			specs := map[string]script{"plain": {Protect: 1}, "gang": {Gang: 2}, "leased": {Lease: 20 * time.Second},
+				"volume": {Volume: true}, "once": {Command: "true"}}
 			names := slices.Sorted(maps.Keys(specs))
 			for round, n := range []int{2, 3, 1, 3} {
 				for _, name := range names {
@@ -226,10 +238,10 @@ func TestFaults(t *testing.T) {
 				s.Trouble(time.Duration(round%2*30_000+int(seed%20)) * time.Millisecond)
 				s.restart()
 			}
-			for _, name := range []string{"plain", "gang", "leased"} {
+			for _, name := range []string{"plain", "gang", "leased", "volume"} {
 				s.await(name, tally{Ready: 3})
 			}
-			s.Until(20*time.Minute, func() bool { return s.Running() == 12 })
+			s.Until(20*time.Minute, func() bool { return s.Running() == 15 })
 			last := map[string]frameworktest.Process{}
 			for _, p := range s.f.Processes() {
 				if before, ran := last[p.Task.Name]; ran {
@@ -239,10 +251,12 @@ func TestFaults(t *testing.T) {
 				last[p.Task.Name] = p
 			}
 			for _, name := range names {
-				s.remove(name, DeleteOptions{})
+				s.remove(name, DeleteOptions{Wipe: true})
 			}
 			s.Until(20*time.Minute, func() bool { return s.Running() == 0 })
-			require.Len(t, s.entries(), 1)
+			for key := range s.entries() {
+				require.Regexp(t, "^(epoch|destroy/)", key)
+			}
 		})
 	}
 }

@@ -64,7 +64,8 @@ func TestTenants(t *testing.T) {
 	for _, request := range []string{"GET v1/objects/a-1", "GET v1/objects/a-1?watch", "PUT v1/objects/a-1", "DELETE v1/objects/a-1", "GET metrics"} {
 		require.Regexp(t, "^403", ask("bob", request), request)
 	}
-	require.Subset(t, audit.all(), []string{"alice object.write script/a-1 allowed", "bob object.write script/a-1 denied"})
+	require.Subset(t, audit.all(), []string{"alice object.write script/a-1 allowed", "bob object.write script/a-1 denied",
+		"alice task.run script/a-1 allowed"})
 
 	for spec, want := range map[string]string{
 		`"role": "b"`:        `framework.subscribe on role "b"`,

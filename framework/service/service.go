@@ -13,6 +13,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // An Env is what a node gives to one run of a framework.
@@ -28,6 +29,8 @@ type Env struct {
 	Handle func(h http.Handler)
 	// Address is the node's advertised host:port.
 	Address string
+	// Auditor writes the node's audit log; nil if it has none.
+	Auditor access.Auditor
 }
 
 // Merge returns Framework with those fields of own that describe the framework and not its

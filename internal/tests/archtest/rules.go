@@ -152,7 +152,7 @@ var rooms = []room{
 	{path: "framework/chronos/core", ours: []string{"framework/internal/fair", "offer", "offer/resource", "framework/launcher/core", "internal/base/describe"}, pure: true},
 	{path: "framework/internal/httpaccess", ours: []string{"offer", "offer/access", "internal/api/httpguard"}},
 	{path: "framework/web", ours: []string{"framework", "election", "offer/access", "internal/api/metrics", "internal/base/egress", "internal/api/review", "internal/proto/transport"}},
-	{path: "framework/service", ours: []string{"framework", "framework/store"}},
+	{path: "framework/service", ours: []string{"offer/access", "framework", "framework/store"}},
 	{path: "framework/task", ours: []string{"framework/...", "offer", "offer/resource", "isolation/function", "internal/base/envelope", "internal/base/timelimit"}},
 	{path: "framework/clustertest", ours: []string{"", "offer/...", "election/...", "master", "slave", "framework", "isolation/..."}},
 	{path: "framework/marathon/spec", ours: []string{"offer", "offer/resource", "framework/launcher/core", "framework/internal/lenient"}, pure: true},

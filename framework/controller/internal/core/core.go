@@ -19,16 +19,17 @@ const (
 	maxCommits  = 256 // in flight
 )
 
-// Config describes a kind. All fields but Version are required.
+// Config describes a kind.
 type Config struct {
-	Kind    string
-	Version int
-	// Role is for tasks that name none.
+	Kind    string // required
+	Version int    // defaults to 0
+	// Role is for tasks that name none. Required.
 	Role   string
-	Limits Usage
+	Limits Usage // default to none
 	// Admit validates a spec, and returns it and the status in the present version. Old is nil at creation.
+	// Required.
 	Admit func(old *Record, spec json.RawMessage) (newSpec, status json.RawMessage, err error)
-	// Pass runs Reconcile, or Finalize for an object that is being deleted.
+	// Pass runs Reconcile, or Finalize for an object that is being deleted. Required.
 	Pass func(Input) Result
 }
 

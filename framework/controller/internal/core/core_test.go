@@ -10,11 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/internal/recovery"
+	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// A world is a core that has loaded the fixture, with a store that takes every commit.
+// A world is a core that has loaded the fixture, with a store that is too full for large commits.
 type world struct {
 	*Core
 	time    time.Time
@@ -45,7 +46,11 @@ func (w *world) step(ev Event) {
 	for _, e := range w.Step(w.time, ev, nil) {
 		w.effects = append(w.effects, e)
 		if c, is := e.(Commit); is {
-			w.step(Committed{Token: c.Token})
+			done := Committed{Token: c.Token}
+			if len(c.Changes[0].Value) > 10_000 {
+				done.Err = offer.Refuse(offer.ReasonLimitReached, "full")
+			}
+			w.step(done)
 		}
 	}
 }
@@ -155,4 +160,14 @@ func TestSlaves_PassNeedsAList(t *testing.T) {
 	w.run(time.Minute)
 	require.Zero(t, w.Stats().Failing)
 	require.Zero(t, w.counters.Commits)
+}
+
+func TestFullStore_AllowsDeletion(t *testing.T) {
+	w := open(t, 2, nil)
+	w.step(Reported{1, []launcher.Outcome{{Kind: launcher.Changed, Task: "script~crash~0~in69ofpnhm", Progress: &launcher.Progress{},
+		Status: offer.Status{State: offer.Running, Data: make([]byte, 20_000)}}}})
+	require.NotNil(t, effectsOf[Stored](w)[0].Err)
+	w.step(Asked{Request: Request{Verb: Delete, Name: "crash", Force: true}})
+	w.run(time.Minute)
+	require.NotContains(t, w.Names(), "crash")
 }

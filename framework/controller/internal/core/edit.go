@@ -121,6 +121,9 @@ func (c *Core) newTask(o *object, s Start) (*task, []byte, error) {
 		if idle.VolumeRole != t.VolumeRole {
 			return nil, nil, fmt.Errorf("the key has volumes in role %q (allowed: a task with Volumes in that role, or Wipe first)", idle.VolumeRole)
 		}
+		if home := idle.Progress.Home; s.Task != nil && s.Task.Slave != "" && s.Task.Slave != home {
+			return nil, nil, fmt.Errorf("slave %q does not have the key's volumes (allowed: %q, or Wipe first)", s.Task.Slave, home)
+		}
 		t.ID, t.Progress = idle.ID, idle.Progress // the launcher finds volumes by the task's ID
 	}
 	return t, text, nil

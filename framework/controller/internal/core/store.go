@@ -128,6 +128,9 @@ func (c *Core) saveOutcomes(o *object) {
 					o.unsaved.Set(change.Key, values[i])
 				}
 			}
+			if o.Deleting && err.Reason == offer.ReasonLimitReached {
+				c.dropResults(o)
+			}
 			c.setTimer(&o.retry, saveAgain, func() { c.enqueue(o) })
 			if o.Generation > 0 && o.err == "" {
 				c.failPass(o, "store the state of its tasks: "+err.Message)
@@ -137,6 +140,18 @@ func (c *Core) saveOutcomes(o *object) {
 		}
 		c.finishBatch(err)
 	})
+}
+
+// dropResults makes room in a full store, so that an object whose results have filled it can be deleted.
+func (c *Core) dropResults(o *object) {
+	for _, t := range o.tasks.Values() {
+		for i := range t.Members {
+			if m := &t.Members[i]; m.Data != nil {
+				m.Data = nil
+				c.save(o, o.key(taskPrefix, t), &t.taskRecord)
+			}
+		}
+	}
 }
 
 // finishBatch answers the launcher when all outcomes are stored, or one is refused. It then delivers
