@@ -84,7 +84,7 @@ func (l *lab) gangDelay(fault func()) float64 {
 	before := plannedStart()
 	fault()
 	l.awaitHealth()
-	delay := plannedStart().Sub(before)
+	delay := plannedStart().Sub(before).Round(time.Second)
 	l.must(expect(delay < time.Minute, "the gang starts %v later", delay))
 	l.meros("batch", "cancel", "first")
 	l.awaitSuccess("gang")

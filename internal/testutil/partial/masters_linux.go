@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -82,12 +84,14 @@ func (l *lab) leaderIsKilled() float64 {
 
 func (l *lab) mastersStorageStalls() float64 {
 	l.start(3, 1, "m1", "m2", "m3")
-	l.submit("during", "", "sleep 3") // its result is a write during the stall
+	gate := filepath.Join(l.Dir, "gate")
+	l.submit("during", "", "until [ -e "+gate+" ]; do sleep 0.2; done") // its result is a write during the stall
 	l.awaitRunning(1)
 	l.expectProblem("master-disk-stalled", l.leader())
 	for _, disk := range l.disks {
 		l.must(disk.Freeze())
 	}
+	l.must(os.WriteFile(gate, nil, 0o644))
 	l.sleep(13 * time.Second)
 	for _, disk := range l.disks {
 		l.must(disk.Thaw())
