@@ -38,6 +38,7 @@ func (c *crontab) finish(ctx context.Context) (*cronjudge.Report, error) {
 	if h.Runs, err = cronRuns(string(notes), c.begun, h.Until); err != nil {
 		return nil, err
 	}
+	endAtDeletion(h)
 	for _, key := range slices.Sorted(maps.Keys(c.rows)) {
 		h.Rows = append(h.Rows, c.rows[key])
 	}
@@ -160,4 +161,17 @@ func cronRuns(notes string, begun time.Time, until time.Duration) ([]cronjudge.R
 		runs = append(runs, r)
 	}
 	return runs, nil
+}
+
+// endAtDeletion dates the end of a run whose job was deleted while it ran. A killed run notes no
+// end, so it would seem to have been killed before the client asked for that.
+func endAtDeletion(h *cronjudge.History) {
+	const longestRun = 2 * time.Second // it sleeps for less than one
+	for i, r := range h.Runs {
+		for _, o := range h.Ops {
+			if r.Exit < 0 && o.Kind == cronjudge.Delete && !o.Refused && o.Job == r.Job && o.Call > r.Ended && o.Call < r.Began+longestRun {
+				h.Runs[i].Ended = o.Call
+			}
+		}
+	}
 }

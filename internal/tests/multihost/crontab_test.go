@@ -29,3 +29,14 @@ begin a 1058000 0 8 s1 1058.25 -1
 		require.Error(t, err, notes)
 	}
 }
+
+// A deletion explains neither the death of an earlier run, nor that of another job's.
+func TestEndAtDeletion(t *testing.T) {
+	killed := func(job string, began, ended time.Duration) cronjudge.Run {
+		return cronjudge.Run{Job: job, Began: began * time.Second, Ended: ended * time.Second, Exit: -1}
+	}
+	h := cronjudge.History{Ops: []cronjudge.Op{{Kind: cronjudge.Delete, Job: "a", Call: 20 * time.Second}},
+		Runs: []cronjudge.Run{killed("a", 17, 17), killed("a", 19, 19), killed("b", 19, 19)}}
+	endAtDeletion(&h)
+	require.Equal(t, []cronjudge.Run{killed("a", 17, 17), killed("a", 19, 20), killed("b", 19, 19)}, h.Runs)
+}
