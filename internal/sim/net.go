@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
 
@@ -152,7 +153,7 @@ func (l *link) arriveUp(e message.Envelope) {
 
 func (l *link) handUp(e message.Envelope) {
 	if l.w.trace.keep > 0 {
-		l.w.show(l.server.id, "<- %s %s", l.client.name(), describe(e.Message))
+		l.w.trace.add(traceLine{l.w.ns, l.server.id, l.client.name(), describe(e.Message)})
 	}
 	l.server.receive(l, e)
 }
@@ -170,14 +171,14 @@ func (l *link) arriveDown(e message.Envelope) {
 
 func (l *link) handDown(e message.Envelope) {
 	if l.w.trace.keep > 0 {
-		l.w.show(l.client.name(), "<- %s %s", l.server.id, describe(e.Message))
+		l.w.trace.add(traceLine{l.w.ns, l.client.name(), l.server.id, describe(e.Message)})
 	}
 	l.client.receive(l, e)
 }
 
 // describe is a message in a few words.
 func describe(m message.Message) string {
-	name := strings.TrimPrefix(fmt.Sprintf("%T", m), "*message.")
+	name := strings.TrimPrefix(reflect.TypeOf(m).String(), "*message.")
 	switch m := m.(type) {
 	case *message.StatusUpdate:
 		return fmt.Sprintf("%s %s/%s %s latest=%s %.8s", name, m.Framework, m.Status.TaskID, m.Status.State, m.Latest, m.Status.UUID)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/bits"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/proto/wire"
@@ -190,7 +189,13 @@ func (w *World) violate(rule, format string, args ...any) {
 type trace struct {
 	sum  uint64
 	keep int
-	last []string
+	last []traceLine
+}
+
+// A traceLine is laid out only when it is read. In a long run nearly all are pings that nobody reads.
+type traceLine struct {
+	ns              int64
+	who, from, text string // from is the sender of a message, or empty
 }
 
 const (
@@ -273,22 +278,24 @@ func (w *World) note(who, format string, args ...any) {
 
 // show writes a line for people, which is not part of the hash.
 func (w *World) show(who, format string, args ...any) {
-	t := &w.trace
-	if t.keep == 0 {
-		return
+	if w.trace.keep > 0 {
+		w.trace.add(traceLine{w.ns, who, "", fmt.Sprintf(format, args...)})
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "%12.6f %-4s ", w.now.Sub(epoch).Seconds(), who)
-	fmt.Fprintf(&b, format, args...)
-	if len(t.last) >= 2*t.keep {
-		t.last = append([]string(nil), t.last[len(t.last)-t.keep:]...)
-	}
-	t.last = append(t.last, b.String())
 }
 
-func (t *trace) tail() []string {
-	if len(t.last) > t.keep {
-		return t.last[len(t.last)-t.keep:]
+func (t *trace) add(l traceLine) {
+	if len(t.last) >= 2*t.keep {
+		t.last = append(t.last[:0], t.last[t.keep:]...)
 	}
-	return t.last
+	t.last = append(t.last, l)
+}
+
+func (t *trace) tail() (lines []string) {
+	for _, l := range t.last[max(0, len(t.last)-max(0, t.keep)):] {
+		if l.from != "" {
+			l.text = "<- " + l.from + " " + l.text
+		}
+		lines = append(lines, fmt.Sprintf("%12.6f %-4s %s", time.Duration(l.ns).Seconds(), l.who, l.text))
+	}
+	return lines
 }
