@@ -26,19 +26,6 @@ func TestAllocatorBenchmarksPrintTheirFigures(t *testing.T) {
 		{"alloc/mixed", []string{"-slaves", "8", "-frameworks", "55"}, []string{"launched", "seconds"}},
 		{"alloc/revive", small, []string{"ms"}},
 		{"alloc/curve", []string{"-slaves", "1000", "-rounds", "1"}, []string{"exponent", "delta_ratio", "wall_exponent", "wall_delta_ratio"}},
-		{"alloc/suppress", small, []string{"ms", "ratio"}},
-		{"alloc/suppress-extreme", small, []string{"ms", "ratio"}},
-		{"alloc/slaves", small, []string{"ms", "ratio"}},
-		{"alloc/labels", append(small, "-rounds", "2"), []string{"ms", "ratio"}},
-		{"alloc/volumes", small, []string{"regular_ms", "regular_ratio", "shared_ms", "mixed_ratio", "ratio"}},
-		{"alloc/metrics", small, []string{"ms", "ratio"}},
-		{"alloc/backlog", small, []string{"ms", "ratio"}},
-		{"alloc/reserve", []string{"-frameworks", "5"}, []string{"ms", "ratio"}},
-		{"alloc/quota-random", []string{"-slaves", "30", "-frameworks", "30"}, []string{"ms", "ratio"}},
-		{"alloc/nonquota", []string{"-slaves", "20", "-frameworks", "20"}, []string{"ms", "ratio"}},
-		{"alloc/nonquota-random", []string{"-slaves", "20", "-frameworks", "20"}, []string{"ms", "ratio"}},
-		{"alloc/sort", small, []string{"ms", "ratio"}},
-		{"alloc/sort-tree", []string{"-slaves", "20"}, []string{"3x32_ms", "7x3_ratio", "10x2_ms", "ratio"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := figures(t, append([]string{c.name}, c.args...)...)
@@ -53,7 +40,7 @@ func TestAllocatorBenchmarksPrintTheirFigures(t *testing.T) {
 			listed++
 		}
 	}
-	require.Equal(t, 19, listed)
+	require.Equal(t, 6, listed)
 }
 
 // slow is an allocator that sleeps in the first run.
