@@ -3,8 +3,8 @@ package framework
 import (
 	"errors"
 	"fmt"
-	"strings"
 
+	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -53,8 +53,11 @@ func validateOperation(path string, op *offer.Operation) error {
 		for i := range op.Tasks {
 			t := &op.Tasks[i]
 			checked := i > 0 && t.Resources.Same(op.Tasks[i-1].Resources)
-			if field, err := validateTask(t, op.Executor != nil, member, checked); err != nil {
-				return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("%s.tasks[%d].%s: %v", path, i, field, err))
+			if err := validateTask(t, op.Executor != nil, member, checked); err != nil {
+				if e, ok := errors.AsType[*fielderr.Error](err); ok {
+					return bad(fmt.Sprintf("tasks[%d].%s", i, e.Field), e.Why.Error())
+				}
+				return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("%s.tasks[%d].%v", path, i, err))
 			}
 			if seen[t.ID] {
 				return offer.Refuse(offer.ReasonDuplicateID, fmt.Sprintf("%s.tasks[%d].id %q is named twice", path, i, t.ID))
@@ -84,9 +87,9 @@ func validateOperation(path string, op *offer.Operation) error {
 
 // validateTask names the field that is wrong. Grouped says that the operation has an executor, member that the task is of a group under the
 // built-in one, checked says that the resources were looked at already.
-func validateTask(t *offer.Task, grouped, member, checked bool) (field string, err error) {
+func validateTask(t *offer.Task, grouped, member, checked bool) error {
 	if err := offer.ValidateID("value", string(t.ID)); err != nil {
-		return "id", err
+		return fielderr.New("id", "%w", err)
 	}
 	kinds := 0
 	if t.Command != nil {
@@ -99,71 +102,64 @@ func validateTask(t *offer.Task, grouped, member, checked bool) (field string, e
 		kinds++
 	}
 	if kinds != 1 && !(grouped && kinds == 0) {
-		return "command", fmt.Errorf("%d of command, function and executor are set (allowed: exactly one)", kinds)
+		return fielderr.New("command", "%d of command, function and executor are set (allowed: exactly one)", kinds)
 	}
 	if t.Command != nil && t.Command.Value == "" && t.Image == nil {
-		return "command.value", errors.New("is empty")
+		return fielderr.New("command.value", "is empty")
 	}
 	if t.Command != nil {
 		if err := offer.ValidateURIs(t.Command.URIs); err != nil {
-			return "command", err
+			return fielderr.New("command", "%w", err)
 		}
 	}
 	if err := offer.ValidateContainer(t.Image, t.Network, t.Volumes); err != nil {
-		field, why, _ := strings.Cut(err.Error(), " ")
-		return strings.TrimSuffix(field, ":"), errors.New(why)
+		return err
 	}
 	if err := offer.ValidateHostname(t.Hostname); err != nil {
-		field, why, _ := strings.Cut(err.Error(), " ")
-		return strings.TrimSuffix(field, ":"), errors.New(why)
+		return err
 	}
 	if err := offer.ValidateSecrets(t); err != nil {
-		field, why, _ := strings.Cut(err.Error(), " ")
-		return strings.TrimSuffix(field, ":"), errors.New(why)
+		return err
 	}
 	if err := offer.ValidatePorts(t); err != nil {
-		field, why, _ := strings.Cut(err.Error(), " ")
-		return strings.TrimSuffix(field, ":"), errors.New(why)
+		return err
 	}
 	if t.ShareCgroups && !member {
-		return "shareCgroups", errors.New("is set, but the task cannot share (allowed: for members of a group under the built-in executor)")
+		return fielderr.New("shareCgroups", "is set, but the task cannot share (allowed: for members of a group under the built-in executor)")
 	}
 	if t.Executor != nil {
 		if err := offer.ValidateID("value", string(t.Executor.ID)); err != nil {
-			return "executor.id", err
+			return fielderr.New("executor.id", "%w", err)
 		}
 	}
 	if t.Resources.Empty() {
-		return "resources", errors.New("is empty")
+		return fielderr.New("resources", "is empty")
 	}
 	if !checked {
 		if err := t.Resources.Validate(resource.Limits{}); err != nil {
-			return "resources", err
+			return fielderr.New("resources", "%w", err)
 		}
 	}
 	if err := offer.ValidateChecks(t); err != nil {
-		field, why, _ := strings.Cut(err.Error(), ": ")
-		return field, errors.New(why)
+		return err
 	}
 	if err := offer.ValidateScheduling(t); err != nil {
-		field, why, _ := strings.Cut(err.Error(), " ")
-		return strings.TrimSuffix(field, ":"), errors.New(why)
+		return err
 	}
 	if t.MaxCompletion < 0 {
-		return "maxCompletion", fmt.Errorf("%v is negative", t.MaxCompletion)
+		return fielderr.New("maxCompletion", "%v is negative", t.MaxCompletion)
 	}
 	if err := offer.ValidateLease(t.Lease); err != nil {
-		return "lease", err
+		return fielderr.New("lease", "%w", err)
 	}
 	if t.Lease > 0 && t.Executor != nil {
-		return "lease", errors.New("a task of a custom executor cannot have one")
+		return fielderr.New("lease", "a task of a custom executor cannot have one")
 	}
 	if err := offer.ValidateStreams(t.Streams); err != nil {
-		field, why, _ := strings.Cut(err.Error(), " ")
-		return field, errors.New(why)
+		return err
 	}
 	if t.Streams != nil && t.Executor != nil {
-		return "streams", errors.New("a task of a custom executor has the executor's")
+		return fielderr.New("streams", "a task of a custom executor has the executor's")
 	}
-	return "", nil
+	return nil
 }

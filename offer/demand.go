@@ -3,8 +3,10 @@ package offer
 import (
 	"fmt"
 	"regexp/syntax"
+	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/fielderr"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -449,24 +451,24 @@ func (u *Unit) validate() *Refusal {
 // ValidateScheduling checks a task's Priority, Gang and Budget.
 func ValidateScheduling(t *Task) error {
 	if t.Priority < -MaxPriority || t.Priority > MaxPriority {
-		return fmt.Errorf("priority %d: is out of range (allowed: %d to %d)", t.Priority, -MaxPriority, MaxPriority)
+		return fielderr.Value("priority", "%d: is out of range (allowed: %d to %d)", t.Priority, -MaxPriority, MaxPriority)
 	}
-	if bad := ValidateText("gang", t.Gang, MaxText); bad != nil {
-		return fmt.Errorf("%s", bad.Message)
+	if bad := ValidateText("", t.Gang, MaxText); bad != nil {
+		return fielderr.Value("gang", "%s", strings.TrimSpace(bad.Message))
 	}
 	return t.Budget.Validate()
 }
 
 // Validate checks name and number. The zero Budget is valid.
 func (b Budget) Validate() error {
-	if bad := ValidateText("budget name", b.Name, MaxText); bad != nil {
-		return fmt.Errorf("%s", bad.Message)
+	if bad := ValidateText("name", b.Name, MaxText); bad != nil {
+		return fielderr.Value("budget", "%s", bad.Message)
 	}
 	if b.MinRunning < 0 || b.MinRunning > MaxUnitCount {
-		return fmt.Errorf("budget min running %d: is out of range (allowed: 0 to %d)", b.MinRunning, MaxUnitCount)
+		return fielderr.Value("budget", "min running %d: is out of range (allowed: 0 to %d)", b.MinRunning, MaxUnitCount)
 	}
 	if b.Name == "" && b.MinRunning > 0 {
-		return fmt.Errorf("budget name: is empty (allowed: 1 to %d bytes with a min running of %d)", MaxText, b.MinRunning)
+		return fielderr.Value("budget", "name: is empty (allowed: 1 to %d bytes with a min running of %d)", MaxText, b.MinRunning)
 	}
 	return nil
 }

@@ -1,8 +1,9 @@
 package offer
 
 import (
-	"fmt"
 	"strings"
+
+	"github.com/meros-project/meros/internal/base/fielderr"
 )
 
 // MaxHostname is how many bytes a host name may have: what Linux keeps of one.
@@ -15,11 +16,11 @@ func ValidateHostname(name string) error {
 		return nil
 	}
 	if len(name) > MaxHostname {
-		return fmt.Errorf("hostname: has %d bytes (allowed: at most %d)", len(name), MaxHostname)
+		return fielderr.New("hostname", "has %d bytes (allowed: at most %d)", len(name), MaxHostname)
 	}
 	for label := range strings.SplitSeq(name, ".") {
 		if len(label) == 0 || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' || strings.ContainsFunc(label, notOfLabel) {
-			return fmt.Errorf("hostname %q: the label %q (allowed: 1 to 63 letters, digits and inner dashes)", name, label)
+			return fielderr.Value("hostname", "%q: the label %q (allowed: 1 to 63 letters, digits and inner dashes)", name, label)
 		}
 	}
 	return nil

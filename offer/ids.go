@@ -4,6 +4,8 @@ import (
 	"encoding/hex"
 	"fmt"
 	"strings"
+
+	"github.com/meros-project/meros/internal/base/fielderr"
 )
 
 // IDs are opaque strings. The cluster never reuses those that it assigns (slaves, frameworks,
@@ -32,7 +34,7 @@ func ValidateID(what, id string) error {
 		if len(shown) > 40 {
 			shown = shown[:40] + "..."
 		}
-		return fmt.Errorf("%s %q: %s (allowed: 1 to %d bytes without '/', '\\' or control characters, not '.' or '..')", what, shown, why, MaxID)
+		return fielderr.Value(what, "%q: %s (allowed: 1 to %d bytes without '/', '\\' or control characters, not '.' or '..')", shown, why, MaxID)
 	}
 	switch {
 	case id == "":

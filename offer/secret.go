@@ -1,12 +1,15 @@
 package offer
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/fielderr"
 )
 
 // A SecretRef gives a task a secret from the cluster's store, as a variable or as a file. The task's
@@ -61,13 +64,13 @@ func ValidateSecrets(t *Task) error {
 	case n == 0:
 		return nil
 	case n > MaxTaskSecrets:
-		return fmt.Errorf("secrets: %d of them (allowed: at most %d)", n, MaxTaskSecrets)
+		return fielderr.New("secrets", "%d of them (allowed: at most %d)", n, MaxTaskSecrets)
 	case t.Executor != nil && t.Executor.Function == "": // a worker gets those of the task that starts it
-		return fmt.Errorf("secrets: %d of them in a task of a custom executor (allowed: in a command or a function)", n)
+		return fielderr.New("secrets", "%d of them in a task of a custom executor (allowed: in a command or a function)", n)
 	}
 	for i := range t.Secrets {
 		if err := t.Secrets[i].validate(t, t.Secrets[:i]); err != nil {
-			return fmt.Errorf("secrets[%d].%w", i, err)
+			return fielderr.In("secrets", i, err)
 		}
 	}
 	return nil
@@ -75,30 +78,33 @@ func ValidateSecrets(t *Task) error {
 
 func (s *SecretRef) validate(t *Task, earlier []SecretRef) error {
 	if err := ValidateSecretName(s.Name); err != nil {
-		return fmt.Errorf("name: %w", err)
+		return fielderr.New("name", "%w", err)
 	}
 	if (s.Variable == "") == (s.Path == "") {
-		return fmt.Errorf("variable %.80q and path %.80q: exactly one must be set", s.Variable, s.Path)
+		return fielderr.Value("variable", "%.80q and path %.80q: exactly one must be set", s.Variable, s.Path)
 	}
 	if s.Path != "" {
 		file := s.File(Secret{0})
 		if err := file.validate(); err != nil {
-			return fmt.Errorf("%s", strings.Replace(err.Error(), "containerPath", "path", 1))
+			if e, ok := errors.AsType[*fielderr.Error](err); ok && e.Field == "containerPath" {
+				e.Field = "path"
+			}
+			return err
 		}
 		if slices.ContainsFunc(t.Volumes, func(v Volume) bool { return overlap(v.ContainerPath, s.Path) }) ||
 			slices.ContainsFunc(earlier, func(o SecretRef) bool { return o.Path != "" && overlap(o.Path, s.Path) }) {
-			return fmt.Errorf("path %.80q: overlaps a volume or another secret (allowed: a path apart from the others)", s.Path)
+			return fielderr.Value("path", "%.80q: overlaps a volume or another secret (allowed: a path apart from the others)", s.Path)
 		}
 		return nil
 	}
 	switch {
 	case len(s.Variable) > 255 || strings.Contains(s.Variable, "=") || hasControl(s.Variable):
-		return fmt.Errorf("variable %.80q: is not valid (allowed: up to 255 bytes without '=' and control characters)", s.Variable)
+		return fielderr.Value("variable", "%.80q: is not valid (allowed: up to 255 bytes without '=' and control characters)", s.Variable)
 	case s.Owner != "" || s.Mode != 0:
-		return fmt.Errorf("variable %.80q: has an owner or a mode (allowed: only with a path)", s.Variable)
+		return fielderr.Value("variable", "%.80q: has an owner or a mode (allowed: only with a path)", s.Variable)
 	case slices.ContainsFunc(earlier, func(o SecretRef) bool { return o.Variable == s.Variable }),
 		t.Command != nil && slices.ContainsFunc(t.Command.Environment, func(v Variable) bool { return v.Name == s.Variable }):
-		return fmt.Errorf("variable %.80q: is set twice (allowed: once, by a secret or by the environment)", s.Variable)
+		return fielderr.Value("variable", "%.80q: is set twice (allowed: once, by a secret or by the environment)", s.Variable)
 	}
 	return nil
 }
@@ -117,7 +123,7 @@ func ParseOwner(owner string) (uid, gid int, err error) {
 	}
 	g, badGroup := strconv.ParseUint(group, 10, 31)
 	if err != nil || badGroup != nil {
-		return 0, 0, fmt.Errorf("owner %.40q: is not valid (allowed: UID or UID:GID, as numbers)", owner)
+		return 0, 0, fielderr.Value("owner", "%.40q: is not valid (allowed: UID or UID:GID, as numbers)", owner)
 	}
 	return int(u), int(g), nil
 }
@@ -127,9 +133,9 @@ func (v *Volume) validateOwnership() error {
 	case v.Owner == "" && v.Mode == 0:
 		return nil
 	case len(v.Secret) == 0:
-		return fmt.Errorf("owner %.40q, mode %#o: are set on a volume that is no secret (allowed: only with secret)", v.Owner, uint32(v.Mode))
+		return fielderr.Value("owner", "%.40q, mode %#o: are set on a volume that is no secret (allowed: only with secret)", v.Owner, uint32(v.Mode))
 	case v.Mode&^0o777 != 0:
-		return fmt.Errorf("mode %#o: is not valid (allowed: 0001 to 0777, in octal)", uint32(v.Mode))
+		return fielderr.Value("mode", "%#o: is not valid (allowed: 0001 to 0777, in octal)", uint32(v.Mode))
 	case v.Owner == "":
 		return nil
 	}

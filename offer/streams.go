@@ -1,6 +1,6 @@
 package offer
 
-import "fmt"
+import "github.com/meros-project/meros/internal/base/fielderr"
 
 // Streams configures a task's standard input, output and error.
 type Streams struct {
@@ -31,9 +31,9 @@ func ValidateStreams(s *Streams) error {
 	switch {
 	case s == nil:
 	case s.OutputBytes != 0 && (s.OutputBytes < MinOutputBytes || s.OutputBytes > MaxOutputBytes):
-		return fmt.Errorf("streams.outputBytes %d: must be zero or from %d to %d", s.OutputBytes, MinOutputBytes, MaxOutputBytes)
+		return fielderr.Value("streams.outputBytes", "%d: must be zero or from %d to %d", s.OutputBytes, MinOutputBytes, MaxOutputBytes)
 	case s.OutputFiles > MaxOutputFiles:
-		return fmt.Errorf("streams.outputFiles %d: must be at most %d", s.OutputFiles, MaxOutputFiles)
+		return fielderr.Value("streams.outputFiles", "%d: must be at most %d", s.OutputFiles, MaxOutputFiles)
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package offer
 import (
 	"fmt"
 	"strings"
+
+	"github.com/meros-project/meros/internal/base/fielderr"
 )
 
 // A URI is a file that the slave fetches into the sandbox, as the task's user, before the command
@@ -143,13 +145,13 @@ func ValidateImage(i *Image) error {
 	case i == nil:
 		return nil
 	case i.Reference == "":
-		return fmt.Errorf("image.reference: is empty (allowed: HOST/NAME:TAG, layout:/DIRECTORY or archive:/FILE)")
+		return fielderr.New("image.reference", "is empty (allowed: HOST/NAME:TAG, layout:/DIRECTORY or archive:/FILE)")
 	case len(i.Reference) > MaxReference:
-		return fmt.Errorf("image.reference: has %d bytes (allowed: at most %d)", len(i.Reference), MaxReference)
+		return fielderr.New("image.reference", "has %d bytes (allowed: at most %d)", len(i.Reference), MaxReference)
 	case hasControl(i.Reference) || strings.Contains(i.Reference, " "):
-		return fmt.Errorf("image.reference %q: contains a space or a control character", i.Reference)
+		return fielderr.Value("image.reference", "%q: contains a space or a control character", i.Reference)
 	case i.Pull > PullNever:
-		return fmt.Errorf("image.pull %d: is not a pull policy (allowed: %s)", i.Pull, strings.Join(pullPolicies, ", "))
+		return fielderr.Value("image.pull", "%d: is not a pull policy (allowed: %s)", i.Pull, strings.Join(pullPolicies, ", "))
 	}
 	return nil
 }

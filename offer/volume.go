@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+
+	"github.com/meros-project/meros/internal/base/fielderr"
 )
 
 // A Network is a container's network mode.
@@ -46,21 +48,21 @@ func ValidatePorts(t *Task) error {
 	case len(t.Ports) == 0:
 		return nil
 	case t.Network != NetworkBridge:
-		return fmt.Errorf("ports: %d of them with the network %s (allowed: only with %s)", len(t.Ports), t.Network, NetworkBridge)
+		return fielderr.New("ports", "%d of them with the network %s (allowed: only with %s)", len(t.Ports), t.Network, NetworkBridge)
 	case len(t.Ports) > MaxPortMappings:
-		return fmt.Errorf("ports: %d of them (allowed: at most %d)", len(t.Ports), MaxPortMappings)
+		return fielderr.New("ports", "%d of them (allowed: at most %d)", len(t.Ports), MaxPortMappings)
 	}
 	own := t.Resources.Ports()
 	for i, p := range t.Ports {
 		switch {
 		case p.Container == 0:
-			return fmt.Errorf("ports[%d].container: is 0 (allowed: 1 to 65535)", i)
+			return fielderr.In("ports", i, fielderr.New("container", "is 0 (allowed: 1 to 65535)"))
 		case !own.Has(uint64(p.Host)):
-			return fmt.Errorf("ports[%d].host: %d is not a port of the task (allowed: those among its resources)", i, p.Host)
+			return fielderr.In("ports", i, fielderr.New("host", "%d is not a port of the task (allowed: those among its resources)", p.Host))
 		}
 		for j, q := range t.Ports[:i] {
 			if q.Host == p.Host && q.UDP == p.UDP {
-				return fmt.Errorf("ports[%d].host: %d is already mapped by ports[%d]", i, p.Host, j)
+				return fielderr.In("ports", i, fielderr.New("host", "%d is already mapped by ports[%d]", p.Host, j))
 			}
 		}
 	}
@@ -122,19 +124,19 @@ func ValidateContainer(image *Image, network Network, volumes []Volume) error {
 		return err
 	}
 	if int(network) >= len(networkNames) {
-		return fmt.Errorf("network: %d (allowed: %s)", network, strings.Join(networkNames[:], ", "))
+		return fielderr.New("network", "%d (allowed: %s)", network, strings.Join(networkNames[:], ", "))
 	}
 	if len(volumes) > MaxVolumes {
-		return fmt.Errorf("volumes: %d of them (allowed: at most %d)", len(volumes), MaxVolumes)
+		return fielderr.New("volumes", "%d of them (allowed: at most %d)", len(volumes), MaxVolumes)
 	}
 	for i := range volumes {
 		if err := volumes[i].validate(); err != nil {
-			return fmt.Errorf("volumes[%d].%w", i, err)
+			return fielderr.In("volumes", i, err)
 		}
 		for j := range volumes[:i] {
 			if overlap(volumes[j].ContainerPath, volumes[i].ContainerPath) {
-				return fmt.Errorf("volumes[%d].containerPath %.80q: overlaps that of volumes[%d] (allowed: a path apart from the others)",
-					i, volumes[i].ContainerPath, j)
+				return fielderr.In("volumes", i, fielderr.Value("containerPath", "%.80q: overlaps that of volumes[%d] (allowed: a path apart from the others)",
+					volumes[i].ContainerPath, j))
 			}
 		}
 	}
@@ -143,11 +145,11 @@ func ValidateContainer(image *Image, network Network, volumes []Volume) error {
 
 func (v *Volume) validate() error {
 	if why := checkPath(v.ContainerPath); why != "" {
-		return fmt.Errorf("containerPath %.80q: %s", v.ContainerPath, why)
+		return fielderr.Value("containerPath", "%.80q: %s", v.ContainerPath, why)
 	}
 	for _, taken := range [...]string{"/proc", "/sys", "/dev", "/", "stdout", "stderr"} {
 		if v.ContainerPath == taken || taken != "/" && strings.HasPrefix(v.ContainerPath, taken+"/") {
-			return fmt.Errorf("containerPath %.80q: is %s or lies in it (allowed: a path that the slave does not need)", v.ContainerPath, taken)
+			return fielderr.Value("containerPath", "%.80q: is %s or lies in it (allowed: a path that the slave does not need)", v.ContainerPath, taken)
 		}
 	}
 	kinds := 0
@@ -158,12 +160,12 @@ func (v *Volume) validate() error {
 	}
 	switch {
 	case kinds != 1:
-		return fmt.Errorf("hostPath: %d of hostPath, sandboxPath, shared, persistent and secret are set (allowed: exactly one)", kinds)
+		return fielderr.New("hostPath", "%d of hostPath, sandboxPath, shared, persistent and secret are set (allowed: exactly one)", kinds)
 	case len(v.Secret) > MaxSecret:
-		return fmt.Errorf("secret: has %d bytes (allowed: at most %d)", len(v.Secret), MaxSecret)
+		return fielderr.New("secret", "has %d bytes (allowed: at most %d)", len(v.Secret), MaxSecret)
 	case v.HostPath != "" && v.HostPath != "/":
 		if why := checkPath(v.HostPath); why != "" {
-			return fmt.Errorf("hostPath %.80q: %s", v.HostPath, why)
+			return fielderr.Value("hostPath", "%.80q: %s", v.HostPath, why)
 		}
 	case v.Shared != "":
 		if err := ValidateID("shared", v.Shared); err != nil {
@@ -175,14 +177,14 @@ func (v *Volume) validate() error {
 		}
 	case v.SandboxPath != "":
 		if why := checkSandboxName(v.SandboxPath); why != "" {
-			return fmt.Errorf("sandboxPath %.80q: %s", v.SandboxPath, why)
+			return fielderr.Value("sandboxPath", "%.80q: %s", v.SandboxPath, why)
 		}
 	}
 	if v.HostPath != "" && v.HostPath[0] != '/' {
-		return fmt.Errorf("hostPath %.80q: is relative (allowed: an absolute path)", v.HostPath)
+		return fielderr.Value("hostPath", "%.80q: is relative (allowed: an absolute path)", v.HostPath)
 	}
 	if v.SandboxPath != "" && overlap(v.SandboxPath, v.ContainerPath) {
-		return fmt.Errorf("sandboxPath %.80q: overlaps containerPath %.80q", v.SandboxPath, v.ContainerPath)
+		return fielderr.Value("sandboxPath", "%.80q: overlaps containerPath %.80q", v.SandboxPath, v.ContainerPath)
 	}
 	return v.validateOwnership()
 }

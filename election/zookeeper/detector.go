@@ -96,12 +96,21 @@ func (d *Detector) Detect(ctx context.Context, previous election.Peer) (election
 		d.mu.Lock()
 		if err != nil {
 			if why := d.session.trouble(); why != nil {
-				err = fmt.Errorf("%w: %w", err, why)
+				err = &unreachedError{err, why}
 			}
 			return election.Peer{}, err
 		}
 	}
 }
+
+// An unreachedError is a context's error, with the reason why no server was reached until then.
+type unreachedError struct{ ended, why error }
+
+func (e *unreachedError) Error() string   { return e.ended.Error() + ": " + e.why.Error() }
+func (e *unreachedError) Unwrap() []error { return []error{e.ended, e.why} }
+
+// Unreached gives the reason to master/client, which does not link this package.
+func (e *unreachedError) Unreached() error { return e.why }
 
 // Close ends every Detect, and returns when its goroutines have ended.
 func (d *Detector) Close() error {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -92,8 +91,9 @@ func (c *Client) discover(ctx context.Context) ([]endpoint, error) {
 	defer cancel()
 	leader, err := c.cfg.Detector.Detect(ctx, election.Peer{})
 	if errors.Is(err, context.DeadlineExceeded) {
-		if _, why, ok := strings.Cut(err.Error(), context.DeadlineExceeded.Error()+": "); ok {
-			return nil, fmt.Errorf("%w: the election service does not answer: %s", ErrNoLeader, why)
+		var detail interface{ Unreached() error } // as from the ZooKeeper detector
+		if errors.As(err, &detail) {
+			return nil, fmt.Errorf("%w: the election service does not answer: %s", ErrNoLeader, detail.Unreached())
 		}
 		return nil, fmt.Errorf("%w: the election service does not answer, or no master leads", ErrNoLeader)
 	}
