@@ -121,7 +121,7 @@ func TestApplyChecksEverythingFirst(t *testing.T) {
 	testenv.Eventually(t, "the failure is shown", func() bool { return regexp.MustCompile("failed: .*3").MatchString(failing.stderr.String()) })
 	c.sh(0, "meros apps scale big 0 --force")
 	require.Equal(t, 1, failing.wait())
-	c.sh(0, "meros apps delete web")
+	c.sh(0, "meros apps delete /shop/web")
 }
 
 // TestMaintenanceManual runs the commands of maintenanceSection against a slave with a task.
@@ -149,4 +149,16 @@ func TestMaintenanceManual(t *testing.T) {
 	c.sh(0, lines[3])
 	testenv.Eventually(t, "the task runs again", running(1))
 	c.sh(0, "meros apps delete web")
+}
+
+func TestDelete_RepeatedSparesALongerName(t *testing.T) {
+	t.Parallel()
+	c := startAppsCluster(t)
+	c.write("all.yaml", `[{id: /shop/orders, cmd: x, instances: 0}, {id: /shop/orders-db, cmd: x, instances: 0},
+  {name: dump, command: x, schedule: "R/2999-01-01T00:00:00Z/P1D"}, {name: dump-db, command: x, schedule: "R/2999-01-01T00:00:00Z/P1D"}]`)
+	c.sh(0, "meros apply all.yaml && meros apps delete /shop/orders && meros jobs delete dump")
+	require.Contains(t, c.sh(1, "meros apps delete /shop/orders"), "no such app")
+	require.Contains(t, c.sh(2, "meros apps delete --yes shop/orders"), "only abbreviates /shop/orders-db")
+	require.Contains(t, c.sh(2, "meros jobs delete dump"), "only abbreviates dump-db")
+	require.Regexp(t, `(?s)/shop/orders-db.*dump-db`, c.sh(0, "meros apps && meros jobs"))
 }

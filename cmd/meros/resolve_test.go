@@ -56,6 +56,6 @@ func TestResolve_Commands(t *testing.T) {
 	shows("meros logs lonely", `^up\n$`)
 	require.Contains(t, c.sh(0, "meros kill --wait lone"), "killing task lonely", "scripts may give a unique prefix")
 	c.sh(0, "meros batch cancel lonely") // the launcher replaces a task that somebody else killed
-	c.sh(0, "meros apps delete --force web")
+	c.sh(0, "meros apps delete --force /shop/web")
 	testenv.Eventually(t, "the replacements have ended", func() bool { return len(c.tasks()) == 0 })
 }

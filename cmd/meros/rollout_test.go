@@ -59,7 +59,7 @@ func TestRollout_Commands(t *testing.T) {
 	require.Regexp(t, `(?s)for replacements of /shop/web \(1 available, minimum 1\).*: drained\n$`, c.sh(0, "meros drain --wait "+slave))
 	require.Regexp(t, `1/1 +- +running`, c.sh(0, "meros apps"))
 	shows("meros status", "Problems: +none")
-	c.sh(0, "meros apps delete web")
+	c.sh(0, "meros apps delete /shop/web")
 }
 
 // The file to fetch takes longer than the limit, and the command still starts and is then limited.

@@ -17,14 +17,34 @@ func AddYes(cmd *cobra.Command) {
 
 // Confirm asks for confirmation at a terminal, unless --yes is set.
 func Confirm(cmd *cobra.Command, what string) error {
-	in, _ := cmd.InOrStdin().(*os.File)
-	if yes, _ := cmd.Flags().GetBool("yes"); yes || in == nil || !term.IsTerminal(int(in.Fd())) {
+	if yes, _ := cmd.Flags().GetBool("yes"); yes || !atTerminal(cmd) {
 		return nil
 	}
+	return ask(cmd, what)
+}
+
+// ConfirmDeletion is Confirm for deleting id, which the user called typed. An abbreviation needs an
+// answer at a terminal, even with --yes: once its first match is gone, it stands for another.
+func ConfirmDeletion(cmd *cobra.Command, typed, id, what string) error {
+	switch {
+	case typed == id || "/"+typed == id:
+		return Confirm(cmd, what)
+	case atTerminal(cmd):
+		return ask(cmd, what)
+	}
+	return Usagef("%s: %.200q only abbreviates %s: without a terminal, give the whole ID", cmd.Name(), typed, id)
+}
+
+func atTerminal(cmd *cobra.Command) bool {
+	in, _ := cmd.InOrStdin().(*os.File)
+	return in != nil && term.IsTerminal(int(in.Fd()))
+}
+
+func ask(cmd *cobra.Command, what string) error {
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s. Go on? [y/N] ", EscapeControls(what))
 	answer := make(chan string, 1)
 	go func() {
-		line, _ := bufio.NewReader(in).ReadString('\n')
+		line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 		answer <- strings.ToLower(strings.TrimSpace(line))
 	}()
 	select {

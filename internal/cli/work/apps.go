@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -103,7 +104,8 @@ func restartApp(cmd *cobra.Command, app *foundApp, force bool, _ []string) (mara
 }
 
 func deleteApp(cmd *cobra.Command, app *foundApp, force bool, _ []string) (marathonapi.Time, error) {
-	if err := cmdutil.Confirm(cmd, fmt.Sprintf("This deletes the %s %s, with its %d running instances and any persistent volumes", app.Kind, app.ID, app.Running)); err != nil {
+	if err := cmdutil.ConfirmDeletion(cmd, strings.ToLower(cmd.Flags().Arg(0)), app.ID,
+		fmt.Sprintf("This deletes the %s %s, with its %d running instances and any persistent volumes", app.Kind, app.ID, app.Running)); err != nil {
 		return "", err
 	}
 	return app.marathon.Delete(cmd.Context(), app.Ref, force)

@@ -206,14 +206,15 @@ func (a *restAPI) do(ctx context.Context, method, path string, in, out any) erro
 
 func (a *restAPI) marathon() marathonapi.Client { return a.do }
 
-// pickByName finds an app or a job by its ID, by the last part of its ID, or by a unique prefix.
+// pickByName finds an app or a job by its ID, by the last part of its ID, or by a unique prefix. A
+// name that begins with a slash is a whole ID, and never stands for another.
 func pickByName[T any](kind, name string, items []T, id func(T) string) (none T, err error) {
 	bare := func(s string) string { return strings.ToLower(strings.TrimPrefix(s, "/")) }
 	for _, matches := range []func(string) bool{
 		func(id string) bool { return id == name },
 		func(id string) bool { return bare(id) == bare(name) },
 		func(id string) bool { return path.Base(bare(id)) == strings.ToLower(name) },
-		func(id string) bool { return bare(name) != "" && strings.HasPrefix(bare(id), bare(name)) },
+		func(id string) bool { return name != "" && name[0] != '/' && strings.HasPrefix(bare(id), bare(name)) },
 	} {
 		var found []string
 		var last T

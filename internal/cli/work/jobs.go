@@ -27,7 +27,7 @@ func newJobs() *cobra.Command {
 	cmd := apiCommand("jobs", "List, run and delete Chronos' jobs, and show their history", chronosName, printJobs)
 	cmdutil.AddJSON(cmd)
 	remove := jobCommand("delete JOB", "Delete a job with its history, and kill its runs", func(cmd *cobra.Command, api *restAPI, job chronos.Job) error {
-		if err := cmdutil.Confirm(cmd, "This deletes the job "+job.Name+" and kills its runs"); err != nil {
+		if err := cmdutil.ConfirmDeletion(cmd, cmd.Flags().Arg(0), job.Name, "This deletes the job "+job.Name+" and kills its runs"); err != nil {
 			return err
 		}
 		return changeJob(cmd, api, http.MethodDelete, job.Name, "deleted")
