@@ -21,11 +21,14 @@ const (
 
 // Config describes a kind.
 type Config struct {
-	Kind    string // required
-	Version int    // defaults to 0
+	// Kind is its name. Required.
+	Kind string
+	// Version defaults to 0.
+	Version int
 	// Role is for tasks that name none. Required.
-	Role   string
-	Limits Usage // default to none
+	Role string
+	// Limits default to none.
+	Limits Usage
 	// Admit validates a spec, and returns it and the status in the present version. Old is nil at creation.
 	// Required.
 	Admit func(old *Record, spec json.RawMessage) (newSpec, status json.RawMessage, err error)
