@@ -3,6 +3,7 @@ package frameworktest
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,7 @@ type Cluster struct {
 	t          testing.TB
 	cfg        Config
 	world      *sim.World
+	random     *rand.Rand
 	frameworks []*Framework
 	troubles   []trouble
 	began      time.Time
@@ -51,7 +53,7 @@ func newCluster(t testing.TB, cfg Config) *Cluster {
 	if err != nil {
 		t.Fatalf("frameworktest: %v", err)
 	}
-	c := &Cluster{t: t, cfg: cfg, world: cfg.world(machines)}
+	c := &Cluster{t: t, cfg: cfg, world: cfg.world(machines), random: rand.New(rand.NewPCG(cfg.Seed, 0))}
 	for _, role := range cfg.Roles {
 		c.SetRole(role)
 	}
@@ -104,6 +106,7 @@ func (c *Cluster) Until(limit time.Duration, cond func() bool) {
 // lets time pass.
 func (c *Cluster) Trouble(d time.Duration) {
 	c.t.Helper()
+	c.scatter(c.cfg.JoiningSlaves, d, func() { c.AddSlaves(SlaveGroup{}) })
 	if c.cfg.Faults == Calm {
 		c.Run(d)
 		return

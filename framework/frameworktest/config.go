@@ -17,7 +17,7 @@ import (
 type Config struct {
 	// Seed determines all random choices. The test flag -meros.seed overrides it. Defaults to 1.
 	Seed uint64
-	// Seeds is how many seeds Run goes through: Seed, Seed+1 and so on. Defaults to 1.
+	// Seeds is how many seeds Run and EachSeed go through: Seed, Seed+1 and so on. Defaults to 1.
 	Seeds int
 
 	// Masters defaults to 3, Slaves to 4.
@@ -48,6 +48,12 @@ type Config struct {
 	Faults Faults
 	// FaultEvery is the mean time between two intermittent faults. Defaults to 4 s.
 	FaultEvery time.Duration
+	// SchedulerRestarts is how often Run kills the scheduler during the faults, also with Calm, and
+	// starts a new one that has only what was stored. At most 10,000. Defaults to 0.
+	SchedulerRestarts int
+	// JoiningSlaves is how many slaves join during each Trouble, also with Calm. At most 10,000.
+	// Defaults to 0.
+	JoiningSlaves int
 	// Trouble is how long Run injects faults. Defaults to 5 min.
 	Trouble time.Duration
 	// Patience is how long Run waits for its expectations after the faults have ended. Defaults to 1
@@ -62,6 +68,13 @@ type Config struct {
 }
 
 func (cfg Config) withDefaults(t testing.TB) Config {
+	const most = 10_000
+	if n := cfg.SchedulerRestarts; n < 0 || n > most {
+		t.Fatalf("frameworktest: Config.SchedulerRestarts is %d (allowed: 0 to %d)", n, most)
+	}
+	if n := cfg.JoiningSlaves; n < 0 || n > most {
+		t.Fatalf("frameworktest: Config.JoiningSlaves is %d (allowed: 0 to %d)", n, most)
+	}
 	if cfg.Seed == 0 {
 		cfg.Seed = 1
 	}

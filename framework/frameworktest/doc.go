@@ -16,10 +16,14 @@
 //
 //	go test -run '^TestMine$' example.com/mine -meros.seed=7
 //
+// No kind of [Faults] restarts the scheduler or adds a slave. Set Config.SchedulerRestarts to catch
+// a scheduler that forgets its work, and Config.JoiningSlaves.
+//
 // # Scripted tests
 //
 // A test with its own steps creates a [Cluster] with [New]. It can start several frameworks, let
 // time pass, kill the leader, restart a scheduler, and check the result with [Framework.Expect].
+// [EachSeed] repeats such a test over many seeds.
 //
 // # Shared clusters
 //

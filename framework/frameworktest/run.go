@@ -58,6 +58,12 @@ func run(t testing.TB, cfg Config, scheduler func() framework.Scheduler, expect 
 	c.inside("the function given to Run", func() { s = scheduler() })
 	f := c.Start(cfg.Framework, s)
 	f.diary = d
+	c.scatter(cfg.SchedulerRestarts, cfg.Trouble, func() {
+		if _, ended := f.Ended(); !ended { // a restart would hide its error
+			c.inside("the function given to Run", func() { s = scheduler() })
+			f.Restart(s)
+		}
+	})
 	c.Trouble(cfg.Trouble)
 	var held time.Duration
 	for patience := cfg.Patience; held < quiet; patience -= look {

@@ -39,11 +39,8 @@ func New(cfg Config) *World {
 		w.masters = append(w.masters, m)
 		w.log.follow(m)
 	}
-	for i := range cfg.Slaves {
-		s := &slave{node: node{w: w, id: fmt.Sprintf("s%d", i+1)}, number: i, runtime: newRuntime(), resources: cfg.machine(i).Resources}
-		s.address = s.id + ":5051"
-		w.slaves = append(w.slaves, s)
-		w.after(w.between(0, 5*time.Second), s.restart)
+	for range cfg.Slaves {
+		w.addSlave()
 	}
 	for i := range max(cfg.Frameworks, 0) {
 		f := &framework{node: node{w: w, id: fmt.Sprintf("f%d", i+1)}, user: newProgram(w, i+1)}
@@ -59,6 +56,34 @@ func New(cfg Config) *World {
 	w.log.elect()
 	return w
 }
+
+func (w *World) addSlave() {
+	i := len(w.slaves)
+	s := &slave{node: node{w: w, id: fmt.Sprintf("s%d", i+1)}, number: i, runtime: newRuntime(), resources: w.cfg.machine(i).Resources}
+	s.address = s.id + ":5051"
+	w.slaves = append(w.slaves, s)
+	w.after(w.between(0, 5*time.Second), s.restart)
+}
+
+// AddSlave adds a machine, whose slave starts within five seconds.
+func (w *World) AddSlave(m Machine) {
+	machines := make([]Machine, len(w.slaves), len(w.slaves)+1)
+	copy(machines, w.cfg.Machines)
+	w.cfg.Machines = append(machines, m)
+	w.addSlave()
+}
+
+// PowerOff ends the i-th slave and its tasks. The machine boots after d, and no earlier even if
+// the world is healed.
+func (w *World) PowerOff(i int, d time.Duration) {
+	s := w.slaves[i]
+	s.offUntil = max(s.offUntil, w.ns+int64(d))
+	s.reboot()
+	w.after(d, s.restart)
+}
+
+// After calls do between two events, when d has passed.
+func (w *World) After(d time.Duration, do func()) { w.after(d, do) }
 
 // A Guest is a framework whose program is from outside.
 type Guest struct{ f *framework }

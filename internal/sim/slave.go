@@ -41,6 +41,7 @@ type slave struct {
 	budgeted  bool               // it was given a task with a disruption budget
 	broken    bool               // fails every task until the next round
 	vanished  bool               // stays off until the next round
+	offUntil  int64              // see PowerOff
 	announced bool               // it has ever announced a clean stop
 	linked    int64              // when it last asked to register
 	barren    bool               // can start no process
@@ -57,7 +58,7 @@ func (w *World) uuid() (u offer.UUID) {
 }
 
 func (s *slave) restart() {
-	if !s.alive && !s.vanished {
+	if !s.alive && !s.vanished && s.w.ns >= s.offUntil {
 		s.begin()
 	}
 }
