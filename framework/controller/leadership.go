@@ -55,7 +55,7 @@ func newLeadership(ctx context.Context, in *instance, s *framework.Session) (l *
 	}
 	l = &leadership{in: in, ctx: ctx, session: s, core: core.New(cfg), asking: map[string]bool{}}
 	l.loop = leader.Loop[core.Event, core.Effect]{Session: s, Core: l.core, Tick: core.Tick{}, Perform: l.perform, Idle: in.hooks.Stepped}
-	l.launcher, err = launcher.New(launcher.Config{Load: l.load, Logger: in.log,
+	l.launcher, err = launcher.New(launcher.Config{Load: l.load, Prepare: assignPorts, Logger: in.log,
 		// The core limits the tasks. The launcher also has stopped ones whose slaves are silent.
 		Core: placement.Config{Roles: in.roles, JoinRoles: true, MaxTasks: 2 * maxCount, Silence: 10 * time.Second, ReviveEvery: 250 * time.Millisecond},
 		OnOutcomes: func(_ *launcher.Launcher, outcomes []launcher.Outcome, done func(error)) {
@@ -75,6 +75,9 @@ func (l *leadership) asHandler(f func()) {
 }
 
 func (l *leadership) load(_ *launcher.Launcher, s *framework.Session, done func(error)) {
+	if hook := l.in.hooks.Loading; hook != nil {
+		hook()
+	}
 	store.Bind(l.in.store, s)
 	l.in.store.List("", func(entries []store.Entry, err error) {
 		switch {

@@ -20,6 +20,8 @@ type Parts struct {
 
 // Hooks are called as handlers. Each may be nil.
 type Hooks struct {
+	// Loading is called before a new leader reads the store.
+	Loading func()
 	// Pass wraps each pass. It must not call the Instance.
 	Pass func(in core.Input, run func(core.Input) core.Result) core.Result
 	// Commit is called before each commit, and after it has succeeded, before anything follows from it.

@@ -1,0 +1,174 @@
+package controllertest
+
+import (
+	"cmp"
+	"encoding/json"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/meros-project/meros/framework/controller"
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/seam"
+	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/offer"
+)
+
+// tick is the time between two looks at the instances.
+const tick = 250 * time.Millisecond
+
+// Config describes a test. The zero value is one seed, with four slaves and all faults.
+type Config struct {
+	// Cluster has the seeds, the slaves and the faults of the cluster. Without Runs, endless tasks
+	// do not end, and others succeed after a second. Patience bounds each wait. Its Framework,
+	// Trouble and SchedulerRestarts are not used.
+	Cluster frameworktest.Config
+	// Controller is passed to controller.New. Defaults to the zero value.
+	Controller controller.Config
+	// NoKills, NoJoins, NoLosses and NoDrains each leave out one of the faults that Trouble adds to
+	// Cluster.Faults. They default to false.
+	NoKills, NoJoins, NoLosses, NoDrains bool
+	// AllowErrors lets passes fail, as in production. Defaults to false: that fails the test.
+	AllowErrors bool
+}
+
+// A Cluster is a simulated cluster that runs a kind. Use it only from the test's goroutine.
+type Cluster[Spec, Status any] struct {
+	*frameworktest.Cluster
+	t     testing.TB
+	cfg   Config
+	parts *seam.Parts
+
+	instances [2]*instance
+	leader    *instance // the latest to have led, even if it is dead; nil before the first
+	loads     int
+
+	requests []core.Request // not answered yet, in order
+	serial   int
+
+	invariants []invariant
+	troubled   bool
+	killAt     time.Time // from when a commit may kill the leader
+	failed     bool
+}
+
+type invariant struct {
+	what  string
+	holds func() bool
+}
+
+// Run calls script with a new Cluster for each seed, once a controller leads.
+func Run[Spec, Status any](t testing.TB, kind controller.Kind[Spec, Status], cfg Config, script func(*Cluster[Spec, Status])) {
+	t.Helper()
+	parts := partsOf(t, kind, cfg.Controller)
+	var c *Cluster[Spec, Status]
+	runs := cfg.Cluster.Runs
+	cfg.Cluster.Runs = func(random *rand.Rand, task *offer.Task) (time.Duration, offer.Exit) {
+		c.checkInvariants() // a process has just started
+		switch {
+		case runs != nil:
+			return runs(random, task)
+		case task.Endless:
+			return 10 * 365 * 24 * time.Hour, offer.Exit{}
+		}
+		return time.Second, offer.Exit{}
+	}
+	frameworktest.EachSeed(t, cfg.Cluster, func(cluster *frameworktest.Cluster) {
+		t.Helper()
+		c = &Cluster[Spec, Status]{Cluster: cluster, t: t, cfg: cfg, parts: parts}
+		for i := range c.instances {
+			c.startInstance(i)
+		}
+		c.supervise()
+		c.Run(10 * time.Second) // the slaves register
+		c.Eventually("a controller leads", func() bool { return c.leader != nil })
+		script(c)
+		c.checkInvariants()
+		c.Run(0) // reports a pending failure
+	})
+}
+
+func partsOf[S, T any](t testing.TB, kind controller.Kind[S, T], cfg controller.Config) *seam.Parts {
+	t.Helper()
+	c, err := controller.New(kind, cfg)
+	if err != nil {
+		t.Fatalf("controllertest: %v", err)
+	}
+	return seam.Of(c)
+}
+
+// Apply creates an object or replaces its spec, and lets time pass until that is stored. In a step
+// of Trouble it returns at once; changes keep their order. A refusal fails the test.
+func (c *Cluster[Spec, Status]) Apply(name string, spec Spec) {
+	c.t.Helper()
+	c.request(core.Request{Verb: core.Apply, Name: name, Spec: encode(c.t, &spec)})
+}
+
+// Delete begins the deletion of an object, if it exists, and waits as Apply does.
+func (c *Cluster[Spec, Status]) Delete(name string, options controller.DeleteOptions) {
+	c.t.Helper()
+	c.request(core.Request{Verb: core.Delete, Name: name, Wipe: options.Wipe, Force: options.Force})
+}
+
+func (c *Cluster[Spec, Status]) request(q core.Request) {
+	c.t.Helper()
+	c.serial++
+	q.ID = strconv.Itoa(c.serial)
+	c.requests = append(c.requests, q)
+	if !c.troubled {
+		c.awaitRequests()
+	}
+}
+
+func (c *Cluster[Spec, Status]) awaitRequests() {
+	c.t.Helper()
+	c.Eventually("all changes are stored", func() bool { return len(c.requests) == 0 })
+}
+
+// Always adds an invariant. From now on it is checked after each step of a controller and each start
+// of a process. It must not let time pass.
+func (c *Cluster[Spec, Status]) Always(what string, holds func() bool) {
+	c.invariants = append(c.invariants, invariant{what, holds})
+	c.checkInvariants()
+}
+
+func (c *Cluster[Spec, Status]) checkInvariants() {
+	for _, x := range c.invariants {
+		if !x.holds() {
+			c.fail("the invariant %q is broken", x.what)
+		}
+	}
+}
+
+// Eventually lets time pass until cond is true. It fails the test after Config.Cluster.Patience.
+func (c *Cluster[Spec, Status]) Eventually(what string, cond func() bool) {
+	c.t.Helper()
+	limit := cmp.Or(c.cfg.Cluster.Patience, time.Hour)
+	end := c.Now().Add(limit)
+	c.Until(limit, func() bool {
+		c.t.Helper()
+		met := cond()
+		if !met && !c.Now().Before(end) {
+			c.Fatalf("%q is not true after %v%s", what, limit, c.describe())
+		}
+		return met
+	})
+}
+
+// fail ends the test after the present handler, which may hold the controller's locks.
+func (c *Cluster[Spec, Status]) fail(format string, args ...any) {
+	if !c.failed {
+		c.failed = true
+		c.After(0, func() { c.Fatalf(format+"%s", append(args, c.describe())...) })
+	}
+}
+
+func encode(t testing.TB, v any) json.RawMessage {
+	t.Helper()
+	text, err := json.Marshal(v)
+	if err != nil {
+		t.Fatalf("controllertest: %v", err)
+	}
+	return text
+}

@@ -1,0 +1,86 @@
+package controllertest
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/meros-project/meros/framework/controller"
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/launcher"
+)
+
+// Input is what a pass sees besides its object.
+type Input struct {
+	Now    time.Time
+	Tasks  []controller.Task
+	Slaves []controller.Slave
+}
+
+// Edits are the calls of a pass that had an effect.
+type Edits struct {
+	Starts       []Start
+	Stops, Wipes []string
+	// Protect is nil if it was not called.
+	Protect *int
+	// Wake is the time until the pass that was asked for, and an hour at most; zero for none.
+	Wake time.Duration
+	// Finalized means that Finalize is done.
+	Finalized bool
+}
+
+// A Start has a Task, or else a Group.
+type Start struct {
+	Key, Revision string
+	Task          *launcher.Task
+	Group         *launcher.Group
+}
+
+// Pass runs one pass without a cluster: Reconcile, or Finalize if the object is Deleting. It sets
+// o.Status, unless the pass fails. It does not call Validate. An impure pass fails the test.
+func Pass[Spec, Status any](t testing.TB, kind controller.Kind[Spec, Status], o *controller.Object[Spec, Status], in Input) (Edits, error) {
+	t.Helper()
+	input := core.Input{Name: o.Name, Error: o.Error, Volumes: o.Volumes, Slaves: in.Slaves, Now: in.Now.UTC(),
+		Record: core.Record{Version: kind.Version, Generation: o.Generation, Observed: o.Observed, Updated: o.Updated,
+			Owner: core.Caller{Name: o.Owner}, Deleting: o.Deleting, Spec: encode(t, &o.Spec), Status: encode(t, &o.Status)}}
+	for _, task := range in.Tasks {
+		input.Tasks = append(input.Tasks, core.Task(task))
+	}
+	r, err := runTwice(input, partsOf(t, kind, controller.Config{}).Pass)
+	if err != nil {
+		t.Fatalf("controllertest: %v", err)
+	}
+	if r.Err != "" {
+		return Edits{}, errors.New(r.Err)
+	}
+	var status Status
+	if err := json.Unmarshal(r.Status, &status); err != nil {
+		return Edits{}, fmt.Errorf("decode the status: %w", err)
+	}
+	o.Status = status
+	edits := Edits{Stops: r.Stops, Wipes: r.Wipes, Protect: r.Protect, Wake: r.WakeAfter, Finalized: r.Finalized}
+	for _, s := range r.Starts {
+		edits.Starts = append(edits.Starts, Start{s.Key, s.Revision, s.Task, s.Group})
+	}
+	return edits, nil
+}
+
+// runTwice returns an error that shows where two runs of a pass differ, if they do.
+func runTwice(in core.Input, run func(core.Input) core.Result) (core.Result, error) {
+	first, second := run(in), run(in)
+	if reflect.DeepEqual(first, second) {
+		return first, nil
+	}
+	a, _ := json.Marshal(first)
+	b, _ := json.Marshal(second)
+	same := 0
+	for same < min(len(a), len(b)) && a[same] == b[same] {
+		same++
+	}
+	from := max(same-80, 0)
+	return first, fmt.Errorf("the pass is not a pure function: does it read time.Now, range over a map, draw a random number, "+
+		"or keep state outside Status?\n\tfirst  ...%.160s\n\tsecond ...%.160s", a[from:], b[from:])
+}

@@ -1,0 +1,84 @@
+package controllertest
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/framework/controller"
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/internal/api/kindapi"
+)
+
+// Object returns an object as the latest leader knows it. One that does not exist has only Name and
+// Deleted.
+func (c *Cluster[Spec, Status]) Object(name string) controller.Object[Spec, Status] {
+	in, exists := c.input(name)
+	o := controller.Object[Spec, Status]{Name: name, Generation: in.Generation, Observed: in.Observed, Updated: in.Updated,
+		Deleting: in.Deleting, Deleted: !exists, Error: in.Error, Volumes: in.Volumes}
+	if err := cmp.Or(json.Unmarshal(in.Spec, &o.Spec), json.Unmarshal(in.Status, &o.Status)); exists && err != nil {
+		c.fail("object %q does not decode: %v", name, err)
+	}
+	return o
+}
+
+// Tasks returns the tasks of an object as a pass would see them now.
+func (c *Cluster[Spec, Status]) Tasks(name string) (tasks []controller.Task) {
+	in, _ := c.input(name)
+	for _, t := range in.Tasks {
+		tasks = append(tasks, controller.Task(t))
+	}
+	return tasks
+}
+
+func (c *Cluster[Spec, Status]) input(name string) (in core.Input, exists bool) {
+	c.leader.View(func(state *core.Core) { in, exists = state.Input(name) })
+	return in, exists
+}
+
+// A Process is what a machine really ran for a key, whatever the controller was told.
+type Process struct {
+	frameworktest.Process
+	Key string
+}
+
+// Processes returns all processes that an object has had, in the order of their starts.
+func (c *Cluster[Spec, Status]) Processes(name string) (all []Process) {
+	for _, p := range c.instances[0].process.Processes() {
+		if _, object, key, _ := kindapi.ParseTaskID(p.Task.ID); object == name {
+			all = append(all, Process{p, key})
+		}
+	}
+	return all
+}
+
+// Live returns those of an object's Processes that run now.
+func (c *Cluster[Spec, Status]) Live(name string) []Process {
+	return slices.DeleteFunc(c.Processes(name), func(p Process) bool { return !p.Ended.IsZero() })
+}
+
+// describe lists the first objects with their first tasks, for a failure.
+func (c *Cluster[Spec, Status]) describe() string {
+	const most = 20
+	var names []string
+	if c.leader != nil {
+		c.leader.View(func(state *core.Core) { names = state.Names() })
+	}
+	var b strings.Builder
+	for _, name := range names[:min(len(names), most)] {
+		in, _ := c.input(name)
+		fmt.Fprintf(&b, "\n%s: spec %.500s, status %.500s %s", name, in.Spec, in.Status, in.Error)
+		for _, t := range in.Tasks[:min(len(in.Tasks), most)] {
+			fmt.Fprintf(&b, "\n\ttask %s, revision %q: %s on %q, ready=%t stopping=%t ended=%t %s",
+				t.Key, t.Revision, t.Status.State, t.At.Hostname, t.Ready, t.Stopping, t.Ended, t.Why)
+		}
+		live := c.Live(name)
+		for _, p := range live[:min(len(live), most)] {
+			fmt.Fprintf(&b, "\n\tprocess %s runs on s%d", p.Task.ID, p.Slave+1)
+		}
+	}
+	return b.String()
+}
