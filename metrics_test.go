@@ -42,7 +42,11 @@ func scrape(t *testing.T, h http.Handler) map[string]float64 {
 		for _, m := range f.GetMetric() {
 			key := name
 			for _, l := range m.GetLabel() {
-				require.True(t, l.GetName() == "state" || l.GetName() == "event" || l.GetName() == "kind" || !strings.HasPrefix(name, "meros_"), "%s has label %s", name, l.GetName())
+				if name == "meros_problems" {
+					require.Contains(t, []string{"code", "severity", "scope"}, l.GetName())
+				} else if strings.HasPrefix(name, "meros_") {
+					require.Contains(t, []string{"state", "event", "kind"}, l.GetName(), name)
+				}
 				key += "{" + l.GetValue() + "}"
 			}
 			out[key] = m.GetGauge().GetValue() + m.GetCounter().GetValue() + float64(m.GetHistogram().GetSampleCount())

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	levelPause  = time.Second // between polls of the masters' feature levels
+	levelPause  = time.Second // at most, between polls of the masters' feature levels
 	notYetKnown = "the list of masters is not known yet"
 )
 
@@ -44,7 +44,8 @@ var entryBuffers = sync.Pool{New: func() any { return new([]byte) }}
 // raiseLevels raises the log's feature level as the masters are upgraded. It returns when the level
 // reaches this program's, or ctx ends.
 func (ep *epoch) raiseLevels(ctx context.Context) {
-	for ep.m.fsm.level() < ep.m.fsm.maxLevel {
+	// Quickly at first: a new cluster elects a leader before its last master has started.
+	for pause := levelPause / 50; ep.m.fsm.level() < ep.m.fsm.maxLevel; pause = min(pause*3/2, levelPause) {
 		level, behind := ep.m.commonLevel(ctx)
 		if behind != "" && ep.laggingMasters.Swap(behind) != behind {
 			ep.log.Info("new features stay disabled until all masters are upgraded", "behind", behind)
@@ -56,7 +57,7 @@ func (ep *epoch) raiseLevels(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(levelPause):
+		case <-time.After(pause):
 		}
 	}
 }

@@ -108,11 +108,15 @@ func (p *proposer) nextEntry() ([]mastercore.Propose, []byte, bool) {
 			p.drop(n)
 			return batch, entry, true
 		case n == 1:
-			p.log.Error("refused a registry write", "bytes", len(entry), "err", err, "commands", len(e.Commands))
 			bad := offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("a registry write of %d bytes (allowed: at most %d)", len(entry), election.MaxEntry))
 			if err != nil && !errors.As(err, &bad) {
 				bad = offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("a registry write cannot be encoded: %v", err))
 			}
+			report := p.log.Error
+			if bad.Reason == offer.ReasonUnsupported { // expected until every master has reported its level
+				report = p.log.Warn
+			}
+			report("refused a registry write", "bytes", len(entry), "err", err, "commands", len(e.Commands))
 			results := make([]registry.Result, len(e.Commands))
 			for i := range results {
 				results[i].Err = bad
