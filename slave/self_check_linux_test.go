@@ -98,6 +98,16 @@ func TestSelfCheck_APausedOrKilledSupervisorIsReported(t *testing.T) {
 	m.awaitProblem("slave-supervisor-lost")
 }
 
+func TestSelfCheck_AProblemStaysUntilItIsCleared(t *testing.T) {
+	t.Parallel()
+	m, s := startChecked(t, workDir(t))
+	p := offer.Problem{Code: "example", Message: "has a problem"}
+	s.setProblem(p)
+	m.awaitProblem(p.Code)
+	s.clearProblem(p.Code)
+	testenv.Eventually(t, "it clears", func() bool { return !slices.Contains(m.pong.Load().Problems, p) })
+}
+
 // The slave is idle, so only its probe can notice.
 func TestSelfCheck_AFrozenDiskIsReportedUntilItThaws(t *testing.T) {
 	t.Parallel()

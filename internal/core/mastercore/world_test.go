@@ -485,6 +485,7 @@ func (w *world) reregister(plain []string, named map[string]string, lists map[st
 		p := append(strings.Split(text, "/"), "", "", "")
 		st := message.SlaveTask{Framework: offer.FrameworkID(p[0]), Role: "*", Task: offer.Task{ID: offer.TaskID(p[1]), Resources: parse(w.t, "cpus:1;mem:64")}}
 		st.Latest = state(w.t, p[2])
+		st.Task.Endless = named["endless"] == p[1]
 		if p[3] != "" {
 			st.Task.Resources = resourcesJSON(w.t, p[3])
 		}
