@@ -1,0 +1,67 @@
+package controller
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros"
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/election/raft"
+	"github.com/meros-project/meros/framework/clustertest"
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/master"
+)
+
+// After the snapshot, one task is restarted and another is added. The restored leader adopts the
+// first, kills the second, and launches again.
+func TestRestore_AdoptsWhatTheSnapshotKnows(t *testing.T) {
+	testenv.Integration(t)
+	dir := t.TempDir()
+	l := startLive(t, scriptKind(), clustertest.Config{Configure: func(_ int, cfg *meros.Config) { cfg.Raft.Dir = dir }})
+	scale := func(keys ...string) {
+		_, err := l.of[0].Apply(l.ctx, "a", script{Keys: keys})
+		require.NoError(t, err)
+		l.await(0, "a", func(o scripted) bool { return o.Status.Ready == len(keys) })
+	}
+	shows := func(request, pattern string) {
+		testenv.Eventually(t, pattern, func() bool { return regexp.MustCompile(pattern).MatchString(l.ask(0, "", request, "")) })
+	}
+	const secondAttempt = `~old~\w+\.2","state":"TASK_RUNNING"`
+	scale("old")
+	var snapshot bytes.Buffer
+	require.NoError(t, l.Node(0).Master().Save(l.ctx, &snapshot))
+	reply, err := l.of[0].client.call(l.ctx, core.Request{Verb: core.Get, Name: "a"})
+	require.NoError(t, err)
+	require.NoError(t, l.of[0].client.instance.session.Load().Kill(reply.Object.Tasks[0].ID, ""))
+	shows("GET v1/objects/a", secondAttempt)
+	scale("old", "lost")
+
+	l.Kill(0)
+	path := filepath.Join(t.TempDir(), "snapshot")
+	require.NoError(t, os.WriteFile(path, snapshot.Bytes(), 0o600))
+	saved, err := election.OpenSaved(path)
+	require.NoError(t, err)
+	defer saved.Close()
+	state, err := master.TakeUp(saved)
+	require.NoError(t, err)
+	defer state.Release()
+	dir = t.TempDir()
+	_, err = raft.Seed(raft.Config{Dir: dir, Cluster: saved.Cluster}, l.Masters()[0], saved.Index, state)
+	require.NoError(t, err)
+	l.Restart(0)
+	shows("GET /tasks", "~lost~")
+
+	scale("old", "new")
+	shows("GET v1/objects/a", secondAttempt)
+	testenv.Eventually(t, "the unknown task is killed", func() bool {
+		running := l.ask(0, "", "GET /tasks", "")
+		return strings.Contains(running, "~old~") && !strings.Contains(running, "~lost~")
+	})
+}
