@@ -192,7 +192,7 @@ func (c *Core) Deadline() time.Time {
 		}
 	}
 	if len(c.timers.queue) > 0 {
-		earliest(c.timers.queue[0].at)
+		earliest(c.timers.queue[0].Value.at)
 	}
 	earliest(c.planner.deadline())
 	if _, o, ok := c.offers.Min(); ok {

@@ -1,8 +1,9 @@
 package mastercore
 
 import (
-	"container/heap"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/minheap"
 )
 
 // A moment is a time in nanoseconds since the core was created. It uses the monotonic clock reading
@@ -34,41 +35,28 @@ const (
 // due moment has changed.
 type timer struct {
 	at   moment
-	seq  uint64
 	kind timerKind
 	of   uint64
 }
 
 type timers struct {
-	queue []timer
+	queue minheap.Heap[timer]
 	seq   uint64
-}
-
-func (t *timers) Len() int { return len(t.queue) }
-func (t *timers) Less(i, j int) bool {
-	a, b := &t.queue[i], &t.queue[j]
-	return a.at < b.at || a.at == b.at && a.seq < b.seq
-}
-func (t *timers) Swap(i, j int) { t.queue[i], t.queue[j] = t.queue[j], t.queue[i] }
-func (t *timers) Push(x any)    { t.queue = append(t.queue, x.(timer)) }
-func (t *timers) Pop() any {
-	n := len(t.queue) - 1
-	x := t.queue[n]
-	t.queue = t.queue[:n]
-	return x
 }
 
 func (t *timers) set(kind timerKind, of uint64, at moment) {
 	t.seq++
-	heap.Push(t, timer{at: at, seq: t.seq, kind: kind, of: of})
+	t.queue.Push(minheap.Entry[timer]{Key: int64(at), Seq: t.seq, Value: timer{at, kind, of}}, nil)
 }
 
 // due takes out the next timer that has come up.
 func (t *timers) due(now moment) (timer, bool) {
-	if len(t.queue) == 0 || t.queue[0].at > now {
+	if len(t.queue) == 0 || t.queue[0].Value.at > now {
 		return timer{}, false
 	}
-	return heap.Pop(t).(timer), true
+	first := t.queue[0].Value
+	t.queue.Remove(0, nil)
+	return first, true
 }
 
 func (c *Core) setSlaveTimer(n uint32, s *slave, at moment) {
