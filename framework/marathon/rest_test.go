@@ -71,6 +71,11 @@ func openWith(t *testing.T, resources string) *site { return openChecked(t, reso
 
 func openChecked(t *testing.T, resources string, checker *access.Checker) *site {
 	t.Parallel()
+	return openAlone(t, resources, checker)
+}
+
+// openAlone is for a test that measures the process, and so runs beside no other.
+func openAlone(t *testing.T, resources string, checker *access.Checker) *site {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	t.Cleanup(func() { cancel(); wg.Wait() })
