@@ -20,10 +20,15 @@ func (w *world) number(s string) int {
 }
 
 // demand reads: id, then units as resources*count, and gang=, for=, priority=, preempt=, age=, role=,
+// grace=, endless=, colocate=ATTRIBUTE,
 // spread=, and for all units ports=, on=SLAVE, avoid=SLAVE,..., function=, rack=VALUE, per=hostname|ATTRIBUTE/MAX[/TAKEN...].
 func (w *world) demand(plain []string, named map[string]string) offer.Demand {
 	d := offer.Demand{ID: offer.DemandID(plain[0]), Role: named["role"], Gang: named["gang"] != "", Preempt: named["preempt"] != "",
 		Priority: w.number(named["priority"]), MaxDuration: w.duration(cmp.Or(named["for"], "0s")), Age: w.duration(cmp.Or(named["age"], "0s"))}
+	d.KillGrace, d.Endless = w.duration(cmp.Or(named["grace"], "0s")), named["endless"] != ""
+	if named["colocate"] != "" {
+		d.Colocate = []offer.Topology{{Attribute: named["colocate"]}}
+	}
 	if named["spread"] != "" {
 		d.Placement = offer.PlaceSpread
 	}
@@ -106,6 +111,7 @@ func (w *world) answerGrants(conn ConnID, use bool, named map[string]string) {
 			for range n {
 				w.launched[d.ID]++
 				t := offer.Task{ID: offer.TaskID(fmt.Sprintf("%s%d", d.ID, w.launched[d.ID])), Command: &offer.Command{Value: "true"}, MaxCompletion: d.MaxDuration}
+				t.Endless = d.Endless
 				t.Resources, _ = left.Find(d.Units[i].Resources)
 				left, _ = left.Sub(t.Resources)
 				if named["for"] != "" {

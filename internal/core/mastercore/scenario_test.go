@@ -13,7 +13,15 @@ import (
 // TestScenarios plays the files in testdata, each named by the rule that it shows. A line of a "do" block is one event or one command (see
 // world.line); below it stands what the master did, with effects in order. Each file is played in two worlds at once, which must do the same;
 // Check holds after every Step.
-func TestScenarios(t *testing.T) {
+func TestScenarios(t *testing.T) { playScenarios(t) }
+
+// The planner sees the cluster only through this core, so its scenarios are played here.
+func TestPlannerScenarios(t *testing.T) {
+	t.Chdir("../planner")
+	playScenarios(t)
+}
+
+func playScenarios(t *testing.T) {
 	scenario.Each(t, func(t *testing.T, path string) {
 		cfg := Config{}
 		first, second := newWorld(t, cfg), newWorld(t, cfg)
@@ -57,6 +65,8 @@ func configure(t *testing.T, cfg *Config, key, value string) {
 		cfg.PingMisses = DefaultPingMisses
 	case "reregister-timeout":
 		cfg.ReregisterTimeout, cfg.ReconnectTimeout = w.duration(value), w.duration(value)
+	case "overdue-after":
+		cfg.OverdueAfter = w.duration(value)
 	case "max-offers":
 		cfg.MaxOffers = number()
 	case "max-tasks":

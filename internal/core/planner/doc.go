@@ -3,6 +3,7 @@
 //
 // It is pure and deterministic. The master owns slaves, tasks and offers, shows them through
 // [Cluster], reports changes, and calls [Planner.Run], which does a bounded amount of work.
+// Each file in testdata shows one rule; mastercore's TestPlannerScenarios plays them.
 //
 // # The schedule
 //

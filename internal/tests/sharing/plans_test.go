@@ -57,19 +57,6 @@ func TestPlan_LastsThroughAbsences(t *testing.T) {
 	}
 }
 
-func TestPlan_EndsWithItsFramework(t *testing.T) {
-	c := newCluster(t, frameworktest.Config{Slaves: 2})
-	c.tenant("busy", limited("first", 4, time.Hour))
-	x := c.tenant("gang")
-	x.gang(2, limited("gang", 4, time.Minute))
-	long := c.tenant("long", limited("long", 1, 10*time.Hour))
-	c.Run(time.Minute)
-	x.f.Kill()
-	c.Run(time.Minute)
-	require.Zero(t, long.holds(), "the plan waits for its framework")
-	long.startsWithin("long", 90*time.Second)
-}
-
 // Three GPU jobs wait for two days. Small tasks keep the other pool busy.
 func TestPlan_PoolsDoNotWaitForEachOther(t *testing.T) {
 	for name, role := range map[string]string{"OtherRole": "large", "HighestPriorityInItsRole": "small"} {
@@ -331,14 +318,6 @@ func TestExplain_PlaceCountsTasksAndFollowsWeights(t *testing.T) {
 	heavy := c.tenant("heavy", copies(90, limited("t", 4, 5*time.Minute))...)
 	require.InDelta(t, 120, heavy.status("t-89").Position, 3)
 	require.InDelta(t, 290, x.status("t-199").Position, 1)
-}
-
-func TestExplain_NamesTheRoleThatHasTheLimit(t *testing.T) {
-	c := newCluster(t, frameworktest.Config{Roles: []frameworktest.Role{{Name: "org", Limit: cpus(2)}, {Name: "org/b", Limit: cpus(8)}}})
-	c.tenant("org/a", unlimited("t", 2, day))
-	x := c.tenant("org/b", unlimited("small", 1, day), unlimited("large", 3, day))
-	require.Contains(t, x.status("small").Message, "quota limit of role org;")
-	require.Regexp(t, "quota limit of role org$", x.status("large").Message)
 }
 
 func TestExplain_InfeasibleDemandNamesItsPorts(t *testing.T) {

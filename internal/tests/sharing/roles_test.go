@@ -30,45 +30,6 @@ func TestPreempt_VictimFinishes(t *testing.T) {
 	require.Len(t, tiny.f.Processes(), 3)
 }
 
-func TestPreempt_WaitsForATaskThatIsAboutToEnd(t *testing.T) {
-	c := newCluster(t, frameworktest.Config{Slaves: 2})
-	low := limited("ending", 4, time.Minute)
-	low.Priority = 20
-	x := c.tenant("team", unlimited("long", 4, day), low)
-	x.submit(copies(8, unlimited("backlog", 1, day))...)
-	c.Run(x.process("ending").Began.Add(57 * time.Second).Sub(c.Now()))
-	urgent := limited("urgent", 4, time.Minute)
-	urgent.Priority, urgent.Preempt = 10, true
-	x.submit(urgent)
-	x.startsWithin("urgent", 3*time.Second)
-	require.Zero(t, x.killed())
-}
-
-func TestPreempt_TakesFromTheRoleFurthestAboveItsShare(t *testing.T) {
-	c := newCluster(t, frameworktest.Config{})
-	task := unlimited("t", 1, day)
-	small := c.tenant("small", copies(4, task)...)
-	task.Priority = 1
-	large := c.tenant("large", copies(12, task)...)
-	c.SetRole(frameworktest.Role{Name: "web", Guarantee: cpus(4), Preempt: offer.PreemptGuarantee})
-	web := c.tenant("web", copies(4, task)...)
-	c.Run(15 * time.Second)
-	require.Equal(t, []int{4, 8, 4}, []int{small.holds(), large.holds(), web.holds()})
-}
-
-func TestPreempt_GuaranteeOutranksABudgetAfterTenMinutes(t *testing.T) {
-	c := newCluster(t, frameworktest.Config{})
-	task := unlimited("t", 1, day)
-	task.Task.Budget = offer.Budget{Name: "all", MinRunning: 1000}
-	greedy := c.tenant("greedy", copies(16, task)...)
-	c.SetRole(frameworktest.Role{Name: "web", Guarantee: cpus(4), Preempt: offer.PreemptShare})
-	web := c.tenant("web", copies(8, unlimited("w", 1, day))...)
-	c.Run(9*time.Minute + 50*time.Second)
-	require.Zero(t, web.holds())
-	c.Run(time.Minute)
-	require.Equal(t, []int{4, 12}, []int{web.holds(), greedy.holds()}, "a fair share outranks no budget")
-}
-
 func TestGuarantee_IsLentIfItsOwnerMayPreempt(t *testing.T) {
 	roles := func(mode offer.PreemptMode) frameworktest.Config {
 		return frameworktest.Config{SlaveGroups: []frameworktest.SlaveGroup{slaves(1, "cpus:10", "a")},
