@@ -19,7 +19,7 @@ func TestSuggestions(t *testing.T) {
 		"STATSU --json":           "did you mean meros status?",
 		"scale web 3":             "meros apps scale",
 		"snapshot safe x":         "did you mean meros snapshot save?",
-		"tenant xyzzy":            `meros tenant has no command "xyzzy" (allowed: add)`,
+		"tenant xyzzy":            `meros tenant has no command "xyzzy" (allowed: add, allow)`,
 		"run --cpu 1 -- true":     "unknown flag: --cpu; did you mean --cpus?",
 		"run -cpus 1 -- true":     "did you mean --cpus?",
 		"logs web --folow":        "did you mean --follow?",
