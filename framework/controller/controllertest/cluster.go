@@ -22,7 +22,7 @@ const tick = 250 * time.Millisecond
 type Config struct {
 	// Cluster has the seeds, the slaves and the faults of the cluster. Without Runs, endless tasks
 	// do not end, and others succeed after a second. Patience bounds each wait. Its Framework,
-	// Trouble and SchedulerRestarts are not used.
+	// Trouble and SchedulerRestarts are not used. Defaults to the zero value.
 	Cluster frameworktest.Config
 	// Controller is passed to controller.New. Defaults to the zero value.
 	Controller controller.Config

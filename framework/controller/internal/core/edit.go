@@ -3,6 +3,7 @@ package core
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/tidwall/btree"
@@ -76,7 +77,7 @@ func (c *Core) recordAfter(o *object, r *Result) (next Record, changed bool) {
 func (o *object) stopEntries(r *Result) (changes []keyvalue.Change) {
 	o.eachStopped(r, func(t *task, wipe bool) {
 		next := t.taskRecord
-		next.Stopping, next.Wipe = true, wipe
+		next.stop(r, wipe)
 		changes = append(changes, entry(o.key(taskPrefix, t), &next))
 	})
 	return changes
@@ -145,7 +146,7 @@ func (c *Core) applyPass(o *object, r *Result, next Record, started []*task) {
 		if !t.Ended && (!t.Stopping || o.Deleting) {
 			kills = append(kills, t)
 		}
-		t.Stopping, t.Wipe = true, wipe
+		t.stop(r, wipe)
 	})
 	c.kill(o, kills)
 	o.eachStopped(r, func(t *task, _ bool) { c.settle(o, t) })
@@ -155,19 +156,34 @@ func (c *Core) applyPass(o *object, r *Result, next Record, started []*task) {
 	c.publish(o)
 }
 
-// kill ends stopped tasks. If the others meet the budget, the master checks that again, because a
-// drain may just have taken one. If they do not, the pass has chosen to go below it.
-func (c *Core) kill(o *object, stopped []*task) {
-	if len(stopped) == 0 {
-		return
+// goesBelowBudget reports whether a pass has chosen to keep fewer ready tasks than it protects. If
+// not, the master checks each kill, because a drain may have taken a task that the pass saw as ready.
+func (o *object) goesBelowBudget(r *Result) bool {
+	need := o.minRunning()
+	if r.Protect != nil {
+		need = *r.Protect
 	}
-	left := 0
+	if need == 0 || len(r.Stops) == 0 {
+		return false
+	}
+	stops := slices.Sorted(slices.Values(r.Stops))
 	for _, t := range o.tasks.Values() {
-		if t.ready() && t.template.endless() {
-			left += len(t.Members)
+		if _, stopped := slices.BinarySearch(stops, t.key); !stopped && t.ready() && t.template.endless() {
+			need -= len(t.Members)
 		}
 	}
+	return need > 0
+}
+
+func (t *taskRecord) stop(r *Result, wipe bool) {
+	if !t.Stopping {
+		t.BelowBudget = r.belowBudget
+	}
+	t.Stopping, t.Wipe = true, wipe
+}
+
+func (c *Core) kill(o *object, stopped []*task) {
 	for _, t := range stopped {
-		c.effect(Kill{t.ID, o.minRunning() > 0 && left >= o.minRunning()})
+		c.effect(Kill{t.ID, !t.BelowBudget && o.minRunning() > 0})
 	}
 }

@@ -46,6 +46,8 @@ type Result struct {
 	WakeAfter time.Duration
 	// Finalized is set when Finalize is done.
 	Finalized bool
+
+	belowBudget bool // see object.goesBelowBudget
 }
 
 type passState struct {
@@ -101,6 +103,7 @@ func (c *Core) runPass(o *object) {
 	}
 	c.counters.Passes++
 	r := c.cfg.Pass(c.input(o))
+	r.belowBudget = o.goesBelowBudget(&r)
 	if r.SawSlaves && !c.watchSlaves(o) {
 		return
 	}
