@@ -1,31 +1,88 @@
 package main
 
 import (
-	"bytes"
-	"context"
+	"os"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
+	"github.com/meros-project/meros/examples/internal/demo"
+	"github.com/meros-project/meros/examples/internal/demotest"
+	"github.com/meros-project/meros/framework/controller"
+	"github.com/meros-project/meros/framework/controller/controllertest"
+	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/slave"
 )
 
+type cluster = controllertest.Cluster[Spec, Status]
+
 func TestMain(m *testing.M) {
 	slave.Supervise(nil)
-	goleak.VerifyTestMain(m)
+	os.Exit(m.Run())
 }
 
-func TestTheJobsRunAsTheReadmeSays(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	var out bytes.Buffer
-	require.NoError(t, run(ctx, false, &out), out.String())
-	said := out.String()
-	require.Regexp(t, `^master   http://127\.0\.0\.1:\d+/tasks\njobs     http://127\.0\.0\.1:\d+/v1/scheduler/jobs\n`, said)
-	require.Contains(t, said, "job      report   after sample")
-	require.Regexp(t, `flaky    FAILURE  slave-\d exited with status 1\n`, said)
-	require.Regexp(t, `flaky    SUCCESS  slave-\d`, said)
-	require.Regexp(t, `\nok: runs=[78] failed=1 missed=0 latest_start_ms=\d+\n$`, said) // a report may look at two samples at once
+func TestLength(t *testing.T) { demotest.MaxLines(t, "cron.go", 120) }
+
+func TestDemo(t *testing.T) {
+	t.Parallel()
+	require.NoError(t, demo.Run(t.Context(), t.Output(), kind, show))
+}
+
+const every = 20 * time.Second
+
+// tick runs a job through faults, and returns its status once each due time is counted.
+func tick(c *cluster) (s Status) {
+	c.Apply("tick", Spec{Command: "tick", Every: every, CatchUp: time.Hour})
+	first := c.Object("tick").Updated.Truncate(every)
+	c.Always("no due time runs twice", func() bool {
+		all, keys := c.Processes("tick"), map[string]bool{}
+		for _, p := range all {
+			keys[p.Key] = true
+		}
+		return len(keys) == len(all)
+	})
+	c.Trouble(3 * time.Minute)
+	end := c.Now()
+	c.Eventually("each due time is counted once", func() bool {
+		s = c.Object("tick").Status
+		return s.Last.After(end) && s.Succeeded+s.Failed == int(s.Last.Sub(first)/every)
+	})
+	return s
+}
+
+func TestSimulated_AtMostOnce(t *testing.T) {
+	cfg := demotest.Config()
+	cfg.Cluster.Faults = frameworktest.AllFaults &^ frameworktest.DatesJump // a schedule follows the date
+	cfg.Cluster.FaultEvery = 15 * time.Second
+	controllertest.Run(t, kind, cfg, func(c *cluster) { tick(c) })
+}
+
+func TestSimulated_ExactlyOnceAcrossFailovers(t *testing.T) {
+	cfg := demotest.Config()
+	cfg.Cluster.Faults, cfg.Cluster.FaultEvery = frameworktest.LeaderDies, 30*time.Second
+	cfg.NoLosses, cfg.NoDrains = true, true
+	controllertest.Run(t, kind, cfg, func(c *cluster) {
+		s := tick(c)
+		require.Zero(t, s.Failed)
+		require.Len(t, c.Processes("tick"), s.Succeeded)
+	})
+}
+
+func TestSimulated_BoundsItsCatchUp(t *testing.T) {
+	controllertest.Run(t, kind, controllertest.Config{}, func(c *cluster) {
+		c.Apply("tick", Spec{Command: "tick", Schedule: "* * * * *", CatchUp: 8 * time.Minute})
+		c.Always("runs are limited", func() bool { return len(c.Live("tick")) <= maxRuns })
+		c.KillControllers(time.Hour)
+		c.Run(time.Hour + 30*time.Second)
+		require.Equal(t, 8, c.Object("tick").Status.Succeeded)
+	})
+}
+
+func TestPass_WaitsForTheLocalTime(t *testing.T) {
+	now := time.Date(2030, 7, 1, 0, 40, 0, 0, time.UTC)
+	o := &controller.Object[Spec, Status]{Updated: now, Spec: Spec{Schedule: "0 3 * * *", Zone: "Europe/Berlin"}}
+	edits, err := controllertest.Pass(t, kind, o, controllertest.Input{Now: now})
+	require.NoError(t, err)
+	require.Equal(t, controllertest.Edits{Wake: 20 * time.Minute}, edits)
 }
