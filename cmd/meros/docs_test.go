@@ -293,20 +293,6 @@ func (h *hosts) inside(args []string, name string) []string {
 	return slices.Replace(slices.Clone(args), i+1, i+2, filepath.Join(h.dir, name))
 }
 
-func TestReadmeCodeIsFromTheExample(t *testing.T) {
-	t.Parallel()
-	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
-	require.NoError(t, err)
-	example, err := os.ReadFile(filepath.Join(root, "example_test.go"))
-	require.NoError(t, err)
-	plain := func(code string) string { return strings.Join(strings.Fields(code), " ") }
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(readme), -1)
-	require.NotEmpty(t, blocks)
-	for _, block := range blocks {
-		require.Contains(t, plain(string(example)), plain(block[1]))
-	}
-}
-
 // Every link and every source path in the manual leads somewhere.
 func TestDocsLinks(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -14,6 +15,7 @@ import (
 	"syscall"
 
 	"github.com/meros-project/meros"
+	"github.com/meros-project/meros/framework/controller"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 	"github.com/meros-project/meros/slave"
@@ -54,8 +56,18 @@ func runNode(ctx context.Context, dir, address, token string) error {
 	if err != nil {
 		return err
 	}
-	if err := node.Register("prepare", prepare("echo prepared")); err != nil {
+	objects, err := controller.New(kind, controller.Config{})
+	if err != nil {
 		return err
 	}
+	if err := node.Register(kind.Name, objects.Serve); err != nil {
+		return err
+	}
+	go func() { // generation 0: create it, unless another node has
+		_, err := objects.ApplyIf(ctx, "base", 0, Spec{Command: "echo prepared"})
+		if err != nil && !errors.Is(err, controller.ErrConflict) {
+			slog.Error("failed to create the first object", "err", err)
+		}
+	}()
 	return node.Run(ctx)
 }

@@ -5,43 +5,37 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meros-project/meros"
-	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/clustertest"
+	"github.com/meros-project/meros/framework/controller"
+	"github.com/meros-project/meros/framework/controller/controllertest"
 	"github.com/meros-project/meros/framework/frameworktest"
-	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/slave"
 )
-
-func TestPrepareSimulated(t *testing.T) {
-	frameworktest.Run(t, frameworktest.Config{
-		Seeds:   10,
-		Slaves:  4,
-		Faults:  frameworktest.LeaderDies | frameworktest.SlowMessages | frameworktest.BrokenConnections,
-		Trouble: time.Minute,
-	}, func() framework.Scheduler { return newPreparer("true", store.InCluster()) },
-		frameworktest.Finished(4))
-}
 
 func TestMain(m *testing.M) {
 	slave.Supervise(nil)
 	os.Exit(m.Run())
 }
 
-func TestPrepareReachesANodeThatWasDown(t *testing.T) {
-	started := make(chan int, 100)
-	c := clustertest.Start(t, clustertest.Config{Masters: 3, Slaves: 3,
-		Configure: func(i int, cfg *meros.Config) {
-			cfg.Slave.Observer.Started = func(string, int) { started <- i }
-		}})
-	down := c.Leader()
-	c.Kill(down)
-	if err := c.Node((down+1)%3).Register("prepare", prepare("true")); err != nil {
-		t.Fatal(err)
-	}
-	first, second := <-started, <-started
-	c.Restart(down)
-	if third := <-started; first == second || third != down {
-		t.Fatalf("ran on nodes %d, %d and %d; node %d was down", first, second, third, down)
+func TestPrepareSimulated(t *testing.T) {
+	cfg := controllertest.Config{Cluster: frameworktest.Config{Seeds: 10}}
+	controllertest.Run(t, kind, cfg, func(c *controllertest.Cluster[Spec, Status]) {
+		c.Always("no slave counts before it ran the command", func() bool {
+			return c.Object("base").Status.Done <= len(c.Processes("base"))
+		})
+		c.Apply("base", Spec{Command: "install v1"})
+		c.Trouble(2*time.Minute, func() { c.Apply("base", Spec{Command: "install v2"}) })
+		c.Eventually("every slave is prepared", func() bool {
+			o := c.Object("base")
+			return o.Observed == o.Generation && o.Status.Done == c.Slaves()
+		})
+	})
+}
+
+func TestPrepareStartsOnANewSlave(t *testing.T) {
+	o := &controller.Object[Spec, Status]{Spec: Spec{Command: "true"}}
+	in := controllertest.Input{Slaves: []controller.Slave{{ID: "s-1"}}}
+	edits, err := controllertest.Pass(t, kind, o, in)
+	if err != nil || len(edits.Starts) != 1 || edits.Starts[0].Task.Slave != "s-1" {
+		t.Fatal(edits, err)
 	}
 }
