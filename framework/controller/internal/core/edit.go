@@ -156,7 +156,7 @@ func (c *Core) applyPass(o *object, r *Result, next Record, started []*task) {
 	c.publish(o)
 }
 
-// goesBelowBudget reports whether a pass has chosen to keep fewer ready tasks than it protects. If
+// goesBelowBudget reports whether a pass stops a ready task and keeps fewer than it protects. If
 // not, the master checks each kill, because a drain may have taken a task that the pass saw as ready.
 func (o *object) goesBelowBudget(r *Result) bool {
 	need := o.minRunning()
@@ -166,13 +166,17 @@ func (o *object) goesBelowBudget(r *Result) bool {
 	if need == 0 || len(r.Stops) == 0 {
 		return false
 	}
-	stops := slices.Sorted(slices.Values(r.Stops))
+	stops, stopsReady := slices.Sorted(slices.Values(r.Stops)), false
 	for _, t := range o.tasks.Values() {
-		if _, stopped := slices.BinarySearch(stops, t.key); !stopped && t.ready() && t.template.endless() {
+		switch _, stopped := slices.BinarySearch(stops, t.key); {
+		case !t.ready() || !t.template.endless(): // the master may know better, and count on it
+		case stopped:
+			stopsReady = true
+		default:
 			need -= len(t.Members)
 		}
 	}
-	return need > 0
+	return stopsReady && need > 0
 }
 
 func (t *taskRecord) stop(r *Result, wipe bool) {
