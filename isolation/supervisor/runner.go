@@ -31,6 +31,8 @@ type Runner struct {
 	slots  chan struct{} // one element for each container that is being prepared
 	pool   *pool
 
+	memoryLock *os.File // of Config.Memory; nil without one
+
 	gateTimeout, claimTimeout time.Duration // the constants, or less in tests
 
 	mu         sync.Mutex

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 )
@@ -83,7 +84,8 @@ func (r *Runner) makeDirs() error {
 }
 
 // diskLink is a link from Config.Memory to Config.Dir. If it dangles, the slave that owned the
-// directory in memory has been removed.
+// directory in memory has been removed, or it has a mount namespace of its own. A running slave
+// therefore also locks the directory.
 const diskLink = ".disk"
 
 // openMemory writes diskLink, and removes the directories in memory of slaves that have been
@@ -91,6 +93,14 @@ const diskLink = ".disk"
 func (r *Runner) openMemory() error {
 	if r.cfg.Memory == "" {
 		return nil
+	}
+	lock, err := osfile.OpenDirLock(r.cfg.Memory)
+	if err != nil {
+		return fmt.Errorf("runtime dir: %w", err)
+	}
+	r.memoryLock = lock
+	if err := osfile.TryLockShared(lock); err != nil {
+		return fmt.Errorf("runtime dir %s: %w", r.cfg.Memory, err)
 	}
 	link := filepath.Join(r.cfg.Memory, diskLink)
 	if to, err := os.Readlink(link); err != nil || to != r.cfg.Dir {
@@ -106,10 +116,21 @@ func (r *Runner) openMemory() error {
 			continue
 		}
 		if _, err = os.Lstat(to); errors.Is(err, fs.ErrNotExist) && !anyRunning(filepath.Dir(link)) {
-			_ = os.RemoveAll(filepath.Dir(link))
+			removeUnlocked(filepath.Dir(link))
 		}
 	}
 	return nil
+}
+
+func removeUnlocked(dir string) {
+	lock, err := osfile.OpenDirLock(dir)
+	if err != nil {
+		return
+	}
+	defer lock.Close()
+	if osfile.TryLock(lock) == nil {
+		_ = os.RemoveAll(dir)
+	}
 }
 
 // anyRunning reports whether a container below dir may still be running.
@@ -128,6 +149,10 @@ func anyRunning(dir string) bool {
 func (r *Runner) closeMemory() {
 	if r.cfg.Memory == "" {
 		return
+	}
+	if r.memoryLock != nil {
+		_ = osfile.Unlock(r.memoryLock)
+		_ = r.memoryLock.Close()
 	}
 	if found, err := listContainers(r.cfg.Memory); err == nil && len(found) == 0 {
 		_ = os.Remove(filepath.Join(r.cfg.Memory, diskLink))

@@ -263,3 +263,13 @@ func TestADirectoryInMemoryIsOnlyUsedWhereItIsOneAndNobodyElseCanChangeIt(t *tes
 	require.NoError(t, unix.Mount("", second, "", unix.MS_REMOUNT|unix.MS_RDONLY, ""))
 	require.Empty(t, memoryDir(bases, "z"), "nor where nothing can be made")
 }
+
+func TestMemoryDir_OfARunningSlaveIsKept(t *testing.T) {
+	t.Parallel()
+	b, neighbor := newBench(t), newBench(t)
+	memory := filepath.Join(b.base, "memory", "a")
+	b.openIn(memory)
+	require.NoError(t, os.RemoveAll(b.runtime)) // as seen from another mount namespace
+	neighbor.openIn(filepath.Join(b.base, "memory", "b"))
+	require.DirExists(t, memory)
+}
