@@ -92,6 +92,9 @@ func (m *Master) completeProblem(p mastercore.Problem) mastercore.Problem {
 			p.Framework, p.Name = &r.Framework, r.Framework.Name
 		}
 	}
+	if p.Code == "framework-disconnected" && p.Name == access.BatchName {
+		p.Advice = "The leading master runs it, and loads its jobs after an election. If this lasts, read that master's log."
+	}
 	switch name := "(" + p.Name + ") "; {
 	case p.Kind == "cluster":
 		p.Subject = cmp.Or(p.Subject, m.cfg.ClusterName)
@@ -145,6 +148,9 @@ func seesProblem(ctx context.Context, p mastercore.Problem) bool {
 		return access.Can(ctx, access.UseService, access.OfFramework(*f))
 	case p.Kind == "task":
 		return access.Can(ctx, access.ViewFramework, access.OfTask(*f, offer.TaskID(p.Subject)))
+	case p.Kind == "demand": // a launcher names it after its first task
+		end := strings.LastIndexByte(p.Subject, '#')
+		return end > 0 && access.Can(ctx, access.ViewFramework, access.OfTask(*f, offer.TaskID(p.Subject[:end])))
 	}
 	return access.SeesProblem(ctx, p.Framework, p.Problem)
 }

@@ -165,6 +165,11 @@ func TestProblems_TenantsSeeTheirOwn(t *testing.T) {
 		_, metrics := s.ask("operator", "GET /metrics", "")
 		require.Equal(t, 101, strings.Count(metrics, "meros_problems{"), "the rest count as other")
 
+		const demand = "alice_web.51371220-5196-49a9-b551-ebf283db6f11#1"
+		marathon.send(&message.Problems{Problems: []offer.Problem{{Code: "demand-infeasible", Kind: "demand", Subject: demand}}})
+		require.Equal(t, []string{"demand-infeasible " + demand}, seenBy("alice"))
+		require.NotContains(t, seenBy("bob"), "demand-infeasible "+demand)
+
 		marathon.c.Close()
 		slave.c.Close()
 		require.ElementsMatch(t, []string{"no-slaves meros", "slave-silent s-1", "framework-disconnected f-1"}, seenBy("alice"))
