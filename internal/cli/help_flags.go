@@ -15,6 +15,12 @@ import (
 // connectionTopic is the help topic that describes the flags which most commands share.
 const connectionTopic = "connection"
 
+const connectionHelp = `These flags tell a command how to reach a cluster. meros login and meros context set save them as a
+context, so that later commands need none.
+
+A client takes each setting from its flag, else from its variable, such as MEROS_MASTER or
+MEROS_TLS_CA, else from the current context.`
+
 // maxUngroupedFlags is the longest list of flags that is shown without topics.
 const maxUngroupedFlags = 15
 
@@ -86,7 +92,8 @@ func groupFlags(root *cobra.Command) {
 	topic := &cobra.Command{Use: connectionTopic, Short: "The flags with which commands reach a cluster"}
 	new(cmdutil.MasterFlags).Add(topic)
 	topic.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
-		fmt.Fprintf(cmd.OutOrStdout(), "%s. meros context stores them.\n\n%s", cmd.Short, cmd.Flags().FlagUsages())
+		_ = cmd.Flags().MarkHidden("help")
+		fmt.Fprintf(cmd.OutOrStdout(), "%s\n\nFlags:\n%s", connectionHelp, cmd.Flags().FlagUsages())
 	})
 	root.AddCommand(topic)
 	plain := root.UsageFunc()

@@ -48,6 +48,8 @@ func TestHelp_GroupsFlagsAndOnlyNamesSharedOnes(t *testing.T) {
 	}
 	const described = "PEM file with the key of --tls-cert"
 	require.Contains(t, help("help", "connection"), described)
+	require.Contains(t, help("help", "connection"), "MEROS_MASTER")
+	require.NotContains(t, help("help", "connection"), "--help")
 	run := help("run", "--help")
 	require.NotContains(t, run, described)
 	require.Regexp(t, `(?s)\nChecks:\n +--check-cmd .*see meros help connection.*--tls-key`, run)
