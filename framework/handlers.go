@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"sync"
 
 	"github.com/meros-project/meros/internal/core/frameworkcore"
@@ -114,8 +113,7 @@ func (h *handlers) run(ctx context.Context) error {
 // caught turns a panic of the user's code into an error. It is deferred.
 func (h *handlers) caught(method string, err *error) {
 	if p := recover(); p != nil {
-		h.s.log.Error("a handler panicked", "method", method, "panic", p, "stack", string(debug.Stack()))
-		*err = &handlerError{method: method, err: fmt.Errorf("panic: %v", p)}
+		*err = h.panicked(method, p)
 	}
 }
 
@@ -127,8 +125,7 @@ func (h *handlers) deliver(ctx context.Context, m message.Message) (ok, held boo
 			if method == "" {
 				method = fmt.Sprintf("%T", m)
 			}
-			h.s.log.Error("a handler panicked", "method", method, "panic", p, "stack", string(debug.Stack()))
-			ok, held, err = false, false, &handlerError{method: method, err: fmt.Errorf("panic: %v", p)}
+			ok, held, err = false, false, h.panicked(method, p)
 		}
 	}()
 	fatal := func(err error) (ok, held bool, _ error) {
@@ -192,7 +189,7 @@ func (h *handlers) deliverOptional(ctx context.Context, m message.Message) strin
 			u.Message(ctx, s, m.Slave, m.Executor, m.Data)
 		}
 	case *message.Relay:
-		if u, is := user.(InstanceReceiver); is {
+		if u, is := user.(InstanceReceiver); !s.receivePanic(m.Data) && is {
 			u.InstanceMessage(ctx, s, Instance(m.Instance), m.Data)
 		}
 	case *message.Failure:

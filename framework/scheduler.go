@@ -9,7 +9,8 @@ import (
 
 // A Scheduler is the user's program. Its methods, and those of the optional interfaces, are the
 // session's handlers. They are called one at a time on one goroutine, so a slow handler delays only
-// its own framework. The context ends with the session. A panic ends the session with an error.
+// its own framework. The context ends with the session. A panic ends the session with an error
+// that has the stack; see [RestartOnPanic].
 type Scheduler interface {
 	// Subscribed is called after the first subscription and after each reconnection. An error ends
 	// the session.

@@ -34,6 +34,7 @@ type Session struct {
 	slaves    slaveWatch
 
 	servesNames atomic.Bool
+	shownPanic  time.Time // of the latest that was listed as a problem; handlers only
 
 	started atomic.Bool
 	ready   chan struct{}
@@ -109,6 +110,9 @@ func (s *Session) Run(ctx context.Context) error {
 	defer stop()
 	s.stop = stop
 	s.announceStart()
+	if p, restarted := ctx.Value(lastPanicKey{}).(lastPanic); restarted {
+		s.After(0, p.report)
+	}
 	var wg sync.WaitGroup
 	wg.Go(func() { s.link.run(inner, s.loop) })
 	wg.Go(func() {

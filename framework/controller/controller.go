@@ -109,7 +109,9 @@ func (c *Controller[Spec, Status]) Serve(ctx context.Context, env service.Env) e
 	if env.Handle != nil {
 		env.Handle(newHandler(&c.client, in, c.cfg.Access))
 	}
-	return store.Serve(ctx, env.Store, f, in, in.endSession)
+	return framework.RestartOnPanic(ctx, f.Logger, func(ctx context.Context) error {
+		return store.Serve(ctx, env.Store, f, in, in.endSession)
+	})
 }
 
 // Apply creates an object or replaces its spec, and returns when that is stored. An equal spec changes

@@ -76,3 +76,15 @@ func Scheduler(create func(env Env) (framework.Scheduler, error)) Func {
 		return framework.Run(ctx, env.Framework, s)
 	}
 }
+
+// RestartOnPanic returns a Func that calls run again after a panic in a handler, which would otherwise
+// stop the node. See [framework.RestartOnPanic] for the delays and the problem that is reported.
+func RestartOnPanic(run Func) Func {
+	return func(ctx context.Context, env Env) error {
+		return framework.RestartOnPanic(ctx, env.Framework.Logger, func(ctx context.Context) error {
+			err := run(ctx, env)
+			env.Store = store.InCluster() // without the old scheduler's watches
+			return err
+		})
+	}
+}

@@ -1,11 +1,22 @@
 package store
 
-import "context"
+import (
+	"context"
+	"errors"
+	"reflect"
+	"runtime"
+	"strings"
+
+	"github.com/meros-project/meros/framework"
+)
+
+var errInHandler = errors.New("store: a blocking call in a handler would wait forever, because its answer is a handler too; " +
+	"use Store.Commit or Store.List with a callback, or call from another goroutine")
 
 // Get returns a key's entry, with Revision 0 if there is none. It blocks, so handlers and store
-// callbacks must not call it: they would wait forever.
+// callbacks must not call it. In a handler it fails at once if the store calls back as a handler.
 func Get(ctx context.Context, s Store, key string) (Entry, error) {
-	entry, err := wait(ctx, func(done func([]Entry, error)) {
+	entry, err := wait(ctx, s, func(done func([]Entry, error)) {
 		if one, is := s.(interface {
 			get(key string, done func([]Entry, error))
 		}); is {
@@ -22,7 +33,7 @@ func Get(ctx context.Context, s Store, key string) (Entry, error) {
 
 // All returns the entries whose keys begin with prefix, sorted by key. It blocks, as Get does.
 func All(ctx context.Context, s Store, prefix string) ([]Entry, error) {
-	return wait(ctx, func(done func([]Entry, error)) { s.List(prefix, done) })
+	return wait(ctx, s, func(done func([]Entry, error)) { s.List(prefix, done) })
 }
 
 // Put sets a key, waits until that is durable, and returns the key's new revision. If ctx ends
@@ -39,10 +50,14 @@ func Delete(ctx context.Context, s Store, key string, cond Condition) error {
 
 // Commit makes all changes or none and waits until they are durable, as Put.
 func Commit(ctx context.Context, s Store, changes ...Change) (revision uint64, err error) {
-	return wait(ctx, func(done func(uint64, error)) { s.Commit(changes, done) })
+	return wait(ctx, s, func(done func(uint64, error)) { s.Commit(changes, done) })
 }
 
-func wait[T any](ctx context.Context, call func(done func(T, error))) (T, error) {
+func wait[T any](ctx context.Context, s Store, call func(done func(T, error))) (T, error) {
+	var none T
+	if answersAsHandler(s) && inHandler() {
+		return none, errInHandler
+	}
 	type answer struct {
 		value T
 		err   error
@@ -53,7 +68,25 @@ func wait[T any](ctx context.Context, call func(done func(T, error))) (T, error)
 	case a := <-answers:
 		return a.value, a.err
 	case <-ctx.Done():
-		var none T
 		return none, ctx.Err()
+	}
+}
+
+func answersAsHandler(s Store) bool {
+	_, inCluster := s.(*cluster)
+	m, inMemory := s.(*memory)
+	return inCluster || inMemory && m.hasSession.Load()
+}
+
+// inHandler reads the caller's stack. The context cannot tell: a handler may use another one, or
+// pass its own to a goroutine, which may block.
+func inHandler() bool {
+	dispatcher := reflect.TypeFor[framework.Session]().PkgPath() + ".(*handlers)."
+	var callers [128]uintptr
+	for frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])]); ; {
+		frame, more := frames.Next()
+		if found := strings.HasPrefix(frame.Function, dispatcher); found || !more {
+			return found
+		}
 	}
 }
