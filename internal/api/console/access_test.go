@@ -57,6 +57,8 @@ func checkEveryRoute(t *testing.T, c *clustertest.Cluster, task string) {
 		{"GET /ui/service", "?id=/alpha/web", owners},
 		{"GET /ui/jobs", "", named},
 		{"GET /ui/job", "?name=alpha-job", owners},
+		{"GET /ui/objects", "", named},
+		{"GET /ui/object", "?name=a", ""}, // no controller runs here; see TestObjects
 		{"GET /ui/batch", "", named},
 		{"GET /ui/batchjob", "?id=alpha-call", owners},
 		{"POST /ui/cancel", "?id=alpha-call", owners},

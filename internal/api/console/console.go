@@ -91,6 +91,8 @@ func pages() []page {
 		{"slaves", "slaves", "Slaves", buildSlaves},
 		{"slave", "slave", "Slaves", buildSlave},
 		{"frameworks", "frameworks", "Frameworks", buildFrameworks},
+		{"objects", "objects", "Frameworks", buildObjects},
+		{"object", "object", "Frameworks", buildObject},
 		{"tasks", "tasks", "Tasks", buildTasks},
 		{"task", "task", "Tasks", buildTask},
 		{"services", "services", "Services", buildServices},

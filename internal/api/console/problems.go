@@ -2,6 +2,7 @@ package console
 
 import (
 	"net/http"
+	"path"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
@@ -43,6 +44,8 @@ func troubleOf(p mastercore.Problem) trouble {
 	case f == nil:
 	case p.Kind == "service" || p.Kind == "deployment":
 		t.Link = link("services", "framework", f.ID, "q", p.Subject) // which lists pods too
+	case p.Kind == "object" && f.ServesKind():
+		t.Link = link("object", "framework", f.ID, "name", path.Base(p.Subject))
 	case p.Kind == "job":
 		t.Link = link("job", "framework", f.ID, "name", p.Subject)
 	case p.Kind == "task":
