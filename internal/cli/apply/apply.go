@@ -1,5 +1,5 @@
-// Package apply is the logic of meros apply. It reads definitions of apps, pods, groups and jobs from
-// JSON or YAML, has Marathon and Chronos check all of them, submits them, and follows the deployments.
+// Package apply is the logic of meros apply. It reads definitions of apps, pods, groups, jobs and objects
+// from JSON or YAML, has their frameworks check all of them, submits them, and follows the deployments.
 package apply
 
 import (
@@ -25,7 +25,7 @@ type API = func(ctx context.Context, method, path string, in, out any) error
 
 // Options say how definitions are applied.
 type Options struct {
-	// Connect finds the framework "marathon" or "chronos". It is called only if a definition needs it.
+	// Connect finds the framework "marathon", "chronos" or that of a kind. It is called only if a definition needs it.
 	Connect func(ctx context.Context, framework string) (API, error)
 	// Warn receives each warning about a definition, such as a field that is ignored.
 	Warn func(string)
@@ -37,10 +37,11 @@ type Options struct {
 // An Applier holds definitions that have passed all checks.
 type Applier struct {
 	Options
-	marathon marathonapi.Client // nil if no definition needs it
-	chronos  API                // likewise
-	defs     []*definition
-	problems Problems
+	marathon    marathonapi.Client // nil if no definition needs it
+	chronos     API                // likewise
+	controllers map[string]API     // by kind
+	defs        []*definition
+	problems    Problems
 }
 
 // Problems are the faults in the files, each with its file, line and field.
@@ -51,7 +52,7 @@ func (p Problems) Error() string { return strings.Join(p, "\n") }
 // Plan reads the files, of which "-" is stdin, and asks what each definition would change. It stores
 // nothing. If the files have faults, the error is Problems.
 func Plan(ctx context.Context, stdin io.Reader, files []string, opts Options) (a *Applier, err error) {
-	a = &Applier{Options: opts}
+	a = &Applier{Options: opts, controllers: map[string]API{}}
 	a.defs, a.problems = readDefinitions(stdin, files)
 	if len(a.problems) > 0 {
 		return nil, a.problems
@@ -60,7 +61,7 @@ func Plan(ctx context.Context, stdin io.Reader, files []string, opts Options) (a
 		switch {
 		case d.kind == kindJob && a.chronos == nil:
 			a.chronos, err = a.Connect(ctx, "chronos")
-		case d.kind != kindJob && a.marathon == nil:
+		case d.kind != kindJob && d.kind != kindObject && a.marathon == nil:
 			a.marathon, err = a.Connect(ctx, "marathon")
 		}
 		if err != nil {
@@ -79,7 +80,7 @@ func Plan(ctx context.Context, stdin io.Reader, files []string, opts Options) (a
 	return a, nil
 }
 
-// Marathon is nil if the files have only jobs.
+// Marathon is nil if the files have only jobs and objects.
 func (a *Applier) Marathon() marathonapi.Client { return a.marathon }
 
 // Changes lists what applying does, with an entry for each unchanged definition too.
@@ -103,6 +104,9 @@ func (a *Applier) planQuery() string { return fmt.Sprintf("?force=%v", a.Force |
 
 // plan asks what one definition would change. A refusal is a problem of the file, not an error.
 func (a *Applier) plan(ctx context.Context, d *definition) error {
+	if d.kind == kindObject {
+		return a.planObject(ctx, d)
+	}
 	var answer struct {
 		Changes  []Change
 		Change   // of a job
@@ -249,7 +253,9 @@ func (a *Applier) Submit(ctx context.Context) (started []Rollout, err error) {
 		if err != nil || len(r.IDs) == 0 && (len(defs) == 0 || defs[0].kind != kindGroup) { // a group has settings of its own
 			return
 		}
-		if defs[0].kind == kindJob {
+		if defs[0].kind == kindObject {
+			err = a.putObject(ctx, defs[0], false)
+		} else if defs[0].kind == kindJob {
 			err = a.chronos(ctx, method, path, body, nil)
 		} else if err = a.marathon(ctx, method, path+fmt.Sprintf("?partialUpdate=false&force=%v", a.Force), body, &r); len(r.IDs) > 0 {
 			started = append(started, r)
@@ -276,6 +282,9 @@ func (a *Applier) Submit(ctx context.Context) (started []Rollout, err error) {
 		} else {
 			send(http.MethodPost, "/v1/scheduler/iso8601", d.raw, d)
 		}
+	}
+	for _, d := range a.ofKind(kindObject) {
+		send(http.MethodPut, "", d.raw, d)
 	}
 	return started, err
 }

@@ -15,7 +15,7 @@ const (
 	actionNone   = "none"
 )
 
-// A Change is what applying does to one app, pod or job.
+// A Change is what applying does to one app, pod, job or object.
 type Change struct {
 	Kind        string                `json:"kind"`
 	ID          string                `json:"id"`

@@ -14,18 +14,20 @@ import (
 
 // The kinds of definitions, in the order in which they are applied.
 const (
-	kindGroup = "group"
-	kindApp   = marathonapi.KindApp
-	kindPod   = marathonapi.KindPod
-	kindJob   = "job"
+	kindGroup  = "group"
+	kindApp    = marathonapi.KindApp
+	kindPod    = marathonapi.KindPod
+	kindJob    = "job"
+	kindObject = "object" // of a controller; its ID is KIND/NAME
 )
 
-// A definition is one app, pod, group or job of a file.
+// A definition is one app, pod, group, job or object of a file.
 type definition struct {
 	*value
-	file     string
-	kind, id string
-	changes  []Change // what applying it would do
+	file       string
+	kind, id   string
+	changes    []Change // what applying it would do
+	generation int64    // of an object, once it is applied
 }
 
 // at names the place of a field, as FILE:LINE.
@@ -102,6 +104,8 @@ func classify(v *value) (*definition, error) {
 	switch {
 	case !v.isObject():
 		return nil, &lineError{v.line, fmt.Sprintf("%.40s: is not an app, a pod, a group or a job (allowed: an object)", v.raw)}
+	case isOfController(v):
+		return classifyObject(v)
 	case v.get("id") == nil && v.get("name") != nil:
 		d.kind, d.id = kindJob, v.text("name")
 		return d, nil
@@ -133,7 +137,7 @@ func overlaps(defs []*definition) (problems []string) {
 		}
 	}
 	for _, d := range defs {
-		for id := d.id; d.kind != kindJob && id != "/"; {
+		for id := d.id; d.kind != kindJob && d.kind != kindObject && id != "/"; {
 			id = spec.Parent(id)
 			if other := first[id]; other != nil {
 				problems = append(problems, d.problem("/id", "is inside the %s at %s (allowed: as a member of a group, in its definition)", other.kind, other.at("")))

@@ -144,7 +144,9 @@ func (a *Applier) EstimateFit(ctx context.Context, master *client.Client) error 
 	var changes []*Change
 	for _, d := range a.defs {
 		for i := range d.changes {
-			changes = append(changes, &d.changes[i])
+			if d.kind != kindObject { // only a pass knows its tasks
+				changes = append(changes, &d.changes[i])
+			}
 		}
 	}
 	for _, c := range changes {

@@ -21,15 +21,20 @@ type Rollout struct {
 // OutageLimit is how long Marathon may be unavailable during a deployment, as in a failover.
 const OutageLimit = time.Minute
 
+// Within limits a wait to the time of --timeout, unless that is zero.
+func Within(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if timeout <= 0 {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("not finished after %v", timeout))
+}
+
 // Follow returns when all rollouts have ended. It fails when the instances of one keep failing or,
 // if timeout is not zero, only after that time. It reports each app's progress to say, again and
 // again, with a topic under which a later text replaces an earlier one.
 func Follow(ctx context.Context, marathon marathonapi.Client, rollouts []Rollout, timeout time.Duration, say func(id, topic, text string)) error {
-	if timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("not finished after %v", timeout))
-		defer cancel()
-	}
+	ctx, cancel := Within(ctx, timeout)
+	defer cancel()
 	only := ""
 	if len(rollouts) == 1 && len(rollouts[0].IDs) == 1 {
 		only = rollouts[0].IDs[0]

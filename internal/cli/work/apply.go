@@ -19,15 +19,18 @@ type applyFlags struct {
 
 func newApply() *cobra.Command {
 	f := &applyFlags{}
-	cmd := restCommand("apply [FILE...]", "Create or update Marathon apps, pods and groups and Chronos jobs", []string{marathonName, chronosName}, f.run)
-	cmd.Long = `Create or update Marathon apps, pods and groups and Chronos jobs.
+	cmd := restCommand("apply [FILE...]", "Create or update apps, pods, groups, Chronos jobs and objects from files", []string{marathonName, chronosName, controllerFlag}, f.run)
+	cmd.Long = `Create or update Marathon apps, pods and groups, Chronos jobs, and the objects of controllers.
 
 A file holds JSON or YAML, with one definition, a list or several documents; "-" is standard input.
 Every definition is checked first, and if one has an error, nothing is applied. A definition
 replaces the current one: fields that it leaves out get their defaults.
 
 The command follows the deployments to their end and says why instances wait. It exits with
-status 1 if a deployment is rolled back or cancelled, or if its new instances keep failing.`
+status 1 if a deployment is rolled back or cancelled, or if its new instances keep failing.
+
+An object has the fields kind, name and spec. The command waits until its controller has acted on
+the spec, not until its tasks are ready, and exits with status 1 if that keeps failing.`
 	cmd.Example = "  meros apply web.yaml backup.json\n  meros apply --dry-run -f web.yaml"
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args)+len(f.files) == 0 {
@@ -47,7 +50,11 @@ func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) erro
 	ctx := cmd.Context()
 	warn := func(text string) { cmdutil.PrintLine(cmd.ErrOrStderr(), "%s", text) }
 	connect := func(ctx context.Context, name string) (apply.API, error) {
-		api, err := s.find(ctx, name)
+		find := s.findKind
+		if name == marathonName || name == chronosName {
+			find = s.find
+		}
+		api, err := find(ctx, name)
 		return api.do, err
 	}
 	a, err := apply.Plan(ctx, cmd.InOrStdin(), slices.Concat(f.files, args),
@@ -70,7 +77,10 @@ func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) erro
 	if err == nil {
 		err = f.print(cmd, a.Changes())
 	}
-	if err != nil || f.dryRun || f.detach || a.Marathon() == nil {
+	if err != nil || f.dryRun || f.detach {
+		return err
+	}
+	if err := a.AwaitObjects(ctx, f.timeout, cmdutil.NewProgress(cmd.ErrOrStderr()).Say); err != nil || a.Marathon() == nil {
 		return err
 	}
 	earlier, err := a.StillDeploying(ctx, started)

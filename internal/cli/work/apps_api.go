@@ -54,7 +54,11 @@ func restCommand(use, short string, names []string, run func(*cobra.Command, *re
 	}
 	s.flags.Add(cmd)
 	for _, name := range names {
-		s.addresses[name] = cmd.Flags().String(name, "", "`HOST:PORT` or URL of its REST API; by default the masters are asked for the framework "+name)
+		framework := name
+		if name == controllerFlag {
+			framework = "of the object's kind"
+		}
+		s.addresses[name] = cmd.Flags().String(name, "", "`HOST:PORT` or URL of its REST API; by default the masters are asked for the framework "+framework)
 	}
 	return cmd
 }

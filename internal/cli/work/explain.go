@@ -44,7 +44,7 @@ func newExplain() *cobra.Command {
 
 For a framework, given by its id or name, say why it gets no offers, or what it will be offered. Each
 line gives one cause, in the order in which the master checks them, and the smallest change that would
-remove it. Slaves with the same cause share a line.` + namesHelp
+remove it. Slaves with the same cause share a line.` + namesHelp + objectsHelp
 	cmd.Example = `  meros explain web
   meros explain marathon
   meros explain f-1 --role web --slave s-3`
@@ -83,6 +83,8 @@ func (r *resolver) explain(s *subject) (string, error) {
 		return strings.TrimSuffix(fmt.Sprintf("does not wait: it is %s on slave %s: %s", t.State, t.Slave, t.Message), ": "), nil
 	case s.kind == kindBatch:
 		return r.explainBatchJob(s)
+	case s.kind == kindObject:
+		return explainObject(s.object), nil
 	case s.ended:
 		return "does not wait: it has ended", nil
 	case s.api == nil:

@@ -61,6 +61,8 @@ needs your confirmation, or --yes.` + namesHelp
 func confirmKill(cmd *cobra.Command, name string, s *subject) error {
 	live := s.live()
 	switch {
+	case s.kind == kindObject:
+		return cmdutil.Usagef("%s cannot be killed: name one of its tasks, or run meros delete %s", s, s.id)
 	case s.kind == kindTask && s.ended:
 		return fmt.Errorf("task %q has already ended: %s", s.id, s.tasks[0].State)
 	case s.ended:

@@ -44,7 +44,7 @@ or the last one that has ended if none runs. With --follow, new instances are ad
 to 100 at a time, until the command is interrupted.
 
 A file or a pipe gets a task's output byte for byte. On a terminal, binary data and control sequences
-other than colours are escaped.` + namesHelp
+other than colours are escaped.` + namesHelp + objectsHelp
 	cmd.Example = `  meros logs web --tail 20 -f
   meros logs run-1a2b3c --stderr`
 	addFramework(cmd)
@@ -78,7 +78,7 @@ func (f *logsFlags) run(r *resolver, args []string) error {
 		out = screen
 	}
 	later := r.laterTasks(s, tasks, f.follow)
-	if s.kind == kindApp || len(tasks) > 1 || s.batch.Array != nil {
+	if s.ongoing() || len(tasks) > 1 || s.batch.Array != nil {
 		merged := &mergedLogs{client: c, subject: s, tasks: tasks, later: later}
 		err = merged.print(cmd.Context(), &checkedWriter{out: out}, opts)
 		return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
@@ -109,7 +109,7 @@ func (r *resolver) startedTasks(name string, follow bool) (*subject, []client.Ta
 		tasks, err := r.tasksWithOutput(s)
 		name = s.kind + ":" + s.id
 		switch {
-		case err != nil || len(tasks) > 0 || follow && s.kind == kindApp:
+		case err != nil || len(tasks) > 0 || follow && s.ongoing():
 			return s, tasks, err
 		case s.ended:
 			return nil, nil, fmt.Errorf("%s has ended without starting a task", s)
@@ -140,6 +140,8 @@ func (r *resolver) tasksWithOutput(s *subject) ([]client.Task, error) {
 	switch s.kind {
 	case kindApp:
 		filter.Name = strings.ReplaceAll(s.id[1:], "/", "_") + "."
+	case kindObject:
+		filter.Name = s.object.Kind + "~" + s.object.Name + "~"
 	case kindJob:
 		filter.Name = chronosTaskPrefix + s.id
 	default:

@@ -154,6 +154,9 @@ func (l *mergedLogs) follow(ctx context.Context, opts client.OutputOptions) erro
 
 func (l *mergedLogs) copy(ctx context.Context, t client.Task, opts client.OutputOptions) error {
 	_, label := instanceOf(t.ID)
+	if o := l.subject.object; o != nil {
+		label = strings.TrimPrefix(string(t.ID), o.Kind+"~"+o.Name+"~")
+	}
 	w := &prefixWriter{prefix: cmdutil.EscapeControls(cmp.Or(label, string(t.ID))) + " | ", mu: &l.mu, out: l.out}
 	return errors.Join(l.client.Output(ctx, t, w, opts), w.flush())
 }

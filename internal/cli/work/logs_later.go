@@ -48,7 +48,7 @@ func (r *resolver) laterTasks(s *subject, first []client.Task, follow bool) task
 		seen[t.ID], filter.Framework = true, t.Framework
 	}
 	switch {
-	case follow && s.kind == kindApp:
+	case follow && s.ongoing():
 		return func(ctx context.Context) ([]client.Task, bool, error) {
 			tasks, err := r.master.Tasks(ctx, filter)
 			return slices.DeleteFunc(tasks, func(t client.Task) bool {

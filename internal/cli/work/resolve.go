@@ -34,6 +34,10 @@ const namesHelp = `
 A name is that of a task, a Marathon app or pod, a Chronos job, a batch job or a meros run that may
 still wait. If it fits several, they are listed. Put task:, app:, job:, batch: or run: in front to choose.`
 
+// objectsHelp follows namesHelp in the commands that take objects.
+const objectsHelp = `
+An object of a controller is KIND/NAME or just NAME, with object: in front if the name is taken.`
+
 // generatedTaskID matches the IDs that Chronos and meros run give their tasks.
 var generatedTaskID = regexp.MustCompile(`^(ct:\d+:\d+:|run-[0-9a-f]{12})`)
 
@@ -54,7 +58,7 @@ type resolver struct {
 // resolvingCommand returns a command whose arguments are names.
 func resolvingCommand(use, short string, run func(*resolver, []string) error) *cobra.Command {
 	r := &resolver{}
-	r.cmd = restCommand(use, short, []string{marathonName, chronosName}, func(_ *cobra.Command, s *restSession, args []string) error {
+	r.cmd = restCommand(use, short, []string{marathonName, chronosName, controllerFlag}, func(_ *cobra.Command, s *restSession, args []string) error {
 		r.restSession = s
 		return run(r, args)
 	})
@@ -77,6 +81,11 @@ func (r *resolver) resolve(text string) (*subject, error) {
 	s, err := choose(name, slices.Clone(candidates))
 	if err != nil {
 		return nil, err
+	}
+	if only == kindObject || only == "" && (s == nil || s.ended && s.match != byID) {
+		if object, err := r.resolveObject(known, name); object != nil || err != nil {
+			return object, err
+		}
 	}
 	// A framework chooses the IDs of its tasks, and so may take another's name.
 	defined := slices.IndexFunc(candidates, func(c *subject) bool { return c.api != nil || c.kind == kindBatch })
@@ -240,7 +249,7 @@ func (s *restSession) batchJobs(ctx context.Context, launcher string) (*jobclien
 // splitKind takes the kind off a name such as app:web. It is empty if the name has none.
 func splitKind(text string) (kind, name string) {
 	kind, name, _ = strings.Cut(text, ":")
-	if kind = strings.ToLower(kind); name != "" && slices.Contains([]string{kindTask, kindApp, kindJob, kindBatch, kindRun, kindFramework}, kind) {
+	if kind = strings.ToLower(kind); name != "" && slices.Contains([]string{kindTask, kindApp, kindJob, kindBatch, kindRun, kindFramework, kindObject}, kind) {
 		return kind, name
 	}
 	return "", text

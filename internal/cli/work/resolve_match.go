@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework/chronos"
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -25,6 +26,7 @@ const (
 	kindBatch     = "batch"
 	kindRun       = "run"
 	kindFramework = "framework"
+	kindObject    = "object" // of a controller
 )
 
 const (
@@ -80,10 +82,14 @@ type subject struct {
 	api       *restAPI          // of an app or a job; nil if only its tasks are known
 	job       chronos.Summary
 	batch     jobapi.Job
+	object    *kindapi.Object
 	launcher  *jobclient.Client
 }
 
 func (s *subject) String() string { return kindWords(s.kind) + " " + s.id }
+
+// ongoing reports whether new tasks may come for as long as the subject exists.
+func (s *subject) ongoing() bool { return s.kind == kindApp || s.kind == kindObject }
 
 // live returns the tasks that have not ended.
 func (s *subject) live() []client.Task {

@@ -31,7 +31,7 @@ func newStatus() *cobra.Command {
 	})
 	cmd.Long = `Without an argument, summarize the cluster: masters, slaves, frameworks, tasks, resources, and anything
 that needs attention. With a name, show that task and its last status, or that app, job or run with its
-tasks and the reason why it waits.` + namesHelp
+tasks and the reason why it waits.` + namesHelp + objectsHelp
 	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 while the cluster has a problem")
 	addFramework(cmd)
 	cmdutil.AddJSON(cmd)

@@ -39,6 +39,8 @@ func (r *resolver) show(name string) error {
 		return showTask(r.cmd, r.master, s.tasks[0])
 	case s.kind == kindBatch:
 		return r.showBatch(s)
+	case s.kind == kindObject:
+		return printObject(r.cmd, s.object)
 	}
 	status := &namedStatus{Kind: s.kind, ID: s.id, State: s.detail, Tasks: append([]client.Task{}, s.current(time.Now())...)}
 	var rows [][]string
@@ -100,6 +102,8 @@ func (s *subject) current(now time.Time) []client.Task {
 	switch {
 	case s.kind == kindApp:
 		return currentInstances(s.tasks, now)
+	case s.kind == kindObject:
+		return s.objectTasks()
 	case s.kind != kindJob || len(s.tasks) == 0:
 		return s.tasks
 	}

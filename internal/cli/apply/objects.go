@@ -1,0 +1,152 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/base/jsondiff"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+)
+
+// failingLimit is how long an object may show an error. It covers one retry of the pass.
+const failingLimit = 2 * time.Second
+
+var (
+	objectName    = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{0,62}$`)
+	reservedKinds = []string{kindApp, kindPod, kindGroup, kindJob, "marathon", "chronos"}
+	// faultyField finds the field in a controller's refusal.
+	faultyField = regexp.MustCompile(`^(?:body|(spec[^ :]*))(?:: unknown field "([^"]*)")?`)
+)
+
+// CheckName returns the "kind" or the "name" of an object in lower case, or says why it is not valid.
+func CheckName(field, text string) (string, error) {
+	lower := strings.ToLower(text)
+	switch {
+	case !objectName.MatchString(lower):
+		return "", fmt.Errorf("%s %.80q: is not valid (allowed: text of 1 to 63 letters, digits, dots and dashes that starts with a letter or a digit)", field, text)
+	case field == "kind" && slices.Contains(reservedKinds, lower):
+		return "", fmt.Errorf("kind %q: is reserved (allowed: a controller's kind); apps and jobs have no kind, and their commands are meros apps and meros jobs", text)
+	}
+	return lower, nil
+}
+
+// isOfController leaves out apps and jobs with a stray field "kind", which their servers ignore.
+func isOfController(v *value) bool {
+	return v.get("kind") != nil && (v.get("spec") != nil || v.get("id") == nil && v.get("schedule") == nil && v.get("parents") == nil)
+}
+
+func classifyObject(v *value) (*definition, error) {
+	var parts []string
+	for _, field := range []string{"kind", "name"} {
+		part, err := CheckName(field, v.text(field))
+		if err != nil {
+			return nil, &lineError{v.lineOf(field), err.Error()}
+		}
+		parts = append(parts, part)
+	}
+	return &definition{value: v, kind: kindObject, id: strings.Join(parts, "/")}, nil
+}
+
+func (a *Applier) planObject(ctx context.Context, d *definition) (err error) {
+	kind, name, _ := strings.Cut(d.id, "/")
+	if a.controllers[kind] == nil {
+		if a.controllers[kind], err = a.Connect(ctx, kind); err != nil {
+			return fmt.Errorf("%s: %w", d.at("kind"), err)
+		}
+	}
+	err = a.putObject(ctx, d, true)
+	refusal, refused := errors.AsType[*client.Error](err)
+	if !refused || refusal.Status >= 500 || refusal.Status == http.StatusUnauthorized {
+		return err
+	}
+	field, message := "", strings.TrimPrefix(refusal.Message, fmt.Sprintf("%s %q: ", kind, name))
+	if m := faultyField.FindStringSubmatch(message); m != nil {
+		field = m[1] + "." + m[2]
+	}
+	a.problems = append(a.problems, fmt.Sprintf("%s: object %s: %s", d.at(field), d.id, strings.TrimPrefix(message, "body: ")))
+	return nil
+}
+
+func (a *Applier) putObject(ctx context.Context, d *definition, dryRun bool) error {
+	var answer kindapi.Applied
+	kind, name, _ := strings.Cut(d.id, "/")
+	if err := a.controllers[kind](ctx, http.MethodPut, fmt.Sprintf("/v1/objects/%s?dry_run=%v", name, dryRun), d.raw, &answer); err != nil {
+		return err
+	}
+	d.generation, d.changes = answer.Object.Generation, nil
+	c := Change{Kind: kindObject, ID: d.id, Action: actionCreate, Before: answer.Previous, After: answer.Object.Spec}
+	if answer.Result == kindapi.Changed {
+		// At the top level, a field named "version" would not be compared.
+		c.Action, c.Differences = actionUpdate, jsondiff.Definitions(fmt.Appendf(nil, `{"spec":%s}`, c.Before), fmt.Appendf(nil, `{"spec":%s}`, c.After))
+	}
+	if answer.Result != kindapi.Unchanged {
+		d.changes = []Change{c}
+	}
+	return nil
+}
+
+// AwaitObjects returns when a pass has handled each submitted object. It fails when the passes of one
+// keep failing or, if timeout is not zero, only after that time. Say is that of Follow.
+func (a *Applier) AwaitObjects(ctx context.Context, timeout time.Duration, say func(id, topic, text string)) error {
+	ctx, cancel := Within(ctx, timeout)
+	defer cancel()
+	for _, d := range a.ofKind(kindObject) {
+		var failingSince time.Time
+		kind, name, _ := strings.Cut(d.id, "/")
+		err := PollObject(ctx, a.controllers[kind], name, func(o *kindapi.Object) (bool, error) {
+			switch {
+			case o == nil || o.Deleting || o.Generation < d.generation:
+				return false, errors.New("was deleted meanwhile")
+			case o.Generation > d.generation:
+				return false, fmt.Errorf("was replaced by another change, generation %d", o.Generation)
+			case o.Error != "":
+				say(d.id, "failure", o.Summary())
+				if failingSince = cmp.Or(failingSince, time.Now()); timeout <= 0 && time.Since(failingSince) > failingLimit {
+					return false, errors.New("the spec is stored, but its passes fail; the controller keeps trying")
+				}
+			case o.Observed >= d.generation:
+				say(d.id, "count", fmt.Sprintf("generation %d is observed, %d of %d tasks ready", o.Observed, o.ReadyCount, o.TaskCount))
+				return true, nil
+			}
+			return false, nil
+		})
+		if err != nil {
+			return fmt.Errorf("object %s: %w", d.id, err)
+		}
+	}
+	return nil
+}
+
+// PollObject shows an object to look, as nil if it does not exist, until that is done or fails. It
+// waits through a failover.
+func PollObject(ctx context.Context, api API, name string, look func(*kindapi.Object) (done bool, err error)) error {
+	answered := time.Now()
+	for pause := 20 * time.Millisecond; ; pause = min(pause*3/2, time.Second) {
+		var o *kindapi.Object
+		err := api(ctx, http.MethodGet, "/v1/objects/"+name, nil, &o)
+		refusal, refused := errors.AsType[*client.Error](err)
+		switch {
+		case err == nil || refused && refusal.Reason == offer.ReasonUnknownID: // a node that restarts has a 404 of its own
+			answered = time.Now()
+			if done, err := look(o); done || err != nil {
+				return err
+			}
+		case refused && (refusal.Status == http.StatusUnauthorized || refusal.Status == http.StatusForbidden) || time.Since(answered) > OutageLimit:
+			return fmt.Errorf("cannot follow the change, which continues: %w", err)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return fmt.Errorf("%w; the change continues, and meros get shows it", context.Cause(ctx))
+		}
+	}
+}

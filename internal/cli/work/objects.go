@@ -1,0 +1,177 @@
+package work
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/cli/apply"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+)
+
+// maxStatusShown is how many characters of a status a list of objects shows.
+const maxStatusShown = 80
+
+// objectCommand returns a command whose arguments are KIND, KIND NAME or KIND/NAME.
+func objectCommand(use, short string, run func(cmd *cobra.Command, api *restAPI, kind, name string) error) *cobra.Command {
+	split := func(args []string) []string {
+		if len(args) == 1 {
+			return strings.SplitN(args[0], "/", 2)
+		}
+		return args
+	}
+	cmd := restCommand(use, short, []string{controllerFlag}, func(cmd *cobra.Command, s *restSession, args []string) (err error) {
+		var names [2]string
+		for i, arg := range split(args) {
+			if names[i], err = apply.CheckName([]string{"kind", "name"}[i], arg); err != nil {
+				return cmdutil.Usagef("%w", err)
+			}
+		}
+		api, err := s.findKind(cmd.Context(), names[0])
+		if err != nil {
+			return err
+		}
+		return run(cmd, api, names[0], names[1])
+	})
+	cmd.Args = func(cmd *cobra.Command, args []string) error { return cmdutil.ArgsOfUse(cmd, split(args)) }
+	return cmd
+}
+
+func newGet() *cobra.Command {
+	cmd := objectCommand("get KIND [NAME]", "List the objects of a controller, or show one", func(cmd *cobra.Command, api *restAPI, kind, name string) error {
+		if name != "" {
+			o, err := getObject(cmd.Context(), api, kind, name)
+			if err != nil {
+				return err
+			}
+			return printObject(cmd, o)
+		}
+		var list kindapi.List
+		if err := api.do(cmd.Context(), http.MethodGet, "/v1/objects", nil, &list); err != nil {
+			return err
+		} else if list.Kind != kind {
+			return otherKind(kind, list.Kind)
+		}
+		return cmdutil.PrintList(cmd, list.Objects, "NAME\tSTATE\tREADY\tGENERATION\tOWNER\tSTATUS", func(o kindapi.Object) []string {
+			status := []rune(compactJSON(o.Status))
+			if len(status) > maxStatusShown {
+				status = append(status[:maxStatusShown], '…')
+			}
+			return []string{o.Name, o.State(), fmt.Sprintf("%d/%d", o.ReadyCount, o.TaskCount), fmt.Sprint(o.Generation), cmdutil.OrDash(o.Owner), cmdutil.OrDash(string(status))}
+		})
+	})
+	cmd.Long = `List the objects of a kind that you may view. With a name, show that object's spec, status, tasks and
+last error. A kind is served by a program that is built on the package framework/controller.`
+	cmd.Example = "  meros get cache\n  meros get cache sessions --json"
+	cmdutil.AddJSON(cmd)
+	return cmd
+}
+
+func compactJSON(raw json.RawMessage) string {
+	var out bytes.Buffer
+	_ = json.Compact(&out, raw) // it was decoded, or is empty
+	return out.String()
+}
+
+func printObject(cmd *cobra.Command, o *kindapi.Object) error {
+	out := cmd.OutOrStdout()
+	if cmdutil.WantsJSON(cmd) {
+		return cmdutil.PrintJSON(out, o)
+	}
+	rows := [][]string{{"Object:", o.Kind + "/" + o.Name}, {"State:", o.State()}, {"Owner:", o.Owner},
+		{"Generation:", fmt.Sprintf("%d (observed: %d)", o.Generation, o.Observed)}, {"Updated:", o.Updated.Local().Format(time.DateTime)},
+		{"Ready:", fmt.Sprintf("%d of %d", o.ReadyCount, o.TaskCount)}, {"Volumes:", strings.Join(o.Volumes, ", ")},
+		{"Spec:", compactJSON(o.Spec)}, {"Status:", compactJSON(o.Status)}}
+	label := "Error:"
+	for line := range strings.Lines(o.Error) {
+		rows, label = append(rows, []string{label, strings.TrimSpace(line)}), ""
+	}
+	if err := cmdutil.PrintTable(out, "", slices.DeleteFunc(rows, func(r []string) bool { return r[1] == "" })); err != nil || len(o.Tasks) == 0 {
+		return err
+	}
+	fmt.Fprintln(out)
+	shown := o.Tasks[:min(len(o.Tasks), maxTasksShown)]
+	err := cmdutil.PrintList(cmd, shown, "KEY\tSTATE\tTASK\tSLAVE\tFAILURES\tMESSAGE", func(t kindapi.Task) []string {
+		return []string{t.Key, t.Condition(), string(t.ID), cmdutil.OrDash(t.Slave), fmt.Sprint(t.Failures), cmdutil.OrDash(t.Why)}
+	})
+	if more := max(o.TaskCount, len(o.Tasks)) - len(shown); more > 0 {
+		cmdutil.PrintLine(out, "and %d more (--json lists up to 1,000)", more)
+	}
+	return err
+}
+
+// explainObject says what holds an object up: its pass, or the first task that is not ready.
+func explainObject(o *kindapi.Object) string {
+	held := slices.DeleteFunc(slices.Clone(o.Tasks), func(t kindapi.Task) bool { return t.Ready || t.Ended })
+	switch {
+	case len(held) > 0:
+		t := held[max(0, slices.IndexFunc(held, func(t kindapi.Task) bool { return t.State == kindapi.Waiting }))]
+		return strings.TrimSuffix(fmt.Sprintf("%s; %d of %d tasks ready; %s is %s: %s", o.Summary(), o.ReadyCount, o.TaskCount, t.Key, t.Condition(), t.Why), ": ")
+	case o.State() == kindapi.Reconciled && len(o.Tasks) >= o.TaskCount:
+		return fmt.Sprintf("no task waits: %d of %d are ready", o.ReadyCount, o.TaskCount)
+	}
+	return fmt.Sprintf("%s; %d of %d tasks ready", o.Summary(), o.ReadyCount, o.TaskCount)
+}
+
+type deleteFlags struct {
+	wipe, force, detach bool
+	timeout             time.Duration
+}
+
+func newDelete() *cobra.Command {
+	f := &deleteFlags{}
+	cmd := objectCommand("delete KIND NAME", "Delete an object of a controller, and stop its tasks", f.run)
+	cmd.Long = `Delete an object of a controller, and wait until its tasks have ended and it is gone. Neither the kind
+nor the name may be abbreviated. An object that has persistent volumes is deleted only with --wipe.`
+	cmd.Example = "  meros delete cache sessions"
+	cmd.Flags().BoolVar(&f.wipe, "wipe", false, "also destroy the object's persistent volumes and their data")
+	cmd.Flags().BoolVar(&f.force, "force", false, "skip the kind's finalizer, and remove the object before its tasks have ended")
+	cmd.Flags().BoolVarP(&f.detach, "detach", "d", false, "do not wait until the object is gone")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", 0, "fail if the object is not gone after this long; the deletion continues; by default no limit")
+	cmdutil.AddYes(cmd)
+	return cmd
+}
+
+func (f *deleteFlags) run(cmd *cobra.Command, api *restAPI, kind, name string) error {
+	o, err := getObject(cmd.Context(), api, kind, name)
+	if err != nil {
+		return err
+	}
+	id := "object " + kind + "/" + name
+	what := fmt.Sprintf("This deletes %s and stops its tasks (%d)", id, o.TaskCount)
+	if f.wipe {
+		what += ", and destroys its volumes"
+	} else if len(o.Volumes) > 0 && !o.Deleting {
+		return fmt.Errorf("%s has persistent volumes; --wipe deletes it with their data", id)
+	}
+	if err := cmdutil.Confirm(cmd, what); err != nil {
+		return err
+	}
+	if err := api.do(cmd.Context(), http.MethodDelete, fmt.Sprintf("/v1/objects/%s?wipe=%v&force=%v", name, f.wipe, f.force), nil, nil); err != nil {
+		return err
+	}
+	if f.detach {
+		cmdutil.PrintLine(cmd.OutOrStdout(), "%s: is being deleted", id)
+		return nil
+	}
+	ctx, cancel := apply.Within(cmd.Context(), f.timeout)
+	defer cancel()
+	progress := cmdutil.NewProgress(cmd.ErrOrStderr())
+	err = apply.PollObject(ctx, api.do, name, func(o *kindapi.Object) (bool, error) {
+		if o == nil || !o.Deleting { // the latter is a new object of that name
+			cmdutil.PrintLine(cmd.OutOrStdout(), "%s: deleted", id)
+			return true, nil
+		}
+		progress.Say(id, "", fmt.Sprintf("%s; tasks left: %d", o.Summary(), o.TaskCount))
+		return false, nil
+	})
+	return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
+}

@@ -1,0 +1,123 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/cli/apply"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// controllerFlag gives the address of a controller.
+const controllerFlag = "controller"
+
+var errNoKind = errors.New("no running controller serves it")
+
+// kinds lists the kinds whose frameworks the caller may see. A tenant may use others too.
+func (s *restSession) kinds(ctx context.Context) (names []string, err error) {
+	var answer struct {
+		Frameworks []struct {
+			Name   string
+			Labels []resource.Label
+		}
+	}
+	err = s.master.Do(ctx, http.MethodGet, "/frameworks", nil, &answer)
+	for _, f := range answer.Frameworks {
+		if (&offer.Framework{Name: f.Name, Labels: f.Labels}).ServesKind() {
+			names = append(names, f.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), err
+}
+
+// findKind returns the API of a controller. A framework that merely has the kind's name gets no spec.
+func (s *restSession) findKind(ctx context.Context, kind string) (*restAPI, error) {
+	api, err := s.connect(ctx, kind, controllerFlag, *s.addresses[controllerFlag])
+	if err == nil && api.successor == nil || err != nil && !errors.As(err, new(notRunning)) {
+		return api, err
+	}
+	kinds, _ := s.kinds(ctx) // without them, only a reserved name counts
+	if err == nil {
+		if f, _ := s.lookUp(ctx, kind); f.Verified || slices.Contains(kinds, kind) {
+			return api, nil
+		}
+	}
+	return nil, fmt.Errorf("kind %q: %w (known kinds: %s)", kind, errNoKind, cmp.Or(strings.Join(kinds, ", "), "none"))
+}
+
+func otherKind(wanted, served string) error {
+	return fmt.Errorf("kind %q: that controller serves the kind %.80q", wanted, served)
+}
+
+func getObject(ctx context.Context, api *restAPI, kind, name string) (*kindapi.Object, error) {
+	o := &kindapi.Object{}
+	err := api.do(ctx, http.MethodGet, "/v1/objects/"+name, nil, o)
+	if err == nil && o.Kind != kind {
+		err = otherKind(kind, o.Kind)
+	}
+	return o, err
+}
+
+// resolveObject finds KIND/NAME, or NAME among the kinds that the caller sees. It may return nil.
+func (r *resolver) resolveObject(known *inventory, text string) (*subject, error) {
+	ctx, cancel := context.WithTimeout(r.cmd.Context(), lookupTimeout)
+	defer cancel()
+	kind, name, qualified := strings.Cut(strings.ToLower(text), "/")
+	kinds := []string{kind}
+	if !qualified {
+		name = kind
+		kinds, _ = r.kinds(ctx) // the master has just listed its frameworks
+	}
+	var found []*subject
+	for _, kind := range kinds {
+		_, badKind := apply.CheckName("kind", kind)
+		if _, badName := apply.CheckName("name", name); badKind != nil || badName != nil {
+			continue
+		}
+		var o *kindapi.Object
+		api, err := r.findKind(ctx, kind)
+		if err == nil {
+			o, err = getObject(ctx, api, kind, name)
+		}
+		if err == nil {
+			found = append(found, known.objectSubject(o))
+		} else if !knowsNothing(err) && !errors.Is(err, errNoKind) {
+			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "warning: cannot ask the controller of %s: %s", kind, cmdutil.OneLine(err))
+		}
+	}
+	return choose(text, found)
+}
+
+func (v *inventory) objectSubject(o *kindapi.Object) *subject {
+	ofController := v.runBy(o.Kind)
+	s := &subject{kind: kindObject, id: o.Kind + "/" + o.Name, match: byName, detail: o.State(), object: o, owns: func(t client.Task) bool {
+		kind, name, _, _ := kindapi.ParseTaskID(t.ID)
+		return kind == o.Kind && name == o.Name && ofController(t)
+	}}
+	s.tasks = slices.DeleteFunc(slices.Clone(v.tasks), func(t client.Task) bool { return !s.owns(t) })
+	return s
+}
+
+// objectTasks returns the present or last attempt of each of an object's tasks. If there is none, as
+// between two runs of a schedule, it returns the last task that has ended.
+func (s *subject) objectTasks() []client.Task {
+	listed := map[offer.TaskID]bool{}
+	for _, t := range s.object.Tasks {
+		listed[t.ID] = true
+	}
+	tasks := slices.DeleteFunc(slices.Clone(s.tasks), func(t client.Task) bool { return t.State.Terminal() && !listed[t.ID] })
+	if len(tasks) == 0 {
+		return s.tasks[max(0, len(s.tasks)-1):]
+	}
+	return tasks
+}
