@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 
 // A cluster is three masters and some slaves with simulated executors, all in this process and real.
 type cluster struct {
+	size      int  // masters, if not three
 	stays     bool // what the slaves run does so until it is killed
 	secured   bool // the masters enforce a policy and write an audit log
 	audit     *auditlog.File
@@ -55,7 +57,7 @@ func (w *cluster) start(ctx context.Context, slaves int, resources string, via n
 		}
 		options = append(options, func(cfg *master.Config) { cfg.Auditor = w.audit })
 	}
-	if w.masters, err = startMasters(ctx, w.dir, 3, logger, via.listener, options...); err != nil {
+	if w.masters, err = startMasters(ctx, w.dir, cmp.Or(w.size, 3), logger, via.listener, options...); err != nil {
 		return w, err
 	}
 	if _, err = w.masters.awaitLeader(ctx); err != nil {

@@ -31,7 +31,7 @@ func benchmarks() []benchmark {
 	return slices.Concat([]benchmark{
 		launchBenchmark(), offerBenchmark(), failoverBenchmark(), recoverBenchmark(), recordBenchmark(), memoryBenchmark(),
 		startsBenchmark(), runCountBenchmark(), batchBenchmark(), slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(),
-		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(), servicesBenchmark(),
+		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(), controllerBenchmark(), servicesBenchmark(),
 		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(), stallBenchmark(),
 		traceBenchmark(), gpuBenchmark(), planBenchmark(),
 	}, partialBenchmarks(), allocBenchmarks(), funcBenchmarks(), clusterBenchmarks(), authBenchmarks(), uiBenchmarks())
