@@ -26,6 +26,7 @@ type Core struct {
 	registration registration
 	expiry       expiry
 	held         []*message.Envelope // wait for a reign to be on disk
+	heldExpired  bool                // a launch among them is too old to start
 	reignWrites  int                 // checkpoints of leader epochs in flight
 
 	frameworks        ordered[offer.FrameworkID, *framework]

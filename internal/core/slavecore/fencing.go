@@ -53,6 +53,9 @@ func (c *Core) fromMaster(ev FromMaster) {
 
 func (c *Core) reignOnDisk() {
 	c.reignWrites--
+	if c.reignWrites == 0 && c.heldExpired { // the next registration settles what was held
+		c.reconnect(offer.ReasonDiskFailed, "slave: a launch has waited too long for the disk")
+	}
 	c.releaseHeld()
 }
 

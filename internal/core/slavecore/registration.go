@@ -50,7 +50,7 @@ func (c *Core) disconnected(conn uint64) {
 func (c *Core) unlink() {
 	r := &c.registration
 	r.linked, r.registered = false, false
-	c.held, r.endings = nil, nil
+	c.held, c.heldExpired, r.endings = nil, false, nil
 	c.timers.stop(&r.timer)
 	c.timers.stop(&r.ping)
 	c.resetLeases()

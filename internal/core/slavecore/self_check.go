@@ -156,6 +156,10 @@ func (c *Core) reportFindings() {
 	}
 	if s.condition > was && s.condition == message.Hung { // they are about to be replaced
 		c.dropLaunches(offer.ReasonDiskFailed, "the launch expired: the slave's disk hung for "+hungAfter.String())
+		c.heldExpired = slices.ContainsFunc(c.held, func(env *message.Envelope) bool {
+			_, is := env.Message.(*message.Launch)
+			return is
+		})
 	}
 }
 
