@@ -34,6 +34,7 @@ func (x *planCluster) Slave(n uint32) planner.Slave {
 		out.Presence = planner.Suspended
 	}
 	out.Degraded, out.VolumesOnly = s.condition >= message.Degraded, s.volumesOnly
+	out.Unfit = s.unfit() && out.Presence >= planner.Away
 	if s.program != nil {
 		out.Functions, out.Unlisted = s.program.Functions, s.program.Unlisted
 	}

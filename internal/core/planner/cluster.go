@@ -63,6 +63,7 @@ type Slave struct {
 	Presence     Presence
 	Registered   bool // or expected to register again, even if it is deactivated
 	Degraded     bool // it is chosen last
+	Unfit        bool // its self-check keeps work away for now
 	VolumesOnly  bool // it takes only units that need a volume
 	// Functions are those that it can run, sorted. If Unlisted is set it may have any.
 	Functions []string

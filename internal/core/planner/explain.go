@@ -30,6 +30,7 @@ const (
 	causeTooLarge
 	causeOverLimit
 	causeNoResource
+	causeUnfit
 )
 
 // An Obstacle is what keeps a demand from starting.
@@ -52,7 +53,7 @@ func (q *Entry) Obstacle() Obstacle {
 	switch q.cause {
 	case causeResources, causeServices:
 		return ObstacleResources
-	case causeBooked:
+	case causeBooked, causeUnfit:
 		return ObstacleBooked
 	case causeLimit, causeOverLimit:
 		return ObstacleLimit
@@ -146,6 +147,8 @@ func (p *Planner) sentence(d *demand, why cause, st *offer.DemandStatus) string 
 		return fmt.Sprintf("is infeasible: %s (%v) is more than the quota limit of role %s", what, d.next(), p.overLimit(d, d.next()))
 	case causeRecovering:
 		return "waits for slaves to come back to this master"
+	case causeUnfit:
+		return "waits for an unfit slave to recover"
 	case causePreempting:
 		text = fmt.Sprintf("is preempting %s on %s", plural(pl.killed, "task"), plural(len(pl.slots), "slave"))
 	case causePlanned:
@@ -190,6 +193,24 @@ func (p *Planner) missingResource(d *demand) string {
 		}
 	}
 	return ""
+}
+
+// unfitSlaveSuits reports whether an unfit slave could hold one of the demand's waiting units.
+func (p *Planner) unfitSlaveSuits(d *demand) bool {
+	for n := uint32(1); int(n) < len(p.slaves); n++ {
+		p.work += int(n & 1)
+		s := p.cluster.Slave(n)
+		if !s.Unfit {
+			continue
+		}
+		total := amountsOf(s.Resources)
+		for i := range d.units {
+			if u := &d.units[i]; u.waiting() > 0 && total.covers(&u.amounts) && p.suits(d, u, n, &s) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // allSlavesLack is false if there is no slave.

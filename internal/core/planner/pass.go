@@ -320,6 +320,8 @@ func (p *Planner) checkFeasible(d *demand) bool {
 		why = causeRecovering
 	} else if why == causeTooLarge && p.missingResource(d) != "" {
 		why = causeNoResource
+	} else if why == causeTooLarge && p.unfitSlaveSuits(d) {
+		why = causeUnfit
 	}
 	p.show(d, why, place{})
 	return false
