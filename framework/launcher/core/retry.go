@@ -39,7 +39,7 @@ const maxTime = 365 * 24 * time.Hour
 // and the crash of a warm worker that other calls shared. A retry prefers another slave.
 //
 // A failure that a slave blames on its own condition, such as a full disk, is a loss on up to three
-// slaves.
+// slaves. After ten losses, a task without a volume fails if the disk fills up while it runs.
 type Retry struct {
 	// Failures is how many failures are followed by another attempt; Forever for all. Defaults to
 	// 0: none.
@@ -160,7 +160,7 @@ func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 	end := endedSuccessfully
 	if m != nil {
 		end = classifyEnd(m.status)
-		if lostToUnfitSlave(m.status) && !u.excuseOn(m.at.Slave) {
+		if lostToUnfitSlave(m.status) && (m.keepsFillingDisks() || !u.excuseOn(m.at.Slave)) {
 			end = endedFailed
 		}
 	}
@@ -248,6 +248,16 @@ func (c *Core) decideRetryAfterLoss(u *unit) (again bool, until time.Time, why s
 
 // maxUnfitSlaves is how many slaves may take the blame for one task, which may be what breaks them.
 const maxUnfitSlaves = 3
+
+// maxFullDiskLosses ends tasks that fill a disk together, so that no one sandbox explains it. With few
+// slaves they would never reach maxUnfitSlaves, and would keep those unfit for ever.
+const maxFullDiskLosses = 10
+
+// keepsFillingDisks reports whether an attempt ran until the disk was full, after too many losses.
+func (m *member) keepsFillingDisks() bool {
+	return m.ran && m.status.Reason == offer.ReasonDiskFailed && m.unit.losses >= maxFullDiskLosses &&
+		!m.task.resident() && len(m.task.Task.Resources.Volumes()) == 0
+}
 
 // lostToUnfitSlave reports a failure that the slave's self-check explains.
 func lostToUnfitSlave(st *offer.Status) bool {
