@@ -37,6 +37,21 @@ func TestVersion2KeepsTheContract(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(f.t.TempDir(), "meros"))
 }
 
+func TestTotalMemory_IsLiftedWhileTasksRun(t *testing.T) {
+	f, root := second(t)
+	i := f.isolator(func(c *Config) { c.TotalMemory = 1 << 30 })
+	require.NoError(t, i.Prepare(ctx, isolationtest.Spec(t, "c", "true"), &isolation.Plan{}))
+	limit := func() uint64 {
+		n, err := readNumber(filepath.Join(root, "meros", "memory.max"))
+		require.NoError(t, err)
+		return n
+	}
+	f.isolator(func(c *Config) { c.TotalMemory, c.Root = -1, "meros" })
+	require.EqualValues(t, 1<<30, limit(), "the limit of a named Root may be its owner's")
+	f.isolator(func(c *Config) { c.TotalMemory = -1 })
+	require.True(t, isUnlimited(limit(), 2))
+}
+
 func TestLimitsAreSetInVersion2(t *testing.T) {
 	f, root := second(t)
 	i := f.isolator()

@@ -308,14 +308,18 @@ func (i *Isolator) makeRoot(h *hierarchy, root string) error {
 // limitRoot applies Config.TotalMemory. Containers can run without it, so a failure is only logged.
 func (i *Isolator) limitRoot() {
 	h := i.with(memory)
-	if h == nil || i.cfg.TotalMemory <= 0 {
+	if h == nil || i.cfg.TotalMemory == 0 {
 		return
 	}
 	file, limit := filepath.Join(h.mount, i.cfg.Root, memoryFiles[h.version].limit), uint64(i.cfg.TotalMemory)
+	value := number(limit)
+	if i.cfg.TotalMemory < 0 { // running tasks keep Root, and so the limit of an earlier run
+		limit, value = unlimited, map[int]string{1: "-1", 2: "max"}[h.version]
+	}
 	if now, err := readNumber(file); err != nil || now == limit || now < limit && !i.defaultRoot {
 		return
 	}
-	if err := i.kernel.write(file, number(limit)); err != nil {
+	if err := i.kernel.write(file, value); err != nil {
 		i.limitFailed.Do(func() { i.cfg.Logger.Warn("failed to limit the memory of all tasks together", "err", err) })
 	}
 }

@@ -102,7 +102,8 @@ var ofVersion2 = []string{"TestTheIsolatorKeepsTheContract", "TestLimitsAreSetIn
 	"TestATaskCannotChangeItsLimitsNorLeaveItsCgroup", "TestRecoveryEndsWhatIsNotKnownAndLetsTheRestGoOn", "TestCgroupsThatATaskHasMadeGoWithItsOwn",
 	"TestVersion2KillsAtAWord", "TestWhatMembersOfAGroupShareIsTheSumAndTheOneThatTakesTooMuchIsKilled",
 	"TestAGroupsQuotaIsSharedAndItsKillTakesNoTurns", "TestDevicesThatAreNotNamedCannotBeOpened", "TestADeviceThatIsNamedCanBeUsedAsFarAsItSays",
-	"TestAFilterOutlivesTheSlaveAndNotTheCgroup", "TestTotalMemory_EndsOnlyTheTaskThatTheKernelChose"}
+	"TestAFilterOutlivesTheSlaveAndNotTheCgroup", "TestTotalMemory_EndsOnlyTheTaskThatTheKernelChose",
+	"TestRoot_HasTheDefaultWeightWhateverTasksRequest"}
 
 // newNames are what files of version 1 are called in version 2.
 var newNames = map[string]string{"memory.limit_in_bytes": "memory.max", "memory.soft_limit_in_bytes": "memory.low", "memory.oom_control": "memory.events",
@@ -313,6 +314,18 @@ func TestTotalMemory_EndsOnlyTheTaskThatTheKernelChose(t *testing.T) {
 	require.Contains(t, l.Message, "above the container")
 	cancel()
 	require.ErrorIs(t, <-spared, context.Canceled)
+}
+
+// This is what keeps processor time for the slave, which is outside Root.
+func TestRoot_HasTheDefaultWeightWhateverTasksRequest(t *testing.T) {
+	i := real(t)
+	spec := isolationtest.Spec(t, "c", "exec sleep 1000")
+	spec.Resources = resource.Must("cpus:64;mem:32")
+	run(t, i, spec)
+	h := i.with(cpu)
+	weight, err := readNumber(filepath.Join(h.mount, i.cfg.Root, map[int]string{1: "cpu.shares", 2: "cpu.weight"}[h.version]))
+	require.NoError(t, err)
+	require.Equal(t, 64*weight, i.number(t, "c", cpu, "cpu.shares"))
 }
 
 // favour gives a cgroup the largest part when there is not enough for all.
