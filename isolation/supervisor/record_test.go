@@ -167,3 +167,20 @@ func TestAProcessOfAnotherBootIsNotMistakenForTheContainers(t *testing.T) {
 		require.Equal(t, c.lives, id.Alive(), "%+v", c.first)
 	}
 }
+
+// A supervisor outlives an upgrade or a downgrade of its slave, so these files must never change.
+func TestExitRecord_MatchesItsFixtures(t *testing.T) {
+	for name, want := range map[string]exitReport{
+		"exit-shutdown":   {Unknown: true, Shutdown: true, Unsignalled: true, CPUTime: 3000, PeakMemory: 4096, OutputTime: 2000},
+		"exit-no-program": {Exit: offer.Exit{Code: 127}, Failed: "no such file", startCause: startCause{Errno: syscall.ENOENT, NoProgram: true}},
+	} {
+		stored, err := os.ReadFile(filepath.Join("testdata", name))
+		require.NoError(t, err)
+		var got exitReport
+		require.NoError(t, findRecord(name, stored, exitKind, &got))
+		require.Equal(t, want, got)
+		written, err := encodeRecord(exitKind, want)
+		require.NoError(t, err)
+		require.Equal(t, string(stored), string(written))
+	}
+}
