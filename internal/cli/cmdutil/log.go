@@ -1,6 +1,7 @@
 package cmdutil
 
 import (
+	"io"
 	"log/slog"
 	"os"
 
@@ -13,7 +14,10 @@ func Warnings() *slog.Logger {
 }
 
 // LogFlags are those of every long-running command.
-type LogFlags struct{ Level string }
+type LogFlags struct {
+	Level       string
+	NonBlocking bool // see logWriter
+}
 
 func (f *LogFlags) Add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.Level, "log-level", "info", "`level` of the log on standard error: debug, info, warn or error")
@@ -30,7 +34,11 @@ func (f *LogFlags) Leveled() (*slog.Logger, *slog.LevelVar, error) {
 	if err := level.UnmarshalText([]byte(f.Level)); err != nil {
 		return nil, nil, BadFlag("log-level", f.Level, "must be debug, info, warn or error")
 	}
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level, ReplaceAttr: omitEmpty})), level, nil
+	out := io.Writer(os.Stderr)
+	if f.NonBlocking {
+		out = &logWriter{out: out}
+	}
+	return slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: level, ReplaceAttr: omitEmpty})), level, nil
 }
 
 // omitEmpty leaves out log fields that are nil or empty text, including typed strings such as IDs.

@@ -311,6 +311,7 @@ func (f *slaveFlags) run(cmd *cobra.Command) error {
 	if err := f.checkIdentity(); err != nil {
 		return err
 	}
+	f.log.NonBlocking = true // a slave must go on renewing leases while its disk hangs
 	log, err := f.log.Logger()
 	if err != nil {
 		return err
