@@ -34,7 +34,13 @@ type OIDC struct {
 	// UsernameClaim names the principal. Defaults to "email". Other names get the prefix "sso:".
 	UsernameClaim string
 	// GroupsClaim lists the principal's groups, which get the prefix "sso:". Defaults to "groups".
+	// A nested claim is written with dots, as in "realm_access.roles".
 	GroupsClaim string
+	// TrustEmail accepts an address without the claim "email_verified". Set it only if users cannot
+	// choose their address at the provider. Defaults to false.
+	TrustEmail bool
+	// Proxy is the proxy for requests to the provider. Defaults to none.
+	Proxy *url.URL
 	// Scopes are asked for besides "openid". Default to "email" and "profile".
 	Scopes []string
 	// RootCAs verify the provider. Default to the system's.
@@ -94,7 +100,7 @@ func (m *Master) newSSO() *singleSignOn {
 	}
 	return &singleSignOn{m: m, lifetime: cmp.Or(c.Lifetime, 8*time.Hour), provider: c.Client.Open(signon.Config{Issuer: c.Issuer, ClientID: c.ClientID,
 		ClientSecret: string(c.ClientSecret), UsernameClaim: cmp.Or(c.UsernameClaim, "email"), GroupsClaim: cmp.Or(c.GroupsClaim, "groups"),
-		Scopes: c.Scopes, RootCAs: c.RootCAs})}
+		Scopes: c.Scopes, RootCAs: c.RootCAs, Proxy: c.Proxy, TrustEmail: c.TrustEmail})}
 }
 
 func (m *Master) ssoSource() masterhttp.SSOSource {

@@ -52,7 +52,8 @@ type Provider struct {
 func New(cfg Config) *Provider {
 	client := httpclient.New(httpclient.Options{
 		TLS: &tls.Config{RootCAs: cfg.RootCAs, MinVersion: tls.VersionTLS12}, Timeout: timeout, CheckRedirect: httpclient.Follow,
-		Wrap: func(t http.RoundTripper) http.RoundTripper { return limited{t} },
+		Proxy: cfg.Proxy,
+		Wrap:  func(t http.RoundTripper) http.RoundTripper { return limited{t} },
 	})
 	return &Provider{cfg: cfg, calls: make(chan struct{}, maxCalls), client: client}
 }
@@ -123,7 +124,7 @@ func (p *Provider) Finish(ctx context.Context, verifier, redirect, code string) 
 			return fmt.Errorf("%w: %.300v", signon.ErrProvider, err.Error())
 		}
 		raw, _ := token.Extra("id_token").(string)
-		who, err = p.verify(ctx, found, raw, derive("nonce", verifier))
+		who, err = p.verify(ctx, found, raw, derive("nonce", verifier), token)
 		return err
 	})
 	return who, err
@@ -132,13 +133,13 @@ func (p *Provider) Finish(ctx context.Context, verifier, redirect, code string) 
 // Verify checks an ID token that the caller got from the provider in another way.
 func (p *Provider) Verify(ctx context.Context, idToken string) (who access.Principal, err error) {
 	err = p.with(ctx, func(ctx context.Context, found *oidc.Provider) error {
-		who, err = p.verify(ctx, found, idToken, "")
+		who, err = p.verify(ctx, found, idToken, "", nil)
 		return err
 	})
 	return who, err
 }
 
-func (p *Provider) verify(ctx context.Context, found *oidc.Provider, raw, nonce string) (access.Principal, error) {
+func (p *Provider) verify(ctx context.Context, found *oidc.Provider, raw, nonce string, grant *oauth2.Token) (access.Principal, error) {
 	token, err := found.Verifier(&oidc.Config{ClientID: p.cfg.ClientID}).Verify(ctx, raw)
 	var claims map[string]any
 	switch {
@@ -155,7 +156,58 @@ func (p *Provider) verify(ctx context.Context, found *oidc.Provider, raw, nonce 
 	if err != nil {
 		return access.Principal{}, fmt.Errorf("the ID token is not valid: %.300v", err.Error())
 	}
+	if grant != nil {
+		if err := p.cfg.addUserInfo(ctx, found, grant, claims); err != nil {
+			return access.Principal{}, err
+		}
+	}
 	return p.cfg.principal(claims)
+}
+
+// addUserInfo asks the UserInfo endpoint for the groups and email_verified, if claims lacks them.
+func (c *Config) addUserInfo(ctx context.Context, found *oidc.Provider, grant *oauth2.Token, claims map[string]any) error {
+	needsGroups := claimAt(claims, c.GroupsClaim) == nil
+	needsVerified := c.UsernameClaim == "email" && !c.TrustEmail && claims["email_verified"] == nil
+	if !needsGroups && !needsVerified || found.UserInfoEndpoint() == "" || c.groupsOmitted(claims) {
+		return nil
+	}
+	var more map[string]any
+	info, err := found.UserInfo(ctx, oauth2.StaticTokenSource(grant))
+	if err == nil {
+		err = info.Claims(&more)
+	}
+	switch {
+	case err != nil && (strings.HasPrefix(err.Error(), "401 ") || strings.HasPrefix(err.Error(), "403 ")):
+		return nil // the endpoint is closed to this client, so the ID token is all there is
+	case err != nil:
+		return fmt.Errorf("%w: UserInfo: %.300v", signon.ErrProvider, err.Error())
+	case claims["sub"] != info.Subject:
+		return errors.New("the provider's UserInfo is about another subject than the ID token")
+	}
+	if needsGroups {
+		claims[c.GroupsClaim] = claimAt(more, c.GroupsClaim)
+	}
+	if needsVerified && claims["email"] == info.Email {
+		claims["email_verified"] = more["email_verified"]
+	}
+	return nil
+}
+
+// claimAt returns a claim by its name or its dotted path. Names may contain dots, as URLs do.
+func claimAt(claims map[string]any, path string) any {
+	value := claims[path]
+	for i := 0; value == nil && i < len(path); i++ {
+		if inner, ok := claims[path[:i]].(map[string]any); ok && path[i] == '.' {
+			value = claimAt(inner, path[i+1:])
+		}
+	}
+	return value
+}
+
+// groupsOmitted reports whether the provider has replaced the groups by a pointer.
+func (c *Config) groupsOmitted(claims map[string]any) bool {
+	return claimAt(claims, c.GroupsClaim) == nil &&
+		(claimAt(claims, "_claim_names."+c.GroupsClaim) != nil || c.GroupsClaim == "groups" && claims["hasgroups"] == true)
 }
 
 func (c *Config) principal(claims map[string]any) (who access.Principal, err error) {
@@ -165,12 +217,19 @@ func (c *Config) principal(claims map[string]any) (who access.Principal, err err
 		return who, fmt.Errorf("the ID token's claim %q is missing or not valid (allowed: text of 1 to %d bytes without '*')", c.UsernameClaim, maxName)
 	case c.UsernameClaim != "email" || !strings.Contains(who.Name, "@"):
 		who.Name = Prefix + who.Name
+	case verified == nil && !c.TrustEmail:
+		return who, fmt.Errorf("the identity provider sent the address %q without the claim email_verified; "+
+			"if users cannot choose their address there, start the masters with --oidc-trust-email", who.Name)
 	case verified != nil && verified != true && verified != "true":
 		return who, fmt.Errorf("the identity provider has not verified the address %q", who.Name)
 	}
-	groups, isList := claims[c.GroupsClaim].([]any)
+	if c.groupsOmitted(claims) {
+		return who, fmt.Errorf("the identity provider sent a pointer in place of the claim %q, as Entra ID does above 200 groups; "+
+			"have it send only the groups assigned to the application, or use application roles", c.GroupsClaim)
+	}
+	groups, isList := claimAt(claims, c.GroupsClaim).([]any)
 	if !isList {
-		groups = []any{claims[c.GroupsClaim]}
+		groups = []any{claimAt(claims, c.GroupsClaim)}
 	}
 	for _, g := range groups {
 		if name, _ := g.(string); validName(name) { // no rule could name another

@@ -21,7 +21,7 @@ func TestPrincipal_FromClaims(t *testing.T) {
 	} {
 		var claims map[string]any
 		require.NoError(t, json.Unmarshal([]byte(text), &claims))
-		who, err := (&Config{UsernameClaim: "email", GroupsClaim: "groups"}).principal(claims)
+		who, err := (&Config{UsernameClaim: "email", GroupsClaim: "groups", TrustEmail: true}).principal(claims)
 		assert.Contains(t, fmt.Sprint(who.Name, " ", who.Groups, " ", err), want, text)
 	}
 }

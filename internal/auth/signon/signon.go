@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"net/url"
 
 	"github.com/meros-project/meros/offer/access"
 )
@@ -19,6 +20,8 @@ type Config struct {
 	UsernameClaim, GroupsClaim     string
 	Scopes                         []string
 	RootCAs                        *x509.CertPool
+	Proxy                          *url.URL
+	TrustEmail                     bool
 }
 
 // A Provider signs people in; see package internal/auth/oidc.

@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"crypto/x509"
+	"net/url"
 	"os"
 	"time"
 
@@ -15,9 +16,9 @@ import (
 
 // masterAccessFlags configure a master's single sign-on and the keys of its secret store.
 type masterAccessFlags struct {
-	oidc             master.OIDC
-	clientSecret, ca string
-	secretKeys       []string
+	oidc                    master.OIDC
+	clientSecret, ca, proxy string
+	secretKeys              []string
 }
 
 func (f *masterAccessFlags) add(cmd *cobra.Command) {
@@ -29,7 +30,9 @@ func (f *masterAccessFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.clientSecret, "oidc-client-secret-file", "", "`file` with the client's secret; by default it is a public client")
 	flags.StringVar(&f.ca, "oidc-ca", "", "PEM `file` that verifies the provider; by default the system's authorities")
 	flags.StringVar(&f.oidc.UsernameClaim, "oidc-username-claim", "email", "`claim` that names the principal; other names than e-mail addresses get the prefix sso:")
-	flags.StringVar(&f.oidc.GroupsClaim, "oidc-groups-claim", "groups", "`claim` that lists the groups, which get the prefix sso:")
+	flags.StringVar(&f.oidc.GroupsClaim, "oidc-groups-claim", "groups", "`claim` that lists the groups, which get the prefix sso:; a nested one as in realm_access.roles")
+	flags.BoolVar(&f.oidc.TrustEmail, "oidc-trust-email", false, "accept addresses without the claim email_verified; only if users cannot choose theirs at the provider")
+	flags.StringVar(&f.proxy, "oidc-proxy", "", "`URL` of an HTTP proxy through which to reach the provider; none by default")
 	flags.StringSliceVar(&f.oidc.Scopes, "oidc-scopes", []string{"email", "profile"}, "`scopes` to ask for besides openid; some providers need groups")
 	flags.DurationVar(&f.oidc.Lifetime, "oidc-lifetime", 8*time.Hour, "how long a sign-in lasts, at most 12h")
 }
@@ -56,6 +59,13 @@ func (f *masterAccessFlags) configure(cfg *master.Config) error {
 		if f.oidc.RootCAs = x509.NewCertPool(); err != nil || !f.oidc.RootCAs.AppendCertsFromPEM(pem) {
 			return cmdutil.BadFlag("oidc-ca", f.ca, "must be a readable file with at least one PEM certificate")
 		}
+	}
+	if f.proxy != "" {
+		u, err := url.Parse(f.proxy)
+		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" { // not quoted: it may hold a password
+			return cmdutil.Usagef("--oidc-proxy: must be an http or https URL, as in http://proxy.example.com:3128")
+		}
+		f.oidc.Proxy = u
 	}
 	cfg.OIDC = f.oidc
 	cfg.OIDC.Client = oidc.New()

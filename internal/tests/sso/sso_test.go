@@ -217,7 +217,7 @@ func (w *world) checkIDTokens() {
 	require.NoError(t, err)
 	now := time.Now().Unix()
 	sign := func(with any, changes map[string]any) string {
-		claims := map[string]any{"iss": w.issuer, "aud": "meros", "sub": "1", "email": email, "iat": now, "exp": now + 600}
+		claims := map[string]any{"iss": w.issuer, "aud": "meros", "sub": "1", "email": email, "email_verified": true, "iat": now, "exp": now + 600}
 		maps.Copy(claims, changes)
 		payload, _ := json.Marshal(claims)
 		signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: jose.JSONWebKey{Key: with, KeyID: key.ID()}}, nil)

@@ -1,0 +1,52 @@
+package oidc
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"testing"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/oauth2"
+)
+
+// The issuer is a closed port, so every answer has come through the proxy.
+func TestClaims_OfRealProviders(t *testing.T) {
+	const issuer, verified = "http://127.0.0.1:1", `,"email_verified":true`
+	for _, c := range []struct{ claim, token, info, want string }{
+		{"groups", ``, `{"sub":"1"}`, "--oidc-trust-email"},
+		{"realm_access.roles", verified + `,"realm_access":{"roles":["a"]}`, ``, "[sso:a] <nil>"},
+		{"resource_access.my.app.roles", verified + `,"resource_access":{"my.app":{"roles":["a"]}}`, ``, "[sso:a] <nil>"},
+		{"groups", ``, `{"sub":"1","email":"a@example.com","email_verified":true,"groups":["b"]}`, "[sso:b] <nil>"},
+		{"groups", ``, `{"sub":"1","email":"b@example.com","email_verified":true}`, "without the claim email_verified"},
+		{"groups", verified, `{"sub":"2","groups":["b"]}`, "another subject"},
+		{"groups", verified, `<html>`, "does not answer"},
+		{"groups", verified, ``, "[] <nil>"},
+		{"groups", verified + `,"_claim_names":{"groups":"src1"}`, ``, "above 200 groups"},
+	} {
+		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path != "/info":
+				fmt.Fprintf(w, `{"issuer":%q,"userinfo_endpoint":%q}`, issuer, issuer+"/info")
+			case c.info == "":
+				w.WriteHeader(http.StatusUnauthorized)
+			default:
+				fmt.Fprint(w, c.info)
+			}
+		}))
+		defer proxy.Close()
+		p := New(Config{Issuer: issuer, UsernameClaim: "email", GroupsClaim: c.claim, Proxy: &url.URL{Scheme: "http", Host: proxy.Listener.Addr().String()}})
+		var claims map[string]any
+		require.NoError(t, json.Unmarshal([]byte(`{"sub":"1","email":"a@example.com"`+c.token+`}`), &claims))
+		asked := p.with(t.Context(), func(ctx context.Context, found *oidc.Provider) error {
+			return p.cfg.addUserInfo(ctx, found, &oauth2.Token{AccessToken: "x"}, claims)
+		})
+		who, err := p.cfg.principal(claims)
+		require.Contains(t, fmt.Sprint(who.Groups, cmp.Or(asked, err)), c.want, c)
+	}
+}
