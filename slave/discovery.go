@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -67,9 +66,10 @@ func (s *Slave) DNS() string {
 
 // discovery is the slave's link to its services.Server.
 type discovery struct {
-	server  *services.Server // nil if the slave serves no names
-	bridge  portMapper       // nil if it has no bridge
-	address atomic.Pointer[string]
+	server   *services.Server // nil if the slave serves no names
+	bridge   portMapper       // nil if it has no bridge
+	resolver *resolver        // nil without server
+	address  atomic.Pointer[string]
 }
 
 // A portMapper is the bridge isolator.
@@ -177,41 +177,6 @@ func (s *Slave) withResolver(chain isolation.Chain) isolation.Chain {
 			s.discovery.bridge = bridge
 		}
 	}
-	return append(slices.Clip(chain), &resolver{file: s.discovery.server.ResolvConf(), mounts: slices.Contains(chain.Enforces(), isolation.FeatureVolumes)})
-}
-
-// resolver is the isolator that mounts the slave's resolv.conf in containers.
-type resolver struct {
-	file   string
-	mounts bool // the chain can mount files
-}
-
-func (*resolver) Name() string                              { return "resolver" }
-func (*resolver) Attach(context.Context, string, int) error { return nil }
-func (*resolver) Cleanup(context.Context, string) error     { return nil }
-
-func (r *resolver) Lacks() []string {
-	if r.mounts {
-		return nil
-	}
-	return []string{"the names of services, which need the namespace isolator"}
-}
-
-func (r *resolver) Prepare(_ context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
-	if plan.Namespaces == nil || spec.Network == offer.NetworkNone {
-		return nil
-	}
-	const conf = "/etc/resolv.conf"
-	target := conf
-	if spec.Image == nil {
-		var err error
-		if target, err = filepath.EvalSymlinks(conf); err != nil {
-			return nil // the host's root has no file to mount over
-		}
-	}
-	plan.Mounts = slices.DeleteFunc(plan.Mounts, func(m isolation.Mount) bool { return m.Field == "network" && m.Target == target }) // the bridge's
-	if !slices.ContainsFunc(plan.Mounts, func(m isolation.Mount) bool { return m.Target == target || m.Target == path.Dir(target) }) {
-		plan.Mounts = append(plan.Mounts, isolation.Mount{Field: "resolver", Target: target, Source: r.file, ReadOnly: true})
-	}
-	return nil
+	s.discovery.resolver = &resolver{file: s.discovery.server.ResolvConf(), mounts: slices.Contains(chain.Enforces(), isolation.FeatureVolumes)}
+	return append(slices.Clip(chain), s.discovery.resolver)
 }

@@ -94,6 +94,8 @@
 //   - secrets.go: how long a task waits for its secrets, which never reach the journal.
 //   - bridge.go: the bridge's rules are restored after a firewall reload.
 //   - discovery.go: serving service names to tasks; what keeps working while the slave restarts.
+//   - resolver*.go: tasks' resolv.conf, which is mounted again when the host replaces its own.
+//   - firewall.go: when the host's firewall is reported as a problem.
 //   - executors.go: how many custom executors may connect, and how soon they must subscribe.
 //   - executor_api.go: how an executor on the HTTP API is authenticated.
 //   - result.go: when a function task fails for lack of a result; how often its progress is read.
@@ -101,6 +103,7 @@
 // HTTP:
 //
 //   - callers.go: who a caller is; tasks are kept out.
+//   - task_state.go: what a task may read of /state.
 //   - access.go: which sandboxes and tasks a caller may see.
 //   - owner_file.go: who may read the sandboxes of an ended framework.
 //   - files.go: how much of a sandbox file one request reads; links never lead outside.

@@ -40,7 +40,7 @@ func (s *Slave) newExecutorHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+slavehttp.ExecutorPath, api)
 	mux.Handle("POST /slave(1)"+slavehttp.ExecutorPath, api)
-	return mux
+	return s.withTaskState(func(*http.Request) bool { return true }, mux)
 }
 
 // openExecutorAPI opens the listeners. closeExecutorAPI closes them, also after an error.

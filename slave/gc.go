@@ -188,7 +188,7 @@ func (s *Slave) deleteSandbox(ctx context.Context, path string) (bool, error) {
 	moved, err := s.live.unlessInUse(path, func() error {
 		err := os.MkdirAll(trash, 0o700)
 		if err == nil {
-			err = os.Rename(path, filepath.Join(trash, fmt.Sprint(time.Now().UnixNano())))
+			err = moveDir(path, filepath.Join(trash, fmt.Sprint(time.Now().UnixNano())))
 		}
 		if isDiskFull(err) { // even a rename can need a block; this is slower, but frees some
 			err = errors.Join(disk.Empty(ctx, path), os.Remove(path))

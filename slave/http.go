@@ -85,7 +85,7 @@ func (s *Slave) serveHTTP(ctx context.Context) error {
 	}
 	s.lookUpTaskUser()
 	guard := httpguard.Config{Hosts: []string{s.cfg.Advertise, s.cfg.Hostname}, Streams: isStream}
-	handler := httpguard.Wrap(guard, keepTasksOut(s.authenticate(s.handler)))
+	handler := httpguard.Wrap(guard, s.withTaskState(fromTask, keepTasksOut(s.authenticate(s.handler))))
 	if err := transport.ServeHTTP(ctx, ln, handler, s.withCaller, nil, s.cfg.Logger); err != nil {
 		return fmt.Errorf("slave: serve HTTP: %w", err)
 	}

@@ -38,6 +38,12 @@ var isolatorFactories = []isolatorFactory{
 			return nil, nil
 		}
 		cfg.Dir = cmp.Or(cfg.Dir, filepath.Join(s.workDir.dir, "gpus"))
+		if cfg.Confined == nil {
+			cfg.Confined = func() bool {
+				cgroups, _ := any(s.holder).(*cgroup.Isolator)
+				return cgroups != nil && cgroups.RestrictsDevices()
+			}
+		}
 		return gpu.New(cfg)
 	}},
 	{"cgroup", func(s *Slave) (isolation.Isolator, error) {

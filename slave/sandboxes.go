@@ -116,7 +116,19 @@ func (x *sandboxes) archiveOld(spec *isolation.Spec) error {
 		return err
 	}
 	sum := sha256.Sum256([]byte(spec.Container + time.Now().String()))
-	return os.Rename(spec.Sandbox, filepath.Join(old, hex.EncodeToString(sum[:16])))
+	return moveDir(spec.Sandbox, filepath.Join(old, hex.EncodeToString(sum[:16])))
+}
+
+// moveDir renames a directory that a task may have made read-only. Without root, moving it to
+// another parent needs the right to write to it.
+func moveDir(from, to string) error {
+	err := os.Rename(from, to)
+	if errors.Is(err, fs.ErrPermission) {
+		if st, _ := os.Lstat(from); st != nil && st.IsDir() && os.Chmod(from, 0o700) == nil {
+			return os.Rename(from, to)
+		}
+	}
+	return err
 }
 
 // attachVolume mounts or links a persistent volume at its container path.
@@ -161,6 +173,11 @@ func (*sandboxes) link(spec *isolation.Spec, path, source string) error {
 	defer root.Close()
 	if err := root.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
+	}
+	for dir := filepath.Dir(path); dir != "."; dir = filepath.Dir(dir) {
+		if err := root.Chmod(dir, 0o755); err != nil { // whatever the umask
+			return err
+		}
 	}
 	return root.Symlink(source, path)
 }
@@ -228,7 +245,7 @@ func (s *Slave) makeVolumes(create, destroy resource.Resources) {
 		// Rename it now, so that a new volume with the same ID is empty. The collector deletes it.
 		gone := filepath.Join(s.deletedVolumes(), fmt.Sprint(time.Now().UnixNano()))
 		if err = os.MkdirAll(filepath.Dir(gone), 0o700); err == nil {
-			err = os.Rename(dir, gone)
+			err = moveDir(dir, gone)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.cfg.Logger.Error("failed to delete a volume", "volume", r.Volume.ID, "err", err)

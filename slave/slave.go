@@ -167,6 +167,8 @@ func (s *Slave) Run(ctx context.Context) error {
 	s.wg.Go(func() { s.watchSpace(inner) })
 	s.wg.Go(func() { s.watchWrites(inner) })
 	s.wg.Go(func() { s.probeDisk(inner) })
+	s.wg.Go(func() { s.watchFirewall(inner) })
+	s.wg.Go(func() { s.watchResolvConf(inner) })
 	s.wg.Go(func() { s.repeatTrials(inner) })
 	s.wg.Go(func() { s.watchSupervisors(inner) })
 	s.wg.Go(func() { s.watchProgress(inner) })

@@ -65,7 +65,26 @@ var (
 // they cannot.
 func New(cfg Config) (*Isolator, error) { return newOn(cfg, realKernel{}) }
 
-func newOn(cfg Config, k kernel) (*Isolator, error) {
+// Detect says why this process could not limit tasks' cpu, memory and processes, or returns nil.
+// Unlike New it changes nothing, so New may still fail.
+func Detect() error {
+	i, err := locate(Config{Slave: "detect"}, realKernel{})
+	if err != nil {
+		return err
+	}
+	if i.cfg.Root == topRoot && os.Geteuid() != 0 {
+		return errNotDelegated
+	}
+	for _, controller := range []string{cpu, memory, pids} {
+		if i.with(controller) == nil {
+			return fmt.Errorf("cgroup: no %s controller, so that limit is not enforced", controller)
+		}
+	}
+	return nil
+}
+
+// locate finds the hierarchies and the root, and only reads.
+func locate(cfg Config, k kernel) (*Isolator, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -86,6 +105,14 @@ func newOn(cfg Config, k kernel) (*Isolator, error) {
 			text += " and writable: " + strings.Join(why, ", ")
 		}
 		return nil, fmt.Errorf("cgroup: %s", text)
+	}
+	return i, nil
+}
+
+func newOn(cfg Config, k kernel) (*Isolator, error) {
+	i, err := locate(cfg, k)
+	if err != nil {
+		return nil, err
 	}
 	switch err := i.probe(); {
 	case errors.Is(err, fs.ErrPermission) && i.defaultRoot && i.cfg.Root == topRoot && os.Geteuid() != 0:
@@ -173,6 +200,12 @@ func (i *Isolator) Enforces() []isolation.Feature {
 		return []isolation.Feature{isolation.FeatureLimits}
 	}
 	return nil
+}
+
+// RestrictsDevices reports whether containers are denied the devices that they were not given.
+func (i *Isolator) RestrictsDevices() bool {
+	h := i.with(devices)
+	return h != nil && (h.version == 1 || i.filter != nil) && !slices.ContainsFunc(i.cfg.Devices, func(d string) bool { return strings.HasPrefix(d, "a") })
 }
 
 // Lacks implements isolation.Lacker.

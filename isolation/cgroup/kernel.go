@@ -33,7 +33,12 @@ type realKernel struct{}
 
 func (realKernel) membership(pid int) (map[string]string, error) { return membership("/proc", pid) }
 
-func (realKernel) mkdir(path string) error { return os.Mkdir(path, 0o755) }
+func (realKernel) mkdir(path string) error {
+	if err := os.Mkdir(path, 0o755); err != nil {
+		return err
+	}
+	return os.Chmod(path, 0o755) // whatever the umask: runtimes such as the JVM read their limits
+}
 
 func (realKernel) rmdir(path string) error {
 	err := syscall.Rmdir(path)

@@ -19,6 +19,9 @@ type Config struct {
 	// Dir is the absolute path of the directory for the assignments. Required by New; in a slave it
 	// defaults to a directory in WorkDir.
 	Dir string
+	// Confined reports whether a cgroup keeps containers from the GPUs of others, which changes how
+	// CUDA numbers them. Defaults to false; a slave asks its cgroup isolator.
+	Confined func() bool `json:"-"`
 }
 
 // Edits are what is added to a container that has GPUs.

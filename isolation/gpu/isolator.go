@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -105,8 +106,27 @@ func (i *Isolator) Prepare(ctx context.Context, spec *isolation.Spec, plan *isol
 		name, value, _ := strings.Cut(e, "=")
 		plan.Setenv(name, value)
 	}
+	if !slices.ContainsFunc(edits.Environment, func(e string) bool { return strings.HasPrefix(e, "CUDA_VISIBLE_DEVICES=") }) {
+		setCUDAIndexes(plan, devices, spec.Image != nil || i.cfg.Confined != nil && i.cfg.Confined())
+	}
 	plan.Setenv("MEROS_GPUS", strings.Join(devices, ","))
 	return nil
+}
+
+// setCUDAIndexes selects devices whose UUIDs are unknown. CUDA counts only the GPUs that it can
+// open, so a confined container's begin at 0. Otherwise the index is that in the device's name.
+func setCUDAIndexes(plan *isolation.Plan, devices []string, confined bool) {
+	indexes := make([]string, len(devices))
+	for n, name := range devices {
+		indexes[n] = name[strings.LastIndex(name, "=")+1:]
+		if confined {
+			indexes[n] = strconv.Itoa(n)
+		} else if _, err := strconv.Atoi(indexes[n]); err != nil {
+			return
+		}
+	}
+	plan.Setenv("CUDA_DEVICE_ORDER", "PCI_BUS_ID") // as nvidia-smi counts; the default is fastest first
+	plan.Setenv("CUDA_VISIBLE_DEVICES", strings.Join(indexes, ","))
 }
 
 func (i *Isolator) await(ctx context.Context, container string, want int) ([]string, error) {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -38,6 +39,7 @@ func runSupervisor() int {
 		return 1
 	}
 	sv := &supervisor{reaper: startReaper(), containers: map[*supervised]bool{}}
+	syscall.Umask(0o022) // tasks must be able to use the mount points and files that are made for them
 	sv.relayShutdown()
 	defer control.Close() // the slave takes its end for the end of this process
 	var wg sync.WaitGroup

@@ -93,7 +93,10 @@ func Open(ctx context.Context, cfg Config) (_ *Server, err error) {
 		return nil, err
 	}
 	// In place: running tasks have this file mounted.
-	return s, os.WriteFile(s.ResolvConf(), s.upstream.resolvConfFor(s.resolver()), 0o644)
+	if err := os.WriteFile(s.ResolvConf(), s.upstream.resolvConfFor(s.resolver()), 0o644); err != nil {
+		return nil, err
+	}
+	return s, os.Chmod(s.ResolvConf(), 0o644) // whatever the umask
 }
 
 func newServer(cfg Config, subnet netip.Prefix) *Server {
@@ -117,6 +120,13 @@ func (s *Server) ResolvConf() string { return filepath.Join(s.cfg.Dir, resolvFil
 
 // DNS returns the address at which the server answers queries.
 func (s *Server) DNS() string { return s.dns[0].udp.LocalAddr().String() }
+
+// ForwardsPorts reports whether there are service ports that other hosts may connect to.
+func (s *Server) ForwardsPorts() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.cfg.LoopbackOnly && len(s.served.Ports) > 0
+}
 
 // KeepAnswering leaves DNS to the standby until the next Server runs. Call it between Run and Close.
 func (s *Server) KeepAnswering() {
@@ -284,6 +294,12 @@ func (s *Server) sync(ctx context.Context, periodic bool) {
 	}
 	s.mu.Unlock()
 
+	if periodic && s.rules != nil {
+		if _, err := s.unanswered(s.layout.table); errors.Is(err, os.ErrNotExist) {
+			s.cfg.Logger.Warn("restoring the nftables rules of service discovery, which another program has removed")
+			s.rules = nil
+		}
+	}
 	s.checkPorts(cat, periodic)
 	rules := s.cfg.rulesFor(cat, s.taken)
 	ejected := s.ejectOutliers(rules)

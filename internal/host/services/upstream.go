@@ -28,10 +28,12 @@ type upstream struct {
 	mu      sync.Mutex
 	read    time.Time
 	servers []string
+	silent  map[string]time.Time // when each resolver that gave no answer was last tried
 }
 
 func (u *upstream) init(fixed []string, self netip.Addr) {
 	u.path, u.fixed, u.self, u.slots = hostResolvConf, fixed, self, make(chan struct{}, maxForwarded)
+	u.silent = map[string]time.Time{}
 }
 
 // hostConfig returns the host's resolver settings, which are empty if it has none.
@@ -62,6 +64,55 @@ func (u *upstream) resolvers() []string {
 	return u.servers
 }
 
+// ranked returns the resolvers with the silent ones last, and the silent ones that are due for
+// another try. The host's order returns with their first answer: they may know private names.
+func (u *upstream) ranked() (servers, retry []string) {
+	all := u.resolvers()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	var last []string
+	for _, server := range all {
+		tried, silent := u.silent[server]
+		if !silent {
+			servers = append(servers, server)
+			continue
+		}
+		last = append(last, server)
+		if len(all) > 1 && time.Since(tried) > upstreamTimeout {
+			u.silent[server], retry = time.Now(), append(retry, server)
+		}
+	}
+	return append(servers, last...), retry
+}
+
+// ask queries one resolver, and records whether it answered.
+func (u *upstream) ask(ctx context.Context, query *dns.Msg, network, server string) (*dns.Msg, error) {
+	began := time.Now()
+	answer, _, err := (&dns.Client{Net: network, Timeout: upstreamTimeout}).ExchangeContext(ctx, query, server)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if err == nil {
+		delete(u.silent, server)
+	} else if time.Since(began) > upstreamTimeout/2 { // a quick failure delays nobody
+		u.silent[server] = began
+	}
+	return answer, err
+}
+
+// ProbeResolvers sends one query to each of the given resolvers, or else of the host's.
+func ProbeResolvers(ctx context.Context, fixed []string) (answering, silent []string) {
+	var u upstream
+	u.init(fixed, netip.Addr{})
+	for _, server := range u.resolvers() {
+		if _, err := u.ask(ctx, new(dns.Msg).SetQuestion("localhost.", dns.TypeA), "udp", server); err != nil {
+			silent = append(silent, server)
+		} else {
+			answering = append(answering, server)
+		}
+	}
+	return answering, silent
+}
+
 // exchange asks the resolvers in turn. It returns nil if none answers.
 func (u *upstream) exchange(ctx context.Context, query *dns.Msg, network string) (reply *dns.Msg) {
 	select {
@@ -70,11 +121,14 @@ func (u *upstream) exchange(ctx context.Context, query *dns.Msg, network string)
 	default:
 		return nil
 	}
-	client := dns.Client{Net: network, Timeout: upstreamTimeout}
 	forward := query.Copy()
 	forward.Id = dns.Id() // a task that knew the ID could forge the answer
-	for _, server := range u.resolvers() {
-		answer, _, err := client.ExchangeContext(ctx, forward, server)
+	servers, retry := u.ranked()
+	for _, server := range retry { // in the background, so that no task waits for it
+		go u.ask(context.WithoutCancel(ctx), forward.Copy(), network, server)
+	}
+	for _, server := range servers {
+		answer, err := u.ask(ctx, forward, network, server)
 		if err != nil {
 			continue
 		}

@@ -91,6 +91,22 @@ func hostNodes(d *cdi.Device) (paths []string) {
 	return paths
 }
 
+// uuids returns the UUIDs under which NVIDIA's spec also lists the devices. Unlike an index, a UUID
+// means the same GPU whichever others are hidden.
+func uuids(cache *cdi.Cache, devices []string) (ids []string) {
+	for _, name := range devices {
+		nodes := hostNodes(cache.GetDevice(name))
+		for _, alias := range cache.ListDevices() {
+			isUUID := strings.HasPrefix(alias, "nvidia.com/gpu=GPU-") || strings.HasPrefix(alias, "nvidia.com/gpu=MIG-")
+			if d := cache.GetDevice(alias); isUUID && (alias == name || len(nodes) > 0 && slices.Equal(nodes, hostNodes(d))) {
+				ids = append(ids, d.Name)
+				break
+			}
+		}
+	}
+	return ids
+}
+
 // resolve lets the library edit an empty OCI spec, and translates the result.
 func resolve(dirs, devices []string) (gpu.Edits, error) {
 	cache, invalid := readSpecs(dirs)
@@ -99,6 +115,9 @@ func resolve(dirs, devices []string) (gpu.Edits, error) {
 		return gpu.Edits{}, errors.Join(err, invalid)
 	}
 	edits := gpu.Edits{Environment: spec.Process.Env}
+	if ids := uuids(cache, devices); len(ids) == len(devices) {
+		edits.Environment = append(edits.Environment, "CUDA_VISIBLE_DEVICES="+strings.Join(ids, ","))
+	}
 	for _, d := range spec.Linux.Devices {
 		access := ""
 		for _, rule := range spec.Linux.Resources.Devices {

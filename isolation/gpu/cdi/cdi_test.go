@@ -10,6 +10,7 @@ import (
 
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/gpu"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // The spec has the shape that vendors' tools write: each GPU by index, by UUID and in "all".
@@ -76,5 +77,22 @@ func TestLoadChecksNamedDevices(t *testing.T) {
 	for other, want := range map[string]string{"0": "the same GPU", "GPU-5f1c": "the same GPU", "all": "the same GPU", "7": `no CDI spec has the device "example.com/gpu=7" (allowed: example.com/gpu=0, `} {
 		_, err := Load(dirs, []string{"example.com/gpu=0", "example.com/gpu=" + other})
 		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestCUDAVisibleDevices(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(dir+"/gpu.yaml", []byte(strings.NewReplacer("DIR", dir, "example.com", "nvidia.com").Replace(vendorSpec)), 0o644))
+	for confined, wants := range map[bool][]string{false: {"GPU-5f1c", "1"}, true: {"GPU-5f1c", "0"}} {
+		cfg, err := Load([]string{dir}, nil)
+		require.NoError(t, err)
+		cfg.Dir, cfg.Confined = t.TempDir(), func() bool { return confined }
+		i, err := gpu.New(cfg)
+		require.NoError(t, err)
+		for _, want := range wants {
+			var plan isolation.Plan
+			require.NoError(t, i.Prepare(t.Context(), &isolation.Spec{Container: want, Resources: resource.Must("gpus:1")}, &plan))
+			require.Equal(t, want, plan.Getenv("CUDA_VISIBLE_DEVICES"))
+		}
 	}
 }

@@ -1,0 +1,54 @@
+package slave
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/host/firewall"
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/offer"
+)
+
+const firewallCheckEvery = 15 * time.Second
+
+// watchFirewall lists a problem while the host's firewall blocks service ports or the bridge. It
+// keeps looking, because Docker may start after the slave.
+func (s *Slave) watchFirewall(ctx context.Context) {
+	server := s.discovery.server
+	bridge, _ := s.bridge.(isolation.Lacker)
+	for last := ""; ctx.Err() == nil && (server != nil || bridge != nil); {
+		var commands []string
+		wait := time.Second
+		if server != nil && server.ForwardsPorts() {
+			wait = firewallCheckEvery
+			if command := firewall.AllowDNAT(firewall.Dropping(ctx)); command != "" {
+				commands = append(commands, command)
+			}
+		}
+		if bridge != nil {
+			wait = firewallCheckEvery
+			for _, lack := range bridge.Lacks() {
+				_, command, _ := strings.Cut(lack, "allow them with: ")
+				commands = append(commands, command)
+			}
+		}
+		fix := strings.Join(commands, " && ")
+		switch fix {
+		case last:
+		case "":
+			s.clearProblem("slave-firewall")
+		default:
+			s.cfg.Logger.Warn("the host's firewall drops forwarded packets of service ports or the bridge", "fix", fix)
+			advice := "On its host, run: " + fix
+			if len(advice) > offer.MaxProblemText { // a part of a command could open too much
+				advice = "Run the commands in its log."
+			}
+			s.setProblem(offer.Problem{Code: "slave-firewall", Severity: offer.SeverityWarning,
+				Message: "has a firewall that drops forwarded packets, which blocks its service ports or its bridge",
+				Advice:  advice})
+		}
+		last = fix
+		pause(ctx, wait)
+	}
+}

@@ -1,0 +1,12 @@
+//go:build !linux
+
+package slave
+
+import (
+	"errors"
+	"os"
+
+	"github.com/meros-project/meros/isolation/process"
+)
+
+func coverHostFile(process.ID, string, string, os.FileInfo) error { return errors.ErrUnsupported }
