@@ -114,6 +114,9 @@ func ParsePolicy(text []byte) (*access.Policy, error) {
 	if err != nil {
 		return nil, fmt.Errorf(`%w (allowed: a YAML or JSON mapping; write * in quotes, as "*")`, err)
 	}
+	if len(doc) == 0 {
+		return nil, errors.New("is empty (required: a policy with rules)")
+	}
 	if text, err = json.Marshal(doc); err != nil {
 		return nil, errors.New("has a key that is not text, or a number that is not finite")
 	}

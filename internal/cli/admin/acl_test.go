@@ -8,7 +8,7 @@ import (
 
 func TestPolicyFilesWithMistakes(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]string{"": "lock out", "rules: [{principals: [*]}]": "in quotes", "rules: [{1: 2}]": "key that is not text",
+	for text, want := range map[string]string{"": "is empty", "# none\n": "is empty", "rules: [{principals: [*]}]": "in quotes", "rules: [{1: 2}]": "key that is not text",
 		"rule: []": `unknown field "rule"`, "rules: [{users: [1000]}]": "allowed: a string", "rules: []\nrules: []": "already defined"} {
 		_, err := ParsePolicy([]byte(text))
 		require.ErrorContains(t, err, want, text)

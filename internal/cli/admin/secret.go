@@ -70,6 +70,9 @@ func newSecretSet() *cobra.Command {
 		}
 		if !exact {
 			value = trimLine(value)
+			if oddity := oddityOf(value); oddity != "" {
+				cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: the value %s, and is stored that way; if you mean that, pass --exact", oddity)
+			}
 		}
 		if len(value) == 0 {
 			return cmdutil.Usagef("secret %q: is empty (allowed: 1 to %d bytes)", args[0], offer.MaxSecret)
@@ -90,7 +93,7 @@ func newSecretSet() *cobra.Command {
 	cmd.Long = `Create or replace a secret of up to 64 KiB. The value is never an argument, because other users can see those.
 A value that is one line of text loses its line ending and byte order mark; any other is stored unchanged.`
 	cmd.Flags().StringVar(&file, "file", "", "read the value from this `file`; by default from standard input")
-	cmd.Flags().BoolVar(&exact, "exact", false, "keep the line ending of a value that is one line")
+	cmd.Flags().BoolVar(&exact, "exact", false, "keep the line ending of a value that is one line, and do not warn about its form")
 	return cmd
 }
 
@@ -119,4 +122,19 @@ func trimLine(value []byte) []byte {
 		return value
 	}
 	return line
+}
+
+// oddityOf describes what an editor or a shell has probably added to a value by accident, or is "".
+func oddityOf(value []byte) string {
+	line := bytes.TrimRight(value, "\r\n")
+	switch {
+	case bytes.HasPrefix(value, []byte("\xff\xfe")) || bytes.HasPrefix(value, []byte("\xfe\xff")):
+		return "looks like UTF-16, as PowerShell writes it"
+	case !utf8.Valid(value):
+	case bytes.Count(value[len(line):], []byte("\n")) > 1:
+		return "ends with an empty line"
+	case len(bytes.TrimRightFunc(line, unicode.IsSpace)) < len(line):
+		return "ends with a blank"
+	}
+	return ""
 }

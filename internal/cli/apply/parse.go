@@ -95,6 +95,16 @@ func parseDocuments(text []byte, maybeYAML bool) ([]*value, error) {
 			return nil, &lineError{i + 1, "is not valid UTF-8"}
 		}
 	}
+	docs, err := parseJSONOrYAML(text, maybeYAML)
+	if err != nil || slices.ContainsFunc(docs, func(v *value) bool { return v.raw[0] == '"' || misread(v) }) {
+		if cause := explainPasted(text); cause != nil {
+			return nil, cause
+		}
+	}
+	return docs, err
+}
+
+func parseJSONOrYAML(text []byte, maybeYAML bool) ([]*value, error) {
 	if syntax.LooksLikeJSON(text) {
 		if docs, err := parseJSON(text); err == nil || !maybeYAML && meantAsJSON.Match(text) {
 			return docs, err

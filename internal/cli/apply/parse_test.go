@@ -8,6 +8,10 @@ import (
 
 func TestParseDocuments_NamesTheMistake(t *testing.T) {
 	for text, want := range map[string]string{
+		"```yaml\nid: a\n```\n":            "1: is a Markdown code fence",
+		"{\n\u00a0 \"id\": \"a\"}":         "2: has no-break spaces",
+		"id: a\nenv:\n\u00a0 A: b\n":       "3: has no-break spaces",
+		"id:\u00a0a\n":                     "1: has no-break spaces",
 		"// web\n{\"id\": \"web\"}":        "1: is not JSON: JSON allows no comments",
 		"{}\n{\n  \"id\": \"web\",\n}":     "3: is not JSON: JSON allows no trailing comma",
 		"name: a\nschedule: */5 * * * *\n": "2: is not YAML: a value that begins with * must be put in quotes",
