@@ -28,6 +28,8 @@ type MasterFlags struct {
 	Anonymous bool   // --tls-ca needs no credentials beside it
 
 	LeaderWait time.Duration // zero means the client's default
+
+	learner *masterLearner // nil unless the masters and their CA come from a context
 }
 
 func (f *MasterFlags) Add(cmd *cobra.Command) {
@@ -120,7 +122,11 @@ func (f *MasterFlags) With(do func(*client.Client) error) (err error) {
 		return Usagef("%s", strings.NewReplacer("client: Config.Masters", "--master", "client: Config.Token", "the token").Replace(err.Error()))
 	}
 	defer c.Close()
-	return do(c)
+	err = do(c)
+	if err == nil && f.learner != nil && cfg.TLS != nil && !f.isURL() && !IsZK(f.Addresses) {
+		f.learner.once.Do(func() { f.learner.learn(c) })
+	}
+	return err
 }
 
 // Ask sends one request to the leader, as client.Client.Do does.

@@ -220,6 +220,9 @@ func ApplyConnectionSettings(cmd *cobra.Command) error {
 	if name == "" && cmd.Flags().Changed("master") && slices.ContainsFunc(f.Addresses, func(a string) bool { return !slices.Contains(own, a) }) {
 		return nil
 	}
+	if !cmd.Flags().Changed("master") && !cmd.Flags().Changed("tls-ca") && settings["master"] != "" {
+		f.learner = &masterLearner{name: cmp.Or(name, file.Current), masters: settings["master"], always: cmd.Name() == "members"}
+	}
 	source := func(flag string) string { return file.Path + ": context " + cmp.Or(name, file.Current) + ": " + flag }
 	return fillFlags(cmd, f, source, func(flag string) string {
 		if value := settings[flag]; value != "" && slices.Contains(pathFlags, flag) && !filepath.IsAbs(value) {
