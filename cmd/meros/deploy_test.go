@@ -247,11 +247,11 @@ func TestACertificateSaysWhatItIsGoodFor(t *testing.T) {
 func TestTheComposeFileIsSound(t *testing.T) {
 	t.Parallel()
 	type service struct {
-		Build   struct{ Context, Dockerfile string }
-		Image   string
-		Restart string
-		Command string
-		Volumes []string
+		Build    struct{ Context, Dockerfile string }
+		Hostname string
+		Restart  string
+		Command  string
+		Volumes  []string
 	}
 	var file struct {
 		Node     service `yaml:"x-node"`
@@ -273,9 +273,14 @@ func TestTheComposeFileIsSound(t *testing.T) {
 	}), "meros")
 	for name, s := range file.Services {
 		for key := range raw["services"].(map[string]any)[name].(map[string]any) {
-			require.Contains(t, []string{"build", "image", "restart", "command", "volumes"}, key)
+			require.Contains(t, []string{"build", "image", "pull_policy", "hostname", "restart", "command", "volumes"}, key)
 		}
-		require.FileExists(t, filepath.Join(root, "deploy", s.Build.Context, s.Build.Dockerfile))
+		if name == "master-1" {
+			require.FileExists(t, filepath.Join(root, "deploy", s.Build.Context, s.Build.Dockerfile))
+		} else {
+			require.Zero(t, s.Build, "the image is built once")
+		}
+		require.Equal(t, name, s.Hostname)
 		args := strings.Fields(s.Command)
 		require.Equal(t, strings.TrimRight(name, "-123"), args[0])
 		require.NoError(t, parses(args), name)
@@ -339,6 +344,7 @@ func TestTheUserDataIsSound(t *testing.T) {
 		for _, path := range regexp.MustCompile(`/etc/meros/[a-z]+\.token`).FindAllString(files["/etc/systemd/system/meros-"+role+".service"], -1) {
 			require.Contains(t, files, path)
 		}
+		require.Contains(t, script, "| sha256sum -c - || exit 1\n")
 		require.Contains(t, script, "systemctl enable --now meros-"+role+"\n")
 	}
 }

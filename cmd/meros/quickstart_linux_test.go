@@ -57,7 +57,7 @@ func (q *quickstart) run(line string) {
 		q.meros(line)
 	case line == "go install ./cmd/meros": // which the README's test does
 		require.FileExists(t, "main.go")
-	case strings.HasPrefix(line, "CGO_ENABLED=0 go build -o kit/meros "):
+	case strings.HasPrefix(line, "CGO_ENABLED=0 GOOS=linux GOARCH=amd64 go build -o kit/meros "):
 		shell(t, "CGO_ENABLED=0 go list -deps "+words[len(words)-1])
 		shell(t, "install -D "+binary+" "+filepath.Join(q.dir, "kit/meros"))
 	case words[0] == "deploy/install" && words[2] == "init":
@@ -136,7 +136,7 @@ func (q *quickstart) meros(line string) {
 		q.one = nil
 		q.user.must(args...)
 		testenv.Eventually(t, "the context has all masters", func() bool {
-			q.user.must("ca", "renew")
+			q.user.must("members")
 			return strings.Count(q.user.must("context"), ":5050") == 3
 		})
 	case "members":

@@ -3,7 +3,7 @@
 # - Give the machine a fixed private address.
 # - For the first master, leave master.token empty. It creates the cluster, and writes the join tokens
 #   to /root/meros-init.txt. For the others, paste the masters' token from that file.
-# - Put the binary where the machine can fetch it.
+# - Put a binary from deploy/release where the machine can fetch it, and fill in its URL and SHA256.
 # Anyone who can read the user data, which may include tasks, can use the token while it has uses left.
 # Open port 5050 to the cluster's machines and operators only.
 write_files:
@@ -36,6 +36,7 @@ write_files:
       WantedBy=multi-user.target
 runcmd:
   - curl -fsSL -o /usr/local/bin/meros https://example.org/meros
+  - echo "SHA256  /usr/local/bin/meros" | sha256sum -c - || exit 1
   - chmod 755 /usr/local/bin/meros
   - address=$(hostname -I | cut -d ' ' -f 1):5050
   - echo "MEROS_LISTEN=$address" > /etc/meros/master.env

@@ -1,7 +1,7 @@
 #cloud-config
 # A slave, on any cloud. Before use:
 # - Paste a join token for slaves: meros token create --join --group slave --uses N --ttl 1h
-# - Put the binary where the machine can fetch it.
+# - Put a binary from deploy/release where the machine can fetch it, and fill in its URL and SHA256.
 # Anyone who can read the user data, which may include tasks, can use the token while it has uses left.
 # Open port 5051 to the cluster's machines and operators only.
 write_files:
@@ -51,9 +51,11 @@ write_files:
       MemoryLow=infinity
       OOMPolicy=continue
       TasksMax=infinity
-      TimeoutStopSec=10
+      # A shutdown waits until the last task has ended. Raise this if a task's grace period is longer.
+      TimeoutStopSec=90
 runcmd:
   - curl -fsSL -o /usr/local/bin/meros https://example.org/meros
+  - echo "SHA256  /usr/local/bin/meros" | sha256sum -c - || exit 1
   - chmod 755 /usr/local/bin/meros
   - address=$(hostname -I | cut -d ' ' -f 1):5051
   - echo "MEROS_LISTEN=$address" > /etc/meros/slave.env

@@ -30,7 +30,7 @@ const (
 )
 
 func TestUnitsInVM(t *testing.T) {
-	guest := vm.NewSystemd(t, "install", "sed", "dirname", "mv", "systemd-run")
+	guest := vm.NewSystemd(t, "install", "sed", "dirname", "mv", "cksum", "systemd-run")
 	binary := filepath.Join(t.TempDir(), "meros")
 	require.NoError(t, testenv.BuildMeros(t.Context(), binary))
 	guest.Program("/kit/meros", binary)
