@@ -52,6 +52,7 @@ func TestContextPrecedence(t *testing.T) {
 			}
 			got, err := resolved(strings.Fields(test.args)...)
 			require.NoError(t, err)
+			got.learner = nil // not a flag
 			require.Equal(t, test.want, *got)
 		})
 	}
