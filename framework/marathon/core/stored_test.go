@@ -50,3 +50,14 @@ func TestLoad_NamedNetworkFixture(t *testing.T) {
 	require.Equal(t, 1, app.TasksAvailable)
 	require.NotContains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(namedNetworkApp)}), "launch", "it is the same app")
 }
+
+// The fixture is an empty store as it was when it first recorded the masters' leader epoch.
+func TestLoad_LeaderEpochFixture(t *testing.T) {
+	w := loadFixture(t, "store-leader-epoch.json")
+	w.epoch = 7 + restoreGap + 1
+	w.begin()
+	require.NotNil(t, w.c.restore)
+	w.epoch--
+	w.begin()
+	require.Nil(t, w.c.restore)
+}
