@@ -410,6 +410,15 @@ func (l *Launcher) Kill(id string, policy *offer.KillPolicy) error {
 	return l.ask(core.Killed{ID: id, Policy: policy})
 }
 
+// GiveUp is Kill without waiting for a slave that is silent, unless the task has a lease or a volume.
+// The task then no longer counts in constraints, and is killed when its slave returns.
+func (l *Launcher) GiveUp(id string, policy *offer.KillPolicy) error {
+	if l.durable != nil {
+		return l.Kill(id, policy)
+	}
+	return l.ask(core.Killed{ID: id, Policy: policy, Release: true})
+}
+
 // Wipe destroys a task's persistent volumes and releases its reservations, once the task has ended
 // and its slave offers them. A Wiped outcome follows, unless there were none; a scheduler that wraps
 // a Launcher must forward OperationStatus for that. Until then the ID cannot be submitted with

@@ -145,6 +145,8 @@ func (r *reign) perform(e core.Effect) {
 		if err := r.launcher.Kill(e.Instance, e.Policy); err != nil && !errors.Is(err, &offer.Refusal{Reason: offer.ReasonUnknownID}) {
 			r.m.log.Warn("failed to kill an instance", "instance", e.Instance, "err", err)
 		}
+	case core.GiveUp:
+		_ = r.launcher.GiveUp(e.Instance, nil) // it may have ended
 	case core.KillUnknown:
 		if err := r.session.Kill(e.Task, e.Slave); err != nil && !errors.Is(err, framework.ErrEnded) {
 			r.m.log.Warn("failed to kill an unknown task", "task", e.Task, "err", err)

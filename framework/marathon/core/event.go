@@ -94,6 +94,8 @@ type (
 		Instance string
 		Policy   *offer.KillPolicy
 	}
+	// GiveUp stops waiting for the end of a killed instance, so that constraints no longer count it.
+	GiveUp struct{ Instance string }
 	// KillUnknown ends a task that the launcher does not know.
 	KillUnknown struct {
 		Task  offer.TaskID
@@ -148,6 +150,7 @@ func (Launch) effect()      {}
 func (LaunchGroup) effect() {}
 func (Adopt) effect()       {}
 func (Kill) effect()        {}
+func (GiveUp) effect()      {}
 func (KillUnknown) effect() {}
 func (Reconcile) effect()   {}
 func (SetBudget) effect()   {}

@@ -156,7 +156,7 @@ func (c *Core) handleProbe(ev *Probed) {
 			c.terminateInstance(i)
 			return
 		}
-		i.app.markReplaced(i)
+		c.markReplaced(i)
 	}
 	c.reclassify(i)
 }

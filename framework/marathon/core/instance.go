@@ -38,6 +38,7 @@ type instance struct {
 	inactive         bool
 	replaced         bool   // it is in its app's list of that name
 	unreachableTimer *timer // the next step of its unreachable strategy
+	placeTimer       *timer // of watchPlace
 
 	health         []*health // by the app's health checks
 	slaveHealth    *bool     // the result of the slave's health check; nil if there is none
@@ -130,6 +131,7 @@ func (c *Core) removeInstance(i *instance) {
 		c.stopTimer(h.next)
 	}
 	i.app.stopWaiting(i)
+	c.stopTimer(i.placeTimer)
 	if i.replaced {
 		i.app.replaced = slices.DeleteFunc(i.app.replaced, func(x *instance) bool { return x == i })
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 )
 
@@ -29,13 +30,43 @@ func mayOverlap(def *spec.App) bool {
 }
 
 // markReplaced queues an instance to be killed: first those that never served, then the oldest loss.
-func (a *app) markReplaced(i *instance) {
+func (c *Core) markReplaced(i *instance) {
+	a := i.app
 	i.replaced, i.inactive = true, true
 	if i.declared == nil && (!i.adopted || i.started.IsZero()) {
 		a.replaced = slices.Insert(a.replaced, 0, i)
 	} else {
 		a.replaced = append(a.replaced, i)
 	}
+	if a.constrainedAcrossHosts() {
+		c.watchPlace(i)
+	}
+}
+
+// constrainedAcrossHosts reports whether an instance can keep others off more hosts than its own, as
+// with rack:UNIQUE.
+func (a *app) constrainedAcrossHosts() bool {
+	return a.want.def != nil && slices.ContainsFunc(a.want.def.Rules(), func(k launcher.Constraint) bool {
+		counts := k.Op == launcher.Unique || k.Op == launcher.MaxPer
+		byHost := k.Field == "hostname" || k.Field == launcher.FieldHostname
+		return counts && !byHost || k.Op == launcher.GroupBy || k.Op == launcher.Cluster && k.Value == ""
+	})
+}
+
+// watchPlace expunges a replaced instance that outlasts a short cut while replacements find no place.
+// Constraints count it until then, so it may be what keeps them waiting.
+func (c *Core) watchPlace(i *instance) {
+	c.stopTimer(i.placeTimer)
+	i.placeTimer = c.setTimer(c.now.Add(shortCut), func() {
+		i.placeTimer = nil
+		switch {
+		case !i.replaced:
+		case unreachable(i.state) && i.app.waiting > 0:
+			c.expunge(i)
+		default:
+			c.watchPlace(i)
+		}
+	})
 }
 
 // recheck repeats the health checks of a replaced instance that has come back.

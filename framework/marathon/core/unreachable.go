@@ -21,7 +21,7 @@ func (c *Core) handleUnreachable(i *instance) {
 		switch {
 		case c.mayComeBack(i):
 			i.unreachableTimer = nil
-			i.app.markReplaced(i)
+			c.markReplaced(i)
 		case inactive == most:
 			expunge()
 			return
@@ -39,6 +39,13 @@ func unreachable(s offer.State) bool { return s == offer.Unreachable || s == off
 // expunge forgets an instance that may still run. Should it be heard of again, it is killed.
 func (c *Core) expunge(i *instance) {
 	c.kill(i)
+	if unreachable(i.state) && i.app.constrainedAcrossHosts() {
+		id := i.id
+		if i.parts != nil && i.lead() != nil {
+			id = i.lead().id // it stands for the instance in constraints
+		}
+		c.effect(GiveUp{id})
+	}
 	c.publishCondition(i, "Expunged")
 	c.removeInstance(i)
 	c.mustCommit([]Change{{Key: instancePrefix + i.id}}, false)
