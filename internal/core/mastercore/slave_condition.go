@@ -36,7 +36,7 @@ func (c *Core) applySelfCheck(s *slave, m *message.Pong) {
 		c.updateOfferable(s)
 	}
 	switch {
-	case s.condition == message.Hung && !c.holdsVerdicts():
+	case s.condition == message.Hung && !c.holdsJobs():
 		c.suspectJobs(s)
 	case s.condition != message.Hung && was == message.Hung:
 		c.clearSuspects(s)

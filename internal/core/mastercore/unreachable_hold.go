@@ -70,9 +70,12 @@ func (c *Core) countWitness(s *slave, silent bool) {
 	h.active = active
 }
 
+// mutedFor is how long most witnesses have been mute, while hold.active is set.
+func (c *Core) mutedFor() time.Duration { return c.brake.before + time.Duration(c.tick-c.hold.since) }
+
 // doubtsItself reports whether most witnesses are mute, and have not been so for too long.
 func (c *Core) doubtsItself() bool {
-	lasted := c.brake.before + time.Duration(c.tick-c.hold.since)
+	lasted := c.mutedFor()
 	if !c.hold.active || c.cfg.SmallHold < 0 || lasted >= c.cfg.BrakeHold {
 		return false
 	}
@@ -90,4 +93,10 @@ func (c *Core) doubtsItself() bool {
 // holdsVerdicts reports whether the work of a slave that has timed out keeps its place for now.
 func (c *Core) holdsVerdicts() bool {
 	return c.braking() || c.tick < c.hold.graceEnd || c.doubtsItself()
+}
+
+// holdsJobs is holdsVerdicts for a slave whose disk hangs. The brake never releases such a slave,
+// because it answers pings, so the wait needs its own limit.
+func (c *Core) holdsJobs() bool {
+	return c.holdsVerdicts() && (c.tick < c.hold.graceEnd || c.hold.active && c.mutedFor() < c.cfg.BrakeHold)
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
 )
 
 // The last slave of each cluster falls silent for good. The test finds when it is marked.
@@ -61,6 +63,49 @@ func TestHold_Duration(t *testing.T) {
 			require.Equal(t, tc.want, w.now.Sub(began))
 			require.Equal(t, tc.want > 15*s, held)
 			require.False(t, reported())
+		})
+	}
+}
+
+// Slave 1 runs a job. The test finds when its framework may replace it.
+func TestHold_SlaveConditions(t *testing.T) {
+	const s = time.Second
+	for states, want := range map[string]time.Duration{
+		"hung fit fit":           0,
+		"hung stalled fit":       45 * s,
+		"hung hung hung fit fit": 600 * s,
+		"cut unfit unfit":        15 * s,
+		"cut stalled fit":        45 * s,
+		"cut cut degraded":       45 * s,
+		"cut cut unfit":          600 * s,
+	} {
+		t.Run(states, func(t *testing.T) {
+			w := newWorld(t, Config{PingMisses: DefaultPingMisses})
+			w.line("c11 subscribe a can=partitions suppressed=* timeout=1h")
+			var pongs []string
+			for n := range strings.Fields(states) {
+				w.line(fmt.Sprintf("c%d register h%[1]d cpus:1", n+1))
+			}
+			w.line("c1 reregister s-1 h1 cpus:1 task=f-1/job/running/cpus:1")
+			for n, state := range strings.Fields(states) {
+				if state == "cut" {
+					w.line(fmt.Sprintf("c%d closes", n+1))
+					continue
+				}
+				pong := strings.TrimSuffix(fmt.Sprintf("c%d pong is=%s", n+1, state), " is=fit")
+				w.line(strings.Replace(pong, "hung", "stalled", 1))
+				pongs = append(pongs, pong)
+			}
+			began := w.now
+			for ; w.now.Sub(began) < time.Hour; w.line("wait 3s") {
+				for _, pong := range pongs {
+					w.line(pong)
+				}
+				if job := w.core.tasks.records.get(w.core.slaves.get(1).tasks.head); job.has(taskSuspect) || job.state == offer.Unreachable {
+					break
+				}
+			}
+			require.Equal(t, want, w.now.Sub(began))
 		})
 	}
 }
