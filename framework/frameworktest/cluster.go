@@ -168,6 +168,16 @@ func (c *Cluster) KillMaster(i int, after time.Duration) {
 	c.world.KillMaster(i%c.world.Masters(), after)
 }
 
+// Pause stops the processes of the nodes, named as for Part, for d. A slave's tasks keep running.
+func (c *Cluster) Pause(d time.Duration, nodes ...string) {
+	c.t.Helper()
+	for _, name := range nodes {
+		if !c.world.Pause(name, d) {
+			c.fatal("Pause: there is no node %q", name)
+		}
+	}
+}
+
 // Part partitions the named nodes from all others for d. Masters are m1, m2 and so on, slaves s1, s2
 // and so on, and Framework.Node names a framework. An unknown name fails the test.
 func (c *Cluster) Part(d time.Duration, nodes ...string) {

@@ -270,6 +270,17 @@ func (w *World) Part(names []string, d time.Duration) (unknown string) {
 	return ""
 }
 
+// Pause stops the process of the named node for a while, and reports whether there is such a node.
+func (w *World) Pause(name string, d time.Duration) bool {
+	for _, n := range w.nodes() {
+		if n.id == name {
+			n.pause(d)
+			return true
+		}
+	}
+	return false
+}
+
 // Masters returns how many masters there are.
 func (w *World) Masters() int { return len(w.masters) }
 

@@ -134,6 +134,12 @@ func (w *world) strike() {
 	for _, n := range some {
 		w.parted = append(w.parted, fmt.Sprint("s", n+1))
 	}
+	if w.rnd.IntN(3) == 0 {
+		paused := [][]string{w.parted, {w.Leader()}, append(w.parted, w.Leader()), {"m1", "m2", "m3"}}[w.rnd.IntN(4)]
+		w.Pause(d, paused...)
+		w.parted, w.fault = nil, fmt.Sprintf("%v were paused for %v, with %d slaves", paused, d, w.slaves)
+		return
+	}
 	switch w.rnd.IntN(6) {
 	case 0:
 		w.parted = append(w.parted, w.Leader())
