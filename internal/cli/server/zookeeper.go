@@ -41,7 +41,7 @@ func (f *zkFlags) config(cluster string) (zookeeper.Config, error) {
 	return zookeeper.Config{Address: address, Cluster: cluster, SessionTimeout: f.timeout, TLS: secure}, err
 }
 
-// CheckAddress reports what is wrong with --zk and what says how it is reached.
+// checkAddress reports what is wrong with --zk and what says how it is reached.
 func (f *zkFlags) checkAddress() error {
 	if !f.enabled() {
 		if f.tls.Set() {
