@@ -73,7 +73,7 @@ func (l *Launcher) finishLoad(ctx context.Context, s *framework.Session) error {
 	s.After(recovery.SlaveReturn, func(context.Context, *framework.Session) error { return s.Reconcile() })
 	s.After(recovery.SlaveReturn+reportWait, func(ctx context.Context, s *framework.Session) error {
 		l.mu.Lock()
-		l.step(core.Recovered{Statuses: l.takeover.early})
+		l.step(core.Recovered{Statuses: l.takeover.reported()})
 		l.mu.Unlock()
 		return l.loaded(ctx, s)
 	})

@@ -18,6 +18,17 @@ import (
 // The saved state is older than what slaves run. The other guarantees of Continue are tested through
 // package controller.
 func TestContinue_HoldsAndAdoptsAfterARestore(t *testing.T) {
+	require.Equal(t, []string{"launching moved.3 s-2 3", "launching done s-1 1", "changed moved.3 s-2 3", "ended done s-1 1!", "launching pinned s-2 1"},
+		outcomesAfterARestore(t, 0))
+}
+
+// Statuses beyond those that a session holds are delivered again later, but count as reports at once.
+func TestContinue_AdoptsMoreThanASessionHolds(t *testing.T) {
+	require.Equal(t, []string{"launching moved.3 s-2 3", "launching done s-1 1", "launching pinned s-2 1"}, outcomesAfterARestore(t, 20_000))
+}
+
+// outcomesAfterARestore has so many other tasks report first.
+func outcomesAfterARestore(t *testing.T, others int) []string {
 	saved := func(id offer.TaskID, slave offer.SlaveID) launcher.Saved {
 		return launcher.Saved{Task: &launcher.Task{Slave: slave, Task: offer.Task{ID: id, Resources: resource.Must("cpus:1"), Command: &offer.Command{Value: "true"}}}}
 	}
@@ -35,6 +46,9 @@ func TestContinue_HoldsAndAdoptsAfterARestore(t *testing.T) {
 		},
 		OnOutcomes: func(_ *launcher.Launcher, outcomes []launcher.Outcome, done func(error)) {
 			for _, o := range outcomes {
+				if o.Kind == launcher.Stranger {
+					continue
+				}
 				seen = append(seen, fmt.Sprintf("%s %s %s %d%s", o.Kind, o.Placed.Task, o.Placed.Slave, o.Progress.Attempts, o.Status.Data))
 			}
 			done(nil)
@@ -65,9 +79,12 @@ func TestContinue_HoldsAndAdoptsAfterARestore(t *testing.T) {
 
 	deliver(&message.Subscribed{ID: "f-1", Reign: 1 << 20}, time.Second)
 	deliver(offers, 10*time.Second)
+	for i := range others {
+		deliver(&message.Update{Status: &offer.Status{TaskID: offer.TaskID(fmt.Sprint("other", i)), SlaveID: "s-1", State: offer.Running}}, 0)
+	}
 	deliver(&message.Update{Status: &offer.Status{TaskID: "moved.3", SlaveID: "s-2", State: offer.Running}}, time.Second)
 	require.Empty(t, seen)
 	deliver(&message.Update{Status: &offer.Status{TaskID: "done", SlaveID: "s-1", State: offer.Finished, UUID: offer.UUID{1}, Data: []byte("!")}}, 10*time.Second)
 	deliver(offers, time.Second)
-	require.Equal(t, []string{"launching moved.3 s-2 3", "launching done s-1 1", "changed moved.3 s-2 3", "ended done s-1 1!", "launching pinned s-2 1"}, seen)
+	return seen
 }

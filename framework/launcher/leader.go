@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"time"
 
 	"github.com/meros-project/meros/framework"
@@ -173,7 +172,7 @@ func (ld *leader) perform(effects []queue.Effect) {
 			ld.announceHold(e)
 		case queue.CollectReports:
 			l.note("reconcile", ld.session.Reconcile())
-			ld.after(reportWait, func() { ld.step(queue.Reported{Statuses: slices.Clone(l.takeover.early)}) })
+			ld.after(reportWait, func() { ld.step(queue.Reported{Statuses: l.takeover.reported()}) })
 		case queue.Ready:
 			ld.session.After(0, l.loaded)
 		case queue.Warn:

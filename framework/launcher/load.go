@@ -3,9 +3,12 @@ package launcher
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
@@ -29,9 +32,10 @@ var errLoading = errors.New("launcher: the stored state is still being loaded")
 type takeover struct {
 	loading    bool // Config.Load has not finished, or the queue is not ready
 	connected  bool
-	exact      bool           // all outcomes are persisted: there is a store, or Continue was called
-	rolledBack bool           // Continue has found that a snapshot was restored
-	early      []offer.Status // held by the session until then
+	exact      bool             // all outcomes are persisted: there is a store, or Continue was called
+	rolledBack bool             // Continue has found that a snapshot was restored
+	early      []offer.Status   // held by the session until then
+	overflow   recovery.Reports // of the statuses beyond maxEarly, which are refused and come again
 
 	unclaimed map[offer.TaskID]offer.Status // final statuses of unknown tasks; nil after adoptWithin
 
@@ -56,7 +60,7 @@ func (l *Launcher) startLoad(s *framework.Session) bool {
 	}
 	l.attach(s)
 	if fresh {
-		l.takeover.early = nil
+		l.takeover.early, l.takeover.overflow = nil, nil
 	}
 	l.mu.Unlock()
 	if loading && fresh && l.cfg.Load != nil {
@@ -76,7 +80,7 @@ func (l *Launcher) startLoad(s *framework.Session) bool {
 func (l *Launcher) loaded(ctx context.Context, s *framework.Session) error {
 	l.mu.Lock()
 	t := l.takeover
-	l.takeover.loading, l.takeover.early = false, nil
+	l.takeover.loading, l.takeover.early, l.takeover.overflow = false, nil, nil
 	l.mu.Unlock()
 	for _, st := range t.early {
 		switch err := l.Status(ctx, s, st); {
@@ -92,6 +96,18 @@ func (l *Launcher) loaded(ctx context.Context, s *framework.Session) error {
 	return l.Subscribed(ctx, s)
 }
 
+// reported returns what slaves have said while loading. After a restore, a task that is missing here
+// is launched again.
+func (t *takeover) reported() []offer.Status {
+	all := slices.Clone(t.early)
+	for _, id := range slices.Sorted(maps.Keys(t.overflow)) {
+		if st := t.overflow[id].Status; st.TaskID == id {
+			all = append(all, st)
+		}
+	}
+	return all
+}
+
 func (l *Launcher) isLoading() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,6 +121,10 @@ func (l *Launcher) intercept(s *framework.Session, st offer.Status) (taken bool,
 	t := &l.takeover
 	switch {
 	case t.loading && len(t.early) >= maxEarly:
+		if t.overflow == nil {
+			t.overflow = recovery.Reports{}
+		}
+		t.overflow.Add(&st)
 		return true, errLoading
 	case t.loading:
 		t.early = append(t.early, st)
