@@ -36,6 +36,17 @@ func TestCaps_StoredPolicyOpens(t *testing.T) {
 	require.Equal(t, cappedPolicy().Caps, got.Caps)
 }
 
+// The fixture was written by encodePolicy at feature level 8.
+func TestObjects_StoredPolicyOpens(t *testing.T) {
+	stored, err := os.ReadFile("testdata/policy-objects.gz")
+	require.NoError(t, err)
+	got, err := master.DecodePolicy(stored)
+	require.NoError(t, err)
+	require.Equal(t, []access.Rule{{Principals: []string{"alice"}, Actions: []access.Action{access.ViewObject, access.WriteObject},
+		Objects: []string{"cache/a-*"}}}, got.Rules[1:])
+	require.Equal(t, []access.Cap{{Principals: []string{"alice"}, Objects: 2}}, got.Caps)
+}
+
 func TestCaps_Connections(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newSecured(t, cappedPolicy(), master.Config{MaxConns: 16})
