@@ -5,9 +5,12 @@ import (
 	"context"
 	"io"
 	"iter"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +19,8 @@ import (
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -185,4 +190,31 @@ func TestFunctionTask_HasItsResult(t *testing.T) {
 	require.NoError(t, err)
 	o := l.await(0, "a", func(o scripted) bool { return o.Status.Finished > 0 || o.Error != "" })
 	require.Equal(t, 42, o.Status.Finished, o.Error)
+}
+
+func TestReady_WaitsForTheHealthCheck(t *testing.T) {
+	l := startLive(t, scriptKind(), clustertest.Config{})
+	var healthy atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !healthy.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	defer server.Close()
+	_, err := l.of[0].Apply(l.ctx, "a", script{Keys: keys(1), Health: uint16(server.Listener.Addr().(*net.TCPAddr).Port)})
+	require.NoError(t, err)
+	get := func() string { return l.ask(0, "", "GET v1/objects/a", "") }
+	testenv.Eventually(t, "it runs", func() bool { return strings.Contains(get(), "TASK_RUNNING") })
+	require.Contains(t, get(), `"ready_count":0`)
+	healthy.Store(true)
+	l.await(0, "a", func(o scripted) bool { return o.Status.Ready == 1 })
+}
+
+func TestSecret_ReachesTheTask(t *testing.T) {
+	l := startLive(t, scriptKind(), clustertest.Config{})
+	_, err := l.Node(0).Master().SetSecret(l.ctx, "db", offer.Secret("hunter"))
+	require.NoError(t, err)
+	_, err = l.of[0].Apply(l.ctx, "a", script{Keys: keys(1), Secret: "db", Command: `test "$SECRET" = hunter`})
+	require.NoError(t, err)
+	l.await(0, "a", func(o scripted) bool { return o.Status.Finished == 1 })
 }

@@ -119,6 +119,20 @@ func TestVolumes_StayUntilWiped(t *testing.T) {
 	require.Equal(t, []string{"epoch"}, slices.Collect(maps.Keys(s.entries())), "slaves have confirmed both wipes")
 }
 
+// The next object of a name may have another owner. Its slave still has the old volume when it is created.
+func TestVolumes_AreNotInheritedWithAName(t *testing.T) {
+	s, run := simulate(t, 1, scriptKind()), script{Keys: keys(1), Volume: true}
+	s.apply("a", run)
+	s.await("a", tally{Ready: 1})
+	s.CutSlave(s.f.Processes()[0].Slave, time.Minute)
+	s.remove("a", DeleteOptions{Wipe: true, Force: true})
+	s.restart()
+	s.apply("a", run)
+	s.await("a", tally{Ready: 1})
+	runs := s.f.Processes()
+	require.NotEqual(t, runs[0].Task.Resources.Volumes()[0].Volume.ID, runs[1].Task.Resources.Volumes()[0].Volume.ID)
+}
+
 func TestVolumes_LongestNames(t *testing.T) {
 	kind, name := scriptKind(), strings.Repeat("n", 63)
 	kind.Name = name

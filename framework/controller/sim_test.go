@@ -34,6 +34,8 @@ type script struct {
 	Role    string        `json:"role,omitempty"`
 	User    string        `json:"user,omitempty"`
 	Service string        `json:"service,omitempty"`
+	Secret  string        `json:"secret,omitempty"` // becomes $SECRET
+	Health  uint16        `json:"health,omitempty"` // the port of an HTTP check
 }
 
 type tally struct{ Ready, Finished int }
@@ -49,6 +51,13 @@ func (s script) task() launcher.Task {
 	t.Task.Endless = s.Command == "" || s.Command == "crash"
 	if s.Volume {
 		t.Volumes = []launcher.Volume{{Path: "data", Size: resource.Units(10)}}
+	}
+	if s.Secret != "" {
+		t.Task.Secrets = []offer.SecretRef{{Name: s.Secret, Variable: "SECRET"}}
+	}
+	if s.Health != 0 {
+		t.Task.Health = &offer.HealthCheck{Grace: time.Hour, Check: offer.Check{Kind: offer.CheckHTTP, Port: s.Health,
+			Delay: -1, Interval: 100 * time.Millisecond}}
 	}
 	if s.Service != "" {
 		t.Task.Discovery = &offer.Discovery{Name: s.Service}

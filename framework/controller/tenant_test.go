@@ -51,9 +51,10 @@ func TestTenants(t *testing.T) {
 		tokens[who] = token.Token
 	}
 	ask := func(who, request string) string { return l.ask(0, tokens[who], request, `{"spec": {}}`) }
+	passed := func(o scripted) bool { return o.Observed == o.Generation || o.Error != "" }
 	apply := func(who, name, spec string) scripted {
 		require.Regexp(t, "^20", l.ask(0, tokens[who], "PUT v1/objects/"+name, `{"spec": `+spec+`}`))
-		return l.await(0, name, func(o scripted) bool { return o.Observed == o.Generation || o.Error != "" })
+		return l.await(0, name, passed)
 	}
 
 	require.Empty(t, apply("alice", "a-1", `{"keys": ["k"], "service": "web.a"}`).Error)
@@ -72,6 +73,7 @@ func TestTenants(t *testing.T) {
 		`"role": "a/more"`:   "the policy does not list it",
 		`"user": "root"`:     `task.run on user "root"`,
 		`"service": "web.b"`: `the service name "web.b"`,
+		`"secret": "b/db"`:   "secret.use",
 		`"volume": true`:     "a request of 10 disk",
 		`"gang": 2`:          "its owner would have 3 tasks (allowed: at most 2)",
 	} {
@@ -86,6 +88,11 @@ func TestTenants(t *testing.T) {
 	o := apply("alice", "a-4", elsewhere)
 	require.Equal(t, "root", o.Owner)
 	require.Contains(t, o.Error, `"alice" is not allowed`)
+	o.Spec.Protect = 1
+	_, err = l.of[0].Apply(l.ctx, "a-4", o.Spec)
+	require.NoError(t, err)
+	require.Contains(t, l.await(0, "a-4", passed).Error, `"alice" is not allowed`, "nor does the program, by editing a field")
+	require.Empty(t, apply("root", "a-4", `{"keys": ["k"], "role": "other", "protect": 1}`).Error, "the owner takes the spec over")
 
 	testenv.Eventually(t, "the owner sees it", func() bool { return strings.Contains(ask("alice", "GET /problems"), "script/a-2") })
 	for _, request := range []string{"GET v1/objects", "GET /tasks", "GET /problems"} {

@@ -171,3 +171,28 @@ func TestFullStore_AllowsDeletion(t *testing.T) {
 	w.run(time.Minute)
 	require.NotContains(t, w.Names(), "crash")
 }
+
+func TestResults_StayWithinTheOwnersCap(t *testing.T) {
+	w := open(t, 2, func(in Input, r *Result) {
+		if in.Name == "owned" && len(in.Tasks) == 0 {
+			for _, key := range []string{"a", "b", "c"} {
+				r.Starts = append(r.Starts, Start{Key: key, Template: Template{Task: &launcher.Task{}}})
+			}
+		}
+	})
+	ask := effectsOf[Authorize](w)[0]
+	w.effects = nil
+	w.step(Authorized{Token: ask.Token, Name: ask.Name, Starts: ask.Starts, Share: &Share{Usage{Bytes: 6000}, Usage{Bytes: 9000}}})
+	require.Contains(t, string(effectsOf[Commit](w)[0].Changes[0].Value), `"OwnBytes":6000,"AllBytes":9000`, "for the next leader")
+	var ends []launcher.Outcome
+	for i, size := range []int{5000, 2000, smallResultBytes} {
+		ends = append(ends, launcher.Outcome{Kind: launcher.Ended, Task: effectsOf[Launch](w)[i].Task, Progress: &launcher.Progress{},
+			Status: offer.Status{State: offer.Finished, Data: make([]byte, size)}})
+	}
+	w.step(Reported{1, ends})
+	in, _ := w.Input("owned")
+	require.Len(t, in.Tasks[0].Status.Data, 5000)
+	require.Empty(t, in.Tasks[1].Status.Data)
+	require.Regexp(t, "2000 bytes was dropped.*its owner would have.*at most 6000", in.Tasks[1].Status.Message)
+	require.Len(t, in.Tasks[2].Status.Data, smallResultBytes)
+}

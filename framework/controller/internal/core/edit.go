@@ -2,6 +2,7 @@ package core
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -20,7 +21,7 @@ type Start struct {
 
 // commitPass stores what a pass has changed, if anything, and then carries it out.
 func (c *Core) commitPass(o *object, r *Result, share *Share) {
-	next, changed := c.recordAfter(o, r)
+	next, changed := c.recordAfter(o, r, share)
 	changes := o.stopEntries(r)
 	if changed {
 		changes = append(changes, entry(objectPrefix+o.name, &next))
@@ -60,7 +61,7 @@ func (c *Core) commitPass(o *object, r *Result, share *Share) {
 	})
 }
 
-func (c *Core) recordAfter(o *object, r *Result) (next Record, changed bool) {
+func (c *Core) recordAfter(o *object, r *Result, share *Share) (next Record, changed bool) {
 	next = o.Record
 	next.Status, next.Observed, next.Finalized = r.Status, o.Generation, r.Finalized
 	if r.Spec != nil {
@@ -69,8 +70,12 @@ func (c *Core) recordAfter(o *object, r *Result) (next Record, changed bool) {
 	if r.Protect != nil && *r.Protect != o.minRunning() {
 		next.Protect = r.Protect
 	}
+	if len(r.Starts) > 0 {
+		share = cmp.Or(share, &Share{})
+		next.OwnBytes, next.AllBytes = share.Own.Bytes, share.All.Bytes
+	}
 	return next, r.Spec != nil || !bytes.Equal(next.Status, o.Status) || next.Observed != o.Observed ||
-		next.Finalized != o.Finalized || next.Protect != o.Protect
+		next.Finalized != o.Finalized || next.Protect != o.Protect || next.OwnBytes != o.OwnBytes || next.AllBytes != o.AllBytes
 }
 
 // stopEntries returns the records of the tasks that a pass stops or wipes.

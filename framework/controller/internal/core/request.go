@@ -37,6 +37,10 @@ type Caller struct {
 	Remote bool `json:",omitempty"`
 }
 
+func (c Caller) equal(d Caller) bool {
+	return c.Name == d.Name && c.User == d.User && c.Remote == d.Remote && slices.Equal(c.Groups, d.Groups)
+}
+
 // A Request travels between instances as JSON, as does its Reply.
 type Request struct {
 	Verb Verb
@@ -178,18 +182,30 @@ func (c *Core) planApply(o *object, q *Request, next *Record) (changed bool, _ *
 		old = nil
 	}
 	spec, status, err := c.cfg.Admit(old, q.Spec)
-	switch {
-	case err != nil:
+	if err != nil {
 		return false, c.refusal(offer.ReasonInvalidField, o.name, "%s", clip(err.Error(), maxErrorBytes))
-	case bytes.Equal(spec, o.Spec) && bytes.Equal(status, o.Status) && o.Version == c.cfg.Version:
+	}
+	owner, editor := o.writersAfter(q.Caller)
+	// Passes may be failing for want of the last writer's rights, which an equal spec must be able to end.
+	handedOver := o.err != "" && !(owner.equal(o.Owner) && editor.equal(o.Editor))
+	if bytes.Equal(spec, o.Spec) && bytes.Equal(status, o.Status) && o.Version == c.cfg.Version && !handedOver {
 		return false, nil
 	}
 	next.Spec, next.Status, next.Version, next.Generation, next.Updated = spec, status, c.cfg.Version, o.Generation+1, q.Time
-	next.Editor = q.Caller
-	if o.Owner.Name == "" || o.Owner.Name == q.Caller.Name {
-		next.Owner, next.Editor = q.Caller, Caller{}
-	}
+	next.Owner, next.Editor = owner, editor
 	return true, nil
+}
+
+// writersAfter returns Owner and Editor once a caller has written the spec. The program changes
+// neither: it may only have edited a field of what a tenant wrote.
+func (r *Record) writersAfter(caller Caller) (owner, editor Caller) {
+	switch {
+	case !caller.Remote:
+		return r.Owner, r.Editor
+	case r.Owner.Name == "" || r.Owner.Name == caller.Name:
+		return caller, Caller{}
+	}
+	return r.Owner, caller
 }
 
 func (c *Core) planDelete(o *object, q *Request, next *Record) (changed bool, _ *offer.Refusal) {

@@ -46,6 +46,8 @@ type Record struct {
 	// Protect is nil if the object has never had a budget. Zero overrides what tasks were launched with.
 	Protect                     *int `json:",omitempty"`
 	Deleting, Finalized, Forced bool `json:",omitempty"`
+	// OwnBytes and AllBytes are those of the Share at the last Start, and bound its tasks' results.
+	OwnBytes, AllBytes int `json:",omitempty"`
 	// Requests has the IDs of the last changes, so that one which is repeated is not applied again.
 	Requests []string `json:",omitempty"`
 }

@@ -96,12 +96,12 @@ func (c *Core) applyOutcome(ref memberRef, out *launcher.Outcome) {
 			return
 		}
 		m.At, t.Live = out.Placed, true
-		m.setStatus(&out.Status, len(t.Members))
+		c.setStatus(ref, &out.Status)
 	default:
 		if ref.index == 0 || out.Status.State == offer.Failed {
 			t.Why = describeEnd(out)
 		}
-		m.setStatus(&out.Status, len(t.Members))
+		c.setStatus(ref, &out.Status)
 		if !last { // the outcomes of the other members follow in this batch
 			return
 		}
@@ -139,13 +139,14 @@ func (m *member) repeats(st *offer.Status) bool {
 	return st.UUID.IsZero() && st.State == m.State && (st.Healthy == nil || m.Healthy != nil && *m.Healthy == *st.Healthy)
 }
 
-// setStatus keeps the parts of a status that a pass can use. The members of a group share the room
-// for results.
-func (m *member) setStatus(st *offer.Status, members int) {
+// setStatus keeps the parts of a status that a pass can use.
+func (c *Core) setStatus(ref memberRef, st *offer.Status) {
+	m := &ref.task.Members[ref.index]
 	m.State, m.Source, m.Reason, m.Time, m.Exit = st.State, st.Source, int(st.Reason), st.Time.UTC(), st.Exit
-	m.Message, m.Data = clip(st.Message, maxMessageBytes), bytes.Clone(st.Data)
-	if room := maxResultBytes / members; len(st.Data) > room {
-		m.Message, m.Data = fmt.Sprintf("its result of %d bytes was dropped (allowed: at most %d)", len(st.Data), room), nil
+	if err := c.chargeResult(ref, len(st.Data)); err != nil {
+		m.Message, m.Data = fmt.Sprintf("its result of %d bytes was dropped: %v", len(st.Data), err), nil
+	} else {
+		m.Message, m.Data = clip(st.Message, maxMessageBytes), bytes.Clone(st.Data)
 	}
 	if m.Time.Year() < 0 || m.Time.Year() > 9999 { // JSON has no form for it
 		m.Time = time.Time{}

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +17,7 @@ const (
 	maxGroup         = 256
 	maxTemplateBytes = 1 << 20
 	maxResultBytes   = 1 << 20
+	smallResultBytes = 1 << 10 // is kept even beyond a cap
 	maxMessageBytes  = 1 << 10
 	maxErrorBytes    = 8 << 10
 	maxWhyBytes      = 256
@@ -111,6 +114,23 @@ func (c *Core) charge(o *object, owner string, u Usage) {
 	add(-1)
 	o.charged = charge{u, owner}
 	add(1)
+}
+
+// chargeResult counts a member's new result, unless there is no room for it. A store that one tenant's
+// results have filled would hold up the launches of all. The members of a group share their room.
+func (c *Core) chargeResult(ref memberRef, size int) error {
+	o, members := ref.object, ref.task.Members
+	if room := maxResultBytes / len(members); size > room {
+		return fmt.Errorf("it is too large (allowed: at most %d)", room)
+	}
+	next := o.charged.plus(Usage{Bytes: size - len(members[ref.index].Data)}, 1)
+	if size > smallResultBytes {
+		if r := c.checkUsage(o, o.charged.owner, next, &Share{Usage{Bytes: o.OwnBytes}, Usage{Bytes: o.AllBytes}}); r != nil {
+			return errors.New(r.Message)
+		}
+	}
+	c.charge(o, o.charged.owner, next)
+	return nil
 }
 
 // checkUsage refuses an object's growth beyond a limit. An object that is over one may still shrink.
