@@ -73,7 +73,8 @@ func (v *View) Problems() (out []Problem) {
 }
 
 func (v *View) slaveProblems(add func(offer.Problem)) {
-	lastLoss := v.timeOf(1)
+	lastLoss, anyFit := v.timeOf(1), false
+	lastReport := lastLoss
 	for n := uint32(1); n <= v.maxSlave; n++ {
 		s := v.slaves.get(n)
 		if s == nil {
@@ -95,14 +96,21 @@ func (v *View) slaveProblems(add func(offer.Problem)) {
 				Message: text, Advice: "Unless it is restarting, check its process and its link to the leader."})
 		}
 		if s.state == slaveRegistered {
+			anyFit = anyFit || !s.silent && !s.unfit()
 			for _, p := range s.problems {
 				add(p)
+				if p.Since.After(lastReport) {
+					lastReport = p.Since
+				}
 			}
 		}
 	}
 	if v.counts.admitted == v.counts.silent {
 		add(offer.Problem{Code: "no-slaves", Severity: offer.SeverityCritical, Kind: "cluster", Since: lastLoss,
 			Message: "can start no task: no slave is connected and answers", Advice: "Start a slave, or check the network between the slaves and the leader."})
+	} else if !anyFit {
+		add(offer.Problem{Code: "no-slaves", Severity: offer.SeverityCritical, Kind: "cluster", Since: lastReport,
+			Message: "can start no task: every slave that answers fails its self-check", Advice: "Repair the slaves; their own problems say how."})
 	}
 	if v.brake {
 		add(offer.Problem{Code: "unreachable-held", Severity: offer.SeverityCritical, Kind: "cluster", Since: lastLoss,

@@ -29,6 +29,10 @@ func TestProblems_AppearAndClear(t *testing.T) {
 	require.Equal(t, []string{"demand-infeasible huge"}, after("c11 demand huge cpus:64", "idle 5s"))
 	require.Empty(t, after("c11 withdraw huge", "idle 5s"))
 
+	require.NotContains(t, after("c1 pong is=unfit"), "no-slaves ")
+	require.Contains(t, after("c2 pong is=unfit"), "no-slaves ")
+	require.Empty(t, after("c1 pong", "c2 pong", "idle 5s"))
+
 	lost := w.now
 	require.Equal(t, []string{"slave-silent s-2"}, after("c2 closes", "idle 5s"))
 	require.WithinDuration(t, lost, w.core.View().Problems()[0].Since, time.Millisecond)
