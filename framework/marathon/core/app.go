@@ -56,6 +56,15 @@ type version struct {
 	size      int // bytes in the store; zero until a tenant's share needs it
 }
 
+// set names the instances that placement counts together. Constraints hold across an upgrade. Without
+// any, old instances are left out, or the new ones would crowd onto the slaves that those do not use.
+func (v *version) set() string {
+	if v.def.Pod != nil || len(v.def.Constraints) > 0 {
+		return v.def.ID
+	}
+	return v.def.ID + "@" + v.configVersion.String()
+}
+
 // A mode says how an app is reconciled.
 type mode uint8
 

@@ -79,7 +79,7 @@ func (c *Core) startInstances(a *app, n int) (more bool) {
 	pod := a.want.def.Pod != nil
 	if a.templated != a.want && !pod {
 		a.template, a.templated = a.want.def.Task("template", nil), a.want
-		a.template.Task.Budget = budget(a.id, a.want.def)
+		a.template.Task.Budget, a.template.Set = budget(a.id, a.want.def), a.want.set()
 	}
 	for range min(n, c.cfg.Work) {
 		id, at := spec.Safe(a.id)+"."+c.uuid(), (*idleVolume)(nil)
@@ -465,7 +465,7 @@ func (c *Core) handleEnd(i *instance, st *offer.Status, why string) *Change {
 		c.backOff(a, true)
 	default:
 		c.backOff(a, false)
-		if i.started.IsZero() {
+		if i.started.IsZero() || c.restore.explainsLoss(i) {
 			return nil
 		}
 	}

@@ -119,7 +119,7 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	switch short := !k.shortSince.IsZero(); {
 	case short && (failedSince(k.shortSince) || k.looping(c.now) || c.now.Sub(k.shortSince) >= startAllowance):
 		severity := offer.SeverityWarning
-		if a.count(available, 0) == 0 {
+		if a.count(available, 0) == 0 && !c.restore.hasSurvivors(a) {
 			severity = offer.SeverityCritical
 		}
 		out = append(out, offer.Problem{Code: "service-unavailable", Severity: severity,

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/offer"
@@ -20,4 +21,38 @@ func TestProblems_TenantsTakeTurns(t *testing.T) {
 	w.pass(time.Minute)
 	require.Len(t, w.c.problems, offer.MaxProblems)
 	require.Equal(t, "/b/web", w.c.problems[1].Subject)
+}
+
+func TestProblems_ARestoreIsNoOutage(t *testing.T) {
+	w := newWorld(t, Config{Seed: 1})
+	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
+	after := func(d time.Duration) (list []string) {
+		w.pass(d)
+		for _, p := range w.c.problems {
+			list = append(list, p.Code+" "+string(p.Severity))
+		}
+		return list
+	}
+	w.epoch = 1
+	w.begin()
+	do("create", `{"id":"web","cmd":"serve","instances":3}`)
+	do("place", "")
+	do("run", "web1 web2 web3")
+	do("save", "")
+	do("next-leader", "")
+	do("kill-done", "web1 web2 web3")
+	do("place", "")
+	do("run", "web4 web5 web6")
+
+	do("restore", "")
+	do("unknown", "web4 web5 web6")
+	for _, name := range []string{"web1", "web2", "web3"} {
+		w.status(w.id(name), offer.Gone)
+	}
+	require.Equal(t, []string{"service-restored warning"}, after(20*time.Second))
+	require.Equal(t, 9, w.counts["web"], "no ID is used twice")
+	do("place", "")
+	require.Equal(t, []string{"service-restored warning", "service-unavailable warning"}, after(time.Minute))
+	do("run", "web7 web8 web9")
+	require.Empty(t, after(20*time.Second))
 }

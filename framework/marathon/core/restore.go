@@ -1,6 +1,7 @@
 package core
 
 import (
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"time"
@@ -32,6 +33,7 @@ type restore struct {
 	since     time.Time
 	waiting   bool                              // for slaves; no instance is started or killed meanwhile
 	survivors btree.Map[offer.TaskID, survivor] // the containers of a pod are neighbours
+	byApp     map[string][]survivor             // at the last review
 }
 
 type survivor struct {
@@ -46,6 +48,8 @@ func (c *Core) detectRestore(stored, epoch uint64) {
 	switch {
 	case stored != 0 && epoch > stored+restoreGap:
 		c.restore = &restore{epoch: epoch, since: c.now, waiting: true}
+		// The leader count was rolled back too, and would repeat the IDs of survivors.
+		c.rnd = rand.New(rand.NewPCG(c.rnd.Uint64(), uint64(c.now.UnixNano())))
 		c.scheduleReview()
 		c.setTimer(c.now.Add(slaveReturn), func() {
 			c.effect(Reconcile{})
@@ -94,18 +98,18 @@ func (c *Core) ownerOfTask(task offer.TaskID) (a *app, instance string) {
 // reviewSurvivors kills the survivors that their apps can do without.
 func (c *Core) reviewSurvivors() {
 	r := c.restore
-	byApp := map[string][]survivor{}
+	r.byApp = map[string][]survivor{}
 	for _, s := range r.survivors.Values() {
 		var a *app
 		a, s.instance = c.ownerOfTask(s.task)
 		if a == nil || !mayOverlap(a.want.def) {
 			c.killSurvivor(s)
 		} else {
-			byApp[a.id] = append(byApp[a.id], s)
+			r.byApp[a.id] = append(r.byApp[a.id], s)
 		}
 	}
-	for _, id := range sortedKeys(byApp) {
-		c.trimSurvivors(c.appOf(id), byApp[id])
+	for _, id := range sortedKeys(r.byApp) {
+		c.trimSurvivors(c.appOf(id), r.byApp[id])
 	}
 	if r.waiting {
 		r.waiting = false
@@ -145,6 +149,11 @@ func (c *Core) killSurvivor(s survivor) {
 	c.restore.survivors.Delete(s.task)
 	c.effect(KillUnknown{s.task, s.slave})
 }
+
+// explainsLoss reports whether a lost instance probably ended between the save and the restore.
+func (r *restore) explainsLoss(i *instance) bool { return r != nil && i.adopted && !i.heard }
+
+func (r *restore) hasSurvivors(a *app) bool { return r != nil && len(r.byApp[a.id]) > 0 }
 
 func (r *restore) problems() []offer.Problem {
 	if r == nil || !r.waiting && r.survivors.Len() == 0 {

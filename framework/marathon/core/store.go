@@ -226,7 +226,9 @@ func (c *Core) loadInstance(e Entry) error {
 		i.state = offer.Running
 	}
 	if i.parts == nil {
-		c.adopt(i.def().Task(i.id, nil), i.at, i.state)
+		t := i.def().Task(i.id, nil)
+		t.Set = i.version.set()
+		c.adopt(t, i.at, i.state)
 	} else if len(s.Parts) != len(i.parts) {
 		return fmt.Errorf("has %d parts, must have %d", len(s.Parts), len(i.parts))
 	}

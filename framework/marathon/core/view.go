@@ -335,7 +335,7 @@ func (c *Core) Queue() (out []Queued) {
 		if a.want.def == nil || a.waiting == 0 && (missing == 0 || !a.backoffUntil.After(c.now)) {
 			return true
 		}
-		q := Queued{App: a.want.def, Count: a.waiting + missing, Since: spec.TimeOf(a.waitingSince), Delay: max(0, a.backoffUntil.Sub(c.now)), Set: a.id}
+		q := Queued{App: a.want.def, Count: a.waiting + missing, Since: spec.TimeOf(a.waitingSince), Delay: max(0, a.backoffUntil.Sub(c.now)), Set: a.want.set()}
 		a.instances.Scan(func(_ uint64, i *instance) bool {
 			switch {
 			case i.waits && i.parts != nil:
