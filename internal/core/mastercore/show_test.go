@@ -31,7 +31,8 @@ func resourcesJSON(t testing.TB, s string) resource.Resources {
 			text, mark, _ = strings.Cut(strings.TrimSuffix(one, ")"), "(")
 		}
 		for _, r := range parse(t, text) {
-			if mark != "" {
+			r.Revocable = mark == "revocable"
+			if mark != "" && !r.Revocable {
 				role, volume, ok := strings.Cut(strings.ReplaceAll(mark, "|", ","), ",")
 				volume, r.Shared = strings.CutSuffix(volume, ",shared")
 				r.Reservations = []resource.Reservation{{Type: resource.Dynamic, Role: role}}

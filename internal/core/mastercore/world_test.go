@@ -520,6 +520,8 @@ func (w *world) framework(name string, named map[string]string) offer.Framework 
 			f.Capabilities |= offer.PartitionAware
 		case "killing":
 			f.Capabilities |= offer.KillingState
+		case "revocable":
+			f.Capabilities |= offer.RevocableResources
 		case "gpus":
 			f.Capabilities |= offer.GPUResources
 		case "standby":
