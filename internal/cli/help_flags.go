@@ -35,10 +35,10 @@ var flagTopics = []struct{ title, patterns string }{
 	{"Images and files", "image image-* pull uri volume secret fetch-* proxy-*"},
 	{"Networking", "network publish bridge discovery* dns* local-port-*"},
 	{"Isolation", "isolation *-enforce *-path host-volumes *user-namespace* shared-tmp cgroup-* allow-root-tasks " +
-		"task-capabilities task-disk task-processes task-user"},
-	{"Sandboxes", "*sandbox* output-* disk-*"},
+		"task-capabilities task-disk task-processes task-user total-task-mem"},
+	{"Sandboxes", "*sandbox* output-* disk-* min-free-disk"},
 	{"Notifications", "mail-* slack-* http-notification-*"},
-	{"Security", "tls-* join-token oidc-* audit-* allow-* access-* secret-* secrets"},
+	{"Security", "tls-* insecure join-token oidc-* audit-* allow-* access-* secret-* secrets"},
 }
 
 // A FlagSection is a titled part of a command's flags.
@@ -55,7 +55,7 @@ func FlagSections(cmd *cobra.Command) (sections []FlagSection, shared []string) 
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		switch same := topic.Flags().Lookup(f.Name); {
 		case f.Hidden:
-		case cmd != topic && same != nil && same.Usage == f.Usage && same.DefValue == f.DefValue:
+		case cmd != topic && !cmdutil.IsServer(cmd) && same != nil && same.Usage == f.Usage && same.DefValue == f.DefValue:
 			shared = append(shared, "--"+f.Name)
 		default:
 			own = append(own, f)
