@@ -62,5 +62,14 @@ func TestBlockingStoreCall_FailsOnlyInAHandler(t *testing.T) {
 		})))
 		require.ErrorContains(t, <-results, "Store.Commit")
 		require.NoError(t, <-results, "the refused call has written nothing")
+
+		require.NoError(t, c.Node(0).Register(name+"-reader", service.Scheduler(func(service.Env) (framework.Scheduler, error) {
+			return framework.Funcs{OnSubscribed: func(ctx context.Context, _ *framework.Session) error {
+				_, err := store.Get(ctx, state, "key")
+				results <- err
+				return nil
+			}}, nil
+		})))
+		require.NoError(t, <-results, "a handler of another session may block")
 	}
 }

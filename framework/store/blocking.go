@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"runtime"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/framework"
 )
@@ -14,7 +15,7 @@ var errInHandler = errors.New("store: a blocking call in a handler would wait fo
 	"use Store.Commit or Store.List with a callback, or call from another goroutine")
 
 // Get returns a key's entry, with Revision 0 if there is none. It blocks, so handlers and store
-// callbacks must not call it. In a handler it fails at once if the store calls back as a handler.
+// callbacks must not call it. In a handler of the store's own session it fails after 3 s.
 func Get(ctx context.Context, s Store, key string) (Entry, error) {
 	entry, err := wait(ctx, s, func(done func([]Entry, error)) {
 		if one, is := s.(interface {
@@ -55,7 +56,7 @@ func Commit(ctx context.Context, s Store, changes ...Change) (revision uint64, e
 
 func wait[T any](ctx context.Context, s Store, call func(done func(T, error))) (T, error) {
 	var none T
-	if answersAsHandler(s) && inHandler() {
+	if session := sessionOf(s); session != nil && inHandler() && !runsHandlers(ctx, session) {
 		return none, errInHandler
 	}
 	type answer struct {
@@ -72,10 +73,33 @@ func wait[T any](ctx context.Context, s Store, call func(done func(T, error))) (
 	}
 }
 
-func answersAsHandler(s Store) bool {
-	_, inCluster := s.(*cluster)
-	m, inMemory := s.(*memory)
-	return inCluster || inMemory && m.hasSession.Load()
+// sessionOf returns the session whose handlers bring a store's answers, or nil.
+func sessionOf(s Store) *framework.Session {
+	switch s := s.(type) {
+	case *cluster:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.session
+	case *memory:
+		s.binding.Lock()
+		defer s.binding.Unlock()
+		return s.session
+	}
+	return nil
+}
+
+// runsHandlers reports whether a session can run a handler while the caller waits. That tells its
+// own handlers from those of another session, which may block on its store.
+func runsHandlers(ctx context.Context, s *framework.Session) bool {
+	ran := make(chan struct{})
+	s.After(0, func(context.Context, *framework.Session) error { close(ran); return nil })
+	select {
+	case <-ran:
+		return true
+	case <-ctx.Done():
+	case <-time.After(3 * time.Second):
+	}
+	return false
 }
 
 // inHandler reads the caller's stack. The context cannot tell: a handler may use another one, or

@@ -2,17 +2,15 @@ package store
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/offer"
 )
 
 type memory struct {
-	binding    sync.Mutex
-	*local     // of the session that it is bound to
-	session    *framework.Session
-	hasSession atomic.Bool
+	binding sync.Mutex
+	*local  // of the session that it is bound to
+	session *framework.Session
 }
 
 // Memory returns a store for tests that behaves like a file but lives in memory. Once bound to a
@@ -23,7 +21,6 @@ func Memory() Store { return &memory{local: newLocal()} }
 
 // bind lets the handlers' goroutine of a session do the work, on a queue of its own: what a former session has not been answered is not carried out.
 func (m *memory) bind(s *framework.Session) {
-	m.hasSession.Store(true)
 	m.binding.Lock()
 	defer m.binding.Unlock()
 	if m.session == s {
