@@ -65,7 +65,8 @@ func TestLaunchDeletesOldestEndedSandboxesUntilItFits(t *testing.T) {
 	m := newMaster(t, network, "master:5050", 1)
 	dir := workDir(t)
 	tasks := filepath.Join(dir, "slaves/s-1/frameworks/f-1/tasks")
-	s := startSlave(t, Config{WorkDir: dir, Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process"}, Leave: true}, func(s *Slave) {
+	s := startSlave(t, Config{WorkDir: dir, Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process"}, Leave: true,
+		MinFreeDisk: -1}, func(s *Slave) { // or the self-check would make room too
 		s.collector.usage = func(string) (float64, error) { return 0, nil }
 		s.collector.space = func(string) diskSpace {
 			return diskSpace{total: 100 << 20, free: uint64(100-20*len(globbed(tasks+"/*"))) << 20}
