@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -16,11 +17,6 @@ import (
 // which serve until instances of the restored definition are available.
 
 const (
-	// restoreGap is a jump of the masters' leader epoch that only a restore explains. The stored
-	// epoch is renewed long before elections add up to it.
-	restoreGap = 1 << 18
-	// slaveReturn is how long slaves get to register with restored masters.
-	slaveReturn = 15 * time.Second
 	// adoptionTime is for how long after a restore unknown tasks are adopted, at least.
 	adoptionTime = 10 * time.Minute
 	// survivorReview is the time between two reviews of the survivors.
@@ -46,16 +42,16 @@ type survivor struct {
 // none.
 func (c *Core) detectRestore(stored, epoch uint64) {
 	switch {
-	case stored != 0 && epoch > stored+restoreGap:
+	case recovery.RolledBack(stored, epoch):
 		c.restore = &restore{epoch: epoch, since: c.now, waiting: true}
 		// The leader count was rolled back too, and would repeat the IDs of survivors.
 		c.rnd = rand.New(rand.NewPCG(c.rnd.Uint64(), uint64(c.now.UnixNano())))
 		c.scheduleReview()
-		c.setTimer(c.now.Add(slaveReturn), func() {
+		c.setTimer(c.now.Add(recovery.SlaveReturn), func() {
 			c.effect(Reconcile{})
 			c.setTimer(c.now.Add(time.Second), c.reviewSurvivors)
 		})
-	case epoch != 0 && stored == 0 || epoch > stored+restoreGap/2:
+	case epoch != 0 && recovery.EpochOutdated(stored, epoch):
 		c.storeLeaderEpoch(epoch)
 	}
 }
@@ -130,7 +126,7 @@ func (c *Core) reviewSurvivors() {
 // for a place, one survivor makes room.
 func (c *Core) trimSurvivors(a *app, tasks []survivor) {
 	keep := a.target() - a.count(available, 0)
-	if a.waiting > 0 && a.waiting >= keep && c.now.Sub(a.waitingSince) >= slaveReturn {
+	if a.waiting > 0 && a.waiting >= keep && c.now.Sub(a.waitingSince) >= recovery.SlaveReturn {
 		keep--
 	}
 	last := ""

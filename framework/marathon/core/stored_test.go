@@ -54,7 +54,7 @@ func TestLoad_NamedNetworkFixture(t *testing.T) {
 // The fixture is an empty store as it was when it first recorded the masters' leader epoch.
 func TestLoad_LeaderEpochFixture(t *testing.T) {
 	w := loadFixture(t, "store-leader-epoch.json")
-	w.epoch = 7 + restoreGap + 1
+	w.epoch = 7 + 1<<20
 	w.begin()
 	require.NotNil(t, w.c.restore)
 	w.epoch--
