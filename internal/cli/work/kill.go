@@ -92,10 +92,14 @@ func (s *subject) checkOneFramework() error {
 // kill goes through a job's scheduler, which would otherwise count the kill as a failure and retry.
 func (r *resolver) kill(ctx context.Context, s *subject) (err error) {
 	var outcome string
+	var queued int
 	switch {
 	case s.kind == kindBatch:
 		outcome, err = "cancelled", s.launcher.Cancel(ctx, s.id)
 	case s.kind == kindJob && s.api != nil:
+		// Count first, because the kill lets the next run start. An older Chronos cannot tell.
+		h, _ := readJobHistory(ctx, s.api, url.PathEscape(s.id))
+		queued = h.unstarted()
 		outcome, err = "its runs are being killed", s.api.do(ctx, http.MethodDelete, "/v1/scheduler/task/kill/"+url.PathEscape(s.id), nil, nil)
 	case s.kind == kindRun: // this also ends the copies that wait
 		outcome, err = "removed from the queue", r.master.Teardown(ctx, s.framework)
@@ -109,11 +113,8 @@ func (r *resolver) kill(ctx context.Context, s *subject) (err error) {
 		return err
 	}
 	cmdutil.PrintLine(r.cmd.OutOrStdout(), "%s: %s", s, outcome)
-	if s.kind == kindJob {
-		h, _ := readJobHistory(ctx, s.api, url.PathEscape(s.id)) // an older Chronos cannot tell
-		if n := h.unstarted(); n > 0 {
-			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "runs that have not started stay queued (%d); kill each once it runs, or delete the job", n)
-		}
+	if queued > 0 {
+		cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "runs that have not started stay queued (%d); kill each once it runs, or delete the job", queued)
 	}
 	return nil
 }
