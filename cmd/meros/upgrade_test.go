@@ -19,11 +19,11 @@ import (
 var releasedCommits = []string{"fb81836", "6368abf", "9dd233d0"}
 
 // buildReleased builds a released program from the history of the checkout. It ignores GOFLAGS: the
-// releases do not link without optimization.
+// releases do not link without optimization. The flags are those of .ci/run, to share its cache.
 func buildReleased(t *testing.T, commit string) string {
 	testenv.Programs(t, "git", "tar")
 	dir := t.TempDir()
-	shell(t, fmt.Sprintf("git archive %s | tar -x -C '%[2]s' && cd '%[2]s' && GOFLAGS= go build -trimpath -ldflags=-w ./cmd/meros", commit, dir))
+	shell(t, fmt.Sprintf("git archive %s | tar -x -C '%[2]s' && cd '%[2]s' && GOFLAGS= go build -trimpath -gcflags=all=-dwarf=false -ldflags=-w ./cmd/meros", commit, dir))
 	for _, d := range []string{dir, filepath.Dir(dir)} { // supervisors run it as the task's user
 		require.NoError(t, os.Chmod(d, 0o755))
 	}
