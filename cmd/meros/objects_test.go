@@ -22,6 +22,7 @@ const objectsPage = "docs/objects.md"
 type daemonSpec struct {
 	Command string `json:"command"`
 	Version int    `json:"version,omitzero"`
+	Once    bool   `json:"once,omitzero"`
 }
 
 // TestObjects runs the commands of objectsPage, against a controller that no master serves.
@@ -33,7 +34,7 @@ func TestObjects(t *testing.T) {
 			return errors.New("<b>no command")
 		}
 		o.Status = "seen"
-		p.Start("main", "", launcher.Task{Task: offer.Task{Endless: true, Resources: resource.Must("cpus:0.1;mem:32"),
+		p.Start("main", "", launcher.Task{Task: offer.Task{Endless: !o.Spec.Once, Resources: resource.Must("cpus:0.1;mem:32"),
 			Command: &offer.Command{Shell: true, Value: o.Spec.Command}}})
 		return nil
 	}}, controller.Config{})
@@ -62,6 +63,14 @@ func TestObjects(t *testing.T) {
 		}
 	}
 
+	for command, want := range map[string]string{"true": "no task waits: 0 of 0", "false": "0 of 1 tasks ready; main has ended and is not retried: TASK_FAILED"} {
+		c.write("o.yaml", "kind: daemon\nname: once\nspec: {once: true, command: '"+command+"'}")
+		c.sh(0, "meros apply o.yaml")
+		await("meros explain daemon/once", want)
+		assert.Contains(t, c.sh(0, "meros get daemon once --json > o.json && meros apply o.json"), "unchanged")
+		c.sh(0, "meros delete daemon once")
+	}
+
 	const head, apply = "kind: Daemon\nname: Web\n", "meros apply o.yaml"
 	for _, step := range []struct {
 		file, line string
@@ -74,6 +83,9 @@ func TestObjects(t *testing.T) {
 		{head + "spec: {}", apply + " o.yaml", 1, "is already defined"},
 		{"kind: app\nname: a\nspec: {}", apply, 1, "is reserved"},
 		{"kind: daemon\nname: ../a\nspec: {}", apply, 1, "o.yaml:2: name .* is not valid"},
+		{"kind: daemon\nname: 12\nspec: {}", apply, 1, "o.yaml:2: name 12: is not text"},
+		{"name: a\nspec: {}", apply, 1, "kind: is missing"},
+		{"", "meros logs daemon/none", 1, "no object, app"},
 		{"kind: demon\nname: a\nspec: {}", apply, 1, "known kinds: daemon"},
 		{"", "meros get daemon --json", 0, `^\[\]`},
 		{head + "spec: {}", apply, 1, "(?s)no command.*its passes fail"},

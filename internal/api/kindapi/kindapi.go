@@ -34,8 +34,12 @@ type Object struct {
 	Volumes    []string        `json:"volumes,omitempty"` // the keys that have some
 	TaskCount  int             `json:"task_count"`
 	ReadyCount int             `json:"ready_count"`
+	Finished   int             `json:"finished_count,omitempty"` // tasks that have ended with success
 	Tasks      []Task          `json:"tasks,omitempty"`
 }
+
+// Unfinished is what ReadyCount comes to when all is well.
+func (o Object) Unfinished() int { return o.TaskCount - o.Finished }
 
 // Waiting is the State of a task that has no attempt at present.
 const Waiting = "waiting"

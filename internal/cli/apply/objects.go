@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -39,19 +40,30 @@ func CheckName(field, text string) (string, error) {
 	return lower, nil
 }
 
-// isOfController leaves out apps and jobs with a stray field "kind", which their servers ignore.
+// isOfController leaves out apps and jobs with a stray field "kind" or "spec", which their servers ignore.
 func isOfController(v *value) bool {
-	return v.get("kind") != nil && (v.get("spec") != nil || v.get("id") == nil && v.get("schedule") == nil && v.get("parents") == nil)
+	kind, spec := v.get("kind") != nil, v.get("spec") != nil
+	other := v.get("id") != nil || v.get("schedule") != nil || v.get("parents") != nil
+	return kind && spec || !other && (kind || spec && v.get("command") == nil && v.get("container") == nil)
 }
 
 func classifyObject(v *value) (*definition, error) {
 	var parts []string
 	for _, field := range []string{"kind", "name"} {
 		part, err := CheckName(field, v.text(field))
+		if given := v.get(field); given == nil {
+			err = fmt.Errorf("%s: is missing (an object has kind, name and spec at its top level)", field)
+		} else if given.raw[0] != '"' {
+			err = fmt.Errorf("%s %.80s: is not text (allowed: a string; put it in quotes)", field, given.raw)
+		}
 		if err != nil {
 			return nil, &lineError{v.lineOf(field), err.Error()}
 		}
 		parts = append(parts, part)
+	}
+	// The output of meros get --json also has fields that only the controller writes.
+	if put := (kindapi.Put{}); v.get("observed_generation") != nil && json.Unmarshal(v.raw, &put) == nil {
+		v.raw, _ = json.Marshal(put) // it was JSON
 	}
 	return &definition{value: v, kind: kindObject, id: strings.Join(parts, "/")}, nil
 }
@@ -114,7 +126,7 @@ func (a *Applier) AwaitObjects(ctx context.Context, timeout time.Duration, say f
 					return false, errors.New("the spec is stored, but its passes fail; the controller keeps trying")
 				}
 			case o.Observed >= d.generation:
-				say(d.id, "count", fmt.Sprintf("generation %d is observed, %d of %d tasks ready", o.Observed, o.ReadyCount, o.TaskCount))
+				say(d.id, "count", fmt.Sprintf("generation %d is observed, %d of %d tasks ready", o.Observed, o.ReadyCount, o.Unfinished()))
 				return true, nil
 			}
 			return false, nil

@@ -133,6 +133,9 @@ func (r *resolver) tasksWithOutput(s *subject) ([]client.Task, error) {
 	if s.kind == kindBatch {
 		return r.batchTasks(s)
 	}
+	if s.kind == kindObject {
+		return s.objectOutput(r.within, r.forgotten, r.cmd.ErrOrStderr())
+	}
 	if tasks := s.current(time.Now()); len(tasks) > 0 || s.kind == kindRun && !s.ended {
 		return tasks, nil
 	}
@@ -140,8 +143,6 @@ func (r *resolver) tasksWithOutput(s *subject) ([]client.Task, error) {
 	switch s.kind {
 	case kindApp:
 		filter.Name = strings.ReplaceAll(s.id[1:], "/", "_") + "."
-	case kindObject:
-		filter.Name = s.object.Kind + "~" + s.object.Name + "~"
 	case kindJob:
 		filter.Name = chronosTaskPrefix + s.id
 	default:

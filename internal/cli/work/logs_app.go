@@ -86,19 +86,20 @@ func (l *mergedLogs) print(ctx context.Context, out io.Writer, opts client.Outpu
 	if opts.Follow {
 		return l.follow(ctx, opts)
 	}
-	tasks, failed := l.tasks, 0
+	tasks, failed, matters := l.tasks, 0, false
 	for _, t := range tasks {
 		switch err := l.copy(ctx, t, opts); {
 		case ctx.Err() != nil || isOutputError(err):
 			return err
 		case err != nil:
 			opts.Warn(err)
+			failed++
 			if t.State != offer.Staging && t.State != offer.Starting && (!t.State.Terminal() || tasks[len(tasks)-1].State.Terminal()) {
-				failed++
+				matters = true
 			}
 		}
 	}
-	if failed > 0 {
+	if matters {
 		return fmt.Errorf("the output of %d of the %d tasks of %s could not be read", failed, len(tasks), l.subject)
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/cli/apply"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/offer"
 )
 
 // maxStatusShown is how many characters of a status a list of objects shows.
@@ -65,7 +66,7 @@ func newGet() *cobra.Command {
 			if len(status) > maxStatusShown {
 				status = append(status[:maxStatusShown], '…')
 			}
-			return []string{o.Name, o.State(), fmt.Sprintf("%d/%d", o.ReadyCount, o.TaskCount), fmt.Sprint(o.Generation), cmdutil.OrDash(o.Owner), cmdutil.OrDash(string(status))}
+			return []string{o.Name, o.State(), fmt.Sprintf("%d/%d", o.ReadyCount, o.Unfinished()), fmt.Sprint(o.Generation), cmdutil.OrDash(o.Owner), cmdutil.OrDash(string(status))}
 		})
 	})
 	cmd.Long = `List the objects of a kind that you may view. With a name, show that object's spec, status, tasks and
@@ -88,7 +89,7 @@ func printObject(cmd *cobra.Command, o *kindapi.Object) error {
 	}
 	rows := [][]string{{"Object:", o.Kind + "/" + o.Name}, {"State:", o.State()}, {"Owner:", o.Owner},
 		{"Generation:", fmt.Sprintf("%d (observed: %d)", o.Generation, o.Observed)}, {"Updated:", o.Updated.Local().Format(time.DateTime)},
-		{"Ready:", fmt.Sprintf("%d of %d", o.ReadyCount, o.TaskCount)}, {"Volumes:", strings.Join(o.Volumes, ", ")},
+		{"Ready:", fmt.Sprintf("%d of %d", o.ReadyCount, o.Unfinished())}, {"Volumes:", strings.Join(o.Volumes, ", ")},
 		{"Spec:", compactJSON(o.Spec)}, {"Status:", compactJSON(o.Status)}}
 	label := "Error:"
 	for line := range strings.Lines(o.Error) {
@@ -108,17 +109,25 @@ func printObject(cmd *cobra.Command, o *kindapi.Object) error {
 	return err
 }
 
-// explainObject says what holds an object up: its pass, or the first task that is not ready.
+// explainObject says what holds an object up: its pass, the first task that is not ready, and the last
+// that has failed for good.
 func explainObject(o *kindapi.Object) string {
+	var causes string
 	held := slices.DeleteFunc(slices.Clone(o.Tasks), func(t kindapi.Task) bool { return t.Ready || t.Ended })
-	switch {
-	case len(held) > 0:
+	if len(held) > 0 {
 		t := held[max(0, slices.IndexFunc(held, func(t kindapi.Task) bool { return t.State == kindapi.Waiting }))]
-		return strings.TrimSuffix(fmt.Sprintf("%s; %d of %d tasks ready; %s is %s: %s", o.Summary(), o.ReadyCount, o.TaskCount, t.Key, t.Condition(), t.Why), ": ")
-	case o.State() == kindapi.Reconciled && len(o.Tasks) >= o.TaskCount:
-		return fmt.Sprintf("no task waits: %d of %d are ready", o.ReadyCount, o.TaskCount)
+		causes = strings.TrimSuffix(fmt.Sprintf("; %s is %s: %s", t.Key, t.Condition(), t.Why), ": ")
 	}
-	return fmt.Sprintf("%s; %d of %d tasks ready", o.Summary(), o.ReadyCount, o.TaskCount)
+	for _, t := range slices.Backward(o.Tasks) {
+		if t.Ended && !t.Stopping && t.State != offer.Finished.String() {
+			causes += fmt.Sprintf("; %s has ended and is not retried: %s", t.Key, cmp.Or(t.Why, t.State))
+			break
+		}
+	}
+	if causes == "" && o.State() == kindapi.Reconciled && len(o.Tasks) >= o.TaskCount {
+		return fmt.Sprintf("no task waits: %d of %d are ready", o.ReadyCount, o.Unfinished())
+	}
+	return fmt.Sprintf("%s; %d of %d tasks ready%s", o.Summary(), o.ReadyCount, o.Unfinished(), causes)
 }
 
 type deleteFlags struct {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -120,4 +121,32 @@ func (s *subject) objectTasks() []client.Task {
 		return s.tasks[max(0, len(s.tasks)-1):]
 	}
 	return tasks
+}
+
+// objectOutput is objectTasks with those that only the slaves remember, as after a failover. It warns of
+// tasks that nobody knows.
+func (s *subject) objectOutput(within offer.FrameworkID, history func(client.HistoryFilter) ([]client.Task, error), warnings io.Writer) ([]client.Task, error) {
+	known := map[offer.TaskID]bool{}
+	for _, t := range s.tasks {
+		known[t.ID] = true
+	}
+	found := func(t kindapi.Task) bool { return known[t.ID] || t.Slave == "" && t.Failures == 0 }
+	missing := slices.DeleteFunc(slices.Clone(s.object.Tasks), found)
+	if len(missing) == 0 && len(s.tasks) > 0 {
+		return s.objectTasks(), nil
+	}
+	ended, err := history(client.HistoryFilter{Framework: within, Name: s.object.Kind + "~" + s.object.Name + "~"})
+	if err != nil && len(s.tasks) == 0 {
+		return nil, err
+	}
+	ended = slices.DeleteFunc(ended, func(t client.Task) bool { return known[t.ID] || !s.owns(t) })
+	slices.Reverse(ended)
+	for _, t := range ended {
+		known[t.ID] = true
+	}
+	s.tasks = append(ended, s.tasks...)
+	if missing = slices.DeleteFunc(missing, found); len(missing) > 0 {
+		cmdutil.PrintNotice(warnings, "warning: found no output of %d of the tasks, such as %s, which is %s", len(missing), missing[0].ID, missing[0].Condition())
+	}
+	return s.objectTasks(), nil
 }

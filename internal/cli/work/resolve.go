@@ -108,7 +108,7 @@ func (r *resolver) resolve(text string) (*subject, error) {
 	if s, err = r.resolveTask(name); !errors.Is(err, client.ErrNotFound) {
 		return s, err
 	}
-	others := "app, job or run"
+	others := "object, app, job or run"
 	if r.frameworks {
 		others = "framework, " + others
 	}

@@ -119,6 +119,9 @@ func TestProblems_ComeAndGo(t *testing.T) {
 		lists := effectsOf[SetProblems](w)
 		for _, p := range lists[len(lists)-1] {
 			text += fmt.Sprint(p.Code, " ", p.Subject, ";")
+			if p.Code == "object-crash-loop" {
+				require.Zero(t, p.Since, "its age must not restart with each failure")
+			}
 		}
 		return text
 	}

@@ -82,7 +82,7 @@ func (c *Core) problemsOf(o *object) (list []offer.Problem) {
 	tasks := o.tasks.Values()
 	if i := slices.IndexFunc(tasks, c.crashLooping); i >= 0 {
 		t := tasks[i]
-		add(offer.Problem{Code: "object-crash-loop", Since: t.Crashed,
+		add(offer.Problem{Code: "object-crash-loop", // the master dates it from the first report
 			Message: fmt.Sprintf("has a task, %s, that has failed %d times in a row: %s", t.key, t.Crashes, t.Why),
 			Advice:  "Read the task's logs. " + get + " shows its ID."})
 	}

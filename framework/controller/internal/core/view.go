@@ -105,6 +105,11 @@ func (c *Core) describe(o *object, r *Record) kindapi.Object {
 		if t.ready() {
 			d.ReadyCount += len(t.Members)
 		}
+		for i := range t.Members {
+			if t.Ended && t.Members[i].State == offer.Finished {
+				d.Finished++
+			}
+		}
 	}
 	return d
 }

@@ -1,0 +1,26 @@
+package work
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+)
+
+func TestObjectLogs_AfterAFailover(t *testing.T) {
+	t.Parallel()
+	running, done := client.Task{ID: "k~o~run~3", State: offer.Running}, client.Task{ID: "k~o~done~2", State: offer.Finished}
+	s := (&inventory{tasks: []client.Task{running}}).objectSubject(&kindapi.Object{Kind: "k", Name: "o", Tasks: []kindapi.Task{
+		{ID: done.ID, Slave: "s"}, {ID: running.ID, Slave: "s"}, {ID: "k~o~new~4"}, {ID: "k~o~cut~5", Slave: "t", State: "TASK_UNREACHABLE"}}})
+	var warnings strings.Builder
+	tasks, err := s.objectOutput("", func(client.HistoryFilter) ([]client.Task, error) {
+		return []client.Task{done, {ID: "k~o~dropped~1", State: offer.Killed}, {ID: done.ID, FrameworkName: "other"}}, nil
+	}, &warnings)
+	require.NoError(t, err)
+	require.Equal(t, []client.Task{done, running}, tasks)
+	require.Contains(t, warnings.String(), "1 of the tasks, such as k~o~cut~5, which is unreachable")
+}
