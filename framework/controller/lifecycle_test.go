@@ -172,7 +172,7 @@ func TestDamage_FreezesOneObject(t *testing.T) {
 	for _, damage := range [][3]string{
 		{"object/a", "{", "its record is damaged"},
 		{"object/a", `{"Generation": 1, "Spec": {"keys": 1}, "Status": {}}`, "decode the stored object"},
-		{"object/a", `{"Generation": 1, "Version": 9, "Spec": {}, "Status": {}}`, "it has version 9"},
+		{"object/a", `{"Generation": 1, "Version": 9, "Spec": {}, "Status": {}}`, "it has version 9, and the leading instance knows only version 0; it resumes when the newer program leads"},
 		{"task/a/0", "[]", `task "0" is damaged`},
 		{"template/a/0", "{}", "does not fit"},
 		{"template/a/0", `{"Task": {}}`, `task "0" is not valid`},

@@ -274,7 +274,7 @@ func (c *Core) resume(o *object) {
 		o.Generation = 1
 		c.freeze(o, "its record is damaged")
 	case o.Version > c.cfg.Version:
-		c.freeze(o, fmt.Sprintf("it has version %d, and the leading instance knows only version %d", o.Version, c.cfg.Version))
+		c.freeze(o, fmt.Sprintf("it has version %d, and the leading instance knows only version %d; it resumes when the newer program leads", o.Version, c.cfg.Version))
 	}
 	if o.Protect != nil {
 		c.effect(SetBudget(o.budget()))
@@ -298,7 +298,7 @@ func (c *Core) resume(o *object) {
 }
 
 func (c *Core) freeze(o *object, why string) {
-	o.frozen, o.failingSince = clip("is frozen, because "+why, maxErrorBytes)+" (allowed: a forced deletion)", c.now
+	o.frozen, o.failingSince = clip("is frozen, because "+why, maxErrorBytes)+" (allowed meanwhile: a forced deletion)", c.now
 	c.effect(Warn{o.name, o.frozen})
 	c.publish(o)
 }
