@@ -30,9 +30,13 @@ func Dropping(ctx context.Context) []Chain {
 		out, _ := exec.CommandContext(ctx, program, args...).Output()
 		return string(out)
 	}
-	chains := parseNft(output("nft", "--terse", "list", "ruleset"))
+	ruleset := output("nft", "--terse", "list", "ruleset")
+	chains := parseNft(ruleset)
+	if strings.Contains(ruleset, "table ip filter ") && !slices.ContainsFunc(chains, func(c Chain) bool { return c.Name == iptablesChain }) {
+		chains = append(chains, parseLegacy("iptables", output("iptables-nft", "-S"))...) // it may drop by a jump
+	}
 	for i, c := range chains {
-		if c.Name == iptablesChain { // nft does not show all of iptables' matches
+		if c.Name == iptablesChain && c.Program == "" { // nft does not show all of iptables' matches
 			chains[i].Program, chains[i].Rules = "iptables", c.Rules+"\n"+output("iptables-nft", "-S")
 		}
 	}
@@ -57,11 +61,12 @@ func AllowDNAT(chains []Chain) string {
 	var commands []string
 	for _, c := range chains {
 		flag, verb := "-A", "add"
-		if c.byRule {
+		reachable, cut := beforeDrop(c.Rules)
+		if c.byRule || cut {
 			flag, verb = "-I", "insert"
 		}
 		switch {
-		case acceptsDNAT.MatchString(c.Rules):
+		case acceptsDNAT.MatchString(reachable):
 		case c.Program != "":
 			commands = append(commands, c.Program+" "+flag+" FORWARD -m conntrack --ctstate DNAT -j ACCEPT")
 		default:
@@ -69,6 +74,33 @@ func AllowDNAT(chains []Chain) string {
 		}
 	}
 	return strings.Join(commands, " && ")
+}
+
+// beforeDrop removes from the output of iptables -S the rules of FORWARD that no packet reaches: those
+// after a drop, or after a jump to a chain that only drops, such as ufw-reject-forward.
+func beforeDrop(rules string) (reachable string, cut bool) {
+	start := strings.Index(rules, "-P FORWARD ") // nft's listing of the same rules may come first
+	if start < 0 {
+		return rules, false
+	}
+	drops := func(rule string) bool {
+		return strings.HasPrefix(rule, "-j DROP") || strings.HasPrefix(rule, "-j REJECT")
+	}
+	var kept strings.Builder
+	for line := range strings.Lines(rules[start:]) {
+		rule, forward := strings.CutPrefix(strings.TrimSpace(line), "-A FORWARD ")
+		if target, jumps := strings.CutPrefix(rule, "-j "); forward && jumps {
+			_, first, _ := strings.Cut(rules, "\n-A "+target+" ")
+			cut = cut || drops(rule) || drops(first)
+		}
+		if !forward || !cut {
+			kept.WriteString(line)
+		}
+	}
+	if !cut {
+		return rules, false
+	}
+	return kept.String(), true
 }
 
 // parseNft reads the output of nft list ruleset.
@@ -99,7 +131,7 @@ func dropsAll(rule string) bool {
 
 // parseLegacy reads the output of iptables -S.
 func parseLegacy(program, rules string) []Chain {
-	byRule := strings.Contains(rules, "-A FORWARD -j DROP") || strings.Contains(rules, "-A FORWARD -j REJECT")
+	_, byRule := beforeDrop(rules)
 	if !byRule && !strings.Contains(rules, "-P FORWARD DROP") {
 		return nil
 	}

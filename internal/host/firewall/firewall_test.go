@@ -35,12 +35,15 @@ func TestAllowDNAT(t *testing.T) {
 	require.Equal(t, "iptables "+rule, AllowDNAT(parseLegacy("iptables", "-P FORWARD DROP\n")))
 	require.Empty(t, AllowDNAT(parseLegacy("iptables", "-P FORWARD DROP\n"+rule)))
 	require.Empty(t, parseLegacy("iptables", "-P INPUT DROP\n-P FORWARD ACCEPT\n"))
+	const ufw = "-P FORWARD ACCEPT\n-A FORWARD -j ufw-reject-forward\n" + rule + "\n-A ufw-reject-forward -j REJECT\n"
+	require.Contains(t, AllowDNAT(parseLegacy("iptables", ufw)), "-I FORWARD")
+	require.Empty(t, AllowDNAT(parseLegacy("iptables", strings.Replace(ufw, "\n", "\n"+rule+"\n", 1))))
 }
 
 func FuzzParseNft(f *testing.F) {
 	f.Add(firewalld)
 	f.Fuzz(func(t *testing.T, ruleset string) {
-		for _, chain := range parseNft(ruleset) {
+		for _, chain := range append(parseNft(ruleset), parseLegacy("iptables", "-P FORWARD "+ruleset)...) {
 			require.Len(t, strings.Fields(chain.Name), 3)
 		}
 	})

@@ -27,7 +27,11 @@ func TestKernel_FirewallAndFlush(t *testing.T) {
 		return command
 	}
 	const address = "192.0.2.1:10000"
-	for _, rules := range []string{"iptables -P FORWARD DROP", "nft 'table inet host { chain through { type filter hook forward priority 0; drop; }; }'"} {
+	for _, rules := range []string{"iptables -P FORWARD DROP",
+		// As ufw does with the policy REJECT. It comes before the rule that has just been appended.
+		"iptables -N last; iptables -A last -j REJECT; iptables -I FORWARD -j last",
+		"iptables -P FORWARD ACCEPT; iptables -D FORWARD 1",
+		"nft 'table inet host { chain through { type filter hook forward priority 0; drop; }; }'"} {
 		sh(rules)
 		require.Error(t, h.client.Do(func() error { _, err := net.DialTimeout("tcp4", address, 200*time.Millisecond); return err }))
 		sh(fix())
@@ -49,7 +53,7 @@ func TestUpstream_PrefersTheResolverThatAnswers(t *testing.T) {
 		defer conn.Close()
 		servers = append(servers, conn.LocalAddr().String())
 		go dns.ActivateAndServe(nil, conn, dns.HandlerFunc(func(w dns.ResponseWriter, q *dns.Msg) {
-			if reply := new(dns.Msg).SetReply(q); i == 1 || awake.Load() {
+			if reply := new(dns.Msg).SetReply(q); i == 1 || awake.Load() && q.Question[0].Name != "slow.test." {
 				reply.Authoritative = i == 0
 				_ = w.WriteMsg(reply)
 			}
@@ -65,4 +69,6 @@ func TestUpstream_PrefersTheResolverThatAnswers(t *testing.T) {
 	awake.Store(true)
 	require.False(t, fromFirst(), "the second is asked first now")
 	testenv.Eventually(t, "the host's order returns", fromFirst)
+	require.NotNil(t, u.exchange(t.Context(), new(dns.Msg).SetQuestion("slow.test.", dns.TypeA), "udp"))
+	require.True(t, fromFirst(), "one slow name changes nothing")
 }

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/miekg/dns"
@@ -85,13 +86,16 @@ func (u *upstream) ranked() (servers, retry []string) {
 	return append(servers, last...), retry
 }
 
-// ask queries one resolver, and records whether it answered.
+// ask queries one resolver, and records whether it is silent. Halfway to the timeout it sends a
+// probe, so that one slow name or lost packet does not count.
 func (u *upstream) ask(ctx context.Context, query *dns.Msg, network, server string) (*dns.Msg, error) {
 	began := time.Now()
+	var alive atomic.Bool
+	defer time.AfterFunc(upstreamTimeout/2, func() { alive.Store(probe(ctx, server, upstreamTimeout/2)) }).Stop()
 	answer, _, err := (&dns.Client{Net: network, Timeout: upstreamTimeout}).ExchangeContext(ctx, query, server)
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if err == nil {
+	if err == nil || alive.Load() {
 		delete(u.silent, server)
 	} else if time.Since(began) > upstreamTimeout/2 { // a quick failure delays nobody
 		u.silent[server] = began
@@ -99,12 +103,18 @@ func (u *upstream) ask(ctx context.Context, query *dns.Msg, network, server stri
 	return answer, err
 }
 
+// probe reports whether a resolver answers a query that needs no other server.
+func probe(ctx context.Context, server string, timeout time.Duration) bool {
+	_, _, err := (&dns.Client{Timeout: timeout}).ExchangeContext(ctx, new(dns.Msg).SetQuestion("localhost.", dns.TypeA), server)
+	return err == nil
+}
+
 // ProbeResolvers sends one query to each of the given resolvers, or else of the host's.
 func ProbeResolvers(ctx context.Context, fixed []string) (answering, silent []string) {
 	var u upstream
 	u.init(fixed, netip.Addr{})
 	for _, server := range u.resolvers() {
-		if _, err := u.ask(ctx, new(dns.Msg).SetQuestion("localhost.", dns.TypeA), "udp", server); err != nil {
+		if !probe(ctx, server, upstreamTimeout) {
 			silent = append(silent, server)
 		} else {
 			answering = append(answering, server)
