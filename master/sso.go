@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/api/console/host"
@@ -100,7 +102,19 @@ func (m *Master) newSSO() *singleSignOn {
 	}
 	return &singleSignOn{m: m, lifetime: cmp.Or(c.Lifetime, 8*time.Hour), provider: c.Client.Open(signon.Config{Issuer: c.Issuer, ClientID: c.ClientID,
 		ClientSecret: string(c.ClientSecret), UsernameClaim: cmp.Or(c.UsernameClaim, "email"), GroupsClaim: cmp.Or(c.GroupsClaim, "groups"),
-		Scopes: c.Scopes, RootCAs: c.RootCAs, Proxy: c.Proxy, TrustEmail: c.TrustEmail})}
+		Scopes: c.Scopes, RootCAs: c.RootCAs, Proxy: c.Proxy, TrustEmail: c.TrustEmail, GroupsOptional: m.ssoGroupsOptional})}
+}
+
+func (m *Master) ssoGroupsOptional() bool {
+	policy, err := m.Policy()
+	return err == nil && m.cfg.Authorizer == nil && !restrictsSSOGroups(policy)
+}
+
+// restrictsSSOGroups reports whether a user without their groups could escape a restriction.
+func restrictsSSOGroups(p *access.Policy) bool {
+	isSSO := func(principal string) bool { return strings.HasPrefix(principal, "group:sso:") }
+	return p != nil && (slices.ContainsFunc(p.Admission, func(a access.Admission) bool { return slices.ContainsFunc(a.Principals, isSSO) }) ||
+		slices.ContainsFunc(p.Limits, func(l access.Limit) bool { return slices.ContainsFunc(l.Principals, isSSO) }))
 }
 
 func (m *Master) ssoSource() masterhttp.SSOSource {

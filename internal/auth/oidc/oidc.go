@@ -171,6 +171,8 @@ func (c *Config) addUserInfo(ctx context.Context, found *oidc.Provider, grant *o
 	if !needsGroups && !needsVerified || found.UserInfoEndpoint() == "" || c.groupsOmitted(claims) {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, timeout/2)
+	defer cancel()
 	var more map[string]any
 	info, err := found.UserInfo(ctx, oauth2.StaticTokenSource(grant))
 	if err == nil {
@@ -179,6 +181,8 @@ func (c *Config) addUserInfo(ctx context.Context, found *oidc.Provider, grant *o
 	switch {
 	case err != nil && (strings.HasPrefix(err.Error(), "401 ") || strings.HasPrefix(err.Error(), "403 ")):
 		return nil // the endpoint is closed to this client, so the ID token is all there is
+	case err != nil && !needsVerified && c.GroupsOptional != nil && c.GroupsOptional():
+		return nil
 	case err != nil:
 		return fmt.Errorf("%w: UserInfo: %.300v", signon.ErrProvider, err.Error())
 	case claims["sub"] != info.Subject:

@@ -25,7 +25,9 @@ func TestClaims_OfRealProviders(t *testing.T) {
 		{"groups", ``, `{"sub":"1","email":"a@example.com","email_verified":true,"groups":["b"]}`, "[sso:b] <nil>"},
 		{"groups", ``, `{"sub":"1","email":"b@example.com","email_verified":true}`, "without the claim email_verified"},
 		{"groups", verified, `{"sub":"2","groups":["b"]}`, "another subject"},
-		{"groups", verified, `<html>`, "does not answer"},
+		{"groups", verified, `<html>`, "[] <nil>"},
+		{"restricting", verified, `<html>`, "does not answer"},
+		{"groups", ``, `<html>`, "does not answer"},
 		{"groups", verified, ``, "[] <nil>"},
 		{"groups", verified + `,"_claim_names":{"groups":"src1"}`, ``, "above 200 groups"},
 	} {
@@ -41,6 +43,7 @@ func TestClaims_OfRealProviders(t *testing.T) {
 		}))
 		defer proxy.Close()
 		p := New(Config{Issuer: issuer, UsernameClaim: "email", GroupsClaim: c.claim, Proxy: &url.URL{Scheme: "http", Host: proxy.Listener.Addr().String()}})
+		p.cfg.GroupsOptional = func() bool { return c.claim != "restricting" }
 		var claims map[string]any
 		require.NoError(t, json.Unmarshal([]byte(`{"sub":"1","email":"a@example.com"`+c.token+`}`), &claims))
 		asked := p.with(t.Context(), func(ctx context.Context, found *oidc.Provider) error {

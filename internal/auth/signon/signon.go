@@ -22,6 +22,8 @@ type Config struct {
 	RootCAs                        *x509.CertPool
 	Proxy                          *url.URL
 	TrustEmail                     bool
+	// GroupsOptional reports whether a user gains nothing by losing their groups. Nil means no.
+	GroupsOptional func() bool
 }
 
 // A Provider signs people in; see package internal/auth/oidc.
