@@ -46,8 +46,10 @@ func TestDoctor_ClockAndCertificate(t *testing.T) {
 	require.Empty(t, left)
 
 	user := newUser(t)
+	require.Regexp(t, `skipped +certificate.*\nskipped +master.*\nskipped +clock`, user.must(args...))
 	user.must("init", "--work-dir", dir+"/new", "--listen", reservePorts(t, 1)[0])
 	require.Regexp(t, `"check": *"certificate",\s*"result": *"ok"`, user.must(append(args, "--json")...))
+	require.Regexp(t, `warning +master +127.0.0.1:2:`, user.must(append(args, "--master", "127.0.0.1:2")...))
 }
 
 func TestInstall_KeepsTheOperatorsSettings(t *testing.T) {

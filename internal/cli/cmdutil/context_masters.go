@@ -2,6 +2,7 @@ package cmdutil
 
 import (
 	"context"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -57,8 +58,28 @@ func (l *masterLearner) learn(c *client.Client) {
 	if len(addresses) == len(known) {
 		return
 	}
-	if file, err := LoadContexts(); err == nil && file.Contexts[l.name]["master"] == l.masters {
+	// The members' own addresses may be out of reach for a user of a tunnel or a balancer.
+	working := answering(c, known)
+	addresses = append(working, slices.DeleteFunc(addresses, func(a string) bool { return slices.Contains(working, a) })...)
+	if file, err := LoadContexts(); err == nil && len(working) > 0 && file.Contexts[l.name]["master"] == l.masters {
 		file.Contexts[l.name]["master"] = strings.Join(addresses[:min(len(addresses), maxContextMasters)], ",")
 		_ = file.Write()
 	}
+}
+
+// answering returns the addresses at which a master answers.
+func answering(c *client.Client, addresses []string) []string {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	found := make([]string, len(addresses))
+	var wg sync.WaitGroup
+	for i, a := range addresses {
+		wg.Go(func() {
+			if node, err := c.Node(a); err == nil && node.Do(ctx, http.MethodGet, "/health", nil, nil) == nil {
+				found[i] = a
+			}
+		})
+	}
+	wg.Wait()
+	return slices.DeleteFunc(found, func(a string) bool { return a == "" })
 }

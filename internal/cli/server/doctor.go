@@ -18,7 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/host/services"
 )
 
-const checkOK, checkWarning, checkError = "ok", "warning", "error"
+const checkOK, checkWarning, checkError, checkSkipped = "ok", "warning", "error", "skipped"
 
 // A hostFinding is the result of one check of meros doctor.
 type hostFinding struct {
@@ -33,6 +33,7 @@ type doctor struct {
 	workDir, token string
 	resolvers      []string
 	forMaster      bool
+	namedMasters   bool // by --master itself, and not by a context
 	findings       []hostFinding
 }
 
@@ -46,7 +47,10 @@ the node's user. It changes nothing, and exits with 1 if something would break.
 
 The masters and the certificate are those of the credentials in --work-dir, or else of the
 connection flags or --join-token. Without any of these, no master is asked.`,
-		Args: cmdutil.ArgsOfUse,
+		Args: func(cmd *cobra.Command, args []string) error { // runs before a context fills in flags
+			d.namedMasters = cmd.Flags().Changed("master")
+			return cmdutil.ArgsOfUse(cmd, args)
+		},
 		RunE: d.run,
 	}
 	cmd.Flags().StringVar(&d.workDir, "work-dir", ".", "the node's work `directory`, which need not exist yet")
@@ -75,10 +79,14 @@ func (d *doctor) run(cmd *cobra.Command, args []string) error {
 	}
 	if !d.forMaster {
 		d.checkIsolation(cmd.Context())
+		d.noteSkipped("firewall", "needs root and nftables")
 	}
 	d.checkResolvers(cmd.Context())
 	d.checkDisk()
 	d.checkCluster(cmd.Context(), token)
+	d.noteSkipped("certificate", "none is in --work-dir or --tls-cert")
+	d.noteSkipped("master", "needs --master, --join-token or the node's credentials")
+	d.noteSkipped("clock", "needs a master that answers and, with TLS, its CA")
 
 	if out := cmd.OutOrStdout(); cmdutil.WantsJSON(cmd) {
 		err = cmdutil.PrintJSON(out, d.findings)
@@ -101,6 +109,13 @@ func (d *doctor) add(check, result, message, advice string) {
 		advice = ""
 	}
 	d.findings = append(d.findings, hostFinding{check, result, message, advice})
+}
+
+// noteSkipped says why a check has no finding, so that nobody takes it as passed.
+func (d *doctor) noteSkipped(check, why string) {
+	if !slices.ContainsFunc(d.findings, func(f hostFinding) bool { return f.Check == check }) {
+		d.add(check, checkSkipped, why, "")
+	}
 }
 
 // require adds err with the given result, or else that the feature is there.
@@ -137,7 +152,7 @@ func (d *doctor) checkDisk() {
 	d.checkSpace(dir)
 	took, err := timeFlush(dir)
 	if err != nil {
-		d.add("disk flush", checkError, err.Error(), "Choose a --work-dir that this user can write.")
+		d.add("disk flush", checkError, err.Error(), "Choose a --work-dir that has room, and that this user can write.")
 		return
 	}
 	d.add("disk flush", grade(took > 5*time.Second, took > 100*time.Millisecond), "takes "+took.Round(10*time.Microsecond).String(),

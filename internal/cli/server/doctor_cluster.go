@@ -72,7 +72,9 @@ func (d *doctor) checkCredentials() (*tls.Config, error) {
 		}
 		identity := filepath.Join(dir, ca.IdentityFile)
 		files.CA, files.Cert, files.Key = filepath.Join(dir, ca.CAFile), identity, identity
-		d.masters.Addresses = id.Masters()
+		if !d.namedMasters {
+			d.masters.Addresses = id.Masters()
+		}
 	}
 	if files.CA == "" {
 		return nil, nil
