@@ -85,6 +85,9 @@ func (i *Isolator) Recover(_ context.Context, running []isolation.Recovered) err
 func (i *Isolator) Prepare(ctx context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
 	want := count(spec.Resources)
 	if want == 0 {
+		if spec.Image == nil && i.cfg.Confined != nil && !i.cfg.Confined() {
+			plan.Setenv("CUDA_VISIBLE_DEVICES", "") // or CUDA would use another task's device
+		}
 		return nil
 	}
 	devices, err := i.await(ctx, spec.Container, want)

@@ -89,6 +89,10 @@ func TestCUDAVisibleDevices(t *testing.T) {
 		cfg.Dir, cfg.Confined = t.TempDir(), func() bool { return confined }
 		i, err := gpu.New(cfg)
 		require.NoError(t, err)
+		var none isolation.Plan
+		none.Setenv("CUDA_VISIBLE_DEVICES", "0")
+		require.NoError(t, i.Prepare(t.Context(), &isolation.Spec{Container: "none"}, &none))
+		require.Equal(t, !confined, none.Getenv("CUDA_VISIBLE_DEVICES") == "")
 		for _, want := range wants {
 			var plan isolation.Plan
 			require.NoError(t, i.Prepare(t.Context(), &isolation.Spec{Container: want, Resources: resource.Must("gpus:1")}, &plan))
