@@ -1,6 +1,7 @@
 package slave
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,6 +29,7 @@ func (s *Slave) containerSpec(e *slavecore.Start) *isolation.Spec {
 			spec.Group = &isolation.Group{ID: e.Group, Resources: e.Beside, Shared: t.ShareCgroups}
 		}
 		spec.Sandbox = s.sandbox(e.Framework.ID, "tasks", string(t.ID))
+		s.live.graces.expect(e.Container, t.Kill.Duration())
 		spec.Lease = t.Lease
 		if t.Lease > 0 {
 			spec.LeaseUntil = s.leases.until(e.Renewal, t.Lease)
@@ -37,6 +39,7 @@ func (s *Slave) containerSpec(e *slavecore.Start) *isolation.Spec {
 		spec.Executor, spec.Name, spec.Command, spec.Image = x.ID, x.Name, x.Command, x.Image
 		spec.Function, spec.Network, spec.Volumes, spec.Hostname = x.Function, x.Network, x.Volumes, x.Hostname
 		spec.Sandbox = s.sandbox(e.Framework.ID, "executors", string(x.ID))
+		s.live.graces.expect(e.Container, cmp.Or(x.ShutdownGrace, s.cfg.ExecutorShutdownGrace))
 	}
 	if slices.ContainsFunc(spec.Volumes, func(v offer.Volume) bool { return v.Shared != "" }) {
 		spec.Shared = filepath.Clean(s.sandbox(e.Framework.ID, "shared", ""))
@@ -123,6 +126,7 @@ type liveContainers struct {
 	shared map[string][]string        // shared directories, by container
 	users  map[string]int             // user IDs, by container
 	free   map[string]uint64          // the disk's free bytes when it was prepared, by container
+	graces longGraces
 
 	// deleting keeps sandboxes from being created while an unused directory is removed. The loop takes
 	// mu, so mu must never be held while the disk can hang.
@@ -132,6 +136,7 @@ type liveContainers struct {
 func (l *liveContainers) init() {
 	l.specs, l.shared = map[string]*isolation.Spec{}, map[string][]string{}
 	l.users, l.free = map[string]int{}, map[string]uint64{}
+	l.graces.dir = tasksUnitDir
 }
 
 func (l *liveContainers) recordFree(container string, bytes uint64) {
@@ -226,6 +231,7 @@ func (l *liveContainers) remove(container string) {
 	delete(l.shared, container)
 	delete(l.users, container)
 	delete(l.free, container)
+	l.graces.pending.Delete(container)
 }
 
 // all returns the named container or, for "", all live containers sorted by ID.

@@ -95,6 +95,7 @@
 //   - bridge.go: the bridge's rules are restored after a firewall reload.
 //   - discovery.go: serving service names to tasks; what keeps working while the slave restarts.
 //   - resolver*.go: tasks' resolv.conf, which is mounted again when the host replaces its own.
+//   - shutdown_grace.go: the tasks for which a host's shutdown waits longer.
 //   - firewall.go: when the host's firewall is reported as a problem.
 //   - executors.go: how many custom executors may connect, and how soon they must subscribe.
 //   - executor_api.go: how an executor on the HTTP API is authenticated.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/isolation"
 )
 
 func TestDeleteSandbox_ReadOnlyWithoutRoot(t *testing.T) {
@@ -24,4 +26,17 @@ func TestDeleteSandbox_ReadOnlyWithoutRoot(t *testing.T) {
 	})
 	require.NoError(t, <-result)
 	require.NoDirExists(t, sandbox)
+}
+
+func TestLink_KeepsTheModesOfExistingParents(t *testing.T) {
+	spec := &isolation.Spec{Sandbox: t.TempDir()}
+	require.NoError(t, os.Mkdir(spec.Sandbox+"/a", 0o700))
+	for _, path := range []string{"v", "a/b/v"} {
+		require.NoError(t, new(sandboxes).link(spec, path, "volume"))
+	}
+	for dir, want := range map[string]os.FileMode{"/a": 0o700, "/a/b": 0o755} {
+		info, err := os.Stat(spec.Sandbox + dir)
+		require.NoError(t, err)
+		require.Equal(t, want, info.Mode().Perm(), dir)
+	}
 }

@@ -171,11 +171,13 @@ func (*sandboxes) link(spec *isolation.Spec, path, source string) error {
 		return err
 	}
 	defer root.Close()
-	if err := root.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	for dir := filepath.Dir(path); dir != "."; dir = filepath.Dir(dir) {
-		if err := root.Chmod(dir, 0o755); err != nil { // whatever the umask
+	dir := ""
+	for name := range strings.SplitSeq(filepath.Dir(path), sep) {
+		dir = filepath.Join(dir, name)
+		if err = root.Mkdir(dir, 0o755); err == nil {
+			err = root.Chmod(dir, 0o755) // whatever the umask
+		}
+		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 	}
@@ -183,12 +185,16 @@ func (*sandboxes) link(spec *isolation.Spec, path, source string) error {
 }
 
 // Attach records the container's user, which the isolators have chosen, before its command runs.
-func (x *sandboxes) Attach(_ context.Context, container string, _ int) error {
+func (x *sandboxes) Attach(_ context.Context, container string, pid int) error {
+	x.s.live.graces.list(container, pid)
 	x.s.live.recordUser(container, "")
 	return nil
 }
 
-func (*sandboxes) Cleanup(context.Context, string) error { return nil }
+func (x *sandboxes) Cleanup(_ context.Context, container string) error {
+	x.s.live.graces.unlist(container)
+	return nil
+}
 
 // volumeDir returns the directory of a persistent volume.
 func (s *Slave) volumeDir(r *resource.Resource) (string, error) {

@@ -43,7 +43,16 @@ write_files:
 
       [Service]
       # systemd removes a cgroup without a process. If this one is killed, the tasks go on.
-      ExecStart=-/bin/sleep infinity
+      # At a shutdown it asks for more time while a task that the slave has listed is within its grace.
+      ExecStart=-/bin/sh -c 'trap : TERM; sleep infinity; t=0; \
+        for f in "$$RUNTIME_DIRECTORY"/*; do read pid grace < "$$f" || continue; \
+          while [ $$t -lt $$grace ] && { kill -0 $$pid || grep -qF "$${f##*/}" /proc/*/cgroup; }; do \
+            systemd-notify --no-block EXTEND_TIMEOUT_USEC=30000000; sleep 1; t=$$((t + 1)); \
+          done; \
+        done 2> /dev/null'
+      NotifyAccess=main
+      RuntimeDirectory=meros-tasks
+      RuntimeDirectoryMode=0700
       RemainAfterExit=yes
       # The slave looks for /meros-tasks.service.
       Slice=-.slice
@@ -51,7 +60,7 @@ write_files:
       MemoryLow=infinity
       OOMPolicy=continue
       TasksMax=infinity
-      # A shutdown waits until the last task has ended. Raise this if a task's grace period is longer.
+      # Every task has this long. The slave lists only those with a longer grace.
       TimeoutStopSec=90
 runcmd:
   - curl -fsSL -o /usr/local/bin/meros https://example.org/meros

@@ -64,6 +64,24 @@ func TestGraceHoldsBehindAShell(t *testing.T) {
 	})
 }
 
+func TestGraceHoldsBehindAShellAtAShutdown(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	// The outer shell dies late, so that the supervisor has seen the slave go.
+	b.r.Start(b.spec("a", `(while kill -0 $$ 2>/dev/null; do sleep 0.02; done; sleep 0.3; echo alive; sleep 1000) & `+
+		`echo up; `+untilStopped+`sleep 1; kill $$`), false)
+	b.started("a")
+	b.printed("a", "up\n")
+	require.NoError(t, b.r.Close())
+	b.stop("a")
+	b.printed("a", "up\nalive\n")
+	b.open([]string{"a"})
+	b.r.Adopt("a")
+	for b.next().Kind != isolation.Exited { // the slave's return ends the grace
+	}
+	require.Zero(t, process.KillMarked(mark(b.r.dir("a"))))
+}
+
 func TestGraceEndsWithSIGKILLAlsoAfterASlaveRestart(t *testing.T) {
 	t.Parallel()
 	withAndWithoutExec(t, drainer, 0, func(t *testing.T, b *bench) {

@@ -146,10 +146,14 @@ func inSession(pid, session int) bool {
 //
 // Processes that have left the task's group get the stop signal once that group is empty. They do
 // not get it earlier, because a server may want to stop its workers itself.
+//
+// A host's shutdown stops the slave and then signals the tasks itself. That grace lasts until the
+// host kills them, or a slave returns.
 func (s *supervised) awaitGrace() {
+	terminated := s.task.exit.Signal == int(syscall.SIGTERM)
 	for signalled := false; ; time.Sleep(gracePoll) {
 		s.mu.Lock()
-		inGrace := s.stopping && !s.killed
+		inGrace := (s.stopping || terminated && len(s.conns) == 0) && !s.killed
 		s.mu.Unlock()
 		if !inGrace {
 			return
