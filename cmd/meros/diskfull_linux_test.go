@@ -55,7 +55,7 @@ func TestSlaveOnAFullDisk(t *testing.T) {
 	})
 	s.kill()
 	fillDisk(t, filler)
-	s = c.start("second")
+	s = c.start("second", "--min-free-disk", "0") // or it would be unfit, and get no launch
 	fillDisk(t, filler)
 	require.NoError(t, os.WriteFile(release, nil, 0o600))
 	require.Equal(t, 5, task.wait(), task.stderr.String())

@@ -136,6 +136,7 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 		"go test ./internal/tests/chronos -meros.seed=7":             there("internal/tests/chronos/*_test.go"),                                           // which all tests run
 		"go run ./internal/tests/multihost/run -seed 7 -time 10m":    there("internal/tests/multihost/run/main.go", "internal/tests/multihost/*_test.go"), // which run it
 		"go run ./internal/tests/multihost/run -embedded -only kill": there("internal/tests/multihost/run/main.go"),                                       // .ci/run runs all faults
+		"go run ./internal/tests/multihost/run -partial -only link":  there("internal/tests/multihost/run/main.go"),
 		"go run ./internal/bench": func(t *testing.T, line string) {
 			require.Contains(t, shell(t, line), "e2e/offer")
 		},
