@@ -20,7 +20,8 @@ func (v *View) workProblems(add func(*offer.Framework, offer.Problem)) {
 		}
 		if f := v.find(d.Framework); f != nil && hasRoom(f) {
 			add(&f.info, offer.Problem{Code: "demand-infeasible", Severity: offer.SeverityWarning, Kind: "demand", Subject: string(d.ID), Since: d.Since,
-				Message: "can never start: it fits no slaves, or exceeds its quota", Advice: "meros queue says why. Ask for less, add slaves or raise the quota."})
+				Message: "can never start with the slaves that are available now, or within its quota",
+				Advice:  "meros queue says why. Bring back or add slaves, ask for less, or raise the quota."})
 		}
 		return true
 	})
