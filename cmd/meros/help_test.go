@@ -17,7 +17,9 @@ func TestHelpIsTheSameBothWays(t *testing.T) {
 		asCommand, _, code := meros(t, "help", cmd.Name())
 		require.Zero(t, code)
 		require.Equal(t, asFlag, asCommand)
-		cmd.InitDefaultHelpFlag()
+		if cmd.IsAvailableCommand() { // a topic has no --help
+			cmd.InitDefaultHelpFlag()
+		}
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { require.Contains(t, asFlag, "--"+f.Name, cmd.Name()) })
 	}
 }

@@ -68,7 +68,7 @@ func (t Template) Checked() (out Template, _ error) {
 		case x.QueueField() != "":
 			return out, fmt.Errorf("%s is set (allowed: only in a launcher with a store; order and delay tasks in Reconcile)", x.QueueField())
 		case x.Home != "" || x.Attempts != 0:
-			return out, errors.New("Home or Attempts is set (allowed: neither; the controller keeps them for each key)")
+			return out, errors.New("field Home or Attempts is set (allowed: neither; the controller keeps them for each key)")
 		case x.Task.Discovery != nil && x.Task.Discovery.AwaitReady:
 			return out, errors.New("Task.Discovery.AwaitReady is set (allowed: false; use Task.Health)")
 		}
@@ -80,7 +80,7 @@ func (t Template) Checked() (out Template, _ error) {
 	case out.Task != nil:
 		return out, sample.Task.Validate(cfg)
 	case len(out.Group.After) > 0:
-		return out, errors.New("After is set (allowed: only in a launcher with a store; order tasks in Reconcile)")
+		return out, errors.New("field After is set (allowed: only in a launcher with a store; order tasks in Reconcile)")
 	}
 	out.Group.ID = ""
 	return out, sample.Group.Validate(cfg)
