@@ -54,7 +54,7 @@ func TestLoad_NamedNetworkFixture(t *testing.T) {
 // The fixture is an empty store as it was when it first recorded the masters' leader epoch.
 func TestLoad_LeaderEpochFixture(t *testing.T) {
 	w := loadFixture(t, "store-leader-epoch.json")
-	w.epoch = 7 + 1<<20
+	w.epoch = 7 + 1<<18 + 1 // the smallest jump that counts as a restore
 	w.begin()
 	require.NotNil(t, w.c.restore)
 	w.epoch--

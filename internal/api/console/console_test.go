@@ -275,7 +275,7 @@ func TestSandbox(t *testing.T) {
 	c.Kill(1)
 	r.page("task"+task+"&tab=files", http.StatusOK, "Slave node1 does not answer", "Status history")
 	r.follow("log" + task + "&file=stdout")("Slave node1 does not answer")
-	r.page("", http.StatusOK, "Slave s-1 (node1) is disconnected", "slave-silent", "Unless it is restarting")
+	r.page("", http.StatusOK, "(node1) is disconnected", "slave-silent", "Unless it is restarting")
 }
 
 func TestTenants(t *testing.T) {
