@@ -149,7 +149,7 @@ func TestUsage_KeepsRefusedWritesPastMidnight(t *testing.T) {
 	w := usageWorld(t, "23:58:00")
 	w.lines("manual\nidle 1m")
 	require.Len(t, w.held, 1)
-	w.step(Committed{w.held[0].Token, []registry.Result{{Err: offer.Refuse(offer.ReasonUnsupported, "an older master")}}})
+	w.step(Committed{Token: w.held[0].Token, Results: []registry.Result{{Err: offer.Refuse(offer.ReasonUnsupported, "an older master")}}})
 	w.lines("automatic\nidle 2m\nfinish run1\nidle 10m")
 	require.Equal(t, cpuSeconds{"2026-01-02/a": 480, "2026-01-03/a": 240}, w.committedUse())
 }

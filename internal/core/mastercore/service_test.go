@@ -45,7 +45,7 @@ func (w serviceWorld) drain(effects []Effect) (lines []string) {
 		switch e := e.(type) {
 		case Propose:
 			results := w.state.Apply(registry.Entry{Reign: w.core.cfg.Reign, Commands: e.Commands})
-			lines = append(lines, w.drain(w.core.Step(w.now, Committed{e.Token, results}, nil))...)
+			lines = append(lines, w.drain(w.core.Step(w.now, Committed{Token: e.Token, Results: results}, nil))...)
 		case Note:
 			if strings.HasPrefix(e.Event, "service") {
 				lines = append(lines, e.Text)
@@ -214,7 +214,7 @@ func TestServices_ChangeGoesToFollowersOnly(t *testing.T) {
 	w.send(8, &message.FollowServices{Follow: []string{"db"}})
 	w.expect(w.report(1, "t1", true), "c7 db +t1", "c8 db +t1")
 	w.send(7, &message.FollowServices{Unfollow: []string{"db"}})
-	w.step(Disconnected{8})
+	w.step(Disconnected{Conn: 8})
 	w.expect(w.report(1, "t1", false))
 }
 
@@ -299,7 +299,7 @@ func TestServices_FrameworksLearnThatNamesAreServed(t *testing.T) {
 		for effects := w.core.Step(w.now, Received{Conn: conn, Message: m}, nil); len(effects) > 0; effects = effects[1:] {
 			if p, ok := effects[0].(Propose); ok {
 				results := w.state.Apply(registry.Entry{Reign: w.core.cfg.Reign, Commands: p.Commands})
-				effects = append(effects, w.core.Step(w.now, Committed{p.Token, results}, nil)...)
+				effects = append(effects, w.core.Step(w.now, Committed{Token: p.Token, Results: results}, nil)...)
 			}
 			if send, ok := effects[0].(Send); ok && reflect.DeepEqual(send.Message, &message.Heartbeat{ServesNames: true}) {
 				to = append(to, send.Conn)

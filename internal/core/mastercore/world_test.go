@@ -146,7 +146,7 @@ func (w *world) line(text string) string {
 		}
 		conn := w.conn(f[0])
 		if f[1] == "closes" {
-			w.step(Disconnected{conn})
+			w.step(Disconnected{Conn: conn})
 			w.closed[conn%100]++
 			break
 		}
@@ -155,7 +155,7 @@ func (w *world) line(text string) string {
 			principal = f[1][3:]
 			f = append(f[:1], f[2:]...)
 		}
-		w.step(Received{conn, principal, w.message(f[1], f[2:])})
+		w.step(Received{Conn: conn, Principal: principal, Message: w.message(f[1], f[2:])})
 	}
 	w.settle()
 	return w.out.String()
@@ -227,7 +227,7 @@ func (w *world) step(ev Event) {
 
 func (w *world) commit(p Propose) {
 	fmt.Fprintf(&w.out, "commit %s\n", showOps(p.Commands))
-	w.step(Committed{p.Token, w.state.Apply(registry.Entry{Reign: w.core.cfg.Reign, Commands: p.Commands})})
+	w.step(Committed{Token: p.Token, Results: w.state.Apply(registry.Entry{Reign: w.core.cfg.Reign, Commands: p.Commands})})
 }
 
 // settle steps what is due now, as a shell does when its inbox is empty.
