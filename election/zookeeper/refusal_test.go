@@ -36,7 +36,8 @@ func TestWhatIsNotThisClustersIsRefused(t *testing.T) {
 	servers := startEnsemble(t, 1)
 	host := servers[0].address
 	dir := t.TempDir()
-	own := Config{Address: "zk://meros:secret@" + host + "/prod/a", Cluster: "a", SessionTimeout: 3 * time.Second, Dir: dir}
+	// A long session: if it expired in a stall, the second master would rightly get the ID.
+	own := Config{Address: "zk://meros:secret@" + host + "/prod/a", Cluster: "a", SessionTimeout: 10 * time.Second, Dir: dir}
 	m := startMember(t, 0, own)
 	require.NoError(t, propose(t, m.next(), "a"))
 
