@@ -130,10 +130,7 @@ func (l *lab) hostDies() float64 {
 	l.deploy(2, 0)
 	l.expectProblem("slave-silent|slave-unreachable", "s2")
 	l.must(l.Network.Filter("drop"))
-	l.Kill("s2")
-	for _, pid := range l.Host("s2").Processes() {
-		_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended with another
-	}
+	l.must(l.PowerOff("s2"))
 	took := l.timeFailures("s1")
 	l.must(l.Network.Cut([]string{"s2"}, []string{"m1", "s1"}))
 	l.listing.Wait()

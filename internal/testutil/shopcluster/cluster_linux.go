@@ -3,6 +3,7 @@ package shopcluster
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/meros-project/meros/internal/testutil/netns"
@@ -152,7 +154,12 @@ func (c *Cluster) Run(name string) error {
 			"--resources", "cpus:4;mem:2048;disk:1024", "--cgroup-root", c.Name, "--ready-supervisors", "1",
 			"--discovery", "on", "--dns-resolver", OutsideIP}, c.SlaveFlags...)
 	}
-	p, err := space.Start(exec.Command(c.meros, append(args, "--insecure")...), dir+".log")
+	args = slices.Concat([]string{c.meros}, args, []string{"--insecure"})
+	if _, err := os.Stat(dir + ".boot"); err == nil {
+		const script = `mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"`
+		args = append([]string{"unshare", "--mount", "sh", "-c", script, dir + ".boot"}, args...)
+	}
+	p, err := space.Start(exec.Command(args[0], args[1:]...), dir+".log")
 	if err == nil {
 		c.Processes[name] = p
 	}
@@ -165,6 +172,16 @@ func (c *Cluster) Kill(name string) {
 		p.Kill()
 		delete(c.Processes, name)
 	}
+}
+
+// PowerOff kills every process of a host. The next Run sees a new boot ID, without which a slave
+// would rightly report that its supervisors were killed.
+func (c *Cluster) PowerOff(name string) error {
+	c.Kill(name)
+	for _, pid := range c.Host(name).Processes() {
+		_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended with another
+	}
+	return os.WriteFile(filepath.Join(c.Dir, name+".boot"), []byte(rand.Text()+"\n"), 0o644)
 }
 
 // Close ends the tasks and the processes, and removes the namespaces and the files.
