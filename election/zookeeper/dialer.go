@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -22,7 +23,7 @@ type dialer struct {
 	secure     *tls.Config // nil for plain text
 	handshake  time.Duration
 	negotiated atomic.Int64 // nanoseconds; zero before the first handshake
-	watching   atomic.Bool  // there are watches, which the library will set again on each new connection
+	zxid       atomic.Int64 // of the last answer, on any connection
 
 	mu     sync.Mutex
 	closed bool
@@ -57,12 +58,9 @@ func (d *dialer) open(_, address string, timeout time.Duration) (net.Conn, error
 		d.failed(address, err)
 		return nil, err
 	}
-	c := &conn{Conn: nc, d: d, address: address, gone: make(chan struct{})}
+	c := &conn{Conn: nc, d: d, address: address, since: d.zxid.Load()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.watching.Load() {
-		c.gate = make(chan struct{})
-	}
 	if d.closed {
 		_ = nc.Close()
 		return nil, net.ErrClosed
@@ -123,9 +121,10 @@ var errHandshake = errors.New("zookeeper: the peer is not a ZooKeeper server")
 
 // A conn looks at the first answer of the server: its length, the protocol's version, the session's timeout in milliseconds.
 //
-// A connection that takes the place of another has a gate. The library sets its watches again when it is connected again, for what has
-// changed since the last answer that it had. It reads which one that was while answers may come in already: one that overtakes it moves
-// the mark, and what changed in between is never told. So answers that move the mark wait until the watches are on their way.
+// It also keeps the session's last zxid in the library's place. After a reconnect the library renews
+// its watches relative to that zxid, but reads it without a lock while answers already arrive. An
+// answer that overtakes the read would hide the changes in between. So the library sees only zeros,
+// and Write fills in the zxid from before this connection.
 type conn struct {
 	net.Conn
 	d       *dialer
@@ -134,18 +133,16 @@ type conn struct {
 	seen    int // bytes of the first answer
 	size    int // of the first answer; zero while it is not known
 
-	gate  chan struct{} // closed when the watches are on their way; nil if there are none to be set again
-	held  []byte        // of an answer that was read whole
-	once  sync.Once
-	close sync.Once
-	gone  chan struct{} // closed by Close
+	since int64  // the session's last zxid when this connection was opened
+	held  []byte // the unread part of an answer's header
+	body  int    // the unread bytes after that header
 }
 
 func (c *conn) shaken() bool { return c.size > 0 && c.seen >= c.size }
 
 func (c *conn) Read(p []byte) (int, error) {
 	if c.shaken() {
-		return c.gated(p)
+		return c.readAnswer(p)
 	}
 	n, err := c.Conn.Read(p)
 	if c.seen < len(c.head) {
@@ -169,68 +166,53 @@ func (c *conn) Read(p []byte) (int, error) {
 }
 
 const (
-	frameHead    = 4 + 4 + 8 // of an answer: its length, the number of the question, the mark
+	frameHead    = 4 + 4 + 8 // of an answer: its length, the request's number, the zxid
 	opSetWatches = 101
 )
 
-// gated reads what follows the handshake.
-func (c *conn) gated(p []byte) (int, error) {
-	if len(c.held) == 0 {
-		if c.gate == nil {
-			return c.Conn.Read(p)
-		}
-		select {
-		case <-c.gate:
-			return c.Conn.Read(p)
-		default:
-		}
-		if err := c.hold(); err != nil {
+// readAnswer reads what follows the handshake, and takes the zxid out of each answer.
+func (c *conn) readAnswer(p []byte) (int, error) {
+	if len(c.held) == 0 && c.body == 0 {
+		head := make([]byte, frameHead)
+		if _, err := io.ReadFull(c.Conn, head); err != nil {
 			return 0, err
 		}
-	}
-	n := copy(p, c.held)
-	c.held = c.held[n:]
-	return n, nil
-}
-
-// hold reads the next answer and waits at the gate if it moves the mark.
-func (c *conn) hold() error {
-	head := make([]byte, frameHead)
-	if _, err := io.ReadFull(c.Conn, head); err != nil {
-		return err
-	}
-	length := binary.BigEndian.Uint32(head)
-	if length < frameHead-4 || length > maxPacket {
-		return errHandshake
-	}
-	frame := append(head, make([]byte, int(length)-(frameHead-4))...)
-	if _, err := io.ReadFull(c.Conn, frame[frameHead:]); err != nil {
-		return err
-	}
-	if asked, mark := int32(binary.BigEndian.Uint32(head[4:])), int64(binary.BigEndian.Uint64(head[8:])); asked >= 0 && mark > 0 {
-		timer := time.NewTimer(c.d.handshake / 2) // the library has dropped its watches: the session has expired
-		defer timer.Stop()
-		select {
-		case <-c.gate:
-		case <-c.gone:
-			return net.ErrClosed
-		case <-timer.C:
-			c.pass()
+		length := binary.BigEndian.Uint32(head)
+		if length < frameHead-4 || length > maxPacket {
+			return 0, fmt.Errorf("zookeeper: an answer has %d bytes (allowed: %d to %d)", length, frameHead-4, maxPacket)
 		}
+		// Events and pings have negative numbers.
+		if request, zxid := int32(binary.BigEndian.Uint32(head[4:])), int64(binary.BigEndian.Uint64(head[8:])); request >= 0 && zxid > 0 {
+			c.d.zxid.Store(zxid)
+		}
+		clear(head[8:])
+		c.held, c.body = head, int(length)-(frameHead-4)
 	}
-	c.held = frame
-	return nil
+	if len(c.held) > 0 {
+		n := copy(p, c.held)
+		c.held = c.held[n:]
+		return n, nil
+	}
+	n, err := c.Conn.Read(p[:min(len(p), c.body)])
+	c.body -= n
+	return n, err
 }
 
-func (c *conn) pass() { c.once.Do(func() { close(c.gate) }) }
-
-// Write looks for the watches. The library writes each request at once: its length, number and kind.
+// Write puts the zxid into the two requests that have one. The library writes each request whole.
 func (c *conn) Write(p []byte) (int, error) {
-	n, err := c.Conn.Write(p)
-	if c.gate != nil && err == nil && len(p) >= 12 && binary.BigEndian.Uint32(p[8:]) == opSetWatches {
-		c.pass()
+	var offset int
+	switch {
+	case len(p) < 20:
+	case !c.shaken():
+		offset = 8 // after the length and the protocol's version
+	case binary.BigEndian.Uint32(p[8:]) == opSetWatches:
+		offset = 12 // after the length, the number and the kind
 	}
-	return n, err
+	if offset > 0 {
+		p = bytes.Clone(p)
+		binary.BigEndian.PutUint64(p[offset:], uint64(c.since))
+	}
+	return c.Conn.Write(p)
 }
 
 func (c *conn) SetReadDeadline(t time.Time) error {
@@ -246,7 +228,6 @@ func (c *conn) Close() error {
 	c.d.mu.Lock()
 	delete(c.d.conns, c)
 	c.d.mu.Unlock()
-	c.close.Do(func() { close(c.gone) })
 	return c.Conn.Close()
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
@@ -23,68 +24,47 @@ func handshake(timeout uint32) []byte {
 	return append(binary.BigEndian.AppendUint32(b, timeout), make([]byte, 28)...)
 }
 
-// A second connection holds back an answer that moves the mark until the watches are on their way, and nothing else.
-func TestAnswersWaitForTheWatches(t *testing.T) {
-	ends := make(chan net.Conn, 2)
-	d := newDialer(func(context.Context, string) (net.Conn, error) {
-		a, b := net.Pipe()
-		ends <- b
-		return a, nil
+// The library never sees a zxid. A new connection's handshake and watches carry the last one from
+// before it, even if newer answers have overtaken the watches.
+func TestDialer_KeepsTheZxid(t *testing.T) {
+	var server net.Conn
+	d := newDialer(func(context.Context, string) (client net.Conn, _ error) {
+		client, server = net.Pipe()
+		return client, nil
 	}, nil, time.Minute)
-	first, err := d.open("tcp", "x", time.Second)
-	require.NoError(t, err)
-	defer first.Close()
-	server := <-ends
-	read := make([]byte, 40)
-	go func() { _, _ = server.Write(append(handshake(4000), frame(1, 7)...)) }()
-	_, err = io.ReadFull(first, read)
-	require.NoError(t, err)
-	require.Equal(t, 4*time.Second, time.Duration(d.negotiated.Load()))
-	_, err = io.ReadFull(first, read[:16]) // the first connection has nothing to set again
-	require.NoError(t, err)
-	require.Equal(t, frame(1, 7), read[:16])
+	defer d.cut(true)
+	pass := func(from, to net.Conn, sent, want []byte) {
+		t.Helper()
+		go func() { _, _ = from.Write(sent) }()
+		got := make([]byte, len(want))
+		_, err := io.ReadFull(to, got)
+		require.NoError(t, err)
+		require.Equal(t, want, got)
+	}
+	connect := func(zxid uint64) []byte { return append(frame(0, zxid), make([]byte, 28)...) }
+	request := func(kind, zxid uint64) []byte { return binary.BigEndian.AppendUint64(frame(5, kind<<32)[:12], zxid) }
+	answer := func(zxid uint64) []byte {
+		b := append(frame(1, zxid), frame(2, 99)...) // the body looks like a header
+		b[3] += frameHead
+		return b
+	}
+	const event = 0xffffffff
 
-	d.watching.Store(true)
-	second, err := d.open("tcp", "x", time.Second)
+	client, err := d.open("tcp", "x", time.Second)
 	require.NoError(t, err)
-	defer second.Close()
-	server = <-ends
-	go func() {
-		_, _ = server.Write(handshake(6000))
-		_, _ = server.Write(frame(0xffffffff, 9)) // an event
-		_, _ = server.Write(frame(2, 0))          // an answer without a mark
-		_, _ = server.Write(frame(3, 9))
-		_, _ = server.Write(frame(4, 10))
-	}()
-	_, err = io.ReadFull(second, read)
+	pass(client, server, connect(0), connect(0))
+	pass(server, client, handshake(4000), handshake(4000))
+	require.Equal(t, 4*time.Second, time.Duration(d.negotiated.Load()))
+	pass(server, client, slices.Concat(answer(7), frame(2, 0), frame(event, 8)), slices.Concat(answer(0), frame(2, 0), frame(event, 0)))
+
+	client, err = d.open("tcp", "x", time.Second)
 	require.NoError(t, err)
-	for _, want := range [][]byte{frame(0xffffffff, 9), frame(2, 0)} {
-		_, err = io.ReadFull(second, read[:16])
-		require.NoError(t, err)
-		require.Equal(t, want, read[:16])
-	}
-	sent := make(chan struct{})
-	go func() {
-		defer close(sent)
-		_, _ = io.ReadFull(server, make([]byte, 16))
-	}()
-	written := make(chan struct{})
-	go func() {
-		defer close(written)
-		_, _ = second.Write(frame(5, opSetWatches<<32)) // the kind is the third number
-	}()
-	for _, want := range [][]byte{frame(3, 9), frame(4, 10)} {
-		_, err = io.ReadFull(second, read[:16])
-		require.NoError(t, err)
-		require.Equal(t, want, read[:16])
-	}
-	select {
-	case <-second.(*conn).gate:
-	default:
-		t.Fatal("an answer that moves the mark came before the watches were on their way")
-	}
-	<-written
-	<-sent
+	pass(client, server, connect(0), connect(7))
+	pass(server, client, handshake(6000), handshake(6000))
+	pass(server, client, answer(9), answer(0))
+	pass(client, server, request(opSetWatches, 0), request(opSetWatches, 7))
+	pass(client, server, request(3, 42), request(3, 42))
+	require.EqualValues(t, 9, d.zxid.Load())
 }
 
 // What answers with too much, or too little, is no server.

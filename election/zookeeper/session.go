@@ -207,17 +207,6 @@ func (s *session) wait(ctx context.Context) error {
 	}
 }
 
-// watched sets a watch that never fires, so that there always is one to be set again.
-func (s *session) watched() error {
-	return s.retry(func() error {
-		_, _, _, err := s.conn.ExistsW(s.address.Path + "/never")
-		if err == nil {
-			s.dialer.watching.Store(true)
-		}
-		return err
-	})
-}
-
 // transient tells that the call may have been carried out or not, and may be repeated.
 func transient(err error) bool {
 	for _, e := range []error{zk.ErrConnectionClosed, zk.ErrNoServer, zk.ErrSessionMoved, zk.ErrClosing, zk.ErrSessionExpired, io.EOF, io.ErrClosedPipe, net.ErrClosed} {
@@ -304,7 +293,7 @@ func (s *session) authenticate() error {
 		}
 	}
 	close(s.known)
-	return s.watched()
+	return nil
 }
 
 // trouble is why no server has taken this session in, if none has and it is known.
