@@ -144,7 +144,7 @@ func (m *Master) setPolicy(ctx context.Context, p *access.Policy, version *uint6
 		}
 	}
 	if needsObjectLevel(p) {
-		if err := m.raiseLevel(ctx, registry.ObjectLevel, "a policy with objects"); err != nil {
+		if err := m.raiseLevel(ctx, registry.ObjectLevel, "a policy with objects or the user :principal"); err != nil {
 			return err
 		}
 	}
@@ -158,7 +158,7 @@ func (m *Master) setPolicy(ctx context.Context, p *access.Policy, version *uint6
 
 // needsObjectLevel reports whether a policy has anything that masters of level 7 cannot parse.
 func needsObjectLevel(p *access.Policy) bool {
-	return slices.ContainsFunc(p.Rules, func(r access.Rule) bool { return len(r.Objects) > 0 }) ||
+	return slices.ContainsFunc(p.Rules, func(r access.Rule) bool { return len(r.Objects) > 0 || slices.Contains(r.Users, ":principal") }) ||
 		slices.ContainsFunc(p.Caps, func(c access.Cap) bool { return c.Objects > 0 })
 }
 

@@ -41,7 +41,8 @@ func (p *Isolator) user(spec *isolation.Spec) (*isolation.User, error) {
 			return nil, err
 		}
 		inImage := spec.Image != nil && u.UID != 0 // a user namespace shows the slave's user as any other
-		if !inImage && spec.User != "" && spec.User != u.Name && spec.User != strconv.Itoa(u.UID) {
+		own := spec.User == u.Name || spec.User == strconv.Itoa(u.UID) || spec.User == "~"+u.Name && isPerson(u.UID)
+		if !inImage && spec.User != "" && !own {
 			return nil, forbidden("user %q: the slave runs as %q and may not start tasks of another user", spec.User, u.Name)
 		}
 		return u, nil
@@ -77,7 +78,11 @@ func current() (*isolation.User, error) {
 const maxUser = 1<<32 - 1
 
 // Lookup finds a user of this machine by name or number; a number need not be on the machine's list.
+// "~NAME" is the user NAME, provided that it is no system account.
 func Lookup(name string) (*isolation.User, error) {
+	if person, is := strings.CutPrefix(name, "~"); is {
+		return lookupPerson(person)
+	}
 	u, err := user.Lookup(name)
 	if err == nil {
 		return convert(u)
@@ -92,6 +97,24 @@ func Lookup(name string) (*isolation.User, error) {
 		return &isolation.User{UID: 65534, GID: 65534, Name: name}, nil
 	}
 	return nil, invalid("user %q: is not known on this machine", name)
+}
+
+// isPerson reports whether a user ID is outside the ranges of the system, of systemd's dynamic users
+// and of nobody.
+func isPerson(uid int) bool {
+	return uid >= 1000 && (uid < 61184 || uid > 65535) && int64(uid) < maxUser-1
+}
+
+func lookupPerson(name string) (*isolation.User, error) {
+	found, err := user.Lookup(name)
+	if err != nil {
+		return nil, invalid("user %q: is not known on this machine", name)
+	}
+	u, err := convert(found)
+	if err == nil && !isPerson(u.UID) {
+		return nil, forbidden("user %q: is a system account, with ID %d (allowed with ~: IDs from 1000, except 61184 to 65535)", name, u.UID)
+	}
+	return u, err
 }
 
 func convert(u *user.User) (*isolation.User, error) {

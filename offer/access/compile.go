@@ -230,8 +230,10 @@ func parsePattern(s scope, text string) (p pattern, allowed string) {
 			text = ""
 		case text == ownUser:
 			return pattern{match: matchOwn}, ""
+		case text == principalUser:
+			return pattern{match: matchOwner}, ""
 		case strings.ContainsAny(text, "* ") || text[0] == ':':
-			return p, "a user's name, :default, :own or *"
+			return p, "a user's name, :default, :own, :principal or *"
 		}
 	case onFramework:
 		kind, value, _ := strings.Cut(text, ":")

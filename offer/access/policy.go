@@ -52,7 +52,8 @@ type Rule struct {
 	// Roles are resource roles, each with the roles below it. "*" is the default role, and "**" all roles.
 	Roles []string `json:"roles,omitempty"`
 	// Users are operating system users, ":default" for the slave's default user, or "*" for all. For a
-	// tenant they default to ":default".
+	// tenant they default to ":default". "~NAME" is the user NAME, unless that is a system account on the
+	// slave, and ":principal" is "~" and the caller's name.
 	Users []string `json:"users,omitempty"`
 	// Frameworks are "own", "owner:PRINCIPAL", "id:ID", "name:NAME", or "*" for all. A tenant always
 	// has "own".

@@ -130,6 +130,9 @@ func find(s *subject, p *Principal, action int, o *Object) int32 {
 	switch on {
 	case onUser:
 		try(matchExact, o.User)
+		if strings.HasPrefix(o.User, "~") && o.User == ownAccount(p) {
+			try(matchOwner, "")
+		}
 		return rule
 	case onFramework:
 		try(matchExact, string(o.Framework))
@@ -226,7 +229,7 @@ func (t *Table) For(p Principal) *Policy {
 	out := &Policy{Mode: t.policy.Mode}
 	for _, r := range t.policy.Rules {
 		if slices.ContainsFunc(r.Principals, concerns) {
-			r.Principals = everybody
+			r.Principals, r.Users = everybody, r.usersFor(&p)
 			out.Rules = append(out.Rules, r)
 		}
 	}

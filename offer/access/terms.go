@@ -92,7 +92,7 @@ func (t Terms) User(a Action, name string) string {
 		return ""
 	}
 	if d := t.table.Decide(t.principal, a, Object{Name: name}); d.Rule > 0 {
-		for _, user := range t.table.policy.Rules[d.Rule-1].Users {
+		for _, user := range t.table.policy.Rules[d.Rule-1].usersFor(&t.principal) {
 			if !strings.HasPrefix(user, ":") && !strings.Contains(user, "*") {
 				return user
 			}
