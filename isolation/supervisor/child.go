@@ -126,15 +126,15 @@ func tooBig(argv, environment []string) error {
 		syscall.E2BIG, size, longest, argumentLimits())
 }
 
-// programOf returns what a plan executes. For a function or a member of an MPI job that is the host
-// program, and the plan gets the variable of that role.
+// programOf returns what a plan executes. For a function, a member of an MPI job or a Slurm job that is
+// the host program, and the plan gets the variable of that role.
 func programOf(p *isolation.Plan, function string) (program string, argv []string, err error) {
 	switch {
 	case function != "":
 		argv = []string{functionName, function}
 	case len(p.Argv) == 0:
 		return "", nil, errors.New("the plan names no program")
-	case p.Program == "" && p.Argv[0] == mpi.Program:
+	case p.Program == "" && (p.Argv[0] == mpi.Program || p.Argv[0] == slurmAgentName):
 		argv = p.Argv
 	default:
 		return cmp.Or(p.Program, p.Argv[0]), p.Argv, nil

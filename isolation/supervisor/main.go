@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"fmt"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ const (
 	supervisorName = "meros-supervisor"
 	stageName      = "meros-stage"
 	functionName   = "meros-function"
+	slurmAgentName = "meros-slurm" // only the meros command has this role, and takes it before Main
 	roleVariable   = "MEROS_ROLE"
 )
 
@@ -44,6 +46,10 @@ func Main(funcs Funcs) {
 	if os.Args[0] == mpi.Program {
 		_ = os.Unsetenv(roleVariable)
 		os.Exit(mpi.Main(os.Args[1:]))
+	}
+	if os.Args[0] == slurmAgentName {
+		fmt.Fprintln(os.Stderr, "meros: a job of sbatch needs a slave that is the meros command, not one that a program embeds")
+		os.Exit(127)
 	}
 	runRole(os.Args[0])
 }

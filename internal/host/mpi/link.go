@@ -53,9 +53,11 @@ func (l *link) localIP() net.IP {
 	return address.IP
 }
 
-// tlsConfig derives one key pair from the group's key, and accepts only peers that have the same.
-func (m *member) tlsConfig() (*tls.Config, error) {
-	seed := sha256.Sum256([]byte(m.key))
+func (m *member) tlsConfig() (*tls.Config, error) { return TLSConfig(m.key) }
+
+// TLSConfig derives one key pair from a group's key, and accepts only peers that have the same.
+func TLSConfig(key string) (*tls.Config, error) {
+	seed := sha256.Sum256([]byte(key))
 	private := ed25519.NewKeyFromSeed(seed[:])
 	public, _ := private.Public().(ed25519.PublicKey)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
