@@ -72,7 +72,8 @@ func validateOperation(path string, op *offer.Operation) error {
 				return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("%s: the group has %d bytes (allowed: at most %d)", path, n, offer.MaxGroupBytes))
 			}
 		}
-	case offer.OperationReserve, offer.OperationUnreserve, offer.OperationCreate, offer.OperationDestroy:
+	case offer.OperationReserve, offer.OperationUnreserve, offer.OperationCreate, offer.OperationDestroy,
+		offer.OperationGrowVolume, offer.OperationShrinkVolume:
 		if op.Resources.Empty() {
 			return bad("resources", "is empty")
 		}
@@ -80,7 +81,7 @@ func validateOperation(path string, op *offer.Operation) error {
 			return bad("resources", err.Error())
 		}
 	default:
-		return bad("kind", fmt.Sprintf("%d is not an operation (allowed: LAUNCH, LAUNCH_GROUP, RESERVE, UNRESERVE, CREATE, DESTROY)", op.Kind))
+		return bad("kind", fmt.Sprintf("%d is not an operation (allowed: LAUNCH, LAUNCH_GROUP, RESERVE, UNRESERVE, CREATE, DESTROY, GROW_VOLUME, SHRINK_VOLUME)", op.Kind))
 	}
 	return nil
 }

@@ -13,6 +13,12 @@ const (
 	OperationUnreserve
 	OperationCreate
 	OperationDestroy
+	// OperationGrowVolume adds reserved disk to a persistent volume that no task uses, and keeps its
+	// data. Resources are the volume as it is, and the disk to add.
+	OperationGrowVolume
+	// OperationShrinkVolume is its reverse. Resources are the volume as it is to be, and the reserved
+	// disk that this frees.
+	OperationShrinkVolume
 )
 
 // String returns the operation's name in Mesos' spelling, such as LAUNCH_GROUP.
@@ -24,7 +30,8 @@ func (k OperationKind) String() string {
 }
 
 var operationNames = [...]string{OperationLaunch: "LAUNCH", OperationLaunchGroup: "LAUNCH_GROUP", OperationReserve: "RESERVE",
-	OperationUnreserve: "UNRESERVE", OperationCreate: "CREATE", OperationDestroy: "DESTROY"}
+	OperationUnreserve: "UNRESERVE", OperationCreate: "CREATE", OperationDestroy: "DESTROY",
+	OperationGrowVolume: "GROW_VOLUME", OperationShrinkVolume: "SHRINK_VOLUME"}
 
 // An Operation is one step of an accept. Steps apply in order to a running copy of the offered resources, so that what one reserves
 // the next may use. A bad step is refused with a Reason and the others go on.

@@ -8,12 +8,15 @@ import (
 	"github.com/meros-project/meros/isolation/supervisor"
 )
 
-// program describes the host program's functions and build to the master.
+// features are what this release adds to the first one's slave.
+const features = message.FeatureResizeVolume
+
+// program describes the host program's features, functions and build to the master.
 func (s *Slave) program() *message.Program {
 	if !supervisor.Entered() { // a runtime of the user's own may have any function
-		return nil
+		return &message.Program{Unlisted: true, Features: features}
 	}
-	p := &message.Program{Functions: supervisor.Functions()}
+	p := &message.Program{Functions: supervisor.Functions(), Features: features}
 	if len(p.Functions) == 0 {
 		return p
 	}

@@ -200,7 +200,8 @@ func (c *Core) applyAccept(n uint32, f *framework, a *pendingAccept) {
 			c.launch(r, op)
 		case offer.OperationLaunchGroup:
 			c.launchGroup(r, op)
-		case offer.OperationReserve, offer.OperationUnreserve, offer.OperationCreate, offer.OperationDestroy:
+		case offer.OperationReserve, offer.OperationUnreserve, offer.OperationCreate, offer.OperationDestroy,
+			offer.OperationGrowVolume, offer.OperationShrinkVolume:
 			c.convert(r, op)
 		default:
 			c.refuseOperation(r, op, offer.ReasonUnsupported, "operation of kind "+op.Kind.String()+" is not known")

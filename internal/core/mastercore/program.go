@@ -14,6 +14,11 @@ func (s *slave) build() string {
 	return s.program.Build
 }
 
+// supports reports whether the slave has announced all of the features.
+func (s *slave) supports(f message.Features) bool {
+	return s.program != nil && s.program.Features&f == f
+}
+
 // boundedProgram returns p, or nil if it breaks the limits.
 func boundedProgram(p *message.Program) *message.Program {
 	const maxBuild = 32

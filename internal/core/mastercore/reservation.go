@@ -51,6 +51,12 @@ func conversion(op *offer.Operation) (from, to resource.Resources, bad *offer.Re
 	case offer.OperationDestroy:
 		from = op.Resources
 		to, err = withoutVolumes(from)
+	case offer.OperationGrowVolume:
+		from = op.Resources
+		to, err = message.MergeVolume(from)
+	case offer.OperationShrinkVolume:
+		to = op.Resources
+		from, err = message.MergeVolume(to)
 	}
 	if err != nil {
 		return refuse(err)
@@ -76,7 +82,7 @@ func withoutVolumes(volumes resource.Resources) (resource.Resources, error) {
 // resources.
 const maxConversionWork = 200_000
 
-// convert applies a reserve, unreserve, create or destroy to offered resources. The master's
+// convert applies a change of reservations or volumes to offered resources. The master's
 // accounting changes at once, before the slave has applied it.
 func (c *Core) convert(r *acceptState, op *offer.Operation) {
 	from, to, bad := conversion(op)
@@ -181,6 +187,9 @@ func (s *slave) validateTotal(total, made resource.Resources) *offer.Refusal {
 func (c *Core) validateConversion(r *acceptState, op *offer.Operation, to resource.Resources) *offer.Refusal {
 	if op.Kind == offer.OperationDestroy && c.volumeInUse(r.s, op.Resources) {
 		return offer.Refuse(offer.ReasonInUse, "a task or an executor still uses the volume")
+	}
+	if (op.Kind == offer.OperationGrowVolume || op.Kind == offer.OperationShrinkVolume) && !r.s.supports(message.FeatureResizeVolume) {
+		return offer.Refuse(offer.ReasonUnsupported, "slave "+string(r.s.info.ID)+" cannot resize volumes: upgrade it")
 	}
 	if op.Kind != offer.OperationReserve {
 		return nil

@@ -325,6 +325,9 @@ func (w *world) message(verb string, f []string) message.Message {
 		if named["function"] != "" {
 			m.Program = &message.Program{Functions: []string{named["function"]}}
 		}
+		if named["features"] == "all" {
+			m.Program = &message.Program{Unlisted: true, Features: ^message.Features(0)}
+		}
 		return m
 	case "reregister":
 		return w.reregister(plain, named, lists)
@@ -574,6 +577,10 @@ func (w *world) accept(f []string, offers func([]string) []offer.OfferID) messag
 			op = offer.Create(resourcesJSON(w.t, v))
 		case "destroy":
 			op = offer.Destroy(resourcesJSON(w.t, v))
+		case "grow":
+			op = offer.Operation{Kind: offer.OperationGrowVolume, Resources: resourcesJSON(w.t, v)}
+		case "shrink":
+			op = offer.Operation{Kind: offer.OperationShrinkVolume, Resources: resourcesJSON(w.t, v)}
 		case "op":
 			id = offer.OperationID(v)
 			continue

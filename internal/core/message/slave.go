@@ -24,11 +24,12 @@ const (
 	MaxFunctionBytes = 255
 )
 
-// Program describes the program that a slave runs function tasks with. Masters do not replicate it.
+// Program describes the program that a slave runs, and runs function tasks with. Masters do not replicate it.
 type Program struct {
 	Build     string
 	Functions []string // sorted
-	Unlisted  bool     // the functions exceed the limits
+	Unlisted  bool     // the functions exceed the limits, or are not known
+	Features  Features
 }
 
 // SlaveReregister announces a slave that has an id, to a new leader or after a lost connection. It travels in parts: each but the

@@ -151,8 +151,12 @@ func transform(total resource.Resources, op *offer.Operation) (resource.Resource
 		from, err = withoutVolumes(op.Resources)
 	case offer.OperationDestroy:
 		to, err = withoutVolumes(op.Resources)
+	case offer.OperationGrowVolume:
+		to, err = message.MergeVolume(op.Resources)
+	case offer.OperationShrinkVolume:
+		from, err = message.MergeVolume(op.Resources)
 	default:
-		err = fmt.Errorf("operation %v: a slave applies RESERVE, UNRESERVE, CREATE and DESTROY only", op.Kind)
+		err = fmt.Errorf("operation %v: a slave applies changes of reservations and volumes only", op.Kind)
 	}
 	if err != nil {
 		return nil, err

@@ -274,6 +274,12 @@ func operationOf(a args) offer.Operation {
 		op.Kind, op.Resources = offer.OperationCreate, volumes
 	case "destroy":
 		op.Kind, op.Resources = offer.OperationDestroy, volumes
+	case "grow", "shrink":
+		by, _ := volumesOf(resource.Must(a.str("by", "disk:50")))
+		op.Kind, op.Resources = offer.OperationGrowVolume, volumes.Add(by)
+		if a.pos(0) == "shrink" {
+			op.Kind = offer.OperationShrinkVolume
+		}
 	default:
 		op.Kind = offer.OperationLaunch
 	}

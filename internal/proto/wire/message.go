@@ -392,9 +392,10 @@ func DecodeRefusal(b []byte) (*offer.Refusal, error) {
 }
 
 func (c *codec) program(v *message.Program) {
-	o := c.open(3)
+	o := c.open(4)
 	text(c, &v.Build)
 	list(c, &v.Functions, text)
 	c.flag(&v.Unlisted)
+	number(c, &v.Features)
 	c.shut(o)
 }
