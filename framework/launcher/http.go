@@ -185,6 +185,10 @@ func setParameter(q *job.Query, name, value string, now time.Time) (allowed stri
 		}
 	case "name":
 		q.Names = append(q.Names, value)
+	case "number":
+		var number uint64
+		number, err = strconv.ParseUint(value, 10, 64)
+		q.Numbers, allowed = append(q.Numbers, number), "a whole number"
 	case "label":
 		key, text, found := strings.Cut(value, "=")
 		if _, twice := q.Labels[key]; !found || twice {
@@ -219,7 +223,7 @@ func setParameter(q *job.Query, name, value string, now time.Time) (allowed stri
 			return "newest or oldest"
 		}
 	default:
-		return "one of state, name, label, parent, top, since, until, limit, cursor and order"
+		return "one of state, name, number, label, parent, top, since, until, limit, cursor and order"
 	}
 	if err == nil {
 		return ""

@@ -46,6 +46,9 @@ func (s State) Ended() bool { return s == Succeeded || s == Failed || s == Cance
 // instance that led at the time. Do not change its byte slices: they are shared.
 type Job struct {
 	ID string `json:"id"`
+	// Number is an alias of the ID for tools that need a whole number. No other job of the launcher's
+	// store gets it, also after a failover or a restore. It is 0 until the job is stored.
+	Number uint64 `json:"number,omitempty"`
 	// Name is the task's name, which for a function call is that of the function. A group has the name
 	// of its first member.
 	Name   string            `json:"name"`
@@ -67,6 +70,8 @@ type Job struct {
 	NextAttempt time.Time `json:"next_attempt,omitzero"`
 	// Attempts is the number of the latest attempt, or 0 before the first.
 	Attempts int `json:"attempts"`
+	// Hosts has the host of each task of the attempt that runs, or with which the job has ended.
+	Hosts []string `json:"hosts,omitempty"`
 	// Error says why the job has failed or was cancelled or, until it ends, why its last attempt did.
 	// A list cuts it to 256 bytes.
 	Error    string    `json:"error,omitempty"`
@@ -162,6 +167,8 @@ type Filter struct {
 	// States and Names each select the jobs that have any one of the values.
 	States []State  `json:"states,omitempty"`
 	Names  []string `json:"names,omitempty"`
+	// Numbers selects the jobs that have one of them, at most MaxLimit. It is for lists and counts only.
+	Numbers []uint64 `json:"numbers,omitempty"`
 	// NamePrefix adds the names that begin with it to Names.
 	NamePrefix string `json:"name_prefix,omitempty"`
 	// Roles selects the jobs in one of these roles, or below one. "" selects those that name no role.

@@ -121,12 +121,18 @@ func (c *Client) Next(ctx context.Context, last job.Job, wait time.Duration) (j 
 	return j, err
 }
 
-// Find returns the job with an ID, or else the newest job of that name that has no parent. The error
-// matches ErrNoJob if there is neither. It needs a Transport with the errors of package client.
+// Find returns the job with an ID, or else with that number, or else the newest job of that name that
+// has no parent. The error matches ErrNoJob if there is none.
+// It needs a Transport with the errors of package client.
 func (c *Client) Find(ctx context.Context, name string) (job.Job, error) {
 	j, err := c.Get(ctx, name)
 	if !errors.Is(err, client.ErrNotFound) {
 		return j, err
+	}
+	if number, err := strconv.ParseUint(name, 10, 64); err == nil {
+		if page, err := c.List(ctx, job.Query{Filter: job.Filter{Numbers: []uint64{number}}}); err == nil && len(page.Jobs) == 1 {
+			return c.Get(ctx, page.Jobs[0].ID)
+		}
 	}
 	page, err := c.List(ctx, job.Query{Filter: job.Filter{Names: []string{name}, TopLevel: true}, Limit: 1})
 	if err == nil && len(page.Jobs) > 0 {
@@ -243,6 +249,9 @@ func filterValues(f job.Filter) url.Values {
 	}
 	for _, name := range f.Names {
 		values.Add("name", name)
+	}
+	for _, number := range f.Numbers {
+		values.Add("number", strconv.FormatUint(number, 10))
 	}
 	for _, key := range slices.Sorted(maps.Keys(f.Labels)) {
 		values.Add("label", key+"="+f.Labels[key])

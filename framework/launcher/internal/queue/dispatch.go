@@ -132,6 +132,7 @@ func (q *Queue) handOver(j *record) {
 		q.finishUnlaunched(j, offer.Error, "its stored description is damaged: "+validText(err.Error()))
 		return
 	}
+	q.identify(j, spec)
 	ev := core.Restored{Task: spec.Task, Group: spec.Group, Gated: true, Unsure: q.cfg.Foreign || q.hold.restored}
 	if r := j.run; r != nil {
 		ev.Attempts, ev.Failures, ev.Losses, ev.At = r.attempts, r.failures, r.losses, r.at

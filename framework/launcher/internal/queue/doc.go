@@ -43,6 +43,7 @@
 //	array.go               the members of arrays
 //	periodic.go            periodic jobs
 //	journal.go             group commit, and a full store
+//	number.go              the numbers of jobs, and their own tokens
 //	retention.go           expiry
 //	index.go, view.go      lists, counts and results
 //	record.go, codec.go    the stored format; legacy.go reads that of earlier releases

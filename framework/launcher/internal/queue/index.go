@@ -193,6 +193,7 @@ type selector struct {
 	states       stateSet
 	names        []string // sorted
 	prefix       string   // of further names; without either, any name matches
+	numbers      []uint64 // sorted
 	roles        []string
 	labels       []resource.Label
 	parent       string
@@ -215,6 +216,8 @@ func validateQuery(query *job.Query) error {
 	case len(query.Names) > MaxFilterNames || len(query.Labels) > maxFilterLabels:
 		return invalid("a filter has %d names and %d labels (allowed: at most %d and %d)",
 			len(query.Names), len(query.Labels), MaxFilterNames, maxFilterLabels)
+	case len(query.Numbers) > job.MaxLimit:
+		return invalid("a filter has %d numbers (allowed: at most %d)", len(query.Numbers), job.MaxLimit)
 	case len(query.Roles) > MaxFilterNames:
 		return invalid("a filter has %d roles (allowed: at most %d)", len(query.Roles), MaxFilterNames)
 	case query.TopLevel && query.Parent != "":
@@ -227,7 +230,7 @@ func validateQuery(query *job.Query) error {
 
 func newSelector(f *job.Filter) *selector {
 	s := &selector{names: slices.Compact(slices.Sorted(slices.Values(f.Names))), prefix: f.NamePrefix,
-		roles: f.Roles, parent: f.Parent, topLevel: f.TopLevel}
+		numbers: slices.Compact(slices.Sorted(slices.Values(f.Numbers))), roles: f.Roles, parent: f.Parent, topLevel: f.TopLevel}
 	for x := range stateCount {
 		if len(f.States) == 0 || slices.Contains(f.States, x.public()) {
 			s.states |= 1 << x
@@ -317,6 +320,9 @@ func (t *term) scan(s *selector, cursor uint64, oldestFirst bool, visit func(*re
 
 // sources returns the smallest set of disjoint terms that has every match.
 func (x *index) sources(s *selector) []*term {
+	if len(s.numbers) > 0 {
+		return []*term{x.numberedTerm(s.numbers)}
+	}
 	best, size := []*term{&x.all}, x.all.count(s.states)
 	consider := func(terms ...*term) {
 		n := 0

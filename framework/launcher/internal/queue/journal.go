@@ -70,6 +70,7 @@ type batch struct {
 	entries    int // from the start of the journal
 	deletions  int
 	expired    int64
+	seq        uint64 // 0 unless it writes sequenceKey
 	leadership leadership
 	jobs       []*record
 	final      []int32 // by job: the size of a final record, or 0
@@ -149,6 +150,7 @@ func (q *Queue) commit() {
 		}
 		b.changes = append(b.changes, keyvalue.Change{Key: d.key, Delete: true})
 	}
+	q.keepNumbers(b, w.deletions[:b.deletions])
 	if b.expired > q.retention.expired {
 		b.changes = append(b.changes, keyvalue.Change{Key: expiredKey, Value: strconv.AppendInt(nil, b.expired, 10)})
 	}
@@ -185,6 +187,9 @@ func (q *Queue) takeEntries(b *batch) {
 		}
 		b.entries, joined = b.entries+1, e.joined
 		if e.setting != nil {
+			if e.setting.Key == sequenceKey && b.seq != 0 { // the commit has a later value
+				continue
+			}
 			b.changes = slices.DeleteFunc(b.changes, func(c keyvalue.Change) bool { return c.Key == e.setting.Key })
 			add(*e.setting)
 			continue
@@ -267,6 +272,7 @@ func (q *Queue) advanceJournal(b *batch) {
 	w.entries, w.written = w.entries[b.entries:], w.written+uint64(b.entries)
 	w.full = w.full && b.entries == 0 && len(w.entries) > 0
 	q.retention.expired = max(q.retention.expired, b.expired)
+	q.storedSeq = max(q.storedSeq, b.seq)
 	q.leadershipStored(b.leadership)
 
 	deleted := w.deletions[:b.deletions]

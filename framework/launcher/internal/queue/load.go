@@ -58,6 +58,7 @@ func (q *Queue) Load(now time.Time, entries []keyvalue.Entry, epoch uint64, out 
 		}
 	}
 	q.beginHold(epoch)
+	q.resumeNumbers()
 	// Arrays go last: they count their idle members, and add jobs that are started at once.
 	for _, arrays := range [...]bool{false, true} {
 		for _, j := range open {
@@ -126,6 +127,8 @@ func (q *Queue) decodeSetting(e keyvalue.Entry, templates map[uint64]*template) 
 	case strings.HasPrefix(key, jobPrefix):
 	case key == expiredKey:
 		q.retention.expired, err = strconv.ParseInt(string(e.Value), 10, 64)
+	case key == sequenceKey:
+		q.storedSeq, err = strconv.ParseUint(string(e.Value), 10, 62)
 	case key == leadershipKey:
 		err = json.Unmarshal(e.Value, &q.hold.stored)
 	case strings.HasPrefix(key, pausePrefix):

@@ -59,7 +59,8 @@ type Queue struct {
 	requests  requests
 	hold      hold
 
-	periodicDue int64 // the earliest due time of the periodics; 0 if there is none
+	storedSeq   uint64 // the value of sequenceKey
+	periodicDue int64  // the earliest due time of the periodics; 0 if there is none
 	sweepAt     time.Time
 }
 

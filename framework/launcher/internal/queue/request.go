@@ -61,6 +61,7 @@ const (
 	SetPeriodic    Op = "set_periodic"    // Periodic
 	DeletePeriodic Op = "delete_periodic" // ID is a name
 	Periodics      Op = "periodics"
+	Identify       Op = "identify" // ID is a job's own token
 )
 
 // An Admin looks at jobs or repairs them.
@@ -222,6 +223,9 @@ func (r *Request) validateAction(cfg *core.Config, enc *sparse.Encoder) error {
 	}
 	switch a := r.Admin; a.Op {
 	case List, Count, RetryAll, CancelAll:
+		if len(a.Query.Numbers) > 0 && a.Op != List && a.Op != Count { // an older instance would select every job
+			return invalid("a filter with numbers is for lists and counts only; change jobs by their IDs")
+		}
 		return validateQuery(&a.Query)
 	case Inspect, Retry, Pause, Unpause, DeletePeriodic:
 		if a.ID == "" || len(a.ID) > offer.MaxID || !utf8.ValidString(a.ID) {
@@ -229,7 +233,7 @@ func (r *Request) validateAction(cfg *core.Config, enc *sparse.Encoder) error {
 		}
 	case SetPeriodic:
 		return validatePeriodic(a.Periodic, cfg, enc)
-	case Periodics:
+	case Periodics, Identify:
 	default:
 		return invalid("operation %.40q: is not known to this release", a.Op)
 	}

@@ -90,6 +90,8 @@ func (q *Queue) administer(r *Request) {
 		q.answer(r, Answer{Details: q.list(&a.Query)}, nil)
 	case Count:
 		q.answer(r, Answer{Details: q.count(&a.Query.Filter, a.ID)}, nil)
+	case Identify:
+		q.answer(r, Answer{Details: q.holderOf(a.ID)}, nil)
 	case Periodics:
 		q.answer(r, Answer{Details: &Details{Periodics: q.listPeriodics()}}, nil)
 	case RetryAll, CancelAll:

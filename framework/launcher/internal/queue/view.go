@@ -133,7 +133,7 @@ func (j *record) nextAttempt() time.Time {
 // summary returns a job as a list shows it.
 func (q *Queue) summary(j *record) job.Job {
 	o := j.opts()
-	v := job.Job{ID: j.id, Name: j.name(), State: j.state.public(), Labels: labelMap(o.labels), Parent: o.parent,
+	v := job.Job{ID: j.id, Number: j.number(), Name: j.name(), State: j.state.public(), Labels: labelMap(o.labels), Parent: o.parent,
 		Children: q.childCounts(j), Submitted: timeOf(j.submitted), NextAttempt: j.nextAttempt()}
 	if o.array != nil {
 		v.Array = new(job.Array(*o.array))
@@ -142,7 +142,7 @@ func (q *Queue) summary(j *record) job.Job {
 	if r == nil {
 		return v
 	}
-	v.Attempts, v.Started = r.attempts, timeOf(r.started)
+	v.Attempts, v.Started, v.Hosts = r.attempts, timeOf(r.started), r.hosts()
 	if p := r.progress; p != nil {
 		v.Progress = &job.Progress{Done: p.Done, Total: p.Total, Note: p.Note, Time: timeOf(p.at)}
 	}
@@ -159,6 +159,17 @@ func (q *Queue) summary(j *record) job.Job {
 		v.Error = r.past[len(r.past)-1].message
 	}
 	return v
+}
+
+// hosts returns where the tasks of the present or the final attempt were launched.
+func (r *run) hosts() (hosts []string) {
+	for i := range r.at {
+		hosts = append(hosts, r.at[i].Hostname)
+	}
+	for i := 0; len(r.at) == 0 && r.ended != 0 && i < len(r.ends) && r.ends[i].Hostname != ""; i++ {
+		hosts = append(hosts, r.ends[i].Hostname)
+	}
+	return hosts
 }
 
 func exitStatus(e *offer.Exit) *int {
@@ -184,6 +195,9 @@ func (q *Queue) list(query *job.Query) *Details {
 		v.Error = envelope.Truncate(v.Error, MaxListedText)
 		page.Jobs = append(page.Jobs, v)
 		bytes += len(v.ID) + len(v.Name) + len(v.Parent) + len(v.Error)
+		for _, host := range v.Hosts {
+			bytes += len(host) + 3
+		}
 		for _, l := range j.opts().labels {
 			bytes += len(l.Key) + len(l.Value)
 		}
@@ -376,7 +390,7 @@ func (q *Queue) count(f *job.Filter, from string) *Details {
 			countsOf(name)
 		}
 	}
-	if len(s.labels)+len(s.roles) == 0 && s.parent == "" && s.since == 0 && s.until == 0 {
+	if len(s.labels)+len(s.roles)+len(s.numbers) == 0 && s.parent == "" && s.since == 0 && s.until == 0 {
 		q.index.names.Ascend(from, func(name string, t *term) bool {
 			for x := range stateCount {
 				if n := t.countIn(x, s.topLevel); n > 0 && s.states.has(x) && s.hasName(name) {
