@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"slices"
+
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // Limits of a framework's constraints, which keep them cheap to store and to evaluate.
@@ -34,6 +36,9 @@ const (
 	OfRegion
 	// OfZone is the zone of the slave's fault domain.
 	OfZone
+	// OfCPUs is the number of all cpus of the slave, free or not, as resource.Scalar writes it. It is
+	// for the units of demands, and missing in the constraints of a role.
+	OfCPUs
 )
 
 // A ConstraintOp is the test that a Constraint applies. The zero value is not valid.
@@ -88,6 +93,8 @@ func (c Constraint) String() string {
 		subject = "region"
 	case OfZone:
 		subject = "zone"
+	case OfCPUs:
+		subject = "total of cpus"
 	}
 	if c.Op == Exists || c.Op == NotExists {
 		return subject + " " + c.Op.String()
@@ -115,8 +122,8 @@ func (c *Constraint) compile() (*regexp.Regexp, int, error) {
 		return nil, 0, fmt.Errorf("constraint %s %q: %s", field, value, why)
 	}
 	switch {
-	case c.Of > OfZone:
-		return bad("subject", fmt.Sprint(uint8(c.Of)), "must be attribute, hostname, region or zone (0 to 3)")
+	case c.Of > OfCPUs:
+		return bad("subject", fmt.Sprint(uint8(c.Of)), "must be attribute, hostname, region, zone or cpus (0 to 4)")
 	case c.Of != OfAttribute && c.Attribute != "":
 		return bad("attribute", c.Attribute, "must be empty for a constraint of the hostname, the region or the zone")
 	case c.Op < Exists || c.Op > NotMatches:
@@ -234,6 +241,10 @@ func (c *compiled) subject(s *Slave) (text string, exists, isText bool) {
 		text = s.Domain.Region
 	case OfZone:
 		text = s.Domain.Zone
+	case OfCPUs:
+		if cpus := s.Resources.NonRevocable().Scalar(resource.CPUs); cpus > 0 {
+			text = cpus.String()
+		}
 	default:
 		i := slices.IndexFunc(s.Attributes, func(a Attribute) bool { return a.Name == c.Attribute })
 		if i >= 0 {

@@ -57,8 +57,11 @@ func validateResolver(t *Task) error {
 	return nil
 }
 
-// ValidateProcess checks a task's WorkingDir, Rlimits and Resolver.
+// ValidateProcess checks a task's WorkingDir, Rlimits, Resolver and Warning.
 func ValidateProcess(t *Task) error {
+	if err := t.Warning.Validate(); err != nil {
+		return err
+	}
 	if err := validateResolver(t); err != nil {
 		return err
 	}

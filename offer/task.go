@@ -58,6 +58,9 @@ type Task struct {
 	// Endless marks a service: a task that is not meant to end. The master holds no slaves for work that
 	// waits for its end, and gives it no default time limit. Its role's maximum still applies.
 	Endless bool `json:",omitzero"`
+
+	// Warning is a signal before MaxCompletion, for a command or a function; nil means none.
+	Warning *TimeWarning `json:",omitempty"`
 }
 
 // A Command is a program to run.

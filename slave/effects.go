@@ -54,6 +54,10 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		s.runner.Adopt(e.Container)
 	case slavecore.Kill:
 		s.runner.Kill(e.Container, e.Force)
+	case slavecore.Signal:
+		if runner, ok := s.runner.(isolation.Signaler); ok {
+			runner.Signal(e.Container, e.Signal, e.Once)
+		}
 	case slavecore.Resize:
 		s.runner.Update(e.Container, e.Resources, e.Limits)
 	case slavecore.Renew:

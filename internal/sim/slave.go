@@ -276,7 +276,7 @@ func (s *slave) perform(e slavecore.Effect) {
 	case slavecore.Probe:
 		s.runtime.probe(s, life, e)
 	case slavecore.EndProbe:
-	case slavecore.Resize:
+	case slavecore.Resize, slavecore.Signal:
 	case slavecore.MakeVolumes:
 		s.runtime.makeVolumes(s, e)
 	case slavecore.Stop:

@@ -43,6 +43,7 @@ type container struct {
 
 	mu            sync.Mutex
 	kill          killLevel
+	signals       []string              // commands that are not sent yet
 	limitation    *isolation.Limitation // the first limit that it exceeded
 	cancelPrepare context.CancelFunc    // nil before and after the preparation
 	prepared      bool                  // the isolators know it

@@ -41,6 +41,7 @@
 //   - claim.go: why a task starts at most once, whichever process dies.
 //   - record.go: how an exit is recorded while no slave runs; how long that waits on a full disk.
 //   - lease.go: an expired lease kills its container, with or without a slave.
+//   - signal.go: which processes get a signal that is no part of a kill.
 //   - protocol.go: the messages between slave and supervisor.
 //   - main.go: how a copy of the host program learns its role.
 //   - roles.go: how a supervisor process is started.

@@ -146,11 +146,12 @@ func (c *container) retryAttach(ctx context.Context, first process.ID, started *
 	}
 }
 
-// sendCommands passes kills and lease renewals on to the supervisor.
+// sendCommands passes kills, signals and lease renewals on to the supervisor.
 func (c *container) sendCommands(ctx context.Context, conn net.Conn) {
 	sentKill, sentLease := killNone, time.Duration(0)
 	for {
 		sentLease = c.sendLease(conn, sentLease)
+		c.sendSignals(conn)
 		switch level := c.requestedKill(); {
 		case level <= sentKill:
 		case level == killGraceful:

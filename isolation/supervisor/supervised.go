@@ -46,6 +46,7 @@ type supervised struct {
 	state    state
 	atGate   *child            // nil once the gate is open, or the process has ended
 	stopping bool              // the task has got its stop signal
+	warned   bool              // the task has got the warning of its time limit
 	killed   bool              // everything is being killed
 	ended    bool              // the result is recorded; no connection or session may begin
 	conns    map[net.Conn]bool // all open connections; true for those that get the state
@@ -255,6 +256,8 @@ func (s *supervised) serve(conn net.Conn, lines *bufio.Reader) {
 			s.stop()
 		case commandKill:
 			s.kill()
+		case commandSignal:
+			s.signal(argument)
 		case commandLease:
 			s.renewLease(argument)
 		}

@@ -176,7 +176,9 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 			return
 		}
 		if _, s, ok := c.slaveOf(m.Slave); ok && s.connected() {
-			c.send(s.conn, &message.ToExecutor{Framework: f.info.ID, Slave: m.Slave, Executor: m.Executor, Data: m.Data})
+			to := *m
+			to.Framework = f.info.ID
+			c.send(s.conn, &to)
 		}
 	default:
 		c.refuseConn(id, offer.ReasonMalformed, "message of kind "+utoa(uint64(m.Kind()))+" does not fit its type")

@@ -201,6 +201,10 @@ type ToExecutor struct {
 	Slave     offer.SlaveID
 	Executor  offer.ExecutorID
 	Data      []byte
+	// Task, instead of Executor and Data, asks the slave to send Signal to that task. Older nodes see a
+	// message for no executor, and drop it.
+	Task   offer.TaskID
+	Signal offer.Signal
 }
 
 // Drain asks the slave to kill its tasks within the policy and to take no new ones; a nil Config ends it.

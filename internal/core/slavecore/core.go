@@ -186,6 +186,8 @@ func (c *Core) fire(t *timer) {
 		c.handleKillTimer(t.task)
 	case timerCompletion:
 		c.killAtTimeLimit(t.task)
+	case timerWarning:
+		c.warn(t.task)
 	case timerExecutor:
 		c.executorTimedOut(t.exec)
 	case timerOperation:

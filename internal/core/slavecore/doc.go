@@ -33,6 +33,7 @@
 //     how often that is repeated; which state a killed task gets.
 //   - stop_delay.go: how long a killed task is out of discovery before it gets the stop signal.
 //   - time_limit.go: when a task is killed for running longer than its MaxCompletion.
+//   - signal.go: the signal before that limit, and signals that a framework sends.
 //   - group.go: when a member that ends takes its group with it.
 //   - health.go: how often checks run, and their grace period; after how many failed health checks
 //     a task is killed.

@@ -437,6 +437,10 @@ func (c *Core) shutdownExecutor(m *message.ExecutorShutdown) {
 }
 
 func (c *Core) toExecutor(m *message.ToExecutor) {
+	if m.Task != "" {
+		c.forwardSignal(m)
+		return
+	}
 	f := c.frameworks.get(m.Framework)
 	if f == nil {
 		return

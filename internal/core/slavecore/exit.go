@@ -29,6 +29,7 @@ func (c *Core) started(ev Started) {
 		c.signalTask(t)
 	}
 	c.beginChecks(t)
+	c.armWarning(t)
 }
 
 func (c *Core) startFailed(ev StartFailed) {

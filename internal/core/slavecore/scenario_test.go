@@ -246,6 +246,9 @@ func (w *world) runMaster(cmd string, a args) bool {
 	case "shutdown-executor":
 		f, e := pair(a.pos(0))
 		w.master(&message.ExecutorShutdown{Framework: offer.FrameworkID(f), Executor: offer.ExecutorID(e)})
+	case "signal":
+		f, task := pair(a.pos(0))
+		w.master(&message.ToExecutor{Framework: offer.FrameworkID(f), Task: offer.TaskID(task), Signal: offer.Signal{Number: a.num("number", 0), All: a.has("all")}})
 	case "to-executor":
 		f, e := pair(a.pos(0))
 		w.master(&message.ToExecutor{Framework: offer.FrameworkID(f), Executor: offer.ExecutorID(e), Data: []byte("hi")})
@@ -324,6 +327,9 @@ func (w *world) launchMessage(a args) *message.Launch {
 	for _, id := range strings.Split(ids, "+") {
 		t := offer.Task{ID: offer.TaskID(id), Resources: resource.Must("cpus:0.1;mem:32"), Kill: offer.KillPolicy{Grace: a.dur("grace", 0)},
 			MaxCompletion: a.dur("max", 0), Lease: a.dur("lease", 0), ShareCgroups: a.has("share"), Hostname: a.str("hostname", "")}
+		if a.has("warn") {
+			t.Warning = &offer.TimeWarning{Signal: offer.Signal{Number: 12}, Before: a.dur("warn", 0)}
+		}
 		if a.has("max-first") && len(m.Tasks) > 0 {
 			t.MaxCompletion = 0
 		}

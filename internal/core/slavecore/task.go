@@ -59,6 +59,7 @@ type task struct {
 	retry             timer
 	kill              *killing
 	completion        *timer
+	warning           *timer
 	checks            *checks   // nil: there are none for the slave to make
 	lease             *lease    // nil without one
 	registrationBytes int       // bytes of it and its executor in a registration, see outline
@@ -199,6 +200,7 @@ func (c *Core) stopTaskTimers(t *task) {
 		c.timers.stop(&t.instance.uptime)
 	}
 	c.timers.stop(t.completion)
+	c.timers.stop(t.warning)
 	c.endChecks(t)
 	if t.kill != nil {
 		c.timers.stop(&t.kill.timer)

@@ -24,6 +24,7 @@ const (
 	timerExpiry                          // launches that were not started expire
 	timerLease                           // a lease has run out
 	timerUptime                          // a task has been up for its minimum time
+	timerWarning                         // a task's time limit is near
 )
 
 // A timer is one entry of the core's ordered timers. It belongs to its owner, which arms and stops

@@ -220,6 +220,8 @@ func (w *world) perform(e Effect) {
 		p("adopt %s task=%s executor=%s", w.name('c', e.Container), e.Task, e.Executor)
 	case Kill:
 		p("signal %s sure=%v", w.name('c', e.Container), e.Force)
+	case Signal:
+		p("signal %s number=%d all=%v once=%v", w.name('c', e.Container), e.Signal.Number, e.Signal.All, e.Once)
 	case Probe:
 		require.True(w.t, w.ran[e.Container] || w.durable[e.Container], "a container is probed that was never started")
 		what := "check"

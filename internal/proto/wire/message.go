@@ -245,11 +245,13 @@ func masterToSlave(t *[256]kind[message.Message]) {
 		text(c, &v.Framework)
 		text(c, &v.Executor)
 	}))
-	t[message.KindToExecutor] = msg(fields(4, func(c *codec, v *message.ToExecutor) {
+	t[message.KindToExecutor] = msg(fields(6, func(c *codec, v *message.ToExecutor) {
 		text(c, &v.Framework)
 		text(c, &v.Slave)
 		text(c, &v.Executor)
 		c.blob(&v.Data)
+		text(c, &v.Task)
+		c.signal(&v.Signal)
 	}))
 	t[message.KindResend] = msg(fields(1, func(c *codec, v *message.Resend) { text(c, &v.Framework) }))
 	t[message.KindRenewed] = msg(fields(1, func(c *codec, v *message.Renewed) { number(c, &v.Seq) }))

@@ -209,7 +209,7 @@ func (c *codec) checkResult(v *offer.CheckResult) {
 // command has.
 func (c *codec) task(v *offer.Task) {
 	const plain = 6
-	fields := 32
+	fields := 33
 	if c.enc && len(v.ID) > 3 && !furnished(v) {
 		fields = plain
 	}
@@ -232,7 +232,7 @@ func furnished(v *offer.Task) bool {
 		len(v.Labels) > 0 || v.Image != nil || v.Check != nil || v.Health != nil || v.Lease != 0 || v.Network != 0 ||
 		len(v.Volumes) > 0 || v.Streams != nil || v.ShareCgroups || v.Hostname != "" || len(v.Ports) > 0 || v.Discovery != nil ||
 		v.Priority != 0 || v.Gang != "" || v.Budget != (offer.Budget{}) || v.WorkingDir != "" || len(v.Rlimits) > 0 || v.ShmSize != 0 ||
-		len(v.Secrets) > 0 || v.Resolver != nil || v.Endless
+		len(v.Secrets) > 0 || v.Resolver != nil || v.Endless || v.Warning != nil
 }
 
 func (c *codec) furnishing(v *offer.Task) {
@@ -262,6 +262,21 @@ func (c *codec) furnishing(v *offer.Task) {
 	c.taskSecrets(v)
 	optional(c, &v.Resolver, (*codec).resolver)
 	c.flag(&v.Endless)
+	optional(c, &v.Warning, (*codec).timeWarning)
+}
+
+func (c *codec) timeWarning(v *offer.TimeWarning) {
+	o := c.open(2)
+	c.signal(&v.Signal)
+	signed(c, &v.Before)
+	c.shut(o)
+}
+
+func (c *codec) signal(v *offer.Signal) {
+	o := c.open(2)
+	signed(c, &v.Number)
+	c.flag(&v.All)
+	c.shut(o)
 }
 
 func (c *codec) resolver(v *offer.Resolver) {
