@@ -119,6 +119,9 @@ func validateTask(t *offer.Task, grouped, member, checked bool) error {
 	if err := offer.ValidateHostname(t.Hostname); err != nil {
 		return err
 	}
+	if err := offer.ValidateFiles(t); err != nil {
+		return err
+	}
 	if err := offer.ValidateSecrets(t); err != nil {
 		return err
 	}

@@ -61,6 +61,8 @@ type Task struct {
 
 	// Warning is a signal before MaxCompletion, for a command or a function; nil means none.
 	Warning *TimeWarning `json:",omitempty"`
+
+	Files *Files `json:",omitempty"` // from and for the cluster's file store; nil means none
 }
 
 // A Command is a program to run.

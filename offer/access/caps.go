@@ -32,11 +32,13 @@ type Cap struct {
 	ServiceNames int `json:"service_names,omitempty"`
 	// Objects are those that it owns, of each kind. Instances, StoreMiB and ServiceNames apply to each kind, too.
 	Objects int `json:"objects,omitempty"`
+	// FileMiB is the size of its files in the cluster's file store.
+	FileMiB int `json:"file_mib,omitempty"`
 }
 
 func (c Cap) validate(where string) error {
-	names := [...]string{"streams", "frameworks", "store_mib", "deployments", "apps", "instances", "jobs", "connections", "service_names", "objects"}
-	for i, n := range [len(names)]int{c.Streams, c.Frameworks, c.StoreMiB, c.Deployments, c.Apps, c.Instances, c.Jobs, c.Connections, c.ServiceNames, c.Objects} {
+	names := [...]string{"streams", "frameworks", "store_mib", "deployments", "apps", "instances", "jobs", "connections", "service_names", "objects", "file_mib"}
+	for i, n := range [len(names)]int{c.Streams, c.Frameworks, c.StoreMiB, c.Deployments, c.Apps, c.Instances, c.Jobs, c.Connections, c.ServiceNames, c.Objects, c.FileMiB} {
 		if n < 0 || n > 1e8 {
 			return invalid(where+names[i], fmt.Sprint(n), "1 to 100000000, or 0 for the default")
 		}

@@ -359,6 +359,7 @@ func validateRun(path string, t *offer.Task) error {
 	}
 	next("Check", func() error { return offer.ValidateChecks(t) })
 	next("Secrets", func() error { return offer.ValidateSecrets(t) })
+	next("Files", func() error { return offer.ValidateFiles(t) })
 	next("Ports", func() error { return offer.ValidatePorts(t) })
 	next("Streams", func() error { return offer.ValidateStreams(t.Streams) })
 	next("Hostname", func() error { return offer.ValidateHostname(t.Hostname) })

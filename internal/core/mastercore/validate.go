@@ -82,6 +82,12 @@ func (c *Core) validateTask(r *acceptState, t *offer.Task, size int, group *offe
 	if len(t.Secrets) > 0 && group != nil && group.Executor != nil && !group.Executor.Default {
 		return invalid("secrets: %d of them in a task of a custom executor (allowed: in a command or a function)", len(t.Secrets))
 	}
+	if err := offer.ValidateFiles(t); err != nil {
+		return invalid("%v", err)
+	}
+	if t.Files.Transfers() && group != nil && group.Executor != nil && !group.Executor.Default {
+		return invalid("files: are set in a task of a custom executor (allowed: in a command or a function)")
+	}
 	if err := offer.ValidateScheduling(t); err != nil {
 		return invalid("%v", err)
 	}

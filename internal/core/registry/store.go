@@ -280,6 +280,15 @@ func (s *State) readStore(op *ReadStore) Result {
 	return Result{Store: &out}
 }
 
+// ScanStore calls f for the entries of a framework's store until it returns false.
+func (v *View) ScanStore(id offer.FrameworkID, f func(keyvalue.Entry) bool) {
+	if n, ok := FrameworkNumber(id); ok {
+		if st, ok := v.stores.Get(n); ok {
+			st.table.Scan("", "", f)
+		}
+	}
+}
+
 // StoreSize returns how much a framework has stored: its entries, and the bytes that count towards its limit.
 func (v *View) StoreSize(id offer.FrameworkID) (entries int, bytes int64) {
 	if n, ok := FrameworkNumber(id); ok {

@@ -143,7 +143,7 @@ type Start struct {
 	Task      *offer.Task     // of a command or function task
 	Executor  *offer.Executor // of a custom executor; then Task is nil
 	Token     string          // the executor's secret for ExecutorSubscribe
-	SecretsOf *offer.Task     // the task whose stored secrets an executor gets, if any
+	SecretsOf *offer.Task     // the task whose stored secrets and tenant an executor gets, if any
 	Resources resource.Resources
 	Limits    []offer.Limit // of an executor: what its tasks may use together above Resources; those of a task are in Task
 	// Recovered means that an earlier run journaled the launch. The container is started only if
@@ -165,6 +165,7 @@ type Adopt struct {
 	Framework offer.FrameworkID
 	Task      offer.TaskID
 	Executor  offer.ExecutorID
+	Files     *offer.Files // of the task
 }
 
 // Kill sends a container the stop signal, or SIGKILL to all its processes if Force is set. Exited

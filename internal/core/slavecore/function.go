@@ -22,14 +22,18 @@ func (c *Core) progressed(ev Progressed) {
 	c.update(t, st, nil)
 }
 
-// secretsOf returns the task whose secrets a worker is started with: the first that names any.
-func (e *executor) secretsOf() *offer.Task {
+// secretsOf returns the task whose secrets a worker is started with: the first that names any,
+// or else one that names the tenant of its files.
+func (e *executor) secretsOf() (owner *offer.Task) {
 	if e.info.Function != "" {
 		for t := range e.tasks.all {
 			if len(t.info.Secrets) > 0 {
 				return t.info
 			}
+			if t.info.Files != nil {
+				owner = t.info
+			}
 		}
 	}
-	return nil
+	return owner
 }

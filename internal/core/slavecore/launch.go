@@ -143,6 +143,9 @@ func (c *Core) checkTask(f *framework, t *offer.Task, ex *offer.Executor, member
 	if err := offer.ValidateLease(t.Lease); err != nil {
 		return offer.Error, offer.ReasonTaskInvalid, err.Error()
 	}
+	if err := offer.ValidateFiles(t); err != nil {
+		return offer.Error, offer.ReasonTaskInvalid, err.Error()
+	}
 	if err := offer.ValidateStreams(t.Streams); err != nil {
 		return offer.Error, offer.ReasonTaskInvalid, err.Error()
 	}

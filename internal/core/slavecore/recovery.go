@@ -370,6 +370,6 @@ func (c *Core) recoverTask(t *task) {
 	default: // it was started, or must not be started any more
 		t.phase, t.submitted = phaseStarting, true
 		c.armTimeLimit(t)
-		c.emit(Adopt{Container: t.container, Framework: t.fw.id, Task: t.info.ID})
+		c.emit(Adopt{Container: t.container, Framework: t.fw.id, Task: t.info.ID, Files: t.info.Files})
 	}
 }

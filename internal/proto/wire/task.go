@@ -150,8 +150,14 @@ func (c *codec) secretRef(v *offer.SecretRef) {
 const secretsGuard = "this task uses stored secrets: upgrade the masters and slaves/"
 
 func (c *codec) taskVolumes(v *offer.Task) {
-	if c.enc && len(v.Secrets) > 0 {
-		guarded := append(slices.Clip(v.Volumes), offer.Volume{ContainerPath: secretsGuard})
+	if c.enc && (len(v.Secrets) > 0 || v.Files.Transfers()) {
+		guarded := slices.Clip(v.Volumes)
+		if v.Files.Transfers() {
+			guarded = append(guarded, offer.Volume{ContainerPath: filesGuard})
+		}
+		if len(v.Secrets) > 0 {
+			guarded = append(guarded, offer.Volume{ContainerPath: secretsGuard})
+		}
 		list(c, &guarded, (*codec).mount)
 		return
 	}
@@ -209,7 +215,7 @@ func (c *codec) checkResult(v *offer.CheckResult) {
 // command has.
 func (c *codec) task(v *offer.Task) {
 	const plain = 6
-	fields := 33
+	fields := 34
 	if c.enc && len(v.ID) > 3 && !furnished(v) {
 		fields = plain
 	}
@@ -232,7 +238,7 @@ func furnished(v *offer.Task) bool {
 		len(v.Labels) > 0 || v.Image != nil || v.Check != nil || v.Health != nil || v.Lease != 0 || v.Network != 0 ||
 		len(v.Volumes) > 0 || v.Streams != nil || v.ShareCgroups || v.Hostname != "" || len(v.Ports) > 0 || v.Discovery != nil ||
 		v.Priority != 0 || v.Gang != "" || v.Budget != (offer.Budget{}) || v.WorkingDir != "" || len(v.Rlimits) > 0 || v.ShmSize != 0 ||
-		len(v.Secrets) > 0 || v.Resolver != nil || v.Endless || v.Warning != nil
+		len(v.Secrets) > 0 || v.Resolver != nil || v.Endless || v.Files != nil || v.Warning != nil
 }
 
 func (c *codec) furnishing(v *offer.Task) {
@@ -263,6 +269,7 @@ func (c *codec) furnishing(v *offer.Task) {
 	optional(c, &v.Resolver, (*codec).resolver)
 	c.flag(&v.Endless)
 	optional(c, &v.Warning, (*codec).timeWarning)
+	c.taskFiles(v)
 }
 
 func (c *codec) timeWarning(v *offer.TimeWarning) {

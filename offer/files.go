@@ -1,0 +1,121 @@
+package offer
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"path"
+	"strings"
+)
+
+// Limits of a task's Files.
+const (
+	MaxInputs  = 2000
+	MaxOutputs = 128
+)
+
+// A FileRef refers to an immutable file, or a tree of files, in the cluster's file store. Whoever has
+// the reference may read the content. The store keeps it while a record in a framework's store
+// contains the reference.
+type FileRef string
+
+// Files are what a task takes from the cluster's file store and leaves in it; see docs/files.md.
+type Files struct {
+	// Inputs are put into the sandbox before a command or a function starts.
+	Inputs []Input `json:",omitempty"`
+	// Outputs are paths in a command's sandbox, or patterns as for path.Match. Directories are stored
+	// whole. The task finishes only when all are stored, and fails if one matches nothing.
+	Outputs []string `json:",omitempty"`
+	// Logs stores a command's standard output and error when it ends, also after a failure.
+	Logs bool `json:",omitempty"`
+	// Tenant is the principal against whose cap the task's files count. Masters and launchers set it.
+	Tenant string `json:",omitempty"`
+}
+
+// An Input is a file or a tree of files for a task's sandbox. Exactly one of Ref and Job is set.
+type Input struct {
+	// Path is relative to the sandbox. For a tree, empty means the sandbox itself.
+	Path string  `json:"path,omitempty"`
+	Ref  FileRef `json:"ref,omitempty"`
+	// Job stands for the outputs of a job of the same launcher, which must be among Task.After. Each
+	// member of an array has a directory named after its index. It needs a launcher with a store.
+	Job string `json:"job,omitempty"`
+}
+
+// Transfers reports whether the slave has anything to fetch or to store. The receiver may be nil.
+func (f *Files) Transfers() bool {
+	return f != nil && (len(f.Inputs) > 0 || len(f.Outputs) > 0 || f.Logs)
+}
+
+// StoredFiles are the trees that a command has left in the file store. The logs have the files
+// "stdout" and "stderr".
+type StoredFiles struct {
+	Outputs FileRef `json:"meros_outputs,omitempty"`
+	Logs    FileRef `json:"meros_logs,omitempty"`
+}
+
+// StoredFilesOf reads the Data of a command's last status. It returns the zero value for other data.
+func StoredFilesOf(data []byte) (s StoredFiles) {
+	if !bytes.HasPrefix(data, []byte(`{"meros_`)) || json.Unmarshal(data, &s) != nil {
+		return StoredFiles{}
+	}
+	return s
+}
+
+// ValidateFiles checks Task.Files. The error names the field, the value and what is allowed.
+func ValidateFiles(t *Task) error {
+	switch f := t.Files; {
+	case f == nil:
+		return nil
+	case len(f.Tenant) > MaxText:
+		return fmt.Errorf("files.tenant: has %d bytes (allowed: at most %d)", len(f.Tenant), MaxText)
+	case len(f.Inputs) > MaxInputs:
+		return fmt.Errorf("inputs: %d of them (allowed: at most %d); pass a directory", len(f.Inputs), MaxInputs)
+	case len(f.Outputs) > MaxOutputs:
+		return fmt.Errorf("outputs: %d of them (allowed: at most %d); name a directory or a pattern", len(f.Outputs), MaxOutputs)
+	case len(f.Inputs) > 0 && t.Command == nil && t.Function == "":
+		return fmt.Errorf("inputs: %d of them in a task of an executor (allowed: in a command or a function)", len(f.Inputs))
+	case (len(f.Outputs) > 0 || f.Logs) && t.Command == nil:
+		return fmt.Errorf("outputs and logs: are set for a task that is no command (allowed: a command; a function returns a task.File)")
+	}
+	seen := map[string]bool{}
+	for i, in := range t.Files.Inputs {
+		if why := checkSandboxName(in.Path); why != "" && in.Path != "" {
+			return fmt.Errorf("inputs[%d].path %.80q: %s", i, in.Path, why)
+		}
+		switch {
+		case (in.Ref == "") == (in.Job == ""):
+			return fmt.Errorf("inputs[%d]: must have exactly one of ref and job", i)
+		case len(in.Job) > MaxID:
+			return fmt.Errorf("inputs[%d].job %.80q: is too long (allowed: at most %d bytes)", i, in.Job, MaxID)
+		case in.Ref != "" && (!strings.HasPrefix(string(in.Ref), "meros-file:") || len(in.Ref) > MaxID):
+			return fmt.Errorf("inputs[%d].ref %.80q: is no reference (allowed: what the file store has answered to an upload)", i, in.Ref)
+		case in.Path != "" && seen[in.Path]:
+			return fmt.Errorf("inputs[%d].path %.80q: two inputs have this name (allowed: one)", i, in.Path)
+		}
+		seen[in.Path] = true
+	}
+	for i, pattern := range t.Files.Outputs {
+		if why := checkSandboxName(pattern); why != "" {
+			return fmt.Errorf("outputs[%d] %.80q: %s", i, pattern, why)
+		}
+		if _, err := path.Match(pattern, ""); err != nil {
+			return fmt.Errorf("outputs[%d] %.80q: is a malformed pattern (allowed: *, ? and [a-z])", i, pattern)
+		}
+	}
+	return nil
+}
+
+func sizeOfFiles(f *Files) int {
+	if f == nil {
+		return 0
+	}
+	n := 128 + len(f.Tenant)
+	for _, in := range f.Inputs {
+		n += 16 + len(in.Path) + len(in.Ref) + len(in.Job)
+	}
+	for _, pattern := range f.Outputs {
+		n += 8 + len(pattern)
+	}
+	return n
+}
