@@ -45,6 +45,8 @@ type Spec struct {
 	Network offer.Network
 	// Ports maps host ports to a container with NetworkBridge.
 	Ports []offer.PortMapping
+	// Access says who can connect to the container.
+	Access offer.ServiceAccess `json:",omitzero"`
 	// Volumes are mounted in addition to the root file system and the sandbox.
 	Volumes []offer.Volume
 	// Shared is the absolute path of the parent directory of the shared volumes. It is empty if

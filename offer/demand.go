@@ -138,6 +138,8 @@ type Unit struct {
 	// Function excludes slaves whose program does not register this function, unless no slave's
 	// does. Older slaves do not list their functions and always qualify.
 	Function string
+	// Private excludes slaves that cannot run private tasks; see ServiceAccess.
+	Private bool `json:",omitzero"`
 }
 
 // A Spread allows at most Max units for each value of a subject. All units of a demand that have

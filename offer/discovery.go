@@ -28,6 +28,8 @@ type Discovery struct {
 	// Zero means DefaultStopDelay for a task with Ports on a slave that serves names, and none
 	// otherwise. Negative means none.
 	StopDelay time.Duration `json:",omitzero"`
+	// Access says who can connect to the task's ports resources, and on the bridge to its container.
+	Access ServiceAccess `json:",omitzero"`
 }
 
 // A DiscoveryPort is a port where a task serves.

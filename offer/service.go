@@ -65,6 +65,9 @@ func ValidateDiscovery(t *Task) error {
 	if longest := max(d.MinUptime, d.StopDelay); longest > MaxServiceDelay {
 		return fmt.Errorf("discovery: min uptime or stop delay is %v (allowed: at most %v)", longest, MaxServiceDelay)
 	}
+	if err := validatePrivate(t); err != nil {
+		return err
+	}
 	strict := false
 	for i, p := range d.Ports {
 		if p.VirtualPort == 0 && p.ServicePort == 0 {

@@ -78,6 +78,16 @@ func (t Terms) LowestServicePort() int {
 	return 1024
 }
 
+// ServiceAccess returns the caller's Admission.ServiceAccess while the policy is enforced.
+func (t Terms) ServiceAccess() offer.ServiceAccess {
+	if t.enforced() {
+		if n, ok := t.table.terms.admission.find(&t.principal); ok {
+			return t.table.policy.Admission[n].ServiceAccess
+		}
+	}
+	return offer.AccessDefault
+}
+
 func (t Terms) servicePorts() []string {
 	if n, ok := t.table.terms.admission.find(&t.principal); ok {
 		return t.table.policy.Admission[n].ServicePorts

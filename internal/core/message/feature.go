@@ -7,4 +7,6 @@ type Features uint64
 const (
 	// FeatureResizeVolume means that the slave applies GROW_VOLUME and SHRINK_VOLUME.
 	FeatureResizeVolume Features = 1 << iota
+	// FeatureFilter means that the slave filters connections to private tasks, and so can run them.
+	FeatureFilter
 )

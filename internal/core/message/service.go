@@ -44,6 +44,10 @@ type FollowServices struct {
 	Begin    bool // replaces all earlier names, and asks for a full copy with the service ports
 	Follow   []string
 	Unfollow []string
+
+	Guard   *Guard          // the slave's own; nil if it has not changed
+	Confirm []Confirmation  // of other slaves' guards
+	Known   []offer.SlaveID // the slaves that it wants a Peer for
 }
 
 // Services updates a slave's copy of the endpoints. A leader that still waits for slaves sends
@@ -54,6 +58,11 @@ type Services struct {
 	More    bool // another part follows; apply them together
 	Updates []ServiceUpdate
 	Ports   []ServicePort
+
+	// A message with any of these has nothing else.
+	Guards    []Guard
+	Confirmed []Confirmation
+	Peers     []Peer
 }
 
 // ServiceUpdate changes the endpoints of one name.

@@ -78,6 +78,7 @@ type Pong struct {
 	Restarting bool
 	Condition  Condition
 	Problems   []offer.Problem
+	BusyPorts  []uint16 // of its ports resource: in use, but not by a task that was given them
 }
 
 // StatusUpdate carries the head of one task's update stream. Latest lets the master free resources before its framework has

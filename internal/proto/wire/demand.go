@@ -41,7 +41,7 @@ func (c *codec) topology(v *offer.Topology) {
 }
 
 func (c *codec) unit(v *offer.Unit) {
-	o := c.open(9)
+	o := c.open(10)
 	c.resources(&v.Resources)
 	signed(c, &v.Ports)
 	signed(c, &v.Count)
@@ -51,6 +51,7 @@ func (c *codec) unit(v *offer.Unit) {
 	list(c, &v.Spread, (*codec).spread)
 	list(c, &v.Avoid, text)
 	text(c, &v.Function)
+	c.flag(&v.Private)
 	c.shut(o)
 }
 

@@ -157,10 +157,11 @@ func slaveMessages(t *[256]kind[message.Message]) {
 		number(c, &v.Condition)
 	}))
 	t[message.KindSlaveUnregister] = msg(none[message.SlaveUnregister])
-	t[message.KindPong] = msg(fields(3, func(c *codec, v *message.Pong) {
+	t[message.KindPong] = msg(fields(4, func(c *codec, v *message.Pong) {
 		c.flag(&v.Restarting)
 		number(c, &v.Condition)
 		list(c, &v.Problems, (*codec).problem)
+		list(c, &v.BusyPorts, number)
 	}))
 	t[message.KindStatusUpdate] = ofMade[message.Message](func() *message.StatusUpdate {
 		var m struct {

@@ -21,17 +21,23 @@ func serviceMessages(t *[256]kind[message.Message]) {
 		text(c, &v.Task)
 		c.serviceState(&v.State)
 	}))
-	t[message.KindFollowServices] = msg(fields(3, func(c *codec, v *message.FollowServices) {
+	t[message.KindFollowServices] = msg(fields(6, func(c *codec, v *message.FollowServices) {
 		c.flag(&v.Begin)
 		list(c, &v.Follow, text)
 		list(c, &v.Unfollow, text)
+		optional(c, &v.Guard, (*codec).guard)
+		list(c, &v.Confirm, (*codec).confirmation)
+		list(c, &v.Known, text)
 	}))
-	t[message.KindServices] = msg(fields(5, func(c *codec, v *message.Services) {
+	t[message.KindServices] = msg(fields(8, func(c *codec, v *message.Services) {
 		c.flag(&v.Reset)
 		c.flag(&v.All)
 		c.flag(&v.More)
 		list(c, &v.Updates, (*codec).serviceUpdate)
 		list(c, &v.Ports, (*codec).servicePort)
+		list(c, &v.Guards, (*codec).guard)
+		list(c, &v.Confirmed, (*codec).confirmation)
+		list(c, &v.Peers, (*codec).peerState)
 	}))
 }
 

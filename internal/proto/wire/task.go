@@ -227,7 +227,12 @@ func (c *codec) task(v *offer.Task) {
 	sharedList(c, &v.Limits, &c.wroteLimits, &c.last.limits, (*codec).limit)
 	optional(c, &v.Command, (*codec).command)
 	if fields > plain && (c.enc || c.left > 0) {
-		c.furnishing(v)
+		if c.enc {
+			c.furnishing(addPrivateGuard(v))
+		} else {
+			c.furnishing(v)
+			dropPrivateGuard(v)
+		}
 	}
 	c.shut(o)
 }
@@ -309,7 +314,7 @@ func (c *codec) rlimit(v *offer.Rlimit) {
 }
 
 func (c *codec) discovery(v *offer.Discovery) {
-	o := c.open(10)
+	o := c.open(11)
 	number(c, &v.Visibility)
 	text(c, &v.Name)
 	text(c, &v.Environment)
@@ -320,6 +325,7 @@ func (c *codec) discovery(v *offer.Discovery) {
 	c.flag(&v.AwaitReady)
 	signed(c, &v.MinUptime)
 	signed(c, &v.StopDelay)
+	number(c, &v.Access)
 	c.shut(o)
 }
 

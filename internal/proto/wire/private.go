@@ -1,0 +1,61 @@
+package wire
+
+import (
+	"slices"
+
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
+)
+
+// privateGuard is to a private task what secretsGuard is to one with secrets: an older node would
+// open it to everybody.
+const privateGuard = "this task is a private service: upgrade the masters and slaves/"
+
+// addPrivateGuard returns the task as it is written.
+func addPrivateGuard(t *offer.Task) *offer.Task {
+	if !t.Private() {
+		return t
+	}
+	guarded := *t
+	guarded.Volumes = append(slices.Clip(t.Volumes), offer.Volume{ContainerPath: privateGuard})
+	return &guarded
+}
+
+func dropPrivateGuard(t *offer.Task) {
+	if last := len(t.Volumes) - 1; t.Private() && last >= 0 && t.Volumes[last].ContainerPath == privateGuard {
+		if t.Volumes = t.Volumes[:last]; last == 0 {
+			t.Volumes = nil
+		}
+	}
+}
+
+func (c *codec) guard(v *message.Guard) {
+	o := c.open(4)
+	text(c, &v.Slave)
+	text(c, &v.IP)
+	number(c, &v.Version)
+	list(c, &v.Ports, (*codec).guardedPorts)
+	c.shut(o)
+}
+
+func (c *codec) guardedPorts(v *message.GuardedPorts) {
+	o := c.open(2)
+	text(c, &v.Role)
+	list(c, &v.Numbers, number)
+	c.shut(o)
+}
+
+func (c *codec) confirmation(v *message.Confirmation) {
+	o := c.open(3)
+	text(c, &v.Slave)
+	number(c, &v.Version)
+	text(c, &v.From)
+	c.shut(o)
+}
+
+func (c *codec) peerState(v *message.Peer) {
+	o := c.open(2)
+	text(c, &v.Slave)
+	number(c, &v.State)
+	c.shut(o)
+}
