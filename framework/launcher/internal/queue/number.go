@@ -19,7 +19,7 @@ import (
 // behind sequenceKey, which covers the records that were deleted.
 
 const (
-	// sequenceKey holds a number that no deleted job exceeds, in decimal.
+	// sequenceKey holds a number, in decimal, that no deleted job exceeds unless a stored one does too.
 	sequenceKey = Prefix + "sequence"
 	// A restore skips restoreSkip numbers. The same snapshot may be restored twice, so it also catches up
 	// with a clock that counts a hundred numbers a second since 2026.
@@ -28,9 +28,18 @@ const (
 	numberClockTick  = 10e6
 )
 
-// keepNumbers adds sequenceKey to a commit that deletes a job which it does not cover yet.
+// keepNumbers adds sequenceKey to a commit that deletes the newest stored job. Other deletions write
+// nothing, so that they work in any full store.
 func (q *Queue) keepNumbers(b *batch, deletions []deletion) {
-	if slices.ContainsFunc(deletions, func(d deletion) bool { return d.job != nil && d.job.seq > q.storedSeq }) {
+	if len(deletions) == 0 {
+		return
+	}
+	var newest *record
+	q.index.all.scan(&selector{states: allStates}, 0, false, func(j *record) bool {
+		newest = j
+		return j.provisional
+	})
+	if slices.ContainsFunc(deletions, func(d deletion) bool { return d.job != nil && d.job == newest && d.job.seq > q.storedSeq }) {
 		b.seq = q.seq
 		b.changes = append(b.changes, keyvalue.Change{Key: sequenceKey, Value: strconv.AppendUint(nil, b.seq, 10)})
 	}
