@@ -216,7 +216,7 @@ func (c *codec) checkResult(v *offer.CheckResult) {
 func (c *codec) task(v *offer.Task) {
 	const plain = 6
 	fields := 34
-	if c.enc && len(v.ID) > 3 && !furnished(v) {
+	if c.enc && len(v.ID) > 5 && !furnished(v) {
 		fields = plain
 	}
 	o := c.open(fields)
