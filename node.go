@@ -1,11 +1,13 @@
 package meros
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -175,6 +177,9 @@ func (n *Node) startMaster(p *parts, dir string) error {
 	var m *master.Master
 	if err == nil {
 		cfg.Listener = ln
+		if home := cmp.Or(dir, n.cfg.Raft.Dir); home != "" {
+			cfg.LocalFiles = cmp.Or(cfg.LocalFiles, filepath.Join(home, "files"))
+		}
 		cfg.Services = n.services(cfg.Services)
 		m, err = master.New(cfg)
 	}

@@ -140,6 +140,8 @@ func (m *Master) withAuthentication(api http.Handler) http.Handler {
 		}
 		rest, service := strings.CutPrefix(r.URL.Path, "/service/")
 		switch name, _, _ := strings.Cut(rest, "/"); {
+		case isFilesRequest(r):
+			m.serveFiles(w, r)
 		case service && name == access.BatchName && m.batch != nil:
 			m.serveBatch(w, r)
 		case !service || m.cfg.Services == nil:

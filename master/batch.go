@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -78,6 +79,7 @@ func (m *Master) serveBatch(w http.ResponseWriter, r *http.Request) {
 	switch leader, own := m.leaderMessage(); {
 	case own != 0:
 		if m.allowService(w, r, access.BatchName) {
+			r = r.WithContext(context.WithValue(r.Context(), files.CheckKey{}, m.checkFiles))
 			http.StripPrefix(batchPath, m.batch).ServeHTTP(w, r)
 		}
 	case !leader.Known:

@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/allocator"
@@ -77,6 +78,14 @@ type Config struct {
 	// Batch is the launcher for meros submit, served at /service/meros-batch/: pass batch.New() from
 	// package master/batch, on every master. Defaults to none.
 	Batch Batch
+	// Files keeps the files of jobs; see package filestore. All masters need the same. Defaults to
+	// LocalFiles.
+	Files filestore.Store
+	// LocalFiles is a directory of this master, which is the file store while Files is nil and the
+	// cluster has no other master. Defaults to none; a meros.Node sets it.
+	LocalFiles string
+	// MaxFiles bounds the bytes in the file store. Defaults to 1 TiB, and for LocalFiles to 100 GiB.
+	MaxFiles int64
 
 	// Logger defaults to none.
 	Logger *slog.Logger

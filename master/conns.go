@@ -220,7 +220,7 @@ func (m *Master) dispatch(ctx context.Context, c *conn, envs []message.Envelope)
 			return err
 		}
 		if accept, ok := msg.(*message.Accept); ok {
-			msg = m.issueTickets(c, accept)
+			msg = m.issueTickets(c, m.chargeFiles(ctx, c, accept))
 		}
 		changed = changed || msg != e.Message
 		if msg != nil {

@@ -135,6 +135,7 @@ func (ep *epoch) run(ctx context.Context) error {
 	}()
 	raised := make(chan struct{})
 	go func() { defer close(raised); ep.raiseLevels(ctx) }()
+	ep.leadFiles(ctx)
 	ep.m.leadBatch(ctx)
 	err := ep.runLoop(ctx)
 	cancel()

@@ -55,6 +55,7 @@ type Master struct {
 	events      eventLog // for GET /events
 	problems    problemState
 	console     consoleState
+	files       filesState
 	batch       batchhost.Server // nil without Config.Batch
 
 	// leaderMu is held from reading the leader until it has been sent, so that no peer receives an
@@ -153,6 +154,7 @@ func (m *Master) Run(ctx context.Context) error {
 	part(func() error { m.watchPauses(ctx); return nil })
 	part(func() error { m.runPKI(ctx); return nil })
 	part(func() error { m.console.run(ctx); return nil })
+	part(func() error { m.watchLocalFiles(ctx); return nil })
 	part(func() error { m.watchReach(ctx); return nil })
 	m.log.Info("serving", "address", m.advertise)
 	close(m.ready)

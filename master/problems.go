@@ -87,7 +87,7 @@ func (m *Master) electorProblems() []offer.Problem {
 
 // ownProblems returns what only this master knows. It must not wait for the disk or the network.
 func (m *Master) ownProblems() (list []offer.Problem) {
-	list = append(m.reachProblems(), m.electorProblems()...)
+	list = slices.Concat(m.reachProblems(), m.electorProblems(), m.fileProblems())
 	m.problems.mu.Lock()
 	defer m.problems.mu.Unlock()
 	m.problems.events = slices.DeleteFunc(m.problems.events, func(p offer.Problem) bool { return time.Since(p.Since) >= offer.ProblemEventTime })

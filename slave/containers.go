@@ -29,6 +29,7 @@ func (s *Slave) containerSpec(e *slavecore.Start) *isolation.Spec {
 			spec.Group = &isolation.Group{ID: e.Group, Resources: e.Beside, Shared: t.ShareCgroups}
 		}
 		spec.Sandbox = s.sandbox(e.Framework.ID, "tasks", string(t.ID))
+		s.fileStore.expect(e.Container, spec.Sandbox, t.Files)
 		s.live.graces.expect(e.Container, t.Kill.Duration())
 		spec.Lease = t.Lease
 		if t.Lease > 0 {
@@ -48,6 +49,9 @@ func (s *Slave) containerSpec(e *slavecore.Start) *isolation.Spec {
 		spec.User = spec.Command.User
 	}
 	spec.Environment = s.environment(e, spec.Sandbox)
+	if spec.Function != "" && s.executors.dir != "" {
+		spec.Environment = append(spec.Environment, s.fileVariables(e, spec.Image)...)
+	}
 	spec.ResolveSecrets = s.secretResolver(spec, e)
 	s.live.add(spec)
 	s.live.recordShared(spec)
@@ -208,6 +212,7 @@ func (s *Slave) adopted(e *slavecore.Adopt) {
 	if e.Executor != "" {
 		kind, id = "executors", string(e.Executor)
 	}
+	s.fileStore.expect(e.Container, s.sandbox(e.Framework, kind, id), e.Files)
 	s.live.add(&isolation.Spec{Container: e.Container, Framework: e.Framework, Task: e.Task, Executor: e.Executor,
 		Sandbox: s.sandbox(e.Framework, kind, id)})
 }

@@ -96,6 +96,7 @@ func (s *Slave) makeRoom(ctx context.Context, need spaceNeed) {
 	c.reclaiming.Lock()
 	defer c.reclaiming.Unlock()
 	s.emptyTrash(ctx)
+	s.fileStore.cache.empty()
 	var all []unusedSandbox
 	s.eachUnused(ctx, func(u unusedSandbox) { all = append(all, u) })
 	sortOldestFirst(all)

@@ -91,6 +91,9 @@
 //   - supervisor_watch.go: reporting a supervisor that was killed or paused.
 //   - rootless.go: what is hidden from tasks without root.
 //   - probes*.go: when one TCP, HTTP or command check passes.
+//   - file_inputs.go, file_cache.go: how files of the file store get into a sandbox.
+//   - file_outputs.go: what a task leaves in the file store, and when its end is reported.
+//   - file_socket.go: how functions use the file store.
 //   - secrets.go: how long a task waits for its secrets, which never reach the journal.
 //   - bridge.go: the bridge's rules are restored after a firewall reload.
 //   - discovery.go: serving service names to tasks; what keeps working while the slave restarts.

@@ -53,6 +53,7 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		s.adopted(&e)
 		s.runner.Adopt(e.Container)
 	case slavecore.Kill:
+		s.fileStore.kill(e.Container)
 		s.runner.Kill(e.Container, e.Force)
 	case slavecore.Signal:
 		if runner, ok := s.runner.(isolation.Signaler); ok {
@@ -66,6 +67,7 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		s.recordEnd(&e)
 	case slavecore.Forget:
 		s.live.remove(e.Container)
+		s.fileStore.forget(e.Container)
 		s.runner.Forget(e.Container)
 	case slavecore.Probe:
 		s.startProbe(&e)
@@ -244,8 +246,10 @@ func (s *Slave) containerEvent(ctx context.Context, ev isolation.Event) {
 			s.assignBlame(ctx, &ev)
 			exited.Reason, exited.Message = ev.Reason, ev.Message
 		}
-		s.releaseSandbox(&ev)
-		s.loop.Complete(exited)
+		s.afterStoring(&exited, func() {
+			s.releaseSandbox(&ev)
+			s.loop.Complete(exited)
+		})
 	}
 	s.stats.ended.Add(1)
 	if f := s.cfg.Observer.Ended; f != nil {

@@ -109,7 +109,7 @@ func (x *executorServer) socketPathFor(e *offer.Executor) string {
 
 // mountSocket mounts the socket's directory for an executor with an image.
 func (x *executorServer) mountSocket(spec *isolation.Spec, plan *isolation.Plan) {
-	if spec.Executor != "" && spec.Image != nil && x.dir != "" {
+	if (spec.Executor != "" || spec.Function != "") && spec.Image != nil && x.dir != "" {
 		plan.Mounts = append(plan.Mounts, isolation.Mount{Field: "executor", Target: executorsInImage, Source: x.dir, ReadOnly: true})
 	}
 }
@@ -230,6 +230,8 @@ func (s *Slave) serveExecutors(ctx context.Context) error {
 			}
 		}
 	})
+	web := mux.Listener(transport.HTTP)
+	wg.Go(func() { _ = transport.ServeHTTP(ctx, web, s.functionFiles(), nil, nil, s.cfg.Logger) }) // it fails only with the mux
 	return mux.Run(ctx)
 }
 

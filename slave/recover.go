@@ -97,7 +97,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 		for _, what := range fetcher.Lacks() {
 			s.cfg.Logger.Warn("the URI fetcher runs with reduced confinement", "missing", what)
 		}
-		chain = append(chain, fetcher) // last, because it runs as the user that the others chose
+		chain = append(chain, inputProvider{s}, fetcher) // last, because they act for the user that the others chose
 		s.meter = chain
 		runner := supervisor.New(supervisor.Config{Dir: s.cfg.RuntimeDir, Memory: s.cfg.memoryDir(), Isolation: chain, Ready: s.cfg.ReadySupervisors,
 			OutputBytes: s.cfg.OutputBytes, OutputFiles: s.cfg.OutputFiles, Logger: s.cfg.Logger})

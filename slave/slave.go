@@ -55,6 +55,7 @@ type Slave struct {
 	executors         executorServer
 	executorAPI       executorAPI
 	live              liveContainers
+	fileStore         fileStore
 	callers           callers
 	sessions          sessionCounts
 	sandboxes         sandboxRoot
@@ -201,6 +202,7 @@ func (s *Slave) Run(ctx context.Context) error {
 	}
 	s.master.finish()
 	cancel(nil)
+	s.fileStore.stop()
 	err = errors.Join(err, s.runner.Close(), s.journal.close(true))
 	s.wg.Wait()
 	return err
@@ -236,6 +238,7 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 		return closers, err
 	}
 	closers = append(closers, s.closeHistory)
+	closers = append(closers, s.openFileStore())
 	close, err := s.recover(ctx)
 	closers = append(closers, close...)
 	if err != nil {

@@ -1,0 +1,201 @@
+package fileserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/master/filestore"
+)
+
+const (
+	collectEvery = time.Hour
+	// keepUnused counts within one leadership, so a failover can only delay a deletion.
+	keepUnused = 24 * time.Hour
+	// keepWhileAway covers the results that wait on slaves for a framework to return.
+	keepWhileAway = 7 * 24 * time.Hour
+)
+
+func (s *Server) anyPins(ctx context.Context) (found bool) {
+	s.cfg.Scan(ctx, func(value []byte) { files.Scan(value, func(files.Ref) { found = true }) })
+	return found
+}
+
+// collect deletes the files of a space, or of all, that nothing has pinned or used for a time.
+func (s *Server) collect(ctx context.Context, space string, unused time.Duration, automatic bool) (freed files.Usage, err error) {
+	s.sweeping.Lock()
+	defer s.sweeping.Unlock()
+	s.mu.Lock()
+	rec := s.rec
+	s.mu.Unlock()
+	if rec.Paused && automatic {
+		return freed, nil
+	} else if rec.Paused {
+		return freed, files.Errorf(http.StatusConflict, "collection is paused since a snapshot was restored; see meros files resume")
+	}
+	// The write shows that this master still leads, and so has the newest pins.
+	if err := errors.Join(s.probe(ctx), s.save(ctx, rec), s.list(ctx)); err != nil {
+		return freed, err
+	}
+	began := time.Now()
+	var roots []files.Ref
+	if away := s.cfg.Scan(ctx, func(value []byte) { files.Scan(value, func(r files.Ref) { roots = append(roots, r) }) }); away && automatic {
+		unused = keepWhileAway
+	}
+	if err := s.mark(ctx, roots); err != nil {
+		return freed, err
+	}
+	var doomed []string
+	s.mu.Lock()
+	for key := range s.index {
+		if strings.HasPrefix(key, space) {
+			doomed = append(doomed, key)
+		}
+	}
+	s.mu.Unlock()
+	for _, key := range doomed {
+		size, err := s.delete(ctx, key, began.Add(-unused))
+		if err != nil {
+			return freed, err
+		}
+		if size >= 0 {
+			freed.Files, freed.Bytes = freed.Files+1, freed.Bytes+size
+		}
+	}
+	return freed, nil
+}
+
+// delete removes a file unless it was used after a time. It returns its size, or else -1.
+func (s *Server) delete(ctx context.Context, key string, unlessAfter time.Time) (int64, error) {
+	s.mu.Lock()
+	e := s.index[key]
+	if e == nil || e.deleting || !e.used.Before(unlessAfter) || ctx.Err() != nil {
+		s.mu.Unlock()
+		return -1, ctx.Err()
+	}
+	e.deleting = true
+	s.mu.Unlock()
+	err := s.cfg.Store.Delete(ctx, s.storeKey(key))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e.deleting = false; err == nil {
+		s.drop(key)
+	}
+	return e.size, err
+}
+
+// mark counts as a use of files, and of those that trees and values among them refer to.
+func (s *Server) mark(ctx context.Context, todo []files.Ref) error {
+	followed := map[string]bool{}
+	for len(todo) > 0 {
+		ref := todo[len(todo)-1]
+		todo = todo[:len(todo)-1]
+		key := ref.Key()
+		var e entry
+		s.mu.Lock()
+		known := s.index[key]
+		if known != nil {
+			known.used = time.Now()
+			e = *known
+		}
+		s.mu.Unlock()
+		if known == nil || ref.Kind == files.KindFile || e.size > files.MaxValue || followed[key] {
+			continue
+		}
+		followed[key] = true
+		if !e.scanned {
+			data, err := s.read(ctx, key)
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+			files.Scan(data, func(r files.Ref) { e.refs = append(e.refs, r) })
+			if err == nil && len(e.refs) <= 16 { // long lists are few, and would fill the memory
+				s.mu.Lock()
+				known.refs, known.scanned = e.refs, true
+				s.mu.Unlock()
+			}
+		}
+		todo = append(todo, e.refs...)
+	}
+	return ctx.Err()
+}
+
+func (s *Server) read(ctx context.Context, key string) ([]byte, error) {
+	r, err := s.cfg.Store.Get(ctx, s.storeKey(key), 0)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	return io.ReadAll(io.LimitReader(r, files.MaxValue))
+}
+
+// Move copies all files to another store, and deletes the originals once it has read each copy back.
+// It may be repeated after an interruption.
+func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err error) {
+	var markers, keys []string
+	sizes := map[string]int64{}
+	err = from.List(ctx, "", func(key string, size int64) {
+		switch parts := strings.Split(key, "/"); {
+		case len(parts) == 2 && parts[1] == markerName:
+			markers = append(markers, key)
+		case len(parts) == 3 && len(parts[1]) == 16 && len(parts[2]) == 64:
+			keys = append(keys, key)
+		}
+		sizes[key] = size
+	})
+	if err != nil || len(markers) == 0 {
+		return moved, errors.Join(err, fmt.Errorf("%s has no files of a cluster", from))
+	}
+	// Two names may lead to one place, which only an experiment shows.
+	const witness = "meros-move"
+	if err := from.Put(ctx, witness, 1, strings.NewReader("1")); err != nil {
+		return moved, err
+	}
+	_, err = to.Size(ctx, witness)
+	if failed := from.Delete(ctx, witness); err == nil {
+		return moved, fmt.Errorf("%s and %s are the same store", from, to)
+	} else if !errors.Is(err, fs.ErrNotExist) || failed != nil {
+		return moved, errors.Join(err, failed)
+	}
+	transfer := func(source filestore.Store, key string, use func(io.Reader) error) error {
+		r, err := source.Get(ctx, key, 0)
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		return use(files.Verified(r, files.Content{Digest: key[len(key)-64:], Size: sizes[key]}))
+	}
+	for _, key := range keys {
+		err := transfer(from, key, func(r io.Reader) error { return to.Put(ctx, key, sizes[key], r) })
+		if err == nil {
+			err = transfer(to, key, func(r io.Reader) error { _, err := files.Copy(io.Discard, r); return err })
+		}
+		if err != nil {
+			return moved, fmt.Errorf("copy %s: %w", key, err)
+		}
+		moved.Files, moved.Bytes = moved.Files+1, moved.Bytes+sizes[key]
+	}
+	for _, key := range markers { // last, so that jobs wait until all files have arrived
+		if err := to.Put(ctx, key, 1, strings.NewReader("1")); err != nil {
+			return moved, err
+		}
+	}
+	for _, key := range append(keys, markers...) {
+		if err := from.Delete(ctx, key); err != nil {
+			return moved, err
+		}
+	}
+	return moved, nil
+}
+
+// Holds reports whether a store is or was in use by a cluster, and has not been moved.
+func Holds(ctx context.Context, store filestore.Store, cluster string) bool {
+	_, err := store.Size(ctx, cluster+"/"+markerName)
+	return err == nil
+}

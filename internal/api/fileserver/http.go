@@ -1,0 +1,415 @@
+package fileserver
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"mime"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+const (
+	maxUploads = 32
+	maxFiles   = 2_000_000 // a tenant may have a quarter
+)
+
+// A caller is who sends a request, and whose files it is about.
+type caller struct {
+	space    string
+	limit    int64
+	operator bool
+	writes   bool
+}
+
+// TenantOf returns the tenant whose files the caller of ctx writes. Operators share the tenant "".
+func TenantOf(ctx context.Context) string {
+	if access.Can(ctx, access.ManageSlaves, access.Object{}) {
+		return ""
+	}
+	p, _ := access.PrincipalFrom(ctx)
+	return cmp.Or(p.Name, "(anonymous)")
+}
+
+func (s *Server) callerOf(r *http.Request) (c caller, err error) {
+	ctx := r.Context()
+	tenant := TenantOf(ctx)
+	c.operator = tenant == ""
+	slave := access.Can(ctx, access.RegisterSlave, access.Object{})
+	terms, err := access.TermsOf(ctx)
+	if err != nil {
+		return c, err
+	}
+	c.writes = c.operator || slave || access.Can(ctx, access.WriteJob, access.Object{}) || terms.Capped() && len(terms.Jobs())+len(terms.Roles()) > 0
+	if !c.writes && !access.Can(ctx, access.ViewCluster, access.Object{}) {
+		return c, files.Errorf(http.StatusForbidden, "%v", access.Check(ctx, access.ViewCluster, access.Object{}))
+	}
+	if named := r.Header.Values(files.TenantHeader); slave && len(named) > 0 {
+		tenant, _ = url.PathUnescape(named[0])
+		if terms, err = access.TermsOf(s.cfg.ActAs(ctx, tenant)); err != nil {
+			return c, err
+		}
+	}
+	c.space, c.limit = files.SpaceOf(tenant), s.cfg.Limit
+	if tenant != "" {
+		c.limit = cmp.Or(int64(terms.Cap().FileMiB)<<20, s.cfg.Limit/4)
+	}
+	return c, nil
+}
+
+// ServeHTTP implements http.Handler. The caller has been authenticated.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.mux.ServeHTTP(w, r) }
+
+func (s *Server) routes() *http.ServeMux {
+	const anyone, writers, operators = 0, 1, 2
+	mux := http.NewServeMux()
+	route := func(method, pattern string, who int, serve func(http.ResponseWriter, *http.Request, caller) (any, error)) {
+		mux.HandleFunc(method+" "+files.Path+pattern, func(w http.ResponseWriter, r *http.Request) {
+			var answer any
+			c, err := s.callerOf(r)
+			switch {
+			case err != nil:
+			case who == writers && !c.writes:
+				err = files.Errorf(http.StatusForbidden, "only those who may run jobs or frameworks may store files")
+			case who == operators && !c.operator:
+				err = files.Errorf(http.StatusForbidden, "only operators may do this")
+			default:
+				err = s.open(r.Context(), pattern == "/resume")
+			}
+			if err == nil {
+				answer, err = serve(w, r, c)
+			}
+			if answer != nil || err != nil {
+				_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(files.Silence))
+				files.Reply(w, answer, err)
+			}
+		})
+	}
+	mux.HandleFunc("GET "+files.Path+"/leader", func(http.ResponseWriter, *http.Request) {}) // followers redirect
+	route("GET", "", anyone, s.usage)
+	route("GET", "/ready", anyone, func(_ http.ResponseWriter, r *http.Request, _ caller) (any, error) {
+		return struct{}{}, s.writable(r.Context())
+	})
+	route("GET", "/{ref}", anyone, s.get)
+	route("POST", "/verify/{ref}", anyone, s.dropDamaged)
+	route("PUT", "/sha256/{digest}", writers, s.put)
+	route("POST", "/find", writers, s.find)
+	route("POST", "/renew", writers, s.renew)
+	route("POST", "/collect", writers, s.collectNow)
+	route("POST", "/resume", operators, s.usage)
+	return mux
+}
+
+func (s *Server) writable(ctx context.Context) error {
+	if err := s.cfg.Check(ctx); err != nil {
+		return err
+	}
+	return s.probe(ctx)
+}
+
+func (s *Server) usage(_ http.ResponseWriter, r *http.Request, c caller) (any, error) {
+	err := s.writable(r.Context())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	u := files.Usage{Store: s.cfg.Store.String(), Limit: c.limit}
+	for key, e := range s.index {
+		if c.operator || strings.HasPrefix(key, c.space) {
+			u.Files, u.Bytes = u.Files+1, u.Bytes+e.size
+		}
+	}
+	return u, err
+}
+
+func decode[T any](r *http.Request) (list []T, err error) {
+	if err := json.NewDecoder(io.LimitReader(r.Body, 4<<20)).Decode(&list); err != nil || len(list) > files.MaxEntries {
+		return nil, files.Errorf(http.StatusBadRequest, "the body must be a JSON array of at most %d entries", files.MaxEntries)
+	}
+	return list, nil
+}
+
+// has reports whether the store has a file, and counts that as a use of it.
+func (s *Server) has(ctx context.Context, ref files.Ref) (bool, error) {
+	s.mu.Lock()
+	e := s.index[ref.Key()]
+	if e != nil {
+		e.used = time.Now()
+	}
+	deleting := e != nil && e.deleting
+	s.mu.Unlock()
+	if deleting {
+		return false, errors.New("the file is being deleted; try again")
+	}
+	size, err := s.cfg.Store.Size(ctx, s.storeKey(ref.Key()))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, s.setDown(ctx, err)
+	}
+	return err == nil && size == ref.Size, nil
+}
+
+// checkRoom returns why a caller cannot add so many bytes. The caller holds mu.
+func (s *Server) checkRoom(c caller, bytes, free int64) error {
+	var err error
+	const advice = "forget jobs that are no longer needed, and run meros files collect"
+	switch own := s.used[c.space]; {
+	case s.used[""]+bytes > s.cfg.Limit || len(s.index) >= maxFiles:
+		err = files.Errorf(http.StatusInsufficientStorage, "the file store is full: it has %d bytes, and %d more do not fit (allowed: %d MiB and %d files); %s",
+			s.used[""], bytes, s.cfg.Limit>>20, maxFiles, advice)
+	case own+bytes > c.limit || s.count[c.space] >= maxFiles/4 && c.space != files.SpaceOf(""):
+		err = files.Errorf(http.StatusInsufficientStorage, "the tenant has %d bytes of files, and %d more do not fit (allowed by the policy's caps, file_mib: %d MiB, in %d files); %s",
+			own, bytes, c.limit>>20, maxFiles/4, advice)
+	case bytes+s.inFlight > free:
+		err = files.Errorf(http.StatusInsufficientStorage, "the file store is full: %d more bytes would leave the master's log too little of its disk; %s", bytes, advice)
+	default:
+		return nil
+	}
+	s.refusals[c.space] = time.Now()
+	return err
+}
+
+// find looks only in the caller's own space, so it says nothing about the files of others.
+func (s *Server) find(_ http.ResponseWriter, r *http.Request, c caller) (any, error) {
+	contents, err := decode[files.Content](r)
+	if err = cmp.Or(err, s.writable(r.Context())); err != nil {
+		return nil, err
+	}
+	refs, missing, bytes := make([]offer.FileRef, len(contents)), map[string]bool{}, int64(0)
+	for i, content := range contents {
+		if err := content.Validate(); err != nil {
+			return nil, files.Errorf(http.StatusBadRequest, "%v", err)
+		}
+		ref := s.sign(c.space, content)
+		if found, err := s.has(r.Context(), ref); err != nil {
+			return nil, err
+		} else if found {
+			refs[i] = ref.Text()
+		} else if !missing[ref.Digest] {
+			missing[ref.Digest], bytes = true, bytes+ref.Size
+		}
+	}
+	if bytes == 0 {
+		return refs, nil
+	}
+	free := s.free()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return refs, s.checkRoom(c, bytes, free)
+}
+
+// A pacedBody gives each read its own deadline, and remembers the client's failure.
+type pacedBody struct {
+	io.Reader
+	ctx     context.Context
+	control *http.ResponseController
+	err     error
+}
+
+func (b *pacedBody) Read(p []byte) (int, error) {
+	_ = b.control.SetReadDeadline(time.Now().Add(files.Silence)) // if the server has deadlines
+	n, err := b.Reader.Read(p)
+	if err == io.EOF {
+		_ = b.control.SetReadDeadline(time.Time{}) // or the request's context would end while the store works
+	} else if err = cmp.Or(err, b.ctx.Err()); err != nil {
+		b.err = err
+	}
+	return n, err
+}
+
+// put always reads the content: having it is what earns the reference.
+func (s *Server) put(w http.ResponseWriter, r *http.Request, c caller) (any, error) {
+	ctx := r.Context()
+	content := files.Content{Kind: files.Kind(cmp.Or(r.URL.Query().Get("kind"), "f")), Digest: strings.ToLower(r.PathValue("digest")), Size: r.ContentLength}
+	if err := content.Validate(); err != nil {
+		return nil, files.Errorf(http.StatusBadRequest, "%v", err)
+	}
+	ref := s.sign(c.space, content)
+	body := &pacedBody{Reader: files.Verified(r.Body, content), ctx: ctx, control: http.NewResponseController(w)}
+	_ = body.control.SetWriteDeadline(time.Time{})
+	release, err := s.transfers.Take(ctx, "uploads", maxUploads)
+	if err != nil {
+		return nil, files.Errorf(http.StatusTooManyRequests, "%v", err)
+	}
+	defer release()
+	found, err := s.has(ctx, ref)
+	if err = cmp.Or(s.writable(ctx), err); err == nil && !found {
+		err = s.store(ctx, c, ref, body)
+	}
+	if body.err == nil && (err == nil || files.StatusOf(err) != http.StatusServiceUnavailable) { // a client that is still sending would not see the answer
+		_, _ = files.Copy(io.Discard, body)
+	}
+	if body.err == files.ErrDigest {
+		return nil, files.Errorf(http.StatusBadRequest, "%v; it may have changed during the upload", body.err)
+	}
+	return files.Stored{Ref: ref.Text()}, cmp.Or(body.err, err)
+}
+
+func (s *Server) store(ctx context.Context, c caller, ref files.Ref, body *pacedBody) error {
+	if ref.Size == 0 { // a store need not read what is empty
+		if _, err := body.Read(nil); err != io.EOF {
+			return err
+		}
+	}
+	free := s.free()
+	s.mu.Lock()
+	err := s.checkRoom(c, ref.Size, free)
+	if err == nil {
+		s.charge(ref.Key(), ref.Size)
+		s.inFlight += ref.Size
+	}
+	s.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	err = s.cfg.Store.Put(ctx, s.storeKey(ref.Key()), ref.Size, body)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.charge(ref.Key(), -ref.Size)
+	s.inFlight -= ref.Size
+	switch {
+	case err == nil:
+		s.touch(ref.Key(), ref.Size)
+		s.unwritable = nil
+	case errors.Is(err, syscall.ENOSPC):
+		s.refusals[c.space] = time.Now()
+		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: %v", err)
+	case body.err == nil && ctx.Err() == nil:
+		s.unwritable, s.failedAt = err, time.Now()
+	}
+	return err
+}
+
+// locate returns the reference of a request, or with the parameter path that of a file in its tree.
+func (s *Server) locate(r *http.Request) (files.Ref, error) {
+	ref, err := s.require(r.Context(), offer.FileRef(r.PathValue("ref")))
+	if err != nil || !r.URL.Query().Has("path") {
+		return ref, err
+	}
+	tree, err := s.tree(r.Context(), ref)
+	if err != nil {
+		return ref, err
+	}
+	i := slices.IndexFunc(tree.Entries, func(e files.Entry) bool { return e.Ref != "" && e.Path == r.URL.Query().Get("path") })
+	if i < 0 {
+		return ref, files.Errorf(http.StatusGone, "the tree has no file %.200q", r.URL.Query().Get("path"))
+	}
+	return s.require(r.Context(), tree.Entries[i].Ref)
+}
+
+// require parses a valid reference to a file that the store has.
+func (s *Server) require(ctx context.Context, text offer.FileRef) (files.Ref, error) {
+	ref, err := s.verify(text)
+	if err != nil {
+		return ref, err
+	}
+	if found, err := s.has(ctx, ref); found || err != nil {
+		return ref, err
+	}
+	return ref, cmp.Or(s.probe(ctx), files.Errorf(http.StatusGone, "it is missing from the file store, or damaged there"))
+}
+
+func (s *Server) tree(ctx context.Context, ref files.Ref) (t files.Tree, err error) {
+	if ref.Kind != files.KindTree {
+		return t, files.Errorf(http.StatusBadRequest, "the reference is not that of a tree")
+	}
+	data, err := s.read(ctx, ref.Key())
+	if err != nil {
+		return t, err
+	}
+	if t, err = files.ParseTree(data); err != nil {
+		err = files.Errorf(http.StatusBadRequest, "%v", err)
+	}
+	return t, err
+}
+
+func (s *Server) get(w http.ResponseWriter, r *http.Request, _ caller) (any, error) {
+	ctx, query := r.Context(), r.URL.Query()
+	ref, err := s.locate(r)
+	if err != nil {
+		return nil, err
+	}
+	offset, err := strconv.ParseInt(cmp.Or(query.Get("offset"), "0"), 10, 64)
+	if err != nil || offset < 0 || offset > ref.Size {
+		return nil, files.Errorf(http.StatusBadRequest, "offset %.40q (allowed: 0 to %d)", query.Get("offset"), ref.Size)
+	}
+	bucket, signs := s.cfg.Store.(interface {
+		URL(ctx context.Context, key string) (string, error)
+	})
+	if signs && query.Get("direct") == "true" && offset == 0 && ref.Size >= 1<<20 {
+		if to, err := bucket.URL(ctx, s.storeKey(ref.Key())); err == nil {
+			w.Header().Set("Location", to)
+			w.WriteHeader(http.StatusSeeOther)
+			return nil, nil
+		}
+	}
+	content, err := s.cfg.Store.Get(ctx, s.storeKey(ref.Key()), offset)
+	if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": path.Base(cmp.Or(query.Get("path"), ref.Digest))}))
+	w.Header().Set("Content-Length", strconv.FormatInt(ref.Size-offset, 10))
+	for left := ref.Size - offset; left > 0 && ctx.Err() == nil && err == nil; left -= 1 << 20 {
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(files.Silence))
+		_, err = io.CopyN(w, content, min(left, 1<<20)) // after an error, the client sees a short body
+	}
+	return nil, nil
+}
+
+// dropDamaged deletes a file whose content has changed, so that the next upload replaces it.
+func (s *Server) dropDamaged(_ http.ResponseWriter, r *http.Request, _ caller) (any, error) {
+	ref, err := s.locate(r)
+	if err != nil {
+		return nil, err
+	}
+	release, err := s.transfers.Take(r.Context(), "uploads", maxUploads)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	content, err := s.cfg.Store.Get(r.Context(), s.storeKey(ref.Key()), 0)
+	if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+	if _, err = files.Copy(io.Discard, files.Verified(content, ref.Content)); err == files.ErrDigest {
+		s.cfg.Logger.Error("deleting a damaged file from the file store", "key", s.storeKey(ref.Key()))
+		_, err = s.delete(r.Context(), ref.Key(), time.Now().Add(time.Hour))
+	}
+	return struct{}{}, err
+}
+
+func (s *Server) renew(_ http.ResponseWriter, r *http.Request, _ caller) (any, error) {
+	texts, err := decode[offer.FileRef](r)
+	var refs []files.Ref
+	for _, text := range texts {
+		if ref, err := s.verify(text); err == nil {
+			refs = append(refs, ref)
+		}
+	}
+	return struct{}{}, cmp.Or(err, s.mark(r.Context(), refs))
+}
+
+func (s *Server) collectNow(_ http.ResponseWriter, r *http.Request, c caller) (any, error) {
+	text := cmp.Or(r.URL.Query().Get("unused_for"), "2h")
+	unused, err := time.ParseDuration(text)
+	if err != nil || unused < 0 {
+		return nil, files.Errorf(http.StatusBadRequest, "unused_for %.40q (allowed: a duration such as 2h)", text)
+	}
+	if c.operator {
+		c.space = ""
+	}
+	return s.collect(r.Context(), c.space, unused, false)
+}

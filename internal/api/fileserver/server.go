@@ -1,0 +1,319 @@
+// Package fileserver is the leading master's side of the file store. It checks uploads against their
+// digests and the caps, signs references, and collects the files that nothing refers to.
+//
+// It keeps nothing in the log but one small record. The store's listing says what exists, and the
+// frameworks' stores say what is pinned.
+package fileserver
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"math"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/master/filestore"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+const (
+	// markerName is a file that tells a cluster's store from an empty mount point.
+	markerName = "meros-store"
+	probeEvery = 5 * time.Second
+	// restoreGap is more epochs than elections add, and fewer than a restore does.
+	restoreGap = 1 << 19
+)
+
+// Config is what a server needs of its master, for one leadership.
+type Config struct {
+	Store   filestore.Store
+	Cluster func() string
+	Reign   uint64
+	Limit   int64
+	// Check returns why the store must take no files, or nil.
+	Check func(context.Context) error
+	// Disk is the store's directory if it shares a disk with the master's log, and otherwise empty.
+	Disk string
+	// ActAs returns a context whose caller is a tenant.
+	ActAs func(ctx context.Context, tenant string) context.Context
+	// Load returns the server's record, or nil. Save replaces it, and fails on a deposed leader.
+	Load func() []byte
+	Save func(context.Context, []byte) error
+	// Scan passes all that the frameworks have stored. It reports whether one of them is away, and may
+	// have results that it has not stored yet.
+	Scan   func(ctx context.Context, value func([]byte)) (away bool)
+	Logger *slog.Logger
+}
+
+// A record is the server's state in the log, as JSON.
+type record struct {
+	Key    []byte `json:"key"` // signs references
+	Store  string `json:"store"`
+	Reign  uint64 `json:"reign"`
+	Paused bool   `json:"paused,omitempty"` // collection, since a restore
+}
+
+// A Server serves the file store during one leadership.
+type Server struct {
+	cfg       Config
+	mux       *http.ServeMux
+	transfers access.Slots
+	opening   sync.Mutex
+	sweeping  sync.Mutex
+
+	mu         sync.Mutex
+	rec        record
+	index      map[string]*entry // by files.Ref.Key; nil until the store is open
+	used       map[string]int64  // by space and in all (""), including uploads in flight
+	count      map[string]int    // files by space
+	inFlight   int64             // bytes of uploads
+	down       error
+	unwritable error // of the last upload, which was at failedAt
+	failedAt   time.Time
+	since      map[string]time.Time // by problem code
+	refusals   map[string]time.Time // the last for lack of room, by space
+}
+
+type entry struct {
+	size     int64
+	used     time.Time // the last use, or the last time that it was seen pinned
+	deleting bool
+	refs     []files.Ref // in a tree or a value, once scanned
+	scanned  bool
+}
+
+// New returns a server. It does not touch the store until that is used.
+func New(cfg Config) *Server {
+	s := &Server{cfg: cfg, transfers: access.Slots{Requests: true}, since: map[string]time.Time{}, refusals: map[string]time.Time{}}
+	s.mux = s.routes()
+	return s
+}
+
+// Run watches the store and collects files until ctx ends.
+func (s *Server) Run(ctx context.Context) {
+	collected := time.Now()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(probeEvery):
+		}
+		if s.cfg.Load() == nil || s.open(ctx, false) != nil || s.probe(ctx) != nil || time.Since(collected) < collectEvery {
+			continue
+		}
+		collected = time.Now()
+		if _, err := s.collect(ctx, "", keepUnused, true); err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Warn("failed to collect unused files", "err", err)
+		}
+	}
+}
+
+// free returns how many bytes the store may take from the log's disk, which keeps a tenth or 4 GiB.
+func (s *Server) free() int64 {
+	free, total := space(s.cfg.Disk)
+	if total == 0 {
+		return math.MaxInt64
+	}
+	return free - min(total/10, 4<<30)
+}
+
+func (s *Server) storeKey(key string) string { return s.cfg.Cluster() + "/" + key }
+
+// open reads the record and the store's listing, once. With resume, it also accepts a store that has
+// lost its files, and ends the pause after a restore.
+func (s *Server) open(ctx context.Context, resume bool) error {
+	s.mu.Lock()
+	opened := s.index != nil
+	s.mu.Unlock()
+	if opened && !resume {
+		return nil
+	}
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if s.index != nil && !resume { // only this function sets it
+		return nil
+	}
+	if err := s.cfg.Check(ctx); err != nil {
+		return err
+	}
+	rec := record{Key: []byte(rand.Text() + rand.Text()), Reign: s.cfg.Reign}
+	if stored := s.cfg.Load(); stored != nil {
+		if err := json.Unmarshal(stored, &rec); err != nil {
+			return fmt.Errorf("decode the file store's record: %w", err)
+		}
+	}
+	restored := s.cfg.Reign > rec.Reign+restoreGap
+	adopt := resume || restored || rec.Store == "" || rec.Store != s.cfg.Store.String() && !s.anyPins(ctx)
+	if adopt {
+		if err := s.cfg.Store.Put(ctx, s.storeKey(markerName), 1, strings.NewReader("1")); err != nil {
+			return s.setDown(ctx, err)
+		}
+	}
+	if err := s.probe(ctx); err != nil {
+		return err
+	}
+	rec.Store, rec.Reign, rec.Paused = s.cfg.Store.String(), s.cfg.Reign, !resume && (rec.Paused || restored)
+	if err := s.save(ctx, rec); err != nil {
+		return err
+	}
+	return s.list(ctx)
+}
+
+func (s *Server) save(ctx context.Context, rec record) error {
+	data, _ := json.Marshal(rec) // plain data
+	if err := s.cfg.Save(ctx, data); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rec = rec
+	return nil
+}
+
+// list brings the index up to date with files that were added or removed by hand.
+func (s *Server) list(ctx context.Context) error {
+	began, sizes, prefix := time.Now(), map[string]int64{}, s.storeKey("")
+	err := s.cfg.Store.List(ctx, prefix, func(key string, size int64) {
+		key = strings.TrimPrefix(key, prefix)
+		if space, digest, _ := strings.Cut(key, "/"); len(space) == 16 && len(digest) == 2*sha256.Size {
+			sizes[key] = size
+		}
+	})
+	if err != nil {
+		return s.setDown(ctx, err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.index == nil {
+		s.index, s.used, s.count = map[string]*entry{}, map[string]int64{}, map[string]int{}
+	}
+	for key, e := range s.index {
+		if _, exists := sizes[key]; !exists && e.used.Before(began) {
+			s.drop(key)
+		}
+	}
+	for key, size := range sizes {
+		if s.index[key] == nil {
+			s.touch(key, size)
+		}
+	}
+	return nil
+}
+
+// touch records a use of a file that exists. The caller holds mu, here and in charge and drop.
+func (s *Server) touch(key string, size int64) {
+	if s.index[key] == nil {
+		s.index[key] = &entry{size: size}
+		s.charge(key, size)
+		s.count[key[:16]]++
+	}
+	s.index[key].used = time.Now()
+}
+
+func (s *Server) charge(key string, bytes int64) {
+	s.used[key[:16]] += bytes
+	s.used[""] += bytes
+}
+
+func (s *Server) drop(key string) {
+	if e := s.index[key]; e != nil {
+		s.charge(key, -e.size)
+		s.count[key[:16]]--
+		delete(s.index, key)
+	}
+}
+
+// probe returns an error unless the cluster's store answers.
+func (s *Server) probe(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	_, err := s.cfg.Store.Size(limited, s.storeKey(markerName))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = errors.New("it does not have this cluster's files; mount or restore it, use meros files move, or give the files up with meros files resume")
+	}
+	return s.setDown(ctx, err)
+}
+
+// setDown records whether the store works, and returns the error for a client.
+func (s *Server) setDown(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err != nil {
+		err = fmt.Errorf("the file store %s is unavailable: %w", s.cfg.Store, err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.down = err
+	return err
+}
+
+func (s *Server) sign(space string, c files.Content) files.Ref {
+	s.mu.Lock()
+	mac := hmac.New(sha256.New, s.rec.Key)
+	s.mu.Unlock()
+	fmt.Fprintf(mac, "%s %s %s %d", c.Kind, space, c.Digest, c.Size)
+	return files.Ref{Content: c, Space: space, MAC: hex.EncodeToString(mac.Sum(nil)[:16])}
+}
+
+// verify parses a reference that this cluster has signed.
+func (s *Server) verify(text offer.FileRef) (files.Ref, error) {
+	ref, err := files.Parse(text)
+	if err != nil {
+		return ref, files.Errorf(http.StatusBadRequest, "%v", err)
+	}
+	if !hmac.Equal([]byte(s.sign(ref.Space, ref.Content).MAC), []byte(ref.MAC)) {
+		return ref, files.Errorf(http.StatusForbidden, "its reference was changed, or is of another cluster")
+	}
+	return ref, nil
+}
+
+// Problems lists what is wrong with the store.
+func (s *Server) Problems() (list []offer.Problem) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	since := map[string]time.Time{}
+	add := func(code string, severity offer.Severity, message, advice string) {
+		if since[code] = s.since[code]; since[code].IsZero() {
+			since[code] = time.Now()
+		}
+		list = append(list, offer.Problem{Code: code, Severity: severity, Kind: "cluster", Since: since[code], Message: message, Advice: advice})
+	}
+	down := s.down
+	if down == nil && time.Since(s.failedAt) < time.Minute {
+		down = s.unwritable
+	}
+	if down != nil {
+		add("files-unavailable", offer.SeverityCritical, "cannot use its files: "+down.Error(), "Jobs with files wait until the store is back.")
+	}
+	refused := 0
+	for space, at := range s.refusals {
+		if time.Since(at) > offer.ProblemEventTime {
+			delete(s.refusals, space)
+		} else {
+			refused++
+		}
+	}
+	if refused > 0 || s.used[""] > s.cfg.Limit/10*9 {
+		add("files-full", offer.SeverityWarning, fmt.Sprintf("uses %d of the %d MiB of its file store, and has lately refused uploads of %d tenants",
+			s.used[""]>>20, s.cfg.Limit>>20, refused), "Forget jobs and run meros files collect, or raise --files-limit or the tenant's file_mib.")
+	}
+	if s.rec.Paused {
+		add("files-collection-paused", offer.SeverityInfo, "was restored from a snapshot, and deletes no unused files",
+			"If no other cluster of the same snapshot uses the file store, run meros files resume.")
+	}
+	s.since = since
+	return list
+}

@@ -1,0 +1,177 @@
+package master
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/meros-project/meros/internal/api/fileserver"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/master/filestore"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/keyvalue"
+)
+
+const (
+	// filesKind is one item with an empty key: the file server's record.
+	filesKind = "files"
+	// The defaults of Config.MaxFiles.
+	maxLocalFiles, maxSharedFiles = 100 << 30, 1 << 40
+)
+
+type filesState struct {
+	leading  atomic.Pointer[filesTerm]
+	stranded atomic.Pointer[time.Time] // since when Config.LocalFiles has files that the cluster cannot use
+}
+
+type filesTerm struct {
+	*fileserver.Server
+	ctx context.Context
+}
+
+// leadFiles serves the file store until ctx ends with the epoch.
+func (ep *epoch) leadFiles(ctx context.Context) {
+	m := ep.m
+	cfg := fileserver.Config{Store: m.cfg.Files, Limit: cmp.Or(m.cfg.MaxFiles, maxSharedFiles), Reign: ep.term.Reign(), Logger: ep.log,
+		Cluster: func() string { return string(ep.cluster) }, Check: m.checkFiles, Scan: ep.scanStores,
+		ActAs: func(ctx context.Context, tenant string) context.Context {
+			return m.access.checker.Context(ctx, access.Principal{Name: tenant}, "", "")
+		},
+		Load: func() []byte {
+			if it, ok := m.items().Get(filesKind, ""); ok {
+				return it.Value
+			}
+			return nil
+		},
+		Save: func(request context.Context, value []byte) error {
+			if ctx.Err() != nil { // or it would be written in a later epoch
+				return m.notLeading()
+			}
+			return m.changeItems(request, registry.ItemChange{Kind: filesKind, Version: registry.AnyVersion, Value: value})
+		}}
+	if cfg.Store == nil {
+		cfg.Store, cfg.Limit, cfg.Disk = filestore.Dir(m.cfg.LocalFiles), cmp.Or(m.cfg.MaxFiles, maxLocalFiles), m.cfg.LocalFiles
+	}
+	term := &filesTerm{fileserver.New(cfg), ctx}
+	m.files.leading.Store(term)
+	m.wg.Go(func() {
+		term.Run(ctx)
+		m.files.leading.CompareAndSwap(term, nil)
+	})
+}
+
+// checkFiles returns why the cluster takes no files, or nil.
+func (m *Master) checkFiles(ctx context.Context) error {
+	const advice = "give every master the same bucket or shared directory with --files (in Go: master.Config.Files)"
+	if m.cfg.Files == nil {
+		switch members, err := m.Members(ctx); {
+		case m.cfg.LocalFiles == "":
+			return files.Errorf(http.StatusNotImplemented, "the cluster has no file store: %s", advice)
+		case err != nil:
+			return err
+		case len(members) > 1:
+			return files.Errorf(http.StatusNotImplemented, "the cluster has %d masters and no file store: %s", len(members), advice)
+		}
+	}
+	return m.raiseLevel(ctx, registry.ObjectLevel, "the file store")
+}
+
+func (ep *epoch) scanStores(ctx context.Context, value func([]byte)) (away bool) {
+	stored, live := ep.m.fsm.view(), ep.readView(ctx)
+	for r := range stored.Frameworks() {
+		id := r.Framework.ID
+		stored.ScanStore(id, func(e keyvalue.Entry) bool { value(e.Value); return true })
+		if entries, _ := stored.StoreSize(id); entries > 0 && live != nil {
+			f, _ := live.Framework(id)
+			away = away || !f.Connected
+		}
+	}
+	return away || live == nil
+}
+
+func isFilesRequest(r *http.Request) bool {
+	return r.URL.Path == files.Path || strings.HasPrefix(r.URL.Path, files.Path+"/")
+}
+
+func isUpload(r *http.Request) bool { return r.Method == http.MethodPut && isFilesRequest(r) }
+
+// serveFiles serves the file store on the leader, and ends transfers with its epoch.
+func (m *Master) serveFiles(w http.ResponseWriter, r *http.Request) {
+	leader, own := m.leaderMessage()
+	switch term := m.files.leading.Load(); {
+	case own != 0 && term != nil && term.ctx.Err() == nil:
+		ctx, cancel := context.WithCancel(r.Context())
+		defer cancel()
+		defer context.AfterFunc(term.ctx, cancel)()
+		term.ServeHTTP(w, r.WithContext(ctx))
+	case own != 0 || !leader.Known:
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, "no master is the leader at the moment", http.StatusServiceUnavailable)
+	case !m.forward(w, r, leader.Address):
+		w.Header().Set("Location", m.urlOf(leader.Address)+r.URL.RequestURI())
+		w.WriteHeader(http.StatusTemporaryRedirect)
+	}
+}
+
+// watchLocalFiles looks for stranded files until ctx ends.
+func (m *Master) watchLocalFiles(ctx context.Context) {
+	for m.cfg.LocalFiles != "" {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(peerInterval):
+		}
+		local := filestore.Dir(m.cfg.LocalFiles)
+		unusable := m.cfg.Files == nil && len(m.peerReports()) > 0 || m.cfg.Files != nil && m.cfg.Files.String() != local.String()
+		if unusable && fileserver.Holds(ctx, local, string(m.fsm.view().ClusterID())) {
+			m.files.stranded.CompareAndSwap(nil, new(time.Now()))
+		} else {
+			m.files.stranded.Store(nil)
+		}
+	}
+}
+
+func (m *Master) fileProblems() (list []offer.Problem) {
+	if term := m.files.leading.Load(); term != nil {
+		list = term.Problems()
+	}
+	if since := m.files.stranded.Load(); since != nil {
+		list = append(list, offer.Problem{Code: "files-stranded", Kind: "master", Since: *since,
+			Message: "has files in " + m.cfg.LocalFiles + " that the cluster cannot use, since it has several masters or another file store",
+			Advice:  "Give every master the same --files, and run meros files move on this one."})
+	}
+	return list
+}
+
+// chargeFiles names a tenant in those tasks of its own framework that can store files.
+func (m *Master) chargeFiles(ctx context.Context, c *conn, asked *message.Accept) *message.Accept {
+	stores := func(t offer.Task) bool {
+		return t.Files != nil || t.Function != "" || t.Executor != nil && t.Executor.Function != ""
+	}
+	if !slices.ContainsFunc(asked.Operations, func(op offer.Operation) bool { return slices.ContainsFunc(op.Tasks, stores) }) {
+		return asked
+	}
+	if terms, err := access.TermsOf(m.accessContext(ctx, c.peer, "accept")); err == nil && (!terms.Capped() || terms.IsService()) {
+		return asked
+	}
+	out := *asked
+	out.Operations = slices.Clone(asked.Operations)
+	for i := range out.Operations {
+		tasks := slices.Clone(out.Operations[i].Tasks)
+		for j, t := range tasks {
+			if stores(t) {
+				tasks[j].Files = new(*cmp.Or(t.Files, &offer.Files{}))
+				tasks[j].Files.Tenant = c.peer.principal.Name
+			}
+		}
+		out.Operations[i].Tasks = tasks
+	}
+	return &out
+}

@@ -1,0 +1,138 @@
+// Package filestore holds the files that jobs take and return; see docs/files.md. A [Store] is a
+// directory, or a bucket from package s3. Pass it in master.Config.Files.
+package filestore
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/base/osfile"
+)
+
+// A Store keeps immutable files by key, which is a relative path with slashes. It is safe for
+// concurrent use. The error for a key that it does not have matches fs.ErrNotExist.
+type Store interface {
+	// Put stores the size bytes of r, durably and whole, or nothing if r fails.
+	Put(ctx context.Context, key string, size int64, r io.Reader) error
+	// Get returns a file's content from an offset within it.
+	Get(ctx context.Context, key string, offset int64) (io.ReadCloser, error)
+	// Size returns a file's length.
+	Size(ctx context.Context, key string) (int64, error)
+	// Delete succeeds also if there is no such file.
+	Delete(ctx context.Context, key string) error
+	// List reports the files whose keys begin with prefix, which is empty or ends with a slash.
+	List(ctx context.Context, prefix string, found func(key string, size int64)) error
+	// String says where the files are, without credentials.
+	String() string
+}
+
+// Dir is a Store in a directory. Several masters need one that they share, as over NFS.
+type Dir string
+
+const (
+	partial = ".partial-"
+	// syncEvery keeps a large flush from holding up the master's log, which may be on the same disk.
+	syncEvery = 16 << 20
+)
+
+func (d Dir) path(key string) string { return filepath.Join(string(d), filepath.FromSlash(key)) }
+
+// String implements Store.
+func (d Dir) String() string { return string(d) }
+
+// Put implements Store.
+func (d Dir) Put(_ context.Context, key string, _ int64, r io.Reader) error {
+	dir := filepath.Dir(d.path(key))
+	if err := makeDirs(dir); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(dir, partial)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	buf := make([]byte, 256<<10)
+	for n := int64(syncEvery); n == syncEvery && err == nil; {
+		if n, err = io.CopyBuffer(struct{ io.Writer }{f}, io.LimitReader(r, syncEvery), buf); err == nil {
+			err = f.Sync()
+		}
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	if err := osfile.Rename(f.Name(), d.path(key)); err != nil {
+		return err
+	}
+	return osfile.SyncDir(dir)
+}
+
+// makeDirs is a durable os.MkdirAll.
+func makeDirs(dir string) error {
+	parent := filepath.Dir(dir)
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || parent == dir {
+		return err
+	}
+	if err := makeDirs(parent); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return osfile.SyncDir(parent)
+}
+
+// Get implements Store.
+func (d Dir) Get(_ context.Context, key string, offset int64) (io.ReadCloser, error) {
+	f, err := os.Open(d.path(key))
+	if err != nil {
+		return nil, err
+	}
+	if _, err := f.Seek(offset, io.SeekStart); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// Size implements Store.
+func (d Dir) Size(_ context.Context, key string) (int64, error) {
+	info, err := os.Stat(d.path(key))
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
+// Delete implements Store.
+func (d Dir) Delete(_ context.Context, key string) error {
+	if err := os.Remove(d.path(key)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// List implements Store. It also removes what a crash has left of uploads.
+func (d Dir) List(ctx context.Context, prefix string, found func(key string, size int64)) error {
+	return fs.WalkDir(os.DirFS(d.path(prefix)), ".", func(name string, e fs.DirEntry, err error) error {
+		var info fs.FileInfo
+		if err == nil && e.Type().IsRegular() {
+			info, err = e.Info()
+		}
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return err
+		case info == nil:
+		case !strings.HasPrefix(e.Name(), partial):
+			found(prefix+name, info.Size())
+		case time.Since(info.ModTime()) > time.Hour:
+			_ = os.Remove(d.path(prefix + name)) // or the next time
+		}
+		return ctx.Err()
+	})
+}

@@ -1,0 +1,144 @@
+package slave
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/offer"
+)
+
+// The cache of inputs takes at most this share of the disk, and so many files.
+const cacheShare, maxCached = 0.1, 100_000
+
+// An inputCache holds checked copies of stored files. Its key is the whole signed reference, so a task
+// gets from it only what it could download. Readers keep their files open, so any may be removed.
+type inputCache struct {
+	dir string
+
+	mu      sync.Mutex
+	entries map[offer.FileRef]*cachedInput
+	bytes   int64
+}
+
+type cachedInput struct {
+	size int64
+	used time.Time     // zero during the download
+	done chan struct{} // closed after it
+}
+
+func (c *inputCache) path(ref offer.FileRef) string {
+	_, name, _ := strings.Cut(string(ref), ":")
+	return filepath.Join(c.dir, name)
+}
+
+// shrink removes the least recently used files until the limits hold. The caller holds mu.
+func (c *inputCache) shrink(bytes int64, count int) {
+	for cutoff := 24 * time.Hour; c.bytes > bytes || len(c.entries) > count; cutoff /= 2 { // by halves of their age
+		for ref, e := range c.entries {
+			if !e.used.IsZero() && time.Since(e.used) >= cutoff && (c.bytes > bytes || len(c.entries) > count) {
+				c.remove(ref)
+			}
+		}
+		if cutoff == 0 {
+			return
+		}
+	}
+}
+
+func (c *inputCache) remove(ref offer.FileRef) {
+	_ = os.Remove(c.path(ref)) // or at the next start
+	c.bytes -= c.entries[ref].size
+	delete(c.entries, ref)
+}
+
+// empty makes room on the disk.
+func (c *inputCache) empty() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.shrink(0, 0)
+}
+
+// openStored returns a file of the store. Tasks that want the same one share a download, unless the
+// cache has no room for it.
+func (s *Slave) openStored(ctx context.Context, text offer.FileRef) (io.ReadCloser, error) {
+	ref, err := files.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	c, client := &s.fileStore.cache, s.fileClient("")
+	for {
+		space := s.collector.space(s.workDir.dir)
+		limit := int64(space.share(cacheShare))
+		c.mu.Lock()
+		e := c.entries[text]
+		switch {
+		case e != nil && !e.used.IsZero():
+			e.used = time.Now()
+			f, err := os.Open(c.path(text))
+			if err != nil {
+				c.remove(text)
+			}
+			if c.mu.Unlock(); err == nil {
+				return f, nil
+			}
+			continue
+		case e != nil:
+			c.mu.Unlock()
+			select {
+			case <-e.done:
+				continue
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		case ref.Size > limit || space.usable() < 2*uint64(ref.Size)+2*s.cfg.minFree(space):
+			c.mu.Unlock()
+			return client.Open(ctx, text)
+		}
+		if c.bytes+ref.Size > limit || len(c.entries) >= maxCached {
+			c.shrink(max(limit/10*9-ref.Size, 0), maxCached/10*9)
+		}
+		e = &cachedInput{size: ref.Size, done: make(chan struct{})}
+		c.entries[text], c.bytes = e, c.bytes+ref.Size
+		c.mu.Unlock()
+		f, err := c.download(ctx, client, text)
+		c.mu.Lock()
+		if e.used = time.Now(); err != nil {
+			c.remove(text)
+		}
+		c.mu.Unlock()
+		close(e.done)
+		if err != nil {
+			return nil, err
+		}
+		return f, nil
+	}
+}
+
+func (c *inputCache) download(ctx context.Context, client *files.Client, ref offer.FileRef) (*os.File, error) {
+	from, err := client.Open(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	defer from.Close()
+	if err := os.MkdirAll(c.dir, 0o700); err != nil {
+		return nil, err
+	}
+	f, err := os.OpenFile(c.path(ref), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if _, err = files.Copy(f, from); err == nil {
+		_, err = f.Seek(0, io.SeekStart)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}

@@ -1,0 +1,175 @@
+package slave
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/offer"
+)
+
+// fileClient returns a client of the file store that uploads for a tenant. It waits for the store.
+func (s *Slave) fileClient(tenant string) *files.Client {
+	return &files.Client{Transport: s.fileStore.route, Header: http.Header{files.TenantHeader: {url.PathEscape(tenant)}}}
+}
+
+func (s *Slave) leaderRoute() *files.Route {
+	return files.NewRoute(func(context.Context) (string, error) {
+		if leader := s.masterAddress(); leader != "" {
+			return leader, nil
+		}
+		return "", errors.New("no master is known")
+	}, func(ctx context.Context, address string) (net.Conn, error) {
+		return s.dialer.Dial(ctx, address, transport.HTTP)
+	})
+}
+
+// inputProvider is the isolator that puts a task's inputs into its sandbox. None of the task's code
+// has run by then.
+type inputProvider struct{ s *Slave }
+
+func (inputProvider) Name() string                                                    { return "inputs" }
+func (inputProvider) Prepare(context.Context, *isolation.Spec, *isolation.Plan) error { return nil }
+func (inputProvider) Attach(context.Context, string, int) error                       { return nil }
+func (inputProvider) Cleanup(context.Context, string) error                           { return nil }
+
+func (p inputProvider) Provides(spec *isolation.Spec) bool {
+	return p.s.fileStore.of(spec.Container) != nil
+}
+
+// reservedName matches the slave's own files in a sandbox.
+var reservedName = regexp.MustCompile(`^(std(out|err)(\.\d+)?(/|$)|\.meros-(result|progress)-)`)
+
+func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
+	wanted := p.s.fileStore.of(spec.Container).Files
+	client := p.s.fileClient(wanted.Tenant)
+	if len(wanted.Outputs) > 0 || wanted.Logs { // better to fail or to wait now than after the work
+		if err := client.Ready(ctx); err != nil {
+			return err
+		}
+	}
+	entries, err := p.list(ctx, wanted.Inputs)
+	if err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(spec.Sandbox)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	var size uint64
+	dirs := map[string]fs.FileMode{}
+	for _, e := range entries {
+		size += uint64(e.Size())
+		for dir := path.Dir(e.Path); dir != "." && dirs[dir] == 0; dir = path.Dir(dir) {
+			dirs[dir] = fs.ModeDir | 0o755
+		}
+		if e.Ref == "" {
+			dirs[e.Path] = fs.ModeDir | e.Mode | 0o700 // the slave and the task must be able to clean up
+		}
+	}
+	if size > 0 {
+		p.s.makeRoom(ctx, spaceNeed{bytes: size + p.s.cfg.minFree(p.s.collector.space(p.s.workDir.dir))})
+	}
+	own := func(f *os.File, mode fs.FileMode) (err error) {
+		if u := plan.User; u != nil && os.Geteuid() == 0 {
+			err = f.Chown(u.UID, u.GID)
+		}
+		return errors.Join(err, f.Chmod(mode.Perm()), f.Close())
+	}
+	for dir, mode := range dirs {
+		var f *os.File
+		if err = root.MkdirAll(dir, 0o700); err == nil {
+			f, err = root.Open(dir)
+		}
+		if err == nil {
+			err = own(f, mode)
+		}
+		if err != nil {
+			return fmt.Errorf("input %q: %w", dir, err)
+		}
+	}
+	entries = slices.DeleteFunc(entries, func(e files.Entry) bool { return e.Ref == "" })
+	return files.Each(ctx, entries, func(ctx context.Context, e files.Entry) error {
+		f, err := root.OpenFile(e.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if errors.Is(err, fs.ErrExist) {
+			return fmt.Errorf("input %q: two inputs have this name (allowed: one)", e.Path)
+		}
+		if err == nil {
+			err = errors.Join(p.copy(ctx, f, e.Ref), own(f, e.Mode))
+		}
+		if err != nil {
+			return fmt.Errorf("input %q: %w", e.Path, err)
+		}
+		return nil
+	})
+}
+
+func (p inputProvider) copy(ctx context.Context, to io.Writer, ref offer.FileRef) error {
+	from, err := p.s.openStored(ctx, ref)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	defer context.AfterFunc(ctx, func() {
+		if f, cached := from.(*os.File); cached {
+			_ = f.Close()
+		}
+	})()
+	for err == nil { // in parts, so that a kill need not wait; the kernel copies from the cache
+		_, err = io.CopyN(to, from, 64<<20)
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+// maxInputFiles bounds the entries of all trees of a task.
+const maxInputFiles = 10 * files.MaxEntries
+
+// list returns the files and directories of inputs, by their paths in the sandbox.
+func (p inputProvider) list(ctx context.Context, inputs []offer.Input) (all []files.Entry, err error) {
+	for i, in := range inputs {
+		ref, err := files.Parse(in.Ref)
+		tree := files.Tree{Entries: []files.Entry{{Mode: 0o644, Ref: in.Ref}}}
+		switch {
+		case in.Job != "":
+			err = fmt.Errorf("the outputs of job %q need a launcher with a store", in.Job)
+		case err != nil:
+		case ref.Kind == files.KindTree:
+			var data strings.Builder
+			if err = p.copy(ctx, &data, in.Ref); err == nil {
+				tree, err = files.ParseTree([]byte(data.String()))
+			}
+		case in.Path == "" || ref.Kind != files.KindFile:
+			err = errors.New("must be a tree, or a file with a path")
+		}
+		if err != nil {
+			return nil, fmt.Errorf("the list of files of input %d: %w", i+1, err)
+		}
+		for _, e := range tree.Entries {
+			if e.Path = path.Join(in.Path, e.Path); reservedName.MatchString(e.Path) {
+				return nil, fmt.Errorf("input %q: that is the name of the task's own output", e.Path)
+			}
+			all = append(all, e)
+		}
+		if len(all) > maxInputFiles {
+			return nil, fmt.Errorf("the inputs have too many files (allowed: at most %d)", maxInputFiles)
+		}
+	}
+	return all, nil
+}

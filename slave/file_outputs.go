@@ -1,0 +1,213 @@
+package slave
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/offer"
+)
+
+// logsTimeout is how long the end of a failed task waits for its logs to be stored.
+const logsTimeout = 20 * time.Second
+
+// fileStore is the slave's side of the cluster's file store.
+type fileStore struct {
+	route *files.Route
+	cache inputCache
+	key   []byte // of the tokens of functions; see token
+
+	ctx     context.Context // ends with the slave
+	stop    context.CancelFunc
+	storing sync.WaitGroup
+	tasks   sync.Map // *taskFiles by container, for tasks with transfers
+}
+
+type taskFiles struct {
+	*offer.Files
+	sandbox string
+	killed  context.Context
+	kill    context.CancelFunc
+}
+
+func (s *Slave) openFileStore() (closer func()) {
+	f := &s.fileStore
+	f.route, f.key = s.leaderRoute(), s.fileTokenKey()
+	f.cache.dir, f.cache.entries = filepath.Join(s.workDir.dir, "meta", "inputs"), map[offer.FileRef]*cachedInput{}
+	_ = os.RemoveAll(f.cache.dir) // a crash may have left half a file, which a download would replace
+	f.ctx, f.stop = context.WithCancel(context.Background())
+	return func() {
+		f.stop()
+		f.storing.Wait()
+		f.route.CloseIdleConnections()
+	}
+}
+
+// expect records the files of a container that is started or adopted.
+func (f *fileStore) expect(container, sandbox string, wanted *offer.Files) {
+	if wanted.Transfers() {
+		t := &taskFiles{Files: wanted, sandbox: sandbox}
+		t.killed, t.kill = context.WithCancel(f.ctx)
+		f.tasks.Store(container, t)
+	}
+}
+
+func (f *fileStore) of(container string) *taskFiles {
+	v, _ := f.tasks.Load(container)
+	t, _ := v.(*taskFiles)
+	return t
+}
+
+// kill ends a container's wait for the store.
+func (f *fileStore) kill(container string) {
+	if t := f.of(container); t != nil {
+		t.kill()
+	}
+}
+
+func (f *fileStore) forget(container string) {
+	f.kill(container)
+	f.tasks.Delete(container)
+}
+
+// afterStoring calls report once what a task leaves is stored, which may be later and on another
+// goroutine. If the slave stops first, its next run adopts the container and comes here again.
+func (s *Slave) afterStoring(ev *slavecore.Exited, report func()) {
+	f := &s.fileStore
+	t := f.of(ev.Container)
+	if t == nil || len(t.Outputs) == 0 && !t.Logs {
+		report()
+		return
+	}
+	f.storing.Go(func() {
+		var stored offer.StoredFiles
+		var err error
+		if ev.Known && ev.Exit.Success() && ev.Reason == offer.ReasonNone {
+			err = s.storeSuccess(t, &stored)
+		}
+		if t.Logs && stored.Logs == "" {
+			ctx, cancel := context.WithTimeout(f.ctx, logsTimeout)
+			defer cancel()
+			var failed error
+			if stored.Logs, failed = s.upload(ctx, t, selectLogs); failed != nil && f.ctx.Err() == nil {
+				s.cfg.Logger.Warn("failed to store a task's logs", "sandbox", t.sandbox, "err", failed)
+			}
+		}
+		switch {
+		case f.ctx.Err() != nil:
+			return
+		case err != nil && t.killed.Err() != nil:
+			ev.Known, ev.Message = false, "it was killed before its outputs were stored"
+		case err != nil:
+			ev.Known, ev.Reason, ev.Message = false, offer.ReasonCommandExecutorFailed, err.Error()
+		}
+		if stored != (offer.StoredFiles{}) {
+			ev.Result, _ = json.Marshal(stored) // plain data
+		}
+		report()
+	})
+}
+
+func (s *Slave) storeSuccess(t *taskFiles, stored *offer.StoredFiles) (err error) {
+	if t.Logs {
+		if stored.Logs, err = s.upload(t.killed, t, selectLogs); err != nil {
+			return fmt.Errorf("store the logs: %w", err)
+		}
+	}
+	if len(t.Outputs) > 0 {
+		if stored.Outputs, err = s.upload(t.killed, t, t.selectOutputs); err != nil {
+			return fmt.Errorf("store the outputs: %w", err)
+		}
+	}
+	return nil
+}
+
+// upload stores files of a sandbox. The task has chosen all that is in it, and the slave may be root.
+func (s *Slave) upload(ctx context.Context, t *taskFiles, choose func(*files.Selection, *os.Root) error) (offer.FileRef, error) {
+	root, err := os.OpenRoot(t.sandbox)
+	if err != nil {
+		return "", err
+	}
+	defer root.Close()
+	dir, err := root.Stat(".")
+	if err != nil {
+		return "", err
+	}
+	owner, _ := ownerOf(dir)
+	selection := &files.Selection{Check: func(info fs.FileInfo) error {
+		// A hard link may lead to a file that the task cannot read. A container may have several users.
+		if file, _ := osfile.InodeOf(info); file.UID != owner && (file.UID == 0 || file.Links > 1) {
+			return fmt.Errorf("belongs to user %d (allowed: the task's own files)", file.UID)
+		}
+		return nil
+	}}
+	if err := choose(selection, root); err != nil {
+		return "", err
+	}
+	return s.fileClient(t.Tenant).Upload(ctx, selection, nil)
+}
+
+func (t *taskFiles) selectOutputs(s *files.Selection, root *os.Root) error {
+	for _, pattern := range t.Outputs {
+		names := []string{pattern}
+		if _, err := root.Lstat(pattern); err != nil {
+			names, _ = fs.Glob(directoriesOf{root, new(int)}, pattern) // the pattern is valid
+		}
+		found := false
+		for _, name := range names {
+			if reservedName.MatchString(name) {
+				continue
+			}
+			found = true
+			if err := s.Add(root, name, name); err != nil {
+				return err
+			}
+		}
+		if !found {
+			return fmt.Errorf("the output %q is missing", pattern)
+		}
+	}
+	return nil
+}
+
+// directoriesOf lets a pattern search a sandbox without opening a named pipe, or circling through links.
+type directoriesOf struct {
+	root   *os.Root
+	opened *int
+}
+
+func (d directoriesOf) Stat(name string) (fs.FileInfo, error) { return d.root.Stat(name) }
+
+func (d directoriesOf) Open(name string) (fs.File, error) {
+	if *d.opened++; *d.opened > files.MaxEntries {
+		return nil, errors.New("too many directories")
+	}
+	return d.root.Open(strings.TrimPrefix(name+"/.", "./"))
+}
+
+// selectLogs selects the output files, with their rotated parts.
+func selectLogs(s *files.Selection, root *os.Root) error {
+	for _, stream := range []string{"stdout", "stderr"} {
+		for part, name := 0, stream; ; name = stream + "." + strconv.Itoa(part) {
+			if info, err := root.Lstat(name); err != nil || !info.Mode().IsRegular() {
+				break
+			}
+			if err := s.Add(root, name, name); err != nil {
+				return err
+			}
+			part++
+		}
+	}
+	return nil
+}

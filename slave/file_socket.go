@@ -1,0 +1,116 @@
+package slave
+
+import (
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"io"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/offer"
+)
+
+// Functions have no credentials of the cluster, so they use the file store through their slave, on the
+// executors' socket. A token says against which tenant their files count.
+
+// fileTokenKey returns a key that outlives the slave's process, as functions do.
+func (s *Slave) fileTokenKey() []byte {
+	name := filepath.Join(s.workDir.dir, "meta", "files.key")
+	key, _ := os.ReadFile(name)
+	if len(key) < 32 {
+		key = []byte(rand.Text() + rand.Text())
+		if err := os.WriteFile(name, key, 0o600); err != nil { // a full disk must not keep the slave from starting
+			s.cfg.Logger.Warn("functions will lose the file store when this slave restarts", "err", err)
+		}
+	}
+	return key
+}
+
+func (f *fileStore) token(tenant string) string {
+	mac := hmac.New(sha256.New, f.key)
+	mac.Write([]byte(tenant))
+	return hex.EncodeToString([]byte(tenant)) + "." + hex.EncodeToString(mac.Sum(nil))
+}
+
+// fileVariables tells a function or a worker how to reach the file store.
+func (s *Slave) fileVariables(e *slavecore.Start, image *offer.Image) []offer.Variable {
+	tenant, socket := "", s.executors.path
+	for _, t := range []*offer.Task{e.Task, e.SecretsOf} {
+		if t != nil && t.Files != nil {
+			tenant = t.Files.Tenant
+		}
+	}
+	if image != nil {
+		socket = path.Join(executorsInImage, executorSocket)
+	}
+	return []offer.Variable{{Name: files.SocketVariable, Value: socket}, {Name: files.TokenVariable, Value: s.fileStore.token(tenant)}}
+}
+
+type pacedReader struct {
+	io.Reader
+	pace func(time.Time) error
+}
+
+func (r pacedReader) Read(p []byte) (int, error) {
+	_ = r.pace(time.Now().Add(files.Silence)) // if the server has deadlines
+	return r.Reader.Read(p)
+}
+
+// functionFiles serves a part of the file store's API. It offers no search by digest, which would
+// turn a digest into a permission.
+func (s *Slave) functionFiles() http.Handler {
+	mux := http.NewServeMux()
+	route := func(pattern string, serve func(http.ResponseWriter, *http.Request, *files.Client) (any, error)) {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			token := r.Header.Get("Authorization")
+			name, _, _ := strings.Cut(token, ".")
+			tenant, _ := hex.DecodeString(name)
+			if !hmac.Equal([]byte(token), []byte(s.fileStore.token(string(tenant)))) {
+				files.Reply(w, nil, files.Errorf(http.StatusForbidden, "the token is not one of this slave"))
+				return
+			}
+			client := s.fileClient(string(tenant))
+			client.Patience = time.Nanosecond // the function waits
+			if answer, err := serve(w, r, client); answer != nil || err != nil {
+				_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(files.Silence))
+				files.Reply(w, answer, err)
+			}
+		})
+	}
+	route("GET "+files.Path+"/{ref}", func(w http.ResponseWriter, r *http.Request, c *files.Client) (any, error) {
+		resp, err := c.Forward(r.Context(), r.PathValue("ref"), r.URL.Query().Get("offset"))
+		if err != nil {
+			return nil, err
+		}
+		defer resp.Close()
+		if _, err := files.Copy(w, pacedReader{resp, http.NewResponseController(w).SetWriteDeadline}); err != nil {
+			panic(http.ErrAbortHandler) // so that the function does not take a part for the whole
+		}
+		return nil, nil
+	})
+	route("PUT "+files.Path+"/sha256/{digest}", func(w http.ResponseWriter, r *http.Request, c *files.Client) (any, error) {
+		content := files.Content{Kind: files.Kind(r.URL.Query().Get("kind")), Digest: r.PathValue("digest"), Size: r.ContentLength}
+		if err := content.Validate(); err != nil {
+			return nil, files.Errorf(http.StatusBadRequest, "%v", err)
+		}
+		ref, err := c.PutOnce(r.Context(), content, pacedReader{r.Body, http.NewResponseController(w).SetReadDeadline})
+		return files.Stored{Ref: ref}, err
+	})
+	route("POST "+files.Path+"/renew", func(_ http.ResponseWriter, r *http.Request, c *files.Client) (any, error) {
+		var refs []offer.FileRef
+		if err := json.NewDecoder(io.LimitReader(r.Body, 4<<20)).Decode(&refs); err != nil {
+			return nil, files.Errorf(http.StatusBadRequest, "%v", err)
+		}
+		return struct{}{}, c.Renew(r.Context(), refs)
+	})
+	return mux
+}
