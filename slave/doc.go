@@ -91,7 +91,8 @@
 //   - supervisor_watch.go: reporting a supervisor that was killed or paused.
 //   - rootless.go: what is hidden from tasks without root.
 //   - probes*.go: when one TCP, HTTP or command check passes.
-//   - file_inputs.go, file_cache.go: how files of the file store get into a sandbox.
+//   - file_inputs.go: how files of the file store get into a sandbox.
+//   - file_cache.go: which of them the slave keeps for later tasks.
 //   - file_outputs.go: what a task leaves in the file store, and when its end is reported.
 //   - file_socket.go: how functions use the file store.
 //   - secrets.go: how long a task waits for its secrets, which never reach the journal.

@@ -45,7 +45,7 @@ func (l *Launcher) handler(hosts []string) http.Handler {
 		"GET /v1/jobs":                 a.list,
 		"GET /v1/counts":               a.count,
 		"POST /v1/jobs":                a.submit,
-		"GET /v1/jobs/{id}":            a.inspect,
+		"GET /v1/jobs/{id}":            a.inspectWithFiles,
 		"DELETE /v1/jobs/{id}":         a.change(l.Forget),
 		"POST /v1/jobs/{id}/retry":     a.change(l.Retry),
 		"POST /v1/jobs/{id}/cancel":    a.change(l.Cancel),
@@ -354,6 +354,9 @@ func (a *api) submit(r *http.Request) (any, error) {
 		request.Tasks = append(request.Tasks, t)
 	}
 	if err := a.qualifyRequest(r, &request); err != nil {
+		return nil, err
+	}
+	if err := a.admitFiles(r, &request); err != nil {
 		return nil, err
 	}
 	ids := []string{}

@@ -276,6 +276,9 @@ func (a *api) admitTask(r *http.Request, t *Task, priority int) error {
 	if t.Task.Executor != nil {
 		t.Task.Executor = queue.WorkerFor(caller.Name, t)
 	}
+	if t.Task.Files != nil && !access.Can(ctx, access.ManageSlaves, access.Object{}) {
+		t.Task.Files.Tenant = caller.Name
+	}
 	if terms.Capped() {
 		if err := confine(t, caller.Name); err != nil {
 			return err

@@ -35,6 +35,7 @@ func taskOf(s *job.Spec) (Task, error) {
 	for _, key := range slices.Sorted(maps.Keys(s.Labels)) {
 		t.Task.Labels = append(t.Task.Labels, resource.Label{Key: key, Value: s.Labels[key]})
 	}
+	t.Task.Files = filesOf(s)
 	if s.Retries != nil {
 		t.Retry = &Retry{Failures: *s.Retries}
 	}
@@ -55,7 +56,7 @@ func taskOf(s *job.Spec) (Task, error) {
 
 // specFields translates the fields that Task.Validate names into those of a job.Spec.
 var specFields = strings.NewReplacer("Task.Task.ID", "id", "Task.Task.MaxCompletion", "timeout", "Task.Task.Resources", "resources",
-	"Task.Task.Data", "input", "Task.Retry.Failures", "retries", "Task.Role", "role", "Task.Priority", "priority",
+	"Task.Task.Data", "input", "Task.Task.Files", "files", "Task.Retry.Failures", "retries", "Task.Role", "role", "Task.Priority", "priority",
 	"Task.Start", "start", "Task.Heartbeat", "heartbeat", "Task.Headers", "headers", "Task.Limit", "limit", "Task.Array", "array")
 
 // validateJob checks what taskOf has made, and reports a fault in the terms of a job.Spec.

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meros-project/meros/framework"
@@ -249,7 +250,8 @@ func (cfg Config) Validate() error {
 type Launcher struct {
 	cfg     Config
 	log     *slog.Logger
-	durable *durable // nil without a store
+	durable *durable                         // nil without a store
+	running atomic.Pointer[framework.Config] // of the latest Run
 
 	mu      sync.Mutex
 	core    *core.Core
@@ -343,6 +345,7 @@ func (l *Launcher) Run(ctx context.Context, cfg framework.Config) error {
 			return invalid("framework.Config.Roles %q: must have %q, a role of the launcher's", cfg.Roles, r)
 		}
 	}
+	defer l.serveFiles(ctx, cfg)()
 	if d == nil {
 		return framework.Run(ctx, cfg, l)
 	}

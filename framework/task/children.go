@@ -75,7 +75,7 @@ func (f *Function[In, Out]) startChild(ctx context.Context, a *attempt, key stri
 	if len(f.after) > 0 {
 		return nil, Permanent(fmt.Errorf("it is to run after %q (allowed: no After for a child); wait in the parent, and then start it", f.after[0]))
 	}
-	input, err := encodeInput(&in, MaxChildInput)
+	input, err := storeInput(ctx, nil, &in, MaxChildInput)
 	if err != nil {
 		return nil, Permanent(err)
 	}
@@ -178,7 +178,7 @@ func (c *Child[Out]) Wait() (Out, error) {
 		c.parent.suspend()
 		return none, ErrSuspended
 	}
-	return decodeOutcome[Out](c.function, c.id, c.outcome)
+	return decodeOutcome[Out](context.WithoutCancel(c.parent), c.function, c.id, c.outcome)
 }
 
 func (a *attempt) suspend() {
@@ -207,14 +207,14 @@ func WaitAll[Out any](children ...*Child[Out]) ([]Out, error) {
 func (f *Function[In, Out]) ResultOf(ctx context.Context, id string) (Out, error) {
 	if a := attemptOf(ctx); a != nil {
 		if i := slices.IndexFunc(a.given.After, func(o envelope.Outcome) bool { return o.Key == id }); i >= 0 {
-			return decodeOutcome[Out](f.def.name, id, &a.given.After[i])
+			return decodeOutcome[Out](ctx, f.def.name, id, &a.given.After[i])
 		}
 	}
 	var none Out
 	return none, f.wrap(id, errors.New("it is no dependency of the calling function; name it in After"))
 }
 
-func decodeOutcome[Out any](function, id string, o *envelope.Outcome) (Out, error) {
+func decodeOutcome[Out any](ctx context.Context, function, id string, o *envelope.Outcome) (Out, error) {
 	r := launcher.Result{ID: id, Done: true, State: offer.State(o.State), Reason: offer.Reason(o.Reason), Message: o.Message, Data: o.Data}
 	if o.State == 0 {
 		r.State = offer.Finished
@@ -223,6 +223,10 @@ func decodeOutcome[Out any](function, id string, o *envelope.Outcome) (Out, erro
 		var none Out
 		return none, Permanent(newError(function, &r, failf(envelope.TooLarge, "its record has expired, or the results that one call "+
 			"waits for have more than about 500 KiB together; if so, store them elsewhere and return their paths or URLs")))
+	}
+	if err := loadResult(ctx, nil, &r); err != nil {
+		var none Out
+		return none, fmt.Errorf("task: call %q of %s: %w", id, function, err)
 	}
 	return decodeResult[Out](function, &r)
 }

@@ -14,10 +14,11 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/offer"
 )
 
-// Size limits, in bytes of JSON. Pass larger values by reference, such as a path or a URL.
+// Size limits, in bytes of JSON. Larger values go through the cluster's file store, up to MaxStored.
 const (
 	MaxInput  = 256 << 10
 	MaxResult = 60 << 10
@@ -54,6 +55,10 @@ func Func[In, Out any](name string, f func(ctx context.Context, in In) (Out, err
 		panic(fmt.Errorf("task: function %q is nil", name))
 	}
 	run := func(ctx context.Context, input []byte) ([]byte, error) {
+		input, err := loadValue(ctx, nil, input)
+		if err != nil {
+			return nil, fmt.Errorf("read the input from the file store: %w", err)
+		}
 		var in In
 		if err := json.Unmarshal(input, &in); err != nil {
 			return nil, errorf(envelope.BadInput, "cannot decode the input as %T: %v; the caller and the slave must use compatible types", in, err)
@@ -66,11 +71,7 @@ func Func[In, Out any](name string, f func(ctx context.Context, in In) (Out, err
 		if err != nil {
 			return nil, errorf(envelope.BadResult, "cannot encode the result as JSON: %v; return a type that encoding/json supports", err)
 		}
-		if len(result) > MaxResult {
-			return nil, errorf(envelope.TooLarge, "the result has %d bytes of JSON (allowed: at most %d); store it elsewhere and return its path or URL",
-				len(result), MaxResult)
-		}
-		return envelope.Result(result), nil
+		return storeResult(ctx, result)
 	}
 	return &Function[In, Out]{def: &definition{name: name, run: run}, options: Options{}.withDefaults()}
 }
@@ -126,13 +127,16 @@ func (f *Function[In, Out]) Call(ctx context.Context, l *launcher.Launcher, id s
 	if id == "" {
 		id = f.def.name + "-" + rand.Text()
 	}
-	t, err := f.Task(id, in)
+	t, err := f.storedTask(ctx, l, id, in)
 	if err != nil {
 		return none, err
 	}
 	tasks := []launcher.Task{t}
 	err = submit(ctx, &tasks[0], func(ctx context.Context) error {
 		r, err := l.Call(ctx, launcher.Request{Tasks: tasks, Wait: id, CancelIfAbandoned: true})
+		if err == nil {
+			err = loadResult(ctx, l, &r)
+		}
 		if err == nil {
 			out, err = decodeResult[Out](f.def.name, &r)
 		}
@@ -147,7 +151,7 @@ func (f *Function[In, Out]) Call(ctx context.Context, l *launcher.Launcher, id s
 // Submit returns once the call is stored. The call then runs whatever happens to ctx or to this
 // process. Submitting the same ID, input and options again does nothing.
 func (f *Function[In, Out]) Submit(ctx context.Context, l *launcher.Launcher, id string, in In) error {
-	t, err := f.Task(id, in)
+	t, err := f.storedTask(ctx, l, id, in)
 	if err != nil {
 		return err
 	}
@@ -168,7 +172,7 @@ type Schedule struct {
 // so every node may call it when it starts. Launcher.DeletePeriodic removes it.
 func (f *Function[In, Out]) Periodic(ctx context.Context, l *launcher.Launcher, s Schedule, in In) error {
 	name := cmp.Or(s.Name, f.def.name)
-	t, err := f.Task(name, in)
+	t, err := f.storedTask(ctx, l, name, in)
 	if err != nil {
 		return err
 	}
@@ -182,6 +186,9 @@ func (f *Function[In, Out]) Periodic(ctx context.Context, l *launcher.Launcher, 
 // goes on. If the call ends without a result, the error is an *Error.
 func (f *Function[In, Out]) Wait(ctx context.Context, l *launcher.Launcher, id string) (Out, error) {
 	r, err := l.Wait(ctx, id)
+	if err == nil {
+		err = loadResult(ctx, l, &r)
+	}
 	if err != nil {
 		var none Out
 		return none, f.wrap(id, err)
@@ -191,7 +198,7 @@ func (f *Function[In, Out]) Wait(ctx context.Context, l *launcher.Launcher, id s
 
 // Task returns a call as a task for the launcher, to which you can add a role or constraints, or
 // which you can put in a group or a batch. It has no headers, and no middleware sees its submission.
-// Decode its outcome with Wait or Result.
+// Its input has at most MaxInput. Decode its outcome with Wait or Result.
 func (f *Function[In, Out]) Task(id string, in In) (launcher.Task, error) {
 	input, err := encodeInput(&in, MaxInput)
 	if err != nil {
@@ -255,6 +262,9 @@ func decodeResult[Out any](function string, r *launcher.Result) (Out, error) {
 	var out, none Out
 	if r.State != offer.Finished {
 		return none, newError(function, r, decodeFailure(r))
+	}
+	if files.IsRef(r.Data) {
+		return none, newError(function, r, failf(envelope.TooLarge, "the result is in the file store; read it with Wait"))
 	}
 	if err := json.Unmarshal(r.Data, &out); err != nil {
 		return none, newError(function, r, failf(envelope.BadResult,

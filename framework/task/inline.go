@@ -28,6 +28,7 @@ type Inline struct {
 
 	mu        sync.Mutex
 	functions map[string]*definition
+	files     inlineFiles
 }
 
 // An InlineCall is the record of a call in an Inline.
@@ -55,10 +56,12 @@ type InlineCall struct {
 func (f *Function[In, Out]) RunInline(ctx context.Context, run *Inline, id string, in In) (Out, error) {
 	if run == nil {
 		run = new(Inline)
+		defer run.Close()
 	}
+	ctx = run.WithFiles(ctx)
 	id = cmp.Or(id, f.def.name)
 	var none Out
-	t, err := f.Task(id, in)
+	t, err := f.storedTask(ctx, nil, id, in)
 	if err != nil {
 		return none, err
 	}
@@ -70,7 +73,11 @@ func (f *Function[In, Out]) RunInline(ctx context.Context, run *Inline, id strin
 	}); err != nil {
 		return none, f.wrap(id, err)
 	}
-	return f.Result(call.result)
+	r := call.result
+	if err := loadResult(ctx, nil, &r); err != nil {
+		return none, f.wrap(id, err)
+	}
+	return f.Result(r)
 }
 
 func (run *Inline) define(d *definition) {

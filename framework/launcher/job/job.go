@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
 )
 
 // APILabel is the key of the framework label by which a launcher on a node says that it serves the HTTP
@@ -103,6 +104,10 @@ type Job struct {
 	Input      Data `json:"input,omitempty"`
 	Result     Data `json:"result,omitempty"`
 	Checkpoint Data `json:"checkpoint,omitempty"`
+	// Outputs and Logs are what a command that has ended has left in the file store. Over HTTP they
+	// are only for callers who may read its output. Those of an array are its members'.
+	Outputs offer.FileRef `json:"outputs,omitempty"`
+	Logs    offer.FileRef `json:"logs,omitempty"`
 	// Stack is that of a panic with which the job failed.
 	Stack string `json:"stack,omitempty"`
 	// History has the latest attempts, at most 17, oldest first.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
 )
 
 // A Submission is the body of POST /v1/jobs. All of its jobs are stored, or none.
@@ -29,6 +30,10 @@ type Spec struct {
 	Name    string            `json:"name,omitempty"`
 	Env     map[string]string `json:"env,omitempty"`
 	User    string            `json:"user,omitempty"`
+	// Inputs, Outputs and StoreLogs are as in [offer.Files]. The job of an input is added to After.
+	Inputs    []offer.Input `json:"inputs,omitempty"`
+	Outputs   []string      `json:"outputs,omitempty"`
+	StoreLogs bool          `json:"store_logs,omitempty"`
 
 	// Resources are written as in "cpus:1;mem:128", which is also what empty means.
 	Resources string `json:"resources,omitempty"`

@@ -160,7 +160,7 @@ var rooms = []room{
 	{path: "framework/internal/httpaccess", ours: []string{"offer", "offer/access", "internal/api/httpguard"}},
 	{path: "framework/web", ours: []string{"framework", "election", "offer/access", "internal/api/metrics", "internal/base/egress", "internal/api/review", "internal/proto/transport"}},
 	{path: "framework/service", ours: []string{"offer/access", "framework", "framework/store"}},
-	{path: "framework/task", ours: []string{"internal/proto/files", "framework/...", "offer", "offer/resource", "isolation/function", "internal/base/envelope", "internal/base/timelimit"}},
+	{path: "framework/task", ours: []string{"internal/proto/transport", "internal/proto/files", "framework/...", "offer", "offer/resource", "isolation/function", "internal/base/envelope", "internal/base/timelimit"}},
 	{path: "framework/clustertest", ours: []string{"", "offer/...", "election/...", "master", "slave", "framework", "isolation/..."}},
 	{path: "framework/marathon/spec", ours: []string{"offer", "offer/resource", "framework/launcher/core", "framework/internal/lenient"}, pure: true},
 	{path: "framework/marathon/core", ours: []string{"framework/internal/recovery", "framework/internal/fair", "framework/internal/lenient", "offer", "offer/resource", "offer/keyvalue", "framework/launcher/core", "framework/marathon/spec"}, pure: true},

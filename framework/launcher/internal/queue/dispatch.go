@@ -133,6 +133,10 @@ func (q *Queue) handOver(j *record) {
 		return
 	}
 	q.identify(j, spec)
+	if err := q.completeFiles(j, spec); err != nil && !j.launched() {
+		q.finishUnlaunched(j, offer.Error, validText(err.Error()))
+		return
+	}
 	ev := core.Restored{Task: spec.Task, Group: spec.Group, Gated: true, Unsure: q.cfg.Foreign || q.hold.restored}
 	if r := j.run; r != nil {
 		ev.Attempts, ev.Failures, ev.Losses, ev.At = r.attempts, r.failures, r.losses, r.at

@@ -40,6 +40,7 @@
 //	repair.go              cancel, retry, and callers that leave
 //	dispatch.go, limit.go  pauses and the window; limits by key
 //	children.go            children of functions, and what an attempt is given
+//	files.go               inputs that are the outputs of other jobs
 //	array.go               the members of arrays
 //	periodic.go            periodic jobs
 //	journal.go             group commit, and a full store

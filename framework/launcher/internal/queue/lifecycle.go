@@ -52,7 +52,7 @@ func (q *Queue) start(j *record) {
 		if dep == nil {
 			continue
 		}
-		if dep.state != succeeded || j.template.function {
+		if dep.state != succeeded || j.template.function || j.readsOutputsOf(id) {
 			dep.dependents = append(dep.dependents, j)
 		}
 		if dep.state > succeeded {

@@ -126,6 +126,9 @@ type item struct {
 
 // newItem encodes the part of a spec that other jobs may share.
 func newItem(s Spec, enc *sparse.Encoder) (item, error) {
+	if err := s.validateInputJobs(); err != nil {
+		return item{}, err
+	}
 	shared := s.redacted()
 	if shared.Task != nil {
 		t := *shared.Task

@@ -237,6 +237,7 @@ func (q *Queue) answerInspect(j *record, r *Request) {
 	}
 	if j.run != nil {
 		j.describeRun(&v)
+		j.describeFiles(&v)
 	}
 	if j.settled() && (r.Admin == nil || !r.Admin.Peek) {
 		q.markRead(j)

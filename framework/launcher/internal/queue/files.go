@@ -1,0 +1,131 @@
+package queue
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/offer"
+)
+
+// UsesFiles reports whether a task of the spec has inputs, outputs or stored logs.
+func (s Spec) UsesFiles() bool {
+	for i := range s.size() {
+		if s.member(i).Task.Files.Transfers() {
+			return true
+		}
+	}
+	return false
+}
+
+// inputJobs returns the IDs of the jobs whose outputs the spec takes.
+func (s Spec) inputJobs() (ids []string) {
+	for i := range s.size() {
+		if f := s.member(i).Task.Files; f != nil {
+			for _, in := range f.Inputs {
+				if in.Job != "" {
+					ids = append(ids, in.Job)
+				}
+			}
+		}
+	}
+	return ids
+}
+
+func (s Spec) validateInputJobs() error {
+	for _, id := range s.inputJobs() {
+		if !slices.Contains(s.after(), id) {
+			return invalid("task %.60q: it takes the outputs of %.60q, which must be in After", s.ID(), id)
+		}
+	}
+	return nil
+}
+
+// readsOutputsOf reports whether a job needs the record of a dependency after that has succeeded.
+func (j *record) readsOutputsOf(id string) bool {
+	s, err := j.template.shared()
+	return err == nil && slices.Contains(s.inputJobs(), id)
+}
+
+func (j *record) storedFiles() offer.StoredFiles {
+	if !j.settled() || j.template == nil || j.template.function {
+		return offer.StoredFiles{}
+	}
+	return offer.StoredFilesOf(j.run.decisive().Data)
+}
+
+func (j *record) describeFiles(v *job.Job) {
+	if stored := j.storedFiles(); stored != (offer.StoredFiles{}) {
+		v.Outputs, v.Logs, v.Result = stored.Outputs, stored.Logs, nil
+	}
+}
+
+// completeFiles names the tenant of a function, and replaces the jobs among a spec's inputs by their outputs.
+func (q *Queue) completeFiles(j *record, s Spec) error {
+	top := j
+	for above := q.parentOf(top); above != nil; above = q.parentOf(top) {
+		top = above
+	}
+	if top.options != nil && j.template.function && s.Task.Task.Files == nil {
+		for _, h := range top.options.headers {
+			if h.Key == TenantHeader {
+				s.Task.Task.Files = &offer.Files{Tenant: h.Value}
+			}
+		}
+	}
+	if len(s.inputJobs()) == 0 {
+		return nil
+	}
+	if s.Group != nil {
+		s.Group.Tasks = slices.Clone(s.Group.Tasks) // they are the template's
+	}
+	for i := range s.size() {
+		if err := q.resolveInputs(top, s.member(i)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (q *Queue) resolveInputs(j *record, t *core.Task) error {
+	if t.Task.Files == nil {
+		return nil
+	}
+	resolved := *t.Task.Files
+	resolved.Inputs = nil
+	for _, in := range t.Task.Files.Inputs {
+		if in.Job == "" {
+			resolved.Inputs = append(resolved.Inputs, in)
+			continue
+		}
+		dep := q.dependency(j, in.Job)
+		if dep == nil {
+			return fmt.Errorf("it takes the outputs of job %q, whose record has expired", in.Job)
+		}
+		sources := []*record{dep}
+		if dep.isArray() {
+			n := dep.options.array.Len()
+			if n > offer.MaxInputs {
+				return fmt.Errorf("it takes the outputs of the %d members of %q (allowed: at most %d)", n, in.Job, offer.MaxInputs)
+			}
+			if sources = q.childrenIn(dep, 1<<succeeded); len(sources) < n {
+				return fmt.Errorf("it takes the outputs of %q, but the records of %d members have expired", in.Job, n-len(sources))
+			}
+		}
+		for _, source := range sources {
+			out := offer.Input{Path: in.Path, Ref: source.storedFiles().Outputs}
+			if out.Ref == "" {
+				return fmt.Errorf("it takes the outputs of job %q, which has none", source.id)
+			}
+			if source != dep {
+				out.Path = path.Join(in.Path, strconv.Itoa(source.options.index))
+			}
+			resolved.Inputs = append(resolved.Inputs, out)
+		}
+	}
+	t.Task.Files = &resolved
+	return nil
+}
