@@ -164,6 +164,10 @@ func (w *world) runSlave(cmd string, a args) bool {
 	case "checked": // free is in MiB
 		w.step(Checked{Free: uint64(a.num("free", 10_000)) << 20, MinFree: 256 << 20, LowFree: 1000 << 20, Writing: a.dur("writing", 0),
 			SlowWrites: a.num("slow", 0), WriteError: a.str("write-error", ""), LaunchError: a.str("launch-error", "")})
+	case "problems": // the sentences that the next pong carries
+		for _, f := range w.core.self.findings {
+			fmt.Fprintf(&w.out, "%s: %s\n", f.Code, f.Message)
+		}
 	case "problem":
 		w.step(SetProblem{Problem: offer.Problem{Code: a.pos(0), Message: a.str("text", "")}, Event: a.has("event")})
 	case "progressed":

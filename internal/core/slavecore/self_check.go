@@ -77,7 +77,11 @@ func (c *Core) checked(ev Checked) {
 	observe(below(ev.MinFree, full), message.Unfit, full)
 	low := offer.Problem{Code: "slave-disk-low", Message: "is short of disk space, and is chosen last",
 		Advice: fmt.Sprintf("Free %d MiB on the disk of its work directory.", 2*ev.LowFree>>20+1)}
-	observe(below(ev.LowFree, low) && s.index(full.Code) < 0, message.Degraded, low)
+	if s.index(full.Code) >= 0 {
+		c.removeFinding(low.Code) // the worse finding stands for both
+	} else {
+		observe(below(ev.LowFree, low), message.Degraded, low)
+	}
 	const checkDisk = "Check the disk of its work directory, and the kernel's log."
 	observe(ev.SlowWrites >= slowWrites, message.Degraded, offer.Problem{Code: "slave-disk-slow",
 		Message: "takes over a second for a write, and is chosen last", Advice: checkDisk})
@@ -85,6 +89,19 @@ func (c *Core) checked(ev Checked) {
 		Message: "cannot write to its disk, and gets no new work: " + ev.WriteError, Advice: checkDisk})
 	observe(ev.LaunchError != "", message.Unfit, offer.Problem{Code: "slave-cannot-launch",
 		Message: "failed a trial launch, and gets no new work: " + ev.LaunchError, Advice: "Repair the host. The slave repeats the trial by itself."})
+
+	// A finding outlasts its symptom, and must not go on asking for a repair that has been made.
+	recovered := func(good bool, code, text string) {
+		if i := s.index(code); good && i >= 0 {
+			s.findings[i].Message = fmt.Sprintf("%s, and returns to normal once that has lasted %v", text, recoveryTime)
+			s.findings[i].Advice = "Wait. If it recurs, look for the cause in the slave's log."
+		}
+	}
+	recovered(!below(ev.MinFree, full), full.Code, "has disk space again")
+	recovered(!below(ev.LowFree, low), low.Code, "has enough disk space again")
+	recovered(ev.SlowWrites == 0, "slave-disk-slow", "writes promptly again")
+	recovered(ev.WriteError == "", "slave-disk-error", "can write to its disk again")
+	recovered(ev.LaunchError == "", "slave-cannot-launch", "can launch tasks again")
 
 	stall := offer.Problem{Code: "slave-disk-stalled", Advice: checkDisk}
 	switch wasStalled := s.condition >= message.Stalled; {
