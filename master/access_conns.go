@@ -284,6 +284,9 @@ func (m *Master) permitAccept(ctx context.Context, c *conn, asked *message.Accep
 			if t.Command != nil {
 				o.User = cmp.Or(t.Command.User, f.User)
 			}
+			if !access.RunsForOthers(f) {
+				applyServiceAccess(t, terms.ServiceAccess())
+			}
 			err := terms.Admit(ctx, o, t, op.Executor)
 			if err == nil {
 				err = c.epoch.checkServiceName(ctx, terms, c.peer.principal.Name, o, t)

@@ -158,7 +158,8 @@ func (m *Master) setPolicy(ctx context.Context, p *access.Policy, version *uint6
 
 // needsObjectLevel reports whether a policy has anything that masters of level 7 cannot parse.
 func needsObjectLevel(p *access.Policy) bool {
-	return slices.ContainsFunc(p.Rules, func(r access.Rule) bool { return len(r.Objects) > 0 || slices.Contains(r.Users, ":principal") }) ||
+	return slices.ContainsFunc(p.Admission, func(a access.Admission) bool { return a.ServiceAccess != 0 }) ||
+		slices.ContainsFunc(p.Rules, func(r access.Rule) bool { return len(r.Objects) > 0 || slices.Contains(r.Users, ":principal") }) ||
 		slices.ContainsFunc(p.Caps, func(c access.Cap) bool { return c.Objects > 0 || c.FileMiB > 0 })
 }
 

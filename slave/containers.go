@@ -25,6 +25,9 @@ func (s *Slave) containerSpec(e *slavecore.Start) *isolation.Spec {
 		spec.Streams, spec.Hostname = t.Streams, t.Hostname
 		spec.WorkingDir, spec.Rlimits, spec.ShmSize = t.WorkingDir, t.Rlimits, t.ShmSize
 		spec.Resolver = t.Resolver
+		if t.Private() {
+			spec.Access = t.Discovery.Access
+		}
 		if e.Group != "" {
 			spec.Group = &isolation.Group{ID: e.Group, Resources: e.Beside, Shared: t.ShareCgroups}
 		}

@@ -42,11 +42,15 @@ type DiscoveryConfig struct {
 	Resolvers []string
 	// LoopbackOnly serves service ports at 127.0.0.1 alone. Defaults to false: at every address.
 	LoopbackOnly bool
+	// Members returns the addresses of hosts outside the cluster, by lower-case name: "db" resolves as
+	// db.serf.meros. It is called every 2 s, and its result must not change afterwards. Defaults to none.
+	Members func() map[string][]netip.Addr
 }
 
 func (c Config) discovery() services.Config {
 	d := c.Discovery
-	return services.Config{Subnet: d.Subnet, DNS: d.DNS, Resolvers: d.Resolvers, LoopbackOnly: d.LoopbackOnly, Bridge: c.Bridge.Subnet, Logger: c.Logger}
+	return services.Config{Subnet: d.Subnet, DNS: d.DNS, Resolvers: d.Resolvers, LoopbackOnly: d.LoopbackOnly, Members: d.Members,
+		Bridge: c.Bridge.Subnet, Logger: c.Logger}
 }
 
 func (c Config) validateDiscovery() error {
@@ -67,6 +71,7 @@ func (s *Slave) DNS() string {
 // discovery is the slave's link to its services.Server.
 type discovery struct {
 	server   *services.Server // nil if the slave serves no names
+	filter   *services.Filter // nil if it does not filter connections to private tasks
 	bridge   portMapper       // nil if it has no bridge
 	resolver *resolver        // nil without server
 	address  atomic.Pointer[string]
@@ -75,6 +80,7 @@ type discovery struct {
 // A portMapper is the bridge isolator.
 type portMapper interface {
 	Mapped(hostPort uint16, udp bool) (netip.AddrPort, bool)
+	Link(container string) (ip netip.Addr, veth string)
 }
 
 func (s *Slave) discoveryDir() string { return filepath.Join(s.workDir.dir, "discovery") }
@@ -100,11 +106,13 @@ func (s *Slave) openDiscovery(ctx context.Context) error {
 		}
 		return s.discovery.bridge.Mapped(p.Number, p.UDP)
 	}
+	cfg.Private = func(a netip.AddrPort) bool { return s.discovery.filter != nil && s.discovery.filter.Guards(a) }
 	server, err := services.Open(ctx, cfg)
 	if err == nil {
 		s.discovery.server = server
 		s.discovery.address.Store(new(server.DNS()))
 		s.cfg.Logger.Info("serving the names of services", "dns", server.DNS())
+		s.openFilter(ctx)
 		return nil
 	}
 	if _, stored := os.Stat(filepath.Join(cfg.Dir, "resolv.conf")); stored != nil { // else tasks may use the last run's rules
@@ -137,13 +145,20 @@ func (s *Slave) closeDiscovery() {
 	}
 	s.discovery.server.Close()
 	if leaving {
-		if err := s.removeDiscovery(); err != nil {
+		err := s.removeDiscovery()
+		if s.discovery.filter != nil && len(s.live.all("")) == 0 {
+			err = errors.Join(err, services.RemoveFilter(context.Background(), s.filterConfig()))
+		}
+		if err != nil {
 			s.cfg.Logger.Warn("failed to remove the rules of service discovery", "err", err)
 		}
 	}
 }
 
 func (s *Slave) serveNames(ctx context.Context) error {
+	if f := s.discovery.filter; f != nil {
+		s.wg.Go(func() { f.Run(ctx) })
+	}
 	if s.discovery.server != nil {
 		s.discovery.server.Run(ctx)
 	}

@@ -98,6 +98,7 @@
 //   - secrets.go: how long a task waits for its secrets, which never reach the journal.
 //   - bridge.go: the bridge's rules are restored after a firewall reload.
 //   - discovery.go: serving service names to tasks; what keeps working while the slave restarts.
+//   - private.go: filtering connections to private tasks. listeners.go: who listens on its ports.
 //   - resolver*.go: tasks' resolv.conf, which is mounted again when the host replaces its own.
 //   - shutdown_grace.go: the tasks for which a host's shutdown waits longer.
 //   - firewall.go: when the host's firewall is reported as a problem.

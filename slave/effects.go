@@ -84,9 +84,9 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		s.flushOut()
 		s.executors.closeConn(e.Conn, e.Refusal)
 	case slavecore.ServicesOffered:
-		s.discovery.server.Connected()
+		s.servicesOffered(e.IP)
 	case slavecore.UpdateServices:
-		s.discovery.server.Update(e.Services)
+		s.updateServices(e.Services)
 	case slavecore.WithdrawEndpoint:
 		s.discovery.server.Withdraw(e.Name, s.core.SlaveID(), e.Framework, e.Task)
 	case slavecore.MakeVolumes:

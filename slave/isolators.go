@@ -142,13 +142,16 @@ func (s *Slave) buildChain(ctx context.Context) (isolation.Chain, error) {
 		}
 	}
 	first := &sandboxes{s: s}
-	chain = slices.Concat(isolation.Chain{first}, s.withResolver(chain), s.cfg.ExtraIsolators)
+	chain = slices.Concat(isolation.Chain{first}, s.withFilter(s.withResolver(chain)), s.cfg.ExtraIsolators)
 	first.mounts = slices.Contains(chain.Enforces(), isolation.FeatureVolumes)
 	var names []string
 	for _, iso := range chain[1:] {
 		names = append(names, iso.Name())
 		if restorer, ok := iso.(ruleRestorer); ok {
 			s.bridge = restorer
+		}
+		if finder, ok := iso.(*ports.Isolator); ok {
+			s.listeners.ports = finder
 		}
 	}
 	missing = append(missing, chain.Lacks()...)

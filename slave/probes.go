@@ -46,6 +46,9 @@ func (s *Slave) startProbe(e *slavecore.Probe) {
 	look := *e
 	s.wg.Go(func() {
 		ev := s.runProbe(ctx, &look)
+		if ev.Result.Known && len(look.Task.Resources.Ports()) > 0 { // another task may have answered
+			s.reportListeners()
+		}
 		cancel()
 		p.mu.Lock()
 		delete(p.ends, id)
@@ -69,11 +72,12 @@ var errProbeNotRun = errors.New("the check could not be made")
 func (s *Slave) runProbe(ctx context.Context, e *slavecore.Probe) slavecore.Probed {
 	check := e.Check()
 	ev := slavecore.Probed{Probe: e.Probe, Result: offer.CheckResult{Kind: check.Kind}}
-	var err error
-	switch check.Kind {
-	case offer.CheckHTTP:
+	err := s.checkProbePort(e.Container, check)
+	switch {
+	case err != nil:
+	case check.Kind == offer.CheckHTTP:
 		ev.Result.Status, err = probeHTTP(ctx, e.PID, check)
-	case offer.CheckTCP:
+	case check.Kind == offer.CheckTCP:
 		ev.Result.Succeeded, err = probeTCP(ctx, e.PID, check)
 	default:
 		ev.Result.ExitCode, err = s.probeCommand(ctx, e.Container, check.Command)

@@ -13,6 +13,10 @@ const features = message.FeatureResizeVolume
 
 // program describes the host program's features, functions and build to the master.
 func (s *Slave) program() *message.Program {
+	features := features
+	if s.discovery.filter != nil {
+		features |= message.FeatureFilter
+	}
 	if !supervisor.Entered() { // a runtime of the user's own may have any function
 		return &message.Program{Unlisted: true, Features: features}
 	}

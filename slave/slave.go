@@ -67,6 +67,7 @@ type Slave struct {
 	images            *image.Isolator  // nil if tasks cannot have images
 	holder            *cgroup.Isolator // confines helper processes; nil without cgroups
 	probers           probers
+	listeners         listeners
 	discovery         discovery
 	registered        bool
 	warnUnreachable   sync.Once     // warns once that the listener is unreachable
@@ -174,6 +175,7 @@ func (s *Slave) Run(ctx context.Context) error {
 	s.wg.Go(func() { s.watchSupervisors(inner) })
 	s.wg.Go(func() { s.watchProgress(inner) })
 	s.wg.Go(func() { s.watchBridge(inner) })
+	s.wg.Go(func() { s.watchListeners(inner) })
 	s.wg.Go(func() { s.maintainHistory(inner) })
 	s.wg.Go(func() { s.answerHistoryQueries(inner) })
 	s.wg.Go(func() { s.reportReach(inner) })

@@ -164,6 +164,16 @@ func (i *isolator) Mapped(hostPort uint16, udp bool) (netip.AddrPort, bool) {
 	return netip.AddrPort{}, false
 }
 
+// Link returns a container's address and the host's end of its veth pair, if it is on the bridge.
+func (i *isolator) Link(container string) (netip.Addr, string) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if m := i.held[container]; m != nil {
+		return m.address, i.cable(container)
+	}
+	return netip.Addr{}, ""
+}
+
 // listTries is how often something is listed while others change it.
 const listTries = 100
 

@@ -3,8 +3,10 @@ package ports
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/meros-project/meros/isolation"
@@ -19,6 +21,9 @@ type Isolator struct {
 	begin time.Time
 	now   machine
 	held  isolation.Held[held]
+
+	mu    sync.Mutex
+	roots map[string][]process.ID // by container: what all its processes descend from, or are
 }
 
 var (
@@ -36,7 +41,7 @@ func New(cfg Config) (*Isolator, error) {
 	if err := supported(); err != nil {
 		return nil, fmt.Errorf("ports: %w", err)
 	}
-	return &Isolator{cfg: cfg.withDefaults(), begin: time.Now()}, nil
+	return &Isolator{cfg: cfg.withDefaults(), begin: time.Now(), roots: map[string][]process.ID{}}, nil
 }
 
 // held is a container.
@@ -68,12 +73,18 @@ func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, _ *isolation
 func (i *Isolator) Attach(_ context.Context, container string, pid int) error {
 	roots := rootsOf(pid)
 	i.held.With(container, func(h *held) { h.roots = roots })
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.roots[container] = roots
 	return nil
 }
 
 // Cleanup implements isolation.Isolator.
 func (i *Isolator) Cleanup(_ context.Context, container string) error {
 	i.held.Drop(container)
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	delete(i.roots, container)
 	return nil
 }
 
@@ -157,6 +168,18 @@ func (i *Isolator) lookAt(container string) {
 			i.cfg.Logger.Warn("a container listens on ports that it was not given", "container", container, "text", l.Message)
 		}
 	})
+}
+
+// Holders returns the containers whose processes hold sockets. It takes the sockets' ports and returns
+// the containers by inode, without the sockets of other processes.
+func (i *Isolator) Holders(sockets map[uint64]uint16) map[uint64]string {
+	if len(sockets) == 0 {
+		return nil
+	}
+	i.mu.Lock()
+	roots := maps.Clone(i.roots)
+	i.mu.Unlock()
+	return holders(sockets, roots)
 }
 
 // mostNamed bounds how many ports a message names.

@@ -92,7 +92,14 @@ func (m *machine) listeners(fresh time.Duration, given resource.Ranges, roots []
 		if ns, err := os.Readlink(file(pid, "ns/net")); err == nil && ns != namespace {
 			continue
 		}
-		if left = holds(pid, wanted, left, found); left <= 0 {
+		left = eachSocket(pid, left, func(inode uint64) {
+			port, bad := wanted[inode]
+			if _, known := found[port]; bad && !known {
+				comm, _ := os.ReadFile(file(pid, "comm"))
+				found[port] = listener{port: port, pid: pid, name: strings.TrimSpace(string(comm))}
+			}
+		})
+		if left <= 0 {
 			break
 		}
 	}
@@ -101,6 +108,28 @@ func (m *machine) listeners(fresh time.Duration, given resource.Ranges, roots []
 		all = append(all, l)
 	}
 	return all
+}
+
+func holders(sockets map[uint64]uint16, roots map[string][]process.ID) map[uint64]string {
+	found := map[uint64]string{}
+	if len(roots) == 0 {
+		return found
+	}
+	table := process.Processes()
+	for container, ids := range roots {
+		left := mostDescriptors
+		for _, pid := range members(table, ids) {
+			if len(found) == len(sockets) {
+				return found
+			}
+			left = eachSocket(pid, left, func(inode uint64) {
+				if _, wanted := sockets[inode]; wanted {
+					found[inode] = container
+				}
+			})
+		}
+	}
+	return found
 }
 
 // members are a container's processes, in a fixed order. Its supervisor is none of them.
@@ -130,8 +159,8 @@ func members(table process.Table, roots []process.ID) []int {
 
 func file(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "/" + name }
 
-// holds looks at the descriptors of a process, at most so many, and returns how many are left of those.
-func holds(pid int, wanted map[uint64]uint16, left int, found map[uint16]listener) int {
+// eachSocket calls f for the sockets among at most left descriptors of a process, and returns how many are left.
+func eachSocket(pid, left int, f func(inode uint64)) int {
 	dir, err := os.Open(file(pid, "fd"))
 	if err != nil {
 		return left // it has ended, or is not the slave's to look at
@@ -150,11 +179,7 @@ func holds(pid int, wanted map[uint64]uint16, left int, found map[uint16]listene
 				continue
 			}
 			inode, _ := strconv.ParseUint(strings.TrimSuffix(number, "]"), 10, 64)
-			port, bad := wanted[inode]
-			if _, known := found[port]; bad && !known {
-				comm, _ := os.ReadFile(file(pid, "comm"))
-				found[port] = listener{port: port, pid: pid, name: strings.TrimSpace(string(comm))}
-			}
+			f(inode)
 		}
 	}
 	return left

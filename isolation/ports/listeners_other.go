@@ -18,3 +18,5 @@ func rootsOf(int) []process.ID { return nil }
 type machine struct{}
 
 func (*machine) listeners(time.Duration, resource.Ranges, []process.ID, int) []listener { return nil }
+
+func holders(map[uint64]uint16, map[string][]process.ID) map[uint64]string { return nil }

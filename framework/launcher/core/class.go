@@ -30,6 +30,7 @@ type class struct {
 	exact          bool        // the vector is not enough: full resource lists must be matched
 	executor       *offer.Executor
 	function       string
+	private        bool          // its tasks are private services
 	accepted       []string      // roles whose reservations it may use; none: all
 	resident       bool          // its tasks have volumes, so their resources get reserved
 	slave          offer.SlaveID // the only one that will do; empty: any
@@ -58,7 +59,7 @@ func (c *Core) classOf(m *member, s *set) *class {
 		s = new(set)
 	}
 	k := &class{key: string(key), refs: 1, role: m.unit.role, policy: t.Policy, set: s, want: t.need(), resident: t.resident(), ports: t.Ports,
-		accepted: t.AcceptedRoles, function: t.function(), slave: t.Slave}
+		accepted: t.AcceptedRoles, function: t.function(), private: t.Task.Private(), slave: t.Slave}
 	k.shape = k.key
 	if t.Set == "" {
 		k.shape = k.key[:len(k.key)-len(s.name)]
@@ -109,6 +110,11 @@ func (c *Core) classKey(m *member, s *set) []byte {
 	b := append(c.buf[:0], 0, 0, 0, 0, byte(t.Policy))
 	b = text(text(text(b, m.unit.role), t.function()), string(t.Slave))
 	b = binary.AppendUvarint(b, uint64(t.Ports))
+	if t.Task.Private() {
+		b = append(b, 1)
+	} else {
+		b = append(b, 0)
+	}
 	b = binary.AppendUvarint(b, uint64(len(t.Constraints)))
 	for _, con := range t.Constraints {
 		b = text(text(append(b, byte(con.Op)), con.Field), con.Value)

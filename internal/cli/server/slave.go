@@ -345,6 +345,9 @@ func (f *slaveFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	defer members.stop()
+	if members.node != nil {
+		cfg.Discovery.Members = func() map[string][]netip.Addr { return memberNames(members.node.Members()) }
+	}
 	if cmdutil.IsZK(f.masters) {
 		d, err := cmdutil.ZKDetector("master", f.masters, &f.zk, cfg.Logger)
 		if err != nil {

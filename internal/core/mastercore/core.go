@@ -167,6 +167,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.runTimers()
 		c.expireOffers()
 		c.storePortHolders()
+		c.publishGuards()
 		c.publishServices()
 		c.runJobs()
 		c.allocate()
@@ -182,7 +183,7 @@ func (c *Core) Deadline() time.Time {
 	if c.done {
 		return time.Time{}
 	}
-	if len(c.jobs) > 0 || c.services.pending() || c.portHoldersDue() || c.recoveries.times > 0 || c.planner.busy(c.tick) {
+	if len(c.jobs) > 0 || c.services.pending() || c.services.relay.pending() || c.portHoldersDue() || c.recoveries.times > 0 || c.planner.busy(c.tick) {
 		return c.now
 	}
 	var at moment

@@ -131,6 +131,8 @@
 //   - task.go: the compact record of a task.
 //   - task_discovery.go: packing its discovery info.
 //   - task_check_result.go: packing its check result.
+//   - service_private.go: where private tasks run, and the relay of their ports between slaves.
+//   - busy_ports.go: ports that are in use and so not offered.
 //   - program.go: a slave's build and functions.
 //   - intern.go: shared copies of resources, roles and labels.
 //   - pages.go: copy-on-write arrays.

@@ -547,7 +547,7 @@ func (c *Core) joinAllocator(s *slave, used []allocator.Allotment) {
 	if s.overcommitted {
 		c.note(Note{Event: "slave overcommitted", Slave: s.info.ID, Reason: offer.ReasonInsufficient, Text: sum.String()})
 	}
-	s.allocated = true
+	s.allocated, s.busyPorts = true, nil
 	s.maintenance = c.maintenance.index.find(&s.info)
 	c.apply(allocator.SlaveAdded{Slave: s.info, Used: used, Inactive: s.withheld() || !s.takesWork()})
 	c.announceMaintenance(s)

@@ -26,6 +26,7 @@ type services struct {
 	expiries       []fallbackExpiry
 	publisher
 	holders portHolders
+	relay   guardRelay
 }
 
 const maxIPBytes = 45 // of an IPv6 address as text

@@ -156,6 +156,7 @@ func (p *publisher) unfollow(id ConnID, name string) {
 }
 
 func (c *Core) dropFollower(id ConnID) {
+	c.services.relay.filtering.Delete(id)
 	p := &c.services.publisher
 	f, ok := p.followers.Delete(id)
 	if !ok {

@@ -59,6 +59,7 @@ type slave struct {
 	registered        registrations
 	owner             registry.Key // hash of the ID's proof; zero lets the first claimant have it
 
+	busyPorts   []uint16        // as it has reported; the allocator lacks them
 	silentSince moment          // when it last fell silent
 	problems    []offer.Problem // as it has reported; replaced as a whole
 }
@@ -135,6 +136,7 @@ func (c *Core) setState(s *slave, to slaveState) {
 	c.updateSilent(s)
 	c.checkQuotaHold()
 	c.checkRebuilt()
+	c.announcePeer(s)
 }
 
 // updateSilent recomputes and returns whether s is silent: not connected, or behind with its
@@ -204,6 +206,7 @@ func (c *Core) fromSlave(id ConnID, cn *conn, m message.Message) {
 		c.applyServiceReport(cn.of, m)
 	case *message.FollowServices:
 		c.followServices(id, m)
+		c.relayGuards(s, m)
 	case *message.StatusUpdate:
 		c.statusUpdate(cn.of, s, m)
 	case *message.OperationUpdate:

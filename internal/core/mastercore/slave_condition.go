@@ -26,6 +26,7 @@ func (s *slave) takesWork() bool { return !s.unfit() || s.volumesOnly }
 // applySelfCheck takes a slave's report on itself.
 func (c *Core) applySelfCheck(s *slave, m *message.Pong) {
 	c.setSlaveProblems(s, m.Problems)
+	c.withholdPorts(s, m.BusyPorts)
 	was := s.condition
 	if min(m.Condition, message.Hung) != was {
 		s.setCondition(m.Condition)

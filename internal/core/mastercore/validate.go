@@ -73,6 +73,9 @@ func (c *Core) validateTask(r *acceptState, t *offer.Task, size int, group *offe
 	if err := offer.ValidateDiscovery(t); err != nil {
 		return invalid("%v", err)
 	}
+	if why := refusePrivate(r, t, group); why != "" {
+		return invalid("%s", why)
+	}
 	if err := offer.ValidateProcess(t); err != nil {
 		return invalid("%v", err)
 	}

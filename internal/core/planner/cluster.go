@@ -65,6 +65,7 @@ type Slave struct {
 	Degraded     bool // it is chosen last
 	Unfit        bool // its self-check keeps work away for now
 	VolumesOnly  bool // it takes only units that need a volume
+	Filters      bool // it can run private tasks
 	// Functions are those that it can run, sorted. If Unlisted is set it may have any.
 	Functions []string
 	Unlisted  bool

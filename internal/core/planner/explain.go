@@ -140,6 +140,9 @@ func (p *Planner) sentence(d *demand, why cause, st *offer.DemandStatus) string 
 	case causeGranted:
 		return "is granted, and the framework has not answered yet"
 	case causeTooLarge:
+		if d.units[0].private {
+			what += ", a private service that needs a slave with service discovery,"
+		}
 		return fmt.Sprintf("is infeasible: %s (%s) would not fit the slaves that it may use even if they were empty", what, d.describeNext())
 	case causeNoResource:
 		return fmt.Sprintf("is infeasible: no slave has the resource %s, which %s (%s) needs", short(p.missingResource(d)), what, d.describeNext())

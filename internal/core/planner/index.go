@@ -170,6 +170,8 @@ func (p *Planner) Observe(ev allocator.Event) {
 		id = ev.Slave
 	case allocator.SlaveAdded:
 		id = ev.Slave.ID
+	case allocator.SlaveUpdated:
+		id = ev.Slave.ID
 	case allocator.SlaveActive:
 		id = ev.Slave
 	case allocator.SlaveRemoved:

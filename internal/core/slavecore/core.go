@@ -164,6 +164,8 @@ func (c *Core) handle(ev Event) {
 		c.follow(ev)
 	case Checked:
 		c.checked(ev)
+	case Listening:
+		c.listening(ev)
 	case SetProblem:
 		c.setProblem(ev)
 	case Tick:

@@ -37,6 +37,7 @@
 //   - group.go: when a member that ends takes its group with it.
 //   - health.go: how often checks run, and their grace period; after how many failed health checks
 //     a task is killed.
+//   - listeners.go: ports that another task holds, and those not to offer.
 //   - service.go: when a task counts as available for discovery.
 //   - drain.go: a drain kills all tasks within its grace and refuses new ones.
 //   - stop.go: which tasks are killed when the slave stops or leaves, or a framework is removed,

@@ -161,6 +161,7 @@ func (c *Core) probed(ev Probed) {
 		p := t.checks.of(x.health)
 		p.probe = 0
 		c.timers.arm(&p.timer, c.now.Add(p.spec.EffectiveInterval()))
+		t.failIfTaken(&ev)
 		ev.Result.Kind = p.spec.Kind
 		switch {
 		case ev.Void:

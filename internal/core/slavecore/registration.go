@@ -214,7 +214,7 @@ func (c *Core) handleRegistered(cluster offer.ClusterID, m *message.SlaveRegiste
 	c.timers.stop(&r.timer)
 	c.answerReconcile(m.Reconcile)
 	c.reportServicesSinceRegistration(m, repeated)
-	if c.self.changed || len(c.self.findings) > 0 {
+	if c.self.changed || len(c.self.findings) > 0 || len(c.self.busyPorts) > 0 {
 		c.pong()
 	}
 	if repeated { // a duplicate answer: the streams already run

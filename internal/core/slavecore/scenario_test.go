@@ -103,6 +103,11 @@ func (w *world) runSlave(cmd string, a args) bool {
 		if n := a.str("cpus", ""); n != "" {
 			w.cfg.Slave.Resources = resource.Must("cpus:" + n + ";mem:1024;disk:" + a.str("disk", "1000"))
 		}
+		if a.has("ports") {
+			w.cfg.Slave.Resources = w.cfg.Slave.Resources.Add(resource.Must("ports:[31000-32000]"))
+		}
+	case "listening":
+		w.step(Listening{Sockets: []Listener{{Port: uint16(a.num("port", 0)), IP: a.str("ip", ""), Container: w.conts[a.str("by", "")]}}})
 	case "boot": // a run of the slave begins; what was not on disk is lost
 		w.boot()
 	case "lose-journal": // a run begins with only the identity, from its backup
@@ -336,6 +341,9 @@ func (w *world) launchMessage(a args) *message.Launch {
 		}
 		if a.has("max-first") && len(m.Tasks) > 0 {
 			t.MaxCompletion = 0
+		}
+		if a.has("given-port") {
+			t.Resources = t.Resources.Add(resource.Must("ports:[31000-31000]"))
 		}
 		if name := a.str("service", ""); name != "" {
 			t.Discovery = &offer.Discovery{Name: name, Ports: []offer.DiscoveryPort{{Number: 31000}}, AwaitReady: a.has("await-ready")}

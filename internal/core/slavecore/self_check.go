@@ -45,6 +45,7 @@ func (SetProblem) event() {}
 type selfCheck struct {
 	condition message.Condition // the worst of the findings
 	findings  []finding
+	busyPorts []uint16
 	changed   bool // a finding has come or gone since the last Pong
 
 	lastStall    time.Time
@@ -181,7 +182,7 @@ func (c *Core) reportFindings() {
 }
 
 func (c *Core) pong() {
-	m := &message.Pong{Condition: c.self.condition}
+	m := &message.Pong{Condition: c.self.condition, BusyPorts: c.self.busyPorts}
 	for _, f := range c.self.findings {
 		m.Problems = append(m.Problems, f.Problem)
 	}

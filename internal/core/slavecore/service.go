@@ -13,7 +13,9 @@ type Follow struct{ Names message.FollowServices }
 
 // ServicesOffered says that a master with service discovery has accepted the slave. The shell
 // answers with a Follow that has Begin set. It is emitted only with Config.ServesNames.
-type ServicesOffered struct{}
+type ServicesOffered struct {
+	IP string // at which the slave's tasks are published
+}
 
 // UpdateServices hands the shell a change of its copy of the endpoints.
 type UpdateServices struct{ Services *message.Services }
@@ -85,7 +87,7 @@ func (c *Core) serviceState(t *task) *message.ServiceState {
 	if in == nil {
 		return nil
 	}
-	up := t.state == offer.Running && t.kill == nil && in.settled && t.healthy() && (t.exec == nil || t.exec.phase != execStopping)
+	up := t.state == offer.Running && t.kill == nil && in.settled && t.healthy() && t.takenPort == 0 && (t.exec == nil || t.exec.phase != execStopping)
 	in.served = in.served || up && (in.ready || !t.info.Discovery.AwaitReady)
 	return &message.ServiceState{IP: c.registration.ip, Up: up, Ready: in.ready}
 }
@@ -146,7 +148,7 @@ func (c *Core) reportServicesSinceRegistration(m *message.SlaveRegistered, repea
 		}
 	}
 	if c.cfg.ServesNames && !repeated {
-		c.emit(ServicesOffered{})
+		c.emit(ServicesOffered{IP: c.registration.ip})
 	}
 }
 

@@ -63,6 +63,7 @@ type task struct {
 	checks            *checks   // nil: there are none for the slave to make
 	lease             *lease    // nil without one
 	registrationBytes int       // bytes of it and its executor in a registration, see outline
+	takenPort         uint16    // one of its ports that another task listens on; zero if none
 	instance          *instance // nil without discovery info
 }
 

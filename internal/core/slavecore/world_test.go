@@ -335,6 +335,9 @@ func (w *world) say(m message.Message) string {
 		for _, p := range m.Problems {
 			text += " " + p.Code
 		}
+		if len(m.BusyPorts) > 0 {
+			text += fmt.Sprint(" busy=", m.BusyPorts)
+		}
 		return text
 	case *message.ExecutorSubscribed:
 		return "subscribed " + string(m.Executor.ID)

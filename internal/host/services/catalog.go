@@ -26,10 +26,11 @@ const (
 
 // A catalog is the slave's copy of the endpoints. Its exported fields are the stored format.
 type catalog struct {
-	Version  int                   `json:"version"`
-	All      bool                  `json:"all"` // the master sends every name, so a missing one does not exist
-	Services map[string]*service   `json:"services"`
-	Ports    []message.ServicePort `json:"ports"`
+	Version  int                     `json:"version"`
+	All      bool                    `json:"all"` // the master sends every name, so a missing one does not exist
+	Services map[string]*service     `json:"services"`
+	Ports    []message.ServicePort   `json:"ports"`
+	Members  map[string][]netip.Addr `json:"members,omitempty"` // replaced, never changed
 
 	subnet netip.Prefix
 	parts  []*message.Services // of a message whose last part has not come
@@ -240,7 +241,7 @@ func (c *catalog) expire(now time.Time) (dropped []string) {
 
 // snapshot returns a copy that later changes do not touch.
 func (c *catalog) snapshot() *catalog {
-	out := &catalog{Version: c.Version, All: c.All, Services: make(map[string]*service, len(c.Services)), Ports: c.Ports, subnet: c.subnet}
+	out := &catalog{Version: c.Version, All: c.All, Services: make(map[string]*service, len(c.Services)), Ports: c.Ports, Members: c.Members, subnet: c.subnet}
 	for name, s := range c.Services {
 		own := *s
 		out.Services[name] = &own

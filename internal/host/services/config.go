@@ -34,6 +34,10 @@ type Config struct {
 	// Container returns the address of an endpoint's container if that is on this slave's bridge.
 	// The kernel translates a connection once, so the bridge's own port mapping would not apply.
 	Container func(slave offer.SlaveID, port offer.EndpointPort) (netip.AddrPort, bool)
+	// Private reports whether a backend is a private task, to which the relay must not connect.
+	Private func(netip.AddrPort) bool
+	// Members returns the addresses of the gossip's members, by their names below serf.meros.
+	Members func() map[string][]netip.Addr
 	// Follow sends a message to the master, if there is one. It must not block.
 	Follow func(message.FollowServices)
 	Logger *slog.Logger

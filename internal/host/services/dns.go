@@ -191,7 +191,7 @@ func parseQuestion(name string) (q question, ok bool) {
 // answerCluster adds the records of a cluster name, and returns the response code. Negative answers
 // have no SOA record, so that resolvers do not cache them: the service may start any moment.
 func (s *Server) answerCluster(ctx context.Context, reply *dns.Msg, asked dns.Question, local bool) int {
-	if dns.CanonicalName(asked.Name) == zone {
+	if dns.CanonicalName(asked.Name) == zone || s.answerMember(reply, asked) {
 		return dns.RcodeSuccess
 	}
 	q, ok := parseQuestion(asked.Name)

@@ -22,6 +22,8 @@ func nft(context.Context, string) error            { return errUnsupported }
 func forgetFlows([]frontend) error                 { return errUnsupported }
 func forgetAttempts(map[netip.AddrPort]bool) error { return errUnsupported }
 func unanswered(string) ([]netip.AddrPort, error)  { return nil, errUnsupported }
+func findCgroups() (string, error)                 { return "", errUnsupported }
+func hasFilterRules(string, bool) bool             { return true }
 func portInUse(port) bool                          { return true }
 func originalPort(*net.TCPConn) (uint16, error)    { return 0, errUnsupported }
 

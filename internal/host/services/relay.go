@@ -89,6 +89,9 @@ func (s *Server) dialBackend(ctx context.Context, client *net.TCPConn) *net.TCPC
 		return nil
 	}
 	backends := s.cfg.serviceBackends(found, port{number: number})
+	if s.cfg.Private != nil { // a port may have changed hands since the copy was made
+		backends = slices.DeleteFunc(backends, s.cfg.Private)
+	}
 	if len(backends) == 0 {
 		return nil
 	}

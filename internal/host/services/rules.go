@@ -183,6 +183,8 @@ func (l layout) base(loopbackOnly bool) string {
 	}
 	chain postrouting { # replies must come back through this host
 		type nat hook postrouting priority 90
+		# A UDP server that is bound to no address answers from the one that it was asked from.
+		oifname "lo" meta l4proto udp ct status dnat ip daddr != %[3]s snat to ip daddr
 		oifname "lo" accept
 		ct status dnat ct original ip daddr %[2]s masquerade
 		ct status dnat meta l4proto tcp ct original proto-dst @tcp_ports masquerade

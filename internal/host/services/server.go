@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
 )
 
 const (
@@ -128,6 +129,22 @@ func (s *Server) ForwardsPorts() bool {
 	return !s.cfg.LoopbackOnly && len(s.served.Ports) > 0
 }
 
+// Publisher returns the slave that has an available instance at an address, or "".
+func (s *Server) Publisher(a netip.AddrPort) offer.SlaveID {
+	s.mu.Lock()
+	served := s.served
+	s.mu.Unlock()
+	ip := a.Addr().String()
+	for _, found := range served.Services {
+		for _, e := range found.Endpoints {
+			if e.IP == ip && slices.ContainsFunc(e.Ports, func(p offer.EndpointPort) bool { return p.Number == a.Port() }) {
+				return e.Slave
+			}
+		}
+	}
+	return ""
+}
+
 // KeepAnswering leaves DNS to the standby until the next Server runs. Call it between Run and Close.
 func (s *Server) KeepAnswering() {
 	if s.standby != nil {
@@ -203,12 +220,7 @@ func (s *Server) markDirty() {
 	s.wakeUp()
 }
 
-func (s *Server) wakeUp() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *Server) wakeUp() { signal(s.wake) }
 
 func (s *Server) use(name string, outside bool) bool {
 	if known := s.catalog.Services[name]; known != nil && !known.Used {
@@ -283,6 +295,9 @@ func (s *Server) Run(ctx context.Context) {
 // sync brings the kernel, the answers and the disk up to date, in this order, so that no address
 // is given out before it works.
 func (s *Server) sync(ctx context.Context, periodic bool) {
+	if periodic {
+		s.updateMembers()
+	}
 	s.mu.Lock()
 	if dropped := s.catalog.expire(time.Now()); len(dropped) > 0 {
 		s.cfg.Follow(message.FollowServices{Unfollow: dropped})

@@ -1,0 +1,33 @@
+package mastercore
+
+import (
+	"slices"
+
+	"github.com/meros-project/meros/offer/allocator"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// withholdPorts takes the ports that a slave reports as busy out of the allocator's total, and puts
+// back those that it no longer reports. Outstanding offers stay.
+func (c *Core) withholdPorts(s *slave, ports []uint16) {
+	if !s.allocated || slices.Equal(ports, s.busyPorts) {
+		return
+	}
+	s.busyPorts = ports
+	var busy resource.Ranges
+	for _, p := range ports {
+		busy = append(busy, resource.Range{Begin: uint64(p), End: uint64(p)})
+	}
+	busy = busy.Normalize()
+	info := s.info
+	info.Resources = nil
+	for _, r := range s.info.Resources {
+		if r.Name == resource.Ports && r.Type == resource.RangesType {
+			if r.Ranges = r.Ranges.Sub(busy); len(r.Ranges) == 0 {
+				continue
+			}
+		}
+		info.Resources = append(info.Resources, r)
+	}
+	c.apply(allocator.SlaveUpdated{Slave: info})
+}

@@ -1,0 +1,71 @@
+package services
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
+)
+
+const filterFixture = "testdata/private-ports-v1.json"
+
+func TestFilter_OpensFixture(t *testing.T) {
+	f := newFilter(FilterConfig{File: filterFixture})
+	f.Recover(map[string]Container{"c1": {Role: "blog", Access: offer.AccessTenant, Ports: []uint16{31005}}})
+	r := f.rules()
+	require.Equal(t, map[netip.AddrPort]string{netip.MustParseAddrPort("192.0.2.2:31000"): "shop"}, r.remote)
+	require.Equal(t, []peerRule{{[]netip.Addr{netip.MustParseAddr("192.0.2.2")}, []uint16{31005}}}, r.peers)
+}
+
+// A slave that is gone may only be cut off, and still admit this one.
+func TestFilter_KeepsTheGuardOfAnAbsentSlave(t *testing.T) {
+	db := netip.MustParseAddrPort("192.0.2.2:31000")
+	for _, c := range []struct {
+		state     message.PeerState
+		after     time.Duration
+		publisher offer.SlaveID
+		kept      bool
+	}{
+		{message.PeerUnreachable, 2 * guardGone, "", true},
+		{message.PeerGone, time.Hour, "s-2", true},
+		{message.PeerGone, 2 * guardGone, "", false},
+		{message.PeerUnreachable, 0, "s-3", false},
+		{message.PeerUnfiltered, 0, "", false},
+	} {
+		f := newFilter(FilterConfig{File: filterFixture, Publisher: func(netip.AddrPort) offer.SlaveID { return c.publisher }})
+		f.Update(&message.Services{Peers: []message.Peer{{Slave: "s-2", State: c.state}}})
+		f.expire(time.Now().Add(c.after))
+		require.Equal(t, c.kept, f.Guards(db), c)
+	}
+}
+
+func TestFilter_ConfirmsNothingThatItDoesNotEnforce(t *testing.T) {
+	var sent []message.FollowServices
+	f := newFilter(FilterConfig{File: t.TempDir() + "/state", Logger: slog.New(slog.DiscardHandler), Send: func(m message.FollowServices) { sent = append(sent, m) }})
+	f.Update(&message.Services{Guards: []message.Guard{{Slave: "s-2", IP: "127.0.0.1", Version: 3, Ports: []message.GuardedPorts{{Numbers: []uint16{1}}}}}})
+	for _, failure := range []error{os.ErrInvalid, nil} {
+		require.Empty(t, sent)
+		f.apply = func(context.Context, string) error { return failure }
+		require.Equal(t, failure, f.program(t.Context()))
+		require.NoError(t, f.store())
+	}
+	require.Equal(t, []message.FollowServices{{Confirm: []message.Confirmation{{Slave: "s-2", Version: 3, From: "127.0.0.1"}}}}, sent)
+}
+
+func FuzzFilterState(f *testing.F) {
+	seed, err := os.ReadFile(filterFixture)
+	require.NoError(f, err)
+	f.Add(seed)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		filter := &Filter{}
+		filter.state, _ = decodeFilterState(data)
+		require.NotContains(t, filter.rules().script(), "invalid IP")
+	})
+}

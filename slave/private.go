@@ -1,0 +1,170 @@
+package slave
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/host/services"
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/offer"
+)
+
+func (s *Slave) filterConfig() services.FilterConfig {
+	cfg := services.FilterConfig{Name: instanceName(s.workDir.dir), File: filepath.Join(s.workDir.dir, "private-ports.json"), Logger: s.cfg.Logger}
+	if s.cfg.Bridge.Subnet.IsValid() {
+		cfg.Bridge = "mb-" + cfg.Name
+		if s.cfg.Bridge.Name != "" {
+			cfg.Bridge = "mb-" + s.cfg.Bridge.Name
+		}
+	}
+	return cfg
+}
+
+// openFilter lets a slave that serves names run and reach private tasks, if its host can.
+func (s *Slave) openFilter(ctx context.Context) {
+	if s.cfg.Runner != nil { // its containers pass no isolator
+		return
+	}
+	cfg := s.filterConfig()
+	cfg.Send = func(m message.FollowServices) { s.loop.Complete(slavecore.Follow{Names: m}) }
+	cfg.Publisher = s.discovery.server.Publisher
+	cfg.Restored = func() {
+		s.cfg.Logger.Warn("restored the nftables rules of private services, which another program had removed")
+		s.reportEvent(offer.Problem{Code: "slave-filter-flushed", Severity: offer.SeverityWarning,
+			Message: "has restored the rules of private services, which another program had removed; they were open for a moment",
+			Advice:  "Keep the host's firewall from running `nft flush ruleset`."})
+	}
+	cfg.Failing = func(err error) {
+		if err == nil {
+			s.clearProblem("slave-filter-failed")
+			return
+		}
+		s.cfg.Logger.Error("failed to update the rules of private services", "err", err)
+		s.setProblem(offer.Problem{Code: "slave-filter-failed", Severity: offer.SeverityCritical,
+			Message: "cannot update the rules of private services: " + sanitizeText(err.Error()), Advice: "Read its log, and check nftables and its disk."})
+	}
+	var err error
+	if s.discovery.filter, err = services.OpenFilter(ctx, cfg); err != nil {
+		s.cfg.Logger.Warn("this slave runs no private services, and its tasks reach none", "err", err)
+	}
+}
+
+// withFilter appends the isolator that tells the filter of containers. It follows the bridge.
+func (s *Slave) withFilter(chain isolation.Chain) isolation.Chain {
+	if _, err := os.Stat(s.filterConfig().File); err != nil && s.discovery.filter == nil {
+		return chain
+	}
+	return append(slices.Clip(chain), &privateIsolator{s: s, filter: s.discovery.filter})
+}
+
+// privateIsolator enforces offer.ServiceAccess. Without a filter it only removes an earlier run's.
+type privateIsolator struct {
+	s        *Slave
+	filter   *services.Filter
+	prepared isolation.Held[services.Container]
+}
+
+func (*privateIsolator) Name() string { return "private" }
+
+func containerOf(spec *isolation.Spec) services.Container {
+	c := services.Container{Role: spec.Role, Access: spec.Access, Mapped: spec.Ports}
+	if spec.Access.Private() {
+		for port := range spec.Resources.Ports().Take(offer.MaxServicePorts).Values() {
+			c.Ports = append(c.Ports, uint16(port))
+		}
+	}
+	return c
+}
+
+func (p *privateIsolator) onBridge(container string) (ip netip.Addr, veth string) {
+	if bridge := p.s.discovery.bridge; bridge != nil {
+		return bridge.Link(container)
+	}
+	return netip.Addr{}, ""
+}
+
+func (p *privateIsolator) Prepare(_ context.Context, spec *isolation.Spec, _ *isolation.Plan) error {
+	if p.filter != nil && spec.Network != offer.NetworkNone {
+		p.prepared.Put(spec.Container, new(containerOf(spec)))
+	}
+	return nil
+}
+
+// Attach fails only a private container. Any other merely reaches no private task until the rules
+// can be written.
+func (p *privateIsolator) Attach(ctx context.Context, container string, pid int) (err error) {
+	var c *services.Container
+	p.prepared.With(container, func(found *services.Container) { c = new(*found) })
+	if c == nil {
+		return nil
+	}
+	if c.IP, c.Veth = p.onBridge(container); !c.IP.IsValid() {
+		c.Cgroup, err = p.filter.EnsureCgroup(container, pid)
+	}
+	if err = errors.Join(err, p.filter.Add(ctx, container, *c)); err != nil && !c.Access.Private() {
+		p.s.cfg.Logger.Warn("a task may be unable to reach private services", "container", container, "err", err)
+		return nil
+	}
+	return err
+}
+
+func (p *privateIsolator) Cleanup(_ context.Context, container string) error {
+	if p.filter != nil {
+		p.prepared.Drop(container)
+		p.filter.RemoveCgroup(p.filter.Remove(container).Cgroup)
+	}
+	return nil
+}
+
+func (p *privateIsolator) Recover(ctx context.Context, running []isolation.Recovered) error {
+	all := map[string]services.Container{}
+	for _, r := range running {
+		id, c := r.Spec.Container, containerOf(r.Spec)
+		switch {
+		case p.filter == nil && c.Access.Private():
+			return fmt.Errorf("task %s is a private service, so the slave needs service discovery until it is drained", r.Spec.Task)
+		case p.filter == nil || r.Spec.Network == offer.NetworkNone:
+			continue
+		}
+		p.prepared.Put(id, new(c))
+		if c.IP, c.Veth = p.onBridge(id); !c.IP.IsValid() {
+			c.Cgroup = services.OwnCgroup(id, r.PID)
+		}
+		all[id] = c
+	}
+	if p.filter == nil {
+		return services.RemoveFilter(ctx, p.s.filterConfig())
+	}
+	p.filter.Recover(all)
+	p.filter.SweepCgroups()
+	return nil
+}
+
+// servicesOffered asks a new master for the endpoints and the private ports of the cluster.
+func (s *Slave) servicesOffered(ip string) {
+	s.discovery.server.Connected()
+	if f := s.discovery.filter; f != nil {
+		f.Connected(ip)
+	}
+}
+
+func (s *Slave) updateServices(m *message.Services) {
+	if f := s.discovery.filter; f == nil || !f.Update(m) {
+		s.discovery.server.Update(m)
+	}
+}
+
+// checkProbePort keeps a task from reaching another's private port through the slave, which is root.
+func (s *Slave) checkProbePort(container string, check *offer.Check) error {
+	if f := s.discovery.filter; f != nil && f.Refuses(container, check.Port) {
+		return fmt.Errorf("port %d is that of another tenant's private service", check.Port)
+	}
+	return nil
+}
