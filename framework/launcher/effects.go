@@ -20,6 +20,9 @@ func (l *Launcher) perform(e core.Effect) {
 		if e.Outcome.Kind == core.Launching && l.cfg.Prepare != nil {
 			l.launched[e.Outcome.Placed.Task] = e.Outcome.Placed
 		}
+		if e.Outcome.Kind == core.Ended && e.Outcome.Status.State == offer.Finished {
+			delete(l.launched, e.Outcome.Placed.Task) // a task with VolumesOnly is never prepared
+		}
 		l.takeover.keepUnclaimed(&e.Outcome)
 		b.outcomes = append(b.outcomes, e.Outcome)
 		return

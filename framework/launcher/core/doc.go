@@ -71,6 +71,7 @@
 //   - class.go: whether a task fits an offer, and which resources and ports it takes.
 //   - hold.go: a group is placed whole or not at all; how long an incomplete one keeps its offers.
 //   - resident.go: when persistent volumes are reserved, reused and destroyed.
+//   - resize.go: how a reservation and its volumes follow a task that changes its size.
 //   - launch.go: the task as it is launched, with its attempt's ID and its ports.
 //   - variables.go: how the members of a group find each other.
 //   - explain.go: why a task waits.

@@ -33,6 +33,9 @@ func (c *Core) accept(s *slot) {
 		c.indexAttempt(m)
 		c.emitOutcome(m.outcome(Launching))
 		before = append(before, m.reserveAndCreate(l, s)...)
+		if m.task.VolumesOnly {
+			continue
+		}
 		t := m.taskToLaunch(l)
 		u.fillVariables(&t)
 		keys = u.appendKeyRequest(keys, &t)
@@ -56,7 +59,9 @@ func (c *Core) recordLaunch(u *unit) {
 	for _, m := range u.members {
 		m.class.set.considered.recordUsed(c.now)
 	}
-	c.setTimer(u)
+	if !c.finishVolumesOnly(u) {
+		c.setTimer(u)
+	}
 }
 
 // collides reports whether the unit's attempt would have the ID of another task, or of an attempt

@@ -62,6 +62,7 @@ type allocation struct {
 
 	fromReservation bool               // found comes from the task's reservation, except for rest
 	rest            resource.Resources // set only with fromReservation
+	resize          []offer.Operation  // that make the reservation fit first
 }
 
 // taken returns the resources that the allocation takes from the slot's remainder.

@@ -95,6 +95,8 @@ func (t *Task) validateVolumes(path string, cfg Config) error {
 	switch {
 	case !t.resident() && t.Home != "":
 		return invalidField(path+".Home", quoteShort(string(t.Home)), "must be empty without Volumes")
+	case !t.resident() && t.VolumesOnly:
+		return invalidField(path+".VolumesOnly", true, "must be false without Volumes")
 	case !t.resident():
 		return nil
 	case len(t.Volumes) > MaxVolumes:
@@ -181,16 +183,13 @@ func (c *Core) placeAtVolumes(f *roleIndex, m *member) bool {
 		return false
 	}
 	t := m.task
-	own, ok := l.list.Find(t.Task.Resources.Filter(isScalar))
-	for i := range t.Volumes {
-		volume := l.list.Filter(func(r resource.Resource) bool {
-			return r.Volume != nil && r.Volume.ID == VolumeID(t.Task.ID, i) && r.Scalar >= t.Volumes[i].Size
-		})
-		ok = ok && len(volume) == 1
-		own = own.Add(volume)
-	}
+	z, ok := t.resizeFrom(l.list)
 	if !ok {
-		m.unit.waitReason = fmt.Sprintf("needs more than the %s that is reserved for it on slave %s", clip(l.list.Unstacked().String()), m.task.Home)
+		m.unit.waitReason = fmt.Sprintf("needs volumes that are not among the %s reserved for it on slave %s", clip(l.list.Unstacked().String()), m.task.Home)
+		return false
+	}
+	if short := z.describeShortage(l.s.all().Unreserved().NonRevocable()); short != "" {
+		m.unit.waitReason = fmt.Sprintf("cannot grow on slave %s, which has its volumes: it needs %s", m.task.Home, short)
 		return false
 	}
 	rest, ports, ok := pickResources(m.class.accepts(l.s.all()), t.Task.Resources.Filter(isNotScalar), t.Ports)
@@ -198,14 +197,17 @@ func (c *Core) placeAtVolumes(f *roleIndex, m *member) bool {
 		m.unit.waitReason = fmt.Sprintf("needs ports that slave %s, which has its volumes, does not offer", m.task.Home)
 		return false
 	}
-	c.take(f, l.s, m, &allocation{found: own.Add(rest), ports: ports, fromReservation: true, rest: rest})
+	c.take(f, l.s, m, &allocation{found: z.own.Add(rest), ports: ports, fromReservation: true, rest: rest.Add(z.missing), resize: z.ops})
 	return true
 }
 
-// reserveAndCreate reserves what was found for a resident task, and makes its volumes.
-func (m *member) reserveAndCreate(l *launch, s *slot) []Making {
+// reserveAndCreate reserves what was found for a resident task, and creates or resizes its volumes.
+func (m *member) reserveAndCreate(l *launch, s *slot) (out []Making) {
 	if !m.task.resident() || l.fromReservation {
-		return nil
+		for _, op := range l.resize {
+			out = append(out, Making{m.at.Task, op})
+		}
+		return out
 	}
 	reserve, create, own, err := m.task.reservationOps(m.unit.role)
 	if err != nil {
@@ -213,7 +215,20 @@ func (m *member) reserveAndCreate(l *launch, s *slot) []Making {
 	}
 	m.task.Home, m.volumesExist = s.slave, false
 	l.allocation = &allocation{found: own.Add(l.found.Filter(isNotScalar)), ports: l.ports}
+	if m.task.VolumesOnly {
+		return []Making{{Operation: reserve}, {Operation: create}}
+	}
 	return []Making{{m.at.Task, reserve}, {m.at.Task, create}}
+}
+
+// finishVolumesOnly ends a task with VolumesOnly after its Accept, and reports whether u is one.
+func (c *Core) finishVolumesOnly(u *unit) bool {
+	m := &u.first
+	if !m.task.VolumesOnly {
+		return false
+	}
+	c.handleStatus(&offer.Status{TaskID: m.at.Task, SlaveID: m.at.Slave, State: offer.Finished, Source: offer.SourceMaster, Time: c.now})
+	return true
 }
 
 // releaseReservations returns the operations that destroy and unreserve what matchReservations has

@@ -168,6 +168,8 @@ func (w *world) task(f []string) Task {
 		case key == "volume":
 			path, size, _ := strings.Cut(value, ":")
 			t.Volumes = append(t.Volumes, Volume{Path: path, Size: resource.Scalar(1000 * w.number(size))})
+		case key == "only":
+			t.VolumesOnly = true
 		case key == "home":
 			t.Home = offer.SlaveID(value)
 		case key == "lease":

@@ -109,8 +109,12 @@ type Task struct {
 	// Volumes are persistent. They are created on the slave of the first attempt, where the task's
 	// resources except ports are reserved. Later attempts wait for that slave, unless an operator
 	// marks it gone. The volumes outlive the task until Launcher.Wipe. Role must not be "*". Default
-	// to none.
+	// to none. A later submission with the same ID may have other resources and sizes: the
+	// reservation is changed to match once that slave has room, and the data are kept.
 	Volumes []Volume
+	// VolumesOnly places the task and asks for its reservation and Volumes, but does not run it: it
+	// finishes at once. The volumes can then be filled before a later submission uses them.
+	VolumesOnly bool `json:",omitzero"`
 	// Home is the slave that has the volumes, if an earlier process created them: Placed.Slave of
 	// the last attempt. Defaults to none, and the volumes are created.
 	Home offer.SlaveID
