@@ -55,6 +55,7 @@ func routeRows() []routeRow {
 		{"GET", "/v2/queue", "", listers},
 		{"DELETE", "/v2/queue/alice/web/delay", "", owners},
 		{"GET", "/v2/tasks", "", listers},
+		{"GET", "/v2/volumes", "", listers},
 
 		{"GET", "/v2/apps", "", listers},
 		{"POST", "/v2/apps", `{"id":"/alice/new","cmd":"true","instances":0}`, owners},
@@ -92,6 +93,7 @@ func routeRows() []routeRow {
 		{"DELETE", "/v2/pods/alice/pod::instances/none", "", owners},
 
 		{"POST", "/v2/plan/apps", "[" + app + "]", owners},
+		{"POST", "/v2/volumes/alice/web", `{"action":"acknowledge"}`, owners},
 		{"POST", "/v2/plan/pods", pod, owners},
 		{"POST", "/v2/plan/groups/alice", `{"apps":[]}`, owners},
 

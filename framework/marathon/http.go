@@ -164,7 +164,8 @@ func (c *call) route(path string) *spec.Error {
 		prefix string
 		serve  func(rest string) *spec.Error
 	}{{"/v2/apps", c.apps}, {"/v2/groups", c.groups}, {"/v2/pods", c.pods}, {"/v2/deployments", c.deployments}, {"/v2/queue", c.queue}, {"/v2/tasks", c.tasks},
-		{"/v2/events", c.events}, {"/v2/eventSubscriptions", c.subscriptions}, {"/v2/leader", c.abdicate}, {"/v2/plugins", c.plugins}, {"/v2/plan", c.plan}} {
+		{"/v2/events", c.events}, {"/v2/eventSubscriptions", c.subscriptions}, {"/v2/leader", c.abdicate}, {"/v2/plugins", c.plugins}, {"/v2/plan", c.plan},
+		{"/v2/volumes", c.volumes}} {
 		if rest, is := strings.CutPrefix(path, x.prefix); is && (rest == "" || rest[0] == '/' || strings.HasPrefix(rest, "::")) {
 			return x.serve(rest)
 		}

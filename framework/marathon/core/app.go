@@ -37,6 +37,7 @@ type app struct {
 	waitingSince time.Time      // zero if no instance waits
 	failure      *Failure       // the last one
 	idleVolumes  []*idleVolume  // oldest first
+	loss         *volumeLoss    // nil unless one is unacknowledged
 	indexed      *spec.App      // the definition that is counted in the totals
 	watch        *progressWatch // nil unless an upgrade may be rolled back
 	condition    appCondition

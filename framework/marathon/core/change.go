@@ -415,7 +415,7 @@ func (c *Core) applyChange(h *change) {
 			continue
 		}
 		a.failure = nil
-		if len(a.idleVolumes) > 0 {
+		if len(a.idleVolumes) > 0 || a.loss != nil {
 			c.mustCommit(c.wipeIdleVolumes(a), true)
 		}
 	}

@@ -31,6 +31,10 @@ type Core struct {
 	totals      totals
 	restore     *restore // nil unless the store was rolled back a short time ago
 
+	holds   map[string]*hold       // by the ID of the held volumes
+	targets map[string]*hold       // by the ID of a target, while the launcher has its task
+	wiping  map[string]*idleVolume // that are being destroyed, by ID
+
 	queued  []Asked // requests that wait for change
 	change  *change // the request being committed, or nil
 	tokens  uint64
@@ -61,6 +65,7 @@ func New(cfg Config) (*Core, error) {
 		return nil, err
 	}
 	return &Core{cfg: cfg.withDefaults(), instances: map[string]*instance{}, parts: map[string]*part{}, totals: totals{ports: map[int]int{}}, waits: map[uint64]func(string){},
+		holds: map[string]*hold{}, targets: map[string]*hold{}, wiping: map[string]*idleVolume{},
 		timers: btree.NewBTreeGOptions(func(a, b *timer) bool {
 			if !a.at.Equal(b.at) {
 				return a.at.Before(b.at)

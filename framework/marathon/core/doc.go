@@ -41,6 +41,8 @@
 //   - drain.go: when the instances of a draining slave are replaced and killed.
 //   - pod.go: how the containers of a pod are placed, and when the pod's instance ends.
 //   - idle_volume.go: which instance gets a persistent volume next, and when it is wiped.
+//   - volume_loss.go: whether an instance restarts or waits when the slave of its volumes is gone.
+//   - volume_hold.go: how an instance is stopped, and its volumes replaced, while a client copies them.
 //   - problems.go: when a crash loop or a stuck app is reported to operators.
 //
 // Deployments:
@@ -52,6 +54,7 @@
 // Requests:
 //
 //   - edit.go: what putting an app, killing instances and cancelling a deployment change.
+//   - volume_request.go: who may use a hold; the list of volumes.
 //   - group.go: what changing, deleting or rolling back a group changes; its enforced role.
 //   - change.go: when a request conflicts with a running deployment; what happens when its commit
 //     fails or the store is full.

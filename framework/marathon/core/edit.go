@@ -48,6 +48,8 @@ func (c *Core) buildDraft(h *change) (done bool, err *spec.Error) {
 		return true, nil
 	case CreateGroup, PutGroup, PatchGroup, DeleteGroup:
 		return false, c.editGroup(h)
+	case ChangeVolumes:
+		return c.changeVolumes(h)
 	case CreatePod, PutPod, DeletePod:
 		return false, c.editPod(h)
 	default:

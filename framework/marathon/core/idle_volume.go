@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -19,6 +20,10 @@ type idleVolume struct {
 	Slave    offer.SlaveID `json:"slave"`
 	Attempts int           `json:"attempts"` // launches so far under this ID
 	Wiped    bool          `json:"wiped"`    // it is being destroyed
+
+	Spare bool  `json:"spare,omitempty"` // its instance was scaled away, not replaced
+	Gone  bool  `json:"gone,omitempty"`  // an operator has marked Slave gone
+	Empty []int `json:"empty,omitempty"` // the volumes that an operator has yet to restore, by number
 }
 
 // volumeTaskID is the id of the task that has the instance's persistent volumes.
@@ -37,48 +42,132 @@ func (h *idleVolume) instance(pod bool) string {
 	return h.ID[:len(spec.Safe(h.App))+len(".")+len(offer.UUID{}.String())] // without the container's name
 }
 
-// takeIdleVolume removes and returns the oldest idle volume, or nil.
-func (a *app) takeIdleVolume() *idleVolume {
-	if len(a.idleVolumes) == 0 {
-		return nil
+func (h *idleVolume) volumeID(n int) string { return launcher.VolumeID(offer.TaskID(h.ID), n) }
+
+// volumePlace returns the place of the task that has the instance's persistent volumes.
+func (i *instance) volumePlace() launcher.Placed {
+	if p := i.volumeOwner(); p != nil {
+		return p.at
 	}
-	h := a.idleVolumes[0]
-	a.idleVolumes = slices.Clone(a.idleVolumes[1:])
-	return h
+	return i.at
+}
+
+// idleVolume returns the idle volumes with an ID, or nil.
+func (a *app) idleVolume(id string) *idleVolume {
+	if n := slices.IndexFunc(a.idleVolumes, func(h *idleVolume) bool { return h.ID == id }); n >= 0 {
+		return a.idleVolumes[n]
+	}
+	return nil
+}
+
+// instanceOn returns the instance that has the volumes with an ID, or nil.
+func (a *app) instanceOn(id string) *instance {
+	for _, i := range a.instances.Values() {
+		if i.def().Resident() && i.volumeTaskID() == id {
+			return i
+		}
+	}
+	return nil
+}
+
+// withheld reports whether no instance may start on idle volumes.
+func (c *Core) withheld(h *idleVolume) bool {
+	k := c.holds[h.ID]
+	return h.awaitsOperator() || k != nil && k.stop
+}
+
+// startable returns how many of n missing instances may start. One whose volumes are withheld, or
+// still used by a terminating instance, must not start on spare or new ones instead.
+func (c *Core) startable(a *app, n int) int {
+	returning, withheld := 0, 0
+	for _, h := range a.idleVolumes {
+		if c.withheld(h) {
+			withheld++
+		} else if !h.Spare {
+			returning++
+		}
+	}
+	if a.want.def.Resident() {
+		withheld += len(a.instancesWhere(func(i *instance) bool {
+			return i.terminating && !i.wiped && i.def().Resident() && !a.deletedSince(i.version)
+		}))
+	}
+	return max(min(n, returning), n-withheld)
+}
+
+// takeIdleVolume removes and returns the oldest idle volume, but a spare one last; nil if there is
+// none.
+func (c *Core) takeIdleVolume(a *app) *idleVolume {
+	for _, spare := range [...]bool{false, true} {
+		if n := slices.IndexFunc(a.idleVolumes, func(h *idleVolume) bool { return h.Spare == spare && !c.withheld(h) }); n >= 0 {
+			h := a.idleVolumes[n]
+			a.idleVolumes = slices.Concat(a.idleVolumes[:n], a.idleVolumes[n+1:])
+			return h
+		}
+	}
+	return nil
 }
 
 // releaseVolumes keeps an ended instance's volumes for the next instance, and returns the changes
 // to store. It destroys them instead if a wipe was requested, the app was deleted, or they were
 // never used.
 func (c *Core) releaseVolumes(i *instance, st *offer.Status) []Change {
-	at, started := i.at, !i.started.IsZero()
+	a, at, started := i.app, i.volumePlace(), !i.started.IsZero()
 	if p := i.volumeOwner(); p != nil {
-		at, started = p.at, started || p.ran
+		started = started || p.ran
 	}
-	if at.Task == "" && i.reused == nil || st.State == offer.GoneByOperator {
+	if at.Task == "" && i.reused == nil {
 		return []Change{{Key: volumePrefix + i.volumeTaskID()}}
 	}
-	h := &idleVolume{ID: i.volumeTaskID(), App: i.app.id, Role: i.def().Role, Slave: at.Slave, Attempts: at.Attempt}
+	h := &idleVolume{ID: i.volumeTaskID(), App: a.id, Role: i.def().Role, Slave: at.Slave, Attempts: at.Attempt}
 	if at.Task == "" {
 		h = i.reused // it was never placed on its slave
 	}
-	h.Wiped = h.Wiped || i.wiped || i.app.deletedSince(i.version) || !started && i.reused == nil
-	if h.Wiped {
-		c.effect(Wipe{h.ID, h.Role})
-	} else {
-		i.app.idleVolumes = append(i.app.idleVolumes, h)
+	h.Spare = i.terminating && a.count(0, terminating|inactive) >= a.target()
+	unwanted, gone := i.wiped || a.deletedSince(i.version) || !started && i.reused == nil, st.State == offer.GoneByOperator
+	switch {
+	case unwanted:
+		c.discardVolumes(*h, gone)
+		return []Change{h.discarded(gone)}
+	case gone:
+		return c.loseVolumes(i, h, at.Hostname)
 	}
+	a.idleVolumes = append(a.idleVolumes, h)
 	return []Change{entry(volumePrefix+h.ID, h)}
 }
 
-// wipeIdleVolumes destroys the idle volumes of a deleted app.
+// discarded returns the change that stores volumes as no longer wanted. A slave that is gone would
+// never confirm their destruction, so its volumes are forgotten at once.
+func (h idleVolume) discarded(gone bool) Change {
+	if gone || h.Gone {
+		return Change{Key: volumePrefix + h.ID}
+	}
+	h.Wiped = true
+	return entry(volumePrefix+h.ID, h)
+}
+
+// discardVolumes carries out what discarded stores.
+func (c *Core) discardVolumes(h idleVolume, gone bool) {
+	if !gone && !h.Gone {
+		c.wipeVolumes(&h)
+	}
+}
+
+func (c *Core) wipeVolumes(h *idleVolume) {
+	c.wiping[h.ID] = h
+	c.effect(Wipe{h.ID, h.Role})
+}
+
+// wipeIdleVolumes destroys the idle volumes of a deleted app, and forgets its losses.
 func (c *Core) wipeIdleVolumes(a *app) (changes []Change) {
 	for _, h := range a.idleVolumes {
-		h.Wiped = true
-		c.effect(Wipe{h.ID, h.Role})
-		changes = append(changes, entry(volumePrefix+h.ID, h))
+		c.discardVolumes(*h, false)
+		changes = append(changes, h.discarded(false))
 	}
-	a.idleVolumes = nil
+	if a.loss != nil {
+		changes = append(changes, Change{Key: lossPrefix + a.id})
+	}
+	a.idleVolumes, a.loss = nil, nil
 	return changes
 }
 
@@ -87,12 +176,14 @@ func (c *Core) loadIdleVolume(e Entry) error {
 	if err := json.Unmarshal(e.Value, h); err != nil {
 		return err
 	}
-	a, ok := c.apps.Get(h.App)
-	if h.Wiped || !ok || a.latest().def == nil {
-		c.effect(Wipe{h.ID, h.Role})
-		return nil
+	switch a, ok := c.apps.Get(h.App); {
+	case !h.Wiped && ok && a.latest().def != nil:
+		a.idleVolumes = append(a.idleVolumes, h)
+	case h.Gone:
+		c.mustCommit([]Change{{Key: e.Key}}, false)
+	default:
+		c.wipeVolumes(h)
 	}
-	a.idleVolumes = append(a.idleVolumes, h)
 	return nil
 }
 
@@ -105,24 +196,18 @@ func cutLast(id string) (before, after string, found bool) {
 	return id[:n], id[n+1:], true
 }
 
-// checkResidentChange refuses a change to an app with persistent volumes that no longer matches the
-// resources reserved with them.
+// checkResidentChange refuses a change to an app that would leave its persistent volumes behind.
+// Their sizes and the app's resources may change: the launcher resizes the reservation.
 func (c *Core) checkResidentChange(from, to *spec.App) *spec.Error {
 	if from == nil || !from.Resident() {
 		return nil
 	}
-	if !slices.Equal(from.Persistent(), to.Persistent()) || ownerName(from) != ownerName(to) {
-		return spec.Invalid("/container/volumes", "has other persistent volumes than before, must have the same")
+	samePath := func(x, y launcher.Volume) bool { return x.Path == y.Path }
+	if !slices.EqualFunc(from.Persistent(), to.Persistent(), samePath) || ownerName(from) != ownerName(to) {
+		return spec.Invalid("/container/volumes", "has other persistent volumes than before, must have the same: only their sizes may change")
 	}
-	had, has := cmp.Or(from.Role, c.cfg.Roles[0]), cmp.Or(to.Role, c.cfg.Roles[0])
-	from, to = from.VolumeOwner(), to.VolumeOwner()
-	for _, f := range []struct {
-		name     string
-		had, has any
-	}{{"role", had, has}, {"cpus", from.CPUs, to.CPUs}, {"mem", from.Mem, to.Mem}, {"disk", from.Disk, to.Disk}, {"gpus", from.GPUs, to.GPUs}} {
-		if f.has != f.had {
-			return spec.Invalid("/"+f.name, "is %v, must stay %v: that is reserved where the persistent volumes are", f.has, f.had)
-		}
+	if had, has := cmp.Or(from.Role, c.cfg.Roles[0]), cmp.Or(to.Role, c.cfg.Roles[0]); has != had {
+		return spec.Invalid("/role", "is %v, must stay %v: that is reserved where the persistent volumes are", has, had)
 	}
 	return nil
 }

@@ -70,6 +70,9 @@ func (i *instance) def() *spec.App { return i.version.def }
 // startInstances launches n instances of the wanted version, unless the app is backing off. It
 // reports whether some are left for the next Step.
 func (c *Core) startInstances(a *app, n int) (more bool) {
+	if n = c.startable(a, n); n == 0 {
+		return false
+	}
 	if a.waitingSince.IsZero() {
 		a.waitingSince = c.now
 	}
@@ -84,7 +87,7 @@ func (c *Core) startInstances(a *app, n int) (more bool) {
 	for range min(n, c.cfg.Work) {
 		id, at := spec.Safe(a.id)+"."+c.uuid(), (*idleVolume)(nil)
 		if a.want.def.Resident() {
-			if at = a.takeIdleVolume(); at != nil {
+			if at = c.takeIdleVolume(a); at != nil {
 				id = at.instance(pod)
 			}
 		}
@@ -262,6 +265,10 @@ func (c *Core) handleOutcomes(ev Told) {
 			changes = append(changes, c.handlePartOutcome(p, o)...)
 			continue
 		}
+		if k := c.targets[string(o.Task)]; k != nil {
+			changes = append(changes, c.handleTargetOutcome(k, o)...)
+			continue
+		}
 		i := c.instances[string(o.Task)]
 		switch o.Kind {
 		case launcher.Launching:
@@ -287,7 +294,8 @@ func (c *Core) handleOutcomes(ev Told) {
 				}
 			}
 		case launcher.Wiped:
-			changes = append(changes, Change{Key: volumePrefix + string(o.Task)})
+			delete(c.wiping, string(o.Task))
+			changes = append(changes, Change{Key: volumePrefix + string(o.Task)}, Change{Key: targetPrefix + string(o.Task)})
 		case launcher.Stranger:
 			c.handleUnknown(&o.Status)
 		}

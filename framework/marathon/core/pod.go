@@ -26,15 +26,19 @@ type part struct {
 
 // addParts creates the containers of a pod's instance. It does nothing for an app.
 func (c *Core) addParts(i *instance) {
-	pod := i.def().Pod
-	if pod == nil {
-		return
-	}
-	for n, def := range pod.Parts() {
-		p := &part{id: i.id + "." + pod.Containers[n].Name, of: i, def: def, state: offer.Staging, number: n}
-		i.parts = append(i.parts, p)
+	i.parts = newParts(i)
+	for _, p := range i.parts {
 		c.parts[p.id] = p
 	}
+}
+
+func newParts(i *instance) (parts []*part) {
+	if pod := i.def().Pod; pod != nil {
+		for n, def := range pod.Parts() {
+			parts = append(parts, &part{id: i.id + "." + pod.Containers[n].Name, of: i, def: def, state: offer.Staging, number: n})
+		}
+	}
+	return parts
 }
 
 // volumeOwner returns the container that has a pod's persistent volumes; nil if there is none.

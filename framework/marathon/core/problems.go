@@ -62,7 +62,7 @@ func (c *Core) noteCondition(a *app) {
 }
 
 func (c *Core) needsReview(a *app) bool {
-	return a.want.def != nil && (!a.condition.shortSince.IsZero() || a.mode != steady || a.condition.looping(c.now))
+	return a.want.def != nil && (!a.condition.shortSince.IsZero() || a.mode != steady || a.condition.looping(c.now) || len(a.volumeProblems()) > 0)
 }
 
 func (c *Core) scheduleReview() {
@@ -106,11 +106,14 @@ func ownerOf(a *app) string {
 
 func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	k := &a.condition
+	out = a.volumeProblems()
 	failedSince := func(t time.Time) bool { return k.failures > 0 && !k.failedAt.Before(t) }
 	cause := func(since time.Time) string {
 		switch {
 		case a.failure != nil && (failedSince(since) || k.looping(c.now)):
 			return "; last error: " + a.failure.Message
+		case a.waiting > 0 && a.want.def.Resident():
+			return fmt.Sprintf("; %d waiting for resources or for the slave of a volume (meros queue and meros volumes say why)", a.waiting)
 		case a.waiting > 0:
 			return fmt.Sprintf("; %d waiting for resources (meros queue says why)", a.waiting)
 		}

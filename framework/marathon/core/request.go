@@ -63,6 +63,7 @@ const (
 	CreatePod
 	PutPod
 	DeletePod
+	ChangeVolumes // of an app or a pod; Body is that of POST /v2/volumes/ID
 )
 
 // A Result is the outcome of a Request.
@@ -82,6 +83,8 @@ type Result struct {
 	Differences []Difference
 	// Warnings name the fields of the request that were ignored, or will not work as written.
 	Warnings []string
+	// Hold is set when ChangeVolumes has begun or renewed one.
+	Hold *Hold
 }
 
 // A Difference is a change of one app or pod.

@@ -110,6 +110,18 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 		return w.out.String()
 	}
 	switch d.Cmd {
+	case "volumes":
+		for _, v := range w.c.Volumes() {
+			fmt.Fprintln(w.out, w.name(v.ID), v.Slave, v.State, v.Paths, v.Sizes, "empty:", v.Empty)
+		}
+	case "change-volumes": // APP INSTANCE
+		body := strings.Replace(d.Input, "{", fmt.Sprintf(`{"id":%q,"token":"t",`, w.id(d.CmdArgs[1].Key)), 1)
+		w.ask++
+		w.step(Asked{w.ask, Request{Do: ChangeVolumes, ID: arg, Body: []byte(body)}})
+	case "wiped":
+		w.tell(launcher.Outcome{Kind: launcher.Wiped, Task: offer.TaskID(w.id(arg))})
+	case "gone":
+		w.status(w.id(arg), offer.GoneByOperator)
 	case "show":
 		return w.c.Describe()
 	case "pod":
@@ -261,6 +273,9 @@ func (w *world) place(n int) {
 			at.Ports = append(at.Ports, uint64(31000+p))
 		}
 		outcomes = append(outcomes, launcher.Outcome{Kind: launcher.Launching, Task: t.Task.ID, Placed: at})
+		if t.VolumesOnly {
+			outcomes = append(outcomes, launcher.Outcome{Kind: launcher.Ended, Task: t.Task.ID, Status: offer.Status{State: offer.Finished}})
+		}
 	}
 	w.waits = w.waits[n:]
 	w.tell(outcomes...)
@@ -433,6 +448,9 @@ func (w *world) show(e Effect) string {
 		if e.Task.Home != "" {
 			home = fmt.Sprintf(" at home on %s after %d attempts", e.Task.Home, e.Task.Attempts)
 		}
+		if e.Task.VolumesOnly {
+			home = fmt.Sprintf(" for its volumes only, on %q", e.Task.Slave)
+		}
 		if e.Task.Role != "" {
 			home += " as " + e.Task.Role
 		}
@@ -482,6 +500,9 @@ func (w *world) show(e Effect) string {
 			b, err := json.Marshal(e.Result.Steps)
 			require.NoError(w.t, err)
 			text += " " + string(b)
+		}
+		if k := e.Result.Hold; k != nil {
+			text += fmt.Sprintf(", stopped: %v, target on %q", k.Stopped, k.TargetSlave)
 		}
 		for _, task := range e.Result.Tasks {
 			text += " " + w.name(task.ID)

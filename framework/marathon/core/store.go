@@ -22,7 +22,9 @@ const (
 	groupPrefix      = "group"        // group/name@MILLISECONDS: its settings, or null
 	instancePrefix   = "instance/"
 	failurePrefix    = "failure"
-	volumePrefix     = "home/" // by instance
+	volumePrefix     = "home/"   // by instance
+	targetPrefix     = "target/" // volumes that a hold fills
+	lossPrefix       = "lost"    // by app
 	deploymentPrefix = "deployment/"
 )
 
@@ -107,7 +109,7 @@ func (i *instance) entry() Change {
 func (c *Core) load(entries []Entry, leaderEpoch uint64) {
 	var storedLeaderEpoch uint64
 	epoch, width := uint64(0), 20 // a fixed width lets a leader start on a full store
-	var versions, instances, rest []Entry
+	var versions, instances, targets, rest []Entry
 	for _, e := range entries {
 		switch {
 		case e.Key == epochKey:
@@ -119,6 +121,8 @@ func (c *Core) load(entries []Entry, leaderEpoch uint64) {
 			instances = append(instances, e)
 		case strings.HasPrefix(e.Key, appPrefix+"/"):
 			versions = append(versions, e)
+		case strings.HasPrefix(e.Key, targetPrefix):
+			targets = append(targets, e)
 		default:
 			rest = append(rest, e)
 		}
@@ -135,6 +139,7 @@ func (c *Core) load(entries []Entry, leaderEpoch uint64) {
 	slices.SortFunc(c.deployments, func(a, b *deployment) int { return int(a.Version - b.Version) })
 	c.mustCommit([]Change{{Key: epochKey, Value: fmt.Appendf(nil, "%0*d", width, epoch+1)}}, false)
 	c.detectRestore(storedLeaderEpoch, leaderEpoch)
+	c.loadTargets(targets)
 	c.resume()
 	c.loaded = true
 }
@@ -159,6 +164,8 @@ func (c *Core) loadEntry(e Entry) error {
 		return c.loadInstance(e)
 	case strings.HasPrefix(e.Key, volumePrefix):
 		return c.loadIdleVolume(e)
+	case strings.HasPrefix(e.Key, lossPrefix+"/"):
+		return c.loadLoss(e)
 	}
 	return nil // of a later version of this program
 }

@@ -100,6 +100,9 @@ type Volume struct {
 type Persistent struct {
 	Size int    `json:"size"` // MiB
 	Type string `json:"type"`
+	// OnLoss says what the instance does when an operator marks the volume's slave gone: "wait" for
+	// the volume to be restored or deleted, or "restart" on empty volumes, which is the default.
+	OnLoss string `json:"onLoss,omitempty"`
 }
 
 // Resident reports whether the app has persistent volumes.

@@ -201,6 +201,7 @@ func (o *object) persistent() *Persistent {
 	p := &Persistent{Type: "root"}
 	o.integer("size", &p.Size)
 	o.lower("type", &p.Type)
+	o.lower("onLoss", &p.OnLoss)
 	var constraints [][]string
 	if read(o, "constraints", &constraints, "a list") && len(constraints) > 0 {
 		o.add(o.path+"/constraints", "has %d, must have none: volumes are on the disk of the slave's work directory", len(constraints))

@@ -229,6 +229,7 @@ func (c *checker) container(a *App) {
 		v, path := &k.Volumes[i], fmt.Sprintf("/container/volumes/%d", i)
 		if p := v.Persistent; p != nil {
 			c.need(p.Type == "root", path+"/persistent/type", "is %s, must be root", clip(p.Type))
+			c.need(p.OnLoss == "" || p.OnLoss == "restart" || p.OnLoss == "wait", path+"/persistent/onLoss", "is %s, must be restart or wait", clip(p.OnLoss))
 			c.need(p.Size >= 1 && p.Size <= 1<<30, path+"/persistent/size", "is %d, must be 1 to %d MiB", p.Size, 1<<30)
 			c.need(v.Mode == "RW" && v.HostPath == "" && v.Secret == "", path, "must have the mode RW, and neither hostPath nor secret, to be persistent")
 			continue

@@ -1,0 +1,76 @@
+package core
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/offer"
+)
+
+// A volumeLoss records that an app has restarted on empty volumes, until someone acknowledges it.
+type volumeLoss struct {
+	Volume    string    `json:"volume"` // the last that was lost, as idleVolume.ID
+	Host      string    `json:"host"`
+	Instances int       `json:"instances"` // that have lost their volumes
+	Since     time.Time `json:"since"`
+}
+
+// loseVolumes handles the volumes of an instance whose slave an operator has marked gone, and
+// returns the changes to store.
+func (c *Core) loseVolumes(i *instance, h *idleVolume, host string) []Change {
+	a := i.app
+	if waitsOnLoss(i.def()) || waitsOnLoss(a.latest().def) {
+		h.Gone = true
+		for n := range i.def().Persistent() {
+			h.Empty = append(h.Empty, n)
+		}
+		a.idleVolumes = append(a.idleVolumes, h)
+		return []Change{entry(volumePrefix+h.ID, h)}
+	}
+	if a.loss == nil {
+		a.loss = &volumeLoss{Since: c.now}
+	}
+	a.loss.Volume, a.loss.Host = h.ID, host
+	a.loss.Instances++
+	return []Change{entry(lossPrefix+a.id, a.loss), {Key: volumePrefix + h.ID}}
+}
+
+func waitsOnLoss(def *spec.App) bool {
+	return def != nil && def.Resident() && slices.ContainsFunc(def.VolumeOwner().Container.Volumes, func(v spec.Volume) bool {
+		return v.Persistent != nil && v.Persistent.OnLoss == "wait"
+	})
+}
+
+func (c *Core) loadLoss(e Entry) error {
+	a, ok := c.apps.Get(e.Key[len(lossPrefix):])
+	if !ok || a.latest().def == nil {
+		c.mustCommit([]Change{{Key: e.Key}}, false)
+		return nil
+	}
+	a.loss = &volumeLoss{}
+	return json.Unmarshal(e.Value, a.loss)
+}
+
+func (h *idleVolume) awaitsOperator() bool { return len(h.Empty) > 0 }
+
+func (a *app) volumeProblems() (out []offer.Problem) {
+	if l := a.loss; l != nil {
+		what := "an instance"
+		if l.Instances > 1 {
+			what = fmt.Sprint(l.Instances, " instances")
+		}
+		out = append(out, offer.Problem{Code: "volume-lost", Severity: offer.SeverityCritical, Kind: "service", Subject: a.id, Since: l.Since,
+			Message: fmt.Sprintf("has restarted %s on empty volumes: the data of %s were on %s, which is gone", what, l.Volume, l.Host),
+			Advice:  "Bring the data back with meros volumes restore, or accept the loss. Then run meros volumes ack."})
+	}
+	if n := slices.IndexFunc(a.idleVolumes, (*idleVolume).awaitsOperator); n >= 0 {
+		h := a.idleVolumes[n]
+		out = append(out, offer.Problem{Code: "volume-awaits-operator", Severity: offer.SeverityCritical, Kind: "service", Subject: a.id,
+			Message: fmt.Sprintf("has an instance that does not start: the data of volume %s were on a slave that is gone", h.volumeID(h.Empty[0])),
+			Advice:  "Bring the data back with meros volumes restore, or start empty with meros volumes delete."})
+	}
+	return out
+}
