@@ -49,6 +49,7 @@ func (l *Launcher) handler(hosts []string) http.Handler {
 		"DELETE /v1/jobs/{id}":         a.change(l.Forget),
 		"POST /v1/jobs/{id}/retry":     a.change(l.Retry),
 		"POST /v1/jobs/{id}/cancel":    a.change(l.Cancel),
+		"POST /v1/jobs/{id}/send":      a.sendSignal,
 		"POST /v1/retry":               a.changeAll(l.RetryAll),
 		"POST /v1/cancel":              a.changeAll(l.CancelAll),
 		"POST /v1/names/{name}/pause":  a.changeName(l.PauseName),
@@ -132,7 +133,7 @@ func statusOf(err error) int {
 
 // bodyLimits has a limit for each list whose entries are large. Tasks include the members of groups,
 // of which no more fit MaxRequestBytes.
-var bodyLimits = jsonlimit.Limits{Opaque: []string{"input"}, Lists: []jsonlimit.List{
+var bodyLimits = jsonlimit.Limits{Opaque: []string{"input", "payload"}, Lists: []jsonlimit.List{
 	{Name: "jobs", Entries: MaxRequestTasks}, {Name: "groups", Entries: MaxRequestTasks}, {Name: "tasks", Entries: 20_000}}}
 
 // readBody decodes one JSON value, and refuses fields that v does not have.
@@ -392,7 +393,7 @@ func (a *api) periodics(r *http.Request) (any, error) {
 	for _, p := range all {
 		if name := p.Task.Task.Name; can(r, access.ViewJob, name) && queue.InRoles(roles, p.Task.Role) {
 			visible = append(visible, job.PeriodicSpec{Name: p.Name, Every: job.Duration(p.Every), Cron: p.Cron, Zone: p.Zone,
-				JobName: name, Next: p.Next})
+				Overlap: p.Overlap, JobName: name, Next: p.Next})
 		}
 	}
 	return map[string][]job.PeriodicSpec{"periodic": visible}, err
@@ -401,7 +402,8 @@ func (a *api) periodics(r *http.Request) (any, error) {
 func (a *api) setPeriodic(r *http.Request) (any, error) {
 	var body job.PeriodicSpec
 	err := readBody(r, &body)
-	p := job.Periodic{Name: r.PathValue("name"), Every: time.Duration(body.Every), Cron: body.Cron, Zone: body.Zone}
+	p := job.Periodic{Name: r.PathValue("name"), Every: time.Duration(body.Every), Cron: body.Cron, Zone: body.Zone,
+		Overlap: job.Overlap(strings.ToLower(string(body.Overlap)))}
 	switch {
 	case err != nil:
 		return nil, err

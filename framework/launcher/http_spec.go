@@ -31,7 +31,8 @@ func taskOf(s *job.Spec) (Task, error) {
 		return Task{}, fmt.Errorf("resources: %w", err)
 	}
 	t := Task{Task: offer.Task{ID: offer.TaskID(s.ID), Resources: resources, MaxCompletion: time.Duration(s.Timeout)},
-		Role: s.Role, Priority: s.Priority, After: s.After, Start: s.Start, Headers: s.Headers, Heartbeat: time.Duration(s.Heartbeat)}
+		Role: s.Role, Priority: s.Priority, After: s.After, Start: s.Start, Headers: s.Headers, Heartbeat: time.Duration(s.Heartbeat),
+		Deadline: time.Duration(s.Deadline)}
 	for _, key := range slices.Sorted(maps.Keys(s.Labels)) {
 		t.Task.Labels = append(t.Task.Labels, resource.Label{Key: key, Value: s.Labels[key]})
 	}
@@ -40,7 +41,7 @@ func taskOf(s *job.Spec) (Task, error) {
 		t.Retry = &Retry{Failures: *s.Retries}
 	}
 	if l := s.Limit; l != nil {
-		t.Limit = &Limit{Key: l.Key, Running: l.Running, Starts: l.Starts, Per: time.Duration(l.Per)}
+		t.Limit = &Limit{Key: l.Key, Running: l.Running, Starts: l.Starts, Per: time.Duration(l.Per), InProgress: l.InProgress}
 	}
 	if s.Array != nil {
 		t.Array = new(Array(*s.Array))
@@ -57,7 +58,8 @@ func taskOf(s *job.Spec) (Task, error) {
 // specFields translates the fields that Task.Validate names into those of a job.Spec.
 var specFields = strings.NewReplacer("Task.Task.ID", "id", "Task.Task.MaxCompletion", "timeout", "Task.Task.Resources", "resources",
 	"Task.Task.Data", "input", "Task.Task.Files", "files", "Task.Retry.Failures", "retries", "Task.Role", "role", "Task.Priority", "priority",
-	"Task.Start", "start", "Task.Heartbeat", "heartbeat", "Task.Headers", "headers", "Task.Limit", "limit", "Task.Array", "array")
+	"Task.Start", "start", "Task.Heartbeat", "heartbeat", "Task.Headers", "headers",
+	"Task.Deadline", "deadline", "Task.Limit.InProgress", "limit.in_progress", "Task.Limit", "limit", "Task.Array", "array")
 
 // validateJob checks what taskOf has made, and reports a fault in the terms of a job.Spec.
 func (a *api) validateJob(t *Task) error {

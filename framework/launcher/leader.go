@@ -168,6 +168,8 @@ func (ld *leader) perform(effects []queue.Effect) {
 			l.revoked[e.Attempt] = true
 		case queue.Orphan:
 			ld.settleOrphan(e.Status)
+		case queue.Message:
+			l.note("message", ld.session.Message(e.Slave, e.Executor, e.Data))
 		case queue.Holding:
 			ld.announceHold(e)
 		case queue.CollectReports:

@@ -32,7 +32,7 @@ const (
 	// peerSweep is the interval at which silent peers are counted. They are dropped after four.
 	peerSweep = 10 * time.Second
 	// relayLevel is what this release's leader understands. See needsLevel.
-	relayLevel = 1
+	relayLevel = 2
 )
 
 // A frame is one message between two instances. Fields may be added, but not changed.
@@ -148,6 +148,23 @@ func needsLevel(r *queue.Request) bool {
 	})
 }
 
+// needsLevel2 reports whether a leader of level 1 would ignore a part of the request.
+func needsLevel2(r *queue.Request) bool {
+	specs := r.Specs()
+	if a := r.Admin; a != nil {
+		if a.Op == queue.Send || a.Periodic != nil && a.Periodic.Overlap != "" {
+			return true
+		}
+		if a.Periodic != nil {
+			specs = append(specs, queue.Spec{Task: &a.Periodic.Task})
+		}
+	}
+	return slices.ContainsFunc(specs, func(s queue.Spec) bool {
+		t := s.Task
+		return s.UsesFiles() || t != nil && (t.Deadline != 0 || t.Limit != nil && t.Limit.InProgress != 0)
+	})
+}
+
 // An uplink is the stand-by instance's end of a stream. One frame with calls is in flight at a time.
 type uplink struct {
 	d           *durable
@@ -189,7 +206,7 @@ func (u *uplink) send(ping bool) {
 		for bytes := 0; len(u.unsent) > 0 && bytes < frameBytes; u.unsent = u.unsent[1:] {
 			c := u.unsent[0]
 			u.unsent[0] = nil
-			if u.level == 0 && needsLevel(c.request) {
+			if u.level == 0 && needsLevel(c.request) || u.level < 2 && needsLevel2(c.request) {
 				u.d.answer(c, queue.Answer{}, errOldLeader)
 			}
 			if c.over {

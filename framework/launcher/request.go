@@ -66,6 +66,8 @@ type Request struct {
 // A Result says how a task or a group has ended.
 type Result struct {
 	ID string
+	// Name is that of the task, or of the function that it calls. It is empty for a group and its members.
+	Name string
 	// Done is false only for a lookup of something that has not ended. State is then TASK_RUNNING,
 	// or TASK_STAGING until it runs. While it backs off, State, Reason and Message are those of the
 	// attempt that failed, and NextAttempt is set.
@@ -100,7 +102,7 @@ func (r Result) Err() error {
 }
 
 func resultOf(r *queue.Result) Result {
-	out := Result{ID: r.ID, Done: r.Done, JobState: r.JobState, NextAttempt: r.NextAttempt,
+	out := Result{ID: r.ID, Name: r.Name, Done: r.Done, JobState: r.JobState, NextAttempt: r.NextAttempt,
 		State: r.State, Reason: r.Reason, Message: r.Message, Data: r.Data, Exit: r.Exit,
 		Attempts: r.Attempts, Slave: r.Slave, Hostname: r.Hostname, Submitted: r.Submitted, Ended: r.Ended}
 	for i := range r.Members {

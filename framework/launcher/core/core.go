@@ -49,6 +49,7 @@ type Core struct {
 	savedHistories []*history            // the same in one list, with some that were inherited since
 
 	demands demands
+	builds  builds
 
 	pool     offerPool
 	run      *run

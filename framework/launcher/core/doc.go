@@ -43,6 +43,7 @@
 //   - attempt.go: applying statuses; a failed member ends its group; when a launch without any
 //     status is reconciled.
 //   - kill.go: killing a task that waits or runs, and how often the kill is repeated.
+//   - build.go: a call whose input one build cannot decode moves on to another.
 //   - worker.go: which calls are retried, and run apart, after their warm worker crashed.
 //   - gate.go: an attempt of a durable queue's task waits until that queue releases it.
 //   - core.go: what is reconciled and repeated after a new subscription; Step.

@@ -39,6 +39,9 @@ func (c *Core) accept(s *slot) {
 		t := m.taskToLaunch(l)
 		u.fillVariables(&t)
 		keys = u.appendKeyRequest(keys, &t)
+		if t.Function != "" || warmcall.Is(&t) {
+			c.noteBuild(s.build)
+		}
 		if warmcall.Is(&t) {
 			t.Executor = c.worker(m, s)
 		}

@@ -26,9 +26,12 @@ type Limit struct {
 	// Running is how many of the tasks may run at once. Zero means any number.
 	Running int
 	// Starts is how many attempts may start in any span of time of the length Per. Zero means any
-	// number.
+	// number. Resuming a suspended function is no start.
 	Starts int
 	Per    time.Duration
+	// InProgress is how many of the tasks may have begun and not ended. Unlike Running, it counts those
+	// that are suspended or back off. The descendants of one that counts do not. Zero means any number.
+	InProgress int `json:",omitzero"`
 }
 
 // An Array makes a task stand for one member for each index from First to Last. The member of index
@@ -60,6 +63,8 @@ func (t *Task) QueueField() string {
 		return "Heartbeat"
 	case t.Array != nil:
 		return "Array"
+	case t.Deadline != 0:
+		return "Deadline"
 	}
 	return ""
 }
@@ -70,6 +75,8 @@ func (t *Task) validateQueueFields(path string) error {
 		return invalidField(path+".Start", t.Start.Format(time.DateOnly), "must be in the year 2200 or earlier")
 	case t.Heartbeat < 0 || t.Heartbeat > maxTime:
 		return invalidField(path+".Heartbeat", t.Heartbeat, "must be from 0 to a year, 0 for none")
+	case t.Deadline < 0 || t.Deadline > maxTime:
+		return invalidField(path+".Deadline", t.Deadline, "must be from 0 to a year, 0 for none")
 	case t.Heartbeat > 0 && t.function() == "":
 		return invalidField(path+".Heartbeat", t.Heartbeat, "must be 0 for a task that is no function; use Task.Health")
 	}
@@ -93,14 +100,16 @@ func (l *Limit) validate(path string) error {
 		return invalidField(path+".Key", quoteShort(l.Key), fmt.Sprintf("must have 1 to %d bytes, of which the first is not zero", MaxLimitKey))
 	case l.Running < 0:
 		return invalidField(path+".Running", l.Running, "must be 1 or more, or 0 for no limit")
+	case l.InProgress < 0:
+		return invalidField(path+".InProgress", l.InProgress, "must be 1 or more, or 0 for no limit")
 	case l.Starts < 0:
 		return invalidField(path+".Starts", l.Starts, "must be 1 or more, or 0 for no limit")
 	case l.Starts > 0 && (l.Per < time.Millisecond || l.Per > maxTime):
 		return invalidField(path+".Per", l.Per, "must be from 1ms to a year when Starts is set")
 	case l.Starts == 0 && l.Per != 0:
 		return invalidField(path+".Per", l.Per, "must be 0 without Starts")
-	case l.Running == 0 && l.Starts == 0:
-		return invalidField(path+".Running", 0, "must be 1 or more, unless Starts and Per are set")
+	case l.Running == 0 && l.Starts == 0 && l.InProgress == 0:
+		return invalidField(path+".Running", 0, "must be 1 or more, unless InProgress, or Starts and Per, are set")
 	}
 	return nil
 }

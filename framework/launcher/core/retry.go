@@ -30,13 +30,14 @@ const (
 const maxTime = 365 * 24 * time.Hour
 
 // A Retry says which attempts are repeated, and when. The zero value retries losses and nothing
-// else.
+// else: zero means none for Failures, but all for Losses.
 //
 // A failure is the task's own fault: it exited with a status other than 0, broke a limit, or failed
 // its health check. A loss is not: the task never started, its slave or its supervisor is gone, or
 // its lease ran out. An invalid task (TASK_ERROR) is never retried. Unless Losses is Never, these
-// are retried and count as neither: a preemption, a drain, a slave that lacks the task's function,
-// and the crash of a warm worker that other calls shared. A retry prefers another slave.
+// are retried and count as neither: a preemption, a drain, a slave that lacks the task's function
+// or cannot decode its input, and the crash of a warm worker that other calls shared. A retry prefers
+// another slave.
 //
 // A failure that a slave blames on its own condition, such as a full disk, is a loss on up to three
 // slaves. After ten losses, a task without a volume fails if the disk fills up while it runs.
@@ -44,7 +45,8 @@ type Retry struct {
 	// Failures is how many failures are followed by another attempt; Forever for all. Defaults to
 	// 0: none.
 	Failures int
-	// Losses is how many losses are followed by another attempt; Never for none. Defaults to 0: all.
+	// Losses is how many losses are followed by another attempt; Never for none. Defaults to 0: all,
+	// unlike Failures.
 	Losses int
 	// Finished restarts a task that has succeeded, for services. That counts as a failure. Defaults
 	// to false.
@@ -199,6 +201,10 @@ func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 		u.history.refusals++
 		if u.history.refusals <= maxRefusals {
 			return true, c.extendBackoff(u), lacks
+		}
+	case m.undecodable():
+		if again, until := c.tryAnotherBuild(m); again && (r.Losses != Never || c.cfg.RetryUnstarted) {
+			return true, until, "its slave's program cannot decode its input"
 		}
 	case m.sharedCrash():
 		c.markCrashSuspect(u)

@@ -140,6 +140,10 @@ type Task struct {
 	Heartbeat time.Duration `json:",omitzero"`
 	// Array runs the task once for each index of a range. Defaults to none.
 	Array *Array `json:",omitempty"`
+	// Deadline limits the whole job, with its waiting, retries, children and members. It counts from
+	// the submission or a later Start, and anew after Launcher.Retry. A job that reaches it is killed and
+	// has failed. Defaults to none.
+	Deadline time.Duration `json:",omitzero"`
 }
 
 // A Group is a gang: all its tasks are launched at the same time or none is, on one slave or

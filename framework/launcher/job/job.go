@@ -29,7 +29,7 @@ const (
 	Waiting    State = "waiting"     // for a slave, for its key's limit, or for its name to be resumed
 	Running    State = "running"     // an attempt was launched; of an array: it has members left
 	BackingOff State = "backing_off" // until its next attempt
-	Suspended  State = "suspended"   // until its children have ended
+	Suspended  State = "suspended"   // until its children have ended, or a sleep or a wait for a signal
 	Succeeded  State = "succeeded"
 	Failed     State = "failed" // also because a dependency did
 	Cancelled  State = "cancelled"
@@ -85,7 +85,7 @@ type Job struct {
 
 	// A list leaves the following fields empty.
 
-	// Revision changes with the job's state, attempts, progress and children. It has no order.
+	// Revision changes with the job's state, attempts, progress, children and signals. It has no order.
 	Revision  uint32            `json:"revision,omitempty"`
 	After     []string          `json:"after,omitempty"`
 	Headers   map[string]string `json:"headers,omitempty"`
@@ -100,7 +100,7 @@ type Job struct {
 	Function string `json:"function,omitempty"`
 	Command  string `json:"command,omitempty"`
 	// Input is a function's input, or else the task's Data. After a success it is kept only if it has
-	// at most 4 KiB. Result is the Data of a success.
+	// at most 4 KiB or is a child's. Result is the Data of a success.
 	Input      Data `json:"input,omitempty"`
 	Result     Data `json:"result,omitempty"`
 	Checkpoint Data `json:"checkpoint,omitempty"`
@@ -110,6 +110,10 @@ type Job struct {
 	Logs    offer.FileRef `json:"logs,omitempty"`
 	// Stack is that of a panic with which the job failed.
 	Stack string `json:"stack,omitempty"`
+	// Deadline is when the job fails unless it has ended.
+	Deadline time.Time `json:"deadline,omitzero"`
+	// Signals has the named signals that the job has received, oldest first.
+	Signals []Signal `json:"signals,omitempty"`
 	// History has the latest attempts, at most 17, oldest first.
 	History []Attempt `json:"history,omitempty"`
 }
@@ -217,9 +221,24 @@ type Count struct {
 	States map[State]int `json:"states"`
 }
 
+// An Overlap keeps the jobs of a Periodic from being in progress together. A job that waits, backs off
+// or is suspended has not ended.
+type Overlap string
+
+// The policies.
+const (
+	// OverlapSkip makes no job for that time.
+	OverlapSkip Overlap = "skip"
+	// OverlapQueue makes the job when the last one has ended. Times are made up for as after an outage.
+	OverlapQueue Overlap = "queue"
+	// OverlapReplace cancels the last job, and makes the new one when that has ended.
+	OverlapReplace Overlap = "replace"
+)
+
 // A Periodic submits a copy of a task again and again. Set either Every or Cron.
 //
-// Each due time has exactly one job, whose ID is the name followed by the time in UTC, as in
+// Unless Overlap says otherwise, each due time has exactly one job,
+// whose ID is the name followed by the time in UTC, as in
 // "report-20260301T090000Z", and which has the label "periodic" with the name. After an outage, the
 // times of the last hour are made up for, and the first of those before it.
 type Periodic struct {
@@ -231,9 +250,10 @@ type Periodic struct {
 	// Cron is a crontab expression of five fields, or a name such as @daily. It is read in Zone, such
 	// as Europe/Berlin. An empty Zone means UTC.
 	Cron, Zone string
-	// Task is what runs. Its ID is ignored. It has no After, Start, Array or inline secrets. To keep
-	// runs from overlapping, give it a Limit.
+	// Task is what runs. Its ID is ignored. It has no After, Start, Array or inline secrets.
 	Task core.Task
+	// Overlap says what happens if a job is due before the last one has ended. Empty lets both run.
+	Overlap Overlap
 	// Next is the next due time. The launcher sets it in its answers.
 	Next time.Time
 }

@@ -49,6 +49,8 @@ type Spec struct {
 	Headers   map[string]string `json:"headers,omitempty"`
 	Limit     *Limit            `json:"limit,omitempty"`
 	Array     *Array            `json:"array,omitempty"`
+	// Deadline limits the whole job, while Timeout limits each attempt.
+	Deadline Duration `json:"deadline,omitempty"`
 }
 
 // A Limit is a [core.Limit] in the HTTP API.
@@ -57,6 +59,8 @@ type Limit struct {
 	Running int      `json:"running,omitempty"`
 	Starts  int      `json:"starts,omitempty"`
 	Per     Duration `json:"per,omitempty"`
+
+	InProgress int `json:"in_progress,omitempty"`
 }
 
 // An Array is a [core.Array] in the HTTP API.
@@ -74,6 +78,7 @@ type PeriodicSpec struct {
 	Every   Duration   `json:"every,omitempty"`
 	Cron    string     `json:"cron,omitempty"`
 	Zone    string     `json:"zone,omitempty"`
+	Overlap Overlap    `json:"overlap,omitempty"`
 	Job     *Spec      `json:"job,omitempty"`
 	Task    *core.Task `json:"task,omitempty"`
 	JobName string     `json:"job_name,omitempty"`

@@ -45,6 +45,14 @@ type Attempt struct {
 	Children []Outcome `json:"children,omitempty"`
 	// After lists the jobs that this one waited for, by their IDs.
 	After []Outcome `json:"after,omitempty"`
+
+	// Level is the queue's; see the constant. It is zero for those of earlier releases.
+	Level int `json:"level,omitempty"`
+	// Answers has the job's waits that have ended.
+	Answers []Answer `json:"answers,omitempty"`
+	// InlineResult is the size above which a child's result belongs in the file store, if there is one.
+	// Zero means the usual limit.
+	InlineResult int `json:"inline_result,omitempty"`
 }
 
 // An Outcome is the state of a child or a dependency.
@@ -52,8 +60,13 @@ type Outcome struct {
 	Key string `json:"k"`
 	// Digest is the Digest of a child's function and input.
 	Digest uint32 `json:"d,omitempty"`
-	// Pending is true for a child that has not ended.
-	Pending bool `json:"p,omitempty"`
+	// Alike has the digests of other inputs that the queue has found to mean the same call.
+	Alike []uint32 `json:"a,omitempty"`
+	// Function is the name of a dependency.
+	Function string `json:"f,omitempty"`
+	// Pending is true for a child that has not ended, and Cancelled if it is being cancelled.
+	Pending   bool `json:"p,omitempty"`
+	Cancelled bool `json:"c,omitempty"`
 	// State and Reason are the offer.State and offer.Reason of a job that has ended without success,
 	// and Message is its message. All are zero after a success.
 	State   int    `json:"s,omitempty"`
@@ -116,7 +129,7 @@ func (a *Attempt) Wrap(data []byte, build string) []byte {
 	if a == nil {
 		return data
 	}
-	needed := len(a.Checkpoint) > 0 || len(a.Children) > 0
+	needed := len(a.Checkpoint) > 0 || len(a.Children) > 0 || len(a.Answers) > 0
 	if !understands(build) && (build != "" || !needed) {
 		return data
 	}

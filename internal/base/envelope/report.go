@@ -32,7 +32,7 @@ const (
 	// Running is the Data of a TASK_RUNNING status, and of a last status if the process ended before
 	// the function returned. It only has Progress.
 	Running = "running"
-	// Suspended ends an attempt that waits for children. It is no failure and uses up no retry.
+	// Suspended ends an attempt that waits for children or a Wait. It is no failure and uses up no retry.
 	Suspended = "suspended"
 	// Postponed ends an attempt that asks to run again after Report.After. It uses up no retry.
 	Postponed = "postponed"
@@ -69,6 +69,12 @@ type Report struct {
 	// its children have ended. With More it runs again at once, to add those that did not fit.
 	Batch []byte `json:"batch,omitempty"`
 	More  bool   `json:"more,omitempty"`
+	// Cancel has the keys of children that a Suspended attempt cancels. With Wait, the job runs again
+	// when that is over, whatever its children do.
+	Cancel []string `json:"cancel,omitempty"`
+	Wait   *Wait    `json:"wait,omitempty"`
+	// Read is set while a Running attempt waits for a Page.
+	Read *Read `json:"read,omitempty"`
 }
 
 // Yields reports whether the attempt has ended in order to run again later.
@@ -185,11 +191,14 @@ func (r *Report) Children() ([]Child, error) {
 
 // ValidateKey checks the name that a parent gives a child. It has no ':' and no '.', so that the
 // child's ID is that of no other descendant and of no other attempt.
-func ValidateKey(key string) error {
+func ValidateKey(key string) error { return ValidateName("child ID", key) }
+
+// ValidateName holds another name to the rules of a key.
+func ValidateName(what, key string) error {
 	if key == "" || len(key) > MaxKey || strings.ContainsFunc(key, func(r rune) bool {
 		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || r == '-' || r == '_')
 	}) {
-		return fmt.Errorf("child ID is %.80q (allowed: 1 to %d ASCII letters, digits, '-' or '_')", key, MaxKey)
+		return fmt.Errorf("%s is %.80q (allowed: 1 to %d ASCII letters, digits, '-' or '_')", what, key, MaxKey)
 	}
 	return nil
 }

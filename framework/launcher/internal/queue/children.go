@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 const (
@@ -78,8 +80,9 @@ func (q *Queue) addChildren(parent *record, report *envelope.Report) error {
 		switch old := q.jobs[it.ID()]; {
 		case old == nil && !seen[it.ID()] && q.members[it.ID()] == nil:
 			fresh, seen[it.ID()] = append(fresh, it), true
-		case old == nil || old.opts().parent != parent.id || old.options.digest != digestOf(it.Task):
-			return fmt.Errorf("child %q: %w: give each child of a job an ID of its own", c.Key, ErrIDReused)
+		case old == nil || old.opts().parent != parent.id || !old.acceptInput(it.Task):
+			return fmt.Errorf("child %q: %w: it was started with another function or input; give each child an ID of its own, "+
+				"and keep the values of its input the same in every attempt", c.Key, ErrIDReused)
 		}
 	}
 	if n := q.childrenOf(parent.id).count(allStates) + len(fresh); n > envelope.MaxChildren {
@@ -131,6 +134,7 @@ func (q *Queue) childItem(parent *record, c envelope.Child) (item, error) {
 		return item{}, err
 	}
 	t.Task.ID, t.Role = offer.TaskID(envelope.ChildID(parent.id, c.Key)), own.Task.Role
+	inheritLabels(&t.Task, parent.opts().labels)
 	if !isFunction(t) || len(t.After) > 0 || t.Array != nil {
 		return item{}, invalid("a child must be a function call without After and Array")
 	}
@@ -138,6 +142,21 @@ func (q *Queue) childItem(parent *record, c envelope.Child) (item, error) {
 		return item{}, err
 	}
 	return prepareItem(Spec{Task: t}, &q.cfg.Core, &q.templates.encoder)
+}
+
+// inheritLabels adds those of a parent's labels that a child lacks and has room for. The label of a
+// periodic job stays with its runs.
+func inheritLabels(t *offer.Task, labels []resource.Label) {
+	for _, l := range labels {
+		own := t.Labels
+		if l.Key == periodicLabel || slices.ContainsFunc(own, func(o resource.Label) bool { return o.Key == l.Key }) {
+			continue
+		}
+		t.Labels = append(own, l)
+		if offer.ValidateLabelSize(t) != nil {
+			t.Labels = own
+		}
+	}
 }
 
 func digestOf(t *core.Task) uint32 { return envelope.Digest(NameOf(t), inputOf(&t.Task, t.Task.Data)) }
@@ -161,6 +180,8 @@ func (q *Queue) childSettled(child *record) {
 	case parent.isArray():
 		r.noteFailure(child)
 		q.refillArrayOf(child)
+	case parent.state == suspended && parent.waits() && !r.cancelled:
+		q.advance(parent)
 	case parent.state != suspended || q.openChildren(parent) > 0:
 	case !r.cancelled:
 		q.advance(parent)
@@ -183,18 +204,24 @@ func (q *Queue) wrapFor(j *record) core.Wrap {
 	if j.run == nil && o.depth == 0 && len(o.headers) == 0 && len(o.after) == 0 && s.Task.Heartbeat == 0 && q.childrenOf(j.id) == nil {
 		return nil
 	}
-	a := &envelope.Attempt{Job: j.id, Depth: o.depth, Headers: labelMap(o.headers), Heartbeat: s.Task.Heartbeat}
+	a := &envelope.Attempt{Job: j.id, Depth: o.depth, Headers: labelMap(o.headers), Heartbeat: s.Task.Heartbeat,
+		Level: envelope.Level, Answers: j.flow().answers()}
+	if o.depth > 0 {
+		a.InlineResult = envelope.InlineResult(q.childrenOf(o.parent).count(allStates))
+	}
 	if j.run != nil && j.run.progress != nil {
 		a.Checkpoint = j.run.progress.Checkpoint
 	}
 	for _, child := range q.childrenIn(j, allStates) {
 		outcome := child.outcome(child.id[strings.LastIndexByte(child.id, ':')+1:])
-		outcome.Digest = child.options.digest
+		outcome.Digest, outcome.Alike = child.options.digest, child.options.alike
 		a.Children = append(a.Children, outcome)
 	}
 	for _, id := range o.after {
 		if dep := q.dependency(j, id); dep != nil {
-			a.After = append(a.After, dep.outcome(id))
+			outcome := dep.outcome(id)
+			outcome.Function = dep.taskName()
+			a.After = append(a.After, outcome)
 		} else {
 			a.After = append(a.After, envelope.Outcome{Key: id, Omitted: true})
 		}
@@ -204,7 +231,7 @@ func (q *Queue) wrapFor(j *record) core.Wrap {
 
 func (j *record) outcome(key string) envelope.Outcome {
 	if !j.settled() {
-		return envelope.Outcome{Key: key, Pending: true}
+		return envelope.Outcome{Key: key, Pending: true, Cancelled: j.ending()}
 	}
 	st := j.run.decisive().status()
 	if j.state == succeeded {

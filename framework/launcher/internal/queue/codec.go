@@ -13,8 +13,12 @@ import (
 )
 
 // formatVersion is the first byte of a record, a template and a rate. Fields are positional, so a
-// new one needs a new version. The records of earlier releases are JSON, and begin with '{'.
-const formatVersion = 1
+// record's new ones go into extra, with which it has extraVersion. The records of earlier releases are
+// JSON, and begin with '{'.
+const (
+	formatVersion = 1
+	extraVersion  = 2
+)
 
 var errMalformed = errors.New("it is cut short or malformed")
 
@@ -22,16 +26,17 @@ var errMalformed = errors.New("it is cut short or malformed")
 type coder struct {
 	buf     []byte // what was written, or what is left to read
 	reading bool
+	extra   bool // it reads a value of extraVersion
 	bad     bool
 }
 
 func newWriter(size int) *coder { return &coder{buf: append(make([]byte, 0, size), formatVersion)} }
 
 func newReader(value []byte) (*coder, error) {
-	if len(value) == 0 || value[0] != formatVersion {
+	if len(value) == 0 || value[0] != formatVersion && value[0] != extraVersion {
 		return nil, errors.New("its format is not known to this release")
 	}
-	return &coder{buf: value[1:], reading: true}, nil
+	return &coder{buf: value[1:], reading: true, extra: value[0] == extraVersion}, nil
 }
 
 func (c *coder) close() error {
@@ -140,6 +145,7 @@ func (j *record) encode() []byte {
 	}
 	c, template := newWriter(size), j.template.number
 	j.code(c, &template)
+	j.appendExtra(c)
 	return c.buf
 }
 

@@ -62,7 +62,7 @@ func (q *Queue) passGates(j *record) {
 		return
 	}
 	if k := q.keyOf(j); k != nil {
-		k.held.pushByPriority(j)
+		k.held[q.stageOf(j)].pushByPriority(j)
 		q.wakeKey(k)
 		return
 	}

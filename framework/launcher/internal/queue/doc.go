@@ -41,12 +41,17 @@
 //	dispatch.go, limit.go  pauses and the window; limits by key
 //	children.go            children of functions, and what an attempt is given
 //	files.go               inputs that are the outputs of other jobs
+//	child_input.go         a child that is started again with another input
+//	child_results.go       results that are read on demand, and the room that they take
+//	wait.go, signal.go     sleeps, waits for signals or the first child; named signals
+//	deadline.go            the deadline of a whole job
 //	array.go               the members of arrays
-//	periodic.go            periodic jobs
+//	periodic.go            periodic jobs; overlap.go keeps their runs apart
 //	journal.go             group commit, and a full store
 //	number.go              the numbers of jobs, and their own tokens
 //	retention.go           expiry
 //	index.go, view.go      lists, counts and results
 //	record.go, codec.go    the stored format; legacy.go reads that of earlier releases
+//	extra.go               the stored fields that only some jobs have
 //	load.go, restore.go    taking over; waiting for slaves after a snapshot was restored
 package queue

@@ -88,6 +88,12 @@ type (
 	// Orphan is the status of an attempt that the Queue has given up. Unless the placement core has
 	// taken the attempt on meanwhile, it is to be killed. If it has, a final status is for that core.
 	Orphan struct{ Status offer.Status }
+	// Message sends a framework message to a worker, or to a function's process by its task's ID.
+	Message struct {
+		Slave    offer.SlaveID
+		Executor offer.ExecutorID
+		Data     []byte
+	}
 	// Holding says why nothing is launched yet. It comes again when a pause is lifted.
 	Holding struct{ Paused, Restored bool }
 	// CollectReports asks the master for the framework's tasks, and for a Reported a moment later.
@@ -105,6 +111,7 @@ func (Place) effect()          {}
 func (Persisted) effect()      {}
 func (Revoke) effect()         {}
 func (Orphan) effect()         {}
+func (Message) effect()        {}
 func (Holding) effect()        {}
 func (CollectReports) effect() {}
 func (Ready) effect()          {}

@@ -18,6 +18,12 @@ func (h *heap) firstRank() int64 {
 	return h.entries[0].Key
 }
 
+// before reports whether the first record of h comes before that of other. Neither is empty.
+func (h *heap) before(other *heap) bool {
+	a, b := &h.entries[0], &other.entries[0]
+	return a.Key < b.Key || a.Key == b.Key && a.Seq < b.Seq
+}
+
 func (h *heap) push(j *record, rank int64) {
 	j.heap = h
 	h.entries.Push(minheap.Entry[*record]{Key: rank, Seq: j.seq, Value: j}, recordMoved)

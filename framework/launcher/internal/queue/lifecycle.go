@@ -24,6 +24,7 @@ func (q *Queue) register(j *record) {
 		q.members[id] = j
 	}
 	q.joinKey(j)
+	q.watchDeadline(j)
 }
 
 func (q *Queue) unregister(j *record) {
@@ -33,6 +34,7 @@ func (q *Queue) unregister(j *record) {
 		delete(q.members, id)
 	}
 	q.leaveKey(j)
+	q.forgetDeadline(j)
 }
 
 // dependency returns a job that j waits for. It is nil if that job succeeded and has expired; a failed
@@ -94,6 +96,11 @@ func (q *Queue) advance(j *record) {
 	case j.isArray():
 		q.setState(j, running)
 		q.advanceArray(j)
+	case q.keepsWaiting(j):
+		q.setState(j, suspended)
+		if until := j.flow().Until; until != 0 {
+			q.timers.push(j, until)
+		}
 	case j.run != nil && j.run.suspended && q.openChildren(j) > 0:
 		q.setState(j, suspended)
 	default:
@@ -179,6 +186,8 @@ func (q *Queue) finish(j *record) {
 	q.withdraw(j)
 	r := j.run
 	r.ended, r.at, r.policy, r.notBefore = q.now, nil, nil, 0
+	j.failIfExpired()
+	q.endFlow(j)
 	for _, id := range j.opts().after {
 		if dep := q.dependency(j, id); dep != nil && dep.state != succeeded {
 			r.unmet = append(r.unmet, id)
@@ -189,7 +198,7 @@ func (q *Queue) finish(j *record) {
 		if r.progress != nil {
 			r.progress.Checkpoint = nil
 		}
-		if len(j.data) > maxKeptInput && !j.isArray() && !j.isMember() {
+		if len(j.data) > maxKeptInput && !j.isArray() && j.opts().parent == "" { // a parent compares its children's
 			r.hash, j.data = contentHash(j.template.text, j.options, j.data), nil
 		}
 	}
@@ -200,6 +209,7 @@ func (q *Queue) finish(j *record) {
 func (q *Queue) settle(j *record) {
 	q.setState(j, j.run.finalState())
 	q.unregister(j)
+	q.chargeParent(j, 1)
 	q.retain(j)
 	q.unpinOthers(j)
 	dependents := j.dependents

@@ -6,6 +6,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/envelope"
 )
 
 // burstsPerPeriod is how finely starts are remembered. All starts of a burst count until its last one
@@ -25,13 +26,71 @@ type limitKey struct {
 	limit  core.Limit // of the newest job
 	newest uint64     // that job's seq
 	jobs   int        // that are not settled
-	held   heap
+	held   [stages]heap
+	places int     // jobs that are in progress
 	slots  int     // jobs that are admitted or run
 	tokens int     // jobs that are admitted and not launched
 	starts []burst // within the period, oldest first; they are stored
 
 	due           int64 // when the oldest start leaves the period; 0 if there is none
 	dirty, stored bool
+}
+
+// A stage says what a held job needs. Each has a heap, so that no job waits behind one that needs more.
+type stage int
+
+const (
+	beginning stage = iota // a place, a token and a slot
+	starting               // a token and a slot
+	resuming               // a slot
+	stages
+)
+
+func (q *Queue) stageOf(j *record) stage {
+	switch {
+	case !j.entered && !q.belowSameKey(j):
+		return beginning
+	case !j.resumes():
+		return starting
+	}
+	return resuming
+}
+
+// resumes reports whether the job's last attempt that has ended was suspended.
+func (j *record) resumes() bool {
+	return j.run != nil && len(j.run.past) > 0 && j.run.past[len(j.run.past)-1].state == envelope.Suspended
+}
+
+// begun reports whether the job has had an attempt since it was submitted or retried.
+func (j *record) begun() bool { return j.run != nil && j.run.attempts > j.extras().Retried }
+
+// belowSameKey reports whether an ancestor has the job's key. The job then needs no place, or it could
+// wait for one that is free only after its own end.
+func (q *Queue) belowSameKey(j *record) bool {
+	for up := q.parentOf(j); up != nil && !up.isArray(); up = q.parentOf(up) {
+		if up.opts().limit.Key == j.options.limit.Key {
+			return true
+		}
+	}
+	return false
+}
+
+func (q *Queue) takePlace(k *limitKey, j *record) {
+	if !j.entered && !q.belowSameKey(j) {
+		j.entered = true
+		k.places++
+	}
+}
+
+func (k *limitKey) freePlace(j *record) {
+	if j.entered {
+		j.entered = false
+		k.places--
+	}
+}
+
+func (k *limitKey) holds(j *record) bool {
+	return j.heap == &k.held[beginning] || j.heap == &k.held[starting] || j.heap == &k.held[resuming]
 }
 
 type burst struct {
@@ -68,6 +127,9 @@ func (q *Queue) joinKey(j *record) {
 		q.limits.keys[j.options.limit.Key] = k
 	}
 	k.jobs++
+	if j.begun() {
+		q.takePlace(k, j)
+	}
 	if j.seq > k.newest {
 		k.limit, k.newest = j.options.limit, j.seq
 	}
@@ -76,6 +138,7 @@ func (q *Queue) joinKey(j *record) {
 func (q *Queue) leaveKey(j *record) {
 	if k := q.keyOf(j); k != nil {
 		k.jobs--
+		k.freePlace(j)
 		q.wakeKey(k)
 	}
 }
@@ -87,6 +150,7 @@ func (q *Queue) occupyKey(j *record, launched bool) {
 	if k == nil {
 		return
 	}
+	q.takePlace(k, j)
 	if !j.slot {
 		j.slot = true
 		k.slots++
@@ -95,7 +159,7 @@ func (q *Queue) occupyKey(j *record, launched bool) {
 		j.token = false
 		k.tokens--
 	}
-	if launched && k.limit.Starts > 0 {
+	if launched && k.limit.Starts > 0 && !j.resumes() {
 		n := len(k.starts)
 		if n == 0 || q.now-k.starts[n-1].first >= int64(k.limit.Per)/burstsPerPeriod {
 			k.starts = append(k.starts, burst{first: q.now})
@@ -117,6 +181,9 @@ func (q *Queue) vacateKey(j *record) {
 		k.tokens--
 	}
 	j.slot, j.token = false, false
+	if !j.begun() {
+		k.freePlace(j)
+	}
 	q.wakeKey(k)
 }
 
@@ -127,22 +194,37 @@ func (q *Queue) markKeyDirty(k *limitKey) {
 	}
 }
 
-func (k *limitKey) hasRoom() bool {
+func (k *limitKey) hasRoom(s stage) bool {
 	used := k.tokens
 	for _, b := range k.starts {
 		used += b.count
 	}
-	return (k.limit.Running == 0 || k.slots < k.limit.Running) && (k.limit.Starts == 0 || used < k.limit.Starts)
+	return (k.limit.Running == 0 || k.slots < k.limit.Running) &&
+		(s == resuming || k.limit.Starts == 0 || used < k.limit.Starts) &&
+		(s != beginning || k.limit.InProgress == 0 || k.places < k.limit.InProgress)
+}
+
+// next returns the heap of the most urgent held job that has room, or nil.
+func (k *limitKey) next() (best *heap) {
+	for s := range stages {
+		if h := &k.held[s]; h.len() > 0 && k.hasRoom(s) && (best == nil || h.before(best)) {
+			best = h
+		}
+	}
+	return best
 }
 
 // wakeKey admits the held jobs that have room now, and forgets a key that is no longer needed.
 func (q *Queue) wakeKey(k *limitKey) {
 	k.starts = slices.DeleteFunc(k.starts, func(b burst) bool { return b.last+int64(k.limit.Per) <= q.now })
-	for k.held.len() > 0 && k.hasRoom() {
-		j := k.held.pop()
-		j.slot, j.token = true, true
+	for h := k.next(); h != nil; h = k.next() {
+		j := h.pop()
+		q.takePlace(k, j)
+		j.slot, j.token = true, !j.resumes()
 		k.slots++
-		k.tokens++
+		if j.token {
+			k.tokens++
+		}
 		q.enterClass(j)
 	}
 	var due int64

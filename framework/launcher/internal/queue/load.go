@@ -51,6 +51,7 @@ func (q *Queue) Load(now time.Time, entries []keyvalue.Entry, epoch uint64, out 
 	open := slices.DeleteFunc(jobs, (*record).settled)
 	for _, j := range open {
 		q.register(j)
+		q.repeatCancellations(j)
 	}
 	for _, j := range open { // attempts that run take their places under the limits first
 		if j.launched() {
@@ -169,7 +170,10 @@ func (q *Queue) decodeRecord(id string, value []byte, templates map[uint64]*temp
 	} else {
 		j = &record{id: id}
 		var number uint64
-		err = decode(value, func(c *coder) { j.code(c, &number) })
+		err = decode(value, func(c *coder) {
+			j.code(c, &number)
+			j.readExtra(c)
+		})
 		j.template = templates[number]
 		if err == nil && j.template == nil {
 			err = fmt.Errorf("its template %d is missing", number)

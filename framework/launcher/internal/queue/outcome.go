@@ -65,6 +65,9 @@ func (q *Queue) apply(j *record, o *core.Outcome) bool {
 		q.attemptBegan(j, i, o)
 	case core.Changed:
 		r.ran = r.ran || o.Status.State == offer.Running
+		if report != nil && report.Read != nil && o.Status.State == offer.Running {
+			q.servePage(j, o, report.Read)
+		}
 		if o.Status.State.Terminal() {
 			j.setEnd(i, endOf(o))
 		} else if !checkpointed {
@@ -156,6 +159,7 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 		past.state, past.reason, past.message = report.Kind, "", envelope.Truncate(report.Text, maxPastMessage)
 	}
 	r.at, r.ends, r.ran = nil, nil, false
+	j.dropWait() // one is left if the attempt was adopted
 	if o.Again.After(q.clock) {
 		r.notBefore = q.now + int64(o.Again.Sub(q.clock))
 	}
@@ -164,7 +168,7 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 	}
 	if report != nil && report.Kind == envelope.Suspended {
 		q.withdraw(j) // a child may need the parent's place under a limit
-		switch err := q.addChildren(j, report); {
+		switch err := q.enterSuspension(j, report); {
 		case err == errNoRoom:
 			r.notBefore = q.now + int64(roomRetry)
 		case err != nil:

@@ -23,6 +23,7 @@ const (
 	catchUp = time.Hour
 	// periodicRetry is the delay of a due job while there is no room for it.
 	periodicRetry = time.Second
+	periodicLabel = "periodic"
 )
 
 // A Calendar returns the first due time after a moment, or zero if there is none.
@@ -48,6 +49,9 @@ type periodic struct {
 type storedPeriodic struct {
 	job.Periodic
 	Last int64 // the latest due time that has a job, or else when the schedule was set
+	// Run and RunSeq identify the latest job. They are set only with an Overlap.
+	Run    string
+	RunSeq uint64
 }
 
 func validatePeriodic(p *job.Periodic, cfg *core.Config, enc *sparse.Encoder) error {
@@ -62,6 +66,8 @@ func validatePeriodic(p *job.Periodic, cfg *core.Config, enc *sparse.Encoder) er
 		return invalid("periodic %q: Every %v: must be a whole number of seconds, from 1s to a year", p.Name, p.Every)
 	case p.Cron == "" && p.Zone != "":
 		return invalid("periodic %q: Zone %.40q: must be empty without Cron", p.Name, p.Zone)
+	case p.Overlap != "" && p.Overlap != job.OverlapSkip && p.Overlap != job.OverlapQueue && p.Overlap != job.OverlapReplace:
+		return invalid("periodic %q: Overlap %.40q: must be skip, queue, replace or empty", p.Name, p.Overlap)
 	case len(p.Task.After) > 0 || !p.Task.Start.IsZero() || p.Task.Array != nil || p.Task.Task.HasInlineSecrets():
 		return invalid("periodic %q: its task must have no After, Start, Array or inline secrets", p.Name)
 	}
@@ -75,7 +81,7 @@ func validatePeriodic(p *job.Periodic, cfg *core.Config, enc *sparse.Encoder) er
 func periodicSpec(p *job.Periodic, due int64) Spec {
 	t := p.Task
 	t.Task.ID = offer.TaskID(p.Name + time.Unix(0, due).UTC().Format("-20060102T150405Z"))
-	t.Task.Labels = append(slices.Clip(t.Task.Labels), resource.Label{Key: "periodic", Value: p.Name})
+	t.Task.Labels = append(slices.Clip(t.Task.Labels), resource.Label{Key: periodicLabel, Value: p.Name})
 	return Spec{Task: &t}
 }
 
@@ -116,7 +122,7 @@ func (q *Queue) loadPeriodic(value []byte) (err error) {
 
 // setPeriodic adds or replaces a periodic. A new schedule counts from now; the same one goes on.
 func (q *Queue) setPeriodic(def *job.Periodic) (err error) {
-	p := &periodic{storedPeriodic: storedPeriodic{*def, q.now}}
+	p := &periodic{storedPeriodic: storedPeriodic{Periodic: *def, Last: q.now}}
 	p.Next, p.Task.Task.ID = time.Time{}, ""
 	if p.calendar, err = q.calendarOf(def); err != nil {
 		return err
@@ -124,6 +130,9 @@ func (q *Queue) setPeriodic(def *job.Periodic) (err error) {
 	old, exists := q.periodics.Get(p.Name)
 	if exists && (old.Every == p.Every && old.Cron == p.Cron && old.Zone == p.Zone || old.Last > p.Last) {
 		p.Last = old.Last
+	}
+	if exists {
+		p.Run, p.RunSeq = old.Run, old.RunSeq
 	}
 	p.schedule()
 	switch {
@@ -170,11 +179,17 @@ func (q *Queue) firePeriodics() {
 	}
 	q.periodicDue = 0
 	for _, p := range q.periodics.Values() {
-		if p.due != 0 && p.due <= q.now {
+		due := p.due
+		switch {
+		case due == 0 || due > q.now:
+		case q.makeWay(p):
 			q.firePeriodic(p)
+			due = p.due
+		default:
+			due = q.now + int64(periodicRetry)
 		}
-		if p.due != 0 && (q.periodicDue == 0 || p.due < q.periodicDue) {
-			q.periodicDue = p.due
+		if due != 0 && (q.periodicDue == 0 || due < q.periodicDue) {
+			q.periodicDue = due
 		}
 	}
 }
@@ -187,8 +202,12 @@ func (q *Queue) firePeriodic(p *periodic) {
 	}
 	if it, err := newItem(spec, &q.templates.encoder); err != nil {
 		q.effect(Warn{fmt.Sprintf("skipping a run of the periodic job %q: %v", p.Name, err)})
-	} else {
-		q.addJob(q.newRecord(&it), true)
+	} else if !q.skips(p) {
+		j := q.newRecord(&it)
+		q.addJob(j, true)
+		if p.Overlap != "" {
+			p.Run, p.RunSeq = j.id, j.seq
+		}
 	}
 	p.Last = max(p.due, q.now-int64(catchUp))
 	p.schedule()

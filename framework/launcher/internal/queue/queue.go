@@ -49,6 +49,9 @@ type Queue struct {
 	timers  heap      // jobs that wait for a time
 	changed []*record // in this step, and with waiters
 
+	deadlines *btree.BTreeG[*record] // open jobs that have one
+	pages     pages
+
 	templates templates
 	index     index
 	dispatch  dispatch
@@ -72,6 +75,7 @@ func New(cfg Config) *Queue {
 	return &Queue{
 		cfg:       cfg,
 		members:   map[string]*record{},
+		deadlines: btree.NewBTreeGOptions(deadlineBefore, btree.Options{NoLocks: true}),
 		templates: templates{byText: map[string]*template{}},
 		index:     index{terms: map[termKey]*term{}},
 		dispatch:  dispatch{classes: map[uint64]*class{}, templates: map[*template]int{}},
@@ -134,7 +138,7 @@ func (q *Queue) Deadline() time.Time {
 			at = t
 		}
 	}
-	for _, due := range [...]int64{q.timers.firstRank(), q.limits.firstDue(), q.periodicDue, q.throttleDue()} {
+	for _, due := range [...]int64{q.timers.firstRank(), q.limits.firstDue(), q.periodicDue, q.throttleDue(), q.firstDeadline()} {
 		if due == 0 {
 			continue
 		}
@@ -149,6 +153,7 @@ func (q *Queue) Deadline() time.Time {
 const maxWork = 4000
 
 func (q *Queue) tick() {
+	q.enforceDeadlines()
 	for n := 0; n < maxWork && q.timers.len() > 0 && q.timers.firstRank() <= q.now; n++ {
 		q.advance(q.timers.pop())
 	}

@@ -72,6 +72,8 @@ type record struct {
 	slot    bool // it counts against Limit.Running of its key
 	token   bool // it counts against Limit.Starts, and is not launched yet
 
+	entered bool // it counts against Limit.InProgress
+
 	blocks []*block // its places in the index
 
 	provisional bool   // it is not stored yet, and a full store may refuse it
@@ -100,6 +102,9 @@ type options struct {
 	digest uint32 // of a function's child: see envelope.Digest
 	member int    // of an array: the member's position, from 1
 	index  int    // and its index
+
+	extra *extra   // nil if there is none
+	alike []uint32 // is not stored: see acceptInput
 }
 
 // A run is what has happened to a job.

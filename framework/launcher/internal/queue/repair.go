@@ -87,6 +87,9 @@ func (q *Queue) retry(j *record) (changed bool, err error) {
 		q.reopen(j)
 	}
 	for _, child := range q.childrenIn(j, 1<<failed|1<<cancelled) {
+		if child.extras().Dismissed {
+			continue
+		}
 		again, _ := q.retry(child) // one that cannot be retried keeps its result
 		changed = changed || again
 	}
@@ -140,6 +143,7 @@ func (q *Queue) checkRetry(j *record) error {
 
 // reopen undoes the end of a settled job. The caller starts it.
 func (q *Queue) reopen(j *record) {
+	q.chargeParent(j, -1)
 	r := j.run
 	if r.started != 0 {
 		r.remember(r.decisive(), r.ended)
@@ -147,6 +151,7 @@ func (q *Queue) reopen(j *record) {
 	*r = run{attempts: r.attempts, started: r.started, past: r.past, progress: r.progress, group: r.group,
 		expanded: r.expanded, made: r.made, suspended: q.childrenOf(j.id) != nil}
 	j.tied, j.deserted, j.read, j.satisfied = false, false, false, 0
+	j.resetForRetry()
 	j.leaveList()
 	q.setState(j, blocked)
 	q.register(j)

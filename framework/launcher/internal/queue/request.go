@@ -61,6 +61,7 @@ const (
 	SetPeriodic    Op = "set_periodic"    // Periodic
 	DeletePeriodic Op = "delete_periodic" // ID is a name
 	Periodics      Op = "periodics"
+	Send           Op = "send"     // ID and Signal
 	Identify       Op = "identify" // ID is a job's own token
 )
 
@@ -72,6 +73,7 @@ type Admin struct {
 	Peek     bool          `json:",omitempty"` // an Inspect does not count as reading the result
 	Query    job.Query     `json:",omitzero"`
 	Periodic *job.Periodic `json:",omitempty"`
+	Signal   *job.Signal   `json:",omitempty"`
 }
 
 // An Answer is what a request gets. Details is set for an Admin.
@@ -120,7 +122,7 @@ func (r *Request) Specs() []Spec {
 
 // id returns the job that the action is about, if any.
 func (a *Action) id() string {
-	if a.Admin != nil && (a.Admin.Op == Inspect || a.Admin.Op == Retry) {
+	if a.Admin != nil && (a.Admin.Op == Inspect || a.Admin.Op == Retry || a.Admin.Op == Send) {
 		return a.Admin.ID
 	}
 	return cmp.Or(a.Wait, a.Lookup, a.Cancel, a.Forget)
@@ -231,6 +233,11 @@ func (r *Request) validateAction(cfg *core.Config, enc *sparse.Encoder) error {
 		if a.ID == "" || len(a.ID) > offer.MaxID || !utf8.ValidString(a.ID) {
 			return invalid("id or name %.40q: must be UTF-8 of 1 to %d bytes", a.ID, offer.MaxID)
 		}
+	case Send:
+		if a.ID == "" {
+			return invalid("the ID of the job is empty (allowed: that of a function call)")
+		}
+		return validateSignal(a.Signal)
 	case SetPeriodic:
 		return validatePeriodic(a.Periodic, cfg, enc)
 	case Periodics, Identify:

@@ -73,8 +73,10 @@ func (p *player) task(id string) core.Task {
 		t.Start = p.start.Add(p.duration("start"))
 	}
 	if key := p.args["key"]; key != "" {
-		t.Limit = &core.Limit{Key: key, Running: p.number("running"), Starts: p.number("starts"), Per: p.duration("per")}
+		t.Limit = &core.Limit{Key: key, Running: p.number("running"), Starts: p.number("starts"), Per: p.duration("per"),
+			InProgress: p.number("in_progress")}
 	}
+	t.Deadline = p.duration("deadline")
 	if p.args["last"] != "" {
 		t.Array = &core.Array{First: p.number("first"), Last: p.number("last"), Parallel: p.number("parallel")}
 	}
@@ -157,7 +159,11 @@ func (p *player) play(fields []string) {
 		ask(Action{Admin: &Admin{Op: Inspect, ID: id, Revision: p.q.revision(p.q.jobs[id])}})
 	case "set_periodic":
 		ask(Action{Admin: &Admin{Op: SetPeriodic, Periodic: &job.Periodic{Name: id, Every: p.duration("every"),
-			Cron: strings.ReplaceAll(p.args["cron"], "_", " "), Task: p.task("")}}})
+			Cron: strings.ReplaceAll(p.args["cron"], "_", " "), Overlap: job.Overlap(p.args["overlap"]), Task: p.task("")}}})
+	case "send":
+		ask(Action{Admin: &Admin{Op: Send, ID: id, Signal: p.signal()}, Share: p.share()})
+	case "read":
+		p.read(offer.TaskID(id))
 	case "finish", "fail", "progress", "postpone", "suspend":
 		for each := range strings.SplitSeq(id, ",") {
 			p.reportAs(verb, offer.TaskID(each))
@@ -183,7 +189,7 @@ func (p *player) reportAs(verb string, id offer.TaskID) {
 		for _, key := range p.list("children") {
 			children = append(children, p.task(key))
 		}
-		p.report(id, offer.Failed, suspension(p.t, children...))
+		p.report(id, offer.Failed, p.withWait(suspension(p.t, children...)))
 		return
 	case "postpone":
 		r.Kind, r.After = envelope.Postponed, p.duration("for")

@@ -58,6 +58,7 @@ func (q *Queue) charge(j *record) {
 	j.template.open++
 	j.charged = chargeFor(j.id, j.data, j.options)
 	q.addBytes(j, int(j.charged))
+	q.surcharge(j, q.familyBytes(j))
 }
 
 // refund undoes charge.
@@ -80,7 +81,7 @@ func (q *Queue) checkShare(r *Request) error {
 	if s == nil {
 		return nil
 	}
-	var more, own int64
+	more, own := int64(q.newSignalBytes(r)), int64(0)
 	for i := range r.items {
 		if it := &r.items[i]; q.jobs[it.ID()] == nil {
 			more += int64(len(it.text)) + int64(chargeFor(it.ID(), it.data(), it.options()))

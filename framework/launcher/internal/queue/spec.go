@@ -233,6 +233,9 @@ func (it *item) options() *options {
 	if t.Limit != nil {
 		o.limit = *t.Limit
 	}
+	if t.Deadline != 0 {
+		o.extra = &extra{Deadline: t.Deadline}
+	}
 	if t.Array != nil {
 		o.array = new(*t.Array)
 	}
@@ -247,6 +250,10 @@ func contentHash(text string, o *options, data []byte) []byte {
 	}
 	o.codeContent(c)
 	c.bytes(&data)
+	if x := (&record{options: o}).extras(); x.Deadline != 0 || o.limit.InProgress != 0 { // others keep the hashes of earlier releases
+		number(c, &x.Deadline)
+		number(c, &o.limit.InProgress)
+	}
 	sum := sha256.Sum256(c.buf)
 	return sum[:16]
 }

@@ -72,6 +72,8 @@ func (q *Queue) serveNow(r *Request) {
 		q.forget(j, r)
 	case r.Admin != nil && r.Admin.Op == Retry:
 		q.serveRetry(j, r)
+	case r.Admin != nil && r.Admin.Op == Send:
+		q.serveSend(j, r)
 	case r.Admin != nil && (j.settled() || q.revision(j) != r.Admin.Revision):
 		q.answerInspect(j, r)
 	case j.settled():
@@ -276,6 +278,9 @@ func (q *Queue) newRecord(it *item) *record {
 	j := &record{id: it.ID(), template: q.templateOf(it), data: it.data(), options: it.options()}
 	if it.hasInlineSecrets() {
 		j.secret = new(it.Spec)
+	}
+	if it.UsesFiles() {
+		j.editExtra().Files = true
 	}
 	return j
 }

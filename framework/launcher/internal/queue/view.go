@@ -41,6 +41,7 @@ type Result struct {
 	Members          []Result
 	JobState         job.State
 	NextAttempt      time.Time
+	Name             string
 }
 
 // Err returns nil if the job has succeeded, and otherwise says how it ended.
@@ -63,6 +64,14 @@ func timeOf(unixNano int64) time.Time {
 	return time.Unix(0, unixNano).UTC()
 }
 
+// taskName is the job's name, unless it is a group, whose members may have others.
+func (j *record) taskName() string {
+	if j.template == nil || j.template.group {
+		return ""
+	}
+	return j.name()
+}
+
 func (j *record) result() Result {
 	if !j.settled() {
 		return j.interimResult()
@@ -70,7 +79,7 @@ func (j *record) result() Result {
 	r := j.run
 	of := func(id string, e *end) Result {
 		st := e.status()
-		return Result{ID: id, Done: true, State: st.State, Reason: st.Reason, Message: st.Message, Data: st.Data, Exit: st.Exit,
+		return Result{ID: id, Name: j.taskName(), Done: true, State: st.State, Reason: st.Reason, Message: st.Message, Data: st.Data, Exit: st.Exit,
 			Attempts: r.attempts, Slave: e.Slave, Hostname: e.Hostname, JobState: j.state.public(),
 			Submitted: timeOf(j.submitted), Ended: timeOf(r.ended)}
 	}
@@ -92,7 +101,7 @@ func (j *record) result() Result {
 }
 
 func (j *record) interimResult() Result {
-	out := Result{ID: j.id, State: offer.Staging, JobState: j.state.public(), Submitted: timeOf(j.submitted),
+	out := Result{ID: j.id, Name: j.taskName(), State: offer.Staging, JobState: j.state.public(), Submitted: timeOf(j.submitted),
 		NextAttempt: j.nextAttempt()}
 	r := j.run
 	if r == nil {
@@ -221,6 +230,9 @@ func (q *Queue) revision(j *record) uint32 {
 	children := q.childrenOf(j.id)
 	add(int64(children.count(openStates)))
 	add(int64(children.count(allStates)))
+	if n := len(j.signals()); n > 0 {
+		add(int64(n))
+	}
 	h := fnv.New32a()
 	h.Write(c.buf)
 	return max(h.Sum32(), 1)
@@ -230,8 +242,9 @@ func (q *Queue) answerInspect(j *record, r *Request) {
 	v, o := q.summary(j), j.opts()
 	v.Revision, v.Why, v.After, v.Headers = q.revision(j), q.why(j), o.after, labelMap(o.headers)
 	if l := o.limit; l.Key != "" && l.Key[0] != 0 {
-		v.Limit = &job.Limit{Key: l.Key, Running: l.Running, Starts: l.Starts, Per: job.Duration(l.Per)}
+		v.Limit = &job.Limit{Key: l.Key, Running: l.Running, Starts: l.Starts, Per: job.Duration(l.Per), InProgress: l.InProgress}
 	}
+	v.Deadline, v.Signals = timeOf(j.extras().Due), j.describeSignals()
 	if j.template != nil {
 		j.describeSpec(&v)
 	}
@@ -340,13 +353,15 @@ func (q *Queue) why(j *record) string {
 		return "starts at " + j.nextAttempt().Format(time.RFC3339)
 	case j.state == backingOff:
 		return "backs off until " + j.nextAttempt().Format(time.RFC3339)
+	case j.state == suspended && j.waits() && !j.ending():
+		return j.flow().why()
 	case j.state == suspended:
 		return fmt.Sprintf("waits for %d of its children", q.openChildren(j))
 	case q.hold.active:
 		return "waits for the launcher, which is paused or has been restored"
-	case k != nil && j.heap == &k.held && k.limit.Key[0] == 0:
+	case k != nil && k.holds(j) && k.limit.Key[0] == 0:
 		return fmt.Sprintf("waits because %d members of its array may run at once", k.limit.Running)
-	case k != nil && j.heap == &k.held:
+	case k != nil && k.holds(j):
 		return fmt.Sprintf("waits because the key %q is at its limit", k.limit.Key)
 	case j.heap == &j.template.class.ready:
 		return fmt.Sprintf("waits behind %d or more jobs like it, which wait for a slave", j.template.class.offered)

@@ -109,6 +109,8 @@ func (w *world) perform(effects []Effect) {
 			for _, id := range slices.Sorted(maps.Keys(w.running)) {
 				w.stepCore(core.Updated{Status: offer.Status{TaskID: id, SlaveID: "s", State: offer.Running}})
 			}
+		case Message:
+			w.sayPage(e)
 		case Warn:
 			w.say("warning: %s", e.Text)
 		}
@@ -170,10 +172,10 @@ func describeAttempt(data []byte) string {
 		case o.State != 0:
 			parts = append(parts, fmt.Sprintf("%s:%v", o.Key, offer.State(o.State)))
 		default:
-			parts = append(parts, fmt.Sprintf("%s:%s", o.Key, o.Data))
+			parts = append(parts, fmt.Sprintf("%s:%.40s", o.Key, o.Data))
 		}
 	}
-	return strings.Join(parts, " ")
+	return strings.Join(append(parts, describeAnswers(&a)...), " ")
 }
 
 func (w *world) reconcile(refs []core.Ref) {
@@ -321,6 +323,7 @@ func (w *world) check() {
 	q, t := w.q, w.t
 	var counts [stateCount]int
 	slots, tokens, offered, refs, open := map[*limitKey]int{}, map[*limitKey]int{}, map[*class]int{}, map[*template]int{}, 0
+	places := map[*limitKey]int{}
 	for _, j := range q.jobs {
 		counts[j.state]++
 		refs[j.template]++
@@ -332,6 +335,12 @@ func (w *world) check() {
 		}
 		if j.slot {
 			slots[q.keyOf(j)]++
+		}
+		if j.entered {
+			places[q.keyOf(j)]++
+		}
+		if !j.settled() && j.opts().parent == "" && !j.finished() {
+			require.Equal(t, int(chargeFor(j.id, j.data, j.options))+q.familyBytes(j), int(j.charged), j.id)
 		}
 		if j.token {
 			tokens[q.keyOf(j)]++
@@ -357,7 +366,8 @@ func (w *world) check() {
 	}
 	for _, k := range q.limits.keys {
 		require.Equal(t, [2]int{slots[k], tokens[k]}, [2]int{k.slots, k.tokens}, k.limit.Key)
-		require.False(t, k.held.len() > 0 && k.hasRoom(), k.limit.Key)
+		require.Nil(t, k.next(), k.limit.Key)
+		require.Equal(t, places[k], k.places, k.limit.Key)
 	}
 	for _, c := range q.dispatch.classes {
 		require.Equal(t, offered[c], c.offered)

@@ -1,0 +1,91 @@
+package queue
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/offer"
+)
+
+const (
+	// pagesPerSecond keeps pages from crowding the connection to the master. A function repeats a
+	// request that was not answered.
+	pagesPerSecond = 16
+	// outcomeOverhead is about the most that an outcome takes in a page besides its texts and data.
+	outcomeOverhead = 64
+)
+
+// pages counts the pages that were sent in one second.
+type pages struct {
+	second int64
+	sent   int
+}
+
+// servePage answers a running function that asks for outcomes of its own children or dependencies.
+func (q *Queue) servePage(j *record, o *core.Outcome, read *envelope.Read) {
+	if second := q.now / int64(time.Second); second != q.pages.second {
+		q.pages = pages{second: second}
+	}
+	if q.pages.sent >= pagesPerSecond {
+		return
+	}
+	q.pages.sent++
+	page, size := envelope.Page{Task: string(o.Placed.Task), After: read.After}, 0
+	for _, key := range read.Keys {
+		var other *record
+		if !read.After {
+			other = q.childByKey(j, key)
+		} else if slices.Contains(j.opts().after, key) {
+			other = q.dependency(j, key)
+		}
+		outcome := envelope.Outcome{Key: key, Omitted: true}
+		if other != nil && other.settled() {
+			outcome = other.outcome(key)
+		}
+		// JSON makes data a third longer, and text up to six times as long.
+		size += len(outcome.Data) + 4*(len(key)+len(outcome.Message)) + outcomeOverhead
+		if size > envelope.MaxPage && len(page.Outcomes) > 0 {
+			break
+		}
+		page.Outcomes = append(page.Outcomes, outcome)
+	}
+	data, _ := json.Marshal(page) // every field encodes
+	q.effect(Message{o.Placed.Slave, cmp.Or(o.Status.ExecutorID, offer.ExecutorID(o.Placed.Task)), data})
+}
+
+// keptBytes is what a function's settled child keeps in the store for its parent.
+func (j *record) keptBytes() int {
+	if j.opts().depth == 0 {
+		return 0
+	}
+	return len(j.data) + len(j.run.decisive().Data)
+}
+
+// chargeParent adds a child that is settled to the bytes of its open parent (sign is 1), or takes back
+// one that is retried (-1).
+func (q *Queue) chargeParent(child *record, sign int) {
+	if parent := q.parentOf(child); parent != nil && !parent.settled() {
+		q.surcharge(parent, sign*child.keptBytes())
+	}
+}
+
+// familyBytes is what signals and settled children add to the bytes of a job.
+func (q *Queue) familyBytes(j *record) int {
+	if !j.template.function || j.isArray() {
+		return 0
+	}
+	n := j.signalBytes()
+	for _, child := range q.childrenIn(j, allStates&^openStates) {
+		n += child.keptBytes()
+	}
+	return n
+}
+
+func (q *Queue) surcharge(j *record, n int) {
+	j.charged += int32(n)
+	q.addBytes(j, n)
+}

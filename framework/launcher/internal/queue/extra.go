@@ -1,0 +1,68 @@
+package queue
+
+import (
+	"time"
+
+	"github.com/meros-project/meros/framework/internal/sparse"
+)
+
+// extra has the stored fields that version 1 of a record lacks. They follow its fields as JSON, so a
+// new one needs no new version. A record without them keeps version 1, which earlier releases read.
+type extra struct {
+	// Deadline is Task.Deadline, and Due the time at which it is reached. Expired says that the job was
+	// cancelled for that.
+	Deadline time.Duration
+	Due      int64
+	Expired  bool
+	// InProgress stores that field of options.limit. Retried is the number of attempts before the last
+	// Retry, which took the job out of progress.
+	InProgress int
+	Retried    int
+	// Dismissed says that the job was cancelled by its parent's function.
+	Dismissed bool
+	// Files keeps an earlier release from running the job without the files in its template.
+	Files bool
+	// Flow is nil until the job waits, cancels a child or gets a signal.
+	Flow *flow
+}
+
+// extras returns a copy of the job's extra fields.
+func (j *record) extras() extra {
+	if j.options == nil || j.options.extra == nil {
+		return extra{}
+	}
+	return *j.options.extra
+}
+
+// editExtra returns the job's extra fields for writing.
+func (j *record) editExtra() *extra {
+	j.options = j.opts()
+	if j.options.extra == nil {
+		j.options.extra = new(extra)
+	}
+	return j.options.extra
+}
+
+// appendExtra completes an encoded record.
+func (j *record) appendExtra(c *coder) {
+	if o := j.options; o == nil || o.extra == nil && o.limit.InProgress == 0 {
+		return
+	}
+	x := j.extras()
+	x.InProgress = j.options.limit.InProgress
+	if raw := sparse.Encode(&x); string(raw) != "{}" {
+		c.buf[0] = extraVersion
+		c.bytes(&raw)
+	}
+}
+
+// readExtra undoes appendExtra.
+func (j *record) readExtra(c *coder) {
+	if !c.extra {
+		return
+	}
+	x := j.editExtra()
+	codeJSON(x, c)
+	j.options.limit.InProgress = x.InProgress
+	c.bad = c.bad || !x.Flow.valid()
+}

@@ -1,0 +1,153 @@
+package queue
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/offer"
+)
+
+// maxSignalText bounds the ID and the sender of a signal.
+const maxSignalText = 255
+
+// A signal is a stored job.Signal.
+type signal struct {
+	Name, ID, Sender string
+	Payload          []byte
+	At               int64
+}
+
+func signalOf(s *job.Signal) signal {
+	out := signal{Name: s.Name, ID: cmp.Or(s.ID, s.Name), Sender: s.Sender, Payload: slices.Clone(s.Payload)}
+	if len(out.Payload) == 0 {
+		out.Payload = []byte("null")
+	}
+	return out
+}
+
+func (s *signal) size() int { return len(s.Name) + len(s.ID) + len(s.Sender) + len(s.Payload) }
+
+func validateSignal(s *job.Signal) error {
+	if s == nil {
+		return invalid("Signal is missing")
+	}
+	if err := envelope.ValidateName("signal name", s.Name); err != nil {
+		return invalid("%v", err)
+	}
+	for _, text := range [...]string{s.ID, s.Sender} {
+		if len(text) > maxSignalText || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
+			return invalid("signal %q: its ID or sender is %.80q (allowed: %d bytes of UTF-8 without control characters)", s.Name, text, maxSignalText)
+		}
+	}
+	switch {
+	case len(s.Payload) > job.MaxSignalPayload:
+		return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("launcher: signal %q: its payload has %d bytes (allowed: at most %d)",
+			s.Name, len(s.Payload), job.MaxSignalPayload))
+	case len(s.Payload) > 0 && (!json.Valid(s.Payload) || !utf8.Valid(s.Payload)):
+		return invalid("signal %q: its payload is %.80q (allowed: JSON in UTF-8)", s.Name, []byte(s.Payload))
+	}
+	return nil
+}
+
+// signals returns those that a job has received, oldest first.
+func (j *record) signals() []signal {
+	if f := j.flow(); f != nil {
+		return f.Signals
+	}
+	return nil
+}
+
+func (j *record) signalBytes() (n int) {
+	for _, s := range j.signals() {
+		n += s.size()
+	}
+	return n
+}
+
+// findSignal returns nil if the job has no signal with this ID.
+func (j *record) findSignal(id string) *signal {
+	if i := slices.IndexFunc(j.signals(), func(s signal) bool { return s.ID == id }); i >= 0 {
+		return &j.signals()[i]
+	}
+	return nil
+}
+
+// newSignalBytes is the room that the signal of a request would take, if it has a new one.
+func (q *Queue) newSignalBytes(r *Request) int {
+	if r.Admin == nil || r.Admin.Op != Send {
+		return 0
+	}
+	if s, j := signalOf(r.Admin.Signal), q.jobs[r.Admin.ID]; j != nil && j.findSignal(s.ID) == nil {
+		return s.size()
+	}
+	return 0
+}
+
+func (q *Queue) serveSend(j *record, r *Request) {
+	if err := q.addSignal(j, signalOf(r.Admin.Signal)); err != nil {
+		q.refuse(r, err)
+		return
+	}
+	q.answerWhenStored(r, nil)
+}
+
+// addSignal does nothing if the job has the signal already, even after its end.
+func (q *Queue) addSignal(j *record, s signal) error {
+	switch old := j.findSignal(s.ID); {
+	case old != nil && old.Name == s.Name && old.Sender == s.Sender && normalized(old.Payload) == normalized(s.Payload):
+		return nil
+	case old != nil:
+		return fmt.Errorf("launcher: signal %q of job %q: %w, or by another sender: give a further signal an ID of its own", s.ID, j.id, ErrIDReused)
+	case j.settled() || j.ending():
+		return invalid("signal %q: job %q has ended or is being cancelled (allowed: a job that can still receive it)", s.Name, j.id)
+	case !j.template.function || j.isArray():
+		return invalid("signal %q: job %q is a command, a group or an array (allowed: a function call)", s.Name, j.id)
+	case len(j.signals()) >= job.MaxSignals || j.signalBytes()+s.size() > job.MaxSignalBytes:
+		return invalid("signal %q: job %q would have %d signals of %d bytes (allowed: at most %d, of %d bytes together)",
+			s.Name, j.id, len(j.signals())+1, j.signalBytes()+s.size(), job.MaxSignals, job.MaxSignalBytes)
+	case q.journal.full:
+		return q.cfg.ErrFull
+	}
+	s.At = q.now
+	f := j.editFlow()
+	f.Signals = append(f.Signals, s)
+	q.surcharge(j, s.size())
+	q.write(j)
+	q.touch(j)
+	if j.state == suspended && j.waits() {
+		q.advance(j)
+	}
+	return nil
+}
+
+// normalized returns JSON in a form that does not depend on spaces, escapes and the order of fields.
+func normalized(data []byte) string {
+	text, _ := json.Marshal(decodeJSON(data)) // it was JSON
+	return string(text)
+}
+
+// nextSignal returns the position, from 1, of the oldest signal that the wait can take, or 0. No signal
+// answers two waits.
+func (f *flow) nextSignal() int {
+	for i, s := range f.Signals {
+		if s.Name == f.Wait.Signal && (f.Until == 0 || s.At <= f.Until) &&
+			!slices.ContainsFunc(f.Answers, func(a answer) bool { return a.Received == i+1 }) {
+			return i + 1
+		}
+	}
+	return 0
+}
+
+func (j *record) describeSignals() (list []job.Signal) {
+	for _, s := range j.signals() {
+		list = append(list, job.Signal{Name: s.Name, ID: s.ID, Payload: s.Payload, Sender: s.Sender, Time: timeOf(s.At)})
+	}
+	return list
+}

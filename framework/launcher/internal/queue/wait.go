@@ -1,0 +1,217 @@
+package queue
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/base/envelope"
+)
+
+// A flow is the stored state of a function's waits and signals. The queue decides how a wait ends, and
+// the answer is stored no later than the launch of the attempt that gets it.
+type flow struct {
+	// Wait is what the job waits for, or nil. Until is its end, or 0 if it has none.
+	Wait  *envelope.Wait
+	Until int64
+	// Children is how many children the job had then, and Cancel has the keys of those that its last
+	// attempt cancelled. The store may get the parent's record before theirs.
+	Children int
+	Cancel   []string
+
+	Answers []answer
+	Signals []signal
+}
+
+type answer struct {
+	ID, Child, Signal string
+	Received          int // the position in flow.Signals, from 1; 0 for none
+}
+
+// valid reports whether a stored flow can be used. It accepts nil.
+func (f *flow) valid() bool {
+	return f == nil || !slices.ContainsFunc(f.Answers, func(a answer) bool { return a.Received < 0 || a.Received > len(f.Signals) })
+}
+
+// flow returns nil if the job has none.
+func (j *record) flow() *flow {
+	if j.options == nil || j.options.extra == nil {
+		return nil
+	}
+	return j.options.extra.Flow
+}
+
+func (j *record) editFlow() *flow {
+	x := j.editExtra()
+	if x.Flow == nil {
+		x.Flow = new(flow)
+	}
+	return x.Flow
+}
+
+func (j *record) waits() bool { return j.flow() != nil && j.flow().Wait != nil }
+
+// dropWait has the job report its wait again, if it still wants to wait.
+func (j *record) dropWait() {
+	if f := j.flow(); f != nil {
+		f.Wait, f.Until, f.Children = nil, 0, 0
+	}
+}
+
+// childByKey returns nil if the job has no such child.
+func (q *Queue) childByKey(j *record, key string) *record {
+	if child := q.jobs[envelope.ChildID(j.id, key)]; child != nil && child.opts().parent == j.id {
+		return child
+	}
+	return nil
+}
+
+// enterSuspension carries out the report of a suspended function. It comes from the function's process,
+// so nothing in it is trusted.
+func (q *Queue) enterSuspension(j *record, report *envelope.Report) error {
+	if err := q.addChildren(j, report); err != nil {
+		return err
+	}
+	if len(report.Cancel) > envelope.MaxCancel {
+		return fmt.Errorf("a status cancels %d children (allowed: at most %d)", len(report.Cancel), envelope.MaxCancel)
+	}
+	var cancelled []string
+	for _, key := range slices.Backward(report.Cancel) { // so that none takes the place of another
+		if child := q.childByKey(j, key); child != nil && q.cancel(child, nil) {
+			child.editExtra().Dismissed, cancelled = true, append(cancelled, key)
+		}
+	}
+	if len(cancelled) > 0 || j.flow() != nil {
+		j.editFlow().Cancel = cancelled
+	}
+	if report.Wait == nil {
+		return nil
+	}
+	return q.beginWait(j, report.Wait)
+}
+
+func (q *Queue) beginWait(j *record, w *envelope.Wait) error {
+	if err := w.Validate(); err != nil {
+		return fmt.Errorf("wait %.80q: %w", w.ID, err)
+	}
+	f := j.editFlow()
+	switch i := slices.IndexFunc(w.Any, func(key string) bool { return q.childByKey(j, key) == nil }); {
+	case i >= 0:
+		return fmt.Errorf("wait %q: the job has no child %q", w.ID, w.Any[i])
+	case len(j.data) > maxWrapped:
+		return fmt.Errorf("wait %q: the job's input has %d bytes (allowed for a job that waits: at most %d)", w.ID, len(j.data), maxWrapped)
+	case len(f.Answers) >= envelope.MaxWaits:
+		return fmt.Errorf("wait %q: the job has too many waits (allowed: at most %d); poll with RetryAfter, or let children wait", w.ID, envelope.MaxWaits)
+	}
+	f.Wait, f.Until, f.Children = w, 0, q.childrenOf(j.id).count(allStates)
+	if len(w.Any) == 0 && (w.Signal == "" || w.For > 0) {
+		f.Until = q.now + int64(w.For)
+	}
+	return nil
+}
+
+// keepsWaiting reports whether a job has a wait that is not over. It answers one that is.
+func (q *Queue) keepsWaiting(j *record) bool {
+	if !j.waits() {
+		return false
+	}
+	f := j.flow()
+	a := answer{ID: f.Wait.ID, Signal: f.Wait.Signal}
+	answered := slices.ContainsFunc(f.Answers, func(old answer) bool { return old.ID == a.ID }) // an attempt that was given up may return
+	if !answered && q.childrenOf(j.id).count(allStates) >= f.Children {
+		a.Child, a.Received = q.firstEnded(j, f.Wait.Any), f.nextSignal()
+		if a.Child == "" && a.Received == 0 && (f.Until == 0 || f.Until > q.now) {
+			return true
+		}
+		f.Answers = append(f.Answers, a)
+	}
+	j.dropWait()
+	j.history().suspended = false
+	return false
+}
+
+// firstEnded returns the key of the settled child that ended first, or "".
+func (q *Queue) firstEnded(j *record, keys []string) (first string) {
+	var ended int64
+	for _, key := range keys {
+		if child := q.childByKey(j, key); child != nil && child.settled() && (first == "" || child.run.ended < ended) {
+			first, ended = key, child.run.ended
+		}
+	}
+	return first
+}
+
+// answers returns Attempt.Answers. It accepts nil.
+func (f *flow) answers() (list []envelope.Answer) {
+	if f == nil {
+		return nil
+	}
+	for _, a := range f.Answers {
+		given := envelope.Answer{ID: a.ID, Child: a.Child, Signal: a.Signal}
+		if a.Received > 0 {
+			s := &f.Signals[a.Received-1]
+			given.Received = &envelope.Signal{ID: s.ID, Sender: s.Sender, Payload: s.Payload, Time: timeOf(s.At)}
+		}
+		list = append(list, given)
+	}
+	return list
+}
+
+// why describes the wait.
+func (f *flow) why() string {
+	switch w, until := f.Wait, timeOf(f.Until).Format(time.RFC3339); {
+	case len(w.Any) > 0:
+		return fmt.Sprintf("waits for the first of %d children", len(w.Any))
+	case w.Signal == "":
+		return "sleeps until " + until
+	case f.Until == 0:
+		return fmt.Sprintf("waits for the signal %q", w.Signal)
+	default:
+		return fmt.Sprintf("waits for the signal %q until %s", w.Signal, until)
+	}
+}
+
+// repeatCancellations follows the loading of an open job, before its children are started.
+func (q *Queue) repeatCancellations(j *record) {
+	if j.flow() == nil {
+		return
+	}
+	for _, key := range j.flow().Cancel {
+		if child := q.childByKey(j, key); child != nil && !child.finished() && !child.history().cancelled {
+			child.run.cancelled, child.editExtra().Dismissed = true, true
+			q.write(child)
+		}
+	}
+}
+
+// endFlow follows the end of a job. One that waits can fail while children run, whose results nobody
+// would read.
+func (q *Queue) endFlow(j *record) {
+	if j.flow() == nil {
+		return
+	}
+	j.dropWait()
+	j.flow().Cancel = nil
+	for _, child := range slices.Backward(q.childrenIn(j, openStates)) {
+		q.cancel(child, nil)
+	}
+}
+
+// resetForRetry gives a job that is retried a new deadline and a new place under its limit. If its last
+// wait timed out, it waits again, or it would only fail in the same way.
+func (j *record) resetForRetry() {
+	if j.opts().limit.InProgress > 0 {
+		j.editExtra().Retried = j.run.attempts
+	}
+	if x := j.opts().extra; x != nil {
+		x.Due, x.Expired, x.Dismissed = 0, false, false
+	}
+	f := j.flow()
+	if f == nil {
+		return
+	}
+	j.run.suspended = false // it may not wait for all of its children
+	if n := len(f.Answers); n > 0 && f.Answers[n-1].Signal != "" && f.Answers[n-1].Received == 0 {
+		f.Answers = f.Answers[:n-1]
+	}
+}

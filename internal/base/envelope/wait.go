@@ -1,0 +1,74 @@
+package envelope
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Level is the Attempt.Level of a queue that understands Report.Wait, Report.Cancel and Report.Read.
+const Level = 1
+
+// Limits of waits.
+const (
+	// MaxWaits is how many waits one job may have, and MaxWaitTime how long each may be.
+	MaxWaits    = 1000
+	MaxWaitTime = 365 * 24 * time.Hour
+	// MaxAny is how many children one wait may name, and MaxCancel how many one Report may cancel.
+	MaxAny    = 500
+	MaxCancel = 200
+)
+
+// A Wait is what a suspended function waits for instead of all its children: the first of some
+// children, a signal, or else a time.
+type Wait struct {
+	// ID is unique among the job's waits.
+	ID string `json:"id"`
+	// Any has the keys of children.
+	Any []string `json:"any,omitempty"`
+	// Signal is the name of a signal.
+	Signal string `json:"signal,omitempty"`
+	// For is the length of a sleep, or the timeout of a signal, where zero means none.
+	For time.Duration `json:"for,omitempty"`
+}
+
+// Validate reports the first field with a value that is not allowed.
+func (w *Wait) Validate() error {
+	switch {
+	case w.For < 0 || w.For > MaxWaitTime:
+		return fmt.Errorf("its duration is %v (allowed: from 0 to a year)", w.For)
+	case len(w.Any) > MaxAny:
+		return fmt.Errorf("it names %d children (allowed: at most %d)", len(w.Any), MaxAny)
+	case len(w.Any) > 0 && (w.Signal != "" || w.For != 0):
+		return errors.New("it names children together with a signal or a time (allowed: one of them)")
+	}
+	for _, key := range w.Any {
+		if err := ValidateKey(key); err != nil {
+			return err
+		}
+	}
+	if w.Signal != "" {
+		if err := ValidateName("signal name", w.Signal); err != nil {
+			return err
+		}
+	}
+	return ValidateName("wait ID", w.ID)
+}
+
+// An Answer is how a Wait has ended. It is the same in every later attempt.
+type Answer struct {
+	ID string `json:"id"`
+	// Child is the key of the child that ended first.
+	Child string `json:"child,omitempty"`
+	// Signal is that of the Wait. Received is nil if the wait has timed out.
+	Signal   string  `json:"signal,omitempty"`
+	Received *Signal `json:"received,omitempty"`
+}
+
+// A Signal is a message that was sent to a job.
+type Signal struct {
+	ID      string    `json:"id"`
+	Sender  string    `json:"sender,omitempty"`
+	Payload []byte    `json:"payload"`
+	Time    time.Time `json:"time"`
+}
