@@ -20,11 +20,12 @@ var (
 	ErrPanic = errors.New("the function panicked")
 	// ErrUnknownFunction means that the slave's program does not register the function.
 	ErrUnknownFunction = errors.New("unknown function")
-	// ErrBadInput means that the input cannot be encoded or decoded, or exceeds MaxInput.
+	// ErrBadInput means that the input cannot be encoded or decoded, or exceeds MaxInput and
+	// the file store does not take it.
 	ErrBadInput = errors.New("bad input")
 	// ErrBadResult means that the result cannot be encoded or decoded.
 	ErrBadResult = errors.New("bad result")
-	// ErrResultTooLarge means that the result exceeds MaxResult.
+	// ErrResultTooLarge means that the result exceeds MaxResult, and the file store does not take it.
 	ErrResultTooLarge = errors.New("the result is too large")
 	// ErrKilled means that the call was cancelled or killed.
 	ErrKilled = errors.New("the call was killed")

@@ -89,7 +89,7 @@ func explode(text string) { panic(text) }
 var unencodable = task.Func("unencodable", func(context.Context, int) (chan int, error) { return make(chan int), nil })
 
 func TestMain(m *testing.M) {
-	functions := append(featureFunctions(), obey, unencodable, wordCount, release, totalWords, copyRows)
+	functions := append(featureFunctions(), obey, unencodable, shout, shoutInChild, wordCount, release, totalWords, copyRows)
 	task.Use(pathMiddleware)
 	if isNewRelease() {
 		functions = append(functions, added)
@@ -222,7 +222,7 @@ func TestCallReportsFailures(t *testing.T) {
 		e := failure(call(order{Do: "panic", Text: "boom"}), task.ErrPanic, "panic: boom")
 		require.Contains(t, e.Stack, "task_test.explode")
 		failure(call(order{Do: "goexit"}), nil, "runtime.Goexit")
-		failure(call(order{Do: "grow", Size: task.MaxResult}), task.ErrResultTooLarge, "(allowed: at most 61440); store it elsewhere")
+		failure(call(order{Do: "grow", Size: task.MaxStored}), task.ErrResultTooLarge, "(allowed: at most 67108864); use a task.File")
 		_, err = unencodable.With(o).Call(ctx, l, "", 0)
 		failure(err, task.ErrBadResult, "chan int")
 		quick := o

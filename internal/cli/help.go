@@ -9,12 +9,12 @@ import (
 
 // commandGroups are the sections of meros --help. A command that none names is listed last.
 var commandGroups = []struct{ title, commands string }{
-	{"Run work", "run submit batch apply get delete apps jobs exec attach kill"},
+	{"Run work", "run submit fetch batch apply get delete apps jobs exec attach kill"},
 	{"See what is happening", "status ui tasks services logs events queue explain frameworks slaves roles usage"},
 	{"Start servers", "dev master slave marathon chronos"},
 	{"Manage the cluster", "members drain deactivate reactivate gone quota weight teardown"},
 	{"Connect and control access", "context init login token acl tenant secret ca"},
-	{"Back up, repair and debug", "doctor snapshot verify recover-quorum replay"},
+	{"Back up, repair and debug", "doctor snapshot files verify recover-quorum replay"},
 }
 
 func groupCommands(root *cobra.Command) {

@@ -40,6 +40,9 @@ Start with:
 	root.SetFlagErrorFunc(cmdutil.ExplainFlagError)
 	root.AddCommand(newVersion())
 	root.AddCommand(slices.Concat(server.Commands(), admin.Commands(), work.Commands())...)
+	files := work.NewFiles()
+	files.AddCommand(server.NewFilesMove())
+	root.AddCommand(files)
 	for _, cmd := range root.Commands() {
 		if cmdutil.IsServer(cmd) {
 			cmdutil.AddConfigFlag(cmd)

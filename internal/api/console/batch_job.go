@@ -35,6 +35,8 @@ type batchJobPage struct {
 	Attempts         []attemptRow     // the latest first
 	Ranks            []jobclient.Task // the first tasks of a gang's latest attempt
 	Data             []dataCard
+	Files            []storedRow
+	MoreFiles        int
 	Children         jobList
 	ChildStates      []stateTile
 	Unlisted         int // children that are counted, but have no record that the reader may see
@@ -72,6 +74,8 @@ func buildBatchJob(q *request) (any, error) {
 		ranks, _ := a.client.Tasks(q.Context(), j, 0) // it asks, and so can fail, only for an array
 		p.Ranks = capped(ranks)
 	}
+	p.addFiles(q.s, q.Request, j.Outputs)
+	p.addFiles(q.s, q.Request, j.Logs)
 	p.addData("Stack", []byte(j.Stack))
 	p.addData("Input", j.Input)
 	p.addData("Result", j.Result)

@@ -283,6 +283,10 @@ func (s *Server) serveDownload(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer leave()
+	if query := r.URL.Query(); query.Has("ref") {
+		s.serveStored(w, r, query.Get("ref"), query.Get("file"))
+		return
+	}
 	q, t, file, err := s.beginRead(r)
 	if err != nil {
 		replyError(w, err)

@@ -6,6 +6,7 @@
 package fileserver
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/rand"
@@ -285,18 +286,17 @@ func (s *Server) Problems() (list []offer.Problem) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	since := map[string]time.Time{}
-	add := func(code string, severity offer.Severity, message, advice string) {
-		if since[code] = s.since[code]; since[code].IsZero() {
-			since[code] = time.Now()
-		}
-		list = append(list, offer.Problem{Code: code, Severity: severity, Kind: "cluster", Since: since[code], Message: message, Advice: advice})
+	add := func(p offer.Problem, message, advice string) {
+		p.Kind, p.Since, p.Message, p.Advice = "cluster", cmp.Or(s.since[p.Code], time.Now()), message, advice
+		since[p.Code], list = p.Since, append(list, p)
 	}
 	down := s.down
 	if down == nil && time.Since(s.failedAt) < time.Minute {
 		down = s.unwritable
 	}
 	if down != nil {
-		add("files-unavailable", offer.SeverityCritical, "cannot use its files: "+down.Error(), "Jobs with files wait until the store is back.")
+		add(offer.Problem{Code: "files-unavailable", Severity: offer.SeverityCritical},
+			"cannot use its files: "+down.Error(), "Jobs with files wait until the store is back.")
 	}
 	refused := 0
 	for space, at := range s.refusals {
@@ -307,11 +307,13 @@ func (s *Server) Problems() (list []offer.Problem) {
 		}
 	}
 	if refused > 0 || s.used[""] > s.cfg.Limit/10*9 {
-		add("files-full", offer.SeverityWarning, fmt.Sprintf("uses %d of the %d MiB of its file store, and has lately refused uploads of %d tenants",
-			s.used[""]>>20, s.cfg.Limit>>20, refused), "Forget jobs and run meros files collect, or raise --files-limit or the tenant's file_mib.")
+		add(offer.Problem{Code: "files-full", Severity: offer.SeverityWarning},
+			fmt.Sprintf("uses %d of the %d MiB of its file store, and has lately refused uploads of %d tenants",
+				s.used[""]>>20, s.cfg.Limit>>20, refused), "Forget jobs and run meros files collect, or raise --files-limit or the tenant's file_mib.")
 	}
 	if s.rec.Paused {
-		add("files-collection-paused", offer.SeverityInfo, "was restored from a snapshot, and deletes no unused files",
+		add(offer.Problem{Code: "files-collection-paused", Severity: offer.SeverityInfo},
+			"was restored from a snapshot, and deletes no unused files",
 			"If no other cluster of the same snapshot uses the file store, run meros files resume.")
 	}
 	s.since = since

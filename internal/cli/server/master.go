@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -52,6 +53,7 @@ type masterNodeFlags struct {
 	recordMiB   int
 	mesosCompat bool
 	recordN     int
+	files       fileStoreFlags
 }
 
 func newMaster() *cobra.Command { return new(masterNodeFlags).command() }
@@ -77,6 +79,7 @@ and --refill-from to have it fetch the state from the other masters.`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
+	f.files.add(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:5050", "`HOST:PORT` for masters, slaves, frameworks and HTTP")
 	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` at which others reach --listen; the same by default")
@@ -246,7 +249,7 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 		Credentials: creds, Insecure: f.tls.Insecure, Auditor: auditor, Logger: log, Master: f.settings()}
 	cfg.Master.TLS = tlsConfig
 	cfg.Master.Hooks = master.Hooks{Elected: members.leads, Deposed: func(uint64) { members.leads(0) }}
-	if err := f.access.configure(&cfg.Master); err != nil {
+	if err := errors.Join(f.access.configure(&cfg.Master), f.files.configure(&cfg.Master)); err != nil {
 		return err
 	}
 	if err := f.configureElection(cmd.Context(), &cfg, members); err != nil {

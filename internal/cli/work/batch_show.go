@@ -95,6 +95,9 @@ func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
 		{"Array:", batchRange(j.Array)}, {"Parent:", j.Parent}, {"After:", strings.Join(j.After, ", ")},
 		{"Role:", j.Role}, {"Resources:", j.Resources}, {"Submitted:", batchTime(j.Submitted)}, {"Started:", batchTime(j.Started)},
 		{"Ended:", batchTime(j.Ended)}, {"Time:", batchRunTime(&j)}, {"Input:", batchData(j.Input)}, {"Result:", batchData(j.Result)}}
+	if j.Outputs != "" {
+		rows = append(rows, []string{"Outputs:", "meros fetch " + cmdutil.ShellWord(j.ID)})
+	}
 	if len(j.Members) > 0 {
 		rows = append(rows, []string{"Gang:", fmt.Sprintf("%d tasks, from %s", len(j.Members), j.Members[0])})
 	}

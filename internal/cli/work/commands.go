@@ -5,7 +5,7 @@ import "github.com/spf13/cobra"
 // Commands returns the commands of this package.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{newRun(), newExec(), newAttach(), newKill(),
-		newApply(), newGet(), newDelete(), newApps(), newJobs(), newSubmit(), newBatch(),
+		newApply(), newGet(), newDelete(), newApps(), newJobs(), newSubmit(), newFetch(), newBatch(),
 		newStatus(), newTasks(), newLogs(), newExplain(), newQueue(), newServices(),
 		newFrameworks(), newSlaves(), newRoles(), newEvents()}
 }

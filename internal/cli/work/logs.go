@@ -66,16 +66,25 @@ func (f *logsFlags) run(r *resolver, args []string) error {
 	if f.tail == 0 && cmd.Flags().Changed("tail") {
 		opts.Tail = -1
 	}
-	s, tasks, err := r.startedTasks(args[0], f.follow)
-	if err != nil {
-		return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
-	}
 	signal.Ignore(syscall.SIGPIPE) // a closed pipe comes as an error
 	out := cmd.OutOrStdout()
 	if file, ok := out.(*os.File); ok && !f.raw && term.IsTerminal(int(file.Fd())) {
 		screen := &screenWriter{out: out}
 		defer screen.finish()
 		out = screen
+	}
+	s, err := r.resolve(args[0])
+	if err == nil {
+		if stored, err := r.printStoredLogs(s, &checkedWriter{out: out}, opts); stored {
+			return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
+		}
+	}
+	var tasks []client.Task
+	if err == nil {
+		s, tasks, err = r.startedTasks(s, f.follow)
+	}
+	if err != nil {
+		return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
 	}
 	later := r.laterTasks(s, tasks, f.follow)
 	if s.ongoing() || len(tasks) > 1 || s.batch.Array != nil {
@@ -95,19 +104,15 @@ func (f *logsFlags) run(r *resolver, args []string) error {
 	return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
 }
 
-// startedTasks resolves a name and returns the tasks whose output it stands for. With follow it
+// startedTasks returns the tasks whose output a subject stands for. With follow it
 // waits for the first, except that an app is followed from none.
-func (r *resolver) startedTasks(name string, follow bool) (*subject, []client.Task, error) {
+func (r *resolver) startedTasks(s *subject, follow bool) (*subject, []client.Task, error) {
 	for first := true; ; first = false {
-		s, err := r.resolve(name)
-		if err == nil {
-			err = s.checkOneFramework()
-		}
-		if err != nil {
+		if err := s.checkOneFramework(); err != nil {
 			return nil, nil, err
 		}
 		tasks, err := r.tasksWithOutput(s)
-		name = s.kind + ":" + s.id
+		name := s.kind + ":" + s.id
 		switch {
 		case err != nil || len(tasks) > 0 || follow && s.ongoing():
 			return s, tasks, err
@@ -124,6 +129,9 @@ func (r *resolver) startedTasks(name string, follow bool) (*subject, []client.Ta
 		case <-r.cmd.Context().Done():
 			return nil, nil, r.cmd.Context().Err()
 		case <-time.After(logPoll):
+		}
+		if s, err = r.resolve(name); err != nil {
+			return nil, nil, err
 		}
 	}
 }

@@ -90,6 +90,11 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 
 // launch runs the task and copies its output.
 func (f *runFlags) launch(cmd *cobra.Command, c *client.Client, cfg framework.Config, spec launcher.Task) error {
+	stop, err := f.attachInputs(cmd, c, &spec.Task)
+	if err != nil {
+		return err
+	}
+	defer stop()
 	trouble := func(ctx context.Context) (error, bool) {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()

@@ -42,6 +42,7 @@ type runFlags struct {
 	name      string
 	role      string
 	env       []string
+	inputs    []string
 	uris      []string
 	image     string
 	volumes   []string
@@ -77,6 +78,7 @@ func (f *runFlags) addTaskFlags(cmd *cobra.Command) {
 	flags.IntVar(&f.priority, "priority", 0, "`number` that orders the waiting work of the role, the highest first; 0 by default")
 	flags.BoolVar(&f.preempt, "preempt", false, "if there is no room, kill tasks of the role that have a lower --priority")
 	flags.DurationVar(&f.maxTime, "max-time", 0, "kill the command after this long, not counting up to 10 minutes for --image and --uri;\na short limit lets it start ahead of larger work that waits; none by default")
+	flags.StringArrayVar(&f.inputs, "in", nil, "`PATH` of a file or directory to copy into the sandbox under its name; repeatable; none by default")
 	flags.StringVar(&f.pull, "pull", "", "`POLICY` for asking the registry for --image: always, if-not-present or never; the slave's by default")
 	flags.StringVar(&f.name, "name", "", "name that operators see; the command's by default")
 	flags.StringVar(&f.role, "role", resource.AnyRole, "role in which resources are offered; for a tenant, its own by default")

@@ -32,6 +32,7 @@ var batchID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,99}$`)
 
 type submitFlags struct {
 	run      runFlags
+	files    submitFileFlags
 	launcher string
 	id       string
 	array    string
@@ -62,6 +63,7 @@ and must exist on the slaves or in --image.`,
 		RunE: f.submit,
 	}
 	f.run.addTaskFlags(cmd)
+	f.files.add(cmd)
 	addLauncherFlag(cmd, &f.launcher)
 	flags := cmd.Flags()
 	flags.StringVar(&f.id, "id", "", "the job's `ID`; submitting the same job with it again creates nothing; a random one by default")
@@ -91,6 +93,9 @@ func (f *submitFlags) submit(cmd *cobra.Command, args []string) error {
 		}
 		if gang := gangWithRank(cmd.Context(), jobs, f.id); gang != "" {
 			return fmt.Errorf("--id %q: it names a rank of the job %s; choose another ID", f.id, gang)
+		}
+		if err := f.attachFiles(cmd, s.master, jobs, &submission); err != nil {
+			return err
 		}
 		ids, err := jobs.Submit(cmd.Context(), submission)
 		if err != nil || len(ids) != 1 {

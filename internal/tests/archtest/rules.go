@@ -114,7 +114,7 @@ var rooms = []room{
 	{path: "internal/api/usage", ours: []string{"offer/...", "internal/core/mastercore"}},
 	{path: "internal/api/masterhttp", ours: []string{"internal/base/jsonlimit", "internal/storage/history", "offer/...", "internal/api/usage", "internal/core/message", "internal/core/mastercore", "internal/core/registry", "internal/proto/mesosv1", "internal/proto/mesosjson",
 		"internal/api/metrics", "internal/auth/ca", "internal/api/review"}},
-	{path: "internal/api/console/...", ours: []string{"internal/storage/history", "offer/...", "internal/api/usage", "internal/core/message", "internal/core/mastercore", "internal/core/registry", "internal/api/console/...", "election", "internal/base/egress",
+	{path: "internal/api/console/...", ours: []string{"internal/proto/files", "internal/storage/history", "offer/...", "internal/api/usage", "internal/core/message", "internal/core/mastercore", "internal/core/registry", "internal/api/console/...", "election", "internal/base/egress",
 		"internal/base/jsondiff", "internal/api/marathonapi", "internal/api/kindapi", "internal/api/jobclient", "framework/launcher/job", "internal/proto/transport"}},
 	{path: "internal/api/slavehttp", ours: []string{"offer/...", "internal/core/message", "internal/core/slavecore", "internal/proto/mesosv1", "internal/proto/mesosjson", "internal/base/osfile"}},
 	{path: "master", ours: []string{"internal/proto/files", "master/filestore", "internal/api/fileserver", "internal/storage/history", "offer/...", "election", "internal/core/message", "internal/core/registry", "internal/core/mastercore",

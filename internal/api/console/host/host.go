@@ -25,6 +25,8 @@ type Source struct {
 	// Forward passes a request on to the leader. It returns false, and answers nothing, if this
 	// master leads or knows no leader.
 	Forward func(http.ResponseWriter, *http.Request) bool
+	// Files serves the file store's API to a caller that has been authenticated. It may be nil.
+	Files http.HandlerFunc
 	// Members lists the masters.
 	Members func(ctx context.Context) ([]election.Member, error)
 	// Problems returns the whole list of problems. The view is nil unless this master leads.

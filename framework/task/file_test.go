@@ -1,0 +1,78 @@
+package task_test
+
+import (
+	"context"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/task"
+)
+
+type parcel struct {
+	File    task.File
+	Padding string
+	Warm    bool
+}
+
+var shout = task.Func("shout", func(ctx context.Context, in parcel) (parcel, error) {
+	text, err := readFile(ctx, in.File)
+	if err == nil {
+		in.File, err = writeFile(ctx, strings.ToUpper(text))
+	}
+	return in, err
+})
+
+var shoutInChild = task.Func("shout-in-child", func(ctx context.Context, in parcel) (parcel, error) {
+	return shout.With(task.Options{Warm: in.Warm}).Start(ctx, "child", in).Wait()
+})
+
+func writeFile(ctx context.Context, text string) (task.File, error) {
+	return task.WriteFile(ctx, func(w io.Writer) error { _, err := io.WriteString(w, text); return err })
+}
+
+func readFile(ctx context.Context, f task.File) (string, error) {
+	r, err := f.Open(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer r.Close()
+	text, err := io.ReadAll(r)
+	return string(text), err
+}
+
+// checkFiles passes a file and a large value to a child, and back.
+func checkFiles(t *testing.T, ctx context.Context, call func(parcel) (parcel, error)) {
+	for _, text := range []string{"", "hello"} {
+		f, err := writeFile(ctx, text)
+		require.NoError(t, err)
+		in := parcel{File: f, Padding: strings.Repeat("x", len(text)*task.MaxInput)}
+		out, err := call(in)
+		require.NoError(t, err)
+		require.True(t, in.Padding == out.Padding)
+		require.EqualValues(t, len(text), out.File.Size())
+		got, err := readFile(ctx, out.File)
+		require.NoError(t, err)
+		require.Equal(t, strings.ToUpper(text), got)
+	}
+}
+
+func TestFile(t *testing.T) {
+	inBothModes(t, func(t *testing.T, o task.Options) {
+		ctx, l := start(t)
+		checkFiles(t, l.WithFiles(ctx), func(in parcel) (parcel, error) {
+			in.Warm = o.Warm
+			return shoutInChild.With(o).Call(ctx, l, "", in)
+		})
+	})
+}
+
+func TestFile_Inline(t *testing.T) {
+	var run task.Inline
+	defer run.Close()
+	checkFiles(t, run.WithFiles(t.Context()), func(in parcel) (parcel, error) { return shoutInChild.RunInline(t.Context(), &run, "", in) })
+	_, err := writeFile(t.Context(), "")
+	require.ErrorContains(t, err, "WithFiles")
+}

@@ -1,0 +1,93 @@
+package server
+
+import (
+	"cmp"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/api/fileserver"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/filestore"
+	"github.com/meros-project/meros/master/filestore/s3"
+	"github.com/meros-project/meros/offer"
+)
+
+type fileStoreFlags struct {
+	store    string
+	limitMiB int64
+}
+
+func (f *fileStoreFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.store, "files", "", "`STORE` for the files of jobs: a directory that all masters share, or s3://BUCKET[/PREFIX][?endpoint=URL&region=NAME]\n"+
+		"with $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY; by default a directory of this master, while it is the only one")
+	cmd.Flags().Int64Var(&f.limitMiB, "files-limit", 0, "`MiB` that the file store may hold; by default 100 GiB, and 1 TiB with --files")
+}
+
+func (f *fileStoreFlags) configure(cfg *master.Config) (err error) {
+	if f.limitMiB < 0 || f.limitMiB > 1<<40 {
+		return cmdutil.Usagef("--files-limit %d: must be from 1 to %d, or 0 for the default", f.limitMiB, int64(1<<40))
+	}
+	if cfg.MaxFiles = f.limitMiB << 20; f.store != "" {
+		cfg.Files, err = openFileStore(f.store)
+	}
+	return err
+}
+
+func openFileStore(text string) (filestore.Store, error) {
+	const allowed = "must be a directory, or s3://BUCKET[/PREFIX][?endpoint=URL&region=NAME] without credentials"
+	if !strings.Contains(text, "://") {
+		dir, err := filepath.Abs(text)
+		if info, missing := os.Stat(dir); err != nil || missing == nil && !info.IsDir() {
+			return nil, cmdutil.Usagef("file store %q: %s", text, allowed)
+		}
+		return filestore.Dir(dir), nil
+	}
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "s3" || u.User != nil { // not quoted, because it may hold a key
+		return nil, cmdutil.Usagef("the file store %s", allowed)
+	}
+	query := u.Query()
+	cfg := s3.Config{Bucket: u.Host, Prefix: u.Path, Endpoint: query.Get("endpoint"), Region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION")),
+		AccessKey: os.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: offer.Secret(os.Getenv("AWS_SECRET_ACCESS_KEY"))}
+	query.Del("endpoint")
+	query.Del("region")
+	switch {
+	case len(query) > 0:
+		return nil, cmdutil.Usagef("the file store %s", allowed)
+	case cfg.AccessKey == "" || len(cfg.SecretKey) == 0:
+		return nil, cmdutil.Usagef("the file store s3://%s needs $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY", u.Host)
+	}
+	store, err := s3.New(cfg)
+	if err != nil {
+		return nil, &cmdutil.UsageError{Err: err}
+	}
+	return store, nil
+}
+
+// NewFilesMove returns the subcommand move of meros files.
+func NewFilesMove() *cobra.Command {
+	return &cobra.Command{Use: "move FROM TO", Short: "Move the files of jobs to another store", Args: cmdutil.ArgsOfUse,
+		Long: `Move the files of jobs to another store. FROM and TO are written as for meros master --files. The
+default store of a master is the directory files in its --work-dir.
+
+Restart the masters with the new --files first. Jobs with files wait until the move has ended. The originals
+are deleted after all copies have been read back, and an interrupted move can be repeated.`,
+		Example: "  meros files move /var/lib/meros/master/files s3://meros-files",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			from, err := openFileStore(args[0])
+			to, other := openFileStore(args[1])
+			if err := cmp.Or(err, other); err != nil {
+				return err
+			}
+			moved, err := fileserver.Move(cmd.Context(), from, to)
+			if err == nil {
+				cmdutil.PrintLine(cmd.OutOrStdout(), "moved %d files with %d bytes to %s", moved.Files, moved.Bytes, to)
+			}
+			return err
+		}}
+}

@@ -1,0 +1,297 @@
+package work
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/master/client"
+)
+
+func isNotFound(err error) bool { return errors.Is(err, client.ErrNotFound) }
+
+func newFetch() *cobra.Command {
+	s, name, overwrite := &restSession{}, "", false
+	cmd := &cobra.Command{Use: "fetch JOB [DIR]", Short: "Download the outputs of a batch job", Args: cmdutil.ArgsOfUse,
+		Long: `Download what a batch job has stored with --out into DIR, by default the current directory. Each member
+of an array gets a directory named after its index. Files that are already there with the same content
+are skipped, so an interrupted download can be repeated.`,
+		Example: "  meros fetch plot ./results"}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		s.flags.LeaderWait = batchLeaderWait
+		return s.with(func() error {
+			jobs, err := findLauncher(cmd.Context(), s, name)
+			if err != nil {
+				return err
+			}
+			t := newTransfer(cmd, s.master)
+			entries, err := t.outputsOf(cmd.Context(), jobs, strings.TrimPrefix(args[0], "batch:"))
+			if err != nil {
+				return err
+			}
+			return t.download(cmd.Context(), entries, append(args, ".")[1], overwrite)
+		})
+	}
+	s.flags.Add(cmd)
+	addLauncherFlag(cmd, &name)
+	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "replace files that have other content")
+	return cmd
+}
+
+// endedJobs returns a job that has ended, or the members of an array that are in these states.
+func endedJobs(ctx context.Context, jobs *jobclient.Client, j jobapi.Job, limit int, states ...jobapi.State) ([]jobapi.Job, error) {
+	if j.Array == nil {
+		return []jobapi.Job{j}, nil
+	}
+	members, _, err := jobs.Collect(ctx, jobapi.Query{Filter: jobapi.Filter{Parent: j.ID, States: states}, OldestFirst: true}, limit)
+	for i := 0; i < len(members) && err == nil; i++ {
+		members[i], err = jobs.Get(ctx, members[i].ID)
+	}
+	return members, err
+}
+
+func (t *transfer) outputsOf(ctx context.Context, jobs *jobclient.Client, name string) (entries []files.Entry, err error) {
+	j, err := jobs.Find(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	sources, err := endedJobs(ctx, jobs, j, 0, jobapi.Succeeded)
+	switch {
+	case err != nil:
+		return nil, err
+	case j.State != jobapi.Succeeded && (j.Array == nil || len(sources) == 0):
+		return nil, fmt.Errorf("job %s has no outputs: its state is %s, and they are stored when it succeeds; see meros batch show %[1]s", j.ID, j.State)
+	}
+	for _, source := range sources {
+		if source.Outputs == "" {
+			return nil, fmt.Errorf("job %s has no outputs that you may read; they are declared with meros submit --out", source.ID)
+		}
+		tree, err := t.Tree(ctx, source.Outputs)
+		if err != nil {
+			return nil, fmt.Errorf("list the outputs of job %s: %w", source.ID, err)
+		}
+		for _, e := range tree.Entries {
+			if j.Array != nil {
+				e.Path = path.Join(strings.TrimPrefix(source.ID, j.ID+"_"), e.Path)
+			}
+			entries = append(entries, e)
+		}
+	}
+	members := 0
+	for _, n := range j.Children {
+		members += n
+	}
+	if j.Array != nil && len(sources) < members {
+		cmdutil.PrintNotice(t.out, "only %d of %d members have outputs; the others have not succeeded, or their records have expired", len(sources), members)
+	}
+	return entries, nil
+}
+
+// download writes nothing unless all entries can be written.
+func (t *transfer) download(ctx context.Context, entries []files.Entry, dir string, overwrite bool) error {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	var todo []files.Entry
+	var bytes int64
+	for _, e := range entries {
+		info, err := root.Lstat(e.Path)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return fmt.Errorf("%q in %s: %w; nothing was written", e.Path, dir, cmp.Or(errors.Unwrap(err), err))
+		case e.Ref == "" && info.IsDir(), e.Ref != "" && info.Mode().IsRegular() && hasContent(root, e):
+			continue
+		case info.IsDir() || e.Ref == "":
+			return fmt.Errorf("%q in %s: exists as another kind of file; nothing was written", e.Path, dir)
+		case !overwrite:
+			return fmt.Errorf("%q in %s: exists with other content; nothing was written; use --overwrite or another directory", e.Path, dir)
+		}
+		todo, bytes = append(todo, e), bytes+e.Size()
+	}
+	for _, e := range todo {
+		if e.Ref == "" { // they precede what is in them
+			if err := errors.Join(root.MkdirAll(path.Dir(e.Path), 0o777), root.MkdirAll(e.Path, e.Mode|0o700)); err != nil {
+				return err
+			}
+		}
+	}
+	todo = slices.DeleteFunc(todo, func(e files.Entry) bool { return e.Ref == "" })
+	t.begin("downloading", len(todo), bytes)
+	if len(todo) == 0 {
+		cmdutil.PrintNotice(t.out, "%s is up to date", dir)
+	}
+	return files.Each(ctx, todo, func(ctx context.Context, e files.Entry) error {
+		if err := t.write(ctx, root, e); err != nil {
+			return fmt.Errorf("download %q: %w", e.Path, err)
+		}
+		return nil
+	})
+}
+
+func hasContent(root *os.Root, e files.Entry) bool {
+	f, err := root.Open(e.Path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	want, _ := files.Parse(e.Ref) // the tree is valid
+	got, err := files.Hash(files.KindFile, io.LimitReader(f, want.Size+1))
+	return err == nil && got == want.Content
+}
+
+// write gives a file its name only when it is whole.
+func (t *transfer) write(ctx context.Context, root *os.Root, e files.Entry) error {
+	from, err := t.Open(ctx, e.Ref)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	if err := root.MkdirAll(path.Dir(e.Path), 0o777); err != nil {
+		return err
+	}
+	partial := path.Join(path.Dir(e.Path), ".meros-fetch-"+rand.Text())
+	f, err := root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, e.Mode)
+	if err != nil {
+		return err
+	}
+	defer root.Remove(partial)
+	_, err = files.Copy(f, from)
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return root.Rename(partial, e.Path)
+}
+
+// printStoredLogs prints the logs of a batch job that has ended, and reports whether it has stored any.
+func (r *resolver) printStoredLogs(s *subject, out io.Writer, opts client.OutputOptions) (bool, error) {
+	ctx := r.cmd.Context()
+	if s.kind != kindBatch || !s.ended || s.checkOneFramework() != nil {
+		return false, nil
+	}
+	if first, err := endedJobs(ctx, s.launcher, s.batch, 1); err != nil || len(first) == 0 || first[0].Logs == "" {
+		return false, nil
+	}
+	jobs, err := endedJobs(ctx, s.launcher, s.batch, maxLogInstances)
+	if err != nil {
+		return true, err
+	}
+	if len(jobs) == maxLogInstances {
+		cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "showing at most %d members; give a member's ID for its output", maxLogInstances)
+	}
+	t, stream := &files.Client{Transport: r.master, Patience: time.Second}, "stdout"
+	if opts.Stderr {
+		stream = "stderr"
+	}
+	for i, j := range jobs {
+		if j.Logs == "" {
+			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "%s has no stored logs", j.ID)
+			continue
+		}
+		tree, err := t.Tree(ctx, j.Logs)
+		if err != nil {
+			return i > 0, err // the slave may still have them
+		}
+		prefix := ""
+		if s.batch.Array != nil {
+			prefix = j.ID + " | "
+		}
+		if err := printStream(ctx, t, tree, stream, prefix, opts.Tail, out); err != nil {
+			return true, err
+		}
+	}
+	return true, nil
+}
+
+// printStream prints a stream's rotated parts, the oldest first.
+func printStream(ctx context.Context, t *files.Client, tree files.Tree, stream, prefix string, tail int, out io.Writer) error {
+	age := func(e files.Entry) int { n, _ := strconv.Atoi(strings.TrimPrefix(e.Path, stream+".")); return n }
+	parts := slices.DeleteFunc(tree.Entries, func(e files.Entry) bool { return !strings.HasPrefix(e.Path, stream) })
+	slices.SortFunc(parts, func(a, b files.Entry) int { return age(b) - age(a) })
+	var readers []io.Reader
+	for _, e := range parts {
+		r, err := t.Open(ctx, e.Ref)
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		readers = append(readers, r)
+	}
+	all := bufio.NewReader(io.MultiReader(readers...))
+	if prefix == "" && tail == 0 {
+		_, err := all.WriteTo(out)
+		return err
+	}
+	var last []string
+	for {
+		line, err := all.ReadString('\n')
+		if err != nil && err != io.EOF {
+			return err
+		}
+		if line != "" && prefix != "" {
+			line = prefix + strings.TrimSuffix(line, "\n") + "\n"
+		}
+		if line != "" {
+			last = append(last, line)
+		}
+		if tail != 0 {
+			last = last[max(len(last)-max(tail, 0), 0):]
+		}
+		if tail == 0 || err != nil {
+			if _, failed := io.WriteString(out, strings.Join(last, "")); failed != nil || err != nil {
+				return failed
+			}
+			last = nil
+		}
+	}
+}
+
+// NewFiles returns the command for the file store, without its subcommand move.
+func NewFiles() *cobra.Command {
+	show := func(method, path string) func(*cobra.Command, *client.Client, []string) error {
+		return func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			var u files.Usage
+			if err := (&files.Client{Transport: c, Patience: time.Second}).Do(cmd.Context(), method, path, nil, &u); err != nil {
+				return err
+			}
+			cmdutil.PrintLine(cmd.OutOrStdout(), "%s: %s of %s", u.Store, fileCount(u.Files, u.Bytes), byteSize(u.Limit))
+			return nil
+		}
+	}
+	cmd := cmdutil.ClientCommand("files", "Show where the files of jobs are stored, and how much room they take", show(http.MethodGet, ""))
+	var unused time.Duration
+	collect := cmdutil.ClientCommand("collect", "Delete the stored files that no job refers to; a tenant deletes only its own", func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		var u files.Usage
+		if err := newTransfer(cmd, c).Do(cmd.Context(), http.MethodPost, "/collect?unused_for="+unused.String(), nil, &u); err != nil {
+			return err
+		}
+		cmdutil.PrintLine(cmd.OutOrStdout(), "deleted %s that had been unused for %v", fileCount(u.Files, u.Bytes), unused)
+		return nil
+	})
+	collect.Flags().DurationVar(&unused, "unused-for", 2*time.Hour, "spare files that were used within this time; less can take the files of running work that has no record yet")
+	cmd.AddCommand(collect, cmdutil.ClientCommand("resume", "Accept the file store as it is, after a restore or a loss of files", show(http.MethodPost, "/resume")))
+	return cmd
+}
