@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -80,7 +81,10 @@ func (m *Master) serveBatch(w http.ResponseWriter, r *http.Request) {
 	case own != 0:
 		if m.allowService(w, r, access.BatchName) {
 			r = r.WithContext(context.WithValue(r.Context(), files.CheckKey{}, m.checkFiles))
-			http.StripPrefix(batchPath, m.batch).ServeHTTP(w, r)
+			ctx := batchhost.WithLevelCheck(r.Context(), func(ctx context.Context) error {
+				return m.raiseLevel(ctx, registry.ObjectLevel, "this option of a batch job")
+			})
+			http.StripPrefix(batchPath, m.batch).ServeHTTP(w, r.WithContext(ctx))
 		}
 	case !leader.Known:
 		w.Header().Set("Retry-After", "1")

@@ -47,8 +47,8 @@ func (l *Launcher) Restore(s Saved) error {
 		return invalid("Restore is allowed only after Continue")
 	case s.Task != nil && s.Task.QueueField() != "":
 		return fmt.Errorf("task %.60q has %s: %w", s.Task.Task.ID, s.Task.QueueField(), ErrNoStore)
-	case s.Group != nil && len(s.Group.After) > 0:
-		return fmt.Errorf("group %.60q has After: %w", s.Group.ID, ErrNoStore)
+	case s.Group != nil && s.Group.QueueField() != "":
+		return fmt.Errorf("group %.60q has %s: %w", s.Group.ID, s.Group.QueueField(), ErrNoStore)
 	}
 	return l.askLocked(s)
 }

@@ -184,7 +184,7 @@ func (a *api) admitRequest(r *http.Request, request *Request, ids []string) erro
 		if err := a.admitAlone(r, t); err != nil {
 			return err
 		}
-		after, tasks = append(after, t.After...), tasks+1
+		after, tasks = append(after, queue.Spec{Task: t}.Dependencies()...), tasks+1
 		if t.Array != nil {
 			tasks += max(min(t.Array.Len(), core.MaxArray), 0)
 		}
@@ -204,7 +204,7 @@ func (a *api) admitRequest(r *http.Request, request *Request, ids []string) erro
 			}
 			g.Backoff = whole.Backoff
 		}
-		after, tasks = append(after, g.After...), tasks+len(g.Tasks)
+		after, tasks = append(after, queue.Spec{Group: g}.Dependencies()...), tasks+len(g.Tasks)
 	}
 	if can(r, access.ViewJob, "") {
 		after = nil

@@ -32,14 +32,16 @@ func (a *api) qualifyRequest(r *http.Request, request *Request) error {
 	}
 	own, visible := a.qualifier(r, access.WriteJob), a.qualifier(r, access.ViewJob)
 	var ids []string
-	qualifyAfter := func(after []string) {
-		for i, id := range after {
-			after[i] = visible(id)
+	qualifyAfter := func(lists ...[]string) {
+		for _, after := range lists {
+			for i, id := range after {
+				after[i] = visible(id)
+			}
 		}
 	}
 	qualifyTask := func(t *Task) {
 		t.Task.ID, t.Task.Name = offer.TaskID(own(string(t.Task.ID))), own(t.Task.Name)
-		qualifyAfter(t.After)
+		qualifyAfter(t.After, t.AfterAny, t.AfterFailure)
 		ids = append(ids, string(t.Task.ID))
 	}
 	for i := range request.Tasks {
@@ -48,7 +50,7 @@ func (a *api) qualifyRequest(r *http.Request, request *Request) error {
 	for k := range request.Groups {
 		g := &request.Groups[k]
 		g.ID = own(g.ID)
-		qualifyAfter(g.After)
+		qualifyAfter(g.After, g.AfterAny, g.AfterFailure)
 		ids = append(ids, g.ID)
 		for i := range g.Tasks {
 			qualifyTask(&g.Tasks[i])

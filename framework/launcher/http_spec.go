@@ -37,6 +37,13 @@ func taskOf(s *job.Spec) (Task, error) {
 		t.Task.Labels = append(t.Task.Labels, resource.Label{Key: key, Value: s.Labels[key]})
 	}
 	t.Task.Files = filesOf(s)
+	t.AfterAny, t.AfterFailure, t.Held, t.Task.Kill.Grace = s.AfterAny, s.AfterFailure, s.Held, time.Duration(s.Grace)
+	if p := (Process{Directory: s.Directory, Stdout: s.Stdout, Stderr: s.Stderr, Append: s.Append}); p != (Process{}) {
+		t.Process = &p
+	}
+	if w := s.Warning; w != nil {
+		t.Task.Warning = &offer.TimeWarning{Signal: offer.Signal{Number: w.Signal, All: w.All}, Before: time.Duration(w.Before)}
+	}
 	if s.Retries != nil {
 		t.Retry = &Retry{Failures: *s.Retries}
 	}
@@ -59,7 +66,8 @@ func taskOf(s *job.Spec) (Task, error) {
 var specFields = strings.NewReplacer("Task.Task.ID", "id", "Task.Task.MaxCompletion", "timeout", "Task.Task.Resources", "resources",
 	"Task.Task.Data", "input", "Task.Task.Files", "files", "Task.Retry.Failures", "retries", "Task.Role", "role", "Task.Priority", "priority",
 	"Task.Start", "start", "Task.Heartbeat", "heartbeat", "Task.Headers", "headers",
-	"Task.Deadline", "deadline", "Task.Limit.InProgress", "limit.in_progress", "Task.Limit", "limit", "Task.Array", "array")
+	"Task.Deadline", "deadline", "Task.Limit.InProgress", "limit.in_progress", "Task.Limit", "limit", "Task.Array", "array",
+	"Task.Process.", "", "Task.Process", "directory or stdout", "Task.Task.Warning", "warning")
 
 // validateJob checks what taskOf has made, and reports a fault in the terms of a job.Spec.
 func (a *api) validateJob(t *Task) error {

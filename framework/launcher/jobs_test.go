@@ -180,7 +180,7 @@ func TestJobs_PrepareChangesOneAttempt(t *testing.T) {
 	require.NoError(t, x.submit(0, tasks...))
 	x.Until(time.Minute, func() bool { return len(x.runs("a")) == 4 })
 	for _, p := range x.runs("a") {
-		require.Equal(t, []offer.Variable{{Name: "ID", Value: string(p.Task.ID)}}, p.Task.Command.Environment)
+		require.Equal(t, []offer.Variable{{Name: "ID", Value: string(p.Task.ID)}}, p.Task.Command.Environment[8:], "behind those that describe the job")
 	}
 }
 

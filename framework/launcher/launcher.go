@@ -38,7 +38,11 @@ import (
 //	Volumes        []Volume        persistent volumes
 //	Home           offer.SlaveID   the slave that already has the volumes
 //	Attempts       int             attempts made before this submission
+//	Process        *Process        a command's working directory and output files
 //	Start          time.Time       the earliest start; this and the following need Config.Store
+//	AfterAny       []string        jobs that must have ended first
+//	AfterFailure   []string        jobs that must have failed first
+//	Held           bool            wait for Release
 //	Headers        map             given to each attempt of a function
 //	Limit          *Limit          at most so many of a key at once, or in a period
 //	Heartbeat      time.Duration   fails a function that gives no sign of life
@@ -77,6 +81,8 @@ type (
 	// Array is the indexes from First to Last by Step, of which Parallel may run at once. See
 	// [core.Array].
 	Array = core.Array
+	// Process gives a command a working Directory, and files for Stdout and Stderr. See [core.Process].
+	Process = core.Process
 	// Placed says where an attempt was launched. See [core.Placed].
 	Placed = core.Placed
 	// Kind is the type of an Outcome. See [core.Kind].
@@ -110,6 +116,7 @@ const (
 	FieldHostname = core.FieldHostname
 	FieldRegion   = core.FieldRegion
 	FieldZone     = core.FieldZone
+	FieldCPUs     = core.FieldCPUs
 )
 
 // The kinds of outcomes.
@@ -380,8 +387,8 @@ func (l *Launcher) SubmitGroup(g Group) error {
 	switch {
 	case l.durable != nil:
 		return l.post(Request{Groups: []Group{g}})
-	case len(g.After) > 0:
-		return fmt.Errorf("group %.60q has After: %w", g.ID, ErrNoStore)
+	case g.QueueField() != "":
+		return fmt.Errorf("group %.60q has %s: %w", g.ID, g.QueueField(), ErrNoStore)
 	}
 	return l.ask(core.SubmittedGroup{Group: g})
 }

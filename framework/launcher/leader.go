@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
@@ -170,6 +171,8 @@ func (ld *leader) perform(effects []queue.Effect) {
 			ld.settleOrphan(e.Status)
 		case queue.Message:
 			l.note("message", ld.session.Message(e.Slave, e.Executor, e.Data))
+		case queue.Signal:
+			l.note("signal", ld.session.Signal(e.At.Task, e.At.Slave, e.Signal))
 		case queue.Holding:
 			ld.announceHold(e)
 		case queue.CollectReports:
@@ -219,9 +222,11 @@ func (ld *leader) deliverAnswer(e *queue.Answered) {
 		for i := range e.Answer.Details.Jobs {
 			switch j := &e.Answer.Details.Jobs[i]; {
 			case admin.Op == queue.Inspect:
-				j.Framework, j.Why = string(ld.session.ID()), cmp.Or(j.Why, ld.why(j.ID))
+				j.Framework = string(ld.session.ID())
+				ld.explainWait(j)
 			case !j.State.Ended():
-				j.Why = envelope.Truncate(ld.why(j.ID), queue.MaxListedText)
+				ld.explainWait(j)
+				j.Why = envelope.Truncate(j.Why, queue.MaxListedText)
 			}
 		}
 	}
@@ -233,14 +238,17 @@ func (ld *leader) deliverAnswer(e *queue.Answered) {
 	}
 }
 
-// why says what a job waits for.
-func (ld *leader) why(id string) string {
-	why, task := ld.queue.WhyOrTask(id)
+// explainWait says what a job waits for.
+func (ld *leader) explainWait(j *job.Job) {
+	why, task := ld.queue.WhyOrTask(j.ID)
 	if task != "" {
 		w, _ := ld.l.core.Explain(task)
-		return w.Why
+		why = w.Why
+		if w.Demand != nil && w.Demand.State == offer.DemandInfeasible {
+			j.Reason = job.ReasonInfeasible
+		}
 	}
-	return why
+	j.Why = cmp.Or(j.Why, why)
 }
 
 // askAboutGivenUp has the master report the attempts that were given up once their slaves return, so

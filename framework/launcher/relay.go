@@ -152,7 +152,7 @@ func needsLevel(r *queue.Request) bool {
 func needsLevel2(r *queue.Request) bool {
 	specs := r.Specs()
 	if a := r.Admin; a != nil {
-		if a.Op == queue.Send || a.Periodic != nil && a.Periodic.Overlap != "" {
+		if a.Op == queue.Send || a.Op.Controls() || a.Periodic != nil && a.Periodic.Overlap != "" {
 			return true
 		}
 		if a.Periodic != nil {
@@ -161,7 +161,7 @@ func needsLevel2(r *queue.Request) bool {
 	}
 	return slices.ContainsFunc(specs, func(s queue.Spec) bool {
 		t := s.Task
-		return s.UsesFiles() || t != nil && (t.Deadline != 0 || t.Limit != nil && t.Limit.InProgress != 0)
+		return s.IsNewer() || t != nil && (t.Deadline != 0 || t.Limit != nil && t.Limit.InProgress != 0)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -171,7 +172,13 @@ func (l *Launcher) await(ctx context.Context, action queue.Action, specs []queue
 		return queue.Answer{}, context.Cause(ctx)
 	}
 	answered := make(chan struct{})
-	c, err := l.send(action, specs, func(queue.Answer, error) { close(answered) })
+	c, err := l.newCall(action, specs, func(queue.Answer, error) { close(answered) })
+	if err == nil && needsLevel2(c.request) {
+		err = batchhost.CheckLevel(ctx)
+	}
+	if err == nil {
+		err = l.durable.add(c)
+	}
 	if err != nil {
 		return queue.Answer{}, err
 	}
@@ -214,15 +221,20 @@ func (r *Request) specs() []queue.Spec {
 
 // send validates a request on the caller's goroutine, and puts it on its way.
 func (l *Launcher) send(action queue.Action, specs []queue.Spec, done func(queue.Answer, error)) (*call, error) {
+	c, err := l.newCall(action, specs, done)
+	if err != nil {
+		return nil, err
+	}
+	return c, l.durable.add(c)
+}
+
+func (l *Launcher) newCall(action queue.Action, specs []queue.Spec, done func(queue.Answer, error)) (*call, error) {
 	if l.durable == nil {
 		return nil, ErrNoStore
 	}
 	c := &call{done: done}
 	c.request = &queue.Request{Action: action, Caller: c}
-	if err := c.request.Prepare(specs, &l.cfg.Core, &l.durable.encoder); err != nil {
-		return nil, err
-	}
-	return c, l.durable.add(c)
+	return c, c.request.Prepare(specs, &l.cfg.Core, &l.durable.encoder)
 }
 
 // post sends a request whose answer nobody waits for. Later errors are logged.

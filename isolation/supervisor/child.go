@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/host/mpi"
 	"github.com/meros-project/meros/isolation"
 )
@@ -134,7 +135,7 @@ func programOf(p *isolation.Plan, function string) (program string, argv []strin
 		argv = []string{functionName, function}
 	case len(p.Argv) == 0:
 		return "", nil, errors.New("the plan names no program")
-	case p.Program == "" && (p.Argv[0] == mpi.Program || p.Argv[0] == slurmAgentName):
+	case p.Program == "" && (p.Argv[0] == mpi.Program || p.Argv[0] == slurmAgentName || p.Argv[0] == jobvars.Starter):
 		argv = p.Argv
 	default:
 		return cmp.Or(p.Program, p.Argv[0]), p.Argv, nil

@@ -99,6 +99,7 @@
 //   - syscalls_linux.go: the list of a child's system calls.
 //   - fork_linux_*.go: the fork that carries it out.
 //   - ids_linux*.go: the system calls for user and group IDs.
+//   - job_starter.go: a batch job's working directory and output files.
 //   - function.go: running a function task.
 //   - program.go: the host program's functions and build.
 //

@@ -8,6 +8,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/isolation/process"
 )
 
@@ -33,6 +34,8 @@ func runRole(role string) {
 		nameProcess(role)
 		protectMemory()
 		os.Exit(runInit())
+	case jobvars.Starter:
+		os.Exit(runJobStarter(os.Args[1:]))
 	case stageName:
 		os.Exit(runStage())
 	}

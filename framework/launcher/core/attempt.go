@@ -107,13 +107,14 @@ func (c *Core) endMember(m *member, st *offer.Status) {
 	if u.cause == nil && bad && !m.ending || Preempted(*st) {
 		u.cause = m
 	}
+	u.forgiveOthers()
 	rest := 0
 	for _, x := range u.members {
 		if x.ended {
 			continue
 		}
 		rest++
-		if bad && !x.ending {
+		if (bad || u.firstHasSucceeded()) && !x.ending {
 			x.ending = true
 			if !u.killed { // otherwise the kill was sent already
 				u.killAt = c.now.Add(c.cfg.KillAgain)
@@ -123,7 +124,7 @@ func (c *Core) endMember(m *member, st *offer.Status) {
 	}
 	if rest > 0 {
 		o := m.outcome(Changed)
-		o.Status = *st
+		o.Status = status
 		c.emitOutcome(o)
 		c.setTimer(u)
 		return

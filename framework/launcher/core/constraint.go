@@ -16,6 +16,9 @@ const (
 	FieldHostname = "@hostname"
 	FieldRegion   = "@region"
 	FieldZone     = "@zone"
+	// FieldCPUs is the number of all cpus of the slave, and is for Is only. A task that asks for as
+	// many has the slave to itself. Only the master can check it, so the task needs a grant.
+	FieldCPUs = "@cpus"
 )
 
 // An Operator is what a Constraint asks. The names are Marathon's.
@@ -107,6 +110,10 @@ func (c Constraint) compile() (*rule, error) {
 	case "hostname":
 		r.Field = FieldHostname
 	case FieldHostname, FieldRegion, FieldZone:
+	case FieldCPUs:
+		if c.Op != Is {
+			return constraintError("Op", c.Op.String(), "must be IS for "+FieldCPUs)
+		}
 	default:
 		if err := offer.ValidateID("Field", c.Field); err != nil {
 			return constraintError("Field", quoteShort(c.Field), fmt.Sprintf("must be the name of an attribute, %s, %s or %s", FieldHostname, FieldRegion, FieldZone))
@@ -234,6 +241,7 @@ func valueOf(field, hostname string, domain offer.Domain, attributes []offer.Att
 		text = domain.Region
 	case FieldZone:
 		text = domain.Zone
+	case FieldCPUs: // offers do not say
 	default:
 		for i := range attributes {
 			a := &attributes[i]

@@ -128,6 +128,10 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.unpark(ev)
 	case Killed:
 		c.kill(ev)
+	case Amended:
+		c.amend(ev)
+	case Requeued:
+		c.requeueAttempt(ev)
 	case Forgiven:
 		c.resetBackoff(ev.Backoff)
 	case Abandoned:
@@ -142,7 +146,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	c.fireTimers()
 	c.match()
 	switch ev.(type) {
-	case Submitted, SubmittedGroup, Adopted, Restored, Saved, Parked, Released, Killed: // these come in bursts; the next Tick declares them together
+	case Submitted, SubmittedGroup, Adopted, Restored, Saved, Parked, Released, Killed, Amended: // these come in bursts; the next Tick declares them together
 	default:
 		c.declare()
 	}

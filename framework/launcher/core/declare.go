@@ -212,6 +212,8 @@ func subjectOf(field string) (of offer.ConstraintSubject, attribute string) {
 		return offer.OfRegion, ""
 	case FieldZone:
 		return offer.OfZone, ""
+	case FieldCPUs:
+		return offer.OfCPUs, ""
 	}
 	return offer.OfAttribute, field
 }

@@ -162,7 +162,7 @@ func (c *Core) tryGrant(s *slot, o *offer.Offer, m *member) bool {
 			t = k.set.tallyFor(r.Field)
 			n = t.of(v.text)
 		}
-		if !r.passes(v, n, t, k.set.members) {
+		if r.Field != FieldCPUs && !r.passes(v, n, t, k.set.members) {
 			return false
 		}
 	}

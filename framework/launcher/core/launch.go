@@ -37,7 +37,9 @@ func (c *Core) accept(s *slot) {
 			continue
 		}
 		t := m.taskToLaunch(l)
+		m.describeJob(&t)
 		u.fillVariables(&t)
+		m.wrapCommand(&t)
 		keys = u.appendKeyRequest(keys, &t)
 		if t.Function != "" || warmcall.Is(&t) {
 			c.noteBuild(s.build)

@@ -43,16 +43,27 @@ type Array struct {
 	Step int
 	// Parallel is how many members may run at once. Zero means any number.
 	Parallel int
+	// Indices lists the indexes instead of First, Last and Step, in ascending order and in at most
+	// 8 KiB, as in "1,3,10-20:2".
+	Indices string `json:",omitempty"`
 }
 
-// Len returns the number of members.
-func (a Array) Len() int { return (a.Last-a.First)/max(a.Step, 1) + 1 }
+// QueueField is as for a Task.
+func (g *Group) QueueField() string {
+	return (&Task{After: g.After, AfterAny: g.AfterAny, AfterFailure: g.AfterFailure, Held: g.Held, Start: g.Start}).QueueField()
+}
 
 // QueueField names the first field that is set and needs a launcher with a store, or returns "".
 func (t *Task) QueueField() string {
 	switch {
 	case len(t.After) > 0:
 		return "After"
+	case len(t.AfterAny) > 0:
+		return "AfterAny"
+	case len(t.AfterFailure) > 0:
+		return "AfterFailure"
+	case t.Held:
+		return "Held"
 	case !t.Start.IsZero():
 		return "Start"
 	case len(t.Headers) > 0:
@@ -115,6 +126,9 @@ func (l *Limit) validate(path string) error {
 }
 
 func (t *Task) validateArray(path string) error {
+	if err := t.Array.validateIndices(path + ".Array"); err != nil {
+		return err
+	}
 	switch a := t.Array; {
 	case a.First < 0 || a.First > maxIndex:
 		return invalidField(path+".Array.First", a.First, fmt.Sprintf("must be 0 to %d", maxIndex))

@@ -169,6 +169,8 @@ func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 	switch report := m.report(); {
 	case u.killed:
 		return false, until, "it was killed on request"
+	case u.requeued > 0 && u.requeued == u.attempt:
+		return true, until, "it was requeued"
 	case report == nil:
 	case report.Kind == envelope.Postponed:
 		return true, c.now.Add(min(report.After, maxTime)), "it asked to run again later"

@@ -74,7 +74,7 @@ func (c *Core) admitGroup(g *Group) (*unit, *offer.Refusal) {
 		tasks[i] = new(g.Tasks[i])
 	}
 	u := c.newUnit(g.ID, true, tasks, g.Priority, g.Backoff, g.Retry)
-	u.preempt = g.Preempt
+	u.preempt, u.endWithFirst = g.Preempt, g.EndWithFirst
 	return u, nil
 }
 

@@ -124,9 +124,19 @@ type Task struct {
 	// After lists the IDs of tasks and groups that must finish successfully before this task starts.
 	// It needs a launcher with a store. Defaults to none.
 	After []string
+	// Process gives a command a working directory and output files. Defaults to none.
+	Process *Process `json:",omitempty"`
 
 	// The following fields need a launcher with a store, and are not for members of a group.
 
+	// AfterAny is like After, for jobs that must have ended in any way. AfterFailure is for jobs that
+	// must have failed or been cancelled; if one succeeds, the task fails without having run. Default
+	// to none.
+	AfterAny     []string `json:",omitempty"`
+	AfterFailure []string `json:",omitempty"`
+	// Held keeps the task from starting until Launcher.Release. If an ID is submitted again, it has no
+	// effect. Defaults to false.
+	Held bool `json:",omitzero"`
 	// Start is the earliest time at which the task starts; one in the past means at once. If an ID
 	// is submitted again, the first Start holds. Defaults to at once.
 	Start time.Time `json:",omitzero"`
@@ -161,6 +171,14 @@ type Group struct {
 	Preempt bool
 	// After is as in Task. Members have none of their own.
 	After []string
+	// AfterAny, AfterFailure, Held and Start are as in Task, and need a launcher with a store.
+	AfterAny     []string  `json:",omitempty"`
+	AfterFailure []string  `json:",omitempty"`
+	Held         bool      `json:",omitzero"`
+	Start        time.Time `json:",omitzero"`
+	// EndWithFirst ends the group when its first member has succeeded: the others are killed, and count
+	// as succeeded however they end. Defaults to false.
+	EndWithFirst bool `json:",omitzero"`
 }
 
 // A Placed says where an attempt was launched. Pass it to Adopt after a restart. Only Task is
@@ -202,6 +220,9 @@ func (g *Group) validate(cfg Config, known map[Constraint]*rule) error {
 		return invalidField("Group.Tasks", fmt.Sprintf("of %d", len(g.Tasks)), fmt.Sprintf("must have 1 to %d members", cfg.MaxGroup))
 	}
 	if err := validateOrder("Group", g.Priority, g.Backoff, g.Retry); err != nil {
+		return err
+	}
+	if err := (&Task{Start: g.Start}).validateQueueFields("Group"); err != nil {
 		return err
 	}
 	seen := map[offer.TaskID]bool{}
@@ -306,7 +327,7 @@ func (t *Task) validate(path string, cfg Config, known map[Constraint]*rule) err
 			return err
 		}
 	}
-	if err := t.validateQueueFields(path); err != nil {
+	if err := cmp.Or(t.validateQueueFields(path), t.validateProcess(path)); err != nil {
 		return err
 	}
 	if err := t.validateVolumes(path, cfg); err != nil {
@@ -361,6 +382,7 @@ func validateRun(path string, t *offer.Task) error {
 		}
 	}
 	next("Lease", func() error { return offer.ValidateLease(t.Lease) })
+	next("Warning", t.Warning.Validate)
 	next("Budget", t.Budget.Validate)
 	if t.Gang != "" {
 		next("Gang", func() error { return offer.ValidateScheduling(&offer.Task{Gang: t.Gang}) })

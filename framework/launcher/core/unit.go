@@ -34,6 +34,9 @@ type unit struct {
 	parked   bool // it backs off until that queue releases it
 	wrap     Wrap // for the next attempt; may be nil
 
+	endWithFirst bool
+	requeued     int // the attempt that was ended by Requeued, or 0
+
 	submitted  time.Time
 	demand     *demand // while it waits and the master plans
 	prev, next *unit   // in its demand

@@ -50,11 +50,7 @@ func (u *unit) fillVariables(t *offer.Task) {
 		set(i, strings.Join(hosts, ","))
 	}
 	if i, at := placeholderIndex(t.Command, LeaderVariable), &u.members[0].at; i >= 0 && len(at.Ports) > 0 {
-		host := at.Address[:max(strings.LastIndexByte(at.Address, ':'), 0)]
-		if host == "" || host == "0.0.0.0" || host == "[::]" {
-			host = at.Hostname
-		}
-		set(i, fmt.Sprint(host, ":", at.Ports[0]))
+		set(i, fmt.Sprint(at.reachableHost(), ":", at.Ports[0]))
 	}
 }
 

@@ -82,6 +82,13 @@ type Job struct {
 	ExitStatus *int `json:"exit_status,omitempty"`
 	// Why says what a job that does not run is waiting for. A list cuts it to 256 bytes.
 	Why string `json:"why,omitempty"`
+	// Reason is a code for Why, or for the Error of a job that has ended.
+	Reason Reason `json:"reason,omitempty"`
+	// Held says that no attempt starts until the job is released.
+	Held     bool `json:"held,omitempty"`
+	Priority int  `json:"priority,omitempty"`
+	// Timeout is the time limit of each attempt that the job asks for.
+	Timeout Duration `json:"timeout,omitempty"`
 
 	// A list leaves the following fields empty.
 
@@ -94,6 +101,12 @@ type Job struct {
 	Resources string            `json:"resources,omitempty"`
 	// Framework is the launcher's ID in the cluster.
 	Framework string `json:"framework,omitempty"`
+	// AfterAny and AfterFailure are as in core.Task, and the next three as in core.Process.
+	AfterAny     []string `json:"after_any,omitempty"`
+	AfterFailure []string `json:"after_failure,omitempty"`
+	Directory    string   `json:"directory,omitempty"`
+	Stdout       string   `json:"stdout,omitempty"`
+	Stderr       string   `json:"stderr,omitempty"`
 	// Members are the IDs of a group's tasks, in order.
 	Members []string `json:"members,omitempty"`
 	// Function or else Command says what runs.

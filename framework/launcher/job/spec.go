@@ -34,6 +34,19 @@ type Spec struct {
 	Inputs    []offer.Input `json:"inputs,omitempty"`
 	Outputs   []string      `json:"outputs,omitempty"`
 	StoreLogs bool          `json:"store_logs,omitempty"`
+	// Directory, Stdout, Stderr and Append are for a command, as in core.Process.
+	Directory string `json:"directory,omitempty"`
+	Stdout    string `json:"stdout,omitempty"`
+	Stderr    string `json:"stderr,omitempty"`
+	Append    bool   `json:"append,omitempty"`
+
+	// AfterAny, AfterFailure and Held are as in core.Task.
+	AfterAny     []string `json:"after_any,omitempty"`
+	AfterFailure []string `json:"after_failure,omitempty"`
+	Held         bool     `json:"held,omitempty"`
+	// Grace is the time between the stop signal and SIGKILL. Zero means 3 seconds.
+	Grace   Duration `json:"grace,omitempty"`
+	Warning *Warning `json:"warning,omitempty"`
 
 	// Resources are written as in "cpus:1;mem:128", which is also what empty means.
 	Resources string `json:"resources,omitempty"`
@@ -65,10 +78,11 @@ type Limit struct {
 
 // An Array is a [core.Array] in the HTTP API.
 type Array struct {
-	First    int `json:"first"`
-	Last     int `json:"last"`
-	Step     int `json:"step,omitempty"`
-	Parallel int `json:"parallel,omitempty"`
+	First    int    `json:"first"`
+	Last     int    `json:"last"`
+	Step     int    `json:"step,omitempty"`
+	Parallel int    `json:"parallel,omitempty"`
+	Indices  string `json:"indices,omitempty"`
 }
 
 // A PeriodicSpec is a [Periodic] in the HTTP API. A request sets Job or Task. An answer has neither,

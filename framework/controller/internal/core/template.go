@@ -79,8 +79,8 @@ func (t Template) Checked() (out Template, _ error) {
 	switch {
 	case out.Task != nil:
 		return out, sample.Task.Validate(cfg)
-	case len(out.Group.After) > 0:
-		return out, errors.New("field After is set (allowed: only in a launcher with a store; order tasks in Reconcile)")
+	case out.Group.QueueField() != "":
+		return out, errors.New("field " + out.Group.QueueField() + " is set (allowed: only in a launcher with a store; order tasks in Reconcile)")
 	}
 	out.Group.ID = ""
 	return out, sample.Group.Validate(cfg)

@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -27,14 +26,15 @@ const (
 // advanceArray makes the next members of an array, and finishes it after the last one.
 func (q *Queue) advanceArray(j *record) {
 	a, r := j.options.array, j.history()
+	size := a.Len()
 	if j.provisional && !r.cancelled {
 		q.write(j)
 		return
 	}
-	if r.failure == "" && r.made < a.Len() && r.failedBytes > q.cfg.KeepBytes/2 {
+	if r.failure == "" && r.made < size && r.failedBytes > q.cfg.KeepBytes/2 {
 		r.failure = "stopped, because the records of its failed members take half of Config.KeepBytes; a retry goes on"
 	}
-	unmade := func() bool { return r.made < a.Len() && !r.cancelled && r.failure == "" }
+	unmade := func() bool { return r.made < size && !r.cancelled && r.failure == "" }
 	for unmade() && q.childrenOf(j.id).count(idleStates) < arrayAhead && q.hasRoom(1) {
 		q.addMember(j)
 	}
@@ -45,14 +45,14 @@ func (q *Queue) advanceArray(j *record) {
 		q.advance(j)
 	case r.failure != "":
 		q.finishUnlaunched(j, offer.Failed, r.failure)
-	case unsuccessful == 0 && r.made == a.Len():
+	case unsuccessful == 0 && r.made == size:
 		q.finishUnlaunched(j, offer.Finished, "")
 	case r.cancelled:
 		q.finishUnlaunched(j, offer.Killed, "cancelled")
 	default:
 		first := q.childrenIn(j, unsuccessfulStates)[0]
 		q.finishUnlaunched(j, offer.Failed,
-			fmt.Sprintf("%d of %d members did not succeed, such as: %.500v", unsuccessful, a.Len(), first.result().Err()))
+			fmt.Sprintf("%d of %d members did not succeed, such as: %.500v", unsuccessful, size, first.result().Err()))
 	}
 }
 
@@ -65,14 +65,15 @@ func (q *Queue) refillArrayOf(member *record) {
 
 func (q *Queue) addMember(array *record) {
 	own, r := array.options, array.run
-	index := own.array.First + r.made*cmp.Or(own.array.Step, 1)
+	index := indexAt(own.array, r.made)
 	id := array.id + "_" + strconv.Itoa(index)
 	if q.jobOf(offer.TaskID(id)) != nil {
 		r.failure = fmt.Sprintf("the ID %q of its next member is in use; forget that job and retry the array", id)
 		return
 	}
 	r.made++
-	o := &options{labels: own.labels, headers: own.headers, limit: own.limit, parent: array.id, member: r.made, index: index}
+	o := &options{labels: own.labels, headers: own.headers, limit: own.limit, parent: array.id, member: r.made, index: index,
+		extra: array.inherited()}
 	if own.array.Parallel > 0 {
 		o.limit = core.Limit{Key: "\x00" + array.id, Running: own.array.Parallel}
 	}
@@ -89,21 +90,33 @@ func (q *Queue) reservedByArray(id string) bool {
 	if j == nil || !j.isArray() || j.state == succeeded {
 		return false
 	}
-	a := j.options.array
 	index, err := strconv.Atoi(id[cut+1:])
-	return err == nil && strconv.Itoa(index) == id[cut+1:] && index >= a.First && index <= a.Last && (index-a.First)%max(a.Step, 1) == 0
+	return err == nil && strconv.Itoa(index) == id[cut+1:] && j.options.array.Has(index)
 }
 
 // takenMemberID returns the ID of a job that a new array would need for a member, or "".
 func (q *Queue) takenMemberID(array string, a *core.Array) string {
 	id := []byte(array + "_")
-	for n := range a.Len() {
-		id = strconv.AppendInt(id[:len(array)+1], int64(a.First+n*cmp.Or(a.Step, 1)), 10)
-		if q.jobs[string(id)] != nil || q.members[string(id)] != nil {
-			return string(id)
+	for _, r := range a.Ranges() {
+		for n := range r.Len() {
+			id = strconv.AppendInt(id[:len(array)+1], int64(r.First+n*r.Step), 10)
+			if q.jobs[string(id)] != nil || q.members[string(id)] != nil {
+				return string(id)
+			}
 		}
 	}
 	return ""
+}
+
+// indexAt returns the index of the member at a position, which counts from 0.
+func indexAt(a *core.Array, position int) int {
+	for _, r := range a.Ranges() {
+		if position < r.Len() {
+			return r.First + position*r.Step
+		}
+		position -= r.Len()
+	}
+	panic("queue: an array has no member at that position")
 }
 
 // memberStored follows the first commit of a member, or its loading.

@@ -135,7 +135,7 @@ func (q *Queue) childItem(parent *record, c envelope.Child) (item, error) {
 	}
 	t.Task.ID, t.Role = offer.TaskID(envelope.ChildID(parent.id, c.Key)), own.Task.Role
 	inheritLabels(&t.Task, parent.opts().labels)
-	if !isFunction(t) || len(t.After) > 0 || t.Array != nil {
+	if !isFunction(t) || len(Spec{Task: t}.Dependencies()) > 0 || t.Array != nil {
 		return item{}, invalid("a child must be a function call without After and Array")
 	}
 	if err := q.confineChild(parent, t); err != nil {

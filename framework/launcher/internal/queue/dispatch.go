@@ -58,7 +58,7 @@ func (q *Queue) leaveClass(shape uint64) {
 
 // passGates takes a waiting job as far towards the placement core as it may go.
 func (q *Queue) passGates(j *record) {
-	if q.hold.active || q.holdIfPaused(j) {
+	if q.hold.active || j.extras().Held || q.holdIfPaused(j) {
 		return
 	}
 	if k := q.keyOf(j); k != nil {
@@ -78,7 +78,7 @@ func (q *Queue) holdIfPaused(j *record) bool {
 }
 
 func (q *Queue) enterClass(j *record) {
-	c := j.template.class
+	c := j.class()
 	c.ready.pushByPriority(j)
 	q.fillWindow(c)
 }
@@ -114,14 +114,14 @@ func (q *Queue) countInWindow(j *record, n int) {
 		delete(d.templates, t)
 	}
 	j.offered = n > 0
-	t.class.offered += n
+	j.class().offered += n
 	d.offered += n
 }
 
 func (q *Queue) leaveWindow(j *record) {
 	if j.offered {
 		q.countInWindow(j, -1)
-		q.fillWindow(j.template.class)
+		q.fillWindow(j.class())
 	}
 }
 
@@ -133,6 +133,7 @@ func (q *Queue) handOver(j *record) {
 		return
 	}
 	q.identify(j, spec)
+	j.applyUpdate(spec)
 	if err := q.completeFiles(j, spec); err != nil && !j.launched() {
 		q.finishUnlaunched(j, offer.Error, validText(err.Error()))
 		return
@@ -159,6 +160,7 @@ func (q *Queue) resumeAttempt(j *record) {
 	if r.cancelled && j.placed {
 		q.cancel(j, r.policy)
 	}
+	q.resumeRequeue(j)
 	for i := 0; i < len(r.at) && i < len(r.ends); i++ { // members whose end was acknowledged
 		if r.ends[i].State != "" {
 			st := r.ends[i].status()

@@ -35,6 +35,9 @@
 //	spec.go                what was submitted, and the templates that jobs share
 //	transfer.go            specs in messages between instances
 //	lifecycle.go           start times, dependencies, finishing and settling
+//	dependency.go          what a job needs of each dependency
+//	control.go             hold, update, requeue and Unix signals
+//	reason.go              reason codes
 //	outcome.go             what the placement core reports
 //	given_up.go            attempts that have ended for the queue, but may still run
 //	repair.go              cancel, retry, and callers that leave

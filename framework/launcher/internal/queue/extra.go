@@ -24,6 +24,18 @@ type extra struct {
 	Files bool
 	// Flow is nil until the job waits, cancels a child or gets a signal.
 	Flow *flow
+
+	// Newer makes release 3 refuse the record of a job whose template has fields that it would ignore.
+	Newer bool
+	// Indices stores that field of options.array. AfterAny and AfterFailure: see type need.
+	Indices                string
+	AfterAny, AfterFailure int
+	// Held is set by Hold, and Priority and Timeout by Update. Requeued is the last attempt that Requeue
+	// has ended.
+	Held     bool
+	Priority *int           `sparse:"json"`
+	Timeout  *time.Duration `sparse:"json"`
+	Requeued int
 }
 
 // extras returns a copy of the job's extra fields.
@@ -64,5 +76,8 @@ func (j *record) readExtra(c *coder) {
 	x := j.editExtra()
 	codeJSON(x, c)
 	j.options.limit.InProgress = x.InProgress
+	if a := j.options.array; a != nil {
+		a.Indices = x.Indices
+	}
 	c.bad = c.bad || !x.Flow.valid()
 }

@@ -37,7 +37,7 @@ func (s Spec) inputJobs() (ids []string) {
 
 func (s Spec) validateInputJobs() error {
 	for _, id := range s.inputJobs() {
-		if !slices.Contains(s.after(), id) {
+		if !slices.Contains(s.Dependencies(), id) {
 			return invalid("task %.60q: it takes the outputs of %.60q, which must be in After", s.ID(), id)
 		}
 	}

@@ -30,7 +30,7 @@ func (h *heap) push(j *record, rank int64) {
 }
 
 // pushByPriority adds a record behind those of a higher priority.
-func (h *heap) pushByPriority(j *record) { h.push(j, -int64(j.template.priority)) }
+func (h *heap) pushByPriority(j *record) { h.push(j, -int64(j.priority())) }
 
 func (h *heap) pop() *record {
 	j := h.entries[0].Value

@@ -54,10 +54,10 @@ func (q *Queue) start(j *record) {
 		if dep == nil {
 			continue
 		}
-		if dep.state != succeeded || j.template.function || j.readsOutputsOf(id) {
+		if dep.state != succeeded || j.keeps(dep) || j.readsOutputsOf(id) {
 			dep.dependents = append(dep.dependents, j)
 		}
-		if dep.state > succeeded {
+		if j.ruledOutBy(dep) {
 			cause = dep
 		}
 		if dep.tied && !dep.finished() {
@@ -111,7 +111,7 @@ func (q *Queue) advance(j *record) {
 
 func (q *Queue) isBlocked(j *record) bool {
 	for after := j.opts().after; int(j.satisfied) < len(after); j.satisfied++ {
-		if dep := q.dependency(j, after[j.satisfied]); dep != nil && dep.state != succeeded {
+		if !j.need(int(j.satisfied)).metBy(q.dependency(j, after[j.satisfied])) {
 			return true
 		}
 	}
@@ -146,13 +146,16 @@ func (q *Queue) notifyWatchers() {
 	q.changed = nil
 }
 
-// drop ends a job because a dependency has not succeeded.
+const droppedPrefix = "not started because of a dependency: "
+
+// drop ends a job because a dependency has not ended as it had to.
 func (q *Queue) drop(j, dep *record) {
-	const prefix = "not started because of a dependency: "
 	r := dep.result()
-	why := fmt.Sprintf("%s%.500s", prefix, r.Err())
-	if _, first, dropped := strings.Cut(r.Message, prefix); dropped && r.Attempts == 0 {
-		why = prefix + first // name the task that really failed
+	why := fmt.Sprintf("%s%q has succeeded, and the job was to run only after its failure", droppedPrefix, dep.id)
+	if _, first, dropped := strings.Cut(r.Message, droppedPrefix); dropped && r.Attempts == 0 {
+		why = droppedPrefix + first // name the task that really failed
+	} else if dep.state != succeeded {
+		why = fmt.Sprintf("%s%.500s", droppedPrefix, r.Err())
 	}
 	q.finishUnlaunched(j, offer.Dropped, why)
 }
@@ -188,8 +191,8 @@ func (q *Queue) finish(j *record) {
 	r.ended, r.at, r.policy, r.notBefore = q.now, nil, nil, 0
 	j.failIfExpired()
 	q.endFlow(j)
-	for _, id := range j.opts().after {
-		if dep := q.dependency(j, id); dep != nil && dep.state != succeeded {
+	for i, id := range j.opts().after {
+		if !j.need(i).metBy(q.dependency(j, id)) {
 			r.unmet = append(r.unmet, id)
 		}
 	}
@@ -216,14 +219,14 @@ func (q *Queue) settle(j *record) {
 	for _, next := range dependents {
 		switch {
 		case next.state != blocked || next.finished() || next.refused:
-		case j.state == succeeded:
+		case !next.ruledOutBy(j):
 			q.advance(next)
 		default:
 			q.drop(next, j)
 		}
 	}
 	if j.state == succeeded {
-		j.dependents = slices.DeleteFunc(dependents, func(next *record) bool { return !next.template.function })
+		j.dependents = slices.DeleteFunc(dependents, func(next *record) bool { return !next.keeps(j) })
 	}
 	q.childSettled(j)
 	q.answerWaiters(j)

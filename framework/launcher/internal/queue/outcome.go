@@ -64,7 +64,7 @@ func (q *Queue) apply(j *record, o *core.Outcome) bool {
 	case core.Launching, core.Returned:
 		q.attemptBegan(j, i, o)
 	case core.Changed:
-		r.ran = r.ran || o.Status.State == offer.Running
+		r.ran, r.unreachable = r.ran || o.Status.State == offer.Running, o.Status.State == offer.Unreachable
 		if report != nil && report.Read != nil && o.Status.State == offer.Running {
 			q.servePage(j, o, report.Read)
 		}
@@ -153,6 +153,8 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 	r.remember(r.decisive(), q.now)
 	past := &r.past[len(r.past)-1]
 	switch {
+	case o.Kind == core.Retrying && j.requeued():
+		past.message, report = "requeued on request", nil
 	case o.Kind == core.Replacing:
 		past.state, past.message = offer.Unreachable.String(), "its slave did not answer for too long"
 	case report != nil && (report.Kind == envelope.Suspended || report.Kind == envelope.Postponed):

@@ -68,7 +68,7 @@ func validatePeriodic(p *job.Periodic, cfg *core.Config, enc *sparse.Encoder) er
 		return invalid("periodic %q: Zone %.40q: must be empty without Cron", p.Name, p.Zone)
 	case p.Overlap != "" && p.Overlap != job.OverlapSkip && p.Overlap != job.OverlapQueue && p.Overlap != job.OverlapReplace:
 		return invalid("periodic %q: Overlap %.40q: must be skip, queue, replace or empty", p.Name, p.Overlap)
-	case len(p.Task.After) > 0 || !p.Task.Start.IsZero() || p.Task.Array != nil || p.Task.Task.HasInlineSecrets():
+	case len(Spec{Task: &p.Task}.Dependencies()) > 0 || !p.Task.Start.IsZero() || p.Task.Array != nil || p.Task.Task.HasInlineSecrets():
 		return invalid("periodic %q: its task must have no After, Start, Array or inline secrets", p.Name)
 	}
 	it, err := prepareItem(periodicSpec(p, 0), cfg, enc)

@@ -133,6 +133,7 @@ type run struct {
 	// These fields are not stored.
 	made        int    // how many members of an array exist or did, whether stored or not
 	failedBytes int    // of its members that did not succeed
+	unreachable bool   // the latest status of the present attempt says so
 	ran         bool   // the present attempt has reported TASK_RUNNING
 	failure     string // why the job fails as soon as the placement core has let go of it
 }

@@ -67,13 +67,15 @@ const (
 
 // An Admin looks at jobs or repairs them.
 type Admin struct {
-	Op       Op
-	ID       string        `json:",omitempty"`
-	Revision uint32        `json:",omitempty"`
-	Peek     bool          `json:",omitempty"` // an Inspect does not count as reading the result
-	Query    job.Query     `json:",omitzero"`
-	Periodic *job.Periodic `json:",omitempty"`
-	Signal   *job.Signal   `json:",omitempty"`
+	Op         Op
+	ID         string        `json:",omitempty"`
+	Revision   uint32        `json:",omitempty"`
+	Peek       bool          `json:",omitempty"` // an Inspect does not count as reading the result
+	Query      job.Query     `json:",omitzero"`
+	Periodic   *job.Periodic `json:",omitempty"`
+	Update     *job.Update   `json:",omitempty"`
+	UnixSignal offer.Signal  `json:",omitzero"`
+	Signal     *job.Signal   `json:",omitempty"`
 }
 
 // An Answer is what a request gets. Details is set for an Admin.
@@ -122,7 +124,7 @@ func (r *Request) Specs() []Spec {
 
 // id returns the job that the action is about, if any.
 func (a *Action) id() string {
-	if a.Admin != nil && (a.Admin.Op == Inspect || a.Admin.Op == Retry || a.Admin.Op == Send) {
+	if a.Admin != nil && (a.Admin.Op == Inspect || a.Admin.Op == Retry || a.Admin.Op == Send || a.Admin.Op.Controls()) {
 		return a.Admin.ID
 	}
 	return cmp.Or(a.Wait, a.Lookup, a.Cancel, a.Forget)
@@ -168,8 +170,8 @@ func prepareItem(s Spec, cfg *core.Config, enc *sparse.Encoder) (item, error) {
 	}
 	switch {
 	case err != nil:
-	case len(s.after()) > MaxDependencies:
-		err = invalid("task %q: After has %d IDs (allowed: at most %d)", s.ID(), len(s.after()), MaxDependencies)
+	case len(s.Dependencies()) > MaxDependencies:
+		err = invalid("task %q: After has %d IDs (allowed: at most %d)", s.ID(), len(s.Dependencies()), MaxDependencies)
 	case s.Task != nil && len(s.Task.Volumes) > 0:
 		err = invalid("task %q: Volumes must be empty with Config.Store; use Config.Load for tasks with persistent volumes", s.ID())
 	default:
@@ -197,8 +199,8 @@ func (it *item) validateLengths() (err error) {
 	for i := range it.size() {
 		err = cmp.Or(err, offer.ValidateLabelSize(&it.member(i).Task))
 	}
-	if i := slices.IndexFunc(it.after(), func(id string) bool { return len(id) > offer.MaxID }); i >= 0 {
-		err = fmt.Errorf("the ID in After[%d] has %d bytes (allowed: at most %d)", i, len(it.after()[i]), offer.MaxID)
+	if i := slices.IndexFunc(it.Dependencies(), func(id string) bool { return len(id) > offer.MaxID }); i >= 0 {
+		err = fmt.Errorf("the ID in After[%d] has %d bytes (allowed: at most %d)", i, len(it.Dependencies()[i]), offer.MaxID)
 	}
 	if err != nil {
 		return invalid("task %q: %v", it.ID(), err)
@@ -222,6 +224,8 @@ func (r *Request) validateAction(cfg *core.Config, enc *sparse.Encoder) error {
 		return invalid("CancelIfAbandoned is set: it needs Wait")
 	case r.Admin == nil:
 		return nil
+	case r.Admin.Op.Controls():
+		return r.Admin.validateControl()
 	}
 	switch a := r.Admin; a.Op {
 	case List, Count, RetryAll, CancelAll:
@@ -249,7 +253,7 @@ func (r *Request) validateAction(cfg *core.Config, enc *sparse.Encoder) error {
 
 // sortItems puts each item behind its dependencies, by a depth-first search that also finds cycles.
 func (r *Request) sortItems() error {
-	if len(r.items) == 0 || len(r.items) == 1 && len(r.items[0].after()) == 0 && r.items[0].Group == nil {
+	if len(r.items) == 0 || len(r.items) == 1 && len(r.items[0].Dependencies()) == 0 && r.items[0].Group == nil {
 		return nil
 	}
 	index, seen := make(map[string]int, len(r.items)), make(map[string]bool, len(r.items))
@@ -275,7 +279,7 @@ func (r *Request) sortItems() error {
 			return fmt.Errorf("launcher: %w: %.2000s; remove one of these from After", ErrCycle, cycle)
 		}
 		path = append(path, id)
-		for _, dep := range r.items[i].after() {
+		for _, dep := range r.items[i].Dependencies() {
 			if err := visit(dep); err != nil {
 				return err
 			}

@@ -80,6 +80,10 @@ func (p *player) task(id string) core.Task {
 	if p.args["last"] != "" {
 		t.Array = &core.Array{First: p.number("first"), Last: p.number("last"), Parallel: p.number("parallel")}
 	}
+	t.AfterAny, t.AfterFailure, t.Held = p.list("any"), p.list("failure"), p.args["held"] != ""
+	if list := p.args["indices"]; list != "" {
+		t.Array = &core.Array{Indices: list}
+	}
 	if h := p.args["header"]; h != "" {
 		t.Headers = map[string]string{"h": strings.Repeat(h, max(p.number("times"), 1))}
 	}
@@ -157,6 +161,18 @@ func (p *player) play(fields []string) {
 		ask(Action{Forget: id})
 	case "watch":
 		ask(Action{Admin: &Admin{Op: Inspect, ID: id, Revision: p.q.revision(p.q.jobs[id])}})
+	case "update":
+		u := &job.Update{Priority: new(p.number("priority"))}
+		if p.args["timeout"] != "" {
+			u.Timeout = new(job.Duration(p.duration("timeout")))
+		}
+		ask(Action{Admin: &Admin{Op: Update, ID: id, Update: u}})
+	case "signal_process":
+		ask(Action{Admin: &Admin{Op: SignalProcess, ID: id, UnixSignal: offer.Signal{Number: p.number("number")}}})
+	case "reasons":
+		for _, j := range p.q.list(new(p.query())).Jobs {
+			p.say("%s", strings.TrimSpace(fmt.Sprintf("%s: %s %s", j.ID, j.State, j.Reason)))
+		}
 	case "set_periodic":
 		ask(Action{Admin: &Admin{Op: SetPeriodic, Periodic: &job.Periodic{Name: id, Every: p.duration("every"),
 			Cron: strings.ReplaceAll(p.args["cron"], "_", " "), Overlap: job.Overlap(p.args["overlap"]), Task: p.task("")}}})

@@ -44,7 +44,7 @@ func chargeFor(id string, data []byte, o *options) int32 {
 			each += len(h.Key) + len(h.Value)
 		}
 		if o.array != nil {
-			records += o.array.Len()
+			records, once = records+o.array.Len(), once+len(o.array.Indices)
 		}
 	}
 	return int32(min(int64(once)+int64(each)*int64(records), math.MaxInt32))

@@ -6,15 +6,18 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"hash/fnv"
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 	"unicode/utf8"
 
 	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -48,11 +51,12 @@ func (s Spec) ID() string {
 	return s.Group.ID
 }
 
-func (s Spec) after() []string {
-	if s.Task != nil {
-		return s.Task.After
+// Dependencies returns the IDs of all jobs that the spec waits for, in the order of type need.
+func (s Spec) Dependencies() []string {
+	if t := s.Task; t != nil {
+		return slices.Concat(t.After, t.AfterAny, t.AfterFailure)
 	}
-	return s.Group.After
+	return slices.Concat(s.Group.After, s.Group.AfterAny, s.Group.AfterFailure)
 }
 
 func (s Spec) size() int {
@@ -139,7 +143,7 @@ func newItem(s Spec, enc *sparse.Encoder) (item, error) {
 		shared.Task = &t
 	} else {
 		g := *shared.Group
-		g.ID, g.After = "", nil
+		g.ID, g.After, g.AfterAny, g.AfterFailure, g.Held, g.Start = "", nil, nil, nil, false, time.Time{}
 		shared.Group = &g
 	}
 	text, err := enc.Shared(&shared)
@@ -163,7 +167,7 @@ func (s Spec) validateExecutors() error {
 
 // validateText checks the strings that are no part of the template. They travel as JSON, too.
 func (s Spec) validateText() error {
-	valid := utf8.ValidString(s.ID()) && !slices.ContainsFunc(s.after(), func(id string) bool { return !utf8.ValidString(id) })
+	valid := utf8.ValidString(s.ID()) && !slices.ContainsFunc(s.Dependencies(), func(id string) bool { return !utf8.ValidString(id) })
 	if t := s.Task; t != nil {
 		for _, l := range slices.Concat(t.Task.Labels, sortedHeaders(t.Headers)) {
 			valid = valid && utf8.ValidString(l.Key) && utf8.ValidString(l.Value)
@@ -207,7 +211,7 @@ func (it *item) data() []byte {
 // bytes is about the item's size as JSON.
 func (it *item) bytes() int {
 	n := len(it.text) + len(it.ID()) + len(it.data())*4/3
-	for _, id := range it.after() {
+	for _, id := range it.Dependencies() {
 		n += len(id) + 3
 	}
 	if t := it.Task; t != nil {
@@ -218,15 +222,17 @@ func (it *item) bytes() int {
 	return n
 }
 
+// options returns nil if there are none. A group has the labels of its first member.
 func (it *item) options() *options {
 	t := it.Task
-	switch {
-	case t == nil && len(it.Group.After) == 0, t != nil && t.QueueField() == "" && len(t.Task.Labels) == 0:
-		return nil
-	case t == nil:
-		return &options{after: it.Group.After}
+	if g := it.Group; g != nil {
+		t = &core.Task{Start: g.Start, Task: offer.Task{Labels: g.Tasks[0].Task.Labels}}
 	}
-	o := &options{after: t.After, labels: t.Task.Labels, headers: sortedHeaders(t.Headers)}
+	after := it.Dependencies()
+	if len(after) == 0 && t.QueueField() == "" && len(t.Task.Labels) == 0 && !it.IsNewer() {
+		return nil
+	}
+	o := &options{after: after, labels: t.Task.Labels, headers: sortedHeaders(t.Headers)}
 	if t.Start.Unix() > 0 {
 		o.start = t.Start.UnixNano()
 	}
@@ -239,6 +245,7 @@ func (it *item) options() *options {
 	if t.Array != nil {
 		o.array = new(*t.Array)
 	}
+	it.addExtra(o)
 	return o
 }
 
@@ -254,6 +261,9 @@ func contentHash(text string, o *options, data []byte) []byte {
 		number(c, &x.Deadline)
 		number(c, &o.limit.InProgress)
 	}
+	if x := (&record{options: o}).extras(); x.Indices != "" || x.AfterAny+x.AfterFailure > 0 {
+		c.buf = fmt.Appendf(c.buf, "\x00%s %d %d", x.Indices, x.AfterAny, x.AfterFailure)
+	}
 	sum := sha256.Sum256(c.buf)
 	return sum[:16]
 }
@@ -263,7 +273,11 @@ func (j *record) sameContent(it *item) bool {
 	if j.template == nil {
 		return bytes.Equal(j.run.hash, legacyHash(it))
 	}
-	want := contentHash(string(it.text), it.options(), it.data())
+	o := it.options()
+	if it.Group != nil && o != nil { // its template has the labels, and the records of release 3 lack them
+		o.labels = j.opts().labels
+	}
+	want := contentHash(string(it.text), o, it.data())
 	if j.run != nil && j.run.hash != nil {
 		return bytes.Equal(j.run.hash, want)
 	}
@@ -282,8 +296,13 @@ type template struct {
 	priority int
 	shape    uint64 // a hash of all that decides where its jobs fit
 
-	role      string
-	roleKnown bool
+	// These fields are valid after loadSummary.
+	summarized bool
+	role       string
+	timeout    time.Duration
+	process    *core.Process
+
+	amended map[amendment]*class // see record.class
 
 	decoded *Spec // nil until it is needed
 	class   *class
@@ -311,8 +330,8 @@ func (q *Queue) templateOf(it *item) *template {
 	first := it.member(0)
 	q.templates.last++
 	t := &template{number: q.templates.last, text: string(it.text), name: NameOf(first), size: it.size(),
-		function: it.Task != nil && isFunction(first), priority: first.Priority, shape: q.shapeOf(it.Spec),
-		role: first.Role, roleKnown: true}
+		function: it.Task != nil && isFunction(first), priority: first.Priority, shape: q.shapeOf(it.Spec)}
+	t.summarize(it.Spec)
 	if it.Group != nil {
 		t.group, t.priority = true, it.Group.Priority
 	}
@@ -404,7 +423,7 @@ func (j *record) spec() (Spec, error) {
 	if o.member > 0 && t.Task.Command != nil {
 		command := *t.Task.Command
 		command.Environment = append(slices.Clip(command.Environment),
-			offer.Variable{Name: "MEROS_ARRAY_ID", Value: o.parent}, offer.Variable{Name: "MEROS_ARRAY_INDEX", Value: strconv.Itoa(o.index)})
+			offer.Variable{Name: jobvars.ArrayID, Value: o.parent}, offer.Variable{Name: jobvars.ArrayIndex, Value: strconv.Itoa(o.index)})
 		t.Task.Command = &command
 	}
 	return Spec{Task: &t}, nil

@@ -70,6 +70,8 @@ func (q *Queue) serveNow(r *Request) {
 		q.answerWhenStored(r, nil)
 	case r.Forget != "":
 		q.forget(j, r)
+	case r.Admin != nil && r.Admin.Op.Controls():
+		q.control(j, r)
 	case r.Admin != nil && r.Admin.Op == Retry:
 		q.serveRetry(j, r)
 	case r.Admin != nil && r.Admin.Op == Send:
@@ -263,7 +265,7 @@ func (q *Queue) checkNew(r *Request, i int) error {
 			return fmt.Errorf("launcher: id %q: %w: the array %q needs it for a member, so choose another ID for the array", id, ErrIDReused, it.ID())
 		}
 	}
-	for _, id := range it.after() {
+	for _, id := range it.Dependencies() {
 		switch dep := q.jobs[id]; {
 		case dep != nil && dep.refused:
 			return q.cfg.ErrFull

@@ -128,11 +128,6 @@ func (j *record) role() string {
 	if t == nil {
 		return ""
 	}
-	if !t.roleKnown {
-		if s, err := t.shared(); err == nil {
-			t.role = s.member(0).Role
-		}
-		t.roleKnown = true
-	}
+	t.loadSummary()
 	return t.role
 }

@@ -20,7 +20,7 @@ type transferred struct {
 func setOwnFields(to, from *core.Task) {
 	to.Task.ID, to.Task.Data, to.Task.Labels = from.Task.ID, from.Task.Data, from.Task.Labels
 	to.After, to.Start, to.Headers, to.Limit, to.Array = from.After, from.Start, from.Headers, from.Limit, from.Array
-	to.Deadline = from.Deadline
+	to.Deadline, to.AfterAny, to.AfterFailure, to.Held = from.Deadline, from.AfterAny, from.AfterFailure, from.Held
 }
 
 // A SpecWriter encodes the specs of one message, with their inline secrets.

@@ -147,6 +147,10 @@ func (q *Queue) summary(j *record) job.Job {
 	if o.array != nil {
 		v.Array = new(job.Array(*o.array))
 	}
+	v.Reason, v.Held = q.reason(j), j.extras().Held && !j.settled()
+	if j.template != nil {
+		v.Priority, v.Timeout = j.priority(), job.Duration(j.timeout())
+	}
 	r := j.run
 	if r == nil {
 		return v
@@ -163,7 +167,7 @@ func (q *Queue) summary(j *record) job.Job {
 		v.Ended = timeOf(r.ended)
 	case j.settled():
 		result := j.result()
-		v.Ended, v.Error = result.Ended, cmp.Or(result.Message, result.State.String())
+		v.Ended, v.Error = result.Ended, cmp.Or(result.Message, result.State.String())+j.advice(v.Reason)
 	case len(r.past) > 0 && r.past[len(r.past)-1].state != envelope.Suspended:
 		v.Error = r.past[len(r.past)-1].message
 	}
@@ -204,6 +208,9 @@ func (q *Queue) list(query *job.Query) *Details {
 		v.Error = envelope.Truncate(v.Error, MaxListedText)
 		page.Jobs = append(page.Jobs, v)
 		bytes += len(v.ID) + len(v.Name) + len(v.Parent) + len(v.Error)
+		if v.Array != nil {
+			bytes += len(v.Array.Indices)
+		}
 		for _, host := range v.Hosts {
 			bytes += len(host) + 3
 		}
@@ -240,7 +247,10 @@ func (q *Queue) revision(j *record) uint32 {
 
 func (q *Queue) answerInspect(j *record, r *Request) {
 	v, o := q.summary(j), j.opts()
-	v.Revision, v.Why, v.After, v.Headers = q.revision(j), q.why(j), o.after, labelMap(o.headers)
+	v.Revision, v.Why, v.Headers = q.revision(j), q.why(j), labelMap(o.headers)
+	v.After, v.AfterAny, v.AfterFailure = j.dependenciesByNeed()
+	p := j.process()
+	v.Directory, v.Stdout, v.Stderr = p.Directory, p.Stdout, p.Stderr
 	if l := o.limit; l.Key != "" && l.Key[0] != 0 {
 		v.Limit = &job.Limit{Key: l.Key, Running: l.Running, Starts: l.Starts, Per: job.Duration(l.Per), InProgress: l.InProgress}
 	}
@@ -345,10 +355,12 @@ func (q *Queue) WhyOrTask(id string) (why string, task offer.TaskID) {
 
 func (q *Queue) why(j *record) string {
 	switch k := q.keyOf(j); {
+	case j.extras().Held && !j.finished() && !j.launched():
+		return "is held until it is released"
 	case j.finished() || j.state == running || j.offered:
 		return ""
 	case j.state == blocked:
-		return fmt.Sprintf("waits for %q to succeed", j.options.after[j.satisfied])
+		return j.whyBlocked()
 	case j.state == scheduled:
 		return "starts at " + j.nextAttempt().Format(time.RFC3339)
 	case j.state == backingOff:
@@ -363,8 +375,8 @@ func (q *Queue) why(j *record) string {
 		return fmt.Sprintf("waits because %d members of its array may run at once", k.limit.Running)
 	case k != nil && k.holds(j):
 		return fmt.Sprintf("waits because the key %q is at its limit", k.limit.Key)
-	case j.heap == &j.template.class.ready:
-		return fmt.Sprintf("waits behind %d or more jobs like it, which wait for a slave", j.template.class.offered)
+	case j.heap == &j.class().ready:
+		return fmt.Sprintf("waits behind %d or more jobs like it, which wait for a slave", j.class().offered)
 	}
 	return fmt.Sprintf("waits because %q is paused", j.name())
 }

@@ -111,6 +111,8 @@ func (w *world) perform(effects []Effect) {
 			}
 		case Message:
 			w.sayPage(e)
+		case Signal:
+			w.say("signal %s %d", e.At.Task, e.Signal.Number)
 		case Warn:
 			w.say("warning: %s", e.Text)
 		}
@@ -148,6 +150,9 @@ func (w *world) launch(tasks []offer.Task) {
 		line := "launch " + string(t.ID)
 		if attempt, _ := envelope.Split(t.Data); attempt != nil {
 			line += " " + describeAttempt(attempt)
+		}
+		if t.MaxCompletion > 0 {
+			line += fmt.Sprint(" limit=", t.MaxCompletion)
 		}
 		w.say("%s", line)
 		if w.onLaunch != nil {
@@ -346,13 +351,13 @@ func (w *world) check() {
 			tokens[q.keyOf(j)]++
 		}
 		if j.offered {
-			offered[j.template.class]++
+			offered[j.class()]++
 		}
 		if j.heap != nil && j.heap.entries[j.heapPos].Value != j {
 			t.Fatalf("%s is not at its place in its heap", j.id)
 		}
 		idle := j.state == waiting || j.state == scheduled || j.state == backingOff
-		if idle && !j.finished() && !j.refused && j.heap == nil && !j.offered && !j.ending() {
+		if idle && !j.finished() && !j.refused && j.heap == nil && !j.offered && !j.ending() && !j.extras().Held {
 			t.Fatalf("%s is %s, and nothing will wake it", j.id, j.state.public())
 		}
 		if j.settled() && j.list == nil && !j.deleting && !q.pinnedByParent(j) && !j.pinnedByDependent() && !q.pinnedByChildren(j) {

@@ -1,0 +1,58 @@
+package launcher
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/offer"
+)
+
+// Hold keeps a job from starting until Release, and returns when that is stored. An attempt that runs
+// goes on, and the next one waits. Like Release, Update, Requeue and SignalProcess it needs
+// Config.Store, refuses a job that has ended, and for an array applies to each member.
+func (l *Launcher) Hold(ctx context.Context, id string) error {
+	_, err := l.admin(ctx, queue.Admin{Op: queue.Hold, ID: id})
+	return err
+}
+
+// Release undoes Hold, and Task.Held.
+func (l *Launcher) Release(ctx context.Context, id string) error {
+	_, err := l.admin(ctx, queue.Admin{Op: queue.Release, ID: id})
+	return err
+}
+
+// Update changes the priority or the time limit of a job that does not run. Of an array, members that
+// run keep theirs until their next attempt. Submitting the job again as it was still does nothing.
+func (l *Launcher) Update(ctx context.Context, id string, u job.Update) error {
+	_, err := l.admin(ctx, queue.Admin{Op: queue.Update, ID: id, Update: &u})
+	return err
+}
+
+// Requeue kills the attempt of a running job, within its grace, and queues the job again. That uses
+// up no retry, and holds even if the attempt succeeds before the kill reaches it.
+func (l *Launcher) Requeue(ctx context.Context, id string) error {
+	_, err := l.admin(ctx, queue.Admin{Op: queue.Requeue, ID: id})
+	return err
+}
+
+// SignalProcess sends a Unix signal to the tasks of a running job, at most once. Slaves do not confirm
+// it. The error is ErrOutcomeUnknown if a failover has interrupted the call.
+func (l *Launcher) SignalProcess(ctx context.Context, id string, s offer.Signal) error {
+	_, err := l.admin(ctx, queue.Admin{Op: queue.SignalProcess, ID: id, UnixSignal: s})
+	return err
+}
+
+// changeWith is api.change for a request with a body.
+func changeWith[T any](a *api, do func(context.Context, string, T) error) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		return a.change(func(ctx context.Context, id string) error {
+			var body T
+			if err := readBody(r, &body); err != nil {
+				return err
+			}
+			return do(ctx, id, body)
+		})(r)
+	}
+}

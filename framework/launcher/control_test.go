@@ -1,0 +1,82 @@
+package launcher_test
+
+import (
+	"encoding/json"
+	"flag"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// A gang is requeued, and then ends with its first member, each just before a takeover.
+func TestControl_GangThroughTakeovers(t *testing.T) {
+	t.Parallel()
+	x := newFleet(t, 2, launcher.Config{Store: store.InCluster()}, frameworktest.Config{})
+	g := launcher.Group{ID: "g", EndWithFirst: true, Tasks: []launcher.Task{job("head", "1m"), job("worker", "100h")}}
+	g.Tasks[0].Task.Labels = []resource.Label{{Key: "k", Value: "v"}}
+	require.NoError(t, x.call(0, launcher.Request{Groups: []launcher.Group{g}}).err)
+	x.Run(10 * time.Second)
+	x.admin(1, queue.Admin{Op: queue.Requeue, ID: "g"})
+	x.restart(0)
+	x.Run(time.Minute)
+	x.restart(1)
+	r := x.wait(0, "g")
+	require.NoError(t, r.Err())
+	require.Equal(t, []any{2, "ended with the first member"}, []any{r.Attempts, r.Members[1].Message})
+	require.Equal(t, "v", x.inspect(0, "g").Labels["k"])
+	require.NoError(t, x.call(0, launcher.Request{Groups: []launcher.Group{g}}).err, "the same content")
+}
+
+var writeControlFixture = flag.String("write-control-fixture", "", "write the records of TestControl_StoredFormat to this new file")
+
+func TestControl_StoredFormat(t *testing.T) {
+	t.Parallel()
+	array, rescue, files := job("array", "1s"), job("rescue", "1s"), job("files", "1s")
+	array.Array, array.Held = &launcher.Array{Indices: "2,5"}, true
+	rescue.AfterAny, rescue.AfterFailure = []string{"array"}, []string{"files"}
+	files.Held, files.Process = true, &launcher.Process{Directory: "/shared", Stdout: "%j.out"}
+	files.Task.Warning = &offer.TimeWarning{Signal: offer.Signal{Number: 10}, Before: time.Minute}
+	if *writeControlFixture != "" {
+		st := store.InCluster()
+		x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
+		require.NoError(t, x.submit(0, array, rescue, files))
+		x.admin(0, queue.Admin{Op: queue.Update, ID: "array", Update: &jobs.Update{Priority: new(4), Timeout: new(jobs.Duration(time.Hour))}})
+		st.List("launcher/", func(entries []store.Entry, _ error) {
+			all := map[string][]byte{}
+			for _, e := range entries {
+				all[e.Key] = e.Value
+			}
+			text, _ := json.MarshalIndent(all, "", " ")
+			require.NoError(t, os.WriteFile(*writeControlFixture, append(text, '\n'), 0o644))
+		})
+		x.Run(time.Second)
+	}
+	text, err := os.ReadFile("testdata/store-v5.json")
+	require.NoError(t, err)
+	var entries map[string][]byte
+	require.NoError(t, json.Unmarshal(text, &entries))
+	st := store.Memory()
+	for key, value := range entries {
+		_, err = store.Commit(t.Context(), st, store.Change{Key: key, Value: value})
+		require.NoError(t, err)
+	}
+	x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
+	require.NoError(t, x.submit(0, array, rescue, files), "the same content")
+	member := x.inspect(0, "array_5")
+	require.Equal(t, []any{jobs.ReasonHeld, 4, jobs.Duration(time.Hour)}, []any{member.Reason, member.Priority, member.Timeout})
+	require.Equal(t, "/shared", x.inspect(0, "files").Directory)
+	x.admin(0, queue.Admin{Op: queue.Release, ID: "array"})
+	require.NoError(t, x.call(0, launcher.Request{Cancel: "files"}).err)
+	require.NoError(t, x.wait(0, "rescue").Err())
+	require.Len(t, x.runs("array"), 2)
+}

@@ -1,0 +1,124 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/offer"
+)
+
+// maxPath is the longest path of a Process, in bytes.
+const maxPath = 4096
+
+// A Process gives a command a working directory and output files outside its sandbox, usually on a
+// file system that the slaves share. They are opened inside the container, as the command's user.
+// The attempt fails with exit status 200 if the directory cannot be entered, and with 209 if a file
+// cannot be opened.
+//
+// Stdout and Stderr are relative to Directory, and may have these patterns. A width, as in %4a, pads
+// a number with zeros.
+//
+//	%j  the ID of the task, or of its group   %x  the task's name
+//	%A  the ID of its array, or else as %j    %N  the slave's host name
+//	%a  its index in the array, or 0          %r  the number of the attempt
+//	%t  its rank in the group, or 0           %%  a percent sign
+type Process struct {
+	// Directory is absolute. Empty means the sandbox, or that of the image.
+	Directory string `json:",omitempty"`
+	// Stdout is a file for the output. Empty leaves it in the sandbox.
+	Stdout string `json:",omitempty"`
+	// Stderr is a file for errors. Empty means that of Stdout.
+	Stderr string `json:",omitempty"`
+	// Append keeps what the files have. Otherwise the first attempt empties a file, unless the ranks
+	// of a group or the members of an array share it.
+	Append bool `json:",omitzero"`
+}
+
+func (t *Task) validateProcess(path string) error {
+	p, c := t.Process, t.Task.Command
+	switch {
+	case p == nil:
+		return nil
+	case c == nil || c.Value == "":
+		return invalidField(path+".Process", "is set", "must be nil without a command of the task's own")
+	case p.Directory != "" && p.Directory[0] != '/':
+		return invalidField(path+".Process.Directory", quoteShort(p.Directory), "must be an absolute path")
+	}
+	for i, text := range [...]string{p.Directory, p.Stdout, p.Stderr} {
+		field := path + ".Process." + [...]string{"Directory", "Stdout", "Stderr"}[i]
+		if len(text) > maxPath || strings.ContainsFunc(text, unicode.IsControl) {
+			return invalidField(field, quoteShort(text), fmt.Sprintf("must have at most %d bytes, and no control characters", maxPath))
+		}
+		if _, _, ok := expandPattern(text, nil); !ok && i > 0 {
+			return invalidField(field, quoteShort(text), "must have % only in %j, %A, %a, %t, %x, %N, %r and %%, with a width of one digit at most")
+		}
+	}
+	return nil
+}
+
+// expandPattern replaces the patterns of a file's name, and returns the letters that it has.
+func expandPattern(pattern string, values map[byte]string) (name, letters string, ok bool) {
+	for {
+		before, rest, found := strings.Cut(pattern, "%")
+		name += before
+		if !found {
+			return name, letters, true
+		}
+		width := 0
+		if rest != "" && rest[0] >= '1' && rest[0] <= '9' {
+			width, rest = int(rest[0]-'0'), rest[1:]
+		}
+		if rest == "" || !strings.Contains("jAatxNr%", rest[:1]) {
+			return "", "", false
+		}
+		value := strings.ReplaceAll(values[rest[0]], "/", "_")
+		if strings.Contains("atr", rest[:1]) {
+			name += strings.Repeat("0", max(width-len(value), 0))
+		}
+		name, letters, pattern = name+value, letters+rest[:1], rest[1:]
+	}
+}
+
+// wrapCommand has the slave's own program set up the member's Process, and then become its command.
+func (m *member) wrapCommand(t *offer.Task) {
+	p, u := m.task.Process, m.unit
+	if p == nil {
+		return
+	}
+	c := *t.Command
+	values := map[byte]string{'%': "%", 'j': u.id, 'A': u.id, 'a': "0", 't': strconv.Itoa(slices.Index(u.members, m)),
+		'x': t.Name, 'N': m.at.Hostname, 'r': strconv.Itoa(u.attempt)}
+	for _, v := range c.Environment {
+		switch v.Name {
+		case jobvars.ArrayID:
+			values['A'] = v.Value
+		case jobvars.ArrayIndex:
+			values['a'] = v.Value
+		}
+	}
+	args := []string{jobvars.Starter, p.Directory}
+	for _, pattern := range [...]string{p.Stdout, cmp.Or(p.Stderr, p.Stdout)} {
+		name, letters, _ := expandPattern(pattern, values)
+		shared := len(u.members) > 1 && !strings.Contains(letters, "t") || values['A'] != u.id && !strings.ContainsAny(letters, "ja")
+		mode := jobvars.Truncate
+		if p.Append || shared || u.attempt > 1 {
+			mode = jobvars.Append
+		}
+		args = append(args, mode, name)
+	}
+	switch {
+	case c.Shell:
+		args = append(args, "/bin/sh", "/bin/sh", "-c", c.Value)
+	case len(c.Arguments) == 0:
+		args = append(args, c.Value, c.Value)
+	default:
+		args = append(append(args, c.Value), c.Arguments...)
+	}
+	c.Value, c.Shell, c.Arguments = jobvars.Starter, false, args
+	t.Command = &c
+}

@@ -1,0 +1,270 @@
+package queue
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
+)
+
+// The operations that change a job which has not ended. Each reads Admin.ID.
+const (
+	Hold          Op = "hold"
+	Release       Op = "release"
+	Update        Op = "update" // Update
+	Requeue       Op = "requeue"
+	SignalProcess Op = "signal_process" // UnixSignal
+)
+
+// Controls reports whether op is one of these operations.
+func (op Op) Controls() bool {
+	return op == Hold || op == Release || op == Update || op == Requeue || op == SignalProcess
+}
+
+// Signal is the effect that sends a Unix signal to an attempt.
+type Signal struct {
+	At     core.Placed
+	Signal offer.Signal
+}
+
+func (Signal) effect() {}
+
+func (a *Admin) validateControl() error {
+	switch u := a.Update; {
+	case a.ID == "":
+		return invalid("%s: the ID of the job is empty", a.Op)
+	case a.Op == SignalProcess && a.UnixSignal.Validate() != nil:
+		return invalid("%v", a.UnixSignal.Validate())
+	case a.Op != Update:
+	case u == nil || u.Priority == nil && u.Timeout == nil:
+		return invalid("update job %q: it needs a priority or a timeout", a.ID)
+	case u.Priority != nil && (*u.Priority > core.MaxPriority || *u.Priority < -core.MaxPriority):
+		return invalid("priority %d: must be %d to %d", *u.Priority, -core.MaxPriority, core.MaxPriority)
+	case u.Timeout != nil && *u.Timeout < 0:
+		return invalid("timeout %v: must not be negative", time.Duration(*u.Timeout))
+	}
+	return nil
+}
+
+// control carries out such an operation on a job, or on an array and its members.
+func (q *Queue) control(j *record, r *Request) {
+	a := r.Admin
+	jobs := []*record{j}
+	if j.isArray() {
+		jobs = append(jobs, q.childrenIn(j, openStates)...)
+	}
+	jobs = slices.DeleteFunc(jobs, func(j *record) bool { return j.refused || j.ending() })
+	var err error
+	switch {
+	case r.Age > 0 && a.Op == SignalProcess:
+		err = fmt.Errorf("launcher: signal job %q: %w: a failover has interrupted the request", j.id, ErrOutcomeUnknown)
+	case j.settled() || j.ending():
+		err = invalid("job %q has ended, or is being cancelled", j.id)
+	case a.Op == SignalProcess:
+		err = q.signal(j, jobs, a.UnixSignal)
+	case q.journal.full:
+		err = q.cfg.ErrFull
+	case a.Op == Requeue:
+		err = q.requeue(j, jobs, r.Age)
+	case a.Op == Update:
+		err = q.update(j, jobs, r)
+	default:
+		q.change(jobs, func(j *record) { j.editExtra().Held = a.Op == Hold })
+	}
+	if err != nil {
+		q.refuse(r, err)
+		return
+	}
+	q.answerWhenStored(r, nil)
+}
+
+// change takes the jobs that wait from behind their gates, edits all, and has those pass the gates again.
+func (q *Queue) change(jobs []*record, edit func(*record)) {
+	for _, j := range jobs { // or they would move up into the places that the others free
+		if j.state == waiting {
+			j.leaveHeap()
+		}
+	}
+	for _, j := range jobs {
+		if j.offered {
+			q.place(core.Parked{ID: j.id})
+		}
+		if j.state == waiting {
+			q.withdraw(j)
+		}
+		edit(j)
+		q.write(j)
+	}
+	for _, j := range jobs {
+		if j.state == waiting {
+			q.advance(j)
+		}
+	}
+}
+
+func (q *Queue) update(named *record, jobs []*record, r *Request) error {
+	if named.launched() && r.Age == 0 { // a repeat may be what has let it start
+		return invalid("update job %q: it is running, and only a job that waits can be changed; hold and requeue it first", named.id)
+	}
+	u := r.Admin.Update
+	q.change(jobs, func(j *record) {
+		if c := j.class(); c.ready.len()+c.offered == 0 {
+			delete(j.template.amended, j.amendment())
+		}
+		x := j.editExtra()
+		if u.Priority != nil {
+			x.Priority = new(*u.Priority)
+		}
+		if u.Timeout != nil {
+			x.Timeout = new(time.Duration(*u.Timeout))
+		}
+		q.amend(j)
+	})
+	return nil
+}
+
+// amend tells the placement core what Update has changed, if that has the job.
+func (q *Queue) amend(j *record) {
+	if x := j.extras(); j.placed && (x.Priority != nil || x.Timeout != nil) {
+		q.place(core.Amended{ID: j.id, Priority: x.Priority, MaxCompletion: x.Timeout})
+	}
+}
+
+// applyUpdate puts what Update has changed into the job's own copy of its spec.
+func (j *record) applyUpdate(s Spec) {
+	x := j.extras()
+	if x.Priority != nil && s.Group != nil {
+		s.Group.Priority = *x.Priority
+	} else if x.Priority != nil {
+		s.Task.Priority = *x.Priority
+	}
+	if x.Timeout != nil && s.Group != nil {
+		s.Group.Tasks = slices.Clone(s.Group.Tasks)
+	}
+	for i := 0; x.Timeout != nil && i < s.size(); i++ {
+		s.member(i).Task.MaxCompletion = *x.Timeout
+	}
+}
+
+// An amendment tells apart the classes of a template's jobs that Update has changed.
+type amendment struct {
+	priority int
+	timeout  time.Duration
+}
+
+func (j *record) amendment() amendment { return amendment{j.priority(), j.timeout()} }
+
+// class returns the job's class. One that was changed does not wait behind those that it was like.
+func (j *record) class() *class {
+	t := j.template
+	if x := j.extras(); x.Priority == nil && x.Timeout == nil {
+		return t.class
+	}
+	if t.amended == nil {
+		t.amended = map[amendment]*class{}
+	}
+	key := j.amendment()
+	if t.amended[key] == nil {
+		t.amended[key] = new(class)
+	}
+	return t.amended[key]
+}
+
+func (j *record) priority() int {
+	if p := j.extras().Priority; p != nil {
+		return *p
+	}
+	return j.template.priority
+}
+
+func (j *record) timeout() time.Duration {
+	if d := j.extras().Timeout; d != nil {
+		return *d
+	}
+	j.template.loadSummary()
+	return j.template.timeout
+}
+
+// requeue ends the attempts that run. A request that is sent again spares those that have begun since
+// it was first sent: they may be its own result.
+func (q *Queue) requeue(named *record, jobs []*record, age time.Duration) error {
+	jobs = slices.DeleteFunc(jobs, func(j *record) bool { return !j.launched() || age > 0 && j.run.started > q.now-int64(age) })
+	if len(jobs) == 0 && age == 0 {
+		return invalid("requeue job %q: it is not running", named.id)
+	}
+	for _, j := range jobs {
+		j.editExtra().Requeued = j.run.attempts
+		q.write(j)
+		q.resumeRequeue(j)
+	}
+	return nil
+}
+
+func (j *record) requeued() bool { return j.launched() && j.extras().Requeued == j.run.attempts }
+
+func (q *Queue) resumeRequeue(j *record) {
+	if j.placed && j.requeued() {
+		q.place(core.Requeued{ID: j.id, Attempt: j.run.attempts})
+	}
+}
+
+func (q *Queue) signal(named *record, jobs []*record, s offer.Signal) error {
+	jobs = slices.DeleteFunc(jobs, func(j *record) bool { return !j.launched() || !j.run.ran })
+	if len(jobs) == 0 {
+		return invalid("signal job %q: it is not running yet", named.id)
+	}
+	if spec, err := named.template.shared(); err != nil || spec.member(0).Task.Executor != nil {
+		return invalid("signal job %q: it has no process of its own (allowed: a command, or a call that is not warm)", named.id)
+	}
+	for _, j := range jobs {
+		if j.run.unreachable && j == named {
+			return offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("launcher: signal job %q: its slave is unreachable", j.id))
+		}
+		for _, at := range j.run.at {
+			q.effect(Signal{at, s})
+		}
+	}
+	return nil
+}
+
+// IsNewer reports whether the spec has a field that release 3 would ignore.
+func (s Spec) IsNewer() bool {
+	newer := s.UsesFiles()
+	for i := range s.size() {
+		t := s.member(i)
+		newer = newer || t.Process != nil || t.Task.Warning != nil ||
+			slices.ContainsFunc(t.Constraints, func(c core.Constraint) bool { return c.Field == core.FieldCPUs })
+	}
+	if g := s.Group; g != nil {
+		return newer || g.EndWithFirst || g.Held || !g.Start.IsZero() || len(g.AfterAny)+len(g.AfterFailure) > 0
+	}
+	t := s.Task
+	return newer || t.Held || len(t.AfterAny)+len(t.AfterFailure) > 0 || t.Array != nil && t.Array.Indices != ""
+}
+
+// addExtra completes the options of a new job with the fields of this file and dependency.go.
+func (it *item) addExtra(o *options) {
+	if !it.IsNewer() {
+		return
+	}
+	x := (&record{options: o}).editExtra()
+	x.Newer = true
+	if g := it.Group; g != nil {
+		x.Held, x.AfterAny, x.AfterFailure = g.Held, len(g.AfterAny), len(g.AfterFailure)
+		return
+	}
+	x.Held, x.AfterAny, x.AfterFailure = it.Task.Held, len(it.Task.AfterAny), len(it.Task.AfterFailure)
+	if o.array != nil {
+		x.Indices = o.array.Indices
+	}
+}
+
+// inherited returns the extra fields that a new member gets from its array, or nil.
+func (array *record) inherited() *extra {
+	if x := array.extras(); x.Held || x.Priority != nil || x.Timeout != nil {
+		return &extra{Held: x.Held, Priority: x.Priority, Timeout: x.Timeout}
+	}
+	return nil
+}

@@ -1,0 +1,65 @@
+package queue
+
+import "fmt"
+
+// A job's options list all its dependencies: first those that must succeed, then those that may end in
+// any way, then those that must not succeed. Its extra fields count the last two kinds.
+type need uint8
+
+const (
+	needSuccess need = iota
+	needEnd
+	needFailure
+)
+
+// need returns what a job needs of its i-th dependency.
+func (j *record) need(i int) need {
+	switch x, rest := j.extras(), len(j.options.after)-i; {
+	case rest <= x.AfterFailure:
+		return needFailure
+	case rest <= x.AfterFailure+x.AfterAny:
+		return needEnd
+	}
+	return needSuccess
+}
+
+// metBy reports whether a dependency has ended as needed. One that ends otherwise is kept until the
+// job's end is stored, so one that has expired was met.
+func (n need) metBy(dep *record) bool {
+	switch {
+	case dep == nil:
+		return true
+	case n == needSuccess:
+		return dep.state == succeeded
+	case n == needFailure:
+		return dep.state > succeeded
+	}
+	return dep.settled()
+}
+
+// ruledOutBy reports whether a dependency has ended so that the job can never start.
+func (j *record) ruledOutBy(dep *record) bool {
+	for i, id := range j.opts().after {
+		if id == dep.id && dep.settled() && !j.need(i).metBy(dep) {
+			return true
+		}
+	}
+	return false
+}
+
+// keeps reports whether a job needs the record of a dependency that has succeeded.
+func (j *record) keeps(dep *record) bool { return j.template.function || j.ruledOutBy(dep) }
+
+func (j *record) whyBlocked() string {
+	i := int(j.satisfied)
+	return fmt.Sprintf("waits for %q to %s", j.options.after[i], [...]string{"succeed", "end", "fail"}[j.need(i)])
+}
+
+// dependenciesByNeed splits the job's dependencies.
+func (j *record) dependenciesByNeed() (success, end, failure []string) {
+	var lists [3][]string
+	for i, id := range j.opts().after {
+		lists[j.need(i)] = append(lists[j.need(i)], id)
+	}
+	return lists[needSuccess], lists[needEnd], lists[needFailure]
+}

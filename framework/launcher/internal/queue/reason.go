@@ -1,0 +1,109 @@
+package queue
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/offer"
+)
+
+// reason returns the code for what why says, or for a job's failure. Only the placement core knows
+// whether a job that waits for resources is infeasible.
+func (q *Queue) reason(j *record) job.Reason {
+	switch k := q.keyOf(j); {
+	case j.state == failed:
+		return j.failureReason()
+	case j.state == succeeded:
+		return ""
+	case j.run != nil && j.run.cancelled:
+		return job.ReasonCancelled
+	case j.requeued():
+		return job.ReasonRequeued
+	case j.finished() || j.launched():
+		return ""
+	case j.extras().Held:
+		return job.ReasonHeld
+	case j.state != waiting:
+		return [stateCount]job.Reason{scheduled: job.ReasonStartTime, blocked: job.ReasonDependency, backingOff: job.ReasonBackoff,
+			suspended: job.ReasonChildren}[j.state]
+	case j.offered || j.heap == &j.class().ready:
+		return job.ReasonResources
+	case k != nil && k.holds(j):
+		return job.ReasonLimit
+	}
+	return job.ReasonPaused
+}
+
+func (j *record) failureReason() job.Reason {
+	st := j.run.decisive().status()
+	switch st.Reason {
+	case offer.ReasonMaxCompletionTimeReached:
+		return job.ReasonTimeLimit
+	case offer.ReasonContainerLimitationMemory:
+		return job.ReasonOutOfMemory
+	case offer.ReasonContainerLimitationDisk:
+		return job.ReasonDiskLimit
+	case offer.ReasonTaskHealthCheckStatusUpdated:
+		return job.ReasonUnhealthy
+	}
+	switch {
+	case st.State == offer.Dropped && strings.HasPrefix(st.Message, droppedPrefix):
+		return job.ReasonDependency
+	case j.isArray():
+		return job.ReasonChildren
+	case st.State == offer.Error, st.State == offer.Failed && st.Exit == nil && len(st.Data) == 0:
+		return job.ReasonStartFailed
+	case st.State != offer.Failed:
+		return job.ReasonLost
+	case st.Exit == nil:
+	case st.Exit.Signal != 0:
+		return job.ReasonSignal
+	case st.Exit.Code == jobvars.ExitDirectory && j.process().Directory != "":
+		return job.ReasonDirectory
+	case st.Exit.Code == jobvars.ExitOutput && j.process().Stdout+j.process().Stderr != "":
+		return job.ReasonOutput
+	}
+	return job.ReasonExit
+}
+
+// advice explains a failure that only an exit status has reported.
+func (j *record) advice(r job.Reason) string {
+	switch r {
+	case job.ReasonDirectory:
+		return fmt.Sprintf(": the job needs a shared file system, since it could not enter its working directory on %s: %q",
+			j.run.decisive().Hostname, j.process().Directory)
+	case job.ReasonOutput:
+		return fmt.Sprintf(": the job's user could not open an output file on %s; its directory must exist there, and be writable",
+			j.run.decisive().Hostname)
+	}
+	return ""
+}
+
+// loadSummary decodes a stored template once, for what lists and filters need of it.
+func (t *template) loadSummary() {
+	if t.summarized {
+		return
+	}
+	t.summarized = true
+	if s, err := t.shared(); err == nil {
+		t.summarize(s)
+	}
+}
+
+func (t *template) summarize(s Spec) {
+	first := s.member(0)
+	t.summarized, t.role, t.timeout, t.process = true, first.Role, first.Task.MaxCompletion, first.Process
+}
+
+// process returns that of the job's first task, or the zero value.
+func (j *record) process() core.Process {
+	if t := j.template; t != nil {
+		if t.loadSummary(); t.process != nil {
+			return *t.process
+		}
+	}
+	return core.Process{}
+}

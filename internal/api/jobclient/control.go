@@ -1,0 +1,34 @@
+package jobclient
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/offer"
+)
+
+// Hold keeps a job from starting.
+func (c *Client) Hold(ctx context.Context, id string) error {
+	return c.do(ctx, http.MethodPost, jobPath(id)+"/hold", nil, nil)
+}
+
+// Release undoes Hold.
+func (c *Client) Release(ctx context.Context, id string) error {
+	return c.do(ctx, http.MethodPost, jobPath(id)+"/release", nil, nil)
+}
+
+// Requeue kills a job's attempt, and queues the job again.
+func (c *Client) Requeue(ctx context.Context, id string) error {
+	return c.do(ctx, http.MethodPost, jobPath(id)+"/requeue", nil, nil)
+}
+
+// Update changes the priority or the time limit of a job that waits.
+func (c *Client) Update(ctx context.Context, id string, u job.Update) error {
+	return c.do(ctx, http.MethodPost, jobPath(id)+"/update", u, nil)
+}
+
+// SignalProcess sends a Unix signal to the tasks of a running job.
+func (c *Client) SignalProcess(ctx context.Context, id string, s offer.Signal) error {
+	return c.do(ctx, http.MethodPost, jobPath(id)+"/signal", s, nil)
+}

@@ -1,0 +1,75 @@
+//go:build unix
+
+package supervisor
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/host/mpi"
+)
+
+// runJobStarter is jobvars.Starter. It runs in the container and as the task's user, so it can open
+// nothing that the task could not. It returns only if it has not become the command.
+func runJobStarter(args []string) (status int) {
+	_ = os.Unsetenv(roleVariable)
+	host, _ := os.Hostname()
+	fail := func(status int, format string, args ...any) int {
+		fmt.Fprintf(os.Stderr, "meros: "+format+"\n", args...)
+		return status
+	}
+	if len(args) < 7 {
+		return fail(2, "%s has %d arguments (allowed: 7 or more)", jobvars.Starter, len(args))
+	}
+	dir, program, argv := args[0], args[5], args[6:]
+	if dir != "" {
+		if err := syscall.Chdir(dir); errors.Is(err, fs.ErrNotExist) {
+			return fail(jobvars.ExitDirectory, "the working directory %s does not exist on %s, or is hidden from tasks: "+
+				"the job needs a shared file system", dir, host)
+		} else if err != nil {
+			return fail(jobvars.ExitDirectory, "user %d cannot enter the working directory %s on %s: %v", os.Getuid(), dir, host, err)
+		}
+		_ = os.Setenv("PWD", dir)
+	}
+	var files [2]*os.File
+	for i := range files {
+		mode, name := args[1+2*i], args[2+2*i]
+		if name == "" {
+			continue
+		}
+		flags := os.O_WRONLY | os.O_CREATE | os.O_APPEND
+		if mode == jobvars.Truncate {
+			flags |= os.O_TRUNC
+		}
+		path, _ := filepath.Abs(name) // only for messages
+		var err error
+		if files[i], err = os.OpenFile(name, flags, 0o666); err != nil {
+			return fail(jobvars.ExitOutput, "user %d cannot write the output file %s on %s: %v", os.Getuid(), path, host, errors.Unwrap(err))
+		}
+		fmt.Fprintf([...]*os.File{os.Stdout, os.Stderr}[i], "meros: standard %s goes to %s on %s\n", [...]string{"output", "error"}[i], path, host)
+	}
+	for i, file := range files {
+		if file == nil {
+			continue
+		}
+		if err := unix.Dup2(int(file.Fd()), 1+i); err != nil {
+			return fail(jobvars.ExitOutput, "redirect to %s: %v", file.Name(), err)
+		}
+	}
+	if program == mpi.Program {
+		return mpi.Main(argv[1:])
+	}
+	path, err := exec.LookPath(program)
+	if err != nil && !errors.Is(err, exec.ErrDot) {
+		return fail(127, "%s: %v", program, errors.Unwrap(err))
+	}
+	return fail(exitNotStarted, "%s: %v", program, syscall.Exec(path, argv, os.Environ()))
+}
