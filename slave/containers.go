@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meros-project/meros/internal/core/slavecore"
@@ -134,6 +135,8 @@ type liveContainers struct {
 	users  map[string]int             // user IDs, by container
 	free   map[string]uint64          // the disk's free bytes when it was prepared, by container
 	graces longGraces
+
+	pageWriters atomic.Int32 // see deliverPage
 
 	// deleting keeps sandboxes from being created while an unused directory is removed. The loop takes
 	// mu, so mu must never be held while the disk can hang.

@@ -80,6 +80,8 @@ func (s *Slave) effect(e slavecore.Effect) error {
 		if conn := s.executors.get(e.Conn); conn != nil {
 			s.bufferMessage(conn, message.Envelope{Cluster: s.core.Cluster(), Reign: s.core.Reign(), Message: e.Message})
 		}
+	case slavecore.SendFunction:
+		s.deliverPage(e)
 	case slavecore.CloseExecutor:
 		s.flushOut()
 		s.executors.closeConn(e.Conn, e.Refusal)

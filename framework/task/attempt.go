@@ -16,6 +16,8 @@ import (
 type host interface {
 	// progress is called under the attempt's lock, and never after end.
 	progress(a *attempt, r envelope.Report)
+	// receive returns a message from the launcher, or nil if none has come soon or before ctx ends.
+	receive(ctx context.Context) []byte
 	// end is called once, with either a result or a report.
 	end(a *attempt, result []byte, r *envelope.Report)
 	// abandon follows the end of an attempt whose function is hung and will not return.
@@ -37,7 +39,9 @@ type attempt struct {
 	hung     bool
 	watchdog *time.Timer // of the heartbeat timeout
 	reporter reporter
-	family   *family // nil until the function starts a child
+	family   *family // nil until the function starts a child or waits
+
+	pager pager
 }
 
 type attemptKey struct{}

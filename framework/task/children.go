@@ -21,14 +21,18 @@ const (
 	MaxChildInput = envelope.MaxChildInput
 )
 
-// ErrSuspended is what Child.Wait returns while the child has not ended. Return it like any error:
-// the function runs again from its start when its children have ended.
-var ErrSuspended = errors.New("task: the call is suspended until its children have ended")
+// ErrSuspended is what Child.Wait, Sleep, WaitSignal and WaitAny return while they have no answer.
+// Return it like any error: the function runs again from its start when the wait is over.
+var ErrSuspended = errors.New("task: the call is suspended, and runs again when its wait is over")
 
 // A family is what an attempt knows of its children. The attempt's lock guards it.
 type family struct {
 	children   map[string]*envelope.Outcome // by key
 	fresh      []envelope.Child             // that the launcher does not have yet
+	started    map[string]uint32            // the digests that this attempt has given
+	cancel     []string                     // keys that the launcher does not have yet
+	wait       *envelope.Wait               // nil if the attempt waits for all children
+	compare    bool                         // fresh has a child that exists, with another input
 	unfinished int
 	suspended  bool
 	refused    error // of the first Start that failed
@@ -45,7 +49,8 @@ type Child[Out any] struct {
 
 // Start makes a call of f a child of the function that ctx belongs to. The id is unique among that
 // call's children: 1 to 48 ASCII letters, digits, '-' or '_'. Starting it again with the same input
-// returns the same child, in this attempt or a later one. If the child cannot be started, Wait returns
+// returns the same child, in this attempt or a later one. Across attempts the input may gain or lose
+// fields, as in a deploy; the child keeps the first. If the child cannot be started, Wait returns
 // the error, and the parent's attempt fails.
 //
 // New children are submitted when the parent waits for one of them or returns without an error. The
@@ -108,20 +113,25 @@ func (a *attempt) adopt(key string, digest uint32, task []byte) (*envelope.Outco
 	defer a.mu.Unlock()
 	f := a.ensureFamily()
 	known := f.children[key]
+	first, again := f.started[key]
+	f.started[key] = digest
 	switch {
 	case f.suspended || a.ended: // the input may be made of results that the function does not have
 		return nil, ErrSuspended
-	case known != nil && known.Digest != digest:
+	case again && first != digest:
 		return nil, Permanent(fmt.Errorf("%w: child %q was started with another function or input; give each child an ID of its own, "+
 			"and make its input the same in every attempt", launcher.ErrIDReused, key))
-	case known != nil:
+	case known != nil && (known.Digest == digest || slices.Contains(known.Alike, digest)):
 		return known, nil
+	case known != nil: // only the launcher has the first input, so the child is pending until it has compared them
+		f.compare = true
 	case a.given.Depth >= MaxDepth:
 		return nil, Permanent(fmt.Errorf("its parent has %d ancestors (allowed: children nest at most %d deep); start it from a call nearer the top",
 			a.given.Depth, MaxDepth))
 	case len(f.children) >= MaxChildren:
 		return nil, Permanent(fmt.Errorf("its parent has too many children (allowed: at most %d); divide them among children of its own", MaxChildren))
-	case task == nil:
+	}
+	if task == nil {
 		return nil, nil
 	}
 	known = &envelope.Outcome{Key: key, Digest: digest, Pending: true}
@@ -133,7 +143,7 @@ func (a *attempt) adopt(key string, digest uint32, task []byte) (*envelope.Outco
 
 func (a *attempt) ensureFamily() *family {
 	if a.family == nil {
-		a.family = &family{children: make(map[string]*envelope.Outcome, len(a.given.Children))}
+		a.family = &family{children: make(map[string]*envelope.Outcome, len(a.given.Children)), started: map[string]uint32{}}
 		for i := range a.given.Children {
 			o := &a.given.Children[i]
 			a.family.children[o.Key] = o
@@ -156,9 +166,17 @@ func (a *attempt) refuse(err error) {
 
 // suspension returns the report of an attempt that waits for its children.
 func (f *family) suspension(progress *envelope.Progress) *envelope.Report {
-	r := &envelope.Report{Kind: envelope.Suspended, Text: fmt.Sprintf("suspended until its children have ended (%d left)", f.unfinished), Progress: progress}
+	r := &envelope.Report{Kind: envelope.Suspended, Text: fmt.Sprintf("suspended until its children have ended (%d left)", f.unfinished), Progress: progress,
+		Cancel: f.cancel[:min(len(f.cancel), envelope.MaxCancel)]}
 	if err := r.SetChildren(f.fresh); err != nil {
 		return reportOf(Permanent(err))
+	}
+	r.More = r.More || f.compare || len(f.cancel) > len(r.Cancel)
+	if f.wait != nil && !r.More {
+		r.Wait, r.Text = f.wait, fmt.Sprintf("suspended for the wait %q", f.wait.ID)
+		if len(r.Encode()) > envelope.MaxReport { // the next attempt has no children to report
+			r.Wait, r.More = nil, true
+		}
 	}
 	return r
 }
@@ -167,7 +185,7 @@ func (f *family) suspension(progress *envelope.Progress) *envelope.Report {
 func (c *Child[Out]) ID() string { return c.id }
 
 // Wait returns the child's result. If the child has failed, the error is an *Error, and the parent
-// may go on without it. If the child has not ended, Wait ends the parent's context and returns
+// may go on without it. A parent that returns it is not retried, since it would get the same error. If the child has not ended, Wait ends the parent's context and returns
 // ErrSuspended. What the parent returns after that is ignored.
 func (c *Child[Out]) Wait() (Out, error) {
 	var none Out
@@ -175,16 +193,21 @@ func (c *Child[Out]) Wait() (Out, error) {
 	case c.err != nil:
 		return none, c.err
 	case c.outcome.Pending:
-		c.parent.suspend()
+		c.parent.suspend(nil)
 		return none, ErrSuspended
 	}
-	return decodeOutcome[Out](context.WithoutCancel(c.parent), c.function, c.id, c.outcome)
+	o, err := c.parent.complete(c.outcome, false)
+	if err != nil {
+		return none, err
+	}
+	return decodeOutcome[Out](context.WithoutCancel(c.parent), c.function, c.id, o)
 }
 
-func (a *attempt) suspend() {
+// suspend ends the attempt for a wait or, with nil, for all of its children. The first call holds.
+func (a *attempt) suspend(w *envelope.Wait) {
 	a.mu.Lock()
-	if a.Err() == nil { // a call that is being killed starts no children
-		a.family.suspended = true
+	if f := a.ensureFamily(); a.Err() == nil && !f.suspended { // a call that is being killed starts no children
+		f.suspended, f.wait = true, w
 	}
 	a.mu.Unlock()
 	a.cancel()
@@ -207,7 +230,14 @@ func WaitAll[Out any](children ...*Child[Out]) ([]Out, error) {
 func (f *Function[In, Out]) ResultOf(ctx context.Context, id string) (Out, error) {
 	if a := attemptOf(ctx); a != nil {
 		if i := slices.IndexFunc(a.given.After, func(o envelope.Outcome) bool { return o.Key == id }); i >= 0 {
-			return decodeOutcome[Out](ctx, f.def.name, id, &a.given.After[i])
+			o, err := a.complete(&a.given.After[i], true)
+			if err != nil {
+				var none Out
+				return none, err
+			}
+			named := *o
+			named.Function = a.given.After[i].Function
+			return decodeOutcome[Out](ctx, f.def.name, id, &named)
 		}
 	}
 	var none Out
@@ -215,14 +245,20 @@ func (f *Function[In, Out]) ResultOf(ctx context.Context, id string) (Out, error
 }
 
 func decodeOutcome[Out any](ctx context.Context, function, id string, o *envelope.Outcome) (Out, error) {
-	r := launcher.Result{ID: id, Done: true, State: offer.State(o.State), Reason: offer.Reason(o.Reason), Message: o.Message, Data: o.Data}
+	r := launcher.Result{ID: id, Name: o.Function, Done: true, State: offer.State(o.State), Reason: offer.Reason(o.Reason), Message: o.Message, Data: o.Data}
 	if o.State == 0 {
 		r.State = offer.Finished
 	}
 	if o.Omitted && o.State == 0 {
 		var none Out
 		return none, Permanent(newError(function, &r, failf(envelope.TooLarge, "its record has expired, or the results that one call "+
-			"waits for have more than about 500 KiB together; if so, store them elsewhere and return their paths or URLs")))
+			"reads have more than 16 MiB together; if so, give the cluster a file store, or return less")))
+	}
+	if o.State != 0 {
+		var none Out
+		e := newError(function, &r, decodeFailure(&r))
+		e.stands = true
+		return none, e
 	}
 	if err := loadResult(ctx, nil, &r); err != nil {
 		var none Out

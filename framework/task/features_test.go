@@ -43,7 +43,7 @@ type scene struct {
 func init() { script = task.Func("script", play) }
 
 func featureFunctions() []task.AnyFunction {
-	return []task.AnyFunction{square, length, double, header, script}
+	return []task.AnyFunction{square, length, double, header, script, flow, filler, grown, refund, fastest}
 }
 
 func play(ctx context.Context, s scene) (string, error) {
@@ -75,13 +75,9 @@ func play(ctx context.Context, s scene) (string, error) {
 		}
 		lengths, err := task.WaitAll(children...)
 		return fmt.Sprint(lengths), err
-	case "large results":
-		var children []*task.Child[reply]
-		for i := range 12 {
-			children = append(children, obey.With(o).Start(ctx, fmt.Sprint(i), order{Do: "grow", Size: task.MaxResult - 200}))
-		}
-		_, err := task.WaitAll(children...)
-		return "", err
+	case "failed child":
+		_, err := square.With(o).Start(ctx, "bad", -1).Wait()
+		return "", fmt.Errorf("wrapped: %w", err)
 	case "catch":
 		_, err := square.With(o).Start(ctx, "bad", -1).Wait()
 		if e, ok := errors.AsType[*task.Error](err); ok {
@@ -236,7 +232,7 @@ func TestPermanentFailures(t *testing.T) {
 			"after":            {"no After for a child", 1},
 			"bad ID":           {`child ID is "a/b" (allowed: 1 to 48`, 1},
 			"large checkpoint": {"(allowed: at most 8192); store it elsewhere", 1},
-			"large results":    {"store them elsewhere", 2},
+			"failed child":     {"-1 is negative", 2},
 		} {
 			_, attempts, err := call(ctx, do, scene{Do: do}, retried)
 			require.ErrorContains(t, err, c.text)

@@ -176,8 +176,19 @@ func (f *Function[In, Out]) storedTask(ctx context.Context, l *launcher.Launcher
 	return f.task(id, input, in)
 }
 
+// spillWait is how long a result that could also stay inline waits for the file store.
+const spillWait = 30 * time.Second
+
 // storeResult returns the Data of a success.
 func storeResult(ctx context.Context, result []byte) ([]byte, error) {
+	if a := attemptOf(ctx); a != nil && a.given.InlineResult > 0 && len(result) <= MaxResult {
+		// Its parent has many children. Without a file store the result stays inline.
+		brief, cancel := context.WithTimeout(ctx, spillWait)
+		defer cancel()
+		if data, err := storeValue(brief, nil, result, a.given.InlineResult); err == nil {
+			result = data
+		}
+	}
 	data, err := storeValue(ctx, nil, result, MaxResult)
 	if err != nil {
 		return nil, errorf(envelope.TooLarge, "the result %v", err)

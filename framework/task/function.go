@@ -107,7 +107,8 @@ func (f *Function[In, Out]) After(ids ...string) *Function[In, Out] {
 }
 
 // LimitBy returns a copy of f whose calls are limited, across the cluster, for each value that key
-// returns: to limit.Running at once, and to limit.Starts in limit.Per. A nil key limits all calls
+// returns: to limit.Running at once, to limit.InProgress counting those that are suspended, and to
+// limit.Starts in limit.Per. A nil key limits all calls
 // together. Functions that give the same limit.Key share their limits; it defaults to f's name.
 func (f *Function[In, Out]) LimitBy(key func(In) string, limit launcher.Limit) *Function[In, Out] {
 	g := *f
@@ -149,7 +150,8 @@ func (f *Function[In, Out]) Call(ctx context.Context, l *launcher.Launcher, id s
 }
 
 // Submit returns once the call is stored. The call then runs whatever happens to ctx or to this
-// process. Submitting the same ID, input and options again does nothing.
+// process. Submitting the same ID, input and options again does nothing. It is the counterpart of
+// Launcher.Enqueue, not of Launcher.Submit, which does not wait for the store.
 func (f *Function[In, Out]) Submit(ctx context.Context, l *launcher.Launcher, id string, in In) error {
 	t, err := f.storedTask(ctx, l, id, in)
 	if err != nil {
@@ -165,6 +167,8 @@ type Schedule struct {
 	Every time.Duration
 	// Cron is an expression such as "30 2 * * *", in the time zone Zone, which defaults to UTC.
 	Cron, Zone string
+	// Overlap says what happens if a call is due before the last one has ended. By default both run.
+	Overlap job.Overlap
 }
 
 // Periodic stores a schedule by which the launcher calls f with this input, once for each time, also
@@ -176,7 +180,7 @@ func (f *Function[In, Out]) Periodic(ctx context.Context, l *launcher.Launcher, 
 	if err != nil {
 		return err
 	}
-	if err := l.SetPeriodic(ctx, job.Periodic{Name: name, Every: s.Every, Cron: s.Cron, Zone: s.Zone, Task: t}); err != nil {
+	if err := l.SetPeriodic(ctx, job.Periodic{Name: name, Every: s.Every, Cron: s.Cron, Zone: s.Zone, Overlap: s.Overlap, Task: t}); err != nil {
 		return fmt.Errorf("task: schedule %q of %s: %w", name, f.def.name, err)
 	}
 	return nil
@@ -230,6 +234,7 @@ func (f *Function[In, Out]) task(id string, input []byte, in In) (launcher.Task,
 		Priority:  o.Priority,
 		Retry:     o.Retry,
 		Heartbeat: o.Heartbeat,
+		Deadline:  o.Deadline,
 		Start:     f.start,
 		After:     slices.Clone(f.after),
 	}
@@ -260,6 +265,9 @@ func (f *Function[In, Out]) Result(r launcher.Result) (Out, error) {
 
 func decodeResult[Out any](function string, r *launcher.Result) (Out, error) {
 	var out, none Out
+	if r.Name != "" && r.Name != function { // launchers of earlier releases give no name
+		return none, newError(function, r, failf(envelope.BadResult, "the job is a call of %.80q (allowed: the ID of a call of this function)", r.Name))
+	}
 	if r.State != offer.Finished {
 		return none, newError(function, r, decodeFailure(r))
 	}

@@ -18,13 +18,15 @@ import (
 )
 
 // maxInlineAttempts ends an inline call that would be retried or postponed for ever.
-const maxInlineAttempts = 1000
+const maxInlineAttempts = 1000 + MaxWaits
 
 // An Inline is a stand-in for a cluster in tests; see Function.RunInline. The zero value is ready to
 // use. It serves one RunInline at a time.
 type Inline struct {
 	// Calls has the calls that have run, children included, by their IDs.
 	Calls map[string]*InlineCall
+	// Signals has what the calls receive with WaitSignal, by their IDs. A wait that finds none times out.
+	Signals map[string][]job.Signal
 
 	mu        sync.Mutex
 	functions map[string]*definition
@@ -39,7 +41,7 @@ type InlineCall struct {
 	Attempts int
 	// Progress has every report of all attempts, without times.
 	Progress []job.Progress
-	// Delays has the durations that attempts gave to RetryAfter.
+	// Delays has the durations that attempts gave to RetryAfter and Sleep, and the timeouts that passed.
 	Delays []time.Duration
 	// Err is nil if the call has succeeded, and otherwise an *Error.
 	Err error
@@ -49,8 +51,8 @@ type InlineCall struct {
 
 // RunInline runs a call in this process, without a cluster, so that a test can measure its coverage
 // and debug it. Input and result are encoded, middleware runs, and a parent runs again after its
-// children, as on a cluster. Children run one at a time. Retries and RetryAfter do not wait, and
-// start times, resources, secrets and limits by key are ignored.
+// children, as on a cluster. Children run one at a time. Retries, RetryAfter and Sleep do not wait,
+// and start times, deadlines, resources, secrets and limits by key are ignored.
 //
 // The call is recorded in run, which may be nil. After may name earlier calls of the same run.
 func (f *Function[In, Out]) RunInline(ctx context.Context, run *Inline, id string, in In) (Out, error) {
@@ -95,12 +97,17 @@ type inlineJob struct {
 	record *InlineCall
 	given  envelope.Attempt
 	ended  chan offer.Status
+
+	signals []job.Signal // that no wait has taken
+	asked   *envelope.Read
+	asker   offer.TaskID
 }
 
 func (run *Inline) call(ctx context.Context, id string, t launcher.Task, depth int) *InlineCall {
 	c := &InlineCall{Function: t.Task.Name, Headers: t.Headers}
 	j := &inlineJob{inline: run, record: c, ended: make(chan offer.Status, 1),
-		given: envelope.Attempt{Job: id, Depth: depth, Headers: t.Headers, Heartbeat: t.Heartbeat}}
+		given:   envelope.Attempt{Job: id, Depth: depth, Headers: t.Headers, Heartbeat: t.Heartbeat, Level: envelope.Level},
+		signals: slices.Clone(run.Signals[id])}
 	st := j.run(ctx, t)
 	c.result = launcher.Result{ID: id, Done: true, State: st.State, Reason: st.Reason, Message: st.Message, Data: st.Data, Attempts: c.Attempts}
 	if st.State != offer.Finished {
@@ -120,7 +127,9 @@ func (j *inlineJob) run(ctx context.Context, t launcher.Task) offer.Status {
 		if before == nil || before.Err != nil {
 			return offer.Status{State: offer.Dropped, Message: fmt.Sprintf("its dependency %q has not succeeded", id)}
 		}
-		j.given.After = append(j.given.After, before.outcome(id))
+		o := before.outcome(id)
+		o.Function = before.Function
+		j.given.After = append(j.given.After, o)
 	}
 	var retry launcher.Retry
 	if t.Retry != nil {
@@ -178,9 +187,18 @@ func (j *inlineJob) runChildren(ctx context.Context, r *envelope.Report) error {
 		if err := json.Unmarshal(child.Task, &t); err != nil {
 			return err
 		}
-		o := j.inline.call(ctx, envelope.ChildID(j.given.Job, child.Key), t, j.given.Depth+1).outcome(child.Key)
+		if slices.ContainsFunc(j.given.Children, func(o envelope.Outcome) bool { return o.Key == child.Key }) { // there is no deploy
+			return fmt.Errorf("child %q was started with another function or input; give each child an ID of its own", child.Key)
+		}
+		o := envelope.Outcome{Key: child.Key, State: int(offer.Killed)}
+		if !slices.Contains(r.Cancel, child.Key) {
+			o = j.inline.call(ctx, envelope.ChildID(j.given.Job, child.Key), t, j.given.Depth+1).outcome(child.Key)
+		}
 		o.Digest = envelope.Digest(t.Task.Name, inputOf(&t))
 		j.given.Children = append(j.given.Children, o)
+	}
+	if r.Wait != nil {
+		return j.answer(r.Wait)
 	}
 	return nil
 }
@@ -192,7 +210,13 @@ func (c *InlineCall) outcome(key string) envelope.Outcome {
 	return envelope.Outcome{Key: key, Data: c.result.Data}
 }
 
-func (j *inlineJob) progress(_ *attempt, r envelope.Report) {
+func (j *inlineJob) progress(a *attempt, r envelope.Report) {
+	if r.Read != nil && r.Read != j.asked {
+		j.asked, j.asker = r.Read, a.id
+	}
+	if r.Progress == nil {
+		return
+	}
 	if len(r.Progress.Checkpoint) > 0 {
 		j.given.Checkpoint = r.Progress.Checkpoint
 	}

@@ -25,17 +25,21 @@ type Options struct {
 	// neither. Defaults to none.
 	Limits []offer.Limit
 	// Retry says which calls are tried again. An error, a panic, a timeout and a crash of the process
-	// each count as a failure. Defaults to the launcher's policy.
+	// each count as a failure. Zero Failures means that none is retried, but zero Losses that all are.
+	// Defaults to the launcher's policy.
 	Retry *launcher.Retry
 	// Timeout is the deadline of each attempt's context. An attempt that has not returned 3 s later is
 	// killed. Defaults to none.
 	Timeout time.Duration
+	// Deadline limits the whole call, with its waiting, retries and children. It counts from the
+	// submission, or from At if that is later. The call then fails with ErrTimeout. Defaults to none.
+	Deadline time.Duration
 	// Priority orders waiting calls, highest first. Defaults to 0.
 	Priority int
 	// Heartbeat fails an attempt that goes this long without calling Heartbeat, Progress or
 	// SaveCheckpoint. Its context ends, and 3 s later its process. Defaults to none.
 	Heartbeat time.Duration
-	// Labels are put on each call, and select calls in Launcher.List. Default to none.
+	// Labels are put on each call and its descendants, and select calls in Launcher.List. Default to none.
 	Labels []resource.Label
 	// Secrets are given to each call's process, as variables or files. A worker gets them when it
 	// starts, and calls with different Secrets never share one. Default to none.
@@ -60,6 +64,8 @@ func (o Options) Validate() error {
 	switch {
 	case o.Timeout < 0:
 		return fmt.Errorf("task: Options.Timeout is %v (allowed: more than zero, or 0 for none)", o.Timeout)
+	case o.Deadline < 0:
+		return fmt.Errorf("task: Options.Deadline is %v (allowed: more than zero, or 0 for none)", o.Deadline)
 	case o.IdleTimeout < 0:
 		return fmt.Errorf("task: Options.IdleTimeout is %v (allowed: more than zero, or 0 for the default)", o.IdleTimeout)
 	case o.Heartbeat < 0:

@@ -29,6 +29,7 @@ const hungGrace = offer.DefaultKillGrace
 // A reporter holds an attempt's progress until it is time to send it.
 type reporter struct {
 	latest *envelope.Progress // nil until the function reports some
+	read   *envelope.Read     // nil unless the function waits for a page
 	sent   time.Time
 	timer  *time.Timer // not nil while a report is due
 }
@@ -120,7 +121,7 @@ func (a *attempt) report(gap time.Duration, change func(*envelope.Progress)) {
 
 func (a *attempt) sendProgress() {
 	a.reporter.sent = time.Now()
-	a.host.progress(a, envelope.Report{Kind: envelope.Running, Progress: a.reporter.latest})
+	a.host.progress(a, envelope.Report{Kind: envelope.Running, Progress: a.reporter.latest, Read: a.reporter.read})
 }
 
 func (a *attempt) beat() {

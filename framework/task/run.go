@@ -1,10 +1,16 @@
 package task
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/internal/base/envelope"
@@ -55,6 +61,32 @@ func (p *process) progress(a *attempt, r envelope.Report) {
 	if err := p.task.SetProgress(r.Encode()); err != nil {
 		Logger(a).Warn("failed to report progress", "err", err)
 	}
+}
+
+// pagePoll is how often a process looks for the file in which its slave passes on a page.
+const pagePoll = 10 * time.Millisecond
+
+func (p *process) receive(ctx context.Context) []byte {
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-time.After(pagePoll):
+	}
+	path := filepath.Join(cmp.Or(os.Getenv("MESOS_SANDBOX"), p.task.Sandbox), envelope.PageFile(p.task.Container))
+	if near, err := filepath.Rel(p.task.Sandbox, path); err == nil && !readable(path) {
+		path = near // the task's user may not search a directory above the sandbox
+	}
+	data, _ := os.ReadFile(path)
+	if !json.Valid(data) { // it is missing, or being written
+		return nil
+	}
+	_ = os.Remove(path)
+	return data
+}
+
+func readable(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, fs.ErrPermission)
 }
 
 func (p *process) end(_ *attempt, result []byte, r *envelope.Report) {

@@ -2,6 +2,7 @@ package task
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"sync"
 	"time"
@@ -58,6 +59,8 @@ type warmCall struct {
 	session *executor.Session
 	slow    *time.Timer
 	running bool // TASK_RUNNING was sent; the worker's lock guards it
+	// pages is nil until the call asks for one; the worker's lock guards it.
+	pages chan []byte
 }
 
 func deadlineOf(t *offer.Task) time.Time {
@@ -102,7 +105,45 @@ func growStack(i int) byte {
 	return room[i]
 }
 
-func (c *warmCall) progress(_ *attempt, r envelope.Report) { c.reportRunning(r.Encode()) }
+func (c *warmCall) progress(_ *attempt, r envelope.Report) {
+	if r.Read != nil {
+		c.inbox()
+	}
+	c.reportRunning(r.Encode())
+}
+
+func (c *warmCall) inbox() chan []byte {
+	c.worker.mu.Lock()
+	defer c.worker.mu.Unlock()
+	if c.pages == nil {
+		c.pages = make(chan []byte, 1)
+	}
+	return c.pages
+}
+
+func (c *warmCall) receive(ctx context.Context) []byte {
+	select {
+	case data := <-c.inbox():
+		return data
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+// Message implements executor.Messenger. A call asks again for a page that is dropped.
+func (w *worker) Message(_ context.Context, _ *executor.Session, data []byte) error {
+	var page struct{ Task offer.TaskID }
+	_ = json.Unmarshal(data, &page) // anything else names no call
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if c := w.calls[page.Task]; c != nil {
+		select {
+		case c.pages <- data:
+		default:
+		}
+	}
+	return nil
+}
 
 func (c *warmCall) reportRunning(data []byte) {
 	c.worker.mu.Lock()

@@ -275,7 +275,7 @@ func (s *slave) perform(e slavecore.Effect) {
 		s.runtime.hangUp(s, e.Conn)
 	case slavecore.Probe:
 		s.runtime.probe(s, life, e)
-	case slavecore.EndProbe:
+	case slavecore.EndProbe, slavecore.SendFunction:
 	case slavecore.Resize, slavecore.Signal:
 	case slavecore.MakeVolumes:
 		s.runtime.makeVolumes(s, e)

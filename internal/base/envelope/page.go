@@ -29,3 +29,6 @@ type Page struct {
 // InlineResult returns Attempt.InlineResult for the nth child of a job. The sum for MaxChildren
 // children is below MaxRead, since no result is larger than a Report.
 func InlineResult(n int) int { return min(5<<19/max(n, 1), MaxReport) }
+
+// PageFile is the name of the file in the sandbox in which a function's process gets its latest Page.
+func PageFile(container string) string { return ".meros-page-" + container }

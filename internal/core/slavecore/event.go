@@ -215,6 +215,12 @@ func (p *Probe) Check() *offer.Check {
 // EndProbe cancels a probe in flight. Probed follows.
 type EndProbe struct{ Probe uint64 }
 
+// SendFunction passes on a message whose executor ID is the ID of a function task.
+type SendFunction struct {
+	Container string
+	Data      []byte
+}
+
 // SendExecutor sends a message to a custom executor.
 type SendExecutor struct {
 	Conn    uint64
@@ -256,6 +262,7 @@ func (Renew) effect()         {}
 func (Forget) effect()        {}
 func (Probe) effect()         {}
 func (EndProbe) effect()      {}
+func (SendFunction) effect()  {}
 func (SendExecutor) effect()  {}
 func (CloseExecutor) effect() {}
 func (MakeVolumes) effect()   {}

@@ -449,6 +449,10 @@ func (c *Core) toExecutor(m *message.ToExecutor) {
 		c.emit(SendExecutor{Conn: e.conn, Message: &message.ExecutorMessage{Data: m.Data}})
 		return
 	}
+	if t := f.tasks.get(offer.TaskID(m.Executor)); t != nil && t.info.Function != "" && t.phase == phaseRunning {
+		c.emit(SendFunction{Container: t.container, Data: m.Data})
+		return
+	}
 	c.note("message dropped", m.Framework, "", offer.ReasonUnknownID, "its executor is not connected")
 }
 

@@ -1,0 +1,149 @@
+package task
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/base/envelope"
+)
+
+// Limits of waits.
+const (
+	// MaxWaits is how many IDs one call may give to Sleep, WaitSignal and WaitAny together.
+	MaxWaits = envelope.MaxWaits
+	// MaxWaitAny is how many children one WaitAny may name.
+	MaxWaitAny = envelope.MaxAny
+)
+
+// ErrNoSignal means that the timeout of WaitSignal has passed.
+var ErrNoSignal = errors.New("no signal came in time")
+
+// Sleep suspends the calling function for d, which is a year at most. The call holds no resources
+// meanwhile. Sleep first returns ErrSuspended, which the function returns like any error. The function
+// then runs again from its start, and Sleep returns nil.
+//
+// The id is unique among the call's waits, and has the characters of a child's. The duration that was
+// first given for it holds.
+func Sleep(ctx context.Context, id string, d time.Duration) error {
+	_, err := await(ctx, envelope.Wait{ID: id, For: max(d, 0)})
+	return err
+}
+
+// A Signal is what WaitSignal has received.
+type Signal[T any] struct {
+	Payload T
+	// ID and Sender are those of the job.Signal, and Time is when the launcher received it.
+	ID, Sender string
+	Time       time.Time
+}
+
+// WaitSignal suspends the calling function, as Sleep does, until its call has a signal of this name
+// that no other wait has taken; see launcher.Launcher.SendSignal. Each id gets one answer, which is the
+// same in every attempt. A timeout of 0 means none.
+//
+// The error wraps ErrNoSignal after the timeout, and ErrBadInput if the payload does not decode as T.
+// The function may then wait again with another id.
+func WaitSignal[T any](ctx context.Context, id, name string, timeout time.Duration) (Signal[T], error) {
+	if err := envelope.ValidateName("signal name", name); err != nil {
+		return Signal[T]{}, refuseWait(ctx, id, err)
+	}
+	answer, err := await(ctx, envelope.Wait{ID: id, Signal: name, For: timeout})
+	if err != nil {
+		return Signal[T]{}, err
+	}
+	got := answer.Received
+	if got == nil {
+		return Signal[T]{}, Permanent(fmt.Errorf("task: wait %q for the signal %q: %w", id, name, ErrNoSignal))
+	}
+	s := Signal[T]{ID: got.ID, Sender: got.Sender, Time: got.Time}
+	if err := json.Unmarshal(got.Payload, &s.Payload); err != nil {
+		return s, Permanent(fmt.Errorf("task: wait %q: %w: cannot decode the signal %q as %T: %v", id, ErrBadInput, got.ID, s.Payload, err))
+	}
+	return s, nil
+}
+
+// WaitAny suspends the calling function, as Sleep does, until one of the children has ended, with or
+// without success. It returns that child's index. Each id gets one answer, which is the same child in
+// every attempt. The others go on, and the call ends only after them, unless it cancels them.
+func WaitAny[Out any](ctx context.Context, id string, children ...*Child[Out]) (int, error) {
+	if len(children) == 0 {
+		return -1, refuseWait(ctx, id, errors.New("it names no child (allowed: one or more)"))
+	}
+	w := envelope.Wait{ID: id}
+	for _, c := range children {
+		if c.err != nil {
+			return -1, c.err
+		}
+		w.Any = append(w.Any, c.outcome.Key)
+	}
+	answer, err := await(ctx, w)
+	if err != nil {
+		return -1, err
+	}
+	return slices.Index(w.Any, answer.Child), nil
+}
+
+// Cancel ends the child and its descendants, unless it has ended by then. Like Start, it takes effect
+// when the parent next waits or returns without an error. Wait then reports ErrKilled.
+func (c *Child[Out]) Cancel() {
+	if c.err != nil || !c.outcome.Pending {
+		return
+	}
+	a := c.parent
+	if err := a.checkLevel(); err != nil {
+		a.refuse(err)
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if f := a.family; !f.suspended && !c.outcome.Cancelled {
+		c.outcome.Cancelled, f.cancel = true, append(f.cancel, c.outcome.Key)
+	}
+}
+
+// await returns the answer to a wait, or suspends the attempt for it.
+func await(ctx context.Context, w envelope.Wait) (*envelope.Answer, error) {
+	a := attemptOf(ctx)
+	if a == nil {
+		return nil, refuseWait(ctx, w.ID, errors.New("only a running function can wait"))
+	}
+	if err := w.Validate(); err != nil {
+		return nil, refuseWait(ctx, w.ID, err)
+	}
+	if err := a.checkLevel(); err != nil {
+		a.refuse(err)
+		return nil, err
+	}
+	i := slices.IndexFunc(a.given.Answers, func(answer envelope.Answer) bool { return answer.ID == w.ID })
+	if i < 0 {
+		a.suspend(&w)
+		return nil, ErrSuspended
+	}
+	answer := &a.given.Answers[i]
+	if answer.Signal != w.Signal || (answer.Child != "" || len(w.Any) > 0) && !slices.Contains(w.Any, answer.Child) {
+		return nil, refuseWait(ctx, w.ID, errors.New("the ID was used to wait for something else; give each wait an ID of its own"))
+	}
+	return answer, nil
+}
+
+// refuseWait fails the attempt, so that a function which ignores the error does not go on as if it had waited.
+func refuseWait(ctx context.Context, id string, err error) error {
+	err = Permanent(fmt.Errorf("task: wait %.80q: %w", id, err))
+	if a := attemptOf(ctx); a != nil {
+		a.refuse(err)
+	}
+	return err
+}
+
+// checkLevel postpones the call under a launcher of an earlier release, which would ignore a wait and
+// resume it at once. That shows in the second attempt, since a first one may have no envelope.
+func (a *attempt) checkLevel() error {
+	if a.given.Job != "" && a.given.Level < envelope.Level {
+		return RetryAfter(time.Minute, errors.New("the leading launcher is of an earlier release, which has no waits; upgrade it"))
+	}
+	return nil
+}
