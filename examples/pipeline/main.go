@@ -1,5 +1,5 @@
 // Command pipeline renders a poster for each customer with function tasks. It shows children, a limit
-// by key, progress with checkpoints, and a periodic job.
+// by key, progress with checkpoints, an approval by signal, a file as a result, and a periodic job.
 //
 //	go run ./examples/pipeline [CUSTOMER...]
 package main
@@ -64,7 +64,16 @@ func run(ctx context.Context, customers []string, out io.Writer) error {
 		}
 	}
 	for _, customer := range customers {
-		if err := show(ctx, jobs, "poster-"+customer, out); err != nil {
+		id := "poster-" + customer
+		if err := awaitProof(ctx, jobs, id, out); err != nil {
+			return err
+		}
+		// A customer would do this from a web page, or with meros batch send.
+		approval := job.Signal{Name: "approval", Payload: []byte(`{"Approved": true}`), Sender: customer}
+		if err := jobs.SendSignal(ctx, id, approval); err != nil {
+			return err
+		}
+		if err := printPoster(ctx, jobs, id, out); err != nil {
 			return err
 		}
 	}
@@ -75,8 +84,8 @@ func run(ctx context.Context, customers []string, out io.Writer) error {
 	return err
 }
 
-// show prints each change of a poster's job, and then the poster.
-func show(ctx context.Context, jobs *launcher.Launcher, id string, out io.Writer) error {
+// awaitProof prints each change of a poster's job until it waits for its approval.
+func awaitProof(ctx context.Context, jobs *launcher.Launcher, id string, out io.Writer) error {
 	for j, err := range jobs.Watch(ctx, id) {
 		if err != nil {
 			return err
@@ -86,8 +95,24 @@ func show(ctx context.Context, jobs *launcher.Launcher, id string, out io.Writer
 			note = j.Progress.Note
 		}
 		fmt.Fprintf(out, "%s: %s, %d strips done %s\n", id, j.State, j.Children[job.Succeeded], note)
+		if j.State == job.Suspended && note == proofNote {
+			return nil
+		}
 	}
-	picture, err := poster.Wait(ctx, jobs, id)
-	fmt.Fprint(out, picture)
+	_, err := poster.Wait(ctx, jobs, id) // it has failed
+	return err
+}
+
+func printPoster(ctx context.Context, jobs *launcher.Launcher, id string, out io.Writer) error {
+	file, err := poster.Wait(ctx, jobs, id)
+	if err != nil {
+		return err
+	}
+	picture, err := file.Open(jobs.WithFiles(ctx))
+	if err != nil {
+		return err
+	}
+	defer picture.Close()
+	_, err = io.Copy(out, picture)
 	return err
 }
