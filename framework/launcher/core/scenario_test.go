@@ -278,6 +278,8 @@ func (w *world) event(out *strings.Builder, d *datadriven.TestData, f []string) 
 			switch a {
 			case "by-master":
 				status.UUID = offer.UUID{}
+			case "bad-input":
+				status.Data = []byte(`{"meros_failure":"bad_input"}`)
 			case "by-slave":
 				status.Source = offer.SourceSlave
 			case "signal":

@@ -44,6 +44,30 @@ func TestFixtures(t *testing.T) {
 		Progress: &Progress{Done: 1, Total: 2, Note: "n", Checkpoint: []byte("7")}}, r)
 }
 
+func TestFixtures_Waits(t *testing.T) {
+	data, err := os.ReadFile("testdata/v2/attempt.json")
+	require.NoError(t, err)
+	a, err := ParseAttempt(data)
+	require.NoError(t, err)
+	require.Equal(t, Attempt{Job: "j", Level: 1, InlineResult: 512, After: []Outcome{{Key: "x", Function: "f"}},
+		Children: []Outcome{{Key: "a", Alike: []uint32{7}, Pending: true, Cancelled: true}},
+		Answers: []Answer{{ID: "first", Child: "a"},
+			{ID: "w", Signal: "s", Received: &Signal{ID: "i", Sender: "ann", Payload: []byte("7"), Time: time.Unix(1, 0).UTC()}}}}, a)
+
+	data, err = os.ReadFile("testdata/v2/report.json")
+	require.NoError(t, err)
+	require.Equal(t, &Report{Kind: Suspended, Cancel: []string{"a"}, Wait: &Wait{ID: "w", Any: []string{"b"}, Signal: "s", For: time.Second},
+		Read: &Read{Try: 1, Keys: []string{"x"}, After: true}}, ParseReport(data))
+}
+
+func TestInlineResult_KeepsAllChildrenReadable(t *testing.T) {
+	sum := 0
+	for n := 1; n <= MaxChildren; n++ {
+		sum += InlineResult(n)
+	}
+	require.Less(t, sum, MaxRead)
+}
+
 // Slaves of every release report their builds, and journal them in the IDs of workers.
 func TestBuildFixture(t *testing.T) {
 	data, err := os.ReadFile("testdata/v1/builds.json")
