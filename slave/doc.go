@@ -104,7 +104,6 @@
 //   - firewall.go: when the host's firewall is reported as a problem.
 //   - executors.go: how many custom executors may connect, and how soon they must subscribe.
 //   - executor_api.go: how an executor on the HTTP API is authenticated.
-//   - page.go: how a function's process gets the results of its children.
 //   - result.go: when a function task fails for lack of a result; how often its progress is read.
 //
 // HTTP:

@@ -2,7 +2,9 @@ package slave
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"os"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/envelope"
@@ -64,4 +66,67 @@ func (s *Slave) watchProgress(ctx context.Context) {
 			}
 		}
 	}
+}
+
+const (
+	// maxPageWriters bounds the pages in flight. A function asks again for one that is dropped.
+	maxPageWriters = 16
+	// After a page, a function's progress is read nextRequestPolls times, since it may ask for another.
+	nextRequestPolls    = 10
+	nextRequestInterval = 25 * time.Millisecond
+)
+
+// deliverPage hands a function's process the results that it has asked its launcher for.
+func (s *Slave) deliverPage(e slavecore.SendFunction) {
+	s.live.mu.Lock()
+	spec := s.live.specs[e.Container]
+	s.live.mu.Unlock()
+	if !mayBeFunction(spec) {
+		return
+	}
+	if s.live.pageWriters.Add(1) > maxPageWriters {
+		s.live.pageWriters.Add(-1)
+		return
+	}
+	s.wg.Go(func() {
+		defer s.live.pageWriters.Add(-1)
+		var page struct{ Task string }
+		if json.Unmarshal(e.Data, &page) != nil || page.Task != string(spec.Task) { // it may be for an executor that has ended
+			return
+		}
+		if err := writePage(spec, e.Data); err != nil {
+			s.cfg.Logger.Warn("failed to give a function the results of its children", "framework", spec.Framework, "task", spec.Task, "err", err)
+			return
+		}
+		for range nextRequestPolls {
+			time.Sleep(nextRequestInterval)
+			if data, _ := function.ReadProgress(spec.Sandbox, spec.Container); len(data) > 0 {
+				s.loop.Complete(slavecore.Progressed{Container: spec.Container, Data: data})
+			}
+		}
+	})
+}
+
+// writePage writes only to a file that it has created, because the task controls the sandbox and the
+// slave may be root. A reader tells a partial page by its JSON.
+func writePage(spec *isolation.Spec, data []byte) error {
+	root, err := os.OpenRoot(spec.Sandbox)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	sandbox, err := root.Stat(".")
+	if err != nil {
+		return err
+	}
+	name := envelope.PageFile(spec.Container)
+	_ = root.Remove(name) // or else it cannot be created
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	if err = chownLike(f, sandbox); err == nil {
+		_, err = f.Write(data)
+	}
+	return errors.Join(err, f.Close())
 }

@@ -39,7 +39,8 @@ type attempt struct {
 	hung     bool
 	watchdog *time.Timer // of the heartbeat timeout
 	reporter reporter
-	family   *family // nil until the function starts a child or waits
+	family   *family         // nil until the function starts a child or waits
+	final    map[string]bool // the IDs of failed children and dependencies
 
 	pager pager
 }
@@ -114,6 +115,7 @@ func (a *attempt) run(given, input []byte) {
 	a.startWatchdog()
 	if result, err = a.invoke(input); err != nil {
 		r = reportOf(err)
+		r.Permanent = r.Permanent || a.onlyPassesOn(err)
 	}
 }
 

@@ -244,6 +244,25 @@ func (f *Function[In, Out]) ResultOf(ctx context.Context, id string) (Out, error
 	return none, f.wrap(id, errors.New("it is no dependency of the calling function; name it in After"))
 }
 
+// noteFinal remembers the error of a child or a dependency, which every retry would get again.
+func (a *attempt) noteFinal(e *Error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.final == nil {
+		a.final = map[string]bool{}
+	}
+	a.final[e.ID] = true
+}
+
+// onlyPassesOn reports whether the function has returned such an error without a mark of its own.
+func (a *attempt) onlyPassesOn(err error) bool {
+	e, failed := errors.AsType[*Error](err)
+	_, marked := errors.AsType[*steered](err)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return failed && !marked && a.final[e.ID]
+}
+
 func decodeOutcome[Out any](ctx context.Context, function, id string, o *envelope.Outcome) (Out, error) {
 	r := launcher.Result{ID: id, Name: o.Function, Done: true, State: offer.State(o.State), Reason: offer.Reason(o.Reason), Message: o.Message, Data: o.Data}
 	if o.State == 0 {
@@ -257,7 +276,7 @@ func decodeOutcome[Out any](ctx context.Context, function, id string, o *envelop
 	if o.State != 0 {
 		var none Out
 		e := newError(function, &r, decodeFailure(&r))
-		e.stands = true
+		attemptOf(ctx).noteFinal(e)
 		return none, e
 	}
 	if err := loadResult(ctx, nil, &r); err != nil {

@@ -23,13 +23,13 @@ var (
 	// ErrBadInput means that the input cannot be encoded or decoded, or exceeds MaxInput and
 	// the file store does not take it.
 	ErrBadInput = errors.New("bad input")
-	// ErrBadResult means that the result cannot be encoded or decoded, or is another function's.
+	// ErrBadResult means that the result cannot be encoded or decoded.
 	ErrBadResult = errors.New("bad result")
 	// ErrResultTooLarge means that the result exceeds MaxResult, and the file store does not take it.
 	ErrResultTooLarge = errors.New("the result is too large")
 	// ErrKilled means that the call was cancelled or killed.
 	ErrKilled = errors.New("the call was killed")
-	// ErrTimeout means that the call ran for longer than Options.Timeout, or has reached Options.Deadline.
+	// ErrTimeout means that the call ran for longer than Options.Timeout.
 	ErrTimeout = errors.New("the call timed out")
 	// ErrCrashed means that the process ended before the function returned, for instance because it
 	// ran out of memory.
@@ -50,8 +50,7 @@ type Error struct {
 	State  offer.State
 	Reason offer.Reason
 
-	cause  error
-	stands bool // it is the stored end of a child or a dependency, which a retry would get again
+	cause error
 }
 
 // Error implements error.
@@ -118,9 +117,6 @@ func reportOf(err error) *envelope.Report {
 	r := failf(envelope.Error, "%v", err)
 	if e, ok := err.(*Error); ok && strings.HasPrefix(e.Text, "task: call "+strings.TrimSuffix(strconv.Quote(e.ID), `"`)+":") {
 		r.Text = e.Text // it names a descendant, whose ID has those of all its ancestors
-	}
-	if e, ok := errors.AsType[*Error](err); ok {
-		r.Permanent = e.stands
 	}
 	if s, ok := errors.AsType[*steered](err); ok {
 		r.Kind, r.Permanent, r.After = s.kind, s.permanent, s.after

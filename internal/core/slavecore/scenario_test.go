@@ -374,6 +374,8 @@ func (w *world) launchMessage(a args) *message.Launch {
 			}
 		case ex != nil:
 			t.Executor = ex
+		case a.has("function"):
+			t.Function = "f"
 		default:
 			t.Command = &offer.Command{Value: "true"}
 		}

@@ -240,6 +240,8 @@ func (w *world) perform(e Effect) {
 		p("forget %s", w.name('c', e.Container))
 	case SendExecutor:
 		p("-> executor conn=%d %s", e.Conn, w.say(e.Message))
+	case SendFunction:
+		p("-> function %s %q", e.Container, e.Data)
 	case CloseExecutor:
 		p("close executor conn=%d%s", e.Conn, refusal(e.Refusal))
 	case MakeVolumes:

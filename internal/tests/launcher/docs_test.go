@@ -56,8 +56,8 @@ func docsSubmit(ctx context.Context, jobs *launcher.Launcher) error {
 func docsPeriodic(ctx context.Context, jobs *launcher.Launcher) error {
 	nightly := launcher.Task{Task: offer.Task{Name: "backup", Resources: resource.Must("cpus:1;mem:256"),
 		Command: &offer.Command{Shell: true, Value: "echo backing up"}}}
-	nightly.Limit = &launcher.Limit{Key: "backup", Running: 1}
-	err := jobs.SetPeriodic(ctx, job.Periodic{Name: "backup", Cron: "30 2 * * *", Zone: "Europe/Berlin", Task: nightly})
+	nightly.Deadline = 6 * time.Hour
+	err := jobs.SetPeriodic(ctx, job.Periodic{Name: "backup", Cron: "30 2 * * *", Zone: "Europe/Berlin", Overlap: job.OverlapSkip, Task: nightly})
 	return err
 }
 
