@@ -10,14 +10,19 @@ import (
 )
 
 // describeJob tells a command about its job, if that is stored or the command asks for HostsVariable.
-// The command's own variables come later, and so take precedence.
+// The command's own variables keep their values and their positions.
 func (m *member) describeJob(t *offer.Task) {
 	u := m.unit
 	if t.Command == nil || !u.gated && placeholderIndex(t.Command, HostsVariable) < 0 {
 		return
 	}
-	all := make([]offer.Variable, 0, 10+len(t.Command.Environment))
-	add := func(name, value string) { all = append(all, offer.Variable{Name: name, Value: value}) }
+	own := t.Command.Environment
+	all := append(make([]offer.Variable, 0, len(own)+10), own...)
+	add := func(name, value string) {
+		if !slices.ContainsFunc(own, func(v offer.Variable) bool { return v.Name == name }) {
+			all = append(all, offer.Variable{Name: name, Value: value})
+		}
+	}
 	add("MEROS_JOB_ID", u.id)
 	add("MEROS_ATTEMPT", strconv.Itoa(u.attempt))
 	add("MEROS_CPUS", t.Resources.Scalar(resource.CPUs).String())
@@ -45,7 +50,7 @@ func (m *member) describeJob(t *offer.Task) {
 		add("MEROS_HEAD_PORT", strconv.FormatUint(head.Ports[0], 10))
 	}
 	t.Command = new(*t.Command)
-	t.Command.Environment = append(all, t.Command.Environment...)
+	t.Command.Environment = all
 }
 
 // reachableHost returns the host of the slave's address, or its name if that stands for all.
