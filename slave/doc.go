@@ -98,13 +98,14 @@
 //   - secrets.go: how long a task waits for its secrets, which never reach the journal.
 //   - bridge.go: the bridge's rules are restored after a firewall reload.
 //   - discovery.go: serving service names to tasks; what keeps working while the slave restarts.
-//   - private.go: filtering connections to private tasks. listeners.go: who listens on its ports.
+//   - private.go: filtering connections to private tasks.
+//   - listeners.go: who listens on the slave's ports.
 //   - resolver*.go: tasks' resolv.conf, which is mounted again when the host replaces its own.
 //   - shutdown_grace.go: the tasks for which a host's shutdown waits longer.
 //   - firewall.go: when the host's firewall is reported as a problem.
 //   - executors.go: how many custom executors may connect, and how soon they must subscribe.
 //   - executor_api.go: how an executor on the HTTP API is authenticated.
-//   - result.go: when a function task fails for lack of a result; how often its progress is read.
+//   - result*.go: when a function task fails for lack of a result; how often its progress is read.
 //
 // HTTP:
 //

@@ -86,7 +86,7 @@ func fieldRows() map[string]fieldRow {
 		"decides how the task is listed":           {"Task.Name", "Task.Labels", "Task.Discovery", "Executor.Name", "Executor.Labels"},
 		"the slave bounds it":                      {"Task.Streams", "Task.Rlimits", "Task.ShmSize"},
 		"affects only its own container": {"Task.Data", "Task.MaxCompletion", "Task.Check", "Task.Health", "Task.Lease", "Task.Hostname",
-			"Task.WorkingDir", "Task.Resolver", "Command.Value", "Command.Shell", "Command.Arguments", "Command.Environment",
+			"Task.WorkingDir", "Task.Resolver", "Task.Warning", "Command.Value", "Command.Shell", "Command.Arguments", "Command.Environment",
 			"Command.SecretVariables", "Volume.ContainerPath", "Volume.SandboxPath", "Volume.Secret", "Volume.Owner", "Volume.Mode",
 			"Executor.Data", "Executor.EndWithLateTask", "Executor.Hostname", "Executor.IdleTimeout"},
 	} {

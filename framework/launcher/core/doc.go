@@ -46,12 +46,14 @@
 //   - build.go: a call whose input one build cannot decode moves on to another.
 //   - worker.go: which calls are retried, and run apart, after their warm worker crashed.
 //   - gate.go: an attempt of a durable queue's task waits until that queue releases it.
+//   - amend.go: how a durable queue changes a task that it has submitted.
 //   - core.go: what is reconciled and repeated after a new subscription; Step.
 //
 // Submitting:
 //
 //   - task.go: which tasks and groups are valid.
 //   - queuefields.go: which limits, arrays and other fields of durable jobs are valid.
+//   - indices.go: the lists of indices of an array.
 //   - submit.go: when a task is refused for a duplicate ID or a full queue; adopting running tasks
 //     after a restart.
 //   - continue.go: continuing with what a program has saved, also after a restore.
@@ -75,6 +77,8 @@
 //   - resize.go: how a reservation and its volumes follow a task that changes its size.
 //   - launch.go: the task as it is launched, with its attempt's ID and its ports.
 //   - variables.go: how the members of a group find each other.
+//   - job_variables.go: what a command learns about its job.
+//   - process.go: a command's working directory and output files.
 //   - explain.go: why a task waits.
 //
 // Files without rules:

@@ -23,7 +23,7 @@ func (p *player) withWait(data []byte) []byte {
 	r := envelope.ParseReport(data)
 	r.Cancel, r.More = p.list("cancel"), r.More || p.args["more"] != ""
 	if id := p.args["wait"]; id != "" {
-		r.Wait = &envelope.Wait{ID: id, Any: p.list("any"), Signal: p.args["signal"], For: p.duration("for")}
+		r.Wait = &envelope.Wait{ID: id, Any: p.list("among"), Signal: p.args["signal"], For: p.duration("for")}
 	}
 	return r.Encode()
 }
