@@ -21,7 +21,11 @@ type Batch interface {
 	Attach() batchhost.Server
 }
 
-const batchPath = "/service/" + access.BatchName
+const (
+	batchPath = "/service/" + access.BatchName
+	// batchOwnPath is job.OwnPath, at which the launcher checks a job's token in place of the caller's rights.
+	batchOwnPath = batchPath + "/v1/own"
+)
 
 // leadBatch runs the launcher until ctx ends with the epoch. The next epoch does not wait for it.
 func (m *Master) leadBatch(ctx context.Context) {
@@ -79,7 +83,7 @@ func (p *peer) checkBatchName(f *offer.Framework) error {
 func (m *Master) serveBatch(w http.ResponseWriter, r *http.Request) {
 	switch leader, own := m.leaderMessage(); {
 	case own != 0:
-		if m.allowService(w, r, access.BatchName) {
+		if r.URL.Path == batchOwnPath || m.allowService(w, r, access.BatchName) {
 			r = r.WithContext(context.WithValue(r.Context(), files.CheckKey{}, m.checkFiles))
 			ctx := batchhost.WithLevelCheck(r.Context(), func(ctx context.Context) error {
 				return m.raiseLevel(ctx, registry.ObjectLevel, "this option of a batch job")

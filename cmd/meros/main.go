@@ -12,12 +12,14 @@ import (
 	"github.com/meros-project/meros/internal/cli"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/cli/server"
+	"github.com/meros-project/meros/internal/cli/slurm"
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/isolation/image/registry"
 	"github.com/meros-project/meros/slave"
 )
 
 func main() {
+	os.Args = slurm.Main(os.Args) // does not return under the name of one of Slurm's commands, or in a job of sbatch
 	image.UseRegistry(registry.Open)
 	slave.Supervise(server.DemoFunctions(os.Args)) // does not return in the processes that watch over tasks
 	root := cli.NewRoot()

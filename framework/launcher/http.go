@@ -40,7 +40,7 @@ const (
 func (l *Launcher) Handler() http.Handler { return l.handler(l.cfg.Hosts) }
 
 func (l *Launcher) handler(hosts []string) http.Handler {
-	a, mux := &api{l: l}, http.NewServeMux()
+	a, mux := &api{l: l, ownChecks: make(chan struct{}, maxOwnChecks)}, http.NewServeMux()
 	for pattern, serve := range map[string]func(*http.Request) (any, error){
 		"GET /v1/jobs":                 a.list,
 		"GET /v1/counts":               a.count,
@@ -55,6 +55,7 @@ func (l *Launcher) handler(hosts []string) http.Handler {
 		"POST /v1/jobs/{id}/requeue":   a.change(l.Requeue),
 		"POST /v1/jobs/{id}/update":    changeWith(a, l.Update),
 		"POST /v1/jobs/{id}/signal":    changeWith(a, l.SignalProcess),
+		"POST " + job.OwnPath:          a.own,
 		"POST /v1/retry":               a.changeAll(l.RetryAll),
 		"POST /v1/cancel":              a.changeAll(l.CancelAll),
 		"POST /v1/names/{name}/pause":  a.changeName(l.PauseName),
@@ -71,12 +72,13 @@ func (l *Launcher) handler(hosts []string) http.Handler {
 }
 
 type api struct {
-	l     *Launcher
-	polls access.Slots
+	l         *Launcher
+	polls     access.Slots
+	ownChecks chan struct{}
 }
 
 func (a *api) serve(w http.ResponseWriter, r *http.Request, serve func(*http.Request) (any, error)) {
-	if r.URL.Path != "/ping" && !httpaccess.Admit(w, r, access.ViewJob) {
+	if r.URL.Path != "/ping" && r.URL.Path != job.OwnPath && !httpaccess.Admit(w, r, access.ViewJob) {
 		return
 	}
 	patience := httpPatience

@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/internal/cli/admin"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/cli/server"
+	"github.com/meros-project/meros/internal/cli/slurm"
 	"github.com/meros-project/meros/internal/cli/work"
 )
 
@@ -38,7 +39,7 @@ Start with:
 	}
 	root.SetVersionTemplate("{{.Name}} {{.Version}}\n")
 	root.SetFlagErrorFunc(cmdutil.ExplainFlagError)
-	root.AddCommand(newVersion())
+	root.AddCommand(newVersion(), slurm.NewCommand())
 	root.AddCommand(slices.Concat(server.Commands(), admin.Commands(), work.Commands())...)
 	files := work.NewFiles()
 	files.AddCommand(server.NewFilesMove())

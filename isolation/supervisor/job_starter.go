@@ -67,6 +67,11 @@ func runJobStarter(args []string) (status int) {
 	if program == mpi.Program {
 		return mpi.Main(argv[1:])
 	}
+	if program == slurmAgentName {
+		path, _ := self() // Exec reports the failure
+		_ = os.Setenv(roleVariable, program)
+		return fail(exitNotStarted, "%s: %v", program, syscall.Exec(path, argv, os.Environ()))
+	}
 	path, err := exec.LookPath(program)
 	if err != nil && !errors.Is(err, exec.ErrDot) {
 		return fail(127, "%s: %v", program, errors.Unwrap(err))

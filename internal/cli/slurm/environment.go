@@ -1,0 +1,201 @@
+package slurm
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/json"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+const (
+	// agentName is the agent's argv[0], and the supervisor also puts it into roleVariable.
+	agentName    = "meros-slurm"
+	roleVariable = "MEROS_ROLE"
+
+	rankVariable    = "MEROS_RANK"
+	scriptVariable  = "MEROS_SCRIPT"
+	specVariable    = "MEROS_SLURM_SPEC"
+	jobFileVariable = "MEROS_SLURM_JOB" // the path of a jobFile
+
+	clusterName = "meros"
+	// noIndex is what Slurm writes for %a outside an array.
+	noIndex = "4294967294"
+)
+
+// A spec is what sbatch tells the agent of node 0. It is stored with the job, and the agent may be of
+// another release, so fields may be added but not changed.
+type spec struct {
+	Tasks, CPUs          []int  // by node
+	Input, Output, Error string `json:",omitempty"`
+	Append               bool   `json:",omitempty"`
+	Umask                int
+	// Masters, CA and Domain lead to the cluster. Without a CA it speaks plain text.
+	Masters    []string
+	CA, Domain string `json:",omitempty"`
+}
+
+// variables is an environment.
+type variables map[string]string
+
+func variablesOf(environ []string) variables {
+	v := variables{}
+	for _, entry := range environ {
+		if name, value, found := strings.Cut(entry, "="); found {
+			v[name] = value
+		}
+	}
+	return v
+}
+
+// set gives a value to each of the names, unless it is empty or the number 0.
+func (v variables) set(names string, value any) {
+	text, _ := value.(string)
+	if n, is := value.(int); is && n != 0 {
+		text = strconv.Itoa(n)
+	}
+	for name := range strings.FieldsSeq(names) {
+		if text != "" {
+			v[name] = text
+		}
+	}
+}
+
+func (v variables) environ() (all []string) {
+	for _, name := range slices.Sorted(maps.Keys(v)) {
+		all = append(all, name+"="+v[name])
+	}
+	return all
+}
+
+// exported returns what the value of --export selects from an environment, and adds to it.
+func (v variables) exported(export string) variables {
+	chosen := variables{}
+	chosen.set("HOME", v["HOME"])
+	items := strings.Split(cmp.Or(export, "ALL"), ",")
+	if slices.ContainsFunc(items, func(item string) bool { return strings.EqualFold(item, "ALL") }) {
+		maps.Copy(chosen, v)
+	}
+	for _, item := range items {
+		if name, value, found := strings.Cut(item, "="); found {
+			chosen[name] = value
+		} else if value, found := v[name]; found {
+			chosen[name] = value
+		}
+	}
+	return chosen
+}
+
+// connectionVariables say where the cluster, the user's context and the certificates are.
+var connectionVariables = sync.OnceValue(func() (all []string) {
+	for _, setting := range append([]string{"config", "context"}, cmdutil.ConnectionFlags...) {
+		all = append(all, cmdutil.VariableOf(setting))
+	}
+	return all
+})
+
+// inherited returns the variables that a new job takes from this process. None is a credential of the cluster.
+func (c *call) inherited() variables {
+	own := variablesOf(os.Environ())
+	if path := own[jobFileVariable]; path != "" { // those of this job would be wrong in the next
+		maps.DeleteFunc(own, func(name, _ string) bool { return strings.HasPrefix(name, "SLURM") })
+		own["PATH"] = strings.TrimPrefix(own["PATH"], binDirectory(path)+":")
+	}
+	kept, withheld := jobclient.Environment(own.exported(c.options.last("export")).environ())
+	if len(withheld) > 0 {
+		c.warn("the job does not get %s, because of a token of Meros or bytes that are not UTF-8", strings.Join(withheld, ", "))
+	}
+	v := variables{}
+	for _, k := range kept {
+		v[k.Name] = k.Value
+	}
+	for _, name := range connectionVariables() {
+		if !strings.Contains(own[name], "@") { // a zk:// address may have a password
+			v.set(name, own[name])
+		}
+	}
+	return v
+}
+
+// environment returns the variables of a job's first node. The agent adds those that depend on where
+// and when it runs.
+func (c *call) environment(b *batchJob, l *layout, labels map[string]string, slaves []client.Slave) (all []offer.Variable, err error) {
+	o, s, v := b.options, &b.shape, c.inherited()
+	here, _ := os.Getwd() // readJob has needed it too
+	host, _ := os.Hostname()
+	v.set("SLURM_SUBMIT_DIR", here)
+	v.set("SLURM_SUBMIT_HOST", host)
+	v.set("SLURM_CLUSTER_NAME", clusterName)
+	v.set("SLURM_JOB_NAME", b.name)
+	v.set("SLURM_JOB_PARTITION", labels[labelPartition])
+	v.set("SLURM_JOB_ACCOUNT", labels[labelAccount])
+	v.set("SLURM_JOB_NUM_NODES SLURM_NNODES", len(l.cpus))
+	v.set("SLURM_JOB_CPUS_PER_NODE", repeats(l.cpus))
+	v.set("SLURM_TASKS_PER_NODE", repeats(l.tasks))
+	v.set("SLURM_NTASKS_PER_NODE", s.perNode)
+	v.set("SLURM_CPUS_PER_TASK", s.cpusPerTask)
+	v.set("SLURM_GPUS", s.gpus)
+	v.set("SLURM_GPUS_PER_NODE", o.last("gpus-per-node"))
+	v.set("SLURM_GPUS_PER_TASK", s.gpusPerTask)
+	if s.tasks+s.perNode+s.perGPU > 0 { // some tools take SLURM_NTASKS as a request for several processes
+		v.set("SLURM_NTASKS SLURM_NPROCS", sum(l.tasks))
+	}
+	if memory := int(l.members[0].Task.Resources.Scalar(resource.Mem).Float()); o.has("mem") {
+		v.set("SLURM_MEM_PER_NODE", memory)
+	} else {
+		v.set("SLURM_MEM_PER_CPU", memory/l.cpus[0])
+	}
+	if a := b.array; a != nil {
+		indexes := indexesOf(*a)
+		v["SLURM_ARRAY_TASK_MIN"], v["SLURM_ARRAY_TASK_MAX"] = strconv.Itoa(indexes[0]), strconv.Itoa(indexes[len(indexes)-1])
+		v.set("SLURM_ARRAY_TASK_COUNT", len(indexes))
+		v.set("SLURM_ARRAY_TASK_STEP", max(a.Step, 1))
+		v[jobvars.ArrayNumber] = ""
+	}
+	sp := spec{Tasks: l.tasks, CPUs: l.cpus, Input: o.last("input"), Output: o.last("output"), Error: o.last("error"), Append: b.appends,
+		Umask: umask(0o077), Domain: c.flags.TLS.Domain}
+	umask(sp.Umask)
+	if sp.Masters, err = c.mastersForJobs(slaves); err != nil {
+		return nil, err
+	}
+	if sp.CA, err = certificatesIn(c.flags.TLS.CA); err != nil {
+		return nil, err
+	}
+	encoded, err := json.Marshal(sp)
+	v[specVariable], v[scriptVariable], v[jobvars.Key] = string(encoded), b.script, rand.Text()
+	v[jobvars.Number], v[core.HostsVariable] = "", "" // the launcher fills these in
+	for _, name := range slices.Sorted(maps.Keys(v)) {
+		all = append(all, offer.Variable{Name: name, Value: v[name]})
+	}
+	return all, err
+}
+
+// mastersForJobs returns the user's addresses of the masters, unless a job could not use them.
+func (c *call) mastersForJobs(slaves []client.Slave) (addresses []string, err error) {
+	local := func(address string) bool {
+		host, _, _ := net.SplitHostPort(address)
+		return host == "localhost" || net.ParseIP(host).IsLoopback()
+	}
+	remote := slices.ContainsFunc(slaves, func(s client.Slave) bool { return !local(s.Address) })
+	if given := c.flags.Addresses; !cmdutil.IsZK(given) && !(remote && slices.ContainsFunc(given, local)) {
+		return given, nil
+	}
+	masters, err := c.master.Masters(c.ctx)
+	for _, m := range masters {
+		addresses = append(addresses, m.Address)
+	}
+	return addresses, err
+}

@@ -1,0 +1,107 @@
+package slurm
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+)
+
+// A jobFile tells the commands in a job about it. The agent writes it for the job's user alone.
+// The secrets are not in variables, because scripts print those to files that others can read.
+type jobFile struct {
+	spec
+	Number, Array  uint64 // Array is 0 outside one
+	Index, Attempt int
+	Hosts          []string
+	Leader         string // the address of node 0's agent
+	Key, Token     string
+}
+
+// binDirectory is where the agent puts the commands.
+func binDirectory(jobFilePath string) string { return filepath.Join(filepath.Dir(jobFilePath), "bin") }
+
+// currentJob returns nil outside a job.
+func currentJob() (*jobFile, error) {
+	name := os.Getenv(jobFileVariable)
+	if name == "" {
+		return nil, nil
+	}
+	j := new(jobFile)
+	content, err := os.ReadFile(name)
+	if err == nil {
+		err = json.Unmarshal(content, j)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the job that %s names: %w", jobFileVariable, err)
+	}
+	return j, nil
+}
+
+func (j *jobFile) is(r ref) bool {
+	if r.indexes == nil {
+		return r.number == j.Number
+	}
+	return r.number == j.Array && slices.Equal(r.indexes, []int{j.Index})
+}
+
+// connectFor is connect for a command that views, signals or requeues jobs. If it names only the job in
+// which it runs, it uses that job's token, and so needs no context.
+func (c *call) connectFor(refs []ref, leaderWait time.Duration, do func() error) error {
+	own, err := currentJob()
+	if err != nil {
+		return err
+	}
+	if own == nil || len(refs) == 0 || slices.ContainsFunc(refs, func(r ref) bool { return !own.is(r) }) {
+		return c.connect(leaderWait, do)
+	}
+	cfg := client.Config{Masters: own.Masters, TLSDomain: own.Domain, Insecure: own.CA == "", LeaderWait: leaderWait}
+	if own.CA != "" {
+		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool()}
+		cfg.TLS.RootCAs.AppendCertsFromPEM([]byte(own.CA))
+	}
+	master, err := client.New(cfg)
+	if err != nil {
+		return err
+	}
+	defer master.Close()
+	c.own = own
+	c.do = func(ctx context.Context, method, route string, in, out any) error {
+		request := job.OwnRequest{Token: own.Token, Attempt: own.Attempt, Action: job.OwnView}
+		if method != http.MethodGet {
+			request.Action = job.OwnAction(path.Base(route))
+			request.Signal, _ = in.(offer.Signal)
+		}
+		return master.Do(ctx, http.MethodPost, launcherPath+job.OwnPath, request, out)
+	}
+	c.jobs = jobclient.New(c.do)
+	return do()
+}
+
+// certificatesIn returns the certificates of a PEM file, without any key that it also has.
+func certificatesIn(name string) (certificates string, err error) {
+	if name == "" {
+		return "", nil
+	}
+	rest, err := cmdutil.ReadAtMost(name, 64<<10)
+	for block, rest := pem.Decode(rest); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			certificates += string(pem.EncodeToMemory(block))
+		}
+	}
+	return certificates, err
+}

@@ -1,0 +1,11 @@
+//go:build !unix
+
+package slurm
+
+import "syscall"
+
+// Only the commands run here. Slaves, and so agents, need Unix.
+
+func umask(int) (old int)            { return 0o022 }
+func ownGroup() *syscall.SysProcAttr { return nil }
+func signalGroup(_, _ int)           {}

@@ -1,0 +1,84 @@
+package slurm
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+var sacctmgrOptions = newOptions("associations,s immediate,i noheader,n parsable,p parsable2,P quiet,Q readonly,r verbose,v", "", "json yaml")
+
+// An association is an account, which is a role, together with the caller.
+type association struct{ account, user, byDefault string }
+
+var sacctmgrColumns = []column[association]{
+	{name: "Account", width: 10, value: func(a association) string { return a.account }},
+	{name: "Cluster", width: 10, value: constant[association](clusterName)},
+	{name: "DefaultAccount", width: 10, value: func(a association) string { return a.byDefault }},
+	{name: "Name", width: 10, value: func(a association) string { return cmp.Or(a.account, "normal") }},
+	{name: "Partition", width: 10, value: constant[association]("")},
+	{name: "QOS", width: 20, value: constant[association]("normal")},
+	{name: "User", width: 10, value: func(a association) string { return a.user }},
+}
+
+var sacctmgrFormats = map[string]string{"account": "Account", "association": "Cluster,Account,User", "user": "User,DefaultAccount,Account",
+	"cluster": "Cluster", "qos": "Name"}
+
+func sacctmgr(c *call) error {
+	if len(c.args) < 2 || !strings.EqualFold(c.args[0], "list") && !strings.EqualFold(c.args[0], "show") {
+		return errors.New("only list and show are supported, as in sacctmgr list account; accounts are roles, which meros tenant and meros quota change")
+	}
+	entity, fields := "", ""
+	for name, format := range sacctmgrFormats {
+		if given := strings.ToLower(c.args[1]); len(given) > 1 && strings.HasPrefix(name+"s", given) {
+			entity, fields = name, format
+		}
+	}
+	if entity == "" {
+		return fmt.Errorf("list %.80q: is not supported on Meros (allowed: account, association, user, cluster and qos)", c.args[1])
+	}
+	var only []string
+	for _, arg := range c.args[2:] {
+		switch key, value, _ := strings.Cut(arg, "="); strings.ToLower(key) {
+		case "format":
+			fields = value
+		case "account", "accounts":
+			only = splitList(value)
+		}
+	}
+	cells, err := parseReport(splitList(fields), sacctmgrColumns)
+	if err != nil {
+		return err
+	}
+	return c.connect(queryWait, func() error {
+		var me cmdutil.Whoami
+		roles, err := c.master.Roles(c.ctx)
+		if err == nil {
+			err = c.master.Do(c.ctx, http.MethodGet, "/access/whoami", nil, &me)
+		}
+		if err != nil {
+			return err
+		}
+		accounts := []string{me.DefaultRole}
+		for _, r := range roles {
+			accounts = append(accounts, r.Name)
+		}
+		var all []association
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(accounts))) {
+			if name != "" && name != resource.AnyRole && (only == nil || slices.Contains(only, name)) {
+				all = append(all, association{name, userName(), me.DefaultRole})
+			}
+		}
+		if entity == "cluster" || entity == "qos" {
+			all = []association{{}}
+		}
+		printReport(c, cells, all)
+		return nil
+	})
+}

@@ -1,0 +1,96 @@
+package slurm
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+)
+
+// maxScript stays below the 128 KiB that Linux allows for the variable that carries it.
+const maxScript = 100 << 10
+
+// parseScript returns a script without a byte order mark and CRLF line ends, and the options of its
+// #SBATCH lines. Only lines before the first command count, and only if they are not indented.
+func parseScript(content string) (text string, given options, err error) {
+	text = strings.ReplaceAll(strings.TrimPrefix(content, "\ufeff"), "\r\n", "\n")
+	switch {
+	case len(content) > maxScript:
+		return "", nil, fmt.Errorf("the script is too large (allowed: %d KiB); have it call a file of the shared file system", maxScript>>10)
+	case strings.TrimSpace(text) == "":
+		return "", nil, errors.New("the script is empty")
+	case strings.Contains(text, "\x00") || !utf8.ValidString(text):
+		return "", nil, errors.New("the script is not text in UTF-8; to run a program, use --wrap")
+	case len(interpreterOf(text)) == 0:
+		return "", nil, errors.New("this does not look like a batch script: its first line must be #! and an interpreter, as in #!/bin/sh")
+	}
+	var words []string
+	for i, line := range strings.Split(text, "\n") {
+		if rest, is := strings.CutPrefix(line, "#SBATCH"); is {
+			more, ok := splitDirective(rest)
+			if !ok {
+				return "", nil, &optionError{fmt.Errorf("line %d of the script: a quote is not closed", i+1)}
+			}
+			words = append(words, more...)
+		} else if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			break
+		}
+	}
+	given, rest, err := sbatchOptions.parse(words, false)
+	if err == nil && len(rest) > 0 {
+		err = &optionError{fmt.Errorf("%.80q is not an option; a value with blanks needs quotes", rest[0])}
+	}
+	if err != nil {
+		return "", nil, fmt.Errorf("#SBATCH: %w", err)
+	}
+	return text, given, nil
+}
+
+// splitDirective splits the rest of an #SBATCH line into words. It knows quotes, backslashes and
+// comments, and expands nothing.
+func splitDirective(line string) (words []string, ok bool) {
+	var word strings.Builder
+	var quote rune
+	begun, escaped := false, false
+	for _, r := range line + "\n" {
+		switch {
+		case escaped && r != '\n':
+			word.WriteRune(r)
+			escaped = false
+		case r == '\\':
+			begun, escaped = true, true
+		case quote != 0 && r == quote:
+			quote = 0
+		case quote != 0:
+			word.WriteRune(r)
+		case r == '"' || r == '\'':
+			begun, quote = true, r
+		case strings.ContainsRune(" \t\r\n#", r):
+			if begun {
+				words = append(words, word.String())
+			}
+			if r == '#' {
+				return words, true
+			}
+			word.Reset()
+			begun = false
+		default:
+			word.WriteRune(r)
+			begun = true
+		}
+	}
+	return words, quote == 0
+}
+
+// interpreterOf reads a script's first line. As for the kernel, all that follows the program is one argument.
+func interpreterOf(script string) []string {
+	first, _, _ := strings.Cut(script, "\n")
+	line, named := strings.CutPrefix(first, "#!")
+	if line = strings.TrimSpace(line); !named || line == "" {
+		return nil
+	}
+	if i := strings.IndexAny(line, " \t"); i >= 0 {
+		return []string{line[:i], strings.TrimSpace(line[i:])}
+	}
+	return []string{line}
+}

@@ -1,0 +1,269 @@
+package slurm
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// The limits of a job.
+const (
+	maxNodes = 1000
+	maxTasks = 100_000
+	maxCPUs  = 10_000 // of a task
+	maxGPUs  = 10_000
+)
+
+const (
+	// partitionAttribute is the attribute of slaves whose values are the partitions.
+	partitionAttribute = "partition"
+	// everySlave is the default partition, unless all slaves are in the same one.
+	everySlave = "all"
+	// fallbackMemory is the MB for each cpu while no slave says how much there is.
+	fallbackMemory = 1024
+)
+
+// A shape is the size and the place that a job asks for. Zero means that the option is not given.
+type shape struct {
+	nodes, mostNodes, tasks, perNode         int
+	cpusPerTask, cpusPerGPU, leastCPUs       int
+	gpus, gpusPerNode, gpusPerTask, perGPU   int
+	memory, memoryPerCPU, memoryPerGPU, disk int
+	exclusive, allMemory                     bool
+	hosts, partitions                        []string
+	constraints                              []core.Constraint
+}
+
+var memoryOptions = []string{"mem", "mem-per-cpu", "mem-per-gpu"}
+
+func readShape(r *reader) (s shape) {
+	nodes := read(r, "nodes", parseNodes)
+	s.nodes, s.mostNodes = nodes[0], nodes[1]
+	s.tasks, s.perNode = read(r, "ntasks", between(1, maxTasks)), read(r, "ntasks-per-node", between(1, maxTasks))
+	s.cpusPerTask, s.cpusPerGPU = read(r, "cpus-per-task", between(1, maxCPUs)), read(r, "cpus-per-gpu", between(1, maxCPUs))
+	s.leastCPUs, s.perGPU = read(r, "mincpus", between(1, maxCPUs)), read(r, "ntasks-per-gpu", between(1, maxTasks))
+	s.gpus, s.gpusPerTask = read(r, "gpus", parseGPUs), read(r, "gpus-per-task", parseGPUs)
+	s.gpusPerNode = max(read(r, "gpus-per-node", parseGPUs), read(r, "gres", parseGRES))
+	s.memory, s.memoryPerCPU = read(r, "mem", parseSize), read(r, "mem-per-cpu", parseSize)
+	s.memoryPerGPU, s.disk = read(r, "mem-per-gpu", parseSize), read(r, "tmp", parseSize)
+	s.allMemory = r.has("mem") && s.memory == 0
+	s.exclusive = r.has("exclusive")
+	s.hosts, s.partitions = read(r, "nodelist", expandHosts), splitList(r.last("partition"))
+	s.constraints = read(r, "constraint", parseFeatures)
+	if hosts := read(r, "exclude", expandHosts); len(hosts) > 0 {
+		s.constraints = append(s.constraints, core.Constraint{Field: core.FieldHostname, Op: core.Unlike, Value: anyOf(hosts)})
+	}
+	if len(s.partitions) > 0 && !slices.Contains(s.partitions, everySlave) {
+		s.constraints = append(s.constraints, core.Constraint{Field: partitionAttribute, Op: core.Like, Value: anyOf(s.partitions)})
+	}
+	given := slices.DeleteFunc(slices.Clone(memoryOptions), func(name string) bool { return !r.has(name) })
+	if len(given) > 1 {
+		r.err = cmp.Or(r.err, fmt.Errorf("--%s and --%s exclude each other", given[0], given[1]))
+	}
+	return s
+}
+
+func anyOf(words []string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = regexp.QuoteMeta(word)
+	}
+	return strings.Join(quoted, "|")
+}
+
+// parseNodes reads MIN[-MAX].
+func parseNodes(text string) ([2]int, error) {
+	first, last, ranged := strings.Cut(text, "-")
+	if !ranged {
+		last = first
+	}
+	least, err := between(1, maxNodes)(first)
+	most, tooMany := between(least, maxNodes)(last)
+	if err != nil || tooMany != nil {
+		return [2]int{}, fmt.Errorf("must be a number from 1 to %d, or MIN-MAX", maxNodes)
+	}
+	return [2]int{least, most}, nil
+}
+
+func parseGPUs(text string) (int, error) {
+	if strings.Contains(text, ":") {
+		return 0, errors.New("must be a number without a type; choose slaves with --partition or --constraint")
+	}
+	return between(0, maxGPUs)(text)
+}
+
+func parseGRES(text string) (int, error) {
+	switch kind, count, counted := strings.Cut(strings.TrimPrefix(strings.ToLower(text), "gres:"), ":"); {
+	case kind == "none" && !counted:
+		return 0, nil
+	case kind != "gpu" || strings.Contains(count, ","):
+		return 0, errors.New("must be gpu or gpu:NUMBER; there are no other generic resources")
+	case counted:
+		return parseGPUs(count)
+	}
+	return 1, nil
+}
+
+// parseFeatures reads attributes that a slave must have, as in "ssd&rack=a".
+func parseFeatures(text string) (all []core.Constraint, err error) {
+	if strings.ContainsAny(text, "|[]()*!") {
+		return nil, errors.New("must be attributes of slaves, as NAME or NAME=VALUE with & between them; there are no alternatives or counts")
+	}
+	for _, feature := range strings.FieldsFunc(text, func(r rune) bool { return r == '&' || r == ',' }) {
+		c := core.Constraint{Field: feature, Op: core.Like, Value: ".*"}
+		if name, value, found := strings.Cut(feature, "="); found {
+			c.Field, c.Value = name, regexp.QuoteMeta(jobclient.NormalNumber(value))
+		}
+		all = append(all, c)
+	}
+	return all, nil
+}
+
+func partitionOf(s *client.Slave) string {
+	if value, has := s.Attributes[partitionAttribute]; has {
+		return fmt.Sprint(value)
+	}
+	return everySlave
+}
+
+// partitionsOf returns the names of the partitions, the default one first.
+func partitionsOf(slaves []client.Slave) (all []string) {
+	for i := range slaves {
+		all = append(all, partitionOf(&slaves[i]))
+	}
+	slices.Sort(all)
+	if all = slices.Compact(all); len(all) == 1 {
+		return all
+	}
+	return append([]string{everySlave}, slices.DeleteFunc(all, func(name string) bool { return name == everySlave })...)
+}
+
+// slaves lists those that are not gone.
+func (c *call) slaves() ([]client.Slave, error) {
+	slaves, err := c.master.Slaves(c.ctx)
+	return slices.DeleteFunc(slaves, func(s client.Slave) bool { return s.State == "gone" }), err
+}
+
+// A layout is a job's share of each of its nodes.
+type layout struct {
+	members     []core.Task
+	tasks, cpus []int
+	fits        bool // the slaves could hold it if they were empty
+}
+
+// arrange spreads a job over as few nodes as it allows and the slaves can hold.
+func (s shape) arrange(slaves []client.Slave) (l layout, err error) {
+	for _, name := range s.partitions {
+		if known := partitionsOf(slaves); len(slaves) > 0 && name != everySlave && !slices.Contains(known, name) {
+			return l, fmt.Errorf("invalid partition %.80q (allowed: %s)", name, strings.Join(known, ", "))
+		}
+	}
+	for _, host := range s.hosts {
+		if !slices.ContainsFunc(slaves, func(s client.Slave) bool { return s.Hostname == host }) {
+			return l, fmt.Errorf("--nodelist: no slave has the host name %.80q; sinfo lists them", host)
+		}
+	}
+	if s.mostNodes > 0 && len(s.hosts) > s.mostNodes { // the job gets some of them
+		s.constraints = append(slices.Clip(s.constraints), core.Constraint{Field: core.FieldHostname, Op: core.Like, Value: anyOf(s.hosts)})
+		s.hosts = nil
+	}
+	if s.memoryPerCPU == 0 {
+		s.memoryPerCPU = s.defaultMemory(slaves)
+	}
+	s.tasks = cmp.Or(s.tasks, s.perGPU*max(s.gpus, s.gpusPerNode*max(s.nodes, 1)))
+	least := max(s.nodes, len(s.hosts), 1)
+	most := cmp.Or(s.mostNodes, max(least, min(max(s.tasks, s.gpus), len(slaves))))
+	if s.tasks > 0 {
+		least, most = min(least, s.tasks), min(most, s.tasks)
+	}
+	if s.tasks > 0 && s.perNode > 0 {
+		if least = max(least, (s.tasks+s.perNode-1)/s.perNode); s.mostNodes > 0 && least > s.mostNodes {
+			return l, fmt.Errorf("--ntasks %d: %d nodes with --ntasks-per-node %d hold fewer", s.tasks, s.mostNodes, s.perNode)
+		}
+	}
+	if least > maxNodes || max(s.tasks, least*s.perNode) > maxTasks {
+		return l, fmt.Errorf("the job is too large (allowed: %d nodes and %d tasks)", maxNodes, maxTasks)
+	}
+	nodes := least
+	for n := least; n <= min(max(most, least), maxNodes) && !l.fits; n++ {
+		if largest, _, _ := s.member(0, n); len(holdersOf(slaves, &largest)) >= n {
+			nodes, l.fits = n, true
+		}
+	}
+	for i := range nodes {
+		t, tasks, cpus := s.member(i, nodes)
+		if i < len(s.hosts) {
+			t.Constraints = append(t.Constraints, core.Constraint{Field: core.FieldHostname, Op: core.Cluster, Value: s.hosts[i]})
+			l.fits = l.fits && jobclient.Room(slaves, &t) > 0
+		}
+		if s.exclusive {
+			hosts := nodes
+			if i < len(s.hosts) {
+				hosts = 1
+			}
+			memory, err := jobclient.Exclusive(slaves, &t, hosts)
+			if err != nil {
+				return l, fmt.Errorf("--exclusive: %w", err)
+			}
+			if cpus = int(t.Task.Resources.Scalar(resource.CPUs).Float()); s.memory == 0 {
+				jobclient.SetAmount(&t, resource.Mem, memory)
+			}
+		} else if holders := holdersOf(slaves, &t); s.allMemory && len(holders) > 0 {
+			memory := holders[0].Resources.Scalar(resource.Mem)
+			for _, h := range holders {
+				memory = min(memory, h.Resources.Scalar(resource.Mem))
+			}
+			jobclient.SetAmount(&t, resource.Mem, resource.Units(int64(memory)))
+		}
+		l.members, l.tasks, l.cpus = append(l.members, t), append(l.tasks, tasks), append(l.cpus, cpus)
+	}
+	return l, nil
+}
+
+// member returns what node i of n needs. The first nodes get what cannot be shared evenly.
+func (s *shape) member(i, n int) (t core.Task, tasks, cpus int) {
+	share := func(total int) int { return (total + n - 1 - i) / n }
+	tasks = cmp.Or(share(s.tasks), s.perNode, 1)
+	gpus := max(share(s.gpus), s.gpusPerNode, s.gpusPerTask*tasks)
+	cpus = max(tasks*max(s.cpusPerTask, 1), gpus*s.cpusPerGPU, s.leastCPUs)
+	memory := cmp.Or(int64(s.memory), int64(gpus)*int64(s.memoryPerGPU), int64(cpus)*int64(s.memoryPerCPU))
+	for name, amount := range map[string]int64{resource.CPUs: int64(cpus), resource.Mem: min(memory, maxMegabytes), resource.GPUs: int64(gpus),
+		resource.Disk: int64(s.disk)} {
+		if amount > 0 {
+			jobclient.SetAmount(&t, name, resource.Units(amount))
+		}
+	}
+	t.Constraints = slices.Clone(s.constraints)
+	return t, tasks, cpus
+}
+
+// holdersOf returns the slaves that could hold a task if they were empty.
+func holdersOf(slaves []client.Slave, t *core.Task) (found []*client.Slave) {
+	for i := range slaves {
+		if jobclient.Room(slaves[i:i+1], t) > 0 {
+			found = append(found, &slaves[i])
+		}
+	}
+	return found
+}
+
+// defaultMemory is the least memory that any of the job's possible slaves has for each cpu, so that the
+// job's cpus alone decide where it fits.
+func (s *shape) defaultMemory(slaves []client.Slave) (mb int) {
+	for _, slave := range holdersOf(slaves, &core.Task{Constraints: s.constraints}) {
+		if cpus := slave.Resources.Scalar(resource.CPUs); cpus >= 1 {
+			if each := int(slave.Resources.Scalar(resource.Mem) / cpus); each > 0 && (mb == 0 || each < mb) {
+				mb = each
+			}
+		}
+	}
+	return cmp.Or(mb, fallbackMemory)
+}

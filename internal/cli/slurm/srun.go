@@ -1,0 +1,328 @@
+package slurm
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+)
+
+var srunOptions = newOptions(jobOptions+`cpu-bind|cpu_bind= exact external-launcher jobid= kill-on-bad-exit,K? label,l mpi= overcommit,O overlap
+	preserve-env,E pty unbuffered,u whole`, ignoredJobOptions+"disable-status,X quit-on-interrupt resv-ports? slurmd-debug= wait,W=",
+	refusedJobOptions+"bcast? begin,b= dependency,d= epilog= het-group= hold,H immediate,I? multi-prog prolog= relative,r= signal= task-epilog= task-prolog=")
+
+// maxStepTasks bounds a step, each of whose tasks has a connection of its own.
+const maxStepTasks = 10_000
+
+func srun(c *call) error {
+	c.warnOfIgnored(srunOptions)
+	r := &reader{options: c.options}
+	s, limit := readShape(r), read(r, "time", parseLimit)
+	read(r, "mpi", func(text string) (string, error) {
+		if !strings.EqualFold(text, "none") {
+			return "", errors.New("must be none, because there is no PMI server; use mpirun, or meros submit --mpi")
+		}
+		return text, nil
+	})
+	own, err := currentJob()
+	switch {
+	case err != nil || r.err != nil:
+		return cmp.Or(err, r.err)
+	case len(c.args) == 0:
+		return errors.New("no program is named")
+	case r.has("jobid") && (own == nil || r.last("jobid") != strconv.FormatUint(own.Number, 10)):
+		return badValue("jobid", r.last("jobid"), "must be the job in which srun runs; meros exec enters another")
+	case own == nil:
+		return c.runAlone(r, &s, limit)
+	case r.has("pty"):
+		return errors.New("--pty is not supported on Meros inside a job; meros exec enters one")
+	}
+	want, err := own.stepFor(r, &s)
+	if err != nil {
+		return err
+	}
+	l, err := dialAgent(own.Leader, own.Key, request{Step: want})
+	if err != nil {
+		return fmt.Errorf("reach the job's agent: %w", err)
+	}
+	defer l.Close()
+	g := grant{Waiting: true}
+	for g.Waiting {
+		if err := l.receive(&g); err != nil || g.Refusal != "" {
+			return fmt.Errorf("unable to create a step for job %d: %w", own.Number, cmp.Or(err, errors.New(g.Refusal)))
+		} else if g.Waiting {
+			c.warn("the step waits for cpus that other steps of job %d use; --overlap would share them", own.Number)
+		}
+	}
+	st := &step{call: c, job: own, killAll: r.has("kill-on-bad-exit") && r.last("kill-on-bad-exit") != "0"}
+	if err := st.prepare(r, &s, &g); err != nil {
+		return err
+	}
+	return st.run(limit)
+}
+
+// stepFor fills in what srun's options leave open from the job's own size.
+func (j *jobFile) stepFor(r *reader, s *shape) (*stepRequest, error) {
+	want := &stepRequest{Nodes: min(s.mostNodes, max(s.nodes, len(j.Hosts))), PerNode: s.perNode, Hosts: s.hosts,
+		Exclude: read(r, "exclude", expandHosts), Overlap: r.has("overlap") || r.has("external-launcher")}
+	for _, host := range s.hosts {
+		if !slices.Contains(j.Hosts, host) {
+			return nil, badValue("nodelist", host, "must be among the job's nodes, "+compressHosts(j.Hosts))
+		}
+	}
+	others := slices.DeleteFunc(slices.Clone(j.Hosts), func(host string) bool { return slices.Contains(want.Exclude, host) })
+	nodes := cmp.Or(want.Nodes, len(s.hosts), len(others))
+	want.Tasks = cmp.Or(s.tasks, nodes*s.perNode, min(sum(j.Tasks), nodes*j.Tasks[0]))
+	if want.Tasks > maxStepTasks {
+		return nil, fmt.Errorf("the step has %d tasks (allowed: %d)", want.Tasks, maxStepTasks)
+	}
+	asked := cmp.Or(s.cpusPerTask, max(atoi(os.Getenv("SRUN_CPUS_PER_TASK")), 0))
+	want.CPUs = cmp.Or(asked, max(atoi(os.Getenv("SLURM_CPUS_PER_TASK")), 1))
+	if r.has("overcommit") {
+		want.CPUs = 0
+	} else if asked == 0 && want.place(j.Hosts, j.CPUs) == nil { // the step divides the cpus of the job's tasks
+		want.CPUs = 1
+	}
+	return want, nil
+}
+
+// A step is the tasks of one srun.
+type step struct {
+	*call
+	job     *jobFile
+	tasks   []*task
+	input   io.Reader // for every task; nil for none
+	killAll bool      // when a task fails
+	writing sync.Mutex
+}
+
+type task struct {
+	rank          int
+	host, address string
+	request       taskRequest
+	outputs       [2]io.Writer
+	link          *link
+	taken, ended  chan struct{}
+	status        int
+}
+
+// prepare describes the tasks of a grant, and opens their files.
+func (s *step) prepare(r *reader, size *shape, g *grant) error {
+	own := variablesOf(os.Environ())
+	common := own.exported(r.last("export"))
+	for name, value := range own {
+		if strings.HasPrefix(name, "SLURM") || isLocal(name) {
+			common[name] = value
+		}
+	}
+	var nodes, counts []int
+	var hosts []string
+	for node, n := range g.Tasks {
+		if n > 0 {
+			nodes, counts, hosts = append(nodes, node), append(counts, n), append(hosts, s.job.Hosts[node])
+		}
+	}
+	common.set("SLURM_STEP_ID SLURM_STEPID", strconv.Itoa(g.Step))
+	common.set("SLURM_STEP_NODELIST", compressHosts(hosts))
+	common.set("SLURM_STEP_NUM_NODES", len(nodes))
+	common.set("SLURM_STEP_NUM_TASKS", sum(counts))
+	common.set("SLURM_STEP_TASKS_PER_NODE", repeats(counts))
+	common.set("SLURM_CPUS_PER_TASK", size.cpusPerTask)
+	common.set("SLURM_NTASKS_PER_NODE", size.perNode)
+	if !r.has("preserve-env") {
+		common.set("SLURM_NNODES", len(nodes))
+		common.set("SLURM_NTASKS SLURM_NPROCS", sum(counts))
+		common.set("SLURM_TASKS_PER_NODE", repeats(counts))
+	}
+	directory, err := filepath.Abs(r.last("chdir"))
+	mode := read(r, "open-mode", oneOf("append", "truncate"))
+	if err = cmp.Or(err, r.err); err != nil {
+		return err
+	}
+	common["PWD"] = directory
+	files := outputFiles{appends: mode == "append" || mode == "" && (s.job.Append || own["SLURM_RESTART_COUNT"] != "")}
+	for i, node := range nodes {
+		ranks := make([]int, counts[i])
+		for k := range ranks {
+			ranks[k] = len(s.tasks) + k
+		}
+		for k, rank := range ranks {
+			v := maps.Clone(common)
+			maps.Copy(v, variables{"SLURM_PROCID": strconv.Itoa(rank), "SLURM_LOCALID": strconv.Itoa(k), "SLURM_NODEID": strconv.Itoa(i),
+				"SLURM_GTIDS": strings.Join(texts(ranks), ","), "SLURMD_NODENAME": hosts[i]})
+			t := &task{rank: rank, host: hosts[i], address: g.Addresses[node], outputs: [2]io.Writer{os.Stdout, s.errOut},
+				request: taskRequest{convert[[]byte](s.args), convert[[]byte](v.environ()), []byte(directory)},
+				taken:   make(chan struct{}, 1), ended: make(chan struct{})}
+			for stream, name := range []string{r.last("output"), cmp.Or(r.last("error"), r.last("output"))} {
+				if name == "" || name == "all" {
+					continue
+				}
+				if name = v.fileName(name); name != "none" && !filepath.IsAbs(name) {
+					name = filepath.Join(directory, name)
+				}
+				if t.outputs[stream], err = files.open(name); err != nil {
+					return err
+				}
+			}
+			s.tasks = append(s.tasks, t)
+		}
+	}
+	switch name := r.last("input"); name {
+	case "", "all":
+		s.input = s.in
+	case "none":
+	default:
+		s.input, err = os.Open(common.fileName(name))
+	}
+	return err
+}
+
+// run starts the tasks and waits for them. The error has the highest of their exit statuses.
+func (s *step) run(limit time.Duration) error {
+	signals := make(chan os.Signal, 8)
+	signal.Notify(signals, syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.Signal(10), syscall.Signal(12)) // USR1 and USR2
+	failures, turns := make([]error, len(s.tasks)), make(chan struct{}, 32)
+	var wg sync.WaitGroup
+	for i, t := range s.tasks {
+		turns <- struct{}{}
+		wg.Go(func() {
+			t.link, failures[i] = dialAgent(t.address, s.job.Key, request{Task: &t.request})
+			<-turns
+		})
+	}
+	wg.Wait()
+	if i := slices.IndexFunc(failures, func(err error) bool { return err != nil }); i >= 0 {
+		return fmt.Errorf("start task %d on %s: %w", i, s.tasks[i].host, failures[i])
+	}
+	go func() {
+		for received := range signals {
+			number, _ := received.(syscall.Signal)
+			s.broadcast(frame{Signal: int(number)})
+		}
+	}()
+	if limit > 0 {
+		time.AfterFunc(limit, func() {
+			s.complain("the step has reached its time limit")
+			s.broadcast(frame{Signal: sigTerm})
+			time.AfterFunc(stopGrace, func() { s.broadcast(frame{Signal: sigKill}) })
+		})
+	}
+	go s.sendInput()
+	for _, t := range s.tasks {
+		wg.Go(func() { s.follow(t) })
+	}
+	wg.Wait()
+	if worst := slices.MaxFunc(s.tasks, func(a, b *task) int { return a.status - b.status }); worst.status != 0 {
+		return cmdutil.ExitCode(worst.status)
+	}
+	return nil
+}
+
+func (s *step) broadcast(f frame) {
+	for _, t := range s.tasks {
+		_ = t.link.send(f) // it may have ended
+	}
+}
+
+func (s *step) complain(format string, args ...any) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	s.report(fmt.Errorf(format, args...))
+}
+
+// sendInput gives every task the input, as fast as the slowest takes it.
+func (s *step) sendInput() {
+	defer s.broadcast(frame{EOF: true})
+	for buffer := make([]byte, chunkSize); s.input != nil; {
+		n, err := s.input.Read(buffer)
+		if n > 0 {
+			s.broadcast(frame{Input: buffer[:n]})
+			for _, t := range s.tasks {
+				select {
+				case <-t.taken:
+				case <-t.ended:
+				}
+			}
+		}
+		if err != nil {
+			return
+		}
+	}
+}
+
+// follow copies a task's output until it has ended. Unless --unbuffered is set, lines stay whole.
+func (s *step) follow(t *task) {
+	defer close(t.ended)
+	defer t.link.Close()
+	var label []byte
+	if s.options.has("label") {
+		label = fmt.Appendf(nil, "%*d: ", len(strconv.Itoa(len(s.tasks)-1)), t.rank)
+	}
+	var held [2][]byte
+	var failure error
+	write := func(stream, n int) {
+		text := held[stream][:n]
+		if held[stream] = held[stream][n:]; n == 0 {
+			return
+		}
+		if label != nil {
+			var labelled []byte
+			for line := range bytes.Lines(text) {
+				labelled = append(append(append(labelled, label...), bytes.TrimSuffix(line, []byte("\n"))...), '\n')
+			}
+			text = labelled
+		}
+		s.writing.Lock()
+		defer s.writing.Unlock()
+		if _, err := t.outputs[stream].Write(text); err != nil {
+			failure = cmp.Or(failure, err)
+		}
+	}
+	var f frame
+	for !f.Ended {
+		f = frame{}
+		if err := t.link.receive(&f); err != nil {
+			failure = fmt.Errorf("lost its agent: %w", err)
+			break
+		}
+		if f.Taken {
+			t.taken <- struct{}{}
+		}
+		stream := f.Stream & 1
+		held[stream] = append(held[stream], f.Output...)
+		if n := bytes.LastIndexByte(held[stream], '\n') + 1; len(held[stream])-n < chunkSize && (label != nil || !s.options.has("unbuffered")) {
+			write(stream, n)
+		} else {
+			write(stream, len(held[stream]))
+		}
+	}
+	write(0, len(held[0]))
+	write(1, len(held[1]))
+	switch {
+	case f.Signal != 0:
+		t.status = 128 + f.Signal
+		s.complain("%s: task %d: %v", t.host, t.rank, syscall.Signal(f.Signal))
+	case f.Status != 0:
+		t.status = f.Status
+		s.complain("%s: task %d: Exited with exit code %d", t.host, t.rank, f.Status)
+	case failure != nil:
+		t.status = 1
+		s.complain("%s: task %d: %v", t.host, t.rank, failure)
+	}
+	if t.status != 0 && s.killAll {
+		s.broadcast(frame{Signal: sigKill})
+	}
+}
