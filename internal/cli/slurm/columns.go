@@ -167,11 +167,10 @@ func sortBy[T any](items []T, order string, columns []column[T]) error {
 
 // compareValues orders numbers and durations by their size, and other text by its bytes.
 func compareValues(a, b string) int {
-	const numeric = "0123456789:-_"
-	if strings.Trim(a, numeric) == "" && strings.Trim(b, numeric) == "" {
-		a, _, _ = strings.Cut(a, "_")
-		b, _, _ = strings.Cut(b, "_")
-		return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
+	first, restA, _ := strings.Cut(a, "_") // as in the ID of an array's member
+	second, restB, _ := strings.Cut(b, "_")
+	if strings.Trim(first+second, "0123456789:-") == "" {
+		return cmp.Or(len(first)-len(second), cmp.Compare(first, second), len(restA)-len(restB), cmp.Compare(restA, restB))
 	}
 	return cmp.Compare(a, b)
 }

@@ -1,12 +1,14 @@
 package slurm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -62,17 +64,37 @@ func scancel(c *call) error {
 			return err
 		}
 		rows = slices.DeleteFunc(rows, func(r *row) bool { return r.Labels.User == "" }) // not from sbatch
-		var failure error
-		for _, target := range targetsOf(rows, cancels) {
-			if err := act(target.ID); errors.Is(err, client.ErrNotFound) && target.Array != nil {
-				return fmt.Errorf("job %s: %w", target.id(), errUnmade)
-			} else if err != nil {
-				c.report(fmt.Errorf("job %s: %w", target.id(), err))
-				failure = cmdutil.ExitCode(1)
+		// Jobs that wait come first, or they would start in the room that the others leave.
+		targets := targetsOf(rows, cancels)
+		waiting := slices.DeleteFunc(slices.Clone(targets), func(r *row) bool { return r.state() != pending })
+		started := slices.DeleteFunc(targets, func(r *row) bool { return r.state() == pending })
+		return cmp.Or(changeAll(waiting, act), changeAll(started, act))
+	})
+}
+
+// changeAll changes several jobs at once, so that they share the masters' commits. It returns the first
+// failure, and gives up at one that is not a refusal.
+func changeAll(rows []*row, change func(id string) error) (first error) {
+	for some := range slices.Chunk(rows, 16) {
+		failures := make([]error, len(some))
+		var wg sync.WaitGroup
+		for i, r := range some {
+			wg.Go(func() { failures[i] = change(r.ID) })
+		}
+		wg.Wait()
+		for i, err := range failures {
+			if errors.Is(err, client.ErrNotFound) && some[i].Array != nil {
+				err = errUnmade
+			}
+			if err != nil {
+				first = cmp.Or(first, fmt.Errorf("job %s: %w", some[i].id(), err))
+			}
+			if err != nil && !isRefusal(err) {
+				return first
 			}
 		}
-		return failure
-	})
+	}
+	return first
 }
 
 // targetsOf returns the rows to cancel or to signal. Members that the launcher has not made yet can be
@@ -125,6 +147,8 @@ func (c *call) forEach(refs []ref, lenient bool, do func(id string) error) error
 		for _, id := range ids {
 			if failed := do(id); errors.Is(failed, client.ErrNotFound) && r.indexes != nil {
 				err = errUnmade
+			} else if failed != nil && !isRefusal(failed) {
+				return fmt.Errorf("job %s: %w", r.text, failed)
 			} else if failed != nil {
 				err = failed
 			}

@@ -1,0 +1,168 @@
+package slurm
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/launcher/job"
+)
+
+var testNow = time.Date(2026, 3, 1, 9, 0, 0, 0, time.Local)
+
+func testCall(in io.Reader) (*call, *bytes.Buffer) {
+	out := new(bytes.Buffer)
+	return &call{ctx: context.Background(), in: in, out: bufio.NewWriter(out), errOut: io.Discard, now: testNow}, out
+}
+
+// A fakeLauncher lists its jobs three to a page, and records the changes that it is asked for.
+type fakeLauncher struct {
+	jobs     []job.Job
+	mu       sync.Mutex
+	changes  []string
+	failFrom int // the cursor from which lists fail; 0 for none
+}
+
+func (f *fakeLauncher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	path, q := strings.TrimPrefix(r.URL.Path, launcherPath+"/v1/jobs"), r.URL.Query()
+	switch cursor := atoi(q.Get("cursor")); {
+	case r.Method == http.MethodPost:
+		f.changes = append(f.changes, path)
+	case path != "":
+		if i := slices.IndexFunc(f.jobs, func(j job.Job) bool { return "/"+j.ID == path }); i >= 0 {
+			_ = json.NewEncoder(w).Encode(f.jobs[i])
+		}
+	case f.failFrom > 0 && cursor >= f.failFrom:
+		http.Error(w, "broken", http.StatusInternalServerError)
+	default:
+		var page job.Page
+		for _, j := range f.jobs {
+			among := func(key, value string) bool { return !q.Has(key) || slices.Contains(q[key], value) }
+			if int(j.Number) > cursor && among("state", string(j.State)) && among("parent", j.Parent) && among("number", fmt.Sprint(j.Number)) {
+				page.Jobs = append(page.Jobs, j)
+			}
+		}
+		if len(page.Jobs) > 3 {
+			page.Jobs, page.Next = page.Jobs[:3], fmt.Sprint(page.Jobs[2].Number)
+		}
+		_ = json.NewEncoder(w).Encode(page)
+	}
+}
+
+func startFake(t *testing.T) *fakeLauncher {
+	labels := map[string]string{labelUser: userName(), labelSize: "1 1 3 573", labelPartition: "batch"}
+	started := testNow.Add(-83 * time.Second)
+	f := &fakeLauncher{jobs: []job.Job{
+		{ID: "a", Name: "longjobname12", State: job.Running, Attempts: 1, Started: started, Hosts: []string{"s1", "s2"}},
+		{ID: "b", Name: "x\x1b", State: job.Failed, Reason: job.ReasonSignal, ExitStatus: new(137), Attempts: 1, Started: started, Ended: testNow},
+		{ID: "c", Name: "arr", State: job.Running, Array: &job.Array{First: 0, Last: 9, Parallel: 2},
+			Children: map[job.State]int{job.Succeeded: 1, job.Running: 1, job.Cancelled: 1, job.Waiting: 7}},
+		{ID: "c_0", Name: "arr", Parent: "c", State: job.Succeeded, Attempts: 1, Started: started, Ended: testNow},
+		{ID: "c_1", Name: "arr", Parent: "c", State: job.Running, Attempts: 1, Started: started, Hosts: []string{"s1"}},
+		{ID: "c_2", Name: "arr", Parent: "c", State: job.Waiting, Reason: job.ReasonLimit},
+		{ID: "c_3", Name: "arr", Parent: "c", State: job.Cancelled, Ended: testNow},
+		{ID: "d", Name: "slow", State: job.Failed, Reason: job.ReasonTimeLimit, ExitStatus: new(0), Ended: testNow.Add(-48 * time.Hour)},
+		{ID: "e", Name: "arr", State: job.Waiting, Reason: job.ReasonHeld},
+	}}
+	for i := range f.jobs {
+		if f.jobs[i].Number = uint64(i + 1); f.jobs[i].ID != "e" { // that one is from meros submit
+			f.jobs[i].Labels = labels
+		}
+	}
+	server := httptest.NewServer(f)
+	t.Cleanup(server.Close)
+	t.Setenv("MEROS_CONFIG", filepath.Join(t.TempDir(), "none"))
+	t.Setenv("MEROS_MASTER", server.Listener.Addr().String())
+	return f
+}
+
+// runLine returns a command's output, followed by its exit status unless that is 0.
+func runLine(line string) string {
+	c, out := testCall(strings.NewReader(""))
+	words := strings.Fields(line)
+	c.name = words[0]
+	if status := c.execute(words[1:]); status != 0 {
+		out.WriteString("exit " + strconv.Itoa(status))
+	}
+	return out.String()
+}
+
+func TestCommands_PrintAsSlurmDoes(t *testing.T) {
+	startFake(t)
+	for line, want := range map[string]string{
+		"squeue -o %i|%t|%M|%R":                  "JOBID|ST|TIME|NODELIST(REASON)\n9|PD|0:00|(JobHeldUser)\n3_[2,4-9%2]|PD|0:00|(JobArrayTaskLimit)\n1|R|1:23|s[1-2]\n3_1|R|1:23|s1\n",
+		"squeue -j 1 -o %5i|%.5i|%3j|%m":         "JOBID|JOBID|NAM|MIN_MEMORY\n1    |    1|lon|573M\n",
+		"squeue -j 1 -O jobid:3,state:.9|,name":  "JOB    STATE|NAME                \n1    RUNNING|longjobname12       \n",
+		"squeue -h -t all -o %i -S i":            "1\n2\n3_0\n3_1\n3_[3%2]\n3_[2,4-9%2]\n9\n",
+		"squeue -h -r -j 3_[4-5],6 -o %i":        "3_2\n3_4\n3_5\n",
+		"squeue -h -t f -o %j":                   "x\\x1b\n",
+		"squeue -h -j 2":                         "",
+		"squeue -h -j 99,98":                     "",
+		"squeue -j 99":                           "exit 1",
+		"squeue -t bogus":                        "exit 1",
+		"sacct -nP -j 2,8 -o jobid,state,exit":   "2|FAILED|0:9\n8|TIMEOUT|0:0\n",
+		"sacct -nP -j 3 -o JobID,JobIDRaw,State": "3_0|4|COMPLETED\n3_1|5|RUNNING\n3_[2,4-9%2]|3|PENDING\n3_[3%2]|3|CANCELLED\n",
+		"sacct -p -j 5 -o jobid":                 "JobID|\n3_1|\n",
+		"sacct -j 1 -o jobid,jobname,state%-8":   "JobID           JobName State    \n------------ ---------- -------- \n1            longjobna+ RUNNING  \n",
+		"sacct -nP -s to -o jobid":               "",
+		"sacct -nP -s to -o jobid -S now-3days":  "8\n",
+		"sacct -o bogus":                         "exit 1",
+		"scontrol show hostnames a[01-02],b":     "a01\na02\nb\n",
+		"scontrol show job 99":                   "exit 1",
+		"sbatch --bogus":                         "exit 255",
+		"sbatch -t x --wrap true":                "exit 255",
+		"sbatch --array a,b --wrap true":         "exit 1",
+		"sbatch":                                 "exit 1",
+	} {
+		assert.Equal(t, want, runLine(line), line)
+	}
+}
+
+// A tool takes a job that is not listed for one that has ended.
+func TestCommands_PrintNoPartOfAList(t *testing.T) {
+	startFake(t).failFrom = 3
+	assert.Equal(t, "exit 1", runLine("squeue"))
+	assert.Equal(t, "exit 1", runLine("sacct"))
+}
+
+func TestScancel_ReachesOnlyWhatIsNamed(t *testing.T) {
+	f := startFake(t)
+	for line, want := range map[string]string{
+		"scancel 1 99":          "/a/cancel",
+		"scancel 3_1":           "/c_1/cancel",
+		"scancel 3_77 1_1":      "",
+		"scancel -n arr":        "/c/cancel",
+		"scancel -t R":          "/a/cancel /c_1/cancel",
+		"scancel -t PD 1":       "",
+		"scancel -s USR1 --me":  "/a/signal /c_1/signal",
+		"scancel":               "exit 1",
+		"scancel --me --name=":  "exit 1",
+		"scancel 1.0":           "exit 1",
+		"scontrol requeue 1,2":  "/a/requeue /b/retry",
+		"scontrol hold JobId=3": "/c/hold",
+	} {
+		out := runLine(line)
+		f.mu.Lock()
+		slices.Sort(f.changes)
+		require.Equal(t, want, out+strings.Join(f.changes, " "), line)
+		f.changes = nil
+		f.mu.Unlock()
+	}
+}
