@@ -113,7 +113,7 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 		case a.failure != nil && (failedSince(since) || k.looping(c.now)):
 			return "; last error: " + a.failure.Message
 		case a.waiting > 0 && a.want.def.Resident():
-			return fmt.Sprintf("; %d waiting for resources or for the slave of a volume (meros queue and meros volumes say why)", a.waiting)
+			return fmt.Sprintf("; %d waiting for resources or for the slave of a volume (meros queue says why)", a.waiting)
 		case a.waiting > 0:
 			return fmt.Sprintf("; %d waiting for resources (meros queue says why)", a.waiting)
 		}
