@@ -64,9 +64,16 @@ srun sh -c 'trap "echo step; exit" USR1; scancel -s USR1 $SLURM_JOB_ID; sleep 60
 scancel -b -s USR1 $SLURM_JOB_ID; sleep 600 & wait`))
 	assert.Regexp(t, `^RUNNING\n.*CANCELLED.*\nagain\n0\n$`, run("", `[ "$SLURM_RESTART_COUNT" ] && exec echo again
 squeue -h -j $SLURM_JOB_ID -o %T; scontrol requeue $SLURM_JOB_ID; exec sleep 600`))
-	assert.Equal(t, "1\n", run("", "kill -USR2 $$"))
+	assert.Equal(t, "1\n", run("", "srun --export=NONE true && kill -USR2 $$"))
 	assert.Equal(t, "FAILED|3:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nFAILED|0:12\n", sh(ann, "sacct -nP -o state,exitcode"))
 	assert.Contains(t, sh(ann, "sbatch -W -D /nonexistent --wrap true"), "needs a shared file system")
+
+	// The task's handler has a child, which a second SIGTERM would end.
+	sh(ann, `sbatch -J saves -N2 -o saved --wrap 'srun sh -c "trap \"sleep 0.3 && echo saved; exit 0\" TERM; echo ready; sleep 600 & wait"'`)
+	testenv.Eventually(t, "the tasks are ready", func() bool { return sh(ann, "grep -c ready saved") == "2\n" })
+	assert.Empty(t, sh(ann, "scancel -n saves"))
+	testenv.Eventually(t, "the job has ended", func() bool { return sh(ann, "squeue -h") == "" })
+	assert.Equal(t, "2\n", sh(ann, "grep -c ^saved saved"))
 
 	out := sh(ann, `sbatch -J held -o own --wrap 'cat $MEROS_SLURM_JOB; sleep 600'`)
 	require.Contains(t, out, "the job runs as nobody, not as root")

@@ -30,6 +30,9 @@ import (
 // joinTimeout is how long the agent of another node tries to reach that of node 0.
 const joinTimeout = 5 * time.Minute
 
+// repeatWindow is how long after a SIGTERM a task gets no other.
+const repeatWindow = 10 * time.Second
+
 // An agent is the first process of one node of a job.
 type agent struct {
 	node      int
@@ -39,9 +42,9 @@ type agent struct {
 	local     variables // what a task gets from its node, whatever srun sends
 
 	mu        sync.Mutex
-	changed   *sync.Cond   // follows each change of the fields below
-	tasks     map[int]bool // the process groups of the tasks that run here
-	free      []int        // cpus by node; these three are for node 0
+	changed   *sync.Cond        // follows each change of the fields below
+	tasks     map[int]time.Time // the process groups of the tasks that run here, and their last SIGTERM
+	free      []int             // cpus by node; these three are for node 0
 	addresses []string
 	steps     int
 }
@@ -56,7 +59,7 @@ func runAgent(args []string) int {
 		}
 	}
 	v := variablesOf(os.Environ())
-	a := &agent{node: atoi(v[rankVariable]), directory: filepath.Join(v["MESOS_SANDBOX"], "slurm"), tasks: map[int]bool{}}
+	a := &agent{node: atoi(v[rankVariable]), directory: filepath.Join(v["MESOS_SANDBOX"], "slurm"), tasks: map[int]time.Time{}}
 	a.changed = sync.NewCond(&a.mu)
 	var status int
 	var err error
@@ -247,6 +250,10 @@ func isLocal(name string) bool {
 // localize gives a process of this node its variables, and the commands on its path.
 func (a *agent) localize(v variables) {
 	maps.Copy(v, a.local)
+	a.extendPath(v)
+}
+
+func (a *agent) extendPath(v variables) {
 	if bin := binDirectory(a.local[jobFileVariable]); !slices.Contains(filepath.SplitList(v["PATH"]), bin) {
 		v["PATH"] = bin + ":" + cmp.Or(v["PATH"], os.Getenv("PATH"))
 	}
@@ -369,8 +376,19 @@ func (a *agent) signalTasks(n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for leader := range a.tasks {
-		signalGroup(leader, n)
+		a.signalTask(leader, n)
 	}
+}
+
+// signalTask needs mu. A job's stop comes both from the supervisor and through srun, and a second
+// SIGTERM could end a task that is saving its work.
+func (a *agent) signalTask(leader, n int) {
+	if n == sigTerm && time.Since(a.tasks[leader]) < repeatWindow {
+		return
+	} else if n == sigTerm {
+		a.tasks[leader] = time.Now()
+	}
+	signalGroup(leader, n)
 }
 
 // change edits the fields that mu guards.

@@ -34,6 +34,9 @@ func (a *agent) runTask(l *link, r *taskRequest) {
 		a.localize(v)
 		v.set("TMPDIR", ownTemporary)
 	}
+	if v["PATH"] == "" { // as with --export=NONE
+		a.extendPath(v)
+	}
 	cmd := &exec.Cmd{Args: argv, Env: v.environ(), Dir: string(r.Directory), SysProcAttr: ownGroup()}
 	pipes, err := start(cmd, v["PATH"])
 	if err != nil {
@@ -44,7 +47,7 @@ func (a *agent) runTask(l *link, r *taskRequest) {
 		return
 	}
 	pid := cmd.Process.Pid
-	a.change(func() { a.tasks[pid] = true })
+	a.change(func() { a.tasks[pid] = time.Time{} })
 	var exited atomic.Bool
 	var copying sync.WaitGroup
 	for stream, pipe := range pipes[1:] {
@@ -79,7 +82,7 @@ func (a *agent) runTask(l *link, r *taskRequest) {
 					_ = l.send(frame{Taken: true})
 				}()
 			case f.Signal != 0 && !exited.Load():
-				signalGroup(pid, f.Signal)
+				a.change(func() { a.signalTask(pid, f.Signal) })
 			}
 		}
 	}()

@@ -155,7 +155,7 @@ func (c *call) connect(leaderWait time.Duration, do func() error) error {
 		return err
 	}
 	c.flags.LeaderWait = leaderWait
-	return c.flags.With(func(master *client.Client) error {
+	err := c.flags.With(func(master *client.Client) error {
 		c.master = master
 		c.do = func(ctx context.Context, method, path string, in, out any) error {
 			return master.Do(ctx, method, launcherPath+path, in, out)
@@ -163,6 +163,10 @@ func (c *call) connect(leaderWait time.Duration, do func() error) error {
 		c.jobs = jobclient.New(c.do)
 		return do()
 	})
+	if err != nil && c.master == nil && os.Getenv(jobFileVariable) != "" {
+		return fmt.Errorf("%w; in a job, this command needs your own context, on the shared file system", err)
+	}
+	return err
 }
 
 const launcherPath = "/service/" + jobclient.BuiltIn

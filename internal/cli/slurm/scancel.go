@@ -75,7 +75,7 @@ func scancel(c *call) error {
 // changeAll changes several jobs at once, so that they share the masters' commits. It returns the first
 // failure, and gives up at one that is not a refusal.
 func changeAll(rows []*row, change func(id string) error) (first error) {
-	for some := range slices.Chunk(rows, 16) {
+	for some := range slices.Chunk(rows, 4) { // the client keeps as many connections
 		failures := make([]error, len(some))
 		var wg sync.WaitGroup
 		for i, r := range some {
