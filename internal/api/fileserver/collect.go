@@ -152,6 +152,9 @@ func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err
 	if err != nil || len(markers) == 0 {
 		return moved, errors.Join(err, fmt.Errorf("%s has no files of a cluster", from))
 	}
+	if len(markers) > 1 { // the other clusters would lose their files
+		return moved, fmt.Errorf("%s has the files of %d clusters (allowed: 1); copy your cluster's directory in it with another tool", from, len(markers))
+	}
 	// Two names may lead to one place, which only an experiment shows.
 	const witness = "meros-move"
 	if err := from.Put(ctx, witness, 1, strings.NewReader("1")); err != nil {

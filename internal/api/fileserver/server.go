@@ -154,6 +154,8 @@ func (s *Server) open(ctx context.Context, resume bool) error {
 		if err := json.Unmarshal(stored, &rec); err != nil {
 			return fmt.Errorf("decode the file store's record: %w", err)
 		}
+	} else if Holds(ctx, s.cfg.Store, s.cfg.Cluster()) {
+		rec.Reign = 0 // a restored snapshot may be older than the record
 	}
 	restored := s.cfg.Reign > rec.Reign+restoreGap
 	adopt := resume || restored || rec.Store == "" || rec.Store != s.cfg.Store.String() && !s.anyPins(ctx)

@@ -169,6 +169,26 @@ func TestServer_Collects(t *testing.T) {
 	collects("0s", 2)
 }
 
+// A snapshot from before the first upload has no record, but the store may have the original's files.
+func TestServer_RestoreWithoutRecordPausesCollection(t *testing.T) {
+	r := newRig(t)
+	r.put("a", files.KindFile, "of the original")
+	r.record = nil
+	r.elect(1 << 20)
+	_, err := r.collect("admin", "0s")
+	require.ErrorContains(t, err, "paused")
+}
+
+func TestMove_RefusesSharedStore(t *testing.T) {
+	from, to, ctx := filestore.Dir(t.TempDir()), filestore.Dir(t.TempDir()), t.Context()
+	for _, cluster := range []string{"c", "d"} {
+		require.NoError(t, from.Put(ctx, cluster+"/"+markerName, 1, strings.NewReader("1")))
+	}
+	_, err := Move(ctx, from, to)
+	require.ErrorContains(t, err, "files of 2 clusters")
+	require.True(t, Holds(ctx, from, "c") && Holds(ctx, from, "d"))
+}
+
 var writeFixture = flag.Bool("write-fixture", false, "write testdata/v1, if it does not exist")
 
 // The fixture has a record, a reference, a tree and a store's layout as the first release wrote them.
