@@ -109,16 +109,17 @@ func (c *call) authorizer(terms access.Terms) func(core.Claim) *spec.Error {
 	}
 }
 
-// tenantOf returns Request.Tenant for a caller; nil if the policy gives it no roles and no caps.
+// tenantOf returns Request.Tenant for a caller; nil if the policy gives it no roles, no caps and
+// no default access.
 func tenantOf(terms access.Terms) *core.Tenant {
 	k, roles := terms.Cap(), terms.Roles()
-	if !terms.Capped() && k.Principals == nil && roles == nil {
+	if !terms.Capped() && k.Principals == nil && roles == nil && terms.ServiceAccess() == 0 {
 		return nil
 	}
 	caps := [...]int{core.LimitDeployments: k.Deployments, core.LimitApps: k.Apps, core.LimitInstances: k.Instances, core.LimitStoreMiB: k.StoreMiB,
 		core.LimitGroups: 0, core.LimitServicePorts: 0}
 	return &core.Tenant{
-		Roles: roles, LowestPort: terms.LowestServicePort(),
+		Roles: roles, LowestPort: terms.LowestServicePort(), Access: terms.ServiceAccess(),
 		Role: func(id string) string { return terms.Role(access.WriteApp, id) },
 		User: func(id string) string { return terms.User(access.WriteApp, id) },
 		Owns: func(id string) bool { return terms.Allows(access.WriteApp, access.Object{Name: id}) },

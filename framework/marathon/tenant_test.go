@@ -23,9 +23,10 @@ const tenantsPolicy = `{"rules": [
 	{"principals": ["admin"], "grant": "admin"},
 	{"principals": ["a"], "grant": "tenant", "roles": ["team-a"], "users": [":default", "a"], "apps": ["/a"]},
 	{"principals": ["b"], "grant": "tenant", "roles": ["team-b"], "users": [":default", "b"], "apps": ["/b"]},
-	{"principals": ["c"], "grant": "tenant", "apps": ["/c"]}],
+	{"principals": ["c"], "grant": "tenant", "apps": ["/c"]},
+	{"principals": ["d"], "grant": "tenant", "roles": ["team-d"], "apps": ["/d"]}],
 "admission": [{"principals": ["a"], "host_paths": ["/srv/a"], "images": ["r.example/a", ":none"], "networks": ["host"], "limit_ratio": 2,
-	"limits": {"disk": 100}}],
+	"limits": {"disk": 100}}, {"principals": ["d"], "service_access": "tenant"}],
 "caps": [{"principals": ["b"], "apps": 3, "instances": 5}, {"principals": ["c"], "store_mib": 1, "service_names": 1}]}`
 
 func checkerFor(t *testing.T, name string) *access.Checker {
@@ -132,6 +133,19 @@ func TestTenant_ServiceNames(t *testing.T) {
 	s.as("a").expect(201, "", "PUT", "/v2/apps/a/1", app)
 	c.expect(200, "", "PUT", "/v2/apps/c/1?force=true", `{"instances":0}`)
 	c.expect(200, "", "PUT", "/v2/apps/c/2?force=true", app)
+}
+
+func TestTenant_DefaultAccess(t *testing.T) {
+	s := open(t)
+	d, db := s.as("d"), `{"cmd":"x","instances":0,"portDefinitions":[{"port":5432}]}`
+	s.as("b").expect(201, "", "PUT", "/v2/apps/b/db", db)
+	d.expect(201, "", "PUT", "/v2/apps/d/db?strict=true", db)
+	d.expect(200, `"access":"tenant"`, "GET", "/v2/apps/d/db", "")
+	d.expect(201, `"access":"anyone"`, "POST", "/v2/apps?strict=true", `{"id":"/d/web","cmd":"x","instances":0,"access":"anyone"}`)
+	d.expect(201, `"access":"tenant"`, "POST", "/v2/pods", `{"id":"/d/pod","scaling":{"kind":"fixed","instances":0},"containers":[
+		{"name":"c","resources":{"cpus":0.1,"mem":32},"exec":{"command":{"shell":"x"}},"endpoints":[{"name":"http","servicePort":5432}]}]}`)
+	_, _, others := s.as("b").call("GET", "/v2/apps/b/db", "")
+	require.NotContains(t, others, `"access"`)
 }
 
 // Apps without instances and groups without apps take no resources, so no quota bounds them.

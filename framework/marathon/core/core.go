@@ -64,7 +64,7 @@ func New(cfg Config) (*Core, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	return &Core{cfg: cfg.withDefaults(), instances: map[string]*instance{}, parts: map[string]*part{}, totals: totals{ports: map[int]int{}}, waits: map[uint64]func(string){},
+	return &Core{cfg: cfg.withDefaults(), instances: map[string]*instance{}, parts: map[string]*part{}, totals: totals{ports: map[int]int{}, names: map[string][]string{}}, waits: map[uint64]func(string){},
 		holds: map[string]*hold{}, targets: map[string]*hold{}, wiping: map[string]*idleVolume{},
 		timers: btree.NewBTreeGOptions(func(a, b *timer) bool {
 			if !a.at.Equal(b.at) {

@@ -217,6 +217,12 @@ func (c *Core) probeReadiness(i *instance) {
 	if i.readinessTimer != nil || i.ready || i.terminating || !i.heard || i.state != offer.Running {
 		return
 	}
+	if i.def().Access.Private() { // its slave probes, and reports each change
+		if i.check != nil {
+			c.applyReadiness(i, &Probed{Status: i.check.Status})
+		}
+		return
+	}
 	r := &i.def().ReadinessChecks[0]
 	// Should the answer get lost, this asks again.
 	i.readinessTimer = c.setTimer(c.now.Add(spec.Seconds(r.TimeoutSeconds+r.IntervalSeconds)), func() { i.readinessTimer = nil; c.probeReadiness(i) })
@@ -228,6 +234,16 @@ func (c *Core) handleReadiness(i *instance, ev *Probed) {
 	if i.ready || i.readinessTimer == nil {
 		return
 	}
+	c.stopTimer(i.readinessTimer)
+	i.readinessTimer = nil
+	c.applyReadiness(i, ev)
+	if !i.ready {
+		interval := spec.Seconds(i.def().ReadinessChecks[0].IntervalSeconds)
+		i.readinessTimer = c.setTimer(c.now.Add(interval), func() { i.readinessTimer = nil; c.probeReadiness(i) })
+	}
+}
+
+func (c *Core) applyReadiness(i *instance, ev *Probed) {
 	r := &i.def().ReadinessChecks[0]
 	status := ev.Status
 	if status == 0 {
@@ -238,12 +254,8 @@ func (c *Core) handleReadiness(i *instance, ev *Probed) {
 	if r.PreserveLastResponse {
 		i.response.LastResponse = &ReadyMessage{Status: status, ContentType: ev.Type, Body: ev.Body}
 	}
-	c.stopTimer(i.readinessTimer)
-	i.readinessTimer = nil
 	c.markDirty(i.app) // its readiness is now known
-	if !i.ready {
-		i.readinessTimer = c.setTimer(c.now.Add(spec.Seconds(r.IntervalSeconds)), func() { i.readinessTimer = nil; c.probeReadiness(i) })
-	} else if !i.terminating && i.pendingKill == nil {
+	if i.ready && !i.terminating && i.pendingKill == nil {
 		c.commit([]Change{i.entry()}, false, func(string) {}) // if it is lost, the next leader probes again
 	}
 	c.reclassify(i)

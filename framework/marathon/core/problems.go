@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/fair"
+	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -62,7 +63,8 @@ func (c *Core) noteCondition(a *app) {
 }
 
 func (c *Core) needsReview(a *app) bool {
-	return a.want.def != nil && (!a.condition.shortSince.IsZero() || a.mode != steady || a.condition.looping(c.now) || len(a.volumeProblems()) > 0)
+	return a.want.def != nil && (!a.condition.shortSince.IsZero() || a.mode != steady || a.condition.looping(c.now) ||
+		len(a.volumeProblems()) > 0 || c.namesake(nil, a.id) != "")
 }
 
 func (c *Core) scheduleReview() {
@@ -107,6 +109,11 @@ func ownerOf(a *app) string {
 func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	k := &a.condition
 	out = a.volumeProblems()
+	if c.namesake(nil, a.id) != "" {
+		out = append(out, offer.Problem{Code: "service-name-shared", Severity: offer.SeverityWarning,
+			Advice: "Create one of the apps again under another ID.",
+			Kind:   "service", Subject: a.id, Message: fmt.Sprintf("shares the name %s.%s with another app, so its clients reach both", spec.Reversed(a.id), offer.ServiceDomain)})
+	}
 	failedSince := func(t time.Time) bool { return k.failures > 0 && !k.failedAt.Before(t) }
 	cause := func(since time.Time) string {
 		switch {

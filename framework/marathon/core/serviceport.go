@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -28,9 +29,9 @@ func (c *Core) servesNames(h *change) bool { return c.cfg.CheckServices || h.ask
 
 type serviceConflict struct{ path, text string }
 
-// serviceConflicts finds new apps whose ID cannot be their DNS name, and service ports that another
-// app has or that a tenant may not take. What an app already has stays allowed, and so does a return
-// to an earlier version.
+// serviceConflicts finds new apps whose ID cannot be their DNS name or gives them another app's, and
+// service ports that another app has or that a tenant may not take. What an app already has stays
+// allowed, and so does a return to an earlier version.
 func (c *Core) serviceConflicts(f *draft, t *Tenant) (out []serviceConflict) {
 	users := map[int]int{} // the change in the number of uses of each port; looked up
 	for _, id := range f.ids() {
@@ -41,6 +42,7 @@ func (c *Core) serviceConflicts(f *draft, t *Tenant) (out []serviceConflict) {
 			users[port]++
 		}
 	}
+	added := map[string]string{} // the new app with each name
 	for _, id := range f.ids() {
 		def, from := f.apps[id].def, c.latest(id).def
 		if def == nil || f.apps[id].configVersion != f.version {
@@ -48,6 +50,12 @@ func (c *Core) serviceConflicts(f *draft, t *Tenant) (out []serviceConflict) {
 		}
 		if err := offer.ValidateServiceName(spec.Reversed(id)); err != nil && from == nil && def.ServesClients() {
 			out = append(out, serviceConflict{"/id", fmt.Sprintf("is %s: %v", id, err)})
+		}
+		if name := spec.Reversed(id); from == nil {
+			if other := cmp.Or(c.namesake(f, id), added[name]); other != "" {
+				out = append(out, serviceConflict{"/id", fmt.Sprintf("is %s, must not have the same service name as %s: %s.%s", id, other, name, offer.ServiceDomain)})
+			}
+			added[name] = id
 		}
 		for i, port := range portsOf(def) {
 			must := "a service port that no other app has"
@@ -67,6 +75,17 @@ func (c *Core) serviceConflicts(f *draft, t *Tenant) (out []serviceConflict) {
 		}
 	}
 	return out
+}
+
+// namesake returns another existing app with the same service name, as /db.shop for /shop/db, or "".
+// It skips those that f, which may be nil, deletes.
+func (c *Core) namesake(f *draft, id string) string {
+	for _, other := range c.totals.names[spec.Reversed(id)] {
+		if other != id && c.defined(f, other) != nil {
+			return other
+		}
+	}
+	return ""
 }
 
 func portsOf(def *spec.App) []int {

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -51,6 +52,10 @@ type storedVersion struct {
 	Available bool `json:"available,omitempty"`
 }
 
+// A privateVersion is how a version with private ports is stored. Older releases cannot read an
+// array there, so they stop instead of ignoring the access and starting open instances.
+type privateVersion [1]*storedVersion
+
 // entry is a version as it is stored. With gone set it is no longer than without.
 func (v *version) entry(id string, gone spec.Time) Change {
 	s := storedVersion{Since: v.configVersion, Gone: gone}
@@ -62,6 +67,9 @@ func (v *version) entry(id string, gone spec.Time) Change {
 			s.Pod = entry("", v.def.Pod).Value
 		} else {
 			s.App = entry("", v.def).Value
+		}
+		if v.def.Access.Private() {
+			return entry(versionKey(id, v.at), privateVersion{&s})
 		}
 	}
 	return entry(versionKey(id, v.at), s)
@@ -176,7 +184,11 @@ func (c *Core) loadVersion(e Entry) error {
 		return err
 	}
 	var s storedVersion
-	if err := json.Unmarshal(e.Value, &s); err != nil {
+	var to any = &s
+	if bytes.HasPrefix(e.Value, []byte("[")) {
+		to = &privateVersion{&s}
+	}
+	if err := json.Unmarshal(e.Value, to); err != nil {
 		return err
 	}
 	v := &version{at: at, configVersion: s.Since, available: s.Available}

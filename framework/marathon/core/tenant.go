@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/offer"
 )
 
 // A Tenant is a client as an access policy sees it. Its functions are required, and must not block.
@@ -16,6 +17,8 @@ type Tenant struct {
 	Roles []string
 	// LowestPort is the lowest service port that an app may take while slaves serve names.
 	LowestPort int
+	// Access is given to new and changed apps with ports that set none.
+	Access offer.ServiceAccess
 	// Owns reports whether an app counts against the tenant's shares.
 	Owns func(id string) bool
 	// Share returns how much of one of the limits the tenant may have, and how much all clients
@@ -67,6 +70,15 @@ func (t *Tenant) withRole(def, from *spec.App) *spec.App {
 		return def
 	}
 	return def.WithRole(role)
+}
+
+// withAccess gives a tenant's app without an access the tenant's, unless it is only scaled or
+// restarted.
+func (t *Tenant) withAccess(def, from *spec.App) *spec.App {
+	if t == nil || def.Access != offer.AccessDefault || !def.HasPorts() || from != nil && def.SameConfig(from) {
+		return def
+	}
+	return def.WithAccess(t.Access)
 }
 
 // allowsRole reports whether an app may name a role. The client's right to it is claimed

@@ -2,6 +2,7 @@ package core
 
 import (
 	"math/bits"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -13,6 +14,7 @@ import (
 type totals struct {
 	apps, instances int
 	ports           map[int]int          // how many apps have each service port
+	names           map[string][]string  // the IDs of the apps with each service name
 	taken           [1 << 16 / 64]uint64 // a bit for each key of ports
 	deletedApps     btree.Set[string]    // whose versions are still kept
 	deletedGroups   btree.Set[string]
@@ -35,6 +37,12 @@ func (t *totals) add(def *spec.App, sign int) {
 		return
 	}
 	t.apps += sign
+	name := spec.Reversed(def.ID)
+	if sign > 0 {
+		t.names[name] = append(t.names[name], def.ID)
+	} else if t.names[name] = slices.DeleteFunc(t.names[name], func(id string) bool { return id == def.ID }); len(t.names[name]) == 0 {
+		delete(t.names, name)
+	}
 	t.instances += sign * def.Instances
 	for _, port := range def.ServicePorts() {
 		if port <= 0 || port >= 1<<16 {

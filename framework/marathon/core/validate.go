@@ -1,10 +1,12 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/offer"
 )
 
 // normalizeDraft fills in roles, users, service ports and versions, and drops unchanged apps.
@@ -31,6 +33,9 @@ func (c *Core) normalizeDraft(f *draft, tenant *Tenant) *spec.Error {
 			continue
 		}
 		def := *v.def
+		if def.Access == offer.AccessDefault && back == 0 && from.def != nil && from.def.Access.Private() {
+			def = *def.WithAccess(from.def.Access) // leaving the field out opens nothing
+		}
 		if role := c.enforcedRole(f, id); role != "" && (from.def == nil || from.def.Role != def.Role) { // existing apps keep their role
 			if def.Role == "" {
 				def = *def.WithRole(role)
@@ -51,6 +56,12 @@ func (c *Core) normalizeDraft(f *draft, tenant *Tenant) *spec.Error {
 			return err
 		}
 		if err := c.assignServicePorts(&def, from.def, used); err != nil {
+			return err
+		}
+		if back == 0 {
+			def = *tenant.withAccess(&def, from.def) // it compares the assigned ports too
+		}
+		if err := c.cfg.allowsAccess(&def); err != nil && (from.def == nil || !def.SameConfig(from.def)) {
 			return err
 		}
 		v.def = def.Versioned(f.version, spec.VersionInfo{LastScalingAt: f.version, LastConfigChangeAt: f.version})
@@ -74,6 +85,13 @@ func (c *Core) normalizeDraft(f *draft, tenant *Tenant) *spec.Error {
 	return nil
 }
 
+func (cfg *Config) allowsAccess(a *spec.App) *spec.Error {
+	if a.Access == offer.AccessTenant && cmp.Or(a.Role, cfg.Roles[0]) == "*" {
+		return spec.Invalid("/access", "is tenant, must be cluster or anyone in the role *, which everybody shares; or give the app and its clients a role")
+	}
+	return a.ValidatePrivate()
+}
+
 // assignServicePorts replaces each service port of 0 with the app's previous port if possible, or
 // else with one that is neither taken nor in used.
 func (c *Core) assignServicePorts(def, from *spec.App, used map[int]bool) *spec.Error {
@@ -94,7 +112,8 @@ func (c *Core) assignServicePorts(def, from *spec.App, used map[int]bool) *spec.
 		if p != 0 {
 			continue
 		}
-		if i < len(had) && !slices.Contains(ports, had[i]) {
+		// Another app may have taken the port while this one was private.
+		if i < len(had) && !slices.Contains(ports, had[i]) && (def.Access.Private() || !from.Access.Private() || c.totals.ports[had[i]] == 0) {
 			ports[i] = had[i]
 			continue
 		}

@@ -160,8 +160,8 @@ func (c *Core) taskOf(i *instance) Task {
 	if i.terminating && !i.state.Terminal() {
 		t.State = offer.Killing
 	}
-	for _, p := range i.def().Served() {
-		t.ServicePorts = append(t.ServicePorts, p.Port)
+	if i.parts == nil {
+		t.ServicePorts = nonNil(i.def().ServicePorts())
 	}
 	for n, v := range i.def().Persistent() {
 		t.LocalVolumes = append(t.LocalVolumes, LocalVolume{i.app.id, v.Path, launcher.VolumeID(offer.TaskID(i.volumeTaskID()), n)})

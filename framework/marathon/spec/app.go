@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/framework/internal/lenient"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -28,6 +29,7 @@ type App struct {
 	PortDefinitions            []Port                    `json:"portDefinitions,omitzero"` // nil with the network Bridged: load balancers would look there
 	RequirePorts               bool                      `json:"requirePorts"`
 	Networks                   []Network                 `json:"networks"`
+	Access                     offer.ServiceAccess       `json:"access,omitzero"` // who can connect; see WithAccess
 	BackoffSeconds             int                       `json:"backoffSeconds"`
 	BackoffFactor              float64                   `json:"backoffFactor"`
 	MaxLaunchDelaySeconds      int                       `json:"maxLaunchDelaySeconds"`

@@ -74,6 +74,7 @@ func (o *object) app(base *App, group string) *App {
 	o.fetch(&a.Fetch)
 	o.flag("requirePorts", &a.RequirePorts)
 	o.wiring(&a)
+	o.access(&a.Access)
 	o.integer("backoffSeconds", &a.BackoffSeconds)
 	o.number("backoffFactor", &a.BackoffFactor)
 	o.integer("maxLaunchDelaySeconds", &a.MaxLaunchDelaySeconds)
@@ -110,7 +111,7 @@ func (o *object) app(base *App, group string) *App {
 	// Said to clients, without effect since Marathon 1.5, or only for custom executors.
 	o.ignore("version", "versionInfo", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy", "deployments", "tasks", "readinessCheckResults",
 		"lastTaskFailure", "taskStats", "storeUrls", "residency", "executorResources")
-	return &a
+	return a.WithAccess(a.Access)
 }
 
 // id reads an id; what is known already is not changed by it.

@@ -13,14 +13,22 @@ import (
 // port. Every app has that port, whether it listens on it or not.
 func (a *App) ServesClients() bool {
 	if a.Pod != nil {
-		return slices.ContainsFunc(a.ServicePorts(), func(port int) bool { return port != 0 })
+		return slices.ContainsFunc(a.declaredPorts(), func(port int) bool { return port != 0 })
 	}
 	served := a.Served()
 	return len(served) > 1 || len(served) == 1 && (served[0].Name != "default" || len(a.HealthChecks)+len(a.ReadinessChecks) > 0)
 }
 
 // ServicePorts returns the service port of each port of an app, or of each endpoint of a pod.
-func (a *App) ServicePorts() (out []int) {
+// A private one has none.
+func (a *App) ServicePorts() []int {
+	if a.Access.Private() {
+		return nil
+	}
+	return a.declaredPorts()
+}
+
+func (a *App) declaredPorts() (out []int) {
 	if a.Pod != nil {
 		for _, part := range a.Pod.parts {
 			out = append(out, part.endpointPorts...)
@@ -51,7 +59,7 @@ func (a *App) ServicePortPath(i int) string {
 // discovery describes an instance that has these ports of its host. Marathon decides when it is
 // available, because only Marathon knows its readiness and some of its health checks.
 func (a *App) discovery(ports []int) *offer.Discovery {
-	out := &offer.Discovery{Name: Reversed(a.ID), AwaitReady: true}
+	out := &offer.Discovery{Name: Reversed(a.ID), AwaitReady: true, Access: a.Access}
 	if a.ServesClients() { // also without built-in discovery, for proxies that poll
 		out.StopDelay = offer.DefaultStopDelay
 	}
@@ -84,7 +92,7 @@ func (a *App) servicePorts(i int, p Port) (virtual, service uint16) {
 	if p.Labels["VIP_0"] != "" {
 		virtual = 0
 	}
-	if a.fixed(i) == p.Port { // the instance itself listens there
+	if a.Access.Private() || a.fixed(i) == p.Port { // in the second case the instance itself listens there
 		service = 0
 	}
 	return virtual, service

@@ -15,19 +15,20 @@ import (
 
 // A Pod is programs that run together: on one host, with its network, all of them or none.
 type Pod struct {
-	ID          string            `json:"id"`
-	Labels      map[string]string `json:"labels"`
-	User        string            `json:"user,omitempty"`
-	Role        string            `json:"role,omitempty"`
-	Environment map[string]Value  `json:"environment"`
-	Secrets     map[string]Secret `json:"secrets,omitempty"`
-	Containers  []PodContainer    `json:"containers"`
-	Volumes     []PodVolume       `json:"volumes"`
-	Networks    []Network         `json:"networks"`
-	Scaling     Scaling           `json:"scaling"`
-	Scheduling  Scheduling        `json:"scheduling"`
-	Version     Time              `json:"version"`
-	parts       []*App            // one for each container: what it would be as an app of its own
+	ID          string              `json:"id"`
+	Labels      map[string]string   `json:"labels"`
+	User        string              `json:"user,omitempty"`
+	Role        string              `json:"role,omitempty"`
+	Environment map[string]Value    `json:"environment"`
+	Secrets     map[string]Secret   `json:"secrets,omitempty"`
+	Containers  []PodContainer      `json:"containers"`
+	Volumes     []PodVolume         `json:"volumes"`
+	Networks    []Network           `json:"networks"`
+	Access      offer.ServiceAccess `json:"access,omitzero"`
+	Scaling     Scaling             `json:"scaling"`
+	Scheduling  Scheduling          `json:"scheduling"`
+	Version     Time                `json:"version"`
+	parts       []*App              // one for each container: what it would be as an app of its own
 }
 
 // Scaling is how many instances of a pod there are.
@@ -184,6 +185,7 @@ func (o *object) pod(p *Pod) {
 	o.labels("labels", &p.Labels)
 	o.text("user", &p.User)
 	o.text("role", &p.Role)
+	o.access(&p.Access)
 	if o.networks(&p.Networks, podOnBridge) && p.Networks[0].Mode == ownAddress {
 		p.Networks[0].Mode = Bridged
 	}
@@ -328,7 +330,7 @@ func (p *Pod) app() *App {
 	a.Pod, a.Instances, a.Labels, a.PortDefinitions = p, p.Scaling.Instances, p.Labels, []Port{}
 	a.BackoffSeconds, a.BackoffFactor, a.MaxLaunchDelaySeconds = s.Backoff.Backoff, s.Backoff.BackoffFactor, s.Backoff.MaxLaunchDelay
 	a.UpgradeStrategy, a.KillSelection, a.UnreachableStrategy = s.Upgrade, s.KillSelection, s.UnreachableStrategy
-	a.AcceptedResourceRoles, a.Secrets, a.Role = s.Placement.AcceptedResourceRoles, p.Secrets, p.Role
+	a.AcceptedResourceRoles, a.Secrets, a.Role, a.Access = s.Placement.AcceptedResourceRoles, p.Secrets, p.Role, p.Access
 	for _, k := range s.Placement.Constraints {
 		one := []string{k.FieldName, k.Operator}
 		if k.Value != "" {
@@ -365,7 +367,7 @@ var podPaths = strings.NewReplacer("/portDefinitions", "/endpoints", "/container
 // part is a container as an app of its own.
 func (p *Pod) part(k *PodContainer, held []Mount) *App {
 	a := NewApp(p.ID)
-	a.User, a.PortDefinitions, a.RequirePorts, a.Secrets = p.User, []Port{}, true, p.Secrets
+	a.User, a.PortDefinitions, a.RequirePorts, a.Secrets, a.Access = p.User, []Port{}, true, p.Secrets, p.Access
 	if k.User != "" {
 		a.User = k.User
 	}

@@ -102,6 +102,9 @@ func (a *App) Ports(given []uint64) []int {
 func (a *App) Task(id string, secrets map[string][]byte) core.Task {
 	t := offer.Task{ID: offer.TaskID(id), Name: Reversed(a.ID), Resources: a.Resources(), Image: a.taskImage()}
 	t.Endless = true
+	if a.Access.Private() { // it limits the placement
+		t.Discovery = &offer.Discovery{Access: a.Access}
+	}
 	c := &offer.Command{User: a.User}
 	switch {
 	case a.Cmd != "":
@@ -197,7 +200,7 @@ func (a *App) Complete(t *offer.Task, host string, ports []int, secrets map[stri
 	t.Command = &c
 	t.Ports, t.Discovery = a.leads(ports), a.discovery(ports)
 	inside := a.inside(ports) // where the slave looks, too
-	t.Health, t.Check = slaveHealth(a.HealthChecks, inside), a.Check.task(inside)
+	t.Health, t.Check = slaveHealth(a.HealthChecks, inside), a.slaveCheck(inside)
 	if len(secrets) > 0 {
 		a.fillSecretFiles(t, secrets)
 	}

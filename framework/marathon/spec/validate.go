@@ -32,7 +32,7 @@ func (a *App) Validate() *Error {
 	c.strategy(a)
 	c.health(a)
 	c.container(a)
-	if err := c.invalid(); err != nil {
+	if err := cmp.Or(a.ValidatePrivate(), c.invalid()); err != nil {
 		return err
 	}
 	// What is left is what launcher and slave ask of every task.
@@ -40,7 +40,7 @@ func (a *App) Validate() *Error {
 	if err := offer.ValidateChecks(&offer.Task{Health: slaveHealth(a.HealthChecks, ports)}); err != nil {
 		return Invalid("/healthChecks", "%v", err)
 	}
-	if err := offer.ValidateChecks(&offer.Task{Check: a.Check.task(ports)}); err != nil {
+	if err := offer.ValidateChecks(&offer.Task{Check: a.slaveCheck(ports)}); err != nil {
 		return Invalid("/check", "%v", err)
 	}
 	t := a.Task("check", nil)
