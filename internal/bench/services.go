@@ -17,7 +17,8 @@ func servicesBenchmark() benchmark {
 			fs.IntVar(&o.upgrades, "upgrades", 10, "upgrades that succeed")
 			fs.IntVar(&o.requests, "requests", 50_000, "the load goes on until it has sent this many")
 			fs.IntVar(&o.changes, "changes", 100, "changes of health whose propagation is timed")
-			fs.DurationVar(&o.compare, "compare", 3*time.Second, "length of each of the nine runs that compare throughput")
+			fs.DurationVar(&o.compare, "compare", 3*time.Second, "length of each run that compares throughput")
+			fs.BoolVar(&o.private, "private", false, "make the apps private to their tenant, and compare throughput with that of open apps")
 			return o.run
 		},
 	}
@@ -26,4 +27,5 @@ func servicesBenchmark() benchmark {
 type rollOptions struct {
 	upgrades, requests, changes int
 	compare                     time.Duration
+	private                     bool
 }

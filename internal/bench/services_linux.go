@@ -31,10 +31,15 @@ func (o *rollOptions) run(ctx context.Context, r *report) (err error) {
 	if err != nil {
 		return err
 	}
+	steps := []func(context.Context, *report, *shopcluster.Cluster) error{o.roll, o.propagation, o.throughput}
+	if o.private {
+		c.ShopYAML = strings.ReplaceAll(c.ShopYAML, "    cpus:", "    role: shop\n    access: tenant\n    cpus:")
+		steps = append(steps, o.versusOpen)
+	}
 	if _, err := c.Meros(ctx, c.ShopYAML, "apply", "-"); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context, *report, *shopcluster.Cluster) error{o.roll, o.propagation, o.throughput} {
+	for _, step := range steps {
 		if err := step(ctx, r, c); err != nil {
 			return err
 		}
@@ -226,19 +231,55 @@ func (o *rollOptions) throughput(ctx context.Context, r *report, c *shopcluster.
 	var counts [3]float64
 	for range 3 {
 		for i, url := range []string{"http://" + direct + "/health", "http://" + virtual[0].String() + ":8000/health", webURL} {
-			load, err := c.StartLoad(client, url)
+			requests, err := o.countRequests(c, client, url)
 			if err != nil {
 				return err
 			}
-			time.Sleep(o.compare)
-			requests, failed, why := load.Stop()
-			if failed > 0 || requests == 0 {
-				return fmt.Errorf("%s: %d of %d requests failed: %s", url, failed, requests, why)
-			}
-			counts[i] += float64(requests)
+			counts[i] += requests
 		}
 	}
+	r.set("per_second", counts[1]/3/o.compare.Seconds())
 	r.set("vs_direct", counts[1]/counts[0])
 	r.set("vs_direct_uncached", counts[2]/counts[0])
 	return nil
+}
+
+// versusOpen compares new connections to the virtual IP while all apps are private and while none is,
+// so that the slaves have no filter. The two alternate, which spreads the machine's other load.
+func (o *rollOptions) versusOpen(ctx context.Context, r *report, c *shopcluster.Cluster) error {
+	onS2 := strings.Replace(c.ShopYAML, "instances: 3", "instances: 1\n    constraints: [[hostname, IS, s2]]", 1)
+	virtual, err := shopcluster.Resolver(c.Host("s1"), "127.0.0.1").LookupIP(ctx, "ip4", "web.shop.meros.")
+	if err != nil {
+		return err
+	}
+	counts := map[string]float64{}
+	for range 3 {
+		for _, access := range []string{"anyone", "tenant"} {
+			if _, err := c.Meros(ctx, strings.ReplaceAll(onS2, "access: tenant", "access: "+access), "apply", "-"); err != nil {
+				return err
+			}
+			requests, err := o.countRequests(c, "s1", "http://"+virtual[0].String()+":8000/health")
+			if err != nil {
+				return err
+			}
+			r.say("access %s: %.0f requests", access, requests)
+			counts[access] += requests
+		}
+	}
+	r.set("vs_open", counts["tenant"]/counts["anyone"])
+	return nil
+}
+
+// countRequests runs one comparison's load, none of which may fail.
+func (o *rollOptions) countRequests(c *shopcluster.Cluster, client, url string) (float64, error) {
+	load, err := c.StartLoad(client, url)
+	if err != nil {
+		return 0, err
+	}
+	time.Sleep(o.compare)
+	requests, failed, why := load.Stop()
+	if failed > 0 || requests == 0 {
+		return 0, fmt.Errorf("%s: %d of %d requests failed: %s", url, failed, requests, why)
+	}
+	return float64(requests), nil
 }
