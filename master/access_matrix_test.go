@@ -85,6 +85,7 @@ func routeRows() []routeRow {
 	add(admins, "POST /members", "DELETE /members/{id}", "POST /members/{id}/lead", "POST /tokens", "POST /snapshot", "PUT /access/policy",
 		"DELETE /access/policy", "GET /files/debug", "GET /files/browse", "GET /files/read", "GET /files/download",
 		"GET /access/tokens", "POST /access/tokens", "DELETE /access/tokens/{id}", "GET /ca", "POST /ca/rotate", "POST /ca/retire", "DELETE /ca/certificates/{id}")
+	add(admins, "GET /pools", "PUT /pools/{name}", "POST /pools/{name}/plan", "DELETE /pools/{name}")
 	rows = append(rows,
 		routeRow{"GET /explain", "/explain?framework=ALICE", "", allowed{ops + " viewer alice", all}},
 		routeRow{"GET /access/services/{name}", "/access/services/unknown", "", operators},

@@ -186,6 +186,9 @@ func (m *Master) renewNode(r *http.Request, in ca.Request) (ca.Response, error) 
 	}
 	var earlier ca.Holder
 	getItem(m.items(), holderKind, h.ID, &earlier)
+	if earlier.Ended {
+		return ca.Response{}, unauthenticated("the certificate's machine was removed")
+	}
 	h.Address, h.Token = earlier.Address, earlier.Token
 	// The commit also proves that this master still leads, and so knows of every revocation.
 	if err := m.changeItems(r.Context(), putItem(holderKind, h.ID, registry.AnyVersion, h)); err != nil {

@@ -239,7 +239,7 @@ func (m *Master) revokeGoneSlaves(ctx context.Context) error {
 		getItem(view.Items(), slaveHolderKind, it.Key, &used)
 		if getItem(view.Items(), holderKind, used.Holder, &h) != nil && !slices.Contains(h.Groups, access.GroupMaster) &&
 			!hasSuccessor(view, offer.SlaveID(it.Key), h.ID) {
-			if err := m.revoke(ctx, h, "slave "+it.Key+" was marked gone"); err != nil {
+			if err := m.revokeSlave(ctx, h, offer.SlaveID(it.Key)); err != nil {
 				return err
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/master/filestore"
+	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/allocator"
@@ -86,6 +87,9 @@ type Config struct {
 	LocalFiles string
 	// MaxFiles bounds the bytes in the file store. Defaults to 1 TiB, and for LocalFiles to 100 GiB.
 	MaxFiles int64
+	// Providers make the machines of pools, by the name that a pool gives; see package pool. All masters
+	// need the same. Defaults to none.
+	Providers map[string]pool.Provider
 
 	// Logger defaults to none.
 	Logger *slog.Logger

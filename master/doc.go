@@ -60,6 +60,9 @@
 //   - ca_unlisted.go: what happens to certificates that a restored registry does not know.
 //   - tokens.go: when bearer tokens, join tokens and console sessions are valid.
 //   - sso.go: what single sign-on grants.
+//   - pools.go: the calls about pools, whose decisions are in internal/core/poolcore.
+//   - pool_driver.go: how often pools look at the queue; their writes and their calls of providers.
+//   - pool_tokens.go: the tokens and certificates of their machines.
 //   - secrets.go: the limits on stored secrets.
 //   - secret_keys.go: which key encrypts them.
 //   - secret_tickets.go: which secrets a slave may fetch, and for how long.

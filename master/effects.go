@@ -94,6 +94,7 @@ func (ep *epoch) collectEffects(effects []mastercore.Effect) {
 // a client that has just heard of its commit may have another write that can share the entry.
 func (ep *epoch) betweenBatches() {
 	ep.answerExplainRequest()
+	ep.answerSurveyRequest()
 	ep.reportIdle()
 	if !ep.propose.ready() {
 		return

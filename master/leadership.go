@@ -51,6 +51,10 @@ type epoch struct {
 	explainRequests chan *explainRequest // for the core
 	nextExplainAt   time.Time            // no explain request is answered before this time; loop only
 
+	poolCalls     chan poolCall
+	surveyRequest atomic.Pointer[surveyRequest]
+	surveyPause   atomic.Int64 // the least time until the next survey
+
 	mu      sync.Mutex
 	closed  bool
 	conns   map[mastercore.ConnID]*conn
@@ -94,7 +98,8 @@ func (s steppable) Step(now time.Time, ev mastercore.Event, out []mastercore.Eff
 func newEpoch(m *Master, term election.Term) *epoch {
 	view := m.fsm.view()
 	ep := &epoch{m: m, term: term, log: m.log.With("reign", term.Reign()), cluster: view.ClusterID(),
-		conns: map[mastercore.ConnID]*conn{}, calls: map[uint64]func(*offer.Refusal){}, explainRequests: make(chan *explainRequest, maxExplainRequests)}
+		conns: map[mastercore.ConnID]*conn{}, calls: map[uint64]func(*offer.Refusal){}, explainRequests: make(chan *explainRequest, maxExplainRequests),
+		poolCalls: make(chan poolCall)}
 	clock := m.clock()
 	now := clock()
 	ep.since, ep.clock, ep.nextExplainAt = now, clock, now
@@ -137,6 +142,7 @@ func (ep *epoch) run(ctx context.Context) error {
 	go func() { defer close(raised); ep.raiseLevels(ctx) }()
 	ep.leadFiles(ctx)
 	ep.m.leadBatch(ctx)
+	ep.m.wg.Go(func() { ep.leadPools(ctx) })
 	err := ep.runLoop(ctx)
 	cancel()
 	<-stop

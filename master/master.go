@@ -56,6 +56,7 @@ type Master struct {
 	problems    problemState
 	console     consoleState
 	files       filesState
+	pools       poolState
 	batch       batchhost.Server // nil without Config.Batch
 
 	// leaderMu is held from reading the leader until it has been sent, so that no peer receives an

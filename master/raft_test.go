@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -29,6 +30,8 @@ type trio struct {
 	dirs    []string
 	masters []*master.Master
 	runs    []*running
+
+	providers map[string]pool.Provider
 
 	recorder func(i int) master.Recorder // nil for none
 	raft     raft.Config                 // but for the folder and the peers
@@ -120,7 +123,7 @@ func (c *trio) start(i int) {
 	elector, err := raft.New(log)
 	require.NoError(c.t, err)
 	address := c.peers[i].Address
-	cfg := master.Config{Election: elector, Listen: address, Advertise: address, Network: c.network.From(host(i))}
+	cfg := master.Config{Election: elector, Listen: address, Advertise: address, Network: c.network.From(host(i)), Providers: c.providers}
 	if c.recorder != nil {
 		cfg.Recorder = c.recorder(i)
 	}

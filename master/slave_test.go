@@ -27,6 +27,8 @@ type testSlave struct {
 	runs    time.Duration         // how long a task runs
 	heard   func(message.Message) // told each message from the master; may be nil
 
+	attributes []offer.Attribute
+
 	mu      sync.Mutex
 	journal []slavecore.Record
 	starts  map[string]int // by task
@@ -44,7 +46,7 @@ func newSlave(t *testing.T, n transport.Network, name string, masters ...string)
 
 func (s *testSlave) run(ctx context.Context) {
 	core, err := slavecore.New(time.Now(), slavecore.Config{
-		Slave:  offer.Slave{Hostname: s.name, Resources: resource.Must("cpus:4;mem:4096;ports:[31000-32000]")},
+		Slave:  offer.Slave{Hostname: s.name, Attributes: s.attributes, Resources: resource.Must("cpus:4;mem:4096;ports:[31000-32000]")},
 		BootID: "b", Seed: rand.Uint64(), Nonce: offer.UUID{byte(rand.Uint32()), byte(rand.Uint32()), byte(rand.Uint32()), 1},
 	}, s.journal)
 	require.NoError(s.t, err)

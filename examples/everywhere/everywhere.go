@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/framework/controller"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -47,6 +48,7 @@ func reconcile(o *controller.Object[Spec, Status], p *controller.Pass) error {
 				Slave:       s.ID,
 				Unreachable: &launcher.Unreachable{Replace: launcher.Wait}, // no other slave will do
 				Task: offer.Task{Endless: true, Resources: resource.Must("cpus:0.1;mem:32"),
+					Labels:  []resource.Label{{Key: pool.LabelEverySlave, Value: "true"}}, // it keeps no machine of a pool
 					Command: &offer.Command{Shell: true, Value: o.Spec.Command}},
 			})
 		}

@@ -86,6 +86,7 @@
 //   - config.go: the defaults of all timeouts and limits.
 //   - event.go: the events, effects and outcomes.
 //   - set.go: the counts behind constraints and Spread.
+//   - reclaimable.go: which machines of a pool get no volumes.
 //   - tree.go: the index of offers by size.
 //   - remaining.go: what is left of an offer in a run.
 //   - rejections.go: statistics of unused offers.

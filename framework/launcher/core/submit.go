@@ -241,7 +241,7 @@ func (c *Core) newUnit(id string, group bool, tasks []*Task, priority int, key s
 		}
 		m.unit, m.task, m.volumesExist = u, t, t.Home != ""
 		m.wipe = t.resident() && c.cancelWipe(t.Task.ID)
-		m.class = c.classOf(m, c.joinSet(m))
+		m.class = c.classFor(m)
 		u.members = append(u.members, m)
 		c.tasks[t.Task.ID] = m
 	}

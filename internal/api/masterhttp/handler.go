@@ -64,6 +64,7 @@ type Source struct {
 	Access  AccessSource
 	PKI     PKISource
 	Secrets SecretSource
+	Pools   PoolSource
 	SSO     SSOSource
 	CLI     CLISource
 	Compat  CompatSource

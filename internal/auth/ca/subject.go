@@ -58,6 +58,8 @@ type Holder struct {
 	Token   string    `json:"token,omitempty"`   // ID of the token with which it joined
 	Issuer  string    `json:"issuer"`            // Fingerprint of the authority
 	Expires time.Time `json:"expires"`
+	// Ended means that its machine was removed: it is not revoked, but cannot be renewed.
+	Ended bool `json:"ended,omitempty"`
 }
 
 // SubjectOf reads a certificate of the built-in authority.

@@ -1,6 +1,7 @@
 package sched
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -27,7 +28,7 @@ type cluster struct {
 }
 
 func newCluster(ctx context.Context, machines []sim.Machine, roles ...string) (*cluster, error) {
-	c := &cluster{ctx: ctx, world: sim.New(sim.Config{Seed: 1, Masters: 1, Machines: machines, Frameworks: -1,
+	c := &cluster{ctx: ctx, world: sim.New(sim.Config{Seed: 1, Masters: 1, Machines: machines, Slaves: cmp.Or(len(machines), -1), Frameworks: -1,
 		Faults: sim.NoFaults, MaxSteps: 1 << 40, Runs: runTime, OverdueAfter: planner.DefaultOverdueAfter / Speedup,
 		PingInterval: 5 * time.Minute, CheckEvery: 10_000})} // nothing fails, and these two would take most of the time
 	c.world.Calm()

@@ -161,6 +161,8 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.notCommitted(ev)
 	case Called:
 		c.operate(ev.Principal, &ev.Call, answerTo{token: ev.Token})
+	case Supplied:
+		c.supplied(ev)
 	case Flush:
 		c.flushUsage()
 	case Tick:

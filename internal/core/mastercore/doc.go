@@ -107,6 +107,7 @@
 //   - grant.go: offers for demands, and what follows when one is declined.
 //   - planning.go: when the planner runs, and when plain offers wait for it.
 //   - plan_problems.go: which absent slaves plans wait for, and how that is reported.
+//   - pool.go: what pools see of the queue and of their slaves; when their gone slaves are pruned.
 //   - plan_store.go: how planned starts survive an election, and how often they are written.
 //
 // Roles and operators:

@@ -125,8 +125,8 @@ func (c *Core) slaveIsGone(n uint32, s *slave) {
 		c.refuseSlave(s.conn, offer.ReasonSlaveGone, text, true)
 		c.emit(Close{s.conn, offer.Refuse(offer.ReasonSlaveGone, text)})
 	}
-	*s = slave{state: slaveGone, since: c.now.UTC().Round(0), info: offer.Slave{ID: s.info.ID, Hostname: s.info.Hostname, Address: s.info.Address},
-		inactive: true, extra: s.extra.deferredOnly()}
+	*s = slave{state: slaveGone, since: c.now.UTC().Round(0), info: offer.Slave{ID: s.info.ID, Hostname: s.info.Hostname, Address: s.info.Address,
+		Attributes: poolMarks(&s.info)}, inactive: true, extra: s.extra.deferredOnly()}
 }
 
 // checkDrained records a draining slave as drained once its last task has ended and been

@@ -18,6 +18,8 @@ type (
 	Called       = masterevent.Called
 	Tick         = masterevent.Tick
 	Flush        = masterevent.Flush
+	Supplied     = masterevent.Supplied
+	Supply       = masterevent.Supply
 )
 
 // An Effect is one of the structs below: what the shell is to do, in order.

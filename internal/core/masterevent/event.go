@@ -50,6 +50,16 @@ type Tick struct{}
 // not committed yet, and goes on as before.
 type Flush struct{}
 
+// Supplied says what pools do for demands, where that has changed. It changes only explanations.
+type Supplied struct{ Demands []Supply }
+
+// A Supply is what pools do for one demand.
+type Supply struct {
+	Demand uint64 // its number under this leader
+	Text   string // empty if they do nothing
+	Coming bool   // a machine is on its way
+}
+
 func (Received) event()     {}
 func (Disconnected) event() {}
 func (Committed) event()    {}
@@ -57,3 +67,4 @@ func (NotCommitted) event() {}
 func (Called) event()       {}
 func (Tick) event()         {}
 func (Flush) event()        {}
+func (Supplied) event()     {}

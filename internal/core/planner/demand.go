@@ -42,6 +42,7 @@ type demand struct {
 	grants   []*Grant          // outstanding
 	declined map[uint32]moment // slaves that it does not want, and until when; looked up
 	plans    []*plan
+	supply   supply
 
 	waiting int     // units that are neither accepted nor granted
 	planned int     // those of them that have a plan

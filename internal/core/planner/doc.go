@@ -45,4 +45,8 @@
 //
 // A demand that may preempt searches for the cheapest victims that make it fit (victims.go). It gets
 // a plan for what they free, which displaces other plans on those slaves (preempt.go).
+//
+// # Pools
+//
+// A pool gets a copy of the queue (forecast.go), and tries it on slaves that do not exist yet (trial.go).
 package planner

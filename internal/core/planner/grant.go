@@ -268,7 +268,9 @@ func (p *Planner) fitOn(d *demand, own *plan, maxSlots int, returns func(Offer) 
 	source := func(emptiest bool) slaveSource {
 		return func(u *unit, yield func(uint32) bool) {
 			p.eachWithRoom(u, until, own, emptiest, func(n uint32, _ *amounts) bool {
-				return over && d.planSize() == 1 && !p.slaves[n].reserving || yield(n)
+				// Jobs are not dealt out over the slaves of pools. They are packed there, so that some can empty.
+				packed := emptiest && p.slaves[n].pooled && !d.service
+				return packed || over && d.planSize() == 1 && !p.slaves[n].reserving || yield(n)
 			})
 		}
 	}

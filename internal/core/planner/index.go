@@ -92,6 +92,7 @@ type slave struct {
 	presence  Presence
 	dirty     bool
 	degraded  bool
+	pooled    bool   // a pool removes it once it is empty
 	reserving bool   // it is open and has reservations
 	serves    bool   // a search has seen a service here
 	turnEnds  moment // until when frameworks that come first in the fair order get plain offers of it
@@ -235,7 +236,7 @@ func (p *Planner) refreshNext() {
 	s.exact, s.version, s.degraded = nil, s.version+1, is.Degraded
 	p.work += costRefresh
 	if s.open() {
-		s.exact = p.freeWith(n, isPlain)
+		s.exact, s.pooled = p.freeWith(n, isPlain), InPool(is.Slave)
 		s.total, s.free = amountsOf(is.Resources), amountsOf(s.exact)
 		s.unbooked, s.reserving = s.free, slices.ContainsFunc(is.Resources, resource.Resource.Reserved)
 		p.smallest = p.smallest.min(s.total)
@@ -293,18 +294,21 @@ func (p *Planner) inOffers(n uint32, counts func(Offer) bool) (held resource.Res
 
 // eachFree yields the open slaves that have at least need free, the fullest first or the emptiest
 // first. Slaves with GPUs come last, and always the fullest first, to keep whole ones for large tasks.
-// Degraded slaves come after all others.
+// The slaves of pools follow the others of their kind, and degraded slaves come after all.
 func (p *Planner) eachFree(need *amounts, emptiest bool, yield func(uint32) bool) {
 	more := true
 	var degraded []uint32
 	for tier := int(min(need[gpus], 1)); tier < len(p.byFree) && more; tier++ {
 		lowest := freeKey(tier, need, 0)
+		var pooled []uint32
 		visit := func(key uint64, _ struct{}) bool {
 			p.work++
 			switch s := &p.slaves[uint32(key)]; {
 			case key < lowest || !s.free.covers(need):
 			case s.degraded:
 				degraded = append(degraded, uint32(key))
+			case s.pooled:
+				pooled = append(pooled, uint32(key))
 			default:
 				more = yield(uint32(key))
 			}
@@ -314,6 +318,9 @@ func (p *Planner) eachFree(need *amounts, emptiest bool, yield func(uint32) bool
 			p.byFree[tier].Reverse(visit)
 		} else {
 			p.byFree[tier].Ascend(lowest, visit)
+		}
+		for i := 0; i < len(pooled) && more; i++ {
+			more = yield(pooled[i])
 		}
 	}
 	if more {

@@ -24,7 +24,8 @@ type Entry struct {
 	// TooLarge is the gang or the unit that makes the demand infeasible; empty for other demands.
 	TooLarge resource.Quantities
 
-	cause cause
+	cause  cause
+	supply supply
 }
 
 // report goes through the queue from time to time, to number and explain the demands.
@@ -161,7 +162,7 @@ func (p *Planner) show(d *demand, why cause, at place) {
 		st.State = offer.DemandInfeasible
 	}
 	p.work += costFit
-	if !moved(old.Position, st.Position) && !moved(old.LastPosition, st.LastPosition) && why == d.cause && st.Waiting == old.Waiting &&
+	if !moved(old.Position, st.Position) && !moved(old.LastPosition, st.LastPosition) && why == d.cause && d.supply == old.supply && st.Waiting == old.Waiting &&
 		st.Lacks.Equal(old.Lacks) && st.Start.Sub(old.Start).Abs() < time.Millisecond && slices.Equal(st.Slaves, old.Slaves) &&
 		slices.Equal(st.Victims, old.Victims) {
 		return
@@ -172,7 +173,8 @@ func (p *Planner) show(d *demand, why cause, at place) {
 		q.Needs = d.needs()
 	}
 	st.Message = p.sentence(d, why, &st)
-	q.DemandStatus, q.cause, q.TooLarge, d.cause = st, why, nil, why
+	d.supply.apply(&st)
+	q.DemandStatus, q.cause, q.supply, q.TooLarge, d.cause = st, why, d.supply, nil, why
 	if st.State == offer.DemandInfeasible {
 		q.TooLarge = d.next()
 	}

@@ -33,6 +33,7 @@ const (
 	eventCalled
 	eventTick
 	eventFlush
+	eventSupplied
 )
 
 func (c *codec) event(ev *masterevent.Event, number uint8) {
@@ -57,6 +58,8 @@ func byPointer(ev masterevent.Event) (masterevent.Event, uint8) {
 		return &ev, eventTick
 	case masterevent.Flush:
 		return &ev, eventFlush
+	case masterevent.Supplied:
+		return &ev, eventSupplied
 	}
 	return nil, 0
 }
@@ -74,6 +77,8 @@ func byValue(ev masterevent.Event) masterevent.Event {
 	case *masterevent.Called:
 		return *ev
 	case *masterevent.Tick:
+		return *ev
+	case *masterevent.Supplied:
 		return *ev
 	case *masterevent.Flush:
 		return *ev
@@ -111,7 +116,18 @@ func init() {
 		}),
 		eventTick:  of[masterevent.Event](none[masterevent.Tick]),
 		eventFlush: of[masterevent.Event](none[masterevent.Flush]),
+		eventSupplied: event(1, func(c *codec, v *masterevent.Supplied) {
+			list(c, &v.Demands, (*codec).supply)
+		}),
 	}
+}
+
+func (c *codec) supply(v *masterevent.Supply) {
+	o := c.open(3)
+	number(c, &v.Demand)
+	text(c, &v.Text)
+	c.flag(&v.Coming)
+	c.shut(o)
 }
 
 func (c *codec) operate(v *message.Operate) {

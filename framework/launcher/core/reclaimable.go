@@ -1,0 +1,21 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/meros-project/meros/internal/base/poolnames"
+)
+
+// classFor returns the class of a new member. That of a task with volumes has one more constraint,
+// which keeps new volumes off machines that can be reclaimed, unless the task has chosen its slave or
+// has a constraint of its own about that.
+func (c *Core) classFor(m *member) *class {
+	s, t := c.joinSet(m), m.task
+	if t.resident() && t.Slave == "" && len(t.Constraints) < MaxConstraints &&
+		!slices.ContainsFunc(t.Constraints, func(o Constraint) bool { return o.Field == poolnames.Reclaimable }) {
+		m.task = new(*t)
+		m.task.Constraints = append(slices.Clip(t.Constraints), Constraint{Field: poolnames.Reclaimable, Op: Unlike, Value: "true"})
+		defer func() { m.task = t }()
+	}
+	return c.classOf(m, s)
+}

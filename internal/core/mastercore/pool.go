@@ -1,0 +1,109 @@
+package mastercore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/base/poolnames"
+	"github.com/meros-project/meros/internal/core/masterevent"
+	"github.com/meros-project/meros/internal/core/planner"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// poolPruneAge replaces Config.PruneAge for the gone slaves of pools, which come and go by the thousand.
+const poolPruneAge = 24 * time.Hour
+
+// reclaimedCode is the problem of a slave whose machine is about to be taken back.
+const reclaimedCode = "slave-reclaimed"
+
+// A Survey is what pools decide by: the queue and their slaves at one moment. It shares nothing that
+// changes.
+type Survey struct {
+	*planner.Forecast
+	// PoolSlaves are the slaves that name a machine of a pool and are not gone, oldest first.
+	PoolSlaves []PoolSlave
+	// Recovering is true while some slaves have not registered with this leader.
+	Recovering bool
+}
+
+// A PoolSlave is one slave of a Survey.
+type PoolSlave struct {
+	ID            offer.SlaveID
+	Pool, Machine string
+	// Size is its resources without dynamic reservations.
+	Size resource.Resources
+	// Present is true while it is connected and answers, and Lost once it is unreachable.
+	Present, Lost bool
+	// Inactive is true if it is deactivated or drained, and Draining in the latter case.
+	Inactive, Draining bool
+	// Unfit is true while its self-check keeps work away, and Reclaimed if it has had notice of its
+	// machine's end.
+	Unfit, Reclaimed bool
+	// Work counts its tasks, executors and operations, except tasks that run on every slave.
+	Work int
+	// Reserved is true if it has a persistent volume or a dynamic reservation.
+	Reserved bool
+}
+
+// Survey looks at the queue as it will be after d. The known slaves count as those of pools even if
+// they have lost their attributes. It must be called on Step's goroutine, and changes nothing.
+func (c *Core) Survey(d time.Duration, known map[offer.SlaveID]bool) *Survey {
+	out := &Survey{Forecast: c.planner.Forecast(d), Recovering: c.counts.recovering > 0}
+	v := c.Look()
+	for n := uint32(1); n <= c.maxSlave; n++ {
+		if s := c.slaves.get(n); s != nil && s.state != slaveAbsent && s.state != slaveGone && (planner.InPool(&s.info) || known[s.info.ID]) {
+			out.PoolSlaves = append(out.PoolSlaves, v.poolSlave(s))
+		}
+	}
+	return out
+}
+
+func (v *View) poolSlave(s *slave) PoolSlave {
+	out := PoolSlave{ID: s.info.ID, Present: s.acceptsMessages() && !s.silent, Lost: s.state == slaveUnreachable, Inactive: s.inactive,
+		Draining: s.drain != nil, Unfit: s.unfit(), Work: len(s.executors) + len(s.orphans) + len(s.operations),
+		Reclaimed: slices.ContainsFunc(s.problems, func(p offer.Problem) bool { return p.Code == reclaimedCode })}
+	for _, a := range s.info.Attributes {
+		switch a.Name {
+		case poolnames.Pool:
+			out.Pool = a.Text
+		case poolnames.Machine:
+			out.Machine = a.Text
+		}
+	}
+	out.Size = s.info.Resources.Filter(func(e resource.Resource) bool {
+		kept := e.Volume != nil || slices.ContainsFunc(e.Reservations, func(r resource.Reservation) bool { return r.Type == resource.Dynamic })
+		out.Reserved = out.Reserved || kept
+		return !kept && !e.Revocable
+	})
+	for slot := s.tasks.head; slot != 0; slot = v.tasks.get(slot).slaveNext {
+		t := v.tasks.get(slot)
+		_, _, _, labels, _ := t.describe(&v.labels)
+		if !slices.ContainsFunc(labels, func(l resource.Label) bool { return l.Key == poolnames.EverySlave && l.Value == "true" }) {
+			out.Work++
+		}
+	}
+	return out
+}
+
+func (c *Core) supplied(ev masterevent.Supplied) {
+	for _, s := range ev.Demands {
+		c.planner.Supply(s.Demand, s.Text, s.Coming)
+	}
+}
+
+// poolMarks returns the attribute by which a gone slave is still known as a pool's, or nil.
+func poolMarks(s *offer.Slave) []offer.Attribute {
+	if i := slices.IndexFunc(s.Attributes, func(a offer.Attribute) bool { return a.Name == poolnames.Machine }); i >= 0 {
+		return []offer.Attribute{s.Attributes[i]}
+	}
+	return nil
+}
+
+// pruneAge returns how long an unreachable or gone slave stays in the registry.
+func (c *Core) pruneAge(s *slave) time.Duration {
+	if s.state == slaveGone && planner.InPool(&s.info) {
+		return min(c.cfg.PruneAge, poolPruneAge)
+	}
+	return c.cfg.PruneAge
+}

@@ -1,0 +1,162 @@
+package planner
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/base/poolnames"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// maxForecast bounds the demands of a Forecast. The others are seen as the first ones start.
+const maxForecast = 2048
+
+// A Forecast is a copy of the waiting demands, and of the room that slaves will have some time from
+// now. It shares nothing that changes, so another goroutine may make a Trial of it.
+type Forecast struct {
+	// Demands are in the order of their turns. They leave out those that no new slave can help.
+	Demands []Waiting
+
+	slaves     []trialSlave
+	frameworks map[uint32]*offer.Framework    // looked up
+	limits     map[string]resource.Quantities // what quota limits leave, by role; looked up
+}
+
+// A Waiting is one demand of a Forecast.
+type Waiting struct {
+	Number    uint64 // identifies it under this leader
+	Framework string // its name
+	ID        offer.DemandID
+	Role      string
+	Gang      bool
+	// Kept is true if the guarantees of other roles keep it from what is free, and Owed if they would
+	// take a new slave too.
+	Kept, Owed bool
+
+	demand *demand
+	booked []slot // of its plans
+}
+
+// Forecast returns the demands that wait, and the room that is free or that time limits free within
+// d. It changes nothing.
+func (p *Planner) Forecast(d time.Duration) *Forecast {
+	f := &Forecast{frameworks: map[uint32]*offer.Framework{}, limits: map[string]resource.Quantities{}}
+	if p.waitingUnits == 0 {
+		return f
+	}
+	type turn struct {
+		demand   *demand
+		position uint
+	}
+	var turns []turn
+	p.report.shown.Scan(func(_ uint64, q *Entry) bool {
+		x := p.owners[q.Framework].byID[q.ID]
+		pinned := !slices.ContainsFunc(x.units, func(u unit) bool { return u.slave == 0 && u.waiting() > 0 })
+		if x.waiting > 0 && !pinned && x.cause != causePreempting && x.client.owner.pausedUntil <= p.now && !p.quotaHeld(x.client) {
+			turns = append(turns, turn{x, uint(q.Position - 1)})
+		}
+		return true
+	})
+	slices.SortStableFunc(turns, func(a, b turn) int {
+		return cmp.Or(count(len(b.demand.plans) > 0)-count(len(a.demand.plans) > 0), cmp.Compare(a.position, b.position))
+	})
+	for _, t := range turns[:min(len(turns), maxForecast)] {
+		f.Demands = append(f.Demands, p.copyDemand(f, t.demand))
+	}
+	var tasks []Task
+	for n, last := uint32(1), p.cluster.State().LastSlave; n <= last && len(turns) > 0; n++ {
+		s := p.cluster.Slave(n)
+		if s.Presence != Open || s.VolumesOnly {
+			continue
+		}
+		room := p.freeWith(n, isPlain)
+		tasks = p.cluster.Tasks(OnSlave, n, tasks[:0])
+		for i := range tasks {
+			if t := &tasks[i]; t.End != 0 && t.End > p.now-GrantPatience && t.End <= p.now+d {
+				room = room.Add(t.Resources.NonShared())
+			}
+		}
+		s.Slave = new(*s.Slave)
+		f.slaves = append(f.slaves, trialSlave{Slave: s, number: n, room: room, amounts: amountsOf(room)})
+	}
+	return f
+}
+
+func (p *Planner) copyDemand(f *Forecast, d *demand) Waiting {
+	n := d.client.owner.framework
+	if f.frameworks[n] == nil {
+		f.frameworks[n] = new(*p.cluster.Framework(n).Framework)
+	}
+	c := &demand{client: &client{Client: d.client.Client, owner: &owner{framework: n}}, units: slices.Clone(d.units), colocate: d.colocate,
+		gang: d.gang, waiting: d.waiting}
+	for _, s := range d.spread {
+		c.spread = append(c.spread, spreadCount{s.subject, maps.Clone(s.counts)})
+	}
+	w := Waiting{Number: d.number, Framework: f.frameworks[n].Name, ID: d.id, Role: d.client.Role, Gang: d.gang, demand: c}
+	for i := range c.units {
+		c.units[i].planned = 0
+	}
+	for _, pl := range d.plans {
+		for _, sl := range pl.slots {
+			w.booked = append(w.booked, slot{slave: sl.slave, got: sl.got})
+		}
+	}
+	if !p.cluster.State().Quotas {
+		return w
+	}
+	for _, role := range lineage(w.Role) {
+		if limit := p.cluster.Role(role).Limit; len(limit) > 0 && f.limits[role] == nil {
+			left, consumed := slices.Clone(limit), p.alloc.Usage(role).Consumed
+			for i := range left {
+				left[i].Amount = max(0, left[i].Amount-consumed.Get(left[i].Name))
+			}
+			f.limits[role] = left
+		}
+	}
+	for _, need := range d.next() {
+		if r := p.alloc.Room(w.Role, need.Name); need.Amount > r.Headroom {
+			w.Kept, w.Owed = true, w.Owed || r.Deficit > 0
+		}
+	}
+	return w
+}
+
+// InPool reports whether a slave says that it is a pool's machine.
+func InPool(s *offer.Slave) bool {
+	return slices.ContainsFunc(s.Attributes, func(a offer.Attribute) bool { return a.Name == poolnames.Machine })
+}
+
+// A supply is what pools do for a demand.
+type supply struct {
+	text   string
+	coming bool // a machine for it is on its way, so it is not infeasible
+}
+
+// Supply sets the sentence that says what pools do for a demand; empty removes it. coming says that a
+// slave is on its way.
+func (p *Planner) Supply(number uint64, text string, coming bool) {
+	q, ok := p.report.shown.Get(number)
+	if !ok {
+		return
+	}
+	d := p.owners[q.Framework].byID[q.ID]
+	d.supply = supply{text, coming}
+	if d.parked { // no round looks at it
+		p.show(d, d.cause, place{})
+	}
+	p.Changed()
+}
+
+// apply adds the supply to a status.
+func (s supply) apply(st *offer.DemandStatus) {
+	switch {
+	case s.text == "" || st.State == offer.DemandGranted:
+	case s.coming && st.State == offer.DemandInfeasible:
+		st.State, st.Message = offer.DemandWaiting, "waits for a new slave: "+s.text
+	default:
+		st.Message += "; " + s.text
+	}
+}

@@ -1,0 +1,100 @@
+package poolcore
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/planner"
+	"github.com/meros-project/meros/master/pool"
+	"github.com/meros-project/meros/offer"
+)
+
+// A rig is a pool at its minimum of two machines, each with one task. It is for the states of slaves
+// that the simulator cannot bring about.
+type rig struct {
+	*Core
+	slaves []mastercore.PoolSlave
+}
+
+func newRig(t *testing.T) *rig {
+	c, err := New(time.Unix(1<<30, 0), Config{Reign: 1})
+	require.NoError(t, err)
+	_, err = c.Set(c.now, pool.Pool{Name: "p", Min: 2, Max: 9, Types: []pool.Type{{Name: "a", Resources: "cpus:1;mem:64"}}})
+	require.NoError(t, err)
+	c.Step(c.now, Listed{Pool: "p"})
+	r := &rig{Core: c}
+	for i, e := range only[Create](r.look()) {
+		c.Step(c.now, Created{Pool: "p", Key: e.Request.Key, Machine: pool.Machine{ID: "i"}})
+		r.slaves = append(r.slaves, mastercore.PoolSlave{ID: offer.SlaveID(rune('a' + i)), Pool: "p", Machine: e.Request.Key, Present: true, Work: 1})
+	}
+	require.Len(t, r.slaves, 2)
+	r.look()
+	return r
+}
+
+func (r *rig) look() []Effect {
+	return r.Step(r.now.Add(SurveyEvery), Surveyed{Survey: &mastercore.Survey{Forecast: &planner.Forecast{}, PoolSlaves: r.slaves}})
+}
+
+func only[T Effect](effects []Effect) (list []T) {
+	for _, e := range effects {
+		if e, ok := e.(T); ok {
+			list = append(list, e)
+		}
+	}
+	return list
+}
+
+func TestCore_ReclaimedSlaveIsReplacedAndRemovedOnceEmpty(t *testing.T) {
+	r := newRig(t)
+	r.slaves[0].Reclaimed, r.slaves[0].Unfit = true, true
+	effects := r.look()
+	assert.Len(t, only[Create](effects), 1)
+	assert.Empty(t, only[Operate](effects))
+	r.slaves[0].Work = 0
+	assert.Equal(t, []Operate{{message.Operate{Verb: message.VerbDeactivate, Slave: "a"}}}, only[Operate](r.look()))
+	r.slaves[0].Inactive = true
+	require.Len(t, only[Release](r.look()), 1)
+	assert.Empty(t, only[Operate](r.look()), "its history is still being fetched")
+	r.Step(r.now, Released{"p", r.slaves[0].Machine})
+	assert.Contains(t, only[Operate](r.look()), Operate{message.Operate{Verb: message.VerbMarkGone, Slave: "a"}})
+	r.slaves = r.slaves[1:]
+	assert.Len(t, only[Delete](r.look()), 1)
+}
+
+func TestCore_SlaveThatLosesItsAttributesKeepsItsMachine(t *testing.T) {
+	r := newRig(t)
+	r.slaves[0].Pool, r.slaves[0].Machine = "", ""
+	assert.Empty(t, only[Delete](r.look()))
+	assert.Equal(t, pool.Busy, r.Statuses(r.now)[0].Machines[0].State)
+}
+
+func TestCore_UnfitFleetDoesNotGrow(t *testing.T) {
+	r := newRig(t)
+	r.slaves[0].Unfit, r.slaves[1].Unfit = true, true
+	r.pools[0].def.Min = 3
+	assert.Empty(t, only[Create](r.look()))
+	r.slaves[0].Unfit = false
+	assert.Len(t, only[Create](r.look()), 1)
+}
+
+func TestCore_AbandonedPoolIsAdoptedWhenItIsSetAgain(t *testing.T) {
+	r := newRig(t)
+	def := r.pools[0].def
+	effects, err := r.Delete(r.now, "p", pool.Abandon)
+	require.NoError(t, err)
+	assert.Empty(t, only[Delete](append(effects, r.look()...)))
+	require.Len(t, r.Problems(), 1)
+	assert.Equal(t, "pool-unknown", r.Problems()[0].Code)
+	_, err = r.Set(r.now, def)
+	require.NoError(t, err)
+	r.Step(r.now, Listed{Pool: "p", Machines: []pool.Machine{{Key: r.slaves[0].Machine}, {Key: r.slaves[1].Machine}}})
+	assert.Empty(t, only[Create](r.look()))
+	assert.Len(t, r.Slaves(), 2)
+	assert.Empty(t, r.Problems())
+}

@@ -1,0 +1,17 @@
+// Package poolcore decides which machines pools add and remove. It is deterministic: [Core.Step] takes
+// one event and returns effects, which the shell performs in order. If a [Save] fails, the shell
+// performs nothing after it, and makes a new Core from the registry.
+//
+// A machine is creating, booting, running, removing and then deleting. Each of these is stored before
+// anything follows from it, so a new leader repeats the calls of the last, and a deposed one can begin
+// none. Only removing can be taken back.
+//
+//   - core.go: events, effects, and an operator's changes.
+//   - store.go: the stored format, and how a restore is noticed.
+//   - grow.go: which machines are added for which demands.
+//   - machine.go: when a machine has booted, has failed to, is idle and is removed.
+//   - provider.go: calls of the provider, their backoff, and what a listing proves.
+//   - report.go: statuses, problems and dry runs.
+//
+// The scenarios are in internal/sim/cloud.
+package poolcore

@@ -1,0 +1,532 @@
+package poolcore
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/planner"
+	"github.com/meros-project/meros/master/pool"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+const (
+	// maxCreating bounds a pool's unconfirmed machines, a gang's aside, so that a slow provider does not
+	// collect orders for work that has long started.
+	maxCreating = 32
+	// lookAhead is how many further demands count when a machine's type is chosen.
+	lookAhead = 64
+	// maxWork bounds the search of one survey; see planner.Trial.Work.
+	maxWork = 10_000_000
+	// recoveryWait is how long a new leader adds nothing while slaves are on their way back.
+	recoveryWait = 30 * time.Second
+	// A demand that leaves an idle machine unused for unusedFor gets none of its type for futileFor.
+	unusedFor, futileFor = 5 * time.Minute, time.Hour
+	// rounding forgives the error of a sum of prices.
+	rounding = 1e-9
+)
+
+// pairing is a demand and a type of a pool.
+type pairing struct {
+	demand     uint64
+	pool, kind string
+}
+
+// option is a type that a search may add.
+type option struct {
+	*budget
+	pool.Type
+	template offer.Slave
+}
+
+// budget is what a pool has, with the machines that a search has added.
+type budget struct {
+	p        *group
+	machines int
+	cost     float64
+	stop     string // why it adds nothing at all
+}
+
+// order is machines that are added together.
+type order struct {
+	options []*option
+	reason  string
+}
+
+// search finds the machines to add for one survey. It changes no pool.
+type search struct {
+	c       *Core
+	demands []planner.Waiting
+	trial   *planner.Trial
+	budgets []*budget
+	options []*option        // the cheapest for its size first
+	real    int              // slaves of the trial that exist
+	owners  map[int]*machine // by slave of the trial; looked up
+	pools   map[int]string   // of the imagined slaves; looked up
+	idle    []int            // slaves of idle machines
+	all     []int
+
+	orders []order
+	coming []map[int]bool // the imagined slaves of each demand
+	users  map[int]int    // the first demand on each slave; looked up
+	limits []string       // why each demand gets no more
+}
+
+func (c *Core) newSearch(pools []*group) *search {
+	s := &search{c: c, demands: c.survey.Demands, trial: planner.NewTrial(c.survey.Forecast, c.cfg.Allocation), owners: map[int]*machine{},
+		pools: map[int]string{}, users: map[int]int{}}
+	s.real, s.coming, s.limits = s.trial.Slaves(), make([]map[int]bool, len(s.demands)), make([]string, len(s.demands))
+	bySlave := map[offer.SlaveID]*machine{} // looked up
+	for _, p := range pools {
+		b := &budget{p: p, stop: c.stopped(p)}
+		s.budgets = append(s.budgets, b)
+		first := len(s.options)
+		for _, t := range p.def.Types {
+			s.options = append(s.options, &option{b, t, p.template(t)})
+		}
+		for _, m := range slices.Concat(p.machines, p.unclaimed) {
+			b.machines, b.cost, bySlave[m.slave().ID] = b.machines+1, b.cost+m.Price, m
+			if i := slices.IndexFunc(p.def.Types, func(t pool.Type) bool { return t.Name == m.Type }); i >= 0 && (m.Phase == creating || m.Phase == booting) {
+				s.owners[s.imagine(s.options[first+i])] = m
+			}
+		}
+	}
+	slices.SortStableFunc(s.options, func(a, b *option) int { return cmp.Compare(a.Price/a.worth(), b.Price/b.worth()) })
+	for i := range s.trial.Slaves() {
+		m := s.owners[i]
+		if i < s.real {
+			m = bySlave[s.trial.Slave(i).ID]
+		}
+		switch {
+		case m == nil:
+		case !m.stays():
+			continue
+		case m.idle():
+			s.owners[i], s.idle = m, append(s.idle, i)
+			continue
+		}
+		s.all = append(s.all, i)
+	}
+	// Idle machines come after the other real ones, as they do for the planner.
+	at, _ := slices.BinarySearch(s.all, s.real)
+	s.all = slices.Insert(s.all, at, s.idle...)
+	return s
+}
+
+// size returns what a machine of a type has for work.
+func (p *group) size(t pool.Type) resource.Resources {
+	if learnt, err := resource.Parse(p.Sizes[t.Name]); err == nil && len(learnt) > 0 {
+		return learnt
+	}
+	size, _ := resource.Parse(t.Resources) // validated
+	if len(size.Ports()) == 0 {
+		size = size.Add(resource.Resources{resource.NewRanges(resource.Ports, resource.Range{Begin: 31000, End: 32000})})
+	}
+	return size
+}
+
+func (p *group) template(t pool.Type) offer.Slave {
+	attributes, _ := offer.ParseAttributes(attributesOf(p.def.Name, "new", t)) // validated
+	return offer.Slave{Resources: p.size(t), Attributes: attributes, Domain: offer.Domain{Region: t.Region, Zone: t.Zone}}
+}
+
+func (s *search) imagine(o *option) int {
+	slave := o.template
+	slave.Hostname = fmt.Sprint("new-", s.trial.Slaves())
+	slave.Attributes = slices.Clone(slave.Attributes)
+	slave.Attributes[1].Text = slave.Hostname // the machine's key
+	i := s.trial.Imagine(&slave)
+	s.pools[i] = o.p.def.Name
+	return i
+}
+
+// worth weighs resources roughly as clouds price them, in cpus. It only compares ways to place the same work.
+func worth(q resource.Quantities) float64 {
+	const unit = 1000
+	return (float64(q.Get(resource.CPUs)) + float64(q.Get(resource.Mem))/8192 + 16*float64(q.Get(resource.GPUs)) + 1) / unit
+}
+
+func (o *option) worth() float64 { return worth(o.template.Resources.Quantities()) }
+
+// stopped says why a pool adds no machine at all, as the end of a sentence about it; empty if it may.
+func (c *Core) stopped(p *group) string {
+	switch {
+	case p.Deleting:
+		return "is being deleted"
+	case p.paused():
+		return fmt.Sprintf("is paused, because %d machines in a row did not register", maxFailures)
+	case !p.known:
+		return "waits for its provider to list its machines"
+	case c.survey == nil || c.survey.Recovering && c.now.Sub(c.began) < recoveryWait:
+		return "waits for slaves to come back to this master"
+	case p.cutOff():
+		return "adds nothing while most of its slaves are unreachable or unfit"
+	}
+	return ""
+}
+
+// refusal says why a pool cannot have so many more machines at such a price; empty if it can.
+func (b *budget) refusal(machines int, price float64) string {
+	switch def := &b.p.def; {
+	case b.stop != "":
+		return b.stop
+	case b.machines+machines > def.Max:
+		return "is limited by its maximum of " + plural(def.Max, "machine")
+	case def.MaxCostPerHour > 0 && b.cost+price > def.MaxCostPerHour+rounding:
+		return fmt.Sprintf("is limited by its cost of %v an hour", def.MaxCostPerHour)
+	}
+	return ""
+}
+
+// obstacle says why one more machine of a type cannot be added; empty if it can.
+func (s *search) obstacle(o *option) string {
+	if why := o.refusal(1, o.Price); why != "" || !s.c.now.Before(o.p.avoided[o.Name]) {
+		return why
+	}
+	return "cannot get machines of type " + o.Name + " at present"
+}
+
+func (p *group) serves(role string) bool {
+	return len(p.def.Roles) == 0 || slices.ContainsFunc(p.def.Roles, func(r string) bool { return r == role || resource.IsDescendant(role, r) })
+}
+
+func (s *search) place(d int, on []int) {
+	used, _ := s.trial.Place(d, on)
+	for _, i := range used {
+		if _, taken := s.users[i]; !taken {
+			s.users[i] = d
+		}
+		if i >= s.real {
+			if s.coming[d] == nil {
+				s.coming[d] = map[int]bool{}
+			}
+			s.coming[d][i] = true
+		}
+	}
+}
+
+// run places each demand on the slaves that exist or boot, and adds machines for the rest.
+func (s *search) run() {
+	for _, b := range s.budgets {
+		s.reachMinimum(b)
+	}
+	for d := range s.demands {
+		s.place(d, s.all)
+		if s.trial.Waiting(d) > 0 && !s.mayHelp(d) {
+			s.trial.Book(d)
+		}
+	}
+	for d := 0; d < len(s.demands) && s.trial.Work() < maxWork; d++ {
+		if s.trial.Waiting(d) == 0 {
+			continue
+		}
+		s.place(d, s.all[len(s.all)-s.added():])
+		for s.trial.Waiting(d) > 0 && s.trial.Work() < maxWork && s.addFor(d) {
+		}
+	}
+}
+
+// added counts the machines of the orders.
+func (s *search) added() (n int) {
+	for _, o := range s.orders {
+		n += len(o.options)
+	}
+	return n
+}
+
+// mayHelp reports whether a new machine could take some of a demand that has not found room.
+func (s *search) mayHelp(d int) bool { return s.trial.Work() > maxWork || len(s.candidates(d)) > 0 }
+
+func (s *search) reachMinimum(b *budget) {
+	n := 0
+	for _, m := range b.p.machines {
+		if m.stays() {
+			n++
+		}
+	}
+	for n += len(b.p.unclaimed); n < b.p.def.Min; n++ {
+		var cheapest *option
+		for _, o := range s.options {
+			if o.budget == b && s.obstacle(o) == "" && (cheapest == nil || o.Price < cheapest.Price) {
+				cheapest = o
+			}
+		}
+		if cheapest == nil {
+			return
+		}
+		s.order([]*option{cheapest}, "for the minimum of "+plural(b.p.def.Min, "machine"))
+	}
+}
+
+func (s *search) order(options []*option, reason string) (slaves []int) {
+	for _, o := range options {
+		o.machines, o.cost = o.machines+1, o.cost+o.Price
+		slaves = append(slaves, s.imagine(o))
+	}
+	s.orders, s.all = append(s.orders, order{options, reason}), append(s.all, slaves...)
+	return slaves
+}
+
+// candidates returns the types that may be added for a demand, and notes why others may not.
+func (s *search) candidates(d int) (list []*option) {
+	w := &s.demands[d]
+	s.limits[d] = ""
+	if s.trial.OverQuota(d) {
+		return nil // the planner says so
+	}
+	for _, o := range s.options {
+		if !o.p.serves(w.Role) {
+			continue
+		}
+		mark := s.trial.Mark()
+		holds := s.trial.Holds(d, s.imagine(o))
+		s.trial.Undo(mark)
+		why := s.obstacle(o)
+		switch {
+		case !holds:
+			continue
+		case w.Owed:
+			why = "adds nothing while the guarantees of other roles would take it"
+		case s.isFutile(d, o):
+			why = "has had an idle machine of type " + o.Name + " that this demand did not use"
+		case why == "":
+			list = append(list, o)
+			continue
+		}
+		s.limits[d] = cmp.Or(s.limits[d], "pool "+o.p.def.Name+" "+why)
+	}
+	if len(list) == 0 && s.limits[d] == "" && len(s.coming[d]) == 0 && slices.ContainsFunc(s.budgets, func(b *budget) bool { return b.p.serves(w.Role) }) {
+		s.limits[d] = "no machine type of a pool can hold it"
+	}
+	return list
+}
+
+// isFutile reports whether a real machine of a type has proved useless to a demand, whatever the type
+// promises. Without this, a function or a host name that the machines lack would add them without end.
+func (s *search) isFutile(d int, o *option) bool {
+	key := pairing{s.demands[d].Number, o.p.def.Name, o.Name}
+	useless := false
+	for _, i := range s.idle {
+		if _, used := s.users[i]; !used && s.owners[i].Pool == key.pool && s.owners[i].Type == key.kind && !s.owners[i].reserved() {
+			if s.trial.Holds(d, i) {
+				useless = false
+				break
+			}
+			useless = len(s.coming[d]) == 0
+		}
+	}
+	if useless {
+		s.c.futile[key] = s.c.now.Add(futileFor)
+	}
+	return s.c.now.Before(s.c.futile[key])
+}
+
+// addFor orders the next machine for a demand, or all those of a gang, and reports whether it could.
+func (s *search) addFor(d int) bool {
+	w, options := &s.demands[d], s.candidates(d)
+	if len(options) == 0 {
+		return false
+	}
+	reason := fmt.Sprintf("for demand %.64q of %.64q in role %.64s", w.ID, w.Framework, w.Role)
+	before := s.trial.Waiting(d)
+	if w.Gang {
+		if set := s.cheapestSet(d, options); len(set) > 0 {
+			s.order(set, reason)
+			s.place(d, s.all)
+		}
+	} else if o := s.cheapest(d, options); o != nil {
+		s.place(d, s.order([]*option{o}, reason))
+	}
+	if s.trial.Waiting(d) == before {
+		return false
+	}
+	s.limits[d] = ""
+	return true
+}
+
+// cheapest returns the type with the lowest price for the work that it would take, of this demand and
+// the next ones. Among equals it takes the most work, and then is the smallest.
+func (s *search) cheapest(d int, options []*option) (best *option) {
+	most := 0.0
+	for _, o := range options {
+		mark, work := s.trial.Mark(), 0.0
+		on := []int{s.imagine(o)}
+		for e := d; e < min(d+1+lookAhead, len(s.demands)) && (e == d || work > 0); e++ {
+			if o.p.serves(s.demands[e].Role) {
+				if used, taken := s.trial.Place(e, on); len(used) > 0 {
+					work += worth(taken)
+				}
+			}
+		}
+		s.trial.Undo(mark)
+		if work > 0 && (best == nil || cmp.Or(compareRates(o.Price/work, best.Price/most), cmp.Compare(most, work), cmp.Compare(o.worth(), best.worth())) < 0) {
+			best, most = o, work
+		}
+	}
+	return best
+}
+
+// compareRates takes prices within a percent for equal.
+func compareRates(a, b float64) int {
+	if a <= b*1.01 && b <= a*1.01 {
+		return 0
+	}
+	return cmp.Compare(a, b)
+}
+
+// cheapestSet returns the cheapest machines that complete a gang within the limits: of one type, or of
+// all. It is empty if there are none.
+func (s *search) cheapestSet(d int, options []*option) (best []*option) {
+	least := 0.0
+	for k := range len(options) + 1 {
+		kinds := options
+		if k < len(options) {
+			kinds = options[k : k+1]
+		}
+		mark, first := s.trial.Mark(), s.trial.Slaves()
+		on := slices.Clip(s.all)
+		each := min(s.trial.Waiting(d), pool.MaxMachines)
+		for _, o := range kinds {
+			for range each {
+				on = append(on, s.imagine(o))
+			}
+		}
+		used, _ := s.trial.Place(d, on)
+		s.trial.Undo(mark)
+		var set []*option
+		price := 0.0
+		for _, i := range used {
+			if i >= first {
+				set, price = append(set, kinds[(i-first)/each]), price+kinds[(i-first)/each].Price
+			}
+		}
+		if why := refusalOf(set); why != "" {
+			s.limits[d] = why + ", and a gang gets all its machines or none"
+		} else if len(set) > 0 && (best == nil || cmp.Or(compareRates(price, least), len(set)-len(best)) < 0) {
+			best, least = set, price
+		}
+	}
+	return best
+}
+
+// refusalOf says which pool cannot have its part of some machines; empty if all can.
+func refusalOf(set []*option) string {
+	counts, prices := map[*budget]int{}, map[*budget]float64{} // looked up
+	for _, o := range set {
+		counts[o.budget]++
+		prices[o.budget] += o.Price
+		if why := o.refusal(counts[o.budget], prices[o.budget]); why != "" {
+			return "pool " + o.p.def.Name + " " + why
+		}
+	}
+	return ""
+}
+
+// grow adds machines, and tells the planner what is on its way.
+func (c *Core) grow() {
+	maps.DeleteFunc(c.futile, func(_ pairing, until time.Time) bool { return !c.now.Before(until) })
+	s := c.newSearch(c.pools)
+	if len(c.pools) > 0 {
+		s.run()
+	}
+	pending := map[*group]int{} // looked up
+	for _, p := range c.pools {
+		p.limit = ""
+		for _, m := range p.machines {
+			if m.wantedFor = ""; m.Phase == creating {
+				pending[p]++
+			}
+		}
+	}
+	for _, b := range s.budgets {
+		if len(s.demands) > 0 && b.stop == "" && slices.ContainsFunc(s.limits, func(why string) bool { return why != "" }) {
+			b.p.limit = b.refusal(1, slices.MinFunc(b.p.def.Types, func(x, y pool.Type) int { return cmp.Compare(x.Price, y.Price) }).Price)
+		}
+	}
+	for _, order := range s.orders {
+		if pending[order.options[0].p] < maxCreating {
+			for _, o := range order.options {
+				pending[o.p]++
+				c.create(o.p, o.Type, order.reason)
+			}
+		}
+	}
+	s.keepWanted()
+	c.supply(s)
+}
+
+func (c *Core) create(p *group, t pool.Type, reason string) {
+	m := &machine{key: c.newKey(p), record: record{Pool: p.def.Name, Type: t.Name, Phase: creating, Created: c.now, Since: c.now, Price: t.Price,
+		Added: reason, Join: c.join}}
+	p.add(m)
+	c.saveMachine(m)
+	// It has one timeout to be confirmed and one to boot, and elections may prolong both.
+	c.save.Tokens = append(c.save.Tokens, Token{m.Pool, m.key, c.now.Add(2*p.bootTimeout() + time.Hour)})
+	c.emit(Note{"machine creating", m.Pool, m.key, t.Name + " " + reason})
+}
+
+// keepWanted keeps the idle machines that waiting work will use, unless it could have long since.
+func (s *search) keepWanted() {
+	c := s.c
+	for _, i := range s.idle {
+		m := s.owners[i]
+		d, used := s.users[i]
+		if !used || len(s.coming[d]) > 0 || m.wantedSince.Before(m.idleSince) {
+			m.wantedSince = c.now
+		}
+		if !used {
+			continue
+		}
+		key := pairing{s.demands[d].Number, m.Pool, m.Type}
+		if c.now.Sub(m.wantedSince) > unusedFor+c.Horizon() {
+			c.futile[key] = c.now.Add(futileFor)
+		}
+		if !c.now.Before(c.futile[key]) {
+			m.wantedFor = fmt.Sprintf("%.64q", s.demands[d].ID)
+		}
+	}
+}
+
+// sentence says what the pools do for a demand; empty if nothing.
+func (s *search) sentence(d int) string {
+	n := len(s.coming[d])
+	if n == 0 {
+		return s.limits[d]
+	}
+	text := fmt.Sprintf("%d machines are booting", n)
+	if n == 1 {
+		text = "1 machine is booting"
+	}
+	text += " in pool " + s.pools[slices.Min(slices.Collect(maps.Keys(s.coming[d])))]
+	if s.trial.Waiting(d) > 0 && s.limits[d] != "" {
+		text += "; " + s.limits[d]
+	}
+	return text
+}
+
+// supply sends the sentences that have changed.
+func (c *Core) supply(s *search) {
+	var changed []mastercore.Supply
+	next := map[uint64]mastercore.Supply{}
+	for d, w := range s.demands {
+		now := mastercore.Supply{Demand: w.Number, Text: s.sentence(d), Coming: len(s.coming[d]) > 0}
+		if now.Text == "" {
+			continue
+		}
+		if next[w.Number] = now; c.supplies[w.Number] != now {
+			changed = append(changed, now)
+		}
+	}
+	for _, number := range slices.Sorted(maps.Keys(c.supplies)) {
+		if _, still := next[number]; !still {
+			changed = append(changed, mastercore.Supply{Demand: number})
+		}
+	}
+	if c.supplies = next; len(changed) > 0 {
+		c.emit(Supply{mastercore.Supplied{Demands: changed}})
+	}
+}

@@ -1,0 +1,140 @@
+package master
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/master/pool"
+	"github.com/meros-project/meros/offer"
+)
+
+type poolState struct {
+	// beforeRemoval, if set, is called while an idle slave is still connected, before it is marked gone.
+	beforeRemoval func(ctx context.Context, slave offer.SlaveID) error
+	problems      atomic.Pointer[[]mastercore.Problem]
+}
+
+// SetPool adds a pool, or replaces the one of its name. That ends a pause, and forgets the sizes that
+// were learnt. Call it on the leader. A refusal is an *offer.Refusal that names the field.
+func (m *Master) SetPool(ctx context.Context, p pool.Pool) error {
+	p = clonePool(p)
+	err := m.checkPool(ctx, p)
+	if err == nil {
+		err = m.raiseLevel(ctx, registry.ObjectLevel, "a pool")
+	}
+	if err == nil {
+		err = m.withPools(ctx, func(d *poolDriver) error { return d.change(d.core.Set(time.Now(), p)) })
+	}
+	if err != nil {
+		return fmt.Errorf("master: set a pool: %w", err)
+	}
+	return nil
+}
+
+// PlanPool says what SetPool would lead to for the present queue (a dry run). It stores nothing and
+// makes no machine. Call it on the leader.
+func (m *Master) PlanPool(ctx context.Context, p pool.Pool) (pool.Plan, error) {
+	p = clonePool(p)
+	var plan pool.Plan
+	err := m.checkPool(ctx, p)
+	if err == nil {
+		err = m.withPools(ctx, func(d *poolDriver) (err error) {
+			if err = d.survey(); err == nil {
+				plan, err = d.core.Plan(p)
+			}
+			return err
+		})
+	}
+	if err != nil {
+		return pool.Plan{}, fmt.Errorf("master: plan a pool: %w", err)
+	}
+	return plan, nil
+}
+
+// Pools describes the pools and their machines, by name. Call it on the leader.
+func (m *Master) Pools(ctx context.Context) ([]pool.Status, error) {
+	var list []pool.Status
+	if err := m.withPools(ctx, func(d *poolDriver) error { list = d.core.Statuses(time.Now()); return nil }); err != nil {
+		return nil, fmt.Errorf("master: list the pools: %w", err)
+	}
+	for i := range list {
+		list[i].Pool = clonePool(list[i].Pool)
+	}
+	return list, nil
+}
+
+// DeletePool deletes a pool. With pool.Drain it returns before the machines have gone. Call it on the
+// leader.
+func (m *Master) DeletePool(ctx context.Context, name string, how pool.Removal) error {
+	if err := m.withPools(ctx, func(d *poolDriver) error { return d.change(d.core.Delete(time.Now(), name, how)) }); err != nil {
+		return fmt.Errorf("master: delete a pool: %w", err)
+	}
+	return nil
+}
+
+func clonePool(p pool.Pool) pool.Pool {
+	p.Settings, p.Types, p.Roles = maps.Clone(p.Settings), slices.Clone(p.Types), slices.Clone(p.Roles)
+	for i := range p.Types {
+		p.Types[i].Settings = maps.Clone(p.Types[i].Settings)
+	}
+	return p
+}
+
+func (m *Master) checkPool(ctx context.Context, p pool.Pool) error {
+	if err := p.Validate(); err != nil {
+		return err
+	}
+	provider, err := m.provider(p.Provider)
+	if checker, ok := provider.(pool.Checker); ok {
+		err = checker.Check(ctx, p)
+	}
+	if err != nil {
+		return offer.Refuse(offer.ReasonInvalidField, err.Error())
+	}
+	return nil
+}
+
+func (m *Master) provider(name string) (pool.Provider, error) {
+	switch p := m.cfg.Providers[name]; {
+	case p != nil:
+		return p, nil
+	case len(m.cfg.Providers) == 0:
+		return nil, fmt.Errorf("provider %.40q: master %s has none; start every master with --pool-provider or --pool-local (in Go: master.Config.Providers)", name, m.advertise)
+	}
+	return nil, fmt.Errorf("provider %.40q: is not known to master %s (allowed: %q)", name, m.advertise, slices.Sorted(maps.Keys(m.cfg.Providers)))
+}
+
+// withPools runs do on the goroutine of the leader's pools. If it fails, do may still run.
+func (m *Master) withPools(ctx context.Context, do func(*poolDriver) error) error {
+	ep := m.current.Load()
+	if ep == nil {
+		return m.notLeading()
+	}
+	answer := make(chan error, 1)
+	select {
+	case ep.poolCalls <- poolCall{do, answer}:
+	case <-ep.loop.Done():
+		return m.notLeading()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case err := <-answer:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("the outcome is unknown: %w", ctx.Err())
+	}
+}
+
+func (m *Master) poolProblems() []mastercore.Problem {
+	if list := m.pools.problems.Load(); list != nil {
+		return *list
+	}
+	return nil
+}

@@ -1,0 +1,100 @@
+package master_test
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/master/pool"
+	"github.com/meros-project/meros/offer"
+)
+
+// A bench is a provider whose machines are test slaves. Its first Create never answers.
+type bench struct {
+	c        *trio
+	mu       sync.Mutex
+	requests []pool.Request
+	slaves   map[string]*running
+}
+
+func (*bench) List(context.Context, pool.Scope) ([]pool.Machine, error) { return nil, nil }
+
+func (b *bench) Create(ctx context.Context, r pool.Request) (pool.Machine, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.requests = append(b.requests, r); len(b.requests) == 1 {
+		b.mu.Unlock()
+		<-ctx.Done()
+		b.mu.Lock()
+		return pool.Machine{}, ctx.Err()
+	}
+	s := newSlave(b.c.t, b.c.network, r.Key, r.Masters...)
+	s.attributes, _ = offer.ParseAttributes(r.Attributes)
+	b.slaves[r.Key] = start(b.c.t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
+	return pool.Machine{Key: r.Key, ID: "i-1"}, nil
+}
+
+func (b *bench) Delete(_ context.Context, _ pool.Scope, m pool.Machine) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	defer delete(b.slaves, m.Key)
+	return b.slaves[m.Key].stop()
+}
+
+func (b *bench) count() (requests, slaves int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.requests), len(b.slaves)
+}
+
+// The leader stops during a call. The next one repeats it, and later removes the machine.
+func TestPools_FailoverRepeatsTheRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTrio(t)
+		b := &bench{c: c, slaves: map[string]*running{}}
+		c.providers = map[string]pool.Provider{"bench": b}
+		c.startAll()
+		defer c.stopAll()
+		first := c.leader()
+		ask := func(method, path, body string) (int, string) {
+			w := httptest.NewRecorder()
+			c.masters[c.leader()].Handler().ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
+			return w.Code, w.Body.String()
+		}
+		const def = `{"provider":"bench","types":[{"name":"a","resources":"cpus:8;mem:8192","price":2}],"min":1,"max":2}`
+		code, text := ask("PUT", "/pools/p", strings.Replace(def, "bench", "other", 1))
+		assert.Equal(t, http.StatusBadRequest, code)
+		assert.Contains(t, text, `provider \"other\": is not known`)
+		_, text = ask("POST", "/pools/p/plan", def)
+		assert.JSONEq(t, `{"add":[{"type":"a","count":1,"reason":"for the minimum of 1 machine"}],"remove":[],"cost_per_hour":2,"unserved":[]}`, text)
+		c.await(func() bool { code, _ = ask("PUT", "/pools/p", "\ufeff"+def); return code == http.StatusOK })
+		c.await(func() bool { n, _ := b.count(); return n == 1 })
+
+		c.stop(first)
+		var got struct{ Pools []pool.Status }
+		c.await(func() bool {
+			code, text = ask("GET", "/pools", "")
+			return json.Unmarshal([]byte(text), &got) == nil && code == http.StatusOK && got.Pools[0].Machines[0].State == pool.Idle
+		})
+		require.Len(t, b.requests, 2)
+		assert.Equal(t, b.requests[0], b.requests[1])
+		assert.Len(t, b.requests[0].Masters, 3)
+		assert.Contains(t, got.Pools[0].Types[0].Resources, "cpus:4;")
+
+		code, _ = ask("DELETE", "/pools/p", "")
+		assert.Equal(t, http.StatusConflict, code)
+		code, _ = ask("DELETE", "/pools/p?machines=drain", "")
+		require.Equal(t, http.StatusOK, code)
+		c.await(func() bool { _, text = ask("GET", "/pools", ""); return text == `{"pools":[]}` })
+		_, slaves := b.count()
+		assert.Zero(t, slaves)
+	})
+}
