@@ -19,7 +19,8 @@ type Config struct {
 	SharedTmp bool
 	// Executors is the folder with the socket that custom executors connect to; a slave sets it. Where it is in /tmp or /var/tmp, they share that. Defaults to none.
 	Executors string
-	// ShmBytes bounds the files in a container's /dev/shm, which count as its memory too. Defaults to 64 MiB.
+	// ShmBytes bounds the files in a container's /dev/shm, which count as its memory too.
+	// Defaults to the container's memory, and at least 64 MiB.
 	ShmBytes int64
 	// NoUserNamespaces runs an image as the task's user, whichever it names itself, and without capabilities,
 	// as on a host that has no user namespaces. Without root it turns the isolator off. Defaults to false.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // An Isolator is the namespace isolator.
@@ -42,9 +43,6 @@ func New(cfg Config) (*Isolator, error) {
 	}
 	if err := Detect(); err != nil {
 		return nil, err
-	}
-	if cfg.ShmBytes == 0 {
-		cfg.ShmBytes = 64 << 20
 	}
 	cfg.IDBase = cmp.Or(cfg.IDBase, DefaultIDBase)
 	i := &Isolator{cfg: cfg}
@@ -79,13 +77,25 @@ func (*Isolator) Enforces() []isolation.Feature {
 	return []isolation.Feature{isolation.FeatureRootfs, isolation.FeatureNetwork, isolation.FeatureVolumes, isolation.FeatureHostname}
 }
 
-// maxShmBytes bounds the /dev/shm that a task may ask for. Its pages count as the task's memory.
-const maxShmBytes = 1 << 40
+// The bounds of /dev/shm, unless the configuration or the task asks for less.
+const minShmBytes, maxShmBytes = 64 << 20, 1 << 40
+
+// shmBytes returns the size of a container's /dev/shm. Its pages count as the container's memory,
+// so by default all of that may be used.
+func (i *Isolator) shmBytes(spec *isolation.Spec) int64 {
+	mem := spec.Resources.Mem()
+	for _, limit := range spec.Limits {
+		if limit.Name == resource.Mem && limit.Amount != offer.NoLimit {
+			mem = max(mem, limit.Amount)
+		}
+	}
+	byMemory := min(int64(mem.Float()), maxShmBytes>>20) << 20
+	return cmp.Or(int64(min(spec.ShmSize, maxShmBytes)), i.cfg.ShmBytes, max(byMemory, minShmBytes))
+}
 
 // Prepare says what the container's namespaces are like. What it names is looked at again, and mounted, by the container's first process.
 func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
-	shm := cmp.Or(int64(min(spec.ShmSize, maxShmBytes)), i.cfg.ShmBytes)
-	plan.Namespaces = &isolation.Namespaces{Network: spec.Network != offer.NetworkHost, Sandbox: spec.Sandbox, ShmBytes: shm,
+	plan.Namespaces = &isolation.Namespaces{Network: spec.Network != offer.NetworkHost, Sandbox: spec.Sandbox, ShmBytes: i.shmBytes(spec),
 		Masked: masked, ReadOnly: readOnly, Hostname: spec.Hostname, Resolver: spec.Resolver}
 	sandbox := spec.Sandbox
 	if spec.Image != nil {

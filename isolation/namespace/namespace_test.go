@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 func isolator(t *testing.T, cfg Config) *Isolator {
@@ -135,6 +136,17 @@ func TestVolumesDoNotCoverPersistentOnes(t *testing.T) {
 	plan := &isolation.Plan{Mounts: []isolation.Mount{{Field: `resources: volume "v"`, Target: "data/here"}}}
 	err := isolator(t, Config{}).Prepare(context.Background(), spec, plan)
 	require.ErrorContains(t, err, `overlaps that of resources: volume "v"`)
+}
+
+func TestShmFollowsMemory(t *testing.T) {
+	size := func(cfg Config, resources string, limits ...offer.Limit) int64 {
+		return (&Isolator{cfg: cfg}).shmBytes(&isolation.Spec{Resources: resource.Must(resources), Limits: limits})
+	}
+	require.EqualValues(t, 64<<20, size(Config{}, "mem:32"))
+	require.EqualValues(t, 2<<30, size(Config{}, "mem:2048"))
+	require.EqualValues(t, 4<<30, size(Config{}, "mem:2048", offer.Limit{Name: resource.Mem, Amount: resource.Must("mem:4096").Mem()}))
+	require.EqualValues(t, 2<<30, size(Config{}, "mem:2048", offer.Limit{Name: resource.Mem, Amount: offer.NoLimit}))
+	require.EqualValues(t, 1<<20, size(Config{ShmBytes: 1 << 20}, "mem:2048"))
 }
 
 func TestShmSizeOfATask(t *testing.T) {
