@@ -13,5 +13,6 @@ type Owners struct{ owners procnet.Owners }
 // Of returns the id of the user who opened the connection from client to server. It returns false
 // if no process of this network namespace holds the client's end.
 func (o *Owners) Of(client, server netip.AddrPort) (uid int, ok bool) {
-	return o.owners.Of(client, server)
+	owner, ok := o.owners.Of(client, server)
+	return owner.UID, ok
 }

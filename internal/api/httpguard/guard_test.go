@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/procnet"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -92,7 +94,7 @@ func TestGuardLimitsBodies(t *testing.T) {
 	require.Zero(t, send("/stream", 1).deadline)
 }
 
-func TestRunsTasks(t *testing.T) {
+func TestMayBeTask(t *testing.T) {
 	t.Parallel()
 	proc := fstest.MapFS{}
 	add := func(pid, parent, uid int, name, mapping string) {
@@ -110,14 +112,23 @@ func TestRunsTasks(t *testing.T) {
 	add(8, 7, 1000, "sh", host)
 	add(9, 9, 1003, "its own parent", host)
 	for uid, want := range map[int]bool{1000: false, 1001: true, 1002: true, 200999: true, 265535: false, 1003: false} {
-		require.Equal(t, want, runsTasks(proc, uid), uid)
+		require.Equal(t, want, mayBeTask(proc, procnet.Owner{UID: uid}), uid)
+	}
+
+	add(10, 1, 1001, "bash", host)
+	add(11, 5, 1001, supervisorName, host)
+	add(12, 11, 1001, "below a false supervisor", host)
+	add(13, 99, 1001, "its parent has just ended", host)
+	for pid, want := range map[int]bool{10: false, 5: true, 12: true, 13: true, 2: true} {
+		proc[fmt.Sprint(pid, "/fd/3")] = &fstest.MapFile{Mode: fs.ModeSymlink, Data: fmt.Appendf(nil, "socket:[%d]", pid)}
+		require.Equal(t, want, mayBeTask(proc, procnet.Owner{UID: 1001, Inode: uint64(pid)}), "a socket of process %d", pid)
 	}
 }
 
 func FuzzRunsTasks(f *testing.F) {
 	f.Add("Name:\t"+supervisorName+"\nPPid:\t1\nUid:\t7\n", "0 7 1\n")
 	f.Fuzz(func(t *testing.T, status, mapping string) {
-		found := runsTasks(fstest.MapFS{"1/status": {Data: []byte(status)}, "1/uid_map": {Data: []byte(mapping)}}, 7)
+		found := mayBeTask(fstest.MapFS{"1/status": {Data: []byte(status)}, "1/uid_map": {Data: []byte(mapping)}}, procnet.Owner{UID: 7})
 		require.False(t, found && !strings.Contains(status, supervisorName))
 	})
 }

@@ -3,8 +3,11 @@ package httpguard
 import (
 	"fmt"
 	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/meros-project/meros/internal/base/procnet"
 )
 
 // supervisorName is "meros-supervisor" as the kernel keeps it: cut to 15 bytes.
@@ -16,21 +19,36 @@ type process struct {
 	uid    int
 }
 
-// runsTasks reports whether a process below a supervisor has the user, or can take it on in its
-// user namespace. Supervisors adopt orphans, so a task's processes stay below them.
-func runsTasks(proc fs.FS, uid int) bool {
-	all := readProcesses(proc)
+// mayBeTask reports whether a socket may be a task's: a process below a supervisor has its user, or
+// can take it on in its user namespace. Supervisors adopt orphans, so a task's processes stay below
+// them. Whoever runs jobs as herself is cleared by proof that the socket is held outside them.
+func mayBeTask(proc fs.FS, socket procnet.Owner) bool {
+	all, runsTasks := readProcesses(proc), false
+	var outside []string
 	for pid, p := range all {
 		above, found := all[p.parent]
-		for depth := 0; found && above.name != supervisorName && depth < len(all); depth++ {
+		for depth := 0; found && above.name != supervisorName && above.parent != "0" && depth < len(all); depth++ {
 			above, found = all[above.parent]
 		}
+		switch {
 		// A supervisor of an ordinary user is that user's own, and confines nobody else.
-		if found && above.name == supervisorName && above.uid != uid && (p.uid == uid || mapsUser(proc, pid, uid)) {
-			return true
+		case found && above.name == supervisorName && above.uid != socket.UID:
+			runsTasks = runsTasks || p.uid == socket.UID || mapsUser(proc, pid, socket.UID)
+		// Only a whole ancestry counts: a task can take a supervisor's name, or end its parent.
+		case found && above.parent == "0" && p.uid == socket.UID:
+			outside = append(outside, pid)
 		}
 	}
-	return false
+	return runsTasks && !slices.ContainsFunc(outside, func(pid string) bool { return holds(proc, pid, socket.Inode) })
+}
+
+// holds reports whether a process has a socket open. Only root can see another user's descriptors.
+func holds(proc fs.FS, pid string, inode uint64) bool {
+	descriptors, _ := fs.ReadDir(proc, pid+"/fd")
+	return slices.ContainsFunc(descriptors, func(d fs.DirEntry) bool {
+		target, _ := fs.ReadLink(proc, pid+"/fd/"+d.Name())
+		return target == fmt.Sprintf("socket:[%d]", inode)
+	})
 }
 
 func readProcesses(proc fs.FS) map[string]process {

@@ -34,9 +34,9 @@ func (c Caller) String() string {
 
 // Callers recognizes the tasks among the clients of one server. The zero value is ready for use.
 //
-// A task is recognized by its user: nobody, or a user with a process below a supervisor. Root and
-// the server's own user are never tasks, because they can control the server anyway. Outside Linux
-// no caller is a task.
+// A task is recognized by its user: nobody, or a user with a process below a supervisor, unless one
+// of that user's other processes is seen to hold the connection. Root and the server's own user are
+// never tasks, because they can control the server anyway. Outside Linux no caller is a task.
 type Callers struct{ owners procnet.Owners }
 
 type callerKey struct{}
@@ -73,14 +73,15 @@ func (c *Callers) identify(client, server netip.AddrPort) Caller {
 	if runtime.GOOS != "linux" || !isLocal(procnet.Plain(client).Addr()) {
 		return Caller{UID: -1}
 	}
-	uid, found := c.owners.Of(client, server)
+	owner, found := c.owners.Of(client, server)
+	uid := owner.UID
 	switch {
 	case !found: // closing its socket early must not hide a task
 		return Caller{Task: true, UID: -1}
 	case uid == 0 || uid == os.Geteuid():
 		return Caller{UID: uid}
 	}
-	return Caller{Task: uid == nobody || runsTasks(os.DirFS("/proc"), uid), UID: uid}
+	return Caller{Task: uid == nobody || mayBeTask(os.DirFS("/proc"), owner), UID: uid}
 }
 
 // isLocal reports whether a is one of this host's addresses.

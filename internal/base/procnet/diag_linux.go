@@ -8,10 +8,10 @@ import (
 
 // askKernel looks one socket up by sock_diag(7), which takes microseconds where reading the tables
 // takes milliseconds. It returns false if the socket is not found, or the kernel lacks inet_diag.
-func askKernel(client, server netip.AddrPort) (uid int, ok bool) {
+func askKernel(client, server netip.AddrPort) (Owner, bool) {
 	fd, err := syscall.Socket(syscall.AF_NETLINK, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, syscall.NETLINK_INET_DIAG)
 	if err != nil {
-		return 0, false
+		return Owner{}, false
 	}
 	defer syscall.Close(fd)
 
@@ -31,16 +31,17 @@ func askKernel(client, server netip.AddrPort) (uid int, ok bool) {
 	copy(id[20:], server.Addr().AsSlice())
 	binary.NativeEndian.PutUint64(id[40:], ^uint64(0)) // no cookie
 	if syscall.Sendto(fd, request[:], 0, &syscall.SockaddrNetlink{Family: syscall.AF_NETLINK}) != nil {
-		return 0, false
+		return Owner{}, false
 	}
 
 	var reply [1024]byte // nlmsghdr, inet_diag_msg; it is queued before Sendto returns
 	n, _, err := syscall.Recvfrom(fd, reply[:], syscall.MSG_DONTWAIT)
 	if err != nil || n < header+72 || binary.NativeEndian.Uint16(reply[4:]) != sockDiagByFamily {
-		return 0, false
+		return Owner{}, false
 	}
 	message := reply[header:]
 	// The kernel falls back to a listener on the client's port, and a closed socket has no inode.
 	connected := binary.BigEndian.Uint16(message[6:]) == server.Port()
-	return int(binary.NativeEndian.Uint32(message[64:])), connected && binary.NativeEndian.Uint32(message[68:]) != 0
+	owner := Owner{UID: int(binary.NativeEndian.Uint32(message[64:])), Inode: uint64(binary.NativeEndian.Uint32(message[68:]))}
+	return owner, connected && owner.Inode != 0
 }

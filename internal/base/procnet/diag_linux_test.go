@@ -16,11 +16,11 @@ func TestAskKernelFindsOnlyOpenClients(t *testing.T) {
 	client, err := net.Dial("tcp", ln.Addr().String())
 	require.NoError(t, err)
 	from, to := Plain(client.LocalAddr().(*net.TCPAddr).AddrPort()), Plain(client.RemoteAddr().(*net.TCPAddr).AddrPort())
-	uid, ok := askKernel(from, to)
+	owner, ok := askKernel(from, to)
 	if !ok {
 		t.Skip("this kernel has no inet_diag")
 	}
-	require.Equal(t, os.Geteuid(), uid)
+	require.Equal(t, os.Geteuid(), owner.UID)
 	_, ok = askKernel(to, netip.AddrPortFrom(from.Addr(), 1))
 	require.False(t, ok, "a listener is not a client")
 	require.NoError(t, client.Close())

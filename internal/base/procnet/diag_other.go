@@ -4,4 +4,4 @@ package procnet
 
 import "net/netip"
 
-func askKernel(_, _ netip.AddrPort) (uid int, ok bool) { return 0, false }
+func askKernel(_, _ netip.AddrPort) (Owner, bool) { return Owner{}, false }

@@ -63,51 +63,57 @@ func AddressOf(text string) (netip.AddrPort, bool) {
 	return netip.AddrPortFrom(a.Unmap(), uint16(n)), ok
 }
 
+// An Owner is the user of a socket, and the inode by which a process holds it.
+type Owner struct {
+	UID   int
+	Inode uint64
+}
+
 // Owners tells whose the connections are that processes of this network namespace have opened to a server. The zero value is ready for use. It
 // is safe for concurrent use.
 type Owners struct {
 	mu   sync.Mutex
 	at   time.Time // when the last look at the machine's sockets began
-	seen map[[2]netip.AddrPort]int
+	seen map[[2]netip.AddrPort]Owner
 }
 
-// Of returns the number of the user who has opened the connection from client to server. It is false where no process of this network namespace
+// Of returns who has opened the connection from client to server. It is false where no process of this network namespace
 // has its end any more.
-func (o *Owners) Of(client, server netip.AddrPort) (uid int, ok bool) {
+func (o *Owners) Of(client, server netip.AddrPort) (owner Owner, ok bool) {
 	pair := [2]netip.AddrPort{Plain(client), Plain(server)}
-	if uid, ok = askKernel(pair[0], pair[1]); ok {
-		return uid, true
+	if owner, ok = askKernel(pair[0], pair[1]); ok {
+		return owner, true
 	}
 	for range 2 { // the kernel may leave out a line while others come and go
-		if uid, ok = o.look(pair); ok {
+		if owner, ok = o.look(pair); ok {
 			break
 		}
 	}
-	return uid, ok
+	return owner, ok
 }
 
 // look serves all who have asked before it began, so that many connections at once cost no more than a few.
-func (o *Owners) look(pair [2]netip.AddrPort) (uid int, ok bool) {
+func (o *Owners) look(pair [2]netip.AddrPort) (owner Owner, ok bool) {
 	asked := time.Now()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !o.at.After(asked) {
-		o.at, o.seen = time.Now(), map[[2]netip.AddrPort]int{}
+		o.at, o.seen = time.Now(), map[[2]netip.AddrPort]Owner{}
 		EachTable(func(r io.Reader) { readOwners(r, pair[1].Port(), o.seen) })
 	}
-	uid, ok = o.seen[pair]
-	return uid, ok
+	owner, ok = o.seen[pair]
+	return owner, ok
 }
 
 // readOwners notes whose the ends of connections to a port are. One that its process has closed is said to be of user 0: it is nobody's.
-func readOwners(r io.Reader, port uint16, into map[[2]netip.AddrPort]int) {
+func readOwners(r io.Reader, port uint16, into map[[2]netip.AddrPort]Owner) {
 	EachSocket(r, func(s Socket) {
 		server, ok := AddressOf(s.Remote)
 		if !ok || server.Port() != port || s.Inode == 0 {
 			return
 		}
 		if client, ok := AddressOf(s.Local); ok {
-			into[[2]netip.AddrPort{client, server}] = s.UID
+			into[[2]netip.AddrPort{client, server}] = Owner{s.UID, s.Inode}
 		}
 	})
 }

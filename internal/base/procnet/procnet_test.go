@@ -11,7 +11,7 @@ import (
 )
 
 func TestAddressesAreReadAsTheKernelWritesThem(t *testing.T) {
-	seen := map[[2]netip.AddrPort]int{}
+	seen := map[[2]netip.AddrPort]Owner{}
 	words := func(b ...uint32) (s string) { // each is written as a number, in whatever order the machine has its bytes
 		for _, w := range b {
 			var as [4]byte
@@ -30,6 +30,6 @@ func TestAddressesAreReadAsTheKernelWritesThem(t *testing.T) {
 	pair := func(from, to string) [2]netip.AddrPort {
 		return [2]netip.AddrPort{netip.MustParseAddrPort(from), netip.MustParseAddrPort(to)}
 	}
-	require.Equal(t, map[[2]netip.AddrPort]int{pair("127.0.0.1:40000", "127.0.0.1:5051"): 65534, pair("127.0.0.3:40000", "127.0.0.1:5051"): 1000,
-		pair("[2001:db8::1]:40000", "[2001:db8::2]:5051"): 5}, seen)
+	require.Equal(t, map[[2]netip.AddrPort]Owner{pair("127.0.0.1:40000", "127.0.0.1:5051"): {65534, 7}, pair("127.0.0.3:40000", "127.0.0.1:5051"): {1000, 8},
+		pair("[2001:db8::1]:40000", "[2001:db8::2]:5051"): {5, 9}}, seen)
 }
