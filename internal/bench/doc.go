@@ -15,8 +15,8 @@
 // The allocator's benchmarks (alloc/...) run the workloads of package workload, which check every result, and compare with the plain allocator
 // of package refalloc in the same process, one after the other. They print the time of each phase in milliseconds.
 //
-// The benchmarks sched/trace and sched/gpu play workloads in the simulator; see package sched. Their
-// figures do not depend on the machine.
+// The benchmarks sched/trace, sched/gpu and pool/trace play workloads in the simulator; see package
+// sched. Their figures do not depend on the machine.
 //
 // In the others, masters, slaves and frameworks are the real ones, on loopback TCP, with Raft and journals on disk and fsync on. What is simulated is said
 // in the comment of each benchmark: executors that end at once, and, where thousands of slaves are needed, light clients that speak the

@@ -50,19 +50,32 @@ type PoolRun struct {
 	FirstCall time.Duration
 }
 
+// A Scaler is a way of adding and removing machines.
+type Scaler int
+
+// The scalers. The two baselines look at the queue every 10 s, count the machines that boot, and remove
+// a machine that has been idle for 10 minutes.
+const (
+	Pool    Scaler = iota
+	PerTask        // adds a machine for each waiting task
+	PerCPU         // adds as many machines as the waiting cpus fill
+)
+
 // PlayPool plays jobs on a cluster that begins with no slave. A job that fits a machine is one task,
-// and a larger one a gang. The machines come from a pool with the given idle time, or from the baseline.
-func PlayPool(ctx context.Context, jobs []Job, idle time.Duration, baseline bool) (run PoolRun, err error) {
+// and a larger one a gang. idle is the idle time of a Pool.
+func PlayPool(ctx context.Context, jobs []Job, idle time.Duration, scaler Scaler) (run PoolRun, err error) {
 	c, err := newCluster(ctx, nil, "jobs")
 	if err != nil {
 		return run, err
 	}
 	sky := cloud.New(c.world)
 	var arrived time.Time // of a job that has found no machine
-	if baseline {
-		(&perTask{c: c, cloud: sky, idle: map[string]time.Time{}}).tick()
+	empty := func() bool { return false }
+	if scaler != Pool {
+		(&baseline{c: c, scaler: scaler, cloud: sky, idle: map[string]time.Time{}}).tick()
 	} else {
 		d := cloud.Drive(c.world, sky)
+		empty = func() bool { return len(d.Core.Statuses(c.world.Now())[0].Machines) == 0 }
 		d.Before = func(e poolcore.Effect) bool {
 			if _, is := e.(poolcore.Create); is && !arrived.IsZero() {
 				run.FirstCall, arrived = max(run.FirstCall, c.world.Now().Sub(arrived)), time.Time{}
@@ -94,7 +107,7 @@ func PlayPool(ctx context.Context, jobs []Job, idle time.Duration, baseline bool
 		if err != nil {
 			return run, fmt.Errorf("submit job %d: %w", i, err)
 		}
-		if arrived.IsZero() && len(sky.Running()) == 0 {
+		if arrived.IsZero() && empty() {
 			arrived = c.world.Now()
 		}
 		tasks, work = tasks+len(g.Tasks), work+j.Run+2*sky.Boot
@@ -116,15 +129,15 @@ func PlayPool(ctx context.Context, jobs []Job, idle time.Duration, baseline bool
 	return run, nil
 }
 
-// perTask is the baseline. Every 10 s it adds a machine for each waiting task, less those that boot,
-// and it removes a machine that has been idle for 10 minutes.
-type perTask struct {
-	c     *cluster
-	cloud *cloud.Cloud
-	idle  map[string]time.Time // since when, by key
+// baseline is the scalers other than Pool.
+type baseline struct {
+	scaler Scaler
+	c      *cluster
+	cloud  *cloud.Cloud
+	idle   map[string]time.Time // since when, by key
 }
 
-func (b *perTask) tick() {
+func (b *baseline) tick() {
 	w := b.c.world
 	w.After(10*time.Second, b.tick)
 	view := w.Leading()
@@ -137,8 +150,12 @@ func (b *perTask) tick() {
 			slaves[s.Attributes[0].Text] = s
 		}
 	}
+	var cpus resource.Scalar
 	for _, d := range view.Queue() {
-		wanted += d.Waiting
+		wanted, cpus = wanted+d.Waiting, cpus+d.Needs.Get(resource.CPUs)
+	}
+	if each := resource.Units(SlaveCPUs); b.scaler == PerCPU && wanted > 0 {
+		wanted = int((cpus + each - 1) / each)
 	}
 	for _, in := range b.cloud.Running() {
 		switch s, up := slaves[in.Key]; {

@@ -10,8 +10,8 @@ import (
 
 // One gang of two machines runs for 10 minutes, after a boot of one.
 func TestPlayPool(t *testing.T) {
-	for baseline, minutes := range map[bool]float64{false: 1 + 10 + 5, true: 1 + 10 + 10} {
-		run, err := PlayPool(t.Context(), []Job{{Run: 10 * time.Minute, CPUs: 2 * SlaveCPUs}}, 5*time.Minute, baseline)
+	for scaler, minutes := range map[Scaler]float64{Pool: 1 + 10 + 5, PerTask: 1 + 10 + 10, PerCPU: 1 + 10 + 10} {
+		run, err := PlayPool(t.Context(), []Job{{Run: 10 * time.Minute, CPUs: 2 * SlaveCPUs}}, 5*time.Minute, scaler)
 		require.NoError(t, err)
 		assert.InDelta(t, 2*minutes, 60*run.Hours, 1)
 		assert.InDelta(t, 68, run.MeanWait.Seconds(), 8)
