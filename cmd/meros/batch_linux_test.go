@@ -249,6 +249,14 @@ func TestBatch_FindsTheLauncherOfAProgram(t *testing.T) {
 	})
 	u.fails(`no such launcher is running (running: ["calls"])`, "batch", "--launcher", "other")
 	u.fails(`choose one of ["calls"] with --launcher`, "submit", "--", "true")
+	for range 2 {
+		require.Equal(t, "sent signal approval to job resize 1?\n", u.must("batch", "send", "resize", "approval", `{"ok": true}`))
+	}
+	u.fails("another", "batch", "send", "resize", "approval", "false")
+	u.must("batch", "send", "resize", "approval", "false", "--id", "second")
+	u.must("batch", "send", "resize", "ping")
+	u.fails(`payload "yes": must be JSON`, "batch", "send", "resize", "approval", "yes")
+	u.fails(`"a b"`, "batch", "send", "resize", "a b")
 	u.must("batch", "cancel", "resize")
 	u.fails("cancelled", "batch", "wait", "resize")
 }

@@ -68,7 +68,7 @@ func run(ctx context.Context, customers []string, out io.Writer) error {
 		if err := awaitProof(ctx, jobs, id, out); err != nil {
 			return err
 		}
-		// A customer would do this from a web page.
+		// A customer would do this from a web page, or with meros batch send.
 		approval := job.Signal{Name: "approval", Payload: []byte(`{"Approved": true}`), Sender: customer}
 		if err := jobs.SendSignal(ctx, id, approval); err != nil {
 			return err
