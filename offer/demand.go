@@ -140,6 +140,8 @@ type Unit struct {
 	Function string
 	// Private excludes slaves that cannot run private tasks; see ServiceAccess.
 	Private bool `json:",omitzero"`
+	// Recent excludes slaves of release 3 or older; see Task.NeedsRecentSlave.
+	Recent bool `json:",omitzero"`
 }
 
 // A Spread allows at most Max units for each value of a subject. All units of a demand that have

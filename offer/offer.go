@@ -26,4 +26,6 @@ type Offer struct {
 	// program registers no functions, and with an older master or slave. Put it into the ID of an
 	// Executor with a Function, so that new tasks do not go to a process of the old program.
 	Build string
+	// OldSlave is true if the slave is of release 3 or older; see Task.NeedsRecentSlave.
+	OldSlave bool `json:",omitzero"`
 }

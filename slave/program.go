@@ -9,7 +9,7 @@ import (
 )
 
 // features are what this release adds to the first one's slave.
-const features = message.FeatureResizeVolume
+const features = message.FeatureResizeVolume | message.FeatureFiles
 
 // program describes the host program's features, functions and build to the master.
 func (s *Slave) program() *message.Program {

@@ -31,6 +31,7 @@ type class struct {
 	executor       *offer.Executor
 	function       string
 	private        bool          // its tasks are private services
+	recent         bool          // its tasks need a recent slave
 	accepted       []string      // roles whose reservations it may use; none: all
 	resident       bool          // its tasks have volumes, so their resources get reserved
 	slave          offer.SlaveID // the only one that will do; empty: any
@@ -59,7 +60,7 @@ func (c *Core) classOf(m *member, s *set) *class {
 		s = new(set)
 	}
 	k := &class{key: string(key), refs: 1, role: m.unit.role, policy: t.Policy, set: s, want: t.need(), resident: t.resident(), ports: t.Ports,
-		accepted: t.AcceptedRoles, function: t.function(), private: t.Task.Private(), slave: t.Slave}
+		accepted: t.AcceptedRoles, function: t.function(), private: t.Task.Private(), recent: t.Task.NeedsRecentSlave(), slave: t.Slave}
 	k.shape = k.key
 	if t.Set == "" {
 		k.shape = k.key[:len(k.key)-len(s.name)]
@@ -110,11 +111,14 @@ func (c *Core) classKey(m *member, s *set) []byte {
 	b := append(c.buf[:0], 0, 0, 0, 0, byte(t.Policy))
 	b = text(text(text(b, m.unit.role), t.function()), string(t.Slave))
 	b = binary.AppendUvarint(b, uint64(t.Ports))
+	var needs byte
 	if t.Task.Private() {
-		b = append(b, 1)
-	} else {
-		b = append(b, 0)
+		needs |= 1
 	}
+	if t.Task.NeedsRecentSlave() {
+		needs |= 2
+	}
+	b = append(b, needs)
 	b = binary.AppendUvarint(b, uint64(len(t.Constraints)))
 	for _, con := range t.Constraints {
 		b = text(text(append(b, byte(con.Op)), con.Field), con.Value)

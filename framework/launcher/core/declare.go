@@ -127,7 +127,8 @@ func byShape(members []*member) (shapes [][]*member) {
 // demandUnit describes count tasks of the class. Every grant is checked against the rules again, so
 // a rule without an exact counterpart is described by a weaker one.
 func (k *class) demandUnit(count int, avoid []offer.SlaveID) offer.Unit {
-	x := offer.Unit{Resources: k.want, Ports: k.ports, Count: count, Roles: k.accepted, Avoid: avoid, Function: k.function, Private: k.private, Slave: k.slave}
+	x := offer.Unit{Resources: k.want, Ports: k.ports, Count: count, Roles: k.accepted, Avoid: avoid, Function: k.function,
+		Private: k.private, Recent: k.recent, Slave: k.slave}
 	if k.resident {
 		x.Roles = []string{resource.AnyRole}
 	}

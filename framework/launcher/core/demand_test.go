@@ -39,6 +39,7 @@ func showDeclare(e Declare) string {
 			add(len(u.Roles) > 0, " roles=%v", u.Roles)
 			add(len(u.Constraints) > 0, " %v", u.Constraints)
 			add(len(u.Avoid) > 0, " avoid=%v", u.Avoid)
+			add(u.Recent, " recent=%v", u.Recent)
 			add(u.Function != "", " function=%s", u.Function)
 			for _, s := range u.Spread {
 				field := map[offer.ConstraintSubject]string{offer.OfAttribute: s.Attribute, offer.OfHostname: "host"}[s.Of]

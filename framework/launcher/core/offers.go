@@ -42,6 +42,7 @@ type slot struct {
 	domain           offer.Domain
 	executors        []offer.ExecutorID
 	build            string
+	old              bool              // the slave is of release 3 or older
 	workerOf, worker *offer.Executor   // the last warm call's executor, as submitted and as launched
 	reserved         []taskReservation // reserved for resident tasks; not part of the remainder
 	cleared          []taskReservation // the reservations that are to be released
@@ -133,7 +134,7 @@ func outOfService(u *offer.Unavailability, now time.Time) bool {
 
 func newSlot(o *offer.Offer) *slot {
 	return &slot{slotKey: slotKey{o.SlaveID, o.Role}, host: o.Hostname, address: o.Address, attributes: o.Attributes, domain: o.Domain,
-		build: o.Build}
+		build: o.Build, old: o.OldSlave}
 }
 
 // addOffer adds an offer to the slot of its slave and role.

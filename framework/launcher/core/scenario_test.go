@@ -188,6 +188,8 @@ func (w *world) task(f []string) Task {
 			t.Task.MaxCompletion = limit
 		case key == "lineage":
 			t.Lineage = value
+		case key == "logs":
+			t.Task.Files = &offer.Files{Logs: true}
 		case key == "last":
 			t.LastRetry = true
 		case key == "function":
@@ -226,6 +228,10 @@ func (w *world) offer(f []string) offer.Offer {
 		}
 		if build, is := strings.CutPrefix(a, "build="); is {
 			o.Build = build
+			continue
+		}
+		if a == "old" {
+			o.OldSlave = true
 			continue
 		}
 		if a == "maintained" {

@@ -111,6 +111,10 @@ func (x *searcher) accepts(s *slot) bool {
 	}
 	k := x.k
 	x.looked++
+	if k.recent && s.old {
+		x.unfit++
+		return false
+	}
 	for i, r := range k.rules {
 		if x.driven && i == k.driverRule {
 			continue

@@ -3,6 +3,7 @@ package mastercore
 import (
 	"fmt"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -75,6 +76,9 @@ func (c *Core) validateTask(r *acceptState, t *offer.Task, size int, group *offe
 	}
 	if why := refusePrivate(r, t, group); why != "" {
 		return invalid("%s", why)
+	}
+	if t.NeedsRecentSlave() && !r.s.supports(message.FeatureFiles) {
+		return invalid("files or warning: is set, but slave %s is of release 3 or older (allowed: on newer slaves)", r.s.info.ID)
 	}
 	if err := offer.ValidateProcess(t); err != nil {
 		return invalid("%v", err)

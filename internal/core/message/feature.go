@@ -9,4 +9,6 @@ const (
 	FeatureResizeVolume Features = 1 << iota
 	// FeatureFilter means that the slave filters connections to private tasks, and so can run them.
 	FeatureFilter
+	// FeatureFiles means that the slave transfers Task.Files, and sends the signal of Task.Warning.
+	FeatureFiles
 )

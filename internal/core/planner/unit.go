@@ -19,6 +19,7 @@ type unit struct {
 	slave          uint32 // the only one that will do; zero: any
 	scalars        bool   // it asks for nothing but scalars, whatever their reservation
 	private        bool   // only slaves that filter will do
+	recent         bool   // only recent slaves will do
 	roles          []string
 	constraints    []offer.Constraint
 	rules          *offer.Constraints
@@ -53,7 +54,7 @@ func compileUnits(spec *offer.Demand) (units []unit, spread []spreadCount) {
 	for i := range spec.Units {
 		from := &spec.Units[i]
 		u := unit{resources: from.Resources, amounts: amountsOf(from.Resources), count: from.Count, ports: from.Ports, roles: from.Roles,
-			constraints: from.Constraints, private: from.Private, prefer: compilePreference(from)}
+			constraints: from.Constraints, private: from.Private, recent: from.Recent, prefer: compilePreference(from)}
 		u.scalars = u.ports == 0 && !slices.ContainsFunc(u.resources, func(e resource.Resource) bool {
 			return e.Type != resource.ScalarType || e.Revocable || exact(e)
 		})
@@ -89,8 +90,8 @@ func compileUnits(spec *offer.Demand) (units []unit, spread []spreadCount) {
 // sameUnits reports whether a plan for one list of units serves the other.
 func sameUnits(a, b []unit, counts bool) bool {
 	return slices.EqualFunc(a, b, func(x, y unit) bool {
-		return x.resources.Equal(y.resources) && x.ports == y.ports && x.slave == y.slave && x.private == y.private && slices.Equal(x.roles, y.roles) &&
-			slices.Equal(x.constraints, y.constraints) && slices.Equal(x.spread, y.spread) && x.prefer.same(&y.prefer) && (!counts || x.count == y.count)
+		return x.resources.Equal(y.resources) && x.ports == y.ports && x.slave == y.slave && x.private == y.private && x.recent == y.recent &&
+			slices.Equal(x.roles, y.roles) && slices.Equal(x.constraints, y.constraints) && slices.Equal(x.spread, y.spread) && x.prefer.same(&y.prefer) && (!counts || x.count == y.count)
 	})
 }
 

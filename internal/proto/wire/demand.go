@@ -41,7 +41,7 @@ func (c *codec) topology(v *offer.Topology) {
 }
 
 func (c *codec) unit(v *offer.Unit) {
-	o := c.open(10)
+	o := c.open(11)
 	c.resources(&v.Resources)
 	signed(c, &v.Ports)
 	signed(c, &v.Count)
@@ -52,6 +52,7 @@ func (c *codec) unit(v *offer.Unit) {
 	list(c, &v.Avoid, text)
 	text(c, &v.Function)
 	c.flag(&v.Private)
+	c.flag(&v.Recent)
 	c.shut(o)
 }
 

@@ -250,7 +250,7 @@ func (c *codec) slave(v *offer.Slave) {
 }
 
 func (c *codec) offer(v *offer.Offer) {
-	o := c.open(14)
+	o := c.open(15)
 	text(c, &v.ID)
 	text(c, &v.FrameworkID)
 	text(c, &v.SlaveID)
@@ -265,6 +265,7 @@ func (c *codec) offer(v *offer.Offer) {
 	text(c, &v.Demand)
 	list(c, &v.Units, signed)
 	text(c, &v.Build)
+	c.flag(&v.OldSlave)
 	c.shut(o)
 }
 
