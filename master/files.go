@@ -88,7 +88,7 @@ func (ep *epoch) scanStores(ctx context.Context, value func([]byte)) (away bool)
 	for r := range stored.Frameworks() {
 		id := r.Framework.ID
 		stored.ScanStore(id, func(e keyvalue.Entry) bool { value(e.Value); return true })
-		if entries, _ := stored.StoreSize(id); entries > 0 && live != nil {
+		if live != nil { // also without entries: its store may be elsewhere
 			f, _ := live.Framework(id)
 			away = away || !f.Connected
 		}
@@ -152,10 +152,13 @@ func (m *Master) fileProblems() (list []offer.Problem) {
 
 // chargeFiles names a tenant in those tasks of its own framework that can store files.
 func (m *Master) chargeFiles(ctx context.Context, c *conn, asked *message.Accept) *message.Accept {
-	stores := func(t offer.Task) bool {
-		return t.Files != nil || t.Function != "" || t.Executor != nil && t.Executor.Function != ""
+	stores := func(op offer.Operation, t offer.Task) bool {
+		executor := cmp.Or(t.Executor, op.Executor)
+		return t.Files != nil || t.Function != "" || executor != nil && executor.Function != ""
 	}
-	if !slices.ContainsFunc(asked.Operations, func(op offer.Operation) bool { return slices.ContainsFunc(op.Tasks, stores) }) {
+	if !slices.ContainsFunc(asked.Operations, func(op offer.Operation) bool {
+		return slices.ContainsFunc(op.Tasks, func(t offer.Task) bool { return stores(op, t) })
+	}) {
 		return asked
 	}
 	if terms, err := access.TermsOf(m.accessContext(ctx, c.peer, "accept")); err == nil && (!terms.Capped() || terms.IsService()) {
@@ -166,7 +169,7 @@ func (m *Master) chargeFiles(ctx context.Context, c *conn, asked *message.Accept
 	for i := range out.Operations {
 		tasks := slices.Clone(out.Operations[i].Tasks)
 		for j, t := range tasks {
-			if stores(t) {
+			if stores(out.Operations[i], t) {
 				tasks[j].Files = new(*cmp.Or(t.Files, &offer.Files{}))
 				tasks[j].Files.Tenant = c.peer.principal.Name
 			}

@@ -231,7 +231,7 @@ func (s *Slave) serveExecutors(ctx context.Context) error {
 		}
 	})
 	web := mux.Listener(transport.HTTP)
-	wg.Go(func() { _ = transport.ServeHTTP(ctx, web, s.functionFiles(), nil, nil, s.cfg.Logger) }) // it fails only with the mux
+	wg.Go(func() { s.serveFunctionFiles(ctx, web) })
 	return mux.Run(ctx)
 }
 

@@ -13,7 +13,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strings"
+	"sync/atomic"
 
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/internal/proto/transport"
@@ -70,19 +70,9 @@ func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *
 		return err
 	}
 	defer root.Close()
-	var size uint64
-	dirs := map[string]fs.FileMode{}
-	for _, e := range entries {
-		size += uint64(e.Size())
-		for dir := path.Dir(e.Path); dir != "." && dirs[dir] == 0; dir = path.Dir(dir) {
-			dirs[dir] = fs.ModeDir | 0o755
-		}
-		if e.Ref == "" {
-			dirs[e.Path] = fs.ModeDir | e.Mode | 0o700 // the slave and the task must be able to clean up
-		}
-	}
-	if size > 0 {
-		p.s.makeRoom(ctx, spaceNeed{bytes: size + p.s.cfg.minFree(p.s.collector.space(p.s.workDir.dir))})
+	dirs, err := inputDirectories(entries)
+	if err != nil {
+		return err
 	}
 	own := func(f *os.File, mode fs.FileMode) (err error) {
 		if u := plan.User; u != nil && os.Geteuid() == 0 {
@@ -103,13 +93,26 @@ func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *
 		}
 	}
 	entries = slices.DeleteFunc(entries, func(e files.Entry) bool { return e.Ref == "" })
+	// The sizes in a tree are the submitter's word. Only a file that has opened has the size of its
+	// reference, so old sandboxes are deleted no earlier.
+	var copying atomic.Int64
+	reserve := func(size int64) (release func()) {
+		p.s.makeRoom(ctx, spaceNeed{bytes: uint64(copying.Add(size)) + p.s.cfg.minFree(p.s.collector.space(p.s.workDir.dir))})
+		return func() { copying.Add(-size) }
+	}
 	return files.Each(ctx, entries, func(ctx context.Context, e files.Entry) error {
+		from, err := p.s.openStored(ctx, e.Ref)
+		if err != nil {
+			return fmt.Errorf("input %q: %w", e.Path, err)
+		}
+		defer from.Close()
+		defer reserve(e.Size())()
 		f, err := root.OpenFile(e.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if errors.Is(err, fs.ErrExist) {
 			return fmt.Errorf("input %q: two inputs have this name (allowed: one)", e.Path)
 		}
 		if err == nil {
-			err = errors.Join(p.copy(ctx, f, e.Ref), own(f, e.Mode))
+			err = errors.Join(copyInput(ctx, f, from), own(f, e.Mode))
 		}
 		if err != nil {
 			return fmt.Errorf("input %q: %w", e.Path, err)
@@ -118,12 +121,39 @@ func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *
 	})
 }
 
-func (p inputProvider) copy(ctx context.Context, to io.Writer, ref offer.FileRef) error {
+// inputDirectories returns the modes of the directories that entries name or imply.
+func inputDirectories(entries []files.Entry) (map[string]fs.FileMode, error) {
+	dirs, regular := map[string]fs.FileMode{}, 0
+	for _, e := range entries {
+		for dir := path.Dir(e.Path); dir != "." && dirs[dir] == 0; dir = path.Dir(dir) {
+			dirs[dir] = fs.ModeDir | 0o755
+		}
+		if e.Ref == "" {
+			dirs[e.Path] = fs.ModeDir | e.Mode | 0o700 // the slave and the task must be able to clean up
+		} else {
+			regular++
+		}
+		if len(dirs)+regular > maxInputFiles {
+			return nil, errTooManyInputs
+		}
+	}
+	return dirs, nil
+}
+
+func (p inputProvider) readTree(ctx context.Context, ref offer.FileRef) (files.Tree, error) {
 	from, err := p.s.openStored(ctx, ref)
 	if err != nil {
-		return err
+		return files.Tree{}, err
 	}
 	defer from.Close()
+	data, err := io.ReadAll(from)
+	if err != nil {
+		return files.Tree{}, err
+	}
+	return files.ParseTree(data)
+}
+
+func copyInput(ctx context.Context, to io.Writer, from io.Reader) (err error) {
 	defer context.AfterFunc(ctx, func() {
 		if f, cached := from.(*os.File); cached {
 			_ = f.Close()
@@ -141,6 +171,8 @@ func (p inputProvider) copy(ctx context.Context, to io.Writer, ref offer.FileRef
 // maxInputFiles bounds the entries of all trees of a task.
 const maxInputFiles = 10 * files.MaxEntries
 
+var errTooManyInputs = fmt.Errorf("the inputs have too many files and directories (allowed: at most %d)", maxInputFiles)
+
 // list returns the files and directories of inputs, by their paths in the sandbox.
 func (p inputProvider) list(ctx context.Context, inputs []offer.Input) (all []files.Entry, err error) {
 	for i, in := range inputs {
@@ -151,10 +183,7 @@ func (p inputProvider) list(ctx context.Context, inputs []offer.Input) (all []fi
 			err = fmt.Errorf("the outputs of job %q need a launcher with a store", in.Job)
 		case err != nil:
 		case ref.Kind == files.KindTree:
-			var data strings.Builder
-			if err = p.copy(ctx, &data, in.Ref); err == nil {
-				tree, err = files.ParseTree([]byte(data.String()))
-			}
+			tree, err = p.readTree(ctx, in.Ref)
 		case in.Path == "" || ref.Kind != files.KindFile:
 			err = errors.New("must be a tree, or a file with a path")
 		}
@@ -168,7 +197,7 @@ func (p inputProvider) list(ctx context.Context, inputs []offer.Input) (all []fi
 			all = append(all, e)
 		}
 		if len(all) > maxInputFiles {
-			return nil, fmt.Errorf("the inputs have too many files (allowed: at most %d)", maxInputFiles)
+			return nil, errTooManyInputs
 		}
 	}
 	return all, nil

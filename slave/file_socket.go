@@ -1,12 +1,14 @@
 package slave
 
 import (
+	"context"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path"
@@ -16,6 +18,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -65,10 +68,21 @@ func (r pacedReader) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
+// Limits of the socket. Functions repeat a request that is refused for them.
+const maxFileConns, maxTenantTransfers = 512, 128
+
+// serveFunctionFiles serves until ctx ends.
+func (s *Slave) serveFunctionFiles(ctx context.Context, ln net.Listener) {
+	conns := transport.NewLimit(maxFileConns, maxFileConns)
+	_ = transport.ServeHTTP(ctx, ln, s.functionFiles(), nil, conns, s.cfg.Logger) // it fails only with the listener
+}
+
 // functionFiles serves a part of the file store's API. It offers no search by digest, which would
 // turn a digest into a permission.
 func (s *Slave) functionFiles() http.Handler {
-	mux := http.NewServeMux()
+	mux, transfers := http.NewServeMux(), transport.NewLimit(maxFileConns, maxTenantTransfers)
+	now, cancel := context.WithCancel(context.Background())
+	cancel()
 	route := func(pattern string, serve func(http.ResponseWriter, *http.Request, *files.Client) (any, error)) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			token := r.Header.Get("Authorization")
@@ -78,6 +92,13 @@ func (s *Slave) functionFiles() http.Handler {
 				files.Reply(w, nil, files.Errorf(http.StatusForbidden, "the token is not one of this slave"))
 				return
 			}
+			leave, ok := transfers.Enter(now, name)
+			if !ok {
+				w.Header().Set("Connection", "close")
+				files.Reply(w, nil, files.Errorf(http.StatusTooManyRequests, "the tenant has too many transfers on this slave (allowed: %d)", maxTenantTransfers))
+				return
+			}
+			defer leave()
 			client := s.fileClient(string(tenant))
 			client.Patience = time.Nanosecond // the function waits
 			if answer, err := serve(w, r, client); answer != nil || err != nil {

@@ -192,7 +192,7 @@ func (a *api) admitRequest(r *http.Request, request *Request, ids []string) erro
 	for k := range request.Groups {
 		g := &request.Groups[k]
 		for i := range g.Tasks {
-			if err := a.admitTask(r, &g.Tasks[i], g.Priority); err != nil {
+			if err := a.admitMember(r, &g.Tasks[i], g.Priority); err != nil {
 				return err
 			}
 		}
@@ -248,6 +248,15 @@ func (a *api) admitAlone(r *http.Request, t *Task) error {
 		t.Headers[queue.FunctionsHeader] = queue.JoinFunctions(terms.Jobs())
 	}
 	return err
+}
+
+// admitMember admits a task of a group. It has no headers, so the task itself names the tenant against
+// which the files of its function count.
+func (a *api) admitMember(r *http.Request, t *Task, priority int) error {
+	if terms, _ := access.TermsOf(r.Context()); terms.Capped() && t.Task.Command == nil && t.Task.Files == nil { // admitTask reports any error
+		t.Task.Files = new(offer.Files)
+	}
+	return a.admitTask(r, t, priority)
 }
 
 func (a *api) admitTask(r *http.Request, t *Task, priority int) error {

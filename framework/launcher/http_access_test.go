@@ -1,11 +1,13 @@
 package launcher
 
 import (
+	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 )
 
 // The master keeps gangs and budgets by framework, and all tenants are in the launcher's.
@@ -14,4 +16,18 @@ func TestConfine_GangsAndBudgetsAreTheTenantsOwn(t *testing.T) {
 	require.NoError(t, confine(&task, "a"))
 	require.Equal(t, "a/b-solve", task.Task.Gang)
 	require.Equal(t, "a/web", task.Task.Budget.Name)
+}
+
+func TestAdmit_FunctionsOfAGroupStoreFilesAsTheTenant(t *testing.T) {
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["admin"], "grant": "admin"},
+		{"principals": ["a"], "grant": "tenant", "roles": ["a"], "jobs": ["a-*"]}]}`))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	l, err := New(Config{})
+	require.NoError(t, err)
+	ctx := (&access.Checker{Authorizer: table}).Context(t.Context(), access.Principal{Name: "a"}, "", "")
+	member := Task{Task: offer.Task{ID: "a-1", Name: "a-work", Function: "a-work"}}
+	require.NoError(t, (&api{l: l}).admitMember(httptest.NewRequestWithContext(ctx, "POST", "/", nil), &member, 0))
+	require.Equal(t, &offer.Files{Tenant: "a"}, member.Task.Files)
 }

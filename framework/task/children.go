@@ -81,8 +81,10 @@ func (f *Function[In, Out]) startChild(ctx context.Context, a *attempt, key stri
 		return nil, Permanent(fmt.Errorf("it is to run after %q (allowed: no After for a child); wait in the parent, and then start it", f.after[0]))
 	}
 	input, err := storeInput(ctx, nil, &in, MaxChildInput)
-	if err != nil {
+	if errors.Is(err, ErrBadInput) {
 		return nil, Permanent(err)
+	} else if err != nil { // the attempt has ended while it waited for the file store
+		return nil, err
 	}
 	digest := envelope.Digest(f.def.name, input)
 	if known, err := a.adopt(key, digest, nil); known != nil || err != nil {

@@ -18,8 +18,11 @@ const (
 	collectEvery = time.Hour
 	// keepUnused counts within one leadership, so a failover can only delay a deletion.
 	keepUnused = 24 * time.Hour
-	// keepWhileAway covers the results that wait on slaves for a framework to return.
+	// keepWhileAway covers what a disconnected framework cannot pin: the results that wait on slaves,
+	// and the records of a store outside the cluster.
 	keepWhileAway = 7 * 24 * time.Hour
+	// keepAfterReturn gives such a framework time to store or renew them.
+	keepAfterReturn = collectEvery + 2*files.RenewEvery
 )
 
 func (s *Server) anyPins(ctx context.Context) (found bool) {
@@ -44,11 +47,14 @@ func (s *Server) collect(ctx context.Context, space string, unused time.Duration
 		return freed, err
 	}
 	began := time.Now()
-	var roots []files.Ref
-	if away := s.cfg.Scan(ctx, func(value []byte) { files.Scan(value, func(r files.Ref) { roots = append(roots, r) }) }); away && automatic {
+	m := s.newMarker()
+	if away := s.cfg.Scan(ctx, func(value []byte) { files.Scan(value, m.mark) }); away {
+		s.lastAway = began
+	}
+	if automatic && began.Sub(s.lastAway) < keepAfterReturn {
 		unused = keepWhileAway
 	}
-	if err := s.mark(ctx, roots); err != nil {
+	if err := m.follow(ctx); err != nil {
 		return freed, err
 	}
 	var doomed []string
@@ -88,51 +94,6 @@ func (s *Server) delete(ctx context.Context, key string, unlessAfter time.Time) 
 		s.drop(key)
 	}
 	return e.size, err
-}
-
-// mark counts as a use of files, and of those that trees and values among them refer to.
-func (s *Server) mark(ctx context.Context, todo []files.Ref) error {
-	followed := map[string]bool{}
-	for len(todo) > 0 {
-		ref := todo[len(todo)-1]
-		todo = todo[:len(todo)-1]
-		key := ref.Key()
-		var e entry
-		s.mu.Lock()
-		known := s.index[key]
-		if known != nil {
-			known.used = time.Now()
-			e = *known
-		}
-		s.mu.Unlock()
-		if known == nil || ref.Kind == files.KindFile || e.size > files.MaxValue || followed[key] {
-			continue
-		}
-		followed[key] = true
-		if !e.scanned {
-			data, err := s.read(ctx, key)
-			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
-			files.Scan(data, func(r files.Ref) { e.refs = append(e.refs, r) })
-			if err == nil && len(e.refs) <= 16 { // long lists are few, and would fill the memory
-				s.mu.Lock()
-				known.refs, known.scanned = e.refs, true
-				s.mu.Unlock()
-			}
-		}
-		todo = append(todo, e.refs...)
-	}
-	return ctx.Err()
-}
-
-func (s *Server) read(ctx context.Context, key string) ([]byte, error) {
-	r, err := s.cfg.Store.Get(ctx, s.storeKey(key), 0)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	return io.ReadAll(io.LimitReader(r, files.MaxValue))
 }
 
 // Move copies all files to another store, and deletes the originals once it has read each copy back.

@@ -33,6 +33,10 @@ type caller struct {
 	limit    int64
 	operator bool
 	writes   bool
+	// forTask is true if a slave acts for a task. Tenant is then the context of that task's tenant, and
+	// otherwise the request's own.
+	forTask bool
+	tenant  context.Context
 }
 
 // TenantOf returns the tenant whose files the caller of ctx writes. Operators share the tenant "".
@@ -47,7 +51,7 @@ func TenantOf(ctx context.Context) string {
 func (s *Server) callerOf(r *http.Request) (c caller, err error) {
 	ctx := r.Context()
 	tenant := TenantOf(ctx)
-	c.operator = tenant == ""
+	c.operator, c.tenant = tenant == "", ctx
 	slave := access.Can(ctx, access.RegisterSlave, access.Object{})
 	terms, err := access.TermsOf(ctx)
 	if err != nil {
@@ -59,7 +63,11 @@ func (s *Server) callerOf(r *http.Request) (c caller, err error) {
 	}
 	if named := r.Header.Values(files.TenantHeader); slave && len(named) > 0 {
 		tenant, _ = url.PathUnescape(named[0])
-		if terms, err = access.TermsOf(s.cfg.ActAs(ctx, tenant)); err != nil {
+		c.forTask = true
+		if tenant != "" {
+			c.tenant = s.cfg.ActAs(ctx, tenant)
+		}
+		if terms, err = access.TermsOf(c.tenant); err != nil {
 			return c, err
 		}
 	}
@@ -91,6 +99,10 @@ func (s *Server) routes() *http.ServeMux {
 			}
 			if err == nil {
 				answer, err = serve(w, r, c)
+			}
+			if c.forTask && files.StatusOf(err) == http.StatusNotImplemented && s.cfg.Load() != nil {
+				// The cluster had a store, so the task waits until its files have been moved.
+				err = files.Errorf(http.StatusServiceUnavailable, "%v", err)
 			}
 			if answer != nil || err != nil {
 				_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(files.Silence))
@@ -237,7 +249,7 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request, c caller) (any, err
 	ref := s.sign(c.space, content)
 	body := &pacedBody{Reader: files.Verified(r.Body, content), ctx: ctx, control: http.NewResponseController(w)}
 	_ = body.control.SetWriteDeadline(time.Time{})
-	release, err := s.transfers.Take(ctx, "uploads", maxUploads)
+	release, err := s.transfers.Take(c.tenant, "uploads", maxUploads)
 	if err != nil {
 		return nil, files.Errorf(http.StatusTooManyRequests, "%v", err)
 	}
@@ -323,7 +335,12 @@ func (s *Server) tree(ctx context.Context, ref files.Ref) (t files.Tree, err err
 	if ref.Kind != files.KindTree {
 		return t, files.Errorf(http.StatusBadRequest, "the reference is not that of a tree")
 	}
-	data, err := s.read(ctx, ref.Key())
+	content, err := s.cfg.Store.Get(ctx, s.storeKey(ref.Key()), 0)
+	if err != nil {
+		return t, err
+	}
+	defer content.Close()
+	data, err := io.ReadAll(io.LimitReader(content, ref.Size))
 	if err != nil {
 		return t, err
 	}
@@ -369,12 +386,12 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request, _ caller) (any, err
 }
 
 // dropDamaged deletes a file whose content has changed, so that the next upload replaces it.
-func (s *Server) dropDamaged(_ http.ResponseWriter, r *http.Request, _ caller) (any, error) {
+func (s *Server) dropDamaged(_ http.ResponseWriter, r *http.Request, c caller) (any, error) {
 	ref, err := s.locate(r)
 	if err != nil {
 		return nil, err
 	}
-	release, err := s.transfers.Take(r.Context(), "uploads", maxUploads)
+	release, err := s.transfers.Take(c.tenant, "uploads", maxUploads)
 	if err != nil {
 		return nil, err
 	}
@@ -393,13 +410,13 @@ func (s *Server) dropDamaged(_ http.ResponseWriter, r *http.Request, _ caller) (
 
 func (s *Server) renew(_ http.ResponseWriter, r *http.Request, _ caller) (any, error) {
 	texts, err := decode[offer.FileRef](r)
-	var refs []files.Ref
+	m := s.newMarker()
 	for _, text := range texts {
 		if ref, err := s.verify(text); err == nil {
-			refs = append(refs, ref)
+			m.mark(ref)
 		}
 	}
-	return struct{}{}, cmp.Or(err, s.mark(r.Context(), refs))
+	return struct{}{}, cmp.Or(err, m.follow(r.Context()))
 }
 
 func (s *Server) collectNow(_ http.ResponseWriter, r *http.Request, c caller) (any, error) {

@@ -52,8 +52,8 @@ type Config struct {
 	// Load returns the server's record, or nil. Save replaces it, and fails on a deposed leader.
 	Load func() []byte
 	Save func(context.Context, []byte) error
-	// Scan passes all that the frameworks have stored. It reports whether one of them is away, and may
-	// have results that it has not stored yet.
+	// Scan passes all that the frameworks have stored. It reports whether any framework is away, and so
+	// cannot store its results or renew its files.
 	Scan   func(ctx context.Context, value func([]byte)) (away bool)
 	Logger *slog.Logger
 }
@@ -73,6 +73,7 @@ type Server struct {
 	transfers access.Slots
 	opening   sync.Mutex
 	sweeping  sync.Mutex
+	lastAway  time.Time // when a collection last found a framework away; guarded by sweeping
 
 	mu         sync.Mutex
 	rec        record

@@ -140,6 +140,26 @@ func Scan(data []byte, found func(Ref)) {
 	}
 }
 
+// ScanStream is Scan for all that r has. It may report a reference twice.
+func ScanStream(r io.Reader, found func(Ref)) error {
+	const overlap = 512 // more than a reference in base64
+	buf := make([]byte, 64<<10)
+	for n := 0; ; {
+		more, err := r.Read(buf[n:])
+		n += more
+		switch {
+		case err == io.EOF:
+			Scan(buf[:n], found)
+			return nil
+		case err != nil:
+			return err
+		case n == len(buf):
+			Scan(buf, found)
+			n = copy(buf, buf[n-overlap:])
+		}
+	}
+}
+
 // ErrDigest means that bytes are not those that a digest names.
 var ErrDigest = errors.New("the content does not match its SHA-256 digest")
 

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -27,6 +28,7 @@ const (
 	maxPath      = 1024
 	maxTreeBytes = 16 << 20
 	parallel     = 4 // transfers of one tree
+	uploadRounds = 3
 )
 
 // A Tree lists files and directories, sorted by path. It has no links, so it cannot lead out of the
@@ -57,14 +59,35 @@ func checkPath(name string) error {
 	return nil
 }
 
+// boundedEntries stops decoding at the limit, since an empty entry takes far more memory than JSON.
+type boundedEntries []Entry
+
+func (b *boundedEntries) UnmarshalJSON(data []byte) error {
+	d := json.NewDecoder(bytes.NewReader(data))
+	if first, _ := d.Token(); first != nil && first != json.Delim('[') { // data is valid JSON
+		return errors.New("entries: is no array")
+	}
+	for *b = nil; d.More(); {
+		if len(*b) == MaxEntries {
+			return errTooMany
+		}
+		*b = append(*b, Entry{})
+		if err := d.Decode(&(*b)[len(*b)-1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // ParseTree decodes and checks an untrusted tree.
-func ParseTree(data []byte) (t Tree, err error) {
-	if err := json.Unmarshal(data, &t); err != nil {
+func ParseTree(data []byte) (Tree, error) {
+	var decoded struct {
+		Entries boundedEntries `json:"entries"`
+	}
+	if err := json.Unmarshal(data, &decoded); err != nil {
 		return Tree{}, fmt.Errorf("decode a list of files: %w", err)
 	}
-	if len(t.Entries) > MaxEntries {
-		return Tree{}, errTooMany
-	}
+	t := Tree{decoded.Entries}
 	seen := map[string]bool{}
 	for _, e := range t.Entries {
 		if err := checkPath(e.Path); err != nil {
@@ -217,37 +240,43 @@ func (c *Client) Upload(ctx context.Context, s *Selection, planned func(files in
 	for i, src := range regular {
 		contents[i] = src.content
 	}
-	refs, err := c.find(ctx, contents)
-	if err != nil {
-		return "", err
-	}
-	var missing []*source
-	var bytes int64
-	first := map[Content]*source{}
-	for i, src := range regular {
-		if src.Ref = refs[i]; src.Ref == "" && first[src.content] == nil {
-			missing, bytes, first[src.content] = append(missing, src), bytes+src.content.Size, src
+	// Nothing pins the files until their tree is in a record, so a collection may take the first while
+	// the last is uploaded. The search that finds them all also counts as a use of each.
+	for round := 0; ; round++ {
+		refs, err := c.find(ctx, contents)
+		if err != nil {
+			return "", err
 		}
-	}
-	if planned != nil {
-		planned(len(missing), bytes)
-	}
-	err = Each(ctx, missing, func(ctx context.Context, src *source) error {
-		return withFile(ctx, src, func(r *io.SectionReader) (err error) {
-			src.Ref, err = c.Put(ctx, src.content, r)
-			return err
+		var missing []*source
+		var size int64
+		chosen := map[Content]bool{}
+		for i, src := range regular {
+			if src.Ref = refs[i]; src.Ref == "" && !chosen[src.content] {
+				missing, size, chosen[src.content] = append(missing, src), size+src.content.Size, true
+			}
+		}
+		if planned != nil && round == 0 {
+			planned(len(missing), size)
+		}
+		if len(missing) == 0 {
+			break
+		}
+		if round == uploadRounds {
+			return "", fmt.Errorf("%q: is missing from the file store after %d rounds of uploads", missing[0].Path, round)
+		}
+		err = Each(ctx, missing, func(ctx context.Context, src *source) error {
+			return withFile(ctx, src, func(r *io.SectionReader) error {
+				_, err := c.Put(ctx, src.content, r)
+				return err
+			})
 		})
-	})
-	if err != nil {
-		return "", err
+		if err != nil {
+			return "", err
+		}
 	}
 	var t Tree
 	for _, name := range slices.Sorted(maps.Keys(s.sources)) {
-		src := s.sources[name]
-		if src.root != nil && src.Ref == "" {
-			src.Ref = first[src.content].Ref
-		}
-		t.Entries = append(t.Entries, src.Entry)
+		t.Entries = append(t.Entries, s.sources[name].Entry)
 	}
 	data, _ := json.Marshal(t) // plain data
 	quiet := *c
