@@ -78,6 +78,8 @@ type Spec struct {
 	ShmSize uint64
 	// Resolver changes /etc/hosts and /etc/resolv.conf; nil means the host's. It needs an Image.
 	Resolver *offer.Resolver
+	// StopSignal is the number of the signal that asks the task to end; zero means the image's, or SIGTERM.
+	StopSignal int `json:",omitzero"`
 
 	// ResolveSecrets is set if the container has secrets. A Runner calls it before it prepares the
 	// container, and prepares the Spec that it returns, which has their values. It may wait for a

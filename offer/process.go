@@ -57,8 +57,13 @@ func validateResolver(t *Task) error {
 	return nil
 }
 
-// ValidateProcess checks a task's WorkingDir, Rlimits, Resolver and Warning.
+// ValidateProcess checks a task's WorkingDir, Rlimits, Resolver, Warning and StopSignal.
 func ValidateProcess(t *Task) error {
+	if t.StopSignal != 0 {
+		if err := (Signal{Number: t.StopSignal}).Validate(); err != nil {
+			return fmt.Errorf("stop %w", err)
+		}
+	}
 	if err := t.Warning.Validate(); err != nil {
 		return err
 	}

@@ -1,7 +1,11 @@
 package offer
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -42,4 +46,29 @@ func (w *TimeWarning) Validate() error {
 		return fmt.Errorf("warning %v before the time limit: is too late (allowed: a time above zero)", w.Before)
 	}
 	return w.Signal.Validate()
+}
+
+// signalNames has Linux's signals by number, whatever the program runs on.
+var signalNames = strings.Fields("- HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP " +
+	"TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS")
+
+// ParseSignal returns Linux's number for a signal such as SIGQUIT, quit, SIGRTMIN+3 or 3.
+func ParseSignal(text string) (number int, ok bool) {
+	const rtMin = 34 // as glibc and Docker number the real-time signals
+	name := strings.TrimPrefix(strings.ToUpper(text), "SIG")
+	number, err := strconv.Atoi(name)
+	if err != nil {
+		number = slices.Index(signalNames, name)
+	}
+	for prefix, base := range map[string]int{"RTMIN": rtMin, "RTMAX": MaxSignal} {
+		if rest, found := strings.CutPrefix(name, prefix); found {
+			if offset, err := strconv.ParseInt(cmp.Or(rest, "0"), 10, 8); err == nil && base+int(offset) >= rtMin {
+				number = base + int(offset)
+			}
+		}
+	}
+	if number < 1 || number > MaxSignal {
+		return 0, false
+	}
+	return number, true
 }

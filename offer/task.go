@@ -63,6 +63,10 @@ type Task struct {
 	Warning *TimeWarning `json:",omitempty"`
 
 	Files *Files `json:",omitempty"` // from and for the cluster's file store; nil means none
+
+	// StopSignal asks a command or a function to end; see ParseSignal. Zero means the image's, or
+	// SIGTERM. Masters and slaves that are too old for it refuse the task.
+	StopSignal int `json:",omitzero"`
 }
 
 // A Command is a program to run.

@@ -25,7 +25,7 @@ func (s *Slave) containerSpec(e *slavecore.Start) *isolation.Spec {
 		spec.Network, spec.Ports, spec.Volumes = t.Network, t.Ports, t.Volumes
 		spec.Streams, spec.Hostname = t.Streams, t.Hostname
 		spec.WorkingDir, spec.Rlimits, spec.ShmSize = t.WorkingDir, t.Rlimits, t.ShmSize
-		spec.Resolver = t.Resolver
+		spec.Resolver, spec.StopSignal = t.Resolver, t.StopSignal
 		if t.Private() {
 			spec.Access = t.Discovery.Access
 		}

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/isolation"
@@ -29,8 +28,10 @@ func (i *Isolator) applySettings(spec *isolation.Spec, plan *isolation.Plan, s *
 	if err := arguments(spec.Command, plan, s); err != nil {
 		return err
 	}
-	if plan.StopSignal, err = parseSignal(s.StopSignal); err != nil {
-		return err
+	if spec.StopSignal == 0 {
+		if plan.StopSignal, err = parseSignal(s.StopSignal); err != nil {
+			return err
+		}
 	}
 	if ids != nil {
 		if err := plan.SetContainerUser(u); err != nil {
@@ -115,28 +116,10 @@ func taskSets(spec *isolation.Spec, name string) bool {
 	return slices.ContainsFunc(spec.Environment, is) || spec.Command != nil && slices.ContainsFunc(spec.Command.Environment, is)
 }
 
-// The real-time signals as glibc and Docker number them.
-const sigRTMin, sigRTMax = 34, 64
-
 // parseSignal reads an image's StopSignal. The empty string is 0.
 func parseSignal(text string) (int, error) {
-	if text == "" {
-		return 0, nil
-	}
-	name := strings.TrimPrefix(strings.ToUpper(text), "SIG")
-	n := signalNumber("SIG" + name)
-	if number, err := strconv.ParseUint(name, 10, 8); err == nil {
-		n = int(number)
-	}
-	for prefix, base := range map[string]int{"RTMIN": sigRTMin, "RTMAX": sigRTMax} {
-		if rest, ok := strings.CutPrefix(name, prefix); ok {
-			offset, err := strconv.ParseInt(cmp.Or(rest, "0"), 10, 8)
-			if err == nil && base+int(offset) >= sigRTMin {
-				n = base + int(offset)
-			}
-		}
-	}
-	if n < 1 || n > sigRTMax {
+	n, ok := offer.ParseSignal(text)
+	if !ok && text != "" {
 		return 0, offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("the image's StopSignal is %.40q (allowed: a signal's name or number, such as SIGQUIT, SIGRTMIN+3 or 3)", text))
 	}
 	return n, nil

@@ -111,7 +111,7 @@ func FuzzParseSignal(f *testing.F) {
 	f.Add("SIGRTMIN+3")
 	f.Fuzz(func(t *testing.T, text string) {
 		n, err := parseSignal(text)
-		require.True(t, n >= 0 && n <= sigRTMax)
+		require.True(t, n >= 0 && n <= offer.MaxSignal)
 		require.Equal(t, err != nil || text == "", n == 0)
 	})
 }

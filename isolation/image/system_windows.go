@@ -4,5 +4,4 @@ package image
 
 const noFollow = 0
 
-func signalNumber(string) int { return 0 }
-func syncAll(string) error    { return errNoMounts }
+func syncAll(string) error { return errNoMounts }

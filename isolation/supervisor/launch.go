@@ -89,7 +89,7 @@ func (c *container) prepare() (*isolation.Plan, error) {
 	if c.r.ctx.Err() != nil || !c.takeSlot() {
 		return nil, errClosed
 	}
-	plan := &isolation.Plan{Directory: c.spec.Sandbox, Cgroups: &isolation.Cgroups{}}
+	plan := &isolation.Plan{Directory: c.spec.Sandbox, Cgroups: &isolation.Cgroups{}, StopSignal: c.spec.StopSignal}
 	if err = cmp.Or(err, ctx.Err()); err == nil {
 		err = c.r.cfg.Isolation.Prepare(ctx, spec, plan)
 	}

@@ -84,7 +84,7 @@ func fieldRows() map[string]fieldRow {
 		"counts only within its framework":         {"Task.ID", "Task.Gang", "Task.ShareCgroups", "Volume.Shared", "Executor.ID"},
 		"delays preemption and drains only so far": {"Task.Budget", "Task.Kill", "Executor.ShutdownGrace"},
 		"decides how the task is listed":           {"Task.Name", "Task.Labels", "Task.Discovery", "Executor.Name", "Executor.Labels"},
-		"the slave bounds it":                      {"Task.Streams", "Task.Rlimits", "Task.ShmSize"},
+		"the slave bounds it":                      {"Task.Streams", "Task.Rlimits", "Task.ShmSize", "Task.StopSignal"},
 		"affects only its own container": {"Task.Data", "Task.MaxCompletion", "Task.Check", "Task.Health", "Task.Lease", "Task.Hostname",
 			"Task.WorkingDir", "Task.Resolver", "Task.Warning", "Command.Value", "Command.Shell", "Command.Arguments", "Command.Environment",
 			"Command.SecretVariables", "Volume.ContainerPath", "Volume.SandboxPath", "Volume.Secret", "Volume.Owner", "Volume.Mode",

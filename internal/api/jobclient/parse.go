@@ -119,17 +119,10 @@ func ParseTime(text string) (time.Duration, error) {
 	return d + 24*hours, nil
 }
 
-// signalNames has Linux's signals by number, whatever the client runs on.
-var signalNames = strings.Fields("- HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP " +
-	"TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS")
-
 // ParseSignal reads USR1, sigusr1 or 10.
 func ParseSignal(text string) (number int, err error) {
-	number, err = strconv.Atoi(text)
-	if err != nil {
-		number = slices.Index(signalNames, strings.TrimPrefix(strings.ToUpper(text), "SIG"))
-	}
-	if number < 1 || number > offer.MaxSignal {
+	number, ok := offer.ParseSignal(text)
+	if !ok {
 		return 0, fmt.Errorf("must name a signal such as USR1, or have a number from 1 to %d", offer.MaxSignal)
 	}
 	return number, nil

@@ -12,17 +12,21 @@ import (
 const privateGuard = "this task is a private service: upgrade the masters and slaves/"
 
 // addPrivateGuard returns the task as it is written.
-func addPrivateGuard(t *offer.Task) *offer.Task {
-	if !t.Private() {
+func addPrivateGuard(t *offer.Task) *offer.Task { return addGuard(t, t.Private(), privateGuard) }
+
+func dropPrivateGuard(t *offer.Task) { dropGuard(t, t.Private(), privateGuard) }
+
+func addGuard(t *offer.Task, needed bool, guard string) *offer.Task {
+	if !needed {
 		return t
 	}
 	guarded := *t
-	guarded.Volumes = append(slices.Clip(t.Volumes), offer.Volume{ContainerPath: privateGuard})
+	guarded.Volumes = append(slices.Clip(t.Volumes), offer.Volume{ContainerPath: guard})
 	return &guarded
 }
 
-func dropPrivateGuard(t *offer.Task) {
-	if last := len(t.Volumes) - 1; t.Private() && last >= 0 && t.Volumes[last].ContainerPath == privateGuard {
+func dropGuard(t *offer.Task, needed bool, guard string) {
+	if last := len(t.Volumes) - 1; needed && last >= 0 && t.Volumes[last].ContainerPath == guard {
 		if t.Volumes = t.Volumes[:last]; last == 0 {
 			t.Volumes = nil
 		}

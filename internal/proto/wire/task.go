@@ -215,7 +215,7 @@ func (c *codec) checkResult(v *offer.CheckResult) {
 // command has.
 func (c *codec) task(v *offer.Task) {
 	const plain = 6
-	fields := 34
+	fields := 35
 	if c.enc && len(v.ID) > 5 && !furnished(v) {
 		fields = plain
 	}
@@ -228,10 +228,11 @@ func (c *codec) task(v *offer.Task) {
 	optional(c, &v.Command, (*codec).command)
 	if fields > plain && (c.enc || c.left > 0) {
 		if c.enc {
-			c.furnishing(addPrivateGuard(v))
+			c.furnishing(addPrivateGuard(addGuard(v, v.StopSignal != 0, stopSignalGuard)))
 		} else {
 			c.furnishing(v)
 			dropPrivateGuard(v)
+			dropGuard(v, v.StopSignal != 0, stopSignalGuard)
 		}
 	}
 	c.shut(o)
@@ -243,7 +244,7 @@ func furnished(v *offer.Task) bool {
 		len(v.Labels) > 0 || v.Image != nil || v.Check != nil || v.Health != nil || v.Lease != 0 || v.Network != 0 ||
 		len(v.Volumes) > 0 || v.Streams != nil || v.ShareCgroups || v.Hostname != "" || len(v.Ports) > 0 || v.Discovery != nil ||
 		v.Priority != 0 || v.Gang != "" || v.Budget != (offer.Budget{}) || v.WorkingDir != "" || len(v.Rlimits) > 0 || v.ShmSize != 0 ||
-		len(v.Secrets) > 0 || v.Resolver != nil || v.Endless || v.Files != nil || v.Warning != nil
+		len(v.Secrets) > 0 || v.Resolver != nil || v.Endless || v.Files != nil || v.Warning != nil || v.StopSignal != 0
 }
 
 func (c *codec) furnishing(v *offer.Task) {
@@ -275,7 +276,11 @@ func (c *codec) furnishing(v *offer.Task) {
 	c.flag(&v.Endless)
 	optional(c, &v.Warning, (*codec).timeWarning)
 	c.taskFiles(v)
+	signed(c, &v.StopSignal)
 }
+
+// stopSignalGuard does for Task.StopSignal what secretsGuard does for Task.Secrets.
+const stopSignalGuard = "this task has a stop signal: upgrade the masters and slaves/"
 
 func (c *codec) timeWarning(v *offer.TimeWarning) {
 	o := c.open(2)
