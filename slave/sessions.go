@@ -103,6 +103,17 @@ func (s *Slave) findContainer(req *SessionRequest) string {
 	return executor
 }
 
+// isOwnApp reports whether a container runs an app that the caller may enter as its owner. The
+// container decides, because a request can name one task and reach another's executor.
+func (s *Slave) isOwnApp(ctx context.Context, container string, o access.Object) bool {
+	specs := s.live.all(container)
+	if container == "" || len(specs) == 0 {
+		return false
+	}
+	o.Task, o.User = specs[0].Task, specs[0].User
+	return access.ExecsOwnApp(ctx, o)
+}
+
 // A frameWriter flushes each frame, and times out on a client that does not read.
 type frameWriter struct {
 	w       io.Writer
@@ -160,12 +171,15 @@ func (s *Slave) serveSession(w http.ResponseWriter, r *http.Request) {
 	}
 	task := s.objectOf(r.Context(), req.Framework)
 	task.Task = req.Task
-	if !access.Allow(w, r, access.ExecTask, task) {
+	container := s.findContainer(&req)
+	if s.isOwnApp(r.Context(), container, task) {
+		access.Log(r.Context(), access.ExecTask, task, access.Allowed)
+	} else if !access.Allow(w, r, access.ExecTask, task) {
 		return
 	}
 	_ = control.SetReadDeadline(time.Time{})
 	w.Header().Set("Content-Type", SessionType)
-	if err := s.runSession(r.Context(), conn, control, &req); err != nil {
+	if err := s.runSession(r.Context(), conn, control, container, &req); err != nil {
 		_ = conn.SendJSON(stream.Refused, SessionRefusal{Message: oneLine(err)})
 		_ = control.SetReadDeadline(time.Now().Add(sessionCloseTimeout)) // for what the client may still send
 	}
@@ -175,8 +189,7 @@ func oneLine(err error) string { return strings.Join(strings.Fields(err.Error())
 
 // runSession starts a session and relays it until it ends. It returns an error only if the session
 // could not start.
-func (s *Slave) runSession(ctx context.Context, conn *stream.Conn, control *http.ResponseController, req *SessionRequest) error {
-	container := s.findContainer(req)
+func (s *Slave) runSession(ctx context.Context, conn *stream.Conn, control *http.ResponseController, container string, req *SessionRequest) error {
 	if container == "" {
 		return errors.New(errNoSuchContainer)
 	}

@@ -110,7 +110,8 @@ func addTenantRules(p *access.Policy, name, user string, principals []string) (c
 		{Name: "tenant " + name, Principals: append([]string{"group:" + name}, principals...), Grant: "tenant", Roles: own, Users: []string{user},
 			Apps: []string{"/" + name}, Jobs: []string{name + "-*"}, Secrets: own},
 	}
-	rules = append(rules, tasksRule("services for "+name, []string{"marathon", "chronos"}, rules[0]))
+	rules = append(rules, tasksRule("services for "+name, []string{"marathon", "chronos"}, rules[0]),
+		access.Rule{Name: "exec for " + name, Principals: rules[0].Principals, Actions: []access.Action{access.ExecTask}, Frameworks: []string{access.OwnApps}})
 	for _, r := range p.Rules {
 		if r.Name == kindRule+name || strings.HasPrefix(r.Name, kindRule) && slices.Contains(r.Principals, name) {
 			return false, cmdutil.Usagef("tenant %q: the name is that of a controller; choose another one", name)

@@ -1,0 +1,18 @@
+package access
+
+import "context"
+
+// OwnApps, among the frameworks of a rule for ExecTask, stands for the tasks of the Marathon apps and
+// pods that the caller may write. It has the form of a name so that older nodes still read the policy.
+const OwnApps = "name:" + ownAppsName
+
+const ownAppsName = marathonName + "/own"
+
+// ExecsOwnApp reports whether a rule with OwnApps lets the caller into a task, whose user o must name.
+// An operator may have deployed the app as a user that the caller may not be.
+func ExecsOwnApp(ctx context.Context, o Object) bool {
+	t, err := TermsOf(ctx)
+	write, app := definitionOf(&o)
+	return err == nil && t.enforced() && write == WriteApp && t.Allows(ExecTask, Object{FrameworkName: ownAppsName}) &&
+		t.Allows(WriteApp, Object{Name: app}) && t.Allows(RunAs, Object{User: o.User})
+}
