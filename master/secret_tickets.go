@@ -45,6 +45,9 @@ func (m *Master) fetchSecret(q review.SecretRequest) (offer.Secret, error) {
 	case time.Now().Unix() > expires:
 		return nil, offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("secret %q: the task did not start within %v of its launch", q.Name, ticketLife))
 	}
+	// Wait for a set in flight, so that a task launched after SecretInfo.Updated has the new value.
+	m.pki.secrets.Lock()
+	defer m.pki.secrets.Unlock()
 	return m.openSecret(q.Name)
 }
 

@@ -71,7 +71,7 @@ func (m *Master) SetSecret(ctx context.Context, name string, value offer.Secret)
 	if err != nil {
 		return fail(err)
 	}
-	stored := storedSecret{secretHeader{Bytes: len(value), Updated: time.Now().UTC().Truncate(time.Second), By: caller.Name, Key: key.place, KeyID: key.id()},
+	stored := storedSecret{secretHeader{Bytes: len(value), Updated: time.Now().UTC().Truncate(time.Millisecond), By: caller.Name, Key: key.place, KeyID: key.id()},
 		key.cipher().Seal(nil, nil, value, []byte(name))}
 	if err := m.changeItems(ctx, putItem(secretKind, name, registry.AnyVersion, stored)); err != nil {
 		return fail(err)

@@ -93,9 +93,10 @@ func (c *call) listApps() *spec.Error {
 	like := func(name, text string) bool {
 		return strings.Contains(strings.ToLower(text), strings.ToLower(q.Get(name)))
 	}
-	c.reply(200, map[string]any{"apps": c.find("/", func(a *App) bool {
+	wanted := func(a *App) bool {
 		return a.Pod == nil && like("id", a.ID) && like("cmd", a.Cmd) && labels.matches(a.Labels)
-	})})
+	}
+	c.reply(200, map[string]any{"apps": append(c.find("/", wanted), c.scrapeTargets(wanted)...)})
 	return nil
 }
 

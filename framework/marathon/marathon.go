@@ -154,6 +154,7 @@ func (m *Marathon) Run(ctx context.Context) error {
 		return errors.New("marathon: Run was called twice")
 	}
 	defer m.crew.end()
+	m.crew.do(m.watchSecrets)
 	for ctx.Err() == nil {
 		err := store.Serve(ctx, m.cfg.Store, m.cfg.Framework, m, m.retire)
 		if !errors.Is(err, errAbdicated) {

@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -155,24 +156,41 @@ func (r *Relay) transport() *http.Transport {
 	return httpclient.Transport(httpclient.Options{DialTLS: transport.DialTLS(r.cfg.TLS)})
 }
 
-// ask asks a master what the connected instance has told it.
-func (r *Relay) ask(ctx context.Context, master string) (string, error) {
+// get decodes a master's answer into v.
+func (r *Relay) get(ctx context.Context, master, path string, v any) error {
 	scheme := "http://"
 	if r.cfg.TLS != nil {
 		scheme = "https://"
 	}
-	q, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+master+"/frameworks", nil)
+	q, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+master+path, nil)
 	if err != nil {
-		return "", err
+		return err
 	}
 	answer, err := httpclient.New(httpclient.Options{DialTLS: transport.DialTLS(r.cfg.TLS), CheckRedirect: httpclient.Follow}).Do(q)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("the master %s answers %s", master, answer.Status)
+		return fmt.Errorf("the master %s answers %s", master, answer.Status)
 	}
+	if err := json.NewDecoder(io.LimitReader(answer.Body, maxAnswer)).Decode(v); err != nil {
+		return fmt.Errorf("the master %s: %w", master, err)
+	}
+	return nil
+}
+
+// Secrets asks the master at an address for the stored secrets that the framework may use.
+func (r *Relay) Secrets(ctx context.Context, master string) ([]offer.SecretInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTime)
+	defer cancel()
+	var answer struct{ Secrets []offer.SecretInfo }
+	err := r.get(ctx, master, "/secrets", &answer)
+	return answer.Secrets, err
+}
+
+// ask asks a master what the connected instance has told it.
+func (r *Relay) ask(ctx context.Context, master string) (string, error) {
 	var told struct {
 		Frameworks []struct {
 			Name      string `json:"name"`
@@ -182,8 +200,8 @@ func (r *Relay) ask(ctx context.Context, master string) (string, error) {
 			StandBy   *bool  `json:"stand_by"` // masters of before do not say it
 		} `json:"frameworks"`
 	}
-	if err := json.NewDecoder(io.LimitReader(answer.Body, maxAnswer)).Decode(&told); err != nil {
-		return "", fmt.Errorf("the master %s: %w", master, err)
+	if err := r.get(ctx, master, "/frameworks", &told); err != nil {
+		return "", err
 	}
 	principal := r.Principal()
 	for _, f := range told.Frameworks { // others may have the name too, and must not get what is meant for this one

@@ -55,6 +55,8 @@ type Core struct {
 	review   *timer
 	problems []offer.Problem // as last reported
 
+	secrets map[string]spec.Time // when each readable stored secret was set
+
 	disconnected    bool      // there is no connection to a master
 	lastProbeAnswer time.Time // when any instance has last answered a health check
 }
@@ -99,6 +101,8 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		}
 	case Draining:
 		c.setDraining(ev.Slave, !ev.Cancelled)
+	case SecretsListed:
+		c.handleSecrets(ev.Secrets)
 	case Tick:
 	default:
 		panic(fmt.Sprintf("marathon: event %T is not known", ev))

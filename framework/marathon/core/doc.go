@@ -49,6 +49,7 @@
 //
 //   - deploy.go: the steps of a deployment; when a step or a deployment is done.
 //   - dependencies.go: the order in which dependent apps start; cycles are refused.
+//   - secrets.go: which instances have outdated secrets, and when that restarts an app.
 //   - rollback.go: when a stalled upgrade is rolled back automatically.
 //
 // Requests:

@@ -30,7 +30,7 @@ func (c *Core) buildDraft(h *change) (done bool, err *spec.Error) {
 		f.set(r.ID, nil)
 	case Restart:
 		def := c.latest(r.ID).def
-		if def == nil || def.Pod != nil {
+		if def == nil || def.Pod != nil && r.reason == "" { // the API has no restart of pods
 			return false, noApp(r.ID)
 		}
 		f.set(r.ID, def)

@@ -291,6 +291,8 @@ type PodInstance struct {
 	SpecReference string              `json:"specReference"`
 	LastUpdated   spec.Time           `json:"lastUpdated"`
 	LastChanged   spec.Time           `json:"lastChanged"`
+	// OutdatedSecrets is as in a Task.
+	OutdatedSecrets []string `json:"outdatedSecrets,omitempty"`
 }
 
 // ContainerInstance is the status of one container of a PodInstance.
@@ -327,7 +329,9 @@ func (c *Core) Pod(id string) (PodStatus, bool) {
 		v.TerminationHistory = append(v.TerminationHistory, Termination{InstanceID: f.TaskID, TerminatedAt: f.Timestamp, Message: f.Message})
 	}
 	a.instances.Scan(func(_ uint64, i *instance) bool {
-		v.Instances = append(v.Instances, i.podView(now))
+		view := i.podView(now)
+		view.OutdatedSecrets = c.outdatedSecrets(i)
+		v.Instances = append(v.Instances, view)
 		return true
 	})
 	return v, true

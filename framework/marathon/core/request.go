@@ -38,7 +38,7 @@ type Request struct {
 	// Tenant gives the client a role and shares of the limits. Nil means neither.
 	Tenant *Tenant
 
-	reason string // of a Cancel that the core has asked for itself
+	reason string // of a Cancel or a Restart that the core has asked for itself
 }
 
 // A Verb is what a Request does.

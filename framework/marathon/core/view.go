@@ -35,6 +35,11 @@ type Task struct {
 	Available bool `json:"available"`
 	// Outdated is set if the instance has another configuration than the app's latest.
 	Outdated bool `json:"outdated"`
+	// OutdatedSecrets names the stored secrets that were set after the instance was launched.
+	OutdatedSecrets []string `json:"outdatedSecrets,omitempty"`
+	// TaskID is the ID under which the masters know the instance, if that is not ID. It changes
+	// whenever an instance with volumes restarts.
+	TaskID offer.TaskID `json:"taskId,omitempty"`
 }
 
 // IPAddress is one under which an instance is reached.
@@ -154,6 +159,10 @@ func (c *Core) taskOf(i *instance) Task {
 		StagedAt: spec.TimeOf(i.since), StartedAt: spec.TimeOf(i.started), Version: i.version.at, IPAddresses: i.addresses(), CheckResult: i.check, LocalVolumes: []LocalVolume{},
 		Region: i.at.Domain.Region, Zone: i.at.Domain.Zone, Role: i.def().Role, Available: i.class&available != 0,
 		Outdated: i.version.configVersion != i.app.latest().configVersion}
+	t.OutdatedSecrets = c.outdatedSecrets(i)
+	if i.parts == nil && string(i.at.Task) != i.id {
+		t.TaskID = i.at.Task
+	}
 	if !i.at.Launched.IsZero() {
 		t.StagedAt = spec.TimeOf(i.at.Launched)
 	}

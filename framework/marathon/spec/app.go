@@ -43,6 +43,7 @@ type App struct {
 	AcceptedResourceRoles      []string                  `json:"acceptedResourceRoles,omitempty"`
 	Secrets                    map[string]Secret         `json:"secrets,omitempty"`
 	TaskKillGracePeriodSeconds *int                      `json:"taskKillGracePeriodSeconds,omitempty"` // nil: the cluster's default
+	StopSignal                 string                    `json:"stopSignal,omitempty"`                 // see offer.ParseSignal; empty: the image's, or SIGTERM
 	UnreachableStrategy        Unreachable               `json:"unreachableStrategy"`
 	KillSelection              string                    `json:"killSelection"`
 	Role                       string                    `json:"role,omitempty"`
@@ -122,6 +123,8 @@ type Secret struct {
 	Mode  string `json:"mode,omitempty"`
 
 	Source string `json:"source"`
+	// OnChange is "restart" if a new value of a stored secret restarts the app. The default is "ignore".
+	OnChange string `json:"onChange,omitempty"`
 }
 
 // UpgradeStrategy bounds what a restart may do, in parts of Instances.

@@ -86,6 +86,7 @@ type PodContainer struct {
 	Artifacts    []Fetch           `json:"artifacts"`
 	Labels       map[string]string `json:"labels"`
 	Lifecycle    *Lifecycle        `json:"lifecycle,omitempty"`
+	StopSignal   string            `json:"stopSignal,omitempty"`
 }
 
 // Exec is what a container runs: Shell, a line, or Argv, a program and its arguments.
@@ -294,6 +295,7 @@ func (o *object) podContainer(bridged bool) PodContainer {
 		k.Artifacts = append(k.Artifacts, f)
 	})
 	o.labels("labels", &k.Labels)
+	o.text("stopSignal", &k.StopSignal)
 	o.child("lifecycle", func(o *object) {
 		k.Lifecycle = &Lifecycle{KillGracePeriodSeconds: 3}
 		o.integer("killGracePeriodSeconds", &k.Lifecycle.KillGracePeriodSeconds)
@@ -385,7 +387,7 @@ func (p *Pod) part(k *PodContainer, held []Mount) *App {
 		}
 	}
 	a.CPUs, a.Mem, a.Disk, a.GPUs = k.Resources.CPUs, k.Resources.Mem, k.Resources.Disk, k.Resources.GPUs
-	a.Fetch = k.Artifacts
+	a.Fetch, a.StopSignal = k.Artifacts, k.StopSignal
 	c := &Container{Type: "MESOS", Volumes: p.volumesOf(k, held)}
 	for _, e := range k.Endpoints {
 		protocol := e.transport()

@@ -11,6 +11,9 @@ import (
 // sees the value of such a secret.
 func (s Secret) Stored() (name string, ok bool) { return strings.CutPrefix(s.Source, "store:") }
 
+// Restarts reports whether a change of the secret restarts its app.
+func (s Secret) Restarts() bool { return strings.EqualFold(s.OnChange, "restart") }
+
 // NeedsSecretSource reports whether Marathon itself must resolve one of the app's secrets.
 func (a *App) NeedsSecretSource() bool {
 	for _, name := range sortedKeys(a.Secrets) {
@@ -78,5 +81,8 @@ func (c *checker) secrets(path string, secrets map[string]Secret) {
 			_, _, err = offer.ParseOwner(s.Owner)
 		}
 		c.need(err == nil, path+"/"+key, "%v", err)
+		_, stored := s.Stored()
+		c.need(s.OnChange == "" || strings.EqualFold(s.OnChange, "ignore") || stored && s.Restarts(), path+"/"+key+"/onChange",
+			"is %s, must be ignore, or restart with a source store:NAME", clip(s.OnChange))
 	}
 }

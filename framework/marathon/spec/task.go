@@ -118,6 +118,7 @@ func (a *App) Task(id string, secrets map[string][]byte) core.Task {
 		c.URIs = append(c.URIs, a.Fetch[i].task())
 	}
 	t.Command = c
+	t.StopSignal, _ = offer.ParseSignal(a.StopSignal) // checked when the app was accepted
 	if g := a.TaskKillGracePeriodSeconds; g != nil {
 		t.Kill.Grace = effective(*g)
 	}

@@ -92,6 +92,8 @@ func (c *checker) run(a *App) {
 	c.need(len(a.User) <= offer.MaxID && !strings.ContainsFunc(a.User, control), "/user", "is %s, must be the name of a user", clip(a.User))
 	c.environment("/env", a.Env, a.Secrets)
 	c.secrets("/secrets", a.Secrets)
+	_, known := offer.ParseSignal(a.StopSignal)
+	c.need(known || a.StopSignal == "", "/stopSignal", "is %s, must be a signal such as SIGQUIT, or a number from 1 to %d", clip(a.StopSignal), offer.MaxSignal)
 	c.need(len(a.Labels) <= maxList*10, "/labels", "has %d, must have at most %d", len(a.Labels), maxList*10)
 	for i := range a.Fetch {
 		f := &a.Fetch[i]

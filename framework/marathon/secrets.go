@@ -1,0 +1,41 @@
+package marathon
+
+import (
+	"context"
+	"time"
+
+	"github.com/meros-project/meros/framework/marathon/core"
+)
+
+const listSecretsEvery = 2 * time.Second
+
+// watchSecrets tells the core when stored secrets were set, while this instance leads and an app
+// uses one.
+func (m *Marathon) watchSecrets(ctx context.Context) {
+	tick := time.NewTicker(listSecretsEvery)
+	defer tick.Stop()
+	failing := false
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		r, uses := m.leading(), false
+		if r == nil {
+			continue
+		}
+		r.view(func(c *core.Core) { uses = c.UsesStoredSecrets() })
+		master, connected := r.session.Master()
+		if !uses || !connected {
+			continue
+		}
+		list, err := m.relay.Secrets(ctx, master.Address)
+		if err == nil {
+			r.step(core.SecretsListed{Secrets: list})
+		} else if !failing && ctx.Err() == nil {
+			m.log.Warn("failed to list the stored secrets; their changes go unnoticed meanwhile", "err", err)
+		}
+		failing = err != nil
+	}
+}
