@@ -133,6 +133,9 @@ func (t appTask) Badge() badge {
 	if b.Tone == good && len(t.HealthCheckResults) > 0 {
 		b.Text = "Healthy"
 	}
+	if b.Tone == good && len(t.OutdatedSecrets) > 0 {
+		b.Text += ", outdated secret"
+	}
 	return b
 }
 
@@ -273,6 +276,7 @@ func buildService(q *request) (any, error) {
 	}
 	tasks := make([]appTask, len(one.Tasks))
 	for i, t := range one.Tasks {
+		t.ID = cmp.Or(t.TaskID, t.ID)
 		tasks[i] = appTask(t)
 	}
 	p.Tasks, p.Pager, err = paged(q, tasks)
@@ -291,7 +295,12 @@ func scaleService(q *request) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	_, err = s.marathon().Scale(q.Context(), marathonapi.AppRef(id), int(n), false)
+	current, err := s.marathon().App(q.Context(), id)
+	if err != nil {
+		return "", err
+	}
+	// The deployment of an app that crashes never ends, so scaling down cancels it.
+	_, err = s.marathon().Scale(q.Context(), marathonapi.AppRef(id), int(n), int(n) < current.Instances)
 	return fmt.Sprintf("Scaling %s to %s.", id, plural(int(n), "instance")), err
 }
 

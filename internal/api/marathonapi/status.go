@@ -25,6 +25,8 @@ type Status struct {
 	Version     Time     `json:"version"`           // empty while it is being removed
 	LastFailure *Failure `json:"last_failure,omitempty"`
 
+	OutdatedSecrets int `json:"outdated_secrets,omitempty"` // running instances that started before one of their secrets was set
+
 	AvailableNew  int             `json:"-"` // available, and of the current configuration
 	Proven        *bool           `json:"-"` // all instances of Version were once available; nil with an older Marathon
 	RollbackAfter time.Duration   `json:"-"`
@@ -114,6 +116,7 @@ func (a App) status() Status {
 		}
 		if t.State == offer.Running.String() {
 			s.Running++
+			s.OutdatedSecrets += min(len(t.OutdatedSecrets), 1)
 			if t.Outdated || s.Proven == nil && t.Version < a.VersionInfo.LastConfigChangeAt {
 				s.Outdated++
 			}
@@ -135,6 +138,7 @@ func (p Pod) status() Status {
 		}
 		if i.Stable() || i.Status == "DEGRADED" {
 			s.Running++
+			s.OutdatedSecrets += min(len(i.OutdatedSecrets), 1)
 		}
 	}
 	for _, end := range p.TerminationHistory {
@@ -160,6 +164,8 @@ func (s *Status) Summary() string {
 		return "unhealthy"
 	case s.Available != nil && *s.Available < s.Instances:
 		return "starting"
+	case s.OutdatedSecrets > 0:
+		return fmt.Sprintf("running, %d with outdated secrets", s.OutdatedSecrets)
 	}
 	return "running"
 }

@@ -50,6 +50,8 @@ type Task struct {
 	StartedAt, Version  Time
 	HealthCheckResults  []HealthResult
 	Outdated, Available bool
+	OutdatedSecrets     []string
+	TaskID              string // the masters' ID for it, if that is not ID
 }
 
 // A HealthResult is the state of one health check of a Task.
@@ -85,6 +87,7 @@ type Pod struct {
 // A PodInstance is one instance of a pod.
 type PodInstance struct {
 	Status, SpecReference string
+	OutdatedSecrets       []string
 	AgentID               offer.SlaveID
 }
 
