@@ -125,6 +125,7 @@ func TestSecrets_NoFileOrAnswerHoldsAValue(t *testing.T) {
 		})
 		return len(supervisors) == 2
 	})
+	assert.Contains(t, tenant.must("secret", "list"), "/team-a/web,team-a-job")
 
 	for address, paths := range map[string]string{
 		first:    "/state /tasks /frameworks /events /secrets /metrics /queue /ui/tasks",

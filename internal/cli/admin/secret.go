@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/cli/work"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
@@ -39,6 +41,9 @@ Without a subcommand, list the secrets that you may use or change.`
 				return cmdutil.OrUpgrade(err)
 			}
 			cmdutil.PrintLine(cmd.OutOrStdout(), "deleted secret %s", args[0])
+			if users := work.SecretUsers(cmd, c)[args[0]]; len(users) > 0 {
+				cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: it is used by %s, whose new tasks cannot start until you set it again", strings.Join(users, ", "))
+			}
 			return nil
 		}))
 	return cmd
@@ -49,11 +54,19 @@ func listSecrets(cmd *cobra.Command, c *client.Client, _ []string) error {
 	if err != nil {
 		return cmdutil.OrUpgrade(err)
 	}
-	return cmdutil.PrintList(cmd, secrets, "NAME\tBYTES\tUPDATED\tBY\tKEY", func(s offer.SecretInfo) []string {
+	type row struct {
+		offer.SecretInfo
+		UsedBy []string `json:"used_by,omitempty"`
+	}
+	rows, users := make([]row, len(secrets)), work.SecretUsers(cmd, c)
+	for i, s := range secrets {
+		rows[i] = row{s, users[s.Name]}
+	}
+	return cmdutil.PrintList(cmd, rows, "NAME\tBYTES\tUPDATED\tBY\tKEY\tUSED BY", func(s row) []string {
 		if s.Unreadable {
 			s.Key += " (missing)"
 		}
-		return []string{s.Name, strconv.Itoa(s.Bytes), s.Updated.Format(time.RFC3339), cmp.Or(s.By, "-"), s.Key}
+		return []string{s.Name, strconv.Itoa(s.Bytes), s.Updated.Format(time.RFC3339), cmp.Or(s.By, "-"), s.Key, cmp.Or(strings.Join(s.UsedBy, ","), "-")}
 	})
 }
 

@@ -68,6 +68,13 @@ func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) erro
 	if err != nil {
 		return err
 	}
+	missing, err := a.MissingSecrets(ctx, s.master)
+	if err != nil {
+		warn("warning: " + err.Error())
+	}
+	for _, text := range missing {
+		warn("warning: " + text)
+	}
 	var started []apply.Rollout
 	if f.dryRun {
 		err = a.EstimateFit(ctx, s.master)
@@ -76,6 +83,9 @@ func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) erro
 	}
 	if err == nil {
 		err = f.print(cmd, a.Changes())
+	}
+	if err == nil && f.dryRun && len(missing) > 0 {
+		return errors.New("secrets are missing")
 	}
 	if err != nil || f.dryRun || f.detach {
 		return err

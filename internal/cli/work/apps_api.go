@@ -32,13 +32,15 @@ type restSession struct {
 	opened []*client.Client
 }
 
+func (s *restSession) close() {
+	for _, c := range s.opened {
+		c.Close()
+	}
+}
+
 // with calls do while the session is connected.
 func (s *restSession) with(do func() error) error {
-	defer func() {
-		for _, c := range s.opened {
-			c.Close()
-		}
-	}()
+	defer s.close()
 	return s.flags.With(func(c *client.Client) error {
 		s.master = c
 		return do()

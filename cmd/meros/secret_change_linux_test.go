@@ -1,0 +1,46 @@
+package main
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+)
+
+// A tenant changes the secret of its app, and looks into the app to see the new value.
+func TestSecrets_AChangeRestartsTheApp(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	ports := reservePorts(t, 2)
+	c := &secureCluster{t: t, dir: folder(t), admin: newUser(t), nodes: map[string]*node{}}
+	admin, tenant, commands := c.admin, newUser(t), regexp.MustCompile(`(?m)^  meros .*`)
+	c.printed = commands.FindAllString(admin.must("init", "--work-dir", c.workDir(ports[0]), "--listen", ports[0], "--permit-hosts", "127.0.0.0/8"), -1)
+	c.nodes[ports[0]] = startNode(t, c.dir, "first", splitWords(t, c.printed[0])[1:]...)
+	c.login()
+	c.join("slave")
+	tenant.must(splitWords(t, commands.FindString(admin.must("tenant", "add", "team-a", "--user", "nobody")))[1:]...)
+	token := strings.TrimSpace(admin.must("token", "create", "marathon", "--join", "--group", "framework"))
+	startNode(t, c.dir, "marathon", "marathon", "--http", ports[1], "--tls-dir", filepath.Join(c.dir, "marathon"), "--join-token", token)
+	testenv.Eventually(t, "Marathon leads", func() bool {
+		status, _ := tenant.request("GET", ports[1]+"/v2/apps", "")
+		return status == 200
+	})
+
+	app := writeTempFile(t, `{"id": "/team-a/web", "cpus": 0.1, "mem": 32, "cmd": "exec sleep 600", "stopSignal": "SIGINT", "upgradeStrategy": {"minUptimeSeconds": 0},
+		"secrets": {"a": {"source": "store:team-a/db", "onChange": "restart"}, "b": {"source": "store:team-a/key"}},
+		"container": {"type": "MESOS", "volumes": [{"containerPath": "a", "secret": "a"}, {"containerPath": "b", "secret": "b"}]}}`)
+	tenant.fails("secrets are missing", "apply", "--dry-run", app)
+	set := func(name, value string) { tenant.must("secret", "set", name, "--file", writeTempFile(t, value)) }
+	set("team-a/db", "old")
+	set("team-a/key", "old")
+	tenant.must("apply", app)
+	set("team-a/key", "new")
+	testenv.Eventually(t, "the instance is outdated", func() bool { return strings.Contains(tenant.must("apps"), "1 with outdated secrets") })
+	set("team-a/db", "new")
+	testenv.Eventually(t, "it has been replaced", func() bool { return strings.HasSuffix(strings.TrimSpace(tenant.must("apps")), " running") })
+	require.Equal(t, "newnew", tenant.must("exec", "-n", "web.team-a", "--", "cat", "a", "b"))
+}
