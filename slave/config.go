@@ -200,6 +200,12 @@ type Config struct {
 	// recovers them.
 	Leave bool
 
+	// ReclaimNotice is an http or https URL, or the absolute path of a file, that announces when the
+	// machine will be taken away, as JSON: {"time": "2027-01-31T08:00:00Z"}. That is the form of EC2's
+	// spot/instance-action. Status 404 or a missing file means no notice. The slave reads it every
+	// second, and drains itself from 3 minutes before that time. Defaults to none.
+	ReclaimNotice string
+
 	// ExecutorRegistrationTimeout is how long a new executor has to subscribe. Defaults to 1 min.
 	ExecutorRegistrationTimeout time.Duration
 	// ExecutorReregistrationTimeout is how long executors have to reconnect after the slave
@@ -304,6 +310,8 @@ func (c Config) Validate() error {
 		return bad("WorkDir", "is empty (allowed: a directory)")
 	case len(c.Masters) == 0 && c.Detector == nil:
 		return bad("Masters", "is empty and there is no Detector (allowed: at least one host:port)")
+	case !validNoticeAddress(c.ReclaimNotice):
+		return bad("ReclaimNotice", "is %.200q (allowed: an http or https URL, or an absolute path)", c.ReclaimNotice)
 	case c.Runner != nil && c.Isolation != nil:
 		return bad("Isolation", "is set, but so is Runner, which would not use it")
 	case c.Runner != nil && len(c.ExtraIsolators) > 0:

@@ -67,6 +67,7 @@
 //   - connect.go: how the leader is found and followed; the pause between attempts; a connection
 //     whose local address is gone is dropped.
 //   - reach.go: when the slave reports to the masters that do not lead.
+//   - reclaim.go: how the reclaim notice is read, and how early it takes effect.
 //   - suspend.go: messages that waited while the machine was suspended are not obeyed.
 //   - effects.go: when the journal is compacted; performing the core's effects.
 //
@@ -82,7 +83,8 @@
 //   - self_check.go: how the disk is probed; reporting a problem to the masters.
 //   - blame.go: when a full disk, and not the task, is to blame for a failure.
 //   - sandboxes.go: creating sandboxes; attaching, creating and destroying persistent volumes.
-//   - history.go: how long the records of ended tasks are kept.
+//   - history.go: how long the records of ended tasks are kept; what the leader copies before
+//     a pool removes the slave.
 //
 // Containers:
 //

@@ -179,6 +179,7 @@ func (s *Slave) Run(ctx context.Context) error {
 	s.wg.Go(func() { s.maintainHistory(inner) })
 	s.wg.Go(func() { s.answerHistoryQueries(inner) })
 	s.wg.Go(func() { s.reportReach(inner) })
+	s.wg.Go(func() { s.watchReclaim(inner) })
 	servers := []func(context.Context) error{s.connect, s.serveHTTP, s.serveExecutors, s.serveNames}
 	for _, ln := range s.executorAPI.listeners {
 		servers = append(servers, func(ctx context.Context) error {

@@ -62,6 +62,8 @@ type slaveFlags struct {
 	mesosCompat    bool
 	outputSize     int64
 	outputKeep     int
+	leave          bool
+	reclaimNotice  string
 }
 
 func newSlave() *cobra.Command {
@@ -119,6 +121,8 @@ set it to zero, as in disk:0 or ports:[].`,
 	flags.Int64Var(&f.outputSize, "output-size", 10, "`MB` at which a task's stdout and stderr are rotated to stdout.1 and stderr.1")
 	flags.IntVar(&f.outputKeep, "output-files", 1, "rotated files to keep of stdout and of stderr; 0 to 100")
 	flags.BoolVar(&f.mesosCompat, "mesos-compat", false, "report Mesos' version and honour jsonp, so that the web pages of Mesos and Marathon show logs;\nany other web page can then read them too; off by default")
+	flags.BoolVar(&f.leave, "leave", false, "at SIGTERM or SIGINT, kill all tasks and leave the cluster; by default tasks keep running")
+	flags.StringVar(&f.reclaimNotice, "reclaim-notice", "", "`URL` or absolute path that announces when this machine is taken away, as EC2's spot/instance-action\ndoes; the slave then drains itself; none by default")
 	f.gossip.add(cmd)
 	flags.Lookup("cluster").Usage = "`name` of the cluster: gossip with other names is refused and, if the flag is given, so are their masters"
 	f.tls.Add(cmd)
@@ -199,7 +203,7 @@ func (f *slaveFlags) keep(cfg *slave.Config) error {
 
 func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 	cfg := slave.Config{Masters: f.masters, Listen: f.listen, Advertise: f.advertise, WorkDir: f.workDir, Hostname: f.hostname, Insecure: f.tls.Insecure, TLSDomain: f.tls.Domain,
-		Version: cmdutil.Version(), MesosCompat: f.mesosCompat, Logger: log}
+		Version: cmdutil.Version(), MesosCompat: f.mesosCompat, Leave: f.leave, ReclaimNotice: f.reclaimNotice, Logger: log}
 	if err := cmdutil.CheckMasters("master", f.masters, &f.zk); err != nil {
 		return cfg, err
 	}

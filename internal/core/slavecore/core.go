@@ -50,6 +50,7 @@ type Core struct {
 	operations ordered[offer.UUID, *operation]
 	leases     leases
 	draining   *offer.Drain
+	reclaim    *reclaim // nil without a notice
 	self       selfCheck
 
 	writes        writes
@@ -166,6 +167,8 @@ func (c *Core) handle(ev Event) {
 		c.checked(ev)
 	case Listening:
 		c.listening(ev)
+	case Reclaim:
+		c.handleReclaim(ev)
 	case SetProblem:
 		c.setProblem(ev)
 	case Tick:

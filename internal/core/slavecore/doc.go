@@ -40,6 +40,7 @@
 //   - listeners.go: ports that another task holds, and those not to offer.
 //   - service.go: when a task counts as available for discovery.
 //   - drain.go: a drain kills all tasks within its grace and refuses new ones.
+//   - reclaim.go: a reclaim notice is a drain that the master cannot end.
 //   - stop.go: which tasks are killed when the slave stops or leaves, or a framework is removed,
 //     and how long a stop waits.
 //   - function.go: when the progress of a function task is reported.

@@ -8,6 +8,9 @@ func (c *Core) drain(config *offer.Drain) {
 		d := *config
 		config = &d
 	}
+	if c.reclaim != nil {
+		config = c.reclaim.tighten(config)
+	}
 	if !sameDrain(c.draining, config) {
 		c.draining = config
 		c.persist(&Draining{Config: config}, continuation{})

@@ -173,6 +173,8 @@ func (w *world) runSlave(cmd string, a args) bool {
 		for _, f := range w.core.self.findings {
 			fmt.Fprintf(&w.out, "%s: %s\n", f.Code, f.Message)
 		}
+	case "reclaim":
+		w.step(Reclaim{Left: a.dur("left", 0), Withdrawn: a.has("withdrawn")})
 	case "problem":
 		w.step(SetProblem{Problem: offer.Problem{Code: a.pos(0), Message: a.str("text", "")}, Event: a.has("event")})
 	case "progressed":
