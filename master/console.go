@@ -64,7 +64,8 @@ func (m *Master) consoleSource() host.Source {
 			leader, own := m.leaderMessage()
 			return own == 0 && leader.Known && m.forward(w, r, leader.Address)
 		},
-		Files: m.serveFiles, Members: m.Members, History: m.askHistory, Problems: m.allProblems, VisibleProblems: visibleProblems,
+		Files: m.serveFiles, Members: m.Members, History: m.askHistory, KeptOutput: m.keptOutput, Pools: m.Pools,
+		Problems: m.allProblems, VisibleProblems: visibleProblems,
 		Events: func() []host.Event {
 			recent := m.recentEvents()
 			events := make([]host.Event, len(recent))

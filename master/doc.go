@@ -36,6 +36,7 @@
 //   - propose.go: when registry writes are batched into one entry, and how large that may be.
 //   - fsm.go: applying the log and snapshots; a master stops at an entry that it cannot read.
 //   - level.go: when the feature level rises during an upgrade.
+//   - archive.go: where the history and output of removed slaves are kept, and how long copying takes.
 //   - files.go: which store has the files of jobs, what pins them, and whom they are charged to.
 //   - save.go: what a backup holds; how far a restore advances the epoch and the IDs.
 //   - join.go: when a new master may join with a token, and when it gets its vote.

@@ -28,7 +28,8 @@ const (
 
 type filesState struct {
 	leading  atomic.Pointer[filesTerm]
-	stranded atomic.Pointer[time.Time] // since when Config.LocalFiles has files that the cluster cannot use
+	archive  atomic.Pointer[archiveState] // of the last epoch; nil without a place for it
+	stranded atomic.Pointer[time.Time]    // since when Config.LocalFiles has files that the cluster cannot use
 }
 
 type filesTerm struct {
@@ -59,6 +60,7 @@ func (ep *epoch) leadFiles(ctx context.Context) {
 	if cfg.Store == nil {
 		cfg.Store, cfg.Limit, cfg.Disk = filestore.Dir(m.cfg.LocalFiles), cmp.Or(m.cfg.MaxFiles, maxLocalFiles), m.cfg.LocalFiles
 	}
+	ep.leadArchive(ctx, cfg)
 	term := &filesTerm{fileserver.New(cfg), ctx}
 	m.files.leading.Store(term)
 	m.wg.Go(func() {

@@ -51,21 +51,32 @@ func (m *Master) askHistory(ctx context.Context, q history.Query) (history.Resul
 		q.Viewer = &history.Viewer{Principal: p, Policy: m.storedPolicy().table.For(p)}
 	}
 	peers, missing := ep.historyPeers(v, &q)
-	result, err := history.Ask(ctx, &q, peers, rememberedTasks(ctx, v, &q))
+	known := rememberedTasks(ctx, v, &q)
+	if a := m.files.archive.Load(); a != nil {
+		known = a.Find(ctx, &q, known)
+		missing = slices.DeleteFunc(missing, func(s history.Missing) bool { return a.Has(s.Slave) })
+	}
+	result, err := history.Ask(ctx, &q, peers, known)
 	result.Missing = append(missing, result.Missing...)
 	return result, err
 }
 
-// historyPeers sorts the slaves that a query concerns into those that can be asked and the rest.
-func (ep *epoch) historyPeers(v *mastercore.View, q *history.Query) (peers []history.Peer, missing []history.Missing) {
+// slaveConns returns the newest connection of each slave.
+func (ep *epoch) slaveConns() map[offer.SlaveID]*conn {
 	conns := map[offer.SlaveID]*conn{}
 	ep.mu.Lock()
+	defer ep.mu.Unlock()
 	for _, c := range ep.conns {
 		if id := c.slave.Load(); id != nil && (conns[*id] == nil || conns[*id].id < c.id) {
 			conns[*id] = c
 		}
 	}
-	ep.mu.Unlock()
+	return conns
+}
+
+// historyPeers sorts the slaves that a query concerns into those that can be asked and the rest.
+func (ep *epoch) historyPeers(v *mastercore.View, q *history.Query) (peers []history.Peer, missing []history.Missing) {
+	conns := ep.slaveConns()
 	since, slaves := q.Since, v.Slaves()
 	if since.IsZero() {
 		since = time.Now().Add(-reportGoneFor)

@@ -248,7 +248,7 @@ func (s *lightSlave) take(conn *transport.Conn, e *message.Envelope) bool {
 		}
 		return conn.Send(message.Envelope{Message: &message.Pong{}}) == nil
 	case *message.HistoryQuery:
-		return conn.Send(message.Envelope{Message: s.f.cfg.histories[s.n].Answer(context.Background(), s.id, m, nil)}) == nil
+		return conn.Send(message.Envelope{Message: s.f.cfg.histories[s.n].Answer(context.Background(), s.id, m, nil, nil)}) == nil
 	case *message.Launch:
 		if s.f.cfg.executing {
 			return s.launch(conn, m)

@@ -46,17 +46,20 @@ const (
 )
 
 // Output copies what a running or ended task has printed to w, byte for byte, using constant
-// memory. It reads from the task's slave, which must be reachable. An error of w is returned as it is.
+// memory. It reads from the task's slave, which must be reachable. If a pool has removed the slave,
+// it reads what the masters have kept. An error of w is returned as it is.
 func (c *Client) Output(ctx context.Context, task Task, w io.Writer, opts OutputOptions) error {
-	slave, err := c.slaveOf(ctx, task)
-	if err != nil {
-		return err
-	}
 	if opts.Warn == nil {
 		opts.Warn = func(error) {}
 	}
 	if opts.Call {
 		opts.Stderr, w = true, newCallFilter(task.ID, w)
+	}
+	slave, err := c.slaveOf(ctx, task)
+	if errors.Is(err, errSlaveRemoved) {
+		return c.keptOutput(ctx, task, w, opts)
+	} else if err != nil {
+		return err
 	}
 	pacer, leave := c.pacers.join(slave.endpoints[0].host)
 	defer leave()

@@ -149,8 +149,8 @@ func (c *Client) slaveOf(ctx context.Context, task Task) (*Client, error) {
 	}
 	i := slices.IndexFunc(slaves, func(s Slave) bool { return s.ID == task.Slave })
 	switch {
-	case i < 0:
-		return nil, fmt.Errorf("slave %s of task %q is no longer in the cluster", task.Slave, task.ID)
+	case i < 0 || slaves[i].State == "gone":
+		return nil, fmt.Errorf("slave %s of task %q is no longer in the cluster: %w", task.Slave, task.ID, errSlaveRemoved)
 	case slaves[i].Address == "":
 		return nil, fmt.Errorf("slave %s of task %q is %s and has no HTTP address", task.Slave, task.ID, slaves[i].State)
 	}

@@ -50,7 +50,9 @@ type remote struct {
 func (q *request) slaveOf(t *mastercore.Task) remote {
 	r := remote{q: q, name: "Slave " + clip(80, q.hostname(t.Slave)), base: q.s.scheme() + "://" + t.Address}
 	s := q.slaveBrief(t.Slave)
-	if s != nil && (s.State == mastercore.SlaveUnreachable || s.State == mastercore.SlaveGone) {
+	if s == nil && t.Address == "" || s != nil && s.State == mastercore.SlaveGone {
+		r.err = failf(http.StatusBadGateway, "%s is gone: its machine was removed, with the task's files.", r.name)
+	} else if s != nil && s.State == mastercore.SlaveUnreachable {
 		r.err = failf(http.StatusBadGateway, "%s is %s. The task's output and files are on its disk.", r.name, s.State)
 	} else if u, err := url.Parse(r.base); err != nil || t.Address == "" || u.Host != t.Address {
 		r.err = failf(http.StatusBadGateway, "%s has no HTTP address, so it serves no files.", r.name)

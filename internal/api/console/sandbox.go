@@ -19,6 +19,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
+	taskhistory "github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -38,10 +39,11 @@ func cleanPath(p string) string { return path.Clean("/" + p)[1:] }
 type sandbox struct {
 	remote
 	root string
+	task *mastercore.Task
 }
 
 func (q *request) sandboxOf(t *mastercore.Task) sandbox {
-	s := sandbox{q.slaveOf(t), "/frameworks/" + string(t.Framework) + "/tasks/" + string(t.ID)}
+	s := sandbox{q.slaveOf(t), "/frameworks/" + string(t.Framework) + "/tasks/" + string(t.ID), t}
 	// A task that runs inside a custom executor has no sandbox of its own.
 	if t.Executor != "" && isNotFound(s.get(link("/files/browse", "path", s.root), nil)) {
 		s.root = "/frameworks/" + string(t.Framework) + "/executors/" + string(t.Executor)
@@ -89,8 +91,20 @@ func (s sandbox) list(dir string) ([]fileRow, error) {
 	return append(dirs, plain...), nil
 }
 
+// kept returns a stream of a task whose slave was removed, if the masters have it.
+func (s sandbox) kept(file string) (data []byte, ok bool) {
+	if s.err == nil || file != "stdout" && file != "stderr" {
+		return nil, false
+	}
+	data, _, err := s.q.s.src.KeptOutput(s.q.Context(), taskhistory.Key{Slave: s.task.Slave, Framework: s.task.Framework, ID: s.task.ID}, file)
+	return data, err == nil
+}
+
 // open requests a file, or the part that an HTTP range names.
 func (s sandbox) open(file, byteRange string) (*http.Response, error) {
+	if data, ok := s.kept(file); ok { // read has served ranges
+		return &http.Response{ContentLength: int64(len(data)), Body: io.NopCloser(bytes.NewReader(data))}, nil
+	}
 	header := http.Header{}
 	if byteRange != "" {
 		header.Set("Range", byteRange)
@@ -114,6 +128,12 @@ func (s sandbox) open(file, byteRange string) (*http.Response, error) {
 // read returns up to length bytes from an offset, or the last ones if offset is negative, with the
 // file's size.
 func (s sandbox) read(file string, offset, length int64) (data []byte, size int64, err error) {
+	if data, ok := s.kept(file); ok {
+		if size = int64(len(data)); offset < 0 {
+			offset = max(size-length, 0)
+		}
+		return data[min(offset, size):min(offset+length, size)], size, nil
+	}
 	byteRange := fmt.Sprintf("bytes=%d-%d", offset, offset+length-1)
 	if offset < 0 {
 		byteRange = fmt.Sprintf("bytes=-%d", length)

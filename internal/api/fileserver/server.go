@@ -122,9 +122,11 @@ func (s *Server) Run(ctx context.Context) {
 	}
 }
 
-// free returns how many bytes the store may take from the log's disk, which keeps a tenth or 4 GiB.
-func (s *Server) free() int64 {
-	free, total := space(s.cfg.Disk)
+func (s *Server) free() int64 { return Free(s.cfg.Disk) }
+
+// Free returns how many bytes a store in dir may take from the log's disk, which keeps a tenth or 4 GiB.
+func Free(dir string) int64 {
+	free, total := space(dir)
 	if total == 0 {
 		return math.MaxInt64
 	}

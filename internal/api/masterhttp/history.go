@@ -2,6 +2,7 @@ package masterhttp
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -92,6 +93,31 @@ func (h *handler) history(w http.ResponseWriter, r *http.Request) {
 		out.Next = result.Next.Cursor()
 	}
 	reply(w, out)
+}
+
+// keptOutput answers with a stream of a task whose slave was removed.
+func (h *handler) keptOutput(w http.ResponseWriter, r *http.Request) {
+	params := r.URL.Query()
+	task := history.Key{Slave: offer.SlaveID(params.Get("slave_id")), Framework: offer.FrameworkID(params.Get("framework_id")), ID: offer.TaskID(params.Get("task_id"))}
+	stream := cmp.Or(strings.ToLower(params.Get("stream")), "stdout")
+	if stream != "stdout" && stream != "stderr" {
+		fail(w, http.StatusBadRequest, fmt.Errorf("stream %.80q: must be stdout or stderr", stream))
+		return
+	}
+	release, err := h.historyQueries.Take(r.Context(), "queries of the history", maxHistoryQueries)
+	if err != nil {
+		fail(w, http.StatusServiceUnavailable, err)
+		return
+	}
+	defer release()
+	switch data, cut, err := h.s.CLI.KeptOutput(r.Context(), task, stream); {
+	case errors.Is(err, history.ErrNotKept):
+		fail(w, http.StatusNotFound, fmt.Errorf("the output of task %.80q on slave %.40q %w", task.ID, task.Slave, err))
+	case err != nil:
+		fail(w, statusOf(err), err)
+	default:
+		reply(w, map[string]any{"data": data, "cut": cut})
+	}
 }
 
 func historyQuery(r *http.Request) (q history.Query, err error) {

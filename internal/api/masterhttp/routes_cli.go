@@ -13,6 +13,8 @@ type CLISource struct {
 	Events func() []Event
 	// History asks the slaves for the ended tasks that the caller of ctx may see.
 	History func(ctx context.Context, q history.Query) (history.Result, error)
+	// KeptOutput returns a stream of a task whose slave was removed; see history.Archive.Output.
+	KeptOutput func(ctx context.Context, task history.Key, stream string) (data []byte, cut bool, err error)
 	// Service returns the connected framework of a name, or the zero Service, and its object.
 	Service func(ctx context.Context, name string) (Service, access.Object)
 }
@@ -21,6 +23,7 @@ func (h *handler) cliRoutes() []route {
 	return []route{
 		{pattern: "GET /events", action: access.ViewCluster, serve: h.leading(h.events)},
 		{pattern: "GET /history", action: access.ViewCluster, serve: h.leading(h.history)},
+		{pattern: "GET /history/output", action: access.ViewCluster, serve: h.leading(h.keptOutput)},
 		{pattern: "GET /access/services/{name}", action: access.UseService, scoped: true, serve: h.leading(h.service)},
 		{pattern: "GET /services", action: access.ViewCluster, serve: h.view(h.services)},
 		{pattern: "GET /services/{name}", action: access.ViewCluster, serve: h.leading(h.endpoints)},

@@ -51,7 +51,7 @@ func record(slave offer.SlaveID, n int) *Record {
 func peer(id offer.SlaveID, s *Store, sent *int) Peer {
 	p := Peer{Slave: id, Hostname: "host-" + string(id)}
 	p.Link = NewLink(func(m *message.HistoryQuery) {
-		answer := s.Answer(context.Background(), id, m, nil)
+		answer := s.Answer(context.Background(), id, m, nil, nil)
 		*sent += len(decodeAll(answer.Records))
 		p.Link.Deliver(answer)
 	})

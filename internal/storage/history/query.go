@@ -39,6 +39,8 @@ type Query struct {
 	Live bool `json:"live,omitzero"`
 	// Viewer spares the slaves from sending what the leader would drop; nil means all.
 	Viewer *Viewer `json:"viewer,omitzero"`
+	// Output asks for a task's output instead of records. Only Archive.Keep sets it.
+	Output *OutputPart `json:"output,omitzero"`
 
 	Before *Key `json:"-"` // only records after this one, in the order of an answer
 	Limit  int  `json:"-"` // from 1 to MaxLimit

@@ -2,7 +2,8 @@
 //
 // Nothing of it is replicated. Each slave appends the tasks that end on it to a [Store] on its own
 // disk. The leader sends a [Query] to the slaves over the connections that they hold anyway, and
-// [Ask] merges their answers.
+// [Ask] merges their answers. Before a pool removes a slave, the leader copies its records and output
+// into an [Archive].
 package history
 
 import (

@@ -72,14 +72,20 @@ func (s *Store) Expire(now time.Time) error {
 func (s *Store) Close() error { return errors.Join(s.tasks.close(), s.executorTasks.close()) }
 
 // Answer answers the leader for the slave with this ID. live returns the record of a task that has
-// not ended, or nil.
+// not ended, or nil. output reads an OutputPart.
 func (s *Store) Answer(ctx context.Context, slave offer.SlaveID, m *message.HistoryQuery,
-	live func(offer.FrameworkID, offer.TaskID) *Record) *message.HistoryAnswer {
+	live func(offer.FrameworkID, offer.TaskID) *Record, output func(OutputPart) (data []byte, more bool, err error)) *message.HistoryAnswer {
 	answer := &message.HistoryAnswer{Seq: m.Seq}
 	before, err := ParseCursor(m.Before)
 	q := Query{Before: before, Limit: int(min(max(m.Limit, 1), MaxLimit))}
 	if err := cmp.Or(err, json.Unmarshal(m.Filter, &q)); err != nil {
 		answer.Error = "does not understand the query: " + err.Error()
+		return answer
+	}
+	if q.Output != nil {
+		if answer.Records, answer.More, err = output(*q.Output); err != nil {
+			answer.Error = err.Error()
+		}
 		return answer
 	}
 	q.Slave = slave // the sandboxes of an earlier ID are not served either

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/storage/history"
+	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -37,6 +38,10 @@ type Source struct {
 	Events func() []Event
 	// History asks the slaves for the ended tasks that the caller of ctx may see.
 	History func(ctx context.Context, q history.Query) (history.Result, error)
+	// KeptOutput returns a stream of a task whose slave was removed; see history.Archive.Output.
+	KeptOutput func(ctx context.Context, task history.Key, stream string) (data []byte, cut bool, err error)
+	// Pools returns the pools and their machines.
+	Pools func(ctx context.Context) ([]pool.Status, error)
 
 	Drain      func(ctx context.Context, slave offer.SlaveID, how offer.Drain) error
 	Reactivate func(ctx context.Context, slave offer.SlaveID) error

@@ -1,0 +1,97 @@
+package slave
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/storage/history"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer"
+)
+
+// The listener demands a token, as version 2 of EC2's metadata service does.
+func TestReclaim_ANoticeDrainsTheSlaveUntilItIsWithdrawn(t *testing.T) {
+	t.Parallel()
+	var left, reads atomic.Int64
+	left.Store(int64(time.Hour))
+	at := time.Now()
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodPut && r.URL.Path == "/latest/api/token" && r.Header.Get("X-aws-ec2-metadata-token-ttl-seconds") != "":
+			fmt.Fprint(w, "secret")
+		case r.Header.Get("X-aws-ec2-metadata-token") != "secret":
+			w.WriteHeader(http.StatusUnauthorized)
+		case left.Load() == 0:
+			http.NotFound(w, r)
+		default:
+			reads.Add(1)
+			fmt.Fprintf(w, `{"action": "terminate", "time": %q}`, at.Add(time.Duration(left.Load())).Format(time.RFC3339))
+		}
+	}))
+	t.Cleanup(service.Close)
+	m, _ := startChecked(t, workDir(t), func(s *Slave) { s.cfg.ReclaimNotice = service.URL + "/notice" })
+	testenv.Eventually(t, "a distant notice is read", func() bool { return reads.Load() > 0 })
+	stubborn := command("stubborn", "trap '' TERM; sleep 1000")
+	stubborn.Kill.Grace = time.Hour
+	m.send(launch(stubborn))
+	m.state("stubborn", offer.Running)
+
+	left.Store(int64(time.Second))
+	require.Equal(t, message.Unfit, m.awaitProblem("slave-reclaimed"))
+	require.Equal(t, offer.ReasonSlaveDraining, m.state("stubborn", offer.Killed).Reason)
+
+	left.Store(0)
+	testenv.Eventually(t, "the slave is fit again", func() bool { return m.pong.Load().Condition == message.Fit })
+	m.send(launch(command("later", "true")))
+	m.state("later", offer.Running)
+}
+
+func TestReclaim_ReadsAFile(t *testing.T) {
+	source := noticeSource{address: filepath.Join(t.TempDir(), "notice")}
+	at, err := source.read(t.Context())
+	require.NoError(t, err)
+	require.Zero(t, at)
+	require.NoError(t, os.WriteFile(source.address, []byte("\ufeff{\"Time\": \"2027-01-31T08:00:00Z\"}\r\n"), 0o600))
+	at, err = source.read(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, time.Date(2027, 1, 31, 8, 0, 0, 0, time.UTC), at)
+	require.NoError(t, os.WriteFile(source.address, []byte("FALSE"), 0o600))
+	_, err = source.read(t.Context())
+	require.ErrorContains(t, err, `the notice is "FALSE"`)
+	require.ErrorContains(t, Config{WorkDir: "d", Masters: []string{"m:1"}, ReclaimNotice: "notice"}.Validate(), `ReclaimNotice is "notice"`)
+}
+
+func FuzzReclaimNotice(f *testing.F) {
+	f.Add([]byte(`{"action": "stop", "time": "2027-01-31T08:00:00Z"}`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		at, err := parseNotice(text)
+		require.Equal(t, err != nil, at.IsZero())
+	})
+}
+
+func TestHistory_OutputIsReadBackwardsAcrossRotations(t *testing.T) {
+	s, dir := followed(t)
+	older, newer := strings.Repeat("o", history.OutputChunk), "newer"
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "stdout.1"), []byte(older), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "stdout"), []byte(newer), 0o600))
+	_, path, _ := strings.Cut(dir, "/frameworks/")
+	part := history.OutputPart{Path: "/frameworks/" + path + "/stdout"}
+	last, more, err := s.readOutputPart(part)
+	require.NoError(t, err)
+	require.True(t, more)
+	part.Skip = int64(len(last))
+	first, more, err := s.readOutputPart(part)
+	require.NoError(t, err)
+	require.False(t, more)
+	require.True(t, older+newer == string(first)+string(last))
+}
