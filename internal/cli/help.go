@@ -12,7 +12,7 @@ var commandGroups = []struct{ title, commands string }{
 	{"Run work", "run submit fetch batch slurm apply get delete apps jobs exec attach kill"},
 	{"See what is happening", "status ui tasks services logs events queue explain frameworks slaves roles usage"},
 	{"Start servers", "dev master slave marathon chronos"},
-	{"Manage the cluster", "members drain deactivate reactivate gone quota weight teardown"},
+	{"Manage the cluster", "members pool drain deactivate reactivate gone quota weight teardown"},
 	{"Connect and control access", "context init login token acl tenant secret ca"},
 	{"Back up, repair and debug", "doctor snapshot files verify recover-quorum replay"},
 }

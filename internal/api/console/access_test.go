@@ -46,6 +46,7 @@ func checkEveryRoute(t *testing.T, c *clustertest.Cluster, task string) {
 		{"GET /ui/queue", "", named},
 		{"GET /ui/roles", "", readers},
 		{"GET /ui/usage", "", readers},
+		{"GET /ui/pools", "", ""},
 		{"GET /ui/slaves", "", readers},
 		{"GET /ui/slave", "?id=s-1", readers},
 		{"GET /ui/frameworks", "", named},

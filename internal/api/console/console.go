@@ -90,6 +90,7 @@ func pages() []page {
 		{"roles", "roles", "Roles", buildRoles},
 		{"slaves", "slaves", "Slaves", buildSlaves},
 		{"slave", "slave", "Slaves", buildSlave},
+		{"pools", "pools", "Slaves", buildPools},
 		{"frameworks", "frameworks", "Frameworks", buildFrameworks},
 		{"objects", "objects", "Frameworks", buildObjects},
 		{"object", "object", "Frameworks", buildObject},

@@ -28,7 +28,7 @@ type slavesPage struct {
 	Fleet             int
 	Cells             []cell
 	PerCell           int
-	Few               bool
+	Few, Admin        bool
 	Slaves            []slaveRow
 	Pager             pager
 }
@@ -69,7 +69,7 @@ func buildSlaves(q *request) (any, error) {
 		return nil, err
 	}
 	all := q.snap.usage.Slaves
-	p, words := &slavesPage{Search: q.param("q"), State: state, By: by, Fleet: len(all)}, q.search()
+	p, words := &slavesPage{Search: q.param("q"), State: state, By: by, Fleet: len(all), Admin: q.can(access.ManageMasters, access.Object{})}, q.search()
 	found := make([]*mastercore.SlaveBrief, 0, len(all))
 	for i := range all {
 		if s := &all[i]; (state == "" || strings.EqualFold(slaveBadge(s).Text, state)) && words.matches(s.Hostname, string(s.ID)) {

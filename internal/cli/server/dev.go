@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/host/services"
 	"github.com/meros-project/meros/master/batch"
+	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -45,6 +46,7 @@ func newDev() *cobra.Command {
 		Short: "Run a whole cluster in this terminal, to try things on",
 		Long: `Run a whole cluster in this terminal: a master with its web console, a slave, Marathon and Chronos.
 It listens on loopback only. Marathon or Chronos is left out if its default port is taken.
+Pools may use the provider local, which starts further slaves on this machine.
 
 With --demo, the cluster gets four more slaves, quotas, sample services and jobs, and three tenants
 that compete for it. The slaves claim more resources than the machine has; the tasks only print
@@ -144,6 +146,14 @@ func (f *devFlags) run(cmd *cobra.Command) (err error) {
 		defer func() { err = errors.Join(err, os.RemoveAll(cfg.Dir)) }()
 	}
 	cfg.Master.Election = election.Standalone(election.InDir(filepath.Join(cfg.Dir, "master")))
+	machines, err := localProvider(filepath.Join(cfg.Dir, "pool"), cfg.Dir)
+	if err != nil {
+		return err
+	}
+	cfg.Master.Providers = map[string]pool.Provider{localName: machines}
+	if f.workDir == "" {
+		defer func() { err = errors.Join(err, machines.DeleteAll(context.WithoutCancel(cmd.Context()))) }()
+	}
 	if f.demo {
 		describeDemoSlave(&cfg.Slave, 0)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/internal/host/recording"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/batch"
+	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -54,6 +55,7 @@ type masterNodeFlags struct {
 	mesosCompat bool
 	recordN     int
 	files       fileStoreFlags
+	providers   providerFlags
 }
 
 func newMaster() *cobra.Command { return new(masterNodeFlags).command() }
@@ -80,6 +82,7 @@ and --refill-from to have it fetch the state from the other masters.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
 	f.files.add(cmd)
+	f.providers.add(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:5050", "`HOST:PORT` for masters, slaves, frameworks and HTTP")
 	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` at which others reach --listen; the same by default")
@@ -250,6 +253,14 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 	cfg.Master.TLS = tlsConfig
 	cfg.Master.Hooks = master.Hooks{Elected: members.leads, Deposed: func(uint64) { members.leads(0) }}
 	if err := errors.Join(f.access.configure(&cfg.Master), f.files.configure(&cfg.Master)); err != nil {
+		return err
+	}
+	settings, _ := cmd.Flags().GetString("config")
+	private := []string{f.workDir, f.creds.dir, f.tls.Key, f.audit.path, f.gossip.keyFile, f.zk.tls.Key, f.record, settings}
+	if dir, ok := cfg.Master.Files.(filestore.Dir); ok {
+		private = append(private, string(dir))
+	}
+	if err := f.providers.configure(&cfg.Master, f.tls.Insecure, private...); err != nil {
 		return err
 	}
 	if err := f.configureElection(cmd.Context(), &cfg, members); err != nil {
