@@ -78,6 +78,8 @@ func TestAccessOfEveryRoute(t *testing.T) {
 		{route: slavehttp.ExecutorPath, allowed: readers + " slave nobody"}, // it has its own tokens
 		{route: "GET /metrics", allowed: "viewer operator"}, {route: "GET /metrics/snapshot", allowed: "viewer operator"},
 		{route: "GET /files/browse", query: "?path=" + sandbox, allowed: owners},
+		{route: "GET /volumes", allowed: readers},
+		{route: "GET /volumes/archive", query: "?role=db&id=v", allowed: "operator"}, {route: "PUT /volumes/archive", query: "?role=db&id=v", allowed: "operator"},
 		{route: "POST " + SessionPath, kind: SessionType, body: session.String(), allowed: owners},
 	}
 	for _, path := range []string{"read", "download", "follow"} {

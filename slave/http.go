@@ -31,6 +31,9 @@ func (s *Slave) routes() map[string]http.HandlerFunc {
 		"GET /files/browse":       s.needsPath(s.fileBrowse),
 		"GET /files/download":     s.needsPath(s.fileDownload),
 		"GET /files/follow":       s.needsPath(s.fileFollow),
+		"GET /volumes":            needs(access.ViewCluster, s.listVolumes),
+		"GET /volumes/archive":    s.copiesVolume(s.saveVolume),
+		"PUT /volumes/archive":    s.copiesVolume(s.restoreVolume),
 		"GET /containers":         needs(access.ViewCluster, s.containers),
 		"GET /monitor/statistics": needs(access.ViewCluster, s.containers),
 		"GET /state":              needs(access.ViewCluster, shown),
@@ -94,5 +97,5 @@ func (s *Slave) serveHTTP(ctx context.Context) error {
 
 func isStream(r *http.Request) bool {
 	kind := r.Header.Get("Content-Type")
-	return kind == SessionType || strings.HasPrefix(kind, "application/recordio")
+	return kind == SessionType || strings.HasPrefix(kind, "application/recordio") || r.Method == http.MethodPut && r.URL.Path == "/volumes/archive"
 }

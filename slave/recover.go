@@ -74,6 +74,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	s.live.init()
 	s.meter, _ = s.cfg.Runner.(isolation.Meter)
 	s.makeVolumes(nil, destroyedVolumes(records)) // the last run may have ended before it had deleted them
+	_ = s.discardVolume(s.incomingVolumes())      // or in the middle of a restore
 	tryLaunch := func() error { return nil }
 	s.runner = s.cfg.Runner
 	if s.runner == nil {

@@ -149,6 +149,7 @@ func (x *sandboxes) attachVolume(spec *isolation.Spec, plan *isolation.Plan, r *
 	if err := makeVolume(source); err != nil { // the disk may have been full when it was created
 		return fmt.Errorf("%s: %w", field, err)
 	}
+	x.s.volumeCopies.noteLaunch(source)
 	switch {
 	case x.mounts:
 		plan.Mounts = append(plan.Mounts, isolation.Mount{Field: field, Target: v.ContainerPath, Source: source, ReadOnly: v.ReadOnly})
@@ -248,16 +249,23 @@ func (s *Slave) makeVolumes(create, destroy resource.Resources) {
 		if err != nil {
 			continue
 		}
-		// Rename it now, so that a new volume with the same ID is empty. The collector deletes it.
-		gone := filepath.Join(s.deletedVolumes(), fmt.Sprint(time.Now().UnixNano()))
-		if err = os.MkdirAll(filepath.Dir(gone), 0o700); err == nil {
-			err = moveDir(dir, gone)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		// Rename it now, so that a new volume with the same ID is empty.
+		if err := s.discardVolume(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.cfg.Logger.Error("failed to delete a volume", "volume", r.Volume.ID, "err", err)
 		}
 	}
 	if len(destroy) > 0 {
 		s.collector.wake()
 	}
+}
+
+// discardVolume moves a directory to the trash, which the collector empties.
+func (s *Slave) discardVolume(dir string) error {
+	if _, err := os.Lstat(dir); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.deletedVolumes(), 0o700); err != nil {
+		return err
+	}
+	return moveDir(dir, filepath.Join(s.deletedVolumes(), fmt.Sprint(time.Now().UnixNano())))
 }

@@ -58,6 +58,7 @@ type Slave struct {
 	fileStore         fileStore
 	callers           callers
 	sessions          sessionCounts
+	volumeCopies      volumeCopies
 	sandboxes         sandboxRoot
 	leases            leaseClock
 	collector         collector

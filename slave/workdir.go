@@ -27,6 +27,7 @@ import (
 //	slaves/SLAVE/frameworks/F/old/...             and of earlier runs under the same id
 //	slaves/.deleted/...                           and those that are being deleted
 //	volumes/roles/ROLE/VOLUME                     persistent volumes,
+//	volumes/incoming/...                          those that are being restored,
 //	volumes/deleted/...                           and those that were destroyed
 //	gpus/...                                      which task has which GPU
 //	run/...                                       supervisors and sockets, as far as they are not in memory

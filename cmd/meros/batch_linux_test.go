@@ -129,6 +129,7 @@ func TestBatch(t *testing.T) {
 		u.fails("exit status 3", small("--id", "once", "-e", "B=3", "-e", "A=1", "--wait", "--", "sh", "-c", "exit $B")...)
 		require.Equal(t, 1, u.batchRuns("once"))
 		u.fails("the job once exists, with another command", small("--id", "once", "--", "true")...)
+		u.fails("give the whole ID", "batch", "forget", "hello.sh")
 		u.must("batch", "forget", "once")
 		u.fails(`--after "once": no job has this ID`, small("--id", "orphan", "--after", "hello,once", "--", "true")...)
 		u.fails("no such job", "batch", "show", "orphan")

@@ -69,6 +69,9 @@ func TestAnOperatorDrainsSlavesAndSaysWhatRolesGet(t *testing.T) {
 
 	job, _ = c.task("echo ready; exec sleep 1000")
 	at := slices.IndexFunc(c.tasks(), func(r taskRow) bool { return r.State == "TASK_RUNNING" })
+	do(2, `"s-" only abbreviates `+slave, "gone", "s-", "--yes")
+	do(2, `"s-" only abbreviates `+slave, "drain", "s-", "--gone", "--yes")
+	do(2, `"f-" only abbreviates`, "teardown", "f-", "--yes")
 	do(0, "", "teardown", c.tasks()[at].FrameworkID)
 	require.NotZero(t, job.wait())
 	do(1, "f-99", "teardown", "f-99")

@@ -39,6 +39,9 @@ func untar(t *tree, r io.Reader) error {
 		r = io.TeeReader(r, t.o.Sum)
 	}
 	tr := tar.NewReader(r)
+	if t.o.Volume {
+		tr = tar.NewReader(endless{r})
+	}
 	for {
 		h, err := tr.Next()
 		if errors.Is(err, io.EOF) {
@@ -62,6 +65,21 @@ func untar(t *tree, r io.Reader) error {
 			return fmt.Errorf("entry %s: %w", shown(h.Name), err)
 		}
 	}
+}
+
+// An endless reader fails at its end. Package tar stops reading at an archive's end marker, but also
+// accepts an archive that is cut off between two entries.
+type endless struct{ r io.Reader }
+
+func (e endless) Read(b []byte) (int, error) {
+	n, err := e.r.Read(b)
+	switch {
+	case !errors.Is(err, io.EOF):
+		return n, err
+	case n > 0:
+		return n, nil
+	}
+	return 0, errors.New("the archive is cut off")
 }
 
 // A drain bounds what is read past without being written, such as the content of entries that are left out.
@@ -90,6 +108,9 @@ func (t *tree) tarEntry(h *tar.Header, content io.Reader) error {
 		return err
 	}
 	a := attributes{mode: h.FileInfo().Mode(), uid: h.Uid, gid: h.Gid, changed: h.ModTime}
+	if t.o.Owner != nil {
+		a.uid, a.gid = t.o.Owner(h)
+	}
 	switch h.Typeflag {
 	case tar.TypeReg, '\x00', tar.TypeCont, tar.TypeGNUSparse:
 		return t.file(name, a, content)

@@ -1,6 +1,7 @@
 package unpack
 
 import (
+	"archive/tar"
 	"cmp"
 	"context"
 	"fmt"
@@ -23,6 +24,11 @@ type Options struct {
 	Rootfs bool
 	// Setuid keeps setuid and setgid bits of a Rootfs.
 	Setuid bool
+	// Volume, with Rootfs, says that the archive is a backup: directories keep their setgid bit and
+	// their time, and a tar archive without its end marker is refused as cut off.
+	Volume bool
+	// Owner, if not nil, chooses the owner of a tar entry of a Rootfs.
+	Owner func(h *tar.Header) (uid, gid int)
 	// Reserved are names at the top that an archive may not hold.
 	Reserved []string
 	// Entry, if not nil, is asked about each entry by its clean name; false leaves it out.

@@ -16,6 +16,8 @@ import (
 const (
 	maxDepth = 128  // folders above an entry
 	maxName  = 4096 // bytes of a name, and of a link's target
+
+	maxKept = 128 << 20 // bytes of the names of directories and omitted entries, which stay in memory
 )
 
 // A tree is the folder that is written to.
@@ -27,11 +29,21 @@ type tree struct {
 	buf  []byte
 
 	omitted map[string]bool // devices and fifos that were left out of a Rootfs
+	kept    int             // see maxKept
+}
+
+// keep accounts for a name that stays in memory.
+func (t *tree) keep(name string) error {
+	if t.kept += len(name) + 64; t.kept > maxKept {
+		return fmt.Errorf("the names of directories take more than %d MiB, the most that is allowed", maxKept>>20)
+	}
+	return nil
 }
 
 type dirMode struct {
-	name string
-	mode fs.FileMode
+	name    string
+	mode    fs.FileMode
+	changed time.Time
 }
 
 // An attributes is what is known of an entry beside its content.
@@ -70,7 +82,7 @@ func (t *tree) clean(name string) (string, error) {
 	if depth > maxDepth {
 		return "", fmt.Errorf("is nested %d directories deep (allowed: at most %d)", depth, maxDepth)
 	}
-	return path.Clean(name), nil
+	return strings.Clone(path.Clean(name)), nil // it may be part of a large header
 }
 
 // begin counts an entry and checks its name; skip says that it is left out.
@@ -115,8 +127,8 @@ func (t *tree) folder(dir string, create bool) error {
 	case !st.IsDir():
 		return fmt.Errorf("lies below %s, which is not a directory but %s", shown(dir), kind(st.Mode()))
 	}
-	t.real[dir] = true
-	return nil
+	t.real[strings.Clone(dir)] = true
+	return t.keep(dir)
 }
 
 // clear makes way for an entry that is not a folder.
@@ -168,7 +180,13 @@ func (t *tree) dir(name string, a attributes) error {
 	if !t.o.Rootfs || os.Geteuid() != 0 {
 		mode |= 0o700 // its owner can enter it, and delete it
 	}
-	t.dirs = append(t.dirs, dirMode{name, mode})
+	if t.o.Volume {
+		mode |= a.mode & fs.ModeSetgid
+	}
+	if err := t.keep(name); err != nil {
+		return err
+	}
+	t.dirs = append(t.dirs, dirMode{name, mode, a.changed})
 	return t.own(name, a)
 }
 
@@ -271,7 +289,7 @@ func (t *tree) hardlink(name, target string) error {
 func (t *tree) special(name string, mode fs.FileMode) error {
 	if t.o.Rootfs {
 		t.omitted[name] = true
-		return nil
+		return t.keep(name)
 	}
 	return fmt.Errorf("is %s (allowed: files, directories and links)", kind(mode))
 }
@@ -287,7 +305,11 @@ func (t *tree) own(name string, a attributes) error {
 func (t *tree) finish() error {
 	slices.SortStableFunc(t.dirs, func(a, b dirMode) int { return strings.Count(b.name, "/") - strings.Count(a.name, "/") })
 	for _, d := range t.dirs {
-		if err := t.root.Chmod(d.name, d.mode); err != nil {
+		err := t.root.Chmod(d.name, d.mode)
+		if err == nil && t.o.Volume {
+			err = t.root.Chtimes(d.name, d.changed, d.changed)
+		}
+		if err != nil {
 			return fmt.Errorf("%s: %w", shown(d.name), plain(err))
 		}
 	}

@@ -6,13 +6,16 @@ import (
 	"time"
 )
 
-// RoundTrip sends one request to the leader, with c's credentials. Only the path and the query of its
-// URL count. It is for bodies of any size, as in the file store's API, so it neither repeats the
+// RoundTrip sends one request to the leader, or to the one node of a client from Node, with c's
+// credentials. Only the path and the query of its URL count.
+// It is for bodies of any size, as in the file store's API, so it neither repeats the
 // request nor follows a redirect, and has no timeout.
 func (c *Client) RoundTrip(req *http.Request) (*http.Response, error) {
 	const probe = "/filestore/leader"
 	ctx, leader := req.Context(), c.leader.Load()
-	if leader == nil || time.Since(leader.seen) >= leaderTTL {
+	if c.direct {
+		leader = &knownLeader{endpoint: c.endpoints[0]}
+	} else if leader == nil || time.Since(leader.seen) >= leaderTTL {
 		err := c.failover(ctx, func(e endpoint) error {
 			leader = &knownLeader{e, time.Now()}
 			resp, err := c.send(ctx, e, http.MethodGet, probe, nil)

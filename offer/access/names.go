@@ -131,6 +131,16 @@ func SeesProblem(ctx context.Context, f *offer.Framework, p offer.Problem) bool 
 	return false
 }
 
+// AppOfVolume returns the Marathon app or pod that a persistent volume's ID names, or "" if the ID
+// does not have the form that Marathon gives it. Any framework can choose such an ID.
+func AppOfVolume(id string) string {
+	_, app := definitionOf(&Object{FrameworkName: marathonName, Task: offer.TaskID(id)})
+	if strings.ContainsAny(app, "~:") { // a controller's, or a job's
+		return ""
+	}
+	return app
+}
+
 // definitionOf returns the app or job that a task of Marathon or Chronos belongs to, and the action
 // that changes it. The task's ID names it: "team_web.UUID" or "ct:DUE:ATTEMPT:JOB". A pod's tasks
 // end in the container's name. The ID of a batch job's task begins with the job's, which is a name

@@ -109,7 +109,7 @@ func (c *Core) finishHold(h *change, k *hold, q *volumeRequest) *spec.Error {
 		next = *k.target
 		next.Spare = old.Spare
 		for n := range a.latest().def.Persistent() {
-			if !slices.Contains(q.Filled, n) && !old.Gone && !q.Gone {
+			if !slices.Contains(q.Filled, n) && !old.Gone && !q.Gone && !slices.Contains(old.Empty, n) {
 				return spec.Invalid("/filled", "is %v, must list all volumes unless their slave is gone", q.Filled)
 			}
 			if old.Gone || q.Gone || slices.Contains(old.Empty, n) {

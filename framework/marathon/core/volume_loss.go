@@ -64,13 +64,13 @@ func (a *app) volumeProblems() (out []offer.Problem) {
 		}
 		out = append(out, offer.Problem{Code: "volume-lost", Severity: offer.SeverityCritical, Kind: "service", Subject: a.id, Since: l.Since,
 			Message: fmt.Sprintf("has restarted %s on empty volumes: the data of %s were on %s, which is gone", what, l.Volume, l.Host),
-			Advice:  `Bring the data back, or accept the loss. Then POST {"action": "acknowledge"} to Marathon's /v2/volumes/APP.`})
+			Advice:  "Bring the data back with meros volumes restore, or accept the loss. Then run meros volumes ack."})
 	}
 	if n := slices.IndexFunc(a.idleVolumes, (*idleVolume).awaitsOperator); n >= 0 {
 		h := a.idleVolumes[n]
 		out = append(out, offer.Problem{Code: "volume-awaits-operator", Severity: offer.SeverityCritical, Kind: "service", Subject: a.id,
 			Message: fmt.Sprintf("has an instance that does not start: the data of volume %s were on a slave that is gone", h.volumeID(h.Empty[0])),
-			Advice:  "To start empty, hold and delete its volumes at Marathon's /v2/volumes/APP; see docs/marathon.md."})
+			Advice:  "Bring the data back with meros volumes restore, or start empty with meros volumes delete."})
 	}
 	return out
 }

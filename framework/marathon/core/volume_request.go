@@ -9,7 +9,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A volumeRequest is the body of ChangeVolumes. docs/marathon.md describes it.
+// A volumeRequest is the body of ChangeVolumes. docs/volumes.md describes it.
 type volumeRequest struct {
 	Action string
 	ID     string // as Volumes.ID

@@ -18,7 +18,7 @@ import (
 // operateVerbs are the verbs of POST /operate.
 var operateVerbs = map[string]message.Verb{
 	"drain": message.VerbDrain, "deactivate": message.VerbDeactivate, "reactivate": message.VerbReactivate, "gone": message.VerbMarkGone,
-	"teardown": message.VerbTeardown, "kill": message.VerbKill,
+	"teardown": message.VerbTeardown, "kill": message.VerbKill, "destroy-volumes": message.VerbDestroy, "unreserve": message.VerbUnreserve,
 	"weight": message.VerbSetWeight, "quota": message.VerbSetQuota, "preempt": message.VerbSetPreempt, "time-limits": message.VerbSetTimeLimits,
 }
 
@@ -28,6 +28,8 @@ type operateRequest struct {
 	Slave     offer.SlaveID     `json:"slave_id"`
 	Framework offer.FrameworkID `json:"framework_id"`
 	Task      offer.TaskID      `json:"task_id"`
+
+	Resources resource.Resources `json:"resources"`
 
 	MaxGrace string `json:"max_grace"` // empty: each task's own
 	Deadline string `json:"deadline"`  // empty: the default; negative: budgets are ignored
@@ -45,7 +47,7 @@ type operateRequest struct {
 }
 
 func (in *operateRequest) call() (message.Operate, error) {
-	call := message.Operate{Verb: operateVerbs[strings.ToLower(in.Verb)], Slave: in.Slave, Framework: in.Framework, Task: in.Task,
+	call := message.Operate{Verb: operateVerbs[strings.ToLower(in.Verb)], Slave: in.Slave, Framework: in.Framework, Task: in.Task, Resources: in.Resources,
 		Role: in.Role, Weight: in.Weight, Guarantee: sortedQuantities(in.Guarantee), Limit: sortedQuantities(in.Limit), Force: in.Force, Preempt: in.Preempt}
 	if call.Verb == 0 {
 		return call, fmt.Errorf("verb %.40q (allowed: %s)", in.Verb, strings.Join(slices.Sorted(maps.Keys(operateVerbs)), ", "))

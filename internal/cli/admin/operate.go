@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/cli/work"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -53,13 +55,16 @@ func newDrain() *cobra.Command {
 		}
 		id, err := cmdutil.SlaveID(cmd.Context(), c, args[0])
 		if err == nil && gone {
-			err = cmdutil.Confirm(cmd, fmt.Sprintf("slave %s can never come back", id))
+			err = confirmGone(cmd, c, args[0], id)
 		}
 		if err != nil {
 			return err
 		}
-		if err := c.Drain(cmd.Context(), id, how); err != nil || !wait {
+		if err := c.Drain(cmd.Context(), id, how); err != nil {
 			return err
+		}
+		if work.NameVolumes(cmd, c, id, false); !wait {
+			return nil
 		}
 		return waitDrained(cmd.Context(), c, id, cmd.ErrOrStderr())
 	})
@@ -74,11 +79,28 @@ Marathon instance, stays until its service has enough others available, or until
 	return cmd
 }
 
+// confirmGone names the volumes that are lost with a slave, even if it does not ask.
+func confirmGone(cmd *cobra.Command, c *client.Client, typed string, id offer.SlaveID) error {
+	what := fmt.Sprintf("slave %s can never come back", id)
+	if work.NameVolumes(cmd, c, id, true) > 0 {
+		what += ", and the data of these volumes are lost"
+	}
+	return confirmRemoval(cmd, typed, string(id), what)
+}
+
+// confirmRemoval asks before a slave or a framework is removed. Its name is as good as its ID.
+func confirmRemoval(cmd *cobra.Command, typed, id, what string) error {
+	if !strings.HasPrefix(id, typed) {
+		typed = id
+	}
+	return cmdutil.ConfirmDeletion(cmd, typed, id, what)
+}
+
 func newGone() *cobra.Command {
 	cmd := cmdutil.ClientCommand("gone SLAVE", "Remove a slave permanently", func(cmd *cobra.Command, c *client.Client, args []string) error {
 		id, err := cmdutil.SlaveID(cmd.Context(), c, args[0])
 		if err == nil {
-			err = cmdutil.Confirm(cmd, fmt.Sprintf("slave %s can never come back", id))
+			err = confirmGone(cmd, c, args[0], id)
 		}
 		if err != nil {
 			return err
@@ -110,7 +132,7 @@ func newTeardown() *cobra.Command {
 			return teardownUnseen(cmd, c, offer.FrameworkID(args[0]), err)
 		}
 		if err == nil {
-			err = cmdutil.Confirm(cmd, fmt.Sprintf("the tasks of framework %s are killed, and it can never come back", id))
+			err = confirmRemoval(cmd, args[0], string(id), fmt.Sprintf("the tasks of framework %s are killed, and it can never come back", id))
 		}
 		if err != nil {
 			return err

@@ -205,6 +205,12 @@ func allMembersQueued(ctx context.Context, jobs *jobclient.Client, array *jobapi
 
 func forgetBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
 	return eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
+		// A name stands for the newest job that has it, and after this command for the one before.
+		if !slices.Contains(args, j.ID) && !slices.Contains(args, fmt.Sprint(j.Number)) {
+			if err := cmdutil.ConfirmDeletion(cmd, j.Name, j.ID, "This deletes the record of job "+j.ID); err != nil {
+				return err
+			}
+		}
 		return batchDone(cmd, jobs.Forget(cmd.Context(), j.ID), "job %s is forgotten", j.ID)
 	})
 }

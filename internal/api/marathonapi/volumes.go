@@ -1,0 +1,57 @@
+package marathonapi
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// Volumes are the persistent volumes of one instance. The nth has the ID "ID.n", counted from 0.
+type Volumes struct {
+	ID    string        `json:"id"`
+	App   string        `json:"appId"`
+	Role  string        `json:"role"`
+	Slave offer.SlaveID `json:"slaveId"`
+	State string        `json:"state"`
+	Paths []string      `json:"paths"`
+	Sizes []int         `json:"sizes"` // MiB
+	Empty []int         `json:"empty"` // the volumes whose data are lost
+}
+
+// Volumes returns those of the apps that the caller may view, and whether that is all apps.
+func (c Client) Volumes(ctx context.Context) (all []Volumes, complete bool, err error) {
+	answer, err := get[struct {
+		Volumes  []Volumes
+		Complete bool
+	}](ctx, c, "/v2/volumes")
+	return answer.Volumes, answer.Complete, err
+}
+
+// A VolumeRequest changes an instance's volumes, or a hold on them. docs/volumes.md describes it.
+type VolumeRequest struct {
+	Action   string        `json:"action"`
+	ID       string        `json:"id,omitempty"`
+	Token    string        `json:"token,omitempty"`
+	Stop     bool          `json:"stop,omitempty"`
+	Target   bool          `json:"target,omitempty"`
+	Slave    offer.SlaveID `json:"slave,omitempty"`
+	Filled   []int         `json:"filled,omitempty"`
+	Restored bool          `json:"restored,omitempty"`
+	Gone     bool          `json:"gone,omitempty"`
+}
+
+// A Hold is the answer to a VolumeRequest.
+type Hold struct {
+	Stopped     bool          `json:"stopped"`
+	Target      string        `json:"target"`
+	TargetSlave offer.SlaveID `json:"targetSlaveId"`
+	Why         string        `json:"why"` // the target has no slave yet
+}
+
+// ChangeVolumes sends a request about the volumes of an app or a pod.
+func (c Client) ChangeVolumes(ctx context.Context, app string, q VolumeRequest) (h Hold, err error) {
+	err = c(ctx, http.MethodPost, "/v2/volumes"+strings.TrimPrefix(AppRef(app).path(), "/v2/apps"), q, &h)
+	return h, err
+}

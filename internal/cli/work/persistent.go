@@ -1,0 +1,277 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// A volume is a persistent volume, as the masters, Marathon and its slave describe it.
+type volume struct {
+	ID       string          `json:"id"`
+	Owner    string          `json:"owner,omitempty"` // an app, or the task that uses it
+	Role     string          `json:"role"`
+	Path     string          `json:"path"`
+	Slave    offer.SlaveID   `json:"slave_id"`
+	Hostname string          `json:"hostname"`
+	Size     resource.Scalar `json:"size_mib"`
+	Bytes    *int64          `json:"used_bytes,omitempty"`
+	State    string          `json:"state"`
+
+	host client.Slave
+	disk resource.Resources   // the volume, unless the masters do not know it
+	all  resource.Resources   // of its slave
+	set  *marathonapi.Volumes // nil unless Marathon has it
+	n    int                  // its number in set
+}
+
+// A volumeList is the volumes that the caller may see.
+type volumeList struct {
+	cmd      *cobra.Command
+	master   *client.Client
+	marathon marathonapi.Client
+	volumes  []*volume
+	unasked  error // why Marathon, which runs, did not answer
+}
+
+func newVolumes() *cobra.Command {
+	cmd := restCommand("volumes", "List, save, restore, move and delete persistent volumes", []string{marathonName}, listVolumes)
+	cmdutil.AddJSON(cmd)
+	ack := apiCommand("ack APP", "Acknowledge that an app has restarted on empty volumes", marathonName, func(cmd *cobra.Command, api *restAPI, args []string) error {
+		app, err := findApp(cmd.Context(), api, args[0])
+		if err == nil {
+			_, err = app.marathon.ChangeVolumes(cmd.Context(), app.ID, marathonapi.VolumeRequest{Action: "acknowledge"})
+		}
+		return err
+	})
+	cmd.AddCommand(newVolumeSave(), newVolumeRestore(), newVolumeMove(), newVolumeDelete(), ack)
+	return cmd
+}
+
+// findVolumes asks the masters first, so that a volume created meanwhile is not taken for an orphan.
+func findVolumes(ctx context.Context, cmd *cobra.Command, s *restSession) (*volumeList, error) {
+	var answer struct {
+		Slaves []struct {
+			client.Slave
+			PID  string
+			Full resource.Resources `json:"resources_full"`
+		}
+	}
+	if err := s.master.Do(ctx, http.MethodGet, "/slaves", nil, &answer); err != nil {
+		return nil, err
+	}
+	inv := &volumeList{cmd: cmd, master: s.master}
+	var sets []marathonapi.Volumes
+	complete := false
+	api, err := s.find(ctx, marathonName)
+	if err == nil {
+		inv.marathon = api.marathon()
+		sets, complete, err = inv.marathon.Volumes(ctx)
+	}
+	if _, none := errors.AsType[notRunning](err); err != nil && !none {
+		inv.unasked = fmt.Errorf("ask Marathon for its volumes: %w", err)
+	}
+	hosts, known := map[offer.SlaveID]client.Slave{}, map[[3]string]*volume{}
+	for _, row := range answer.Slaves {
+		_, row.Address, _ = strings.Cut(row.PID, "@")
+		hosts[row.ID] = row.Slave
+		for _, r := range row.Full.Volumes() {
+			if row.State == "gone" {
+				break
+			}
+			v := &volume{ID: r.Volume.ID, Role: r.Role(), Path: r.Volume.ContainerPath, Slave: row.ID, Size: r.Scalar, State: "unknown",
+				disk: resource.Resources{r}, all: row.Full}
+			if complete && access.AppOfVolume(v.ID) != "" {
+				v.State = "orphaned"
+			}
+			inv.volumes, known[[3]string{string(v.Slave), v.Role, v.ID}] = append(inv.volumes, v), v
+		}
+	}
+	for _, set := range sets {
+		for n := 0; ; n++ {
+			id := fmt.Sprint(set.ID, ".", n)
+			v := known[[3]string{string(set.Slave), set.Role, id}]
+			if v == nil && n >= len(set.Paths) {
+				break
+			} else if v == nil {
+				v = &volume{ID: id, Role: set.Role, Path: set.Paths[n], Slave: set.Slave, Size: resource.Units(int64(set.Sizes[n]))}
+				inv.volumes = append(inv.volumes, v)
+			}
+			v.Owner, v.State, v.set, v.n = set.App, set.State, &set, n
+			if slices.Contains(set.Empty, n) || hosts[v.Slave].State == "gone" {
+				v.State = "lost"
+			}
+		}
+	}
+	for _, v := range inv.volumes {
+		if v.host = hosts[v.Slave]; v.host.ID == "" { // the masters have forgotten it
+			v.host = client.Slave{ID: v.Slave, Hostname: string(v.Slave), State: "gone"}
+			v.State = "lost"
+		}
+		v.Hostname = v.host.Hostname
+	}
+	slices.SortFunc(inv.volumes, func(a, b *volume) int { return cmp.Or(cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.ID, b.ID)) })
+	return inv, nil
+}
+
+// connect returns a client of a slave.
+func (inv *volumeList) connect(s client.Slave) (*client.Client, error) {
+	if s.State == "gone" || s.State == "unreachable" || s.Address == "" {
+		return nil, fmt.Errorf("slave %s (%s) is %s and cannot be asked", s.Hostname, s.ID, s.State)
+	}
+	return inv.master.Node(s.Address)
+}
+
+// measure asks a slave for the use of its volumes, or of the one with an ID.
+func (inv *volumeList) measure(ctx context.Context, s client.Slave, id string) error {
+	node, err := inv.connect(s)
+	if err != nil {
+		return err
+	}
+	var answer struct {
+		Volumes []struct {
+			ID, Role, Task string
+			Bytes          *int64
+		}
+	}
+	if err := node.Do(ctx, http.MethodGet, "/volumes?id="+url.QueryEscape(id), nil, &answer); errors.Is(err, client.ErrNotFound) {
+		return fmt.Errorf("slave %s runs an earlier release, which cannot copy volumes: upgrade it", s.Hostname)
+	} else if err != nil {
+		return fmt.Errorf("slave %s: %w", s.Hostname, err)
+	}
+	for _, v := range inv.volumes {
+		for _, row := range answer.Volumes {
+			if v.Slave != s.ID || v.ID != row.ID || v.Role != row.Role {
+				continue
+			}
+			if v.Bytes = row.Bytes; v.set == nil && row.Task != "" {
+				v.Owner, v.State = row.Task, "in-use"
+			} else if v.State == "unknown" && access.AppOfVolume(v.ID) == "" {
+				v.State = "idle"
+			}
+		}
+	}
+	return nil
+}
+
+func listVolumes(cmd *cobra.Command, s *restSession, _ []string) error {
+	inv, err := findVolumes(cmd.Context(), cmd, s)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), 10*time.Second)
+	defer cancel()
+	var asking sync.WaitGroup
+	asked, slots, failures := map[offer.SlaveID]bool{}, make(chan struct{}, 64), make([]error, len(inv.volumes))
+	for i, v := range inv.volumes {
+		if !asked[v.Slave] && v.host.State != "gone" {
+			asked[v.Slave] = true
+			slots <- struct{}{}
+			asking.Go(func() {
+				failures[i] = inv.measure(ctx, v.host, "")
+				<-slots
+			})
+		}
+	}
+	asking.Wait()
+	for _, err := range append(failures, inv.unasked) {
+		if err != nil {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: %s", cmdutil.OneLine(err))
+		}
+	}
+	return cmdutil.PrintList(cmd, inv.volumes, "ID\tOWNER\tPATH\tSLAVE\tSIZE\tUSED\tSTATE", func(v *volume) []string {
+		used := "-"
+		if v.Bytes != nil {
+			used = byteSize(*v.Bytes)
+		}
+		return []string{v.ID, cmdutil.OrDash(v.Owner), cmdutil.OrDash(v.Path), v.Hostname, fmt.Sprint(v.Size, " MiB"), used, v.State}
+	})
+}
+
+// find returns the volume with an ID or a unique prefix of one, or the only volume of an app. With
+// whole, any one of an instance's volumes will do. The string is the name that was matched, in full.
+func (inv *volumeList) find(name string, whole bool) (*volume, string, error) {
+	for _, full := range []func(*volume) (string, bool){
+		func(v *volume) (string, bool) { return v.ID, v.ID == name },
+		func(v *volume) (string, bool) {
+			return v.Owner, v.set != nil && v.State != "deleting" && v.State != "filling" && strings.EqualFold(v.Owner[1:], strings.TrimPrefix(name, "/"))
+		},
+		func(v *volume) (string, bool) { return v.ID, name != "" && strings.HasPrefix(v.ID, name) },
+	} {
+		var found []*volume
+		var ids []string
+		for _, v := range inv.volumes {
+			if _, ok := full(v); ok && !(whole && v.set != nil && len(found) > 0 && found[0].set == v.set) {
+				found, ids = append(found, v), append(ids, v.ID)
+			}
+		}
+		if len(found) > 1 {
+			return nil, "", &client.AmbiguousError{Kind: "volume", Name: name, Candidates: ids}
+		} else if len(found) == 1 {
+			matched, _ := full(found[0])
+			if matched != found[0].ID { // an app is never abbreviated
+				matched = name
+			}
+			return found[0], matched, nil
+		}
+	}
+	return nil, "", cmp.Or(inv.unasked, fmt.Errorf("volume %.200q: no such volume, and no app with one; meros volumes lists them", name))
+}
+
+func (v *volume) String() string {
+	if v.Owner == "" {
+		return fmt.Sprintf("volume %s (%v MiB on %s)", v.ID, v.Size, v.Hostname)
+	}
+	return fmt.Sprintf("volume %s of %s (%v MiB on %s)", v.ID, v.Owner, v.Size, v.Hostname)
+}
+
+// NameVolumes prints a line for each persistent volume of a slave, and returns their number. It is
+// for a command made by cmdutil.ClientCommand that drains the slave or, with gone, gives it up.
+func NameVolumes(cmd *cobra.Command, c *client.Client, slave offer.SlaveID, gone bool) (n int) {
+	s := &restSession{flags: *cmd.Flag("context").Value.(*cmdutil.ContextFlag).Target, master: c, addresses: map[string]*string{marathonName: new("")}}
+	defer func() {
+		for _, c := range s.opened {
+			c.Close()
+		}
+	}()
+	ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
+	defer cancel()
+	out := cmd.ErrOrStderr()
+	inv, err := findVolumes(ctx, cmd, s)
+	if err != nil {
+		inv = &volumeList{unasked: err}
+	}
+	for _, v := range inv.volumes {
+		switch {
+		case v.Slave != slave || v.State == "deleting":
+			continue
+		case gone:
+			cmdutil.PrintNotice(out, "this gives up %v", v)
+		case v.set != nil && v.n == 0:
+			cmdutil.PrintNotice(out, "an instance of %s cannot move by itself, since its volumes are on %s; move it with: meros volumes move %s SLAVE", v.Owner, v.Hostname, v.ID)
+		case v.set == nil:
+			cmdutil.PrintNotice(out, "%v stays there, and a task that needs it cannot move", v)
+		}
+		n++
+	}
+	if inv.unasked != nil && (gone || n > 0) {
+		cmdutil.PrintNotice(out, "warning: the slave may have further volumes: %s", cmdutil.OneLine(inv.unasked))
+	}
+	return n
+}

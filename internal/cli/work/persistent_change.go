@@ -1,0 +1,277 @@
+package work
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// volumeCommand returns a command whose first argument names a volume. Named is that name in full.
+func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList, v *volume, named string, args []string) error) *cobra.Command {
+	cmd := restCommand(use, short, []string{marathonName}, func(cmd *cobra.Command, s *restSession, args []string) error {
+		inv, err := findVolumes(cmd.Context(), cmd, s)
+		if err != nil {
+			return err
+		}
+		v, named, err := inv.find(args[0], whole)
+		switch {
+		case err != nil:
+			return err
+		case inv.unasked != nil && (cmd.Name() != "save" || cmd.Flags().Changed("stop")):
+			return inv.unasked
+		case v.State == "deleting" || v.State == "filling":
+			return fmt.Errorf("%v is %s: Marathon takes care of it", v, v.State)
+		}
+		if err = run(inv, v, named, args); err != nil && cmd.Context().Err() != nil {
+			return cmdutil.Interrupted(cmd.Context())
+		}
+		return err
+	})
+	cmd.Long = long + "\n\nVOLUME is a volume's ID, or an app that has only one."
+	return cmd
+}
+
+func newVolumeSave() *cobra.Command {
+	var stop bool
+	const long = `Write a volume to FILE as a tar archive; - is standard output. The files of a running database do
+not fit together: use --stop, or the database's own backup.`
+	cmd := volumeCommand("save VOLUME FILE", "Write a volume as a tar archive", long, false, func(inv *volumeList, v *volume, _ string, args []string) error {
+		out, errs := inv.cmd.OutOrStdout(), inv.cmd.ErrOrStderr()
+		switch {
+		case args[1] == "-" && cmdutil.TerminalWidth(out) > 0:
+			return cmdutil.Usagef("save: standard output is a terminal: redirect it, or name a file")
+		case v.State == "lost":
+			return fmt.Errorf("the data of %v are lost", v)
+		}
+		if err := inv.checkReach(v); err != nil {
+			return err
+		}
+		var size int64
+		copyTo := func(ctx context.Context, w io.Writer) error {
+			archive, err := inv.download(ctx, v, v.ID, stop)
+			if err != nil {
+				return err
+			}
+			defer archive.Body.Close()
+			size, err = io.Copy(w, inv.progress(archive, "saving", v.Bytes))
+			if warning := archive.Trailer.Get("Meros-Warning"); warning != "" {
+				cmdutil.PrintNotice(errs, "warning: %s", warning)
+			}
+			return err
+		}
+		write := func(w io.Writer) error {
+			if !stop {
+				if v.State == "in-use" {
+					cmdutil.PrintNotice(errs, "%v is in use; --stop stops its instance during the save", v)
+				}
+				return copyTo(inv.cmd.Context(), w)
+			}
+			return inv.withHold(v, marathonapi.VolumeRequest{}, func(ctx context.Context, h *volumeHold) error {
+				if err := h.stop(ctx); err != nil {
+					return err
+				}
+				return copyTo(ctx, w)
+			})
+		}
+		var err error
+		if args[1] == "-" {
+			err = write(out)
+		} else {
+			err = writeWhole(args[1], write)
+		}
+		if err == nil {
+			cmdutil.PrintNotice(errs, "saved %v: %s", v, byteSize(size))
+		}
+		return err
+	})
+	cmd.Flags().BoolVar(&stop, "stop", false, "stop the instance during the save, so that the archive is consistent")
+	return cmd
+}
+
+func newVolumeRestore() *cobra.Command {
+	var to string
+	const long = `Replace a volume's content with the tar archive in FILE; - is standard input. Its instance stops
+meanwhile. If the volume's slave is gone, a new volume is created on another. A restore that fails
+leaves the old data whole.`
+	cmd := volumeCommand("restore VOLUME FILE", "Replace a volume's content with a tar archive", long, false, func(inv *volumeList, v *volume, named string, args []string) (err error) {
+		gone := v.host.State == "gone"
+		first := marathonapi.VolumeRequest{Target: gone}
+		switch {
+		case to != "" && !gone:
+			return cmdutil.BadFlag("to", to, "is only for a volume whose slave is gone; use meros volumes move")
+		case to != "":
+			first.Slave, err = cmdutil.SlaveID(inv.cmd.Context(), inv.master, to)
+		case !gone:
+			if err = inv.checkReach(v); err != nil && v.host.State != "connected" {
+				return fmt.Errorf("%w; if it will not come back, run meros gone %s first", err, v.Slave)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		in, total := inv.cmd.InOrStdin(), (*int64)(nil)
+		if args[1] != "-" {
+			f, err := os.Open(args[1])
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			if st, err := f.Stat(); err == nil && st.IsDir() {
+				return cmdutil.Usagef("restore: FILE %.200q: is a directory (allowed: a tar archive)", args[1])
+			} else if err == nil {
+				total = new(st.Size())
+			}
+			in = f
+		}
+		if err := cmdutil.ConfirmDeletion(inv.cmd, args[0], named, fmt.Sprintf("This replaces all data of %v", v)); err != nil {
+			return err
+		}
+		return inv.withHold(v, first, func(ctx context.Context, h *volumeHold) (err error) {
+			host, id := v.host, v.ID
+			if err = h.stop(ctx); err == nil && gone {
+				host, err = h.awaitTarget(ctx)
+				id = fmt.Sprint(h.Target, ".", v.n)
+			}
+			archive := inv.progress(in, "restoring", total)
+			if err == nil {
+				err = inv.upload(ctx, host, v.Role, id, archive)
+			}
+			if err == nil {
+				err = h.finish(marathonapi.VolumeRequest{Filled: []int{v.n}, Restored: true, Gone: gone})
+			}
+			if err == nil {
+				cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "restored volume %s on %s: %s", id, host.Hostname, byteSize(archive.done.Load()))
+			}
+			return err
+		})
+	})
+	cmd.Flags().StringVar(&to, "to", "", "the `slave` for the new volume, if the old one's is gone; by default any that fits")
+	cmdutil.AddYes(cmd)
+	return cmd
+}
+
+func newVolumeMove() *cobra.Command {
+	var stop bool
+	const long = `Move an instance of a Marathon app, with all of its volumes, to another slave. It stops once that slave
+has room, and starts there when the copy is on disk. A move that fails leaves it on its old volumes.`
+	cmd := volumeCommand("move VOLUME SLAVE", "Move an instance and its volumes to another slave", long, true, func(inv *volumeList, v *volume, _ string, args []string) error {
+		to, err := inv.master.FindSlave(inv.cmd.Context(), args[1])
+		switch {
+		case err != nil:
+			return err
+		case v.set == nil:
+			return fmt.Errorf("%v belongs to no app of Marathon, so only its framework can move it; meros volumes save and restore copy its data", v)
+		case v.host.State == "gone":
+			return fmt.Errorf("the data of %v are lost: bring them back with meros volumes restore", v)
+		case to.ID == v.Slave:
+			cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "%v is there already", v)
+			return nil
+		case to.State != "connected" || to.Draining || to.Deactivated:
+			return fmt.Errorf("slave %s takes no new work; meros slaves shows why", to.Hostname)
+		}
+		if err := inv.checkReach(v); err != nil {
+			return err
+		}
+		return inv.withHold(v, marathonapi.VolumeRequest{Target: true, Slave: to.ID, Stop: stop}, func(ctx context.Context, h *volumeHold) error {
+			if _, err := h.awaitTarget(ctx); err != nil {
+				return err
+			}
+			if err := h.stop(ctx); err != nil {
+				return err
+			}
+			var filled []int
+			var size int64
+			for n := range v.set.Paths {
+				if slices.Contains(v.set.Empty, n) {
+					continue
+				}
+				archive, err := inv.download(ctx, v, fmt.Sprint(v.set.ID, ".", n), true)
+				if err != nil {
+					return err
+				}
+				var total *int64
+				if n == v.n {
+					total = v.Bytes
+				}
+				counted := inv.progress(archive, "moving "+v.set.Paths[n], total)
+				err = inv.upload(ctx, to, v.Role, fmt.Sprint(h.Target, ".", n), counted)
+				if _ = archive.Body.Close(); err != nil {
+					return fmt.Errorf("the instance stays on %s: %w", v.Hostname, err)
+				}
+				filled, size = append(filled, n), size+counted.done.Load()
+			}
+			if err := h.finish(marathonapi.VolumeRequest{Filled: filled}); err != nil {
+				return err
+			}
+			cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "moved the instance of %s from %s to %s: %s; its volume is now %s.%d", v.Owner, v.Hostname, to.Hostname, byteSize(size), h.Target, v.n)
+			return nil
+		})
+	})
+	cmd.Flags().BoolVar(&stop, "stop", false, "stop the instance first, if its own constraints keep the new volumes from being placed")
+	return cmd
+}
+
+func newVolumeDelete() *cobra.Command {
+	const long = `Destroy a volume and its data. For a Marathon app this destroys all volumes of the instance, which
+restarts on empty ones.`
+	cmd := volumeCommand("delete VOLUME", "Destroy a volume and its data", long, true, func(inv *volumeList, v *volume, named string, args []string) error {
+		what := fmt.Sprintf("This destroys %v", v)
+		if v.set != nil && len(v.set.Paths) > 1 {
+			what += fmt.Sprintf(" and the other volumes of its instance, %q in all", v.set.Paths)
+		}
+		if v.set != nil && v.host.State != "connected" && v.host.State != "gone" {
+			return fmt.Errorf("slave %s is %s; if it will not come back, run meros gone %s first", v.Hostname, v.host.State, v.Slave)
+		}
+		if err := cmdutil.ConfirmDeletion(inv.cmd, args[0], named, what); err != nil {
+			return err
+		}
+		return inv.withHold(v, marathonapi.VolumeRequest{}, func(ctx context.Context, h *volumeHold) error {
+			err := h.stop(ctx)
+			if err == nil && v.set != nil {
+				_, err = h.send(inv.cmd.Context(), marathonapi.VolumeRequest{Action: "delete", Gone: v.host.State == "gone"})
+			} else if err == nil {
+				err = inv.destroy(ctx, v)
+			}
+			if err == nil {
+				cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "deleted %v", v)
+			}
+			return err
+		})
+	})
+	cmdutil.AddYes(cmd)
+	return cmd
+}
+
+// destroy has the masters destroy a volume. With an orphan's last volume goes all that was reserved for
+// its instance, whose ID is a label of the reservation. Other reservations are their frameworks'.
+func (inv *volumeList) destroy(ctx context.Context, v *volume) error {
+	operate := func(verb string, rs resource.Resources) error {
+		return inv.master.Do(ctx, http.MethodPost, "/operate", map[string]any{"verb": verb, "slave_id": v.Slave, "resources": rs}, nil)
+	}
+	disk := v.disk[0]
+	if err := operate("destroy-volumes", v.disk); err != nil || v.State != "orphaned" || len(disk.Reservations[len(disk.Reservations)-1].Labels) == 0 {
+		return err
+	}
+	rest := v.all.Filter(func(r resource.Resource) bool {
+		return (r.Volume == nil || r.Volume.ID != v.ID) &&
+			slices.EqualFunc(r.Reservations, disk.Reservations, func(a, b resource.Reservation) bool { return a.Compare(b) == 0 })
+	})
+	if !rest.Volumes().Empty() {
+		rest = nil
+	}
+	disk.Volume = nil
+	if err := operate("unreserve", rest.Add(resource.Resources{disk})); err != nil {
+		return errors.Join(errors.New("the volume is destroyed, but its reservation remains"), err)
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package work
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+)
+
+const (
+	holdRenewal = 5 * time.Second // Marathon ends a hold after 30 s without one
+	targetWait  = time.Minute     // for a slave with room
+)
+
+// A volumeHold keeps Marathon from starting an instance while its volumes are copied or deleted.
+type volumeHold struct {
+	*volumeList
+	v     *volume
+	token string
+	marathonapi.Hold
+}
+
+// withHold calls do while it holds v. The context ends if the hold is lost. A volume that is not
+// Marathon's has no hold: its slave refuses what a running task would be harmed by.
+func (inv *volumeList) withHold(v *volume, first marathonapi.VolumeRequest, do func(context.Context, *volumeHold) error) (err error) {
+	h := &volumeHold{volumeList: inv, v: v, token: rand.Text()}
+	ctx, cancel := context.WithCancelCause(inv.cmd.Context())
+	defer cancel(nil)
+	if v.set == nil {
+		return do(ctx, h)
+	}
+	var renewing sync.WaitGroup
+	defer func() {
+		if err != nil && ctx.Err() != nil {
+			err = context.Cause(ctx)
+		}
+		cancel(nil)
+		renewing.Wait()
+		last, done := context.WithTimeout(context.WithoutCancel(ctx), holdRenewal)
+		defer done()
+		_, _ = h.send(last, marathonapi.VolumeRequest{Action: "release"}) // otherwise it runs out
+	}()
+	first.Action = "hold"
+	if h.Hold, err = h.send(ctx, first); err != nil {
+		return err
+	}
+	renewing.Go(func() {
+		for sleep(ctx, holdRenewal) {
+			_, err := h.send(ctx, marathonapi.VolumeRequest{Action: "renew"})
+			if e, ok := errors.AsType[*client.Error](err); ok && e.Status < http.StatusInternalServerError {
+				cancel(err)
+			}
+		}
+	})
+	return do(ctx, h)
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+func (h *volumeHold) send(ctx context.Context, q marathonapi.VolumeRequest) (marathonapi.Hold, error) {
+	q.ID, q.Token = h.v.set.ID, h.token
+	return h.marathon.ChangeVolumes(ctx, h.v.set.App, q)
+}
+
+// stop ends the instance, and waits until its volumes are free.
+func (h *volumeHold) stop(ctx context.Context) (err error) {
+	if h.v.set == nil || h.Stopped {
+		return nil
+	}
+	if h.v.set.State == "in-use" {
+		cmdutil.PrintNotice(h.cmd.ErrOrStderr(), "stopping the instance of %s on %s", h.v.Owner, h.v.Hostname)
+	}
+	for {
+		if h.Hold, err = h.send(ctx, marathonapi.VolumeRequest{Action: "renew", Stop: true}); err != nil || h.Stopped {
+			return err
+		}
+		sleep(ctx, 100*time.Millisecond)
+	}
+}
+
+// awaitTarget returns the slave of the new volumes, once it has created them.
+func (h *volumeHold) awaitTarget(ctx context.Context) (to client.Slave, err error) {
+	progress := cmdutil.NewProgress(h.cmd.ErrOrStderr())
+	for began := time.Now(); time.Since(began) < targetWait; sleep(ctx, 100*time.Millisecond) {
+		if h.Hold, err = h.send(ctx, marathonapi.VolumeRequest{Action: "renew"}); err != nil {
+			return to, err
+		}
+		if h.TargetSlave == "" {
+			if h.Why != "" && time.Since(began) > time.Second {
+				progress.Say("the new volume", "", h.Why)
+			}
+			continue
+		}
+		if to, err = h.master.FindSlave(ctx, string(h.TargetSlave)); err != nil {
+			return to, err
+		}
+		last := &volume{ID: fmt.Sprint(h.Target, ".", len(h.v.set.Paths)-1), Role: h.v.Role, Slave: to.ID}
+		if err := (&volumeList{master: h.master, volumes: []*volume{last}}).measure(ctx, to, last.ID); err != nil || last.Bytes != nil {
+			return to, err
+		}
+	}
+	return to, fmt.Errorf("nothing was changed: the new volume was not created within %v: %s", targetWait, cmdutil.OrDash(h.Why))
+}
+
+// finish makes Marathon start the instance on what was written, and destroy what that replaces.
+func (h *volumeHold) finish(q marathonapi.VolumeRequest) error {
+	if h.v.set == nil {
+		return nil
+	}
+	ctx := h.cmd.Context() // the hold's own ends with the hold
+	q.Action = "finish"
+	_, err := h.send(ctx, q)
+	if err == nil {
+		return nil
+	}
+	// The answer may have been lost, or be that to a repeated request.
+	sets, _, unknown := h.marathon.Volumes(ctx)
+	if unknown != nil {
+		return fmt.Errorf("%w; the outcome is unknown, and meros volumes shows it", err)
+	}
+	if slices.ContainsFunc(sets, func(s marathonapi.Volumes) bool {
+		if h.Target != "" {
+			return s.ID == h.Target && s.State != "filling" && s.State != "deleting"
+		}
+		return s.ID == h.v.set.ID && !slices.Contains(s.Empty, h.v.n)
+	}) {
+		return nil
+	}
+	return err
+}

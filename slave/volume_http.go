@@ -1,0 +1,218 @@
+package slave
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+const (
+	maxVolumeCopies = 32              // saves and restores at once
+	volumeSilence   = 5 * time.Minute // of a client that saves or restores
+	volumeMeasuring = 3 * time.Second // for all volumes of one list
+)
+
+var errNoView = httpError(http.StatusServiceUnavailable, "the slave is not running")
+
+// A volumeCopy is a save or a restore in progress.
+type volumeCopy struct {
+	dir      string
+	size     int64        // of the volume, in bytes
+	user     offer.TaskID // a task that had the volume when the copy began
+	restore  bool
+	launched atomic.Bool // a container has been given the volume since
+}
+
+type volumeCopies struct {
+	mu      sync.Mutex
+	open    []*volumeCopy
+	callers access.Slots
+
+	measuring sync.Mutex // lets one list at a time walk the disk
+}
+
+// add reports false for a second restore of one volume, which bounds the disk that restores take.
+func (c *volumeCopies) add(v *volumeCopy) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if v.restore && slices.ContainsFunc(c.open, func(o *volumeCopy) bool { return o.restore && o.dir == v.dir }) {
+		return false
+	}
+	c.open = append(c.open, v)
+	return true
+}
+
+func (c *volumeCopies) remove(v *volumeCopy) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.open = slices.DeleteFunc(c.open, func(o *volumeCopy) bool { return o == v })
+}
+
+func (c *volumeCopies) noteLaunch(dir string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, v := range c.open {
+		if v.dir == dir {
+			v.launched.Store(true)
+		}
+	}
+}
+
+// volumeRight returns what the caller needs in order to read or replace a volume's data. Whoever may
+// write an app can already do both through its tasks. A volume's creator chooses its ID, so the
+// caller must have the role too.
+func volumeRight(ctx context.Context, role, id string) (access.Action, access.Object) {
+	ofRole := access.Object{Role: role, Name: id}
+	if app := access.AppOfVolume(id); app != "" && !access.Can(ctx, access.Reserve, ofRole) && access.Can(ctx, access.Subscribe, ofRole) {
+		return access.WriteApp, access.Object{Name: app}
+	}
+	return access.Reserve, ofRole
+}
+
+// volumeUser returns a task or an executor that has a volume, or "".
+func volumeUser(v *slavecore.View, r *resource.Resource) offer.TaskID {
+	has := func(role string, held resource.Resources, borrowed []offer.Volume) bool {
+		return slices.ContainsFunc(held, func(h resource.Resource) bool { return isVolume(&h, r.Role(), r.Volume.ID) }) ||
+			role == r.Role() && slices.ContainsFunc(borrowed, func(b offer.Volume) bool { return b.Persistent == r.Volume.ID })
+	}
+	for _, f := range v.Frameworks {
+		for _, t := range f.Tasks {
+			if !t.State.Terminal() && has(t.Role, t.Resources, t.Volumes) {
+				return t.ID
+			}
+		}
+		for _, e := range f.Executors {
+			if has(e.Role, e.Resources, e.Volumes) {
+				return offer.TaskID(e.ID)
+			}
+		}
+	}
+	return ""
+}
+
+func isVolume(r *resource.Resource, role, id string) bool {
+	return r.Volume != nil && r.Volume.ID == id && r.Role() == role
+}
+
+// listVolumes answers with the volumes that the caller may copy, or with the one that the parameter
+// "id" names. The bytes in a volume's files are left out if there was no time to add them up.
+func (s *Slave) listVolumes(w http.ResponseWriter, r *http.Request) {
+	type row struct {
+		ID    string       `json:"id"`
+		Role  string       `json:"role"`
+		Task  offer.TaskID `json:"task,omitempty"`
+		Bytes *int64       `json:"bytes,omitempty"`
+	}
+	v := s.view(r.Context())
+	if v == nil {
+		fail(w, errNoView)
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), volumeMeasuring)
+	defer cancel()
+	s.volumeCopies.measuring.Lock()
+	rows, only := []row{}, r.URL.Query().Get("id")
+	for _, volume := range v.Slave.Resources.Volumes() {
+		out := row{ID: volume.Volume.ID, Role: volume.Role(), Task: volumeUser(v, &volume)}
+		if a, o := volumeRight(r.Context(), out.Role, out.ID); only != "" && only != out.ID || !access.Can(r.Context(), a, o) {
+			continue
+		}
+		var sum int64
+		dir, err := s.volumeDir(&volume)
+		if err == nil && walkVolume(ctx, dir, func(_ *os.Root, _ string, info fs.FileInfo) error {
+			if info.Mode().IsRegular() {
+				sum += info.Size()
+			}
+			return nil
+		}) == nil {
+			out.Bytes = &sum
+		}
+		rows = append(rows, out)
+	}
+	s.volumeCopies.measuring.Unlock()
+	answer(w, map[string]any{"volumes": rows})
+}
+
+// copiesVolume serves a request about the volume that the parameters "role" and "id" name.
+func (s *Slave) copiesVolume(serve func(http.ResponseWriter, *http.Request, *volumeCopy) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		role, id := r.URL.Query().Get("role"), r.URL.Query().Get("id")
+		if a, o := volumeRight(r.Context(), role, id); !access.Allow(w, r, a, o) {
+			return
+		}
+		access.Annotate(r.Context(), "volume", fmt.Sprintf("%.255s", id))
+		release, err := s.volumeCopies.callers.Take(r.Context(), "copies of volumes", maxVolumeCopies)
+		if err != nil {
+			fail(w, httpError(http.StatusTooManyRequests, err.Error()))
+			return
+		}
+		defer release()
+		missing := httpError(http.StatusNotFound, fmt.Sprintf("volume %.255q of role %.255q is not on this slave", id, role))
+		dir, err := s.volumeDir(&resource.Resource{Reservations: []resource.Reservation{{Role: role}}, Volume: &resource.Volume{ID: id}})
+		if err != nil {
+			fail(w, missing)
+			return
+		}
+		// Watch for launches before asking the core, so that none falls between the two.
+		c := &volumeCopy{dir: dir, restore: r.Method == http.MethodPut}
+		if !s.volumeCopies.add(c) {
+			fail(w, httpError(http.StatusConflict, "another restore of this volume is in progress"))
+			return
+		}
+		defer s.volumeCopies.remove(c)
+		v := s.view(r.Context())
+		if v == nil {
+			fail(w, errNoView)
+			return
+		}
+		n := slices.IndexFunc(v.Slave.Resources, func(r resource.Resource) bool { return isVolume(&r, role, id) })
+		if n < 0 {
+			fail(w, missing)
+			return
+		}
+		volume := &v.Slave.Resources[n]
+		c.size, c.user = int64(volume.Scalar/1000)<<20+int64(volume.Scalar%1000)<<20/1000, volumeUser(v, volume)
+		if c.user != "" && (c.restore || r.URL.Query().Has("idle")) {
+			err = httpError(http.StatusConflict, fmt.Sprintf("task %s uses the volume", c.user))
+		} else {
+			err = serve(w, r, c)
+		}
+		if err != nil {
+			fail(w, err)
+		}
+	}
+}
+
+// A patientConn is a request's body and its response, with a deadline for each call instead of the
+// server's for the whole.
+type patientConn struct {
+	w http.ResponseWriter
+	r *http.Request
+}
+
+func (c patientConn) extend(deadline time.Time) error {
+	control := http.NewResponseController(c.w)
+	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline) // a mounted handler may have none
+	return c.r.Context().Err()
+}
+
+func (c patientConn) Read(b []byte) (int, error)  { return c.do(c.r.Body.Read, b) }
+func (c patientConn) Write(b []byte) (int, error) { return c.do(c.w.Write, b) }
+
+func (c patientConn) do(call func([]byte) (int, error), b []byte) (int, error) {
+	if err := c.extend(time.Now().Add(volumeSilence)); err != nil {
+		return 0, err
+	}
+	return call(b)
+}

@@ -1,0 +1,156 @@
+package slave
+
+import (
+	"archive/tar"
+	"bytes"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+func tarOf(t *testing.T, headers ...tar.Header) []byte {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	for _, h := range headers {
+		require.NoError(t, w.WriteHeader(&h))
+		_, err := io.CopyN(w, zeros{}, h.Size)
+		require.NoError(t, err)
+	}
+	require.NoError(t, w.Close())
+	return b.Bytes()
+}
+
+func TestVolumeArchive(t *testing.T) {
+	t.Parallel()
+	network, dir := memtransport.New(), workDir(t)
+	m := newMaster(t, network, "master:5050", 1)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	s := startSlave(t, Config{WorkDir: dir, Masters: []string{"master:5050"}, Network: network, Listener: ln,
+		Resources: resource.Must("cpus:1;mem:64;disk(db):64"), Isolators: []string{"process"}})
+	<-s.Ready()
+	take(t, "a registration", m.register)
+	at, volume := volumeAt(t, m), filepath.Join(dir, "volumes/roles/db/v-1")
+	client := &http.Transport{}
+	defer client.CloseIdleConnections()
+	ask := func(method, query string, body io.Reader) (int, string, http.Header) {
+		r, _ := http.NewRequestWithContext(t.Context(), method, "http://"+ln.Addr().String()+"/volumes/archive?role=db&id=v-1"+query, body)
+		response, err := client.RoundTrip(r)
+		if err != nil {
+			return 0, err.Error(), nil
+		}
+		defer response.Body.Close()
+		text, _ := io.ReadAll(response.Body)
+		return response.StatusCode, string(text), response.Trailer
+	}
+
+	owner, when := os.Getuid(), time.Unix(1700000000, 0)
+	if owner == 0 {
+		owner = 2130707431
+	}
+	status, text, _ := ask("PUT", "", bytes.NewReader(tarOf(t,
+		tar.Header{Name: "d/", Typeflag: tar.TypeDir, Mode: 0o2750, Uid: owner, ModTime: when},
+		tar.Header{Name: "d/file", Mode: 0o4640, Size: 2048, Uid: owner, ModTime: when},
+		tar.Header{Name: "same", Typeflag: tar.TypeLink, Linkname: "d/file"},
+		tar.Header{Name: "link", Typeflag: tar.TypeSymlink, Linkname: "/nowhere"},
+		tar.Header{Name: "null", Typeflag: tar.TypeChar, Devmajor: 1, Devminor: 3})))
+	require.Equal(t, 200, status, text)
+	require.NoError(t, syscall.Mkfifo(volume+"/fifo", 0o600))
+	_, saved, trailer := ask("GET", "&idle", nil)
+	require.Empty(t, trailer.Get("Meros-Error")+trailer.Get("Meros-Warning"))
+	require.NoError(t, os.WriteFile(volume+"/later", nil, 0o600))
+	status, text, _ = ask("PUT", "", bytes.NewBufferString(saved))
+	require.Equal(t, 200, status, text)
+	whole := func() {
+		t.Helper()
+		require.Equal(t, []string{volume + "/d", volume + "/link", volume + "/same"}, globbed(volume+"/*"))
+		for name, mode := range map[string]fs.FileMode{"/d": fs.ModeDir | fs.ModeSetgid | 0o750, "/d/file": 0o640} {
+			st, err := os.Stat(volume + name)
+			require.NoError(t, err)
+			require.Equal(t, mode, st.Mode())
+			require.EqualValues(t, owner, st.Sys().(*syscall.Stat_t).Uid)
+			require.True(t, when.Equal(st.ModTime()))
+			require.EqualValues(t, 2, st.Sys().(*syscall.Stat_t).Nlink)
+		}
+	}
+	whole()
+
+	one, outside := tarOf(t, tar.Header{Name: "a", Size: 2048}), t.TempDir()
+	for _, bad := range []struct {
+		want    string
+		archive []byte
+	}{
+		{"cut off", nil}, {"cut off", one[:len(one)-1024]}, {"cut off", one[:1000]},
+		{`with ".."`, tarOf(t, tar.Header{Name: "../a"})},
+		{"not a directory", tarOf(t, tar.Header{Name: "l", Typeflag: tar.TypeSymlink, Linkname: outside}, tar.Header{Name: "l/a"})},
+		{"more than the volume's 64 MiB", tarOf(t, tar.Header{Name: "a", Size: 64<<20 + 1})},
+	} {
+		status, text, _ = ask("PUT", "", bytes.NewReader(bad.archive))
+		require.Equal(t, 422, status, text)
+		require.Contains(t, text, bad.want)
+		whole()
+	}
+	require.Empty(t, globbed(outside+"/*"))
+
+	// A task that comes and goes during a restore may have committed data.
+	body, send := io.Pipe()
+	answered := make(chan string, 1)
+	testenv.Eventually(t, "the refused restores have ended", func() bool { return len(globbed(dir+"/volumes/incoming/*")) == 0 })
+	go func() {
+		_, text, _ := ask("PUT", "", body)
+		answered <- text
+	}()
+	_, _ = send.Write(one)
+	testenv.Eventually(t, "the restore has begun", func() bool { return len(globbed(dir+"/volumes/incoming/*")) > 0 })
+	m.send(onVolume("t-0", "true", at("data", false)))
+	m.state("t-0", offer.Running)
+	m.state("t-0", offer.Finished)
+	require.NoError(t, send.Close())
+	require.Contains(t, <-answered, "a task has started on it meanwhile")
+	whole()
+
+	m.send(onVolume("t-1", "exec sleep 1000", at("data", false)))
+	m.state("t-1", offer.Running)
+	for _, method := range []string{"PUT", "GET"} {
+		_, text, _ = ask(method, "&idle", nil)
+		require.Contains(t, text, "task t-1 uses the volume")
+	}
+	_, _, trailer = ask("GET", "", nil)
+	require.Contains(t, trailer.Get("Meros-Warning"), "in use")
+	s.Leave()
+	s.stop()
+}
+
+func TestVolumeRight_NeedsTheAppAndTheRole(t *testing.T) {
+	t.Parallel()
+	policy, err := access.Compile(&access.Policy{Rules: []access.Rule{{Principals: []string{"ann"}, Grant: "tenant", Roles: []string{"a"}, Apps: []string{"/a"}}}})
+	require.NoError(t, err)
+	checker := &access.Checker{Authorizer: policy,
+		Authenticator: access.AuthenticatorFunc(func(*http.Request) (access.Principal, error) { return access.Principal{Name: "ann"}, nil })}
+	const uuid = ".ac7db6d1-6785-4add-9c7c-4735c458bae9"
+	got := map[string]bool{}
+	want := map[string]bool{"a a_db" + uuid + ".0": true, "a a_pod" + uuid + ".main.1": true,
+		"b a_db" + uuid + ".0": false, "a b_db" + uuid + ".0": false, "a a.b" + uuid + ".0": false, "a a_db.0": false}
+	checker.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		for name := range want {
+			a, o := volumeRight(r.Context(), name[:1], name[2:])
+			got[name] = access.Can(r.Context(), a, o)
+		}
+	})).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil))
+	require.Equal(t, want, got)
+}
