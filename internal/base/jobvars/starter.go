@@ -4,6 +4,9 @@ package jobvars
 const (
 	ArrayID    = "MEROS_ARRAY_ID"
 	ArrayIndex = "MEROS_ARRAY_INDEX"
+	// SlurmArrayIndex has the index too. Without it a script from Slurm would do the same work in every
+	// member, and succeed.
+	SlurmArrayIndex = "SLURM_ARRAY_TASK_ID"
 )
 
 // Starter is the first argument of a command that the slave's own program sets up. There follow the

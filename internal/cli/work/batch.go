@@ -17,8 +17,8 @@ import (
 )
 
 func newBatch() *cobra.Command {
-	cmd := newBatchList("batch", "List, show, wait for, cancel and retry batch jobs")
-	cmd.Long = `List, show, wait for, cancel and retry the jobs of meros submit, or with --launcher those of a program.
+	cmd := newBatchList("batch", "List, show, wait for, change, cancel and retry batch jobs")
+	cmd.Long = `List, show, wait for, change, cancel and retry the jobs of meros submit, or with --launcher those of a program.
 Without a command it lists the newest. A JOB is an ID, or a name, which stands for the newest job that has it.`
 	cmd.Example = `  meros batch --state failed --since 24h
   meros batch list render --state failed
@@ -27,8 +27,9 @@ Without a command it lists the newest. A JOB is an ID, or a name, which stands f
 	show := batchCommand("show JOB", "Show a job with its attempts, and why it waits or has failed", showBatchJob)
 	cmdutil.AddJSON(show)
 	cmd.AddCommand(newBatchList("list [JOB]", "List jobs, or the members or children of one"), show, newBatchCancel(), newBatchRetry(),
-		batchCommand("wait JOB...", "Wait for jobs to end, show their progress, and exit with the status of the first that fails", waitForBatchJobs),
+		launcherCommand("wait JOB...", "Wait for jobs to end, show their progress, and exit with the status of the first that fails", (*resolver).waitForBatchJobs),
 		batchCommand("forget JOB...", "Delete the records of jobs that have ended, so that their IDs can be used again", forgetBatchJobs))
+	cmd.AddCommand(newBatchControls()...)
 	return cmd
 }
 
@@ -60,7 +61,7 @@ func batchStateNames() string {
 
 // filter selects among the children of parent or, without one, among the jobs that have no parent.
 func (f *batchFilter) filter(parent string) (jobapi.Filter, error) {
-	out := jobapi.Filter{Names: f.names, Parent: parent, TopLevel: parent == "", Labels: map[string]string{}}
+	out := jobapi.Filter{Names: f.names, Parent: parent, TopLevel: parent == ""}
 	for _, text := range f.states {
 		switch state := jobapi.State(strings.ToLower(strings.TrimSpace(text))); {
 		case state == "active":
@@ -71,14 +72,10 @@ func (f *batchFilter) filter(parent string) (jobapi.Filter, error) {
 			return out, cmdutil.BadFlag("state", text, "must be active or one of "+batchStateNames())
 		}
 	}
-	for _, text := range f.labels {
-		key, value, found := strings.Cut(text, "=")
-		if _, twice := out.Labels[key]; !found || twice {
-			return out, cmdutil.BadFlag("label", text, "must be KEY=VALUE, once for each key")
-		}
-		out.Labels[key] = value
-	}
 	var err error
+	if out.Labels, err = parseLabels(f.labels); err != nil {
+		return out, err
+	}
 	if out.Since, err = history.ParseTime(f.since, time.Now()); err != nil {
 		return out, cmdutil.BadFlag("since", f.since, err.Error())
 	}

@@ -24,6 +24,11 @@ func addLauncherFlag(cmd *cobra.Command, name *string) {
 
 // batchCommand is ClientCommand for a command that talks to a durable launcher.
 func batchCommand(use, short string, run func(*cobra.Command, *jobclient.Client, []string) error) *cobra.Command {
+	return launcherCommand(use, short, func(r *resolver, jobs *jobclient.Client, args []string) error { return run(r.cmd, jobs, args) })
+}
+
+// launcherCommand is batchCommand for a command that also talks to the masters.
+func launcherCommand(use, short string, run func(*resolver, *jobclient.Client, []string) error) *cobra.Command {
 	s, name := &restSession{}, ""
 	cmd := &cobra.Command{Use: use, Short: short, Args: cmdutil.ArgsOfUse}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -33,7 +38,7 @@ func batchCommand(use, short string, run func(*cobra.Command, *jobclient.Client,
 			if err != nil {
 				return err
 			}
-			return run(cmd, jobs, args)
+			return run(&resolver{restSession: s, cmd: cmd}, jobs, args)
 		})
 	}
 	s.flags.Add(cmd)

@@ -93,8 +93,19 @@ func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
 	rows := [][]string{{"Job:", j.ID}, {"Name:", j.Name}, {"State:", string(j.State)}, {"Why:", j.Why}, {"Progress:", batchProgress(&j)},
 		{errorLabel, j.Error}, {"Exit status:", batchExit(&j)}, {"Command:", jobclient.ShortCommand(j.Command)}, {"Function:", j.Function},
 		{"Array:", batchRange(j.Array)}, {"Parent:", j.Parent}, {"After:", strings.Join(j.After, ", ")},
+		{"After any:", strings.Join(j.AfterAny, ", ")}, {"After failure:", strings.Join(j.AfterFailure, ", ")},
+		{"Directory:", j.Directory}, {"Stdout:", j.Stdout}, {"Stderr:", j.Stderr}, {"Reason:", string(j.Reason)},
 		{"Role:", j.Role}, {"Resources:", j.Resources}, {"Submitted:", batchTime(j.Submitted)}, {"Started:", batchTime(j.Started)},
 		{"Ended:", batchTime(j.Ended)}, {"Time:", batchRunTime(&j)}, {"Input:", batchData(j.Input)}, {"Result:", batchData(j.Result)}}
+	if j.Held {
+		rows = append(rows, []string{"Held:", "until meros batch release " + cmdutil.ShellWord(j.ID)})
+	}
+	if j.Timeout != 0 {
+		rows = append(rows, []string{"Time limit:", time.Duration(j.Timeout).String()})
+	}
+	if j.Priority != 0 {
+		rows = append(rows, []string{"Priority:", strconv.Itoa(j.Priority)})
+	}
 	if j.Outputs != "" {
 		rows = append(rows, []string{"Outputs:", "meros fetch " + cmdutil.ShellWord(j.ID)})
 	}
@@ -149,7 +160,7 @@ func batchRange(a *jobapi.Array) string {
 	if a == nil {
 		return ""
 	}
-	text := fmt.Sprintf("%d-%d", a.First, a.Last)
+	text := cmp.Or(a.Indices, fmt.Sprintf("%d-%d", a.First, a.Last))
 	if a.Step > 1 {
 		text += ":" + strconv.Itoa(a.Step)
 	}

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -27,10 +25,11 @@ const (
 	batchLogPace = 10 * time.Second
 )
 
-func waitForBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
+func (r *resolver) waitForBatchJobs(jobs *jobclient.Client, args []string) error {
+	cmd := r.cmd
 	var outcome error
 	err := eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
-		err := awaitBatchJob(cmd, jobs, j.ID)
+		err := r.awaitBatchJob(jobs, j.ID)
 		if _, ended := errors.AsType[cmdutil.ExitCode](err); ended && cmd.Context().Err() == nil {
 			outcome, err = cmp.Or(outcome, err), nil
 		}
@@ -41,8 +40,8 @@ func waitForBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, args []string)
 
 // awaitBatchJob shows a job's progress until it ends, and returns its exit status. It outlasts any
 // outage of the masters.
-func awaitBatchJob(cmd *cobra.Command, jobs *jobclient.Client, id string) error {
-	ctx, line := cmd.Context(), &batchProgressLine{out: cmd.ErrOrStderr()}
+func (r *resolver) awaitBatchJob(jobs *jobclient.Client, id string) error {
+	ctx, line := r.cmd.Context(), &batchProgressLine{out: r.cmd.ErrOrStderr()}
 	j, connected := jobapi.Job{ID: id}, true
 	for wait := time.Duration(0); ; {
 		began := time.Now()
@@ -57,6 +56,8 @@ func awaitBatchJob(cmd *cobra.Command, jobs *jobclient.Client, id string) error 
 			line.notice("job %s goes on; meros batch cancel %[1]s ends it", id)
 			return cmdutil.Interrupted(ctx)
 		case err == nil && next.State.Ended():
+			line.clear()
+			r.showLastLines(jobs, next, true)
 			return line.finish(&next)
 		case err == nil:
 			j, connected, wait = next, true, batchPoll

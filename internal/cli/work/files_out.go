@@ -206,8 +206,10 @@ func (r *resolver) printStoredLogs(s *subject, out io.Writer, opts client.Output
 	if opts.Stderr {
 		stream = "stderr"
 	}
+	shown := len(jobs)
 	for i, j := range jobs {
 		if j.Logs == "" {
+			shown--
 			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "%s has no stored logs", j.ID)
 			continue
 		}
@@ -223,7 +225,7 @@ func (r *resolver) printStoredLogs(s *subject, out io.Writer, opts client.Output
 			return true, err
 		}
 	}
-	return true, nil
+	return true, s.checkComplete(shown)
 }
 
 // printStream prints a stream's rotated parts, the oldest first.

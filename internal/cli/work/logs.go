@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -37,6 +38,9 @@ func newLogs() *cobra.Command {
 slave. A Chronos job stands for its latest run, and a batch job for its latest attempt. The lines of a
 gang's ranks or an array's members begin with their IDs. With --follow, a job or a run that has not
 started is waited for, and a batch job is followed through its retries and later members.
+
+A notice says if the slave has discarded older output. The exit status is 1 if the output of some ranks
+or members is missing. For a failed batch job, the last lines of its standard error follow on standard error.
 
 With the ID of a Marathon app or pod, or its last part, print the output of all its instances, each
 line with the instance's name in front. The last instance that has failed within 6 minutes comes first,
@@ -74,6 +78,9 @@ func (f *logsFlags) run(r *resolver, args []string) error {
 		out = screen
 	}
 	s, err := r.resolve(args[0])
+	if err == nil && s.kind == kindBatch && !f.stderr && !f.call {
+		defer r.showFailure(s, f.follow)
+	}
 	if err == nil {
 		if stored, err := r.printStoredLogs(s, &checkedWriter{out: out}, opts); stored {
 			return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
@@ -87,9 +94,12 @@ func (f *logsFlags) run(r *resolver, args []string) error {
 		return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
 	}
 	later := r.laterTasks(s, tasks, f.follow)
-	if s.ongoing() || len(tasks) > 1 || s.batch.Array != nil {
-		merged := &mergedLogs{client: c, subject: s, tasks: tasks, later: later}
+	if s.ongoing() || len(tasks) > 1 || s.batch.Array != nil || len(s.batch.Members) > 1 {
+		merged := &mergedLogs{client: c, subject: s, tasks: tasks, later: later, read: map[string]bool{}}
 		err = merged.print(cmd.Context(), &checkedWriter{out: out}, opts)
+		if err == nil {
+			err = s.checkComplete(len(merged.read))
+		}
 		return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
 	}
 	for len(tasks) > 0 && err == nil {
@@ -102,6 +112,28 @@ func (f *logsFlags) run(r *resolver, args []string) error {
 		err = fmt.Errorf("%w; the output is kept on that slave only, so try again when it is back", err)
 	}
 	return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
+}
+
+// showFailure keeps the message of a batch job that has failed from being overlooked.
+func (r *resolver) showFailure(s *subject, followed bool) {
+	j := s.batch
+	if followed && !s.ended {
+		j, _ = s.launcher.Get(r.cmd.Context(), s.id) // without an answer there is nothing to show
+	}
+	r.showLastLines(s.launcher, j, false)
+}
+
+// checkComplete fails if the output of fewer tasks was shown than an array or a gang has.
+func (s *subject) checkComplete(shown int) error {
+	all := len(s.batch.Members)
+	if s.batch.Array != nil {
+		all = launcher.Array(*s.batch.Array).Len()
+	}
+	if shown >= all {
+		return nil
+	}
+	return fmt.Errorf("this is the output of only %d of the %d members of %s; meros batch show %s says how it is doing",
+		shown, all, s, cmdutil.ShellWord(s.id))
 }
 
 // startedTasks returns the tasks whose output a subject stands for. With follow it

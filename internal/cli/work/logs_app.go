@@ -34,6 +34,8 @@ const (
 // container's name and an attempt. Reading it from the master's tasks needs no Marathon.
 var marathonTaskID = regexp.MustCompile(`^([a-z0-9._-]+)\.([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}(\..+)?$`)
 
+var attemptSuffix = regexp.MustCompile(`\.\d+$`)
+
 // instanceOf returns the app of a task and a short name for the task, or two empty strings.
 func instanceOf(id offer.TaskID) (app, label string) {
 	m := marathonTaskID.FindStringSubmatch(string(id))
@@ -52,6 +54,8 @@ type mergedLogs struct {
 
 	mu  sync.Mutex // keeps lines whole
 	out io.Writer
+	// read has the tasks that were read to their end, without the number of the attempt.
+	read map[string]bool
 }
 
 // currentInstances returns the instances that have not ended. Before them comes the last one that has failed,
@@ -159,7 +163,15 @@ func (l *mergedLogs) copy(ctx context.Context, t client.Task, opts client.Output
 		label = strings.TrimPrefix(string(t.ID), o.Kind+"~"+o.Name+"~")
 	}
 	w := &prefixWriter{prefix: cmdutil.EscapeControls(cmp.Or(label, string(t.ID))) + " | ", mu: &l.mu, out: l.out}
-	return errors.Join(l.client.Output(ctx, t, w, opts), w.flush())
+	warn := opts.Warn
+	opts.Warn = func(err error) { warn(fmt.Errorf("%s: %w", t.ID, err)) }
+	err := errors.Join(l.client.Output(ctx, t, w, opts), w.flush())
+	if err == nil && l.subject.kind == kindBatch {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.read[attemptSuffix.ReplaceAllString(string(t.ID), "")] = true
+	}
+	return err
 }
 
 // A prefixWriter writes whole lines, each with a prefix, to an output that it shares.

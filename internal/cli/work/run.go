@@ -90,6 +90,9 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 
 // launch runs the task and copies its output.
 func (f *runFlags) launch(cmd *cobra.Command, c *client.Client, cfg framework.Config, spec launcher.Task) error {
+	if err := f.takeWholeSlave(cmd, c, &spec); err != nil {
+		return err
+	}
 	stop, err := f.attachInputs(cmd, c, &spec.Task)
 	if err != nil {
 		return err

@@ -61,6 +61,14 @@ type runFlags struct {
 	publish   []string
 	entryArgs bool
 	mpi       bool
+	perHost   int
+	headPort  bool
+	headEnds  bool // --end-with-head
+	exclusive bool
+	grace     time.Duration
+	labels    []string
+	inherit   bool
+	chdir     string
 	separate  bool                // --independent
 	mappings  []offer.PortMapping // parsed from publish
 }
@@ -75,9 +83,17 @@ func (f *runFlags) addTaskFlags(cmd *cobra.Command) {
 	flags.IntVar(&f.gpus, "gpus", 0, "`number` of GPUs; none by default")
 	flags.IntVar(&f.count, "count", 1, "`number` of copies, up to 1000, that start together or not at all; each has $MEROS_RANK (from 0), $MEROS_COUNT\nand $MEROS_HOSTS (by rank, with commas); when one fails, the others are killed")
 	flags.BoolVar(&f.mpi, "mpi", false, "run the copies as the ranks of one Open MPI job; every slave, or --image, needs mpirun and the program")
+	flags.IntVar(&f.perHost, "per-host", 0, "at most this `number` of the copies on one host; each has $MEROS_LOCAL_RANK; any by default")
+	flags.BoolVar(&f.headPort, "head-port", false, "give rank 0 a free port, which every copy finds at $MEROS_HEAD_HOST and $MEROS_HEAD_PORT")
+	flags.BoolVar(&f.headEnds, "end-with-head", false, "when rank 0 has succeeded, kill the other copies and succeed")
+	flags.BoolVar(&f.exclusive, "exclusive", false, "give each copy a whole slave: all its CPUs and, without --mem, its memory")
+	flags.Var((*timeFlag)(&f.grace), "grace", "how long the command may take to stop between SIGTERM and SIGKILL, up to 24h; 3s by default")
+	flags.StringArrayVar(&f.labels, "label", nil, "label as `KEY=VALUE`; may be repeated; none by default")
+	flags.BoolVar(&f.inherit, "inherit-env", false, "pass on this shell's environment, without the cluster's credentials and $MEROS_*; --env takes precedence")
+	flags.StringVar(&f.chdir, "chdir", "", "working `DIRECTORY` on the slave, usually of a shared file system; . is this one; the sandbox by default")
 	flags.IntVar(&f.priority, "priority", 0, "`number` that orders the waiting work of the role, the highest first; 0 by default")
 	flags.BoolVar(&f.preempt, "preempt", false, "if there is no room, kill tasks of the role that have a lower --priority")
-	flags.DurationVar(&f.maxTime, "max-time", 0, "kill the command after this long, not counting up to 10 minutes for --image and --uri;\na short limit lets it start ahead of larger work that waits; none by default")
+	flags.Var((*timeFlag)(&f.maxTime), "max-time", "kill the command after this long, as in 90m, 2d or 2:00:00, not counting up to 10 minutes for --image and --uri;\na short limit lets it start ahead of larger work that waits; none by default")
 	flags.StringArrayVar(&f.inputs, "in", nil, "`PATH` of a file or directory to copy into the sandbox under its name; repeatable; none by default")
 	flags.StringVar(&f.pull, "pull", "", "`POLICY` for asking the registry for --image: always, if-not-present or never; the slave's by default")
 	flags.StringVar(&f.name, "name", "", "name that operators see; the command's by default")
@@ -92,7 +108,7 @@ func (f *runFlags) addTaskFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.hostname, "hostname", "", "host `NAME` for the command; the machine's by default")
 	flags.StringVar(&f.image, "image", "", "`IMAGE` that is the command's root directory: [HOST/]NAME[:TAG][@sha256:DIGEST] of a registry (docker.io without a HOST),\nlayout:/DIRECTORY[:TAG] or archive:/FILE[:TAG]\nof the slave's disk, as the slave allows; without a COMMAND the image's is run; none by default")
 	flags.StringVar(&f.asUser, "user", "", "operating system user for the command; the slave's by default")
-	flags.StringArrayVar(&f.constrain, "on", nil, "only slaves with this attribute or hostname, as `NAME=VALUE` or hostname=VALUE; may be repeated; any by default")
+	flags.StringArrayVar(&f.constrain, "on", nil, "only slaves with this attribute or hostname, as `NAME=VALUE` or hostname=VALUE; A,B means either value, and NAME!=VALUE any other;\nmay be repeated; any by default")
 	flags.Int64Var(&f.output, "keep-output", 110, "`MB` of stdout, and of stderr, that the slave keeps; 10 to 1010")
 	f.check.add(cmd)
 	f.health.add(cmd)
@@ -114,6 +130,9 @@ func (f *runFlags) spec(cmd *cobra.Command, args []string) (launcher.Task, error
 	if err != nil {
 		return spec, err
 	}
+	if err := f.describeProcess(cmd, &spec); err != nil {
+		return spec, err
+	}
 	if f.mappings, err = f.publishPorts(&spec); err != nil {
 		return spec, err
 	}
@@ -123,7 +142,7 @@ func (f *runFlags) spec(cmd *cobra.Command, args []string) (launcher.Task, error
 	case cmd.Name() != "run": // only meros run is there to report the port that it gets
 		return spec, cmdutil.BadFlag("publish", strings.Join(f.publish, " "), "must name the host's port here, as in 31080:80")
 	}
-	return spec, f.checkMPI(&spec.Task)
+	return spec, f.checkGang(&spec.Task)
 }
 
 func (f *runFlags) task(args []string) (offer.Task, error) {
@@ -178,9 +197,6 @@ func (f *runFlags) task(args []string) (offer.Task, error) {
 		if task.Image.Pull.UnmarshalText([]byte(f.pull)) != nil {
 			return offer.Task{}, cmdutil.BadFlag("pull", f.pull, "must be always, if-not-present or never")
 		}
-	}
-	if f.maxTime < 0 {
-		return offer.Task{}, cmdutil.BadFlag("max-time", f.maxTime.String(), "must be above zero, or 0 for no limit")
 	}
 	if task.Name == "" {
 		task.Name = cmp.Or(task.Command.Value, f.image)
@@ -256,8 +272,6 @@ func (f *runFlags) schedule(task offer.Task) (launcher.Task, error) {
 		return spec, cmdutil.BadFlag("role", f.role, err.Error())
 	}
 	switch count := strconv.Itoa(f.count); {
-	case f.priority < -offer.MaxPriority || f.priority > offer.MaxPriority:
-		return spec, cmdutil.BadFlag("priority", strconv.Itoa(f.priority), fmt.Sprintf("must be from %d to %d", -offer.MaxPriority, offer.MaxPriority))
 	case f.count < 1 || f.count > maxRunCount:
 		return spec, cmdutil.BadFlag("count", count, fmt.Sprintf("must be from 1 to %d", maxRunCount))
 	case f.count > 1 && (f.stdin || f.terminal):
@@ -265,21 +279,9 @@ func (f *runFlags) schedule(task offer.Task) (launcher.Task, error) {
 	case len(f.constrain) > core.MaxConstraints:
 		return spec, cmdutil.Usagef("--on is given %d times: at most %d are allowed", len(f.constrain), core.MaxConstraints)
 	}
-	for _, text := range f.constrain {
-		name, value, ok := strings.Cut(text, "=")
-		if !ok || name == "" {
-			return spec, cmdutil.BadFlag("on", text, "must be NAME=VALUE")
-		}
-		c := launcher.Constraint{Field: name, Op: launcher.Is, Value: value}
-		if name == "hostname" && value != "" {
-			c.Op = launcher.Cluster // a host name is text even if it looks like a number
-		}
-		if err := c.Validate(); err != nil {
-			return spec, cmdutil.BadFlag("on", text, err.Error())
-		}
-		spec.Constraints = append(spec.Constraints, c)
-	}
-	return spec, nil
+	var err error
+	spec.Constraints, err = f.constraints()
+	return spec, cmp.Or(err, checkPriority(f.priority))
 }
 
 // useTenantDefaults gives meros run the role and the user of a tenant who may not use the default ones.

@@ -12,9 +12,15 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// checkMPI refuses the flags that cannot work with --mpi.
-func (f *runFlags) checkMPI(task *offer.Task) error {
+// checkGang refuses the flags that cannot work with --mpi and the other flags for gangs.
+func (f *runFlags) checkGang(task *offer.Task) error {
 	switch {
+	case f.separate && (f.headPort || f.headEnds):
+		return cmdutil.BadFlag("independent", "true", "must be false with --head-port and --end-with-head, which are for copies that start together")
+	case f.headPort && task.Network != offer.NetworkHost:
+		return cmdutil.BadFlag("network", f.network, "must be host with --head-port, so that the ranks reach each other")
+	case f.headPort && f.mpi:
+		return cmdutil.BadFlag("head-port", "true", "must be false with --mpi, which uses that port itself")
 	case !f.mpi:
 	case f.separate:
 		return cmdutil.BadFlag("independent", "true", "must be false with --mpi, whose ranks start and end together")
@@ -34,7 +40,7 @@ func (f *runFlags) single(spec launcher.Task) launcher.Task { return f.copyOf(sp
 
 // gang returns the copies of spec as a group, whose members are ID-RANK.
 func (f *runFlags) gang(id string, spec launcher.Task) launcher.Group {
-	group := launcher.Group{ID: id, Priority: spec.Priority, Preempt: spec.Preempt}
+	group := launcher.Group{ID: id, Priority: spec.Priority, Preempt: spec.Preempt, EndWithFirst: f.headEnds}
 	for rank := range f.count {
 		t := f.copyOf(spec, rank)
 		t.Task.ID, t.Set, t.Priority, t.Preempt = offer.TaskID(id+"-"+strconv.Itoa(rank)), id, 0, false
@@ -57,9 +63,9 @@ func (f *runFlags) copyOf(spec launcher.Task, rank int) launcher.Task {
 	}
 	if f.mpi && f.isGang() {
 		variables = append(variables, offer.Variable{Name: core.LeaderVariable}, offer.Variable{Name: core.KeyVariable})
-		if rank == 0 {
-			spec.Ports = 1
-		}
+	}
+	if rank == 0 && (f.headPort || f.mpi && f.isGang()) {
+		spec.Ports = 1
 	}
 	command.Environment = slices.Concat(variables, command.Environment)
 	spec.Task.Command = &command

@@ -66,6 +66,7 @@ type runMember struct {
 	killing        bool // its slave has confirmed a kill
 	late           bool // killed by this program for --max-time
 	lost           bool // its slave is unreachable
+	succeeded      bool
 }
 
 // start makes the launcher and submits the first attempt. The job queues later attempts itself,
@@ -215,11 +216,14 @@ func (j *runJob) onOutcomes(l *launcher.Launcher, outcomes []launcher.Outcome, d
 			j.cause, j.failedAt = &st, time.Now()
 		}
 		if !m.ended && (st.State.Terminal() || o.Kind == launcher.Ended) {
-			m.ended = true
+			m.ended, m.succeeded = true, st.State == offer.Finished
 			j.copying.Go(m.output.finish)
 		}
 		if o.Kind != launcher.Ended || j.flags.separate && j.repeatCopy(rank, &st) {
 			continue
+		}
+		if j.flags.headEnds && j.members[0].succeeded {
+			j.cause = nil
 		}
 		j.left--
 		if j.left == 0 && !j.requeue() {

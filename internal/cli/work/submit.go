@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/framework/launcher"
-	"github.com/meros-project/meros/framework/launcher/core"
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -30,13 +29,22 @@ const maxSubmitRetries = 1000
 // prefix and a member's suffix.
 var batchID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,99}$`)
 
+// afterFlags are the flags for dependencies, each with the end that it waits for.
+var afterFlags = [...]struct{ name, usage string }{
+	{"after", "have succeeded, and fail if one does not"},
+	{"after-any", "have ended in any way"},
+	{"after-failure", "have failed or were cancelled, and fail if one succeeds"},
+}
+
 type submitFlags struct {
 	run      runFlags
 	files    submitFileFlags
+	process  submitProcessFlags
 	launcher string
 	id       string
 	array    string
-	after    []string
+	after    [len(afterFlags)][]string
+	hold     bool
 	retries  int
 	wait     bool
 }
@@ -64,23 +72,27 @@ and must exist on the slaves or in --image.`,
 	}
 	f.run.addTaskFlags(cmd)
 	f.files.add(cmd)
+	f.process.add(cmd)
 	addLauncherFlag(cmd, &f.launcher)
 	flags := cmd.Flags()
 	flags.StringVar(&f.id, "id", "", "the job's `ID`; submitting the same job with it again creates nothing; a random one by default")
-	flags.StringVar(&f.array, "array", "", "run once for each $MEROS_ARRAY_INDEX of `FIRST-LAST[:STEP][%AT_ONCE]`, up to 500000 times; once by default")
-	flags.StringSliceVar(&f.after, "after", nil, "start when the jobs with these `IDS` have succeeded, and fail if one does not; at once by default")
-	_ = cmd.RegisterFlagCompletionFunc("after", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-		return askForNames(cmd, sourcesOf(cmd, "JOB"), typed), cobra.ShellCompDirectiveNoFileComp
-	})
+	flags.StringVar(&f.array, "array", "", "run once for each $MEROS_ARRAY_INDEX of `INDEXES[%AT_ONCE]`, as in 1-1000%50 or 3,7,10-20:2, up to 500000 times;\nonce by default")
+	for i, flag := range afterFlags {
+		flags.StringSliceVar(&f.after[i], flag.name, nil, "start when the jobs with these `IDS` "+flag.usage+"; at once by default")
+		_ = cmd.RegisterFlagCompletionFunc(flag.name, func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+			return askForNames(cmd, sourcesOf(cmd, "JOB"), typed), cobra.ShellCompDirectiveNoFileComp
+		})
+	}
+	flags.BoolVar(&f.hold, "hold", false, "do not start until meros batch release")
 	flags.IntVar(&f.retries, "retries", 0, "`number` of times that a job, or a member of an array, runs again after it has failed; none by default")
 	flags.BoolVar(&f.wait, "wait", false, "wait for the job's end, and exit with its status")
-	flags.Lookup("max-time").Usage = "kill each attempt after this long, including the time for --image and --uri;\n" +
+	flags.Lookup("max-time").Usage = "kill each attempt after this long, as in 90m, 2d or 2:00:00, including the time for --image and --uri;\n" +
 		"a short limit lets it start ahead of larger work that waits; none by default"
 	return cmd
 }
 
 func (f *submitFlags) submit(cmd *cobra.Command, args []string) error {
-	submission, err := f.submission(cmd, args)
+	spec, err := f.spec(cmd, args)
 	if err != nil {
 		return err
 	}
@@ -94,6 +106,10 @@ func (f *submitFlags) submit(cmd *cobra.Command, args []string) error {
 		if gang := gangWithRank(cmd.Context(), jobs, f.id); gang != "" {
 			return fmt.Errorf("--id %q: it names a rank of the job %s; choose another ID", f.id, gang)
 		}
+		if err := f.run.takeWholeSlave(cmd, s.master, &spec); err != nil {
+			return err
+		}
+		submission := f.submission(spec)
 		if err := f.attachFiles(cmd, s.master, jobs, &submission); err != nil {
 			return err
 		}
@@ -102,8 +118,9 @@ func (f *submitFlags) submit(cmd *cobra.Command, args []string) error {
 			return f.explain(cmd.Context(), jobs, cmp.Or(err, errors.New("the launcher has answered without the job's ID")))
 		}
 		cmdutil.PrintLine(cmd.OutOrStdout(), "%s", ids[0])
+		f.run.warnOfNoRoom(cmd, s.master, ids[0], &spec)
 		if f.wait {
-			return awaitBatchJob(cmd, jobs, ids[0])
+			return (&resolver{restSession: s, cmd: cmd}).awaitBatchJob(jobs, ids[0])
 		}
 		return nil
 	})
@@ -129,46 +146,59 @@ func (f *submitFlags) check(cmd *cobra.Command) error {
 		return cmdutil.BadFlag("id", f.id, "must have 1 to 100 letters, digits, dashes and underscores, and begin with a letter or a digit")
 	case f.retries < 0 || f.retries > maxSubmitRetries:
 		return cmdutil.BadFlag("retries", strconv.Itoa(f.retries), fmt.Sprintf("must be from 0 to %d", maxSubmitRetries))
-	case slices.Contains(f.after, ""), cmd.Flags().Changed("after") && len(f.after) == 0:
-		return cmdutil.BadFlag("after", strings.Join(f.after, ","), "must be the IDs of jobs, separated by commas")
-	case len(f.after) > launcher.MaxDependencies:
-		return cmdutil.Usagef("--after names %d jobs: at most %d are allowed", len(f.after), launcher.MaxDependencies)
-	case slices.Contains(f.after, f.id):
-		return cmdutil.BadFlag("after", f.id, "must not be the job's own ID: that is a cycle, and the job would never start")
+	case cmd.Flags().Changed("array") && f.run.isGang():
+		return cmdutil.BadFlag("array", f.array, "must not be set with --count or --mpi; submit a job for each gang")
+	}
+	for i, ids := range f.after {
+		switch name := afterFlags[i].name; {
+		case slices.Contains(ids, ""), cmd.Flags().Changed(name) && len(ids) == 0:
+			return cmdutil.BadFlag(name, strings.Join(ids, ","), "must be the IDs of jobs, separated by commas")
+		case len(ids) > launcher.MaxDependencies:
+			return cmdutil.Usagef("--%s names %d jobs: at most %d are allowed", name, len(ids), launcher.MaxDependencies)
+		case slices.Contains(ids, f.id):
+			return cmdutil.BadFlag(name, f.id, "must not be the job's own ID: that is a cycle, and the job would never start")
+		}
+		f.after[i] = slices.Compact(slices.Sorted(slices.Values(ids)))
+	}
+	for _, id := range f.after[2] {
+		if slices.Contains(f.after[0], id) {
+			return cmdutil.BadFlag("after-failure", id, "must not also be in --after: the job would never start; --after-any waits for either end")
+		}
 	}
 	return nil
 }
 
-// submission returns the job. It depends on nothing but the flags and the script, so that the launcher
-// recognizes one that is submitted again.
-func (f *submitFlags) submission(cmd *cobra.Command, args []string) (none jobapi.Submission, err error) {
+// spec checks the flags and returns the job's task. It depends on nothing but the flags, the script and
+// what they ask to inherit, so that the launcher recognizes a job that is submitted again.
+func (f *submitFlags) spec(cmd *cobra.Command, args []string) (spec launcher.Task, err error) {
 	if err := f.check(cmd); err != nil {
-		return none, err
+		return spec, err
 	}
-	spec, err := f.task(cmd, args)
-	if err != nil {
-		return none, err
+	if spec, err = f.task(cmd, args); err != nil {
+		return spec, err
 	}
 	if cmd.Flags().Changed("array") {
-		if spec.Array, err = parseArray(f.array); err != nil {
-			return none, cmdutil.BadFlag("array", f.array, err.Error())
+		if spec.Array, err = jobclient.ParseIndices(f.array); err != nil {
+			return spec, cmdutil.BadFlag("array", f.array, err.Error())
 		}
 	}
 	// A random ID has no dash, so it is in no tenant's part of the IDs.
 	f.id = cmp.Or(f.id, "j"+strings.ToLower(rand.Text()[:9]))
 	spec.Task.ID = offer.TaskID(f.id)
-	after, retry := slices.Compact(slices.Sorted(slices.Values(f.after))), &launcher.Retry{Failures: f.retries}
+	return spec, nil
+}
+
+// submission returns the job as one task or as a gang.
+func (f *submitFlags) submission(spec launcher.Task) jobapi.Submission {
+	retry := &launcher.Retry{Failures: f.retries}
 	if !f.run.isGang() {
-		spec = f.run.single(spec)
-		spec.After, spec.Retry = after, retry
-		return jobapi.Submission{Tasks: []launcher.Task{spec}}, nil
+		t := f.run.single(spec)
+		t.After, t.AfterAny, t.AfterFailure, t.Held, t.Retry = f.after[0], f.after[1], f.after[2], f.hold, retry
+		return jobapi.Submission{Tasks: []launcher.Task{t}}
 	}
-	if spec.Array != nil {
-		return none, cmdutil.BadFlag("array", f.array, "must not be set with --count or --mpi; submit a job for each gang")
-	}
-	group := f.run.gang(f.id, spec)
-	group.After, group.Retry = after, retry
-	return jobapi.Submission{Groups: []launcher.Group{group}}, nil
+	g := f.run.gang(f.id, spec)
+	g.After, g.AfterAny, g.AfterFailure, g.Held, g.Retry = f.after[0], f.after[1], f.after[2], f.hold, retry
+	return jobapi.Submission{Groups: []launcher.Group{g}}
 }
 
 // task returns what meros run would run for the command or the script.
@@ -183,7 +213,7 @@ func (f *submitFlags) task(cmd *cobra.Command, args []string) (spec launcher.Tas
 			return spec, err
 		}
 		for _, arg := range args[1:] {
-			if flag, _, _ := strings.Cut(arg, "="); slices.Contains([]string{"--array", "--after", "--cpus", "--mem"}, flag) {
+			if flag, _, _ := strings.Cut(arg, "="); slices.Contains([]string{"--array", "--after", "--cpus", "--mem", "--max-time", "--hold"}, flag) {
 				cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s follows the script, so it is passed to the script; flags of submit come before it", flag)
 			}
 		}
@@ -200,6 +230,11 @@ func (f *submitFlags) task(cmd *cobra.Command, args []string) (spec launcher.Tas
 	c := spec.Task.Command
 	// The order of the flags must not make it another job. Of two values for a name, the later still wins.
 	slices.SortStableFunc(c.Environment, func(a, b offer.Variable) int { return cmp.Compare(a.Name, b.Name) })
+	text := strings.Join(args, " ")
+	if file != nil {
+		text += " " + file.text
+	}
+	warnOfSlurmVariables(cmd, text, c.Environment)
 	if file != nil {
 		c.Environment = append(c.Environment, offer.Variable{Name: scriptVariable, Value: file.text})
 	}
@@ -208,7 +243,7 @@ func (f *submitFlags) task(cmd *cobra.Command, args []string) (spec launcher.Tas
 	if cmd.Flags().Changed("role") {
 		spec.Role = f.run.role
 	}
-	return spec, nil
+	return spec, f.process.apply(&spec)
 }
 
 // explain words a refusal in terms of the flags.
@@ -218,9 +253,11 @@ func (f *submitFlags) explain(ctx context.Context, jobs *jobclient.Client, err e
 	case !refused || refusal.Status >= http.StatusInternalServerError && refusal.Status != http.StatusInsufficientStorage:
 		return fmt.Errorf("%w; the job may have been stored, so submit it again with --id %s", err, f.id)
 	case refusal.Status == http.StatusNotFound:
-		for _, id := range f.after {
-			if _, err := jobs.Get(ctx, id); errors.Is(err, client.ErrNotFound) {
-				return cmdutil.BadFlag("after", id, "no job has this ID, or its record has expired; meros batch lists them")
+		for i, ids := range f.after {
+			for _, id := range ids {
+				if _, err := jobs.Get(ctx, id); errors.Is(err, client.ErrNotFound) {
+					return cmdutil.BadFlag(afterFlags[i].name, id, "no job has this ID, or its record has expired; meros batch lists them")
+				}
 			}
 		}
 	case refusal.Status == http.StatusConflict:
@@ -229,34 +266,4 @@ func (f *submitFlags) explain(ctx context.Context, jobs *jobclient.Client, err e
 		}
 	}
 	return err
-}
-
-var arraySyntax = regexp.MustCompile(`^(\d+)(?:-(\d+)(?::(\d+))?)?(?:%(\d+))?$`)
-
-// parseArray reads the value of --array. Its error says what is allowed.
-func parseArray(text string) (*launcher.Array, error) {
-	parts := arraySyntax.FindStringSubmatch(strings.TrimSpace(text))
-	if parts == nil {
-		return nil, errors.New("must be one range FIRST-LAST[:STEP][%AT_ONCE], as in 1-1000%50")
-	}
-	var n [4]int
-	for i, digits := range []string{parts[1], cmp.Or(parts[2], parts[1]), cmp.Or(parts[3], "1"), cmp.Or(parts[4], "0")} {
-		number, err := strconv.ParseInt(digits, 10, 32)
-		if err != nil {
-			return nil, errors.New("must have numbers of at most 2147483647")
-		}
-		n[i] = int(number)
-	}
-	a := &launcher.Array{First: n[0], Last: n[1], Step: n[2], Parallel: n[3]}
-	switch {
-	case a.Last < a.First:
-		return nil, fmt.Errorf("must not end before it begins; write %d-%d", a.Last, a.First)
-	case a.Step == 0:
-		return nil, errors.New("must have a STEP of 1 or more")
-	case parts[4] != "" && a.Parallel == 0:
-		return nil, errors.New("must let 1 or more members run at once; without % there is no limit")
-	case (a.Last-a.First)/a.Step >= core.MaxArray:
-		return nil, fmt.Errorf("must have at most %d members; submit several arrays", core.MaxArray)
-	}
-	return a, nil
 }

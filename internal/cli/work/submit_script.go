@@ -7,13 +7,16 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/offer"
 )
 
 const (
@@ -57,10 +60,41 @@ func readBatchScript(cmd *cobra.Command, path string) (*batchScript, error) {
 	return s, nil
 }
 
-// parseBatchScript removes a byte order mark and the carriage returns of Windows line ends, which no
-// shell accepts.
+// slurmVariable matches where a script or a command reads a variable of Slurm, in any language.
+var slurmVariable = regexp.MustCompile(`\bSLURM_[A-Z_]+`)
+
+// slurmEquivalents has the variables that replace those of Slurm.
+var slurmEquivalents = map[string]string{"SLURM_JOB_ID": "MEROS_JOB_ID", "SLURM_JOBID": "MEROS_JOB_ID", "SLURM_ARRAY_JOB_ID": "MEROS_ARRAY_ID",
+	"SLURM_PROCID": "MEROS_RANK", "SLURM_NTASKS": "MEROS_COUNT", "SLURM_LOCALID": "MEROS_LOCAL_RANK", "SLURM_JOB_NODELIST": "MEROS_HOSTS",
+	"SLURM_NODEID": "MEROS_HOST_RANK", "SLURM_NNODES": "MEROS_HOST_COUNT", "SLURM_CPUS_PER_TASK": "MEROS_CPUS", "SLURM_MEM_PER_NODE": "MEROS_MEM"}
+
+// warnOfSlurmVariables names those that a job mentions and will not have.
+func warnOfSlurmVariables(cmd *cobra.Command, text string, set []offer.Variable) {
+	var unset []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slurmVariable.FindAllString(text, -1)))) {
+		switch {
+		case slices.ContainsFunc(set, func(v offer.Variable) bool { return v.Name == name }):
+		case name == jobvars.SlurmArrayIndex && cmd.Flags().Changed("array"):
+		case name == jobvars.SlurmArrayIndex:
+			unset = append(unset, name+" (give --array)")
+		case slurmEquivalents[name] != "":
+			unset = append(unset, name+" (use "+slurmEquivalents[name]+")")
+		default:
+			unset = append(unset, name)
+		}
+	}
+	if len(unset) > 0 {
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: the job will not have %s", strings.Join(unset, ", "))
+	}
+}
+
+// parseBatchScript removes a byte order mark and the carriage returns of Windows and old Macintosh line
+// ends, which no shell accepts.
 func parseBatchScript(name, content string) (*batchScript, error) {
 	text := strings.ReplaceAll(strings.TrimPrefix(content, "\ufeff"), "\r\n", "\n")
+	if !strings.Contains(strings.TrimSuffix(text, "\n"), "\n") {
+		text = strings.ReplaceAll(text, "\r", "\n")
+	}
 	switch {
 	case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"):
 		return nil, errors.New("it begins with the byte order mark (BOM) of UTF-16; save it as UTF-8")
@@ -75,6 +109,11 @@ func parseBatchScript(name, content string) (*batchScript, error) {
 	}
 	if name == "stdout" || name == "stderr" { // the sandbox has those
 		name += ".script"
+	}
+	if rest := strings.TrimLeft(text, " \t\n"); strings.HasPrefix(rest, "#!") && rest != text {
+		// The blank lines move below the #! line, so that errors still have the right line numbers.
+		first, body, _ := strings.Cut(rest, "\n")
+		text = first + "\n" + strings.Repeat("\n", strings.Count(text[:len(text)-len(rest)], "\n")) + body
 	}
 	s := &batchScript{name: strings.ToValidUTF8(name, "_"), text: text, interpreter: []string{"/bin/sh"}}
 	first, _, _ := strings.Cut(text, "\n")

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/assert"
@@ -21,34 +22,31 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-func TestParseArray(t *testing.T) {
-	for text, want := range map[string]launcher.Array{
-		"7":          {First: 7, Last: 7, Step: 1},
-		"1-1000%50":  {First: 1, Last: 1000, Step: 1, Parallel: 50},
-		"0-15:4%2":   {Last: 15, Step: 4, Parallel: 2},
-		"1-500000":   {First: 1, Last: 500_000, Step: 1},
-		"0-999999:2": {Last: 999_999, Step: 2},
-	} {
-		got, err := parseArray(text)
+func TestParseOn(t *testing.T) {
+	for text, want := range map[string]string{"rack=a": "rack:IS:a", "rack!=a": "rack:UNLIKE:a", "rack = a, b.c": `rack:LIKE:a|b\.c`,
+		"gen!=1.0,02": "gen:UNLIKE:1|2", "hostname=007": "hostname:CLUSTER:007", "hostname!=007": "hostname:UNLIKE:007"} {
+		c, err := parseOn(text)
 		require.NoError(t, err, text)
-		assert.Equal(t, want, *got, text)
+		assert.Equal(t, want, c.String())
 	}
 }
 
-func FuzzParseArray(f *testing.F) {
-	for _, seed := range []string{"1-1000%50", "0-2147483647:9999", "5-1", "0-2147483647"} {
+func FuzzParseSubmitFlags(f *testing.F) {
+	for _, seed := range []string{"1-1000%50", "0-2147483647:9999", "3,1,5-9:2", "rack!=a,(", "usr1@1:00,ALL"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		a, err := parseArray(text)
-		if err != nil {
-			return
+		task := launcher.Task{Task: offer.Task{ID: "a", Resources: resource.Must("cpus:1;mem:32"), Command: &offer.Command{Value: "true"}}}
+		if c, err := parseOn(text); err == nil {
+			task.Constraints = append(task.Constraints, c)
 		}
-		task := launcher.Task{Array: a, Task: offer.Task{ID: "a", Resources: resource.Must("cpus:1;mem:32"), Command: &offer.Command{Value: "true"}}}
+		task.Task.Warning, _ = parseWarning(text, time.Hour)
 		require.NoError(t, task.Validate(core.Config{}))
-		again, err := parseArray(batchRange(new(jobapi.Array(*a))))
-		require.NoError(t, err)
-		require.Equal(t, a, again)
+		if a, err := jobclient.ParseIndices(text); err == nil {
+			again, err := jobclient.ParseIndices(batchRange(new(jobapi.Array(*a))))
+			require.NoError(t, err)
+			require.Equal(t, a.Len(), again.Len())
+		}
 	})
 }
 
@@ -73,6 +71,8 @@ func TestBatchScript_RunsWithItsInterpreterAndArguments(t *testing.T) {
 	for content, want := range map[string]string{
 		`echo "${0##*/}|$1|$2|$MEROS_SCRIPT" '100%\\'`: name + "|a b|$x| 100%",
 		"\ufeff#!/bin/sh -u\r\necho \"$-.\"\r\n":       "u",
+		"\n \n  #!/usr/bin/env cat\nline 4":            "#!/usr/bin/env cat\n\n\nline 4",
+		"#!/bin/sh\recho one\recho two\r":              "one\ntwo\n",
 		"#! /usr/bin/env  cat \nas it is":              "#! /usr/bin/env  cat \nas it is",
 	} {
 		s, err := parseBatchScript(name, content)
@@ -104,8 +104,20 @@ func TestSubmit_RefusesBadInput(t *testing.T) {
 		args []string
 	}{
 		{`--array "9-1": must not end before it begins; write 1-9`, command("--array", "9-1")},
-		{`--array "": must be one range`, command("--array", "")},
-		{`--array "1,3": must be one range`, command("--array", "1,3")},
+		{`--array "": must be indexes and ranges`, command("--array", "")},
+		{`--on "rack==a": must be NAME=VALUE or`, command("--on", "rack==a")},
+		{`--on "mem>=4": must be NAME=VALUE or`, command("--on", "mem>=4")},
+		{`--on "rack=a,": must be NAME=VALUE or`, command("--on", "rack=a,")},
+		{`--warn "USR1@5m": needs --max-time`, command("--warn", "USR1@5m")},
+		{"below --max-time", command("--warn", "USR1@2d", "--max-time", "2:00:00")},
+		{"must name a signal", command("--warn", "USR9@1m", "--max-time", "2d")},
+		{`--stdout "%q.out": must have % only in`, command("--stdout", "%q.out")},
+		{"needs --stdout or --stderr", command("--append")},
+		{`--chdir "": must be a directory`, command("--chdir", "")},
+		{`--grace "48h0m0s": must be at most 24h`, command("--grace", "2d")},
+		{`--label "a": must be KEY=VALUE`, command("--label", "a")},
+		{"must be 1 with --exclusive", command("--exclusive", "--count", "4", "--per-host", "2")},
+		{"must not also be in --after", command("--after", "a", "--after-failure", "a")},
 		{"at most 500000 members", command("--array", "0-500000")},
 		{"numbers of at most 2147483647", command("--array", "1-99999999999999999999")},
 		{"STEP of 1 or more", command("--array", "1-9:0")},

@@ -422,8 +422,9 @@ func (j *record) spec() (Spec, error) {
 	t.Task.ID, t.Task.Data, t.Task.Labels = offer.TaskID(j.id), j.data, o.labels
 	if o.member > 0 && t.Task.Command != nil {
 		command := *t.Task.Command
-		command.Environment = append(slices.Clip(command.Environment),
-			offer.Variable{Name: jobvars.ArrayID, Value: o.parent}, offer.Variable{Name: jobvars.ArrayIndex, Value: strconv.Itoa(o.index)})
+		index := strconv.Itoa(o.index)
+		command.Environment = append(slices.Clip(command.Environment), offer.Variable{Name: jobvars.ArrayID, Value: o.parent},
+			offer.Variable{Name: jobvars.ArrayIndex, Value: index}, offer.Variable{Name: jobvars.SlurmArrayIndex, Value: index})
 		t.Task.Command = &command
 	}
 	return Spec{Task: &t}, nil

@@ -1,0 +1,78 @@
+package work
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/offer"
+)
+
+// newBatchControls returns the commands that change a job which has not ended.
+func newBatchControls() []*cobra.Command {
+	return []*cobra.Command{
+		batchControl("hold JOB...", "Keep jobs from starting until they are released; an attempt that runs goes on", "held", (*jobclient.Client).Hold),
+		batchControl("release JOB...", "Let held jobs start", "released", (*jobclient.Client).Release),
+		batchControl("requeue JOB...", "Kill running jobs and queue them again, without using up a retry", "requeued", (*jobclient.Client).Requeue),
+		newBatchChange(), newBatchSignal()}
+}
+
+func batchControl(use, short, done string, do func(*jobclient.Client, context.Context, string) error) *cobra.Command {
+	return batchCommand(use, short, func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
+		return eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
+			return batchDone(cmd, do(jobs, cmd.Context(), j.ID), "job %s is %s", j.ID, done)
+		})
+	})
+}
+
+func newBatchChange() *cobra.Command {
+	var update jobapi.Update
+	var limit time.Duration
+	var priority int
+	cmd := batchControl("change JOB...", "Change the time limit or the priority of jobs that wait", "changed",
+		func(jobs *jobclient.Client, ctx context.Context, id string) error {
+			return jobs.Update(ctx, id, update)
+		})
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		if cmd.Flags().Changed("max-time") {
+			update.Timeout = new(jobapi.Duration(limit))
+		}
+		if cmd.Flags().Changed("priority") {
+			update.Priority = &priority
+		}
+		if update == (jobapi.Update{}) {
+			return cmdutil.Usagef("change: give --max-time, --priority or both")
+		}
+		return checkPriority(priority)
+	}
+	cmd.Flags().Var((*timeFlag)(&limit), "max-time", "the new limit of each attempt, or 0 for none; unchanged by default")
+	cmd.Flags().IntVar(&priority, "priority", 0, "the new `number` that orders the waiting work of the role; unchanged by default")
+	return cmd
+}
+
+func checkPriority(priority int) error {
+	if priority < -offer.MaxPriority || priority > offer.MaxPriority {
+		return cmdutil.BadFlag("priority", strconv.Itoa(priority), fmt.Sprintf("must be from %d to %d", -offer.MaxPriority, offer.MaxPriority))
+	}
+	return nil
+}
+
+func newBatchSignal() *cobra.Command {
+	var s offer.Signal
+	cmd := batchCommand("signal JOB SIGNAL", "Send a signal such as USR1 to a running job", func(cmd *cobra.Command, jobs *jobclient.Client, args []string) (err error) {
+		if s.Number, err = jobclient.ParseSignal(args[1]); err != nil {
+			return cmdutil.Usagef("signal %q: %v", args[1], err)
+		}
+		return eachBatchJob(cmd.Context(), jobs, args[:1], func(j jobapi.Job) error {
+			return batchDone(cmd, jobs.SignalProcess(cmd.Context(), j.ID, s), "sent signal %d to job %s", s.Number, j.ID)
+		})
+	})
+	cmd.Flags().BoolVar(&s.All, "all", false, "send it to every process of the job, and not only to its script or command")
+	return cmd
+}

@@ -1,0 +1,124 @@
+package work
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// parseOn reads NAME=VALUE,... or NAME!=VALUE,...
+func parseOn(text string) (c launcher.Constraint, err error) {
+	name, list, _ := strings.Cut(text, "=")
+	name, negated := strings.CutSuffix(strings.TrimSpace(name), "!")
+	name, values := strings.TrimSpace(name), strings.Split(list, ",")
+	for i := range values {
+		values[i] = strings.TrimSpace(values[i])
+	}
+	if name == "" || strings.ContainsAny(name, "!<>~") || slices.Contains(values, "") || strings.HasPrefix(values[0], "=") {
+		return c, cmdutil.BadFlag("on", text, "must be NAME=VALUE or NAME!=VALUE; separate several values with commas")
+	}
+	isHost := name == "hostname" // a host name is text even if it looks like a number
+	c = launcher.Constraint{Field: name, Op: launcher.Is, Value: values[0]}
+	switch {
+	case negated || len(values) > 1:
+		for i, value := range values {
+			if !isHost {
+				value = jobclient.NormalNumber(value)
+			}
+			values[i] = regexp.QuoteMeta(value)
+		}
+		c.Op, c.Value = launcher.Like, strings.Join(values, "|")
+		if negated {
+			c.Op = launcher.Unlike
+		}
+	case isHost:
+		c.Op = launcher.Cluster
+	}
+	if err := c.Validate(); err != nil {
+		return c, cmdutil.BadFlag("on", text, err.Error())
+	}
+	return c, nil
+}
+
+// constraints returns those of --on and --per-host.
+func (f *runFlags) constraints() (all []launcher.Constraint, err error) {
+	switch perHost := strconv.Itoa(f.perHost); {
+	case f.perHost < 0 || f.perHost > maxRunCount:
+		return nil, cmdutil.BadFlag("per-host", perHost, fmt.Sprintf("must be from 1 to %d, or 0 for any number", maxRunCount))
+	case f.perHost > 1 && f.exclusive:
+		return nil, cmdutil.BadFlag("per-host", perHost, "must be 1 with --exclusive, which gives each copy a whole slave")
+	case f.perHost > 0 && f.count > 1:
+		all = append(all, launcher.Constraint{Field: launcher.FieldHostname, Op: launcher.MaxPer, Value: perHost})
+	}
+	for _, text := range f.constrain {
+		c, err := parseOn(text)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, c)
+	}
+	return all, nil
+}
+
+// together is how many copies need room at the same time.
+func (f *runFlags) together() int {
+	if f.isGang() {
+		return f.count
+	}
+	return 1
+}
+
+// takeWholeSlave carries out --exclusive.
+func (f *runFlags) takeWholeSlave(cmd *cobra.Command, c *client.Client, spec *launcher.Task) error {
+	if !f.exclusive {
+		return nil
+	}
+	slaves, err := c.Slaves(cmd.Context())
+	if err != nil {
+		return fmt.Errorf("--exclusive: list the slaves to learn their size: %w", err)
+	}
+	if !cmd.Flags().Changed("cpus") {
+		jobclient.SetAmount(spec, resource.CPUs, 1) // the least amount, so that a slave of any size will do
+	}
+	mem, err := jobclient.Exclusive(slaves, spec, f.together())
+	if err != nil {
+		return fmt.Errorf("--exclusive: %w", err)
+	}
+	if !cmd.Flags().Changed("mem") {
+		jobclient.SetAmount(spec, resource.Mem, mem)
+	}
+	return nil
+}
+
+// warnOfNoRoom says if the slaves could not hold a job even if they were empty. The job stays queued,
+// because a slave may join.
+func (f *runFlags) warnOfNoRoom(cmd *cobra.Command, c *client.Client, id string, spec *launcher.Task) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Second)
+	defer cancel()
+	slaves, err := c.Slaves(ctx)
+	room := jobclient.Room(slaves, spec)
+	if err != nil || room >= f.together() {
+		return
+	}
+	needs := spec.Task.Resources.String()
+	for _, text := range f.constrain {
+		needs += ", " + text
+	}
+	why := fmt.Sprintf("no slave can hold it (%s)", needs)
+	if room > 0 {
+		why = fmt.Sprintf("the slaves can hold only %d of its %d copies (each %s)", room, f.count, needs)
+	}
+	cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: job %s waits until a slave joins: %s; meros slaves lists them", id, why)
+}
