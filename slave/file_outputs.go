@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/files"
@@ -207,6 +208,12 @@ func selectLogs(s *files.Selection, root *os.Root) error {
 				return err
 			}
 			part++
+		}
+		name := stream + jobvars.LostSuffix
+		if info, err := root.Lstat(name); err == nil && info.Mode().IsRegular() && info.Size() == 0 {
+			if err := s.Add(root, name, name); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/slavehttp"
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -72,13 +73,14 @@ func (s *Slave) fileFollow(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	needed := list
+	needed, fromStart := list, at.file == ""
 	if at.file == "" && r.URL.Query().Has("tail") {
 		if at, err = tailPosition(list, r.URL.Query().Get("tail")); err != nil {
 			fail(w, err)
 			return
 		}
 		needed = list[:slices.IndexFunc(list, func(g generation) bool { return g.id == at.file })+1]
+		fromStart = len(needed) == len(list) && at.offset == 0
 	}
 	data, next, lost, err := readFrom(needed, at)
 	if err != nil {
@@ -92,13 +94,22 @@ func (s *Slave) fileFollow(w http.ResponseWriter, r *http.Request) {
 	if next.file != "" {
 		h.Set(nextHeader, next.String())
 	}
-	if lost {
+	if lost || fromStart && s.hasLostOutput(r.URL.Query().Get("path")) {
 		h.Set(lostHeader, "true")
 	}
 	if next == (position{list[0].id, list[0].size}) {
 		h.Set(endHeader, "true")
 	}
 	_, _ = w.Write(data)
+}
+
+// hasLostOutput reports whether the beginning of an output has been discarded.
+func (s *Slave) hasLostOutput(path string) bool {
+	f, _, err := s.openRegular(path + jobvars.LostSuffix)
+	if err == nil {
+		_ = f.Close()
+	}
+	return err == nil
 }
 
 // maxTail bounds how far back the start of a tail is searched, since output may have no line ends.

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/isolation"
 )
 
@@ -136,14 +137,16 @@ func (r *rotatingFile) rotate() error {
 		if r.keep > 0 {
 			err = r.rename(r.name, r.numbered(1))
 		} else {
+			r.markLoss()
 			err = unix.Unlinkat(r.dirFD(), r.name, 0)
 		}
 	}
 	var f *os.File
 	if err == nil {
-		f, err = r.create()
+		f, err = r.create(r.name)
 	}
 	if err != nil {
+		r.markLoss()
 		if err := r.file.Truncate(0); err != nil {
 			return err
 		}
@@ -172,6 +175,7 @@ func (r *rotatingFile) shift() {
 			continue
 		}
 		if i == r.keep || r.rename(name, r.numbered(i+1)) != nil {
+			r.markLoss()
 			_ = unix.Unlinkat(r.dirFD(), name, 0)
 		}
 	}
@@ -186,13 +190,20 @@ func (r *rotatingFile) rename(from, to string) error {
 	return unix.Renameat(r.dirFD(), from, r.dirFD(), to)
 }
 
-// create creates the file, which must not exist.
-func (r *rotatingFile) create() (*os.File, error) {
-	fd, err := unix.Openat(r.dirFD(), r.name, unix.O_WRONLY|unix.O_APPEND|unix.O_CREAT|unix.O_EXCL|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0o644)
+// markLoss tells readers that the oldest file does not begin where the output did.
+func (r *rotatingFile) markLoss() {
+	if f, err := r.create(r.name + jobvars.LostSuffix); err == nil { // it exists after the first loss
+		_ = f.Close()
+	}
+}
+
+// create creates a file, which must not exist.
+func (r *rotatingFile) create(name string) (*os.File, error) {
+	fd, err := unix.Openat(r.dirFD(), name, unix.O_WRONLY|unix.O_APPEND|unix.O_CREAT|unix.O_EXCL|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0o644)
 	if err != nil {
 		return nil, err
 	}
-	f := os.NewFile(uintptr(fd), r.name)
+	f := os.NewFile(uintptr(fd), name)
 	if err := chownTo(r.user, f); err != nil {
 		_ = f.Close()
 		return nil, err

@@ -123,6 +123,7 @@ func TestWhateverATaskPutsInTheWayHarmsNobodyAndBoundsHold(t *testing.T) {
 			require.Zero(t, r.lost)
 			require.Equal(t, "precious", read(t, victim), "%s at %s", name, at)
 			must(os.Chmod(victim, 0o600))
+			must(os.Remove(filepath.Join(dir, "out.lost")))
 			entries, err := os.ReadDir(dir)
 			require.NoError(t, err)
 			require.LessOrEqual(t, len(entries), 4)

@@ -34,7 +34,7 @@ type OutputOptions struct {
 }
 
 // ErrOutputLost means that the slave rotated some output away before it could be read.
-var ErrOutputLost = errors.New("some output is missing: it was printed faster than it could be read")
+var ErrOutputLost = errors.New("some output is missing: the slave keeps only the latest, and has discarded it")
 
 const (
 	maxChunk     = 1 << 20 // the most that a slave sends at once

@@ -21,6 +21,7 @@ import (
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/master/client"
@@ -216,6 +217,9 @@ func (r *resolver) printStoredLogs(s *subject, out io.Writer, opts client.Output
 		tree, err := t.Tree(ctx, j.Logs)
 		if err != nil {
 			return i > 0, err // the slave may still have them
+		}
+		if slices.ContainsFunc(tree.Entries, func(e files.Entry) bool { return e.Path == stream+jobvars.LostSuffix }) && opts.Tail == 0 {
+			cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "%s: %v", j.ID, client.ErrOutputLost)
 		}
 		prefix := ""
 		if s.batch.Array != nil {

@@ -62,8 +62,12 @@ other than colours are escaped.` + namesHelp + objectsHelp
 
 func (f *logsFlags) run(r *resolver, args []string) error {
 	cmd, c := r.cmd, r.master
-	opts := client.OutputOptions{Stderr: f.stderr, Call: f.call, Follow: f.follow, Tail: f.tail,
-		Warn: func(err error) { cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s", cmdutil.OneLine(err)) }}
+	opts := client.OutputOptions{Stderr: f.stderr, Call: f.call, Follow: f.follow, Tail: f.tail, Warn: func(err error) {
+		if errors.Is(err, client.ErrOutputLost) {
+			err = fmt.Errorf("%w; --keep-output of meros run and meros submit keeps more", err)
+		}
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s", cmdutil.OneLine(err))
+	}}
 	if f.tail < 0 {
 		return cmdutil.BadFlag("tail", strconv.Itoa(f.tail), "must not be below zero")
 	}

@@ -1,0 +1,5 @@
+package jobvars
+
+// LostSuffix follows "stdout" or "stderr" in the name of an empty file in a sandbox, which says that
+// the beginning of that output has been discarded.
+const LostSuffix = ".lost"
