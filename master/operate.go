@@ -7,6 +7,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
@@ -78,6 +79,11 @@ func (m *Master) operate(ctx context.Context, what string, call message.Operate)
 	ep := m.current.Load()
 	if ep == nil {
 		return fmt.Errorf("master: %s: %w", what, m.notLeading())
+	}
+	if call.Drain.Finish {
+		if err := m.raiseLevel(ctx, registry.ObjectLevel, "a drain that lets tasks finish"); err != nil {
+			return fmt.Errorf("master: %s: %w", what, err)
+		}
 	}
 	answer := make(chan *offer.Refusal, 1)
 	caller, _ := access.PrincipalFrom(ctx)

@@ -44,6 +44,8 @@ type Drain struct {
 	// Deadline is how long the drain honours disruption budgets: until then, a task that a Budget needs stays. Zero means
 	// DefaultDrainDeadline; negative means that budgets are ignored. It counts anew after a master failover.
 	Deadline time.Duration `json:",omitzero"`
+	// Finish lets a task run on if its MaxCompletion and its kill grace are over before the Deadline.
+	Finish bool `json:",omitzero"`
 }
 
 // DefaultDrainDeadline is the default of Drain.Deadline.

@@ -85,8 +85,11 @@ func (c *Client) operate(ctx context.Context, call message.Operate) error {
 	request := map[string]any{"verb": verbNames[call.Verb], "slave_id": call.Slave, "framework_id": call.Framework,
 		"max_grace": call.Drain.MaxGrace.String(), "deadline": call.Drain.Deadline.String(), "mark_gone": call.Drain.MarkGone,
 		"role": call.Role, "weight": call.Weight, "guarantee": byName(call.Guarantee), "limit": byName(call.Limit), "force": call.Force, "preempt": call.Preempt}
+	if call.Drain.Finish { // an older master refuses the key
+		request["finish"] = true
+	}
 	err := c.Do(ctx, http.MethodPost, "/operate", request, nil)
-	if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusNotFound && !json.Valid(e.Body) {
+	if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusNotFound && !json.Valid(e.Body) && !call.Drain.Finish {
 		return c.operateOverNodeProtocol(ctx, call)
 	}
 	return err

@@ -52,9 +52,12 @@ func describeDrain(s client.Slave) string {
 	if s.DrainDeadline.IsZero() {
 		return text
 	}
+	if len(s.DrainHolds) == 0 {
+		return fmt.Sprintf("%s; waiting until %s at most for tasks to finish", text, s.DrainDeadline.Local().Format(time.TimeOnly))
+	}
 	var holds []string
 	for _, h := range s.DrainHolds[:min(len(s.DrainHolds), cmdutil.MaxProblemsShown)] {
 		holds = append(holds, fmt.Sprintf("%s (%d available, minimum %d)", h.Budget, h.Available, h.MinRunning))
 	}
-	return fmt.Sprintf("%s; waiting until %s at most for replacements of %s", text, s.DrainDeadline.Local().Format(time.TimeOnly), cmdutil.OrDash(strings.Join(holds, ", ")))
+	return fmt.Sprintf("%s; waiting until %s at most for replacements of %s", text, s.DrainDeadline.Local().Format(time.TimeOnly), strings.Join(holds, ", "))
 }

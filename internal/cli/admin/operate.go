@@ -37,12 +37,14 @@ func slaveOperation(use, short string, do func(*client.Client, context.Context, 
 
 func newDrain() *cobra.Command {
 	var grace, deadline time.Duration
-	var gone, wait bool
+	var gone, wait, finish bool
 	cmd := cmdutil.ClientCommand("drain SLAVE", "Empty a slave: kill its tasks and give it no new ones", func(cmd *cobra.Command, c *client.Client, args []string) error {
-		how := offer.Drain{MaxGrace: -1, MarkGone: gone}
+		how := offer.Drain{MaxGrace: -1, MarkGone: gone, Finish: finish}
 		switch {
 		case deadline < 0:
 			return cmdutil.BadFlag("deadline", deadline.String(), "must not be below zero")
+		case deadline == 0 && finish:
+			return cmdutil.BadFlag("deadline", "0", "must be above zero with --finish")
 		case deadline == 0:
 			how.Deadline = -1
 		case deadline != offer.DefaultDrainDeadline:
@@ -60,8 +62,12 @@ func newDrain() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		before, _ := c.FindSlave(cmd.Context(), string(id)) // only for the notice
 		if err := c.Drain(cmd.Context(), id, how); err != nil {
 			return err
+		}
+		if before.Tasks > 0 && !finish && deadline > 0 {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "killing the tasks of slave %s; --finish would let those end whose time limit is before the deadline", id)
 		}
 		if work.NameVolumes(cmd, c, id, false); !wait {
 			return nil
@@ -70,10 +76,12 @@ func newDrain() *cobra.Command {
 	})
 	cmd.Long = `Kill the tasks of a slave, so that their frameworks start them elsewhere, and give it no new ones
 until meros reactivate. SLAVE is an id or a host name. A task with a disruption budget, such as a
-Marathon instance, stays until its service has enough others available, or until the deadline.`
+Marathon instance, stays until its service has enough others available, or until the deadline.
+With --finish, a task whose time limit ends before the deadline, such as a short batch job, runs to its end.`
 	cmd.Flags().BoolVar(&wait, "wait", false, "print the progress until the slave is empty")
 	cmd.Flags().DurationVar(&grace, "grace", 0, "the longest that a task may take to shut down; by default its own grace period")
-	cmd.Flags().DurationVar(&deadline, "deadline", offer.DefaultDrainDeadline, "how long to honour disruption budgets before killing the remaining tasks; 0 ignores them")
+	cmd.Flags().DurationVar(&deadline, "deadline", offer.DefaultDrainDeadline, "how long to honour disruption budgets and --finish before killing the remaining tasks; 0 ignores them")
+	cmd.Flags().BoolVar(&finish, "finish", false, "let tasks run to their end if their time limit and grace are over before --deadline")
 	cmd.Flags().BoolVar(&gone, "gone", false, "once the slave is empty, remove it permanently, as meros gone does")
 	cmdutil.AddYes(cmd)
 	return cmd

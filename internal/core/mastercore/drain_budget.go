@@ -12,11 +12,11 @@ import (
 // drainRetry is how often a drain that waits for disruption budgets checks them again.
 const drainRetry = time.Second
 
-// beginDrain starts to empty a connected slave. If some of its tasks have disruption budgets, the
-// master kills tasks itself, as the budgets allow, and sends the Drain when none of those is left
-// or the deadline has come. The deadline counts anew under a new leader.
+// beginDrain starts to empty a connected slave. If some of its tasks have disruption budgets or may
+// finish, the master kills the others itself, as the budgets allow, and sends the Drain when none of
+// those is left or the deadline has come. The deadline counts anew under a new leader.
 func (c *Core) beginDrain(n uint32, s *slave) {
-	if s.drain != nil && !s.down() && s.drain.Deadline >= 0 && c.budgeted(s) {
+	if s.drain != nil && !s.down() && s.drain.Deadline >= 0 && (s.drain.Finish || c.holdsDrain(s)) {
 		if more := s.ensureExtra(); more.drainBy == 0 {
 			more.drainBy = c.in(cmp.Or(s.drain.Deadline, offer.DefaultDrainDeadline))
 		}
@@ -37,14 +37,20 @@ func (c *Core) sendDrain(s *slave) {
 	c.send(s.conn, &message.Drain{Config: s.wantedDrain()})
 }
 
-// budgeted reports whether a slave runs a task that a budget protects.
-func (c *Core) budgeted(s *slave) bool {
+// holdsDrain reports whether a draining slave runs a task that a budget protects, or that may finish.
+func (c *Core) holdsDrain(s *slave) bool {
 	for slot := s.tasks.head; slot != 0 && len(c.planInfos) > 0; slot = c.tasks.records.get(slot).slaveNext {
-		if c.protectedBy(slot) != nil {
+		if c.protectedBy(slot) != nil || c.mayFinish(s, slot) {
 			return true
 		}
 	}
 	return false
+}
+
+// mayFinish reports whether the drain of s waits for a task, whose time limit ends it before the deadline.
+func (c *Core) mayFinish(s *slave, slot uint32) bool {
+	x := c.planInfos[slot]
+	return s.drain.Finish && x != nil && x.end != 0 && x.end <= s.extra.drainBy && c.tasks.records.get(slot).has(taskHolds)
 }
 
 // protectedBy returns the budget of a task that has not ended and is not being killed, if any.
@@ -67,7 +73,7 @@ func (c *Core) continueDrain(n uint32, s *slave) {
 		if c.tick < more.drainBy {
 			c.evictWithinBudgets(s)
 		}
-		if c.tick >= more.drainBy || !c.budgeted(s) {
+		if c.tick >= more.drainBy || !c.holdsDrain(s) {
 			c.sendDrain(s)
 			return
 		}
@@ -78,7 +84,7 @@ func (c *Core) continueDrain(n uint32, s *slave) {
 	c.timers.set(timerDrain, uint64(n), more.drainDue)
 }
 
-// evictWithinBudgets kills the tasks of a draining slave that no budget needs.
+// evictWithinBudgets kills the tasks of a draining slave that no budget needs, and that may not finish.
 func (c *Core) evictWithinBudgets(s *slave) {
 	why := offer.Refuse(offer.ReasonSlaveDraining, "the slave is being drained")
 	spare := map[*taskSet]int{} // never ranged over
@@ -93,6 +99,9 @@ func (c *Core) evictWithinBudgets(s *slave) {
 		here := c.tasks.records.get(slot).slave
 		taken := map[*taskSet]int{} // by the members on this slave; never ranged over
 		if slices.ContainsFunc(group, func(member uint32) bool {
+			if c.tasks.records.get(member).slave == here && c.mayFinish(s, member) {
+				return true
+			}
 			set := c.budgetOf(member)
 			if set == nil {
 				return false

@@ -660,7 +660,7 @@ func (w *world) operate(f []string) *message.Operate {
 	m.Drain.Deadline = w.duration(cmp.Or(named["deadline"], "0s"))
 	require.NoError(w.t, m.Preempt.UnmarshalText([]byte(cmp.Or(named["mode"], "none"))))
 	m.Force = named["force"] != ""
-	m.Drain.MarkGone = named["then"] == "gone"
+	m.Drain.MarkGone, m.Drain.Finish = named["then"] == "gone", named["finish"] != ""
 	if named["weight"] != "" {
 		weight, err := resource.ParseScalar(named["weight"])
 		require.NoError(w.t, err)

@@ -38,6 +38,7 @@ func (s *State) apply(op Op) Result {
 			if s.header.Level < preemptLevel {
 				drain.Deadline = 0
 			}
+			drain.Finish = drain.Finish && s.header.Level >= ObjectLevel
 			r.Drain, r.Drained, r.Inactive = &drain, false, true
 		}))
 	case *SlaveDrained:

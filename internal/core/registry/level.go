@@ -19,7 +19,7 @@ const itemLevel = 6
 // parse such a policy, and would deny everything.
 const TenantLevel = 7
 
-// ObjectLevel adds the objects of controllers to the access policy.
+// ObjectLevel adds the objects of controllers to the access policy, and a drain's Finish.
 const ObjectLevel = 8
 
 // newestOp has the newest kind of command of each level. A kind beyond all of them is never

@@ -230,10 +230,11 @@ func (c *codec) unavailability(v *offer.Unavailability) {
 }
 
 func (c *codec) drain(v *offer.Drain) {
-	o := c.open(3)
+	o := c.open(4)
 	signed(c, &v.MaxGrace)
 	c.flag(&v.MarkGone)
 	signed(c, &v.Deadline)
+	c.flag(&v.Finish)
 	c.shut(o)
 }
 
