@@ -24,7 +24,7 @@ func poolFile(t *testing.T, changes ...string) string {
 	return path
 }
 
-func (u cliUser) awaitOutput(t *testing.T, want string, args ...string) {
+func (u cliUser) awaitPrinted(t *testing.T, want string, args ...string) {
 	t.Helper()
 	testenv.Eventually(t, fmt.Sprintf("meros %v prints %q", args, want), func() bool {
 		out, _ := u.try(args...)
@@ -47,11 +47,11 @@ func TestPool_Local(t *testing.T) {
 	// The first attempt runs until its machine is reclaimed, and the second ends at once.
 	u.must(on("submit", "--id", "job", "--cpus", "2", "--mem", "64", "--", "sh", "-c",
 		`echo one; echo oops >&2; if [ -e "$0/again" ]; then echo attempt 2; else echo attempt 1; exec sleep 1000; fi`, dir)...)
-	u.awaitOutput(t, "would add 1 of type small", on("pool", "set", file, "--dry-run")...)
+	u.awaitPrinted(t, "would add 1 of type small", on("pool", "set", file, "--dry-run")...)
 	require.Empty(t, list[pool.Status](t, on("pool")...))
 	u.must(on("pool", "set", file)...)
-	u.awaitOutput(t, "attempt 1", on("logs", "job")...)
-	u.awaitOutput(t, "busy", on("pool")...)
+	u.awaitPrinted(t, "attempt 1", on("logs", "job")...)
+	u.awaitPrinted(t, "busy", on("pool")...)
 	first := list[pool.Status](t, on("pool", "show", "burst")...)[0].Machines[0]
 	awaitPage(t, "http://"+at[0]+"/ui/pools", first.Key, "Busy")
 	u.fails("machine", on("pool", "delete", "burst")...)
@@ -60,7 +60,7 @@ func TestPool_Local(t *testing.T) {
 	notice := fmt.Sprintf(`{"time": %q}`, time.Now().Add(2*time.Minute).Format(time.RFC3339))
 	require.NoError(t, os.WriteFile(filepath.Join(first.ID, "reclaim"), []byte(notice), 0o600))
 	u.must(on("batch", "wait", "job")...)
-	u.awaitOutput(t, noMachines, on("pool", "--json")...)
+	u.awaitPrinted(t, noMachines, on("pool", "--json")...)
 	require.NoDirExists(t, first.ID)
 
 	require.Equal(t, "one\nattempt 2\n", u.must(on("logs", "job")...))
@@ -76,7 +76,7 @@ func TestPool_Local(t *testing.T) {
 
 	// The machines of a temporary cluster end with it, which folder checks.
 	u.must(on("submit", "--id", "long", "--cpus", "2", "--mem", "64", "--", "sleep", "1000")...)
-	u.awaitOutput(t, "busy", on("pool")...)
+	u.awaitPrinted(t, "busy", on("pool")...)
 	dev.signal(os.Interrupt)
 	require.Zero(t, dev.exit())
 }
@@ -115,10 +115,10 @@ func TestPool_CommandWithTheBuiltInCA(t *testing.T) {
 
 	u.must("pool", "set", poolFile(t, "provider: local", "provider: mine"))
 	u.must("submit", "--id", "job", "--cpus", "1", "--mem", "64", "--wait", "--", "echo", "kept")
-	u.awaitOutput(t, noMachines, "pool", "--json")
+	u.awaitPrinted(t, noMachines, "pool", "--json")
 	leader.kill()
 	leader.start()
-	u.awaitOutput(t, "kept\n", "logs", "job")
+	u.awaitPrinted(t, "kept\n", "logs", "job")
 
 	// Without the stored output, the message names the cause.
 	task := strings.Fields(strings.Split(u.must("tasks", "--since", "1h"), "\n")[1])[0]
@@ -126,7 +126,7 @@ func TestPool_CommandWithTheBuiltInCA(t *testing.T) {
 	u.fails("its machine was removed", "logs", task)
 
 	u.must("submit", "--id", "long", "--cpus", "1", "--mem", "64", "--", "sleep", "1000")
-	u.awaitOutput(t, "busy", "pool")
+	u.awaitPrinted(t, "busy", "pool")
 	u.must("pool", "delete", "burst", "--drain")
 	testenv.Eventually(t, "the pool has gone", func() bool { return strings.TrimSpace(u.must("pool", "--json")) == "[]" })
 }
@@ -146,9 +146,9 @@ func TestPool_LocalHidesTheMasterWithoutRoot(t *testing.T) {
 	shell(t, fmt.Sprintf("install %s %s && echo public >%s/public && chown -R nobody %[3]s", binary, program, dir))
 	launch(&node{t: t, name: "master", path: "setpriv", log: filepath.Join(dir, "master.log"), env: []string{"HOME=/nonexistent"},
 		args: []string{"--reuid=nobody", "--regid=nogroup", "--clear-groups", program, "master", "--listen", at, "--work-dir", state, "--pool-local", filepath.Join(dir, "pool")}})
-	u.awaitOutput(t, "pool burst set", "pool", "set", "--master", at, poolFile(t))
+	u.awaitPrinted(t, "pool burst set", "pool", "set", "--master", at, poolFile(t))
 	out := u.must("run", "--master", at, "--cpus", "1", "--mem", "64", "--", "sh", "-c",
 		fmt.Sprintf(`cat %s/public; for f in %s/* %[1]s/pool/lock; do [ ! -r "$f" ] || echo "sees $f"; done`, dir, state))
 	require.Equal(t, "public\n", out)
-	u.awaitOutput(t, noMachines, "pool", "--master", at, "--json")
+	u.awaitPrinted(t, noMachines, "pool", "--master", at, "--json")
 }

@@ -43,5 +43,5 @@ func TestSecrets_AChangeRestartsTheApp(t *testing.T) {
 	set("team-a/db", "new")
 	testenv.Eventually(t, "it has been replaced", func() bool { return strings.HasSuffix(strings.TrimSpace(tenant.must("apps")), " running") })
 	require.Equal(t, "newnew", tenant.must("exec", "-n", "web.team-a", "--", "cat", "a", "b"))
-	tenant.must("apps", "delete", "/team-a/web")
+	tenant.must("apps", "delete", "/team-a/web", "--yes")
 }
