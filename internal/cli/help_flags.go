@@ -28,7 +28,7 @@ const maxUngroupedFlags = 15
 // first match decides, and flags that match nothing come before all sections.
 var flagTopics = []struct{ title, patterns string }{
 	{"Resources and placement", "cpus mem disk gpus resources attributes region zone on count mpi independent " +
-		"priority preempt max-time gpu-* cdi-dir mesos-task-* *role extra-roles"},
+		"per-host head-port end-with-head exclusive priority preempt max-time gpu-* cdi-dir mesos-task-* *role extra-roles"},
 	{"Membership", "masters expect join gossip* new-member non-voter recover refill-from token zk zk-*"},
 	{"Checks", "check-* health-*"},
 	{"Timeouts", "*-timeout *-interval *-pings *-hold takeover-* overdue-after lease"},

@@ -34,6 +34,7 @@ type operateRequest struct {
 	MaxGrace string `json:"max_grace"` // empty: each task's own
 	Deadline string `json:"deadline"`  // empty: the default; negative: budgets are ignored
 	MarkGone bool   `json:"mark_gone"`
+	Finish   bool   `json:"finish"`
 
 	Role      string                     `json:"role"`
 	Weight    resource.Scalar            `json:"weight"`
@@ -63,7 +64,7 @@ func (in *operateRequest) call() (message.Operate, error) {
 	}
 	grace, errGrace := durationOf("max_grace", in.MaxGrace, -1)
 	deadline, errDeadline := durationOf("deadline", in.Deadline, 0)
-	call.Drain = offer.Drain{MaxGrace: grace, Deadline: deadline, MarkGone: in.MarkGone}
+	call.Drain = offer.Drain{MaxGrace: grace, Deadline: deadline, MarkGone: in.MarkGone, Finish: in.Finish}
 	return call, errors.Join(errGrace, errDeadline)
 }
 
