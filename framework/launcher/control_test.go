@@ -51,26 +51,9 @@ func TestControl_StoredFormat(t *testing.T) {
 		x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
 		require.NoError(t, x.submit(0, array, rescue, files))
 		x.admin(0, queue.Admin{Op: queue.Update, ID: "array", Update: &jobs.Update{Priority: new(4), Timeout: new(jobs.Duration(time.Hour))}})
-		st.List("launcher/", func(entries []store.Entry, _ error) {
-			all := map[string][]byte{}
-			for _, e := range entries {
-				all[e.Key] = e.Value
-			}
-			text, _ := json.MarshalIndent(all, "", " ")
-			require.NoError(t, os.WriteFile(*writeControlFixture, append(text, '\n'), 0o644))
-		})
-		x.Run(time.Second)
+		writeRecords(x, st, *writeControlFixture)
 	}
-	text, err := os.ReadFile("testdata/store-v5.json")
-	require.NoError(t, err)
-	var entries map[string][]byte
-	require.NoError(t, json.Unmarshal(text, &entries))
-	st := store.Memory()
-	for key, value := range entries {
-		_, err = store.Commit(t.Context(), st, store.Change{Key: key, Value: value})
-		require.NoError(t, err)
-	}
-	x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
+	x := openRecords(t, "testdata/store-v5.json")
 	require.NoError(t, x.submit(0, array, rescue, files), "the same content")
 	member := x.inspect(0, "array_5")
 	require.Equal(t, []any{jobs.ReasonHeld, 4, jobs.Duration(time.Hour)}, []any{member.Reason, member.Priority, member.Timeout})
@@ -79,4 +62,64 @@ func TestControl_StoredFormat(t *testing.T) {
 	require.NoError(t, x.call(0, launcher.Request{Cancel: "files"}).err)
 	require.NoError(t, x.wait(0, "rescue").Err())
 	require.Len(t, x.runs("array"), 2)
+}
+
+var writeGangFixture = flag.String("write-gang-fixture", "", "write the records of TestControl_StoredGang to this new file")
+
+// The fixture has a gang as sbatch submits it, which was held and requeued, and one that waits for its end.
+func TestControl_StoredGang(t *testing.T) {
+	t.Parallel()
+	spec := offer.Variable{Name: "MEROS_SLURM_SPEC", Value: `{"Tasks":[2,1],"CPUs":[2,1],"Output":"%j.out","Umask":18,"Masters":["127.0.0.1:5050"]}`}
+	head := job("head", "1m")
+	head.Task.Command.Environment = append(head.Task.Command.Environment, spec)
+	head.Task.Labels = []resource.Label{{Key: "slurm.size", Value: "2 3 3 64"}, {Key: "slurm.user", Value: "ada"}}
+	request := launcher.Request{Groups: []launcher.Group{
+		{ID: "g", EndWithFirst: true, Tasks: []launcher.Task{head, job("worker", "100h")}},
+		{ID: "next", AfterAny: []string{"g"}, Held: true, Tasks: []launcher.Task{job("n1", "1s"), job("n2", "1s")}}}}
+	if *writeGangFixture != "" {
+		st := store.InCluster()
+		x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
+		require.NoError(t, x.call(0, request).err)
+		x.Run(10 * time.Second)
+		x.admin(0, queue.Admin{Op: queue.Hold, ID: "g"})
+		x.admin(0, queue.Admin{Op: queue.Requeue, ID: "g"})
+		x.Run(10 * time.Second)
+		writeRecords(x, st, *writeGangFixture)
+	}
+	x := openRecords(t, "testdata/store-v5-gang.json")
+	require.NoError(t, x.call(0, request).err, "the same content")
+	g := x.inspect(0, "g")
+	require.Equal(t, []any{jobs.ReasonHeld, "2 3 3 64", "ada"}, []any{g.Reason, g.Labels["slurm.size"], g.Labels["slurm.user"]})
+	require.True(t, x.inspect(0, "next").Held)
+	x.admin(0, queue.Admin{Op: queue.Release, ID: "next"})
+	x.admin(0, queue.Admin{Op: queue.Release, ID: "g"})
+	require.NoError(t, x.wait(0, "next").Err())
+	r := x.wait(0, "g")
+	require.Equal(t, []any{2, "ended with the first member"}, []any{r.Attempts, r.Members[1].Message})
+	require.Contains(t, x.runs("head")[0].Task.Command.Environment, spec)
+}
+
+func writeRecords(x *fleet, st store.Store, path string) {
+	st.List("launcher/", func(entries []store.Entry, _ error) {
+		all := map[string][]byte{}
+		for _, e := range entries {
+			all[e.Key] = e.Value
+		}
+		text, _ := json.MarshalIndent(all, "", " ")
+		require.NoError(x.t, os.WriteFile(path, append(text, '\n'), 0o644))
+	})
+	x.Run(time.Second)
+}
+
+func openRecords(t *testing.T, path string) *fleet {
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	var entries map[string][]byte
+	require.NoError(t, json.Unmarshal(text, &entries))
+	st := store.Memory()
+	for key, value := range entries {
+		_, err = store.Commit(t.Context(), st, store.Change{Key: key, Value: value})
+		require.NoError(t, err)
+	}
+	return newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
 }
