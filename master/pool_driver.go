@@ -178,10 +178,8 @@ func (d *poolDriver) perform(effects []poolcore.Effect) {
 			})
 		case poolcore.Release:
 			d.begin(func(ctx context.Context) poolcore.Event {
-				if hook := m.pools.beforeRemoval; hook != nil {
-					if err := hook(ctx, e.Slave); err != nil && d.ctx.Err() == nil {
-						d.ep.log.Warn("failed to keep a slave's history; it is removed all the same", "slave", e.Slave, "err", err)
-					}
+				if err := m.keepHistory(ctx, e.Slave); err != nil && d.ctx.Err() == nil {
+					d.ep.log.Warn("failed to keep a slave's history; it is removed all the same", "slave", e.Slave, "err", err)
 				}
 				return poolcore.Released{Pool: e.Pool, Key: e.Key}
 			})

@@ -15,9 +15,7 @@ import (
 )
 
 type poolState struct {
-	// beforeRemoval, if set, is called while an idle slave is still connected, before it is marked gone.
-	beforeRemoval func(ctx context.Context, slave offer.SlaveID) error
-	problems      atomic.Pointer[[]mastercore.Problem]
+	problems atomic.Pointer[[]mastercore.Problem]
 }
 
 // SetPool adds a pool, or replaces the one of its name. That ends a pause, and forgets the sizes that
