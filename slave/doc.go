@@ -83,7 +83,7 @@
 //   - self_check.go: how the disk is probed; reporting a problem to the masters.
 //   - blame.go: when a full disk, and not the task, is to blame for a failure.
 //   - sandboxes.go: creating sandboxes; attaching, creating and destroying persistent volumes.
-//   - volume_http.go, volume_save.go, volume_restore.go: who may copy a volume, and how.
+//   - volume_*.go: who may copy a persistent volume; saving, restoring and replacing it.
 //   - history.go: how long the records of ended tasks are kept; what the leader copies before
 //     a pool removes the slave.
 //
