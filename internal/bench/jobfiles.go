@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -77,7 +78,12 @@ func (o *filesOptions) run(ctx context.Context, r *report) error {
 	}
 	defer os.RemoveAll(dir)
 	store := &countingStore{Dir: filestore.Dir(filepath.Join(dir, "store")), size: int64(o.shared)<<20 + 1}
-	cfg := meros.Config{Dir: filepath.Join(dir, "node"), Listen: "127.0.0.1:0"}
+	ln, err := net.Listen("tcp", "127.0.0.1:0") // a node with a directory needs a fixed port
+	if err != nil {
+		return err
+	}
+	_ = ln.Close()
+	cfg := meros.Config{Dir: filepath.Join(dir, "node"), Listen: ln.Addr().String()}
 	cfg.Master.Batch, cfg.Master.Files, cfg.Slave.Resources = batch.New(), store, resource.Must("cpus:4;mem:1024")
 	node, err := meros.New(cfg)
 	if err != nil {
