@@ -297,6 +297,7 @@ const (
 	labelSize      = "slurm.size" // nodes, tasks, cpus and a node's MB, with blanks between them
 	labelPartition = "slurm.partition"
 	labelAccount   = "slurm.account"
+	labelRequeue   = "slurm.requeue"
 )
 
 func (b *batchJob) labels(l *layout, me *cmdutil.Whoami, defaultPartition string) map[string]string {
@@ -310,6 +311,9 @@ func (b *batchJob) labels(l *layout, me *cmdutil.Whoami, defaultPartition string
 	}
 	if me.Name != "" { // the launcher may put a prefix before the job's own name
 		labels["slurm.name"] = b.name
+	}
+	if o.has("no-requeue") {
+		labels[labelRequeue] = "no"
 	}
 	maps.DeleteFunc(labels, func(_, value string) bool { return value == "" })
 	return labels

@@ -66,14 +66,20 @@ func (c *call) control(verb, id string) error {
 		return c.jobs.Hold(c.ctx, id)
 	case "release":
 		return c.jobs.Release(c.ctx, id)
-	case "requeuehold":
+	}
+	j, err := c.jobs.Get(c.ctx, id)
+	if err != nil {
+		return err
+	}
+	if j.Labels[labelRequeue] == "no" {
+		return fmt.Errorf("job %s was submitted with --no-requeue", id)
+	}
+	if verb == "requeuehold" {
 		if err := c.jobs.Hold(c.ctx, id); err != nil {
 			return err
 		}
 	}
-	if j, err := c.jobs.Get(c.ctx, id); err != nil {
-		return err
-	} else if j.State.Ended() {
+	if j.State.Ended() {
 		return c.jobs.Retry(c.ctx, id)
 	}
 	return c.jobs.Requeue(c.ctx, id)
