@@ -30,7 +30,8 @@ type benchmark struct {
 func benchmarks() []benchmark {
 	return slices.Concat([]benchmark{
 		launchBenchmark(), offerBenchmark(), failoverBenchmark(), recoverBenchmark(), recordBenchmark(), memoryBenchmark(),
-		startsBenchmark(), runCountBenchmark(), batchBenchmark(), filesBenchmark(), slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(),
+		startsBenchmark(), runCountBenchmark(), batchBenchmark(), slurmBenchmark(), filesBenchmark(),
+		slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(),
 		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(), controllerBenchmark(), servicesBenchmark(),
 		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(), stallBenchmark(),
 		traceBenchmark(), gpuBenchmark(), planBenchmark(),

@@ -1,0 +1,52 @@
+package slurm
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/slurmcluster"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+)
+
+const clientsBin = "/var/cache/meros/slurm-clients/bin" // from .ci/install
+
+// TestClients_RunUnchanged runs a program for each client. It creates the file "running" once it has
+// a job that waits for the file "failed-over". Then it has one job fail, and cancels another.
+func TestClients_RunUnchanged(t *testing.T) {
+	testenv.Root(t)
+	testenv.Programs(t, clientsBin+"/python")
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 4*testenv.Timeout)
+	defer cancel()
+	c, err := slurmcluster.StartMeros(ctx, 3, "batch", "batch", "whole") // Parsl asks for whole nodes
+	closeAtEnd(t, c)
+	require.NoError(t, err)
+	require.NoError(t, os.CopyFS(filepath.Join(c.Home(), "clients"), os.DirFS("testdata/clients")))
+
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer cancel()
+	clients := []string{"dask", "submitit", "parsl"}
+	for _, name := range clients {
+		all.Go(func() {
+			out, err := c.Shell(ctx, name, "PATH=$PATH:"+clientsBin+" PYTHONPATH=~/clients exec python ~/clients/with_"+name+".py")
+			assert.NoError(t, err, name)
+			assert.Equal(t, "succeeded\nfailed\ncancelled\n", out, name)
+		})
+	}
+	for _, name := range clients {
+		testenv.Eventually(t, "a job of "+name+" runs", func() bool {
+			_, err := os.Stat(filepath.Join(c.Home(), name, "running"))
+			return err == nil || t.Failed()
+		})
+	}
+	require.NoError(t, c.FailOver(ctx))
+	require.NoError(t, os.WriteFile(filepath.Join(c.Home(), "failed-over"), nil, 0o644))
+	all.Wait()
+}
