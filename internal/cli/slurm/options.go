@@ -67,7 +67,11 @@ func (t optionTable) help() (text string) {
 type optionError struct{ error }
 
 func badValue(name, value string, allowed any) error {
-	return &optionError{fmt.Errorf("--%s %.80q: %v", name, value, allowed)}
+	err := fmt.Errorf("--%s %.80q: %v", name, value, allowed)
+	if name == "cpus-per-task" { // for which Slurm exits with 1
+		return err
+	}
+	return &optionError{err}
 }
 
 // long finds an option by its name, or by a prefix that no other has.

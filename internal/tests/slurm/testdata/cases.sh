@@ -16,6 +16,15 @@ await() {
   done
 }
 
+# Slurm refuses to change a job while its database gives that job an index.
+scontrol() {
+  local status
+  while status=0; command scontrol "$@" 2>.error || status=$?; grep -q 'DB index is being set' .error; do sleep 0.5; done
+  cat .error >&2
+  rm .error
+  return $status
+}
+
 # all_in STATE says whether sacct shows the job, or all its members, in that state.
 all_in() { [ "$(sacct -X -n -P -o state -j "$id" | cut -d' ' -f1 | sort -u)" = "$1" ]; }
 reaches() { await all_in "$1"; }
@@ -139,7 +148,7 @@ for script in missing.sh plain.sh empty.sh bogus.sh; do try sbatch $script; done
 try sbatch --wrap true good.sh
 
 ### sbatch-bad-options
-for option in --bogus --time=x --mem=x --cpus-per-task=x --array=a,b --partition=nosuch --dependency=bogus:1 '--mem=1G --mem-per-cpu=1G'; do
+for option in --bogus --time=x --mem=x --cpus-per-task=0 --array=a,b --partition=nosuch --dependency=bogus:1 '--mem=1G --mem-per-cpu=1G'; do
   try sbatch $option --wrap true
 done
 
