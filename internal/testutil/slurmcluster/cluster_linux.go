@@ -103,7 +103,7 @@ func (c *Cluster) awaitNodes(ctx context.Context, n int) error {
 	var last error
 	err := shopcluster.Await(ctx, "the nodes are idle", func() bool {
 		var states string
-		states, last = c.Shell(ctx, "", "sinfo -h -N -o %t")
+		states, last = c.Shell(ctx, "", "sinfo -h -N -o '%N %t' | sort -u | cut -d' ' -f2") // a node has a line for each partition
 		return slices.Equal(strings.Fields(states), slices.Repeat([]string{"idle"}, n))
 	})
 	if err != nil {
