@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -96,6 +97,7 @@ func TestVolumeArchive(t *testing.T) {
 		archive []byte
 	}{
 		{"cut off", nil}, {"cut off", one[:len(one)-1024]}, {"cut off", one[:1000]},
+		{"no entries", make([]byte, 10240)}, {"data follow the end marker", slices.Concat(one, one)},
 		{`with ".."`, tarOf(t, tar.Header{Name: "../a"})},
 		{"not a directory", tarOf(t, tar.Header{Name: "l", Typeflag: tar.TypeSymlink, Linkname: outside}, tar.Header{Name: "l/a"})},
 		{"more than the volume's 64 MiB", tarOf(t, tar.Header{Name: "a", Size: 64<<20 + 1})},
@@ -123,6 +125,28 @@ func TestVolumeArchive(t *testing.T) {
 	require.NoError(t, send.Close())
 	require.Contains(t, <-answered, "a task has started on it meanwhile")
 	whole()
+
+	// The name of an owner counts, unless the caller asks for numbers. Padding is allowed.
+	named := append(tarOf(t, tar.Header{Name: "a", Uname: "root", Uid: owner}), make([]byte, 8192)...)
+	for query, uid := range map[string]int{"": os.Getuid(), "&numeric-owner": owner} {
+		status, text, _ = ask("PUT", query, bytes.NewReader(named))
+		require.Equal(t, 200, status, text)
+		st, err := os.Stat(volume + "/a")
+		require.NoError(t, err)
+		require.EqualValues(t, uid, st.Sys().(*syscall.Stat_t).Uid, query)
+	}
+
+	// A save that a restore overtakes may lack files. This one is larger than a connection's buffers.
+	require.NoError(t, os.Truncate(volume+"/a", 63<<20))
+	r, _ := http.NewRequestWithContext(t.Context(), "GET", "http://"+ln.Addr().String()+"/volumes/archive?role=db&id=v-1", nil)
+	saving, err := client.RoundTrip(r)
+	require.NoError(t, err)
+	defer saving.Body.Close()
+	status, text, _ = ask("PUT", "", bytes.NewReader(one))
+	require.Equal(t, 200, status, text)
+	_, err = io.Copy(io.Discard, saving.Body)
+	require.NoError(t, err)
+	require.Contains(t, saving.Trailer.Get("Meros-Error"), "restored meanwhile")
 
 	m.send(onVolume("t-1", "exec sleep 1000", at("data", false)))
 	m.state("t-1", offer.Running)

@@ -3,6 +3,7 @@ package slave
 import (
 	"archive/tar"
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -24,7 +25,8 @@ func (s *Slave) incomingVolumes() string { return filepath.Join(s.workDir.dir, "
 func maxVolumeEntries(size int64) int { return int(min(10_000+size>>10, 4_000_000)) }
 
 // restoreVolume replaces a volume's content with a tar archive. The archive is unpacked where no task
-// can reach it, and takes the volume's place in one step once it is on disk.
+// can reach it, and takes the volume's place in one step once it is on disk. With the parameter
+// "numeric-owner" the names of owners are ignored.
 func (s *Slave) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeCopy) error {
 	refuse := func(status int, err error) error {
 		return httpError(status, fmt.Sprintf("the volume is unchanged: %v", err))
@@ -98,17 +100,32 @@ func (s *Slave) unpackVolume(conn patientConn, dir string, size int64) error {
 		return nil
 	}
 	body := bufio.NewReaderSize(conn, 64<<10)
-	err = unpack.Tar(conn.r.Context(), root, body, unpack.Options{Rootfs: true, Volume: true, Owner: ownersByName(), Reserve: reserve,
-		MaxBytes: size + 1<<20, MaxEntries: maxVolumeEntries(size)})
-	if err != nil {
+	// Zeros are an end marker, and also what a crash leaves of a file.
+	if head, err := body.Peek(512); err == nil && allZeros(head) {
+		return errors.New("the archive has no entries: it begins with zeros")
+	} else if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	o := unpack.Options{Rootfs: true, Volume: true, Reserve: reserve, MaxBytes: size + 1<<20, MaxEntries: maxVolumeEntries(size)}
+	if !conn.r.URL.Query().Has("numeric-owner") {
+		o.Owner = ownersByName()
+	}
+	if err := unpack.Tar(conn.r.Context(), root, body, o); err != nil {
 		return err
 	}
 	// The sender may still report a failure, by breaking off the request.
-	if rest, err := io.Copy(io.Discard, io.LimitReader(body, 1<<20+1)); err != nil || rest <= 1<<20 {
+	switch rest, err := io.ReadAll(io.LimitReader(body, 1<<20+1)); {
+	case err != nil:
 		return err
+	case !allZeros(rest):
+		return errors.New("data follow the end marker: the archive is damaged, or is several archives in one file")
+	case len(rest) > 1<<20:
+		return errors.New("more than 1 MiB follows the end of the archive")
 	}
-	return errors.New("more than 1 MiB follows the end of the archive")
+	return nil
 }
+
+func allZeros(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
 
 // ownersByName prefers an owner's name to its number, as tar does: an account may have another number
 // on each host. The IDs of user namespaces have no names.

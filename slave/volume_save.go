@@ -144,8 +144,14 @@ func (zeros) Read(b []byte) (int, error) {
 // saveVolume sends a volume as tar. After a failure the archive lacks its end marker, and the trailer
 // Meros-Error says why. With the parameter "idle" it is a failure if a task has the volume at any time.
 func (s *Slave) saveVolume(w http.ResponseWriter, r *http.Request, c *volumeCopy) error {
-	if _, err := os.Lstat(c.dir); err != nil {
+	dir, err := os.Open(c.dir) // while it is open, no other directory gets its inode
+	if err != nil {
 		return httpError(http.StatusNotFound, "the volume's directory is missing on this slave")
+	}
+	defer dir.Close()
+	before, err := dir.Stat()
+	if err != nil {
+		return err
 	}
 	h := w.Header()
 	h.Set("Content-Type", "application/x-tar")
@@ -155,10 +161,10 @@ func (s *Slave) saveVolume(w http.ResponseWriter, r *http.Request, c *volumeCopy
 	}
 	out := bufio.NewWriterSize(patientConn{w, r}, 64<<10)
 	a := &volumeArchive{w: tar.NewWriter(out), linked: map[[2]uint64]string{}, buf: make([]byte, 64<<10)}
-	err := walkVolume(r.Context(), c.dir, a.add)
+	err = walkVolume(r.Context(), c.dir, a.add)
 	var warnings []string
-	if _, gone := os.Lstat(c.dir); err == nil && gone != nil {
-		err = errors.New("the volume was deleted meanwhile")
+	if now, gone := os.Stat(c.dir); err == nil && (gone != nil || !os.SameFile(before, now)) {
+		err = errors.New("the volume was deleted or restored meanwhile")
 	} else if used := c.user != "" || c.launched.Load(); used && r.URL.Query().Has("idle") {
 		err = errors.New("a task has started on the volume meanwhile")
 	} else if used {
