@@ -93,12 +93,13 @@ func confirmGone(cmd *cobra.Command, c *client.Client, typed string, id offer.Sl
 	if work.NameVolumes(cmd, c, id, true) > 0 {
 		what += ", and the data of these volumes are lost"
 	}
-	return confirmRemoval(cmd, typed, string(id), what)
+	s, _ := c.FindSlave(cmd.Context(), string(id)) // only for its name
+	return confirmRemoval(cmd, typed, string(id), s.Hostname, what)
 }
 
 // confirmRemoval asks before a slave or a framework is removed. Its name is as good as its ID.
-func confirmRemoval(cmd *cobra.Command, typed, id, what string) error {
-	if !strings.HasPrefix(id, typed) {
+func confirmRemoval(cmd *cobra.Command, typed, id, name, what string) error {
+	if strings.EqualFold(typed, name) || !strings.HasPrefix(id, typed) {
 		typed = id
 	}
 	return cmdutil.ConfirmDeletion(cmd, typed, id, what)
@@ -140,7 +141,8 @@ func newTeardown() *cobra.Command {
 			return teardownUnseen(cmd, c, offer.FrameworkID(args[0]), err)
 		}
 		if err == nil {
-			err = confirmRemoval(cmd, args[0], string(id), fmt.Sprintf("the tasks of framework %s are killed, and it can never come back", id))
+			f, _ := c.FindFramework(cmd.Context(), string(id)) // only for its name
+			err = confirmRemoval(cmd, args[0], string(id), f.Name, fmt.Sprintf("the tasks of framework %s are killed, and it can never come back", id))
 		}
 		if err != nil {
 			return err

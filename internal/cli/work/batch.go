@@ -201,10 +201,18 @@ func allMembersQueued(ctx context.Context, jobs *jobclient.Client, array *jobapi
 }
 
 func forgetBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
+	rest := args
 	return eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
+		typed := rest[0]
+		rest = rest[1:]
+		whole := typed == j.ID || typed == fmt.Sprint(j.Number)
+		if !whole && strings.HasSuffix(j.ID, typed) { // a tenant may leave out its prefix
+			byID, err := jobs.Get(cmd.Context(), typed)
+			whole = err == nil && byID.ID == j.ID
+		}
 		// A name stands for the newest job that has it, and after this command for the one before.
-		if !slices.Contains(args, j.ID) && !slices.Contains(args, fmt.Sprint(j.Number)) {
-			if err := cmdutil.ConfirmDeletion(cmd, j.Name, j.ID, "This deletes the record of job "+j.ID); err != nil {
+		if !whole {
+			if err := cmdutil.ConfirmDeletion(cmd, typed, j.ID, "This deletes the record of job "+j.ID); err != nil {
 				return err
 			}
 		}

@@ -1,0 +1,37 @@
+package admin
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
+)
+
+func TestRemoval_ANameMayBeginItsOwnID(t *testing.T) {
+	t.Parallel()
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			http.Error(w, "the removal has arrived", http.StatusInternalServerError)
+		} else if strings.HasPrefix(r.URL.Path, "/service/") {
+			http.Error(w, "no", http.StatusForbidden)
+		} else {
+			fmt.Fprint(w, `{"slaves":[{"id":"s-1","hostname":"s","state":"connected"}],"frameworks":[{"id":"f-1","name":"f"}]}`)
+		}
+	}))
+	defer master.Close()
+	for name, command := range map[string]func() *cobra.Command{"s": newGone, "f": newTeardown} {
+		for typed, want := range map[string]string{name: "the removal has arrived", name + "-": "only abbreviates"} {
+			cmd := command()
+			cmd.SetArgs([]string{typed, "--master", master.URL})
+			cmd.SetIn(strings.NewReader(""))
+			cmd.SetOut(io.Discard)
+			cmd.SetErr(io.Discard)
+			require.ErrorContains(t, cmd.ExecuteContext(t.Context()), want, typed)
+		}
+	}
+}

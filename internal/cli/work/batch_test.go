@@ -1,0 +1,43 @@
+package work
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/master/client"
+)
+
+func TestForget_ATenantMayLeaveOutItsPrefix(t *testing.T) {
+	t.Parallel()
+	const job = `{"id":"ta-refill","name":"ta-fill"}`
+	var forgotten []string
+	jobs := jobclient.New(func(_ context.Context, method, target string, _, out any) error {
+		switch id := path.Base(target); {
+		case method == http.MethodDelete:
+			forgotten = append(forgotten, id)
+			return nil
+		case strings.Contains(target, "?"):
+			return json.Unmarshal([]byte(`{"jobs":[`+job+`]}`), out)
+		case strings.TrimPrefix(id, "ta-") == "refill":
+			return json.Unmarshal([]byte(job), out)
+		}
+		return client.ErrNotFound
+	})
+	cmd := &cobra.Command{}
+	cmd.SetContext(t.Context())
+	cmd.SetIn(strings.NewReader(""))
+	cmd.SetOut(io.Discard)
+	require.ErrorContains(t, forgetBatchJobs(cmd, jobs, []string{"fill"}), `"fill" only abbreviates ta-refill`)
+	require.Empty(t, forgotten)
+	require.NoError(t, forgetBatchJobs(cmd, jobs, []string{"refill"}))
+	require.Equal(t, []string{"ta-refill"}, forgotten)
+}
