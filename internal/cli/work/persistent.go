@@ -124,6 +124,9 @@ func findVolumes(ctx context.Context, cmd *cobra.Command, s *restSession) (*volu
 			v.host = client.Slave{ID: v.Slave, Hostname: string(v.Slave), State: "gone"}
 			v.State = "lost"
 		}
+		if v.host.State == "unreachable" && (v.State == "in-use" || v.State == "idle") {
+			v.State = "unreachable"
+		}
 		v.Hostname = v.host.Hostname
 	}
 	slices.SortFunc(inv.volumes, func(a, b *volume) int { return cmp.Or(cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.ID, b.ID)) })

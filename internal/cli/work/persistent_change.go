@@ -12,9 +12,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/base/poolnames"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/resource"
 )
+
+// afterInterruption is what an interrupted command leaves behind.
+var afterInterruption = map[string]string{
+	"save":    "no whole archive was written",
+	"restore": "the volume keeps its old data, unless all of the archive had been sent",
+	"move":    "no data are lost; meros volumes shows where they are",
+	"delete":  "meros volumes shows whether the volume is still there",
+}
 
 // volumeCommand returns a command whose first argument names a volume. Named is that name in full.
 func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList, v *volume, named string, args []string) error) *cobra.Command {
@@ -33,12 +43,27 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 			return fmt.Errorf("%v is %s: Marathon takes care of it", v, v.State)
 		}
 		if err = run(inv, v, named, args); err != nil && cmd.Context().Err() != nil {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "interrupted: %s", afterInterruption[cmd.Name()])
 			return cmdutil.Interrupted(cmd.Context())
 		}
 		return err
 	})
 	cmd.Long = long + "\n\nVOLUME is a volume's ID, or an app that has only one."
 	return cmd
+}
+
+// addTargetFlags adds the flags that checkTarget and upload read.
+func addTargetFlags(cmd *cobra.Command) {
+	cmd.Flags().Bool("reclaimable", false, "accept a slave that its provider may take back, with the data")
+	cmd.Flags().Bool("numeric-owner", false, "keep the numbers of owners and ignore their names, for an app with an image or a numeric user")
+}
+
+// checkTarget refuses a reclaimable slave. Naming a slave lifts the constraint that keeps volumes off those.
+func (inv *volumeList) checkTarget(to client.Slave) error {
+	if accepted, _ := inv.cmd.Flags().GetBool("reclaimable"); !accepted && to.Attributes[poolnames.Reclaimable] == "true" {
+		return fmt.Errorf("slave %s is reclaimable: its provider may take it back, with the data; choose another, or add --reclaimable", to.Hostname)
+	}
+	return nil
 }
 
 func newVolumeSave() *cobra.Command {
@@ -107,10 +132,19 @@ leaves the old data whole.`
 		gone := v.host.State == "gone"
 		first := marathonapi.VolumeRequest{Target: gone}
 		switch {
+		case to != "" && !gone && v.host.State != "connected":
+			return fmt.Errorf("slave %s is %s; if it will not come back, run meros gone %s first", v.Hostname, v.host.State, v.Slave)
 		case to != "" && !gone:
 			return cmdutil.BadFlag("to", to, "is only for a volume whose slave is gone; use meros volumes move")
 		case to != "":
-			first.Slave, err = cmdutil.SlaveID(inv.cmd.Context(), inv.master, to)
+			host, err := inv.master.FindSlave(inv.cmd.Context(), to)
+			if err == nil {
+				err = inv.checkTarget(host)
+			}
+			if err != nil {
+				return cmdutil.WithHint(err, "meros slaves")
+			}
+			first.Slave = host.ID
 		case !gone:
 			if err = inv.checkReach(v); err != nil && v.host.State != "connected" {
 				return fmt.Errorf("%w; if it will not come back, run meros gone %s first", err, v.Slave)
@@ -139,7 +173,9 @@ leaves the old data whole.`
 		return inv.withHold(v, first, func(ctx context.Context, h *volumeHold) (err error) {
 			host, id := v.host, v.ID
 			if err = h.stop(ctx); err == nil && gone {
-				host, err = h.awaitTarget(ctx)
+				if host, err = h.awaitTarget(ctx); err != nil && host.ID != "" {
+					err = fmt.Errorf("%w, or choose another slave with --to", err)
+				}
 				id = fmt.Sprint(h.Target, ".", v.n)
 			}
 			archive := inv.progress(in, "restoring", total)
@@ -156,6 +192,7 @@ leaves the old data whole.`
 		})
 	})
 	cmd.Flags().StringVar(&to, "to", "", "the `slave` for the new volume, if the old one's is gone; by default any that fits")
+	addTargetFlags(cmd)
 	cmdutil.AddYes(cmd)
 	return cmd
 }
@@ -178,6 +215,9 @@ has room, and starts there when the copy is on disk. A move that fails leaves it
 			return nil
 		case to.State != "connected" || to.Draining || to.Deactivated:
 			return fmt.Errorf("slave %s takes no new work; meros slaves shows why", to.Hostname)
+		}
+		if err := inv.checkTarget(to); err != nil {
+			return err
 		}
 		if err := inv.checkReach(v); err != nil {
 			return err
@@ -218,6 +258,7 @@ has room, and starts there when the copy is on disk. A move that fails leaves it
 		})
 	})
 	cmd.Flags().BoolVar(&stop, "stop", false, "stop the instance first, if its own constraints keep the new volumes from being placed")
+	addTargetFlags(cmd)
 	return cmd
 }
 

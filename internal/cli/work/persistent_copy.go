@@ -102,7 +102,11 @@ func (inv *volumeList) upload(ctx context.Context, to client.Slave, role, id str
 		sent.Store(err == nil)
 		_ = send.CloseWithError(err)
 	}()
-	resp, err := inv.archive(ctx, http.MethodPut, to, url.Values{"role": {role}, "id": {id}}, body)
+	query := url.Values{"role": {role}, "id": {id}}
+	if numeric, _ := inv.cmd.Flags().GetBool("numeric-owner"); numeric {
+		query.Set("numeric-owner", "true")
+	}
+	resp, err := inv.archive(ctx, http.MethodPut, to, query, body)
 	if err == nil {
 		return resp.Body.Close()
 	}

@@ -1,0 +1,102 @@
+package work
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/meros-project/meros/framework/marathon/spec"
+)
+
+// onVolumes runs meros volumes on /db, whose slave "old" is in a state. The slave "spot" is reclaimable.
+// One server stands for the masters, Marathon and both slaves; put gets the upload.
+func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...string) (string, error) {
+	routes := http.NewServeMux()
+	for path, answer := range map[string]string{
+		"/slaves": `{"slaves":[{"id":"s-1","hostname":"old","state":"` + state + `","pid":"slave@HOST"},
+			{"id":"s-2","hostname":"spot","state":"connected","pid":"slave@HOST","attributes":{"meros.reclaimable":"true"}}]}`,
+		"/service/marathon/ping":          `{}`,
+		"/service/marathon/v2/volumes":    `{"volumes":[{"id":"v","appId":"/db","role":"db","slaveId":"s-1","state":"idle","paths":["data"],"sizes":[1]}]}`,
+		"/service/marathon/v2/volumes/db": `{"stopped":true,"target":"w","targetSlaveId":"s-2"}`,
+		"/volumes":                        `{"volumes":[{"id":"w.0","role":"db","bytes":0}]}`,
+		"GET /volumes/archive":            `archive`,
+	} {
+		routes.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprint(w, strings.ReplaceAll(answer, "HOST", r.Host))
+		})
+	}
+	routes.HandleFunc("PUT /volumes/archive", func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		put(w, r)
+	})
+	server := httptest.NewServer(routes)
+	defer server.Close()
+	var out strings.Builder
+	cmd := newVolumes()
+	cmd.SetArgs(append(args, "--master", server.URL))
+	cmd.SetIn(strings.NewReader("archive"))
+	cmd.SetOut(&out)
+	cmd.SetErr(&out)
+	err := cmd.ExecuteContext(ctx)
+	return out.String(), err
+}
+
+func TestVolumes_TargetFlags(t *testing.T) {
+	t.Parallel()
+	for state, args := range map[string][]string{"connected": {"move", "/db", "spot"}, "gone": {"restore", "/db", "-", "--to", "spot"}} {
+		numeric := make(chan bool, 3)
+		put := func(_ http.ResponseWriter, r *http.Request) { numeric <- r.URL.Query().Has("numeric-owner") }
+		_, err := onVolumes(t.Context(), state, put, args...)
+		require.ErrorContains(t, err, "slave spot is reclaimable")
+		require.Empty(t, numeric)
+		for _, want := range []bool{false, true} {
+			_, err = onVolumes(t.Context(), state, put, append(args, "--reclaimable", fmt.Sprint("--numeric-owner=", want))...)
+			require.NoError(t, err)
+			require.Equal(t, want, <-numeric)
+		}
+	}
+}
+
+func TestVolumes_OnAnUnreachableSlave(t *testing.T) {
+	t.Parallel()
+	out, err := onVolumes(t.Context(), "unreachable", nil)
+	require.NoError(t, err)
+	require.Regexp(t, `v\.0 .* unreachable\n`, out)
+	_, err = onVolumes(t.Context(), "unreachable", nil, "restore", "/db", "-", "--to", "spot")
+	require.ErrorContains(t, err, "run meros gone s-1 first")
+}
+
+func TestVolumes_SaysWhatAnInterruptionLeaves(t *testing.T) {
+	t.Parallel()
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	out, err := onVolumes(ctx, "connected", func(_ http.ResponseWriter, r *http.Request) {
+		interrupt()
+		<-r.Context().Done()
+	}, "move", "/db", "spot", "--reclaimable")
+	require.ErrorIs(t, err, context.Canceled)
+	require.Contains(t, out, "interrupted: no data are lost")
+}
+
+func TestVolumes_TheManualsAppIsValid(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/volumes.md")
+	require.NoError(t, err)
+	_, example, _ := strings.Cut(string(page), "```yaml")
+	example, _, _ = strings.Cut(example, "```")
+	var app map[string]any
+	require.NoError(t, yaml.Unmarshal([]byte(example), &app))
+	body, err := json.Marshal(app)
+	require.NoError(t, err)
+	_, refusal := spec.ReadApp(spec.NewApp("/team-a/db"), "/", body)
+	require.Nil(t, refusal)
+}
