@@ -100,6 +100,10 @@ func poolMarks(s *offer.Slave) []offer.Attribute {
 	return nil
 }
 
+// holdsMachine reports whether the slave must not be pruned. Its pool would take it for gone, and
+// delete the machine with its disk.
+func (s *slave) holdsMachine() bool { return s.state == slaveUnreachable && planner.InPool(&s.info) }
+
 // pruneAge returns how long an unreachable or gone slave stays in the registry.
 func (c *Core) pruneAge(s *slave) time.Duration {
 	if s.state == slaveGone && planner.InPool(&s.info) {

@@ -155,7 +155,7 @@ func (c *Core) prune() {
 	count := 0
 	for n := c.maxSlave; n >= 1; n-- {
 		s := c.slaves.get(n)
-		if s == nil || s.busy || s.since.IsZero() || s.state != slaveUnreachable && s.state != slaveGone {
+		if s == nil || s.busy || s.since.IsZero() || s.state != slaveUnreachable && s.state != slaveGone || s.holdsMachine() {
 			continue
 		}
 		count++

@@ -466,6 +466,9 @@ func (w *world) slave(id string, plain []string, named map[string]string) offer.
 	if named["rack"] != "" {
 		s.Attributes = []offer.Attribute{{Name: "rack", Text: named["rack"]}}
 	}
+	if named["machine"] != "" {
+		s.Attributes = append(s.Attributes, offer.Attribute{Name: "meros.machine", Text: named["machine"]})
+	}
 	return s
 }
 
