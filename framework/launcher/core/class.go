@@ -60,7 +60,7 @@ func (c *Core) classOf(m *member, s *set) *class {
 		s = new(set)
 	}
 	k := &class{key: string(key), refs: 1, role: m.unit.role, policy: t.Policy, set: s, want: t.need(), resident: t.resident(), ports: t.Ports,
-		accepted: t.AcceptedRoles, function: t.function(), private: t.Task.Private(), recent: t.Task.NeedsRecentSlave(), slave: t.Slave}
+		accepted: t.AcceptedRoles, function: t.function(), private: t.Task.Private(), recent: t.needsRecentSlave(), slave: t.Slave}
 	k.shape = k.key
 	if t.Set == "" {
 		k.shape = k.key[:len(k.key)-len(s.name)]
@@ -102,6 +102,12 @@ func (c *Core) classOf(m *member, s *set) *class {
 	return k
 }
 
+// needsRecentSlave reports whether a slave of release 3 or older would fail the task. Unit.Private
+// alone does not keep a task from such a slave, because one with volumes also takes plain offers.
+func (t *Task) needsRecentSlave() bool {
+	return t.Task.NeedsRecentSlave() || t.Task.Private() || t.Task.StopSignal != 0
+}
+
 // classKey encodes everything by which classes differ.
 func (c *Core) classKey(m *member, s *set) []byte {
 	text := func(b []byte, x string) []byte {
@@ -115,7 +121,7 @@ func (c *Core) classKey(m *member, s *set) []byte {
 	if t.Task.Private() {
 		needs |= 1
 	}
-	if t.Task.NeedsRecentSlave() {
+	if t.needsRecentSlave() {
 		needs |= 2
 	}
 	b = append(b, needs)

@@ -190,6 +190,10 @@ func (w *world) task(f []string) Task {
 			t.Lineage = value
 		case key == "logs":
 			t.Task.Files = &offer.Files{Logs: true}
+		case key == "private":
+			t.Task.Discovery = &offer.Discovery{Name: "db", Access: offer.AccessCluster}
+		case key == "stop-signal":
+			t.Task.StopSignal, _ = offer.ParseSignal(value)
 		case key == "last":
 			t.LastRetry = true
 		case key == "function":
