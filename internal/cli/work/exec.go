@@ -28,7 +28,8 @@ func newExec() *cobra.Command {
 	f := &execFlags{}
 	cmd := cmdutil.ClientCommand("exec [flags] TASK -- COMMAND [ARGUMENT...]", "Run a command inside a running task's container", f.run)
 	cmd.Long = `Run a command inside a running task's container, connected to this terminal's input and output, and
-exit with the command's status. TASK is an id, a name or a unique id prefix.`
+exit with the command's status. TASK is an id, a name, a unique id prefix, or the id of a Marathon app
+with one instance.`
 	cmd.Example = `  meros exec run-1a2b3c -- ps ax
   meros exec -t run-1a2b3c -- sh`
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -68,7 +69,7 @@ func (f *execFlags) run(cmd *cobra.Command, c *client.Client, args []string) err
 			spec.Command.Environment = append(spec.Command.Environment, offer.Variable{Name: "TERM", Value: name})
 		}
 	}
-	task, err := findTask(cmd, c, args[0])
+	task, err := findTaskOrInstance(cmd, c, args[0])
 	if err != nil {
 		return err
 	}
@@ -98,7 +99,7 @@ the task running. If the task has a terminal, Ctrl-C goes to the task, and Ctrl-
 }
 
 func (f *attachFlags) run(cmd *cobra.Command, c *client.Client, args []string) error {
-	task, err := findTask(cmd, c, args[0])
+	task, err := findTaskOrInstance(cmd, c, args[0])
 	if err != nil {
 		return err
 	}

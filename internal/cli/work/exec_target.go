@@ -1,0 +1,51 @@
+package work
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+)
+
+// findTaskOrInstance is findTask that also takes the ID of a Marathon app or pod for its only task.
+func findTaskOrInstance(cmd *cobra.Command, c *client.Client, name string) (client.Task, error) {
+	task, notFound := findTask(cmd, c, name)
+	if !errors.Is(notFound, client.ErrNotFound) {
+		return task, notFound
+	}
+	within, _ := cmd.Flags().GetString("framework")
+	framework, err := cmdutil.FrameworkID(cmd.Context(), c, within)
+	if err != nil {
+		return client.Task{}, err
+	}
+	tasks, err := c.Tasks(cmd.Context(), client.TaskFilter{Framework: framework})
+	if err != nil {
+		return client.Task{}, err
+	}
+	return onlyInstance(name, tasks, notFound)
+}
+
+// onlyInstance returns the one task of an app that has not ended, or notFound if there is none.
+func onlyInstance(name string, tasks []client.Task, notFound error) (client.Task, error) {
+	id := "/" + strings.Trim(name, "/")
+	tasks = slices.DeleteFunc(slices.Clone(tasks), func(t client.Task) bool {
+		app, _ := instanceOf(t.ID)
+		return t.State.Terminal() || !strings.EqualFold(app, id)
+	})
+	switch len(tasks) {
+	case 0:
+		return client.Task{}, notFound
+	case 1:
+		return tasks[0], nil
+	}
+	several := &client.AmbiguousError{Kind: "task", Name: name}
+	for _, t := range tasks {
+		several.Candidates = append(several.Candidates, fmt.Sprintf("%s (%v in %s)", t.ID, t.State, t.Framework))
+	}
+	return client.Task{}, cmdutil.Usagef("%v; give one task's id", several)
+}
