@@ -61,3 +61,14 @@ func TestLoad_LeaderEpochFixture(t *testing.T) {
 	w.begin()
 	require.Nil(t, w.c.restore)
 }
+
+// The fixture is a store as this package first wrote it for stopSignal and onChange.
+func TestLoad_StopSignalAndOnChangeFixture(t *testing.T) {
+	const app = `{"id":"web","cmd":"serve","stopSignal":"SIGQUIT","env":{"PASSWORD":{"secret":"db"}},
+		"secrets":{"db":{"source":"store:a/db","onChange":"restart"}}}`
+	w := loadFixture(t, "store-stop-signal.json")
+	require.Len(t, w.waits, 1)
+	require.Equal(t, 3, w.waits[0].Task.StopSignal)
+	require.Equal(t, "restart", w.c.latest("/web").def.Secrets["db"].OnChange)
+	require.NotContains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(app)}), "launch", "it is the same app")
+}
