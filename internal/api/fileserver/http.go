@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"mime"
@@ -37,6 +38,23 @@ type caller struct {
 	// otherwise the request's own.
 	forTask bool
 	tenant  context.Context
+}
+
+// seesStore reports whether the caller may learn where the store is. What a slave is told reaches
+// the task's tenant.
+func (c caller) seesStore() bool { return c.space == files.SpaceOf("") }
+
+// withoutLocation replaces an error that names a path or an address of the store.
+func (s *Server) withoutLocation(err error) error {
+	_, worded := errors.AsType[*files.Error](err)
+	located := errors.As(err, new(*fs.PathError)) || errors.As(err, new(*url.Error)) || strings.Contains(err.Error(), s.cfg.Store.String())
+	if worded || !located {
+		return err
+	}
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		return fmt.Errorf("the file store is unavailable: %w", errno)
+	}
+	return errors.New("the file store is unavailable")
 }
 
 // TenantOf returns the tenant whose files the caller of ctx writes. Operators share the tenant "".
@@ -104,6 +122,9 @@ func (s *Server) routes() *http.ServeMux {
 				// The cluster had a store, so the task waits until its files have been moved.
 				err = files.Errorf(http.StatusServiceUnavailable, "%v", err)
 			}
+			if err != nil && !c.seesStore() {
+				err = s.withoutLocation(err)
+			}
 			if answer != nil || err != nil {
 				_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(files.Silence))
 				files.Reply(w, answer, err)
@@ -137,6 +158,9 @@ func (s *Server) usage(_ http.ResponseWriter, r *http.Request, c caller) (any, e
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u := files.Usage{Store: s.cfg.Store.String(), Limit: c.limit}
+	if !c.seesStore() {
+		u.Store = "the file store"
+	}
 	for key, e := range s.index {
 		if c.operator || strings.HasPrefix(key, c.space) {
 			u.Files, u.Bytes = u.Files+1, u.Bytes+e.size
@@ -183,7 +207,8 @@ func (s *Server) checkRoom(c caller, bytes, free int64) error {
 		err = files.Errorf(http.StatusInsufficientStorage, "the tenant has %d bytes of files, and %d more do not fit (allowed by the policy's caps, file_mib: %d MiB, in %d files); %s",
 			own, bytes, c.limit>>20, maxFiles/4, advice)
 	case bytes+s.inFlight > free:
-		err = files.Errorf(http.StatusInsufficientStorage, "the file store is full: %d more bytes would leave the master's log too little of its disk; %s", bytes, advice)
+		s.diskFullAt = time.Now()
+		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: %d more bytes would leave the master's log too little of its disk; %s", bytes, advice)
 	default:
 		return nil
 	}
@@ -293,9 +318,9 @@ func (s *Server) store(ctx context.Context, c caller, ref files.Ref, body *paced
 	case err == nil:
 		s.touch(ref.Key(), ref.Size)
 		s.unwritable = nil
-	case errors.Is(err, syscall.ENOSPC):
-		s.refusals[c.space] = time.Now()
-		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: %v", err)
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		s.diskFullAt = time.Now()
+		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: its disk has no room for %d more bytes", ref.Size)
 	case body.err == nil && ctx.Err() == nil:
 		s.unwritable, s.failedAt = err, time.Now()
 	}

@@ -2,10 +2,13 @@ package fileserver
 
 import (
 	"context"
+	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/master/filestore"
 )
 
 func (r *rig) slaveFor(tenant string) *files.Client {
@@ -102,4 +106,47 @@ func TestUpload_RepeatsWhatWasCollectedMeanwhile(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Equal(t, http.StatusOK, r.status("a", early))
+}
+
+type unwritableStore struct {
+	filestore.Dir
+	errno syscall.Errno
+}
+
+func (s unwritableStore) Put(_ context.Context, key string, _ int64, _ io.Reader) error {
+	return &fs.PathError{Op: "write", Path: s.String() + "/" + key, Err: s.errno}
+}
+
+func TestServer_FullDiskIsNoLimit(t *testing.T) {
+	for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT} {
+		r := newRig(t)
+		r.put("a", files.KindFile, "x")
+		r.server.cfg.Store = unwritableStore{filestore.Dir(r.dir), errno}
+		_, err := r.as("a").PutBytes(t.Context(), files.KindFile, []byte("y"))
+		require.ErrorContains(t, err, "its disk has no room")
+		require.Equal(t, http.StatusInsufficientStorage, files.StatusOf(err))
+		problems := r.server.Problems()
+		require.Len(t, problems, 1)
+		require.Equal(t, "files-disk-full", problems[0].Code)
+	}
+}
+
+func TestServer_OnlyOperatorsSeeWhereTheStoreIs(t *testing.T) {
+	r, ctx := newRig(t), t.Context()
+	r.put("a", files.KindFile, "x")
+	var u files.Usage
+	require.NoError(t, r.as("a").Do(ctx, http.MethodGet, "", nil, &u))
+	require.NotContains(t, u.Store, r.dir)
+	check := func() {
+		for c, sees := range map[*files.Client]bool{r.as("admin"): true, r.as("a"): false, r.slaveFor("a"): false} {
+			_, err := c.PutBytes(ctx, files.KindFile, []byte("y"))
+			require.Error(t, err)
+			require.Equal(t, http.StatusServiceUnavailable, files.StatusOf(err))
+			require.Equal(t, sees, strings.Contains(err.Error(), r.dir), "%v", err)
+		}
+	}
+	r.server.cfg.Store = unwritableStore{filestore.Dir(r.dir), syscall.EROFS}
+	check()
+	require.NoError(t, os.RemoveAll(r.dir))
+	check()
 }

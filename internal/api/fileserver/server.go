@@ -85,7 +85,8 @@ type Server struct {
 	unwritable error // of the last upload, which was at failedAt
 	failedAt   time.Time
 	since      map[string]time.Time // by problem code
-	refusals   map[string]time.Time // the last for lack of room, by space
+	refusals   map[string]time.Time // the last because of a limit, by space
+	diskFullAt time.Time            // of the last refusal for lack of disk space
 }
 
 type entry struct {
@@ -310,6 +311,11 @@ func (s *Server) Problems() (list []offer.Problem) {
 		} else {
 			refused++
 		}
+	}
+	if time.Since(s.diskFullAt) <= offer.ProblemEventTime {
+		add(offer.Problem{Code: "files-disk-full", Severity: offer.SeverityWarning},
+			fmt.Sprintf("has lately refused uploads because the disk of its file store is full; the files take %d MiB", s.used[""]>>20),
+			"Free or enlarge that disk, or forget jobs and run meros files collect.")
 	}
 	if refused > 0 || s.used[""] > s.cfg.Limit/10*9 {
 		add(offer.Problem{Code: "files-full", Severity: offer.SeverityWarning},
