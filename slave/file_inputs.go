@@ -51,7 +51,7 @@ func (p inputProvider) Provides(spec *isolation.Spec) bool {
 }
 
 // reservedName matches the slave's own files in a sandbox.
-var reservedName = regexp.MustCompile(`^(std(out|err)(\.\d+)?(/|$)|\.meros-(result|progress)-)`)
+var reservedName = regexp.MustCompile(`^((std(out|err)(\.\d+|\.lost)?|\.meros-(var-)?tmp)(/|$)|\.meros-(result|progress|page)-)`)
 
 func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
 	wanted := p.s.fileStore.of(spec.Container).Files
@@ -192,7 +192,7 @@ func (p inputProvider) list(ctx context.Context, inputs []offer.Input) (all []fi
 		}
 		for _, e := range tree.Entries {
 			if e.Path = path.Join(in.Path, e.Path); reservedName.MatchString(e.Path) {
-				return nil, fmt.Errorf("input %q: that is the name of the task's own output", e.Path)
+				return nil, fmt.Errorf("input %q: the slave uses that name in a sandbox", e.Path)
 			}
 			all = append(all, e)
 		}
