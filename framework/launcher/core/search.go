@@ -28,6 +28,7 @@ type searcher struct {
 	good     int                   // acceptable slots without a task of the set
 	rejected [MaxConstraints]int   // slots rejected by each rule
 	unfit    int                   // slots that are large enough, but lack the exact resources
+	old      int                   // slots refused for the release of their slave
 	example  [MaxConstraints]*slot // the first slot that each rule rejected
 }
 
@@ -40,7 +41,7 @@ func (c *Core) search(f *roleIndex, k *class, avoid []offer.SlaveID) (*slot, *al
 	}
 	x.c, x.f, x.k, x.driven, x.best, x.got = c, f, k, false, nil, nil
 	x.avoid, x.avoided = avoid, false
-	x.count, x.score, x.looked, x.good, x.unfit = 0, 0, 0, 0, 0
+	x.count, x.score, x.looked, x.good, x.unfit, x.old = 0, 0, 0, 0, 0, 0
 	if k.policy != Spread {
 		f.buildOrders(c)
 		if k.policy == Pack {
@@ -112,7 +113,7 @@ func (x *searcher) accepts(s *slot) bool {
 	k := x.k
 	x.looked++
 	if k.recent && s.old {
-		x.unfit++
+		x.old++
 		return false
 	}
 	for i, r := range k.rules {
