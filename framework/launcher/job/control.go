@@ -47,5 +47,5 @@ const (
 	ReasonLost        Reason = "lost" // with its slave, or killed by the cluster, and not retried
 	ReasonStartFailed Reason = "start_failed"
 	ReasonDirectory   Reason = "directory" // its working directory could not be entered
-	ReasonOutput      Reason = "output"    // an output file could not be opened
+	ReasonOutput      Reason = "output"    // an output file could not be opened, or outputs or logs could not be stored
 )
