@@ -94,13 +94,19 @@ func TestFiles(t *testing.T) {
 		meros submit --id all --in batch:parts --out all --wait -- sh -c 'cat */part >all'; meros fetch all; meros fetch parts parts`)
 	require.Equal(t, "1\n2\n2\n", u.sh(true, "cat all parts/2/part"))
 
+	refuses("meros submit --id some --array 1-2 --out o --wait -- sh -c 'echo x >o; test $MEROS_ARRAY_INDEX = 1'", "")
+	refuses("meros fetch some some", "only 1 of the 2 members")
+	require.Equal(t, "x\n", u.sh(true, "cat some/1/o"))
+
 	t.Log("bad input")
+	refuses("echo 1 >v; meros submit --id twice --in v -- true; echo 2 >v; meros submit --id twice --in v -- true", "content of its --in files")
 	refuses("mkdir other; echo x >other/data.csv; meros submit --in data.csv --in other/data.csv -- true", "two inputs have this name")
 	refuses("ln -s ../data.csv other/up; meros submit --in other -- true", "outside the directory")
 	refuses("meros submit --out ../x -- true", "inside the sandbox")
 	refuses("meros submit --in batch:none -- true", "no job has this ID")
 	refuses("meros submit --wait --in batch:all --in all -- true", `"all": two inputs have this name`)
-	refuses("meros submit --wait --out 'no*' -- true", `the output "no*" is missing`)
+	refuses("meros submit --id absent --wait --out 'no*' -- true", `the output "no*" is missing`)
+	require.EqualValues(t, "output", u.batchJob("absent").Reason)
 	refuses("meros submit --wait --out l -- ln -s ../x l", "outside the directory")
 	refuses("meros submit --wait --out p -- mkfifo p", "not a regular file")
 

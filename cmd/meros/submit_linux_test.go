@@ -80,7 +80,7 @@ func TestSubmit_Options(t *testing.T) {
 	require.Contains(t, notices("logs", "large"), "some output is missing")
 	u.must(job("gaps", "--array 1-2%1 --on hostname=slave-1", idle)...)
 	u.awaitOutput("gaps_1", "up\n")
-	u.fails("only 1 of the 2 members", "logs", "gaps")
+	require.Contains(t, notices("logs", "gaps"), "only 1 of the 2 members have started")
 
 	t.Log("a drain")
 	u.must(job("short", "--max-time 5m --on hostname=slave-1", "echo up; until test -e "+shared+"/gate; do sleep 0.1; done")...)

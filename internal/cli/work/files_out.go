@@ -19,6 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/framework/launcher"
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/jobvars"
@@ -34,7 +35,8 @@ func newFetch() *cobra.Command {
 	cmd := &cobra.Command{Use: "fetch JOB [DIR]", Short: "Download the outputs of a batch job", Args: cmdutil.ArgsOfUse,
 		Long: `Download what a batch job has stored with --out into DIR, by default the current directory. Each member
 of an array gets a directory named after its index. Files that are already there with the same content
-are skipped, so an interrupted download can be repeated.`,
+are skipped, so an interrupted download can be repeated. If some members have not succeeded, the outputs of
+the others are downloaded, and the exit status is 1.`,
 		Example: "  meros fetch plot ./results"}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		s.flags.LeaderWait = batchLeaderWait
@@ -44,11 +46,7 @@ are skipped, so an interrupted download can be repeated.`,
 				return err
 			}
 			t := newTransfer(cmd, s.master)
-			entries, err := t.outputsOf(cmd.Context(), jobs, strings.TrimPrefix(args[0], "batch:"))
-			if err != nil {
-				return err
-			}
-			return t.download(cmd.Context(), entries, append(args, ".")[1], overwrite)
+			return t.fetch(cmd.Context(), jobs, strings.TrimPrefix(args[0], "batch:"), append(args, ".")[1], overwrite)
 		})
 	}
 	s.flags.Add(cmd)
@@ -69,25 +67,26 @@ func endedJobs(ctx context.Context, jobs *jobclient.Client, j jobapi.Job, limit 
 	return members, err
 }
 
-func (t *transfer) outputsOf(ctx context.Context, jobs *jobclient.Client, name string) (entries []files.Entry, err error) {
+func (t *transfer) fetch(ctx context.Context, jobs *jobclient.Client, name, dir string, overwrite bool) error {
 	j, err := jobs.Find(ctx, name)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	sources, err := endedJobs(ctx, jobs, j, 0, jobapi.Succeeded)
 	switch {
 	case err != nil:
-		return nil, err
+		return err
 	case j.State != jobapi.Succeeded && (j.Array == nil || len(sources) == 0):
-		return nil, fmt.Errorf("job %s has no outputs: its state is %s, and they are stored when it succeeds; see meros batch show %[1]s", j.ID, j.State)
+		return fmt.Errorf("job %s has no outputs: its state is %s, and they are stored when it succeeds; see meros batch show %[1]s", j.ID, j.State)
 	}
+	var entries []files.Entry
 	for _, source := range sources {
 		if source.Outputs == "" {
-			return nil, fmt.Errorf("job %s has no outputs that you may read; they are declared with meros submit --out", source.ID)
+			return fmt.Errorf("job %s has no outputs that you may read; they are declared with meros submit --out", source.ID)
 		}
 		tree, err := t.Tree(ctx, source.Outputs)
 		if err != nil {
-			return nil, fmt.Errorf("list the outputs of job %s: %w", source.ID, err)
+			return fmt.Errorf("list the outputs of job %s: %w", source.ID, err)
 		}
 		for _, e := range tree.Entries {
 			if j.Array != nil {
@@ -96,14 +95,14 @@ func (t *transfer) outputsOf(ctx context.Context, jobs *jobclient.Client, name s
 			entries = append(entries, e)
 		}
 	}
-	members := 0
-	for _, n := range j.Children {
-		members += n
+	if err := t.download(ctx, entries, dir, overwrite); err != nil || j.Array == nil {
+		return err
 	}
-	if j.Array != nil && len(sources) < members {
-		cmdutil.PrintNotice(t.out, "only %d of %d members have outputs; the others have not succeeded, or their records have expired", len(sources), members)
+	if members := launcher.Array(*j.Array).Len(); len(sources) < members {
+		return fmt.Errorf("fetched the outputs of only %d of the %d members; the others have not succeeded, or their records have expired; "+
+			"see meros batch show %s", len(sources), members, cmdutil.ShellWord(j.ID))
 	}
-	return entries, nil
+	return nil
 }
 
 // download writes nothing unless all entries can be written.
@@ -229,7 +228,7 @@ func (r *resolver) printStoredLogs(s *subject, out io.Writer, opts client.Output
 			return true, err
 		}
 	}
-	return true, s.checkComplete(shown)
+	return true, s.checkComplete(shown, false, r.cmd.ErrOrStderr())
 }
 
 // printStream prints a stream's rotated parts, the oldest first.

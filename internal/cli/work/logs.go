@@ -21,6 +21,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/meros-project/meros/framework/launcher"
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -40,7 +41,8 @@ gang's ranks or an array's members begin with their IDs. With --follow, a job or
 started is waited for, and a batch job is followed through its retries and later members.
 
 A notice says if the slave has discarded older output. The exit status is 1 if the output of some ranks
-or members is missing. For a failed batch job, the last lines of its standard error follow on standard error.
+or members is missing; members that may yet start, and those after the first 100, do not count. For a
+failed batch job, the last lines of its standard error follow on standard error.
 
 With the ID of a Marathon app or pod, or its last part, print the output of all its instances, each
 line with the instance's name in front. The last instance that has failed within 6 minutes comes first,
@@ -102,7 +104,7 @@ func (f *logsFlags) run(r *resolver, args []string) error {
 		merged := &mergedLogs{client: c, subject: s, tasks: tasks, later: later, read: map[string]bool{}}
 		err = merged.print(cmd.Context(), &checkedWriter{out: out}, opts)
 		if err == nil {
-			err = s.checkComplete(len(merged.read))
+			err = s.checkComplete(len(merged.read), f.follow, cmd.ErrOrStderr())
 		}
 		return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
 	}
@@ -127,13 +129,23 @@ func (r *resolver) showFailure(s *subject, followed bool) {
 	r.showLastLines(s.launcher, j, false)
 }
 
-// checkComplete fails if the output of fewer tasks was shown than an array or a gang has.
-func (s *subject) checkComplete(shown int) error {
+// checkComplete fails if the output of fewer tasks was shown than an array or a gang has. Members that
+// may yet start, and those beyond maxLogInstances, are not missing.
+func (s *subject) checkComplete(shown int, followed bool, notices io.Writer) error {
 	all := len(s.batch.Members)
+	due := all
 	if s.batch.Array != nil {
 		all = launcher.Array(*s.batch.Array).Len()
+		due = all
+		if n := s.batch.Children; !s.ended && !followed {
+			due = n[jobapi.Running] + n[jobapi.BackingOff] + n[jobapi.Succeeded] + n[jobapi.Failed]
+		}
+		due = min(due, maxLogInstances)
 	}
-	if shown >= all {
+	if shown >= due {
+		if shown < min(all, maxLogInstances) {
+			cmdutil.PrintNotice(notices, "only %d of the %d members have started; --follow waits for the others", shown, all)
+		}
 		return nil
 	}
 	return fmt.Errorf("this is the output of only %d of the %d members of %s; meros batch show %s says how it is doing",

@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
+
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
 )
 
 func escapedForScreen(output string, chunk int) string {
@@ -43,4 +45,28 @@ func FuzzScreenWriter(f *testing.F) {
 		require.True(t, utf8.ValidString(shown))
 		require.False(t, strings.ContainsFunc(colours.ReplaceAllString(shown, ""), unicode.IsControl), "%q", shown)
 	})
+}
+
+func TestCheckComplete(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		members, running, shown int
+		ended, followed, fails  bool
+		notice                  string
+	}{
+		"more than are shown":      {members: 150, shown: 100, ended: true},
+		"a gap in those":           {members: 150, shown: 99, ended: true, fails: true},
+		"queued":                   {members: 3, running: 1, shown: 1, notice: "only 1 of the 3 members have started"},
+		"a running one is missing": {members: 3, running: 2, shown: 1, fails: true},
+		"never started":            {members: 3, shown: 1, ended: true, fails: true},
+		"followed to its end":      {members: 3, running: 1, shown: 1, followed: true, fails: true},
+	} {
+		s := &subject{kind: kindBatch, id: "a", ended: c.ended}
+		s.batch = jobapi.Job{Array: &jobapi.Array{First: 1, Last: c.members}, Children: map[jobapi.State]int{jobapi.Running: c.running}}
+		var notices strings.Builder
+		err := s.checkComplete(c.shown, c.followed, &notices)
+		require.Equal(t, c.fails, err != nil, "%s: %v", name, err)
+		require.Equal(t, c.notice == "", notices.Len() == 0, name)
+		require.Contains(t, notices.String(), c.notice, name)
+	}
 }

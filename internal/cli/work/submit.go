@@ -262,7 +262,7 @@ func (f *submitFlags) explain(ctx context.Context, jobs *jobclient.Client, err e
 		}
 	case refusal.Status == http.StatusConflict:
 		if other, err := jobs.Get(ctx, f.id); err == nil {
-			return fmt.Errorf("--id %q: the job %s exists, with another command, script or flags; choose another ID, or use meros batch forget", f.id, other.ID)
+			return fmt.Errorf("--id %q: the job %s exists, with another command, script, flags or content of its --in files; choose another ID, or use meros batch forget", f.id, other.ID)
 		}
 	}
 	return err
