@@ -123,7 +123,7 @@ func (n *diagnosis) text() string {
 		}
 		return fmt.Sprintf("needs %s%s; none of %s that are large enough had exactly that", clip(n.asked.String()), of, formatOffers(n.fits))
 	case oldSlaves:
-		return "needs a slave newer than release 3 for its files or its warning; only older ones have offered enough"
+		return "needs a slave newer than release 3; only older ones have offered enough"
 	case constrained:
 		had := "has none"
 		if n.value.known {
