@@ -220,7 +220,7 @@ func (s *Slave) adopted(e *slavecore.Adopt) {
 	}
 	s.fileStore.expect(e.Container, s.sandbox(e.Framework, kind, id), e.Files)
 	s.live.add(&isolation.Spec{Container: e.Container, Framework: e.Framework, Task: e.Task, Executor: e.Executor,
-		Sandbox: s.sandbox(e.Framework, kind, id)})
+		User: e.User, Sandbox: s.sandbox(e.Framework, kind, id)})
 }
 
 // dirsOf returns the directories that a container uses, with the sandbox last.

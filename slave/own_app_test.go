@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
@@ -40,6 +41,10 @@ func TestSessions_OwnApp(t *testing.T) {
 	require.False(t, enters("ungranted", "marathon", container, id))
 	require.False(t, enters("other user", "marathon", container, id))
 	require.False(t, enters("other", "marathon", container, "blog_db.0a1b2c3d-0000-4000-8000-000000000001"), "the container decides")
+	s.adopted(&slavecore.Adopt{Container: "adopted", Framework: "f-1", Task: id, User: "shop"})
+	require.True(t, enters("other user", "marathon", "adopted", id), "a restart keeps the task's user")
+	require.False(t, enters("owner", "marathon", "adopted", id))
+	s.live.remove("adopted")
 	m.send(&message.Kill{Framework: "f-1", Task: id})
 	for !take(t, "the task's end", m.updates).Status.State.Terminal() {
 	}

@@ -166,6 +166,7 @@ type Adopt struct {
 	Task      offer.TaskID
 	Executor  offer.ExecutorID
 	Files     *offer.Files // of the task
+	User      string       // of the task: its command's, else its framework's
 }
 
 // Kill sends a container the stop signal, or SIGKILL to all its processes if Force is set. Exited

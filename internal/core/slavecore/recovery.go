@@ -370,6 +370,10 @@ func (c *Core) recoverTask(t *task) {
 	default: // it was started, or must not be started any more
 		t.phase, t.submitted = phaseStarting, true
 		c.armTimeLimit(t)
-		c.emit(Adopt{Container: t.container, Framework: t.fw.id, Task: t.info.ID, Files: t.info.Files})
+		user := t.fw.info.User
+		if command := t.info.Command; command != nil && command.User != "" {
+			user = command.User
+		}
+		c.emit(Adopt{Container: t.container, Framework: t.fw.id, Task: t.info.ID, Files: t.info.Files, User: user})
 	}
 }
