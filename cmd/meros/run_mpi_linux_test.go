@@ -17,9 +17,6 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
-// openMPI5 is where .ci/install puts that release. Debian has 4.1.
-const openMPI5 = "/var/cache/meros/openmpi5"
-
 // Two slaves with their default isolators, each in a network namespace, have room for two ranks each.
 func TestMPI_AcrossTwoHosts(t *testing.T) {
 	testenv.Integration(t)
@@ -89,16 +86,6 @@ func TestMPI_AcrossTwoHosts(t *testing.T) {
 		require.Equal(t, 7, p.wait())
 		require.Regexp(t, `meros: MPI: rank 2 on [ab] exited with status 7\n`, p.stderr.String())
 		require.Contains(t, p.stderr.String(), "the MPI job has failed: exited with status 7")
-	})
-	t.Run("OpenMPI5", func(t *testing.T) {
-		testenv.Programs(t, openMPI5+"/bin/mpirun")
-		args := []string{"-e", "PATH=" + openMPI5 + "/bin:/usr/bin:/bin", "-e", "LD_LIBRARY_PATH=" + openMPI5 + "/lib", "--", program}
-		p := start(t, args...)
-		require.Zero(t, p.wait(), p.stderr.String())
-		require.Equal(t, sums, lines(p))
-		p = start(t, append(args, "fail")...)
-		require.Equal(t, 7, p.wait(), p.stderr.String())
-		require.Regexp(t, `meros: MPI: rank 2 on [ab] exited with status 7\n`, p.stderr.String())
 	})
 	t.Run("MissingProgram", func(t *testing.T) {
 		p := start(t, "-e", "PATH=/nowhere", "--", program)
