@@ -228,7 +228,8 @@ type Outcome struct {
 	Status offer.Status
 	// Again is the earliest start of the next attempt, for Retrying.
 	Again time.Time
-	// Why adds an explanation that Status lacks.
+	// Why adds an explanation that Status lacks. With Launching it is set only if the task's volumes
+	// could not be given their new sizes.
 	Why string
 	// Failures and Losses count the attempts that have failed or were lost so far, as Retry does.
 	Failures, Losses int

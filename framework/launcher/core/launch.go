@@ -31,7 +31,11 @@ func (c *Core) accept(s *slot) {
 		m.at.Ports = slices.Collect(l.ports.Values())
 		m.beginAttempt()
 		c.indexAttempt(m)
-		c.emitOutcome(m.outcome(Launching))
+		launching := m.outcome(Launching)
+		if l.sizesKept {
+			launching.Why = "slave " + s.host + " runs an earlier release, which cannot resize volumes"
+		}
+		c.emitOutcome(launching)
 		before = append(before, m.reserveAndCreate(l, s)...)
 		if m.task.VolumesOnly {
 			continue

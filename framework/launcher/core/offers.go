@@ -64,6 +64,7 @@ type allocation struct {
 	fromReservation bool               // found comes from the task's reservation, except for rest
 	rest            resource.Resources // set only with fromReservation
 	resize          []offer.Operation  // that make the reservation fit first
+	sizesKept       bool               // the slave cannot resize the volumes
 }
 
 // taken returns the resources that the allocation takes from the slot's remainder.

@@ -183,7 +183,7 @@ func (c *Core) placeAtVolumes(f *roleIndex, m *member) bool {
 		return false
 	}
 	t := m.task
-	z, ok := t.resizeFrom(l.list)
+	z, ok := t.resizeFrom(l.list, l.s.old)
 	if !ok {
 		m.unit.waitReason = fmt.Sprintf("needs volumes that are not among the %s reserved for it on slave %s", clip(l.list.Unstacked().String()), m.task.Home)
 		return false
@@ -197,7 +197,7 @@ func (c *Core) placeAtVolumes(f *roleIndex, m *member) bool {
 		m.unit.waitReason = fmt.Sprintf("needs ports that slave %s, which has its volumes, does not offer", m.task.Home)
 		return false
 	}
-	c.take(f, l.s, m, &allocation{found: z.own.Add(rest), ports: ports, fromReservation: true, rest: rest.Add(z.missing), resize: z.ops})
+	c.take(f, l.s, m, &allocation{found: z.own.Add(rest), ports: ports, fromReservation: true, rest: rest.Add(z.missing), resize: z.ops, sizesKept: z.kept})
 	return true
 }
 

@@ -15,10 +15,12 @@ type resize struct {
 	ops     []offer.Operation
 	missing resource.Resources // the unreserved resources that ops reserve
 	own     resource.Resources // what the task is launched with, except ports
+	kept    bool               // a volume keeps another size than the task wants
 }
 
 // resizeFrom plans the resize of a reservation. It reports false if held lacks one of the volumes.
-func (t *Task) resizeFrom(held resource.Resources) (z resize, ok bool) {
+// With fixed, the volumes keep their sizes.
+func (t *Task) resizeFrom(held resource.Resources, fixed bool) (z resize, ok bool) {
 	by := held[0].Reservations[len(held[0].Reservations)-1]
 	reserved := func(r resource.Resources) resource.Resources {
 		r, _ = r.Reserve(by) // the master has accepted by
@@ -31,6 +33,9 @@ func (t *Task) resizeFrom(held resource.Resources) (z resize, ok bool) {
 		n := slices.IndexFunc(held, func(r resource.Resource) bool { return r.Volume != nil && r.Volume.ID == VolumeID(t.Task.ID, i) })
 		if n < 0 {
 			return z, false
+		}
+		if fixed && want.Size != held[n].Scalar {
+			want.Size, z.kept = held[n].Scalar, true
 		}
 		before, after := resource.Resources{held[n]}, resource.Resources{held[n]}
 		after[0].Scalar = want.Size
