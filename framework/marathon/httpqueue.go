@@ -149,6 +149,9 @@ func (c *call) queue(path string) *spec.Error {
 		if q.App.Pod != nil {
 			item.App, item.Pod = nil, q.App.Pod
 		}
+		if q.Why != "" {
+			item.Why = append(item.Why, q.Why)
+		}
 		if q.Delay > 0 {
 			item.Why = append(item.Why, fmt.Sprintf("backs off for %v after failures", q.Delay.Round(time.Millisecond)))
 		}

@@ -41,7 +41,7 @@
 //   - drain.go: when the instances of a draining slave are replaced and killed.
 //   - pod.go: how the containers of a pod are placed, and when the pod's instance ends.
 //   - idle_volume.go: which instance gets a persistent volume next, and when it is wiped.
-//   - volume_loss.go: whether an instance restarts or waits when the slave of its volumes is gone.
+//   - volume_loss.go: what follows when volumes are lost, unreachable or not resized, and how it is reported.
 //   - volume_hold.go: how an instance is stopped, and its volumes replaced, while a client copies them.
 //   - problems.go: when a crash loop or a stuck app is reported to operators.
 //

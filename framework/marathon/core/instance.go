@@ -35,6 +35,7 @@ type instance struct {
 	pendingKill      *draft      // the uncommitted draft that kills it
 	reused           *idleVolume // the volumes that it took over; nil if it creates its own
 	wiped            bool        // its persistent volumes go with it
+	notResized       string      // why its volumes kept their old sizes; not stored
 	inactive         bool
 	replaced         bool   // it is in its app's list of that name
 	unreachableTimer *timer // the next step of its unreachable strategy
@@ -381,6 +382,7 @@ func distinct(changes []Change) []Change {
 
 func (c *Core) handlePlacement(i *instance, o *launcher.Outcome) {
 	i.at, i.state = o.Placed, offer.Staging
+	c.noteNotResized(i, o)
 	i.ports = i.def().Ports(o.Placed.Ports)
 	i.app.stopWaiting(i)
 	c.publishCondition(i, "Provisioned")

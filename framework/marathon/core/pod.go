@@ -147,6 +147,7 @@ func (c *Core) handlePartOutcome(p *part, o *launcher.Outcome) (changes []Change
 			c.launchDeferred(p)
 		}
 		if p == i.volumeOwner() {
+			c.noteNotResized(i, o)
 			return []Change{i.entry(), {Key: volumePrefix + p.id}}
 		}
 		return []Change{i.entry()}

@@ -116,7 +116,9 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	}
 	failedSince := func(t time.Time) bool { return k.failures > 0 && !k.failedAt.Before(t) }
 	cause := func(since time.Time) string {
-		switch {
+		switch why := c.volumeWait(a); {
+		case why != "":
+			return "; " + why
 		case a.failure != nil && (failedSince(since) || k.looping(c.now)):
 			return "; last error: " + a.failure.Message
 		case a.waiting > 0 && a.want.def.Resident():

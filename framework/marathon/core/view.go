@@ -152,6 +152,8 @@ type Queued struct {
 	Delay time.Duration  // left
 	Tasks []offer.TaskID // of the first few instances
 	Set   string         // by which the launcher counts the offers that it has examined for them
+	// Why says what keeps an instance with volumes from running, if that is not a lack of offers.
+	Why string
 }
 
 func (c *Core) taskOf(i *instance) Task {
@@ -337,14 +339,18 @@ func (c *Core) Deployments() []Deployment {
 // maxQueued is how many of the waiting instances of an app are named.
 const maxQueued = 10
 
-// Queue returns the apps whose instances wait for a place, or for the end of a delay.
+// Queue returns the apps whose instances wait for a place, for their volumes, or for the end of a delay.
 func (c *Core) Queue() (out []Queued) {
 	c.apps.Scan(func(_ string, a *app) bool {
 		missing := max(0, a.target()-a.count(0, terminating|inactive))
-		if a.want.def == nil || a.waiting == 0 && (missing == 0 || !a.backoffUntil.After(c.now)) {
+		why := c.volumeWait(a)
+		if a.want.def == nil || why == "" && a.waiting == 0 && (missing == 0 || !a.backoffUntil.After(c.now)) {
 			return true
 		}
-		q := Queued{App: a.want.def, Count: a.waiting + missing, Since: spec.TimeOf(a.waitingSince), Delay: max(0, a.backoffUntil.Sub(c.now)), Set: a.want.set()}
+		q := Queued{App: a.want.def, Count: a.waiting + missing, Since: spec.TimeOf(a.waitingSince), Delay: max(0, a.backoffUntil.Sub(c.now)), Set: a.want.set(), Why: why}
+		if why != "" && a.waitingSince.IsZero() {
+			q.Since = spec.TimeOf(a.condition.shortSince)
+		}
 		a.instances.Scan(func(_ uint64, i *instance) bool {
 			switch {
 			case i.waits && i.parts != nil:

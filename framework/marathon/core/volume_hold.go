@@ -59,6 +59,9 @@ func (c *Core) renewHold(k *hold, stop bool) {
 	k.lease = c.setTimer(c.now.Add(holdLease), func() { c.endHold(k) })
 	k.stop = k.stop || stop
 	if i := k.app.instanceOn(k.id); i != nil && k.stop && !i.terminating {
+		if i.class&available != 0 { // earlier failures do not explain this outage
+			k.app.condition.failures = 0
+		}
 		c.terminateInstance(i)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
 )
@@ -72,5 +73,46 @@ func (a *app) volumeProblems() (out []offer.Problem) {
 			Message: fmt.Sprintf("has an instance that does not start: the data of volume %s were on a slave that is gone", h.volumeID(h.Empty[0])),
 			Advice:  "Bring the data back with meros volumes restore, or start empty with meros volumes delete."})
 	}
+	if i := a.firstResident(func(i *instance) bool { return i.notResized != "" }); i != nil {
+		out = append(out, offer.Problem{Code: "volume-not-resized", Severity: offer.SeverityWarning, Kind: "service", Subject: a.id,
+			Message: "has an instance whose volumes keep their old size: " + i.notResized,
+			Advice:  "Upgrade the slave, then restart the app."})
+	}
 	return out
+}
+
+// noteNotResized records why a launch has left the instance's volumes at their old sizes, if it has.
+func (c *Core) noteNotResized(i *instance, launching *launcher.Outcome) {
+	if i.notResized = launching.Why; i.notResized != "" {
+		c.markDirty(i.app)
+	}
+}
+
+// firstResident returns the first matching instance of an app with persistent volumes, or nil.
+func (a *app) firstResident(matches func(*instance) bool) (found *instance) {
+	if a.want.def != nil && a.want.def.Resident() {
+		a.instances.Scan(func(_ uint64, i *instance) bool {
+			if matches(i) {
+				found = i
+			}
+			return found == nil
+		})
+	}
+	return found
+}
+
+// volumeWait says why an instance cannot run on its volumes whatever is offered, or returns "".
+func (c *Core) volumeWait(a *app) string {
+	if a.count(0, terminating|inactive) < a.target() {
+		if slices.ContainsFunc(a.idleVolumes, (*idleVolume).awaitsOperator) {
+			return "an instance has lost its volumes, and needs meros volumes restore or meros volumes delete"
+		}
+		if slices.ContainsFunc(a.idleVolumes, c.withheld) {
+			return "an instance is held by a meros volumes command"
+		}
+	}
+	if i := a.firstResident(func(i *instance) bool { return unreachable(i.state) }); i != nil {
+		return fmt.Sprintf("slave %s, which has its volumes, is unreachable", i.volumePlace().Hostname)
+	}
+	return ""
 }

@@ -1,0 +1,98 @@
+package core
+
+import (
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/stretchr/testify/require"
+
+	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
+)
+
+// newDatabase creates /db, whose instance db1 has no place yet.
+func newDatabase(t *testing.T) (w *world, do func(cmd, input string, args ...string) string) {
+	w = newWorld(t, Config{Seed: 1, Roles: []string{"*", "db"}})
+	w.begin()
+	do = func(cmd, input string, args ...string) string {
+		d := &datadriven.TestData{Cmd: cmd, Input: input}
+		for _, a := range args {
+			d.CmdArgs = append(d.CmdArgs, datadriven.CmdArg{Key: a})
+		}
+		return w.run(t, d)
+	}
+	do("create", `{"id":"db","cmd":"serve","role":"db","container":{"type":"MESOS","volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":10,"onLoss":"wait"}}]}}`)
+	return w, do
+}
+
+func TestQueue_SaysWhyAnInstanceWithVolumesIsDown(t *testing.T) {
+	w, do := newDatabase(t)
+	requireWhy := func(want string) {
+		t.Helper()
+		require.Len(t, w.c.Queue(), 1)
+		require.Contains(t, w.c.Queue()[0].Why, want)
+	}
+	do("place", "")
+	do("run", "db1")
+	do("change-volumes", `{"action":"hold","stop":true}`, "/db", "db1")
+	do("kill-done", "db1")
+	requireWhy("held")
+	do("change-volumes", `{"action":"release"}`, "/db", "db1")
+	do("place", "")
+	do("run", "db1")
+	require.Empty(t, w.c.Queue())
+	do("lose", "db1")
+	requireWhy("slave host2, which has its volumes, is unreachable")
+	do("gone", "", "db1")
+	w.pass(time.Minute)
+	requireWhy("meros volumes restore")
+}
+
+func TestVolumes_AWaitCannotBeAcknowledged(t *testing.T) {
+	_, do := newDatabase(t)
+	do("place", "")
+	do("run", "db1")
+	do("gone", "", "db1")
+	require.Regexp(t, "answer 409: .*meros volumes restore", do("change-volumes", `{"action":"acknowledge"}`, "/db", "db1"))
+}
+
+func TestProblems_AHoldIsNotBlamedOnEarlierFailures(t *testing.T) {
+	w, do := newDatabase(t)
+	do("place", "")
+	for range crashLoop {
+		do("run", "db1")
+		do("end", "db1")
+		w.pass(5 * time.Second)
+		do("place", "")
+	}
+	do("run", "db1")
+	w.pass(5 * time.Second)
+	do("change-volumes", `{"action":"hold","stop":true}`, "/db", "db1")
+	do("kill-done", "db1")
+	w.pass(20 * time.Second)
+	require.Empty(t, w.c.problems)
+	do("change-volumes", `{"action":"renew"}`, "/db", "db1")
+	w.pass(20 * time.Second)
+	require.Len(t, w.c.problems, 1)
+	require.Contains(t, w.c.problems[0].Message, "has 0 of 1 instances available; an instance is held")
+}
+
+func TestProblems_AVolumeThatKeptItsSize(t *testing.T) {
+	w, do := newDatabase(t)
+	id := offer.TaskID(w.id("db1"))
+	w.waits = nil
+	w.tell(launcher.Outcome{Kind: launcher.Launching, Task: id, Placed: launcher.Placed{Task: id, Attempt: 1, Slave: "s"}, Why: "slave old cannot"})
+	do("run", "db1")
+	w.pass(5 * time.Second)
+	require.Len(t, w.c.problems, 1)
+	require.Equal(t, "volume-not-resized", w.c.problems[0].Code)
+	require.Contains(t, w.c.problems[0].Message, "slave old cannot")
+
+	do("restart", "", "/db")
+	do("kill-done", "db1")
+	do("place", "")
+	do("run", "db1")
+	w.pass(5 * time.Second)
+	require.Empty(t, w.c.problems)
+}
