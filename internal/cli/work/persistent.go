@@ -58,6 +58,9 @@ func newVolumes() *cobra.Command {
 		if err == nil {
 			_, err = app.marathon.ChangeVolumes(cmd.Context(), app.ID, marathonapi.VolumeRequest{Action: "acknowledge"})
 		}
+		if err == nil {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s has no unacknowledged loss of volumes now", app.ID)
+		}
 		return err
 	})
 	cmd.AddCommand(newVolumeSave(), newVolumeRestore(), newVolumeMove(), newVolumeDelete(), ack)
@@ -141,6 +144,13 @@ func (inv *volumeList) connect(s client.Slave) (*client.Client, error) {
 	return inv.master.Node(s.Address)
 }
 
+// oldSlave is the hostname of a slave that lacks the routes for volumes.
+type oldSlave string
+
+func (host oldSlave) Error() string {
+	return fmt.Sprintf("slave %s runs an earlier release, which cannot copy volumes: upgrade it", string(host))
+}
+
 // measure asks a slave for the use of its volumes, or of the one with an ID.
 func (inv *volumeList) measure(ctx context.Context, s client.Slave, id string) error {
 	node, err := inv.connect(s)
@@ -154,7 +164,7 @@ func (inv *volumeList) measure(ctx context.Context, s client.Slave, id string) e
 		}
 	}
 	if err := node.Do(ctx, http.MethodGet, "/volumes?id="+url.QueryEscape(id), nil, &answer); errors.Is(err, client.ErrNotFound) {
-		return fmt.Errorf("slave %s runs an earlier release, which cannot copy volumes: upgrade it", s.Hostname)
+		return oldSlave(s.Hostname)
 	} else if err != nil {
 		return fmt.Errorf("slave %s: %w", s.Hostname, err)
 	}

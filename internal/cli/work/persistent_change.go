@@ -304,8 +304,7 @@ func (inv *volumeList) destroy(ctx context.Context, v *volume) error {
 		return err
 	}
 	rest := v.all.Filter(func(r resource.Resource) bool {
-		return (r.Volume == nil || r.Volume.ID != v.ID) &&
-			slices.EqualFunc(r.Reservations, disk.Reservations, func(a, b resource.Reservation) bool { return a.Compare(b) == 0 })
+		return (r.Volume == nil || r.Volume.ID != v.ID) && sameReservation(r, disk)
 	})
 	if !rest.Volumes().Empty() {
 		rest = nil

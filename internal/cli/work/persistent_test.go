@@ -24,11 +24,15 @@ func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...
 	for path, answer := range map[string]string{
 		"/slaves": `{"slaves":[{"id":"s-1","hostname":"old","state":"` + state + `","pid":"slave@HOST"},
 			{"id":"s-2","hostname":"spot","state":"connected","pid":"slave@HOST","attributes":{"meros.reclaimable":"true"}}]}`,
-		"/service/marathon/ping":          `{}`,
-		"/service/marathon/v2/volumes":    `{"volumes":[{"id":"v","appId":"/db","role":"db","slaveId":"s-1","state":"idle","paths":["data"],"sizes":[1]}]}`,
-		"/service/marathon/v2/volumes/db": `{"stopped":true,"target":"w","targetSlaveId":"s-2"}`,
-		"/volumes":                        `{"volumes":[{"id":"w.0","role":"db","bytes":0}]}`,
-		"GET /volumes/archive":            `archive`,
+		"/service/marathon/ping":           `{}`,
+		"/service/marathon/v2/volumes":     `{"volumes":[{"id":"v","appId":"/db","role":"db","slaveId":"s-1","state":"idle","paths":["data"],"sizes":[1]}]}`,
+		"/service/marathon/v2/volumes/db":  `{"stopped":true,"target":"w","targetSlaveId":"s-2"}`,
+		"/service/marathon/v2/apps":        `{"apps":[{"id":"/db"}]}`,
+		"/service/marathon/v2/pods/":       `[]`,
+		"/service/marathon/v2/deployments": `[]`,
+		"/service/marathon/v2/queue":       `{}`,
+		"/volumes":                         `{"volumes":[{"id":"w.0","role":"db","bytes":0}]}`,
+		"GET /volumes/archive":             `archive`,
 	} {
 		routes.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
 			fmt.Fprint(w, strings.ReplaceAll(answer, "HOST", r.Host))
@@ -73,6 +77,13 @@ func TestVolumes_OnAnUnreachableSlave(t *testing.T) {
 	require.Regexp(t, `v\.0 .* unreachable\n`, out)
 	_, err = onVolumes(t.Context(), "unreachable", nil, "restore", "/db", "-", "--to", "spot")
 	require.ErrorContains(t, err, "run meros gone s-1 first")
+}
+
+func TestVolumes_AckSaysWhatItDid(t *testing.T) {
+	t.Parallel()
+	out, err := onVolumes(t.Context(), "connected", nil, "ack", "/db")
+	require.NoError(t, err)
+	require.Contains(t, out, "/db has no unacknowledged loss")
 }
 
 func TestVolumes_SaysWhatAnInterruptionLeaves(t *testing.T) {
