@@ -179,7 +179,7 @@ func TestOutputIsKeptToWhatTheSlaveAndTheTaskSay(t *testing.T) {
 		for at := ""; ; {
 			code, data, next, lost := follow(s.Slave, "/frameworks/f-1/tasks/"+task+"/stdout", at)
 			require.Equal(t, 200, code)
-			require.False(t, lost)
+			require.Equal(t, task == "t-1" && at == "", lost, "only the beginning of t-1 was discarded")
 			all.WriteString(data)
 			if at = next; data == "" {
 				return all.String()

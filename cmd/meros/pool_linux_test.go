@@ -113,7 +113,7 @@ func TestPool_CommandWithTheBuiltInCA(t *testing.T) {
 	leader.args, leader.env = append(leader.args, "--pool-provider", "mine="+program), []string{"BINARY=" + binary}
 	leader.start()
 
-	u.must("pool", "set", poolFile(t, "provider: local", "provider: mine"))
+	u.awaitPrinted(t, "pool burst set", "pool", "set", poolFile(t, "provider: local", "provider: mine"))
 	u.must("submit", "--id", "job", "--cpus", "1", "--mem", "64", "--wait", "--", "echo", "kept")
 	u.awaitPrinted(t, noMachines, "pool", "--json")
 	leader.kill()
