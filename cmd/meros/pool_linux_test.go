@@ -128,7 +128,9 @@ func TestPool_CommandWithTheBuiltInCA(t *testing.T) {
 	u.must("submit", "--id", "long", "--cpus", "1", "--mem", "64", "--", "sleep", "1000")
 	u.awaitPrinted(t, "busy", "pool")
 	u.must("pool", "delete", "burst", "--drain")
-	testenv.Eventually(t, "the pool has gone", func() bool { return strings.TrimSpace(u.must("pool", "--json")) == "[]" })
+	// After a failover the pool itself stays for minutes, in case a machine is listed late.
+	u.awaitPrinted(t, noMachines, "pool", "--json")
+	require.Contains(t, u.must("pool"), "is being deleted")
 }
 
 func globOne(t *testing.T, dir, pattern string) string {
