@@ -47,7 +47,8 @@ func outputPaths(r *Record, stream string) []string {
 func (l *Link) call(ctx context.Context, q *Query, before string) (*message.HistoryAnswer, error) {
 	filter, _ := json.Marshal(q) // plain data
 	answers := make(chan *message.HistoryAnswer, 1)
-	defer l.forget(l.ask(&message.HistoryQuery{Filter: filter, Before: before, Limit: MaxLimit}, func(m *message.HistoryAnswer) { answers <- m }))
+	id := l.ask(&message.HistoryQuery{Filter: filter, Before: before, Limit: MaxLimit}, func(m *message.HistoryAnswer) { answers <- m })
+	defer func() { l.forget(id) }()
 	select {
 	case m := <-answers:
 		return m, nil

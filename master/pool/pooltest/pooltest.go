@@ -34,7 +34,7 @@ func check(ctx context.Context, open func() pool.Provider, r pool.Request, patie
 	defer func() {
 		for _, r := range []pool.Request{a, b, c} {
 			if failed := next.Delete(context.WithoutCancel(ctx), r.Scope, pool.Machine{Key: r.Key}); err == nil && failed != nil {
-				err = fmt.Errorf("Delete of %s, which is deleted: %w", r.Key, failed)
+				err = fmt.Errorf("the call Delete of %s, which is deleted: %w", r.Key, failed)
 			}
 		}
 	}()
@@ -48,7 +48,7 @@ func check(ctx context.Context, open func() pool.Provider, r pool.Request, patie
 				return nil
 			}
 			if time.Now().After(deadline) || ctx.Err() != nil {
-				return fmt.Errorf("List of %s/%s after %s: got %v and the error %v, want %v", scope.Cluster, scope.Pool, after, got, err, want)
+				return fmt.Errorf("the call List of %s/%s after %s: got %v and the error %v, want %v", scope.Cluster, scope.Pool, after, got, err, want)
 			}
 		}
 	}
@@ -61,10 +61,10 @@ func check(ctx context.Context, open func() pool.Provider, r pool.Request, patie
 		both.Wait()
 		m, err := first.Create(ctx, r)
 		if err != nil || m.Key != r.Key || m.ID == "" || m.Ended {
-			return fmt.Errorf("Create of %s: got %+v and the error %v, want a running machine with that key and an ID", r.Key, m, err)
+			return fmt.Errorf("the call Create of %s: got %+v and the error %v, want a running machine with that key and an ID", r.Key, m, err)
 		}
 		if again, err := next.Create(ctx, r); err != nil || again.ID != m.ID {
-			return fmt.Errorf("Create of %s again: got %+v and the error %v, want the ID %s", r.Key, again, err, m.ID)
+			return fmt.Errorf("the call Create of %s again: got %+v and the error %v, want the ID %s", r.Key, again, err, m.ID)
 		}
 		made = append(made, m)
 	}
@@ -73,7 +73,7 @@ func check(ctx context.Context, open func() pool.Provider, r pool.Request, patie
 	remove := func(scope pool.Scope, m pool.Machine) func() error {
 		return func() error {
 			if err := next.Delete(ctx, scope, m); err != nil {
-				return fmt.Errorf("Delete of %+v in %s/%s: %w", m, scope.Cluster, scope.Pool, err)
+				return fmt.Errorf("the call Delete of %+v in %s/%s: %w", m, scope.Cluster, scope.Pool, err)
 			}
 			return nil
 		}
