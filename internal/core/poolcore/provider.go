@@ -138,15 +138,15 @@ func (c *Core) created(p *group, ev Created) {
 }
 
 // confirm takes the provider's word that a machine exists, or has ended.
-func (c *Core) confirm(p *group, m *machine, told pool.Machine) {
-	if id := clip(told.ID, maxText); m.ID == "" && id != "" {
+func (c *Core) confirm(p *group, m *machine, reported pool.Machine) {
+	if id := clip(reported.ID, maxText); m.ID == "" && id != "" {
 		m.ID = id
 		c.saveMachine(m)
 	}
 	if m.Phase == creating {
 		c.enter(m, booting, "")
 	}
-	if !told.Ended {
+	if !reported.Ended {
 		return
 	}
 	m.ended = true
@@ -184,17 +184,17 @@ func (c *Core) listed(p *group, ev Listed) {
 	p.known = true
 	maps.DeleteFunc(p.forgotten, func(_ string, at time.Time) bool { return c.now.Sub(at) > listingLag })
 	alive := map[string]bool{} // looked up
-	for _, told := range ev.Machines {
-		alive[told.Key] = alive[told.Key] || !told.Ended
+	for _, reported := range ev.Machines {
+		alive[reported.Key] = alive[reported.Key] || !reported.Ended
 	}
-	for _, told := range ev.Machines {
-		_, late := p.forgotten[told.Key]
-		switch m := p.byKey[told.Key]; {
-		case told.Ended && alive[told.Key]: // an earlier machine with the same key
+	for _, reported := range ev.Machines {
+		_, late := p.forgotten[reported.Key]
+		switch m := p.byKey[reported.Key]; {
+		case reported.Ended && alive[reported.Key]: // an earlier machine with the same key
 		case m != nil:
-			c.confirm(p, m, told)
-		case !late && validKey(told.Key):
-			c.noteStray(p, told)
+			c.confirm(p, m, reported)
+		case !late && validKey(reported.Key):
+			c.noteStray(p, reported)
 		}
 	}
 	p.unclaimed = slices.DeleteFunc(p.unclaimed, func(m *machine) bool { return m.ended || c.now.Sub(m.Since) > listingLag })
@@ -205,15 +205,15 @@ func validKey(key string) bool {
 }
 
 // noteStray remembers a listed machine that has no record. The next survey decides about it.
-func (c *Core) noteStray(p *group, told pool.Machine) {
-	i := slices.IndexFunc(p.unclaimed, func(m *machine) bool { return m.key == told.Key })
+func (c *Core) noteStray(p *group, reported pool.Machine) {
+	i := slices.IndexFunc(p.unclaimed, func(m *machine) bool { return m.key == reported.Key })
 	if i < 0 {
-		if told.Ended || len(p.unclaimed) >= maxListed {
+		if reported.Ended || len(p.unclaimed) >= maxListed {
 			return
 		}
-		t, _ := p.typeNamed(told.Type)
-		i, p.unclaimed = len(p.unclaimed), append(p.unclaimed, &machine{key: told.Key, record: record{Pool: p.def.Name, Type: clip(told.Type, maxText),
-			ID: clip(told.ID, maxText), Price: t.Price, Created: c.now, Added: "was found at the provider, without a record"}})
+		t, _ := p.typeNamed(reported.Type)
+		i, p.unclaimed = len(p.unclaimed), append(p.unclaimed, &machine{key: reported.Key, record: record{Pool: p.def.Name, Type: clip(reported.Type, maxText),
+			ID: clip(reported.ID, maxText), Price: t.Price, Created: c.now, Added: "was found at the provider, without a record"}})
 	}
-	p.unclaimed[i].Since, p.unclaimed[i].ended = c.now, told.Ended
+	p.unclaimed[i].Since, p.unclaimed[i].ended = c.now, reported.Ended
 }
