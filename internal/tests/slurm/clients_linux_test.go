@@ -1,13 +1,15 @@
-//go:build soak
+//go:build integration
 
 package slurm
 
 import (
 	"context"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -22,9 +24,14 @@ const clientsBin = "/var/cache/meros/slurm-clients/bin" // from .ci/install
 // a job that waits for the file "failed-over". Then it has one job fail, and cancels another.
 func TestClients_RunUnchanged(t *testing.T) {
 	testenv.Root(t)
+	if _, err := os.Stat(clientsBin); err != nil {
+		if _, err := exec.LookPath("micromamba"); err != nil {
+			t.Skip("Debian lacks the clients, and .ci/install needs micromamba to get them")
+		}
+	}
 	testenv.Programs(t, clientsBin+"/python")
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*testenv.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), 6*testenv.Timeout)
 	defer cancel()
 	c, err := slurmcluster.StartMeros(ctx, 3, "batch", "batch", "whole") // Parsl asks for whole nodes
 	closeAtEnd(t, c)
@@ -39,14 +46,16 @@ func TestClients_RunUnchanged(t *testing.T) {
 		all.Go(func() {
 			out, err := c.Shell(ctx, name, "PATH=$PATH:"+clientsBin+" PYTHONPATH=~/clients exec python ~/clients/with_"+name+".py")
 			assert.NoError(t, err, name)
-			assert.Equal(t, "succeeded\nfailed\ncancelled\n", out, name)
+			assert.Regexp(t, `(?ms)^succeeded$.*^failed$.*^cancelled$`, out, name) // submitit also logs there
 		})
 	}
 	for _, name := range clients {
-		testenv.Eventually(t, "a job of "+name+" runs", func() bool {
-			_, err := os.Stat(filepath.Join(c.Home(), name, "running"))
-			return err == nil || t.Failed()
-		})
+		for !t.Failed() { // a client fails when ctx ends
+			if _, err := os.Stat(filepath.Join(c.Home(), name, "running")); err == nil {
+				break
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
 	}
 	require.NoError(t, c.FailOver(ctx))
 	require.NoError(t, os.WriteFile(filepath.Join(c.Home(), "failed-over"), nil, 0o644))

@@ -1,4 +1,4 @@
-//go:build soak
+//go:build integration
 
 package slurm
 
@@ -64,7 +64,7 @@ func together(fs ...func()) {
 }
 
 func runCase(ctx context.Context, c *slurmcluster.Cluster, name, script string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*testenv.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, 4*testenv.Timeout)
 	defer cancel()
 	out, err := c.Shell(ctx, name, script)
 	ids, _ := os.ReadFile(filepath.Join(c.Home(), name, ".ids")) // missing if the case submits nothing

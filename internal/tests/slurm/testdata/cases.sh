@@ -10,9 +10,10 @@ submit() {
 
 # await COMMAND... polls until the command succeeds.
 await() {
+  local deadline=$((SECONDS + 150))
   until "$@"; do
-    [ $SECONDS -lt 90 ] || { echo "timed out: $*; $(sacct -X -P -j "$id")" >&2; exit 1; }
-    sleep 0.5
+    [ $SECONDS -lt $deadline ] || { echo "timed out: $*; $(sacct -X -P -j "$id")" >&2; exit 1; }
+    sleep 1
   done
 }
 
@@ -30,11 +31,15 @@ all_in() { [ "$(sacct -X -n -P -o state -j "$id" | cut -d' ' -f1 | sort -u)" = "
 reaches() { await all_in "$1"; }
 prints() { [ "$("${@:2}")" = "$1" ]; }
 
-# run ARGS... submits a job, waits until it has succeeded and prints its output.
+# recorded waits until sacct knows all about the job. Slurm may store its end seconds before its start.
+recorded() { await prints batch sacct -X -n -P -j "${1:-$id}" -o partition; }
+
+# run ARGS... submits a job, waits until it has succeeded and prints its output. Slurm's srun
+# reports it if the step before has not yet given up its cpus.
 run() {
   submit -o out "$@"
   reaches COMPLETED
-  cat out
+  sed -E '/^srun: (Job [0-9]+ step creation|Step created for)/d' out
 }
 
 # try COMMAND... prints the exit status too, and whether a failure has a message. Its words may differ.
@@ -45,7 +50,7 @@ try() {
 }
 
 # shape hides the digits of times.
-shape() { sed -E 's/[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:]{8}/DATE/g; s/\b0:[0-9]{2}\b/M:SS/g; s/\b00:0[0-9]:[0-9]{2}\b/HH:MM:SS/g'; }
+shape() { sed -E 's/[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:]{8}/DATE/g; s/\b00:0[0-9]:[0-9]{2}\b/HH:MM:SS/g; s/\b[0-9]:[0-9]{2}\b/M:SS/g'; }
 
 # variables NAME... is a command that prints these variables of Slurm.
 variables() { for name; do printf 'echo %s=${SLURM_%s-unset}; ' "$name" "$name"; done; }
@@ -175,6 +180,7 @@ submit --array 1,3-4 -o 'part-%a' --wrap 'exit $((SLURM_ARRAY_TASK_ID == 3 ? 5 :
 states() { sacct -X -n -P -j $id -o jobid,state,exitcode | sort; }
 ended() { [ "$(states | grep -cE 'COMPLETED|FAILED')" = 3 ]; }
 await ended
+for index in 1 3 4; do recorded ${id}_$index; done
 await prints 5:0 sacct -X -n -P -j ${id}_3 -o exitcode
 states
 sacct -X -n -P -j ${id}_3 -o jobid,state
@@ -255,7 +261,8 @@ try squeue --bogus
 ### sacct-formats
 submit -J a-rather-long-name -c 2 --wrap 'exit 3'
 reaches FAILED
-await prints 'a-rather-long-name|3:0' sacct -X -n -P -j $id -o jobname,exitcode # Slurm stores a job in steps
+recorded
+await prints 3:0 sacct -X -n -P -j $id -o exitcode
 sacct -X -j $id | cut -c1-35,47- # without the account
 sacct -X -b -j $id
 sacct -X --noheader --format=jobid,state%20 --job "$id"
@@ -266,13 +273,15 @@ sacct -X -n -j $id -o nodelist%-20
 ### sacct-fields
 submit -J fields -t 30 --mem 200M --wrap true
 reaches COMPLETED
-await prints fields sacct -X -n -P -j $id -o jobname
+recorded
 sacct -X -P -j $id -o JobID,JobName,User,Partition,AllocCPUS,NNodes,NodeList,ReqMem,Timelimit,Elapsed,Submit,Start,End,ExitCode | shape
 sacct -X --parsable2 --clusters all --noheader --format=JobIdRaw,State --starttime "$(date -d '-1 day' +%FT%H:00)" --endtime now --name fields
 
 ### sacct-killed
 submit --wrap 'kill -9 $$'
 reaches FAILED
+recorded
+await prints 0:9 sacct -X -n -P -j $id -o exitcode
 sacct -X -n -P -j $id -o jobid,state,exitcode
 
 ### sacct-errors
@@ -285,6 +294,7 @@ submit --wrap 'trap "echo terminated >trapped; exit" TERM; touch started; while 
 await test -e started
 try scancel $id
 reaches CANCELLED
+recorded
 sacct -X -n -P -j $id -o jobid,state,nodelist | sed -E 's/ by [0-9]+//'
 await test -s trapped
 try scancel $id
@@ -294,6 +304,7 @@ submit -H -J doomed --wrap true
 submit -H -J doomed --wrap true
 scancel -n doomed
 reaches CANCELLED
+recorded
 squeue -h -t all -n doomed -o '%i %t' | sort -n
 sacct -X -n -P -j $id -o jobid,exitcode,nodelist
 

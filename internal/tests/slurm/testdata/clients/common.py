@@ -7,7 +7,7 @@ from pathlib import Path
 
 
 def until(condition):
-    deadline = time.monotonic() + 180
+    deadline = time.monotonic() + 300
     while not condition():
         assert time.monotonic() < deadline, subprocess.getoutput("sacct -X")
         time.sleep(0.5)

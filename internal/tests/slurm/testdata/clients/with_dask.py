@@ -1,9 +1,13 @@
 import os
 
+import dask
 from dask_jobqueue import SLURMCluster
 from distributed import Client
 
 from common import across_failover, reaches, until
+
+# Dask cancels the job of a worker that has left, and on a busy machine it would do so before the job has ended.
+dask.config.set({"distributed.deploy.lost-worker-timeout": "10m", "distributed.comm.timeouts.connect": "3m"})
 
 
 def one_job(**more):
@@ -15,6 +19,7 @@ def one_job(**more):
 def job_of(cluster):
     until(lambda: cluster.workers)
     (job,) = cluster.workers.values()
+    until(lambda: job.job_id)
     return job.job_id
 
 
