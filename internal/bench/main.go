@@ -35,7 +35,7 @@ func benchmarks() []benchmark {
 		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(), controllerBenchmark(), servicesBenchmark(),
 		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(), stallBenchmark(),
 		traceBenchmark(), gpuBenchmark(), planBenchmark(),
-	}, partialBenchmarks(), allocBenchmarks(), funcBenchmarks(), clusterBenchmarks(), authBenchmarks(), uiBenchmarks())
+	}, partialBenchmarks(), floorBenchmarks(), allocBenchmarks(), funcBenchmarks(), clusterBenchmarks(), authBenchmarks(), uiBenchmarks())
 }
 
 func main() {

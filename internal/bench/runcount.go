@@ -73,7 +73,7 @@ func (o *runCountOptions) measure(r *report, meros devCommand) error {
 type devCommand func(command string, args ...string) (time.Duration, error)
 
 // withDev calls f while `meros dev` runs with room for so many tasks. Without a program it builds one.
-func withDev(ctx context.Context, program string, room int, f func(devCommand) error) error {
+func withDev(ctx context.Context, program string, room int, f func(devCommand) error, flags ...string) error {
 	dir, err := os.MkdirTemp("", "mb")
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func withDev(ctx context.Context, program string, room int, f func(devCommand) e
 			return err
 		}
 	}
-	address, stop, err := startDev(ctx, program, dir, room)
+	address, stop, err := startDev(ctx, program, dir, room, flags)
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func withDev(ctx context.Context, program string, room int, f func(devCommand) e
 }
 
 // startDev returns once the master listens.
-func startDev(ctx context.Context, program, dir string, room int) (address string, stop func(), err error) {
+func startDev(ctx context.Context, program, dir string, room int, flags []string) (address string, stop func(), err error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0") // only to find a free port
 	if err != nil {
 		return "", nil, err
@@ -114,6 +114,7 @@ func startDev(ctx context.Context, program, dir string, room int) (address strin
 	var log tail
 	dev := exec.Command(program, "dev", "--listen", address, "--slave-listen", "127.0.0.1:0", "--marathon", "none", "--chronos", "none",
 		"--work-dir", filepath.Join(dir, "dev"), "--resources", fmt.Sprintf("cpus:%d;mem:%d", room, 32*room))
+	dev.Args = append(dev.Args, flags...)
 	dev.Env, dev.Stderr = append(os.Environ(), "MEROS_DISCOVERY=off"), &log // leave the host's firewall alone
 	p, err := proc.Start(dev, "")
 	if err != nil {

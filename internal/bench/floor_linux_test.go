@@ -1,0 +1,22 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+)
+
+func TestFloors_ReportTheirRatios(t *testing.T) {
+	testenv.Root(t)
+	for name, keys := range map[string][]string{
+		"slave/floor": {"vs_xargs", "vs_bubblewrap"},
+		"cli/start":   {"version_vs_true", "run_vs_srun", "confined_vs_srun"},
+	} {
+		f := figures(t, name, "-tasks", "4", "-calls", "1", "-rounds", "1")
+		for _, key := range keys {
+			require.Positive(t, f[key], key)
+		}
+	}
+}
