@@ -22,7 +22,7 @@ func main() {
 	os.Args = slurm.Main(os.Args) // does not return under the name of one of Slurm's commands, or in a job of sbatch
 	image.UseRegistry(registry.Open)
 	slave.Supervise(server.DemoFunctions(os.Args)) // does not return in the processes that watch over tasks
-	root := cli.NewRoot()
+	root := cli.RootFor(os.Args[1:])
 	cmd, _, _ := root.Find(os.Args[1:])
 	err := root.ExecuteContext(untilSignal(cmdutil.IsServer(cmd) && cmd.Name() != "dev"))
 	var code cmdutil.ExitCode

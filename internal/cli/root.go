@@ -2,8 +2,8 @@ package cli
 
 import (
 	"fmt"
+	"maps"
 	"runtime"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -14,7 +14,37 @@ import (
 	"github.com/meros-project/meros/internal/cli/work"
 )
 
-func NewRoot() *cobra.Command {
+// NewRoot returns the meros command with all its subcommands.
+func NewRoot() *cobra.Command { return newRoot(constructors()) }
+
+// RootFor returns as much of the meros command as args need, since building the rest would take a
+// third of a short command's time. Help, completion and suggestions need it all.
+func RootFor(args []string) *cobra.Command {
+	all := constructors()
+	if len(args) > 0 && all[args[0]] != nil {
+		root := newRoot(map[string]func() *cobra.Command{args[0]: all[args[0]]})
+		if cmd, _, _ := root.Find(args); !cmd.HasSubCommands() {
+			return root
+		}
+	}
+	return newRoot(all)
+}
+
+func constructors() map[string]func() *cobra.Command {
+	all := map[string]func() *cobra.Command{"version": newVersion, "slurm": slurm.NewCommand, "files": newFiles}
+	maps.Copy(all, server.Commands())
+	maps.Copy(all, admin.Commands())
+	maps.Copy(all, work.Commands())
+	return all
+}
+
+func newFiles() *cobra.Command {
+	files := work.NewFiles()
+	files.AddCommand(server.NewFilesMove())
+	return files
+}
+
+func newRoot(commands map[string]func() *cobra.Command) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "meros",
 		Short: "Run a resource-scheduling cluster: masters, slaves, and tasks on them",
@@ -39,12 +69,9 @@ Start with:
 	}
 	root.SetVersionTemplate("{{.Name}} {{.Version}}\n")
 	root.SetFlagErrorFunc(cmdutil.ExplainFlagError)
-	root.AddCommand(newVersion(), slurm.NewCommand())
-	root.AddCommand(slices.Concat(server.Commands(), admin.Commands(), work.Commands())...)
-	files := work.NewFiles()
-	files.AddCommand(server.NewFilesMove())
-	root.AddCommand(files)
-	for _, cmd := range root.Commands() {
+	for _, build := range commands {
+		cmd := build()
+		root.AddCommand(cmd)
 		if cmdutil.IsServer(cmd) {
 			cmdutil.AddConfigFlag(cmd)
 		}

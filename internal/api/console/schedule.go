@@ -3,25 +3,26 @@ package console
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/lazy"
 )
 
 // scheduleWords says an ISO 8601 repeating interval or a crontab expression in words. It returns ""
 // for a form that would not get clearer; the page then shows only the expression.
 func scheduleWords(schedule, zone string) string {
-	if parts := repeatingInterval.FindStringSubmatch(schedule); parts != nil {
+	if parts := repeatingInterval().FindStringSubmatch(schedule); parts != nil {
 		return capital(intervalWords(parts[1], parts[2], parts[3], zone))
 	}
 	return capital(crontabWords(schedule, cmp.Or(zone, "UTC")))
 }
 
 var (
-	repeatingInterval = regexp.MustCompile(`^R(\d{0,9})/([^/]*)/([^/]+)$`)
-	isoPeriod         = regexp.MustCompile(`^P(?:(\d{1,9})Y)?(?:(\d{1,9})M)?(?:(\d{1,9})W)?(?:(\d{1,9})D)?(?:T(?:(\d{1,9})H)?(?:(\d{1,9})M)?(?:(\d{1,9})S)?)?$`)
+	repeatingInterval = lazy.Regexp(`^R(\d{0,9})/([^/]*)/([^/]+)$`)
+	isoPeriod         = lazy.Regexp(`^P(?:(\d{1,9})Y)?(?:(\d{1,9})M)?(?:(\d{1,9})W)?(?:(\d{1,9})D)?(?:T(?:(\d{1,9})H)?(?:(\d{1,9})M)?(?:(\d{1,9})S)?)?$`)
 )
 
 // A period has a number for each of periodUnits.
@@ -60,7 +61,7 @@ func intervalWords(repeats, start, length, zone string) string {
 		return "one run left"
 	}
 	var p period
-	for i, digits := range isoPeriod.FindStringSubmatch(length) {
+	for i, digits := range isoPeriod().FindStringSubmatch(length) {
 		if i > 0 {
 			p[i-1], _ = strconv.Atoi(digits) // zero if absent
 		}

@@ -18,11 +18,12 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// newOperations returns the commands that change a cluster's slaves, roles and frameworks.
-func newOperations() []*cobra.Command {
-	return []*cobra.Command{newDrain(), newGone(), newQuota(), newWeight(), newTeardown(),
-		slaveOperation("deactivate SLAVE", "Keep a slave out of offers; its tasks keep running", (*client.Client).Deactivate),
-		slaveOperation("reactivate SLAVE", "Offer a slave again, after drain or deactivate", (*client.Client).Reactivate)}
+func newDeactivate() *cobra.Command {
+	return slaveOperation("deactivate SLAVE", "Keep a slave out of offers; its tasks keep running", (*client.Client).Deactivate)
+}
+
+func newReactivate() *cobra.Command {
+	return slaveOperation("reactivate SLAVE", "Offer a slave again, after drain or deactivate", (*client.Client).Reactivate)
 }
 
 func slaveOperation(use, short string, do func(*client.Client, context.Context, offer.SlaveID) error) *cobra.Command {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -24,7 +24,7 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-var tenantName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+var tenantName = lazy.Regexp(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 type tenantFlags struct {
 	user, limit string
@@ -49,7 +49,7 @@ and prints another.`
 func (f *tenantFlags) add(cmd *cobra.Command, c *client.Client, args []string) error {
 	ctx, name := cmd.Context(), strings.ToLower(args[0])
 	taken := []string{"marathon", "chronos", access.BatchName, "node", access.GroupTask, access.GroupLocal, access.GroupCertified}
-	if !tenantName.MatchString(name) || ca.IsBuiltInGroup(name) || slices.Contains(taken, name) {
+	if !tenantName().MatchString(name) || ca.IsBuiltInGroup(name) || slices.Contains(taken, name) {
 		return cmdutil.Usagef("tenant %.80q: is not valid (allowed: up to 63 letters, digits and inner dashes, and not the name of a built-in group or service)", args[0])
 	}
 	user := cmp.Or(f.user, name)

@@ -4,19 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/access"
 )
 
-var kindName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{0,62}$`)
+var kindName = lazy.Regexp(`^[a-z0-9][a-z0-9.-]{0,62}$`)
 
 // kindRule begins the name of the rule by which meros tenant add finds a kind.
 const kindRule = "controller of "
@@ -25,7 +25,7 @@ func newTenantAllow() *cobra.Command {
 	var principals []string
 	cmd := cmdutil.ClientCommand("allow KIND", "Let a controller serve all tenants", func(cmd *cobra.Command, c *client.Client, args []string) error {
 		kind := strings.ToLower(args[0])
-		if !kindName.MatchString(kind) || access.SharesTasks(kind) {
+		if !kindName().MatchString(kind) || access.SharesTasks(kind) {
 			return cmdutil.Usagef("kind %.80q: is not valid (allowed: up to 63 letters, digits, dots and dashes, and not the name of a built-in service)", args[0])
 		}
 		if len(principals) == 0 {
@@ -76,13 +76,13 @@ func allowKind(p *access.Policy, kind string, principals []string) (changed bool
 func addKindRules(p *access.Policy) (changed bool) {
 	for _, k := range p.Rules {
 		kind, isKind := strings.CutPrefix(k.Name, kindRule)
-		if !isKind || !kindName.MatchString(kind) {
+		if !isKind || !kindName().MatchString(kind) {
 			continue
 		}
 		for _, t := range p.Rules {
 			tenant, isTenant := strings.CutPrefix(t.Name, "tenant ")
 			name := "objects of " + kind + " for " + tenant
-			if !isTenant || !tenantName.MatchString(tenant) || !strings.EqualFold(t.Grant, "tenant") || ruleNamed(p, name) >= 0 {
+			if !isTenant || !tenantName().MatchString(tenant) || !strings.EqualFold(t.Grant, "tenant") || ruleNamed(p, name) >= 0 {
 				continue
 			}
 			p.Rules = append(p.Rules,

@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/base/jsondiff"
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
@@ -22,17 +22,17 @@ import (
 const failingLimit = 2 * time.Second
 
 var (
-	objectName    = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{0,62}$`)
+	objectName    = lazy.Regexp(`^[a-z0-9][a-z0-9.-]{0,62}$`)
 	reservedKinds = []string{kindApp, kindPod, kindGroup, kindJob, "marathon", "chronos"}
 	// faultyField finds the field in a controller's refusal.
-	faultyField = regexp.MustCompile(`^(?:body|(spec[^ :]*))(?:: unknown field "([^"]*)")?`)
+	faultyField = lazy.Regexp(`^(?:body|(spec[^ :]*))(?:: unknown field "([^"]*)")?`)
 )
 
 // CheckName returns the "kind" or the "name" of an object in lower case, or says why it is not valid.
 func CheckName(field, text string) (string, error) {
 	lower := strings.ToLower(text)
 	switch {
-	case !objectName.MatchString(lower):
+	case !objectName().MatchString(lower):
 		return "", fmt.Errorf("%s %.80q: is not valid (allowed: text of 1 to 63 letters, digits, dots and dashes that starts with a letter or a digit)", field, text)
 	case field == "kind" && slices.Contains(reservedKinds, lower):
 		return "", fmt.Errorf("kind %q: is reserved (allowed: a controller's kind); apps and jobs have no kind, and their commands are meros apps and meros jobs", text)
@@ -81,7 +81,7 @@ func (a *Applier) planObject(ctx context.Context, d *definition) (err error) {
 		return err
 	}
 	field, message := "", strings.TrimPrefix(refusal.Message, fmt.Sprintf("%s %q: ", kind, name))
-	if m := faultyField.FindStringSubmatch(message); m != nil {
+	if m := faultyField().FindStringSubmatch(message); m != nil {
 		field = m[1] + "." + m[2]
 	}
 	a.problems = append(a.problems, fmt.Sprintf("%s: object %s: %s", d.at(field), d.id, strings.TrimPrefix(message, "body: ")))

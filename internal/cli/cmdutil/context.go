@@ -9,12 +9,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/meros-project/meros/internal/base/lazy"
 )
 
 var (
@@ -25,7 +26,7 @@ var (
 	identityFlags = []string{"tls-cert", "tls-key", "token-file"}
 	pathFlags     = []string{"tls-ca", "tls-cert", "tls-key", "token-file", "zk-tls-ca", "zk-tls-cert", "zk-tls-key"}
 
-	contextName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,127}$`)
+	contextName = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,127}$`)
 )
 
 // A ContextFile holds named sets of connection flags.
@@ -97,7 +98,7 @@ func (c *ContextFile) parseContext(name, mapping *yaml.Node) error {
 }
 
 func CheckContextName(name string) error {
-	if !contextName.MatchString(name) {
+	if !contextName().MatchString(name) {
 		return Usagef("context %.150q (allowed: a letter or digit, then up to 127 of those and . _ @ -)", name)
 	}
 	return nil

@@ -2,26 +2,27 @@ package cmdutil
 
 import (
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/meros-project/meros/internal/base/lazy"
 )
 
 const sizePattern = `(\d+(?:\.\d+)?) ?([kmgtKMGT])[iI]?[bB]?`
 
 var (
-	wholeSize  = regexp.MustCompile(`^` + sizePattern + `$`)
-	listedSize = regexp.MustCompile(`(?m)((?:^|[;,=\s])(?:mem|disk)(?:\([^()]*\))?:\s*)(` + sizePattern + `)\b`)
+	wholeSize  = lazy.Regexp(`^` + sizePattern + `$`)
+	listedSize = lazy.Regexp(`(?m)((?:^|[;,=\s])(?:mem|disk)(?:\([^()]*\))?:\s*)(` + sizePattern + `)\b`)
 )
 
 // inMB turns a size with a unit, such as 1G, 1.5GiB or 512mb, into a number of MB. Every unit is 1,024
 // of the one before it. Other text is returned as it is, for its reader to accept or refuse.
 func inMB(text string) string {
-	parts := wholeSize.FindStringSubmatch(text)
+	parts := wholeSize().FindStringSubmatch(text)
 	if parts == nil {
 		return text
 	}
@@ -36,8 +37,8 @@ func inMB(text string) string {
 
 // ListInMB applies inMB to the memory and disk of a list such as cpus:4;mem:8G.
 func ListInMB(text string) string {
-	return listedSize.ReplaceAllStringFunc(text, func(entry string) string {
-		parts := listedSize.FindStringSubmatch(entry)
+	return listedSize().ReplaceAllStringFunc(text, func(entry string) string {
+		parts := listedSize().FindStringSubmatch(entry)
 		return parts[1] + inMB(parts[2])
 	})
 }

@@ -2,12 +2,18 @@ package work
 
 import "github.com/spf13/cobra"
 
-// Commands returns the commands of this package.
-func Commands() []*cobra.Command {
-	batch := newBatch()
-	batch.AddCommand(newBatchSend())
-	return []*cobra.Command{newRun(), newExec(), newAttach(), newKill(),
-		newApply(), newGet(), newDelete(), newApps(), newVolumes(), newJobs(), newSubmit(), newFetch(), batch,
-		newStatus(), newTasks(), newLogs(), newExplain(), newQueue(), newServices(),
-		newFrameworks(), newSlaves(), newRoles(), newEvents()}
+// Commands returns the constructors of this package's commands, by name.
+func Commands() map[string]func() *cobra.Command {
+	return map[string]func() *cobra.Command{
+		"run": newRun, "exec": newExec, "attach": newAttach, "kill": newKill, "apply": newApply, "get": newGet,
+		"delete": newDelete, "apps": newApps, "volumes": newVolumes, "jobs": newJobs, "submit": newSubmit,
+		"fetch": newFetch, "status": newStatus, "tasks": newTasks, "logs": newLogs, "explain": newExplain,
+		"queue": newQueue, "services": newServices, "frameworks": newFrameworks, "slaves": newSlaves,
+		"roles": newRoles, "events": newEvents,
+		"batch": func() *cobra.Command {
+			batch := newBatch()
+			batch.AddCommand(newBatchSend())
+			return batch
+		},
+	}
 }

@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -32,13 +32,13 @@ const (
 
 // marathonTaskID matches the ID of an instance's task: the app with _ for /, a UUID, and perhaps a
 // container's name and an attempt. Reading it from the master's tasks needs no Marathon.
-var marathonTaskID = regexp.MustCompile(`^([a-z0-9._-]+)\.([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}(\..+)?$`)
+var marathonTaskID = lazy.Regexp(`^([a-z0-9._-]+)\.([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}(\..+)?$`)
 
-var attemptSuffix = regexp.MustCompile(`\.\d+$`)
+var attemptSuffix = lazy.Regexp(`\.\d+$`)
 
 // instanceOf returns the app of a task and a short name for the task, or two empty strings.
 func instanceOf(id offer.TaskID) (app, label string) {
-	m := marathonTaskID.FindStringSubmatch(string(id))
+	m := marathonTaskID().FindStringSubmatch(string(id))
 	if m == nil {
 		return "", ""
 	}
@@ -83,7 +83,7 @@ func currentInstances(tasks []client.Task, now time.Time) []client.Task {
 }
 
 // instanceKey is the same for the tasks of one instance.
-func instanceKey(id offer.TaskID) string { return marathonTaskID.FindStringSubmatch(string(id))[2] }
+func instanceKey(id offer.TaskID) string { return marathonTaskID().FindStringSubmatch(string(id))[2] }
 
 func (l *mergedLogs) print(ctx context.Context, out io.Writer, opts client.OutputOptions) error {
 	l.out = out
@@ -169,7 +169,7 @@ func (l *mergedLogs) copy(ctx context.Context, t client.Task, opts client.Output
 	if err == nil && l.subject.kind == kindBatch {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.read[attemptSuffix.ReplaceAllString(string(t.ID), "")] = true
+		l.read[attemptSuffix().ReplaceAllString(string(t.ID), "")] = true
 	}
 	return err
 }

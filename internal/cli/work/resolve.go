@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/chronos"
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -39,7 +39,7 @@ const objectsHelp = `
 An object of a controller is KIND/NAME or just NAME, with object: in front if the name is taken.`
 
 // generatedTaskID matches the IDs that Chronos and meros run give their tasks.
-var generatedTaskID = regexp.MustCompile(`^(ct:\d+:\d+:|run-[0-9a-f]{12})`)
+var generatedTaskID = lazy.Regexp(`^(ct:\d+:\d+:|run-[0-9a-f]{12})`)
 
 // A resolver finds what a name stands for, for logs, status, kill and explain. It sees what the
 // caller may see.
@@ -70,7 +70,7 @@ func resolvingCommand(use, short string, run func(*resolver, []string) error) *c
 func (r *resolver) resolve(text string) (*subject, error) {
 	only, name := splitKind(text)
 	// These IDs cannot be another kind's name, and need no listing of a large cluster.
-	if app, _ := instanceOf(offer.TaskID(name)); only == kindTask || only == "" && (app != "" || generatedTaskID.MatchString(name)) {
+	if app, _ := instanceOf(offer.TaskID(name)); only == kindTask || only == "" && (app != "" || generatedTaskID().MatchString(name)) {
 		return r.resolveTask(name)
 	}
 	known, unanswered, err := r.gather(only, name)

@@ -11,9 +11,9 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"regexp"
 	"strconv"
 
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -40,7 +40,7 @@ type Content struct {
 	Size   int64  `json:"size"`
 }
 
-var digestSyntax = regexp.MustCompile(`^[0-9a-f]{64}$`)
+var digestSyntax = lazy.Regexp(`^[0-9a-f]{64}$`)
 
 // Validate checks untrusted content.
 func (c Content) Validate() error {
@@ -48,7 +48,7 @@ func (c Content) Validate() error {
 	switch {
 	case most == 0:
 		return fmt.Errorf("kind %.20q (allowed: f, t or v)", c.Kind)
-	case !digestSyntax.MatchString(c.Digest):
+	case !digestSyntax().MatchString(c.Digest):
 		return fmt.Errorf("digest %.80q (allowed: SHA-256 as 64 hexadecimal digits)", c.Digest)
 	case c.Size < 0:
 		return errors.New("the size is unknown (required: Content-Length)")
@@ -68,7 +68,7 @@ type Ref struct {
 
 const marker = "meros-file:"
 
-var refSyntax = regexp.MustCompile(`^meros-file:([ftv])-([0-9a-f]{16})-([0-9a-f]{64})-(0|[1-9][0-9]{0,14})-([0-9a-f]{32})`)
+var refSyntax = lazy.Regexp(`^meros-file:([ftv])-([0-9a-f]{16})-([0-9a-f]{64})-(0|[1-9][0-9]{0,14})-([0-9a-f]{32})`)
 
 // SpaceOf returns the part of the store that has a tenant's files. Operators are the tenant "".
 func SpaceOf(tenant string) string {
@@ -97,7 +97,7 @@ func Parse(text offer.FileRef) (Ref, error) {
 func IsRef(data []byte) bool { return bytes.HasPrefix(data, []byte(marker)) }
 
 func parsePrefix(data []byte) (Ref, bool) {
-	m := refSyntax.FindSubmatch(data[:min(len(data), 200)])
+	m := refSyntax().FindSubmatch(data[:min(len(data), 200)])
 	if m == nil {
 		return Ref{}, false
 	}
