@@ -46,12 +46,12 @@ func (m *member) lead(ctx context.Context, argv []string) (int, error) {
 			return 1, err
 		}
 	}
-	mpirun, err := m.startDaemon(argv, deviceOf(address), "mpirun", "--noprefix", "--hostfile", "hosts", "-n", strconv.Itoa(len(m.hosts)),
+	command := []string{"mpirun", "--noprefix", "--hostfile", "hosts", "-n", strconv.Itoa(len(m.hosts)),
 		"--bind-to", "none", // the task's cgroup says which cpus it has
 		"--leave-session-attached", // a member must see its daemon end
-		"--mca", "plm", "rsh", "--mca", "plm_rsh_agent", "sh agent", "--mca", "plm_rsh_no_tree_spawn", "1",
-		"--mca", "if_base_do_not_resolve", "1",
-		"--wdir", "/", "/bin/sh", "-c", `. "$MEROS_MPI_DIR/rank"`)
+	}
+	command = append(append(command, m.dialect.options...), "--wdir", "/", "/bin/sh", "-c", `. "$MEROS_MPI_DIR/rank"`)
+	mpirun, err := m.startDaemon(argv, deviceOf(address), command...)
 	if err != nil {
 		return 1, err
 	}
@@ -98,16 +98,16 @@ func (m *member) lead(ctx context.Context, argv []string) (int, error) {
 }
 
 // leaderDevice matches the leader's choice of a network device, which mpirun passes on.
-var leaderDevice = regexp.MustCompile(` --?mca oob_tcp_if_include \S+`)
+var leaderDevice = regexp.MustCompile(` --?(?:prte)?mca (?:oob_tcp|prte)_if_include \S+`)
 
 // daemonCommand returns the command that the agent has written for a member, once it is whole.
 func (m *member) daemonCommand(rank int) (string, bool) {
 	text, _ := os.ReadFile(filepath.Join(m.dir, hostName(rank)))
 	command, whole := strings.CutSuffix(string(text), "\n\x00")
-	if os.Getenv("OMPI_MCA_oob_tcp_if_include") == "" {
+	if os.Getenv(m.dialect.devices+"include") == "" {
 		command = leaderDevice.ReplaceAllString(command, "")
 	}
-	return command, whole
+	return m.dialect.named(command, rank), whole
 }
 
 // listen opens the leader's port, on loopback alone if the members were told to look for it there.

@@ -39,6 +39,7 @@ type member struct {
 	key     string
 	silence time.Duration
 	dir     string // private to this member
+	dialect dialect
 }
 
 // Main is the whole life of a member's process, and returns its exit status. The leader's is that of
@@ -72,6 +73,10 @@ func run(ctx context.Context, argv []string) (int, error) {
 	_ = os.Unsetenv("MEROS_GROUP_KEY")
 	if _, err := exec.LookPath("mpirun"); err != nil {
 		return 127, fmt.Errorf("%s has no mpirun in PATH %s: install Open MPI (Debian: openmpi-bin) on every slave, or in the image", m.name(m.rank), os.Getenv("PATH"))
+	}
+	version, _ := exec.CommandContext(ctx, "mpirun", "--version").CombinedOutput() // a failure is in the output
+	if m.dialect, err = dialectOf(string(version)); err != nil {
+		return 127, fmt.Errorf("%s: %w", m.name(m.rank), err)
 	}
 	if _, err := exec.LookPath(argv[0]); err != nil && !errors.Is(err, exec.ErrDot) {
 		return 127, fmt.Errorf("%s cannot run %q: %w; every rank needs the program, from its slave, --uri or --image", m.name(m.rank), argv[0], errors.Unwrap(err))
@@ -123,8 +128,8 @@ func (m *member) rankScript(argv []string, device string) (string, error) {
 	for i, word := range argv {
 		words[i] = quote(word)
 	}
-	lines := []string{"cd " + quote(dir) + " || exit", "export TMPDIR=" + quote(os.TempDir())}
-	if mayChoose("btl", device) {
+	lines := append(restoreSlurmVariables(), "cd "+quote(dir)+" || exit", "export TMPDIR="+quote(os.TempDir()))
+	if device != "" && mayChoose("OMPI_MCA_btl_tcp_if_") {
 		lines = append(lines, "export OMPI_MCA_btl_tcp_if_include="+quote(device))
 	}
 	// The trap lets the shell wait for a program that mpirun stops. That rank is not the cause, so
@@ -137,11 +142,11 @@ func (m *member) rankScript(argv []string, device string) (string, error) {
 
 func quote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
 
-// mayChoose reports whether we choose the network device of one of Open MPI's layers. Left alone, it
-// tries every device, and hangs on bridges that have the same address on each host.
-func mayChoose(layer, device string) bool {
-	prefix := "OMPI_MCA_" + layer + "_tcp_if_"
-	return device != "" && os.Getenv(prefix+"include") == "" && os.Getenv(prefix+"exclude") == ""
+// mayChoose reports whether we choose the network device of the layer of Open MPI whose variables
+// have a prefix. Left alone, it tries every device, and hangs on bridges that have the same address
+// on each host.
+func mayChoose(prefix string) bool {
+	return os.Getenv(prefix+"include") == "" && os.Getenv(prefix+"exclude") == ""
 }
 
 // deviceOf returns the network device that has an address, or "".
@@ -178,8 +183,8 @@ func (m *member) startDaemon(argv []string, device string, command ...string) (*
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = m.dir, os.Stdin, os.Stdout, os.Stderr
 	// Daemons on one host must not share a session directory. Root is the user of many images.
 	cmd.Env = append(os.Environ(), "MEROS_MPI_DIR="+m.dir, "TMPDIR="+m.dir, "OMPI_ALLOW_RUN_AS_ROOT=1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1")
-	if mayChoose("oob", device) {
-		cmd.Env = append(cmd.Env, "OMPI_MCA_oob_tcp_if_include="+device)
+	if m.dialect.canUse(device) && mayChoose(m.dialect.devices) {
+		cmd.Env = append(cmd.Env, m.dialect.devices+"include="+device)
 	}
 	if err := cmd.Start(); err != nil {
 		return nil, err
