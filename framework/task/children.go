@@ -87,6 +87,9 @@ func (f *Function[In, Out]) startChild(ctx context.Context, a *attempt, key stri
 		return nil, err
 	}
 	digest := envelope.Digest(f.def.name, input)
+	if err := a.acceptStored(ctx, key, f.def.name, input, digest); err != nil {
+		return nil, err
+	}
 	if known, err := a.adopt(key, digest, nil); known != nil || err != nil {
 		return known, err
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 type parcel struct {
@@ -75,4 +77,24 @@ func TestFile_Inline(t *testing.T) {
 	checkFiles(t, run.WithFiles(t.Context()), func(in parcel) (parcel, error) { return shoutInChild.RunInline(t.Context(), &run, "", in) })
 	_, err := writeFile(t.Context(), "")
 	require.ErrorContains(t, err, "WithFiles")
+}
+
+var repeat = task.Func("repeat", func(_ context.Context, in string) (string, error) { return in + in[:1], nil })
+
+// An input and a result may have task.MaxStored bytes of JSON, and no more.
+func TestMaxStored(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	ctx, l := start(t)
+	f := repeat.With(task.Options{Resources: resource.Must("cpus:0.1;mem:700")})
+	largest := strings.Repeat("x", task.MaxStored-len(`""`))
+	out, err := f.Call(ctx, l, "", largest[1:])
+	require.NoError(t, err)
+	require.True(t, out == largest)
+	_, err = f.Call(ctx, l, "", largest)
+	require.ErrorIs(t, err, task.ErrResultTooLarge)
+	require.ErrorContains(t, err, "at most 67108864")
+	_, err = f.Call(ctx, l, "", largest+"x")
+	require.ErrorIs(t, err, task.ErrBadInput)
+	require.ErrorContains(t, err, "at most 67108864")
 }

@@ -39,12 +39,15 @@ func (j *inlineJob) answer(w *envelope.Wait) error {
 
 // receive answers the last request with all that it asks for.
 func (j *inlineJob) receive(context.Context) []byte {
-	page, list := envelope.Page{Task: string(j.asker), After: j.asked.After}, j.given.Children
+	page, list := envelope.Page{Task: string(j.asker), After: j.asked.After, Inputs: j.asked.Inputs}, j.given.Children
 	if page.After {
 		list = j.given.After
 	}
 	for _, o := range list {
 		if slices.Contains(j.asked.Keys, o.Key) && len(page.Outcomes) < envelope.MaxPage/MaxResult {
+			if page.Inputs { // there is no deploy, so no other input is accepted
+				o = envelope.Outcome{Key: o.Key, Omitted: true}
+			}
 			page.Outcomes = append(page.Outcomes, o)
 		}
 	}

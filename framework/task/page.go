@@ -33,6 +33,7 @@ type pager struct {
 
 type pageKey struct {
 	after bool
+	input bool // the outcome has a child's input in place of its result
 	key   string
 }
 
@@ -41,14 +42,20 @@ func (a *attempt) complete(o *envelope.Outcome, after bool) (*envelope.Outcome, 
 	if !o.Omitted || a.given.Level < envelope.Level {
 		return o, nil
 	}
+	return a.readOutcome(o, pageKey{after: after, key: o.Key})
+}
+
+func (a *attempt) readOutcome(o *envelope.Outcome, key pageKey) (*envelope.Outcome, error) {
 	p := &a.pager
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	defer a.ask(nil)
-	key := pageKey{after, o.Key}
+	if key.input { // it is needed once, so it does not count
+		defer func() { delete(p.read, key) }()
+	}
 	for giveUp := time.Now().Add(askFor); p.read[key] == nil; {
 		switch {
-		case p.bytes >= MaxChildResults:
+		case p.bytes >= MaxChildResults && !key.input:
 			return o, nil
 		case a.Err() != nil:
 			return nil, fmt.Errorf("task: read the result of %q: %w", o.Key, context.Cause(a))
@@ -58,7 +65,7 @@ func (a *attempt) complete(o *envelope.Outcome, after bool) (*envelope.Outcome, 
 			return nil, err
 		}
 		p.tries++
-		a.ask(&envelope.Read{Try: p.tries, Keys: a.unread(key), After: after})
+		a.ask(&envelope.Read{Try: p.tries, Keys: a.unread(key), After: key.after, Inputs: key.input})
 		ctx, cancel := context.WithTimeout(a, askAgain)
 		for p.read[key] == nil && ctx.Err() == nil {
 			p.add(a.host.receive(ctx), string(a.id))
@@ -68,14 +75,15 @@ func (a *attempt) complete(o *envelope.Outcome, after bool) (*envelope.Outcome, 
 	return p.read[key], nil
 }
 
-// unread returns a key, and those of the omitted outcomes behind it, which are likely to be next.
+// unread returns a key, and those of the inputs or omitted outcomes behind it, which are likely to be next.
 func (a *attempt) unread(first pageKey) (keys []string) {
 	list, size := a.given.Children, 0
 	if first.after {
 		list = a.given.After
 	}
 	for i := 0; i < len(list) && size < maxAskedBytes; i++ {
-		if o := &list[i]; o.Key == first.key || len(keys) > 0 && o.Omitted && a.pager.read[pageKey{first.after, o.Key}] == nil {
+		o := &list[i]
+		if o.Key == first.key || len(keys) > 0 && (o.Omitted || first.input) && a.pager.read[pageKey{first.after, first.input, o.Key}] == nil {
 			keys, size = append(keys, o.Key), size+len(o.Key)+3
 		}
 	}
@@ -92,9 +100,11 @@ func (p *pager) add(message []byte, attempt string) {
 		p.read = map[pageKey]*envelope.Outcome{}
 	}
 	for _, o := range page.Outcomes {
-		if key := (pageKey{page.After, o.Key}); p.read[key] == nil {
+		if key := (pageKey{page.After, page.Inputs, o.Key}); p.read[key] == nil {
 			p.read[key] = &o
-			p.bytes += len(o.Data)
+			if !page.Inputs {
+				p.bytes += len(o.Data)
+			}
 		}
 	}
 }

@@ -62,6 +62,8 @@ type Outcome struct {
 	Digest uint32 `json:"d,omitempty"`
 	// Alike has the digests of other inputs that the queue has found to mean the same call.
 	Alike []uint32 `json:"a,omitempty"`
+	// StoredInput is true if a child's input is in the file store.
+	StoredInput bool `json:"i,omitempty"`
 	// Function is the name of a dependency.
 	Function string `json:"f,omitempty"`
 	// Pending is true for a child that has not ended, and Cancelled if it is being cancelled.

@@ -16,6 +16,8 @@ type Read struct {
 	// Keys are those of children or, with After, of dependencies.
 	Keys  []string `json:"keys"`
 	After bool     `json:"after,omitempty"`
+	// Inputs asks for the inputs of children, as the Data of their outcomes.
+	Inputs bool `json:"inputs,omitempty"`
 }
 
 // A Page has the outcomes of the first keys of a Read. One that is gone is Omitted.
@@ -23,6 +25,7 @@ type Page struct {
 	// Task is the ID of the attempt that asked.
 	Task     string    `json:"task"`
 	After    bool      `json:"after,omitempty"`
+	Inputs   bool      `json:"inputs,omitempty"`
 	Outcomes []Outcome `json:"outcomes"`
 }
 

@@ -34,7 +34,7 @@ func (q *Queue) servePage(j *record, o *core.Outcome, read *envelope.Read) {
 		return
 	}
 	q.pages.sent++
-	page, size := envelope.Page{Task: string(o.Placed.Task), After: read.After}, 0
+	page, size := envelope.Page{Task: string(o.Placed.Task), After: read.After, Inputs: read.Inputs}, 0
 	for _, key := range read.Keys {
 		var other *record
 		if !read.After {
@@ -43,7 +43,11 @@ func (q *Queue) servePage(j *record, o *core.Outcome, read *envelope.Read) {
 			other = q.dependency(j, key)
 		}
 		outcome := envelope.Outcome{Key: key, Omitted: true}
-		if other != nil && other.settled() {
+		switch {
+		case other == nil:
+		case read.Inputs && !read.After:
+			outcome = envelope.Outcome{Key: key, Data: other.input()}
+		case other.settled():
 			outcome = other.outcome(key)
 		}
 		// JSON makes data a third longer, and text up to six times as long.

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -215,6 +216,7 @@ func (q *Queue) wrapFor(j *record) core.Wrap {
 	for _, child := range q.childrenIn(j, allStates) {
 		outcome := child.outcome(child.id[strings.LastIndexByte(child.id, ':')+1:])
 		outcome.Digest, outcome.Alike = child.options.digest, child.options.alike
+		outcome.StoredInput = bytes.HasPrefix(child.input(), []byte("meros-file:")) // an offer.FileRef
 		a.Children = append(a.Children, outcome)
 	}
 	for _, id := range o.after {

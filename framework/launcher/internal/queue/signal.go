@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -129,7 +130,13 @@ func (q *Queue) addSignal(j *record, s signal) error {
 
 // normalized returns JSON in a form that does not depend on spaces, escapes and the order of fields.
 func normalized(data []byte) string {
-	text, _ := json.Marshal(decodeJSON(data)) // it was JSON
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	var value any
+	if !json.Valid(data) || d.Decode(&value) != nil {
+		return string(data)
+	}
+	text, _ := json.Marshal(value) // it was JSON
 	return string(text)
 }
 

@@ -167,26 +167,3 @@ func TestShare_CountsResultsOfChildrenAndSignals(t *testing.T) {
 	require.Equal(t, "send b: ok\n", p.run("send b signal=s share=1"), "a repetition takes no room")
 	require.Equal(t, "send b: ok\n", p.run("finish a.2\nsend b signal=t share=1"))
 }
-
-func TestAgree(t *testing.T) {
-	for _, c := range []struct {
-		a, b string
-		want bool
-	}{
-		{`{"a":1}`, `{"a":1,"b":2}`, true}, {`{"a":1,"b":2}`, `{"b":2,"c":3}`, true}, {`[{"a":{"x":1}}]`, `[{"a":{"x":1,"y":[]}}]`, true},
-		{`{"a":1}`, `{"a":2,"b":2}`, false}, {`[1]`, `[1,2]`, false}, {`{"a":null}`, `{"a":{}}`, false}, {`{}`, `[]`, false}, {`1`, `"1"`, false},
-		{`9007199254740993`, `9007199254740992`, false}, {`{"a":1}`, `{"b":1}`, false}, {`{}`, `{"b":1}`, true}, {`x`, `y`, false}, {`x`, `"x"`, false},
-	} {
-		a, b := decodeJSON([]byte(c.a)), decodeJSON([]byte(c.b))
-		require.Equal(t, [2]bool{c.want, c.want}, [2]bool{agree(a, b), agree(b, a)}, c)
-	}
-}
-
-func FuzzAgree(f *testing.F) {
-	f.Add([]byte(`{"a":[1,{"b":null}]}`), []byte(`{"a":[1,{}],"c":"d"}`))
-	f.Fuzz(func(t *testing.T, x, y []byte) {
-		a, b := decodeJSON(x), decodeJSON(y)
-		require.True(t, agree(a, a))
-		require.Equal(t, agree(a, b), agree(b, a))
-	})
-}

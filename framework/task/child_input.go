@@ -1,0 +1,40 @@
+package task
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/proto/files"
+)
+
+// acceptStored lets a child that exists have another input, if that differs only in its fields and
+// either of the two is in the file store. The launcher compares other inputs, but cannot read these.
+func (a *attempt) acceptStored(ctx context.Context, key, function string, input []byte, digest uint32) error {
+	a.mu.Lock()
+	f := a.ensureFamily()
+	known := f.children[key]
+	_, again := f.started[key]
+	differs := known != nil && !again && !f.suspended && known.Digest != digest && !slices.Contains(known.Alike, digest)
+	a.mu.Unlock()
+	if !differs || !known.StoredInput && !files.IsRef(input) || a.given.Level < envelope.Level {
+		return nil
+	}
+	first, err := a.readOutcome(known, pageKey{input: true, key: key})
+	if err != nil || envelope.Digest(function, first.Data) != known.Digest { // another function
+		return err
+	}
+	inputs := [][]byte{first.Data, input}
+	for i := range inputs {
+		if inputs[i], err = loadValue(ctx, nil, inputs[i]); err != nil {
+			return fmt.Errorf("read its input from the file store: %w", err)
+		}
+	}
+	if envelope.InputsAgree(inputs[0], inputs[1]) {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		known.Alike = append(known.Alike, digest)
+	}
+	return nil
+}
