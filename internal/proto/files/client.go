@@ -70,6 +70,13 @@ type Usage struct {
 	Limit int64  `json:"limit"`
 }
 
+// Collected is the answer to POST /filestore/collect. Its Usage counts what was deleted.
+type Collected struct {
+	Usage
+	// Spared counts the files that nothing pins, but that were used too recently.
+	Spared int `json:"spared"`
+}
+
 // Stored is the answer to an upload.
 type Stored struct {
 	Ref offer.FileRef `json:"ref"`
@@ -81,7 +88,7 @@ type Client struct {
 	Transport http.RoundTripper
 	// Header is added to each request.
 	Header http.Header
-	// Patience is how long a request is repeated. Zero means until its context ends.
+	// Patience is how long a request is repeated after its first failure. Zero means until its context ends.
 	Patience time.Duration
 	// Progress is told of bytes that were transferred, and Waiting why a request is repeated. Both may
 	// be nil, and may be called concurrently.
@@ -109,12 +116,15 @@ func (r *Route) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	req = req.Clone(req.Context())
 	req.URL.Scheme, req.URL.Host, req.Host = "http", address, "localhost" // a master on loopback knows only some names
-	return r.Transport.RoundTrip(req)
+	return WhileLeading(req, r.Transport.RoundTrip, func(ctx context.Context) bool {
+		now, err := r.find(ctx)
+		return err == nil && now != address
+	})
 }
 
 // retry calls try until it succeeds or is refused for good.
 func (c *Client) retry(ctx context.Context, try func() error) error {
-	began := time.Now()
+	var failed time.Time
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
 		err := try()
 		switch StatusOf(err) {
@@ -122,7 +132,13 @@ func (c *Client) retry(ctx context.Context, try func() error) error {
 		default:
 			return err
 		}
-		if err == nil || c.Patience > 0 && time.Since(began) > c.Patience {
+		if err == nil {
+			return nil
+		}
+		if failed.IsZero() {
+			failed = time.Now()
+		}
+		if c.Patience > 0 && time.Since(failed)+pause > c.Patience {
 			return err
 		}
 		if c.Waiting != nil && ctx.Err() == nil {

@@ -138,7 +138,7 @@ var rooms = []room{
 	{path: "master/batch", ours: []string{"master", "internal/api/batchhost", "election", "offer", "offer/access", "framework/..."}},
 	{path: "internal/api/jobclient", ours: []string{"internal/base/lazy", "offer/...", "master/client", "framework/launcher/core", "framework/launcher/job"}},
 	{path: "master/console", ours: []string{"master", "internal/api/console/..."}},
-	{path: "master/client", ours: []string{"master/pool", "offer/...", "election", "isolation", "isolation/stream", "internal/core/message", "internal/proto/transport"}},
+	{path: "master/client", ours: []string{"internal/proto/files", "master/pool", "offer/...", "election", "isolation", "isolation/stream", "internal/core/message", "internal/proto/transport"}},
 	{path: "slave", ours: []string{"internal/base/jobvars", "internal/base/procnet", "internal/proto/files", "internal/host/firewall", "internal/base/jsonlimit", "internal/storage/history", "internal/base/envelope", "internal/host/services", "offer", "offer/resource", "offer/access", "internal/auth/ca", "internal/api/httpguard", "internal/api/review",
 		"election", "isolation/...", "internal/core/message", "internal/core/slavecore",
 		"internal/host/runloop", "internal/proto/wire", "internal/proto/transport/...", "internal/api/slavehttp", "internal/proto/mesosjson", "internal/api/metrics", "internal/base/invariant",
