@@ -37,6 +37,8 @@ type Dir string
 
 const (
 	partial = ".partial-"
+	// abandonedAfter is longer than an upload may stall. If one is removed nevertheless, it is repeated.
+	abandonedAfter = time.Minute
 	// syncEvery keeps a large flush from holding up the master's log, which may be on the same disk.
 	syncEvery = 16 << 20
 )
@@ -130,7 +132,7 @@ func (d Dir) List(ctx context.Context, prefix string, found func(key string, siz
 		case info == nil:
 		case !strings.HasPrefix(e.Name(), partial):
 			found(prefix+name, info.Size())
-		case time.Since(info.ModTime()) > time.Hour:
+		case time.Since(info.ModTime()) > abandonedAfter:
 			_ = os.Remove(d.path(prefix + name)) // or the next time
 		}
 		return ctx.Err()

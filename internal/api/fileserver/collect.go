@@ -16,6 +16,8 @@ import (
 
 const (
 	collectEvery = time.Hour
+	// firstCollect is early, because its listing removes the uploads that the last leader left unfinished.
+	firstCollect = 2 * time.Minute
 	// keepUnused counts within one leadership, so a failover can only delay a deletion.
 	keepUnused = 24 * time.Hour
 	// keepWhileAway covers what a disconnected framework cannot pin: the results that wait on slaves,
@@ -31,7 +33,7 @@ func (s *Server) anyPins(ctx context.Context) (found bool) {
 }
 
 // collect deletes the files of a space, or of all, that nothing has pinned or used for a time.
-func (s *Server) collect(ctx context.Context, space string, unused time.Duration, automatic bool) (freed files.Usage, err error) {
+func (s *Server) collect(ctx context.Context, space string, unused time.Duration, automatic bool) (freed files.Collected, err error) {
 	s.sweeping.Lock()
 	defer s.sweeping.Unlock()
 	s.mu.Lock()
@@ -59,9 +61,13 @@ func (s *Server) collect(ctx context.Context, space string, unused time.Duration
 	}
 	var doomed []string
 	s.mu.Lock()
-	for key := range s.index {
-		if strings.HasPrefix(key, space) {
+	for key, e := range s.index {
+		switch {
+		case !strings.HasPrefix(key, space), !e.used.Before(began): // pinned, or in use
+		case e.used.Before(began.Add(-unused)):
 			doomed = append(doomed, key)
+		default:
+			freed.Spared++
 		}
 	}
 	s.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"syscall"
@@ -149,4 +150,24 @@ func TestServer_OnlyOperatorsSeeWhereTheStoreIs(t *testing.T) {
 	check()
 	require.NoError(t, os.RemoveAll(r.dir))
 	check()
+}
+
+// A new leader soon removes the uploads that its predecessor left, but not those in flight.
+func TestServer_RemovesAbandonedUploads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.put("a", files.KindFile, "whole")
+		const wait = 3 * time.Minute
+		dir := filepath.Join(r.dir, "c", files.SpaceOf("a"))
+		for name, written := range map[string]time.Time{".partial-old": time.Now(), ".partial-live": time.Now().Add(wait)} {
+			require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+			require.NoError(t, os.Chtimes(filepath.Join(dir, name), written, written))
+		}
+		r.elect(2)
+		ctx, cancel := context.WithTimeout(t.Context(), wait)
+		defer cancel()
+		r.server.Run(ctx)
+		require.NoFileExists(t, filepath.Join(dir, ".partial-old"))
+		require.FileExists(t, filepath.Join(dir, ".partial-live"))
+	})
 }

@@ -106,17 +106,17 @@ func New(cfg Config) *Server {
 
 // Run watches the store and collects files until ctx ends.
 func (s *Server) Run(ctx context.Context) {
-	collected := time.Now()
+	due := time.Now().Add(firstCollect)
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(probeEvery):
 		}
-		if s.cfg.Load() == nil || s.open(ctx, false) != nil || s.probe(ctx) != nil || time.Since(collected) < collectEvery {
+		if s.cfg.Load() == nil || s.open(ctx, false) != nil || s.probe(ctx) != nil || time.Now().Before(due) {
 			continue
 		}
-		collected = time.Now()
+		due = time.Now().Add(collectEvery)
 		if _, err := s.collect(ctx, "", keepUnused, true); err != nil && ctx.Err() == nil {
 			s.cfg.Logger.Warn("failed to collect unused files", "err", err)
 		}
