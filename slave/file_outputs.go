@@ -111,7 +111,7 @@ func (s *Slave) afterStoring(ev *slavecore.Exited, report func()) {
 		case err != nil && t.killed.Err() != nil:
 			ev.Known, ev.Message = false, "it was killed before its outputs were stored"
 		case err != nil:
-			ev.Known, ev.Reason, ev.Message = false, offer.ReasonCommandExecutorFailed, err.Error()
+			ev.Reason, ev.Message = offer.ReasonCommandExecutorFailed, err.Error()
 		}
 		if stored != (offer.StoredFiles{}) {
 			ev.Result, _ = json.Marshal(stored) // plain data

@@ -54,7 +54,7 @@ func (j *record) failureReason() job.Reason {
 		return job.ReasonDependency
 	case j.isArray():
 		return job.ReasonChildren
-	case st.State == offer.Failed && st.Reason == offer.ReasonCommandExecutorFailed && st.Exit == nil:
+	case st.State == offer.Failed && st.Reason == offer.ReasonCommandExecutorFailed && (j.template == nil || !j.template.function):
 		return job.ReasonOutput // the slave could not store it
 	case st.State == offer.Error, st.State == offer.Failed && st.Exit == nil && len(st.Data) == 0:
 		return job.ReasonStartFailed
@@ -78,7 +78,7 @@ func (j *record) advice(r job.Reason) string {
 		return fmt.Sprintf(": the job needs a shared file system, since it could not enter its working directory on %s: %q",
 			j.run.decisive().Hostname, j.process().Directory)
 	case job.ReasonOutput:
-		if j.run.decisive().Exit == nil { // the slave's message says why
+		if j.run.decisive().status().Reason == offer.ReasonCommandExecutorFailed { // the slave's message says why
 			return ""
 		}
 		return fmt.Sprintf(": the job's user could not open an output file on %s; its directory must exist there, and be writable",

@@ -11,7 +11,8 @@ import (
 
 func TestFailureReason_OutputsWereNotStored(t *testing.T) {
 	for _, data := range []string{"", `{"meros_logs": "x"}`} {
-		j := &record{run: &run{ends: []end{{State: offer.Failed.String(), Reason: offer.ReasonCommandExecutorFailed.String(), Data: []byte(data)}}}}
+		j := &record{run: &run{ends: []end{{State: offer.Failed.String(), Reason: offer.ReasonCommandExecutorFailed.String(),
+			Exit: &offer.Exit{}, Data: []byte(data)}}}}
 		require.Equal(t, job.ReasonOutput, j.failureReason())
 		require.Empty(t, j.advice(job.ReasonOutput))
 	}
