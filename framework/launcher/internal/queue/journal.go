@@ -265,6 +265,19 @@ func (q *Queue) committed(result StoreResult) {
 	w.retryAt = q.clock.Add(retryCommit)
 }
 
+// answerForget answers once the templates of the forgotten jobs are deleted too. They pin the jobs'
+// input files, which the caller may want to collect next.
+func (q *Queue) answerForget(r *Request) {
+	w := &q.journal
+	pending := len(w.deletions)
+	q.deleteUnusedTemplates()
+	if len(w.deletions) == pending {
+		q.answer(r, Answer{}, nil)
+		return
+	}
+	w.deletions[len(w.deletions)-1].request, w.prompt = r, true
+}
+
 // advanceJournal follows a successful commit.
 func (q *Queue) advanceJournal(b *batch) {
 	w := &q.journal
@@ -282,7 +295,7 @@ func (q *Queue) advanceJournal(b *batch) {
 			q.remove(d.job)
 		}
 		if d.request != nil {
-			q.answer(d.request, Answer{}, nil)
+			q.answerForget(d.request)
 		}
 	}
 	clear(deleted)

@@ -250,7 +250,7 @@ func (q *Queue) forget(j *record, r *Request) {
 	case q.neededDescendant(j) != nil:
 		q.refuse(r, invalid("forget task %q: its descendant %q has not ended, or is needed by a job that has not", j.id, q.neededDescendant(j).id))
 	case j.state == succeeded && j.pinnedByDependent():
-		q.refuse(r, invalid("forget task %q: the function call %q has not ended, and may read its result", j.id, j.dependents[0].id))
+		q.refuse(r, invalid("forget task %q: the job %q has not ended, and may read its result or outputs", j.id, j.dependents[0].id))
 	case j.state != succeeded && j.pinnedByDependent() && q.journal.written < q.journal.appended:
 		// The ends of its dependents are stored first, or a new leader would take it for a success.
 		q.requests.postponed = append(q.requests.postponed, r)
