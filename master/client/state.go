@@ -82,6 +82,8 @@ type Slave struct {
 	Attributes    map[string]any `json:"attributes"`
 	Region        string         `json:"region,omitempty"`
 	Zone          string         `json:"zone,omitempty"`
+	// Old is true for a slave of release 3 or older; see offer.Task.NeedsRecentSlave.
+	Old bool `json:"old,omitempty"`
 }
 
 // A DrainHold is a disruption budget that needs tasks on a draining slave.

@@ -24,7 +24,7 @@ func Room(slaves []client.Slave, t *core.Task) (copies int) {
 }
 
 func roomOn(s *client.Slave, t *core.Task) int {
-	if s.State == "gone" {
+	if s.State == "gone" || s.Old && t.Task.NeedsRecentSlave() {
 		return 0
 	}
 	most := 1 << 20

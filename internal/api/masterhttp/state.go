@@ -28,6 +28,7 @@ type slaveJSON struct {
 	Draining     bool                      `json:"draining"`
 	Drained      bool                      `json:"drained"`
 	Version      string                    `json:"version,omitempty"`
+	Old          bool                      `json:"old,omitempty"`
 	Tasks        int                       `json:"tasks"`
 	Resources    map[string]any            `json:"resources"`
 	Used         map[string]any            `json:"used_resources"`
@@ -97,7 +98,7 @@ func slaveOf(s mastercore.Slave) slaveJSON {
 	total := s.Slave.Resources
 	out := slaveJSON{ID: s.ID, Hostname: s.Hostname, Port: portOf(s.Address), PID: mesosjson.PID("slave(1)", s.Address),
 		Active: s.State == mastercore.SlaveConnected, Deactivated: !s.Active,
-		State: string(s.State), Draining: s.Drain != nil, Drained: s.Drained, Version: s.Version, Tasks: s.Tasks,
+		State: string(s.State), Draining: s.Drain != nil, Drained: s.Drained, Version: s.Version, Old: s.Old, Tasks: s.Tasks,
 		Resources: mesosjson.Amounts(total), Used: mesosjson.Amounts(s.Used), Offered: mesosjson.Amounts(s.Offered),
 		Reserved: mesosjson.Reserved(total), Unreserved: mesosjson.Amounts(total.Unreserved()), Attributes: mesosjson.Attributes(s.Attributes),
 		RegionOfHost: s.Domain.Region, Zone: s.Domain.Zone, Domain: mesosv1.RawJSON(mesosv1.DomainOf(s.Domain)),

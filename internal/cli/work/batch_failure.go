@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
@@ -39,12 +40,14 @@ func (r *resolver) showLastLines(jobs *jobclient.Client, j jobapi.Job, orStdout 
 		return
 	}
 	a := attempts[max(slices.IndexFunc(j.Members, func(id string) bool { return strings.HasPrefix(j.Error, id+": ") }), 0)]
-	tasks, _ := r.findAttempt(ctx, a)
+	findTasks := sync.OnceValues(func() ([]client.Task, error) { return r.findAttempt(ctx, a) })
 	for _, stream := range []string{"error", "output"} {
 		var tail tailBuffer
 		opts := client.OutputOptions{Stderr: stream == "error", Tail: lastLines}
-		if len(tasks) == 0 || r.master.Output(ctx, tasks[0], &tail, opts) != nil {
-			_, _ = r.printStoredLogs(&subject{kind: kindBatch, id: j.ID, ended: true, batch: j, launcher: jobs}, &tail, opts)
+		if stored, _ := r.printStoredLogs(&subject{kind: kindBatch, id: j.ID, ended: true, batch: j, launcher: jobs}, &tail, opts); !stored {
+			if tasks, _ := findTasks(); len(tasks) > 0 {
+				_ = r.master.Output(ctx, tasks[0], &tail, opts)
+			}
 		}
 		text := strings.TrimRight(string(tail), "\r\n")
 		if text != "" {

@@ -178,8 +178,8 @@ func (f *submitFileFlags) add(cmd *cobra.Command) {
 		"that job and get its outputs; repeatable; none by default"
 }
 
-// attachFiles uploads the inputs of a submission, and adds its files to it.
-func (f *submitFlags) attachFiles(cmd *cobra.Command, c *client.Client, jobs *jobclient.Client, s *jobapi.Submission) error {
+// attachFiles uploads the inputs of a submission, and adds its files to it and to its spec.
+func (f *submitFlags) attachFiles(cmd *cobra.Command, c *client.Client, jobs *jobclient.Client, s *jobapi.Submission, spec *offer.Task) error {
 	wanted := offer.Files{Logs: f.files.logs}
 	for _, pattern := range f.files.outputs {
 		clean := path.Clean(pattern)
@@ -220,6 +220,7 @@ func (f *submitFlags) attachFiles(cmd *cobra.Command, c *client.Client, jobs *jo
 	if !wanted.Transfers() {
 		return nil
 	}
+	spec.Files = &wanted
 	for i := range s.Tasks {
 		s.Tasks[i].Task.Files = &wanted
 	}

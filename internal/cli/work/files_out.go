@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -132,8 +133,10 @@ func (t *transfer) download(ctx context.Context, entries []files.Entry, dir stri
 		}
 		todo, bytes = append(todo, e), bytes+e.Size()
 	}
+	var made []files.Entry
 	for _, e := range todo {
 		if e.Ref == "" { // they precede what is in them
+			made = append(made, e)
 			if err := errors.Join(root.MkdirAll(path.Dir(e.Path), 0o777), root.MkdirAll(e.Path, e.Mode|0o700)); err != nil {
 				return err
 			}
@@ -144,12 +147,48 @@ func (t *transfer) download(ctx context.Context, entries []files.Entry, dir stri
 	if len(todo) == 0 {
 		cmdutil.PrintNotice(t.out, "%s is up to date", dir)
 	}
-	return files.Each(ctx, todo, func(ctx context.Context, e files.Entry) error {
+	err = files.Each(ctx, todo, func(ctx context.Context, e files.Entry) error {
 		if err := t.write(ctx, root, e); err != nil {
 			return fmt.Errorf("download %q: %w", e.Path, err)
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	removePartials(root, entries)
+	for _, e := range slices.Backward(made) { // they had to be writable until now
+		info, err := root.Stat(e.Path)
+		if lacks := 0o700 &^ e.Mode; err == nil && lacks != 0 {
+			err = root.Chmod(e.Path, info.Mode()&^lacks)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// partialPrefix begins the paths under which a file is downloaded. A dash and a random text follow.
+func partialPrefix(name string) string {
+	sum := sha256.Sum256([]byte(path.Base(name)))
+	return path.Join(path.Dir(name), fmt.Sprintf(".meros-fetch-%x", sum[:8]))
+}
+
+// removePartials deletes what killed downloads have left of these files, which are whole now.
+func removePartials(root *os.Root, entries []files.Entry) {
+	dirs, prefixes := map[string]bool{}, map[string]bool{}
+	for _, e := range entries {
+		dirs[path.Dir(e.Path)], prefixes[partialPrefix(e.Path)] = true, true
+	}
+	for dir := range dirs {
+		found, _ := fs.ReadDir(root.FS(), dir) // the download has succeeded regardless
+		for _, f := range found {
+			if i := strings.LastIndexByte(f.Name(), '-'); i > 0 && prefixes[path.Join(dir, f.Name()[:i])] {
+				_ = root.Remove(path.Join(dir, f.Name()))
+			}
+		}
+	}
 }
 
 func hasContent(root *os.Root, e files.Entry) bool {
@@ -173,7 +212,7 @@ func (t *transfer) write(ctx context.Context, root *os.Root, e files.Entry) erro
 	if err := root.MkdirAll(path.Dir(e.Path), 0o777); err != nil {
 		return err
 	}
-	partial := path.Join(path.Dir(e.Path), ".meros-fetch-"+rand.Text())
+	partial := partialPrefix(e.Path) + "-" + rand.Text()
 	f, err := root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, e.Mode)
 	if err != nil {
 		return err
@@ -183,7 +222,10 @@ func (t *transfer) write(ctx context.Context, root *os.Root, e files.Entry) erro
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	return root.Rename(partial, e.Path)
+	if err := root.Rename(partial, e.Path); err != nil && !hasContent(root, e) { // another fetch may have finished first
+		return err
+	}
+	return nil
 }
 
 // printStoredLogs prints the logs of a batch job that has ended, and reports whether it has stored any.
@@ -289,11 +331,14 @@ func NewFiles() *cobra.Command {
 	cmd := cmdutil.ClientCommand("files", "Show where the files of jobs are stored, and how much room they take", show(http.MethodGet, ""))
 	var unused time.Duration
 	collect := cmdutil.ClientCommand("collect", "Delete the stored files that no job refers to; a tenant deletes only its own", func(cmd *cobra.Command, c *client.Client, _ []string) error {
-		var u files.Usage
+		var u files.Collected
 		if err := newTransfer(cmd, c).Do(cmd.Context(), http.MethodPost, "/collect?unused_for="+unused.String(), nil, &u); err != nil {
 			return err
 		}
 		cmdutil.PrintLine(cmd.OutOrStdout(), "deleted %s that had been unused for %v", fileCount(u.Files, u.Bytes), unused)
+		if u.Spared > 0 {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "files that no job refers to, but that were used within that time: %d; a shorter --unused-for deletes them", u.Spared)
+		}
 		return nil
 	})
 	collect.Flags().DurationVar(&unused, "unused-for", 2*time.Hour, "spare files that were used within this time; less can take the files of running work that has no record yet")

@@ -116,6 +116,9 @@ func (f *runFlags) warnOfNoRoom(cmd *cobra.Command, c *client.Client, id string,
 	for _, text := range f.constrain {
 		needs += ", " + text
 	}
+	if spec.Task.NeedsRecentSlave() && slices.ContainsFunc(slaves, func(s client.Slave) bool { return s.Old }) {
+		needs += ", on a slave newer than release 3"
+	}
 	why := fmt.Sprintf("no slave can hold it (%s)", needs)
 	if room > 0 {
 		why = fmt.Sprintf("the slaves can hold only %d of its %d copies (each %s)", room, f.count, needs)

@@ -110,7 +110,7 @@ func (f *submitFlags) submit(cmd *cobra.Command, args []string) error {
 			return err
 		}
 		submission := f.submission(spec)
-		if err := f.attachFiles(cmd, s.master, jobs, &submission); err != nil {
+		if err := f.attachFiles(cmd, s.master, jobs, &submission, &spec.Task); err != nil {
 			return err
 		}
 		ids, err := jobs.Submit(cmd.Context(), submission)

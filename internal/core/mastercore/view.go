@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidwall/btree"
 
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -94,6 +95,7 @@ type Slave struct {
 	Used        resource.Resources // by tasks, executors and orphans (Remnants)
 	Offered     resource.Resources
 	Maintenance *Maintenance // nil unless its machine is in the schedule
+	Old         bool         // it has registered as one of release 3 or older
 	Registered
 }
 
@@ -290,7 +292,8 @@ func (s *slave) viewState() SlaveState {
 
 func (v *View) slave(s *slave) Slave {
 	out := Slave{Slave: s.info, State: s.viewState(), Since: s.since, Active: !s.withheld(), Drain: s.drain, Drained: s.drained, Tasks: s.tasks.count,
-		DrainWait: v.drainWait(s), Maintenance: s.maintenance, Registered: v.registered(s.registered)}
+		DrainWait: v.drainWait(s), Maintenance: s.maintenance, Registered: v.registered(s.registered),
+		Old: s.state == slaveRegistered && !s.supports(message.FeatureFiles)}
 	for i := range s.executors {
 		if e := &s.executors[i]; !v.hidden[e.framework] {
 			out.Executors = append(out.Executors, Executor{v.frameworks.get(e.framework).info.ID, e.id, e.role, e.resources})
