@@ -229,8 +229,25 @@ func (d *demand) wantPlain(plain bool) {
 // updatePlain decides whether grants alone can be relied on. Plain offers for an infeasible demand
 // also show the user, in Considered, what is wrong with each slave.
 func (d *demand) updatePlain() {
-	executor := slices.ContainsFunc(d.head.members, func(m *member) bool { return m.class.costlyExecutor() })
-	d.wantPlain(!d.declared || d.inexact || executor || d.is(offer.DemandInfeasible))
+	d.wantPlain(!d.declared || d.inexact || d.hasCostlyExecutor() || d.is(offer.DemandInfeasible))
+}
+
+// leaveToMaster reports whether a unit waits for a grant, whatever is offered. A private one does if
+// grants can serve it, because only the master knows which slaves filter connections.
+func (c *Core) leaveToMaster(u *unit) bool {
+	d := u.demand
+	if d == nil || !slices.ContainsFunc(u.members, func(m *member) bool { return m.class.private }) ||
+		d.inexact || d.is(offer.DemandRefused) || d.hasCostlyExecutor() || !d.expressible() {
+		return false
+	}
+	if !d.listed { // it may have become expressible by losing its Home
+		c.demands.touch(d)
+	}
+	return true
+}
+
+func (d *demand) hasCostlyExecutor() bool {
+	return slices.ContainsFunc(d.head.members, func(m *member) bool { return m.class.costlyExecutor() })
 }
 
 func (d *demand) is(state offer.DemandState) bool { return d.status != nil && d.status.State == state }

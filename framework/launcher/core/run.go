@@ -209,9 +209,9 @@ func (c *Core) placeUnit(u *unit) bool {
 		if m.task.Home != "" {
 			return c.placeAtVolumes(f, m)
 		}
-		return !m.class.stuck(c.run.id) && c.place(f, m)
+		return !m.class.stuck(c.run.id) && !c.leaveToMaster(u) && c.place(f, m)
 	}
-	return c.placeGroup(f, u)
+	return !c.leaveToMaster(u) && c.placeGroup(f, u)
 }
 
 // place finds a slot for a member and takes its resources.
