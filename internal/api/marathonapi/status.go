@@ -26,6 +26,7 @@ type Status struct {
 	LastFailure *Failure `json:"last_failure,omitempty"`
 
 	OutdatedSecrets int `json:"outdated_secrets,omitempty"` // running instances that started before one of their secrets was set
+	Unreachable     int `json:"unreachable,omitempty"`      // instances on slaves that the masters cannot reach
 
 	AvailableNew  int             `json:"-"` // available, and of the current configuration
 	Proven        *bool           `json:"-"` // all instances of Version were once available; nil with an older Marathon
@@ -114,6 +115,9 @@ func (a App) status() Status {
 		if t.Available && !t.Outdated {
 			s.AvailableNew++
 		}
+		if unreachable(t.State) {
+			s.Unreachable++
+		}
 		if t.State == offer.Running.String() {
 			s.Running++
 			s.OutdatedSecrets += min(len(t.OutdatedSecrets), 1)
@@ -136,6 +140,9 @@ func (p Pod) status() Status {
 				s.AvailableNew++
 			}
 		}
+		if slices.ContainsFunc(i.Containers, func(c struct{ Status string }) bool { return unreachable(c.Status) }) {
+			s.Unreachable++
+		}
 		if i.Stable() || i.Status == "DEGRADED" {
 			s.Running++
 			s.OutdatedSecrets += min(len(i.OutdatedSecrets), 1)
@@ -147,8 +154,13 @@ func (p Pod) status() Status {
 	return s
 }
 
+func unreachable(state string) bool {
+	return state == offer.Unreachable.String() || state == offer.Unknown.String()
+}
+
 // Summary says in a few words how the app or pod is doing.
 func (s *Status) Summary() string {
+	unreplaced := s.Instances - (len(s.Slaves) - s.Unreachable)
 	switch {
 	case s.Version == "":
 		return "being removed"
@@ -158,6 +170,8 @@ func (s *Status) Summary() string {
 		return "deploying"
 	case s.Instances == 0:
 		return "stopped"
+	case s.Unreachable > 0 && unreplaced > 0:
+		return fmt.Sprintf("unreachable: %d of %d instances", min(unreplaced, s.Unreachable), s.Instances)
 	case s.Running < s.Instances:
 		return "starting"
 	case s.Healthy != nil && *s.Healthy < s.Instances:

@@ -89,6 +89,7 @@ type PodInstance struct {
 	Status, SpecReference string
 	OutdatedSecrets       []string
 	AgentID               offer.SlaveID
+	Containers            []struct{ Status string }
 }
 
 // Stable reports whether all containers of the instance run and are healthy.

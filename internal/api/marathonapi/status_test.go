@@ -1,0 +1,29 @@
+package marathonapi
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestSummary_OfUnreachableInstances(t *testing.T) {
+	for want, states := range map[string][]string{
+		"unreachable: 1 of 2 instances": {"TASK_RUNNING", "TASK_UNREACHABLE"},
+		"unreachable: 2 of 2 instances": {"TASK_UNKNOWN", "TASK_UNREACHABLE", "TASK_UNREACHABLE"},
+		"starting":                      {"TASK_RUNNING", "TASK_UNREACHABLE", "TASK_STAGING"},
+		"running":                       {"TASK_RUNNING", "TASK_UNREACHABLE", "TASK_RUNNING"},
+	} {
+		app, pod := App{Instances: 2, Version: "1"}, Pod{}
+		pod.Spec.Scaling.Instances, pod.Spec.Version = 2, "1"
+		for _, state := range states {
+			app.Tasks = append(app.Tasks, Task{State: state})
+			i := PodInstance{Status: map[bool]string{true: "STABLE", false: "STAGING"}[state == "TASK_RUNNING"]}
+			require.NoError(t, json.Unmarshal([]byte(`{"containers":[{"status":"`+state+`"}]}`), &i))
+			pod.Instances = append(pod.Instances, i)
+		}
+		for _, s := range []Status{app.status(), pod.status()} {
+			require.Equal(t, want, s.Summary(), s.Kind)
+		}
+	}
+}
