@@ -125,7 +125,10 @@ func (s *Slave) listVolumes(w http.ResponseWriter, r *http.Request) {
 	rows, only := []row{}, r.URL.Query().Get("id")
 	for _, volume := range v.Slave.Resources.Volumes() {
 		out := row{ID: volume.Volume.ID, Role: volume.Role(), Task: volumeUser(v, &volume)}
-		if a, o := volumeRight(r.Context(), out.Role, out.ID); only != "" && only != out.ID || !access.Can(r.Context(), a, o) {
+		a, o := volumeRight(r.Context(), out.Role, out.ID)
+		// A framework of the role is offered the volume anyway, and asks before it resizes it.
+		asksAsFramework := only == out.ID && access.Can(r.Context(), access.Subscribe, access.Object{Role: out.Role})
+		if only != "" && only != out.ID || !asksAsFramework && !access.Can(r.Context(), a, o) {
 			continue
 		}
 		var sum int64

@@ -278,8 +278,32 @@ func (m *Marathon) Do(r Request, done func(Result, error)) {
 var errNobody = spec.Errorf(503, "This instance is not the leader, and no leader is known. Try again in a moment.")
 
 // Call submits a request and waits for the result. If ctx ends first, the outcome is unknown. Do not
-// call it from a scheduler's handler.
+// call it from a scheduler's handler. Unlike Do, it asks the cluster before it resizes an app with
+// persistent volumes, and refuses a change after which an instance could not run on them.
 func (m *Marathon) Call(ctx context.Context, r Request) (Result, error) {
+	r.ReportResizes = true
+	result, err := m.await(ctx, r)
+	if len(result.Resizes) == 0 {
+		return result, err
+	}
+	l := m.leading()
+	if l == nil {
+		return Result{}, errNobody
+	}
+	warnings, err := l.checkResizes(ctx, result.Resizes)
+	if err != nil {
+		return Result{}, err
+	}
+	if ctx.Err() != nil {
+		return Result{}, spec.Errorf(503, "Nothing was changed, since the request timed out: %v", context.Cause(ctx))
+	}
+	r.ReportResizes = false
+	result, err = m.await(ctx, r)
+	result.Warnings = append(result.Warnings, warnings...)
+	return result, err
+}
+
+func (m *Marathon) await(ctx context.Context, r Request) (Result, error) {
 	type answer struct {
 		result Result
 		err    error

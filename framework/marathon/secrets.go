@@ -5,9 +5,13 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/offer"
 )
 
-const listSecretsEvery = 2 * time.Second
+const (
+	listSecretsEvery = 2 * time.Second
+	listSecretsLimit = 5 * time.Second
+)
 
 // watchSecrets tells the core when stored secrets were set, while this instance leads and an app
 // uses one.
@@ -30,9 +34,12 @@ func (m *Marathon) watchSecrets(ctx context.Context) {
 		if !uses || !connected {
 			continue
 		}
-		list, err := m.relay.Secrets(ctx, master.Address)
+		var list struct{ Secrets []offer.SecretInfo }
+		limited, cancel := context.WithTimeout(ctx, listSecretsLimit)
+		err := m.relay.Get(limited, master.Address, "/secrets", &list)
+		cancel()
 		if err == nil {
-			r.step(core.SecretsListed{Secrets: list})
+			r.step(core.SecretsListed{Secrets: list.Secrets})
 		} else if !failing && ctx.Err() == nil {
 			m.log.Warn("failed to list the stored secrets; their changes go unnoticed meanwhile", "err", err)
 		}

@@ -19,7 +19,6 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/internal/proto/transport"
-	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -156,13 +155,14 @@ func (r *Relay) transport() *http.Transport {
 	return httpclient.Transport(httpclient.Options{DialTLS: transport.DialTLS(r.cfg.TLS)})
 }
 
-// get decodes a master's answer into v.
-func (r *Relay) get(ctx context.Context, master, path string, v any) error {
+// Get decodes the answer of the master or slave at an address into v. It asks as the framework. The
+// error for a path that the node does not have is errors.ErrUnsupported.
+func (r *Relay) Get(ctx context.Context, address, path string, v any) error {
 	scheme := "http://"
 	if r.cfg.TLS != nil {
 		scheme = "https://"
 	}
-	q, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+master+path, nil)
+	q, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+address+path, nil)
 	if err != nil {
 		return err
 	}
@@ -171,22 +171,16 @@ func (r *Relay) get(ctx context.Context, master, path string, v any) error {
 		return err
 	}
 	defer answer.Body.Close()
+	if answer.StatusCode == http.StatusNotFound {
+		return fmt.Errorf("%s answers %s: %w", address, answer.Status, errors.ErrUnsupported)
+	}
 	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("the master %s answers %s", master, answer.Status)
+		return fmt.Errorf("%s answers %s", address, answer.Status)
 	}
 	if err := json.NewDecoder(io.LimitReader(answer.Body, maxAnswer)).Decode(v); err != nil {
-		return fmt.Errorf("the master %s: %w", master, err)
+		return fmt.Errorf("the answer of %s: %w", address, err)
 	}
 	return nil
-}
-
-// Secrets asks the master at an address for the stored secrets that the framework may use.
-func (r *Relay) Secrets(ctx context.Context, master string) ([]offer.SecretInfo, error) {
-	ctx, cancel := context.WithTimeout(ctx, leaderTime)
-	defer cancel()
-	var answer struct{ Secrets []offer.SecretInfo }
-	err := r.get(ctx, master, "/secrets", &answer)
-	return answer.Secrets, err
 }
 
 // ask asks a master what the connected instance has told it.
@@ -200,7 +194,7 @@ func (r *Relay) ask(ctx context.Context, master string) (string, error) {
 			StandBy   *bool  `json:"stand_by"` // masters of before do not say it
 		} `json:"frameworks"`
 	}
-	if err := r.get(ctx, master, "/frameworks", &told); err != nil {
+	if err := r.Get(ctx, master, "/frameworks", &told); err != nil {
 		return "", err
 	}
 	principal := r.Principal()

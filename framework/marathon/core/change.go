@@ -176,6 +176,10 @@ func (c *Core) proposeChange(h *change) *spec.Error {
 	if err := c.findConflicts(h); err != nil {
 		return err
 	}
+	if resizes := c.resizesOf(f); h.ask.Request.ReportResizes && len(resizes) > 0 {
+		c.effect(Answer{Ask: h.ask.Ask, Result: Result{Resizes: resizes}})
+		return nil
+	}
 	changes := c.planDeployment(h)
 	parts := len(changes) == 0 // kills alone need not be atomic
 	for _, i := range f.kill {

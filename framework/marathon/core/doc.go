@@ -60,6 +60,7 @@
 //   - change.go: when a request conflicts with a running deployment; what happens when its commit
 //     fails or the store is full.
 //   - validate.go: defaults; which service port is assigned; the limits across apps.
+//   - resize.go: which changes of apps with volumes are reported for a check before they are made.
 //   - serviceport.go: when service names or ports conflict.
 //   - authorize.go: which rights a request needs.
 //   - tenant.go: a tenant's default user and role, and its share of apps, ports and deployments.

@@ -26,6 +26,8 @@ type Request struct {
 	Wipe bool
 	// DryRun checks a request that defines apps, pods or groups and returns what it would do.
 	DryRun bool
+	// ReportResizes has a request with Result.Resizes return only those, and change nothing.
+	ReportResizes bool
 	// Strict refuses fields of Body that would otherwise be ignored with a warning.
 	Strict bool
 	// CheckServices has the effect of Config.CheckServices on this request.
@@ -81,6 +83,9 @@ type Result struct {
 	Steps []Step
 	// Differences are the apps and pods that DryRun would change, by id.
 	Differences []Difference
+	// Resizes are the apps and pods with persistent volumes that would get more resources, or volumes
+	// of another size. They are set only for ReportResizes.
+	Resizes []Difference
 	// Warnings name the fields of the request that were ignored, or will not work as written.
 	Warnings []string
 	// Hold is set when ChangeVolumes has begun or renewed one.

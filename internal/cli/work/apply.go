@@ -59,9 +59,6 @@ func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) erro
 	}
 	a, err := apply.Plan(ctx, cmd.InOrStdin(), slices.Concat(f.files, args),
 		apply.Options{Connect: connect, Warn: warn, Force: f.force, Prune: f.prune, DryRun: f.dryRun})
-	if err == nil {
-		err = checkResizes(cmd, s, a.Changes(), warn)
-	}
 	if problems, ok := errors.AsType[apply.Problems](err); ok {
 		for _, p := range problems {
 			warn(p)

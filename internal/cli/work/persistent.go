@@ -144,13 +144,6 @@ func (inv *volumeList) connect(s client.Slave) (*client.Client, error) {
 	return inv.master.Node(s.Address)
 }
 
-// oldSlave is the hostname of a slave that lacks the routes for volumes.
-type oldSlave string
-
-func (host oldSlave) Error() string {
-	return fmt.Sprintf("slave %s runs an earlier release, which cannot copy volumes: upgrade it", string(host))
-}
-
 // measure asks a slave for the use of its volumes, or of the one with an ID.
 func (inv *volumeList) measure(ctx context.Context, s client.Slave, id string) error {
 	node, err := inv.connect(s)
@@ -164,7 +157,7 @@ func (inv *volumeList) measure(ctx context.Context, s client.Slave, id string) e
 		}
 	}
 	if err := node.Do(ctx, http.MethodGet, "/volumes?id="+url.QueryEscape(id), nil, &answer); errors.Is(err, client.ErrNotFound) {
-		return oldSlave(s.Hostname)
+		return fmt.Errorf("slave %s runs an earlier release, which cannot copy volumes: upgrade it", s.Hostname)
 	} else if err != nil {
 		return fmt.Errorf("slave %s: %w", s.Hostname, err)
 	}

@@ -304,7 +304,8 @@ func (inv *volumeList) destroy(ctx context.Context, v *volume) error {
 		return err
 	}
 	rest := v.all.Filter(func(r resource.Resource) bool {
-		return (r.Volume == nil || r.Volume.ID != v.ID) && sameReservation(r, disk)
+		return (r.Volume == nil || r.Volume.ID != v.ID) &&
+			slices.EqualFunc(r.Reservations, disk.Reservations, func(x, y resource.Reservation) bool { return x.Compare(y) == 0 })
 	})
 	if !rest.Volumes().Empty() {
 		rest = nil
