@@ -50,9 +50,9 @@ container:
 // probe is a shell function that prints whether HOST/PORT accepts a connection.
 const probe = `probe() { if timeout 5 bash -c "exec 3<>/dev/tcp/$1" 2>/dev/null; then echo open; else echo closed; fi; }; `
 
-// postgresClients run on s4, which nothing disturbs. The writer notes each row whose commit was confirmed.
+// The clients run on s4, which nothing disturbs. The writer notes each row whose commit was confirmed.
 // A row holds its number and its server's start time. The stranger tries each address in a file.
-const postgresClients = `
+const postgresWriter = `
 - id: /a/writer
   role: a
   env: {PATH: "%s:/usr/bin:/bin"}
@@ -67,6 +67,9 @@ const postgresClients = `
   mem: 128
   portDefinitions: []
   constraints: [[hostname, IS, s4]]
+`
+
+const postgresStranger = `
 - id: /b/stranger
   role: b
   cmd: |
@@ -81,37 +84,45 @@ const postgresClients = `
 `
 
 type postgres struct {
-	cluster
-	bin  string
-	lost string // the start time of the server whose rows no backup has
+	cluster         // as the operator
+	a, b    cluster // as the tenants; the database is a's
+	bin     string
+	lost    string // the start time of the server whose rows no backup has
 }
 
 // TestPostgres takes a private database through all that an operator does to one, while one tenant
 // writes to it, and another and an outside host try to connect.
 func TestPostgres(t *testing.T) {
 	p := startPostgres(t)
-	p.must(fmt.Sprintf(postgresApp, p.bin, 256, 200), "apply", "-")
+	p.a.must(fmt.Sprintf(postgresApp, p.bin, 256, 200), "apply", "-")
 	addresses := filepath.Join(p.Dir, "addresses")
 	p.probeFromOutside(addresses)
-	p.must(fmt.Sprintf(postgresClients, p.bin, addresses), "apply", "-")
+	p.a.must(fmt.Sprintf(postgresWriter, p.bin), "apply", "-")
+	p.b.must(fmt.Sprintf(postgresStranger, addresses), "apply", "-")
 	p.check("the start")
 	first := p.volume().Hostname
 	others := slices.DeleteFunc([]string{"s1", "s2", "s3"}, func(s string) bool { return s == first })
 
+	_, err := p.b.Meros(t.Context(), "", "volumes", "save", "/a/db", "stolen.tar")
+	require.ErrorContains(t, err, "no such volume")
+
 	server := p.server()
-	p.must(fmt.Sprintf(postgresApp, p.bin, 384, 300), "apply", "-")
+	_, err = p.a.Meros(t.Context(), fmt.Sprintf(postgresApp, p.bin, 9000, 200), "apply", "-")
+	require.ErrorContains(t, err, "needs 8744 more mem on slave "+first)
+	require.Equal(t, server, p.server(), "a refused resize restarts nothing")
+	p.a.must(fmt.Sprintf(postgresApp, p.bin, 384, 300), "apply", "-")
 	p.check("a resize")
 	require.NotEqual(t, server, p.server())
 	require.Equal(t, postgresVolume{first, 300}, p.volume())
 
-	p.must("", "volumes", "move", "/a/db", others[0])
+	p.a.must("", "volumes", "move", "/a/db", others[0])
 	p.check("a move")
 	require.Equal(t, others[0], p.volume().Hostname)
 
 	said, err := p.Shell(t.Context(), "meros drain "+others[0]+" 2>&1")
 	require.NoError(t, err)
 	require.Contains(t, said, "meros volumes move")
-	p.must("", "volumes", "move", "/a/db", others[1])
+	p.a.must("", "volumes", "move", "/a/db", others[1])
 	p.must("", "drain", others[0], "--wait")
 	p.check("a drain")
 	require.Equal(t, others[1], p.volume().Hostname)
@@ -130,7 +141,7 @@ func TestPostgres(t *testing.T) {
 	p.check("a failover")
 	require.Equal(t, server, p.server(), "a failover restarts nothing")
 
-	p.must("", "volumes", "save", "--stop", "/a/db", "backup.tar")
+	p.a.must("", "volumes", "save", "--stop", "/a/db", "backup.tar")
 	p.check("a save")
 	p.lost = p.server()
 	require.NotEqual(t, server, p.lost)
@@ -143,7 +154,7 @@ func TestPostgres(t *testing.T) {
 		out, _ := p.Meros(t.Context(), "", "status", "--json")
 		return strings.Contains(out, "volume-awaits-operator")
 	})
-	p.must("", "volumes", "restore", "/a/db", "backup.tar")
+	p.a.must("", "volumes", "restore", "/a/db", "backup.tar")
 	p.check("a restore")
 	require.Equal(t, postgresVolume{first, 300}, p.volume())
 }
@@ -165,16 +176,21 @@ func startPostgres(t *testing.T) *postgres {
 	c.Programs, err = shopcluster.Build(t.Context(), c.Dir)
 	require.NoError(t, err)
 	c.SlaveFlags = []string{"--isolation", "process,namespace,ports"}
-	for _, name := range slices.Concat(c.Masters, c.Slaves, []string{"marathon"}) {
-		require.NoError(t, c.Run(name))
-	}
+	require.NoError(t, c.RunSecure(t.Context()))
 	c.await("the slaves and Marathon have registered", func() bool {
 		slaves, _ := c.Meros(t.Context(), "", "slaves")
 		_, err := c.Meros(t.Context(), "", "apps")
 		return err == nil && strings.Contains(slaves, "s-4")
 	})
-	return &postgres{cluster: c, bin: filepath.Dir(servers[0])}
+	a, err := c.AddTenant(t.Context(), "a", "nobody")
+	require.NoError(t, err)
+	b, err := c.AddTenant(t.Context(), "b", "daemon")
+	require.NoError(t, err)
+	return &postgres{cluster: c, a: cluster{a, t}, b: cluster{b, t}, bin: filepath.Dir(servers[0])}
 }
+
+// tenant returns the tenant whose name a role or a task's ID begins with.
+func (p *postgres) tenant(name string) cluster { return map[byte]cluster{'a': p.a, 'b': p.b}[name[0]] }
 
 type postgresVolume struct {
 	Hostname string
@@ -202,7 +218,7 @@ func (p *postgres) volume() (v postgresVolume) {
 
 // notes returns the lines that a client has noted, or none if it cannot be asked.
 func (p *postgres) notes(app string) []string {
-	out, _ := p.Meros(p.t.Context(), "", "exec", app, "--", "cat", "notes")
+	out, _ := p.tenant(app).Meros(p.t.Context(), "", "exec", app, "--", "cat", "notes")
 	return strings.Fields(out)
 }
 
@@ -238,7 +254,7 @@ func (p *postgres) check(after string) {
 	t := p.t
 	confirmed := p.awaitNotes("a_writer", 20)
 	kept := slices.DeleteFunc(slices.Clone(confirmed), func(row string) bool { return strings.HasSuffix(row, "@"+p.lost) })
-	stored := strings.Fields(p.runTask("a", "s4", p.bin+"/psql -h db.a.meros -U app -d postgres -Atc 'select entry from written'"))
+	stored := strings.Fields(p.a.runTask("a", "s4", p.bin+"/psql -h db.a.meros -U app -d postgres -Atc 'select entry from written'"))
 	missing := slices.DeleteFunc(slices.Clone(kept), func(row string) bool { return slices.Contains(stored, row) })
 	require.Empty(t, missing, "rows lost after %s", after)
 
@@ -250,7 +266,7 @@ func (p *postgres) check(after string) {
 	})
 	for _, slave := range []string{home, "s4"} {
 		for role, want := range map[string]string{"a": "open\nopen\n", "b": "closed\nclosed\n"} {
-			require.Equal(t, want, p.runTask(role, slave, probe+"probe db.a.meros/5432; probe "+address), "tenant %s on %s after %s", role, slave, after)
+			require.Equal(t, want, p.tenant(role).runTask(role, slave, probe+"probe db.a.meros/5432; probe "+address), "tenant %s on %s after %s", role, slave, after)
 		}
 	}
 	var tries []string

@@ -58,6 +58,9 @@ type Cluster struct {
 	Network         *netns.Network
 	Outside         netns.Space
 	Processes       map[string]*proc.Process // those that were not killed
+
+	joinTokens map[string]string // by node; nil without TLS
+	user       string            // of the commands; empty for the operator
 }
 
 // Programs is the result of Build.
@@ -146,7 +149,7 @@ func (c *Cluster) Run(name string) error {
 	switch {
 	case slices.Contains(c.Masters, name):
 		space, args = c.Host(name), []string{"master", "--listen", Address(name), "--work-dir", dir}
-		if _, err := os.Stat(dir + ".log"); err != nil {
+		if _, err := os.Stat(dir + ".log"); err != nil && c.joinTokens == nil {
 			args = append(args, "--masters", masters)
 		}
 	case slices.Contains(c.Slaves, name):
@@ -154,7 +157,7 @@ func (c *Cluster) Run(name string) error {
 			"--resources", "cpus:4;mem:2048;disk:1024", "--cgroup-root", c.Name, "--ready-supervisors", "1",
 			"--discovery", "on", "--dns-resolver", OutsideIP}, c.SlaveFlags...)
 	}
-	args = slices.Concat([]string{c.meros}, args, []string{"--insecure"})
+	args = slices.Concat([]string{c.meros}, args, c.securityFlags(name))
 	if _, err := os.Stat(dir + ".boot"); err == nil {
 		const script = `mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"`
 		args = append([]string{"unshare", "--mount", "sh", "-c", script, dir + ".boot"}, args...)
@@ -221,7 +224,10 @@ func (c *Cluster) output(ctx context.Context, input, program string, args ...str
 	var out, errs bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.Dir, strings.NewReader(input), &out, &errs, time.Second
-	cmd.Env = []string{"MEROS_MASTER=" + strings.Join(c.Addresses(), ","), "MEROS_INSECURE=true", "MEROS_CONFIG=" + filepath.Join(c.Dir, "contexts.yaml"), "PATH=" + filepath.Dir(c.meros) + ":" + os.Getenv("PATH")}
+	cmd.Env = []string{"MEROS_CONFIG=" + filepath.Join(c.Dir, c.user+"contexts.yaml"), "PATH=" + filepath.Dir(c.meros) + ":" + os.Getenv("PATH")}
+	if c.joinTokens == nil {
+		cmd.Env = append(cmd.Env, "MEROS_MASTER="+strings.Join(c.Addresses(), ","), "MEROS_INSECURE=true")
+	}
 	err := c.Outside.Do(cmd.Start)
 	if err == nil {
 		err = cmd.Wait()
