@@ -17,10 +17,13 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
+// openMPI5 is where .ci/install puts that release. Debian has 4.1.
+const openMPI5 = "/var/cache/meros/openmpi5"
+
 // Two slaves with their default isolators, each in a network namespace, have room for two ranks each.
 func TestMPI_AcrossTwoHosts(t *testing.T) {
 	testenv.Integration(t)
-	testenv.Programs(t, "mpirun", "cc")
+	testenv.Programs(t, "mpirun", openMPI5+"/bin/mpirun", "cc")
 	if missing := netns.Missing(); missing != "" {
 		testenv.Require(t, errors.New(missing))
 	}
@@ -67,26 +70,39 @@ func TestMPI_AcrossTwoHosts(t *testing.T) {
 		return slices.Sorted(slices.Values(strings.Split(strings.TrimSpace(p.stdout.String()), "\n")))
 	}
 
-	t.Run("Ranks", func(t *testing.T) {
-		// Each rank is in its own task, has no key, and gets arguments that mpirun would take for its own.
-		script := `[ "$OMPI_COMM_WORLD_RANK,$PWD,$MEROS_GROUP_KEY,$*" = "$MEROS_RANK,$MESOS_SANDBOX,,: --mca it's" ] && exec ` + program
-		p := start(t, "--", "sh", "-c", script, "sh", ":", "--mca", "it's")
-		require.Zero(t, p.wait())
-		require.Equal(t, sums, lines(p))
-	})
-	t.Run("Submit", func(t *testing.T) {
-		p := client(t, "submit", "--id", "sums", "--wait", "--mpi", "--count", "4", "--", program)
-		require.Zero(t, p.wait())
-		p = client(t, "logs", "sums-0")
-		require.Zero(t, p.wait())
-		require.Equal(t, sums, lines(p))
-	})
-	t.Run("FailingRank", func(t *testing.T) {
-		p := start(t, "--", program, "fail")
-		require.Equal(t, 7, p.wait())
-		require.Regexp(t, `meros: MPI: rank 2 on [ab] exited with status 7\n`, p.stderr.String())
-		require.Contains(t, p.stderr.String(), "the MPI job has failed: exited with status 7")
-	})
+	for version, env := range map[string][]string{
+		"4": nil,
+		"5": {"-e", "PATH=" + openMPI5 + "/bin:/usr/bin:/bin", "-e", "LD_LIBRARY_PATH=" + openMPI5 + "/lib"},
+	} {
+		t.Run("OpenMPI"+version+"/Ranks", func(t *testing.T) {
+			// Each rank is in its own task, has no key and no variable that was meant for its daemon, and
+			// gets arguments that mpirun would take for its own.
+			script := `[ "$OMPI_COMM_WORLD_RANK,$PWD,$MEROS_GROUP_KEY$SLURM_JOBID$SLURMD_NODENAME,$SLURM_NODEID,$*" = ` +
+				`"$MEROS_RANK,$MESOS_SANDBOX,,mine,: --mca it's" ] && exec ` + program
+			p := client(t, "submit", slices.Concat(env, []string{"-e", "SLURM_NODEID=mine", "--id", "sums" + version, "--wait",
+				"--mpi", "--count", "4", "--", "sh", "-c", script, "sh", ":", "--mca", "it's"})...)
+			status := p.wait()
+			p = client(t, "logs", "sums"+version+"-0")
+			require.Zero(t, p.wait())
+			require.Equal(t, sums, lines(p))
+			require.Zero(t, status)
+		})
+		t.Run("OpenMPI"+version+"/OneRank", func(t *testing.T) { // its only address is loopback
+			p := client(t, "run", slices.Concat(env, []string{"--mpi", "--", program})...)
+			require.Zero(t, p.wait(), p.stderr.String())
+			require.Equal(t, []string{"0 of 1, sum 0"}, lines(p))
+		})
+		t.Run("OpenMPI"+version+"/FailingRank", func(t *testing.T) {
+			trigger := program + "-fail" + version
+			p := start(t, slices.Concat(env, []string{"--", program, "fail", trigger})...)
+			// A rank that is still in an exchange with rank 2 would abort, and might be the first to end.
+			testenv.Eventually(t, "the ranks have their sums", func() bool { return slices.Equal(sums, lines(p)) })
+			require.NoError(t, os.WriteFile(trigger, nil, 0o644))
+			require.Equal(t, 7, p.wait(), p.stderr.String())
+			require.Regexp(t, `meros: MPI: rank 2 on [ab] exited with status 7\n`, p.stderr.String())
+			require.Contains(t, p.stderr.String(), "the MPI job has failed: exited with status 7")
+		})
+	}
 	t.Run("MissingProgram", func(t *testing.T) {
 		p := start(t, "-e", "PATH=/nowhere", "--", program)
 		require.Equal(t, 127, p.wait())

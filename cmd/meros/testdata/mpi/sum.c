@@ -1,8 +1,8 @@
 // An MPI program for the tests. It declares the few calls of Open MPI that it uses, so that it builds
 // without libopenmpi-dev: cc sum.c -l:libmpi.so.40
 //
-// Each rank prints its number and the sum of all numbers. With "fail", rank 2 then exits with status
-// 7. With "fail" or "stay", the ranks wait for ever.
+// Each rank prints its number and the sum of all numbers. With "stay", the ranks then wait for ever.
+// With "fail FILE" they do too, but rank 2 exits with status 7 once the file exists.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +25,9 @@ int main(int argc, char **argv) {
 	fflush(stdout);
 	const char *mode = argc > 1 ? argv[1] : "";
 	if (strcmp(mode, "fail") == 0 && rank == 2) {
+		while (access(argv[2], F_OK) != 0) {
+			usleep(10000);
+		}
 		exit(7);
 	}
 	while (strcmp(mode, "fail") == 0 || strcmp(mode, "stay") == 0) {
