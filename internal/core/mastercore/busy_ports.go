@@ -14,20 +14,27 @@ func (c *Core) withholdPorts(s *slave, ports []uint16) {
 		return
 	}
 	s.busyPorts = ports
+	info := s.info
+	info.Resources = withoutPorts(info.Resources, ports)
+	c.apply(allocator.SlaveUpdated{Slave: info})
+}
+
+func withoutPorts(all resource.Resources, ports []uint16) (rest resource.Resources) {
+	if len(ports) == 0 {
+		return all
+	}
 	var busy resource.Ranges
 	for _, p := range ports {
 		busy = append(busy, resource.Range{Begin: uint64(p), End: uint64(p)})
 	}
 	busy = busy.Normalize()
-	info := s.info
-	info.Resources = nil
-	for _, r := range s.info.Resources {
+	for _, r := range all {
 		if r.Name == resource.Ports && r.Type == resource.RangesType {
 			if r.Ranges = r.Ranges.Sub(busy); len(r.Ranges) == 0 {
 				continue
 			}
 		}
-		info.Resources = append(info.Resources, r)
+		rest = append(rest, r)
 	}
-	c.apply(allocator.SlaveUpdated{Slave: info})
+	return rest
 }

@@ -262,7 +262,7 @@ func (c *Core) checkAllocator(free []resource.Resources) error {
 		if s == nil || !s.allocated || s.overcommitted {
 			continue
 		}
-		want, have := free[n].NonShared(), a.Free(s.info.ID)
+		want, have := withoutPorts(free[n].NonShared(), s.busyPorts), a.Free(s.info.ID)
 		if p := &c.recoveries; p.slave == s.info.ID {
 			for range p.times {
 				have = have.Add(p.resources.NonShared())

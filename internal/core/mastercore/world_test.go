@@ -332,7 +332,13 @@ func (w *world) message(verb string, f []string) message.Message {
 	case "reregister":
 		return w.reregister(plain, named, lists)
 	case "pong":
-		return &message.Pong{Restarting: slices.Contains(plain, "restarting"), Condition: condition(named)}
+		m := &message.Pong{Restarting: slices.Contains(plain, "restarting"), Condition: condition(named)}
+		if named["busy"] != "" {
+			port, err := strconv.ParseUint(named["busy"], 10, 16)
+			require.NoError(w.t, err)
+			m.BusyPorts = []uint16{uint16(port)}
+		}
+		return m
 	case "renew":
 		n, err := strconv.ParseUint(arg(0), 10, 64)
 		require.NoError(w.t, err)
