@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/offer"
@@ -22,7 +23,8 @@ const (
 	// sequenceKey holds a number, in decimal, that no deleted job exceeds unless a stored one does too.
 	sequenceKey = Prefix + "sequence"
 	// A restore skips restoreSkip numbers. The same snapshot may be restored twice, so it also catches up
-	// with a clock that counts a hundred numbers a second since 2026.
+	// with a clock that counts a hundred numbers a second since 2026. If it is ahead of that clock, the
+	// time lengthens the skip.
 	restoreSkip      = 10_000_000
 	numberClockStart = 1_767_225_600e9
 	numberClockTick  = 10e6
@@ -48,8 +50,10 @@ func (q *Queue) keepNumbers(b *batch, deletions []deletion) {
 // resumeNumbers follows the loading of the records and of the leadership.
 func (q *Queue) resumeNumbers() {
 	q.seq = max(q.seq, q.storedSeq)
-	if q.hold.restored {
-		q.seq = max(q.seq+restoreSkip, uint64(max(q.now-numberClockStart, 0)/numberClockTick))
+	// An empty store may be from a snapshot that is older than the first job.
+	if q.hold.restored || q.seq == 0 && recovery.RolledBack(1, q.hold.epoch) {
+		clock := uint64(max(q.now-numberClockStart, 0) / numberClockTick)
+		q.seq = max(q.seq+restoreSkip+clock%restoreSkip, clock)
 		q.writeSetting(sequenceKey, strconv.AppendUint(nil, q.seq, 10))
 	}
 }

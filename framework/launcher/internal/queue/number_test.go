@@ -2,6 +2,7 @@ package queue
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/keyvalue"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -40,14 +42,17 @@ func TestNumber_IsNeverReused(t *testing.T) {
 		effects, err := q.Load(p.now.Add(after), p.entries(), 1<<20, nil)
 		require.NoError(t, err)
 		for _, e := range effects {
-			if c, is := e.(Commit); is && c.Changes[0].Key == sequenceKey {
+			if c, is := e.(Commit); is && slices.ContainsFunc(c.Changes, func(c keyvalue.Change) bool { return c.Key == sequenceKey }) {
 				return q.seq
 			}
 		}
 		return 0
 	}
-	assert.EqualValues(t, 3+restoreSkip, restore(time.Hour))
+	assert.Greater(t, restore(time.Hour), uint64(3+restoreSkip))
+	assert.Equal(t, restore(time.Hour)+360_000, restore(2*time.Hour), "the same snapshot, whose numbers are ahead of the clock")
 	assert.Equal(t, restore(240*time.Hour)+360_000, restore(241*time.Hour), "the same snapshot, an hour later")
+	clear(p.store)
+	assert.Greater(t, restore(time.Hour), uint64(restoreSkip), "a snapshot from before the first job")
 }
 
 func TestNumber_OpensFixture(t *testing.T) {
