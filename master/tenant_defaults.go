@@ -11,11 +11,12 @@ import (
 )
 
 // defaultsOf returns the first role and user that the policy gives a principal who may not use the
-// default ones. Each is empty otherwise.
-func (m *Master) defaultsOf(p access.Principal) (role, user string) {
+// default ones. Each is empty otherwise. Given the account from which the principal calls, the user is
+// that account if the policy allows it, or else the one that :principal stands for.
+func (m *Master) defaultsOf(p access.Principal, account string) (role, user string) {
 	table := m.storedPolicy().table
 	if !table.Enforced() || m.cfg.Authorizer != nil {
-		return "", ""
+		return "", account
 	}
 	first := func(action access.Action, usual string, object func(string) access.Object, list func(access.Rule) []string) string {
 		if table.Decide(p, action, object(usual)).Allowed {
@@ -30,8 +31,13 @@ func (m *Master) defaultsOf(p access.Principal) (role, user string) {
 		}
 		return ""
 	}
-	return first(access.Subscribe, resource.AnyRole, func(s string) access.Object { return access.Object{Role: s} }, func(r access.Rule) []string { return r.Roles }),
-		first(access.RunAs, "", func(s string) access.Object { return access.Object{User: s} }, func(r access.Rule) []string { return r.Users })
+	role = first(access.Subscribe, resource.AnyRole, func(s string) access.Object { return access.Object{Role: s} }, func(r access.Rule) []string { return r.Roles })
+	for _, user := range []string{account, "~" + account, "~" + p.Name} {
+		if account != "" && table.Decide(p, access.RunAs, access.Object{User: user}).Allowed {
+			return role, user
+		}
+	}
+	return role, first(access.RunAs, "", func(s string) access.Object { return access.Object{User: s} }, func(r access.Rule) []string { return r.Users })
 }
 
 // groupWarning names the groups of a new token that give its holder nothing.

@@ -26,8 +26,9 @@ type AccessSource struct {
 	Warning string
 	// Review answers for a caller of another server. r is that server's own request.
 	Review func(r *http.Request, q review.Question) (review.Answer, error)
-	// Defaults returns the role and the user of a principal that may not use the default ones. It may be nil.
-	Defaults func(access.Principal) (role, user string)
+	// Defaults returns the role and the user of a principal that may not use the default ones, and prefers
+	// the principal's Unix account unless that is empty. It may be nil.
+	Defaults func(p access.Principal, account string) (role, user string)
 }
 
 // PolicyPath is where the policy is read and written.
@@ -136,7 +137,7 @@ func (h *handler) whoami(w http.ResponseWriter, r *http.Request) {
 	}
 	out.Principal, _ = access.PrincipalFrom(r.Context())
 	if h.s.Access.Defaults != nil {
-		out.DefaultRole, out.DefaultUser = h.s.Access.Defaults(out.Principal)
+		out.DefaultRole, out.DefaultUser = h.s.Access.Defaults(out.Principal, r.URL.Query().Get("account"))
 	}
 	reply(w, out)
 }
