@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/meros-project/meros/internal/base/filepattern"
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/offer"
 )
@@ -54,35 +55,15 @@ func (t *Task) validateProcess(path string) error {
 		if len(text) > maxPath || strings.ContainsFunc(text, unicode.IsControl) {
 			return invalidField(field, quoteShort(text), fmt.Sprintf("must have at most %d bytes, and no control characters", maxPath))
 		}
-		if _, _, ok := expandPattern(text, nil); !ok && i > 0 {
-			return invalidField(field, quoteShort(text), "must have % only in %j, %A, %a, %t, %x, %N, %r and %%, with a width of one digit at most")
+		if _, _, ok := filepattern.Expand(text, patternLetters, ""); !ok && i > 0 {
+			return invalidField(field, quoteShort(text), "must have % only in %j, %A, %a, %t, %x, %N, %r and %%, with a width of two digits at most")
 		}
 	}
 	return nil
 }
 
-// expandPattern replaces the patterns of a file's name, and returns the letters that it has.
-func expandPattern(pattern string, values map[byte]string) (name, letters string, ok bool) {
-	for {
-		before, rest, found := strings.Cut(pattern, "%")
-		name += before
-		if !found {
-			return name, letters, true
-		}
-		width := 0
-		if rest != "" && rest[0] >= '1' && rest[0] <= '9' {
-			width, rest = int(rest[0]-'0'), rest[1:]
-		}
-		if rest == "" || !strings.Contains("jAatxNr%", rest[:1]) {
-			return "", "", false
-		}
-		value := strings.ReplaceAll(values[rest[0]], "/", "_")
-		if strings.Contains("atr", rest[:1]) {
-			name += strings.Repeat("0", max(width-len(value), 0))
-		}
-		name, letters, pattern = name+value, letters+rest[:1], rest[1:]
-	}
-}
+// patternLetters has the letters that a file's name may have after a percent sign.
+var patternLetters = map[byte]string{'j': "", 'A': "", 'a': "", 't': "", 'x': "", 'N': "", 'r': ""}
 
 // wrapCommand has the slave's own program set up the member's Process, and then become its command.
 func (m *member) wrapCommand(t *offer.Task) {
@@ -91,7 +72,7 @@ func (m *member) wrapCommand(t *offer.Task) {
 		return
 	}
 	c := *t.Command
-	values := map[byte]string{'%': "%", 'j': u.id, 'A': u.id, 'a': "0", 't': strconv.Itoa(slices.Index(u.members, m)),
+	values := map[byte]string{'j': u.id, 'A': u.id, 'a': "0", 't': strconv.Itoa(slices.Index(u.members, m)),
 		'x': t.Name, 'N': m.at.Hostname, 'r': strconv.Itoa(u.attempt)}
 	for _, v := range c.Environment {
 		switch v.Name {
@@ -101,10 +82,13 @@ func (m *member) wrapCommand(t *offer.Task) {
 			values['a'] = v.Value
 		}
 	}
+	for letter, value := range values {
+		values[letter] = strings.ReplaceAll(value, "/", "_")
+	}
 	args := []string{jobvars.Starter, p.Directory}
 	for _, pattern := range [...]string{p.Stdout, cmp.Or(p.Stderr, p.Stdout)} {
-		name, letters, _ := expandPattern(pattern, values)
-		shared := len(u.members) > 1 && !strings.Contains(letters, "t") || values['A'] != u.id && !strings.ContainsAny(letters, "ja")
+		name, letters, _ := filepattern.Expand(pattern, values, "atr")
+		shared := len(u.members) > 1 && !strings.Contains(letters, "t") || values['A'] != values['j'] && !strings.ContainsAny(letters, "ja")
 		mode := jobvars.Truncate
 		if p.Append || shared || u.attempt > 1 {
 			mode = jobvars.Append
