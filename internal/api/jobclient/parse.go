@@ -94,7 +94,7 @@ func joinRanges(ranges []core.Array) string {
 
 var (
 	daysSyntax  = regexp.MustCompile(`^(\d{1,4}(?:\.\d+)?)d(\d.*)?$`)
-	clockSyntax = regexp.MustCompile(`^(?:(\d{1,4})-)?(\d{1,5})(?::(\d{1,2}))?(?::(\d{1,2}))?$`)
+	clockSyntax = regexp.MustCompile(`^(?:(\d{1,5})-)?(\d{1,8})(?::(\d{1,8}))?(?::(\d{1,8}))?$`)
 )
 
 // ParseTime reads a time limit: with units as in "90m" and "1d12h", or as Slurm's "H:MM:SS",
@@ -113,7 +113,7 @@ func ParseTime(text string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	hours, _ := time.ParseDuration(cmp.Or(days, "0") + "h") // the patterns have checked it
-	if err != nil || d < 0 || d > offer.MaxDemandTime {
+	if err != nil || d < 0 || d > offer.MaxDemandTime-24*hours {
 		return 0, bad
 	}
 	return d + 24*hours, nil

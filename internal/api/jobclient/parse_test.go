@@ -23,7 +23,7 @@ func TestParseTime(t *testing.T) {
 		assert.NoError(t, err, text)
 		assert.Equal(t, d, got, text)
 	}
-	for _, text := range []string{"", "90", "-1s", "d", "1d-1h", "1:2:3:4", "999999d"} {
+	for _, text := range []string{"", "90", "-1s", "d", "1d-1h", "1:2:3:4", "999999d", "99999-0"} {
 		_, err := ParseTime(text)
 		assert.Error(t, err, text)
 	}

@@ -1,6 +1,67 @@
 package jobclient
 
-import "regexp"
+import (
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	// ScriptVariable carries a script to its task. Unlike an argument, it is hidden from other users.
+	ScriptVariable = "MEROS_SCRIPT"
+	// MaxScript stays below the 128 KiB that Linux allows for one variable.
+	MaxScript = 100 << 10
+)
+
+// ErrNotText is the error of ReadScript for what is probably a program.
+var ErrNotText = errors.New("it is not text")
+
+// ReadScript returns a script without what no shell accepts: a byte order mark, the carriage returns of
+// Windows and old Macintosh line ends, and blanks before #!. The caller adds its name to an error.
+func ReadScript(from io.Reader) (string, error) {
+	content, err := io.ReadAll(io.LimitReader(from, MaxScript+1))
+	text := strings.ReplaceAll(strings.TrimPrefix(string(content), "\ufeff"), "\r\n", "\n")
+	if !strings.Contains(strings.TrimSuffix(text, "\n"), "\n") {
+		text = strings.ReplaceAll(text, "\r", "\n")
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"):
+		return "", errors.New("it begins with the byte order mark (BOM) of UTF-16; save it as UTF-8")
+	case strings.Contains(text, "\x00"):
+		return "", ErrNotText
+	case len(content) > MaxScript:
+		return "", fmt.Errorf("it is too large (allowed: %d KiB); move a part to a file that the slaves have or fetch", MaxScript>>10)
+	case !utf8.ValidString(text):
+		return "", errors.New("it is not UTF-8, the only encoding that is allowed")
+	case strings.TrimSpace(text) == "":
+		return "", errors.New("it is empty")
+	}
+	if rest := strings.TrimLeft(text, " \t\n"); strings.HasPrefix(rest, "#!") && rest != text {
+		// The blank lines move below the #! line, so that errors still have the right line numbers.
+		first, body, _ := strings.Cut(rest, "\n")
+		text = first + "\n" + strings.Repeat("\n", strings.Count(text[:len(text)-len(rest)], "\n")) + body
+	}
+	return text, nil
+}
+
+// Interpreter returns the program of a script's #! line, or nil. As for the kernel, all that follows it
+// is one argument.
+func Interpreter(script string) []string {
+	first, _, _ := strings.Cut(script, "\n")
+	line, named := strings.CutPrefix(first, "#!")
+	if line = strings.TrimSpace(line); !named || line == "" {
+		return nil
+	}
+	if i := strings.IndexAny(line, " \t"); i >= 0 {
+		return []string{line[:i], strings.TrimSpace(line[i:])}
+	}
+	return []string{line}
+}
 
 // scriptStart is what meros submit puts before a script's name and arguments. A job's command has
 // its words joined as they are, and a task's history has them quoted.

@@ -236,7 +236,7 @@ func (f *submitFlags) task(cmd *cobra.Command, args []string) (spec launcher.Tas
 	}
 	warnOfSlurmVariables(cmd, text, c.Environment)
 	if file != nil {
-		c.Environment = append(c.Environment, offer.Variable{Name: scriptVariable, Value: file.text})
+		c.Environment = append(c.Environment, offer.Variable{Name: jobclient.ScriptVariable, Value: file.text})
 	}
 	// No client stays to start the clock after the download. The launcher knows the caller's role.
 	spec.Task.MaxCompletion, spec.Role = f.run.maxTime, ""

@@ -10,20 +10,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/offer"
-)
-
-const (
-	// scriptVariable carries a script to its task. Unlike an argument, it is hidden from other users.
-	scriptVariable = "MEROS_SCRIPT"
-	// maxScript stays below the 128 KiB that Linux allows for one variable.
-	maxScript = 100 << 10
 )
 
 // A batchScript is a file that meros submit copies into a job.
@@ -46,16 +39,12 @@ func readBatchScript(cmd *cobra.Command, path string) (*batchScript, error) {
 		defer file.Close()
 		name, from = filepath.Base(path), file
 	}
-	content, err := io.ReadAll(io.LimitReader(from, maxScript+1))
-	if err != nil {
-		return nil, cmdutil.Usagef("script %q: %v", path, err)
-	}
-	s, err := parseBatchScript(name, string(content))
+	s, err := parseBatchScript(name, from)
 	if err != nil {
 		return nil, cmdutil.Usagef("script %q: %v", path, err)
 	}
 	if strings.Contains("\n"+s.text, "\n#SBATCH") {
-		cmdutil.PrintNotice(cmd.ErrOrStderr(), "the #SBATCH lines of %s have no effect; give their options as flags", path)
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "the #SBATCH lines of %s have no effect; give their options as flags, or use sbatch", path)
 	}
 	return s, nil
 }
@@ -88,42 +77,19 @@ func warnOfSlurmVariables(cmd *cobra.Command, text string, set []offer.Variable)
 	}
 }
 
-// parseBatchScript removes a byte order mark and the carriage returns of Windows and old Macintosh line
-// ends, which no shell accepts.
-func parseBatchScript(name, content string) (*batchScript, error) {
-	text := strings.ReplaceAll(strings.TrimPrefix(content, "\ufeff"), "\r\n", "\n")
-	if !strings.Contains(strings.TrimSuffix(text, "\n"), "\n") {
-		text = strings.ReplaceAll(text, "\r", "\n")
-	}
-	switch {
-	case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"):
-		return nil, errors.New("it begins with the byte order mark (BOM) of UTF-16; save it as UTF-8")
-	case strings.Contains(text, "\x00"):
-		return nil, errors.New("it is not text; to run a program of the slaves, write -- before it")
-	case len(content) > maxScript:
-		return nil, fmt.Errorf("it is too large (allowed: %d KiB); fetch larger files with --uri", maxScript>>10)
-	case !utf8.ValidString(text):
-		return nil, errors.New("it is not UTF-8, the only encoding that is allowed")
-	case strings.TrimSpace(text) == "":
-		return nil, errors.New("it is empty")
+func parseBatchScript(name string, from io.Reader) (*batchScript, error) {
+	text, err := jobclient.ReadScript(from)
+	if errors.Is(err, jobclient.ErrNotText) {
+		return nil, fmt.Errorf("%w; to run a program of the slaves, write -- before it", err)
+	} else if err != nil {
+		return nil, err
 	}
 	if name == "stdout" || name == "stderr" { // the sandbox has those
 		name += ".script"
 	}
-	if rest := strings.TrimLeft(text, " \t\n"); strings.HasPrefix(rest, "#!") && rest != text {
-		// The blank lines move below the #! line, so that errors still have the right line numbers.
-		first, body, _ := strings.Cut(rest, "\n")
-		text = first + "\n" + strings.Repeat("\n", strings.Count(text[:len(text)-len(rest)], "\n")) + body
-	}
-	s := &batchScript{name: strings.ToValidUTF8(name, "_"), text: text, interpreter: []string{"/bin/sh"}}
-	first, _, _ := strings.Cut(text, "\n")
-	line, named := strings.CutPrefix(first, "#!")
-	if line = strings.TrimSpace(line); named && line != "" {
-		// As for the kernel, all that follows the interpreter is one argument.
-		s.interpreter = []string{line}
-		if i := strings.IndexAny(line, " \t"); i >= 0 {
-			s.interpreter = []string{line[:i], strings.TrimSpace(line[i:])}
-		}
+	s := &batchScript{name: strings.ToValidUTF8(name, "_"), text: text, interpreter: jobclient.Interpreter(text)}
+	if s.interpreter == nil {
+		s.interpreter = []string{"/bin/sh"}
 	}
 	return s, nil
 }
@@ -132,7 +98,7 @@ func parseBatchScript(name, content string) (*batchScript, error) {
 // need not allow execution.
 func (s *batchScript) command(args []string) []string {
 	const file = `"$MESOS_SANDBOX/$0"`
-	start := `printf %s "$` + scriptVariable + `" >` + file + ` && unset ` + scriptVariable + ` && exec`
+	start := `printf %s "$` + jobclient.ScriptVariable + `" >` + file + ` && unset ` + jobclient.ScriptVariable + ` && exec`
 	for _, word := range s.interpreter {
 		start += " " + cmdutil.ShellWord(word)
 	}

@@ -55,7 +55,7 @@ func FuzzParseBatchScript(f *testing.F) {
 		f.Add("job.sh", seed)
 	}
 	f.Fuzz(func(t *testing.T, name, content string) {
-		if s, err := parseBatchScript(name, content); err == nil {
+		if s, err := parseBatchScript(name, strings.NewReader(content)); err == nil {
 			require.True(t, utf8.ValidString(s.text+strings.Join(s.command(nil), " ")))
 			require.NotContains(t, s.text, "\x00")
 			require.NotContains(t, s.interpreter, "")
@@ -75,14 +75,14 @@ func TestBatchScript_RunsWithItsInterpreterAndArguments(t *testing.T) {
 		"#!/bin/sh\recho one\recho two\r":              "one\ntwo\n",
 		"#! /usr/bin/env  cat \nas it is":              "#! /usr/bin/env  cat \nas it is",
 	} {
-		s, err := parseBatchScript(name, content)
+		s, err := parseBatchScript(name, strings.NewReader(content))
 		require.NoError(t, err)
 		argv := s.command([]string{"a b", "$x"})
 		if strings.Contains(content, "cat") {
 			argv = s.command(nil)
 		}
 		cmd := exec.Command(argv[0], argv[1:]...)
-		cmd.Env = append(os.Environ(), "MESOS_SANDBOX="+t.TempDir(), scriptVariable+"="+s.text)
+		cmd.Env = append(os.Environ(), "MESOS_SANDBOX="+t.TempDir(), jobclient.ScriptVariable+"="+s.text)
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		assert.Contains(t, string(out), want)
@@ -135,7 +135,7 @@ func TestSubmit_RefusesBadInput(t *testing.T) {
 		{"(BOM) of UTF-16", []string{file("wide", "\xff\xfe#\x00")}},
 		{"it is not text", []string{file("binary", "\x7fELF\x00")}},
 		{"it is not UTF-8", []string{file("latin", "echo \xe9")}},
-		{"allowed: 100 KiB", []string{file("large", strings.Repeat("#", maxScript+1))}},
+		{"allowed: 100 KiB", []string{file("large", strings.Repeat("#", jobclient.MaxScript+1))}},
 		{"no script and no command", nil},
 	} {
 		cmd := newSubmit()
