@@ -59,13 +59,14 @@ func TestSlurm_TenantsOverTLS(t *testing.T) {
 	assert.Equal(t, "once\n0: s2 in\n1: s2 in\n2: s1 in\n2\n0\n", run("-n 3 -w s2,s1", `echo once
 echo in | srun -l sh -c 'echo $SLURMD_NODENAME $(cat)' | sort
 srun sh -c 'exit $SLURM_PROCID' 2>/dev/null; echo $?`))
+	assert.Equal(t, "29500\n29500\n29500\n0\n", run("-N 2 --export=ALL,PORT=29500", "echo $PORT; srun printenv PORT"))
 	assert.Equal(t, "step\nscript\n0\n", run("", `trap 'echo script; exit' USR1
 srun sh -c 'trap "echo step; exit" USR1; scancel -s USR1 $SLURM_JOB_ID; sleep 600 & wait'
 scancel -b -s USR1 $SLURM_JOB_ID; sleep 600 & wait`))
 	assert.Regexp(t, `^RUNNING\n.*CANCELLED.*\nagain\n0\n$`, run("", `[ "$SLURM_RESTART_COUNT" ] && exec echo again
 squeue -h -j $SLURM_JOB_ID -o %T; scontrol requeue $SLURM_JOB_ID; exec sleep 600`))
 	assert.Equal(t, "1\n", run("", "srun --export=NONE true && kill -USR2 $$"))
-	assert.Equal(t, "FAILED|3:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nFAILED|0:12\n", sh(ann, "sacct -nP -o state,exitcode"))
+	assert.Equal(t, "FAILED|3:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nFAILED|0:12\n", sh(ann, "sacct -nP -o state,exitcode"))
 	assert.Contains(t, sh(ann, "sbatch -W -D /nonexistent --wrap true"), "needs a shared file system")
 
 	// The task's handler has a child, which a second SIGTERM would end.

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/host/mpi"
 	"github.com/meros-project/meros/offer"
@@ -44,9 +45,16 @@ type agent struct {
 	mu        sync.Mutex
 	changed   *sync.Cond        // follows each change of the fields below
 	tasks     map[int]time.Time // the process groups of the tasks that run here, and their last SIGTERM
+	gpuUsers  map[string]int    // the number of tasks that are bound to each device
 	free      []int             // cpus by node; these three are for node 0
 	addresses []string
 	steps     int
+}
+
+func newAgent(node int, directory string) *agent {
+	a := &agent{node: node, directory: directory, tasks: map[int]time.Time{}, gpuUsers: map[string]int{}}
+	a.changed = sync.NewCond(&a.mu)
+	return a
 }
 
 // runAgent is the whole life of an agent, and returns its exit status. The arguments are the script's
@@ -59,8 +67,7 @@ func runAgent(args []string) int {
 		}
 	}
 	v := variablesOf(os.Environ())
-	a := &agent{node: atoi(v[rankVariable]), directory: filepath.Join(v["MESOS_SANDBOX"], "slurm"), tasks: map[int]time.Time{}}
-	a.changed = sync.NewCond(&a.mu)
+	a := newAgent(atoi(v[rankVariable]), filepath.Join(v["MESOS_SANDBOX"], "slurm"))
 	var status int
 	var err error
 	if a.node == 0 {
@@ -77,10 +84,10 @@ func runAgent(args []string) int {
 
 // lead runs the script.
 func (a *agent) lead(v variables, args []string, signals <-chan os.Signal) (status int, err error) {
-	j, script := &a.job, v[scriptVariable]
+	j, script := &a.job, v[jobclient.ScriptVariable]
 	err = json.Unmarshal([]byte(v[specVariable]), &j.spec)
 	j.Hosts = strings.Split(v[core.HostsVariable], ",")
-	if err != nil || len(j.Hosts) != len(j.CPUs) || len(j.Hosts) != len(j.Tasks) || len(args) == 0 || interpreterOf(script) == nil {
+	if err != nil || len(j.Hosts) != len(j.CPUs) || len(j.Hosts) != len(j.Tasks) || len(args) == 0 || jobclient.Interpreter(script) == nil {
 		return 2, errors.New(agentName + " is only for jobs of sbatch")
 	}
 	j.Number, _ = strconv.ParseUint(v[jobvars.Number], 10, 64)
@@ -110,7 +117,7 @@ func (a *agent) lead(v variables, args []string, signals <-chan os.Signal) (stat
 		return 1, err
 	}
 	a.describeJob(v)
-	argv := slices.Concat(interpreterOf(script), []string{path}, args[1:])
+	argv := slices.Concat(jobclient.Interpreter(script), []string{path}, args[1:])
 	cmd := &exec.Cmd{Path: argv[0], Args: argv, Env: v.environ()} // the sandbox need not allow execution
 	if err := a.redirect(cmd, v); err != nil {
 		return jobvars.ExitOutput, err
@@ -154,6 +161,9 @@ func (a *agent) follow(v variables, signals <-chan os.Signal) error {
 
 func (a *agent) join(v variables) error {
 	leader := v[core.LeaderVariable]
+	if v[core.KeyVariable] == "" {
+		return errors.New(agentName + " has no key from the launcher")
+	}
 	for begun, pause := time.Now(), 10*time.Millisecond; ; pause = min(2*pause, time.Second) {
 		// A first connection shows that node 0 listens, and by which address it reaches this node.
 		probe, err := net.DialTimeout("tcp", leader, handshakeTimeout)
@@ -193,11 +203,10 @@ func (a *agent) prepare(v variables, listener net.Listener) error {
 	if err = cmp.Or(err, a.publish(path)); err != nil {
 		return err
 	}
-	for _, name := range []string{roleVariable, specVariable, scriptVariable, jobvars.Token, core.KeyVariable, core.LeaderVariable, "PORT", "PORT0", "PORTS"} {
-		if len(a.job.Hosts) > 1 || !strings.HasPrefix(name, "PORT") { // the port is the agent's
-			delete(v, name)
-		}
+	for _, name := range slices.Concat(portVariables, []string{roleVariable, specVariable, jobclient.ScriptVariable, jobvars.Token, core.KeyVariable, core.LeaderVariable}) {
+		delete(v, name)
 	}
+	maps.Copy(v, a.job.Ports)
 	a.local = variables{jobFileVariable: path}
 	for name, value := range v {
 		if isLocal(name) && name != jobFileVariable {
@@ -211,7 +220,9 @@ func (a *agent) prepare(v variables, listener net.Listener) error {
 	go func() {
 		for {
 			conn, err := listener.Accept()
-			if err != nil { // out of descriptors
+			if errors.Is(err, net.ErrClosed) {
+				return
+			} else if err != nil { // out of descriptors
 				time.Sleep(100 * time.Millisecond)
 				continue
 			}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -37,9 +38,11 @@ func (a *agent) runTask(l *link, r *taskRequest) {
 	if v["PATH"] == "" { // as with --export=NONE
 		a.extendPath(v)
 	}
+	release := a.bindGPUs(v, r.GPUs)
 	cmd := &exec.Cmd{Args: argv, Env: v.environ(), Dir: string(r.Directory), SysProcAttr: ownGroup()}
 	pipes, err := start(cmd, v["PATH"])
 	if err != nil {
+		release()
 		_ = l.send(frame{Stream: 1, Output: fmt.Appendf(nil, "meros: cannot run %s on %s: %v\n", argv[0], a.job.Hosts[a.node], err)})
 		_ = l.send(frame{Ended: true, Status: exitNotStarted})
 		for l.receive(&frame{}) == nil { // closing with unread input could discard what was sent
@@ -88,6 +91,7 @@ func (a *agent) runTask(l *link, r *taskRequest) {
 	}()
 	_ = cmd.Wait() // ProcessState has the outcome
 	exited.Store(true)
+	release()
 	signalGroup(pid, sigKill) // as in Slurm, nothing outlives its task
 	for _, pipe := range pipes[1:] {
 		_ = pipe.SetReadDeadline(time.Now().Add(drainTimeout))
@@ -100,6 +104,25 @@ func (a *agent) runTask(l *link, r *taskRequest) {
 	_ = l.send(end)
 	<-left // srun has then written the output
 	a.change(func() { delete(a.tasks, pid) })
+}
+
+// bindGPUs shows a task n of the node's GPUs, those with the fewest other tasks.
+func (a *agent) bindGPUs(v variables, n int) (release func()) {
+	devices := splitList(a.local["CUDA_VISIBLE_DEVICES"])
+	if n <= 0 || n >= len(devices) {
+		return func() {}
+	}
+	count := func(by int) {
+		for _, device := range devices[:n] {
+			a.gpuUsers[device] += by
+		}
+	}
+	a.change(func() {
+		slices.SortStableFunc(devices, func(x, y string) int { return a.gpuUsers[x] - a.gpuUsers[y] })
+		count(1)
+	})
+	v["CUDA_VISIBLE_DEVICES"] = strings.Join(devices[:n], ",")
+	return func() { a.change(func() { count(-1) }) }
 }
 
 // start finds a command's program by its own PATH, starts it, and returns the agent's ends of its three streams.

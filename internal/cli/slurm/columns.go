@@ -59,7 +59,7 @@ func parsePercent[T any](format string, columns []column[T]) ([]cell[T], error) 
 			format = format[len(m[0]):]
 			continue
 		}
-		i := slices.IndexFunc(columns, func(c column[T]) bool { return m != nil && c.letter == m[3] })
+		i := slices.IndexFunc(columns, func(c column[T]) bool { return m != nil && c.letter == m[3] && format != "%all" })
 		if i < 0 {
 			var letters string
 			for _, c := range columns {

@@ -27,7 +27,6 @@ const (
 	roleVariable = "MEROS_ROLE"
 
 	rankVariable    = "MEROS_RANK"
-	scriptVariable  = "MEROS_SCRIPT"
 	specVariable    = "MEROS_SLURM_SPEC"
 	jobFileVariable = "MEROS_SLURM_JOB" // the path of a jobFile
 
@@ -43,10 +42,15 @@ type spec struct {
 	Input, Output, Error string `json:",omitempty"`
 	Append               bool   `json:",omitempty"`
 	Umask                int
+	// Ports has the submitter's values of portVariables, which the launcher replaces.
+	Ports variables `json:",omitempty"`
 	// Masters, CA and Domain lead to the cluster. Without a CA it speaks plain text.
 	Masters    []string
 	CA, Domain string `json:",omitempty"`
 }
+
+// portVariables name the port that each agent of a job of several nodes has.
+var portVariables = []string{"PORT", "PORT0", "PORTS"}
 
 // variables is an environment.
 type variables map[string]string
@@ -109,23 +113,45 @@ var connectionVariables = sync.OnceValue(func() (all []string) {
 
 // inherited returns the variables that a new job takes from this process. None is a credential of the cluster.
 func (c *call) inherited() variables {
-	own := variablesOf(os.Environ())
-	if path := own[jobFileVariable]; path != "" { // those of this job would be wrong in the next
+	own, export := variablesOf(os.Environ()), c.options.last("export")
+	if own[jobFileVariable]+own["SLURM_PROCID"] != "" { // those of this job would be wrong in the next
 		maps.DeleteFunc(own, func(name, _ string) bool { return strings.HasPrefix(name, "SLURM") })
+	}
+	if path := own[jobFileVariable]; path != "" {
 		own["PATH"] = strings.TrimPrefix(own["PATH"], binDirectory(path)+":")
 	}
-	kept, withheld := jobclient.Environment(own.exported(c.options.last("export")).environ())
+	exported := own.exported(export)
+	kept, withheld := jobclient.Environment(exported.environ())
 	if len(withheld) > 0 {
 		c.warn("the job does not get %s, because of a token of Meros or bytes that are not UTF-8", strings.Join(withheld, ", "))
 	}
-	v := variables{}
+	v := connection(own)
 	for _, k := range kept {
 		v[k.Name] = k.Value
 	}
+	var dropped []string
+	for item := range strings.SplitSeq(export, ",") {
+		if name, _, _ := strings.Cut(item, "="); v[name] != exported[name] && exported[name] != "" && !slices.Contains(withheld, name) {
+			dropped = append(dropped, name)
+		}
+	}
+	if len(dropped) > 0 {
+		c.warn("--export: the job does not get %s, which describe the slave or the session; set them in the script", strings.Join(dropped, ", "))
+	}
+	return v
+}
+
+// connection returns the variables that lead a job's commands to the submitter's cluster.
+func connection(own variables) variables {
+	v := variables{}
 	for _, name := range connectionVariables() {
-		if !strings.Contains(own[name], "@") { // a zk:// address may have a password
+		if _, rest, _ := strings.Cut(own[name], "://"); !strings.Contains(rest, "@") { // or it has a password
 			v.set(name, own[name])
 		}
+	}
+	// The user may choose another current context before the job runs.
+	if file, err := cmdutil.LoadContexts(); err == nil && own["MEROS_MASTER"]+own["MEROS_CONTEXT"] == "" {
+		v.set("MEROS_CONTEXT", file.Current)
 	}
 	return v
 }
@@ -168,6 +194,8 @@ func (c *call) environment(b *batchJob, l *layout, labels map[string]string, sla
 	sp := spec{Tasks: l.tasks, CPUs: l.cpus, Input: o.last("input"), Output: o.last("output"), Error: o.last("error"), Append: b.appends,
 		Umask: umask(0o077), Domain: c.flags.TLS.Domain}
 	umask(sp.Umask)
+	sp.Ports = maps.Clone(v)
+	maps.DeleteFunc(sp.Ports, func(name, _ string) bool { return !slices.Contains(portVariables, name) })
 	if sp.Masters, err = c.mastersForJobs(slaves); err != nil {
 		return nil, err
 	}
@@ -175,7 +203,7 @@ func (c *call) environment(b *batchJob, l *layout, labels map[string]string, sla
 		return nil, err
 	}
 	encoded, err := json.Marshal(sp)
-	v[specVariable], v[scriptVariable], v[jobvars.Key] = string(encoded), b.script, rand.Text()
+	v[specVariable], v[jobclient.ScriptVariable], v[jobvars.Key] = string(encoded), b.script, rand.Text()
 	v[jobvars.Number], v[core.HostsVariable] = "", "" // the launcher fills these in
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		all = append(all, offer.Variable{Name: name, Value: v[name]})

@@ -40,6 +40,7 @@ type (
 	taskRequest struct {
 		Argv, Environment [][]byte
 		Directory         []byte
+		GPUs              int `json:",omitempty"` // 0 means all of the node's
 	}
 	frame struct {
 		// To the agent. Each Input is answered with Taken, so that a task that does not read holds up no signal.

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/framework/launcher/job"
 )
@@ -32,10 +31,11 @@ func testCall(in io.Reader) (*call, *bytes.Buffer) {
 
 // A fakeLauncher lists its jobs three to a page, and records the changes that it is asked for.
 type fakeLauncher struct {
-	jobs     []job.Job
-	mu       sync.Mutex
-	changes  []string
-	failFrom int // the cursor from which lists fail; 0 for none
+	jobs      []job.Job
+	mu        sync.Mutex
+	changes   []string
+	submitted job.Submission
+	failFrom  int // the cursor from which lists fail; 0 for none
 }
 
 func (f *fakeLauncher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -43,6 +43,14 @@ func (f *fakeLauncher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer f.mu.Unlock()
 	path, q := strings.TrimPrefix(r.URL.Path, launcherPath+"/v1/jobs"), r.URL.Query()
 	switch cursor := atoi(q.Get("cursor")); {
+	case path == "/access/whoami":
+		fmt.Fprint(w, `{"name": "ann", "default_user": "~mapped"}`)
+	case path == "/slaves":
+		fmt.Fprint(w, `{}`)
+	case r.Method == http.MethodPost && path == "":
+		f.submitted = job.Submission{}
+		_ = json.NewDecoder(r.Body).Decode(&f.submitted)
+		fmt.Fprint(w, `{"ids": ["a"]}`)
 	case r.Method == http.MethodPost:
 		f.changes = append(f.changes, path)
 	case path != "":
@@ -116,6 +124,7 @@ func TestCommands_PrintAsSlurmDoes(t *testing.T) {
 		"squeue -h -j 2":                         "",
 		"squeue -h -j 99,98":                     "",
 		"squeue -j 99":                           "exit 1",
+		"squeue -o %all":                         "exit 1",
 		"squeue -t bogus":                        "exit 1",
 		"sacct -nP -j 2,8 -o jobid,state,exit":   "2|FAILED|0:9\n8|TIMEOUT|0:0\n",
 		"sacct -nP -j 3 -o JobID,JobIDRaw,State": "3_0|4|COMPLETED\n3_1|5|RUNNING\n3_[2,4-9%2]|3|PENDING\n3_[3%2]|3|CANCELLED\n",
@@ -145,23 +154,27 @@ func TestCommands_PrintNoPartOfAList(t *testing.T) {
 func TestScancel_ReachesOnlyWhatIsNamed(t *testing.T) {
 	f := startFake(t)
 	for line, want := range map[string]string{
-		"scancel 1 99":          "/a/cancel",
-		"scancel 3_1":           "/c_1/cancel",
-		"scancel 3_77 1_1":      "",
-		"scancel -n arr":        "/c/cancel",
-		"scancel -t R":          "/a/cancel /c_1/cancel",
-		"scancel -t PD 1":       "",
-		"scancel -s USR1 --me":  "/a/signal /c_1/signal",
-		"scancel":               "exit 1",
-		"scancel --me --name=":  "exit 1",
-		"scancel 1.0":           "exit 1",
-		"scontrol requeue 1,2":  "/a/requeue /b/retry",
-		"scontrol hold JobId=3": "/c/hold",
+		"scancel 1 99":                       "/a/cancel",
+		"scancel 3_1":                        "/c_1/cancel",
+		"scancel 3_77 1_1":                   "",
+		"scancel -n arr":                     "/c/cancel",
+		"scancel -t R":                       "/a/cancel /c_1/cancel",
+		"scancel -t PD 1":                    "",
+		"scancel -s USR1 --me":               "/a/signal /c_1/signal",
+		"scancel":                            "exit 1",
+		"scancel --me --name=":               "exit 1",
+		"scancel 1.0":                        "exit 1",
+		"scontrol requeue 1,2":               "/a/requeue /b/retry",
+		"scontrol hold JobId=3":              "/c/hold",
+		"scontrol hold Name=3":               "exit 1",
+		"scontrol update JobId=9 Priority=0": "/e/hold",
+		"scontrol update JobId=9 Priority=0 TimeLimit=5": "/e/hold /e/update",
+		"scontrol update JobId=9 Nice=0":                 "/e/update",
 	} {
 		out := runLine(line)
 		f.mu.Lock()
 		slices.Sort(f.changes)
-		require.Equal(t, want, out+strings.Join(f.changes, " "), line)
+		assert.Equal(t, want, out+strings.Join(f.changes, " "), line)
 		f.changes = nil
 		f.mu.Unlock()
 	}

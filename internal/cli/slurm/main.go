@@ -8,11 +8,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/user"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -111,9 +109,11 @@ func (c *call) execute(args []string) int {
 		err = fmt.Errorf("argument %.80q: only options are allowed", c.args[0])
 	default:
 		if !cmd.launches { // these have further sources of options
-			c.warnOfIgnored(cmd.options)
+			err = c.checkOptions(cmd.options)
 		}
-		err = cmd.run(c)
+		if err == nil {
+			err = cmd.run(c)
+		}
 		err = cmp.Or(err, c.failure)
 	}
 	if flushed := c.out.Flush(); err == nil {
@@ -139,12 +139,19 @@ func (c *call) warn(format string, args ...any) {
 	}
 }
 
-func (c *call) warnOfIgnored(table optionTable) {
+// checkOptions warns of those that are ignored. It refuses another cluster, where a job's number would
+// mean another job.
+func (c *call) checkOptions(table optionTable) error {
 	for _, o := range table {
 		if o.use == ignored && c.options.has(o.names[0]) {
 			c.warn("--%s has no effect on Meros, and is ignored", o.names[0])
 		}
 	}
+	here := func(name string) bool { return strings.EqualFold(name, "all") || strings.EqualFold(name, clusterName) }
+	if names := c.options.list("clusters"); len(names) > 0 && !slices.ContainsFunc(names, here) {
+		return badValue("clusters", c.options.last("clusters"), "must be "+clusterName+" or all; MEROS_CONTEXT chooses another cluster")
+	}
+	return nil
 }
 
 // connect calls do with clients for the cluster of the user's environment or context.
@@ -170,12 +177,3 @@ func (c *call) connect(leaderWait time.Duration, do func() error) error {
 }
 
 const launcherPath = "/service/" + jobclient.BuiltIn
-
-// userName is the name of this process's user. Without cgo, only the environment knows an account from
-// a directory service.
-var userName = sync.OnceValue(func() string {
-	if u, err := user.Current(); err == nil {
-		return u.Username
-	}
-	return strconv.Itoa(os.Getuid())
-})

@@ -2,6 +2,8 @@ package slurm
 
 import (
 	"fmt"
+	"maps"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -152,6 +154,40 @@ func (t optionTable) parse(args []string, mixed bool) (given options, operands [
 		return nil, nil, &optionError{err}
 	}
 	return given, operands, nil
+}
+
+// fromEnvironment returns the options that variables stand for, given the option of each without its prefix.
+func (t optionTable) fromEnvironment(prefix string, names map[string]string) (options, error) {
+	all := options{}
+	for _, variable := range slices.Sorted(maps.Keys(names)) {
+		o, err := t.long(names[variable])
+		if err != nil {
+			return nil, err
+		}
+		arg, value := "--"+o.names[0], os.Getenv(prefix+variable)
+		switch {
+		case value == "", o.value == "" && !strings.EqualFold(value, "yes") && atoi(value) == 0:
+			continue
+		case o.value != "":
+			arg += "=" + value
+		}
+		given, _, err := t.parse([]string{arg}, false)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", prefix+variable, err)
+		}
+		maps.Copy(all, given)
+	}
+	return all, nil
+}
+
+// override adds options of a higher precedence, which also displace those that they exclude.
+func (o options) override(higher options) {
+	for _, group := range [][]string{memoryOptions, {"requeue", "no-requeue"}} {
+		if slices.ContainsFunc(group, higher.has) {
+			maps.DeleteFunc(o, func(name string, _ []string) bool { return slices.Contains(group, name) })
+		}
+	}
+	maps.Copy(o, higher)
 }
 
 func (o options) has(name string) bool { return len(o[name]) > 0 }

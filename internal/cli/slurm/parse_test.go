@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -52,16 +53,16 @@ func TestOptions_NoNameIsTakenTwice(t *testing.T) {
 }
 
 func TestScript_DirectivesEndAtTheFirstCommand(t *testing.T) {
-	text, given, err := parseScript("\ufeff#!/bin/bash -l\r\n\r\n#SBATCH -J 'a b' -c 2 # --hold\r\n##SBATCH -n 9\r\n  #SBATCH -N 9\r\n" +
-		"#SBATCH --comment=\"x#y\"\\ z\t--mem 1G#2G\r\n# note\r\necho\r\n#SBATCH -t 5\r\n")
+	text, given, err := parseScript(strings.NewReader("\ufeff#!/bin/bash -l\r\n\r\n#SBATCH -J 'a b' -c 2 # --hold\r\n##SBATCH -n 9\r\n  #SBATCH -N 9\r\n" +
+		"#SBATCH --comment=\"x#y\"\\ z\t--mem 1G#2G\r\n# note\r\necho\r\n#SBATCH -t 5\r\n"))
 	require.NoError(t, err)
 	assert.Equal(t, options{"job-name": {"a b"}, "cpus-per-task": {"2"}, "comment": {"x#y z"}, "mem": {"1G"}}, given)
-	assert.Equal(t, []string{"/bin/bash", "-l"}, interpreterOf(text))
+	assert.Equal(t, []string{"/bin/bash", "-l"}, jobclient.Interpreter(text))
 	assert.NotContains(t, text, "\r")
 
 	for script, want := range map[string]string{"": "empty", "echo": "#!", "#!\n": "#!", "#!/bin/sh\n\x00": "not text", "#!/bin/sh\n#SBATCH -J 'a": "line 2",
-		"#!/bin/sh\n#SBATCH -J a b": `"b" is not an option`, "#!/bin/sh\n#SBATCH hetjob": "hetjob", "#!/bin/sh" + strings.Repeat("\n", maxScript): "too large"} {
-		_, _, err := parseScript(script)
+		"#!/bin/sh\n#SBATCH -J a b": `"b" is not an option`, "#!/bin/sh\n#SBATCH hetjob": "hetjob", "#!/bin/sh" + strings.Repeat("\n", jobclient.MaxScript): "too large"} {
+		_, _, err := parseScript(strings.NewReader(script))
 		assert.ErrorContains(t, err, want)
 	}
 }
@@ -185,11 +186,11 @@ func TestInstall_ReplacesOnlyItsOwnLinks(t *testing.T) {
 func FuzzScript(f *testing.F) {
 	f.Add("#!/bin/sh\n#SBATCH -J 'a b' -N2-3 -n5 --mem=1g -w a[1-2] -C x&y=1 --gres gpu:2 # c\n#SBATCH --exclusive -p gpu\ntrue")
 	f.Fuzz(func(t *testing.T, content string) {
-		text, given, err := parseScript(content)
+		text, given, err := parseScript(strings.NewReader(content))
 		if err != nil {
 			return
 		}
-		require.NotEmpty(t, interpreterOf(text))
+		require.NotEmpty(t, jobclient.Interpreter(text))
 		r := &reader{options: given}
 		s := readShape(r)
 		if l, err := s.arrange(testSlaves()); r.err == nil && err == nil {
@@ -212,7 +213,7 @@ func FuzzOptions(f *testing.F) {
 }
 
 func FuzzValues(f *testing.F) {
-	for _, seed := range []string{"1-2:3:4", "8gb", "now+1hour", "B:USR1@30", "afterok:1_[2-3]", "a[01-03,7],b", "%4j\\", "%.18i %#P|", "name:.5|,state", "state%-20"} {
+	for _, seed := range []string{"1-2:3:4", "20000000", "8gb", "now+1hour", "B:USR1@30", "afterok:1_[2-3]", "a[01-03,7],b", "%4j\\", "%.18i %#P|", "name:.5|,state", "state%-20"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

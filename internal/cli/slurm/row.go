@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/filepattern"
 	"github.com/meros-project/meros/internal/base/jobvars"
 )
 
@@ -261,11 +262,16 @@ func (v variables) defaultOutput() string {
 	return "slurm-%j.out"
 }
 
-// fileName expands the patterns of a name for the script or the task that has these variables.
+// fileName expands the patterns of a name for the script or the task that has these variables. As in
+// Slurm, a backslash turns them off.
 func (v variables) fileName(name string) string {
+	if strings.Contains(name, `\`) {
+		return strings.ReplaceAll(name, `\`, "")
+	}
 	id := v["SLURM_JOB_ID"]
 	host, _, _ := strings.Cut(v["SLURMD_NODENAME"], ".")
-	return expandName(name, map[string]string{"j": id, "J": strings.TrimSuffix(id+"."+v["SLURM_STEP_ID"], "."), "s": cmp.Or(v["SLURM_STEP_ID"], "batch"),
-		"A": cmp.Or(v["SLURM_ARRAY_JOB_ID"], id), "a": cmp.Or(v["SLURM_ARRAY_TASK_ID"], noIndex), "x": v["SLURM_JOB_NAME"], "u": v["SLURM_JOB_USER"],
-		"N": host, "n": cmp.Or(v["SLURM_NODEID"], "0"), "t": cmp.Or(v["SLURM_PROCID"], "0")})
+	name, _, _ = filepattern.Expand(name, map[byte]string{'j': id, 'J': strings.TrimSuffix(id+"."+v["SLURM_STEP_ID"], "."),
+		's': cmp.Or(v["SLURM_STEP_ID"], "batch"), 'A': cmp.Or(v["SLURM_ARRAY_JOB_ID"], id), 'a': cmp.Or(v["SLURM_ARRAY_TASK_ID"], noIndex),
+		'x': v["SLURM_JOB_NAME"], 'u': v["SLURM_JOB_USER"], 'N': host, 'n': cmp.Or(v["SLURM_NODEID"], "0"), 't': cmp.Or(v["SLURM_PROCID"], "0")}, "AaJjnt")
+	return name
 }

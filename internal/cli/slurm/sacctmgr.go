@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
-	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -57,11 +55,11 @@ func sacctmgr(c *call) error {
 		return err
 	}
 	return c.connect(queryWait, func() error {
-		var me cmdutil.Whoami
 		roles, err := c.master.Roles(c.ctx)
-		if err == nil {
-			err = c.master.Do(c.ctx, http.MethodGet, "/access/whoami", nil, &me)
+		if err != nil {
+			return err
 		}
+		me, err := c.whoami()
 		if err != nil {
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -29,8 +28,8 @@ const (
 	jobOptions = `account,A= chdir,D= constraint,C= cpus-per-gpu= cpus-per-task,c= error,e= exclude,x= exclusive? export= gpus,G=
 		gpus-per-node= gpus-per-task= gres= input,i= job-name,J= mem= mem-per-cpu= mem-per-gpu= mincpus= nice? nodelist,w= nodes,N= ntasks,n=
 		ntasks-per-gpu= ntasks-per-node|tasks-per-node= open-mode= output,o= partition,p= priority= quiet,Q time,t= tmp= uid= verbose,v
-		comment= wckey= `
-	ignoredJobOptions = `acctg-freq= clusters|cluster,M= contiguous core-spec,S= cores-per-socket= cpu-freq= delay-boot= distribution,m=
+		clusters|cluster,M= comment= wckey= `
+	ignoredJobOptions = `acctg-freq= contiguous core-spec,S= cores-per-socket= cpu-freq= delay-boot= distribution,m=
 		extra-node-info,B= gpu-bind= gpu-freq= gres-flags= hint= mail-type= mail-user= mcs-label= mem-bind= network= no-kill,k?
 		ntasks-per-core= ntasks-per-socket= oversubscribe,s prefer= profile= propagate? qos,q= sockets-per-node= spread-job switches=
 		thread-spec= threads-per-core= time-min= use-min-nodes `
@@ -41,9 +40,17 @@ var sbatchOptions = newOptions(jobOptions+`array,a= begin,b= dependency,d= hold,
 	wait,W wrap=`, ignoredJobOptions+"get-user-env? kill-on-invalid-dep= overcommit,O wait-all-nodes=", refusedJobOptions+"batch= export-file=")
 
 // sbatchVariables are the variables, after SBATCH_, that stand for options.
-var sbatchVariables = map[string]string{"ACCOUNT": "account", "ARRAY_INX": "array", "CONSTRAINT": "constraint", "ERROR": "error",
-	"EXPORT": "export", "GPUS": "gpus", "GPUS_PER_NODE": "gpus-per-node", "GRES": "gres", "JOB_NAME": "job-name", "MEM_PER_CPU": "mem-per-cpu",
-	"MEM_PER_NODE": "mem", "OPEN_MODE": "open-mode", "OUTPUT": "output", "PARTITION": "partition", "SIGNAL": "signal", "TIMELIMIT": "time"}
+var sbatchVariables = map[string]string{"ACCOUNT": "account", "ARRAY_INX": "array", "BATCH": "batch", "BURST_BUFFER": "bb", "CLUSTERS": "clusters",
+	"CONSTRAINT": "constraint", "CONTAINER": "container", "CPUS_PER_GPU": "cpus-per-gpu", "DISTRIBUTION": "distribution", "ERROR": "error",
+	"EXCLUSIVE": "exclusive", "EXPORT": "export", "GPUS": "gpus", "GPUS_PER_NODE": "gpus-per-node", "GPUS_PER_SOCKET": "gpus-per-socket",
+	"GPUS_PER_TASK": "gpus-per-task", "GRES": "gres", "IGNORE_PBS": "ignore-pbs", "INPUT": "input", "JOB_NAME": "job-name",
+	"MEM_PER_CPU": "mem-per-cpu", "MEM_PER_GPU": "mem-per-gpu", "MEM_PER_NODE": "mem", "NO_KILL": "no-kill", "NO_REQUEUE": "no-requeue",
+	"OPEN_MODE": "open-mode", "OUTPUT": "output", "OVERCOMMIT": "overcommit", "PARTITION": "partition", "QOS": "qos", "REQUEUE": "requeue",
+	"RESERVATION": "reservation", "SIGNAL": "signal", "TIMELIMIT": "time", "WAIT": "wait", "WCKEY": "wckey"}
+
+// signalDelay is the least time from a job's start to the signal of --signal. Slurm looks at the limits
+// as seldom, and a signal that came at once would find no handler and end the job.
+const signalDelay = 30 * time.Second
 
 // stopGrace is Slurm's default KillWait.
 const stopGrace = 30 * time.Second
@@ -123,23 +130,24 @@ func (c *call) readJob() (*batchJob, error) {
 		path, _ := filepath.Abs(c.args[0]) // Getwd below reports the failure
 		b.name, b.argv, from = filepath.Base(path), append([]string{path}, c.args[1:]...), file
 	}
-	content, err := io.ReadAll(io.LimitReader(from, maxScript+1))
+	inherited, err := sbatchOptions.fromEnvironment("SBATCH_", sbatchVariables)
+	if err == nil {
+		b.script, b.options, err = parseScript(from)
+	}
 	if err != nil {
-		return nil, fmt.Errorf("read the script: %w", err)
-	}
-	if b.script, b.options, err = parseScript(string(content)); err != nil {
 		return nil, err
-	}
-	inherited := options{}
-	for variable, name := range sbatchVariables {
-		if value := os.Getenv("SBATCH_" + variable); value != "" {
-			inherited[name] = []string{value}
-		}
 	}
 	b.options.override(inherited)
 	b.options.override(c.options)
 	c.options = b.options
-	c.warnOfIgnored(sbatchOptions)
+	if err := c.checkOptions(sbatchOptions); err != nil {
+		return nil, err
+	}
+	for _, foreign := range []string{"#PBS", "#BSUB"} { // Slurm translates some of these
+		if strings.Contains(b.script, "\n"+foreign+" ") && !c.options.has("ignore-pbs") {
+			c.warn("the script's %s lines have no effect on Meros; write #SBATCH lines", foreign)
+		}
+	}
 
 	r := &reader{options: b.options}
 	b.name, b.shape = cmp.Or(r.last("job-name"), b.name), readShape(r)
@@ -149,23 +157,33 @@ func (c *call) readJob() (*batchJob, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
+	if b.warning != nil && b.limit > 0 {
+		b.warning.Before = min(b.warning.Before, b.limit-signalDelay)
+	}
 	// In Slurm the controller refuses these, so the exit status is that of a refused submission.
 	b.array, b.dependencies = read(r, "array", jobclient.ParseIndices), read(r, "dependency", parseDependencies)
 	if r.err != nil {
 		return nil, errors.New(r.err.Error())
 	}
 	b.directory, err = filepath.Abs(r.last("chdir"))
+	c.warnOfTemporary(b.directory, r.last("output"), r.last("error"))
 	return b, err
 }
 
-// override adds options of a higher precedence, which also displace those that they exclude.
-func (o options) override(higher options) {
-	for _, group := range [][]string{memoryOptions, {"requeue", "no-requeue"}} {
-		if slices.ContainsFunc(group, higher.has) {
-			maps.DeleteFunc(o, func(name string, _ []string) bool { return slices.Contains(group, name) })
+// warnOfTemporary names the first of a job's directory and files that tasks do not share. The job
+// would succeed, and its output be lost.
+func (c *call) warnOfTemporary(directory string, files ...string) {
+	for _, path := range append([]string{""}, files...) {
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(directory, path)
+		}
+		for _, private := range []string{"/tmp", "/var/tmp"} {
+			if strings.HasPrefix(path+"/", private+"/") {
+				c.warn("%s: each task has its own %s, unless its slave has --shared-tmp; use a shared file system", path, private)
+				return
+			}
 		}
 	}
-	maps.Copy(o, higher)
 }
 
 func readPriority(r *reader) int {
@@ -228,8 +246,8 @@ func (c *call) resolve(dependencies []dependency) (map[string][]string, error) {
 
 // submit returns the launcher's ID of the job, or "" for --test-only.
 func (c *call) submit(b *batchJob) (string, error) {
-	var me cmdutil.Whoami
-	if err := c.master.Do(c.ctx, http.MethodGet, "/access/whoami", nil, &me); err != nil {
+	me, err := c.whoami()
+	if err != nil {
 		return "", err
 	}
 	slaves, err := c.slaves()
@@ -265,10 +283,10 @@ func (c *call) submit(b *batchJob) (string, error) {
 	send := func(user string) ([]string, error) {
 		return c.jobs.Submit(c.ctx, b.submission(id, user, &l, labels, environment, after))
 	}
-	user := cmp.Or(b.options.last("uid"), me.DefaultUser, ownAccount())
+	user := cmp.Or(b.options.last("uid"), me.DefaultUser)
 	ids, err := send(user)
-	if refusal, is := errors.AsType[*client.Error](err); is && refusal.Status == http.StatusForbidden && !b.options.has("uid") && user != "" {
-		user = "" // the policy decides
+	if refusal, is := errors.AsType[*client.Error](err); is && refusal.Status == http.StatusForbidden && me.DefaultUser == userName() && !b.options.has("uid") {
+		user = "" // whoami does not know what a master's own Authorizer allows
 		ids, err = send(user)
 	}
 	if err != nil || len(ids) != 1 {
@@ -277,18 +295,8 @@ func (c *call) submit(b *batchJob) (string, error) {
 		}
 		return "", fmt.Errorf("the submission has failed: %w", err)
 	}
-	if user = strings.TrimPrefix(user, "~"); user != userName() && !b.options.has("uid") {
-		c.warn("the job runs as %s, not as %s", cmp.Or(user, "the slave's user for tasks (its --task-user, by default nobody)"), userName())
-	}
+	c.warnOfUser(user)
 	return ids[0], nil
-}
-
-// ownAccount returns the submitter as a task's user, or "" for root, whom slaves refuse.
-func ownAccount() string {
-	if os.Getuid() <= 0 {
-		return ""
-	}
-	return userName()
 }
 
 // The labels of a job of sbatch. Those without a value are left out.

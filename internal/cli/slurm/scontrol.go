@@ -43,7 +43,9 @@ func scontrol(c *call) error {
 		})
 	case "hold", "uhold", "release", "requeue", "requeuehold":
 		for i, arg := range args {
-			args[i] = arg[strings.IndexByte(arg, '=')+1:] // as in JobId=7
+			if key, id, found := strings.Cut(strings.ToLower(arg), "="); found && (key == "jobid" || key == "job") {
+				args[i] = id
+			}
 		}
 		refs, err := parseRefs(args)
 		if err != nil || len(refs) == 0 {
@@ -93,25 +95,37 @@ func (c *call) update(args []string) error {
 			i++
 			value = args[i]
 		}
-		name := map[string]string{"job": "job", "jobid": "job", "timelimit": "time", "time": "time", "priority": "priority", "nice": "nice"}[strings.ToLower(key)]
+		name := map[string]string{"job": "job", "jobid": "job", "timelimit": "timelimit", "time": "timelimit", "priority": "priority", "nice": "nice"}[strings.ToLower(key)]
 		if name == "" {
 			return fmt.Errorf("update of %.80q is not supported on Meros (allowed: JobId, with TimeLimit, Priority or Nice)", key)
 		}
 		r.options[name] = append(r.options[name], value)
 	}
 	var u job.Update
-	if r.has("time") {
-		u.Timeout = new(job.Duration(read(r, "time", parseLimit)))
+	if r.has("timelimit") {
+		u.Timeout = new(job.Duration(read(r, "timelimit", parseLimit)))
 	}
-	if r.has("priority") || r.has("nice") {
+	holds := r.has("priority") && read(r, "priority", between(0, core.MaxPriority)) == 0 // as in Slurm
+	if r.has("priority") && !holds || r.has("nice") {
 		u.Priority = new(readPriority(r))
 	}
+	if r.err != nil {
+		return errors.New(strings.TrimPrefix(r.err.Error(), "--")) // these are no options
+	}
 	refs, err := parseRefs(r.options["job"])
-	if err = cmp.Or(err, r.err); err != nil || len(refs) == 0 || u == (job.Update{}) {
+	if err != nil || len(refs) == 0 || u == (job.Update{}) && !holds {
 		return cmp.Or(err, errors.New("update needs JobId, with TimeLimit, Priority or Nice"))
 	}
 	return c.connect(changeWait, func() error {
-		return c.forEach(refs, false, func(id string) error { return c.jobs.Update(c.ctx, id, u) })
+		return c.forEach(refs, false, func(id string) (err error) {
+			if holds {
+				err = c.jobs.Hold(c.ctx, id)
+			}
+			if err == nil && u != (job.Update{}) {
+				err = c.jobs.Update(c.ctx, id, u)
+			}
+			return err
+		})
 	})
 }
 

@@ -3,25 +3,21 @@ package slurm
 import (
 	"errors"
 	"fmt"
+	"io"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/meros-project/meros/internal/api/jobclient"
 )
 
-// maxScript stays below the 128 KiB that Linux allows for the variable that carries it.
-const maxScript = 100 << 10
-
-// parseScript returns a script without a byte order mark and CRLF line ends, and the options of its
-// #SBATCH lines. Only lines before the first command count, and only if they are not indented.
-func parseScript(content string) (text string, given options, err error) {
-	text = strings.ReplaceAll(strings.TrimPrefix(content, "\ufeff"), "\r\n", "\n")
-	switch {
-	case len(content) > maxScript:
-		return "", nil, fmt.Errorf("the script is too large (allowed: %d KiB); have it call a file of the shared file system", maxScript>>10)
-	case strings.TrimSpace(text) == "":
-		return "", nil, errors.New("the script is empty")
-	case strings.Contains(text, "\x00") || !utf8.ValidString(text):
-		return "", nil, errors.New("the script is not text in UTF-8; to run a program, use --wrap")
-	case len(interpreterOf(text)) == 0:
+// parseScript returns a script, and the options of its #SBATCH lines. Only lines before the first
+// command count, and only if they are not indented.
+func parseScript(from io.Reader) (text string, given options, err error) {
+	switch text, err = jobclient.ReadScript(from); {
+	case errors.Is(err, jobclient.ErrNotText):
+		return "", nil, fmt.Errorf("the script: %w; to run a program, use --wrap", err)
+	case err != nil:
+		return "", nil, fmt.Errorf("the script: %w", err)
+	case jobclient.Interpreter(text) == nil:
 		return "", nil, errors.New("this does not look like a batch script: its first line must be #! and an interpreter, as in #!/bin/sh")
 	}
 	var words []string
@@ -80,17 +76,4 @@ func splitDirective(line string) (words []string, ok bool) {
 		}
 	}
 	return words, quote == 0
-}
-
-// interpreterOf reads a script's first line. As for the kernel, all that follows the program is one argument.
-func interpreterOf(script string) []string {
-	first, _, _ := strings.Cut(script, "\n")
-	line, named := strings.CutPrefix(first, "#!")
-	if line = strings.TrimSpace(line); !named || line == "" {
-		return nil
-	}
-	if i := strings.IndexAny(line, " \t"); i >= 0 {
-		return []string{line[:i], strings.TrimSpace(line[i:])}
-	}
-	return []string{line}
 }

@@ -112,12 +112,14 @@ func parseGRES(text string) (int, error) {
 	return 1, nil
 }
 
+func splitFeatures(text string) []string { return splitList(strings.ReplaceAll(text, "&", ",")) }
+
 // parseFeatures reads attributes that a slave must have, as in "ssd&rack=a".
 func parseFeatures(text string) (all []core.Constraint, err error) {
 	if strings.ContainsAny(text, "|[]()*!") {
 		return nil, errors.New("must be attributes of slaves, as NAME or NAME=VALUE with & between them; there are no alternatives or counts")
 	}
-	for _, feature := range strings.FieldsFunc(text, func(r rune) bool { return r == '&' || r == ',' }) {
+	for _, feature := range splitFeatures(text) {
 		c := core.Constraint{Field: feature, Op: core.Like, Value: ".*"}
 		if name, value, found := strings.Cut(feature, "="); found {
 			c.Field, c.Value = name, regexp.QuoteMeta(jobclient.NormalNumber(value))
@@ -180,7 +182,7 @@ func (s shape) arrange(slaves []client.Slave) (l layout, err error) {
 	}
 	s.tasks = cmp.Or(s.tasks, s.perGPU*max(s.gpus, s.gpusPerNode*max(s.nodes, 1)))
 	least := max(s.nodes, len(s.hosts), 1)
-	most := cmp.Or(s.mostNodes, max(least, min(max(s.tasks, s.gpus), len(slaves))))
+	most := cmp.Or(s.mostNodes, max(least, s.tasks, s.gpus))
 	if s.tasks > 0 {
 		least, most = min(least, s.tasks), min(most, s.tasks)
 	}
@@ -192,12 +194,16 @@ func (s shape) arrange(slaves []client.Slave) (l layout, err error) {
 	if least > maxNodes || max(s.tasks, least*s.perNode) > maxTasks {
 		return l, fmt.Errorf("the job is too large (allowed: %d nodes and %d tasks)", maxNodes, maxTasks)
 	}
-	nodes := least
-	for n := least; n <= min(max(most, least), maxNodes) && !l.fits; n++ {
-		if largest, _, _ := s.member(0, n); len(holdersOf(slaves, &largest)) >= n {
-			nodes, l.fits = n, true
+	// A job that does not fit gets nodes of a size that the slaves have, so that more of them would help.
+	nodes := 0
+	for n := least; n <= min(max(most, least), maxNodes) && !l.fits && (nodes == 0 || n <= len(slaves)); n++ {
+		largest, _, _ := s.member(0, n)
+		holders := len(holdersOf(slaves, &largest))
+		if l.fits = holders >= n; l.fits || holders > 0 && nodes == 0 {
+			nodes = n
 		}
 	}
+	nodes = cmp.Or(nodes, least)
 	for i := range nodes {
 		t, tasks, cpus := s.member(i, nodes)
 		if i < len(s.hosts) {

@@ -32,7 +32,8 @@ func TestShape_Arrange(t *testing.T) {
 		"-p gpu":                        "[1] cpus:1;mem:2048 true",
 		"-n 8":                          "[8] cpus:8;mem:4096 true",
 		"-n 7 -p cpu":                   "[4 3] cpus:4;mem:2048 true",
-		"-n 100":                        "[100] cpus:100;mem:51200 false",
+		"-n 100":                        "[8 8 8 8 8 8 8 8 8 7 7 7 7] cpus:8;mem:4096 false",
+		"-N 1 -n 9":                     "[9] cpus:9;mem:4608 false",
 		"-N 2 -n 1":                     "[1] cpus:1;mem:512 true",
 		"-N 2 -c 2 --mem 1G":            "[1 1] cpus:2;mem:1024 true",
 		"-n 5 --ntasks-per-node 2":      "[2 2 1] cpus:2;mem:1024 true",
@@ -102,4 +103,13 @@ func TestEnvironment_HasNoCredentialAndNothingOfAnotherJob(t *testing.T) {
 	assert.Equal(t, variables{"HOME": "/h"}, own.exported("NONE"))
 	assert.Equal(t, variables{"HOME": "/h", "A": "1", "C": "x=y"}, own.exported("A,C=x=y"))
 	assert.Equal(t, variables{"HOME": "/h", "A": "3", "B": "2"}, own.exported("A=3,all"))
+}
+
+func TestSinfo_ASlaveThatIsAwayIsNotIdle(t *testing.T) {
+	for _, away := range []string{"recovering", "disconnected"} {
+		slave := testSlaves()[0]
+		slave.State = away
+		g := nodeGroup{slaves: []*client.Slave{&slave}}
+		assert.Equal(t, []any{"unk", [4]int{0, 0, 4, 4}}, []any{g.state().short, g.cpus()})
+	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-var sinfoOptions = newOptions(`all,a exact,e format,o= Format,O= hide local long,l noconvert Node,N nodes,n= noheader,h partition,p= responding,r
-	sort,S= states,t= summarize,s verbose,v`, "clusters|cluster,M= federation", "dead,d iterate,i= json list-reasons,R reservation,T yaml")
+var sinfoOptions = newOptions(`all,a clusters|cluster,M= exact,e format,o= Format,O= hide local long,l noconvert Node,N nodes,n= noheader,h partition,p= responding,r
+	sort,S= states,t= summarize,s verbose,v`, "federation", "dead,d iterate,i= json list-reasons,R reservation,T yaml")
 
 // A nodeGroup is the slaves of a partition that share a line. Its first slave stands for all.
 type nodeGroup struct {
@@ -67,6 +67,8 @@ func (g *nodeGroup) state() state {
 		return state{"n/a", "n/a"}
 	case s.State == "unreachable":
 		return state{"down", "down"}
+	case s.State != "connected":
+		return state{"unknown", "unk"}
 	case (s.Draining || s.Deactivated) && used > 0:
 		return state{"draining", "drng"}
 	case s.Draining || s.Drained || s.Deactivated:
@@ -80,7 +82,7 @@ func (g *nodeGroup) state() state {
 }
 
 func available(s *client.Slave) bool {
-	return s.State != "unreachable" && !s.Draining && !s.Drained && !s.Deactivated
+	return s.State == "connected" && !s.Draining && !s.Drained && !s.Deactivated
 }
 
 // cpus and nodes count what is allocated, idle, neither, and in all.
@@ -195,7 +197,7 @@ func sinfo(c *call) error {
 			}
 			for _, s := range p.slaves {
 				one, key := &nodeGroup{p.partition, p.isDefault, []*client.Slave{s}}, ""
-				if len(hosts) > 0 && !slices.Contains(hosts, s.Hostname) || r.has("responding") && one.state().long == "down" ||
+				if len(hosts) > 0 && !slices.Contains(hosts, s.Hostname) || r.has("responding") && s.State != "connected" ||
 					len(wanted) > 0 && !slices.Contains(wanted, one.state().long) && !slices.Contains(wanted, one.state().short) {
 					continue
 				}

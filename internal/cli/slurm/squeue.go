@@ -11,9 +11,9 @@ import (
 	"github.com/meros-project/meros/framework/launcher/job"
 )
 
-var squeueOptions = newOptions(`account,A= all,a array,r format,o= Format,O= hide jobs,j= local long,l me name,n= nodelist,w= noconvert
+var squeueOptions = newOptions(`account,A= all,a array,r clusters|cluster,M= format,o= Format,O= hide jobs,j= local long,l me name,n= nodelist,w= noconvert
 	noheader,h only-job-state partition,p= sort,S= start states,t= user|users,u= verbose,v`,
-	"array-unique clusters|cluster,M= federation priority,P qos,q= sibling", "iterate,i= json licenses,L= reservation,R= steps,s? yaml")
+	"array-unique federation priority,P qos,q= sibling", "iterate,i= json licenses,L= reservation,R= steps,s? yaml")
 
 // minJobAge is how long squeue --states and scontrol list a job that has ended, unless it is named.
 const minJobAge = 5 * time.Minute

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -21,16 +22,28 @@ import (
 )
 
 var srunOptions = newOptions(jobOptions+`cpu-bind|cpu_bind= exact external-launcher jobid= kill-on-bad-exit,K? label,l mpi= overcommit,O overlap
-	preserve-env,E pty unbuffered,u whole`, ignoredJobOptions+"disable-status,X quit-on-interrupt resv-ports? slurmd-debug= wait,W=",
+	preserve-env,E pty unbuffered,u wait,W= whole`, ignoredJobOptions+"disable-status,X quit-on-interrupt resv-ports? slurmd-debug=",
 	refusedJobOptions+"bcast? begin,b= dependency,d= epilog= het-group= hold,H immediate,I? multi-prog prolog= relative,r= signal= task-epilog= task-prolog=")
+
+// srunVariables are the variables, after SLURM_, that stand for options and that no job sets.
+var srunVariables = map[string]string{"KILL_BAD_EXIT": "kill-on-bad-exit", "LABELIO": "label", "MPI_TYPE": "mpi", "OVERLAP": "overlap",
+	"UNBUFFEREDIO": "unbuffered", "WAIT": "wait"}
 
 // maxStepTasks bounds a step, each of whose tasks has a connection of its own.
 const maxStepTasks = 10_000
 
 func srun(c *call) error {
-	c.warnOfIgnored(srunOptions)
-	r := &reader{options: c.options}
-	s, limit := readShape(r), read(r, "time", parseLimit)
+	given, err := srunOptions.fromEnvironment("SLURM_", srunVariables)
+	if err != nil {
+		return err
+	}
+	given.override(c.options)
+	c.options = given
+	if err := c.checkOptions(srunOptions); err != nil {
+		return err
+	}
+	r := &reader{options: given}
+	s, limit, wait := readShape(r), read(r, "time", parseLimit), read(r, "wait", between(0, math.MaxInt32))
 	read(r, "mpi", func(text string) (string, error) {
 		if !strings.EqualFold(text, "none") {
 			return "", errors.New("must be none, because there is no PMI server; use mpirun, or meros submit --mpi")
@@ -50,6 +63,11 @@ func srun(c *call) error {
 	case r.has("pty"):
 		return errors.New("--pty is not supported on Meros inside a job; meros exec enters one")
 	}
+	for _, name := range []string{"uid", "constraint", "ntasks-per-gpu"} {
+		if r.has(name) {
+			return &optionError{fmt.Errorf("--%s is not supported on Meros inside a job; give it to sbatch", name)}
+		}
+	}
 	want, err := own.stepFor(r, &s)
 	if err != nil {
 		return err
@@ -67,7 +85,7 @@ func srun(c *call) error {
 			c.warn("the step waits for cpus that other steps of job %d use; --overlap would share them", own.Number)
 		}
 	}
-	st := &step{call: c, job: own, killAll: r.has("kill-on-bad-exit") && r.last("kill-on-bad-exit") != "0"}
+	st := &step{call: c, job: own, killAll: r.has("kill-on-bad-exit") && r.last("kill-on-bad-exit") != "0", wait: time.Duration(wait) * time.Second}
 	if err := st.prepare(r, &s, &g); err != nil {
 		return err
 	}
@@ -106,7 +124,10 @@ type step struct {
 	tasks   []*task
 	input   io.Reader // for every task; nil for none
 	killAll bool      // when a task fails
-	writing sync.Mutex
+	// wait is how long tasks may outlast the first that ends; 0 means without limit.
+	wait     time.Duration
+	firstEnd sync.Once
+	writing  sync.Mutex
 }
 
 type task struct {
@@ -153,6 +174,7 @@ func (s *step) prepare(r *reader, size *shape, g *grant) error {
 		return err
 	}
 	common["PWD"] = directory
+	gpus := s.gpusOfTask(size, counts)
 	files := outputFiles{appends: mode == "append" || mode == "" && (s.job.Append || own["SLURM_RESTART_COUNT"] != "")}
 	for i, node := range nodes {
 		ranks := make([]int, counts[i])
@@ -164,7 +186,7 @@ func (s *step) prepare(r *reader, size *shape, g *grant) error {
 			maps.Copy(v, variables{"SLURM_PROCID": strconv.Itoa(rank), "SLURM_LOCALID": strconv.Itoa(k), "SLURM_NODEID": strconv.Itoa(i),
 				"SLURM_GTIDS": strings.Join(texts(ranks), ","), "SLURMD_NODENAME": hosts[i]})
 			t := &task{rank: rank, host: hosts[i], address: g.Addresses[node], outputs: [2]io.Writer{os.Stdout, s.errOut},
-				request: taskRequest{convert[[]byte](s.args), convert[[]byte](v.environ()), []byte(directory)},
+				request: taskRequest{convert[[]byte](s.args), convert[[]byte](v.environ()), []byte(directory), gpus},
 				taken:   make(chan struct{}, 1), ended: make(chan struct{})}
 			for stream, name := range []string{r.last("output"), cmp.Or(r.last("error"), r.last("output"))} {
 				if name == "" || name == "all" {
@@ -188,6 +210,23 @@ func (s *step) prepare(r *reader, size *shape, g *grant) error {
 		s.input, err = os.Open(common.fileName(name))
 	}
 	return err
+}
+
+// gpusOfTask returns the number of GPUs to which each task is bound, or 0 for all. It warns of the
+// options that would limit a step, whose tasks here share all that the job has on a node.
+func (s *step) gpusOfTask(size *shape, tasksByNode []int) int {
+	gpus, unbound := size.gpusPerTask, memoryOptions
+	if slices.Max(tasksByNode) == 1 {
+		gpus = cmp.Or(gpus, size.gpusPerNode, (size.gpus+len(tasksByNode)-1)/len(tasksByNode))
+	} else if gpus == 0 {
+		unbound = slices.Concat(unbound, []string{"gres", "gpus", "gpus-per-node"})
+	}
+	for _, name := range unbound {
+		if s.options.has(name) {
+			s.warn("--%s does not limit this step on Meros: its tasks share what the job has on their node", name)
+		}
+	}
+	return cmp.Or(gpus, atoi(os.Getenv("SLURM_GPUS_PER_TASK")))
 }
 
 // run starts the tasks and waits for them. The error has the highest of their exit statuses.
@@ -324,5 +363,7 @@ func (s *step) follow(t *task) {
 	}
 	if t.status != 0 && s.killAll {
 		s.broadcast(frame{Signal: sigKill})
+	} else if s.wait > 0 {
+		s.firstEnd.Do(func() { time.AfterFunc(s.wait, func() { s.broadcast(frame{Signal: sigKill}) }) })
 	}
 }

@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/http"
+	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,9 +14,8 @@ import (
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
-// aloneScript gives a copy of meros run the directory in $0 and the variables of a task.
-const aloneScript = `cd "$0" 2>/dev/null || { echo "srun: error: cannot enter $0 on this slave: the job needs a shared file system" >&2; exit 1; }
-export SLURM_PROCID=$MEROS_RANK SLURM_NTASKS=$MEROS_COUNT SLURM_NPROCS=$MEROS_COUNT SLURM_LOCALID=$MEROS_LOCAL_RANK
+// aloneScript gives a copy of meros run the variables of a task. Its $0 names srun in the shell's errors.
+const aloneScript = `export SLURM_PROCID=$MEROS_RANK SLURM_NTASKS=$MEROS_COUNT SLURM_NPROCS=$MEROS_COUNT SLURM_LOCALID=$MEROS_LOCAL_RANK
 export SLURM_NODEID=$MEROS_HOST_RANK SLURM_NNODES=$MEROS_HOST_COUNT SLURM_JOB_NUM_NODES=$MEROS_HOST_COUNT
 `
 
@@ -26,17 +26,20 @@ exit $({ { "$@" 4>&-; echo $? >&4; } | sed "s/^/$MEROS_RANK: /" >&3; } 4>&1)`
 // runAlone turns an srun outside a job into meros run, with a copy for each task. The environment stays
 // in this process, where other users cannot see it.
 func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
-	for _, name := range strings.Fields(`output error input exclusive exclude ntasks-per-node ntasks-per-gpu gpus-per-node cpus-per-gpu
-		mem-per-gpu mincpus`) {
+	for _, name := range strings.Fields("output error input exclusive ntasks-per-gpu cpus-per-gpu mem-per-gpu mincpus") {
 		if r.has(name) {
 			return &optionError{fmt.Errorf("--%s is not supported on Meros outside a job; use it in a script of sbatch", name)}
 		}
 	}
-	count := cmp.Or(s.tasks, s.nodes, 1)
-	switch gpus := s.gpus + s.gpusPerNode; {
-	case count > 1 && (s.nodes > 0 || gpus > 0), len(s.hosts) > 1, len(s.partitions) > 1:
-		return errors.New("outside a job, srun cannot divide several tasks among nodes: give --ntasks, --gpus-per-task and " +
-			"at most one node and partition, or use sbatch")
+	nodes := cmp.Or(s.nodes, len(s.hosts))
+	count := cmp.Or(s.tasks, max(nodes, 1)*max(s.perNode, 1))
+	spread := count <= nodes || s.perNode == 1 // each task has a node of its own
+	oneHost := len(s.hosts) == 1 && nodes == 1
+	switch {
+	case len(s.hosts) > 0 && len(s.hosts) < nodes, count > 1 && s.gpus > 0,
+		count > 1 && !spread && (s.gpusPerNode > 0 || s.perNode > 0 || nodes > 0 && !oneHost):
+		return errors.New("outside a job, srun cannot divide several tasks among nodes: give --ntasks alone or one task for each node, " +
+			"and --gpus-per-task, or use sbatch")
 	case r.has("pty") && count > 1:
 		return errors.New("--pty needs a step of one task")
 	}
@@ -55,7 +58,8 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 			return err
 		}
 		s.memoryPerCPU = cmp.Or(s.memoryPerCPU, s.defaultMemory(slaves))
-		return c.master.Do(c.ctx, http.MethodGet, "/access/whoami", nil, &me)
+		me, err = c.whoami()
+		return err
 	})
 	if err != nil {
 		return err
@@ -76,22 +80,29 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 	add("priority", priority)
 	add("name", cmp.Or(r.last("job-name"), filepath.Base(c.args[0])))
 	add("role", r.last("account"))
-	if me.Name == "" { // with credentials, the policy decides
-		add("user", cmp.Or(r.last("uid"), ownAccount()))
-	} else {
-		add("user", r.last("uid"))
-	}
+	user := cmp.Or(r.last("uid"), me.DefaultUser)
+	c.warnOfUser(user)
+	add("user", user)
+	add("chdir", directory)
 	add("stdin", count == 1)
-	add("terminal", r.has("pty"))
-	for _, host := range s.hosts {
-		add("on", "hostname="+host)
+	if info, err := os.Stdin.Stat(); err == nil && info.Mode()&os.ModeCharDevice == 0 && count > 1 {
+		c.warn("outside a job, a step of several tasks gets no standard input")
 	}
-	for _, name := range s.partitions {
-		if name != everySlave {
-			add("on", partitionAttribute+"="+name)
+	add("terminal", r.has("pty"))
+	if spread {
+		add("per-host", 1)
+	}
+	on := func(test string, values []string) {
+		if len(values) > 0 {
+			add("on", test+strings.Join(values, ","))
 		}
 	}
-	for _, feature := range strings.FieldsFunc(r.last("constraint"), func(r rune) bool { return r == '&' || r == ',' }) {
+	on("hostname=", s.hosts)
+	on("hostname!=", read(r, "exclude", expandHosts))
+	if !slices.Contains(s.partitions, everySlave) {
+		on(partitionAttribute+"=", s.partitions)
+	}
+	for _, feature := range splitFeatures(r.last("constraint")) {
 		if !strings.Contains(feature, "=") {
 			return badValue("constraint", feature, "must be NAME=VALUE outside a job")
 		}
@@ -107,6 +118,6 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 	if r.has("label") {
 		script = aloneScript + labelScript
 	}
-	c.instead = append(append(args, "--", "/bin/sh", "-c", script, directory), c.args...)
+	c.instead = append(append(args, "--", "/bin/sh", "-c", script, "srun"), c.args...)
 	return nil
 }

@@ -27,25 +27,19 @@ func atoi(digits string) int {
 	return n
 }
 
-var limitSyntax = pattern(`^(?:(\d{1,4})-)?(\d{1,8})(?::(\d{1,8}))?(?::(\d{1,8}))?$`)
-
 // parseLimit reads a time limit, rounded up to minutes as in Slurm. Zero means none.
 func parseLimit(text string) (time.Duration, error) {
-	if text == "-1" || strings.EqualFold(text, "unlimited") || strings.EqualFold(text, "infinite") {
+	switch {
+	case text == "-1" || strings.EqualFold(text, "unlimited") || strings.EqualFold(text, "infinite"):
 		return 0, nil
+	case !strings.ContainsAny(text, ":-"): // minutes, and so without a unit
+		text += ":0"
 	}
-	m := limitSyntax().FindStringSubmatch(text)
-	if m == nil {
-		return 0, errors.New("must be MINUTES, M:S, H:M:S, D-H, D-H:M, D-H:M:S or UNLIMITED")
+	d, err := jobclient.ParseTime(text)
+	if err != nil {
+		return 0, fmt.Errorf("must be MINUTES, M:S, H:M:S, D-H, D-H:M or D-H:M:S of at most %d days, or UNLIMITED", offer.MaxDemandTime/(24*time.Hour))
 	}
-	seconds := ((int64(atoi(m[1]))*24+int64(atoi(m[2])))*60+int64(atoi(m[3])))*60 + int64(atoi(m[4]))
-	if m[1] == "" && m[4] == "" {
-		seconds = int64(atoi(m[2]))*60 + int64(atoi(m[3]))
-	}
-	if most := int64(offer.MaxDemandTime / time.Second); seconds > most {
-		return 0, fmt.Errorf("must be at most %d days, or UNLIMITED", most/86400)
-	}
-	return time.Duration((seconds+59)/60) * time.Minute, nil
+	return (d + time.Minute - 1).Truncate(time.Minute), nil
 }
 
 // longTime writes a duration as sacct does, and shortTime as squeue does.
@@ -179,26 +173,6 @@ func parseWarning(text string) (*offer.TimeWarning, error) {
 		return nil, errors.New("must be [B:]SIGNAL[@SECONDS] with at most 65535 seconds, as in B:USR1@90")
 	}
 	return &offer.TimeWarning{Signal: encodeSignal(n, strings.Contains(flags, "B")), Before: time.Duration(max(seconds, 1)) * time.Second}, nil
-}
-
-var filePattern = pattern(`%(\d{0,2})([%AaJjNnstux])`)
-
-// expandName replaces the patterns in the name of a file. As in Slurm, a backslash turns them off.
-func expandName(name string, values map[string]string) string {
-	if strings.Contains(name, `\`) {
-		return strings.ReplaceAll(name, `\`, "")
-	}
-	return filePattern().ReplaceAllStringFunc(name, func(match string) string {
-		letter := match[len(match)-1:]
-		value := values[letter]
-		switch {
-		case letter == "%":
-			return "%"
-		case strings.Contains("AaJjnt", letter):
-			return strings.Repeat("0", max(min(atoi(match[1:len(match)-1]), 10)-len(value), 0)) + value
-		}
-		return value
-	})
 }
 
 // repeats writes numbers as in "4(x2),3".
