@@ -9,10 +9,10 @@ import (
 	"github.com/meros-project/meros/internal/bench/workload"
 )
 
-// allocBenchmarks are those of the allocator alone that have goals, and that of pools. The other workloads are Go
+// allocBenchmarks are those of the allocator alone that have goals. The other workloads are Go
 // benchmarks in package workload.
 func allocBenchmarks() []benchmark {
-	return []benchmark{declineBenchmark(), noopBenchmark(), quotaBenchmark(), mixedBenchmark(), reviveBenchmark(), curveBenchmark(), poolBenchmark()}
+	return []benchmark{declineBenchmark(), noopBenchmark(), quotaBenchmark(), mixedBenchmark(), reviveBenchmark(), curveBenchmark()}
 }
 
 // sizeFlags are -slaves, -frameworks and -rounds; those that a workload has no use for are not declared.

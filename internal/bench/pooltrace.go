@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/bench/sched"
-	"github.com/meros-project/meros/master/pool"
 )
 
 // poolBenchmark compares a pool with adding a machine for each waiting task.
@@ -21,7 +20,7 @@ func poolBenchmark() benchmark {
 			count := fs.Int("jobs", 300, "jobs of the file to play")
 			bursts := fs.Int("bursts", 24, "bursts to generate")
 			seed := fs.Uint64("seed", 1, "of the bursts")
-			idle := fs.Duration("idle", pool.DefaultIdleTime, "the pool's idle time")
+			idle := fs.Duration("idle", 0, "the pool's idle time (default: none, so that it has spare machines)")
 			return func(ctx context.Context, r *report) error {
 				if err := cmp.Or(within("bursts", *bursts, 1, 1000), within("from", *from, 0, maxGenerated), within("jobs", *count, 1, maxGenerated)); err != nil {
 					return err

@@ -23,7 +23,6 @@ const (
 	MaxMachines = 2000     // the highest Pool.Max
 	MaxBytes    = 64 << 10 // of a pool as JSON
 
-	DefaultIdleTime    = 5 * time.Minute
 	DefaultBootTimeout = 10 * time.Minute
 
 	maxName  = 32
@@ -57,7 +56,9 @@ type Pool struct {
 	// Min machines are kept even when idle. Max, which is required, counts machines in every state.
 	Min int `json:"min,omitempty"`
 	Max int `json:"max"`
-	// IdleTime is how long a machine is idle before it is removed. Defaults to DefaultIdleTime.
+	// IdleTime is how long a machine is idle before it is removed. Without it the pool has spare
+	// machines: it adds some ahead of work that keeps arriving, and keeps the n-th idle one for 45/n
+	// minutes, but at least 2.
 	IdleTime time.Duration `json:"-"`
 	// BootTimeout is how long a new machine's slave has to register. Defaults to DefaultBootTimeout.
 	BootTimeout time.Duration `json:"-"`

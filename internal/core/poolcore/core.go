@@ -151,6 +151,8 @@ type group struct {
 	known                          bool      // a listing has succeeded under this leader
 	rejected                       failure   // the last request that the provider has rejected
 	limit                          string    // what last kept it from adding a machine
+	atLimit                        bool      // its maximum or its cost has done so in the last survey
+	stream                         stream
 }
 
 func newGroup(def pool.Pool) *group {
@@ -159,7 +161,7 @@ func newGroup(def pool.Pool) *group {
 
 func (p *group) add(m *machine) { p.machines, p.byKey[m.key] = append(p.machines, m), m }
 
-func (p *group) idleTime() time.Duration { return cmp.Or(p.def.IdleTime, pool.DefaultIdleTime) }
+func (p *group) bootTime() time.Duration { return cmp.Or(p.BootTime, assumedBoot) }
 
 func (p *group) bootTimeout() time.Duration {
 	return cmp.Or(p.def.BootTimeout, pool.DefaultBootTimeout)
@@ -197,7 +199,7 @@ func (c *Core) Pools() int { return len(c.pools) }
 // Horizon is how far ahead a survey should look: the time in which a new machine could be there.
 func (c *Core) Horizon() (d time.Duration) {
 	for i, p := range c.pools {
-		if boot := cmp.Or(p.BootTime, assumedBoot); i == 0 || boot < d {
+		if boot := p.bootTime(); i == 0 || boot < d {
 			d = boot
 		}
 	}
@@ -279,7 +281,7 @@ func (c *Core) check(def pool.Pool) error {
 	switch p := c.pool(def.Name); {
 	case p == nil && len(c.pools) >= pool.MaxPools:
 		return offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("pool %s: there are %d pools, the most that is allowed", def.Name, len(c.pools)))
-	case p == nil || !slices.ContainsFunc(p.machines, func(m *machine) bool { return m.ID != "" || m.calling }):
+	case p == nil || !slices.ContainsFunc(p.machines, (*machine).exists):
 	case p.def.Provider != def.Provider:
 		return offer.Refuse(offer.ReasonInUse, fmt.Sprintf("provider %.40q: cannot change while the pool has machines (allowed: %q)", def.Provider, p.def.Provider))
 	case !maps.Equal(p.def.Settings, def.Settings):

@@ -74,6 +74,17 @@ func TestCore_SlaveThatLosesItsAttributesKeepsItsMachine(t *testing.T) {
 	assert.Equal(t, pool.Busy, r.Statuses(r.now)[0].Machines[0].State)
 }
 
+func TestCore_MachineWithoutAnIDFixesTheProvider(t *testing.T) {
+	r := newRig(t)
+	def := r.pools[0].def
+	for _, m := range r.pools[0].machines {
+		m.ID = ""
+	}
+	def.Provider = "other"
+	_, err := r.Set(r.now, def)
+	require.ErrorContains(t, err, "cannot change while the pool has machines")
+}
+
 func TestCore_UnfitFleetDoesNotGrow(t *testing.T) {
 	r := newRig(t)
 	r.slaves[0].Unfit, r.slaves[1].Unfit = true, true

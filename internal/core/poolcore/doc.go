@@ -9,6 +9,7 @@
 //   - core.go: events, effects, and an operator's changes.
 //   - store.go: the stored format, and how a restore is noticed.
 //   - grow.go: which machines are added for which demands.
+//   - spare.go: machines that are added ahead of work, and how long idle ones stay.
 //   - machine.go: when a machine has booted, has failed to, is idle and is removed.
 //   - provider.go: calls of the provider, their backoff, and what a listing proves.
 //   - report.go: statuses, problems and dry runs.

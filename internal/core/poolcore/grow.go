@@ -47,8 +47,11 @@ type option struct {
 type budget struct {
 	p        *group
 	machines int
+	booting  int // of the machines, those that have no slave yet
 	cost     float64
 	stop     string // why it adds nothing at all
+	refused  bool   // a limit has kept the search from adding a machine
+	backlog
 }
 
 // order is machines that are added together.
@@ -66,7 +69,7 @@ type search struct {
 	options []*option        // the cheapest for its size first
 	real    int              // slaves of the trial that exist
 	owners  map[int]*machine // by slave of the trial; looked up
-	pools   map[int]string   // of the imagined slaves; looked up
+	types   map[int]*option  // of the imagined slaves; looked up
 	idle    []int            // slaves of idle machines
 	all     []int
 
@@ -78,7 +81,7 @@ type search struct {
 
 func (c *Core) newSearch(pools []*group) *search {
 	s := &search{c: c, demands: c.survey.Demands, trial: planner.NewTrial(c.survey.Forecast, c.cfg.Allocation), owners: map[int]*machine{},
-		pools: map[int]string{}, users: map[int]int{}}
+		types: map[int]*option{}, users: map[int]int{}}
 	s.real, s.coming, s.limits = s.trial.Slaves(), make([]map[int]bool, len(s.demands)), make([]string, len(s.demands))
 	bySlave := map[offer.SlaveID]*machine{} // looked up
 	for _, p := range pools {
@@ -92,6 +95,7 @@ func (c *Core) newSearch(pools []*group) *search {
 			b.machines, b.cost, bySlave[m.slave().ID] = b.machines+1, b.cost+m.Price, m
 			if i := slices.IndexFunc(p.def.Types, func(t pool.Type) bool { return t.Name == m.Type }); i >= 0 && (m.Phase == creating || m.Phase == booting) {
 				s.owners[s.imagine(s.options[first+i])] = m
+				b.booting++
 			}
 		}
 	}
@@ -140,7 +144,7 @@ func (s *search) imagine(o *option) int {
 	slave.Attributes = slices.Clone(slave.Attributes)
 	slave.Attributes[1].Text = slave.Hostname // the machine's key
 	i := s.trial.Imagine(&slave)
-	s.pools[i] = o.p.def.Name
+	s.types[i] = o
 	return i
 }
 
@@ -175,8 +179,10 @@ func (b *budget) refusal(machines int, price float64) string {
 	case b.stop != "":
 		return b.stop
 	case b.machines+machines > def.Max:
+		b.refused = true
 		return "is limited by its maximum of " + plural(def.Max, "machine")
 	case def.MaxCostPerHour > 0 && b.cost+price > def.MaxCostPerHour+rounding:
+		b.refused = true
 		return fmt.Sprintf("is limited by its cost of %v an hour", def.MaxCostPerHour)
 	}
 	return ""
@@ -195,7 +201,12 @@ func (p *group) serves(role string) bool {
 }
 
 func (s *search) place(d int, on []int) {
-	used, _ := s.trial.Place(d, on)
+	before := s.trial.Waiting(d)
+	used, taken := s.trial.Place(d, on)
+	if len(used) > 0 && slices.Max(used) >= s.real && !s.demands[d].Gang {
+		o := s.types[slices.Max(used)]
+		o.backlog.add(o, before-s.trial.Waiting(d), taken)
+	}
 	for _, i := range used {
 		if _, taken := s.users[i]; !taken {
 			s.users[i] = d
@@ -264,7 +275,7 @@ func (s *search) reachMinimum(b *budget) {
 
 func (s *search) order(options []*option, reason string) (slaves []int) {
 	for _, o := range options {
-		o.machines, o.cost = o.machines+1, o.cost+o.Price
+		o.machines, o.booting, o.cost = o.machines+1, o.booting+1, o.cost+o.Price
 		slaves = append(slaves, s.imagine(o))
 	}
 	s.orders, s.all = append(s.orders, order{options, reason}), append(s.all, slaves...)
@@ -311,7 +322,7 @@ func (s *search) isFutile(d int, o *option) bool {
 	key := pairing{s.demands[d].Number, o.p.def.Name, o.Name}
 	useless := false
 	for _, i := range s.idle {
-		if _, used := s.users[i]; !used && s.owners[i].Pool == key.pool && s.owners[i].Type == key.kind && !s.owners[i].reserved() {
+		if _, used := s.users[i]; !used && s.owners[i].Pool == key.pool && s.owners[i].is(o.Type) && !s.owners[i].reserved() {
 			if s.trial.Holds(d, i) {
 				useless = false
 				break
@@ -443,9 +454,11 @@ func (c *Core) grow() {
 		}
 	}
 	for _, b := range s.budgets {
+		b.p.atLimit = b.refused
 		if len(s.demands) > 0 && b.stop == "" && slices.ContainsFunc(s.limits, func(why string) bool { return why != "" }) {
 			b.p.limit = b.refusal(1, slices.MinFunc(b.p.def.Types, func(x, y pool.Type) int { return cmp.Compare(x.Price, y.Price) }).Price)
 		}
+		s.orderAhead(b)
 	}
 	for _, order := range s.orders {
 		if pending[order.options[0].p] < maxCreating {
@@ -460,8 +473,8 @@ func (c *Core) grow() {
 }
 
 func (c *Core) create(p *group, t pool.Type, reason string) {
-	m := &machine{key: c.newKey(p), record: record{Pool: p.def.Name, Type: t.Name, Phase: creating, Created: c.now, Since: c.now, Price: t.Price,
-		Added: reason, Join: c.join}}
+	m := &machine{key: c.newKey(p), record: record{Pool: p.def.Name, Type: t.Name, Digest: digest(t), Phase: creating, Created: c.now, Since: c.now,
+		Price: t.Price, Added: reason, Join: c.join}}
 	p.add(m)
 	c.saveMachine(m)
 	// It has one timeout to be confirmed and one to boot, and elections may prolong both.
@@ -501,7 +514,7 @@ func (s *search) sentence(d int) string {
 	if n == 1 {
 		text = "1 machine is booting"
 	}
-	text += " in pool " + s.pools[slices.Min(slices.Collect(maps.Keys(s.coming[d])))]
+	text += " in pool " + s.types[slices.Min(slices.Collect(maps.Keys(s.coming[d])))].p.def.Name
 	if s.trial.Waiting(d) > 0 && s.limits[d] != "" {
 		text += "; " + s.limits[d]
 	}

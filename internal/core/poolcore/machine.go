@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -31,6 +32,7 @@ type machine struct {
 
 	calling             bool // a call of the provider is in flight
 	attempts            int  // of that call
+	listed              bool // a listing has had it, under this leader
 	ended, deleted      bool // by the provider's word
 	releasing, released bool
 	idleSince           time.Time // zero while it is not idle
@@ -46,6 +48,17 @@ func (m *machine) slave() (s mastercore.PoolSlave) {
 		}
 	}
 	return s
+}
+
+// exists reports whether the provider has confirmed the machine, with an ID or without, or is about to.
+func (m *machine) exists() bool {
+	return m.ID != "" || m.Slave != "" || m.Phase == booting || m.calling
+}
+
+// is reports whether the machine is of a type as that is defined now. One from before a change says
+// nothing about new ones.
+func (m *machine) is(t pool.Type) bool {
+	return m.Type == t.Name && (m.Digest == 0 || m.Digest == digest(t))
 }
 
 func (m *machine) present() bool { return m.slave().Present }
@@ -198,7 +211,7 @@ func (c *Core) learnSizes(p *group) {
 		var size resource.Resources
 		for _, m := range p.machines {
 			switch s := m.slave(); {
-			case m.Type != t.Name || !s.Present || s.Reserved:
+			case !s.Present || s.Reserved || !m.is(t):
 			case size == nil:
 				size = s.Size
 			default: // slaves on one host have different ports
@@ -221,21 +234,17 @@ func isScalar(e resource.Resource) bool { return e.Type == resource.ScalarType }
 // due returns the running machines to remove, those that have been idle for longest first.
 func (c *Core) due(p *group) (list []*machine) {
 	staying := 0
-	var idle []*machine
 	for _, m := range p.machines {
 		if m.stays() {
 			staying++
 		}
-		if m.Phase == running && !m.idleSince.IsZero() && !m.reserved() {
-			idle = append(idle, m)
-		}
 	}
-	slices.SortStableFunc(idle, func(a, b *machine) int { return a.idleSince.Compare(b.idleSince) })
-	for _, m := range idle {
+	idle := p.idleMachines()
+	for i, m := range idle {
 		switch {
 		case !m.stays():
 			list = append(list, m)
-		case p.Deleting, staying > p.def.Max, staying > p.def.Min && m.wantedFor == "" && c.now.Sub(m.idleSince) >= p.idleTime():
+		case p.Deleting, staying > p.def.Max, staying > p.def.Min && m.wantedFor == "" && c.now.Sub(m.idleSince) >= p.idleTime(len(idle)-i):
 			list = append(list, m)
 			staying--
 		}
@@ -303,7 +312,8 @@ func (c *Core) finish(p *group, m *machine) {
 	if !m.deleted || len(m.slaves) > 0 {
 		return
 	}
-	if m.ID == "" {
+	// A provider may not find a machine that it has only just made, even by its ID.
+	if m.ID == "" || m.Slave == "" && !m.listed {
 		p.Doubt = c.now
 	} else {
 		p.forgotten[m.key] = c.now

@@ -192,6 +192,7 @@ func (c *Core) listed(p *group, ev Listed) {
 		switch m := p.byKey[reported.Key]; {
 		case reported.Ended && alive[reported.Key]: // an earlier machine with the same key
 		case m != nil:
+			m.listed = true
 			c.confirm(p, m, reported)
 		case !late && validKey(reported.Key):
 			c.noteStray(p, reported)
@@ -212,7 +213,7 @@ func (c *Core) noteStray(p *group, reported pool.Machine) {
 			return
 		}
 		t, _ := p.typeNamed(reported.Type)
-		i, p.unclaimed = len(p.unclaimed), append(p.unclaimed, &machine{key: reported.Key, record: record{Pool: p.def.Name, Type: clip(reported.Type, maxText),
+		i, p.unclaimed = len(p.unclaimed), append(p.unclaimed, &machine{key: reported.Key, listed: true, record: record{Pool: p.def.Name, Type: clip(reported.Type, maxText),
 			ID: clip(reported.ID, maxText), Price: t.Price, Created: c.now, Added: "was found at the provider, without a record"}})
 	}
 	p.unclaimed[i].Since, p.unclaimed[i].ended = c.now, reported.Ended

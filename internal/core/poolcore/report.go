@@ -32,10 +32,11 @@ func (c *Core) Statuses(now time.Time) []pool.Status {
 			}
 			st.Types = append(st.Types, ts)
 		}
+		idle := p.idleMachines()
 		for _, m := range slices.Concat(p.machines, p.unclaimed) {
 			ms := pool.MachineStatus{Key: m.key, ID: m.ID, Type: m.Type, Slave: m.slave().ID, Created: m.Created.UTC(), Hours: c.hours(m),
 				Cost: c.hours(m) * m.Price, Added: m.Added}
-			ms.State, ms.Kept = c.describe(p, m)
+			ms.State, ms.Kept = c.describe(p, m, p.idleTime(len(idle)-slices.Index(idle, m)))
 			st.Machines, st.Hours, st.Cost, st.CostPerHour = append(st.Machines, ms), st.Hours+ms.Hours, st.Cost+ms.Cost, st.CostPerHour+m.Price
 		}
 		list = append(list, st)
@@ -43,7 +44,7 @@ func (c *Core) Statuses(now time.Time) []pool.Status {
 	return list
 }
 
-func (c *Core) describe(p *group, m *machine) (pool.State, string) {
+func (c *Core) describe(p *group, m *machine, idleTime time.Duration) (pool.State, string) {
 	left := func(since time.Time, limit time.Duration) time.Duration {
 		return max(0, limit-c.now.Sub(since)).Round(time.Second)
 	}
@@ -66,8 +67,8 @@ func (c *Core) describe(p *group, m *machine) (pool.State, string) {
 		return pool.Idle, "has a persistent volume or a reservation"
 	case m.wantedFor != "":
 		return pool.Idle, "is needed for demand " + m.wantedFor
-	case left(m.idleSince, p.idleTime()) > 0:
-		return pool.Idle, fmt.Sprintf("has %v of its idle time left", left(m.idleSince, p.idleTime()))
+	case left(m.idleSince, idleTime) > 0:
+		return pool.Idle, fmt.Sprintf("has %v of its idle time left", left(m.idleSince, idleTime))
 	}
 	return pool.Idle, "is needed for the minimum of " + plural(p.def.Min, "machine")
 }

@@ -3,6 +3,7 @@ package poolcore
 import (
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 	"time"
@@ -37,7 +38,7 @@ type state struct {
 	Hours    float64 `json:"hours,omitempty"`
 	Cost     float64 `json:"cost,omitempty"`
 	Deleting bool    `json:"deleting,omitempty"`
-	// Doubt is when a machine was last deleted of which the provider had never told. It may yet appear.
+	// Doubt is when a machine was last deleted that the provider may not have found. It may yet appear.
 	Doubt time.Time `json:"doubt,omitzero"`
 }
 
@@ -55,6 +56,7 @@ const (
 type record struct {
 	Pool    string        `json:"pool"`
 	Type    string        `json:"type"`
+	Digest  uint32        `json:"digest,omitempty"` // of its type as it was then; 0 if it was adopted
 	ID      string        `json:"id,omitempty"`
 	Slave   offer.SlaveID `json:"slave,omitempty"` // the last that has named it
 	Phase   phase         `json:"phase"`
@@ -66,6 +68,11 @@ type record struct {
 	// Deactivated is true if the pool has taken its slave out of use, and not an operator.
 	Deactivated bool `json:"deactivated,omitempty"`
 	Join        Join `json:"join,omitzero"` // while it is creating
+}
+
+// digest stands for all of a type that shapes its machines.
+func digest(t pool.Type) uint32 {
+	return crc32.ChecksumIEEE(fmt.Appendf(nil, "%q %q %q %q %t %q", t.Resources, t.Attributes, t.Region, t.Zone, t.Reclaimable, t.Settings))
 }
 
 // A Join is the part of a request that may change between a call and its repetition, and so is stored.

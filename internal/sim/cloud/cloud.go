@@ -34,8 +34,9 @@ type Cloud struct {
 	Full, Duds map[string]bool
 	// Down fails every call. Mute carries out creations and deletions, and fails them all the same.
 	Down, Mute bool
-	// Lag is the age below which an instance is found only by a repeated Create or by its ID.
-	Lag time.Duration
+	// Lag is the age below which an instance is found only by a repeated Create or by its ID, and
+	// LagByID the age below which Delete does not find it even so.
+	Lag, LagByID time.Duration
 	// Hide leaves instances out of listings.
 	Hide func(*Instance) bool
 
@@ -128,7 +129,7 @@ func (c *Cloud) Delete(m pool.Machine) error {
 	if c.Calls++; c.Down {
 		return ErrThrottled
 	}
-	if in := c.find(m.Key); in != nil && (m.ID != "" || c.visible(in)) {
+	if in := c.find(m.Key); in != nil && (m.ID != "" && c.world.Now().Sub(in.Made) >= c.LagByID || c.visible(in)) {
 		c.Killed += c.End(in)
 	}
 	if c.Mute {

@@ -292,6 +292,68 @@ func TestPool_MachineIsSmallerThanItsType(t *testing.T) {
 	r.says("no machine type of a pool can hold it")
 }
 
+// A machine from before the change must not teach its size, nor prove the type useless.
+func TestPool_TypeIsMadeLarger(t *testing.T) {
+	p := poolOf(10, small)
+	r := newRig(t, p)
+	r.submit(1, 4, time.Second)
+	r.until("it is done", 2*time.Minute, func() bool { return r.done == 1 })
+	p.Types = []pool.Type{{Name: small.Name, Resources: large.Resources}}
+	require.NoError(t, r.driver.Set(p))
+	r.submit(1, 16, time.Minute)
+	r.runs(1)
+}
+
+func TestPool_SpareMachines(t *testing.T) {
+	spare := func(t *testing.T, most int, types ...pool.Type) *rig {
+		p := poolOf(most, types...)
+		p.IdleTime = 0
+		return newRig(t, p)
+	}
+	// Twelve jobs arrive, a gap apart.
+	for name, c := range map[string]struct {
+		idleTime, gap        time.Duration
+		cpus, most, machines int
+	}{
+		"Batch":            {0, 0, 1, 64, 3},
+		"ShortStream":      {0, 150 * time.Millisecond, 1, 64, 3},
+		"SlowStream":       {0, 4 * time.Second, 1, 64, 7},
+		"FastStream":       {0, time.Second, 1, 64, 18},
+		"WithinTheMaximum": {0, time.Second, 1, 5, 5},
+		"TwoForEachTask":   {0, time.Second, 4, 64, 24},
+		"IdleTimeIsSet":    {time.Minute, time.Second, 1, 64, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := poolOf(c.most, small)
+			p.IdleTime = c.idleTime
+			r := newRig(t, p)
+			for range 12 {
+				r.submit(1, c.cpus, time.Hour)
+				r.pass(c.gap)
+			}
+			r.runs(12)
+			assert.Len(t, r.cloud.Instances, c.machines)
+		})
+	}
+	t.Run("LeaveOneByOne", func(t *testing.T) {
+		r := spare(t, 10, small)
+		r.submit(3, 4, time.Second)
+		r.until("they are done", 2*time.Minute, func() bool { return r.done == 3 })
+		idleSince := r.world.Now()
+		for n := 3; n > 0; n-- {
+			r.until("one leaves", time.Hour, func() bool { return len(r.cloud.Running()) < n })
+			assert.InDelta(t, 45/float64(n), r.world.Now().Sub(idleSince).Minutes(), 0.2)
+		}
+	})
+	t.Run("MakeRoomForAnotherType", func(t *testing.T) {
+		r := spare(t, 1, small, large)
+		r.submit(1, 1, time.Second)
+		r.until("it is done", 2*time.Minute, func() bool { return r.done == 1 })
+		r.submit(1, 16, time.Minute)
+		r.runs(1)
+	})
+}
+
 // An imagined machine passes a constraint that no real one does.
 func TestPool_MachineDoesNotSuitItsDemand(t *testing.T) {
 	r := newRig(t, poolOf(10, small))
@@ -335,16 +397,18 @@ func TestPool_ProviderFails(t *testing.T) {
 		r.settles()
 		assert.Len(t, r.cloud.Instances, 3)
 	})
-	t.Run("MachineAppearsAfterItsPoolWasDeleted", func(t *testing.T) {
-		r := newRig(t, poolOf(10, small))
-		r.cloud.Mute, r.cloud.Lag, r.cloud.Duds = true, 2*time.Minute, map[string]bool{"small": true}
-		r.submit(1, 4, time.Second)
-		r.until("it is made", 3*time.Second, func() bool { return len(r.cloud.Instances) == 1 })
-		require.NoError(t, r.driver.Delete("p", pool.Drain))
-		r.cloud.Mute = false
-		r.until("the pool has gone", 15*time.Minute, func() bool { return r.driver.Stored() == 0 })
-		assert.Empty(t, r.cloud.Running())
-	})
+	for name, mute := range map[string]bool{"Unconfirmed": true, "Confirmed": false} {
+		t.Run(name+"MachineAppearsAfterItsPoolWasDeleted", func(t *testing.T) {
+			r := newRig(t, poolOf(10, small))
+			r.cloud.Mute, r.cloud.Lag, r.cloud.LagByID, r.cloud.Duds = mute, 2*time.Minute, time.Minute, map[string]bool{"small": true}
+			r.submit(1, 4, time.Second)
+			r.until("it is made", 3*time.Second, func() bool { return len(r.cloud.Instances) == 1 })
+			require.NoError(t, r.driver.Delete("p", pool.Drain))
+			r.cloud.Mute = false
+			r.until("the pool has gone", 15*time.Minute, func() bool { return r.driver.Stored() == 0 })
+			assert.Empty(t, r.cloud.Running())
+		})
+	}
 }
 
 func TestPool_WorkArrivesDuringARemoval(t *testing.T) {
