@@ -105,7 +105,7 @@ func (c *Core) classOf(m *member, s *set) *class {
 // needsRecentSlave reports whether a slave of release 3 or older would fail the task. Unit.Private
 // alone does not keep a task from such a slave, because one with volumes also takes plain offers.
 func (t *Task) needsRecentSlave() bool {
-	return t.Task.NeedsRecentSlave() || t.Task.Private() || t.Task.StopSignal != 0 || t.VolumesOnly && t.Slave == ""
+	return t.Task.NeedsRecentSlave() || t.Task.Private() || t.Task.StopSignal != 0 || t.Process != nil || t.VolumesOnly && t.Slave == ""
 }
 
 // classKey encodes everything by which classes differ.

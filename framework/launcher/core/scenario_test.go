@@ -190,6 +190,8 @@ func (w *world) task(f []string) Task {
 			t.Lineage = value
 		case key == "logs":
 			t.Task.Files = &offer.Files{Logs: true}
+		case key == "directory":
+			t.Process = &Process{Directory: value}
 		case key == "private":
 			t.Task.Discovery = &offer.Discovery{Name: "db", Access: offer.AccessCluster}
 		case key == "stop-signal":

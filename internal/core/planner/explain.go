@@ -143,7 +143,7 @@ func (p *Planner) sentence(d *demand, why cause, st *offer.DemandStatus) string 
 		if d.units[0].private {
 			what += ", a private service that needs a slave with service discovery,"
 		} else if d.units[0].recent {
-			what += ", which has files, a warning or a stop signal and needs a slave newer than release 3,"
+			what += ", which needs a slave newer than release 3,"
 		}
 		return fmt.Sprintf("is infeasible: %s (%s) would not fit the slaves that it may use even if they were empty", what, d.describeNext())
 	case causeNoResource:
