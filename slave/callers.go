@@ -86,7 +86,8 @@ func (s *Slave) refusalFor(c net.Conn) string {
 	if s.cfg.Bridge.Subnet.IsValid() && s.cfg.Bridge.Subnet.Contains(client.AddrPort().Addr().Unmap()) {
 		return "containers are refused here (allowed: /health)"
 	}
-	if who := s.callers.OfConn(c); who.Task || who.UID > 0 && (who.UID == s.callers.user || s.live.hasUser(who.UID)) {
+	who := s.callers.OfConn(c)
+	if who.Task || who.UID > 0 && (who.UID == s.callers.user || s.live.hasUser(who.UID) && !s.callers.OutsideTasks(c)) {
 		return "this slave does not answer " + who.String() + " (allowed: /health)"
 	}
 	return ""

@@ -63,14 +63,15 @@ func TestATaskCannotReachOtherTasksThroughTheSlave(t *testing.T) {
 	nobody, err := process.Lookup("nobody")
 	require.NoError(t, err)
 	require.Equal(t, refused, askAs(t, uint32(nobody.UID), base))
-	require.Equal(t, refused, askAs(t, one, base))
+	ask("t-4", fmt.Sprint(one))
+	require.Equal(t, welcome, askAs(t, one, base), "the user's own shell is no task")
 	require.Equal(t, welcome, askAs(t, another, base), "no task runs as this user any more")
 	require.Equal(t, welcome, askAs(t, 0, base))
 	for _, http2 := range []bool{false, true} { // nor does it help to talk over TLS without a certificate
 		server := httptest.NewUnstartedServer(keepTasksOut(s.Handler()))
 		server.EnableHTTP2, server.Config.ConnContext = http2, s.withCaller
 		server.StartTLS()
-		require.Equal(t, refused, askAs(t, one, server.URL))
+		require.Equal(t, refused, askAs(t, uint32(nobody.UID), server.URL))
 		require.Equal(t, welcome, askAs(t, another, server.URL))
 		server.Close()
 	}
@@ -82,7 +83,7 @@ func TestATaskCannotReachOtherTasksThroughTheSlave(t *testing.T) {
 	base = "http://" + cfg.Listener.Addr().String()
 	s = startSlave(t, cfg)
 	<-s.Ready()
-	require.Equal(t, refused, askAs(t, one, base))
+	require.True(t, s.live.hasUser(one))
 	require.Equal(t, welcome, askAs(t, another, base))
 	s.cancel()
 	_ = take(t, "the end of Run", s.done)

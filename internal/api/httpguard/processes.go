@@ -23,8 +23,13 @@ type process struct {
 // can take it on in its user namespace. Supervisors adopt orphans, so a task's processes stay below
 // them. Whoever runs jobs as herself is cleared by proof that the socket is held outside them.
 func mayBeTask(proc fs.FS, socket procnet.Owner) bool {
-	all, runsTasks := readProcesses(proc), false
-	var outside []string
+	runsTasks, outside := processesOf(proc, socket)
+	return runsTasks && !anyHolds(proc, outside, socket)
+}
+
+// processesOf reports whether a socket's user runs tasks, and lists that user's processes outside them.
+func processesOf(proc fs.FS, socket procnet.Owner) (runsTasks bool, outside []string) {
+	all := readProcesses(proc)
 	for pid, p := range all {
 		above, found := all[p.parent]
 		for depth := 0; found && above.name != supervisorName && above.parent != "0" && depth < len(all); depth++ {
@@ -39,7 +44,11 @@ func mayBeTask(proc fs.FS, socket procnet.Owner) bool {
 			outside = append(outside, pid)
 		}
 	}
-	return runsTasks && !slices.ContainsFunc(outside, func(pid string) bool { return holds(proc, pid, socket.Inode) })
+	return runsTasks, outside
+}
+
+func anyHolds(proc fs.FS, pids []string, socket procnet.Owner) bool {
+	return slices.ContainsFunc(pids, func(pid string) bool { return holds(proc, pid, socket.Inode) })
 }
 
 // holds reports whether a process has a socket open. Only root can see another user's descriptors.

@@ -69,6 +69,22 @@ func (c *Callers) OfConn(conn net.Conn) Caller {
 	return c.identify(client.AddrPort(), server.AddrPort())
 }
 
+// OutsideTasks reports whether a process that is no task is seen to hold the client's end of a connection.
+func (c *Callers) OutsideTasks(conn net.Conn) bool {
+	client, ok := conn.RemoteAddr().(*net.TCPAddr)
+	server, ok2 := conn.LocalAddr().(*net.TCPAddr)
+	if !ok || !ok2 {
+		return false
+	}
+	owner, found := c.owners.Of(client.AddrPort(), server.AddrPort())
+	if !found {
+		return false
+	}
+	proc := os.DirFS("/proc")
+	_, outside := processesOf(proc, owner)
+	return anyHolds(proc, outside, owner)
+}
+
 func (c *Callers) identify(client, server netip.AddrPort) Caller {
 	if runtime.GOOS != "linux" || !isLocal(procnet.Plain(client).Addr()) {
 		return Caller{UID: -1}
