@@ -40,6 +40,9 @@ type Config struct {
 	Timeout time.Duration
 	// LeaderWait is how long a request is retried while the masters elect a leader. Default: 5 s.
 	LeaderWait time.Duration
+	// AwaitRestart also retries a request for LeaderWait while the masters refuse connections, as
+	// they do during a restart. Default: false, so that a wrong address fails at once.
+	AwaitRestart bool
 }
 
 // A Client talks to one cluster. It is safe for concurrent use.

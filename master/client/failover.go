@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/meros-project/meros/election"
@@ -27,6 +28,11 @@ type knownLeader struct {
 
 // final reports whether asking another master would give the same outcome.
 func final(err error) bool { return err == nil || errors.As(err, new(*Error)) }
+
+// mayPass reports whether a failure is worth retrying for Config.LeaderWait.
+func (c *Client) mayPass(err error) bool {
+	return errors.Is(err, ErrNoLeader) || c.cfg.AwaitRestart && errors.Is(err, syscall.ECONNREFUSED)
+}
 
 // failover tries the masters in the order in which they answer a probe, so that one that hangs
 // delays nothing. It tries again while they elect a leader.
@@ -62,7 +68,7 @@ func (c *Client) failover(ctx context.Context, try func(endpoint) error) error {
 			}
 		case <-again.C:
 			for i, err := range failed {
-				if errors.Is(err, ErrNoLeader) {
+				if c.mayPass(err) {
 					ready = append(ready, i)
 				}
 			}
@@ -72,7 +78,7 @@ func (c *Client) failover(ctx context.Context, try func(endpoint) error) error {
 				return failed[i]
 			}
 		}
-		if waiting > 0 || errors.Is(failed, ErrNoLeader) && time.Since(begun) < c.cfg.LeaderWait && ctx.Err() == nil {
+		if waiting > 0 || c.mayPass(failed) && time.Since(begun) < c.cfg.LeaderWait && ctx.Err() == nil {
 			continue
 		}
 		if c.direct {

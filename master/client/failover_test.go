@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -100,4 +101,23 @@ func TestExecCanceledWhileSlaveHangs(t *testing.T) {
 	address := frozen(t, cancel)
 	_, err := newClient(t, Config{}, address).Exec(ctx, Task{SlaveAddress: address}, isolation.ExecSpec{})
 	require.ErrorIs(t, err, context.Canceled)
+}
+
+func TestAwaitRestartOutlastsRefusedConnections(t *testing.T) {
+	t.Parallel()
+	master := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer master.Close()
+	restarting := func(cfg Config, refusals int64) error {
+		c, dials := newClient(t, cfg, master.URL), new(atomic.Int64)
+		c.http.Transport = &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			if dials.Add(1) <= refusals {
+				return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+			}
+			return new(net.Dialer).DialContext(ctx, network, address)
+		}}
+		return c.Do(t.Context(), "GET", "/members", nil, nil)
+	}
+	require.NoError(t, restarting(Config{LeaderWait: time.Minute, AwaitRestart: true}, 2))
+	require.ErrorIs(t, restarting(Config{LeaderWait: time.Minute}, 2), syscall.ECONNREFUSED)
+	require.ErrorIs(t, restarting(Config{LeaderWait: time.Millisecond, AwaitRestart: true}, 1000), syscall.ECONNREFUSED)
 }
