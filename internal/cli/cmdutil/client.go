@@ -27,7 +27,8 @@ type MasterFlags struct {
 	Token     string // from MEROS_TOKEN; there is no flag, because other users can see arguments
 	Anonymous bool   // --tls-ca needs no credentials beside it
 
-	LeaderWait time.Duration // zero means the client's default
+	LeaderWait   time.Duration // zero means the client's default
+	AwaitRestart bool          // as in client.Config
 
 	learner *masterLearner // nil unless the masters and their CA come from a context
 }
@@ -72,6 +73,9 @@ func (f *MasterFlags) Framework(cfg *framework.Config) error {
 	if err != nil {
 		return err
 	}
+	if (f.Token != "" || f.TokenFile != "") && f.TLS.CA != "" && f.TLS.Cert == "" && f.TLS.Key == "" {
+		return Usagef("this command needs a certificate, not a bearer token: get one with meros login, or submit a batch job")
+	}
 	cfg.Insecure, cfg.TLSDomain = f.TLS.Insecure, f.TLS.Domain
 	if IsZK(f.Addresses) {
 		if cfg.Detector, err = ZKDetector("master", f.Addresses, &f.zk, cfg.Logger); err != nil {
@@ -93,7 +97,8 @@ func (f *MasterFlags) Scheme() string {
 
 // With calls do with a client for the cluster.
 func (f *MasterFlags) With(do func(*client.Client) error) (err error) {
-	cfg := client.Config{Masters: f.Addresses, TLSDomain: f.TLS.Domain, Insecure: f.TLS.Insecure, LeaderWait: f.LeaderWait}
+	cfg := client.Config{Masters: f.Addresses, TLSDomain: f.TLS.Domain, Insecure: f.TLS.Insecure, LeaderWait: f.LeaderWait,
+		AwaitRestart: f.AwaitRestart}
 	if cfg.Token, err = f.readToken(); err != nil {
 		return err
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework"
 )
 
 const contextFixture = "testdata/contexts/config.yaml"
@@ -117,4 +119,9 @@ func TestConfigFileSetsFlags(t *testing.T) {
 	} {
 		require.ErrorContains(t, ApplyConfig(server(), []byte(content)), want)
 	}
+}
+
+func TestAFrameworkCannotUseABearerToken(t *testing.T) {
+	f := MasterFlags{Addresses: []string{"192.0.2.1:5050"}, TLS: TLSFlags{CA: "ca.pem"}, Token: "secret"}
+	require.ErrorContains(t, f.Framework(new(framework.Config)), "needs a certificate, not a bearer token")
 }

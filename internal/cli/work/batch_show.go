@@ -90,7 +90,12 @@ func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
 	if !j.State.Ended() {
 		errorLabel = "Earlier error:"
 	}
-	rows := [][]string{{"Job:", j.ID}, {"Name:", j.Name}, {"State:", string(j.State)}, {"Why:", j.Why}, {"Progress:", batchProgress(&j)},
+	number := ""
+	if j.Number != 0 { // an older launcher gives none
+		number = strconv.FormatUint(j.Number, 10)
+	}
+	rows := [][]string{{"Job:", j.ID}, {"Number:", number}, {"Name:", j.Name}, {"State:", string(j.State)}, {"Why:", j.Why},
+		{"Progress:", batchProgress(&j)},
 		{errorLabel, j.Error}, {"Exit status:", batchExit(&j)}, {"Command:", jobclient.ShortCommand(j.Command)}, {"Function:", j.Function},
 		{"Array:", batchRange(j.Array)}, {"Parent:", j.Parent}, {"After:", strings.Join(j.After, ", ")},
 		{"After any:", strings.Join(j.AfterAny, ", ")}, {"After failure:", strings.Join(j.AfterFailure, ", ")},
