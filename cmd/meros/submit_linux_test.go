@@ -46,7 +46,7 @@ func TestSubmit_Options(t *testing.T) {
 	u.must(job("rescue", "--after-failure bad --after-any files", "true")...)
 	require.Equal(t, jobapi.ReasonHeld, u.batchJob("bad").Reason)
 	u.must("batch", "change", "bad", "--max-time", "2:00:00", "--priority", "4")
-	require.Regexp(t, `(?s)Time limit: +2h0m0s\nPriority: +4\n.*team=x`, u.must("batch", "show", "bad"))
+	require.Regexp(t, `(?s)Number: +\d+\n.*Time limit: +2h0m0s\nPriority: +4\n.*team=x`, u.must("batch", "show", "bad"))
 	u.must("batch", "release", "bad")
 	u.fails("  no such sample\n", "batch", "wait", "bad")
 	require.Contains(t, notices("logs", "bad"), "  no such sample\n")

@@ -179,3 +179,9 @@ func TestScancel_ReachesOnlyWhatIsNamed(t *testing.T) {
 		f.mu.Unlock()
 	}
 }
+
+func TestScontrol_ExplainsAFileThatWasNotOpened(t *testing.T) {
+	failed := &startFake(t).jobs[1]
+	failed.Reason, failed.ExitStatus, failed.Error = job.ReasonExit, new(209), "exited with status 209"
+	assert.Contains(t, runLine("scontrol show job 2"), "SystemComment=the job could not open its files; meros logs b says why\n")
+}

@@ -161,7 +161,7 @@ func (c *call) connect(leaderWait time.Duration, do func() error) error {
 	if err := cmdutil.ApplyConnectionSettings(cmd); err != nil {
 		return err
 	}
-	c.flags.LeaderWait = leaderWait
+	c.flags.LeaderWait, c.flags.AwaitRestart = leaderWait, true
 	err := c.flags.With(func(master *client.Client) error {
 		c.master = master
 		c.do = func(ctx context.Context, method, path string, in, out any) error {

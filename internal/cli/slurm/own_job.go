@@ -69,7 +69,7 @@ func (c *call) connectFor(refs []ref, leaderWait time.Duration, do func() error)
 	if own == nil || len(refs) == 0 || slices.ContainsFunc(refs, func(r ref) bool { return !own.is(r) }) {
 		return c.connect(leaderWait, do)
 	}
-	cfg := client.Config{Masters: own.Masters, TLSDomain: own.Domain, Insecure: own.CA == "", LeaderWait: leaderWait}
+	cfg := client.Config{Masters: own.Masters, TLSDomain: own.Domain, Insecure: own.CA == "", LeaderWait: leaderWait, AwaitRestart: true}
 	if own.CA != "" {
 		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool()}
 		cfg.TLS.RootCAs.AppendCertsFromPEM([]byte(own.CA))

@@ -124,6 +124,14 @@ func (r *row) reason() string {
 	return cmp.Or(reasons[r.Reason], "None")
 }
 
+// failure says why the job or its last attempt has failed.
+func (r *row) failure() string {
+	if lacksOutput(r.Reason, r.ExitStatus) {
+		return "the job could not open its files; meros logs " + r.ID + " says why"
+	}
+	return r.Error
+}
+
 // lacksOutput reports whether the agent could not open a job's files. The launcher does not know of them.
 func lacksOutput(reason job.Reason, status *int) bool {
 	return reason == job.ReasonExit && status != nil && *status == jobvars.ExitOutput

@@ -233,7 +233,7 @@ func (r *row) record() []string {
 		"Command=" + r.command(),
 		"WorkDir=" + r.directory(),
 		optional("Comment", r.Labels.Comment),
-		optional("SystemComment", strings.ReplaceAll(r.Error, "=", ":")), // tools split at each equals sign
+		optional("SystemComment", strings.ReplaceAll(r.failure(), "=", ":")), // tools split at each equals sign
 		"StdErr=" + r.stderr(),
 		"StdOut=" + r.stdout(),
 		"MerosId=" + r.ID,
