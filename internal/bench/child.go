@@ -15,6 +15,7 @@ import (
 	"runtime/pprof"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/meros-project/meros/election"
@@ -23,6 +24,7 @@ import (
 	"github.com/meros-project/meros/internal/testutil/proc"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/master/batch"
+	"github.com/meros-project/meros/master/filestore"
 )
 
 // childVariable, when set, makes this program one master: its value is a childSpec.
@@ -39,7 +41,8 @@ type childSpec struct {
 	Profile string // CPU profile to write, if it ends in order
 	Record  string // folder to record in
 
-	BatchStore int64 // if not zero, it has the batch launcher with a store of so many bytes
+	BatchStore int64  // if not zero, it has the batch launcher with a store of so many bytes
+	Files      string // directory of the file store, or empty
 
 	Alone    bool   // no master: its elector by itself, which says elected when its first write is committed
 	Ensemble string // address of the ZooKeeper servers that Alone elects on; empty: Raft
@@ -105,6 +108,9 @@ func childMain() int {
 	}, newLogger(spec.Verbose).With("node", fmt.Sprintf("master-%d", spec.Number)), func(cfg *master.Config) {
 		if spec.BatchStore > 0 {
 			cfg.Batch, cfg.MaxStore = batch.New(), spec.BatchStore
+		}
+		if spec.Files != "" {
+			cfg.Files = filestore.Dir(spec.Files)
 		}
 	})
 	if err != nil {
@@ -229,6 +235,9 @@ func (c *children) kill(i int) (time.Time, error) {
 	at := time.Now()
 	return at, c.procs[i].cmd.Process.Kill()
 }
+
+// freeze stops child i, as if its machine hung.
+func (c *children) freeze(i int) error { return c.procs[i].cmd.Process.Signal(syscall.SIGSTOP) }
 
 // bury waits until child i, which was killed, is gone.
 func (c *children) bury(i int) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/master"
+	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/auditlog"
@@ -24,6 +25,7 @@ type cluster struct {
 	size      int  // masters, if not three
 	stays     bool // what the slaves run does so until it is killed
 	secured   bool // the masters enforce a policy and write an audit log
+	files     bool // the masters share a file store
 	audit     *auditlog.File
 	dir       string
 	masters   *masters
@@ -56,6 +58,9 @@ func (w *cluster) start(ctx context.Context, slaves int, resources string, via n
 			return w, err
 		}
 		options = append(options, func(cfg *master.Config) { cfg.Auditor = w.audit })
+	}
+	if w.files {
+		options = append(options, func(cfg *master.Config) { cfg.Files = filestore.Dir(filepath.Join(w.dir, "files")) })
 	}
 	if w.masters, err = startMasters(ctx, w.dir, cmp.Or(w.size, 3), logger, via.listener, options...); err != nil {
 		return w, err
