@@ -3,6 +3,7 @@
 package filestore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -10,9 +11,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/proto/files"
 )
 
 // A Store keeps immutable files by key, which is a relative path with slashes. It is safe for
@@ -59,19 +62,38 @@ func (d Dir) Put(_ context.Context, key string, _ int64, r io.Reader) error {
 		return err
 	}
 	defer os.Remove(f.Name())
-	buf := make([]byte, 256<<10)
-	for n := int64(syncEvery); n == syncEvery && err == nil; {
-		if n, err = io.CopyBuffer(struct{ io.Writer }{f}, io.LimitReader(r, syncEvery), buf); err == nil {
-			err = f.Sync()
-		}
+	w := &syncingWriter{f: f}
+	_, err = files.Copy(w, r)
+	if w.syncing.Wait(); err == nil && w.err == nil {
+		err = f.Sync()
 	}
-	if err := errors.Join(err, f.Close()); err != nil {
+	if err := errors.Join(cmp.Or(err, w.err), f.Close()); err != nil {
 		return err
 	}
 	if err := osfile.Rename(f.Name(), d.path(key)); err != nil {
 		return err
 	}
 	return osfile.SyncDir(dir)
+}
+
+// A syncingWriter flushes what it has written while it writes the next part.
+type syncingWriter struct {
+	f        *os.File
+	unsynced int
+	syncing  sync.WaitGroup
+	err      error // of the last flush; the kernel reports a failure only once
+}
+
+func (w *syncingWriter) Write(p []byte) (int, error) {
+	if w.unsynced >= syncEvery {
+		if w.syncing.Wait(); w.err != nil {
+			return 0, w.err
+		}
+		w.unsynced = 0
+		w.syncing.Go(func() { w.err = w.f.Sync() })
+	}
+	w.unsynced += len(p)
+	return w.f.Write(p)
 }
 
 // makeDirs is a durable os.MkdirAll.

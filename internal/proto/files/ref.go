@@ -196,8 +196,3 @@ func Hash(kind Kind, r io.Reader) (Content, error) {
 	size, err := Copy(sum, r)
 	return Content{kind, hex.EncodeToString(sum.Sum(nil)), size}, err
 }
-
-// Copy is io.Copy with fewer system calls.
-func Copy(w io.Writer, r io.Reader) (int64, error) {
-	return io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{r}, make([]byte, 256<<10))
-}

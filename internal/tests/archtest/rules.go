@@ -74,7 +74,7 @@ var rooms = []room{
 	{path: "internal/proto/files", ours: []string{"internal/base/lazy", "offer"}},
 	{path: "internal/api/fileserver", ours: []string{"offer", "offer/access", "internal/proto/files", "master/filestore"}},
 	{path: "master/pool", ours: []string{"offer", "offer/resource", "internal/base/poolnames"}},
-	{path: "master/filestore", ours: []string{"internal/base/osfile"}},
+	{path: "master/filestore", ours: []string{"internal/proto/files", "internal/base/osfile"}},
 	{path: "master/filestore/s3", ours: []string{"offer", "master/filestore"}, doors: []string{"github.com/minio/minio-go"}},
 	{path: "internal/base/procgroup"},
 	{path: "deploy/ec2/...", ours: []string{"deploy/...", "master/pool/..."}},
