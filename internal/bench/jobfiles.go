@@ -30,7 +30,7 @@ func filesBenchmark() benchmark {
 			fs.IntVar(&o.shared, "shared-mib", 100, "size of the array's input")
 			fs.IntVar(&o.members, "members", 200, "members of the array")
 			fs.IntVar(&o.calls, "calls", 5000, "warm calls in a round")
-			fs.IntVar(&o.rounds, "rounds", 3, "rounds of cp, of failovers and of calls; the figures are medians")
+			fs.IntVar(&o.rounds, "rounds", 3, "rounds of cp and of failovers, and a quarter of those of calls; the figures are medians")
 			return o.run
 		},
 	}
@@ -81,7 +81,7 @@ func (o *filesOptions) measureCalls(ctx context.Context, r *report) error {
 		return err
 	}
 	var ratios []float64
-	for round := range o.rounds {
+	for round := range 4 * o.rounds { // single rounds differ by a third
 		var rates [2]float64
 		for _, i := range []int{round % 2, 1 - round%2} {
 			b, err := callers[i].batch(ctx, warm, o.calls, 1000)
