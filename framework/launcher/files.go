@@ -28,7 +28,7 @@ func (l *Launcher) WithFiles(ctx context.Context) context.Context {
 
 func (l *Launcher) fileClient() *files.Client {
 	route := files.NewRoute(func(context.Context) (string, error) {
-		if s := l.Session(); s != nil && l.running.Load() != nil {
+		if s := l.anySession(); s != nil && l.running.Load() != nil {
 			if leader, known := s.Master(); known {
 				return leader.Address, nil
 			}
@@ -40,6 +40,16 @@ func (l *Launcher) fileClient() *files.Client {
 	})
 	route.DisableKeepAlives = true // nobody closes this client
 	return &files.Client{Transport: route}
+}
+
+// anySession is Session, but also returns that of an instance that stands by.
+func (l *Launcher) anySession() *framework.Session {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.durable != nil {
+		return l.durable.session
+	}
+	return l.session
 }
 
 // serveFiles is the part of Run that is about files. The masters see no pins in a store outside the

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/resource"
@@ -69,6 +70,16 @@ func TestFile(t *testing.T) {
 			return shoutInChild.With(o).Call(ctx, l, "", in)
 		})
 	})
+}
+
+func TestFile_StandBy(t *testing.T) {
+	t.Parallel()
+	c, ctx := clustertest.Start(t, clustertest.Config{}), deadline(t)
+	leading, _ := startLauncher(t, c)
+	_, err := repeat.Call(ctx, leading, "", "a") // it leads before the other starts
+	require.NoError(t, err)
+	standby, _ := startLauncher(t, c)
+	checkFiles(t, standby.WithFiles(ctx), func(in parcel) (parcel, error) { return shout.Call(ctx, standby, "", in) })
 }
 
 func TestFile_Inline(t *testing.T) {
