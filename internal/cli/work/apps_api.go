@@ -120,7 +120,7 @@ func (s *restSession) registeredAddress(ctx context.Context, name, flag string) 
 	f, err := s.lookUp(ctx, name)
 	switch {
 	case errors.Is(err, client.ErrNotFound):
-		return "", notRunning(name)
+		return "", notRunning{name, f.away}
 	case err == nil && !f.Verified && (s.flags.Token != "" || s.flags.TokenFile != ""):
 		return "", fmt.Errorf("framework %s says that it is at %s; to send your token there, confirm it with --%s", name, f.URL, flag)
 	}
@@ -139,17 +139,26 @@ func (s *restSession) open(flag, address string) (*client.Client, error) {
 	return c, nil
 }
 
-// notRunning is the name of a framework that find did not find.
-type notRunning string
+// notRunning is the error for a framework that find did not find.
+type notRunning struct {
+	name string
+	away bool // it is registered, but not connected
+}
 
-func (name notRunning) Error() string {
-	return fmt.Sprintf("no framework %s is running: start one with meros %[1]s, or give its address with --%[1]s", string(name))
+func (e notRunning) Error() string {
+	if e.away {
+		return fmt.Sprintf("framework %s is not connected to the leading master: after a failover, try again in a few "+
+			"seconds; if it has stopped, start it with meros %[1]s", e.name)
+	}
+	return fmt.Sprintf("no framework %s is running: start one with meros %[1]s, or give its address with --%[1]s", e.name)
 }
 
 // A serviceAddress is where a framework serves its API.
 type serviceAddress struct {
 	URL      string
 	Verified bool
+
+	away bool // no address is known, because the framework is not connected
 }
 
 // lookUp finds the connected framework that has exactly a name.
@@ -162,6 +171,7 @@ func (s *restSession) lookUp(ctx context.Context, name string) (found serviceAdd
 		if f.Name == name && f.Connected && f.WebURL != "" {
 			return serviceAddress{URL: f.WebURL}, nil
 		}
+		found.away = found.away || f.Name == name && !f.Connected && !f.Completed
 	}
 	return found, cmp.Or(listErr, err)
 }

@@ -2,8 +2,10 @@ package work
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -51,4 +53,25 @@ func TestRestAPI_FollowsAFailover(t *testing.T) {
 	var name string
 	require.NoError(t, found.do(ctx, http.MethodGet, "/", nil, &name))
 	require.Equal(t, "second", name)
+}
+
+func TestRestAPI_TellsADisconnectedFrameworkFromNone(t *testing.T) {
+	t.Parallel()
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasSuffix(r.URL.Path, "/frameworks") {
+			http.NotFound(w, r)
+			return
+		}
+		_, _ = io.WriteString(w, `{"frameworks": [{"id": "f-1", "name": "marathon", "connected": false}]}`)
+	}))
+	defer master.Close()
+	c, err := client.New(client.Config{Masters: []string{master.URL}})
+	require.NoError(t, err)
+	defer c.Close()
+
+	s := &restSession{master: c}
+	_, err = s.connect(t.Context(), marathonName, marathonName, "")
+	require.ErrorContains(t, err, "framework marathon is not connected to the leading master")
+	_, err = s.connect(t.Context(), chronosName, chronosName, "")
+	require.ErrorContains(t, err, "no framework chronos is running")
 }

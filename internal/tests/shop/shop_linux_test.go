@@ -111,6 +111,10 @@ func TestShop(t *testing.T) {
 	require.Equal(t, 3, c.instances("s1", "web.bridged"))
 	require.NoError(t, c.Run("s3"))
 	c.await("s3 answers again", func() bool { return c.instances("s3", "web.bridged") == 3 })
+	c.await("Marathon has found the new leader", func() bool {
+		_, err := c.Meros(t.Context(), "", "apps")
+		return err == nil
+	})
 
 	_, err = c.Meros(t.Context(), "", "apps", "scale", "/shop/db", "0")
 	require.NoError(t, err)
