@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"context"
+	"encoding/json"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -37,12 +38,17 @@ func TestWhatIsNotThisClustersIsRefused(t *testing.T) {
 	host := servers[0].address
 	dir := t.TempDir()
 	// A long session: if it expired in a stall, the second master would rightly get the ID.
-	own := Config{Address: "zk://meros:secret@" + host + "/prod/a", Cluster: "a", SessionTimeout: 10 * time.Second, Dir: dir}
+	own := Config{Address: "zk://meros:secret@" + host + "/prod/a", Cluster: "a", SessionTimeout: patience, Dir: dir}
 	m := startMember(t, 0, own)
 	require.NoError(t, propose(t, m.next(), "a"))
 
 	t.Run("the same id twice", func(t *testing.T) {
-		refused(t, 1, Config{Address: own.Address, Cluster: "a", NodeID: m.elector.cfg.NodeID, SessionTimeout: 3 * time.Second}, ErrDuplicateID,
+		// The second master waits for two of the sessions that the first one claims to have.
+		short, err := json.Marshal(claim{Address: "127.0.0.1:5050", Life: m.elector.life, TimeoutMS: 300})
+		require.NoError(t, err)
+		_, err = client(t, servers[0], "meros:secret").Set(m.elector.base()+"/masters/"+m.elector.cfg.NodeID, short, -1)
+		require.NoError(t, err)
+		refused(t, 1, Config{Address: own.Address, Cluster: "a", NodeID: m.elector.cfg.NodeID}, ErrDuplicateID,
 			m.elector.cfg.NodeID, "127.0.0.1:5050", "127.0.0.1:5051")
 	})
 	t.Run("a folder that is in use", func(t *testing.T) {
