@@ -12,6 +12,10 @@ jobs:
   ci:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        tier: ["", --slow]
     container: # .ci/run needs Debian and root, and makes namespaces and cgroups
       image: golang:1.26-bookworm
       options: --privileged --init --cgroupns=host
@@ -21,4 +25,4 @@ jobs:
           fetch-depth: 0 # the upgrade tests build earlier releases
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.tier }}
