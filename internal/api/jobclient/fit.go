@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -56,13 +57,13 @@ func roomOn(s *client.Slave, t *core.Task) int {
 
 // NormalNumber writes a number as the attributes of slaves have it, and returns other text as it is.
 func NormalNumber(text string) string {
-	if f, err := strconv.ParseFloat(text, 64); err == nil && plainNumber.MatchString(text) {
+	if f, err := strconv.ParseFloat(text, 64); err == nil && plainNumber().MatchString(text) {
 		return scalarText(f)
 	}
 	return text
 }
 
-var plainNumber = regexp.MustCompile(`^\d{1,12}(\.\d+)?$`)
+var plainNumber = lazy.Regexp(`^\d{1,12}(\.\d+)?$`)
 
 func scalarText(f float64) string {
 	n, _ := resource.FromFloat(f) // what is out of range matches no slave

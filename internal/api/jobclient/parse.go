@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,12 +11,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/offer"
 )
 
 // The errors of this file say what is allowed, and the caller adds the field and the value.
 
-var rangeSyntax = regexp.MustCompile(`^(\d+)(?:-(\d+)(?::(\d+))?)?$`)
+var rangeSyntax = lazy.Regexp(`^(\d+)(?:-(\d+)(?::(\d+))?)?$`)
 
 // ParseIndices reads an array such as "1-1000%50" or "7,3,10-20:2".
 func ParseIndices(text string) (*core.Array, error) {
@@ -33,7 +33,7 @@ func ParseIndices(text string) (*core.Array, error) {
 	var ranges []core.Array
 	members := 0
 	for item := range strings.SplitSeq(list, ",") {
-		parts := rangeSyntax.FindStringSubmatch(strings.TrimSpace(item))
+		parts := rangeSyntax().FindStringSubmatch(strings.TrimSpace(item))
 		if parts == nil {
 			return nil, errors.New(syntax)
 		}
@@ -93,8 +93,8 @@ func joinRanges(ranges []core.Array) string {
 }
 
 var (
-	daysSyntax  = regexp.MustCompile(`^(\d{1,4}(?:\.\d+)?)d(\d.*)?$`)
-	clockSyntax = regexp.MustCompile(`^(?:(\d{1,5})-)?(\d{1,8})(?::(\d{1,8}))?(?::(\d{1,8}))?$`)
+	daysSyntax  = lazy.Regexp(`^(\d{1,4}(?:\.\d+)?)d(\d.*)?$`)
+	clockSyntax = lazy.Regexp(`^(?:(\d{1,5})-)?(\d{1,8})(?::(\d{1,8}))?(?::(\d{1,8}))?$`)
 )
 
 // ParseTime reads a time limit: with units as in "90m" and "1d12h", or as Slurm's "H:MM:SS",
@@ -103,9 +103,9 @@ func ParseTime(text string) (time.Duration, error) {
 	text = strings.ToLower(strings.TrimSpace(text))
 	bad := errors.New("must be a time such as 90s, 2h30m, 2d, 2:00:00 (hours:minutes:seconds) or 1-12:00:00 (with days)")
 	var days string
-	if parts := daysSyntax.FindStringSubmatch(text); parts != nil {
+	if parts := daysSyntax().FindStringSubmatch(text); parts != nil {
 		days, text = parts[1], cmp.Or(parts[2], "0")
-	} else if parts := clockSyntax.FindStringSubmatch(text); parts != nil && parts[1]+parts[3] != "" {
+	} else if parts := clockSyntax().FindStringSubmatch(text); parts != nil && parts[1]+parts[3] != "" {
 		days, text = parts[1], parts[2]+"h"+cmp.Or(parts[3], "0")+"m"+cmp.Or(parts[4], "0")+"s"
 		if days == "" && parts[4] == "" {
 			text = parts[2] + "m" + parts[3] + "s"
@@ -132,7 +132,7 @@ func ParseSignal(text string) (number int, err error) {
 var localVariables = strings.Fields("_ SHLVL PWD OLDPWD TMPDIR HOSTNAME USER LOGNAME DISPLAY XAUTHORITY XDG_RUNTIME_DIR XDG_SESSION_ID " +
 	"DBUS_SESSION_BUS_ADDRESS SSH_AUTH_SOCK SSH_CLIENT SSH_CONNECTION SSH_TTY CUDA_VISIBLE_DEVICES")
 
-var tokenSyntax = regexp.MustCompile(`(?i)meros_[0-9a-f]{16}_[0-9a-f]{32}`)
+var tokenSyntax = lazy.Regexp(`(?i)meros_[0-9a-f]{16}_[0-9a-f]{32}`)
 
 // Environment returns the entries of environ that a job may inherit, sorted. It leaves out those of
 // Meros and Mesos, those that have a token of Meros in them, and what cannot be stored; withheld
@@ -142,7 +142,7 @@ func Environment(environ []string) (kept []offer.Variable, withheld []string) {
 		name, value, _ := strings.Cut(entry, "=")
 		switch upper := strings.ToUpper(name); {
 		case name == "", strings.HasPrefix(upper, "MEROS_"), strings.HasPrefix(upper, "MESOS_"), slices.Contains(localVariables, name):
-		case !utf8.ValidString(entry), tokenSyntax.MatchString(value):
+		case !utf8.ValidString(entry), tokenSyntax().MatchString(value):
 			withheld = append(withheld, strings.ToValidUTF8(name, "?"))
 		default:
 			kept = append(kept, offer.Variable{Name: name, Value: value})

@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/meros-project/meros/internal/base/lazy"
 )
 
 const (
@@ -65,11 +66,11 @@ func Interpreter(script string) []string {
 
 // scriptStart is what meros submit puts before a script's name and arguments. A job's command has
 // its words joined as they are, and a task's history has them quoted.
-var scriptStart = regexp.MustCompile(`/bin/sh -c '?printf %s "\$MEROS_SCRIPT" .*? "\$@"'? `)
+var scriptStart = lazy.Regexp(`/bin/sh -c '?printf %s "\$MEROS_SCRIPT" .*? "\$@"'? `)
 
 // ShortCommand returns the command of a job or a task, with a script shown by its name and arguments.
 func ShortCommand(command string) string {
-	if at := scriptStart.FindStringIndex(command); at != nil {
+	if at := scriptStart().FindStringIndex(command); at != nil {
 		return command[:at[0]] + command[at[1]:]
 	}
 	return command

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -27,7 +27,7 @@ const maxSubmitRetries = 1000
 
 // batchID has no dots, because ID.2 is the second attempt of a job. It leaves room for a tenant's
 // prefix and a member's suffix.
-var batchID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,99}$`)
+var batchID = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9_-]{0,99}$`)
 
 // afterFlags are the flags for dependencies, each with the end that it waits for.
 var afterFlags = [...]struct{ name, usage string }{
@@ -142,7 +142,7 @@ func gangWithRank(ctx context.Context, jobs *jobclient.Client, id string) string
 // check reports the first of submit's own flags with a value that is not allowed.
 func (f *submitFlags) check(cmd *cobra.Command) error {
 	switch {
-	case cmd.Flags().Changed("id") && !batchID.MatchString(f.id):
+	case cmd.Flags().Changed("id") && !batchID().MatchString(f.id):
 		return cmdutil.BadFlag("id", f.id, "must have 1 to 100 letters, digits, dashes and underscores, and begin with a letter or a digit")
 	case f.retries < 0 || f.retries > maxSubmitRetries:
 		return cmdutil.BadFlag("retries", strconv.Itoa(f.retries), fmt.Sprintf("must be from 0 to %d", maxSubmitRetries))
