@@ -18,6 +18,7 @@ type reconciliation struct {
 	at       time.Time             // when the next request is sent; zero means never
 	waiting  map[offer.TaskID]bool // unanswered tasks; nil while idle
 	backoff  time.Duration
+	answered int       // tasks answered since the timer was last set
 	implicit bool      // an implicit request follows once waiting is empty
 	next     time.Time // when the next round begins; zero during a round
 }
@@ -56,7 +57,7 @@ func (c *Core) reconcileWaiting() {
 	for part := range slices.Chunk(refs, c.cfg.ReconcileBatch) {
 		c.send(&message.Reconcile{Tasks: part})
 	}
-	r.at = c.now.Add(c.jitter(2 * r.backoff))
+	r.at, r.answered = c.now.Add(c.jitter(2*r.backoff)), 0
 	r.backoff = min(r.backoff*2, c.cfg.ReconcileBackoffMax)
 }
 
@@ -122,6 +123,10 @@ func (c *Core) retryReconcile() {
 		c.beginReconcile(false)
 		return
 	}
+	if r.answered >= c.cfg.ReconcileBatch { // the master is still answering: asking again would double its work
+		r.at, r.answered = c.now.Add(r.backoff), 0
+		return
+	}
 	for id := range r.waiting { // tasks that ended meanwhile need no answer
 		if t := c.tasks[id]; t == nil || t.endPending() {
 			delete(r.waiting, id)
@@ -144,6 +149,7 @@ func (c *Core) markReconciled(id offer.TaskID) {
 		return
 	}
 	delete(r.waiting, id)
+	r.answered++
 	if len(r.waiting) == 0 {
 		c.finishExplicit()
 	}
@@ -151,6 +157,7 @@ func (c *Core) markReconciled(id offer.TaskID) {
 
 func (c *Core) finishExplicit() {
 	r := &c.reconcile
+	r.answered = 0
 	if r.implicit {
 		c.reconcileImplicitly()
 		return

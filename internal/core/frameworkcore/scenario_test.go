@@ -281,6 +281,7 @@ func (w *world) runSession(cmd string, a args) bool {
 		w.cfg.MaxQueued = a.num("queued", 0)
 		w.cfg.MaxHeld = a.num("held", 0)
 		w.cfg.MaxCalls = a.num("calls", 0)
+		w.cfg.ReconcileBatch = a.num("batch", 0)
 		w.cfg.MaxStoreCalls = a.num("store-calls", 0)
 		w.cfg.Suppressed = a.list("suppressed")
 		w.begin()
