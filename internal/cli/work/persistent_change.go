@@ -58,8 +58,12 @@ func addTargetFlags(cmd *cobra.Command) {
 	cmd.Flags().Bool("numeric-owner", false, "keep the numbers of owners and ignore their names, for an app with an image or a numeric user")
 }
 
-// checkTarget refuses a reclaimable slave. Naming a slave lifts the constraint that keeps volumes off those.
+// checkTarget refuses a slave that is too old or reclaimable. Naming a slave lifts the constraint
+// that keeps volumes off reclaimable ones.
 func (inv *volumeList) checkTarget(to client.Slave) error {
+	if to.Old {
+		return fmt.Errorf("slave %s is of release 3 or older and cannot receive a volume; upgrade it, or choose another", to.Hostname)
+	}
 	if accepted, _ := inv.cmd.Flags().GetBool("reclaimable"); !accepted && to.Attributes[poolnames.Reclaimable] == "true" {
 		return fmt.Errorf("slave %s is reclaimable: its provider may take it back, with the data; choose another, or add --reclaimable", to.Hostname)
 	}

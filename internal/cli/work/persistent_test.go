@@ -23,7 +23,8 @@ func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...
 	routes := http.NewServeMux()
 	for path, answer := range map[string]string{
 		"/slaves": `{"slaves":[{"id":"s-1","hostname":"old","state":"` + state + `","pid":"slave@HOST"},
-			{"id":"s-2","hostname":"spot","state":"connected","pid":"slave@HOST","attributes":{"meros.reclaimable":"true"}}]}`,
+			{"id":"s-2","hostname":"spot","state":"connected","pid":"slave@HOST","attributes":{"meros.reclaimable":"true"}},
+			{"id":"s-3","hostname":"v3","state":"connected","pid":"slave@HOST","old":true}]}`,
 		"/service/marathon/ping":           `{}`,
 		"/service/marathon/v2/volumes":     `{"volumes":[{"id":"v","appId":"/db","role":"db","slaveId":"s-1","state":"idle","paths":["data"],"sizes":[1]}]}`,
 		"/service/marathon/v2/volumes/db":  `{"stopped":true,"target":"w","targetSlaveId":"s-2"}`,
@@ -77,6 +78,12 @@ func TestVolumes_OnAnUnreachableSlave(t *testing.T) {
 	require.Regexp(t, `v\.0 .* unreachable\n`, out)
 	_, err = onVolumes(t.Context(), "unreachable", nil, "restore", "/db", "-", "--to", "spot")
 	require.ErrorContains(t, err, "run meros gone s-1 first")
+}
+
+func TestVolumes_RefusesASlaveOfAnOlderRelease(t *testing.T) {
+	t.Parallel()
+	_, err := onVolumes(t.Context(), "gone", nil, "restore", "/db", "-", "--to", "v3")
+	require.ErrorContains(t, err, "slave v3 is of release 3 or older")
 }
 
 func TestVolumes_AckSaysWhatItDid(t *testing.T) {
