@@ -20,12 +20,15 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/planner"
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // A recordingProvider makes nothing, and passes its requests on.
@@ -150,5 +153,10 @@ func TestPools_Fixture(t *testing.T) {
 		assert.Equal(t, "00ff", create.Pin)
 		assert.Equal(t, []string{"m1:5050"}, create.Request.Masters)
 		assert.Equal(t, "meros.pool:p;meros.machine:m0000abcd-0000000000000001;meros.reclaimable:true;arch:arm64", create.Request.Attributes)
+
+		// Only the machine whose stored digest is that of its type teaches the type's size.
+		core.Step(time.Now(), poolcore.Surveyed{Survey: &mastercore.Survey{Forecast: &planner.Forecast{}, PoolSlaves: []mastercore.PoolSlave{
+			{ID: "s-3", Present: true, Size: resource.Must("cpus:6;mem:6000")}, {ID: "s-4", Present: true, Size: resource.Must("cpus:1;mem:1000")}}}})
+		assert.Equal(t, "cpus:6;mem:6000", core.Statuses(time.Now())[0].Types[0].Resources)
 	})
 }
