@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -59,9 +60,9 @@ type Pool struct {
 	// IdleTime is how long a machine is idle before it is removed. Without it the pool has spare
 	// machines: it adds some ahead of work that keeps arriving, and keeps the n-th idle one for 45/n
 	// minutes, but at least 2.
-	IdleTime time.Duration `json:"-"`
+	IdleTime time.Duration `json:"idle_time,omitempty"`
 	// BootTimeout is how long a new machine's slave has to register. Defaults to DefaultBootTimeout.
-	BootTimeout time.Duration `json:"-"`
+	BootTimeout time.Duration `json:"boot_timeout,omitempty"`
 	// Roles are those for whose demands machines are added, with the roles below them. Defaults to
 	// all. Any role may use a machine that is there.
 	Roles []string `json:"roles,omitempty"`
@@ -115,24 +116,57 @@ func (p *Pool) UnmarshalJSON(data []byte) error {
 		return fmt.Errorf("pool: has %d bytes (allowed: at most %d)", len(data), MaxBytes)
 	}
 	var out Pool
-	in, d := poolJSON{plainPool: (*plainPool)(&out)}, json.NewDecoder(bytes.NewReader(data))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&in); err != nil {
-		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			return fmt.Errorf("%s: is a JSON %s (allowed: %v)", cmp.Or(strings.TrimPrefix(wrong.Field, "plainPool."), "pool"), wrong.Value, wrong.Type.Kind())
-		}
-		return err
-	}
-	parse := func(field, text string, to *time.Duration) (err error) {
-		if *to, err = time.ParseDuration(strings.ToLower(cmp.Or(text, "0"))); err != nil {
-			return fmt.Errorf("%s %.40q: must be a duration such as 5m", field, text)
-		}
-		return nil
-	}
-	if err := cmp.Or(parse("idle_time", in.IdleTime, &out.IdleTime), parse("boot_timeout", in.BootTimeout, &out.BootTimeout)); err != nil {
+	if err := decode("", data, reflect.ValueOf(&out).Elem()); err != nil {
 		return err
 	}
 	*p = out
+	return nil
+}
+
+// decode is json.Unmarshal with errors that have a field's path, its value and what is allowed.
+func decode(path string, data []byte, into reflect.Value) error {
+	var text string
+	var list []json.RawMessage
+	var fields map[string]json.RawMessage
+	switch kind := into.Kind(); {
+	case kind == reflect.Int64 && json.Unmarshal(data, &text) == nil:
+		// An explicit zero is refused, because it would mean the default.
+		if d, _ := time.ParseDuration(strings.ToLower(text)); d != 0 || text == "" {
+			into.SetInt(int64(d))
+			return nil
+		}
+	case kind == reflect.Slice && json.Unmarshal(data, &list) == nil:
+		for i, item := range list {
+			into.Set(reflect.Append(into, reflect.Zero(into.Type().Elem())))
+			if err := decode(fmt.Sprintf("%s[%d]", path, i), item, into.Index(into.Len()-1)); err != nil {
+				return err
+			}
+		}
+		return nil
+	case kind == reflect.Struct && json.Unmarshal(data, &fields) == nil:
+		return decodeFields(path, fields, into)
+	case kind != reflect.Int64 && kind != reflect.Struct && json.Unmarshal(data, into.Addr().Interface()) == nil:
+		return nil
+	}
+	allowed := map[reflect.Kind]string{reflect.String: "a string", reflect.Int: "a whole number", reflect.Float64: "a number", reflect.Bool: "true or false",
+		reflect.Int64: "a duration from 1s to 168h, such as 5m", reflect.Slice: "a list", reflect.Struct: "a mapping", reflect.Map: "a mapping with strings as values"}
+	return fmt.Errorf("%s %.80s: is not valid (allowed: %s)", cmp.Or(path, "pool"), bytes.Join(bytes.Fields(data), []byte(" ")), allowed[into.Kind()])
+}
+
+func decodeFields(path string, fields map[string]json.RawMessage, into reflect.Value) error {
+	var names []string
+	for f := range into.Type().Fields() {
+		names = append(names, strings.Split(f.Tag.Get("json"), ",")[0])
+	}
+	for _, key := range slices.Sorted(maps.Keys(fields)) {
+		i := slices.Index(names, strings.ToLower(key))
+		if i < 0 {
+			return fmt.Errorf("%s: unknown field %.80q (allowed: %s)", cmp.Or(path, "pool"), key, strings.Join(names, ", "))
+		}
+		if err := decode(strings.TrimPrefix(path+"."+key, "."), fields[key], into.Field(i)); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
