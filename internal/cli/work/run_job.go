@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/host/mpi"
 	"github.com/meros-project/meros/offer"
 )
@@ -265,7 +266,11 @@ func displaced(st *offer.Status) bool {
 // displacement says why a displaced task was ended.
 func (j *runJob) displacement(st *offer.Status) string {
 	if st.Reason == offer.ReasonSlaveDraining {
-		return fmt.Sprintf("slave %s (%s) is being drained", st.SlaveID, j.members[j.ranks[st.TaskID]].host)
+		how := "drained"
+		if st.Message == message.ReclaimedText {
+			how = "reclaimed by its provider"
+		}
+		return fmt.Sprintf("slave %s (%s) is being %s", st.SlaveID, j.members[j.ranks[st.TaskID]].host, how)
 	}
 	return cmdutil.OneLine(errors.New(st.Message))
 }

@@ -31,7 +31,7 @@ func (c *Core) drainTasks() {
 	}
 	for f := range c.frameworks.all {
 		for t := range f.tasks.all {
-			c.killTask(t, c.grace(t, nil), offer.ReasonSlaveDraining, "the slave is draining")
+			c.killTask(t, c.grace(t, nil), offer.ReasonSlaveDraining, c.drainText())
 		}
 		for e := range f.executors.all {
 			c.stopIdle(e)

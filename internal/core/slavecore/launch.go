@@ -51,7 +51,7 @@ func (c *Core) refusesLaunches(id offer.FrameworkID) (offer.Reason, string) {
 	case c.stop != nil:
 		return offer.ReasonShuttingDown, "the slave is about to stop"
 	case c.draining != nil:
-		return offer.ReasonSlaveDraining, "the slave is draining"
+		return offer.ReasonSlaveDraining, c.drainText()
 	case f != nil && f.removed:
 		return offer.ReasonFrameworkRemoved, "the framework was shut down"
 	}

@@ -52,3 +52,11 @@ func (r *reclaim) tighten(ordered *offer.Drain) *offer.Drain {
 	}
 	return &d
 }
+
+// drainText tells a task's owner why the slave ends or refuses it.
+func (c *Core) drainText() string {
+	if c.reclaim != nil {
+		return message.ReclaimedText
+	}
+	return "the slave is draining"
+}
