@@ -5,6 +5,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -34,4 +35,10 @@ func (w *World) RemoveSlave(i int) (killed int) {
 	killed = len(w.slaves[i].runtime.running)
 	w.PowerOff(i, forever)
 	return killed
+}
+
+// Reclaim gives the i-th slave notice that its machine ends after left.
+func (w *World) Reclaim(i int, left time.Duration) {
+	w.slaves[i].emptied = true
+	w.slaves[i].step(slavecore.Reclaim{Left: left})
 }

@@ -71,8 +71,10 @@ type Request struct {
 type Machine struct {
 	Key string `json:"key"` // Request.Key
 	// ID is the provider's own name for it, of at most 255 bytes.
-	ID   string `json:"id,omitempty"`
-	Type string `json:"type,omitempty"` // the name of Request.Type, if the provider knows it
+	ID string `json:"id,omitempty"`
+	// Type is the name of Request.Type, if the provider knows it. A machine that is adopted without
+	// one has the pool's highest price.
+	Type string `json:"type,omitempty"`
 	// Ended says that the machine runs nothing and never will again. Its slave is marked gone at once,
 	// and Delete is still called.
 	Ended bool `json:"ended,omitempty"`

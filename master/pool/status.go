@@ -30,8 +30,9 @@ type TypeStatus struct {
 	// Resources are what a machine has for work: as learnt from slaves, or else as declared.
 	Resources string `json:"resources"`
 	Learnt    bool   `json:"learnt,omitempty"`
-	// AvoidedUntil is set after the provider could not make a machine of the type.
-	AvoidedUntil time.Time `json:"avoided_until,omitzero"`
+	// AvoidedUntil and AvoidedBecause are set after the provider could not make a machine of the type.
+	AvoidedUntil   time.Time `json:"avoided_until,omitzero"`
+	AvoidedBecause string    `json:"avoided_because,omitempty"`
 }
 
 // A State is where a machine stands.
@@ -73,7 +74,7 @@ type Plan struct {
 	Remove []string `json:"remove"`
 	// CostPerHour is what the pool would then cost.
 	CostPerHour float64 `json:"cost_per_hour"`
-	// Unserved says in sentences which demands would still wait, and why; at most 100.
+	// Unserved says in sentences which demands in the pool's roles would still wait, and why; at most 100.
 	Unserved []string `json:"unserved"`
 }
 

@@ -59,12 +59,12 @@ func showPools(cmd *cobra.Command, c *client.Client, args []string) error {
 				notes = append(notes, "size learnt from a slave")
 			}
 			if wait := time.Until(t.AvoidedUntil); wait > 0 {
-				notes = append(notes, "avoided for "+wait.Round(time.Second).String())
+				notes = append(notes, "avoided for "+wait.Round(time.Second).String()+": "+t.AvoidedBecause)
 			}
 			types = append(types, []string{s.Pool.Name, t.Name, t.Resources, cmdutil.OrDash(strings.Join(notes, "; "))})
 		}
 		for _, m := range s.Machines {
-			machines = append(machines, []string{m.Key, m.Type, string(m.State), cmdutil.OrDash(m.Slave), formatHours(m.Hours), formatHours(m.Cost),
+			machines = append(machines, []string{m.Key, cmdutil.OrDash(m.Type), string(m.State), cmdutil.OrDash(m.Slave), formatHours(m.Hours), formatHours(m.Cost),
 				cmdutil.OrDash(m.Added), cmdutil.OrDash(m.Kept)})
 		}
 	}
@@ -134,16 +134,16 @@ func parsePool(text []byte) (p pool.Pool, err error) {
 	if err != nil {
 		return p, err
 	}
-	quoteSettings(node)
-	var doc map[string]any
+	quote(node, false)
+	var doc any
 	if err := node.Decode(&doc); err != nil {
 		return p, fmt.Errorf("%s (allowed: a YAML or JSON mapping)", cmdutil.OneLine(err))
 	}
 	if text, err = json.Marshal(doc); err != nil {
-		return p, errors.New("has a key that is not text, or a number that is not finite")
+		return p, fmt.Errorf("%w (allowed: what JSON can hold)", err)
 	}
 	if err := json.Unmarshal(text, &p); err != nil {
-		return p, errors.New(strings.TrimPrefix(err.Error(), "json: "))
+		return p, err
 	}
 	p.Name, p.Provider = strings.ToLower(p.Name), strings.ToLower(p.Provider)
 	if refusal, ok := errors.AsType[*offer.Refusal](p.Validate()); ok {
@@ -152,17 +152,16 @@ func parsePool(text []byte) (p pool.Pool, err error) {
 	return p, nil
 }
 
-// quoteSettings makes text of the values of settings, so that disk_gib: 100 and time: 1:30 need no quotes.
-func quoteSettings(n *yaml.Node) {
+// quote makes strings of the values of settings, so that disk_gib: 100 and time: 1:30 need no quotes.
+// It does the same for what JSON cannot hold, so that the error names the field.
+func quote(n *yaml.Node, settings bool) {
 	for i, child := range n.Content {
-		if n.Kind == yaml.MappingNode && i%2 == 1 && strings.EqualFold(n.Content[i-1].Value, "settings") {
-			for _, entry := range child.Content {
-				if entry.Kind == yaml.ScalarNode && entry.Tag != "!!merge" {
-					entry.Tag = "!!str"
-				}
-			}
+		isKey, isValue := n.Kind == yaml.MappingNode && i%2 == 0, n.Kind == yaml.MappingNode && i%2 == 1
+		notFinite := child.Tag == "!!float" && strings.ContainsAny(child.Value, "nN") // .inf or .nan
+		if child.Kind == yaml.ScalarNode && child.Tag != "!!merge" && (settings || isKey || notFinite) {
+			child.Tag = "!!str"
 		}
-		quoteSettings(child)
+		quote(child, isValue && strings.EqualFold(n.Content[i-1].Value, "settings"))
 	}
 }
 

@@ -144,7 +144,7 @@ type group struct {
 	// unclaimed are listed machines of other lineages that have no slave.
 	unclaimed []*machine
 	forgotten map[string]time.Time // keys that a late listing may still show, and since when
-	avoided   map[string]time.Time // until when, by type; looked up
+	avoided   map[string]avoidance // by type; looked up
 
 	listings, creations, deletions calls
 	listed                         time.Time // when the last listing was asked for
@@ -156,7 +156,7 @@ type group struct {
 }
 
 func newGroup(def pool.Pool) *group {
-	return &group{def: def, byKey: map[string]*machine{}, forgotten: map[string]time.Time{}, avoided: map[string]time.Time{}}
+	return &group{def: def, byKey: map[string]*machine{}, forgotten: map[string]time.Time{}, avoided: map[string]avoidance{}}
 }
 
 func (p *group) add(m *machine) { p.machines, p.byKey[m.key] = append(p.machines, m), m }
@@ -176,6 +176,8 @@ func (p *group) typeNamed(name string) (pool.Type, bool) {
 	}
 	return p.def.Types[i], true
 }
+
+func byPrice(a, b pool.Type) int { return cmp.Compare(a.Price, b.Price) }
 
 // New loads the pools. It fails if a record cannot be read, because it could then forget a machine.
 func New(now time.Time, cfg Config) (*Core, error) {
@@ -312,7 +314,7 @@ func (c *Core) Set(now time.Time, def pool.Pool) ([]Effect, error) {
 
 func (p *group) redefine(def pool.Pool) {
 	p.def, p.Failures, p.Sizes, p.Deleting, p.rejected = def, 0, nil, false, failure{}
-	p.avoided = map[string]time.Time{}
+	p.avoided = map[string]avoidance{}
 	p.listings.retryAt, p.creations.retryAt, p.deletions.retryAt = time.Time{}, time.Time{}, time.Time{}
 }
 

@@ -109,3 +109,15 @@ func TestCore_AbandonedPoolIsAdoptedWhenItIsSetAgain(t *testing.T) {
 	assert.Len(t, r.Slaves(), 2)
 	assert.Empty(t, r.Problems())
 }
+
+// A provider need not list types. Such a machine must not be free, or the cost limit would not hold.
+func TestCore_AdoptedMachineOfUnknownTypeHasTheHighestPrice(t *testing.T) {
+	r := newRig(t)
+	r.pools[0].def.Types = append(r.pools[0].def.Types, pool.Type{Name: "b", Price: 5}, pool.Type{Name: "c", Price: 2})
+	r.Step(r.now, Listed{Pool: "p", Machines: []pool.Machine{{Key: "untyped"}, {Key: "typed", Type: "c"}, {Key: "free", Type: "a"}}})
+	var costs []float64
+	for _, m := range r.Statuses(r.now.Add(time.Hour))[0].Machines[2:] {
+		costs = append(costs, m.Cost)
+	}
+	assert.Equal(t, []float64{5, 2, 0}, costs)
+}

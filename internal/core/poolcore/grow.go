@@ -190,10 +190,10 @@ func (b *budget) refusal(machines int, price float64) string {
 
 // obstacle says why one more machine of a type cannot be added; empty if it can.
 func (s *search) obstacle(o *option) string {
-	if why := o.refusal(1, o.Price); why != "" || !s.c.now.Before(o.p.avoided[o.Name]) {
+	if why := o.refusal(1, o.Price); why != "" || !s.c.now.Before(o.p.avoided[o.Name].until) {
 		return why
 	}
-	return "cannot get machines of type " + o.Name + " at present"
+	return "avoids type " + o.Name + " for now: " + o.p.avoided[o.Name].why
 }
 
 func (p *group) serves(role string) bool {
@@ -456,7 +456,7 @@ func (c *Core) grow() {
 	for _, b := range s.budgets {
 		b.p.atLimit = b.refused
 		if len(s.demands) > 0 && b.stop == "" && slices.ContainsFunc(s.limits, func(why string) bool { return why != "" }) {
-			b.p.limit = b.refusal(1, slices.MinFunc(b.p.def.Types, func(x, y pool.Type) int { return cmp.Compare(x.Price, y.Price) }).Price)
+			b.p.limit = b.refusal(1, slices.MinFunc(b.p.def.Types, byPrice).Price)
 		}
 		s.orderAhead(b)
 	}

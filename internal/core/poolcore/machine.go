@@ -187,8 +187,9 @@ func (c *Core) awaitSlave(p *group, m *machine) {
 	case late && m.Phase == booting:
 		c.failBoot(p, m, fmt.Sprintf("its slave did not register within %v", p.bootTimeout()))
 	case late:
-		p.avoided[m.Type] = c.now.Add(avoidFor)
-		c.enter(m, deleting, fmt.Sprintf("the provider did not confirm it within %v", p.bootTimeout()))
+		why := fmt.Sprintf("the provider did not confirm a machine within %v", p.bootTimeout())
+		p.avoided[m.Type] = avoidance{until: c.now.Add(avoidFor), why: why}
+		c.enter(m, deleting, why)
 	}
 }
 

@@ -35,6 +35,13 @@ func (f *failure) set(now time.Time, err error) {
 	f.text, f.since = clip(err.Error(), 2*maxText), cmp.Or(f.since, now)
 }
 
+// An avoidance keeps a pool from adding a type.
+type avoidance struct {
+	until time.Time
+	why   string // for the queue, which tenants read
+	said  string // the provider's error, which may name accounts and is for admins; may be empty
+}
+
 // clip makes a provider's text one short line.
 func clip(text string, most int) string {
 	return strings.Map(func(r rune) rune {
@@ -127,11 +134,13 @@ func (c *Core) created(p *group, ev Created) {
 		p.rejected = failure{}
 		c.confirm(p, m, ev.Machine)
 	case none && m.Phase == creating:
-		p.avoided[m.Type] = c.now.Add(avoidFor)
+		why, said := "the provider has no capacity", clip(ev.Err.Error(), 2*maxText)
 		if rejected {
+			why = "the provider has rejected the request"
 			p.rejected.set(c.now, ev.Err)
 		}
-		c.emit(Note{"machine not available", m.Pool, m.key, m.Type + ": " + clip(ev.Err.Error(), 2*maxText)})
+		p.avoided[m.Type] = avoidance{c.now.Add(avoidFor), why, said}
+		c.emit(Note{"machine not available", m.Pool, m.key, m.Type + ": " + said})
 		m.Created = c.now // it has cost nothing
 		c.forget(p, m)
 	}
@@ -212,7 +221,10 @@ func (c *Core) noteStray(p *group, reported pool.Machine) {
 		if reported.Ended || len(p.unclaimed) >= maxListed {
 			return
 		}
-		t, _ := p.typeNamed(reported.Type)
+		t, known := p.typeNamed(reported.Type)
+		if !known { // so that the limit on cost holds whatever it is
+			t = slices.MaxFunc(p.def.Types, byPrice)
+		}
 		i, p.unclaimed = len(p.unclaimed), append(p.unclaimed, &machine{key: reported.Key, listed: true, record: record{Pool: p.def.Name, Type: clip(reported.Type, maxText),
 			ID: clip(reported.ID, maxText), Price: t.Price, Created: c.now, Added: "was found at the provider, without a record"}})
 	}

@@ -27,8 +27,8 @@ func (c *Core) Statuses(now time.Time) []pool.Status {
 		}
 		for _, t := range p.def.Types {
 			ts := pool.TypeStatus{Name: t.Name, Resources: cmp.Or(p.Sizes[t.Name], t.Resources), Learnt: p.Sizes[t.Name] != ""}
-			if until := p.avoided[t.Name]; now.Before(until) {
-				ts.AvoidedUntil = until.UTC()
+			if a := p.avoided[t.Name]; now.Before(a.until) {
+				ts.AvoidedUntil, ts.AvoidedBecause = a.until.UTC(), cmp.Or(a.said, a.why)
 			}
 			st.Types = append(st.Types, ts)
 		}
@@ -81,6 +81,14 @@ func (p *group) failure(times int) failure {
 		}
 	}
 	return p.rejected
+}
+
+// ScaledToZero reports whether a pool has no slave by design, and would add one for waiting work.
+func (c *Core) ScaledToZero() bool {
+	return slices.ContainsFunc(c.pools, func(p *group) bool {
+		return !p.Deleting && !p.paused() && p.failure(problemAfter).text == "" &&
+			!slices.ContainsFunc(p.machines, func(m *machine) bool { return m.Phase == running && m.stays() })
+	})
 }
 
 // Problems lists what an operator must see to.
@@ -155,8 +163,8 @@ func (c *Core) Plan(def pool.Pool) (pool.Plan, error) {
 	}
 	const most = 100
 	for d, w := range s.demands {
-		if n := s.trial.Waiting(d); n > 0 && len(plan.Unserved) < most {
-			why := cmp.Or(s.limits[d], "no pool serves its role, or can place it")
+		if n := s.trial.Waiting(d); n > 0 && p.serves(w.Role) && len(plan.Unserved) < most {
+			why := cmp.Or(s.limits[d], "no pool can place it")
 			if s.trial.OverQuota(d) {
 				why = "the quota limit of its role leaves no room"
 			}

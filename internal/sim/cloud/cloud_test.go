@@ -43,6 +43,7 @@ type rig struct {
 	launcher    *launcher.Launcher
 	guest       *sim.Guest
 	tasks, done int
+	ended       map[offer.TaskID]launcher.Outcome
 }
 
 func newRig(t *testing.T, p pool.Pool, fixed ...sim.Machine) *rig {
@@ -56,10 +57,12 @@ func newRig(t *testing.T, p pool.Pool, fixed ...sim.Machine) *rig {
 	for _, m := range fixed {
 		r.world.AddSlave(m)
 	}
+	r.ended = map[offer.TaskID]launcher.Outcome{}
 	var err error
 	r.launcher, err = launcher.New(launcher.Config{Core: core.Config{Roles: []string{"a"}}, OnOutcome: func(_ context.Context, _ *launcher.Launcher, o launcher.Outcome) error {
 		if o.Kind == core.Ended {
 			r.done++
+			r.ended[o.Task] = o
 		}
 		return nil
 	}})
@@ -261,6 +264,15 @@ func TestPool_TypeHasNoCapacity(t *testing.T) {
 	r.submit(4, 4, time.Hour)
 	r.runs(9)
 	assert.Equal(t, []string{"large", "large", "small"}, r.made())
+}
+
+// Tenants read the queue, so only the status has the provider's own words.
+func TestPool_AvoidedTypeSaysWhy(t *testing.T) {
+	r := newRig(t, poolOf(10, small))
+	r.cloud.Full = map[string]bool{"small": true}
+	r.submit(1, 4, time.Hour)
+	r.says("pool p avoids type small for now: the provider has no capacity\n")
+	assert.Contains(t, fmt.Sprint(r.status().Types), "small: no capacity")
 }
 
 func TestPool_MachinesNeverRegister(t *testing.T) {
@@ -466,6 +478,26 @@ func TestPool_MachinesAreReclaimed(t *testing.T) {
 	assert.Equal(t, 5, r.cloud.Peak)
 }
 
+func TestPool_ReclaimNoticeUsesNoRetry(t *testing.T) {
+	r := newRig(t, poolOf(5, small))
+	r.submit(1, 1, 5*time.Minute, func(t *launcher.Task) { t.Retry = &core.Retry{Losses: 1} })
+	r.submit(1, 1, 5*time.Minute, func(t *launcher.Task) { t.Retry = &core.Retry{Losses: core.Never} })
+	r.runs(2)
+	for i := range 2 { // more often than the first job may be lost
+		r.pass(time.Second)
+		r.world.Reclaim(i, 2*time.Minute)
+		r.until("the machine is deleted before its time", 2*time.Minute, func() bool { return r.cloud.Instances[i].Machine.Ended })
+		r.runs(1)
+	}
+	r.settles()
+	repeated, once := r.ended["t1"], r.ended["t2"]
+	assert.Equal(t, offer.Finished, repeated.Status.State)
+	assert.Zero(t, repeated.Failures+repeated.Losses)
+	assert.Equal(t, offer.Killed, once.Status.State)
+	assert.Equal(t, "the slave's machine is being reclaimed by its provider", once.Status.Message)
+	assert.Len(t, r.guest.Processes(), 4)
+}
+
 func TestPool_SnapshotIsRestored(t *testing.T) {
 	r := newRig(t, poolOf(10, small))
 	r.submit(1, 4, 10*time.Minute)
@@ -569,4 +601,8 @@ func TestPool_DryRun(t *testing.T) {
 	r.pass(5 * time.Second)
 	assert.Empty(t, r.made())
 	assert.Equal(t, idle, r.status().Pool)
+
+	plan, err = r.driver.Core.Plan(idle)
+	require.NoError(t, err)
+	assert.Empty(t, plan.Unserved, "work in a role that the pool does not serve")
 }
