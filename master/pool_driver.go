@@ -63,6 +63,7 @@ func (ep *epoch) answerSurveyRequest() {
 // leadPools runs the pools until ctx ends with the epoch.
 func (ep *epoch) leadPools(ctx context.Context) {
 	defer ep.m.pools.problems.Store(nil)
+	defer ep.m.pools.scaledToZero.Store(false)
 	for ctx.Err() == nil {
 		err := ep.drivePools(ctx)
 		if ctx.Err() != nil {
@@ -261,4 +262,5 @@ func (d *poolDriver) publishProblems() {
 	}
 	d.since = since
 	d.ep.m.pools.problems.Store(&list)
+	d.ep.m.pools.scaledToZero.Store(d.core.ScaledToZero())
 }

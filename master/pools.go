@@ -15,7 +15,8 @@ import (
 )
 
 type poolState struct {
-	problems atomic.Pointer[[]mastercore.Problem]
+	problems     atomic.Pointer[[]mastercore.Problem]
+	scaledToZero atomic.Bool // see poolcore.Core.ScaledToZero
 }
 
 // SetPool adds a pool, or replaces the one of its name. That ends a pause, and forgets the sizes that
@@ -130,9 +131,15 @@ func (m *Master) withPools(ctx context.Context, do func(*poolDriver) error) erro
 	}
 }
 
-func (m *Master) poolProblems() []mastercore.Problem {
-	if list := m.pools.problems.Load(); list != nil {
-		return *list
+// withPoolProblems adds the pools' problems to the core's. To have no slave is normal with a pool that
+// has scaled to zero, unless slaves have failed.
+func (m *Master) withPoolProblems(list []mastercore.Problem) []mastercore.Problem {
+	failed := func(p mastercore.Problem) bool { return p.Kind == "slave" && p.Severity != offer.SeverityInfo }
+	if m.pools.scaledToZero.Load() && !slices.ContainsFunc(list, failed) {
+		list = slices.DeleteFunc(list, func(p mastercore.Problem) bool { return p.Code == "no-slaves" })
 	}
-	return nil
+	if own := m.pools.problems.Load(); own != nil {
+		list = append(list, *own...)
+	}
+	return list
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -96,5 +97,32 @@ func TestPools_FailoverRepeatsTheRequest(t *testing.T) {
 		c.await(func() bool { _, text = ask("GET", "/pools", ""); return text == `{"pools":[]}` })
 		_, slaves := b.count()
 		assert.Zero(t, slaves)
+	})
+}
+
+func TestPools_NoSlavesIsNoProblemWhileAPoolCanAddOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTrio(t)
+		c.providers = map[string]pool.Provider{"bench": &bench{}}
+		at := c.startAll()
+		defer c.stopAll()
+		leader := c.leader()
+		m := c.masters[leader]
+		require.Equal(t, []string{"no-slaves meros"}, c.problems(leader))
+		def := pool.Pool{Name: "p", Provider: "bench", Max: 1, Types: []pool.Type{{Name: "a", Resources: "cpus:1;mem:64"}}}
+		c.await(func() bool { return m.SetPool(t.Context(), def) == nil })
+		require.Empty(t, c.problems(leader))
+
+		// A pool does not excuse the loss of the other slaves.
+		s := newSlave(t, c.network, "fixed", at...)
+		fixed := start(t.Context(), func(ctx context.Context) error { s.run(ctx); return nil })
+		c.await(func() bool { return s.id() != "" })
+		require.NoError(t, fixed.stop())
+		c.await(func() bool { return slices.Contains(c.problems(leader), "no-slaves meros") })
+		require.NoError(t, m.MarkGone(t.Context(), s.id()))
+		c.await(func() bool { return len(c.problems(leader)) == 0 })
+
+		require.NoError(t, m.DeletePool(t.Context(), "p", pool.IfEmpty))
+		require.Equal(t, []string{"no-slaves meros"}, c.problems(leader))
 	})
 }

@@ -69,7 +69,7 @@ func (m *Master) allProblems(v *mastercore.View) []mastercore.Problem {
 		}
 	}
 	if v != nil {
-		list = slices.Concat(list, v.Problems(), m.storeProblems(), m.poolProblems())
+		list = slices.Concat(list, m.withPoolProblems(v.Problems()), m.storeProblems())
 	} else {
 		list = append(list, mastercore.Problem{Problem: m.leaderProblem()})
 	}

@@ -21,7 +21,7 @@ func (v *View) workProblems(add func(*offer.Framework, offer.Problem)) {
 		if f := v.find(d.Framework); f != nil && hasRoom(f) {
 			add(&f.info, offer.Problem{Code: "demand-infeasible", Severity: offer.SeverityWarning, Kind: "demand", Subject: string(d.ID), Since: d.Since,
 				Message: "can never start with the slaves that are available now, or within its quota",
-				Advice:  "meros queue says why. Bring back or add slaves, ask for less, or raise the quota."})
+				Advice:  "meros queue says why. Bring back or add slaves, change a pool, ask for less, or raise the quota."})
 		}
 		return true
 	})
