@@ -125,11 +125,11 @@ func codeOf(err error) string {
 
 // Delete implements pool.Provider.
 func (p *Provider) Delete(ctx context.Context, scope pool.Scope, m pool.Machine) (err error) {
-	doomed := []pool.Machine{m}
+	targets := []pool.Machine{m}
 	if m.ID == "" && m.Key != "" {
-		doomed, err = p.find(ctx, scope, m.Key)
+		targets, err = p.find(ctx, scope, m.Key)
 	}
-	for _, m := range doomed { // one at a time, because one unknown ID fails a whole call
+	for _, m := range targets { // one at a time, because one unknown ID fails a whole call
 		_, failed := p.client.TerminateInstances(ctx, &sdk.TerminateInstancesInput{InstanceIds: []string{m.ID}}, in(scope))
 		if codeOf(failed) != "InvalidInstanceID.NotFound" {
 			err = errors.Join(err, failed)

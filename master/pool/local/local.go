@@ -59,6 +59,9 @@ func (m *machine) in(scope pool.Scope) bool {
 
 // Check implements pool.Checker.
 func (Provider) Check(_ context.Context, p pool.Pool) error {
+	if p.Max > MaxMachines {
+		return fmt.Errorf("max %d: is out of range (allowed: 1 to %d with the local provider)", p.Max, MaxMachines)
+	}
 	if len(p.Settings) > 0 || slices.ContainsFunc(p.Types, func(t pool.Type) bool { return len(t.Settings) > 0 }) {
 		return errors.New("settings: are given (allowed: none with the local provider)")
 	}
@@ -215,8 +218,8 @@ func (p Provider) revive(ctx context.Context, m *machine) error {
 }
 
 // Delete implements pool.Provider. It waits until the slave has killed its tasks and stopped.
-func (p Provider) Delete(ctx context.Context, scope pool.Scope, doomed pool.Machine) error {
-	return p.delete(ctx, func(m *machine) bool { return m.in(scope) && m.Key == doomed.Key })
+func (p Provider) Delete(ctx context.Context, scope pool.Scope, target pool.Machine) error {
+	return p.delete(ctx, func(m *machine) bool { return m.in(scope) && m.Key == target.Key })
 }
 
 // DeleteAll deletes the machines of all pools. Call it when no master uses the provider any more.
@@ -225,10 +228,10 @@ func (p Provider) DeleteAll(ctx context.Context) error {
 }
 
 func (p Provider) delete(ctx context.Context, which func(*machine) bool) error {
-	var doomed []*machine
+	var targets []*machine
 	err := p.with(ctx, func(all []*machine) (err error) {
-		doomed = slices.DeleteFunc(all, func(m *machine) bool { return !which(m) })
-		for _, m := range doomed {
+		targets = slices.DeleteFunc(all, func(m *machine) bool { return !which(m) })
+		for _, m := range targets {
 			// Only the first call signals: a second signal would end the slave before its tasks.
 			mark, failed := os.OpenFile(filepath.Join(m.dir, "deleted"), os.O_CREATE|os.O_EXCL, 0o600)
 			if failed == nil {
@@ -240,7 +243,7 @@ func (p Provider) delete(ctx context.Context, which func(*machine) bool) error {
 		}
 		return err
 	})
-	for _, m := range doomed {
+	for _, m := range targets {
 		if failed := await(ctx, m.stopped); failed != nil {
 			return fmt.Errorf("local: the slave in %s has not stopped: %w", m.dir, failed)
 		}

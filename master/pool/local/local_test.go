@@ -74,3 +74,8 @@ func TestProvider_RestartsASlaveTwice(t *testing.T) {
 	require.NoError(t, p.Delete(t.Context(), r.Scope, made))
 	require.NoDirExists(t, made.ID)
 }
+
+func TestProvider_RefusesAMaximumThatItCannotReach(t *testing.T) {
+	require.NoError(t, Provider{}.Check(t.Context(), pool.Pool{Max: 64}))
+	require.EqualError(t, Provider{}.Check(t.Context(), pool.Pool{Max: 65}), "max 65: is out of range (allowed: 1 to 64 with the local provider)")
+}

@@ -61,18 +61,18 @@ func (c *cloud) Create(_ context.Context, r pool.Request) (pool.Machine, error) 
 	return c.machines[i].Machine, nil
 }
 
-func (c *cloud) Delete(_ context.Context, s pool.Scope, doomed pool.Machine) error {
+func (c *cloud) Delete(_ context.Context, s pool.Scope, target pool.Machine) error {
 	before := len(c.machines)
 	c.machines = slices.DeleteFunc(c.machines, func(m tagged) bool {
 		switch c.fault {
 		case "needs the ID":
-			return m.ID == doomed.ID
+			return m.ID == target.ID
 		case "deletes by prefix":
-			return m.scope == c.tag(s) && strings.HasPrefix(m.Key, doomed.Key)
+			return m.scope == c.tag(s) && strings.HasPrefix(m.Key, target.Key)
 		case "deletes in any cluster":
-			return m.Key == doomed.Key
+			return m.Key == target.Key
 		}
-		return m.scope == c.tag(s) && m.Key == doomed.Key
+		return m.scope == c.tag(s) && m.Key == target.Key
 	})
 	if c.fault == "fails on an unknown machine" && len(c.machines) == before {
 		return errors.New("not found")
