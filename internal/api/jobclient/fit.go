@@ -89,6 +89,9 @@ func fieldOf(s *client.Slave, field string) (value string, known bool) {
 	return value, known || value != ""
 }
 
+// ErrSizeUnknown is Exclusive's error if no slave could hold the task.
+var ErrSizeUnknown = errors.New("no slave could hold the job, so the size of a whole one is not known")
+
 // Exclusive makes a task take all cpus of a slave, so that no other runs there. Of the slaves that
 // could hold the task as it is, it chooses those with the most common number of cpus, of which there
 // must be hosts or more. It returns the least memory that any of them has.
@@ -107,7 +110,7 @@ func Exclusive(slaves []client.Slave, t *core.Task, hosts int) (mem resource.Sca
 		}
 	}
 	if len(mems) == 0 {
-		return 0, errors.New("no slave could hold the job, so the size of a whole one is not known")
+		return 0, ErrSizeUnknown
 	} else if n := len(mems[best]); n < hosts {
 		return 0, fmt.Errorf("the job needs %d whole slaves with the same number of cpus, and only %d could hold it", hosts, n)
 	}
@@ -115,9 +118,14 @@ func Exclusive(slaves []client.Slave, t *core.Task, hosts int) (mem resource.Sca
 	if err != nil {
 		return 0, err
 	}
+	TakeWholeSlave(t, cpus)
+	return resource.FromFloat(slices.Min(mems[best]))
+}
+
+// TakeWholeSlave makes a task take all cpus of a slave that has exactly so many.
+func TakeWholeSlave(t *core.Task, cpus resource.Scalar) {
 	SetAmount(t, resource.CPUs, cpus)
 	t.Constraints = append(slices.Clip(t.Constraints), core.Constraint{Field: core.FieldCPUs, Op: core.Is, Value: cpus.String()})
-	return resource.FromFloat(slices.Min(mems[best]))
 }
 
 // SetAmount replaces what a task asks for of one resource.

@@ -2,6 +2,7 @@ package work
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -93,10 +94,14 @@ func (f *runFlags) takeWholeSlave(cmd *cobra.Command, c *client.Client, spec *la
 		jobclient.SetAmount(spec, resource.CPUs, 1) // the least amount, so that a slave of any size will do
 	}
 	mem, err := jobclient.Exclusive(slaves, spec, f.together())
-	if err != nil {
+	switch unknown := errors.Is(err, jobclient.ErrSizeUnknown); {
+	case unknown && cmd.Flags().Changed("cpus"): // a pool may add such a slave
+		jobclient.TakeWholeSlave(spec, spec.Task.Resources.Scalar(resource.CPUs))
+	case unknown:
+		return fmt.Errorf("--exclusive: %w; to wait for a new slave, as from a pool, give its --cpus", err)
+	case err != nil:
 		return fmt.Errorf("--exclusive: %w", err)
-	}
-	if !cmd.Flags().Changed("mem") {
+	case !cmd.Flags().Changed("mem"):
 		jobclient.SetAmount(spec, resource.Mem, mem)
 	}
 	return nil
