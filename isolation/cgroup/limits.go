@@ -152,10 +152,7 @@ func (i *Isolator) setQuota(dir string, version int, quota uint64) error {
 	if version == 2 {
 		return i.kernel.write(filepath.Join(dir, "cpu.max"), text+" "+strconv.Itoa(period))
 	}
-	if err := i.kernel.write(filepath.Join(dir, "cpu.cfs_period_us"), strconv.Itoa(period)); err != nil {
-		return err
-	}
-	return i.kernel.write(filepath.Join(dir, "cpu.cfs_quota_us"), text)
+	return i.kernel.write(filepath.Join(dir, "cpu.cfs_quota_us"), text) // every new cgroup has our period
 }
 
 // memoryFiles are the names of files with the same meaning in each version.
@@ -177,10 +174,11 @@ func (i *Isolator) setMemory(dir string, version int, l limits) error {
 		return err
 	}
 	swap := i.swap && !i.cfg.Swap
-	if swap && version == 1 {
-		_ = write(name.swap, l.hard) // first where it is raised, since it may not be below the other; refused where that is still higher
+	err := write(name.limit, l.hard)
+	if err != nil && swap && version == 1 && write(name.swap, l.hard) == nil { // the limit may not rise above that one
+		err = write(name.limit, l.hard)
 	}
-	if err := write(name.limit, l.hard); err != nil {
+	if err != nil {
 		return err
 	}
 	if version == 2 && l.whole {
