@@ -25,6 +25,9 @@ func (i *Isolator) Watch(ctx context.Context, container string) (isolation.Limit
 		return isolation.Limitation{}, ctx.Err()
 	}
 	m := &memoryOf{dir: dir, version: h.version, shared: g.shared}
+	if i.countsKills {
+		pause(ctx, watchAfter)
+	}
 	for ctx.Err() == nil {
 		if l, broken := m.ranOut(false); broken {
 			return l, nil
@@ -32,7 +35,7 @@ func (i *Isolator) Watch(ctx context.Context, container string) (isolation.Limit
 		m.await(ctx)
 		// The kernel notifies every container below the limit that was reached, which may be that of
 		// a group or of Root, before it has chosen one. Only its count says which.
-		if !m.counts() {
+		if !i.countsKills {
 			break
 		}
 		m.settle(ctx)
@@ -60,19 +63,15 @@ func (m *memoryOf) bounded() string {
 	return m.dir
 }
 
-// notifyAfter is when the kernel is first asked to tell. Most containers that do not live longer have no reason to be told of: what happened to those
-// that do is seen then, or when they end.
-const notifyAfter = 20 * time.Millisecond
+// watchAfter is when a watch begins, so that short tasks do not pay for one. The kernel's count shows
+// an earlier kill then, or when the container ends.
+const watchAfter = 100 * time.Millisecond
 
-// pause waits; it reports false if ctx ended first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
+// pause waits for d, or until ctx ends.
+func pause(ctx context.Context, d time.Duration) {
 	select {
-	case <-t.C:
-		return true
+	case <-time.After(d):
 	case <-ctx.Done():
-		return false
 	}
 }
 
@@ -80,9 +79,6 @@ func pause(ctx context.Context, d time.Duration) bool {
 func (m *memoryOf) await(ctx context.Context) {
 	var told <-chan struct{}
 	if m.version == 1 {
-		if m.counts() && !pause(ctx, notifyAfter) {
-			return
-		}
 		var stop func()
 		told, stop = notify(m.dir) // nil where the kernel does not tell
 		defer stop()
@@ -117,21 +113,14 @@ func (m *memoryOf) settle(ctx context.Context) {
 		if _, broken := m.ranOut(false); broken {
 			return
 		}
-		t := time.NewTimer(5 * time.Millisecond)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
-		}
+		pause(ctx, 5*time.Millisecond)
 	}
 }
 
-// counts reports whether the kernel counts whom it has killed. Old ones of version 1 do not.
-func (m *memoryOf) counts() bool {
-	if m.version == 2 {
-		return true
-	}
-	t, err := readTable(filepath.Join(m.dir, "memory.oom_control"))
+// countsKills reports whether the kernel counts its kills in a memory cgroup. Before Linux 4.13,
+// version 1 does not.
+func countsKills(dir string) bool {
+	t, err := readTable(filepath.Join(dir, "memory.oom_control"))
 	_, has := t["oom_kill"]
 	return err != nil || has
 }
