@@ -95,6 +95,16 @@ func TestIsolatorMapsUsersAndOwners(t *testing.T) {
 	})
 }
 
+// The way of kernels before Linux 6.15 works on later ones too.
+func TestMappingOfAttachedLayers(t *testing.T) {
+	i := newIsolator(t, nil)
+	m := i.mappingOf(isolation.IDMap{RootUID: nobody, RootGID: nobody, Base: idBase, Size: 1 << 16})
+	require.NotNil(t, m)
+	m.attach = true
+	require.NoError(t, i.probeMapped(m))
+	nothing(t, i)
+}
+
 func TestParseSignal(t *testing.T) {
 	for text, want := range map[string]int{"": 0, "SIGQUIT": 3, "quit": 3, "SIGWINCH": 28, "9": 9, "SIGRTMIN": 34, "SIGRTMIN+3": 37, "RTMAX-1": 63} {
 		got, err := parseSignal(text)

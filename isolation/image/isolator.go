@@ -47,8 +47,15 @@ type Isolator struct {
 	slots chan struct{}
 	copy  string // why there is no overlayfs; empty where there is
 
-	mu         sync.Mutex
-	namespaces map[isolation.IDMap]*os.File // nil where ID-mapped layers do not work
+	mu       sync.Mutex
+	mappings map[isolation.IDMap]*mapping // nil where ID-mapped layers do not work
+}
+
+// A mapping shows layers with the owners of a container's user namespace.
+type mapping struct {
+	ids    isolation.IDMap
+	ns     *os.File
+	attach bool // overlayfs takes attached mounts only, as before Linux 6.15
 }
 
 var (
@@ -82,7 +89,7 @@ func New(cfg Config) (*Isolator, error) {
 		return nil, fmt.Errorf("image: %w", err)
 	}
 	cfg.Store.Dir = real
-	i := &Isolator{cfg: cfg, slots: make(chan struct{}, cfg.AtOnce), namespaces: map[isolation.IDMap]*os.File{}}
+	i := &Isolator{cfg: cfg, slots: make(chan struct{}, cfg.AtOnce), mappings: map[isolation.IDMap]*mapping{}}
 	if i.store, err = NewStore(cfg.Store); err != nil {
 		return nil, err
 	}

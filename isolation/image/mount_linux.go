@@ -72,6 +72,7 @@ const maxMounts = 64
 
 // unmountBelow takes away whatever is mounted at dir or below it, also what is in use.
 func unmountBelow(dir string) error {
+	_ = unix.Unmount(rootOf(dir), unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) // usually the only one, which saves reading the list twice
 	for range maxMounts {
 		found, err := mountsBelow(dir)
 		if err != nil {

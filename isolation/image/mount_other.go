@@ -26,9 +26,9 @@ func openIn(*os.File, string, int) (*os.File, error) { return nil, errNoMounts }
 
 func makeIn(*os.File, string, int, int) error { return errNoMounts }
 
-func (*Isolator) userNamespace(isolation.IDMap) *os.File { return nil }
+func (*Isolator) mappingOf(isolation.IDMap) *mapping { return nil }
 
-func mountMapped(string, []string, string, *os.File, isolation.IDMap, bool) error { return errNoMounts }
+func (*mapping) mount(string, []string, string, bool) error { return errNoMounts }
 
 const (
 	readOnly   = syscall.O_RDONLY | syscall.O_NONBLOCK

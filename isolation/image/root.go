@@ -154,11 +154,11 @@ func (i *Isolator) mountOverlay(u *Unpacked, dir string, ids *isolation.IDMap) (
 	if ids == nil {
 		return true, mountLayers(u.Layers, dir, i.cfg.Store.Setuid)
 	}
-	ns := i.userNamespace(*ids)
-	if ns == nil {
+	m := i.mappingOf(*ids)
+	if m == nil {
 		return false, nil
 	}
-	return true, mountMapped(i.store.path("layers"), u.Layers, dir, ns, *ids, i.cfg.Store.Setuid)
+	return true, m.mount(i.store.path("layers"), u.Layers, dir, i.cfg.Store.Setuid)
 }
 
 // makeOpen makes a folder that others can look into, whatever the slave's mask is.
