@@ -223,6 +223,7 @@ func (r *room) system() error {
 // mask hides what a container is not to see, and makes read-only what it is not to change. What is missing is passed over.
 func (r *room) mask() error {
 	paths := r.parts()
+	empty := -1 // the first directory's cover; a bind mount of it is cheaper than another file system
 	for _, name := range r.plan.Namespaces.Masked {
 		fd, err := paths.open(name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -237,10 +238,14 @@ func (r *room) mask() error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		var cover int
-		if !folder {
+		switch {
+		case !folder:
 			cover, err = unix.OpenTree(unix.AT_FDCWD, "/dev/null", unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
-		} else {
+		case empty >= 0:
+			cover, err = clone(empty, false)
+		default:
 			cover, err = newMount("tmpfs", harmless|unix.MOUNT_ATTR_RDONLY, option{"size", "4k"}, option{"mode", "0555"})
+			empty = cover
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
