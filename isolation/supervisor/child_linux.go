@@ -30,7 +30,7 @@ func (c *child) fork() (err error) {
 	if p.Namespaces == nil && (p.Rootfs != "" || len(p.Mounts) > 0) {
 		return errors.New("images and volumes need namespaces, and the container has none (allowed: with the namespace isolator)")
 	}
-	s := newScript(reportFD)
+	s := newScript(reportFD, 160) // most calls are for signals and capabilities
 	if err := c.writeScript(s); err != nil {
 		s.release()
 		return err

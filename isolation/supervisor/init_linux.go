@@ -31,7 +31,7 @@ func (c *child) startInit() (init *initProcess, procfs int, err error) {
 		return nil, -1, os.NewSyscallError("socketpair", err)
 	}
 	conn := os.NewFile(uintptr(pair[0]), "init")
-	s := newScript(1)
+	s := newScript(1, 16)
 	defer s.release()
 	var p *proc
 	if err = s.becomeInit(pair[1], c.dir); err == nil {
@@ -74,7 +74,7 @@ func (s *script) becomeInit(conn int, dir string) error {
 		return err
 	}
 	s.add(required, unix.SYS_SETSID, "session")
-	s.resetSignals()
+	// Signals stay blocked, so no handler of Go's can run before exec resets them.
 	const ignore = 1 // SIG_IGN, which exec preserves
 	s.add(required, unix.SYS_RT_SIGACTION, "ignore SIGCHLD", uintptr(unix.SIGCHLD), pin(s, &signalAction{ignore}), 0, sigsetSize)
 

@@ -144,7 +144,40 @@ func newUserNamespace(plan *isolation.Plan) (*os.File, error) {
 	if plan.ContainerUser == nil || plan.IDMap == nil {
 		return nil, nil
 	}
+	if !plan.IDMap.Single {
+		if ns, err := userNamespaceOfZombie(*plan.IDMap); err == nil {
+			return ns, nil
+		}
+	}
 	return namespace.NewUserNamespace(*plan.IDMap)
+}
+
+// userNamespaceOfZombie is namespace.NewUserNamespace without its fork and exec. The namespace's only
+// process exits at once, and holds it as a zombie. A zombie's files in /proc belong to the host's
+// root, so this fails for a supervisor in a user namespace.
+func userNamespaceOfZombie(m isolation.IDMap) (*os.File, error) {
+	s := newScript(-1, 1)
+	defer s.release()
+	s.add(optional, unix.SYS_EXIT_GROUP, "exit", 0)
+	s.link()
+	s.cloneFlags, s.exitSignal = unix.CLONE_NEWUSER|unix.CLONE_FILES, 0
+	pid, err := s.fork(true)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		for err := error(unix.EINTR); err == unix.EINTR; {
+			_, err = unix.Wait4(pid, nil, unix.WALL, nil)
+		}
+	}()
+	dir := "/proc/" + strconv.Itoa(pid)
+	write := func(file string, root int) error {
+		return os.WriteFile(dir+file, fmt.Appendf(nil, "0 %d 1\n1 %d %d\n", root, m.Base+1, m.Size-1), 0)
+	}
+	if err := errors.Join(write("/uid_map", m.RootUID), write("/gid_map", m.RootGID)); err != nil {
+		return nil, err
+	}
+	return os.Open(dir + "/ns/user")
 }
 
 // enterOwnUserNamespace makes a supervisor start in a new user namespace. It keeps its user there,

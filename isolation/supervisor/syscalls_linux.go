@@ -49,6 +49,9 @@ type script struct {
 	reportFD int
 	cgroupFD int // the cgroup v2 directory in which the child starts; zero for none
 
+	cloneFlags uintptr        // in addition to those of fork
+	exitSignal syscall.Signal // zero hides the child from the reaper
+
 	// pid is set by the kernel before the child runs. It stays zero under some emulators.
 	pid atomic.Int32
 
@@ -64,9 +67,9 @@ const (
 	sigsetSize = lastSignal / 8
 )
 
-func newScript(reportFD int) *script {
-	const usual = 160 // most are for signals and capabilities
-	return &script{calls: make([]call, 0, usual), names: make([]string, 0, usual), reportFD: reportFD}
+// newScript returns a script with room for so many calls. It grows if there are more.
+func newScript(reportFD, calls int) *script {
+	return &script{calls: make([]call, 0, calls), names: make([]string, 0, calls), reportFD: reportFD, exitSignal: unix.SIGCHLD}
 }
 
 // pin returns the address of a value, which stays valid until the script is released.
@@ -215,7 +218,7 @@ type cloneArgs struct {
 // supervisor's memory, as in os/exec, which saves about a third of the cost of a start.
 func (s *script) fork(vfork bool) (int, error) {
 	first, pidAddress := &s.calls[0], pin(s, &s.pid)
-	flags := uintptr(unix.CLONE_PARENT_SETTID)
+	flags := s.cloneFlags | unix.CLONE_PARENT_SETTID
 	if vfork && canShareMemory {
 		flags |= unix.CLONE_VM | unix.CLONE_VFORK
 	}
@@ -234,11 +237,11 @@ func (s *script) fork(vfork bool) (int, error) {
 	pid := -1
 	if s.cgroupFD > 0 {
 		args := &cloneArgs{flags: uint64(flags) | unix.CLONE_INTO_CGROUP, parentTID: uint64(pidAddress),
-			exitSignal: uint64(unix.SIGCHLD), cgroup: uint64(s.cgroupFD)}
+			exitSignal: uint64(s.exitSignal), cgroup: uint64(s.cgroupFD)}
 		pid = cloneAndRun(unix.SYS_CLONE3, pin(s, args), unsafe.Sizeof(*args), 0, first)
 	}
 	if pid < 0 { // the isolator moves the child into its cgroup instead
-		a1, a2 := flags|uintptr(unix.SIGCHLD), uintptr(0)
+		a1, a2 := flags|uintptr(s.exitSignal), uintptr(0)
 		if runtime.GOARCH == "s390x" {
 			a1, a2 = a2, a1
 		}

@@ -6,12 +6,14 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
@@ -51,6 +53,31 @@ func ownerOf(t *testing.T, path ...string) [2]uint32 {
 	require.NoError(t, err)
 	sys := st.Sys().(*syscall.Stat_t)
 	return [2]uint32{sys.Uid, sys.Gid}
+}
+
+// A zombie's namespace must be like the one in which the layers are mapped, and of one container alone.
+func TestUserNamespaceOfZombie(t *testing.T) {
+	testenv.Root(t)
+	testenv.Programs(t, "nsenter")
+	m := isolation.IDMap{RootUID: nobody, RootGID: nobody - 1, Base: idBase, Size: 1 << 16}
+	names := map[string]bool{}
+	describe := func(ns *os.File, err error) string {
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = ns.Close() })
+		cmd := exec.Command("nsenter", "--user=/proc/self/fd/3", "sh", "-c", "cd /proc/self; readlink ns/user; cat uid_map gid_map setgroups")
+		cmd.ExtraFiles = []*os.File{ns}
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		name, maps, _ := strings.Cut(string(out), "\n")
+		names[name] = true
+		return maps
+	}
+	want := describe(namespace.NewUserNamespace(m))
+	require.Equal(t, want, describe(userNamespaceOfZombie(m)))
+	require.Equal(t, want, describe(userNamespaceOfZombie(m)))
+	require.Len(t, names, 3)
+	_, err := unix.Wait4(-1, nil, unix.WCLONE|unix.WNOHANG, nil)
+	require.ErrorIs(t, err, unix.ECHILD, "no zombie is left")
 }
 
 func TestUserNamespaceRoot(t *testing.T) {
