@@ -317,6 +317,8 @@ func TestTheSameHoldsForASlaveWithoutRights(t *testing.T) {
 }
 
 func copyFile(t *testing.T, from, to string) {
+	syscall.ForkLock.RLock() // a child of a parallel test would keep the program open for writing
+	defer syscall.ForkLock.RUnlock()
 	b, err := os.ReadFile(from)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(to, b, 0o755))
