@@ -11,6 +11,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -100,10 +101,13 @@ func (m *scriptedMaster) got(c *transport.Conn, msg message.Message) {
 		_ = c.Send(m.envelope(&message.Leader{Known: true, ID: "m", Address: m.address}))
 	case *message.SlaveRegister:
 		m.mu.Lock()
+		repeated := m.conn == c // the first answer took more than a second
 		m.conn = c
 		m.mu.Unlock()
 		_ = c.Send(m.envelope(&message.SlaveRegistered{ID: "s-1"}))
-		m.register <- msg
+		if !repeated {
+			m.register <- msg
+		}
 	case *message.SlaveReregister:
 		if !msg.Last {
 			return
@@ -160,7 +164,7 @@ func take[T any](t testing.TB, what string, ch chan T) T {
 	select {
 	case v := <-ch:
 		return v
-	case <-time.After(30 * time.Second):
+	case <-time.After(testenv.Timeout):
 		require.Fail(t, "nothing came", what)
 		panic("unreachable")
 	}
@@ -173,6 +177,19 @@ func (m *scriptedMaster) state(task offer.TaskID, want offer.State) offer.Status
 	require.Equal(m.t, task, up.Status.TaskID)
 	require.Equal(m.t, want, up.Status.State, "%+v", up.Status)
 	return *up.Status
+}
+
+// states waits for the next update of each task, and requires its state. Updates of different tasks
+// come in any order, because each task's wait for its own acknowledgements.
+func (m *scriptedMaster) states(want map[offer.TaskID]offer.State) map[offer.TaskID]offer.Status {
+	m.t.Helper()
+	found, states := map[offer.TaskID]offer.Status{}, map[offer.TaskID]offer.State{}
+	for range want {
+		st := take(m.t, "an update", m.updates).Status
+		found[st.TaskID], states[st.TaskID] = *st, st.State
+	}
+	require.Equal(m.t, want, states, "%+v", found)
+	return found
 }
 
 func command(id offer.TaskID, line string) offer.Task {

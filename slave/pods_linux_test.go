@@ -60,6 +60,12 @@ func TestAMemberWithLimitsOfItsOwnIsKilledForMemoryAlone(t *testing.T) {
 		sized(member("friend", "echo asked", 10*time.Minute), "cpus:0.1;mem:64")))
 	m.send(groupOf(shared(sized(member("bystander", "echo asked", time.Second), "cpus:0.1;mem:64"))))
 	first := m.running(3)
+	for _, id := range []offer.TaskID{"friend", "bystander"} {
+		testenv.Eventually(t, "its trap is set", func() bool {
+			text, _ := os.ReadFile(file(id, "stdout"))
+			return len(text) > 0
+		})
+	}
 	require.NoError(t, child.Process.Signal(syscall.SIGKILL))
 	_ = child.Wait()
 	startChild(t, dir, m.address)
@@ -68,10 +74,9 @@ func TestAMemberWithLimitsOfItsOwnIsKilledForMemoryAlone(t *testing.T) {
 		require.True(t, p.Alive(), "%s goes on", id)
 	}
 	require.NoError(t, os.WriteFile(file("hog", "go"), nil, 0o644))
-	st := m.state("hog", offer.Failed)
+	st := m.states(map[offer.TaskID]offer.State{"hog": offer.Failed, "friend": offer.Killing})["hog"]
 	require.Equal(t, offer.ReasonContainerLimitationMemory, st.Reason)
 	require.Contains(t, st.Message, "memory limit of 40.0 MiB exceeded: usage ")
-	m.state("friend", offer.Killing)
 	testenv.Eventually(t, "the other member is asked to end", func() bool {
 		text, _ := os.ReadFile(file("friend", "stdout"))
 		return strings.HasSuffix(string(text), "asked\n")
@@ -131,11 +136,10 @@ func TestMembersThatShareAreHeldToTheirSum(t *testing.T) {
 	s = startSlave(t, cfg)
 	take(t, "a re-registration", m.register)
 	require.NoError(t, os.WriteFile(file("big", "go"), nil, 0o644))
-	st := m.state("big", offer.Failed)
+	st := m.states(map[offer.TaskID]offer.State{"big": offer.Failed, "calm": offer.Killing})["big"]
 	require.Equal(t, offer.ReasonContainerLimitationMemory, st.Reason)
 	require.Contains(t, st.Message, "memory limit of 96.0 MiB, which the group shares, exceeded: usage ")
 	require.Contains(t, st.Message, ", of which this task usage ")
-	m.state("calm", offer.Killing)
 	testenv.Eventually(t, "the other is asked to end", func() bool {
 		text, _ := os.ReadFile(file("calm", "stdout"))
 		return strings.HasSuffix(string(text), "asked\n")
