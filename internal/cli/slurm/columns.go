@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
@@ -33,8 +34,8 @@ type cell[T any] struct {
 const maxWidth = 9999
 
 var (
-	percentSyntax = pattern(`^%(\.?)(#|-?\d{0,4})([A-Za-z%])`)
-	fieldSyntax   = pattern(`^([^:]*)(?::(\.?)(\d{0,4})(\D.*)?)?$`)
+	percentSyntax = lazy.Regexp(`^%(\.?)(#|-?\d{0,4})([A-Za-z%])`)
+	fieldSyntax   = lazy.Regexp(`^([^:]*)(?::(\.?)(\d{0,4})(\D.*)?)?$`)
 )
 
 func namesOf[T any](columns []column[T]) (all []string) {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/meros-project/meros/internal/base/lazy"
 )
 
 // The limits of a host list.
@@ -13,8 +15,8 @@ const (
 )
 
 var (
-	hostRange  = pattern(`^(\d{1,9})(?:-(\d{1,9}))?$`)
-	hostNumber = pattern(`^(.*?)(\d{1,9})$`)
+	hostRange  = lazy.Regexp(`^(\d{1,9})(?:-(\d{1,9}))?$`)
+	hostNumber = lazy.Regexp(`^(.*?)(\d{1,9})$`)
 )
 
 // expandHosts reads a list such as "a[01-03,7],b".

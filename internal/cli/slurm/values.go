@@ -4,22 +4,16 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/offer"
 )
 
 // The errors of this file say what is allowed, and the caller adds the option and the value.
-
-// pattern compiles an expression at its first use: every process of the meros command has this package.
-func pattern(text string) func() *regexp.Regexp {
-	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
-}
 
 // atoi reads digits that a pattern has checked.
 func atoi(digits string) int {
@@ -68,7 +62,7 @@ func dateOr(t time.Time, none string) string {
 	return t.Local().Format(dateLayout)
 }
 
-var relativeSyntax = pattern(`^now(?:([+-]\d{1,9})([a-z]*))?$`)
+var relativeSyntax = lazy.Regexp(`^now(?:([+-]\d{1,9})([a-z]*))?$`)
 
 // parseDate reads a point in time. A time of day is the next one if ahead is set, and otherwise today's.
 func parseDate(text string, now time.Time, ahead bool) (time.Time, error) {
@@ -100,7 +94,7 @@ func parseDate(text string, now time.Time, ahead bool) (time.Time, error) {
 	return time.Time{}, errors.New("must be YYYY-MM-DD[THH:MM[:SS]], HH:MM[:SS], today, tomorrow, midnight, noon, or as in now+90 and now-2hours")
 }
 
-var sizeSyntax = pattern(`^(?i)(\d{1,9})(?:([kmgt])i?b?)?$`)
+var sizeSyntax = lazy.Regexp(`^(?i)(\d{1,9})(?:([kmgt])i?b?)?$`)
 
 const maxMegabytes = 1 << 30
 

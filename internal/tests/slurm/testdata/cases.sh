@@ -300,12 +300,12 @@ await test -s trapped
 try scancel $id
 
 ### scancel-waiting
-submit -H -J doomed --wrap true
-submit -H -J doomed --wrap true
-scancel -n doomed
+submit -H -J by-name --wrap true
+submit -H -J by-name --wrap true
+scancel -n by-name
 reaches CANCELLED
 recorded
-squeue -h -t all -n doomed -o '%i %t' | sort -n
+squeue -h -t all -n by-name -o '%i %t' | sort -n
 sacct -X -n -P -j $id -o jobid,exitcode,nodelist
 
 ### scancel-signal-script
