@@ -116,3 +116,38 @@ squeue -h -j $SLURM_JOB_ID -o %T; scontrol requeue $SLURM_JOB_ID; exec sleep 600
 	testenv.Eventually(t, "the job is cancelled", func() bool { return sh(ann, "sacct -nP -o state -j "+number) == "CANCELLED\n" })
 	assert.ErrorContains(t, ask(jobapi.OwnPath, own.Token, attempt, jobapi.OwnView), "the token is not")
 }
+
+// Only s1 gives tasks a /tmp of their own. Each node has its own default, unless the script has chosen.
+func TestSlurm_TemporaryDirectoryIsPrivate(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	c, _ := initCluster(t)
+	c.login()
+	dir, err := os.MkdirTemp("/var/tmp", "meros") // tasks share the temporary directory that has the work directory
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	require.NoError(t, os.Chmod(dir, 0o777|os.ModeSticky))
+	c.dir = dir
+	slave := c.printed[2]
+	for flags, ports := range map[string]string{"s1": "29721-29729", "s2 --shared-tmp": "29731-29739"} {
+		c.printed[2] = slave + " --hostname " + flags + " --resources file://" + writeTempFile(t, "cpus:2;mem:1024;ports:["+ports+"]")
+		c.join("slave")
+	}
+	bin := t.TempDir()
+	c.admin.must("slurm", "install", bin)
+	sh := func(line string) string {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*testenv.Timeout)
+		defer cancel()
+		cmd := exec.CommandContext(ctx, "sh", "-c", line)
+		cmd.Dir, cmd.Env = dir, slices.Concat(c.admin.env, []string{"PATH=" + bin + ":/usr/bin:/bin"})
+		out, _ := cmd.CombinedOutput()
+		return string(out)
+	}
+	testenv.Eventually(t, "both slaves have joined", func() bool { return sh("sinfo -h -o %N") == "s[1-2]\n" })
+	script := writeTempFile(t, `#!/bin/sh
+srun sh -c 'echo $SLURMD_NODENAME $TMPDIR | sed "s|$MESOS_SANDBOX|sandbox|"' | sort
+TMPDIR=/chosen srun printenv TMPDIR`)
+	for _, hosts := range []string{"s1,s2", "s2,s1"} {
+		assert.Equal(t, "s1 /tmp\ns2 sandbox\n/chosen\n/chosen\n", sh("sbatch -Q -W -o out -w "+hosts+" "+script+"; cat out"), hosts)
+	}
+}

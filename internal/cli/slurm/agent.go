@@ -207,6 +207,10 @@ func (a *agent) prepare(v variables, listener net.Listener) error {
 		delete(v, name)
 	}
 	maps.Copy(v, a.job.Ports)
+	if hasPrivateTmp(v["MESOS_SANDBOX"]) { // as in Slurm; a sandbox's path is too long for Unix sockets
+		v["TMPDIR"] = "/tmp"
+	}
+	v.set(temporaryVariable, v["TMPDIR"])
 	a.local = variables{jobFileVariable: path}
 	for name, value := range v {
 		if isLocal(name) && name != jobFileVariable {
@@ -219,6 +223,17 @@ func (a *agent) prepare(v variables, listener net.Listener) error {
 	a.local.set("SLURM_JOB_GPUS", v["CUDA_VISIBLE_DEVICES"])
 	go acceptLinks(listener, config, a.serve)
 	return nil
+}
+
+// hasPrivateTmp reports whether /tmp is a directory of the sandbox. Files in the host's /tmp would be
+// seen by other jobs, escape the disk limit and outlive the sandbox.
+func hasPrivateTmp(sandbox string) bool {
+	tmp, _ := os.Stat("/tmp") // SameFile is false for nil
+	entries, _ := os.ReadDir(sandbox)
+	return slices.ContainsFunc(entries, func(entry os.DirEntry) bool {
+		info, _ := entry.Info()
+		return os.SameFile(tmp, info)
+	})
 }
 
 // publish writes the job's file, and links the commands beside it. Whoever may read a task's output can

@@ -28,7 +28,7 @@ func (a *agent) runTask(l *link, r *taskRequest) {
 	if v[jobFileVariable] != a.local[jobFileVariable] { // srun is on another node
 		v["PATH"] = strings.TrimPrefix(v["PATH"], binDirectory(v[jobFileVariable])+":")
 		ownTemporary := v["TMPDIR"] // a directory that the script has chosen is kept
-		if strings.HasPrefix(ownTemporary, v["MESOS_SANDBOX"]) {
+		if ownTemporary == v[temporaryVariable] || strings.HasPrefix(ownTemporary, v["MESOS_SANDBOX"]) {
 			ownTemporary = ""
 		}
 		maps.DeleteFunc(v, func(name, _ string) bool { return isLocal(name) })

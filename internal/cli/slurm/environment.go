@@ -29,6 +29,8 @@ const (
 	rankVariable    = "MEROS_RANK"
 	specVariable    = "MEROS_SLURM_SPEC"
 	jobFileVariable = "MEROS_SLURM_JOB" // the path of a jobFile
+	// temporaryVariable has the node's default for TMPDIR.
+	temporaryVariable = "MEROS_SLURM_TMPDIR"
 
 	clusterName = "meros"
 	// noIndex is what Slurm writes for %a outside an array.
