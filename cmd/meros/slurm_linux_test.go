@@ -86,6 +86,7 @@ squeue -h -j $SLURM_JOB_ID -o %T; scontrol requeue $SLURM_JOB_ID; exec sleep 600
 	})
 	assert.Empty(t, sh(bob, "squeue -h; sacct -na; scancel "+number+"; scancel -u root"))
 	assert.Equal(t, number+" held R\n", sh(ann, "squeue -h -o '%i %j %t'"))
+	assert.Regexp(t, `held +`+number+` +running`, c.admin.must("batch"))
 	shown := sh(ann, "scontrol show job "+number) + c.admin.must("batch", "show", number, "--json") + c.admin.must("tasks", "--json")
 	assert.NotContains(t, shown, "sesame")
 	require.NoError(t, filepath.WalkDir(c.dir, func(path string, entry os.DirEntry, _ error) error {

@@ -47,9 +47,9 @@ func newBatchList(use, short string) *cobra.Command {
 		if more {
 			defer cmdutil.PrintNotice(cmd.ErrOrStderr(), "these are the first %d; --limit 0 lists all", len(found))
 		}
-		return cmdutil.PrintList(cmd, found, "JOB\tNAME\tSTATE\tSUBMITTED\tTIME\tEXIT\tNOTE", func(j jobapi.Job) []string {
-			return []string{j.ID, j.Name, string(j.State), batchTime(j.Submitted), cmdutil.OrDash(batchRunTime(&j)), cmdutil.OrDash(batchExit(&j)),
-				cmdutil.OrDash(strings.Join(strings.Fields(batchNote(&j)), " "))}
+		return cmdutil.PrintList(cmd, found, "JOB\tNAME\tNUMBER\tSTATE\tSUBMITTED\tTIME\tEXIT\tNOTE", func(j jobapi.Job) []string {
+			return []string{j.ID, j.Name, cmdutil.OrDash(batchNumber(&j)), string(j.State), batchTime(j.Submitted),
+				cmdutil.OrDash(batchRunTime(&j)), cmdutil.OrDash(batchExit(&j)), cmdutil.OrDash(strings.Join(strings.Fields(batchNote(&j)), " "))}
 		})
 	})
 	f.add(cmd)
@@ -57,6 +57,14 @@ func newBatchList(use, short string) *cobra.Command {
 	cmd.Flags().IntVar(&limit, "limit", 50, "the most jobs to list, or 0 for all")
 	cmdutil.AddJSON(cmd)
 	return cmd
+}
+
+// batchNumber is empty for a job of an older launcher, which gives none.
+func batchNumber(j *jobapi.Job) string {
+	if j.Number == 0 {
+		return ""
+	}
+	return strconv.FormatUint(j.Number, 10)
 }
 
 // batchNote says in one line how a job is doing.
@@ -90,11 +98,7 @@ func printBatchJob(cmd *cobra.Command, j jobapi.Job) error {
 	if !j.State.Ended() {
 		errorLabel = "Earlier error:"
 	}
-	number := ""
-	if j.Number != 0 { // an older launcher gives none
-		number = strconv.FormatUint(j.Number, 10)
-	}
-	rows := [][]string{{"Job:", j.ID}, {"Number:", number}, {"Name:", j.Name}, {"State:", string(j.State)}, {"Why:", j.Why},
+	rows := [][]string{{"Job:", j.ID}, {"Number:", batchNumber(&j)}, {"Name:", j.Name}, {"State:", string(j.State)}, {"Why:", j.Why},
 		{"Progress:", batchProgress(&j)},
 		{errorLabel, j.Error}, {"Exit status:", batchExit(&j)}, {"Command:", jobclient.ShortCommand(j.Command)}, {"Function:", j.Function},
 		{"Array:", batchRange(j.Array)}, {"Parent:", j.Parent}, {"After:", strings.Join(j.After, ", ")},
