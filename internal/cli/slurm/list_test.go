@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/master/client"
 )
 
 var testNow = time.Date(2026, 3, 1, 9, 0, 0, 0, time.Local)
@@ -32,6 +33,7 @@ func testCall(in io.Reader) (*call, *bytes.Buffer) {
 // A fakeLauncher lists its jobs three to a page, and records the changes that it is asked for.
 type fakeLauncher struct {
 	jobs      []job.Job
+	slaves    []client.Slave
 	mu        sync.Mutex
 	changes   []string
 	submitted job.Submission
@@ -46,7 +48,7 @@ func (f *fakeLauncher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case path == "/access/whoami":
 		fmt.Fprint(w, `{"name": "ann", "default_user": "~mapped"}`)
 	case path == "/slaves":
-		fmt.Fprint(w, `{}`)
+		_ = json.NewEncoder(w).Encode(map[string]any{"slaves": f.slaves})
 	case r.Method == http.MethodPost && path == "":
 		f.submitted = job.Submission{}
 		_ = json.NewDecoder(r.Body).Decode(&f.submitted)
@@ -142,6 +144,25 @@ func TestCommands_PrintAsSlurmDoes(t *testing.T) {
 	} {
 		assert.Equal(t, want, runLine(line), line)
 	}
+}
+
+func TestSacct_Long(t *testing.T) {
+	startFake(t)
+	assert.Equal(t, "1|1|longjobname12|batch|||||1|3|00:01:23|RUNNING|0:0|573M|cpu=3,mem=573M,node=1|cpu=3,mem=573M,node=1\n", runLine("sacct -lnP -j 1"))
+}
+
+func TestSinfo_ListsReasons(t *testing.T) {
+	f := startFake(t)
+	assert.Equal(t, "REASON               USER      TIMESTAMP           NODELIST\n", runLine("sinfo -R"))
+	f.mu.Lock()
+	f.slaves = []client.Slave{{Hostname: "s1", State: "connected"}, {Hostname: "s2", State: "unreachable", Since: testNow},
+		{Hostname: "s3", State: "connected", Drained: true, Attributes: map[string]any{partitionAttribute: "gpu"}},
+		{Hostname: "s4", State: "connected", Draining: true}, {Hostname: "s5", State: "connected", Deactivated: true}}
+	f.mu.Unlock()
+	assert.Equal(t, `Not responding       Unknown   2026-03-01T09:00:00 s2
+meros drain          Unknown   Unknown             s[3-4]
+meros deactivate     Unknown   Unknown             s5
+`, runLine("sinfo -hR"))
 }
 
 // A tool takes a job that is not listed for one that has ended.

@@ -12,9 +12,9 @@ import (
 )
 
 var sacctOptions = newOptions(`account|accounts,A= allclusters,L allocations,X allusers,a array brief,b clusters|cluster,M= delimiter= duplicates,D
-	endtime,E= format|fields,o= helpformat,e jobs,j= local name= noconvert nodelist,N= noheader,n parsable,p parsable2,P partition,r=
+	endtime,E= format|fields,o= helpformat,e jobs,j= local long,l name= noconvert nodelist,N= noheader,n parsable,p parsable2,P partition,r=
 	starttime,S= states|state,s= user|uid,u= verbose,v`, "federation qos,q= truncate,T units=",
-	"batch-script,B constraints,C= env-vars gid|group,g= json long,l ncpus,I= nnodes,i= reason,R= timelimit-max,K= timelimit-min,k= wckeys,W= yaml")
+	"batch-script,B constraints,C= env-vars gid|group,g= json ncpus,I= nnodes,i= reason,R= timelimit-max,K= timelimit-min,k= wckeys,W= yaml")
 
 // Those that are always empty describe steps, which have no rows here.
 var sacctColumns = []column[*row]{
@@ -83,6 +83,9 @@ func sacct(c *call) error {
 	fields := r.list("format")
 	if r.has("brief") {
 		fields = append([]string{"JobID", "State", "ExitCode"}, fields...)
+	} else if r.has("long") { // of Slurm's fields, those that exist here
+		fields = append(splitList("JobID,JobIDRaw,JobName,Partition,MaxVMSize,MaxRSS,AveRSS,AveCPU,NTasks,AllocCPUS,Elapsed,State,ExitCode,"+
+			"ReqMem,ReqTRES,AllocTRES"), fields...)
 	} else if len(fields) == 0 {
 		fields = splitList(cmp.Or(os.Getenv("SACCT_FORMAT"), "JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode"))
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-var sinfoOptions = newOptions(`all,a clusters|cluster,M= exact,e format,o= Format,O= hide local long,l noconvert Node,N nodes,n= noheader,h partition,p= responding,r
-	sort,S= states,t= summarize,s verbose,v`, "federation", "dead,d iterate,i= json list-reasons,R reservation,T yaml")
+var sinfoOptions = newOptions(`all,a clusters|cluster,M= exact,e format,o= Format,O= hide list-reasons,R local long,l noconvert Node,N nodes,n= noheader,h partition,p= responding,r
+	sort,S= states,t= summarize,s verbose,v`, "federation", "dead,d iterate,i= json reservation,T yaml")
 
 // A nodeGroup is the slaves of a partition that share a line. Its first slave stands for all.
 type nodeGroup struct {
@@ -83,6 +83,19 @@ func (g *nodeGroup) state() state {
 
 func available(s *client.Slave) bool {
 	return s.State == "connected" && !s.Draining && !s.Drained && !s.Deactivated
+}
+
+// reason says why the slaves take no jobs.
+func (g *nodeGroup) reason() string {
+	switch s := g.first(); {
+	case len(g.slaves) == 0 || available(s):
+		return "none"
+	case s.State != "connected":
+		return "Not responding"
+	case s.Draining || s.Drained:
+		return "meros drain"
+	}
+	return "meros deactivate"
 }
 
 // cpus and nodes count what is allocated, idle, neither, and in all.
@@ -160,13 +173,19 @@ var sinfoColumns = []column[*nodeGroup]{
 	{"l", "Time", "TIMELIMIT", 0, constant[*nodeGroup]("infinite")},
 	{"L", "DefaultTime", "DEFAULTTIME", 0, constant[*nodeGroup]("n/a")},
 	{"p", "PriorityTier", "PRIO_TIER", 0, constant[*nodeGroup]("1")},
-	{"E", "Reason", "REASON", 0, constant[*nodeGroup]("none")},
+	{"E", "Reason", "REASON", 0, (*nodeGroup).reason},
+	{"u", "User", "USER", 0, constant[*nodeGroup]("Unknown")},
+	{"H", "TimeStamp", "TIMESTAMP", 0, func(g *nodeGroup) string { return dateOr(g.first().Since, "Unknown") }},
 	{"V", "Cluster", "CLUSTER", 0, constant[*nodeGroup](clusterName)},
 }
 
 func sinfo(c *call) error {
 	r, format := &reader{options: c.options}, cmp.Or(os.Getenv("SINFO_FORMAT"), "%#P %.5a %.10l %.6D %.6t %N")
 	switch {
+	case r.has("list-reasons") && r.has("long"):
+		format = "%20E %12u %19H %6t %N"
+	case r.has("list-reasons"):
+		format = "%20E %9u %19H %N"
 	case r.has("summarize"):
 		format = "%#P %.5a %.10l %.16F %N"
 	case r.has("Node") && r.has("long"):
@@ -192,12 +211,13 @@ func sinfo(c *call) error {
 			if len(partitions) > 0 && !slices.Contains(partitions, p.partition) {
 				continue
 			}
-			if len(p.slaves) == 0 && !r.has("Node") {
+			if len(p.slaves) == 0 && !r.has("Node") && !r.has("list-reasons") {
 				lines = append(lines, p)
 			}
 			for _, s := range p.slaves {
 				one, key := &nodeGroup{p.partition, p.isDefault, []*client.Slave{s}}, ""
 				if len(hosts) > 0 && !slices.Contains(hosts, s.Hostname) || r.has("responding") && s.State != "connected" ||
+					r.has("list-reasons") && available(s) ||
 					len(wanted) > 0 && !slices.Contains(wanted, one.state().long) && !slices.Contains(wanted, one.state().short) {
 					continue
 				}

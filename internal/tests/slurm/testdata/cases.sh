@@ -373,6 +373,7 @@ sinfo | busy
 sinfo -o %P
 sinfo -a -o '%P %G %l %p %c %m'
 sinfo -h -N -o '%N %c %m'
+sinfo -R
 
 ### sacctmgr
 try sacctmgr -n -s list user nosuchuser format=account%20
