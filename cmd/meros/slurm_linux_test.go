@@ -63,7 +63,7 @@ srun sh -c 'exit $SLURM_PROCID' 2>/dev/null; echo $?`))
 	assert.Equal(t, "step\nscript\n0\n", run("", `trap 'echo script; exit' USR1
 srun sh -c 'trap "echo step; exit" USR1; scancel -s USR1 $SLURM_JOB_ID; sleep 600 & wait'
 scancel -b -s USR1 $SLURM_JOB_ID; sleep 600 & wait`))
-	assert.Regexp(t, `^RUNNING\n.*CANCELLED.*\nagain\n0\n$`, run("", `[ "$SLURM_RESTART_COUNT" ] && exec echo again
+	assert.Regexp(t, `^RUNNING\n.*CANCELLED.*\n(.*batch show.*\n)?again\n0\n$`, run("", `[ "$SLURM_RESTART_COUNT" ] && exec echo again
 squeue -h -j $SLURM_JOB_ID -o %T; scontrol requeue $SLURM_JOB_ID; exec sleep 600`))
 	assert.Equal(t, "1\n", run("", "srun --export=NONE true && kill -USR2 $$"))
 	assert.Equal(t, "FAILED|3:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nCOMPLETED|0:0\nFAILED|0:12\n", sh(ann, "sacct -nP -o state,exitcode"))

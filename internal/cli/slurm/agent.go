@@ -37,6 +37,7 @@ const repeatWindow = 10 * time.Second
 // An agent is the first process of one node of a job.
 type agent struct {
 	node      int
+	started   time.Time
 	job       jobFile
 	file      *os.File  // has job
 	directory string    // in the sandbox
@@ -52,7 +53,7 @@ type agent struct {
 }
 
 func newAgent(node int, directory string) *agent {
-	a := &agent{node: node, directory: directory, tasks: map[int]time.Time{}, gpuUsers: map[string]int{}}
+	a := &agent{node: node, started: time.Now(), directory: directory, tasks: map[int]time.Time{}, gpuUsers: map[string]int{}}
 	a.changed = sync.NewCond(&a.mu)
 	return a
 }
@@ -344,11 +345,11 @@ func (a *agent) relaySignals(signals <-chan os.Signal, ended <-chan struct{}, sc
 		number, _ := s.(syscall.Signal)
 		switch n := int(number); {
 		case n == sigTerm: // the supervisor sends it to the process group, which has the script
+			a.signalTasks(n)
 			if script != nil && !stopping {
-				fmt.Fprintf(script.Stderr, "meros: *** JOB %d ON %s CANCELLED AT %s ***\n", a.job.Number, a.job.Hosts[0], dateOr(time.Now(), ""))
+				fmt.Fprintln(script.Stderr, a.job.stopNotice(time.Since(a.started)))
 			}
 			stopping = true
-			a.signalTasks(n)
 		case n > stepSignals && n != scriptTerm:
 			a.signalTasks(n - stepSignals)
 		case script != nil && n == scriptTerm:

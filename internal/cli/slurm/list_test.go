@@ -9,7 +9,9 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,6 +49,8 @@ func (f *fakeLauncher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch cursor := atoi(q.Get("cursor")); {
 	case path == "/access/whoami":
 		fmt.Fprint(w, `{"name": "ann", "default_user": "~mapped"}`)
+	case r.URL.Path == launcherPath+job.OwnPath:
+		_ = json.NewEncoder(w).Encode(f.jobs[0])
 	case path == "/slaves":
 		_ = json.NewEncoder(w).Encode(map[string]any{"slaves": f.slaves})
 	case r.Method == http.MethodPost && path == "":
@@ -205,4 +209,25 @@ func TestScontrol_ExplainsAFileThatWasNotOpened(t *testing.T) {
 	failed := &startFake(t).jobs[1]
 	failed.Reason, failed.ExitStatus, failed.Error = job.ReasonExit, new(209), "exited with status 209"
 	assert.Contains(t, runLine("scontrol show job 2"), "SystemComment=the job could not open its files; meros logs b says why\n")
+}
+
+func TestStopNotice_GivesTheCause(t *testing.T) {
+	f := startFake(t)
+	own := jobFile{spec: spec{Masters: []string{os.Getenv("MEROS_MASTER")}}, Number: 1, Hosts: []string{"s1"}}
+	for _, c := range []struct {
+		reason     job.Reason
+		limit, age time.Duration
+		want       string
+	}{
+		{job.ReasonCancelled, time.Minute, time.Minute, " ON REQUEST ***"},
+		{job.ReasonRequeued, 0, 0, " DUE TO JOB REQUEUE ***"},
+		{"", time.Minute, 59 * time.Second, " DUE TO TIME LIMIT ***"},
+		{"", time.Hour, time.Minute, " ***\nmeros: for the cause, see meros batch show 1"},
+		{"", 0, time.Minute, " ***\nmeros: for the cause, see meros batch show 1"},
+	} {
+		f.mu.Lock()
+		f.jobs[0].Reason, f.jobs[0].Timeout = c.reason, job.Duration(c.limit)
+		f.mu.Unlock()
+		assert.Regexp(t, `^meros: \*\*\* JOB 1 ON s1 CANCELLED AT \S+`+regexp.QuoteMeta(c.want)+"$", own.stopNotice(c.age))
+	}
 }

@@ -69,6 +69,11 @@ func (c *call) connectFor(refs []ref, leaderWait time.Duration, do func() error)
 	if own == nil || len(refs) == 0 || slices.ContainsFunc(refs, func(r ref) bool { return !own.is(r) }) {
 		return c.connect(leaderWait, do)
 	}
+	return c.connectAs(own, leaderWait, do)
+}
+
+// connectAs is connect with a job's own token.
+func (c *call) connectAs(own *jobFile, leaderWait time.Duration, do func() error) error {
 	cfg := client.Config{Masters: own.Masters, TLSDomain: own.Domain, Insecure: own.CA == "", LeaderWait: leaderWait, AwaitRestart: true}
 	if own.CA != "" {
 		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool()}
@@ -90,6 +95,34 @@ func (c *call) connectFor(refs []ref, leaderWait time.Duration, do func() error)
 	}
 	c.jobs = jobclient.New(c.do)
 	return do()
+}
+
+const (
+	// causeWait is how long an agent asks why its job is stopped. It is part of the job's grace period.
+	causeWait = 2 * time.Second
+	// startSlack allows for the time from the start of a job's limit to that of its agent.
+	startSlack = 10 * time.Second
+)
+
+// stopNotice is the line for the output of a job that has got SIGTERM at this age. A signal has no
+// cause, so the launcher is asked. That learns of a time limit or a preemption only from the task's end.
+func (j *jobFile) stopNotice(age time.Duration) string {
+	notice := fmt.Sprintf("meros: *** JOB %d ON %s CANCELLED AT %s", j.Number, j.Hosts[0], dateOr(time.Now(), ""))
+	ctx, cancel := context.WithTimeout(context.Background(), causeWait)
+	defer cancel()
+	c, r := &call{ctx: ctx}, row{}
+	_ = c.connectAs(j, causeWait, func() error { // without an answer the cause is unknown
+		return c.do(ctx, http.MethodGet, "", nil, &r)
+	})
+	switch {
+	case r.Reason == job.ReasonCancelled:
+		return notice + " ON REQUEST ***"
+	case r.Reason == job.ReasonRequeued:
+		return notice + " DUE TO JOB REQUEUE ***"
+	case r.Timeout > 0 && age+startSlack >= time.Duration(r.Timeout):
+		return notice + " DUE TO TIME LIMIT ***"
+	}
+	return fmt.Sprintf("%s ***\nmeros: for the cause, see meros batch show %d", notice, j.Number)
 }
 
 // certificatesIn returns the certificates of a PEM file, without any key that it also has.
