@@ -60,8 +60,8 @@ func TestSlurm_TenantsOverTLS(t *testing.T) {
 echo in | srun -l sh -c 'echo $SLURMD_NODENAME $(cat)' | sort
 srun sh -c 'exit $SLURM_PROCID' 2>/dev/null; echo $?`))
 	assert.Equal(t, "29500\n29500\n29500\n0\n", run("-N 2 --export=ALL,PORT=29500", "echo $PORT; srun printenv PORT"))
-	assert.Equal(t, "step\nscript\n0\n", run("", `trap 'echo script; exit' USR1
-srun sh -c 'trap "echo step; exit" USR1; scancel -s USR1 $SLURM_JOB_ID; sleep 600 & wait'
+	assert.Equal(t, "step\nscript\n0\n", run("", `trap 'echo script; exit 0' USR1
+srun sh -c 'trap "echo step; exit 0" USR1; scancel -s USR1 $SLURM_JOB_ID; sleep 600 & wait'
 scancel -b -s USR1 $SLURM_JOB_ID; sleep 600 & wait`))
 	assert.Regexp(t, `^RUNNING\n.*CANCELLED.*\n(.*batch show.*\n)?again\n0\n$`, run("", `[ "$SLURM_RESTART_COUNT" ] && exec echo again
 squeue -h -j $SLURM_JOB_ID -o %T; scontrol requeue $SLURM_JOB_ID; exec sleep 600`))
