@@ -131,6 +131,30 @@ func TestACgroupThatCannotBeEmptiedIsReportedAndNotForgotten(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(root, "meros"))
 }
 
+// A lateKernel ends processes only at the second attempt to kill them.
+type lateKernel struct {
+	kernel
+	struck bool
+}
+
+func (k *lateKernel) write(path, value string) error {
+	if filepath.Base(path) == "cgroup.kill" && !k.struck {
+		k.struck = true
+		return nil
+	}
+	return k.kernel.write(path, value)
+}
+
+// On a busy machine the caller itself may not run until KillTimeout has passed.
+func TestKill_TriesOnceMoreAfterItsTimeout(t *testing.T) {
+	f, _ := second(t)
+	i := f.isolator(func(c *Config) { c.KillTimeout = time.Nanosecond })
+	require.NoError(t, i.Prepare(ctx, isolationtest.Spec(t, "c", "true"), &isolation.Plan{}))
+	require.NoError(t, i.Attach(ctx, "c", 1<<22))
+	i.kernel = &lateKernel{kernel: i.kernel}
+	require.NoError(t, i.Kill(ctx, "c"))
+}
+
 func TestAnOldKernelOfVersion2FreezesBeforeItKills(t *testing.T) {
 	f, root := second(t)
 	f.without = []string{"cgroup.kill", "memory.oom.group", "memory.swap.max", "memory.peak"}

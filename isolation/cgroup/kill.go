@@ -17,7 +17,7 @@ import (
 )
 
 // Kill implements isolation.Killer. No process can be started in the container from the first moment on; then all are killed while they
-// stand still, or by the kernel itself. It waits until they have ended, at most Config.KillTimeout.
+// stand still, or by the kernel itself. It waits until they have ended, for about Config.KillTimeout.
 func (i *Isolator) Kill(ctx context.Context, container string) error {
 	return i.kill(ctx, i.group(container))
 }
@@ -27,8 +27,6 @@ func (i *Isolator) kill(ctx context.Context, g group) error {
 	if err != nil || len(left) == 0 {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, i.cfg.KillTimeout)
-	defer cancel()
 	if dir, h := g.dir(pids); h != nil {
 		_ = i.kernel.write(filepath.Join(dir, "pids.max"), "0")
 	}
@@ -39,17 +37,18 @@ func (i *Isolator) kill(ctx context.Context, g group) error {
 			defer i.boundAgain(g)
 		}
 	}
-	for {
+	// The last round begins after the deadline: it may be the caller that has not run until then.
+	deadline := time.Now().Add(i.cfg.KillTimeout)
+	for last := false; ; last = time.Now().After(deadline) {
 		i.strike(ctx, g)
 		for wait := time.Millisecond; wait <= 64*time.Millisecond; wait *= 2 {
 			if left, err = g.processes(); err != nil || len(left) == 0 {
 				return err
 			}
-			select {
-			case <-time.After(wait):
-			case <-ctx.Done():
-				return fmt.Errorf("%d processes are still running (pids %v) in cgroup %s", len(left), left[:min(len(left), 5)], g.name)
-			}
+			pause(ctx, wait)
+		}
+		if last || ctx.Err() != nil {
+			return fmt.Errorf("%d processes are still running (pids %v) in cgroup %s", len(left), left[:min(len(left), 5)], g.name)
 		}
 	}
 }
