@@ -217,21 +217,19 @@ func TestAMemberOfAGroupWithLimitsOfItsOwnIsKilledAlone(t *testing.T) {
 func TestAGroupsQuotaIsSharedAndItsKillTakesNoTurns(t *testing.T) {
 	i := real(t)
 	loops := "while :; do :; done & while :; do :; done"
-	a := run(t, i, memberSpec(t, "a", loops, "cpus:0.2;mem:32", true))
-	run(t, i, memberSpec(t, "b", loops, "cpus:0.2;mem:32", true))
+	// A busy machine has this quota to spare. A higher weight instead would starve the caller of Kill.
+	a := run(t, i, memberSpec(t, "a", loops, "cpus:0.01;mem:32", true))
+	run(t, i, memberSpec(t, "b", loops, "cpus:0.01;mem:32", true))
 	dir := filepath.Dir(i.mustDir(t, "a", cpu))
-	for d := dir; d != i.with(cpu).mount; d = filepath.Dir(d) { // so that a busy machine does not hold them instead
-		i.favour(t, d)
-	}
 	testenv.Eventually(t, "together they reach it", func() bool {
 		stat, err := readTable(filepath.Join(dir, "cpu.stat"))
 		return err == nil && stat["nr_throttled"] > 2
 	})
-	require.EqualValues(t, 50_000, i.sharedNumber(t, "b", cpu, "cpu.cfs_quota_us"))
+	require.EqualValues(t, 12_000, i.sharedNumber(t, "b", cpu, "cpu.cfs_quota_us"))
 	stat, err := readTable(filepath.Join(dir, "s.a", "cpu.stat"))
 	require.NoError(t, err)
 	require.Zero(t, stat["nr_throttled"], "none has a quota of its own")
 	require.NoError(t, i.Kill(ctx, "a"))
 	require.Error(t, a.wait(t))
-	require.EqualValues(t, 50_000, i.sharedNumber(t, "b", cpu, "cpu.cfs_quota_us"), "the other is held as before")
+	require.EqualValues(t, 12_000, i.sharedNumber(t, "b", cpu, "cpu.cfs_quota_us"), "the other is held as before")
 }

@@ -328,24 +328,12 @@ func TestRoot_HasTheDefaultWeightWhateverTasksRequest(t *testing.T) {
 	require.Equal(t, 64*weight, i.number(t, "c", cpu, "cpu.shares"))
 }
 
-// favour gives a cgroup the largest part when there is not enough for all.
-func (i *Isolator) favour(t *testing.T, dir string) {
-	file, most := "cpu.shares", number(mostShares)
-	if i.with(cpu).version == 2 {
-		file, most = "cpu.weight", number(mostWeight)
-	}
-	require.NoError(t, i.kernel.write(filepath.Join(dir, file), most))
-}
-
 func TestATaskGetsTheCPUTimeOfItsQuota(t *testing.T) {
 	i := real(t)
 	spec := isolationtest.Spec(t, "c", "while :; do :; done & while :; do :; done")
-	spec.Resources = resource.Must("cpus:0.5;mem:64")
+	spec.Resources = resource.Must("cpus:0.125;mem:64") // so little that a busy machine has it to spare
 	run(t, i, spec)
-	dir, h := i.group("c").dir(cpu)
-	for _, d := range []string{dir, filepath.Join(h.mount, i.cfg.Root)} { // so that it is the quota that holds it, and not a busy machine
-		i.favour(t, d)
-	}
+	dir, _ := i.group("c").dir(cpu)
 	used := func() float64 {
 		u, err := i.Usage(ctx, "c")
 		require.NoError(t, err)
@@ -355,20 +343,15 @@ func TestATaskGetsTheCPUTimeOfItsQuota(t *testing.T) {
 		list, err := i.group("c").processes()
 		return err == nil && len(list) == 2 && used() > 0.05
 	})
-	ratio := 1.0
-	for range 5 { // a machine that stands still for a moment shows too much
-		before, start := used(), time.Now()
-		testenv.Eventually(t, "it has used most of a second", func() bool { return used()-before > 0.75 })
-		ratio = (used() - before) / time.Since(start).Seconds()
-		t.Logf("%.3f cpus used of 0.5", ratio)
-		if ratio < 0.6 {
-			break
-		}
-	}
-	require.Less(t, ratio, 0.6, "two loops that would take all they get")
-	stat, err := readTable(filepath.Join(dir, "cpu.stat"))
-	require.NoError(t, err)
-	require.Positive(t, stat["nr_throttled"])
+	// A pause of the machine can count as the task's time, which the kernel then takes back. So the
+	// ratio is over all the time since start, and a pause of this test can only lower it.
+	start := time.Now()
+	before := used()
+	testenv.Eventually(t, "two loops that would take all they get are held to the quota", func() bool {
+		stat, err := readTable(filepath.Join(dir, "cpu.stat"))
+		took := used() - before
+		return err == nil && stat["nr_throttled"] > 0 && took > 0.2 && took < 0.15*time.Since(start).Seconds()
+	})
 	least := used()
 	u, err := i.Usage(ctx, "c")
 	require.NoError(t, err)
