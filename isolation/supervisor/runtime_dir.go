@@ -109,14 +109,16 @@ func (r *Runner) openMemory() error {
 			return fmt.Errorf("runtime dir: %w", err)
 		}
 	}
-	links, _ := filepath.Glob(filepath.Join(filepath.Dir(r.cfg.Memory), "*", diskLink))
-	for _, link := range links {
-		to, err := os.Readlink(link)
+	parent := filepath.Dir(r.cfg.Memory)
+	others, _ := os.ReadDir(parent)
+	for _, other := range others {
+		dir := filepath.Join(parent, other.Name())
+		to, err := os.Readlink(filepath.Join(dir, diskLink))
 		if err != nil || !filepath.IsAbs(to) {
 			continue
 		}
-		if _, err = os.Lstat(to); errors.Is(err, fs.ErrNotExist) && !anyRunning(filepath.Dir(link)) {
-			removeUnlocked(filepath.Dir(link))
+		if _, err = os.Lstat(to); errors.Is(err, fs.ErrNotExist) && !anyRunning(dir) {
+			removeUnlocked(dir)
 		}
 	}
 	return nil
