@@ -147,6 +147,10 @@ type Config struct {
 	// not wait for a supervisor to start. One supervisor has room for 64. It is not used with a Runner.
 	// Defaults to 2; negative means none.
 	ReadySupervisors int
+	// SkipTrialLaunch lets the slave register without first starting a task to check the host. It is
+	// for tests with many slaves on one host. Repeated failed starts still lead to a trial launch.
+	// Defaults to false.
+	SkipTrialLaunch bool
 
 	// Executors accepts the connections of custom executors, which find its address in
 	// MEROS_EXECUTOR_SOCKET; the slave closes it. It is for a Runner whose executors live in this

@@ -88,6 +88,9 @@ func (s *Slave) tryLaunch(ctx context.Context, runner *supervisor.Runner, chain 
 	if !s.imagesOnly() {
 		s.trials.run = func(ctx context.Context) isolation.Event { return s.trial(ctx, runner, builtin) }
 	}
+	if s.cfg.SkipTrialLaunch {
+		return nil
+	}
 	switch ev := s.trial(ctx, runner, builtin); {
 	case ctx.Err() != nil:
 		return ctx.Err()

@@ -51,6 +51,15 @@ func TestTrialLaunch_OnlyALastingFaultStopsTheSlave(t *testing.T) {
 	}
 }
 
+func TestTrialLaunch_CanBeSkipped(t *testing.T) {
+	t.Parallel()
+	network := memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	startSlave(t, Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, SkipTrialLaunch: true,
+		Isolation: isolation.Chain{failingProcess{process.New(process.Config{}), errors.New("a lasting fault")}}})
+	take(t, "a registration", m.register)
+}
+
 func TestTrialLaunch_RootWithoutCapabilities(t *testing.T) {
 	t.Parallel()
 	testenv.Root(t)

@@ -227,8 +227,9 @@ func (c *Cluster) nodeConfig(i int) meros.Config {
 		cfg.Logger = c.cfg.Logger.With("node", i)
 	}
 	cfg.Slave.Hostname, cfg.Slave.Isolators, cfg.Slave.Sessions = name, []string{"process"}, true
-	cfg.Slave.ReadySupervisors = -1 // an idle process for each slave would dominate a large cluster
-	cfg.Slave.DiskHeadroom = -1     // keeps ended tasks' output on a nearly full disk
+	cfg.Slave.ReadySupervisors = -1   // an idle process for each slave would dominate a large cluster
+	cfg.Slave.DiskHeadroom = -1       // keeps ended tasks' output on a nearly full disk
+	cfg.Slave.SkipTrialLaunch = i > 0 // the first checks the host for all
 	if cfg.Slave.Resources = c.cfg.Resources; c.cfg.Resources.Empty() {
 		first := 31000 + i%300*100
 		cfg.Slave.Resources = resource.Must(fmt.Sprintf("cpus:4;mem:4096;disk:4096;ports:[%d-%d]", first, first+99))
