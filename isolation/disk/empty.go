@@ -84,6 +84,8 @@ func (e *emptying) folder(f *os.File, top bool) error {
 			case errors.Is(err, unix.ENOENT):
 			case top:
 				folders = append(folders, name)
+			case unix.Unlinkat(int(f.Fd()), name, unix.AT_REMOVEDIR) == nil: // cheaper than to move it
+				e.removed++
 			default:
 				e.up(int(f.Fd()), name)
 			}
