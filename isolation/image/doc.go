@@ -42,5 +42,6 @@
 //	names/HEX.json          the image that a reference last stood for, for pull policies
 //	refs/HEX.json           the image that a container uses; HEX follows from the container's ID
 //	roots/HEX/              a container's root directory, and what was written to it
+//	mountpoints/            the lowest layer of each root, with empty directories such as proc
 //	tmp/                    pulls in progress; emptied at the start
 package image

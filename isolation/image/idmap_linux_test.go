@@ -95,6 +95,29 @@ func TestIsolatorMapsUsersAndOwners(t *testing.T) {
 	})
 }
 
+func TestMountPointsLieBelowTheImage(t *testing.T) {
+	i := newIsolator(t, nil)
+	if i.copy != "" {
+		t.Skipf("no overlayfs: %s", i.copy)
+	}
+	chain := mappingChain(t, i)
+	spec, plan := isolationtest.Spec(t, "c", "true"), &isolation.Plan{}
+	made := map[string]*made{"latest": makeImage(nil, archive("sys own", "mnt/file own"))}
+	spec.Image = &offer.Image{Reference: "layout:" + layoutOf(t, made)}
+	require.NoError(t, chain.Prepare(ctx, spec, plan))
+	require.NoError(t, chain.Provide(ctx, spec, plan))
+	for _, dir := range []string{"/dev", "/proc", isolation.SandboxPath} {
+		require.Equal(t, [2]int{nobody, nobody}, ownerOf(t, plan.Rootfs, dir))
+	}
+	require.FileExists(t, plan.Rootfs+"/sys")
+	require.FileExists(t, plan.Rootfs+"/mnt/file")
+
+	require.NoError(t, os.WriteFile(plan.Rootfs+"/mnt/mesos/left", nil, 0o644))
+	require.NoError(t, chain.Cleanup(ctx, "c"))
+	require.NoFileExists(t, i.store.path(mountPointsName, "mnt/mesos/left"))
+	nothing(t, i)
+}
+
 // The way of kernels before Linux 6.15 works on later ones too.
 func TestMappingOfAttachedLayers(t *testing.T) {
 	i := newIsolator(t, nil)

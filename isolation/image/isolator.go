@@ -100,6 +100,9 @@ func New(cfg Config) (*Isolator, error) {
 	if cfg.Copy {
 		return i, nil
 	}
+	if err := makeMountPoints(i.store.path(mountPointsName)); err != nil {
+		return nil, fmt.Errorf("image: %w", err)
+	}
 	if i.copy, err = i.probe(); err != nil {
 		return nil, fmt.Errorf("image: %w", err)
 	}

@@ -41,6 +41,27 @@ func makeOverlay(layers []string, dir string) (*isolation.Overlay, error) {
 	return o, err
 }
 
+// mountPointsName is a layer in the store with the directories that every container mounts something
+// on. It lies below the image's layers, and saves making and removing them for each container.
+const mountPointsName = "mountpoints"
+
+// maxOverlayLayers is the kernel's limit.
+const maxOverlayLayers = 500
+
+func makeMountPoints(layer string) error {
+	for _, point := range []string{"/dev", "/proc", "/sys", isolation.SandboxPath} {
+		if err := os.MkdirAll(layer+point, 0o755); err != nil {
+			return err
+		}
+		for dir := layer + point; dir != layer; dir = filepath.Dir(dir) {
+			if err := os.Chmod(dir, 0o755); err != nil { // whatever the umask
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // stageUserLists copies an image's /etc/passwd and /etc/group into root, where its users are looked up
 // before the container mounts the overlay on top.
 func stageUserLists(layers []string, root string) error {
@@ -95,7 +116,11 @@ func (i *Isolator) provision(ctx context.Context, u *Unpacked, dir string, ids *
 			plan.Namespaces.Overlay = overlay
 			return stageUserLists(u.Layers, root)
 		}
-		mounted, err := i.mountOverlay(u, dir, ids)
+		layers := u.Layers
+		if plan.Namespaces != nil && len(layers) < maxOverlayLayers {
+			layers = append([]string{i.store.path(mountPointsName)}, layers...)
+		}
+		mounted, err := i.mountOverlay(layers, dir, ids)
 		if err != nil {
 			return err
 		}
@@ -150,15 +175,15 @@ func writeExecutables(ctx context.Context, dir string, write func() error) error
 }
 
 // mountOverlay mounts the layers, unless ids is set and overlayfs cannot map them.
-func (i *Isolator) mountOverlay(u *Unpacked, dir string, ids *isolation.IDMap) (mounted bool, err error) {
+func (i *Isolator) mountOverlay(layers []string, dir string, ids *isolation.IDMap) (mounted bool, err error) {
 	if ids == nil {
-		return true, mountLayers(u.Layers, dir, i.cfg.Store.Setuid)
+		return true, mountLayers(layers, dir, i.cfg.Store.Setuid)
 	}
 	m := i.mappingOf(*ids)
 	if m == nil {
 		return false, nil
 	}
-	return true, m.mount(i.store.path("layers"), u.Layers, dir, i.cfg.Store.Setuid)
+	return true, m.mount(i.cfg.Store.Dir, layers, dir, i.cfg.Store.Setuid)
 }
 
 // makeOpen makes a folder that others can look into, whatever the slave's mask is.
