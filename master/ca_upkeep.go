@@ -87,12 +87,16 @@ func (m *Master) keepAuthority(ctx context.Context) error {
 // revocation.
 func (m *Master) storeAuthority(ctx context.Context) error {
 	own, _ := m.pki.identity.State()
+	if it, ok := m.items().Get(authorityKind, ""); ok && m.pki.stored == [2]uint64{it.Version, uint64(own.Version)} {
+		return nil // decoding it takes milliseconds with a long list of revoked certificates
+	}
 	var committed ca.State
 	var version uint64
 	if it := getItem(m.items(), authorityKind, "", &committed); it != nil {
 		version = it.Version
 	}
 	if committed.Version >= own.Version {
+		m.pki.stored = [2]uint64{version, uint64(own.Version)}
 		return nil
 	}
 	changes := []registry.ItemChange{putItem(authorityKind, "", version, own)}
