@@ -52,3 +52,6 @@ func (m *Master) OfNextLevel(brought ...registry.OpKind) {
 
 // SlavesReached is the count of slaves in the evidence for a hand-over.
 func (m *Master) SlavesReached() int { return m.countSlaves() }
+
+// Registered counts the registry's slaves and items.
+func (m *Master) Registered() (slaves, items int) { return m.fsm.view().SlaveCount(), m.items().Len() }

@@ -2,6 +2,8 @@ package master_test
 
 import (
 	"context"
+	"crypto/tls"
+	"encoding/binary"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -28,6 +30,7 @@ type testSlave struct {
 	heard   func(message.Message) // told each message from the master; may be nil
 
 	attributes []offer.Attribute
+	tls        *tls.Config
 
 	mu      sync.Mutex
 	journal []slavecore.Record
@@ -47,7 +50,7 @@ func newSlave(t *testing.T, n transport.Network, name string, masters ...string)
 func (s *testSlave) run(ctx context.Context) {
 	core, err := slavecore.New(time.Now(), slavecore.Config{
 		Slave:  offer.Slave{Hostname: s.name, Attributes: s.attributes, Resources: resource.Must("cpus:4;mem:4096;ports:[31000-32000]")},
-		BootID: "b", Seed: rand.Uint64(), Nonce: offer.UUID{byte(rand.Uint32()), byte(rand.Uint32()), byte(rand.Uint32()), 1},
+		BootID: "b", Seed: rand.Uint64(), Nonce: offer.UUID(binary.BigEndian.AppendUint64(make([]byte, 8), rand.Uint64())),
 	}, s.journal)
 	require.NoError(s.t, err)
 	s.core = core
@@ -59,7 +62,7 @@ func (s *testSlave) run(ctx context.Context) {
 }
 
 func (s *testSlave) link(ctx context.Context) {
-	dialer := transport.Dialer{Network: s.network}
+	dialer := transport.Dialer{Network: s.network, TLS: s.tls}
 	detector := transport.Addresses(s.masters, dialer, nil)
 	defer detector.Close()
 	for ctx.Err() == nil {
