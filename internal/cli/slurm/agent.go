@@ -222,7 +222,18 @@ func (a *agent) prepare(v variables, listener net.Listener) error {
 	a.local.set("SLURM_CPUS_ON_NODE", a.job.CPUs[a.node])
 	a.local.set("SLURM_GPUS_ON_NODE", len(splitList(v["MEROS_GPUS"])))
 	a.local.set("SLURM_JOB_GPUS", v["CUDA_VISIBLE_DEVICES"])
-	go acceptLinks(listener, config, a.serve)
+	go func() {
+		for {
+			conn, err := listener.Accept()
+			if errors.Is(err, net.ErrClosed) {
+				return
+			} else if err != nil { // out of descriptors
+				time.Sleep(100 * time.Millisecond)
+				continue
+			}
+			go a.serve(tls.Server(conn, config))
+		}
+	}()
 	return nil
 }
 
@@ -416,6 +427,7 @@ func (a *agent) change(edit func()) {
 }
 
 func (a *agent) serve(conn *tls.Conn) {
+	defer conn.Close()
 	l := newLink(conn)
 	var r request
 	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))

@@ -1,10 +1,8 @@
 package slurm
 
 import (
-	"context"
 	"crypto/tls"
 	"encoding/json"
-	"errors"
 	"net"
 	"strings"
 	"sync"
@@ -13,14 +11,8 @@ import (
 	"github.com/meros-project/meros/internal/host/mpi"
 )
 
-const (
-	// handshakeTimeout is how long a connection may take to prove that it has the key.
-	handshakeTimeout = 30 * time.Second
-	// maxHandshakes bounds the unauthenticated connections of an agent, whose memory is the job's.
-	maxHandshakes = 128
-	// crowdedTimeout replaces handshakeTimeout when another connection needs the place.
-	crowdedTimeout = 5 * time.Second
-)
+// handshakeTimeout is how long a connection may take to prove that it has the key.
+const handshakeTimeout = 30 * time.Second
 
 // The messages between srun and the agents. They may be of different releases, so fields may be added
 // but not changed.
@@ -86,44 +78,6 @@ func networkOf(address string) string {
 		return "unix"
 	}
 	return "tcp"
-}
-
-// acceptLinks serves each connection that completes its handshake, until the listener is closed. A
-// burst waits in the listener's backlog: refusing it would fail a script that starts many steps at once.
-func acceptLinks(listener net.Listener, config *tls.Config, serve func(*tls.Conn)) {
-	var places [maxHandshakes]struct {
-		ended    <-chan struct{}
-		abort    func()
-		accepted time.Time
-	}
-	for i := 0; ; i = (i + 1) % len(places) {
-		raw, err := listener.Accept()
-		if errors.Is(err, net.ErrClosed) {
-			return
-		} else if err != nil { // out of descriptors
-			time.Sleep(100 * time.Millisecond)
-			continue
-		}
-		place := &places[i]
-		if place.abort != nil {
-			select {
-			case <-place.ended:
-			case <-time.After(crowdedTimeout - time.Since(place.accepted)):
-				place.abort()
-			}
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
-		place.ended, place.abort, place.accepted = ctx.Done(), cancel, time.Now()
-		go func() {
-			conn := tls.Server(raw, config)
-			defer conn.Close()
-			err := conn.HandshakeContext(ctx)
-			cancel()
-			if err == nil {
-				serve(conn)
-			}
-		}()
-	}
 }
 
 // dialAgent connects to an agent, and sends it a request.
