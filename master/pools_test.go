@@ -124,5 +124,9 @@ func TestPools_NoSlavesIsNoProblemWhileAPoolCanAddOne(t *testing.T) {
 
 		require.NoError(t, m.DeletePool(t.Context(), "p", pool.IfEmpty))
 		require.Equal(t, []string{"no-slaves meros"}, c.problems(leader))
+
+		def.Min = 1 // and its machine never registers
+		require.NoError(t, m.SetPool(t.Context(), def))
+		require.Equal(t, []string{"no-slaves meros"}, c.problems(leader))
 	})
 }

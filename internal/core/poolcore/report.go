@@ -86,7 +86,8 @@ func (p *group) failure(times int) failure {
 // ScaledToZero reports whether a pool has no slave by design, and would add one for waiting work.
 func (c *Core) ScaledToZero() bool {
 	return slices.ContainsFunc(c.pools, func(p *group) bool {
-		return !p.Deleting && !p.paused() && p.failure(problemAfter).text == "" &&
+		return p.def.Min == 0 && !p.Deleting && !p.paused() && p.failure(problemAfter).text == "" &&
+			slices.ContainsFunc(p.def.Types, func(t pool.Type) bool { return !c.now.Before(p.avoided[t.Name].until) }) &&
 			!slices.ContainsFunc(p.machines, func(m *machine) bool { return m.Phase == running && m.stays() })
 	})
 }
