@@ -91,9 +91,9 @@ func TestBatch(t *testing.T) {
 		dir := t.TempDir()
 		script := regexp.MustCompile("(?s)```bash\n(.*?)```").FindStringSubmatch(manualText(t, "docs/batch.md"))[1]
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "hello.sh"), []byte("\ufeff"+strings.ReplaceAll(script, "\n", "\r\n")), 0o600))
-		want := []string{`^hello\n$`, `job hello: succeeded\n$`, `^hello, world\n$`, `\nhello +hello.sh +1 +succeeded .* 0 +-\n`,
+		want := []string{`^hello\n$`, `job hello: succeeded\n$`, `^hello, world\n$`, `\nhello +hello.sh +succeeded .* 0 +1 +-\n`,
 			`^parts\n$`, `^report\n$`, `job parts: failed: 5/6 succeeded, 1 failed; see .*\nexit status 1$`,
-			`^JOB.*\nparts_4 +sh +\d+ +failed .* 1 +.*\n$`, `(?s)Parent: +parts\n.*\n2 +parts_4.2 +slave-1 `, `^retried members of parts: 1\n$`,
+			`^JOB.*\nparts_4 +sh +failed .* 1 +\d+ +.*\n$`, `(?s)Parent: +parts\n.*\n2 +parts_4.2 +slave-1 `, `^retried members of parts: 1\n$`,
 			`^later\nmeros: warning: job later waits until a slave joins: .*\n$`, `^job later is cancelled\n$`}
 		commands := commandsOf(t, "docs/batch.md")
 		require.Len(t, commands, len(want))

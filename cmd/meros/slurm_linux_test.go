@@ -86,7 +86,7 @@ squeue -h -j $SLURM_JOB_ID -o %T; scontrol requeue $SLURM_JOB_ID; exec sleep 600
 	})
 	assert.Empty(t, sh(bob, "squeue -h; sacct -na; scancel "+number+"; scancel -u root"))
 	assert.Equal(t, number+" held R\n", sh(ann, "squeue -h -o '%i %j %t'"))
-	assert.Regexp(t, `held +`+number+` +running`, c.admin.must("batch"))
+	assert.Regexp(t, `held +running .* `+number+` `, c.admin.must("batch"))
 	shown := sh(ann, "scontrol show job "+number) + c.admin.must("batch", "show", number, "--json") + c.admin.must("tasks", "--json")
 	assert.NotContains(t, shown, "sesame")
 	require.NoError(t, filepath.WalkDir(c.dir, func(path string, entry os.DirEntry, _ error) error {
@@ -116,6 +116,11 @@ squeue -h -j $SLURM_JOB_ID -o %T; scontrol requeue $SLURM_JOB_ID; exec sleep 600
 	assert.Empty(t, sh(ann, "scancel "+number))
 	testenv.Eventually(t, "the job is cancelled", func() bool { return sh(ann, "sacct -nP -o state -j "+number) == "CANCELLED\n" })
 	assert.ErrorContains(t, ask(jobapi.OwnPath, own.Token, attempt, jobapi.OwnView), "the token is not")
+
+	// The agent asks for the cause only briefly, so a busy machine may need a second try.
+	testenv.Eventually(t, "a job's output names the cause", func() bool {
+		return strings.Contains(run("", `[ "$SLURM_RESTART_COUNT" ] || { scontrol requeue $SLURM_JOB_ID; exec sleep 600; }`), "DUE TO JOB REQUEUE")
+	})
 }
 
 // Only s1 gives tasks a /tmp of their own. Each node has its own default, unless the script has chosen.

@@ -47,9 +47,9 @@ func newBatchList(use, short string) *cobra.Command {
 		if more {
 			defer cmdutil.PrintNotice(cmd.ErrOrStderr(), "these are the first %d; --limit 0 lists all", len(found))
 		}
-		return cmdutil.PrintList(cmd, found, "JOB\tNAME\tNUMBER\tSTATE\tSUBMITTED\tTIME\tEXIT\tNOTE", func(j jobapi.Job) []string {
-			return []string{j.ID, j.Name, cmdutil.OrDash(batchNumber(&j)), string(j.State), batchTime(j.Submitted),
-				cmdutil.OrDash(batchRunTime(&j)), cmdutil.OrDash(batchExit(&j)), cmdutil.OrDash(strings.Join(strings.Fields(batchNote(&j)), " "))}
+		return cmdutil.PrintList(cmd, found, "JOB\tNAME\tSTATE\tSUBMITTED\tTIME\tEXIT\tNUMBER\tNOTE", func(j jobapi.Job) []string {
+			return []string{j.ID, j.Name, string(j.State), batchTime(j.Submitted), cmdutil.OrDash(batchRunTime(&j)), cmdutil.OrDash(batchExit(&j)),
+				cmdutil.OrDash(batchNumber(&j)), cmdutil.OrDash(strings.Join(strings.Fields(batchNote(&j)), " "))}
 		})
 	})
 	f.add(cmd)
