@@ -30,7 +30,6 @@ type Isolator struct {
 	lacks       []string
 	swap        bool // can be limited
 	bandwidth   bool // cpu time can be bounded
-	countsKills bool // of processes, for lack of memory
 	defaultRoot bool // Config.Root was left to the isolator
 	// former has the Root of containers and groups that an earlier run made elsewhere, by their name.
 	former sync.Map
@@ -160,9 +159,6 @@ func (i *Isolator) look(g group) {
 	}
 	lack := func(format string, args ...any) { i.lacks = append(i.lacks, fmt.Sprintf(format, args...)) }
 	i.bandwidth = there(cpu, "cpu.cfs_quota_us", "cpu.max")
-	if dir, h := g.dir(memory); h != nil {
-		i.countsKills = h.version == 2 || countsKills(dir)
-	}
 	i.swap = there(memory, memoryFiles[1].swap, memoryFiles[2].swap)
 	switch {
 	case i.with(cpu) == nil:

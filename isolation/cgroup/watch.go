@@ -25,9 +25,6 @@ func (i *Isolator) Watch(ctx context.Context, container string) (isolation.Limit
 		return isolation.Limitation{}, ctx.Err()
 	}
 	m := &memoryOf{dir: dir, version: h.version, shared: g.shared}
-	if i.countsKills {
-		pause(ctx, watchAfter)
-	}
 	for ctx.Err() == nil {
 		if l, broken := m.ranOut(false); broken {
 			return l, nil
@@ -35,7 +32,7 @@ func (i *Isolator) Watch(ctx context.Context, container string) (isolation.Limit
 		m.await(ctx)
 		// The kernel notifies every container below the limit that was reached, which may be that of
 		// a group or of Root, before it has chosen one. Only its count says which.
-		if !i.countsKills {
+		if !m.counts() {
 			break
 		}
 		m.settle(ctx)
@@ -63,15 +60,19 @@ func (m *memoryOf) bounded() string {
 	return m.dir
 }
 
-// watchAfter is when a watch begins, so that short tasks do not pay for one. The kernel's count shows
-// an earlier kill then, or when the container ends.
-const watchAfter = 100 * time.Millisecond
+// notifyAfter is when the kernel is first asked to tell. Most containers that do not live longer have no reason to be told of: what happened to those
+// that do is seen then, or when they end.
+const notifyAfter = 20 * time.Millisecond
 
-// pause waits for d, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
+// pause waits; it reports false if ctx ended first.
+func pause(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
 	select {
-	case <-time.After(d):
+	case <-t.C:
+		return true
 	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -79,6 +80,9 @@ func pause(ctx context.Context, d time.Duration) {
 func (m *memoryOf) await(ctx context.Context) {
 	var told <-chan struct{}
 	if m.version == 1 {
+		if m.counts() && !pause(ctx, notifyAfter) {
+			return
+		}
 		var stop func()
 		told, stop = notify(m.dir) // nil where the kernel does not tell
 		defer stop()
@@ -113,14 +117,21 @@ func (m *memoryOf) settle(ctx context.Context) {
 		if _, broken := m.ranOut(false); broken {
 			return
 		}
-		pause(ctx, 5*time.Millisecond)
+		t := time.NewTimer(5 * time.Millisecond)
+		select {
+		case <-t.C:
+		case <-ctx.Done():
+			t.Stop()
+		}
 	}
 }
 
-// countsKills reports whether the kernel counts its kills in a memory cgroup. Before Linux 4.13,
-// version 1 does not.
-func countsKills(dir string) bool {
-	t, err := readTable(filepath.Join(dir, "memory.oom_control"))
+// counts reports whether the kernel counts whom it has killed. Old ones of version 1 do not.
+func (m *memoryOf) counts() bool {
+	if m.version == 2 {
+		return true
+	}
+	t, err := readTable(filepath.Join(m.dir, "memory.oom_control"))
 	_, has := t["oom_kill"]
 	return err != nil || has
 }
