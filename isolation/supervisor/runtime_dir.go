@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/isolation"
@@ -117,7 +118,7 @@ func (r *Runner) openMemory() error {
 		if err != nil || !filepath.IsAbs(to) {
 			continue
 		}
-		if _, err = os.Lstat(to); errors.Is(err, fs.ErrNotExist) && !anyRunning(dir) {
+		if _, err = os.Lstat(to); errors.Is(err, fs.ErrNotExist) && !anyNeeded(dir) {
 			removeUnlocked(dir)
 		}
 	}
@@ -135,10 +136,17 @@ func removeUnlocked(dir string) {
 	}
 }
 
-// anyRunning reports whether a container below dir may still be running.
-func anyRunning(dir string) bool {
+// keepOwnerless is how long an exit record outlasts a slave that seems removed. That slave may only have
+// stopped, and without the record it would report a finished task as lost.
+const keepOwnerless = 7 * 24 * time.Hour
+
+// anyNeeded reports whether a container below dir may still be running, or has ended recently.
+func anyNeeded(dir string) bool {
 	found, err := listContainers(dir)
 	for dir := range found {
+		if info, err := os.Stat(runPath(dir)); err == nil && time.Since(info.ModTime()) < keepOwnerless {
+			return true
+		}
 		var first process.ID
 		if err := readRecord(dir, processKind, &first); err == nil && first.Alive() || errors.Is(err, errDamaged) {
 			return true

@@ -217,7 +217,15 @@ func TestADirectoryInMemoryGoesWhenItsOwnerIsGoneAndNothingOfItRuns(t *testing.T
 	}
 	require.NoError(t, first.Signal(9))
 	testenv.Eventually(t, "it has ended", func() bool { return !first.Alive() })
+	endedDir := filepath.Join(ended, dirName("ended"))
+	testenv.Eventually(t, "its end is recorded", func() bool { return readRecord(endedDir, exitKind, new(exitReport)) == nil })
 	b.runtime = disk
+	b.openIn(filepath.Join(above, "mine"))
+	require.DirExists(t, endedDir, "its owner may only have stopped, in another mount namespace")
+	long := time.Now().Add(-keepOwnerless)
+	for _, dir := range []string{endedDir, filepath.Join(running, dirName("running"))} {
+		require.NoError(t, os.Chtimes(runPath(dir), long, long))
+	}
 	b.openIn(filepath.Join(above, "mine"))
 	require.NoDirExists(t, ended)
 	require.Len(t, namesIn(t, running), 1)
