@@ -15,7 +15,6 @@ import (
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/resource"
 )
 
 func newDeactivate() *cobra.Command {
@@ -125,7 +124,7 @@ so first make sure that none of them still runs. SLAVE is an id or a host name.`
 
 func newWeight() *cobra.Command {
 	cmd := cmdutil.ClientCommand("weight ROLE NUMBER", "Set a role's share relative to other roles", func(cmd *cobra.Command, c *client.Client, args []string) error {
-		n, err := resource.ParseScalar(args[1])
+		n, err := cmdutil.ParseAmount(args[1])
 		if err != nil || n == 0 {
 			return cmdutil.Usagef("weight: %q: must be a number above zero of at most three decimals, as in 1.5", args[1])
 		}

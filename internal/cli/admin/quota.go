@@ -141,7 +141,7 @@ func parseAmounts(flag, text string) (resource.Quantities, error) {
 	amounts := map[string]resource.Scalar{}
 	for _, part := range strings.Split(text, ";") {
 		name, number, _ := strings.Cut(part, ":")
-		n, err := resource.ParseScalar(number)
+		n, err := cmdutil.ParseAmount(number)
 		if _, twice := amounts[name]; err != nil || name == "" || twice {
 			return nil, cmdutil.BadFlag(flag, text, "must be amounts as in 'cpus:8;mem:4096', or none")
 		}

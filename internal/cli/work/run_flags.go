@@ -148,7 +148,7 @@ func (f *runFlags) spec(cmd *cobra.Command, args []string) (launcher.Task, error
 func (f *runFlags) task(args []string) (offer.Task, error) {
 	amounts := make([]resource.Resource, 0, 3)
 	for _, a := range []struct{ name, text string }{{resource.CPUs, f.cpus}, {resource.Mem, f.mem}, {resource.Disk, f.disk}} {
-		n, err := resource.ParseScalar(a.text)
+		n, err := cmdutil.ParseAmount(a.text)
 		if err != nil && a.name != resource.CPUs {
 			return offer.Task{}, cmdutil.BadFlag(a.name, a.text, "must be a number of MB with at most three decimals, or have a unit K, M, G or T, as in 512 or 1.5G")
 		}
