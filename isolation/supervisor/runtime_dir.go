@@ -142,8 +142,12 @@ const keepOwnerless = 7 * 24 * time.Hour
 
 // anyNeeded reports whether a container below dir may still be running, or has ended recently.
 func anyNeeded(dir string) bool {
-	found, err := listContainers(dir)
-	for dir := range found {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if !e.IsDir() {
+			continue
+		}
+		dir := filepath.Join(dir, e.Name())
 		if info, err := os.Stat(runPath(dir)); err == nil && time.Since(info.ModTime()) < keepOwnerless {
 			return true
 		}
