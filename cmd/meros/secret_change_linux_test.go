@@ -27,9 +27,9 @@ func startTenantWithMarathon(t *testing.T) cliUser {
 	tenant.must(splitWords(t, commands.FindString(admin.must("tenant", "add", "team-a", "--user", "nobody")))[1:]...)
 	token := strings.TrimSpace(admin.must("token", "create", "marathon", "--join", "--group", "framework"))
 	startNode(t, c.dir, "marathon", "marathon", "--http", ports[1], "--tls-dir", filepath.Join(c.dir, "marathon"), "--join-token", token)
-	testenv.Eventually(t, "Marathon leads", func() bool {
-		status, _ := tenant.request("GET", ports[1]+"/v2/apps", "")
-		return status == 200
+	testenv.Eventually(t, "the tenant reaches Marathon", func() bool {
+		_, err := tenant.try("apps")
+		return err == nil
 	})
 	return tenant
 }
