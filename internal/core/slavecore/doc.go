@@ -75,7 +75,7 @@
 //   - core.go: Step.
 //   - event.go: the events and effects.
 //   - timer.go: the timer heap.
-//   - record.go: the journal's records.
+//   - record_names.go: the journal's records, which package slaverecord defines.
 //   - task.go: the records of frameworks and tasks in memory.
 //   - ordered.go: a map in insertion order.
 //   - uuid.go: UUIDs and jitter.

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/core/slaverecord"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -61,10 +61,10 @@ func TestAJournalTellsHowItHasWrittenAStatus(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for range 100 {
 		st := random(&offer.Status{}, r).(*offer.Status)
-		plain, err := AppendRecord(nil, &slavecore.Updated{Framework: "f", Status: st})
+		plain, err := AppendRecord(nil, &slaverecord.Updated{Framework: "f", Status: st})
 		require.NoError(t, err)
 		var told string
-		b, err := AppendRecord(nil, &slavecore.Updated{Framework: "f", Status: st, Encoded: &told})
+		b, err := AppendRecord(nil, &slaverecord.Updated{Framework: "f", Status: st, Encoded: &told})
 		require.NoError(t, err)
 		require.Equal(t, plain, b)
 		require.NotEmpty(t, told)

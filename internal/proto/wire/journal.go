@@ -1,28 +1,28 @@
 package wire
 
 import (
-	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/core/slaverecord"
 	"github.com/meros-project/meros/offer"
 )
 
 // AppendRecord appends the encoding of one record of a slave's journal, [kind, [fields...]], to dst.
-func AppendRecord(dst []byte, r slavecore.Record) ([]byte, error) {
+func AppendRecord(dst []byte, r slaverecord.Record) ([]byte, error) {
 	w := NewWriter()
 	defer w.Close()
 	return w.Record(dst, r)
 }
 
 // DecodeRecord reads what AppendRecord wrote; b holds nothing else.
-func DecodeRecord(b []byte) (slavecore.Record, error) {
-	var r slavecore.Record
+func DecodeRecord(b []byte) (slaverecord.Record, error) {
+	var r slaverecord.Record
 	if err := read(b, Limits{}, func(c *codec) { c.journalRecord(&r) }); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
 
-func (c *codec) journalRecord(r *slavecore.Record) {
-	variant(c, "journal record", &journal, func(r slavecore.Record) uint8 { return uint8(r.RecordKind()) }, r)
+func (c *codec) journalRecord(r *slaverecord.Record) {
+	variant(c, "journal record", &journal, func(r slaverecord.Record) uint8 { return uint8(r.RecordKind()) }, r)
 }
 
 // launchedFor is the framework of a launch: the same, at the same place, for all tasks of one message.
@@ -39,19 +39,19 @@ func (c *codec) launchedFor(v **offer.Framework) {
 	always(c, v, (*codec).framework)
 }
 
-func line[T any](n int, f func(*codec, *T)) kind[slavecore.Record] {
-	return of[slavecore.Record](fields(n, f))
+func line[T any](n int, f func(*codec, *T)) kind[slaverecord.Record] {
+	return of[slaverecord.Record](fields(n, f))
 }
 
 // journal has the fields of each kind of journal record, in an order that only ever grows at the end.
-var journal = [256]kind[slavecore.Record]{
-	slavecore.RecordRegistered: line(3, func(c *codec, v *slavecore.Registered) {
+var journal = [256]kind[slaverecord.Record]{
+	slaverecord.RecordRegistered: line(3, func(c *codec, v *slaverecord.Registered) {
 		text(c, &v.Cluster)
 		c.slave(&v.Slave)
 		c.uuid(&v.Proof)
 	}),
-	slavecore.RecordReign: line(1, func(c *codec, v *slavecore.Reign) { number(c, &v.Reign) }),
-	slavecore.RecordLaunched: line(8, func(c *codec, v *slavecore.Launched) {
+	slaverecord.RecordReign: line(1, func(c *codec, v *slaverecord.Reign) { number(c, &v.Reign) }),
+	slaverecord.RecordLaunched: line(8, func(c *codec, v *slaverecord.Launched) {
 		c.launchedFor(&v.Framework)
 		text(c, &v.Role)
 		always(c, &v.Task, (*codec).task)
@@ -61,7 +61,7 @@ var journal = [256]kind[slavecore.Record]{
 		c.moment(&v.At)
 		number(c, &v.Members)
 	}),
-	slavecore.RecordUpdated: line(2, func(c *codec, v *slavecore.Updated) {
+	slaverecord.RecordUpdated: line(2, func(c *codec, v *slaverecord.Updated) {
 		text(c, &v.Framework)
 		at := len(c.out.b)
 		always(c, &v.Status, (*codec).status)
@@ -69,19 +69,19 @@ var journal = [256]kind[slavecore.Record]{
 			*v.Encoded = string(c.out.b[at:])
 		}
 	}),
-	slavecore.RecordAcked: line(3, func(c *codec, v *slavecore.Acked) {
+	slaverecord.RecordAcked: line(3, func(c *codec, v *slaverecord.Acked) {
 		text(c, &v.Framework)
 		text(c, &v.Task)
 		c.uuid(&v.UUID)
 	}),
-	slavecore.RecordResources: line(4, func(c *codec, v *slavecore.Resources) {
+	slaverecord.RecordResources: line(4, func(c *codec, v *slaverecord.Resources) {
 		c.resources(&v.Total)
 		text(c, &v.Framework)
 		c.operationStatus(&v.Status)
 		c.flag(&v.Acked)
 	}),
-	slavecore.RecordDraining: line(1, func(c *codec, v *slavecore.Draining) { optional(c, &v.Config, (*codec).drain) }),
-	slavecore.RecordExecutorStarted: line(7, func(c *codec, v *slavecore.ExecutorStarted) {
+	slaverecord.RecordDraining: line(1, func(c *codec, v *slaverecord.Draining) { optional(c, &v.Config, (*codec).drain) }),
+	slaverecord.RecordExecutorStarted: line(7, func(c *codec, v *slaverecord.ExecutorStarted) {
 		c.framework(&v.Framework)
 		text(c, &v.Role)
 		c.executor(&v.Executor)
@@ -90,17 +90,17 @@ var journal = [256]kind[slavecore.Record]{
 		c.resources(&v.Volumes)
 		c.flag(&v.Begun)
 	}),
-	slavecore.RecordExecutorEnded: line(2, func(c *codec, v *slavecore.ExecutorEnded) {
+	slaverecord.RecordExecutorEnded: line(2, func(c *codec, v *slaverecord.ExecutorEnded) {
 		text(c, &v.Framework)
 		text(c, &v.Executor)
 	}),
-	slavecore.RecordBoot: line(1, func(c *codec, v *slavecore.Boot) { text(c, &v.ID) }),
-	slavecore.RecordReadied: line(3, func(c *codec, v *slavecore.Readied) {
+	slaverecord.RecordBoot: line(1, func(c *codec, v *slaverecord.Boot) { text(c, &v.ID) }),
+	slaverecord.RecordReadied: line(3, func(c *codec, v *slaverecord.Readied) {
 		text(c, &v.Framework)
 		text(c, &v.Task)
 		c.flag(&v.Ready)
 	}),
-	slavecore.RecordKilled: line(4, func(c *codec, v *slavecore.Killed) {
+	slaverecord.RecordKilled: line(4, func(c *codec, v *slaverecord.Killed) {
 		text(c, &v.Framework)
 		text(c, &v.Task)
 		optional(c, &v.Policy, (*codec).killPolicy)

@@ -12,7 +12,7 @@ import (
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
-	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/core/slaverecord"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -57,7 +57,7 @@ func families() []family {
 			func(v any) ([]byte, error) { return AppendSnapshotRecord(nil, v.(registry.Record)) },
 			func(b []byte) (any, error) { return DecodeSnapshotRecord(b) }},
 		{"journal", makers(&journal),
-			func(v any) ([]byte, error) { return AppendRecord(nil, v.(slavecore.Record)) },
+			func(v any) ([]byte, error) { return AppendRecord(nil, v.(slaverecord.Record)) },
 			func(b []byte) (any, error) { return DecodeRecord(b) }},
 		{"event", makers(&events),
 			func(v any) ([]byte, error) { return AppendEvent(nil, byValue(v.(mastercore.Event))) },

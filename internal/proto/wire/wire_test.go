@@ -58,7 +58,7 @@ func declared(t *testing.T, dir, method string) []string {
 
 func TestEveryKindHasACodec(t *testing.T) {
 	methods := map[string][2]string{"message": {"../../core/message", "Kind"}, "command": {"../../core/registry", "OpKind"},
-		"snapshot": {"../../core/registry", "RecordKind"}, "journal": {"../../core/slavecore", "RecordKind"},
+		"snapshot": {"../../core/registry", "RecordKind"}, "journal": {"../../core/slaverecord", "RecordKind"},
 		"event": {"../../core/masterevent", "event"}}
 	for _, f := range families() {
 		var have []string

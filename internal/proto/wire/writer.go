@@ -2,7 +2,7 @@ package wire
 
 import (
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/core/slaverecord"
 )
 
 // A Writer encodes many values one after the other, for less than the Append functions do. It is for one goroutine.
@@ -33,7 +33,7 @@ func (w Writer) Message(dst []byte, m message.Message) ([]byte, error) {
 }
 
 // Record is AppendRecord.
-func (w Writer) Record(dst []byte, r slavecore.Record) ([]byte, error) {
+func (w Writer) Record(dst []byte, r slaverecord.Record) ([]byte, error) {
 	w.c.out.b = dst
 	w.c.journalRecord(&r)
 	return w.written(dst)

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/core/slaverecord"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -15,13 +15,13 @@ import (
 func TestAWriterWritesWhatTheAppendFunctionsDo(t *testing.T) {
 	one, other := resource.Must("cpus:1;mem:32"), resource.Must("cpus:2;mem:32;ports:[1-9]")
 	fw, next := &offer.Framework{ID: "f-1", Name: "a"}, &offer.Framework{ID: "f-1", Name: "b"}
-	var records []slavecore.Record
+	var records []slaverecord.Record
 	for i, with := range []struct {
 		r resource.Resources
 		f *offer.Framework
 	}{{one, fw}, {one, fw}, {one[:1], fw}, {other, fw}, {nil, next}, {other, next}, {one, fw}, {one, fw}} {
 		task := &offer.Task{ID: offer.TaskID("task-" + string(rune('a'+i))), Resources: with.r}
-		records = append(records, &slavecore.Launched{Framework: with.f, Role: "*", Task: task, Container: "c"}, &slavecore.Reign{Reign: uint64(i)})
+		records = append(records, &slaverecord.Launched{Framework: with.f, Role: "*", Task: task, Container: "c"}, &slaverecord.Reign{Reign: uint64(i)})
 	}
 	w := NewWriter()
 	for _, r := range records {
@@ -55,5 +55,5 @@ func TestAWriterWritesWhatTheAppendFunctionsDo(t *testing.T) {
 	require.NoError(t, err)
 	r, err := DecodeRecord(b)
 	require.NoError(t, err)
-	require.Equal(t, resource.Scalar(5000), r.(*slavecore.Launched).Task.Resources[0].Scalar)
+	require.Equal(t, resource.Scalar(5000), r.(*slaverecord.Launched).Task.Resources[0].Scalar)
 }

@@ -17,6 +17,15 @@ func TestLinking_OnlyMastersHaveTheMastersCore(t *testing.T) {
 	}
 }
 
+func TestLinking_OnlySlavesHaveTheSlavesCore(t *testing.T) {
+	const core = "internal/core/slavecore"
+	files := tree(t)
+	require.NotEmpty(t, reaches(files, "slave", core))
+	for _, from := range []string{"master", "framework", "framework/executor", "framework/launcher", "master/client"} {
+		assert.Empty(t, reaches(files, from, core))
+	}
+}
+
 func TestLinking_TheProductHasNoPlantedBugs(t *testing.T) {
 	const plants = "internal/sim/plants"
 	files := tree(t)

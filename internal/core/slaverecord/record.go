@@ -1,4 +1,6 @@
-package slavecore
+// Package slaverecord defines the records of a slave's journal. They are apart from slavecore so
+// that package wire can encode them without linking the slave's core into every client.
+package slaverecord
 
 import (
 	"time"
