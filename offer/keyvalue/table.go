@@ -3,15 +3,14 @@ package keyvalue
 import (
 	"strings"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
 // A Table is the contents of a store. The zero value is empty. It belongs to one goroutine; copies are independent of each other and cost
 // nothing to make.
 type Table struct {
-	entries  btree.Map[string, version]
+	entries  ordered.Map[string, version] // nil until the first write
 	revision uint64
 	bytes    int64
 }
@@ -23,8 +22,21 @@ type version struct {
 }
 
 // Copy returns a table with the same contents.
+//
+//go:noinline
 func (t *Table) Copy() *Table {
-	return &Table{entries: *t.entries.Copy(), revision: t.revision, bytes: t.bytes}
+	out := *t
+	if t.entries != nil {
+		out.entries = ordered.Copy(t.entries)
+	}
+	return &out
+}
+
+// prepareWrite creates the entries of a zero Table.
+func (t *Table) prepareWrite() {
+	if t.entries == nil {
+		t.entries = ordered.NewMap[string, version]()
+	}
 }
 
 // Revision is that of the last commit; 0 before the first.
@@ -34,13 +46,19 @@ func (t *Table) Revision() uint64 { return t.revision }
 func (t *Table) Bytes() int64 { return t.bytes }
 
 // Len is the number of entries.
-func (t *Table) Len() int { return t.entries.Len() }
+func (t *Table) Len() int {
+	if t.entries == nil {
+		return 0
+	}
+	return t.entries.Len()
+}
 
 func charge(key string, value []byte) int64 { return int64(len(key) + len(value) + Overhead) }
 
 // Commit makes all changes, which Check has passed, or none. The table may have room bytes more afterwards; a commit that makes it no fuller is
 // always made. It keeps the values.
 func (t *Table) Commit(changes []Change, room int64) Outcome {
+	t.prepareWrite()
 	if mayFail(changes, room) {
 		if refused := t.judge(changes, room); refused.Reason != offer.ReasonNone {
 			return refused
@@ -99,6 +117,7 @@ func (t *Table) Resume(revision uint64) { t.revision = revision }
 
 // Load puts an entry back as it was.
 func (t *Table) Load(e Entry) {
+	t.prepareWrite()
 	if old, there := t.entries.Set(e.Key, version{e.Value, e.Revision}); there {
 		t.bytes -= charge(e.Key, old.value)
 	}
@@ -107,6 +126,9 @@ func (t *Table) Load(e Entry) {
 
 // Scan calls f for the entries whose keys begin with prefix, from the key from on, in order, until it returns false.
 func (t *Table) Scan(prefix, from string, f func(Entry) bool) {
+	if t.entries == nil {
+		return
+	}
 	t.entries.Ascend(max(prefix, from), func(key string, v version) bool {
 		return strings.HasPrefix(key, prefix) && f(Entry{Key: key, Value: v.value, Revision: v.revision})
 	})

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tidwall/btree"
+	"github.com/meros-project/meros/internal/base/ordered"
 )
 
 // Config of a Core.
@@ -131,7 +131,7 @@ type Core struct {
 	rows              int             // stored history rows of all jobs
 	maxRows           int             // Config.MaxRows, or fewer while the store is short of room
 	runs              map[string]*run // by the id of the task: submitted and later
-	timers            *btree.BTreeG[*job]
+	timers            ordered.Tree[*job]
 	touched           []*job
 	deleted           map[string]int64 // deletion times of recently deleted jobs
 	deletionsPrunedAt int64            // deleted may lack the deletions up to this time
@@ -144,12 +144,13 @@ type Core struct {
 func New(cfg Config) *Core {
 	c := &Core{cfg: cfg.withDefaults(), jobs: map[string]*job{}, runs: map[string]*run{}, deleted: map[string]int64{}}
 	c.maxRows = c.cfg.MaxRows
-	c.timers = btree.NewBTreeGOptions(func(a, b *job) bool {
+	c.failures.byRole = ordered.NewMap[string, ordered.Set[string]]()
+	c.timers = ordered.NewTree(func(a, b *job) bool {
 		if a.wakeAt != b.wakeAt {
 			return a.wakeAt < b.wakeAt
 		}
 		return a.def.Name < b.def.Name
-	}, btree.Options{NoLocks: true})
+	})
 	return c
 }
 

@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/framework/internal/fair"
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -17,8 +16,8 @@ func (Problems) effect() {}
 
 // failures are the jobs whose last run has failed.
 type failures struct {
-	byJob    map[string]failure                    // looked up
-	byRole   btree.Map[string, *btree.Set[string]] // the names in byJob
+	byJob    map[string]failure                       // looked up
+	byRole   ordered.Map[string, ordered.Set[string]] // the names in byJob
 	changed  bool
 	reported []offer.Problem
 }
@@ -44,7 +43,7 @@ func (f *failures) set(j *Job, reason string) {
 	f.remove(j.Name)
 	names, ok := f.byRole.Get(j.Role)
 	if !ok {
-		names = &btree.Set[string]{}
+		names = ordered.NewSet[string]()
 		f.byRole.Set(j.Role, names)
 	}
 	names.Insert(j.Name)
@@ -76,7 +75,7 @@ func (c *Core) reportFailures() {
 	}
 	f.changed = false
 	var groups [][]*job
-	f.byRole.Scan(func(_ string, names *btree.Set[string]) bool {
+	f.byRole.Scan(func(_ string, names ordered.Set[string]) bool {
 		var jobs []*job
 		names.Scan(func(name string) bool {
 			if j := c.jobs[name]; j != nil {

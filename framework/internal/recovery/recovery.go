@@ -7,8 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -67,10 +66,15 @@ func (r Reports) Add(st *offer.Status) {
 	}
 }
 
-// Drains are the slaves that are being drained. The zero value is ready.
+// Drains are the slaves that are being drained.
 type Drains struct {
-	confirmed btree.Map[offer.SlaveID, bool]
+	confirmed ordered.Map[offer.SlaveID, bool]
 }
+
+// NewDrains returns an empty Drains.
+//
+//go:noinline
+func NewDrains() Drains { return Drains{confirmed: ordered.NewMap[offer.SlaveID, bool]()} }
 
 // Has reports whether a slave is being drained.
 func (d *Drains) Has(slave offer.SlaveID) bool {

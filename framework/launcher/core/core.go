@@ -4,8 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -24,15 +23,15 @@ type Core struct {
 	tasks         map[offer.TaskID]*member // by submitted id
 	attempts      map[offer.TaskID]*member // by the id of the live attempt, where it is not the submitted one
 	replaced      map[offer.TaskID]*replacedAttempt
-	replacedOrder *btree.BTreeG[*replacedAttempt] // in the order in which they were given up
+	replacedOrder ordered.Tree[*replacedAttempt] // in the order in which they were given up
 	sets          map[string]*set
 	classes       map[string]*class
 	rules         map[Constraint]*rule
 	backoffs      map[string]*backoff
-	backoffExpiry *btree.BTreeG[*backoff]
-	queue         *btree.BTreeG[queueEntry] // units that wait, the most urgent first
-	timers        *btree.BTreeG[unitTimer]  // the next first
-	slaves        map[offer.SlaveID]int     // how many attempts run on each
+	backoffExpiry ordered.Tree[*backoff]
+	queue         ordered.Tree[queueEntry] // units that wait, the most urgent first
+	timers        ordered.Tree[unitTimer]  // the next first
+	slaves        map[offer.SlaveID]int    // how many attempts run on each
 	wipes         map[offer.TaskID]*wipe
 
 	endsKept      bool // see Subscribed
@@ -68,11 +67,10 @@ func New(cfg Config) (*Core, error) {
 		attempts: map[offer.TaskID]*member{}, replaced: map[offer.TaskID]*replacedAttempt{}, sets: map[string]*set{}, classes: map[string]*class{}, rules: map[Constraint]*rule{},
 		backoffs: map[string]*backoff{}, slaves: map[offer.SlaveID]int{}, wipes: map[offer.TaskID]*wipe{},
 		records: map[offer.SlaveID]*slaveRecord{}, lineages: map[string][]*history{}}
-	options := btree.Options{NoLocks: true}
-	c.replacedOrder = btree.NewBTreeGOptions(lessReplaced, options)
-	c.backoffExpiry = btree.NewBTreeGOptions(lessBackoff, options)
-	c.queue = btree.NewBTreeGOptions(queueEntry.before, options)
-	c.timers = btree.NewBTreeGOptions(unitTimer.before, options)
+	c.replacedOrder = ordered.NewTree(lessReplaced)
+	c.backoffExpiry = ordered.NewTree(lessBackoff)
+	c.queue = ordered.NewTree(queueEntry.before)
+	c.timers = ordered.NewTree(unitTimer.before)
 	c.pool.reset()
 	c.demands.init()
 	for _, name := range c.cfg.Roles {

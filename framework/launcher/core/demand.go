@@ -6,8 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -61,18 +60,17 @@ type demands struct {
 	enabled  bool
 	serial   uint64
 	byID     map[offer.DemandID]*demand
-	declared *btree.BTreeG[*demand]
-	backlog  *btree.BTreeG[*demand] // could be declared, but there is no room
-	dirty    []*demand              // changed since they were last sent to the master
-	delayed  []*demand              // in the order of notBefore
+	declared ordered.Tree[*demand]
+	backlog  ordered.Tree[*demand] // could be declared, but there is no room
+	dirty    []*demand             // changed since they were last sent to the master
+	delayed  []*demand             // in the order of notBefore
 	withdraw []offer.DemandID
 }
 
 func (all *demands) init() {
-	options := btree.Options{NoLocks: true}
 	all.byID = map[offer.DemandID]*demand{}
-	all.declared = btree.NewBTreeGOptions((*demand).before, options)
-	all.backlog = btree.NewBTreeGOptions((*demand).before, options)
+	all.declared = ordered.NewTree((*demand).before)
+	all.backlog = ordered.NewTree((*demand).before)
 }
 
 func (all *demands) touch(d *demand) {

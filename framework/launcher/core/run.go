@@ -4,8 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -29,10 +28,10 @@ type run struct {
 // A roleIndex indexes the slots of one role by their free resources.
 type roleIndex struct {
 	all     *tree
-	fields  []*fieldIndex        // one for each field that a rule has named
-	byScore *btree.BTreeG[*slot] // nil until a class needs it
-	used    *btree.BTreeG[*slot] // the slots on slaves that run tasks of this framework
-	full    vector               // the maximum of each dimension, for scores
+	fields  []*fieldIndex       // one for each field that a rule has named
+	byScore ordered.Tree[*slot] // nil until a class needs it
+	used    ordered.Tree[*slot] // the slots on slaves that run tasks of this framework
+	full    vector              // the maximum of each dimension, for scores
 }
 
 // A fieldIndex divides the slots of a role by the value of one field that constraints name.
@@ -333,8 +332,7 @@ func (f *roleIndex) buildOrders(c *Core) {
 	if f.byScore != nil {
 		return
 	}
-	options := btree.Options{NoLocks: true}
-	f.byScore, f.used = btree.NewBTreeGOptions(lessScore, options), btree.NewBTreeGOptions(lessScore, options)
+	f.byScore, f.used = ordered.NewTree(lessScore), ordered.NewTree(lessScore)
 	for _, s := range f.all.slots {
 		f.order(c, s)
 	}

@@ -4,10 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/base/ordered"
 )
 
 // An app holds the versions and instances of one app or pod ID. Its counts always equal the number
@@ -23,11 +22,11 @@ type app struct {
 	minRunning int         // of the disruption budget that was declared last
 	deployment *deployment // that locks the app; nil if there is none
 
-	instances btree.Map[uint64, *instance] // in creation order
-	counts    [classes]int                 // of instances, by class
-	replaced  []*instance                  // were unreachable, and are killed once replacements are available
-	template  launcher.Task                // an instance of want
-	templated *version                     // the version that template was built from
+	instances ordered.Map[uint64, *instance] // in creation order
+	counts    [classes]int                   // of instances, by class
+	replaced  []*instance                    // were unreachable, and are killed once replacements are available
+	template  launcher.Task                  // an instance of want
+	templated *version                       // the version that template was built from
 
 	delay        time.Duration  // the current backoff; zero if there is none
 	backoffUntil time.Time      // no instance starts before this time

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
@@ -455,7 +456,7 @@ func (c *Core) applyChange(h *change) {
 func (c *Core) appOf(id string) *app {
 	a, ok := c.apps.Get(id)
 	if !ok {
-		a = &app{id: id, want: noVersion}
+		a = &app{id: id, want: noVersion, instances: ordered.NewMap[uint64, *instance]()}
 		c.apps.Set(id, a)
 	}
 	return a

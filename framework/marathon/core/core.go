@@ -5,10 +5,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -21,10 +20,10 @@ type Core struct {
 	seq uint64
 
 	loaded      bool
-	apps        btree.Map[string, *app]           // by ID, including deleted apps that still have versions
-	groups      btree.Map[string, []groupVersion] // ascending, including deleted groups
-	roots       []spec.Time                       // the root group's versions, ascending
-	last        spec.Time                         // the highest version so far
+	apps        ordered.Map[string, *app]           // by ID, including deleted apps that still have versions
+	groups      ordered.Map[string, []groupVersion] // ascending, including deleted groups
+	roots       []spec.Time                         // the root group's versions, ascending
+	last        spec.Time                           // the highest version so far
 	instances   map[string]*instance
 	parts       map[string]*part // pod containers by task ID
 	deployments []*deployment    // in the order in which they began
@@ -42,7 +41,7 @@ type Core struct {
 	batch   batch                       // the launcher's uncommitted outcomes
 	full    bool                        // the last commit failed for lack of space
 	expired []Change                    // deletions of old versions, still to be committed
-	timers  *btree.BTreeG[*timer]
+	timers  ordered.Tree[*timer]
 	dirty   []*app // apps to reconcile
 
 	pendingKills []*instance // killed once they are stored as terminating
@@ -51,7 +50,7 @@ type Core struct {
 	drains         recovery.Drains
 	drainTimer     *timer // ends the drains that a new subscription has not confirmed
 
-	reviewed btree.Map[string, *app] // the apps that may have problems
+	reviewed ordered.Map[string, *app] // the apps that may have problems
 	review   *timer
 	problems []offer.Problem // as last reported
 
@@ -66,14 +65,24 @@ func New(cfg Config) (*Core, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	return &Core{cfg: cfg.withDefaults(), instances: map[string]*instance{}, parts: map[string]*part{}, totals: totals{ports: map[int]int{}, names: map[string][]string{}}, waits: map[uint64]func(string){},
+	return &Core{cfg: cfg.withDefaults(), instances: map[string]*instance{}, parts: map[string]*part{}, waits: map[uint64]func(string){},
 		holds: map[string]*hold{}, targets: map[string]*hold{}, wiping: map[string]*idleVolume{},
-		timers: btree.NewBTreeGOptions(func(a, b *timer) bool {
+		apps:     ordered.NewMap[string, *app](),
+		groups:   ordered.NewMap[string, []groupVersion](),
+		reviewed: ordered.NewMap[string, *app](),
+		drains:   recovery.NewDrains(),
+		totals: totals{
+			ports:         map[int]int{},
+			names:         map[string][]string{},
+			deletedApps:   ordered.NewSet[string](),
+			deletedGroups: ordered.NewSet[string](),
+		},
+		timers: ordered.NewTree(func(a, b *timer) bool {
 			if !a.at.Equal(b.at) {
 				return a.at.Before(b.at)
 			}
 			return a.seq < b.seq
-		}, btree.Options{NoLocks: true})}, nil
+		})}, nil
 }
 
 // Step advances the core by one event and appends its effects to out. It is the only way to change

@@ -30,7 +30,7 @@ func (c *Core) graph(f *draft) *graph {
 // members returns the apps that a dependency stands for: the one with that id, or those in that
 // group.
 func (g *graph) members(dep string) (ids []string) {
-	within(&g.c.apps, dep, func(id string, a *app) {
+	within(g.c.apps, dep, func(id string, a *app) {
 		if a.latest().def != nil && (g.draft == nil || g.draft.apps[id] == nil) {
 			ids = append(ids, id)
 		}

@@ -44,7 +44,7 @@ func (c *Core) editGroup(h *change) *spec.Error {
 		return c.rollbackGroup(f, g.ID, g.Rollback)
 	case g.ScaleBy != nil:
 		var bad *spec.Error
-		within(&c.apps, g.ID, func(id string, a *app) {
+		within(c.apps, g.ID, func(id string, a *app) {
 			if def := a.latest().def; def != nil && bad == nil {
 				def = def.Scaled(int(float64(def.Instances)*(*g.ScaleBy) + 0.5))
 				if err := def.ValidateScale(); err != nil {
@@ -84,12 +84,12 @@ func (c *Core) enforcedRole(f *draft, id string) string {
 
 // clearGroup deletes everything in a group except the IDs that keep accepts.
 func (c *Core) clearGroup(f *draft, group string, keep func(id string) bool) {
-	within(&c.apps, group, func(id string, a *app) {
+	within(c.apps, group, func(id string, a *app) {
 		if a.latest().def != nil && f.apps[id] == nil && (keep == nil || !keep(id)) {
 			f.set(id, nil)
 		}
 	})
-	within(&c.groups, group, func(id string, _ []groupVersion) {
+	within(c.groups, group, func(id string, _ []groupVersion) {
 		if _, declared := f.groups[id]; !declared && c.group(nil, id) != nil && (keep == nil || !keep(id)) {
 			f.groups[id] = nil
 		}

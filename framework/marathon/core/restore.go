@@ -6,9 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/framework/internal/recovery"
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -27,9 +26,9 @@ const (
 type restore struct {
 	epoch     uint64
 	since     time.Time
-	waiting   bool                              // for slaves; no instance is started or killed meanwhile
-	survivors btree.Map[offer.TaskID, survivor] // the containers of a pod are neighbours
-	byApp     map[string][]survivor             // at the last review
+	waiting   bool                                // for slaves; no instance is started or killed meanwhile
+	survivors ordered.Map[offer.TaskID, survivor] // the containers of a pod are neighbours
+	byApp     map[string][]survivor               // at the last review
 }
 
 type survivor struct {
@@ -43,7 +42,7 @@ type survivor struct {
 func (c *Core) detectRestore(stored, epoch uint64) {
 	switch {
 	case recovery.RolledBack(stored, epoch):
-		c.restore = &restore{epoch: epoch, since: c.now, waiting: true}
+		c.restore = &restore{epoch: epoch, since: c.now, waiting: true, survivors: ordered.NewMap[offer.TaskID, survivor]()}
 		// The leader count was rolled back too, and would repeat the IDs of survivors.
 		c.rnd = rand.New(rand.NewPCG(c.rnd.Uint64(), uint64(c.now.UnixNano())))
 		c.scheduleReview()

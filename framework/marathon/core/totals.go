@@ -5,9 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/internal/base/ordered"
 )
 
 // totals summarize the latest versions of all apps, so that a request need not visit each app.
@@ -16,8 +15,8 @@ type totals struct {
 	ports           map[int]int          // how many apps have each service port
 	names           map[string][]string  // the IDs of the apps with each service name
 	taken           [1 << 16 / 64]uint64 // a bit for each key of ports
-	deletedApps     btree.Set[string]    // whose versions are still kept
-	deletedGroups   btree.Set[string]
+	deletedApps     ordered.Set[string]  // whose versions are still kept
+	deletedGroups   ordered.Set[string]
 }
 
 // index updates the totals after an app's latest version has changed.
@@ -85,7 +84,7 @@ func (c *Core) totalsAfter(f *draft) (apps, instances int) {
 func (c *Core) Size() int { return c.totals.apps + c.totals.instances }
 
 // within calls do, in order, for the entries whose id is group or lies in it.
-func within[T any](m *btree.Map[string, T], group string, do func(id string, value T)) {
+func within[T any](m ordered.Map[string, T], group string, do func(id string, value T)) {
 	if value, ok := m.Get(group); ok && group != "/" {
 		do(group, value)
 	}

@@ -5,8 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -34,12 +33,12 @@ type Core struct {
 	planner     planning
 	maintenance maintenanceState
 	services    services
-	offers      btree.Map[uint64, *outstanding]
+	offers      ordered.Map[uint64, *outstanding]
 	timers      timers
 	jobs        []job
 
 	maxSlave, maxFramework uint32 // the highest numbers handed out
-	roles                  btree.Map[string, *registry.RoleRecord]
+	roles                  ordered.Map[string, *registry.RoleRecord]
 	completed              []uint32 // retired frameworks that are still shown, oldest first
 
 	nextOffer, nextToken, nextUUID uint64
@@ -105,6 +104,9 @@ func New(now time.Time, cfg Config) *Core {
 		standbyByName: map[string][]uint32{}, admittingByName: map[string]*subscription{}, overtaken: map[uint32]bool{}}
 	c.base = now.Add(-1)
 	c.planInfos, c.sets = map[uint32]*planInfo{}, map[setKey]*taskSet{}
+	c.offers = ordered.NewMap[uint64, *outstanding]()
+	c.roles = ordered.NewMap[string, *registry.RoleRecord]()
+	c.services = newServices()
 	c.initPlanning()
 	head := cfg.Registry.Header()
 	c.maxSlave, c.maxFramework = uint32(head.NextSlave), uint32(head.NextFramework)

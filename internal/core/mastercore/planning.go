@@ -3,9 +3,8 @@ package mastercore
 import (
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/internal/base/invariant"
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/internal/core/planner"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -35,6 +34,8 @@ const (
 
 func (c *Core) initPlanning() {
 	p := &c.planner
+	p.times = ordered.NewMap[string, offer.TimeLimits]()
+	p.usage.store = newUsageStore()
 	p.alloc, _ = c.cfg.Allocator.(allocator.Planning)
 	p.Planner = planner.New(planner.Config{Allocator: p.alloc, Cluster: &planCluster{c}, OverdueAfter: c.cfg.OverdueAfter,
 		KeepOffers: c.cfg.OfferTimeout < 0, MinRefuse: c.cfg.MinRefuse})
@@ -58,7 +59,7 @@ func (p *planning) deadline() moment { return moment(p.Deadline()) }
 // busy reports whether the planner wants a Tick at once.
 func (p *planning) busy(now moment) bool { return p.deadline() == now }
 
-func (p *planning) queue() *btree.Map[uint64, *QueuedDemand] { return p.Queue() }
+func (p *planning) queue() ordered.Map[uint64, *QueuedDemand] { return p.Queue() }
 
 func (p *planning) waiting() int { return p.WaitingUnits() }
 

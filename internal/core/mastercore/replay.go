@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/meros-project/meros/internal/base/ordered"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
@@ -15,6 +17,14 @@ import (
 // types matter.
 func StateTypes() []any {
 	return []any{
+		ordered.NewMap[string, *registry.RoleRecord](), ordered.NewMap[uint64, struct{}](),
+		ordered.NewMap[uint64, *outstanding](), ordered.NewMap[uint64, *QueuedDemand](),
+		ordered.NewMap[string, *listing](), ordered.NewMap[portKey, []portClaim](),
+		ordered.NewMap[ConnID, *follower](), ordered.NewMap[string, []message.EndpointChange](),
+		ordered.NewMap[offer.SlaveID, message.Guard](), ordered.NewMap[string, offer.TimeLimits](),
+		ordered.NewMap[string, usageRecord](), ordered.NewMap[string, bool](),
+		ordered.NewSet[ConnID](), ordered.NewSet[offer.SlaveID](), ordered.NewSet[string](),
+
 		&allocator.Hierarchical{},
 
 		&admission{}, &countDownWritten{}, &drainedGone{}, &frameworkUpdate{}, &pruned{}, &readmission{}, &resubscription{}, &frameworkRemoval{}, &roleChange{},

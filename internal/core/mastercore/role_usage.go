@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer/allocator"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -191,7 +192,7 @@ func (c *Core) sharePastUse() {
 
 // snapshot returns a copy for a View.
 func (u *roleUsage) snapshot() *roleUsage {
-	out := &roleUsage{store: usageStore{records: *u.store.records.Copy()}, midnight: u.midnight, days: u.days}
+	out := &roleUsage{store: usageStore{records: ordered.Copy(u.store.records)}, midnight: u.midnight, days: u.days}
 	meters := make([]meter, len(u.meters))
 	out.meters = make([]*meter, len(u.meters))
 	for i, m := range u.meters {

@@ -173,7 +173,7 @@ func TestUsage_KeepsTheNewestDays(t *testing.T) {
 
 // JSON writes six bytes for each character of these names.
 func TestUsage_LongRolesStayWithinTheLimitsOfTheLog(t *testing.T) {
-	var s usageStore
+	s := newUsageStore()
 	for i := range 300 {
 		s.add(DayUsage{Role: fmt.Sprint(strings.Repeat("<", 195), i), Day: "2026-01-02", Seconds: Metered{CPUs: 1}})
 	}

@@ -5,8 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -16,9 +15,9 @@ import (
 // re-registrations after a failover. Its maps are never ranged over.
 type services struct {
 	instances      map[taskKey]*instance
-	byName         btree.Map[string, *listing] // by listing.key; shared with views
-	below          map[string]int              // how many instances have a name that ends in this one
-	ports          btree.Map[portKey, []portClaim]
+	byName         ordered.Map[string, *listing] // by listing.key; shared with views
+	below          map[string]int                // how many instances have a name that ends in this one
+	ports          ordered.Map[portKey, []portClaim]
 	earlyReadiness map[uint32]map[taskKey]bool // readiness of tasks on slaves that are not back yet, by slave
 	earlyCount     int                         // of all slaves
 	available      map[string]int              // how many instances of a name are available
@@ -27,6 +26,19 @@ type services struct {
 	publisher
 	holders portHolders
 	relay   guardRelay
+}
+
+func newServices() services {
+	return services{
+		byName:    ordered.NewMap[string, *listing](),
+		ports:     ordered.NewMap[portKey, []portClaim](),
+		publisher: newPublisher(),
+		relay: guardRelay{
+			filtering: ordered.NewSet[ConnID](),
+			guards:    ordered.NewMap[offer.SlaveID, message.Guard](),
+			changed:   ordered.NewSet[offer.SlaveID](),
+		},
+	}
 }
 
 const maxIPBytes = 45 // of an IPv6 address as text
@@ -65,7 +77,7 @@ func (l *listing) key() string {
 }
 
 // listings ranges over the instances of a name, or of all names in order if it is empty.
-func listings(all *btree.Map[string, *listing], name string) iter.Seq[*listing] {
+func listings(all ordered.Map[string, *listing], name string) iter.Seq[*listing] {
 	return func(yield func(*listing) bool) {
 		all.Ascend(name, func(_ string, l *listing) bool { return (name == "" || l.name == name) && yield(l) })
 	}

@@ -3,8 +3,7 @@ package mastercore
 import (
 	"fmt"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -13,9 +12,9 @@ import (
 // guardRelay passes guards and confirmations between the slaves that filter; see message.Guard. The
 // slaves keep them, so a new leader starts with none and that changes nothing.
 type guardRelay struct {
-	filtering btree.Set[ConnID]
-	guards    btree.Map[offer.SlaveID, message.Guard]
-	changed   btree.Set[offer.SlaveID]
+	filtering ordered.Set[ConnID]
+	guards    ordered.Map[offer.SlaveID, message.Guard]
+	changed   ordered.Set[offer.SlaveID]
 	peers     []message.Peer // to announce
 	used      bool           // some slave may hold a guard or a confirmation
 }

@@ -4,8 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 )
@@ -25,22 +24,32 @@ const (
 // publisher sends changes of the directory to the slaves that follow them. Changes wait for the
 // next Tick, so that those of one batch of events share a message.
 type publisher struct {
-	followers btree.Map[ConnID, *follower]
-	ofAll     btree.Set[ConnID]
-	ofName    map[string]*btree.Set[ConnID]
+	followers ordered.Map[ConnID, *follower]
+	ofAll     ordered.Set[ConnID]
+	ofName    map[string]ordered.Set[ConnID]
 
-	changes     btree.Map[string, []message.EndpointChange]
+	changes     ordered.Map[string, []message.EndpointChange]
 	portChanges []message.ServicePort
-	needCopy    btree.Set[ConnID]
+	needCopy    ordered.Set[ConnID]
 
 	// rebuilt is set once every slave has re-registered or was given up. Until then the directory
 	// has gaps, and slaves keep the endpoints that this leader does not mention.
 	rebuilt bool
-	ended   btree.Map[string, []message.EndpointChange] // tasks that have ended before that, by name
+	ended   ordered.Map[string, []message.EndpointChange] // tasks that have ended before that, by name
+}
+
+func newPublisher() publisher {
+	return publisher{
+		followers: ordered.NewMap[ConnID, *follower](),
+		ofAll:     ordered.NewSet[ConnID](),
+		changes:   ordered.NewMap[string, []message.EndpointChange](),
+		needCopy:  ordered.NewSet[ConnID](),
+		ended:     ordered.NewMap[string, []message.EndpointChange](),
+	}
 }
 
 type follower struct {
-	names btree.Set[string]
+	names ordered.Set[string]
 	all   bool
 }
 
@@ -93,7 +102,7 @@ func (c *Core) followServices(id ConnID, m *message.FollowServices) {
 	p := &c.services.publisher
 	if m.Begin {
 		c.dropFollower(id)
-		f := &follower{all: c.counts.admitted <= maxFullCopies}
+		f := &follower{names: ordered.NewSet[string](), all: c.counts.admitted <= maxFullCopies}
 		p.followers.Set(id, f)
 		if f.all {
 			p.ofAll.Insert(id)
@@ -124,10 +133,10 @@ func (c *Core) followServices(id ConnID, m *message.FollowServices) {
 		name = strings.Clone(name)
 		f.names.Insert(name)
 		if p.ofName == nil {
-			p.ofName = map[string]*btree.Set[ConnID]{}
+			p.ofName = map[string]ordered.Set[ConnID]{}
 		}
 		if p.ofName[name] == nil {
-			p.ofName[name] = new(btree.Set[ConnID])
+			p.ofName[name] = ordered.NewSet[ConnID]()
 		}
 		p.ofName[name].Insert(id)
 		if !p.needCopy.Contains(id) {
@@ -174,7 +183,7 @@ func (c *Core) dropFollower(id ConnID) {
 func (c *Core) copyOf(name string) message.ServiceUpdate {
 	ended, _ := c.services.ended.Get(name)
 	u := message.ServiceUpdate{Name: name, Replace: !c.rebuilding(), Changes: slices.Clone(ended), Parent: c.services.below[name] > 0}
-	for l := range listings(&c.services.byName, name) {
+	for l := range listings(c.services.byName, name) {
 		u.Exists = true
 		if ch := l.change(); !ch.Remove || !u.Replace {
 			u.Changes = append(u.Changes, ch)
@@ -188,7 +197,7 @@ func (c *Core) fullCopy(f *follower) message.Services {
 	m := message.Services{Reset: !c.rebuilding(), All: f.all}
 	names := f.names.Keys()
 	if f.all {
-		for l := range listings(&c.services.byName, "") {
+		for l := range listings(c.services.byName, "") {
 			names = append(names, l.name)
 		}
 		names = append(names, c.services.ended.Keys()...)
@@ -257,7 +266,7 @@ func (c *Core) publishServices() {
 	for work < publishWork && p.changes.Len() > 0 {
 		name, changes, _ := p.changes.PopMin()
 		u := message.ServiceUpdate{Name: name, Changes: changes, Parent: c.services.below[name] > 0}
-		for range listings(&c.services.byName, name) {
+		for range listings(c.services.byName, name) {
 			u.Exists = true
 			break
 		}

@@ -7,8 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -19,7 +18,7 @@ import (
 const timeLimitsKind = "time-limits"
 
 // timeLimits has the limits that were set, by role.
-type timeLimits = btree.Map[string, offer.TimeLimits]
+type timeLimits = ordered.Map[string, offer.TimeLimits]
 
 type timeLimitsRecord struct {
 	Role string `json:"role"`

@@ -5,8 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/internal/core/registry"
 )
 
@@ -46,12 +45,16 @@ func dayOfKey(key string) string {
 // usageStore is the leader's copy of the usage items. It is ahead of the registry by the dirty keys
 // and the write in flight. Writes carry whole sums, so repeating one is harmless.
 type usageStore struct {
-	records btree.Map[string, usageRecord]
-	bytes   int                     // of the keys and stored values of records
-	dirty   btree.Map[string, bool] // keys to write, or to delete if records lacks them
-	writing bool                    // a write is in flight
-	more    bool                    // the next write does not wait for the timer
-	retryAt moment                  // after a refusal, no write is made before this
+	records ordered.Map[string, usageRecord]
+	bytes   int                       // of the keys and stored values of records
+	dirty   ordered.Map[string, bool] // keys to write, or to delete if records lacks them
+	writing bool                      // a write is in flight
+	more    bool                      // the next write does not wait for the timer
+	retryAt moment                    // after a refusal, no write is made before this
+}
+
+func newUsageStore() usageStore {
+	return usageStore{records: ordered.NewMap[string, usageRecord](), dirty: ordered.NewMap[string, bool]()}
 }
 
 // A usageRecord is decoded on demand, so that a long history does not delay a new leader.
@@ -142,7 +145,7 @@ func (c *Core) loadUsage(items *registry.Items) {
 	written := map[string]uint64{} // never ranged over
 	for it := range items.OfKind(UsageKind) {
 		r := usageRecord{stored: it.Value}
-		u.store.records.Load(it.Key, r)
+		u.store.records.Set(it.Key, r)
 		u.store.bytes += len(it.Key) + len(it.Value)
 		if it.Key < recent {
 			continue

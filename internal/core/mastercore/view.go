@@ -4,8 +4,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -27,12 +26,12 @@ type View struct {
 	labels                 pages[interned[struct{}]]
 	roles                  pages[interned[struct{}]]
 	resources              pages[interned[resource.Resources]]
-	offers                 *btree.Map[uint64, *outstanding]
-	records                *btree.Map[string, *registry.RoleRecord]
-	queue                  *btree.Map[uint64, *QueuedDemand]
-	services               *btree.Map[string, *listing]
-	servicePorts           *btree.Map[portKey, []portClaim]
-	times                  *timeLimits
+	offers                 ordered.Map[uint64, *outstanding]
+	records                ordered.Map[string, *registry.RoleRecord]
+	queue                  ordered.Map[uint64, *QueuedDemand]
+	services               ordered.Map[string, *listing]
+	servicePorts           ordered.Map[portKey, []portClaim]
+	times                  timeLimits
 	usage                  *roleUsage
 	waitingUnits           int
 	schedule               Schedule
@@ -50,9 +49,9 @@ func (c *Core) View() *View {
 	v := c.Look()
 	v.slaves, v.frameworks, v.tasks = c.slaves.snapshot(), c.frameworks.snapshot(), c.tasks.records.snapshot()
 	v.labels, v.roles, v.resources = c.tasks.labels.entries.snapshot(), c.tasks.roles.entries.snapshot(), c.tasks.resources.entries.snapshot()
-	v.services, v.servicePorts = c.services.byName.Copy(), c.services.ports.Copy()
-	v.offers, v.records, v.queue = c.offers.Copy(), c.roles.Copy(), c.planner.queue().Copy()
-	v.times, v.usage = c.planner.times.Copy(), c.planner.usage.snapshot()
+	v.services, v.servicePorts = ordered.Copy(c.services.byName), ordered.Copy(c.services.ports)
+	v.offers, v.records, v.queue = ordered.Copy(c.offers), ordered.Copy(c.roles), ordered.Copy(c.planner.queue())
+	v.times, v.usage = ordered.Copy(c.planner.times), c.planner.usage.snapshot()
 	return v
 }
 
@@ -62,9 +61,9 @@ func (c *Core) Look() *View {
 		cluster: c.cfg.ClusterID, reign: c.cfg.Reign, master: c.cfg.MasterID, at: c.now, base: c.base, tick: c.tick, maxSlave: c.maxSlave, maxFramework: c.maxFramework,
 		slaves: c.slaves, frameworks: c.frameworks, tasks: c.tasks.records,
 		labels: c.tasks.labels.entries, roles: c.tasks.roles.entries, resources: c.tasks.resources.entries,
-		offers: &c.offers, records: &c.roles, counts: c.counts, madeOffers: c.nextOffer, quotaHeld: c.quotaHeld, brake: len(c.brake.held) > 0,
-		services: &c.services.byName, servicePorts: &c.services.ports,
-		times: &c.planner.times, usage: &c.planner.usage, queue: c.planner.queue(), waitingUnits: c.planner.waiting(), schedule: c.maintenance.schedule,
+		offers: c.offers, records: c.roles, counts: c.counts, madeOffers: c.nextOffer, quotaHeld: c.quotaHeld, brake: len(c.brake.held) > 0,
+		services: c.services.byName, servicePorts: c.services.ports,
+		times: c.planner.times, usage: &c.planner.usage, queue: c.planner.queue(), waitingUnits: c.planner.waiting(), schedule: c.maintenance.schedule,
 	}
 }
 

@@ -4,8 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
@@ -65,7 +64,7 @@ type index struct {
 	slaves []slave // by number; nil until the first demand
 	dirty  []uint32
 	// byFree has the open slaves by freeKey: first those without GPUs, then those with.
-	byFree         [2]btree.Map[uint64, struct{}]
+	byFree         [2]ordered.Map[uint64, struct{}]
 	free, unbooked amounts // sums over slaves
 	smallest       amounts // no slave has less in total
 	noRoom         []want  // for which no slave has room

@@ -5,8 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
 )
@@ -74,6 +73,10 @@ func New(cfg Config) *Planner {
 	cfg.OverdueAfter = cmp.Or(cfg.OverdueAfter, DefaultOverdueAfter)
 	p := &Planner{cfg: cfg, alloc: cfg.Allocator, cluster: cfg.Cluster}
 	p.owners = map[offer.FrameworkID]*owner{}
+	p.report.shown = ordered.NewMap[uint64, *Entry]()
+	for tier := range p.byFree {
+		p.byFree[tier] = ordered.NewMap[uint64, struct{}]()
+	}
 	return p
 }
 
@@ -121,7 +124,7 @@ func (p *Planner) Deadline() time.Duration {
 
 // Queue returns the explanations of all demands, in order of arrival. The caller may copy the map
 // but must not change it.
-func (p *Planner) Queue() *btree.Map[uint64, *Entry] { return &p.report.shown }
+func (p *Planner) Queue() ordered.Map[uint64, *Entry] { return p.report.shown }
 
 // WaitingUnits counts the units that are not granted.
 func (p *Planner) WaitingUnits() int { return p.waitingUnits }

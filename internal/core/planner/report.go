@@ -4,8 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -30,7 +29,7 @@ type Entry struct {
 
 // report goes through the queue from time to time, to number and explain the demands.
 type report struct {
-	shown  btree.Map[uint64, *Entry] // by demand.number
+	shown  ordered.Map[uint64, *Entry] // by demand.number
 	stale  bool
 	after  moment    // no round begins before
 	due    moment    // of the next round; zero if none is needed

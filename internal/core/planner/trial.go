@@ -40,7 +40,7 @@ const imagined = math.MaxUint32 / 2
 func NewTrial(f *Forecast, cfg allocator.Config) *Trial {
 	t := &Trial{from: f, cfg: cfg, slaves: slices.Clone(f.slaves), index: map[uint32]int{}, limits: maps.Clone(f.limits),
 		rules: map[allocator.Client]*offer.Constraints{}}
-	t.p = &Planner{cluster: trialCluster{t: t}, alloc: trialAllocator{t: t}}
+	t.p = New(Config{Cluster: trialCluster{t: t}, Allocator: trialAllocator{t: t}})
 	for i := range t.slaves {
 		t.index[t.slaves[i].number] = i
 	}

@@ -5,8 +5,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -52,8 +51,8 @@ func (*ChangeItems) OpKind() OpKind { return OpChangeItems }
 // Items is the item table at one moment. It never changes, and any goroutine may read it. Two
 // views share one *Items for as long as no item changes. A nil *Items is empty.
 type Items struct {
-	byName *btree.Map[string, *Item]
-	usage  *btree.Map[string, itemUsage] // by kind
+	byName ordered.Map[string, *Item]
+	usage  ordered.Map[string, itemUsage] // by kind
 }
 
 type itemUsage struct{ count, bytes int }
@@ -95,9 +94,9 @@ func (s *State) Items() *Items { return s.items }
 // clone returns a copy-on-write copy. Only the goroutine that applies the log may call it.
 func (t *Items) clone() *Items {
 	if t == nil {
-		return &Items{byName: new(btree.Map[string, *Item]), usage: new(btree.Map[string, itemUsage])}
+		return &Items{byName: ordered.NewMap[string, *Item](), usage: ordered.NewMap[string, itemUsage]()}
 	}
-	return &Items{byName: t.byName.Copy(), usage: t.usage.Copy()}
+	return &Items{byName: ordered.Copy(t.byName), usage: ordered.Copy(t.usage)}
 }
 
 // put stores an item, or deletes it if its value is empty.

@@ -1,22 +1,21 @@
 package registry
 
 import (
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
 // State is the replicated state. It belongs to the one goroutine that applies the log; others read a View.
 type State struct {
 	header     Header
-	slaves     btree.Map[uint64, *SlaveRecord]
-	gone       btree.Map[uint64, struct{}]
-	frameworks btree.Map[uint64, *FrameworkRecord]
-	roles      btree.Map[string, *RoleRecord]
-	history    btree.Map[uint64, *KeyRecord] // the last MaxKeys commands by number
-	keys       map[Key]uint64                // indexes history; never ranged over
-	stores     btree.Map[uint64, *store]     // by framework number
-	storeBytes int64                         // of all of them
+	slaves     ordered.Map[uint64, *SlaveRecord]
+	gone       ordered.Map[uint64, struct{}]
+	frameworks ordered.Map[uint64, *FrameworkRecord]
+	roles      ordered.Map[string, *RoleRecord]
+	history    ordered.Map[uint64, *KeyRecord] // the last MaxKeys commands by number
+	keys       map[Key]uint64                  // indexes history; never ranged over
+	stores     ordered.Map[uint64, *store]     // by framework number
+	storeBytes int64                           // of all of them
 	items      *Items
 	views      uint64 // counts the views made, for copy-on-write of stores
 
@@ -24,7 +23,19 @@ type State struct {
 }
 
 // New returns the state before the first entry.
-func New() *State { return &State{keys: map[Key]uint64{}} }
+//
+//go:noinline
+func New() *State {
+	return &State{
+		slaves:     ordered.NewMap[uint64, *SlaveRecord](),
+		gone:       ordered.NewMap[uint64, struct{}](),
+		frameworks: ordered.NewMap[uint64, *FrameworkRecord](),
+		roles:      ordered.NewMap[string, *RoleRecord](),
+		history:    ordered.NewMap[uint64, *KeyRecord](),
+		keys:       map[Key]uint64{},
+		stores:     ordered.NewMap[uint64, *store](),
+	}
+}
 
 // Apply applies one entry and returns a result for each of its commands. A command that is not
 // allowed is refused in its Result and changes nothing, except that its key is remembered.
@@ -100,8 +111,8 @@ func (s *State) rememberKey(r *KeyRecord) {
 func (s *State) View() *View {
 	if s.view == nil {
 		s.view = &View{
-			header: s.header, slaves: s.slaves.Copy(), gone: s.gone.Copy(), frameworks: s.frameworks.Copy(), roles: s.roles.Copy(),
-			history: s.history.Copy(), stores: s.stores.Copy(), items: s.items,
+			header: s.header, slaves: ordered.Copy(s.slaves), gone: ordered.Copy(s.gone), frameworks: ordered.Copy(s.frameworks), roles: ordered.Copy(s.roles),
+			history: ordered.Copy(s.history), stores: ordered.Copy(s.stores), items: s.items,
 		}
 		s.views++
 	}

@@ -3,8 +3,7 @@ package registry
 import (
 	"iter"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -12,12 +11,12 @@ import (
 // Callers must not change the records that it returns.
 type View struct {
 	header     Header
-	slaves     *btree.Map[uint64, *SlaveRecord]
-	gone       *btree.Map[uint64, struct{}]
-	frameworks *btree.Map[uint64, *FrameworkRecord]
-	roles      *btree.Map[string, *RoleRecord]
-	history    *btree.Map[uint64, *KeyRecord]
-	stores     *btree.Map[uint64, *store]
+	slaves     ordered.Map[uint64, *SlaveRecord]
+	gone       ordered.Map[uint64, struct{}]
+	frameworks ordered.Map[uint64, *FrameworkRecord]
+	roles      ordered.Map[string, *RoleRecord]
+	history    ordered.Map[uint64, *KeyRecord]
+	stores     ordered.Map[uint64, *store]
 	items      *Items
 }
 

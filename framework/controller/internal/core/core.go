@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/internal/sparse"
 	launcher "github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -42,7 +41,7 @@ type Core struct {
 	now time.Time
 	out []Effect
 
-	objects btree.Map[string, *object]
+	objects ordered.Map[string, *object]
 	// system is a nameless object that stores the entries which belong to no other.
 	system  *object
 	members map[offer.TaskID]memberRef // by the ID that the launcher has
@@ -50,7 +49,7 @@ type Core struct {
 	encoder sparse.Encoder
 
 	queue   []*object // may have a job to do
-	timers  *btree.BTreeG[*timer]
+	timers  ordered.Tree[*timer]
 	tokens  uint64
 	commits map[uint64]func(*offer.Refusal)
 	held    bool // no pass runs, because slaves are still reporting after a restore
@@ -69,16 +68,16 @@ type Core struct {
 type object struct {
 	Record
 	name  string
-	tasks btree.Map[string, *task] // by key
+	tasks ordered.Map[string, *task] // by key
 
-	frozen  string                                 // why no pass may run; empty if one may
-	damaged []string                               // the keys of its entries that do not decode
-	spared  btree.Map[offer.TaskID, offer.SlaveID] // its tasks that run without a readable record
+	frozen  string                                   // why no pass may run; empty if one may
+	damaged []string                                 // the keys of its entries that do not decode
+	spared  ordered.Map[offer.TaskID, offer.SlaveID] // its tasks that run without a readable record
 
 	queued   bool
-	busy     bool                   // a commit is in flight
-	unsaved  btree.Map[string, any] // entries that outcomes have changed; nil deletes one
-	retry    *timer                 // set after unsaved was refused
+	busy     bool                     // a commit is in flight
+	unsaved  ordered.Map[string, any] // entries that outcomes have changed; nil deletes one
+	retry    *timer                   // set after unsaved was refused
 	requests []Asked
 	passNext bool // a request came last, so a pass has precedence
 	passState
@@ -87,11 +86,31 @@ type object struct {
 	sequence uint64 // of its last change; see changeLog
 }
 
+func newObject(name string) *object {
+	return &object{
+		name:    name,
+		tasks:   ordered.NewMap[string, *task](),
+		spared:  ordered.NewMap[offer.TaskID, offer.SlaveID](),
+		unsaved: ordered.NewMap[string, any](),
+	}
+}
+
 // New returns a Core that waits for Loaded.
 func New(cfg Config) *Core {
-	return &Core{cfg: cfg, system: &object{}, members: map[offer.TaskID]memberRef{}, commits: map[uint64]func(*offer.Refusal){},
-		timers:   btree.NewBTreeGOptions((*timer).before, btree.Options{NoLocks: true}),
-		accounts: accounts{byOwner: map[string]Usage{}}}
+	return &Core{
+		cfg:      cfg,
+		system:   newObject(""),
+		objects:  ordered.NewMap[string, *object](),
+		members:  map[offer.TaskID]memberRef{},
+		commits:  map[uint64]func(*offer.Refusal){},
+		batch:    batch{unsaved: ordered.NewSet[string]()},
+		drains:   recovery.NewDrains(),
+		slaves:   slaveList{watchers: ordered.NewMap[string, *object]()},
+		changes:  changeLog{names: ordered.NewMap[uint64, string]()},
+		problems: problemList{suspects: ordered.NewMap[string, *object]()},
+		timers:   ordered.NewTree((*timer).before),
+		accounts: accounts{byOwner: map[string]Usage{}},
+	}
 }
 
 // Step advances the core by one event, and appends its effects to out.
@@ -202,7 +221,7 @@ func (c *Core) commit(o *object, changes []keyvalue.Change, addsWork bool, done 
 // A batch is the launcher's outcomes that are being stored.
 type batch struct {
 	token      uint64 // zero if there is none
-	unsaved    btree.Set[string]
+	unsaved    ordered.Set[string]
 	redelivery recovery.Redelivery[launcher.Outcome]
 }
 

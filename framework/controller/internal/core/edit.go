@@ -7,8 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -90,7 +89,7 @@ func (o *object) stopEntries(r *Result) (changes []keyvalue.Change) {
 
 // eachStopped visits the tasks that a pass stops or wipes, unless they are gone by now.
 func (o *object) eachStopped(r *Result, visit func(t *task, wipe bool)) {
-	var wipes btree.Map[string, bool]
+	wipes := ordered.NewMap[string, bool]()
 	for _, key := range r.Stops {
 		wipes.Set(key, false)
 	}

@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tidwall/btree"
-
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
@@ -69,7 +68,7 @@ type passState struct {
 type slaveList struct {
 	SlavesListed
 	asked, known bool
-	watchers     btree.Map[string, *object]
+	watchers     ordered.Map[string, *object]
 }
 
 // markChanged has a pass and the watchers see an object's new spec or tasks.

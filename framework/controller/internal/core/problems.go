@@ -7,9 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/framework/internal/fair"
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -25,7 +24,7 @@ const (
 
 // problemList looks only at objects that have changed or have a problem, so an idle core sets no timer.
 type problemList struct {
-	suspects btree.Map[string, *object]
+	suspects ordered.Map[string, *object]
 	timer    *timer
 	reported []offer.Problem
 }
@@ -51,7 +50,7 @@ func (c *Core) reviewLater(o *object) {
 }
 
 func (c *Core) reviewProblems() {
-	var byOwner btree.Map[string, []offer.Problem]
+	byOwner := ordered.NewMap[string, []offer.Problem]()
 	suspects := c.problems.suspects.Values()
 	c.problems.suspects.Clear()
 	for _, o := range suspects {

@@ -113,7 +113,7 @@ func (c *Core) handleRequest(ask Asked) {
 func (c *Core) objectNamed(name string) *object {
 	o, _ := c.objects.Get(name)
 	if o == nil {
-		o = &object{name: name}
+		o = newObject(name)
 		c.objects.Set(name, o)
 	}
 	return o

@@ -75,7 +75,7 @@ func (t Template) Checked() (out Template, _ error) {
 		x.Task.ID, x.Task.Budget = "", offer.Budget{}
 	}
 	cfg := launcher.Config{Roles: []string{"any"}, JoinRoles: true, MaxGroup: maxGroup}
-	sample := out.instantiate(&object{name: "object"}, &task{key: "key", taskRecord: taskRecord{ID: "kind~object~key~serial"}})
+	sample := out.instantiate(newObject("object"), &task{key: "key", taskRecord: taskRecord{ID: "kind~object~key~serial"}})
 	switch {
 	case out.Task != nil:
 		return out, sample.Task.Validate(cfg)

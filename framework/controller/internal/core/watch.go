@@ -4,9 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/base/ordered"
 )
 
 const (
@@ -28,7 +27,7 @@ type Cursor struct {
 type changeLog struct {
 	leader     int64
 	last       uint64
-	names      btree.Map[uint64, string]
+	names      ordered.Map[uint64, string]
 	tombstones []uint64 // ascending
 	forgotten  uint64   // the newest deletion that is no longer in names
 	polls      []*poll

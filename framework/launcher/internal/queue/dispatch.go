@@ -3,10 +3,9 @@ package queue
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -24,11 +23,11 @@ const (
 
 // dispatch holds the waiting jobs, except those at the limit of their key.
 type dispatch struct {
-	paused    btree.Map[string, *heap] // by name
-	classes   map[uint64]*class        // by template.shape
-	offered   int                      // jobs in the windows of all classes
-	templates map[*template]int        // how many of these jobs have each
-	bytes     int                      // of these templates
+	paused    ordered.Map[string, *heap] // by name
+	classes   map[uint64]*class          // by template.shape
+	offered   int                        // jobs in the windows of all classes
+	templates map[*template]int          // how many of these jobs have each
+	bytes     int                        // of these templates
 }
 
 // A class is the jobs that fit the same slaves and have the same priority.

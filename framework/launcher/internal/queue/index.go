@@ -9,9 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -28,7 +27,7 @@ const (
 type index struct {
 	all      term
 	topLevel term
-	names    btree.Map[string, *term]
+	names    ordered.Map[string, *term]
 	terms    map[termKey]*term // of labels and parents
 }
 

@@ -3,10 +3,9 @@ package queue
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/ordered"
 )
 
 // burstsPerPeriod is how finely starts are remembered. All starts of a burst count until its last one
@@ -16,7 +15,7 @@ const burstsPerPeriod = 32
 // limits holds the keys of Task.Limit that have open jobs or recent starts.
 type limits struct {
 	keys  map[string]*limitKey
-	due   *btree.BTreeG[*limitKey]
+	due   ordered.Tree[*limitKey]
 	dirty []*limitKey // their starts differ from the store's
 }
 

@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/ordered"
 )
 
 // sweepEvery is the interval at which records expire by age.
@@ -49,14 +48,14 @@ type Queue struct {
 	timers  heap      // jobs that wait for a time
 	changed []*record // in this step, and with waiters
 
-	deadlines *btree.BTreeG[*record] // open jobs that have one
+	deadlines ordered.Tree[*record] // open jobs that have one
 	pages     pages
 
 	templates templates
 	index     index
 	dispatch  dispatch
 	limits    limits
-	periodics btree.Map[string, *periodic]
+	periodics ordered.Map[string, *periodic]
 	journal   journal
 	retention retention
 	requests  requests
@@ -75,11 +74,12 @@ func New(cfg Config) *Queue {
 	return &Queue{
 		cfg:       cfg,
 		members:   map[string]*record{},
-		deadlines: btree.NewBTreeGOptions(deadlineBefore, btree.Options{NoLocks: true}),
+		deadlines: ordered.NewTree(deadlineBefore),
 		templates: templates{byText: map[string]*template{}},
-		index:     index{terms: map[termKey]*term{}},
-		dispatch:  dispatch{classes: map[uint64]*class{}, templates: map[*template]int{}},
-		limits:    limits{keys: map[string]*limitKey{}, due: btree.NewBTreeGOptions(dueBefore, btree.Options{NoLocks: true})},
+		index:     index{terms: map[termKey]*term{}, names: ordered.NewMap[string, *term]()},
+		dispatch:  dispatch{classes: map[uint64]*class{}, templates: map[*template]int{}, paused: ordered.NewMap[string, *heap]()},
+		periodics: ordered.NewMap[string, *periodic](),
+		limits:    limits{keys: map[string]*limitKey{}, due: ordered.NewTree(dueBefore)},
 		requests:  requests{throttledIDs: map[string]int{}},
 	}
 }

@@ -9,10 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
-
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -399,7 +398,7 @@ func publicCounts(counts [stateCount]int) map[job.State]int {
 func (q *Queue) count(f *job.Filter, from string) *Details {
 	out := new(Details)
 	s := newSelector(f)
-	var totals btree.Map[string, *[stateCount]int]
+	totals := ordered.NewMap[string, *[stateCount]int]()
 	countsOf := func(name string) *[stateCount]int {
 		counts, known := totals.Get(name)
 		if !known {
