@@ -1,7 +1,6 @@
 package chronos
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/chronos/core"
 	"github.com/meros-project/meros/framework/internal/headroom"
+	"github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/launcher"
 	launchercore "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/store"
@@ -34,13 +34,12 @@ type Chronos struct {
 	mu       sync.Mutex
 	core     *core.Core
 	launcher *launcher.Launcher
-	reserve  *headroom.Reserve // set when the jobs are loaded
+	term     *leader.Term // nil until this core begins to load
 	session  *framework.Session
 	reign    uint64      // counts cores: what concerns an earlier one comes to nothing
 	adopted  func(error) // tells the launcher that the state is loaded, once todo is done
 	todo     []core.Effect
 	busy     bool // somebody performs
-	broken   error
 	ended    bool // Run has returned
 	release  func(error)
 	answers  map[uint64]func(error)
@@ -82,9 +81,6 @@ func (c *Chronos) Run(ctx context.Context) error {
 	err := store.Serve(ctx, c.cfg.Store, c.cfg.Framework, c, func() { failed = errors.Join(failed, c.forget(false)) })
 	stop()
 	wg.Wait()
-	c.mu.Lock()
-	err = cmp.Or(err, c.broken)
-	c.mu.Unlock()
 	return errors.Join(err, failed, c.forget(true))
 }
 
@@ -105,6 +101,10 @@ func (c *Chronos) forget(forever bool) (err error) {
 
 // begin makes a core and a launcher without memories.
 func (c *Chronos) begin() error {
+	if c.term != nil {
+		c.term.End()
+		c.term = nil
+	}
 	c.reign++
 	reign := c.reign
 	l, err := launcher.New(launcher.Config{
@@ -200,70 +200,53 @@ func (c *Chronos) arm() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if this != c.arming {
-			return c.broken
+			return nil
 		}
 		c.alarm = time.Time{}
 		c.todo = c.core.Step(c.now(), core.Tick{}, c.todo)
 		c.work()
-		return c.broken
+		return nil
 	})
 }
 
-// Subscribed implements framework.Scheduler.
+// Subscribed implements framework.Scheduler. Each new session starts from the stored state.
 func (c *Chronos) Subscribed(ctx context.Context, s *framework.Session) error {
-	store.Bind(c.cfg.Store, s)
 	c.mu.Lock()
+	stale := c.term != nil && c.session != s // only without Run, which ends each term itself
 	if c.session != s {
 		c.session, c.alarm = s, time.Time{}
 	}
-	if c.core.Deposed() {
-		if err := c.begin(); err != nil {
-			c.mu.Unlock()
+	c.mu.Unlock()
+	if stale {
+		if err := c.forget(false); err != nil {
 			return err
 		}
 	}
-	l := c.launcher
-	c.mu.Unlock()
-	return l.Subscribed(ctx, s)
+	return c.present().Subscribed(ctx, s)
 }
 
-// load asks for everything that the store has but history.
+// load begins a term, and reads everything that the store has but history.
 func (c *Chronos) load(reign uint64, s *framework.Session, done func(error)) {
-	var lists [6][]store.Entry
-	var failed error
-	for i, prefix := range []string{jobKeys, stateKeys, runKeys, deletedKey, sizeKey, headroom.Prefix} {
-		c.cfg.Store.List(prefix, func(entries []store.Entry, err error) {
-			lists[i] = entries
-			failed = errors.Join(failed, err)
-			if i < len(lists)-1 {
-				return
-			}
-			if failed == nil {
-				ev, err := c.loaded(lists[0], lists[1], lists[2], lists[3])
-				if err == nil {
-					if !c.cfg.Framework.NoCheckpoint {
-						ev.Framework = string(s.ID())
-					}
-					reserve := headroom.New(c.cfg.Store, lists[5])
-					c.mu.Lock()
-					if c.reign == reign {
-						c.reserve = reserve
-					}
-					c.mu.Unlock()
-					reserve.Define(nil, len(ev.Jobs), func(error) {}) // for a store of an earlier release, if it has room
-					c.refit(lists[0], lists[4], func() { c.restore(reign, ev, done) })
-					return
-				}
-				c.fail(err)
-				return
-			}
-			c.log.Warn("failed to load the jobs; retrying", "err", failed)
-			s.After(time.Second, func(context.Context, *framework.Session) error {
-				c.load(reign, s, done)
-				return nil
-			})
-		})
+	term := leader.NewTerm("chronos", s, c.cfg.Store, c.log)
+	term.OnUncertain = func(err error) {
+		c.log.Warn("a commit failed; this instance stops leading", "err", err)
+		c.stepOf(reign, core.Committed{Result: core.Deposed, Why: err.Error()})
 	}
+	c.mu.Lock()
+	c.term = term
+	c.mu.Unlock()
+	term.Load([]string{jobKeys, stateKeys, runKeys, deletedKey, sizeKey, headroom.Prefix}, func(lists [][]store.Entry) {
+		ev, err := c.loaded(lists[0], lists[1], lists[2], lists[3])
+		if err != nil {
+			term.Fail(err)
+			return
+		}
+		if !c.cfg.Framework.NoCheckpoint {
+			ev.Framework = string(s.ID())
+		}
+		term.RestoreHeadroom(len(ev.Jobs))
+		c.refit(lists[0], lists[4], func() { c.restore(reign, ev, done) })
+	})
 }
 
 // restore gives the core its stored state, and calls done when the launcher has adopted the runs.
@@ -273,17 +256,6 @@ func (c *Chronos) restore(reign uint64, ev core.Loaded, done func(error)) {
 	if c.reign == reign {
 		c.todo, c.adopted = c.core.Step(c.now(), ev, c.todo), done
 		c.work()
-	}
-}
-
-// fail ends the session with an error that nobody here can mend.
-func (c *Chronos) fail(err error) {
-	c.log.Error("chronos is stopping after an unrecoverable error", "err", err)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.broken == nil {
-		c.broken = err
-		c.session.After(0, func(context.Context, *framework.Session) error { return err })
 	}
 }
 

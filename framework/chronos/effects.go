@@ -2,13 +2,12 @@ package chronos
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/http"
 
 	"github.com/meros-project/meros/framework/chronos/core"
+	"github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/launcher"
-	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -16,14 +15,15 @@ import (
 // perform is the one switch over what the core wants.
 func (c *Chronos) perform(reign uint64, e core.Effect) {
 	c.mu.Lock()
-	l, over := c.launcher, c.reign != reign
+	l, term := c.launcher, c.term
+	over := c.reign != reign
 	c.mu.Unlock()
 	if over {
 		return
 	}
 	switch e := e.(type) {
 	case core.Commit:
-		c.commit(reign, e)
+		c.commit(reign, term, e)
 	case core.Submit:
 		c.submit(reign, l, e)
 	case core.Withdraw:
@@ -68,14 +68,14 @@ func (c *Chronos) note(what, task string, err error) {
 	}
 }
 
-func (c *Chronos) commit(reign uint64, e core.Commit) {
-	c.mu.Lock()
-	reserve := c.reserve
-	c.mu.Unlock()
-	done := func(err error) {
+func (c *Chronos) commit(reign uint64, term *leader.Term, e core.Commit) {
+	term.Commit(changes(e.Writes), e.Reserve, func(err error) {
 		result, why := core.Done, ""
 		if err != nil {
-			result, why = c.judge(err), err.Error()
+			result, why = core.Refused, err.Error()
+			if leader.Classify(err) == leader.Busy {
+				result = core.Again
+			}
 			c.log.Warn("a commit failed", "err", err)
 		} else if c.cfg.OnRow != nil {
 			for i := range e.Writes {
@@ -84,28 +84,8 @@ func (c *Chronos) commit(reign uint64, e core.Commit) {
 				}
 			}
 		}
-		c.stepOf(reign, core.Committed{Result: result, Why: why, Tight: reserve.Drawn()})
-	}
-	if e.Reserve > 0 {
-		reserve.Define(changes(e.Writes), e.Reserve, done)
-	} else {
-		reserve.Commit(changes(e.Writes), done)
-	}
-}
-
-// judge says what an error of the store means.
-func (c *Chronos) judge(err error) core.Result {
-	var refusal *offer.Refusal
-	switch {
-	case errors.Is(err, store.ErrFenced):
-		return core.Deposed
-	case errors.Is(err, store.ErrBusy), errors.Is(err, store.ErrClosed):
-		return core.Again
-	case errors.Is(err, store.ErrFull), errors.Is(err, store.ErrTooLarge), errors.As(err, &refusal):
-		return core.Refused
-	}
-	c.fail(err) // the disk
-	return core.Deposed
+		c.stepOf(reign, core.Committed{Result: result, Why: why, Tight: term.HeadroomDrawn()})
+	})
 }
 
 func (c *Chronos) submit(reign uint64, l *launcher.Launcher, e core.Submit) {

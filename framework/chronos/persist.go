@@ -63,7 +63,7 @@ func runKey(job string, due int64) string { return runKeys + job + "/" + strconv
 // loaded reads what changes has written.
 func (c *Chronos) loaded(jobs, states, runs, deleted []store.Entry) (ev core.Loaded, err error) {
 	damaged := func(e *store.Entry, err error) error {
-		return fmt.Errorf("chronos: the store's entry %s: %w", e.Key, err)
+		return fmt.Errorf("the store's entry %s: %w", e.Key, err)
 	}
 	byName := make(map[string]int, len(jobs))
 	ev.Jobs = make([]core.Stored, len(jobs))

@@ -63,7 +63,7 @@ func (in *instance) leading() *leadership {
 func (in *instance) endSession() {
 	in.session.Store(nil)
 	if l := in.current.Swap(nil); l != nil {
-		l.loop.End()
+		l.term.End()
 	}
 }
 

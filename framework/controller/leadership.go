@@ -11,7 +11,6 @@ import (
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/controller/internal/core"
-	"github.com/meros-project/meros/framework/internal/headroom"
 	"github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher"
@@ -21,10 +20,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-const (
-	retryLoad   = 250 * time.Millisecond
-	maxAnswered = 256
-)
+const maxAnswered = 256
 
 // A leadership performs the effects of the core of one session. Every step runs as a handler.
 type leadership struct {
@@ -35,7 +31,7 @@ type leadership struct {
 	core     *core.Core
 	loop     leader.Loop[core.Event, core.Effect]
 	launcher *launcher.Launcher
-	reserve  *headroom.Reserve
+	term     *leader.Term
 	loaded   atomic.Bool
 
 	asks     leader.Callbacks[func(core.Reply)]
@@ -54,7 +50,8 @@ func newLeadership(ctx context.Context, in *instance, s *framework.Session) (l *
 		return in.core.Pass(input)
 	}
 	l = &leadership{in: in, ctx: ctx, session: s, core: core.New(cfg), asking: map[string]bool{}}
-	l.loop = leader.Loop[core.Event, core.Effect]{Session: s, Core: l.core, Tick: core.Tick{}, Perform: l.perform, Idle: in.hooks.Stepped}
+	l.term = leader.NewTerm("controller", s, in.store, in.log)
+	l.loop = leader.Loop[core.Event, core.Effect]{Term: l.term, Core: l.core, Tick: core.Tick{}, Perform: l.perform, Idle: in.hooks.Stepped}
 	l.launcher, err = launcher.New(launcher.Config{Load: l.load, Prepare: assignPorts, Logger: in.log,
 		// The core limits the tasks. The launcher also has stopped ones whose slaves are silent.
 		Core: placement.Config{Roles: in.roles, JoinRoles: true, MaxTasks: 2 * maxCount, Silence: 10 * time.Second, ReviveEvery: 250 * time.Millisecond},
@@ -78,24 +75,12 @@ func (l *leadership) load(_ *launcher.Launcher, s *framework.Session, done func(
 	if hook := l.in.hooks.Loading; hook != nil {
 		hook()
 	}
-	store.Bind(l.in.store, s)
-	l.in.store.List("", func(entries []store.Entry, err error) {
-		switch {
-		case errors.Is(err, store.ErrBusy):
-			s.After(retryLoad, func(context.Context, *framework.Session) error {
-				l.load(nil, s, done)
-				return nil
-			})
-		case err != nil:
-			done(fmt.Errorf("controller: read the store: %w", err))
-		default:
-			l.asHandler(func() {
-				l.reserve = headroom.New(l.in.store, entries)
-				l.step(core.Loaded{Entries: entries, Epoch: s.LeaderEpoch()})
-				l.loaded.Store(true)
-				done(nil)
-			})
-		}
+	l.term.Load([]string{""}, func(lists [][]store.Entry) {
+		l.asHandler(func() {
+			l.step(core.Loaded{Entries: lists[0], Epoch: s.LeaderEpoch()})
+			l.loaded.Store(true)
+			done(nil)
+		})
 	})
 }
 
@@ -179,33 +164,25 @@ func (l *leadership) handleSlaves(slaves []offer.ListedSlave, err error) {
 
 func (l *leadership) commit(e core.Commit) {
 	hook := l.in.hooks.Commit
-	done := func(err error) {
-		l.asHandler(func() {
-			switch {
-			case err == nil:
-				if hook != nil {
-					hook(true)
-				}
-				l.step(core.Committed{Token: e.Token})
-			case leader.Rejected(err):
-				l.step(core.Committed{Token: e.Token, Err: storeRefusal(err)})
-			default:
-				l.loop.Fail(fmt.Errorf("controller: %w", err))
-			}
-		})
-	}
 	if hook != nil {
 		hook(false)
 	}
-	if e.Reserve > 0 {
-		l.reserve.Define(e.Changes, e.Reserve, done)
-	} else {
-		l.reserve.Commit(e.Changes, done)
-	}
+	l.term.Commit(e.Changes, e.Reserve, func(err error) {
+		l.asHandler(func() {
+			if err != nil {
+				l.step(core.Committed{Token: e.Token, Err: storeRefusal(err)})
+				return
+			}
+			if hook != nil {
+				hook(true)
+			}
+			l.step(core.Committed{Token: e.Token})
+		})
+	})
 }
 
 func storeRefusal(err error) *offer.Refusal {
-	if errors.Is(err, store.ErrFull) {
+	if leader.Classify(err) == leader.Full {
 		return offer.Refuse(offer.ReasonLimitReached, "the kind's store is full; delete objects, or raise the masters' limit")
 	}
 	return offer.Refuse(offer.ReasonRegistryUnavailable, err.Error())
@@ -217,14 +194,9 @@ func (l *leadership) answer(e core.Answer) {
 		l.asks.Take(e.Token)(e.Reply)
 		return
 	}
-	store.Confirm(l.in.store, func(err error) {
-		switch {
-		case err == nil:
-		case leader.Rejected(err):
+	l.term.Confirm(func(err error) { // if the term ends instead, the caller asks the next leader
+		if err != nil {
 			e.Reply = core.Reply{Err: storeRefusal(err)}
-		default: // the caller asks the next leader
-			l.loop.Fail(fmt.Errorf("controller: %w", err))
-			return
 		}
 		e.Confirm = false
 		l.asHandler(func() { l.answer(e) })

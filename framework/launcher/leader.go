@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/internal/calendar"
 	"github.com/meros-project/meros/framework/internal/headroom"
+	leadership "github.com/meros-project/meros/framework/internal/leader"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/internal/queue"
@@ -20,12 +21,8 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-const (
-	// retryLoad is the delay before a busy store is read again.
-	retryLoad = 250 * time.Millisecond
-	// reportWait is how long the master gets to list the tasks that slaves have reported.
-	reportWait = time.Second
-)
+// reportWait is how long the master gets to list the tasks that slaves have reported.
+const reportWait = time.Second
 
 var errFull = fmt.Errorf("launcher: nothing was submitted: %w; wait for tasks to end, Forget ended ones, "+
 	"lower Config.KeepCount or KeepBytes, or raise the store's limit", store.ErrFull)
@@ -59,23 +56,16 @@ func (ld *leader) fromStore(f func(error)) func(error) {
 
 func (ld *leader) load(s *framework.Session) {
 	st := ld.l.cfg.Store
-	store.Bind(st, s)
-	st.List(headroom.Prefix, func(padding []store.Entry, first error) {
-		st.List(queue.Prefix, func(entries []store.Entry, err error) {
-			ld.fromStore(func(err error) {
-				if errors.Is(err, store.ErrBusy) {
-					ld.after(retryLoad, func() { ld.load(s) })
-					return
-				}
-				if err == nil {
-					ld.reserve = headroom.New(st, padding)
-					err = ld.restore(entries)
-				}
-				if err != nil {
-					ld.fail("load the stored tasks", err)
-				}
-			})(cmp.Or(first, err))
-		})
+	leadership.Read(s, st, ld.l.log, []string{headroom.Prefix, queue.Prefix}, func(lists [][]store.Entry, err error) {
+		ld.fromStore(func(err error) {
+			if err == nil {
+				ld.reserve = headroom.New(st, lists[0])
+				err = ld.restore(lists[1])
+			}
+			if err != nil {
+				ld.fail("load the stored tasks", err)
+			}
+		})(err)
 	})
 }
 
@@ -195,14 +185,14 @@ func (ld *leader) perform(effects []queue.Effect) {
 // storeEvent returns a callback that gives the store's answer to the queue, or ends the session.
 func (ld *leader) storeEvent(doing string, event func(queue.StoreResult) queue.Event) func(error) {
 	return ld.fromStore(func(err error) {
-		switch {
-		case err == nil:
+		switch leadership.Classify(err) {
+		case leadership.OK:
 			ld.step(event(queue.OK))
-		case errors.Is(err, store.ErrFull):
+		case leadership.Full:
 			ld.step(event(queue.Full))
-		case errors.Is(err, store.ErrBusy):
+		case leadership.Busy:
 			ld.step(event(queue.Busy))
-		default:
+		default: // also Refused: the queue keeps its commits valid and within the limits
 			ld.fail(doing, err)
 		}
 	})

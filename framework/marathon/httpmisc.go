@@ -89,7 +89,7 @@ func (c *call) events(path string) *spec.Error {
 		select {
 		case <-c.r.Context().Done():
 			return nil
-		case <-c.l.ended:
+		case <-c.l.term.Ended():
 			return nil
 		case <-beat.C:
 			patient()

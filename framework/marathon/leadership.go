@@ -23,8 +23,7 @@ type reign struct {
 	m        *Marathon
 	session  *framework.Session
 	launcher *launcher.Launcher
-	reserve  *headroom.Reserve // set once the state is read
-	ended    chan struct{}
+	term     *leader.Term
 	ready    atomic.Bool // the state is read, and instances are adopted
 
 	core   *core.Core
@@ -38,20 +37,16 @@ func newReign(m *Marathon, s *framework.Session) (*reign, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &reign{m: m, session: s, core: c, ended: make(chan struct{})}
-	r.loop = leader.Loop[core.Event, core.Effect]{Session: s, Core: c, Tick: core.Tick{}, Perform: r.perform}
+	r := &reign{m: m, session: s, core: c, term: leader.NewTerm("marathon", s, m.cfg.Store, m.log)}
+	r.loop = leader.Loop[core.Event, core.Effect]{Term: r.term, Core: c, Tick: core.Tick{}, Perform: r.perform}
 	r.launcher, err = launcher.New(launcher.Config{Core: m.cfg.Placement, Load: r.load, OnOutcomes: r.forwardOutcomes, Prepare: r.prepare, Logger: m.log})
 	return r, err
 }
 
 // load reads the stored state and has the launcher adopt the instances.
 func (r *reign) load(_ *launcher.Launcher, s *framework.Session, done func(error)) {
-	store.Bind(r.m.cfg.Store, r.session)
-	r.m.cfg.Store.List("", func(entries []store.Entry, err error) {
-		if err != nil {
-			done(fmt.Errorf("marathon: read the state: %w", err))
-			return
-		}
+	r.term.Load([]string{""}, func(lists [][]store.Entry) {
+		entries := lists[0]
 		all := make([]core.Entry, 0, len(entries))
 		var callbacks []string
 		for _, e := range entries {
@@ -63,12 +58,11 @@ func (r *reign) load(_ *launcher.Launcher, s *framework.Session, done func(error
 				all = append(all, core.Entry{Key: e.Key, Value: e.Value})
 			}
 		}
-		r.reserve = headroom.New(r.m.cfg.Store, entries)
 		r.m.bus.callbacks(callbacks)
 		r.step(core.Loaded{Entries: all, LeaderEpoch: s.LeaderEpoch()})
 		size := 0
 		r.view(func(c *core.Core) { size = c.Size() })
-		r.reserve.Define(nil, size, func(error) {}) // for a store of an earlier release, if it has room
+		r.term.RestoreHeadroom(size)
 		r.ready.Store(true)
 		r.publish("scheduler_registered_event", map[string]any{"frameworkId": s.ID(), "master": r.master()})
 		done(nil)
@@ -82,14 +76,9 @@ func (r *reign) master() string {
 	return host
 }
 
-// fail ends the session.
-func (r *reign) fail(err error) { r.loop.Fail(err) }
-
 // end answers whoever waits.
 func (r *reign) end() {
-	if r.loop.End() {
-		close(r.ended)
-	}
+	r.term.End()
 	for _, done := range r.asks.Close() {
 		done(Result{}, spec.Errorf(503, "This instance is no longer the leader. The request may have been carried out."))
 	}
@@ -201,7 +190,7 @@ func (r *reign) perform(e core.Effect) {
 		}
 		r.m.bus.publish(e.Notice)
 	case core.Fail:
-		r.fail(errors.New("marathon: " + e.Why))
+		r.term.Fail(errors.New(e.Why))
 	default:
 		panic(fmt.Sprintf("marathon: effect %T is not known", e))
 	}
@@ -218,7 +207,7 @@ func (r *reign) adopt(e core.Adopt) {
 		err = r.launcher.Adopt(bare, e.At, e.State)
 	}
 	if err != nil {
-		r.fail(fmt.Errorf("marathon: adopt %s: %w", e.Task.Task.ID, err))
+		r.term.Fail(fmt.Errorf("adopt %s: %w", e.Task.Task.ID, err))
 	}
 }
 
@@ -259,22 +248,14 @@ func (r *reign) commit(e core.Commit) {
 	}
 	left, failed, full := len(parts), "", false // only touched by the store's callbacks, of which no two run at the same time
 	done := func(err error) {
-		if err != nil && !leader.Rejected(err) { // nothing is certain any more
-			r.fail(fmt.Errorf("marathon: %w", err))
-			return
-		}
 		if err != nil {
-			failed, full = err.Error(), errors.Is(err, store.ErrFull)
+			failed, full = err.Error(), leader.Classify(err) == leader.Full
 		}
 		if left--; left == 0 {
 			r.step(core.Committed{Token: e.Token, Err: failed, Full: full})
 		}
 	}
 	for _, part := range parts {
-		if e.Reserve > 0 {
-			r.reserve.Define(part, e.Reserve, done)
-		} else {
-			r.reserve.Commit(part, done)
-		}
+		r.term.Commit(part, e.Reserve, done)
 	}
 }

@@ -1,24 +1,23 @@
-// Package leader drives the core of a framework's leading instance for one session.
+// Package leader has what the leading instances of the bundled frameworks share. A [Term] loads and
+// writes the store for one session, and a [Loop] drives a core during it. The launcher uses only
+// [Read] and [Classify]. Chronos has a loop of its own, because its core follows the wall clock.
 package leader
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/store"
-	"github.com/meros-project/meros/offer"
 )
 
 // A Loop steps a core, performs its effects in order, and ticks it when it asks. It is safe for
 // concurrent use once its exported fields are set.
 type Loop[Event, Effect any] struct {
-	Session *framework.Session
-	Core    interface {
+	Term *Term
+	Core interface {
 		Step(now time.Time, ev Event, out []Effect) []Effect
 		Deadline() time.Time
 	}
@@ -30,8 +29,7 @@ type Loop[Event, Effect any] struct {
 
 	mu         sync.Mutex
 	todo       []Effect
-	busy       bool // a goroutine is performing todo
-	ended      bool
+	busy       bool          // a goroutine is performing todo
 	last       time.Time     // the session's time when it was last read
 	skew       time.Duration // how far the core's time is ahead of it, because it was set back
 	timerAt    time.Time     // zero if no timer is set
@@ -49,7 +47,7 @@ func (l *Loop[Event, Effect]) Step(ev Event) {
 func (l *Loop[Event, Effect]) step(ev Event) (performed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ended {
+	if l.Term.hasEnded() {
 		return false
 	}
 	l.todo = l.Core.Step(l.now(), ev, l.todo)
@@ -57,7 +55,7 @@ func (l *Loop[Event, Effect]) step(ev Event) (performed bool) {
 		return false
 	}
 	l.busy = true
-	for len(l.todo) > 0 {
+	for len(l.todo) > 0 && !l.Term.hasEnded() {
 		e := l.todo[0]
 		clear(l.todo[:1])
 		l.todo = l.todo[1:]
@@ -75,20 +73,6 @@ func (l *Loop[Event, Effect]) View(look func()) {
 	look()
 }
 
-// Fail ends the session with an error.
-func (l *Loop[Event, Effect]) Fail(err error) {
-	l.Session.After(0, func(context.Context, *framework.Session) error { return err })
-}
-
-// End drops the remaining effects and all later events. It reports whether it is the first call.
-func (l *Loop[Event, Effect]) End() (first bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	first = !l.ended
-	l.ended, l.todo = true, nil
-	return first
-}
-
 func (l *Loop[Event, Effect]) performUnlocked(e Effect) {
 	l.mu.Unlock()
 	defer l.mu.Lock()
@@ -97,7 +81,7 @@ func (l *Loop[Event, Effect]) performUnlocked(e Effect) {
 
 // now is the session's time, except that it never goes back.
 func (l *Loop[Event, Effect]) now() time.Time {
-	now := l.Session.Now()
+	now := l.Term.session.Now()
 	if now.Before(l.last) {
 		l.skew += l.last.Sub(now)
 	}
@@ -107,7 +91,7 @@ func (l *Loop[Event, Effect]) now() time.Time {
 
 func (l *Loop[Event, Effect]) setTimer() {
 	at := l.Core.Deadline()
-	if at.IsZero() || l.ended || !l.timerAt.IsZero() && !at.Before(l.timerAt) {
+	if at.IsZero() || l.Term.hasEnded() || !l.timerAt.IsZero() && !at.Before(l.timerAt) {
 		return
 	}
 	if !l.timerAt.IsZero() {
@@ -116,7 +100,7 @@ func (l *Loop[Event, Effect]) setTimer() {
 	l.timerAt = at
 	l.timerCount++
 	this := l.timerCount
-	l.stopTimer = l.Session.After(max(at.Sub(l.now()), 0), func(context.Context, *framework.Session) error {
+	l.stopTimer = l.Term.session.After(max(at.Sub(l.now()), 0), func(context.Context, *framework.Session) error {
 		l.mu.Lock()
 		present := this == l.timerCount
 		if present {
@@ -172,11 +156,4 @@ func (c *Callbacks[F]) Close() (all []F) {
 	}
 	c.closed, c.waiting = true, nil
 	return all
-}
-
-// Rejected reports whether a store has certainly not applied a commit, and takes others. After any
-// other error its content is uncertain, and the session must end.
-func Rejected(err error) bool {
-	var refusal *offer.Refusal
-	return errors.Is(err, store.ErrBusy) || errors.Is(err, store.ErrFull) || errors.Is(err, store.ErrTooLarge) || errors.As(err, &refusal)
 }

@@ -161,7 +161,7 @@ var rooms = []room{
 		"internal/storage/integrity", "internal/storage/boltfile"}},
 	{path: "framework/store/storetest", ours: []string{"framework/store"}, doors: []string{"github.com/anishathalye/porcupine"}},
 	{path: "framework/internal/recovery", ours: []string{"internal/base/ordered", "offer"}, pure: true},
-	{path: "framework/internal/leader", ours: []string{"offer", "framework", "framework/store"}},
+	{path: "framework/internal/leader", ours: []string{"offer", "framework", "framework/internal/headroom", "framework/store"}},
 	{path: "internal/api/kindapi", ours: []string{"offer"}, pure: true},
 	{path: "framework/controller/internal/core", pure: true, ours: []string{"internal/base/ordered", "offer", "offer/resource", "offer/keyvalue", "internal/api/kindapi",
 		"framework/launcher/core", "framework/internal/fair", "framework/internal/recovery", "framework/internal/sparse"}},
