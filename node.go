@@ -196,13 +196,14 @@ func (n *Node) startMaster(p *parts, dir string) error {
 	case <-p.ctx.Done():
 	}
 	if elector, ok := cfg.Election.(*raft.Elector); ok && n.cfg.Credentials != nil {
-		p.run(func(ctx context.Context) error { return n.becomeMember(ctx, elector) })
+		p.run(func(ctx context.Context) error { return becomeMember(ctx, n, elector) })
 	}
 	return nil
 }
 
 // becomeMember gets a vote for a master that was admitted by a token, and then waits for ctx.
-func (n *Node) becomeMember(ctx context.Context, elector *raft.Elector) error {
+// As a method it would make every importer compile Raft's types.
+func becomeMember(ctx context.Context, n *Node, elector *raft.Elector) error {
 	// Self fails only if the elector does, and the master reports that.
 	if self, err := elector.Self(ctx); err == nil {
 		if err := n.cfg.Credentials.BecomeMember(ctx, self); err != nil && ctx.Err() == nil {

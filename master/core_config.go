@@ -12,7 +12,7 @@ import (
 )
 
 // newCore builds the state machine of one epoch from the registry.
-func (m *Master) newCore(now time.Time, reign uint64, view *registry.View) *mastercore.Core {
+func (m *Master) newCore(now time.Time, reign uint64, view *registry.View) stateMachine {
 	seed := m.cfg.Seed
 	if seed == 0 {
 		var b [8]byte

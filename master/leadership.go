@@ -28,7 +28,7 @@ type epoch struct {
 	term             election.Term
 	log              *slog.Logger
 	cluster          offer.ClusterID
-	core             *mastercore.Core
+	core             stateMachine
 	loop             *runloop.Loop[mastercore.Event, mastercore.Effect]
 	propose          *proposer
 	current          mastercore.Event // the event being stepped, for the report of a panic
@@ -37,7 +37,7 @@ type epoch struct {
 
 	idle atomic.Pointer[chan struct{}] // closed when nothing is left to do; see flush
 
-	recorder *recording.Recorder // nil when nothing is recorded
+	recorder eventRecorder // nil when nothing is recorded
 
 	serviceNames sync.Map // *heldNames by principal
 

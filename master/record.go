@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/host/recording"
 	"github.com/meros-project/meros/offer"
 )
@@ -59,7 +60,7 @@ func (ep *epoch) startRecording(now time.Time) {
 	if c.Dir == "" {
 		return
 	}
-	rec, err := recording.Start(recording.Config{Dir: c.Dir, MaxBytes: c.MaxBytes, MaxFiles: c.MaxFiles, Logger: ep.log}, now, ep.core)
+	rec, err := recording.Start(recording.Config{Dir: c.Dir, MaxBytes: c.MaxBytes, MaxFiles: c.MaxFiles, Logger: ep.log}, now, ep.core.(*mastercore.Core))
 	if err != nil {
 		ep.log.Error("failed to start recording; this leader epoch (reign) is not recorded", "err", err)
 		return

@@ -39,7 +39,7 @@ type Slave struct {
 	// Run initializes the fields below.
 	workDir           *lockedDir
 	journal           *journal
-	core              *slavecore.Core
+	core              stateMachine
 	loop              *runloop.Loop[slavecore.Event, slavecore.Effect]
 	runner            isolation.Runner
 	meter             isolation.Meter // nil if resource usage is not measured

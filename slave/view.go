@@ -18,7 +18,7 @@ func askCore[T any](ctx context.Context, s *Slave, look func(*slavecore.Core) T)
 	}
 	found := make(chan T, 1)
 	select {
-	case s.queries <- func() { found <- look(s.core) }:
+	case s.queries <- func() { found <- look(s.core.(*slavecore.Core)) }:
 	case <-ctx.Done():
 		return answer, false
 	}

@@ -261,7 +261,7 @@ type Launcher struct {
 	running atomic.Pointer[framework.Config] // of the latest Run
 
 	mu      sync.Mutex
-	core    *core.Core
+	core    stateMachine
 	session *framework.Session
 	todo    []core.Effect // the core's effects that are not performed yet, in order
 	ledger  ledger

@@ -23,7 +23,7 @@ const (
 )
 
 // Queue returns all demands in the order of their positions, those without one last.
-func (v *View) Queue() []QueuedDemand {
+func (v *viewData) Queue() []QueuedDemand {
 	out := make([]QueuedDemand, 0, v.queue.Len())
 	v.queue.Scan(func(_ uint64, q *QueuedDemand) bool {
 		switch {

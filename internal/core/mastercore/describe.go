@@ -11,7 +11,7 @@ import (
 func (c *Core) Describe() string { return c.View().Describe() }
 
 // Describe prints the view as aligned tables, sorted.
-func (v *View) Describe() string {
+func (v *viewData) Describe() string {
 	var b strings.Builder
 	s := v.Summary()
 	fmt.Fprintf(&b, "master %s of cluster %s, reign %d: %d slaves (%d not back, %d silent), %d frameworks away, %d offers", orNone(s.Master),

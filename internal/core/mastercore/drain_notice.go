@@ -122,7 +122,7 @@ func (c *Core) rescindDrainOffers(s *slave) {
 	})
 }
 
-func (v *View) drainWait(s *slave) *DrainWait {
+func (v *viewData) drainWait(s *slave) *DrainWait {
 	if s.drainWait == nil || s.drain == nil {
 		return nil
 	}

@@ -239,4 +239,4 @@ func (c *Core) returnInverse(f *framework) {
 }
 
 // Schedule returns the maintenance schedule.
-func (v *View) Schedule() Schedule { return v.schedule }
+func (v *viewData) Schedule() Schedule { return v.schedule }

@@ -8,7 +8,7 @@ func (s *slave) suspended() bool {
 }
 
 // planProblems names the slaves that plans wait for, because other slaves may idle meanwhile.
-func (v *View) planProblems(add func(offer.Problem)) {
+func (v *viewData) planProblems(add func(offer.Problem)) {
 	seen := map[offer.SlaveID]bool{}
 	v.queue.Scan(func(_ uint64, q *QueuedDemand) bool {
 		for _, id := range q.Slaves {

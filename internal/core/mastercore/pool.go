@@ -50,7 +50,7 @@ type PoolSlave struct {
 // they have lost their attributes. It must be called on Step's goroutine, and changes nothing.
 func (c *Core) Survey(d time.Duration, known map[offer.SlaveID]bool) *Survey {
 	out := &Survey{Forecast: c.planner.Forecast(d), Recovering: c.counts.recovering > 0}
-	v := c.Look()
+	v := c.look()
 	for n := uint32(1); n <= c.maxSlave; n++ {
 		if s := c.slaves.get(n); s != nil && s.state != slaveAbsent && s.state != slaveGone && (planner.InPool(&s.info) || known[s.info.ID]) {
 			out.PoolSlaves = append(out.PoolSlaves, v.poolSlave(s))
@@ -59,7 +59,7 @@ func (c *Core) Survey(d time.Duration, known map[offer.SlaveID]bool) *Survey {
 	return out
 }
 
-func (v *View) poolSlave(s *slave) PoolSlave {
+func (v *viewData) poolSlave(s *slave) PoolSlave {
 	out := PoolSlave{ID: s.info.ID, Present: s.acceptsMessages() && !s.silent, Lost: s.state == slaveUnreachable, Inactive: s.inactive,
 		Draining: s.drain != nil, Unfit: s.unfit(), Work: len(s.executors) + len(s.orphans) + len(s.operations),
 		Reclaimed: slices.ContainsFunc(s.problems, func(p offer.Problem) bool { return p.Code == reclaimedCode })}

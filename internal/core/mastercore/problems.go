@@ -51,7 +51,7 @@ type Problem struct {
 }
 
 // Problems returns all problems that the leader knows of, those of hidden frameworks included.
-func (v *View) Problems() (out []Problem) {
+func (v *viewData) Problems() (out []Problem) {
 	all := *v
 	all.hidden = nil
 	addFrom := func(reporter *offer.Framework, p offer.Problem) {
@@ -72,7 +72,7 @@ func (v *View) Problems() (out []Problem) {
 	return out
 }
 
-func (v *View) slaveProblems(add func(offer.Problem)) {
+func (v *viewData) slaveProblems(add func(offer.Problem)) {
 	lastLoss, anyFit := v.timeOf(1), false
 	lastReport := lastLoss
 	for n := uint32(1); n <= v.maxSlave; n++ {
@@ -118,7 +118,7 @@ func (v *View) slaveProblems(add func(offer.Problem)) {
 	}
 }
 
-func (v *View) frameworkProblems(add func(*offer.Framework, offer.Problem)) {
+func (v *viewData) frameworkProblems(add func(*offer.Framework, offer.Problem)) {
 	for n := uint32(1); n <= v.maxFramework; n++ {
 		switch f := v.frameworks.get(n); {
 		case f == nil || f.state != frameworkLive:

@@ -4,7 +4,7 @@ import "github.com/meros-project/meros/offer"
 
 // workProblems reports demands that can never start and unhealthy tasks, up to offer.MaxProblems for
 // each framework.
-func (v *View) workProblems(add func(*offer.Framework, offer.Problem)) {
+func (v *viewData) workProblems(add func(*offer.Framework, offer.Problem)) {
 	if v.quotaHeld && v.records.Len() > 0 {
 		add(nil, offer.Problem{Code: "quota-held", Severity: offer.SeverityWarning, Kind: "cluster", Since: v.timeOf(1),
 			Message: "offers nothing to roles with a quota until enough slaves are back", Advice: "Wait, or check the slaves that are recovering."})

@@ -203,7 +203,7 @@ func (u *roleUsage) snapshot() *roleUsage {
 
 // RoleUsage returns the use of each role on each day from first to last, in no particular order.
 // It includes the current interval, which is not committed yet. It ignores Filtered.
-func (v *View) RoleUsage(first, last time.Time) []DayUsage {
+func (v *viewData) RoleUsage(first, last time.Time) []DayUsage {
 	u, from, to := v.usage, dayOf(first), dayOf(last)
 	open := map[string]DayUsage{} // by key; never ranged over
 	var keys []string

@@ -330,7 +330,7 @@ type Service struct {
 
 // Services returns the service of a canonical name, or all services in order if name is empty.
 // Complete is false while the leader waits for slaves, whose endpoints are missing until then.
-func (v *View) Services(name string) (out []Service, complete bool) {
+func (v *viewData) Services(name string) (out []Service, complete bool) {
 	type pod struct {
 		name, gang string
 		framework  uint32

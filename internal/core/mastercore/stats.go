@@ -51,7 +51,7 @@ type Figures struct {
 }
 
 // Figures computes the view's metrics. It scans the task records in memory order.
-func (v *View) Figures() Figures {
+func (v *viewData) Figures() Figures {
 	t := &v.counts.counters
 	f := Figures{Summary: v.Summary(), Slaves: map[SlaveState]int{}, Problems: map[string]int{}, Ended: t.ended, Messages: t.messages,
 		Made: v.madeOffers, Accepted: t.accepted, Declined: t.declined, Rescinded: t.rescinded,
@@ -92,7 +92,7 @@ func (v *View) Figures() Figures {
 	return f
 }
 
-func (v *View) addTasks(f *Figures) {
+func (v *viewData) addTasks(f *Figures) {
 	var holders []int64 // by what they hold: most tasks are like others
 	for _, page := range v.tasks.dir {
 		if page == nil {

@@ -11,7 +11,8 @@ type TaskChange struct {
 
 // TasksSince yields the tasks that differ from an older view of the same reign, lost ones first. It
 // skips unchanged pages, and misses tasks that came and went between the views.
-func (v *View) TasksSince(old *View) iter.Seq[TaskChange] {
+func (v *viewData) TasksSince(earlier *View) iter.Seq[TaskChange] {
+	old := dataOf(earlier)
 	return func(yield func(TaskChange) bool) {
 		for _, lost := range []bool{true, false} {
 			for slot := range v.tasks.since(&old.tasks) {
@@ -40,7 +41,8 @@ func (r *task) shown() bool {
 
 // SlavesSince yields the slaves that have registered (true) or left (false) since an older view of
 // the same reign. Offered is not set.
-func (v *View) SlavesSince(old *View) iter.Seq2[Slave, bool] {
+func (v *viewData) SlavesSince(earlier *View) iter.Seq2[Slave, bool] {
+	old := dataOf(earlier)
 	return func(yield func(Slave, bool) bool) {
 		for n := range v.slaves.since(&old.slaves) {
 			is, was := v.slaves.get(n), old.slaves.get(n)

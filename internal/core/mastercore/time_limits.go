@@ -152,4 +152,4 @@ func (ch *timeLimitsChange) committed(c *Core, results []registry.Result) {
 }
 
 // TimeLimits yields the roles for which time limits were set, in the order of their names.
-func (v *View) TimeLimits(yield func(string, offer.TimeLimits) bool) { v.times.Scan(yield) }
+func (v *viewData) TimeLimits(yield func(string, offer.TimeLimits) bool) { v.times.Scan(yield) }

@@ -11,9 +11,8 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// A View is an immutable snapshot of a Core. It shares memory with the core, and any number of
-// goroutines may read it without locks. Callers must not modify what it returns.
-type View struct {
+// viewData is the content of a View.
+type viewData struct {
 	cluster                offer.ClusterID
 	reign                  uint64
 	master                 string
@@ -46,18 +45,20 @@ type View struct {
 // View returns a snapshot. It must be called on Step's goroutine. It costs a few kilobytes, plus a
 // copy of each page that changes afterwards.
 func (c *Core) View() *View {
-	v := c.Look()
+	v := c.look()
 	v.slaves, v.frameworks, v.tasks = c.slaves.snapshot(), c.frameworks.snapshot(), c.tasks.records.snapshot()
 	v.labels, v.roles, v.resources = c.tasks.labels.entries.snapshot(), c.tasks.roles.entries.snapshot(), c.tasks.resources.entries.snapshot()
 	v.services, v.servicePorts = ordered.Copy(c.services.byName), ordered.Copy(c.services.ports)
 	v.offers, v.records, v.queue = ordered.Copy(c.offers), ordered.Copy(c.roles), ordered.Copy(c.planner.queue())
 	v.times, v.usage = ordered.Copy(c.planner.times), c.planner.usage.snapshot()
-	return v
+	return &View{v}
 }
 
 // Look is View without any copying. The result is valid only until the next Step.
-func (c *Core) Look() *View {
-	return &View{
+func (c *Core) Look() *View { return &View{c.look()} }
+
+func (c *Core) look() *viewData {
+	return &viewData{
 		cluster: c.cfg.ClusterID, reign: c.cfg.Reign, master: c.cfg.MasterID, at: c.now, base: c.base, tick: c.tick, maxSlave: c.maxSlave, maxFramework: c.maxFramework,
 		slaves: c.slaves, frameworks: c.frameworks, tasks: c.tasks.records,
 		labels: c.tasks.labels.entries, roles: c.tasks.roles.entries, resources: c.tasks.resources.entries,
@@ -116,11 +117,11 @@ func (r *registrations) add(now moment, again bool) {
 	}
 }
 
-func (v *View) registered(r registrations) Registered {
+func (v *viewData) registered(r registrations) Registered {
 	return Registered{v.timeOf(r.first), v.timeOf(r.last)}
 }
 
-func (v *View) timeOf(m moment) time.Time {
+func (v *viewData) timeOf(m moment) time.Time {
 	if m == 0 {
 		return time.Time{}
 	}
@@ -138,7 +139,7 @@ type Operation struct {
 }
 
 // Operations returns the unacknowledged operations, slave by slave.
-func (v *View) Operations() iter.Seq[Operation] {
+func (v *viewData) Operations() iter.Seq[Operation] {
 	return func(yield func(Operation) bool) {
 		for n := uint32(1); n <= v.maxSlave; n++ {
 			s := v.slaves.get(n)
@@ -221,13 +222,13 @@ type Summary struct {
 }
 
 // Summary returns identity and counts.
-func (v *View) Summary() Summary {
+func (v *viewData) Summary() Summary {
 	return Summary{v.cluster, v.reign, v.master, v.at, v.counts.admitted, v.counts.recovering, v.counts.silent, v.counts.away, v.offers.Len(),
 		v.quotaHeld, v.brake}
 }
 
 // Slaves returns all slaves that are on record, in the order of admission.
-func (v *View) Slaves() iter.Seq[Slave] {
+func (v *viewData) Slaves() iter.Seq[Slave] {
 	return func(yield func(Slave) bool) {
 		offered := map[uint32]resource.Resources{} // looked up by slave, never ranged over
 		v.offers.Scan(func(_ uint64, o *outstanding) bool {
@@ -246,7 +247,7 @@ func (v *View) Slaves() iter.Seq[Slave] {
 	}
 }
 
-func (v *View) findSlave(id offer.SlaveID) *slave {
+func (v *viewData) findSlave(id offer.SlaveID) *slave {
 	num, ok := registry.SlaveNumber(id)
 	if !ok || num > uint64(v.maxSlave) {
 		return nil
@@ -259,7 +260,7 @@ func (v *View) findSlave(id offer.SlaveID) *slave {
 }
 
 // Slave returns one slave.
-func (v *View) Slave(id offer.SlaveID) (Slave, bool) {
+func (v *viewData) Slave(id offer.SlaveID) (Slave, bool) {
 	s := v.findSlave(id)
 	if s == nil {
 		return Slave{}, false
@@ -289,7 +290,7 @@ func (s *slave) viewState() SlaveState {
 	return SlaveConnected
 }
 
-func (v *View) slave(s *slave) Slave {
+func (v *viewData) slave(s *slave) Slave {
 	out := Slave{Slave: s.info, State: s.viewState(), Since: s.since, Active: !s.withheld(), Drain: s.drain, Drained: s.drained, Tasks: s.tasks.count,
 		DrainWait: v.drainWait(s), Maintenance: s.maintenance, Registered: v.registered(s.registered),
 		Old: s.state == slaveRegistered && !s.supports(message.FeatureFiles)}
@@ -310,7 +311,7 @@ func (v *View) slave(s *slave) Slave {
 
 // eachUse calls add with the resources of a slave's executors, orphans and tasks. An orphan's
 // framework is 0.
-func (v *View) eachUse(s *slave, add func(framework uint32, role string, r resource.Resources)) {
+func (v *viewData) eachUse(s *slave, add func(framework uint32, role string, r resource.Resources)) {
 	for i := range s.executors {
 		add(s.executors[i].framework, s.executors[i].role, s.executors[i].resources)
 	}
@@ -331,7 +332,7 @@ func (v *View) eachUse(s *slave, add func(framework uint32, role string, r resou
 
 // Frameworks returns all frameworks, retired ones that are still shown included, in the order of
 // admission.
-func (v *View) Frameworks() iter.Seq[Framework] {
+func (v *viewData) Frameworks() iter.Seq[Framework] {
 	return func(yield func(Framework) bool) {
 		for n := uint32(1); n <= v.maxFramework; n++ {
 			if f := v.frameworks.get(n); f != nil && f.state != frameworkAbsent && !v.hidden[n] && !yield(v.framework(f)) {
@@ -342,7 +343,7 @@ func (v *View) Frameworks() iter.Seq[Framework] {
 }
 
 // Framework returns one framework.
-func (v *View) Framework(id offer.FrameworkID) (Framework, bool) {
+func (v *viewData) Framework(id offer.FrameworkID) (Framework, bool) {
 	f := v.find(id)
 	if f == nil {
 		return Framework{}, false
@@ -350,7 +351,7 @@ func (v *View) Framework(id offer.FrameworkID) (Framework, bool) {
 	return v.framework(f), true
 }
 
-func (v *View) find(id offer.FrameworkID) *framework {
+func (v *viewData) find(id offer.FrameworkID) *framework {
 	num, ok := registry.FrameworkNumber(id)
 	if !ok || num > uint64(v.maxFramework) {
 		return nil
@@ -362,7 +363,7 @@ func (v *View) find(id offer.FrameworkID) *framework {
 	return f
 }
 
-func (v *View) framework(f *framework) Framework {
+func (v *viewData) framework(f *framework) Framework {
 	out := Framework{Framework: f.info, Connected: f.conn != 0, Completed: f.state == frameworkCompleted, Suppressed: f.suppressed,
 		Tasks: f.tasks.count, Ended: f.ended.count, Removed: v.timeOf(f.removed), Registered: v.registered(f.registered)}
 	if f.conn != 0 {
@@ -375,7 +376,7 @@ func (v *View) framework(f *framework) Framework {
 }
 
 // Tasks returns all live tasks, framework by framework, oldest first.
-func (v *View) Tasks() iter.Seq[Task] {
+func (v *viewData) Tasks() iter.Seq[Task] {
 	return func(yield func(Task) bool) {
 		for n := uint32(1); n <= v.maxFramework; n++ {
 			if f := v.frameworks.get(n); f != nil && !v.hidden[n] && !v.walk(f.tasks.head, yield) {
@@ -387,7 +388,7 @@ func (v *View) Tasks() iter.Seq[Task] {
 
 // TasksOf returns the live tasks of a framework, oldest first, and then those that have ended and
 // are remembered.
-func (v *View) TasksOf(id offer.FrameworkID) iter.Seq[Task] {
+func (v *viewData) TasksOf(id offer.FrameworkID) iter.Seq[Task] {
 	return func(yield func(Task) bool) {
 		if f := v.find(id); f != nil && v.walk(f.tasks.head, yield) {
 			v.walk(f.ended.head, yield)
@@ -396,7 +397,7 @@ func (v *View) TasksOf(id offer.FrameworkID) iter.Seq[Task] {
 }
 
 // LiveTasksOf returns the live tasks of a framework only.
-func (v *View) LiveTasksOf(id offer.FrameworkID) iter.Seq[Task] {
+func (v *viewData) LiveTasksOf(id offer.FrameworkID) iter.Seq[Task] {
 	return func(yield func(Task) bool) {
 		if f := v.find(id); f != nil {
 			v.walk(f.tasks.head, yield)
@@ -405,7 +406,7 @@ func (v *View) LiveTasksOf(id offer.FrameworkID) iter.Seq[Task] {
 }
 
 // EndedTasksOf returns those that have ended and are remembered.
-func (v *View) EndedTasksOf(id offer.FrameworkID) iter.Seq[Task] {
+func (v *viewData) EndedTasksOf(id offer.FrameworkID) iter.Seq[Task] {
 	return func(yield func(Task) bool) {
 		if f := v.find(id); f != nil {
 			v.walk(f.ended.head, yield)
@@ -415,7 +416,7 @@ func (v *View) EndedTasksOf(id offer.FrameworkID) iter.Seq[Task] {
 
 // States calls yield with the framework, slave and latest state of each live or remembered task. It
 // is cheaper than Tasks.
-func (v *View) States(yield func(offer.FrameworkID, offer.SlaveID, offer.State)) {
+func (v *viewData) States(yield func(offer.FrameworkID, offer.SlaveID, offer.State)) {
 	for n := uint32(1); n <= v.maxFramework; n++ {
 		f := v.frameworks.get(n)
 		if f == nil || f.state == frameworkAbsent || v.hidden[n] {
@@ -433,7 +434,7 @@ func (v *View) States(yield func(offer.FrameworkID, offer.SlaveID, offer.State))
 	}
 }
 
-func (v *View) walk(slot uint32, yield func(Task) bool) bool {
+func (v *viewData) walk(slot uint32, yield func(Task) bool) bool {
 	for slot != 0 {
 		t := v.tasks.get(slot)
 		if !yield(v.task(t)) {
@@ -445,7 +446,7 @@ func (v *View) walk(slot uint32, yield func(Task) bool) bool {
 }
 
 // TasksOn returns the live tasks of a slave, oldest first.
-func (v *View) TasksOn(id offer.SlaveID) iter.Seq[Task] {
+func (v *viewData) TasksOn(id offer.SlaveID) iter.Seq[Task] {
 	return func(yield func(Task) bool) {
 		num, ok := registry.SlaveNumber(id)
 		if !ok || num > uint64(v.maxSlave) {
@@ -465,7 +466,7 @@ func (v *View) TasksOn(id offer.SlaveID) iter.Seq[Task] {
 	}
 }
 
-func (v *View) task(t *task) Task {
+func (v *viewData) task(t *task) Task {
 	id, name, executor, labels, discovery := t.describe(&v.labels)
 	out := Task{ID: id, Name: name, Executor: executor, Labels: labels, Discovery: discovery, State: t.state, Latest: t.latest, Ended: t.has(taskDone),
 		Resources: resourcesAt(&v.resources, t.resources)}
@@ -487,7 +488,7 @@ func (v *View) task(t *task) Task {
 }
 
 // Offers returns all outstanding offers, oldest first.
-func (v *View) Offers() iter.Seq[offer.Offer] {
+func (v *viewData) Offers() iter.Seq[offer.Offer] {
 	return func(yield func(offer.Offer) bool) {
 		v.offers.Scan(func(_ uint64, o *outstanding) bool {
 			if v.hidden[o.framework] {
@@ -505,7 +506,7 @@ func (v *View) Offers() iter.Seq[offer.Offer] {
 }
 
 // Roles returns the roles with a weight, quota or preempt mode of their own, by name.
-func (v *View) Roles() iter.Seq[*registry.RoleRecord] {
+func (v *viewData) Roles() iter.Seq[*registry.RoleRecord] {
 	return func(yield func(*registry.RoleRecord) bool) {
 		v.records.Scan(func(_ string, r *registry.RoleRecord) bool { return yield(r) })
 	}

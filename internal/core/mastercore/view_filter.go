@@ -12,7 +12,7 @@ import (
 // Filtered returns the view without the frameworks that visible refuses, and without their tasks,
 // executors, offers, demands and operations. Totals of slaves, roles and the cluster stay whole.
 // visible is called once for each framework, before Filtered returns.
-func (v *View) Filtered(visible func(offer.Framework) bool) *View {
+func (v *viewData) Filtered(visible func(offer.Framework) bool) *View {
 	out := *v
 	out.hidden = make(map[uint32]bool)
 	for n := uint32(1); n <= v.maxFramework; n++ {
@@ -20,24 +20,24 @@ func (v *View) Filtered(visible func(offer.Framework) bool) *View {
 			out.hidden[n] = true
 		}
 	}
-	return &out
+	return &View{&out}
 }
 
 // Sharing returns a view whose services include those tasks of hidden frameworks that shared accepts.
-func (v *View) Sharing(shared func(*offer.Framework, offer.TaskID) bool) *View {
+func (v *viewData) Sharing(shared func(*offer.Framework, offer.TaskID) bool) *View {
 	out := *v
 	out.shared = shared
-	return &out
+	return &View{&out}
 }
 
 // Redacted returns a view in which the resources of slaves have passed through redact.
-func (v *View) Redacted(redact func(resource.Resources) resource.Resources) *View {
+func (v *viewData) Redacted(redact func(resource.Resources) resource.Resources) *View {
 	out := *v
 	out.redact = redact
-	return &out
+	return &View{&out}
 }
 
-func (v *View) redacted(r resource.Resources) resource.Resources {
+func (v *viewData) redacted(r resource.Resources) resource.Resources {
 	if v.redact == nil {
 		return r
 	}
@@ -45,7 +45,7 @@ func (v *View) redacted(r resource.Resources) resource.Resources {
 }
 
 // HiddenFrameworks returns the frameworks that Filtered has left out.
-func (v *View) HiddenFrameworks() iter.Seq[Framework] {
+func (v *viewData) HiddenFrameworks() iter.Seq[Framework] {
 	return func(yield func(Framework) bool) {
 		for n := uint32(1); n <= v.maxFramework && v.hidden != nil; n++ {
 			if v.hidden[n] && !yield(v.framework(v.frameworks.get(n))) {
@@ -56,10 +56,10 @@ func (v *View) HiddenFrameworks() iter.Seq[Framework] {
 }
 
 // ServesNames reports whether a slave has had service discovery on under this leader.
-func (v *View) ServesNames() bool { return v.counts.follows > 0 }
+func (v *viewData) ServesNames() bool { return v.counts.follows > 0 }
 
 // ServiceNamesOf returns the service name of each live task of some frameworks that has one.
-func (v *View) ServiceNamesOf(of func(*offer.Framework) bool) iter.Seq[string] {
+func (v *viewData) ServiceNamesOf(of func(*offer.Framework) bool) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for l := range listings(v.services, "") {
 			if of(&v.frameworks.get(l.framework).info) && !yield(l.name) {
@@ -71,7 +71,7 @@ func (v *View) ServiceNamesOf(of func(*offer.Framework) bool) iter.Seq[string] {
 
 // HiddenTasks returns those tasks of the hidden frameworks that pass both tests, with the ended
 // ones or without.
-func (v *View) HiddenTasks(ended bool, of func(*offer.Framework) bool, keep func(*offer.Framework, offer.TaskID) bool) iter.Seq[Task] {
+func (v *viewData) HiddenTasks(ended bool, of func(*offer.Framework) bool, keep func(*offer.Framework, offer.TaskID) bool) iter.Seq[Task] {
 	return func(yield func(Task) bool) {
 		for n := uint32(1); n <= v.maxFramework && v.hidden != nil; n++ {
 			f := v.frameworks.get(n)
@@ -88,7 +88,7 @@ func (v *View) HiddenTasks(ended bool, of func(*offer.Framework) bool, keep func
 
 // Service returns the framework with a web address that has exactly a name. Of several, it prefers
 // one that is connected, then one with StandBy, whose name is unique, then the oldest.
-func (v *View) Service(name string) (best Framework, found bool) {
+func (v *viewData) Service(name string) (best Framework, found bool) {
 	rank := func(f *Framework) (n int) {
 		if f.Connected {
 			n = 2
@@ -107,10 +107,10 @@ func (v *View) Service(name string) (best Framework, found bool) {
 }
 
 // Shows reports whether the view has a framework.
-func (v *View) Shows(id offer.FrameworkID) bool { return v.find(id) != nil }
+func (v *viewData) Shows(id offer.FrameworkID) bool { return v.find(id) != nil }
 
 // UsedByRole returns what is in use on a slave. Only Role and Resources of each entry are set.
-func (v *View) UsedByRole(id offer.SlaveID) (out []allocator.Allotment) {
+func (v *viewData) UsedByRole(id offer.SlaveID) (out []allocator.Allotment) {
 	s := v.findSlave(id)
 	if s == nil {
 		return nil
@@ -126,7 +126,7 @@ func (v *View) UsedByRole(id offer.SlaveID) (out []allocator.Allotment) {
 }
 
 // Uses calls yield with everything that frameworks use, in pieces. It is cheaper than Tasks.
-func (v *View) Uses(yield func(offer.FrameworkID, resource.Resources)) {
+func (v *viewData) Uses(yield func(offer.FrameworkID, resource.Resources)) {
 	for n := uint32(1); n <= v.maxSlave; n++ {
 		if s := v.slaves.get(n); s != nil {
 			v.eachUse(s, func(framework uint32, _ string, r resource.Resources) {
@@ -139,7 +139,7 @@ func (v *View) Uses(yield func(offer.FrameworkID, resource.Resources)) {
 }
 
 // InverseOffers returns the latest inverse offer to each framework for each slave.
-func (v *View) InverseOffers() iter.Seq2[Slave, Asked] {
+func (v *viewData) InverseOffers() iter.Seq2[Slave, Asked] {
 	return func(yield func(Slave, Asked) bool) {
 		for n := uint32(1); n <= v.maxSlave && len(v.schedule.Windows) > 0; n++ {
 			s := v.slaves.get(n)

@@ -25,7 +25,7 @@ type TaskBrief struct {
 
 // ScanTasks calls yield for each live or remembered task of the frameworks that pass keep, roughly
 // newest first. The brief is reused between calls.
-func (v *View) ScanTasks(keep func(*offer.Framework) bool, yield func(*TaskBrief) bool) {
+func (v *viewData) ScanTasks(keep func(*offer.Framework) bool, yield func(*TaskBrief) bool) {
 	kept := make([]offer.FrameworkID, v.maxFramework+1)
 	for n := uint32(1); n <= v.maxFramework; n++ {
 		if f := v.frameworks.get(n); f != nil && f.state != frameworkAbsent && !v.hidden[n] && keep(&f.info) {
@@ -60,9 +60,9 @@ func (v *View) ScanTasks(keep func(*offer.Framework) bool, yield func(*TaskBrief
 }
 
 // TaskAt returns the task that a TaskBrief of this View refers to.
-func (v *View) TaskAt(ref uint32) Task { return v.task(v.tasks.get(ref)) }
+func (v *viewData) TaskAt(ref uint32) Task { return v.task(v.tasks.get(ref)) }
 
-func (v *View) roleName(handle uint32) string {
+func (v *viewData) roleName(handle uint32) string {
 	if e := v.roles.get(handle); handle != 0 && e != nil {
 		return e.key
 	}
@@ -98,7 +98,7 @@ type Usage struct {
 }
 
 // Usage adds up the view in one pass over its tasks and one over its slaves. It ignores Filtered.
-func (v *View) Usage() Usage {
+func (v *viewData) Usage() Usage {
 	u := Usage{Slaves: make([]SlaveBrief, 0, v.counts.admitted), Roles: map[string]Load{},
 		Frameworks: map[offer.FrameworkID]Load{}}
 	var byHandle, byRole []Load

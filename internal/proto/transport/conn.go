@@ -168,7 +168,7 @@ func (c *Conn) Send(envs ...message.Envelope) error {
 	}
 	var err error
 	for i := range envs {
-		if bad := c.enqueue(w, &envs[i]); bad != nil {
+		if bad := c.enqueue(w.Message, &envs[i]); bad != nil {
 			if err == nil {
 				err = bad
 			}
@@ -195,7 +195,7 @@ func (c *Conn) over(times int) bool {
 }
 
 // enqueue encodes a message into the open batch, or a new one.
-func (c *Conn) enqueue(w wire.Writer, e *message.Envelope) error {
+func (c *Conn) enqueue(encode func([]byte, message.Message) ([]byte, error), e *message.Envelope) error {
 	b := &c.batch
 	if b.open && (c.cfg.Unbatched || len(c.out)-b.start >= softFrame || b.cluster != e.Cluster || b.reign != e.Reign) {
 		c.endBatch()
@@ -207,7 +207,7 @@ func (c *Conn) enqueue(w wire.Writer, e *message.Envelope) error {
 			c.beginBatch(e)
 		}
 		before := len(c.out)
-		out, err := w.Message(c.out, e.Message)
+		out, err := encode(c.out, e.Message)
 		c.out = out
 		switch {
 		case err == nil && len(c.out)-b.start-4 <= MaxFrame:

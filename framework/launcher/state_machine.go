@@ -1,0 +1,20 @@
+package launcher
+
+import (
+	"time"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
+)
+
+// stateMachine is a *core.Core. The interface keeps the core's types, and the cost of
+// compiling them, out of the packages that import this one.
+type stateMachine interface {
+	Step(now time.Time, ev core.Event, out []core.Effect) []core.Effect
+	Deadline() time.Time
+	Live(id offer.TaskID) bool
+	Waiting(limit int) []core.Waiting
+	Explain(task offer.TaskID) (w core.Waiting, waits bool)
+	Considered(name string) (core.Considered, bool)
+	Avoided() []core.Avoided
+}
