@@ -11,8 +11,11 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// retryRead is the delay before a busy store is read again.
+// retryRead is the delay before a read that was turned down is repeated.
 const retryRead = 250 * time.Millisecond
+
+// problemSource keeps the problem that Read reports apart from those of the framework.
+const problemSource = "store"
 
 // A Class says what a store's answer means for the leader.
 type Class int
@@ -44,20 +47,22 @@ func Classify(err error) Class {
 }
 
 // Read binds a store to a session and lists the entries of one or more prefixes. While the store
-// is busy it starts over, until the session ends. Done is a callback of the store, and receives
-// one list for each prefix.
+// is busy or refuses, it reports a problem and starts over, until the session ends. Done is a
+// callback of the store. It receives one list for each prefix, or an error of class Uncertain.
 func Read(s *framework.Session, st store.Store, log *slog.Logger, prefixes []string, done func([][]store.Entry, error)) {
 	store.Bind(st, s)
 	warned := false
 	var listed func([][]store.Entry, error)
 	listed = func(lists [][]store.Entry, err error) {
-		if Classify(err) != Busy {
+		if class := Classify(err); class == OK || class == Uncertain {
+			_ = s.SetProblems(problemSource, nil) // it fails only once the session has ended
 			done(lists, err)
 			return
 		}
 		if !warned {
 			warned = true
 			log.Warn("failed to read the store; retrying", "err", err)
+			_ = s.SetProblems(problemSource, []offer.Problem{unreadableProblem(s, err)})
 		}
 		s.After(retryRead, func(context.Context, *framework.Session) error {
 			listAll(st, prefixes, listed)
@@ -65,6 +70,18 @@ func Read(s *framework.Session, st store.Store, log *slog.Logger, prefixes []str
 		})
 	}
 	listAll(st, prefixes, listed)
+}
+
+func unreadableProblem(s *framework.Session, err error) offer.Problem {
+	return offer.Problem{
+		Code:     "store-unreadable",
+		Severity: offer.SeverityWarning,
+		Kind:     "framework",
+		Subject:  string(s.ID()),
+		Since:    s.Now(),
+		Message:  "cannot read its store, and launches nothing until it can: " + err.Error(),
+		Advice:   "It keeps trying. Check the masters' disks and logs.",
+	}
 }
 
 // listAll reports the error of the gravest class. It needs no lock, because a store answers one

@@ -3,7 +3,10 @@ package storefaults
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +16,7 @@ import (
 	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -30,6 +34,7 @@ func TestStoreFaults(t *testing.T) {
 	cluster := clustertest.Start(t, clustertest.Config{})
 	cases := map[string]func(*trial){
 		"load-busy":             loadIsRepeated(store.ErrBusy),
+		"load-refused":          lastingRefusalIsAProblem,
 		"load-fenced":           loadIsRepeated(store.ErrFenced),
 		"load-closed":           loadEndsRun(store.ErrClosed),
 		"load-broken":           loadEndsRun(errDisk),
@@ -47,6 +52,7 @@ func TestStoreFaults(t *testing.T) {
 				t.Parallel()
 				x := &trial{T: t, create: create, cfg: cluster.Framework(kind + "-" + name), store: &faultyStore{Store: store.Memory()}}
 				x.cfg.StandBy = true
+				x.master = cluster.Node(0).Handler()
 				x.start()
 				x.await("the first definition", func() bool { return x.define(x.ctx, "before") == nil })
 
@@ -64,6 +70,20 @@ func TestStoreFaults(t *testing.T) {
 
 func loadIsRepeated(err error) func(*trial) {
 	return func(x *trial) { x.restartWith(fault{list: err}) }
+}
+
+func lastingRefusalIsAProblem(x *trial) {
+	why := "no reads for " + x.cfg.Name
+	listed := func() bool {
+		w := httptest.NewRecorder()
+		x.master.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/problems", nil))
+		require.Equal(x, http.StatusOK, w.Code)
+		return strings.Contains(w.Body.String(), why)
+	}
+	x.restartWith(fault{list: offer.Refuse(offer.ReasonInternal, why), lasting: true})
+	x.await("the problem", listed)
+	x.store.inject(fault{})
+	x.await("the end of the problem", func() bool { return !listed() })
 }
 
 func loadEndsRun(err error) func(*trial) {
@@ -105,6 +125,7 @@ func commitEndsRun(f fault) func(*trial) {
 type trial struct {
 	*testing.T
 	create constructor
+	master http.Handler
 	cfg    framework.Config
 	store  *faultyStore
 

@@ -43,7 +43,9 @@ func (s *faultyStore) List(prefix string, done func([]store.Entry, error)) {
 		s.Store.List(prefix, done)
 		return
 	}
-	s.fault = fault{}
+	if !s.fault.lasting {
+		s.fault = fault{}
+	}
 	s.inTurn(func() { done(nil, err) })
 }
 
