@@ -1,6 +1,33 @@
 // Package launcher runs tasks on a Meros cluster for you: submit them, and it finds each a slave,
 // launches it, retries it and reports how it ended.
 //
+// # With a store: Enqueue, Wait and Cancel
+//
+// With Config.Store the launcher is durable. It stores tasks and results, adopts running tasks after
+// a restart or a takeover, and never runs a finished task again:
+//
+//	l, err := launcher.New(launcher.Config{Store: store.InCluster()})
+//	go l.Run(ctx, framework.Config{Name: "jobs", StandBy: true, Masters: masters}) // on every node
+//	err = l.Enqueue(ctx, task) // on any node; returns when the task is stored
+//	result, err := l.Wait(ctx, string(task.Task.ID))
+//
+// Submit with [Launcher.Enqueue], and stop with [Launcher.Cancel]. Avoid Submit, SubmitGroup and Kill
+// here: they return before anything is stored, and a later refusal is only logged. For special cases:
+//
+//   - [Launcher.Do] is Enqueue and Wait in one.
+//   - [Launcher.Call] also submits groups.
+//   - [Launcher.Send] is Call for handlers, which must not block.
+//   - [Launcher.CancelAll] cancels by a filter.
+//
+// Submitting is idempotent by ID, and Task.After makes tasks depend on each other. Tasks can also have
+// a start time, a limit by key or a range of indexes; see docs/launcher.md. [Launcher.List],
+// [Launcher.Retry] and their neighbours show and repair the queue, and [Launcher.Handler] does so over
+// HTTP.
+//
+// # Without a store: Submit and Kill
+//
+// The queue is then in memory, and results go to Config.OnOutcomes:
+//
 //	l, err := launcher.New(launcher.Config{OnOutcomes: record})
 //	err = l.Submit(launcher.Task{
 //		Task:        offer.Task{ID: "web-1", Resources: resource.Must("cpus:1;mem:256"), Command: serve},
@@ -10,23 +37,12 @@
 //	})
 //	err = l.Run(ctx, framework.Config{Name: "web", Masters: masters})
 //
-// A [Launcher] is a framework.Scheduler, so it also runs in the simulated cluster of package
-// framework/frameworktest.
+// Submit with [Launcher.Submit], or [Launcher.SubmitGroup] for a group. Stop with [Launcher.Kill], or
+// with [Launcher.GiveUp] so as not to wait for a silent slave. A program that keeps its own state
+// restores it in Config.Load.
 //
-// # Surviving restarts
-//
-// With Config.Store the launcher is durable. It stores tasks and results, adopts running tasks after
-// a restart or a takeover, and never runs a finished task again:
-//
-//	l, err := launcher.New(launcher.Config{Store: store.InCluster()})
-//	go l.Run(ctx, framework.Config{Name: "jobs", StandBy: true, Masters: masters}) // on every node
-//	result, err := l.Do(ctx, task) // on any node
-//
-// Submitting is idempotent by ID, and Task.After makes tasks depend on each other. See
-// [Launcher.Enqueue] and docs/launcher.md. Tasks can then also have a start time, a limit by key or a
-// range of indexes. [Launcher.List], [Launcher.Retry] and their neighbours show and repair the queue,
-// and [Launcher.Handler] does so over HTTP. A program that keeps its own state uses Config.Load and
-// Config.OnOutcomes instead.
+// A [Launcher] is a framework.Scheduler, so in both modes it also runs in the simulated cluster of
+// package framework/frameworktest.
 //
 // # Placing tasks
 //

@@ -27,6 +27,8 @@ import (
 //	Preempt        bool            displace lower priorities of the same role
 //	Retry          *Retry          which failures and losses are retried
 //	Backoff        string          tasks of one name share a retry delay
+//	Lineage        string          tasks that retry the same work under new IDs
+//	LastRetry      bool            the last of its lineage, which waits for another slave
 //	Unreachable    *Unreachable    when to replace a task on a silent slave
 //	Role           string          the role whose offers it uses
 //	AcceptedRoles  []string        whose reservations it may use
@@ -36,6 +38,7 @@ import (
 //	Set            string          tasks that constraints and Spread count together
 //	Ports          int             how many ports it needs
 //	Volumes        []Volume        persistent volumes
+//	VolumesOnly    bool            create the volumes, but do not run
 //	Home           offer.SlaveID   the slave that already has the volumes
 //	Attempts       int             attempts made before this submission
 //	Process        *Process        a command's working directory and output files
@@ -47,6 +50,7 @@ import (
 //	Limit          *Limit          at most so many of a key at once, or in a period
 //	Heartbeat      time.Duration   fails a function that gives no sign of life
 //	Array          *Array          run once for each index of a range
+//	Deadline       time.Duration   limits the whole job, with its waiting and retries
 //
 // [core.Task] has the details and defaults: go doc framework/launcher/core.Task.
 type Task = core.Task
@@ -254,6 +258,9 @@ func (cfg Config) Validate() error {
 
 // A Launcher places, launches and retries tasks. Its methods are safe for concurrent use. In a
 // simulated cluster, call them only from handlers and from the test's goroutine.
+//
+// With Config.Store, use [Launcher.Enqueue], [Launcher.Wait] and [Launcher.Cancel]. Without it, use
+// [Launcher.Submit], Config.OnOutcomes and [Launcher.Kill].
 type Launcher struct {
 	cfg     Config
 	log     *slog.Logger
@@ -365,8 +372,8 @@ func (l *Launcher) Run(ctx context.Context, cfg framework.Config) error {
 // Submit queues tasks and does not block. It stops at the first task that is refused, and returns
 // an *offer.Refusal for it.
 //
-// With Config.Store the tasks are one request, all or none, and are not stored yet when Submit
-// returns. Refusals that come later are only logged. [Launcher.Enqueue] waits for them.
+// With Config.Store, use [Launcher.Enqueue] instead. Submit then sends the tasks as one request, all
+// or none, but returns before they are stored, and a later refusal is only logged.
 func (l *Launcher) Submit(tasks ...Task) error {
 	if l.durable != nil && len(tasks) > 0 {
 		return l.post(Request{Tasks: tasks})
