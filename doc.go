@@ -6,8 +6,7 @@
 // in isolation. This is the two-level scheduling of Apache Mesos. Masters elect a leader and store
 // their state with Raft, inside the same process, so there is no other system to run.
 //
-// Meros is not a container platform: it has no image registry, no overlay network and no database
-// of desired state.
+// Meros is not a container platform: it has no image registry and no overlay network.
 //
 // # Nodes
 //
@@ -24,7 +23,12 @@
 //
 //   - To run Go functions, use [github.com/meros-project/meros/framework/task]. To run any task,
 //     submit it to [github.com/meros-project/meros/framework/launcher], which places and retries it.
-//   - To write your own scheduler, implement three methods of
+//   - To keep services running or to run jobs on a schedule, register
+//     [github.com/meros-project/meros/framework/marathon] or
+//     [github.com/meros-project/meros/framework/chronos].
+//   - To manage your own kind of object, such as a database, write one Reconcile function for
+//     [github.com/meros-project/meros/framework/controller].
+//   - To decide on each offer yourself, implement three methods of
 //     [github.com/meros-project/meros/framework], and register it with
 //     [github.com/meros-project/meros/framework/service].
 //   - Test in a simulated cluster with [github.com/meros-project/meros/framework/frameworktest], and

@@ -1,6 +1,9 @@
 // Package framework lets a Go program schedule work on a Meros cluster. The program receives
-// offers of resources, launches tasks on them, and gets each task's status updates. To submit tasks
-// and have them placed and retried for you, use package framework/launcher instead.
+// offers of resources, launches tasks on them, and gets each task's status updates.
+//
+// Most programs need less. Package framework/launcher places and retries the tasks that you submit.
+// Package framework/controller makes a whole framework, with storage, failover and an API, out of a
+// type and one Reconcile function.
 //
 // Implement [Scheduler], fill in a [Config], and call [Run]:
 //

@@ -95,6 +95,9 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 		"go test ./cmd/meros -run Surface -grow-surface": func(t *testing.T, _ string) {
 			require.NotNil(t, flag.Lookup("grow-surface"))
 		},
+		"export CGO_ENABLED=0": func(t *testing.T, line string) {
+			shell(t, line+"; go list -deps ./cmd/meros")
+		},
 		"go test ./...":             there("go.mod"),
 		"go run ./examples/cluster": there("examples/cluster/*_test.go"), // which runs it
 		"go run ./cmd/meros dev --demo": func(t *testing.T, line string) { // dev_test.go runs it

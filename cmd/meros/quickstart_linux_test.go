@@ -55,6 +55,8 @@ func (q *quickstart) run(line string) {
 	case words[0] == "meros":
 		q.ran = append(q.ran, words[1])
 		q.meros(line)
+	case line == "export CGO_ENABLED=0":
+		shell(t, line)
 	case line == "go install ./cmd/meros": // which the README's test does
 		require.FileExists(t, "main.go")
 	case strings.HasPrefix(line, "CGO_ENABLED=0 GOOS=linux GOARCH=amd64 go build -o kit/meros "):
