@@ -53,6 +53,7 @@
 //	journal.go             group commit, and a full store
 //	number.go              the numbers of jobs, and their own tokens
 //	retention.go           expiry
+//	clock.go               running time, and a clock that is set
 //	index.go, view.go      lists, counts and results
 //	record.go, codec.go    the stored format; legacy.go reads that of earlier releases
 //	extra.go               the stored fields that only some jobs have

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/runclock"
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
@@ -128,6 +129,9 @@ func (q *Queue) decodeSetting(e keyvalue.Entry, templates map[uint64]*template) 
 	case strings.HasPrefix(key, jobPrefix):
 	case key == expiredKey:
 		q.retention.expired, err = strconv.ParseInt(string(e.Value), 10, 64)
+	case key == clockKey:
+		q.running = runclock.Load(e.Value)
+		q.running.Observe(q.clock)
 	case key == sequenceKey:
 		q.storedSeq, err = strconv.ParseUint(string(e.Value), 10, 62)
 	case key == leadershipKey:

@@ -1,8 +1,6 @@
 package queue
 
 import (
-	"time"
-
 	"github.com/meros-project/meros/framework/launcher/job"
 )
 
@@ -36,11 +34,13 @@ func (q *Queue) makeWay(p *periodic) bool {
 		}
 		return false
 	}
-	for {
-		next := p.calendar.Next(time.Unix(0, max(p.due, q.now-int64(catchUp))).UTC())
-		if next.IsZero() || next.UnixNano() > q.now {
-			return true
+	for !p.revisiting() {
+		next := p.nextAfter(max(p.due, q.now-int64(catchUp)))
+		if next == 0 || next > q.now {
+			break
 		}
-		p.due = next.UnixNano()
+		p.skipTo(next - 1)
+		p.due = next
 	}
+	return true
 }

@@ -2,12 +2,14 @@ package queue
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/sparse"
+	"github.com/meros-project/meros/framework/internal/unserved"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/offer"
@@ -52,6 +54,8 @@ type storedPeriodic struct {
 	// Run and RunSeq identify the latest job. They are set only with an Overlap.
 	Run    string
 	RunSeq uint64
+	// Unserved has the times up to Last that got no job.
+	Unserved unserved.Spans
 }
 
 func validatePeriodic(p *job.Periodic, cfg *core.Config, enc *sparse.Encoder) error {
@@ -98,11 +102,29 @@ func (q *Queue) calendarOf(p *job.Periodic) (Calendar, error) {
 
 func (p *periodic) encode() []byte { return sparse.Encode(&p.storedPeriodic) }
 
-func (p *periodic) schedule() {
-	p.due = 0
-	if next := p.calendar.Next(time.Unix(0, p.Last).UTC()); !next.IsZero() {
-		p.due = next.UnixNano()
+func (p *periodic) nextAfter(at int64) int64 {
+	if next := p.calendar.Next(time.Unix(0, at).UTC()); !next.IsZero() {
+		return next.UnixNano()
 	}
+	return 0
+}
+
+// revisiting reports whether the schedule passed its due time before the clock was set back.
+func (p *periodic) revisiting() bool { return p.due != 0 && p.due <= p.Last }
+
+// schedule sets the next due time.
+func (p *periodic) schedule(now int64) {
+	var revisit int64
+	if p.revisiting() || inFuture(p.Last, now) {
+		revisit = p.Unserved.First(now, p.nextAfter)
+	}
+	p.due = cmp.Or(revisit, p.nextAfter(p.Last))
+}
+
+// skipTo passes the due times up to a moment without jobs.
+func (p *periodic) skipTo(at int64) {
+	p.Unserved = p.Unserved.Add(p.Last, at)
+	p.Last = max(p.Last, at)
 }
 
 func (q *Queue) loadPeriodic(value []byte) (err error) {
@@ -114,7 +136,7 @@ func (q *Queue) loadPeriodic(value []byte) (err error) {
 	if p.calendar, err = q.calendarOf(&p.Periodic); err != nil {
 		return err
 	}
-	p.schedule()
+	p.schedule(q.now)
 	q.periodics.Set(p.Name, p)
 	q.periodicDue = q.now
 	return nil
@@ -122,19 +144,20 @@ func (q *Queue) loadPeriodic(value []byte) (err error) {
 
 // setPeriodic adds or replaces a periodic. A new schedule counts from now; the same one goes on.
 func (q *Queue) setPeriodic(def *job.Periodic) (err error) {
-	p := &periodic{storedPeriodic: storedPeriodic{Periodic: *def, Last: q.now}}
+	p := &periodic{storedPeriodic: storedPeriodic{Periodic: *def}}
 	p.Next, p.Task.Task.ID = time.Time{}, ""
 	if p.calendar, err = q.calendarOf(def); err != nil {
 		return err
 	}
 	old, exists := q.periodics.Get(p.Name)
-	if exists && (old.Every == p.Every && old.Cron == p.Cron && old.Zone == p.Zone || old.Last > p.Last) {
-		p.Last = old.Last
-	}
 	if exists {
+		p.Last, p.Unserved = old.Last, old.Unserved
 		p.Run, p.RunSeq = old.Run, old.RunSeq
 	}
-	p.schedule()
+	if same := exists && old.Every == p.Every && old.Cron == p.Cron && old.Zone == p.Zone; !same {
+		p.skipTo(q.now)
+	}
+	p.schedule(q.now)
 	switch {
 	case exists && bytes.Equal(old.encode(), p.encode()):
 		return nil
@@ -179,6 +202,9 @@ func (q *Queue) firePeriodics() {
 	}
 	q.periodicDue = 0
 	for _, p := range q.periodics.Values() {
+		if p.revisiting() && inFuture(q.now, p.due) { // never made up for: the clock may have been years behind
+			p.schedule(q.now)
+		}
 		due := p.due
 		switch {
 		case due == 0 || due > q.now:
@@ -205,11 +231,13 @@ func (q *Queue) firePeriodic(p *periodic) {
 	} else if !q.skips(p) {
 		j := q.newRecord(&it)
 		q.addJob(j, true)
+		p.Unserved = p.Unserved.Serve(p.due, p.nextAfter)
+		p.Last = max(p.Last, p.due)
 		if p.Overlap != "" {
 			p.Run, p.RunSeq = j.id, j.seq
 		}
 	}
-	p.Last = max(p.due, q.now-int64(catchUp))
-	p.schedule()
+	p.skipTo(max(p.due, q.now-int64(catchUp)))
+	p.schedule(q.now)
 	q.writeSetting(periodicPrefix+p.Name, p.encode())
 }

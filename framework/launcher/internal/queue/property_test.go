@@ -164,7 +164,7 @@ func playRandomly(t *testing.T, random *rand.Rand) {
 		w.now = w.now.Add(w.cfg.KeepFailedFor)
 		w.pass(time.Second)
 	}
-	require.Equal(t, []string{expiredKey, leadershipKey, sequenceKey}, slices.Sorted(maps.Keys(w.store)))
+	require.Equal(t, []string{clockKey, expiredKey, leadershipKey, sequenceKey}, slices.Sorted(maps.Keys(w.store)))
 	require.Empty(t, w.q.index.terms)
 	require.Empty(t, w.q.limits.keys)
 	require.Empty(t, w.q.dispatch.classes)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/ordered"
+	"github.com/meros-project/meros/internal/base/runclock"
 )
 
 // sweepEvery is the interval at which records expire by age.
@@ -39,6 +40,8 @@ type Queue struct {
 	clock time.Time // of the present step
 	now   int64     // the same in Unix nanoseconds, as records have it
 	out   []Effect
+
+	running runclock.Clock
 
 	jobs    map[string]*record
 	members map[string]*record // groups that have not ended, by the IDs of their members
@@ -118,6 +121,7 @@ func (q *Queue) Step(now time.Time, ev Event, out []Effect) []Effect {
 
 func (q *Queue) beginStep(now time.Time, out []Effect) {
 	q.clock, q.now, q.out = now, max(now.UnixNano(), 1), out
+	q.observeClock()
 }
 
 func (q *Queue) endStep() []Effect {

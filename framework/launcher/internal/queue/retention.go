@@ -93,6 +93,9 @@ func (q *Queue) markRead(j *record) {
 
 // protected reports whether a result is still within its minimum time.
 func (q *Queue) protected(j *record) bool {
+	if inFuture(j.run.ended, q.now) { // or it would slow submissions until that date
+		return false
+	}
 	return !j.read && j.state != cancelled && q.now-j.run.ended < int64(q.cfg.KeepAtLeast)
 }
 
@@ -189,9 +192,9 @@ func (q *Queue) expire() {
 		over := r.others.count+r.failed.count+r.members.count > cfg.KeepCount || r.others.bytes+r.failed.bytes+r.members.bytes > cfg.KeepBytes
 		many := func(l *expiryList) bool { return l.count > cfg.KeepCount/2 || l.bytes > cfg.KeepBytes/2 }
 		switch failed, other := r.failed.head, endedFirst(r.members.head, r.others.head); {
-		case failed != nil && q.now-failed.run.ended >= int64(cfg.KeepFailedFor):
+		case failed != nil && q.endedAgo(failed, cfg.KeepFailedFor):
 			q.expireJob(failed)
-		case other != nil && q.now-other.run.ended >= int64(cfg.KeepFor):
+		case other != nil && q.endedAgo(other, cfg.KeepFor):
 			q.expireJob(other)
 		case !over:
 			return

@@ -134,7 +134,8 @@ func (p *player) play(fields []string) {
 		p.total, p.cfg.Window = cmp.Or(p.number("cpus"), 100), p.number("window")
 		p.cfg.KeepCount, p.cfg.KeepBytes = cmp.Or(p.number("count"), 1000), cmp.Or(p.number("bytes"), 1<<20)
 		p.lead()
-	case "takeover":
+	case "takeover": // [clock=how far the new leader's is ahead]
+		p.now = p.now.Add(p.duration("clock"))
 		p.lead()
 	case "store":
 		p.slowStore, p.storeFull = id == "slow", id == "full"
