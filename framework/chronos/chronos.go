@@ -180,11 +180,11 @@ const longest = 10 * time.Second
 // arm sets the one timer, unless it will ring by then anyway.
 func (c *Chronos) arm() {
 	at := c.core.Deadline()
-	if at.IsZero() || c.session == nil {
+	if !c.core.Loaded() || c.session == nil {
 		return
 	}
 	now := c.now()
-	if last := now.Add(longest); at.After(last) {
+	if last := now.Add(longest); at.IsZero() || at.After(last) {
 		at = last
 	}
 	if !c.alarm.IsZero() {

@@ -49,12 +49,16 @@ func (cfg Config) withDefaults() Config {
 // retryDelay is the delay after a transient failure.
 const retryDelay = 1000 // ms
 
+// maxBackoffShift is how often that delay doubles for a run that does not start.
+const maxBackoffShift = 6
+
 // A job holds a definition, its state and its runs. At most one run is unrecorded. There may be
 // 100,000 jobs, so rarely used fields are in pending.
 type job struct {
 	def        *Job // immutable
 	state      State
 	next       int64 // the next target, zero: none
+	revisit    int64 // an earlier, unserved target that is ahead again since the clock was set back; zero: none
 	wakeAt     int64 // when to reconcile it next; zero for never
 	runs       []*run
 	children   []*job
@@ -163,7 +167,11 @@ const (
 // the core. Effects must be performed in order.
 func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	if !now.IsZero() { // the clock may go back; earlier decisions stand
+		back := c.ms - now.UnixMilli()
 		c.now, c.ms = now, now.UnixMilli()
+		if back > clockTolerance && c.Loaded() {
+			c.clockSetBack(back)
+		}
 	}
 	c.out = out
 	switch {
@@ -272,6 +280,7 @@ func (c *Core) load(ev Loaded) {
 		c.live++
 		c.rows += c.keptRows(&j.state)
 		c.planNextTarget(j)
+		c.planRevisit(j)
 		c.touch(j)
 	}
 	for i := range ev.Jobs {
@@ -287,6 +296,7 @@ func (c *Core) load(ev Loaded) {
 			c.touch(j)
 		}
 		r := &run{Run: s.Run, job: j, generation: j.generation, stored: true}
+		r.NotBefore = min(r.NotBefore, c.ms+max(c.cfg.RetryAfter.Milliseconds(), retryDelay<<maxBackoffShift)) // the clock may have been ahead
 		if !j.removed && !j.wants(r) {
 			r.generation = 0 // it began by an earlier definition, or the job is disabled
 		}
@@ -380,6 +390,7 @@ func (c *Core) reconcileTouched() {
 
 // reconcileJob brings a job's runs in line with its definition and the time.
 func (c *Core) reconcileJob(j *job) {
+	c.revisitTarget(j)
 	c.checkWaitingRuns(j)
 	more := c.processTargets(j)
 	c.startIfParentsDone(j)
@@ -424,6 +435,12 @@ func (c *Core) resetTimer(j *job, more bool) {
 	}
 	if !hasUnrecorded && j.enabled() && !j.frozen && !c.historyBacklogged(j) {
 		sooner(j.next)
+	}
+	if j.enabled() && !j.frozen {
+		sooner(j.revisit)
+	}
+	if _, from := j.overrun(); from > c.ms {
+		sooner(from)
 	}
 	if at == j.wakeAt {
 		return

@@ -95,6 +95,7 @@ func (c *Core) skipTargets(j *job, ch *change) {
 		if r.unrecorded {
 			r.unrecorded = false
 			j.state.Used = max(j.state.Used, r.Due)
+			j.markServed(r.Due)
 			c.advanceSchedule(j)
 			c.markRunDirty(r)
 		}
@@ -106,7 +107,7 @@ func (c *Core) skipTargets(j *job, ch *change) {
 	for j.next != 0 && j.next+j.def.Epsilon.Milliseconds() <= ch.at {
 		j.state.Missed++
 		c.addRow(j, Row{Target: j.next, Verdict: Missed, Reason: reasonJobChanged, End: c.ms})
-		c.advanceSchedule(j)
+		c.skipTarget(j)
 	}
 	ch.missedTo = j.state.Rows
 }
@@ -119,6 +120,7 @@ func (c *Core) restoreTargets(j *job, ch *change) {
 	}
 	j.pend.rows = slices.DeleteFunc(j.pend.rows, func(r Row) bool { return r.Number >= ch.missedFrom && r.Number < ch.missedTo })
 	j.state.Index, j.state.Last = ch.before.Index, ch.before.Last
+	j.state.Unserved = ch.before.Unserved
 	j.state.Missed -= ch.missedTo - ch.missedFrom
 	ch.missedFrom, ch.missedTo = 0, 0
 	c.planNextTarget(j)
@@ -167,6 +169,7 @@ func stateAfterChange(j *job, ch *change) (st State, wholeSchedulePast bool) {
 		st.Done = nil
 	}
 	s, now := def.Schedule, time.UnixMilli(at)
+	servedUntil := st.Last
 	same := exists && s.Equal(j.def.Schedule)
 	switch {
 	case s == nil:
@@ -189,6 +192,9 @@ func stateAfterChange(j *job, ch *change) (st State, wholeSchedulePast bool) {
 		first := s.after(from)
 		wholeSchedulePast = s.Count > 0 && first >= s.Count
 		st.Index, st.Off = max(first, s.after(time.UnixMilli(st.Last))), false
+	}
+	if !wholeSchedulePast { // which gets a run now instead
+		st.Unserved = st.Unserved.Add(servedUntil, st.passed(s))
 	}
 	return st, wholeSchedulePast
 }
@@ -273,6 +279,7 @@ func (c *Core) applyChange(ch *change) {
 		j.def, j.state, j.removed, j.frozen = ch.def, state, false, false
 		c.linkToParents(j, true)
 		c.planNextTarget(j)
+		c.planRevisit(j)
 	}
 	j.generation++
 	if ch.makeUpRunAt != 0 {

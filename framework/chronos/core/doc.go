@@ -40,6 +40,8 @@
 //   - history.go: how many history rows are kept.
 //   - core.go: which runs a new leader adopts; Config and its defaults; Step and the timers.
 //   - problems.go: which failing jobs operators are shown.
+//   - stall.go: when a job that starts no runs is a problem.
+//   - clock.go: which targets run after the clock was set back.
 //
 // Files without rules:
 //

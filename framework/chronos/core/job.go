@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/unserved"
 	"github.com/meros-project/meros/framework/launcher/core"
 )
 
@@ -58,6 +59,8 @@ type State struct {
 	ErrorsSince uint32   `json:"es,omitempty"` // since the last success
 	Off         bool     `json:"o,omitempty"`  // disabled by itself: its schedule is over, or it has failed too often
 	Done        []string `json:"d,omitempty"`  // parents that have succeeded since the last run began
+	// Unserved has the times that the schedule has passed without a run.
+	Unserved unserved.Spans `json:"us,omitempty"`
 }
 
 func (s *State) zero() bool {

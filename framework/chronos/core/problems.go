@@ -14,7 +14,7 @@ type Problems struct{ Problems []offer.Problem }
 
 func (Problems) effect() {}
 
-// failures are the jobs whose last run has failed.
+// failures are the jobs whose last run has failed, or that are stalled.
 type failures struct {
 	byJob    map[string]failure                       // looked up
 	byRole   ordered.Map[string, ordered.Set[string]] // the names in byJob
@@ -24,22 +24,25 @@ type failures struct {
 
 type failure struct {
 	role   string
-	reason string // empty if it failed under an earlier leader
+	reason string        // empty if it failed under an earlier leader
+	stall  offer.Problem // zero unless the job is stalled
 }
 
 // noteFailing follows a change of a job. One that its owner has disabled is no problem.
 func (c *Core) noteFailing(j *job) {
 	f := &c.failures
-	if j.state.ErrorsSince == 0 || j.removed || j.def.Disabled {
+	stall := c.stall(j)
+	healthy := j.state.ErrorsSince == 0 && stall.Code == ""
+	if healthy || j.removed || j.def.Disabled {
 		if c.jobs[j.def.Name] == j || c.jobs[j.def.Name] == nil { // a new job may have taken the name
 			f.remove(j.def.Name)
 		}
-	} else if old, known := f.byJob[j.def.Name]; !known || old.role != j.def.Role {
-		f.set(j.def, old.reason)
+	} else if old, known := f.byJob[j.def.Name]; !known || old.role != j.def.Role || old.stall != stall {
+		f.set(j.def, old.reason, stall)
 	}
 }
 
-func (f *failures) set(j *Job, reason string) {
+func (f *failures) set(j *Job, reason string, stall offer.Problem) {
 	f.remove(j.Name)
 	names, ok := f.byRole.Get(j.Role)
 	if !ok {
@@ -50,7 +53,7 @@ func (f *failures) set(j *Job, reason string) {
 	if f.byJob == nil {
 		f.byJob = map[string]failure{}
 	}
-	f.byJob[j.Name], f.changed = failure{j.Role, reason[:min(len(reason), offer.MaxProblemText)]}, true
+	f.byJob[j.Name], f.changed = failure{j.Role, reason[:min(len(reason), offer.MaxProblemText)], stall}, true
 }
 
 func (f *failures) remove(job string) {
@@ -88,6 +91,12 @@ func (c *Core) reportFailures() {
 	})
 	var list []offer.Problem
 	for _, j := range fair.Pick(groups, offer.MaxProblems) {
+		if stall := f.byJob[j.def.Name].stall; stall.Code != "" {
+			list = append(list, stall)
+		}
+		if j.state.ErrorsSince == 0 {
+			continue
+		}
 		text := "has failed"
 		if n := j.state.ErrorsSince; n > 1 {
 			text = fmt.Sprintf("has failed %d times in a row", n)
@@ -101,6 +110,7 @@ func (c *Core) reportFailures() {
 			Advice: "Read its output with meros logs, then run it again or disable it.",
 			Kind:   "job", Subject: j.def.Name, Message: text})
 	}
+	list = list[:min(len(list), offer.MaxProblems)]
 	if !slices.Equal(list, f.reported) {
 		f.reported = list
 		c.effect(Problems{list})

@@ -52,7 +52,7 @@ func (c *Core) requeueUnstarted(r *run, why string) {
 	delete(c.runs, r.task())
 	r.NotBefore = 0
 	if !r.withdrawn {
-		r.NotBefore = c.ms + retryDelay<<min(r.tries, 6)
+		r.NotBefore = c.ms + retryDelay<<min(r.tries, maxBackoffShift)
 		r.tries++
 	}
 	r.Stage, r.withdrawn, r.unsure, r.Token, r.Placed = Waiting, false, false, 0, core.Placed{}
@@ -80,6 +80,7 @@ func (c *Core) neverLaunched(r *run, st *offer.Status) bool {
 func (c *Core) recordSuccess(j *job) {
 	j.state.Successes++
 	j.state.ErrorsSince = 0
+	c.failures.remove(j.def.Name)
 	j.state.LastSuccess = c.ms
 	c.markDirty(j)
 	c.releaseChildren(j)
@@ -89,7 +90,7 @@ func (c *Core) recordFailure(j *job, attempts int, why string) {
 	j.state.Errors++
 	j.state.ErrorsSince++
 	j.state.LastError = c.ms
-	c.failures.set(j.def, why)
+	c.failures.set(j.def, why, offer.Problem{})
 	c.markDirty(j)
 	text := fmt.Sprintf("after %d attempts: %s", attempts, why)
 	c.notify(j, NoticeFailed, text)

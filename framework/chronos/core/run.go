@@ -188,6 +188,7 @@ func (c *Core) handlePlacement(r *run, at core.Placed) {
 	r.Stage, r.Token, r.Placed, r.Framework = Launching, j.state.Token, at, c.framework
 	if r.unrecorded {
 		r.unrecorded = false
+		j.markServed(r.Due)
 		c.advanceSchedule(j)
 	}
 	j.state.Done = nil

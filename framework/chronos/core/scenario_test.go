@@ -336,6 +336,13 @@ func (p *player) run(d *datadriven.TestData) {
 		}
 		p.now = p.now.Add(duration("after"))
 		p.restart()
+	case "clock": // by=STEP
+		p.now = p.now.Add(duration("by"))
+		p.step(Tick{})
+	case "problems":
+		for _, problem := range p.core.failures.reported {
+			p.say("%s: %s %s", problem.Code, problem.Subject, problem.Message)
+		}
 	case "show":
 		p.out.WriteString(p.core.Describe(epoch))
 	case "history":

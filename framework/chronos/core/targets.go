@@ -103,6 +103,9 @@ func (c *Core) expiry(j *job, r *run) int64 {
 		if r.unrecorded {
 			return j.targetAfterNext()
 		}
+		if r.Due < j.state.Last && c.ms < j.state.Last { // it was revisited
+			return j.def.Schedule.nextAfter(r.Due)
+		}
 		return j.next
 	}
 	return r.Due + max(j.def.Epsilon.Milliseconds(), 1)
@@ -132,7 +135,7 @@ func (c *Core) recordMiss(j *job, r *run, why string) {
 	j.state.Missed++
 	c.addRow(j, Row{Target: r.Due, Verdict: Missed, Reason: why, End: c.ms})
 	if r.unrecorded {
-		c.advanceSchedule(j)
+		c.skipTarget(j)
 	}
 	c.dropRun(r)
 }
@@ -140,7 +143,8 @@ func (c *Core) recordMiss(j *job, r *run, why string) {
 // disableIfExhausted disables a job whose schedule has ended.
 func (c *Core) disableIfExhausted(j *job) {
 	s := j.def.Schedule
-	if s == nil || !j.enabled() || j.frozen || j.next != 0 || len(j.runs) > 0 || s.Calendar == nil && s.Count == 0 {
+	hasWork := j.next != 0 || j.revisit != 0 || len(j.runs) > 0
+	if s == nil || !j.enabled() || j.frozen || hasWork || s.Calendar == nil && s.Count == 0 {
 		return
 	}
 	j.state.Off = true

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -21,9 +22,12 @@ type View struct {
 func (v *View) Off() bool { return v.Job.Disabled || v.State.Off }
 
 func (c *Core) view(j *job) View {
-	v := View{Job: j.def, State: j.state, Next: j.next, Left: Forever}
+	v := View{Job: j.def, State: j.state, Next: cmp.Or(j.revisit, j.next), Left: Forever}
 	if s := j.def.Schedule; s != nil && s.Calendar == nil && s.Count != Forever {
 		v.Left = max(s.Count-j.state.Index, 0)
+		if j.revisit != 0 {
+			v.Left = s.Count - s.after(time.UnixMilli(j.revisit-1))
+		}
 	}
 	for _, r := range j.runs {
 		switch {
