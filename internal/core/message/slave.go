@@ -145,6 +145,8 @@ type Ping struct {
 	Limit time.Duration
 	// Masters is nil from a sole master, and from an older one.
 	Masters *Masters
+	// Time is the date on the master's clock; zero from an older master.
+	Time time.Time
 }
 
 // Launch starts tasks of one framework in one role. With Group all are started or none, under Executor (nil: the built-in one).

@@ -52,6 +52,7 @@ type Launched struct {
 	Executor  offer.ExecutorID // of the executor it runs under; empty for a task of its own
 	At        time.Time        // when it was accepted: MaxCompletion counts from here
 	Members   uint32           // the size of its group, whose records are adjacent; may be zero
+	Uptime    time.Duration    // At by the clock since boot, which the shell adds; zero if not known
 }
 
 // Updated appends a status to the task's stream. It is on disk before the status is sent or
