@@ -21,9 +21,9 @@ import (
 	"github.com/meros-project/meros/isolation/unpack"
 )
 
-// The archives in testdata/v1, v2 and v3 were written by builds of the releasedCommits, with
+// The archives in testdata/v1 to v4 were written by builds of the releasedCommits, with
 //
-//	go test -tags integration ./cmd/meros -run StoredData/ -binary BUILD -write-fixtures testdata/v1
+//	go test -tags integration ./cmd/meros -run StoredData/ -binary BUILD -write-fixtures testdata/v4
 //
 // They are never written again. A new format gets a directory of its own.
 var writeFixtures = flag.String("write-fixtures", "", "write the fixtures of stored data to this `directory`")
@@ -32,7 +32,8 @@ var writeFixtures = flag.String("write-fixtures", "", "write the fixtures of sto
 type storedCluster struct {
 	*cluster
 	kind       string // raft, standalone or zookeeper
-	version    string // of the fixture that was opened
+	version    string // of the fixture that is opened or written
+	restored   bool   // from the saved snapshot
 	zk         *zkserver.Server
 	nodes      []*node
 	apps, jobs web
@@ -58,6 +59,9 @@ func (c *storedCluster) start() {
 		master := []string{"master", "--listen", free[0], "--work-dir", c.path("master")}
 		if c.kind == "zookeeper" {
 			master = append(master, "--zk", "zk://"+c.zk.Address+"/meros", "--zk-session-timeout", "4s")
+		}
+		if c.version >= "v4" {
+			master = append(master, c.format4Flags()...)
 		}
 		c.nodes = []*node{startNode(t, c.dir, "master", master...), startNode(t, c.dir, "slave",
 			slices.Concat([]string{"slave", "--listen", free[1], "--master", free[0], "--work-dir", c.path("slave"),
@@ -126,6 +130,7 @@ func (c *storedCluster) write(archive string) {
 		return c.starts() == 1 && strings.Contains(job, `"successCount":1`) && strings.TrimSpace(deployments) == "[]"
 	})
 	c.writeFormat3()
+	c.writeFormat4()
 	if c.kind == "raft" { // enough entries for a Raft snapshot
 		for i := range 8300 {
 			status, answer := web{url: "http://" + c.seeds}.call(http.MethodPost, "/api/v1",
@@ -228,6 +233,9 @@ func (c *storedCluster) check() {
 	if c.version >= "v3" {
 		c.checkFormat3()
 	}
+	if c.version >= "v4" {
+		c.checkFormat4()
+	}
 	c.apps.gets(t, 200, http.MethodDelete, "/v2/apps/shop/db?force=true", "")
 	testenv.Eventually(t, "the app has ended", func() bool { return len(c.tasks()) == 0 })
 }
@@ -263,7 +271,7 @@ func TestStoredData(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			if *writeFixtures != "" {
-				c := &storedCluster{cluster: &cluster{t: t, dir: folder(t)}, kind: kind}
+				c := &storedCluster{cluster: &cluster{t: t, dir: folder(t)}, kind: kind, version: filepath.Base(*writeFixtures)}
 				c.letTasksIn()
 				c.write(filepath.Join(*writeFixtures, kind+".tar.gz"))
 				return
@@ -284,7 +292,7 @@ func TestStoredData(t *testing.T) {
 
 // forEachFormat runs test for one format version after the other: their masters share an address.
 func forEachFormat(t *testing.T, test func(t *testing.T, version string)) {
-	for _, version := range []string{"v1", "v2", "v3"} {
+	for _, version := range []string{"v1", "v2", "v3", "v4"} {
 		t.Run(version, func(t *testing.T) { test(t, version) })
 	}
 }
@@ -297,6 +305,7 @@ func TestStoredSnapshotIsRestored(t *testing.T) {
 		c.seeds = reservePorts(t, 1)[0]
 		_, errs, code := meros(t, "snapshot", "restore", c.path("saved"), "--work-dir", c.path("master"), "--advertise", c.seeds)
 		require.Zero(t, code, errs)
+		c.restored = true
 		c.check()
 	})
 }
