@@ -33,7 +33,6 @@ type storedCluster struct {
 	*cluster
 	kind       string // raft, standalone or zookeeper
 	version    string // of the fixture that is opened or written
-	restored   bool   // from the saved snapshot
 	zk         *zkserver.Server
 	nodes      []*node
 	apps, jobs web
@@ -300,12 +299,14 @@ func forEachFormat(t *testing.T, test func(t *testing.T, version string)) {
 func TestStoredSnapshotIsRestored(t *testing.T) {
 	t.Parallel()
 	forEachFormat(t, func(t *testing.T, version string) {
+		if version >= "v4" {
+			testenv.Integration(t) // the frameworks recognize the restore, and wait 15 s for slaves
+		}
 		c := openFixture(t, version, "raft")
 		require.NoError(t, os.RemoveAll(c.path("master")))
 		c.seeds = reservePorts(t, 1)[0]
 		_, errs, code := meros(t, "snapshot", "restore", c.path("saved"), "--work-dir", c.path("master"), "--advertise", c.seeds)
 		require.Zero(t, code, errs)
-		c.restored = true
 		c.check()
 	})
 }

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // format4Flags give a master a file store outside its work directory, and a provider without machines.
@@ -72,9 +70,6 @@ func (c *storedCluster) checkFormat4() {
 	c.output(`"tiny"`, "pool", "show", "burst", "--json")
 	require.Equal(c.t, "held PENDING", c.slurm("squeue", "-h", "-o", "%j %T", "-j", strconv.Itoa(heldJobNumber)))
 	require.Greater(c.t, c.sbatchHeld("next"), cancelledJobNumber)
-	if c.restored && !testenv.Thorough(c.t) { // the launcher first waits 15 s for slaves to return
-		return
-	}
 	c.output("", "batch", "release", "reader")
 	c.output("données", "logs", "reader")
 }
