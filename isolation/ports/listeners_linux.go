@@ -75,13 +75,7 @@ func readListening(r io.Reader, into map[uint64]uint16) {
 // listeners finds who of a container listens on ports that are not given, each port once.
 func (m *machine) listeners(fresh time.Duration, given resource.Ranges, roots []process.ID, round int) []listener {
 	table, sockets, namespace := m.see(fresh)
-	wanted := map[uint64]uint16{}
-	for inode, port := range sockets {
-		if !given.Has(uint64(port)) {
-			wanted[inode] = port
-		}
-	}
-	if len(wanted) == 0 {
+	if len(sockets) == 0 {
 		return nil
 	}
 	pids := members(table, roots)
@@ -93,7 +87,8 @@ func (m *machine) listeners(fresh time.Duration, given resource.Ranges, roots []
 			continue
 		}
 		left = eachSocket(pid, left, func(inode uint64) {
-			port, bad := wanted[inode]
+			port, listens := sockets[inode]
+			bad := listens && !given.Has(uint64(port))
 			if _, known := found[port]; bad && !known {
 				comm, _ := os.ReadFile(file(pid, "comm"))
 				found[port] = listener{port: port, pid: pid, name: strings.TrimSpace(string(comm))}

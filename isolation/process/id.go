@@ -123,13 +123,20 @@ type entry struct {
 // A table is the living processes by number.
 type table map[int]entry
 
-func (t table) descendants(root int) []ID {
-	if root <= 1 {
-		return nil // everything descends from these
-	}
+func (t table) descendants(root int) []ID { return t.below(root, t.children()) }
+
+// children indexes the processes by their parents.
+func (t table) children() map[int][]int {
 	children := map[int][]int{}
 	for pid, e := range t {
 		children[e.parent] = append(children[e.parent], pid)
+	}
+	return children
+}
+
+func (t table) below(root int, children map[int][]int) []ID {
+	if root <= 1 {
+		return nil // everything descends from these
 	}
 	var ids []ID
 	seen := map[int]bool{root: true}

@@ -1,12 +1,22 @@
 package process
 
-import "os"
+import (
+	"os"
+	"sync"
+)
 
 // A Table is all processes that ran at one moment.
-type Table struct{ all table }
+type Table struct {
+	all      table
+	children map[int][]int
+	tags     *sync.Map // by process number; each is read once, since containers share supervisors
+}
 
 // Processes looks at all processes of the machine.
-func Processes() Table { return Table{all: snapshot()} }
+func Processes() Table {
+	all := snapshot()
+	return Table{all: all, children: all.children(), tags: new(sync.Map)}
+}
 
 // Has reports whether the process ran.
 func (t Table) Has(id ID) bool { return id.PID > 0 && t.all[id.PID].id == id }
@@ -16,7 +26,7 @@ func (t Table) Descendants(of ID) []ID {
 	if !t.Has(of) {
 		return nil
 	}
-	return t.all.descendants(of.PID)
+	return t.all.below(of.PID, t.children)
 }
 
 // Orphans returns the other children of a supervisor that belong to the container whose first
@@ -26,12 +36,22 @@ func (t Table) Orphans(supervisor, first ID) []ID {
 		return nil
 	}
 	var ids []ID
-	for pid, e := range t.all {
-		if e.parent == supervisor.PID && e.id != first && (e.session == first.PID || first.Tagged(pid)) {
-			ids = append(append(ids, e.id), t.all.descendants(pid)...)
+	for _, pid := range t.children[supervisor.PID] {
+		if e := t.all[pid]; e.id != first && (e.session == first.PID || t.tagged(pid, first)) {
+			ids = append(append(ids, e.id), t.all.below(pid, t.children)...)
 		}
 	}
 	return ids
+}
+
+func (t Table) tagged(pid int, first ID) bool {
+	known, ok := t.tags.Load(pid)
+	if !ok {
+		known = tagOf(pid)
+		t.tags.Store(pid, known)
+	}
+	tag := known.(uint64)
+	return tag != 0 && tag == first.tag()
 }
 
 // Namespace returns all processes in the PID namespace of a process, or none if that namespace is

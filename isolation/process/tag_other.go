@@ -9,3 +9,7 @@ func (ID) Tag(int) {}
 func (ID) Tagged(int) bool { return false }
 
 func pidNamespaceOf(int) string { return "" }
+
+func (ID) tag() uint64 { return 0 }
+
+func tagOf(int) uint64 { return 0 }
