@@ -87,7 +87,7 @@ func (l *link) session(ctx context.Context, lp *loop, leader election.Peer) (ali
 	if err != nil {
 		return false, err
 	}
-	c := transport.NewConn(nc, transport.ConnConfig{})
+	c := transport.NewConn(nc, transport.ConnConfig{MaxQueueBytes: transport.UplinkQueueBytes})
 	defer c.Close()
 	l.mu.Lock()
 	l.number++
@@ -180,6 +180,19 @@ func (l *link) flush() {
 	}
 	clear(l.pending)
 	l.pending = l.pending[:0]
+}
+
+// awaitRoom slows a caller that sends bulk data faster than the master takes it.
+func (l *link) awaitRoom(ctx context.Context, m message.Message) {
+	if _, accepts := m.(*message.Accept); !accepts && !message.BestEffort(m) {
+		return
+	}
+	l.mu.Lock()
+	c := l.conn
+	l.mu.Unlock()
+	if c != nil {
+		c.AwaitRoom(ctx)
+	}
 }
 
 // reconnect drops the present connection at once; run makes another.

@@ -147,7 +147,7 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 	if err != nil {
 		return false, err
 	}
-	conn := transport.NewConn(nc, transport.ConnConfig{MaxQueueBytes: 64 << 20, MaxQueueMessages: 1 << 20})
+	conn := transport.NewConn(nc, transport.ConnConfig{MaxQueueBytes: transport.UplinkQueueBytes, Shed: transport.ShedBestEffort})
 	if s.cfg.Advertise == "" && s.listener != nil && unreachableFromMaster(s.listener.Addr(), nc.LocalAddr(), nc.RemoteAddr()) {
 		s.warnUnreachable.Do(func() {
 			s.cfg.Logger.Warn("the slave advertises an address that other hosts cannot reach; set Listen or Advertise",

@@ -236,7 +236,7 @@ func (s *Slave) serveExecutors(ctx context.Context) error {
 }
 
 func (s *Slave) serveExecutor(ctx context.Context, nc net.Conn) {
-	conn := transport.NewConn(nc, transport.ConnConfig{})
+	conn := transport.NewConn(nc, transport.ConnConfig{Shed: transport.ShedBestEffort})
 	defer conn.Close()
 	n, ok := s.executors.add(conn)
 	if !ok {

@@ -13,7 +13,7 @@ import (
 	"github.com/meros-project/meros/internal/core/slavecore"
 )
 
-const maxKeptBuffer = 1 << 20 // larger write buffers are not reused
+const maxKeptBuffer = 8 << 20 // larger write buffers are not reused
 
 // journalReserve is how many bytes are preallocated past the journal's end, so that status updates
 // can be recorded on a full disk.
@@ -289,10 +289,10 @@ func (j *journal) rewrite(records []slavecore.Record) error {
 	closeBlock(head[len(journalMagic):], int64(len(journalMagic))) // an empty first block means that there is an end file
 	size := int64(len(head))
 	_, err = f.WriteAt(head, 0)
+	b := j.buf
 	for len(records) > 0 && err == nil {
-		var b []byte
 		var n int
-		if b, n, err = appendBlock(nil, size, records); err == nil {
+		if b, n, err = appendBlock(b[:0], size, records); err == nil {
 			_, err = f.WriteAt(b, size)
 			records, size = records[n:], size+int64(len(b))
 		}

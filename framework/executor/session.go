@@ -163,6 +163,9 @@ func (s *Session) Message(data []byte) error {
 	if conn == nil {
 		return errors.New("executor: message: the slave is not connected")
 	}
+	if conn.Congested() { // far beyond the rate that the slave passes on
+		return nil
+	}
 	if err := conn.Send(message.Envelope{Message: &message.ExecutorMessage{Data: data}}); err != nil {
 		return fmt.Errorf("executor: message: %w", err)
 	}

@@ -66,3 +66,7 @@ func (*ExecutorUpdate) Kind() Kind     { return KindExecutorUpdate }
 func (*ExecutorAck) Kind() Kind        { return KindExecutorAck }
 func (*ExecutorMessage) Kind() Kind    { return KindExecutorMessage }
 func (*ExecutorStop) Kind() Kind       { return KindExecutorStop }
+
+// ConcurrencyLabel is the key of an executor's label that says how many of its tasks share the limits
+// of one. It is no field, because older masters would drop that and so change the executor's definition.
+const ConcurrencyLabel = "meros.concurrency"

@@ -65,9 +65,9 @@ type Relay struct {
 type Alive struct{ Leaving bool }
 
 // StoreCallBytes is how much of keys and values a session puts into one CommitStore, with StoreChangeBytes for each change and each commit. The
-// registry takes half as much more.
+// last change may pass it by its key, which the registry's limit of 96 KiB leaves room for.
 const (
-	StoreCallBytes   = 64 << 10
+	StoreCallBytes   = 95 << 10
 	StoreChangeBytes = 32
 )
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,9 +24,7 @@ const (
 	softFrame   = 256 << 10 // a batch that has reached this size is closed
 	writeChunk  = 256 << 10 // written under one deadline
 	readBuffer  = 2 << 10   // small: a process holds thousands of connections
-	keptBuffer  = 1 << 20   // larger buffers are not kept for later use
 	refuseFlush = time.Second
-	largeSend   = 8 // times the bounds of the queue are what one Send may add
 )
 
 // The kinds of frames.
@@ -39,10 +38,14 @@ var ErrSlowConsumer = offer.Refuse(offer.ReasonSlowConsumer, "transport: the pee
 
 // ConnConfig bounds a Conn. The zero value is meant to be used.
 type ConnConfig struct {
-	// MaxQueueBytes is how many encoded bytes may wait to be written. One Send may pass it, see there. Defaults to 8 MiB.
+	// MaxQueueBytes is how many encoded bytes may wait to be written. It is a last resort: senders slow
+	// down long before, see flow.go. Defaults to 72 MiB.
 	MaxQueueBytes int
-	// MaxQueueMessages is how many messages may wait to be written. One Send may pass it, see there. Defaults to 100000.
+	// MaxQueueMessages is how many messages may wait to be written. Defaults to a million.
 	MaxQueueMessages int
+	// Shed is asked about each message that is sent while the connection is congested, and returns
+	// true to leave it out. It must not block or call the Conn. Defaults to keeping all.
+	Shed func(m message.Message, queuedBytes int) bool
 	// WriteTimeout is how long a write of up to 256 KiB may take. Defaults to 15 s.
 	WriteTimeout time.Duration
 	// FrameTimeout is how long a frame may take to arrive once its head has, for each 256 KiB. Defaults to 15 s.
@@ -61,10 +64,10 @@ type ConnConfig struct {
 
 func (c ConnConfig) withDefaults() ConnConfig {
 	if c.MaxQueueBytes <= 0 {
-		c.MaxQueueBytes = 8 << 20
+		c.MaxQueueBytes = 72 << 20
 	}
 	if c.MaxQueueMessages <= 0 {
-		c.MaxQueueMessages = 100_000
+		c.MaxQueueMessages = 1_000_000
 	}
 	if c.WriteTimeout <= 0 {
 		c.WriteTimeout = 15 * time.Second
@@ -90,23 +93,31 @@ type Conn struct {
 	frames    atomic.Uint64 // that have come
 	look      atomic.Int64  // nanoseconds between two checks of Successor; zero: the default
 
-	mu       sync.Mutex
-	out      []byte // frames that wait, from a pool
-	batch    batch  // the last of them, while it takes more messages
-	waiting  int    // messages in out and in the write at hand
-	inFlight int    // bytes in the write at hand
-	large    load   // of the one Send that has passed the bounds, until it is written
-	writing  bool   // the writer's goroutine runs
-	closing  bool   // nothing more is accepted; the writer closes when out is empty
-	closed   bool
-	cause    error // of closing or closed
-	timer    *time.Timer
+	mu            sync.Mutex
+	chunks        []chunk       // wait for the writer, ahead of out
+	out           []byte        // the newest frames, from a pool
+	batch         batch         // the last of them, while it takes more messages
+	inOut         int           // messages in out
+	waiting       int           // messages that are not written yet
+	sealed        int           // bytes in chunks and in the write at hand
+	lastChunk     int           // its size, as a guess at the next one's
+	relieved      chan struct{} // closed when the congestion ends; nil unless somebody waits for that
+	launchBacklog bool          // launches are part of the present congestion
+	writing       bool          // the writer's goroutine runs
+	closing       bool          // nothing more is accepted; the writer closes when nothing waits
+	closed        bool
+	cause         error // of closing or closed
+	timer         *time.Timer
 
 	discarded chan struct{} // closed when discard has ended; nil while it has not been needed
 	done      chan struct{}
 }
 
-type load struct{ bytes, messages int }
+// A chunk is whole frames in one pooled buffer. A long queue has many, so it is never copied.
+type chunk struct {
+	frames   []byte
+	messages int
+}
 
 // A batch is a frame that is still open for messages.
 type batch struct {
@@ -116,16 +127,6 @@ type batch struct {
 	n       int
 	cluster offer.ClusterID
 	reign   uint64
-}
-
-var buffers = sync.Pool{New: func() any { b := make([]byte, 0, 4<<10); return &b }}
-
-func getBuffer() []byte { return (*buffers.Get().(*[]byte))[:0] }
-
-func putBuffer(b []byte) {
-	if cap(b) > 0 && cap(b) <= keptBuffer {
-		buffers.Put(&b)
-	}
 }
 
 // NewConn makes a Conn of nc. A TLS connection must have shaken hands. Close it when done.
@@ -141,10 +142,6 @@ func NewConn(nc net.Conn, cfg ConnConfig) *Conn {
 // Send queues messages, in order, and never blocks. One that is too large for a frame (ReasonTooLarge) is left out, those behind it are not, and
 // the first such error is returned with the connection as it was. Any other error means that the connection is closed, which Err tells apart:
 // with ErrSlowConsumer when the queue is full, or already. That nothing failed does not mean that the peer gets it.
-//
-// The peer cannot have read anything of a Send that is not over. So one that meets a queue within its bounds may pass them, and is not counted
-// while it is written; the next one may not until then. What a caller sends at once is what it has done since its last Send: offers of all slaves,
-// or questions about all tasks. That has no bound of its own, so that there is one here: eight times those of the queue.
 func (c *Conn) Send(envs ...message.Envelope) error {
 	if c.cfg.Unbatched && len(envs) > 1 { // a flush for each
 		var err error
@@ -162,42 +159,43 @@ func (c *Conn) Send(envs ...message.Envelope) error {
 	}
 	w := wire.NewWriter()
 	defer w.Close()
-	before, times := c.load(), 1
-	if c.large == (load{}) { // and so the queue is within its bounds
-		times = largeSend
-	}
 	var err error
 	for i := range envs {
+		if c.cfg.Shed != nil && c.congested() && c.cfg.Shed(envs[i].Message, c.queuedBytes()) {
+			continue
+		}
 		if bad := c.enqueue(w.Message, &envs[i]); bad != nil {
 			if err == nil {
 				err = bad
 			}
-		} else if c.over(times) {
+		} else if c.overflows(envs[i].Message) {
 			c.abort(ErrSlowConsumer)
 			return c.cause
 		}
-	}
-	if c.over(1) {
-		now := c.load()
-		c.large = load{now.bytes - before.bytes, now.messages - before.messages}
 	}
 	c.write()
 	return err
 }
 
-// load is what waits to be written, or is being written.
-func (c *Conn) load() load { return load{len(c.out) + c.inFlight, c.waiting} }
+// queuedBytes is what waits to be written, or is being written.
+func (c *Conn) queuedBytes() int { return c.sealed + len(c.out) }
 
-// over reports whether more waits than so many times the bounds, beside the large Send.
-func (c *Conn) over(times int) bool {
-	l := c.load()
-	return l.bytes-c.large.bytes > times*c.cfg.MaxQueueBytes || l.messages-c.large.messages > times*c.cfg.MaxQueueMessages
+// seal makes a chunk of the newest frames.
+func (c *Conn) seal() {
+	c.endBatch()
+	c.chunks = append(c.chunks, chunk{c.out, c.inOut})
+	c.sealed += len(c.out)
+	c.lastChunk = len(c.out)
+	c.out, c.inOut = nil, 0
 }
 
 // enqueue encodes a message into the open batch, or a new one.
 func (c *Conn) enqueue(encode func([]byte, message.Message) ([]byte, error), e *message.Envelope) error {
+	if len(c.out) >= softFrame {
+		c.seal()
+	}
 	b := &c.batch
-	if b.open && (c.cfg.Unbatched || len(c.out)-b.start >= softFrame || b.cluster != e.Cluster || b.reign != e.Reign) {
+	if b.open && (c.cfg.Unbatched || b.cluster != e.Cluster || b.reign != e.Reign) {
 		c.endBatch()
 	}
 	for {
@@ -207,11 +205,13 @@ func (c *Conn) enqueue(encode func([]byte, message.Message) ([]byte, error), e *
 			c.beginBatch(e)
 		}
 		before := len(c.out)
+		c.out = growBuffer(c.out, message.BulkSize(e.Message))
 		out, err := encode(c.out, e.Message)
 		c.out = out
 		switch {
 		case err == nil && len(c.out)-b.start-4 <= MaxFrame:
 			b.n++
+			c.inOut++
 			c.waiting++
 			return nil
 		case err == nil && !fresh: // it needs a frame of its own
@@ -233,7 +233,7 @@ func (c *Conn) enqueue(encode func([]byte, message.Message) ([]byte, error), e *
 
 func (c *Conn) beginBatch(e *message.Envelope) {
 	if c.out == nil {
-		c.out = getBuffer()
+		c.out = getBuffer(c.lastChunk)
 	}
 	b := batch{open: true, start: len(c.out), cluster: e.Cluster, reign: e.Reign}
 	c.out = append(c.out, 0, 0, 0, 0, frameBatch)
@@ -251,7 +251,7 @@ func (c *Conn) endBatch() {
 
 // write sees to it that the writer runs while something waits.
 func (c *Conn) write() {
-	if !c.writing && !c.closed && (len(c.out) > 0 || c.closing) {
+	if !c.writing && !c.closed && (c.queuedBytes() > 0 || c.closing) {
 		c.writing = true
 		go c.drain()
 	}
@@ -261,20 +261,19 @@ func (c *Conn) write() {
 func (c *Conn) drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(c.out) > 0 && !c.closed {
-		c.endBatch()
-		b, n := c.out, c.waiting
-		c.out, c.inFlight = nil, len(b)
-		large := c.large // is in b
-		c.mu.Unlock()
-		err := c.writeOut(b)
-		putBuffer(b)
-		c.mu.Lock()
-		c.inFlight = 0
-		c.waiting -= n
-		if large != (load{}) {
-			c.large = load{}
+	for c.queuedBytes() > 0 && !c.closed {
+		if len(c.chunks) == 0 {
+			c.seal()
 		}
+		next := c.chunks[0]
+		c.chunks = slices.Delete(c.chunks, 0, 1)
+		c.mu.Unlock()
+		err := c.writeOut(next.frames)
+		putBuffer(next.frames)
+		c.mu.Lock()
+		c.sealed -= len(next.frames)
+		c.waiting -= next.messages
+		c.endCongestion()
 		if err != nil {
 			if ne, ok := err.(net.Error); ok && ne.Timeout() {
 				err = fmt.Errorf("%w: a write to %s took longer than %s", ErrSlowConsumer, c.nc.RemoteAddr(), c.cfg.WriteTimeout)
@@ -323,7 +322,7 @@ func (c *Conn) writeOut(b []byte) error {
 func (c *Conn) discard() {
 	defer close(c.discarded)
 	_ = c.nc.SetReadDeadline(time.Time{}) // what is late is not read as what has ended
-	b := getBuffer()
+	b := getBuffer(0)
 	defer putBuffer(b)
 	for {
 		if _, err := c.nc.Read(b[:cap(b)]); err != nil {
@@ -450,13 +449,10 @@ func (c *Conn) readFrame() (kind byte, body []byte, err error) {
 		}()
 	}
 	c.greeted = true
-	body = getBuffer()
+	body = getBuffer(0)
 	for len(body) < want {
 		if len(body) == cap(body) {
-			grown := make([]byte, len(body), min(want, 4*cap(body)))
-			copy(grown, body)
-			putBuffer(body)
-			body = grown
+			body = growBuffer(body, min(want, 4*len(body))-len(body))
 		}
 		have := len(body)
 		body = body[:min(want, cap(body))]
@@ -505,7 +501,7 @@ func (c *Conn) Refuse(r *offer.Refusal) {
 func (c *Conn) refuse(r *offer.Refusal) {
 	c.endBatch()
 	if c.out == nil {
-		c.out = getBuffer()
+		c.out = getBuffer(0)
 	}
 	start := len(c.out)
 	c.out = wire.AppendRefusal(append(c.out, 0, 0, 0, 0, frameRefusal), r)
@@ -545,6 +541,7 @@ func (c *Conn) abort(cause error) {
 		return
 	}
 	c.closed = true
+	c.endCongestion()
 	if c.timer != nil {
 		c.timer.Stop()
 	}
@@ -557,7 +554,7 @@ func (c *Conn) abort(cause error) {
 // release gives back what a closed connection holds, once the writer has ended.
 func (c *Conn) release() {
 	putBuffer(c.out)
-	c.out, c.batch = nil, batch{}
+	c.chunks, c.out, c.batch = nil, nil, batch{}
 	close(c.done)
 }
 

@@ -179,42 +179,6 @@ func TestASlowConsumerIsCut(t *testing.T) {
 	}
 }
 
-// One Send is taken whole by a queue that is not full, whatever its size, and so is the little that follows while it is written. The next large one
-// has to wait until the peer has read it.
-func TestALargeSendDoesNotCutItsOwnConnection(t *testing.T) {
-	for name, cfg := range map[string]ConnConfig{"bytes": {MaxQueueBytes: 100_000}, "messages": {MaxQueueMessages: 50}} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				a, b := memEnds(t)
-				x, y := NewConn(a, cfg), NewConn(b, ConnConfig{})
-				many := make([]message.Envelope, 100)
-				for i := range many {
-					many[i] = message.Envelope{Message: &message.ToExecutor{Data: make([]byte, 5_000)}}
-				}
-				for range 3 {
-					require.NoError(t, x.Send(ack(1)))
-					require.NoError(t, x.Send(many...))
-					for range 5 {
-						require.NoError(t, x.Send(ack(2)))
-						synctest.Wait() // the writer has begun
-					}
-					receiveN(t, y, 106)
-					synctest.Wait()
-				}
-				require.NoError(t, x.Send(many...))
-				require.ErrorIs(t, x.Send(many...), ErrSlowConsumer)
-				<-x.Done()
-				_ = y.Close()
-				a, b = memEnds(t)
-				x = NewConn(a, cfg)
-				require.ErrorIs(t, x.Send(slices.Repeat(many, 5)...), ErrSlowConsumer) // more than any Send may
-				<-x.Done()
-				_ = b.Close()
-			})
-		})
-	}
-}
-
 // The queue is bounded by what waits, not by what was ever sent.
 func TestTheQueueEmpties(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

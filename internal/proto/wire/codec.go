@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"math"
+	"slices"
 	"sync"
 	"time"
 	"unsafe"
@@ -65,6 +66,9 @@ const (
 type buffer struct{ b []byte }
 
 func (w *buffer) Write(p []byte) (int, error) {
+	if len(p) > cap(w.b)-len(w.b) { // append grows a large slice by only a quarter, and so copies it often
+		w.b = slices.Grow(w.b, len(w.b)+len(p))
+	}
 	w.b = append(w.b, p...)
 	return len(p), nil
 }
