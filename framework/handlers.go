@@ -146,6 +146,7 @@ func (h *handlers) deliver(ctx context.Context, m message.Message) (ok, held boo
 		return fatal(user.Offers(ctx, s, m.Offers))
 	case *message.Update:
 		method = "Status"
+		s.launches.observe(s, m.Status)
 		err := user.Status(ctx, s, *m.Status)
 		if held := errors.Is(err, ErrHeld); held || err == nil {
 			return !held, held, nil

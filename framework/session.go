@@ -18,7 +18,8 @@ import (
 
 // A Session is a framework's connection to the cluster, across master failovers. Its methods are
 // safe for concurrent use, also from handlers. They return as soon as the call is queued, or with an
-// *offer.Refusal for invalid input, or with ErrEnded.
+// *offer.Refusal for invalid input, or with ErrEnded. Launches and messages first wait while 8 MiB
+// are queued for the master.
 type Session struct {
 	cfg       Config
 	scheduler Scheduler
@@ -32,6 +33,7 @@ type Session struct {
 	store     storeCalls
 	problems  problems
 	slaves    slaveWatch
+	launches  launchWatch
 
 	servesNames atomic.Bool
 	shownPanic  time.Time // of the latest that was listed as a problem; handlers only
@@ -196,6 +198,7 @@ func (s *Session) call(m message.Message) error {
 	if !ok {
 		return ErrEnded
 	}
+	s.link.awaitRoom(ctx, m)
 	if err := s.loop.Post(ctx, frameworkcore.Called{Call: m}); err != nil {
 		return ErrEnded
 	}

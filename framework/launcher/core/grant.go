@@ -78,7 +78,7 @@ func (c *Core) launchTasks(d *demand, grants []*offer.Offer) {
 				left[i]--
 				progress = true
 			}
-			if left[i] > 0 {
+			if left[i] > 0 && !slots[i].acceptFull() {
 				next = append(next, i)
 			}
 		}

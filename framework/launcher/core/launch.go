@@ -57,7 +57,7 @@ func (c *Core) accept(s *slot) {
 		tasks = append(tasks, t)
 	}
 	refuse := offer.NoFilter
-	if s.demand == "" {
+	if s.demand == "" && !s.acceptFull() {
 		refuse = c.refuseFor(c.roles[s.role])
 	}
 	c.effect(Accept{Offers: s.offers, Before: before, Tasks: tasks, Refuse: refuse, Demand: s.demand, Keys: keys})

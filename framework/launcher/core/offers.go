@@ -47,6 +47,7 @@ type slot struct {
 	reserved         []taskReservation // reserved for resident tasks; not part of the remainder
 	cleared          []taskReservation // the reservations that are to be released
 	launches         []launch
+	weight           int // of launches; see maxAcceptBytes
 }
 
 // A launch is a member with the resources that it gets.

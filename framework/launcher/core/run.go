@@ -258,6 +258,10 @@ func (c *Core) assign(s *slot, m *member, got *allocation) (after remainder) {
 		after = remainderOf(left)
 	}
 	s.launches = append(s.launches, launch{m, got})
+	s.weigh(m)
+	if s.acceptFull() {
+		after = remainderOf(nil)
+	}
 	m.at = Placed{Slave: s.slave, Hostname: s.host, Address: s.address, Attributes: s.attributes, Domain: s.domain, Launched: c.now}
 	if m.unit.group && m == m.unit.members[0] { // for LeaderVariable, of members that are accepted earlier
 		m.at.Ports = slices.Collect(got.ports.Values())

@@ -200,6 +200,8 @@ func (w *world) task(f []string) Task {
 			t.LastRetry = true
 		case key == "function":
 			t.Task.Command, t.Task.Function = nil, value
+		case key == "large":
+			t.Task.Data = make([]byte, 600<<10)
 		case key == "warm":
 			t.Task.Command, t.Task.Data = nil, warmcall.Join(value, nil)
 			t.Task.Executor = &offer.Executor{ID: "worker", Function: warmcall.Worker}

@@ -40,6 +40,7 @@ type Core struct {
 	subscribeAt, heartbeatDeadline time.Time
 
 	offers       map[offer.OfferID]openOffer
+	window       launchWindow
 	demands      demands
 	problems     problems
 	tasks        map[offer.TaskID]*trackedTask
@@ -100,7 +101,8 @@ func (c *Core) Deadline() time.Time {
 	if c.ended {
 		return first
 	}
-	for _, t := range [...]time.Time{c.subscribeAt, c.heartbeatDeadline, c.teardown.deadline, c.teardown.retryAt, c.reconcile.at, c.redeliveries.at} {
+	for _, t := range [...]time.Time{c.subscribeAt, c.heartbeatDeadline, c.teardown.deadline, c.teardown.retryAt, c.reconcile.at, c.redeliveries.at,
+		c.window.releaseAt} {
 		if !t.IsZero() && (first.IsZero() || t.Before(first)) {
 			first = t
 		}
@@ -154,6 +156,9 @@ func (c *Core) fireTimers() {
 	}
 	if !c.ended && due(c.redeliveries.at, c.now) {
 		c.redeliver()
+	}
+	if !c.ended && due(c.window.releaseAt, c.now) {
+		c.releaseDelayed()
 	}
 }
 

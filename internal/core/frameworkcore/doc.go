@@ -20,6 +20,7 @@
 //     which errors end the session.
 //   - call.go: which calls are sent, queued, deferred or dropped while no master is connected.
 //   - offers.go: when offers become void; the answer to a launch on an offer that is gone.
+//   - launch_window.go: offers are delayed while large launches are on their way to their slave.
 //   - delivery.go: what happens when the handler is slow or refuses a message; how many
 //     acknowledged updates are remembered.
 //   - task.go: when an update is a duplicate; when it is acknowledged; when a kill is sent again;

@@ -30,7 +30,7 @@ func (c *Core) handleOffers(m *message.Offers) {
 		o := &m.Offers[i]
 		c.offers[o.ID] = openOffer{o.SlaveID, o.Demand, slices.Clone(o.Units)}
 	}
-	c.enqueue(delivery{message: m})
+	c.deliverOffers(c.delayOffers(m.Offers))
 }
 
 func (c *Core) handleRescind(m *message.Rescind) {
@@ -147,7 +147,8 @@ func (c *Core) trackLaunches(tasks []offer.Task, slave offer.SlaveID) []offer.Ta
 			out[i].SlaveID = slave
 		}
 		if t := c.tasks[out[i].ID]; t == nil || t.killOnly {
-			c.tasks[out[i].ID] = &trackedTask{slave: slave, lease: out[i].Lease, launchedAt: c.now, state: offer.Staging}
+			c.tasks[out[i].ID] = &trackedTask{slave: slave, lease: out[i].Lease, launchedAt: c.now, state: offer.Staging,
+				inWindow: c.window.enter(&out[i], slave)}
 		}
 	}
 	return out

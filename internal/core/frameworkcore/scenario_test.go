@@ -395,6 +395,9 @@ func (w *world) runCall(cmd string, a args) bool {
 		m := &message.Accept{Offers: offerIDs(a.list("offers"))}
 		if ids := a.list("launch"); ids != nil {
 			m.Operations = append(m.Operations, offer.Launch(tasksOf(ids)...))
+			for i := range ids {
+				m.Operations[0].Tasks[i].Data = make([]byte, a.num("bytes", 0))
+			}
 		}
 		if ids := a.list("group"); ids != nil {
 			m.Operations = append(m.Operations, offer.LaunchGroup(tasksOf(ids)...))

@@ -16,6 +16,7 @@ type trackedTask struct {
 	slave         offer.SlaveID
 	lease         time.Duration // as launched by this session; zero means none or unknown
 	launchedAt    time.Time     // when it was launched
+	inWindow      *windowShare  // nil unless its launch is large and has had no status
 	delivered     bool          // the handler has accepted a status, whose state is in state
 	reachedSlave  bool          // its slave has reported it, directly or through a master
 	state         offer.State
@@ -62,6 +63,7 @@ func (c *Core) handleUpdate(m *message.Update) {
 		t = &trackedTask{state: offer.Staging, reachedSlave: true}
 		c.tasks[st.TaskID] = t
 	}
+	c.leaveWindow(t)
 	if st.SlaveID != "" {
 		t.slave = st.SlaveID
 	}
@@ -140,6 +142,7 @@ func (c *Core) finishUpdate(st *offer.Status, t *trackedTask, ok bool) {
 		c.forgetLateKill(st)
 	case st.State.Terminal() || st.State == offer.Unknown:
 		if c.tasks[st.TaskID] == t {
+			c.leaveWindow(t)
 			delete(c.tasks, st.TaskID)
 		}
 		c.redeliveries.forget(st.TaskID)
