@@ -42,6 +42,7 @@ type takeover struct {
 	// awaited has the attempts for which an exact launcher waits for the slave's own final
 	// status. Each function stops the timer that ends that wait.
 	awaited map[offer.TaskID]func()
+	arrived int // counts those whose status has come
 }
 
 // startLoad calls Config.Load for a new session. It reports whether the state is still missing.
@@ -140,6 +141,7 @@ func (l *Launcher) intercept(s *framework.Session, st offer.Status) (taken bool,
 	if !secondHand || st.State != offer.Finished && st.State != offer.Failed || !l.core.Live(st.TaskID) {
 		if stop != nil {
 			stop()
+			t.arrived++
 			delete(t.awaited, st.TaskID)
 		}
 		return false, nil
@@ -152,8 +154,14 @@ func (l *Launcher) intercept(s *framework.Session, st offer.Status) (taken bool,
 // error text. The slave's status is not acknowledged yet, so it comes again unless the slave is lost.
 func (l *Launcher) awaitResult(s *framework.Session, st offer.Status) {
 	t := &l.takeover
+	arrived := t.arrived
 	t.awaited[st.TaskID] = s.After(resultWait, func(ctx context.Context, s *framework.Session) error {
 		l.mu.Lock()
+		if t.arrived != arrived { // large results take turns, and this one may still be in line
+			l.awaitResult(s, st)
+			l.mu.Unlock()
+			return nil
+		}
 		delete(t.awaited, st.TaskID)
 		l.mu.Unlock()
 		st.Message = "the task has ended, but its slave was lost before it delivered the result"

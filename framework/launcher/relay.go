@@ -27,6 +27,8 @@ const (
 	// frameBytes is the size beyond which a frame takes nothing more. The largest request or result
 	// still fits behind it.
 	frameBytes = 256 << 10
+	// replyWindow is how many times frameBytes of replies a stand-by instance may have unacknowledged.
+	replyWindow = 8
 	// maxDetailBytes bounds the encoded details of one reply.
 	maxDetailBytes = 2 << 20
 	// peerSweep is the interval at which silent peers are counted. They are dropped after four.
@@ -44,9 +46,10 @@ type frame struct {
 	Drop  []uint64 // calls that nobody waits for any more
 
 	Level   int    // the leader's relayLevel
-	Ack     uint64 // the last frame that the leader has received
+	Ack     uint64 // the last frame that the sender has received; 0 from stand-by instances before release 5
 	Reset   bool   // the leader does not know the stream, or has missed a frame
 	Replies []frameReply
+	Full    bool // it completes frameBytes of replies, and is to be acknowledged at once
 }
 
 type frameCall struct {
@@ -199,7 +202,7 @@ func (u *uplink) drop(c *call) {
 
 // send sends what waits if the leader has acknowledged everything, and else a ping if asked to.
 func (u *uplink) send(ping bool) {
-	f := frame{Stream: u.stream, Seq: u.sent + 1}
+	f := frame{Stream: u.stream, Seq: u.sent + 1, Ack: u.received}
 	if u.received > 0 && u.acked == u.sent {
 		f.Drop, u.dropped = u.dropped, nil
 		writer := queue.SpecWriter{Encoder: &u.d.encoder, Short: u.level >= 1}
@@ -255,7 +258,7 @@ func (u *uplink) receive(f *frame) {
 			u.d.answer(u.d.calls[r.N], a, err)
 		}
 	}
-	u.send(false)
+	u.send(f.Full)
 }
 
 // A peer is the leader's end of a stream.
@@ -264,7 +267,9 @@ type peer struct {
 	received, sent uint64
 	requests       map[uint64]*queue.Request
 	replies        []frameReply
-	silent         int // sweeps since its last frame
+	unacked        []uint64 // the frames with Full that are in flight
+	uncounted      int      // bytes of replies since the last of them
+	silent         int      // sweeps since its last frame
 }
 
 // A peerCall is the Caller of another instance's request.
@@ -288,6 +293,8 @@ func (ld *leader) receive(from framework.Instance, f *frame) {
 		return
 	}
 	p.received, p.silent = f.Seq, 0
+	// An older instance acknowledges nothing, and gets a window for each of its pings.
+	p.unacked = slices.DeleteFunc(p.unacked, func(seq uint64) bool { return seq <= f.Ack || f.Ack == 0 })
 	var requests []*queue.Request
 	for _, fc := range f.Calls {
 		if fc.err != nil {
@@ -324,18 +331,20 @@ func (ld *leader) replySoon() {
 	ld.after(0, func() {
 		ld.replying = false
 		for _, to := range slices.Sorted(maps.Keys(ld.peers)) {
-			if p := ld.peers[to]; len(p.replies) > 0 {
+			if p := ld.peers[to]; p.canReply() {
 				ld.reply(to, p)
 			}
 		}
 	})
 }
 
-// reply sends at least one frame, and all replies that wait.
+func (p *peer) canReply() bool { return len(p.replies) > 0 && len(p.unacked) < replyWindow }
+
+// reply sends at least one frame, and the replies that the window has room for.
 func (ld *leader) reply(to framework.Instance, p *peer) {
-	for first := true; first || len(p.replies) > 0; first = false {
-		n := 0
-		for bytes := 0; n < len(p.replies) && bytes < frameBytes; n++ {
+	for first := true; first || p.canReply(); first = false {
+		n, bytes := 0, 0
+		for ; p.canReply() && n < len(p.replies) && bytes < frameBytes; n++ {
 			r := &p.replies[n]
 			bytes += 256 + len(r.Err) + len(r.Result.Data) + len(r.Result.Message) + len(r.Details)
 			if len(r.Result.Members) > 0 {
@@ -344,10 +353,18 @@ func (ld *leader) reply(to framework.Instance, p *peer) {
 		}
 		p.sent++
 		f := frame{Stream: p.stream, Seq: p.sent, Level: relayLevel, Ack: p.received, Replies: p.replies[:n]}
+		p.uncounted += bytes
+		if p.uncounted >= frameBytes {
+			f.Full = true
+			p.uncounted = 0
+			p.unacked = append(p.unacked, p.sent)
+		}
 		ld.l.note("reply", ld.session.MessageInstance(to, sparse.Encode(&f)))
 		p.replies = p.replies[n:]
 	}
-	p.replies = nil
+	if len(p.replies) == 0 {
+		p.replies = nil
+	}
 }
 
 func (ld *leader) dropPeers(drop func(*peer) bool) {

@@ -129,6 +129,7 @@ func (c *Core) verifyTask(t *task) error {
 			return fmt.Errorf("T2: %v follows %v", e.value.State, s.entries[i-1].value.State)
 		}
 	}
+	sending := c.registration.registered && !t.awaitsWindow
 	switch {
 	case t.gone:
 		return fmt.Errorf("is forgotten, and still here")
@@ -142,9 +143,11 @@ func (c *Core) verifyTask(t *task) error {
 		return fmt.Errorf("has ended, and is still to be killed")
 	case len(s.entries) > 0 && s.tries > 0 && !s.entries[0].durable:
 		return fmt.Errorf("T4: an update was sent before it was on disk")
-	case c.registration.registered && s.ready(c.registration.generation):
+	case t.awaitsWindow && !c.registration.window.armed():
+		return fmt.Errorf("T1: an update waits for a window that may never open")
+	case sending && s.ready(c.registration.generation):
 		return fmt.Errorf("T1: an update is ready, but was not sent")
-	case c.registration.registered && len(s.entries) > 0 && s.entries[0].durable && !t.retry.armed():
+	case sending && len(s.entries) > 0 && s.entries[0].durable && !t.retry.armed():
 		return fmt.Errorf("T1: an update is in flight, but will not be repeated")
 	case t.phase == phaseRunning && t.kill != nil && !t.kill.timer.armed():
 		return fmt.Errorf("T7: the kill has no end")

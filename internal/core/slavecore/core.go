@@ -187,6 +187,8 @@ func (c *Core) fire(t *timer) {
 		c.expireLaunches()
 	case timerRetry:
 		c.retryUpdate(t.task)
+	case timerWindow:
+		c.reopenStalledWindows()
 	case timerKill:
 		c.handleKillTimer(t.task)
 	case timerCompletion:

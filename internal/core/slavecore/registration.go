@@ -19,6 +19,7 @@ type registration struct {
 	generation uint64 // counts the accepted registrations of this run
 	timer      timer
 	ping       timer
+	window     timer             // runs while updates wait in a statusWindow
 	endings    []message.Message // ends to send once the registration in flight is accepted
 	services   bool              // the master has service discovery
 	ip         string            // Connected.IP
@@ -228,6 +229,7 @@ func (c *Core) handleRegistered(cluster offer.ClusterID, m *message.SlaveRegiste
 	}
 	r.endings = nil
 	for f := range c.frameworks.all {
+		f.window.reset()
 		for t := range f.tasks.all {
 			c.sendNext(t)
 		}

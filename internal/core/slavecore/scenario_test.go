@@ -97,6 +97,7 @@ func (w *world) runSlave(cmd string, a args) bool {
 		w.cfg.MaxTasks = a.num("max-tasks", w.cfg.MaxTasks)
 		w.cfg.MaxProbes = a.num("max-probes", w.cfg.MaxProbes)
 		w.cfg.MaxUpdates = a.num("max-updates", w.cfg.MaxUpdates)
+		w.cfg.MaxUpdateBytes = a.num("max-update-bytes", w.cfg.MaxUpdateBytes)
 		w.cfg.MaxMessageBytes = a.num("max-message-bytes", w.cfg.MaxMessageBytes)
 		w.cfg.PingTimeout = a.dur("ping", w.cfg.PingTimeout)
 		w.cfg.BootID = a.str("boot", w.cfg.BootID)
@@ -327,6 +328,9 @@ func (w *world) launchMessage(a args) *message.Launch {
 		}
 		ex.EndWithLateTask, ex.Hostname = a.has("end-with-late-task"), a.str("executor-hostname", "")
 		ex.IdleTimeout = time.Duration(a.num("idle-seconds", 0)) * time.Second
+		if n := a.str("concurrency", ""); n != "" {
+			ex.Labels = []resource.Label{{Key: message.ConcurrencyLabel, Value: n}}
+		}
 		if name := a.str("executor-shared", ""); name != "" {
 			ex.Volumes = []offer.Volume{{ContainerPath: "common", Shared: name}}
 		}
@@ -420,6 +424,9 @@ func (w *world) runExecutor(cmd string, a args) bool {
 	case "report":
 		st := offer.Status{TaskID: offer.TaskID(a.pos(0)), UUID: offer.UUID{0xee, byte(a.num("n", 1))}}
 		require.NoError(w.t, st.State.UnmarshalText([]byte("TASK_"+a.pos(1))))
+		if a.has("bytes") {
+			st.Data = make([]byte, a.num("bytes", 0))
+		}
 		if healthy := a.has("healthy"); healthy || a.has("unhealthy") {
 			st.Healthy, st.Reason = &healthy, offer.ReasonTaskHealthCheckStatusUpdated
 		}

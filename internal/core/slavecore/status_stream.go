@@ -89,7 +89,7 @@ func (s *stream[T]) ack(uuid offer.UUID) (v T, ok bool) {
 // sendNext sends the head of a task's stream if it is on disk and not in flight.
 func (c *Core) sendNext(t *task) {
 	if c.registration.registered && !t.gone && t.stream.ready(c.registration.generation) {
-		c.sendHead(t)
+		c.sendWithinWindow(t)
 	}
 }
 
@@ -114,7 +114,7 @@ func (c *Core) resendUpdates(id offer.FrameworkID) {
 	for t := range f.tasks.all {
 		if h := t.stream.head(); h != nil && h.durable && !t.gone && t.stream.sentIn == c.registration.generation {
 			t.stream.wait = 0
-			c.sendHead(t)
+			c.sendWithinWindow(t)
 		}
 	}
 }
@@ -130,7 +130,7 @@ func (c *Core) retryUpdate(t *task) {
 		c.forget(t, h.uuid, nil)
 		return
 	}
-	c.sendHead(t)
+	c.sendWithinWindow(t)
 }
 
 // acknowledged takes the head off a stream. Anything but the head's uuid is ignored (T4).
@@ -146,6 +146,7 @@ func (c *Core) acknowledged(m *message.StatusAck) {
 	}
 	t.last = &st.Status
 	c.timers.pause(&t.retry)
+	c.leaveWindow(t)
 	if st.State.Terminal() {
 		c.forget(t, m.UUID, nil)
 		return

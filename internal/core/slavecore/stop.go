@@ -103,7 +103,8 @@ func (c *Core) endStop() {
 func (c *Core) sendLatestStates() {
 	for f := range c.frameworks.all {
 		for t := range f.tasks.all {
-			if len(t.stream.entries) > 1 && t.stream.head().durable && !t.gone {
+			backedUp := len(t.stream.entries) > 1 || t.awaitsWindow
+			if backedUp && t.stream.head().durable && !t.gone {
 				c.sendHead(t)
 			}
 		}

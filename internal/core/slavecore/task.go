@@ -26,6 +26,7 @@ type framework struct {
 	info      *offer.Framework // replaced, never changed: records and effects share it
 	tasks     ordered[offer.TaskID, *task]
 	executors ordered[offer.ExecutorID, *executor]
+	window    statusWindow
 	launched  bool       // info comes from a launch
 	probing   int        // its probes in flight
 	dueChecks []dueCheck // its checks that wait for a probe slot
@@ -43,15 +44,16 @@ type task struct {
 	groupID   uint64
 	at        time.Time // when it was accepted
 
-	phase      phase
-	state      offer.State
-	submitted  bool // Start or Adopt was emitted for its container
-	firstStart bool // this run has emitted Start, and no earlier run can have
-	answerOnly bool // it only carries an answer about an unknown or refused task
-	gone       bool // forgotten
-	starts     int  // Start effects of this run: at most one (T5)
-	where      *offer.Container
-	place      offer.Container // what where points to, if this run has started it
+	phase        phase
+	state        offer.State
+	submitted    bool // Start or Adopt was emitted for its container
+	firstStart   bool // this run has emitted Start, and no earlier run can have
+	answerOnly   bool // it only carries an answer about an unknown or refused task
+	gone         bool // forgotten
+	awaitsWindow bool // the head of its stream is lined up in statusWindow.waiting
+	starts       int  // Start effects of this run: at most one (T5)
+	where        *offer.Container
+	place        offer.Container // what where points to, if this run has started it
 
 	stream            stream[*report]
 	last              *offer.Status // the last acknowledged one; nil before

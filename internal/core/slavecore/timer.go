@@ -25,6 +25,7 @@ const (
 	timerLease                           // a lease has run out
 	timerUptime                          // a task has been up for its minimum time
 	timerWarning                         // a task's time limit is near
+	timerWindow                          // updates wait for room in a window
 )
 
 // A timer is one entry of the core's ordered timers. It belongs to its owner, which arms and stops
