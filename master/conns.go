@@ -24,6 +24,7 @@ type conn struct {
 	t    *transport.Conn
 	id   mastercore.ConnID // ascending in order of arrival
 	peer *peer
+	flow flowControl
 
 	// Only the event loop uses these fields.
 	pending []message.Envelope
@@ -54,7 +55,7 @@ func (c *conn) send(e message.Envelope) {
 	c.pending = append(c.pending, e)
 }
 
-// flush writes the queued envelopes. The transport closes a connection that does not keep up, and
+// flush writes the queued envelopes. The transport closes a connection whose peer stops reading, and
 // its reader then notices.
 func (c *conn) flush(log *slog.Logger) {
 	if len(c.pending) > 0 {
@@ -114,8 +115,10 @@ func (m *Master) serve(ctx context.Context, nc net.Conn, id mastercore.ConnID) {
 // serveAs serves a peer's connection until it ends. It calls took with the size of each batch that
 // it has dispatched.
 func (m *Master) serveAs(ctx context.Context, nc net.Conn, id mastercore.ConnID, p *peer, took func(int)) {
-	t := transport.NewConn(nc, transport.ConnConfig{HelloTimeout: helloTimeout, Decoders: m.decoders, KeepEncoded: m.cfg.Recorder.Dir != ""})
-	c := &conn{t: t, id: id, peer: p}
+	c := &conn{id: id, peer: p}
+	t := transport.NewConn(nc, transport.ConnConfig{HelloTimeout: helloTimeout, Decoders: m.decoders, KeepEncoded: m.cfg.Recorder.Dir != "",
+		Shed: c.flow.shed})
+	c.t = t
 	defer func() { c.close(); <-t.Done() }()
 	release, err := m.takeConn(m.accessContext(ctx, p, "connect"))
 	if err != nil {
@@ -134,6 +137,7 @@ func (m *Master) serveAs(ctx context.Context, nc net.Conn, id mastercore.ConnID,
 		if envs, err = c.t.Receive(envs); err == nil {
 			c.pinged.Store(nil)
 			m.throttle(ctx, c, len(envs))
+			c.slowLaunches(ctx, envs)
 			err = m.dispatch(ctx, c, envs)
 		}
 		if err != nil {
@@ -142,6 +146,7 @@ func (m *Master) serveAs(ctx context.Context, nc net.Conn, id mastercore.ConnID,
 			}
 			if c.epoch != nil {
 				c.epoch.detach(c.id)
+				m.problems.drops.record(time.Now(), c, err)
 			}
 			m.log.Debug("connection ended", "remote", nc.RemoteAddr(), "err", err)
 			return

@@ -30,6 +30,7 @@ func (ep *epoch) perform(effects []mastercore.Effect) error {
 	ep.collectEffects(effects)
 	for i, c := range ep.touched {
 		c.flush(ep.log)
+		ep.slowSendersTo(c)
 		if c.closing {
 			c.close()
 		}

@@ -69,7 +69,7 @@ func (m *Master) allProblems(v *mastercore.View) []mastercore.Problem {
 		}
 	}
 	if v != nil {
-		list = slices.Concat(list, m.withPoolProblems(v.Problems()), m.storeProblems())
+		list = slices.Concat(list, m.withPoolProblems(v.Problems()), m.storeProblems(), m.problems.drops.problems(time.Now()))
 	} else {
 		list = append(list, mastercore.Problem{Problem: m.leaderProblem()})
 	}

@@ -20,6 +20,7 @@ type problemState struct {
 	wins          []time.Time // of this master's recent elections
 
 	stores storeWatch // has its own lock
+	drops  dropWatch  // likewise
 }
 
 // unstableWins is more elections than one master wins in a failover or a rolling restart.
