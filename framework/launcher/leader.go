@@ -165,6 +165,8 @@ func (ld *leader) perform(effects []queue.Effect) {
 			l.note("signal", ld.session.Signal(e.At.Task, e.At.Slave, e.Signal))
 		case queue.Holding:
 			ld.announceHold(e)
+		case queue.Paced:
+			ld.reportPacing(e)
 		case queue.CollectReports:
 			l.note("reconcile", ld.session.Reconcile())
 			ld.after(reportWait, func() { ld.step(queue.Reported{Statuses: l.takeover.reported()}) })
@@ -289,4 +291,15 @@ func (ld *leader) announceHold(e queue.Holding) {
 	if e.Paused || !e.Restored {
 		l.note("report problems", s.SetProblems("launcher-paused", problems))
 	}
+}
+
+func (ld *leader) reportPacing(e queue.Paced) {
+	const code = "submissions-paced"
+	var problems []offer.Problem
+	if s := ld.session; e.Active {
+		problems = []offer.Problem{{Code: code, Severity: offer.SeverityWarning, Kind: "framework", Subject: string(s.ID()), Since: s.Now(),
+			Message: "slows submissions down, because results that nobody has read take too much room",
+			Advice:  "Read or forget the results, raise launcher.Config.KeepBytes, or lower KeepAtLeast."}}
+	}
+	ld.l.note("report problems", ld.session.SetProblems(code, problems))
 }

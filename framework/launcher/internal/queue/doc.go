@@ -31,6 +31,8 @@
 //
 //	queue.go, event.go     Step, Deadline, events and effects
 //	request.go, submit.go  checking and serving requests; idempotent submission; backpressure
+//	pacing.go              how fast jobs are admitted while unread results take too much room
+//	input_retention.go     which records keep their input
 //	share.go               a tenant's share of the store
 //	spec.go                what was submitted, and the templates that jobs share
 //	transfer.go            specs in messages between instances

@@ -62,6 +62,7 @@ type deletion struct {
 	key     string
 	job     *record  // nil for a template
 	request *Request // nil unless it is a Forget
+	inputOf *record  // in place of job, if only its input is deleted
 }
 
 // A batch is the content of one commit.
@@ -137,11 +138,15 @@ func (q *Queue) flush() {
 func (q *Queue) commit() {
 	w := &q.journal
 	w.commits++
-	b := &batch{deletions: min(len(w.deletions), commitChanges), expired: q.retention.expiring, leadership: q.hold.stored}
+	b := &batch{deletions: w.dueDeletions(), expired: q.retention.expiring, leadership: q.hold.stored}
 	b.changes = make([]keyvalue.Change, 0, b.deletions+min(len(w.entries), commitChanges)+2)
 	w.inFlight = b
 	w.prompt = slices.ContainsFunc(w.deletions[b.deletions:], func(d deletion) bool { return d.request != nil })
 	for _, d := range w.deletions[:b.deletions] {
+		if d.inputOf != nil {
+			b.deleteInput(d)
+			continue
+		}
 		if j := d.job; j != nil {
 			if j.commit == w.commits || q.jobs[j.id] != j { // it was forgotten twice
 				continue

@@ -12,8 +12,6 @@ const (
 	// maxGroupResults bounds Data and Message of all members of a group together, so that the group's
 	// record fits a commit.
 	maxGroupResults = 512 << 10
-	// maxKeptInput is the largest input that is kept after a success.
-	maxKeptInput = 4 << 10
 )
 
 // register counts a job among those that are not settled. It is undone by unregister.
@@ -201,9 +199,7 @@ func (q *Queue) finish(j *record) {
 		if r.progress != nil {
 			r.progress.Checkpoint = nil
 		}
-		if len(j.data) > maxKeptInput && !j.isArray() && j.opts().parent == "" { // a parent compares its children's
-			r.hash, j.data = contentHash(j.template.text, j.options, j.data), nil
-		}
+		j.dropInput(maxKeptInput)
 	}
 	q.write(j)
 }

@@ -137,7 +137,7 @@ func (q *Queue) endStep() []Effect {
 // Deadline reports when the queue next wants a Tick.
 func (q *Queue) Deadline() time.Time {
 	at := q.sweepAt
-	for _, t := range [...]time.Time{q.journal.lazyAt, q.journal.retryAt, q.requests.confirmAt, q.hold.settledAt} {
+	for _, t := range [...]time.Time{q.journal.lazyAt, q.journal.retryAt, q.requests.confirmAt, q.hold.settledAt, q.paceDue()} {
 		if !t.IsZero() && t.Before(at) {
 			at = t
 		}
@@ -176,6 +176,7 @@ func (q *Queue) tick() {
 		q.sweepAt = q.clock.Add(min(sweepEvery, max(q.cfg.KeepFor, time.Second)))
 		q.deleteUnusedTemplates()
 		q.cancelDeserted()
+		q.endPacing()
 	}
 }
 

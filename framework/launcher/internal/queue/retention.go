@@ -99,8 +99,6 @@ func (q *Queue) protected(j *record) bool {
 	return !j.read && j.state != cancelled && q.now-j.run.ended < int64(q.cfg.KeepAtLeast)
 }
 
-func (q *Queue) overloaded() bool { return q.retention.spared.bytes > q.cfg.KeepBytes }
-
 // throttleDue is when waiting submissions may next find room; 0 if none wait.
 func (q *Queue) throttleDue() int64 {
 	if j := q.retention.spared.head; j != nil && len(q.requests.throttled) > 0 {
@@ -224,7 +222,7 @@ func (q *Queue) expireJob(j *record) {
 		q.chargeAncestor(j)
 	case j.pinnedByDependent() || q.pinnedByChildren(j):
 	case q.protected(j):
-		r.spared.link(j, r.spared.tail, nil)
+		q.spare(j)
 	default:
 		r.expiring = max(r.expiring, j.run.ended)
 		q.deleteJob(j, nil)
@@ -240,7 +238,7 @@ func (q *Queue) deleteJob(j *record, r *Request) {
 	}
 	j.leaveList()
 	j.deleting = true
-	q.journal.deletions = append(q.journal.deletions, deletion{jobPrefix + j.id, j, r})
+	q.journal.deletions = append(q.journal.deletions, deletion{key: jobPrefix + j.id, job: j, request: r})
 }
 
 // forget deletes a record on request, together with those of its descendants.

@@ -250,13 +250,17 @@ func (it *item) options() *options {
 }
 
 func contentHash(text string, o *options, data []byte) []byte {
-	c := newWriter(len(text) + len(data) + 64)
+	c := newWriter(len(text) + 64)
 	c.buf = append(c.buf, text...)
 	if o == nil {
 		o = &options{}
 	}
 	o.codeContent(c)
-	c.bytes(&data)
+	c.length(len(data))
+	h := sha256.New()
+	h.Write(c.buf)
+	h.Write(data)
+	c.buf = c.buf[:0]
 	if x := (&record{options: o}).extras(); x.Deadline != 0 || o.limit.InProgress != 0 { // others keep the hashes of earlier releases
 		number(c, &x.Deadline)
 		number(c, &o.limit.InProgress)
@@ -264,8 +268,8 @@ func contentHash(text string, o *options, data []byte) []byte {
 	if x := (&record{options: o}).extras(); x.Indices != "" || x.AfterAny+x.AfterFailure > 0 {
 		c.buf = fmt.Appendf(c.buf, "\x00%s %d %d", x.Indices, x.AfterAny, x.AfterFailure)
 	}
-	sum := sha256.Sum256(c.buf)
-	return sum[:16]
+	h.Write(c.buf)
+	return h.Sum(nil)[:16]
 }
 
 // sameContent reports whether an item repeats the submission of a job.

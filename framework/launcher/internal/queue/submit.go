@@ -10,10 +10,11 @@ import (
 
 // requests holds the requests that wait for something other than a job or a commit of their own.
 type requests struct {
-	// throttled wait, in order, until unread results leave room. A request that names a job which
+	// throttled wait, in order, for their turn under pacing. A request that names a job which
 	// one of them submits must wait behind it; throttledIDs counts those jobs.
 	throttled    []*Request
 	throttledIDs map[string]int
+	pacing       pacing
 
 	postponed []*Request // are served again after the next commit
 
@@ -35,10 +36,7 @@ type refusal struct {
 // serve carries out a request.
 func (q *Queue) serve(r *Request) {
 	if q.mustThrottle(r) {
-		q.requests.throttled = append(q.requests.throttled, r)
-		for i := range r.items {
-			q.requests.throttledIDs[r.items[i].ID()]++
-		}
+		q.throttle(r)
 		return
 	}
 	q.serveNow(r)
@@ -173,7 +171,7 @@ func (q *Queue) mustThrottle(r *Request) bool {
 
 func (q *Queue) serveThrottled() {
 	rs := &q.requests
-	for len(rs.throttled) > 0 && (rs.throttled[0].over || !q.overloaded()) {
+	for len(rs.throttled) > 0 && (rs.throttled[0].over || q.takeTurn()) {
 		r := rs.throttled[0]
 		rs.throttled[0], rs.throttled = nil, rs.throttled[1:]
 		for i := range r.items {

@@ -113,6 +113,8 @@ func (w *world) perform(effects []Effect) {
 			w.sayPage(e)
 		case Signal:
 			w.say("signal %s %d", e.At.Task, e.Signal.Number)
+		case Paced:
+			w.say("paced: %t", e.Active)
 		case Warn:
 			w.say("warning: %s", e.Text)
 		}
