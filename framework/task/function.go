@@ -228,8 +228,9 @@ func (f *Function[In, Out]) task(id string, input []byte, in In) (launcher.Task,
 	if err := o.Validate(); err != nil {
 		return launcher.Task{}, err
 	}
+	resources, limits := o.perCall()
 	t := launcher.Task{
-		Task: offer.Task{ID: offer.TaskID(id), Name: f.def.name, Resources: o.Resources, Limits: o.Limits, MaxCompletion: o.Timeout,
+		Task: offer.Task{ID: offer.TaskID(id), Name: f.def.name, Resources: resources, Limits: limits, MaxCompletion: o.Timeout,
 			Secrets: o.Secrets, Labels: o.Labels},
 		Priority:  o.Priority,
 		Retry:     o.Retry,

@@ -50,6 +50,11 @@ type Options struct {
 	// because a call ignores its context, its calls run again apart from each other, and only one that
 	// crashes alone has failed. Defaults to false.
 	Warm bool
+	// Concurrency is how many warm calls share Resources and Limits, which suits calls that mostly
+	// wait. Each call reserves its fraction, and every so many calls in a worker, or fewer, may use the
+	// whole together. A slave runs as many calls as fit: with 100 and the default Resources, 100 for
+	// each cpu. Resources may then have only cpus and mem. Defaults to 1.
+	Concurrency int
 	// Worker names the worker, with the characters of a function's name. Calls with different names
 	// never share a process. Defaults to none: the framework's one worker on each slave.
 	Worker string
@@ -77,7 +82,7 @@ func (o Options) Validate() error {
 	case o.Worker != "" && !validName(o.Worker):
 		return fmt.Errorf("task: Options.Worker is %.80q (allowed: %s)", o.Worker, allowedNames)
 	}
-	return nil
+	return o.validateConcurrency()
 }
 
 func (o Options) withDefaults() Options {
@@ -102,7 +107,9 @@ func (o Options) executor() *offer.Executor {
 		id += "@" + idle.String()
 	}
 	id += secretsSuffix(o.Secrets)
-	return &offer.Executor{ID: offer.ExecutorID(id), Function: warmcall.Worker, IdleTimeout: idle, EndWithLateTask: true}
+	e := &offer.Executor{ID: offer.ExecutorID(id), Function: warmcall.Worker, IdleTimeout: idle, EndWithLateTask: true}
+	o.markShared(e)
+	return e
 }
 
 // secretsSuffix returns the part of a worker's ID that stands for its secrets.

@@ -1,6 +1,9 @@
 package slavecore
 
 import (
+	"strconv"
+
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -41,8 +44,30 @@ func (e *executor) limits() []offer.Limit {
 		case h.unlimited > 0:
 			limits = append(limits, offer.Limit{Name: name, Amount: offer.NoLimit})
 		case h.above > 0:
-			limits = append(limits, offer.Limit{Name: name, Amount: e.total.Scalar(name) + h.above})
+			limits = append(limits, offer.Limit{Name: name, Amount: e.shareLimit(e.total.Scalar(name), h.above)})
 		}
 	}
 	return limits
+}
+
+// shareLimit returns the limit of tasks that together request so much, and may exceed that by above.
+// With a concurrency of n, every n tasks or part thereof get the limit of one.
+func (e *executor) shareLimit(requested, above resource.Scalar) resource.Scalar {
+	tasks, n := e.tasks.len(), e.concurrency()
+	if n == 1 || tasks == 0 {
+		return requested + above
+	}
+	ofOne := (requested + above) / resource.Scalar(tasks)
+	shares := (tasks-1)/n + 1
+	return max(ofOne*resource.Scalar(shares), requested)
+}
+
+func (e *executor) concurrency() int {
+	for _, l := range e.info.Labels {
+		if l.Key == message.ConcurrencyLabel {
+			n, _ := strconv.Atoi(l.Value) // what is no number means no sharing
+			return max(n, 1)
+		}
+	}
+	return 1
 }
