@@ -79,7 +79,8 @@ func (c *Core) resetBackoff(key string) {
 		delete(c.backoffs, key)
 	}
 	for _, u := range c.unitsBySubmission() {
-		if u.phase == backingOff && !u.parked && u.backoffKey() == key {
+		waitsForRetry := u.phase == backingOff && !u.parked && !u.asleep
+		if waitsForRetry && u.backoffKey() == key {
 			c.enqueue(u, time.Time{}, "")
 		}
 	}

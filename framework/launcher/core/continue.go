@@ -14,6 +14,9 @@ type Progress struct {
 	// Delay is the last retry delay, which the next failure lengthens. It ends at NotBefore.
 	Delay     time.Duration `json:",omitempty"`
 	NotBefore time.Time     `json:",omitzero"`
+	// Envelope has a function's checkpoint and its sleeps so far. With Asleep, the last ends at NotBefore.
+	Envelope string `json:",omitempty"`
+	Asleep   bool   `json:",omitempty"`
 	// Home is the slave of the task's volumes. HomeUnconfirmed means that the launch which was to
 	// create them may not have arrived.
 	Home            offer.SlaveID `json:",omitempty"`
@@ -53,6 +56,7 @@ func (c *Core) progressOf(o *Outcome) *Progress {
 	}
 	u := m.unit
 	p := &Progress{Attempts: u.attempt, Failures: u.failures, Losses: u.losses, NotBefore: o.Again, Home: m.task.Home}
+	u.saveCarried(p)
 	if b := c.backoffs[u.backoffKey()]; b != nil {
 		p.Delay = b.delay
 		if o.Kind != Retrying {
@@ -86,6 +90,7 @@ func (c *Core) restoreSaved(s Saved) {
 	if p.Home != "" {
 		u.first.volumesExist = !p.HomeUnconfirmed
 	}
+	c.restoreCarried(u, p)
 	if key := u.backoffKey(); p.Delay > 0 && c.backoffs[key] == nil {
 		b := &backoff{key: key, delay: min(p.Delay, u.retry.Max)}
 		b.until = c.now.Add(min(p.NotBefore.Sub(c.now), b.delay)) // it was set by another clock

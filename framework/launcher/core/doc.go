@@ -46,6 +46,7 @@
 //   - build.go: a call whose input one build cannot decode moves on to another.
 //   - worker.go: which calls are retried, and run apart, after their warm worker crashed.
 //   - gate.go: an attempt of a durable queue's task waits until that queue releases it.
+//   - sleep.go: a function without such a queue keeps its checkpoint, and may sleep.
 //   - amend.go: how a durable queue changes a task that it has submitted.
 //   - core.go: what is reconciled and repeated after a new subscription; Step.
 //

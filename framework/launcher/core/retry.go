@@ -166,6 +166,7 @@ func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 			end = endedFailed
 		}
 	}
+	u.keepCheckpoint()
 	switch report := m.report(); {
 	case u.killed:
 		return false, until, "it was killed on request"
@@ -177,7 +178,7 @@ func (c *Core) decideRetry(u *unit) (again bool, until time.Time, why string) {
 	case report.Kind == envelope.Suspended && u.gated && !u.group:
 		return true, until, "it waits for its children"
 	case report.Kind == envelope.Suspended:
-		return false, until, "children need a launcher with a store, and a parent that is not in a group"
+		return c.decideSleep(u, report)
 	case report.Permanent:
 		u.failures++
 		return false, until, "its error is permanent"

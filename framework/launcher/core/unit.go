@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -33,6 +34,9 @@ type unit struct {
 	gated    bool // a durable queue decides when attempts begin; see gate.go
 	parked   bool // it backs off until that queue releases it
 	wrap     Wrap // for the next attempt; may be nil
+
+	carried *envelope.Attempt // what a function without a queue has left for its next attempt; see sleep.go
+	asleep  bool              // it backs off for a sleep of that function
 
 	endWithFirst bool
 	requeued     int // the attempt that was ended by Requeued, or 0
@@ -193,6 +197,7 @@ func (c *Core) enqueue(u *unit, until time.Time, after string) {
 
 // markWaiting puts a unit into the queue.
 func (c *Core) markWaiting(u *unit) {
+	u.wake()
 	u.phase = waiting
 	c.queue.Load(u.queueEntry()) // most come in their order
 	c.roles[u.role].addWaiting(1)
