@@ -129,6 +129,9 @@ func (a *Applier) plan(ctx context.Context, d *definition) error {
 		a.Warn(d.problem(field, "warning: %s", text))
 	}
 	d.changes = answer.Changes
+	if d.kind != kindJob {
+		a.problems = append(a.problems, d.ignoredSafeguards(answer.Warnings, prefix)...)
+	}
 	if d.kind == kindJob && len(jsondiff.Definitions(answer.Before, answer.After)) > 0 {
 		d.changes = []Change{{ID: d.id, Before: answer.Before, After: answer.After}}
 	}
