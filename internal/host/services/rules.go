@@ -181,6 +181,13 @@ func (l layout) base(loopbackOnly bool) string {
 		jump dispatch
 		%[8]s tcp dport @relayed dnat to %[3]s:%[5]d
 	}
+	chain input { # a UDP server on this host would answer a container from the bridge's address
+		type nat hook input priority 100
+		iifname != "mb-*" accept
+		ip daddr %[3]s accept
+		ct status dnat meta l4proto udp ct original ip daddr %[2]s snat to ip daddr
+		ct status dnat meta l4proto udp ct original proto-dst @udp_ports snat to ip daddr
+	}
 	chain postrouting { # replies must come back through this host
 		type nat hook postrouting priority 90
 		# A UDP server that is bound to no address answers from the one that it was asked from.
