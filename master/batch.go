@@ -78,6 +78,15 @@ func (p *peer) checkBatchName(f *offer.Framework) error {
 	return fmt.Errorf("the name and the principal %q are reserved for the masters' own launcher", access.BatchName)
 }
 
+// checkBatchLevel refuses a job with an option that an older master's launcher would lose.
+func (m *Master) checkBatchLevel(ctx context.Context) error {
+	err := m.raiseLevel(ctx, registry.ObjectLevel, "this option of a batch job")
+	if m.needsUpgrade(ctx, err, registry.ObjectLevel) {
+		return offer.Refuse(offer.ReasonInvalidField, "upgrade the masters first: "+err.Error())
+	}
+	return err
+}
+
 // serveBatch serves the launcher's API on the leader. Only the leader is sure to have the policy and
 // to know whether there are any jobs.
 func (m *Master) serveBatch(w http.ResponseWriter, r *http.Request) {
@@ -85,9 +94,7 @@ func (m *Master) serveBatch(w http.ResponseWriter, r *http.Request) {
 	case own != 0:
 		if r.URL.Path == batchOwnPath || m.allowService(w, r, access.BatchName) {
 			r = r.WithContext(context.WithValue(r.Context(), files.CheckKey{}, m.checkFiles))
-			ctx := batchhost.WithLevelCheck(r.Context(), func(ctx context.Context) error {
-				return m.raiseLevel(ctx, registry.ObjectLevel, "this option of a batch job")
-			})
+			ctx := batchhost.WithLevelCheck(r.Context(), m.checkBatchLevel)
 			http.StripPrefix(batchPath, m.batch).ServeHTTP(w, r.WithContext(ctx))
 		}
 	case !leader.Known:

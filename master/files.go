@@ -82,7 +82,11 @@ func (m *Master) checkFiles(ctx context.Context) error {
 			return files.Errorf(http.StatusNotImplemented, "the cluster has %d masters and no file store: %s", len(members), advice)
 		}
 	}
-	return m.raiseLevel(ctx, registry.ObjectLevel, "the file store")
+	err := m.raiseLevel(ctx, registry.ObjectLevel, "the file store")
+	if m.needsUpgrade(ctx, err, registry.ObjectLevel) {
+		return files.Errorf(http.StatusNotImplemented, "upgrade the masters first: %v", err)
+	}
+	return err
 }
 
 func (ep *epoch) scanStores(ctx context.Context, value func([]byte)) (away bool) {

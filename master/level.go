@@ -3,7 +3,9 @@ package master
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -110,6 +112,21 @@ func (m *Master) raiseLevel(ctx context.Context, needed uint32, what string) err
 		return offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("%s needs feature level %d on all masters: %s", what, needed, behind))
 	}
 	return m.commit(ctx, ep, randomKey(), &registry.SetLevel{Level: level})
+}
+
+// needsUpgrade reports whether an error of raiseLevel lasts until a master is upgraded, so that
+// clients should not try again. A master that has not reported its level may only be starting.
+func (m *Master) needsUpgrade(ctx context.Context, err error, needed uint32) bool {
+	refusal, refused := errors.AsType[*offer.Refusal](err)
+	if !refused || refusal.Reason != offer.ReasonUnsupported {
+		return false
+	}
+	e, err := m.membership()
+	if err != nil {
+		return true // this elector never reports levels
+	}
+	members, _ := e.Members(ctx) // without them, the client tries again
+	return slices.ContainsFunc(members, func(o election.Member) bool { return o.Level != 0 && o.Level < needed })
 }
 
 // checkLevel returns an error if this program cannot read a log of that level.
