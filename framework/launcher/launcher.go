@@ -350,6 +350,9 @@ func (l *Launcher) Run(ctx context.Context, cfg framework.Config) error {
 	if len(cfg.Roles) == 0 {
 		cfg.Roles = slices.Clone(l.cfg.Core.Roles)
 	}
+	if cfg.Capabilities == 0 { // the master gives slaves with GPUs to other work last
+		cfg.Capabilities = offer.PartitionAware | offer.KillingState | offer.GPUResources
+	}
 	roles := l.cfg.Core.Roles
 	if len(roles) == 0 {
 		roles = []string{"*"}

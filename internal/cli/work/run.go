@@ -70,9 +70,7 @@ func (f *runFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	cfg := framework.Config{Name: "run " + spec.Task.Name, Roles: []string{f.role}, FailoverTimeout: f.failover, Logger: log}
-	if f.gpus > 0 {
-		cfg.Capabilities = offer.PartitionAware | offer.KillingState | offer.GPUResources
-	}
+	cfg.Capabilities = offer.PartitionAware | offer.KillingState | offer.GPUResources
 	if len(cfg.Name) > offer.MaxID {
 		cfg.Name = cfg.Name[:offer.MaxID]
 	}
