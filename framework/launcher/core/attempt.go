@@ -59,6 +59,9 @@ func (c *Core) handleStatus(st *offer.Status) {
 	if u.phase == placed && c.allHaveStatus(u) {
 		u.reconcileAt = time.Time{}
 	}
+	if st.State == offer.Unknown && u.reconcileAt.IsZero() && m.unreachableTimeout(c) == Wait {
+		u.reconcileAt = c.now.Add(c.cfg.Silence) // nobody else would learn that an operator has given up its slave
+	}
 	o := m.outcome(Changed)
 	o.Status = *st
 	c.emitOutcome(o)

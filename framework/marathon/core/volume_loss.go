@@ -112,6 +112,9 @@ func (c *Core) volumeWait(a *app) string {
 		}
 	}
 	if i := a.firstResident(func(i *instance) bool { return unreachable(i.state) }); i != nil {
+		if at := i.volumePlace(); i.state == offer.Unknown {
+			return fmt.Sprintf("the masters no longer list slave %s, which has its volumes (meros gone %s gives it up)", at.Hostname, at.Slave)
+		}
 		return fmt.Sprintf("slave %s, which has its volumes, is unreachable", i.volumePlace().Hostname)
 	}
 	return ""

@@ -108,6 +108,9 @@ func confirmRemoval(cmd *cobra.Command, typed, id, name, what string) error {
 func newGone() *cobra.Command {
 	cmd := cmdutil.ClientCommand("gone SLAVE", "Remove a slave permanently", func(cmd *cobra.Command, c *client.Client, args []string) error {
 		id, err := cmdutil.SlaveID(cmd.Context(), c, args[0])
+		if errors.Is(err, client.ErrNotFound) {
+			return markForgottenGone(cmd, c, offer.SlaveID(args[0]), err)
+		}
 		if err == nil {
 			err = confirmGone(cmd, c, args[0], id)
 		}
@@ -117,9 +120,25 @@ func newGone() *cobra.Command {
 		return c.MarkGone(cmd.Context(), id)
 	})
 	cmd.Long = `Remove a slave permanently. Frameworks are told that its tasks are gone and may start replacements,
-so first make sure that none of them still runs. SLAVE is an id or a host name.`
+so first make sure that none of them still runs. SLAVE is an id or a host name. A slave that the masters
+no longer list needs its id, which meros volumes shows.`
 	cmdutil.AddYes(cmd)
 	return cmd
+}
+
+// markForgottenGone gives up a slave that the masters no longer list. A framework may still wait for it.
+func markForgottenGone(cmd *cobra.Command, c *client.Client, id offer.SlaveID, notFound error) error {
+	if _, isID := registry.SlaveNumber(id); !isID {
+		return fmt.Errorf("%w; one that has been away for two weeks needs its id, which meros volumes shows", notFound)
+	}
+	if err := confirmGone(cmd, c, string(id), id); err != nil {
+		return err
+	}
+	err := c.MarkGone(cmd.Context(), id)
+	if errors.Is(err, client.ErrNotFound) {
+		return notFound
+	}
+	return err
 }
 
 func newWeight() *cobra.Command {

@@ -80,7 +80,7 @@ type slaveCall struct {
 func (c *Core) operateSlave(m *message.Operate, to answerTo) {
 	n, s, ok := c.slaveOf(m.Slave)
 	switch {
-	case !ok || s.state == slaveAbsent:
+	case !ok || s.state == slaveAbsent && m.Verb != message.VerbMarkGone: // frameworks may still wait for a pruned slave
 		c.answer(to, offer.Refuse(offer.ReasonUnknownID, "slave "+short(string(m.Slave))+": is not known"))
 		return
 	case s.state == slaveGone && m.Verb == message.VerbMarkGone:
@@ -110,6 +110,9 @@ func (c *Core) operateSlave(m *message.Operate, to answerTo) {
 	case message.VerbReactivate:
 		c.activateSlave(n, s, to, true)
 	case message.VerbMarkGone:
+		if s.state == slaveAbsent {
+			s.info = offer.Slave{ID: m.Slave, Hostname: string(m.Slave)} // its name is forgotten
+		}
 		c.markGone(n, s, to)
 	}
 }

@@ -106,8 +106,12 @@ func (s *slave) holdsMachine() bool { return s.state == slaveUnreachable && plan
 
 // pruneAge returns how long an unreachable or gone slave stays in the registry.
 func (c *Core) pruneAge(s *slave) time.Duration {
+	const century = 100 * 365 * 24 * time.Hour
 	if s.state == slaveGone && planner.InPool(&s.info) {
 		return min(c.cfg.PruneAge, poolPruneAge)
+	}
+	if s.state == slaveUnreachable && len(s.info.Resources.Volumes()) > 0 {
+		return century // it stays listed until an operator gives up its data
 	}
 	return c.cfg.PruneAge
 }
