@@ -133,7 +133,13 @@ func (m *Master) leaderProblem() offer.Problem {
 
 // visibleProblems returns a copy of list with the problems that the caller of ctx may see.
 func visibleProblems(ctx context.Context, list []mastercore.Problem) []mastercore.Problem {
-	return slices.DeleteFunc(slices.Clone(list), func(p mastercore.Problem) bool { return !seesProblem(ctx, p) })
+	list = slices.DeleteFunc(slices.Clone(list), func(p mastercore.Problem) bool { return !seesProblem(ctx, p) })
+	for i, p := range list {
+		if p.Code == "volume-nearly-full" && !access.Can(ctx, access.ViewFramework, access.Object{}) {
+			list[i].Message, _, _ = strings.Cut(p.Message, ":") // the rest names the apps of any tenant
+		}
+	}
+	return list
 }
 
 func seesProblem(ctx context.Context, p mastercore.Problem) bool {

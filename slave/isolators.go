@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/bridge"
@@ -98,6 +99,8 @@ var isolatorFactories = []isolatorFactory{
 			cfg.Dir = s.workDir.dir
 		}
 		cfg.Volume = func(r resource.Resource) (string, error) { return s.volumeDir(&r) }
+		s.fullVolumes.report = s.reportEvent
+		cfg.VolumeMeasured = func(dir string, r resource.Resource, bytes uint64) { s.fullVolumes.note(time.Now(), dir, r, bytes) }
 		if cfg.Logger == nil {
 			cfg.Logger = s.cfg.Logger
 		}
@@ -168,7 +171,7 @@ func (s *Slave) buildChain(ctx context.Context) (isolation.Chain, error) {
 	} else {
 		s.cfg.Logger.Info("tasks are isolated by", "isolators", strings.Join(names, ","))
 	}
-	return chain, nil
+	return append(chain, newVolumeGate(s)), nil
 }
 
 // tmpDirOf returns /tmp or /var/tmp if dir is inside it.

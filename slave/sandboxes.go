@@ -78,8 +78,7 @@ func (x *sandboxes) Prepare(ctx context.Context, spec *isolation.Spec, plan *iso
 // showBorrowed mounts a persistent volume that another task holds. Volumes are stored by role, so
 // the task finds only those of its own.
 func (x *sandboxes) showBorrowed(spec *isolation.Spec, plan *isolation.Plan, v offer.Volume) error {
-	r := &resource.Resource{Reservations: []resource.Reservation{{Role: spec.Role}},
-		Volume: &resource.Volume{ID: v.Persistent, ContainerPath: v.ContainerPath, ReadOnly: v.ReadOnly}}
+	r := borrowedVolume(spec, v)
 	dir, err := x.s.volumeDir(r)
 	if err == nil {
 		_, err = os.Stat(dir)
@@ -89,6 +88,11 @@ func (x *sandboxes) showBorrowed(spec *isolation.Spec, plan *isolation.Plan, v o
 			"volumes: persistent %.80q: is not on this slave (allowed: a volume that is reserved for role %q)", v.Persistent, spec.Role))
 	}
 	return x.attachVolume(spec, plan, r)
+}
+
+func borrowedVolume(spec *isolation.Spec, v offer.Volume) *resource.Resource {
+	return &resource.Resource{Reservations: []resource.Reservation{{Role: spec.Role}},
+		Volume: &resource.Volume{ID: v.Persistent, ContainerPath: v.ContainerPath, ReadOnly: v.ReadOnly}}
 }
 
 // create creates an empty sandbox.
@@ -212,7 +216,10 @@ func (s *Slave) volumeDir(r *resource.Resource) (string, error) {
 
 // makeVolume creates the directory of a volume, unless it exists.
 func makeVolume(dir string) error {
-	if err := makeDirs(filepath.Dir(dir)); err != nil {
+	if err := makeDirs(filepath.Dir(filepath.Dir(dir))); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil { // see volumeGate
 		return err
 	}
 	// The reservation controls access to a volume, and the tasks of one role may have different
@@ -267,5 +274,6 @@ func (s *Slave) discardVolume(dir string) error {
 	if err := os.MkdirAll(s.deletedVolumes(), 0o700); err != nil {
 		return err
 	}
+	s.fullVolumes.forget(time.Now(), dir)
 	return moveDir(dir, filepath.Join(s.deletedVolumes(), fmt.Sprint(time.Now().UnixNano())))
 }

@@ -59,6 +59,7 @@ type Slave struct {
 	callers           callers
 	sessions          sessionCounts
 	volumeCopies      volumeCopies
+	fullVolumes       fullVolumes
 	sandboxes         sandboxRoot
 	leases            leaseClock
 	collector         collector

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/storage/volumetar"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
@@ -135,7 +136,7 @@ func (s *Slave) listVolumes(w http.ResponseWriter, r *http.Request) {
 		dir, err := s.volumeDir(&volume)
 		if err == nil && walkVolume(ctx, dir, func(_ *os.Root, _ string, info fs.FileInfo) error {
 			if info.Mode().IsRegular() {
-				sum += info.Size()
+				sum += volumetar.UsedBytes(info)
 			}
 			return nil
 		}) == nil {
@@ -144,7 +145,7 @@ func (s *Slave) listVolumes(w http.ResponseWriter, r *http.Request) {
 		rows = append(rows, out)
 	}
 	s.volumeCopies.measuring.Unlock()
-	answer(w, map[string]any{"volumes": rows})
+	answer(w, map[string]any{"volumes": rows, "keeps_attributes": volumetar.KeepsAttributes})
 }
 
 // copiesVolume serves a request about the volume that the parameters "role" and "id" name.

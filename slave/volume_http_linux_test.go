@@ -29,7 +29,7 @@ func tarOf(t *testing.T, headers ...tar.Header) []byte {
 	w := tar.NewWriter(&b)
 	for _, h := range headers {
 		require.NoError(t, w.WriteHeader(&h))
-		_, err := io.CopyN(w, zeros{}, h.Size)
+		_, err := w.Write(bytes.Repeat([]byte("x"), int(h.Size)))
 		require.NoError(t, err)
 	}
 	require.NoError(t, w.Close())
@@ -127,7 +127,7 @@ func TestVolumeArchive(t *testing.T) {
 	whole()
 
 	// The name of an owner counts, unless the caller asks for numbers. Padding is allowed.
-	named := append(tarOf(t, tar.Header{Name: "a", Uname: "root", Uid: owner}), make([]byte, 8192)...)
+	named := append(tarOf(t, tar.Header{Name: "a", Mode: 0o600, Uname: "root", Uid: owner}), make([]byte, 8192)...)
 	for query, uid := range map[string]int{"": os.Getuid(), "&numeric-owner": owner} {
 		status, text, _ = ask("PUT", query, bytes.NewReader(named))
 		require.Equal(t, 200, status, text)
@@ -137,7 +137,7 @@ func TestVolumeArchive(t *testing.T) {
 	}
 
 	// A save that a restore overtakes may lack files. This one is larger than a connection's buffers.
-	require.NoError(t, os.Truncate(volume+"/a", 63<<20))
+	require.NoError(t, os.WriteFile(volume+"/a", make([]byte, 63<<20), 0o600))
 	r, _ := http.NewRequestWithContext(t.Context(), "GET", "http://"+ln.Addr().String()+"/volumes/archive?role=db&id=v-1", nil)
 	saving, err := client.RoundTrip(r)
 	require.NoError(t, err)

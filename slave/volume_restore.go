@@ -2,11 +2,8 @@ package slave
 
 import (
 	"archive/tar"
-	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/user"
@@ -16,13 +13,11 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/storage/volumetar"
 	"github.com/meros-project/meros/isolation/unpack"
 )
 
 func (s *Slave) incomingVolumes() string { return filepath.Join(s.workDir.dir, "volumes", "incoming") }
-
-// maxVolumeEntries is how many files and directories may be restored into a volume of a size.
-func maxVolumeEntries(size int64) int { return int(min(10_000+size>>10, 4_000_000)) }
 
 // restoreVolume replaces a volume's content with a tar archive. The archive is unpacked where no task
 // can reach it, and takes the volume's place in one step once it is on disk. With the parameter
@@ -48,7 +43,8 @@ func (s *Slave) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeC
 		s.collector.wake()
 	}()
 	conn, fresh := patientConn{w, r}, filepath.Join(incoming, "volume")
-	if err := s.unpackVolume(conn, fresh, c.size); err != nil {
+	var omitted volumetar.Omitted
+	if err := s.unpackVolume(conn, fresh, c.size, &omitted); err != nil {
 		return refuse(http.StatusUnprocessableEntity, err)
 	}
 	_ = conn.extend(time.Time{}) // the disk may take long
@@ -73,11 +69,15 @@ func (s *Slave) restoreVolume(w http.ResponseWriter, r *http.Request, c *volumeC
 			return httpError(http.StatusInternalServerError, fmt.Sprintf("the volume was replaced, but may not be on disk: %v", err))
 		}
 	}
+	s.fullVolumes.forget(time.Now(), c.dir)
+	if warning := omitted.Warning(); warning != "" {
+		w.Header().Set("Meros-Warning", warning)
+	}
 	answer(w, struct{}{})
 	return nil
 }
 
-func (s *Slave) unpackVolume(conn patientConn, dir string, size int64) error {
+func (s *Slave) unpackVolume(conn patientConn, dir string, size int64, omitted *volumetar.Omitted) error {
 	if err := makeVolume(dir); err != nil {
 		return err
 	}
@@ -88,9 +88,7 @@ func (s *Slave) unpackVolume(conn patientConn, dir string, size int64) error {
 	defer root.Close()
 	var written, checked int64
 	reserve := func(n int64) error {
-		if written += n; written > size {
-			return fmt.Errorf("the archive holds more than the volume's %.0f MiB: give the volume a larger size first", float64(size)/(1<<20))
-		}
+		written += n
 		if written > checked {
 			checked = written + 4<<20
 			if d := s.collector.space(s.workDir.dir); d.usable() < s.cfg.minFree(d) {
@@ -99,14 +97,12 @@ func (s *Slave) unpackVolume(conn patientConn, dir string, size int64) error {
 		}
 		return nil
 	}
-	body := bufio.NewReaderSize(conn, 64<<10)
-	// Zeros are an end marker, and also what a crash leaves of a file.
-	if head, err := body.Peek(512); err == nil && allZeros(head) {
-		return errors.New("the archive has no entries: it begins with zeros")
-	} else if err != nil && !errors.Is(err, io.EOF) {
+	body, err := volumetar.CheckStart(conn)
+	if err != nil {
 		return err
 	}
-	o := unpack.Options{Rootfs: true, Volume: true, Reserve: reserve, MaxBytes: size + 1<<20, MaxEntries: maxVolumeEntries(size)}
+	o := unpack.Options{Rootfs: true, Volume: true, Reserve: reserve, OmittedAttribute: omitted.Add,
+		MaxBytes: size, MaxEntries: volumetar.MaxEntries(size)}
 	if !conn.r.URL.Query().Has("numeric-owner") {
 		o.Owner = ownersByName()
 	}
@@ -114,18 +110,8 @@ func (s *Slave) unpackVolume(conn patientConn, dir string, size int64) error {
 		return err
 	}
 	// The sender may still report a failure, by breaking off the request.
-	switch rest, err := io.ReadAll(io.LimitReader(body, 1<<20+1)); {
-	case err != nil:
-		return err
-	case !allZeros(rest):
-		return errors.New("data follow the end marker: the archive is damaged, or is several archives in one file")
-	case len(rest) > 1<<20:
-		return errors.New("more than 1 MiB follows the end of the archive")
-	}
-	return nil
+	return volumetar.CheckEnd(body)
 }
-
-func allZeros(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
 
 // ownersByName prefers an owner's name to its number, as tar does: an account may have another number
 // on each host. The IDs of user namespaces have no names.

@@ -16,6 +16,7 @@ import (
 	"syscall"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/storage/volumetar"
 )
 
 const (
@@ -82,12 +83,13 @@ func walkVolume(ctx context.Context, dir string, visit func(parent *os.Root, nam
 
 // A volumeArchive writes a volume's entries as tar.
 type volumeArchive struct {
-	w       *tar.Writer
+	w       *volumetar.Writer
 	linked  map[[2]uint64]string // the first name of each file that has several, by device and inode
 	names   int                  // bytes in linked
 	entries int
 	bytes   int64
-	buf     []byte
+	holes   int64
+	omitted volumetar.Omitted
 }
 
 func (a *volumeArchive) add(parent *os.Root, name string, info fs.FileInfo) (err error) {
@@ -96,6 +98,10 @@ func (a *volumeArchive) add(parent *os.Root, name string, info fs.FileInfo) (err
 	switch mode := info.Mode(); {
 	case mode.IsDir():
 		name += "/"
+		if f, err = parent.Open(info.Name() + "/."); err != nil {
+			return err
+		}
+		defer f.Close()
 	case mode&fs.ModeSymlink != 0:
 		if target, err = parent.Readlink(info.Name()); err != nil {
 			return err
@@ -117,7 +123,7 @@ func (a *volumeArchive) add(parent *os.Root, name string, info fs.FileInfo) (err
 		return err
 	}
 	h.Name, h.ModTime = name, h.ModTime.Truncate(1e9) // or it may be rounded into the future
-	if inode, ok := osfile.InodeOf(info); ok && f != nil && inode.Links > 1 {
+	if inode, ok := osfile.InodeOf(info); ok && info.Mode().IsRegular() && inode.Links > 1 {
 		key := [2]uint64{inode.Device, inode.Number}
 		if first := a.linked[key]; first != "" {
 			h.Typeflag, h.Linkname, h.Size = tar.TypeLink, first, 0
@@ -125,20 +131,17 @@ func (a *volumeArchive) add(parent *os.Root, name string, info fs.FileInfo) (err
 			a.linked[key], a.names = name, a.names+len(name)+64
 		}
 	}
-	a.entries, a.bytes = a.entries+1, a.bytes+h.Size
-	if err := a.w.WriteHeader(h); err != nil || h.Size == 0 {
-		return err
+	if f != nil && h.Typeflag != tar.TypeLink {
+		if err := volumetar.AddAttributes(h, f, a.omitted.Add); err != nil {
+			return err
+		}
 	}
-	// The header has promised a size, so a file that shrinks meanwhile is padded.
-	_, err = io.CopyBuffer(a.w, io.LimitReader(io.MultiReader(f, zeros{}), h.Size), a.buf)
+	size := h.Size
+	data, err := a.w.Add(h, f)
+	a.entries++
+	a.bytes += data
+	a.holes += size - data
 	return err
-}
-
-type zeros struct{}
-
-func (zeros) Read(b []byte) (int, error) {
-	clear(b)
-	return len(b), nil
 }
 
 // saveVolume sends a volume as tar. After a failure the archive lacks its end marker, and the trailer
@@ -160,7 +163,7 @@ func (s *Slave) saveVolume(w http.ResponseWriter, r *http.Request, c *volumeCopy
 		return nil
 	}
 	out := bufio.NewWriterSize(patientConn{w, r}, 64<<10)
-	a := &volumeArchive{w: tar.NewWriter(out), linked: map[[2]uint64]string{}, buf: make([]byte, 64<<10)}
+	a := &volumeArchive{w: volumetar.NewWriter(out), linked: map[[2]uint64]string{}}
 	err = walkVolume(r.Context(), c.dir, a.add)
 	var warnings []string
 	if now, gone := os.Stat(c.dir); err == nil && (gone != nil || !os.SameFile(before, now)) {
@@ -170,8 +173,14 @@ func (s *Slave) saveVolume(w http.ResponseWriter, r *http.Request, c *volumeCopy
 	} else if used {
 		warnings = append(warnings, "the volume was in use, so its files may not fit together")
 	}
-	if a.bytes > c.size || a.entries > maxVolumeEntries(c.size) {
+	if a.bytes > c.size || a.entries > volumetar.MaxEntries(c.size) {
 		warnings = append(warnings, fmt.Sprintf("restoring it needs a larger volume, of %d MiB", max(a.bytes, int64(a.entries)<<10)>>20+1))
+	}
+	if a.holes > volumetar.MaxHoles {
+		warnings = append(warnings, fmt.Sprintf("its files have more than the %d TiB of holes that a restore takes", volumetar.MaxHoles>>40))
+	}
+	if omitted := a.omitted.Warning(); omitted != "" {
+		warnings = append(warnings, omitted)
 	}
 	if err == nil {
 		err = a.w.Close()

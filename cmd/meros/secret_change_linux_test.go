@@ -78,7 +78,7 @@ func TestVolumes_ATenantCannotShrinkOneBelowItsContent(t *testing.T) {
 			"container": {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": %d}}]}}`, size))
 	}
 	tenant.must("apply", app(10))
-	tenant.must("exec", "-n", "/team-a/db", "--", "truncate", "-s", "3M", "data/rows")
+	tenant.must("exec", "-n", "/team-a/db", "--", "sh", "-c", "head -c 3M /dev/urandom >data/rows")
 	tenant.fails("holds 3 MiB", "apply", app(2))
 	tenant.must("apps", "delete", "/team-a/db", "--yes")
 }

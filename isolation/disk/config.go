@@ -23,6 +23,9 @@ type Config struct {
 	Dir string
 	// Volume tells where the data of a persistent volume are. Defaults to nowhere: then volumes are not held to their size.
 	Volume func(r resource.Resource) (string, error)
+	// VolumeMeasured is called after each measurement of a persistent volume, possibly concurrently. A
+	// slave sets it, as it does Volume. Defaults to none.
+	VolumeMeasured func(dir string, r resource.Resource, bytes uint64)
 	// Root tells which folder takes what a container writes to a root folder of its own, and how many bytes of it are not the container's. It
 	// counts as the sandbox does; empty means that there is none. Defaults to none.
 	Root func(container string) (dir string, others uint64)

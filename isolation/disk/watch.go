@@ -151,6 +151,9 @@ func (i *Isolator) lookAt(ctx context.Context, container string, h *held) []foun
 		case l != nil && i.cfg.ReportOnly && !h.told[p.path]:
 			i.cfg.Logger.Warn("container exceeded its disk limit", "container", container, "text", l.Message)
 		}
+		if p.of != nil && f.err == nil && i.cfg.VolumeMeasured != nil {
+			i.cfg.VolumeMeasured(p.path, *p.of, f.bytes)
+		}
 		i.note(container, f, l)
 		all = append(all, f)
 	}

@@ -12,6 +12,8 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+
+	"github.com/meros-project/meros/internal/storage/volumetar"
 )
 
 // maxDirectory bounds the bytes of a zip archive's list of entries, which is read into memory as a whole.
@@ -40,7 +42,7 @@ func untar(t *tree, r io.Reader) error {
 	}
 	tr := tar.NewReader(r)
 	if t.o.Volume {
-		tr = tar.NewReader(endless{r})
+		tr = volumetar.NewReader(r)
 	}
 	for {
 		h, err := tr.Next()
@@ -67,21 +69,6 @@ func untar(t *tree, r io.Reader) error {
 	}
 }
 
-// An endless reader fails at its end. Package tar stops reading at an archive's end marker, but also
-// accepts an archive that is cut off between two entries.
-type endless struct{ r io.Reader }
-
-func (e endless) Read(b []byte) (int, error) {
-	n, err := e.r.Read(b)
-	switch {
-	case !errors.Is(err, io.EOF):
-		return n, err
-	case n > 0:
-		return n, nil
-	}
-	return 0, errors.New("the archive is cut off")
-}
-
 // A drain bounds what is read past without being written, such as the content of entries that are left out.
 type drain struct {
 	r io.Reader
@@ -93,7 +80,11 @@ func (d *drain) Read(b []byte) (int, error) {
 	n, err := d.r.Read(b)
 	d.n += int64(n)
 	// Headers and padding are not content: an entry has at most a few KiB of them.
-	if d.n > d.m.o.MaxBytes+int64(d.m.o.MaxEntries)*4096 {
+	limit := d.m.o.MaxBytes + int64(d.m.o.MaxEntries)*4096
+	if d.m.o.Volume {
+		limit += volumetar.MaxHoles
+	}
+	if d.n > limit {
 		return n, fmt.Errorf("more than %d bytes when unpacked, the most that is allowed", d.m.o.MaxBytes)
 	}
 	if d.n > FreeBytes && d.n/d.m.o.MaxRatio > d.m.packed {
@@ -107,7 +98,11 @@ func (t *tree) tarEntry(h *tar.Header, content io.Reader) error {
 	if err != nil || skip {
 		return err
 	}
-	a := attributes{mode: h.FileInfo().Mode(), uid: h.Uid, gid: h.Gid, changed: h.ModTime}
+	a := attributes{mode: h.FileInfo().Mode(), uid: h.Uid, gid: h.Gid, changed: h.ModTime, size: h.Size}
+	a.sparse = t.o.Volume && volumetar.Sparse(h, t.o.MaxBytes)
+	if a.extended, err = t.extendedAttributes(h); err != nil {
+		return err
+	}
 	if t.o.Owner != nil {
 		a.uid, a.gid = t.o.Owner(h)
 	}

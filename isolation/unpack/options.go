@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+
+	"github.com/meros-project/meros/internal/storage/volumetar"
 )
 
 // Options say what an archive may hold and what becomes of it. The zero value is safe for a folder that its user works in.
@@ -25,8 +27,12 @@ type Options struct {
 	// Setuid keeps setuid and setgid bits of a Rootfs.
 	Setuid bool
 	// Volume, with Rootfs, says that the archive is a backup: directories keep their setgid bit and
-	// their time, and a tar archive without its end marker is refused as cut off.
+	// their time, and a tar archive without its end marker is refused as cut off. Sparse files
+	// keep their holes, which count neither for MaxBytes nor for Reserve, up to 2 TiB in all. On Linux, its
+	// ACLs and its extended attributes of the user namespace are restored.
 	Volume bool
+	// OmittedAttribute, if not nil, is called for every other extended attribute of a Volume.
+	OmittedAttribute func(entry, attribute string)
 	// Owner, if not nil, chooses the owner of a tar entry of a Rootfs.
 	Owner func(h *tar.Header) (uid, gid int)
 	// Reserved are names at the top that an archive may not hold.
@@ -77,6 +83,8 @@ func (m *meter) folder() error {
 func (m *meter) wrote(n int) error {
 	m.out += int64(n)
 	switch {
+	case m.out > m.o.MaxBytes && m.o.Volume:
+		return volumetar.TooLarge(m.o.MaxBytes)
 	case m.out > m.o.MaxBytes:
 		return fmt.Errorf("more than %d bytes when unpacked, the most that is allowed", m.o.MaxBytes)
 	case m.out > FreeBytes && m.out/m.o.MaxRatio > m.packed:

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/internal/storage/volumetar"
 )
 
 const (
@@ -28,6 +30,8 @@ type tree struct {
 	dirs []dirMode       // set when all is written: a folder may be closed to its own owner
 	buf  []byte
 
+	holes volumetar.HoleFinder
+
 	omitted map[string]bool // devices and fifos that were left out of a Rootfs
 	kept    int             // see maxKept
 }
@@ -35,15 +39,16 @@ type tree struct {
 // keep accounts for a name that stays in memory.
 func (t *tree) keep(name string) error {
 	if t.kept += len(name) + 64; t.kept > maxKept {
-		return fmt.Errorf("the names of directories take more than %d MiB, the most that is allowed", maxKept>>20)
+		return fmt.Errorf("the names and attributes of directories take more than %d MiB, the most that is allowed", maxKept>>20)
 	}
 	return nil
 }
 
 type dirMode struct {
-	name    string
-	mode    fs.FileMode
-	changed time.Time
+	name     string
+	mode     fs.FileMode
+	changed  time.Time
+	extended volumetar.Attributes
 }
 
 // An attributes is what is known of an entry beside its content.
@@ -51,6 +56,9 @@ type attributes struct {
 	mode     fs.FileMode
 	uid, gid int
 	changed  time.Time
+	extended volumetar.Attributes
+	sparse   bool  // blocks of zeros become holes
+	size     int64 // needed only with sparse
 }
 
 func newTree(m *meter, root *os.Root) *tree {
@@ -183,10 +191,11 @@ func (t *tree) dir(name string, a attributes) error {
 	if t.o.Volume {
 		mode |= a.mode & fs.ModeSetgid
 	}
+	t.kept += a.extended.Size() + 128*len(a.extended)
 	if err := t.keep(name); err != nil {
 		return err
 	}
-	t.dirs = append(t.dirs, dirMode{name, mode, a.changed})
+	t.dirs = append(t.dirs, dirMode{name, mode, a.changed, a.extended})
 	return t.own(name, a)
 }
 
@@ -198,8 +207,11 @@ func (t *tree) file(name string, a attributes, content io.Reader) error {
 	if err != nil {
 		return plain(err)
 	}
-	if _, err = io.CopyBuffer(unpacked{onlyWriter{f}, t.meter}, onlyReader{content}, t.buf); err == nil {
+	if err = t.fill(f, a, content); err == nil {
 		err = t.own(name, a)
+	}
+	if err == nil {
+		err = a.extended.Set(f)
 	}
 	if err == nil {
 		err = f.Chmod(t.bits(a.mode))
@@ -305,7 +317,10 @@ func (t *tree) own(name string, a attributes) error {
 func (t *tree) finish() error {
 	slices.SortStableFunc(t.dirs, func(a, b dirMode) int { return strings.Count(b.name, "/") - strings.Count(a.name, "/") })
 	for _, d := range t.dirs {
-		err := t.root.Chmod(d.name, d.mode)
+		err := t.setDirAttributes(d)
+		if err == nil {
+			err = t.root.Chmod(d.name, d.mode)
+		}
 		if err == nil && t.o.Volume {
 			err = t.root.Chtimes(d.name, d.changed, d.changed)
 		}

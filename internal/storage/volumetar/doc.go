@@ -1,0 +1,6 @@
+// Package volumetar is what the tar archive of a persistent volume needs beyond package archive/tar:
+// extended attributes, sparse files, and a check that writes nothing.
+//
+// The format is that of GNU tar with --xattrs and --sparse: PAX records named SCHILY.xattr.NAME, and
+// version 1.0 of its sparse entries.
+package volumetar

@@ -1,0 +1,140 @@
+package slave
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/meros-project/meros/isolation"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// A volumeGate keeps the host's other accounts out of persistent volumes. A volume itself is open,
+// because a role's tasks may have different users, so the role's directory above it is closed.
+//
+// A mount bypasses that directory, but a symbolic link leads through it. The users of containers with
+// such links are therefore let through by an ACL. The gate follows the isolators that choose the user.
+type volumeGate struct {
+	s *Slave
+
+	mu      sync.Mutex
+	passes  map[string]volumePass // by container
+	exposed map[string]error      // the directories that are open, and why
+}
+
+// A volumePass lets a user through the directories of some roles.
+type volumePass struct {
+	uid  int
+	dirs []string
+}
+
+func newVolumeGate(s *Slave) *volumeGate {
+	return &volumeGate{s: s, passes: map[string]volumePass{}, exposed: map[string]error{}}
+}
+
+func (*volumeGate) Name() string { return "volume-gate" }
+
+// Recover closes the directories that earlier releases left open, except to the running containers.
+func (g *volumeGate) Recover(_ context.Context, running []isolation.Recovered) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, r := range running {
+		if st, err := os.Lstat(r.Spec.Sandbox); err == nil {
+			if uid, known := ownerOf(st); known {
+				g.issuePass(r.Spec, uid)
+			}
+		}
+	}
+	top := filepath.Join(g.s.workDir.dir, "volumes", "roles")
+	roles, _ := os.ReadDir(top) // it is missing until the first volume
+	for _, role := range roles {
+		g.enforce(filepath.Join(top, role.Name()))
+	}
+	return nil
+}
+
+func (g *volumeGate) Prepare(_ context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
+	if plan.User == nil {
+		return nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.issuePass(spec, plan.User.UID)
+	for _, dir := range g.passes[spec.Container].dirs {
+		g.enforce(dir)
+	}
+	return nil
+}
+
+func (*volumeGate) Attach(context.Context, string, int) error { return nil }
+
+func (g *volumeGate) Cleanup(_ context.Context, container string) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	pass := g.passes[container]
+	delete(g.passes, container)
+	for _, dir := range pass.dirs {
+		g.enforce(dir)
+	}
+	return nil
+}
+
+// issuePass gives a container a pass if it reaches a volume through a link in its sandbox.
+func (g *volumeGate) issuePass(spec *isolation.Spec, uid int) {
+	if uid == os.Geteuid() {
+		return
+	}
+	volumes := slices.Clone(spec.Resources.Volumes())
+	for _, v := range spec.Volumes {
+		if v.Persistent != "" {
+			volumes = append(volumes, *borrowedVolume(spec, v))
+		}
+	}
+	pass := volumePass{uid: uid}
+	for _, r := range volumes {
+		if dir, err := g.s.volumeDir(&r); err == nil && isLinked(spec, r.Volume) {
+			pass.dirs = append(pass.dirs, filepath.Dir(dir))
+		}
+	}
+	if len(pass.dirs) > 0 {
+		g.passes[spec.Container] = pass
+	}
+}
+
+func isLinked(spec *isolation.Spec, v *resource.Volume) bool {
+	st, err := os.Lstat(filepath.Join(spec.Sandbox, v.ContainerPath))
+	return err == nil && st.Mode()&fs.ModeSymlink != 0 && filepath.IsLocal(v.ContainerPath)
+}
+
+// enforce closes a role's directory to all who have no pass. Without ACLs it is open while anyone has.
+func (g *volumeGate) enforce(dir string) {
+	users := map[int]bool{}
+	for _, pass := range g.passes {
+		if slices.Contains(pass.dirs, dir) {
+			users[pass.uid] = true
+		}
+	}
+	var err error
+	if len(users) == 0 {
+		err = os.Chmod(dir, 0o700) // this also masks the entries of an ACL
+	} else if err = restrictTraversal(dir, slices.Sorted(maps.Keys(users))); err != nil {
+		_ = os.Chmod(dir, 0o711) // if this fails too, the task says so
+	}
+	const code = "volumes-exposed"
+	wasExposed := g.exposed[dir] != nil
+	delete(g.exposed, dir)
+	if err != nil {
+		g.exposed[dir] = err
+		g.s.setProblem(offer.Problem{Code: code, Severity: offer.SeverityWarning,
+			Message: fmt.Sprintf("cannot keep other accounts of its host out of persistent volumes: %v", err),
+			Advice:  "Use the namespace isolator, or put the work directory on a file system with POSIX ACLs."})
+	} else if wasExposed && len(g.exposed) == 0 {
+		g.s.clearProblem(code)
+	}
+}
