@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -101,12 +100,4 @@ func scaleApp(cmd *cobra.Command, app *foundApp, force bool, args []string) (mar
 
 func restartApp(cmd *cobra.Command, app *foundApp, force bool, _ []string) (marathonapi.Time, error) {
 	return app.marathon.Restart(cmd.Context(), app.Ref, force)
-}
-
-func deleteApp(cmd *cobra.Command, app *foundApp, force bool, _ []string) (marathonapi.Time, error) {
-	if err := cmdutil.ConfirmDeletion(cmd, strings.ToLower(cmd.Flags().Arg(0)), app.ID,
-		fmt.Sprintf("This deletes the %s %s, with its %d running instances and any persistent volumes", app.Kind, app.ID, app.Running)); err != nil {
-		return "", err
-	}
-	return app.marathon.Delete(cmd.Context(), app.Ref, force)
 }

@@ -125,7 +125,11 @@ func findVolumes(ctx context.Context, cmd *cobra.Command, s *restSession) (*volu
 	for _, v := range inv.volumes {
 		if v.host = hosts[v.Slave]; v.host.ID == "" { // the masters have forgotten it
 			v.host = client.Slave{ID: v.Slave, Hostname: string(v.Slave), State: "gone"}
-			v.State = "lost"
+			if v.State == "in-use" { // Marathon waits for it, so nobody has given it up
+				v.host.State = "unreachable"
+			} else {
+				v.State = "lost"
+			}
 		}
 		if v.host.State == "unreachable" && (v.State == "in-use" || v.State == "idle") {
 			v.State = "unreachable"
@@ -144,22 +148,35 @@ func (inv *volumeList) connect(s client.Slave) (*client.Client, error) {
 	return inv.master.Node(s.Address)
 }
 
-// measure asks a slave for the use of its volumes, or of the one with an ID.
-func (inv *volumeList) measure(ctx context.Context, s client.Slave, id string) error {
+// slaveVolumes is a slave's list of its volumes.
+type slaveVolumes struct {
+	Volumes []struct {
+		ID, Role, Task string
+		Bytes          *int64
+	}
+	KeepsAttributes bool `json:"keeps_attributes"`
+}
+
+// askSlave returns all volumes of a slave, or the one with an ID.
+func (inv *volumeList) askSlave(ctx context.Context, s client.Slave, id string) (answer slaveVolumes, err error) {
 	node, err := inv.connect(s)
 	if err != nil {
-		return err
+		return answer, err
 	}
-	var answer struct {
-		Volumes []struct {
-			ID, Role, Task string
-			Bytes          *int64
-		}
-	}
-	if err := node.Do(ctx, http.MethodGet, "/volumes?id="+url.QueryEscape(id), nil, &answer); errors.Is(err, client.ErrNotFound) {
-		return fmt.Errorf("slave %s runs an earlier release, which cannot copy volumes: upgrade it", s.Hostname)
+	err = node.Do(ctx, http.MethodGet, "/volumes?id="+url.QueryEscape(id), nil, &answer)
+	if errors.Is(err, client.ErrNotFound) {
+		err = fmt.Errorf("slave %s runs an earlier release, which cannot copy volumes: upgrade it", s.Hostname)
 	} else if err != nil {
-		return fmt.Errorf("slave %s: %w", s.Hostname, err)
+		err = fmt.Errorf("slave %s: %w", s.Hostname, err)
+	}
+	return answer, err
+}
+
+// measure asks a slave for the use of its volumes, or of the one with an ID.
+func (inv *volumeList) measure(ctx context.Context, s client.Slave, id string) error {
+	answer, err := inv.askSlave(ctx, s, id)
+	if err != nil {
+		return err
 	}
 	for _, v := range inv.volumes {
 		for _, row := range answer.Volumes {

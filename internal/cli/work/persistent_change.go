@@ -52,9 +52,10 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 	return cmd
 }
 
-// addTargetFlags adds the flags that checkTarget and upload read.
+// addTargetFlags adds the flags that checkTarget, checkAttributes and upload read.
 func addTargetFlags(cmd *cobra.Command) {
 	cmd.Flags().Bool("reclaimable", false, "accept a slave that its provider may take back, with the data")
+	cmd.Flags().Bool("allow-attribute-loss", false, "accept a slave that drops extended attributes, as those of release 4 do")
 	cmd.Flags().Bool("numeric-owner", false, "keep the numbers of owners and ignore their names, for an app with an image or a numeric user")
 }
 
@@ -85,6 +86,9 @@ not fit together: use --stop, or the database's own backup.`
 		if err := inv.checkReach(v); err != nil {
 			return err
 		}
+		if keeps, err := inv.keepsAttributes(v.host); err == nil && !keeps {
+			cmdutil.PrintNotice(errs, "warning: %s", dropsAttributes(v.host))
+		}
 		var size int64
 		copyTo := func(ctx context.Context, w io.Writer) error {
 			archive, err := inv.download(ctx, v, v.ID, stop)
@@ -93,9 +97,7 @@ not fit together: use --stop, or the database's own backup.`
 			}
 			defer archive.Body.Close()
 			size, err = io.Copy(w, inv.progress(archive, "saving", v.Bytes))
-			if warning := archive.Trailer.Get("Meros-Warning"); warning != "" {
-				cmdutil.PrintNotice(errs, "warning: %s", warning)
-			}
+			inv.printWarning(archive.Trailer)
 			return err
 		}
 		write := func(w io.Writer) error {
@@ -129,9 +131,9 @@ not fit together: use --stop, or the database's own backup.`
 
 func newVolumeRestore() *cobra.Command {
 	var to string
-	const long = `Replace a volume's content with the tar archive in FILE; - is standard input. Its instance stops
-meanwhile. If the volume's slave is gone, a new volume is created on another. A restore that fails
-leaves the old data whole.`
+	const long = `Replace a volume's content with the tar archive in FILE, which may be gzipped; - is standard input.
+The archive is checked first, and then the instance stops until the restore is over. If the volume's slave
+is gone, a new volume is created on another. A restore that fails leaves the old data whole.`
 	cmd := volumeCommand("restore VOLUME FILE", "Replace a volume's content with a tar archive", long, false, func(inv *volumeList, v *volume, named string, args []string) (err error) {
 		gone := v.host.State == "gone"
 		first := marathonapi.VolumeRequest{Target: gone}
@@ -157,7 +159,7 @@ leaves the old data whole.`
 		if err != nil {
 			return err
 		}
-		in, total := inv.cmd.InOrStdin(), (*int64)(nil)
+		in := inv.cmd.InOrStdin()
 		if args[1] != "-" {
 			f, err := os.Open(args[1])
 			if err != nil {
@@ -166,13 +168,20 @@ leaves the old data whole.`
 			defer f.Close()
 			if st, err := f.Stat(); err == nil && st.IsDir() {
 				return cmdutil.Usagef("restore: FILE %.200q: is a directory (allowed: a tar archive)", args[1])
-			} else if err == nil {
-				total = new(st.Size())
 			}
 			in = f
 		}
 		if err := cmdutil.ConfirmDeletion(inv.cmd, args[0], named, fmt.Sprintf("This replaces all data of %v", v)); err != nil {
 			return err
+		}
+		saved, err := inv.openBackup(in, v)
+		if err != nil {
+			return fmt.Errorf("nothing was changed: FILE %.200q: %w", args[1], err)
+		}
+		if !gone {
+			if err := inv.checkRestore(v.host, v, saved); err != nil {
+				return err
+			}
 		}
 		return inv.withHold(v, first, func(ctx context.Context, h *volumeHold) (err error) {
 			host, id := v.host, v.ID
@@ -180,9 +189,12 @@ leaves the old data whole.`
 				if host, err = h.awaitTarget(ctx); err != nil && host.ID != "" {
 					err = fmt.Errorf("%w, or choose another slave with --to", err)
 				}
+				if err == nil {
+					err = inv.checkRestore(host, v, saved)
+				}
 				id = fmt.Sprint(h.Target, ".", v.n)
 			}
-			archive := inv.progress(in, "restoring", total)
+			archive := inv.progress(saved, "restoring", saved.size)
 			if err == nil {
 				err = inv.upload(ctx, host, v.Role, id, archive)
 			}
@@ -226,6 +238,11 @@ has room, and starts there when the copy is on disk. A move that fails leaves it
 		if err := inv.checkReach(v); err != nil {
 			return err
 		}
+		for _, s := range []client.Slave{v.host, to} {
+			if err := inv.checkAttributes(s); err != nil {
+				return err
+			}
+		}
 		return inv.withHold(v, marathonapi.VolumeRequest{Target: true, Slave: to.ID, Stop: stop}, func(ctx context.Context, h *volumeHold) error {
 			if _, err := h.awaitTarget(ctx); err != nil {
 				return err
@@ -252,6 +269,7 @@ has room, and starts there when the copy is on disk. A move that fails leaves it
 				if _ = archive.Body.Close(); err != nil {
 					return fmt.Errorf("the instance stays on %s: %w", v.Hostname, err)
 				}
+				inv.printWarning(archive.Trailer)
 				filled, size = append(filled, n), size+counted.done.Load()
 			}
 			if err := h.finish(marathonapi.VolumeRequest{Filled: filled}); err != nil {

@@ -108,12 +108,20 @@ func (inv *volumeList) upload(ctx context.Context, to client.Slave, role, id str
 	}
 	resp, err := inv.archive(ctx, http.MethodPut, to, query, body)
 	if err == nil {
+		inv.printWarning(resp.Header)
 		return resp.Body.Close()
 	}
 	if _, refused := errors.AsType[*client.Error](err); !refused && sent.Load() {
 		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "the slave's answer is missing: volume %s holds either its old data or all of the new", id)
 	}
 	return err
+}
+
+// printWarning prints what a slave has to say about a save or a restore that has succeeded.
+func (inv *volumeList) printWarning(h http.Header) {
+	if warning := h.Get("Meros-Warning"); warning != "" {
+		cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "warning: %s", warning)
+	}
 }
 
 // A progressReader counts what is read, and prints that every 2 s.

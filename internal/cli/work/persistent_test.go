@@ -1,6 +1,8 @@
 package work
 
 import (
+	"archive/tar"
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,9 +20,14 @@ import (
 )
 
 // onVolumes runs meros volumes on /db, whose slave "old" is in a state. The slave "spot" is reclaimable.
-// One server stands for the masters, Marathon and both slaves; put gets the upload.
+// One server stands for the masters, Marathon and both slaves; put gets the upload. The states "forgotten" and
+// "release-4" change other answers.
 func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...string) (string, error) {
 	routes := http.NewServeMux()
+	changes := strings.NewReplacer(map[string][]string{
+		"forgotten": {`"slaveId":"s-1","state":"idle"`, `"slaveId":"s-9","state":"in-use"`},
+		"release-4": {state, "connected", `,"keeps_attributes":true`, ""},
+	}[state]...)
 	for path, answer := range map[string]string{
 		"/slaves": `{"slaves":[{"id":"s-1","hostname":"old","state":"` + state + `","pid":"slave@HOST"},
 			{"id":"s-2","hostname":"spot","state":"connected","pid":"slave@HOST","attributes":{"meros.reclaimable":"true"}},
@@ -32,11 +39,11 @@ func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...
 		"/service/marathon/v2/pods/":       `[]`,
 		"/service/marathon/v2/deployments": `[]`,
 		"/service/marathon/v2/queue":       `{}`,
-		"/volumes":                         `{"volumes":[{"id":"w.0","role":"db","bytes":0}]}`,
+		"/volumes":                         `{"volumes":[{"id":"w.0","role":"db","bytes":0}],"keeps_attributes":true}`,
 		"GET /volumes/archive":             `archive`,
 	} {
 		routes.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
-			fmt.Fprint(w, strings.ReplaceAll(answer, "HOST", r.Host))
+			fmt.Fprint(w, strings.ReplaceAll(changes.Replace(answer), "HOST", r.Host))
 		})
 	}
 	routes.HandleFunc("PUT /volumes/archive", func(w http.ResponseWriter, r *http.Request) {
@@ -48,7 +55,11 @@ func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...
 	var out strings.Builder
 	cmd := newVolumes()
 	cmd.SetArgs(append(args, "--master", server.URL))
-	cmd.SetIn(strings.NewReader("archive"))
+	var archive bytes.Buffer
+	if err := tar.NewWriter(&archive).WriteHeader(&tar.Header{Name: "a"}); err != nil {
+		return "", err
+	}
+	cmd.SetIn(&archive)
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
 	err := cmd.ExecuteContext(ctx)
@@ -84,6 +95,24 @@ func TestVolumes_RefusesASlaveOfAnOlderRelease(t *testing.T) {
 	t.Parallel()
 	_, err := onVolumes(t.Context(), "gone", nil, "restore", "/db", "-", "--to", "v3")
 	require.ErrorContains(t, err, "slave v3 is of release 3 or older")
+}
+
+func TestVolumes_OnAForgottenSlave(t *testing.T) {
+	t.Parallel()
+	for _, args := range [][]string{{"restore", "/db", "-"}, {"delete", "/db"}} {
+		_, err := onVolumes(t.Context(), "forgotten", nil, args...)
+		require.ErrorContains(t, err, "run meros gone s-9 first")
+	}
+}
+
+func TestVolumes_RefusesASlaveThatDropsAttributes(t *testing.T) {
+	t.Parallel()
+	for _, args := range [][]string{{"restore", "/db", "-"}, {"move", "/db", "spot", "--reclaimable"}} {
+		_, err := onVolumes(t.Context(), "release-4", nil, args...)
+		require.ErrorContains(t, err, "slave old drops extended attributes")
+		_, err = onVolumes(t.Context(), "release-4", func(http.ResponseWriter, *http.Request) {}, append(args, "--allow-attribute-loss")...)
+		require.NoError(t, err)
+	}
 }
 
 func TestVolumes_AckSaysWhatItDid(t *testing.T) {
