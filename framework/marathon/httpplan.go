@@ -61,6 +61,9 @@ func (c *call) plan(path string) *spec.Error {
 			return spec.Errorf(403, "A plan for %s needs the right to view it.", d.ID)
 		}
 		changes = append(changes, plannedChange{d.ID, definition(d.Before), definition(d.After)})
+		if d.After != nil && d.After.NeedsLease() {
+			result.Warnings = append(result.Warnings, "/leaseSeconds: is not set, so the single instance of "+d.ID+" runs twice while its slave is cut off")
+		}
 	}
 	c.reply(200, map[string]any{"changes": changes, "warnings": append([]string{}, result.Warnings...)})
 	return nil

@@ -203,7 +203,7 @@ func (r *reign) adopt(e core.Adopt) {
 	if err != nil {
 		r.m.log.Warn("adopting an instance whose definition is no longer valid", "instance", e.Task.Task.ID, "err", err)
 		bare := launcher.Task{Set: e.Task.Set, Retry: e.Task.Retry, Unreachable: e.Task.Unreachable,
-			Task: offer.Task{ID: e.Task.Task.ID, Resources: resource.Must("cpus:0.001"), Command: &offer.Command{Value: "true"}}}
+			Task: offer.Task{ID: e.Task.Task.ID, Lease: e.Task.Task.Lease, Resources: resource.Must("cpus:0.001"), Command: &offer.Command{Value: "true"}}}
 		err = r.launcher.Adopt(bare, e.At, e.State)
 	}
 	if err != nil {

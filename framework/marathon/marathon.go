@@ -72,6 +72,7 @@ type Marathon struct {
 	bus               *bus
 	crew              crew
 	prober            *prober
+	handover          handover
 	streams, requests access.Slots
 	relay             *web.Relay // to the instance that leads
 

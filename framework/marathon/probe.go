@@ -3,11 +3,14 @@ package marathon
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strconv"
+	"syscall"
+	"time"
 
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
@@ -41,10 +44,40 @@ func (p *prober) probe(q Probe, done func(Probed)) {
 			return
 		}
 		defer func() { <-p.free }()
-		done(p.look(ctx, q))
+		result := p.look(ctx, q)
+		if unanswered := !result.OK && result.Status == 0; unanswered && q.SlaveAddress != "" {
+			result.Unreached = !reachesHost(ctx, q, new(net.Dialer).DialContext)
+		}
+		done(result)
 	}) {
 		done(Probed{Cause: "network checks run only under Run; set Config.Probe"})
 	}
+}
+
+// maxReachWait bounds the test of whether a failed check has reached its host.
+const maxReachWait = 3 * time.Second
+
+// reachesHost reports whether the instance's or the slave's port can be reached. It tries both, because
+// a firewall may let this scheduler through to instances only.
+func reachesHost(ctx context.Context, q Probe, dial func(ctx context.Context, network, address string) (net.Conn, error)) bool {
+	q.Timeout = min(q.Timeout, maxReachWait)
+	ctx, cancel := context.WithTimeout(ctx, q.Timeout)
+	defer cancel()
+	connect := func(address string) error {
+		conn, err := dial(ctx, "tcp", address)
+		if err == nil {
+			cancel() // one is enough
+			_ = conn.Close()
+		}
+		return err
+	}
+	slaveResult := make(chan error, 1)
+	go func() { slaveResult <- connect(q.SlaveAddress) }()
+	instance := connect(net.JoinHostPort(reachableHost(ctx, q), strconv.Itoa(q.Port)))
+	slave := <-slaveResult
+	// A firewall that rejects packets refuses both. The host itself does not refuse its slave's port.
+	hostRefused := errors.Is(instance, syscall.ECONNREFUSED) && !errors.Is(slave, syscall.ECONNREFUSED)
+	return instance == nil || slave == nil || hostRefused
 }
 
 // reachableHost returns the probe's host name, or its IP if this machine cannot resolve the name.

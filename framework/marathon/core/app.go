@@ -32,6 +32,7 @@ type app struct {
 	backoffUntil time.Time      // no instance starts before this time
 	backoffReset *timer         // resets the backoff
 	backoffTimer *timer         // fires at backoffUntil
+	leaseTimer   *timer         // of awaitUnknownLeases
 	waiting      int            // the number of unplaced instances
 	waitingSince time.Time      // zero if no instance waits
 	failure      *Failure       // the last one

@@ -58,6 +58,9 @@ type Core struct {
 
 	disconnected    bool      // there is no connection to a master
 	lastProbeAnswer time.Time // when any instance has last answered a health check
+
+	unreached  map[string]unreachedSlave // by ID
+	restoredAt time.Time                 // when this leader found its store rolled back; zero if it did not
 }
 
 // New makes a Core. Its first event must be Loaded.
@@ -66,7 +69,8 @@ func New(cfg Config) (*Core, error) {
 		return nil, err
 	}
 	return &Core{cfg: cfg.withDefaults(), instances: map[string]*instance{}, parts: map[string]*part{}, waits: map[uint64]func(string){},
-		holds: map[string]*hold{}, targets: map[string]*hold{}, wiping: map[string]*idleVolume{},
+		unreached: map[string]unreachedSlave{},
+		holds:     map[string]*hold{}, targets: map[string]*hold{}, wiping: map[string]*idleVolume{},
 		apps:     ordered.NewMap[string, *app](),
 		groups:   ordered.NewMap[string, []groupVersion](),
 		reviewed: ordered.NewMap[string, *app](),

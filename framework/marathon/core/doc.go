@@ -32,10 +32,12 @@
 //     reset.
 //   - instance.go: what is stored before a launch or a kill; what follows when an instance ends.
 //   - unreachable.go: when an unreachable instance is replaced, and when it is expunged.
+//   - lease.go: when an instance with a lease is replaced.
 //   - replaced.go: whether a replaced instance that comes back stays, or its replacement.
 //   - restore.go: when unknown tasks are killed, and how long they serve after a restore.
 //   - health.go: how often Marathon's own health and readiness checks run; when an unhealthy
 //     instance is killed, and why not in a partition.
+//   - reach.go: what follows when health checks cannot reach a slave at all.
 //   - available.go: when an instance counts as available; which version a rollback returns to.
 //   - budget.go: how many instances preemption and drains must leave running.
 //   - drain.go: when the instances of a draining slave are replaced and killed.

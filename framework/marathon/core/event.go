@@ -46,6 +46,9 @@ type (
 		Type     string // of the answer's content
 		Body     string
 		Cause    string // why the probe failed
+		// Unreached means that neither the instance nor its slave could be reached. The failure of a
+		// health check then does not count.
+		Unreached bool
 	}
 	// Apart says that there is no connection to a master, or that there is one again.
 	Apart struct{ Now bool }
@@ -125,6 +128,9 @@ type (
 		Protocol string // spec.HTTP, spec.HTTPS or spec.TCP
 		Path     string
 		Timeout  time.Duration
+		// SlaveAddress is the host and port of the slave itself. It is empty for a readiness check, and
+		// if it is unknown.
+		SlaveAddress string
 	}
 	// Answer answers a request with Err or Result. Recalled means that it comes from memory without
 	// a commit, so it is valid only if this core still leads.

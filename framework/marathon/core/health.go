@@ -19,6 +19,7 @@ type health struct {
 	repeat    bool      // the probe in flight was sent before the instance came back
 	sentAt    time.Time // of the last probe
 	timedOut  bool      // the last result was no answer at all, after an earlier success
+	unreached bool      // the last probe did not even reach the slave
 	failures  int       // in a row
 	since     time.Time // of the first of those failures
 	first     time.Time // the first success, which ends the grace period
@@ -75,9 +76,13 @@ func (c *Core) beginHealth(i *instance) {
 // sendProbe runs a health check. Its timer stays nil until the result arrives.
 func (c *Core) sendProbe(i *instance, h *health) {
 	h.next, h.sentAt = nil, c.now
+	c.effect(i.healthProbe(h))
+}
+
+func (i *instance) healthProbe(h *health) Probe {
 	k := &i.def().HealthChecks[h.index]
-	c.effect(Probe{Instance: i.id, Check: h.index, Host: i.at.Hostname, IP: i.ip(), Port: spec.PortOf(k.PortIndex, k.Port, i.ports), Protocol: k.Protocol, Path: k.Path,
-		Timeout: spec.Seconds(k.TimeoutSeconds)})
+	return Probe{Instance: i.id, Check: h.index, Host: i.at.Hostname, IP: i.ip(), Port: spec.PortOf(k.PortIndex, k.Port, i.ports), Protocol: k.Protocol, Path: k.Path,
+		Timeout: spec.Seconds(k.TimeoutSeconds), SlaveAddress: i.at.Address}
 }
 
 // ip returns the IP that the instance's slave advertises, or "".
@@ -113,6 +118,9 @@ func (c *Core) handleProbe(ev *Probed) {
 	}
 	if !ev.OK && (c.disconnected || unreachable(i.state)) {
 		return // the fault may lie with this scheduler's network, or with the host
+	}
+	if !c.noteReach(i, h, ev) {
+		return
 	}
 	h.hasResult = true
 	c.markDirty(i.app) // its health is now known

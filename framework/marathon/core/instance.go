@@ -68,6 +68,9 @@ func (i *instance) runs() bool { return i.heard && i.state == offer.Running }
 
 func (i *instance) def() *spec.App { return i.version.def }
 
+// forgettable reports whether a killed instance may be forgotten before its end is confirmed.
+func (i *instance) forgettable() bool { return !i.def().Resident() && !i.leased() }
+
 // startInstances launches n instances of the wanted version, unless the app is backing off. It
 // reports whether some are left for the next Step.
 func (c *Core) startInstances(a *app, n int) (more bool) {
@@ -77,8 +80,8 @@ func (c *Core) startInstances(a *app, n int) (more bool) {
 	if a.waitingSince.IsZero() {
 		a.waitingSince = c.now
 	}
-	if a.backoffUntil.After(c.now) {
-		return false // the backoff timer retries
+	if a.backoffUntil.After(c.now) || c.awaitUnknownLeases(a) {
+		return false // a timer retries
 	}
 	pod := a.want.def.Pod != nil
 	if a.templated != a.want && !pod {
@@ -150,12 +153,12 @@ func (c *Core) removeInstance(i *instance) {
 }
 
 // terminateInstance marks an instance as terminating and arranges its kill. An unreachable instance
-// without volumes is expunged at once, and the launcher finishes the kill.
+// without volumes or a lease is expunged at once, and the launcher finishes the kill.
 func (c *Core) terminateInstance(i *instance) {
 	written := i.terminating
 	i.terminating = true
 	switch {
-	case i.placed() && (i.inactive || unreachable(i.state)) && !i.def().Resident():
+	case i.placed() && (i.inactive || unreachable(i.state)) && i.forgettable():
 		c.expunge(i)
 		return
 	case !i.placed():
@@ -335,7 +338,7 @@ func (c *Core) commitShrinkingChanges(written func(err string), err string) {
 		id, is := strings.CutPrefix(ch.Key, instancePrefix)
 		i := c.instances[id]
 		switch {
-		case is && ch.Value != nil && i != nil && i.terminating && !i.def().Resident():
+		case is && ch.Value != nil && i != nil && i.terminating && i.forgettable():
 			ch.Value = nil // the next leader kills unknown tasks
 		case is && ch.Value != nil:
 			if i != nil {

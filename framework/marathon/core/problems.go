@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -84,7 +85,7 @@ func (c *Core) reviewProblems() {
 			byOwner[owner] = append(byOwner[owner], c.problemsOf(a)...)
 		}
 	}
-	groups := [][]offer.Problem{c.restore.problems()}
+	groups := [][]offer.Problem{c.restore.problems(), c.reviewReach()}
 	for _, owner := range sortedKeys(byOwner) {
 		groups = append(groups, byOwner[owner])
 	}
@@ -93,7 +94,7 @@ func (c *Core) reviewProblems() {
 		c.problems = problems
 		c.effect(SetProblems{problems})
 	}
-	if c.reviewed.Len() > 0 {
+	if c.reviewed.Len() > 0 || len(c.unreached) > 0 {
 		c.scheduleReview()
 	}
 }
@@ -116,7 +117,7 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	}
 	failedSince := func(t time.Time) bool { return k.failures > 0 && !k.failedAt.Before(t) }
 	cause := func(since time.Time) string {
-		switch why := c.volumeWait(a); {
+		switch why := cmp.Or(c.volumeWait(a), a.leaseWait()); {
 		case why != "":
 			return "; " + why
 		case a.failure != nil && (failedSince(since) || k.looping(c.now)):

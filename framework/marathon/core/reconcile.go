@@ -38,7 +38,7 @@ func (c *Core) reconcileApp(a *app) (more bool) {
 		return c.stepRollingUpgrade(a, n)
 	case active < n:
 		_, most := upgradeBounds(a.want.def) // replacements for a drain stay within it
-		if room := min(n-active, most-a.count(0, terminating|inactive)); room > 0 {
+		if room := min(n-active-a.endingLeases(), most-a.count(0, terminating|inactive)); room > 0 {
 			return c.startInstances(a, room)
 		}
 	case active > n:

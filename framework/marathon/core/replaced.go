@@ -20,6 +20,9 @@ const shortCut = time.Minute
 
 // mayComeBack reports whether an unreachable instance is kept until its replacement is available.
 func (c *Core) mayComeBack(i *instance) bool {
+	if i.leased() {
+		return false
+	}
 	u := i.def().UnreachableStrategy
 	return !c.cfg.ExpungeAtOnce && i.class&(stale|terminating) == 0 && !u.Disabled && u.ExpungeAfterSeconds == 0 && mayOverlap(i.app.want.def)
 }

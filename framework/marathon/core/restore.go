@@ -43,6 +43,7 @@ func (c *Core) detectRestore(stored, epoch uint64) {
 	switch {
 	case recovery.RolledBack(stored, epoch):
 		c.restore = &restore{epoch: epoch, since: c.now, waiting: true, survivors: ordered.NewMap[offer.TaskID, survivor]()}
+		c.restoredAt = c.now
 		// The leader count was rolled back too, and would repeat the IDs of survivors.
 		c.rnd = rand.New(rand.NewPCG(c.rnd.Uint64(), uint64(c.now.UnixNano())))
 		c.scheduleReview()

@@ -122,6 +122,8 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 		w.tell(launcher.Outcome{Kind: launcher.Wiped, Task: offer.TaskID(w.id(arg))})
 	case "gone":
 		w.status(w.id(arg), offer.GoneByOperator)
+	case "forgotten": // its slave, by the masters
+		w.status(w.id(arg), offer.Unknown)
 	case "show":
 		return w.c.Describe()
 	case "pod":
@@ -206,6 +208,10 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) string {
 		for _, name := range strings.Fields(d.Input) {
 			w.answer(w.id(name), d.Cmd == "well")
 		}
+	case "unreached": // the oldest probe
+		p := w.probes[0]
+		w.probes = w.probes[1:]
+		w.step(Probed{Instance: p.Instance, Check: p.Check, Unreached: true})
 	case "time-out": // the oldest probe
 		p := w.probes[0]
 		w.probes = w.probes[1:]

@@ -7,6 +7,10 @@ import (
 
 // handleUnreachable starts the timers of an instance's unreachable strategy.
 func (c *Core) handleUnreachable(i *instance) {
+	if i.leased() {
+		c.awaitLease(i)
+		return
+	}
 	u := i.def().UnreachableStrategy
 	if u.Disabled || i.unreachableTimer != nil || i.inactive {
 		return

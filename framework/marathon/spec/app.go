@@ -45,6 +45,7 @@ type App struct {
 	TaskKillGracePeriodSeconds *int                      `json:"taskKillGracePeriodSeconds,omitempty"` // nil: the cluster's default
 	StopSignal                 string                    `json:"stopSignal,omitempty"`                 // see offer.ParseSignal; empty: the image's, or SIGTERM
 	UnreachableStrategy        Unreachable               `json:"unreachableStrategy"`
+	LeaseSeconds               int                       `json:"leaseSeconds,omitempty"` // see offer.ValidateLease; 0: none
 	KillSelection              string                    `json:"killSelection"`
 	Role                       string                    `json:"role,omitempty"`
 	ResourceLimits             map[string]ResourceAmount `json:"resourceLimits,omitempty"`

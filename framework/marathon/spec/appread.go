@@ -94,6 +94,7 @@ func (o *object) app(base *App, group string) *App {
 		a.TaskKillGracePeriodSeconds = &grace
 	}
 	o.unreachable(&a.UnreachableStrategy)
+	o.integer("leaseSeconds", &a.LeaseSeconds)
 	o.upper("killSelection", &a.KillSelection)
 	o.text("role", &a.Role)
 	read(o, "resourceLimits", &a.ResourceLimits, "an object such as {\"cpus\":2,\"mem\":\"unlimited\"}")

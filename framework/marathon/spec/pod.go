@@ -29,6 +29,8 @@ type Pod struct {
 	Scheduling  Scheduling          `json:"scheduling"`
 	Version     Time                `json:"version"`
 	parts       []*App              // one for each container: what it would be as an app of its own
+
+	LeaseSeconds int `json:"leaseSeconds,omitempty"` // as of an App, for every container
 }
 
 // Scaling is how many instances of a pod there are.
@@ -187,6 +189,7 @@ func (o *object) pod(p *Pod) {
 	o.text("user", &p.User)
 	o.text("role", &p.Role)
 	o.access(&p.Access)
+	o.integer("leaseSeconds", &p.LeaseSeconds)
 	if o.networks(&p.Networks, podOnBridge) && p.Networks[0].Mode == ownAddress {
 		p.Networks[0].Mode = Bridged
 	}
@@ -333,6 +336,7 @@ func (p *Pod) app() *App {
 	a.BackoffSeconds, a.BackoffFactor, a.MaxLaunchDelaySeconds = s.Backoff.Backoff, s.Backoff.BackoffFactor, s.Backoff.MaxLaunchDelay
 	a.UpgradeStrategy, a.KillSelection, a.UnreachableStrategy = s.Upgrade, s.KillSelection, s.UnreachableStrategy
 	a.AcceptedResourceRoles, a.Secrets, a.Role, a.Access = s.Placement.AcceptedResourceRoles, p.Secrets, p.Role, p.Access
+	a.LeaseSeconds = p.LeaseSeconds
 	for _, k := range s.Placement.Constraints {
 		one := []string{k.FieldName, k.Operator}
 		if k.Value != "" {
@@ -370,6 +374,7 @@ var podPaths = strings.NewReplacer("/portDefinitions", "/endpoints", "/container
 func (p *Pod) part(k *PodContainer, held []Mount) *App {
 	a := NewApp(p.ID)
 	a.User, a.PortDefinitions, a.RequirePorts, a.Secrets, a.Access = p.User, []Port{}, true, p.Secrets, p.Access
+	a.LeaseSeconds = p.LeaseSeconds
 	if k.User != "" {
 		a.User = k.User
 	}

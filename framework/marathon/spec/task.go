@@ -102,6 +102,7 @@ func (a *App) Ports(given []uint64) []int {
 func (a *App) Task(id string, secrets map[string][]byte) core.Task {
 	t := offer.Task{ID: offer.TaskID(id), Name: Reversed(a.ID), Resources: a.Resources(), Image: a.taskImage()}
 	t.Endless = true
+	t.Lease = Seconds(a.LeaseSeconds)
 	if a.Access.Private() { // it limits the placement
 		t.Discovery = &offer.Discovery{Access: a.Access}
 	}

@@ -197,6 +197,7 @@ func (c *checker) strategy(a *App) {
 	if g := a.TaskKillGracePeriodSeconds; g != nil {
 		c.seconds("/taskKillGracePeriodSeconds", *g, 0, maxSeconds)
 	}
+	c.lease(a)
 	u := a.UnreachableStrategy
 	c.seconds("/unreachableStrategy/inactiveAfterSeconds", u.InactiveAfterSeconds, 0, maxSeconds)
 	c.need(u.ExpungeAfterSeconds >= u.InactiveAfterSeconds && u.ExpungeAfterSeconds <= maxSeconds, "/unreachableStrategy/expungeAfterSeconds",
