@@ -4,9 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 // After a restore or a loss of entries, the epoch and the ID counters advance by these amounts.
@@ -69,7 +74,13 @@ func (m *Master) commit(ctx context.Context, ep *epoch, key registry.Key, op reg
 // identity. The reign (leader epoch) and the ID counters advance past any value that the old
 // cluster could have reached. Slaves therefore accept the restored masters, and a slave that was
 // admitted after the snapshot keeps its ID. A snapshot from a later version is refused.
-func TakeUp(saved *election.SavedFile) (election.Snapshot, error) {
+func TakeUp(saved *election.SavedFile) (election.Snapshot, error) { return takeUp(saved, false) }
+
+// TakeUpPaused is TakeUp with the queue of Config.Batch paused, if the snapshot has one. It starts no job
+// until meros batch resume, so that jobs which have finished since the save can be cancelled first.
+func TakeUpPaused(saved *election.SavedFile) (election.Snapshot, error) { return takeUp(saved, true) }
+
+func takeUp(saved *election.SavedFile, paused bool) (election.Snapshot, error) {
 	state, err := newFSM().readSnapshot(saved.State())
 	if err != nil {
 		return nil, fmt.Errorf("master: restore the registry: %w", err)
@@ -79,6 +90,34 @@ func TakeUp(saved *election.SavedFile) (election.Snapshot, error) {
 		return nil, fmt.Errorf("master: restore the registry: it is of cluster %q in reign %d, but its header says %q in reign %d",
 			head.Cluster, head.Reign, saved.ClusterID, saved.Reign)
 	}
+	if paused {
+		if err := pauseBatch(state, head.Reign); err != nil {
+			return nil, fmt.Errorf("master: pause the batch queue: %w", err)
+		}
+	}
 	state.Skip(skippedReigns, skippedSlaves, skippedFrameworks)
 	return snapshot{state.View()}, nil
+}
+
+// pauseBatch writes the pause into the launcher's store, as a new instance of it and whatever room is left.
+func pauseBatch(state *registry.State, reign uint64) error {
+	key, value := batchhost.PausedEntry(reign)
+	instance := offer.UUID(randomKey())
+	for r := range state.View().Frameworks() {
+		f := r.Framework
+		if f.Name != access.BatchName || f.Principal != access.BatchName {
+			continue
+		}
+		write := &registry.CommitStore{Framework: f.ID, Instance: instance, Seq: 1, Last: true,
+			Commits: [][]keyvalue.Change{{{Key: key, Value: value}}}, Limit: math.MaxInt64, Total: math.MaxInt64}
+		for _, result := range state.Apply(registry.Entry{Reign: reign, Commands: []registry.Command{
+			{Key: randomKey(), Op: &registry.LeadFramework{ID: f.ID, Instance: instance}},
+			{Key: randomKey(), Op: write},
+		}}) {
+			if result.Err != nil {
+				return result.Err
+			}
+		}
+	}
+	return nil
 }

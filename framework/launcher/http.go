@@ -60,6 +60,7 @@ func (l *Launcher) handler(hosts []string) http.Handler {
 		"POST /v1/cancel":              a.changeAll(l.CancelAll),
 		"POST /v1/names/{name}/pause":  a.changeName(l.PauseName),
 		"POST /v1/names/{name}/resume": a.changeName(l.ResumeName),
+		"POST /v1/resume":              a.resume,
 		"GET /v1/periodic":             a.periodics,
 		"PUT /v1/periodic/{name}":      a.setPeriodic,
 		"DELETE /v1/periodic/{name}":   a.deletePeriodic,
@@ -346,6 +347,13 @@ func (a *api) changeName(do func(context.Context, string) error) func(*http.Requ
 		}
 		return struct{}{}, do(r.Context(), name)
 	}
+}
+
+func (a *api) resume(r *http.Request) (any, error) {
+	if err := a.admitPause(r, ""); err != nil {
+		return nil, err
+	}
+	return struct{}{}, a.l.Resume(r.Context())
 }
 
 func (a *api) submit(r *http.Request) (any, error) {

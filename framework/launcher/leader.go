@@ -284,9 +284,9 @@ func (ld *leader) announceHold(e queue.Holding) {
 	if e.Paused {
 		l.log.Warn("the launcher is paused: nothing is launched until Resume")
 		problems = []offer.Problem{{Code: "launcher-paused", Severity: offer.SeverityWarning,
-			Advice: "Cancel the jobs that must not run again, then resume it.",
+			Advice: "Cancel the jobs that must not run again, then run meros batch resume or call Launcher.Resume.",
 			Kind:   "framework", Subject: string(s.ID()), Since: s.Now(),
-			Message: "is paused, and launches nothing until its program calls Launcher.Resume"}}
+			Message: "is paused, and launches nothing until it is resumed"}}
 	}
 	if e.Paused || !e.Restored {
 		l.note("report problems", s.SetProblems("launcher-paused", problems))

@@ -141,7 +141,7 @@ func answerUnused(w http.ResponseWriter, r *http.Request) bool {
 		writeJSON(w, http.StatusOK, map[string][]any{strings.TrimPrefix(route, "GET /v1/"): {}})
 	case route == "POST /v1/retry", route == "POST /v1/cancel":
 		writeJSON(w, http.StatusOK, map[string]int{"count": 0})
-	case route == "GET /ping":
+	case route == "GET /ping", route == "POST /v1/resume":
 		writeJSON(w, http.StatusOK, struct{}{})
 	default:
 		writeJSON(w, http.StatusNotFound, map[string]string{"error": "no job has been submitted yet"})

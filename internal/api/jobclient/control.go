@@ -18,6 +18,11 @@ func (c *Client) Release(ctx context.Context, id string) error {
 	return c.do(ctx, http.MethodPost, jobPath(id)+"/release", nil, nil)
 }
 
+// Resume lets a launcher that is paused as a whole start jobs.
+func (c *Client) Resume(ctx context.Context) error {
+	return c.do(ctx, http.MethodPost, "/v1/resume", nil, nil)
+}
+
 // Requeue kills a job's attempt, and queues the job again.
 func (c *Client) Requeue(ctx context.Context, id string) error {
 	return c.do(ctx, http.MethodPost, jobPath(id)+"/requeue", nil, nil)

@@ -91,6 +91,7 @@ func describe(about election.Saved) string {
 type restoreFlags struct {
 	workDir, advertise, id, cluster string
 	zk                              zkFlags
+	pauseBatch                      bool
 }
 
 func newSnapshotRestore() *cobra.Command {
@@ -104,6 +105,8 @@ The restored cluster keeps its identity. Its leader epoch (reign) and ID counter
 cluster could have reached, so slaves return to it with their tasks. Changes made after the snapshot are lost. Make sure
 that no old master runs, or ever starts again with its old work directory.
 
+Batch jobs that have finished since the snapshot run again. With --pause-batch you can cancel them first.
+
 Start the master with the same address, and let others join: see meros members --help. On ZooKeeper start all of them, each with an empty
 work directory.`,
 		Args: oneFile,
@@ -115,6 +118,7 @@ work directory.`,
 	flags.StringVar(&f.id, "id", "", "the master's `id`; derived from its address by default")
 	flags.StringVar(&f.cluster, "cluster", "meros", "`name` of the cluster; snapshots of other clusters are refused")
 	flags.StringSliceVar(&f.zk.address, "zk", nil, "empty or missing path on a ZooKeeper ensemble: `zk://USER:PASSWORD@HOST:PORT,.../PATH`, or file:// and the path of a file that contains it; none by default")
+	flags.BoolVar(&f.pauseBatch, "pause-batch", false, "start no batch job until meros batch resume")
 	f.zk.tls.Add(cmd)
 	return cmd
 }
@@ -150,7 +154,11 @@ func (f *restoreFlags) takeUp(path string, to func(election.Saved, election.Snap
 	if saved.Cluster != f.cluster {
 		return fmt.Errorf("%s is of cluster %q, --cluster is %q", path, saved.Cluster, f.cluster)
 	}
-	state, err := master.TakeUp(saved)
+	takeUp := master.TakeUp
+	if f.pauseBatch {
+		takeUp = master.TakeUpPaused
+	}
+	state, err := takeUp(saved)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}

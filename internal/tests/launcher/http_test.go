@@ -121,6 +121,7 @@ func TestHTTP(t *testing.T) {
 		b DELETE /v1/jobs/1 => 403
 		b POST /v1/names/a-x/pause => 403
 		b POST /v1/names/a-x/resume => 403
+		b POST /v1/resume => 403
 		b POST /v1/retry?name=a-x => 403
 		b POST /v1/cancel => 200 {"count":1}
 		b POST /v1/cancel => 200 {"count":0}

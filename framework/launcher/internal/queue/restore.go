@@ -15,6 +15,7 @@ import (
 type leadership struct {
 	Epoch   uint64 // of a recent master
 	Resumed bool   // Config.Paused has been lifted
+	Paused  bool   // by a restore, until a Resume; batchhost.PausedEntry writes it
 }
 
 // A hold keeps the queue from handing jobs to the placement core: after a restore, until slaves have
@@ -38,8 +39,9 @@ func (q *Queue) beginHold(epoch uint64) {
 	h := &q.hold
 	h.epoch = epoch
 	h.restored = recovery.RolledBack(h.stored.Epoch, epoch)
-	h.paused = q.cfg.Paused && (h.restored || !h.stored.Resumed)
-	h.wanted = leadership{Epoch: h.stored.Epoch, Resumed: q.cfg.Paused && !h.paused}
+	pausedByConfig := q.cfg.Paused && (h.restored || !h.stored.Resumed)
+	h.paused = pausedByConfig || h.stored.Paused
+	h.wanted = leadership{Epoch: h.stored.Epoch, Resumed: q.cfg.Paused && !h.paused, Paused: h.stored.Paused}
 	if !h.restored && !h.paused {
 		h.noteEpoch()
 		return
@@ -74,6 +76,7 @@ func (q *Queue) resume(r *Request) {
 	h := &q.hold
 	if h.paused {
 		h.paused, h.wanted.Resumed = false, true
+		h.wanted.Paused = false
 		h.noteEpoch() // or the next leader would pause again
 		q.effect(Holding{})
 		q.collectReports()
