@@ -75,7 +75,6 @@ func (h *handover) answerStandby(r *reign, from framework.Instance, message stri
 		_ = r.session.MessageInstance(from, append([]byte(tryMessage), text...))
 	case reachedMessage:
 		h.last = r.session.Now()
-		r.m.log.Warn("stepping down: a standby reaches a slave that this instance cannot", "unreached", len(probes))
-		r.session.After(0, func(context.Context, *framework.Session) error { return errAbdicated })
+		r.term.Yield("a standby reaches a slave that this instance's health checks cannot")
 	}
 }

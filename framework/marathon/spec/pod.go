@@ -408,9 +408,9 @@ func (p *Pod) part(k *PodContainer, held []Mount) *App {
 		c.Docker = &Docker{Image: k.Image.ID, ForcePullImage: k.Image.ForcePull}
 	}
 	a.Container = c
-	if a.Resident() { // the pod's own settings count; these only let the container be validated
-		a.UpgradeStrategy, a.UnreachableStrategy = UpgradeStrategy{}, Unreachable{Disabled: true}
-	}
+	// The pod's own settings count. These only let a container with volumes, or of a single instance, be valid.
+	a.UpgradeStrategy = UpgradeStrategy{}
+	a.UnreachableStrategy.Disabled = a.Resident()
 	if k.Lifecycle != nil {
 		a.TaskKillGracePeriodSeconds = &k.Lifecycle.KillGracePeriodSeconds
 	}
