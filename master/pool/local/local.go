@@ -1,5 +1,5 @@
 // Package local is a provider whose machines are slave processes on the master's own host. It is for
-// trying pools out, on a cluster with one master. It needs Linux or macOS.
+// trying pools out, on a cluster whose masters share a host. It needs Linux or macOS.
 package local
 
 import (
@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +21,7 @@ import (
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/base/procgroup"
 	"github.com/meros-project/meros/master/pool"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 const (
@@ -28,13 +30,18 @@ const (
 	// MaxMachines bounds the machines in one directory, since they share a host.
 	MaxMachines = 64
 	pollEvery   = 20 * time.Millisecond
+
+	// A slave's default ports, and how many of them a machine has before they overlap the next one's.
+	lowestPort, highestPort = 31000, 32000
+	portStep                = (highestPort - lowestPort) / (MaxMachines + 1)
 )
 
 // A Provider starts slaves that outlive its own process. Each offers its type's resources, whatever
 // the host has. The provider has no state outside Dir, and takes no settings from a pool.
 type Provider struct {
 	// Dir has a directory for each machine, with its slave's work directory and its log, slave.log.
-	// A file reclaim there is its reclaim notice. Required.
+	// A file reclaim there is its reclaim notice. The logs of the last 64 machines that were deleted
+	// are in Dir/deleted.logs. Required.
 	Dir string
 	// Command is the program and its first arguments, such as meros slave --hide-path DIR. It gets
 	// pool.Request.SlaveFlags and the flags --leave, --hostname, --listen, --work-dir, --reclaim-notice
@@ -47,10 +54,11 @@ type Provider struct {
 // holds as its standard input, and "pids", with a line for each start.
 type machine struct {
 	pool.Machine
-	Cluster string   `json:"cluster"`
-	Pool    string   `json:"pool"`
-	Flags   []string `json:"flags"`
-	dir     string
+	Cluster   string   `json:"cluster"`
+	Pool      string   `json:"pool"`
+	Flags     []string `json:"flags"`
+	FirstPort int      `json:"first_port,omitempty"`
+	dir       string
 }
 
 func (m *machine) in(scope pool.Scope) bool {
@@ -60,10 +68,34 @@ func (m *machine) in(scope pool.Scope) bool {
 // Check implements pool.Checker.
 func (Provider) Check(_ context.Context, p pool.Pool) error {
 	if p.Max > MaxMachines {
-		return fmt.Errorf("max %d: is out of range (allowed: 1 to %d with the local provider)", p.Max, MaxMachines)
+		return fmt.Errorf("max %d: is out of range (allowed: 0 to %d with the local provider)", p.Max, MaxMachines)
 	}
 	if len(p.Settings) > 0 || slices.ContainsFunc(p.Types, func(t pool.Type) bool { return len(t.Settings) > 0 }) {
 		return errors.New("settings: are given (allowed: none with the local provider)")
+	}
+	return nil
+}
+
+// CheckMasters refuses masters, each HOST:PORT, that may be on several hosts. The slaves listen on
+// loopback, and a leader elsewhere could neither reach nor remove them. Names are not resolved.
+func (Provider) CheckMasters(addresses []string) error {
+	own, _ := net.InterfaceAddrs() // loopback still counts
+	hosts := map[string]bool{}
+	for _, address := range addresses {
+		host, _, _ := net.SplitHostPort(address)
+		ip := net.ParseIP(host)
+		isOwn := func(a net.Addr) bool {
+			n, ok := a.(*net.IPNet)
+			return ok && n.IP.Equal(ip)
+		}
+		if ip.IsLoopback() || slices.ContainsFunc(own, isOwn) {
+			host = "localhost"
+		}
+		hosts[strings.ToLower(host)] = true
+	}
+	if len(hosts) > 1 {
+		return fmt.Errorf("provider local: the masters %s are on several hosts (allowed: one host, which runs the machines)",
+			strings.Join(addresses, ", "))
 	}
 	return nil
 }
@@ -137,7 +169,10 @@ func (p Provider) Create(ctx context.Context, r pool.Request) (made pool.Machine
 		case len(all) >= MaxMachines:
 			return fmt.Errorf("%w: this host has %d local machines", pool.ErrNoCapacity, len(all))
 		default:
-			if m, err = p.prepare(r); err != nil {
+			if err := p.CheckMasters(r.Masters); err != nil { // some may have joined since the pool was set
+				return fmt.Errorf("%w: %w", pool.ErrRejected, err)
+			}
+			if m, err = p.prepare(r, freeFirstPort(all)); err != nil {
 				return err
 			}
 		}
@@ -148,12 +183,26 @@ func (p Provider) Create(ctx context.Context, r pool.Request) (made pool.Machine
 	return made, err
 }
 
-func (p Provider) prepare(r pool.Request) (*machine, error) {
+// freeFirstPort returns where the ports of the next machine begin. Tasks get the lowest free ports, so
+// slaves that share a host must not begin with the same one. The first step is left to the host's own slave.
+func freeFirstPort(all []*machine) int {
+	port := lowestPort + portStep
+	for slices.ContainsFunc(all, func(m *machine) bool { return m.FirstPort == port }) {
+		port += portStep
+	}
+	return port
+}
+
+func (p Provider) prepare(r pool.Request, firstPort int) (*machine, error) {
+	if declared, _ := resource.Parse(r.Type.Resources); len(declared.Ports()) == 0 {
+		r.Type.Resources += fmt.Sprintf(";ports:[%d-%d]", firstPort, highestPort)
+	}
 	dir, err := filepath.Abs(filepath.Join(p.Dir, r.Key))
 	if err != nil {
 		return nil, err
 	}
 	m := &machine{Machine: pool.Machine{Key: r.Key, ID: dir[max(len(dir)-255, 0):], Type: r.Type.Name}, Cluster: string(r.Cluster), Pool: r.Pool, dir: dir,
+		FirstPort: firstPort,
 		Flags: append(r.SlaveFlags(false), "--leave", "--hostname="+r.Key, "--listen=127.0.0.1:0", "--work-dir="+filepath.Join(dir, "work"),
 			"--reclaim-notice="+filepath.Join(dir, "reclaim"))}
 	if r.JoinToken != "" { // a command line is public
@@ -247,7 +296,10 @@ func (p Provider) delete(ctx context.Context, which func(*machine) bool) error {
 		if failed := await(ctx, m.stopped); failed != nil {
 			return fmt.Errorf("local: the slave in %s has not stopped: %w", m.dir, failed)
 		}
-		err = errors.Join(err, p.with(ctx, func([]*machine) error { return os.RemoveAll(m.dir) }))
+		err = errors.Join(err, p.with(ctx, func([]*machine) error {
+			p.keepLog(m)
+			return os.RemoveAll(m.dir)
+		}))
 	}
 	return err
 }

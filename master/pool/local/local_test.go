@@ -26,7 +26,7 @@ func provider(t *testing.T) Provider {
 
 func request() pool.Request {
 	return pool.Request{Scope: pool.Scope{Cluster: "c", Pool: "p"}, Key: "m-1", Type: pool.Type{Name: "small", Resources: "cpus:1;mem:64", Region: "r"},
-		Attributes: "a:$(b)", Masters: []string{"m1:1", "m2:1"}, JoinToken: "hunter2"}
+		Attributes: "a:$(b)", Masters: []string{"m1:1", "m1:2"}, JoinToken: "hunter2"}
 }
 
 func TestProvider_KeepsTheContract(t *testing.T) {
@@ -44,7 +44,7 @@ func TestProvider_PassesFlagsAndNoSecret(t *testing.T) {
 		log, _ = os.ReadFile(filepath.Join(m.ID, "slave.log"))
 		return strings.HasSuffix(string(log), "started\n")
 	})
-	require.Contains(t, string(log), "--master=m1:1,m2:1 --attributes=a:$(b) --resources=cpus:1;mem:64 --region=r --leave --hostname=m-1 ")
+	require.Contains(t, string(log), "--master=m1:1,m1:2 --attributes=a:$(b) --resources=cpus:1;mem:64;ports:[31015-32000] --region=r --leave --hostname=m-1 ")
 	require.NotContains(t, string(log), "hunter2")
 
 	r := request()
@@ -73,9 +73,19 @@ func TestProvider_RestartsASlaveTwice(t *testing.T) {
 	require.True(t, again.Ended)
 	require.NoError(t, p.Delete(t.Context(), r.Scope, made))
 	require.NoDirExists(t, made.ID)
+	require.FileExists(t, filepath.Join(p.Dir, "deleted.logs", "m-1.log"))
 }
 
 func TestProvider_RefusesAMaximumThatItCannotReach(t *testing.T) {
 	require.NoError(t, Provider{}.Check(t.Context(), pool.Pool{Max: 64}))
-	require.EqualError(t, Provider{}.Check(t.Context(), pool.Pool{Max: 65}), "max 65: is out of range (allowed: 1 to 64 with the local provider)")
+	require.EqualError(t, Provider{}.Check(t.Context(), pool.Pool{Max: 65}), "max 65: is out of range (allowed: 0 to 64 with the local provider)")
+}
+
+func TestProvider_RefusesMastersOnSeveralHosts(t *testing.T) {
+	p, r := provider(t), request()
+	require.NoError(t, p.CheckMasters([]string{"127.0.0.1:1", "127.0.0.2:1", "localhost:2"}))
+	r.Masters = []string{"127.0.0.1:1", "m2:1"}
+	_, err := p.Create(t.Context(), r)
+	require.ErrorIs(t, err, pool.ErrRejected)
+	require.ErrorContains(t, err, "are on several hosts")
 }
