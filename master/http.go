@@ -115,7 +115,7 @@ func (m *Master) newHandler() http.Handler {
 		TLS:         m.cfg.TLS != nil,
 		PKI:         m.pkiSource(),
 		Secrets:     m.secretSource(),
-		Pools:       m,
+		Pools:       poolSource{m},
 		SSO:         m.ssoSource(),
 		CLI:         m.cliSource(),
 		Compat:      m.compatSource(),

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
@@ -77,6 +78,24 @@ func (m *Master) DeletePool(ctx context.Context, name string, how pool.Removal) 
 	return nil
 }
 
+// poolSource adds to the master's methods what only its HTTP API needs.
+type poolSource struct{ *Master }
+
+func (s poolSource) Prospects(ctx context.Context, role string) ([]poolcore.Prospect, error) {
+	if len(s.cfg.Providers) == 0 {
+		return nil, nil
+	}
+	var list []poolcore.Prospect
+	err := s.withPools(ctx, func(d *poolDriver) error {
+		list = d.core.Prospects(role)
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("master: list the types of the pools: %w", err)
+	}
+	return list, nil
+}
+
 func clonePool(p pool.Pool) pool.Pool {
 	p.Settings, p.Types, p.Roles = maps.Clone(p.Settings), slices.Clone(p.Types), slices.Clone(p.Roles)
 	for i := range p.Types {
@@ -92,6 +111,10 @@ func (m *Master) checkPool(ctx context.Context, p pool.Pool) error {
 	provider, err := m.provider(p.Provider)
 	if checker, ok := provider.(pool.Checker); ok {
 		err = checker.Check(ctx, p)
+	}
+	// A pool that the masters have outgrown can still be emptied.
+	if checker, ok := provider.(interface{ CheckMasters([]string) error }); ok && err == nil && p.Max > 0 {
+		err = checker.CheckMasters(m.poolJoin(ctx).Masters)
 	}
 	if err != nil {
 		return offer.Refuse(offer.ReasonInvalidField, err.Error())

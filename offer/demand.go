@@ -142,6 +142,9 @@ type Unit struct {
 	Private bool `json:",omitzero"`
 	// Recent excludes slaves of release 3 or older; see Task.NeedsRecentSlave.
 	Recent bool `json:",omitzero"`
+	// Needs excludes slaves that cannot run the tasks; see Task.Needs. It covers Private and Recent,
+	// but masters of release 4 or older know only those.
+	Needs Needs `json:",omitzero"`
 }
 
 // A Spread allows at most Max units for each value of a subject. All units of a demand that have
@@ -305,7 +308,7 @@ func SizeOfDemand(d *Demand) int {
 	}
 	for i := range d.Units {
 		u := &d.Units[i]
-		n += 64 + len(u.Slave) + len(u.Function) + SizeOfResources(u.Resources)
+		n += 64 + len(u.Slave) + len(u.Function) + len(u.Needs.User) + SizeOfResources(u.Resources)
 		for _, id := range u.Avoid {
 			n += 16 + len(id)
 		}

@@ -23,7 +23,8 @@ type FileRef string
 type Files struct {
 	// Inputs are put into the sandbox before a command or a function starts.
 	Inputs []Input `json:",omitempty"`
-	// Outputs are paths in a command's sandbox, or patterns as for path.Match. Directories are stored
+	// Outputs are paths in a command's sandbox, or patterns as for path.Match in which an element **
+	// stands for any number of directories. Patterns skip unchanged inputs, and directories are stored
 	// whole. The task finishes only when all are stored, and fails if one matches nothing.
 	Outputs []string `json:",omitempty"`
 	// Logs stores a command's standard output and error when it ends, also after a failure.
@@ -104,7 +105,7 @@ func ValidateFiles(t *Task) error {
 			return fmt.Errorf("outputs[%d] %.80q: %s", i, pattern, why)
 		}
 		if _, err := path.Match(pattern, ""); err != nil {
-			return fmt.Errorf("outputs[%d] %.80q: is a malformed pattern (allowed: *, ? and [a-z])", i, pattern)
+			return fmt.Errorf("outputs[%d] %.80q: is a malformed pattern (allowed: *, **, ? and [a-z])", i, pattern)
 		}
 	}
 	return nil

@@ -28,4 +28,6 @@ type Offer struct {
 	Build string
 	// OldSlave is true if the slave is of release 3 or older; see Task.NeedsRecentSlave.
 	OldSlave bool `json:",omitzero"`
+	// Support says which of this framework's tasks the slave can run. Older masters leave it zero.
+	Support Support `json:",omitzero"`
 }

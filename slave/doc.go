@@ -127,6 +127,7 @@
 //   - supervise.go: Supervise.
 //   - verify.go: Verify.
 //   - program.go: the program's functions and build.
+//   - support.go: which tasks the slave tells the master that it cannot run.
 //   - lease_clock.go: when each lease renewal was requested.
 //   - view.go: querying the core.
 //   - http.go: the routes.

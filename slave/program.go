@@ -8,14 +8,11 @@ import (
 	"github.com/meros-project/meros/isolation/supervisor"
 )
 
-// features are what this release adds to the first one's slave.
-const features = message.FeatureResizeVolume | message.FeatureFiles
-
 // program describes the host program's features, functions and build to the master.
 func (s *Slave) program() *message.Program {
-	features := features
-	if s.discovery.filter != nil {
-		features |= message.FeatureFilter
+	features := message.AllFeatures
+	if s.discovery.filter == nil {
+		features &^= message.FeatureFilter
 	}
 	if !supervisor.Entered() { // a runtime of the user's own may have any function
 		return &message.Program{Unlisted: true, Features: features}

@@ -100,6 +100,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 		}
 		chain = append(chain, inputProvider{s}, fetcher) // last, because they act for the user that the others chose
 		s.meter = chain
+		cfg.Program.Host = s.cfg.hostSupport(chain) // the core first reads it when it registers
 		runner := supervisor.New(supervisor.Config{Dir: s.cfg.RuntimeDir, Memory: s.cfg.memoryDir(), Isolation: chain, Ready: s.cfg.ReadySupervisors,
 			OutputBytes: s.cfg.OutputBytes, OutputFiles: s.cfg.OutputFiles, Logger: s.cfg.Logger})
 		s.runner, tryLaunch = runner, func() error { return s.tryLaunch(ctx, runner, chain) }

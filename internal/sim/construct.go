@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/internal/core/frameworkcore"
 	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
@@ -82,7 +83,8 @@ func (s *slave) config() slavecore.Config {
 	}
 	info := offer.Slave{Hostname: s.id, Address: s.address, Resources: has, Version: "sim",
 		Attributes: s.w.cfg.machine(s.number).Attributes}
-	return slavecore.Config{Slave: info, BootID: fmt.Sprintf("boot-%d", s.boots)}
+	program := &message.Program{Unlisted: true, Features: message.AllFeatures, Host: s.w.cfg.machine(s.number).Support}
+	return slavecore.Config{Slave: info, Program: program, BootID: fmt.Sprintf("boot-%d", s.boots)}
 }
 
 func (s *slave) newCore() (*slavecore.Core, error) {

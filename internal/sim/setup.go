@@ -14,6 +14,7 @@ import (
 type Machine struct {
 	Resources  resource.Resources // defaults to Config.Resources
 	Attributes []offer.Attribute  // defaults to rack:r0, rack:r1 or rack:r2, in turn
+	Support    offer.Support      // by default it can run every task
 }
 
 // machine returns the description of the i-th slave, with its defaults.

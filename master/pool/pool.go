@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -54,7 +55,8 @@ type Pool struct {
 	// Provider cannot change while the pool has machines. They are stored unencrypted.
 	Settings map[string]string `json:"settings,omitempty"`
 	Types    []Type            `json:"types"`
-	// Min machines are kept even when idle. Max, which is required, counts machines in every state.
+	// Min machines are kept even when idle. Max, which JSON must have, counts machines in every state;
+	// with zero the pool has none. Machines beyond it or MaxCostPerHour take no new work, and leave when idle.
 	Min int `json:"min,omitempty"`
 	Max int `json:"max"`
 	// IdleTime is how long a machine is idle before it is removed. Without it the pool has spare
@@ -75,7 +77,8 @@ type Type struct {
 	// Name has 1 to 64 letters, digits and ._- and is unique in its pool.
 	Name string `json:"name"`
 	// Resources are what its slave offers, as in "cpus:8;mem:30000". The pool relies on them until it
-	// has seen a slave of the type. Without ports, it assumes a slave's default ones.
+	// has seen a slave of the type. Without ports, it assumes a slave's default ones, and without
+	// disk, that there is enough.
 	Resources string `json:"resources"`
 	// Attributes are given to its slaves, as in "arch:arm64;rack:r1".
 	Attributes string `json:"attributes,omitempty"`
@@ -110,14 +113,22 @@ func (p Pool) MarshalJSON() ([]byte, error) {
 	return json.Marshal(poolJSON{(*plainPool)(&p), text(p.IdleTime), text(p.BootTimeout)})
 }
 
-// UnmarshalJSON implements json.Unmarshaler. It does not validate the pool.
+// UnmarshalJSON implements json.Unmarshaler. It requires max of a pool with types, and leaves the
+// other checks to Validate.
 func (p *Pool) UnmarshalJSON(data []byte) error {
 	if len(data) > 2*MaxBytes { // with room for indentation
 		return fmt.Errorf("pool: has %d bytes (allowed: at most %d)", len(data), MaxBytes)
 	}
-	var out Pool
+	const unset = math.MinInt
+	out := Pool{Max: unset}
 	if err := decode("", data, reflect.ValueOf(&out).Elem()); err != nil {
 		return err
+	}
+	if out.Max == unset {
+		if len(out.Types) > 0 { // Validate could not tell this from 0, which would empty the pool
+			return fmt.Errorf("max: is missing (allowed: 0 to %d)", MaxMachines)
+		}
+		out.Max = 0
 	}
 	*p = out
 	return nil
@@ -189,8 +200,8 @@ func (p Pool) validate() error {
 		return fmt.Errorf("name %.40q: must be 1 to %d lower-case letters, digits and dashes, and begin with a letter", p.Name, maxName)
 	case p.Provider == "":
 		return errors.New("provider: is empty (allowed: the name of one of the masters' providers)")
-	case p.Max < 1 || p.Max > MaxMachines:
-		return fmt.Errorf("max %d: is out of range (allowed: 1 to %d)", p.Max, MaxMachines)
+	case p.Max < 0 || p.Max > MaxMachines:
+		return fmt.Errorf("max %d: is out of range (allowed: 0 to %d)", p.Max, MaxMachines)
 	case p.Min < 0 || p.Min > p.Max:
 		return fmt.Errorf("min %d: is out of range (allowed: 0 to max, %d)", p.Min, p.Max)
 	case len(p.Types) == 0 || len(p.Types) > MaxTypes:

@@ -26,7 +26,8 @@ func TestPool_RefusalNamesTheField(t *testing.T) {
 	for _, c := range [][3]string{
 		{`"name":"p"`, `"name":"9p"`, `name "9p": must be`},
 		{`"provider":"x"`, `"provider":""`, "provider: is empty"},
-		{`"max":3`, `"max":0`, "max 0: is out of range"},
+		{`"max":3`, `"max":-1`, "max -1: is out of range"},
+		{`"max":3`, `"min":0`, "max: is missing"},
 		{`"max":3`, `"max":"3"`, `max "3": is not valid (allowed: a whole number)`},
 		{`"max":3`, `"max":2.5`, `max 2.5: is not valid (allowed: a whole number)`},
 		{`"max":3`, `"max":3,"roles":"a"`, `roles "a": is not valid (allowed: a list)`},

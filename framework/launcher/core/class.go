@@ -30,8 +30,7 @@ type class struct {
 	exact          bool        // the vector is not enough: full resource lists must be matched
 	executor       *offer.Executor
 	function       string
-	private        bool          // its tasks are private services
-	recent         bool          // its tasks need a recent slave
+	needs          offer.Needs
 	accepted       []string      // roles whose reservations it may use; none: all
 	resident       bool          // its tasks have volumes, so their resources get reserved
 	slave          offer.SlaveID // the only one that will do; empty: any
@@ -60,7 +59,7 @@ func (c *Core) classOf(m *member, s *set) *class {
 		s = new(set)
 	}
 	k := &class{key: string(key), refs: 1, role: m.unit.role, policy: t.Policy, set: s, want: t.need(), resident: t.resident(), ports: t.Ports,
-		accepted: t.AcceptedRoles, function: t.function(), private: t.Task.Private(), recent: t.needsRecentSlave(), slave: t.Slave}
+		accepted: t.AcceptedRoles, function: t.function(), needs: t.slaveNeeds(), slave: t.Slave}
 	k.shape = k.key
 	if t.Set == "" {
 		k.shape = k.key[:len(k.key)-len(s.name)]
@@ -102,12 +101,6 @@ func (c *Core) classOf(m *member, s *set) *class {
 	return k
 }
 
-// needsRecentSlave reports whether a slave of release 3 or older would fail the task. Unit.Private
-// alone does not keep a task from such a slave, because one with volumes also takes plain offers.
-func (t *Task) needsRecentSlave() bool {
-	return t.Task.NeedsRecentSlave() || t.Task.Private() || t.Task.StopSignal != 0 || t.Process != nil || t.VolumesOnly && t.Slave == ""
-}
-
 // classKey encodes everything by which classes differ.
 func (c *Core) classKey(m *member, s *set) []byte {
 	text := func(b []byte, x string) []byte {
@@ -117,14 +110,8 @@ func (c *Core) classKey(m *member, s *set) []byte {
 	b := append(c.buf[:0], 0, 0, 0, 0, byte(t.Policy))
 	b = text(text(text(b, m.unit.role), t.function()), string(t.Slave))
 	b = binary.AppendUvarint(b, uint64(t.Ports))
-	var needs byte
-	if t.Task.Private() {
-		needs |= 1
-	}
-	if t.needsRecentSlave() {
-		needs |= 2
-	}
-	b = append(b, needs)
+	needs := t.slaveNeeds()
+	b = text(binary.AppendUvarint(b, uint64(needs.Abilities)), needs.User)
 	b = binary.AppendUvarint(b, uint64(len(t.Constraints)))
 	for _, con := range t.Constraints {
 		b = text(text(append(b, byte(con.Op)), con.Field), con.Value)

@@ -231,10 +231,10 @@ func (d *demand) updatePlain() {
 }
 
 // leaveToMaster reports whether a unit waits for a grant, whatever is offered. A private one does if
-// grants can serve it, because only the master knows which slaves filter connections.
+// grants can serve it, because the offers of an older master do not say which slaves filter connections.
 func (c *Core) leaveToMaster(u *unit) bool {
 	d := u.demand
-	if d == nil || !slices.ContainsFunc(u.members, func(m *member) bool { return m.class.private }) ||
+	if d == nil || !slices.ContainsFunc(u.members, func(m *member) bool { return m.class.requires(offer.AbilityPrivate) }) ||
 		d.inexact || d.is(offer.DemandRefused) || d.hasCostlyExecutor() || !d.expressible() {
 		return false
 	}

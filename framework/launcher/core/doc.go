@@ -73,6 +73,7 @@
 //   - search.go: which of the suitable slaves a task gets, by its Policy.
 //   - constraint.go: whether a slave passes a placement constraint.
 //   - class.go: whether a task fits an offer, and which resources and ports it takes.
+//   - ability.go: what a task needs of its slave apart from resources.
 //   - hold.go: a group is placed whole or not at all; how long an incomplete one keeps its offers.
 //   - resident.go: when persistent volumes are reserved, reused and destroyed.
 //   - resize.go: how a reservation and its volumes follow a task that changes its size.

@@ -19,7 +19,7 @@ const (
 	notAtOnce            // no offer has enough of all resources together
 	noExactMatch         // no offer has exactly what is asked for
 	constrained          // the constraints exclude what is large enough
-	oldSlaves            // only slaves of an older release are large enough
+	unableSlaves         // the slaves that are large enough cannot run it
 )
 
 // A diagnosis records why a class found no slot the last time it was tried.
@@ -36,6 +36,7 @@ type diagnosis struct {
 	rule    Constraint
 	reject  int // offers that rule excluded
 	value   value
+	missing offer.Abilities
 }
 
 // recordBlocker records a failure to place the class that is evident without a search.
@@ -65,8 +66,9 @@ func (k *class) recordFailedSearch(x *searcher) {
 	}
 	switch {
 	case x.looked == 0:
-	case x.old == x.looked:
-		n.blocker = oldSlaves
+	case x.unable == x.looked:
+		n.blocker = unableSlaves
+		n.missing = x.missing
 	case x.unfit > 0 && (len(k.rules) == 0 || x.unfit >= x.rejected[worst]):
 		n.blocker = noExactMatch
 	case len(k.rules) > 0 && x.rejected[worst] > 0:
@@ -122,8 +124,8 @@ func (n *diagnosis) text() string {
 			return fmt.Sprintf("needs %s%s; the only offer that is large enough did not have exactly that", clip(n.asked.String()), of)
 		}
 		return fmt.Sprintf("needs %s%s; none of %s that are large enough had exactly that", clip(n.asked.String()), of, formatOffers(n.fits))
-	case oldSlaves:
-		return "needs a slave newer than release 3; only older ones have offered enough"
+	case unableSlaves:
+		return fmt.Sprintf("needs %v; only others have offered enough", n.missing)
 	case constrained:
 		had := "has none"
 		if n.value.known {
@@ -226,8 +228,8 @@ func (c *Core) waitingOf(m *member) Waiting {
 		// What single offers lacked only obscures a resource that no slave has.
 		compared := u.waitReason != "" || m.class.diagnosis.blocker != noOffers
 		switch {
-		case d.plain && u.waitReason == "" && m.class.diagnosis.blocker == oldSlaves && w.Demand.State == offer.DemandInfeasible:
-			w.Why += "; upgrade a slave" // the master's message would say the same again
+		case d.plain && u.waitReason == "" && m.class.diagnosis.blocker == unableSlaves && w.Demand.State == offer.DemandInfeasible:
+			w.Why = w.Demand.Message // it names the abilities too
 		case d.plain && compared && !strings.Contains(w.Demand.Message, "no slave has the resource"):
 			w.Why += "; " + w.Demand.Message
 		default:

@@ -42,7 +42,8 @@ type slot struct {
 	domain           offer.Domain
 	executors        []offer.ExecutorID
 	build            string
-	old              bool              // the slave is of release 3 or older
+	old              bool // the slave is of release 3 or older
+	support          offer.Support
 	workerOf, worker *offer.Executor   // the last warm call's executor, as submitted and as launched
 	reserved         []taskReservation // reserved for resident tasks; not part of the remainder
 	cleared          []taskReservation // the reservations that are to be released
@@ -136,7 +137,7 @@ func outOfService(u *offer.Unavailability, now time.Time) bool {
 
 func newSlot(o *offer.Offer) *slot {
 	return &slot{slotKey: slotKey{o.SlaveID, o.Role}, host: o.Hostname, address: o.Address, attributes: o.Attributes, domain: o.Domain,
-		build: o.Build, old: o.OldSlave}
+		build: o.Build, old: o.OldSlave, support: supportOf(o)}
 }
 
 // addOffer adds an offer to the slot of its slave and role.

@@ -28,7 +28,8 @@ type searcher struct {
 	good     int                   // acceptable slots without a task of the set
 	rejected [MaxConstraints]int   // slots rejected by each rule
 	unfit    int                   // slots that are large enough, but lack the exact resources
-	old      int                   // slots refused for the release of their slave
+	unable   int                   // slots whose slave cannot run the task
+	missing  offer.Abilities       // what the last of those lacks
 	example  [MaxConstraints]*slot // the first slot that each rule rejected
 }
 
@@ -41,7 +42,7 @@ func (c *Core) search(f *roleIndex, k *class, avoid []offer.SlaveID) (*slot, *al
 	}
 	x.c, x.f, x.k, x.driven, x.best, x.got = c, f, k, false, nil, nil
 	x.avoid, x.avoided = avoid, false
-	x.count, x.score, x.looked, x.good, x.unfit, x.old = 0, 0, 0, 0, 0, 0
+	x.count, x.score, x.looked, x.good, x.unfit, x.unable = 0, 0, 0, 0, 0, 0
 	if k.policy != Spread {
 		f.buildOrders(c)
 		if k.policy == Pack {
@@ -112,8 +113,9 @@ func (x *searcher) accepts(s *slot) bool {
 	}
 	k := x.k
 	x.looked++
-	if k.recent && s.old {
-		x.old++
+	if missing := s.support.Missing(k.needs); missing != 0 {
+		x.unable++
+		x.missing = missing
 		return false
 	}
 	for i, r := range k.rules {

@@ -8,6 +8,8 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/meros-project/meros/internal/core/poolcore"
+	"github.com/meros-project/meros/internal/proto/mesosjson"
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -19,12 +21,15 @@ type PoolSource interface {
 	SetPool(ctx context.Context, p pool.Pool) error
 	PlanPool(ctx context.Context, p pool.Pool) (pool.Plan, error)
 	DeletePool(ctx context.Context, name string, how pool.Removal) error
+	Prospects(ctx context.Context, role string) ([]poolcore.Prospect, error)
 }
 
-// Whoever sets a pool spends money and admits slaves, so even reading is for admins.
+// Whoever sets a pool spends money and admits slaves, so even reading is for admins. The types
+// show only what /slaves will show of their machines.
 func (h *handler) poolRoutes() []route {
 	return []route{
 		{pattern: "GET /pools", action: access.ManageMasters, serve: h.leading(h.listPools)},
+		{pattern: "GET /pool-types", action: access.ViewCluster, serve: h.leading(h.listPoolTypes)},
 		{pattern: "PUT /pools/{name}", action: access.ManageMasters, body: 2 * pool.MaxBytes, serve: h.leading(h.setPool)},
 		{pattern: "POST /pools/{name}/plan", action: access.ManageMasters, body: 2 * pool.MaxBytes, serve: h.leading(h.planPool)},
 		{pattern: "DELETE /pools/{name}", action: access.ManageMasters, serve: h.leading(h.deletePool)},
@@ -36,6 +41,20 @@ func (h *handler) listPools(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	pools, err := h.s.Pools.Pools(ctx)
 	answerPKI(w, map[string]any{"pools": pools}, err)
+}
+
+// listPoolTypes lets clients size a job for slaves that do not exist yet.
+func (h *handler) listPoolTypes(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
+	defer cancel()
+	prospects, err := h.s.Pools.Prospects(ctx, r.URL.Query().Get("role"))
+	types := []map[string]any{}
+	for _, p := range prospects {
+		types = append(types, map[string]any{"name": p.Slave.Hostname, "count": p.Count,
+			"resources": mesosjson.Amounts(p.Slave.Resources), "attributes": mesosjson.Attributes(p.Slave.Attributes),
+			"region": p.Slave.Domain.Region, "zone": p.Slave.Domain.Zone})
+	}
+	answerPKI(w, map[string]any{"types": types}, err)
 }
 
 func readPool(w http.ResponseWriter, r *http.Request) (p pool.Pool, ok bool) {

@@ -35,8 +35,9 @@ func (x *planCluster) Slave(n uint32) planner.Slave {
 	}
 	out.Degraded, out.VolumesOnly = s.condition >= message.Degraded, s.volumesOnly
 	out.Unfit = s.unfit() && out.Presence >= planner.Away
-	out.Filters = s.supports(message.FeatureFilter) || s.program == nil && s.state == slaveRecovering
-	out.Recent = s.supports(message.FeatureFiles) || s.program == nil && s.state == slaveRecovering
+	if s.program != nil || s.state != slaveRecovering { // until it is back, it may be able to do anything
+		out.Support = s.program.Support()
+	}
 	if s.program != nil {
 		out.Functions, out.Unlisted = s.program.Functions, s.program.Unlisted
 	}

@@ -14,6 +14,9 @@ import (
 // poolPruneAge replaces Config.PruneAge for the gone slaves of pools, which come and go by the thousand.
 const poolPruneAge = 24 * time.Hour
 
+// overheadSamples bounds the slaves outside pools whose tasks a survey reads.
+const overheadSamples = 8
+
 // reclaimedCode is the problem of a slave whose machine is about to be taken back.
 const reclaimedCode = "slave-reclaimed"
 
@@ -25,6 +28,8 @@ type Survey struct {
 	PoolSlaves []PoolSlave
 	// Recovering is true while some slaves have not registered with this leader.
 	Recovering bool
+	// Overhead is the least that tasks which run on every slave take of some slaves outside pools.
+	Overhead resource.Resources
 }
 
 // A PoolSlave is one slave of a Survey.
@@ -33,6 +38,8 @@ type PoolSlave struct {
 	Pool, Machine string
 	// Size is its resources without dynamic reservations.
 	Size resource.Resources
+	// Support is known while it is Present.
+	Support offer.Support
 	// Present is true while it is connected and answers, and Lost once it is unreachable.
 	Present, Lost bool
 	// Inactive is true if it is deactivated or drained, and Draining in the latter case.
@@ -42,6 +49,8 @@ type PoolSlave struct {
 	Unfit, Reclaimed bool
 	// Work counts its tasks, executors and operations, except tasks that run on every slave.
 	Work int
+	// Overhead is the scalars that tasks which run on every slave take.
+	Overhead resource.Resources
 	// Reserved is true if it has a persistent volume or a dynamic reservation.
 	Reserved bool
 }
@@ -51,17 +60,31 @@ type PoolSlave struct {
 func (c *Core) Survey(d time.Duration, known map[offer.SlaveID]bool) *Survey {
 	out := &Survey{Forecast: c.planner.Forecast(d), Recovering: c.counts.recovering > 0}
 	v := c.look()
+	sampled := 0
 	for n := uint32(1); n <= c.maxSlave; n++ {
-		if s := c.slaves.get(n); s != nil && s.state != slaveAbsent && s.state != slaveGone && (planner.InPool(&s.info) || known[s.info.ID]) {
-			out.PoolSlaves = append(out.PoolSlaves, v.poolSlave(s))
+		switch s := c.slaves.get(n); {
+		case s == nil || s.state == slaveAbsent || s.state == slaveGone:
+		case planner.InPool(&s.info) || known[s.info.ID]:
+			out.PoolSlaves = append(out.PoolSlaves, c.poolSlave(v, s))
+		case sampled < overheadSamples && s.offerable():
+			overhead := c.poolSlave(v, s).Overhead
+			if sampled > 0 {
+				overhead = overhead.Intersect(out.Overhead)
+			}
+			out.Overhead = overhead
+			sampled++
 		}
 	}
 	return out
 }
 
-func (v *viewData) poolSlave(s *slave) PoolSlave {
+func isPlainScalar(e resource.Resource) bool {
+	return e.Type == resource.ScalarType && !e.Reserved() && !e.Revocable
+}
+
+func (c *Core) poolSlave(v *viewData, s *slave) PoolSlave {
 	out := PoolSlave{ID: s.info.ID, Present: s.acceptsMessages() && !s.silent, Lost: s.state == slaveUnreachable, Inactive: s.inactive,
-		Draining: s.drain != nil, Unfit: s.unfit(), Work: len(s.executors) + len(s.orphans) + len(s.operations),
+		Support: s.program.Support(), Draining: s.drain != nil, Unfit: s.unfit(), Work: len(s.executors) + len(s.orphans) + len(s.operations),
 		Reclaimed: slices.ContainsFunc(s.problems, func(p offer.Problem) bool { return p.Code == reclaimedCode })}
 	for _, a := range s.info.Attributes {
 		switch a.Name {
@@ -81,6 +104,8 @@ func (v *viewData) poolSlave(s *slave) PoolSlave {
 		_, _, _, labels, _ := t.describe(&v.labels)
 		if !slices.ContainsFunc(labels, func(l resource.Label) bool { return l.Key == poolnames.EverySlave && l.Value == "true" }) {
 			out.Work++
+		} else if t.has(taskHolds) {
+			out.Overhead = out.Overhead.Add(c.tasks.resources.of(t.resources).Filter(isPlainScalar))
 		}
 	}
 	return out

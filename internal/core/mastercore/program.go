@@ -19,10 +19,22 @@ func (s *slave) supports(f message.Features) bool {
 	return s.program != nil && s.program.Features&f == f
 }
 
+// supportFor returns which of a framework's tasks the slave can run.
+func (s *slave) supportFor(f *offer.Framework) offer.Support {
+	support := s.program.Support()
+	if support.Missing(offer.Needs{User: f.User}) != 0 {
+		support.Lacks |= offer.AbilityFrameworkUser
+	}
+	return support
+}
+
 // boundedProgram returns p, or nil if it breaks the limits.
 func boundedProgram(p *message.Program) *message.Program {
 	const maxBuild = 32
-	if p == nil || len(p.Build) > maxBuild || p.Build != "" && offer.ValidateID("build", p.Build) != nil ||
+	if p == nil || len(p.Host.User) > offer.MaxID {
+		return nil
+	}
+	if len(p.Build) > maxBuild || p.Build != "" && offer.ValidateID("build", p.Build) != nil ||
 		len(p.Functions) > message.MaxFunctions || !slices.IsSorted(p.Functions) ||
 		slices.ContainsFunc(p.Functions, func(name string) bool { return len(name) > message.MaxFunctionBytes }) {
 		return nil

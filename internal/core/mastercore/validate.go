@@ -80,6 +80,9 @@ func (c *Core) validateTask(r *acceptState, t *offer.Task, size int, group *offe
 	if t.NeedsRecentSlave() && !r.s.supports(message.FeatureFiles) {
 		return invalid("files or warning: is set, but slave %s is of release 3 or older (allowed: on newer slaves)", r.s.info.ID)
 	}
+	if !r.s.supports(message.FeatureDeepOutputs) && t.Needs().Abilities&offer.AbilityDeepOutputs != 0 {
+		return invalid("outputs: have **, but slave %s is of release 4 or older (allowed: on newer slaves)", r.s.info.ID)
+	}
 	if err := offer.ValidateProcess(t); err != nil {
 		return invalid("%v", err)
 	}

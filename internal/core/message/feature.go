@@ -1,5 +1,7 @@
 package message
 
+import "github.com/meros-project/meros/offer"
+
 // Features is the set of capabilities that a slave announces in its Program. The bits travel on the
 // wire and are append-only.
 type Features uint64
@@ -11,4 +13,33 @@ const (
 	FeatureFilter
 	// FeatureFiles means that the slave transfers Task.Files, and sends the signal of Task.Warning.
 	FeatureFiles
+	// FeatureDeepOutputs means that the slave expands ** in the patterns of outputs.
+	FeatureDeepOutputs
+
+	// AllFeatures are those of this release, which real and simulated slaves announce. It stays last.
+	AllFeatures Features = 1<<iota - 1
 )
+
+// featureAbilities has the features on which placement depends.
+var featureAbilities = [...]struct {
+	feature Features
+	ability offer.Abilities
+}{
+	{FeatureFilter, offer.AbilityPrivate},
+	{FeatureFiles, offer.AbilityFiles},
+	{FeatureDeepOutputs, offer.AbilityDeepOutputs},
+}
+
+// Support returns which tasks the slave can run. A nil Program is a slave without any feature.
+func (p *Program) Support() offer.Support {
+	if p == nil {
+		p = &Program{}
+	}
+	support := p.Host
+	for _, x := range featureAbilities {
+		if p.Features&x.feature == 0 {
+			support.Lacks |= x.ability
+		}
+	}
+	return support
+}

@@ -30,6 +30,8 @@ type Program struct {
 	Functions []string // sorted
 	Unlisted  bool     // the functions exceed the limits, or are not known
 	Features  Features
+	// Host is what the slave's machine and settings rule out. Use Support, which adds the features.
+	Host offer.Support
 }
 
 // SlaveReregister announces a slave that has an id, to a new leader or after a lost connection. It travels in parts: each but the

@@ -65,8 +65,7 @@ type Slave struct {
 	Degraded     bool // it is chosen last
 	Unfit        bool // its self-check keeps work away for now
 	VolumesOnly  bool // it takes only units that need a volume
-	Filters      bool // it can run private tasks
-	Recent       bool // it can run tasks with files or a warning
+	Support      offer.Support
 	// Functions are those that it can run, sorted. If Unlisted is set it may have any.
 	Functions []string
 	Unlisted  bool

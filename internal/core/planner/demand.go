@@ -179,7 +179,7 @@ func (p *Planner) declare(f *offer.Framework, o *owner, spec *offer.Demand) {
 		p.remove(d)
 		d = nil
 	}
-	units, spread := compileUnits(spec)
+	units, spread := compileUnits(spec, f.User)
 	duration := spec.MaxDuration
 	switch times := p.cluster.Role(role).Times; {
 	case duration != 0:

@@ -31,6 +31,7 @@ const (
 	causeOverLimit
 	causeNoResource
 	causeUnfit
+	causeUnable
 )
 
 // An Obstacle is what keeps a demand from starting.
@@ -63,7 +64,7 @@ func (q *Entry) Obstacle() Obstacle {
 		return ObstaclePaused
 	case causeQuotaHeld, causeRecovering:
 		return ObstacleRecovery
-	case causeTooLarge, causeNoResource:
+	case causeTooLarge, causeNoResource, causeUnable:
 		return ObstacleSize
 	}
 	return ObstacleNone
@@ -140,12 +141,9 @@ func (p *Planner) sentence(d *demand, why cause, st *offer.DemandStatus) string 
 	case causeGranted:
 		return "is granted, and the framework has not answered yet"
 	case causeTooLarge:
-		if d.units[0].private {
-			what += ", a private service that needs a slave with service discovery,"
-		} else if d.units[0].recent {
-			what += ", which needs a slave newer than release 3,"
-		}
 		return fmt.Sprintf("is infeasible: %s (%s) would not fit the slaves that it may use even if they were empty", what, d.describeNext())
+	case causeUnable:
+		return fmt.Sprintf("is infeasible: %s (%s) needs %v", what, d.describeNext(), p.missingAbilities(d))
 	case causeNoResource:
 		return fmt.Sprintf("is infeasible: no slave has the resource %s, which %s (%s) needs", short(p.missingResource(d)), what, d.describeNext())
 	case causeOverLimit:

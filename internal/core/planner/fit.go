@@ -239,7 +239,7 @@ func (f *fit) tasksOn(u *unit, n uint32) (tasks int) {
 // suits reports whether a unit may ever go to a slave, resources aside.
 func (p *Planner) suits(d *demand, u *unit, n uint32, s *Slave) bool {
 	p.work += costAllows
-	return (u.slave == 0 || u.slave == n) && (!u.private || s.Filters) && (!u.recent || s.Recent) && u.rules.Pass(s.Slave) &&
+	return (u.slave == 0 || u.slave == n) && s.Support.Missing(u.needs) == 0 && u.rules.Pass(s.Slave) &&
 		u.prefer.allows(n, s) && (s.Presence != Open || p.alloc.Admits(d.client.Client, s.ID, u.resources))
 }
 

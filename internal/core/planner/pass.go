@@ -322,6 +322,8 @@ func (p *Planner) checkFeasible(d *demand) bool {
 		why = causeNoResource
 	} else if why == causeTooLarge && p.unfitSlaveSuits(d) {
 		why = causeUnfit
+	} else if why == causeTooLarge && p.missingAbilities(d) != 0 {
+		why = causeUnable
 	}
 	p.show(d, why, place{})
 	return false

@@ -56,6 +56,8 @@ type Planner struct {
 	report     report
 	pass       pass
 	work       int // done in this Run
+
+	supports supports
 }
 
 // Units of work, each about 20 ns, and how many one Run may use before it starts nothing new.

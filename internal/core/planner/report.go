@@ -157,7 +157,7 @@ func (p *Planner) show(d *demand, why cause, at place) {
 		p.describePlan(d.firstPlan(), &st)
 	case causeGranted:
 		st.State, st.Position, st.LastPosition = offer.DemandGranted, 0, 0
-	case causeTooLarge, causeOverLimit, causeNoResource:
+	case causeTooLarge, causeOverLimit, causeNoResource, causeUnable:
 		st.State = offer.DemandInfeasible
 	}
 	p.work += costFit

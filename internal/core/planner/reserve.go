@@ -64,7 +64,7 @@ func (p *Planner) covers(a, b *demand) bool {
 	x := &a.units[0]
 	for i := range b.units {
 		y := &b.units[i]
-		if x.slave != 0 && x.slave != y.slave || x.private && !y.private || x.recent && !y.recent ||
+		if x.slave != 0 && x.slave != y.slave || p.needsMore(x.needs, y.needs) ||
 			x.rules != nil && !slices.Equal(x.constraints, y.constraints) ||
 			!y.amounts.covers(&x.amounts) && !p.smallest.covers(&x.amounts) {
 			return false

@@ -121,11 +121,12 @@ func (t *Trial) Undo(mark int) {
 	t.undo = t.undo[:mark]
 }
 
-// Imagine adds an empty slave that can run any function, and returns its index.
-func (t *Trial) Imagine(s *offer.Slave) int {
+// Imagine adds a slave that has every function, of which only used is taken, and returns its index.
+func (t *Trial) Imagine(s *offer.Slave, support offer.Support, used resource.Resources) int {
+	room := minus(s.Resources, used)
 	i := len(t.slaves)
-	t.slaves = append(t.slaves, trialSlave{Slave: Slave{Slave: s, Presence: Open, Registered: true, Filters: true, Unlisted: true},
-		number: imagined + uint32(i), room: s.Resources, amounts: amountsOf(s.Resources)})
+	t.slaves = append(t.slaves, trialSlave{Slave: Slave{Slave: s, Presence: Open, Registered: true, Support: support, Unlisted: true},
+		number: imagined + uint32(i), room: room, amounts: amountsOf(room)})
 	t.undo = append(t.undo, func() { t.slaves = t.slaves[:i] })
 	return i
 }

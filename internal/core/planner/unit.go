@@ -18,8 +18,7 @@ type unit struct {
 	ports          int
 	slave          uint32 // the only one that will do; zero: any
 	scalars        bool   // it asks for nothing but scalars, whatever their reservation
-	private        bool   // only slaves that filter will do
-	recent         bool   // only recent slaves will do
+	needs          offer.Needs
 	roles          []string
 	constraints    []offer.Constraint
 	rules          *offer.Constraints
@@ -49,12 +48,12 @@ func scalarsOf(r resource.Resources) resource.Quantities {
 
 func exact(e resource.Resource) bool { return e.Reserved() || e.Volume != nil }
 
-func compileUnits(spec *offer.Demand) (units []unit, spread []spreadCount) {
+func compileUnits(spec *offer.Demand, user string) (units []unit, spread []spreadCount) {
 	units = make([]unit, len(spec.Units))
 	for i := range spec.Units {
 		from := &spec.Units[i]
 		u := unit{resources: from.Resources, amounts: amountsOf(from.Resources), count: from.Count, ports: from.Ports, roles: from.Roles,
-			constraints: from.Constraints, private: from.Private, recent: from.Recent, prefer: compilePreference(from)}
+			constraints: from.Constraints, needs: needsOf(from, user), prefer: compilePreference(from)}
 		u.scalars = u.ports == 0 && !slices.ContainsFunc(u.resources, func(e resource.Resource) bool {
 			return e.Type != resource.ScalarType || e.Revocable || exact(e)
 		})
@@ -90,7 +89,7 @@ func compileUnits(spec *offer.Demand) (units []unit, spread []spreadCount) {
 // sameUnits reports whether a plan for one list of units serves the other.
 func sameUnits(a, b []unit, counts bool) bool {
 	return slices.EqualFunc(a, b, func(x, y unit) bool {
-		return x.resources.Equal(y.resources) && x.ports == y.ports && x.slave == y.slave && x.private == y.private && x.recent == y.recent &&
+		return x.resources.Equal(y.resources) && x.ports == y.ports && x.slave == y.slave && x.needs == y.needs &&
 			slices.Equal(x.roles, y.roles) && slices.Equal(x.constraints, y.constraints) && slices.Equal(x.spread, y.spread) && x.prefer.same(&y.prefer) && (!counts || x.count == y.count)
 	})
 }

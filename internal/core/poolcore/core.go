@@ -14,6 +14,7 @@ import (
 	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // SurveyEvery is how often the shell sends Surveyed. That is the core's only clock.
@@ -153,6 +154,11 @@ type group struct {
 	limit                          string    // what last kept it from adding a machine
 	atLimit                        bool      // its maximum or its cost has done so in the last survey
 	stream                         stream
+
+	// overhead is what tasks that run on every slave take of a machine, once one has shown that to this leader.
+	overhead      resource.Resources
+	overheadKnown bool
+	supports      map[string]seenSupport // by type; looked up
 }
 
 func newGroup(def pool.Pool) *group {
@@ -315,6 +321,7 @@ func (c *Core) Set(now time.Time, def pool.Pool) ([]Effect, error) {
 func (p *group) redefine(def pool.Pool) {
 	p.def, p.Failures, p.Sizes, p.Deleting, p.rejected = def, 0, nil, false, failure{}
 	p.avoided = map[string]avoidance{}
+	p.supports = nil
 	p.listings.retryAt, p.creations.retryAt, p.deletions.retryAt = time.Time{}, time.Time{}, time.Time{}
 }
 

@@ -9,6 +9,8 @@
 //   - core.go: events, effects, and an operator's changes.
 //   - store.go: the stored format, and how a restore is noticed.
 //   - grow.go: which machines are added for which demands.
+//   - size.go: what a machine that does not exist yet is expected to have.
+//   - surplus.go: machines beyond a limit that was lowered.
 //   - spare.go: machines that are added ahead of work, and how long idle ones stay.
 //   - machine.go: when a machine has booted, has failed to, is idle and is removed.
 //   - provider.go: calls of the provider, their backoff, and what a listing proves.

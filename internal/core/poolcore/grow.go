@@ -41,6 +41,7 @@ type option struct {
 	*budget
 	pool.Type
 	template offer.Slave
+	overhead resource.Resources // what tasks that run on every slave will take of it
 }
 
 // budget is what a pool has, with the machines that a search has added.
@@ -89,8 +90,9 @@ func (c *Core) newSearch(pools []*group) *search {
 		s.budgets = append(s.budgets, b)
 		first := len(s.options)
 		for _, t := range p.def.Types {
-			s.options = append(s.options, &option{b, t, p.template(t)})
+			s.options = append(s.options, &option{budget: b, Type: t, template: p.template(t)})
 		}
+		s.leaveRoom(p, s.options[first:])
 		for _, m := range slices.Concat(p.machines, p.unclaimed) {
 			b.machines, b.cost, bySlave[m.slave().ID] = b.machines+1, b.cost+m.Price, m
 			if i := slices.IndexFunc(p.def.Types, func(t pool.Type) bool { return t.Name == m.Type }); i >= 0 && (m.Phase == creating || m.Phase == booting) {
@@ -121,29 +123,12 @@ func (c *Core) newSearch(pools []*group) *search {
 	return s
 }
 
-// size returns what a machine of a type has for work.
-func (p *group) size(t pool.Type) resource.Resources {
-	if learnt, err := resource.Parse(p.Sizes[t.Name]); err == nil && len(learnt) > 0 {
-		return learnt
-	}
-	size, _ := resource.Parse(t.Resources) // validated
-	if len(size.Ports()) == 0 {
-		size = size.Add(resource.Resources{resource.NewRanges(resource.Ports, resource.Range{Begin: 31000, End: 32000})})
-	}
-	return size
-}
-
-func (p *group) template(t pool.Type) offer.Slave {
-	attributes, _ := offer.ParseAttributes(attributesOf(p.def.Name, "new", t)) // validated
-	return offer.Slave{Resources: p.size(t), Attributes: attributes, Domain: offer.Domain{Region: t.Region, Zone: t.Zone}}
-}
-
 func (s *search) imagine(o *option) int {
 	slave := o.template
 	slave.Hostname = fmt.Sprint("new-", s.trial.Slaves())
 	slave.Attributes = slices.Clone(slave.Attributes)
 	slave.Attributes[1].Text = slave.Hostname // the machine's key
-	i := s.trial.Imagine(&slave)
+	i := s.trial.Imagine(&slave, o.p.supports[o.Name].Support, o.overhead)
 	s.types[i] = o
 	return i
 }

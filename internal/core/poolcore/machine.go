@@ -169,6 +169,8 @@ func (c *Core) updateMachines(p *group) {
 		}
 	}
 	c.learnSizes(p)
+	c.learnOverhead(p)
+	c.learnSupport(p)
 }
 
 func (c *Core) awaitSlave(p *group, m *machine) {
@@ -234,18 +236,15 @@ func isScalar(e resource.Resource) bool { return e.Type == resource.ScalarType }
 
 // due returns the running machines to remove, those that have been idle for longest first.
 func (c *Core) due(p *group) (list []*machine) {
-	staying := 0
-	for _, m := range p.machines {
-		if m.stays() {
-			staying++
-		}
-	}
+	surplus := p.surplus()
+	staying, _ := p.staying()
+	staying -= len(surplus)
 	idle := p.idleMachines()
 	for i, m := range idle {
 		switch {
-		case !m.stays():
+		case !m.stays(), surplus[m]:
 			list = append(list, m)
-		case p.Deleting, staying > p.def.Max, staying > p.def.Min && m.wantedFor == "" && c.now.Sub(m.idleSince) >= p.idleTime(len(idle)-i):
+		case p.Deleting, staying > p.def.Min && m.wantedFor == "" && c.now.Sub(m.idleSince) >= p.idleTime(len(idle)-i):
 			list = append(list, m)
 			staying--
 		}
@@ -255,12 +254,15 @@ func (c *Core) due(p *group) (list []*machine) {
 
 // shrink moves machines towards their removal.
 func (c *Core) shrink(p *group) {
+	surplus := p.surplus()
 	for _, m := range c.due(p) {
 		why := fmt.Sprintf("was idle for %v", c.now.Sub(m.idleSince).Round(time.Second))
 		if m.slave().Reclaimed {
 			why = "is being reclaimed"
 		} else if p.Deleting {
 			why = "its pool was deleted"
+		} else if surplus[m] {
+			why = overLimit
 		}
 		m.Deactivated = m.Deactivated || !m.slave().Inactive
 		c.enter(m, removing, why)
@@ -271,6 +273,8 @@ func (c *Core) shrink(p *group) {
 			c.remove(m)
 		case m.Phase == deleting:
 			c.finish(p, m)
+		case surplus[m] && !p.Deleting:
+			c.retire(m)
 		case m.Phase != running || !s.Present || s.Draining:
 		case p.Deleting:
 			c.operate(message.VerbDrain, s.ID)

@@ -33,10 +33,14 @@ func (c *Core) Statuses(now time.Time) []pool.Status {
 			st.Types = append(st.Types, ts)
 		}
 		idle := p.idleMachines()
+		surplus := p.surplus()
 		for _, m := range slices.Concat(p.machines, p.unclaimed) {
 			ms := pool.MachineStatus{Key: m.key, ID: m.ID, Type: m.Type, Slave: m.slave().ID, Created: m.Created.UTC(), Hours: c.hours(m),
 				Cost: c.hours(m) * m.Price, Added: m.Added}
 			ms.State, ms.Kept = c.describe(p, m, p.idleTime(len(idle)-slices.Index(idle, m)))
+			if surplus[m] && ms.State == pool.Busy {
+				ms.Kept += ", and takes no more because it " + overLimit
+			}
 			st.Machines, st.Hours, st.Cost, st.CostPerHour = append(st.Machines, ms), st.Hours+ms.Hours, st.Cost+ms.Cost, st.CostPerHour+m.Price
 		}
 		list = append(list, st)
@@ -86,6 +90,9 @@ func (p *group) failure(times int) failure {
 // ScaledToZero reports whether a pool has no slave by design, and would add one for waiting work.
 func (c *Core) ScaledToZero() bool {
 	return slices.ContainsFunc(c.pools, func(p *group) bool {
+		if p.def.Max == 0 {
+			return false
+		}
 		return p.def.Min == 0 && !p.Deleting && !p.paused() && p.failure(problemAfter).text == "" &&
 			slices.ContainsFunc(p.def.Types, func(t pool.Type) bool { return !c.now.Before(p.avoided[t.Name].until) }) &&
 			!slices.ContainsFunc(p.machines, func(m *machine) bool { return m.Phase == running && m.stays() })
@@ -102,7 +109,11 @@ func (c *Core) Problems() (list []offer.Problem) {
 		name := p.def.Name
 		if p.paused() {
 			add(name, offer.Problem{Code: "pool-paused", Message: c.stopped(p),
-				Advice: "Read a machine's boot log, and check that it reaches the masters. Setting the pool again resumes it."})
+				Advice: "Its machines were deleted. Read the boot log that the provider has kept (local: DIR/deleted.logs), and check that " +
+					"machines reach the masters. Setting the pool again resumes it."})
+		}
+		if problem, over := p.excess(); over {
+			add(name, problem)
 		}
 		if f := p.failure(problemAfter); f.text != "" {
 			add(name, offer.Problem{Code: "pool-provider", Since: f.since, Message: "gets an error from its provider: " + f.text,

@@ -41,7 +41,7 @@ func (c *codec) topology(v *offer.Topology) {
 }
 
 func (c *codec) unit(v *offer.Unit) {
-	o := c.open(11)
+	o := c.open(12)
 	c.resources(&v.Resources)
 	signed(c, &v.Ports)
 	signed(c, &v.Count)
@@ -53,6 +53,7 @@ func (c *codec) unit(v *offer.Unit) {
 	text(c, &v.Function)
 	c.flag(&v.Private)
 	c.flag(&v.Recent)
+	c.needs(&v.Needs)
 	c.shut(o)
 }
 

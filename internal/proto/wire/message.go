@@ -396,10 +396,11 @@ func DecodeRefusal(b []byte) (*offer.Refusal, error) {
 }
 
 func (c *codec) program(v *message.Program) {
-	o := c.open(4)
+	o := c.open(5)
 	text(c, &v.Build)
 	list(c, &v.Functions, text)
 	c.flag(&v.Unlisted)
 	number(c, &v.Features)
+	c.support(&v.Host)
 	c.shut(o)
 }

@@ -251,7 +251,7 @@ func (c *codec) slave(v *offer.Slave) {
 }
 
 func (c *codec) offer(v *offer.Offer) {
-	o := c.open(15)
+	o := c.open(16)
 	text(c, &v.ID)
 	text(c, &v.FrameworkID)
 	text(c, &v.SlaveID)
@@ -267,6 +267,7 @@ func (c *codec) offer(v *offer.Offer) {
 	list(c, &v.Units, signed)
 	text(c, &v.Build)
 	c.flag(&v.OldSlave)
+	c.support(&v.Support)
 	c.shut(o)
 }
 

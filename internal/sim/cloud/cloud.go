@@ -32,6 +32,8 @@ type Cloud struct {
 	// and Duds never start a slave.
 	Sizes      map[string]string
 	Full, Duds map[string]bool
+	// Support is what its slaves can run.
+	Support offer.Support
 	// Down fails every call. Mute carries out creations and deletions, and fails them all the same.
 	Down, Mute bool
 	// Lag is the age below which an instance is found only by a repeated Create or by its ID, and
@@ -113,11 +115,15 @@ func (c *Cloud) launch(r pool.Request, attributes []offer.Attribute) *Instance {
 	if !smaller {
 		size = r.Type.Resources
 	}
+	resources := resource.Must(size)
+	if resources.Scalar(resource.Disk) == 0 { // a slave measures it
+		resources = resources.Add(resource.Must("disk:10000"))
+	}
 	if !c.Duds[r.Type.Name] {
 		c.world.After(c.Boot, func() {
 			if !in.Machine.Ended {
 				in.Slave = c.world.Slaves()
-				c.world.AddSlave(sim.Machine{Resources: resource.Must(size), Attributes: attributes})
+				c.world.AddSlave(sim.Machine{Resources: resources, Attributes: attributes, Support: c.Support})
 			}
 		})
 	}

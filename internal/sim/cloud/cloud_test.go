@@ -300,7 +300,7 @@ func TestPool_MachineIsSmallerThanItsType(t *testing.T) {
 	r.pass(5 * time.Minute)
 	assert.Len(t, r.cloud.Instances, 1)
 	assert.Empty(t, r.cloud.Running())
-	assert.Equal(t, []pool.TypeStatus{{Name: "small", Resources: "cpus:3;mem:3000", Learnt: true}}, r.status().Types)
+	assert.Equal(t, []pool.TypeStatus{{Name: "small", Resources: "cpus:3;disk:10000;mem:3000", Learnt: true}}, r.status().Types)
 	r.says("no machine type of a pool can hold it")
 }
 

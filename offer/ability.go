@@ -1,0 +1,136 @@
+package offer
+
+import (
+	"math/bits"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Abilities is a set of things that a task may need and that only some slaves can do. The bits travel
+// on the wire and are append-only.
+type Abilities uint32
+
+// The abilities.
+const (
+	AbilityFiles         Abilities = 1 << iota // Task.Files, Warning and StopSignal
+	AbilityPrivate                             // private services; see ServiceAccess
+	AbilityDeepOutputs                         // ** in Files.Outputs
+	AbilityLimits                              // Task.Limits
+	AbilityImage                               // Task.Image
+	AbilityNetwork                             // any network but the host's
+	AbilityBridge                              // NetworkBridge
+	AbilityMounts                              // Task.Volumes, and persistent ones that are read-only or outside the sandbox
+	AbilityHostname                            // Task.Hostname
+	AbilityRoot                                // tasks of user 0
+	AbilitySwitchUser                          // tasks of a user other than the slave's
+	AbilityFrameworkUser                       // tasks of the framework's User
+)
+
+// abilityPhrases end the words "a slave", in the order of the bits.
+var abilityPhrases = [...]string{
+	"newer than release 3",
+	"with service discovery (for a private service)",
+	"newer than release 4 (for ** in an output)",
+	"with the cgroup isolator (for limits above the request)",
+	"with the image and namespace isolators (for an image)",
+	"with the namespace isolator (for its own network)",
+	"with a bridge (as from --bridge 172.30.0.0/16)",
+	"with the namespace isolator (to mount volumes)",
+	"with the namespace isolator (for its own host name)",
+	"that lets tasks run as root (--allow-root-tasks)",
+	"that runs as root or as the task's user",
+	"that may run tasks as the framework's user",
+}
+
+// String describes a slave that has the abilities, as in "a slave newer than release 3".
+func (a Abilities) String() string {
+	var phrases []string
+	for i, phrase := range abilityPhrases {
+		if a&(1<<i) != 0 {
+			phrases = append(phrases, phrase)
+		}
+	}
+	if bits.Len32(uint32(a)) > len(abilityPhrases) {
+		phrases = append(phrases, "with abilities of a later release")
+	}
+	if len(phrases) == 0 {
+		return "any slave"
+	}
+	return "a slave " + strings.Join(phrases, " and ")
+}
+
+// Needs is what a task asks of its slave, apart from resources. Get it from Task.Needs.
+type Needs struct {
+	Abilities Abilities `json:",omitzero"`
+	// User is the account on the slave's host that the task names; empty means none.
+	User string `json:",omitzero"`
+}
+
+// Support says which tasks a slave can run. It lists what the slave is known to lack, so the zero
+// value allows every task. Slaves of release 4 or older do not report their isolators or users.
+type Support struct {
+	Lacks Abilities `json:",omitzero"`
+	// UID and User are the slave's own account, if it lacks AbilitySwitchUser.
+	UID  uint32 `json:",omitzero"`
+	User string `json:",omitzero"`
+}
+
+// Missing returns the abilities that the slave lacks for a task. Zero means that it can run it.
+func (s Support) Missing(n Needs) Abilities {
+	missing := s.Lacks & n.Abilities
+	if n.User == "" {
+		return missing
+	}
+	if n.User == "root" || n.User == "0" {
+		missing |= s.Lacks & AbilityRoot
+	}
+	if s.Lacks&AbilitySwitchUser != 0 && !s.isOwnUser(n.User) {
+		missing |= AbilitySwitchUser
+	}
+	return missing
+}
+
+func (s Support) isOwnUser(name string) bool {
+	return strings.TrimPrefix(name, "~") == s.User || name == strconv.FormatUint(uint64(s.UID), 10)
+}
+
+// Needs returns what the task asks of its slave. Put it into Unit.Needs, and check plain offers with
+// Support.Missing.
+func (t *Task) Needs() Needs {
+	container := t.Executor
+	if container == nil {
+		container = &Executor{Command: t.Command, Function: t.Function, Image: t.Image, Network: t.Network,
+			Volumes: t.Volumes, Hostname: t.Hostname}
+	}
+	var n Needs
+	need := func(a Abilities, needed bool) {
+		if needed {
+			n.Abilities |= a
+		}
+	}
+	need(AbilityFiles, t.NeedsRecentSlave() || t.StopSignal != 0)
+	need(AbilityPrivate, t.Private())
+	need(AbilityDeepOutputs, t.Files != nil && slices.ContainsFunc(t.Files.Outputs, isDeepPattern))
+	// A function's limits only lift those that its requests imply.
+	need(AbilityLimits, len(t.Limits) > 0 && container.Function == "")
+	need(AbilityImage, container.Image != nil)
+	need(AbilityNetwork, container.Network != NetworkHost)
+	need(AbilityBridge, container.Network == NetworkBridge)
+	need(AbilityMounts, len(container.Volumes) > 0)
+	need(AbilityHostname, container.Hostname != "")
+	for i := range t.Resources {
+		if v := t.Resources[i].Volume; v != nil {
+			need(AbilityMounts, v.ReadOnly || strings.HasPrefix(v.ContainerPath, "/"))
+		}
+	}
+	if container.Image == nil { // an image has users of its own
+		if container.Command != nil {
+			n.User = container.Command.User
+		}
+		need(AbilityFrameworkUser, n.User == "")
+	}
+	return n
+}
+
+func isDeepPattern(pattern string) bool { return strings.Contains("/"+pattern+"/", "/**/") }
