@@ -75,9 +75,9 @@ func TestPool_Local(t *testing.T) {
 	awaitPage(t, fmt.Sprintf("http://%s/ui/log?framework=%s&id=%s&file=stdout&before=100", at[0], ended[0].Framework, ended[0].ID), "attempt 1")
 
 	// The machines of a temporary cluster end with it, which folder checks.
-	// No slave shows the size of a whole one, so --cpus must give it.
-	u.fails("give its --cpus", on("submit", "--exclusive", "--on", "burst=yes", "--", "true")...)
-	u.must(on("submit", "--id", "long", "--exclusive", "--cpus", "2", "--mem", "64", "--", "sleep", "1000")...)
+	// If neither a slave nor a type shows the size of a whole one, --cpus must give it.
+	u.fails("give its --cpus", on("submit", "--exclusive", "--on", "burst=no", "--", "true")...)
+	u.must(on("submit", "--id", "long", "--exclusive", "--on", "meros.pool=burst", "--mem", "64", "--", "sleep", "1000")...)
 	u.awaitPrinted(t, "busy", on("pool")...)
 	dev.signal(os.Interrupt)
 	require.Zero(t, dev.exit())

@@ -34,6 +34,9 @@ func roomOn(s *client.Slave, t *core.Task) int {
 			most = int(min(float64(most), math.Floor(s.Resources.Scalar(q.Name)/q.Amount.Float()+1e-6)))
 		}
 	}
+	if most == 0 {
+		return 0
+	}
 	for _, c := range t.Constraints {
 		value, known := fieldOf(s, c.Field)
 		switch c.Op {

@@ -51,6 +51,8 @@ func (f *fakeLauncher) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, `{"name": "ann", "default_user": "~mapped"}`)
 	case r.URL.Path == launcherPath+job.OwnPath:
 		_ = json.NewEncoder(w).Encode(f.jobs[0])
+	case path == "/pool-types": // as a master of release 4
+		http.NotFound(w, r)
 	case path == "/slaves":
 		_ = json.NewEncoder(w).Encode(map[string]any{"slaves": f.slaves})
 	case r.Method == http.MethodPost && path == "":

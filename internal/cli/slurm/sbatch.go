@@ -250,7 +250,7 @@ func (c *call) submit(b *batchJob) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	slaves, err := c.slaves()
+	slaves, err := c.slavesFor(b.options.last("account"), me)
 	if err != nil {
 		return "", err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -148,10 +149,12 @@ func partitionsOf(slaves []client.Slave) (all []string) {
 	return append([]string{everySlave}, slices.DeleteFunc(all, func(name string) bool { return name == everySlave })...)
 }
 
-// slaves lists those that are not gone.
-func (c *call) slaves() ([]client.Slave, error) {
-	slaves, err := c.master.Slaves(c.ctx)
-	return slices.DeleteFunc(slaves, func(s client.Slave) bool { return s.State == "gone" }), err
+// slaves lists those that are not gone, and those that pools would add.
+func (c *call) slaves() ([]client.Slave, error) { return jobclient.Nodes(c.ctx, c.master, "") }
+
+// slavesFor is slaves, without the pools that add nothing for a job's account.
+func (c *call) slavesFor(account string, me cmdutil.Whoami) ([]client.Slave, error) {
+	return jobclient.Nodes(c.ctx, c.master, cmp.Or(account, me.DefaultRole, resource.AnyRole))
 }
 
 // A layout is a job's share of each of its nodes.
@@ -169,7 +172,7 @@ func (s shape) arrange(slaves []client.Slave) (l layout, err error) {
 		}
 	}
 	for _, host := range s.hosts {
-		if !slices.ContainsFunc(slaves, func(s client.Slave) bool { return s.Hostname == host }) {
+		if !slices.ContainsFunc(slaves, func(s client.Slave) bool { return s.Hostname == host && s.State != jobclient.StateOnDemand }) {
 			return l, fmt.Errorf("--nodelist: no slave has the host name %.80q; sinfo lists them", host)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -65,6 +66,8 @@ func (g *nodeGroup) state() state {
 	switch used := s.Used.Scalar(resource.CPUs); {
 	case len(g.slaves) == 0:
 		return state{"n/a", "n/a"}
+	case s.State == jobclient.StateOnDemand:
+		return state{"idle~", "idle~"} // as Slurm shows a node that is powered down
 	case s.State == "unreachable":
 		return state{"down", "down"}
 	case s.State != "connected":
@@ -82,6 +85,9 @@ func (g *nodeGroup) state() state {
 }
 
 func available(s *client.Slave) bool {
+	if s.State == jobclient.StateOnDemand {
+		return true
+	}
 	return s.State == "connected" && !s.Draining && !s.Drained && !s.Deactivated
 }
 
@@ -227,7 +233,7 @@ func sinfo(c *call) error {
 					}
 				}
 				if r.has("Node") {
-					key += p.partition + string(s.ID)
+					key += p.partition + string(s.ID) + s.Hostname
 				}
 				if line := byKey[key]; line == nil {
 					lines, byKey[key] = append(lines, one), one

@@ -50,7 +50,10 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 	}
 	var me cmdutil.Whoami
 	err = c.connect(changeWait, func() error {
-		slaves, err := c.slaves()
+		if me, err = c.whoami(); err != nil {
+			return err
+		}
+		slaves, err := c.slavesFor(r.last("account"), me)
 		if err != nil {
 			return err
 		}
@@ -58,8 +61,7 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 			return err
 		}
 		s.memoryPerCPU = cmp.Or(s.memoryPerCPU, s.defaultMemory(slaves))
-		me, err = c.whoami()
-		return err
+		return nil
 	})
 	if err != nil {
 		return err

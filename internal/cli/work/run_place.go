@@ -86,7 +86,7 @@ func (f *runFlags) takeWholeSlave(cmd *cobra.Command, c *client.Client, spec *la
 	if !f.exclusive {
 		return nil
 	}
-	slaves, err := c.Slaves(cmd.Context())
+	slaves, err := jobclient.Nodes(cmd.Context(), c, f.role)
 	if err != nil {
 		return fmt.Errorf("--exclusive: list the slaves to learn their size: %w", err)
 	}
@@ -112,7 +112,7 @@ func (f *runFlags) takeWholeSlave(cmd *cobra.Command, c *client.Client, spec *la
 func (f *runFlags) warnOfNoRoom(cmd *cobra.Command, c *client.Client, id string, spec *launcher.Task) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Second)
 	defer cancel()
-	slaves, err := c.Slaves(ctx)
+	slaves, err := jobclient.Nodes(ctx, c, f.role)
 	room := jobclient.Room(slaves, spec)
 	if err != nil || room >= f.together() {
 		return

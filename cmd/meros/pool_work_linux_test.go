@@ -1,0 +1,53 @@
+package main
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/master/pool/local"
+)
+
+// An empty pool, whose type names no disk, serves jobs with files, disk and Slurm's shapes.
+func TestPool_ServesFilesAndSbatch(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	dir, at, bin := folder(t), reservePorts(t, 1), t.TempDir()
+	machines := local.Provider{Dir: filepath.Join(dir, "pool"), Command: []string{binary}}
+	t.Cleanup(func() { require.NoError(t, machines.DeleteAll(context.Background())) })
+	startNode(t, dir, "master", "master", "--listen", at[0], "--work-dir", filepath.Join(dir, "master"), "--pool-local", machines.Dir)
+	u := fileUser{newUser(t), t.TempDir()}
+	u.env = append(u.env, "MEROS_MASTER="+at[0], "PATH="+bin+":"+os.Getenv("PATH"))
+	u.must("slurm", "install", bin)
+	setPool := func(most string) error {
+		_, err := u.try("pool", "set", writeTempFile(t, `{"name": "p", "provider": "local", "max": `+most+`, "idle_time": "1h",
+			"types": [{"name": "s", "resources": "cpus:2;mem:4096", "price": 1, "attributes": "partition:cloud"}]}`))
+		return err
+	}
+	testenv.Eventually(t, "the pool is set", func() bool { return setPool("2") == nil })
+	shape := func(options string) string { return u.sh(true, "sbatch --test-only --wrap true "+options) }
+
+	require.Equal(t, "cloud 2 idle~\n", u.sh(true, "sinfo -h -o '%R %D %t'"))
+	require.Contains(t, shape("--exclusive"), "2 processors on 1 nodes")
+	require.Contains(t, shape("-n 4 --mem-per-cpu 100"), "4 processors on 2 nodes")
+
+	startNode(t, dir, "head", "slave", "--master", at[0], "--listen", "127.0.0.1:0", "--work-dir", filepath.Join(dir, "head"),
+		"--resources", "cpus:1;mem:8000", "--attributes", "partition:head", "--hostname", "head", "--isolation", "process")
+	u.awaitPrinted(t, "head", "slaves")
+	require.Contains(t, shape("-p cloud"), "1 processors on 1 nodes")
+	require.Contains(t, shape("-c 2"), "2 processors on 1 nodes")
+
+	u.must("submit", "--wait", "--cpus", "2", "--disk", "100", "--out", "o", "--", "touch", "o")
+	for _, options := range []string{"-n 4 --mem-per-cpu 100", "--exclusive", "-p cloud", "-c 2"} {
+		u.sh(true, "timeout 60 sbatch -W -D / -o /dev/null --wrap true "+options)
+	}
+
+	u.must("submit", "--id", "bridged", "--network", "bridge", "--", "true")
+	u.awaitPrinted(t, "with a bridge", "batch", "show", "bridged")
+	require.NoError(t, setPool("0"))
+	u.awaitPrinted(t, noMachines, "pool", "--json")
+}
