@@ -56,7 +56,7 @@ func (q *Queue) takeTurn() bool {
 	if !q.passed(due) {
 		return false
 	}
-	q.requests.pacing.since = due
+	q.requests.pacing = pacing{since: due, lastWait: q.clock}
 	return true
 }
 
