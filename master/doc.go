@@ -47,6 +47,7 @@
 //   - access_conns.go: whether a slave may register, and a framework subscribe or launch; which
 //     connections a new policy closes.
 //   - rate_limit.go: whose messages are delayed for exceeding a rate limit.
+//   - flow_control.go: who is slowed, and what is left out, while a peer is far behind.
 //   - access_caps.go: how many connections, answers and service names a tenant may have.
 //   - access_frameworks.go: how many frameworks and how much store space a tenant may have; who may
 //     reserve.
@@ -78,6 +79,7 @@
 //   - problems.go: which problems a master reports of itself.
 //   - problem_peers.go: when another master counts as unreachable.
 //   - store_problems.go: when a store counts as nearly full.
+//   - connection_problems.go: when a connection that keeps breaking is a problem.
 //   - problem_list.go: the list of problems with and without a leader; who sees which.
 //   - explain.go: how much of the leader's time explain requests may take.
 //   - record.go: recording a leader's input for replay; it stops if the disk cannot keep up.

@@ -67,6 +67,7 @@
 //     a refusal.
 //   - declare.go: what a demand contains, and which constraints it cannot express.
 //   - grant.go: when a grant is used or declined.
+//   - accept_size.go: how many bytes of large tasks one accept takes.
 //   - offers.go: how long plain offers are gathered; rescinded offers, and slaves in maintenance.
 //   - suppress.go: how long offers are declined; when they are suppressed and revived.
 //   - run.go: one matching run; at its end every offer is accepted or declined.
