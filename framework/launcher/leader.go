@@ -187,6 +187,10 @@ func (ld *leader) perform(effects []queue.Effect) {
 // storeEvent returns a callback that gives the store's answer to the queue, or ends the session.
 func (ld *leader) storeEvent(doing string, event func(queue.StoreResult) queue.Event) func(error) {
 	return ld.fromStore(func(err error) {
+		if _, conflict := errors.AsType[*store.Conflict](err); conflict {
+			ld.step(event(queue.Conflict))
+			return
+		}
 		switch leadership.Classify(err) {
 		case leadership.OK:
 			ld.step(event(queue.OK))

@@ -18,6 +18,7 @@
 //     an unreachable, gone or pruned slave may return.
 //   - preempt.go: which preempt modes a role may have.
 //   - ids.go: the form of IDs, and why none is used twice.
+//   - store_prefix.go: a change may keep the start of the stored value.
 //   - store.go: framework stores: when a commit is too large; how a deposed instance is fenced;
 //     commits in parts.
 //   - item.go: the versioned table of items: its conditional writes and its limits.

@@ -22,10 +22,13 @@ const TenantLevel = 7
 // ObjectLevel adds the objects of controllers to the access policy, and a drain's Finish.
 const ObjectLevel = 8
 
+// prefixLevel adds changes of a store that keep the start of a value; see package keptprefix.
+const prefixLevel = 9
+
 // newestOp has the newest kind of command of each level. A kind beyond all of them is never
 // written.
 var newestOp = [...]OpKind{OldestLevel: OpSetLevel, preemptLevel: OpSetPreempt, itemLevel: OpChangeItems, TenantLevel: OpChangeItems,
-	ObjectLevel: OpChangeItems}
+	ObjectLevel: OpChangeItems, prefixLevel: OpChangeItems}
 
 // NewestLevel is the highest level that this build understands.
 const NewestLevel = uint32(len(newestOp) - 1)

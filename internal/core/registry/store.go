@@ -228,6 +228,9 @@ func (s *State) unstage(st *store) {
 }
 
 func (s *State) commit(st *store, changes []keyvalue.Change, op *CommitStore) keyvalue.Outcome {
+	if s.header.Level >= prefixLevel {
+		changes = st.expandPrefixes(changes)
+	}
 	if bad := keyvalue.Check(changes); bad != nil {
 		return keyvalue.Outcome{Reason: bad.Reason}
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/framework/internal/sparse"
@@ -132,33 +133,52 @@ func codeJSON[T any](v *T, c *coder) {
 	}
 }
 
-func (j *record) encode() []byte {
+func (j *record) encode() []byte { return joinParts(j.encodeParts()) }
+
+// encodeParts returns the record's encoding in three parts, without copying its input.
+func (j *record) encodeParts() (head, input, tail []byte) {
 	size := 32
-	if !j.isMember() {
-		size += len(j.data)
-	}
 	if j.run != nil {
 		size += 64 + len(j.id)
 		if len(j.run.ends) > 0 {
 			size += len(j.run.ends[0].Data)
 		}
 	}
+	if !j.isMember() {
+		input = j.data
+	}
+	if len(input) < minKeptPrefix {
+		size += len(input) // for joinParts
+	}
 	c, template := newWriter(size), j.template.number
-	j.code(c, &template)
+	j.codeHead(c, &template)
+	c.length(len(input))
+	inputAt := len(c.buf)
+	j.codeTail(c)
 	j.appendExtra(c)
-	return c.buf
+	return c.buf[:inputAt], input, c.buf[inputAt:]
 }
 
-func (j *record) code(c *coder, template *uint64) {
+// joinParts uses up the results of encodeParts, whose head and tail are neighbours in one buffer.
+func joinParts(head, input, tail []byte) []byte {
+	return slices.Insert(head[:len(head)+len(tail)], len(head), input...)
+}
+
+// readFields undoes encode, except for appendExtra.
+func (j *record) readFields(c *coder, template *uint64) {
+	j.codeHead(c, template)
+	c.bytes(&j.data)
+	j.codeTail(c)
+}
+
+func (j *record) codeHead(c *coder, template *uint64) {
 	number(c, &j.seq)
 	number(c, &j.submitted)
 	number(c, template)
 	c.flags(&j.tied)
-	if j.isMember() { // never while reading, since the options come later
-		c.bytes(new([]byte))
-	} else {
-		c.bytes(&j.data)
-	}
+}
+
+func (j *record) codeTail(c *coder) {
 	optional(c, &j.options, (*options).code)
 	optional(c, &j.run, (*run).code)
 }

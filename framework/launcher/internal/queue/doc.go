@@ -53,6 +53,7 @@
 //	array.go               the members of arrays
 //	periodic.go            periodic jobs; overlap.go keeps their runs apart
 //	journal.go             group commit, and a full store
+//	record_change.go       later writes of a record leave out its input
 //	number.go              the numbers of jobs, and their own tokens
 //	retention.go           expiry
 //	clock.go               running time, and a clock that is set

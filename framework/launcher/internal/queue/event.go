@@ -53,11 +53,12 @@ func (Tick) event()        {}
 // session, and the Queue with it.
 type StoreResult uint8
 
-// The results. After Full and Busy nothing was written.
+// The results. After all but OK, nothing was written.
 const (
 	OK StoreResult = iota
 	Full
 	Busy
+	Conflict
 )
 
 // An Effect is something that a Queue wants done.

@@ -41,6 +41,8 @@ type journal struct {
 	prompt   bool      // the next commit must not wait, although no entry may be urgent
 	full     bool      // the store refuses even the records of accepted jobs
 	reserved int       // tasks; it only grows, so that the padding is not rewritten all the time
+
+	wholeUntil time.Time // until then, no write leaves out an input
 }
 
 // An entry is a job to be written, or else a setting.
@@ -210,19 +212,20 @@ func (q *Queue) takeEntries(b *batch) {
 			add(keyvalue.Change{Key: t.key(), Value: c.buf})
 		}
 		j.commit, j.position = w.commits, 0
-		c := keyvalue.Change{Key: jobPrefix + j.id, Value: j.encode()}
+		c, size := q.changeFor(j)
 		add(c)
+		bytes += size - len(c.Value) // the limit of a commit is on whole values
 		var final int32
 		if j.finished() {
-			final = j.storedSize(c.Key, c.Value)
+			final = j.storedSize(len(c.Key) + size)
 		}
 		b.jobs, b.final, b.fresh = append(b.jobs, j), append(b.final, final), b.fresh || j.provisional
 	}
 }
 
 // storedSize is the room that a record takes, with its share of its template.
-func (j *record) storedSize(key string, value []byte) int32 {
-	n := len(key) + len(value) + entryOverhead
+func (j *record) storedSize(keyAndValue int) int32 {
+	n := keyAndValue + entryOverhead
 	if t := j.template; t != nil {
 		n += (len(t.text) + entryOverhead) / max(t.refs, 1)
 	}
@@ -257,6 +260,14 @@ func (q *Queue) committed(result StoreResult) {
 		if q.limits.keys[k.limit.Key] == k {
 			q.markKeyDirty(k)
 		}
+	}
+	for _, j := range b.jobs {
+		j.storedHead = 0
+	}
+	if result == Conflict && !q.clock.Before(w.wholeUntil) {
+		w.wholeUntil = q.clock.Add(wholeRecordsFor)
+		w.prompt = true
+		return
 	}
 	if result == Full && q.refuseProvisional() {
 		w.prompt = true

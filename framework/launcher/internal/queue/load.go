@@ -112,7 +112,7 @@ func (q *Queue) decodeEntries(entries []keyvalue.Entry) ([]*record, error) {
 	for i, f := range found {
 		jobs[i] = f.job
 		if f.job.finished() {
-			f.job.bytes += f.job.storedSize("", nil)
+			f.job.bytes += f.job.storedSize(0)
 		}
 	}
 	for _, j := range jobs {
@@ -175,7 +175,7 @@ func (q *Queue) decodeRecord(id string, value []byte, templates map[uint64]*temp
 		j = &record{id: id}
 		var number uint64
 		err = decode(value, func(c *coder) {
-			j.code(c, &number)
+			j.readFields(c, &number)
 			j.readExtra(c)
 		})
 		j.template = templates[number]

@@ -78,6 +78,7 @@ type record struct {
 
 	provisional bool   // it is not stored yet, and a full store may refuse it
 	refused     bool   // the store had no room for it
+	storedHead  uint32 // the checksum of what precedes a large input in the store; 0 if unknown
 	position    uint64 // in the journal, until it is being written; else 0
 	commit      uint64 // the last commit that it was put in
 

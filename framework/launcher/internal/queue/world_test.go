@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/keptprefix"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/keyvalue"
 	"github.com/meros-project/meros/offer/resource"
@@ -32,6 +33,8 @@ type world struct {
 	slowStore bool // commits wait for finishCommit
 	limit     int  // if not zero, commits that leave more bytes than this are refused
 	storeFull bool // commits that write are refused
+	oldStore  bool // commits that keep a prefix are refused
+	written   int  // bytes of the values in all commits
 
 	total    int // cpus
 	cpus     int // that are free
@@ -230,6 +233,10 @@ func (w *world) finishCommit() {
 		w.step(Committed{Full})
 		return
 	}
+	if w.oldStore && slices.ContainsFunc(c.Changes, func(c keyvalue.Change) bool { return c.If != keyvalue.Any }) {
+		w.step(Committed{Conflict})
+		return
+	}
 	before := maps.Clone(w.store)
 	if w.apply(c); w.limit > 0 && w.storedBytes() > w.limit {
 		w.store = before
@@ -248,6 +255,12 @@ func (w *world) storedBytes() (n int) {
 
 func (w *world) apply(c *Commit) {
 	for _, change := range c.Changes {
+		w.written += len(change.Value)
+		if change.If != keyvalue.Any {
+			prefix, ok := keptprefix.Of(w.store[change.Key], uint64(change.If))
+			require.True(w.t, ok, change.Key)
+			change.Value = slices.Concat(prefix, change.Value)
+		}
 		if w.store[change.Key] = change.Value; change.Delete {
 			delete(w.store, change.Key)
 		}
