@@ -80,12 +80,13 @@ func (f *Function[In, Out]) startChild(ctx context.Context, a *attempt, key stri
 	if len(f.after) > 0 {
 		return nil, Permanent(fmt.Errorf("it is to run after %q (allowed: no After for a child); wait in the parent, and then start it", f.after[0]))
 	}
-	input, err := storeInput(ctx, nil, &in, MaxChildInput)
+	data, err := f.storeInput(ctx, nil, &in, MaxChildInput)
 	if errors.Is(err, ErrBadInput) {
 		return nil, Permanent(err)
 	} else if err != nil { // the attempt has ended while it waited for the file store
 		return nil, err
 	}
+	input := data.input()
 	digest := envelope.Digest(f.def.name, input)
 	if err := a.acceptStored(ctx, key, f.def.name, input, digest); err != nil {
 		return nil, err
@@ -94,7 +95,7 @@ func (f *Function[In, Out]) startChild(ctx context.Context, a *attempt, key stri
 		return known, err
 	}
 	id := envelope.ChildID(a.jobID(), key)
-	t, err := f.task(id, input, in)
+	t, err := f.task(id, data.bytes, in)
 	if err != nil {
 		return nil, Permanent(err)
 	}

@@ -2,7 +2,6 @@ package task
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -155,25 +154,13 @@ func loadValue(ctx context.Context, l *launcher.Launcher, data []byte) ([]byte, 
 	return c.ReadAll(ctx, offer.FileRef(data))
 }
 
-// storeInput encodes an input of any allowed size.
-func storeInput(ctx context.Context, l *launcher.Launcher, in any, limit int) ([]byte, error) {
-	input, err := json.Marshal(in)
-	if err != nil {
-		return nil, fmt.Errorf("%w: cannot encode it as JSON: %w", ErrBadInput, err)
-	}
-	if input, err = storeValue(ctx, l, input, limit); err != nil && ctx.Err() == nil {
-		return nil, fmt.Errorf("%w: it %w", ErrBadInput, err)
-	}
-	return input, err
-}
-
 // storedTask is Task for an input of any allowed size.
 func (f *Function[In, Out]) storedTask(ctx context.Context, l *launcher.Launcher, id string, in In) (launcher.Task, error) {
-	input, err := storeInput(ctx, l, &in, MaxInput)
+	data, err := f.storeInput(ctx, l, &in, MaxInput)
 	if err != nil {
 		return launcher.Task{}, f.wrap(id, err)
 	}
-	return f.task(id, input, in)
+	return f.task(id, data.bytes, in)
 }
 
 // spillWait is how long a result that could also stay inline waits for the file store.

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
@@ -204,26 +203,18 @@ func (f *Function[In, Out]) Wait(ctx context.Context, l *launcher.Launcher, id s
 // which you can put in a group or a batch. It has no headers, and no middleware sees its submission.
 // Its input has at most MaxInput. Decode its outcome with Wait or Result.
 func (f *Function[In, Out]) Task(id string, in In) (launcher.Task, error) {
-	input, err := encodeInput(&in, MaxInput)
+	data, err := f.encodeInput(&in)
+	if err == nil && len(data.input()) > MaxInput {
+		err = fmt.Errorf("%w: it has %d bytes of JSON (allowed: at most %d); store it elsewhere and pass its path or URL",
+			ErrBadInput, len(data.input()), MaxInput)
+	}
 	if err != nil {
 		return launcher.Task{}, f.wrap(id, err)
 	}
-	return f.task(id, input, in)
+	return f.task(id, data.bytes, in)
 }
 
-func encodeInput(in any, limit int) ([]byte, error) {
-	input, err := json.Marshal(in)
-	if err != nil {
-		return nil, fmt.Errorf("%w: cannot encode it as JSON: %w", ErrBadInput, err)
-	}
-	if len(input) > limit {
-		return nil, fmt.Errorf("%w: it has %d bytes of JSON (allowed: at most %d); store it elsewhere and pass its path or URL",
-			ErrBadInput, len(input), limit)
-	}
-	return input, nil
-}
-
-func (f *Function[In, Out]) task(id string, input []byte, in In) (launcher.Task, error) {
+func (f *Function[In, Out]) task(id string, data []byte, in In) (launcher.Task, error) {
 	o := &f.options
 	if err := o.Validate(); err != nil {
 		return launcher.Task{}, err
@@ -246,10 +237,9 @@ func (f *Function[In, Out]) task(id string, input []byte, in In) (launcher.Task,
 		}
 	}
 	if o.Warm {
-		// A task cannot have both a Function and an Executor, so the name travels with the input.
-		t.Task.Executor, t.Task.Data = f.worker, warmcall.Join(f.def.name, input)
+		t.Task.Executor, t.Task.Data = f.worker, data
 	} else {
-		t.Task.Function, t.Task.Data = f.def.name, input
+		t.Task.Function, t.Task.Data = f.def.name, data
 	}
 	return t, nil
 }

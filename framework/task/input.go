@@ -1,0 +1,52 @@
+package task
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/meros-project/meros/framework/internal/warmcall"
+	"github.com/meros-project/meros/framework/launcher"
+)
+
+// A callData is the Data of a call's task. Its input is encoded straight into it, which saves a copy.
+type callData struct {
+	bytes   []byte
+	inputAt int
+}
+
+func (d *callData) Write(p []byte) (int, error) {
+	d.bytes = append(d.bytes, p...)
+	return len(p), nil
+}
+
+func (d *callData) input() []byte { return d.bytes[d.inputAt:] }
+
+func (f *Function[In, Out]) encodeInput(in *In) (*callData, error) {
+	d := new(callData)
+	if f.options.Warm { // a task cannot have both a Function and an Executor, so the name travels with the input
+		d.bytes = warmcall.Join(f.def.name, nil)
+		d.inputAt = len(d.bytes)
+	}
+	if err := json.NewEncoder(d).Encode(in); err != nil {
+		return nil, fmt.Errorf("%w: cannot encode it as JSON: %w", ErrBadInput, err)
+	}
+	d.bytes = bytes.TrimSuffix(d.bytes, []byte{'\n'})
+	return d, nil
+}
+
+// storeInput is encodeInput, but moves an input of more than limit bytes to the file store.
+func (f *Function[In, Out]) storeInput(ctx context.Context, l *launcher.Launcher, in *In, limit int) (*callData, error) {
+	d, err := f.encodeInput(in)
+	if err != nil || len(d.input()) <= limit {
+		return d, err
+	}
+	ref, err := storeValue(ctx, l, d.input(), limit)
+	if err != nil && ctx.Err() == nil {
+		return nil, fmt.Errorf("%w: it %w", ErrBadInput, err)
+	}
+	d.bytes = slices.Concat(d.bytes[:d.inputAt], ref)
+	return d, err
+}
