@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/ordered"
+	"github.com/meros-project/meros/internal/base/runclock"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -21,6 +22,8 @@ type Core struct {
 	tick moment
 	out  []Effect
 	done bool // resigned; Step does nothing
+
+	running runclock.Clock // of all leaders, as of the last Tick
 
 	conns       map[ConnID]*conn // never ranged over
 	slaves      large[slave]     // by the number in their id
@@ -108,6 +111,10 @@ func New(now time.Time, cfg Config) *Core {
 	c.roles = ordered.NewMap[string, *registry.RoleRecord]()
 	c.services = newServices()
 	c.initPlanning()
+	if it, ok := cfg.Registry.Items().Get(RunningTimeKind, ""); ok {
+		c.running = runclock.Load(it.Value)
+	}
+	c.running.Observe(now)
 	head := cfg.Registry.Header()
 	c.maxSlave, c.maxFramework = uint32(head.NextSlave), uint32(head.NextFramework)
 	for r := range cfg.Registry.Roles() {
@@ -168,6 +175,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	case Flush:
 		c.flushUsage()
 	case Tick:
+		c.running.Observe(c.now)
 		c.runTimers()
 		c.expireOffers()
 		c.storePortHolders()

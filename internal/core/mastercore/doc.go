@@ -136,6 +136,7 @@
 //   - busy_ports.go: ports that are in use and so not offered.
 //   - program.go: a slave's build and functions.
 //   - intern.go: shared copies of resources, roles and labels.
+//   - reclaim_memory.go: freeing the slots and timers of forgotten frameworks and slaves.
 //   - pages.go: copy-on-write arrays.
 //   - plan_cluster.go: the core as the planner sees it.
 //   - view*.go: snapshots for readers.

@@ -98,6 +98,7 @@ func (c *Core) runTimers() {
 			c.retry(t.of)
 		case timerPrune:
 			c.prune()
+			c.reclaimMemory()
 		case timerBrake:
 			c.releaseBrake()
 		case timerLease:

@@ -159,7 +159,7 @@ func (c *Core) prune() {
 			continue
 		}
 		count++
-		if count > c.cfg.PruneCount || c.now.Sub(s.since) > c.pruneAge(s) {
+		if count > c.cfg.PruneCount || s.since.Before(c.running.Cutoff(c.pruneAge(s))) {
 			ids, numbers = append(ids, s.info.ID), append(numbers, n)
 			if len(ids) == registry.MaxPrune {
 				break
