@@ -51,7 +51,8 @@ func (ep *epoch) leadArchive(ctx context.Context, files fileserver.Config) {
 	m.wg.Go(func() {
 		for {
 			wait := time.Hour
-			if err := a.Tidy(ctx, time.Now()); err != nil && ctx.Err() == nil {
+			asOf := ep.running.cutoff(history.ArchiveAge).Add(history.ArchiveAge) // earlier than now after an absence
+			if err := a.Tidy(ctx, asOf); err != nil && ctx.Err() == nil {
 				ep.log.Warn("failed to read or expire the history of removed slaves; will retry", "err", err)
 				wait = time.Minute
 			}

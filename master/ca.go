@@ -60,6 +60,9 @@ func (m *Master) changeAuthority(ctx context.Context, change func(ca.State) (ca.
 		}
 		if err == nil {
 			m.adopt(state)
+			if ep := m.current.Load(); ep != nil { // or a shutdown now would forfeit the grace
+				ep.running.saveIfDue(ctx, ep)
+			}
 		}
 		if !conflicts(err) || attempt == 20 {
 			return err

@@ -162,6 +162,9 @@ func (m *Master) holderOf(r *http.Request) (ca.Subject, error) {
 // renewNode certifies a new key for the subject of the caller's certificate. It needs no record of
 // the holder, which a registry that was restored from a snapshot may lack.
 func (m *Master) renewNode(r *http.Request, in ca.Request) (ca.Response, error) {
+	if renewsExpired(r) {
+		return m.renewExpired(r, in)
+	}
 	subject, err := m.holderOf(r)
 	if err != nil {
 		return ca.Response{}, err
@@ -189,7 +192,7 @@ func (m *Master) renewNode(r *http.Request, in ca.Request) (ca.Response, error) 
 	if earlier.Ended {
 		return ca.Response{}, unauthenticated("the certificate's machine was removed")
 	}
-	h.Address, h.Token = earlier.Address, earlier.Token
+	h.Succeed(earlier)
 	// The commit also proves that this master still leads, and so knows of every revocation.
 	if err := m.changeItems(r.Context(), putItem(holderKind, h.ID, registry.AnyVersion, h)); err != nil {
 		return ca.Response{}, err

@@ -271,27 +271,6 @@ func hasSuccessor(view *registry.View, gone offer.SlaveID, holder string) bool {
 	return false
 }
 
-func (m *Master) pruneExpired(ctx context.Context) error {
-	var changes []registry.ItemChange
-	items, now := m.items(), time.Now()
-	for it, g := range decodedItems[ca.Grant](items, tokenKind) {
-		if now.After(g.Expires) {
-			changes = append(changes, deleteItem(it))
-		}
-	}
-	for it, h := range decodedItems[ca.Holder](items, holderKind) {
-		if now.After(h.Expires.Add(h.Lifetime)) { // a master may have renewed locally meanwhile
-			changes = append(changes, deleteItem(it))
-		}
-	}
-	for it, used := range decodedItems[slaveHolder](items, slaveHolderKind) {
-		if _, ok := items.Get(holderKind, used.Holder); !ok {
-			changes = append(changes, deleteItem(it))
-		}
-	}
-	return m.changeInBatches(ctx, changes)
-}
-
 func (m *Master) changeInBatches(ctx context.Context, changes []registry.ItemChange) error {
 	for batch := range slices.Chunk(changes, registry.MaxItemChanges) {
 		if err := m.changeItems(ctx, batch...); err != nil {

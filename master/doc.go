@@ -57,8 +57,11 @@
 //   - tenant_defaults.go: a tenant's default role and user.
 //   - ca.go: when the authority may be rotated and retired; revoking a certificate.
 //   - ca_issue.go: who is issued a certificate, and who may renew one.
-//   - ca_upkeep.go: when the certificates of removed nodes are revoked, and expired records
-//     deleted.
+//   - ca_upkeep.go: when the certificates of removed nodes are revoked.
+//   - ca_expiry.go: when expired tokens, holders and revocations are deleted.
+//   - ca_grace.go: which expired certificates are renewed after the masters were off.
+//   - ca_problems.go: when a certificate is a problem.
+//   - clock.go: the running time; what counts as an absence; when a clock is a problem.
 //   - ca_unlisted.go: what happens to certificates that a restored registry does not know.
 //   - tokens.go: when bearer tokens, join tokens and console sessions are valid.
 //   - sso.go: what single sign-on grants.

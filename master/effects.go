@@ -65,7 +65,7 @@ func (ep *epoch) collectEffects(effects []mastercore.Effect) {
 		case mastercore.Send:
 			ep.m.console.sent(e)
 			if c := ep.conns[e.Conn]; c != nil {
-				c.send(ep.envelope(ep.m.withMasters(c, e.Message)))
+				c.send(ep.envelope(ep.m.withMasters(c, withDate(e.Message))))
 				ep.touch(c)
 			}
 		case mastercore.Close:

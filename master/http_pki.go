@@ -36,6 +36,9 @@ func (m *Master) serverTLS() *tls.Config {
 
 // certificatePrincipal returns the zero Principal for a request without a certificate.
 func (m *Master) certificatePrincipal(r *http.Request) (access.Principal, error) {
+	if m.pki.identity.BuiltIn() && renewsExpired(r) {
+		return access.Principal{}, nil
+	}
 	if err := m.checkCertificate(r); err != nil {
 		return access.Principal{}, err
 	}

@@ -48,6 +48,7 @@ type epoch struct {
 
 	since           time.Time
 	clock           func() time.Time
+	running         *leaderClock
 	explainRequests chan *explainRequest // for the core
 	nextExplainAt   time.Time            // no explain request is answered before this time; loop only
 
@@ -105,6 +106,7 @@ func newEpoch(m *Master, term election.Term) *epoch {
 	ep.since, ep.clock, ep.nextExplainAt = now, clock, now
 	ep.laggingMasters.Store(notYetKnown)
 	ep.core = m.newCore(now, term.Reign(), view)
+	ep.running = newLeaderClock(m, view.Items(), term.Reign(), time.Now())
 	ep.startRecording(now)
 	cfg := runloop.Config[mastercore.Event, mastercore.Effect]{
 		Now:     clock,
@@ -140,6 +142,7 @@ func (ep *epoch) run(ctx context.Context) error {
 	}()
 	raised := make(chan struct{})
 	go func() { defer close(raised); ep.raiseLevels(ctx) }()
+	ep.m.wg.Go(func() { ep.running.run(ctx, ep) })
 	ep.leadFiles(ctx)
 	ep.m.leadBatch(ctx)
 	ep.m.wg.Go(func() { ep.leadPools(ctx) })

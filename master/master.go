@@ -40,6 +40,8 @@ type Master struct {
 	made      time.Time
 	needs     func(registry.OpKind) uint32 // registry.Needs, except in tests
 
+	sawLeader atomic.Bool // any master has led since this one started
+
 	started  atomic.Bool
 	ready    chan struct{}
 	current  atomic.Pointer[epoch] // nil when this master does not lead

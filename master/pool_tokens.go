@@ -73,7 +73,7 @@ func (m *Master) poolTokenChanges(tokens []poolcore.Token) (changes []registry.I
 // operator can always revoke. Beyond that, their certificates are barred from renewal and run out.
 func (m *Master) revokeSlave(ctx context.Context, h ca.Holder, slave offer.SlaveID) error {
 	if state, _ := m.pki.identity.State(); strings.HasPrefix(h.Principal, poolPrincipal) && h.Lifetime <= poolCertLifetime &&
-		len(state.Next(time.Now()).Revoked) >= ca.MaxRevoked/2 {
+		len(state.Revoked) >= ca.MaxRevoked/2 {
 		h.Ended = true
 		return m.changeItems(ctx, putItem(holderKind, h.ID, registry.AnyVersion, h))
 	}

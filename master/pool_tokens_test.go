@@ -111,20 +111,6 @@ func TestPools_TokenAdmitsOneSlave(t *testing.T) {
 	})
 }
 
-// 10,000 machines come and go in a month. Each is revoked, and the list has those of one day.
-func TestPools_RevocationsStayBounded(t *testing.T) {
-	var state ca.State
-	now, longest := time.Unix(1<<30, 0), 0
-	for i := range 10_000 {
-		now = now.Add(30 * 24 * time.Hour / 10_000)
-		var err error
-		state, err = state.Revoke(ca.Holder{Subject: ca.Subject{ID: fmt.Sprint(i), Lifetime: poolCertLifetime}, Expires: now.Add(poolCertLifetime)}, now)
-		require.NoError(t, err)
-		longest = max(longest, len(state.Revoked))
-	}
-	assert.Less(t, longest, 400)
-}
-
 func TestPools_Fixture(t *testing.T) {
 	text, err := os.ReadFile("testdata/pools-v1.json")
 	require.NoError(t, err)

@@ -19,7 +19,7 @@ func (m *Master) problemSource() masterhttp.ProblemSource {
 		List: m.listProblems,
 		Own: func(ctx context.Context) masterhttp.ProblemList {
 			leader, _ := m.leaderMessage()
-			return masterhttp.ProblemList{Leader: leader.Address, Problems: problemsJSON(visibleProblems(ctx, m.localProblems()))}
+			return masterhttp.ProblemList{Leader: leader.Address, Time: time.Now(), Problems: problemsJSON(visibleProblems(ctx, m.localProblems()))}
 		},
 		Counted: func(v *mastercore.View) []masterhttp.Problem {
 			if leader, _ := m.leaderMessage(); v == nil && leader.Known {
@@ -70,6 +70,8 @@ func (m *Master) allProblems(v *mastercore.View) []mastercore.Problem {
 	}
 	if v != nil {
 		list = slices.Concat(list, m.withPoolProblems(v.Problems()), m.storeProblems(), m.problems.drops.problems(time.Now()))
+		list = append(list, skewProblems(m.peerReports())...)
+		list = m.problems.certificates.withHolders(list, m.pki.identity, m.fsm.view())
 	} else {
 		list = append(list, mastercore.Problem{Problem: m.leaderProblem()})
 	}

@@ -33,6 +33,7 @@ type peerReport struct {
 	own    masterhttp.ProblemList // empty unless it answered the last poll
 	misses int                    // polls in a row that it failed
 	since  time.Time              // of the first of them
+	skew   time.Duration          // how far its clock is ahead
 }
 
 // pollPeers keeps the other masters' reports, so that no reader of the list waits for a silent one.
@@ -46,6 +47,7 @@ func (m *Master) pollPeers(ctx context.Context) {
 			return
 		case <-time.After(peerInterval):
 		}
+		m.problems.certificates.checkOwn(m.cfg.TLS)
 		members, _ := m.Members(ctx) // none while the elector starts
 		var reports []peerReport
 		for _, member := range members {
@@ -73,6 +75,7 @@ func (m *Master) pollPeer(ctx context.Context, client *http.Client, r *peerRepor
 	began, self := time.Now(), access.Principal{Name: m.advertise, Groups: []string{access.GroupMaster}}
 	own, status := m.fetchProblems(ctx, client, r.Address+masterhttp.OwnProblemsPath, self)
 	r.own = own
+	r.skew = skewOf(own.Time, began, time.Now())
 	if status == 0 || r.Unresponsive { // an older master answers 404
 		r.misses, r.since = r.misses+1, cmp.Or(r.since, began)
 	} else {

@@ -19,8 +19,9 @@ type problemState struct {
 	leaderChanged time.Time
 	wins          []time.Time // of this master's recent elections
 
-	stores storeWatch // has its own lock
-	drops  dropWatch  // likewise
+	stores       storeWatch       // has its own lock
+	drops        dropWatch        // likewise
+	certificates certificateWatch // likewise
 }
 
 // unstableWins is more elections than one master wins in a failover or a rolling restart.
@@ -66,6 +67,9 @@ func (m *Master) watchPauses(ctx context.Context) {
 }
 
 func (m *Master) recordLeaderChange() {
+	if leader, ok := m.Leader(); ok && leader.Address != m.advertise {
+		m.sawLeader.Store(true)
+	}
 	m.problems.mu.Lock()
 	defer m.problems.mu.Unlock()
 	m.problems.leaderChanged = time.Now()
@@ -88,7 +92,7 @@ func (m *Master) electorProblems() []offer.Problem {
 
 // ownProblems returns what only this master knows. It must not wait for the disk or the network.
 func (m *Master) ownProblems() (list []offer.Problem) {
-	list = slices.Concat(m.reachProblems(), m.electorProblems(), m.fileProblems())
+	list = slices.Concat(m.reachProblems(), m.electorProblems(), m.fileProblems(), m.problems.certificates.ownProblems())
 	m.problems.mu.Lock()
 	defer m.problems.mu.Unlock()
 	m.problems.events = slices.DeleteFunc(m.problems.events, func(p offer.Problem) bool { return time.Since(p.Since) >= offer.ProblemEventTime })

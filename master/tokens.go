@@ -98,7 +98,8 @@ func (m *Master) CreateToken(ctx context.Context, spec pki.TokenSpec) (pki.Token
 	}
 	count := 0
 	for _, other := range decodedItems[ca.Grant](m.items(), tokenKind) {
-		if !other.SSO && (other.Kind == ca.KindBearer || other.Kind == ca.KindJoin) {
+		created := !other.SSO && (other.Kind == ca.KindBearer || other.Kind == ca.KindJoin)
+		if created && time.Now().Before(other.Expires) {
 			count++
 		}
 	}

@@ -3,6 +3,7 @@ package masterhttp
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/meros-project/meros/internal/api/metrics"
 	"github.com/meros-project/meros/internal/core/mastercore"
@@ -13,6 +14,7 @@ import (
 type ProblemList struct {
 	Leader   string    `json:"leader"` // empty if no leader has contributed to the list
 	Problems []Problem `json:"problems"`
+	Time     time.Time `json:"time,omitzero"` // by the sender's clock; only at OwnProblemsPath
 }
 
 // A Problem has a framework if one reports it or owns its subject.

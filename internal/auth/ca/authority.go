@@ -66,11 +66,10 @@ func (s Seal) cipher() (cipher.AEAD, error) {
 
 func newKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
-// Next returns a copy with a higher version and without the revocations that have run out.
+// Next returns a copy with a higher version.
 func (s State) Next(now time.Time) State {
 	s.Version = max(s.Version+1, now.UnixMicro())
 	s.Revoked = maps.Clone(s.Revoked)
-	maps.DeleteFunc(s.Revoked, func(_ string, until int64) bool { return until < now.Unix() })
 	return s
 }
 
@@ -91,6 +90,9 @@ func (s State) rotate(seal Seal, now time.Time, permitted []string) (State, erro
 	}
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: "Meros CA " + randomHex(4)}, NotBefore: now.Add(-backdate),
 		NotAfter: now.Add(rootLifetime), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
+	if roots, err := s.Authorities(); err == nil { // so that a clock that is ahead locks nobody out
+		template.NotBefore = roots[len(roots)-1].NotBefore
+	}
 	if err := constrain(template, permitted); err != nil {
 		return s, err
 	}
@@ -143,7 +145,7 @@ func (s State) Revoke(h Holder, now time.Time) (State, error) {
 		s.Revoked = map[string]int64{}
 	}
 	// The holder may have a renewal in flight, or one that a restored registry does not know.
-	s.Revoked[h.ID] = max(h.Expires.Unix(), now.Add(h.Lifetime).Unix()) + int64(backdate.Seconds())
+	s.Revoked[h.ID] = max(h.LastExpiry().Unix(), now.Add(h.Lifetime).Unix()) + int64(backdate.Seconds())
 	return s, nil
 }
 

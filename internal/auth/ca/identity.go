@@ -43,6 +43,7 @@ type Identity struct {
 // material is an Identity at one moment.
 type material struct {
 	cert     tls.Certificate // empty for a client without one
+	previous tls.Certificate // empty until the first renewal
 	roots    []*x509.Certificate
 	pool     *x509.CertPool
 	stored   stored        // zero with an outside authority
@@ -120,8 +121,12 @@ func (id *Identity) Check(chains [][]*x509.Certificate) error { return id.curren
 
 // VerifyClient verifies the certificates that a client presented.
 func (id *Identity) VerifyClient(presented []*x509.Certificate) ([][]*x509.Certificate, error) {
+	return id.verifyClientAt(presented, time.Now())
+}
+
+func (id *Identity) verifyClientAt(presented []*x509.Certificate, at time.Time) ([][]*x509.Certificate, error) {
 	m := id.material()
-	chains, err := verify(presented, x509.VerifyOptions{Roots: m.pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+	chains, err := verify(presented, x509.VerifyOptions{Roots: m.pool, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	if err == nil {
 		err = m.check(chains)
 	}
@@ -140,7 +145,7 @@ func verify(presented []*x509.Certificate, options x509.VerifyOptions) ([][]*x50
 }
 
 // Leaf returns the present certificate, or nil if there is none.
-func (id *Identity) Leaf() *x509.Certificate { return id.material().cert.Leaf }
+func (id *Identity) Leaf() *x509.Certificate { return id.material().presented().Leaf }
 
 // Expiry returns when the certificate and the newest authority expire. The first is zero without a
 // certificate.
@@ -152,7 +157,7 @@ func (id *Identity) Expiry() (certificate, authority time.Time) {
 		}
 	}
 	if m.cert.Leaf != nil {
-		certificate = m.cert.Leaf.NotAfter
+		certificate = m.presented().Leaf.NotAfter
 	}
 	return certificate, authority
 }
@@ -164,11 +169,11 @@ func (id *Identity) TLS() *tls.Config {
 		SessionTicketsDisabled: true, // so that each connection is verified in full
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			if m := id.material(); m.cert.Leaf != nil {
-				return &m.cert, nil
+				return m.presented(), nil
 			}
 			return nil, errors.New("there is no certificate to serve with")
 		},
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &id.material().cert, nil },
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return id.material().presented(), nil },
 		VerifyConnection:     func(s tls.ConnectionState) error { return id.Check(s.VerifiedChains) },
 	}
 }

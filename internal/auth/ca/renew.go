@@ -2,6 +2,7 @@ package ca
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -50,6 +51,7 @@ func (id *Identity) followTrust(ctx context.Context) error {
 			fmt.Sprintf("%s?after=%d", TrustPath, known.Version), nil, &state)
 		status, _ := errors.AsType[*StatusError](err)
 		refused := status != nil && status.Status == http.StatusUnauthorized && id.Leaf() == leaf
+		refused = refused && !id.expired() // keepRenewing reports that, and may yet succeed
 		if err == nil || refused {
 			id.logUnsaved(id.update(func(s *stored) bool {
 				changed := s.Refused != refused
@@ -89,14 +91,28 @@ func (m *material) left(share float64) time.Duration {
 	return time.Until(m.cert.Leaf.NotAfter) - time.Duration(share*float64(SubjectOf(m.cert.Leaf).Lifetime))
 }
 
-// signedBy returns the index of the root that signed the certificate, or -1.
-func (m *material) signedBy() int {
+// signerOf returns the index of the root that signed a certificate, or -1.
+func (m *material) signerOf(leaf *x509.Certificate) int {
 	for i, root := range m.roots {
-		if m.cert.Leaf.CheckSignatureFrom(root) == nil {
+		if leaf.CheckSignatureFrom(root) == nil {
 			return i
 		}
 	}
 	return -1
+}
+
+// clockCheck is the longest wait for a renewal: the clock may be set, or the host suspended.
+const clockCheck = 5 * time.Second
+
+// renewalDue reports whether the newest certificate has only that share of its lifetime left, is of an
+// earlier authority, or was dated by a clock that was ahead.
+func (m *material) renewalDue(share float64) bool {
+	leaf := m.cert.Leaf
+	var tolerated time.Duration
+	if m.stored.Seal == nil { // its own clock may be behind, and the leader would only issue the same again
+		tolerated = SubjectOf(leaf).Lifetime / 4
+	}
+	return m.left(share) <= 0 || time.Until(leaf.NotBefore) > tolerated || m.signerOf(leaf) != len(m.roots)-1
 }
 
 // keepRenewing renews between a third and a half of the way through the certificate's lifetime, and
@@ -106,26 +122,37 @@ func (id *Identity) keepRenewing(ctx context.Context) {
 	var b backoff
 	for {
 		m := id.current.Load()
-		if wait := m.left(share); wait > 0 && m.signedBy() == len(m.roots)-1 {
+		if !m.renewalDue(share) {
+			b = backoff{}
 			select {
 			case <-ctx.Done():
 				return
 			case <-m.replaced:
-			case <-time.After(min(wait, time.Hour)): // timers stand still while the host is suspended
+			case <-time.After(min(m.left(share), clockCheck)):
 			}
 			continue
+		}
+		if !validAt(m.cert.Leaf, time.Now()) {
+			id.logUnsaved(id.RenewLocally())
+			if !id.current.Load().renewalDue(share) {
+				continue
+			}
 		}
 		err := id.Renew(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
-		case err == nil:
-			b = backoff{} // the pause still applies, in case this host's clock is far ahead
-		default:
+		case err == nil && !id.current.Load().renewalDue(share): // by a wrong clock it stays due
+			b = backoff{}
+		case err != nil:
 			id.log.Warn("failed to renew the certificate; will try again", "expires", m.cert.Leaf.NotAfter, "err", err)
 			id.logUnsaved(id.RenewLocally())
 		}
-		if !b.pause(ctx, max(min(SubjectOf(m.cert.Leaf).Lifetime/20, time.Minute), 100*time.Millisecond)) {
+		longest := min(SubjectOf(m.cert.Leaf).Lifetime/20, time.Minute)
+		if err != nil && id.expired() { // return before the leader gives this node up
+			longest = min(longest, 2*clockCheck)
+		}
+		if !b.pause(ctx, max(longest, 100*time.Millisecond)) {
 			return
 		}
 	}
@@ -133,7 +160,7 @@ func (id *Identity) keepRenewing(ctx context.Context) {
 
 // Renew has the leader certify a new key.
 func (id *Identity) Renew(ctx context.Context) error {
-	key, csr, err := newRequest()
+	key, csr, err := id.renewalRequest()
 	if err != nil {
 		return err
 	}
@@ -156,12 +183,17 @@ func (id *Identity) Renew(ctx context.Context) error {
 	return errors.Join(id.Adopt(answer.State), id.setCertificate(cert))
 }
 
-// RenewLocally lets a master sign its own certificate when little of it is left, or its authority
-// was retired. Without that, masters whose certificates had expired could never elect a leader. It
-// does nothing on other nodes.
+// RenewLocally lets a master sign its own certificate when little of it is left, it is not valid yet,
+// or its authority was retired. Without that, masters whose certificates had expired could never elect
+// a leader. It does nothing on other nodes.
 func (id *Identity) RenewLocally() error {
 	m := id.current.Load()
-	if m.stored.Seal == nil || m.left(0.3) > 0 && m.signedBy() >= 0 {
+	good := validAt(m.cert.Leaf, time.Now()) && m.left(0.3) > 0 && m.signerOf(m.cert.Leaf) >= 0
+	if m.stored.Seal == nil || good {
+		return nil
+	}
+	if root := m.roots[len(m.roots)-1]; !validAt(root, time.Now()) {
+		id.log.Error("the CA is not valid at this host's date; check the clock", "from", root.NotBefore, "until", root.NotAfter)
 		return nil
 	}
 	cert, _, err := selfSign(m.stored.State, m.stored.Seal, SubjectOf(m.cert.Leaf), time.Now())

@@ -4,6 +4,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -60,7 +61,7 @@ func Exists(dir string) bool {
 // Open reads a credentials directory. It writes nothing.
 func Open(dir string, log *slog.Logger) (*Identity, error) {
 	var m material
-	if _, err := integrity.ReadJSON(filepath.Join(dir, stateFile), &m.stored); err != nil {
+	if err := readState(filepath.Join(dir, stateFile), &m.stored); err != nil {
 		return nil, err
 	}
 	if m.stored.Format != stateFormat {
@@ -77,6 +78,7 @@ func Open(dir string, log *slog.Logger) (*Identity, error) {
 	if m.roots, err = m.stored.State.Authorities(); err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, stateFile), err)
 	}
+	m.previous = readPrevious(dir, m.cert.Leaf)
 	id := newIdentity(log)
 	id.dir = dir
 	id.warnIfReadable(path)
@@ -133,7 +135,7 @@ func create(dir string, s stored, cert tls.Certificate) error {
 	if err := writeState(dir, s); err != nil {
 		return err
 	}
-	return writeCertificate(dir, cert)
+	return writeCertificate(filepath.Join(dir, IdentityFile), cert)
 }
 
 func encodePEM(kind string, blocks ...[]byte) (text []byte) {
@@ -141,6 +143,22 @@ func encodePEM(kind string, blocks ...[]byte) (text []byte) {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: b})...)
 	}
 	return text
+}
+
+// readState is integrity.ReadJSON with room for MaxRevoked revocations.
+func readState(path string, s *stored) error {
+	content, err := readFile(path)
+	if err != nil {
+		return err
+	}
+	doc, _, err := integrity.UnsealJSON(path, content)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(doc, s); err != nil {
+		return integrity.Damaged(path, "%v", err)
+	}
+	return nil
 }
 
 func writeState(dir string, s stored) error {
@@ -173,13 +191,13 @@ func makeDir(dir string, mode fs.FileMode) error {
 	return os.Chmod(dir, mode)
 }
 
-func writeCertificate(dir string, cert tls.Certificate) error {
+func writeCertificate(path string, cert tls.Certificate) error {
 	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
 	if err != nil {
 		return err
 	}
 	text := slices.Concat(encodePEM("CERTIFICATE", cert.Certificate...), encodePEM("PRIVATE KEY", key))
-	return election.WriteFileDurably(filepath.Join(dir, IdentityFile), text)
+	return election.WriteFileDurably(path, text)
 }
 
 // update changes the stored state if change reports true. The change takes effect even if it cannot
@@ -204,9 +222,17 @@ func (id *Identity) setCertificate(cert tls.Certificate) error {
 	id.writing.Lock()
 	defer id.writing.Unlock()
 	m := *id.current.Load()
+	if !m.keepsPrevious(cert.Leaf) {
+		m.previous = m.cert
+		id.logUnsaved(writeCertificate(filepath.Join(id.dir, previousFile), m.previous))
+	}
 	m.cert = cert
 	id.publish(m)
-	return writeCertificate(id.dir, cert)
+	if err := writeCertificate(filepath.Join(id.dir, IdentityFile), cert); err != nil {
+		return err
+	}
+	_ = os.Remove(filepath.Join(id.dir, pendingKeyFile)) // there rarely is one
+	return nil
 }
 
 // Adopt takes a state from the masters, unless the present one is newer.
@@ -239,10 +265,10 @@ func (id *Identity) Seed() *Seed { return id.current.Load().stored.Seed }
 // Joined reports whether the node was admitted by a token.
 func (id *Identity) Joined() bool { return id.current.Load().stored.Joined }
 
-// Unusable reports whether only a new join can help.
+// Unusable reports whether the node should join again if it has a token.
 func (id *Identity) Unusable() bool {
 	m := id.current.Load()
-	return m.stored.Refused || m.stored.Seal == nil && time.Now().After(m.cert.Leaf.NotAfter)
+	return m.stored.Refused || m.stored.Seal == nil && id.expired()
 }
 
 // Masters returns the masters' addresses as last heard, and those that the join token named.

@@ -58,8 +58,28 @@ type Holder struct {
 	Token   string    `json:"token,omitempty"`   // ID of the token with which it joined
 	Issuer  string    `json:"issuer"`            // Fingerprint of the authority
 	Expires time.Time `json:"expires"`
-	// Ended means that its machine was removed: it is not revoked, but cannot be renewed.
+	// Ended means that its machine was removed or its revocation has run out: it cannot be renewed.
 	Ended bool `json:"ended,omitempty"`
+	// Outlasting is the expiry of an earlier certificate that ends after the newest, because of a wrong clock.
+	Outlasting time.Time `json:"outlasting,omitzero"`
+	// Exchange identifies the expired certificate and the new key, if the newest was issued for those.
+	Exchange string `json:"exchange,omitempty"`
+}
+
+// LastExpiry returns when the last of the holder's certificates expires.
+func (h *Holder) LastExpiry() time.Time {
+	if h.Outlasting.After(h.Expires) {
+		return h.Outlasting
+	}
+	return h.Expires
+}
+
+// Succeed takes over what a renewal keeps of the earlier record.
+func (h *Holder) Succeed(earlier Holder) {
+	h.Address, h.Token = earlier.Address, earlier.Token
+	if earlier.LastExpiry().After(h.Expires) {
+		h.Outlasting = earlier.LastExpiry()
+	}
 }
 
 // SubjectOf reads a certificate of the built-in authority.

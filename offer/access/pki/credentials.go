@@ -76,6 +76,8 @@ type Config struct {
 
 // Open returns the credentials in cfg.Dir, joining the cluster first if necessary. Joining waits for a
 // master until ctx ends. The token is sent only to a master of the cluster that made it.
+//
+// An expired certificate is an error, except a slave's or a framework's, which Run keeps trying to renew.
 func Open(ctx context.Context, cfg Config) (*Credentials, error) {
 	if cfg.Dir == "" {
 		return nil, errors.New(`pki: Config.Dir "": is required`)
@@ -106,7 +108,10 @@ func Open(ctx context.Context, cfg Config) (*Credentials, error) {
 	}
 	subject := ca.SubjectOf(id.Leaf())
 	if expires := id.Leaf().NotAfter; time.Now().After(expires) {
-		return nil, fmt.Errorf("pki: the certificate in %s expired at %s; join again with a new token", cfg.Dir, expires.Format(time.RFC3339))
+		if !subject.MayRenewExpired() {
+			return nil, fmt.Errorf("pki: the certificate in %s expired at %s; join again with a new token", cfg.Dir, expires.Format(time.RFC3339))
+		}
+		log.Warn("the certificate has expired; the masters renew it only within a day after they were all off", "expired", expires)
 	}
 	for _, group := range cfg.Groups {
 		if !slices.Contains(subject.Groups, group) {

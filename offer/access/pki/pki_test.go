@@ -42,17 +42,18 @@ type cluster struct {
 	tokens       pki.InitTokens
 	own          *pki.Credentials
 	stop         func()
+	storage      []election.StandaloneOption
 
 	mu      sync.Mutex
 	audited []access.Record
 }
 
-func newCluster(t *testing.T) *cluster {
+func newCluster(t *testing.T, storage ...election.StandaloneOption) *cluster {
 	t.Parallel()
 	port, err := ports.Keep()
 	require.NoError(t, err)
 	t.Cleanup(port.Free)
-	c := &cluster{t: t, address: port.Address(), dir: t.TempDir()}
+	c := &cluster{t: t, address: port.Address(), dir: t.TempDir(), storage: storage}
 	c.tokens, err = pki.Init(pki.InitConfig{Dir: c.dir, Address: c.address, Slaves: 1})
 	require.NoError(t, err)
 	c.start()
@@ -63,7 +64,7 @@ func (c *cluster) start() {
 	var err error
 	c.own, err = pki.Open(c.t.Context(), pki.Config{Dir: c.dir, Address: c.address})
 	require.NoError(c.t, err)
-	c.Master, err = master.New(master.Config{Election: election.Standalone(), Listen: c.address, TLS: c.own.TLS(), TLSDomain: c.own.Domain(),
+	c.Master, err = master.New(master.Config{Election: election.Standalone(c.storage...), Listen: c.address, TLS: c.own.TLS(), TLSDomain: c.own.Domain(),
 		Auditor: access.AuditorFunc(func(r access.Record) {
 			c.mu.Lock()
 			defer c.mu.Unlock()

@@ -1,0 +1,105 @@
+package master
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/core/registry"
+)
+
+// Expired credentials are refused by the date. Their records age by running time too, so that they
+// work again, or stay revoked, once a wrong clock is corrected.
+
+const (
+	keepExpiredTokens = 7 * 24 * time.Hour
+	// unknownLifetime stands in for that of a revoked certificate without a record.
+	unknownLifetime = 30 * 24 * time.Hour
+	// spareRevocations is the room in the list for which revocations are dropped by the date alone.
+	spareRevocations = 100
+)
+
+func (m *Master) pruneExpired(ctx context.Context) error {
+	ep := m.current.Load()
+	if ep == nil {
+		return m.notLeading()
+	}
+	if err := m.pruneRevocations(ctx, ep.running); err != nil {
+		return err
+	}
+	return m.changeInBatches(ctx, expiredRecords(m.items(), ep.running))
+}
+
+// expiredRecords returns the deletions of old tokens and holders.
+func expiredRecords(items *registry.Items, clock *leaderClock) (changes []registry.ItemChange) {
+	cutoffFor := func(kind string) func(time.Duration) time.Time {
+		const crowded = registry.MaxItemsOfKind / 4
+		if len(slices.Collect(items.OfKind(kind))) > crowded {
+			return func(time.Duration) time.Time { return time.Now() }
+		}
+		return clock.cutoff
+	}
+	tokenCutoff := cutoffFor(tokenKind)(keepExpiredTokens)
+	for it, g := range decodedItems[ca.Grant](items, tokenKind) {
+		if g.Expires.Before(tokenCutoff) {
+			changes = append(changes, deleteItem(it))
+		}
+	}
+	holderCutoff := cutoffFor(holderKind)
+	for it, h := range decodedItems[ca.Holder](items, holderKind) {
+		mayBeValid := time.Since(h.LastExpiry()) < h.Lifetime // a master may have renewed locally meanwhile
+		if !mayBeValid && h.LastExpiry().Before(holderCutoff(max(h.Lifetime, renewalGrace))) {
+			changes = append(changes, deleteItem(it))
+		}
+	}
+	for it, used := range decodedItems[slaveHolder](items, slaveHolderKind) {
+		if _, ok := items.Get(holderKind, used.Holder); !ok {
+			changes = append(changes, deleteItem(it))
+		}
+	}
+	return changes
+}
+
+// pruneRevocations drops the revocations that have outlived their certificates. It ends their holders
+// first, so that no grace renews them.
+func (m *Master) pruneRevocations(ctx context.Context, clock *leaderClock) error {
+	if !m.pki.identity.BuiltIn() {
+		return nil
+	}
+	state, _ := m.pki.identity.State()
+	earliestFirst := slices.SortedFunc(maps.Keys(state.Revoked), func(a, b string) int { return cmp.Compare(state.Revoked[a], state.Revoked[b]) })
+	var dropped []string
+	var ends []registry.ItemChange
+	for _, id := range earliestFirst {
+		until := time.Unix(state.Revoked[id], 0)
+		if until.After(time.Now()) {
+			break
+		}
+		var h ca.Holder
+		it := getItem(m.items(), holderKind, id, &h)
+		lifetime := cmp.Or(h.Lifetime, unknownLifetime)
+		outlived := until.Add(-lifetime).Before(clock.cutoff(lifetime))
+		needsRoom := len(state.Revoked)-len(dropped) > ca.MaxRevoked-spareRevocations
+		if !outlived && !needsRoom {
+			continue
+		}
+		dropped = append(dropped, id)
+		if it != nil {
+			h.Ended = true
+			ends = append(ends, putItem(holderKind, id, it.Version, h))
+		}
+	}
+	if err := m.changeInBatches(ctx, ends); err != nil || len(dropped) == 0 {
+		return err
+	}
+	return m.changeAuthority(ctx, func(state ca.State) (ca.State, error) {
+		state = state.Next(time.Now())
+		for _, id := range dropped {
+			delete(state.Revoked, id)
+		}
+		return state, nil
+	})
+}

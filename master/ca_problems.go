@@ -1,0 +1,142 @@
+package master
+
+import (
+	"crypto/tls"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+const (
+	// certificateInterval spares the readers of the problems from decoding every holder each time.
+	certificateInterval = 2 * time.Second
+	authorityNotice     = 30 * 24 * time.Hour
+)
+
+// A certificateWatch finds the expiring certificates of one master and, while that leads, of the nodes
+// of the built-in authority. It is safe for concurrent use.
+type certificateWatch struct {
+	mu      sync.Mutex
+	own     []offer.Problem
+	holders []mastercore.Problem
+	scanned time.Time
+}
+
+// checkOwn may read the files of an outside authority.
+func (w *certificateWatch) checkOwn(cfg *tls.Config) {
+	var list []offer.Problem
+	leaf, _ := transport.Leaf(cfg) // nil if it cannot be known
+	if p := ca.LeafProblem(leaf, time.Now()); p.Code != "" {
+		p.Kind = "master"
+		list = append(list, p)
+	}
+	if id := ca.Of(cfg); id != nil {
+		// An authority that is as short-lived as its certificates is replaced together with them.
+		if own, expires := id.Expiry(); time.Until(expires) < authorityNotice && (id.BuiltIn() || expires.Before(own)) {
+			list = append(list, offer.Problem{Code: "ca-expiring", Kind: "cluster", Since: expires.Add(-authorityNotice),
+				Message: "has a CA that is valid only until " + expires.UTC().Format(time.RFC3339),
+				Advice:  "Check the clock. Then run meros ca rotate, or replace the files of an outside CA."})
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.own = list
+}
+
+func (w *certificateWatch) ownProblems() []offer.Problem {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.own
+}
+
+// withHolders adds the problems of other nodes' certificates to the leader's list. Where one has
+// expired, the advice no longer blames the network.
+func (w *certificateWatch) withHolders(list []mastercore.Problem, id *ca.Identity, view *registry.View) []mastercore.Problem {
+	if !id.BuiltIn() {
+		return list
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.scanned) >= certificateInterval {
+		state, _ := id.State()
+		w.scanned = time.Now()
+		w.holders = append(slaveCertificateProblems(view), frameworkCertificateProblems(view.Items(), state)...)
+	}
+	expired := map[string]bool{}
+	for _, p := range w.holders {
+		if p.Kind == "slave" && p.Code == ca.CodeExpired {
+			expired[p.Subject] = true
+		}
+	}
+	for i, p := range list {
+		switch p.Code {
+		case "slave-silent", "slave-unreachable":
+			if expired[p.Subject] {
+				list[i].Advice = "Its certificate has expired; see that problem."
+			}
+		case "no-slaves", "unreachable-held":
+			if len(expired) > 0 {
+				list[i].Advice = "Certificates of slaves have expired; see those problems."
+			}
+		}
+	}
+	return append(list, w.holders...)
+}
+
+// holderProblem leaves out masters, which may have renewed without a record.
+func holderProblem(h ca.Holder) offer.Problem {
+	if h.Ended || slices.Contains(h.Groups, access.GroupMaster) {
+		return offer.Problem{}
+	}
+	p := ca.ExpiryProblem(h.Expires, h.Lifetime, time.Now())
+	if p.Code == ca.CodeExpired {
+		p.Advice = "Start it: for a day after all masters were off, it renews by itself. Otherwise restart it with a token from: meros token create --join"
+	}
+	return p
+}
+
+func slaveCertificateProblems(view *registry.View) (list []mastercore.Problem) {
+	for it, used := range decodedItems[slaveHolder](view.Items(), slaveHolderKind) {
+		var h ca.Holder
+		record, known := view.Slave(offer.SlaveID(it.Key))
+		if !known || record.State == registry.SlaveGone || getItem(view.Items(), holderKind, used.Holder, &h) == nil {
+			continue
+		}
+		if p := holderProblem(h); p.Code != "" {
+			p.Kind, p.Subject = "slave", it.Key
+			list = append(list, mastercore.Problem{Problem: p, Name: record.Slave.Hostname})
+		}
+	}
+	return list
+}
+
+// frameworkCertificateProblems judges the newest certificate of each principal at each address, since a
+// framework that joins again leaves its earlier one behind.
+func frameworkCertificateProblems(items *registry.Items, state ca.State) (list []mastercore.Problem) {
+	newest := map[string]ca.Holder{}
+	for _, h := range decodedItems[ca.Holder](items, holderKind) {
+		name := strings.TrimSpace(h.Principal + " " + h.Address)
+		onlyFramework := slices.Contains(h.Groups, access.GroupFramework) && !slices.Contains(h.Groups, access.GroupSlave)
+		if onlyFramework && h.MayRenewExpired() && h.Expires.After(newest[name].Expires) {
+			newest[name] = h
+		}
+	}
+	for name, h := range newest {
+		_, revoked := state.Revoked[h.ID]
+		if p := holderProblem(h); p.Code != "" && !revoked {
+			p.Kind, p.Subject = "holder", h.ID
+			p.Advice = "If it is no longer used, run meros ca revoke " + h.ID + ". " + p.Advice
+			list = append(list, mastercore.Problem{Problem: p, Name: name})
+		}
+	}
+	slices.SortFunc(list, func(a, b mastercore.Problem) int { return strings.Compare(a.Subject, b.Subject) })
+	return list[:min(len(list), offer.MaxProblems)]
+}
