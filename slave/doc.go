@@ -78,6 +78,8 @@
 //   - journal_format.go: a torn last block is discarded, and other damage is refused.
 //   - journal_end.go: how a truncated journal differs from a torn write.
 //   - reservation_backup.go: reservations and volumes outlive a lost journal.
+//   - clock.go, task_age.go: running time and the ages of tasks; when the clock is a problem.
+//   - certificate.go: when a certificate of an outside CA is a problem.
 //   - gc.go: when old sandboxes, destroyed volumes and unused images are deleted.
 //   - diskfull.go: when sandboxes are deleted early, to make room for a launch or the journal.
 //   - self_check.go: how the disk is probed; reporting a problem to the masters.

@@ -88,13 +88,18 @@ func (c Config) sandboxAge(usage float64) time.Duration {
 	return time.Duration(float64(age) * max(0, 1-max(0, c.DiskHeadroom)-usage))
 }
 
-// currentSandboxAge returns how long sandboxes are kept at the present disk usage.
+// currentSandboxAge returns how long sandboxes are kept at the present disk usage. Time in which the
+// slave did not run, or that the clock has skipped, comes on top.
 func (s *Slave) currentSandboxAge() time.Duration {
 	usage, err := s.collector.usage(s.workDir.dir)
 	if err != nil {
 		s.cfg.Logger.Warn("failed to read the disk usage", "err", err)
 	}
-	return s.cfg.sandboxAge(usage)
+	age := s.cfg.sandboxAge(usage)
+	if age == 0 {
+		return 0
+	}
+	return max(age, s.collector.now().Sub(s.running.cutoff(age)))
 }
 
 // An unusedSandbox belongs to no live container, and may be deleted.

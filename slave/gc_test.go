@@ -57,6 +57,8 @@ func newStillLife(t *testing.T) *stillLife {
 	s.live.init()
 	l := &stillLife{Slave: s, t: t, now: time.Now()}
 	s.collector.now = func() time.Time { return l.now }
+	s.running.now = s.collector.now
+	s.running.clock.Observe(l.now.Add(-10_000 * time.Hour))
 	s.collector.usage = func(dir string) (float64, error) {
 		require.Equal(t, s.cfg.WorkDir, dir)
 		return l.usage + l.each*float64(len(l.left())), nil

@@ -57,7 +57,8 @@ func (s *Slave) flushHistory() { _ = s.history.store.Flush() }
 func (s *Slave) maintainHistory(ctx context.Context) {
 	var failures transport.Complaint
 	for pause(ctx, historySyncEvery); ctx.Err() == nil; pause(ctx, historySyncEvery) {
-		if err := errors.Join(s.history.store.Expire(time.Now()), s.history.store.Sync()); err != nil {
+		asOf := s.running.cutoff(s.cfg.SandboxAge).Add(s.cfg.SandboxAge) // earlier than now after an absence
+		if err := errors.Join(s.history.store.Expire(asOf), s.history.store.Sync()); err != nil {
 			failures.Failed(s.cfg.Logger, "failed to write the history of ended tasks; will retry", err.Error())
 		} else {
 			failures.Over()

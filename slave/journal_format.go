@@ -40,7 +40,7 @@ func appendBlock(dst []byte, offset int64, records []slavecore.Record) ([]byte, 
 		at := len(dst)
 		dst = append(dst, 0, 0, 0, 0)
 		var err error
-		if dst, err = w.Record(dst, redactRecord(r)); err != nil {
+		if dst, err = w.Record(dst, withUptime(redactRecord(r))); err != nil {
 			return dst[:start], 0, fmt.Errorf("encode %T: %w", r, err)
 		}
 		binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))

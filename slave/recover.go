@@ -61,6 +61,7 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 		return nil, err
 	}
 	cfg.JournalLost = restored
+	redateLaunches(records, cfg.BootID, time.Now(), process.Clock())
 	if s.core, err = slavecore.New(time.Now(), cfg, records); err != nil {
 		return nil, err
 	}

@@ -61,6 +61,8 @@ type Slave struct {
 	volumeCopies      volumeCopies
 	fullVolumes       fullVolumes
 	sandboxes         sandboxRoot
+	running           runningTime
+	skew              skewWatch
 	leases            leaseClock
 	collector         collector
 	self              selfCheck
@@ -168,6 +170,8 @@ func (s *Slave) Run(ctx context.Context) error {
 	s.probers.init(inner)
 	s.wg.Go(s.journal.run)
 	s.wg.Go(func() { s.runCollector(inner) })
+	s.wg.Go(func() { s.running.run(inner, s.cfg.Logger) })
+	s.wg.Go(func() { s.watchCertificate(inner) })
 	s.wg.Go(func() { s.watchSpace(inner) })
 	s.wg.Go(func() { s.watchWrites(inner) })
 	s.wg.Go(func() { s.probeDisk(inner) })
@@ -239,6 +243,7 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 		return closers, err
 	}
 	closers = append(closers, s.closeDiscovery)
+	s.running.open(s.workDir.runningTime(), s.collector.now)
 	if err := s.openHistory(); err != nil {
 		return closers, err
 	}

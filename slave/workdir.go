@@ -105,6 +105,8 @@ func (d *lockedDir) reservations() string { return filepath.Join(d.dir, "meta", 
 
 func (d *lockedDir) history() string { return filepath.Join(d.dir, "meta", "history") }
 
+func (d *lockedDir) runningTime() string { return filepath.Join(d.dir, "meta", "running-time") }
+
 // close unlocks the directory. The lock file stays, because another process may have opened it.
 func (d *lockedDir) close() error {
 	return errors.Join(osfile.Unlock(d.lock), d.lock.Close())

@@ -1,0 +1,38 @@
+package slave
+
+import (
+	"time"
+
+	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/isolation/process"
+)
+
+// withUptime adds to a launch's record when it was accepted by the clock since boot.
+func withUptime(r slavecore.Record) slavecore.Record {
+	launched, ok := r.(*slavecore.Launched)
+	if !ok || launched.At == launched.At.Round(0) { // without a monotonic reading its age is not known
+		return r
+	}
+	out := *launched
+	out.Uptime = process.Clock() - time.Since(launched.At)
+	return &out
+}
+
+// redateLaunches dates the launches of this boot by the present wall clock, so that tasks keep their
+// ages if it was set since.
+func redateLaunches(records []slavecore.Record, boot string, now time.Time, uptime time.Duration) {
+	sameBoot := false
+	for _, r := range records {
+		switch r := r.(type) {
+		case *slavecore.Boot:
+			sameBoot = boot != "" && r.ID == boot
+		case *slavecore.Launched:
+			if !sameBoot || r.Uptime <= 0 || r.Uptime > uptime {
+				continue
+			}
+			if at := now.Add(r.Uptime - uptime); at.Sub(r.At).Abs() > time.Second {
+				r.At = at
+			}
+		}
+	}
+}
