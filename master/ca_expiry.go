@@ -15,12 +15,22 @@ import (
 // work again, or stay revoked, once a wrong clock is corrected.
 
 const (
-	keepExpiredTokens = 7 * 24 * time.Hour
 	// unknownLifetime stands in for that of a revoked certificate without a record.
 	unknownLifetime = 30 * 24 * time.Hour
 	// spareRevocations is the room in the list for which revocations are dropped by the date alone.
 	spareRevocations = 100
 )
+
+// keepExpired returns the running time for which a token's record outlives it.
+func keepExpired(g ca.Grant) time.Duration {
+	switch g.Kind {
+	case ca.KindSignIn:
+		return signInTTL
+	case ca.KindSession:
+		return sessionTTL
+	}
+	return 7 * 24 * time.Hour
+}
 
 func (m *Master) pruneExpired(ctx context.Context) error {
 	ep := m.current.Load()
@@ -42,9 +52,9 @@ func expiredRecords(items *registry.Items, clock *leaderClock) (changes []regist
 		}
 		return clock.cutoff
 	}
-	tokenCutoff := cutoffFor(tokenKind)(keepExpiredTokens)
+	tokenCutoff := cutoffFor(tokenKind)
 	for it, g := range decodedItems[ca.Grant](items, tokenKind) {
-		if g.Expires.Before(tokenCutoff) {
+		if g.Expires.Before(tokenCutoff(keepExpired(g))) {
 			changes = append(changes, deleteItem(it))
 		}
 	}

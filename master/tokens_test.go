@@ -3,6 +3,7 @@ package master
 import (
 	"context"
 	"net/http"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -76,7 +77,7 @@ func TestSignInTokens(t *testing.T) {
 		}
 		require.Len(t, m.Tokens(), maxSessions+1)
 		time.Sleep(2 * pruneInterval)
-		require.Equal(t, 1, m.items().Len(), "expired tokens are deleted")
+		require.Len(t, slices.Collect(m.items().OfKind(tokenKind)), 1, "expired tokens are deleted")
 	})
 }
 

@@ -78,7 +78,8 @@
 //   - journal_format.go: a torn last block is discarded, and other damage is refused.
 //   - journal_end.go: how a truncated journal differs from a torn write.
 //   - reservation_backup.go: reservations and volumes outlive a lost journal.
-//   - clock.go, task_age.go: running time and the ages of tasks; when the clock is a problem.
+//   - clock.go: the running time by which files age; when the clock is a problem.
+//   - task_age.go: how old a task is after a restart.
 //   - certificate.go: when a certificate of an outside CA is a problem.
 //   - gc.go: when old sandboxes, destroyed volumes and unused images are deleted.
 //   - diskfull.go: when sandboxes are deleted early, to make room for a launch or the journal.

@@ -145,7 +145,7 @@ var rooms = []room{
 	{path: "internal/api/jobclient", ours: []string{"internal/base/lazy", "offer/...", "master/client", "framework/launcher/core", "framework/launcher/job"}},
 	{path: "master/console", ours: []string{"master", "internal/api/console/..."}},
 	{path: "master/client", ours: []string{"internal/proto/files", "master/pool", "offer/...", "election", "isolation", "isolation/stream", "internal/core/message", "internal/proto/transport"}},
-	{path: "slave", ours: []string{"internal/storage/volumetar", "internal/base/runclock", "internal/auth/ca", "internal/base/jobvars", "internal/base/procnet", "internal/proto/files", "internal/host/firewall", "internal/base/jsonlimit", "internal/storage/history", "internal/base/envelope", "internal/host/services", "offer", "offer/resource", "offer/access", "internal/auth/ca", "internal/api/httpguard", "internal/api/review",
+	{path: "slave", ours: []string{"internal/storage/integrity", "internal/storage/volumetar", "internal/base/runclock", "internal/auth/ca", "internal/base/jobvars", "internal/base/procnet", "internal/proto/files", "internal/host/firewall", "internal/base/jsonlimit", "internal/storage/history", "internal/base/envelope", "internal/host/services", "offer", "offer/resource", "offer/access", "internal/auth/ca", "internal/api/httpguard", "internal/api/review",
 		"election", "isolation/...", "internal/core/message", "internal/core/slavecore",
 		"internal/host/runloop", "internal/proto/wire", "internal/proto/transport/...", "internal/api/slavehttp", "internal/proto/mesosjson", "internal/api/metrics", "internal/base/invariant",
 		"internal/host/recording", "internal/base/osfile"}},
