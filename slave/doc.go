@@ -86,7 +86,8 @@
 //   - self_check.go: how the disk is probed; reporting a problem to the masters.
 //   - blame.go: when a full disk, and not the task, is to blame for a failure.
 //   - sandboxes.go: creating sandboxes; attaching, creating and destroying persistent volumes.
-//   - volume_*.go: who may copy a persistent volume; saving, restoring and replacing it.
+//   - volume_*.go: who may copy a persistent volume; saving, restoring and replacing it; which
+//     accounts reach it; when it is reported as nearly full.
 //   - history.go: how long the records of ended tasks are kept; what the leader copies before
 //     a pool removes the slave.
 //

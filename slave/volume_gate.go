@@ -126,15 +126,15 @@ func (g *volumeGate) enforce(dir string) {
 	} else if err = restrictTraversal(dir, slices.Sorted(maps.Keys(users))); err != nil {
 		_ = os.Chmod(dir, 0o711) // if this fails too, the task says so
 	}
-	const code = "volumes-exposed"
+	const exposedCode = "volumes-exposed"
 	wasExposed := g.exposed[dir] != nil
 	delete(g.exposed, dir)
 	if err != nil {
 		g.exposed[dir] = err
-		g.s.setProblem(offer.Problem{Code: code, Severity: offer.SeverityWarning,
+		g.s.setProblem(offer.Problem{Code: exposedCode, Severity: offer.SeverityWarning,
 			Message: fmt.Sprintf("cannot keep other accounts of its host out of persistent volumes: %v", err),
 			Advice:  "Use the namespace isolator, or put the work directory on a file system with POSIX ACLs."})
 	} else if wasExposed && len(g.exposed) == 0 {
-		g.s.clearProblem(code)
+		g.s.clearProblem(exposedCode)
 	}
 }
