@@ -23,14 +23,19 @@ const (
 
 var errStopped = errors.New("controller: this instance has stopped")
 
+// A sender is an *instance. The interface keeps the types behind it out of users' compilations.
+type sender interface {
+	send(q core.Request, replies chan<- core.Reply) (forget func())
+}
+
 // A client sends requests to the leading instance, by way of the instance of this process.
 type client struct {
 	mu       sync.Mutex
-	instance *instance // nil outside Serve
+	instance sender // nil outside Serve
 	stopped  bool
 }
 
-func (c *client) attach(in *instance) bool {
+func (c *client) attach(in sender) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.instance != nil {
@@ -77,8 +82,9 @@ func (c *client) call(ctx context.Context, q core.Request) (core.Reply, error) {
 }
 
 // watch follows the changes of one object or all, until yield returns false. A new leader begins with
-// all its objects, so those that it does not name were deleted meanwhile.
-func (c *client) watch(ctx context.Context, name string, yield func(kindapi.Event) bool) error {
+// all its objects, so those that it does not name were deleted meanwhile. An object that no longer
+// matches the filter counts as deleted.
+func (c *client) watch(ctx context.Context, name string, filter Filter, yield func(kindapi.Event) bool) error {
 	q := core.Request{Verb: core.Changes, Name: name}
 	known, unconfirmed := map[string]*kindapi.Object{}, map[string]*kindapi.Object{}
 	for synced := false; ; {
@@ -101,6 +107,9 @@ func (c *client) watch(ctx context.Context, name string, yield func(kindapi.Even
 			clear(unconfirmed)
 		}
 		for _, e := range events {
+			if !filter.matches(e.Object) {
+				e.Type = kindapi.Deleted
+			}
 			switch o := e.Object; {
 			case e.Type == kindapi.Changed:
 				known[o.Name] = &kindapi.Object{Kind: o.Kind, Name: o.Name}
@@ -121,9 +130,9 @@ func (c *client) watch(ctx context.Context, name string, yield func(kindapi.Even
 }
 
 // list returns the objects that are wanted, sorted by name.
-func (c *client) list(ctx context.Context, wanted func(name string) bool) ([]kindapi.Object, error) {
+func (c *client) list(ctx context.Context, filter Filter, wanted func(name string) bool) ([]kindapi.Object, error) {
 	found := map[string]*kindapi.Object{}
-	err := c.watch(ctx, "", func(e kindapi.Event) bool {
+	err := c.watch(ctx, "", filter, func(e kindapi.Event) bool {
 		if e.Type == kindapi.Deleted {
 			delete(found, e.Object.Name)
 		} else if e.Type == kindapi.Changed && wanted(e.Object.Name) {

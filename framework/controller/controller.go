@@ -3,16 +3,14 @@ package controller
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
+	"reflect"
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/framework/controller/internal/seam"
 	"github.com/meros-project/meros/framework/service"
-	"github.com/meros-project/meros/framework/store"
-	"github.com/meros-project/meros/framework/web"
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -22,7 +20,8 @@ import (
 var (
 	// ErrNotFound means that there is no object of that name.
 	ErrNotFound error = &offer.Refusal{Reason: offer.ReasonUnknownID}
-	// ErrConflict means that the object does not have the generation that ApplyIf expects.
+	// ErrConflict means that the object does not have the generation or the UID that a change
+	// expects, or that the ID of an event was sent with another payload.
 	ErrConflict error = &offer.Refusal{Reason: offer.ReasonConditionFailed}
 )
 
@@ -67,8 +66,7 @@ type handle = seam.Handle
 type Controller[Spec, Status any] struct {
 	handle
 	kind   Kind[Spec, Status]
-	cfg    Config
-	core   core.Config
+	server runner
 	client client
 }
 
@@ -77,11 +75,14 @@ func New[Spec, Status any](kind Kind[Spec, Status], cfg Config) (*Controller[Spe
 	if err := cmp.Or(kind.validate(), cfg.Validate()); err != nil {
 		return nil, err
 	}
-	c := &Controller[Spec, Status]{kind: kind, cfg: cfg, core: core.Config{Kind: kind.Name, Version: kind.Version, Admit: kind.admit, Pass: kind.pass,
-		Limits: core.Usage{Objects: cmp.Or(cfg.MaxObjects, 10_000), Tasks: cmp.Or(cfg.MaxTasks, 100_000)}}}
-	c.handle = seam.Hold(seam.Parts{Admit: kind.admit, Pass: kind.pass, Instance: func(s store.Store, hooks seam.Hooks) seam.Instance {
-		return &instance{cfg: cfg, core: c.core, store: s, hooks: hooks}
-	}})
+	c := &Controller[Spec, Status]{kind: kind}
+	var lead func(context.Context) error
+	if kind.Lead != nil {
+		lead = func(ctx context.Context) error { return kind.Lead(ctx, c) }
+	}
+	erased := &schema{version: kind.Version, spec: reflect.TypeFor[Spec](), status: reflect.TypeFor[Status](),
+		inputs: kind.Inputs, admitKnown: kind.admit, passKnown: kind.pass}
+	c.server, c.handle = newServer(kind.Name, erased, cfg, &c.client, lead)
 	return c, nil
 }
 
@@ -90,58 +91,46 @@ func New[Spec, Status any](kind Kind[Spec, Status], cfg Config) (*Controller[Spe
 //
 //	err := node.Register(kind.Name, c.Serve)
 //
-// The node serves the REST API under /service/KIND/.
+// The node serves the REST API under /service/KIND/. Serve does not wait for a function of the kind
+// that is blocked, so that goroutine may outlive it.
 func (c *Controller[Spec, Status]) Serve(ctx context.Context, env service.Env) error {
-	if env.Framework.Name != c.kind.Name {
-		return invalid("the kind is registered as %.80q (allowed: its own name, %q, by which clients find it)", env.Framework.Name, c.kind.Name)
-	}
-	in := &instance{cfg: c.cfg, core: c.core, store: env.Store}
-	f := in.Framework(env.Framework)
-	if in.cfg.Access == nil {
-		in.cfg.Access = web.ClusterAccess(f)
-		in.cfg.Access.Auditor = env.Auditor
-	}
-	if !c.client.attach(in) {
-		return errors.New("controller: Serve is already running; make a Controller for each node")
-	}
-	defer func() { c.client.detach(ctx.Err() != nil) }()
-	defer in.checks.Wait()
-	if env.Handle != nil {
-		env.Handle(newHandler(&c.client, in, c.cfg.Access))
-	}
-	return framework.RestartOnPanic(ctx, f.Logger, func(ctx context.Context) error {
-		return store.Serve(ctx, env.Store, f, in, in.endSession)
-	})
+	return c.server.serve(ctx, env)
+}
+
+func (c *Controller[Spec, Status]) request(ctx context.Context, q core.Request) (core.Reply, error) {
+	return c.client.call(ctx, q)
 }
 
 // Apply creates an object or replaces its spec, and returns when that is stored. An equal spec changes
 // nothing. The spec has been acted on when the object's Observed has reached the returned Generation.
 func (c *Controller[Spec, Status]) Apply(ctx context.Context, name string, spec Spec) (Object[Spec, Status], error) {
-	return c.apply(ctx, name, nil, spec)
+	return c.ApplyWith(ctx, name, spec, ApplyOptions{})
 }
 
 // ApplyIf is Apply for an object that has a generation; zero means that it must not exist. Otherwise
-// the error is ErrConflict.
+// the error is ErrConflict. Unlike Apply, it keeps the stored fields that Spec lacks, which a newer
+// build has added. It fails if it changes a list that holds one.
 func (c *Controller[Spec, Status]) ApplyIf(ctx context.Context, name string, generation int64, spec Spec) (Object[Spec, Status], error) {
-	return c.apply(ctx, name, &generation, spec)
+	return c.ApplyWith(ctx, name, spec, ApplyOptions{Generation: &generation})
 }
 
-func (c *Controller[Spec, Status]) apply(ctx context.Context, name string, generation *int64, spec Spec) (Object[Spec, Status], error) {
-	text, err := encode("spec", &spec)
-	if err != nil {
-		return Object[Spec, Status]{}, invalid("%s %.80q: %v", c.kind.Name, name, err)
-	}
-	return c.one(ctx, core.Request{Verb: core.Apply, Name: name, Spec: text, Version: &c.kind.Version, Generation: generation})
+// ApplyWith is Apply with labels or conditions.
+func (c *Controller[Spec, Status]) ApplyWith(ctx context.Context, name string, spec Spec, options ApplyOptions) (Object[Spec, Status], error) {
+	return c.one(c.client.apply(ctx, c.kind.Name, c.kind.Version, name, &spec, options))
 }
 
 // Get returns an object with all changes that were stored before the call, or ErrNotFound. It also
 // fails if this program cannot decode the object.
 func (c *Controller[Spec, Status]) Get(ctx context.Context, name string) (Object[Spec, Status], error) {
-	return c.one(ctx, core.Request{Verb: core.Get, Name: name})
+	return c.one(c.request(ctx, core.Request{Verb: core.Get, Name: name}))
 }
 
-func (c *Controller[Spec, Status]) one(ctx context.Context, q core.Request) (Object[Spec, Status], error) {
-	reply, err := c.client.call(ctx, q)
+// Tasks returns the first 1,000 tasks of an object, the oldest first, or ErrNotFound.
+func (c *Controller[Spec, Status]) Tasks(ctx context.Context, name string) ([]TaskSummary, error) {
+	return c.client.tasks(ctx, name)
+}
+
+func (c *Controller[Spec, Status]) one(reply core.Reply, err error) (Object[Spec, Status], error) {
 	if err != nil {
 		return Object[Spec, Status]{}, err
 	}
@@ -150,7 +139,12 @@ func (c *Controller[Spec, Status]) one(ctx context.Context, q core.Request) (Obj
 
 // List returns all objects, sorted by name. One that this program cannot decode says so in Error.
 func (c *Controller[Spec, Status]) List(ctx context.Context) ([]Object[Spec, Status], error) {
-	all, err := c.client.list(ctx, func(string) bool { return true })
+	return c.Select(ctx, Filter{})
+}
+
+// Select is List for the objects that match a filter.
+func (c *Controller[Spec, Status]) Select(ctx context.Context, filter Filter) ([]Object[Spec, Status], error) {
+	all, err := c.client.list(ctx, filter, func(string) bool { return true })
 	var objects []Object[Spec, Status]
 	for i := range all {
 		o, _ := c.kind.object(&all[i])
@@ -164,7 +158,7 @@ func (c *Controller[Spec, Status]) List(ctx context.Context) ([]Object[Spec, Sta
 // object that is removed comes once more, as Deleted. The sequence ends after an error, such as ctx's.
 func (c *Controller[Spec, Status]) Watch(ctx context.Context, name string) iter.Seq2[Object[Spec, Status], error] {
 	return func(yield func(Object[Spec, Status], error) bool) {
-		err := c.client.watch(ctx, name, func(e kindapi.Event) bool {
+		err := c.client.watch(ctx, name, Filter{}, func(e kindapi.Event) bool {
 			switch e.Type {
 			case kindapi.Changed:
 				o, _ := c.kind.object(e.Object)

@@ -102,10 +102,7 @@ func conformStruct(path string, object map[string]any, t reflect.Type, depth int
 	names, types := fieldsOf(t)
 	given := make([]bool, len(names))
 	for _, key := range slices.Sorted(maps.Keys(object)) {
-		i := slices.Index(names, key)
-		if i < 0 {
-			i = slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, key) })
-		}
+		i := indexOfField(names, key)
 		switch {
 		case i < 0:
 			return fmt.Errorf("%s: unknown field %.80q (allowed: %s)", path, key, cmp.Or(strings.Join(names, ", "), "none"))
@@ -120,12 +117,20 @@ func conformStruct(path string, object map[string]any, t reflect.Type, depth int
 	return nil
 }
 
+// indexOfField matches a key as encoding/json does, or returns -1.
+func indexOfField(names []string, key string) int {
+	if i := slices.Index(names, key); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, key) })
+}
+
 // fieldsOf returns the JSON fields of a struct, followed by those that it embeds.
 func fieldsOf(t reflect.Type) (names []string, types []reflect.Type) {
 	for structs, n := []reflect.Type{t}, 0; n < len(structs); n++ {
 		for f := range structs[n].Fields() {
 			tag := strings.Split(f.Tag.Get("json"), ",")
-			if f.Type.Kind() == reflect.Pointer {
+			if f.Anonymous && tag[0] == "" && f.Type.Kind() == reflect.Pointer {
 				f.Type = f.Type.Elem()
 			}
 			switch {

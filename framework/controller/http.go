@@ -40,10 +40,12 @@ type api struct {
 
 func newHandler(c *client, in *instance, checker *access.Checker) http.Handler {
 	a, mux := &api{client: c, in: in, requests: access.Slots{Requests: true}}, http.NewServeMux()
-	mux.Handle("GET /v1/objects", a.route(access.ViewObject, a.get, "watch"))
+	mux.Handle("GET /v1/objects", a.route(access.ViewObject, a.get, "watch", "label", "prefix", "owner"))
 	mux.Handle("GET /v1/objects/{name}", a.route(access.ViewObject, a.get, "watch"))
 	mux.Handle("PUT /v1/objects/{name}", a.route(access.WriteObject, a.put, "dry_run"))
 	mux.Handle("DELETE /v1/objects/{name}", a.route(access.WriteObject, a.delete, "wipe", "force"))
+	mux.Handle("PUT /v1/objects/{name}/values/{input}", a.route(access.WriteObject, a.putValue))
+	mux.Handle("POST /v1/objects/{name}/events/{input}", a.route(access.WriteObject, a.postEvent))
 	mux.HandleFunc("GET /metrics", a.metrics)
 	mux.HandleFunc("GET /metrics/prometheus", a.metrics)
 	mux.HandleFunc("GET /ping", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, struct{}{}) })
@@ -55,16 +57,17 @@ func newHandler(c *client, in *instance, checker *access.Checker) http.Handler {
 
 // An exchange is a request that has passed the checks which all routes share.
 type exchange struct {
-	w     http.ResponseWriter
-	r     *http.Request
-	ctx   context.Context
-	name  string
-	flags map[string]bool
+	w      http.ResponseWriter
+	r      *http.Request
+	ctx    context.Context
+	name   string
+	flags  map[string]bool
+	filter Filter
 }
 
 func (a *api) route(action access.Action, serve func(exchange) error, flags ...string) http.HandlerFunc {
 	checked := func(x exchange) (err error) {
-		if x.flags, err = parseFlags(x.r, flags); err != nil {
+		if x.flags, err = parseFlags(x.r, flags, &x.filter); err != nil {
 			return err
 		}
 		if x.name != "" {
@@ -96,7 +99,7 @@ func (a *api) route(action access.Action, serve func(exchange) error, flags ...s
 }
 
 // parseFlags refuses unknown parameters: a misspelled dry_run must not change anything.
-func parseFlags(r *http.Request, allowed []string) (map[string]bool, error) {
+func parseFlags(r *http.Request, allowed []string, filter *Filter) (map[string]bool, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return nil, badRequest("query: %v", err)
@@ -105,7 +108,12 @@ func parseFlags(r *http.Request, allowed []string) (map[string]bool, error) {
 	for _, given := range slices.Sorted(maps.Keys(query)) {
 		name, value := strings.ToLower(given), query.Get(given)
 		if !slices.Contains(allowed, name) {
-			return nil, badRequest("unknown parameter %.40q (allowed: %s)", given, strings.Join(allowed, ", "))
+			return nil, badRequest("unknown parameter %.40q (allowed: %s)", given, cmp.Or(strings.Join(allowed, ", "), "none"))
+		}
+		if filters, err := filter.set(name, query[given]); err != nil {
+			return nil, err
+		} else if filters {
+			continue
 		}
 		if flags[name], err = strconv.ParseBool(cmp.Or(strings.ToLower(value), "true")); err != nil {
 			return nil, badRequest("%s %.40q: is not valid (allowed: true, false)", name, value)
@@ -120,7 +128,7 @@ func (a *api) sees(x exchange, name string) bool {
 
 func (a *api) get(x exchange) error {
 	if x.name == "" {
-		objects, err := a.client.list(x.ctx, func(name string) bool { return a.sees(x, name) })
+		objects, err := a.client.list(x.ctx, x.filter, func(name string) bool { return a.sees(x, name) })
 		return x.finish(http.StatusOK, kindapi.List{Kind: a.in.core.Kind, Objects: objects}, err)
 	}
 	reply, err := a.client.call(x.ctx, core.Request{Verb: core.Get, Name: x.name})
@@ -135,7 +143,7 @@ func (a *api) watch(x exchange) error {
 	defer release()
 	control, lines, begun := http.NewResponseController(x.w), json.NewEncoder(x.w), false
 	x.w.Header().Set("Content-Type", "application/x-ndjson")
-	err = a.client.watch(x.ctx, x.name, func(e kindapi.Event) bool {
+	err = a.client.watch(x.ctx, x.name, x.filter, func(e kindapi.Event) bool {
 		if e.Object != nil && !a.sees(x, e.Object.Name) {
 			return true
 		}
@@ -150,27 +158,69 @@ func (a *api) watch(x exchange) error {
 	return err
 }
 
-func (a *api) put(x exchange) error {
+// decodeBody takes an empty body for {}.
+func (x exchange) decodeBody(into any) error {
 	text, err := io.ReadAll(io.LimitReader(x.r.Body, maxBodyBytes+1))
 	if len(text) > maxBodyBytes {
 		return offer.Refuse(offer.ReasonTooLarge, fmt.Sprintf("body: is too large (allowed: at most %d bytes)", maxBodyBytes))
 	}
-	var body kindapi.Put
-	switch err := cmp.Or(err, decodeStrictly("body", text, &body)); {
-	case err != nil:
+	if err == nil && len(text) > 0 {
+		err = decodeStrictly("body", text, into)
+	}
+	if err != nil {
 		return badRequest("%v", err)
+	}
+	return nil
+}
+
+// write sends a change in the caller's name, and within its caps.
+func (a *api) write(x exchange, q core.Request) (core.Reply, error) {
+	terms, err := access.TermsOf(x.ctx)
+	if err != nil {
+		return core.Reply{}, err
+	}
+	p, _ := access.PrincipalFrom(x.ctx)
+	q.Caller = core.Caller{Name: p.Name, Groups: p.Groups, User: p.User, Remote: true}
+	q.Share = a.in.shareOf(terms)
+	return a.client.call(x.ctx, q)
+}
+
+func (a *api) putValue(x exchange) error {
+	var body kindapi.PutValue
+	if err := x.decodeBody(&body); err != nil {
+		return err
+	}
+	return a.writeInput(x, core.Request{Verb: core.SetValue, Payload: body.Value})
+}
+
+func (a *api) postEvent(x exchange) error {
+	var body kindapi.PostEvent
+	if err := x.decodeBody(&body); err != nil {
+		return err
+	}
+	return a.writeInput(x, core.Request{Verb: core.SendEvent, EventID: body.ID, Payload: body.Payload})
+}
+
+func (a *api) writeInput(x exchange, q core.Request) error {
+	q.Name = x.name
+	q.Input = strings.ToLower(x.r.PathValue("input"))
+	reply, err := a.write(x, q)
+	return x.finish(http.StatusOK, kindapi.Stored{Result: reply.Result}, err)
+}
+
+func (a *api) put(x exchange) error {
+	var body kindapi.Put
+	switch err := x.decodeBody(&body); {
+	case err != nil:
+		return err
 	case body.Kind != "" && !strings.EqualFold(body.Kind, a.in.core.Kind):
 		return badRequest("kind %.80q: is not served here (allowed: %q)", body.Kind, a.in.core.Kind)
 	case body.Name != "" && !strings.EqualFold(body.Name, x.name):
 		return badRequest("name %.80q: differs from the path (allowed: %.80q)", body.Name, x.name)
 	}
-	terms, err := access.TermsOf(x.ctx)
-	if err != nil {
-		return err
-	}
-	p, _ := access.PrincipalFrom(x.ctx)
-	reply, err := a.client.call(x.ctx, core.Request{Verb: core.Apply, Name: x.name, Spec: body.Spec, Generation: body.Generation,
-		DryRun: x.flags["dry_run"], Caller: core.Caller{Name: p.Name, Groups: p.Groups, User: p.User, Remote: true}, Share: a.in.shareOf(terms)})
+	q := ApplyOptions{Labels: body.Labels, Generation: body.Generation, UID: body.UID}.request(x.name, body.Spec)
+	q.DryRun = x.flags["dry_run"]
+	reply, err := a.write(x, q)
 	if reply.Result == kindapi.Created && !x.flags["dry_run"] {
 		return x.finish(http.StatusCreated, reply.Applied, err)
 	}

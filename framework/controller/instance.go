@@ -28,6 +28,11 @@ type instance struct {
 	user  string // of tasks that name none
 	log   *slog.Logger
 
+	shape    shape
+	handover handover
+	watchdog *watchdog   // nil in a simulation
+	lead     *leadRunner // nil there, and without Kind.Lead
+
 	session atomic.Pointer[framework.Session] // nil between two
 	current atomic.Pointer[leadership]        // nil while it stands by
 	waiting sync.Map                          // the channels for relayed replies, by the request's ID

@@ -2,8 +2,10 @@ package controller
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"runtime"
 	"slices"
 	"strings"
@@ -16,14 +18,16 @@ import (
 // A Kind is a type of object, with the functions that manage it. Spec is what users write, and Status
 // what passes report and remember. Both are stored with encoding/json.
 //
-// The functions are called one at a time. They must depend only on their arguments, and must not
-// block, do I/O or call the Controller. A panic counts as an error.
+// Apart from Lead, the functions are called one at a time. They must depend only on their arguments,
+// and must not block, do I/O or call the Controller. A panic counts as an error. If one has not
+// returned after 10 s, the instance calls no other until it does, and yields to a standby.
 type Kind[Spec, Status any] struct {
 	// Name is required: up to 63 lower-case letters, digits, dots and dashes. The names app, pod, group
 	// and job are reserved.
 	Name string
 	// Version is stored with each object. Raise it when older programs would misread Spec or Status:
-	// they leave newer objects alone. Defaults to 0.
+	// they leave newer objects alone. Only a new version drops the stored fields that these types
+	// lack. Defaults to 0.
 	Version int
 	// Migrate reads an object of an earlier version. Its next pass stores the result. Defaults to
 	// decoding the JSON as it is.
@@ -31,18 +35,32 @@ type Kind[Spec, Status any] struct {
 	// Validate refuses a spec, with an error that should name the field. Defaults that it sets in spec
 	// are stored. Old is nil at creation, and if the stored spec does not decode. Optional.
 	Validate func(old, spec *Spec) error
-	// Reconcile is required. It is called after a change of the spec, of a task or of watched slaves,
-	// at Pass.Wake, and after a takeover. After an error the pass is discarded, and repeated later.
+	// Reconcile is required. It is called after a change of the spec, the labels, a value, a task or
+	// watched slaves, after an event, at Pass.Wake, and after a takeover.
+	// After an error the pass is discarded, and repeated later.
 	Reconcile func(*Object[Spec, Status], *Pass) error
 	// Finalize takes the place of Reconcile once the object is being deleted, until it returns true.
 	// All tasks are then stopped. Optional.
 	Finalize func(*Object[Spec, Status], *Pass) (done bool, err error)
+	// Inputs are the values and events that its objects accept; up to 32. Optional.
+	Inputs []Input
+	// Lead runs on the leading instance, beside the other functions, and may block and do I/O: it
+	// polls or watches something, and sets values. It must return when ctx ends, which is when the
+	// instance learns that it no longer leads. If it returns sooner, it is called again after 1 s,
+	// doubling up to a minute, and an error is listed as a problem. Optional.
+	Lead func(ctx context.Context, c *Controller[Spec, Status]) error
 }
 
 // An Object is one thing of a Kind. Of a pass's changes to it, only those to Status are kept.
 type Object[Spec, Status any] struct {
 	// Name has up to 63 lower-case letters, digits, dots and dashes.
 	Name string
+	// UID tells it from earlier and later objects of its name, and Created is when it was first
+	// applied. Both are zero if release 4 or an earlier one has created it.
+	UID     string
+	Created time.Time
+	// Labels are those of ApplyOptions.
+	Labels map[string]string
 	// Owner is the principal whose rights and caps apply to its tasks; empty if it has none.
 	Owner string
 	// Generation counts the changes of Spec, from 1. Observed is the last one that a pass has handled.
@@ -70,7 +88,7 @@ func (k *Kind[S, T]) validate() error {
 	case k.Reconcile == nil:
 		return invalid("Kind.Reconcile: is nil (allowed: a function)")
 	}
-	return nil
+	return validateInputs(k.Inputs)
 }
 
 // decode reads a stored spec and status.
@@ -92,7 +110,8 @@ func (k *Kind[S, T]) decode(version int, specText, statusText json.RawMessage) (
 
 func (k *Kind[S, T]) object(from *kindapi.Object) (o Object[S, T], err error) {
 	o = Object[S, T]{Name: from.Name, Owner: from.Owner, Generation: from.Generation, Observed: from.Observed, Updated: from.Updated,
-		Deleting: from.Deleting, Error: from.Error, Volumes: slices.Clone(from.Volumes)}
+		Deleting: from.Deleting, Error: from.Error, Volumes: slices.Clone(from.Volumes),
+		UID: from.UID, Created: from.Created, Labels: maps.Clone(from.Labels)}
 	o.Spec, o.Status, err = k.decode(from.Version, from.Spec, from.Status)
 	if err != nil {
 		o.Error = cmp.Or(o.Error, err.Error())
@@ -100,7 +119,7 @@ func (k *Kind[S, T]) object(from *kindapi.Object) (o Object[S, T], err error) {
 	return o, err
 }
 
-// admit implements core.Config.Admit. It repairs an object that does not decode, and keeps as much of
+// admit implements schema.admitKnown. It repairs an object that does not decode, and keeps as much of
 // its status as does.
 func (k *Kind[S, T]) admit(stored *core.Record, text json.RawMessage) (specText, statusText json.RawMessage, err error) {
 	defer catchPanic(&err)
@@ -137,7 +156,7 @@ func encode(what string, v any) (json.RawMessage, error) {
 	return text, nil
 }
 
-// pass implements core.Config.Pass.
+// pass implements schema.passKnown.
 func (k *Kind[S, T]) pass(in core.Input) core.Result {
 	p := newPass(in)
 	if err := k.call(p); err != nil {
@@ -154,7 +173,8 @@ func (k *Kind[S, T]) call(p *Pass) (err error) {
 		return nil
 	}
 	o, err := k.object(&kindapi.Object{Name: in.Name, Owner: in.Owner.Name, Version: in.Version, Generation: in.Generation,
-		Observed: in.Observed, Updated: in.Updated, Deleting: in.Deleting, Error: in.Error, Volumes: in.Volumes, Spec: in.Spec, Status: in.Status})
+		Observed: in.Observed, Updated: in.Updated, Deleting: in.Deleting, Error: in.Error, Volumes: in.Volumes, Spec: in.Spec, Status: in.Status,
+		UID: in.UID, Created: in.Created, Labels: in.Labels})
 	if err == nil && in.Version != k.Version {
 		r.Spec, err = encode("spec", &o.Spec)
 	}
@@ -171,6 +191,9 @@ func (k *Kind[S, T]) call(p *Pass) (err error) {
 	return err
 }
 
+// kindFrame is in the names of the functions that call the kind's code.
+const kindFrame = "/controller.(*Kind["
+
 // catchPanic turns a panic into an error with the stack of the kind's code. Unlike debug.Stack, the
 // text is the same each time.
 func catchPanic(err *error) {
@@ -181,7 +204,7 @@ func catchPanic(err *error) {
 	var stack strings.Builder
 	callers := make([]uintptr, 32)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers)])
-	for f, more := frames.Next(); more && !strings.Contains(f.Function, "/controller.(*Kind["); f, more = frames.Next() {
+	for f, more := frames.Next(); more && !strings.Contains(f.Function, kindFrame); f, more = frames.Next() {
 		fmt.Fprintf(&stack, "\n%s\n\t%s:%d", f.Function, f.File, f.Line)
 	}
 	*err = fmt.Errorf("panic: %v%s", value, &stack)

@@ -33,6 +33,7 @@ type leadership struct {
 	launcher *launcher.Launcher
 	term     *leader.Term
 	loaded   atomic.Bool
+	yielding bool
 
 	asks     leader.Callbacks[func(core.Reply)]
 	asking   map[string]bool // the IDs of the requests in asks
@@ -79,6 +80,10 @@ func (l *leadership) load(_ *launcher.Launcher, s *framework.Session, done func(
 		l.asHandler(func() {
 			l.step(core.Loaded{Entries: lists[0], Epoch: s.LeaderEpoch()})
 			l.loaded.Store(true)
+			if l.in.lead != nil {
+				// SetProblems fails only when the session has ended.
+				l.in.lead.start(l.ctx, func(list []offer.Problem) { _ = s.SetProblems("Lead", list) })
+			}
 			done(nil)
 		})
 	})
@@ -94,10 +99,14 @@ func (l *leadership) ask(q core.Request, done func(core.Reply)) {
 		done(l.answered[i].Reply)
 		return
 	}
+	if l.leavesToSuccessor(&q) {
+		return
+	}
 	l.asking[q.ID], q.Time = true, l.session.Now().UTC().Round(0)
 	l.step(core.Asked{Request: q, Token: l.asks.Add(func(reply core.Reply) {
 		delete(l.asking, q.ID)
-		if q.ID != "" && (q.Verb == core.Apply || q.Verb == core.Delete) {
+		// Values would crowd the others out, and setting one twice does no harm.
+		if q.ID != "" && q.Verb.Writes() && q.Verb != core.SetValue {
 			l.answered = append(l.answered[max(len(l.answered)-maxAnswered+1, 0):], relayed{q.ID, reply})
 		}
 		done(reply)

@@ -9,11 +9,17 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// A relayed is the leader's message to an instance that stands by, whose own are a core.Request.
+// A relayed is the leader's message to an instance that stands by, whose own are a forwarded.
 // Instances have the same principal, so the leader relies on their checks of callers.
 type relayed struct {
 	ID    string
 	Reply core.Reply
+}
+
+// A forwarded is a standby's request. From is nil in reads, and in all requests of release 4.
+type forwarded struct {
+	core.Request
+	From *announcement `json:",omitempty"`
 }
 
 // send has the leader's reply put into replies, until forget is called. Either may be lost.
@@ -21,7 +27,11 @@ func (in *instance) send(q core.Request, replies chan<- core.Reply) (forget func
 	in.waiting.Store(q.ID, replies)
 	local := in.Do(q, func(reply core.Reply) { offerReply(replies, reply) })
 	if s := in.session.Load(); !local && s != nil {
-		text, err := json.Marshal(q)
+		m := forwarded{Request: q}
+		if q.Verb.Writes() { // an older leader then yields instead of refusing a new field
+			m.From = in.announcement()
+		}
+		text, err := json.Marshal(m)
 		if err != nil || len(text) > framework.MaxInstanceMessage {
 			offerReply(replies, core.Reply{Err: offer.Refuse(offer.ReasonTooLarge, "controller: the request is too large")})
 		} else {
@@ -39,15 +49,24 @@ func offerReply(replies chan<- core.Reply, reply core.Reply) {
 }
 
 // Started implements framework.InstanceReceiver.
-func (in *instance) Started(_ context.Context, s *framework.Session) { in.session.Store(s) }
+func (in *instance) Started(_ context.Context, s *framework.Session) {
+	in.session.Store(s)
+	s.After(announceEvery, in.tick)
+}
 
 // InstanceMessage implements framework.InstanceReceiver.
 func (in *instance) InstanceMessage(_ context.Context, s *framework.Session, from framework.Instance, data []byte) {
-	var q core.Request
+	var q forwarded
 	var m relayed
 	switch {
 	case from != framework.LeadingInstance && json.Unmarshal(data, &q) == nil:
-		in.Do(q, func(reply core.Reply) {
+		if l := in.leading(); l != nil && q.From != nil {
+			in.handover.hear(l, q.From)
+		}
+		if q.Verb == announce {
+			return
+		}
+		in.Do(q.Request, func(reply core.Reply) {
 			text, _ := json.Marshal(relayed{q.ID, reply}) // its parts have been stored as JSON
 			if len(text) > framework.MaxInstanceMessage {
 				reply.Object.Tasks = nil

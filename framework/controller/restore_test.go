@@ -39,7 +39,7 @@ func TestRestore_AdoptsWhatTheSnapshotKnows(t *testing.T) {
 	require.NoError(t, l.Node(0).Master().Save(l.ctx, &snapshot))
 	reply, err := l.of[0].client.call(l.ctx, core.Request{Verb: core.Get, Name: "a"})
 	require.NoError(t, err)
-	require.NoError(t, l.of[0].client.instance.session.Load().Kill(reply.Object.Tasks[0].ID, ""))
+	require.NoError(t, l.of[0].client.instance.(*instance).session.Load().Kill(reply.Object.Tasks[0].ID, ""))
 	shows("GET v1/objects/a", secondAttempt)
 	scale("old", "lost")
 

@@ -18,24 +18,29 @@ func ParseTaskID(id offer.TaskID) (kind, name, key string, ok bool) {
 	return parts[0], parts[1], parts[2], true
 }
 
-// An Object is one object of a kind. Lists and watches leave its Tasks out.
+// An Object is one object of a kind. Lists and watches leave its Tasks, Values and Events out.
 type Object struct {
-	Kind       string          `json:"kind"`
-	Name       string          `json:"name"`
-	Owner      string          `json:"owner,omitempty"`
-	Version    int             `json:"version"`
-	Generation int64           `json:"generation"`
-	Observed   int64           `json:"observed_generation"`
-	Updated    time.Time       `json:"updated,omitzero"`
-	Deleting   bool            `json:"deleting,omitempty"`
-	Error      string          `json:"error,omitempty"`
-	Spec       json.RawMessage `json:"spec,omitempty"`
-	Status     json.RawMessage `json:"status,omitempty"`
-	Volumes    []string        `json:"volumes,omitempty"` // the keys that have some
-	TaskCount  int             `json:"task_count"`
-	ReadyCount int             `json:"ready_count"`
-	Finished   int             `json:"finished_count,omitempty"` // tasks that have ended with success
-	Tasks      []Task          `json:"tasks,omitempty"`
+	Kind       string            `json:"kind"`
+	Name       string            `json:"name"`
+	UID        string            `json:"uid,omitempty"`
+	Created    time.Time         `json:"created,omitzero"`
+	Labels     map[string]string `json:"labels,omitempty"`
+	Owner      string            `json:"owner,omitempty"`
+	Version    int               `json:"version"`
+	Generation int64             `json:"generation"`
+	Observed   int64             `json:"observed_generation"`
+	Updated    time.Time         `json:"updated,omitzero"`
+	Deleting   bool              `json:"deleting,omitempty"`
+	Error      string            `json:"error,omitempty"`
+	Spec       json.RawMessage   `json:"spec,omitempty"`
+	Status     json.RawMessage   `json:"status,omitempty"`
+	Volumes    []string          `json:"volumes,omitempty"` // the keys that have some
+	TaskCount  int               `json:"task_count"`
+	ReadyCount int               `json:"ready_count"`
+	Finished   int               `json:"finished_count,omitempty"` // tasks that have ended with success
+	Tasks      []Task            `json:"tasks,omitempty"`
+	Values     []Value           `json:"values,omitempty"`
+	Events     []PendingEvent    `json:"events,omitempty"`
 }
 
 // Unfinished is what ReadyCount comes to when all is well.
@@ -84,17 +89,20 @@ type Event struct {
 
 // A Put is the body of PUT /v1/objects/NAME. Only Spec is required.
 type Put struct {
-	Kind       string          `json:"kind,omitempty"`
-	Name       string          `json:"name,omitempty"`
-	Generation *int64          `json:"generation,omitempty"` // that the object must have; 0 if it must not exist
-	Spec       json.RawMessage `json:"spec"`
+	Kind       string            `json:"kind,omitempty"`
+	Name       string            `json:"name,omitempty"`
+	Generation *int64            `json:"generation,omitempty"` // that the object must have; 0 if it must not exist
+	UID        string            `json:"uid,omitempty"`        // that the object must have
+	Labels     map[string]string `json:"labels,omitzero"`      // nil keeps the object's
+	Spec       json.RawMessage   `json:"spec"`
 }
 
 // Applied answers a Put. Its Result is Created, Changed or Unchanged.
 type Applied struct {
-	Result   string          `json:"result"`
-	Object   Object          `json:"object"`
-	Previous json.RawMessage `json:"previous,omitempty"` // the spec before the request
+	Result         string            `json:"result"`
+	Object         Object            `json:"object"`
+	Previous       json.RawMessage   `json:"previous,omitempty"` // the spec before the request
+	PreviousLabels map[string]string `json:"previous_labels,omitempty"`
 }
 
 // An Error is the body of any other answer than 2xx.

@@ -29,8 +29,13 @@ type Config struct {
 	// Limits default to none.
 	Limits Usage
 	// Admit validates a spec, and returns it and the status in the present version. Old is nil at creation.
+	// An edit keeps the fields of the old spec that the kind does not know. Required.
+	Admit func(old *Record, spec json.RawMessage, edit bool) (newSpec, status json.RawMessage, err error)
+	// AdmitInput validates the payload of a SetValue or a SendEvent, and returns it in a canonical form.
 	// Required.
-	Admit func(old *Record, spec json.RawMessage) (newSpec, status json.RawMessage, err error)
+	AdmitInput func(verb Verb, name string, payload json.RawMessage) (json.RawMessage, error)
+	// Build identifies the program. It is a function because only a Mark needs it. Required.
+	Build func() string
 	// Pass runs Reconcile, or Finalize for an object that is being deleted. Required.
 	Pass func(Input) Result
 }
@@ -45,7 +50,7 @@ type Core struct {
 	// system is a nameless object that stores the entries which belong to no other.
 	system  *object
 	members map[offer.TaskID]memberRef // by the ID that the launcher has
-	serial  int64                      // of the newest task
+	serial  int64                      // of the newest task or object
 	encoder sparse.Encoder
 
 	queue   []*object // may have a job to do
@@ -53,6 +58,7 @@ type Core struct {
 	tokens  uint64
 	commits map[uint64]func(*offer.Refusal)
 	held    bool // no pass runs, because slaves are still reporting after a restore
+	stalled bool // no pass runs, because a callback is blocked
 
 	batch      batch
 	drains     recovery.Drains
@@ -67,6 +73,7 @@ type Core struct {
 // An object has Generation zero while its creation is not stored, and after its deletion.
 type object struct {
 	Record
+	attachments
 	name  string
 	tasks ordered.Map[string, *task] // by key
 
@@ -137,6 +144,8 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.setDraining(ev.Slave, !ev.Cancelled)
 	case Resubscribed:
 		c.doubtDrains()
+	case Unblocked:
+		c.handleUnblocked(ev)
 	case Tick:
 	default:
 		panic(fmt.Sprintf("controller: event %T is not known", ev))
@@ -191,7 +200,7 @@ func (c *Core) runNextJob(o *object) {
 	case len(o.requests) > 0:
 		ask := o.requests[0]
 		o.requests[0], o.requests, o.passNext = Asked{}, o.requests[1:], true
-		c.change(o, ask)
+		c.serveWrite(o, ask)
 		c.enqueue(o)
 	case o.Generation == 0 && o.unsaved.Len() == 0:
 		if present, _ := c.objects.Get(o.name); present == o {

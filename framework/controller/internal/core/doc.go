@@ -9,6 +9,9 @@
 //
 //   - core.go: Step; which of an object's jobs comes next.
 //   - request.go: when an apply or a delete is refused, and who owns an object.
+//   - metadata.go: identity and labels; how they outlast a leader of release 4.
+//   - input.go: values and events; whose rights they bring along.
+//   - blocked.go: which passes are skipped after a callback has blocked.
 //   - pass.go: when a pass runs, its rate and its backoff; the steps of a deletion.
 //   - edit.go: how a pass's edits are checked, stored and carried out.
 //   - template.go: the task that the launcher gets: its ID, set, budget and retries.

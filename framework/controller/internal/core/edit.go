@@ -25,6 +25,10 @@ func (c *Core) commitPass(o *object, r *Result, share *Share) {
 	if changed {
 		changes = append(changes, entry(objectPrefix+o.name, &next))
 	}
+	inbox := o.inbox.without(r.Taken)
+	if len(r.Taken) > 0 {
+		changes = append(changes, entry(eventPrefix+o.name, inbox))
+	}
 	var started []*task
 	for _, s := range r.Starts {
 		t, text, err := c.newTask(o, s)
@@ -56,6 +60,7 @@ func (c *Core) commitPass(o *object, r *Result, share *Share) {
 			return
 		}
 		c.resetBackoff(o)
+		o.inbox = inbox
 		c.applyPass(o, r, next, started)
 	})
 }
@@ -104,6 +109,12 @@ func (o *object) eachStopped(r *Result, visit func(t *task, wipe bool)) {
 	})
 }
 
+// nextSerial follows the clock, so that an ID is not used again after a deletion or a restore.
+func (c *Core) nextSerial() int64 {
+	c.serial = max(c.serial+1, c.now.UnixMicro())
+	return c.serial
+}
+
 // newTask returns the record of a Start, and its template as it is stored.
 func (c *Core) newTask(o *object, s Start) (*task, []byte, error) {
 	s.Template.SetDefaultRole(c.cfg.Role, c.cfg.Kind)
@@ -111,11 +122,10 @@ func (c *Core) newTask(o *object, s Start) (*task, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	// Serials follow the clock, so that an ID is not used again after a deletion or a restore.
-	c.serial = max(c.serial+1, c.now.UnixMicro())
+	serial := c.nextSerial()
 	t := &task{key: s.Key, template: &s.Template, size: len(text), taskRecord: taskRecord{
-		ID:     offer.TaskID(c.cfg.Kind + "~" + o.name + "~" + s.Key + "~" + strconv.FormatInt(c.serial, 36)),
-		Serial: c.serial, Revision: s.Revision, Members: make([]member, len(s.Tasks()))}}
+		ID:     offer.TaskID(c.cfg.Kind + "~" + o.name + "~" + s.Key + "~" + strconv.FormatInt(serial, 36)),
+		Serial: serial, Revision: s.Revision, Members: make([]member, len(s.Tasks()))}}
 	for i := range t.Members {
 		t.Members[i].State = offer.Staging
 	}
@@ -154,7 +164,7 @@ func (c *Core) applyPass(o *object, r *Result, next Record, started []*task) {
 	})
 	c.kill(o, kills)
 	o.eachStopped(r, func(t *task, _ bool) { c.settle(o, t) })
-	if len(started)+len(r.Stops)+len(r.Wipes) > 0 || r.Finalized {
+	if len(started)+len(r.Stops)+len(r.Wipes)+len(r.Taken) > 0 || r.Finalized {
 		c.schedulePass(o)
 	}
 	c.publish(o)

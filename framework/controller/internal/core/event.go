@@ -53,6 +53,11 @@ type (
 	Draining offer.DrainNotice
 	// Resubscribed says that the session has a master again.
 	Resubscribed struct{}
+	// Unblocked says that a blocked callback has returned, in this process if Local. It is repeated.
+	Unblocked struct {
+		Block
+		Local bool
+	}
 	// Tick says that Deadline has passed.
 	Tick struct{}
 )

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 const (
@@ -22,6 +22,9 @@ const (
 // Input is all that a pass sees.
 type Input struct {
 	Record
+	Metadata
+	Values  []kindapi.Value
+	Events  []kindapi.PendingEvent
 	Name    string
 	Error   string
 	Tasks   []Task
@@ -35,6 +38,11 @@ type Input struct {
 type Result struct {
 	Err       string
 	SawSlaves bool
+	// Stalled means that there is no result, because a callback is blocked. Block is set if it is this pass.
+	Stalled bool
+	Block   *Block
+	// Taken has the indexes of the Events that it consumes.
+	Taken []int
 	// Spec is nil unless it was migrated.
 	Spec, Status json.RawMessage
 	// Starts have keys without a record. Stops and Wipes are keys that are not stopped, or wiped, yet.
@@ -56,6 +64,7 @@ type passState struct {
 	refilled time.Time // when it has passBurst passes again
 
 	err          string // of the last pass
+	denied       bool   // err is the policy's
 	failingSince time.Time
 	backoff      time.Duration
 
@@ -83,8 +92,11 @@ func (c *Core) schedulePass(o *object) {
 }
 
 func (c *Core) mayPass(o *object) bool {
-	return o.due && o.Generation > 0 && o.delay == nil && o.pending == nil && o.unsaved.Len() == 0 && !c.held &&
-		(o.frozen == "" || o.Forced)
+	due := o.due && o.Generation > 0 && o.delay == nil
+	settled := o.pending == nil && o.unsaved.Len() == 0 && !c.held
+	frozen := o.frozen != "" && !o.Forced
+	blocked := !o.Finalized && (c.stalled || c.marked(o))
+	return due && settled && !frozen && !blocked
 }
 
 func (c *Core) runPass(o *object) {
@@ -102,6 +114,10 @@ func (c *Core) runPass(o *object) {
 	}
 	c.counters.Passes++
 	r := c.cfg.Pass(c.input(o))
+	if r.Stalled {
+		c.stall(o, r.Block)
+		return
+	}
 	r.belowBudget = o.goesBelowBudget(&r)
 	if r.SawSlaves && !c.watchSlaves(o) {
 		return
@@ -126,7 +142,7 @@ func (o *object) callers() (list []Caller) {
 			list = append(list, caller)
 		}
 	}
-	return list
+	return append(list, o.meta.Senders...)
 }
 
 func (c *Core) handleAuthorized(ev Authorized) {
@@ -137,6 +153,7 @@ func (c *Core) handleAuthorized(ev Authorized) {
 	if ev.Err != "" {
 		o.pending = nil
 		c.failPass(o, ev.Err)
+		o.denied = true
 		return
 	}
 	o.pending.Starts, o.share, o.authorized = ev.Starts, ev.Share, true
@@ -158,6 +175,7 @@ func (c *Core) discardPending(o *object) {
 
 func (c *Core) failPass(o *object, why string) {
 	c.counters.FailedPasses++
+	o.denied = false
 	if o.err == "" {
 		o.failingSince = c.now
 	}
@@ -173,6 +191,7 @@ func (c *Core) failPass(o *object, why string) {
 func (c *Core) resetBackoff(o *object) {
 	if o.err != "" {
 		o.err, o.backoff = "", 0
+		o.denied = false
 		c.stopTimer(&o.delay)
 		c.publish(o)
 	}
@@ -226,12 +245,13 @@ func (c *Core) dismantle(o *object) {
 		o.due = true
 		return
 	}
-	c.commit(o, []keyvalue.Change{entry(objectPrefix+o.name, nil)}, false, func(err *offer.Refusal) {
+	c.commit(o, o.removalChanges(), false, func(err *offer.Refusal) {
 		if err != nil {
 			c.failPass(o, fmt.Sprint("store the deletion: ", err.Message))
 			return
 		}
 		o.Record, o.passState, o.frozen = Record{}, passState{}, ""
+		o.attachments = attachments{}
 		for id, slave, ok := o.spared.PopMin(); ok; id, slave, ok = o.spared.PopMin() {
 			c.effect(KillUnknown{id, slave})
 		}

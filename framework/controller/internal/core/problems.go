@@ -55,7 +55,7 @@ func (c *Core) reviewProblems() {
 	c.problems.suspects.Clear()
 	for _, o := range suspects {
 		found := c.problemsOf(o)
-		if len(found) > 0 || o.Deleting {
+		if len(found) > 0 || o.Deleting || len(o.inbox.Pending) > 0 {
 			others, _ := byOwner.Get(o.Owner.Name)
 			byOwner.Set(o.Owner.Name, append(others, found...))
 			c.reviewLater(o)
@@ -77,6 +77,16 @@ func (c *Core) problemsOf(o *object) (list []offer.Problem) {
 		line, _, _ := strings.Cut(o.err, "\n")
 		add(offer.Problem{Code: "object-failing", Since: o.failingSince, Message: cmp.Or(o.frozen, "is not reconciled: "+line),
 			Advice: "Its tasks go on as they are. " + get + " shows the whole error."})
+	}
+	if c.marked(o) {
+		add(offer.Problem{Code: "object-blocked", Since: o.meta.Blocked.Since,
+			Message: "is skipped, because its pass has blocked in " + strings.ReplaceAll(o.meta.Blocked.Stack, "\n", ", "),
+			Advice:  "Change its spec or the program. " + get + " shows the whole stack."})
+	}
+	if events := o.inbox.Pending; len(events) > 0 && c.now.Sub(events[0].Time) > stuckAfter {
+		add(offer.Problem{Code: "object-event-waiting", Since: events[0].Time,
+			Message: fmt.Sprintf("has an event, %s, that no pass has taken", events[0].Name),
+			Advice:  "A pass should also take the events that it ignores. " + get + " lists them."})
 	}
 	tasks := o.tasks.Values()
 	if i := slices.IndexFunc(tasks, c.crashLooping); i >= 0 {

@@ -3,13 +3,14 @@ package core
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/keyvalue"
 )
 
 const (
@@ -26,7 +27,17 @@ const (
 	Delete  Verb = "delete"
 	Get     Verb = "get"
 	Changes Verb = "changes" // of the object Name, or of all objects, since Cursor
+
+	SetValue  Verb = "value"
+	SendEvent Verb = "event"
+	// ApplyWithMetadata is Apply under a name that release 4 refuses, since it would ignore Labels and UID.
+	ApplyWithMetadata Verb = "apply with metadata"
 )
+
+// Writes reports whether a verb is one that changes an object.
+func (v Verb) Writes() bool {
+	return slices.Contains([]Verb{Apply, ApplyWithMetadata, Delete, SetValue, SendEvent}, v)
+}
 
 // A Caller is a principal. The zero value is the program itself, which is not checked.
 type Caller struct {
@@ -58,7 +69,15 @@ type Request struct {
 	Caller     Caller
 	Share      *Share
 
+	// Labels, if not nil, replace the object's. UID, if not empty, is the one that it must have.
+	Labels map[string]string
+	UID    string `json:",omitempty"`
+
 	Wipe, Force bool
+
+	// Input names a value or an event. EventID defaults to ID.
+	Input, EventID string          `json:",omitempty"`
+	Payload        json.RawMessage `json:",omitempty"`
 
 	Cursor Cursor
 	// Wait delays an answer without changes for up to PollTime.
@@ -86,7 +105,7 @@ func (c *Core) handleRequest(ask Asked) {
 	o, _ := c.objects.Get(q.Name)
 	var reply Reply
 	switch {
-	case q.Verb != Apply && q.Verb != Delete && q.Verb != Get && q.Verb != Changes:
+	case !q.Verb.Writes() && q.Verb != Get && q.Verb != Changes:
 		reply.Err = c.refusal(offer.ReasonUnsupported, q.Name, "the leading instance does not know the request %.20q", q.Verb)
 	case !ValidName(q.Name) && (q.Verb != Changes || q.Name != ""):
 		reply.Err = c.refusal(offer.ReasonInvalidField, q.Name, "the name is not valid (allowed: %s)", AllowedNames)
@@ -98,6 +117,7 @@ func (c *Core) handleRequest(ask Asked) {
 	case q.Verb == Get:
 		reply.Object = c.describe(o, &o.Record)
 		reply.Object.Tasks = c.describeTasks(o)
+		reply.Object.Values, reply.Object.Events = o.listInputs()
 	case o != nil && len(o.requests) >= maxRequests:
 		reply.Err = c.refusal(offer.ReasonLimitReached, q.Name, "too many changes are waiting (allowed: %d)", maxRequests)
 	default:
@@ -119,19 +139,50 @@ func (c *Core) objectNamed(name string) *object {
 	return o
 }
 
+func (c *Core) serveWrite(o *object, ask Asked) {
+	switch verb := ask.Request.Verb; {
+	case o.hasOrphanedInputs():
+		err := c.refusal(offer.ReasonRegistryUnavailable, o.name, "the store has yet to delete the inputs of an earlier object of this name")
+		c.effect(Answer{ask.Token, Reply{Err: err}, true})
+	case verb == SetValue || verb == SendEvent:
+		c.receiveInput(o, ask)
+	default:
+		c.change(o, ask)
+	}
+}
+
+// notAdmitted is the refusal for an error of Admit or AdmitInput.
+func (c *Core) notAdmitted(o *object, err error) *offer.Refusal {
+	reason := offer.ReasonInvalidField
+	if _, stalled := errors.AsType[Stalled](err); stalled {
+		reason = offer.ReasonRegistryUnavailable
+	}
+	return c.refusal(reason, o.name, "%s", clip(err.Error(), maxErrorBytes))
+}
+
 // change carries out an Apply or a Delete.
 func (c *Core) change(o *object, ask Asked) {
 	q, next := &ask.Request, o.Record
-	reply := Reply{Applied: kindapi.Applied{Result: kindapi.Unchanged, Previous: o.Spec}}
+	attached := o.attachments
+	reply := Reply{Applied: kindapi.Applied{Result: kindapi.Unchanged, Previous: o.Spec, PreviousLabels: o.meta.Labels}}
 	var changed bool
 	switch {
 	case q.ID != "" && slices.Contains(o.Requests, q.ID):
-	case q.Verb == Apply:
-		changed, reply.Err = c.planApply(o, q, &next)
-	default:
+	case q.Verb == Delete:
 		changed, reply.Err = c.planDelete(o, q, &next)
+	default:
+		changed, reply.Err = c.planApply(o, q, &next)
+		if reply.Err == nil {
+			reply.Err = c.planMetadata(o, q, &attached.meta)
+		}
+		if q.Caller.equal(next.Owner) {
+			o.forgetSenders(&attached)
+		}
 	}
+	changes := o.attachmentChanges(&attached)
+	changed = reply.Err == nil && (changed || len(changes) > 0)
 	usage := o.usage().plus(next.usage(), 1).plus(o.Record.usage(), -1)
+	usage.Bytes += attached.bytes() - o.attachments.bytes()
 	if changed {
 		reply.Result, reply.Err = kindapi.Changed, c.checkUsage(o, next.Owner.Name, usage, q.Share)
 		if o.Generation == 0 {
@@ -144,6 +195,7 @@ func (c *Core) change(o *object, ask Asked) {
 	}
 	if !changed || q.DryRun {
 		reply.Object = c.describe(o, &next)
+		reply.Object.Labels = attached.meta.Labels
 		c.effect(Answer{ask.Token, reply, true})
 		return
 	}
@@ -153,12 +205,13 @@ func (c *Core) change(o *object, ask Asked) {
 	c.discardPending(o)
 	addsWork := usage.Bytes > o.charged.Bytes
 	c.charge(o, next.Owner.Name, usage)
-	c.commit(o, []keyvalue.Change{entry(objectPrefix+o.name, &next)}, addsWork, func(err *offer.Refusal) {
+	c.commit(o, append(changes, entry(objectPrefix+o.name, &next)), addsWork, func(err *offer.Refusal) {
 		if err != nil {
 			c.effect(Answer{Token: ask.Token, Reply: Reply{Err: c.refusal(err.Reason, o.name, "%s", err.Message)}})
 			return
 		}
 		o.Record = next
+		o.attachments = attached
 		c.resetBackoff(o)
 		c.markChanged(o)
 		reply.Object = c.describe(o, &next)
@@ -177,18 +230,22 @@ func (c *Core) planApply(o *object, q *Request, next *Record) (changed bool, _ *
 	case q.Generation != nil && *q.Generation != o.Generation:
 		return false, c.refusal(offer.ReasonConditionFailed, o.name, "has generation %d, not %d", o.Generation, *q.Generation)
 	}
-	old := &o.Record
+	old := new(o.Record) // a callback that blocks may read it at any later time
 	if o.Generation == 0 {
 		old = nil
 	}
-	spec, status, err := c.cfg.Admit(old, q.Spec)
+	spec, status, err := c.cfg.Admit(old, q.Spec, q.Generation != nil)
 	if err != nil {
-		return false, c.refusal(offer.ReasonInvalidField, o.name, "%s", clip(err.Error(), maxErrorBytes))
+		return false, c.notAdmitted(o, err)
 	}
 	owner, editor := o.writersAfter(q.Caller)
 	// Passes may be failing for want of the last writer's rights, which an equal spec must be able to end.
 	handedOver := o.err != "" && !(owner.equal(o.Owner) && editor.equal(o.Editor))
-	if bytes.Equal(spec, o.Spec) && bytes.Equal(status, o.Status) && o.Version == c.cfg.Version && !handedOver {
+	equal := bytes.Equal(spec, o.Spec) && bytes.Equal(status, o.Status) && o.Version == c.cfg.Version
+	if equal && !handedOver {
+		if q.Labels != nil && !maps.Equal(q.Labels, o.meta.Labels) { // passes read them, too
+			next.Owner, next.Editor = owner, editor
+		}
 		return false, nil
 	}
 	next.Spec, next.Status, next.Version, next.Generation, next.Updated = spec, status, c.cfg.Version, o.Generation+1, q.Time

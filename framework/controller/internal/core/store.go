@@ -19,9 +19,11 @@ import (
 const (
 	wipePrefix     = "destroy/"  // TASK-ID: a wipeRecord
 	epochKey       = "epoch"     // a recent leader epoch
+	eventPrefix    = "event/"    // NAME: an inbox
 	objectPrefix   = "object/"   // NAME: a Record
-	taskPrefix     = "task/"     // NAME/KEY: a taskRecord
+	taskPrefix     = "task/"     // NAME/KEY: a taskRecord; NAME/~meta: a storedMetadata
 	templatePrefix = "template/" // NAME/KEY: a Template
+	valuePrefix    = "value/"    // NAME: a list of valueRecord
 )
 
 const (
@@ -190,6 +192,9 @@ func (c *Core) load(ev Loaded) {
 	for _, o := range c.objects.Values() {
 		c.resume(o)
 	}
+	for _, e := range l.inputs {
+		c.loadInputs(e)
+	}
 	c.out = append(c.out, l.wipes...) // the launcher refuses a task whose volumes it is destroying
 	switch {
 	case recovery.RolledBack(epoch, ev.Epoch):
@@ -210,6 +215,7 @@ type loader struct {
 	stored  map[string][]byte    // templates that no task has claimed, by NAME/KEY
 	decoded map[string]*Template // by their text
 	wipes   []Effect
+	inputs  []keyvalue.Entry
 }
 
 // loadEntry reads one entry. They come in the order of their keys.
@@ -229,8 +235,15 @@ func (c *Core) loadEntry(l *loader, e keyvalue.Entry) {
 		if err := json.Unmarshal(e.Value, &o.Record); err != nil {
 			o.Record = Record{}
 		}
+	case valuePrefix, eventPrefix:
+		l.inputs = append(l.inputs, e)
 	case taskPrefix:
 		o := c.objectNamed(name)
+		if key == metadataKey {
+			o.hasMeta = true
+			c.loadAttachment(o, e, &o.meta)
+			return
+		}
 		t, err := l.decodeTask(path, e.Value)
 		if err != nil {
 			o.damaged = append(o.damaged, e.Key, templatePrefix+path)

@@ -78,6 +78,7 @@ func (r *Record) usage() Usage {
 // usage counts an object with further tasks. Idle volumes count as a task.
 func (o *object) usage(more ...*task) Usage {
 	u := o.Record.usage()
+	u.Bytes += o.attachments.bytes()
 	for _, t := range more {
 		if _, replacesIdle := o.tasks.Get(t.key); replacesIdle {
 			u.Tasks--

@@ -43,8 +43,9 @@ func (c *Core) Input(name string) (Input, bool) {
 }
 
 func (c *Core) input(o *object) Input {
-	in := Input{Record: o.Record, Name: o.name, Error: cmp.Or(o.frozen, o.err), Volumes: o.volumes(), Slaves: c.slaves.Slaves,
+	in := Input{Record: o.Record, Metadata: o.meta, Name: o.name, Error: c.errorOf(o), Volumes: o.volumes(), Slaves: c.slaves.Slaves,
 		Tasks: make([]Task, 0, o.tasks.Len())}
+	in.Values, in.Events = o.listInputs()
 	for _, t := range o.tasksByAge() {
 		if !t.Idle {
 			in.Tasks = append(in.Tasks, c.viewTask(t))
@@ -99,7 +100,8 @@ func (o *object) volumes() (keys []string) {
 
 func (c *Core) describe(o *object, r *Record) kindapi.Object {
 	d := kindapi.Object{Kind: c.cfg.Kind, Name: o.name, Owner: r.Owner.Name, Version: r.Version, Generation: r.Generation, Observed: r.Observed,
-		Updated: r.Updated, Deleting: r.Deleting, Error: cmp.Or(o.frozen, o.err), Spec: r.Spec, Status: r.Status, Volumes: o.volumes()}
+		Updated: r.Updated, Deleting: r.Deleting, Error: c.errorOf(o), Spec: r.Spec, Status: r.Status, Volumes: o.volumes(),
+		UID: o.meta.UID, Created: o.meta.Created, Labels: o.meta.Labels}
 	for _, t := range o.tasks.Values() {
 		d.TaskCount += len(t.Members)
 		if t.ready() {

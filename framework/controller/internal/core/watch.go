@@ -91,6 +91,7 @@ func (c *Core) answerPoll(p *poll, must bool) bool {
 			}
 			// JSON may write a byte of text as six.
 			size += 1024 + len(e.Object.Spec) + len(e.Object.Status) + 6*len(e.Object.Error) + 84*len(e.Object.Volumes)
+			size += len(e.Object.Labels) * (88 + 6*maxLabelBytes)
 			if size > pageBytes && len(reply.Events) > 0 {
 				reply.More = true
 				return false

@@ -2,8 +2,6 @@
 package seam
 
 import (
-	"encoding/json"
-
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/framework/store"
@@ -11,9 +9,8 @@ import (
 
 // Parts are the inside of a Controller.
 type Parts struct {
-	// Admit and Pass call the kind's functions; see core.Config.
-	Admit func(old *core.Record, spec json.RawMessage) (newSpec, status json.RawMessage, err error)
-	Pass  func(core.Input) core.Result
+	// Pass calls the kind's functions; see core.Config.
+	Pass func(core.Input) core.Result
 	// Instance returns the scheduler of one process. It starts no goroutine unless a request has a Caller.
 	Instance func(store.Store, Hooks) Instance
 }

@@ -1,0 +1,118 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/offer"
+)
+
+const (
+	// announceEvery is how often a standby describes itself to the leader.
+	announceEvery = 2 * time.Second
+	// The pause between two yields of one process doubles from firstYieldPause to maxYieldPause. It
+	// matters when the better standby fails each time that it leads.
+	firstYieldPause = 5 * time.Second
+	maxYieldPause   = 5 * time.Minute
+	// markTime is how long a blocked leader gives the core to start the commit of its mark.
+	markTime = 500 * time.Millisecond
+	// handoverTime is how long a blocked leader expects a standby to answer changes in its place.
+	handoverTime = 2 * announceEvery
+)
+
+// announce is the verb of a message that has only an announcement. Release 4 refuses it.
+const announce core.Verb = "announce"
+
+// An announcement is what the leader needs to know of a standby.
+type announcement struct {
+	Shape shape
+	State blockState
+}
+
+// A handover decides when an instance yields the lead, across its sessions. Handlers only. It counts
+// time in ticks, since the date may jump.
+type handover struct {
+	pause, pauseLeft time.Duration
+	// blocked is a standby's callback, which is a problem for blockedLeft more.
+	blocked     *core.Block
+	blockedLeft time.Duration
+}
+
+func (in *instance) announcement() *announcement {
+	return &announcement{Shape: in.shape, State: in.watchdog.status()}
+}
+
+// tick runs every announceEvery while a session lasts.
+func (in *instance) tick(_ context.Context, s *framework.Session) error {
+	s.After(announceEvery, in.tick)
+	h := &in.handover
+	h.pauseLeft = max(h.pauseLeft-announceEvery, 0)
+	h.blockedLeft = max(h.blockedLeft-announceEvery, 0)
+	l := in.leading()
+	if l == nil {
+		text, _ := json.Marshal(forwarded{core.Request{Verb: announce}, in.announcement()}) // strings and numbers
+		_ = s.MessageInstance(framework.LeadingInstance, text)                              // it is repeated
+		return nil
+	}
+	var problems []offer.Problem
+	switch own := in.watchdog.status(); {
+	case own.Blocked:
+		problems = append(problems, in.blockedProblem("reconciles nothing, because its leading instance", own.Last))
+	case own.Last != nil:
+		l.step(core.Unblocked{Block: *own.Last, Local: true})
+	}
+	if h.blockedLeft > 0 && len(problems) == 0 {
+		problems = append(problems, in.blockedProblem("has a standby that", h.blocked))
+	}
+	_ = s.SetProblems("blocked", problems) // it fails only when the session has ended
+	return nil
+}
+
+func (in *instance) blockedProblem(who string, b *core.Block) offer.Problem {
+	return offer.Problem{Severity: offer.SeverityWarning, Kind: "framework", Subject: in.core.Kind, Code: "controller-blocked",
+		Message: who + " is blocked in " + strings.ReplaceAll(b.Stack, "\n", ", "),
+		Advice:  "Move I/O into Kind.Lead or a task, and restart the instance. Its log has the whole stack."}
+}
+
+// hear takes a standby's announcement, and yields if that instance should lead.
+func (h *handover) hear(l *leadership, standby *announcement) {
+	if last := standby.State.Last; last != nil {
+		if standby.State.Blocked {
+			h.blocked = last
+			h.blockedLeft = 3 * announceEvery
+			return
+		}
+		l.step(core.Unblocked{Block: *last})
+	}
+	switch own := l.in.watchdog.status(); {
+	case l.yielding:
+	case own.Blocked:
+		if time.Since(own.since) >= markTime {
+			l.yield("a callback of the kind is blocked")
+		}
+	case h.pauseLeft == 0 && standby.Shape.supersedes(l.in.shape):
+		h.pause = min(max(2*h.pause, firstYieldPause), maxYieldPause)
+		h.pauseLeft = h.pause
+		l.yield("a standby has a higher version of the kind, or more fields")
+	}
+}
+
+// yield ends the term after the commits that are in flight, since the store answers in order.
+func (l *leadership) yield(why string) {
+	l.yielding = true
+	l.term.Confirm(func(error) { l.term.Yield(why) })
+}
+
+// leavesToSuccessor reports whether a request gets no answer for now, so that its caller repeats it.
+func (l *leadership) leavesToSuccessor(q *core.Request) bool {
+	if l.yielding {
+		return true
+	}
+	own := l.in.watchdog.status()
+	needsCallback := q.Verb.Writes() && q.Verb != core.Delete
+	return needsCallback && own.Blocked && time.Since(own.since) < handoverTime
+}

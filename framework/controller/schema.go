@@ -1,0 +1,110 @@
+package controller
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/framework/controller/internal/core"
+)
+
+// maxFields bounds the fields by which builds are compared.
+const maxFields = 10_000
+
+// A schema is a Kind with its types erased. Generic code is compiled again in each user's package,
+// so all that can do without them starts from here.
+type schema struct {
+	version      int
+	spec, status reflect.Type
+	inputs       []Input
+	// admitKnown and passKnown call the kind's functions, and drop fields that its types lack.
+	admitKnown func(old *core.Record, spec json.RawMessage) (newSpec, status json.RawMessage, err error)
+	passKnown  func(core.Input) core.Result
+}
+
+// admit implements core.Config.Admit.
+func (s *schema) admit(old *core.Record, text json.RawMessage, edit bool) (spec, status json.RawMessage, err error) {
+	defer catchPanic(&err)
+	if old == nil || old.Version != s.version {
+		return s.admitKnown(old, text)
+	}
+	if edit {
+		text = dropUnchangedUnknown(old.Spec, text, s.spec)
+	}
+	if spec, status, err = s.admitKnown(old, text); err != nil {
+		return nil, nil, err
+	}
+	if edit {
+		if spec, err = keepUnknown("spec", old.Spec, spec, s.spec); err != nil {
+			return nil, nil, err
+		}
+	}
+	status, err = keepUnknown("status", old.Status, status, s.status)
+	return spec, status, err
+}
+
+// pass implements core.Config.Pass.
+func (s *schema) pass(in core.Input) core.Result {
+	r := s.passKnown(in)
+	if r.Err != "" || in.Version != s.version {
+		return r
+	}
+	var err error
+	if r.Status, err = keepUnknown("status", in.Status, r.Status, s.status); err != nil {
+		return core.Result{Err: err.Error(), SawSlaves: r.SawSlaves}
+	}
+	return r
+}
+
+// A shape is what one build knows of a kind.
+type shape struct {
+	Version int
+	// Fields are checksums of the paths of all fields, values and events, sorted.
+	Fields []uint32
+}
+
+// supersedes reports whether a build should lead in place of another.
+func (s shape) supersedes(other shape) bool {
+	if s.Version != other.Version {
+		return s.Version > other.Version
+	}
+	lacks := func(field uint32) bool {
+		_, found := slices.BinarySearch(s.Fields, field)
+		return !found
+	}
+	return len(s.Fields) > len(other.Fields) && !slices.ContainsFunc(other.Fields, lacks)
+}
+
+func (s *schema) shape() shape {
+	out := shape{Version: s.version}
+	out.addFields("spec", s.spec, nil)
+	out.addFields("status", s.status, nil)
+	for _, in := range s.inputs {
+		d := in.declaration()
+		out.addFields(fmt.Sprint(d.verb, " ", in.Name()), d.payload, nil)
+	}
+	slices.Sort(out.Fields)
+	out.Fields = slices.Compact(out.Fields)
+	return out
+}
+
+// addFields adds a path and those below it. Enclosing ends the descent into a recursive type.
+func (s *shape) addFields(path string, t reflect.Type, enclosing []reflect.Type) {
+	s.Fields = append(s.Fields, crc32.ChecksumIEEE([]byte(strings.ToLower(path))))
+	if isOpaque(t) || slices.Contains(enclosing, t) || len(s.Fields) > maxFields {
+		return
+	}
+	enclosing = append(enclosing, t)
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		s.addFields(path, t.Elem(), enclosing)
+	case reflect.Struct:
+		names, types := fieldsOf(t)
+		for i, name := range names {
+			s.addFields(path+"."+name, types[i], enclosing)
+		}
+	}
+}

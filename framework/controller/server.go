@@ -1,0 +1,81 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/controller/internal/seam"
+	"github.com/meros-project/meros/framework/service"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/isolation/supervisor"
+)
+
+// A server is the part of a Controller that does not depend on the kind's types.
+type server struct {
+	cfg          Config
+	core         core.Config
+	shape        shape
+	lead         func(context.Context) error // nil without Kind.Lead
+	blockedAfter time.Duration
+	client       *client
+}
+
+// A runner is a *server. The interface keeps the types behind it out of users' compilations.
+type runner interface {
+	serve(context.Context, service.Env) error
+}
+
+func newServer(name string, kind *schema, cfg Config, c *client, lead func(context.Context) error) (runner, seam.Handle) {
+	s := &server{cfg: cfg, shape: kind.shape(), lead: lead, blockedAfter: blockedAfter, client: c}
+	s.core = core.Config{Kind: name, Version: kind.version, Admit: kind.admit, AdmitInput: kind.admitInput, Pass: kind.pass, Build: s.build,
+		Limits: core.Usage{Objects: cmp.Or(cfg.MaxObjects, 10_000), Tasks: cmp.Or(cfg.MaxTasks, 100_000)}}
+	return s, seam.Hold(seam.Parts{Pass: kind.pass, Instance: func(st store.Store, hooks seam.Hooks) seam.Instance {
+		return s.newInstance(st, hooks)
+	}})
+}
+
+func (s *server) newInstance(st store.Store, hooks seam.Hooks) *instance {
+	return &instance{cfg: s.cfg, core: s.core, shape: s.shape, store: st, hooks: hooks}
+}
+
+// build implements core.Config.Build. The version alone must do if the program cannot be read.
+func (s *server) build() string {
+	program, _ := supervisor.Build()
+	return fmt.Sprint(program, "/", s.shape.Version)
+}
+
+func (s *server) serve(ctx context.Context, env service.Env) error {
+	if env.Framework.Name != s.core.Kind {
+		return invalid("the kind is registered as %.80q (allowed: its own name, %q, by which clients find it)", env.Framework.Name, s.core.Kind)
+	}
+	in := s.newInstance(env.Store, seam.Hooks{})
+	f := in.Framework(env.Framework)
+	if in.cfg.Access == nil {
+		in.cfg.Access = web.ClusterAccess(f)
+		in.cfg.Access.Auditor = env.Auditor
+	}
+	in.watchdog = startWatchdog(ctx, s.blockedAfter, in.log.With("kind", s.core.Kind))
+	defer in.watchdog.stop()
+	in.core = in.watchdog.guard(in.core)
+	if s.lead != nil {
+		in.lead = &leadRunner{lead: s.lead, kind: s.core.Kind, log: in.log, watchdog: in.watchdog, turn: make(chan struct{}, 1)}
+		defer in.lead.stop()
+	}
+	if !s.client.attach(in) {
+		return errors.New("controller: Serve is already running; make a Controller for each node")
+	}
+	defer func() { s.client.detach(ctx.Err() != nil) }()
+	defer in.checks.Wait()
+	if env.Handle != nil {
+		env.Handle(newHandler(s.client, in, s.cfg.Access))
+	}
+	return framework.RestartOnPanic(ctx, f.Logger, func(ctx context.Context) error {
+		return store.Serve(ctx, env.Store, f, in, in.endSession)
+	})
+}
