@@ -38,6 +38,9 @@ type Config struct {
 	// Runs returns how long a task runs and how it ends; random comes from the simulation's seed.
 	// Defaults to one second and exit status 0.
 	Runs func(random *rand.Rand, task *offer.Task) (time.Duration, offer.Exit)
+	// Results is called when a task that Runs lets succeed has run its time. It returns the Data of the
+	// task's last status, and false to fail it with exit status 1 after all. Defaults to no data.
+	Results func(task *offer.Task) (data []byte, succeeds bool)
 
 	// Checks returns the result of a task's check or health check after the task has run for the
 	// given time; random is a separate source. It is not called for tasks of custom executors.
@@ -107,7 +110,7 @@ func (cfg Config) withDefaults(t testing.TB) Config {
 func (cfg Config) world(machines []sim.Machine) *sim.World {
 	classes, draw := cfg.Faults.classes()
 	w := sim.New(sim.Config{Seed: cfg.Seed, Masters: cfg.Masters, Slaves: cfg.Slaves, Frameworks: -1, Resources: cfg.Resources, Runs: cfg.Runs, Probes: cfg.Checks,
-		FaultEvery: cfg.FaultEvery, Keep: cfg.Keep, MaxSteps: 1 << 40, Faults: classes, Swarm: draw,
+		FaultEvery: cfg.FaultEvery, Keep: cfg.Keep, MaxSteps: 1 << 40, Faults: classes, Swarm: draw, Results: cfg.Results,
 		Machines: machines, NewAllocator: cfg.NewAllocator, OverdueAfter: cfg.OverdueAfter, FairShareHalfLife: cfg.FairShareHalfLife})
 	w.Calm()
 	return w

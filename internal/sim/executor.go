@@ -29,6 +29,7 @@ type execTask struct {
 	id    offer.TaskID
 	known bool // an update of it was taken over
 	ended bool
+	data  []byte // of its last status
 }
 
 // connect dials the slave after a while, and again until it is there.
@@ -128,6 +129,9 @@ func (x *executor) launch(task *offer.Task) {
 	x.report(t, offer.Running)
 	runs, exit := w.runs(task)
 	w.after(runs, func() {
+		if !t.ended && x.c.running {
+			t.data, exit = w.result(task, exit)
+		}
 		state := offer.Finished
 		if !exit.Success() {
 			state = offer.Failed
@@ -148,7 +152,7 @@ func (x *executor) finish(t *execTask, state offer.State, exit offer.Exit) {
 }
 
 func (x *executor) report(t *execTask, state offer.State) {
-	st := offer.Status{TaskID: t.id, ExecutorID: x.info.ID, State: state, Source: offer.SourceExecutor, UUID: x.s.w.uuid(), Time: x.s.time()}
+	st := offer.Status{TaskID: t.id, ExecutorID: x.info.ID, State: state, Source: offer.SourceExecutor, UUID: x.s.w.uuid(), Time: x.s.time(), Data: t.data}
 	x.pending = append(x.pending, st)
 	if x.conn != 0 {
 		x.s.runtime.say(x.s, x.conn, &message.ExecutorUpdate{Status: st})

@@ -61,6 +61,8 @@ type Config struct {
 	Lasting time.Duration
 	// Runs says how long a task runs and how it ends; random is the world's own. Defaults to what Lasting says.
 	Runs func(random *rand.Rand, task *offer.Task) (time.Duration, offer.Exit)
+	// Results is frameworktest.Config.Results. Defaults to none.
+	Results func(task *offer.Task) (data []byte, succeeds bool)
 	// Probes answers the checks of a task that has run for so long; random is one of its own. Defaults to good answers. What FaultSick does
 	// comes on top.
 	Probes func(random *rand.Rand, task *offer.Task, check *offer.Check, runs time.Duration) offer.CheckResult

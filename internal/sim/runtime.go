@@ -29,6 +29,7 @@ type container struct {
 	running   bool
 	pid       int
 	exit      offer.Exit
+	result    []byte
 	told      int  // the life of the slave that knows that it runs
 	stubborn  bool // ignores the polite signal
 	unseen    bool // nobody knows how it ended
@@ -125,7 +126,12 @@ func (r *runtime) fork(s *slave, e slavecore.Start) {
 	w.history.started(s, c, c.task)
 	w.history.ran(s, c.task, e.Task)
 	runs, exit := w.runs(e.Task)
-	w.after(runs, func() { r.exit(s, c, exit) })
+	w.after(runs, func() {
+		if c.running {
+			c.result, exit = w.result(e.Task, exit)
+			r.exit(s, c, exit)
+		}
+	})
 }
 
 func (r *runtime) exit(s *slave, c *container, exit offer.Exit) {
@@ -168,7 +174,7 @@ func (c *container) end() slavecore.Exited {
 	if c.unseen {
 		return slavecore.Exited{Container: c.id}
 	}
-	ev := slavecore.Exited{Container: c.id, Exit: c.exit, Known: true}
+	ev := slavecore.Exited{Container: c.id, Exit: c.exit, Known: true, Result: c.result}
 	if c.expired {
 		ev.Reason, ev.Message = offer.ReasonLeaseExpired, "its lease was not renewed in time"
 	}
