@@ -38,6 +38,8 @@ type leader struct {
 
 	peers    map[framework.Instance]*peer
 	replying bool // a timer will send the peers' replies
+
+	stopCleanupTimer func() // see reportFailedCleanup; nil before its first call
 }
 
 // serving reports whether the queue takes requests. It accepts nil.
@@ -165,6 +167,8 @@ func (ld *leader) perform(effects []queue.Effect) {
 			l.note("signal", ld.session.Signal(e.At.Task, e.At.Slave, e.Signal))
 		case queue.Holding:
 			ld.announceHold(e)
+		case queue.CleanupFailed:
+			ld.reportFailedCleanup(e)
 		case queue.Paced:
 			ld.reportPacing(e)
 		case queue.CollectReports:

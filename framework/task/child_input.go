@@ -18,7 +18,7 @@ func (a *attempt) acceptStored(ctx context.Context, key, function string, input 
 	_, again := f.started[key]
 	differs := known != nil && !again && !f.suspended && known.Digest != digest && !slices.Contains(known.Alike, digest)
 	a.mu.Unlock()
-	if !differs || !known.StoredInput && !files.IsRef(input) || a.given.Level < envelope.Level {
+	if !differs || !known.StoredInput && !files.IsRef(input) || a.given.Level < envelope.WaitLevel {
 		return nil
 	}
 	first, err := a.readOutcome(known, pageKey{input: true, key: key})

@@ -21,7 +21,7 @@ const (
 	MaxChildInput = envelope.MaxChildInput
 )
 
-// ErrSuspended is what Child.Wait, Sleep, WaitSignal and WaitAny return while they have no answer.
+// ErrSuspended is what Child.Wait, Sleep, the other waits and OnFailure return while they have no answer.
 // Return it like any error: the function runs again from its start when the wait is over.
 var ErrSuspended = errors.New("task: the call is suspended, and runs again when its wait is over")
 
@@ -31,11 +31,18 @@ type family struct {
 	fresh      []envelope.Child             // that the launcher does not have yet
 	started    map[string]uint32            // the digests that this attempt has given
 	cancel     []string                     // keys that the launcher does not have yet
-	wait       *envelope.Wait               // nil if the attempt waits for all children
+	pause                                   // if suspended
 	compare    bool                         // fresh has a child that exists, with another input
 	unfinished int
 	suspended  bool
 	refused    error // of the first Start that failed
+}
+
+// A pause is why an attempt is suspended. With the zero value it waits for all children.
+type pause struct {
+	wait    *envelope.Wait
+	again   bool // it runs again at once
+	cleanup *envelope.Child
 }
 
 // A Child is a call that a function has started.
@@ -173,11 +180,14 @@ func (a *attempt) refuse(err error) {
 // suspension returns the report of an attempt that waits for its children.
 func (f *family) suspension(progress *envelope.Progress) *envelope.Report {
 	r := &envelope.Report{Kind: envelope.Suspended, Text: fmt.Sprintf("suspended until its children have ended (%d left)", f.unfinished), Progress: progress,
-		Cancel: f.cancel[:min(len(f.cancel), envelope.MaxCancel)]}
+		Cancel: f.cancel[:min(len(f.cancel), envelope.MaxCancel)], Cleanup: f.cleanup}
 	if err := r.SetChildren(f.fresh); err != nil {
 		return reportOf(Permanent(err))
 	}
 	r.More = r.More || f.compare || len(f.cancel) > len(r.Cancel)
+	if f.again {
+		r.More, r.Text = true, "suspended to store a clean-up, or the children of a race"
+	}
 	if f.wait != nil && !r.More {
 		r.Wait, r.Text = f.wait, fmt.Sprintf("suspended for the wait %q", f.wait.ID)
 		if len(r.Encode()) > envelope.MaxReport { // the next attempt has no children to report
@@ -191,15 +201,23 @@ func (f *family) suspension(progress *envelope.Progress) *envelope.Report {
 func (c *Child[Out]) ID() string { return c.id }
 
 // Wait returns the child's result. If the child has failed, the error is an *Error, and the parent
-// may go on without it. A parent that returns it is not retried, since it would get the same error. If the child has not ended, Wait ends the parent's context and returns
-// ErrSuspended. What the parent returns after that is ignored.
+// may go on without it. A parent that returns it is not retried, since it would get the same error.
+//
+// If the child has not ended, Wait ends the parent's context and returns ErrSuspended. What the
+// parent returns after that is ignored. It runs again only when ALL of its children have ended, not
+// just this one. To wait for one child while others go on, call [WaitAny] or [WaitFirst] first:
+//
+//	if _, err := task.WaitAny(ctx, "step", step); err != nil {
+//		return err
+//	}
+//	result, err := step.Wait() // returns at once
 func (c *Child[Out]) Wait() (Out, error) {
 	var none Out
 	switch {
 	case c.err != nil:
 		return none, c.err
 	case c.outcome.Pending:
-		c.parent.suspend(nil)
+		c.parent.suspend(pause{})
 		return none, ErrSuspended
 	}
 	o, err := c.parent.complete(c.outcome, false)
@@ -209,11 +227,11 @@ func (c *Child[Out]) Wait() (Out, error) {
 	return decodeOutcome[Out](context.WithoutCancel(c.parent), c.function, c.id, o)
 }
 
-// suspend ends the attempt for a wait or, with nil, for all of its children. The first call holds.
-func (a *attempt) suspend(w *envelope.Wait) {
+// suspend ends the attempt. The first call holds.
+func (a *attempt) suspend(why pause) {
 	a.mu.Lock()
 	if f := a.ensureFamily(); a.Err() == nil && !f.suspended { // a call that is being killed starts no children
-		f.suspended, f.wait = true, w
+		f.suspended, f.pause = true, why
 	}
 	a.mu.Unlock()
 	a.cancel()

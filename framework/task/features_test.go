@@ -43,7 +43,7 @@ type scene struct {
 func init() { script = task.Func("script", play) }
 
 func featureFunctions() []task.AnyFunction {
-	return []task.AnyFunction{square, length, double, header, script, flow, filler, grown, refund, fastest}
+	return []task.AnyFunction{square, length, double, header, script, flow, filler, grown, refund, fastest, review, trip, reserveRoom, releaseRoom}
 }
 
 func play(ctx context.Context, s scene) (string, error) {

@@ -203,6 +203,7 @@ func (f *Function[In, Out]) Wait(ctx context.Context, l *launcher.Launcher, id s
 // which you can put in a group or a batch. It has no headers, and no middleware sees its submission.
 // Its input has at most MaxInput. Decode its outcome with Wait or Result.
 func (f *Function[In, Out]) Task(id string, in In) (launcher.Task, error) {
+	f.def.offerToSimulations()
 	data, err := f.encodeInput(&in)
 	if err == nil && len(data.input()) > MaxInput {
 		err = fmt.Errorf("%w: it has %d bytes of JSON (allowed: at most %d); store it elsewhere and pass its path or URL",

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/inlinecall"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
@@ -91,6 +92,17 @@ func (run *Inline) define(d *definition) {
 	run.functions[d.name] = d
 }
 
+// offerToSimulations lets controllertest run single attempts of the function.
+func (d *definition) offerToSimulations() {
+	inlinecall.Remember(d.name, func(ctx context.Context, id offer.TaskID, given, input []byte) offer.Status {
+		j := &inlineJob{inline: new(Inline), record: new(InlineCall), ended: make(chan offer.Status, 1)}
+		a := &attempt{def: d, id: id, host: j}
+		a.Context, a.cancel = context.WithCancel(ctx)
+		go a.run(given, input)
+		return <-j.ended
+	})
+}
+
 // An inlineJob hosts the attempts of one inline call, and does for it what a launcher does.
 type inlineJob struct {
 	inline *Inline
@@ -98,9 +110,10 @@ type inlineJob struct {
 	given  envelope.Attempt
 	ended  chan offer.Status
 
-	signals []job.Signal // that no wait has taken
-	asked   *envelope.Read
-	asker   offer.TaskID
+	signals  []job.Signal // that no wait has taken
+	cleanups []launcher.Task
+	asked    *envelope.Read
+	asker    offer.TaskID
 }
 
 func (run *Inline) call(ctx context.Context, id string, t launcher.Task, depth int) *InlineCall {
@@ -112,6 +125,9 @@ func (run *Inline) call(ctx context.Context, id string, t launcher.Task, depth i
 	c.result = launcher.Result{ID: id, Done: true, State: st.State, Reason: st.Reason, Message: st.Message, Data: st.Data, Attempts: c.Attempts}
 	if st.State != offer.Finished {
 		c.Err = newError(c.Function, &c.result, decodeFailure(&c.result))
+		for _, cleanup := range slices.Backward(j.cleanups) {
+			run.call(context.WithoutCancel(ctx), string(cleanup.Task.ID), cleanup, depth+1)
+		}
 	}
 	if run.Calls == nil {
 		run.Calls = map[string]*InlineCall{}
@@ -196,6 +212,14 @@ func (j *inlineJob) runChildren(ctx context.Context, r *envelope.Report) error {
 		}
 		o.Digest = envelope.Digest(t.Task.Name, inputOf(&t))
 		j.given.Children = append(j.given.Children, o)
+	}
+	if c := r.Cleanup; c != nil {
+		var t launcher.Task
+		if err := json.Unmarshal(c.Task, &t); err != nil {
+			return err
+		}
+		j.cleanups = append(j.cleanups, t)
+		j.given.Cleanups = append(j.given.Cleanups, c.Key)
 	}
 	if r.Wait != nil {
 		return j.answer(r.Wait)

@@ -11,7 +11,8 @@ import (
 	"github.com/meros-project/meros/internal/base/envelope"
 )
 
-// answer ends a wait at once. All children have ended by then, in the order of their starts.
+// answer ends a wait at once. All children have ended by then, in the order of their starts. In a
+// race a signal comes first, so that a test can choose the winner.
 func (j *inlineJob) answer(w *envelope.Wait) error {
 	a := envelope.Answer{ID: w.ID, Signal: w.Signal}
 	if i := slices.IndexFunc(j.given.Children, func(o envelope.Outcome) bool { return slices.Contains(w.Any, o.Key) }); i >= 0 {
@@ -20,14 +21,15 @@ func (j *inlineJob) answer(w *envelope.Wait) error {
 	switch i := slices.IndexFunc(j.signals, func(s job.Signal) bool { return s.Name == w.Signal }); {
 	case len(j.given.Answers) >= MaxWaits:
 		return fmt.Errorf("wait %q: the job has too many waits (allowed: at most %d)", w.ID, MaxWaits)
-	case a.Child != "":
 	case w.Signal != "" && i >= 0:
+		a.Child = ""
 		s := j.signals[i]
 		j.signals = slices.Delete(j.signals, i, i+1)
 		a.Received = &envelope.Signal{ID: cmp.Or(s.ID, s.Name), Sender: s.Sender, Payload: s.Payload, Time: s.Time}
 		if len(s.Payload) == 0 {
 			a.Received.Payload = []byte("null")
 		}
+	case a.Child != "":
 	case w.Signal != "" && w.For == 0:
 		return fmt.Errorf("wait %q would never end; add the signal %q to Inline.Signals[%q]", w.ID, w.Signal, j.given.Job)
 	default:

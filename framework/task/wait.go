@@ -13,7 +13,7 @@ import (
 
 // Limits of waits.
 const (
-	// MaxWaits is how many IDs one call may give to Sleep, WaitSignal and WaitAny together.
+	// MaxWaits is how many IDs one call may give to Sleep, WaitSignal, WaitAny and WaitFirst together.
 	MaxWaits = envelope.MaxWaits
 	// MaxWaitAny is how many children one WaitAny may name.
 	MaxWaitAny = envelope.MaxAny
@@ -69,22 +69,17 @@ func WaitSignal[T any](ctx context.Context, id, name string, timeout time.Durati
 // WaitAny suspends the calling function, as Sleep does, until one of the children has ended, with or
 // without success. It returns that child's index. Each id gets one answer, which is the same child in
 // every attempt. The others go on, and the call ends only after them, unless it cancels them.
+// [WaitFirst] also takes children of different types, a signal and a timeout.
 func WaitAny[Out any](ctx context.Context, id string, children ...*Child[Out]) (int, error) {
 	if len(children) == 0 {
 		return -1, refuseWait(ctx, id, errors.New("it names no child (allowed: one or more)"))
 	}
-	w := envelope.Wait{ID: id}
+	var race Race
 	for _, c := range children {
-		if c.err != nil {
-			return -1, c.err
-		}
-		w.Any = append(w.Any, c.outcome.Key)
+		race.Children = append(race.Children, c)
 	}
-	answer, err := await(ctx, w)
-	if err != nil {
-		return -1, err
-	}
-	return slices.Index(w.Any, answer.Child), nil
+	first, err := WaitFirst(ctx, id, race)
+	return slices.Index(race.Children, first.Child), err
 }
 
 // Cancel ends the child and its descendants, unless it has ended by then. Like Start, it takes effect
@@ -94,7 +89,7 @@ func (c *Child[Out]) Cancel() {
 		return
 	}
 	a := c.parent
-	if err := a.checkLevel(); err != nil {
+	if err := a.checkLevel(envelope.WaitLevel); err != nil {
 		a.refuse(err)
 		return
 	}
@@ -114,20 +109,33 @@ func await(ctx context.Context, w envelope.Wait) (*envelope.Answer, error) {
 	if err := w.Validate(); err != nil {
 		return nil, refuseWait(ctx, w.ID, err)
 	}
-	if err := a.checkLevel(); err != nil {
-		a.refuse(err)
-		return nil, err
-	}
 	i := slices.IndexFunc(a.given.Answers, func(answer envelope.Answer) bool { return answer.ID == w.ID })
 	if i < 0 {
-		a.suspend(&w)
-		return nil, ErrSuspended
+		return nil, a.beginWait(&w)
 	}
 	answer := &a.given.Answers[i]
-	if answer.Signal != w.Signal || (answer.Child != "" || len(w.Any) > 0) && !slices.Contains(w.Any, answer.Child) {
+	needsChild := answer.Child != "" || len(w.Any) > 0 && !w.IsRace()
+	if answer.Signal != w.Signal || needsChild && !slices.Contains(w.Any, answer.Child) {
 		return nil, refuseWait(ctx, w.ID, errors.New("the ID was used to wait for something else; give each wait an ID of its own"))
 	}
 	return answer, nil
+}
+
+// beginWait suspends the attempt, and returns the error for its function.
+func (a *attempt) beginWait(w *envelope.Wait) error {
+	level, why := envelope.WaitLevel, pause{wait: w}
+	if w.IsRace() {
+		level = envelope.RaceLevel
+		if a.given.Job == "" { // release 4 would fail the call, and only the next attempt learns the level
+			why = pause{again: true}
+		}
+	}
+	if err := a.checkLevel(level); err != nil {
+		a.refuse(err)
+		return err
+	}
+	a.suspend(why)
+	return ErrSuspended
 }
 
 // refuseWait fails the attempt, so that a function which ignores the error does not go on as if it had waited.
@@ -141,9 +149,9 @@ func refuseWait(ctx context.Context, id string, err error) error {
 
 // checkLevel postpones the call under a launcher of an earlier release, which would ignore a wait and
 // resume it at once. That shows in the second attempt, since a first one may have no envelope.
-func (a *attempt) checkLevel() error {
-	if a.given.Job != "" && a.given.Level < envelope.Level {
-		return RetryAfter(time.Minute, errors.New("the leading launcher is of an earlier release, which has no waits; upgrade it"))
+func (a *attempt) checkLevel(needed int) error {
+	if a.given.Job != "" && a.given.Level < needed {
+		return RetryAfter(time.Minute, errors.New("the leading launcher is of an earlier release, which lacks this kind of wait or clean-up; upgrade it"))
 	}
 	return nil
 }

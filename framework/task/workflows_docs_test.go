@@ -3,6 +3,7 @@ package task_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 var refund = task.Func("refund", func(ctx context.Context, order string) (string, error) {
@@ -38,6 +40,78 @@ var fastest = task.Func("fastest", func(ctx context.Context, text string) (int, 
 	children[1-first].Cancel()
 	return children[first].Wait()
 })
+
+var review = task.Func("review", func(ctx context.Context, text string) (string, error) {
+	count, approval := wordCount.Start(ctx, "count", text), refund.Start(ctx, "approval", text)
+	first, err := task.WaitFirst(ctx, "race", task.Race{Children: []task.AnyChild{count, approval}, Signal: "stop", Timeout: time.Hour})
+	if err != nil {
+		return "", err
+	}
+	count.Cancel() // does nothing to a child that has ended
+	approval.Cancel()
+	switch {
+	case first.Signal != nil:
+		return "stopped by " + first.Signal.Sender, nil
+	case first.TimedOut:
+		return "too late", nil
+	case first.Child == approval:
+		return approval.Wait()
+	}
+	words, err := count.Wait()
+	return fmt.Sprint(words, " words"), err
+})
+
+var trip = task.Func("trip", func(ctx context.Context, guest string) (string, error) {
+	if err := releaseRoom.OnFailure(ctx, "room", guest); err != nil {
+		return "", err
+	}
+	room, err := reserveRoom.Start(ctx, "room", guest).Wait()
+	if err != nil {
+		return "", err
+	}
+	_, err = task.WaitSignal[bool](ctx, "payment", "paid", 24*time.Hour)
+	return room, err
+})
+
+var (
+	reserveRoom = task.Func("reserve-room", func(_ context.Context, guest string) (string, error) { return "room of " + guest, nil })
+	releaseRoom = task.Func("release-room", func(_ context.Context, guest string) (string, error) { return "released " + guest, nil })
+)
+
+func TestWaitFirst(t *testing.T) {
+	t.Parallel()
+	ctx, jobs := start(t)
+	out, err := review.Call(ctx, jobs, "", "to be")
+	require.NoError(t, err)
+	require.Equal(t, "2 words", out)
+
+	out, err = review.RunInline(ctx, &task.Inline{Signals: map[string][]job.Signal{"r": {{Name: "stop", Sender: "ann"}}}}, "r", "to be")
+	require.NoError(t, err)
+	require.Equal(t, "stopped by ann", out)
+}
+
+func TestOnFailure(t *testing.T) {
+	t.Parallel()
+	ctx, jobs := start(t)
+	require.NoError(t, trip.Submit(ctx, jobs, "t", "ann"))
+	testenv.Eventually(t, "the room is reserved", func() bool {
+		r, err := jobs.Lookup(ctx, "t:room")
+		return err == nil && r.Done
+	})
+	require.NoError(t, jobs.Cancel(ctx, "t"))
+	_, err := trip.Wait(ctx, jobs, "t")
+	require.ErrorIs(t, err, task.ErrKilled)
+	out, err := releaseRoom.Wait(ctx, jobs, "t:room~cleanup")
+	require.NoError(t, err)
+	require.Equal(t, "released ann", out)
+
+	run := &task.Inline{Signals: map[string][]job.Signal{"paid": {{Name: "paid"}}}}
+	for id, fails := range map[string]bool{"paid": false, "unpaid": true} {
+		_, err = trip.RunInline(ctx, run, id, "ann")
+		require.Equal(t, fails, err != nil)
+		require.Equal(t, fails, run.Calls[id+":room~cleanup"] != nil)
+	}
+}
 
 func TestDocsSnippetsOfWorkflowsRun(t *testing.T) {
 	t.Parallel()

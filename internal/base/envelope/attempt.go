@@ -50,6 +50,8 @@ type Attempt struct {
 	Level int `json:"level,omitempty"`
 	// Answers has the job's waits that have ended.
 	Answers []Answer `json:"answers,omitempty"`
+	// Cleanups has the keys of the job's stored clean-ups.
+	Cleanups []string `json:"cleanups,omitempty"`
 	// InlineResult is the size above which a child's result belongs in the file store, if there is one.
 	// Zero means the usual limit.
 	InlineResult int `json:"inline_result,omitempty"`
@@ -131,7 +133,7 @@ func (a *Attempt) Wrap(data []byte, build string) []byte {
 	if a == nil {
 		return data
 	}
-	needed := len(a.Checkpoint) > 0 || len(a.Children) > 0 || len(a.Answers) > 0
+	needed := len(a.Checkpoint)+len(a.Children)+len(a.Answers)+len(a.Cleanups) > 0
 	if !understands(build) && (build != "" || !needed) {
 		return data
 	}

@@ -73,6 +73,8 @@ type Report struct {
 	// when that is over, whatever its children do.
 	Cancel []string `json:"cancel,omitempty"`
 	Wait   *Wait    `json:"wait,omitempty"`
+	// Cleanup is a child to be made if the job does not succeed. It comes with More.
+	Cleanup *Child `json:"cleanup,omitempty"`
 	// Read is set while a Running attempt waits for a Page.
 	Read *Read `json:"read,omitempty"`
 }

@@ -1,13 +1,19 @@
 package envelope
 
 import (
-	"errors"
 	"fmt"
 	"time"
 )
 
-// Level is the Attempt.Level of a queue that understands Report.Wait, Report.Cancel and Report.Read.
-const Level = 1
+// The values of Attempt.Level.
+const (
+	// WaitLevel is that of a queue that understands Report.Wait, Report.Cancel and Report.Read.
+	WaitLevel = 1
+	// RaceLevel adds Report.Cleanup, and a Wait that is a race.
+	RaceLevel = 2
+	// Level is this release's.
+	Level = RaceLevel
+)
 
 // Limits of waits.
 const (
@@ -20,7 +26,7 @@ const (
 )
 
 // A Wait is what a suspended function waits for instead of all its children: the first of some
-// children, a signal, or else a time.
+// children, a signal and a time.
 type Wait struct {
 	// ID is unique among the job's waits.
 	ID string `json:"id"`
@@ -28,9 +34,15 @@ type Wait struct {
 	Any []string `json:"any,omitempty"`
 	// Signal is the name of a signal.
 	Signal string `json:"signal,omitempty"`
-	// For is the length of a sleep, or the timeout of a signal, where zero means none.
+	// For is the length of a sleep, or else a timeout, where zero means none.
 	For time.Duration `json:"for,omitempty"`
 }
+
+// IsRace reports whether it names children together with a signal or a time.
+func (w *Wait) IsRace() bool { return len(w.Any) > 0 && (w.Signal != "" || w.For != 0) }
+
+// IsTimed reports whether it is over after For at the latest.
+func (w *Wait) IsTimed() bool { return w.For > 0 || len(w.Any) == 0 && w.Signal == "" }
 
 // Validate reports the first field with a value that is not allowed.
 func (w *Wait) Validate() error {
@@ -39,8 +51,6 @@ func (w *Wait) Validate() error {
 		return fmt.Errorf("its duration is %v (allowed: from 0 to a year)", w.For)
 	case len(w.Any) > MaxAny:
 		return fmt.Errorf("it names %d children (allowed: at most %d)", len(w.Any), MaxAny)
-	case len(w.Any) > 0 && (w.Signal != "" || w.For != 0):
-		return errors.New("it names children together with a signal or a time (allowed: one of them)")
 	}
 	for _, key := range w.Any {
 		if err := ValidateKey(key); err != nil {
@@ -60,7 +70,7 @@ type Answer struct {
 	ID string `json:"id"`
 	// Child is the key of the child that ended first.
 	Child string `json:"child,omitempty"`
-	// Signal is that of the Wait. Received is nil if the wait has timed out.
+	// Signal is that of the Wait. Received is nil if the wait has ended otherwise.
 	Signal   string  `json:"signal,omitempty"`
 	Received *Signal `json:"received,omitempty"`
 }

@@ -77,12 +77,12 @@ func (q *Queue) chargeParent(child *record, sign int) {
 	}
 }
 
-// familyBytes is what signals and settled children add to the bytes of a job.
+// familyBytes is what signals, clean-ups and settled children add to the bytes of a job.
 func (q *Queue) familyBytes(j *record) int {
 	if !j.template.function || j.isArray() {
 		return 0
 	}
-	n := j.signalBytes()
+	n := j.signalBytes() + j.cleanupBytes()
 	for _, child := range q.childrenIn(j, allStates&^openStates) {
 		n += child.keptBytes()
 	}

@@ -62,14 +62,8 @@ func (q *Queue) addChildren(parent *record, report *envelope.Report) error {
 	if err != nil || len(children) == 0 {
 		return err
 	}
-	if len(parent.data) > maxWrapped {
-		return fmt.Errorf("its input has %d bytes, which leaves no room for the results of children (allowed: at most %d)",
-			len(parent.data), maxWrapped)
-	}
-	depth := parent.opts().depth + 1
-	if depth > envelope.MaxDepth {
-		return fmt.Errorf("its children would be nested %d deep (allowed: at most %d); let a job nearer the top start them",
-			depth, envelope.MaxDepth)
+	if err := parent.checkParent(); err != nil {
+		return err
 	}
 	var fresh []item
 	seen := map[string]bool{}
@@ -93,14 +87,34 @@ func (q *Queue) addChildren(parent *record, report *envelope.Report) error {
 		return errNoRoom
 	}
 	for i := range fresh {
-		child := q.newRecord(&fresh[i])
-		child.options = child.opts()
-		child.options.parent, child.options.depth, child.options.digest = parent.id, depth, digestOf(fresh[i].Task)
-		child.provisional = true
-		q.addJob(child, false)
-		q.write(child)
+		q.addChild(parent, &fresh[i], true)
 	}
 	return nil
+}
+
+// checkParent says why a job cannot have children.
+func (j *record) checkParent() error {
+	if len(j.data) > maxWrapped {
+		return fmt.Errorf("its input has %d bytes, which leaves no room for the results of children (allowed: at most %d)",
+			len(j.data), maxWrapped)
+	}
+	depth := j.opts().depth + 1
+	if depth > envelope.MaxDepth {
+		return fmt.Errorf("its children would be nested %d deep (allowed: at most %d); let a job nearer the top start them",
+			depth, envelope.MaxDepth)
+	}
+	return nil
+}
+
+func (q *Queue) addChild(parent *record, it *item, provisional bool) {
+	child := q.newRecord(it)
+	child.options = child.opts()
+	child.options.parent = parent.id
+	child.options.depth = parent.opts().depth + 1
+	child.options.digest = digestOf(it.Task)
+	child.provisional = provisional
+	q.addJob(child, false)
+	q.write(child)
 }
 
 func (q *Queue) hasRoom(tasks int) bool {
@@ -206,7 +220,7 @@ func (q *Queue) wrapFor(j *record) core.Wrap {
 		return nil
 	}
 	a := &envelope.Attempt{Job: j.id, Depth: o.depth, Headers: labelMap(o.headers), Heartbeat: s.Task.Heartbeat,
-		Level: envelope.Level, Answers: j.flow().answers()}
+		Level: envelope.Level, Answers: j.flow().answers(), Cleanups: j.cleanupIDs()}
 	if o.depth > 0 {
 		a.InlineResult = envelope.InlineResult(q.childrenOf(o.parent).count(allStates))
 	}

@@ -49,6 +49,7 @@
 //	child_input.go         a child that is started again with another input
 //	child_results.go       results that are read on demand, and the room that they take
 //	wait.go, signal.go     sleeps, waits for signals or the first child; named signals
+//	cleanup.go             the children that run when a job fails or is cancelled
 //	deadline.go            the deadline of a whole job
 //	array.go               the members of arrays
 //	periodic.go            periodic jobs; overlap.go keeps their runs apart

@@ -182,12 +182,16 @@ func (j *record) setEnd(i int, e end) {
 	r.ends[i] = e
 }
 
-// finish makes the job's result final. Nobody learns of it before it is stored.
+// finish makes the job's result final, after its clean-ups. Nobody learns of it before it is stored.
 func (q *Queue) finish(j *record) {
 	q.withdraw(j)
+	if q.unwind(j) {
+		return
+	}
 	r := j.run
 	r.ended, r.at, r.policy, r.notBefore = q.now, nil, nil, 0
 	j.failIfExpired()
+	q.reportCleanups(j)
 	q.endFlow(j)
 	for i, id := range j.opts().after {
 		if !j.need(i).metBy(q.dependency(j, id)) {

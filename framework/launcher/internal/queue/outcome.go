@@ -3,6 +3,7 @@ package queue
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -171,7 +172,7 @@ func (q *Queue) attemptEnded(j *record, o *core.Outcome, report *envelope.Report
 	if report != nil && report.Kind == envelope.Suspended {
 		q.withdraw(j) // a child may need the parent's place under a limit
 		switch err := q.enterSuspension(j, report); {
-		case err == errNoRoom:
+		case errors.Is(err, errNoRoom):
 			r.notBefore = q.now + int64(roomRetry)
 		case err != nil:
 			r.failure = validText(err.Error())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
@@ -88,6 +89,9 @@ func playRandomly(t *testing.T, random *rand.Rand) {
 			w.report(id, offer.Failed, suspension(t, newTask("x"), newTask("y")))
 		case 5:
 			w.report(id, offer.Gone, nil)
+		case 6:
+			c := &envelope.Child{Key: fmt.Sprint("undo", random.IntN(2)), Task: sparse.Encode(new(newTask("")))}
+			w.report(id, offer.Failed, envelope.Report{Kind: envelope.Suspended, More: true, Cleanup: c}.Encode())
 		}
 	}
 	checkArrays := func() {
@@ -117,7 +121,7 @@ func playRandomly(t *testing.T, random *rand.Rand) {
 				w.step(Withdrawn{r, true})
 			}
 		case n < 13 && len(w.running) > 0:
-			endOne(6)
+			endOne(7)
 		case n == 13:
 			ask(Action{Cancel: anyID()})
 		case n == 14:

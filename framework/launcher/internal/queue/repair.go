@@ -24,7 +24,9 @@ func (q *Queue) cancel(j *record, policy *offer.KillPolicy) bool {
 	if open {
 		// The youngest go first, so that none takes the place of another that is cancelled.
 		for _, child := range slices.Backward(q.childrenIn(j, openStates)) {
-			q.cancel(child, policy)
+			if !child.isCleanup() {
+				q.cancel(child, policy)
+			}
 		}
 	}
 	switch {
@@ -119,10 +121,17 @@ func (q *Queue) checkRetry(j *record) error {
 		return q.unknown(j.id)
 	case j.state == succeeded:
 		return invalid("retry job %q: it has succeeded; to run it again, forget it and submit it again", j.id)
+	case j.unwinding():
+		return invalid("retry job %q: its clean-ups have undone steps that a retry would skip; forget it and submit it again", j.id)
 	case j.template == nil:
 		return invalid("retry job %q: an earlier release kept only its result; forget it and submit it again", j.id)
 	case q.open+j.template.size > q.cfg.Core.MaxTasks:
 		return invalid("retry job %q: %d tasks have not ended (allowed: Config.Core.MaxTasks %d)", j.id, q.open, q.cfg.Core.MaxTasks)
+	}
+	for step := j; step != nil && !step.isCleanup(); step = q.parentOf(step) {
+		if parent := q.parentOf(step); parent != nil && parent.unwinding() {
+			return invalid("retry job %q: the clean-ups of %q have begun, and nothing would undo it; submit that job anew", j.id, parent.id)
+		}
 	}
 	if a := q.parentOf(j); a != nil && a.isArray() && a.state == cancelled && a.run.made < a.options.array.Len() {
 		return invalid("retry job %q: its array %q was cancelled before all members were queued; retry the array", j.id, a.id)
@@ -178,7 +187,7 @@ func (q *Queue) repairAll(a *Admin) *Details {
 	for _, j := range jobs {
 		changed := !s.states.has(j.state) // together with its parent
 		if a.Op == CancelAll {
-			changed = q.cancel(j, nil)
+			changed = !q.withinCleanup(j) && q.cancel(j, nil)
 		} else if !changed {
 			changed, _ = q.retry(j) // one that cannot be retried is not counted
 		}

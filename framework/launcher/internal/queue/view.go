@@ -364,6 +364,8 @@ func (q *Queue) why(j *record) string {
 		return "starts at " + j.nextAttempt().Format(time.RFC3339)
 	case j.state == backingOff:
 		return "backs off until " + j.nextAttempt().Format(time.RFC3339)
+	case j.state == suspended && j.unwinding():
+		return "runs its clean-ups"
 	case j.state == suspended && j.waits() && !j.ending():
 		return j.flow().why()
 	case j.state == suspended:

@@ -3,6 +3,7 @@ package queue
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/envelope"
@@ -21,11 +22,22 @@ type flow struct {
 
 	Answers []answer
 	Signals []signal
+
+	// Unwinding says that the Cleanups have begun, and Failed that the job had not been cancelled then.
+	Cleanups          []cleanup
+	Unwinding, Failed bool
 }
 
 type answer struct {
 	ID, Child, Signal string
 	Received          int // the position in flow.Signals, from 1; 0 for none
+	Race              bool
+}
+
+// timedOut is false for a sleep.
+func (a answer) timedOut() bool {
+	couldEndSooner := a.Signal != "" || a.Race
+	return couldEndSooner && a.Child == "" && a.Received == 0
 }
 
 // valid reports whether a stored flow can be used. It accepts nil.
@@ -72,6 +84,11 @@ func (q *Queue) enterSuspension(j *record, report *envelope.Report) error {
 	if err := q.addChildren(j, report); err != nil {
 		return err
 	}
+	if c := report.Cleanup; c != nil {
+		if err := q.addCleanup(j, *c); err != nil {
+			return fmt.Errorf("clean-up %.80q: %w", c.Key, err)
+		}
+	}
 	if len(report.Cancel) > envelope.MaxCancel {
 		return fmt.Errorf("a status cancels %d children (allowed: at most %d)", len(report.Cancel), envelope.MaxCancel)
 	}
@@ -104,7 +121,7 @@ func (q *Queue) beginWait(j *record, w *envelope.Wait) error {
 		return fmt.Errorf("wait %q: the job has too many waits (allowed: at most %d); poll with RetryAfter, or let children wait", w.ID, envelope.MaxWaits)
 	}
 	f.Wait, f.Until, f.Children = w, 0, q.childrenOf(j.id).count(allStates)
-	if len(w.Any) == 0 && (w.Signal == "" || w.For > 0) {
+	if w.IsTimed() {
 		f.Until = q.now + int64(w.For)
 	}
 	return nil
@@ -116,10 +133,10 @@ func (q *Queue) keepsWaiting(j *record) bool {
 		return false
 	}
 	f := j.flow()
-	a := answer{ID: f.Wait.ID, Signal: f.Wait.Signal}
+	a := answer{ID: f.Wait.ID, Signal: f.Wait.Signal, Race: f.Wait.IsRace()}
 	answered := slices.ContainsFunc(f.Answers, func(old answer) bool { return old.ID == a.ID }) // an attempt that was given up may return
 	if !answered && q.childrenOf(j.id).count(allStates) >= f.Children {
-		a.Child, a.Received = q.firstEnded(j, f.Wait.Any), f.nextSignal()
+		a.Child, a.Received = q.winner(j)
 		if a.Child == "" && a.Received == 0 && (f.Until == 0 || f.Until > q.now) {
 			return true
 		}
@@ -130,15 +147,27 @@ func (q *Queue) keepsWaiting(j *record) bool {
 	return false
 }
 
+// winner returns the child or else the signal that came first, and before the wait's timeout. Times
+// decide, because a new leader may find several.
+func (q *Queue) winner(j *record) (child string, received int) {
+	f := j.flow()
+	child, ended := q.firstEnded(j, f.Wait.Any)
+	received = f.nextSignal()
+	inTime := child != "" && (f.Until == 0 || ended <= f.Until)
+	if inTime && (received == 0 || ended <= f.Signals[received-1].At) {
+		return child, 0
+	}
+	return "", received
+}
+
 // firstEnded returns the key of the settled child that ended first, or "".
-func (q *Queue) firstEnded(j *record, keys []string) (first string) {
-	var ended int64
+func (q *Queue) firstEnded(j *record, keys []string) (first string, ended int64) {
 	for _, key := range keys {
 		if child := q.childByKey(j, key); child != nil && child.settled() && (first == "" || child.run.ended < ended) {
 			first, ended = key, child.run.ended
 		}
 	}
-	return first
+	return first, ended
 }
 
 // answers returns Attempt.Answers. It accepts nil.
@@ -159,16 +188,21 @@ func (f *flow) answers() (list []envelope.Answer) {
 
 // why describes the wait.
 func (f *flow) why() string {
-	switch w, until := f.Wait, timeOf(f.Until).Format(time.RFC3339); {
-	case len(w.Any) > 0:
-		return fmt.Sprintf("waits for the first of %d children", len(w.Any))
-	case w.Signal == "":
-		return "sleeps until " + until
-	case f.Until == 0:
-		return fmt.Sprintf("waits for the signal %q", w.Signal)
-	default:
-		return fmt.Sprintf("waits for the signal %q until %s", w.Signal, until)
+	var causes []string
+	if n := len(f.Wait.Any); n > 0 {
+		causes = append(causes, fmt.Sprintf("the first of %d children", n))
 	}
+	if f.Wait.Signal != "" {
+		causes = append(causes, fmt.Sprintf("the signal %q", f.Wait.Signal))
+	}
+	text := "sleeps"
+	if len(causes) > 0 {
+		text = "waits for " + strings.Join(causes, " or ")
+	}
+	if f.Until != 0 {
+		text += " until " + timeOf(f.Until).Format(time.RFC3339)
+	}
+	return text
 }
 
 // repeatCancellations follows the loading of an open job, before its children are started.
@@ -211,7 +245,7 @@ func (j *record) resetForRetry() {
 		return
 	}
 	j.run.suspended = false // it may not wait for all of its children
-	if n := len(f.Answers); n > 0 && f.Answers[n-1].Signal != "" && f.Answers[n-1].Received == 0 {
+	if n := len(f.Answers); n > 0 && f.Answers[n-1].timedOut() {
 		f.Answers = f.Answers[:n-1]
 	}
 }

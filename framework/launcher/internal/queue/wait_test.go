@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/envelope"
 	"github.com/meros-project/meros/offer"
@@ -18,10 +19,13 @@ import (
 
 var writeExtraFixture = flag.String("write-extra-fixture", "", "write the records of TestExtra_OpensFixture to this new file")
 
-// withWait adds the options wait, any, signal, for, cancel and more to a suspension.
+// withWait adds the options wait, any, signal, for, cancel, cleanup and more to a suspension.
 func (p *player) withWait(data []byte) []byte {
 	r := envelope.ParseReport(data)
 	r.Cancel, r.More = p.list("cancel"), r.More || p.args["more"] != ""
+	if id := p.args["cleanup"]; id != "" {
+		r.Cleanup, r.More = &envelope.Child{Key: id, Task: sparse.Encode(new(p.task(id)))}, true
+	}
 	if id := p.args["wait"]; id != "" {
 		r.Wait = &envelope.Wait{ID: id, Any: p.list("among"), Signal: p.args["signal"], For: p.duration("for")}
 	}

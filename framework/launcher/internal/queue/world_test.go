@@ -118,6 +118,8 @@ func (w *world) perform(effects []Effect) {
 			w.say("signal %s %d", e.At.Task, e.Signal.Number)
 		case Paced:
 			w.say("paced: %t", e.Active)
+		case CleanupFailed:
+			w.say("clean-ups of %s failed: %v", e.Job, e.IDs)
 		case Warn:
 			w.say("warning: %s", e.Text)
 		}

@@ -1,0 +1,176 @@
+package queue
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/internal/base/envelope"
+)
+
+// A job with clean-ups stays open when it fails or is cancelled. It counts as cancelled meanwhile, so
+// that each end of a child, and each new leader, leads to finish again. Its children's records say
+// how far it has come.
+
+// A cleanup is a child that is made if its parent does not succeed.
+type cleanup struct {
+	ID   string
+	Task string // as JSON, and not in base64, so that the file store finds its references
+}
+
+// CleanupFailed is the effect that reports the clean-ups of a job that have not succeeded.
+type CleanupFailed struct {
+	Job string
+	IDs []string
+}
+
+func (CleanupFailed) effect() {}
+
+func (j *record) cleanups() []cleanup {
+	if f := j.flow(); f != nil {
+		return f.Cleanups
+	}
+	return nil
+}
+
+func (j *record) cleanupIDs() (ids []string) {
+	for _, c := range j.cleanups() {
+		ids = append(ids, c.ID)
+	}
+	return ids
+}
+
+func (j *record) cleanupBytes() (n int) {
+	for _, c := range j.cleanups() {
+		n += len(c.Task)
+	}
+	return n
+}
+
+// isCleanup reports whether a job is spared when its parent is cancelled.
+func (j *record) isCleanup() bool {
+	return j.opts().depth > 0 && strings.HasSuffix(j.id, envelope.CleanupSuffix)
+}
+
+// withinCleanup reports whether a job or an ancestor is a clean-up.
+func (q *Queue) withinCleanup(j *record) bool {
+	for j != nil && !j.isCleanup() {
+		j = q.parentOf(j)
+	}
+	return j != nil
+}
+
+// unwinding reports whether a job's clean-ups have begun.
+func (j *record) unwinding() bool { return j.flow() != nil && j.flow().Unwinding }
+
+// addCleanup validates and keeps the clean-up of a report, unless the job has it already.
+func (q *Queue) addCleanup(j *record, c envelope.Child) error {
+	if slices.Contains(j.cleanupIDs(), c.Key) {
+		return nil
+	}
+	if err := cmp.Or(envelope.ValidateName("its ID", c.Key), j.checkParent()); err != nil {
+		return err
+	}
+	var t core.Task
+	if err := json.Unmarshal(c.Task, &t); err != nil {
+		return err
+	}
+	t.Deadline = cmp.Or(t.Deadline, envelope.CleanupDeadline)
+	t.Start = time.Time{} // the deadline would count from then
+	text, err := q.templates.encoder.Append(nil, &t)
+	if err != nil {
+		return err
+	}
+	added := cleanup{ID: c.Key, Task: string(text)}
+	if _, err := q.cleanupItem(j, added); err != nil {
+		return err
+	}
+	count, size := len(j.cleanups())+1, j.cleanupBytes()+len(text)
+	if count > envelope.MaxCleanups || size > envelope.MaxCleanupBytes {
+		return fmt.Errorf("the job would have %d clean-ups of %d bytes (allowed: at most %d, of %d bytes together)",
+			count, size, envelope.MaxCleanups, envelope.MaxCleanupBytes)
+	}
+	if q.journal.full {
+		return errNoRoom
+	}
+	f := j.editFlow()
+	f.Cleanups = append(f.Cleanups, added)
+	q.surcharge(j, len(text))
+	return nil
+}
+
+func (q *Queue) cleanupItem(j *record, c cleanup) (item, error) {
+	return q.childItem(j, envelope.Child{Key: envelope.CleanupKey(c.ID), Task: []byte(c.Task)})
+}
+
+// unwind takes the next step of a job whose own end is known, and reports whether it stays open.
+func (q *Queue) unwind(j *record) bool {
+	r, f := j.run, j.flow()
+	if len(j.cleanups()) == 0 {
+		return false
+	}
+	if r.decisive().succeeded() {
+		q.dropCleanups(j)
+		return false
+	}
+	if !f.Unwinding {
+		f.Unwinding = true
+		f.Failed = !r.cancelled
+		r.cancelled = true
+		r.at = nil
+		q.write(j)
+		q.endFlow(j)
+	}
+	if q.openChildren(j) > 0 || q.startNextCleanup(j) {
+		q.setState(j, suspended)
+		return true
+	}
+	r.cancelled = !f.Failed
+	return false
+}
+
+// startNextCleanup reports whether there was one. It needs no room in the queue: the job's own
+// attempts are over, and it has one at a time.
+func (q *Queue) startNextCleanup(j *record) bool {
+	for _, c := range slices.Backward(j.cleanups()) {
+		if id := envelope.ChildID(j.id, envelope.CleanupKey(c.ID)); q.jobs[id] != nil || q.members[id] != nil {
+			continue
+		}
+		if it, err := q.cleanupItem(j, c); err == nil { // or else the configuration has changed
+			q.addChild(j, &it, false)
+			return true
+		}
+	}
+	return false
+}
+
+// reportCleanups adds those that have not succeeded to the job's error.
+func (q *Queue) reportCleanups(j *record) {
+	undone := func(id string) bool {
+		child := q.childByKey(j, envelope.CleanupKey(id))
+		return child != nil && child.state == succeeded
+	}
+	failed := slices.DeleteFunc(j.cleanupIDs(), undone)
+	q.dropCleanups(j)
+	if len(failed) == 0 {
+		return
+	}
+	q.effect(CleanupFailed{j.id, failed})
+	e, note := j.run.decisive(), fmt.Sprintf("; clean-ups that did not succeed: %.500s", strings.Join(failed, ", "))
+	e.Message += note
+	if report := envelope.ParseReport(e.Data); report != nil {
+		report.Text += note
+		e.Data = report.Encode()
+	}
+}
+
+func (q *Queue) dropCleanups(j *record) {
+	if n := j.cleanupBytes(); n > 0 {
+		q.surcharge(j, -n)
+		j.flow().Cleanups = nil
+	}
+}

@@ -1,0 +1,73 @@
+package task
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/internal/base/envelope"
+)
+
+// OnFailure names a call of f as a clean-up (a compensation) of the function that ctx belongs to. It
+// runs if that function's call is cancelled, passes its deadline or fails for good. Name it before the
+// step that it undoes, and let it cope with a step that never happened.
+//
+// OnFailure first returns ErrSuspended, which the function returns like any error. The function runs
+// again at once, and OnFailure returns nil: the clean-up is then stored. The id is unique among the
+// call's clean-ups, and has the characters of a child's. The input that was first given for it holds.
+//
+// Clean-ups run after the call's children have ended, one at a time and the last first. Each has f's
+// Options.Deadline, or else an hour. The call ends after the last, and cannot be retried then.
+func (f *Function[In, Out]) OnFailure(ctx context.Context, id string, in In) error {
+	return f.wrap(id, addCleanup(ctx, f.def, id, func(jobID string) (launcher.Task, error) {
+		data, err := f.storeInput(ctx, nil, &in, envelope.MaxCleanupInput)
+		if err != nil {
+			return launcher.Task{}, err
+		}
+		return f.task(jobID, data.bytes, in)
+	}))
+}
+
+type taskMaker func(jobID string) (launcher.Task, error)
+
+func addCleanup(ctx context.Context, def *definition, key string, makeTask taskMaker) error {
+	a := attemptOf(ctx)
+	if a == nil {
+		return errors.New("only a running function can name a clean-up")
+	}
+	if slices.Contains(a.given.Cleanups, key) {
+		return nil
+	}
+	encoded, err := a.encodeCleanup(ctx, key, makeTask)
+	if err != nil {
+		a.refuse(err)
+		return err
+	}
+	if run, ok := a.host.(*inlineJob); ok {
+		run.inline.define(def)
+	}
+	a.suspend(pause{again: true, cleanup: &envelope.Child{Key: key, Task: encoded}})
+	return ErrSuspended
+}
+
+func (a *attempt) encodeCleanup(ctx context.Context, key string, makeTask taskMaker) (encoded []byte, err error) {
+	if err := envelope.ValidateName("clean-up ID", key); err != nil {
+		return nil, Permanent(err)
+	}
+	if err := a.checkLevel(envelope.RaceLevel); err != nil {
+		return nil, err
+	}
+	t, err := makeTask(envelope.ChildID(a.jobID(), envelope.CleanupKey(key)))
+	if err != nil && ctx.Err() != nil { // the attempt has ended while it waited for the file store
+		return nil, err
+	} else if err != nil {
+		return nil, Permanent(err)
+	}
+	err = submit(ctx, &t, func(context.Context) (err error) {
+		encoded, err = json.Marshal(&t)
+		return err
+	})
+	return encoded, err
+}
