@@ -12,8 +12,8 @@ import (
 //   - one slave joins;
 //   - every two minutes or so, a machine loses power and a slave is drained.
 //
-// The steps are called in order, at random moments. They may call Apply and Delete, and must not let
-// time pass. Trouble returns when their changes are stored.
+// The steps are called in order, at random moments. They may call Apply, Delete, Set, Send and Deploy,
+// and must not let time pass. Trouble returns when their changes are stored.
 func (c *Cluster[Spec, Status]) Trouble(d time.Duration, steps ...func()) {
 	c.t.Helper()
 	for i, step := range steps {
@@ -49,7 +49,7 @@ func (c *Cluster[Spec, Status]) KillControllers(d time.Duration) {
 }
 
 // maybeKill is called before and after each commit. Kills are spaced so that work gets done.
-func (c *Cluster[Spec, Status]) maybeKill(in *instance, stored bool) {
+func (c *harness) maybeKill(in *instance, stored bool) {
 	if !c.troubled || c.cfg.NoKills || c.Now().Before(c.killAt) || c.Random().IntN(6) > 0 {
 		return
 	}
@@ -62,13 +62,13 @@ func (c *Cluster[Spec, Status]) maybeKill(in *instance, stored bool) {
 	}
 }
 
-func (c *Cluster[Spec, Status]) kill(in *instance, d time.Duration) {
+func (c *harness) kill(in *instance, d time.Duration) {
 	if in.process.Scheduler() == in.Instance { // else its process has been restarted since
 		in.process.Kill()
 		in.restartAt = c.Now().Add(max(d, in.restartAt.Sub(c.Now())))
 	}
 }
 
-func (c *Cluster[Spec, Status]) upTo(d time.Duration) time.Duration {
+func (c *harness) upTo(d time.Duration) time.Duration {
 	return time.Duration(c.Random().Int64N(int64(max(d, 1))))
 }

@@ -23,9 +23,9 @@ type instance struct {
 	restartAt time.Time // zero unless it was killed
 }
 
-func (c *Cluster[Spec, Status]) startInstance(i int) {
+func (c *harness) startInstance(i int) {
 	in := &instance{}
-	in.Instance = c.parts.Instance(store.InCluster(), seam.Hooks{
+	in.Instance = c.builds[i].Instance(store.InCluster(), seam.Hooks{
 		Loading: func() {
 			c.loads++
 			in.rank = c.loads
@@ -47,45 +47,46 @@ func (c *Cluster[Spec, Status]) startInstance(i int) {
 	c.instances[i] = in
 }
 
-func (c *Cluster[Spec, Status]) noteLeader(in *instance) {
+func (c *harness) noteLeader(in *instance) {
 	if (c.leader == nil || in.rank > c.leader.rank) && in.View(func(*core.Core) {}) {
 		c.leader = in
 	}
 }
 
 // supervise restarts killed and deposed instances, and passes the next request to the leader.
-func (c *Cluster[Spec, Status]) supervise() {
+func (c *harness) supervise() {
 	c.After(tick, c.supervise)
+	c.beginDeploy()
 	for i, in := range c.instances {
 		c.noteLeader(in)
 		err, ended := in.process.Ended()
+		q, due := c.nextRequest()
 		switch {
 		case ended && errors.Is(err, &offer.Refusal{Reason: offer.ReasonFrameworkConflict}):
 			c.startInstance(i)
 		case ended: // the cluster reports the error
 		case !in.restartAt.IsZero() && c.Now().After(in.restartAt):
 			c.startInstance(i)
-		case in == c.leader && len(c.requests) > 0 && in.asked != c.requests[0].ID:
-			q := c.requests[0]
+		case in == c.leader && due && in.asked != q.ID:
 			in.asked = q.ID
 			in.Do(q, func(r core.Reply) { c.handleReply(q, r) })
 		}
 	}
 }
 
-func (c *Cluster[Spec, Status]) handleReply(q core.Request, r core.Reply) {
+func (c *harness) handleReply(q core.Request, r core.Reply) {
 	switch {
 	case len(c.requests) == 0 || c.requests[0].ID != q.ID: // another leader has answered
-	case r.Err == nil || errors.Is(r.Err, controller.ErrNotFound):
+	case r.Err == nil || q.Verb == core.Delete && errors.Is(r.Err, controller.ErrNotFound):
 		c.requests = c.requests[1:]
-	case r.Err.Reason == offer.ReasonRegistryUnavailable:
+	case r.Err.Reason == offer.ReasonRegistryUnavailable || c.deploying: // the other build may accept it
 		c.requests[0].ID += "+" // the leader would repeat its answer to the same ID
 	default:
 		c.fail("%s was refused: %v", q.Verb, r.Err)
 	}
 }
 
-func (c *Cluster[Spec, Status]) passTwice(in core.Input, run func(core.Input) core.Result) core.Result {
+func (c *harness) passTwice(in core.Input, run func(core.Input) core.Result) core.Result {
 	r, err := runTwice(in, run)
 	discarded := r.SawSlaves && len(in.Slaves) == 0 // the list is not known yet
 	switch {

@@ -1,6 +1,7 @@
 package controllertest
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/meros-project/meros/framework/controller"
 	"github.com/meros-project/meros/framework/controller/internal/core"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/internal/api/kindapi"
 )
 
 // Input is what a pass sees besides its object.
@@ -18,12 +20,36 @@ type Input struct {
 	Now    time.Time
 	Tasks  []controller.Task
 	Slaves []controller.Slave
+	// Values are the object's, and Events those that wait, the oldest first.
+	Values, Events []Sent
+}
+
+// Sent is a value or an event with its payload.
+type Sent struct {
+	Input   controller.Input
+	Payload any
+	// ID and Sender are those of an event. Time defaults to Input.Now.
+	ID, Sender string
+	Time       time.Time
+}
+
+func (in *Input) addSent(t testing.TB, to *core.Input) {
+	t.Helper()
+	for _, v := range in.Values {
+		to.Values = append(to.Values, kindapi.Value{Name: v.Input.Name(), Value: encode(t, v.Payload), Time: cmp.Or(v.Time, to.Now)})
+	}
+	for _, e := range in.Events {
+		to.Events = append(to.Events, kindapi.PendingEvent{Name: e.Input.Name(), ID: e.ID, Sender: e.Sender,
+			Payload: encode(t, e.Payload), Time: cmp.Or(e.Time, to.Now)})
+	}
 }
 
 // Edits are the calls of a pass that had an effect.
 type Edits struct {
 	Starts       []Start
 	Stops, Wipes []string
+	// Taken has the indexes of the Input.Events that it has consumed.
+	Taken []int
 	// Protect is nil if it was not called.
 	Protect *int
 	// Wake is the time until the pass that was asked for, and an hour at most; zero for none.
@@ -46,6 +72,8 @@ func Pass[Spec, Status any](t testing.TB, kind controller.Kind[Spec, Status], o 
 	input := core.Input{Name: o.Name, Error: o.Error, Volumes: o.Volumes, Slaves: in.Slaves, Now: in.Now.UTC(),
 		Record: core.Record{Version: kind.Version, Generation: o.Generation, Observed: o.Observed, Updated: o.Updated,
 			Owner: core.Caller{Name: o.Owner}, Deleting: o.Deleting, Spec: encode(t, &o.Spec), Status: encode(t, &o.Status)}}
+	input.Metadata = core.Metadata{UID: o.UID, Created: o.Created, Labels: o.Labels}
+	in.addSent(t, &input)
 	for _, task := range in.Tasks {
 		input.Tasks = append(input.Tasks, core.Task(task))
 	}
@@ -61,7 +89,7 @@ func Pass[Spec, Status any](t testing.TB, kind controller.Kind[Spec, Status], o 
 		return Edits{}, fmt.Errorf("decode the status: %w", err)
 	}
 	o.Status = status
-	edits := Edits{Stops: r.Stops, Wipes: r.Wipes, Protect: r.Protect, Wake: r.WakeAfter, Finalized: r.Finalized}
+	edits := Edits{Stops: r.Stops, Wipes: r.Wipes, Taken: r.Taken, Protect: r.Protect, Wake: r.WakeAfter, Finalized: r.Finalized}
 	for _, s := range r.Starts {
 		edits.Starts = append(edits.Starts, Start{s.Key, s.Revision, s.Task, s.Group})
 	}

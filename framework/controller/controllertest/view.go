@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,12 +15,21 @@ import (
 )
 
 // Object returns an object as the latest leader knows it. One that does not exist has only Name and
-// Deleted.
+// Deleted. One of a higher version than this kind's has no Spec and no Status.
 func (c *Cluster[Spec, Status]) Object(name string) controller.Object[Spec, Status] {
 	in, exists := c.input(name)
 	o := controller.Object[Spec, Status]{Name: name, Generation: in.Generation, Observed: in.Observed, Updated: in.Updated,
-		Deleting: in.Deleting, Deleted: !exists, Error: in.Error, Volumes: in.Volumes}
-	if err := cmp.Or(json.Unmarshal(in.Spec, &o.Spec), json.Unmarshal(in.Status, &o.Status)); exists && err != nil {
+		Deleting: in.Deleting, Deleted: !exists, Error: in.Error, Volumes: in.Volumes,
+		UID: in.UID, Created: in.Created, Labels: maps.Clone(in.Labels)}
+	var err error
+	switch {
+	case !exists || in.Version > c.kind.Version:
+	case in.Version < c.kind.Version && c.kind.Migrate != nil:
+		o.Spec, o.Status, err = c.kind.Migrate(in.Version, slices.Clone(in.Spec), slices.Clone(in.Status))
+	default:
+		err = cmp.Or(json.Unmarshal(in.Spec, &o.Spec), json.Unmarshal(in.Status, &o.Status))
+	}
+	if err != nil {
 		c.fail("object %q does not decode: %v", name, err)
 	}
 	return o
@@ -34,7 +44,7 @@ func (c *Cluster[Spec, Status]) Tasks(name string) (tasks []controller.Task) {
 	return tasks
 }
 
-func (c *Cluster[Spec, Status]) input(name string) (in core.Input, exists bool) {
+func (c *harness) input(name string) (in core.Input, exists bool) {
 	c.leader.View(func(state *core.Core) { in, exists = state.Input(name) })
 	return in, exists
 }
@@ -46,7 +56,9 @@ type Process struct {
 }
 
 // Processes returns all processes that an object has had, in the order of their starts.
-func (c *Cluster[Spec, Status]) Processes(name string) (all []Process) {
+func (c *Cluster[Spec, Status]) Processes(name string) (all []Process) { return c.processes(name) }
+
+func (c *harness) processes(name string) (all []Process) {
 	for _, p := range c.instances[0].process.Processes() {
 		if _, object, key, _ := kindapi.ParseTaskID(p.Task.ID); object == name {
 			all = append(all, Process{p, key})
@@ -56,12 +68,14 @@ func (c *Cluster[Spec, Status]) Processes(name string) (all []Process) {
 }
 
 // Live returns those of an object's Processes that run now.
-func (c *Cluster[Spec, Status]) Live(name string) []Process {
-	return slices.DeleteFunc(c.Processes(name), func(p Process) bool { return !p.Ended.IsZero() })
+func (c *Cluster[Spec, Status]) Live(name string) []Process { return c.live(name) }
+
+func (c *harness) live(name string) []Process {
+	return slices.DeleteFunc(c.processes(name), func(p Process) bool { return !p.Ended.IsZero() })
 }
 
 // describe lists the first objects with their first tasks, for a failure.
-func (c *Cluster[Spec, Status]) describe() string {
+func (c *harness) describe() string {
 	const most = 20
 	var names []string
 	if c.leader != nil {
@@ -75,7 +89,7 @@ func (c *Cluster[Spec, Status]) describe() string {
 			fmt.Fprintf(&b, "\n\ttask %s, revision %q: %s on %q, ready=%t stopping=%t ended=%t %s",
 				t.Key, t.Revision, t.Status.State, t.At.Hostname, t.Ready, t.Stopping, t.Ended, t.Why)
 		}
-		live := c.Live(name)
+		live := c.live(name)
 		for _, p := range live[:min(len(live), most)] {
 			fmt.Fprintf(&b, "\n\tprocess %s runs on s%d", p.Task.ID, p.Slave+1)
 		}
