@@ -16,7 +16,8 @@ import (
 // ApplyOptions add labels and conditions to an Apply.
 type ApplyOptions struct {
 	// Labels replace the object's, unless they are nil. There may be 32, with keys like those of tasks
-	// and values of up to 256 bytes. A change causes a pass, but no new generation.
+	// and values of up to 256 bytes. A change causes a pass, but no new generation, so the last
+	// writer wins.
 	Labels map[string]string
 	// Generation, if not nil, makes it an ApplyIf.
 	Generation *int64

@@ -24,5 +24,8 @@
 // One call of Reconcile is a [Pass], and is a transaction. It sees all that the pass before has done.
 // Its edits and its status are stored together, and launches and kills follow the commit.
 //
+// A pass does no I/O. Measurements reach it as a [Value] and requests as an [Event], from clients or
+// from Kind.Lead.
+//
 // docs/controllers.md is the reference, with all limits.
 package controller

@@ -75,7 +75,7 @@ func (in *instance) tick(_ context.Context, s *framework.Session) error {
 func (in *instance) blockedProblem(who string, b *core.Block) offer.Problem {
 	return offer.Problem{Severity: offer.SeverityWarning, Kind: "framework", Subject: in.core.Kind, Code: "controller-blocked",
 		Message: who + " is blocked in " + strings.ReplaceAll(b.Stack, "\n", ", "),
-		Advice:  "Move I/O into Kind.Lead or a task, and restart the instance. Its log has the whole stack."}
+		Advice:  "Move I/O into Kind.Lead or a task, and deploy. A restart alone frees the instance, but not the object. Its log has the whole stack."}
 }
 
 // hear takes a standby's announcement, and yields if that instance should lead.

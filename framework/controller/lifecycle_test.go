@@ -190,7 +190,7 @@ func TestDamage_FreezesOneObject(t *testing.T) {
 		s.remove("a", DeleteOptions{Force: true})
 		s.Run(10 * time.Second)
 		require.Equal(t, 1, s.Running())
-		require.Len(t, s.entries(), 4)
+		require.Len(t, s.entries(), 5)
 	}
 }
 

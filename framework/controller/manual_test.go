@@ -49,8 +49,9 @@ func TestManual(t *testing.T) {
 		require.NoError(t, err)
 		return strings.ReplaceAll(string(text), "\t", "")
 	}
-	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read("../../docs/controllers.md"), 3) {
-		require.Contains(t, read("manual_test.go"), block[1])
+	pages := read("../../docs/controllers.md") + read("../../docs/controller-inputs.md")
+	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(pages, -1) {
+		require.Contains(t, read("manual_test.go")+read("manual_inputs_test.go"), block[1])
 	}
 	node := clustertest.Start(t, clustertest.Config{}).Node(0)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

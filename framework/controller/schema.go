@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"reflect"
@@ -31,19 +33,37 @@ func (s *schema) admit(old *core.Record, text json.RawMessage, edit bool) (spec,
 	if old == nil || old.Version != s.version {
 		return s.admitKnown(old, text)
 	}
+	known := text
 	if edit {
-		text = dropUnchangedUnknown(old.Spec, text, s.spec)
+		known = dropUnchangedUnknown(old.Spec, text, s.spec)
 	}
-	if spec, status, err = s.admitKnown(old, text); err != nil {
+	if spec, status, err = s.admitKnown(old, known); err != nil {
 		return nil, nil, err
 	}
-	if edit {
-		if spec, err = keepUnknown("spec", old.Spec, spec, s.spec); err != nil {
+	if !bytes.Equal(known, text) {
+		if spec, err = s.restoreUnknown(old.Spec, text, spec); err != nil {
 			return nil, nil, err
 		}
 	}
 	status, err = keepUnknown("status", old.Status, status, s.status)
 	return spec, status, err
+}
+
+// restoreUnknown gives a validated spec the unknown fields of the one that was sent. Those that only
+// the stored one has were cleared by a caller who knows them.
+func (s *schema) restoreUnknown(stored, sent, validated json.RawMessage) (json.RawMessage, error) {
+	spec, err := keepUnknown("spec", sent, validated, s.spec)
+	if err != nil {
+		return nil, err
+	}
+	w, tree := walker{}, parseTree(spec)
+	if len(w.unknownIn(tree, s.spec)) < len(w.unknownIn(parseTree(sent), s.spec)) {
+		return nil, errors.New("spec: this change would drop a field that the leading build does not know (allowed: when the newer build leads)")
+	}
+	if reflect.DeepEqual(tree, parseTree(stored)) {
+		return stored, nil
+	}
+	return encode("spec", tree)
 }
 
 // pass implements core.Config.Pass.

@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -42,11 +43,7 @@ func (in *instance) authorize(ctx context.Context, e core.Authorize) core.Author
 	var role, user string
 	for i, c := range e.Callers {
 		var err error
-		contexts[i] = in.cfg.Access.Context(ctx, access.Principal{Name: c.Name, Groups: c.Groups, User: c.User}, "", "pass of "+o.Name)
-		if terms[i], err = access.TermsOf(contexts[i]); err == nil && !access.Can(contexts[i], access.WriteObject, o) {
-			err = access.Check(contexts[i], access.WriteObject, o)
-		}
-		if err != nil {
+		if contexts[i], terms[i], err = in.actAs(ctx, c, o); err != nil {
 			verdict.Err = "Start: " + err.Error()
 			return verdict
 		}
@@ -67,7 +64,42 @@ func (in *instance) authorize(ctx context.Context, e core.Authorize) core.Author
 			}
 		}
 	}
+	for _, sender := range e.Senders {
+		if err := in.admitSender(ctx, sender, o, e.Starts); err != nil {
+			verdict.Err = fmt.Sprintf("Start: %v; %q has sent the object a value or an event, so grant it that right, "+
+				"or have the owner apply the object again, which drops them", err, sender.Name)
+			if _, denied := errors.AsType[*access.Denial](err); denied {
+				verdict.Denied = &sender
+			}
+			break
+		}
+	}
 	return verdict
+}
+
+// actAs returns the context and the terms of a caller who may still write the object.
+func (in *instance) actAs(ctx context.Context, c core.Caller, o access.Object) (context.Context, access.Terms, error) {
+	ctx = in.cfg.Access.Context(ctx, access.Principal{Name: c.Name, Groups: c.Groups, User: c.User}, "", "pass of "+o.Name)
+	terms, err := access.TermsOf(ctx)
+	if err == nil && !access.Can(ctx, access.WriteObject, o) {
+		err = access.Check(ctx, access.WriteObject, o)
+	}
+	return ctx, terms, err
+}
+
+func (in *instance) admitSender(ctx context.Context, sender core.Caller, o access.Object, starts []core.Start) error {
+	ctx, terms, err := in.actAs(ctx, sender, o)
+	if err != nil {
+		return err
+	}
+	for _, s := range starts {
+		for _, t := range s.Tasks() {
+			if err := in.admitTask(ctx, terms, o, t); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (in *instance) admitTask(ctx context.Context, terms access.Terms, o access.Object, t *launcher.Task) error {

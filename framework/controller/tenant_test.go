@@ -36,7 +36,7 @@ func (a *auditLog) all() []string {
 
 func TestTenants(t *testing.T) {
 	audit := new(auditLog)
-	l := startLive(t, scriptKind(), clustertest.Config{Configure: func(_ int, cfg *meros.Config) { cfg.Auditor = audit }})
+	l := startLive(t, inputKind(), clustertest.Config{Configure: func(_ int, cfg *meros.Config) { cfg.Auditor = audit }})
 	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["group:local", "root"], "grant": "admin"},
 		{"principals": ["alice"], "grant": "tenant", "roles": ["a"], "objects": ["script/a-*"]},
 		{"principals": ["bob"], "grant": "tenant", "roles": ["b"], "objects": ["script/b-*"]}],
@@ -62,7 +62,8 @@ func TestTenants(t *testing.T) {
 	testenv.Eventually(t, "the owner sees it", func() bool { return strings.Contains(ask("alice", "GET /tasks"), "script~a-1~k~") })
 	require.Contains(t, ask("alice", "GET /tasks"), `"role":"a"`)
 	require.Contains(t, ask("alice", "GET v1/objects"), `"owner":"alice"`)
-	for _, request := range []string{"GET v1/objects/a-1", "GET v1/objects/a-1?watch", "PUT v1/objects/a-1", "DELETE v1/objects/a-1", "GET metrics"} {
+	for _, request := range []string{"GET v1/objects/a-1", "GET v1/objects/a-1?watch", "PUT v1/objects/a-1", "DELETE v1/objects/a-1", "GET metrics",
+		"PUT v1/objects/a-1/values/load", "POST v1/objects/a-1/events/idle"} {
 		require.Regexp(t, "^403", ask("bob", request), request)
 	}
 	require.Subset(t, audit.all(), []string{"alice object.write script/a-1 allowed", "bob object.write script/a-1 denied",
@@ -93,6 +94,13 @@ func TestTenants(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, l.await(0, "a-4", passed).Error, `"alice" is not allowed`, "nor does the program, by editing a field")
 	require.Empty(t, apply("root", "a-4", `{"keys": ["k"], "role": "other", "protect": 1}`).Error, "the owner takes the spec over")
+
+	// Nor does an event borrow the owner's rights.
+	apply("root", "a-5", `{}`)
+	require.Regexp(t, "^200", l.ask(0, tokens["alice"], "POST v1/objects/a-5/events/run-as", `{"payload": "other"}`))
+	require.Contains(t, l.await(0, "a-5", func(o scripted) bool { return o.Error != "" }).Error, `"alice" is not allowed`)
+	require.Empty(t, apply("root", "a-5", `{}`).Error)
+	require.NotRegexp(t, `"events"|"tasks"`, ask("root", "GET v1/objects/a-5"), "the owner has dropped the event")
 
 	testenv.Eventually(t, "the owner sees it", func() bool { return strings.Contains(ask("alice", "GET /problems"), "script/a-2") })
 	for _, request := range []string{"GET v1/objects", "GET /tasks", "GET /problems"} {

@@ -25,10 +25,12 @@ const (
 	maxDumpBytes  = 64 << 20
 )
 
+const errStopping core.Stalled = "the leading instance is stopping"
+
 // A watchdog runs the kind's callbacks, one at a time, on a goroutine that it can leave behind.
 type watchdog struct {
 	limit     time.Duration
-	stopping  <-chan struct{}
+	ctx       context.Context // of Serve
 	log       *slog.Logger
 	calls     chan func()
 	returned  chan struct{}
@@ -48,7 +50,7 @@ type blockState struct {
 }
 
 func startWatchdog(ctx context.Context, limit time.Duration, log *slog.Logger) *watchdog {
-	w := &watchdog{limit: limit, stopping: ctx.Done(), log: log,
+	w := &watchdog{limit: limit, ctx: ctx, log: log,
 		calls: make(chan func()), returned: make(chan struct{}, 1), exited: make(chan struct{})}
 	go func() {
 		defer close(w.exited)
@@ -92,6 +94,9 @@ func (w *watchdog) run(object string, f func()) (block *core.Block, err error) {
 		return nil, core.Stalled("a callback of the kind has blocked the leading instance, and no standby has taken over " +
 			"(allowed meanwhile: reads and forced deletions)")
 	}
+	if w.ctx.Err() != nil { // slow callbacks must not add up
+		return nil, errStopping
+	}
 	w.calls <- f
 	ticker := time.NewTicker(w.limit / watchdogTicks)
 	defer ticker.Stop()
@@ -101,11 +106,9 @@ func (w *watchdog) run(object string, f func()) (block *core.Block, err error) {
 			return nil, nil
 		case <-ticker.C:
 		}
-		select {
-		case <-w.stopping:
+		if w.ctx.Err() != nil {
 			w.abandon(object)
-			return nil, core.Stalled("the leading instance is stopping")
-		default:
+			return nil, errStopping
 		}
 	}
 	block = w.abandon(object)

@@ -29,7 +29,7 @@ type Config struct {
 	// Limits default to none.
 	Limits Usage
 	// Admit validates a spec, and returns it and the status in the present version. Old is nil at creation.
-	// An edit keeps the fields of the old spec that the kind does not know. Required.
+	// An edit may repeat fields of the old spec that the kind does not know. Required.
 	Admit func(old *Record, spec json.RawMessage, edit bool) (newSpec, status json.RawMessage, err error)
 	// AdmitInput validates the payload of a SetValue or a SendEvent, and returns it in a canonical form.
 	// Required.

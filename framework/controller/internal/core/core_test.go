@@ -24,9 +24,14 @@ type world struct {
 }
 
 func open(t *testing.T, epoch uint64, pass func(Input, *Result)) *world {
-	text, err := os.ReadFile("testdata/store-v1.txt")
+	return openFile(t, "testdata/store-v1.txt", "", epoch, pass)
+}
+
+func openFile(t *testing.T, path, build string, epoch uint64, pass func(Input, *Result)) *world {
+	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	w := &world{time: time.Date(2030, 1, 1, 0, 0, 30, 0, time.UTC), Core: New(Config{Kind: "script", Version: 1, Role: "*",
+		Build: func() string { return build },
 		Pass: func(in Input) Result {
 			r := Result{Status: in.Status}
 			if pass != nil {

@@ -38,6 +38,8 @@ type (
 		Starts []Start
 		Share  *Share
 		Err    string
+		// Denied is set if Err is only that this one of the Senders may not run them.
+		Denied *Caller
 	}
 	// Rejected says that the launcher has not taken a Launch.
 	Rejected struct {
@@ -86,11 +88,13 @@ type (
 		Token uint64
 		Err   *offer.Refusal
 	}
-	// Authorize asks whether each of the callers may run the tasks.
+	// Authorize asks whether each of the callers may run the tasks. So must the Senders, who give
+	// them no role, user or share.
 	Authorize struct {
 		Token   uint64
 		Name    string
 		Callers []Caller
+		Senders []Caller
 		Starts  []Start
 	}
 	// Continue gives the launcher the stored leader epoch, before the first Launch.

@@ -55,6 +55,10 @@ type eventRecord struct {
 // A seenEvent has the digests by which an event is recognized when it is sent again.
 type seenEvent struct{ ID, Payload string }
 
+func newSeenEvent(name, id string, payload []byte) seenEvent {
+	return seenEvent{ID: digest([]byte(name + " " + id)), Payload: digest(payload)}
+}
+
 func digest(data []byte) string {
 	sum := sha256.Sum256(data)
 	return fmt.Sprintf("%x", sum[:7])
@@ -66,6 +70,19 @@ func (b inbox) without(taken []int) inbox {
 	for i, e := range b.Pending {
 		if !slices.Contains(taken, i) {
 			rest.Pending = append(rest.Pending, e)
+		}
+	}
+	return rest
+}
+
+// retract returns the inbox as if some pending events had never been sent.
+func (b inbox) retract(unwanted func(eventRecord) bool) inbox {
+	rest := inbox{Seen: slices.Clone(b.Seen)}
+	for _, e := range b.Pending {
+		if !unwanted(e) {
+			rest.Pending = append(rest.Pending, e)
+		} else if i := slices.Index(rest.Seen, newSeenEvent(e.Name, e.ID, e.Payload)); i >= 0 {
+			rest.Seen = slices.Delete(rest.Seen, i, i+1)
 		}
 	}
 	return rest
@@ -161,7 +178,7 @@ func (c *Core) planValue(o *object, q *Request, payload json.RawMessage, next *a
 
 func (c *Core) planEvent(o *object, q *Request, payload json.RawMessage, next *inbox) (string, *offer.Refusal) {
 	id := cmp.Or(q.EventID, q.ID)
-	seen := seenEvent{ID: digest([]byte(q.Input + " " + id)), Payload: digest(payload)}
+	seen := newSeenEvent(q.Input, id, payload)
 	i := slices.IndexFunc(next.Seen, func(s seenEvent) bool { return s.ID == seen.ID })
 	switch {
 	case !isLine(id, maxEventIDBytes):
@@ -198,16 +215,16 @@ func (c *Core) addSender(o *object, caller Caller, next *Metadata) *offer.Refusa
 }
 
 // forgetSenders follows an Apply by the owner, who thereby accepts the status. A sender stays while
-// the object has its inputs. If the policy denies the object's tasks, those inputs are dropped, or a
-// sender who has lost its rights would hold the object up for good.
+// the object has its inputs. If its rights are why passes fail, those inputs are dropped, or it would
+// hold the object up for good.
 func (o *object) forgetSenders(next *attachments) {
 	next.meta.Senders = nil
 	for _, s := range o.meta.Senders {
 		set := func(v valueRecord) bool { return v.Remote && v.Sender == s.Name }
 		sent := func(e eventRecord) bool { return e.Remote && e.Sender == s.Name }
-		if o.denied {
+		if o.denied != nil && o.denied.Name == s.Name {
 			next.values = slices.DeleteFunc(slices.Clone(next.values), set)
-			next.inbox.Pending = slices.DeleteFunc(slices.Clone(next.inbox.Pending), sent)
+			next.inbox = next.inbox.retract(sent)
 		} else if slices.ContainsFunc(next.values, set) || slices.ContainsFunc(next.inbox.Pending, sent) {
 			next.meta.Senders = append(next.meta.Senders, s)
 		}

@@ -37,6 +37,7 @@ type Metadata struct {
 // storedMetadata looks to release 4 like the record of an idle task without volumes. That release
 // hides such a record from passes, keeps it, and deletes it with its object. So an object that it
 // creates again inherits neither an identity nor, since they need this entry, values and events.
+// No field of Metadata but UID may have the JSON name of one of taskRecord.
 type storedMetadata struct {
 	*Metadata
 	Ended, Stopping, Idle bool

@@ -63,8 +63,8 @@ type passState struct {
 	delay    *timer    // of its backoff or its rate limit
 	refilled time.Time // when it has passBurst passes again
 
-	err          string // of the last pass
-	denied       bool   // err is the policy's
+	err          string  // of the last pass
+	denied       *Caller // the sender whose rights are the cause of err, if any
 	failingSince time.Time
 	backoff      time.Duration
 
@@ -125,10 +125,10 @@ func (c *Core) runPass(o *object) {
 	switch callers := o.callers(); {
 	case r.Err != "":
 		c.failPass(o, r.Err)
-	case len(r.Starts) > 0 && len(callers) > 0:
+	case len(r.Starts) > 0 && len(callers)+len(o.meta.Senders) > 0:
 		c.tokens++
 		o.pending, o.pendingToken = &r, c.tokens
-		c.effect(Authorize{c.tokens, o.name, callers, r.Starts})
+		c.effect(Authorize{c.tokens, o.name, callers, o.meta.Senders, r.Starts})
 	default:
 		c.commitPass(o, &r, nil)
 	}
@@ -142,7 +142,7 @@ func (o *object) callers() (list []Caller) {
 			list = append(list, caller)
 		}
 	}
-	return append(list, o.meta.Senders...)
+	return list
 }
 
 func (c *Core) handleAuthorized(ev Authorized) {
@@ -153,7 +153,7 @@ func (c *Core) handleAuthorized(ev Authorized) {
 	if ev.Err != "" {
 		o.pending = nil
 		c.failPass(o, ev.Err)
-		o.denied = true
+		o.denied = ev.Denied
 		return
 	}
 	o.pending.Starts, o.share, o.authorized = ev.Starts, ev.Share, true
@@ -175,7 +175,7 @@ func (c *Core) discardPending(o *object) {
 
 func (c *Core) failPass(o *object, why string) {
 	c.counters.FailedPasses++
-	o.denied = false
+	o.denied = nil
 	if o.err == "" {
 		o.failingSince = c.now
 	}
@@ -191,7 +191,7 @@ func (c *Core) failPass(o *object, why string) {
 func (c *Core) resetBackoff(o *object) {
 	if o.err != "" {
 		o.err, o.backoff = "", 0
-		o.denied = false
+		o.denied = nil
 		c.stopTimer(&o.delay)
 		c.publish(o)
 	}

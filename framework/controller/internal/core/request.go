@@ -180,10 +180,11 @@ func (c *Core) change(o *object, ask Asked) {
 		}
 	}
 	changes := o.attachmentChanges(&attached)
-	changed = reply.Err == nil && (changed || len(changes) > 0)
+	// Senders that are merely forgotten are no change that the caller has asked for.
+	changed = changed || !maps.Equal(attached.meta.Labels, o.meta.Labels) || o.denied != nil && len(changes) > 0
 	usage := o.usage().plus(next.usage(), 1).plus(o.Record.usage(), -1)
 	usage.Bytes += attached.bytes() - o.attachments.bytes()
-	if changed {
+	if changed && reply.Err == nil {
 		reply.Result, reply.Err = kindapi.Changed, c.checkUsage(o, next.Owner.Name, usage, q.Share)
 		if o.Generation == 0 {
 			reply.Result = kindapi.Created
@@ -193,7 +194,7 @@ func (c *Core) change(o *object, ask Asked) {
 		c.effect(Answer{ask.Token, Reply{Err: reply.Err}, true})
 		return
 	}
-	if !changed || q.DryRun {
+	if !changed && len(changes) == 0 || q.DryRun {
 		reply.Object = c.describe(o, &next)
 		reply.Object.Labels = attached.meta.Labels
 		c.effect(Answer{ask.Token, reply, true})

@@ -1,0 +1,106 @@
+package controller_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros"
+	"github.com/meros-project/meros/framework/clustertest"
+	"github.com/meros-project/meros/framework/controller"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+const (
+	command = controller.Value[string]("command")
+	restart = controller.Event[struct{}]("restart")
+)
+
+func reconcileTwin(o *controller.Object[struct{}, int], p *controller.Pass) error {
+	if _, ok := restart.Take(p); ok {
+		p.Stop("main")
+		o.Status++
+	}
+	if line, _, ok := command.Get(p); ok {
+		p.Start("main", "", launcher.Task{Task: offer.Task{
+			Command:   &offer.Command{Shell: true, Value: line},
+			Resources: resource.Must("cpus:0.1;mem:32"),
+			Endless:   true,
+		}})
+	}
+	return nil
+}
+
+func twinKind(daemons *controller.Controller[Spec, Status]) controller.Kind[struct{}, int] {
+	kind := controller.Kind[struct{}, int]{Name: "twin", Reconcile: reconcileTwin, Inputs: []controller.Input{command, restart}}
+	kind.Lead = func(ctx context.Context, twins *controller.Controller[struct{}, int]) error {
+		for daemon, err := range daemons.Watch(ctx, "") {
+			if err != nil {
+				return err
+			}
+			if daemon.Deleted {
+				continue
+			}
+			if _, err := twins.Apply(ctx, daemon.Name, struct{}{}); err != nil {
+				return err
+			}
+			if err := command.Set(ctx, twins, daemon.Name, daemon.Spec.Command); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return kind
+}
+
+func copyOutput(ctx context.Context, node *meros.Node, t controller.TaskSummary, w io.Writer) error {
+	masters, err := meros.NewClient(node)
+	if err != nil {
+		return err
+	}
+	defer masters.Close()
+	found, err := masters.FindTask(ctx, "", string(t.ID))
+	if err != nil {
+		return err
+	}
+	return masters.Output(ctx, found, w, client.OutputOptions{Tail: 1000})
+}
+
+func TestManual_OneKindFollowsAnother(t *testing.T) {
+	t.Parallel()
+	node := clustertest.Start(t, clustertest.Config{}).Node(0)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	daemons, err := controller.New(controller.Kind[Spec, Status]{Name: "daemon", Reconcile: reconcile}, controller.Config{})
+	require.NoError(t, err)
+	twins, err := controller.New(twinKind(daemons), controller.Config{})
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(node.Register("daemon", daemons.Serve), node.Register("twin", twins.Serve)))
+	_, err = daemons.Apply(ctx, "a", Spec{Command: "echo hello; exec sleep 600"})
+	require.NoError(t, err)
+	var last offer.TaskID
+	newTaskPrints := func() bool {
+		tasks, _ := twins.Tasks(ctx, "a")
+		if len(tasks) == 0 || tasks[0].ID == last {
+			return false
+		}
+		var out strings.Builder
+		if copyOutput(ctx, node, tasks[0], &out) != nil || out.String() != "hello\n" {
+			return false
+		}
+		last = tasks[0].ID
+		return true
+	}
+	testenv.Eventually(t, "the twin runs", newTaskPrints)
+	require.NoError(t, restart.Send(ctx, twins, "a", "", struct{}{}))
+	testenv.Eventually(t, "it is restarted", newTaskPrints)
+}
