@@ -29,7 +29,8 @@ type daemonSpec struct {
 func TestObjects(t *testing.T) {
 	t.Parallel()
 	c := &appsCluster{cluster: startCluster(t, 1, 1)}
-	daemons, err := controller.New(controller.Kind[daemonSpec, string]{Name: "daemon", Reconcile: func(o *controller.Object[daemonSpec, string], p *controller.Pass) error {
+	inputs := []controller.Input{controller.Value[int]("load"), controller.Event[string]("restart")}
+	daemons, err := controller.New(controller.Kind[daemonSpec, string]{Name: "daemon", Inputs: inputs, Reconcile: func(o *controller.Object[daemonSpec, string], p *controller.Pass) error {
 		if o.Spec.Command == "" {
 			return errors.New("<b>no command")
 		}
@@ -52,7 +53,8 @@ func TestObjects(t *testing.T) {
 
 	c.write("clock.yaml", regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(manualText(t, objectsPage))[1])
 	want := []string{"^object daemon/clock: would be created\n$", "clock: created\n.*generation 1 is observed", `clock +reconciled +1/1 +1 .*"seen"`,
-		`(?s)Spec: +{"command".*main +ready +daemon~clock~main`, `main\S* \| tick`, "no task waits: 1 of 1", "object daemon/clock: deleted\n$"}
+		"value load: created", "event restart: sent",
+		`(?s)Spec: +{"command".*Label: +team=ops\nValue: +load 120.*Event: +restart "stuck".*main +ready +daemon~clock~main`, `main\S* \| tick`, "no task waits: 1 of 1", "object daemon/clock: deleted\n$"}
 	lines := commandsOf(t, objectsPage)
 	require.Len(t, lines, len(want))
 	for i, line := range lines {
@@ -79,7 +81,7 @@ func TestObjects(t *testing.T) {
 	}{
 		{head + "spec:\n  version: 1\n  comand: x", apply + " clock.yaml", 1, `o.yaml:5: object daemon/web: spec: unknown field "comand"`},
 		{head + "spec:\n  version: x", apply, 1, `o.yaml:4: .*spec.version`},
-		{head + "spec: {}\nlabels: {}", apply, 1, `o.yaml:4: .*unknown field "labels"`},
+		{head + "spec: {}\nlables: {}", apply, 1, `o.yaml:4: .*unknown field "lables"`},
 		{head + "spec: {}", apply + " o.yaml", 1, "is already defined"},
 		{"kind: app\nname: a\nspec: {}", apply, 1, "is reserved"},
 		{"kind: daemon\nname: ../a\nspec: {}", apply, 1, "o.yaml:2: name .* is not valid"},
@@ -93,6 +95,12 @@ func TestObjects(t *testing.T) {
 		{"", "meros explain object:daemon/web", 0, "failing: .*no command"},
 		{head + "spec: {version: 2}", apply + " --dry-run", 0, `spec/version: \(none\) -> 2`},
 		{head + "spec: {command: exec sleep 600}", apply, 0, "(?s)updated.*generation 2 is observed"},
+		{head + "spec: {command: exec sleep 600}\nlabels: {a: b}", apply + " --dry-run", 0, `labels.*\(none\) -> .*b`},
+		{"", "meros get daemon --label a=b --json", 0, `^\[\]`},
+		{"", "meros set daemon/web load high", 1, `value load "high": .*a whole number`},
+		{"", "meros set web load 1", 2, "allowed: KIND/NAME"},
+		{"", "meros send daemon/web restart '{'", 2, "allowed: JSON"},
+		{"", "meros send daemon/web stop", 1, "allowed: restart"},
 		{"", "meros kill daemon/web", 2, "meros delete daemon/web"},
 		{"", "meros delete daemon we --yes", 1, "does not exist"},
 		{"", "meros delete daem web --yes", 1, "no running controller"},

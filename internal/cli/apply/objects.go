@@ -97,13 +97,18 @@ func (a *Applier) putObject(ctx context.Context, d *definition, dryRun bool) err
 	d.generation, d.changes = answer.Object.Generation, nil
 	c := Change{Kind: kindObject, ID: d.id, Action: actionCreate, Before: answer.Previous, After: answer.Object.Spec}
 	if answer.Result == kindapi.Changed {
-		// At the top level, a field named "version" would not be compared.
-		c.Action, c.Differences = actionUpdate, jsondiff.Definitions(fmt.Appendf(nil, `{"spec":%s}`, c.Before), fmt.Appendf(nil, `{"spec":%s}`, c.After))
+		c.Action, c.Differences = actionUpdate, jsondiff.Definitions(withLabels(c.Before, answer.PreviousLabels), withLabels(c.After, answer.Object.Labels))
 	}
 	if answer.Result != kindapi.Unchanged {
 		d.changes = []Change{c}
 	}
 	return nil
+}
+
+// withLabels returns what is compared of an object. At the top level, a spec's field "version" would not be.
+func withLabels(spec json.RawMessage, labels map[string]string) []byte {
+	text, _ := json.Marshal(kindapi.Put{Spec: spec, Labels: labels}) // it was JSON
+	return text
 }
 
 // AwaitObjects returns when a pass has handled each submitted object. It fails when the passes of one

@@ -6,6 +6,7 @@ import "github.com/spf13/cobra"
 func Commands() map[string]func() *cobra.Command {
 	return map[string]func() *cobra.Command{
 		"run": newRun, "exec": newExec, "attach": newAttach, "kill": newKill, "apply": newApply, "get": newGet,
+		"set": newSet, "send": newSend,
 		"delete": newDelete, "apps": newApps, "volumes": newVolumes, "jobs": newJobs, "submit": newSubmit,
 		"fetch": newFetch, "status": newStatus, "tasks": newTasks, "logs": newLogs, "explain": newExplain,
 		"queue": newQueue, "services": newServices, "frameworks": newFrameworks, "slaves": newSlaves,

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -47,7 +48,11 @@ func objectCommand(use, short string, run func(cmd *cobra.Command, api *restAPI,
 }
 
 func newGet() *cobra.Command {
+	var labels []string
 	cmd := objectCommand("get KIND [NAME]", "List the objects of a controller, or show one", func(cmd *cobra.Command, api *restAPI, kind, name string) error {
+		if name != "" && len(labels) > 0 {
+			return cmdutil.Usagef("--label selects from a list (allowed: a name or --label)")
+		}
 		if name != "" {
 			o, err := getObject(cmd.Context(), api, kind, name)
 			if err != nil {
@@ -56,7 +61,8 @@ func newGet() *cobra.Command {
 			return printObject(cmd, o)
 		}
 		var list kindapi.List
-		if err := api.do(cmd.Context(), http.MethodGet, "/v1/objects", nil, &list); err != nil {
+		path := url.URL{Path: "/v1/objects", RawQuery: url.Values{"label": labels}.Encode()}
+		if err := api.do(cmd.Context(), http.MethodGet, path.String(), nil, &list); err != nil {
 			return err
 		} else if list.Kind != kind {
 			return otherKind(kind, list.Kind)
@@ -72,6 +78,7 @@ func newGet() *cobra.Command {
 	cmd.Long = `List the objects of a kind that you may view. With a name, show that object's spec, status, tasks and
 last error. A kind is served by a program that is built on the package framework/controller.`
 	cmd.Example = "  meros get cache\n  meros get cache sessions --json"
+	cmd.Flags().StringArrayVar(&labels, "label", nil, "list only the objects that have this `KEY=VALUE`; may be repeated")
 	cmdutil.AddJSON(cmd)
 	return cmd
 }
@@ -91,6 +98,7 @@ func printObject(cmd *cobra.Command, o *kindapi.Object) error {
 		{"Generation:", fmt.Sprintf("%d (observed: %d)", o.Generation, o.Observed)}, {"Updated:", o.Updated.Local().Format(time.DateTime)},
 		{"Ready:", fmt.Sprintf("%d of %d", o.ReadyCount, o.Unfinished())}, {"Volumes:", strings.Join(o.Volumes, ", ")},
 		{"Spec:", compactJSON(o.Spec)}, {"Status:", compactJSON(o.Status)}}
+	rows = append(rows, inputRows(o)...)
 	label := "Error:"
 	for line := range strings.Lines(o.Error) {
 		rows, label = append(rows, []string{label, strings.TrimSpace(line)}), ""
