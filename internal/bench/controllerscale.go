@@ -24,12 +24,14 @@ import (
 const tasksPerObject = 5
 
 func controllerBenchmark() benchmark {
-	return benchmark{name: "controller/scale", what: "a change of one object among many and among few, a takeover, and the commits of an idle controller",
+	return benchmark{name: "controller/scale", what: "a change of one object among many and among few, and while values arrive, a takeover, and the commits of an idle controller",
 		goals: []goal{{key: "ratio", most: true, limit: 2}, {key: "launch_p50_ms", most: true, limit: 10},
+			{key: "values_ratio", most: true, limit: 2}, {key: "values_launch_p50_ms", most: true, limit: 10},
 			{key: "takeover_s", most: true, limit: 3}, {key: "idle_commits", most: true, limit: 0}},
 		flags: func(fs *flag.FlagSet) func(context.Context, *report) error {
 			objects := fs.Int("objects", 10_000, "objects of five tasks each")
 			few := fs.Int("few", 100, "objects to compare with, and changes that are timed")
+			fed := fs.Int("values", 1000, "objects that get a new value every second")
 			slaves := fs.Int("slaves", 50, "slaves")
 			idle := fs.Duration("idle", 10*time.Second, "how long the idle controller is watched")
 			return func(ctx context.Context, r *report) (err error) {
@@ -44,7 +46,7 @@ func controllerBenchmark() benchmark {
 					return err
 				}
 				defer func() { cancel(); err = errors.Join(err, w.stop()) }()
-				return (&controllerRun{cluster: w, report: r}).measure(ctx, *few, *objects, *idle)
+				return (&controllerRun{cluster: w, report: r, fed: *fed}).measure(ctx, *few, *objects, *idle)
 			}
 		}}
 }
@@ -53,6 +55,7 @@ func controllerBenchmark() benchmark {
 type controllerRun struct {
 	cluster *cluster
 	report  *report
+	fed     int // objects that get values
 	commits atomic.Int64
 	waiting sync.Map // by objectSize, a channel for the last launch once all tasks are ready
 }
@@ -82,7 +85,8 @@ func (b *controllerRun) reconcile(o *controller.Object[int, int], p *controller.
 }
 
 func (b *controllerRun) serve(ctx context.Context) (*sizeController, error) {
-	c, err := controller.New(controller.Kind[int, int]{Name: "size", Reconcile: b.reconcile}, controller.Config{MaxObjects: 1_000_000, MaxTasks: 1_000_000})
+	c, err := controller.New(controller.Kind[int, int]{Name: "size", Reconcile: b.reconcile, Inputs: []controller.Input{benchLoad}},
+		controller.Config{MaxObjects: 1_000_000, MaxTasks: 1_000_000})
 	if err != nil {
 		return nil, err
 	}
@@ -139,13 +143,18 @@ func (b *controllerRun) measure(ctx context.Context, few, many int, idle time.Du
 	}
 	b.report.set("ratio", float64(ready[1])/float64(ready[0]))
 	b.report.set("launch_p50_ms", milliseconds(launch[1]))
+	underValues, err := b.measureUnderValues(ctx, leader, few, many, idle/3)
+	if err != nil {
+		return err
+	}
+	b.report.set("values_ratio", float64(underValues)/float64(ready[0]))
 
 	standby, err := b.serve(ctx)
 	if err != nil {
 		return err
 	}
 	// This changes nothing, but is answered only after the commit of the last pass.
-	if _, err := standby.Apply(ctx, strconv.Itoa(many-1), tasksPerObject+1); err != nil {
+	if _, err := standby.Apply(ctx, strconv.Itoa(many-1), tasksPerObject+2); err != nil {
 		return err
 	}
 	before := b.commits.Load()
@@ -156,8 +165,10 @@ func (b *controllerRun) measure(ctx context.Context, few, many int, idle time.Du
 	b.report.set("commits", float64(before))
 	b.report.set("idle_commits", float64(b.commits.Load()-before))
 
+	stopValues := feedValues(ctx, standby, min(b.fed, many))
 	stopLeader()
-	_, takeover, err := b.resize(ctx, standby, many-1, many, tasksPerObject+2, 1)
+	_, takeover, err := b.resize(ctx, standby, many-1, many, tasksPerObject+3, 1)
 	b.report.set("takeover_s", takeover.Seconds())
-	return err
+	_, feedErr := stopValues()
+	return errors.Join(err, feedErr)
 }
