@@ -28,6 +28,7 @@ type Mark struct {
 // another has.
 type Stalled string
 
+// Error implements error.
 func (s Stalled) Error() string { return string(s) }
 
 // stall suspends all passes until Unblocked. Block is nil unless this object's pass is the cause.
