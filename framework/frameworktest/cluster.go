@@ -54,6 +54,9 @@ func newCluster(t testing.TB, cfg Config) *Cluster {
 		t.Fatalf("frameworktest: %v", err)
 	}
 	c := &Cluster{t: t, cfg: cfg, world: cfg.world(machines), random: rand.New(rand.NewPCG(cfg.Seed, 0))}
+	if inspector, is := t.(sim.Inspector); is {
+		inspector.Inspect(c.world)
+	}
 	for _, role := range cfg.Roles {
 		c.SetRole(role)
 	}

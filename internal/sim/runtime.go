@@ -21,6 +21,8 @@ type runtime struct {
 	lastPID    int
 	running    []*record                // tasks with a live process
 	early      map[string]time.Duration // the deadlines, by boot, of the leases of containers that are being started; looked up
+
+	directories []*Volume // of the volumes, the oldest first
 }
 
 type container struct {
@@ -125,6 +127,7 @@ func (r *runtime) fork(s *slave, e slavecore.Start) {
 	}
 	w.history.started(s, c, c.task)
 	w.history.ran(s, c.task, e.Task)
+	r.mountVolumes(s, e.Task)
 	runs, exit := w.runs(e.Task)
 	w.after(runs, func() {
 		if c.running {
@@ -261,6 +264,7 @@ func (r *runtime) trouble(s *slave) {
 func (r *runtime) makeVolumes(s *slave, e slavecore.MakeVolumes) {
 	for _, v := range volumes(e.Create) {
 		r.volumes[v] = true
+		r.makeDirectory(s, v)
 	}
 	for _, v := range volumes(e.Destroy) {
 		for _, run := range r.running {
@@ -274,6 +278,7 @@ func (r *runtime) makeVolumes(s *slave, e slavecore.MakeVolumes) {
 			}
 		}
 		delete(r.volumes, v)
+		r.removeDirectory(s, v)
 	}
 }
 

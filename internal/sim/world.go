@@ -49,6 +49,8 @@ type World struct {
 	Faults     int // injected so far
 	counts     Counts
 	states     States
+
+	volumeWatcher VolumeWatcher // nil: none
 }
 
 // epoch is when every run begins.

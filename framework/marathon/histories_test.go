@@ -1,0 +1,162 @@
+package marathon_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/framework/marathon"
+	"github.com/meros-project/meros/framework/marathon/core"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/internal/testutil/histories"
+	"github.com/meros-project/meros/offer"
+)
+
+func TestHistories(t *testing.T) {
+	histories.Run(t, func(t testing.TB, cfg frameworktest.Config, play func(*frameworktest.Cluster, histories.Subject)) {
+		d := &database{t: t, c: frameworktest.New(t, cfg), pod: cfg.Seed%4 == 3}
+		d.start()
+		d.supervise()
+		d.c.Run(10 * time.Second)
+		play(d.c, d)
+	})
+}
+
+// A database is an app or a pod of a Marathon with default settings and its store in the cluster.
+type database struct {
+	t         testing.TB
+	c         *frameworktest.Cluster
+	pod       bool
+	process   *frameworktest.Framework
+	m         *marathon.Marathon
+	starts    uint64
+	restartAt time.Time // zero unless it was killed
+}
+
+func (d *database) start() {
+	d.starts++
+	m, err := marathon.New(marathon.Config{Store: store.InCluster(), Core: core.Config{Seed: d.starts},
+		Framework: framework.Config{Name: "marathon", Roles: roles, StandBy: true}})
+	require.NoError(d.t, err)
+	d.m, d.restartAt = m, time.Time{}
+	if d.process == nil {
+		d.process = d.c.Start(m.FrameworkConfig(), m)
+	} else {
+		d.process.Restart(m)
+	}
+}
+
+func (d *database) supervise() {
+	d.c.After(time.Second, d.supervise)
+	err, _ := d.process.Ended()
+	switch killed := !d.restartAt.IsZero(); {
+	case killed && d.c.Now().Before(d.restartAt):
+	case killed, errors.Is(err, &offer.Refusal{Reason: offer.ReasonFrameworkConflict}):
+		d.start()
+	}
+}
+
+func (d *database) Kill(downtime time.Duration) {
+	d.process.Kill()
+	d.restartAt = d.c.Now().Add(downtime)
+}
+
+// ask repeats a request until its outcome is known.
+func (d *database) ask(verb core.Verb, id, body string) (result marathon.Result, err error) {
+	var asked *marathon.Marathon
+	answered := false
+	d.c.Until(10*time.Minute, func() bool {
+		if answered || asked == d.m || !d.restartAt.IsZero() {
+			return answered
+		}
+		asked = d.m
+		d.m.Do(marathon.Request{Do: verb, ID: id, Body: []byte(body), Force: verb != marathon.Cancel}, func(r marathon.Result, bad error) {
+			if e, is := errors.AsType[*marathon.Error](bad); is && e.Status >= 500 {
+				asked = nil
+				return
+			}
+			result, err, answered = r, bad, true
+		})
+		return answered
+	})
+	return result, err
+}
+
+func (d *database) Apply(s histories.Spec) {
+	verb, body := marathon.Put, `{"id": "/db", "role": "db", "instances": %d, "cmd": "serve %d", "cpus": 0.1, "mem": 32,
+		"container": {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": %d, "onLoss": "wait"}}]}}`
+	if d.pod {
+		verb, body = marathon.PutPod, `{"id": "/db", "role": "db", "scaling": {"kind": "fixed", "instances": %d},
+			"containers": [{"name": "main", "exec": {"command": {"shell": "serve %d"}}, "resources": {"cpus": 0.1, "mem": 32},
+				"volumeMounts": [{"name": "data", "mountPath": "data"}]}],
+			"volumes": [{"name": "data", "persistent": {"size": %d}}]}`
+	}
+	body = fmt.Sprintf(body, s.Instances, s.Revision, s.Size)
+	if d.pod {
+		if _, err := d.ask(marathon.CreatePod, "", body); err == nil {
+			return
+		}
+	}
+	if _, err := d.ask(verb, "/db", body); err != nil {
+		d.t.Fatalf("apply: %v", err)
+	}
+}
+
+func (d *database) Delete() {
+	verb := marathon.Delete
+	if d.pod {
+		verb = marathon.DeletePod
+	}
+	_, _ = d.ask(verb, "/db", "") // a repetition is refused
+}
+
+func (d *database) Restart(histories.Spec) { _, _ = d.ask(marathon.Restart, "/db", "") } // a pod refuses it
+
+func (d *database) RollBack(to histories.Spec) {
+	for _, deployment := range d.m.Deployments() {
+		_, _ = d.ask(marathon.Cancel, deployment.ID, "") // it may have finished
+	}
+	d.Apply(to)
+}
+
+// changeVolume returns nil unless the answer describes a hold.
+func (d *database) changeVolume(action, volume, fields string) *core.Hold {
+	body := fmt.Sprintf(`{"action": %q, "id": %q, "token": "t"%s}`, action, strings.TrimSuffix(volume, ".0"), fields)
+	result, _ := d.ask(core.ChangeVolumes, "/db", body)
+	return result.Hold
+}
+
+func (d *database) Hold(volume string, to offer.SlaveID) string {
+	d.changeVolume("release", volume, "")
+	hold := d.changeVolume("hold", volume, fmt.Sprintf(`, "target": true, "slave": %q`, to))
+	for tries := 0; hold != nil && tries < 200; tries++ {
+		if hold.Stopped {
+			return hold.Target + ".0"
+		}
+		hold = d.changeVolume("renew", volume, fmt.Sprintf(`, "stop": %t`, hold.TargetSlave != ""))
+	}
+	return ""
+}
+
+func (d *database) Finish(volume string) { d.changeVolume("finish", volume, `, "filled": [0]`) }
+func (d *database) Adopt(volume string)  { d.changeVolume("adopt", volume, "") }
+
+func (d *database) GiveUp(volume string) {
+	d.changeVolume("hold", volume, `, "stop": true`)
+	d.changeVolume("delete", volume, "")
+}
+
+func (d *database) State() (defined, steady bool) {
+	apps := d.m.Apps(false)
+	steady = len(d.m.Deployments()) == 0
+	for _, a := range apps {
+		steady = steady && a.TasksRunning == a.Instances
+	}
+	return len(apps) > 0, steady
+}

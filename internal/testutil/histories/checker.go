@@ -1,0 +1,134 @@
+package histories
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// A dataset is what one instance has written, in whichever volume.
+type dataset struct {
+	counter int
+	current bool // an instance may have it; false once it is known to be left by scaling in
+	old     bool // it is from before the last review or restore
+	deleted bool // the user has asked to destroy it
+}
+
+// A checker plays the tasks. It knows what the user has asked for, and nothing of the framework.
+type checker struct {
+	world    *sim.World
+	datasets []*dataset
+	// vacancies is how many instances may start on a dataset that is not current.
+	vacancies    int
+	inDeletion   bool
+	everRestored bool
+	wrongStart   *failure // the first since the last review; a problem may yet explain it
+}
+
+func newChecker(w *sim.World) *checker {
+	k := &checker{world: w}
+	w.WatchVolumes(k)
+	return k
+}
+
+func (k *checker) dataset(v *sim.Volume) *dataset { return k.datasets[v.Dataset-1] }
+
+// isLatest reports whether a volume has the last write of a dataset.
+func (k *checker) isLatest(v *sim.Volume) bool {
+	return v.Dataset != 0 && v.Counter == k.dataset(v).counter
+}
+
+func (k *checker) mounted() []*sim.Volume {
+	return slices.DeleteFunc(k.world.Volumes(), func(v *sim.Volume) bool { return !k.world.Mounted(v) })
+}
+
+func (k *checker) failure(rule string, v *sim.Volume) *failure {
+	return &failure{rule: rule, detail: fmt.Sprintf("%+v at %s", *v, k.world.Now().Format("Jan 2 15:04:05.000"))}
+}
+
+func (k *checker) suspect(rule string, v *sim.Volume) {
+	if k.wrongStart == nil {
+		k.wrongStart = k.failure(rule, v)
+	}
+}
+
+// Mounted implements sim.VolumeWatcher.
+func (k *checker) Mounted(v *sim.Volume, size resource.Scalar) {
+	if v.Used > size {
+		panic(k.failure("a volume is smaller than its content", v))
+	}
+	if v.Dataset == 0 {
+		k.datasets = append(k.datasets, &dataset{deleted: k.inDeletion})
+		v.Dataset = len(k.datasets)
+	}
+	d := k.dataset(v)
+	switch {
+	case !k.isLatest(v) && !d.deleted:
+		k.suspect("an instance starts on an outdated copy", v)
+	case d.current:
+	case k.vacancies > 0:
+		k.vacancies--
+	case v.Counter == 0:
+		k.suspect("an instance starts empty", v)
+	default:
+		k.suspect("an instance starts on an abandoned volume", v)
+	}
+	d.current = true
+	d.counter++
+	v.Counter = d.counter
+	v.Used = max(v.Used, size*2/3)
+}
+
+// Destroyed implements sim.VolumeWatcher.
+func (k *checker) Destroyed(v *sim.Volume) {
+	copied := slices.ContainsFunc(k.world.Volumes(), func(other *sim.Volume) bool { return other.Content == v.Content })
+	if k.isLatest(v) && !k.dataset(v).deleted && !copied {
+		panic(k.failure("data are destroyed", v))
+	}
+}
+
+// deleting gives up all that is written until remove returns.
+func (k *checker) deleting(remove func()) {
+	for _, d := range k.datasets {
+		d.deleted = true
+	}
+	k.inDeletion = true
+	remove()
+	k.inDeletion = false
+}
+
+// rolledBack follows a restore, which also undoes scaling.
+func (k *checker) rolledBack(instances int) {
+	k.everRestored = true
+	k.vacancies += instances
+	for _, d := range k.datasets {
+		d.current, d.old = true, true
+	}
+}
+
+// review is called when all instances run. It learns which datasets they have kept.
+func (k *checker) review() *failure {
+	if mounted := k.mounted(); len(mounted) > 0 {
+		for _, d := range k.datasets {
+			d.current = false
+		}
+		for _, v := range mounted {
+			k.dataset(v).current = true
+		}
+		passedOver := slices.ContainsFunc(k.datasets, func(d *dataset) bool { return d.old && !d.current && !d.deleted })
+		for _, v := range mounted {
+			if passedOver && !k.dataset(v).old {
+				k.suspect("an instance has started empty beside the data", v)
+			}
+		}
+		for _, d := range k.datasets {
+			d.old = true
+		}
+		k.vacancies = 0
+	}
+	f := k.wrongStart
+	k.wrongStart = nil
+	return f
+}

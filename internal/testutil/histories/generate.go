@@ -1,0 +1,79 @@
+package histories
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+)
+
+// An action is something that the user does, or that happens to her. N is a random number from 0 to 5.
+type action struct {
+	name string
+	do   func(u *user, n int)
+}
+
+var (
+	scale   = action{"scale", (*user).scale}
+	absence = action{"stay away for over a week", (*user).stayAway}
+	// Each history draws from about half of these groups, so that rare sequences come up.
+	groups = [][]action{
+		{scale, scale, {"change and scale", (*user).changeAndScale}},
+		{{"change", (*user).change}, {"roll back", (*user).rollBack}},
+		{{"restart", (*user).restart}},
+		{{"stop", (*user).stop}, {"start", (*user).start}},
+		{{"resize", (*user).resize}},
+		{{"move", (*user).move}},
+		{{"delete", (*user).remove}, scale},
+		{{"scale, and save a snapshot meanwhile", (*user).scaleAndSave}, {"restore the snapshot", (*user).restore}},
+		{{"save a snapshot", (*user).save}, {"restore the snapshot", (*user).restore}},
+		{{"drain", (*user).drain}, {"power off", (*user).powerOff}},
+		{{"kill the framework", (*user).killFramework}},
+	}
+)
+
+// A pause is what happens between two actions.
+type pause string
+
+const (
+	settle  pause = "wait until all runs"
+	hurry   pause = "go on at once"
+	moment  pause = "wait a moment"
+	trouble pause = "faults strike"
+)
+
+type step struct {
+	action
+	n    int
+	then pause
+}
+
+type history []step
+
+func (h history) String() string {
+	var b strings.Builder
+	for _, s := range h {
+		fmt.Fprintf(&b, "\t%s (%d); %s\n", s.name, s.n, s.then)
+	}
+	return b.String()
+}
+
+func generate(seed uint64) history {
+	const length = 14
+	const absenceEvery = 50 // seeds: a week costs as much as dozens of histories
+	random := rand.New(rand.NewPCG(seed, 60))
+	actions := []action{scale}
+	for _, group := range groups {
+		if random.IntN(2) == 0 {
+			actions = append(actions, group...)
+		}
+	}
+	pauses := []pause{settle, settle, hurry, hurry, moment, trouble}
+	h := make(history, length)
+	for i := range h {
+		h[i] = step{actions[random.IntN(len(actions))], random.IntN(6), pauses[random.IntN(len(pauses))]}
+	}
+	if seed%absenceEvery == 0 {
+		h[1+random.IntN(length/2)].action = absence
+	}
+	return h
+}
