@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/election/raft"
@@ -81,15 +80,13 @@ type Config struct {
 	// Slave has the slave's other settings. Its Listen defaults to a free port on the host of Listen.
 	Slave slave.Config
 	// Framework is the template for registered frameworks. The node sets Name, StandBy and WebURL.
-	// FailoverTimeout defaults to a week.
+	// FailoverTimeout defaults to offer.NoFailoverTimeout.
 	Framework framework.Config
 }
 
 const (
 	defaultListen = "127.0.0.1:5050"
 	freePort      = "127.0.0.1:0"
-	// defaultFailover outlasts a long weekend: a framework's store ends with its failover timeout.
-	defaultFailover = 7 * 24 * time.Hour
 )
 
 func badField(field string, value any, allowed string) error {

@@ -79,7 +79,7 @@ func (n *Node) serviceConfig(name string) framework.Config {
 		scheme = "https://"
 	}
 	f.StandBy, f.WebURL = true, scheme+n.Addr()+servicePrefix+name
-	f.FailoverTimeout = cmp.Or(f.FailoverTimeout, defaultFailover)
+	f.FailoverTimeout = cmp.Or(f.FailoverTimeout, offer.NoFailoverTimeout)
 	return f
 }
 

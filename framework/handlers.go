@@ -181,6 +181,8 @@ func (h *handlers) deliverOptional(ctx context.Context, m message.Message) strin
 		s.servesNames.Store(true)
 	case *message.SlaveList:
 		s.slaves.handlePage(s, m)
+	case *message.VolumePage:
+		s.volumes.handlePage(s, m)
 	case *message.Draining:
 		if u, is := user.(DrainReceiver); is {
 			u.Draining(ctx, s, m.Notice)

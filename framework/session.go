@@ -34,6 +34,7 @@ type Session struct {
 	problems  problems
 	slaves    slaveWatch
 	launches  launchWatch
+	volumes   volumeQueries
 
 	servesNames atomic.Bool
 	shownPanic  time.Time // of the latest that was listed as a problem; handlers only

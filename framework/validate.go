@@ -73,7 +73,7 @@ func validateOperation(path string, op *offer.Operation) error {
 			}
 		}
 	case offer.OperationReserve, offer.OperationUnreserve, offer.OperationCreate, offer.OperationDestroy,
-		offer.OperationGrowVolume, offer.OperationShrinkVolume:
+		offer.OperationGrowVolume, offer.OperationShrinkVolume, offer.OperationDestroyEmpty:
 		if op.Resources.Empty() {
 			return bad("resources", "is empty")
 		}

@@ -123,6 +123,8 @@ func (m *Master) permit(ctx context.Context, c *conn, msg message.Message) (mess
 	case *message.ListSlaves:
 		err = access.Check(m.accessContext(ctx, p, "list slaves"), access.ViewCluster, access.Object{})
 		refusal = func(why string) message.Message { return &message.SlaveList{From: asked.From, Refused: why} }
+	case *message.ListVolumes:
+		return withPermittedRoles(m.accessContext(ctx, p, "list volumes"), *asked), nil
 	case *message.CommitStore:
 		return m.capStore(ctx, p, asked)
 	case *message.KillTask:

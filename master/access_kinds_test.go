@@ -46,3 +46,17 @@ func TestListSlaves_NeedsViewCluster(t *testing.T) {
 		require.Equal(t, &message.SlaveList{Refused: `"bob" is not allowed cluster.view on the cluster`}, list("bob"))
 	})
 }
+
+func TestListVolumes_IsIncompleteWithoutTheRole(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := newSecured(t, servicePolicy(), master.Config{})
+		_, slave := s.slave()
+		p := s.subscribed("bob", "bob")
+		complete := func(role string) []offer.SlaveID {
+			p.send(&message.ListVolumes{VolumeQuery: offer.VolumeQuery{Roles: []string{role}, Slaves: []offer.SlaveID{slave}}})
+			return next[*message.VolumePage](p).Complete
+		}
+		require.Equal(t, []offer.SlaveID{slave}, complete("team-bob"))
+		require.Empty(t, complete("team-alice"))
+	})
+}

@@ -187,7 +187,7 @@ func boundMessages(alice offer.FrameworkID, slave offer.SlaveID) []message.Messa
 		&message.ReconcileOperations{}, &message.Demands{}, &message.AnswerInverse{}, &message.Problems{}, &message.Relay{Data: []byte("stolen")},
 		&message.ReadStore{Seq: 1}, &message.CommitStore{Seq: 2, Last: true, Commits: [][]keyvalue.Change{{{Key: "k", Value: []byte("stolen")}}}},
 		&message.SetReady{Task: task, Slave: slave}, &message.TaskService{Framework: alice, Task: task}, &message.FollowServices{Begin: true},
-		&message.Teardown{}, &message.ListSlaves{},
+		&message.Teardown{}, &message.ListSlaves{}, &message.ListVolumes{},
 		&message.StatusUpdate{Framework: alice, Status: &offer.Status{TaskID: task, SlaveID: slave, State: offer.Failed, UUID: offer.UUID{1}}, Latest: offer.Failed},
 		&message.OperationUpdate{Framework: alice}, &message.ExecutorExited{Framework: alice, Slave: slave, Executor: "e"},
 		&message.FromExecutor{Framework: alice, Slave: slave, Executor: "e"}, &message.HistoryAnswer{}, &message.Pong{}, &message.Renew{}, &message.SlaveUnregister{},
@@ -195,7 +195,7 @@ func boundMessages(alice offer.FrameworkID, slave offer.SlaveID) []message.Messa
 }
 
 // notForMasters are the messages that a master refuses from everybody.
-const notForMasters = `SlaveList Draining Leader Operated SlaveRegistered SlaveRefused Ping Launch Kill StatusAck Apply OperationAck FrameworkShutdown ExecutorShutdown Drain
+const notForMasters = `SlaveList VolumePage Draining Leader Operated SlaveRegistered SlaveRefused Ping Launch Kill StatusAck Apply OperationAck FrameworkShutdown ExecutorShutdown Drain
 	Resend Renewed TaskReady Services Subscribed Offers Rescind Update Failure Error Heartbeat StoreAnswer StandBy DemandStatuses InverseOffers ExecutorSubscribe
 	ExecutorSubscribed ExecutorLaunch ExecutorKill ExecutorUpdate ExecutorAck ExecutorMessage ExecutorStop HistoryQuery`
 

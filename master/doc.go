@@ -44,6 +44,7 @@
 // Access:
 //
 //   - access.go: who a caller is, and whether it may make an operator call.
+//   - access_volumes.go: in which roles a framework may list volumes.
 //   - access_conns.go: whether a slave may register, and a framework subscribe or launch; which
 //     connections a new policy closes.
 //   - rate_limit.go: whose messages are delayed for exceeding a rate limit.

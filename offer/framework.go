@@ -64,3 +64,6 @@ const (
 
 // Has reports whether all of want are in c.
 func (c Capabilities) Has(want Capabilities) bool { return c&want == want }
+
+// NoFailoverTimeout is the FailoverTimeout of a framework that is kept until it is torn down.
+const NoFailoverTimeout = 100 * 365 * 24 * time.Hour

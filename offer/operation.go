@@ -17,8 +17,11 @@ const (
 	// data. Resources are the volume as it is, and the disk to add.
 	OperationGrowVolume
 	// OperationShrinkVolume is its reverse. Resources are the volume as it is to be, and the reserved
-	// disk that this frees.
+	// disk that this frees. It fails if the volume holds more than its new size.
 	OperationShrinkVolume
+	// OperationDestroyEmpty is Destroy if all of the volumes are empty, and fails otherwise. Masters
+	// and slaves of release 4 or older refuse it.
+	OperationDestroyEmpty
 )
 
 // String returns the operation's name in Mesos' spelling, such as LAUNCH_GROUP.
@@ -31,7 +34,7 @@ func (k OperationKind) String() string {
 
 var operationNames = [...]string{OperationLaunch: "LAUNCH", OperationLaunchGroup: "LAUNCH_GROUP", OperationReserve: "RESERVE",
 	OperationUnreserve: "UNRESERVE", OperationCreate: "CREATE", OperationDestroy: "DESTROY",
-	OperationGrowVolume: "GROW_VOLUME", OperationShrinkVolume: "SHRINK_VOLUME"}
+	OperationGrowVolume: "GROW_VOLUME", OperationShrinkVolume: "SHRINK_VOLUME", OperationDestroyEmpty: "DESTROY_EMPTY"}
 
 // An Operation is one step of an accept. Steps apply in order to a running copy of the offered resources, so that what one reserves
 // the next may use. A bad step is refused with a Reason and the others go on.

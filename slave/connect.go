@@ -194,6 +194,7 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 			wg.Go(func() { s.learnPolicy(watchCtx) })
 		}
 		events = spareEvents.Room(events, len(envs))
+		guard := volumeGuard{s: s}
 		for _, env := range envs {
 			if m, ok := env.Message.(*message.SlaveRegistered); ok && m.PingLimit > 0 {
 				conn.ExpectWithin(m.PingLimit)
@@ -202,6 +203,7 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 				s.queueHistoryQuery(conn, env, m)
 				continue
 			}
+			events = guard.appendObjection(ctx, events, env.Message)
 			events = append(events, slavecore.FromMaster{Conn: n, Envelope: env})
 		}
 		if err = s.loop.PostAll(ctx, events); err != nil {

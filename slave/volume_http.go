@@ -3,9 +3,7 @@ package slave
 import (
 	"context"
 	"fmt"
-	"io/fs"
 	"net/http"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -132,15 +130,10 @@ func (s *Slave) listVolumes(w http.ResponseWriter, r *http.Request) {
 		if only != "" && only != out.ID || !asksAsFramework && !access.Can(r.Context(), a, o) {
 			continue
 		}
-		var sum int64
-		dir, err := s.volumeDir(&volume)
-		if err == nil && walkVolume(ctx, dir, func(_ *os.Root, _ string, info fs.FileInfo) error {
-			if info.Mode().IsRegular() {
-				sum += volumetar.UsedBytes(info)
+		if dir, err := s.volumeDir(&volume); err == nil {
+			if sum, err := measureVolume(ctx, dir); err == nil {
+				out.Bytes = &sum
 			}
-			return nil
-		}) == nil {
-			out.Bytes = &sum
 		}
 		rows = append(rows, out)
 	}

@@ -18,7 +18,8 @@ import (
 type Config struct {
 	// Store keeps jobs, runs and history. Required. It is not closed.
 	Store store.Store
-	// Framework says how Run finds the cluster. Name defaults to "chronos", FailoverTimeout to a week, and
+	// Framework says how Run finds the cluster. Name defaults to "chronos", FailoverTimeout to
+	// store.DefaultFailoverTimeout, and
 	// Hostname to the host of Address; the default Capabilities include GPUResources. In a simulated cluster it is not read.
 	Framework framework.Config
 
@@ -132,7 +133,7 @@ func (cfg Config) withDefaults() Config {
 		value *time.Duration
 		def   time.Duration
 	}{{&cfg.Epsilon, time.Minute}, {&cfg.Lease, 30 * time.Second}, {&cfg.RetryAfter, time.Minute}, {&cfg.Patience, time.Minute},
-		{&cfg.Framework.FailoverTimeout, 7 * 24 * time.Hour}} {
+		{&cfg.Framework.FailoverTimeout, store.DefaultFailoverTimeout(cfg.Store)}} {
 		if *f.value == 0 {
 			*f.value = f.def
 		}

@@ -46,6 +46,7 @@ func newHandler(c *client, in *instance, checker *access.Checker) http.Handler {
 	mux.Handle("DELETE /v1/objects/{name}", a.route(access.WriteObject, a.delete, "wipe", "force"))
 	mux.Handle("PUT /v1/objects/{name}/values/{input}", a.route(access.WriteObject, a.putValue))
 	mux.Handle("POST /v1/objects/{name}/events/{input}", a.route(access.WriteObject, a.postEvent))
+	mux.Handle("POST /v1/objects/{name}/adopt/{volumes}", a.route(access.WriteObject, a.adopt))
 	mux.HandleFunc("GET /metrics", a.metrics)
 	mux.HandleFunc("GET /metrics/prometheus", a.metrics)
 	mux.HandleFunc("GET /ping", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, struct{}{}) })
@@ -230,6 +231,11 @@ func (a *api) put(x exchange) error {
 func (a *api) delete(x exchange) error {
 	reply, err := a.client.call(x.ctx, core.Request{Verb: core.Delete, Name: x.name, Wipe: x.flags["wipe"], Force: x.flags["force"]})
 	return x.finish(http.StatusAccepted, reply.Object, err)
+}
+
+func (a *api) adopt(x exchange) error {
+	_, err := a.client.call(x.ctx, core.Request{Verb: core.Adopt, Name: x.name, Volumes: x.r.PathValue("volumes")})
+	return x.finish(http.StatusOK, struct{}{}, err)
 }
 
 // metrics are this instance's own, so that their sum over all instances is right.

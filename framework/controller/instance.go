@@ -52,6 +52,7 @@ func (in *instance) Framework(base framework.Config) framework.Config {
 	f := service.Env{Framework: base}.Merge(in.cfg.Framework)
 	f.Name, f.Labels = in.core.Kind, append(slices.Clip(f.Labels), resource.Label{Key: offer.KindLabel, Value: "v1"})
 	f.Capabilities = cmp.Or(f.Capabilities, offer.GPUResources) | offer.PartitionAware | offer.KillingState
+	f.FailoverTimeout = cmp.Or(f.FailoverTimeout, store.DefaultFailoverTimeout(in.store))
 	in.roles, in.user, in.log = f.Roles, f.User, cmp.Or(f.Logger, slog.New(slog.DiscardHandler))
 	in.core.Role = append(slices.Clip(f.Roles), resource.AnyRole)[0]
 	return f

@@ -147,6 +147,10 @@ func (l *leadership) perform(e core.Effect) {
 		err = l.session.Kill(e.Task, e.Slave)
 	case core.Wipe:
 		err = l.launcher.Wipe(e.Task, e.Role)
+	case core.ListVolumes:
+		l.session.ListVolumes(offer.VolumeQuery(e), func(list offer.VolumeList, _ error) { // under an old master the records are trusted
+			l.step(core.VolumesListed(list))
+		})
 	case core.SetBudget:
 		err = l.launcher.SetBudget(offer.Budget(e))
 	case core.WatchSlaves:

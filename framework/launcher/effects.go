@@ -35,8 +35,9 @@ func (l *Launcher) perform(e core.Effect) {
 		if _, waits := b.pending[e.Task]; waits && b.postpone(deferred{effect: e}) {
 			return
 		}
-	case core.Revive, core.Suppress:
+	case core.Revive, core.Suppress, core.Join:
 		// An accept of plain offers refuses what it leaves over, so it must not come behind a revive.
+		// Nor must a suppress come behind a join, which replaces the suppressed roles.
 		if b.plain > 0 && b.postpone(deferred{effect: e}) {
 			return
 		}
@@ -87,6 +88,10 @@ func (l *Launcher) do(e core.Effect) {
 			refs[i] = framework.TaskRef{Task: t.Task, Slave: t.Slave, Lease: t.Lease}
 		}
 		l.note("reconcile", s.Reconcile(refs...))
+	case core.ListVolumes:
+		s.ListVolumes(e.Query, func(list offer.VolumeList, _ error) { // under an old master, only offers show volumes
+			l.note("list volumes", l.ask(core.VolumesListed{List: list}))
+		})
 	case core.Avoiding:
 		l.reportAvoided(e)
 	case core.Refused:
@@ -216,7 +221,7 @@ func (l *Launcher) Subscribed(ctx context.Context, s *framework.Session) error {
 	if l.startLoad(s) {
 		return nil
 	}
-	_, err := l.handle(ctx, s, core.Subscribed{Demands: s.SupportsDemands(), EndsKept: l.endsKept(s)})
+	_, err := l.handle(ctx, s, core.Subscribed{Demands: s.SupportsDemands(), EndsKept: l.endsKept(s), Framework: s.ID()})
 	l.askAboutGivenUp(s)
 	return err
 }

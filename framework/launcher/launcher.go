@@ -133,6 +133,7 @@ const (
 	Ended     = core.Ended
 	Stranger  = core.Stranger
 	Wiped     = core.Wiped
+	Kept      = core.Kept
 )
 
 // Special values: Forever for Retry.Failures, Never for Retry.Losses, Wait for Unreachable.Replace.
@@ -367,7 +368,7 @@ func (l *Launcher) Run(ctx context.Context, cfg framework.Config) error {
 		return framework.Run(ctx, cfg, l)
 	}
 	if cfg.FailoverTimeout == 0 {
-		cfg.FailoverTimeout = framework.DefaultStandByFailoverTimeout // running tasks outlast a long restart
+		cfg.FailoverTimeout = store.DefaultFailoverTimeout(l.cfg.Store) // running tasks outlast a long restart
 	}
 	return store.Serve(ctx, l.cfg.Store, cfg, l, d.detach)
 }
@@ -448,6 +449,15 @@ func (l *Launcher) Wipe(task offer.TaskID, role string) error {
 		return invalid("Wipe is not allowed with Config.Store, whose tasks have no persistent volumes")
 	}
 	return l.ask(core.Abandoned{Task: task, Role: role})
+}
+
+// WipeIfEmpty is Wipe for the volumes of an ended task that has probably never run. If any holds data,
+// or the slave is too old to check, all stay and a Kept outcome follows.
+func (l *Launcher) WipeIfEmpty(task offer.TaskID, role string) error {
+	if l.durable != nil {
+		return invalid("WipeIfEmpty is not allowed with Config.Store, whose tasks have no persistent volumes")
+	}
+	return l.ask(core.Abandoned{Task: task, Role: role, IfEmpty: true})
 }
 
 // Forgive resets the retry delay of the tasks with this Task.Backoff.

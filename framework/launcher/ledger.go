@@ -27,7 +27,7 @@ type ledger struct {
 
 	behind  []deferred                // in order
 	pending map[offer.TaskID]struct{} // the attempts that behind launches
-	plain   int                       // in behind: accepts of plain offers, revives and suppresses
+	plain   int                       // in behind: accepts of plain offers, joins, revives and suppresses
 	demands map[offer.DemandID]int    // in behind: accepts and changes, by demand
 }
 
@@ -61,7 +61,7 @@ func (b *ledger) count(e core.Effect, n int) {
 		}
 	}
 	switch e := e.(type) {
-	case core.Suppress, core.Revive:
+	case core.Suppress, core.Revive, core.Join:
 		b.plain += n
 	case core.Accept:
 		if e.Demand == "" {

@@ -22,6 +22,7 @@ import (
 type reign struct {
 	m        *Marathon
 	session  *framework.Session
+	epoch    uint64 // of its last subscription
 	launcher *launcher.Launcher
 	term     *leader.Term
 	ready    atomic.Bool // the state is read, and instances are adopted
@@ -59,7 +60,7 @@ func (r *reign) load(_ *launcher.Launcher, s *framework.Session, done func(error
 			}
 		}
 		r.m.bus.callbacks(callbacks)
-		r.step(core.Loaded{Entries: all, LeaderEpoch: s.LeaderEpoch()})
+		r.step(core.Loaded{Entries: all, LeaderEpoch: s.LeaderEpoch(), ListsVolumes: true})
 		size := 0
 		r.view(func(c *core.Core) { size = c.Size() })
 		r.term.RestoreHeadroom(size)
@@ -156,6 +157,14 @@ func (r *reign) perform(e core.Effect) {
 		if err := r.launcher.Wipe(offer.TaskID(e.Instance), e.Role); err != nil {
 			r.m.log.Warn("failed to destroy persistent volumes", "instance", e.Instance, "err", err)
 		}
+	case core.WipeIfEmpty:
+		if err := r.launcher.WipeIfEmpty(offer.TaskID(e.Instance), e.Role); err != nil {
+			r.m.log.Warn("failed to destroy unused volumes", "instance", e.Instance, "err", err)
+		}
+	case core.ListVolumes:
+		r.session.ListVolumes(e.Query, func(list offer.VolumeList, err error) {
+			r.step(core.VolumesListed{List: list, Unavailable: err != nil})
+		})
 	case core.Probe:
 		r.m.cfg.Probe(e, func(p Probed) {
 			p.Instance, p.Check = e.Instance, e.Check

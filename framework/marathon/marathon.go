@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
@@ -91,7 +92,7 @@ var _ interface {
 // New creates a Marathon, which does nothing until it is run.
 func New(cfg Config) (*Marathon, error) {
 	if cfg.Framework.FailoverTimeout == 0 {
-		cfg.Framework.FailoverTimeout = framework.DefaultStandByFailoverTimeout
+		cfg.Framework.FailoverTimeout = store.DefaultFailoverTimeout(cfg.Store)
 	}
 	if cfg.Framework.WebURL == "" && cfg.Address != "" {
 		cfg.Framework.WebURL = "http://" + cfg.Address
@@ -211,10 +212,13 @@ func (m *Marathon) Subscribed(ctx context.Context, s *framework.Session) error {
 		m.mu.Lock()
 		m.reign = r
 		m.mu.Unlock()
+	case m.cfg.Framework.StandBy && recovery.RolledBack(r.epoch, s.LeaderEpoch()):
+		return offer.Refuse(offer.ReasonFrameworkConflict, "marathon: the store was restored from a snapshot, and must be read again")
 	case r.ready.Load():
 		r.step(core.Apart{Now: false})
 		r.publish("scheduler_reregistered_event", map[string]any{"master": r.master()})
 	}
+	r.epoch = s.LeaderEpoch()
 	return r.launcher.Subscribed(ctx, s)
 }
 

@@ -19,7 +19,7 @@ import (
 // An Env is what a node gives to one run of a framework.
 type Env struct {
 	// Framework is ready for [framework.Run]: it has the registered name, the masters, TLS, a logger,
-	// StandBy, a FailoverTimeout of a week, and the WebURL at which Handle serves. A Func may change
+	// StandBy, offer.NoFailoverTimeout, and the WebURL at which Handle serves. A Func may change
 	// other fields, such as Roles.
 	Framework framework.Config
 	// Store is the framework's store in the cluster. It is not yet bound to a session; see [store.Bind].

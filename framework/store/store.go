@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/meros-project/meros/framework"
 	"github.com/meros-project/meros/offer"
@@ -155,7 +156,7 @@ func Serve(ctx context.Context, s Store, cfg framework.Config, scheduler framewo
 // if not nil, receives each session before it runs.
 func Run(ctx context.Context, s Store, cfg framework.Config, scheduler framework.Scheduler, made func(*framework.Session)) error {
 	if _, is := s.(*cluster); is && cfg.FailoverTimeout == 0 {
-		cfg.FailoverTimeout = framework.DefaultStandByFailoverTimeout // the store ends with the framework
+		cfg.FailoverTimeout = DefaultFailoverTimeout(s)
 	}
 	kept := false
 	file, is := s.(*File)
@@ -185,4 +186,13 @@ func Run(ctx context.Context, s Store, cfg framework.Config, scheduler framework
 		}
 		cfg.ID, kept = "", false
 	}
+}
+
+// DefaultFailoverTimeout returns the failover timeout for a framework that keeps its state in s. A
+// store in the cluster ends with its framework, so no absence may end that.
+func DefaultFailoverTimeout(s Store) time.Duration {
+	if _, is := s.(*cluster); is {
+		return offer.NoFailoverTimeout
+	}
+	return framework.DefaultStandByFailoverTimeout
 }

@@ -108,6 +108,9 @@ func (h *history) proposed(r *reign, commands []registry.Command) {
 		if f.fid == "" || x == nil || o.retired[f.fid] || r.m.paused || r.m.cost > 0 || h.torn[f.fid] {
 			continue
 		}
+		if x.left >= offer.NoFailoverTimeout { // it has no countdown
+			continue
+		}
 		left := max(time.Duration(x.deadline-w.ns), 0)
 		most := min(time.Minute, max(left/128, 2*time.Second))
 		if since := max(x.recorded, r.m.stood); w.ns-since > int64(most+w.slack(most)) {

@@ -171,6 +171,7 @@ func (s *slave) receive(l *link, e message.Envelope) {
 	}
 	s.heardOf(e)
 	s.w.history.ordered(s, &e)
+	s.inspectVolumes(e.Message)
 	s.step(slavecore.FromMaster{Conn: s.connNo, Envelope: e})
 }
 

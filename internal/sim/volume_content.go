@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -90,5 +91,23 @@ func (r *runtime) mountVolumes(s *slave, task *offer.Task) {
 	for _, disk := range task.Resources.Volumes() {
 		r.makeDirectory(s, disk.Volume.ID)
 		s.w.volumeWatcher.Mounted(r.directory(disk.Volume.ID), disk.Scalar)
+	}
+}
+
+// inspectVolumes objects to an operation that would harm content, as the slave's shell does.
+func (s *slave) inspectVolumes(m message.Message) {
+	apply := slavecore.Guarded(m)
+	if apply == nil {
+		return
+	}
+	for _, disk := range apply.Operation.Resources.Volumes() {
+		allowed := disk.Scalar
+		if apply.Operation.Kind == offer.OperationDestroyEmpty {
+			allowed = 0
+		}
+		if v := s.runtime.directory(disk.Volume.ID); v != nil && v.Used > allowed {
+			s.step(slavecore.ContentInTheWay{Operation: apply.UUID, Why: "volume " + v.ID + " holds " + v.Used.String() + " MiB"})
+			return
+		}
 	}
 }

@@ -34,6 +34,10 @@ type Core struct {
 	slaves        map[offer.SlaveID]int    // how many attempts run on each
 	wipes         map[offer.TaskID]*wipe
 
+	framework offer.FrameworkID
+	lookup    volumeLookup
+	tooFull   map[string]string // by ID, why a volume was not shrunk; until its task's next launch
+
 	endsKept      bool // see Subscribed
 	continued     bool // see Continued
 	rolledBack    bool // likewise
@@ -72,6 +76,7 @@ func New(cfg Config) (*Core, error) {
 	c.queue = ordered.NewTree(queueEntry.before)
 	c.timers = ordered.NewTree(unitTimer.before)
 	c.pool.reset()
+	c.tooFull = map[string]string{}
 	c.demands.init()
 	for _, name := range c.cfg.Roles {
 		r := &role{name: name}
@@ -91,6 +96,8 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	switch ev := ev.(type) {
 	case Subscribed:
 		c.endsKept = ev.EndsKept
+		c.framework = ev.Framework
+		c.repeatLookup()
 		c.handleSubscribed()
 		c.useDemands(ev.Demands)
 	case Disconnected:
@@ -106,6 +113,8 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.handleStatus(&ev.Status)
 	case Operated:
 		c.handleOperation(&ev.Status)
+	case VolumesListed:
+		c.handleVolumes(ev.List)
 	case Submitted:
 		c.submit(ev.Task)
 	case SubmittedGroup:
@@ -141,6 +150,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		panic(fmt.Sprintf("launcher: event %T is not known", ev))
 	}
 	c.join()
+	c.askForVolumes()
 	c.fireTimers()
 	c.match()
 	switch ev.(type) {
@@ -174,6 +184,9 @@ func (c *Core) Deadline() time.Time {
 	sooner(c.declarationDue())
 	sooner(c.hold.until)
 	sooner(c.avoidUntil)
+	if c.subscribed {
+		at = c.lookup.poll.Sooner(at)
+	}
 	for _, r := range c.order {
 		sooner(r.reviveAt)
 	}

@@ -17,7 +17,7 @@ func (d *demand) expressible() bool {
 	var limitedBy map[string]*set // by field
 	for _, m := range u.members {
 		k := m.class
-		if m.task.Home != "" || k.exact && !k.want.Revocable().Empty() {
+		if m.boundToVolumes() || k.exact && !k.want.Revocable().Empty() {
 			return false
 		}
 		if !u.group || !k.limited {

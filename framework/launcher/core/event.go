@@ -18,6 +18,8 @@ type (
 		// EndsKept says that slaves keep this framework's tasks until their ends are acknowledged,
 		// and that no attempt is restored whose end was acknowledged, unless it is Restored.Unsure.
 		EndsKept bool
+		// Framework is the session's ID. Without it, volumes are neither labelled with it nor looked up.
+		Framework offer.FrameworkID
 	}
 	// Disconnected says that the session has lost its master, and that all offers are void.
 	Disconnected struct{}
@@ -82,6 +84,8 @@ type (
 	Abandoned struct {
 		Task offer.TaskID
 		Role string // defaults to the first one configured; that of the task if it is known
+		// IfEmpty spares volumes that hold data. The task must have ended.
+		IfEmpty bool
 	}
 	// NotLaunched says that an Accept could not be sent.
 	NotLaunched struct {
@@ -203,13 +207,15 @@ const (
 	// Wiped means that a task's volumes are destroyed and its reservations released. Only
 	// Placed.Slave is set.
 	Wiped
+	// Kept means that WipeIfEmpty has left a task's volumes as they are. Only Placed.Slave is set.
+	Kept
 )
 
 // String returns the kind in a word.
 func (k Kind) String() string {
 	names := [...]string{Launching: "launching", Changed: "changed", Retrying: "retrying", Replacing: "replacing", Returned: "returned", Ended: "ended",
-		Stranger: "stranger", Wiped: "wiped"}
-	if k >= Launching && k <= Wiped {
+		Stranger: "stranger", Wiped: "wiped", Kept: "kept"}
+	if k >= Launching && k <= Kept {
 		return names[k]
 	}
 	return fmt.Sprintf("kind %d", uint8(k))

@@ -152,7 +152,7 @@ func (c *Core) launchGang(d *demand, grants []*offer.Offer) {
 // tryGrant assigns a member to a grant if the slave passes its constraints and the rest suffices.
 func (c *Core) tryGrant(s *slot, o *offer.Offer, m *member) bool {
 	k := m.class
-	if m.task.Home != "" || s.support.Missing(k.needs) != 0 || outOfService(o.Unavailability, c.now) || !k.exact && !s.free.covers(&k.vector) {
+	if m.boundToVolumes() || s.support.Missing(k.needs) != 0 || outOfService(o.Unavailability, c.now) || !k.exact && !s.free.covers(&k.vector) {
 		return false
 	}
 	for _, r := range k.rules {

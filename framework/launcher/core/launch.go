@@ -32,11 +32,9 @@ func (c *Core) accept(s *slot) {
 		m.beginAttempt()
 		c.indexAttempt(m)
 		launching := m.outcome(Launching)
-		if l.sizesKept {
-			launching.Why = "slave " + s.host + " runs an earlier release, which cannot resize volumes"
-		}
+		launching.Why = l.sizesKept
 		c.emitOutcome(launching)
-		before = append(before, m.reserveAndCreate(l, s)...)
+		before = append(before, c.reserveAndCreate(m, l, s)...)
 		if m.task.VolumesOnly {
 			continue
 		}

@@ -66,7 +66,7 @@ type allocation struct {
 	fromReservation bool               // found comes from the task's reservation, except for rest
 	rest            resource.Resources // set only with fromReservation
 	resize          []offer.Operation  // that make the reservation fit first
-	sizesKept       bool               // the slave cannot resize the volumes
+	sizesKept       string             // why the volumes are not resized; empty if they are
 }
 
 // taken returns the resources that the allocation takes from the slot's remainder.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/meros-project/meros/framework/internal/inventory"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -12,11 +13,10 @@ import (
 // MaxVolumes is how many persistent volumes a task may have.
 const MaxVolumes = 16
 
+const maxVolumeLabels = 8
+
 // maxWipes bounds the tasks whose volumes wait to be destroyed.
 const maxWipes = 100_000
-
-// ownerLabel is on every reservation that is made for a task, with the task's ID.
-const ownerLabel = "launcher.task"
 
 // A Volume is a persistent directory of a task.
 type Volume struct {
@@ -48,8 +48,9 @@ type foundReservation struct {
 // A wipe destroys a task's volumes whenever they are offered. It is done once a slave has confirmed
 // that, although another slave may have more.
 type wipe struct {
-	role string
-	done bool
+	role    string
+	done    bool
+	ifEmpty bool // nobody has asked to destroy data
 }
 
 func (t *Task) resident() bool { return len(t.Volumes) > 0 }
@@ -72,8 +73,12 @@ func isNotScalar(r resource.Resource) bool { return r.Type != resource.ScalarTyp
 // reservationOps returns the operations that reserve a task's resources and create its volumes, and
 // the resources that result. All but its ports are reserved, so that it finds room on that slave
 // again.
-func (t *Task) reservationOps(role string) (reserve, create offer.Operation, own resource.Resources, err error) {
-	by := resource.Reservation{Type: resource.Dynamic, Role: role, Labels: []resource.Label{{Key: ownerLabel, Value: string(t.Task.ID)}}}
+func (t *Task) reservationOps(role string, framework offer.FrameworkID) (reserve, create offer.Operation, own resource.Resources, err error) {
+	labels := append(slices.Clone(t.VolumeLabels), resource.Label{Key: inventory.TaskLabel, Value: string(t.Task.ID)})
+	if framework != "" {
+		labels = append(labels, resource.Label{Key: offer.FrameworkLabel, Value: string(framework)})
+	}
+	by := resource.Reservation{Type: resource.Dynamic, Role: role, Labels: labels}
 	own, err = t.Task.Resources.Filter(isScalar).Reserve(by)
 	all, volumes := own, resource.Resources(nil)
 	for i := 0; i < len(t.Volumes) && err == nil; i++ {
@@ -112,12 +117,20 @@ func (t *Task) validateVolumes(path string, cfg Config) error {
 	case t.Home != "" && offer.ValidateID("id", string(t.Home)) != nil:
 		return invalidField(path+".Home", quoteShort(string(t.Home)), "must be the id of a slave")
 	}
+	if len(t.VolumeLabels) > maxVolumeLabels {
+		return invalidField(path+".VolumeLabels", fmt.Sprintf("of %d", len(t.VolumeLabels)), fmt.Sprintf("must be at most %d", maxVolumeLabels))
+	}
+	for _, l := range t.VolumeLabels {
+		if l.Key == inventory.TaskLabel || l.Key == offer.FrameworkLabel {
+			return invalidField(path+".VolumeLabels", quoteShort(l.Key), "must be another key: the launcher sets this one")
+		}
+	}
 	for i, v := range t.Volumes {
 		if v.Size <= 0 {
 			return invalidField(fmt.Sprintf("%s.Volumes[%d].Size", path, i), v.Size, "must be above 0")
 		}
 	}
-	if _, _, _, err := t.reservationOps(role); err != nil {
+	if _, _, _, err := t.reservationOps(role, ""); err != nil {
 		return offer.Refuse(offer.ReasonInvalidField, fmt.Sprintf("launcher: %s.Volumes: %v", path, err))
 	}
 	return nil
@@ -148,7 +161,7 @@ func (s *slot) separateReserved(offered resource.Resources) resource.Resources {
 func ownerOf(r *resource.Resource) offer.TaskID {
 	if len(r.Reservations) > 0 {
 		for _, l := range r.Reservations[len(r.Reservations)-1].Labels {
-			if l.Key == ownerLabel {
+			if l.Key == inventory.TaskLabel {
 				return offer.TaskID(l.Value)
 			}
 		}
@@ -167,7 +180,12 @@ func (c *Core) matchReservations(s *slot) {
 		case c.wipes[h.owner] != nil:
 			s.cleared = append(s.cleared, *h)
 		case m == nil || !m.task.resident() || m.task.Home == "" && m.unit.phase != waiting:
-		case m.task.Home != "" && m.task.Home != s.slave: // left by an attempt that never ran on this slave
+		case m.task.Home != "" && m.task.Home != s.slave:
+			// An attempt that never ran has probably left it. If not, the slave refuses, and once is enough.
+			if !slices.Contains(m.tidied, s.slave) {
+				s.cleared = append(s.cleared, *h)
+			}
+		case !m.volumesExist && m.unit.phase == waiting && h.list.Volumes().Empty(): // its slave died between two operations
 			s.cleared = append(s.cleared, *h)
 		default:
 			m.task.Home, m.reservation = s.slave, &foundReservation{c.run.id, s, h.list}
@@ -183,7 +201,7 @@ func (c *Core) placeAtVolumes(f *roleIndex, m *member) bool {
 		return false
 	}
 	t := m.task
-	z, ok := t.resizeFrom(l.list, l.s.old)
+	z, ok := c.resizeFrom(t, l.list, l.s)
 	if !ok {
 		m.unit.waitReason = fmt.Sprintf("needs volumes that are not among the %s reserved for it on slave %s", clip(l.list.Unstacked().String()), m.task.Home)
 		return false
@@ -202,14 +220,20 @@ func (c *Core) placeAtVolumes(f *roleIndex, m *member) bool {
 }
 
 // reserveAndCreate reserves what was found for a resident task, and creates or resizes its volumes.
-func (m *member) reserveAndCreate(l *launch, s *slot) (out []Making) {
+func (c *Core) reserveAndCreate(m *member, l *launch, s *slot) (out []Making) {
+	if l.sizesKept != "" { // the next start tries again
+		for n := range m.task.Volumes {
+			delete(c.tooFull, VolumeID(m.task.Task.ID, n))
+		}
+	}
 	if !m.task.resident() || l.fromReservation {
 		for _, op := range l.resize {
 			out = append(out, Making{m.at.Task, op})
+			m.volumesExist = true // even if the slave refuses the resize, and drops the launch
 		}
 		return out
 	}
-	reserve, create, own, err := m.task.reservationOps(m.unit.role)
+	reserve, create, own, err := m.task.reservationOps(m.unit.role, c.framework)
 	if err != nil {
 		panic(err) // it was validated
 	}
@@ -236,7 +260,14 @@ func (c *Core) finishVolumesOnly(u *unit) bool {
 func (c *Core) releaseReservations(s *slot) (out []Making) {
 	for _, h := range s.cleared {
 		if volumes := h.list.Volumes(); !volumes.Empty() {
-			out = append(out, Making{Operation: offer.Destroy(volumes)})
+			destroy := offer.Destroy(volumes)
+			if w := c.wipes[h.owner]; w == nil || w.ifEmpty {
+				destroy.Kind = offer.OperationDestroyEmpty // if it fails, so does the Unreserve
+			}
+			if m := c.tasks[h.owner]; m != nil {
+				m.tidied = append(m.tidied, s.slave)
+			}
+			out = append(out, Making{Operation: destroy})
 		}
 		var plain resource.Resources
 		for _, r := range h.list {
@@ -252,16 +283,27 @@ func (c *Core) releaseReservations(s *slot) (out []Making) {
 	return out
 }
 
-// handleOperation completes a wipe whose operation has finished. After a failure the resources are
-// offered again.
+// handleOperation completes a wipe, or notes that a volume cannot shrink. After any other failure the
+// resources are offered again.
 func (c *Core) handleOperation(st *offer.OperationStatus) {
 	w := c.wipes[offer.TaskID(st.ID)]
-	if w == nil || w.done || st.State != offer.OperationFinished {
-		return
+	outcome := Outcome{Kind: Wiped, Task: offer.TaskID(st.ID), Placed: Placed{Slave: st.SlaveID}}
+	switch {
+	case st.Reason == offer.ReasonConditionFailed && len(c.tooFull) < maxWipes:
+		c.tooFull[string(st.ID)] = st.Message
+	case w == nil || w.done:
+	case st.State == offer.OperationFinished:
+		w.done = true
+		c.roles[w.role].wipes--
+		if w.ifEmpty { // another slave might refuse again and again
+			delete(c.wipes, outcome.Task)
+		}
+		c.emitOutcome(outcome)
+	case w.ifEmpty && st.Reason == offer.ReasonInsufficient:
+		c.cancelWipe(outcome.Task)
+		outcome.Kind = Kept
+		c.emitOutcome(outcome)
 	}
-	w.done = true
-	c.roles[w.role].wipes--
-	c.emitOutcome(Outcome{Kind: Wiped, Task: offer.TaskID(st.ID), Placed: Placed{Slave: st.SlaveID}})
 }
 
 // trackVolumes learns from a status whether the member's volumes exist on its slave.
@@ -278,7 +320,10 @@ func (m *member) trackVolumes(st *offer.Status, continued bool) {
 
 // handleAbandoned schedules the destruction of a task's volumes: now, or when the task has ended.
 func (c *Core) handleAbandoned(ev Abandoned) {
-	if m := c.tasks[ev.Task]; m != nil {
+	if m := c.tasks[ev.Task]; m != nil && ev.IfEmpty {
+		c.refuse(offer.Refuse(offer.ReasonInUse, fmt.Sprintf("launcher: task %s: must have ended before WipeIfEmpty", quoteShort(string(ev.Task)))))
+		return
+	} else if m != nil {
 		m.wipe = true
 		return
 	}
@@ -292,16 +337,18 @@ func (c *Core) handleAbandoned(ev Abandoned) {
 	case len(c.wipes) >= maxWipes && !c.forgetWiped():
 		c.refuse(offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("launcher: the volumes of %d tasks wait to be destroyed already", len(c.wipes))))
 	default:
-		c.scheduleWipe(ev.Task, c.roleNamed(role).name)
+		c.scheduleWipe(ev.Task, c.roleNamed(role).name, ev.IfEmpty)
 	}
 }
 
-func (c *Core) scheduleWipe(task offer.TaskID, role string) {
-	if c.wipes[task] == nil {
-		c.wipes[task] = &wipe{role: role}
-		c.roles[role].wipes++
-		c.roles[role].changed()
+func (c *Core) scheduleWipe(task offer.TaskID, role string, ifEmpty bool) {
+	if w := c.wipes[task]; w != nil {
+		w.ifEmpty = w.ifEmpty && ifEmpty
+		return
 	}
+	c.wipes[task] = &wipe{role: role, ifEmpty: ifEmpty}
+	c.roles[role].wipes++
+	c.roles[role].changed()
 }
 
 // checkNotWiping refuses a task whose old volumes are still to be destroyed. Its new ones could not
@@ -322,7 +369,7 @@ func (c *Core) cancelWipe(task offer.TaskID) bool {
 		return false
 	}
 	c.roles[w.role].wipes--
-	return true
+	return !w.ifEmpty
 }
 
 // forgetWiped drops the wipes that are done, and reports whether there is room for another.

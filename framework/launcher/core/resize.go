@@ -15,12 +15,11 @@ type resize struct {
 	ops     []offer.Operation
 	missing resource.Resources // the unreserved resources that ops reserve
 	own     resource.Resources // what the task is launched with, except ports
-	kept    bool               // a volume keeps another size than the task wants
+	kept    string             // why a volume keeps another size than the task wants
 }
 
 // resizeFrom plans the resize of a reservation. It reports false if held lacks one of the volumes.
-// With fixed, the volumes keep their sizes.
-func (t *Task) resizeFrom(held resource.Resources, fixed bool) (z resize, ok bool) {
+func (c *Core) resizeFrom(t *Task, held resource.Resources, on *slot) (z resize, ok bool) {
 	by := held[0].Reservations[len(held[0].Reservations)-1]
 	reserved := func(r resource.Resources) resource.Resources {
 		r, _ = r.Reserve(by) // the master has accepted by
@@ -34,8 +33,12 @@ func (t *Task) resizeFrom(held resource.Resources, fixed bool) (z resize, ok boo
 		if n < 0 {
 			return z, false
 		}
-		if fixed && want.Size != held[n].Scalar {
-			want.Size, z.kept = held[n].Scalar, true
+		id := held[n].Volume.ID
+		switch size := held[n].Scalar; {
+		case on.old && want.Size != size:
+			want.Size, z.kept = size, "slave "+on.host+" runs an earlier release, which cannot resize volumes"
+		case c.tooFull[id] != "" && want.Size < size:
+			want.Size, z.kept = size, c.tooFull[id]
 		}
 		before, after := resource.Resources{held[n]}, resource.Resources{held[n]}
 		after[0].Scalar = want.Size
@@ -46,7 +49,7 @@ func (t *Task) resizeFrom(held resource.Resources, fixed bool) (z resize, ok boo
 		if change := want.Size - held[n].Scalar; change > 0 {
 			grow = append(grow, offer.Operation{Kind: offer.OperationGrowVolume, Resources: plus(before, change)})
 		} else if change < 0 {
-			z.ops = append(z.ops, offer.Operation{Kind: offer.OperationShrinkVolume, Resources: plus(after, -change)})
+			z.ops = append(z.ops, offer.Operation{ID: offer.OperationID(id), Kind: offer.OperationShrinkVolume, Resources: plus(after, -change)})
 		}
 	}
 	have, need := have.Unstacked(), z.own.Unstacked()

@@ -208,6 +208,9 @@ func (c *Core) placeUnit(u *unit) bool {
 		if m.task.Home != "" {
 			return c.placeAtVolumes(f, m)
 		}
+		if m.lookingUp {
+			return false
+		}
 		return !m.class.stuck(c.run.id) && !c.leaveToMaster(u) && c.place(f, m)
 	}
 	return !c.leaveToMaster(u) && c.placeGroup(f, u)

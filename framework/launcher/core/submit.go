@@ -101,6 +101,7 @@ func (c *Core) restore(ev Restored) *unit {
 		c.resume(u, ev.At, offer.Staging)
 		return u
 	}
+	c.lookUpVolumes(&u.first)
 	c.inheritLineage(u)
 	until := c.backoffUntil(u)
 	if u.gated {
@@ -265,7 +266,7 @@ func (c *Core) removeUnit(u *unit) {
 	for _, m := range u.members {
 		delete(c.tasks, m.task.Task.ID)
 		if m.wipe {
-			c.scheduleWipe(m.task.Task.ID, u.role)
+			c.scheduleWipe(m.task.Task.ID, u.role, false)
 		}
 		c.leaveSet(m.class.set)
 		c.releaseClass(m.class)

@@ -113,12 +113,15 @@ type Task struct {
 	// reservation is changed to match once that slave has room, and the data are kept. On a
 	// slave of release 3 or older the volumes keep their sizes.
 	Volumes []Volume
+	// VolumeLabels are added to the reservation when the volumes are created, and come back in
+	// Session.ListVolumes. Default to none.
+	VolumeLabels []resource.Label `json:",omitempty"`
 	// VolumesOnly places the task and asks for its reservation and Volumes, but does not run it: it
 	// finishes at once. The volumes can then be filled before a later submission uses them.
 	// Unless Slave is set, it avoids slaves of release 3 or older, which cannot fill volumes.
 	VolumesOnly bool `json:",omitzero"`
 	// Home is the slave that has the volumes, if an earlier process created them: Placed.Slave of
-	// the last attempt. Defaults to none, and the volumes are created.
+	// the last attempt. Defaults to none: they are created unless the master lists some with this ID.
 	Home offer.SlaveID
 	// Attempts is the number of attempts before this submission; attempt IDs continue from it.
 	// Defaults to 0.

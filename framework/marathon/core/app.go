@@ -38,6 +38,7 @@ type app struct {
 	failure      *Failure       // the last one
 	idleVolumes  []*idleVolume  // oldest first
 	loss         *volumeLoss    // nil unless one is unacknowledged
+	survey       *appSurvey     // nil without persistent volumes
 	indexed      *spec.App      // the definition that is counted in the totals
 	watch        *progressWatch // nil unless an upgrade may be rolled back
 	condition    appCondition
@@ -55,6 +56,8 @@ type version struct {
 	// available is set once all instances of this version were available at the same time.
 	available bool
 	size      int // bytes in the store; zero until a tenant's share needs it
+	// created is when the app got persistent volumes; zero without, or if release 4 stored the version.
+	created spec.Time
 }
 
 // set names the instances that placement counts together. Constraints hold across an upgrade. Without

@@ -427,6 +427,7 @@ func (c *Core) applyChange(h *change) {
 	for _, i := range f.kill {
 		if c.instances[i.id] == i {
 			i.wiped, i.terminating = i.wiped || f.wipe, true // as committed
+			i.volumes.Spare = i.volumes.Spare || f.scalesAway(i)
 			c.kill(i)
 			c.terminateInstance(i)
 		}

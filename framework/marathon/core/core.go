@@ -33,6 +33,7 @@ type Core struct {
 	holds   map[string]*hold       // by the ID of the held volumes
 	targets map[string]*hold       // by the ID of a target, while the launcher has its task
 	wiping  map[string]*idleVolume // that are being destroyed, by ID
+	survey  survey
 
 	queued  []Asked // requests that wait for change
 	change  *change // the request being committed, or nil
@@ -98,6 +99,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	c.out = out
 	switch ev := ev.(type) {
 	case Loaded:
+		c.survey.enabled = ev.ListsVolumes
 		c.load(ev.Entries, ev.LeaderEpoch)
 	case Asked:
 		c.handleRequest(ev)
@@ -116,6 +118,8 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.setDraining(ev.Slave, !ev.Cancelled)
 	case SecretsListed:
 		c.handleSecrets(ev.Secrets)
+	case VolumesListed:
+		c.handleVolumes(ev)
 	case Tick:
 	default:
 		panic(fmt.Sprintf("marathon: event %T is not known", ev))
@@ -124,6 +128,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	c.reconcileDirty()
 	c.commitPendingKills()
 	c.storeAvailableVersions()
+	c.askForVolumes()
 	out, c.out = c.out, nil
 	return out
 }
@@ -134,9 +139,9 @@ func (c *Core) Deadline() time.Time {
 		return c.now
 	}
 	if a, ok := c.timers.Min(); ok {
-		return a.at
+		return c.survey.poll.Sooner(a.at)
 	}
-	return time.Time{}
+	return c.survey.poll.Sooner(time.Time{})
 }
 
 func (c *Core) effect(e Effect) { c.out = append(c.out, e) }

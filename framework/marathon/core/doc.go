@@ -42,7 +42,10 @@
 //   - budget.go: how many instances preemption and drains must leave running.
 //   - drain.go: when the instances of a draining slave are replaced and killed.
 //   - pod.go: how the containers of a pod are placed, and when the pod's instance ends.
-//   - idle_volume.go: which instance gets a persistent volume next, and when it is wiped.
+//   - idle_volume.go: what becomes of an ended instance's persistent volumes.
+//   - volume_order.go: which volumes scaling in leaves, and which the next instance gets.
+//   - volume_survey.go: when the master is asked which volumes exist; missing and unused ones.
+//   - volume_orphan.go: when volumes without a record are adopted, or make an instance wait.
 //   - volume_loss.go: what follows when volumes are lost, unreachable or not resized, and how it is reported.
 //   - volume_hold.go: how an instance is stopped, and its volumes replaced, while a client copies them.
 //   - problems.go: when a crash loop or a stuck app is reported to operators.

@@ -17,6 +17,8 @@ type (
 	Loaded struct {
 		Entries     []Entry
 		LeaderEpoch uint64 // of the leading master; zero if it is not known
+		// ListsVolumes says that ListVolumes is answered. Without it the records are trusted.
+		ListsVolumes bool
 	}
 	// Asked is a request, answered by an Answer.
 	Asked struct {

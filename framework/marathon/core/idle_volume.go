@@ -21,9 +21,15 @@ type idleVolume struct {
 	Attempts int           `json:"attempts"` // launches so far under this ID
 	Wiped    bool          `json:"wiped"`    // it is being destroyed
 
-	Spare bool  `json:"spare,omitempty"` // its instance was scaled away, not replaced
-	Gone  bool  `json:"gone,omitempty"`  // an operator has marked Slave gone
-	Empty []int `json:"empty,omitempty"` // the volumes that an operator has yet to restore, by number
+	standing
+	// Unused means that no task is known to have run on them. They may be empty, or not exist.
+	Unused bool  `json:"unused,omitempty"`
+	Gone   bool  `json:"gone,omitempty"`  // an operator has marked Slave gone
+	Empty  []int `json:"empty,omitempty"` // the volumes that an operator has yet to restore, by number
+
+	discarding bool // the slave is to destroy them if they are empty
+	missing    bool // the slave does not have them
+	copied     bool // an orphan may be a newer copy
 }
 
 // volumeTaskID is the id of the task that has the instance's persistent volumes.
@@ -70,71 +76,56 @@ func (a *app) instanceOn(id string) *instance {
 	return nil
 }
 
-// withheld reports whether no instance may start on idle volumes.
-func (c *Core) withheld(h *idleVolume) bool {
-	k := c.holds[h.ID]
-	return h.awaitsOperator() || k != nil && k.stop
-}
-
-// startable returns how many of n missing instances may start. One whose volumes are withheld, or
-// still used by a terminating instance, must not start on spare or new ones instead.
-func (c *Core) startable(a *app, n int) int {
-	returning, withheld := 0, 0
-	for _, h := range a.idleVolumes {
-		if c.withheld(h) {
-			withheld++
-		} else if !h.Spare {
-			returning++
-		}
-	}
-	if a.want.def.Resident() {
-		withheld += len(a.instancesWhere(func(i *instance) bool {
-			return i.terminating && !i.wiped && i.def().Resident() && !a.deletedSince(i.version)
-		}))
-	}
-	return max(min(n, returning), n-withheld)
-}
-
-// takeIdleVolume removes and returns the oldest idle volume, but a spare one last; nil if there is
-// none.
-func (c *Core) takeIdleVolume(a *app) *idleVolume {
-	for _, spare := range [...]bool{false, true} {
-		if n := slices.IndexFunc(a.idleVolumes, func(h *idleVolume) bool { return h.Spare == spare && !c.withheld(h) }); n >= 0 {
-			h := a.idleVolumes[n]
-			a.idleVolumes = slices.Concat(a.idleVolumes[:n], a.idleVolumes[n+1:])
-			return h
-		}
-	}
-	return nil
-}
-
 // releaseVolumes keeps an ended instance's volumes for the next instance, and returns the changes
-// to store. It destroys them instead if a wipe was requested, the app was deleted, or they were
-// never used.
+// to store. It destroys them instead if a wipe was requested or the app was deleted.
 func (c *Core) releaseVolumes(i *instance, st *offer.Status) []Change {
 	a, at, started := i.app, i.volumePlace(), !i.started.IsZero()
 	if p := i.volumeOwner(); p != nil {
-		started = started || p.ran
+		started = started || p.ran && !i.adopted // a new leader only assumes that it ran
 	}
 	if at.Task == "" && i.reused == nil {
 		return []Change{{Key: volumePrefix + i.volumeTaskID()}}
 	}
 	h := &idleVolume{ID: i.volumeTaskID(), App: a.id, Role: i.def().Role, Slave: at.Slave, Attempts: at.Attempt}
+	h.Unused = !started && !i.inheritsData()
 	if at.Task == "" {
 		h = i.reused // it was never placed on its slave
 	}
-	h.Spare = i.terminating && a.count(0, terminating|inactive) >= a.target()
-	unwanted, gone := i.wiped || a.deletedSince(i.version) || !started && i.reused == nil, st.State == offer.GoneByOperator
+	h.standing = i.volumes
+	h.copied = a.orphanedCopy(h.ID) != nil
+	gone := st.State == offer.GoneByOperator
+	surelyUnused := h.Unused && !i.adopted // the record of an adopted one may be from a snapshot
 	switch {
-	case unwanted:
+	case !i.keepsVolumes(), gone && surelyUnused:
 		c.discardVolumes(*h, gone)
 		return []Change{h.discarded(gone)}
 	case gone:
+		h.Unused = false
 		return c.loseVolumes(i, h, at.Hostname)
 	}
 	a.idleVolumes = append(a.idleVolumes, h)
-	return []Change{entry(volumePrefix+h.ID, h)}
+	return []Change{h.entry()}
 }
+
+func (i *instance) inheritsData() bool { return i.reused != nil && !i.reused.Unused }
+
+// bindVolumes says where the volumes of a task are, or how to label new ones.
+func (i *instance) bindVolumes(t *launcher.Task) {
+	if len(t.Volumes) == 0 {
+		return
+	}
+	t.VolumeLabels = i.version.origin().Labels()
+	if i.reused != nil {
+		t.Attempts = i.reused.Attempts
+	}
+	if i.inheritsData() {
+		t.Home = i.reused.Slave
+	}
+}
+
+func (h *idleVolume) entry() Change { return entry(volumePrefix+h.ID, h) }
+
+func (h *idleVolume) inDoubt() bool { return h.missing || h.copied }
 
 // discarded returns the change that stores volumes as no longer wanted. A slave that is gone would
 // never confirm their destruction, so its volumes are forgotten at once.
@@ -156,6 +147,7 @@ func (c *Core) discardVolumes(h idleVolume, gone bool) {
 func (c *Core) wipeVolumes(h *idleVolume) {
 	c.wiping[h.ID] = h
 	c.effect(Wipe{h.ID, h.Role})
+	c.surveyNow()
 }
 
 // wipeIdleVolumes destroys the idle volumes of a deleted app, and forgets its losses.
@@ -179,7 +171,7 @@ func (c *Core) loadIdleVolume(e Entry) error {
 	switch a, ok := c.apps.Get(h.App); {
 	case !h.Wiped && ok && a.latest().def != nil:
 		a.idleVolumes = append(a.idleVolumes, h)
-	case h.Gone:
+	case h.Gone, !h.Wiped && !ok: // without a record of the app's deletion, they stay as orphans
 		c.mustCommit([]Change{{Key: e.Key}}, false)
 	default:
 		c.wipeVolumes(h)

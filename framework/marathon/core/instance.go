@@ -34,8 +34,9 @@ type instance struct {
 	killed           bool        // the launcher was asked to kill it
 	pendingKill      *draft      // the uncommitted draft that kills it
 	reused           *idleVolume // the volumes that it took over; nil if it creates its own
-	wiped            bool        // its persistent volumes go with it
-	notResized       string      // why its volumes kept their old sizes; not stored
+	volumes          standing
+	wiped            bool   // its persistent volumes go with it
+	notResized       string // why its volumes kept their old sizes; not stored
 	inactive         bool
 	replaced         bool   // it is in its app's list of that name
 	unreachableTimer *timer // the next step of its unreachable strategy
@@ -88,6 +89,10 @@ func (c *Core) startInstances(a *app, n int) (more bool) {
 		a.template, a.templated = a.want.def.Task("template", nil), a.want
 		a.template.Task.Budget, a.template.Set = budget(a.id, a.want.def), a.want.set()
 	}
+	rank := 0
+	if a.want.def.Resident() {
+		rank = c.rankBeyond(a, 1)
+	}
 	for range min(n, c.cfg.Work) {
 		id, at := spec.Safe(a.id)+"."+c.uuid(), (*idleVolume)(nil)
 		if a.want.def.Resident() {
@@ -97,6 +102,12 @@ func (c *Core) startInstances(a *app, n int) (more bool) {
 		}
 		i := c.addInstance(id, a, a.want)
 		i.state, i.since, i.reused = offer.Staging, c.now, at
+		i.volumes.Rank = rank
+		if at != nil && at.Spare {
+			rank++ // it stays ahead of the volumes that follow
+		} else if at != nil {
+			i.volumes.Rank = at.Rank
+		}
 		if pod {
 			c.launchPod(i)
 			c.publishCondition(i, "Scheduled")
@@ -104,9 +115,7 @@ func (c *Core) startInstances(a *app, n int) (more bool) {
 		}
 		t := a.template
 		t.Task.ID = offer.TaskID(id)
-		if at != nil {
-			t.Home, t.Attempts = at.Slave, at.Attempts
-		}
+		i.bindVolumes(&t)
 		c.effect(Launch{t})
 		c.publishCondition(i, "Scheduled")
 	}
@@ -297,7 +306,10 @@ func (c *Core) handleOutcomes(ev Told) {
 					changes = append(changes, *failure)
 				}
 			}
+		case launcher.Kept:
+			changes = append(changes, c.finishDiscard(o)...)
 		case launcher.Wiped:
+			c.finishDiscard(o)
 			delete(c.wiping, string(o.Task))
 			changes = append(changes, Change{Key: volumePrefix + string(o.Task)}, Change{Key: targetPrefix + string(o.Task)})
 		case launcher.Stranger:

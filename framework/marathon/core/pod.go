@@ -72,9 +72,7 @@ func (c *Core) launchPod(i *instance) {
 		}
 		t := c.partTask(lead)
 		t.Retry = &launcher.Retry{Losses: launcher.Never}
-		if i.reused != nil {
-			t.Home, t.Attempts = i.reused.Slave, i.reused.Attempts
-		}
+		i.bindVolumes(&t)
 		c.effect(Launch{t})
 		return
 	}

@@ -65,7 +65,7 @@ func (c *Core) noteCondition(a *app) {
 
 func (c *Core) needsReview(a *app) bool {
 	return a.want.def != nil && (!a.condition.shortSince.IsZero() || a.mode != steady || a.condition.looping(c.now) ||
-		len(a.volumeProblems()) > 0 || c.namesake(nil, a.id) != "")
+		len(c.volumeProblems(a)) > 0 || c.namesake(nil, a.id) != "")
 }
 
 func (c *Core) scheduleReview() {
@@ -109,7 +109,7 @@ func ownerOf(a *app) string {
 
 func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	k := &a.condition
-	out = a.volumeProblems()
+	out = c.volumeProblems(a)
 	if c.namesake(nil, a.id) != "" {
 		out = append(out, offer.Problem{Code: "service-name-shared", Severity: offer.SeverityWarning,
 			Advice: "Create one of the apps again under another ID.",

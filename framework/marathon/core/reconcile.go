@@ -17,6 +17,7 @@ func (c *Core) reconcileApp(a *app) (more bool) {
 		return false
 	}
 	c.settleReplaced(a)
+	c.reconcileVolumes(a)
 	c.noteProgress(a)
 	c.noteAvailableVersion(a)
 	c.noteCondition(a)

@@ -75,7 +75,7 @@ func (w *world) begin() {
 	for _, k := range sortedKeys(w.store) {
 		entries = append(entries, Entry{k, w.store[k]})
 	}
-	w.step(Loaded{entries, w.epoch})
+	w.step(Loaded{Entries: entries, LeaderEpoch: w.epoch})
 }
 
 var verbs = map[string]Verb{"create": Create, "put": Put, "patch": Patch, "put-all": PutAll, "delete": Delete, "restart": Restart, "kill": KillInstances,

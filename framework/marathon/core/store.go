@@ -49,7 +49,8 @@ type storedVersion struct {
 	Pod   json.RawMessage  `json:"pod,omitempty"`
 	Info  spec.VersionInfo `json:"Info,omitzero"`
 	// Available is set once the version was fully available.
-	Available bool `json:"available,omitempty"`
+	Available bool      `json:"available,omitempty"`
+	Created   spec.Time `json:"created,omitzero"`
 }
 
 // A privateVersion is how a version with private ports is stored. Older releases cannot read an
@@ -62,6 +63,7 @@ func (v *version) entry(id string, gone spec.Time) Change {
 	if v.def != nil {
 		if gone == 0 {
 			s.Info, s.Available = v.def.VersionInfo, v.available
+			s.Created = v.created
 		}
 		if v.def.Pod != nil {
 			s.Pod = entry("", v.def.Pod).Value
@@ -95,13 +97,16 @@ type storedInstance struct {
 	Parts []launcher.Placed `json:"parts,omitempty"`
 	// Done lists the containers that have finished while others still run.
 	Done []int `json:"done,omitempty"`
+	standing
 }
 
 func (i *instance) entry() Change {
-	s := storedInstance{App: i.app.id, Version: i.version.at, At: i.at, Started: i.started, Doomed: i.terminating, Wiped: i.wiped, Moved: i.reused != nil}
+	s := storedInstance{App: i.app.id, Version: i.version.at, At: i.at, Started: i.started, Doomed: i.terminating, Wiped: i.wiped, Moved: i.inheritsData()}
 	s.Ready = i.ready && len(i.def().ReadinessChecks) > 0
+	s.standing = i.volumes
 	if i.pendingKill != nil { // later writes must not undo the pending kill
 		s.Doomed, s.Wiped = true, s.Wiped || i.pendingKill.wipe
+		s.Spare = s.Spare || i.pendingKill.scalesAway(i)
 	}
 	for _, p := range i.parts {
 		s.Parts = append(s.Parts, p.at)
@@ -191,7 +196,7 @@ func (c *Core) loadVersion(e Entry) error {
 	if err := json.Unmarshal(e.Value, to); err != nil {
 		return err
 	}
-	v := &version{at: at, configVersion: s.Since, available: s.Available}
+	v := &version{at: at, configVersion: s.Since, available: s.Available, created: s.Created}
 	switch {
 	case s.App != nil:
 		v.def, err = spec.LoadApp(id, s.App)
@@ -236,6 +241,7 @@ func (c *Core) loadInstance(e Entry) error {
 	a.idleVolumes = slices.DeleteFunc(a.idleVolumes, func(h *idleVolume) bool { return h.ID == i.volumeTaskID() }) // they are in use
 	i.at, i.started, i.terminating, i.wiped, i.since = s.At, s.Started, s.Doomed, s.Wiped, c.now
 	i.ready, i.surplus = i.ready || s.Ready, s.Doomed
+	i.volumes = s.standing
 	if s.Moved {
 		i.reused = &idleVolume{}
 	}

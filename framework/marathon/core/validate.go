@@ -64,6 +64,9 @@ func (c *Core) normalizeDraft(f *draft, tenant *Tenant) *spec.Error {
 		if err := c.cfg.allowsAccess(&def); err != nil && (from.def == nil || !def.SameConfig(from.def)) {
 			return err
 		}
+		if def.Resident() {
+			v.created = cmp.Or(from.created, f.version)
+		}
 		v.def = def.Versioned(f.version, spec.VersionInfo{LastScalingAt: f.version, LastConfigChangeAt: f.version})
 		if back != 0 && back != from.configVersion {
 			continue

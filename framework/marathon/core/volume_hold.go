@@ -47,6 +47,9 @@ func (c *Core) beginHold(a *app, q *volumeRequest) *hold {
 		t = c.partTask(i.volumeOwner())
 	}
 	t.VolumesOnly, t.Slave, t.Lineage, t.Retry = true, q.Slave, "", &launcher.Retry{Losses: launcher.Never}
+	origin := i.version.origin()
+	origin.CopyOf = q.ID
+	t.VolumeLabels = origin.Labels()
 	k.target, k.placing = &idleVolume{ID: i.volumeTaskID(), App: a.id, Role: i.def().Role}, true
 	c.targets[k.target.ID] = k
 	c.effect(Launch{t})
@@ -110,7 +113,7 @@ func (c *Core) finishHold(h *change, k *hold, q *volumeRequest) *spec.Error {
 	var changes []Change
 	if k.target != nil {
 		next = *k.target
-		next.Spare = old.Spare
+		next.standing = old.standing
 		for n := range a.latest().def.Persistent() {
 			if !slices.Contains(q.Filled, n) && !old.Gone && !q.Gone && !slices.Contains(old.Empty, n) {
 				return spec.Invalid("/filled", "is %v, must list all volumes unless their slave is gone", q.Filled)
@@ -133,7 +136,12 @@ func (c *Core) finishHold(h *change, k *hold, q *volumeRequest) *spec.Error {
 		if k.target != nil {
 			c.discardVolumes(*old, q.Gone)
 		}
-		*old, k.target = next, nil
+		if k.target == nil { // the slave may have answered meanwhile
+			next.Unused, next.discarding = old.Unused, old.discarding
+		}
+		a.dropIdleVolume(old)
+		a.idleVolumes = append(a.idleVolumes, &next)
+		k.target = nil
 		c.endHold(k)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/inventory"
 	launcher "github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/offer"
@@ -57,7 +58,8 @@ func (c *Core) loadLoss(e Entry) error {
 
 func (h *idleVolume) awaitsOperator() bool { return len(h.Empty) > 0 }
 
-func (a *app) volumeProblems() (out []offer.Problem) {
+func (c *Core) volumeProblems(a *app) []offer.Problem {
+	out := c.surveyProblems(a)
 	if l := a.loss; l != nil {
 		what := "an instance"
 		if l.Instances > 1 {
@@ -74,9 +76,9 @@ func (a *app) volumeProblems() (out []offer.Problem) {
 			Advice:  "Bring the data back with meros volumes restore, or start empty with meros volumes delete."})
 	}
 	if i := a.firstResident(func(i *instance) bool { return i.notResized != "" }); i != nil {
-		out = append(out, offer.Problem{Code: "volume-not-resized", Severity: offer.SeverityWarning, Kind: "service", Subject: a.id,
-			Message: "has an instance whose volumes keep their old size: " + i.notResized,
-			Advice:  "Upgrade the slave, then restart the app."})
+		p := inventory.NotResized(i.notResized)
+		p.Kind, p.Subject = "service", a.id
+		out = append(out, p)
 	}
 	return out
 }
@@ -104,10 +106,19 @@ func (a *app) firstResident(matches func(*instance) bool) (found *instance) {
 // volumeWait says why an instance cannot run on its volumes whatever is offered, or returns "".
 func (c *Core) volumeWait(a *app) string {
 	if a.count(0, terminating|inactive) < a.target() {
-		if slices.ContainsFunc(a.idleVolumes, (*idleVolume).awaitsOperator) {
+		if s := c.blockingOrphan(a); s != nil {
+			return "an instance waits for meros volumes adopt or delete of the orphaned volume " + s.ID
+		}
+		if a.survey != nil && c.survey.enabled && !a.survey.settled {
+			return "the slaves have yet to report their volumes"
+		}
+		if n := slices.IndexFunc(a.idleVolumes, func(h *idleVolume) bool { return h.discarding }); n >= 0 && a.failure == nil {
+			return fmt.Sprintf("slave %s has yet to confirm that unused volumes are empty", a.idleVolumes[n].Slave)
+		}
+		if a.missingVolume() != nil || slices.ContainsFunc(a.idleVolumes, (*idleVolume).awaitsOperator) {
 			return "an instance has lost its volumes, and needs meros volumes restore or meros volumes delete"
 		}
-		if slices.ContainsFunc(a.idleVolumes, c.withheld) {
+		if slices.ContainsFunc(a.idleVolumes, c.stoppedByHold) {
 			return "an instance is held by a meros volumes command"
 		}
 	}

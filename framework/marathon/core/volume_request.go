@@ -57,7 +57,10 @@ func (c *Core) Volumes() []Volumes {
 			v.State = "held"
 		}
 		if def != nil {
-			for _, p := range def.Persistent() {
+			for n, p := range def.Persistent() {
+				if h.missing && !slices.Contains(h.Empty, n) {
+					v.Empty = append(slices.Clip(v.Empty), n)
+				}
 				v.Paths, v.Sizes = append(v.Paths, p.Path), append(v.Sizes, int(p.Size/1000))
 			}
 		}
@@ -110,9 +113,11 @@ func (c *Core) changeVolumes(h *change) (done bool, err *spec.Error) {
 				a.loss = nil
 			}
 		})
+	case "adopt":
+		return c.adoptVolumes(h, a, q.ID)
 	case "hold", "renew", "release", "finish", "delete":
 	default:
-		return false, spec.Invalid("/action", "is %.40q, must be hold, renew, release, finish, delete or acknowledge", q.Action)
+		return false, spec.Invalid("/action", "is %.40q, must be hold, renew, release, finish, delete, adopt or acknowledge", q.Action)
 	}
 	k := c.holds[q.ID]
 	if k == nil && q.Action == "hold" {
@@ -170,7 +175,7 @@ func (c *Core) deleteVolumes(h *change, k *hold, q *volumeRequest) *spec.Error {
 	c.stopTimer(k.lease)
 	return c.commitVolumes(h, []Change{old.discarded(q.Gone)}, func(ok bool) {
 		if ok {
-			k.app.idleVolumes = slices.DeleteFunc(slices.Clone(k.app.idleVolumes), func(x *idleVolume) bool { return x == old })
+			k.app.dropIdleVolume(old)
 			c.discardVolumes(*old, q.Gone)
 		}
 		c.endHold(k)

@@ -26,3 +26,18 @@ func TestLoad_VolumesFixture(t *testing.T) {
 	require.Equal(t, []string{"/db idle", "/files in-use", "/files idle", "/files deleting"}, volumes)
 	require.True(t, w.c.appOf("/files").idleVolumes[0].Spare)
 }
+
+// The fixture is a store as this package wrote it when it first ranked volumes: /db was scaled to 1,
+// 2 and 3 instances, and then to 2 before the third had started.
+func TestLoad_VolumeRanksFixture(t *testing.T) {
+	a := loadFixture(t, "store-volume-ranks.json").c.appOf("/db")
+	require.Equal(t, a.versions[0].at, a.latest().created)
+	var inUse []standing
+	for _, i := range a.instances.Values() {
+		inUse = append(inUse, i.volumes)
+	}
+	require.ElementsMatch(t, []standing{{Rank: 1}, {Rank: 2}}, inUse)
+	require.Len(t, a.idleVolumes, 1)
+	require.Equal(t, standing{Rank: 3, Spare: true}, a.idleVolumes[0].standing)
+	require.True(t, a.idleVolumes[0].Unused)
+}

@@ -35,6 +35,7 @@ type Object struct {
 	Spec       json.RawMessage   `json:"spec,omitempty"`
 	Status     json.RawMessage   `json:"status,omitempty"`
 	Volumes    []string          `json:"volumes,omitempty"` // the keys that have some
+	Orphans    []string          `json:"orphans,omitempty"` // the tasks whose volumes exist without a record
 	TaskCount  int               `json:"task_count"`
 	ReadyCount int               `json:"ready_count"`
 	Finished   int               `json:"finished_count,omitempty"` // tasks that have ended with success

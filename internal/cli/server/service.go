@@ -59,7 +59,7 @@ func (f *serviceFlags) add(cmd *cobra.Command, name, port string) {
 	flags.StringVar(&f.name, "name", name, "`NAME` of the framework; of the instances with one name, one leads and the others stand by")
 	flags.StringVar(&f.role, "role", resource.AnyRole, "role in which resources are offered")
 	flags.StringVar(&f.user, "user", "", "operating system user of tasks that name none; the slave's by default")
-	flags.DurationVar(&f.failover, "failover-timeout", 7*24*time.Hour, "how long tasks and state are kept while no instance runs")
+	flags.DurationVar(&f.failover, "failover-timeout", 0, "how long tasks and state are kept while no instance runs; by default for ever, or a week with a store in a file")
 	f.master.Add(cmd)
 	f.log.Add(cmd)
 	f.creds.add(cmd)
@@ -201,7 +201,7 @@ func (f *serviceFlags) service(cmd *cobra.Command) (s service, secure *tls.Confi
 	if f.store == "" {
 		return s, nil, cmdutil.BadFlag("store", "", "must be "+inCluster+" or the name of a file")
 	}
-	if f.failover <= 0 {
+	if f.failover < 0 || f.failover == 0 && cmd.Flags().Changed("failover-timeout") {
 		return s, nil, cmdutil.BadFlag("failover-timeout", f.failover.String(), "must be above zero")
 	}
 	if s.credentials, err = f.creds.open(cmd.Context(), &f.master.TLS, "", s.address, access.GroupFramework, s.log); err != nil {

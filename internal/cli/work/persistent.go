@@ -39,6 +39,8 @@ type volume struct {
 	all  resource.Resources   // of its slave
 	set  *marathonapi.Volumes // nil unless Marathon has it
 	n    int                  // its number in set
+
+	controller *restAPI // nil unless it is a controller's orphan
 }
 
 // A volumeList is the volumes that the caller may see.
@@ -51,7 +53,7 @@ type volumeList struct {
 }
 
 func newVolumes() *cobra.Command {
-	cmd := restCommand("volumes", "List, save, restore, move and delete persistent volumes", []string{marathonName}, listVolumes)
+	cmd := restCommand("volumes", "List, save, restore, move, adopt and delete persistent volumes", []string{marathonName}, listVolumes)
 	cmdutil.AddJSON(cmd)
 	ack := apiCommand("ack APP", "Acknowledge that an app has restarted on empty volumes", marathonName, func(cmd *cobra.Command, api *restAPI, args []string) error {
 		app, err := findApp(cmd.Context(), api, args[0])
@@ -63,7 +65,7 @@ func newVolumes() *cobra.Command {
 		}
 		return err
 	})
-	cmd.AddCommand(newVolumeSave(), newVolumeRestore(), newVolumeMove(), newVolumeDelete(), ack)
+	cmd.AddCommand(newVolumeSave(), newVolumeRestore(), newVolumeMove(), newVolumeAdopt(), newVolumeDelete(), ack)
 	return cmd
 }
 
@@ -136,6 +138,7 @@ func findVolumes(ctx context.Context, cmd *cobra.Command, s *restSession) (*volu
 		}
 		v.Hostname = v.host.Hostname
 	}
+	inv.reviewOrphans(ctx, s)
 	slices.SortFunc(inv.volumes, func(a, b *volume) int { return cmp.Or(cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.ID, b.ID)) })
 	return inv, nil
 }

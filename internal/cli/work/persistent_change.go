@@ -23,6 +23,7 @@ var afterInterruption = map[string]string{
 	"save":    "no whole archive was written",
 	"restore": "the volume keeps its old data, unless all of the archive had been sent",
 	"move":    "no data are lost; meros volumes shows where they are",
+	"adopt":   "meros volumes shows whether the volume is still orphaned",
 	"delete":  "meros volumes shows whether the volume is still there",
 }
 
@@ -135,7 +136,7 @@ func newVolumeRestore() *cobra.Command {
 The archive is checked first, and then the instance stops until the restore is over. If the volume's slave
 is gone, a new volume is created on another. A restore that fails leaves the old data whole.`
 	cmd := volumeCommand("restore VOLUME FILE", "Replace a volume's content with a tar archive", long, false, func(inv *volumeList, v *volume, named string, args []string) (err error) {
-		gone := v.host.State == "gone"
+		gone := v.host.State == "gone" || v.State == "lost" && v.disk.Empty()
 		first := marathonapi.VolumeRequest{Target: gone}
 		switch {
 		case to != "" && !gone && v.host.State != "connected":

@@ -26,6 +26,12 @@ func (c *Core) handleCall(call message.Message) {
 		} else {
 			c.sendOrDrop(m)
 		}
+	case *message.ListVolumes:
+		if c.subscribed && !c.listsVolumes {
+			c.enqueue(delivery{message: &message.VolumePage{Serial: m.Serial, From: m.From, Refused: "the leading master is too old to list volumes"}})
+		} else {
+			c.sendOrDrop(m)
+		}
 	case *message.Problems:
 		c.reportProblems(m)
 	case *message.Revive:

@@ -54,6 +54,7 @@ type Core struct {
 
 	readySupported bool // the master understands SetReady
 	listsSlaves    bool // the master answers ListSlaves
+	listsVolumes   bool // and ListVolumes
 }
 
 // New returns a core that waits for its first connection.

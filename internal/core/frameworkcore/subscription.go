@@ -128,7 +128,7 @@ func (c *Core) handleMessage(ev FromMaster) {
 		}
 	case *message.Draining:
 		c.enqueue(delivery{message: m, mustDeliver: true})
-	case *message.FromExecutor, *message.SlaveList:
+	case *message.FromExecutor, *message.SlaveList, *message.VolumePage:
 		c.enqueue(delivery{message: m})
 	default:
 		c.logEvent("unknown message", "", offer.ReasonUnsupported, fmt.Sprintf("message of kind %d", m.Kind()))
@@ -177,6 +177,7 @@ func (c *Core) handleSubscribed(cluster offer.ClusterID, m *message.Subscribed) 
 	c.problems.supported = m.Problems
 	c.reportProblems(c.problems.last)
 	c.readySupported, c.listsSlaves = m.Services, m.Slaves
+	c.listsVolumes = m.Volumes
 	c.resendReady()
 	c.resendKills()
 	calls := c.calls

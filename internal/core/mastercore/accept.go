@@ -201,7 +201,7 @@ func (c *Core) applyAccept(n uint32, f *framework, a *pendingAccept) {
 		case offer.OperationLaunchGroup:
 			c.launchGroup(r, op)
 		case offer.OperationReserve, offer.OperationUnreserve, offer.OperationCreate, offer.OperationDestroy,
-			offer.OperationGrowVolume, offer.OperationShrinkVolume:
+			offer.OperationGrowVolume, offer.OperationShrinkVolume, offer.OperationDestroyEmpty:
 			c.convert(r, op)
 		default:
 			c.refuseOperation(r, op, offer.ReasonUnsupported, "operation of kind "+op.Kind.String()+" is not known")

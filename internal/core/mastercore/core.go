@@ -43,6 +43,7 @@ type Core struct {
 	maxSlave, maxFramework uint32 // the highest numbers handed out
 	roles                  ordered.Map[string, *registry.RoleRecord]
 	completed              []uint32 // retired frameworks that are still shown, oldest first
+	expiries               []expiry // the oldest first; shared with views, so replaced as a whole
 
 	nextOffer, nextToken, nextUUID uint64
 	proposals                      map[uint64]*proposal        // never ranged over
@@ -131,6 +132,7 @@ func New(now time.Time, cfg Config) *Core {
 	c.cfg.ReturnGrace = cmp.Or(cfg.ReturnGrace, scaleForFleet(time.Second, c.counts.admitted))
 	c.setSchedule(loadSchedule(cfg.Registry.Items()))
 	c.loadPortHolders(cfg.Registry.Items())
+	c.expiries = loadExpiries(cfg.Registry.Items())
 	for n := range cfg.Registry.GoneNumbers() {
 		c.slaves.mut(uint32(n)).state = slaveGone
 	}

@@ -60,6 +60,8 @@
 //
 //   - subscribe.go: when a subscription is accepted or refused; which of two schedulers with one ID
 //     wins.
+//   - framework_absence.go: what operators are told of a framework that is away, or has expired.
+//   - volume_list.go: which volumes a framework is shown, and for which slaves that is complete.
 //   - failover_timeout.go: when a disconnected framework is removed, also across elections; how
 //     often a framework gets a heartbeat.
 //   - standby.go: when a standby instance takes over from a silent or disconnected one.

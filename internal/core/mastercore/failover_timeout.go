@@ -50,7 +50,9 @@ func (c *Core) loadFramework(r *registry.FrameworkRecord) {
 func (c *Core) awaitFramework(n uint32, f *framework, left time.Duration) {
 	f.deadline = c.in(max(left, 0))
 	c.setFrameworkTimer(n, f, f.deadline)
-	c.scheduleCountDown(c.in(c.cfg.CountDownInterval))
+	if !f.neverExpires() {
+		c.scheduleCountDown(c.in(c.cfg.CountDownInterval))
+	}
 }
 
 // handleFrameworkTimer sends a heartbeat on a quiet connection, or removes a framework whose failover
@@ -64,6 +66,7 @@ func (c *Core) handleFrameworkTimer(n uint32, f *framework) {
 	case f.conn == 0 && f.busy: // a resubscription may be in flight
 		c.setFrameworkTimer(n, f, c.in(c.cfg.RetryDelay))
 	case f.conn == 0:
+		c.recordExpiry(f)
 		c.proposeRemoval(n, f, answerTo{})
 	default:
 		next := f.lastSent + moment(c.cfg.Heartbeat)
@@ -106,6 +109,9 @@ func (c *Core) recordFailoverTimeLeft(at moment) {
 	for n := uint32(1); n <= c.maxFramework; n++ {
 		f := c.frameworks.get(n)
 		if f == nil || f.state != frameworkLive || f.conn != 0 || f.busy || f.deadline == 0 {
+			continue
+		}
+		if f.neverExpires() {
 			continue
 		}
 		left := time.Duration(max(f.deadline-c.tick, 0))

@@ -126,6 +126,8 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 		c.changeDemands(n, f, m)
 	case *message.ListSlaves:
 		c.listSlaves(f, m)
+	case *message.ListVolumes:
+		c.listVolumes(f, m)
 	case *message.Problems:
 		f.problems = c.completeProblems(message.ClipProblems(m.Problems), f.problems)
 	case *message.Revive:

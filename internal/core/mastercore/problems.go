@@ -67,6 +67,7 @@ func (v *viewData) Problems() (out []Problem) {
 	add := func(p offer.Problem) { addFrom(nil, p) }
 	all.slaveProblems(add)
 	all.planProblems(add)
+	all.expiryProblems(add)
 	all.frameworkProblems(addFrom)
 	all.workProblems(addFrom)
 	return out
@@ -124,7 +125,7 @@ func (v *viewData) frameworkProblems(add func(*offer.Framework, offer.Problem)) 
 		case f == nil || f.state != frameworkLive:
 		case f.conn == 0:
 			add(nil, offer.Problem{Code: "framework-disconnected", Severity: offer.SeverityWarning, Kind: "framework", Subject: string(f.info.ID),
-				Since: v.timeOf(max(f.awaySince, 1)), Message: "is disconnected", Advice: "Restart its scheduler before its failover timeout ends its tasks."})
+				Since: v.timeOf(max(f.awaySince, 1)), Message: "is disconnected", Advice: v.absenceAdvice(f)})
 		default:
 			for _, p := range f.problems {
 				add(&f.info, p)

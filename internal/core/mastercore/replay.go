@@ -31,7 +31,7 @@ func StateTypes() []any {
 		&slaveChange{}, &slaveRemoval{}, &subscription{}, &unreachable{}, &leaderCheck{}, &storeCall{}, &preemptChange{},
 		&quotasChange{}, &timeLimitsChange{}, &usageWritten{}, &plansWritten{}, &planCluster{}, &scheduleChange{}, &absencesRecorded{}, &portHoldersWritten{}, &vacated{},
 
-		&activateEffect{}, &drainEffect{}, &goneEffect{}, &drainedEffect{},
+		&activateEffect{}, &drainEffect{}, &goneEffect{}, &drainedEffect{}, &expiryWritten{},
 
 		&explicitJob{}, &implicitJob{}, &answerJob{},
 

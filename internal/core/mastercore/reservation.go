@@ -48,7 +48,7 @@ func conversion(op *offer.Operation) (from, to resource.Resources, bad *offer.Re
 	case offer.OperationCreate:
 		to = op.Resources
 		from, err = withoutVolumes(to)
-	case offer.OperationDestroy:
+	case offer.OperationDestroy, offer.OperationDestroyEmpty:
 		from = op.Resources
 		to, err = withoutVolumes(from)
 	case offer.OperationGrowVolume:
@@ -118,7 +118,7 @@ func (c *Core) convert(r *acceptState, op *offer.Operation) {
 		c.refuseOperation(r, op, bad.Reason, bad.Message)
 		return
 	}
-	if op.Kind == offer.OperationDestroy {
+	if message.Destroys(op) {
 		again := left.Filter(func(e resource.Resource) bool { return e.Shared && from.ContainsAny(resource.Resources{e}) })
 		left, _ = left.Sub(again) // a copy from another offer of this accept
 		c.recover(r.s, r.n, r.role, again, 0)
@@ -185,11 +185,14 @@ func (s *slave) validateTotal(total, made resource.Resources) *offer.Refusal {
 // validateConversion refuses to destroy a volume in use, or to reserve for a role other than the
 // offer's or for another principal.
 func (c *Core) validateConversion(r *acceptState, op *offer.Operation, to resource.Resources) *offer.Refusal {
-	if op.Kind == offer.OperationDestroy && c.volumeInUse(r.s, op.Resources) {
+	if message.Destroys(op) && c.volumeInUse(r.s, op.Resources) {
 		return offer.Refuse(offer.ReasonInUse, "a task or an executor still uses the volume")
 	}
 	if (op.Kind == offer.OperationGrowVolume || op.Kind == offer.OperationShrinkVolume) && !r.s.supports(message.FeatureResizeVolume) {
 		return offer.Refuse(offer.ReasonUnsupported, "slave "+string(r.s.info.ID)+" cannot resize volumes: upgrade it")
+	}
+	if op.Kind == offer.OperationDestroyEmpty && !r.s.supports(message.FeatureDestroyEmpty) {
+		return offer.Refuse(offer.ReasonUnsupported, "slave "+string(r.s.info.ID)+" cannot check that a volume is empty: upgrade it")
 	}
 	if op.Kind != offer.OperationReserve {
 		return nil

@@ -34,6 +34,7 @@ type viewData struct {
 	usage                  *roleUsage
 	waitingUnits           int
 	schedule               Schedule
+	expiries               []expiry
 	counts                 counts
 	madeOffers             uint64
 	hidden                 map[uint32]bool                             // frameworks, by number; see Filtered. Never ranged over
@@ -63,7 +64,7 @@ func (c *Core) look() *viewData {
 		slaves: c.slaves, frameworks: c.frameworks, tasks: c.tasks.records,
 		labels: c.tasks.labels.entries, roles: c.tasks.roles.entries, resources: c.tasks.resources.entries,
 		offers: c.offers, records: c.roles, counts: c.counts, madeOffers: c.nextOffer, quotaHeld: c.quotaHeld, brake: len(c.brake.held) > 0,
-		services: c.services.byName, servicePorts: c.services.ports,
+		services: c.services.byName, servicePorts: c.services.ports, expiries: c.expiries,
 		times: c.planner.times, usage: &c.planner.usage, queue: c.planner.queue(), waitingUnits: c.planner.waiting(), schedule: c.maintenance.schedule,
 	}
 }

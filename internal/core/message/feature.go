@@ -15,6 +15,8 @@ const (
 	FeatureFiles
 	// FeatureDeepOutputs means that the slave expands ** in the patterns of outputs.
 	FeatureDeepOutputs
+	// FeatureDestroyEmpty means that the slave applies DESTROY_EMPTY.
+	FeatureDestroyEmpty
 
 	// AllFeatures are those of this release, which real and simulated slaves announce. It stays last.
 	AllFeatures Features = 1<<iota - 1

@@ -154,6 +154,7 @@ type Subscribed struct {
 	Services  bool          // the master understands SetReady
 	Problems  bool          // the master takes Problems
 	Slaves    bool          // the master answers ListSlaves
+	Volumes   bool          // the master answers ListVolumes
 }
 
 // Offers are new offers, each of one slave and one role.

@@ -81,6 +81,7 @@ const (
 	KindSetReady
 	KindProblems
 	KindListSlaves
+	KindListVolumes
 )
 
 // From the master to a framework.
@@ -98,6 +99,7 @@ const (
 	KindInverseOffers
 	KindDraining
 	KindSlaveList
+	KindVolumePage
 )
 
 // Between a slave and its executors.

@@ -3,6 +3,7 @@ package message
 import (
 	"fmt"
 
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -18,4 +19,9 @@ func MergeVolume(parts resource.Resources) (resource.Resources, error) {
 		}
 	}
 	return nil, fmt.Errorf("resources %.200s (allowed: one volume that is not shared, and disk with the same reservation)", parts.String())
+}
+
+// Destroys reports whether an operation removes its volumes.
+func Destroys(op *offer.Operation) bool {
+	return op.Kind == offer.OperationDestroy || op.Kind == offer.OperationDestroyEmpty
 }

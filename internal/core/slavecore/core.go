@@ -48,6 +48,7 @@ type Core struct {
 	lastProbe uint64
 
 	operations ordered[offer.UUID, *operation]
+	objections []ContentInTheWay
 	leases     leases
 	draining   *offer.Drain
 	reclaim    *reclaim // nil without a notice
@@ -143,6 +144,8 @@ func (c *Core) handle(ev Event) {
 		c.disconnected(ev.Conn)
 	case FromMaster:
 		c.fromMaster(ev)
+	case ContentInTheWay:
+		c.noteObjection(ev)
 	case Checkpointed:
 		c.checkpointed(ev.Token)
 	case CheckpointFailed:

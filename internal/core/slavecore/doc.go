@@ -52,6 +52,7 @@
 //   - status_window.go: how many bytes of large updates a framework may have unacknowledged.
 //   - status.go: creating an update and journaling it; what a task's end releases; the last update
 //     of a removed framework's task.
+//   - volume_guard.go: which operations fail because of a volume's content.
 //   - operation.go: applying reservations and volumes, and repeating their outcomes.
 //
 // Custom executors:

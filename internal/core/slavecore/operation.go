@@ -40,6 +40,8 @@ func (c *Core) apply(m *message.Apply) {
 		st.State, st.Reason, st.Message = offer.OperationFailed, offer.ReasonInsufficient, err.Error()
 	case user != "": // the master checks too, but destruction is irreversible
 		st.State, st.Reason, st.Message = offer.OperationFailed, offer.ReasonInUse, user+" uses the volume"
+	case c.objectionTo(m.UUID) != "":
+		st.State, st.Reason, st.Message = offer.OperationFailed, offer.ReasonConditionFailed, c.objectionTo(m.UUID)
 	}
 	if st.State == offer.OperationFailed {
 		c.note("operation failed", m.Framework, "", st.Reason, st.Message)
@@ -48,7 +50,7 @@ func (c *Core) apply(m *message.Apply) {
 		switch m.Operation.Kind {
 		case offer.OperationCreate:
 			o.create = m.Operation.Resources
-		case offer.OperationDestroy:
+		case offer.OperationDestroy, offer.OperationDestroyEmpty:
 			o.destroy = m.Operation.Resources
 			c.forgetVolumes(total)
 		}
@@ -59,7 +61,7 @@ func (c *Core) apply(m *message.Apply) {
 
 // userOf names a living task or executor that uses a volume which the operation destroys (R11).
 func (c *Core) userOf(op *offer.Operation) string {
-	if op.Kind != offer.OperationDestroy {
+	if !message.Destroys(op) {
 		return ""
 	}
 	for f := range c.frameworks.all {
@@ -149,7 +151,7 @@ func transform(total resource.Resources, op *offer.Operation) (resource.Resource
 		to, err = op.Resources.Unreserve()
 	case offer.OperationCreate:
 		from, err = withoutVolumes(op.Resources)
-	case offer.OperationDestroy:
+	case offer.OperationDestroy, offer.OperationDestroyEmpty:
 		to, err = withoutVolumes(op.Resources)
 	case offer.OperationGrowVolume:
 		to, err = message.MergeVolume(op.Resources)

@@ -111,6 +111,7 @@ func init() {
 	maintenanceMessages(&messages)
 	problemMessages(&messages)
 	slaveListMessages(&messages)
+	volumeListMessages(&messages)
 	historyMessages(&messages)
 	serviceMessages(&messages)
 }
@@ -317,7 +318,7 @@ func frameworkMessages(t *[256]kind[message.Message]) {
 }
 
 func masterToFramework(t *[256]kind[message.Message]) {
-	t[message.KindSubscribed] = msg(fields(7, func(c *codec, v *message.Subscribed) {
+	t[message.KindSubscribed] = msg(fields(8, func(c *codec, v *message.Subscribed) {
 		text(c, &v.ID)
 		signed(c, &v.Heartbeat)
 		c.flag(&v.Demands)
@@ -325,6 +326,7 @@ func masterToFramework(t *[256]kind[message.Message]) {
 		c.flag(&v.Services)
 		c.flag(&v.Problems)
 		c.flag(&v.Slaves)
+		c.flag(&v.Volumes)
 	}))
 	t[message.KindOffers] = msg(fields(1, func(c *codec, v *message.Offers) { list(c, &v.Offers, (*codec).offer) }))
 	t[message.KindRescind] = msg(fields(1, func(c *codec, v *message.Rescind) { list(c, &v.Offers, text) }))

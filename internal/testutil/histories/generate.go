@@ -20,7 +20,7 @@ var (
 		{scale, scale, {"change and scale", (*user).changeAndScale}},
 		{{"change", (*user).change}, {"roll back", (*user).rollBack}},
 		{{"restart", (*user).restart}},
-		{{"stop", (*user).stop}, {"start", (*user).start}},
+		{{"stop", (*user).stop}, {"stop and start", (*user).stopAndStart}, scale},
 		{{"resize", (*user).resize}},
 		{{"move", (*user).move}},
 		{{"delete", (*user).remove}, scale},

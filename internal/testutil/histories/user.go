@@ -9,6 +9,7 @@ import (
 
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/internal/sim"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // A wish is what the user has asked for.
@@ -76,7 +77,6 @@ func instances(n int) int { return [...]int{1, 1, 1, 2, 2, 3}[n] }
 func (u *user) scale(n int)  { u.apply(func(s *Spec) { s.Instances = instances(n) }) }
 func (u *user) change(int)   { u.apply(u.revise) }
 func (u *user) stop(int)     { u.apply(func(s *Spec) { s.Instances = 0 }) }
-func (u *user) start(int)    { u.apply(func(s *Spec) { s.Instances = max(u.wish.scale, 1) }) }
 func (u *user) resize(n int) { u.apply(func(s *Spec) { s.Size = 80 + 40*n }) }
 
 func (u *user) changeAndScale(n int) {
@@ -84,6 +84,12 @@ func (u *user) changeAndScale(n int) {
 		u.revise(s)
 		s.Instances = instances(n)
 	})
+}
+
+func (u *user) stopAndStart(n int) {
+	u.stop(n)
+	u.wait(time.Duration(n) * 2 * time.Second)
+	u.apply(func(s *Spec) { s.Instances = max(u.wish.scale, 1) })
 }
 
 func (u *user) restart(int) {
@@ -127,7 +133,7 @@ func (u *user) move(n int) {
 	u.lasting(30 * time.Second)
 	u.wait(time.Second)
 	target := u.volume(id)
-	if target == nil {
+	if target == nil || source.Used > resource.Units(int64(u.wish.Size)) {
 		return
 	}
 	target.Content = source.Content

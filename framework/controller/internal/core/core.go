@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/framework/internal/inventory"
 	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/internal/sparse"
 	launcher "github.com/meros-project/meros/framework/launcher/core"
@@ -64,6 +65,7 @@ type Core struct {
 	drains     recovery.Drains
 	drainTimer *timer
 	slaves     slaveList
+	survey     survey
 	accounts   accounts
 	changes    changeLog
 	problems   problemList
@@ -80,6 +82,9 @@ type object struct {
 	frozen  string                                   // why no pass may run; empty if one may
 	damaged []string                                 // the keys of its entries that do not decode
 	spared  ordered.Map[offer.TaskID, offer.SlaveID] // its tasks that run without a readable record
+
+	findings *findings        // of the last list of volumes, until they are applied
+	orphans  []*inventory.Set // volumes with its name, but without a record
 
 	queued   bool
 	busy     bool                     // a commit is in flight
@@ -116,6 +121,7 @@ func New(cfg Config) *Core {
 		changes:  changeLog{names: ordered.NewMap[uint64, string]()},
 		problems: problemList{suspects: ordered.NewMap[string, *object]()},
 		timers:   ordered.NewTree((*timer).before),
+		survey:   survey{wiping: map[offer.TaskID]bool{}, adoptable: map[string]bool{}},
 		accounts: accounts{byOwner: map[string]Usage{}},
 	}
 }
@@ -140,6 +146,8 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.handleRejected(ev)
 	case SlavesListed:
 		c.handleSlaves(ev)
+	case VolumesListed:
+		c.handleVolumes(offer.VolumeList(ev))
 	case Draining:
 		c.setDraining(ev.Slave, !ev.Cancelled)
 	case Resubscribed:
@@ -158,6 +166,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.runNextJob(o)
 	}
 	c.answerPolls()
+	c.askForVolumes()
 	out, c.out = c.out, nil
 	return out
 }
@@ -168,9 +177,9 @@ func (c *Core) Deadline() time.Time {
 		return c.now
 	}
 	if t, ok := c.timers.Min(); ok {
-		return t.at
+		return c.survey.poll.Sooner(t.at)
 	}
-	return time.Time{}
+	return c.survey.poll.Sooner(time.Time{})
 }
 
 func (c *Core) hasWork() bool { return len(c.queue) > 0 && len(c.commits) < maxCommits }
@@ -190,6 +199,9 @@ func (c *Core) runNextJob(o *object) {
 	case o.busy:
 	case o.unsaved.Len() > 0 && o.retry == nil:
 		c.saveOutcomes(o)
+	case o.findings != nil:
+		c.applyFindings(o)
+		c.enqueue(o)
 	case o.authorized && o.unsaved.Len() == 0:
 		c.commitPending(o)
 		c.enqueue(o)

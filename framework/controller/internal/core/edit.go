@@ -122,10 +122,10 @@ func (c *Core) newTask(o *object, s Start) (*task, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	serial := c.nextSerial()
+	id := c.newTaskID(o, s.Key)
 	t := &task{key: s.Key, template: &s.Template, size: len(text), taskRecord: taskRecord{
-		ID:     offer.TaskID(c.cfg.Kind + "~" + o.name + "~" + s.Key + "~" + strconv.FormatInt(serial, 36)),
-		Serial: serial, Revision: s.Revision, Members: make([]member, len(s.Tasks()))}}
+		ID:     id,
+		Serial: c.serial, Revision: s.Revision, Members: make([]member, len(s.Tasks()))}}
 	for i := range t.Members {
 		t.Members[i].State = offer.Staging
 	}
@@ -144,6 +144,10 @@ func (c *Core) newTask(o *object, s Start) (*task, []byte, error) {
 	return t, text, nil
 }
 
+func (c *Core) newTaskID(o *object, key string) offer.TaskID {
+	return offer.TaskID(c.cfg.Kind + "~" + o.name + "~" + key + "~" + strconv.FormatInt(c.nextSerial(), 36))
+}
+
 // applyPass carries out a pass that is stored.
 func (c *Core) applyPass(o *object, r *Result, next Record, started []*task) {
 	budgetChanged := next.Protect != o.Protect
@@ -153,7 +157,7 @@ func (c *Core) applyPass(o *object, r *Result, next Record, started []*task) {
 	}
 	for _, t := range started {
 		o.tasks.Set(t.key, t)
-		c.launch(o, t)
+		c.launchOrPark(o, t)
 	}
 	var kills []*task
 	o.eachStopped(r, func(t *task, wipe bool) {
@@ -202,6 +206,10 @@ func (t *taskRecord) stop(r *Result, wipe bool) {
 
 func (c *Core) kill(o *object, stopped []*task) {
 	for _, t := range stopped {
+		if t.parked {
+			t.parked, t.Ended = false, true
+			continue
+		}
 		c.effect(Kill{t.ID, !t.BelowBudget && o.minRunning() > 0})
 	}
 }

@@ -69,7 +69,7 @@ func (c *Core) reviewProblems() {
 
 func (c *Core) problemsOf(o *object) (list []offer.Problem) {
 	add := func(p offer.Problem) {
-		p.Severity, p.Kind, p.Subject = offer.SeverityWarning, "object", c.cfg.Kind+"/"+o.name
+		p.Severity, p.Kind, p.Subject = cmp.Or(p.Severity, offer.SeverityWarning), "object", c.cfg.Kind+"/"+o.name
 		list = append(list, p)
 	}
 	get := "`meros get " + c.cfg.Kind + " " + o.name + "`"
@@ -87,6 +87,9 @@ func (c *Core) problemsOf(o *object) (list []offer.Problem) {
 		add(offer.Problem{Code: "object-event-waiting", Since: events[0].Time,
 			Message: fmt.Sprintf("has an event, %s, that no pass has taken", events[0].Name),
 			Advice:  "A pass should also take the events that it ignores. " + get + " lists them."})
+	}
+	for _, p := range o.volumeProblems() {
+		add(p)
 	}
 	tasks := o.tasks.Values()
 	if i := slices.IndexFunc(tasks, c.crashLooping); i >= 0 {

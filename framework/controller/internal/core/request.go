@@ -27,6 +27,7 @@ const (
 	Delete  Verb = "delete"
 	Get     Verb = "get"
 	Changes Verb = "changes" // of the object Name, or of all objects, since Cursor
+	Adopt   Verb = "adopt"   // the orphaned Volumes
 
 	SetValue  Verb = "value"
 	SendEvent Verb = "event"
@@ -36,7 +37,7 @@ const (
 
 // Writes reports whether a verb is one that changes an object.
 func (v Verb) Writes() bool {
-	return slices.Contains([]Verb{Apply, ApplyWithMetadata, Delete, SetValue, SendEvent}, v)
+	return slices.Contains([]Verb{Apply, ApplyWithMetadata, Delete, SetValue, SendEvent, Adopt}, v)
 }
 
 // A Caller is a principal. The zero value is the program itself, which is not checked.
@@ -74,6 +75,7 @@ type Request struct {
 	UID    string `json:",omitempty"`
 
 	Wipe, Force bool
+	Volumes     string `json:",omitempty"` // the ID of the task that they were made for
 
 	// Input names a value or an event. EventID defaults to ID.
 	Input, EventID string          `json:",omitempty"`
@@ -146,6 +148,8 @@ func (c *Core) serveWrite(o *object, ask Asked) {
 		c.effect(Answer{ask.Token, Reply{Err: err}, true})
 	case verb == SetValue || verb == SendEvent:
 		c.receiveInput(o, ask)
+	case verb == Adopt:
+		c.serveAdoption(o, ask)
 	default:
 		c.change(o, ask)
 	}

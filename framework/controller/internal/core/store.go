@@ -186,6 +186,8 @@ func (c *Core) load(ev Loaded) {
 		}
 	}
 	c.effect(Continue{epoch})
+	c.held = recovery.RolledBack(epoch, ev.Epoch)
+	c.survey.restored = c.held
 	for _, e := range ev.Entries {
 		c.loadEntry(&l, e)
 	}
@@ -197,10 +199,10 @@ func (c *Core) load(ev Loaded) {
 	}
 	c.out = append(c.out, l.wipes...) // the launcher refuses a task whose volumes it is destroying
 	switch {
-	case recovery.RolledBack(epoch, ev.Epoch):
-		c.held = true
+	case c.held:
 		c.setTimer(&c.system.wake, restoreHold, func() {
 			c.held = false
+			c.surveyNow()
 			c.save(c.system, epochKey, ev.Epoch)
 			for _, o := range c.objects.Values() {
 				c.enqueue(o)
@@ -227,6 +229,7 @@ func (c *Core) loadEntry(l *loader, e keyvalue.Entry) {
 		var w wipeRecord
 		if json.Unmarshal(e.Value, &w) == nil && c.now.Sub(w.Since) < wipeFor {
 			l.wipes = append(l.wipes, Wipe{offer.TaskID(path), w.Role})
+			c.survey.wiping[offer.TaskID(path)] = true
 		} else {
 			c.save(c.system, e.Key, nil)
 		}
@@ -296,7 +299,7 @@ func (c *Core) resume(o *object) {
 	tasks := o.tasksByAge()
 	for _, t := range tasks {
 		if !t.Ended {
-			c.launch(o, t)
+			c.launchOrPark(o, t)
 			if t.Stopping {
 				stopped = append(stopped, t)
 			}

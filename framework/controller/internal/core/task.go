@@ -22,6 +22,9 @@ type task struct {
 	key      string
 	template *Template // nil if Idle
 	size     int       // of the stored template
+
+	parked     bool   // it needs volumes, and the launcher does not have it yet
+	notResized string // why its volumes kept their old sizes
 }
 
 type memberRef struct {
@@ -57,6 +60,7 @@ func (c *Core) handleOutcomes(ev Reported) {
 		out := &fresh[i]
 		switch ref, known := c.members[out.Task]; {
 		case out.Kind == launcher.Wiped:
+			delete(c.survey.wiping, out.Task)
 			c.save(c.system, wipePrefix+string(out.Task), nil)
 		case out.Kind == launcher.Stranger:
 			c.killUnknown(&out.Status)
@@ -91,6 +95,7 @@ func (c *Core) applyOutcome(ref memberRef, out *launcher.Outcome) {
 	case launcher.Launching:
 		*m = member{At: out.Placed, State: offer.Staging}
 		t.Live = true
+		t.notResized = out.Why
 	case launcher.Changed, launcher.Returned:
 		if out.Kind == launcher.Changed && m.repeats(&out.Status) {
 			return
@@ -200,6 +205,7 @@ func (c *Core) settle(o *object, t *task) {
 	if p.Home != "" || t.VolumeRole != "" && !t.Ended {
 		c.save(o, wipePrefix+string(t.ID), &wipeRecord{t.VolumeRole, c.now})
 		c.effect(Wipe{t.ID, t.VolumeRole})
+		c.survey.wiping[t.ID] = true
 	}
 	o.tasks.Delete(t.key)
 	c.save(o, o.key(taskPrefix, t), nil)

@@ -69,6 +69,8 @@ func (t Template) Checked() (out Template, _ error) {
 			return out, fmt.Errorf("%s is set (allowed: only in a launcher with a store; order and delay tasks in Reconcile)", x.QueueField())
 		case x.Home != "" || x.Attempts != 0:
 			return out, errors.New("field Home or Attempts is set (allowed: neither; the controller keeps them for each key)")
+		case len(x.VolumeLabels) > 0:
+			return out, errors.New("field VolumeLabels is set (allowed: none; the controller sets them)")
 		case x.Task.Discovery != nil && x.Task.Discovery.AwaitReady:
 			return out, errors.New("Task.Discovery.AwaitReady is set (allowed: false; use Task.Health)")
 		}
@@ -116,6 +118,9 @@ func (t Template) instantiate(o *object, of *task) Template {
 		x.Task.ID, x.Task.Name = t.memberID(of.ID, i), cmp.Or(x.Task.Name, o.name+"."+of.key)
 		confine(&x.Set, &x.Backoff, &x.Lineage, &x.Task.Gang)
 		x.Set = cmp.Or(x.Set, o.name)
+		if len(x.Volumes) > 0 {
+			x.VolumeLabels = o.origin().Labels()
+		}
 		if endless {
 			x.Task.Budget = o.budget()
 		}

@@ -102,6 +102,7 @@ func (c *Core) describe(o *object, r *Record) kindapi.Object {
 	d := kindapi.Object{Kind: c.cfg.Kind, Name: o.name, Owner: r.Owner.Name, Version: r.Version, Generation: r.Generation, Observed: r.Observed,
 		Updated: r.Updated, Deleting: r.Deleting, Error: c.errorOf(o), Spec: r.Spec, Status: r.Status, Volumes: o.volumes(),
 		UID: o.meta.UID, Created: o.meta.Created, Labels: o.meta.Labels}
+	d.Orphans = o.orphanIDs()
 	for _, t := range o.tasks.Values() {
 		d.TaskCount += len(t.Members)
 		if t.ready() {

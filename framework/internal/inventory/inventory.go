@@ -1,0 +1,131 @@
+// Package inventory compares a framework's records with the volumes that exist. A store can be old
+// or empty, so the launcher, Marathon and controllers look before they create a volume.
+package inventory
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// The labels of a reservation, besides offer.FrameworkLabel.
+const (
+	TaskLabel     = "launcher.task"
+	ownerLabel    = "meros.owner"
+	creationLabel = "meros.creation"
+	copyLabel     = "meros.copy-of"
+)
+
+// An Origin says for whom volumes were made. Each field may be empty.
+type Origin struct {
+	Owner    string
+	Creation string // tells an app or an object from earlier and later ones of its name
+	CopyOf   string // the Set from which a move was to fill them
+}
+
+// Labels returns the labels for a new reservation.
+func (o Origin) Labels() []resource.Label {
+	all := []resource.Label{{Key: copyLabel, Value: o.CopyOf}, {Key: creationLabel, Value: o.Creation}, {Key: ownerLabel, Value: o.Owner}}
+	return slices.DeleteFunc(all, func(l resource.Label) bool { return l.Value == "" })
+}
+
+// A Set is the volumes of one task on one slave.
+type Set struct {
+	Task  string
+	Count int
+	Origin
+	offer.ListedVolume // the first
+}
+
+// Adoptable reports whether orphaned volumes may be used without asking an operator. Nobody knows
+// whether a copy is whole.
+func (s *Set) Adoptable(by Origin) bool {
+	sameOrigin := s.Own && s.Creation != "" && s.Origin == by
+	return sameOrigin && s.CopyOf == "" && !s.Unconfirmed
+}
+
+// Foreign reports whether the volumes are another owner's.
+func (s *Set) Foreign(to Origin) bool { return s.Owner != "" && s.Owner != to.Owner }
+
+// Problem describes orphaned volumes. The caller adds the subject.
+func (s *Set) Problem(blocking bool) offer.Problem {
+	what := fmt.Sprintf("volume %s on %s", s.ID, s.Hostname)
+	if s.CopyOf != "" {
+		what += " (made by a move, which may not have finished)"
+	}
+	if !blocking {
+		return offer.Problem{Code: "volume-orphaned", Severity: offer.SeverityInfo,
+			Message: "does not use the orphaned " + what,
+			Advice:  "Look at its data with meros volumes save. Then adopt or delete it."}
+	}
+	return offer.Problem{Code: "volume-awaits-adoption", Severity: offer.SeverityCritical,
+		Message: "has an instance that does not start: its data may be in the orphaned " + what,
+		Advice:  "Run meros volumes adopt " + s.ID + " to use it, or meros volumes delete to destroy it."}
+}
+
+// A List is an indexed offer.VolumeList. It leaves out volumes that no launcher has made.
+type List struct {
+	Sets     []*Set
+	byTask   map[string][]*Set
+	complete map[offer.SlaveID]bool
+}
+
+// Index groups volumes by task and slave.
+func Index(from offer.VolumeList) *List {
+	l := &List{byTask: map[string][]*Set{}, complete: map[offer.SlaveID]bool{}}
+	for _, slave := range from.Complete {
+		l.complete[slave] = true
+	}
+	for _, v := range from.Volumes {
+		label := func(key string) string {
+			if i := slices.IndexFunc(v.Labels, func(l resource.Label) bool { return l.Key == key }); i >= 0 {
+				return v.Labels[i].Value
+			}
+			return ""
+		}
+		task := label(TaskLabel)
+		if offer.ValidateID("task", task) != nil {
+			continue
+		}
+		s := l.find(task, v.Slave)
+		if s == nil {
+			s = &Set{Task: task, ListedVolume: v, Origin: Origin{label(ownerLabel), label(creationLabel), label(copyLabel)}}
+			l.Sets = append(l.Sets, s)
+			l.byTask[task] = append(l.byTask[task], s)
+		}
+		s.Count++
+	}
+	return l
+}
+
+// Of returns the volumes of a task.
+func (l *List) Of(task string) []*Set { return l.byTask[task] }
+
+// Has reports whether a slave certainly has volumes of a task.
+func (l *List) Has(task string, slave offer.SlaveID) bool {
+	s := l.find(task, slave)
+	return s != nil && !s.Unconfirmed
+}
+
+// Lacks reports whether a slave that the query named certainly has no volumes of a task.
+func (l *List) Lacks(task string, slave offer.SlaveID) bool {
+	return l.complete[slave] && l.find(task, slave) == nil
+}
+
+func (l *List) find(task string, slave offer.SlaveID) *Set {
+	for _, s := range l.byTask[task] {
+		if s.Slave == slave {
+			return s
+		}
+	}
+	return nil
+}
+
+// NotResized describes volumes that keep their old size. The caller adds the subject.
+func NotResized(why string) offer.Problem {
+	return offer.Problem{Code: "volume-not-resized", Severity: offer.SeverityWarning,
+		Message: "has an instance whose volumes keep their old size: " + why,
+		Advice:  "Set the old size again, or remove the cause and restart the instance."}
+}

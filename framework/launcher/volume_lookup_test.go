@@ -1,0 +1,47 @@
+package launcher_test
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// A program that has lost its records finds its volume, although no offer shows it. Another
+// framework is not told of it.
+func TestVolumeLookup_FindsAVolumeThatIsNotOffered(t *testing.T) {
+	c := frameworktest.New(t, frameworktest.Config{Runs: func(*rand.Rand, *offer.Task) (time.Duration, offer.Exit) {
+		return 5 * time.Second, offer.Exit{}
+	}})
+	program := func(id string, attempts int) *launcher.Launcher {
+		l, err := launcher.New(launcher.Config{Core: core.Config{Roles: []string{"db"}}})
+		require.NoError(t, err)
+		task := command(id, "cpus:1;mem:64")
+		task.Volumes = []launcher.Volume{{Path: "data", Size: resource.Units(100)}}
+		task.Attempts = attempts
+		require.NoError(t, l.Submit(task))
+		return l
+	}
+	f := c.Start(framework.Config{Name: "db", Roles: []string{"db"}}, program("pg", 0))
+	other := c.Start(framework.Config{Name: "other", Roles: []string{"db"}}, program("redis", 0))
+	c.Run(time.Minute)
+	home := f.Processes()[0].Slave
+	c.LoseSlave(home, time.Minute)
+	f.Restart(program("pg", 1))
+	c.Until(5*time.Minute, func() bool { return len(f.Processes()) == 2 })
+	require.Equal(t, home, f.Processes()[1].Slave)
+
+	var listed []offer.ListedVolume
+	other.Session().ListVolumes(offer.VolumeQuery{Roles: []string{"db"}}, func(list offer.VolumeList, _ error) { listed = list.Volumes })
+	c.Run(time.Second)
+	require.Len(t, listed, 1)
+	require.Equal(t, "redis.0", listed[0].ID)
+}

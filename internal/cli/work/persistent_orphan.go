@@ -1,0 +1,110 @@
+package work
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// task returns the ID of the task that the volume was made for.
+func (v *volume) task() string { return v.ID[:max(strings.LastIndexByte(v.ID, '.'), 0)] }
+
+// maker returns the framework that has made the volume, or "" if its reservation does not say.
+func (v *volume) maker() offer.FrameworkID {
+	for _, disk := range v.disk {
+		for _, r := range disk.Reservations {
+			for _, l := range r.Labels {
+				if l.Key == offer.FrameworkLabel {
+					return offer.FrameworkID(l.Value)
+				}
+			}
+		}
+	}
+	return ""
+}
+
+// reviewOrphans corrects the state of the volumes that Marathon does not have: those of a second
+// Marathon are no orphans, and those of a controller may be.
+func (inv *volumeList) reviewOrphans(ctx context.Context, s *restSession) {
+	var frameworks []client.Framework
+	if slices.ContainsFunc(inv.volumes, func(v *volume) bool { return v.State == "orphaned" }) {
+		frameworks, _ = inv.master.Frameworks(ctx) // without them, the ID's form decides
+	}
+	byKind := map[string][]*volume{}
+	for _, v := range inv.volumes {
+		ofAnother := slices.ContainsFunc(frameworks, func(f client.Framework) bool {
+			return f.ID == v.maker() && !f.Completed && f.Name != marathonName
+		})
+		if v.State == "orphaned" && ofAnother && *s.addresses[marathonName] == "" {
+			v.State = "unknown"
+		}
+		if kind, _, _, is := kindapi.ParseTaskID(offer.TaskID(v.task())); is {
+			byKind[kind] = append(byKind[kind], v)
+		}
+	}
+	if len(byKind) == 0 {
+		return
+	}
+	s.addresses[controllerFlag] = new("")
+	kinds, _ := s.kinds(ctx) // a volume is no orphan unless its controller says so
+	for _, kind := range kinds {
+		if volumes := byKind[kind]; len(volumes) > 0 {
+			markObjectOrphans(ctx, s, kind, volumes)
+		}
+	}
+}
+
+func markObjectOrphans(ctx context.Context, s *restSession, kind string, volumes []*volume) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	api, err := s.findKind(ctx, kind)
+	if err != nil {
+		return
+	}
+	for _, v := range volumes {
+		_, name, key, _ := kindapi.ParseTaskID(offer.TaskID(v.task()))
+		o, err := getObject(ctx, api, kind, url.PathEscape(name))
+		unrecorded := slices.Contains(o.Orphans, v.task()) || !slices.Contains(o.Volumes, key)
+		if err == nil && unrecorded || errors.Is(err, client.ErrNotFound) {
+			v.State, v.controller = "orphaned", api
+		}
+	}
+}
+
+func newVolumeAdopt() *cobra.Command {
+	const long = `Give an orphaned volume, with the other volumes of its instance, back to the app or object of its name.
+A waiting instance starts on them. If all instances of an app have volumes, one restarts on the adopted
+ones, and its own are kept as spares. Nothing is destroyed.`
+	return volumeCommand("adopt VOLUME", "Give an orphaned volume back to its app or object", long, true, func(inv *volumeList, v *volume, _ string, _ []string) (err error) {
+		ctx, owner := inv.cmd.Context(), access.AppOfVolume(v.ID)
+		switch {
+		case v.set != nil:
+			return fmt.Errorf("%v is no orphan (allowed: the ID of a volume that meros volumes lists as orphaned)", v)
+		case v.controller != nil:
+			kind, name, _, _ := kindapi.ParseTaskID(offer.TaskID(v.task()))
+			owner = kind + "/" + name
+			err = v.controller.do(ctx, http.MethodPost, "/v1/objects/"+url.PathEscape(name)+"/adopt/"+url.PathEscape(v.task()), nil, nil)
+		case owner != "" && inv.marathon != nil:
+			_, err = inv.marathon.ChangeVolumes(ctx, owner, marathonapi.VolumeRequest{Action: "adopt", ID: v.task()})
+		default:
+			return fmt.Errorf("%v is no orphan of Marathon or of a controller that runs", v)
+		}
+		if err == nil {
+			cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "%s has adopted %v", owner, v)
+		}
+		return err
+	})
+}

@@ -1,0 +1,68 @@
+package mastercore
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// maxSettling bounds how long a dead slave delays new volumes after an election.
+const maxSettling = time.Minute
+
+// listVolumes answers with the volumes of a range of slaves.
+func (c *Core) listVolumes(f *framework, m *message.ListVolumes) {
+	page := &message.VolumePage{Serial: m.Serial, From: m.From}
+	page.Settling = c.counts.recovering > 0 && c.tick < moment(maxSettling)
+	roles := slices.Sorted(slices.Values(m.Roles))
+	size := 0
+	for n := max(m.From, 1); n <= c.maxSlave; n++ {
+		if size > pageSlaveBytes || n-m.From > pageSlaveNumbers {
+			page.Next = n
+			break
+		}
+		s := c.slaves.get(n)
+		if s == nil || s.state == slaveAbsent || s.state == slaveGone {
+			continue
+		}
+		if found := c.volumesOn(s, f, roles); len(found) > 0 {
+			page.Volumes = append(page.Volumes, found...)
+			size += message.SizeOfSlave(&s.info)
+		}
+	}
+	for _, id := range m.Slaves {
+		n, s, known := c.slaveOf(id)
+		onPage := n >= m.From && (page.Next == 0 || n < page.Next)
+		if known && onPage && (s.state == slaveGone || s.totalConfirmed()) {
+			page.Complete = append(page.Complete, id)
+		}
+	}
+	c.sendToFramework(f, page)
+}
+
+func (c *Core) volumesOn(s *slave, asking *framework, sortedRoles []string) (found []offer.ListedVolume) {
+	for _, r := range s.info.Resources.Volumes() {
+		if _, wanted := slices.BinarySearch(sortedRoles, r.Role()); !wanted || len(r.Reservations) == 0 {
+			continue
+		}
+		labels := r.Reservations[len(r.Reservations)-1].Labels
+		var maker offer.FrameworkID
+		if i := slices.IndexFunc(labels, func(l resource.Label) bool { return l.Key == offer.FrameworkLabel }); i >= 0 {
+			maker = offer.FrameworkID(labels[i].Value)
+		}
+		own := maker == asking.info.ID
+		if _, _, live := c.frameworkOf(maker); own || !live {
+			found = append(found, offer.ListedVolume{ID: r.Volume.ID, Role: r.Role(), Slave: s.info.ID, Hostname: s.info.Hostname,
+				Labels: labels, Own: own, Unconfirmed: !s.totalConfirmed()})
+		}
+	}
+	return found
+}
+
+// totalConfirmed reports whether the slave agrees with info.Resources. The master applies an
+// operation before the slave, which may refuse it.
+func (s *slave) totalConfirmed() bool {
+	return s.acceptsMessages() && !slices.ContainsFunc(s.operations, func(op operation) bool { return !op.state.Terminal() })
+}

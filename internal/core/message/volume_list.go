@@ -1,0 +1,21 @@
+package message
+
+import "github.com/meros-project/meros/offer"
+
+// ListVolumes asks for a page of volumes. A framework may send it only if Subscribed.Volumes is set.
+type ListVolumes struct {
+	Serial uint64 // the answer repeats it
+	From   uint32 // zero, or the Next of the page before
+	offer.VolumeQuery
+}
+
+// VolumePage answers ListVolumes.
+type VolumePage struct {
+	Serial     uint64
+	From, Next uint32 // Next is zero on the last page
+	offer.VolumeList
+	Refused string // why there is no list
+}
+
+func (*ListVolumes) Kind() Kind { return KindListVolumes }
+func (*VolumePage) Kind() Kind  { return KindVolumePage }
