@@ -55,6 +55,12 @@ func (c *Core) awaitUnknownLeases(a *app) bool {
 	return a.leaseTimer != nil
 }
 
+// anyAppAwaitsLeases reports whether awaitUnknownLeases holds an app back. The restore must not be stored
+// as over until then, or the next leader would not wait.
+func (c *Core) anyAppAwaitsLeases() bool {
+	return slices.ContainsFunc(c.apps.Values(), func(a *app) bool { return a.leaseTimer != nil })
+}
+
 func longestGrace(def *spec.App) (longest time.Duration) {
 	for _, t := range def.FinishedTasks() {
 		longest = max(longest, t.Kill.Duration())

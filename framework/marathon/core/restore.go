@@ -114,7 +114,7 @@ func (c *Core) reviewSurvivors() {
 		}
 	}
 	c.scheduleReview()
-	if r.survivors.Len() == 0 && c.now.Sub(r.since) >= adoptionTime {
+	if r.survivors.Len() == 0 && c.now.Sub(r.since) >= adoptionTime && !c.anyAppAwaitsLeases() {
 		c.restore = nil
 		c.storeLeaderEpoch(r.epoch)
 		return
