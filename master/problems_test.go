@@ -175,3 +175,18 @@ func TestProblems_TenantsSeeTheirOwn(t *testing.T) {
 		require.ElementsMatch(t, []string{"no-slaves meros", "slave-silent s-1", "framework-disconnected f-1"}, seenBy("alice"))
 	})
 }
+
+func TestProblems_TenantsDoNotSeeWhoseVolumeIsFull(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := newSecured(t, servicePolicy(), master.Config{})
+		slave, _ := s.slave()
+		slave.send(&message.Pong{Problems: []offer.Problem{{Code: "volume-nearly-full",
+			Message: "has a nearly full volume: v of /bob/db holds 90 % of its 100 MiB"}}})
+		time.Sleep(time.Second)
+		_, body := s.ask("alice", "GET /problems", "")
+		require.Contains(t, body, "has a nearly full volume")
+		require.NotContains(t, body, "/bob/db")
+		_, body = s.ask("operator", "GET /problems", "")
+		require.Contains(t, body, "/bob/db")
+	})
+}
