@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -51,4 +52,34 @@ func TestVolumeGate(t *testing.T) {
 			s.stop()
 		})
 	}
+}
+
+// Without ACLs a linked volume stays usable, and the slave says that it is open meanwhile.
+func TestVolumeGate_WithoutACLs(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	network := memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	cfg := Config{WorkDir: workDir(t), Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process"},
+		Resources: resource.Must("cpus:1;mem:64;disk(db):64")}
+	s := startSlave(t, cfg)
+	<-s.Ready()
+	take(t, "a registration", m.register)
+	role := filepath.Join(cfg.WorkDir, "volumes/roles/db")
+	require.NoError(t, makeDirs(role))
+	require.NoError(t, syscall.Mount("ramfs", role, "ramfs", 0, "mode=0700"))
+	t.Cleanup(func() { _ = syscall.Unmount(role, syscall.MNT_DETACH) })
+
+	m.send(onVolume("t", "echo 1 >data/rows || exit 1; until [ -e data/end ]; do sleep 0.1; done", volumeAt(t, m)("data", false)))
+	m.state("t", offer.Running)
+	m.awaitProblem("volumes-exposed")
+	require.NoError(t, os.WriteFile(role+"/v-1/end", nil, 0o644))
+	m.state("t", offer.Finished)
+	testenv.Eventually(t, "the problem clears", func() bool {
+		return !slices.ContainsFunc(m.pong.Load().Problems, func(p offer.Problem) bool { return p.Code == "volumes-exposed" })
+	})
+	st, err := os.Stat(role)
+	require.NoError(t, err)
+	require.Equal(t, os.FileMode(0o700), st.Mode().Perm())
+	s.stop()
 }
