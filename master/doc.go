@@ -28,6 +28,7 @@
 //     events and operator calls may wait; a panic stops the master and quarantines the peer that
 //     caused it.
 //   - effects.go: in which order the core's effects are performed; how the master resigns.
+//   - state_machine.go: which of the core's methods the master calls.
 //   - handover.go: how long a stopping leader waits for its pending writes.
 //   - reach.go: which masters and slaves count as reached; when masters ask each other for that.
 //   - reach_judge.go: when the leader hands over to a better connected follower, and how often.
