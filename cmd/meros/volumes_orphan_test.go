@@ -22,7 +22,7 @@ func TestVolumes_OrphansAreAdoptedOrDeleted(t *testing.T) {
 	master := []string{"--master", addresses[0]}
 	dev := startNode(t, dir, "dev", "dev", "--listen", addresses[0], "--slave-listen", addresses[1],
 		"--resources", "cpus:1;mem:256;disk:256;ports:[31000-31009]", "--work-dir", dir+"/work", "--marathon", "none", "--chronos", "none")
-	serve := append([]string{"marathon", "--listen", addresses[2]}, master...)
+	serve := append([]string{"marathon", "--http", addresses[2]}, master...)
 	await := func(pattern string, args ...string) (match string) {
 		t.Helper()
 		testenv.Eventually(t, args[0]+" succeeds with "+pattern, func() bool {
@@ -72,6 +72,9 @@ func TestVolumes_OrphansAreAdoptedOrDeleted(t *testing.T) {
 	await(`/dropped .* in-use`, "volumes")
 	awaitStarts("dropped", "x")
 	await(".", "status", "--check")
+	await(".", "apps", "delete", "/kept")
+	await(".", "apps", "delete", "/dropped")
+	await(`Tasks: +none`, "status")
 	dev.signal(syscall.SIGTERM)
 	require.Zero(t, dev.exit())
 }
