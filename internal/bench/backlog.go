@@ -50,6 +50,7 @@ func backlogBenchmark() benchmark {
 
 // A queueNode is a node with a durable launcher and its state in a directory.
 type queueNode struct {
+	node    *meros.Node
 	jobs    *queue.Launcher
 	ctx     context.Context // ends if the node fails
 	stop    func()
@@ -84,7 +85,7 @@ func startQueueNode(ctx context.Context, r *report, dir, address string, withSla
 	ctx, cancel := context.WithCancelCause(ctx)
 	var running sync.WaitGroup
 	running.Go(func() { cancel(node.Run(ctx)) })
-	return &queueNode{jobs: jobs, address: address, ctx: ctx, stop: func() {
+	return &queueNode{node: node, jobs: jobs, address: address, ctx: ctx, stop: func() {
 		cancel(nil)
 		running.Wait()
 	}}, nil

@@ -28,3 +28,11 @@ func TestFullStoreBenchmark(t *testing.T) {
 	require.Positive(t, got["memory_ratio"])
 	require.Positive(t, got["failover_s"])
 }
+
+func TestPayloadBenchmark(t *testing.T) {
+	testenv.Integration(t)
+	got := figures(t, "jobs/payloads", "-time", "300ms", "-burst", "5", "-sleepers", "2")
+	for _, key := range []string{"unread_per_s", "burst_s", "large_alloc_mb", "default_per_s", "warm_per_s", "shared_waiting_per_s"} {
+		require.Positive(t, got[key], key)
+	}
+}
