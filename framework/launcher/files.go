@@ -108,8 +108,8 @@ func (a *api) mayReadOutput(r *http.Request, j *job.Job) bool {
 // inspectWithFiles is inspect, but keeps the references to a job's files from those who only see the job.
 func (a *api) inspectWithFiles(r *http.Request) (any, error) {
 	answer, err := a.inspect(r)
-	if j, ok := answer.(job.Job); ok && j.Outputs+j.Logs != "" && !a.mayReadOutput(r, &j) {
-		j.Outputs, j.Logs = "", ""
+	if j, ok := answer.(job.Job); ok && (j.Outputs+j.Logs != "" || j.Inputs != nil) && !a.mayReadOutput(r, &j) {
+		j.Outputs, j.Logs, j.Inputs = "", "", nil
 		return j, err
 	}
 	return answer, err

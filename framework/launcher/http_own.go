@@ -50,6 +50,7 @@ func (a *api) own(r *http.Request) (any, error) {
 			return nil, err
 		}
 		d.Jobs[0].Outputs, d.Jobs[0].Logs = "", "" // it may have ended meanwhile
+		d.Jobs[0].Inputs = nil
 		return d.Jobs[0], nil
 	case job.OwnSignal:
 		err = a.l.SignalProcess(ctx, id, body.Signal)

@@ -121,6 +121,8 @@ type Job struct {
 	// are only for callers who may read its output. Those of an array are its members'.
 	Outputs offer.FileRef `json:"outputs,omitempty"`
 	Logs    offer.FileRef `json:"logs,omitempty"`
+	// Inputs are the files that it takes, as submitted. Over HTTP they are for the same callers.
+	Inputs []offer.Input `json:"inputs,omitempty"`
 	// Stack is that of a panic with which the job failed.
 	Stack string `json:"stack,omitempty"`
 	// Deadline is when the job fails unless it has ended.

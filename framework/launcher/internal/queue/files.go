@@ -50,14 +50,33 @@ func (j *record) readsOutputsOf(id string) bool {
 	return err == nil && slices.Contains(s.inputJobs(), id)
 }
 
+// checkSameInputs refuses the i-th item of a request, which repeats the job j, if an ID among its
+// inputs stands for a newer job than it did for j. The result of j would pass for that of the new data.
+func (q *Queue) checkSameInputs(j *record, r *Request, i int) error {
+	for _, id := range r.items[i].inputJobs() {
+		if q.dependency(j, id) != nil {
+			continue
+		}
+		if q.jobs[id] != nil || slices.ContainsFunc(r.items, func(it item) bool { return it.ID() == id }) {
+			return fmt.Errorf("launcher: id %q: %w: it took the outputs of an earlier job %q; forget it, or choose a new ID", j.id, ErrIDReused, id)
+		}
+	}
+	return nil
+}
+
 func (j *record) storedFiles() offer.StoredFiles {
-	if !j.settled() || j.template == nil || j.template.function {
+	if j.run == nil || !j.settled() || j.template == nil || j.template.function {
 		return offer.StoredFiles{}
 	}
 	return offer.StoredFilesOf(j.run.decisive().Data)
 }
 
 func (j *record) describeFiles(v *job.Job) {
+	if j.extras().Files && j.template != nil {
+		if s, err := j.template.shared(); err == nil && s.member(0).Task.Files != nil {
+			v.Inputs = slices.Clone(s.member(0).Task.Files.Inputs)
+		}
+	}
 	if stored := j.storedFiles(); stored != (offer.StoredFiles{}) {
 		v.Outputs, v.Logs, v.Result = stored.Outputs, stored.Logs, nil
 	}

@@ -212,6 +212,10 @@ func (q *Queue) admit(r *Request) error {
 			return q.cfg.ErrFull
 		case !j.sameContent(it):
 			return reused(j.id)
+		default:
+			if err := q.checkSameInputs(j, r, i); err != nil {
+				return err
+			}
 		}
 	}
 	if limit := q.cfg.Core.MaxTasks; tasks > 0 && q.open+tasks > limit {

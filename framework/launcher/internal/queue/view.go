@@ -259,8 +259,8 @@ func (q *Queue) answerInspect(j *record, r *Request) {
 	}
 	if j.run != nil {
 		j.describeRun(&v)
-		j.describeFiles(&v)
 	}
+	j.describeFiles(&v)
 	if j.settled() && (r.Admin == nil || !r.Admin.Peek) {
 		q.markRead(j)
 	}
