@@ -31,6 +31,7 @@ func TestFiles_EveryRouteAgainstEveryCaller(t *testing.T) {
 			{"GET /filestore", "", viewers}, {"GET /filestore/ready", "", viewers},
 			{"GET /filestore/none", "", viewers}, {"POST /filestore/verify/none", "", viewers},
 			{putFile, "x", writers}, {"POST /filestore/find", "[]", writers}, {"POST /filestore/renew", "[]", writers},
+			{"PUT /filestore/batch", "x", writers}, {"POST /filestore/batch", "[]", viewers}, {"POST /filestore/room", "[]", writers},
 			{"POST /filestore/collect", "", writers}, {"POST /filestore/resume", "", ops},
 		} {
 			for _, who := range append(slices.Sorted(maps.Keys(certified)), "anonymous", "viewer-token", "alice-token") {

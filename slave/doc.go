@@ -101,6 +101,7 @@
 //   - file_inputs.go: how files of the file store get into a sandbox.
 //   - file_cache.go: which of them the slave keeps for later tasks.
 //   - file_outputs.go: what a task leaves in the file store, and when its end is reported.
+//   - file_patterns.go: which files the outputs of a task stand for.
 //   - file_socket.go: how functions use the file store.
 //   - secrets.go: how long a task waits for its secrets, which never reach the journal.
 //   - bridge.go: the bridge's rules are restored after a firewall reload.

@@ -65,25 +65,21 @@ func (c *inputCache) empty() {
 	c.shrink(0, 0)
 }
 
-// openStored returns a file of the store. Tasks that want the same one share a download, unless the
-// cache has no room for it.
-func (s *Slave) openStored(ctx context.Context, text offer.FileRef) (io.ReadCloser, error) {
-	ref, err := files.Parse(text)
-	if err != nil {
-		return nil, err
-	}
-	c, client := &s.fileStore.cache, s.fileClient("")
+// openCached is a files.Cache. Tasks that want the same content share a download, unless the cache has
+// no room for it.
+func (s *Slave) openCached(ctx context.Context, key offer.FileRef, size int64, open func() (io.ReadCloser, error)) (io.ReadCloser, error) {
+	c := &s.fileStore.cache
 	for {
 		space := s.collector.space(s.workDir.dir)
 		limit := int64(space.share(cacheShare))
 		c.mu.Lock()
-		e := c.entries[text]
+		e := c.entries[key]
 		switch {
 		case e != nil && !e.used.IsZero():
 			e.used = time.Now()
-			f, err := os.Open(c.path(text))
+			f, err := os.Open(c.path(key))
 			if err != nil {
-				c.remove(text)
+				c.remove(key)
 			}
 			if c.mu.Unlock(); err == nil {
 				return f, nil
@@ -97,20 +93,20 @@ func (s *Slave) openStored(ctx context.Context, text offer.FileRef) (io.ReadClos
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
-		case ref.Size > limit || space.usable() < 2*uint64(ref.Size)+2*s.cfg.minFree(space):
+		case size > limit || space.usable() < 2*uint64(size)+2*s.cfg.minFree(space):
 			c.mu.Unlock()
-			return client.Open(ctx, text)
+			return open()
 		}
-		if c.bytes+ref.Size > limit || len(c.entries) >= maxCached {
-			c.shrink(max(limit/10*9-ref.Size, 0), maxCached/10*9)
+		if c.bytes+size > limit || len(c.entries) >= maxCached {
+			c.shrink(max(limit/10*9-size, 0), maxCached/10*9)
 		}
-		e = &cachedInput{size: ref.Size, done: make(chan struct{})}
-		c.entries[text], c.bytes = e, c.bytes+ref.Size
+		e = &cachedInput{size: size, done: make(chan struct{})}
+		c.entries[key], c.bytes = e, c.bytes+size
 		c.mu.Unlock()
-		f, err := c.download(ctx, client, text)
+		f, err := c.download(key, open)
 		c.mu.Lock()
 		if e.used = time.Now(); err != nil {
-			c.remove(text)
+			c.remove(key)
 		}
 		c.mu.Unlock()
 		close(e.done)
@@ -121,8 +117,8 @@ func (s *Slave) openStored(ctx context.Context, text offer.FileRef) (io.ReadClos
 	}
 }
 
-func (c *inputCache) download(ctx context.Context, client *files.Client, ref offer.FileRef) (*os.File, error) {
-	from, err := client.Open(ctx, ref)
+func (c *inputCache) download(ref offer.FileRef, open func() (io.ReadCloser, error)) (*os.File, error) {
+	from, err := open()
 	if err != nil {
 		return nil, err
 	}

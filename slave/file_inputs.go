@@ -1,6 +1,8 @@
 package slave
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/internal/proto/transport"
@@ -92,7 +95,7 @@ func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *
 			return fmt.Errorf("input %q: %w", dir, err)
 		}
 	}
-	entries = slices.DeleteFunc(entries, func(e files.Entry) bool { return e.Ref == "" })
+	regular := slices.DeleteFunc(slices.Clone(entries), func(e files.Entry) bool { return e.Ref == "" })
 	// The sizes in a tree are the submitter's word. Only a file that has opened has the size of its
 	// reference, so old sandboxes are deleted no earlier.
 	var copying atomic.Int64
@@ -100,25 +103,33 @@ func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *
 		p.s.makeRoom(ctx, spaceNeed{bytes: uint64(copying.Add(size)) + p.s.cfg.minFree(p.s.collector.space(p.s.workDir.dir))})
 		return func() { copying.Add(-size) }
 	}
-	return files.Each(ctx, entries, func(ctx context.Context, e files.Entry) error {
-		from, err := p.s.openStored(ctx, e.Ref)
-		if err != nil {
-			return fmt.Errorf("input %q: %w", e.Path, err)
-		}
-		defer from.Close()
+	// Inputs without a time of their own get a whole second, by which keepsTime knows them.
+	began := time.Now().Truncate(time.Second).UnixNano()
+	setTime := func(e files.Entry) error {
+		return root.Chtimes(e.Path, time.Time{}, time.Unix(0, cmp.Or(e.Modified, began)))
+	}
+	err = p.s.fileClient("").Download(ctx, p.s.openCached, regular, func(ctx context.Context, e files.Entry, from io.Reader) error {
 		defer reserve(e.Size())()
 		f, err := root.OpenFile(e.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("input %q: two inputs have this name (allowed: one)", e.Path)
+			return errors.New("two inputs have this name (allowed: one)")
+		} else if err != nil {
+			return err
 		}
-		if err == nil {
-			err = errors.Join(copyInput(ctx, f, from), own(f, e.Mode))
+		return errors.Join(copyInput(ctx, f, from), setTime(e), own(f, e.Mode))
+	})
+	if err != nil {
+		return fmt.Errorf("input %w", err)
+	}
+	for _, e := range entries { // last, because a new file changes the time of its directory
+		if e.Ref != "" {
+			continue
 		}
-		if err != nil {
+		if err := setTime(e); err != nil {
 			return fmt.Errorf("input %q: %w", e.Path, err)
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // inputDirectories returns the modes of the directories that entries name or imply.
@@ -141,7 +152,7 @@ func inputDirectories(entries []files.Entry) (map[string]fs.FileMode, error) {
 }
 
 func (p inputProvider) readTree(ctx context.Context, ref offer.FileRef) (files.Tree, error) {
-	from, err := p.s.openStored(ctx, ref)
+	from, err := p.s.fileClient("").OpenCached(ctx, p.s.openCached, ref)
 	if err != nil {
 		return files.Tree{}, err
 	}
@@ -154,6 +165,10 @@ func (p inputProvider) readTree(ctx context.Context, ref offer.FileRef) (files.T
 }
 
 func copyInput(ctx context.Context, to io.Writer, from io.Reader) (err error) {
+	if small, inMemory := from.(*bytes.Reader); inMemory {
+		_, err = small.WriteTo(to)
+		return err
+	}
 	defer context.AfterFunc(ctx, func() {
 		if f, cached := from.(*os.File); cached {
 			_ = f.Close()

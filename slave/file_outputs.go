@@ -3,13 +3,11 @@ package slave
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,6 +15,7 @@ import (
 	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/files"
+	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -127,7 +126,8 @@ func (s *Slave) storeSuccess(t *taskFiles, stored *offer.StoredFiles) (err error
 		}
 	}
 	if len(t.Outputs) > 0 {
-		if stored.Outputs, err = s.upload(t.killed, t, t.selectOutputs); err != nil {
+		choose := func(selection *files.Selection, root *os.Root) error { return s.selectOutputs(t, selection, root) }
+		if stored.Outputs, err = s.upload(t.killed, t, choose); err != nil {
 			return fmt.Errorf("store the outputs: %w", err)
 		}
 	}
@@ -153,48 +153,14 @@ func (s *Slave) upload(ctx context.Context, t *taskFiles, choose func(*files.Sel
 		}
 		return nil
 	}}
+	selection.Aliases = []string{t.sandbox, isolation.SandboxPath}
+	if real, err := filepath.EvalSymlinks(t.sandbox); err == nil {
+		selection.Aliases = append(selection.Aliases, real)
+	}
 	if err := choose(selection, root); err != nil {
 		return "", err
 	}
 	return s.fileClient(t.Tenant).Upload(ctx, selection, nil)
-}
-
-func (t *taskFiles) selectOutputs(s *files.Selection, root *os.Root) error {
-	for _, pattern := range t.Outputs {
-		names := []string{pattern}
-		if _, err := root.Lstat(pattern); err != nil {
-			names, _ = fs.Glob(directoriesOf{root, new(int)}, pattern) // the pattern is valid
-		}
-		found := false
-		for _, name := range names {
-			if reservedName.MatchString(name) {
-				continue
-			}
-			found = true
-			if err := s.Add(root, name, name); err != nil {
-				return err
-			}
-		}
-		if !found {
-			return fmt.Errorf("the output %q is missing", pattern)
-		}
-	}
-	return nil
-}
-
-// directoriesOf lets a pattern search a sandbox without opening a named pipe, or circling through links.
-type directoriesOf struct {
-	root   *os.Root
-	opened *int
-}
-
-func (d directoriesOf) Stat(name string) (fs.FileInfo, error) { return d.root.Stat(name) }
-
-func (d directoriesOf) Open(name string) (fs.File, error) {
-	if *d.opened++; *d.opened > files.MaxEntries {
-		return nil, errors.New("too many directories")
-	}
-	return d.root.Open(strings.TrimPrefix(name+"/.", "./"))
 }
 
 // selectLogs selects the output files, with their rotated parts.

@@ -3,6 +3,7 @@ package slave
 import (
 	"os"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -22,8 +23,44 @@ func TestOutputs_PatternsSkipTheSlavesFiles(t *testing.T) {
 		require.NoError(t, root.WriteFile(name, nil, 0o600))
 	}
 	var selection files.Selection
-	require.NoError(t, (&taskFiles{Files: &offer.Files{Outputs: []string{"*"}}}).selectOutputs(&selection, root))
+	require.NoError(t, new(Slave).selectOutputs(&taskFiles{Files: &offer.Files{Outputs: []string{"*"}}}, &selection, root))
 	for name, want := range wanted {
 		require.Equal(t, want, selection.Has(name), name)
+	}
+}
+
+func TestOutputs_PatternsSkipUnchangedInputs(t *testing.T) {
+	r := newInputRig(t)
+	then := time.Date(2020, 1, 2, 3, 4, 5, 6000, time.UTC)
+	ref := r.store(files.KindFile, "old")
+	entries := []files.Entry{{Path: "d", Mode: 0o755, Modified: then.UnixNano()}, {Path: "timeless", Mode: 0o644, Ref: ref}}
+	for _, name := range []string{"kept", "named", "rewritten", "backdated", "d/kept", "e/kept"} {
+		entries = append(entries, files.Entry{Path: name, Mode: 0o644, Ref: ref, Modified: then.UnixNano()})
+	}
+	sandbox, err := r.provide(r.tree(entries...))
+	require.NoError(t, err)
+	root, err := os.OpenRoot(sandbox)
+	require.NoError(t, err)
+	defer root.Close()
+	for _, name := range []string{"d", "d/kept"} {
+		info, err := root.Stat(name)
+		require.NoError(t, err)
+		require.Equal(t, then, info.ModTime().UTC(), name)
+	}
+	task := r.s.fileStore.of(sandbox)
+	task.Outputs = []string{"*", "named"}
+	var selection files.Selection
+	require.ErrorContains(t, r.s.selectOutputs(task, &selection, root), "only inputs that are unchanged")
+
+	for name, text := range map[string]string{"rewritten": "old", "backdated": "new", "d/new": ""} {
+		require.NoError(t, root.WriteFile(name, []byte(text), 0o644))
+	}
+	require.NoError(t, root.Chtimes("backdated", then, then))
+	require.NoError(t, r.s.selectOutputs(task, &selection, root))
+	for _, name := range []string{"named", "rewritten", "backdated", "d/new"} {
+		require.True(t, selection.Has(name), name)
+	}
+	for _, name := range []string{"kept", "timeless", "d/kept", "e"} {
+		require.False(t, selection.Has(name), name)
 	}
 }

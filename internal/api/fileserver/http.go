@@ -139,6 +139,9 @@ func (s *Server) routes() *http.ServeMux {
 	route("GET", "/{ref}", anyone, s.get)
 	route("POST", "/verify/{ref}", anyone, s.dropDamaged)
 	route("PUT", "/sha256/{digest}", writers, s.put)
+	route("POST", "/batch", anyone, s.getBatch)
+	route("PUT", "/batch", writers, s.putBatch)
+	route("POST", "/room", writers, s.room)
 	route("POST", "/find", writers, s.find)
 	route("POST", "/renew", writers, s.renew)
 	route("POST", "/collect", writers, s.collectNow)
@@ -245,6 +248,43 @@ func (s *Server) find(_ http.ResponseWriter, r *http.Request, c caller) (any, er
 	return refs, s.checkRoom(c, bytes, free)
 }
 
+// room refuses files by their sizes, before the client spends minutes on their digests. A size counts
+// once, and not at all if the caller has a file of it, since those may have the same content.
+func (s *Server) room(_ http.ResponseWriter, r *http.Request, c caller) (any, error) {
+	sizes, err := decode[int64](r)
+	if err != nil {
+		return nil, err
+	}
+	unknown := map[int64]bool{}
+	for _, size := range sizes {
+		if size < 0 || size > files.MaxFile {
+			return nil, files.Errorf(http.StatusBadRequest, "size %d (allowed: 0 to %d)", size, int64(files.MaxFile))
+		}
+		unknown[size] = true
+	}
+	free := s.free()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var bytes int64
+	for size := range unknown {
+		bytes += size
+	}
+	// The index is long, so it is searched only for files that would not fit if all were new.
+	if bytes <= min(s.cfg.Limit-s.used[""], c.limit-s.used[c.space], free-s.inFlight) {
+		return struct{}{}, nil
+	}
+	for key, e := range s.index {
+		if unknown[e.size] && strings.HasPrefix(key, c.space) {
+			delete(unknown, e.size)
+			bytes -= e.size
+		}
+	}
+	if bytes == 0 {
+		return struct{}{}, nil
+	}
+	return struct{}{}, s.checkRoom(c, bytes, free)
+}
+
 // A pacedBody gives each read its own deadline, and remembers the client's failure.
 type pacedBody struct {
 	io.Reader
@@ -298,30 +338,41 @@ func (s *Server) store(ctx context.Context, c caller, ref files.Ref, body *paced
 			return err
 		}
 	}
+	return s.account(c, []files.Ref{ref}, body, func() error { return s.cfg.Store.Put(ctx, s.storeKey(ref.Key()), ref.Size, body) })
+}
+
+// account lets write store the files of a body if they fit, and records the outcome.
+func (s *Server) account(c caller, refs []files.Ref, body *pacedBody, write func() error) error {
+	var size int64
+	for _, ref := range refs {
+		size += ref.Size
+	}
 	free := s.free()
 	s.mu.Lock()
-	err := s.checkRoom(c, ref.Size, free)
+	err := s.checkRoom(c, size, free)
 	if err == nil {
-		s.charge(ref.Key(), ref.Size)
-		s.inFlight += ref.Size
+		s.charge(c.space, size)
+		s.inFlight += size
 	}
 	s.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	err = s.cfg.Store.Put(ctx, s.storeKey(ref.Key()), ref.Size, body)
+	err = write()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.charge(ref.Key(), -ref.Size)
-	s.inFlight -= ref.Size
+	s.charge(c.space, -size)
+	s.inFlight -= size
 	switch {
 	case err == nil:
-		s.touch(ref.Key(), ref.Size)
+		for _, ref := range refs {
+			s.touch(ref.Key(), ref.Size)
+		}
 		s.unwritable = nil
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		s.diskFullAt = time.Now()
-		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: its disk has no room for %d more bytes", ref.Size)
-	case body.err == nil && ctx.Err() == nil:
+		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: its disk has no room for %d more bytes", size)
+	case body.err == nil && body.ctx.Err() == nil:
 		s.unwritable, s.failedAt = err, time.Now()
 	}
 	return err

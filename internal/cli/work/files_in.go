@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -97,9 +98,38 @@ func (t *transfer) wait(err error) {
 	}
 }
 
+// exclusions parses --in-exclude.
+func (f *runFlags) exclusions() (all []files.Pattern, err error) {
+	for _, text := range f.excluded {
+		p, err := files.ParsePattern(filepath.ToSlash(text))
+		if err != nil {
+			return nil, cmdutil.BadFlag("in-exclude", text, err.Error())
+		}
+		if !strings.Contains(strings.TrimRight(filepath.ToSlash(text), "/"), "/") {
+			p = slices.Insert(p, 0, "**")
+		}
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+// absoluteNames returns the absolute paths of a directory, as it was given and without links.
+func absoluteNames(dir string) []string {
+	absolute, err := filepath.Abs(dir)
+	if err != nil {
+		return nil
+	}
+	real, _ := filepath.EvalSymlinks(absolute)
+	return []string{absolute, cmp.Or(real, absolute)}
+}
+
 // uploadInputs stores local files and directories as one tree, each under its last name.
-func uploadInputs(cmd *cobra.Command, c *client.Client, paths []string) (offer.FileRef, error) {
-	var selection files.Selection
+func (f *runFlags) uploadInputs(cmd *cobra.Command, c *client.Client, paths []string) (offer.FileRef, error) {
+	excluded, err := f.exclusions()
+	if err != nil {
+		return "", err
+	}
+	selection := files.Selection{Exclude: excluded}
 	seen := map[string]bool{}
 	for _, given := range paths {
 		real, err := filepath.EvalSymlinks(given)
@@ -111,8 +141,10 @@ func uploadInputs(cmd *cobra.Command, c *client.Client, paths []string) (offer.F
 			return "", cmdutil.BadFlag("in", given, "must be a file or a directory on this machine, or for meros submit batch:JOB")
 		}
 		dir, name, as := filepath.Dir(real), filepath.Base(real), filepath.Base(given)
+		advice := ""
 		if info.IsDir() {
 			dir, name = real, "."
+			advice = "; --in-exclude leaves paths out"
 		}
 		if absolute, _ := filepath.Abs(given); seen[absolute] {
 			continue
@@ -122,15 +154,16 @@ func uploadInputs(cmd *cobra.Command, c *client.Client, paths []string) (offer.F
 		root, err := os.OpenRoot(dir)
 		if err == nil {
 			defer root.Close()
+			selection.Aliases = absoluteNames(given)
 			err = selection.Add(root, name, as)
 		}
 		if err != nil {
-			return "", cmdutil.Usagef("--in %q: %v", given, err)
+			return "", cmdutil.Usagef("--in %q: %v%s", given, err, advice)
 		}
 	}
 	for _, name := range []string{"stdout", "stderr"} {
 		if selection.Has(name) {
-			return "", cmdutil.BadFlag("in", name, "is the name of the task's own output; rename it")
+			return "", cmdutil.BadFlag("in", name, "is the name of the task's own output; rename it, or use --in-exclude")
 		}
 	}
 	t := newTransfer(cmd, c)
@@ -147,7 +180,7 @@ func (f *runFlags) attachInputs(cmd *cobra.Command, c *client.Client, task *offe
 	if len(f.inputs) == 0 {
 		return func() {}, nil
 	}
-	ref, err := uploadInputs(cmd, c, f.inputs)
+	ref, err := f.uploadInputs(cmd, c, f.inputs)
 	if err != nil {
 		return nil, err
 	}
@@ -178,6 +211,19 @@ func (f *submitFileFlags) add(cmd *cobra.Command) {
 		"that job and get its outputs; repeatable; none by default"
 }
 
+// checkDeepOutputs refuses ** under a leader of release 4, which may choose a slave that reads it as *.
+func checkDeepOutputs(cmd *cobra.Command, c *client.Client, wanted *offer.Files) error {
+	if (&offer.Task{Files: wanted}).Needs().Abilities&offer.AbilityDeepOutputs == 0 {
+		return nil
+	}
+	store := newTransfer(cmd, c)
+	err := store.CheckRoom(cmd.Context(), nil) // it came with the same release
+	if files.StatusOf(err) == http.StatusNotImplemented && store.Ready(cmd.Context()) == nil {
+		return cmdutil.Usagef("--out: ** needs masters newer than release 4; upgrade them, or name a directory")
+	}
+	return err
+}
+
 // attachFiles uploads the inputs of a submission, and adds its files to it and to its spec.
 func (f *submitFlags) attachFiles(cmd *cobra.Command, c *client.Client, jobs *jobclient.Client, s *jobapi.Submission, spec *offer.Task) error {
 	wanted := offer.Files{Logs: f.files.logs}
@@ -192,6 +238,9 @@ func (f *submitFlags) attachFiles(cmd *cobra.Command, c *client.Client, jobs *jo
 	wanted.Outputs = slices.Compact(slices.Sorted(slices.Values(wanted.Outputs)))
 	if wanted.Logs && len(s.Groups) > 0 {
 		return cmdutil.BadFlag("store-logs", "true", "must not be set with --count or --mpi")
+	}
+	if err := checkDeepOutputs(cmd, c, &wanted); err != nil {
+		return err
 	}
 	var local []string
 	for _, in := range slices.Compact(slices.Sorted(slices.Values(f.run.inputs))) {
@@ -211,9 +260,12 @@ func (f *submitFlags) attachFiles(cmd *cobra.Command, c *client.Client, jobs *jo
 		wanted.Inputs = append(wanted.Inputs, offer.Input{Job: id})
 	}
 	if len(local) > 0 {
-		ref, err := uploadInputs(cmd, c, local)
+		ref, err := f.run.uploadInputs(cmd, c, local)
 		if err != nil {
 			return err
+		}
+		if cmd.Flags().Changed("id") && !f.again {
+			ref = earlierInputs(cmd, c, jobs, f.id, ref)
 		}
 		wanted.Inputs = append(wanted.Inputs, offer.Input{Ref: ref})
 	}

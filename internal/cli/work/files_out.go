@@ -147,14 +147,11 @@ func (t *transfer) download(ctx context.Context, entries []files.Entry, dir stri
 	if len(todo) == 0 {
 		cmdutil.PrintNotice(t.out, "%s is up to date", dir)
 	}
-	err = files.Each(ctx, todo, func(ctx context.Context, e files.Entry) error {
-		if err := t.write(ctx, root, e); err != nil {
-			return fmt.Errorf("download %q: %w", e.Path, err)
-		}
-		return nil
+	err = t.Download(ctx, files.NoCache, todo, func(_ context.Context, e files.Entry, from io.Reader) error {
+		return writeOutput(root, e, from)
 	})
 	if err != nil {
-		return err
+		return fmt.Errorf("download %w", err)
 	}
 	removePartials(root, entries)
 	for _, e := range slices.Backward(made) { // they had to be writable until now
@@ -202,30 +199,34 @@ func hasContent(root *os.Root, e files.Entry) bool {
 	return err == nil && got == want.Content
 }
 
-// write gives a file its name only when it is whole.
-func (t *transfer) write(ctx context.Context, root *os.Root, e files.Entry) error {
-	from, err := t.Open(ctx, e.Ref)
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	if err := root.MkdirAll(path.Dir(e.Path), 0o777); err != nil {
-		return err
-	}
+// writeOutput gives a file its name only when it is whole.
+func writeOutput(root *os.Root, e files.Entry, from io.Reader) error {
 	partial := partialPrefix(e.Path) + "-" + rand.Text()
-	f, err := root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, e.Mode)
+	const flags = os.O_WRONLY | os.O_CREATE | os.O_EXCL
+	f, err := root.OpenFile(partial, flags, e.Mode)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = root.MkdirAll(path.Dir(e.Path), 0o777); err == nil {
+			f, err = root.OpenFile(partial, flags, e.Mode)
+		}
+	}
 	if err != nil {
 		return err
 	}
-	defer root.Remove(partial)
 	_, err = files.Copy(f, from)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return err
+	if err = errors.Join(err, f.Close()); err == nil {
+		if e.Modified != 0 {
+			_ = root.Chtimes(partial, time.Time{}, time.Unix(0, e.Modified)) // not every file system allows it
+		}
+		err = root.Rename(partial, e.Path)
 	}
-	if err := root.Rename(partial, e.Path); err != nil && !hasContent(root, e) { // another fetch may have finished first
-		return err
+	if err == nil {
+		return nil
 	}
-	return nil
+	_ = root.Remove(partial)
+	if hasContent(root, e) { // another fetch has finished first
+		return nil
+	}
+	return err
 }
 
 // printStoredLogs prints the logs of a batch job that has ended, and reports whether it has stored any.

@@ -43,6 +43,7 @@ type runFlags struct {
 	role      string
 	env       []string
 	inputs    []string
+	excluded  []string
 	uris      []string
 	image     string
 	volumes   []string
@@ -95,6 +96,7 @@ func (f *runFlags) addTaskFlags(cmd *cobra.Command) {
 	flags.BoolVar(&f.preempt, "preempt", false, "if there is no room, kill tasks of the role that have a lower --priority")
 	flags.Var((*timeFlag)(&f.maxTime), "max-time", "kill the command after this long, as in 90m, 2d or 2:00:00, not counting up to 10 minutes for --image and --uri;\na short limit lets it start ahead of larger work that waits; none by default")
 	flags.StringArrayVar(&f.inputs, "in", nil, "`PATH` of a file or directory to copy into the sandbox under its name; repeatable; none by default")
+	flags.StringArrayVar(&f.excluded, "in-exclude", nil, "`PATTERN` to leave out of the directories of --in: a name at any depth, as in .venv or '*.o',\nor with a slash a path in the sandbox; repeatable; none by default")
 	flags.StringVar(&f.pull, "pull", "", "`POLICY` for asking the registry for --image: always, if-not-present or never; the slave's by default")
 	flags.StringVar(&f.name, "name", "", "name that operators see; the command's by default")
 	flags.StringVar(&f.role, "role", resource.AnyRole, "role in which resources are offered; for a tenant, its own by default")

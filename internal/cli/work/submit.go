@@ -44,6 +44,7 @@ type submitFlags struct {
 	id       string
 	array    string
 	after    [len(afterFlags)][]string
+	again    bool
 	hold     bool
 	retries  int
 	wait     bool
@@ -76,6 +77,7 @@ and must exist on the slaves or in --image.`,
 	addLauncherFlag(cmd, &f.launcher)
 	flags := cmd.Flags()
 	flags.StringVar(&f.id, "id", "", "the job's `ID`; submitting the same job with it again creates nothing; a random one by default")
+	flags.BoolVar(&f.again, "again", false, "forget the ended job that has this --id, with its outputs, and run this one in its place")
 	flags.StringVar(&f.array, "array", "", "run once for each $MEROS_ARRAY_INDEX of `INDEXES[%AT_ONCE]`, as in 1-1000%50 or 3,7,10-20:2, up to 500000 times;\nonce by default")
 	for i, flag := range afterFlags {
 		flags.StringSliceVar(&f.after[i], flag.name, nil, "start when the jobs with these `IDS` "+flag.usage+"; at once by default")
@@ -113,6 +115,9 @@ func (f *submitFlags) submit(cmd *cobra.Command, args []string) error {
 		if err := f.attachFiles(cmd, s.master, jobs, &submission, &spec.Task); err != nil {
 			return err
 		}
+		if err := f.forgetEarlier(cmd.Context(), jobs, submission); err != nil {
+			return err
+		}
 		ids, err := jobs.Submit(cmd.Context(), submission)
 		if err != nil || len(ids) != 1 {
 			return f.explain(cmd.Context(), jobs, cmp.Or(err, errors.New("the launcher has answered without the job's ID")))
@@ -144,6 +149,10 @@ func (f *submitFlags) check(cmd *cobra.Command) error {
 	switch {
 	case cmd.Flags().Changed("id") && !batchID().MatchString(f.id):
 		return cmdutil.BadFlag("id", f.id, "must have 1 to 100 letters, digits, dashes and underscores, and begin with a letter or a digit")
+	case f.again && f.id == "":
+		return cmdutil.BadFlag("again", "true", "needs --id")
+	case f.again && slices.Contains(f.run.inputs, "batch:"+f.id):
+		return cmdutil.BadFlag("in", "batch:"+f.id, "must not be the job that --again forgets")
 	case f.retries < 0 || f.retries > maxSubmitRetries:
 		return cmdutil.BadFlag("retries", strconv.Itoa(f.retries), fmt.Sprintf("must be from 0 to %d", maxSubmitRetries))
 	case cmd.Flags().Changed("array") && f.run.isGang():
@@ -262,7 +271,8 @@ func (f *submitFlags) explain(ctx context.Context, jobs *jobclient.Client, err e
 		}
 	case refusal.Status == http.StatusConflict:
 		if other, err := jobs.Get(ctx, f.id); err == nil {
-			return fmt.Errorf("--id %q: the job %s exists, with another command, script, flags or content of its --in files; choose another ID, or use meros batch forget", f.id, other.ID)
+			return fmt.Errorf("--id %q: the job %s exists, with another command, script, flags or content of its --in files, "+
+				"or with the outputs of a job that has run again since; add --again, choose another ID, or use meros batch forget", f.id, other.ID)
 		}
 	}
 	return err

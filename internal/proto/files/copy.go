@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"cmp"
 	"io"
 	"sync"
@@ -17,6 +18,9 @@ var chunks = sync.Pool{New: func() any { return new(chunk) }}
 // Copy is io.Copy, but writes on another goroutine while it reads ahead. Checking a digest and
 // writing a file each take most of a core.
 func Copy(w io.Writer, r io.Reader) (written int64, err error) {
+	if small, inMemory := r.(*bytes.Reader); inMemory {
+		return small.WriteTo(w)
+	}
 	var failed atomic.Bool
 	full, result := make(chan *chunk, 4), make(chan error)
 	go func() {

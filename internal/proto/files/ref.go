@@ -1,5 +1,5 @@
 // Package files is the protocol of the cluster's file store: references, trees and the client. The
-// server is package fileserver. References and trees are stored, so their formats never change.
+// server is package fileserver. References and trees are stored, so their formats only grow.
 package files
 
 import (
@@ -12,8 +12,8 @@ import (
 	"hash"
 	"io"
 	"strconv"
+	"strings"
 
-	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -40,15 +40,20 @@ type Content struct {
 	Size   int64  `json:"size"`
 }
 
-var digestSyntax = lazy.Regexp(`^[0-9a-f]{64}$`)
+var maxSizes = map[Kind]int64{KindFile: MaxFile, KindTree: maxTreeBytes, KindValue: MaxValue}
+
+// isHex reports whether text is n lower-case hexadecimal digits.
+func isHex(text string, n int) bool {
+	return len(text) == n && strings.TrimLeft(text, "0123456789abcdef") == ""
+}
 
 // Validate checks untrusted content.
 func (c Content) Validate() error {
-	most := map[Kind]int64{KindFile: MaxFile, KindTree: maxTreeBytes, KindValue: MaxValue}[c.Kind]
+	most := maxSizes[c.Kind]
 	switch {
 	case most == 0:
 		return fmt.Errorf("kind %.20q (allowed: f, t or v)", c.Kind)
-	case !digestSyntax().MatchString(c.Digest):
+	case !isHex(c.Digest, 64):
 		return fmt.Errorf("digest %.80q (allowed: SHA-256 as 64 hexadecimal digits)", c.Digest)
 	case c.Size < 0:
 		return errors.New("the size is unknown (required: Content-Length)")
@@ -67,8 +72,6 @@ type Ref struct {
 }
 
 const marker = "meros-file:"
-
-var refSyntax = lazy.Regexp(`^meros-file:([ftv])-([0-9a-f]{16})-([0-9a-f]{64})-(0|[1-9][0-9]{0,14})-([0-9a-f]{32})`)
 
 // SpaceOf returns the part of the store that has a tenant's files. Operators are the tenant "".
 func SpaceOf(tenant string) string {
@@ -96,13 +99,20 @@ func Parse(text offer.FileRef) (Ref, error) {
 // IsRef reports whether data begins like a reference, which JSON never does.
 func IsRef(data []byte) bool { return bytes.HasPrefix(data, []byte(marker)) }
 
+// parsePrefix reads meros-file:KIND-SPACE-DIGEST-SIZE-MAC. A regular expression would take longer than
+// reading a small file does.
 func parsePrefix(data []byte) (Ref, bool) {
-	m := refSyntax().FindSubmatch(data[:min(len(data), 200)])
-	if m == nil {
+	const macDigits, maxSizeDigits = 32, 15
+	text, marked := strings.CutPrefix(string(data[:min(len(data), 200)]), marker)
+	fields := strings.SplitN(text, "-", 5)
+	if !marked || len(fields) < 5 || len(fields[4]) < macDigits {
 		return Ref{}, false
 	}
-	size, _ := strconv.ParseInt(string(m[4]), 10, 64)
-	return Ref{Content{Kind(m[1]), string(m[3]), size}, string(m[2]), string(m[5])}, true
+	size, _ := strconv.ParseInt(fields[3], 10, 64)
+	r := Ref{Content{Kind(fields[0]), fields[2], size}, fields[1], fields[4][:macDigits]}
+	plainSize := len(fields[3]) <= maxSizeDigits && strconv.FormatInt(size, 10) == fields[3]
+	allHex := isHex(r.Space, 16) && isHex(r.Digest, 64) && isHex(r.MAC, macDigits)
+	return r, plainSize && allHex && maxSizes[r.Kind] > 0
 }
 
 // encodedMarkers has the marker in base64, from each offset at which a group of three bytes may begin.

@@ -1,6 +1,8 @@
 package files
 
 import (
+	"encoding/binary"
+	"os"
 	"runtime"
 	"strings"
 	"testing"
@@ -16,4 +18,29 @@ func TestParseTree_StopsAtTheLimit(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	require.ErrorIs(t, err, errTooMany)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(16<<20))
+}
+
+func TestParseTree_OpensFixtureWithTimes(t *testing.T) {
+	data, err := os.ReadFile("testdata/tree-with-times.json")
+	require.NoError(t, err)
+	tree, err := ParseTree(data)
+	require.NoError(t, err)
+	require.Equal(t, []Entry{{Path: "d", Mode: 0o755, Modified: 1577934245000000006}}, tree.Entries)
+}
+
+func FuzzSplitBatch(f *testing.F) {
+	for _, body := range []string{"\x00\x00\x00\x01a\x00\x00\x00\x00", "\x00\x00\x00\x02a", "\xff\xff\xff\xff"} {
+		f.Add([]byte(body))
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		contents, err := SplitBatch(body)
+		if err != nil {
+			return
+		}
+		var joined []byte
+		for _, data := range contents {
+			joined = append(binary.BigEndian.AppendUint32(joined, uint32(len(data))), data...)
+		}
+		require.Equal(t, string(body), string(joined))
+	})
 }

@@ -75,7 +75,7 @@ var rooms = []room{
 	{path: httpClients},
 	{path: "internal/api/httpguard", ours: []string{"offer", "offer/access", "internal/base/procnet", "internal/proto/transport"}},
 	{path: "internal/auth/signon", ours: []string{"offer/access"}},
-	{path: "internal/proto/files", ours: []string{"internal/base/lazy", "offer"}},
+	{path: "internal/proto/files", ours: []string{"offer"}},
 	{path: "internal/api/fileserver", ours: []string{"offer", "offer/access", "internal/proto/files", "master/filestore"}},
 	{path: "master/pool", ours: []string{"offer", "offer/resource", "internal/base/poolnames"}},
 	{path: "master/filestore", ours: []string{"internal/proto/files", "internal/base/osfile"}},

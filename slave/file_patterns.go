@@ -1,0 +1,111 @@
+package slave
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/internal/proto/files"
+)
+
+// selectOutputs selects what the task's outputs name. A plain path is taken whole, and a pattern
+// without the inputs that the task has left unchanged.
+func (s *Slave) selectOutputs(t *taskFiles, selection *files.Selection, root *os.Root) error {
+	plain := &outputSearch{ctx: t.killed, selection: selection, root: root}
+	var skipping *outputSearch
+	for _, text := range t.Outputs {
+		search, names := plain, []string{text}
+		if _, err := root.Lstat(text); err != nil {
+			pattern, err := files.ParsePattern(text)
+			if err == nil {
+				names, err = selection.Glob(root, ".", pattern, reservedName.MatchString)
+			}
+			if err != nil {
+				return fmt.Errorf("the output %q: %w", text, err)
+			}
+			if strings.ContainsAny(text, "*?[") {
+				if skipping == nil {
+					// If the lists are lost, it is better to store too much than to lose the work.
+					inputs, _ := inputProvider{s}.list(t.killed, t.Inputs)
+					skipping = plain.without(inputs)
+				}
+				search = skipping
+			}
+		}
+		if len(names) == 0 || reservedName.MatchString(names[0]) {
+			return fmt.Errorf("the output %q is missing", text)
+		}
+		if found, err := search.addAll(names); err != nil {
+			return err
+		} else if !found {
+			return fmt.Errorf("the output %q is missing: it matches only inputs that are unchanged", text)
+		}
+	}
+	return nil
+}
+
+// An outputSearch selects files of a sandbox, except for those of its inputs that are unchanged.
+type outputSearch struct {
+	ctx       context.Context
+	selection *files.Selection
+	root      *os.Root
+	inputs    map[string]files.Entry // by path
+	inputDirs map[string]fs.FileMode
+}
+
+func (o outputSearch) without(inputs []files.Entry) *outputSearch {
+	o.inputs = map[string]files.Entry{}
+	for _, e := range inputs {
+		o.inputs[e.Path] = e
+	}
+	o.inputDirs, _ = inputDirectories(inputs) // they were within the limit when the task started
+	return &o
+}
+
+// addAll reports whether it has selected anything.
+func (o *outputSearch) addAll(names []string) (found bool, err error) {
+	for _, name := range names {
+		added, err := o.add(name)
+		if err != nil {
+			return false, err
+		}
+		found = found || added
+	}
+	return found, nil
+}
+
+func (o *outputSearch) add(name string) (added bool, err error) {
+	switch info, err := o.root.Lstat(name); {
+	case err != nil: // Add follows the link, or says what is wrong
+	case info.IsDir() && o.inputDirs[name] != 0:
+		children, err := o.selection.Glob(o.root, name, files.Pattern{"*"}, reservedName.MatchString)
+		if err != nil {
+			return false, err
+		}
+		return o.addAll(children)
+	case o.unchanged(o.inputs[name], info):
+		return false, nil
+	}
+	return true, o.selection.Add(o.root, name, name)
+}
+
+// unchanged needs both the time and the content: a task may write the same bytes again as its result,
+// and cp -p may write others under the same time.
+func (o *outputSearch) unchanged(input files.Entry, now fs.FileInfo) bool {
+	if input.Ref == "" || now.Mode() != input.Mode || now.Size() != input.Size() {
+		return false
+	}
+	return keepsTime(input, now.ModTime()) && o.selection.Matches(o.ctx, o.root, input)
+}
+
+// keepsTime reports whether a file has the time that it got as an input. Some file systems keep only seconds.
+func keepsTime(input files.Entry, modified time.Time) bool {
+	if input.Modified == 0 {
+		return modified.Nanosecond() == 0
+	}
+	given := time.Unix(0, input.Modified)
+	return modified.Equal(given) || modified.Equal(given.Truncate(time.Second))
+}
