@@ -30,7 +30,7 @@ type benchmark struct {
 func benchmarks() []benchmark {
 	return slices.Concat([]benchmark{
 		launchBenchmark(), offerBenchmark(), failoverBenchmark(), recoverBenchmark(), recordBenchmark(), memoryBenchmark(),
-		startsBenchmark(), runCountBenchmark(), batchBenchmark(), slurmBenchmark(), filesBenchmark(),
+		startsBenchmark(), runCountBenchmark(), batchBenchmark(), slurmBenchmark(), filesBenchmark(), smallFilesBenchmark(),
 		slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(),
 		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(), controllerBenchmark(), servicesBenchmark(),
 		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(), stallBenchmark(),
