@@ -70,6 +70,7 @@
 //   - reclaim.go: how the reclaim notice is read, and how early it takes effect.
 //   - suspend.go: messages that waited while the machine was suspended are not obeyed.
 //   - effects.go: when the journal is compacted; performing the core's effects.
+//   - state_machine.go: which of the core's methods the slave calls.
 //
 // The disk:
 //
