@@ -43,7 +43,14 @@ func startAsynq(ctx context.Context, dir string) (system, error) {
 	const servers = 50
 	redis := asynq.RedisClientOpt{Network: "unix", Addr: address, PoolSize: 500}
 	s := &asynqSystem{client: asynq.NewClient(redis), inspector: asynq.NewInspector(redis), stopServer: stop}
-	handler := asynq.HandlerFunc(func(_ context.Context, t *asynq.Task) error { return json.Unmarshal(t.Payload(), new(args)) })
+	handler := asynq.HandlerFunc(func(_ context.Context, t *asynq.Task) error {
+		var in args
+		if err := json.Unmarshal(t.Payload(), &in); err != nil {
+			return err
+		}
+		in.perform()
+		return nil
+	})
 	for range servers {
 		server := asynq.NewServer(redis, asynq.Config{Concurrency: workers / servers, TaskCheckInterval: 100 * time.Millisecond, LogLevel: asynq.ErrorLevel})
 		if err := server.Start(handler); err != nil {
@@ -55,12 +62,16 @@ func startAsynq(ctx context.Context, dir string) (system, error) {
 	return s, nil
 }
 
-func (s *asynqSystem) submit(ctx context.Context, first, _ int) error {
-	payload, err := json.Marshal(args{first})
+func (s *asynqSystem) submit(ctx context.Context, first, _ int, in args) error {
+	payload, err := json.Marshal(in.numbered(first))
 	if err == nil {
-		_, err = s.client.EnqueueContext(ctx, asynq.NewTask("no-op", payload))
+		_, err = s.client.EnqueueContext(ctx, asynq.NewTask("work", payload))
 	}
 	return err
+}
+
+func (s *asynqSystem) probe(ctx context.Context, number int) (time.Time, error) {
+	return probeInProcess(ctx, s, number)
 }
 
 func (s *asynqSystem) unfinished(context.Context) (int, error) {

@@ -1,6 +1,6 @@
-// Command versus is the benchmark jobs/versus. It runs the same durable no-op jobs on one Meros node, on
-// River with PostgreSQL and on Asynq with Redis, and prints the jobs a second of each. It is a module
-// of its own, so that users of Meros do not inherit its dependencies.
+// Command versus is the benchmark jobs/versus. It runs the same durable jobs on one Meros node, on
+// River with PostgreSQL and on Asynq with Redis, and prints the rates, latency and memory of each. It is a
+// module of its own, so that users of Meros do not inherit its dependencies.
 //
 //	go -C internal/bench/versus run .
 //
@@ -15,6 +15,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"os/signal"
 	"slices"
@@ -41,7 +42,9 @@ const (
 // A system is a job queue whose workers run.
 type system interface {
 	// submit stores the jobs with the numbers from first to before end, in one request.
-	submit(ctx context.Context, first, end int) error
+	submit(ctx context.Context, first, end int, in args) error
+	// probe runs one job, and returns when its function began.
+	probe(ctx context.Context, number int) (time.Time, error)
 	// unfinished counts the jobs that have not ended, and fails if one has failed.
 	unfinished(ctx context.Context) (int, error)
 	close()
@@ -59,14 +62,15 @@ var systems = []struct {
 }{{"meros", startMeros, true}, {"river", startRiver, true}, {"asynq", startAsynq, false}}
 
 type options struct {
-	jobs, callers, rounds int
-	only                  string
+	jobs, callers, rounds, probes int
+	only                          string
 }
 
 func main() {
-	slave.Supervise(task.Funcs(noOp))
+	slave.Supervise(task.Funcs(work, clock))
 	var o options
-	flag.IntVar(&o.jobs, "jobs", 30_000, "jobs in a round")
+	flag.IntVar(&o.jobs, "jobs", 30_000, "jobs without input in a round; the other loads have a part of that")
+	flag.IntVar(&o.probes, "probes", 100, "jobs that run one at a time, for the latency")
 	flag.IntVar(&o.callers, "callers", 500, "goroutines that submit single jobs")
 	flag.IntVar(&o.rounds, "rounds", 3, "rounds; the figures are medians")
 	flag.StringVar(&o.only, "only", "", "run only this system: meros, river or asynq")
@@ -80,8 +84,8 @@ func main() {
 }
 
 func (o options) run(ctx context.Context, out, progress io.Writer) error {
-	if min(o.jobs, o.callers, o.rounds) < 1 {
-		return fmt.Errorf("-jobs, -callers and -rounds are %d, %d and %d (allowed: at least 1)", o.jobs, o.callers, o.rounds)
+	if min(o.jobs, o.callers, o.rounds, o.probes) < 1 {
+		return fmt.Errorf("-jobs, -callers, -rounds and -probes are %d, %d, %d and %d (allowed: at least 1)", o.jobs, o.callers, o.rounds, o.probes)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, 20*time.Minute, errors.New("no result in 20 minutes"))
 	defer cancel()
@@ -99,38 +103,56 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 		if err != nil {
 			return fmt.Errorf("start %s: %w", s.name, err)
 		}
-		d := &driver{system: running}
-		_, err = d.round(ctx, min(o.jobs, workers), 1, o.callers) // warms up
-		rates := map[string][]float64{}
-		for range o.rounds {
-			for _, mode := range []struct {
-				key           string
-				size, callers int
-			}{{s.name + "_single_per_s", 1, o.callers}, {s.name + "_batch_per_s", batchSize, batchCallers}} {
-				if err == nil && (mode.size == 1 || s.batches) {
-					var rate float64
-					rate, err = d.round(ctx, o.jobs, mode.size, mode.callers)
-					rates[mode.key] = append(rates[mode.key], rate)
-					fmt.Fprintf(progress, "jobs/versus: %s %.0f\n", mode.key, rate)
-				}
-			}
-		}
+		err = o.measure(ctx, &driver{system: running}, s.batches, func(figure string) {
+			figure = s.name + "_" + figure
+			figures = append(figures, figure)
+			fmt.Fprintln(progress, "jobs/versus:", figure)
+		})
 		running.close()
 		if err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
-		}
-		for key, list := range rates {
-			slices.Sort(list)
-			figures = append(figures, fmt.Sprintf("%s=%.0f", key, list[len(list)/2]))
 		}
 	}
 	if len(figures) == 0 {
 		return fmt.Errorf("-only is %q (allowed: meros, river or asynq)", o.only)
 	}
-	slices.Sort(figures)
 	fmt.Fprintln(out, "jobs/versus", strings.Join(figures, " "))
 	return nil
 }
+
+// measure reports the figures of one system, as KEY=VALUE.
+func (o options) measure(ctx context.Context, d *driver, batches bool, report func(figure string)) error {
+	memory := watchMemory()
+	defer memory.stop()
+	if _, err := d.round(ctx, min(o.jobs, workers), 1, o.callers, args{}); err != nil { // warms up
+		return err
+	}
+	latency, err := d.latency(ctx, o.probes)
+	if err != nil {
+		return err
+	}
+	report(fmt.Sprintf("latency_ms=%.2f", latency))
+	for _, l := range loads {
+		size, callers := 1, o.callers
+		if l.batched {
+			if !batches {
+				continue
+			}
+			size, callers = batchSize, batchCallers
+		}
+		rates := make([]float64, o.rounds)
+		for i := range rates {
+			if rates[i], err = d.round(ctx, max(o.jobs/l.divisor, 1), size, callers, l.input()); err != nil {
+				return fmt.Errorf("%s: %w", l.name, err)
+			}
+		}
+		report(fmt.Sprintf("%s_per_s=%.0f", l.name, median(rates)))
+	}
+	report(fmt.Sprintf("peak_mb=%.0f", memory.stop()/1e6))
+	return nil
+}
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 // A driver gives each job of a system a number of its own.
 type driver struct {
@@ -139,7 +161,7 @@ type driver struct {
 }
 
 // round submits jobs in requests of a size, and returns how many a second were finished.
-func (d *driver) round(ctx context.Context, jobs, size, callers int) (float64, error) {
+func (d *driver) round(ctx context.Context, jobs, size, callers int, in args) (float64, error) {
 	if c, is := d.system.(clearer); is {
 		if err := c.clear(ctx); err != nil {
 			return 0, err
@@ -157,7 +179,7 @@ func (d *driver) round(ctx context.Context, jobs, size, callers int) (float64, e
 				if first >= d.made {
 					return nil
 				}
-				if err := d.submit(submitting, first, min(first+size, d.made)); err != nil {
+				if err := d.submit(submitting, first, min(first+size, d.made), in); err != nil {
 					return err
 				}
 			}
@@ -166,10 +188,32 @@ func (d *driver) round(ctx context.Context, jobs, size, callers int) (float64, e
 	if err := group.Wait(); err != nil {
 		return 0, err
 	}
+	err := d.awaitIdle(ctx)
+	return float64(jobs) / time.Since(began).Seconds(), err
+}
+
+func (d *driver) awaitIdle(ctx context.Context) error {
 	for {
 		if n, err := d.unfinished(ctx); n == 0 || err != nil {
-			return float64(jobs) / time.Since(began).Seconds(), err
+			return err
 		}
 		time.Sleep(25 * time.Millisecond)
 	}
+}
+
+// latency returns the median milliseconds from the call that submits a job to the start of its
+// function. The systems have no common way to wait for a result.
+func (d *driver) latency(ctx context.Context, probes int) (float64, error) {
+	took := make([]float64, probes)
+	for i := range took {
+		time.Sleep(rand.N(10 * time.Millisecond)) // or the probes would fall into step with a system's polls
+		submitted := time.Now()
+		began, err := d.probe(ctx, d.made)
+		if err != nil {
+			return 0, err
+		}
+		d.made++
+		took[i] = 1000 * began.Sub(submitted).Seconds()
+	}
+	return median(took), d.awaitIdle(ctx)
 }

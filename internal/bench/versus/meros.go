@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/launcher"
@@ -16,13 +17,19 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// args is the input of a job in every system.
-type args struct{ N int }
-
-var noOp = task.Func("no-op", func(context.Context, args) (struct{}, error) { return struct{}{}, nil }).With(task.Options{
-	Warm: true, Resources: resource.Must("cpus:0.001;mem:1"),
+// manyAtOnce lets the slave of startMeros run as many calls as the others have workers. Like theirs,
+// the worker has no limits.
+var manyAtOnce = task.Options{
+	Warm: true, Concurrency: 1000,
 	Limits: []offer.Limit{{Name: resource.CPUs, Amount: offer.NoLimit}, {Name: resource.Mem, Amount: offer.NoLimit}},
-})
+}
+
+var work = task.Func("work", func(_ context.Context, in args) (struct{}, error) {
+	in.perform()
+	return struct{}{}, nil
+}).With(manyAtOnce)
+
+var clock = task.Func("clock", func(context.Context, args) (time.Time, error) { return time.Now(), nil }).With(manyAtOnce)
 
 type merosSystem struct {
 	jobs    *launcher.Launcher
@@ -61,15 +68,19 @@ func startMeros(ctx context.Context, dir string) (system, error) {
 	}
 }
 
-func (s *merosSystem) submit(ctx context.Context, first, end int) error {
+func (s *merosSystem) submit(ctx context.Context, first, end int, in args) error {
 	tasks := make([]launcher.Task, end-first)
 	for i := range tasks {
 		var err error
-		if tasks[i], err = noOp.Task(strconv.Itoa(first+i), args{first + i}); err != nil {
+		if tasks[i], err = work.Task(strconv.Itoa(first+i), in.numbered(first+i)); err != nil {
 			return err
 		}
 	}
 	return s.jobs.Enqueue(ctx, tasks...)
+}
+
+func (s *merosSystem) probe(ctx context.Context, number int) (time.Time, error) {
+	return clock.Call(ctx, s.jobs, strconv.Itoa(number), args{N: number})
 }
 
 func (s *merosSystem) unfinished(ctx context.Context) (n int, err error) {

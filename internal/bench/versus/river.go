@@ -18,7 +18,7 @@ import (
 )
 
 // Kind implements river.JobArgs.
-func (args) Kind() string { return "no_op" }
+func (args) Kind() string { return "work" }
 
 type riverSystem struct {
 	client     *river.Client[pgx.Tx]
@@ -66,7 +66,10 @@ func startRiver(ctx context.Context, dir string) (_ system, err error) {
 		return nil, err
 	}
 	registry := river.NewWorkers()
-	river.AddWorker(registry, river.WorkFunc(func(context.Context, *river.Job[args]) error { return nil }))
+	river.AddWorker(registry, river.WorkFunc(func(_ context.Context, j *river.Job[args]) error {
+		j.Args.perform()
+		return nil
+	}))
 	s.client, err = river.NewClient(driver, &river.Config{Workers: registry, Logger: quiet,
 		FetchCooldown: 2 * time.Millisecond, FetchPollInterval: 20 * time.Millisecond,
 		Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: workers}}})
@@ -97,18 +100,22 @@ func (s *riverSystem) clear(ctx context.Context) error {
 	return err
 }
 
-func (s *riverSystem) submit(ctx context.Context, first, end int) error {
+func (s *riverSystem) submit(ctx context.Context, first, end int, in args) error {
 	s.open.Add(int64(end - first))
 	if end-first == 1 {
-		_, err := s.client.Insert(ctx, args{first}, nil)
+		_, err := s.client.Insert(ctx, in.numbered(first), nil)
 		return err
 	}
 	jobs := make([]river.InsertManyParams, end-first)
 	for i := range jobs {
-		jobs[i].Args = args{first + i}
+		jobs[i].Args = in.numbered(first + i)
 	}
 	_, err := s.client.InsertManyFast(ctx, jobs)
 	return err
+}
+
+func (s *riverSystem) probe(ctx context.Context, number int) (time.Time, error) {
+	return probeInProcess(ctx, s, number)
 }
 
 func (s *riverSystem) unfinished(ctx context.Context) (int, error) {
