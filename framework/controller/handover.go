@@ -40,6 +40,8 @@ type handover struct {
 	// blocked is a standby's callback, which is a problem for blockedLeft more.
 	blocked     *core.Block
 	blockedLeft time.Duration
+	// slowLeft is how much longer its own slow callbacks are a problem.
+	slowLeft time.Duration
 }
 
 func (in *instance) announcement() *announcement {
@@ -52,6 +54,10 @@ func (in *instance) tick(_ context.Context, s *framework.Session) error {
 	h := &in.handover
 	h.pauseLeft = max(h.pauseLeft-announceEvery, 0)
 	h.blockedLeft = max(h.blockedLeft-announceEvery, 0)
+	h.slowLeft = max(h.slowLeft-announceEvery, 0)
+	if in.watchdog.wasSlow() {
+		h.slowLeft = offer.ProblemEventTime
+	}
 	l := in.leading()
 	if l == nil {
 		text, _ := json.Marshal(forwarded{core.Request{Verb: announce}, in.announcement()}) // strings and numbers
@@ -67,6 +73,10 @@ func (in *instance) tick(_ context.Context, s *framework.Session) error {
 	}
 	if h.blockedLeft > 0 && len(problems) == 0 {
 		problems = append(problems, in.blockedProblem("has a standby that", h.blocked))
+	}
+	if h.slowLeft > 0 {
+		problems = append(problems, offer.Problem{Severity: offer.SeverityWarning, Kind: "framework", Subject: in.core.Kind, Code: "controller-slow",
+			Message: "has held up all objects and requests with a series of slow passes", Advice: "Move I/O into Kind.Lead or a task."})
 	}
 	_ = s.SetProblems("blocked", problems) // it fails only when the session has ended
 	return nil

@@ -35,7 +35,8 @@ type watchdog struct {
 	calls     chan func()
 	returned  chan struct{}
 	exited    chan struct{}
-	goroutine []byte // how its part of a dump of all stacks begins
+	goroutine []byte        // how its part of a dump of all stacks begins
+	busy      time.Duration // in calls that have returned in time, since wasSlow
 
 	mu    sync.Mutex
 	state blockState
@@ -97,12 +98,14 @@ func (w *watchdog) run(object string, f func()) (block *core.Block, err error) {
 	if w.ctx.Err() != nil { // slow callbacks must not add up
 		return nil, errStopping
 	}
+	began := time.Now()
 	w.calls <- f
 	ticker := time.NewTicker(w.limit / watchdogTicks)
 	defer ticker.Stop()
 	for range watchdogTicks {
 		select {
 		case <-w.returned:
+			w.busy += min(time.Since(began), w.limit)
 			return nil, nil
 		case <-ticker.C:
 		}
@@ -113,6 +116,17 @@ func (w *watchdog) run(object string, f func()) (block *core.Block, err error) {
 	}
 	block = w.abandon(object)
 	return block, core.Stalled(fmt.Sprintf("the kind's code has not returned after %v: %s", w.limit, block.Stack))
+}
+
+// wasSlow reports whether the callbacks since its last call have together exceeded the limit of one.
+// It accepts nil. Handlers only.
+func (w *watchdog) wasSlow() bool {
+	if w == nil {
+		return false
+	}
+	slow := w.busy > w.limit
+	w.busy = 0
+	return slow
 }
 
 func (w *watchdog) abandon(object string) *core.Block {
