@@ -51,8 +51,9 @@ type Core struct {
 	lineages       map[string][]*history // of ended tasks, oldest first
 	savedHistories []*history            // the same in one list, with some that were inherited since
 
-	demands demands
-	builds  builds
+	demands  demands
+	builds   builds
+	gpuCalls []gpuCall // some may have ended
 
 	pool     offerPool
 	run      *run

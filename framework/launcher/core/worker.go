@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"hash/fnv"
 	"slices"
 	"strconv"
@@ -36,9 +37,43 @@ func (t *Task) function() string {
 	return string(name[:min(len(name), offer.MaxID)])
 }
 
-// worker returns the executor of a warm call on a slot. Its ID names the slave's build, so a worker
-// that outlived a deploy gets no new calls. A suspect of a crash runs apart from other calls.
+// worker returns the executor of a warm call on a slot.
 func (c *Core) worker(m *member, s *slot) *offer.Executor {
+	e := c.workerOfBuild(m, s)
+	if t := &m.task.Task; t.Resources.GPUs() > 0 && len(t.Executor.ID) <= maxWorkerID {
+		return c.gpuWorker(m, *e)
+	}
+	return e
+}
+
+// A gpuCall is an attempt of a warm call that has GPUs.
+type gpuCall struct {
+	member  *member
+	attempt offer.TaskID
+	worker  offer.ExecutorID
+}
+
+func (g gpuCall) hasEnded() bool { return !g.member.isLive() || g.member.at.Task != g.attempt }
+
+// gpuWorker returns a worker that has as many GPUs as a call, and no other call. A worker keeps the
+// devices that it started with, so only calls that follow each other can share it.
+func (c *Core) gpuWorker(m *member, base offer.Executor) *offer.Executor {
+	calls := slices.DeleteFunc(c.gpuCalls, gpuCall.hasEnded)
+	worker := base
+	isBusy := func(g gpuCall) bool { return g.worker == worker.ID && g.member.at.Slave == m.at.Slave }
+	for n := 1; ; n++ {
+		worker.ID = offer.ExecutorID(fmt.Sprintf("%s~gpus%v-%d", base.ID, m.task.Task.Resources.GPUs(), n))
+		if !slices.ContainsFunc(calls, isBusy) {
+			break
+		}
+	}
+	c.gpuCalls = append(calls, gpuCall{m, m.at.Task, worker.ID})
+	return &worker
+}
+
+// workerOfBuild returns an executor whose ID names the slave's build, so that a worker that outlived
+// a deploy gets no new calls. A suspect of a crash runs apart from other calls.
+func (c *Core) workerOfBuild(m *member, s *slot) *offer.Executor {
 	base, u := m.task.Task.Executor, m.unit
 	m.alone = u.suspect && (u.group || c.crashSuspects <= maxAlone || u.crashes >= maxSharedCrashes)
 	if s.build == "" && !u.suspect || len(base.ID) > maxWorkerID {

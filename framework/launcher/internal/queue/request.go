@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meros-project/meros/framework/internal/sparse"
+	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/base/jsonlimit"
@@ -162,6 +163,11 @@ func (r *Request) Prepare(specs []Spec, cfg *core.Config, enc *sparse.Encoder) e
 }
 
 func prepareItem(s Spec, cfg *core.Config, enc *sparse.Encoder) (item, error) {
+	for i := range s.size() {
+		if err := warmcall.Validate(&s.member(i).Task); err != nil {
+			return item{}, invalid("task %.60q: %v", s.ID(), err)
+		}
+	}
 	var err error
 	if s.Task != nil {
 		err = s.Task.Validate(*cfg)
