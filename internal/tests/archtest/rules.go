@@ -202,6 +202,7 @@ var rooms = []room{
 	{path: "internal/bench/...", ours: []string{"..."}},
 	{path: "internal/tests/multihost/...", ours: []string{"offer", "offer/resource", "framework", "framework/chronos", "framework/store", "internal/testutil/...",
 		"internal/tests/multihost", "framework/task", "slave"}},
+	{path: "internal/tests/pairs/userprogram", ours: []string{"..."}},
 	{path: "internal/tests/..."},
 	{path: "internal/cli/...", ours: []string{"..."}},
 	{path: "internal/base"}, {path: "internal/core"}, {path: "internal/storage"}, {path: "internal/auth"},

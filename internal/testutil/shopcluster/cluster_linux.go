@@ -58,6 +58,8 @@ type Cluster struct {
 	Network         *netns.Network
 	Outside         netns.Space
 	Processes       map[string]*proc.Process // those that were not killed
+	// Command, if set, may change the command line of a node before Run starts it.
+	Command func(name string, args []string) []string
 
 	joinTokens map[string]string // by node; nil without TLS
 	user       string            // of the commands; empty for the operator
@@ -69,6 +71,9 @@ type Programs struct {
 	Shop     string // the example's program
 	ShopYAML string // its definition, with that path
 }
+
+// ProgramAt is for a cluster without the shop, whose command is already built.
+func ProgramAt(meros string) Programs { return Programs{meros: meros} }
 
 // Build builds the programs in a directory that tasks can read.
 func Build(ctx context.Context, dir string) (Programs, error) {
@@ -158,6 +163,9 @@ func (c *Cluster) Run(name string) error {
 			"--discovery", "on", "--dns-resolver", OutsideIP}, c.SlaveFlags...)
 	}
 	args = slices.Concat([]string{c.meros}, args, c.securityFlags(name))
+	if c.Command != nil {
+		args = c.Command(name, args)
+	}
 	if _, err := os.Stat(dir + ".boot"); err == nil {
 		const script = `mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"`
 		args = append([]string{"unshare", "--mount", "sh", "-c", script, dir + ".boot"}, args...)
@@ -223,7 +231,7 @@ func (c *Cluster) output(ctx context.Context, input, program string, args ...str
 	defer cancel()
 	var out, errs bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.Dir, strings.NewReader(input), &out, &errs, time.Second
+	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.Dir, strings.NewReader(input), &out, &errs, 20*time.Second
 	cmd.Env = []string{"MEROS_CONFIG=" + filepath.Join(c.Dir, c.user+"contexts.yaml"), "PATH=" + filepath.Dir(c.meros) + ":" + os.Getenv("PATH")}
 	if c.joinTokens == nil {
 		cmd.Env = append(cmd.Env, "MEROS_MASTER="+strings.Join(c.Addresses(), ","), "MEROS_INSECURE=true")

@@ -1,0 +1,72 @@
+package pairs
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/isolation/isolationtest"
+)
+
+const (
+	lastRelease = "73b7c82e"
+	moduleRoot  = "../../.."
+	userPackage = "internal/tests/pairs/userprogram"
+)
+
+// assets are what all clusters share.
+type assets struct {
+	current, released string // the command, with the user's code
+	image             string // a directory in OCI layout
+}
+
+func buildAssets(t *testing.T, withRelease bool) assets {
+	dir := testenv.WorkDir(t)
+	programs := dir
+	if *programsDir != "" {
+		programs = *programsDir
+	}
+	a := assets{current: programs + "/current/meros", released: programs + "/released/meros", image: dir + "/image"}
+	if _, err := os.Stat(a.current); err != nil {
+		buildProgram(t, must(filepath.Abs(moduleRoot)), a.current)
+	}
+	if _, err := os.Stat(a.released); err != nil && withRelease {
+		tree := t.TempDir()
+		runScript(t, moduleRoot, `git archive "$1" | tar -x -C "$2" && cp -r --parents "$3" "$2"`, lastRelease, tree, userPackage)
+		buildProgram(t, tree, a.released)
+	}
+	image := isolationtest.Image{
+		Programs: []string{"sh", "bash", "perl", "sleep", "grep", "id", "touch"},
+		Files:    map[string]string{"etc/test-image": "", "tmp/": ""},
+	}
+	require.NoError(t, os.CopyFS(a.image, os.DirFS(image.Write(t))))
+	return a
+}
+
+// buildProgram builds the command of a tree with the user's functions in it, so that one slave can
+// run every way's work.
+func buildProgram(t *testing.T, tree, program string) {
+	main := filepath.Join(tree, "cmd/meros/main.go")
+	source := string(must(os.ReadFile(main)))
+	const module = "github.com/meros-project/meros/"
+	require.Contains(t, source, `"`+module+`slave"`)
+	dir := t.TempDir()
+	require.NoError(t, writeFiles(dir, map[string]string{
+		"main.go": strings.Replace(source, `"`+module+`slave"`, `slave "`+module+userPackage+`"`, 1),
+		"overlay": string(must(json.Marshal(object{"Replace": object{main: dir + "/main.go"}}))),
+	}))
+	runScript(t, tree, `go build -ldflags=-w -overlay "$1" -o "$2" ./cmd/meros && "$2" slurm install "${2%/*}"`, dir+"/overlay", program)
+}
+
+func runScript(t *testing.T, dir, script string, args ...string) {
+	cmd := exec.CommandContext(t.Context(), "sh", append([]string{"-c", script, "sh"}, args...)...)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}

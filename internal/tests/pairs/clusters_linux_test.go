@@ -1,0 +1,65 @@
+package pairs
+
+// A cluster has masters m1, m2 and so on, slaves s1, s2 and so on, "marathon", "chronos", and the
+// user's "node". Its texts have the placeholders of lab.expand.
+type cluster struct {
+	name    string
+	about   string // for the manual
+	masters int
+	slaves  []string // the flags of each
+	old     []string // nodes that run the last release
+	secure  bool     // with TLS and a policy; the work is a tenant's
+	noRoot  bool     // the slaves run as an ordinary user
+	pooled  bool     // a pool starts the slaves, and each run finds it empty
+	singly  bool     // a run has one option, because another might lead it to the right slave
+	setUp   string   // a shell line of the operator
+}
+
+const (
+	plainSlave   = "--fetch-files {dir}/shared --disk-headroom 0 "
+	mountsSlave  = plainSlave + "--image-folder {image} --host-volumes {dir}/shared "
+	capableSlave = mountsSlave + "--bridge 172.30.0.0/24 "
+	gpusInRackA  = "--cdi-dir {dir}/cdi --resources cpus:32;mem:8192;disk:8192;gpus:16 --attributes rack:a "
+	fullSlave    = capableSlave + gpusInRackA
+	weakSlave    = plainSlave + "--isolation process,cgroup --discovery off --attributes rack:b "
+)
+
+var clusters = []cluster{
+	{name: "one-node", about: "one master and one slave", masters: 1, slaves: []string{fullSlave}},
+	{name: "tenant", about: "three masters with TLS, used by a tenant", masters: 3, slaves: []string{fullSlave, fullSlave}, secure: true},
+	{
+		name: "pool", about: "a pool without machines", masters: 1, pooled: true,
+		slaves: []string{capableSlave, capableSlave, capableSlave},
+		// A pool learns from its first machine what runs on every slave.
+		setUp: `meros pool set pool.yaml && meros run --cpus 0.1 -- bash -c 'until </dev/tcp/echo.meros/7; do sleep 0.5; done; sleep 2'`,
+	},
+	{
+		name: "mixed", about: "slaves of which only one has namespaces, images, GPUs and service names", masters: 1, singly: true,
+		// Placement prefers either the largest slave or the smallest.
+		slaves: []string{fullSlave, weakSlave + "--resources cpus:64;mem:16384;disk:16384", weakSlave + "--resources cpus:8;mem:2048;disk:2048"},
+	},
+	{
+		name: "no-root", about: "a slave without root or a delegated cgroup", masters: 1, noRoot: true,
+		slaves: []string{mountsSlave + gpusInRackA + "--discovery auto --cgroup-root="},
+	},
+	{name: "old-slave", about: "a slave of the last release", masters: 1, slaves: []string{fullSlave}, old: []string{"s1"}},
+	{
+		name: "mid-upgrade", about: "two upgraded masters, and all other nodes of the last release", masters: 3,
+		slaves: []string{fullSlave}, old: []string{"m3", "s1", "marathon", "chronos"},
+	},
+	{
+		name: "busy", about: "a slave that another role's batch jobs keep full", masters: 1, slaves: []string{fullSlave},
+		setUp: "meros submit --role others --array 1-100000 --cpus 10.5 -- sleep 2",
+	},
+}
+
+// poolYAML has types as the manual writes them. The small one is as large as default work.
+const poolYAML = `
+name: burst
+provider: hosts
+max: 3
+idle_time: 1s
+types:
+  - {name: small, price: 1, resources: "cpus:1;mem:2048", attributes: "rack:b"}
+  - {name: large, price: 5, resources: "cpus:4;mem:4096;gpus:2", attributes: "rack:a"}
+`

@@ -1,0 +1,208 @@
+package pairs
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/shopcluster"
+)
+
+// A lab is a cluster that runs.
+type lab struct {
+	*shopcluster.Cluster // its commands are the operator's
+	assets
+	cluster *cluster
+	user    *shopcluster.Cluster
+	dir     string
+	input   string // the reference to a stored file
+}
+
+const slaveUID = "2" // of slaves without root
+
+func (l *lab) expand(text string) string {
+	return strings.NewReplacer(
+		"{dir}", l.dir,
+		"{image}", l.image,
+		"{input}", l.input,
+		"{operator}", "MEROS_CONFIG="+l.dir+"/contexts.yaml",
+	).Replace(text)
+}
+
+// writeFiles makes a directory in which tasks can write.
+func writeFiles(dir string, files map[string]string) error {
+	err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o777))
+	for name, content := range files {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644))
+	}
+	return err
+}
+
+func startLab(t *testing.T, c *cluster, a assets) *lab {
+	hosts, err := shopcluster.New(c.masters, len(c.slaves))
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(hosts.Logs())
+		}
+		require.NoError(t, hosts.Close())
+	})
+	require.NoError(t, err)
+	l := &lab{Cluster: hosts, assets: a, cluster: c, user: hosts, dir: hosts.Dir}
+	l.Programs = shopcluster.ProgramAt(a.current)
+	l.Command = l.commandOf
+	l.prepareHosts(t)
+	if c.secure {
+		l.startSecure(t)
+	} else {
+		l.startPlain(t)
+	}
+	l.startFramework(t, "chronos", "chronos", "--http", shopcluster.OutsideIP+":4400")
+	l.startFramework(t, "node", "once", "--http", shopcluster.OutsideIP+":4500", "--socket", l.dir+"/node.sock")
+	require.NoError(t, l.awaitFrameworks(t.Context()))
+	l.input = l.operate(t, callNode+"/input")
+	l.operate(t, "echo sesame | meros secret set team/word")
+	if !c.pooled {
+		l.awaitSlaves(t, len(c.slaves))
+	}
+	l.operate(t, c.setUp)
+	return l
+}
+
+func (l *lab) operate(t *testing.T, line string) string {
+	t.Helper()
+	out, err := l.Shell(t.Context(), l.expand(line))
+	require.NoError(t, err)
+	return strings.TrimSpace(out)
+}
+
+func (l *lab) decode(ctx context.Context, into any, command string) error {
+	out, err := l.Meros(ctx, "", command, "--json")
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(out), into)
+}
+
+func (l *lab) prepareHosts(t *testing.T) {
+	gpus := "cdiVersion: 0.6.0\nkind: example.com/gpu\ncontainerEdits: {env: [DRIVER=550]}\ndevices:\n"
+	require.NoError(t, writeFiles(l.dir+"/shared", map[string]string{"input": "input", "fetched": "fetched"}))
+	for n := range 16 {
+		gpus += fmt.Sprintf("- {name: '%d', containerEdits: {deviceNodes: [{path: %s/gpu%[1]d}]}}\n", n, l.dir)
+	}
+	require.NoError(t, writeFiles(l.dir+"/cdi", map[string]string{"gpus.yaml": gpus}))
+	l.operate(t, "mkdir files; for n in $(seq 0 15); do mknod gpu$n c 60 $n; done") // 60 is for local use, and has no driver
+	if l.cluster.noRoot {
+		l.operate(t, "install -d -o "+slaveUID+" "+strings.Join(l.Slaves, " "))
+	}
+	if !l.cluster.pooled {
+		return
+	}
+	l.operate(t, "cp "+must(filepath.Abs("testdata/provider"))+" .")
+	require.NoError(t, os.WriteFile(l.dir+"/pool.yaml", []byte(poolYAML), 0o644))
+	for i, host := range l.Slaves {
+		line := fmt.Sprintf(`case "$*" in *gpus*) gpus="--cdi-dir {dir}/cdi";; esac
+exec nsenter --net=%s %s slave --leave --insecure --hostname %s --work-dir {dir}/%[3]s --listen %s:5051 \
+  --cgroup-root %s --discovery on --dns-resolver %s %s $gpus "$@"`,
+			l.Host(host).Path(), l.current, host, shopcluster.IP(host), l.Name, shopcluster.OutsideIP, l.cluster.slaves[i])
+		require.NoError(t, os.WriteFile(filepath.Join(l.dir, host+".start"), []byte(l.expand(line)), 0o644))
+	}
+}
+
+// commandOf completes the command line of a node.
+func (l *lab) commandOf(name string, args []string) []string {
+	if slices.Contains(l.cluster.old, name) {
+		args[0] = l.released
+	}
+	if slices.Contains(l.Masters, name) {
+		args = append(args, "--files", l.dir+"/files")
+		// A busy machine must not look like a fault.
+		args = append(args, "--ping-interval", "15s", "--takeover-silence", "1m")
+		if l.cluster.pooled {
+			args = append(args, "--pool-provider", "hosts="+l.dir+"/provider")
+		}
+	}
+	if i := slices.Index(l.Slaves, name); i >= 0 {
+		args = append(args, strings.Fields(l.expand(l.cluster.slaves[i]))...)
+		if l.cluster.noRoot {
+			args = append([]string{"setpriv", "--reuid", slaveUID, "--regid", slaveUID, "--clear-groups", "--pdeathsig", "KILL",
+				"env", "--chdir=/", "HOME=/nonexistent"}, args...)
+		}
+	}
+	return args
+}
+
+func (l *lab) startPlain(t *testing.T) {
+	for _, name := range l.Masters {
+		require.NoError(t, l.Run(name))
+	}
+	leader, err := l.Leader(t.Context())
+	require.NoError(t, err)
+	if slices.Contains(l.cluster.old, leader) {
+		l.Kill(leader)
+		_, err := l.Leader(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, l.Run(leader))
+	}
+	require.NoError(t, l.Run("marathon"))
+	if l.cluster.pooled {
+		return
+	}
+	for _, name := range l.Slaves {
+		require.NoError(t, l.Run(name))
+	}
+}
+
+func (l *lab) startSecure(t *testing.T) {
+	require.NoError(t, l.RunSecure(t.Context()))
+	tenant, err := l.AddTenant(t.Context(), "team", "daemon")
+	require.NoError(t, err)
+	l.user = tenant
+	l.operate(t, "meros tenant allow once && meros tenant allow daemon --principal once")
+	l.operate(t, "meros quota team --limit 'cpus:64;mem:16384;disk:16384;gpus:32'")
+}
+
+func (l *lab) startFramework(t *testing.T, name, principal string, flags ...string) {
+	args := append([]string{l.current, name, "--master", strings.Join(l.Addresses(), ",")}, flags...)
+	if l.cluster.secure {
+		token := l.operate(t, "meros token create "+principal+" --join --group framework")
+		args = append(args, "--tls-dir", filepath.Join(l.dir, name), "--join-token", token)
+	} else {
+		args = append(args, "--insecure")
+	}
+	args = l.commandOf(name, args)
+	_, err := l.Outside.Start(exec.Command(args[0], args[1:]...), filepath.Join(l.dir, name+".log"))
+	require.NoError(t, err)
+}
+
+func (l *lab) awaitFrameworks(ctx context.Context) (last error) {
+	err := poll("the frameworks answer", func() bool {
+		_, last = l.Shell(ctx, "test -S node.sock && meros apps && meros jobs && meros get once")
+		return last == nil
+	})
+	return errors.Join(err, last)
+}
+
+func (l *lab) awaitSlaves(t *testing.T, n int) {
+	require.NoError(t, poll(fmt.Sprintf("there are %d slaves", n), func() bool {
+		var slaves []object
+		return l.decode(t.Context(), &slaves, "slaves") == nil && len(slaves) == n
+	}))
+}
+
+// emptyPool waits until the pool has removed its machines, and makes it forget their sizes.
+func (l *lab) emptyPool(t *testing.T) {
+	err := poll("the pool is empty", func() bool { return len(must(filepath.Glob(l.dir+"/*.machine"))) == 0 })
+	if err != nil {
+		require.NoError(t, err, l.operate(t, "meros pool show burst; meros tasks"))
+	}
+	l.operate(t, "meros pool set pool.yaml")
+}

@@ -1,0 +1,68 @@
+package pairs
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var rewrite = flag.Bool("rewrite", false, "write the tables of docs/combinations.md")
+
+func TestManual(t *testing.T) {
+	const page, heading = moduleRoot + "/docs/combinations.md", "## What does not run\n"
+	text := string(must(os.ReadFile(page)))
+	introduction, _, _ := strings.Cut(text, heading)
+	want := introduction + heading + refusalsTable() + "\n## Where each option exists\n" + optionsTable() + "\n## The clusters\n" + clustersTable()
+	if *rewrite {
+		require.NoError(t, os.WriteFile(page, []byte(want), 0o644))
+		return
+	}
+	require.Equal(t, want, text, "run: go test ./internal/tests/pairs -run Manual -rewrite")
+}
+
+func withCommas(list string) string {
+	if list == "" {
+		return "any"
+	}
+	return strings.NewReplacer(" ", ", ", "+", " with ").Replace(list)
+}
+
+func refusalsTable() string {
+	table := "\n| way | cluster | option | the work | why |\n|---|---|---|---|---|\n"
+	for _, row := range refusals {
+		table += fmt.Sprintf("| %s | %s | %s | %s | %s |\n", withCommas(row.ways), withCommas(row.clusters), withCommas(row.options), row.outcome, row.why)
+	}
+	return table
+}
+
+func optionsTable() string {
+	table := "\n| option | run | submit, array, gang | sbatch | chronos | app | pod | a command in Go | a function |\n|---|" + strings.Repeat(":-:|", 8) + "\n"
+	for _, o := range options {
+		table += "| " + o.name + " |"
+		for f := runFlags; f <= goFunction; f++ {
+			worksInForm := func(cell run) bool {
+				r, ok := cell.with(o.name)
+				return ok && cell.way.form == f && refusalOf(r) == nil
+			}
+			if slices.ContainsFunc(allCells(), worksInForm) {
+				table += " yes"
+			}
+			table += " |"
+		}
+		table += "\n"
+	}
+	return table
+}
+
+func clustersTable() string {
+	table := "\n| cluster | is |\n|---|---|\n"
+	for _, c := range append(slices.Clone(clusters), simulator) {
+		table += fmt.Sprintf("| %s | %s |\n", c.name, c.about)
+	}
+	return table
+}

@@ -1,0 +1,144 @@
+package pairs
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+type outcome string
+
+const (
+	refused outcome = "is refused"
+	waits   outcome = "waits"
+	// lacks is for work that runs without the effect, because it cannot ask for it: it is a property of
+	// the slave.
+	lacks   outcome = "runs without it"
+	mayLack outcome = "may run without it"
+	// known is for a fault that is yet to be fixed, and that need not show in every run.
+	known outcome = "may fail: a known fault"
+)
+
+// A refusal is a combination that does not run. Its lists are separated by blanks.
+type refusal struct {
+	ways     string // empty means all
+	clusters string // empty means all
+	options  string // any of these; a+b means both together, and empty any work
+	outcome  outcome
+	says     string // a pattern for what the user is told or, if the work runs, what the test finds
+	why      string // for the manual
+}
+
+const functions = "controller-function function warm workflow"
+
+// refusals has only what makes no sense or cannot be done. The first row that matches applies.
+var refusals = []refusal{
+	{
+		ways: functions, options: "chdir stdout", outcome: refused, says: `Process`,
+		why: "A function opens its own files.",
+	},
+	{
+		ways: functions, options: "out store-logs", outcome: refused, says: `Files`,
+		why: "A function returns a `task.File` instead.",
+	},
+	{
+		ways: "submit array gang", options: "inline-secret", outcome: refused, says: `use meros secret set`,
+		why: "The job is stored, and the value must not be. Use a stored secret.",
+	},
+	{
+		ways: "submit array gang", options: "publish", outcome: refused, says: `must name the host's port`,
+		why: "A stored job's mapping is fixed. Name the host's port, as in `--publish 31080:80`.",
+	},
+	{
+		ways: "gang", options: "store-logs", outcome: refused, says: `store-logs`,
+		why: "A job stores the output of one task; use `--stdout`.",
+	},
+	{
+		ways: "controller controller-function", options: "header deadline", outcome: refused, says: `only in a launcher with a store`,
+		why: "They belong to a launcher's queue. A pass can stop a task at any time.",
+	},
+	{
+		ways: "controller-function", options: "child signal", outcome: refused, says: `children and signals need a launcher with a store`,
+		why: "They belong to a launcher's queue. The call fails when it first waits for one.",
+	},
+	{
+		ways: "warm", options: "lease stdin in private rlimit shm resolver workdir fixed-port health check stop-signal warning",
+		outcome: refused, says: `warm call`,
+		why: "They apply to a process or a container, and warm calls share their worker's.",
+	},
+	{
+		ways: "function warm workflow", options: "persistent-volume", outcome: refused, says: `Volumes`,
+		why: "A job's record expires, which would leave its volume without an owner. Use a controller.",
+	},
+	{
+		ways: "app pod", clusters: "mid-upgrade", options: "lease", outcome: refused, says: `Marathon is too old`,
+		why: "An older Marathon would ignore it.",
+	},
+	{
+		options: "persistent-volume+lease", outcome: refused, says: `(?i)lease`, ways: "app pod",
+		why: "An instance with a volume is never replaced on another slave.",
+	},
+	{
+		ways: "controller-function", clusters: "tenant", outcome: refused, says: `not allowed task.run on the default user`,
+		why: "A function runs as its framework's user. Add `:default` to the tenant's [users](access.md#a-policy) to allow that.",
+	},
+	{
+		clusters: "old-slave mid-upgrade", options: "bridge+udp-client", outcome: lacks, says: `without the effect of udp-client`,
+		why: "On a slave of release 4, a UDP service on the host's network does not answer that slave's bridge.",
+	},
+	{
+		clusters: "no-root", options: "memory", outcome: lacks, says: `its memory limit is`,
+		why: "Limits need a [delegated cgroup](hosts.md#without-root).",
+	},
+	{
+		clusters: "no-root", options: "limits", outcome: waits, says: `limits above`,
+		why: "Limits need a [delegated cgroup](hosts.md#without-root).",
+	},
+	{
+		clusters: "mixed", options: "tcp-client udp-client", outcome: mayLack, says: `without the effect of ...-client$`,
+		why: "A task does not declare that it resolves names. Turn on discovery on every slave, or use a constraint.",
+	},
+	{
+		clusters: "mixed", options: "shm", outcome: mayLack, says: `without the effect of shm$`,
+		why: "Without namespaces a task has the host's `/dev/shm`.",
+	},
+	{
+		clusters: "mixed", options: "secret-file", outcome: known, says: `refused or has failed`,
+		why: "It can be placed on a slave that cannot mount the file.",
+	},
+	{
+		clusters: "no-root", options: "user bridge private", outcome: waits, says: `needs a slave .*(user|bridge|private)`,
+		why: "They need a slave with root.",
+	},
+	{
+		clusters: "no-root", options: "tcp-client udp-client", outcome: lacks, says: `without the effect of ...-client$`,
+		why: "Only slaves with [service discovery](services.md#turn-it-on) resolve names.",
+	},
+}
+
+func (row *refusal) isSaidIn(text string) bool { return regexp.MustCompile(row.says).MatchString(text) }
+
+func (row *refusal) matches(r run) bool {
+	includes := func(list, name string) bool { return list == "" || slices.Contains(strings.Fields(list), name) }
+	if !includes(row.clusters, r.cluster.name) || !includes(row.ways, r.way.name) {
+		return false
+	}
+	asked := r.optionNames()
+	isAbsent := func(name string) bool { return !slices.Contains(asked, name) }
+	return slices.ContainsFunc(strings.Split(row.options, " "), func(combination string) bool {
+		return !slices.ContainsFunc(namesIn(combination), isAbsent)
+	})
+}
+
+func namesIn(combination string) []string {
+	return strings.FieldsFunc(combination, func(r rune) bool { return r == '+' })
+}
+
+func refusalOf(r run) *refusal {
+	for i := range refusals {
+		if refusals[i].matches(r) {
+			return &refusals[i]
+		}
+	}
+	return nil
+}

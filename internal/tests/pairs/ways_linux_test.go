@@ -1,0 +1,109 @@
+package pairs
+
+// A form is a notation in which ways take their options.
+type form int
+
+const (
+	runFlags form = iota
+	submitFlags
+	sbatchFlags
+	chronosJSON
+	appJSON
+	podJSON
+	goCommand
+	goFunction
+)
+
+// A way starts work. Its shell lines run in the work's directory, which has the files "script" and
+// "definition", and have the placeholders of work.expand.
+type way struct {
+	name    string
+	form    form
+	copies  int      // how many scripts run at once, if more than one
+	endless bool     // the script is started again when it ends
+	warm    bool     // of a function
+	steps   []string // of a function
+
+	start   string // fails if the work does; unless it is endless, it returns when the work has ended
+	stop    string
+	explain string // says why the work waits or has failed
+	logs    string
+}
+
+const (
+	scriptArguments = ` {flags} -- /bin/sh -c "$(cat script)"`
+	callNode        = "curl -sS --fail-with-body --unix-socket {dir}/node.sock http://localhost"
+)
+
+var ways = []way{
+	{
+		name: "run", form: runFlags,
+		start:   "exec meros run --name {id}" + scriptArguments,
+		stop:    "meros kill {id}",
+		explain: "meros explain {id}",
+		logs:    "cat said",
+	},
+	batchJob("submit", "", 1),
+	batchJob("array", "--array 1-2", 2),
+	batchJob("gang", "--count 2", 2),
+	{
+		name: "sbatch", form: sbatchFlags,
+		start:   "exec sbatch --wait --job-name {id} {flags} script",
+		stop:    "scancel --name {id}",
+		explain: "meros batch show {id}",
+		logs:    "cat *.out",
+	},
+	{
+		name: "chronos", form: chronosJSON,
+		start:   "meros apply definition && exec meros jobs run --wait {id}",
+		stop:    "meros jobs delete {id}",
+		explain: "meros explain {id}; meros jobs history {id}",
+		logs:    "meros logs {id}",
+	},
+	marathonService("app", appJSON),
+	marathonService("pod", podJSON),
+	controllerTask("controller", goCommand),
+	controllerTask("controller-function", goFunction),
+	functionCall(way{name: "function"}),
+	functionCall(way{name: "warm", warm: true}),
+	functionCall(way{name: "workflow", steps: []string{"sleep", "child"}}),
+}
+
+func batchJob(name, flags string, copies int) way {
+	return way{
+		name: name, form: submitFlags, copies: copies,
+		start:   "exec meros submit --wait --id {id} --name {id} " + flags + scriptArguments,
+		stop:    "meros batch cancel {id}",
+		explain: "meros batch show {id}; meros batch list {id} --json",
+		logs:    "meros logs {id}",
+	}
+}
+
+func marathonService(name string, f form) way {
+	return way{
+		name: name, form: f, endless: true,
+		start:   "exec meros apply definition",
+		stop:    "meros apps delete --force --detach /team/{id}",
+		explain: "meros explain /team/{id}",
+		logs:    "meros logs /team/{id}",
+	}
+}
+
+func controllerTask(name string, f form) way {
+	return way{
+		name: name, form: f,
+		start:   "meros apply object && exec " + callNode + "/await/{id}",
+		stop:    "meros delete --wipe --detach once {id}",
+		explain: "meros explain once/{id}",
+		logs:    "meros logs once/{id}",
+	}
+}
+
+func functionCall(w way) way {
+	w.form = goFunction
+	w.start = "exec " + callNode + "/call --data-binary @definition"
+	w.stop = callNode + "/cancel/{id}"
+	w.explain = "{operator} meros batch --launcher jobs show {id}"
+	w.logs = "{operator} meros logs {task}"
+	return w
+}
