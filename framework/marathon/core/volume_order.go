@@ -138,7 +138,9 @@ func (c *Core) startable(a *app, n int) int {
 		}
 	}
 	added := max(c.vacancies(a)-busySpare, 0)
-	if !c.mayCreateVolumes(a) {
+	// New volumes would rank ahead of spare ones whose instance is about to end.
+	ending := a.firstResident(func(i *instance) bool { return i.keepsVolumes() && i.volumes.Spare && !unreachable(i.state) })
+	if ending != nil || !c.mayCreateVolumes(a) {
 		added = min(added, spare)
 	}
 	return min(n, returning+added)

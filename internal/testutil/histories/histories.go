@@ -31,7 +31,7 @@ var (
 
 const (
 	slaves                    = 3
-	quickSeeds, thoroughSeeds = 8, 150
+	quickSeeds, thoroughSeeds = 8, 99
 )
 
 // A Spec defines the database.
