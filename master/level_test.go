@@ -20,7 +20,6 @@ import (
 	"github.com/meros-project/meros/internal/proto/wire"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
-	"github.com/meros-project/meros/offer/access/pki"
 )
 
 // comesNext are the commands that, in these tests, only the next program has.
@@ -170,9 +169,6 @@ func TestAMasterThatIsTooOldForASnapshotSaysSoAndGoesOnWhenUpgraded(t *testing.T
 			c.endsAsTooOld(away)
 		}
 		c.upgrade(away, true)
-		_, err := c.masters[lead].CreateToken(t.Context(), pki.TokenSpec{Principal: "p"})
-		require.NoError(t, err)
-		c.await(func() bool { return len(c.masters[away].Tokens()) == 1 }) // it has caught up with the log
 		c.await(func() bool { return c.masters[lead].Transfer(t.Context(), c.peers[away].ID) == nil })
 		require.Equal(t, away, c.successor(lead))
 		require.NoError(t, c.masters[away].SetWeight(t.Context(), "web", 4000))

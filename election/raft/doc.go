@@ -61,8 +61,9 @@
 //   - leadership.go: when an elected master may begin to act (the opening entry), and resigning. It
 //     follows the library's state, and decides no timeout.
 //   - proposals.go: what a proposal returns when the leader is deposed; how many may be in flight.
+//   - transfer.go: when the leadership is handed to a named master.
 //   - membership.go: when a new master gets its vote; when adding or removing a master is refused
-//     because it would lose the quorum; transferring the leadership.
+//     because it would lose the quorum.
 //   - follower_health.go: when Members reports a master as unresponsive.
 //
 // The network, from the socket up:

@@ -188,7 +188,7 @@ func (e *Elector) transferToBest(ctx context.Context) error {
 		}
 	}
 	if best.Node != "" {
-		return e.Transfer(ctx, best.Node)
+		return e.transferTo(ctx, best.Node)
 	}
 	return e.transferLeadership(ctx, (*hraft.Raft).LeadershipTransfer)
 }

@@ -285,41 +285,6 @@ func (e *Elector) Remove(ctx context.Context, id string) error {
 	return e.awaitFuture(ctx, func() hraft.Future { return r.RemoveServer(hraft.ServerID(id), 0, 0) })
 }
 
-// Transfer implements election.Transferer. The master must have a vote.
-func (e *Elector) Transfer(ctx context.Context, id string) error {
-	r, err := e.library()
-	if err != nil {
-		return err
-	}
-	if r.State() != hraft.Leader {
-		return election.ErrDeposed
-	}
-	for _, s := range e.servers() {
-		if string(s.ID) != id {
-			continue
-		}
-		if s.Suffrage != hraft.Voter {
-			return fmt.Errorf("raft: transfer leadership to master %s: it has no vote", id)
-		}
-		if id == e.nodeID {
-			return nil
-		}
-		return e.transferLeadership(ctx, func(r *hraft.Raft) hraft.Future { return r.LeadershipTransferToServer(s.ID, s.Address) })
-	}
-	return fmt.Errorf("raft: transfer leadership to master %q: it is not in the configuration", id)
-}
-
-func (e *Elector) transferLeadership(ctx context.Context, begin func(*hraft.Raft) hraft.Future) error {
-	r, err := e.library()
-	if err != nil {
-		return err
-	}
-	if err := e.awaitFuture(ctx, func() hraft.Future { return begin(r) }); err != nil {
-		return fmt.Errorf("raft: transfer leadership: %w", err)
-	}
-	return nil
-}
-
 // TakeSnapshot implements election.Snapshotter.
 func (e *Elector) TakeSnapshot(ctx context.Context) error {
 	r, err := e.library()
