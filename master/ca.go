@@ -95,7 +95,9 @@ func (m *Master) CAStatus() (pki.Status, error) {
 	}
 	now := time.Now()
 	for _, h := range decodedItems[ca.Holder](m.items(), holderKind) {
-		if _, revoked := state.Revoked[h.ID]; now.Before(h.Expires) && trusted[h.Issuer] {
+		_, revoked := state.Revoked[h.ID]
+		usable := now.Before(h.LastExpiry()) || !revoked && m.graceCovers(h)
+		if usable && trusted[h.Issuer] {
 			status.Certificates = append(status.Certificates, pki.Certificate{ID: h.ID, Principal: h.Principal, Groups: h.Groups,
 				Address: h.Address, Issuer: h.Issuer, Expires: h.Expires, Revoked: revoked})
 		}

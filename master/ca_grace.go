@@ -21,6 +21,13 @@ func renewsExpired(r *http.Request) bool {
 	return len(r.TLS.PeerCertificates) > 0 && time.Now().After(r.TLS.PeerCertificates[0].NotAfter)
 }
 
+// graceCovers reports whether this leader would renew the expired certificate of a holder that is not
+// revoked.
+func (m *Master) graceCovers(h ca.Holder) bool {
+	ep := m.current.Load()
+	return ep != nil && !h.Ended && h.MayRenewExpired() && ep.running.inGrace(h.Expires)
+}
+
 // renewExpired certifies one new key for a slave or framework whose certificate has expired because
 // all masters were off. A request whose answer was lost may be repeated with the same key.
 func (m *Master) renewExpired(r *http.Request, in ca.Request) (answer ca.Response, err error) {

@@ -132,7 +132,7 @@ func frameworkCertificateProblems(items *registry.Items, state ca.State) (list [
 	for name, h := range newest {
 		_, revoked := state.Revoked[h.ID]
 		if p := holderProblem(h); p.Code != "" && !revoked {
-			p.Kind, p.Subject = "holder", h.ID
+			p.Kind, p.Subject = holderKind, h.ID
 			p.Advice = "If it is no longer used, run meros ca revoke " + h.ID + ". " + p.Advice
 			list = append(list, mastercore.Problem{Problem: p, Name: name})
 		}

@@ -29,6 +29,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
@@ -197,6 +198,45 @@ func TestClock_GraceAfterAnAbsence(t *testing.T) {
 	leadOnDay(t, dir, 110, func(*testing.T, datedMaster) {})
 	leadOnDay(t, dir, 202, func(t *testing.T, m datedMaster) {
 		require.Regexp(t, "^401.*no grace", m.renew(late), "a clock that was behind does not bring it back")
+	})
+}
+
+func TestClock_ACertificateInGraceIsListedForOperators(t *testing.T) {
+	dir := t.TempDir()
+	var framework tls.Certificate
+	leadOnDay(t, dir, 0, func(_ *testing.T, m datedMaster) { framework = m.join("framework") })
+	id := framework.Leaf.Subject.SerialNumber
+	leadOnDay(t, dir, 40, func(t *testing.T, m datedMaster) {
+		tenants := access.Checker{Authorizer: access.AuthorizerFunc(func(_ context.Context, _ access.Principal, a access.Action, _ access.Object) error {
+			if a != access.ViewCluster {
+				return &access.Denial{}
+			}
+			return nil
+		})}
+		asTenant := tenants.Context(t.Context(), access.Principal{Name: "tenant"}, "", "")
+		problems := m.allProblems(m.current.Load().readView(t.Context()))
+		require.Contains(t, fmt.Sprint(visibleProblems(t.Context(), problems)), id)
+		require.NotContains(t, fmt.Sprint(visibleProblems(asTenant, problems)), id)
+
+		require.NoError(t, m.RotateCA(t.Context()))
+		require.ErrorContains(t, m.RetireCA(t.Context(), false), id, "it would be locked out")
+		require.NoError(t, m.RevokeCertificate(t.Context(), id))
+		require.Regexp(t, "^401.*revoked", m.renew(framework))
+		status, err := m.CAStatus()
+		require.NoError(t, err)
+		require.NotContains(t, fmt.Sprint(status.Certificates), id)
+	})
+}
+
+func TestClock_AnExpiringCAIsAProblem(t *testing.T) {
+	const lastDay = 10 * 365
+	dir := t.TempDir()
+	leadOnDay(t, dir, lastDay-31, func(t *testing.T, m datedMaster) { require.NotContains(t, m.listed(), "ca-expiring cluster") })
+	leadOnDay(t, dir, lastDay-29, func(t *testing.T, m datedMaster) {
+		require.Contains(t, m.listed(), "ca-expiring cluster")
+		require.NoError(t, m.RotateCA(t.Context()))
+		time.Sleep(peerInterval)
+		require.NotContains(t, m.listed(), "ca-expiring cluster")
 	})
 }
 

@@ -146,6 +146,8 @@ func visibleProblems(ctx context.Context, list []mastercore.Problem) []mastercor
 
 func seesProblem(ctx context.Context, p mastercore.Problem) bool {
 	switch f := p.Framework; {
+	case f == nil && p.Kind == holderKind: // it names the principal of any tenant's framework
+		return access.Can(ctx, access.ViewFramework, access.Object{})
 	case f == nil:
 		return access.Can(ctx, access.ViewCluster, access.Object{})
 	case access.Can(ctx, access.ViewFramework, access.OfFramework(*f)):

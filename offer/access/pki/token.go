@@ -82,7 +82,7 @@ type Token struct {
 type Status struct {
 	// Authorities are the trusted ones. The last one signs; a first one awaits retirement.
 	Authorities []Authority `json:"authorities"`
-	// Certificates are those that have not expired.
+	// Certificates are those that have not expired, or that can be renewed because the masters were off.
 	Certificates []Certificate `json:"certificates"`
 }
 
