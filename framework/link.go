@@ -50,10 +50,10 @@ func newLink(cfg Config, log *slog.Logger) *link {
 // spareEvents are what sessions put the events of a frame into.
 var spareEvents transport.Spare[frameworkcore.Event]
 
-type loop = runloop.Loop[frameworkcore.Event, frameworkcore.Effect]
+type loop = runloop.Runner[frameworkcore.Event]
 
 // run finds the leader and reads from it, again and again, until ctx ends.
-func (l *link) run(ctx context.Context, lp *loop) {
+func (l *link) run(ctx context.Context, lp loop) {
 	if l.own != nil {
 		defer l.own.Close()
 	}
@@ -82,7 +82,7 @@ func (l *link) run(ctx context.Context, lp *loop) {
 }
 
 // session serves one connection to its end. Alive says that the master has answered with more than who leads.
-func (l *link) session(ctx context.Context, lp *loop, leader election.Peer) (alive bool, err error) {
+func (l *link) session(ctx context.Context, lp loop, leader election.Peer) (alive bool, err error) {
 	nc, err := l.dialer.DialLeader(ctx, l.detector, leader)
 	if err != nil {
 		return false, err

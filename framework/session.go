@@ -24,8 +24,8 @@ type Session struct {
 	cfg       Config
 	scheduler Scheduler
 	log       *slog.Logger
-	core      *frameworkcore.Core // of the loop
-	loop      *runloop.Loop[frameworkcore.Event, frameworkcore.Effect]
+	core      stateMachine // of the loop
+	loop      loop
 	link      *link
 	direct    func(message.Message) // set by a Driver, which takes the loop's place
 	clock     *clock                // set by a Driver
@@ -237,4 +237,13 @@ func (s *Session) perform(effects []frameworkcore.Effect) error {
 		}
 	}
 	return nil
+}
+
+// stateMachine is a *frameworkcore.Core. The interface keeps the core's types, and the cost of
+// compiling them, out of the packages that import this one.
+type stateMachine interface {
+	Step(now time.Time, ev frameworkcore.Event, out []frameworkcore.Effect) []frameworkcore.Effect
+	Deadline() time.Time
+	Cluster() offer.ClusterID
+	Reign() uint64
 }

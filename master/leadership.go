@@ -29,7 +29,7 @@ type epoch struct {
 	log              *slog.Logger
 	cluster          offer.ClusterID
 	core             stateMachine
-	loop             *runloop.Loop[mastercore.Event, mastercore.Effect]
+	loop             runloop.Runner[mastercore.Event]
 	propose          *proposer
 	current          mastercore.Event // the event being stepped, for the report of a panic
 	timedAllocations uint64           // allocation runs timed so far; loop only

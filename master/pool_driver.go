@@ -28,7 +28,7 @@ const (
 type poolDriver struct {
 	ep    *epoch
 	ctx   context.Context // ends with the core
-	core  *poolcore.Core
+	core  poolStateMachine
 	calls sync.WaitGroup
 	// failed is a write with an unknown outcome. The core is ahead of the registry then, and is replaced.
 	failed     error

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/poolcore"
+	"github.com/meros-project/meros/master/pool"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -30,4 +32,19 @@ type eventRecorder interface {
 	Effects(effects []mastercore.Effect)
 	Settled()
 	Close(why string)
+}
+
+// poolStateMachine is a *poolcore.Core.
+type poolStateMachine interface {
+	Step(now time.Time, ev poolcore.Event) []poolcore.Effect
+	Set(now time.Time, def pool.Pool) ([]poolcore.Effect, error)
+	Delete(now time.Time, name string, how pool.Removal) ([]poolcore.Effect, error)
+	Plan(def pool.Pool) (pool.Plan, error)
+	Horizon() (d time.Duration)
+	Pools() int
+	Slaves() map[offer.SlaveID]bool
+	Statuses(now time.Time) []pool.Status
+	Problems() (list []offer.Problem)
+	Prospects(role string) (list []poolcore.Prospect)
+	ScaledToZero() bool
 }

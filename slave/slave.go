@@ -40,7 +40,7 @@ type Slave struct {
 	workDir           *lockedDir
 	journal           *journal
 	core              stateMachine
-	loop              *runloop.Loop[slavecore.Event, slavecore.Effect]
+	loop              runloop.Runner[slavecore.Event]
 	runner            isolation.Runner
 	meter             isolation.Meter // nil if resource usage is not measured
 	bridge            ruleRestorer    // nil if it has no bridge

@@ -31,7 +31,7 @@ var errFull = fmt.Errorf("launcher: nothing was submitted: %w; wait for tasks to
 // on the store, the placement core and the callers. Launcher.mu guards it.
 type leader struct {
 	*durable
-	queue   *queue.Queue // nil until the store is read
+	queue   queueStateMachine // nil until the store is read
 	reserve *headroom.Reserve
 	closed  bool
 	effects []queue.Effect // a buffer for steps

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/core"
+	"github.com/meros-project/meros/framework/launcher/internal/queue"
+	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -17,4 +19,13 @@ type stateMachine interface {
 	Explain(task offer.TaskID) (w core.Waiting, waits bool)
 	Considered(name string) (core.Considered, bool)
 	Avoided() []core.Avoided
+}
+
+// queueStateMachine is a *queue.Queue.
+type queueStateMachine interface {
+	Step(now time.Time, ev queue.Event, out []queue.Effect) []queue.Effect
+	Deadline() time.Time
+	GivenUp() (refs []core.Ref)
+	Why(id string) (why string, state job.State)
+	WhyOrTask(id string) (why string, task offer.TaskID)
 }

@@ -64,6 +64,18 @@ type Loop[E, F any] struct {
 	steps  int
 }
 
+// Runner is a *Loop. Public types hold it as this interface, or their importers would compile the
+// loop again.
+type Runner[E any] interface {
+	Run(ctx context.Context) error
+	Post(ctx context.Context, ev E) error
+	PostAll(ctx context.Context, evs []E) error
+	TryPost(ev E) bool
+	Complete(evs ...E)
+	Waiting() int
+	Done() <-chan struct{}
+}
+
 // New returns a Loop that does nothing until Run.
 func New[E, F any](cfg Config[E, F]) *Loop[E, F] {
 	if cfg.Inbox <= 0 {

@@ -37,13 +37,14 @@ type Instance interface {
 	View(look func(*core.Core)) bool
 }
 
-// A Handle is embedded in a Controller, which thereby exports nothing more.
-type Handle struct{ held *Parts }
+// A Handle is embedded in a Controller, which thereby exports nothing more. It hides the type
+// of its *Parts, or every user's package would compile the core's types.
+type Handle struct{ held any }
 
 // Hold returns a Handle for Of.
 func Hold(p Parts) Handle { return Handle{&p} }
 
-func (h Handle) parts() *Parts { return h.held }
+func (h Handle) parts() any { return h.held }
 
 // Of returns the parts of a Controller.
-func Of(c interface{ parts() *Parts }) *Parts { return c.parts() }
+func Of(c interface{ parts() any }) *Parts { return c.parts().(*Parts) }

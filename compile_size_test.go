@@ -1,0 +1,27 @@
+package meros_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// A user's package does not compile the library's generic types again. If this fails, `go tool nm`
+// on the archive names them; see "Compile time" in docs/architecture.md.
+func TestImporterCompilesLittle(t *testing.T) {
+	t.Parallel()
+	for pkg, limit := range map[string]int64{"embedder": 4_000_000, "product": 4_600_000} {
+		archive := filepath.Join(t.TempDir(), pkg+".a")
+		// With debug information, as users build it, whatever GOFLAGS says.
+		build := exec.CommandContext(t.Context(), "go", "build", "-gcflags=-dwarf=true", "-o", archive, "./testdata/"+pkg)
+		out, err := build.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		info, err := os.Stat(archive)
+		require.NoError(t, err)
+		assert.Less(t, info.Size(), limit, "bytes in the archive of testdata/%s", pkg)
+	}
+}
