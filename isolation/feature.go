@@ -35,6 +35,9 @@ const FeatureVolumes Feature = "volumes"
 // FeatureHostname gives a container its own host name.
 const FeatureHostname Feature = "a host name of its own"
 
+// FeatureDiskIO limits a container's disk bandwidth and operations.
+const FeatureDiskIO Feature = "disk limits (the io controller of cgroup v2)"
+
 // An Enforcer provides features. A chain refuses a container that needs a feature that none of its
 // isolators provides.
 type Enforcer interface {
@@ -73,6 +76,9 @@ func (s *Spec) Needs() []Feature {
 	}
 	if s.Hostname != "" {
 		needs = append(needs, FeatureHostname)
+	}
+	if s.DiskIO != (offer.DiskIO{}) {
+		needs = append(needs, FeatureDiskIO)
 	}
 	return needs
 }

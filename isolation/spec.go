@@ -80,6 +80,8 @@ type Spec struct {
 	Resolver *offer.Resolver
 	// StopSignal is the number of the signal that asks the task to end; zero means the image's, or SIGTERM.
 	StopSignal int `json:",omitzero"`
+	// DiskIO limits the container's disk traffic; zero means no limits.
+	DiskIO offer.DiskIO `json:",omitzero"`
 
 	// ResolveSecrets is set if the container has secrets. A Runner calls it before it prepares the
 	// container, and prepares the Spec that it returns, which has their values. It may wait for a

@@ -143,6 +143,11 @@ func (m *Master) setPolicy(ctx context.Context, p *access.Policy, version *uint6
 				"(required: a rule that allows you policy.set; another admin can remove it later)", caller))
 		}
 	}
+	if needsDiskIOLevel(p) {
+		if err := m.raiseLevel(ctx, registry.DiskIOLevel, "a policy with disk_io"); err != nil {
+			return err
+		}
+	}
 	if needsObjectLevel(p) {
 		if err := m.raiseLevel(ctx, registry.ObjectLevel, "a policy with objects or the user :principal"); err != nil {
 			return err
@@ -154,6 +159,11 @@ func (m *Master) setPolicy(ctx context.Context, p *access.Policy, version *uint6
 		}
 	}
 	return m.changeItems(ctx, change)
+}
+
+// needsDiskIOLevel reports whether a policy has anything that masters of level 8 cannot parse.
+func needsDiskIOLevel(p *access.Policy) bool {
+	return slices.ContainsFunc(p.Admission, func(a access.Admission) bool { return a.DiskIO != offer.DiskIO{} })
 }
 
 // needsObjectLevel reports whether a policy has anything that masters of level 7 cannot parse.

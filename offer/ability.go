@@ -25,6 +25,7 @@ const (
 	AbilityRoot                                // tasks of user 0
 	AbilitySwitchUser                          // tasks of a user other than the slave's
 	AbilityFrameworkUser                       // tasks of the framework's User
+	AbilityDiskIO                              // Task.DiskIO
 )
 
 // abilityPhrases end the words "a slave", in the order of the bits.
@@ -41,6 +42,7 @@ var abilityPhrases = [...]string{
 	"that lets tasks run as root (--allow-root-tasks)",
 	"that runs as root or as the task's user",
 	"that may run tasks as the framework's user",
+	"newer than release 4 with the io controller of cgroup v2 (for disk limits)",
 }
 
 // String describes a slave that has the abilities, as in "a slave newer than release 3".
@@ -114,10 +116,12 @@ func (t *Task) Needs() Needs {
 	need(AbilityDeepOutputs, t.Files != nil && slices.ContainsFunc(t.Files.Outputs, isDeepPattern))
 	// A function's limits only lift those that its requests imply.
 	need(AbilityLimits, len(t.Limits) > 0 && container.Function == "")
+	need(AbilityDiskIO, t.DiskIO != DiskIO{})
 	need(AbilityImage, container.Image != nil)
 	need(AbilityNetwork, container.Network != NetworkHost)
 	need(AbilityBridge, container.Network == NetworkBridge)
 	need(AbilityMounts, len(container.Volumes) > 0)
+	need(AbilityMounts, slices.ContainsFunc(t.Secrets, func(s SecretRef) bool { return s.Path != "" }))
 	need(AbilityHostname, container.Hostname != "")
 	for i := range t.Resources {
 		if v := t.Resources[i].Volume; v != nil {

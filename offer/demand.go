@@ -79,6 +79,9 @@ type Demand struct {
 	// Colocate places all units of a gang on slaves that agree in each of these subjects, such as on
 	// any one rack. Older masters ignore it.
 	Colocate []Topology
+	// Service is the Budget.Name of the tasks of an Endless demand. The demand gets the room that is kept
+	// for ended tasks of that name, framework and role; see Task.Endless. Empty matches any name.
+	Service string `json:",omitzero"`
 }
 
 // A Topology names what slaves may have in common: a host name, a zone, a region or an attribute.
@@ -302,7 +305,7 @@ type Victim struct {
 
 // SizeOfDemand estimates a demand, see SizeOfTask. A pattern counts as what it takes compiled.
 func SizeOfDemand(d *Demand) int {
-	n := 96 + len(d.ID) + len(d.Role)
+	n := 96 + len(d.ID) + len(d.Role) + len(d.Service)
 	for _, t := range d.Colocate {
 		n += 24 + len(t.Attribute)
 	}
@@ -370,6 +373,9 @@ func ValidateDemand(d *Demand) *Refusal {
 		return outOfRange("Colocate: length", len(d.Colocate), 0, MaxSpreads)
 	case len(d.Colocate) > 0 && !d.Gang:
 		return Refuse(ReasonInvalidField, "Colocate: is set without Gang (allowed: for a gang only)")
+	}
+	if err := (Budget{Name: d.Service}).Validate(); d.Service != "" && err != nil {
+		return Refuse(ReasonInvalidField, "Service: "+err.Error())
 	}
 	for i, t := range d.Colocate {
 		if err := (Constraint{Of: t.Of, Attribute: t.Attribute, Op: Exists}).Validate(); err != nil {

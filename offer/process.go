@@ -57,7 +57,7 @@ func validateResolver(t *Task) error {
 	return nil
 }
 
-// ValidateProcess checks a task's WorkingDir, Rlimits, Resolver, Warning and StopSignal.
+// ValidateProcess checks a task's WorkingDir, Rlimits, Resolver, Warning, StopSignal and DiskIO.
 func ValidateProcess(t *Task) error {
 	if t.StopSignal != 0 {
 		if err := (Signal{Number: t.StopSignal}).Validate(); err != nil {
@@ -65,6 +65,9 @@ func ValidateProcess(t *Task) error {
 		}
 	}
 	if err := t.Warning.Validate(); err != nil {
+		return err
+	}
+	if err := validateDiskIO(t); err != nil {
 		return err
 	}
 	if err := validateResolver(t); err != nil {

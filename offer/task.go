@@ -57,6 +57,7 @@ type Task struct {
 
 	// Endless marks a service: a task that is not meant to end. The master holds no slaves for work that
 	// waits for its end, and gives it no default time limit. Its role's maximum still applies.
+	// When it ends by itself, its room is kept for up to a minute for a demand; see Demand.Service.
 	Endless bool `json:",omitzero"`
 
 	// Warning is a signal before MaxCompletion, for a command or a function; nil means none.
@@ -67,6 +68,9 @@ type Task struct {
 	// StopSignal asks a command or a function to end; see ParseSignal. Zero means the image's, or
 	// SIGTERM. Masters and slaves that are too old for it refuse the task.
 	StopSignal int `json:",omitzero"`
+
+	// DiskIO limits the disk traffic of a command or a function. It needs a slave with AbilityDiskIO.
+	DiskIO DiskIO `json:",omitzero"`
 }
 
 // A Command is a program to run.
@@ -124,6 +128,10 @@ type KillPolicy struct {
 	// simultaneous drain or preemption from each taking the last spare task. With it, a Grace of
 	// zero means the task's own. Older masters kill at once.
 	WithinBudget bool `json:",omitzero"`
+	// KeepRoom, in the policy of a kill call, says that an Endless task will be replaced, so the master
+	// keeps its room as after a crash. With it, a Grace of zero means the task's own. Older masters
+	// ignore the field.
+	KeepRoom bool `json:",omitzero"`
 }
 
 // Duration returns the effective grace.

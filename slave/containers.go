@@ -26,6 +26,7 @@ func (s *Slave) containerSpec(e *slavecore.Start) *isolation.Spec {
 		spec.Streams, spec.Hostname = t.Streams, t.Hostname
 		spec.WorkingDir, spec.Rlimits, spec.ShmSize = t.WorkingDir, t.Rlimits, t.ShmSize
 		spec.Resolver, spec.StopSignal = t.Resolver, t.StopSignal
+		spec.DiskIO = t.DiskIO
 		if t.Private() {
 			spec.Access = t.Discovery.Access
 		}

@@ -12,6 +12,7 @@ import (
 // isolationAbilities says which ability a slave lacks without each feature of its isolators.
 var isolationAbilities = map[isolation.Feature]offer.Abilities{
 	isolation.FeatureLimits:   offer.AbilityLimits,
+	isolation.FeatureDiskIO:   offer.AbilityDiskIO,
 	isolation.FeatureImage:    offer.AbilityImage,
 	isolation.FeatureRootfs:   offer.AbilityImage,
 	isolation.FeatureNetwork:  offer.AbilityNetwork,

@@ -56,7 +56,7 @@ func TestLimitsAreSetInVersion2(t *testing.T) {
 	f, root := second(t)
 	i := f.isolator()
 	require.Empty(t, i.Lacks())
-	require.Equal(t, []isolation.Feature{isolation.FeatureLimits}, i.Enforces())
+	require.Equal(t, []isolation.Feature{isolation.FeatureLimits, isolation.FeatureDiskIO}, i.Enforces())
 	spec := isolationtest.Spec(t, "c", "true")
 	spec.Resources = resource.Must("cpus:0.5;mem:64")
 	spec.Limits = []offer.Limit{{Name: "cpus", Amount: 1500}, {Name: "mem", Amount: 128_000}}

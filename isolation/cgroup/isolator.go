@@ -30,6 +30,7 @@ type Isolator struct {
 	lacks       []string
 	swap        bool // can be limited
 	bandwidth   bool // cpu time can be bounded
+	diskIO      bool // disk traffic can be limited
 	defaultRoot bool // Config.Root was left to the isolator
 	// former has the Root of containers and groups that an earlier run made elsewhere, by their name.
 	former sync.Map
@@ -159,6 +160,7 @@ func (i *Isolator) look(g group) {
 	}
 	lack := func(format string, args ...any) { i.lacks = append(i.lacks, fmt.Sprintf(format, args...)) }
 	i.bandwidth = there(cpu, "cpu.cfs_quota_us", "cpu.max")
+	i.diskIO = i.canLimitDisks()
 	i.swap = there(memory, memoryFiles[1].swap, memoryFiles[2].swap)
 	switch {
 	case i.with(cpu) == nil:
@@ -194,12 +196,16 @@ func (i *Isolator) look(g group) {
 // Name implements isolation.Isolator.
 func (*Isolator) Name() string { return "cgroup" }
 
-// Enforces implements isolation.Enforcer: limits above the request, where both cpu time and memory can be bounded.
-func (i *Isolator) Enforces() []isolation.Feature {
+// Enforces implements isolation.Enforcer: limits above the request, where both cpu time and memory can be bounded,
+// and disk limits, where version 2 has the io controller.
+func (i *Isolator) Enforces() (features []isolation.Feature) {
 	if i.bandwidth && i.with(memory) != nil {
-		return []isolation.Feature{isolation.FeatureLimits}
+		features = append(features, isolation.FeatureLimits)
 	}
-	return nil
+	if i.diskIO {
+		features = append(features, isolation.FeatureDiskIO)
+	}
+	return features
 }
 
 // RestrictsDevices reports whether containers are denied the devices that they were not given.
@@ -264,6 +270,9 @@ func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 	}
 	if err == nil {
 		err = i.setDevices(g, own...)
+	}
+	if err == nil && spec.DiskIO != (offer.DiskIO{}) {
+		err = i.limitDisks(g, spec.DiskIO)
 	}
 	if err == nil {
 		i.invite(g, plan)

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -40,6 +41,8 @@ type Admission struct {
 	// Endless, if false, refuses tasks that are marked as services, which a role's default time limit does
 	// not bind. Marathon's apps are. Defaults to true.
 	Endless *bool `json:"endless,omitempty"`
+	// DiskIO refuses tasks that do not limit their disk traffic to at most this; see offer.Task.DiskIO.
+	DiskIO offer.DiskIO `json:"disk_io,omitzero"`
 }
 
 const noImage = ":none"
@@ -77,6 +80,9 @@ func (a Admission) validate(where string) error {
 		if _, _, ok := parsePortRange(text); !ok {
 			return invalid(where+"service_ports", text, "a port from 1 to 65535, or a range such as 10080-10089")
 		}
+	}
+	if a.DiskIO.Validate() != nil {
+		return invalid(where+"disk_io", fmt.Sprintf("bandwidth %d, iops %d", a.DiskIO.Bandwidth, a.DiskIO.IOPS), "a bandwidth from 1 MiB/s and iops from 2, each up to 1000000000")
 	}
 	if a.LimitRatio != 0 && !(a.LimitRatio >= 1 && a.LimitRatio <= 1e6) {
 		return invalid(where+"limit_ratio", fmt.Sprint(a.LimitRatio), "1 to 1000000")
@@ -118,6 +124,12 @@ func (a *Admission) refuses(t *offer.Task, group *offer.Executor) string {
 	if t.Endless && a.Endless != nil && !*a.Endless {
 		return "the admission rules refuse an endless task, such as an app's (allowed: tasks under the role's time limits)"
 	}
+	if why := cmp.Or(refusesRate("bandwidth", t.DiskIO.Bandwidth, a.DiskIO.Bandwidth), refusesRate("iops", t.DiskIO.IOPS, a.DiskIO.IOPS)); why != "" {
+		return why
+	}
+	if a.DiskIO != (offer.DiskIO{}) && group != nil && !group.Default {
+		return "the admission rules refuse a custom executor, which has no disk limits (allowed: the built-in one)"
+	}
 	for _, e := range [...]*offer.Executor{group, t.Executor} {
 		if e != nil {
 			asTask := offer.Task{Command: e.Command, Image: e.Image, Network: e.Network, Volumes: e.Volumes, Resources: e.Resources}
@@ -127,6 +139,17 @@ func (a *Admission) refuses(t *offer.Task, group *offer.Executor) string {
 		}
 	}
 	return a.refusesContainer(t, t.Command != nil || t.Function != "")
+}
+
+// refusesRate checks one of a task's disk limits. Zero means no limit in both numbers.
+func refusesRate(name string, rate, most int) string {
+	switch {
+	case most != 0 && rate == 0:
+		return fmt.Sprintf("the admission rules refuse unlimited disk %[1]s (allowed: at most %[2]d; set diskIO.%[1]s or --disk-%[1]s)", name, most)
+	case most != 0 && rate > most:
+		return fmt.Sprintf("the admission rules refuse disk %s %d (allowed: at most %d)", name, rate, most)
+	}
+	return ""
 }
 
 // refusesContainer checks one container. Unless it runs a process, its defaults mean nothing.

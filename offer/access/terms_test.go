@@ -77,6 +77,7 @@ func fieldRows() map[string]fieldRow {
 	}
 	for why, fields := range map[string][]string{
 		"has rows of its own":                      {"Task.Command", "Task.Executor", "Task.Volumes", "Volume.ReadOnly", "Executor.Default"},
+		"see TestAdmit_DiskIO":                     {"Task.DiskIO"},
 		"references are signed":                    {"Task.Files"},
 		"task.run decides":                         {"Command.User"},
 		"must be in the offer":                     {"Task.SlaveID", "Task.Ports"},
@@ -217,4 +218,25 @@ func TestParsePolicy_BadTerms(t *testing.T) {
 		_, err := access.ParsePolicy([]byte(`{"rules":[{"principals":["x"],"grant":"admin"}],` + section + `}`))
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func TestAdmit_DiskIO(t *testing.T) {
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["admin"], "grant": "admin"}],
+		"admission": [{"principals": ["b"], "disk_io": {"bandwidth": 50, "iops": 500}}]}`))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	ctx := (&access.Checker{Authorizer: table}).Context(t.Context(), access.Principal{Name: "b"}, "", "")
+	terms, err := access.TermsOf(ctx)
+	require.NoError(t, err)
+	admit := func(bandwidth, iops int, group *offer.Executor) error {
+		return terms.Admit(ctx, access.Object{}, &offer.Task{DiskIO: offer.DiskIO{Bandwidth: bandwidth, IOPS: iops}}, group)
+	}
+	require.NoError(t, admit(50, 2, nil))
+	require.ErrorContains(t, admit(51, 2, nil), "disk bandwidth 51 (allowed: at most 50)")
+	require.ErrorContains(t, admit(50, 0, nil), "--disk-iops")
+	require.ErrorContains(t, admit(50, 2, &offer.Executor{}), "custom executor")
+
+	policy.Admission[0].DiskIO.IOPS = -1
+	require.ErrorContains(t, policy.Validate(), "disk_io")
 }

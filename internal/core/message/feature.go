@@ -17,6 +17,8 @@ const (
 	FeatureDeepOutputs
 	// FeatureDestroyEmpty means that the slave applies DESTROY_EMPTY.
 	FeatureDestroyEmpty
+	// FeatureDiskIO means that the slave enforces Task.DiskIO, or says in Program.Host that it cannot.
+	FeatureDiskIO
 
 	// AllFeatures are those of this release, which real and simulated slaves announce. It stays last.
 	AllFeatures Features = 1<<iota - 1
@@ -30,6 +32,7 @@ var featureAbilities = [...]struct {
 	{FeatureFilter, offer.AbilityPrivate},
 	{FeatureFiles, offer.AbilityFiles},
 	{FeatureDeepOutputs, offer.AbilityDeepOutputs},
+	{FeatureDiskIO, offer.AbilityDiskIO},
 }
 
 // Support returns which tasks the slave can run. A nil Program is a slave without any feature.

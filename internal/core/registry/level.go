@@ -25,6 +25,9 @@ const ObjectLevel = 8
 // prefixLevel adds changes of a store that keep the start of a value; see package keptprefix.
 const prefixLevel = 9
 
+// DiskIOLevel adds disk limits to the admission rules of the access policy.
+const DiskIOLevel = prefixLevel
+
 // newestOp has the newest kind of command of each level. A kind beyond all of them is never
 // written.
 var newestOp = [...]OpKind{OldestLevel: OpSetLevel, preemptLevel: OpSetPreempt, itemLevel: OpChangeItems, TenantLevel: OpChangeItems,

@@ -17,7 +17,7 @@ func demandMessages(t *[256]kind[message.Message]) {
 }
 
 func (c *codec) demand(v *offer.Demand) {
-	o := c.open(12)
+	o := c.open(13)
 	text(c, &v.ID)
 	text(c, &v.Role)
 	list(c, &v.Units, (*codec).unit)
@@ -30,6 +30,7 @@ func (c *codec) demand(v *offer.Demand) {
 	signed(c, &v.KillGrace)
 	c.flag(&v.Endless)
 	list(c, &v.Colocate, (*codec).topology)
+	text(c, &v.Service)
 	c.shut(o)
 }
 

@@ -174,9 +174,10 @@ func (c *codec) taskSecrets(v *offer.Task) {
 }
 
 func (c *codec) killPolicy(v *offer.KillPolicy) {
-	o := c.open(2)
+	o := c.open(3)
 	signed(c, &v.Grace)
 	c.flag(&v.WithinBudget)
+	c.flag(&v.KeepRoom)
 	c.shut(o)
 }
 
@@ -215,7 +216,7 @@ func (c *codec) checkResult(v *offer.CheckResult) {
 // command has.
 func (c *codec) task(v *offer.Task) {
 	const plain = 6
-	fields := 35
+	fields := 37
 	if c.enc && len(v.ID) > 5 && !furnished(v) {
 		fields = plain
 	}
@@ -228,11 +229,13 @@ func (c *codec) task(v *offer.Task) {
 	optional(c, &v.Command, (*codec).command)
 	if fields > plain && (c.enc || c.left > 0) {
 		if c.enc {
-			c.furnishing(addPrivateGuard(addGuard(v, v.StopSignal != 0, stopSignalGuard)))
+			guarded := addGuard(v, v.DiskIO != offer.DiskIO{}, diskIOGuard)
+			c.furnishing(addPrivateGuard(addGuard(guarded, v.StopSignal != 0, stopSignalGuard)))
 		} else {
 			c.furnishing(v)
 			dropPrivateGuard(v)
 			dropGuard(v, v.StopSignal != 0, stopSignalGuard)
+			dropGuard(v, v.DiskIO != offer.DiskIO{}, diskIOGuard)
 		}
 	}
 	c.shut(o)
@@ -244,7 +247,8 @@ func furnished(v *offer.Task) bool {
 		len(v.Labels) > 0 || v.Image != nil || v.Check != nil || v.Health != nil || v.Lease != 0 || v.Network != 0 ||
 		len(v.Volumes) > 0 || v.Streams != nil || v.ShareCgroups || v.Hostname != "" || len(v.Ports) > 0 || v.Discovery != nil ||
 		v.Priority != 0 || v.Gang != "" || v.Budget != (offer.Budget{}) || v.WorkingDir != "" || len(v.Rlimits) > 0 || v.ShmSize != 0 ||
-		len(v.Secrets) > 0 || v.Resolver != nil || v.Endless || v.Files != nil || v.Warning != nil || v.StopSignal != 0
+		len(v.Secrets) > 0 || v.Resolver != nil || v.Endless || v.Files != nil || v.Warning != nil || v.StopSignal != 0 ||
+		v.DiskIO != offer.DiskIO{}
 }
 
 func (c *codec) furnishing(v *offer.Task) {
@@ -277,10 +281,15 @@ func (c *codec) furnishing(v *offer.Task) {
 	optional(c, &v.Warning, (*codec).timeWarning)
 	c.taskFiles(v)
 	signed(c, &v.StopSignal)
+	signed(c, &v.DiskIO.Bandwidth)
+	signed(c, &v.DiskIO.IOPS)
 }
 
 // stopSignalGuard does for Task.StopSignal what secretsGuard does for Task.Secrets.
 const stopSignalGuard = "this task has a stop signal: upgrade the masters and slaves/"
+
+// diskIOGuard does the same for Task.DiskIO.
+const diskIOGuard = "this task has disk limits: upgrade the masters and slaves/"
 
 func (c *codec) timeWarning(v *offer.TimeWarning) {
 	o := c.open(2)
