@@ -136,6 +136,10 @@ type Config struct {
 	// OverdueAfter is how long a demand may be among the first of its role before it precedes the
 	// demands of all other roles. Defaults to 4 h; negative means never.
 	OverdueAfter time.Duration
+	// MaxYield is the longest that much smaller work may delay a planned demand; half of the demand's
+	// own time limit bounds that too. Negative turns yielding off, and orders the queue as release 4
+	// did. Defaults to 4 hours.
+	MaxYield time.Duration
 	// FairShareHalfLife adds the past use of a role to its share; use of this age counts half. It
 	// needs an allocator that implements allocator.History. Defaults to zero: only present use
 	// counts.

@@ -179,7 +179,7 @@ func TestSharing_BackfillUsesTheGapBeforeAPlan(t *testing.T) {
 	require.Equal(t, offer.DemandPlanned, gang.Demand.State)
 	require.Equal(t, 1, gang.Demand.Position)
 	require.NotEmpty(t, gang.Demand.Lacks)
-	require.WithinDuration(t, x.began("first").Add(10*time.Minute+5*time.Second), gang.Demand.Start, 10*time.Second)
+	require.WithinDuration(t, x.began("first").Add(10*time.Minute+35*time.Second), gang.Demand.Start, 10*time.Second, "with half of its own limit")
 	require.Equal(t, gang.Demand.Message, gang.Why)
 	long, _ := x.Explain("long")
 	require.Equal(t, 3, long.Demand.Position, "behind the two tasks of the gang")

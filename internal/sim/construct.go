@@ -66,6 +66,7 @@ func (m *master) newCore() *mastercore.Core {
 	cfg := mastercore.Config{MasterID: m.id, Registry: m.state.View(), Seed: w.cfg.Seed,
 		Allocator: w.cfg.NewAllocator(allocator.Config{Seed: w.cfg.Seed, MaxOutstanding: mastercore.DefaultMaxOffers})}
 	cfg.OverdueAfter, cfg.FairShareHalfLife, cfg.PingInterval = w.cfg.OverdueAfter, w.cfg.FairShareHalfLife, w.cfg.PingInterval
+	cfg.MaxYield = w.cfg.MaxYield
 	if w.cfg.Demanders > 0 {
 		cfg.UsageInterval = mastercore.DefaultUsageInterval
 	}

@@ -24,6 +24,7 @@ type demandWatch struct {
 	wasted  map[offer.FrameworkID]int   // the same with its declines; looked up
 	kept    map[offer.SlaveID]int64     // until when a slave may be reserved for a framework that has left; looked up
 	contact slaveContact
+	rooms   []serviceRoom
 	preemptWatch
 }
 
@@ -64,11 +65,12 @@ type placement struct {
 	priority   int
 	gang       string
 	budget     offer.Budget
-	checked    bool  // it has a health check
-	offered    int64 // when its offer was made
-	launched   int64 // when its time limit began
-	deadline   int64 // zero: none
-	answerTime int64 // from its offer to the accept, which the leader cannot foresee
+	service    resource.Scalar // its cpus, if it is endless, has no time limit and has not ended
+	checked    bool            // it has a health check
+	offered    int64           // when its offer was made
+	launched   int64           // when its time limit began
+	deadline   int64           // zero: none
+	answerTime int64           // from its offer to the accept, which the leader cannot foresee
 }
 
 const (
@@ -131,6 +133,9 @@ func (x *demandWatch) asked(l *link, m message.Message) {
 		return
 	}
 	x.contact.heard(l, m)
+	if update, is := m.(*message.StatusUpdate); is && update.Latest.Terminal() {
+		x.taskEnded(l, update)
+	}
 	if !x.r.office.live(l) {
 		return
 	}
@@ -232,7 +237,7 @@ func (x *demandWatch) accepted(l *link, m *message.Accept) {
 			for j := range m.Operations[i].Tasks {
 				t := &m.Operations[i].Tasks[j]
 				x.r.m.w.history.placements[taskKey{l.stream, t.ID}] = &placement{priority: t.Priority, gang: t.Gang, budget: t.Budget,
-					checked: t.Health != nil, offered: o.at, answerTime: x.r.m.w.ns - o.at}
+					service: serviceCPUs(t), checked: t.Health != nil, offered: o.at, answerTime: x.r.m.w.ns - o.at}
 			}
 		}
 	}
@@ -477,6 +482,7 @@ func (x *demandWatch) checkProgress(v *fleet, d *knownDemand) {
 			free[o.SlaveID] -= o.Resources.CPUs()
 		}
 	}
+	x.subtractServiceRooms(free)
 	held := x.quotaMayHold(v, d, free, idle)
 	for _, other := range x.demands {
 		away := idle && slices.ContainsFunc(other.reserved, func(id offer.SlaveID) bool {

@@ -34,9 +34,9 @@ type Config struct {
 	// NoPreemption keeps demanders from preempting and from using priorities. Both end promises, so
 	// only then do most promises stand until D3 can judge them.
 	NoPreemption bool
-	// OverdueAfter, FairShareHalfLife and PingInterval are the masters' settings of these names. The
+	// OverdueAfter, MaxYield, FairShareHalfLife and PingInterval are the masters' settings of these names. The
 	// rules about lost slaves assume the default PingInterval.
-	OverdueAfter, FairShareHalfLife, PingInterval time.Duration
+	OverdueAfter, MaxYield, FairShareHalfLife, PingInterval time.Duration
 	// Faults are the classes that may be on. Defaults to all of them; NoFaults is none.
 	Faults Fault
 	// Swarm lets each round draw which of Faults are on; without, all of them are.

@@ -121,7 +121,7 @@ func (c *Core) endMember(m *member, st *offer.Status) {
 			x.ending = true
 			if !u.killed { // otherwise the kill was sent already
 				u.killAt = c.now.Add(c.cfg.KillAgain)
-				c.effect(Kill{Task: x.at.Task, Slave: x.at.Slave, Policy: u.policy})
+				c.effect(Kill{Task: x.at.Task, Slave: x.at.Slave, Policy: x.killPolicy()})
 			}
 		}
 	}

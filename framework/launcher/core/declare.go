@@ -61,6 +61,9 @@ func (c *Core) describeDemand(d *demand) offer.Demand {
 	out := offer.Demand{ID: d.id, Role: u.role, Gang: u.group, Priority: u.priority, MaxDuration: u.maxDuration(),
 		Age: min(max(c.now.Sub(d.since), 0), offer.MaxDemandTime)}
 	out.KillGrace, out.Endless = u.killGrace(), !slices.ContainsFunc(u.members, func(m *member) bool { return !m.task.Task.Endless })
+	if out.Endless {
+		out.Service = u.first.task.Task.Budget.Name
+	}
 	out.Preempt = u.mayPreempt()
 	k, avoid := u.first.class, c.avoidList(u)
 	if k.policy == Spread {

@@ -42,6 +42,26 @@ func (c *Core) kill(ev Killed) {
 	c.removeUnit(u)
 }
 
+// killPolicy returns the policy for killing a member's current attempt.
+func (m *member) killPolicy() *offer.KillPolicy {
+	policy := m.unit.policy
+	if !m.unit.killed && m.task.Task.Endless { // it ends with another member, and the group may be back
+		policy = &offer.KillPolicy{KeepRoom: true}
+	}
+	return m.withOwnGrace(policy)
+}
+
+// withOwnGrace spells out the task's grace in a policy with KeepRoom, where an older master would take
+// zero for the default.
+func (m *member) withOwnGrace(policy *offer.KillPolicy) *offer.KillPolicy {
+	if policy == nil || !policy.KeepRoom || policy.Grace != 0 {
+		return policy
+	}
+	explicit := *policy
+	explicit.Grace = m.task.Task.Kill.Grace
+	return &explicit
+}
+
 // killAgain sends a kill to each live member that has to end, and sets the time for the next
 // repeat.
 func (c *Core) killAgain(u *unit) {
@@ -51,7 +71,7 @@ func (c *Core) killAgain(u *unit) {
 			continue
 		}
 		again = true
-		c.effect(Kill{Task: m.at.Task, Slave: m.at.Slave, Policy: u.policy})
+		c.effect(Kill{Task: m.at.Task, Slave: m.at.Slave, Policy: m.killPolicy()})
 	}
 	if again {
 		u.killAt = c.now.Add(c.cfg.KillAgain)

@@ -25,7 +25,7 @@ func (m *member) giveUpAt(c *Core) time.Time {
 		if t := &m.task.Task; t.Executor != nil && !warmcall.Is(t) { // it need not report TASK_KILLING
 			policy := &t.Kill
 			if m.unit.policy != nil {
-				policy = m.unit.policy
+				policy = m.withOwnGrace(m.unit.policy)
 			}
 			at = at.Add(min(policy.Duration(), maxTime))
 		}

@@ -27,9 +27,12 @@ type cluster struct {
 	ended     int       // tasks that the launchers have reported as ended
 }
 
-func newCluster(ctx context.Context, machines []sim.Machine, roles ...string) (*cluster, error) {
+// maxYield is the masters' default at the speed of a trace.
+const maxYield = planner.DefaultMaxYield / Speedup
+
+func newCluster(ctx context.Context, machines []sim.Machine, yield time.Duration, roles ...string) (*cluster, error) {
 	c := &cluster{ctx: ctx, world: sim.New(sim.Config{Seed: 1, Masters: 1, Machines: machines, Slaves: cmp.Or(len(machines), -1), Frameworks: -1,
-		Faults: sim.NoFaults, MaxSteps: 1 << 40, Runs: runTime, OverdueAfter: planner.DefaultOverdueAfter / Speedup,
+		Faults: sim.NoFaults, MaxSteps: 1 << 40, Runs: runTime, OverdueAfter: planner.DefaultOverdueAfter / Speedup, MaxYield: yield,
 		PingInterval: 5 * time.Minute, CheckEvery: 10_000})} // nothing fails, and these two would take most of the time
 	c.world.Calm()
 	for _, role := range roles {

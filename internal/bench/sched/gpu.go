@@ -47,7 +47,7 @@ func PlayPods(ctx context.Context, nodes []Size, pods []Pod, preempt bool) (s Po
 	if len(pods) == 0 {
 		return s, errors.New("no pod fits any of the machines")
 	}
-	c, err := newCluster(ctx, machines, "gpu")
+	c, err := newCluster(ctx, machines, maxYield, "gpu")
 	if err != nil {
 		return s, err
 	}
@@ -125,7 +125,7 @@ func FillPods(ctx context.Context, nodes []Size, pods []Pod) (s FillStats, err e
 	if err != nil {
 		return s, err
 	}
-	c, err := newCluster(ctx, machines, "gpu")
+	c, err := newCluster(ctx, machines, maxYield, "gpu")
 	if err != nil {
 		return s, err
 	}

@@ -64,7 +64,7 @@ const (
 // PlayPool plays jobs on a cluster that begins with no slave. A job that fits a machine is one task,
 // and a larger one a gang. idle is the idle time of a Pool.
 func PlayPool(ctx context.Context, jobs []Job, idle time.Duration, scaler Scaler) (run PoolRun, err error) {
-	c, err := newCluster(ctx, nil, "jobs")
+	c, err := newCluster(ctx, nil, maxYield, "jobs")
 	if err != nil {
 		return run, err
 	}

@@ -35,6 +35,8 @@ type Setting struct {
 	Tenants int // launchers, each in its own role
 	// NoLimits keeps the jobs' time limits from the cluster. EASY still knows them.
 	NoLimits bool
+	// NoYield turns off the yielding of plans to small jobs.
+	NoYield bool
 }
 
 // deal returns each job's tenant. Users go to the tenants in turn, by their rank in total work. A
@@ -55,8 +57,9 @@ func deal(jobs []Job, tenants int) []int {
 	return out
 }
 
-// Play returns when each job's last task started. It gives up at the limit.
-func Play(ctx context.Context, jobs []Job, s Setting, limit time.Duration) ([]time.Duration, error) {
+// Play returns when each job's last task started, and how many jobs started later than they were
+// promised. It gives up at the limit.
+func Play(ctx context.Context, jobs []Job, s Setting, limit time.Duration) (starts []time.Duration, missed int, err error) {
 	roles, tenant := make([]string, s.Tenants), deal(jobs, s.Tenants)
 	for i := range roles {
 		roles[i] = fmt.Sprint("tenant", i+1)
@@ -65,15 +68,21 @@ func Play(ctx context.Context, jobs []Job, s Setting, limit time.Duration) ([]ti
 	for left := s.CPUs; left > 0; left -= SlaveCPUs {
 		machines = append(machines, sim.Machine{Resources: resource.Must(fmt.Sprint("cpus:", min(left, SlaveCPUs), ";mem:65536"))})
 	}
-	c, err := newCluster(ctx, machines, roles...)
-	if err != nil {
-		return nil, err
+	yield := maxYield
+	if s.NoYield {
+		yield = -1
 	}
+	c, err := newCluster(ctx, machines, yield, roles...)
+	if err != nil {
+		return nil, 0, err
+	}
+	promised := promises{starts: map[int]time.Duration{}}
 	needs, tasks := resource.Must("cpus:1;mem:64"), 0
 	for i, j := range jobs {
 		if err := c.advance(j.Submit); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
+		promised.read(c)
 		g := launcher.Group{ID: fmt.Sprint("job", i), Tasks: make([]launcher.Task, j.CPUs)}
 		for k := range g.Tasks {
 			g.Tasks[k].Task = sleeper(fmt.Sprint(g.ID, "-", k), i, j.Run, needs)
@@ -82,12 +91,16 @@ func Play(ctx context.Context, jobs []Job, s Setting, limit time.Duration) ([]ti
 			}
 		}
 		if err := c.launchers[tenant[i]].SubmitGroup(g); err != nil {
-			return nil, fmt.Errorf("submit job %d: %w", i, err)
+			return nil, 0, fmt.Errorf("submit job %d: %w", i, err)
 		}
 		tasks += j.CPUs
+		promised.waiting = append(promised.waiting, waitingJob{i, g.Tasks[0].Task.ID, c.launchers[tenant[i]]})
 	}
-	if err := c.finish(tasks, limit); err != nil {
-		return nil, err
+	for c.ended < tasks && c.now() < limit {
+		if err := c.advance(min(c.now()+time.Minute, limit)); err != nil {
+			return nil, 0, err
+		}
+		promised.read(c)
 	}
 
 	starts, started := make([]time.Duration, len(jobs)), make([]int, len(jobs))
@@ -102,7 +115,7 @@ func Play(ctx context.Context, jobs []Job, s Setting, limit time.Duration) ([]ti
 			starts[i] = Never
 		}
 	}
-	return starts, nil
+	return starts, promised.missed(starts), nil
 }
 
 // Stats describe one schedule. A job that never started counts as starting at the limit.
@@ -141,7 +154,10 @@ func Measure(jobs []Job, cpus int, starts []time.Duration, limit time.Duration) 
 }
 
 // A Comparison is one workload played by the cluster and by EASY.
-type Comparison struct{ Meros, EASY Stats }
+type Comparison struct {
+	Meros, EASY    Stats
+	PromisesMissed int
+}
 
 // Compare plays the jobs both ways. The cluster gets twice the time that EASY needs, and at least
 // a minute.
@@ -151,11 +167,11 @@ func Compare(ctx context.Context, jobs []Job, s Setting) (Comparison, error) {
 	}
 	easy := Measure(jobs, s.CPUs, EASY(jobs, s.CPUs, Margin), 0)
 	limit := max(2*easy.Makespan, time.Minute)
-	starts, err := Play(ctx, jobs, s, limit)
+	starts, missed, err := Play(ctx, jobs, s, limit)
 	if err != nil {
 		return Comparison{}, err
 	}
-	return Comparison{Meros: Measure(jobs, s.CPUs, starts, limit), EASY: easy}, nil
+	return Comparison{Meros: Measure(jobs, s.CPUs, starts, limit), EASY: easy, PromisesMissed: missed}, nil
 }
 
 // Utilization is the cluster's utilization divided by EASY's; 1 for jobs that take no time.

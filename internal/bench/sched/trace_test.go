@@ -1,7 +1,9 @@
 package sched
 
 import (
+	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -16,7 +18,7 @@ import (
 func TestPlay_WholeClusterGangsOfFourTenants(t *testing.T) {
 	t.Parallel()
 	jobs := slices.Repeat([]Job{{Run: time.Minute, CPUs: ClusterCPUs}}, 8)
-	starts, err := Play(t.Context(), jobs, Setting{CPUs: ClusterCPUs, Tenants: 4}, 2*time.Hour)
+	starts, _, err := Play(t.Context(), jobs, Setting{CPUs: ClusterCPUs, Tenants: 4}, 2*time.Hour)
 	require.NoError(t, err)
 	slices.Sort(starts)
 	for i, at := range starts {
@@ -42,6 +44,7 @@ func TestCompare_AgainstEASY(t *testing.T) {
 			t.Logf("%+v", c)
 			require.Greater(t, c.EASY.Slowdown, 2.0, "the workload must make jobs wait")
 			require.Zero(t, c.Meros.NeverStarted)
+			require.Zero(t, c.PromisesMissed)
 			utilization, largeWait := 0.91, 1.5 // 0.915 is reached; the target of sched/trace is 0.92
 			if tenants > 1 {
 				// With fair sharing between tenants, the long workload misses these two targets of
@@ -55,6 +58,40 @@ func TestCompare_AgainstEASY(t *testing.T) {
 			require.LessOrEqual(t, c.LargeWait(), largeWait)
 		})
 	}
+}
+
+// One tenant always has small jobs waiting. Yielding must cost the other one little.
+func TestPlay_FloodOfSmallJobs(t *testing.T) {
+	t.Parallel()
+	const cpus, modest, flooder, limit = 16, 1, 2, 24 * time.Hour
+	random := rand.New(rand.NewPCG(1, 1))
+	var jobs []Job
+	for i := range 20 {
+		at, run := time.Duration(i)*10*time.Minute, time.Duration(1+random.IntN(10))*time.Minute
+		jobs = append(jobs, Job{Submit: at + 3*time.Minute, Run: run, Limit: 4 * run, CPUs: 2 << random.IntN(4), User: modest})
+		for range 40 {
+			jobs = append(jobs, Job{Submit: at, Run: time.Duration(120+random.IntN(120)) * time.Second, CPUs: 1, User: flooder})
+		}
+	}
+	slices.SortStableFunc(jobs, func(a, b Job) int { return cmp.Compare(a.Submit, b.Submit) })
+	slowdown := func(noYield bool) float64 {
+		starts, missed, err := Play(t.Context(), jobs, Setting{CPUs: cpus, Tenants: 2, NoYield: noYield}, limit)
+		require.NoError(t, err)
+		require.Zero(t, missed)
+		var own []Job
+		var ownStarts []time.Duration
+		for i, j := range jobs {
+			if j.User == modest {
+				own = append(own, j)
+				ownStarts = append(ownStarts, starts[i])
+			}
+		}
+		return Measure(own, cpus, ownStarts, limit).Slowdown
+	}
+	with, without := slowdown(false), slowdown(true)
+	t.Logf("slowdown %.2f with yielding, %.2f without", with, without)
+	require.Greater(t, without, 1.1, "the flood must make the other tenant wait")
+	require.LessOrEqual(t, with, 1.3*without)
 }
 
 func TestPlayPods_PreemptionTradesLostWorkForWaits(t *testing.T) {

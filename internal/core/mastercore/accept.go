@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/offer"
@@ -147,16 +148,17 @@ func (c *Core) mayHaveLaunched(a *pendingAccept, on offer.SlaveID) bool {
 
 // acceptState is the state of an accept while its operations are applied in order.
 type acceptState struct {
-	n       uint32 // the framework's number
-	f       *framework
-	sn      uint32 // the slave's number
-	s       *slave
-	role    string
-	offered resource.Resources
-	left    resource.Resources // what the operations so far have not used
-	granted bool               // all offers are grants
-	changed bool               // a reservation or volume was created or removed
-	checked resource.Resources // the last task resources that passed validation
+	n         uint32 // the framework's number
+	f         *framework
+	sn        uint32 // the slave's number
+	s         *slave
+	role      string
+	offered   resource.Resources
+	left      resource.Resources // what the operations so far have not used
+	keptUntil time.Duration      // see planner.Grant.KeptUntil
+	granted   bool               // all offers are grants
+	changed   bool               // a reservation or volume was created or removed
+	checked   resource.Resources // the last task resources that passed validation
 
 	operations     int // the framework's unacknowledged operations on the slave
 	conversionWork int // resource entries scanned for conversions; see maxConversionWork
@@ -180,6 +182,7 @@ func (c *Core) applyAccept(n uint32, f *framework, a *pendingAccept) {
 	}
 	if slices.ContainsFunc(list, func(o *outstanding) bool { return o.grant != nil }) {
 		a.operations = c.withGrantDefaults(list, a.operations)
+		r.keptUntil = keptUntil(list)
 		filter := a.filter.Duration()
 		defer c.settleGrants(r, list, len(a.operations) > 0, filter)
 		if !slices.ContainsFunc(list, func(o *outstanding) bool { return o.grant == nil }) {

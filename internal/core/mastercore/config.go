@@ -88,6 +88,8 @@ type Config struct {
 	// OverdueAfter is how long a demand is among the first of its role before it precedes all others.
 	// Defaults to 4 h; negative means never.
 	OverdueAfter time.Duration
+	// MaxYield is planner.Config.MaxYield.
+	MaxYield time.Duration
 	// UsageInterval is how often the use of roles is committed; zero means that it is not counted.
 	// With a FairShareHalfLife, past use enters the shares of roles, and the interval defaults to 1 min.
 	UsageInterval, FairShareHalfLife time.Duration

@@ -108,6 +108,7 @@
 //   - demand_role.go: a demand waits for the commit that adds its role.
 //   - grant.go: offers for demands, and what follows when one is declined.
 //   - planning.go: when the planner runs, and when plain offers wait for it.
+//   - kept_room.go: which ended tasks keep their room, and the problem of a service that waits.
 //   - plan_problems.go: which absent slaves plans wait for, and how that is reported.
 //   - pool.go: what pools see of the queue and of their slaves; when their gone slaves are pruned.
 //   - plan_store.go: how planned starts survive an election, and how often they are written.

@@ -21,11 +21,15 @@ func (c *Core) killTask(n uint32, f *framework, m *message.KillTask) {
 		return
 	}
 	policy := m.Policy
-	if withinBudget(m) {
+	keepsRoom := policy != nil && policy.KeepRoom
+	if x := c.planInfos[slot]; x != nil {
+		x.keepsRoom = keepsRoom
+	}
+	if keepsRoom || withinBudget(m) {
 		policy = plainPolicy(policy)
-		if c.holdKill(slot, policy) {
-			return
-		}
+	}
+	if withinBudget(m) && c.holdKill(slot, policy) {
+		return
 	}
 	c.sendKill(slot, policy)
 }
@@ -36,7 +40,11 @@ func (c *Core) killTask(n uint32, f *framework, m *message.KillTask) {
 func (c *Core) killUnknown(n uint32, f *framework, m *message.KillTask) {
 	// A kill within a budget cannot be judged yet. The session repeats it when it hears that the task runs.
 	if _, s, ok := c.slaveOf(m.Slave); ok && !withinBudget(m) && (s.state == slaveRecovering || s.state == slaveUnreachable) && offer.ValidateID("task id", string(m.Task)) == nil {
-		if !c.deferQuery(s, deferredQuery{framework: n, task: m.Task, kill: true}, m.Policy) {
+		policy := m.Policy
+		if policy != nil && policy.KeepRoom {
+			policy = plainPolicy(policy)
+		}
+		if !c.deferQuery(s, deferredQuery{framework: n, task: m.Task, kill: true}, policy) {
 			c.refuse(f, offer.ReasonLimitReached, "kill "+short(string(m.Task))+": too many messages wait for slave "+string(s.info.ID)+" to come back")
 			return
 		}

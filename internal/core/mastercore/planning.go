@@ -38,7 +38,7 @@ func (c *Core) initPlanning() {
 	p.usage.store = newUsageStore()
 	p.alloc, _ = c.cfg.Allocator.(allocator.Planning)
 	p.Planner = planner.New(planner.Config{Allocator: p.alloc, Cluster: &planCluster{c}, OverdueAfter: c.cfg.OverdueAfter,
-		KeepOffers: c.cfg.OfferTimeout < 0, MinRefuse: c.cfg.MinRefuse})
+		MaxYield: c.cfg.MaxYield, KeepOffers: c.cfg.OfferTimeout < 0, MinRefuse: c.cfg.MinRefuse})
 	p.setTime(c.tick, c.now)
 }
 
@@ -96,6 +96,9 @@ func (c *Core) handlePlanningTimer(of uint64) {
 func (c *Core) taskLaunched(r *acceptState, slot uint32, t *offer.Task) {
 	if lost := c.planner.Launched(r.sn, r.n, t.Resources); lost > 0 {
 		c.ensurePlanInfo(slot).preemptedRuntime = lost
+	}
+	if t.Endless {
+		c.ensurePlanInfo(slot).keptUntil = r.keptUntil
 	}
 }
 

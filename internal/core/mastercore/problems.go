@@ -70,6 +70,7 @@ func (v *viewData) Problems() (out []Problem) {
 	all.expiryProblems(add)
 	all.frameworkProblems(addFrom)
 	all.workProblems(addFrom)
+	all.serviceWaitProblems(addFrom)
 	return out
 }
 

@@ -128,6 +128,7 @@ func (c *Core) applyStatus(slot uint32, s *slave, st *offer.Status, latest offer
 			Slave: s.info.ID, Resources: used}})
 	case latest.Terminal():
 		c.dropServiceInstance(t)
+		c.keepRoom(slot, s)
 		c.releaseTask(t, s)
 		if st.UUID.IsZero() && st.State.Terminal() {
 			c.finishTask(slot) // there is nothing to acknowledge

@@ -22,6 +22,8 @@ type planInfo struct {
 	held           *heldKill
 	// hasHealthCheck means that the task counts for its budget only while it is healthy.
 	hasHealthCheck bool
+	keepsRoom      bool          // its latest kill had KillPolicy.KeepRoom
+	keptUntil      time.Duration // see planner.Grant.KeptUntil
 }
 
 // taskSet is the live tasks of a gang or of a disruption budget.

@@ -405,6 +405,9 @@ func (w *world) message(verb string, f []string) message.Message {
 		if named["grace"] != "" {
 			m.Policy = &offer.KillPolicy{Grace: w.duration(named["grace"])}
 		}
+		if slices.Contains(plain, "keep-room") {
+			m.Policy = &offer.KillPolicy{KeepRoom: true}
+		}
 		if slices.Contains(plain, "within-budget") {
 			m.Policy = &offer.KillPolicy{WithinBudget: true}
 		}

@@ -47,8 +47,13 @@ func (p *Planner) GrantEnded(g *Grant) {
 	}
 }
 
-// GrantReturned shows a grant's demand as waiting again.
+// GrantReturned shows a grant's demand as waiting again, and keeps the room that was kept before.
 func (p *Planner) GrantReturned(g *Grant) {
+	for _, k := range g.kept {
+		if p.Knows(k.who.Framework) {
+			p.bookKept(k)
+		}
+	}
 	if d := g.demand; !d.gone && d.waiting > 0 && d.cause == causeGranted {
 		p.show(d, p.whyWaiting(d), place{})
 	}
@@ -72,9 +77,11 @@ func (p *Planner) GrantAccepted(g *Grant) (waited time.Duration, served bool) {
 	}
 	if left > 0 && !d.gang {
 		p.recount(d)
+		p.servedElsewhere(g)
 		return 0, false
 	}
 	p.remove(d)
+	p.servedElsewhere(g)
 	return p.now - d.arrived, true
 }
 

@@ -59,7 +59,7 @@ func (p *Planner) Check(frameworks func(yield func(offer.FrameworkID, []string) 
 }
 
 func (p *Planner) checkPlans(attached int) error {
-	booked := 0
+	booked := len(p.kept.rooms)
 	for _, pl := range p.plans {
 		if d := pl.demand; pl.dropped || d != nil && (d.gone || !slices.Contains(d.plans, pl)) {
 			return invariant.Violated("D0", "the plan for demand %s is not that demand's", pl.id)

@@ -43,6 +43,16 @@ type demand struct {
 	declined map[uint32]moment // slaves that it does not want, and until when; looked up
 	plans    []*plan
 	supply   supply
+	blockers blockers // as of the last round
+
+	serviceName string    // see offer.Demand.Service
+	keptTried   [2]uint64 // the passes in which it did not fit its kept rooms: alone, and with spare room
+
+	area       float64
+	areaShape  uint64 // the index's shape for which area holds
+	passTried  uint64 // the pass in which it could pass no plan
+	skipped    int    // ordinary plans that other roles got while it was the first of its own
+	aheadAfter moment // no plan ahead of a larger one before
 
 	waiting int     // units that are neither accepted nor granted
 	planned int     // those of them that have a plan
@@ -212,6 +222,7 @@ func (p *Planner) declare(f *offer.Framework, o *owner, spec *offer.Demand) {
 	d.bytes, d.units, d.spread, d.colocate, d.feasible, d.failed = size, units, spread, spec.Colocate, 0, 0
 	d.duration, d.grace, d.span, d.assumed, d.priority = duration, grace, span, duration != spec.MaxDuration, spec.Priority
 	d.gang, d.preempts, d.spreads, d.service = spec.Gang, spec.Preempt, spec.Placement == offer.PlaceSpread, spec.Endless
+	d.serviceName = spec.Service
 	for _, g := range d.grants {
 		p.countGrant(g, 1)
 	}
@@ -258,6 +269,7 @@ func (p *Planner) dequeue(d *demand) {
 func (p *Planner) recount(d *demand) {
 	p.waitingUnits -= d.waiting
 	d.waiting, d.least = 0, amounts{}
+	d.areaShape = 0
 	for i := range d.units {
 		u := &d.units[i]
 		switch n := u.waiting(); {
@@ -357,6 +369,7 @@ func (p *Planner) Disconnect(framework offer.FrameworkID) {
 func (p *Planner) Forget(framework offer.FrameworkID) {
 	p.Disconnect(framework)
 	delete(p.owners, framework)
+	p.dropKept(func(k *keptRoom) bool { return k.who.Framework == framework })
 	for _, pl := range slices.Clone(p.plans) {
 		if pl.who.Framework == framework {
 			p.dropPlan(pl)

@@ -10,19 +10,27 @@
 // A slave's timeline is what is free now, plus what its tasks release when their time limits and
 // kill graces end, minus the bookings of plans. A plan books slaves for one gang or one unit from
 // a start for as long as the demand's limit. Work may start, and a plan may be made or moved, only
-// where the timeline has room for all of its duration. Nothing can therefore delay a plan. This is
+// where the timeline has room for all of its duration. Nothing can therefore break a promise. This is
 // conservative backfilling (Mu'alem and Feitelson 2001), but only for the first few demands
 // (Srinivasan et al. 2002). See timeline.go and search.go.
+//
+// # Yielding
+//
+// An ordinary plan promises a later start than its earliest, and books its slaves for any start
+// between the two. Much smaller work sees the plan at its promise, and so may push it back that far
+// (yield.go).
 //
 // # A pass
 //
 // A pass runs after each change (pass.go):
 //
-//  1. Plans start if they fit now, on their slaves or elsewhere. Broken ones are made anew.
+//  1. Services get the room that was kept when their tasks ended (kept.go). Plans start if they fit
+//     now, on their slaves or elsewhere. Broken ones are made anew.
 //  2. Overdue demands, oldest first, are granted or planned.
 //  3. Each role, in the allocator's order, has its turn. By priority and age, its demands are granted
-//     or planned until two plans compete for their slaves. The others are backfilled, shortest first.
-//     A role below its fair share then gets more plans, up to that share.
+//     or planned until a plan competes for their slaves. The others are backfilled, smallest first.
+//     A role below its fair share then gets more plans, up to that share. Roles below their shares
+//     take turns at the plan (turn.go).
 //
 // A grant changes the fair order, so the pass then begins again. Plain offers are made of the rest.
 // They count as free, so they cause a pass only while a demand waits for them (index.go).

@@ -280,7 +280,7 @@ func (p *Planner) HasDemands(framework offer.FrameworkID, role string) bool {
 // Explain says in sentences why the first demands of a framework wait, in a role or in all, and
 // what is reserved for others. It changes nothing.
 func (p *Planner) Explain(framework offer.FrameworkID, role string, samePrincipal func(offer.FrameworkID) bool) (notes []string) {
-	const most = 10
+	const most, mostPlans = 10, 2
 	var list []*demand
 	if o := p.owners[framework]; o != nil {
 		list = slices.DeleteFunc(slices.Clone(o.list), func(d *demand) bool { return role != "" && d.client.Role != role })
@@ -299,7 +299,7 @@ func (p *Planner) Explain(framework offer.FrameworkID, role string, samePrincipa
 		notes = append(notes, fmt.Sprintf("%s: has %d more demands", framework, len(list)-most))
 	}
 	others := slices.DeleteFunc(slices.Clone(p.plans), func(pl *plan) bool { return pl.kind > planHold || pl.growth || pl.who.Framework == framework })
-	for _, pl := range others[:min(len(others), planDepth)] {
+	for _, pl := range others[:min(len(others), mostPlans)] {
 		whose := fmt.Sprintf("demand %s of %s", short(string(pl.id)), pl.who.Framework)
 		if !samePrincipal(pl.who.Framework) { // a demand's ID often has a task's in it
 			whose = "a demand of another principal"

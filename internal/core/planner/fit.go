@@ -68,6 +68,17 @@ func (p *Planner) newFit(d *demand, own *plan, most int, avail func(uint32) reso
 	return f
 }
 
+// replacePlans has a new fit place up to most of all waiting units, as if none had a plan.
+func (f *fit) replacePlans(most int) {
+	f.most = min(most, f.d.waiting)
+	for i := range f.d.units {
+		f.want[i] = f.d.units[i].waiting()
+	}
+	for _, counts := range f.spread {
+		clear(counts)
+	}
+}
+
 func (f *fit) countSpread(u *unit, n uint32, count int) {
 	for _, l := range u.spread {
 		value, _ := f.d.spread[l.index].subject.Value(f.p.info(n))

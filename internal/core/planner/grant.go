@@ -28,6 +28,11 @@ type Grant struct {
 	Units     []int
 	needBy    moment // when a plan needs its resources; zero if none does
 	index     int    // in its demand's grants
+
+	// KeptUntil is the deadline of the kept room that it was made of while others waited; otherwise
+	// zero. The cluster must give it back to KeepRoom.
+	KeptUntil time.Duration
+	kept      []keptRoom // to book again if it is not used
 }
 
 // batch is what the grants of one decision share.
@@ -372,14 +377,16 @@ func (p *Planner) grant(d *demand, pl *plan, slots []slot) {
 		d.waiting, p.waitingUnits = 0, p.waitingUnits-d.waiting // so that it is not shown as waiting again
 		p.dropPlan(pl)
 		pl.slots, pl.start = slots, p.now // for Save, until the grants are answered
+		pl.promise = 0
 	}
 	p.afterGrant(d)
 }
 
 // offer makes the grants. Plain offers that stand in the way are rescinded.
-func (p *Planner) offer(d *demand, pl *plan, slots []slot) {
+func (p *Planner) offer(d *demand, pl *plan, slots []slot) []*Grant {
 	b := &batch{Framework: d.client.owner.framework, Role: d.client.Role, Demand: d.id, Gang: d.gang, Patience: GrantPatience, demand: d, plan: pl,
 		made: p.now, duration: d.duration, grace: d.grace, span: d.span, priority: d.priority, assumed: d.assumed}
+	b.backfilled = p.pass.passing || pl != nil && pl.ahead
 	if pl != nil && p.settled(pl) && d.client.owner.timeouts == 0 {
 		b.Patience = slip
 		p.granted = append(slices.DeleteFunc(p.granted, (*batch).answered), b)
@@ -403,6 +410,7 @@ func (p *Planner) offer(d *demand, pl *plan, slots []slot) {
 	}
 	p.grants, b.open = p.grants+len(slots), len(slots)
 	p.cluster.Offer(list)
+	return list
 }
 
 // neededAt returns the first start of a plan, from some time on, that needs some of want on a slave;

@@ -19,10 +19,13 @@ type pass struct {
 	// wantsOffers is true if a demand or a plan waits for plain offers to come back or to mature.
 	wantsOffers bool
 
-	list     []*demand // scratch: the demands that are looked at, by role
-	roles    int       // of the list
-	smallest amounts   // no demand of the list needs less
-	crowded  *demand   // the last one that was found to be behind enough plans
+	list      []*demand // scratch: the demands that are looked at, by role
+	roles     int       // of the list
+	firstRole string    // of the list
+	smallest  amounts   // no demand of the list needs less
+	crowded   *demand   // the last one that was found to be behind enough plans
+	yielding  []*plan   // scratch: the plans that small work may pass
+	passing   bool      // a small demand is being tried; see whilePassing
 
 	parked      []*demand // infeasible when last looked at; may hold some that are not parked any more
 	parkedShape uint64
@@ -84,11 +87,17 @@ func (p *Planner) continuePass() bool {
 		p.refreshNext()
 	}
 	p.unpark()
+	p.expireKept()
+	for p.serveKept(false) {
+		if p.work > maxWork {
+			return false
+		}
+	}
 	if !p.servePlans() {
 		return false
 	}
 	for p.work <= maxWork {
-		if !p.serveOverdue() && !p.serveFirst() && !p.serveRoles() {
+		if !p.serveOverdue() && !p.serveFirst() && !p.serveRoles() && !p.serveKept(true) {
 			return true
 		}
 	}
@@ -130,6 +139,7 @@ func (p *Planner) serveOverdue() bool {
 			}
 			return false
 		case d.unplanned() == 0 || !p.mayGrant(d.client):
+		case p.yielding() && p.crowded(d): // it wins the next plan, but no place in backfill
 		case p.work > maxWork || p.grantNow(d):
 			return true
 		case len(d.plans) == 0 && !p.crowded(d) && p.makeRoom(d):
@@ -176,15 +186,24 @@ func (p *Planner) serveRoles() bool {
 	})
 	p.work += 3 * looked
 	p.pass.list = list
+	if len(list) > 0 {
+		p.pass.firstRole = list[0].client.Role
+	}
 	defer clear(list)
 	for _, pl := range p.plans { // a demand that waited alone can be starved once smaller work arrives
 		if pl.light && pl.demand != nil && !p.pass.smallest.covers(&pl.demand.least) {
 			pl.light = false
 		}
 	}
-	if backfills && p.improvePlans() {
+	if backfills && p.improvePlans() || p.serveSkipped() {
 		return true
 	}
+	for _, pl := range p.plans {
+		if p.canYield(pl) {
+			p.pass.yielding = append(p.pass.yielding, pl)
+		}
+	}
+	defer func() { p.pass.yielding = nil }()
 	var deferred []*demand
 	for len(list) > 0 {
 		n := prefix(list, func(d *demand) bool { return d.client.Role == list[0].client.Role })
@@ -217,6 +236,9 @@ func (p *Planner) serveRole(list []*demand, deferred *[]*demand) bool {
 	for rest := list; len(rest) > 0; {
 		level := rest[:prefix(rest, func(d *demand) bool { return d.priority == rest[0].priority })]
 		rest = rest[len(level):]
+		if p.passSmall(role, level) {
+			return true
+		}
 		var behind []*demand
 		for _, d := range level {
 			switch {
@@ -245,7 +267,7 @@ func (p *Planner) serveRole(list []*demand, deferred *[]*demand) bool {
 	return p.grow(role, list)
 }
 
-// backfill tries demands of one role and priority that are behind the plans, the shortest first.
+// backfill tries demands of one role and priority that are behind the plans, the smallest first.
 func (p *Planner) backfill(list []*demand) bool {
 	var fitting []*demand
 	for _, d := range list {
@@ -253,7 +275,7 @@ func (p *Planner) backfill(list []*demand) bool {
 			fitting = append(fitting, d)
 		}
 	}
-	slices.SortStableFunc(fitting, func(a, b *demand) int { return cmp.Compare(a.span, b.span) })
+	slices.SortStableFunc(fitting, p.compareBackfill)
 	p.work += len(list) + 4*len(fitting)
 	// Short limits must not win a framework more than its share of its role.
 	shared := slices.ContainsFunc(fitting, func(d *demand) bool { return d.client != fitting[0].client })

@@ -26,6 +26,7 @@ const (
 	planPreempt                  // waits for its victims
 	planLimit                    // holds no slaves, only room under its role's limit
 	planHeadroom                 // holds no slaves, only room beside other roles' guarantees
+	planKept                     // the booking of a keptRoom
 )
 
 // plan keeps resources for a gang or a unit. One that preempts may be for several units.
@@ -41,7 +42,8 @@ type plan struct {
 	need   resource.Quantities
 	lack   resource.Quantities // the part of need that is not free
 
-	start   moment // promised, or expected if it is a hold
+	start   moment // by time limits, or expected if it is a hold
+	promise moment // up to when small work may push start back; zero if it may not
 	span    time.Duration
 	made    moment
 	expires moment
@@ -54,6 +56,7 @@ type plan struct {
 
 	growth    bool // it brings its role up to its share, and does not count among competing plans
 	light     bool // for a unit that any release makes room for; it does not count either
+	ahead     bool // for small work that passes a larger plan; nor does it count
 	renews    bool // it waits for tasks of its own role, so it adds nothing to that role's share
 	contested bool // frameworks with plain offers may get their turn first; see yields
 	goesAhead bool // it would be contested, and is a promise instead; see contest
@@ -63,6 +66,10 @@ type plan struct {
 	dirty     bool // one of its slaves has changed
 	regranted bool // its framework has left once without answering its grants
 	dropped   bool
+
+	// barred are the roles that have wanted to pass it while they had their share. They stay so, or
+	// else a flood would pass again whenever the plan had drained it below its share.
+	barred []string
 
 	victims []offer.Victim // the first of them
 	killed  int
@@ -89,7 +96,7 @@ const (
 func (p *Planner) settled(pl *plan) bool { return pl.kind == planTimed && p.now >= pl.made+settle }
 
 // ordinary reports whether a plan counts among those that compete for slaves.
-func (pl *plan) ordinary() bool { return pl.kind <= planHold && !pl.growth && !pl.light }
+func (pl *plan) ordinary() bool { return pl.kind <= planHold && !pl.growth && !pl.light && !pl.ahead }
 
 // holdLimit is how long slaves may be held for a demand without a known start.
 func (p *Planner) holdLimit(d *demand) time.Duration {
@@ -106,6 +113,9 @@ func (p *Planner) addPlan(pl, replaces *plan) {
 		p.plans[slices.Index(p.plans, old)] = pl
 		pl.serial, pl.made, pl.growth, pl.contested, pl.short = old.serial, old.made, old.growth, old.contested, old.short
 		pl.regranted, pl.light, pl.renews, pl.goesAhead = old.regranted, old.light, old.renews, old.goesAhead
+		pl.ahead = old.ahead
+		pl.barred = old.barred
+		pl.promise = max(pl.promise, old.promise) // only a hold's successor has one of its own
 		if old.kind == planHold && old.contested {
 			p.contest(pl)
 		}
@@ -254,7 +264,7 @@ func (p *Planner) servePlan(pl *plan) {
 		p.replan(pl) // an offer that it counted on was accepted
 		return
 	}
-	if p.startPlan(pl) || pl.dropped {
+	if p.startPlan(pl) || p.startAhead(pl) || pl.dropped {
 		return
 	}
 	expires := pl.expires
@@ -301,7 +311,7 @@ func (p *Planner) awaits(pl *plan, presence Presence) bool {
 func (p *Planner) stands(old *plan) bool {
 	if old.suspended == 0 {
 		old.suspended = p.now
-		if pl := (planSearch{p: p, d: old.demand, own: old, look: old.look}).run(false); pl != nil && pl.start <= old.start {
+		if pl := (planSearch{p: p, d: old.demand, own: old, look: old.look}).run(false); pl != nil && pl.start <= old.latest() {
 			p.addPlan(pl, old)
 			p.wake(max(pl.start, p.now+improveEvery))
 			return false
@@ -427,6 +437,9 @@ func (p *Planner) improvePlans() (changed bool) {
 		case old.kind == planTimed && slices.EqualFunc(pl.slots, old.slots, func(a, b slot) bool { return a.slave == b.slave && a.got.Equal(b.got) }):
 			continue
 		}
+		if old.kind == planHold && old.ordinary() {
+			p.addSlack(pl, old)
+		}
 		p.addPlan(pl, old)
 		pl.improveAt, changed = next, true
 		if !p.startPlan(pl) {
@@ -438,6 +451,11 @@ func (p *Planner) improvePlans() (changed bool) {
 
 // expire gives up a plan that has not started in time, unless it is gaining quota room.
 func (p *Planner) expire(pl *plan) {
+	if pl.promise > p.now && !pl.contested && !pl.short { // work that has passed it may hold its quota room
+		p.postpone(pl)
+		pl.improveAt = pl.promise
+		return
+	}
 	d := pl.demand
 	rest := backoff(minHold, d.expired, maxRest)
 	if len(pl.slots) == 0 {

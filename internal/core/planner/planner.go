@@ -8,6 +8,7 @@ import (
 	"github.com/meros-project/meros/internal/base/ordered"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // moment is a time on the master's monotonic clock. Zero means none.
@@ -35,6 +36,8 @@ type Config struct {
 	// OverdueAfter is how long a demand is among the first of its role before it precedes all
 	// others. Negative means never.
 	OverdueAfter time.Duration
+	// MaxYield is the longest that small work may delay a plan. Negative means that none may.
+	MaxYield time.Duration
 	// KeepOffers forbids rescinding offers.
 	KeepOffers bool
 	// MinRefuse is the shortest pause of a framework that has declined a grant.
@@ -52,6 +55,7 @@ type Planner struct {
 	queue
 	index
 	schedule
+	kept       keptRooms
 	preemption preemption
 	report     report
 	pass       pass
@@ -73,8 +77,11 @@ const (
 // New returns a planner without demands.
 func New(cfg Config) *Planner {
 	cfg.OverdueAfter = cmp.Or(cfg.OverdueAfter, DefaultOverdueAfter)
+	cfg.MaxYield = cmp.Or(cfg.MaxYield, DefaultMaxYield)
 	p := &Planner{cfg: cfg, alloc: cfg.Allocator, cluster: cfg.Cluster}
 	p.owners = map[offer.FrameworkID]*owner{}
+	p.kept.byRole = map[string]resource.Quantities{}
+	p.kept.byClient = map[allocator.Client]int{}
 	p.report.shown = ordered.NewMap[uint64, *Entry]()
 	for tier := range p.byFree {
 		p.byFree[tier] = ordered.NewMap[uint64, struct{}]()
@@ -87,7 +94,7 @@ func (p *Planner) SetTime(now time.Duration, wall time.Time) { p.now, p.wall = n
 
 func (p *Planner) timeOf(m moment) time.Time { return p.wall.Add(m - p.now).UTC().Round(0) }
 
-func (p *Planner) active() bool { return p.demands > 0 || len(p.plans) > 0 }
+func (p *Planner) active() bool { return p.demands > 0 || len(p.plans) > 0 || len(p.kept.rooms) > 0 }
 
 // Changed asks for a pass, after a change that Observe and Touch do not cover.
 func (p *Planner) Changed() {

@@ -82,6 +82,9 @@ type round struct {
 	higher  int             // its tasks of the priorities that are done
 	fronts  int             // its demands so far that could be first
 	level   []numbered      // the rest of the current priority
+
+	sampled  *demand // the last one whose blockers were looked for
+	blockers blockers
 }
 
 type numbered struct {
@@ -220,15 +223,20 @@ func (p *Planner) numberLevel(r *round) bool {
 
 // maxFronts is how many demands of a role age at a time. With fewer, a series of large gangs is
 // broken up by other work, and the cluster is drained for each of them anew.
-const maxFronts = 6
+func (p *Planner) maxFronts() int {
+	if p.yielding() {
+		return 24
+	}
+	return 6
+}
 
 // markFronts starts the clock of the first demands of a role, by which they become overdue. A role
 // gains nothing by queueing more.
 func (p *Planner) markFronts(r *round, runs [][]*demand) {
-	for depth := 0; r.fronts < maxFronts && depth < maxDepth; depth++ {
+	for depth := 0; r.fronts < p.maxFronts() && depth < maxDepth; depth++ {
 		more := false
 		for _, run := range runs {
-			if depth >= len(run) || r.fronts == maxFronts {
+			if depth >= len(run) || r.fronts == p.maxFronts() {
 				continue
 			}
 			more = true

@@ -167,9 +167,11 @@ func (p *Planner) carryOut(h *search) {
 		}
 	}
 	p.dropPlans(d)
+	p.preemptKept(h)
 	for _, sl := range pl.slots {
 		for _, b := range slices.Clone(p.slaves[sl.slave].bookings) {
-			if !b.plan.dropped && (b.plan.kind != planTimed || b.plan.start < after(p.now+preemptPatience, d.span)) {
+			inTheWay := b.plan.kind != planTimed || b.plan.start < after(p.now+preemptPatience, d.span)
+			if inTheWay && !b.plan.dropped && b.plan.kind != planKept {
 				p.dropPlan(b.plan)
 			}
 		}

@@ -33,6 +33,7 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 			if r.Limit == allocator.Unlimited && r.Headroom == allocator.Unlimited {
 				continue
 			}
+			r = p.withoutKept(r, d, own, e.Name)
 			p.work += len(p.plans)
 			for _, pl := range p.plans {
 				if !p.keepsRoom(pl, d, own, preempting) {
@@ -54,6 +55,21 @@ func (p *Planner) roomsFor(d *demand, own *plan, preempting bool) (rooms []room)
 		}
 	}
 	return rooms
+}
+
+// withoutKept counts kept rooms as if their tasks still ran.
+func (p *Planner) withoutKept(r allocator.Room, d *demand, own *plan, name string) allocator.Room {
+	if len(p.kept.rooms) == 0 {
+		return r
+	}
+	if r.Limit != allocator.Unlimited {
+		r.Limit = max(0, r.Limit-p.kept.byRole[p.limiting(d, name)].Get(name))
+	}
+	// Room within its role's guarantee counts twice here, which must not delay a plan.
+	if r.Headroom != allocator.Unlimited && own == nil && !d.service {
+		r.Headroom = max(r.Guaranteed, r.Headroom-p.kept.byRole[""].Get(name))
+	}
+	return r
 }
 
 // keepsRoom reports whether a plan comes before a demand, or its plan own, for quota room.

@@ -14,6 +14,7 @@ type Entry struct {
 	Framework     offer.FrameworkID
 	FrameworkName string
 	Role          string
+	Service       string // see offer.Demand.Service
 	Gang          bool
 	Priority      int
 	Since         time.Time
@@ -23,8 +24,9 @@ type Entry struct {
 	// TooLarge is the gang or the unit that makes the demand infeasible; empty for other demands.
 	TooLarge resource.Quantities
 
-	cause  cause
-	supply supply
+	cause    cause
+	supply   supply
+	blockers blockers
 }
 
 // report goes through the queue from time to time, to number and explain the demands.
@@ -74,10 +76,11 @@ func (p *Planner) runReport() {
 		}
 		why := p.whyWaiting(d)
 		// No pass has looked at a demand that is deep in the queue.
-		if why == causeBooked && d.failed != p.pass.number && p.grantNow(d) {
+		if why == causeBooked && d.failed != p.pass.number && (p.grantNow(d) || p.passNow(d)) {
 			why = p.whyWaiting(d)
 		}
 		if p.checkFeasible(d) || !d.parked {
+			d.blockers = p.blockersOf(r.round, d)
 			p.show(d, why, one.place)
 		}
 	}
@@ -99,6 +102,7 @@ func (p *Planner) showDeclared(d *demand, f *offer.Framework) {
 		r.due = min(r.due, max(r.after, p.now+reportDelay))
 	}
 	q.FrameworkName, q.Gang, q.Priority, q.Waiting, q.Needs = f.Name, d.gang, d.priority, d.waiting, d.needs()
+	q.Service = d.serviceName
 	r.shown.Set(d.number, &q)
 }
 
@@ -161,7 +165,9 @@ func (p *Planner) show(d *demand, why cause, at place) {
 		st.State = offer.DemandInfeasible
 	}
 	p.work += costFit
-	if !moved(old.Position, st.Position) && !moved(old.LastPosition, st.LastPosition) && why == d.cause && d.supply == old.supply && st.Waiting == old.Waiting &&
+	behind := d.shownBlockers(why)
+	sameReason := why == d.cause && d.supply == old.supply && behind == old.blockers
+	if !moved(old.Position, st.Position) && !moved(old.LastPosition, st.LastPosition) && sameReason && st.Waiting == old.Waiting &&
 		st.Lacks.Equal(old.Lacks) && st.Start.Sub(old.Start).Abs() < time.Millisecond && slices.Equal(st.Slaves, old.Slaves) &&
 		slices.Equal(st.Victims, old.Victims) {
 		return
@@ -172,7 +178,11 @@ func (p *Planner) show(d *demand, why cause, at place) {
 		q.Needs = d.needs()
 	}
 	st.Message = p.sentence(d, why, &st)
+	if d.supply.text == "" { // otherwise a pool has more to say
+		st.Message += behind.advice()
+	}
 	d.supply.apply(&st)
+	q.blockers = behind
 	q.DemandStatus, q.cause, q.supply, q.TooLarge, d.cause = st, why, d.supply, nil, why
 	if st.State == offer.DemandInfeasible {
 		q.TooLarge = d.next()
@@ -187,7 +197,7 @@ func (p *Planner) show(d *demand, why cause, at place) {
 // on the slaves that the plan waits for.
 func (p *Planner) describePlan(pl *plan, st *offer.DemandStatus) {
 	if pl.kind != planHold && !pl.exposed && !pl.contested && !pl.short {
-		st.Start = p.timeOf(pl.start)
+		st.Start = p.timeOf(pl.latest())
 	}
 	st.Victims = pl.victims
 	for _, sl := range pl.slots[:min(len(pl.slots), offer.MaxStatusItems)] {

@@ -9,7 +9,12 @@ import (
 )
 
 // planDepth is how many plans may compete for the same slaves. More would raise the mean wait.
-const planDepth = 2
+func (p *Planner) planDepth() int {
+	if p.yielding() {
+		return 1
+	}
+	return 2
+}
 
 // mayUse reports whether a slave could ever run a part of a demand.
 func (p *Planner) mayUse(d *demand, n uint32) bool {
@@ -46,14 +51,14 @@ func (p *Planner) rivals(d *demand) (list []*plan) {
 
 // crowdedOn reports whether the demands of enough rivals could use a slave.
 func (p *Planner) crowdedOn(n uint32, rivals []*plan) bool {
-	if len(rivals) < planDepth {
+	if len(rivals) < p.planDepth() {
 		return false
 	}
 	found := 0
 	for _, pl := range rivals {
 		found += count(pl.demand == nil || p.mayUse(pl.demand, n))
 	}
-	return found >= planDepth
+	return found >= p.planDepth()
 }
 
 // covers reports whether a can plainly use every slave that b can.
@@ -80,13 +85,13 @@ func (p *Planner) crowded(d *demand) bool {
 		return true
 	}
 	rivals, covering := p.rivals(d), 0
-	if len(rivals) < planDepth {
+	if len(rivals) < p.planDepth() {
 		return false
 	}
 	for _, pl := range rivals {
 		covering += count(p.covers(pl.demand, d))
 	}
-	if covering >= planDepth {
+	if covering >= p.planDepth() {
 		p.pass.crowded = d
 		return true
 	}
@@ -197,6 +202,10 @@ func (p *Planner) enter(pl *plan) {
 	p.contest(pl)
 	p.tasks = p.cluster.Tasks(OnSlave, pl.slots[0].slave, p.tasks[:0])
 	pl.renews = !pl.growth && slices.ContainsFunc(p.tasks, func(t Task) bool { return t.Role == d.client.Role && t.End <= pl.start })
+	if pl.ordinary() {
+		p.addSlack(pl, nil)
+		p.countTurn(pl)
+	}
 	p.addPlan(pl, nil)
 	if _, headroom := quotaLack(p.rooms(d, pl), d.next().Sub(pl.lack)); len(headroom) > 0 {
 		pl.short = true
@@ -328,7 +337,7 @@ type standing struct {
 }
 
 func (p *Planner) standing(role string) *standing {
-	s := &standing{role: role, lowest: math.MaxInt}
+	s := &standing{role: role, lowest: math.MaxInt, planned: p.kept.byRole[role]}
 	p.work += len(p.plans) / 4
 	for _, pl := range p.plans {
 		if pl.who.Role == role {

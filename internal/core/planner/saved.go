@@ -66,7 +66,7 @@ func (p *Planner) Save() (list []Saved, changing bool) {
 			p.describe(pl, pl.demand)
 		}
 		s := Saved{Framework: pl.who.Framework, Role: pl.who.Role, Demand: pl.id, Shape: pl.shape, Extra: !pl.ordinary(),
-			Since: p.timeOf(pl.since).Round(time.Second), Start: p.timeOf(pl.start).Round(time.Millisecond)}
+			Since: p.timeOf(pl.since).Round(time.Second), Start: p.timeOf(pl.latest()).Round(time.Millisecond)}
 		if pl.span != never {
 			s.Span = pl.span
 		}
@@ -100,6 +100,9 @@ func (p *Planner) Restore(list []Saved) {
 		}
 		pl := &plan{who: allocator.Client{Framework: s.Framework, Role: s.Role}, id: s.Demand, shape: s.Shape, growth: s.Extra, span: never,
 			start: p.now + max(ahead, 0), made: p.now - settle, absent: p.now, since: p.now - min(max(p.wall.Sub(s.Since), 0), horizon)}
+		if p.yielding() && !s.Extra && s.Span > 0 { // the stored start has the slack in it
+			pl.promise = pl.start
+		}
 		if s.Span > 0 {
 			pl.span = min(s.Span, never)
 		}
@@ -167,6 +170,9 @@ func (p *Planner) adopt(framework offer.FrameworkID, o *owner, specs []offer.Dem
 		p.attach(pl, d)
 		d.arrived, pl.dirty = min(d.arrived, pl.since), true
 		pl.expires = max(pl.start, p.now) + slip
+		if pl.promise != 0 {
+			pl.seen = 0 // it may stand at its promise, so an earlier start is worth a search
+		}
 		p.recount(d)
 		return true
 	}

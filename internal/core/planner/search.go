@@ -19,7 +19,7 @@ type planSearch struct {
 	p      *Planner
 	d      *demand
 	own    *plan   // that it would replace
-	rivals []*plan // slaves that two of these compete for are left out
+	rivals []*plan // slaves that enough of these compete for are left out
 	look   outlook // whose tasks it counts on
 }
 
@@ -148,6 +148,10 @@ func (s planSearch) earliest(slaves []uint32, guess bool) *plan {
 	if guess { // it may start at any time, and must not delay a plan then
 		span = never
 	}
+	var promise moment // a plan that moves must still have room at its promise
+	if s.own != nil {
+		promise = s.own.promise
+	}
 	// A promise is not moved to what a framework may yet accept.
 	offers := s.own == nil || s.own.kind != planTimed || s.own.exposed
 	type state struct {
@@ -178,7 +182,7 @@ func (s planSearch) earliest(slaves []uint32, guess bool) *plan {
 			if at == never {
 				break
 			}
-			room := p.room(sl, st.future, base, at, after(at, span), s.own)
+			room := p.room(sl, st.future, base, at, after(max(at, promise), span), s.own)
 			now := step{at, room.holds(&first.amounts, most), room}
 			change := step{at: at, units: now.units - last.units}
 			for k := range room {
@@ -208,7 +212,7 @@ func (s planSearch) earliest(slaves []uint32, guess bool) *plan {
 		return cmp.Or(count(x.degraded)-count(y.degraded), cmp.Compare(x.tier(), y.tier()), cmp.Compare(x.unbooked[cpus], y.unbooked[cpus]))
 	})
 	try := func(at moment) *plan {
-		until := after(at, span)
+		until := after(max(at, promise), span)
 		f := p.newFit(d, s.own, d.planSize(), func(n uint32) resource.Resources {
 			return p.exactRoom(&p.slaves[n], states[n].future, states[n].free, at, until, s.own)
 		})

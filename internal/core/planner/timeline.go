@@ -103,7 +103,7 @@ func (t *timeline) by(at moment) []release {
 func (p *Planner) window(pl *plan) (start, end moment) {
 	switch pl.kind {
 	case planTimed:
-		return max(pl.start, p.now), after(max(pl.start, p.now), pl.span)
+		return max(pl.start, p.now), after(max(pl.latest(), p.now), pl.span)
 	case planHold:
 		return max(pl.start, p.now), never
 	}
@@ -125,7 +125,7 @@ func (p *Planner) blocks(s *slave, pl, own *plan) bool {
 	switch {
 	case pl == own || pl.ignored:
 		return false
-	case own == nil || pl.kind == planPreempt:
+	case own == nil || pl.kind == planPreempt || pl.kind == planKept:
 		return true
 	case own.kind == planPreempt:
 		return false
@@ -233,7 +233,13 @@ func (p *Planner) exactRoomNow(n uint32, returned resource.Resources, until mome
 	if s.future == nil {
 		return free
 	}
-	return common(free, p.exactRoom(s, s.future, free, p.now, until, own))
+	room := p.exactRoom(s, s.future, free, p.now, until, own)
+	for _, b := range s.bookings { // kept room is not lent against tasks that are about to end
+		if b.plan.kind == planKept && !b.plan.ignored {
+			free = minus(free, b.need)
+		}
+	}
+	return common(free, room)
 }
 
 // roomToStart is exactRoomNow for placing a plan's units anew. A gang that is due goes before later

@@ -185,19 +185,13 @@ func (h *search) place(slaves slaveSource) bool {
 		most = d.waiting
 	}
 	free := func(n uint32) resource.Resources {
-		return p.freeWith(n, func(o Offer) bool { return o.Grant == nil && !p.cfg.KeepOffers })
+		return minus(p.freeWith(n, func(o Offer) bool { return o.Grant == nil && !p.cfg.KeepOffers }), h.keptFrom(n))
 	}
 	h.fit = p.newFit(d, nil, most, func(n uint32) resource.Resources {
 		killed, ending := h.leaving(n)
 		return free(n).Add(killed).Add(ending).Add(h.freed[n])
 	})
-	h.fit.most = min(most, d.waiting) // it replaces the demand's plans
-	for i := range d.units {
-		h.fit.want[i] = d.units[i].waiting()
-	}
-	for _, counts := range h.fit.spread {
-		clear(counts)
-	}
+	h.fit.replacePlans(most)
 	var placed resource.Quantities
 	for _, i := range h.fit.order() {
 		u := &d.units[i]
@@ -232,7 +226,7 @@ func (h *search) place(slaves slaveSource) bool {
 func (h *search) mayUse(n uint32) bool {
 	return !slices.ContainsFunc(h.p.slaves[n].bookings, func(b booking) bool {
 		switch pl := b.plan; {
-		case pl.demand == h.d:
+		case pl.demand == h.d || pl.kind == planKept: // see keptFrom
 			return false
 		case pl.kind == planPreempt:
 			return true

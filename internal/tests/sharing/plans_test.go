@@ -17,6 +17,9 @@ import (
 	"github.com/meros-project/meros/offer/resource"
 )
 
+// slack is how long a gang from limited(..., time.Minute) yields: half of its limit.
+const slack = 65 * time.Second / 2
+
 // A gang is planned on one busy and one idle slave, and ten-hour tasks wait for their chance.
 func TestPlan_LastsThroughAbsences(t *testing.T) {
 	const length = 3 * time.Minute
@@ -46,9 +49,9 @@ func TestPlan_LastsThroughAbsences(t *testing.T) {
 			c.tenant("long", copies(8, limited("long", 1, 10*time.Hour))...)
 			c.Run(30 * time.Second)
 			promised := x.status("gang-0").Start
-			require.WithinDuration(t, busy.process("first").Began.Add(length), promised, 10*time.Second)
+			require.WithinDuration(t, busy.process("first").Began.Add(length+slack), promised, 10*time.Second)
 			fault(c, x, busy)
-			c.Run(promised.Add(20 * time.Second).Sub(c.Now()))
+			c.Run(promised.Add(20*time.Second - slack).Sub(c.Now()))
 			require.Equal(t, 8, x.holds())
 			if name != "LeaderDiesAtTheGrant" { // its launch is lost with the leader, and repeated
 				x.startsBy("gang-0", promised)
@@ -116,7 +119,7 @@ func TestPlan_GangTopology(t *testing.T) {
 			x, member := c.tenant("gang"), limited("gang", 4, time.Minute)
 			member.Set, member.Constraints = "gang", []launcher.Constraint{tc.rule}
 			x.gang(2, member)
-			require.WithinDuration(t, c.Now(), x.status("gang-0").Start, 170*time.Second)
+			require.WithinDuration(t, c.Now(), x.status("gang-0").Start, 170*time.Second+slack)
 			x.startsBy("gang-0", x.status("gang-0").Start)
 			c.Run(time.Second)
 			racks := map[int]bool{x.process("gang-0").Slave / 2: true, x.process("gang-1").Slave / 2: true}
@@ -142,12 +145,12 @@ func TestOrder_OverdueDemandsComeFirst(t *testing.T) {
 	c := newCluster(t, frameworktest.Config{Slaves: 2, OverdueAfter: 5 * time.Minute, Roles: []frameworktest.Role{{Name: "light", Weight: 1}}})
 	light := c.tenant("light", service("tiny", 1))
 	heavy := c.tenant("heavy", copies(200, limited("t", 1, time.Minute))...)
-	light.stagger(10, 2*time.Second, limited("late", 1, time.Minute))
-	c.Run(4 * time.Minute)
+	light.stagger(30, 2*time.Second, limited("late", 1, time.Minute))
+	c.Run(200 * time.Second)
 	require.Len(t, light.f.Processes(), 1)
 	light.startsWithin("late-0", 3*time.Minute)
-	c.Run(2 * time.Minute)
-	require.Len(t, light.f.Processes(), 7, "only the first six of a role age")
+	c.Run(270 * time.Second)
+	require.Len(t, light.f.Processes(), 25, "only the first 24 of a role age")
 	require.Equal(t, 7, heavy.holds())
 }
 
@@ -226,7 +229,7 @@ func TestPlan_IsMadeAsSoonAsAServiceIsOutOfTheWay(t *testing.T) {
 // the old one for four. A task without a limit stays there, so both would fail.
 func TestHold_SlaveRestsBetweenTheHoldsOfDifferentDemands(t *testing.T) {
 	c := newCluster(t, frameworktest.Config{Slaves: 1})
-	blocker := unlimited("service", 1, 64*time.Minute)
+	blocker := unlimited("service", 1, 63*time.Minute) // its room is kept for one more
 	blocker.Task.Endless = true
 	small, x := c.tenant("small", blocker), c.tenant("gangs")
 	x.gang(2, unlimited("old", 2, time.Minute))
@@ -355,7 +358,7 @@ func TestPlan_BesidePlainOffers(t *testing.T) {
 				x.gang(2, limited(fmt.Sprint("g", i), 4, time.Minute))
 			}
 			promised := x.status("g0-0").Start
-			require.WithinDuration(t, c.Now().Add(time.Minute), promised, 10*time.Second)
+			require.WithinDuration(t, c.Now().Add(time.Minute+slack), promised, 10*time.Second)
 			require.Zero(t, x.status("g1-0").Start, "the second plan gives way")
 			x.startsBy("g0-0", promised)
 			c.Run(70 * time.Second)

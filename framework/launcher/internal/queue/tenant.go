@@ -80,8 +80,8 @@ func (q *Queue) confineChild(parent *record, t *core.Task) error {
 		Start: t.Start, Headers: t.Headers, Limit: t.Limit, Heartbeat: t.Heartbeat, Deadline: t.Deadline,
 		Task: offer.Task{ID: run.ID, Name: run.Name, Function: run.Function, Data: run.Data, Labels: run.Labels,
 			Resources: run.Resources, Limits: run.Limits, MaxCompletion: run.MaxCompletion, Secrets: run.Secrets,
-			Network: allowed.Network}}
-	if run.Executor != nil {
+			Network: allowed.Network, DiskIO: allowed.DiskIO}}
+	if run.Executor != nil && allowed.DiskIO == (offer.DiskIO{}) { // a warm worker would escape the limits
 		t.Task.Executor = WorkerFor(tenant, t)
 	}
 	if t.Limit != nil {

@@ -1,0 +1,80 @@
+package mastercore
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+)
+
+// serviceWaitAllowance is how long a service may wait for room before that is a problem.
+const serviceWaitAllowance = 30 * time.Second
+
+// keepRoom has the planner keep the room of a service's task that has just ended.
+func (c *Core) keepRoom(slot uint32, s *slave) {
+	x, t := c.planInfos[slot], c.tasks.records.get(slot)
+	if x == nil || !x.endless || c.planner.alloc == nil {
+		return
+	}
+	_, killed := c.killing[slot]
+	givenUp := killed && !x.keepsRoom || x.evictionReason != nil
+	if givenUp || !t.has(taskHolds) || t.has(taskDuplicate) || !s.offerable() {
+		return
+	}
+	// Only a demand can claim the room, so it would be kept from a framework that uses plain offers.
+	f := c.frameworks.get(t.framework)
+	usesDemands := c.planner.Knows(f.info.ID) || slices.Contains(f.suppressed, c.roleOf(t))
+	if !usesDemands || f.state != frameworkLive {
+		return
+	}
+	service := ""
+	if set := x.budget.set; set != nil {
+		service = set.key.name
+	}
+	c.planner.KeepRoom(&c.appendTask(nil, slot)[0], service, x.keptUntil)
+}
+
+// keptUntil returns the deadline that the tasks of an accept inherit from kept room, or zero.
+func keptUntil(list []*outstanding) (until time.Duration) {
+	for _, o := range list {
+		if o.grant != nil {
+			until = cmp.Or(until, o.grant.KeptUntil)
+		}
+	}
+	return until
+}
+
+// serviceWaitProblems lists each service that has waited behind other work for too long.
+func (v *viewData) serviceWaitProblems(add func(*offer.Framework, offer.Problem)) {
+	listed := map[offer.FrameworkID][]string{} // never ranged over
+	v.queue.Scan(func(_ uint64, d *QueuedDemand) bool {
+		if d.Behind() == "" || v.at.Sub(d.Since) < serviceWaitAllowance {
+			return true
+		}
+		p, subjects := serviceWaitProblem(d), listed[d.Framework]
+		if f := v.find(d.Framework); f != nil && len(subjects) < offer.MaxProblems && !slices.Contains(subjects, p.Subject) {
+			listed[d.Framework] = append(subjects, p.Subject)
+			if f.info.ServesKind() { // as its controller names it, so that the object's owner sees it
+				p.Kind = "object"
+				p.Subject = f.info.Name + "/" + p.Subject
+			}
+			add(&f.info, p)
+		}
+		return true
+	})
+}
+
+func serviceWaitProblem(d *QueuedDemand) offer.Problem {
+	p := offer.Problem{Code: "service-waiting", Severity: offer.SeverityWarning, Kind: "service", Subject: cmp.Or(d.Service, string(d.ID)),
+		Since: d.Since, Message: "waits for room behind tasks of role " + d.Behind()}
+	switch d.Role {
+	case d.Behind():
+		p.Advice = `Add slaves, or give it a higher "priority" than those tasks and "preempt": true. meros queue shows its place.`
+	case "*":
+		p.Advice = "Add slaves, or run it in a role that takes room back: meros quota ROLE --guarantee RESOURCES --preempt"
+	default:
+		p.Advice = "Add slaves, or let its role take room back: meros quota " + d.Role + " --guarantee RESOURCES --preempt"
+	}
+	return p
+}

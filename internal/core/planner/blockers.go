@@ -1,0 +1,112 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+)
+
+// blockerSample is how many slaves are looked at to say what a demand waits behind.
+const blockerSample = 16
+
+// blockers describe the tasks on a sample of slaves.
+type blockers struct {
+	role string // that holds the most cpus; empty if nothing runs
+	// unlimited is the role with the most cpus in jobs without a time limit. It is empty unless such
+	// jobs hold at least half of what all jobs hold.
+	unlimited string
+}
+
+// sampleBlockers looks at the slaves that a demand could use.
+func (p *Planner) sampleBlockers(d *demand) (b blockers) {
+	var all, unlimited roleTally
+	var limited int64
+	looked, found := 0, 0
+	p.eachSlave(&d.units[0], 0, func(n uint32) bool {
+		looked++
+		if p.mayUse(d, n) {
+			found++
+			p.tasks = p.cluster.Tasks(OnSlave, n, p.tasks[:0])
+			p.work += costAllows * len(p.tasks)
+			for i := range p.tasks {
+				t := &p.tasks[i]
+				held := max(amountsOf(t.Resources)[cpus], 1)
+				all.add(t.Role, held)
+				if t.End != 0 {
+					limited += held
+				} else if !t.Service {
+					unlimited.add(t.Role, held)
+				}
+			}
+		}
+		return found < blockerSample && looked < blockerSample*blockerSample
+	})
+	b.role = all.largest()
+	if unlimited.total >= limited {
+		b.unlimited = unlimited.largest()
+	}
+	return b
+}
+
+// blockersOf returns what a demand waits behind. Within a round, demands for the same slaves share a sample.
+func (p *Planner) blockersOf(r *round, d *demand) blockers {
+	if last := r.sampled; last == nil || last.gone || !p.covers(last, d) || !p.covers(d, last) {
+		r.sampled = d
+		r.blockers = p.sampleBlockers(d)
+	}
+	return r.blockers
+}
+
+// shownBlockers returns the part of a demand's blockers that explains its wait.
+func (d *demand) shownBlockers(why cause) (b blockers) {
+	noStart := why == causeResources || why == causeBooked || why == causePlanned && d.firstPlan().kind == planHold
+	if noStart {
+		b.unlimited = d.blockers.unlimited
+	}
+	if d.service && (noStart || why == causePlanned || why == causeServices) {
+		b.role = d.blockers.role
+	}
+	return b
+}
+
+// Behind returns the role that holds most of the slaves that a service waits for. It is empty for
+// other demands, and for a service that waits for something else, such as a quota.
+func (q *Entry) Behind() string { return q.blockers.role }
+
+// advice is the end of a status message.
+func (b blockers) advice() string {
+	role := b.unlimited
+	switch role {
+	case "":
+		return ""
+	case "*":
+		role = "'*'"
+	}
+	return "; it is behind tasks without a time limit (set one with meros quota " + role + " --default-time)"
+}
+
+// A roleTally sums amounts by role.
+type roleTally struct {
+	roles []roleAmount
+	total int64
+}
+
+type roleAmount struct {
+	role   string
+	amount int64
+}
+
+func (t *roleTally) add(role string, amount int64) {
+	t.total += amount
+	if i := slices.IndexFunc(t.roles, func(r roleAmount) bool { return r.role == role }); i >= 0 {
+		t.roles[i].amount += amount
+	} else {
+		t.roles = append(t.roles, roleAmount{role, amount})
+	}
+}
+
+func (t *roleTally) largest() string {
+	if len(t.roles) == 0 {
+		return ""
+	}
+	return slices.MaxFunc(t.roles, func(a, b roleAmount) int { return cmp.Compare(a.amount, b.amount) }).role
+}

@@ -1,0 +1,316 @@
+package planner
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/allocator"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+const (
+	// KeepFor is how long the room of a service's task is kept after the task has ended.
+	KeepFor = time.Minute
+	// renewAfter is how long a task that got kept room ahead of others must run to earn a new KeepFor.
+	renewAfter = 10 * time.Minute
+	// maxKept bounds the kept rooms of one framework in one role.
+	maxKept = 1024
+)
+
+// keptRooms are the rooms that wait for the successors of ended tasks. They are not replicated.
+type keptRooms struct {
+	rooms    []*keptRoom                    // oldest first
+	byRole   map[string]resource.Quantities // with the roles below it; "" has the sum; looked up
+	byClient map[allocator.Client]int       // looked up
+}
+
+// A keptRoom is what one task of a service has held.
+type keptRoom struct {
+	who       allocator.Client
+	service   string
+	priority  int
+	slave     uint32
+	resources resource.Resources
+	until     moment
+	checked   bool  // a pass has found that no guarantee needs it
+	booking   *plan // of planKept; it is not among the schedule's plans
+}
+
+// KeepRoom books what an endless task holds for its service. Call it in the step that frees the
+// task's resources. keptUntil is that of the task's own grant, or zero.
+func (p *Planner) KeepRoom(t *Task, service string, keptUntil time.Duration) {
+	special := func(e resource.Resource) bool { return exact(e) || e.Revocable }
+	if t.End != 0 || slices.ContainsFunc(t.Resources, special) {
+		return
+	}
+	p.start()
+	p.markDirty(t.Slave)
+	preempting := slices.ContainsFunc(p.slaves[t.Slave].bookings, func(b booking) bool { return b.plan.kind == planPreempt })
+	if t.Killed && preempting { // that plan counts on the task's end
+		return
+	}
+	k := keptRoom{who: allocator.Client{Framework: t.Name.Framework, Role: t.Role}, service: service, priority: t.Priority,
+		slave: t.Slave, resources: t.Resources, until: p.now + KeepFor}
+	if keptUntil != 0 && p.now-t.Started < renewAfter {
+		k.until = keptUntil
+	}
+	p.bookKept(k)
+}
+
+// Knows reports whether a framework has used demands with this leader.
+func (p *Planner) Knows(framework offer.FrameworkID) bool { return p.owners[framework] != nil }
+
+func (p *Planner) bookKept(k keptRoom) {
+	size := amountsOf(k.resources)
+	if k.until <= p.now || size == (amounts{}) || p.kept.byClient[k.who] >= maxKept {
+		return
+	}
+	k.booking = &plan{kind: planKept, who: k.who, need: scalarsOf(k.resources)}
+	s := &p.slaves[k.slave]
+	s.bookings = append(s.bookings, booking{k.booking, k.resources, size})
+	p.kept.rooms = append(p.kept.rooms, &k)
+	p.kept.byClient[k.who]++
+	p.chargeKept(&k, resource.Quantities.Add)
+	p.Touch(k.slave)
+	p.wake(k.until)
+}
+
+// chargeKept adds a room to the sums of its roles, or takes it off.
+func (p *Planner) chargeKept(k *keptRoom, apply func(sum, need resource.Quantities) resource.Quantities) {
+	for _, role := range append(lineage(k.who.Role), "") {
+		p.kept.byRole[role] = apply(p.kept.byRole[role], k.booking.need)
+		if len(p.kept.byRole[role]) == 0 {
+			delete(p.kept.byRole, role)
+		}
+	}
+}
+
+// dropKept frees the rooms that pass a test, which sees them oldest first.
+func (p *Planner) dropKept(test func(*keptRoom) bool) {
+	p.kept.rooms = slices.DeleteFunc(p.kept.rooms, func(k *keptRoom) bool {
+		if !test(k) {
+			return false
+		}
+		p.unbookSlave(k.booking, k.slave)
+		p.chargeKept(k, resource.Quantities.Sub)
+		p.kept.byClient[k.who]--
+		if p.kept.byClient[k.who] == 0 {
+			delete(p.kept.byClient, k.who)
+		}
+		p.pass.number++ // what has failed may fit now
+		p.changes++
+		p.openings++
+		return true
+	})
+}
+
+// expireKept frees the rooms whose time is up, whose slave is out of use, or that are owed to others.
+func (p *Planner) expireKept() {
+	p.dropKept(func(k *keptRoom) bool {
+		owed := !k.checked && p.owedToGuarantees(k)
+		k.checked = true
+		return owed || p.slaves[k.slave].presence < Away || !p.waitsFor(k.until)
+	})
+	p.refresh()
+}
+
+// owedToGuarantees reports whether the guarantees of other roles would keep a room from its service.
+func (p *Planner) owedToGuarantees(k *keptRoom) bool {
+	return slices.ContainsFunc(k.booking.need, func(q resource.Quantity) bool { return q.Amount > p.alloc.Room(k.who.Role, q.Name).Headroom })
+}
+
+// isFor reports whether a demand is that of the room's service. Older frameworks name none.
+func (k *keptRoom) isFor(d *demand) bool {
+	return d.service && k.who == d.client.Client && (d.serviceName == k.service || d.serviceName == "")
+}
+
+// serveKept grants services their kept rooms. That comes first in a pass. At its end, with spare set,
+// a service may add what nobody else has taken, and return to a slave that it would rather avoid.
+func (p *Planner) serveKept(spare bool) bool {
+	seen := map[allocator.Client]bool{} // looked up
+	for _, k := range p.kept.rooms {
+		o := p.owners[k.who.Framework]
+		if o == nil || seen[k.who] {
+			continue
+		}
+		seen[k.who] = true
+		for _, cl := range o.clients {
+			if cl.Client == k.who && p.mayGrant(cl) && p.serveKeptOf(cl, spare) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (p *Planner) serveKeptOf(cl *client, spare bool) bool {
+	for _, d := range cl.queue {
+		tried := &d.keptTried[count(spare)]
+		if !d.service || d.waiting == 0 || *tried == p.pass.number {
+			continue
+		}
+		if p.work > maxWork || p.grantKept(d, spare) {
+			return true
+		}
+		*tried = p.pass.number
+	}
+	return false
+}
+
+// grantKept grants as many of a demand's units as its kept rooms hold.
+func (p *Planner) grantKept(d *demand, spare bool) bool {
+	p.work += len(p.kept.rooms) / 8
+	var rooms []*keptRoom
+	for _, k := range p.kept.rooms {
+		if s := &p.slaves[k.slave]; k.isFor(d) && s.open() && (spare || !s.degraded) {
+			rooms = append(rooms, k)
+		}
+	}
+	if len(rooms) == 0 {
+		return false
+	}
+	f := p.fitKept(d, rooms, spare)
+	if f == nil {
+		return false
+	}
+	contended := p.waitingUnits > d.waiting || p.alloc.Takers() > 0
+	taken := make([][]keptRoom, len(f.slots))
+	for i, sl := range f.slots {
+		taken[i] = p.takeKept(d, sl)
+	}
+	for i, g := range p.offer(d, nil, f.slots) {
+		g.kept = taken[i]
+		if contended && len(g.kept) > 0 {
+			g.KeptUntil = g.kept[0].until
+		}
+	}
+	p.afterGrant(d) // it drops the plans that are now too many
+	return true
+}
+
+// fitKept places a demand's units, planned or not, as if its rooms were free; nil if none fits.
+func (p *Planner) fitKept(d *demand, rooms []*keptRoom, spare bool) *fit {
+	var slaves []uint32
+	held := map[uint32]resource.Resources{} // looked up
+	for _, k := range rooms {
+		if held[k.slave] == nil {
+			slaves = append(slaves, k.slave)
+		}
+		held[k.slave] = held[k.slave].Add(k.resources)
+		k.booking.ignored = true
+		p.chargeKept(k, resource.Quantities.Sub)
+		p.work += costCut
+	}
+	defer func() {
+		for _, k := range rooms {
+			k.booking.ignored = false
+			p.chargeKept(k, resource.Quantities.Add)
+		}
+	}()
+	f := p.newFit(d, nil, 0, func(n uint32) resource.Resources {
+		if spare {
+			return p.exactRoomNow(n, p.inOffers(n, p.mature), never, nil)
+		}
+		return common(held[n], p.alloc.Free(p.info(n).ID)) // no promise counts on it
+	})
+	f.replacePlans(d.waiting)
+	f.rooms = p.roomsFor(d, nil, !spare) // as for preemption, it comes before plans for quota room
+	f.maxSlots = p.cluster.Framework(d.client.owner.framework).OfferSlots
+	for i := 0; spare && i < len(d.units); i++ {
+		prefer := &d.units[i].prefer
+		defer func(n int) { prefer.avoiding = n }(prefer.avoiding)
+		prefer.avoiding = 0
+	}
+	source := func(u *unit, yield func(uint32) bool) {
+		for _, n := range slaves {
+			if !yield(n) {
+				return
+			}
+		}
+		if spare {
+			p.eachFree(&u.amounts, false, yield)
+		}
+	}
+	if f.maxSlots <= 0 || !f.pack(source) {
+		p.pass.wantsOffers = p.pass.wantsOffers || spare
+		return nil
+	}
+	return f
+}
+
+// takeKept takes a slot's resources out of the demand's rooms on its slave, and returns those parts.
+// The rest stays, as for the other containers of a pod.
+func (p *Planner) takeKept(d *demand, sl slot) (taken []keptRoom) {
+	var rests []keptRoom
+	missing := sl.got.NonShared()
+	p.dropKept(func(k *keptRoom) bool {
+		if k.slave != sl.slave || !k.isFor(d) || !k.resources.ContainsAny(missing) {
+			return false
+		}
+		part, rest := *k, *k
+		part.resources = common(k.resources, missing)
+		rest.resources = minus(k.resources, missing)
+		missing = minus(missing, part.resources)
+		taken = append(taken, part)
+		rests = append(rests, rest)
+		return true
+	})
+	for _, rest := range rests {
+		p.bookKept(rest)
+	}
+	return taken
+}
+
+// servedElsewhere frees a room for each unit of a grant that has served a demand without one.
+func (p *Planner) servedElsewhere(g *Grant) {
+	if len(g.kept) > 0 || !g.demand.service || g.demand.waiting > 0 {
+		return
+	}
+	units := 0
+	for _, n := range g.Units {
+		units += n
+	}
+	p.dropKept(func(k *keptRoom) bool {
+		if units == 0 || !k.isFor(g.demand) {
+			return false
+		}
+		units--
+		return true
+	})
+}
+
+// keptFrom returns the kept rooms of a slave that a search for victims must leave alone: those whose
+// tasks it could not have preempted.
+func (h *search) keptFrom(n uint32) (sum resource.Resources) {
+	if len(h.p.slaves[n].bookings) == 0 {
+		return nil
+	}
+	h.p.work += len(h.p.kept.rooms) / 8
+	for _, k := range h.p.kept.rooms {
+		if k.slave == n && !h.mayTake(k) {
+			sum = sum.Add(k.resources)
+		}
+	}
+	return sum
+}
+
+func (h *search) mayTake(k *keptRoom) bool {
+	return k.isFor(h.d) || h.reaches(&Task{Role: k.who.Role, Priority: k.priority})
+}
+
+// preemptKept frees the kept rooms that a search has used.
+func (p *Planner) preemptKept(h *search) {
+	p.dropKept(func(k *keptRoom) bool {
+		at, used := h.fit.index[k.slave]
+		if !used || !h.mayTake(k) {
+			return false
+		}
+		sl := &h.fit.slots[at]
+		left, spared := sl.left.Sub(k.resources)
+		if spared {
+			sl.left = left
+		}
+		return !spared
+	})
+}

@@ -1,0 +1,291 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// DefaultMaxYield is the default of Config.MaxYield.
+const DefaultMaxYield = 4 * time.Hour
+
+// smallRatio is how many times a demand's area must fit into a plan's for it to pass the plan.
+const smallRatio = 30
+
+// yielding reports whether plans yield to small work. If not, the queue has the order of release 4.
+func (p *Planner) yielding() bool { return p.cfg.MaxYield > 0 }
+
+// latest returns the start that a timed plan announces.
+func (pl *plan) latest() moment { return max(pl.start, pl.promise) }
+
+// area returns the dominant share of a gang, or of a demand's largest unit, times its duration.
+func (p *Planner) area(d *demand) float64 {
+	if d.areaShape == p.shape {
+		return d.area
+	}
+	var share float64
+	if d.gang {
+		share = p.alloc.DominantShare(d.needs())
+	} else {
+		for i := range d.units {
+			share = max(share, p.alloc.DominantShare(d.units[i].quantities()))
+		}
+	}
+	p.work += costFit * len(d.units)
+	d.area = share * d.span.Seconds()
+	d.areaShape = p.shape
+	return d.area
+}
+
+// compareBackfill orders by area. Work without a limit comes last, and keeps its order.
+func (p *Planner) compareBackfill(a, b *demand) int {
+	if !p.yielding() || a.span == never || b.span == never {
+		return cmp.Compare(a.span, b.span)
+	}
+	return cmp.Compare(p.area(a), p.area(b))
+}
+
+// addSlack gives a plan that is about to be booked a promise after its start. The plan then holds its
+// slaves for any start up to that, so it gets none if a later plan is in the way. old is the hold
+// that it replaces, or nil.
+func (p *Planner) addSlack(pl, old *plan) {
+	d := pl.demand
+	if !p.yielding() || pl.kind != planTimed || d.span == never {
+		return
+	}
+	promise := pl.start + min(d.duration/2, p.cfg.MaxYield)
+	for _, sl := range pl.slots {
+		s := &p.slaves[sl.slave]
+		if len(s.bookings) == 0 {
+			continue
+		}
+		room := p.exactRoom(s, p.timeline(sl.slave, outlook{}), p.freeWith(sl.slave, isPlain), pl.start+d.span, promise+d.span, old)
+		if !room.Contains(sl.got.NonShared()) {
+			return
+		}
+	}
+	pl.promise = promise
+}
+
+// canYield reports whether a plan has slack left, and is not about to start.
+func (p *Planner) canYield(pl *plan) bool {
+	stands := pl.demand != nil && !pl.dropped && !pl.exposed
+	return stands && p.now < pl.start && pl.start < pl.promise
+}
+
+// passable returns the plans that a demand may push back to their promises.
+func (p *Planner) passable(d *demand, plans []*plan) (list []*plan) {
+	if d.span == never || d.assumed { // Bind could not hold its tasks to a limit
+		return nil
+	}
+	p.work += len(plans) / 8
+	for _, pl := range plans {
+		if !p.canYield(pl) || p.area(d)*smallRatio > p.area(pl.demand) {
+			continue
+		}
+		if pl.demand != d && p.competes(pl, d) && p.fairToPass(d, pl) {
+			list = append(list, pl)
+		}
+	}
+	return list
+}
+
+// fairToPass reports whether priorities and shares let a small demand delay a plan.
+func (p *Planner) fairToPass(small *demand, pl *plan) bool {
+	large := pl.demand
+	ours, theirs := small.client.Role, large.client.Role
+	if ours == theirs && small.priority < large.priority {
+		return false
+	}
+	if ours == theirs { // delaying its own plan delays the role that is next in line for one
+		return p.mayDelay(ours, p.pass.firstRole)
+	}
+	tenant := branch(ours, theirs)
+	if slices.Contains(pl.barred, tenant) {
+		return false
+	}
+	if !p.mayDelay(ours, theirs) {
+		pl.barred = append(pl.barred, tenant)
+		return false
+	}
+	return true
+}
+
+// mayDelay is false if our role has its share and theirs has not.
+func (p *Planner) mayDelay(ours, theirs string) bool {
+	return ours == theirs || !p.roleHasShare(branch(ours, theirs)) || p.roleHasShare(branch(theirs, ours))
+}
+
+// branch returns the highest role from role upwards that does not contain other. Shares are compared
+// there, so that a tenant gains nothing by making up roles below its own.
+func branch(role, other string) string {
+	for _, r := range slices.Backward(lineage(role)) {
+		if !within(other, r) {
+			return r
+		}
+	}
+	return role
+}
+
+func (p *Planner) roleHasShare(role string) bool {
+	u := p.alloc.Usage(role)
+	p.work += costGrant
+	return p.alloc.DominantShare(u.Held.Add(p.kept.byRole[role])) >= u.FairShare-shareSlack
+}
+
+// passSmall lets the demands of one role and priority pass larger plans, the smallest first.
+func (p *Planner) passSmall(role *standing, level []*demand) bool {
+	if len(p.pass.yielding) == 0 {
+		return false
+	}
+	searched := false // one search for a plan is enough, because a larger demand is less likely to get one
+	for _, d := range p.passCandidates(level) {
+		if p.work > maxWork {
+			return true
+		}
+		d.passTried = p.pass.number
+		wantsPlan := !searched && d.priority <= role.lowest && p.mayPlanAhead(d) // a higher priority takes a plan over
+		if !wantsPlan && !p.free.covers(&d.least) {
+			continue
+		}
+		plans := p.passable(d, p.pass.yielding)
+		if p.whilePassing(plans, func() bool { return p.grantAgain(d) || wantsPlan && p.planAhead(d, plans) }) {
+			return true
+		}
+		searched = searched || wantsPlan && len(plans) > 0
+	}
+	return false
+}
+
+// passCandidates returns the demands of a level that this pass has yet to try, by area. A framework
+// that has its share of the role is left out while another one waits below its share.
+func (p *Planner) passCandidates(level []*demand) (list []*demand) {
+	var largest float64
+	for _, pl := range p.pass.yielding {
+		largest = max(largest, p.area(pl.demand))
+	}
+	for _, d := range level {
+		if d.passTried != p.pass.number && d.unplanned() > 0 && p.area(d)*smallRatio <= largest {
+			list = append(list, d)
+		}
+	}
+	shared := slices.ContainsFunc(level, func(d *demand) bool { return d.client != level[0].client })
+	if len(list) > 0 && shared {
+		below := map[*client]bool{} // looked up
+		for i, d := range level {
+			if (i == 0 || d.client != level[i-1].client) && !p.alloc.HasShare(d.client.Client) {
+				below[d.client] = true
+			}
+		}
+		list = slices.DeleteFunc(list, func(d *demand) bool { return len(below) > 0 && !below[d.client] })
+	}
+	p.work += len(level) + 4*len(list)
+	slices.SortStableFunc(list, p.compareBackfill)
+	return list
+}
+
+// grantAgain is grantNow for a demand that may have failed while more was in its way.
+func (p *Planner) grantAgain(d *demand) bool {
+	d.failed = 0
+	return p.grantNow(d)
+}
+
+// passNow grants a demand that no pass has looked at, if it fits by passing plans.
+func (p *Planner) passNow(d *demand) bool {
+	return p.whilePassing(p.passable(d, p.plans), func() bool { return p.grantAgain(d) })
+}
+
+// startAhead starts the plan of a small demand early, if it fits by passing plans again.
+func (p *Planner) startAhead(pl *plan) bool {
+	if !pl.ahead || pl.dropped || !p.free.covers(&pl.demand.least) {
+		return false
+	}
+	return p.whilePassing(p.passable(pl.demand, p.plans), func() bool { return p.startPlan(pl) })
+}
+
+// mayPlanAhead reports whether it is time to look for a small demand's plan. There is one such plan
+// for the same slaves.
+func (p *Planner) mayPlanAhead(d *demand) bool {
+	if len(d.plans) > 0 || d.aheadAfter > p.now || !p.mayPlan(d) {
+		return false
+	}
+	p.work += len(p.plans) / 8
+	return !slices.ContainsFunc(p.plans, func(pl *plan) bool { return pl.ahead && p.competes(pl, d) })
+}
+
+// planAhead plans a small demand so that it ends before the promises of the plans that it passes.
+func (p *Planner) planAhead(d *demand, passed []*plan) bool {
+	if limit, headroom := quotaLack(p.rooms(d, nil), d.next()); len(limit)+len(headroom) > 0 {
+		return false
+	}
+	if !p.mayDelay(d.client.Role, p.pass.firstRole) { // the plan would take what comes free out of turn
+		return false
+	}
+	before := p.work
+	pl := planSearch{p: p, d: d}.run(false)
+	if pl == nil || slices.ContainsFunc(passed, func(o *plan) bool { return pl.start+d.span > o.promise }) {
+		d.aheadAfter = p.now + time.Second + p.costly(before)
+		return false
+	}
+	pl.ahead = true
+	p.enter(pl)
+	return true
+}
+
+// whilePassing calls try while some plans stand at their promises. If it succeeds, those that it has
+// displaced get the earliest start that is left. Without plans it does nothing.
+func (p *Planner) whilePassing(plans []*plan, try func() bool) bool {
+	if len(plans) == 0 {
+		return false
+	}
+	starts := make([]moment, len(plans))
+	for i, pl := range plans {
+		starts[i] = pl.start
+		pl.start = pl.promise
+	}
+	p.forgetBookedRoom()
+	p.pass.passing = true
+	done := try()
+	p.pass.passing = false
+	for i, pl := range plans {
+		pl.start = starts[i]
+		if done {
+			p.giveWay(pl)
+		}
+	}
+	return done
+}
+
+// forgetBookedRoom drops what is remembered of shapes that only bookings have kept out.
+func (p *Planner) forgetBookedRoom() {
+	p.noRoom = slices.DeleteFunc(p.noRoom, func(w want) bool { return w.until != 0 })
+}
+
+// giveWay moves a plan that has been passed, if it has lost its start.
+func (p *Planner) giveWay(old *plan) {
+	if !slices.ContainsFunc(old.slots, func(sl slot) bool { return !p.fitsSlot(old, &sl, nil) }) {
+		p.refreshSlots(old)
+		return
+	}
+	p.postpone(old)
+	if pl := (planSearch{p: p, d: old.demand, own: old, look: old.look}).run(false); pl != nil && pl.start < old.start {
+		p.addPlan(pl, old)
+		p.wake(max(pl.start, p.now+improveEvery))
+	}
+}
+
+// postpone moves a plan's start to its promise, for which it has held its slaves all along.
+func (p *Planner) postpone(pl *plan) {
+	pl.start = pl.promise
+	pl.expires = pl.promise + slip
+	p.pass.number++ // what has failed may fit now
+	p.refreshSlots(pl)
+	p.wake(pl.start)
+}
+
+func (p *Planner) refreshSlots(pl *plan) {
+	for i := range pl.slots {
+		p.Touch(pl.slots[i].slave)
+	}
+	p.refresh()
+}
