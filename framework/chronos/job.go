@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+
+	"github.com/meros-project/meros/offer"
 )
 
 // A Job is a job definition, as in the REST API's JSON. Create one with NewJob, which sets the
@@ -52,6 +54,8 @@ type Job struct {
 	ExecutorFlags  string     `json:"executorFlags"`
 	TaskInfoData   string     `json:"taskInfoData"`
 	DataProcessing bool       `json:"dataProcessingJobType"` // its tasks report how many elements they have processed
+
+	DiskIO offer.DiskIO `json:"diskIO,omitzero"` // limits the disk traffic of each run
 
 	// The remaining fields are output only, and ignored in requests.
 	SuccessCount           uint32 `json:"successCount"`

@@ -34,6 +34,10 @@ func task(j *Job, r core.Run) (launcher.Task, *Error) {
 	}
 	t.Task = offer.Task{ID: offer.TaskID(core.TaskID(r.Due, r.Attempt, j.Name)), Name: "ChronosTask:" + j.Name, Resources: resources, Lease: r.Lease,
 		Command: command(j, r), MaxCompletion: time.Duration(j.MaxCompletion) * time.Second}
+	if err := j.DiskIO.Validate(); err != nil {
+		return t, wrong("diskIO", fmt.Sprint(j.DiskIO), err.Error())
+	}
+	t.Task.DiskIO = j.DiskIO
 	if err := offer.ValidateURIs(t.Task.Command.URIs); err != nil {
 		return t, wrong("fetch", strconv.Itoa(len(t.Task.Command.URIs)), err.Error())
 	}

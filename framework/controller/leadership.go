@@ -139,8 +139,8 @@ func (l *leadership) perform(e core.Effect) {
 		}
 	case core.Kill:
 		var policy *offer.KillPolicy
-		if e.WithinBudget {
-			policy = &offer.KillPolicy{WithinBudget: true}
+		if e.WithinBudget || e.KeepRoom {
+			policy = &offer.KillPolicy{WithinBudget: e.WithinBudget, KeepRoom: e.KeepRoom}
 		}
 		_ = l.launcher.Kill(string(e.Task), policy) // it is refused if the task has just ended
 	case core.KillUnknown:

@@ -30,12 +30,30 @@ func (c *Core) retire(i *instance) {
 
 // killPolicy returns the policy for the task of an instance, or of one of its containers.
 func (i *instance) killPolicy(task *spec.App) *offer.KillPolicy {
-	if !i.surplus || !i.countedByBudget() {
+	withinBudget := i.surplus && i.countedByBudget()
+	keepRoom := i.successorNeedsRoom()
+	if !withinBudget && !keepRoom {
 		return task.Grace()
 	}
 	policy := cmp.Or(task.Grace(), &offer.KillPolicy{})
-	policy.WithinBudget = true
+	policy.WithinBudget = withinBudget
+	policy.KeepRoom = keepRoom
 	return policy
+}
+
+// successorNeedsRoom reports whether the app has fewer places than it needs without this instance.
+// A resident instance has its reservation instead.
+func (i *instance) successorNeedsRoom() bool {
+	const leaving = stale | terminating | inactive | evacuating
+	def := i.app.latest().def
+	if def == nil || !i.placed() || i.def().Resident() {
+		return false
+	}
+	others := i.app.count(0, leaving) - i.app.waiting
+	if i.class&leaving == 0 {
+		others--
+	}
+	return max(others, 0) < def.Instances
 }
 
 // countedByBudget reports whether the master's count of tasks agrees with the count of instances

@@ -76,9 +76,11 @@ func (c *Core) launchPod(i *instance) {
 		c.effect(Launch{t})
 		return
 	}
-	g := launcher.Group{ID: i.id, Retry: &launcher.Retry{Losses: launcher.Never}}
+	g := launcher.Group{ID: i.id, Retry: &launcher.Retry{Losses: launcher.Never}, Priority: i.def().Priority, Preempt: i.def().Preempt}
 	for _, p := range i.parts {
-		g.Tasks = append(g.Tasks, c.partTask(p))
+		t := c.partTask(p)
+		t.Priority, t.Preempt = 0, false // the group has them
+		g.Tasks = append(g.Tasks, t)
 	}
 	c.effect(LaunchGroup{g})
 }

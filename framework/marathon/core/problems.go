@@ -121,11 +121,9 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 		case why != "":
 			return "; " + why
 		case a.failure != nil && (failedSince(since) || k.looping(c.now)):
-			return "; last error: " + a.failure.Message
-		case a.waiting > 0 && a.want.def.Resident():
-			return fmt.Sprintf("; %d waiting for resources or for the slave of a volume (meros queue says why)", a.waiting)
+			return a.roomWait() + "; last error: " + a.failure.Message
 		case a.waiting > 0:
-			return fmt.Sprintf("; %d waiting for resources (meros queue says why)", a.waiting)
+			return a.roomWait()
 		}
 		return a.failingCheck()
 	}
@@ -153,6 +151,17 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 			Message: fmt.Sprintf("is stuck with %d of %d new instances available%s", n, a.target(), cause(k.progressAt))})
 	}
 	return out
+}
+
+// roomWait describes the instances that wait for a place, if any do.
+func (a *app) roomWait() string {
+	switch {
+	case a.waiting == 0:
+		return ""
+	case a.want.def.Resident():
+		return fmt.Sprintf("; %d waiting for resources or for the slave of a volume (meros queue says why)", a.waiting)
+	}
+	return fmt.Sprintf("; %d waiting for resources (meros queue says why)", a.waiting)
 }
 
 // failingCheck describes a health check that has never passed for one of the app's instances. In

@@ -72,3 +72,14 @@ func TestLoad_StopSignalAndOnChangeFixture(t *testing.T) {
 	require.Equal(t, "restart", w.c.latest("/web").def.Secrets["db"].OnChange)
 	require.NotContains(t, w.request(Request{Do: Put, ID: "/web", Body: []byte(app)}), "launch", "it is the same app")
 }
+
+// The fixture is a store as this package first wrote it for an app and a pod with these fields.
+func TestLoad_PriorityAndDiskIOFixture(t *testing.T) {
+	w := loadFixture(t, "store-priority.json")
+	for _, id := range []string{"/a", "/p"} {
+		def := w.c.latest(id).def
+		require.Equal(t, 7, def.Priority)
+		require.True(t, def.Preempt)
+		require.Equal(t, offer.DiskIO{Bandwidth: 50, IOPS: 500}, def.DiskIO)
+	}
+}

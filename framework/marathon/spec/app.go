@@ -46,6 +46,9 @@ type App struct {
 	StopSignal                 string                    `json:"stopSignal,omitempty"`                 // see offer.ParseSignal; empty: the image's, or SIGTERM
 	UnreachableStrategy        Unreachable               `json:"unreachableStrategy"`
 	LeaseSeconds               int                       `json:"leaseSeconds,omitempty"` // see offer.ValidateLease; 0: none
+	Priority                   int                       `json:"priority,omitempty"`     // among the work of its role
+	Preempt                    bool                      `json:"preempt,omitempty"`      // it may displace lower priorities
+	DiskIO                     offer.DiskIO              `json:"diskIO,omitzero"`
 	KillSelection              string                    `json:"killSelection"`
 	Role                       string                    `json:"role,omitempty"`
 	ResourceLimits             map[string]ResourceAmount `json:"resourceLimits,omitempty"`

@@ -95,6 +95,9 @@ func (o *object) app(base *App, group string) *App {
 	}
 	o.unreachable(&a.UnreachableStrategy)
 	o.integer("leaseSeconds", &a.LeaseSeconds)
+	o.integer("priority", &a.Priority)
+	o.flag("preempt", &a.Preempt)
+	o.diskIO(&a.DiskIO)
 	o.upper("killSelection", &a.KillSelection)
 	o.text("role", &a.Role)
 	read(o, "resourceLimits", &a.ResourceLimits, "an object such as {\"cpus\":2,\"mem\":\"unlimited\"}")

@@ -30,7 +30,10 @@ type Pod struct {
 	Version     Time                `json:"version"`
 	parts       []*App              // one for each container: what it would be as an app of its own
 
-	LeaseSeconds int `json:"leaseSeconds,omitempty"` // as of an App, for every container
+	LeaseSeconds int          `json:"leaseSeconds,omitempty"` // as of an App, for every container
+	Priority     int          `json:"priority,omitempty"`     // among the work of its role
+	Preempt      bool         `json:"preempt,omitempty"`      // it may displace lower priorities
+	DiskIO       offer.DiskIO `json:"diskIO,omitzero"`        // of each container
 }
 
 // Scaling is how many instances of a pod there are.
@@ -190,6 +193,9 @@ func (o *object) pod(p *Pod) {
 	o.text("role", &p.Role)
 	o.access(&p.Access)
 	o.integer("leaseSeconds", &p.LeaseSeconds)
+	o.integer("priority", &p.Priority)
+	o.flag("preempt", &p.Preempt)
+	o.diskIO(&p.DiskIO)
 	if o.networks(&p.Networks, podOnBridge) && p.Networks[0].Mode == ownAddress {
 		p.Networks[0].Mode = Bridged
 	}
@@ -337,6 +343,8 @@ func (p *Pod) app() *App {
 	a.UpgradeStrategy, a.KillSelection, a.UnreachableStrategy = s.Upgrade, s.KillSelection, s.UnreachableStrategy
 	a.AcceptedResourceRoles, a.Secrets, a.Role, a.Access = s.Placement.AcceptedResourceRoles, p.Secrets, p.Role, p.Access
 	a.LeaseSeconds = p.LeaseSeconds
+	a.Priority, a.Preempt = p.Priority, p.Preempt
+	a.DiskIO = p.DiskIO
 	for _, k := range s.Placement.Constraints {
 		one := []string{k.FieldName, k.Operator}
 		if k.Value != "" {
@@ -375,6 +383,8 @@ func (p *Pod) part(k *PodContainer, held []Mount) *App {
 	a := NewApp(p.ID)
 	a.User, a.PortDefinitions, a.RequirePorts, a.Secrets, a.Access = p.User, []Port{}, true, p.Secrets, p.Access
 	a.LeaseSeconds = p.LeaseSeconds
+	a.Priority, a.Preempt = p.Priority, p.Preempt
+	a.DiskIO = p.DiskIO
 	if k.User != "" {
 		a.User = k.User
 	}

@@ -198,6 +198,7 @@ func (c *checker) strategy(a *App) {
 		c.seconds("/taskKillGracePeriodSeconds", *g, 0, maxSeconds)
 	}
 	c.lease(a)
+	c.sharing(a)
 	u := a.UnreachableStrategy
 	c.seconds("/unreachableStrategy/inactiveAfterSeconds", u.InactiveAfterSeconds, 0, maxSeconds)
 	c.need(u.ExpungeAfterSeconds >= u.InactiveAfterSeconds && u.ExpungeAfterSeconds <= maxSeconds, "/unreachableStrategy/expungeAfterSeconds",

@@ -98,7 +98,7 @@ func TestLoad_OpensFixture(t *testing.T) {
 	}
 	require.Equal(t, Stats{Counters: Counters{Passes: 5}, Objects: 5, Deleting: 1, Tasks: 6, Ready: 3}, w.Stats())
 	require.Len(t, effectsOf[Launch](w), 4)
-	require.Equal(t, []Kill{{"script~db~1~in69ofleeu", true}}, effectsOf[Kill](w))
+	require.Equal(t, []Kill{{"script~db~1~in69ofleeu", true, true}}, effectsOf[Kill](w))
 	require.Equal(t, []Wipe{{"script~db~3~in69ofleew", "script"}}, effectsOf[Wipe](w))
 	require.Equal(t, []SetBudget{{Name: "db", MinRunning: 1}}, effectsOf[SetBudget](w))
 }

@@ -210,6 +210,6 @@ func (c *Core) kill(o *object, stopped []*task) {
 			t.parked, t.Ended = false, true
 			continue
 		}
-		c.effect(Kill{t.ID, !t.BelowBudget && o.minRunning() > 0})
+		c.effect(Kill{Task: t.ID, WithinBudget: !t.BelowBudget && o.minRunning() > 0, KeepRoom: !o.Deleting})
 	}
 }

@@ -108,6 +108,7 @@ type (
 	Kill struct {
 		Task         offer.TaskID
 		WithinBudget bool
+		KeepRoom     bool // a later pass may start a replacement
 	}
 	// KillUnknown ends a task that has no record.
 	KillUnknown struct {
