@@ -23,6 +23,8 @@ func TestACL_ExamplePolicyOnDev(t *testing.T) {
 	u.must("acl", "set", file)
 	assert.Contains(t, u.must("tenant", "add", "team-b", "--limit", "cpus:1"), "export MEROS_TOKEN=")
 	assert.Contains(t, u.must("roles"), "team-b")
+	u.must("tenant", "add", "team-b", "--guarantee", "cpus:0.5")
+	assert.Regexp(t, `cpus:0.5 +cpus:1 .*guarantee`, u.must("quota", "team-b"), "it keeps its limit, and preempts")
 	u.must("tenant", "allow", "cache")
 	assert.Contains(t, u.must("acl", "show"), "cache/team-b-*")
 	u.must("secret", "set", "x", "--file", file)

@@ -27,11 +27,11 @@ const maxUngroupedFlags = 15
 // flagTopics are the sections of a long list of flags, with patterns of the names in each. The
 // first match decides, and flags that match nothing come before all sections.
 var flagTopics = []struct{ title, patterns string }{
-	{"Resources and placement", "cpus mem disk gpus resources attributes region zone on count mpi independent " +
+	{"Resources and placement", "cpus mem disk disk-bandwidth disk-iops gpus resources attributes region zone on count mpi independent " +
 		"per-host head-port end-with-head exclusive priority preempt max-time gpu-* cdi-dir mesos-task-* *role extra-roles"},
 	{"Membership", "masters expect join gossip* new-member non-voter recover refill-from token zk zk-*"},
 	{"Checks", "check-* health-*"},
-	{"Timeouts", "*-timeout *-interval *-pings *-hold takeover-* overdue-after lease"},
+	{"Timeouts", "*-timeout *-interval *-pings *-hold takeover-* overdue-after max-yield lease"},
 	{"Images and files", "image image-* pull in out store-logs files files-limit uri volume secret fetch-* proxy-*"},
 	{"Networking", "network publish bridge discovery* dns* local-port-*"},
 	{"Isolation", "isolation *-enforce *-path host-volumes *user-namespace* shared-tmp cgroup-* allow-root-tasks " +

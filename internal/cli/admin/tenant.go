@@ -27,8 +27,8 @@ import (
 var tenantName = lazy.Regexp(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 type tenantFlags struct {
-	user, limit string
-	principals  []string
+	user, limit, guarantee string
+	principals             []string
 }
 
 func newTenant() *cobra.Command {
@@ -40,6 +40,7 @@ and prints another.`
 	add.Example = "  meros tenant add team-b --limit 'cpus:8;mem:16384' --principal group:sso:team-b"
 	add.Flags().StringVar(&f.user, "user", "", "operating system `user` of its tasks, which must exist on the slaves; by default NAME")
 	add.Flags().StringVar(&f.limit, "limit", "", "`RESOURCES` that its role may have at most; no limit by default")
+	add.Flags().StringVar(&f.guarantee, "guarantee", "", "`RESOURCES` that its role lends to others while unused, and takes back by killing their tasks; none by default")
 	add.Flags().StringSliceVar(&f.principals, "principal", nil, "further `principals` of its rule, such as alice or group:sso:team-b; none by default")
 	cmd := &cobra.Command{Use: "tenant", Short: "Add a tenant, or let a controller serve tenants", Args: cmdutil.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	cmd.AddCommand(add, newTenantAllow())
@@ -60,6 +61,10 @@ func (f *tenantFlags) add(cmd *cobra.Command, c *client.Client, args []string) e
 	if err != nil && f.limit != "" {
 		return cmdutil.BadFlag("limit", f.limit, err.Error())
 	}
+	guarantee, err := resource.ParseQuantities(f.guarantee)
+	if err != nil && f.guarantee != "" {
+		return cmdutil.BadFlag("guarantee", f.guarantee, err.Error())
+	}
 	var current policyAnswer
 	if err := c.Do(ctx, http.MethodGet, masterhttp.PolicyPath, nil, &current); err != nil {
 		return cmdutil.OrUpgrade(err)
@@ -78,7 +83,7 @@ func (f *tenantFlags) add(cmd *cobra.Command, c *client.Client, args []string) e
 		return err
 	}
 	// The quota comes first, so that the tenant is never without it.
-	if err := createRole(ctx, c, name, limit); err != nil {
+	if err := createRole(ctx, c, name, client.Quota{Guarantee: guarantee, Limit: limit}); err != nil {
 		return err
 	}
 	if changed {
@@ -135,22 +140,40 @@ func addTenantRules(p *access.Policy, name, user string, principals []string) (c
 	return addKindRules(p) || changed, p.Validate()
 }
 
-// createRole sets a role's limit. A role exists once it has a setting, so one without a limit gets its default weight.
-func createRole(ctx context.Context, c *client.Client, name string, limit resource.Quantities) error {
+// createRole sets a role's quota. A role exists once it has a setting, so one without a quota gets its default weight.
+func createRole(ctx context.Context, c *client.Client, name string, quota client.Quota) error {
 	roles, err := c.Roles(ctx)
 	if err != nil {
 		return err
 	}
 	i := slices.IndexFunc(roles, func(r client.Role) bool { return r.Name == name })
+	role := client.Role{Name: name}
+	if i >= 0 {
+		role = roles[i]
+	}
 	switch {
-	case len(limit) > 0 && i >= 0 && len(roles[i].Guarantee) > 0:
+	case len(quota.Guarantee) > 0:
+		return lendGuarantee(ctx, c, role, quota)
+	case len(quota.Limit) > 0 && len(role.Guarantee) > 0:
 		return fmt.Errorf("role %q has a guarantee, which --limit would replace; use meros quota instead", name)
-	case len(limit) > 0:
-		return c.SetQuota(ctx, name, client.Quota{Limit: limit})
+	case len(quota.Limit) > 0:
+		return c.SetQuota(ctx, name, quota)
 	case i < 0:
 		return c.SetWeight(ctx, name, resource.Units(1))
 	}
 	return nil
+}
+
+// lendGuarantee sets a guarantee that the role takes back by preemption. The role's limit stays unless
+// the quota has one.
+func lendGuarantee(ctx context.Context, c *client.Client, role client.Role, quota client.Quota) error {
+	if len(quota.Limit) == 0 {
+		quota.Limit = cmdutil.Sorted(role.Limit)
+	}
+	if err := c.SetQuota(ctx, role.Name, quota); err != nil {
+		return err
+	}
+	return c.SetPreempt(ctx, role.Name, cmp.Or(role.Preempt, offer.PreemptGuarantee))
 }
 
 func printTenant(cmd *cobra.Command, c *client.Client, name, user, warning string) error {

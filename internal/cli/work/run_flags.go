@@ -38,6 +38,7 @@ type runFlags struct {
 	priority  int
 	preempt   bool
 	maxTime   time.Duration
+	diskIO    offer.DiskIO
 	pull      string
 	name      string
 	role      string
@@ -94,6 +95,8 @@ func (f *runFlags) addTaskFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.chdir, "chdir", "", "working `DIRECTORY` on the slave, usually of a shared file system; . is this one; the sandbox by default")
 	flags.IntVar(&f.priority, "priority", 0, "`number` that orders the waiting work of the role, the highest first; 0 by default")
 	flags.BoolVar(&f.preempt, "preempt", false, "if there is no room, kill tasks of the role that have a lower --priority")
+	flags.IntVar(&f.diskIO.Bandwidth, "disk-bandwidth", 0, "`MiB` a second that it may read, and write, on each disk; needs cgroup v2; no limit by default")
+	flags.IntVar(&f.diskIO.IOPS, "disk-iops", 0, "`number` of reads, and of writes, a second on each disk; needs cgroup v2; no limit by default")
 	flags.Var((*timeFlag)(&f.maxTime), "max-time", "kill the command after this long, as in 90m, 2d or 2:00:00, not counting up to 10 minutes for --image and --uri;\na short limit lets it start ahead of larger work that waits; none by default")
 	flags.StringArrayVar(&f.inputs, "in", nil, "`PATH` of a file or directory to copy into the sandbox under its name; repeatable; none by default")
 	flags.StringArrayVar(&f.excluded, "in-exclude", nil, "`PATTERN` to leave out of the directories of --in: a name at any depth, as in .venv or '*.o',\nor with a slash a path in the sandbox; repeatable; none by default")

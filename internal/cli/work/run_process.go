@@ -55,7 +55,7 @@ func parseLabels(texts []string) (map[string]string, error) {
 	return labels, nil
 }
 
-// describeProcess adds --grace, --label, --inherit-env and --chdir to a task.
+// describeProcess adds --grace, the disk limits, --label, --inherit-env and --chdir to a task.
 func (f *runFlags) describeProcess(cmd *cobra.Command, spec *launcher.Task) error {
 	t := &spec.Task
 	if t.Kill.Grace = f.grace; f.grace > maxGrace {
@@ -63,6 +63,10 @@ func (f *runFlags) describeProcess(cmd *cobra.Command, spec *launcher.Task) erro
 	} else if f.grace == 0 && cmd.Flags().Changed("grace") {
 		t.Kill.Grace = -1
 	}
+	if err := f.diskIO.Validate(); err != nil {
+		return cmdutil.Usagef("%s", strings.Replace(err.Error(), "disk ", "--disk-", 1))
+	}
+	t.DiskIO = f.diskIO
 	labels, err := parseLabels(f.labels)
 	if err != nil {
 		return err

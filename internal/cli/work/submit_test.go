@@ -109,6 +109,7 @@ func TestSubmit_RefusesBadInput(t *testing.T) {
 		{`--on "mem>=4": must be NAME=VALUE or`, command("--on", "mem>=4")},
 		{`--on "rack=a,": must be NAME=VALUE or`, command("--on", "rack=a,")},
 		{`--warn "USR1@5m": needs --max-time`, command("--warn", "USR1@5m")},
+		{"--disk-iops 1: is out of range", command("--disk-iops", "1")},
 		{"below --max-time", command("--warn", "USR1@2d", "--max-time", "2:00:00")},
 		{"must name a signal", command("--warn", "USR9@1m", "--max-time", "2d")},
 		{`--stdout "%q.out": must have % only in`, command("--stdout", "%q.out")},
