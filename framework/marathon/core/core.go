@@ -111,6 +111,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.handleProbe(&ev)
 	case Apart:
 		c.disconnected = ev.Now
+		c.stopLeaseCountdowns()
 		if !ev.Now {
 			c.doubtDrains()
 		}

@@ -18,7 +18,7 @@ func (i *instance) leased() bool { return i.def().LeaseSeconds > 0 }
 // awaitLease takes the place of the unreachable strategy. A master that does not know the slave
 // reports no end, but renews no lease either, so the lease is then counted here.
 func (c *Core) awaitLease(i *instance) {
-	if i.state != offer.Unknown {
+	if i.state != offer.Unknown || c.disconnected {
 		c.stopTimer(i.unreachableTimer)
 		i.unreachableTimer = nil
 		return
@@ -29,10 +29,19 @@ func (c *Core) awaitLease(i *instance) {
 	lease := spec.Seconds(i.def().LeaseSeconds)
 	i.unreachableTimer = c.setTimer(c.now.Add(lease+offer.LeaseMargin(lease)), func() {
 		i.unreachableTimer = nil
-		if !c.disconnected { // otherwise the slave may be back; the next subscription reconciles
-			c.expunge(i)
-		}
+		c.expunge(i)
 	})
+}
+
+// stopLeaseCountdowns follows a change of the connection, during which a slave may have returned
+// and renewed its leases unseen. Reconciliation starts the countdowns again.
+func (c *Core) stopLeaseCountdowns() {
+	for _, i := range c.instances { // map order does not affect the result
+		if i.leased() && i.state == offer.Unknown {
+			c.stopTimer(i.unreachableTimer)
+			i.unreachableTimer = nil
+		}
+	}
 }
 
 // awaitUnknownLeases reports whether an app must not start instances yet. After a restore, one that the
