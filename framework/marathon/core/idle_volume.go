@@ -125,6 +125,8 @@ func (i *instance) bindVolumes(t *launcher.Task) {
 
 func (h *idleVolume) entry() Change { return entry(volumePrefix+h.ID, h) }
 
+func (h *idleVolume) lost() bool { return h.missing || h.Gone }
+
 func (h *idleVolume) inDoubt() bool { return h.missing || h.copied }
 
 // discarded returns the change that stores volumes as no longer wanted. A slave that is gone would

@@ -49,6 +49,7 @@ type world struct {
 	slaves  int
 	epoch   uint64 // of the masters
 	saved   map[string][]byte
+	volumes *offer.VolumeList // what the master lists; nil if it is not asked
 }
 
 func TestScenarios(t *testing.T) {
@@ -75,7 +76,7 @@ func (w *world) begin() {
 	for _, k := range sortedKeys(w.store) {
 		entries = append(entries, Entry{k, w.store[k]})
 	}
-	w.step(Loaded{Entries: entries, LeaderEpoch: w.epoch})
+	w.step(Loaded{Entries: entries, LeaderEpoch: w.epoch, ListsVolumes: w.volumes != nil})
 }
 
 var verbs = map[string]Verb{"create": Create, "put": Put, "patch": Patch, "put-all": PutAll, "delete": Delete, "restart": Restart, "kill": KillInstances,
@@ -358,6 +359,8 @@ func (w *world) work(todo []Effect) {
 				continue
 			}
 			todo = w.commit(e, todo)
+		case ListVolumes:
+			todo = w.c.Step(w.now, VolumesListed{List: *w.volumes}, todo)
 		case Launch:
 			w.waits = append(w.waits, e.Task)
 		case LaunchGroup:

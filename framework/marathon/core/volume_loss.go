@@ -58,6 +58,10 @@ func (c *Core) loadLoss(e Entry) error {
 
 func (h *idleVolume) awaitsOperator() bool { return len(h.Empty) > 0 }
 
+func (c *Core) awaitsLostVolumes(a *app) bool {
+	return c.missingVolume(a) != nil || slices.ContainsFunc(a.idleVolumes, (*idleVolume).awaitsOperator)
+}
+
 func (c *Core) volumeProblems(a *app) []offer.Problem {
 	out := c.surveyProblems(a)
 	if l := a.loss; l != nil {
@@ -73,7 +77,7 @@ func (c *Core) volumeProblems(a *app) []offer.Problem {
 		h := a.idleVolumes[n]
 		out = append(out, offer.Problem{Code: "volume-awaits-operator", Severity: offer.SeverityCritical, Kind: "service", Subject: a.id,
 			Message: fmt.Sprintf("has an instance that does not start: the data of volume %s were on a slave that is gone", h.volumeID(h.Empty[0])),
-			Advice:  "Bring the data back with meros volumes restore, or start empty with meros volumes delete."})
+			Advice:  "Bring the data back with meros volumes restore, or start empty with meros volumes delete " + h.volumeID(h.Empty[0])})
 	}
 	if i := a.firstResident(func(i *instance) bool { return i.notResized != "" }); i != nil {
 		p := inventory.NotResized(i.notResized)
@@ -115,7 +119,7 @@ func (c *Core) volumeWait(a *app) string {
 		if n := slices.IndexFunc(a.idleVolumes, func(h *idleVolume) bool { return h.discarding }); n >= 0 && a.failure == nil {
 			return fmt.Sprintf("slave %s has yet to confirm that unused volumes are empty", a.idleVolumes[n].Slave)
 		}
-		if a.missingVolume() != nil || slices.ContainsFunc(a.idleVolumes, (*idleVolume).awaitsOperator) {
+		if c.awaitsLostVolumes(a) {
 			return "an instance has lost its volumes, and needs meros volumes restore or meros volumes delete"
 		}
 		if slices.ContainsFunc(a.idleVolumes, c.stoppedByHold) {
@@ -123,10 +127,11 @@ func (c *Core) volumeWait(a *app) string {
 		}
 	}
 	if i := a.firstResident(func(i *instance) bool { return unreachable(i.state) }); i != nil {
-		if at := i.volumePlace(); i.state == offer.Unknown {
+		at := i.volumePlace()
+		if i.state == offer.Unknown {
 			return fmt.Sprintf("the masters no longer list slave %s, which has its volumes (meros gone %s gives it up)", at.Hostname, at.Slave)
 		}
-		return fmt.Sprintf("slave %s, which has its volumes, is unreachable", i.volumePlace().Hostname)
+		return fmt.Sprintf("slave %s, which has its volumes, is unreachable (if it will not return: meros gone %s)", at.Hostname, at.Slave)
 	}
 	return ""
 }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -50,22 +51,36 @@ func (c *Core) blockingOrphan(a *app) *inventory.Set {
 	if a.survey == nil || len(a.survey.orphans) == 0 || a.count(0, terminating) >= a.target() {
 		return nil
 	}
-	for _, h := range a.idleVolumes {
-		if s := a.orphanedCopy(h.ID); s != nil {
-			return s
-		}
+	if h := c.neededVolume(a, func(h *idleVolume) bool { return a.orphanedCopy(h.ID) != nil }); h != nil {
+		return a.orphanedCopy(h.ID)
 	}
-	if a.missingVolume() != nil || a.instances.Len()+len(a.idleVolumes) < a.target() {
+	if c.neededVolume(a, (*idleVolume).lost) != nil || a.instances.Len()+len(a.idleVolumes) < a.target() {
 		return a.survey.orphans[0]
 	}
 	return nil
 }
 
-func (a *app) missingVolume() *idleVolume {
-	if n := slices.IndexFunc(a.idleVolumes, func(h *idleVolume) bool { return h.missing }); n >= 0 {
-		return a.idleVolumes[n]
+// neededVolume returns matching idle volumes that an instance needs in order to start, or nil.
+// Spare ones count only while the app has a vacancy.
+func (c *Core) neededVolume(a *app, matches func(*idleVolume) bool) *idleVolume {
+	var spare *idleVolume
+	for _, h := range a.idleVolumes {
+		switch {
+		case !matches(h):
+		case !h.Spare:
+			return h
+		case spare == nil:
+			spare = h
+		}
+	}
+	if spare != nil && c.vacancies(a) > 0 {
+		return spare
 	}
 	return nil
+}
+
+func (c *Core) missingVolume(a *app) *idleVolume {
+	return c.neededVolume(a, func(h *idleVolume) bool { return h.missing })
 }
 
 // fits reports whether an instance of the app could run on orphaned volumes.
@@ -92,7 +107,7 @@ func (c *Core) adoptAfterRestore(a *app) {
 	doubtful := a.orphanWhere(func(s *inventory.Set) bool { return !s.Adoptable(a.survey.origin) || !c.fits(a, s) })
 	vacancies := max(a.target(), 1) - len(c.volumeHolders(a))
 	tooMany := vacancies > 0 && len(orphans) > vacancies
-	if doubtful != nil || tooMany || a.missingVolume() != nil {
+	if doubtful != nil || tooMany || c.missingVolume(a) != nil {
 		return
 	}
 	place := standing{Rank: c.rankBeyond(a, 1), Spare: vacancies <= 0}
@@ -121,10 +136,7 @@ func (c *Core) adoptVolumes(h *change, a *app, id string) (done bool, err *spec.
 	}
 	adopted := a.recordOf(s, standing{Rank: c.rankBeyond(a, -a.rankDirection())})
 	changes := []Change{adopted.entry()}
-	replaced := a.idleVolume(s.CopyOf)
-	if n := slices.IndexFunc(a.idleVolumes, func(v *idleVolume) bool { return v.missing || v.Gone }); replaced == nil && n >= 0 {
-		replaced = a.idleVolumes[n]
-	}
+	replaced := cmp.Or(a.idleVolume(s.CopyOf), c.neededVolume(a, (*idleVolume).lost))
 	if replaced != nil {
 		changes = append(changes, Change{Key: volumePrefix + replaced.ID})
 	}
@@ -144,7 +156,7 @@ func (c *Core) adoptVolumes(h *change, a *app, id string) (done bool, err *spec.
 // surveyProblems reports where the records and the volumes differ.
 func (c *Core) surveyProblems(a *app) []offer.Problem {
 	var p offer.Problem
-	switch blocking, missing := c.blockingOrphan(a), a.missingVolume(); {
+	switch blocking, missing := c.blockingOrphan(a), c.missingVolume(a); {
 	case a.survey == nil || !a.survey.settled:
 		return nil
 	case blocking != nil:

@@ -101,7 +101,7 @@ func (c *Core) changeVolumes(h *change) (done bool, err *spec.Error) {
 	}
 	switch q.Action {
 	case "acknowledge":
-		if a.loss == nil && slices.ContainsFunc(a.idleVolumes, (*idleVolume).awaitsOperator) {
+		if a.loss == nil && c.awaitsLostVolumes(a) {
 			return false, spec.Errorf(409, "App '%s' has not restarted, but waits for its lost volumes. Bring the data back with meros volumes restore, or start empty with meros volumes delete.", a.id)
 		}
 		if a.loss == nil {

@@ -168,7 +168,8 @@ func (c *Core) handleVolumes(ev VolumesListed) {
 			c.adoptAfterRestore(a)
 		}
 		c.markDirty(a)
-		if !found.settled || c.blockingOrphan(a) != nil || slices.ContainsFunc(a.idleVolumes, c.withheld) {
+		mayBeReleased := slices.ContainsFunc(a.idleVolumes, func(h *idleVolume) bool { return c.withheld(h) && !h.lost() })
+		if !found.settled || c.blockingOrphan(a) != nil || mayBeReleased {
 			s.poll.Want(c.now.Add(inventory.Urgent))
 		}
 	}
@@ -188,10 +189,10 @@ func (c *Core) handleVolumes(ev VolumesListed) {
 func (c *Core) checkRecords(a *app, list *inventory.List) {
 	for _, h := range a.unplacedVolumes() {
 		switch lacking := c.survey.records[h] && list.Lacks(h.ID, h.Slave); {
-		case lacking && h.discarding, lacking && h.Spare && a.idleVolume(h.ID) == h && !h.Gone:
+		case lacking && h.discarding:
 			a.dropIdleVolume(h)
 			c.storeFindings([]Change{{Key: volumePrefix + h.ID}})
-		case lacking:
+		case lacking: // also if they are spare, as release 4 calls all volumes of a stopped app
 			h.missing = !h.Unused && !h.Gone
 		case list.Has(h.ID, h.Slave):
 			h.missing = false

@@ -43,7 +43,7 @@ func TestQueue_SaysWhyAnInstanceWithVolumesIsDown(t *testing.T) {
 	do("run", "db1")
 	require.Empty(t, w.c.Queue())
 	do("lose", "db1")
-	requireWhy("slave host2, which has its volumes, is unreachable")
+	requireWhy("slave host2, which has its volumes, is unreachable (if it will not return: meros gone s2)")
 	do("gone", "", "db1")
 	w.pass(time.Minute)
 	requireWhy("meros volumes restore")
