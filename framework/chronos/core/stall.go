@@ -38,7 +38,7 @@ func (c *Core) stall(j *job) offer.Problem {
 	if r, from := j.overrun(); from != 0 && from <= c.ms {
 		return offer.Problem{Code: "job-overrun", Severity: offer.SeverityWarning, Kind: "job", Subject: j.def.Name,
 			Message: fmt.Sprintf("starts no runs, because that of %s has not ended", Time(r.Due).Format(time.RFC3339)),
-			Advice:  "If the run hangs, kill the task " + r.task() + ", and give the job a maxCompletionTime."}
+			Advice:  "If the run hangs, give the job a maxCompletionTime, and run: meros kill " + r.task()}
 	}
 	if !j.enabled() || j.def.Schedule == nil || j.state.Last-c.ms <= clockTolerance {
 		return offer.Problem{}

@@ -55,7 +55,7 @@ func showCluster(cmd *cobra.Command, c *client.Client, check bool) error {
 	return errors.Join(incomplete, err)
 }
 
-// problemRows gives the advice for each code once.
+// problemRows gives the same advice only once. Advice may name its subject, so the code cannot decide.
 func problemRows(heading string, list []client.ClusterProblem) (rows [][]string) {
 	advised := map[string]bool{}
 	for i, p := range list {
@@ -67,10 +67,11 @@ func problemRows(heading string, list []client.ClusterProblem) (rows [][]string)
 			age = ", " + max(time.Since(p.Since), 0).Round(time.Second).String()
 		}
 		rows = append(rows, []string{heading, fmt.Sprintf("%s [%s, %s%s]", p, p.Code, p.Severity, age)})
-		if p.Advice != "" && !advised[p.Code] {
+		if p.Advice != "" && !advised[p.Advice] {
 			rows = append(rows, []string{"", "  " + p.Advice})
 		}
-		heading, advised[p.Code] = "", true
+		heading = ""
+		advised[p.Advice] = true
 	}
 	return rows
 }

@@ -1,0 +1,23 @@
+package work
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/master/client"
+)
+
+func TestProblemRows_GivesEachAdviceOnce(t *testing.T) {
+	var list []client.ClusterProblem
+	for _, advice := range []string{"adopt a.0", "adopt b.0", "adopt b.0"} {
+		var p client.ClusterProblem
+		p.Code, p.Advice = "volume-awaits-adoption", advice
+		list = append(list, p)
+	}
+	text := fmt.Sprint(problemRows("Problems:", list))
+	require.Equal(t, 1, strings.Count(text, "adopt a.0"))
+	require.Equal(t, 1, strings.Count(text, "adopt b.0"))
+}
