@@ -112,7 +112,7 @@ func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *
 		defer reserve(e.Size())()
 		f, err := root.OpenFile(e.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if errors.Is(err, fs.ErrExist) {
-			return errors.New("two inputs have this name (allowed: one)")
+			return errors.New("two inputs have this name (allowed: one); if one is a fetched output, leave it out, as with --in-exclude")
 		} else if err != nil {
 			return err
 		}

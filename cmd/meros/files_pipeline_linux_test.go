@@ -26,6 +26,10 @@ func TestFiles_Pipelines(t *testing.T) {
 	prints("echo three >data; meros submit --again"+first+"; meros submit --again"+second+"; meros fetch second; cat b", "three")
 	u.sh(true, "meros submit --again --id held --hold --in data -- true; touch data; meros submit --id held --hold --in data -- true")
 	refuses("meros submit --again --id held -- true", "has not ended")
+	refuses("meros submit --again --id second --after typo -- true", "no job has this ID")
+	u.sh(false, "meros submit --again --id second --after second -- true")
+	prints("meros fetch second kept; cat kept/b", "three")
+	refuses("meros submit --wait --in b --in batch:second -- true", "--in-exclude")
 
 	t.Log("inputs and outputs keep their times")
 	u.sh(true, "mkdir p; echo new >p/a.in; echo old >p/z.out; touch -d @1600000000.5 p/z.out")

@@ -255,6 +255,18 @@ func (f *submitFlags) task(cmd *cobra.Command, args []string) (spec launcher.Tas
 	return spec, f.process.apply(&spec)
 }
 
+// checkDependencies names the first of the --after flags whose job does not exist.
+func (f *submitFlags) checkDependencies(ctx context.Context, jobs *jobclient.Client) error {
+	for i, ids := range f.after {
+		for _, id := range ids {
+			if _, err := jobs.Get(ctx, id); errors.Is(err, client.ErrNotFound) {
+				return cmdutil.BadFlag(afterFlags[i].name, id, "no job has this ID, or its record has expired; meros batch lists them")
+			}
+		}
+	}
+	return nil
+}
+
 // explain words a refusal in terms of the flags.
 func (f *submitFlags) explain(ctx context.Context, jobs *jobclient.Client, err error) error {
 	refusal, refused := errors.AsType[*client.Error](err)
@@ -262,13 +274,7 @@ func (f *submitFlags) explain(ctx context.Context, jobs *jobclient.Client, err e
 	case !refused || refusal.Status >= http.StatusInternalServerError && refusal.Status != http.StatusInsufficientStorage:
 		return fmt.Errorf("%w; the job may have been stored, so submit it again with --id %s", err, f.id)
 	case refusal.Status == http.StatusNotFound:
-		for i, ids := range f.after {
-			for _, id := range ids {
-				if _, err := jobs.Get(ctx, id); errors.Is(err, client.ErrNotFound) {
-					return cmdutil.BadFlag(afterFlags[i].name, id, "no job has this ID, or its record has expired; meros batch lists them")
-				}
-			}
-		}
+		return cmp.Or(f.checkDependencies(ctx, jobs), err)
 	case refusal.Status == http.StatusConflict:
 		if other, err := jobs.Get(ctx, f.id); err == nil {
 			return fmt.Errorf("--id %q: the job %s exists, with another command, script, flags or content of its --in files, "+

@@ -28,6 +28,9 @@ func (f *submitFlags) forgetEarlier(ctx context.Context, jobs *jobclient.Client,
 	case !earlier.State.Ended():
 		return fmt.Errorf("--again: the job %s has not ended; wait for it, or use meros batch cancel", earlier.ID)
 	}
+	if err := f.checkDependencies(ctx, jobs); err != nil { // the launcher checks those only for a new ID
+		return err
+	}
 	// While the ID is taken this creates nothing. It keeps an invalid job from costing the earlier result.
 	_, err = jobs.Submit(ctx, s)
 	if refusal, refused := errors.AsType[*client.Error](err); err == nil || refused && refusal.Status == http.StatusConflict {
