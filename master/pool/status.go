@@ -72,6 +72,9 @@ type Plan struct {
 	Add []Addition `json:"add"`
 	// Remove has the keys of the machines that have been idle for long enough.
 	Remove []string `json:"remove"`
+	// Surplus has the keys of the other machines beyond the pool's limits. They would take no new
+	// work, and leave when their tasks have ended.
+	Surplus []string `json:"surplus,omitempty"`
 	// CostPerHour is what the pool would then cost.
 	CostPerHour float64 `json:"cost_per_hour"`
 	// Unserved says in sentences which demands in the pool's roles would still wait, and why; at most 100.

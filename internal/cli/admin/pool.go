@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -95,6 +96,7 @@ func newPoolSet() *cobra.Command {
 		if err != nil {
 			return cmdutil.Usagef("%s: %v", args[0], err)
 		}
+		warnOfLiftedCostLimit(cmd, c, p)
 		if dryRun {
 			plan, err := c.PlanPool(cmd.Context(), p)
 			if err != nil {
@@ -111,6 +113,22 @@ func newPoolSet() *cobra.Command {
 	})
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "change nothing, and say what the pool would do for the present queue")
 	return cmd
+}
+
+// warnOfLiftedCostLimit is for an admin who sets max_cost_per_hour to 0 in order to spend nothing.
+func warnOfLiftedCostLimit(cmd *cobra.Command, c *client.Client, p pool.Pool) {
+	if p.MaxCostPerHour > 0 || p.Max == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Second)
+	defer cancel()
+	pools, _ := c.Pools(ctx) // the next request reports the same failure
+	for _, s := range pools {
+		if limit := s.Pool.MaxCostPerHour; s.Pool.Name == p.Name && limit > 0 {
+			cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: max_cost_per_hour is 0 or missing, which lifts the limit of %v; "+
+				"to spend nothing, set max: 0", limit)
+		}
+	}
 }
 
 func readPool(cmd *cobra.Command, path string) (p pool.Pool, err error) {
@@ -172,7 +190,10 @@ func printPlan(out io.Writer, name string, plan pool.Plan) {
 	for _, key := range plan.Remove {
 		cmdutil.PrintLine(out, "would remove %s", key)
 	}
-	if len(plan.Add)+len(plan.Remove) == 0 {
+	for _, key := range plan.Surplus {
+		cmdutil.PrintLine(out, "would give %s no new work, and remove it when its tasks have ended", key)
+	}
+	if len(plan.Add)+len(plan.Remove)+len(plan.Surplus) == 0 {
 		cmdutil.PrintLine(out, "would add and remove no machine")
 	}
 	for _, why := range plan.Unserved {

@@ -99,6 +99,23 @@ func (c *Core) ScaledToZero() bool {
 	})
 }
 
+// vanished returns the machines of an earlier leader that this one has heard nothing of, from their
+// slaves or from the provider. It does not wait for the slaves to be unreachable, because the leader
+// holds that back while most are silent.
+func (c *Core) vanished(p *group) (list []*machine) {
+	if !p.known || c.now.Sub(c.began) <= recoveryWait {
+		return nil
+	}
+	for _, m := range p.machines {
+		silent := len(m.slaves) > 0 && !m.present()
+		unlisted := !m.listed && m.Created.Before(c.began)
+		if m.Phase != deleting && silent && unlisted {
+			list = append(list, m)
+		}
+	}
+	return list
+}
+
 // Problems lists what an operator must see to.
 func (c *Core) Problems() (list []offer.Problem) {
 	add := func(name string, p offer.Problem) {
@@ -120,14 +137,19 @@ func (c *Core) Problems() (list []offer.Problem) {
 				Advice: "Check the provider's credentials and limits, and the pool's settings."})
 		}
 		lost := slices.DeleteFunc(slices.Clone(p.machines), func(m *machine) bool { return m.Phase == deleting || !m.slave().Lost })
-		if len(lost) > 0 {
+		if vanished := c.vanished(p); len(vanished) > 0 {
+			add(name, offer.Problem{Code: "pool-unreachable",
+				Message: "has " + plural(len(vanished), "machine") + " that its provider does not list and whose slave is silent",
+				Advice: "A restored snapshot brings back the records of deleted machines. meros pool show " + name +
+					" lists them. For each that no longer exists, run as for the first: meros gone " + string(vanished[0].slave().ID)})
+		} else if len(lost) > 0 {
 			add(name, offer.Problem{Code: "pool-unreachable", Message: "pays for " + plural(len(lost), "machine") + " whose slave is unreachable",
-				Advice: "meros pool " + name + " lists them. To have one deleted, run: meros gone " + string(lost[0].slave().ID)})
+				Advice: "meros pool show " + name + " lists them. To have one deleted, run: meros gone " + string(lost[0].slave().ID)})
 		}
 		if len(p.unclaimed) > 0 && c.now.Sub(p.unclaimed[0].Created) > leaderGrace {
 			add(name, offer.Problem{Code: "pool-unclaimed", Since: p.unclaimed[0].Created,
 				Message: "has " + plural(len(p.unclaimed), "machine") + " with no record and no slave",
-				Advice:  "meros pool " + name + " lists them. Delete those that you do not need at the provider."})
+				Advice:  "meros pool show " + name + " lists them. Delete those that you do not need at the provider."})
 		}
 	}
 	unknown := map[string]int{}
@@ -172,6 +194,13 @@ func (c *Core) Plan(def pool.Pool) (pool.Plan, error) {
 	}
 	for _, m := range c.due(&p) {
 		plan.Remove, plan.CostPerHour = append(plan.Remove, m.key), max(0, plan.CostPerHour-m.Price)
+	}
+	surplus := p.surplus()
+	for _, m := range p.machines {
+		if surplus[m] && !slices.Contains(plan.Remove, m.key) {
+			plan.Surplus = append(plan.Surplus, m.key)
+			plan.CostPerHour = max(0, plan.CostPerHour-m.Price)
+		}
 	}
 	const most = 100
 	for d, w := range s.demands {

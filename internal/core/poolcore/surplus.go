@@ -96,5 +96,5 @@ func (p *group) excess() (offer.Problem, bool) {
 	}
 	return offer.Problem{Code: "pool-over-limit", Message: text,
 		Advice: "Surplus machines take no new work, and leave when their tasks have ended; meros drain ends those sooner. " +
-			"Machines with a persistent volume stay. meros pool " + p.def.Name + " lists them."}, true
+			"Machines with a persistent volume stay. meros pool show " + p.def.Name + " lists them."}, true
 }

@@ -523,6 +523,22 @@ func TestPool_SnapshotIsRestored(t *testing.T) {
 	assert.Empty(t, r.problems())
 }
 
+func TestPool_SnapshotHasDeletedMachines(t *testing.T) {
+	r := newRig(t, poolOf(3, small))
+	r.submit(3, 4, time.Hour)
+	r.runs(3)
+	r.pass(5 * time.Second)
+	restore := r.driver.Snapshot()
+	r.cloud.Hide = func(*cloud.Instance) bool { return true }
+	for _, in := range r.cloud.Running() {
+		r.cloud.End(in)
+	}
+	restore()
+	r.pass(40 * time.Second)
+	require.Equal(t, []string{"pool-unreachable"}, r.problems())
+	assert.Contains(t, r.driver.Core.Problems()[0].Message, "3 machines that its provider does not list")
+}
+
 func TestPool_GoneSlavesArePruned(t *testing.T) {
 	r := newRig(t, poolOf(10, small))
 	r.submit(3, 4, time.Second)

@@ -63,3 +63,15 @@ func TestPool_LoweredLimitGivesUpBootingMachines(t *testing.T) {
 	r.pass(10 * time.Second)
 	assert.Len(t, r.cloud.Running(), 1)
 }
+
+func TestPool_PlanNamesSurplusMachines(t *testing.T) {
+	r := newRig(t, poolOf(3, small))
+	r.submit(3, 4, time.Hour)
+	r.runs(3)
+	r.pass(5 * time.Second)
+	plan, err := r.driver.Core.Plan(poolOf(1, small))
+	require.NoError(t, err)
+	assert.Empty(t, plan.Remove)
+	assert.Len(t, plan.Surplus, 2)
+	assert.InDelta(t, small.Price, plan.CostPerHour, 1e-9)
+}
