@@ -51,3 +51,29 @@ func TestPool_ServesFilesAndSbatch(t *testing.T) {
 	require.NoError(t, setPool("0"))
 	u.awaitPrinted(t, noMachines, "pool", "--json")
 }
+
+// Jobs are shaped for a pool's types whatever its limits are, and only fit within those.
+func TestPool_LimitsShapeJobs(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	dir, at, bin := folder(t), reservePorts(t, 1), t.TempDir()
+	startNode(t, dir, "master", "master", "--listen", at[0], "--work-dir", filepath.Join(dir, "master"), "--pool-local", filepath.Join(dir, "pool"))
+	u := fileUser{newUser(t), t.TempDir()}
+	u.env = append(u.env, "MEROS_MASTER="+at[0], "PATH="+bin+":"+os.Getenv("PATH"))
+	u.must("slurm", "install", bin)
+	file := func(limits string) string {
+		return writeTempFile(t, `{name: p, provider: local, `+limits+`, types: [
+  {name: s, resources: "cpus:2;mem:1024", price: 0.5}, {name: l, resources: "cpus:8;mem:8192", price: 2}]}`)
+	}
+	u.awaitPrinted(t, "pool p set", "pool", "set", file("max: 3, max_cost_per_hour: 3"))
+	u.sh(true, "sbatch --test-only --wrap true -N 3")
+	require.Contains(t, u.sh(false, "sbatch --test-only --wrap true -N 4"), "could not hold")
+	require.Equal(t, "4\n", u.sh(true, "scontrol show nodes | grep -c NodeName"))
+	require.Contains(t, u.sh(true, binary+" pool set "+file("max: 3, max_cost_per_hour: 0")), "lifts the limit of 3")
+
+	u.must("pool", "set", file("max: 0"))
+	require.Equal(t, "2 drain~\n", u.sh(true, "sinfo -h -o '%D %t'"))
+	require.Contains(t, u.sh(true, "sbatch --wrap true -n 12"), "could not hold")
+	require.Equal(t, "2\n", u.sh(true, "squeue -h -o %D"))
+	u.sh(true, "sbatch --wrap true --exclusive -N 2")
+}

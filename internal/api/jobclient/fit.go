@@ -99,12 +99,10 @@ var ErrSizeUnknown = errors.New("no slave could hold the job, so the size of a w
 // could hold the task as it is, it chooses those with the most common number of cpus, of which there
 // must be hosts or more. It returns the least memory that any of them has.
 func Exclusive(slaves []client.Slave, t *core.Task, hosts int) (mem resource.Scalar, err error) {
-	mems := map[float64][]float64{} // by cpus
-	for i := range slaves {
-		if s := &slaves[i]; s.State != "unreachable" && !s.Deactivated && roomOn(s, t) > 0 {
-			cpus := s.Resources.Scalar(resource.CPUs)
-			mems[cpus] = append(mems[cpus], s.Resources.Scalar(resource.Mem))
-		}
+	mems := memoryByCPUs(slaves, t, func(s client.Slave) bool { return s.State != "unreachable" && !s.Deactivated })
+	if len(mems) == 0 { // the job waits until a pool's limits are raised, by an unknown amount
+		mems = memoryByCPUs(slaves, t, RuledOut)
+		hosts = 1
 	}
 	var best float64
 	for _, cpus := range slices.Sorted(maps.Keys(mems)) {
@@ -123,6 +121,18 @@ func Exclusive(slaves []client.Slave, t *core.Task, hosts int) (mem resource.Sca
 	}
 	TakeWholeSlave(t, cpus)
 	return resource.FromFloat(slices.Min(mems[best]))
+}
+
+// memoryByCPUs groups the memory of the eligible slaves that could hold a task by their number of cpus.
+func memoryByCPUs(slaves []client.Slave, t *core.Task, eligible func(client.Slave) bool) map[float64][]float64 {
+	mems := map[float64][]float64{}
+	for i, s := range slaves {
+		if eligible(s) && roomOn(&slaves[i], t) > 0 {
+			cpus := s.Resources.Scalar(resource.CPUs)
+			mems[cpus] = append(mems[cpus], s.Resources.Scalar(resource.Mem))
+		}
+	}
+	return mems
 }
 
 // TakeWholeSlave makes a task take all cpus of a slave that has exactly so many.

@@ -50,7 +50,7 @@ func (h *handler) listPoolTypes(w http.ResponseWriter, r *http.Request) {
 	prospects, err := h.s.Pools.Prospects(ctx, r.URL.Query().Get("role"))
 	types := []map[string]any{}
 	for _, p := range prospects {
-		types = append(types, map[string]any{"name": p.Slave.Hostname, "count": p.Count,
+		types = append(types, map[string]any{"name": p.Slave.Hostname, "count": p.Count, "max": p.Max,
 			"resources": mesosjson.Amounts(p.Slave.Resources), "attributes": mesosjson.Attributes(p.Slave.Attributes),
 			"region": p.Slave.Domain.Region, "zone": p.Slave.Domain.Zone})
 	}

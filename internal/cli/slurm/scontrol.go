@@ -258,8 +258,8 @@ func (c *call) showSlaves(nodes bool, name string) error {
 				fmt.Sprintf("State=UP TotalCPUs=%d TotalNodes=%d", g.cpus()[3], len(g.slaves)))
 		}
 		for _, s := range g.slaves {
-			if nodes && !seen[string(s.ID)] && (name == "" || slices.Contains(wanted, s.Hostname)) {
-				shown, seen[string(s.ID)] = shown+1, true
+			if nodes && !seen[string(s.ID)+s.Hostname] && (name == "" || slices.Contains(wanted, s.Hostname)) {
+				shown, seen[string(s.ID)+s.Hostname] = shown+1, true
 				one := &nodeGroup{slaves: []*client.Slave{s}}
 				c.printRecord("NodeName="+s.Hostname, fmt.Sprintf("CPUAlloc=%d CPUTot=%d", one.cpus()[0], one.cpus()[3]),
 					"AvailableFeatures="+one.features(), "Gres="+one.gres(), "NodeHostName="+s.Hostname,

@@ -201,8 +201,9 @@ func (s shape) arrange(slaves []client.Slave) (l layout, err error) {
 	nodes := 0
 	for n := least; n <= min(max(most, least), maxNodes) && !l.fits && (nodes == 0 || n <= len(slaves)); n++ {
 		largest, _, _ := s.member(0, n)
-		holders := len(holdersOf(slaves, &largest))
-		if l.fits = holders >= n; l.fits || holders > 0 && nodes == 0 {
+		holders := holdersOf(slaves, &largest)
+		l.fits = len(holders) >= n && jobclient.AtOnce(holders) >= n
+		if l.fits || len(holders) > 0 && nodes == 0 {
 			nodes = n
 		}
 	}

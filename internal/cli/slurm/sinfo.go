@@ -66,6 +66,8 @@ func (g *nodeGroup) state() state {
 	switch used := s.Used.Scalar(resource.CPUs); {
 	case len(g.slaves) == 0:
 		return state{"n/a", "n/a"}
+	case jobclient.RuledOut(*s):
+		return state{"drained~", "drain~"}
 	case s.State == jobclient.StateOnDemand:
 		return state{"idle~", "idle~"} // as Slurm shows a node that is powered down
 	case s.State == "unreachable":
@@ -86,7 +88,7 @@ func (g *nodeGroup) state() state {
 
 func available(s *client.Slave) bool {
 	if s.State == jobclient.StateOnDemand {
-		return true
+		return !s.Deactivated
 	}
 	return s.State == "connected" && !s.Draining && !s.Drained && !s.Deactivated
 }
@@ -96,6 +98,8 @@ func (g *nodeGroup) reason() string {
 	switch s := g.first(); {
 	case len(g.slaves) == 0 || available(s):
 		return "none"
+	case jobclient.RuledOut(*s):
+		return "Limit of its pool"
 	case s.State != "connected":
 		return "Not responding"
 	case s.Draining || s.Drained:

@@ -1,9 +1,11 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
@@ -81,12 +83,22 @@ func (f *runFlags) together() int {
 	return 1
 }
 
+// nodes lists the slaves that the job may get. Pools go by its role, and f.role lacks the default one
+// of a tenant with a bearer token.
+func (f *runFlags) nodes(ctx context.Context, cmd *cobra.Command, c *client.Client) ([]client.Slave, error) {
+	var me cmdutil.Whoami
+	if !cmd.Flags().Changed("role") {
+		_ = c.Do(ctx, http.MethodGet, "/access/whoami", nil, &me) // the next request reports the same failure
+	}
+	return jobclient.Nodes(ctx, c, cmp.Or(me.DefaultRole, f.role))
+}
+
 // takeWholeSlave carries out --exclusive.
 func (f *runFlags) takeWholeSlave(cmd *cobra.Command, c *client.Client, spec *launcher.Task) error {
 	if !f.exclusive {
 		return nil
 	}
-	slaves, err := jobclient.Nodes(cmd.Context(), c, f.role)
+	slaves, err := f.nodes(cmd.Context(), cmd, c)
 	if err != nil {
 		return fmt.Errorf("--exclusive: list the slaves to learn their size: %w", err)
 	}
@@ -112,7 +124,8 @@ func (f *runFlags) takeWholeSlave(cmd *cobra.Command, c *client.Client, spec *la
 func (f *runFlags) warnOfNoRoom(cmd *cobra.Command, c *client.Client, id string, spec *launcher.Task) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Second)
 	defer cancel()
-	slaves, err := jobclient.Nodes(ctx, c, f.role)
+	slaves, err := f.nodes(ctx, cmd, c)
+	slaves = slices.DeleteFunc(slaves, jobclient.RuledOut)
 	room := jobclient.Room(slaves, spec)
 	if err != nil || room >= f.together() {
 		return

@@ -116,20 +116,19 @@ func (c *Core) Prospects(role string) (list []Prospect) {
 			continue
 		}
 		for _, t := range p.def.Types {
-			count := p.def.Max
+			most := p.def.Max
 			if limit := p.def.MaxCostPerHour; limit > 0 {
-				count = int(min(float64(count), (limit+rounding)/t.Price))
+				most = int(min(float64(most), (limit+rounding)/t.Price))
 			}
+			count := most
 			for _, m := range p.machines {
 				if m.Type == t.Name && m.Phase == running {
 					count--
 				}
 			}
-			if count > 0 {
-				slave := p.template(t)
-				slave.Hostname = p.def.Name + "-" + t.Name
-				list = append(list, Prospect{Slave: slave, Count: count})
-			}
+			slave := p.template(t)
+			slave.Hostname = p.def.Name + "-" + t.Name
+			list = append(list, Prospect{Slave: slave, Count: max(count, 0), Max: most})
 		}
 	}
 	return list
@@ -139,4 +138,5 @@ func (c *Core) Prospects(role string) (list []Prospect) {
 type Prospect struct {
 	Slave offer.Slave
 	Count int
+	Max   int // including those that exist; zero if the pool's limits rule the type out
 }

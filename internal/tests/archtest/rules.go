@@ -142,7 +142,7 @@ var rooms = []room{
 	{path: "internal/cli/apply", ours: []string{"internal/base/lazy", "offer", "offer/resource", "master/client", "framework/chronos", "framework/marathon/spec",
 		"internal/base/jsondiff", "internal/api/marathonapi", "internal/api/kindapi", "internal/base/syntax"}},
 	{path: "master/batch", ours: []string{"master", "internal/api/batchhost", "election", "offer", "offer/access", "framework/..."}},
-	{path: "internal/api/jobclient", ours: []string{"internal/base/lazy", "offer/...", "master/client", "framework/launcher/core", "framework/launcher/job"}},
+	{path: "internal/api/jobclient", ours: []string{"internal/base/lazy", "internal/base/poolnames", "offer/...", "master/client", "framework/launcher/core", "framework/launcher/job"}},
 	{path: "master/console", ours: []string{"master", "internal/api/console/..."}},
 	{path: "master/client", ours: []string{"internal/proto/files", "master/pool", "offer/...", "election", "isolation", "isolation/stream", "internal/core/message", "internal/proto/transport"}},
 	{path: "slave", ours: []string{"internal/storage/integrity", "internal/storage/volumetar", "internal/base/runclock", "internal/auth/ca", "internal/base/jobvars", "internal/base/procnet", "internal/proto/files", "internal/host/firewall", "internal/base/jsonlimit", "internal/storage/history", "internal/base/envelope", "internal/host/services", "offer", "offer/resource", "offer/access", "internal/auth/ca", "internal/api/httpguard", "internal/api/review",
