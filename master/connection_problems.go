@@ -38,10 +38,10 @@ type dropSeries struct {
 	cause       error // of the last
 }
 
-// record counts the end of a slave's or a framework's connection, unless this master has closed it in
-// order, as after a peer's farewell or at the end of its epoch.
+// record counts the end of a slave's or a framework's connection, unless the peer has announced it,
+// or this master has closed it in order, as at the end of its epoch.
 func (w *dropWatch) record(now time.Time, c *conn, cause error) {
-	if errors.Is(cause, net.ErrClosed) {
+	if c.left || errors.Is(cause, net.ErrClosed) {
 		return
 	}
 	if id := c.slave.Load(); id != nil {

@@ -34,6 +34,7 @@ type conn struct {
 	// Only the reader goroutine uses these fields.
 	epoch  *epoch // nil until a message is passed to a core
 	events []mastercore.Event
+	left   bool // the peer has announced that it stops or yields the lead
 
 	cluster atomic.Pointer[offer.ClusterID] // as the peer last named it
 	slave   atomic.Pointer[offer.SlaveID]   // set when the core has registered a slave
@@ -206,6 +207,8 @@ func (m *Master) dispatch(ctx context.Context, c *conn, envs []message.Envelope)
 		case *message.Operate:
 			m.dispatchOperate(ctx, c, msg)
 			continue
+		case *message.Alive:
+			c.left = c.left || msg.Leaving
 		}
 		if c.epoch == nil && !m.attach(c) {
 			m.watchLeader(c)

@@ -101,6 +101,14 @@ func TestFlowControl(t *testing.T) {
 			return string(text)
 		}
 		info := offer.Framework{Name: "flapping", FailoverTimeout: time.Minute}
+		for range 5 { // the handovers of a rolling deploy do not count
+			p := a.dial()
+			info.ID = p.subscribe(info)
+			p.send(&message.Alive{Leaving: true})
+			time.Sleep(time.Second) // of virtual time; Close would drop the message
+			require.NoError(t, p.c.Close())
+			time.Sleep(10 * time.Second)
+		}
 		for range 5 {
 			require.NotContains(t, problems(), "connection-unstable")
 			p := a.dial()
