@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -69,6 +70,9 @@ func (c *client) call(ctx context.Context, q core.Request) (core.Reply, error) {
 		select {
 		case reply := <-replies:
 			forget()
+			if reply.Err != nil && strings.Contains(reply.Err.Message, core.UnknownVerb) {
+				return core.Reply{}, olderLeader(reply.Err.Message)
+			}
 			if reply.Err != nil {
 				return core.Reply{}, reply.Err
 			}
@@ -81,6 +85,11 @@ func (c *client) call(ctx context.Context, q core.Request) (core.Reply, error) {
 	return core.Reply{}, fmt.Errorf("controller: no leading instance has answered: %w", ctx.Err())
 }
 
+// olderLeader adds the remedy to a refusal that is due to the leading instance's release.
+func olderLeader(message string) error {
+	return offer.Refuse(offer.ReasonUnsupported, message+"; it is built with an older release of Meros, so upgrade or stop it")
+}
+
 // watch follows the changes of one object or all, until yield returns false. A new leader begins with
 // all its objects, so those that it does not name were deleted meanwhile. An object that no longer
 // matches the filter counts as deleted.
@@ -91,6 +100,9 @@ func (c *client) watch(ctx context.Context, name string, filter Filter, yield fu
 		reply, err := c.call(ctx, q)
 		if err != nil {
 			return err
+		}
+		if len(filter.Labels) > 0 && !reply.HasMetadata { // every object would count as deleted
+			return olderLeader("controller: the leading instance does not know labels")
 		}
 		q.Cursor, q.Wait = reply.Cursor, !reply.More
 		if reply.Reset {

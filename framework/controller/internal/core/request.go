@@ -86,6 +86,9 @@ type Request struct {
 	Wait bool
 }
 
+// UnknownVerb is in every release's refusal of a later one's verb. Its reason is not specific to it.
+const UnknownVerb = "the leading instance does not know the request"
+
 // A Reply has Err, or the fields of its request's verb.
 type Reply struct {
 	Err *offer.Refusal
@@ -96,6 +99,8 @@ type Reply struct {
 	// Reset means that the request's cursor was not valid, so that Events begin with all objects.
 	// More means that further events are ready.
 	Reset, More bool
+	// HasMetadata means that Events have the objects' labels and UIDs, which release 4 leaves out.
+	HasMetadata bool `json:",omitempty"`
 }
 
 func (c *Core) refusal(reason offer.Reason, name, format string, args ...any) *offer.Refusal {
@@ -108,7 +113,7 @@ func (c *Core) handleRequest(ask Asked) {
 	var reply Reply
 	switch {
 	case !q.Verb.Writes() && q.Verb != Get && q.Verb != Changes:
-		reply.Err = c.refusal(offer.ReasonUnsupported, q.Name, "the leading instance does not know the request %.20q", q.Verb)
+		reply.Err = c.refusal(offer.ReasonUnsupported, q.Name, "%s %.20q", UnknownVerb, q.Verb)
 	case !ValidName(q.Name) && (q.Verb != Changes || q.Name != ""):
 		reply.Err = c.refusal(offer.ReasonInvalidField, q.Name, "the name is not valid (allowed: %s)", AllowedNames)
 	case q.Verb == Changes:

@@ -1,0 +1,36 @@
+package controller
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/internal/api/kindapi"
+	"github.com/meros-project/meros/offer"
+)
+
+// A release4Leader lists one object without its metadata, and knows no other request.
+type release4Leader struct{}
+
+func (release4Leader) send(q core.Request, replies chan<- core.Reply) (forget func()) {
+	reply := core.Reply{Err: offer.Refuse(offer.ReasonUnsupported, `the leading instance does not know the request "event"`)}
+	if q.Verb == core.Changes {
+		reply = core.Reply{Reset: true, Events: []kindapi.Event{{Type: kindapi.Changed, Object: &kindapi.Object{Name: "a"}}}}
+	}
+	offerReply(replies, reply)
+	return func() {}
+}
+
+func TestClient_UnderALeaderOfRelease4(t *testing.T) {
+	c := &client{instance: release4Leader{}}
+	all := func(string) bool { return true }
+	objects, err := c.list(t.Context(), Filter{Prefix: "a"}, all)
+	require.NoError(t, err)
+	require.Len(t, objects, 1)
+
+	_, err = c.list(t.Context(), Filter{Labels: map[string]string{"repo": "web"}}, all)
+	require.ErrorContains(t, err, "does not know labels", "an empty list would be wrong")
+	_, err = c.call(t.Context(), core.Request{Verb: core.SendEvent})
+	require.ErrorContains(t, err, "upgrade or stop it")
+}
