@@ -161,11 +161,24 @@ func (s *schema) admitInput(verb core.Verb, name string, text json.RawMessage) (
 		}
 		what, payload := fmt.Sprint(verb, " ", name), reflect.New(d.payload).Interface()
 		if len(text) > 0 || verb == core.SetValue {
-			if err := decodeStrictly(what, text, payload); err != nil {
+			if err := decodeStrictly(what, quoteScalar(text, d.payload), payload); err != nil {
 				return nil, err
 			}
 		}
 		return encode(what, payload)
 	}
 	return nil, fmt.Errorf("unknown %s %.80q (allowed: %s)", verb, name, cmp.Or(strings.Join(allowed, ", "), "none, since Kind.Inputs lists none"))
+}
+
+// quoteScalar turns a number or a boolean into its text if t is a string. The command line does not
+// know the type, and a commit such as 12e4567 or a version such as 1.10 is a number in JSON.
+func quoteScalar(text json.RawMessage, t reflect.Type) json.RawMessage {
+	if t.Kind() != reflect.String || decodesItself(t) {
+		return text
+	}
+	switch value := parseTree(text).(type) {
+	case json.Number, bool:
+		return fmt.Appendf(nil, `"%v"`, value)
+	}
+	return text
 }

@@ -88,6 +88,7 @@ func TestHTTP_InputsAndLabels(t *testing.T) {
 		{"POST v1/objects/a/events/run-as", `{"id": "1"}`, `^200.*created`},
 		{"POST v1/objects/a/events/run-as", `{"id": "1", "payload": ""}`, `^200.*unchanged`},
 		{"POST v1/objects/a/events/run-as", `{"id": "1", "payload": "x"}`, `^409`},
+		{"POST v1/objects/a/events/run-as", `{"id": "1", "payload": 1.10}`, `^409`},
 		{"POST v1/objects/a/events/run-as", `{"payload": "` + strings.Repeat("x", 5000) + `"}`, `^413`},
 		{"GET v1/objects/a", "", `"values":\[{"name":"load","value":1.*"events":\[{"name":"idle"`},
 	} {
@@ -100,4 +101,15 @@ func TestHTTP_InputsAndLabels(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, found, 1)
 	require.Equal(t, labels, found[0].Labels)
+}
+
+func TestAdmitInput_TakesAScalarForAStringAsWritten(t *testing.T) {
+	s := &schema{inputs: []Input{Event[string]("push")}}
+	for _, text := range []string{"1234567", "12e4567", "1.10", "true"} {
+		got, err := s.admitInput(core.SendEvent, "push", []byte(text))
+		require.NoError(t, err)
+		require.Equal(t, `"`+text+`"`, string(got))
+	}
+	_, err := s.admitInput(core.SendEvent, "push", []byte("[1]"))
+	require.ErrorContains(t, err, "(allowed: a string)")
 }
