@@ -31,21 +31,23 @@ const announce core.Verb = "announce"
 type announcement struct {
 	Shape shape
 	State blockState
+	// Address is that of its node, if known.
+	Address string `json:",omitempty"`
 }
 
 // A handover decides when an instance yields the lead, across its sessions. Handlers only. It counts
 // time in ticks, since the date may jump.
 type handover struct {
 	pause, pauseLeft time.Duration
-	// blocked is a standby's callback, which is a problem for blockedLeft more.
-	blocked     *core.Block
+	// blocked is a standby with a blocked callback, which is a problem for blockedLeft more.
+	blocked     *announcement
 	blockedLeft time.Duration
 	// slowLeft is how much longer its own slow callbacks are a problem.
 	slowLeft time.Duration
 }
 
 func (in *instance) announcement() *announcement {
-	return &announcement{Shape: in.shape, State: in.watchdog.status()}
+	return &announcement{Shape: in.shape, State: in.watchdog.status(), Address: in.address}
 }
 
 // tick runs every announceEvery while a session lasts.
@@ -67,12 +69,12 @@ func (in *instance) tick(_ context.Context, s *framework.Session) error {
 	var problems []offer.Problem
 	switch own := in.watchdog.status(); {
 	case own.Blocked:
-		problems = append(problems, in.blockedProblem("reconciles nothing, because its leading instance", own.Last))
+		problems = append(problems, in.blockedProblem("reconciles nothing, because its leading instance", in.address, own.Last))
 	case own.Last != nil:
 		l.step(core.Unblocked{Block: *own.Last, Local: true})
 	}
 	if h.blockedLeft > 0 && len(problems) == 0 {
-		problems = append(problems, in.blockedProblem("has a standby that", h.blocked))
+		problems = append(problems, in.blockedProblem("has a standby that", h.blocked.Address, h.blocked.State.Last))
 	}
 	if h.slowLeft > 0 {
 		problems = append(problems, offer.Problem{Severity: offer.SeverityWarning, Kind: "framework", Subject: in.core.Kind, Code: "controller-slow",
@@ -82,9 +84,13 @@ func (in *instance) tick(_ context.Context, s *framework.Session) error {
 	return nil
 }
 
-func (in *instance) blockedProblem(who string, b *core.Block) offer.Problem {
+func (in *instance) blockedProblem(who, address string, b *core.Block) offer.Problem {
+	message := who + " is blocked"
+	if address != "" {
+		message += " on node " + address
+	}
 	return offer.Problem{Severity: offer.SeverityWarning, Kind: "framework", Subject: in.core.Kind, Code: "controller-blocked",
-		Message: who + " is blocked in " + strings.ReplaceAll(b.Stack, "\n", ", "),
+		Message: message + " in " + strings.ReplaceAll(b.Stack, "\n", ", "),
 		Advice:  "Move I/O into Kind.Lead or a task, and deploy. A restart alone frees the instance, but not the object. Its log has the whole stack."}
 }
 
@@ -92,7 +98,7 @@ func (in *instance) blockedProblem(who string, b *core.Block) offer.Problem {
 func (h *handover) hear(l *leadership, standby *announcement) {
 	if last := standby.State.Last; last != nil {
 		if standby.State.Blocked {
-			h.blocked = last
+			h.blocked = standby
 			h.blockedLeft = 3 * announceEvery
 			return
 		}

@@ -28,6 +28,7 @@ type instance struct {
 	user  string // of tasks that name none
 	log   *slog.Logger
 
+	address  string // of its node, if known
 	shape    shape
 	handover handover
 	watchdog *watchdog   // nil in a simulation

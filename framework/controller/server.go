@@ -55,6 +55,7 @@ func (s *server) serve(ctx context.Context, env service.Env) error {
 		return invalid("the kind is registered as %.80q (allowed: its own name, %q, by which clients find it)", env.Framework.Name, s.core.Kind)
 	}
 	in := s.newInstance(env.Store, seam.Hooks{})
+	in.address = env.Address
 	f := in.Framework(env.Framework)
 	if in.cfg.Access == nil {
 		in.cfg.Access = web.ClusterAccess(f)
