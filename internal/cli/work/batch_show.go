@@ -69,9 +69,12 @@ func batchNumber(j *jobapi.Job) string {
 
 // batchNote says in one line how a job is doing.
 func batchNote(j *jobapi.Job) string {
+	failedCall := j.Function != "" && j.Error != "" && j.State.Ended()
 	switch progress := batchProgress(j); {
 	case progress != "" && j.Why != "":
 		return progress + ": " + j.Why
+	case failedCall && j.Why == "":
+		return j.Error // a workflow may fail although all of its children have succeeded
 	case progress != "" || j.Why != "":
 		return progress + j.Why
 	case j.Error != "" && !j.State.Ended():

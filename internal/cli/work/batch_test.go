@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/master/client"
 )
@@ -40,4 +41,10 @@ func TestForget_ATenantMayLeaveOutItsPrefix(t *testing.T) {
 	require.Empty(t, forgotten)
 	require.NoError(t, forgetBatchJobs(cmd, jobs, []string{"refill"}))
 	require.Equal(t, []string{"ta-refill"}, forgotten)
+}
+
+func TestBatchNote_SaysWhyAWorkflowFailed(t *testing.T) {
+	j := &jobapi.Job{State: jobapi.Failed, Error: "no signal came in time", Children: map[jobapi.State]int{jobapi.Succeeded: 2}}
+	j.Function = "release"
+	require.Equal(t, j.Error, batchNote(j))
 }

@@ -83,10 +83,13 @@ last error. A kind is served by a program that is built on the package framework
 	return cmd
 }
 
+// htmlUnescaper undoes what encoding/json does for HTML. Its first pair skips escaped backslashes.
+var htmlUnescaper = strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")
+
 func compactJSON(raw json.RawMessage) string {
 	var out bytes.Buffer
 	_ = json.Compact(&out, raw) // it was decoded, or is empty
-	return out.String()
+	return htmlUnescaper.Replace(out.String())
 }
 
 func printObject(cmd *cobra.Command, o *kindapi.Object) error {

@@ -24,3 +24,7 @@ func TestObjectLogs_AfterAFailover(t *testing.T) {
 	require.Equal(t, []client.Task{done, running}, tasks)
 	require.Contains(t, warnings.String(), "1 of the tasks, such as k~o~cut~5, which is unreachable")
 }
+
+func TestCompactJSON_ShowsCommandsAsWritten(t *testing.T) {
+	require.Equal(t, `["a <b >c &","\\u003e\u001b"]`, compactJSON([]byte(`["a \u003cb \u003ec \u0026", "\\u003e\u001b"]`)))
+}
