@@ -18,7 +18,7 @@ import (
 
 // The manual has one row for each code in the source, and no others.
 func TestProblems_ManualHasEveryCode(t *testing.T) {
-	reported, code := map[string]bool{}, regexp.MustCompile(`(?:\bCode:|Code =) +"([a-z0-9-]+)"`)
+	reported, code := map[string]bool{}, regexp.MustCompile(`(?:\bCode:|[cC]ode\w* +=) +"([a-z0-9-]+)"`)
 	require.NoError(t, filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "examples") {
 			return err

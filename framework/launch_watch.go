@@ -17,7 +17,7 @@ const (
 	// dropMemory is how long after the last dropped launch the matter is closed.
 	dropMemory = time.Minute
 
-	launchesFailing = "launches-failing"
+	launchesFailingCode = "launches-failing"
 )
 
 // A launchWatch reports launches that keep failing to arrive, whatever the cause. Schedulers repeat
@@ -70,10 +70,10 @@ func (w *launchWatch) countDrop(s *Session, st *offer.Status) {
 }
 
 func (w *launchWatch) report(s *Session, cause string) {
-	problem := offer.Problem{Code: launchesFailing, Severity: offer.SeverityWarning, Kind: "framework", Subject: string(s.ID()), Since: w.since,
+	problem := offer.Problem{Code: launchesFailingCode, Severity: offer.SeverityWarning, Kind: "framework", Subject: string(s.ID()), Since: w.since,
 		Message: fmt.Sprintf("keeps launching tasks that do not arrive; the latest: %s", cause),
 		Advice:  "Read the logs of its scheduler and of the leading master, and check the network to the slaves."}
-	_ = s.SetProblems(launchesFailing, []offer.Problem{problem}) // fails only when the session has ended
+	_ = s.SetProblems(launchesFailingCode, []offer.Problem{problem}) // fails only when the session has ended
 	if w.stopTimer != nil {
 		w.stopTimer()
 	}
@@ -86,7 +86,7 @@ func (w *launchWatch) report(s *Session, cause string) {
 func (w *launchWatch) reset(s *Session) {
 	if w.stopTimer != nil {
 		w.stopTimer()
-		_ = s.SetProblems(launchesFailing, nil) // as in report
+		_ = s.SetProblems(launchesFailingCode, nil) // as in report
 	}
 	*w = launchWatch{}
 }

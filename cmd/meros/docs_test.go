@@ -302,7 +302,7 @@ func TestDocsLinks(t *testing.T) {
 	t.Parallel()
 	pages, err := filepath.Glob(filepath.Join(root, "docs/*.md"))
 	require.NoError(t, err)
-	links := regexp.MustCompile(`\]\(([^)#,]+)(?:#[^)]*)?\)`) // a comma marks the call of a generic function
+	links := regexp.MustCompile(`\]\(([^)#,"]+)(?:#[^)]*)?\)`) // a comma or quote marks the call of a generic function
 	paths := regexp.MustCompile("`((?:internal|offer|examples|election|isolation|cmd|framework)/[a-z0-9/._]+|(?:master|slave)/\\w+\\.go)`")
 	for _, page := range append(pages, filepath.Join(root, "README.md"), filepath.Join(root, "CONTRIBUTING.md")) {
 		text, err := os.ReadFile(page)

@@ -39,6 +39,7 @@ import (
 //	Set            string          tasks that constraints and Spread count together
 //	Ports          int             how many ports it needs
 //	Volumes        []Volume        persistent volumes
+//	VolumeLabels   []resource.Label  labels of their reservation
 //	VolumesOnly    bool            create the volumes, but do not run
 //	Home           offer.SlaveID   the slave that already has the volumes
 //	Attempts       int             attempts made before this submission

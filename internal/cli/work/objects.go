@@ -78,7 +78,7 @@ func newGet() *cobra.Command {
 	cmd.Long = `List the objects of a kind that you may view. With a name, show that object's spec, status, tasks and
 last error. A kind is served by a program that is built on the package framework/controller.`
 	cmd.Example = "  meros get cache\n  meros get cache sessions --json"
-	cmd.Flags().StringArrayVar(&labels, "label", nil, "list only the objects that have this `KEY=VALUE`; may be repeated")
+	cmd.Flags().StringArrayVar(&labels, "label", nil, "list only the objects that have this `KEY=VALUE`; may be repeated (default all)")
 	cmdutil.AddJSON(cmd)
 	return cmd
 }
