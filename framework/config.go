@@ -37,7 +37,8 @@ type Config struct {
 	// StandBy makes all programs with the same Name and Principal instances of one framework. One
 	// leads. The others stand by, and one of them takes over within seconds when the leader is gone.
 	// No ID has to be kept. Put what the next leader must know into a store.InCluster, which refuses
-	// writes from a replaced instance.
+	// writes from a replaced instance. A leader that has used this store also counts as replaced
+	// when a snapshot is restored or a quorum is recovered.
 	//
 	// Run of a replaced instance returns an *offer.Refusal with offer.ReasonFrameworkConflict; run a
 	// new session to stand by again, as store.Serve does. Under TLS, all instances need certificates

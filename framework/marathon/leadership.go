@@ -22,7 +22,6 @@ import (
 type reign struct {
 	m        *Marathon
 	session  *framework.Session
-	epoch    uint64 // of its last subscription
 	launcher *launcher.Launcher
 	term     *leader.Term
 	ready    atomic.Bool // the state is read, and instances are adopted

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework"
-	"github.com/meros-project/meros/framework/internal/recovery"
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
@@ -212,13 +211,10 @@ func (m *Marathon) Subscribed(ctx context.Context, s *framework.Session) error {
 		m.mu.Lock()
 		m.reign = r
 		m.mu.Unlock()
-	case m.cfg.Framework.StandBy && recovery.RolledBack(r.epoch, s.LeaderEpoch()):
-		return offer.Refuse(offer.ReasonFrameworkConflict, "marathon: the store was restored from a snapshot, and must be read again")
 	case r.ready.Load():
 		r.step(core.Apart{Now: false})
 		r.publish("scheduler_reregistered_event", map[string]any{"master": r.master()})
 	}
-	r.epoch = s.LeaderEpoch()
 	return r.launcher.Subscribed(ctx, s)
 }
 

@@ -284,6 +284,10 @@ func (w *world) runSession(cmd string, a args) bool {
 		w.cfg.ReconcileBatch = a.num("batch", 0)
 		w.cfg.MaxStoreCalls = a.num("store-calls", 0)
 		w.cfg.Suppressed = a.list("suppressed")
+		if a.has("standby") {
+			w.cfg.Framework.Capabilities |= offer.StandBy
+			w.cfg.Framework.FailoverTimeout = time.Hour
+		}
 		w.begin()
 	case "connect":
 		w.conn++

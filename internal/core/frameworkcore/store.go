@@ -8,6 +8,9 @@ import (
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
+// restoreGap is less than the leader epochs that a restore skips, and more than elections ever use.
+const restoreGap = 1 << 18
+
 // storeClient serializes the calls of the framework's store. One message is in flight at a time,
 // and the commits that wait behind it share the next one. After a new subscription the message is
 // resent with the same sequence number, so the master applies no commit twice.
@@ -16,6 +19,7 @@ type storeClient struct {
 	bytes int             // the size of their commits
 
 	seq     uint64           // of the last message
+	epoch   uint64           // of the master that it was first sent to; zero before the first
 	sent    message.Message  // in flight; nil means none
 	carries int              // how many calls at the front of the queue it covers
 	cursor  commitCursor     // how much of a large commit has been sent
@@ -99,6 +103,7 @@ func (c *Core) advanceStore() {
 // sendStore gives the next message its number and sends it.
 func (c *Core) sendStore() {
 	c.store.seq++
+	c.store.epoch = c.epoch
 	switch m := c.store.sent.(type) {
 	case *message.ReadStore:
 		m.Seq = c.store.seq
@@ -206,6 +211,14 @@ func (c *Core) answerStoreCall(m message.StoreAnswer) {
 		m.Outcomes = []keyvalue.Outcome{{Reason: m.Reason}}
 	}
 	c.enqueue(delivery{message: &m, mustDeliver: true})
+}
+
+// mustReloadStore reports whether the store was rolled back since this session last used it. Its
+// commits, in flight or yet to come, would mix two histories there. Only an instance with StandBy
+// is prepared to start over; any other may not even find its framework again.
+func (c *Core) mustReloadStore() bool {
+	rolledBack := c.store.epoch != 0 && c.epoch > c.store.epoch+restoreGap
+	return rolledBack && c.framework.Capabilities.Has(offer.StandBy)
 }
 
 // resendStore resends the message that a lost connection left unanswered.

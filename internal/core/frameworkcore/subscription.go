@@ -169,6 +169,11 @@ func (c *Core) handleSubscribed(cluster offer.ClusterID, m *message.Subscribed) 
 		c.beginTeardown()
 		return
 	}
+	if c.mustReloadStore() {
+		c.announceLeaving()
+		c.end(offer.Refuse(offer.ReasonFrameworkConflict, "framework: the store was rolled back by a restore, and must be read again"))
+		return
+	}
 	c.rescindAll()
 	c.enqueue(delivery{message: m})
 	c.sendDeferred()
