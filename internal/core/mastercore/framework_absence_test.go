@@ -1,12 +1,14 @@
 package mastercore
 
 import (
+	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -41,4 +43,19 @@ func TestAbsence_RemovalStaysListedForAWeek(t *testing.T) {
 	require.Equal(t, offer.SeverityInfo, frameworkProblemAfter(w, "c12 subscribe a timeout=1h").Severity)
 	w.core.now = w.core.now.Add(expiryListedFor)
 	require.Zero(t, frameworkProblemAfter(w))
+}
+
+func TestAbsence_ExpiriesFixture(t *testing.T) {
+	fixture, err := os.ReadFile("testdata/fixtures/expired-frameworks.json")
+	require.NoError(t, err)
+	w := newWorld(t, Config{})
+	write := &registry.ChangeItems{Changes: []registry.ItemChange{{Kind: "expired-frameworks", Key: "all", Value: fixture}}}
+	results := w.state.Apply(registry.Entry{Reign: w.state.View().Reign(), Commands: []registry.Command{{Key: registry.Key{0xff}, Op: write}}})
+	require.Nil(t, results[0].Err)
+
+	p := frameworkProblemAfter(w, "idle 11s", "failover")
+	require.Equal(t, "framework-expired", p.Code)
+	require.Equal(t, "f-1", p.Subject)
+	require.Equal(t, time.Date(2026, 1, 2, 3, 4, 15, 0, time.UTC), p.Since)
+	require.Regexp(t, `^\(a\) .* 10s$`, p.Message)
 }
