@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"time"
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/batchhost"
@@ -14,9 +15,9 @@ import (
 	"github.com/meros-project/meros/offer/keyvalue"
 )
 
-// After a restore or a loss of entries, the epoch and the ID counters advance by these amounts.
-// They exceed what a cluster uses between two backups, but stay small because a core has a slot for
-// each ID.
+// After a restore or a loss of entries, the epoch and the ID counters advance by at least these
+// amounts. They exceed what a cluster uses between two backups, but stay small because a core has a
+// slot for each ID.
 const (
 	skippedReigns     = 1 << 20
 	skippedSlaves     = 1 << 14
@@ -74,6 +75,8 @@ func (m *Master) commit(ctx context.Context, ep *epoch, key registry.Key, op reg
 // identity. The reign (leader epoch) and the ID counters advance past any value that the old
 // cluster could have reached. Slaves therefore accept the restored masters, and a slave that was
 // admitted after the snapshot keeps its ID. A snapshot from a later version is refused.
+//
+// The reign also exceeds that of every earlier restore, if this host's clock is later than theirs was.
 func TakeUp(saved *election.SavedFile) (election.Snapshot, error) { return takeUp(saved, false) }
 
 // TakeUpPaused is TakeUp with the queue of Config.Batch paused, if the snapshot has one. It starts no job
@@ -95,8 +98,17 @@ func takeUp(saved *election.SavedFile, paused bool) (election.Snapshot, error) {
 			return nil, fmt.Errorf("master: pause the batch queue: %w", err)
 		}
 	}
-	state.Skip(skippedReigns, skippedSlaves, skippedFrameworks)
+	state.Skip(restoredReign(head.Reign, time.Now())-head.Reign, skippedSlaves, skippedFrameworks)
 	return snapshot{state.View()}, nil
+}
+
+// restoredReign returns the epoch from which a restored cluster counts on. A snapshot knows nothing
+// of restores since its save, so only the clock can outbid them. In microseconds, each second
+// between two restores is a jump that frameworks recognize as a restore.
+func restoredReign(saved uint64, now time.Time) uint64 {
+	const latest = 1 << 52 // in 2112; it keeps epochs exact as JSON numbers and metrics
+	byClock := min(max(now.UnixMicro(), 0), latest)
+	return max(saved+skippedReigns, uint64(byClock))
 }
 
 // pauseBatch writes the pause into the launcher's store, as a new instance of it and whatever room is left.

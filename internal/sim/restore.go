@@ -27,7 +27,7 @@ func (w *World) RestoreSnapshot(saved []byte) {
 	}
 	state := w.importSnapshot(saved)
 	now, then := w.importSnapshot(w.SaveSnapshot()).View().Header(), state.View().Header()
-	state.Skip(uint32(now.Reign-then.Reign+skippedReigns), uint32(now.NextSlave-then.NextSlave+skippedIDs),
+	state.Skip(now.Reign-then.Reign+skippedReigns, uint32(now.NextSlave-then.NextSlave+skippedIDs),
 		uint32(now.NextFramework-then.NextFramework+skippedIDs))
 	w.log.base = w.log.length() + 1
 	w.log.state, w.log.entries = state, nil

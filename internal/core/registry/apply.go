@@ -15,7 +15,7 @@ func (s *State) apply(op Op) Result {
 	case *Open:
 		return s.openReign(op)
 	case *Skip:
-		s.Skip(op.Reigns, op.Slaves, op.Frameworks)
+		s.Skip(uint64(op.Reigns), op.Slaves, op.Frameworks)
 		return Result{Reign: s.header.Reign}
 	case *SetLevel:
 		s.header.Level = max(s.header.Level, op.Level)

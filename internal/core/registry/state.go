@@ -121,9 +121,9 @@ func (s *State) View() *View {
 
 // Skip advances the reign and the ID counters by these amounts. A restore needs it: the cluster may
 // have issued more values after its snapshot was saved, and those must not be issued again.
-func (s *State) Skip(reigns, slaves, frameworks uint32) {
+func (s *State) Skip(reigns uint64, slaves, frameworks uint32) {
 	s.view = nil
-	s.header.Reign += uint64(reigns)
+	s.header.Reign += reigns
 	s.header.NextSlave += uint64(slaves)
 	s.header.NextFramework += uint64(frameworks)
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -72,4 +73,40 @@ func TestDurable_RestoredSnapshotRunsNoRunningTaskAgain(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "run\n", string(runs), id)
 	}
+}
+
+// A launcher that keeps running notices both restores of one snapshot. The slave accepts the second
+// one, although it has seen an election since the first.
+func TestDurable_SnapshotRestoredTwice(t *testing.T) {
+	testenv.Integration(t) // it waits 15 s for slaves
+	t.Parallel()
+	ctx, logDir, restoredDirs := t.Context(), t.TempDir(), []string{t.TempDir(), t.TempDir()}
+	c := clustertest.Start(t, clustertest.Config{Configure: func(_ int, cfg *meros.Config) { cfg.Raft.Dir = logDir }})
+	l, _ := runLauncherAs(t, c, store.InCluster(), true)
+	finish := func(id string) {
+		require.NoError(t, l.Enqueue(ctx, script(id, "true")))
+		r, err := l.Wait(ctx, id)
+		require.NoError(t, errors.Join(err, r.Err()))
+	}
+	finish("before")
+	backup, err := os.Create(filepath.Join(t.TempDir(), "backup"))
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(c.Node(0).Master().Save(ctx, backup), backup.Close()))
+
+	var restoredAt time.Time
+	for _, dir := range restoredDirs {
+		c.Kill(0)
+		c.Restart(0)
+		require.NoError(t, l.Enqueue(ctx, script("later", "true")))
+		testenv.Eventually(t, "the restores are a second apart", func() bool { return time.Since(restoredAt) > time.Second })
+		c.Kill(0)
+		logDir = dir
+		restoreSnapshot(t, c, backup.Name(), logDir)
+		restoredAt = time.Now()
+		testenv.Eventually(t, "the launcher has read the restored store", func() bool {
+			_, err := l.Lookup(ctx, "later")
+			return errors.Is(err, launcher.ErrUnknownTask)
+		})
+	}
+	finish("after")
 }
