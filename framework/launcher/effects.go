@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/offer"
 )
@@ -108,6 +109,18 @@ func (l *Launcher) note(call string, err error) {
 	}
 }
 
+// warnOfIgnoredFields logs each field that a warm call sets in vain, the first time that one does.
+func (l *Launcher) warnOfIgnoredFields(tasks []offer.Task) {
+	for i := range tasks {
+		for _, field := range warmcall.IgnoredFields(&tasks[i]) {
+			if !slices.Contains(l.warnedFields, field) {
+				l.warnedFields = append(l.warnedFields, field)
+				l.log.Warn("a warm call has a field that its worker ignores; call it without Options.Warm", "field", field, "task", tasks[i].ID)
+			}
+		}
+	}
+}
+
 // accept launches tasks. Those that cannot be launched have ended as TASK_ERROR.
 func (l *Launcher) accept(e core.Accept) {
 	if len(l.revoked) > 0 {
@@ -122,6 +135,7 @@ func (l *Launcher) accept(e core.Accept) {
 		})
 	}
 	l.setKeys(e)
+	l.warnOfIgnoredFields(e.Tasks)
 	tasks := e.Tasks
 	if l.cfg.Prepare != nil {
 		tasks = nil

@@ -289,6 +289,8 @@ type Launcher struct {
 	budgets  map[string]offer.Budget // for the next session
 	revoked  map[offer.TaskID]bool   // attempts that must not be launched
 	takeover takeover
+
+	warnedFields []string // see warnOfIgnoredFields
 }
 
 var _ interface {

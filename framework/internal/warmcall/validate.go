@@ -6,8 +6,7 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-// Validate refuses a warm call with a field that would have no effect in a worker. It is for new
-// tasks: earlier releases have stored such calls.
+// Validate refuses a new warm call that could never be launched.
 func Validate(t *offer.Task) error {
 	if field := processField(t); field != "" {
 		return fmt.Errorf("field Task.%s is set in a warm call, which shares its worker's process (allowed: without Options.Warm)", field)
@@ -19,10 +18,6 @@ func processField(t *offer.Task) string {
 	switch {
 	case !Is(t):
 		return ""
-	case t.Check != nil:
-		return "Check"
-	case t.Health != nil:
-		return "Health"
 	case t.Lease != 0:
 		return "Lease"
 	case t.Streams != nil:
@@ -31,20 +26,31 @@ func processField(t *offer.Task) string {
 		return "Ports"
 	case t.Discovery != nil && t.Discovery.Access.Private():
 		return "Discovery.Access"
-	case t.WorkingDir != "":
-		return "WorkingDir"
-	case len(t.Rlimits) > 0:
-		return "Rlimits"
-	case t.ShmSize != 0:
-		return "ShmSize"
 	case t.Resolver != nil:
 		return "Resolver"
-	case t.Warning != nil:
-		return "Warning"
 	case t.Files != nil && len(t.Files.Inputs) > 0:
 		return "Files.Inputs"
-	case t.StopSignal != 0:
-		return "StopSignal"
 	}
 	return ""
+}
+
+// IgnoredFields returns the fields of a warm call that have no effect in a worker. Released programs
+// may set them, so they are not refused.
+func IgnoredFields(t *offer.Task) (fields []string) {
+	if !Is(t) {
+		return nil
+	}
+	add := func(field string, isSet bool) {
+		if isSet {
+			fields = append(fields, field)
+		}
+	}
+	add("Check", t.Check != nil)
+	add("Health", t.Health != nil)
+	add("WorkingDir", t.WorkingDir != "")
+	add("Rlimits", len(t.Rlimits) > 0)
+	add("ShmSize", t.ShmSize != 0)
+	add("Warning", t.Warning != nil)
+	add("StopSignal", t.StopSignal != 0)
+	return fields
 }
