@@ -84,6 +84,9 @@ type Slave struct {
 	Zone          string         `json:"zone,omitempty"`
 	// Old is true for a slave of release 3 or older; see offer.Task.NeedsRecentSlave.
 	Old bool `json:"old,omitempty"`
+	// Lacks is what its tasks are known to run without: "limits" on memory and CPU, "namespaces", or
+	// service "discovery".
+	Lacks []string `json:"lacks,omitempty"`
 }
 
 // A DrainHold is a disruption budget that needs tasks on a draining slave.

@@ -29,6 +29,7 @@ type slaveJSON struct {
 	Drained      bool                      `json:"drained"`
 	Version      string                    `json:"version,omitempty"`
 	Old          bool                      `json:"old,omitempty"`
+	Lacks        []string                  `json:"lacks,omitempty"`
 	Tasks        int                       `json:"tasks"`
 	Resources    map[string]any            `json:"resources"`
 	Used         map[string]any            `json:"used_resources"`
@@ -94,6 +95,20 @@ func (h *handler) detailsOf(s *mastercore.Slave, held slaveShares) *slaveDetails
 	return out
 }
 
+// lacksOf names what a slave's tasks run without, although they are neither refused nor kept waiting.
+func lacksOf(s mastercore.Slave) (names []string) {
+	if s.Lacks&offer.AbilityLimits != 0 {
+		names = append(names, "limits")
+	}
+	if s.Lacks&offer.AbilityMounts != 0 {
+		names = append(names, "namespaces")
+	}
+	if s.Lacks&offer.AbilityPrivate != 0 && !s.Old { // release 3 has discovery without private services
+		names = append(names, "discovery")
+	}
+	return names
+}
+
 func slaveOf(s mastercore.Slave) slaveJSON {
 	total := s.Slave.Resources
 	out := slaveJSON{ID: s.ID, Hostname: s.Hostname, Port: portOf(s.Address), PID: mesosjson.PID("slave(1)", s.Address),
@@ -103,7 +118,7 @@ func slaveOf(s mastercore.Slave) slaveJSON {
 		Reserved: mesosjson.Reserved(total), Unreserved: mesosjson.Amounts(total.Unreserved()), Attributes: mesosjson.Attributes(s.Attributes),
 		RegionOfHost: s.Domain.Region, Zone: s.Domain.Zone, Domain: mesosv1.RawJSON(mesosv1.DomainOf(s.Domain)),
 		DrainInfo: mesosv1.RawJSON(mesosv1.DrainOf(s.Drain, s.Drained)), drainWaitJSON: drainWaitOf(s.DrainWait),
-		Capabilities: slaveCapabilities(), registeredJSON: registeredOf(s.Registered)}
+		Lacks: lacksOf(s), Capabilities: slaveCapabilities(), registeredJSON: registeredOf(s.Registered)}
 	if !s.Since.IsZero() {
 		out.Since = &s.Since
 	}

@@ -50,12 +50,12 @@ func newSlaves() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cmdutil.PrintList(cmd, slaves, "SLAVE\tHOST\tSTATE\tTASKS\tCPUS\tMEM\tDISK\tGPUS", func(s client.Slave) []string {
+		return cmdutil.PrintList(cmd, slaves, "SLAVE\tHOST\tSTATE\tTASKS\tCPUS\tMEM\tDISK\tGPUS\tLACKS", func(s client.Slave) []string {
 			row := []string{string(s.ID), s.Hostname, slaveState(s), strconv.Itoa(s.Tasks)}
 			for _, name := range commonResources {
 				row = append(row, amount(name, s.Used.Scalar(name))+"/"+amount(name, s.Resources.Scalar(name)))
 			}
-			return row
+			return append(row, cmdutil.OrDash(strings.Join(s.Lacks, ",")))
 		})
 	})
 	cmdutil.AddJSON(cmd)

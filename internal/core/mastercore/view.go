@@ -95,8 +95,9 @@ type Slave struct {
 	Remnants    []Remnant
 	Used        resource.Resources // by tasks, executors and orphans (Remnants)
 	Offered     resource.Resources
-	Maintenance *Maintenance // nil unless its machine is in the schedule
-	Old         bool         // it has registered as one of release 3 or older
+	Maintenance *Maintenance    // nil unless its machine is in the schedule
+	Old         bool            // it has registered as one of release 3 or older
+	Lacks       offer.Abilities // zero unless it has registered
 	Registered
 }
 
@@ -295,6 +296,9 @@ func (v *viewData) slave(s *slave) Slave {
 	out := Slave{Slave: s.info, State: s.viewState(), Since: s.since, Active: !s.withheld(), Drain: s.drain, Drained: s.drained, Tasks: s.tasks.count,
 		DrainWait: v.drainWait(s), Maintenance: s.maintenance, Registered: v.registered(s.registered),
 		Old: s.state == slaveRegistered && !s.supports(message.FeatureFiles)}
+	if s.state == slaveRegistered {
+		out.Lacks = s.program.Support().Lacks
+	}
 	for i := range s.executors {
 		if e := &s.executors[i]; !v.hidden[e.framework] {
 			out.Executors = append(out.Executors, Executor{v.frameworks.get(e.framework).info.ID, e.id, e.role, e.resources})
