@@ -125,5 +125,10 @@ func (in *instance) admitTask(ctx context.Context, terms access.Terms, o access.
 	if err := terms.Admit(ctx, o, &task, nil); err != nil {
 		return err
 	}
-	return access.Check(ctx, access.RunAs, o)
+	err := access.Check(ctx, access.RunAs, o)
+	if _, denied := errors.AsType[*access.Denial](err); denied && task.Command == nil {
+		return fmt.Errorf("%w; a function runs as its controller's user, so start a command, or have an operator add %q to your users in the policy",
+			err, cmp.Or(o.User, ":default"))
+	}
+	return err
 }
