@@ -8,7 +8,6 @@ import (
 
 	"github.com/meros-project/meros/internal/api/batchhost"
 	"github.com/meros-project/meros/internal/core/mastercore"
-	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -79,9 +78,9 @@ func (p *peer) checkBatchName(f *offer.Framework) error {
 }
 
 // checkBatchLevel refuses a job with an option that an older master's launcher would lose.
-func (m *Master) checkBatchLevel(ctx context.Context) error {
-	err := m.raiseLevel(ctx, registry.ObjectLevel, "this option of a batch job")
-	if m.needsUpgrade(ctx, err, registry.ObjectLevel) {
+func (m *Master) checkBatchLevel(ctx context.Context, level uint32) error {
+	err := m.raiseLevel(ctx, level, "this option of a batch job")
+	if m.needsUpgrade(ctx, err, level) {
 		return offer.Refuse(offer.ReasonInvalidField, "upgrade the masters first: "+err.Error())
 	}
 	return err

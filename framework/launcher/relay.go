@@ -168,6 +168,23 @@ func needsLevel2(r *queue.Request) bool {
 	})
 }
 
+// picksHostPorts reports whether a request has a port mapping without a host port, which release 4
+// takes for invalid.
+func picksHostPorts(action queue.Action, specs []queue.Spec) bool {
+	picks := func(t Task) bool {
+		return slices.ContainsFunc(t.Task.Ports, func(m offer.PortMapping) bool { return m.Host == 0 })
+	}
+	if a := action.Admin; a != nil && a.Periodic != nil {
+		return picks(a.Periodic.Task)
+	}
+	return slices.ContainsFunc(specs, func(s queue.Spec) bool {
+		if s.Task != nil {
+			return picks(*s.Task)
+		}
+		return slices.ContainsFunc(s.Group.Tasks, picks)
+	})
+}
+
 // An uplink is the stand-by instance's end of a stream. One frame with calls is in flight at a time.
 type uplink struct {
 	d           *durable

@@ -174,7 +174,10 @@ func (l *Launcher) await(ctx context.Context, action queue.Action, specs []queue
 	answered := make(chan struct{})
 	c, err := l.newCall(action, specs, func(queue.Answer, error) { close(answered) })
 	if err == nil && needsLevel2(c.request) {
-		err = batchhost.CheckLevel(ctx)
+		err = batchhost.CheckLevel(ctx, batchhost.ProcessLevel)
+	}
+	if err == nil && picksHostPorts(action, specs) {
+		err = batchhost.CheckLevel(ctx, batchhost.MappingLevel)
 	}
 	if err == nil {
 		err = l.durable.add(c)

@@ -81,6 +81,7 @@
 //   - resize.go: how a reservation and its volumes follow a task that changes its size.
 //   - launch.go: the task as it is launched, with its attempt's ID and its ports.
 //   - variables.go: how the members of a group find each other.
+//   - port_mappings.go: mappings whose host port is picked at the launch.
 //   - job_variables.go: what a command learns about its job.
 //   - process.go: a command's working directory and output files.
 //   - explain.go: why a task waits.

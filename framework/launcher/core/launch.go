@@ -98,6 +98,7 @@ func (m *member) taskToLaunch(l *launch) offer.Task {
 	t := m.task.Task
 	t.ID, t.SlaveID, t.Resources = m.at.Task, "", l.found
 	t.Priority = m.unit.priority
+	t.Ports = m.at.Mappings(t.Ports)
 	if m.unit.group {
 		t.Gang = m.unit.id
 	}

@@ -82,7 +82,7 @@ type Task struct {
 	Policy Policy
 	// Ports is how many ports the task needs; it gets the lowest offered. A command finds them in
 	// its environment as PORT0, PORT1 and so on, PORT (the first) and PORTS (all, separated by
-	// commas). Defaults to none.
+	// commas). Mappings in Task.Ports with a Host of 0 get them in order. Defaults to none.
 	Ports int
 	// Set names the tasks that constraints and Spread count together, such as the instances of one
 	// app. Defaults to its own ID: a set of one.
@@ -288,7 +288,7 @@ func ValidatePrepared(t offer.Task) error {
 
 // validate checks a task. Constraints that are known are valid.
 func (t *Task) validate(path string, cfg Config, known map[Constraint]*rule) error {
-	if err := validateRun(path, &t.Task); err != nil {
+	if err := validateRun(path, &t.Task, t.Ports); err != nil {
 		return err
 	}
 	switch {
@@ -355,7 +355,7 @@ func validateOrder(path string, priority int, backoff string, r *Retry) error {
 
 // validateRun checks what a session would refuse too. An accept with one bad task is refused as a
 // whole, together with the other tasks in it.
-func validateRun(path string, t *offer.Task) error {
+func validateRun(path string, t *offer.Task, ports int) error {
 	if err := offer.ValidateID("id", string(t.ID)); err != nil || len(t.ID) > MaxTaskID {
 		return invalidField(path+".Task.ID", quoteShort(string(t.ID)), fmt.Sprintf("must have 1 to %d bytes without '/', '\\' and control characters, and not be . or ..", MaxTaskID))
 	}
@@ -395,7 +395,7 @@ func validateRun(path string, t *offer.Task) error {
 	next("Check", func() error { return offer.ValidateChecks(t) })
 	next("Secrets", func() error { return offer.ValidateSecrets(t) })
 	next("Files", func() error { return offer.ValidateFiles(t) })
-	next("Ports", func() error { return offer.ValidatePorts(t) })
+	next("Ports", func() error { return validateMappings(t, ports) })
 	next("Streams", func() error { return offer.ValidateStreams(t.Streams) })
 	next("Hostname", func() error { return offer.ValidateHostname(t.Hostname) })
 	next("Image", func() error { return offer.ValidateContainer(t.Image, t.Network, t.Volumes) })

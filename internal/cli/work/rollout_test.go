@@ -42,7 +42,7 @@ func TestRun_Publish(t *testing.T) {
 	require.Equal(t, 2, spec.Ports)
 	require.Equal(t, "[31053-31053]", spec.Task.Resources.Ports().String())
 	require.Equal(t, []offer.PortMapping{{Host: 31000, Container: 80}, {Host: 31053, Container: 53, UDP: true}, {Host: 31053, Container: 53}, {Host: 31001, Container: 443}},
-		assignPorts(mappings, []uint64{31000, 31001}))
+		launcher.Placed{Ports: []uint64{31000, 31001}}.Mappings(mappings))
 	for _, bad := range []string{"", "0", "65536", "99999999999", "1:2:3", ":80", "80/", "80/sctp", "1:2 1:3"} {
 		_, err := (&runFlags{publish: strings.Split(bad, " ")}).publishPorts(&spec)
 		require.ErrorContains(t, err, "--publish", bad)

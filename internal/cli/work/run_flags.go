@@ -71,8 +71,7 @@ type runFlags struct {
 	labels    []string
 	inherit   bool
 	chdir     string
-	separate  bool                // --independent
-	mappings  []offer.PortMapping // parsed from publish
+	separate  bool // --independent
 }
 
 // addTaskFlags adds the flags that meros run and meros submit share.
@@ -138,14 +137,8 @@ func (f *runFlags) spec(cmd *cobra.Command, args []string) (launcher.Task, error
 	if err := f.describeProcess(cmd, &spec); err != nil {
 		return spec, err
 	}
-	if f.mappings, err = f.publishPorts(&spec); err != nil {
+	if spec.Task.Ports, err = f.publishPorts(&spec); err != nil {
 		return spec, err
-	}
-	switch {
-	case spec.Ports == 0:
-		spec.Task.Ports = f.mappings
-	case cmd.Name() != "run": // only meros run is there to report the port that it gets
-		return spec, cmdutil.BadFlag("publish", strings.Join(f.publish, " "), "must name the host's port here, as in 31080:80")
 	}
 	return spec, f.checkGang(&spec.Task)
 }

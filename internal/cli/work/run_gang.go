@@ -65,7 +65,7 @@ func (f *runFlags) copyOf(spec launcher.Task, rank int) launcher.Task {
 		variables = append(variables, offer.Variable{Name: core.LeaderVariable}, offer.Variable{Name: core.KeyVariable})
 	}
 	if rank == 0 && (f.headPort || f.mpi && f.isGang()) {
-		spec.Ports = 1
+		spec.Ports = max(spec.Ports, 1)
 	}
 	command.Environment = slices.Concat(variables, command.Environment)
 	spec.Task.Command = &command

@@ -78,7 +78,6 @@ func (j *runJob) start(role string) (err error) {
 		Core: core.Config{Roles: []string{role}, Gather: -1, MaxGroup: maxRunCount, Retry: launcher.Retry{Losses: launcher.Never},
 			Unreachable: launcher.Unreachable{Replace: launcher.Wait}},
 		OnOutcomes: j.onOutcomes,
-		Prepare:    j.prepare,
 	})
 	if err != nil {
 		return err
@@ -130,12 +129,6 @@ func (j *runJob) submitCopy(rank int) error {
 	t.Task.ID, t.Set = offer.TaskID(j.attemptID(rank)+"-"+strconv.Itoa(rank)), string(j.task.Task.ID)
 	j.track(rank, t.Task.ID)
 	return j.Submit(t)
-}
-
-// prepare publishes the ports that the launcher has picked.
-func (j *runJob) prepare(task *offer.Task, at launcher.Placed) error {
-	task.Ports = assignPorts(j.flags.mappings, at.Ports)
-	return nil
 }
 
 // Subscribed implements framework.Scheduler.

@@ -65,21 +65,10 @@ func (f *runFlags) publishPorts(spec *launcher.Task) (mappings []offer.PortMappi
 	return mappings, nil
 }
 
-// assignPorts gives the mappings without a host port those that the launcher has picked.
-func assignPorts(mappings []offer.PortMapping, picked []uint64) []offer.PortMapping {
-	out := slices.Clone(mappings)
-	for i := range out {
-		if out[i].Host == 0 && len(picked) > 0 {
-			out[i].Host, picked = uint16(picked[0]), picked[1:]
-		}
-	}
-	return out
-}
-
 // announcePorts says where a copy that has started is reached.
 func (j *runJob) announcePorts(task offer.TaskID, at launcher.Placed) {
 	host, _, _ := net.SplitHostPort(at.Address)
-	for _, m := range assignPorts(j.flags.mappings, at.Ports) {
+	for _, m := range at.Mappings(j.task.Task.Ports) {
 		port := fmt.Sprint(m.Container)
 		if m.UDP {
 			port += "/udp"

@@ -1,0 +1,24 @@
+package core
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+func TestValidateMappings_NeedsAPortForEach(t *testing.T) {
+	task := &offer.Task{
+		Network:   offer.NetworkBridge,
+		Resources: resource.Must("ports:[1-1]"),
+		Ports:     []offer.PortMapping{{Container: 80}, {Host: 1, Container: 53}, {Container: 443}},
+	}
+	require.NoError(t, validateMappings(task, 2))
+	require.Zero(t, task.Ports[0].Host, "later attempts get other ports")
+	require.ErrorContains(t, validateMappings(task, 1), "0 is not a port of the task")
+
+	task.Resources = nil
+	require.ErrorContains(t, validateMappings(task, 3), "1 is not a port of the task")
+}
