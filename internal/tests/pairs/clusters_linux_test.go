@@ -51,6 +51,12 @@ var clusters = []cluster{
 		name: "busy", about: "a slave that another role's batch jobs keep full", masters: 1, slaves: []string{fullSlave},
 		setUp: "meros submit --role others --array 1-100000 --cpus 10.5 -- sleep 2",
 	},
+	{
+		name: "full", about: "a slave that another role's job fills for an hour", masters: 1, slaves: []string{fullSlave},
+		// The daemon takes the rest.
+		setUp: `meros submit --role others --cpus 31.5 --max-time 1h -- sleep 3600 &&
+			timeout 120 sh -c 'until meros slaves | grep " 32/32 "; do sleep 0.5; done'`,
+	},
 }
 
 // poolYAML has types as the manual writes them. The small one is as large as default work.

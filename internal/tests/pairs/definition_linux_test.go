@@ -50,6 +50,9 @@ func (w *way) has(o *option) bool {
 	if o.once && w.copies > 1 {
 		return false
 	}
+	if o.warm != nil {
+		return w.warm
+	}
 	return o.anyWay || o.text(w.form) != ""
 }
 
@@ -114,7 +117,11 @@ func (w *work) task() launcher.Task {
 	}
 	resources := resource.Must("cpus:1;mem:128")
 	fields := object{}
+	warm := task.Options{Warm: true, Worker: w.id, IdleTimeout: 2 * time.Second}
 	for _, o := range w.options {
+		if o.warm != nil {
+			o.warm(&warm)
+		}
 		inner := w.parse(o.task)
 		if more, ok := inner["Resources"].(string); ok {
 			resources = resources.Add(resource.Must(more))
@@ -129,11 +136,13 @@ func (w *work) task() launcher.Task {
 
 	t := launcher.Task{Task: offer.Task{Command: &offer.Command{Shell: true, Value: call.Script}}}
 	if w.way.warm {
-		t = must(userprogram.Script.With(task.Options{Warm: true, Worker: w.id, IdleTimeout: 2 * time.Second}).Task(w.id, call))
+		t = must(userprogram.Script.With(warm).Task(w.id, call))
 	} else if w.way.form == goFunction {
 		t = must(userprogram.Script.Task(w.id, call))
 	}
-	t.Task.Resources = resources
+	if warm.Concurrency == 0 {
+		t.Task.Resources = resources
+	}
 	decoder := json.NewDecoder(strings.NewReader(string(must(json.Marshal(fields)))))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&t); err != nil {

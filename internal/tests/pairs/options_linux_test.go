@@ -1,5 +1,7 @@
 package pairs
 
+import "github.com/meros-project/meros/framework/task"
+
 // An option is something that work asks for. Its texts have the placeholders of work.expand.
 type option struct {
 	name  string
@@ -17,10 +19,11 @@ type option struct {
 	sbatch  string
 	chronos string
 	app     string
-	pod     string // its "container" is the one entry of "containers"
-	task    string // JSON of an offer.Task; its "Resources" are a text that adds to the default
-	launch  string // JSON of a launcher.Task
-	step    string // of userprogram.Script
+	pod     string              // its "container" is the one entry of "containers"
+	task    string              // JSON of an offer.Task; its "Resources" are a text that adds to the default
+	launch  string              // JSON of a launcher.Task
+	step    string              // of userprogram.Script
+	warm    func(*task.Options) // of a warm call alone
 
 	// Its effect.
 	prelude string            // begins the script
@@ -120,7 +123,7 @@ var options = []option{
 		outside: hasMemoryLimit(400),
 	},
 	{
-		name:    "disk",
+		name: "disk", uses: []string{"disk"},
 		flags:   "--disk 100",
 		sbatch:  "--tmp 100",
 		chronos: `"disk": 100`,
@@ -130,7 +133,7 @@ var options = []option{
 		listed:  `"disk":1[01]0\b`, // a persistent volume adds 10
 	},
 	{
-		name:    "gpu",
+		name: "gpu", uses: []string{"gpu"},
 		flags:   "--gpus 1",
 		sbatch:  "--gpus 1",
 		chronos: `"gpus": 1`,
@@ -298,6 +301,8 @@ var options = []option{
 		flags:   "--publish 80",
 		app:     " ", // they have the bridge only together with a mapping
 		pod:     " ",
+		task:    `"Ports": [{"Container": 80}]`,
+		launch:  `"Ports": 1`,
 		prelude: `listen 80`,
 		outside: isOpenToAll,
 	},
@@ -414,4 +419,9 @@ var options = []option{
 	{name: "checkpoint", step: "checkpoint"},
 	{name: "file", step: "file"},
 	{name: "header", step: "header", launch: `"Headers": {"colour": "green"}`},
+	{
+		name: "concurrency", uses: []string{"memory", "disk", "gpu", "network"}, // it allows only cpus and mem
+		warm:   func(o *task.Options) { o.Concurrency = 8 },
+		listed: `"cpus":0.125\b.*"mem":16\b`,
+	},
 }

@@ -112,12 +112,18 @@ func (w *work) judge() error {
 	if row.outcome == refused || row.outcome == waits {
 		return w.verifyRefusal(row)
 	}
+	if row.outcome == ignored {
+		return w.verifyWarning(row)
+	}
 	err := w.verify()
 	if err == nil && (row.outcome == mayLack || row.outcome == known) {
 		return nil
 	}
 	if err == nil || !row.isSaidIn(err.Error()) {
 		return fmt.Errorf("the table of refusals expects the finding %q, but it is: %v", row.says, err)
+	}
+	if row.shown != "" {
+		return w.verifySlaveLacks(row.shown)
 	}
 	return nil
 }

@@ -11,6 +11,8 @@ type outcome string
 const (
 	refused outcome = "is refused"
 	waits   outcome = "waits"
+	// ignored is for an option that cannot work, but that released programs may set.
+	ignored outcome = "runs without it, with a warning"
 	// lacks is for work that runs without the effect, because it cannot ask for it: it is a property of
 	// the slave.
 	lacks   outcome = "runs without it"
@@ -26,6 +28,7 @@ type refusal struct {
 	options  string // any of these; a+b means both together, and empty any work
 	outcome  outcome
 	says     string // a pattern for what the user is told or, if the work runs, what the test finds
+	shown    string // what meros slaves says that the slave lacks
 	why      string // for the manual
 }
 
@@ -33,6 +36,11 @@ const functions = "controller-function function warm workflow"
 
 // refusals has only what makes no sense or cannot be done. The first row that matches applies.
 var refusals = []refusal{
+	{
+		ways: "run submit array gang sbatch chronos app pod controller " + functions, clusters: "full",
+		outcome: waits, says: `lacks cpus`,
+		why: "It is told which resource it lacks.",
+	},
 	{
 		ways: functions, options: "chdir stdout", outcome: refused, says: `Process`,
 		why: "A function opens its own files.",
@@ -46,8 +54,8 @@ var refusals = []refusal{
 		why: "The job is stored, and the value must not be. Use a stored secret.",
 	},
 	{
-		ways: "submit array gang", options: "publish", outcome: refused, says: `must name the host's port`,
-		why: "A stored job's mapping is fixed. Name the host's port, as in `--publish 31080:80`.",
+		ways: "submit array gang", clusters: "mid-upgrade", options: "publish", outcome: refused, says: `upgrade the masters first`,
+		why: "An older master could not read the job. Name the host's port, as in `--publish 31080:80`.",
 	},
 	{
 		ways: "gang", options: "store-logs", outcome: refused, says: `store-logs`,
@@ -62,9 +70,14 @@ var refusals = []refusal{
 		why: "They belong to a launcher's queue. The call fails when it first waits for one.",
 	},
 	{
-		ways: "warm", options: "lease stdin in private rlimit shm resolver workdir fixed-port health check stop-signal warning",
+		ways: "warm", options: "lease stdin in private resolver publish fixed-port",
 		outcome: refused, says: `warm call`,
 		why: "They apply to a process or a container, and warm calls share their worker's.",
+	},
+	{
+		ways: "warm", options: "rlimit shm workdir health check stop-signal warning",
+		outcome: ignored, says: `its worker ignores.* field=(\w+)`,
+		why: "They apply to a process too. The launcher logs each such field once.",
 	},
 	{
 		ways: "function warm workflow", options: "persistent-volume", outcome: refused, says: `Volumes`,
@@ -79,7 +92,7 @@ var refusals = []refusal{
 		why: "An instance with a volume is never replaced on another slave.",
 	},
 	{
-		ways: "controller-function", clusters: "tenant", outcome: refused, says: `not allowed task.run on the default user`,
+		ways: "controller-function", clusters: "tenant", outcome: refused, says: `not allowed task.run on the default user.*a function runs as`,
 		why: "A function runs as its framework's user. Add `:default` to the tenant's [users](access.md#a-policy) to allow that.",
 	},
 	{
@@ -87,31 +100,31 @@ var refusals = []refusal{
 		why: "On a slave of release 4, a UDP service on the host's network does not answer that slave's bridge.",
 	},
 	{
-		clusters: "no-root", options: "memory", outcome: lacks, says: `its memory limit is`,
+		clusters: "no-root", options: "memory", outcome: lacks, says: `its memory limit is`, shown: "limits",
 		why: "Limits need a [delegated cgroup](hosts.md#without-root).",
+	},
+	{
+		ways: functions, clusters: "no-root", options: "limits", outcome: lacks, says: `its memory limit is`, shown: "limits",
+		why: "A function's limits only lift those of its request, which this slave does not enforce.",
 	},
 	{
 		clusters: "no-root", options: "limits", outcome: waits, says: `limits above`,
 		why: "Limits need a [delegated cgroup](hosts.md#without-root).",
 	},
 	{
-		clusters: "mixed", options: "tcp-client udp-client", outcome: mayLack, says: `without the effect of ...-client$`,
+		clusters: "mixed", options: "tcp-client udp-client", outcome: mayLack, says: `without the effect of ...-client$`, shown: "discovery",
 		why: "A task does not declare that it resolves names. Turn on discovery on every slave, or use a constraint.",
 	},
 	{
-		clusters: "mixed", options: "shm", outcome: mayLack, says: `without the effect of shm$`,
+		clusters: "mixed", options: "shm", outcome: mayLack, says: `without the effect of shm$`, shown: "namespaces",
 		why: "Without namespaces a task has the host's `/dev/shm`.",
-	},
-	{
-		clusters: "mixed", options: "secret-file", outcome: known, says: `refused or has failed`,
-		why: "It can be placed on a slave that cannot mount the file.",
 	},
 	{
 		clusters: "no-root", options: "user bridge private", outcome: waits, says: `needs a slave .*(user|bridge|private)`,
 		why: "They need a slave with root.",
 	},
 	{
-		clusters: "no-root", options: "tcp-client udp-client", outcome: lacks, says: `without the effect of ...-client$`,
+		clusters: "no-root", options: "tcp-client udp-client", outcome: lacks, says: `without the effect of ...-client$`, shown: "discovery",
 		why: "Only slaves with [service discovery](services.md#turn-it-on) resolve names.",
 	},
 }

@@ -60,7 +60,7 @@ func TestSimulator(t *testing.T) {
 			}
 			wanted := taskOf(t, r)
 			got := simulate(t, wanted)
-			if row := refusalOf(r); row != nil {
+			if row := refusalOf(r); row != nil && row.outcome != ignored {
 				require.Regexp(t, row.says, got.failure)
 				return
 			}

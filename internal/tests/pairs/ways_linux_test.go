@@ -104,6 +104,10 @@ func functionCall(w way) way {
 	w.start = "exec " + callNode + "/call --data-binary @definition"
 	w.stop = callNode + "/cancel/{id}"
 	w.explain = "{operator} meros batch --launcher jobs show {id}"
+	if w.warm { // the call that starts its worker may be the one that waits
+		const jobs = "{operator} meros batch --launcher jobs"
+		w.explain += " || for job in $(" + jobs + " list --json | grep -o 'first-[A-Z0-9]*'); do " + jobs + " show $job; done"
+	}
 	w.logs = "{operator} meros logs {task}"
 	return w
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -240,4 +242,30 @@ func (w *work) verifyRefusal(r *refusal) error {
 		return fmt.Errorf("it was refused without the cause %q", r.says)
 	}
 	return nil
+}
+
+// verifyWarning checks that the work runs, and that its launcher has named a field that it sets.
+func (w *work) verifyWarning(r *refusal) error {
+	if err := w.awaitStage("running"); err != nil {
+		return err
+	}
+	log, err := os.ReadFile(filepath.Join(w.lab.dir, "node.log"))
+	for _, found := range regexp.MustCompile(r.says).FindAllStringSubmatch(string(log), -1) {
+		if slices.Contains(fieldsSetIn(w.task().Task), found[1]) {
+			return nil
+		}
+	}
+	return errors.Join(err, errors.New("its launcher has logged no warning"))
+}
+
+// verifySlaveLacks checks that the user can see why the work runs without an effect.
+func (w *work) verifySlaveLacks(what string) error {
+	if err := w.awaitListed(); err != nil {
+		return err
+	}
+	s, err := w.slave()
+	if err == nil && !slices.Contains(s.Lacks, what) {
+		return fmt.Errorf("its slave is said to lack %q, but not %s", s.Lacks, what)
+	}
+	return err
 }

@@ -47,7 +47,7 @@ func runNode(args []string) (err error) {
 	}
 
 	node := must(meros.New(cfg))
-	jobs := must(launcher.New(launcher.Config{Store: store.InCluster(), Core: core.Config{JoinRoles: true}}))
+	jobs := must(launcher.New(launcher.Config{Store: store.InCluster(), Core: core.Config{JoinRoles: true}, Logger: cfg.Logger}))
 	objects := must(controller.New(Once, controller.Config{}))
 	daemons := must(controller.New(daemon, controller.Config{}))
 	err = errors.Join(node.Register("jobs", jobs.Serve), node.Register(Once.Name, objects.Serve), node.Register(daemon.Name, daemons.Serve))
