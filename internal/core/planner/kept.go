@@ -12,7 +12,8 @@ import (
 const (
 	// KeepFor is how long the room of a service's task is kept after the task has ended.
 	KeepFor = time.Minute
-	// renewAfter is how long a task that got kept room ahead of others must run to earn a new KeepFor.
+	// renewAfter is how long a task that got an exited task's room ahead of others must run to earn
+	// a new KeepFor.
 	renewAfter = 10 * time.Minute
 	// maxKept bounds the kept rooms of one framework in one role.
 	maxKept = 1024
@@ -33,6 +34,7 @@ type keptRoom struct {
 	slave     uint32
 	resources resource.Resources
 	until     moment
+	replaced  bool  // its framework killed the task in order to replace it
 	checked   bool  // a pass has found that no guarantee needs it
 	booking   *plan // of planKept; it is not among the schedule's plans
 }
@@ -51,8 +53,9 @@ func (p *Planner) KeepRoom(t *Task, service string, keptUntil time.Duration) {
 		return
 	}
 	k := keptRoom{who: allocator.Client{Framework: t.Name.Framework, Role: t.Role}, service: service, priority: t.Priority,
-		slave: t.Slave, resources: t.Resources, until: p.now + KeepFor}
-	if keptUntil != 0 && p.now-t.Started < renewAfter {
+		slave: t.Slave, resources: t.Resources, until: p.now + KeepFor, replaced: t.Killed}
+	// Replacements are not rationed: the framework could have held the room by not killing the task.
+	if !k.replaced && keptUntil != 0 && p.now-t.Started < renewAfter {
 		k.until = keptUntil
 	}
 	p.bookKept(k)
@@ -181,8 +184,9 @@ func (p *Planner) grantKept(d *demand, spare bool) bool {
 	}
 	for i, g := range p.offer(d, nil, f.slots) {
 		g.kept = taken[i]
-		if contended && len(g.kept) > 0 {
-			g.KeptUntil = g.kept[0].until
+		exited := slices.IndexFunc(g.kept, func(k keptRoom) bool { return !k.replaced })
+		if contended && exited >= 0 {
+			g.KeptUntil = g.kept[exited].until
 		}
 	}
 	p.afterGrant(d) // it drops the plans that are now too many
