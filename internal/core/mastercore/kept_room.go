@@ -52,7 +52,7 @@ func (v *viewData) serviceWaitProblems(add func(*offer.Framework, offer.Problem)
 		if d.Behind() == "" || v.at.Sub(d.Since) < serviceWaitAllowance {
 			return true
 		}
-		p, subjects := serviceWaitProblem(d), listed[d.Framework]
+		p, subjects := v.serviceWaitProblem(d), listed[d.Framework]
 		if f := v.find(d.Framework); f != nil && len(subjects) < offer.MaxProblems && !slices.Contains(subjects, p.Subject) {
 			listed[d.Framework] = append(subjects, p.Subject)
 			if f.info.ServesKind() { // as its controller names it, so that the object's owner sees it
@@ -65,14 +65,19 @@ func (v *viewData) serviceWaitProblems(add func(*offer.Framework, offer.Problem)
 	})
 }
 
-func serviceWaitProblem(d *QueuedDemand) offer.Problem {
+func (v *viewData) serviceWaitProblem(d *QueuedDemand) offer.Problem {
 	p := offer.Problem{Code: "service-waiting", Severity: offer.SeverityWarning, Kind: "service", Subject: cmp.Or(d.Service, string(d.ID)),
 		Since: d.Since, Message: "waits for room behind tasks of role " + d.Behind()}
-	switch d.Role {
-	case d.Behind():
+	role, configured := v.records.Get(d.Role)
+	preempts := configured && len(role.Guarantee) > 0 && role.Preempt != offer.PreemptNone
+	switch {
+	case d.Role == d.Behind():
 		p.Advice = `Add slaves, or give it a higher "priority" than those tasks and "preempt": true. meros queue shows its place.`
-	case "*":
+	case d.Role == "*":
 		p.Advice = "Add slaves, or run it in a role that takes room back: meros quota ROLE --guarantee RESOURCES --preempt"
+	case preempts:
+		p.Advice = "Add slaves, or see that its role's guarantee (" + role.Guarantee.String() + ") covers the running and the waiting tasks: " +
+			"meros quota " + d.Role + " --guarantee RESOURCES"
 	default:
 		p.Advice = "Add slaves, or let its role take room back: meros quota " + d.Role + " --guarantee RESOURCES --preempt"
 	}

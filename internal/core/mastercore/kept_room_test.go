@@ -2,8 +2,12 @@ package mastercore
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
 )
 
 func TestProblems_ServiceWaiting(t *testing.T) {
@@ -22,4 +26,23 @@ func TestProblems_ServiceWaiting(t *testing.T) {
 	require.Equal(t, "service-waiting: /web waits for room behind tasks of role batch", found[0].Code+": "+found[0].Subject+" "+found[0].Message)
 	require.Contains(t, found[0].Advice, "meros quota shop --guarantee")
 	require.Empty(t, after("finish job1", "c11 use"))
+}
+
+// Advice that the operator has followed is not given again.
+func TestProblems_ServiceWaitingAfterAdvice(t *testing.T) {
+	w := newWorld(t, Config{})
+	for _, line := range []string{"c1 register h1 cpus:4", "c11 subscribe f roles=batch,shop timeout=1h suppressed=batch,shop",
+		"c11 demand old cpus:1 endless=1 service=/web role=shop", "c11 use", "c11 demand job cpus:3 role=batch", "c11 use",
+		"operate quota role=shop guarantee=cpus:1", "operate preempt role=shop mode=guarantee",
+		"c11 demand new cpus:1 endless=1 service=/web role=shop", "idle 40s"} {
+		w.line(line)
+	}
+	found := w.core.View().Problems()
+	require.Len(t, found, 1)
+	require.Contains(t, found[0].Advice, "guarantee (cpus:1) covers")
+	require.Contains(t, w.line("queue"), "meros quota batch --default-time")
+
+	w.step(Called{Token: 1, Call: message.Operate{Verb: message.VerbSetTimeLimits, Role: "batch", Times: offer.TimeLimits{Default: time.Hour}}})
+	w.line("idle 10s")
+	require.Contains(t, w.line("queue"), "started before role batch had a time limit")
 }

@@ -14,6 +14,8 @@ type blockers struct {
 	// unlimited is the role with the most cpus in jobs without a time limit. It is empty unless such
 	// jobs hold at least half of what all jobs hold.
 	unlimited string
+	// hasDefault is true if that role now gives its new tasks a time limit.
+	hasDefault bool
 }
 
 // sampleBlockers looks at the slaves that a demand could use.
@@ -44,6 +46,9 @@ func (p *Planner) sampleBlockers(d *demand) (b blockers) {
 	if unlimited.total >= limited {
 		b.unlimited = unlimited.largest()
 	}
+	if b.unlimited != "" {
+		b.hasDefault = p.cluster.Role(b.unlimited).Times.ForUnlimited() > 0
+	}
 	return b
 }
 
@@ -61,6 +66,7 @@ func (d *demand) shownBlockers(why cause) (b blockers) {
 	noStart := why == causeResources || why == causeBooked || why == causePlanned && d.firstPlan().kind == planHold
 	if noStart {
 		b.unlimited = d.blockers.unlimited
+		b.hasDefault = d.blockers.hasDefault
 	}
 	if d.service && (noStart || why == causePlanned || why == causeServices) {
 		b.role = d.blockers.role
@@ -75,6 +81,9 @@ func (q *Entry) Behind() string { return q.blockers.role }
 // advice is the end of a status message.
 func (b blockers) advice() string {
 	role := b.unlimited
+	if b.hasDefault {
+		return "; it is behind tasks that started before role " + role + " had a time limit"
+	}
 	switch role {
 	case "":
 		return ""
