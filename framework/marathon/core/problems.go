@@ -116,6 +116,15 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 			Kind:   "service", Subject: a.id, Message: fmt.Sprintf("shares the name %s.%s with another app, so its clients reach both", spec.Reversed(a.id), offer.ServiceDomain)})
 	}
 	failedSince := func(t time.Time) bool { return k.failures > 0 && !k.failedAt.Before(t) }
+	// advice is about room if nothing else is known to be wrong.
+	advice := func(since time.Time, otherwise string) string {
+		failing := failedSince(since) || k.looping(c.now) || a.failingCheck() != ""
+		waitsForRoom := a.waiting > 0 && !a.want.def.Resident() && a.leaseWait() == ""
+		if waitsForRoom && !failing {
+			return a.roomAdvice()
+		}
+		return otherwise
+	}
 	cause := func(since time.Time) string {
 		switch why := cmp.Or(c.volumeWait(a), a.leaseWait()); {
 		case why != "":
@@ -134,7 +143,7 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 			severity = offer.SeverityCritical
 		}
 		out = append(out, offer.Problem{Code: "service-unavailable", Severity: severity,
-			Advice: "Look at its instances with meros status and meros logs.",
+			Advice: advice(k.shortSince, "Look at its instances with meros status and meros logs."),
 			Kind:   "service", Subject: a.id, Since: k.shortSince,
 			Message: fmt.Sprintf("has %d of %d instances available%s", a.count(available, 0), a.target(), cause(k.shortSince))})
 	case k.looping(c.now) && a.mode == steady:
@@ -146,11 +155,22 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 	stuck := c.now.Sub(k.progressAt) >= stuckAfter || failedSince(k.progressAt) && k.looping(c.now)
 	if n := a.count(available, stale); a.mode == restarting && a.deployment != nil && stuck && n < a.target() {
 		out = append(out, offer.Problem{Code: "deployment-stuck", Severity: offer.SeverityWarning,
-			Advice: "Correct the new version, or roll it back.",
+			Advice: advice(k.progressAt, "Correct the new version, or roll it back."),
 			Kind:   "deployment", Subject: a.id, Since: k.progressAt,
 			Message: fmt.Sprintf("is stuck with %d of %d new instances available%s", n, a.target(), cause(k.progressAt))})
 	}
 	return out
+}
+
+// roomAdvice names meros explain, because a tenant does not see Marathon's demands in meros queue.
+func (a *app) roomAdvice() string {
+	advice := "See what it waits for with meros explain " + a.id + "."
+	least, _ := upgradeBounds(a.want.def)
+	startsFirst := least >= a.target() && a.count(available|stale, 0) > 0
+	if startsFirst {
+		advice += " On a full cluster, lower minimumHealthCapacity so that an old instance may stop first."
+	}
+	return advice
 }
 
 // roomWait describes the instances that wait for a place, if any do.

@@ -56,3 +56,25 @@ func TestProblems_ARestoreIsNoOutage(t *testing.T) {
 	do("run", "web7 web8 web9")
 	require.Empty(t, after(20*time.Second))
 }
+
+func TestProblems_AdviceForLackOfRoom(t *testing.T) {
+	w := newWorld(t, Config{Seed: 1})
+	do := func(cmd, input string) { w.run(t, &datadriven.TestData{Cmd: cmd, Input: input}) }
+	advice := func(code string) string {
+		w.pass(2 * time.Minute)
+		require.Len(t, w.c.problems, 1)
+		require.Equal(t, code, w.c.problems[0].Code)
+		return w.c.problems[0].Advice
+	}
+	w.begin()
+	do("create", `{"id":"web","cmd":"old"}`)
+	require.Equal(t, "See what it waits for with meros explain /web.", advice("service-unavailable"))
+	do("place", "")
+	do("run", "web1")
+	w.pass(time.Minute)
+
+	w.request(Request{Do: Put, ID: "/web", Body: []byte(`{"cmd":"new"}`)})
+	require.Contains(t, advice("deployment-stuck"), "lower minimumHealthCapacity")
+	do("place", "")
+	require.Contains(t, advice("deployment-stuck"), "Correct the new version")
+}
