@@ -54,6 +54,7 @@ func (h *handler) policy(w http.ResponseWriter, r *http.Request) {
 	var mistakes []string
 	if p != nil {
 		mistakes = p.Warnings(h.resourceNames(r.Context()))
+		mistakes = append(mistakes, h.diskLimitWarnings(r.Context(), p)...)
 	}
 	w.Header().Set("ETag", fmt.Sprintf(`"%d"`, version))
 	reply(w, struct {
@@ -62,6 +63,18 @@ func (h *handler) policy(w http.ResponseWriter, r *http.Request) {
 		Warning  string         `json:"warning,omitempty"`
 		Mistakes []string       `json:"probable_mistakes,omitempty"`
 	}{p, version, h.s.Access.Warning, mistakes})
+}
+
+// diskLimitWarnings names the first admission rule with disk limits, if no slave can enforce them.
+func (h *handler) diskLimitWarnings(ctx context.Context, p *access.Policy) []string {
+	i := slices.IndexFunc(p.Admission, func(a access.Admission) bool { return a.DiskIO != offer.DiskIO{} })
+	if i < 0 {
+		return nil
+	}
+	if v := h.s.View(ctx); v == nil || !v.AllSlavesLack(offer.AbilityDiskIO) {
+		return nil
+	}
+	return []string{fmt.Sprintf("admission %d: disk_io: no new work of its principals can run until there is %v", i+1, offer.AbilityDiskIO)}
 }
 
 func (h *handler) resourceNames(ctx context.Context) (names []string) {

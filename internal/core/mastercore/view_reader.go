@@ -36,6 +36,7 @@ type viewReader interface {
 	Redacted(redact func(resource.Resources) resource.Resources) *View
 	HiddenFrameworks() iter.Seq[Framework]
 	ServesNames() bool
+	AllSlavesLack(a offer.Abilities) bool
 	ServiceNamesOf(of func(*offer.Framework) bool) iter.Seq[string]
 	HiddenTasks(ended bool, of func(*offer.Framework) bool, keep func(*offer.Framework, offer.TaskID) bool) iter.Seq[Task]
 	Service(name string) (best Framework, found bool)
