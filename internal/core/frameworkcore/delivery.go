@@ -61,6 +61,12 @@ func (d *deliveries) markAcknowledged(u offer.UUID, size int) {
 // queueFull reports whether messages that can be sent again should be refused.
 func (c *Core) queueFull() bool { return c.deliveries.queue.len() >= c.cfg.MaxQueued }
 
+// queueNearlyFull reports whether answers to a reconciliation should be put off. They come by the
+// thousand, and must leave room for offers and for updates, which a slave resends only after a backoff.
+func (c *Core) queueNearlyFull() bool {
+	return c.deliveries.queue.len() >= c.cfg.MaxQueued-c.cfg.MaxQueued/10
+}
+
 // enqueue queues a message for the handler, and reports whether there was room. Rescinds and
 // changes of the connection are always queued: they never outnumber the messages that they
 // invalidate.

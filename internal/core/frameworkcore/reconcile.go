@@ -21,7 +21,12 @@ type reconciliation struct {
 	answered int       // tasks answered since the timer was last set
 	implicit bool      // an implicit request follows once waiting is empty
 	next     time.Time // when the next round begins; zero during a round
+
+	postponed int // how often in a row the next request was put off
 }
+
+// maxPostponed lets a session that is always busy reconcile all the same.
+const maxPostponed = 120
 
 // beginReconcile starts a round. isNew means that the framework has just been registered.
 func (c *Core) beginReconcile(isNew bool) {
@@ -127,6 +132,12 @@ func (c *Core) retryReconcile() {
 		r.at, r.answered = c.now.Add(r.backoff), 0
 		return
 	}
+	if c.tooBusyToReconcile() && r.postponed < maxPostponed {
+		r.postponed++
+		r.at = c.now.Add(c.cfg.ReconcileBackoff)
+		return
+	}
+	r.postponed = 0
 	for id := range r.waiting { // tasks that ended meanwhile need no answer
 		if t := c.tasks[id]; t == nil || t.endPending() {
 			delete(r.waiting, id)
@@ -140,6 +151,17 @@ func (c *Core) retryReconcile() {
 		c.logEvent("reconciliation unanswered", "", offer.ReasonReconciliation, fmt.Sprintf("%d tasks", len(r.waiting)))
 	}
 	c.reconcileWaiting()
+}
+
+// tooBusyToReconcile reports whether the answers would probably be put off or refused again. A
+// scheduler refuses statuses while it loads its store, and each page of that list would wait behind
+// another round of them.
+func (c *Core) tooBusyToReconcile() bool {
+	read, reading := c.store.sent.(*message.ReadStore)
+	listing := reading && !read.One
+	many := len(c.reconcile.waiting) > c.cfg.ReconcileBatch
+	behind := c.deliveries.queue.len() > c.cfg.MaxQueued/2
+	return behind || listing && many
 }
 
 // markReconciled records that a status of the task has arrived.

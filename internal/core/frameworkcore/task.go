@@ -107,7 +107,8 @@ func (c *Core) refineGone(t *trackedTask, m *message.Update) *message.Update {
 // enqueueUpdate queues an update. When the queue is full, an update with a UUID is left for its
 // slave to resend, and one without is scheduled for redelivery.
 func (c *Core) enqueueUpdate(t *trackedTask, m *message.Update) {
-	if m.Status.UUID.IsZero() && c.queueFull() {
+	noRoom := c.queueFull() || c.queueNearlyFull() && !m.Status.State.Terminal()
+	if m.Status.UUID.IsZero() && noRoom {
 		c.logEvent("update put off", m.Status.TaskID, offer.ReasonSlowConsumer, "the handler is too slow")
 		c.scheduleRedelivery(m.Status)
 		return
