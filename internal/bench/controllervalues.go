@@ -33,6 +33,7 @@ func feedValues(ctx context.Context, c *sizeController, objects int) (stop func(
 					return
 				}
 				stored.Add(1)
+				due = due.Add(time.Since(due).Truncate(time.Second)) // a poller skips the seconds that it has missed
 			}
 		})
 	}
