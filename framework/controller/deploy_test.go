@@ -193,6 +193,18 @@ func TestBlocked_ValidateIsRefusedOnce(t *testing.T) {
 	require.EqualValues(t, 1, blocked.Load())
 }
 
+func TestSlowPasses_AreAProblem(t *testing.T) {
+	testenv.Integration(t)
+	m := startMixed(t)
+	c, _ := join(m, Kind[int, int]{Reconcile: func(_ *Object[int, int], p *Pass) error {
+		time.Sleep(200 * time.Millisecond)
+		p.Wake(p.Now())
+		return nil
+	}})
+	m.must(c.Apply(m.ctx, "a", 1))
+	m.awaitProblem("controller-slow")
+}
+
 func TestLead_RunsOnTheLeaderAndIsRestarted(t *testing.T) {
 	m := startMixed(t)
 	var calls atomic.Int32
