@@ -280,7 +280,7 @@ func writeError(w http.ResponseWriter, err error) {
 		r = offer.Refuse(offer.ReasonNotLeader, err.Error()+"; a change may still be made")
 	}
 	status := map[offer.Reason]int{offer.ReasonInvalidField: http.StatusBadRequest, offer.ReasonUnknownID: http.StatusNotFound,
-		offer.ReasonConditionFailed: http.StatusConflict, offer.ReasonInUse: http.StatusConflict,
+		offer.ReasonConditionFailed: http.StatusConflict, offer.ReasonInUse: http.StatusConflict, offer.ReasonForbidden: http.StatusForbidden,
 		offer.ReasonTooLarge: http.StatusRequestEntityTooLarge, offer.ReasonLimitReached: http.StatusTooManyRequests}[r.Reason]
 	writeJSON(w, cmp.Or(status, http.StatusServiceUnavailable), kindapi.Error{Error: r.Message, Reason: r.Reason})
 }

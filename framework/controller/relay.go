@@ -25,7 +25,7 @@ type forwarded struct {
 // send has the leader's reply put into replies, until forget is called. Either may be lost.
 func (in *instance) send(q core.Request, replies chan<- core.Reply) (forget func()) {
 	in.waiting.Store(q.ID, replies)
-	local := in.Do(q, func(reply core.Reply) { offerReply(replies, reply) })
+	local := in.screenAndDo(q, func(reply core.Reply) { offerReply(replies, reply) })
 	if s := in.session.Load(); !local && s != nil {
 		m := forwarded{Request: q}
 		if q.Verb.Writes() { // an older leader then yields instead of refusing a new field
@@ -66,7 +66,7 @@ func (in *instance) InstanceMessage(_ context.Context, s *framework.Session, fro
 		if q.Verb == announce {
 			return
 		}
-		in.Do(q.Request, func(reply core.Reply) {
+		in.screenAndDo(q.Request, func(reply core.Reply) {
 			text, _ := json.Marshal(relayed{q.ID, reply}) // its parts have been stored as JSON
 			if len(text) > framework.MaxInstanceMessage {
 				reply.Object.Tasks = nil

@@ -39,13 +39,15 @@ func TestTenants(t *testing.T) {
 	l := startLive(t, inputKind(), clustertest.Config{Configure: func(_ int, cfg *meros.Config) { cfg.Auditor = audit }})
 	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["group:local", "root"], "grant": "admin"},
 		{"principals": ["alice"], "grant": "tenant", "roles": ["a"], "objects": ["script/a-*"]},
+		{"principals": ["peer"], "grant": "tenant", "roles": ["a"], "objects": ["script/a-*"]},
+		{"principals": ["pusher"], "grant": "tenant", "roles": ["p"], "objects": ["script/a-*"]},
 		{"principals": ["bob"], "grant": "tenant", "roles": ["b"], "objects": ["script/b-*"]}],
 		"admission": [{"principals": ["alice"], "limits": {"disk": 5}}],
 		"caps": [{"principals": ["alice"], "objects": 2, "instances": 2}]}`))
 	require.NoError(t, err)
 	m, tokens := l.Node(0).Master(), map[string]string{}
 	require.NoError(t, m.SetPolicy(l.ctx, policy))
-	for _, who := range []string{"alice", "bob", "root"} {
+	for _, who := range []string{"alice", "bob", "peer", "pusher", "root"} {
 		token, err := m.CreateToken(l.ctx, pki.TokenSpec{Principal: who})
 		require.NoError(t, err)
 		tokens[who] = token.Token
@@ -81,6 +83,14 @@ func TestTenants(t *testing.T) {
 		require.Contains(t, apply("alice", "a-2", `{"keys": ["k"], `+spec+`}`).Error, want)
 	}
 	require.Regexp(t, "^429.*its owner would have 3 objects", ask("alice", "PUT v1/objects/a-3"))
+
+	// A sender who would make passes fail is refused, whether or not the object has tasks.
+	for _, object := range []string{"v1/objects/a-1", "v1/objects/a-2"} {
+		set := func(who string) string { return l.ask(0, tokens[who], "PUT "+object+"/values/load", `{"value": 1}`) }
+		require.Regexp(t, "^403.*must be allowed to run its tasks.*framework.subscribe", set("pusher"))
+		require.NotContains(t, ask("alice", "GET "+object), `"values"`)
+		require.Regexp(t, "^200", set("peer"))
+	}
 
 	// Neither an owner nor another writer lends its rights to the other.
 	const elsewhere = `{"keys": ["k"], "role": "other"}`

@@ -22,6 +22,7 @@ const (
 	maxSeen         = 256
 	seenBytes       = 48 // of a seenEvent as JSON
 	maxSenders      = 16
+	maxSamples      = 16 // of a Screening; each leaves a line in the audit log
 )
 
 type valueRecord struct {
@@ -200,10 +201,45 @@ func (c *Core) planEvent(o *object, q *Request, payload json.RawMessage, next *i
 	return kindapi.Created, nil
 }
 
+// A Screening has what a new sender's rights are checked against before its input is accepted.
+type Screening struct {
+	Owner Caller
+	// Samples has a task or a group of each sort that the object has. They must not be changed.
+	Samples []Start
+}
+
+// ScreeningFor returns nil unless the request would add a sender to an object.
+func (c *Core) ScreeningFor(q *Request) *Screening {
+	if q.Verb != SetValue && q.Verb != SendEvent {
+		return nil
+	}
+	o, _ := c.objects.Get(q.Name)
+	if o == nil || !o.isNewSender(q.Caller) {
+		return nil
+	}
+	type sort struct {
+		revision string
+		size     int
+	}
+	seen := map[sort]bool{}
+	s := &Screening{Owner: o.Owner}
+	for _, t := range o.tasks.Values() {
+		if this := (sort{t.Revision, t.size}); !t.Stopping && !seen[this] && len(seen) < maxSamples {
+			seen[this] = true
+			s.Samples = append(s.Samples, Start{Key: t.key, Template: *t.template})
+		}
+	}
+	return s
+}
+
+func (o *object) isNewSender(caller Caller) bool {
+	return caller.Remote && !caller.equal(o.Owner) && !slices.ContainsFunc(o.meta.Senders, caller.equal)
+}
+
 // addSender has a caller's rights bound the object's tasks, as those of its editor do: a pass may
 // make a command of a payload, at once or by way of the status.
 func (c *Core) addSender(o *object, caller Caller, next *Metadata) *offer.Refusal {
-	if !caller.Remote || caller.equal(o.Owner) || slices.ContainsFunc(next.Senders, caller.equal) {
+	if !o.isNewSender(caller) {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(next.Senders), func(s Caller) bool { return s.Name == caller.Name })
