@@ -17,42 +17,49 @@ import (
 )
 
 func TestHistories(t *testing.T) {
-	kind := controller.Kind[shardsSpec, struct{}]{Name: "shards", Reconcile: reconcileShards}
+	kind := controller.Kind[histories.Spec, int]{Name: "shards", Reconcile: reconcileShards, Inputs: []controller.Input{restartShards, restartsSent}}
 	histories.Run(t, func(t testing.TB, cfg frameworktest.Config, play func(*frameworktest.Cluster, histories.Subject)) {
-		Run(t, kind, Config{Cluster: cfg}, func(c *Cluster[shardsSpec, struct{}]) { play(c.Cluster, shards{c}) })
+		Run(t, kind, Config{Cluster: cfg}, func(c *Cluster[histories.Spec, int]) { play(c.Cluster, shards{c}) })
 	})
 }
 
-type shardsSpec struct {
-	Wanted   histories.Spec
-	Restarts int
-}
+// The status is how many restarts the object has had.
+type shardsObject = controller.Object[histories.Spec, int]
 
-func (s shardsSpec) revision() string {
-	return fmt.Sprint(s.Wanted.Revision, s.Wanted.Size, s.Restarts)
-}
+const (
+	restartShards = controller.Event[struct{}]("restart")
+	restartsSent  = controller.Value[int]("restarts-sent")
+)
 
-func reconcileShards(o *controller.Object[shardsSpec, struct{}], p *controller.Pass) error {
+func revisionOf(o *shardsObject) string { return fmt.Sprint(o.Spec.Revision, o.Spec.Size, o.Status) }
+
+func reconcileShards(o *shardsObject, p *controller.Pass) error {
+	if _, taken := restartShards.Take(p); taken {
+		o.Status++
+	}
+	if sent, _, _ := restartsSent.Get(p); o.Status > sent {
+		return fmt.Errorf("%d restarts were taken, of %d", o.Status, sent)
+	}
 	for _, t := range p.Tasks() {
-		if n, _ := strconv.Atoi(t.Key); n >= o.Spec.Wanted.Instances || t.Revision != o.Spec.revision() {
+		if n, _ := strconv.Atoi(t.Key); n >= o.Spec.Instances || t.Revision != revisionOf(o) {
 			p.Stop(t.Key)
 		}
 	}
-	for n := range o.Spec.Wanted.Instances {
-		p.Start(strconv.Itoa(n), o.Spec.revision(), launcher.Task{
+	for n := range o.Spec.Instances {
+		p.Start(strconv.Itoa(n), revisionOf(o), launcher.Task{
 			Task:    offer.Task{Resources: resource.Must("cpus:0.1;mem:32"), Command: &offer.Command{Value: "serve"}, Endless: true},
-			Volumes: []launcher.Volume{{Path: "data", Size: resource.Units(int64(o.Spec.Wanted.Size))}}})
+			Volumes: []launcher.Volume{{Path: "data", Size: resource.Units(int64(o.Spec.Size))}}})
 	}
 	return nil
 }
 
 // shards is the histories.Subject of the object "db".
 type shards struct {
-	c *Cluster[shardsSpec, struct{}]
+	c *Cluster[histories.Spec, int]
 }
 
 func (s shards) Apply(spec histories.Spec) {
-	s.c.Apply("db", shardsSpec{spec, s.c.Object("db").Spec.Restarts})
+	s.c.Apply("db", spec)
 }
 
 func (s shards) Delete() {
@@ -61,12 +68,21 @@ func (s shards) Delete() {
 }
 
 func (s shards) Restart(spec histories.Spec) {
-	s.c.Apply("db", shardsSpec{spec, s.c.Object("db").Spec.Restarts + 1})
+	s.Apply(spec)
+	want := s.c.Object("db").Status + 1
+	s.c.Set("db", restartsSent, want)
+	s.c.Send("db", restartShards, "", struct{}{})
+	s.c.Eventually("the event is taken", func() bool { return s.c.Object("db").Status == want })
 }
 
-func (s shards) RollBack(to histories.Spec) { s.Apply(to) }
-func (s shards) Kill(d time.Duration)       { s.c.KillControllers(d) }
-func (s shards) GiveUp(volume string)       { s.c.Fatalf("a controller cannot give up %s", volume) }
+// RollBack also deploys the controller, while the tasks are being replaced.
+func (s shards) RollBack(to histories.Spec) {
+	s.Apply(to)
+	Deploy(s.c, s.c.kind)
+}
+
+func (s shards) Kill(d time.Duration) { s.c.KillControllers(d) }
+func (s shards) GiveUp(volume string) { s.c.Fatalf("a controller cannot give up %s", volume) }
 
 func (s shards) Adopt(volume string) {
 	s.c.request(core.Request{Verb: core.Adopt, Name: "db", Volumes: strings.TrimSuffix(volume, ".0")})
@@ -74,9 +90,9 @@ func (s shards) Adopt(volume string) {
 
 func (s shards) State() (defined, steady bool) {
 	o, tasks := s.c.Object("db"), s.c.Tasks("db")
-	steady = len(tasks) == o.Spec.Wanted.Instances
+	steady = len(tasks) == o.Spec.Instances
 	for _, t := range tasks {
-		steady = steady && t.Ready && t.Revision == o.Spec.revision()
+		steady = steady && t.Ready && t.Revision == revisionOf(&o)
 	}
 	return !o.Deleted, steady
 }
