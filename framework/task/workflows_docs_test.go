@@ -2,6 +2,7 @@ package task_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros"
+	"github.com/meros-project/meros/framework/clustertest"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
 	"github.com/meros-project/meros/internal/testutil/testenv"
@@ -75,7 +78,12 @@ var trip = task.Func("trip", func(ctx context.Context, guest string) (string, er
 
 var (
 	reserveRoom = task.Func("reserve-room", func(_ context.Context, guest string) (string, error) { return "room of " + guest, nil })
-	releaseRoom = task.Func("release-room", func(_ context.Context, guest string) (string, error) { return "released " + guest, nil })
+	releaseRoom = task.Func("release-room", func(_ context.Context, guest string) (string, error) {
+		if guest == "" {
+			return "", task.Permanent(errors.New("no guest"))
+		}
+		return "released " + guest, nil
+	})
 )
 
 func TestWaitFirst(t *testing.T) {
@@ -111,6 +119,25 @@ func TestOnFailure(t *testing.T) {
 		require.Equal(t, fails, err != nil)
 		require.Equal(t, fails, run.Calls[id+":room~cleanup"] != nil)
 	}
+}
+
+func TestOnFailure_FailedCleanupIsAProblem(t *testing.T) {
+	t.Parallel()
+	cluster := clustertest.Start(t, clustertest.Config{})
+	jobs, _ := startLauncher(t, cluster)
+	ctx := deadline(t)
+	require.NoError(t, trip.Submit(ctx, jobs, "t", ""))
+	require.NoError(t, jobs.SendSignal(ctx, "t", job.Signal{Name: "paid", Payload: []byte(`"no bool"`)}))
+	_, err := trip.Wait(ctx, jobs, "t")
+	require.ErrorContains(t, err, "clean-ups that did not succeed: room")
+
+	masters, err := meros.NewClient(cluster.Node(0))
+	require.NoError(t, err)
+	defer masters.Close()
+	testenv.Eventually(t, "it is listed", func() bool {
+		var list json.RawMessage
+		return masters.Do(ctx, "GET", "/problems", nil, &list) == nil && strings.Contains(string(list), "cleanup-failed")
+	})
 }
 
 func TestDocsSnippetsOfWorkflowsRun(t *testing.T) {
