@@ -170,6 +170,9 @@ type acceptState struct {
 // applyAccept applies the operations of a complete accept and recovers the unused resources.
 func (c *Core) applyAccept(n uint32, f *framework, a *pendingAccept) {
 	list, bad := c.checkOffers(n, a)
+	if bad == "" {
+		bad = c.checkMixedAccept(list, a.operations)
+	}
 	if bad != "" {
 		c.rejectAccept(n, f, a, bad)
 		return

@@ -107,6 +107,7 @@
 //   - demand.go: declaring demands; when they are dropped; sending their statuses.
 //   - demand_role.go: a demand waits for the commit that adds its role.
 //   - grant.go: offers for demands, and what follows when one is declined.
+//   - mixed_accept.go: holds backfill to its time limit in an accept for several demands.
 //   - planning.go: when the planner runs, and when plain offers wait for it.
 //   - kept_room.go: which ended tasks keep their room, and the problem of a service that waits.
 //   - plan_problems.go: which absent slaves plans wait for, and how that is reported.

@@ -1,6 +1,7 @@
 package mastercore
 
 import (
+	"slices"
 	"time"
 
 	"github.com/meros-project/meros/internal/core/message"
@@ -91,16 +92,9 @@ func (c *Core) settleGrants(r *acceptState, list []*outstanding, operated bool, 
 // withGrantDefaults returns an accept's operations with what its grants imply for their tasks: the
 // demand's priority and gang where a task names none, and the end that backfill relied on. An
 // accept that mixes demands, or grants and plain offers, does not say which task belongs to which
-// demand, and stays as it is.
+// demand, and stays as it is; see checkMixedAccept.
 func (c *Core) withGrantDefaults(list []*outstanding, ops []offer.Operation) []offer.Operation {
-	binds := false
-	for _, o := range list {
-		if o.grant == nil || !o.grant.SameDemand(list[0].grant.Grant) {
-			return ops
-		}
-		binds = binds || o.grant.Binds()
-	}
-	if !binds {
+	if !forOneDemand(list) || !slices.ContainsFunc(list, func(o *outstanding) bool { return o.grant.Binds() }) {
 		return ops
 	}
 	gang := string(c.offerID(list[0].grant.first))

@@ -642,6 +642,8 @@ func (w *world) tasks(text string) (out []offer.Task) {
 			t.Command = &offer.Command{Value: "true", Shell: true}
 		case strings.HasPrefix(kind, "lease/"):
 			t.Command, t.Lease = &offer.Command{Value: "true"}, w.duration(kind[6:])
+		case strings.HasPrefix(kind, "for/"):
+			t.Command, t.MaxCompletion = &offer.Command{Value: "true"}, w.duration(kind[4:])
 		case kind == "fn":
 			t.Function = "work"
 		case kind == "none":

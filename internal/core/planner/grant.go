@@ -62,6 +62,14 @@ func (g *Grant) SameDemand(o *Grant) bool { return g.demand == o.demand }
 // Binds reports whether a grant implies anything for its tasks.
 func (g *Grant) Binds() bool { return g.Gang || g.priority != 0 || g.backfilled }
 
+// TimeLimit returns the limit to which Bind lowers that of the grant's tasks, or zero.
+func (g *Grant) TimeLimit() time.Duration {
+	if !g.backfilled || g.assumed {
+		return 0
+	}
+	return g.duration
+}
+
 // Bind gives a task what its grant implies: the demand's priority where it names none, and the end
 // that backfill has relied on.
 func (p *Planner) Bind(g *Grant, t *offer.Task) {
