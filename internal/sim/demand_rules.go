@@ -220,6 +220,7 @@ func (x *demandWatch) accepted(l *link, m *message.Accept) {
 			continue
 		}
 		if d := o.demand; d != nil {
+			x.takeServiceRooms(o)
 			delete(x.ignored, l.stream)
 			delete(x.wasted, l.stream)
 			if d.promise != nil && d.promise.granted {
@@ -482,7 +483,7 @@ func (x *demandWatch) checkProgress(v *fleet, d *knownDemand) {
 			free[o.SlaveID] -= o.Resources.CPUs()
 		}
 	}
-	x.subtractServiceRooms(free)
+	x.subtractServiceRooms(d, free)
 	held := x.quotaMayHold(v, d, free, idle)
 	for _, other := range x.demands {
 		away := idle && slices.ContainsFunc(other.reserved, func(id offer.SlaveID) bool {

@@ -93,6 +93,41 @@ func TestD2_PlanOfAnAbsentFrameworkExpires(t *testing.T) {
 	l.requireBroken(t, "D2")
 }
 
+// The leader never grants the demand, as if it kept the room for good.
+func TestD2_KeptRoomExcusesOneMinute(t *testing.T) {
+	for name, tc := range map[string]struct {
+		job, killed, successor, taken bool
+		limit, excused                time.Duration
+	}{
+		"Crashed":      {excused: 65 * time.Second},
+		"NoService":    {job: true},
+		"TimeLimit":    {limit: time.Hour},
+		"Killed":       {killed: true},
+		"ItsSuccessor": {successor: true},
+		"Taken":        {taken: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newDemandLab(t, 1)
+			task := offer.Task{ID: "web", Resources: resource.Must("cpus:1000"), Endless: !tc.job, MaxCompletion: tc.limit}
+			key := taskKey{l.waiter.fid, task.ID}
+			l.history.placements[key] = &placement{service: serviceCPUs(&task)}
+			l.x.killed[key] = tc.killed
+			l.x.taskEnded(&link{client: l.slaves[0]}, &message.StatusUpdate{Framework: l.waiter.fid, Status: &offer.Status{TaskID: task.ID}})
+			if tc.taken {
+				successor := l.declare(l.waiter, "web", 1)
+				successor.Endless = true
+				l.x.offered(l.stream(l.waiter), []offer.Offer{{ID: "o", SlaveID: l.slaves[0].sid, Resources: task.Resources, Demand: "web", Units: []int{1}}})
+				l.x.accepted(l.stream(l.waiter), &message.Accept{Offers: []offer.OfferID{"o"}})
+			}
+			l.declare(l.waiter, "d", 1).Endless = tc.successor
+			l.wait(tc.excused + 85*time.Second)
+			l.requireBroken(t, "")
+			l.wait(20 * time.Second)
+			l.requireBroken(t, "D2")
+		})
+	}
+}
+
 func TestD2_NewLeaderKeepsOnlyTheSlavesOfReplicatedPlans(t *testing.T) {
 	for name, tc := range map[string]struct {
 		plans   string
