@@ -289,6 +289,9 @@ func (m *Master) permitAccept(ctx context.Context, c *conn, asked *message.Accep
 			if !access.RunsForOthers(f) {
 				applyServiceAccess(t, terms.ServiceAccess())
 			}
+			if limits := terms.DiskIO(t.DiskIO); limits != t.DiskIO {
+				t.DiskIO = limits
+			}
 			err := terms.Admit(ctx, o, t, op.Executor)
 			if err == nil {
 				err = c.epoch.checkServiceName(ctx, terms, c.peer.principal.Name, o, t)

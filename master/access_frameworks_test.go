@@ -57,6 +57,26 @@ func TestTerms_Admission(t *testing.T) {
 	})
 }
 
+// The fixture is a stored policy of feature level 9.
+func TestTerms_StoredDiskIOIsGiven(t *testing.T) {
+	stored, err := os.ReadFile("testdata/policy-disk-io.gz")
+	require.NoError(t, err)
+	fixture, err := master.DecodePolicy(stored)
+	require.NoError(t, err)
+	policy := tenantsPolicy()
+	policy.Admission = fixture.Admission
+	inBubble(t, func(t *testing.T) {
+		s := newSecured(t, policy, master.Config{})
+		slave, on := s.slave()
+		greedy := taskAs("greedy", "")
+		greedy.DiskIO.IOPS = 501
+		bob := s.subscribed("bob", "b")
+		useOffer(bob, on, offer.Launch(taskAs("plain", ""), greedy))
+		forbidden(t, bob, "greedy")
+		require.Equal(t, offer.DiskIO{Bandwidth: 50, IOPS: 500}, next[*message.Launch](slave).Tasks[0].DiskIO)
+	})
+}
+
 func TestTerms_ReservationNeedsAQuota(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := newSecured(t, servicePolicy(), master.Config{})

@@ -60,6 +60,7 @@ func (c *Chronos) allowJob(r *http.Request, j *Job) error {
 	}
 	home, roles := terms.Role(access.WriteJob, j.Name), append(slices.Clip(c.cfg.Framework.Roles), resource.AnyRole)
 	j.Role, j.RunAsUser = cmp.Or(j.Role, home), cmp.Or(j.RunAsUser, terms.User(access.WriteJob, j.Name))
+	j.DiskIO = terms.DiskIO(j.DiskIO)
 	c.resume(j)
 	def, bad := c.check(*j, c.clock())
 	if bad != nil {

@@ -35,3 +35,15 @@ func TestTask_StoredJobWithSecrets(t *testing.T) {
 	require.Nil(t, bad)
 	require.Equal(t, []offer.SecretRef{{Name: "a/db", Variable: "PASSWORD"}, {Name: "a/key", Path: "key", Owner: "7:8", Mode: 0o440}}, got.Task.Secrets)
 }
+
+// The fixture is a job as encodeSpec wrote it when disk limits were introduced.
+func TestTask_StoredJobWithDiskIO(t *testing.T) {
+	stored, err := os.ReadFile("testdata/stored-disk-io.json")
+	require.NoError(t, err)
+	j, err := decodeSpec(stored)
+	require.NoError(t, err)
+	require.Equal(t, string(stored), string(encodeSpec(j)))
+	got, bad := task(&j, core.Run{})
+	require.Nil(t, bad)
+	require.Equal(t, offer.DiskIO{Bandwidth: 50, IOPS: 500}, got.Task.DiskIO)
+}

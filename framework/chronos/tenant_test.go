@@ -21,7 +21,8 @@ func TestTenant_FinishedTaskRoleAndCaps(t *testing.T) {
 	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["admin"], "grant": "admin"},
 		{"principals": ["a"], "grant": "tenant", "roles": ["a"], "users": [":default", "a"], "jobs": ["a-*"]},
 		{"principals": ["b"], "grant": "tenant", "roles": ["b"], "users": ["b"], "jobs": ["b-*"]}],
-		"admission": [{"principals": ["a"], "host_paths": ["/srv/a"], "images": ["r.example/a", ":none"], "networks": ["host"], "limits": {"gpus": 1}}],
+		"admission": [{"principals": ["a"], "host_paths": ["/srv/a"], "images": ["r.example/a", ":none"], "networks": ["host"], "limits": {"gpus": 1}},
+			{"principals": ["b"], "disk_io": {"iops": 500}}],
 		"caps": [{"principals": ["a"], "jobs": 2}, {"principals": ["b"], "store_mib": 1}]}`))
 	require.NoError(t, err)
 	table, err := access.Compile(policy)
@@ -68,6 +69,8 @@ func TestTenant_FinishedTaskRoleAndCaps(t *testing.T) {
 	expect(429, "MiB", "b-more", large)
 	job, _ = x.c.Job("b-0")
 	require.Equal(t, "b", job.RunAsUser, "a tenant who may not use the default user gets its own")
+	require.Equal(t, 500, job.DiskIO.IOPS)
+	expect(403, "disk iops 501", "b-0", `"diskIO":{"iops":501}`)
 }
 
 func TestRole_QuotaBoundsRuns(t *testing.T) {

@@ -297,6 +297,7 @@ func (a *api) admitTask(r *http.Request, t *Task, priority int) error {
 		c.User = cmp.Or(c.User, terms.User(access.WriteJob, name))
 		o.User = c.User
 	}
+	t.Task.DiskIO = terms.DiskIO(t.Task.DiskIO)
 	launched := t.Task
 	launched.Priority = priority
 	if err := terms.Admit(ctx, o, &launched, nil); err != nil {

@@ -31,3 +31,17 @@ func TestAdmit_FunctionsOfAGroupStoreFilesAsTheTenant(t *testing.T) {
 	require.NoError(t, (&api{l: l}).admitMember(httptest.NewRequestWithContext(ctx, "POST", "/", nil), &member, 0))
 	require.Equal(t, &offer.Files{Tenant: "a"}, member.Task.Files)
 }
+
+func TestAdmit_GivesDiskIO(t *testing.T) {
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["a"], "grant": "admin"}],
+		"admission": [{"principals": ["a"], "disk_io": {"bandwidth": 50}}]}`))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	l, err := New(Config{})
+	require.NoError(t, err)
+	ctx := (&access.Checker{Authorizer: table}).Context(t.Context(), access.Principal{Name: "a"}, "", "")
+	task := Task{Task: offer.Task{ID: "1", Command: &offer.Command{Value: "dd"}}}
+	require.NoError(t, (&api{l: l}).admitAlone(httptest.NewRequestWithContext(ctx, "POST", "/", nil), &task))
+	require.Equal(t, offer.DiskIO{Bandwidth: 50}, task.Task.DiskIO)
+}

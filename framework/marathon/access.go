@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework/internal/httpaccess"
 	"github.com/meros-project/meros/framework/marathon/core"
 	"github.com/meros-project/meros/framework/marathon/spec"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -110,16 +111,18 @@ func (c *call) authorizer(terms access.Terms) func(core.Claim) *spec.Error {
 }
 
 // tenantOf returns Request.Tenant for a caller; nil if the policy gives it no roles, no caps and
-// no default access.
+// no defaults.
 func tenantOf(terms access.Terms) *core.Tenant {
 	k, roles := terms.Cap(), terms.Roles()
-	if !terms.Capped() && k.Principals == nil && roles == nil && terms.ServiceAccess() == 0 {
+	diskIO := terms.DiskIO(offer.DiskIO{})
+	hasDefaults := terms.ServiceAccess() != 0 || diskIO != offer.DiskIO{}
+	if !terms.Capped() && k.Principals == nil && roles == nil && !hasDefaults {
 		return nil
 	}
 	caps := [...]int{core.LimitDeployments: k.Deployments, core.LimitApps: k.Apps, core.LimitInstances: k.Instances, core.LimitStoreMiB: k.StoreMiB,
 		core.LimitGroups: 0, core.LimitServicePorts: 0}
 	return &core.Tenant{
-		Roles: roles, LowestPort: terms.LowestServicePort(), Access: terms.ServiceAccess(),
+		Roles: roles, LowestPort: terms.LowestServicePort(), Access: terms.ServiceAccess(), DiskIO: diskIO,
 		Role: func(id string) string { return terms.Role(access.WriteApp, id) },
 		User: func(id string) string { return terms.User(access.WriteApp, id) },
 		Owns: func(id string) bool { return terms.Allows(access.WriteApp, access.Object{Name: id}) },

@@ -24,9 +24,10 @@ const tenantsPolicy = `{"rules": [
 	{"principals": ["a"], "grant": "tenant", "roles": ["team-a"], "users": [":default", "a"], "apps": ["/a"]},
 	{"principals": ["b"], "grant": "tenant", "roles": ["team-b"], "users": [":default", "b"], "apps": ["/b"]},
 	{"principals": ["c"], "grant": "tenant", "apps": ["/c"]},
+	{"principals": ["e"], "grant": "tenant", "apps": ["/e"]},
 	{"principals": ["d"], "grant": "tenant", "roles": ["team-d"], "apps": ["/d"]}],
 "admission": [{"principals": ["a"], "host_paths": ["/srv/a"], "images": ["r.example/a", ":none"], "networks": ["host"], "limit_ratio": 2,
-	"limits": {"disk": 100}}, {"principals": ["d"], "service_access": "tenant"}],
+	"limits": {"disk": 100}}, {"principals": ["d"], "service_access": "tenant"}, {"principals": ["e"], "disk_io": {"bandwidth": 50, "iops": 500}}],
 "caps": [{"principals": ["b"], "apps": 3, "instances": 5}, {"principals": ["c"], "store_mib": 1, "service_names": 1}]}`
 
 func checkerFor(t *testing.T, name string) *access.Checker {
@@ -209,4 +210,12 @@ func TestTenant_PolicyBoundsServices(t *testing.T) {
 		_, joint := tenant.Share(core.LimitServiceNames, 10_000)
 		require.Equal(t, want, []int{tenant.LowestPort, joint}, name)
 	}
+}
+
+func TestTenant_DiskIODefault(t *testing.T) {
+	e := open(t).as("e")
+	e.expect(201, `"diskIO":{"bandwidth":50,"iops":9}`, "POST", "/v2/apps", `{"id":"/e/app","cmd":"x","instances":0,"diskIO":{"iops":9}}`)
+	e.expect(403, "disk iops 501", "POST", "/v2/apps", `{"id":"/e/more","cmd":"x","diskIO":{"iops":501}}`)
+	e.expect(201, `"diskIO":{"bandwidth":50,"iops":500}`, "POST", "/v2/pods",
+		`{"id":"/e/pod","containers":[{"name":"c","resources":{"cpus":0.1,"mem":32},"exec":{"command":{"shell":"x"}}}]}`)
 }

@@ -41,7 +41,7 @@ type Admission struct {
 	// Endless, if false, refuses tasks that are marked as services, which a role's default time limit does
 	// not bind. Marathon's apps are. Defaults to true.
 	Endless *bool `json:"endless,omitempty"`
-	// DiskIO refuses tasks that do not limit their disk traffic to at most this; see offer.Task.DiskIO.
+	// DiskIO is the highest offer.Task.DiskIO, and is given to work that sets none.
 	DiskIO offer.DiskIO `json:"disk_io,omitzero"`
 }
 
@@ -119,16 +119,31 @@ func (t Terms) Admit(ctx context.Context, o Object, task *offer.Task, group *off
 	return t.admitService(ctx, o, task)
 }
 
+// DiskIO returns the disk limits of the caller's work: its own, and Admission.DiskIO for each that it
+// does not set. A policy that is not enforced gives none.
+func (t Terms) DiskIO(own offer.DiskIO) offer.DiskIO {
+	if !t.enforced() {
+		return own
+	}
+	n, ok := t.table.terms.admission.find(&t.principal)
+	if !ok {
+		return own
+	}
+	rule := t.table.policy.Admission[n].DiskIO
+	return offer.DiskIO{Bandwidth: cmp.Or(own.Bandwidth, rule.Bandwidth), IOPS: cmp.Or(own.IOPS, rule.IOPS)}
+}
+
 // refuses returns why a task may not run, or "".
 func (a *Admission) refuses(t *offer.Task, group *offer.Executor) string {
 	if t.Endless && a.Endless != nil && !*a.Endless {
 		return "the admission rules refuse an endless task, such as an app's (allowed: tasks under the role's time limits)"
 	}
+	customExecutor := t.Executor != nil || group != nil && !group.Default
+	if a.DiskIO != (offer.DiskIO{}) && customExecutor {
+		return "the admission rules refuse a custom executor or a warm worker, which has no disk limits (allowed: a task with its own process)"
+	}
 	if why := cmp.Or(refusesRate("bandwidth", t.DiskIO.Bandwidth, a.DiskIO.Bandwidth), refusesRate("iops", t.DiskIO.IOPS, a.DiskIO.IOPS)); why != "" {
 		return why
-	}
-	if a.DiskIO != (offer.DiskIO{}) && group != nil && !group.Default {
-		return "the admission rules refuse a custom executor, which has no disk limits (allowed: the built-in one)"
 	}
 	for _, e := range [...]*offer.Executor{group, t.Executor} {
 		if e != nil {

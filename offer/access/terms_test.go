@@ -236,6 +236,10 @@ func TestAdmit_DiskIO(t *testing.T) {
 	require.ErrorContains(t, admit(51, 2, nil), "disk bandwidth 51 (allowed: at most 50)")
 	require.ErrorContains(t, admit(50, 0, nil), "--disk-iops")
 	require.ErrorContains(t, admit(50, 2, &offer.Executor{}), "custom executor")
+	warm := offer.Task{Executor: &offer.Executor{}, DiskIO: terms.DiskIO(offer.DiskIO{})}
+	require.ErrorContains(t, terms.Admit(ctx, access.Object{}, &warm, nil), "warm worker")
+	require.Equal(t, offer.DiskIO{Bandwidth: 51, IOPS: 500}, terms.DiskIO(offer.DiskIO{Bandwidth: 51}))
+	require.Zero(t, access.Terms{}.DiskIO(offer.DiskIO{}))
 
 	policy.Admission[0].DiskIO.IOPS = -1
 	require.ErrorContains(t, policy.Validate(), "disk_io")

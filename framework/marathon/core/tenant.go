@@ -19,6 +19,8 @@ type Tenant struct {
 	LowestPort int
 	// Access is given to new and changed apps with ports that set none.
 	Access offer.ServiceAccess
+	// DiskIO has the disk limits of new and changed apps that set none.
+	DiskIO offer.DiskIO
 	// Owns reports whether an app counts against the tenant's shares.
 	Owns func(id string) bool
 	// Share returns how much of one of the limits the tenant may have, and how much all clients
@@ -79,6 +81,14 @@ func (t *Tenant) withAccess(def, from *spec.App) *spec.App {
 		return def
 	}
 	return def.WithAccess(t.Access)
+}
+
+// withDiskIO does the same for disk limits.
+func (t *Tenant) withDiskIO(def, from *spec.App) *spec.App {
+	if t == nil || t.DiskIO == (offer.DiskIO{}) || from != nil && def.SameConfig(from) {
+		return def
+	}
+	return def.WithDefaultDiskIO(t.DiskIO)
 }
 
 // allowsRole reports whether an app may name a role. The client's right to it is claimed

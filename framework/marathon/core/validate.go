@@ -60,6 +60,7 @@ func (c *Core) normalizeDraft(f *draft, tenant *Tenant) *spec.Error {
 		}
 		if back == 0 {
 			def = *tenant.withAccess(&def, from.def) // it compares the assigned ports too
+			def = *tenant.withDiskIO(&def, from.def)
 		}
 		if err := c.cfg.allowsAccess(&def); err != nil && (from.def == nil || !def.SameConfig(from.def)) {
 			return err

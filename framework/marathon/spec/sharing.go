@@ -1,6 +1,10 @@
 package spec
 
-import "github.com/meros-project/meros/offer"
+import (
+	"cmp"
+
+	"github.com/meros-project/meros/offer"
+)
 
 func (o *object) diskIO(to *offer.DiskIO) {
 	o.child("diskIO", func(o *object) {
@@ -16,4 +20,21 @@ func (c *checker) sharing(a *App) {
 		"is %d, must be %d to %d", a.Priority, -offer.MaxPriority, offer.MaxPriority)
 	err := a.DiskIO.Validate()
 	c.need(err == nil, "/diskIO", "%v", err)
+}
+
+// WithDefaultDiskIO returns a copy of the app or pod that has the given disk limits where it sets none.
+func (a *App) WithDefaultDiskIO(limits offer.DiskIO) *App {
+	out := *a
+	out.DiskIO.Bandwidth = cmp.Or(a.DiskIO.Bandwidth, limits.Bandwidth)
+	out.DiskIO.IOPS = cmp.Or(a.DiskIO.IOPS, limits.IOPS)
+	if a.Pod != nil {
+		pod := *a.Pod
+		pod.DiskIO = out.DiskIO
+		pod.parts = nil
+		for _, part := range a.Pod.parts {
+			pod.parts = append(pod.parts, part.WithDefaultDiskIO(limits))
+		}
+		out.Pod = &pod
+	}
+	return &out
 }
