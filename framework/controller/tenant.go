@@ -57,6 +57,7 @@ func (in *instance) authorize(ctx context.Context, e core.Authorize) core.Author
 				c.User = cmp.Or(c.User, user)
 			}
 			for i := range terms {
+				t.Task.DiskIO = terms[i].DiskIO(t.Task.DiskIO)
 				if err := in.admitTask(contexts[i], terms[i], o, t); err != nil {
 					verdict.Err = fmt.Sprintf("Start %q: %v", s.Key, err)
 					return verdict

@@ -12,6 +12,8 @@ import (
 
 	"github.com/meros-project/meros"
 	"github.com/meros-project/meros/framework/clustertest"
+	"github.com/meros-project/meros/framework/controller/internal/core"
+	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -32,6 +34,20 @@ func (a *auditLog) all() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.Clone(a.lines)
+}
+
+func TestTenant_DiskIODefault(t *testing.T) {
+	policy, err := access.ParsePolicy([]byte(`{"rules": [{"principals": ["a"], "grant": "admin"}],
+		"admission": [{"principals": ["a"], "disk_io": {"iops": 500}}]}`))
+	require.NoError(t, err)
+	table, err := access.Compile(policy)
+	require.NoError(t, err)
+	in := &instance{cfg: Config{Access: &access.Checker{Authorizer: table}}}
+	start := core.Start{Key: "k", Template: core.Template{Task: new(launcher.Task)}}
+
+	verdict := in.authorize(t.Context(), core.Authorize{Name: "db", Callers: []core.Caller{{Name: "a"}}, Starts: []core.Start{start}})
+	require.Empty(t, verdict.Err)
+	require.Equal(t, 500, verdict.Starts[0].Task.Task.DiskIO.IOPS)
 }
 
 func TestTenants(t *testing.T) {
