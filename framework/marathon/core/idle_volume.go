@@ -22,6 +22,8 @@ type idleVolume struct {
 	Wiped    bool          `json:"wiped"`    // it is being destroyed
 
 	standing
+	// Scale is the number of instances beyond which the app uses these volumes, if they are spare.
+	Scale int `json:"scale,omitempty"`
 	// Unused means that no task is known to have run on them. They may be empty, or not exist.
 	Unused bool  `json:"unused,omitempty"`
 	Gone   bool  `json:"gone,omitempty"`  // an operator has marked Slave gone

@@ -114,6 +114,7 @@ func (c *Core) finishHold(h *change, k *hold, q *volumeRequest) *spec.Error {
 	if k.target != nil {
 		next = *k.target
 		next.standing = old.standing
+		next.Scale = old.Scale
 		for n := range a.latest().def.Persistent() {
 			if !slices.Contains(q.Filled, n) && !old.Gone && !q.Gone && !slices.Contains(old.Empty, n) {
 				return spec.Invalid("/filled", "is %v, must list all volumes unless their slave is gone", q.Filled)

@@ -126,9 +126,11 @@ func (c *Core) startable(a *app, n int) int {
 		return 0
 	}
 	returning, spare := 0, 0
+	holders := len(c.volumeHolders(a))
 	busySpare := len(a.instancesWhere(func(i *instance) bool { return i.keepsVolumes() && i.volumes.Spare }))
 	for _, h := range a.idleVolumes {
 		switch free := !c.withheld(h); {
+		case free && h.Spare && h.Scale > holders: // other volumes come first
 		case free && h.Spare:
 			spare++
 		case free:
@@ -137,7 +139,7 @@ func (c *Core) startable(a *app, n int) int {
 			busySpare++
 		}
 	}
-	added := max(c.vacancies(a)-busySpare, 0)
+	added := max(a.target()-holders-busySpare, c.replacements(a))
 	// New volumes would rank ahead of spare ones whose instance is about to end.
 	ending := a.firstResident(func(i *instance) bool { return i.keepsVolumes() && i.volumes.Spare && !unreachable(i.state) })
 	if ending != nil || !c.mayCreateVolumes(a) {
@@ -153,7 +155,7 @@ func (c *Core) vacancies(a *app) int { return a.target() - len(c.volumeHolders(a
 func (c *Core) takeIdleVolume(a *app) *idleVolume {
 	for _, spare := range [...]bool{false, true} {
 		free := slices.DeleteFunc(slices.Clone(a.idleVolumes), func(h *idleVolume) bool { return h.Spare != spare || c.withheld(h) })
-		if len(free) == 0 {
+		if len(free) == 0 || spare && c.replacements(a) > 0 {
 			continue
 		}
 		// Records of release 4 have no rank. The volumes with the most starts are the best guess.

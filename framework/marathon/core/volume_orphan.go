@@ -54,14 +54,15 @@ func (c *Core) blockingOrphan(a *app) *inventory.Set {
 	if h := c.neededVolume(a, func(h *idleVolume) bool { return a.orphanedCopy(h.ID) != nil }); h != nil {
 		return a.orphanedCopy(h.ID)
 	}
-	if c.neededVolume(a, (*idleVolume).lost) != nil || a.instances.Len()+len(a.idleVolumes) < a.target() {
+	needsNew := a.instances.Len()+len(a.idleVolumes) < a.target() || c.replacements(a) > 0
+	if needsNew || c.neededVolume(a, (*idleVolume).lost) != nil {
 		return a.survey.orphans[0]
 	}
 	return nil
 }
 
 // neededVolume returns matching idle volumes that an instance needs in order to start, or nil.
-// Spare ones count only while the app has a vacancy.
+// Spare ones count only while the app scales out.
 func (c *Core) neededVolume(a *app, matches func(*idleVolume) bool) *idleVolume {
 	var spare *idleVolume
 	for _, h := range a.idleVolumes {
@@ -73,7 +74,7 @@ func (c *Core) neededVolume(a *app, matches func(*idleVolume) bool) *idleVolume 
 			spare = h
 		}
 	}
-	if spare != nil && c.vacancies(a) > 0 {
+	if spare != nil && c.vacancies(a) > c.replacements(a) {
 		return spare
 	}
 	return nil

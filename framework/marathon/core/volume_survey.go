@@ -82,6 +82,7 @@ func (c *Core) reconcileVolumes(a *app) {
 		}
 	}
 	c.setAsideSurplus(a)
+	c.noteScale(a)
 }
 
 // finishDiscard follows WipeIfEmpty, and returns the changes to store.

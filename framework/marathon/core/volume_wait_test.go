@@ -13,6 +13,10 @@ import (
 
 // newDatabase creates /db, whose instance db1 has no place yet.
 func newDatabase(t *testing.T) (w *world, do func(cmd, input string, args ...string) string) {
+	return newDatabaseOnLoss(t, "wait")
+}
+
+func newDatabaseOnLoss(t *testing.T, onLoss string) (w *world, do func(cmd, input string, args ...string) string) {
 	w = newWorld(t, Config{Seed: 1, Roles: []string{"*", "db"}})
 	w.begin()
 	do = func(cmd, input string, args ...string) string {
@@ -22,7 +26,7 @@ func newDatabase(t *testing.T) (w *world, do func(cmd, input string, args ...str
 		}
 		return w.run(t, d)
 	}
-	do("create", `{"id":"db","cmd":"serve","role":"db","container":{"type":"MESOS","volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":10,"onLoss":"wait"}}]}}`)
+	do("create", `{"id":"db","cmd":"serve","role":"db","container":{"type":"MESOS","volumes":[{"containerPath":"data","mode":"RW","persistent":{"size":10,"onLoss":"`+onLoss+`"}}]}}`)
 	return w, do
 }
 

@@ -287,7 +287,7 @@ has room, and starts there when the copy is on disk. A move that fails leaves it
 
 func newVolumeDelete() *cobra.Command {
 	const long = `Destroy a volume and its data. For a Marathon app this destroys all volumes of the instance, which
-restarts on empty ones, or on spare ones if scaling in has left any.`
+restarts on empty ones.`
 	cmd := volumeCommand("delete VOLUME", "Destroy a volume and its data", long, true, func(inv *volumeList, v *volume, named string, args []string) error {
 		what := fmt.Sprintf("This destroys %v", v)
 		if v.set != nil && len(v.set.Paths) > 1 {
@@ -296,7 +296,6 @@ restarts on empty ones, or on spare ones if scaling in has left any.`
 		if v.set != nil && v.host.State != "connected" && v.host.State != "gone" {
 			return fmt.Errorf("slave %s is %s; if it will not come back, run meros gone %s first", v.Hostname, v.host.State, v.Slave)
 		}
-		inv.warnOfSpares(v)
 		if err := cmdutil.ConfirmDeletion(inv.cmd, args[0], named, what); err != nil {
 			return err
 		}
@@ -315,19 +314,6 @@ restarts on empty ones, or on spare ones if scaling in has left any.`
 	})
 	cmdutil.AddYes(cmd)
 	return cmd
-}
-
-// warnOfSpares says if the instance of a volume may restart on older data once that is deleted.
-func (inv *volumeList) warnOfSpares(v *volume) {
-	if v.set == nil {
-		return
-	}
-	for _, other := range inv.volumes {
-		if other.Owner == v.Owner && other.set != v.set && other.State == "idle" {
-			cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "warning: %v is idle; an instance without volumes takes spare ones before empty ones", other)
-			return
-		}
-	}
 }
 
 // destroy has the masters destroy a volume. With an orphan's last volume goes all that was reserved for

@@ -20,13 +20,12 @@ import (
 )
 
 // onVolumes runs meros volumes on /db, whose slave "old" is in a state. The slave "spot" is reclaimable.
-// One server stands for the masters, Marathon and both slaves; put gets the upload. The states "forgotten",
-// "spare" and "release-4" change other answers.
+// One server stands for the masters, Marathon and both slaves; put gets the upload. The states "forgotten" and
+// "release-4" change other answers.
 func onVolumes(ctx context.Context, state string, put http.HandlerFunc, args ...string) (string, error) {
 	routes := http.NewServeMux()
 	changes := strings.NewReplacer(map[string][]string{
 		"forgotten": {`"slaveId":"s-1","state":"idle"`, `"slaveId":"s-9","state":"in-use"`},
-		"spare":     {state, "connected", `"sizes":[1]}`, `"sizes":[1]},{"id":"x","appId":"/db","slaveId":"s-1","state":"idle","paths":["data"],"sizes":[1]}`},
 		"release-4": {state, "connected", `,"keeps_attributes":true`, ""},
 	}[state]...)
 	for path, answer := range map[string]string{
@@ -81,16 +80,6 @@ func TestVolumes_TargetFlags(t *testing.T) {
 			require.Equal(t, want, <-numeric)
 		}
 	}
-}
-
-func TestVolumes_DeleteWarnsOfSpares(t *testing.T) {
-	t.Parallel()
-	out, err := onVolumes(t.Context(), "spare", nil, "delete", "v.0")
-	require.NoError(t, err)
-	require.Contains(t, out, "warning: volume x.0 of /db")
-	out, err = onVolumes(t.Context(), "connected", nil, "delete", "v.0")
-	require.NoError(t, err)
-	require.NotContains(t, out, "warning")
 }
 
 func TestVolumes_OnAnUnreachableSlave(t *testing.T) {
