@@ -27,6 +27,7 @@ const (
 	ReasonResources  Reason = "resources"  // it waits for room
 	ReasonInfeasible Reason = "infeasible" // it would not fit the empty cluster, or its role's quota
 	ReasonRequeued   Reason = "requeued"   // its attempt is being killed, and another follows
+	ReasonWait       Reason = "wait"       // its function sleeps, or waits for a named signal
 )
 
 // The reasons of a job that has ended or not.

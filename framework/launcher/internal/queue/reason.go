@@ -26,6 +26,8 @@ func (q *Queue) reason(j *record) job.Reason {
 		return ""
 	case j.extras().Held:
 		return job.ReasonHeld
+	case j.state == suspended && j.waits() && len(j.flow().Wait.Any) == 0:
+		return job.ReasonWait
 	case j.state != waiting:
 		return [stateCount]job.Reason{scheduled: job.ReasonStartTime, blocked: job.ReasonDependency, backingOff: job.ReasonBackoff,
 			suspended: job.ReasonChildren}[j.state]
