@@ -3,6 +3,7 @@ package work
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,7 +43,7 @@ func showCluster(cmd *cobra.Command, c *client.Client, check bool) error {
 	if len(present) == 0 {
 		rows = append(rows, []string{"Problems:", "none"})
 	}
-	rows = append(rows, problemRows("Problems:", present)...)
+	rows = append(rows, problemRows("Problems:", causesFirst(present))...)
 	rows = append(rows, problemRows("Recent:", past)...)
 	if cmdutil.WantsJSON(cmd) {
 		err = cmdutil.PrintJSON(cmd.OutOrStdout(), s)
@@ -53,6 +54,27 @@ func showCluster(cmd *cobra.Command, c *client.Client, check bool) error {
 		return cmdutil.ExitCode(1)
 	}
 	return errors.Join(incomplete, err)
+}
+
+// causesFirst moves to the end what only follows from an app's wait for a volume, because a long
+// list is cut.
+func causesFirst(list []client.ClusterProblem) []client.ClusterProblem {
+	waiting := map[string]bool{}
+	for _, p := range list {
+		if p.Code == "volume-missing" || strings.HasPrefix(p.Code, "volume-awaits-") {
+			waiting[p.Subject] = true
+		}
+	}
+	var causes, symptoms []client.ClusterProblem
+	for _, p := range list {
+		lacksInstances := p.Code == "service-unavailable" || p.Code == "deployment-stuck"
+		if lacksInstances && waiting[p.Subject] {
+			symptoms = append(symptoms, p)
+		} else {
+			causes = append(causes, p)
+		}
+	}
+	return append(causes, symptoms...)
 }
 
 // problemRows gives the same advice only once. Advice may name its subject, so the code cannot decide.
