@@ -116,8 +116,12 @@ func (c *Core) problemsOf(a *app) (out []offer.Problem) {
 			Kind:   "service", Subject: a.id, Message: fmt.Sprintf("shares the name %s.%s with another app, so its clients reach both", spec.Reversed(a.id), offer.ServiceDomain)})
 	}
 	failedSince := func(t time.Time) bool { return k.failures > 0 && !k.failedAt.Before(t) }
-	// advice is about room if nothing else is known to be wrong.
+	// advice is about a volume that an instance waits for, or about room if nothing else is known
+	// to be wrong.
 	advice := func(since time.Time, otherwise string) string {
+		if c.volumeWait(a) != "" {
+			return "See the state of its volumes with meros volumes."
+		}
 		failing := failedSince(since) || k.looping(c.now) || a.failingCheck() != ""
 		waitsForRoom := a.waiting > 0 && !a.want.def.Resident() && a.leaseWait() == ""
 		if waitsForRoom && !failing {

@@ -80,6 +80,7 @@ func TestProblems_AHoldIsNotBlamedOnEarlierFailures(t *testing.T) {
 	w.pass(20 * time.Second)
 	require.Len(t, w.c.problems, 1)
 	require.Contains(t, w.c.problems[0].Message, "has 0 of 1 instances available; an instance is held")
+	require.Contains(t, w.c.problems[0].Advice, "meros volumes")
 }
 
 func TestProblems_AVolumeThatKeptItsSize(t *testing.T) {
