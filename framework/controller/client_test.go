@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,4 +35,7 @@ func TestClient_UnderALeaderOfRelease4(t *testing.T) {
 	require.ErrorContains(t, err, "does not know labels", "an empty list would be wrong")
 	_, err = c.call(t.Context(), core.Request{Verb: core.SendEvent})
 	require.ErrorContains(t, err, "upgrade or stop it")
+	response := httptest.NewRecorder()
+	writeError(response, err)
+	require.Equal(t, http.StatusConflict, response.Code, "503 would say that the outcome is unknown")
 }

@@ -281,6 +281,7 @@ func writeError(w http.ResponseWriter, err error) {
 	}
 	status := map[offer.Reason]int{offer.ReasonInvalidField: http.StatusBadRequest, offer.ReasonUnknownID: http.StatusNotFound,
 		offer.ReasonConditionFailed: http.StatusConflict, offer.ReasonInUse: http.StatusConflict, offer.ReasonForbidden: http.StatusForbidden,
-		offer.ReasonTooLarge: http.StatusRequestEntityTooLarge, offer.ReasonLimitReached: http.StatusTooManyRequests}[r.Reason]
+		offer.ReasonUnsupported: http.StatusConflict, offer.ReasonTooLarge: http.StatusRequestEntityTooLarge,
+		offer.ReasonLimitReached: http.StatusTooManyRequests}[r.Reason]
 	writeJSON(w, cmp.Or(status, http.StatusServiceUnavailable), kindapi.Error{Error: r.Message, Reason: r.Reason})
 }
