@@ -136,6 +136,9 @@ func TestEveryCommandOfTheDocumentationRuns(t *testing.T) {
 		"go test ./internal/tests/synccluster -seed 7 -seeds 100": func(t *testing.T, line string) {
 			shell(t, strings.Replace(line, "-seeds 100", "-seeds 1", 1))
 		},
+		"go test ./framework/marathon -run Histories -histories.seeds 500": func(t *testing.T, line string) {
+			shell(t, strings.Replace(line, "500", "1", 1))
+		},
 		"go test ./internal/tests/chronos -meros.seed=7":             there("internal/tests/chronos/*_test.go"),                                           // which all tests run
 		"go run ./internal/tests/multihost/run -seed 7 -time 10m":    there("internal/tests/multihost/run/main.go", "internal/tests/multihost/*_test.go"), // which run it
 		"go run ./internal/tests/multihost/run -embedded -only kill": there("internal/tests/multihost/run/main.go"),                                       // .ci/run runs all faults

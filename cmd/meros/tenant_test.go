@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -23,6 +24,7 @@ func TestACL_ExamplePolicyOnDev(t *testing.T) {
 	u.must("acl", "set", file)
 	assert.Contains(t, u.must("tenant", "add", "team-b", "--limit", "cpus:1"), "export MEROS_TOKEN=")
 	assert.Contains(t, u.must("roles"), "team-b")
+	testenv.Eventually(t, "there is a slave to guarantee a part of", func() bool { return strings.Contains(u.must("slaves"), "s-1") })
 	u.must("tenant", "add", "team-b", "--guarantee", "cpus:0.5")
 	assert.Regexp(t, `cpus:0.5 +cpus:1 .*guarantee`, u.must("quota", "team-b"), "it keeps its limit, and preempts")
 	u.must("tenant", "allow", "cache")
