@@ -128,6 +128,21 @@ func (q *Queue) memberStored(member *record) {
 	}
 }
 
+// previousMember returns the member that its array made before this one, if it has succeeded and
+// still has a record; otherwise nil.
+func (q *Queue) previousMember(member *record) *record {
+	array := q.parentOf(member)
+	if array == nil || !array.isArray() || member.options.member < 2 {
+		return nil
+	}
+	index := indexAt(array.options.array, member.options.member-2) // members count from 1
+	previous := q.jobs[array.id+"_"+strconv.Itoa(index)]
+	if previous == nil || previous.state != succeeded {
+		return nil
+	}
+	return previous
+}
+
 func (r *run) noteFailure(member *record) {
 	if member.state > succeeded {
 		r.failedBytes += int(member.bytes)

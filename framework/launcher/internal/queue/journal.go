@@ -320,6 +320,7 @@ func (q *Queue) advanceJournal(b *batch) {
 		j.provisional, j.template.stored, j.bytes = false, true, b.final[i]
 		if wasProvisional && j.isMember() {
 			q.memberStored(j)
+			q.unpin(q.previousMember(j)) // it was kept as the last one stored
 		}
 		switch {
 		case j.bytes > 0:
