@@ -49,7 +49,8 @@ type Session struct {
 	leaderEpoch     atomic.Uint64
 	demandWatcher   atomic.Pointer[DemandReceiver]
 
-	stop func() // ends the loop
+	stop     func() // ends the loop
+	stopping bool   // the handlers have ended; loop only
 
 	ended   bool  // set by Perform, on the loop's goroutine
 	outcome error // why, if ended
@@ -92,6 +93,7 @@ func New(cfg Config, scheduler Scheduler) (*Session, error) {
 		Core:    stepper{s},
 		Tick:    frameworkcore.Tick{},
 		Perform: s.perform,
+		Settled: s.stopIfDone,
 		Inbox:   cfg.MaxPending,
 	})
 	return s, nil
@@ -140,7 +142,7 @@ func (s *Session) Run(ctx context.Context) error {
 	return nil
 }
 
-// stepper ends the loop once everything that the handlers have answered is stepped.
+// stepper notes when everything that the handlers have answered is stepped.
 type stepper struct{ s *Session }
 
 func (t stepper) Deadline() time.Time { return t.s.core.Deadline() }
@@ -148,9 +150,17 @@ func (t stepper) Deadline() time.Time { return t.s.core.Deadline() }
 func (t stepper) Step(now time.Time, ev frameworkcore.Event, out []frameworkcore.Effect) []frameworkcore.Effect {
 	out = t.s.core.Step(now, ev, out)
 	if _, last := ev.(frameworkcore.Stopping); last {
-		t.s.stop()
+		t.s.stopping = true
 	}
 	return out
+}
+
+// stopIfDone follows each batch of effects. An earlier stop would close the connection before the
+// last acknowledgement is queued.
+func (s *Session) stopIfDone() {
+	if s.stopping {
+		s.stop()
+	}
 }
 
 // guard runs the loop and turns a panic of the core into an error: it must not end the program it is embedded in.
