@@ -44,6 +44,7 @@
 //   - pod.go: how the containers of a pod are placed, and when the pod's instance ends.
 //   - idle_volume.go: what becomes of an ended instance's persistent volumes.
 //   - volume_order.go: which volumes scaling in leaves, and which the next instance gets.
+//   - volume_spare.go: when an instance may take a volume that scaling in has left.
 //   - volume_survey.go: when the master is asked which volumes exist; missing and unused ones.
 //   - volume_orphan.go: when volumes without a record are adopted, or make an instance wait.
 //   - volume_loss.go: what follows when volumes are lost, unreachable or not resized, and how it is reported.
