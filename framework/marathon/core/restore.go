@@ -20,6 +20,9 @@ const (
 	adoptionTime = 10 * time.Minute
 	// survivorReview is the time between two reviews of the survivors.
 	survivorReview = 2 * time.Second
+	// survivorSearch is the time between two reconciliations after a restore. One is not enough: it
+	// misses the tasks of slaves that are away, as all are just after a failover.
+	survivorSearch = time.Minute
 )
 
 // restore is the state of a leader that has found its store rolled back.
@@ -51,8 +54,16 @@ func (c *Core) detectRestore(stored, epoch uint64) {
 			c.effect(Reconcile{})
 			c.setTimer(c.now.Add(time.Second), c.reviewSurvivors)
 		})
+		c.setTimer(c.now.Add(survivorSearch), c.searchSurvivors)
 	case epoch != 0 && recovery.EpochOutdated(stored, epoch):
 		c.storeLeaderEpoch(epoch)
+	}
+}
+
+func (c *Core) searchSurvivors() {
+	if c.restore != nil {
+		c.effect(Reconcile{})
+		c.setTimer(c.now.Add(survivorSearch), c.searchSurvivors)
 	}
 }
 
