@@ -58,8 +58,12 @@ func (c *Core) learnSupport(p *group) {
 	}
 }
 
+// overheadWait is how long frameworks may take to notice a slave and start their tasks on it.
+const overheadWait = 15 * time.Second
+
 // learnOverhead notes the most that tasks which run on every slave take of one of the pool's machines.
-// A new or busy machine may not have got them yet, so only one that has been idle shows that there are none.
+// A new or busy machine may not have got them yet, so only one that has been idle for
+// overheadWait shows that there are none.
 func (c *Core) learnOverhead(p *group) {
 	var most resource.Resources
 	settled := false
@@ -71,7 +75,7 @@ func (c *Core) learnOverhead(p *group) {
 		if len(most) == 0 || worth(s.Overhead.Quantities()) > worth(most.Quantities()) {
 			most = s.Overhead
 		}
-		if !m.idleSince.IsZero() && m.idleSince.Before(c.now) {
+		if !m.idleSince.IsZero() && c.now.Sub(m.idleSince) >= overheadWait {
 			settled = true
 		}
 	}
