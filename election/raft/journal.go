@@ -77,13 +77,13 @@ func (s *journaledStore) StoreLogs(logs []*hraft.Log) error {
 	}
 	follows := len(s.recent) == 0 || logs[0].Index == s.recent[len(s.recent)-1].Index+1
 	changes := hasConfiguration(logs) // bbolt always holds the latest configuration
-	if !follows || changes || s.offset+size+markerBytes > journalBytes {
+	if !follows {
 		if err := s.drain(); err != nil {
 			return err
 		}
 	}
 	if changes || s.offset+size+markerBytes > journalBytes {
-		return s.boltStore.StoreLogs(logs)
+		return s.drain(logs...)
 	}
 	b := append(s.buf[:0], make([]byte, recordHead)...)
 	for _, l := range logs {
@@ -142,10 +142,10 @@ func (s *journaledStore) nextGeneration() {
 	s.headerPending, s.offset = true, journalBegin
 }
 
-// drain moves all entries to bbolt.
-func (s *journaledStore) drain() error {
-	if len(s.recent) > 0 {
-		if err := s.boltStore.StoreLogs(s.recent); err != nil {
+// drain moves all entries to bbolt, and stores the next ones in the same transaction.
+func (s *journaledStore) drain(next ...*hraft.Log) error {
+	if logs := slices.Concat(s.recent, next); len(logs) > 0 {
+		if err := s.boltStore.StoreLogs(logs); err != nil {
 			return err
 		}
 	}
