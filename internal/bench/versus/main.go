@@ -18,6 +18,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -63,7 +64,7 @@ var systems = []struct {
 
 type options struct {
 	jobs, callers, rounds, probes int
-	only                          string
+	only, load, profile           string
 }
 
 func main() {
@@ -74,6 +75,8 @@ func main() {
 	flag.IntVar(&o.callers, "callers", 500, "goroutines that submit single jobs")
 	flag.IntVar(&o.rounds, "rounds", 3, "rounds; the figures are medians")
 	flag.StringVar(&o.only, "only", "", "run only this system: meros, river or asynq")
+	flag.StringVar(&o.load, "load", "", "run only this load, such as 10kb")
+	flag.StringVar(&o.profile, "cpuprofile", "", "write a profile of this process to this file")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -94,6 +97,17 @@ func (o options) run(ctx context.Context, out, progress io.Writer) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
+	if o.profile != "" {
+		file, err := os.Create(o.profile)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		if err := pprof.StartCPUProfile(file); err != nil {
+			return err
+		}
+		defer pprof.StopCPUProfile()
+	}
 	var figures []string
 	for _, s := range systems {
 		if o.only != "" && o.only != s.name {
@@ -133,6 +147,9 @@ func (o options) measure(ctx context.Context, d *driver, batches bool, report fu
 	}
 	report(fmt.Sprintf("latency_ms=%.2f", latency))
 	for _, l := range loads {
+		if o.load != "" && o.load != l.name {
+			continue
+		}
 		size, callers := 1, o.callers
 		if l.batched {
 			if !batches {
