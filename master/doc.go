@@ -35,6 +35,7 @@
 //   - conns.go: what a follower answers slaves and frameworks; how many may connect, and how long
 //     one may stay silent at first; peers of another cluster or of a later epoch are refused.
 //   - propose.go: when registry writes are batched into one entry, and how large that may be.
+//   - propose_parts.go: how the parts of a large store commit enter the log together.
 //   - fsm.go: applying the log and snapshots; a master stops at an entry that it cannot read.
 //   - level.go: when the feature level rises during an upgrade.
 //   - archive.go: where the history and output of removed slaves are kept, and how long copying takes.

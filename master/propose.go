@@ -21,7 +21,7 @@ const (
 // A proposer does group commit for one epoch. At most one entry is in flight; proposals that arrive
 // meanwhile share the next entry, and so one disk flush. An entry is normally proposed only when
 // the loop is idle (see betweenBatches): clients of one commit return together, and the first would
-// otherwise get an entry to itself.
+// otherwise get an entry to itself. propose_parts.go has the one exception.
 type proposer struct {
 	term   election.Term
 	answer func(...mastercore.Event) // posts to the loop; never blocks
@@ -76,6 +76,11 @@ func (p *proposer) flush() {
 // flushLocked is flush with p.mu held. Term.Propose does not block.
 func (p *proposer) flushLocked() {
 	for !p.busy && len(p.queue) > 0 {
+		if entries := p.encodeParts(p.queue[0]); entries != nil {
+			p.proposeParts(p.queue[0], entries)
+			p.drop(1)
+			return
+		}
 		if batch, entry, ok := p.nextEntry(); ok {
 			p.busy = true
 			began := time.Now()
@@ -93,6 +98,9 @@ func (p *proposer) flushLocked() {
 func (p *proposer) nextEntry() ([]mastercore.Propose, []byte, bool) {
 	n, commands := 0, 0
 	for n < len(p.queue) && (n == 0 || commands+len(p.queue[n].Commands) <= entryCommands) {
+		if n > 0 && hasSeveralParts(p.queue[n]) {
+			break
+		}
 		commands += len(p.queue[n].Commands)
 		n++
 	}

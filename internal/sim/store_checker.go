@@ -48,7 +48,7 @@ type slot struct{ value, size, revision uint64 }
 const shelfKeys = "abc"
 
 // longValue is the size of some values, which travel in parts.
-const longValue = 150_000
+const longValue = 250_000
 
 // commit is what a commit must come to.
 func (s shelf) commit(changes []keyvalue.Change) (shelf, keyvalue.Outcome) {

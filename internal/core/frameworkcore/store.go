@@ -18,6 +18,8 @@ type storeClient struct {
 	queue fifo[storeCall] // unanswered calls, in order
 	bytes int             // the size of their commits
 
+	severalParts bool // the master takes several parts in one message
+
 	seq     uint64           // of the last message
 	epoch   uint64           // of the master that it was first sent to; zero before the first
 	sent    message.Message  // in flight; nil means none
@@ -39,7 +41,8 @@ type storeCall struct {
 type commitCursor struct {
 	part   uint32
 	change int
-	offset int // in the value
+	offset int  // in the value
+	singly bool // each part of this commit goes in a message of its own
 }
 
 // callStore queues a call, whose Seq is its token. The handler later gets a StoreAnswer with the
@@ -108,6 +111,9 @@ func (c *Core) sendStore() {
 	case *message.ReadStore:
 		m.Seq = c.store.seq
 	case *message.CommitStore:
+		if m.HasSeveralParts() {
+			c.store.seq += uint64(len(m.Commits) - 1)
+		}
 		m.Seq = c.store.seq
 	}
 	c.send(c.store.sent)
@@ -127,11 +133,37 @@ func (s *storeClient) nextBatch() *message.CommitStore {
 		}
 		s.carries++
 		if size > message.StoreCallBytes {
-			return s.nextPart()
+			return s.nextParts()
 		}
 		m.Commits = append(m.Commits, call.changes)
 	}
 	return m
+}
+
+// nextParts returns as many of the next parts as may share a message, and so a round trip.
+func (s *storeClient) nextParts() *message.CommitStore {
+	m := s.nextPart()
+	if m.Last || !s.severalParts || s.cursor.singly {
+		return m
+	}
+	for len(m.Commits) < message.MaxStoreParts {
+		before := s.cursor
+		next := s.nextPart()
+		if next.Last {
+			s.cursor = before
+			break
+		}
+		m.Commits = append(m.Commits, next.Commits...)
+	}
+	return m
+}
+
+// restartCommit abandons a message with several parts, and sends its commit again part by part. Such
+// a message cannot be repeated, because the registry remembers the outcome of only one part.
+func (c *Core) restartCommit() {
+	c.store.cursor = commitCursor{singly: true}
+	c.store.sent = c.store.nextPart()
+	c.sendStore()
 }
 
 // nextPart returns the next part of the commit at the front of the queue.
@@ -181,8 +213,12 @@ func (c *Core) handleStoreAnswer(m *message.StoreAnswer) {
 		c.answerStoreCall(message.StoreAnswer{Reason: m.Reason, Entries: list})
 	case *message.CommitStore:
 		if m.Reason == offer.ReasonNone && len(m.Outcomes) == 0 && !sent.Last {
-			s.sent = s.nextPart()
+			s.sent = s.nextParts()
 			c.sendStore()
+			return
+		}
+		if sent.HasSeveralParts() {
+			c.restartCommit()
 			return
 		}
 		s.cursor = commitCursor{}
@@ -223,7 +259,9 @@ func (c *Core) mustReloadStore() bool {
 
 // resendStore resends the message that a lost connection left unanswered.
 func (c *Core) resendStore() {
-	if c.store.sent != nil {
+	if commit, is := c.store.sent.(*message.CommitStore); is && commit.HasSeveralParts() {
+		c.restartCommit()
+	} else if c.store.sent != nil {
 		c.send(c.store.sent)
 	}
 	c.advanceStore()

@@ -197,6 +197,7 @@ func (c *Core) handleSubscribed(cluster offer.ClusterID, m *message.Subscribed) 
 			c.send(call)
 		}
 	}
+	c.store.severalParts = m.StoreParts
 	c.resendStore()
 	c.beginReconcile(isNew)
 }

@@ -1,6 +1,8 @@
 package mastercore
 
 import (
+	"fmt"
+
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
@@ -10,8 +12,8 @@ import (
 // framework cannot crowd out others. A correct session waits for each answer before its next call.
 type storeQueue struct {
 	inFlight bool
-	queued   registry.Op // the latest call that arrived meanwhile, or nil
-	call     storeCall   // the continuation of queued
+	queued   []registry.Op // the latest call that arrived meanwhile, or nil
+	call     storeCall     // the continuation of queued
 }
 
 // storeCall is the continuation of a store call. The answer waits for the commit (L2). This makes
@@ -29,15 +31,52 @@ func (c *Core) commitStore(n uint32, f *framework, cn *conn, m *message.CommitSt
 	if m.Limit > 0 {
 		op.Limit = min(op.Limit, m.Limit)
 	}
-	c.callStore(n, f, cn, m.Seq, op, registry.ValidateCommitStore(op))
+	if m.HasSeveralParts() {
+		parts, bad := splitParts(op)
+		c.callStore(n, f, cn, m.Seq, parts, bad)
+		return
+	}
+	c.callStore(n, f, cn, m.Seq, []registry.Op{op}, registry.ValidateCommitStore(op))
+}
+
+// splitParts returns an operation for each part of a call that has several.
+func splitParts(call *registry.CommitStore) ([]registry.Op, *offer.Refusal) {
+	count := uint64(len(call.Commits))
+	if most := min(message.MaxStoreParts, call.Seq); count > most {
+		why := fmt.Sprintf("store: call %d has %d parts (allowed: at most %d)", call.Seq, count, most)
+		return nil, offer.Refuse(offer.ReasonInvalidField, why)
+	}
+	parts := make([]registry.Op, count)
+	for i := range count {
+		part := *call
+		part.Seq = call.Seq - count + 1 + i
+		part.Part = call.Part + uint32(i)
+		part.Commits = call.Commits[i : i+1]
+		if bad := registry.ValidateCommitStore(&part); bad != nil {
+			return nil, bad
+		}
+		parts[i] = &part
+	}
+	return parts, nil
+}
+
+// resultOfCall returns the first result that is more than a staged part, or else the last.
+func resultOfCall(results []registry.Result) *registry.Result {
+	for i, r := range results {
+		staged := r.Store != nil && len(r.Store.Outcomes) == 0
+		if !staged {
+			return &results[i]
+		}
+	}
+	return &results[len(results)-1]
 }
 
 func (c *Core) readStore(n uint32, f *framework, cn *conn, m *message.ReadStore) {
 	op := &registry.ReadStore{Framework: f.info.ID, Instance: cn.instance, Prefix: m.Prefix, From: m.From, One: m.One}
-	c.callStore(n, f, cn, m.Seq, op, registry.ValidateReadStore(op))
+	c.callStore(n, f, cn, m.Seq, []registry.Op{op}, registry.ValidateReadStore(op))
 }
 
-func (c *Core) callStore(n uint32, f *framework, cn *conn, seq uint64, op registry.Op, bad *offer.Refusal) {
+func (c *Core) callStore(n uint32, f *framework, cn *conn, seq uint64, ops []registry.Op, bad *offer.Refusal) {
 	if bad != nil {
 		c.note(Note{Event: "call refused", Framework: f.info.ID, Reason: bad.Reason, Text: bad.Message})
 		c.sendToFramework(f, &message.StoreAnswer{Seq: seq, Reason: bad.Reason})
@@ -48,11 +87,11 @@ func (c *Core) callStore(n uint32, f *framework, cn *conn, seq uint64, op regist
 	}
 	call := storeCall{n, f.conn, cn.instance, seq}
 	if f.store.inFlight {
-		f.store.queued, f.store.call = op, call
+		f.store.queued, f.store.call = ops, call
 		return
 	}
 	f.store.inFlight = true
-	c.propose(&call, op)
+	c.propose(&call, ops...)
 }
 
 func (p *storeCall) committed(c *Core, results []registry.Result) {
@@ -60,7 +99,7 @@ func (p *storeCall) committed(c *Core, results []registry.Result) {
 	if f.state != frameworkLive || f.store == nil {
 		return
 	}
-	r := &results[0]
+	r := resultOfCall(results)
 	if r.Err == nil && f.instance.IsZero() {
 		f.instance = p.instance // the first to use the store
 	}
@@ -74,10 +113,10 @@ func (p *storeCall) committed(c *Core, results []registry.Result) {
 		c.sendToFramework(f, m)
 	}
 	s := f.store
-	op, call := s.queued, s.call
+	ops, call := s.queued, s.call
 	s.inFlight, s.queued = false, nil
-	if op != nil && f.conn == call.conn {
+	if len(ops) > 0 && f.conn == call.conn {
 		s.inFlight = true
-		c.propose(&call, op)
+		c.propose(&call, ops...)
 	}
 }

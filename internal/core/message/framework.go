@@ -155,6 +155,8 @@ type Subscribed struct {
 	Problems  bool          // the master takes Problems
 	Slaves    bool          // the master answers ListSlaves
 	Volumes   bool          // the master answers ListVolumes
+
+	StoreParts bool // the master takes several parts in one CommitStore
 }
 
 // Offers are new offers, each of one slave and one role.

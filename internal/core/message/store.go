@@ -20,6 +20,14 @@ type CommitStore struct {
 	Limit int64
 }
 
+// MaxStoreParts bounds the parts in one CommitStore, and so how long it delays other writes.
+const MaxStoreParts = 12
+
+// HasSeveralParts reports whether Commits holds consecutive parts of one commit, beginning with Part.
+// Their sequence numbers end with Seq. The last part of a commit is never among them, so they change
+// no key, and the session may abandon them. It needs Subscribed.StoreParts.
+func (m *CommitStore) HasSeveralParts() bool { return !m.Last && len(m.Commits) > 1 }
+
 // ReadStore reads a page of the framework's store: entries whose keys begin with Prefix or, with One set, that whose key is Prefix. Answered by
 // StoreAnswer.
 type ReadStore struct {

@@ -318,7 +318,7 @@ func frameworkMessages(t *[256]kind[message.Message]) {
 }
 
 func masterToFramework(t *[256]kind[message.Message]) {
-	t[message.KindSubscribed] = msg(fields(8, func(c *codec, v *message.Subscribed) {
+	t[message.KindSubscribed] = msg(fields(9, func(c *codec, v *message.Subscribed) {
 		text(c, &v.ID)
 		signed(c, &v.Heartbeat)
 		c.flag(&v.Demands)
@@ -327,6 +327,7 @@ func masterToFramework(t *[256]kind[message.Message]) {
 		c.flag(&v.Problems)
 		c.flag(&v.Slaves)
 		c.flag(&v.Volumes)
+		c.flag(&v.StoreParts)
 	}))
 	t[message.KindOffers] = msg(fields(1, func(c *codec, v *message.Offers) { list(c, &v.Offers, (*codec).offer) }))
 	t[message.KindRescind] = msg(fields(1, func(c *codec, v *message.Rescind) { list(c, &v.Offers, text) }))

@@ -15,6 +15,8 @@ const (
 	// with a template for each job, and for as many deletions.
 	commitChanges = 1000
 	commitBytes   = 512 << 10
+	// commitBytesSingle applies before a job that is written by itself, which needs less room.
+	commitBytesSingle = 1 << 20
 	// lazyCommit is how long a submission that is only waited for may stay unwritten. As a rule it
 	// is placed sooner, and is then stored together with its launch.
 	lazyCommit  = 100 * time.Millisecond
@@ -188,7 +190,12 @@ func (q *Queue) takeEntries(b *batch) {
 		b.changes, bytes = append(b.changes, c), bytes+len(c.Key)+len(c.Value)
 	}
 	for _, e := range w.entries {
-		enough := len(b.changes)-first >= commitChanges || bytes >= commitBytes || w.written+uint64(b.entries) >= w.urgent
+		maxBytes := commitBytesSingle
+		if e.joined {
+			maxBytes = commitBytes
+		}
+		large := len(b.changes)-first >= commitChanges || bytes >= maxBytes
+		enough := large || w.written+uint64(b.entries) >= w.urgent
 		if enough && !joined {
 			break
 		}
