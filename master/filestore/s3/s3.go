@@ -12,22 +12,18 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
 )
 
-const (
-	partSize = 16 << 20 // is buffered for each upload
-	urlLife  = 15 * time.Minute
-)
+const urlLife = 15 * time.Minute
 
 // Config says where the files are.
 type Config struct {
@@ -37,38 +33,51 @@ type Config struct {
 	Prefix string
 	// Endpoint is the server's URL. Defaults to Amazon's.
 	Endpoint string
-	// Region defaults to "us-east-1".
+	// Region defaults to that in the name of one of Amazon's endpoints. Otherwise the server is asked,
+	// and "us-east-1" is used if it does not say.
 	Region string
-	// AccessKey is required. No credentials are searched for.
+	// AccessKey is required without Credentials. No credentials are searched for.
 	AccessKey string
-	// SecretKey is required.
+	// SecretKey is required with AccessKey.
 	SecretKey offer.Secret
 	// TLS configures connections to the server. Defaults to the system's authorities.
 	TLS *tls.Config
+	// SessionToken belongs to a temporary AccessKey. Defaults to none.
+	SessionToken offer.Secret
+	// Credentials supplies keys that change, in place of AccessKey. It is called when half of their
+	// life has passed, or 15 minutes, one call at a time and with a context that lasts 8 s. After an
+	// error the old keys serve until they expire. Tenants may see the error. Defaults to none.
+	Credentials func(ctx context.Context) (Credentials, error) `json:"-"`
+	// Proxy is the URL of an HTTP proxy for all requests. Defaults to none, whatever the environment says.
+	Proxy string
 }
 
 type store struct {
-	client         minio.Core
+	clients        *clients
 	bucket, prefix string
+	partSize       int64    // the constant, or less in tests
+	uploading      sync.Map // has the IDs of this process's multipart uploads
 }
 
 // New returns a store. It does not connect.
 func New(cfg Config) (filestore.Store, error) {
-	u, err := url.Parse(cmp.Or(cfg.Endpoint, "https://s3.amazonaws.com"))
-	switch {
-	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "":
-		return nil, errors.New("s3: the endpoint is malformed (allowed: https://HOST[:PORT] or http://HOST[:PORT])")
-	case cfg.Bucket == "" || cfg.AccessKey == "" || len(cfg.SecretKey) == 0:
-		return nil, errors.New("s3: a bucket, an access key and a secret key are required")
-	}
-	client, err := minio.New(u.Host, &minio.Options{Secure: u.Scheme == "https", Region: cmp.Or(cfg.Region, "us-east-1"), MaxRetries: 2,
-		Creds: credentials.NewStaticV4(cfg.AccessKey, string(cfg.SecretKey), ""),
-		Transport: httpclient.Transport(httpclient.Options{TLS: cfg.TLS, IdlePerHost: 16, HeaderTimeout: time.Minute,
-			Dial: (&net.Dialer{Timeout: 5 * time.Second}).DialContext})})
+	s, err := newStore(cfg, (&net.Dialer{Timeout: 5 * time.Second}).DialContext)
 	if err != nil {
 		return nil, fmt.Errorf("s3: %w", err)
 	}
-	return &store{minio.Core{Client: client}, cfg.Bucket, strings.TrimPrefix(strings.Trim(cfg.Prefix, "/")+"/", "/")}, nil
+	return s, nil
+}
+
+func newStore(cfg Config, dial httpclient.DialFunc) (*store, error) {
+	if cfg.Bucket == "" {
+		return nil, errors.New("a bucket is required")
+	}
+	clients, err := newClients(cfg, dial)
+	if err != nil {
+		return nil, err
+	}
+	prefix := strings.TrimPrefix(strings.Trim(cfg.Prefix, "/")+"/", "/")
+	return &store{clients: clients, bucket: cfg.Bucket, prefix: prefix, partSize: partSize}, nil
 }
 
 func (s *store) String() string { return "s3://" + s.bucket + "/" + s.prefix }
@@ -80,33 +89,42 @@ func translate(err error) error {
 	return err
 }
 
-func (s *store) Put(ctx context.Context, key string, size int64, r io.Reader) error {
-	// With a checksum the client reads each part whole before it sends it, so a failed read stores nothing.
-	_, err := s.client.Client.PutObject(ctx, s.bucket, s.prefix+key, r, size,
-		minio.PutObjectOptions{PartSize: partSize, SendContentMd5: true, DisableContentSha256: true})
-	return err
-}
-
 func (s *store) Get(ctx context.Context, key string, offset int64) (io.ReadCloser, error) {
 	var options minio.GetObjectOptions
 	if offset > 0 {
 		_ = options.SetRange(offset, 0) // it is valid
 	}
-	r, _, _, err := s.client.GetObject(ctx, s.bucket, s.prefix+key, options)
+	client, err := s.clients.get(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r, _, _, err := client.GetObject(ctx, s.bucket, s.prefix+key, options)
 	return r, translate(err)
 }
 
 func (s *store) Size(ctx context.Context, key string) (int64, error) {
-	info, err := s.client.StatObject(ctx, s.bucket, s.prefix+key, minio.StatObjectOptions{})
+	client, err := s.clients.get(ctx)
+	if err != nil {
+		return 0, err
+	}
+	info, err := client.StatObject(ctx, s.bucket, s.prefix+key, minio.StatObjectOptions{})
 	return info.Size, translate(err)
 }
 
 func (s *store) Delete(ctx context.Context, key string) error {
-	return s.client.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
+	client, err := s.clients.get(ctx)
+	if err != nil {
+		return err
+	}
+	return client.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
 }
 
-func (s *store) List(ctx context.Context, prefix string, found func(string, int64)) (err error) {
-	for o := range s.client.Client.ListObjects(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}) {
+func (s *store) List(ctx context.Context, prefix string, found func(string, int64)) error {
+	client, err := s.clients.get(ctx)
+	if err != nil {
+		return err
+	}
+	for o := range client.Client.ListObjects(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}) {
 		if err = cmp.Or(err, o.Err); err == nil {
 			found(strings.TrimPrefix(o.Key, s.prefix), o.Size)
 		}
@@ -116,7 +134,11 @@ func (s *store) List(ctx context.Context, prefix string, found func(string, int6
 
 // URL returns a short-lived address of a file, from which slaves and clients download it.
 func (s *store) URL(ctx context.Context, key string) (string, error) {
-	u, err := s.client.PresignedGetObject(ctx, s.bucket, s.prefix+key, urlLife, nil)
+	client, err := s.clients.get(ctx)
+	if err != nil {
+		return "", err
+	}
+	u, err := client.PresignedGetObject(ctx, s.bucket, s.prefix+key, urlLife, nil)
 	if err != nil {
 		return "", err
 	}

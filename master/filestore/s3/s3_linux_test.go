@@ -47,7 +47,7 @@ func startServer(t *testing.T) filestore.Store {
 	s, err := New(Config{Bucket: "jobs", Prefix: "/some/where/", Endpoint: "http://127.0.0.1:8333", AccessKey: "made-up", SecretKey: offer.Secret("also-made-up")})
 	require.NoError(t, err)
 	testenv.Eventually(t, "the server takes a file", func() bool {
-		_ = s.(*store).client.MakeBucket(t.Context(), "jobs", minio.MakeBucketOptions{}) // fails once it exists
+		_ = s.(*store).clients.fallback.MakeBucket(t.Context(), "jobs", minio.MakeBucketOptions{}) // fails once it exists
 		return s.Put(t.Context(), "first", 1, strings.NewReader("1")) == nil
 	})
 	return s
@@ -113,6 +113,10 @@ func TestRealServer(t *testing.T) {
 		}
 	}
 	require.EqualValues(t, 1, redirects.Load())
+	require.NoError(t, bucket.(*store).AbortAbandoned(ctx, "c/"))
+	unfinished, err := bucket.(*store).clients.fallback.ListMultipartUploads(ctx, "jobs", "", "", "", "", pageSize)
+	require.NoError(t, err)
+	require.Empty(t, unfinished.Uploads, "the upload with the wrong digest was aborted")
 
 	local := filestore.Dir(t.TempDir())
 	for _, stores := range [][2]filestore.Store{{bucket, local}, {local, bucket}} {
