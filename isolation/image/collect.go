@@ -37,7 +37,7 @@ func (s *Store) CollectOlder(age time.Duration) error {
 func (s *Store) room() error {
 	total, _ := s.collect(time.Time{}) // if it cannot, that is this container's trouble only if there is no room
 	if total > s.cfg.MaxBytes {
-		return fmt.Errorf("the image store is full: with this image, those in use have %d bytes (allowed: %d)", total, s.cfg.MaxBytes)
+		return fmt.Errorf("the image store is full: with this image, those in use have %d bytes (allowed: %d); see the slave's --image-disk", total, s.cfg.MaxBytes)
 	}
 	return nil
 }

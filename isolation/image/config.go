@@ -18,15 +18,16 @@ type StoreConfig struct {
 	// Dir is the absolute path of the store's folder, which belongs to it alone. Required.
 	Dir string
 	// MaxBytes is how much the store may hold, unpacked, with 4 KiB for each file, folder and link beside its content: images that nobody uses are
-	// thrown out for new ones, and where all are in use, new ones are refused. Defaults to 20 GiB.
+	// thrown out for new ones, and where all are in use, new ones are refused. Defaults to a quarter of Dir's
+	// file system, and at least 20 GiB.
 	MaxBytes int64
-	// MaxImage bounds each image, packed and unpacked, in bytes, counted likewise. Defaults to 10 GiB.
+	// MaxImage bounds each image, packed and unpacked, in bytes, counted likewise. Defaults to all of MaxBytes.
 	MaxImage int64
 	// MaxLayers bounds the layers of an image. Defaults to 128.
 	MaxLayers int
-	// MaxEntries bounds the files, folders and links of an image, over all its layers. Defaults to 500,000.
+	// MaxEntries bounds the files, folders and links of an image, over all its layers. Defaults to 2,000,000.
 	MaxEntries int
-	// Timeout bounds a pull. Defaults to 15 min.
+	// Timeout bounds a pull from one registry or mirror. Defaults to 1 h.
 	Timeout time.Duration
 	// Setuid keeps setuid and setgid bits. Defaults to false: they are stripped.
 	Setuid bool
@@ -34,6 +35,8 @@ type StoreConfig struct {
 	// Registries are the hosts, with ports where these are not 443, that images may be pulled from: over https, or over http where the host is
 	// a loopback address or localhost. They need a program that has called UseRegistry. Defaults to none.
 	Registries []Registry
+	// Mirrors are tried in order before their registries. Defaults to none.
+	Mirrors []Mirror
 	// Folders are where layout: and archive: references may lead, by absolute path. Defaults to none.
 	Folders []string
 	// CAFile is a file of certificates, in PEM, that are trusted beside the system's. Defaults to none.
@@ -67,13 +70,14 @@ type Registry struct {
 	User, Password string // empty means to ask as nobody
 }
 
-func (c StoreConfig) withDefaults() StoreConfig {
-	c.MaxBytes = cmp.Or(c.MaxBytes, 20<<30)
-	c.MaxImage = cmp.Or(c.MaxImage, 10<<30)
+// withDefaults takes the size of Dir's file system, in bytes.
+func (c StoreConfig) withDefaults(disk int64) StoreConfig {
+	c.MaxBytes = cmp.Or(c.MaxBytes, max(disk/4, 20<<30))
+	c.MaxImage = cmp.Or(c.MaxImage, max(c.MaxBytes, 10<<30)) // a small store reports that it is full
 	c.MaxLayers = cmp.Or(c.MaxLayers, 128)
-	c.MaxEntries = cmp.Or(c.MaxEntries, 500_000)
+	c.MaxEntries = cmp.Or(c.MaxEntries, 2_000_000)
 	c.Memory = cmp.Or(c.Memory, 512<<20)
-	c.Timeout = cmp.Or(c.Timeout, 15*time.Minute)
+	c.Timeout = cmp.Or(c.Timeout, time.Hour)
 	c.LookupTimeout = cmp.Or(c.LookupTimeout, 10*time.Second)
 	c.Architecture = cmp.Or(c.Architecture, runtime.GOARCH)
 	return c
@@ -98,6 +102,11 @@ func (c StoreConfig) Validate() error {
 	for i, r := range c.Registries {
 		if r.Host == "" {
 			return bad(fmt.Sprintf("Registries[%d].Host", i), "is empty (allowed: a host, with a port where that is not 443)")
+		}
+	}
+	for i, m := range c.Mirrors {
+		if err := m.Validate(c.Registries); err != nil {
+			return fmt.Errorf("image: config: Mirrors[%d]: %w", i, err)
 		}
 	}
 	if _, ok := variantLevel(c.Architecture, c.Variant); !ok {

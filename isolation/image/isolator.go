@@ -25,7 +25,8 @@ type Config struct {
 	AllowRoot bool
 	// Copy gives each container a copy of its image even where overlayfs works. Defaults to false.
 	Copy bool
-	// AtOnce bounds how many root folders are made at the same time. Defaults to 8.
+	// AtOnce bounds how many root folders are made at the same time, and likewise the pulls of new
+	// images and the lookups of cached ones. Defaults to 8.
 	AtOnce int
 	// Logger receives warnings, such as a registry that is unavailable. Defaults to none.
 	Logger *slog.Logger `json:"-"`
@@ -94,6 +95,8 @@ func New(cfg Config) (*Isolator, error) {
 		return nil, err
 	}
 	i.store.log = cfg.Logger
+	i.store.pullSlots = make(chan struct{}, cfg.AtOnce)
+	i.store.lookupSlots = make(chan struct{}, cfg.AtOnce)
 	if err := os.MkdirAll(i.store.path("roots"), 0o700); err != nil {
 		return nil, fmt.Errorf("image: %w", err)
 	}
@@ -177,16 +180,16 @@ func (i *Isolator) Provide(ctx context.Context, spec *isolation.Spec, plan *isol
 	if rootless() && (plan.Namespaces == nil || plan.IDMap == nil) {
 		return offer.Refuse(offer.ReasonUnsupported, "image: needs root or the namespace isolator")
 	}
+	u, err := i.store.GetImage(ctx, spec.Container, *spec.Image)
+	if err != nil {
+		return err
+	}
 	select {
 	case i.slots <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	defer func() { <-i.slots }()
-	u, err := i.store.GetImage(ctx, spec.Container, *spec.Image)
-	if err != nil {
-		return err
-	}
 	dir, ids := i.dir(spec.Container), plan.IDMap
 	if spec.User != "" && !rootless() && (i.cfg.AllowRoot || !namesRoot(spec.User)) {
 		ids = nil // the task's user is one of the host's, so that its volumes keep their owner

@@ -8,6 +8,7 @@ type job struct {
 	Config    StoreConfig
 	Reference string
 	Dir       string // the folder that it may write to
+	Cached    string // resolution.Top of the image that the store has; empty if it has none
 }
 
 // An order is a line that follows on stdin: to unpack a layer into Dir/N/fs, which the puller makes. The end of stdin is the end of the slave,
@@ -24,6 +25,10 @@ type answer struct {
 	Error string     `json:",omitempty"` // why not; then nothing follows
 	// Unavailable says that the Error is a registry that did not answer, or answered 429 or 5xx.
 	Unavailable bool `json:",omitempty"`
+	// Unchanged says that the Error is errUnchanged.
+	Unchanged bool `json:",omitempty"`
+	// Top comes with Image, and is as in resolution.
+	Top string `json:",omitempty"`
 }
 
 // maxLine bounds what a puller says at a time, in bytes.

@@ -22,7 +22,7 @@ func Main() {
 	w := &worker{slave: fetch.NewParent(), orders: make(chan []byte)}
 	defer w.close()
 	if err := w.run(); err != nil {
-		w.slave.Say(answer{Error: err.Error(), Unavailable: errors.As(err, new(unavailableError))})
+		w.slave.Say(answer{Error: err.Error(), Unavailable: errors.As(err, new(unavailableError)), Unchanged: errors.Is(err, errUnchanged)})
 		os.Exit(1)
 	}
 	os.Exit(0)
@@ -64,7 +64,7 @@ func (w *worker) run() error {
 	for _, l := range w.plan.layers {
 		img.Layers = append(img.Layers, l.diffID)
 	}
-	w.slave.Say(answer{Image: img})
+	w.slave.Say(answer{Image: img, Top: w.plan.top})
 	for line := range w.orders {
 		var o order
 		if err := json.Unmarshal(line, &o); err != nil || o.Layer < 0 || o.Layer >= len(w.plan.layers) {
@@ -87,9 +87,13 @@ func (w *worker) find(ctx context.Context) error {
 		return err
 	}
 	if ref.folder == "" {
-		src, err := c.pull(ref)
+		src, err := c.pull(ref, w.job.Cached)
 		if err == nil {
-			if w.plan, err = c.plan(ctx, src); err != nil && src.outage.seen.Load() {
+			w.plan, err = c.plan(ctx, src)
+			switch {
+			case src.revalidator.unchanged.Load(): // whatever the Opener made of the error
+				err = errUnchanged
+			case err != nil && src.outage.seen.Load():
 				err = unavailableError{err}
 			}
 		}

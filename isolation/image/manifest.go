@@ -17,6 +17,8 @@ const maxDocument = 4 << 20
 // maxSettings bounds what a configuration says about what is run, in bytes.
 const maxSettings = 256 << 10
 
+const sizeAdvice = "; see the slave's --image-disk and --image-max-size"
+
 // A source is where an image comes from.
 type source interface {
 	// top is the manifest or index that was asked for.
@@ -35,6 +37,7 @@ type layer struct {
 
 // A plan is an image before its layers are unpacked.
 type plan struct {
+	top    string // the digest of what the reference names, which may be an index
 	digest string
 	config Settings
 	layers []layer
@@ -74,6 +77,7 @@ func (c StoreConfig) plan(ctx context.Context, src source) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	top := d.Digest
 	for range 4 { // an index may hold an index
 		if d.MediaType != indexType && d.MediaType != dockerList {
 			break
@@ -99,7 +103,7 @@ func (c StoreConfig) plan(ctx context.Context, src source) (*plan, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
-	p := &plan{digest: d.Digest}
+	p := &plan{top: top, digest: d.Digest}
 	total := int64(0)
 	for _, l := range m.Layers {
 		if _, err := hexOf(l.Digest); err != nil {
@@ -109,7 +113,7 @@ func (c StoreConfig) plan(ctx context.Context, src source) (*plan, error) {
 		case strings.Contains(l.MediaType, "foreign") || strings.Contains(l.MediaType, "nondistributable"):
 			return nil, errors.New("it has foreign layers, which are not supported")
 		case l.Size < 0 || l.Size > c.MaxImage-total:
-			return nil, fmt.Errorf("its layers have more than %d bytes, the most that is allowed", c.MaxImage)
+			return nil, fmt.Errorf("its layers have more than %d bytes, the most that is allowed"+sizeAdvice, c.MaxImage)
 		}
 		total += l.Size
 		p.layers = append(p.layers, layer{packed: l.Digest, size: l.Size, open: func(ctx context.Context) (io.ReadCloser, error) { return src.open(ctx, l) }})

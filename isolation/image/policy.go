@@ -21,10 +21,31 @@ type resolution struct {
 	Reference string
 	Digest    string
 	Source    string // the fingerprint of a local layout or archive; empty if there is none
+	// Top is the digest that the registry gave for the reference, which may be that of an index.
+	Top string `json:",omitempty"`
 }
 
 // An unavailableError says that a registry gave no answer about an image, as opposed to a refusal.
 type unavailableError struct{ error }
+
+// mirrorTimeouts is how many LookupTimeouts a mirror has for an image that is not cached. It may
+// have to ask the registry first.
+const mirrorTimeouts = 3
+
+// A request is a container's need for an image.
+type request struct {
+	container string
+	text      string // the reference as the task has it
+	ref       *reference
+	policy    offer.PullPolicy
+
+	name   resolution // without digests
+	last   resolution
+	cached *Unpacked // the image of last, held for the container; nil if it is gone
+}
+
+// toleratesOutage reports whether the cached image will do while no registry answers.
+func (r *request) toleratesOutage() bool { return r.cached != nil && r.policy != offer.PullAlways }
 
 // get applies the pull policy.
 func (s *Store) get(ctx context.Context, container string, image offer.Image) (*Unpacked, error) {
@@ -32,42 +53,108 @@ func (s *Store) get(ctx context.Context, container string, image offer.Image) (*
 	if err != nil {
 		return nil, err
 	}
-	policy := cmp.Or(image.Pull, s.cfg.Pull)
-	name := resolution{Reference: ref.canonical() + " " + s.cfg.platform(), Source: ref.fingerprint()}
-	var last resolution
-	if s.read(s.resolutionPath(name.Reference), &last) != nil && ref.pinned() {
-		last.Digest = ref.tag
+	r := &request{container: container, text: image.Reference, ref: ref, policy: cmp.Or(image.Pull, s.cfg.Pull)}
+	if s.consultCache(r) {
+		return r.cached, nil
 	}
-	var cached *Unpacked
-	if last.Digest != "" && policy != offer.PullAlways {
-		cached, _ = s.known(container, last.Digest) // an image that is gone is pulled again
-	}
-	switch {
-	case cached == nil && policy == offer.PullNever:
+	if r.policy == offer.PullNever {
 		return nil, offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("image %.200s: is not on this slave, and the pull policy is never", image.Reference))
-	case cached == nil:
-	case policy != offer.PullDefault, ref.pinned(), name.Source != "" && name.Source == last.Source, s.isDown(ref.registry.Host):
-		return cached, nil
 	}
-
-	began := time.Now()
-	u, err := s.pull(ctx, container, image.Reference, ref, cached != nil && ref.folder == "")
-	if err == nil {
-		if name.Digest = u.Digest; name != last {
-			err = s.write(s.resolutionPath(name.Reference), name)
+	var u *Unpacked
+	for u == nil {
+		digest, err := s.lookups.do(ctx, lookupKey{ref.canonical(), r.policy}, func() (_ string, err error) {
+			if u, err = s.lookUp(ctx, r); err != nil {
+				return "", err
+			}
+			return u.Digest, nil
+		})
+		if err != nil {
+			_ = s.Release(container)
+			_ = s.Collect() // the failed pull may have filled the store
+			return nil, err
+		}
+		if u == nil { // another launch looked it up, and it may have been evicted since
+			u, _ = s.known(container, digest)
 		}
 	}
-	switch {
-	case err == nil:
-		return u, nil
-	case cached != nil && ctx.Err() == nil && errors.As(err, new(unavailableError)):
-		s.markDown(ref.registry.Host, time.Since(began))
-		s.log.Warn("the registry is unavailable; using the cached image", "image", image.Reference, "digest", cached.Digest, "err", err)
-		return cached, nil
+	return u, nil
+}
+
+// consultCache fills in what the store has for a request, and reports whether that needs no lookup.
+func (s *Store) consultCache(r *request) bool {
+	r.name = resolution{Reference: r.ref.canonical() + " " + s.cfg.platform(), Source: r.ref.fingerprint()}
+	r.last = resolution{}
+	if s.read(s.resolutionPath(r.name.Reference), &r.last) != nil && r.ref.pinned() {
+		r.last.Digest = r.ref.tag
 	}
-	_ = s.Release(container)
-	_ = s.Collect() // the failed pull may have filled the store
-	return nil, err
+	r.cached, _ = s.known(r.container, r.last.Digest) // an image that is gone is pulled again
+	if !r.toleratesOutage() {
+		return false
+	}
+	sameFile := r.name.Source != "" && r.name.Source == r.last.Source
+	return r.policy != offer.PullDefault || r.ref.pinned() || sameFile
+}
+
+// lookUp asks an image's mirrors and its registry in turn. Only the registry's refusal is final.
+func (s *Store) lookUp(ctx context.Context, r *request) (*Unpacked, error) {
+	if s.consultCache(r) { // the previous lookup has pulled it
+		return r.cached, nil
+	}
+	var mirrorErrors strings.Builder
+	for _, source := range s.cfg.sources(r.ref) {
+		host := source.registry.Host
+		if r.toleratesOutage() && s.isDown(host) {
+			continue
+		}
+		began := time.Now()
+		u, err := s.pullFrom(ctx, r, source)
+		if err == nil || ctx.Err() != nil {
+			return u, err
+		}
+		tolerated := r.toleratesOutage() && errors.As(err, new(unavailableError))
+		if tolerated {
+			s.markDown(host, time.Since(began))
+		}
+		switch {
+		case source != r.ref:
+			s.log.Warn("failed to pull from a mirror; trying the next source", "image", r.text, "mirror", host, "err", err)
+			fmt.Fprintf(&mirrorErrors, "; mirror %s: %v", host, err)
+		case tolerated:
+			s.log.Warn("the registry is unavailable; using the cached image", "image", r.text, "digest", r.cached.Digest, "err", err)
+		default:
+			return nil, fmt.Errorf("%w%s", err, &mirrorErrors)
+		}
+	}
+	return s.known(r.container, r.cached.Digest)
+}
+
+// pullFrom gets the image from one source, and records what its reference stands for.
+func (s *Store) pullFrom(ctx context.Context, r *request, source *reference) (*Unpacked, error) {
+	j := job{Reference: r.text}
+	var lookupTimeout time.Duration
+	if source != r.ref {
+		j.Reference = source.name
+		lookupTimeout = mirrorTimeouts * s.cfg.LookupTimeout
+	}
+	if r.toleratesOutage() && source.folder == "" {
+		lookupTimeout = s.cfg.LookupTimeout
+	}
+	if r.cached != nil {
+		j.Cached = cmp.Or(r.last.Top, r.last.Digest)
+	}
+	u, top, err := s.pull(ctx, r.container, source, j, lookupTimeout)
+	if errors.Is(err, errUnchanged) && r.cached != nil {
+		return s.known(r.container, r.cached.Digest)
+	}
+	if err != nil {
+		return nil, err
+	}
+	name := r.name
+	name.Digest, name.Top = u.Digest, top
+	if name != r.last {
+		err = s.write(s.resolutionPath(name.Reference), name)
+	}
+	return u, err
 }
 
 // markDown makes cached images skip a registry for three times as long as the failed lookup took, so

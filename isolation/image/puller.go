@@ -39,8 +39,8 @@ func (c StoreConfig) forPuller(ctx context.Context, ref *reference) (StoreConfig
 }
 
 // start starts a puller, which ends with ctx. The caller closes it.
-func (c StoreConfig) start(ctx context.Context, dir, reference string) (*puller, error) {
-	hold, err := fetch.NewHold(ctx, c.Holder, "puller", fmt.Sprint("pull.", pullers.Add(1)), c.Memory)
+func (j job) start(ctx context.Context) (*puller, error) {
+	hold, err := fetch.NewHold(ctx, j.Config.Holder, "puller", fmt.Sprint("pull.", pullers.Add(1)), j.Config.Memory)
 	if err != nil {
 		return nil, err
 	}
@@ -49,12 +49,12 @@ func (c StoreConfig) start(ctx context.Context, dir, reference string) (*puller,
 		hold.Release()
 		return nil, err
 	}
-	p := &puller{Child: child, ctx: ctx, dir: dir, hold: hold}
+	p := &puller{Child: child, ctx: ctx, dir: j.Dir, hold: hold}
 	if err := hold.Attach(ctx, child); err != nil {
 		p.close()
 		return nil, err
 	}
-	child.Tell(job{Config: c, Reference: reference, Dir: dir})
+	child.Tell(j)
 	return p, nil
 }
 
@@ -73,6 +73,8 @@ func (p *puller) hear() (answer, error) {
 		return a, fmt.Errorf("the puller exited without a report: %s", ended)
 	case err != nil:
 		return a, errNonsense
+	case a.Unchanged:
+		return a, errUnchanged
 	case a.Unavailable:
 		return a, unavailableError{errors.New(fetch.Tame(a.Error))}
 	case a.Error != "":
@@ -84,20 +86,20 @@ func (p *puller) hear() (answer, error) {
 var errNonsense = fmt.Errorf("the puller %w", fetch.ErrNonsense)
 
 // image waits for what the job's image is made of.
-func (p *puller) image() (*stored, error) {
+func (p *puller) image() (_ *stored, top string, err error) {
 	a, err := p.hear()
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if a.Image == nil {
-		return nil, errNonsense
+		return nil, "", errNonsense
 	}
 	for _, digest := range append([]string{a.Image.Digest}, a.Image.Layers...) {
 		if _, err := hexOf(digest); err != nil {
-			return nil, err
+			return nil, "", err
 		}
 	}
-	return a.Image, nil
+	return a.Image, a.Top, nil
 }
 
 // layer has a layer unpacked in the puller's folder.

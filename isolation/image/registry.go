@@ -37,7 +37,8 @@ type pull struct {
 	topOf func(ctx context.Context) (mediaType, digest string, document []byte, err error)
 	blob  func(ctx context.Context, mediaType, digest string, size int64) (io.ReadCloser, error)
 
-	outage outageDetector
+	outage      outageDetector
+	revalidator revalidator
 }
 
 // An outageDetector remembers whether the last request found its server unavailable.
@@ -56,7 +57,7 @@ const (
 	registryStall = time.Minute // without an answer
 )
 
-func (c StoreConfig) pull(r *reference) (*pull, error) {
+func (c StoreConfig) pull(r *reference, cached string) (*pull, error) {
 	open := opener.Load()
 	if open == nil {
 		return nil, errNoRegistry
@@ -67,6 +68,10 @@ func (c StoreConfig) pull(r *reference) (*pull, error) {
 	}
 	p := &pull{}
 	p.outage.next, client.Transport = client.Transport, &p.outage
+	if cached != "" {
+		p.revalidator = revalidator{next: client.Transport, tag: r.tag, digest: cached}
+		client.Transport = &p.revalidator
+	}
 	p.topOf, p.blob, err = (*open)(client, loopback(r.registry.Host), r.name, r.registry.User, r.registry.Password, maxDocument)
 	return p, err
 }

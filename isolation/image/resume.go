@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A download that breaks is resumed maxResumes times, after a pause that doubles from resumePause.
+// A download that breaks or stalls is resumed maxResumes times, after a pause that doubles from resumePause.
 const (
 	maxResumes  = 3
 	resumePause = 100 * time.Millisecond
@@ -35,7 +35,12 @@ func openResuming(ctx context.Context, l *layer) (io.ReadCloser, error) {
 }
 
 func (r *resumingReader) Read(b []byte) (int, error) {
-	n, err := r.body.Read(b)
+	body := r.body
+	stalled := time.AfterFunc(registryStall, func() { _ = body.Close() })
+	n, err := body.Read(b)
+	if !stalled.Stop() {
+		err = fmt.Errorf("no data for %v", registryStall)
+	}
 	r.offset += int64(n)
 	if err == nil || err == io.EOF || r.offset >= r.size {
 		return n, err

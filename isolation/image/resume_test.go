@@ -2,10 +2,13 @@ package image
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -45,4 +48,15 @@ func TestStore_ResumesACutOffLayer(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, []string{"a b"}, flat(t, u))
 	}
+}
+
+func TestResumingReader_ResumesAStalledDownload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		silent, _ := io.Pipe()
+		r := &resumingReader{ctx: t.Context(), size: 2, body: silent,
+			open: func(context.Context) (io.ReadCloser, error) { return io.NopCloser(bytes.NewBufferString("ab")), nil }}
+		got, err := io.ReadAll(r)
+		require.NoError(t, err)
+		require.Equal(t, "ab", string(got))
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -22,6 +23,11 @@ import (
 type Store struct {
 	cfg StoreConfig
 	log *slog.Logger
+
+	lookups sharedLookups
+	// These bound the pullers of new and of cached images; nil means no bound. They are separate so
+	// that large downloads do not delay the launches of cached images.
+	pullSlots, lookupSlots chan struct{}
 
 	mu     sync.Mutex
 	layers map[string]*work     // that are being unpacked, by hex
@@ -40,7 +46,7 @@ func NewStore(cfg StoreConfig) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Store{cfg: cfg.withDefaults(), layers: map[string]*work{}, busy: map[string]int{},
+	s := &Store{cfg: cfg, layers: map[string]*work{}, busy: map[string]int{},
 		down: map[string]time.Time{}, log: slog.New(slog.DiscardHandler)}
 	if err := removeTree(s.path("tmp")); err != nil {
 		return nil, fmt.Errorf("image: %w", err)
@@ -50,6 +56,8 @@ func NewStore(cfg StoreConfig) (*Store, error) {
 			return nil, fmt.Errorf("image: %w", err)
 		}
 	}
+	_, disk := process.Machine(cfg.Dir)
+	s.cfg = cfg.withDefaults(int64(disk))
 	return s, nil
 }
 
@@ -100,10 +108,22 @@ func (s *Store) GetImage(ctx context.Context, container string, image offer.Imag
 	return u, nil
 }
 
-// pull has a puller resolve a reference and unpack the missing layers. quick bounds the first step
-// by LookupTimeout.
-func (s *Store) pull(ctx context.Context, container, text string, ref *reference, quick bool) (_ *Unpacked, err error) {
-	limit := fmt.Errorf("the pull timed out after %v", s.cfg.Timeout)
+// pull has a puller resolve a reference and unpack the missing layers. lookupTimeout bounds the first
+// step, unless it is zero. top is as in resolution.
+func (s *Store) pull(ctx context.Context, container string, ref *reference, j job, lookupTimeout time.Duration) (_ *Unpacked, top string, err error) {
+	slots := s.pullSlots
+	if j.Cached != "" {
+		slots = s.lookupSlots
+	}
+	if slots != nil {
+		select {
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+		case <-ctx.Done():
+			return nil, "", ctx.Err()
+		}
+	}
+	limit := fmt.Errorf("the pull timed out after %v (see the slave's --image-pull-timeout)", s.cfg.Timeout)
 	ctx, stop := context.WithTimeoutCause(ctx, s.cfg.Timeout, limit)
 	defer stop()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -113,43 +133,45 @@ func (s *Store) pull(ctx context.Context, container, text string, ref *reference
 			err = context.Cause(ctx)
 		}
 	}()
-	lookup := time.AfterFunc(s.cfg.LookupTimeout, func() {
-		if quick {
-			cancel(unavailableError{fmt.Errorf("the registry did not answer in %v", s.cfg.LookupTimeout)})
+	lookup := time.AfterFunc(lookupTimeout, func() {
+		if lookupTimeout > 0 {
+			cancel(unavailableError{fmt.Errorf("the registry did not answer in %v", lookupTimeout)})
 		}
 	})
 	defer lookup.Stop()
-	cfg, err := s.cfg.forPuller(ctx, ref)
+	j.Config, err = s.cfg.forPuller(ctx, ref)
 	if err != nil {
-		return nil, unavailableError{err}
+		return nil, "", unavailableError{err}
 	}
-	dir, err := os.MkdirTemp(s.path("tmp"), "pull")
+	j.Dir, err = os.MkdirTemp(s.path("tmp"), "pull")
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	defer func() { _ = removeTree(dir) }()
-	p, err := cfg.start(ctx, dir, text)
+	defer func() { _ = removeTree(j.Dir) }()
+	p, err := j.start(ctx)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	defer p.close()
-	img, err := p.image()
+	img, top, err := p.image()
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	lookup.Stop()
 	defer s.keep(img)()
+	_ = s.Release(container) // the tag's previous image may have to make room
 	if err := s.bring(ctx, p, img); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	hex, err := hexOf(img.Digest)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if err := s.write(s.path("images", hex+".json"), img); err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	return s.known(container, img.Digest)
+	u, err := s.known(container, img.Digest)
+	return u, top, err
 }
 
 // keep makes Collect spare an image and its layers until the func that it returns is called.
@@ -176,6 +198,9 @@ func (s *Store) bring(ctx context.Context, p *puller, img *stored) error {
 	left, entries := s.cfg.MaxImage, 0
 	for i, id := range img.Layers {
 		if err := s.layer(ctx, p, i, id, left); err != nil {
+			if strings.Contains(err.Error(), "bytes when unpacked") { // only text comes from the puller
+				err = fmt.Errorf("%w"+sizeAdvice, err)
+			}
 			return fmt.Errorf("layer %d of %d: %w", i+1, len(img.Layers), err)
 		}
 		var info layerInfo
@@ -183,7 +208,7 @@ func (s *Store) bring(ctx context.Context, p *puller, img *stored) error {
 			return err
 		}
 		if left -= info.Bytes; left < 0 {
-			return fmt.Errorf("its layers have more than %d bytes when unpacked, the most that is allowed", s.cfg.MaxImage)
+			return fmt.Errorf("its layers have more than %d bytes when unpacked, the most that is allowed"+sizeAdvice, s.cfg.MaxImage)
 		}
 		if entries += info.Entries; entries > s.cfg.MaxEntries {
 			return fmt.Errorf("its layers have more than %d entries, the most that is allowed", s.cfg.MaxEntries)
@@ -262,8 +287,11 @@ func (s *Store) known(container, digest string) (*Unpacked, error) {
 		return nil, err
 	}
 	now := time.Now()
-	_ = os.Chtimes(s.path("images", hex+".json"), now, now)                          // the order in which images are thrown out
-	return u, s.replace(s.ref(container), use{container, digest, img.Layers}, false) // no container outlives a reboot
+	_ = os.Chtimes(s.path("images", hex+".json"), now, now)                                        // the order in which images are thrown out
+	if err := s.replace(s.ref(container), use{container, digest, img.Layers}, false); err != nil { // no container outlives a reboot
+		return nil, err
+	}
+	return u, nil
 }
 
 // nameOf is what files and folders of a container are called.
