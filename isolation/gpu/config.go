@@ -22,6 +22,11 @@ type Config struct {
 	// Confined reports whether a cgroup keeps containers from the GPUs of others, which changes how
 	// CUDA numbers them. Defaults to false; a slave asks its cgroup isolator.
 	Confined func() bool `json:"-"`
+	// Discover is for devices that may be described only after the start. Without Devices, it is called
+	// repeatedly, one call at a time, until its result has Devices and Resolve. Meanwhile GPUs are only
+	// counted. An error says that devices are expected: tasks with GPUs then wait for them during the
+	// first 2 minutes. Defaults to none.
+	Discover func() (Config, error) `json:"-"`
 }
 
 // Edits are what is added to a container that has GPUs.
@@ -29,6 +34,8 @@ type Edits struct {
 	Nodes       []isolation.Device
 	Mounts      []isolation.Mount // with Source, Target and ReadOnly
 	Environment []string          // NAME=value
+	// ImageMounts are only for containers with an image, since the host may lack their targets.
+	ImageMounts []isolation.Mount
 }
 
 // Validate reports the first field that cannot be used. The zero Config is valid.

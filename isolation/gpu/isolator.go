@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meros-project/meros/isolation"
@@ -26,7 +27,11 @@ const releaseTimeout = 30 * time.Second
 
 // An Isolator assigns GPUs to containers.
 type Isolator struct {
-	cfg Config
+	cfg     Config
+	created time.Time
+
+	discovering sync.Mutex
+	discovered  atomic.Bool // Config.Discover has supplied the devices
 
 	mu       sync.Mutex
 	assigned map[string][]string // device names by container; the content of the file
@@ -50,7 +55,10 @@ func New(cfg Config) (*Isolator, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("gpu: %w", err)
 	}
-	return &Isolator{cfg: cfg, assigned: map[string][]string{}, released: make(chan struct{})}, nil
+	if len(cfg.Devices) > 0 {
+		cfg.Discover = nil
+	}
+	return &Isolator{cfg: cfg, created: time.Now(), assigned: map[string][]string{}, released: make(chan struct{})}, nil
 }
 
 // Name implements isolation.Isolator.
@@ -85,10 +93,14 @@ func (i *Isolator) Recover(_ context.Context, running []isolation.Recovered) err
 func (i *Isolator) Prepare(ctx context.Context, spec *isolation.Spec, plan *isolation.Plan) error {
 	want := count(spec.Resources)
 	if want == 0 {
-		if spec.Image == nil && i.cfg.Confined != nil && !i.cfg.Confined() {
+		exposed := spec.Image == nil && i.cfg.Confined != nil && !i.cfg.Confined()
+		if exposed && !i.onlyCounts() {
 			plan.Setenv("CUDA_VISIBLE_DEVICES", "") // or CUDA would use another task's device
 		}
 		return nil
+	}
+	if !i.awaitDiscovery(ctx) {
+		return ctx.Err()
 	}
 	devices, err := i.await(ctx, spec.Container, want)
 	if err != nil {
@@ -99,6 +111,10 @@ func (i *Isolator) Prepare(ctx context.Context, spec *isolation.Spec, plan *isol
 		return err
 	}
 	plan.Devices = append(plan.Devices, edits.Nodes...)
+	if spec.Image != nil {
+		edits.Mounts = slices.Concat(edits.Mounts, edits.ImageMounts)
+		setTritonPath(plan, edits.Mounts)
+	}
 	for _, m := range edits.Mounts {
 		if spec.Image != nil || m.Source != m.Target { // without an image, the host's files are in place
 			m.Field = "the GPU driver's " + m.Target
@@ -110,10 +126,36 @@ func (i *Isolator) Prepare(ctx context.Context, spec *isolation.Spec, plan *isol
 		plan.Setenv(name, value)
 	}
 	if !slices.ContainsFunc(edits.Environment, func(e string) bool { return strings.HasPrefix(e, "CUDA_VISIBLE_DEVICES=") }) {
-		setCUDAIndexes(plan, devices, spec.Image != nil || i.cfg.Confined != nil && i.cfg.Confined())
+		setCUDAIndexes(plan, devices, spec.Image != nil || i.confined())
 	}
 	plan.Setenv("MEROS_GPUS", strings.Join(devices, ","))
 	return nil
+}
+
+func (i *Isolator) confined() bool { return i.cfg.Confined != nil && i.cfg.Confined() }
+
+// setTritonPath says where libcuda is, unless the task does. Triton would otherwise ask the image's
+// linker cache, which does not list mounted libraries.
+func setTritonPath(plan *isolation.Plan, mounts []isolation.Mount) {
+	const variable = "TRITON_LIBCUDA_PATH"
+	for _, m := range mounts {
+		dir, isCUDA := strings.CutSuffix(m.Target, "/libcuda.so.1")
+		if isCUDA && plan.Getenv(variable) == "" && !isELF32(m.Source) {
+			plan.Setenv(variable, dir)
+		}
+	}
+}
+
+// isELF32 recognizes the 32-bit libraries that a driver may install beside the others.
+func isELF32(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	var magic [5]byte
+	_, err = f.ReadAt(magic[:], 0)
+	return err == nil && string(magic[:]) == "\x7fELF\x01"
 }
 
 // setCUDAIndexes selects devices whose UUIDs are unknown. CUDA counts only the GPUs that it can
@@ -194,7 +236,7 @@ func (*Isolator) Attach(context.Context, string, int) error { return nil }
 func (i *Isolator) Update(_ context.Context, container string, rs resource.Resources, _ []offer.Limit) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if has := len(i.assigned[container]); count(rs) > has {
+	if has := len(i.assigned[container]); count(rs) > has && !i.onlyCounts() {
 		return offer.Refuse(offer.ReasonUnsupported, fmt.Sprintf("gpus: is %d, but a running executor keeps the %d that it started with", count(rs), has))
 	}
 	return nil

@@ -2,7 +2,8 @@
 // `nvidia-ctk cdi generate` writes.
 //
 // A spec's device nodes, bind mounts and variables are applied. Its hooks are not run. In their
-// place, the host's symbolic links to a mounted library, such as libcuda.so.1, are mounted too.
+// place, the host's symbolic links to a mounted library, such as libcuda.so.1, are mounted too, and in an
+// image so are the links that NVIDIA's hook create-symlinks would make.
 // Additional groups, network devices and Intel RDT settings are ignored.
 package cdi
 
@@ -136,6 +137,9 @@ func resolve(dirs, devices []string) (gpu.Edits, error) {
 		edits.Mounts = append(edits.Mounts, isolation.Mount{Source: m.Source, Target: m.Destination, ReadOnly: slices.Contains(m.Options, "ro")})
 	}
 	edits.Mounts = withLibraryLinks(edits.Mounts)
+	if spec.Hooks != nil {
+		edits.ImageMounts = linkMounts(hookLinks(spec.Hooks.CreateContainer), edits.Mounts)
+	}
 	return edits, nil
 }
 

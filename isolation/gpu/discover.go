@@ -1,0 +1,65 @@
+package gpu
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+const (
+	// discoveryGrace is how long after New a launch waits for devices that are expected.
+	discoveryGrace = 2 * time.Minute
+	discoveryPoll  = time.Second
+)
+
+// Discover looks for devices, if there are none yet, and reports whether there are some now. The
+// error says why tasks cannot use the GPUs. It is nil if they are only counted, and nothing hides them.
+func (i *Isolator) Discover() (found bool, err error) {
+	found, err = i.discover()
+	if !found && err == nil && i.confined() {
+		err = errors.New("no CDI spec describes them")
+	}
+	return found, err
+}
+
+// discover sets cfg.Devices and cfg.Resolve once. They may be read after it has returned true.
+func (i *Isolator) discover() (found bool, err error) {
+	if i.cfg.Discover == nil || i.discovered.Load() {
+		return true, nil
+	}
+	i.discovering.Lock()
+	defer i.discovering.Unlock()
+	if i.discovered.Load() {
+		return true, nil
+	}
+	late, err := i.cfg.Discover()
+	if err != nil || len(late.Devices) == 0 {
+		return false, err
+	}
+	if err := late.Validate(); err != nil {
+		return false, err
+	}
+	i.cfg.Devices = late.Devices
+	i.cfg.Resolve = late.Resolve
+	i.discovered.Store(true)
+	return true, nil
+}
+
+// onlyCounts reports whether the devices are still unknown.
+func (i *Isolator) onlyCounts() bool { return i.cfg.Discover != nil && !i.discovered.Load() }
+
+// awaitDiscovery reports whether there are devices. A host that has just booted gets its first tasks
+// before the vendor's service has described them.
+func (i *Isolator) awaitDiscovery(ctx context.Context) bool {
+	for {
+		found, err := i.discover()
+		if err == nil || time.Since(i.created) >= discoveryGrace {
+			return found
+		}
+		select {
+		case <-time.After(discoveryPoll):
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
