@@ -31,7 +31,7 @@ func (b Binary) Validate() error {
 }
 
 // UserData returns the cloud-config of the requested machine. Equal arguments give equal text. Flags
-// are further ones of meros slave, each as --name=value.
+// are further ones of meros slave, each as --name=value. Only those that take a list may be repeated.
 func UserData(r pool.Request, meros Binary, flags ...string) (string, error) {
 	if err := meros.Validate(); err != nil {
 		return "", err
@@ -39,11 +39,7 @@ func UserData(r pool.Request, meros Binary, flags ...string) (string, error) {
 	if r.JoinToken == "" {
 		return "", errors.New("the request has no join token (allowed: a cluster with the built-in certificate authority, from meros init)")
 	}
-	config := map[string]string{}
-	for _, flag := range append(r.SlaveFlags(true), flags...) {
-		name, value, _ := strings.Cut(strings.TrimPrefix(flag, "--"), "=")
-		config[name] = value
-	}
+	config := slaveConfig(r, flags)
 	encode := func(v any) string { text, _ := json.Marshal(v); return string(text) } // JSON is YAML
 	return strings.NewReplacer(
 		`    content: ""`, "    content: "+encode(r.JoinToken)+"\n  - path: /etc/meros/pool.yaml\n    content: "+encode(encode(config)),

@@ -235,7 +235,7 @@ func TestCreate_TellsErrorsApartAndDoesNotRetry(t *testing.T) {
 
 func TestCheck_NamesTheSetting(t *testing.T) {
 	for setting, want := range map[string]string{"subnet=s": "", "imag=x": `"imag" is unknown`, "region=x": `"region" is unknown`, "image=": "image is missing",
-		"disk_gib=100": "root_device", "meros_url=ftp://x": "the URL of meros"} {
+		"disk_gib=100": "root_device", "meros_url=ftp://x": "the URL of meros", "slave_flags=--master=x": "slave_flags: --master is set by the pool"} {
 		r := request("a")
 		key, value, _ := strings.Cut(setting, "=")
 		r.Type.Settings[key] = value
@@ -246,6 +246,16 @@ func TestCheck_NamesTheSetting(t *testing.T) {
 		}
 	}
 	require.ErrorContains(t, new(Provider).Check(t.Context(), pool.Pool{Types: []pool.Type{{}}}), "region is missing")
+}
+
+func TestLaunch_PassesSlaveFlags(t *testing.T) {
+	r := request("a")
+	r.Settings["slave_flags"] = "--image-registry docker.io"
+	launch, err := launchOf(r)
+	require.NoError(t, err)
+	data, err := base64.StdEncoding.DecodeString(*launch.UserData)
+	require.NoError(t, err)
+	require.Contains(t, string(data), `\"image-registry\":\"docker.io\"`)
 }
 
 func TestMoto_UnderstandsTheRequests(t *testing.T) {

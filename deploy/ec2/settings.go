@@ -24,7 +24,7 @@ const (
 	// spotNotice is only written into user data. The slave on the instance reads it.
 	spotNotice = "http://169.254.169.254/latest/meta-data/spot/instance-action"
 	// typeSettings may also be given for the whole pool.
-	typeSettings = "disk_gib image instance_profile instance_type key_name meros_sha256 meros_url reclaim_notice root_device security_groups subnet"
+	typeSettings = "disk_gib image instance_profile instance_type key_name meros_sha256 meros_url reclaim_notice root_device security_groups slave_flags subnet"
 )
 
 // Check implements pool.Checker. It does not call EC2.
@@ -79,7 +79,10 @@ func launchOf(r pool.Request) (*sdk.RunInstancesInput, error) {
 		launch.BlockDeviceMappings = []types.BlockDeviceMapping{{DeviceName: optional("root_device"),
 			Ebs: &types.EbsBlockDevice{VolumeSize: aws.Int32(int32(size)), DeleteOnTermination: aws.Bool(true)}}}
 	}
-	var flags []string
+	flags, err := cloudinit.ParseFlags(s["slave_flags"])
+	if err != nil {
+		return nil, fmt.Errorf("the setting slave_flags: %w", err)
+	}
 	if r.Type.Reclaimable {
 		launch.InstanceMarketOptions = &types.InstanceMarketOptionsRequest{MarketType: types.MarketTypeSpot, SpotOptions: &types.SpotMarketOptions{
 			SpotInstanceType: types.SpotInstanceTypeOneTime, InstanceInterruptionBehavior: types.InstanceInterruptionBehaviorTerminate}}
@@ -90,7 +93,7 @@ func launchOf(r pool.Request) (*sdk.RunInstancesInput, error) {
 		return nil, err
 	}
 	if len(data) > maxUserData {
-		return nil, fmt.Errorf("the user data has %d bytes (allowed: %d); shorten the attributes", len(data), maxUserData)
+		return nil, fmt.Errorf("the user data has %d bytes (allowed: %d); shorten the attributes or slave_flags", len(data), maxUserData)
 	}
 	launch.UserData = aws.String(base64.StdEncoding.EncodeToString([]byte(data)))
 	var tags []types.Tag
