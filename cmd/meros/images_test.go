@@ -27,7 +27,7 @@ func TestWhichImagesTasksMayHaveIsChosenByFlags(t *testing.T) {
 		`--image-folder "` + dir + `/none": must be a directory that exists`:                       {"--image-folder", dir + "/none"},
 		`--image-pull "often": must be default,`:                                                   {"--image-pull", "often"},
 		`--image-platform "arm/new": must be ARCH`:                                                 {"--image-platform", "arm/new"},
-		`--image-disk "0": must be above zero`:                                                     {"--image-disk", "0"},
+		`--image-disk "2000000000": must be above zero`:                                            {"--image-disk", "2000000000"},
 		`--image-ca "` + dir + `": must be a file that exists`:                                     {"--image-ca", dir},
 		`none.json": must be a config.json as docker login writes it, but the file cannot be read`: {"--image-credentials", dir + "/none.json"},
 		`but the file is not JSON`:                                                                 {"--image-credentials", write("bad.json", "secret")},

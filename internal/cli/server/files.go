@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,28 +20,38 @@ import (
 )
 
 type fileStoreFlags struct {
-	store    string
-	limitMiB int64
+	store       string
+	credentials string
+	limitMiB    int64
 }
 
 func (f *fileStoreFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.store, "files", "", "`STORE` for the files of jobs: a directory that all masters share, or s3://BUCKET[/PREFIX][?endpoint=URL&region=NAME]\n"+
-		"with $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY; by default a directory of this master, while it is the only one")
+	cmd.Flags().StringVar(&f.store, "files", "", "`STORE` for the files of jobs: a directory that all masters share, or s3://BUCKET[/PREFIX][?endpoint=URL&region=NAME&proxy=URL]\n"+
+		"with the keys of --files-credentials; by default a directory of this master, while it is the only one")
 	cmd.Flags().Int64Var(&f.limitMiB, "files-limit", 0, "`MiB` that the file store may hold; by default 100 GiB, and 1 TiB with --files")
+	f.addCredentials(cmd)
+}
+
+func (f *fileStoreFlags) addCredentials(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.credentials, "files-credentials", "", "`COMMAND`, split at spaces, that prints a bucket's keys in the JSON of AWS's credential_process, and is run again before they expire;\n"+
+		"by default the keys are $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY and $AWS_SESSION_TOKEN")
 }
 
 func (f *fileStoreFlags) configure(cfg *master.Config) (err error) {
 	if f.limitMiB < 0 || f.limitMiB > 1<<40 {
 		return cmdutil.Usagef("--files-limit %d: must be from 1 to %d, or 0 for the default", f.limitMiB, int64(1<<40))
 	}
+	if f.credentials != "" && !strings.Contains(f.store, "://") {
+		return cmdutil.Usagef("--files-credentials needs a bucket in --files")
+	}
 	if cfg.MaxFiles = f.limitMiB << 20; f.store != "" {
-		cfg.Files, err = openFileStore(f.store)
+		cfg.Files, err = f.open(f.store)
 	}
 	return err
 }
 
-func openFileStore(text string) (filestore.Store, error) {
-	const allowed = "must be a directory, or s3://BUCKET[/PREFIX][?endpoint=URL&region=NAME] without credentials"
+func (f *fileStoreFlags) open(text string) (filestore.Store, error) {
+	const allowed = "must be a directory, or s3://BUCKET[/PREFIX][?endpoint=URL&region=NAME&proxy=URL] without credentials"
 	if !strings.Contains(text, "://") {
 		dir, err := filepath.Abs(text)
 		if info, missing := os.Stat(dir); err != nil || missing == nil && !info.IsDir() {
@@ -52,15 +64,16 @@ func openFileStore(text string) (filestore.Store, error) {
 		return nil, cmdutil.Usagef("the file store %s", allowed)
 	}
 	query := u.Query()
-	cfg := s3.Config{Bucket: u.Host, Prefix: u.Path, Endpoint: query.Get("endpoint"), Region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION")),
-		AccessKey: os.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: offer.Secret(os.Getenv("AWS_SECRET_ACCESS_KEY"))}
+	cfg := s3.Config{Bucket: u.Host, Prefix: u.Path, Endpoint: query.Get("endpoint"), Proxy: query.Get("proxy")}
+	cfg.Region = cmp.Or(query.Get("region"), defaultRegion(cfg.Endpoint))
 	query.Del("endpoint")
 	query.Del("region")
-	switch {
-	case len(query) > 0:
+	query.Del("proxy")
+	if len(query) > 0 {
 		return nil, cmdutil.Usagef("the file store %s", allowed)
-	case cfg.AccessKey == "" || len(cfg.SecretKey) == 0:
-		return nil, cmdutil.Usagef("the file store s3://%s needs $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY", u.Host)
+	}
+	if err := f.setKeys(&cfg); err != nil {
+		return nil, err
 	}
 	store, err := s3.New(cfg)
 	if err != nil {
@@ -69,9 +82,35 @@ func openFileStore(text string) (filestore.Store, error) {
 	return store, nil
 }
 
+// defaultRegion returns $AWS_REGION, unless that would redirect one of Amazon's regional endpoints.
+func defaultRegion(endpoint string) string {
+	if regexp.MustCompile(`[a-z]{2}-[a-z]+-\d+\.(vpce\.)?amazonaws\.com`).MatchString(endpoint) {
+		return ""
+	}
+	return os.Getenv("AWS_REGION")
+}
+
+func (f *fileStoreFlags) setKeys(cfg *s3.Config) error {
+	if command := strings.Fields(f.credentials); len(command) > 0 {
+		if _, err := exec.LookPath(command[0]); err != nil {
+			return cmdutil.BadFlag("files-credentials", command[0], "must be a program that this user can run")
+		}
+		cfg.Credentials = s3.CommandCredentials(command[0], command[1:]...)
+		return nil
+	}
+	cfg.AccessKey = os.Getenv("AWS_ACCESS_KEY_ID")
+	cfg.SecretKey = offer.Secret(os.Getenv("AWS_SECRET_ACCESS_KEY"))
+	cfg.SessionToken = offer.Secret(os.Getenv("AWS_SESSION_TOKEN"))
+	if cfg.AccessKey == "" || len(cfg.SecretKey) == 0 {
+		return cmdutil.Usagef("the file store s3://%s needs $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY, or --files-credentials", cfg.Bucket)
+	}
+	return nil
+}
+
 // NewFilesMove returns the subcommand move of meros files.
 func NewFilesMove() *cobra.Command {
-	return &cobra.Command{Use: "move FROM TO", Short: "Move the files of jobs to another store", Args: cmdutil.ArgsOfUse,
+	var f fileStoreFlags
+	cmd := &cobra.Command{Use: "move FROM TO", Short: "Move the files of jobs to another store", Args: cmdutil.ArgsOfUse,
 		Long: `Move the files of jobs to another store. FROM and TO are written as for meros master --files. The
 default store of a master is the directory files in its --work-dir.
 
@@ -79,8 +118,8 @@ Restart the masters with the new --files first. Jobs with files wait until the m
 are deleted after all copies have been read back, and an interrupted move can be repeated.`,
 		Example: "  meros files move /var/lib/meros/master/files s3://meros-files",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			from, err := openFileStore(args[0])
-			to, other := openFileStore(args[1])
+			from, err := f.open(args[0])
+			to, other := f.open(args[1])
 			if err := cmp.Or(err, other); err != nil {
 				return err
 			}
@@ -90,4 +129,6 @@ are deleted after all copies have been read back, and an interrupted move can be
 			}
 			return err
 		}}
+	f.addCredentials(cmd)
+	return cmd
 }

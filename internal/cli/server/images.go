@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -23,7 +24,9 @@ type imageFlags struct {
 	credentials    string
 	folders        []string
 	ca             string
-	disk           int64 // MB
+	mirrors        []string
+	disk, maxSize  int64 // MB
+	timeout        time.Duration
 	pull, platform string
 	proxyResolves  bool
 }
@@ -34,7 +37,10 @@ func (f *imageFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.credentials, "image-credentials", "", "`file` with logins for registries, a config.json as docker login writes it, with credential helpers;\nit is read for every pull; none by default")
 	flags.StringVar(&f.ca, "image-ca", "", "`file` with certificates of registries, in PEM, trusted in addition to the system's; none by default")
 	flags.StringSliceVar(&f.folders, "image-folder", nil, "`directory` that layout:/ and archive:/ images of tasks may be read from; may be repeated; none by default")
-	flags.Int64Var(&f.disk, "image-disk", 20480, "`MB` of disk for images, beyond which unused images are evicted")
+	flags.Int64Var(&f.disk, "image-disk", 0, "`MB` of disk for images, beyond which unused images are evicted; by default a quarter of the disk, and at least 20 GiB")
+	flags.Int64Var(&f.maxSize, "image-max-size", 0, "`MB` that one image may have, unpacked; all of --image-disk by default")
+	flags.DurationVar(&f.timeout, "image-pull-timeout", 0, "how long the pull of an image may take; 1h by default")
+	flags.StringSliceVar(&f.mirrors, "image-mirror", nil, "`REGISTRY=HOST[/PREFIX]` of a mirror to try before one of --image-registry; may be repeated; none by default")
 	flags.StringVar(&f.pull, "image-pull", "default", "pull `POLICY` for tasks that name none: always, if-not-present, never, or default, which looks a tag up\nfor every launch and uses the cached image while the registry is unavailable")
 	flags.StringVar(&f.platform, "image-platform", "", "`ARCH[/VARIANT]` to choose from multi-platform images, as in amd64/v3 or arm/v6; this machine's baseline by default")
 	flags.BoolVar(&f.proxyResolves, "proxy-resolves-names", false, "pass host names that this machine cannot resolve to the proxy of HTTP_PROXY or HTTPS_PROXY, for images and URIs;\ntheir addresses are then not checked")
@@ -52,10 +58,9 @@ func (f *imageFlags) config() (image.Config, error) {
 		}
 		cfg.Store.Folders = append(cfg.Store.Folders, abs)
 	}
-	if f.disk <= 0 || f.disk > 1<<30 {
-		return cfg, cmdutil.BadFlag("image-disk", strconv.FormatInt(f.disk, 10), "must be above zero, and at most 1073741824")
+	if err := f.setLimits(&cfg.Store); err != nil {
+		return cfg, err
 	}
-	cfg.Store.MaxBytes = f.disk << 20
 	if f.ca != "" {
 		abs, err := filepath.Abs(f.ca)
 		if err != nil {
@@ -89,7 +94,32 @@ func (f *imageFlags) config() (image.Config, error) {
 		}
 		cfg.Store.Registries = append(cfg.Store.Registries, image.Registry{Host: host})
 	}
+	for _, text := range f.mirrors {
+		var m image.Mirror
+		m.Registry, m.Location, _ = strings.Cut(text, "=")
+		m.Location = strings.TrimSuffix(strings.TrimPrefix(m.Location, "https://"), "/")
+		if err := m.Validate(cfg.Store.Registries); err != nil {
+			return cfg, cmdutil.BadFlag("image-mirror", text, "must be REGISTRY=HOST[/PREFIX] for one of --image-registry, but "+err.Error())
+		}
+		cfg.Store.Mirrors = append(cfg.Store.Mirrors, m)
+	}
 	return cfg, nil
+}
+
+func (f *imageFlags) setLimits(cfg *image.StoreConfig) error {
+	const sizes = "must be above zero and at most 1073741824, or 0 for the default"
+	switch {
+	case f.disk < 0 || f.disk > 1<<30:
+		return cmdutil.BadFlag("image-disk", strconv.FormatInt(f.disk, 10), sizes)
+	case f.maxSize < 0 || f.maxSize > 1<<30:
+		return cmdutil.BadFlag("image-max-size", strconv.FormatInt(f.maxSize, 10), sizes)
+	case f.timeout < 0:
+		return cmdutil.BadFlag("image-pull-timeout", f.timeout.String(), "must be above zero, or 0 for the default")
+	}
+	cfg.MaxBytes = f.disk << 20
+	cfg.MaxImage = f.maxSize << 20
+	cfg.Timeout = f.timeout
+	return nil
 }
 
 // proxy reads the proxies for images and URIs from the usual variables, in either letter case.

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -37,4 +38,17 @@ func TestImageFlags_Config(t *testing.T) {
 	cfg.Store.Credentials, cfg.Store.Proxy = nil, fetch.Proxy{}
 	require.Equal(t, image.Config{Store: image.StoreConfig{Pull: offer.PullNever, Architecture: "arm", Variant: "v6", MaxBytes: 100 << 20, Folders: []string{dir}, CAFile: good, Registries: []image.Registry{
 		{Host: "registry.example.org"}, {Host: "127.0.0.1:5000"}}}}, cfg)
+}
+
+func TestImageFlags_MirrorsAndLimits(t *testing.T) {
+	f := imageFlags{registries: []string{"docker.io"}, mirrors: []string{"docker.io=https://localhost/hub/"}, maxSize: 50 << 10, timeout: 3 * time.Hour}
+	cfg, err := f.config()
+	require.NoError(t, err)
+	require.Equal(t, []image.Mirror{{Registry: "docker.io", Location: "localhost/hub"}}, cfg.Store.Mirrors)
+	require.Equal(t, int64(50<<30), cfg.Store.MaxImage)
+	require.Equal(t, 3*time.Hour, cfg.Store.Timeout)
+	for flag, bad := range map[string]imageFlags{"--image-mirror": {mirrors: f.mirrors}, "--image-max-size": {maxSize: -1}, "--image-pull-timeout": {timeout: -1}} {
+		_, err := bad.config()
+		require.ErrorContains(t, err, flag)
+	}
 }
