@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
@@ -111,15 +113,20 @@ func (f *eventFeed) recent(ctx context.Context, v *mastercore.View, since time.T
 		sortEvents(events)
 		events = append([]Event{}, events[max(0, len(events)-limit):]...)
 	}
-	for framework := range v.Frameworks() {
-		for t := range v.TasksOf(framework.ID) {
+	add := func(tasks iter.Seq[mastercore.Task]) {
+		for t := range tasks {
 			if t.Status.Time.After(since) {
-				if events = append(events, taskEvent(&t, t.Status.Time)); len(events) > 2*limit+defaultLimit {
-					trim()
-				}
+				events = append(events, taskEvent(&t, t.Status.Time))
+			}
+			if len(events) > 2*limit+defaultLimit {
+				trim()
 			}
 		}
 	}
+	for framework := range v.Frameworks() {
+		add(v.TasksOf(framework.ID))
+	}
+	add(sharedTasks(ctx, v, true))
 	trim()
 	return events
 }
@@ -128,8 +135,9 @@ func (f *eventFeed) recent(ctx context.Context, v *mastercore.View, since time.T
 func (f *eventFeed) next(ctx context.Context, v *mastercore.View) []Event {
 	old := f.view
 	events := f.advance(ctx, v)
+	sees := visibilityIn(ctx, v)
 	for t := range v.TasksSince(old) {
-		if _, visible := v.Framework(t.Framework); !visible {
+		if !sees(t.Framework, t.ID) {
 			continue
 		}
 		if t.Lost {
@@ -153,16 +161,39 @@ func (f *eventFeed) next(ctx context.Context, v *mastercore.View) []Event {
 func (f *eventFeed) advance(ctx context.Context, v *mastercore.View) (events []Event) {
 	f.view, f.at = v, time.Now()
 	seesAll := access.Can(ctx, access.ViewFramework, access.Object{})
+	sees := visibilityIn(ctx, v)
 	for _, e := range f.decisions() {
 		if e.Seq <= f.seq {
 			continue
 		}
 		f.seq = e.Seq
-		if _, visible := v.Framework(e.Framework); visible || seesAll || e.Framework == "" && e.Task == "" {
+		ofCluster := e.Framework == "" && e.Task == ""
+		if seesAll || ofCluster || sees(e.Framework, e.Task) {
 			events = append(events, e)
 		}
 	}
 	return events
+}
+
+// visibilityIn returns a test of whether the caller may see the events of a task or, if the task is
+// empty, of a framework. A tenant sees the tasks of its apps and jobs, but not their framework.
+func visibilityIn(ctx context.Context, v *mastercore.View) func(offer.FrameworkID, offer.TaskID) bool {
+	shared := sync.OnceValue(func() map[offer.FrameworkID]offer.Framework {
+		byID := map[offer.FrameworkID]offer.Framework{}
+		for f := range v.HiddenFrameworks() {
+			if access.RunsForOthers(&f.Framework) {
+				byID[f.ID] = f.Framework
+			}
+		}
+		return byID
+	})
+	return func(framework offer.FrameworkID, task offer.TaskID) bool {
+		if _, visible := v.Framework(framework); visible {
+			return true
+		}
+		f, isShared := shared()[framework]
+		return isShared && task != "" && access.Can(ctx, access.ViewFramework, access.OfTask(f, task))
+	}
 }
 
 func taskEvent(t *mastercore.Task, at time.Time) Event {

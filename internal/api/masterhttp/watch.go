@@ -147,7 +147,8 @@ func eventsSince(old, v *mastercore.View) iter.Seq[*mesosv1.OperatorEvent] {
 				return
 			}
 		}
-		for t := range v.TasksSince(old) {
+		// Clients of Mesos expect no task of a framework that they do not know.
+		for t := range v.Sharing(nil).TasksSince(old.Sharing(nil)) {
 			if t.New && !yield(&mesosv1.OperatorEvent{Type: mesosv1.OperatorEvent_TASK_ADDED.Enum(), TaskAdded: &mesosv1.OperatorEvent_TaskAdded{Task: shownTask(&t.Task)}}) {
 				return
 			}

@@ -1,6 +1,8 @@
 package mastercore
 
-import "iter"
+import (
+	"iter"
+)
 
 // A TaskChange is a task that is not as an older view has it.
 type TaskChange struct {
@@ -10,7 +12,8 @@ type TaskChange struct {
 }
 
 // TasksSince yields the tasks that differ from an older view of the same reign, lost ones first. It
-// skips unchanged pages, and misses tasks that came and went between the views.
+// skips unchanged pages, and misses tasks that came and went between the views. It includes the tasks
+// that Sharing has accepted, whose frameworks are hidden.
 func (v *viewData) TasksSince(earlier *View) iter.Seq[TaskChange] {
 	old := dataOf(earlier)
 	return func(yield func(TaskChange) bool) {
@@ -21,17 +24,25 @@ func (v *viewData) TasksSince(earlier *View) iter.Seq[TaskChange] {
 					(is.latest.Terminal() || !was.latest.Terminal()) // else it was launched again
 				switch {
 				case lost:
-					if was.shown() && !old.hidden[was.framework] && !same && !was.latest.Terminal() && !yield(TaskChange{Task: old.task(was), Lost: true}) {
+					vanished := was.shown() && !same && !was.latest.Terminal()
+					if vanished && old.showsTask(was) && !yield(TaskChange{Task: old.task(was), Lost: true}) {
 						return
 					}
-				case is.shown() && !v.hidden[is.framework] && (!same || is.state != was.state || is.latest != was.latest || is.uuid != was.uuid):
-					if !yield(TaskChange{Task: v.task(is), New: !same}) {
+				case is.shown() && (!same || is.state != was.state || is.latest != was.latest || is.uuid != was.uuid):
+					if v.showsTask(is) && !yield(TaskChange{Task: v.task(is), New: !same}) {
 						return
 					}
 				}
 			}
 		}
 	}
+}
+
+func (v *viewData) showsTask(t *task) bool {
+	if !v.hidden[t.framework] {
+		return true
+	}
+	return v.shared != nil && v.shared(&v.frameworks.get(t.framework).info, t.id())
 }
 
 // shown reports whether views include the record. Free slots and duplicates are left out.
