@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/api/fileserver"
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
@@ -148,6 +149,8 @@ func seesProblem(ctx context.Context, p mastercore.Problem) bool {
 	switch f := p.Framework; {
 	case f == nil && p.Kind == holderKind: // it names the principal of any tenant's framework
 		return access.Can(ctx, access.ViewFramework, access.Object{})
+	case f == nil && p.Kind == fileserver.PrincipalKind:
+		return fileserver.TenantOf(ctx) == p.Subject || access.Can(ctx, access.ViewFramework, access.Object{})
 	case f == nil:
 		return access.Can(ctx, access.ViewCluster, access.Object{})
 	case access.Can(ctx, access.ViewFramework, access.OfFramework(*f)):

@@ -30,6 +30,7 @@ const (
 
 // A caller is who sends a request, and whose files it is about.
 type caller struct {
+	owner    string // as from TenantOf
 	space    string
 	limit    int64
 	operator bool
@@ -89,6 +90,7 @@ func (s *Server) callerOf(r *http.Request) (c caller, err error) {
 			return c, err
 		}
 	}
+	c.owner = tenant
 	c.space, c.limit = files.SpaceOf(tenant), s.cfg.Limit
 	if tenant != "" {
 		c.limit = cmp.Or(int64(terms.Cap().FileMiB)<<20, s.cfg.Limit/4)
@@ -200,23 +202,21 @@ func (s *Server) has(ctx context.Context, ref files.Ref) (bool, error) {
 
 // checkRoom returns why a caller cannot add so many bytes. The caller holds mu.
 func (s *Server) checkRoom(c caller, bytes, free int64) error {
-	var err error
 	const advice = "forget jobs that are no longer needed, and run meros files collect"
 	switch own := s.used[c.space]; {
 	case s.used[""]+bytes > s.cfg.Limit || len(s.index) >= maxFiles:
-		err = files.Errorf(http.StatusInsufficientStorage, "the file store is full: it has %d bytes, and %d more do not fit (allowed: %d MiB and %d files); %s",
+		s.recordRefusal(c, offer.Problem{Code: "files-full", Advice: storeFullAdvice}, "the file store's limit", bytes)
+		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: it has %d bytes, and %d more do not fit (allowed: %d MiB and %d files); %s",
 			s.used[""], bytes, s.cfg.Limit>>20, maxFiles, advice)
 	case own+bytes > c.limit || s.count[c.space] >= maxFiles/4 && c.space != files.SpaceOf(""):
-		err = files.Errorf(http.StatusInsufficientStorage, "the tenant has %d bytes of files, and %d more do not fit (allowed by the policy's caps, file_mib: %d MiB, in %d files); %s",
+		s.recordRefusal(c, offer.Problem{Code: "files-full", Advice: capAdvice}, fmt.Sprintf("its cap of %d MiB", c.limit>>20), bytes)
+		return files.Errorf(http.StatusInsufficientStorage, "the tenant has %d bytes of files, and %d more do not fit (allowed by the policy's caps, file_mib: %d MiB, in %d files); %s",
 			own, bytes, c.limit>>20, maxFiles/4, advice)
 	case bytes+s.inFlight > free:
-		s.diskFullAt = time.Now()
+		s.recordRefusal(c, offer.Problem{Code: "files-disk-full", Advice: diskFullAdvice}, "the free space of the file store's disk", bytes)
 		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: %d more bytes would leave the master's log too little of its disk; %s", bytes, advice)
-	default:
-		return nil
 	}
-	s.refusals[c.space] = time.Now()
-	return err
+	return nil
 }
 
 // find looks only in the caller's own space, so it says nothing about the files of others.

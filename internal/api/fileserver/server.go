@@ -85,8 +85,8 @@ type Server struct {
 	unwritable error // of the last upload, which was at failedAt
 	failedAt   time.Time
 	since      map[string]time.Time // by problem code
-	refusals   map[string]time.Time // the last because of a limit, by space
-	diskFullAt time.Time            // of the last refusal for lack of disk space
+	refusals   []refusal            // the latest last
+	diskFullAt time.Time            // of the last write that failed for lack of disk space
 }
 
 type entry struct {
@@ -99,7 +99,7 @@ type entry struct {
 
 // New returns a server. It does not touch the store until that is used.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, transfers: access.Slots{Requests: true}, since: map[string]time.Time{}, refusals: map[string]time.Time{}}
+	s := &Server{cfg: cfg, transfers: access.Slots{Requests: true}, since: map[string]time.Time{}}
 	s.mux = s.routes()
 	return s
 }
@@ -304,23 +304,14 @@ func (s *Server) Problems() (list []offer.Problem) {
 		add(offer.Problem{Code: "files-unavailable", Severity: offer.SeverityCritical},
 			"cannot use its files: "+down.Error(), "Jobs with files wait until the store is back.")
 	}
-	refused := 0
-	for space, at := range s.refusals {
-		if time.Since(at) > offer.ProblemEventTime {
-			delete(s.refusals, space)
-		} else {
-			refused++
-		}
-	}
 	if time.Since(s.diskFullAt) <= offer.ProblemEventTime {
 		add(offer.Problem{Code: "files-disk-full", Severity: offer.SeverityWarning},
 			fmt.Sprintf("has lately refused uploads because the disk of its file store is full; the files take %d MiB", s.used[""]>>20),
-			"Free or enlarge that disk, or forget jobs and run meros files collect.")
+			diskFullAdvice)
 	}
-	if refused > 0 || s.used[""] > s.cfg.Limit/10*9 {
+	if s.used[""] > s.cfg.Limit/10*9 {
 		add(offer.Problem{Code: "files-full", Severity: offer.SeverityWarning},
-			fmt.Sprintf("uses %d of the %d MiB of its file store, and has lately refused uploads of %d tenants",
-				s.used[""]>>20, s.cfg.Limit>>20, refused), "Forget jobs and run meros files collect, or raise --files-limit or the tenant's file_mib.")
+			fmt.Sprintf("uses %d of the %d MiB of its file store", s.used[""]>>20, s.cfg.Limit>>20), storeFullAdvice)
 	}
 	if s.rec.Paused {
 		add(offer.Problem{Code: "files-collection-paused", Severity: offer.SeverityInfo},
@@ -328,5 +319,5 @@ func (s *Server) Problems() (list []offer.Problem) {
 			"If no other cluster of the same snapshot uses the file store, run meros files resume.")
 	}
 	s.since = since
-	return list
+	return append(list, s.refusalProblems()...)
 }
