@@ -198,13 +198,16 @@ func (a *api) admitRequest(r *http.Request, request *Request, ids []string) erro
 		}
 		if terms, _ := access.TermsOf(r.Context()); terms.Capped() { // admitTask has reported any error
 			caller, _ := access.PrincipalFrom(r.Context())
-			whole := Task{Task: offer.Task{ID: offer.TaskID(g.ID)}, Backoff: g.Backoff}
+			whole := Task{Task: offer.Task{ID: offer.TaskID(g.ID)}, Backoff: g.Backoff, Limit: g.Limit}
 			if err := confine(&whole, caller.Name); err != nil {
 				return err
 			}
 			g.Backoff = whole.Backoff
 		}
 		after, tasks = append(after, queue.Spec{Group: g}.Dependencies()...), tasks+len(g.Tasks)
+		if g.Array != nil {
+			tasks += max(min(g.Array.Len(), core.MaxArray), 0) * len(g.Tasks)
+		}
 	}
 	if can(r, access.ViewJob, "") {
 		after = nil

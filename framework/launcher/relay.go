@@ -34,7 +34,7 @@ const (
 	// peerSweep is the interval at which silent peers are counted. They are dropped after four.
 	peerSweep = 10 * time.Second
 	// relayLevel is what this release's leader understands. See needsLevel.
-	relayLevel = 2
+	relayLevel = 3
 )
 
 // A frame is one message between two instances. Fields may be added, but not changed.
@@ -168,6 +168,22 @@ func needsLevel2(r *queue.Request) bool {
 	})
 }
 
+// needsLevel3 reports whether a leader of level 2 would ignore a part of the specs.
+func needsLevel3(specs []queue.Spec) bool {
+	return slices.ContainsFunc(specs, func(s queue.Spec) bool {
+		return s.Group != nil && (s.Group.Array != nil || s.Group.Limit != nil)
+	})
+}
+
+// exceedsLevel reports whether a leader of that level would ignore a part of the request.
+func exceedsLevel(r *queue.Request, level int) bool {
+	switch {
+	case level < 1 && needsLevel(r), level < 2 && needsLevel2(r):
+		return true
+	}
+	return level < 3 && needsLevel3(r.Specs())
+}
+
 // picksHostPorts reports whether a request has a port mapping without a host port, which release 4
 // takes for invalid.
 func picksHostPorts(action queue.Action, specs []queue.Spec) bool {
@@ -226,7 +242,7 @@ func (u *uplink) send(ping bool) {
 		for bytes := 0; len(u.unsent) > 0 && bytes < frameBytes; u.unsent = u.unsent[1:] {
 			c := u.unsent[0]
 			u.unsent[0] = nil
-			if u.level == 0 && needsLevel(c.request) || u.level < 2 && needsLevel2(c.request) {
+			if exceedsLevel(c.request, u.level) {
 				u.d.answer(c, queue.Answer{}, errOldLeader)
 			}
 			if c.over {

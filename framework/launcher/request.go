@@ -179,6 +179,9 @@ func (l *Launcher) await(ctx context.Context, action queue.Action, specs []queue
 	if err == nil && picksHostPorts(action, specs) {
 		err = batchhost.CheckLevel(ctx, batchhost.MappingLevel)
 	}
+	if err == nil && needsLevel3(specs) {
+		err = batchhost.CheckLevel(ctx, batchhost.GroupLevel)
+	}
 	if err == nil {
 		err = l.durable.add(c)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/offer"
 )
 
 const (
@@ -14,8 +15,10 @@ const (
 	MaxArray = 500_000
 
 	maxIndex = 1<<31 - 1
-	// maxArrayID leaves room for the "_" and the index that the ID of a member adds.
-	maxArrayID = MaxTaskID - 11
+	// maxIndexSuffix is the length of the "_" and the index that the ID of a member adds.
+	maxIndexSuffix = 11
+	maxArrayID     = MaxTaskID - maxIndexSuffix
+	maxArraySet    = offer.MaxID - maxIndexSuffix
 )
 
 // A Limit restricts the tasks that have the same Key. Tasks at their limit wait, and do not hold up
@@ -49,8 +52,32 @@ type Array struct {
 }
 
 // QueueField is as for a Task.
-func (g *Group) QueueField() string {
-	return (&Task{After: g.After, AfterAny: g.AfterAny, AfterFailure: g.AfterFailure, Held: g.Held, Start: g.Start}).QueueField()
+func (g *Group) QueueField() string { return g.queueFields().QueueField() }
+
+func (g *Group) queueFields() *Task {
+	return &Task{After: g.After, AfterAny: g.AfterAny, AfterFailure: g.AfterFailure, Held: g.Held, Start: g.Start,
+		Limit: g.Limit, Array: g.Array}
+}
+
+func (g *Group) validateQueueFields() error {
+	if err := g.queueFields().validateQueueFields("Group"); err != nil || g.Array == nil {
+		return err
+	}
+	tooLong := func(field, value string, most int) error {
+		return invalidField(field, quoteShort(value), fmt.Sprintf("must have at most %d bytes for an array", most))
+	}
+	if len(g.ID) > maxArrayID {
+		return tooLong("Group.ID", g.ID, maxArrayID)
+	}
+	for i := range g.Tasks {
+		switch t := &g.Tasks[i]; {
+		case len(t.Task.ID) > maxArrayID:
+			return tooLong(fmt.Sprintf("Group.Tasks[%d].Task.ID", i), string(t.Task.ID), maxArrayID)
+		case len(t.Set) > maxArraySet:
+			return tooLong(fmt.Sprintf("Group.Tasks[%d].Set", i), t.Set, maxArraySet)
+		}
+	}
+	return nil
 }
 
 // QueueField names the first field that is set and needs a launcher with a store, or returns "".

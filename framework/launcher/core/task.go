@@ -184,6 +184,11 @@ type Group struct {
 	// EndWithFirst ends the group when its first member has succeeded: the others are killed, and count
 	// as succeeded however they end. Defaults to false.
 	EndWithFirst bool `json:",omitzero"`
+	// Limit is as in Task, and counts the group as one. Defaults to none.
+	Limit *Limit `json:",omitempty"`
+	// Array runs a copy of the group for each index. In the copy of index 7, the group's ID and each
+	// task's ID and Set end in "_7". Like Limit, it needs a launcher with a store. Defaults to none.
+	Array *Array `json:",omitempty"`
 }
 
 // A Placed says where an attempt was launched. Pass it to Adopt after a restart. Only Task is
@@ -227,7 +232,7 @@ func (g *Group) validate(cfg Config, known map[Constraint]*rule) error {
 	if err := validateOrder("Group", g.Priority, g.Backoff, g.Retry); err != nil {
 		return err
 	}
-	if err := (&Task{Start: g.Start}).validateQueueFields("Group"); err != nil {
+	if err := g.validateQueueFields(); err != nil {
 		return err
 	}
 	seen := map[offer.TaskID]bool{}

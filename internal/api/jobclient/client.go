@@ -215,7 +215,11 @@ func (c *Client) Tasks(ctx context.Context, j job.Job, limit int) (tasks []Task,
 		var members []job.Job
 		members, _, err = c.Collect(ctx, job.Query{Filter: job.Filter{Parent: j.ID, States: started}, OldestFirst: true}, limit)
 		for i := range members {
-			add(&members[i], members[i].ID)
+			id := members[i].ID
+			if len(j.Members) > 0 { // each member is a gang, for which its first task stands
+				id = j.Members[0] + strings.TrimPrefix(id, j.ID)
+			}
+			add(&members[i], id)
 		}
 	case len(j.Members) > 0:
 		for _, id := range j.Members {

@@ -2,11 +2,13 @@ package queue
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -15,8 +17,8 @@ import (
 // succeeded. The highest stored member is kept too, and tells a new leader how far the array has come.
 
 const (
-	// arrayAhead is how many idle members an array keeps. Those that run do not count, so that a large
-	// cluster can fill up.
+	// arrayAhead is how many tasks an array keeps in idle members. Those that run do not count, so that
+	// a large cluster can fill up.
 	arrayAhead = 1000
 
 	idleStates         = openStates &^ (1 << running)
@@ -35,7 +37,8 @@ func (q *Queue) advanceArray(j *record) {
 		r.failure = "stopped, because the records of its failed members take half of Config.KeepBytes; a retry goes on"
 	}
 	unmade := func() bool { return r.made < size && !r.cancelled && r.failure == "" }
-	for unmade() && q.childrenOf(j.id).count(idleStates) < arrayAhead && q.hasRoom(1) {
+	tasks := j.template.size
+	for unmade() && q.childrenOf(j.id).count(idleStates)*tasks < arrayAhead && q.hasRoom(tasks) {
 		q.addMember(j)
 	}
 	switch unsuccessful := q.childrenOf(j.id).count(unsuccessfulStates); {
@@ -66,11 +69,13 @@ func (q *Queue) refillArrayOf(member *record) {
 func (q *Queue) addMember(array *record) {
 	own, r := array.options, array.run
 	index := indexAt(own.array, r.made)
-	id := array.id + "_" + strconv.Itoa(index)
-	if q.jobOf(offer.TaskID(id)) != nil {
-		r.failure = fmt.Sprintf("the ID %q of its next member is in use; forget that job and retry the array", id)
-		return
+	for _, stem := range append(array.memberIDs(), array.id) {
+		if id := indexed(stem, index); q.jobOf(offer.TaskID(id)) != nil {
+			r.failure = fmt.Sprintf("the ID %q of its next member is in use; forget that job and retry the array", id)
+			return
+		}
 	}
+	id := indexed(array.id, index)
 	r.made++
 	o := &options{labels: own.labels, headers: own.headers, limit: own.limit, parent: array.id, member: r.made, index: index,
 		extra: array.inherited()}
@@ -80,13 +85,42 @@ func (q *Queue) addMember(array *record) {
 	q.addJob(&record{id: id, template: array.template, data: array.data, secret: array.secret, options: o, provisional: true}, false)
 }
 
+func indexed(id string, index int) string { return id + "_" + strconv.Itoa(index) }
+
+// withIndex returns a copy of a command with the variables of an array's member.
+func (o *options) withIndex(c *offer.Command) *offer.Command {
+	if c == nil {
+		return nil
+	}
+	c = new(*c)
+	index := strconv.Itoa(o.index)
+	c.Environment = append(slices.Clip(c.Environment), offer.Variable{Name: jobvars.ArrayID, Value: o.parent},
+		offer.Variable{Name: jobvars.ArrayIndex, Value: index}, offer.Variable{Name: jobvars.SlurmArrayIndex, Value: index})
+	return c
+}
+
+// indexedTasks returns a group's tasks for one member of its array. Each member has its own sets, or a
+// constraint such as unique hosts would keep the members apart too.
+func (o *options) indexedTasks(tasks []core.Task) []core.Task {
+	tasks = slices.Clone(tasks)
+	for i := range tasks {
+		t := &tasks[i]
+		t.Task.ID = offer.TaskID(indexed(string(t.Task.ID), o.index))
+		t.Task.Command = o.withIndex(t.Task.Command)
+		if t.Set != "" {
+			t.Set = indexed(t.Set, o.index)
+		}
+	}
+	return tasks
+}
+
 // reservedByArray reports whether an array may still need an ID for one of its members.
 func (q *Queue) reservedByArray(id string) bool {
 	cut := strings.LastIndexByte(id, '_')
 	if cut < 0 {
 		return false
 	}
-	j := q.jobs[id[:cut]]
+	j := q.jobOf(offer.TaskID(id[:cut]))
 	if j == nil || !j.isArray() || j.state == succeeded {
 		return false
 	}
@@ -136,7 +170,7 @@ func (q *Queue) previousMember(member *record) *record {
 		return nil
 	}
 	index := indexAt(array.options.array, member.options.member-2) // members count from 1
-	previous := q.jobs[array.id+"_"+strconv.Itoa(index)]
+	previous := q.jobs[indexed(array.id, index)]
 	if previous == nil || previous.state != succeeded {
 		return nil
 	}

@@ -19,6 +19,9 @@ import (
 const (
 	formatVersion = 1
 	extraVersion  = 2
+	// groupArrayVersion has the layout of extraVersion. It makes release 4 refuse an array of groups,
+	// whose members it would launch with the same task IDs.
+	groupArrayVersion = 3
 )
 
 var errMalformed = errors.New("it is cut short or malformed")
@@ -34,10 +37,10 @@ type coder struct {
 func newWriter(size int) *coder { return &coder{buf: append(make([]byte, 0, size), formatVersion)} }
 
 func newReader(value []byte) (*coder, error) {
-	if len(value) == 0 || value[0] != formatVersion && value[0] != extraVersion {
+	if len(value) == 0 || value[0] < formatVersion || value[0] > groupArrayVersion {
 		return nil, errors.New("its format is not known to this release")
 	}
-	return &coder{buf: value[1:], reading: true, extra: value[0] == extraVersion}, nil
+	return &coder{buf: value[1:], reading: true, extra: value[0] >= extraVersion}, nil
 }
 
 func (c *coder) close() error {

@@ -238,6 +238,7 @@ func (s Spec) IsNewer() bool {
 			slices.ContainsFunc(t.Constraints, func(c core.Constraint) bool { return c.Field == core.FieldCPUs })
 	}
 	if g := s.Group; g != nil {
+		newer = newer || g.Array != nil || g.Limit != nil
 		return newer || g.EndWithFirst || g.Held || !g.Start.IsZero() || len(g.AfterAny)+len(g.AfterFailure) > 0
 	}
 	t := s.Task
@@ -251,14 +252,14 @@ func (it *item) addExtra(o *options) {
 	}
 	x := (&record{options: o}).editExtra()
 	x.Newer = true
+	if o.array != nil {
+		x.Indices = o.array.Indices
+	}
 	if g := it.Group; g != nil {
 		x.Held, x.AfterAny, x.AfterFailure = g.Held, len(g.AfterAny), len(g.AfterFailure)
 		return
 	}
 	x.Held, x.AfterAny, x.AfterFailure = it.Task.Held, len(it.Task.AfterAny), len(it.Task.AfterFailure)
-	if o.array != nil {
-		x.Indices = o.array.Indices
-	}
 }
 
 // inherited returns the extra fields that a new member gets from its array, or nil.

@@ -64,6 +64,9 @@ func (j *record) appendExtra(c *coder) {
 	x.InProgress = j.options.limit.InProgress
 	if raw := sparse.Encode(&x); string(raw) != "{}" {
 		c.buf[0] = extraVersion
+		if j.isArray() && j.template.group {
+			c.buf[0] = groupArrayVersion
+		}
 		c.bytes(&raw)
 	}
 }

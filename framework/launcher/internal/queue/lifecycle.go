@@ -163,6 +163,9 @@ func (q *Queue) finishUnlaunched(j *record, state offer.State, why string) {
 	j.history().started = 0
 	for i := range j.template.size {
 		j.setEnd(i, end{State: state.String(), Message: why})
+		if j.isArray() { // it has one result, also if its members are groups
+			why = ""
+		}
 	}
 	q.finish(j)
 }
@@ -174,7 +177,7 @@ func (j *record) setEnd(i int, e end) {
 	}
 	if r.group {
 		e.Member = offer.TaskID(j.memberIDs()[i])
-		if n, share := len(e.Data)+len(e.Message), maxGroupResults/len(r.ends); n > share {
+		if n, share := len(e.Data)+len(e.Message), maxGroupResults/len(r.ends); n > share && !j.isArray() {
 			e.Data = nil
 			e.Message = fmt.Sprintf("the result has %d bytes and was not kept (allowed in this group: %d)", n, share)
 		}

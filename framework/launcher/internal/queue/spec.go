@@ -17,7 +17,6 @@ import (
 	"github.com/meros-project/meros/framework/internal/sparse"
 	"github.com/meros-project/meros/framework/internal/warmcall"
 	"github.com/meros-project/meros/framework/launcher/core"
-	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -57,6 +56,13 @@ func (s Spec) Dependencies() []string {
 		return slices.Concat(t.After, t.AfterAny, t.AfterFailure)
 	}
 	return slices.Concat(s.Group.After, s.Group.AfterAny, s.Group.AfterFailure)
+}
+
+func (s Spec) array() *core.Array {
+	if s.Task != nil {
+		return s.Task.Array
+	}
+	return s.Group.Array
 }
 
 func (s Spec) size() int {
@@ -144,6 +150,7 @@ func newItem(s Spec, enc *sparse.Encoder) (item, error) {
 	} else {
 		g := *shared.Group
 		g.ID, g.After, g.AfterAny, g.AfterFailure, g.Held, g.Start = "", nil, nil, nil, false, time.Time{}
+		g.Limit, g.Array = nil, nil
 		shared.Group = &g
 	}
 	text, err := enc.Shared(&shared)
@@ -173,6 +180,9 @@ func (s Spec) validateText() error {
 			valid = valid && utf8.ValidString(l.Key) && utf8.ValidString(l.Value)
 		}
 		valid = valid && (t.Limit == nil || utf8.ValidString(t.Limit.Key))
+	}
+	if g := s.Group; g != nil && g.Limit != nil {
+		valid = valid && utf8.ValidString(g.Limit.Key)
 	}
 	if !valid {
 		return invalid("task %.60q: its ID, After, Labels, Headers and Limit.Key must be valid UTF-8", s.ID())
@@ -226,7 +236,7 @@ func (it *item) bytes() int {
 func (it *item) options() *options {
 	t := it.Task
 	if g := it.Group; g != nil {
-		t = &core.Task{Start: g.Start, Task: offer.Task{Labels: g.Tasks[0].Task.Labels}}
+		t = &core.Task{Start: g.Start, Limit: g.Limit, Array: g.Array, Task: offer.Task{Labels: g.Tasks[0].Task.Labels}}
 	}
 	after := it.Dependencies()
 	if len(after) == 0 && t.QueueField() == "" && len(t.Task.Labels) == 0 && !it.IsNewer() {
@@ -420,16 +430,15 @@ func (j *record) spec() (Spec, error) {
 	if s.Group != nil {
 		g := *s.Group
 		g.ID, g.After = j.id, nil
+		if o := j.opts(); o.member > 0 {
+			g.Tasks = o.indexedTasks(g.Tasks)
+		}
 		return Spec{Group: &g}, nil
 	}
 	t, o := *s.Task, j.opts()
 	t.Task.ID, t.Task.Data, t.Task.Labels = offer.TaskID(j.id), j.data, o.labels
-	if o.member > 0 && t.Task.Command != nil {
-		command := *t.Task.Command
-		index := strconv.Itoa(o.index)
-		command.Environment = append(slices.Clip(command.Environment), offer.Variable{Name: jobvars.ArrayID, Value: o.parent},
-			offer.Variable{Name: jobvars.ArrayIndex, Value: index}, offer.Variable{Name: jobvars.SlurmArrayIndex, Value: index})
-		t.Task.Command = &command
+	if o.member > 0 {
+		t.Task.Command = o.withIndex(t.Task.Command)
 	}
 	return Spec{Task: &t}, nil
 }
@@ -443,5 +452,11 @@ func (j *record) memberIDs() []string {
 	if err != nil { // the job fails when it is placed
 		return make([]string, j.template.size)
 	}
-	return s.memberIDs()
+	ids := s.memberIDs()
+	if o := j.opts(); o.member > 0 {
+		for i := range ids {
+			ids[i] = indexed(ids[i], o.index)
+		}
+	}
+	return ids
 }

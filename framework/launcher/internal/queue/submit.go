@@ -262,8 +262,8 @@ func (q *Queue) checkNew(r *Request, i int) error {
 			return fmt.Errorf("launcher: id %q: %w: it is that of a member of an array, so choose another", id, ErrIDReused)
 		}
 	}
-	if it.Task != nil && it.Task.Array != nil {
-		if id := q.takenMemberID(it.ID(), it.Task.Array); id != "" {
+	if a := it.array(); a != nil {
+		if id := q.takenMemberID(it.ID(), a); id != "" {
 			return fmt.Errorf("launcher: id %q: %w: the array %q needs it for a member, so choose another ID for the array", id, ErrIDReused, it.ID())
 		}
 	}

@@ -84,7 +84,7 @@ func (j *record) result() Result {
 	}
 	e := r.decisive()
 	all := of(j.id, e)
-	if !r.group {
+	if !r.group || j.isArray() {
 		return all
 	}
 	all.Data, all.Slave, all.Hostname = nil, "", ""
@@ -273,7 +273,7 @@ func (j *record) describeSpec(v *job.Job) {
 		return
 	}
 	t := s.member(0)
-	v.Members = s.memberIDs()
+	v.Members = j.memberIDs()
 	v.Role, v.Resources, v.Input = t.Role, t.Task.Resources.String(), inputOf(&t.Task, j.data)
 	switch c := t.Task.Command; {
 	case isFunction(t):
