@@ -49,6 +49,9 @@ type Isolator struct {
 	nested map[string]place // of members of groups
 
 	invited map[string]bool // their first processes join by themselves
+
+	// oomSurvivors has the names of the containers in which an OOM kill ends only one process.
+	oomSurvivors sync.Map
 }
 
 var (
@@ -264,6 +267,7 @@ func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 		return err
 	}
 	g := i.enter(spec)
+	i.recordOOMPolicy(g, spec)
 	err = i.make(g)
 	if err == nil {
 		err = i.set(g, i.limitsIn(g, spec.Resources, spec.Limits), false)
@@ -458,6 +462,7 @@ func (i *Isolator) discard(ctx context.Context, g group) error {
 		delete(i.loose, g.name)
 		delete(i.nested, g.name)
 		delete(i.invited, g.name)
+		i.oomSurvivors.Delete(g.name)
 	}
 	return err
 }

@@ -244,6 +244,7 @@ func (i *Isolator) Recover(ctx context.Context, running []isolation.Recovered) e
 			i.join(g, r.Spec)
 			i.making.Unlock()
 		}
+		i.recordOOMPolicy(g, r.Spec)
 		i.resume(g, r.Spec)
 	}
 	ctx, cancel := context.WithTimeout(ctx, i.cfg.KillTimeout)

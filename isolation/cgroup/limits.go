@@ -45,7 +45,7 @@ func (i *Isolator) limitsIn(g group, resources resource.Resources, bounds []offe
 	if g.shared {
 		l = l.unbounded()
 	}
-	l.whole = true
+	l.whole = !i.survivesOOM(g)
 	return l
 }
 

@@ -25,6 +25,9 @@ func (i *Isolator) Watch(ctx context.Context, container string) (isolation.Limit
 		return isolation.Limitation{}, ctx.Err()
 	}
 	m := &memoryOf{dir: dir, version: h.version, shared: g.shared}
+	if i.survivesOOM(g) {
+		<-ctx.Done()
+	}
 	for ctx.Err() == nil {
 		if l, broken := m.ranOut(false); broken {
 			return l, nil

@@ -106,7 +106,7 @@ func (c *container) killForLimit(l isolation.Limitation) {
 }
 
 func (c *container) watchLimits(ctx context.Context) {
-	if l, err := c.r.cfg.Isolation.Watch(ctx, c.id); err == nil {
+	if l, err := c.r.cfg.Isolation.Watch(ctx, c.id); err == nil && !c.survives(&l) {
 		c.killForLimit(l)
 	}
 }

@@ -11,11 +11,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -184,6 +186,10 @@ func (c *container) finish(adopted bool) {
 		killRemains(c.dir)
 	}
 	l := c.lastLimitation()
+	interrupted := err != nil || rep.Shutdown || rep.Expired || c.requestedKill() != killNone
+	if interrupted && c.survives(l) { // a preemption or a lost host must still restart the job
+		l = nil
+	}
 	ev := isolation.Event{Kind: isolation.Exited, Exit: rep.Exit, Known: err == nil && !rep.Unknown, Unsignalled: rep.Unsignalled}
 	ev.CPUTime, ev.PeakMemory = c.totals(&rep)
 	c.cleanup()
@@ -215,6 +221,15 @@ func (c *container) finish(adopted bool) {
 		ev.Reason, ev.Message, ev.Limitation = l.Reason, l.Message, l.Resources
 	}
 	c.emit(ev)
+}
+
+// survives reports whether the container has asked to go on after a limitation, which may be nil.
+func (c *container) survives(l *isolation.Limitation) bool {
+	if l == nil || l.Reason != offer.ReasonContainerLimitationMemory {
+		return false
+	}
+	request := offer.Variable{Name: jobvars.OOMKill, Value: jobvars.OneProcess}
+	return c.spec != nil && c.spec.Command != nil && slices.Contains(c.spec.Command.Environment, request)
 }
 
 // An accountant is an isolator that counts what all processes of a container have used.

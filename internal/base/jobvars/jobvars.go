@@ -11,3 +11,10 @@ const (
 	Token  = "MEROS_JOB_TOKEN"
 	MinKey = 16
 )
+
+// A command with the variable OOMKill set to OneProcess goes on when the kernel kills one of its
+// processes for lack of memory. Its task fails for that reason once the command has ended.
+const (
+	OOMKill    = "MEROS_OOM_KILL"
+	OneProcess = "process"
+)
