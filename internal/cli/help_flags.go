@@ -35,7 +35,7 @@ var flagTopics = []struct{ title, patterns string }{
 	{"Images and files", "image image-* pull in out store-logs files files-limit uri volume secret fetch-* proxy-*"},
 	{"Networking", "network publish bridge discovery* dns* local-port-*"},
 	{"Isolation", "isolation *-enforce *-path host-volumes *user-namespace* shared-tmp cgroup-* allow-root-tasks " +
-		"task-capabilities task-disk task-processes task-user total-task-mem"},
+		"task-capabilities task-devices task-disk task-locked-mem task-processes task-user total-task-mem"},
 	{"Sandboxes", "*sandbox* output-* disk-* min-free-disk"},
 	{"Notifications", "mail-* slack-* http-notification-*"},
 	{"Security", "tls-* insecure join-token oidc-* audit-* allow-* access-* secret-* secrets"},

@@ -32,6 +32,9 @@ type Config struct {
 	// AllowCalls names system calls that tasks may make although they are on the default list of those that are not permitted; DeniedCalls
 	// is that list. AllCalls alone turns the filter off. What Capabilities are of no use without is let through anyway. Defaults to none.
 	AllowCalls []string
+	// Devices are given to every task, also in an image. On a slave with root, a task can open them
+	// whatever their permissions on the host. Linux only. Defaults to none.
+	Devices []isolation.Device
 
 	// The limits below are lowered where the slave's own hard limit is below. RlimitInfinity of package isolation is no limit.
 
@@ -148,6 +151,7 @@ func (p *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 	plan.Umask = 0o022
 	plan.NoNewPrivileges = !p.cfg.AllowPrivileges
 	plan.Capabilities, plan.Seccomp = p.cfg.Capabilities, p.filter
+	plan.Devices = append(plan.Devices, p.cfg.Devices...)
 	for _, l := range p.limits() {
 		if i := slices.IndexFunc(spec.Rlimits, func(r offer.Rlimit) bool { return r.Name == l.Name }); i >= 0 {
 			l.Hard = min(l.Hard, spec.Rlimits[i].Hard)

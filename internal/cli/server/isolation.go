@@ -33,9 +33,12 @@ type isolationFlags struct {
 	sharedTmp                 bool
 	bridge                    string // empty means that there are no such networks
 	disk                      int64  // in MB, of a task that asks for none; zero means no bound
+
+	devices deviceFlags
 }
 
 func (f *isolationFlags) add(cmd *cobra.Command) {
+	f.devices.add(cmd)
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.names, "isolation", nil, "comma-separated `NAMES` of isolators; by default all that work on this machine:\n"+
 		"  process    user, capabilities, descriptors; always needed\n"+
@@ -127,7 +130,7 @@ func (f *isolationFlags) config(cfg *slave.Config) error {
 	if err := (cgroup.Config{Slave: "any", Root: f.cgroupRoot}).Validate(); err != nil {
 		return cmdutil.BadFlag("cgroup-root", f.cgroupRoot, "must be a path relative to the cgroup mount point, as in meros or system.slice/meros")
 	}
-	return nil
+	return f.devices.configure(&cfg.Process)
 }
 
 // configurePaths applies --show-path and --hide-path. A path must exist, so that a typing error
