@@ -207,6 +207,7 @@ func (a *agent) prepare(v variables, listener net.Listener) error {
 	for _, name := range slices.Concat(portVariables, []string{roleVariable, specVariable, jobclient.ScriptVariable, jobvars.Token, core.KeyVariable, core.LeaderVariable}) {
 		delete(v, name)
 	}
+	delete(v, jobvars.OOMKill)
 	maps.Copy(v, a.job.Ports)
 	if hasPrivateTmp(v["MESOS_SANDBOX"]) { // as in Slurm; a sandbox's path is too long for Unix sockets
 		v["TMPDIR"] = "/tmp"

@@ -122,6 +122,7 @@ func (c *call) inherited() variables {
 	if path := own[jobFileVariable]; path != "" {
 		own["PATH"] = strings.TrimPrefix(own["PATH"], binDirectory(path)+":")
 	}
+	own.removeMPIGuard()
 	exported := own.exported(export)
 	kept, withheld := jobclient.Environment(exported.environ())
 	if len(withheld) > 0 {
@@ -175,10 +176,17 @@ func (c *call) environment(b *batchJob, l *layout, labels map[string]string, sla
 	v.set("SLURM_TASKS_PER_NODE", repeats(l.tasks))
 	v.set("SLURM_NTASKS_PER_NODE", s.perNode)
 	v.set("SLURM_CPUS_PER_TASK", s.cpusPerTask)
-	v.set("SLURM_GPUS", s.gpus)
+	if s.gpus > 0 {
+		v.set("SLURM_GPUS", o.last("gpus"))
+	}
 	v.set("SLURM_GPUS_PER_NODE", o.last("gpus-per-node"))
-	v.set("SLURM_GPUS_PER_TASK", s.gpusPerTask)
-	if s.tasks+s.perNode+s.perGPU > 0 { // some tools take SLURM_NTASKS as a request for several processes
+	v.set("SLURM_GPUS_PER_TASK", o.last("gpus-per-task"))
+	if s.overcommit {
+		v.set("SLURM_OVERCOMMIT", 1)
+	}
+	// Only the first node outlives an OOM kill: the others count as succeeded once the script has.
+	v[jobvars.OOMKill] = jobvars.OneProcess
+	if s.tasks+s.impliedTasks+s.perNode+s.perGPU > 0 { // some tools take SLURM_NTASKS as a request for several processes
 		v.set("SLURM_NTASKS SLURM_NPROCS", sum(l.tasks))
 	}
 	if memory := int(l.members[0].Task.Resources.Scalar(resource.Mem).Float()); o.has("mem") {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -123,7 +124,7 @@ func (c *call) list(query url.Values) ([]*row, error) {
 func (c *call) numbered(refs []ref) (map[uint64]*row, error) {
 	found := map[uint64]*row{}
 	if own := c.own; own != nil {
-		j := &row{arrayNumber: own.Array}
+		j := &row{arrayNumber: own.Array, lastIndex: atoi(os.Getenv("SLURM_ARRAY_TASK_MAX"))}
 		if own.Array != 0 {
 			j.indexes = []int{own.Index}
 		}
@@ -288,6 +289,7 @@ func expandArrays(jobs []*row, refs []ref, each bool) (rows []*row) {
 		key := group{r.arrayNumber, r.State, r.reason()}
 		if shared[key] == nil {
 			first := *r
+			first.memberNumber = r.Number
 			first.Number, first.shared = r.arrayNumber, true
 			shared[key], rows = &first, append(rows, &first)
 		}
@@ -310,7 +312,9 @@ func expandArrays(jobs []*row, refs []ref, each bool) (rows []*row) {
 		}
 		// The launcher makes the members in order, as they are needed, and counts the rest as waiting or
 		// as cancelled.
+		indexes := indexesOf(core.Array(*j.Array))
 		unmade := *j
+		unmade.lastIndex = indexes[len(indexes)-1]
 		unmade.atOnce = j.Array.Parallel
 		unmade.arrayNumber, unmade.State, unmade.Attempts = j.Number, job.Waiting, 0
 		if j.State.Ended() || j.Reason == job.ReasonCancelled {
@@ -319,12 +323,12 @@ func expandArrays(jobs []*row, refs []ref, each bool) (rows []*row) {
 		left, last := j.Children[unmade.State], -1
 		for _, m := range members[j.ID] {
 			m.arrayNumber, m.atOnce, last = j.Number, j.Array.Parallel, atoi(m.ID[strings.LastIndexByte(m.ID, '_')+1:])
+			m.lastIndex = unmade.lastIndex
 			if m.State == unmade.State {
 				left, unmade.Reason = left-1, m.Reason
 			}
 			add(m, last)
 		}
-		indexes := indexesOf(core.Array(*j.Array))
 		for _, index := range indexes[len(indexes)-min(max(left, 0), len(indexes)):] {
 			if index > last {
 				add(&unmade, index)

@@ -135,7 +135,7 @@ func TestCommands_PrintAsSlurmDoes(t *testing.T) {
 		"squeue -o %all":                         "exit 1",
 		"squeue -t bogus":                        "exit 1",
 		"sacct -nP -j 2,8 -o jobid,state,exit":   "2|FAILED|0:9\n8|TIMEOUT|0:0\n",
-		"sacct -nP -j 3 -o JobID,JobIDRaw,State": "3_0|4|COMPLETED\n3_1|5|RUNNING\n3_[2,4-9%2]|3|PENDING\n3_[3%2]|3|CANCELLED\n",
+		"sacct -nP -j 3 -o JobID,JobIDRaw,State": "3_0|4|COMPLETED\n3_1|5|RUNNING\n3_[2,4-9%2]|3|PENDING\n3_[3%2]|7|CANCELLED\n",
 		"sacct -p -j 5 -o jobid":                 "JobID|\n3_1|\n",
 		"sacct -j 1 -o jobid,jobname,state%-8":   "JobID           JobName State    \n------------ ---------- -------- \n1            longjobna+ RUNNING  \n",
 		"sacct -nP -s to -o jobid":               "",

@@ -31,7 +31,7 @@ const (
 )
 
 // names lists the commands.
-var names = strings.Fields("sbatch srun squeue sacct scancel sinfo scontrol sacctmgr")
+var names = strings.Fields("sbatch srun squeue sacct scancel sinfo scontrol sacctmgr sshare")
 
 type command struct {
 	operands string // for --help
@@ -50,6 +50,7 @@ var commands = map[string]command{
 	"sinfo":    {"", sinfoOptions, false, sinfo},
 	"scontrol": {scontrolOperands, scontrolOptions, false, scontrol},
 	"sacctmgr": {"list account|association|user|cluster|qos [format=FIELD,...]", sacctmgrOptions, false, sacctmgr},
+	"sshare":   {"", sshareOptions, false, sshare},
 }
 
 // A call is one run of a command.

@@ -132,7 +132,7 @@ func TestValues_Dependencies(t *testing.T) {
 	}
 	assert.Equal(t, []string{"afterany 5", "afterok 1", "afterok 2_3", "afternotok 4"}, got)
 	// A variable that is not set must not make a job start at once.
-	for _, text := range []string{"singleton", "after:1", "aftercorr:1", "afterok:1?afterok:2", "afterok:", "afterok", "afterok:x"} {
+	for _, text := range []string{"singleton:1", "after:1", "aftercorr:1", "afterok:1?afterok:2", "afterok:", "afterok", "afterok:x"} {
 		_, err := parseDependencies(text)
 		assert.Error(t, err, text)
 	}
@@ -237,6 +237,9 @@ func FuzzValues(f *testing.F) {
 		}
 		_, _ = parseDate(text, time.Now(), true)
 		_, _ = parseDependencies(text)
+		_, _ = parseGRES(text)
+		_, _ = parseGPUs(text)
+		_, _ = parseTopology(text)
 		_ = variables{}.exported(text).fileName(text)
 		c, _ := testCall(nil)
 		cells, _ := parsePercent(text, sinfoColumns)
@@ -246,4 +249,14 @@ func FuzzValues(f *testing.F) {
 		fields, _ := parseReport(splitList(text), sacctmgrColumns)
 		printReport(c, fields, []association{{account: text}})
 	})
+}
+
+func TestScript_NamesANoBreakSpace(t *testing.T) {
+	for _, rest := range []string{"\u00a0-n 2", " -n\u00a02", " -J a\u202f-n2", " --mem=1G\u00a0"} {
+		_, _, err := parseScript(strings.NewReader("#!/bin/sh\n#SBATCH" + rest + "\n"))
+		assert.ErrorContains(t, err, "line 2 of the script: has a no-break space", rest)
+	}
+	_, given, err := parseScript(strings.NewReader("#!/bin/sh\n#SBATCH -J 'a\u00a0b' # c\u00a0d\n"))
+	require.NoError(t, err)
+	assert.Equal(t, "a\u00a0b", given.last("job-name"))
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -40,12 +41,15 @@ type row struct {
 		WCKey     string `json:"slurm.wckey"`
 		Output    string `json:"slurm.output"`
 		Error     string `json:"slurm.error"`
+		Singleton string `json:"slurm.singleton"`
 	}
 
-	arrayNumber uint64 // 0 outside an array
-	indexes     []int
-	shared      bool // it stands for members that have never started
-	atOnce      int
+	arrayNumber  uint64 // 0 outside an array
+	indexes      []int
+	shared       bool // it stands for members that have never started
+	atOnce       int
+	lastIndex    int    // of its array
+	memberNumber uint64 // of the first member of a shared row
 
 	call    *call
 	details *details
@@ -118,6 +122,9 @@ func (r *row) reason() string {
 	if r.Reason == job.ReasonDependency && r.State.Ended() {
 		return "DependencyNeverSatisfied"
 	}
+	if r.Reason == job.ReasonLimit && r.Labels.Singleton != "" {
+		return reasons[job.ReasonDependency]
+	}
 	if lacksOutput(r.Reason, r.ExitStatus) {
 		return reasons[job.ReasonOutput]
 	}
@@ -152,6 +159,15 @@ func (r *row) index() string {
 		return joinRanges(texts(r.indexes)) + "%" + strconv.Itoa(r.atOnce)
 	}
 	return joinRanges(texts(r.indexes))
+}
+
+// rawID is sacct's JobIDRaw. As in Slurm, an array's last member has the array's number, which is the
+// only one that sbatch has printed.
+func (r *row) rawID() string {
+	if slices.Contains(r.indexes, r.lastIndex) {
+		return r.array()
+	}
+	return strconv.FormatUint(cmp.Or(r.memberNumber, r.Number), 10)
 }
 
 func (r *row) number() string    { return strconv.FormatUint(r.Number, 10) }

@@ -34,7 +34,7 @@ var sacctColumns = []column[*row]{
 	{name: "End", width: 19, value: func(r *row) string { return dateOr(r.Ended, "Unknown") }},
 	{name: "ExitCode", width: 8, value: (*row).exitCode},
 	{name: "JobID", width: -12, value: (*row).id},
-	{name: "JobIDRaw", width: -12, value: (*row).number},
+	{name: "JobIDRaw", width: -12, value: (*row).rawID},
 	{name: "JobName", width: 10, value: (*row).name},
 	{name: "MaxRSS", width: 10, value: constant[*row]("")},
 	{name: "MaxVMSize", width: 10, value: constant[*row]("")},

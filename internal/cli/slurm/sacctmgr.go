@@ -55,23 +55,9 @@ func sacctmgr(c *call) error {
 		return err
 	}
 	return c.connect(queryWait, func() error {
-		roles, err := c.master.Roles(c.ctx)
+		all, err := c.associations(only)
 		if err != nil {
 			return err
-		}
-		me, err := c.whoami()
-		if err != nil {
-			return err
-		}
-		accounts := []string{me.DefaultRole}
-		for _, r := range roles {
-			accounts = append(accounts, r.Name)
-		}
-		var all []association
-		for _, name := range slices.Compact(slices.Sorted(slices.Values(accounts))) {
-			if name != "" && name != resource.AnyRole && (only == nil || slices.Contains(only, name)) {
-				all = append(all, association{name, userName(), me.DefaultRole})
-			}
 		}
 		if entity == "cluster" || entity == "qos" {
 			all = []association{{}}
@@ -79,4 +65,27 @@ func sacctmgr(c *call) error {
 		printReport(c, cells, all)
 		return nil
 	})
+}
+
+// associations lists the roles that the caller sees or, unless only is empty, those among them.
+func (c *call) associations(only []string) ([]association, error) {
+	roles, err := c.master.Roles(c.ctx)
+	if err != nil {
+		return nil, err
+	}
+	me, err := c.whoami()
+	if err != nil {
+		return nil, err
+	}
+	accounts := []string{me.DefaultRole}
+	for _, r := range roles {
+		accounts = append(accounts, r.Name)
+	}
+	var all []association
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(accounts))) {
+		if name != "" && name != resource.AnyRole && (len(only) == 0 || slices.Contains(only, name)) {
+			all = append(all, association{name, userName(), me.DefaultRole})
+		}
+	}
+	return all, nil
 }

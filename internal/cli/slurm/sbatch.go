@@ -28,16 +28,16 @@ const (
 	jobOptions = `account,A= chdir,D= constraint,C= cpus-per-gpu= cpus-per-task,c= error,e= exclude,x= exclusive? export= gpus,G=
 		gpus-per-node= gpus-per-task= gres= input,i= job-name,J= mem= mem-per-cpu= mem-per-gpu= mincpus= nice? nodelist,w= nodes,N= ntasks,n=
 		ntasks-per-gpu= ntasks-per-node|tasks-per-node= open-mode= output,o= partition,p= priority= quiet,Q time,t= tmp= uid= verbose,v
-		clusters|cluster,M= comment= wckey= `
-	ignoredJobOptions = `acctg-freq= contiguous core-spec,S= cores-per-socket= cpu-freq= delay-boot= distribution,m=
-		extra-node-info,B= gpu-bind= gpu-freq= gres-flags= hint= mail-type= mail-user= mcs-label= mem-bind= network= no-kill,k?
-		ntasks-per-core= ntasks-per-socket= oversubscribe,s prefer= profile= propagate? qos,q= sockets-per-node= spread-job switches=
-		thread-spec= threads-per-core= time-min= use-min-nodes `
+		clusters|cluster,M= comment= wckey= cores-per-socket= extra-node-info,B= overcommit,O sockets-per-node= threads-per-core= `
+	ignoredJobOptions = `acctg-freq= contiguous core-spec,S= cpu-freq= delay-boot= distribution,m=
+		gpu-bind= gpu-freq= gres-flags= hint= mail-type= mail-user= mcs-label= mem-bind= network= no-kill,k?
+		ntasks-per-core= ntasks-per-socket= oversubscribe,s prefer= profile= propagate? qos,q= spread-job switches=
+		thread-spec= time-min= use-min-nodes `
 	refusedJobOptions = `bb= bbf= container= deadline= gid= gpus-per-socket= licenses,L= nodefile,F= reboot reservation= tres-per-task= `
 )
 
 var sbatchOptions = newOptions(jobOptions+`array,a= begin,b= dependency,d= hold,H ignore-pbs no-requeue parsable requeue signal= test-only
-	wait,W wrap=`, ignoredJobOptions+"get-user-env? kill-on-invalid-dep= overcommit,O wait-all-nodes=", refusedJobOptions+"batch= export-file=")
+	wait,W wrap=`, ignoredJobOptions+"get-user-env? kill-on-invalid-dep= wait-all-nodes=", refusedJobOptions+"batch= export-file=")
 
 // sbatchVariables are the variables, after SBATCH_, that stand for options.
 var sbatchVariables = map[string]string{"ACCOUNT": "account", "ARRAY_INX": "array", "BATCH": "batch", "BURST_BUFFER": "bb", "CLUSTERS": "clusters",
@@ -157,11 +157,12 @@ func (c *call) readJob() (*batchJob, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
+	c.warnOfTopology(&b.shape)
 	if b.warning != nil && b.limit > 0 {
 		b.warning.Before = min(b.warning.Before, b.limit-signalDelay)
 	}
 	// In Slurm the controller refuses these, so the exit status is that of a refused submission.
-	b.array, b.dependencies = read(r, "array", jobclient.ParseIndices), read(r, "dependency", parseDependencies)
+	b.array, b.dependencies = read(r, "array", parseArray), read(r, "dependency", parseDependencies)
 	if r.err != nil {
 		return nil, errors.New(r.err.Error())
 	}
@@ -186,6 +187,11 @@ func (c *call) warnOfTemporary(directory string, files ...string) {
 	}
 }
 
+// parseArray drops brackets wherever they are, as Slurm does.
+func parseArray(text string) (*core.Array, error) {
+	return jobclient.ParseIndices(strings.NewReplacer("[", "", "]", "").Replace(text))
+}
+
 func readPriority(r *reader) int {
 	nice := read(r, "nice", func(text string) (int, error) {
 		return between(-core.MaxPriority, core.MaxPriority)(cmp.Or(text, "100"))
@@ -193,7 +199,7 @@ func readPriority(r *reader) int {
 	return cmp.Or(read(r, "priority", between(0, core.MaxPriority)), -nice)
 }
 
-// A dependency is a job that must have ended in the way that kind names.
+// A dependency is a job that must have ended in the way that kind names. A singleton has no job.
 type dependency struct {
 	kind string
 	job  ref
@@ -205,12 +211,16 @@ func parseDependencies(text string) (all []dependency, err error) {
 	}
 	kind := "afterany"
 	for _, item := range splitList(strings.ToLower(text)) {
+		if item == singleton {
+			all = append(all, dependency{kind: singleton})
+			continue
+		}
 		ids := strings.Split(item, ":")
-		if len(ids) > 1 || item == "singleton" {
+		if len(ids) > 1 {
 			kind, ids = ids[0], ids[1:]
 		}
 		if !slices.Contains([]string{"afterok", "afterany", "afternotok"}, kind) {
-			return nil, fmt.Errorf("%.40q is not supported on Meros (allowed: afterok, afterany and afternotok)", kind)
+			return nil, fmt.Errorf("%.40q is not supported on Meros (allowed: afterok, afterany, afternotok and singleton)", kind)
 		}
 		for _, id := range ids {
 			r, err := parseRef(id)
@@ -224,7 +234,8 @@ func parseDependencies(text string) (all []dependency, err error) {
 }
 
 // resolve returns the launcher's IDs of the dependencies, by kind.
-func (c *call) resolve(dependencies []dependency) (map[string][]string, error) {
+func (c *call) resolve(b *batchJob) (map[string][]string, error) {
+	dependencies := slices.DeleteFunc(slices.Clone(b.dependencies), func(d dependency) bool { return d.kind == singleton })
 	var refs []ref
 	for _, d := range dependencies {
 		refs = append(refs, d.job)
@@ -234,6 +245,11 @@ func (c *call) resolve(dependencies []dependency) (map[string][]string, error) {
 		return nil, err
 	}
 	ids := map[string][]string{}
+	if b.isSingleton() {
+		if ids["afterany"], err = c.predecessors(b.name); err != nil {
+			return nil, err
+		}
+	}
 	for _, d := range dependencies {
 		targets := d.job.targets(found)
 		if len(targets) == 0 {
@@ -258,8 +274,6 @@ func (c *call) submit(b *batchJob) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
-	case len(l.members) > 1 && b.array != nil:
-		return "", fmt.Errorf("--array is not supported on Meros for a job of several nodes, and this one has %d", len(l.members))
 	case b.options.has("test-only") && !l.fits:
 		return "", errors.New("the present slaves could not hold the job")
 	case b.options.has("test-only"):
@@ -268,7 +282,7 @@ func (c *call) submit(b *batchJob) (string, error) {
 	case !l.fits:
 		c.warn("the present slaves could not hold the job even if they were empty, so it waits for others")
 	}
-	after, err := c.resolve(b.dependencies)
+	after, err := c.resolve(b)
 	if err != nil {
 		return "", err
 	}
@@ -323,6 +337,9 @@ func (b *batchJob) labels(l *layout, me *cmdutil.Whoami, defaultPartition string
 	if o.has("no-requeue") {
 		labels[labelRequeue] = "no"
 	}
+	if b.singletonLimit() != nil {
+		labels[labelSingleton] = "yes"
+	}
 	maps.DeleteFunc(labels, func(_, value string) bool { return value == "" })
 	return labels
 }
@@ -355,9 +372,11 @@ func (b *batchJob) submission(id, user string, l *layout, labels map[string]stri
 	}
 	if len(members) > 1 {
 		return job.Submission{Groups: []core.Group{{ID: id, Tasks: members, EndWithFirst: true, Priority: b.priority, Retry: retry, Held: held,
-			Start: b.begin, After: after["afterok"], AfterAny: after["afterany"], AfterFailure: after["afternotok"]}}}
+			Array: b.array, Limit: b.singletonLimit(), Start: b.begin,
+			After: after["afterok"], AfterAny: after["afterany"], AfterFailure: after["afternotok"]}}}
 	}
 	t := &members[0]
+	t.Limit = b.singletonLimit()
 	t.Array, t.Priority, t.Retry, t.Held, t.Start = b.array, b.priority, retry, held, b.begin
 	t.After, t.AfterAny, t.AfterFailure = after["afterok"], after["afterany"], after["afternotok"]
 	return job.Submission{Tasks: members}

@@ -23,9 +23,9 @@ func parseScript(from io.Reader) (text string, given options, err error) {
 	var words []string
 	for i, line := range strings.Split(text, "\n") {
 		if rest, is := strings.CutPrefix(line, "#SBATCH"); is {
-			more, ok := splitDirective(rest)
-			if !ok {
-				return "", nil, &optionError{fmt.Errorf("line %d of the script: a quote is not closed", i+1)}
+			more, err := splitDirective(rest)
+			if err != nil {
+				return "", nil, &optionError{fmt.Errorf("line %d of the script: %w", i+1, err)}
 			}
 			words = append(words, more...)
 		} else if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
@@ -42,9 +42,12 @@ func parseScript(from io.Reader) (text string, given options, err error) {
 	return text, given, nil
 }
 
+// noBreakSpaces look like the space between two options, but would join them.
+const noBreakSpaces = "\u00a0\u2007\u202f"
+
 // splitDirective splits the rest of an #SBATCH line into words. It knows quotes, backslashes and
 // comments, and expands nothing.
-func splitDirective(line string) (words []string, ok bool) {
+func splitDirective(line string) (words []string, err error) {
 	var word strings.Builder
 	var quote rune
 	begun, escaped := false, false
@@ -59,6 +62,8 @@ func splitDirective(line string) (words []string, ok bool) {
 			quote = 0
 		case quote != 0:
 			word.WriteRune(r)
+		case strings.ContainsRune(noBreakSpaces, r):
+			return nil, fmt.Errorf("has a no-break space (%U), as in text copied from a web page; use a plain space, or quotes to keep it", r)
 		case r == '"' || r == '\'':
 			begun, quote = true, r
 		case strings.ContainsRune(" \t\r\n#", r):
@@ -66,7 +71,7 @@ func splitDirective(line string) (words []string, ok bool) {
 				words = append(words, word.String())
 			}
 			if r == '#' {
-				return words, true
+				return words, nil
 			}
 			word.Reset()
 			begun = false
@@ -75,5 +80,8 @@ func splitDirective(line string) (words []string, ok bool) {
 			begun = true
 		}
 	}
-	return words, quote == 0
+	if quote != 0 {
+		return nil, errors.New("a quote is not closed")
+	}
+	return words, nil
 }

@@ -41,6 +41,13 @@ type shape struct {
 	exclusive, allMemory                     bool
 	hosts, partitions                        []string
 	constraints                              []core.Constraint
+
+	gpuType    string
+	overcommit bool // a node has the cpus of one task, however many it runs
+	// impliedTasks is the number of tasks that other options stand for without --ntasks.
+	impliedTasks int
+	// byTopology is set if impliedTasks comes from topologyOptions.
+	byTopology bool
 }
 
 var memoryOptions = []string{"mem", "mem-per-cpu", "mem-per-gpu"}
@@ -51,12 +58,12 @@ func readShape(r *reader) (s shape) {
 	s.tasks, s.perNode = read(r, "ntasks", between(1, maxTasks)), read(r, "ntasks-per-node", between(1, maxTasks))
 	s.cpusPerTask, s.cpusPerGPU = read(r, "cpus-per-task", between(1, maxCPUs)), read(r, "cpus-per-gpu", between(1, maxCPUs))
 	s.leastCPUs, s.perGPU = read(r, "mincpus", between(1, maxCPUs)), read(r, "ntasks-per-gpu", between(1, maxTasks))
-	s.gpus, s.gpusPerTask = read(r, "gpus", parseGPUs), read(r, "gpus-per-task", parseGPUs)
-	s.gpusPerNode = max(read(r, "gpus-per-node", parseGPUs), read(r, "gres", parseGRES))
+	s.readGPUs(r)
 	s.memory, s.memoryPerCPU = read(r, "mem", parseSize), read(r, "mem-per-cpu", parseSize)
 	s.memoryPerGPU, s.disk = read(r, "mem-per-gpu", parseSize), read(r, "tmp", parseSize)
 	s.allMemory = r.has("mem") && s.memory == 0
 	s.exclusive = r.has("exclusive")
+	s.overcommit = r.has("overcommit")
 	s.hosts, s.partitions = read(r, "nodelist", expandHosts), splitList(r.last("partition"))
 	s.constraints = read(r, "constraint", parseFeatures)
 	if hosts := read(r, "exclude", expandHosts); len(hosts) > 0 {
@@ -69,6 +76,7 @@ func readShape(r *reader) (s shape) {
 	if len(given) > 1 {
 		r.err = cmp.Or(r.err, fmt.Errorf("--%s and --%s exclude each other", given[0], given[1]))
 	}
+	s.implyTasks(r)
 	return s
 }
 
@@ -92,25 +100,6 @@ func parseNodes(text string) ([2]int, error) {
 		return [2]int{}, fmt.Errorf("must be a number from 1 to %d, or MIN-MAX", maxNodes)
 	}
 	return [2]int{least, most}, nil
-}
-
-func parseGPUs(text string) (int, error) {
-	if strings.Contains(text, ":") {
-		return 0, errors.New("must be a number without a type; choose slaves with --partition or --constraint")
-	}
-	return between(0, maxGPUs)(text)
-}
-
-func parseGRES(text string) (int, error) {
-	switch kind, count, counted := strings.Cut(strings.TrimPrefix(strings.ToLower(text), "gres:"), ":"); {
-	case kind == "none" && !counted:
-		return 0, nil
-	case kind != "gpu" || strings.Contains(count, ","):
-		return 0, errors.New("must be gpu or gpu:NUMBER; there are no other generic resources")
-	case counted:
-		return parseGPUs(count)
-	}
-	return 1, nil
 }
 
 func splitFeatures(text string) []string { return splitList(strings.ReplaceAll(text, "&", ",")) }
@@ -180,10 +169,13 @@ func (s shape) arrange(slaves []client.Slave) (l layout, err error) {
 		s.constraints = append(slices.Clip(s.constraints), core.Constraint{Field: core.FieldHostname, Op: core.Like, Value: anyOf(s.hosts)})
 		s.hosts = nil
 	}
+	if err := s.constrainGPUType(slaves); err != nil {
+		return l, err
+	}
 	if s.memoryPerCPU == 0 {
 		s.memoryPerCPU = s.defaultMemory(slaves)
 	}
-	s.tasks = cmp.Or(s.tasks, s.perGPU*max(s.gpus, s.gpusPerNode*max(s.nodes, 1)))
+	s.tasks = cmp.Or(s.tasks, s.impliedTasks, s.perGPU*max(s.gpus, s.gpusPerNode*max(s.nodes, 1)))
 	least := max(s.nodes, len(s.hosts), 1)
 	most := cmp.Or(s.mostNodes, max(least, s.tasks, s.gpus))
 	if s.tasks > 0 {
@@ -242,8 +234,15 @@ func (s shape) arrange(slaves []client.Slave) (l layout, err error) {
 func (s *shape) member(i, n int) (t core.Task, tasks, cpus int) {
 	share := func(total int) int { return (total + n - 1 - i) / n }
 	tasks = cmp.Or(share(s.tasks), s.perNode, 1)
-	gpus := max(share(s.gpus), s.gpusPerNode, s.gpusPerTask*tasks)
-	cpus = max(tasks*max(s.cpusPerTask, 1), gpus*s.cpusPerGPU, s.leastCPUs)
+	gpus := max(s.gpusPerNode, s.gpusPerTask*tasks)
+	if s.gpus > s.gpusPerTask*s.tasks {
+		gpus = max(gpus, share(s.gpus))
+	}
+	cpus = max(s.cpusPerTask, 1)
+	if !s.overcommit {
+		cpus *= tasks
+	}
+	cpus = max(cpus, gpus*s.cpusPerGPU, s.leastCPUs)
 	memory := cmp.Or(int64(s.memory), int64(gpus)*int64(s.memoryPerGPU), int64(cpus)*int64(s.memoryPerCPU))
 	for name, amount := range map[string]int64{resource.CPUs: int64(cpus), resource.Mem: min(memory, maxMegabytes), resource.GPUs: int64(gpus),
 		resource.Disk: int64(s.disk)} {

@@ -143,10 +143,14 @@ func (g *nodeGroup) amount(name string) string {
 }
 
 func (g *nodeGroup) gres() string {
-	if n := g.amount(resource.GPUs); n != "0" {
-		return "gpu:" + n
+	count, gpuType := g.amount(resource.GPUs), gpuTypeOf(g.first())
+	switch {
+	case count == "0":
+		return "(null)"
+	case gpuType != "":
+		return "gpu:" + gpuType + ":" + count
 	}
-	return "(null)"
+	return "gpu:" + count
 }
 
 func (g *nodeGroup) features() string {

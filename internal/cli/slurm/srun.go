@@ -21,13 +21,13 @@ import (
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 )
 
-var srunOptions = newOptions(jobOptions+`cpu-bind|cpu_bind= exact external-launcher jobid= kill-on-bad-exit,K? label,l mpi= overcommit,O overlap
+var srunOptions = newOptions(jobOptions+`cpu-bind|cpu_bind= exact external-launcher jobid= kill-on-bad-exit,K? label,l mpi= overlap
 	preserve-env,E pty unbuffered,u wait,W= whole`, ignoredJobOptions+"disable-status,X quit-on-interrupt resv-ports? slurmd-debug=",
 	refusedJobOptions+"bcast? begin,b= dependency,d= epilog= het-group= hold,H immediate,I? multi-prog prolog= relative,r= signal= task-epilog= task-prolog=")
 
-// srunVariables are the variables, after SLURM_, that stand for options and that no job sets.
+// srunVariables are the variables, after SLURM_, that stand for options.
 var srunVariables = map[string]string{"KILL_BAD_EXIT": "kill-on-bad-exit", "LABELIO": "label", "MPI_TYPE": "mpi", "OVERLAP": "overlap",
-	"UNBUFFEREDIO": "unbuffered", "WAIT": "wait"}
+	"OVERCOMMIT": "overcommit", "UNBUFFEREDIO": "unbuffered", "WAIT": "wait"}
 
 // maxStepTasks bounds a step, each of whose tasks has a connection of its own.
 const maxStepTasks = 10_000
@@ -50,6 +50,7 @@ func srun(c *call) error {
 		}
 		return text, nil
 	})
+	c.warnOfTopology(&s)
 	own, err := currentJob()
 	switch {
 	case err != nil || r.err != nil:
@@ -103,13 +104,20 @@ func (j *jobFile) stepFor(r *reader, s *shape) (*stepRequest, error) {
 	}
 	others := slices.DeleteFunc(slices.Clone(j.Hosts), func(host string) bool { return slices.Contains(want.Exclude, host) })
 	nodes := cmp.Or(want.Nodes, len(s.hosts), len(others))
-	want.Tasks = cmp.Or(s.tasks, nodes*s.perNode, min(sum(j.Tasks), nodes*j.Tasks[0]))
+	implied := s.impliedTasks
+	if s.gpus == 0 && !s.byTopology { // the GPUs are for each of the step's nodes
+		implied = implied / cmp.Or(s.nodes, len(s.hosts), 1) * nodes
+	}
+	if s.byTopology && os.Getenv("SLURM_NTASKS") != "" { // to Slurm's srun, that is --ntasks
+		implied = 0
+	}
+	want.Tasks = cmp.Or(s.tasks, implied, nodes*s.perNode, min(sum(j.Tasks), nodes*j.Tasks[0]))
 	if want.Tasks > maxStepTasks {
 		return nil, fmt.Errorf("the step has %d tasks (allowed: %d)", want.Tasks, maxStepTasks)
 	}
 	asked := cmp.Or(s.cpusPerTask, max(atoi(os.Getenv("SRUN_CPUS_PER_TASK")), 0))
 	want.CPUs = cmp.Or(asked, max(atoi(os.Getenv("SLURM_CPUS_PER_TASK")), 1))
-	if r.has("overcommit") {
+	if s.overcommit {
 		want.CPUs = 0
 	} else if asked == 0 && want.place(j.Hosts, j.CPUs) == nil { // the step divides the cpus of the job's tasks
 		want.CPUs = 1
@@ -174,6 +182,7 @@ func (s *step) prepare(r *reader, size *shape, g *grant) error {
 		return err
 	}
 	common["PWD"] = directory
+	s.guardMPI(common, sum(counts))
 	gpus := s.gpusOfTask(size, counts)
 	files := outputFiles{appends: mode == "append" || mode == "" && (s.job.Append || own["SLURM_RESTART_COUNT"] != "")}
 	for i, node := range nodes {
@@ -226,7 +235,8 @@ func (s *step) gpusOfTask(size *shape, tasksByNode []int) int {
 			s.warn("--%s does not limit this step on Meros: its tasks share what the job has on their node", name)
 		}
 	}
-	return cmp.Or(gpus, atoi(os.Getenv("SLURM_GPUS_PER_TASK")))
+	ofJob, _ := parseGPUs(os.Getenv("SLURM_GPUS_PER_TASK")) // none if it is not set
+	return cmp.Or(gpus, ofJob.count)
 }
 
 // run starts the tasks and waits for them. The error has the highest of their exit statuses.

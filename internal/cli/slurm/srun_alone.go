@@ -32,7 +32,13 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 		}
 	}
 	nodes := cmp.Or(s.nodes, len(s.hosts))
-	count := cmp.Or(s.tasks, max(nodes, 1)*max(s.perNode, 1))
+	count := cmp.Or(s.tasks, s.impliedTasks, max(nodes, 1)*max(s.perNode, 1))
+	if s.gpus == count*s.gpusPerTask { // the tasks account for all
+		s.gpus = 0
+	}
+	if s.overcommit && count > 1 {
+		c.warn("--overcommit is ignored outside a job, where each task has its own cpus")
+	}
 	spread := count <= nodes || s.perNode == 1 // each task has a node of its own
 	oneHost := len(s.hosts) == 1 && nodes == 1
 	switch {
@@ -58,6 +64,9 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 			return err
 		}
 		if _, err := s.arrange(slaves); err != nil {
+			return err
+		}
+		if err := s.constrainGPUType(slaves); err != nil {
 			return err
 		}
 		s.memoryPerCPU = cmp.Or(s.memoryPerCPU, s.defaultMemory(slaves))
@@ -99,6 +108,7 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 			add("on", test+strings.Join(values, ","))
 		}
 	}
+	on(gpuTypeAttribute+"=", splitList(s.gpuType))
 	on("hostname=", s.hosts)
 	on("hostname!=", read(r, "exclude", expandHosts))
 	if !slices.Contains(s.partitions, everySlave) {
@@ -111,6 +121,7 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 		add("on", feature)
 	}
 	v := c.inherited()
+	c.guardMPI(v, count)
 	v["SLURM_CPUS_ON_NODE"] = strconv.Itoa(cpus)
 	v.set("SLURM_CPUS_PER_TASK", s.cpusPerTask)
 	for _, entry := range v.environ() {
