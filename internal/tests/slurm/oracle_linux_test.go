@@ -33,12 +33,21 @@ func TestCommands_MatchSlurm(t *testing.T) {
 	require.NoError(t, slurmErr)
 	require.NoError(t, merosErr)
 
-	text, err := os.ReadFile("testdata/cases.sh")
+	functions, cases := readCases(t, "testdata/cases.sh")
+	compareCases(t, slurm, meros, functions, cases)
+}
+
+func readCases(t *testing.T, path string) (functions string, cases []string) {
+	text, err := os.ReadFile(path)
 	require.NoError(t, err)
-	cases := strings.Split(string(text), "\n### ")
-	for _, c := range cases[1:] {
+	parts := strings.Split(string(text), "\n### ")
+	return parts[0] + "\n", parts[1:]
+}
+
+func compareCases(t *testing.T, slurm, meros *slurmcluster.Cluster, functions string, cases []string) {
+	for _, c := range cases {
 		name, script, _ := strings.Cut(c, "\n")
-		script = cases[0] + "\n" + script
+		script = functions + script
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var want, got string

@@ -13,8 +13,26 @@ import (
 // StartMeros starts masters, and the slaves s1, s2 and so on, one for each of the partitions given.
 // Call Close also after an error.
 func StartMeros(ctx context.Context, masters int, partitions ...string) (*Cluster, error) {
+	var slaveFlags [][]string
+	for _, partition := range partitions {
+		slaveFlags = append(slaveFlags, []string{"--attributes", "partition:" + partition, "--resources", nodeResources})
+	}
+	return startMeros(ctx, masters, slaveFlags)
+}
+
+// StartMerosWithGPUs starts the counterpart of StartSlurmWithGPUs. Only s2 gets the flags.
+func StartMerosWithGPUs(ctx context.Context, flags ...string) (*Cluster, error) {
+	node := func(gpuType string) []string {
+		return []string{"--attributes", "partition:batch;gpu_type:" + gpuType, "--resources", nodeResources + ";gpus:4"}
+	}
+	return startMeros(ctx, 1, [][]string{node("tesla"), append(node("a100"), flags...)})
+}
+
+var nodeResources = fmt.Sprintf("cpus:%d;mem:%d;disk:65536", CPUs, memoryMiB)
+
+func startMeros(ctx context.Context, masters int, slaveFlags [][]string) (*Cluster, error) {
 	c := new(Cluster)
-	names, slaves := shopcluster.Hosts("m", masters), shopcluster.Hosts("s", len(partitions))
+	names, slaves := shopcluster.Hosts("m", masters), shopcluster.Hosts("s", len(slaveFlags))
 	if err := c.create(append(names, slaves...)); err != nil {
 		return c, err
 	}
@@ -36,10 +54,9 @@ func StartMeros(ctx context.Context, masters int, partitions ...string) (*Cluste
 		}
 	}
 	for i, name := range slaves {
-		err := c.daemon(name, name, "meros", "slave", "--insecure", "--listen", shopcluster.IP(name)+":5051", "--master", all,
-			"--work-dir", c.path(name), "--cgroup-root", c.claim.Name, "--attributes", "partition:"+partitions[i],
-			"--resources", fmt.Sprintf("cpus:%d;mem:%d;disk:65536", CPUs, memoryMiB))
-		if err != nil {
+		args := []string{"meros", "slave", "--insecure", "--listen", shopcluster.IP(name) + ":5051", "--master", all,
+			"--work-dir", c.path(name), "--cgroup-root", c.claim.Name}
+		if err := c.daemon(name, name, append(args, slaveFlags[i]...)...); err != nil {
 			return c, err
 		}
 	}

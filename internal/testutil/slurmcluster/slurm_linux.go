@@ -22,9 +22,9 @@ SlurmUser=root
 AuthType=auth/none
 CredType=cred/none
 StateSaveLocation=%[1]s/state
-SlurmdSpoolDir=%[1]s/spool
+SlurmdSpoolDir=%[1]s/spool/%%n
 SlurmctldPidFile=%[1]s/slurmctld.pid
-SlurmdPidFile=%[1]s/slurmd.pid
+SlurmdPidFile=%[1]s/slurmd-%%n.pid
 ProctrackType=proctrack/linuxproc
 TaskPlugin=task/none
 MpiDefault=none
@@ -36,12 +36,26 @@ SelectType=select/cons_tres
 SelectTypeParameters=CR_CPU_Memory
 DefMemPerCPU=128
 SlurmdParameters=config_overrides
-AccountingStorageType=accounting_storage/slurmdbd
-AccountingStorageHost=s1
-NodeName=s1 CPUs=%[2]d RealMemory=%[3]d
-PartitionName=batch Nodes=s1 Default=YES
-%[4]s
 `
+
+const oneNodeConf = `AccountingStorageType=accounting_storage/slurmdbd
+AccountingStorageHost=s1
+NodeName=s1 CPUs=%d RealMemory=%d
+PartitionName=batch Nodes=s1 Default=YES
+`
+
+// The GPUs are ordinary files, which Slurm only counts.
+const (
+	gpuNodesConf = `GresTypes=gpu
+NodeName=DEFAULT Sockets=2 CoresPerSocket=%d ThreadsPerCore=1 RealMemory=%d
+NodeName=s1 Gres=gpu:tesla:4
+NodeName=s2 Gres=gpu:a100:4
+PartitionName=batch Nodes=s[1-2] Default=YES
+`
+	gresConf = `NodeName=s1 Name=gpu Type=tesla File=%[1]s[0-3]
+NodeName=s2 Name=gpu Type=a100 File=%[1]s[0-3]
+`
+)
 
 const slurmdbdConf = `DbdHost=s1
 SlurmUser=root
@@ -64,21 +78,54 @@ func StartSlurm(ctx context.Context, settings string) (*Cluster, error) {
 	if err := c.create([]string{"s1"}); err != nil {
 		return c, err
 	}
-	c.env = []string{"SLURM_CONF=" + c.path("slurm.conf")}
 	err := errors.Join(
-		netns.Tool(fmt.Sprintf(slurmConf, c.claim.Dir, CPUs, memoryMiB, settings), "install", "-m", "644", "/dev/stdin", c.path("slurm.conf")),
-		os.WriteFile(c.path("slurmdbd.conf"), fmt.Appendf(nil, slurmdbdConf, c.claim.Dir), 0o600),
-		netns.Tool("", "install", "-d", c.path("state"), c.path("spool")))
+		c.configureSlurm(fmt.Sprintf(oneNodeConf, CPUs, memoryMiB)+settings),
+		os.WriteFile(c.path("slurmdbd.conf"), fmt.Appendf(nil, slurmdbdConf, c.claim.Dir), 0o600))
 	if err != nil {
 		return c, err
 	}
 	if err := c.startAccounting(ctx); err != nil {
 		return c, err
 	}
-	if err := errors.Join(c.daemon("slurmctld", "s1", "slurmctld", "-D"), c.daemon("slurmd", "s1", "slurmd", "-D")); err != nil {
+	return c, c.startSlurmDaemons(ctx, "s1")
+}
+
+// StartSlurmWithGPUs starts a real Slurm without accounting. Node s1 has four GPUs of the type tesla,
+// and s2 four of the type a100. Call Close also after an error.
+func StartSlurmWithGPUs(ctx context.Context) (*Cluster, error) {
+	c := new(Cluster)
+	if err := c.create([]string{"s1", "s2"}); err != nil {
 		return c, err
 	}
-	return c, c.awaitNodes(ctx, 1)
+	gpu := c.path("gpu")
+	err := errors.Join(
+		c.configureSlurm(fmt.Sprintf(gpuNodesConf, CPUs/2, memoryMiB)+Eager),
+		os.WriteFile(c.path("gres.conf"), fmt.Appendf(nil, gresConf, gpu), 0o644),
+		netns.Tool("", "touch", gpu+"0", gpu+"1", gpu+"2", gpu+"3"))
+	if err != nil {
+		return c, err
+	}
+	return c, c.startSlurmDaemons(ctx, "s1", "s2")
+}
+
+func (c *Cluster) configureSlurm(settings string) error {
+	c.env = []string{"SLURM_CONF=" + c.path("slurm.conf")}
+	text := fmt.Sprintf(slurmConf, c.claim.Dir) + settings + "\n"
+	return errors.Join(
+		netns.Tool(text, "install", "-m", "644", "/dev/stdin", c.path("slurm.conf")),
+		netns.Tool("", "install", "-d", c.path("state"), c.path("spool")))
+}
+
+func (c *Cluster) startSlurmDaemons(ctx context.Context, nodes ...string) error {
+	if err := c.daemon("slurmctld", "s1", "slurmctld", "-D"); err != nil {
+		return err
+	}
+	for _, node := range nodes {
+		if err := c.daemon("slurmd-"+node, node, "slurmd", "-D"); err != nil {
+			return err
+		}
+	}
+	return c.awaitNodes(ctx, len(nodes))
 }
 
 // startAccounting starts slurmdbd and its database, without which sacct does not work.

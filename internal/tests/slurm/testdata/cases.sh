@@ -152,6 +152,10 @@ printf '#!/bin/sh\n' >good.sh
 for script in missing.sh plain.sh empty.sh bogus.sh; do try sbatch $script; done
 try sbatch --wrap true good.sh
 
+### sbatch-no-break-space
+printf '#!/bin/sh\n#SBATCH\302\240-n 2\n' >pasted.sh
+try sbatch pasted.sh
+
 ### sbatch-bad-options
 for option in --bogus --time=x --mem=x --cpus-per-task=0 --array=a,b --partition=nosuch --dependency=bogus:1 '--mem=1G --mem-per-cpu=1G'; do
   try sbatch $option --wrap true
@@ -186,6 +190,18 @@ states
 sacct -X -n -P -j ${id}_3 -o jobid,state
 sacct -X -n -P -j $id -o jobidraw | sed -E 's/^[0-9]+$/NUMBER/'
 ls
+
+### array-brackets
+for indexes in '[1-4]' '[1-4]%2' '[1-2],[5-6]'; do
+  submit -H --array="$indexes" --wrap true
+  squeue -h -j $id -o %i
+done
+
+### array-raw-id
+submit -J raw --array 1-3 --wrap true
+for index in 1 2 3; do recorded ${id}_$index; done
+reaches COMPLETED
+sacct -X -n -P --name raw -o jobidraw,jobid,state | sed -n "s/^$id|//p"
 
 ### array-waiting
 submit -H --array 0-9%2 -J parts --wrap true
@@ -377,6 +393,9 @@ sinfo -R
 
 ### sacctmgr
 try sacctmgr -n -s list user nosuchuser format=account%20
+
+### sshare
+try sshare -U --format Account%256 --noheader
 
 ### srun-ranks
 run -N1 -n3 --wrap "srun sh -c '$(variables PROCID LOCALID NODEID NTASKS)' | sort; srun -n2 -l echo labelled | sort | sed 's/^/rank /'"

@@ -1,0 +1,73 @@
+# These cases run after the functions of cases.sh, on two nodes with four GPUs each. There is no sacct.
+
+all_in() { [ "$(squeue -h -t all -o %T -j "$id" | sort -u)" = "$1" ]; }
+
+# size ARGS... prints what a job gets, and the number of tasks that srun starts in it.
+size() {
+  echo "with $*:"
+  run "$@" --wrap "$(variables NNODES NTASKS JOB_CPUS_PER_NODE GPUS GPUS_PER_TASK)"' echo started $(srun echo 2>/dev/null | wc -l)'
+}
+
+use_open_mpi_5() { export PATH=/var/cache/meros/openmpi5/bin:$PATH LD_LIBRARY_PATH=/var/cache/meros/openmpi5/lib; }
+
+### tasks-from-gpus
+size --gpus=4 --gpus-per-task=1
+size --gpus=8 --gpus-per-task=2
+size -N2 --gres=gpu:4 --gpus-per-task=2
+try sbatch --gpus=3 --gpus-per-task=2 --wrap true
+
+### tasks-from-topology
+size -N1 --sockets-per-node=2 --cores-per-socket=3
+size -w s2 --cores-per-socket=3 -c2
+size -B 2:2:1
+
+### topology-without-tasks
+size --sockets-per-node=2 --cores-per-socket=3
+size -N1 -n2 --cores-per-socket=3
+
+### overcommit
+size -O -n6
+size -O -N2 --ntasks-per-node=3 -c2
+
+### gpu-types
+sinfo -h -N -o '%N %G'
+run --gres=gpu:tesla:1 --wrap 'echo $SLURMD_NODENAME'
+run --gpus=a100:2 --gpus-per-task=a100:1 --wrap "$(variables GPUS GPUS_PER_TASK) srun printenv SLURMD_NODENAME"
+srun --gres=gpu:a100 hostname 2>/dev/null
+try sbatch --gres=gpu:nosuch:1 --wrap true
+
+### array-of-two-nodes
+submit -N2 -a 1-3 -o 'part-%a' --wrap 'srun sh -c "echo \$SLURM_ARRAY_TASK_ID on \$SLURMD_NODENAME" | sort
+  touch started-$SLURM_ARRAY_TASK_ID; until [ -e go ]; do sleep 1; done'
+await test -e started-1 -a -e started-2 -a -e started-3
+squeue -h -j $id -o '%i %t %D' | sort
+grep '' part-*
+scancel ${id}_2
+await prints '' squeue -h -j ${id}_2
+touch go
+await prints '' squeue -h -j $id
+squeue -h -t all -j $id -o '%i %t' | sort
+
+### singleton-order
+submit -H -J chain --wrap 'echo first >>order; exit 1'
+first=$id
+submit -J chain -d singleton -N2 --wrap 'echo second >>order'
+submit -J chain -d singleton -a 1-2 --wrap 'echo third >>order; until [ $(grep -c third order) = 2 ]; do sleep 1; done'
+submit -J chain -d singleton --wrap 'echo fourth >>order'
+await prints 'PD (Dependency)' squeue -h -j $id -o '%t %R'
+run -J unrelated -d singleton --wrap 'echo another name does not wait'
+scontrol release $first
+await prints '' squeue -h -n chain
+cat order
+
+### singleton-at-once
+for nodes in 1 2 1; do
+  submit -J at-once -d singleton -N $nodes --wrap 'echo begin >>order; sleep 1; echo end >>order' &
+done
+wait
+await prints '' squeue -h -n at-once
+cat order
+
+### mpirun
+use_open_mpi_5
+run -N2 -n2 --mem 500 --wrap 'mpirun --bind-to none ~/sum | sort | sed "s/^/rank /"'
