@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/meros-project/meros/offer"
 )
@@ -158,6 +159,21 @@ func unreachable(state string) bool {
 	return state == offer.Unreachable.String() || state == offer.Unknown.String()
 }
 
+// SameReason reports whether two reasons for waiting differ only in numbers, such as a place in the queue.
+func SameReason(a, b string) bool {
+	return slices.Equal(strings.FieldsFunc(a, unicode.IsDigit), strings.FieldsFunc(b, unicode.IsDigit))
+}
+
+// distinctReasons keeps the first of each sort. Marathon gives a reason for each instance.
+func distinctReasons(all []string) (distinct []string) {
+	for _, reason := range all {
+		if !slices.ContainsFunc(distinct, func(kept string) bool { return SameReason(kept, reason) }) {
+			distinct = append(distinct, reason)
+		}
+	}
+	return distinct
+}
+
 // Summary says in a few words how the app or pod is doing.
 func (s *Status) Summary() string {
 	unreplaced := s.Instances - (len(s.Slaves) - s.Unreachable)
@@ -165,7 +181,7 @@ func (s *Status) Summary() string {
 	case s.Version == "":
 		return "being removed"
 	case len(s.Waiting) > 0:
-		return "waiting: " + strings.Join(s.Waiting, "; ")
+		return "waiting: " + strings.Join(distinctReasons(s.Waiting), "; ")
 	case s.Deploying:
 		return "deploying"
 	case s.Instances == 0:

@@ -66,11 +66,12 @@ type follower struct {
 	say     func(id, topic, text string)
 	patient bool // failing instances do not end the wait
 	stalls  map[string]*stall
-	defined map[string]bool // the apps that were seen in the version that is followed
+	defined map[string]bool   // the apps that were seen in the version that is followed
+	reasons map[string]string // why each app was last said to wait
 }
 
 func newFollower(say func(id, topic, text string), patient bool) *follower {
-	return &follower{say: say, patient: patient, stalls: map[string]*stall{}, defined: map[string]bool{}}
+	return &follower{say: say, patient: patient, stalls: map[string]*stall{}, defined: map[string]bool{}, reasons: map[string]string{}}
 }
 
 // A deployment counts as failed when stallFailures of an app's instances have failed, and no more
@@ -127,7 +128,8 @@ func (f *follower) update(now time.Time, rows []marathonapi.Status, rollouts []R
 			f.defined[id] = app.Version != "" && app.Version == r.Version
 			done = done && !pending
 			f.say(id, "count", describeProgress(app, pending))
-			if pending && len(app.Waiting) > 0 {
+			if pending && len(app.Waiting) > 0 && !marathonapi.SameReason(f.reasons[id], app.Summary()) {
+				f.reasons[id] = app.Summary()
 				f.say(id, "waiting", app.Summary())
 			}
 		}

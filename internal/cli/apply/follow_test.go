@@ -53,3 +53,20 @@ func TestFollower_Outcome(t *testing.T) {
 	deploying.RollbackAfter = time.Minute
 	require.Equal(t, 90, gaveUp(newFollower(silent, false), deploying, -1))
 }
+
+func TestFollower_GivesAWaitingReasonOnce(t *testing.T) {
+	t.Parallel()
+	var said []string
+	f := newFollower(func(_, topic, text string) {
+		if topic == "waiting" {
+			said = append(said, text)
+		}
+	}, false)
+	queued := func(n int) string { return fmt.Sprintf("is number %d in the queue; it lacks cpus:0.7", n) }
+	for _, reasons := range [][]string{{queued(9), queued(10), queued(11)}, {queued(1), queued(2)}, {queued(1), "is infeasible"}} {
+		app := marathonapi.Status{Ref: marathonapi.AppRef("/a"), Version: "2", Deployments: []marathonapi.Time{"2"}, Waiting: reasons}
+		_, err := f.update(time.Now(), []marathonapi.Status{app}, []Rollout{{Version: "2", IDs: []string{"/a"}}})
+		require.NoError(t, err)
+	}
+	require.Equal(t, []string{"waiting: " + queued(9), "waiting: " + queued(1) + "; is infeasible"}, said)
+}
