@@ -43,6 +43,8 @@ func lockDir(path string) (*os.File, error) {
 	if err := makeDirs(path); err != nil {
 		return nil, err
 	}
+	osfile.Tighten(path, 0o711)
+	osfile.Tighten(filepath.Join(path, "files"), 0o700)
 	f, err := osfile.OpenDirLock(path)
 	if err != nil {
 		return nil, err

@@ -68,6 +68,7 @@ func OpenFolder(dir string, want Identity) (*Folder, error) {
 	if err := os.MkdirAll(abs, 0o700); err != nil {
 		return nil, fmt.Errorf("election: create data directory: %w", err)
 	}
+	osfile.Tighten(abs, 0o700)
 	lock, err := lockFolder(abs)
 	if err != nil {
 		return nil, err

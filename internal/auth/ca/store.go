@@ -82,6 +82,7 @@ func Open(dir string, log *slog.Logger) (*Identity, error) {
 	id := newIdentity(log)
 	id.dir = dir
 	id.warnIfReadable(path)
+	tightenModes(dir)
 	id.publish(m)
 	return id, nil
 }

@@ -67,7 +67,7 @@ var rooms = []room{
 	{path: "internal/proto/wire", ours: []string{"internal/base/msgpackhead", "offer/...", "internal/core/message", "internal/core/registry", "internal/core/masterevent", "internal/core/slaverecord"},
 		doors: []string{"github.com/vmihailenco/msgpack"}},
 	{path: "internal/proto/transport/...", ours: []string{"internal/core/message", "internal/proto/wire", "internal/proto/transport/...", "offer", "election", "internal/auth/ca"}},
-	{path: "internal/auth/ca", ours: []string{"offer", "offer/access", "election", "internal/storage/integrity"}},
+	{path: "internal/auth/ca", ours: []string{"internal/base/osfile", "offer", "offer/access", "election", "internal/storage/integrity"}},
 	{path: "internal/host/services", ours: []string{"offer", "internal/core/message"},
 		doors: []string{"github.com/miekg/dns", "github.com/vishvananda/netlink"}},
 	{path: "internal/storage/history", ours: []string{"offer", "offer/resource", "offer/access", "internal/core/message", "master/filestore"}},
