@@ -85,6 +85,17 @@ func unifiedMount(table string) string {
 	return ""
 }
 
+// claimNamespaceRoot reports whether the cgroup at a mount point is a container's. Only the host's
+// root, which has no type, can both hold processes and give controllers to its children.
+func (i *Isolator) claimNamespaceRoot(mount string) bool {
+	kind, err := os.ReadFile(filepath.Join(mount, "cgroup.type"))
+	if strings.TrimSpace(string(kind)) == "domain threaded" {
+		// Release 4 enabled this controller beside the processes, which keeps them from moving.
+		_ = i.kernel.write(filepath.Join(mount, "cgroup.subtree_control"), "-"+cpu)
+	}
+	return err == nil
+}
+
 // evacuateTries bounds the passes over a cgroup whose processes fork while they are moved.
 const evacuateTries = 10
 
@@ -105,7 +116,7 @@ func (i *Isolator) evacuate(dir string) error {
 			}
 		}
 	}
-	return nil // the caller's next write fails
+	return fmt.Errorf("%s has processes that cannot be moved to %s", dir, mainLeaf)
 }
 
 // unitAdvice says how a service gets a cgroup that it can use.

@@ -25,6 +25,7 @@
 // By default ROOT lies in a delegated subtree: that of meros-tasks.service, or else the process's own
 // cgroup if systemd delegates it or it belongs to a user other than root. The processes in a delegated
 // cgroup are moved to its child "meros-main". Without delegation ROOT is "meros", which needs root.
+// The processes at the root of a container's cgroup namespace are moved to "meros-main" too.
 //
 // The members of a group are nested: ROOT/SLAVE.+GROUP/SLAVE.CONTAINER is held to limits of its own, and
 // ROOT/SLAVE.+GROUP/shared/SLAVE.CONTAINER has none but is counted and killed alone, while "shared" is held to the sum. The group's own

@@ -34,6 +34,8 @@ type Isolator struct {
 	defaultRoot bool // Config.Root was left to the isolator
 	// former has the Root of containers and groups that an earlier run made elsewhere, by their name.
 	former sync.Map
+	// formerNames has the names of the cgroups that carry Config.FormerSlave, by container.
+	formerNames sync.Map
 
 	limitFailed sync.Once
 
@@ -236,7 +238,12 @@ func (i *Isolator) named(name string) group {
 	return group{i: i, name: name, place: i.nested[name]}
 }
 
-func (i *Isolator) name(container string) string { return i.cfg.Slave + "." + plain(container) }
+func (i *Isolator) name(container string) string {
+	if name, ok := i.formerNames.Load(container); ok {
+		return name.(string)
+	}
+	return i.cfg.Slave + "." + plain(container)
+}
 
 // plain is an id that makes a good file name, or a hash of one that does not.
 func plain(id string) string {
@@ -375,6 +382,7 @@ func (i *Isolator) handDown(h *hierarchy, dir string) error {
 		return nil
 	}
 	file := filepath.Join(dir, "cgroup.subtree_control")
+	ownsRoot := dir == h.mount && i.claimNamespaceRoot(dir)
 	b, err := os.ReadFile(file)
 	if err != nil {
 		return err
@@ -386,7 +394,7 @@ func (i *Isolator) handDown(h *hierarchy, dir string) error {
 		}
 		// Before the first write: the kernel would accept "+cpu" beside processes, and make the
 		// subtree threaded.
-		if procs, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs")); len(procs) > 0 && i.kernel.delegated(dir) {
+		if procs, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs")); len(procs) > 0 && (ownsRoot || i.kernel.delegated(dir)) {
 			if err := i.evacuate(dir); err != nil {
 				return err
 			}

@@ -135,11 +135,24 @@ func membership(proc string, pid int) (map[string]string, error) {
 	return found, nil
 }
 
-// whereMounted is the folder of a cgroup, empty if none of the mounts shows it.
+// whereMounted is whereVisible for the writable mounts.
 func whereMounted(table, controllers, path string) string {
 	for line := range strings.Lines(table) {
+		if m, ok := parseMount(line); !ok || m.readOnly {
+			continue
+		}
+		if dir := whereVisible(line, controllers, path); dir != "" {
+			return dir
+		}
+	}
+	return ""
+}
+
+// whereVisible returns the directory of a cgroup, or "" if none of the mounts shows it.
+func whereVisible(table, controllers, path string) string {
+	for line := range strings.Lines(table) {
 		m, ok := parseMount(strings.TrimSuffix(line, "\n"))
-		if !ok || m.readOnly || (controllers == "") != (m.kind == "cgroup2") {
+		if !ok || (controllers == "") != (m.kind == "cgroup2") {
 			continue
 		}
 		if missing := slices.ContainsFunc(strings.Split(controllers, ","), func(c string) bool { return !slices.Contains(m.options, c) }); missing && controllers != "" {

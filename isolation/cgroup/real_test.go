@@ -103,7 +103,7 @@ var ofVersion2 = []string{"TestTheIsolatorKeepsTheContract", "TestLimitsAreSetIn
 	"TestVersion2KillsAtAWord", "TestWhatMembersOfAGroupShareIsTheSumAndTheOneThatTakesTooMuchIsKilled",
 	"TestAGroupsQuotaIsSharedAndItsKillTakesNoTurns", "TestDevicesThatAreNotNamedCannotBeOpened", "TestADeviceThatIsNamedCanBeUsedAsFarAsItSays",
 	"TestAFilterOutlivesTheSlaveAndNotTheCgroup", "TestTotalMemory_EndsOnlyTheTaskThatTheKernelChose",
-	"TestRoot_HasTheDefaultWeightWhateverTasksRequest"}
+	"TestRoot_HasTheDefaultWeightWhateverTasksRequest", "TestNamespaceRoot"}
 
 // newNames are what files of version 1 are called in version 2.
 var newNames = map[string]string{"memory.limit_in_bytes": "memory.max", "memory.soft_limit_in_bytes": "memory.low", "memory.oom_control": "memory.events",

@@ -18,7 +18,7 @@ func (i *Isolator) findFormer(running []isolation.Recovered) error {
 		roots = append(roots, topRoot)
 	}
 	for _, r := range running {
-		if root := i.rootOfProcess(r); root != "" && !slices.Contains(roots, root) {
+		if root := i.rootOfProcess(r, i.cfg.Slave); root != "" && !slices.Contains(roots, root) {
 			roots = append(roots, root)
 		}
 	}
@@ -41,16 +41,44 @@ func (i *Isolator) findFormer(running []isolation.Recovered) error {
 	return nil
 }
 
+// adoptFormerName records where a container is, if its cgroups carry Config.FormerSlave.
+func (i *Isolator) adoptFormerName(r isolation.Recovered) {
+	slave := i.cfg.FormerSlave
+	if slave == "" || slave == i.cfg.Slave {
+		return
+	}
+	name := slave + "." + plain(r.Spec.Container)
+	var at place
+	if g := r.Spec.Group; g != nil {
+		at = place{pod: slave + ".+" + plain(g.ID), shared: g.Shared}
+	}
+	h := cmp.Or(i.with(memory), i.with(cpu))
+	for _, root := range []string{i.cfg.Root, topRoot, i.rootOfProcess(r, slave)} {
+		if _, err := os.Lstat(filepath.Join(h.mount, root, at.path(), name)); err != nil {
+			continue
+		}
+		i.formerNames.Store(r.Spec.Container, name)
+		i.former.Store(cmp.Or(at.pod, name), root)
+		if at.pod != "" {
+			i.mu.Lock()
+			i.nested[name] = at
+			i.mu.Unlock()
+		}
+		return
+	}
+}
+
 // rootOfProcess returns the Root under which a container's first process runs, or "" if that is
 // unknown or the container is where a new one would be.
-func (i *Isolator) rootOfProcess(r isolation.Recovered) string {
+func (i *Isolator) rootOfProcess(r isolation.Recovered, slave string) string {
 	h := cmp.Or(i.with(memory), i.with(cpu))
 	if _, err := os.Lstat(i.group(r.Spec.Container).in(h)); err == nil || r.PID == 0 {
 		return ""
 	}
 	in, _ := i.kernel.membership(r.PID) // it may have ended
 	path := h.pathIn(in)
-	if root, _, ok := strings.Cut(path, "/"+i.cfg.Slave+"."); ok && strings.HasSuffix(path, "/"+i.name(r.Spec.Container)) && !strings.Contains(root, "/..") {
+	prefix := "/" + slave + "."
+	if root, _, ok := strings.Cut(path, prefix); ok && strings.HasSuffix(path, prefix+plain(r.Spec.Container)) && !strings.Contains(root, "/..") {
 		return strings.TrimPrefix(root, "/")
 	}
 	return ""

@@ -20,7 +20,7 @@ func mark(dir string) string { return markName + "=" + dir }
 func killRemains(dir string) {
 	var first process.ID
 	session := 0
-	if readRecord(dir, processKind, &first) == nil && first.Boot == process.BootID() {
+	if readRecord(dir, processKind, &first) == nil && first.Boot == process.BootID() && !ofEarlierNamespace(first) {
 		// A PID is not reused while a session has it. So the session is the container's, unless another
 		// living process has that PID.
 		if now, err := process.Identify(first.PID); err != nil || now == first {
@@ -42,4 +42,11 @@ func killRemains(dir string) {
 			return
 		}
 	}
+}
+
+// ofEarlierNamespace reports whether a process is older than process 1, as after a restart of the
+// slave's own container. Its PID then says nothing about the processes here.
+func ofEarlierNamespace(id process.ID) bool {
+	first, err := process.Identify(1)
+	return err == nil && id.Start != 0 && id.Start < first.Start
 }
