@@ -51,7 +51,8 @@ type Core struct {
 	objections []ContentInTheWay
 	leases     leases
 	draining   *offer.Drain
-	reclaim    *reclaim // nil without a notice
+	reclaim    *reclaim  // nil without a notice
+	nodeStop   *nodeStop // nil unless the slave is stopping together with its tasks
 	self       selfCheck
 
 	writes        writes
@@ -124,6 +125,7 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	}
 	c.deliverTouched()
 	c.stopIfDone()
+	c.advanceNodeStop()
 	c.flush()
 	c.timers.first()
 	out, c.out = c.out, nil
@@ -176,7 +178,7 @@ func (c *Core) handle(ev Event) {
 		c.setProblem(ev)
 	case Tick:
 	case StopAsked:
-		c.stopAsked(ev.Leave)
+		c.stopAsked(ev)
 	}
 }
 
@@ -208,6 +210,7 @@ func (c *Core) fire(t *timer) {
 		c.checkDue(t.task, false)
 	case timerStop:
 		c.stopTimedOut()
+	case timerNodeStop: // every Step advances it
 	case timerRenew:
 		c.askRenewal()
 	case timerUptime:

@@ -43,6 +43,7 @@
 //   - reclaim.go: a reclaim notice is a drain that the master cannot end.
 //   - stop.go: which tasks are killed when the slave stops or leaves, or a framework is removed,
 //     and how long a stop waits.
+//   - node_stop.go: a stop that the tasks cannot outlive, as in a container, reports them as lost.
 //   - function.go: when the progress of a function task is reported.
 //
 // Status updates:

@@ -39,9 +39,10 @@ func (c *Core) drainTasks() {
 	}
 }
 
-// stopIdle ends an executor of a draining slave that has no task left.
+// stopIdle ends an executor of a draining or stopping slave that has no task left.
 func (c *Core) stopIdle(e *executor) {
-	if c.draining != nil && e.tasks.len() == 0 && !e.builtin {
+	emptying := c.draining != nil || c.nodeStop != nil
+	if emptying && e.tasks.len() == 0 && !e.builtin {
 		c.stopExecutor(e, offer.ReasonSlaveDraining)
 	}
 }

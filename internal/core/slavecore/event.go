@@ -98,7 +98,11 @@ type Tick struct{}
 
 // StopAsked begins an orderly stop of the slave. With Leave it unregisters and kills its tasks;
 // otherwise they keep running until the next run recovers them.
-type StopAsked struct{ Leave bool }
+type StopAsked struct {
+	Leave bool
+	// EndTasks kills the tasks of a slave that does not leave, and reports them as lost.
+	EndTasks bool
+}
 
 func (Connected) event()            {}
 func (Disconnected) event()         {}

@@ -218,7 +218,9 @@ func (c *Core) executorUpdate(e *executor, st offer.Status) {
 		st.Time = c.now
 	}
 	st.Container = e.where
-	if st.State == offer.Killed && t.kill != nil && st.Reason == offer.ReasonNone {
+	interrupted := st.State == offer.Failed && t.kill != nil && t.kill.reason == offer.ReasonSlaveRestarted
+	killed := st.State == offer.Killed && t.kill != nil
+	if (killed || interrupted) && st.Reason == offer.ReasonNone {
 		st.State, st.Reason = c.killedState(t), t.kill.reason
 		st.Message = cmp.Or(st.Message, t.kill.text)
 	}

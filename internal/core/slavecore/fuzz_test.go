@@ -110,7 +110,8 @@ func (x *chaos) rare(f offer.FrameworkID) {
 		x.cfg.BootID = fmt.Sprintf("b%d", x.pick(3))
 		x.boot()
 	case 6:
-		x.step(StopAsked{Leave: x.pick(2) == 0})
+		how := x.pick(4)
+		x.step(StopAsked{Leave: how%2 == 0, EndTasks: how == 3})
 	case 7:
 		x.master(&message.SlaveRefused{Reason: offer.ReasonSlaveGone, Shutdown: x.pick(3) == 0})
 	case 8:

@@ -32,11 +32,19 @@ func (c *Core) grace(t *task, policy *offer.KillPolicy) time.Duration {
 	if policy == nil {
 		policy = &t.info.Kill
 	}
-	d := policy.Duration()
+	return min(policy.Duration(), c.maxGrace())
+}
+
+// maxGrace returns the time that a drain or a node's stop allows for a kill, with its stop delay.
+func (c *Core) maxGrace() time.Duration {
+	most := time.Duration(never)
 	if c.draining != nil && c.draining.MaxGrace >= 0 {
-		d = min(d, c.draining.MaxGrace)
+		most = c.draining.MaxGrace
 	}
-	return d
+	if c.nodeStop != nil {
+		most = min(most, c.nodeStopGrace())
+	}
+	return most
 }
 
 func (c *Core) kill(m *message.Kill) {
@@ -184,7 +192,9 @@ func (c *Core) killedState(t *task) offer.State {
 	switch {
 	case t.kill.reason == offer.ReasonMaxCompletionTimeReached:
 		return offer.Failed
-	case t.kill.reason == offer.ReasonLeaseExpired:
+	case t.kill.reason == offer.ReasonSlaveRestarted && (t.phase == phaseLaunching || t.phase == phaseQueued):
+		return offer.Dropped
+	case t.kill.reason == offer.ReasonLeaseExpired, t.kill.reason == offer.ReasonSlaveRestarted:
 		return offer.Gone
 	case t.kill.reason == offer.ReasonSlaveDraining && c.draining != nil && c.draining.MarkGone:
 		return offer.GoneByOperator

@@ -48,7 +48,7 @@ func (c *Core) launch(m *message.Launch) {
 
 func (c *Core) refusesLaunches(id offer.FrameworkID) (offer.Reason, string) {
 	switch f := c.frameworks.get(id); {
-	case c.stop != nil:
+	case c.stop != nil, c.nodeStop != nil:
 		return offer.ReasonShuttingDown, "the slave is about to stop"
 	case c.draining != nil:
 		return offer.ReasonSlaveDraining, c.drainText()

@@ -215,7 +215,8 @@ func (c *Core) handleRegistered(cluster offer.ClusterID, m *message.SlaveRegiste
 	c.timers.stop(&r.timer)
 	c.answerReconcile(m.Reconcile)
 	c.reportServicesSinceRegistration(m, repeated)
-	if c.self.changed || len(c.self.findings) > 0 || len(c.self.busyPorts) > 0 {
+	hasNews := c.self.changed || len(c.self.findings) > 0 || len(c.self.busyPorts) > 0
+	if hasNews || c.nodeStop != nil {
 		c.pong()
 	}
 	if repeated { // a duplicate answer: the streams already run

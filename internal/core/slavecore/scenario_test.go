@@ -188,7 +188,7 @@ func (w *world) runSlave(cmd string, a args) bool {
 		}
 		w.step(ev)
 	case "stop":
-		w.step(StopAsked{Leave: a.has("leave")})
+		w.step(StopAsked{Leave: a.has("leave"), EndTasks: a.has("end-tasks")})
 	case "describe":
 		w.out.WriteString(w.core.Describe())
 	case "journal":

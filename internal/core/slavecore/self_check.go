@@ -159,6 +159,9 @@ func (c *Core) reportFindings() {
 	s := &c.self
 	was := s.condition
 	s.condition = message.Fit
+	if c.nodeStop != nil {
+		s.condition = message.Unfit
+	}
 	for _, f := range slices.Clone(s.findings) {
 		if f.until.IsZero() || c.now.Before(f.until) {
 			s.condition = max(s.condition, f.condition)

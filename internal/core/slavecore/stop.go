@@ -18,9 +18,13 @@ func (c *Core) halt(refusal *offer.Refusal) {
 	c.stopped = true
 }
 
-func (c *Core) stopAsked(leave bool) {
-	if leave {
+func (c *Core) stopAsked(ev StopAsked) {
+	if ev.Leave {
 		c.beginStop(true, nil)
+		return
+	}
+	if ev.EndTasks {
+		c.beginNodeStop()
 		return
 	}
 	// Tasks that are not on disk end with the slave, since the next run would not know them.

@@ -8,7 +8,7 @@ import (
 )
 
 // stopDelay is the time that a task is out of discovery before it is signalled. It takes at most
-// half of a drain's MaxGrace.
+// half of maxGrace.
 func (c *Core) stopDelay(t *task) time.Duration {
 	if t.instance == nil {
 		return 0
@@ -22,10 +22,7 @@ func (c *Core) stopDelay(t *task) time.Duration {
 	if c.cfg.ServesNames && len(d.Ports) > 0 {
 		delay = cmp.Or(delay, offer.DefaultStopDelay)
 	}
-	if c.draining != nil && c.draining.MaxGrace >= 0 {
-		delay = min(delay, c.draining.MaxGrace/2)
-	}
-	return max(0, min(delay, offer.MaxServiceDelay))
+	return max(0, min(delay, c.maxGrace()/2, offer.MaxServiceDelay))
 }
 
 // killTimes returns when a kill with this grace signals the task, and when the grace ends. A later
@@ -39,9 +36,9 @@ func (c *Core) killTimes(t *task, grace time.Duration) (signal, end time.Time) {
 	case t.kill.signalAt.After(c.now):
 		signal = t.kill.signalAt
 	}
-	if c.draining != nil && c.draining.MaxGrace >= 0 && signal.After(c.now) {
-		signal = c.now.Add(min(signal.Sub(c.now), c.draining.MaxGrace))
-		grace = min(grace, c.draining.MaxGrace-signal.Sub(c.now))
+	if signal.After(c.now) {
+		signal = c.now.Add(min(signal.Sub(c.now), c.maxGrace()))
+		grace = min(grace, c.maxGrace()-signal.Sub(c.now))
 	}
 	return signal, signal.Add(grace)
 }

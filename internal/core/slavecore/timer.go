@@ -26,6 +26,7 @@ const (
 	timerUptime                          // a task has been up for its minimum time
 	timerWarning                         // a task's time limit is near
 	timerWindow                          // updates wait for room in a window
+	timerNodeStop                        // a phase of a nodeStop is over
 )
 
 // A timer is one entry of the core's ordered timers. It belongs to its owner, which arms and stops
