@@ -83,7 +83,9 @@ type Config struct {
 	Hostname string
 	// Resources are what the slave offers. They may change between runs, as long as reservations and
 	// running tasks still fit. Defaults to all processors, the ports 31000 to 32000, and memory and
-	// disk less a reserve for the system (half, at most 1 GiB and 5 GiB).
+	// disk less a reserve for the system (half, at most 1 GiB and 5 GiB). Cgroup limits that enclose
+	// the tasks, as in a container, take the machine's place, but leave at least one cpu and never
+	// shrink a slave that has registered.
 	Resources resource.Resources
 	// DetectResources names resources, out of cpus, mem, disk and ports, that are added to Resources
 	// with their default amounts. If it is set, an empty Resources has no default of its own.
@@ -203,6 +205,11 @@ type Config struct {
 	// unregisters. Defaults to false: tasks keep running, and the next run on the same WorkDir
 	// recovers them.
 	Leave bool
+	// TasksEndWithNode says that tasks cannot outlive this process, as in a container. When Run's
+	// context ends, the slave withdraws their endpoints, kills them, and reports each as TASK_GONE once
+	// it has died, so that it is replaced at once. It keeps its identity and volumes, unless it leaves.
+	// Defaults to false.
+	TasksEndWithNode bool
 
 	// ReclaimNotice is an http or https URL, or the absolute path of a file, that announces when the
 	// machine will be taken away, as JSON: {"time": "2027-01-31T08:00:00Z"}. That is the form of EC2's
@@ -222,7 +229,8 @@ type Config struct {
 	// which is 15 s by default, and to 75 s under masters that do not name one.
 	PingTimeout time.Duration
 	// StopTimeout is how long a leaving slave waits for its tasks to end, and for their terminal
-	// statuses to be journaled. Defaults to 1 min.
+	// statuses to be journaled. It also bounds a stop with TasksEndWithNode, where a task's grace is at
+	// most three quarters of it. Defaults to 1 min, and to 8 s with TasksEndWithNode.
 	StopTimeout time.Duration
 	// MaxTasks limits the tasks on the slave. A master accepts at most twice the default in a
 	// re-registration. Defaults to 25,000.
@@ -416,6 +424,9 @@ func (c Config) withDefaults() Config {
 		if c.Network != nil {
 			c.Listen = noListener
 		}
+	}
+	if c.StopTimeout == 0 && c.TasksEndWithNode && !c.Leave {
+		c.StopTimeout = 8 * time.Second // Docker kills a container after 10 s
 	}
 	if c.SandboxAge == 0 {
 		c.SandboxAge = 7 * 24 * time.Hour

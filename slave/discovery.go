@@ -94,7 +94,7 @@ func (s *Slave) openDiscovery(ctx context.Context) error {
 		return s.removeDiscovery()
 	}
 	cfg := s.cfg.discovery()
-	cfg.Name, cfg.Dir = instanceName(s.workDir.dir), s.discoveryDir()
+	cfg.Name, cfg.Dir = pathName(s.workDir.dir), s.discoveryDir()
 	cfg.Standby = supervising.Load()
 	cfg.Follow = func(m message.FollowServices) { s.loop.Complete(slavecore.Follow{Names: m}) }
 	cfg.Offered = func(port uint16) bool {
@@ -126,7 +126,7 @@ func (s *Slave) openDiscovery(ctx context.Context) error {
 }
 
 func (s *Slave) removeDiscovery() error {
-	if err := services.Remove(context.Background(), instanceName(s.workDir.dir)); err != nil {
+	if err := services.Remove(context.Background(), pathName(s.workDir.dir)); err != nil {
 		return fmt.Errorf("slave: %w", err)
 	}
 	return os.RemoveAll(s.discoveryDir())

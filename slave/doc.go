@@ -62,6 +62,8 @@
 //   - recover.go: the order of a restart: the journal is replayed, then containers are taken over.
 //   - identity.go: a slave refuses to start under another cluster or host name.
 //   - machine.go: how much of the machine is offered by default.
+//   - capacity.go: how a container's limits lower that.
+//   - instance.go: the names that keep apart the slaves of one host.
 //   - resource_names.go: the warning about a misspelt resource.
 //   - trial_launch.go: a slave that can start no task does not register; when the trial is repeated.
 //   - connect.go: how the leader is found and followed; the pause between attempts; a connection

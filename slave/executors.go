@@ -76,6 +76,7 @@ func (x *executorServer) open(s *Slave) error {
 	if err := makeDirs(s.cfg.RuntimeDir); err != nil {
 		return fmt.Errorf("slave: RuntimeDir: %w", err)
 	}
+	s.cfg.tightenRuntimeDir()
 	// No other user must be able to replace the socket.
 	st, err := os.Lstat(s.cfg.RuntimeDir)
 	if err != nil || !st.IsDir() || st.Mode().Perm()&0o022 != 0 {

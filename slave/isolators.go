@@ -3,8 +3,6 @@ package slave
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -51,11 +49,13 @@ var isolatorFactories = []isolatorFactory{
 		cfg := s.cfg.Cgroup
 		if cfg.Slave == "" {
 			cfg.Slave = instanceName(s.workDir.dir)
+			cfg.FormerSlave = cmp.Or(cfg.FormerSlave, pathName(s.workDir.dir))
 		}
 		if cfg.Logger == nil {
 			cfg.Logger = s.cfg.Logger
 		}
 		machine, _ := process.Machine(s.workDir.dir)
+		machine = s.sizing.usableMemory(machine, s.cfg.Resources.Mem())
 		cfg.TotalMemory = cmp.Or(cfg.TotalMemory, totalTaskMemory(machine, uint64(s.cfg.Resources.Mem().Float())<<20))
 		i, err := cgroup.New(cfg)
 		if err != nil {
@@ -68,7 +68,7 @@ var isolatorFactories = []isolatorFactory{
 	{"bridge", func(s *Slave) (isolation.Isolator, error) {
 		cfg := s.cfg.Bridge
 		if cfg.Name == "" {
-			cfg.Name = instanceName(s.workDir.dir)
+			cfg.Name = pathName(s.workDir.dir)
 		}
 		if !cfg.Subnet.IsValid() && len(s.cfg.Isolators) == 0 { // not configured: remove any bridge of an earlier run
 			return nil, bridge.Remove(context.Background(), cfg.Name)
@@ -124,15 +124,7 @@ func Isolators() []string {
 	return names
 }
 
-// instanceName returns the name that distinguishes this slave's cgroups, bridge and rules from
-// those of other slaves on the host. It is a hash of the work directory, which no other slave uses.
-func instanceName(dir string) string {
-	if real, err := filepath.EvalSymlinks(dir); err == nil {
-		dir = real
-	}
-	sum := sha256.Sum256([]byte(dir))
-	return hex.EncodeToString(sum[:6])
-}
+func isCgroupIsolator(i isolation.Isolator) bool { return i.Name() == "cgroup" }
 
 // buildChain creates the isolator chain, and logs its isolators and missing features.
 func (s *Slave) buildChain(ctx context.Context) (isolation.Chain, error) {
@@ -176,9 +168,7 @@ func (s *Slave) buildChain(ctx context.Context) (isolation.Chain, error) {
 
 // tmpDirOf returns /tmp or /var/tmp if dir is inside it.
 func tmpDirOf(dir string) string {
-	if real, err := filepath.EvalSymlinks(dir); err == nil {
-		dir = real
-	}
+	dir = resolveLinks(dir)
 	for _, tmp := range []string{"/tmp", "/var/tmp"} {
 		if strings.HasPrefix(dir+"/", tmp+"/") {
 			return tmp

@@ -12,22 +12,27 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
 )
 
-// defaultResources leaves half of memory and disk, at most 1 GiB and 5 GiB, to the system.
+// The bytes that are left to the system and to the slave's own program.
+const memoryReserve, diskReserve = 1 << 30, 5 << 30
+
+// lessReserve returns the MiB that remain of so many bytes. The reserve takes at most half.
+func lessReserve(bytes, reserve uint64) resource.Scalar {
+	return resource.Units(int64((bytes - min(bytes/2, reserve)) >> 20))
+}
+
+// defaultResources returns what a whole machine offers.
 func defaultResources(memory, disk uint64) (resource.Resources, error) {
-	const mebi = 1 << 20
-	rest := func(have, keep uint64) resource.Scalar {
-		return resource.Units(int64((have - min(have/2, keep)) / mebi))
-	}
 	return resource.New(
 		resource.NewScalar(resource.CPUs, resource.Units(int64(runtime.NumCPU()))),
-		resource.NewScalar(resource.Mem, rest(memory, 1024*mebi)),
-		resource.NewScalar(resource.Disk, rest(disk, 5*1024*mebi)),
+		resource.NewScalar(resource.Mem, lessReserve(memory, memoryReserve)),
+		resource.NewScalar(resource.Disk, lessReserve(disk, diskReserve)),
 		resource.NewRanges(resource.Ports, resource.Range{Begin: 31000, End: 32000}))
 }
 
@@ -43,13 +48,17 @@ func DetectableResources() []string {
 	return []string{resource.CPUs, resource.Mem, resource.Disk, resource.Ports}
 }
 
+func (c Config) detectedNames() []string {
+	if len(c.DetectResources) == 0 && c.Resources.Empty() {
+		return DetectableResources()
+	}
+	return c.DetectResources
+}
+
 // detectResources returns Resources with the machine's share added. WorkDir exists.
 func (c Config) detectResources() (resource.Resources, error) {
 	c.warnAboutResourceNames()
-	detect := c.DetectResources
-	if len(detect) == 0 && c.Resources.Empty() {
-		detect = DetectableResources()
-	}
+	detect := c.detectedNames()
 	machine, err := defaultResources(process.Machine(c.WorkDir))
 	machine = slices.DeleteFunc(machine, func(r resource.Resource) bool { return !slices.Contains(detect, r.Name) })
 	return c.Resources.Add(machine), err
@@ -92,11 +101,37 @@ func runtimeDir(work string) string {
 	return filepath.Join("/tmp", "meros-"+strconv.Itoa(os.Geteuid())+"-"+hex.EncodeToString(sum[:8]))
 }
 
+// tightenRuntimeDir is lockedDir.tightenModes for RuntimeDir. One outside WorkDir is left alone, since
+// other programs may use it.
+func (c Config) tightenRuntimeDir() {
+	if !strings.HasPrefix(c.RuntimeDir, c.WorkDir+sep) {
+		return
+	}
+	osfile.Tighten(c.RuntimeDir, 0o711)
+	osfile.Tighten(filepath.Join(c.RuntimeDir, executorDir), 0o711)
+	containers, _ := os.ReadDir(c.RuntimeDir)
+	for _, entry := range containers {
+		osfile.Tighten(filepath.Join(c.RuntimeDir, entry.Name()), 0o700)
+	}
+}
+
 // memoryDir returns the in-memory directory for containers' runtime files. It returns "" if there
 // is none, or if RuntimeDir is not the default.
 func (c Config) memoryDir() string {
 	if c.RuntimeDir != runtimeDir(c.WorkDir) {
 		return ""
 	}
-	return supervisor.MemoryDir(instanceName(c.WorkDir))
+	dir := supervisor.MemoryDir(instanceName(c.WorkDir))
+	if _, err := os.Lstat(dir); err != nil && c.TasksEndWithNode {
+		return "" // it would vanish with the container, and with it the evidence that a task has started
+	}
+	return dir
+}
+
+// formerMemoryDir returns the memoryDir of release 4, if that differs.
+func (c Config) formerMemoryDir() string {
+	if name := pathName(c.WorkDir); name != instanceName(c.WorkDir) {
+		return supervisor.MemoryDir(name)
+	}
+	return ""
 }

@@ -17,7 +17,7 @@ import (
 )
 
 func (s *Slave) filterConfig() services.FilterConfig {
-	cfg := services.FilterConfig{Name: instanceName(s.workDir.dir), File: filepath.Join(s.workDir.dir, "private-ports.json"), Logger: s.cfg.Logger}
+	cfg := services.FilterConfig{Name: pathName(s.workDir.dir), File: filepath.Join(s.workDir.dir, "private-ports.json"), Logger: s.cfg.Logger}
 	if s.cfg.Bridge.Subnet.IsValid() {
 		cfg.Bridge = "mb-" + cfg.Name
 		if s.cfg.Bridge.Name != "" {

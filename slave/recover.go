@@ -50,12 +50,16 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	if err := s.checkIdentity(records); err != nil {
 		return nil, err
 	}
+	pinInstanceName(s.workDir.dir)
 	backup.update(records)
 	j.onFlushed = backup.update
 	j.beforeWrite = func() {
 		s.self.mark(&s.self.journal, true)
 		s.flushHistory()
 	}
+	registered := journaledTotal(records)
+	var oversized *offer.Problem
+	s.cfg.Resources, oversized = s.sizing.fit(s.cfg.Resources, registered)
 	cfg, err := s.coreConfig()
 	if err != nil {
 		return nil, err
@@ -65,13 +69,17 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 	if s.core, err = slavecore.New(time.Now(), cfg, records); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(records, holdsSecrets) {
+	recordSize := !restored && resized(registered, s.cfg.Resources) // for the next run to keep
+	if recordSize || slices.ContainsFunc(records, holdsSecrets) {
 		j.replace(s.core.Compact())
 		s.compactionsQueued++
 	}
 	s.id.Store(s.core.SlaveID())
 	s.loop = runloop.New(runloop.Config[slavecore.Event, slavecore.Effect]{Core: s.core, Tick: slavecore.Tick{}, Perform: s.perform,
 		Settled: s.afterBatch, Busy: s.instruments.recordSteps})
+	if oversized != nil {
+		s.setProblem(*oversized)
+	}
 	s.live.init()
 	s.meter, _ = s.cfg.Runner.(isolation.Meter)
 	s.makeVolumes(nil, destroyedVolumes(records)) // the last run may have ended before it had deleted them
@@ -102,7 +110,8 @@ func (s *Slave) recover(ctx context.Context) (closers []func(), err error) {
 		chain = append(chain, inputProvider{s}, fetcher) // last, because they act for the user that the others chose
 		s.meter = chain
 		cfg.Program.Host = s.cfg.hostSupport(chain) // the core first reads it when it registers
-		runner := supervisor.New(supervisor.Config{Dir: s.cfg.RuntimeDir, Memory: s.cfg.memoryDir(), Isolation: chain, Ready: s.cfg.ReadySupervisors,
+		runner := supervisor.New(supervisor.Config{Dir: s.cfg.RuntimeDir, Memory: s.cfg.memoryDir(), FormerMemory: s.cfg.formerMemoryDir(),
+			Isolation: chain, Ready: s.cfg.ReadySupervisors,
 			OutputBytes: s.cfg.OutputBytes, OutputFiles: s.cfg.OutputFiles, Logger: s.cfg.Logger})
 		s.runner, tryLaunch = runner, func() error { return s.tryLaunch(ctx, runner, chain) }
 	}

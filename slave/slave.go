@@ -38,6 +38,7 @@ type Slave struct {
 
 	// Run initializes the fields below.
 	workDir           *lockedDir
+	sizing            sizing
 	journal           *journal
 	core              stateMachine
 	loop              runloop.Runner[slavecore.Event]
@@ -138,9 +139,9 @@ func (s *Slave) Stats() Stats {
 var errStop = errors.New("stop")
 
 // Run runs the slave until ctx ends, and then returns nil. Tasks keep running under their
-// supervisors, unless Config.Leave is set. It returns an error if the work directory cannot be used,
-// the disk has failed, or the master has refused the slave permanently (an offer.Refusal). All its
-// goroutines have ended when it returns. Run may be called once.
+// supervisors, unless Config.Leave or Config.TasksEndWithNode is set. It returns an error if the work
+// directory cannot be used, the disk has failed, or the master has refused the slave permanently (an
+// offer.Refusal). All its goroutines have ended when it returns. Run may be called once.
 func (s *Slave) Run(ctx context.Context) error {
 	if !s.used.CompareAndSwap(false, true) {
 		return errUsed
@@ -199,7 +200,9 @@ func (s *Slave) Run(ctx context.Context) error {
 			}
 		})
 	}
-	stop := context.AfterFunc(ctx, func() { s.loop.Complete(slavecore.StopAsked{Leave: s.cfg.Leave || s.leaving.Load()}) })
+	stop := context.AfterFunc(ctx, func() {
+		s.loop.Complete(slavecore.StopAsked{Leave: s.cfg.Leave || s.leaving.Load(), EndTasks: s.cfg.TasksEndWithNode})
+	})
 	defer stop()
 	s.loop.Complete(slavecore.Tick{})
 	err = s.loop.Run(inner)
@@ -223,6 +226,7 @@ func (s *Slave) open(ctx context.Context) (closers []func(), err error) {
 		return nil, err
 	}
 	closers = append(closers, func() { _ = s.workDir.close() })
+	s.sizing = newSizing(s.cfg)
 	if s.cfg, err = s.cfg.withHostDefaults(); err != nil {
 		return closers, err
 	}

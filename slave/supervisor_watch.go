@@ -29,5 +29,6 @@ func (s *Slave) watchSupervisors(ctx context.Context) {
 func (s *Slave) reportLostResult(container, why string) {
 	s.cfg.Logger.Warn("a container was lost with its supervisor", "container", container, "text", why)
 	s.reportEvent(offer.Problem{Code: "slave-supervisor-lost", Message: "lost tasks because their supervisor was killed or told to stop",
-		Advice: "The slave's log names the containers. Check the kernel's log for an out-of-memory kill."})
+		Advice: "The slave's log names the containers. Check the kernel's log for an out-of-memory kill. " +
+			"In a container, set --tasks-end-with-node (Config.TasksEndWithNode)."})
 }

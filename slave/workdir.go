@@ -21,6 +21,7 @@ import (
 //	meta/journal                                  what the slave must remember
 //	meta/journal.end                              how much of the journal is flushed
 //	meta/reservations                             a backup of the slave's ID, reservations and volumes
+//	meta/instance                                 the name of its cgroups during this boot
 //	meta/history/...                              records of ended tasks
 //	slaves/SLAVE/frameworks/F/tasks/T             sandboxes of tasks,
 //	slaves/SLAVE/frameworks/F/executors/E         of executors,
@@ -60,6 +61,7 @@ func openWorkDir(ctx context.Context, dir string) (*lockedDir, error) {
 		return nil, fmt.Errorf("slave: WorkDir: lock %s: %w", path, err)
 	}
 	d := &lockedDir{dir: dir, lock: f}
+	d.tightenModes()
 	pid := strconv.Itoa(os.Getpid()) + "\n"
 	if _, err = f.WriteAt([]byte(pid), 0); err == nil { // in place: the disk may be full
 		err = f.Truncate(int64(len(pid)))
@@ -75,6 +77,25 @@ func openWorkDir(ctx context.Context, dir string) (*lockedDir, error) {
 		return nil, fmt.Errorf("slave: WorkDir: %w", err)
 	}
 	return d, nil
+}
+
+// tightenModes takes back the access that a volume's fsGroup gives to a group. It leaves the content
+// of sandboxes and volumes alone, whose modes are the tasks' own.
+func (d *lockedDir) tightenModes() {
+	tighten := func(allowed fs.FileMode, patterns ...string) {
+		for _, pattern := range patterns {
+			names, _ := fs.Glob(os.DirFS(d.dir), pattern)
+			for _, name := range names {
+				osfile.Tighten(filepath.Join(d.dir, name), allowed)
+			}
+		}
+	}
+	const framework = "slaves/[^.]*/frameworks/*"
+	tighten(0o700, "meta", "images", "fetched", "gpus", "slaves/.deleted", "volumes/incoming", "volumes/deleted")
+	tighten(0o711, ".", "volumes", "volumes/roles", "slaves", "slaves/*", "slaves/[^.]*/frameworks", framework, framework+"/*")
+	tighten(0o755, "discovery")
+	tighten(0o644, "lock", "discovery/*.*")
+	tighten(0o600, "meta/files.key", "private-ports.json")
 }
 
 // takeLock locks the file. If a slave is killed between fork and exec, its child holds the lock

@@ -63,6 +63,8 @@ type slaveFlags struct {
 	outputSize     int64
 	outputKeep     int
 	leave          bool
+	tasksEnd       bool
+	stopTimeout    time.Duration
 	reclaimNotice  string
 }
 
@@ -77,13 +79,14 @@ The slave finds the leading master through --master (master addresses or a ZooKe
 through gossip (--join).
 
 Tasks keep running when the slave stops. Start it again with the same --work-dir and --hostname,
-and it takes them over.
+and it takes them over. In a container they cannot: see --tasks-end-with-node.
 
 --resources and --attributes take entries separated by semicolons or newlines, a JSON array in
 Mesos' form, or file://PATH of a file with either. Any of cpus, mem, disk and ports that
 --resources omits is detected: all processors, the memory less 1 GiB, the disk of --work-dir less
 5 GiB (on a small machine, half of each), and ports 31000 to 32000. To offer none of a resource,
-set it to zero, as in disk:0 or ports:[].`,
+set it to zero, as in disk:0 or ports:[]. In a container, a new slave is sized by the container's
+limits, with at least one cpu.`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
@@ -122,6 +125,8 @@ set it to zero, as in disk:0 or ports:[].`,
 	flags.IntVar(&f.outputKeep, "output-files", 1, "rotated files to keep of stdout and of stderr; 0 to 100")
 	flags.BoolVar(&f.mesosCompat, "mesos-compat", false, "report Mesos' version and honour jsonp, so that the web pages of Mesos and Marathon show logs;\nany other web page can then read them too; off by default")
 	flags.BoolVar(&f.leave, "leave", false, "at SIGTERM or SIGINT, kill all tasks and leave the cluster; by default tasks keep running")
+	flags.BoolVar(&f.tasksEnd, "tasks-end-with-node", os.Getpid() == 1, "at SIGTERM or SIGINT, stop all tasks and report them as lost, but keep the slave's identity and volumes;\nfor containers, and by default on only if the slave is process 1")
+	flags.DurationVar(&f.stopTimeout, "stop-timeout", 0, "how long a stop waits for tasks; by default 1m with --leave, else 8s with --tasks-end-with-node")
 	flags.StringVar(&f.reclaimNotice, "reclaim-notice", "", "`URL` or absolute path that announces when this machine is taken away, as EC2's spot/instance-action\ndoes; the slave then drains itself; none by default")
 	f.gossip.add(cmd)
 	flags.Lookup("cluster").Usage = "`name` of the cluster: gossip with other names is refused and, if the flag is given, so are their masters"
@@ -203,7 +208,11 @@ func (f *slaveFlags) keep(cfg *slave.Config) error {
 
 func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 	cfg := slave.Config{Masters: f.masters, Listen: f.listen, Advertise: f.advertise, WorkDir: f.workDir, Hostname: f.hostname, Insecure: f.tls.Insecure, TLSDomain: f.tls.Domain,
-		Version: cmdutil.Version(), MesosCompat: f.mesosCompat, Leave: f.leave, ReclaimNotice: f.reclaimNotice, Logger: log}
+		Version: cmdutil.Version(), MesosCompat: f.mesosCompat, Leave: f.leave, ReclaimNotice: f.reclaimNotice, Logger: log,
+		TasksEndWithNode: f.tasksEnd, StopTimeout: f.stopTimeout}
+	if f.stopTimeout < 0 {
+		return cfg, cmdutil.BadFlag("stop-timeout", f.stopTimeout.String(), "must be more than zero, as in 25s")
+	}
 	if err := cmdutil.CheckMasters("master", f.masters, &f.zk); err != nil {
 		return cfg, err
 	}

@@ -1,0 +1,102 @@
+package slave
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/meros-project/meros/isolation/process"
+)
+
+// hostPIDNamespace is the kernel's fixed name for the initial PID namespace.
+const hostPIDNamespace = "pid:[4026531836]"
+
+// pathName returns a hash of the work directory's path. It names the slave's bridge and packet
+// rules, which belong to a network namespace. Up to release 4 it also named the cgroups.
+func pathName(dir string) string { return shortHash(resolveLinks(dir)) }
+
+// instanceName returns the name that distinguishes this slave's cgroups and runtime files from those
+// of other slaves on the host. Slaves in different containers may have the same path, so there it
+// also depends on what is mounted at the path. It is not random, so that a slave whose directory was
+// emptied still finds and kills its old tasks.
+func instanceName(dir string) string {
+	dir = resolveLinks(dir)
+	if name, ok := pinnedName(dir, process.BootID()); ok {
+		return name
+	}
+	own, _ := os.ReadFile("/proc/self/mountinfo")
+	location := storageLocation(string(own), dir)
+	if location == "" || location == storageLocation(hostMounts(string(own)), dir) {
+		return shortHash(dir)
+	}
+	return shortHash(location)
+}
+
+// instanceFile has one line: the boot's ID, the pathName and the instanceName. It means nothing
+// after a reboot, so it is not synced.
+func instanceFile(dir string) string { return filepath.Join(dir, "meta", "instance") }
+
+// pinInstanceName keeps the name for as long as tasks can live, even if the mounts change. If the
+// write fails, as on a full disk, the next run computes the name again.
+func pinInstanceName(dir string) {
+	if _, ok := pinnedName(dir, process.BootID()); !ok {
+		line := process.BootID() + " " + pathName(dir) + " " + instanceName(dir) + "\n"
+		_ = os.WriteFile(instanceFile(dir), []byte(line), 0o600)
+	}
+}
+
+// pinnedName ignores a file of another boot, or one that was copied from another path.
+func pinnedName(dir, boot string) (name string, ok bool) {
+	line, _ := os.ReadFile(instanceFile(dir))
+	name, current := strings.CutPrefix(strings.TrimSpace(string(line)), boot+" "+pathName(dir)+" ")
+	hash, err := hex.DecodeString(name)
+	return name, current && err == nil && len(hash) == nameBytes
+}
+
+// hostMounts returns the host's mount table, or "" in a container that cannot see it.
+func hostMounts(own string) string {
+	if namespace, _ := os.Readlink("/proc/self/ns/pid"); namespace != hostPIDNamespace {
+		return ""
+	}
+	table, err := os.ReadFile("/proc/1/mountinfo")
+	if err != nil { // /proc hides other users' processes
+		return own
+	}
+	return string(table)
+}
+
+// storageLocation returns the device of dir and its path within that file system, which are the same
+// in every mount namespace. It returns "" if no mount in the table holds dir.
+func storageLocation(mountinfo, dir string) (location string) {
+	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
+	longest := 0
+	for line := range strings.Lines(mountinfo) {
+		fields := strings.Split(line, " ")
+		if len(fields) < 5 {
+			continue
+		}
+		device, root, point := fields[2], unescape(fields[3]), unescape(fields[4])
+		below, err := filepath.Rel(point, dir)
+		if err == nil && filepath.IsLocal(below) && len(point) >= longest {
+			longest = len(point)
+			location = device + " " + filepath.Join(root, below)
+		}
+	}
+	return location
+}
+
+func resolveLinks(dir string) string {
+	if real, err := filepath.EvalSymlinks(dir); err == nil {
+		return real
+	}
+	return dir
+}
+
+const nameBytes = 6
+
+func shortHash(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:nameBytes])
+}
