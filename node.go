@@ -77,7 +77,8 @@ func (n *Node) Leave() { n.leaving.Store(true) }
 // Run runs the node until ctx ends, and then returns nil. If the master, the slave or a framework
 // fails, Run stops the rest and returns the error. It stops the frameworks first, then the slave,
 // then the master, and returns after its last goroutine. Tasks keep running, and the next node on
-// the same Config.Dir takes them over. Run may be called once.
+// the same Config.Dir takes them over. With [slave.Config.TasksEndWithNode] the slave stops first,
+// and its tasks with it. Run may be called once.
 func (n *Node) Run(ctx context.Context) (err error) {
 	if n.started.Swap(true) {
 		return errors.New("meros: Run was called twice")
@@ -137,13 +138,8 @@ func (n *Node) startParts(p *parts, dir string) error {
 
 func (n *Node) startSlave(p *parts, dir string) error {
 	cfg := n.cfg.slave(dir, n.Addr())
-	if given := n.cfg.Slave; given.Listen == "" && given.Listener == nil && given.Advertise == "" && given.Network == nil {
-		// The free port is advertised with the node's host, which is the one in its certificate.
-		ln, err := new(net.ListenConfig).Listen(p.ctx, "tcp", cfg.Listen)
-		if err != nil {
-			return fmt.Errorf("meros: open the slave's port: %w", err)
-		}
-		cfg.Listener, cfg.Advertise = ln, withPortOf(ln, n.Addr())
+	if err := n.advertiseSlave(p.ctx, &cfg); err != nil {
+		return err
 	}
 	s, err := slave.New(cfg)
 	if err != nil {
@@ -154,6 +150,9 @@ func (n *Node) startSlave(p *parts, dir string) error {
 	}
 	n.slave.Store(s)
 	p.run(s.Run)
+	if cfg.TasksEndWithNode { // the frameworks must still acknowledge and replace its tasks
+		p.stopFirst = p.stops[len(p.stops)-1]
+	}
 	return nil
 }
 
@@ -254,6 +253,8 @@ type parts struct {
 	ctx   context.Context // ends when the node is to stop
 	stop  func()
 	stops []func()
+	// stopFirst, if not nil, is one of stops that precedes the others.
+	stopFirst func()
 
 	once sync.Once
 	err  error
@@ -282,6 +283,9 @@ func (p *parts) fail(err error) {
 }
 
 func (p *parts) stopAll() error {
+	if p.stopFirst != nil {
+		p.stopFirst()
+	}
 	for i := len(p.stops) - 1; i >= 0; i-- {
 		p.stops[i]()
 	}
