@@ -48,6 +48,9 @@ func (s *Server) collect(ctx context.Context, space string, unused time.Duration
 	if err := errors.Join(s.probe(ctx), s.save(ctx, rec), s.list(ctx)); err != nil {
 		return freed, err
 	}
+	if space == "" {
+		s.abortAbandoned(ctx)
+	}
 	began := time.Now()
 	m := s.newMarker()
 	if away := s.cfg.Scan(ctx, func(value []byte) { files.Scan(value, m.mark) }); away {

@@ -84,6 +84,7 @@ type Server struct {
 	down       error
 	unwritable error // of the last upload, which was at failedAt
 	failedAt   time.Time
+	abortErr   error                // of the last abortAbandoned
 	since      map[string]time.Time // by problem code
 	refusals   []refusal            // the latest last
 	diskFullAt time.Time            // of the last write that failed for lack of disk space
@@ -312,6 +313,11 @@ func (s *Server) Problems() (list []offer.Problem) {
 	if s.used[""] > s.cfg.Limit/10*9 {
 		add(offer.Problem{Code: "files-full", Severity: offer.SeverityWarning},
 			fmt.Sprintf("uses %d of the %d MiB of its file store", s.used[""]>>20, s.cfg.Limit>>20), storeFullAdvice)
+	}
+	if s.abortErr != nil {
+		add(offer.Problem{Code: "files-cleanup-failed", Severity: offer.SeverityInfo},
+			"cannot remove unfinished uploads from its bucket: "+s.abortErr.Error(),
+			"Allow s3:ListBucketMultipartUploads, s3:ListMultipartUploadParts and s3:AbortMultipartUpload.")
 	}
 	if s.rec.Paused {
 		add(offer.Problem{Code: "files-collection-paused", Severity: offer.SeverityInfo},
