@@ -62,6 +62,7 @@
 //     follows the library's state, and decides no timeout.
 //   - proposals.go: what a proposal returns when the leader is deposed; how many may be in flight.
 //   - transfer.go: when the leadership is handed to a named master.
+//   - sole_address.go: a sole member may restart with another address.
 //   - membership.go: when a new master gets its vote; when adding or removing a master is refused
 //     because it would lose the quorum.
 //   - follower_health.go: when Members reports a master as unresponsive.

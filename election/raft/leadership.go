@@ -59,7 +59,10 @@ func (l *leaderLoop) reconcileTerm() {
 	if stalled && string(id) == l.e.nodeID {
 		address, id = "", ""
 	}
-	if at, ok := memberAddresses(r)[string(id)]; ok { // a leader that has moved still reports its old address
+	// A leader that has moved still reports its old address. A sole member is about to record its own.
+	members := memberAddresses(r)
+	alone := len(members) == 1 && string(id) == l.e.nodeID
+	if at, ok := members[string(id)]; ok && !alone {
 		address = hraft.ServerAddress(at)
 	}
 	l.e.setLeader(election.Peer{ID: string(id), Address: string(address)})
@@ -105,6 +108,10 @@ func (l *leaderLoop) proposeOpening(r *hraft.Raft) {
 	}
 	entry := newEntry(propose())
 	l.openingInFlight = l.e.spawn(func() {
+		if err := l.e.moveSoleMember(r); err != nil {
+			l.opened <- openingResult{err: err}
+			return
+		}
 		f := r.ApplyLog(entry, 0)
 		if err := f.Error(); err != nil {
 			l.opened <- openingResult{err: err}
