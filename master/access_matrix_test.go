@@ -197,7 +197,7 @@ func boundMessages(alice offer.FrameworkID, slave offer.SlaveID) []message.Messa
 // notForMasters are the messages that a master refuses from everybody.
 const notForMasters = `SlaveList VolumePage Draining Leader Operated SlaveRegistered SlaveRefused Ping Launch Kill StatusAck Apply OperationAck FrameworkShutdown ExecutorShutdown Drain
 	Resend Renewed TaskReady Services Subscribed Offers Rescind Update Failure Error Heartbeat StoreAnswer StandBy DemandStatuses InverseOffers ExecutorSubscribe
-	ExecutorSubscribed ExecutorLaunch ExecutorKill ExecutorUpdate ExecutorAck ExecutorMessage ExecutorStop HistoryQuery`
+	ExecutorSubscribed ExecutorLaunch ExecutorKill ExecutorUpdate ExecutorAck ExecutorMessage ExecutorStop HistoryQuery DialBack`
 
 func TestEveryRouteAndMessageAgainstEveryCaller(t *testing.T) {
 	audit := tenantsPolicy()

@@ -3,40 +3,93 @@ package master
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
 )
 
-// refuseTakeover refuses and audits a subscription to another principal's framework. The core would
-// refuse it too, but only after the check of its roles had been logged as allowed.
-func (m *Master) refuseTakeover(ctx context.Context, c *conn, msg message.Message) bool {
+// checkTakeover returns the message that the core is to see. It refuses and audits a subscription
+// to another principal's framework. The core would refuse that too, but only after the check of its
+// roles had been logged as allowed.
+func (m *Master) checkTakeover(ctx context.Context, c *conn, msg message.Message) (message.Message, error) {
 	asked, ok := msg.(*message.Subscribe)
-	name := c.peer.principal.Name
-	if !ok || name == "" {
-		return false
+	if !ok {
+		return msg, nil
 	}
-	f := &asked.Framework
-	var owned offer.Framework
-	if r, ok := m.fsm.view().Framework(f.ID); ok {
-		owned = r.Framework
-	} else if f.ID == "" && f.Capabilities.Has(offer.StandBy) {
-		for r := range m.fsm.view().Frameworks() {
-			if r.Framework.Name == f.Name && r.Framework.Capabilities.Has(offer.StandBy) && (owned.ID == "" || r.Framework.Principal == name) {
-				owned = r.Framework
-			}
+	name := c.peer.principal.Name
+	if name == "" {
+		return withAdopt(asked, false), nil
+	}
+	stored := storedFramework(m.fsm.view(), &asked.Framework, name)
+	switch {
+	case stored.ID == "":
+		return withAdopt(asked, false), nil
+	case stored.Principal == name: // the core may not have heard of another instance's adoption yet
+		return withAdopt(asked, m.mayAdopt(c.peer, stored)), nil
+	case stored.Principal == "" && m.mayAdopt(c.peer, stored):
+		err := m.raiseLevel(ctx, registry.AdoptLevel, "giving framework "+stored.Name+" its first principal")
+		if m.needsUpgrade(ctx, err, registry.AdoptLevel) {
+			c.sendNow(c.epoch.envelope(&message.Error{Reason: offer.ReasonUnsupported, Final: true, Message: err.Error()}))
+		}
+		return withAdopt(asked, true), err
+	}
+	m.refuseTakeover(ctx, c, &asked.Framework, stored)
+	return nil, errRefused
+}
+
+func withAdopt(asked *message.Subscribe, adopt bool) *message.Subscribe {
+	if asked.Adopt != adopt {
+		asked = new(*asked)
+		asked.Adopt = adopt
+	}
+	return asked
+}
+
+// storedFramework returns the framework that a subscription continues; its ID is empty if there is none.
+func storedFramework(view *registry.View, f *offer.Framework, principal string) (stored offer.Framework) {
+	if r, ok := view.Framework(f.ID); ok {
+		return r.Framework
+	}
+	if f.ID != "" || !f.Capabilities.Has(offer.StandBy) {
+		return stored
+	}
+	for r := range view.Frameworks() {
+		sameName := r.Framework.Name == f.Name && r.Framework.Capabilities.Has(offer.StandBy)
+		if sameName && (stored.ID == "" || r.Framework.Principal == principal) {
+			stored = r.Framework
 		}
 	}
-	if owned.ID == "" || owned.Principal == name {
+	return stored
+}
+
+// mayAdopt reports whether a peer may take over a framework from before the cluster had
+// certificates. The frameworks of an embedded node may: they connect with its master's certificate.
+// Its replicas share that principal, and one of them may subscribe first.
+func (m *Master) mayAdopt(p *peer, stored offer.Framework) bool {
+	isMaster := p.principal.In(access.GroupMaster) || p.principal.In(access.GroupCertified) // no roles without a TLS domain
+	startedByTask := slices.ContainsFunc(stored.Labels, func(l resource.Label) bool { return l.Key == taskLabel })
+	if !m.verifiesClients() || !isMaster || startedByTask {
 		return false
 	}
+	own, _ := transport.Leaf(m.cfg.TLS) // without a certificate of its own, no peer matches
+	return own != nil && own.Subject.CommonName == p.principal.Name
+}
+
+func (m *Master) refuseTakeover(ctx context.Context, c *conn, f *offer.Framework, owned offer.Framework) {
+	name := c.peer.principal.Name
 	access.Log(m.accessContext(ctx, c.peer, "subscribe"), access.Subscribe, access.OfFramework(owned), access.Denied)
 	why := fmt.Sprintf("framework %q has another principal than %q", f.ID, name)
 	if f.ID == "" {
 		why = fmt.Sprintf("framework %q has another principal than %q: instances that stand by for each other need certificates "+
 			"with the same common name, and another framework needs another name", f.Name, name)
 	}
+	if owned.Principal == "" {
+		why += "; it was stored without a principal, so only a node with a master can take it over"
+	}
 	c.sendNow(c.epoch.envelope(&message.Error{Reason: offer.ReasonPrincipalChanged, Final: true, Message: why}))
-	return true
 }

@@ -220,10 +220,10 @@ func (m *Master) dispatch(ctx context.Context, c *conn, envs []message.Envelope)
 		if c.takeHistory(e.Message) {
 			continue
 		}
-		if m.refuseTakeover(ctx, c, e.Message) {
-			return errRefused
+		msg, err := m.checkTakeover(ctx, c, e.Message)
+		if err == nil {
+			msg, err = m.permit(ctx, c, msg)
 		}
-		msg, err := m.permit(ctx, c, e.Message)
 		if err != nil {
 			return err
 		}

@@ -54,7 +54,8 @@
 //   - access_caps.go: how many connections, answers and service names a tenant may have.
 //   - access_frameworks.go: how many frameworks and how much store space a tenant may have; who may
 //     reserve.
-//   - access_takeover.go: no principal subscribes as another's framework.
+//   - access_takeover.go: no principal subscribes as another's framework; who may adopt one that
+//     has no principal.
 //   - access_policy.go: a policy that locks out every admin is refused; what applies if the stored
 //     one is unreadable.
 //   - tenant_defaults.go: a tenant's default role and user.

@@ -39,8 +39,8 @@ func (c *Core) indexByName(n uint32, f *framework) {
 
 // findByName returns the framework that a new instance belongs to, or "" if it is the first. It
 // refuses the same name under another principal: both would lead, with separate stores, while their
-// operator takes them for one.
-func (c *Core) findByName(info *offer.Framework) (id offer.FrameworkID, bad *offer.Refusal) {
+// operator takes them for one. With adopt, it also finds a framework without a principal.
+func (c *Core) findByName(info *offer.Framework, adopt bool) (id offer.FrameworkID, bad *offer.Refusal) {
 	whose, taken := "", false
 	if first := c.admittingByName[info.Name]; first != nil {
 		whose, taken = first.info.Principal, true
@@ -50,7 +50,13 @@ func (c *Core) findByName(info *offer.Framework) (id offer.FrameworkID, bad *off
 		if f.Principal == info.Principal {
 			return f.ID, nil
 		}
+		if adopt && f.Principal == "" {
+			id = f.ID
+		}
 		whose, taken = f.Principal, true
+	}
+	if id != "" {
+		return id, nil
 	}
 	if !taken || whose == info.Principal {
 		return "", nil

@@ -16,6 +16,7 @@ type subscription struct {
 	conn     ConnID
 	instance offer.UUID
 	led      bool // it was subscribed before
+	adopt    bool // see message.Subscribe.Adopt
 	pendingInfo
 	behind []*subscription // other instances of a new framework, which wait for its id
 }
@@ -60,12 +61,12 @@ func (c *Core) subscribe(id ConnID, cn *conn, m *message.Subscribe) {
 	stands := info.Capabilities.Has(offer.StandBy)
 	if stands && info.ID == "" {
 		var bad *offer.Refusal
-		if info.ID, bad = c.findByName(&info); bad != nil {
+		if info.ID, bad = c.findByName(&info, m.Adopt); bad != nil {
 			c.dismiss(id, bad.Reason, bad.Message)
 			return
 		}
 	}
-	sub := &subscription{conn: id, instance: instanceOf(m.Nonce), led: m.Led, pendingInfo: pendingInfo{info, sorted(m.Suppressed)}}
+	sub := &subscription{conn: id, instance: instanceOf(m.Nonce), led: m.Led, adopt: m.Adopt, pendingInfo: pendingInfo{info, sorted(m.Suppressed)}}
 	if info.ID != "" {
 		c.resubscribe(sub)
 		return
@@ -177,7 +178,8 @@ func (c *Core) resubscribe(sub *subscription) {
 		}
 		return
 	}
-	if sub.info.Principal != f.info.Principal {
+	adopts := sub.adopt && f.info.Principal == ""
+	if sub.info.Principal != f.info.Principal && !adopts {
 		c.dismiss(sub.conn, offer.ReasonPrincipalChanged, "framework "+string(f.info.ID)+": principal is "+short(f.info.Principal)+
 			" and cannot become "+short(sub.info.Principal))
 		return

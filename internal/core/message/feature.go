@@ -19,6 +19,8 @@ const (
 	FeatureDestroyEmpty
 	// FeatureDiskIO means that the slave enforces Task.DiskIO, or says in Program.Host that it cannot.
 	FeatureDiskIO
+	// FeatureTunnel means that the slave answers DialBack.
+	FeatureTunnel
 
 	// AllFeatures are those of this release, which real and simulated slaves announce. It stays last.
 	AllFeatures Features = 1<<iota - 1

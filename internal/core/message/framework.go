@@ -16,6 +16,9 @@ type Subscribe struct {
 	Led        bool     // the session was subscribed before: if another instance has led since, its time is over
 	Inverse    bool     // the framework understands InverseOffers
 	Drains     bool     // the framework wants Draining
+	// Adopt lets a stored framework that has no principal get the connection's. The master's shell
+	// sets it, whatever the peer has sent.
+	Adopt bool
 }
 
 // Accept uses offers of one slave and role for operations; what is left is declined with Filter. A large one travels in parts: each but

@@ -55,6 +55,7 @@ const (
 	KindTaskReady
 	KindServices
 	KindHistoryQuery
+	KindDialBack
 )
 
 // From a framework to the master.

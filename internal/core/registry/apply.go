@@ -315,7 +315,8 @@ func (s *State) updateFramework(op *UpdateFramework) *offer.Refusal {
 	if bad := ValidateFramework(&f); bad != nil {
 		return bad
 	}
-	if f.Principal != r.Framework.Principal {
+	adoptable := r.Framework.Principal == "" && s.Level() >= AdoptLevel
+	if f.Principal != r.Framework.Principal && !adoptable {
 		return refuse(offer.ReasonPrincipalChanged, "framework %s: principal is %q and cannot become %q", f.ID, r.Framework.Principal, f.Principal)
 	}
 	hasStandbys := r.Framework.Capabilities.Has(offer.StandBy)

@@ -28,6 +28,9 @@ const prefixLevel = 9
 // DiskIOLevel adds disk limits to the admission rules of the access policy.
 const DiskIOLevel = prefixLevel
 
+// AdoptLevel lets UpdateFramework give a principal to a framework that has none.
+const AdoptLevel = prefixLevel
+
 // newestOp has the newest kind of command of each level. A kind beyond all of them is never
 // written.
 var newestOp = [...]OpKind{OldestLevel: OpSetLevel, preemptLevel: OpSetPreempt, itemLevel: OpChangeItems, TenantLevel: OpChangeItems,

@@ -257,18 +257,23 @@ func masterToSlave(t *[256]kind[message.Message]) {
 		c.signal(&v.Signal)
 	}))
 	t[message.KindResend] = msg(fields(1, func(c *codec, v *message.Resend) { text(c, &v.Framework) }))
+	t[message.KindDialBack] = msg(fields(2, func(c *codec, v *message.DialBack) {
+		text(c, &v.Ticket)
+		text(c, &v.From)
+	}))
 	t[message.KindRenewed] = msg(fields(1, func(c *codec, v *message.Renewed) { number(c, &v.Seq) }))
 	t[message.KindDrain] = msg(fields(1, func(c *codec, v *message.Drain) { optional(c, &v.Config, (*codec).drain) }))
 }
 
 func frameworkMessages(t *[256]kind[message.Message]) {
-	t[message.KindSubscribe] = msg(fields(6, func(c *codec, v *message.Subscribe) {
+	t[message.KindSubscribe] = msg(fields(7, func(c *codec, v *message.Subscribe) {
 		c.uuid(&v.Nonce)
 		c.framework(&v.Framework)
 		list(c, &v.Suppressed, text)
 		c.flag(&v.Led)
 		c.flag(&v.Inverse)
 		c.flag(&v.Drains)
+		c.flag(&v.Adopt)
 	}))
 	t[message.KindAccept] = msg(fields(5, func(c *codec, v *message.Accept) {
 		number(c, &v.Part)
