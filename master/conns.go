@@ -26,6 +26,8 @@ type conn struct {
 	peer *peer
 	flow flowControl
 
+	tunnels connTunnels
+
 	// Only the event loop uses these fields.
 	pending []message.Envelope
 	touched bool
@@ -217,6 +219,7 @@ func (m *Master) dispatch(ctx context.Context, c *conn, envs []message.Envelope)
 		if err := c.epoch.admit(c, e); err != nil {
 			return err
 		}
+		c.tunnels.observe(e.Message)
 		if c.takeHistory(e.Message) {
 			continue
 		}

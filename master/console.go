@@ -79,6 +79,7 @@ func (m *Master) consoleSource() host.Source {
 		},
 		Drain: m.Drain, Reactivate: m.Reactivate,
 		NewSignIn: m.newSignIn, RedeemSignIn: m.redeemSignIn, EndSignIn: m.endSignIn,
+		OpenTunnel: m.tunnels.dialForConsole, TLSDomain: m.cfg.TLSDomain,
 		SSO: m.consoleSSO(), TLS: m.cfg.TLS, Version: m.cfg.Version,
 	}
 }

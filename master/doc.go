@@ -82,6 +82,8 @@
 //   - http.go: the HTTP server's limits on connections and answers; what a caller may see.
 //   - http_pki.go: when anonymous callers are refused; a revoked credential ends its streams.
 //   - forward.go: when a follower forwards an HTTP request to the leader, and when it redirects.
+//   - tunnels.go: who may reach a slave through the leader, and how many at once.
+//   - dial_problems.go: when a slave with services counts as not dialable.
 //   - history.go: which slaves are asked for their ended tasks, and which are reported as missing.
 //   - problems.go: which problems a master reports of itself.
 //   - problem_peers.go: when another master counts as unreachable.

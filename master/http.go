@@ -116,6 +116,7 @@ func (m *Master) newHandler() http.Handler {
 		PKI:         m.pkiSource(),
 		Secrets:     m.secretSource(),
 		Pools:       poolSource{m},
+		Tunnels:     masterhttp.TunnelSource{Relay: m.tunnels.relay, Accept: m.tunnels.broker.Accept},
 		SSO:         m.ssoSource(),
 		CLI:         m.cliSource(),
 		Compat:      m.compatSource(),

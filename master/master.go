@@ -59,6 +59,7 @@ type Master struct {
 	console     consoleState
 	files       filesState
 	pools       poolState
+	tunnels     *slaveTunnels
 	batch       batchhost.Server // nil without Config.Batch
 
 	// leaderMu is held from reading the leader until it has been sent, so that no peer receives an
@@ -80,6 +81,7 @@ func New(cfg Config) (*Master, error) {
 		decoders: make(chan struct{}, 2*runtime.GOMAXPROCS(0)), instruments: newInstruments()}
 	m.pki.identity = ca.Of(cfg.TLS)
 	m.initAccess()
+	m.tunnels = newSlaveTunnels(m)
 	if cfg.Batch != nil {
 		m.batch = cfg.Batch.Attach()
 	}
@@ -155,6 +157,7 @@ func (m *Master) Run(ctx context.Context) error {
 	part(func() error { return m.runAccess(ctx) })
 	part(func() error { m.pollPeers(ctx); return nil })
 	part(func() error { m.watchPauses(ctx); return nil })
+	part(func() error { m.problems.dials.run(ctx, m); return nil })
 	part(func() error { m.runPKI(ctx); return nil })
 	part(func() error { m.console.run(ctx); return nil })
 	part(func() error { m.watchLocalFiles(ctx); return nil })
@@ -164,6 +167,7 @@ func (m *Master) Run(ctx context.Context) error {
 	<-ctx.Done()
 	parts.Wait()
 	m.closeAll()
+	m.tunnels.broker.Close()
 	m.wg.Wait()
 	if f := (*failure)(nil); errors.As(context.Cause(ctx), &f) {
 		return f.err

@@ -72,6 +72,7 @@ func (m *Master) allProblems(v *mastercore.View) []mastercore.Problem {
 	if v != nil {
 		list = slices.Concat(list, m.withPoolProblems(v.Problems()), m.storeProblems(), m.problems.drops.problems(time.Now()))
 		list = append(list, skewProblems(m.peerReports())...)
+		list = append(list, m.problems.dials.problems()...)
 		list = m.problems.certificates.withHolders(list, m.pki.identity, m.fsm.view())
 	} else {
 		list = append(list, mastercore.Problem{Problem: m.leaderProblem()})

@@ -21,6 +21,7 @@ type problemState struct {
 
 	stores       storeWatch       // has its own lock
 	drops        dropWatch        // likewise
+	dials        dialWatch        // likewise
 	certificates certificateWatch // likewise
 }
 

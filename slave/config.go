@@ -77,6 +77,9 @@ type Config struct {
 	// Advertise is the host:port that masters and frameworks use. Defaults to the listener's address
 	// or, if that is a wildcard, to the current local address of the connection to the master.
 	Advertise string
+	// NoTunnels keeps the HTTP API from clients that cannot dial the listener. Defaults to false: they
+	// reach it through the leading master, on connections that the slave opens, with the same checks.
+	NoTunnels bool
 
 	// Hostname is the host name in offers. It cannot change once the slave has registered: Run
 	// then fails, names the old one and leaves the tasks running. Defaults to the machine's.

@@ -150,7 +150,8 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 	conn := transport.NewConn(nc, transport.ConnConfig{MaxQueueBytes: transport.UplinkQueueBytes, Shed: transport.ShedBestEffort})
 	if s.cfg.Advertise == "" && s.listener != nil && unreachableFromMaster(s.listener.Addr(), nc.LocalAddr(), nc.RemoteAddr()) {
 		s.warnUnreachable.Do(func() {
-			s.cfg.Logger.Warn("the slave advertises an address that other hosts cannot reach; set Listen or Advertise",
+			s.cfg.Logger.Warn("the slave advertises an address that other hosts cannot reach, so logs and exec "+
+				"need a tunnel through the leader; to avoid that, set Listen or Advertise",
 				"address", s.listener.Addr(), "master", leader.Address)
 		})
 	}
@@ -201,6 +202,10 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 			}
 			if m, ok := env.Message.(*message.HistoryQuery); ok {
 				s.queueHistoryQuery(conn, env, m)
+				continue
+			}
+			if m, ok := env.Message.(*message.DialBack); ok {
+				wg.Go(func() { s.dialBack(watchCtx, leader.Address, m) })
 				continue
 			}
 			events = guard.appendObjection(ctx, events, env.Message)

@@ -121,6 +121,7 @@
 // HTTP:
 //
 //   - callers.go: who a caller is; tasks are kept out.
+//   - tunnels.go: when the API is also served on connections that the slave opens to the leader.
 //   - task_state.go: what a task may read of /state.
 //   - access.go: which sandboxes and tasks a caller may see.
 //   - owner_file.go: who may read the sandboxes of an ended framework.

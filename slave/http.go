@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ func (s *Slave) routes() map[string]http.HandlerFunc {
 	}
 	shown := slavehttp.New(source).ServeHTTP
 	routes := map[string]http.HandlerFunc{
-		"GET /health":             func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) },
+		"GET /health":             s.health,
 		"GET /metrics":            needs(access.ViewMetrics, s.metrics),
 		"GET /metrics/snapshot":   needs(access.ViewMetrics, s.metricsOfMesos),
 		"GET /files/read":         s.needsPath(s.fileRead),
@@ -71,10 +72,15 @@ func (s *Slave) secureListener() bool {
 
 // serveHTTP serves the handler until ctx ends.
 func (s *Slave) serveHTTP(ctx context.Context) error {
-	ln := s.listener
-	if ln == nil {
+	if s.listener == nil {
 		return nil
 	}
+	s.lookUpTaskUser()
+	return s.serveAPI(ctx, s.listener, s.handler)
+}
+
+// serveAPI serves api behind TLS and the checks of callers, until ctx ends.
+func (s *Slave) serveAPI(ctx context.Context, ln net.Listener, api http.Handler) error {
 	if s.secureListener() {
 		cfg := s.cfg.TLS.Clone()
 		cfg.NextProtos = []string{"h2", "http/1.1"}
@@ -86,9 +92,8 @@ func (s *Slave) serveHTTP(ctx context.Context) error {
 		}
 		ln = transport.ListenTLS(ln, cfg)
 	}
-	s.lookUpTaskUser()
 	guard := httpguard.Config{Hosts: []string{s.cfg.Advertise, s.cfg.Hostname}, Streams: isStream}
-	handler := httpguard.Wrap(guard, s.withTaskState(fromTask, keepTasksOut(s.authenticate(s.handler))))
+	handler := httpguard.Wrap(guard, s.withTaskState(fromTask, keepTasksOut(s.authenticate(api))))
 	if err := transport.ServeHTTP(ctx, ln, handler, s.withCaller, nil, s.cfg.Logger); err != nil {
 		return fmt.Errorf("slave: serve HTTP: %w", err)
 	}

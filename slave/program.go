@@ -14,6 +14,9 @@ func (s *Slave) program() *message.Program {
 	if s.discovery.filter == nil {
 		features &^= message.FeatureFilter
 	}
+	if !s.offersTunnels() {
+		features &^= message.FeatureTunnel
+	}
 	if !supervisor.Entered() { // a runtime of the user's own may have any function
 		return &message.Program{Unlisted: true, Features: features}
 	}

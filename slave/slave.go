@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/host/runloop"
 	"github.com/meros-project/meros/internal/proto/transport"
@@ -34,6 +35,7 @@ type Slave struct {
 	leader      atomic.Pointer[string] // address of the master that answers this slave; nil while none does
 	stats       stats
 	instruments *instruments
+	tunnels     *tunnel.Listener
 	queries     chan func() // queries for the loop; see askCore
 
 	// Run initializes the fields below.
@@ -94,6 +96,7 @@ func New(cfg Config) (*Slave, error) {
 	s := &Slave{cfg: cfg.withDefaults(), ready: make(chan struct{}), instruments: newInstruments(), queries: make(chan func(), 1)}
 	s.id.Store(offer.SlaveID(""))
 	s.collector.init()
+	s.tunnels = tunnel.NewListener()
 	s.executorAPI.handler = s.newExecutorHandler()
 	s.handler = s.newHandler()
 	return s, nil
@@ -187,7 +190,7 @@ func (s *Slave) Run(ctx context.Context) error {
 	s.wg.Go(func() { s.answerHistoryQueries(inner) })
 	s.wg.Go(func() { s.reportReach(inner) })
 	s.wg.Go(func() { s.watchReclaim(inner) })
-	servers := []func(context.Context) error{s.connect, s.serveHTTP, s.serveExecutors, s.serveNames}
+	servers := []func(context.Context) error{s.connect, s.serveHTTP, s.serveTunnels, s.serveExecutors, s.serveNames}
 	for _, ln := range s.executorAPI.listeners {
 		servers = append(servers, func(ctx context.Context) error {
 			return transport.ServeHTTP(ctx, ln, s.executorAPI.handler, nil, nil, s.cfg.Logger)

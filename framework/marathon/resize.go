@@ -34,6 +34,7 @@ type resizeCheck struct {
 
 // A volumeSlave is a slave as the master lists it.
 type volumeSlave struct {
+	ID                   offer.SlaveID
 	Hostname, PID, State string
 	Total                resource.Resources `json:"resources_full"`
 	Used                 map[string]any     `json:"used_resources"`
@@ -138,7 +139,7 @@ func (k *resizeCheck) checkSize(ctx context.Context, s *volumeSlave, volume reso
 		}
 	}
 	_, address, _ := strings.Cut(s.PID, "@")
-	err := k.relay.Get(ctx, address, "/volumes?id="+url.QueryEscape(volume.Volume.ID), &answer)
+	err := k.relay.GetFromSlave(ctx, k.master, s.ID, address, "/volumes?id="+url.QueryEscape(volume.Volume.ID), &answer)
 	if errors.Is(err, errors.ErrUnsupported) {
 		k.faults = append(k.faults, fmt.Sprintf("slave %s runs an earlier release, which cannot resize volume %s (upgrade it, or keep the size at %v)",
 			s.Hostname, volume.Volume.ID, volume.Scalar))

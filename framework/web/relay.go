@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -17,8 +18,10 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/framework"
+	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -158,15 +161,34 @@ func (r *Relay) transport() *http.Transport {
 // Get decodes the answer of the master or slave at an address into v. It asks as the framework. The
 // error for a path that the node does not have is errors.ErrUnsupported.
 func (r *Relay) Get(ctx context.Context, address, path string, v any) error {
-	scheme := "http://"
-	if r.cfg.TLS != nil {
-		scheme = "https://"
+	client := httpclient.New(httpclient.Options{DialTLS: transport.DialTLS(r.cfg.TLS), CheckRedirect: httpclient.Follow})
+	return r.getWith(ctx, client, address, path, v)
+}
+
+// GetFromSlave is Get for a slave. If that cannot be dialled, it takes a tunnel through the leader.
+func (r *Relay) GetFromSlave(ctx context.Context, leader string, slave offer.SlaveID, address, path string, v any) error {
+	direct := r.transport()
+	open := func(ctx context.Context, id offer.SlaveID) (net.Conn, error) {
+		return tunnel.Open(ctx, tunnel.Get(direct, r.urlOf(leader)+tunnel.Path(id)))
 	}
-	q, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+address+path, nil)
+	router := tunnel.Router{Direct: direct, Open: open, TLS: r.cfg.TLS, Domain: r.cfg.TLSDomain}
+	defer router.CloseIdleConnections()
+	return r.getWith(ctx, router.Client(slave, address), address, path, v)
+}
+
+func (r *Relay) urlOf(address string) string {
+	if r.cfg.TLS != nil {
+		return "https://" + address
+	}
+	return "http://" + address
+}
+
+func (r *Relay) getWith(ctx context.Context, client *http.Client, address, path string, v any) error {
+	q, err := http.NewRequestWithContext(ctx, http.MethodGet, r.urlOf(address)+path, nil)
 	if err != nil {
 		return err
 	}
-	answer, err := httpclient.New(httpclient.Options{DialTLS: transport.DialTLS(r.cfg.TLS), CheckRedirect: httpclient.Follow}).Do(q)
+	answer, err := client.Do(q)
 	if err != nil {
 		return err
 	}

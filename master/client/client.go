@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/internal/base/httpclient"
 	"github.com/meros-project/meros/internal/proto/transport"
 )
@@ -51,6 +52,7 @@ type Client struct {
 	endpoints []endpoint
 	direct    bool // one server, which is asked without a health probe
 	http      *http.Client
+	router    *tunnel.Router
 	leader    atomic.Pointer[knownLeader]
 	pacers    outputPacers
 }
@@ -90,11 +92,15 @@ func New(cfg Config) (*Client, error) {
 		c.endpoints = append(c.endpoints, e)
 	}
 	c.http = c.newHTTP(transport.MasterDuty, transport.SlaveDuty)
+	c.router = &tunnel.Router{Direct: c.http.Transport, Open: c.openTunnel, TLS: cfg.TLS, Domain: cfg.TLSDomain}
 	return c, nil
 }
 
 // Close closes idle connections. Requests and sessions in progress continue.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+func (c *Client) Close() {
+	c.router.CloseIdleConnections()
+	c.http.CloseIdleConnections()
+}
 
 // Node returns a client for one slave or master, given as HOST:PORT. It shares c's credentials and
 // connections, and need not be closed.
@@ -103,7 +109,7 @@ func (c *Client) Node(address string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	node := &Client{cfg: c.cfg, endpoints: []endpoint{e}, direct: true, http: c.http}
+	node := &Client{cfg: c.cfg, endpoints: []endpoint{e}, direct: true, http: c.http, router: c.router}
 	node.cfg.Detector = nil
 	return node, nil
 }

@@ -46,7 +46,7 @@ const (
 )
 
 // Output copies what a running or ended task has printed to w, byte for byte, using constant
-// memory. It reads from the task's slave, which must be reachable. If a pool has removed the slave,
+// memory. It reads from the task's slave, as [Client.Slave] does. If a pool has removed the slave,
 // it reads what the masters have kept. An error of w is returned as it is.
 func (c *Client) Output(ctx context.Context, task Task, w io.Writer, opts OutputOptions) error {
 	if opts.Warn == nil {
@@ -61,7 +61,7 @@ func (c *Client) Output(ctx context.Context, task Task, w io.Writer, opts Output
 	} else if err != nil {
 		return err
 	}
-	pacer, leave := c.pacers.join(slave.endpoints[0].host)
+	pacer, leave := c.pacers.join(string(task.Slave) + slave.endpoints[0].host) // slaves behind NAT share addresses
 	defer leave()
 	r := &outputReader{slave: slave, pacer: pacer, task: task, opts: opts}
 	ended := !opts.Follow || task.State.Terminal()

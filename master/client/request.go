@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
 	"time"
@@ -121,6 +122,10 @@ func (c *Client) newRequest(ctx context.Context, e endpoint, method, path string
 
 // send returns a successful response, whose body the caller closes. It follows redirects to the leader.
 func (c *Client) send(ctx context.Context, first endpoint, method, path string, body []byte) (*http.Response, error) {
+	return c.sendWithHeader(ctx, first, method, path, nil, body)
+}
+
+func (c *Client) sendWithHeader(ctx context.Context, first endpoint, method, path string, header http.Header, body []byte) (*http.Response, error) {
 	e, target := first, path
 	unreachable := func(err error) error {
 		if ctx.Err() != nil {
@@ -133,6 +138,7 @@ func (c *Client) send(ctx context.Context, first endpoint, method, path string, 
 		if err != nil {
 			return nil, err
 		}
+		maps.Copy(req.Header, header)
 		req.Header.Set("Accept", "application/json, */*")
 		if body != nil {
 			req.Header.Set("Content-Type", "application/json")
@@ -143,7 +149,7 @@ func (c *Client) send(ctx context.Context, first endpoint, method, path string, 
 			return nil, unreachable(c.diagnose(ctx, e.host, err))
 		case err != nil:
 			return nil, c.diagnose(ctx, e.host, err)
-		case resp.StatusCode/100 == 2:
+		case resp.StatusCode/100 == 2, resp.StatusCode == http.StatusSwitchingProtocols:
 			if target == path && !c.direct {
 				c.leader.Store(&knownLeader{e, time.Now()})
 			}

@@ -141,7 +141,7 @@ func (c *Client) hasEnded(ctx context.Context, task Task) (bool, error) {
 // slaveOf returns a client for the task's slave.
 func (c *Client) slaveOf(ctx context.Context, task Task) (*Client, error) {
 	if task.SlaveAddress != "" {
-		return c.Node(task.SlaveAddress)
+		return c.Slave(Slave{ID: task.Slave, Address: task.SlaveAddress})
 	}
 	slaves, err := c.slaves(ctx, "/slaves?"+url.Values{"slave_id": {string(task.Slave)}}.Encode())
 	if err != nil {
@@ -154,5 +154,5 @@ func (c *Client) slaveOf(ctx context.Context, task Task) (*Client, error) {
 	case slaves[i].Address == "":
 		return nil, fmt.Errorf("slave %s of task %q is %s and has no HTTP address", task.Slave, task.ID, slaves[i].State)
 	}
-	return c.Node(slaves[i].Address)
+	return c.Slave(slaves[i])
 }

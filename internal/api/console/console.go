@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/console/host"
+	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -40,6 +41,7 @@ type Server struct {
 	routes    http.Handler
 	templates func() map[string]*template.Template
 	client    *http.Client
+	slaves    *tunnel.Router
 
 	requests, streams access.Slots
 	pace              pacer
@@ -54,6 +56,7 @@ type Server struct {
 func New(src host.Source) *Server {
 	s := &Server{src: src, templates: sync.OnceValue(parseTemplates), client: newClient(src.TLS),
 		requests: access.Slots{Requests: true}}
+	s.slaves = &tunnel.Router{Direct: s.client.Transport, Open: src.OpenTunnel, TLS: src.TLS, Domain: src.TLSDomain, HeaderTimeout: actionTimeout}
 	mux := http.NewServeMux()
 	for pattern, serve := range s.handlers() {
 		mux.HandleFunc(pattern, serve)

@@ -41,6 +41,7 @@ func (h *history) all() []sample {
 // Run samples the cluster's use until ctx ends.
 func (s *Server) Run(ctx context.Context) {
 	defer s.client.CloseIdleConnections()
+	defer s.slaves.CloseIdleConnections()
 	ticker := time.NewTicker(sampleEvery)
 	defer ticker.Stop()
 	for {

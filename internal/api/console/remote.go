@@ -45,10 +45,13 @@ type remote struct {
 	name string // begins a sentence
 	base string
 	err  error // why it cannot be called
+
+	slave *http.Client // from Server.slaves; nil for a framework
 }
 
 func (q *request) slaveOf(t *mastercore.Task) remote {
 	r := remote{q: q, name: "Slave " + clip(80, q.hostname(t.Slave)), base: q.s.scheme() + "://" + t.Address}
+	r.slave = q.s.slaves.Client(t.Slave, t.Address)
 	s := q.slaveBrief(t.Slave)
 	if s == nil && t.Address == "" || s != nil && s.State == mastercore.SlaveGone {
 		r.err = failf(http.StatusBadGateway, "%s is gone: its machine was removed, with the task's files.", r.name)
@@ -87,7 +90,7 @@ func (r remote) do(method, path string, header http.Header, body []byte) (*http.
 	p, _ := access.PrincipalFrom(ctx)
 	access.ActFor(out, p)
 	began := time.Now()
-	answer, err := r.q.s.client.Do(out)
+	answer, err := cmp.Or(r.slave, r.q.s.client).Do(out)
 	r.q.waited += time.Since(began)
 	if err == nil {
 		return answer, nil

@@ -65,6 +65,7 @@ type Source struct {
 	PKI     PKISource
 	Secrets SecretSource
 	Pools   PoolSource
+	Tunnels TunnelSource
 	SSO     SSOSource
 	CLI     CLISource
 	Compat  CompatSource

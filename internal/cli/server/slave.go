@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"os/user"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,6 +35,7 @@ type slaveFlags struct {
 	listen         string
 	advertise      string
 	executorListen string
+	tunnels        bool
 	workDir        string
 	hostname       string
 	resources      string
@@ -94,6 +93,7 @@ limits, with at least one cpu.`,
 	flags.StringSliceVar(&f.masters, "master", nil, "`HOST:PORT` of one or more masters, comma-separated, or zk://HOST,.../PATH; required without --join or --join-token")
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:5051", "`HOST:PORT` of the slave's HTTP API")
 	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` at which other machines reach --listen; by default --listen or, if that is a wildcard\nsuch as 0.0.0.0:5051, the local address of the connection to the master")
+	flags.BoolVar(&f.tunnels, "tunnels", true, "let clients that cannot dial --listen reach it through the leading master, with the same access checks")
 	flags.StringVar(&f.executorListen, "executor-listen", "", "loopback `HOST:PORT` that serves Mesos' executor API in plain HTTP, for a slave with TLS; by default\nexecutors use --listen")
 	flags.StringVar(&f.workDir, "work-dir", "", "`directory` for the journal, sandboxes and volumes; required")
 	flags.StringVar(&f.hostname, "hostname", "", "host `name` in offers, fixed at the first registration; the machine's by default")
@@ -222,9 +222,7 @@ func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 	if err := f.tls.MayDial(cfg.Masters); err != nil {
 		return cfg, err
 	}
-	if err := f.reachable(cfg.Masters); err != nil && f.advertise == "" {
-		return cfg, err
-	}
+	cfg.NoTunnels = !f.tunnels
 	if cfg.ExecutorListen = f.executorListen; f.executorListen != "" {
 		if err := cmdutil.CheckAddress("executor-listen", f.executorListen); err != nil {
 			return cfg, err
@@ -284,23 +282,6 @@ func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 	cfg.Fetch.Proxy = cfg.Image.Store.Proxy
 	cfg.GPU, err = f.gpus.config(cfg.Resources, cfg.Logger)
 	return cfg, err
-}
-
-// reachable refuses a slave that masters of other machines would be told to reach at a loopback address; names are looked at when they are dialed.
-func (f *slaveFlags) reachable(masters []string) error {
-	if host, _, _ := net.SplitHostPort(f.listen); host != "localhost" && !net.ParseIP(host).IsLoopback() {
-		return nil
-	}
-	own, _ := net.InterfaceAddrs()
-	for _, a := range masters {
-		host, _, _ := net.SplitHostPort(a)
-		ip := net.ParseIP(host)
-		here := slices.ContainsFunc(own, func(a net.Addr) bool { n, is := a.(*net.IPNet); return is && n.IP.Equal(ip) })
-		if ip != nil && !ip.IsLoopback() && !here {
-			return cmdutil.BadFlag("listen", f.listen, "must be an address that other machines reach, as --master "+a+" is one; or set --advertise to such an address")
-		}
-	}
-	return nil
 }
 
 // checkIdentity checks the flags that decide where the slave's certificate is kept and what it says.

@@ -9,13 +9,12 @@ import (
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/master/client"
-	"github.com/meros-project/meros/offer"
 )
 
 // A taskOutput brings what a task prints.
 type taskOutput interface {
 	// start begins, when the task runs; later calls do nothing.
-	start(address string, framework offer.FrameworkID, task offer.TaskID)
+	start(task client.Task)
 	// finish returns when all output of the ended task is here, or cannot be had.
 	finish()
 }
@@ -44,14 +43,14 @@ func newAttachment(t *talk, files *follower) *attachment {
 	return &attachment{talk: t, ended: make(chan struct{}), broken: files.broken, cancel: func() {}, files: files}
 }
 
-func (a *attachment) start(address string, framework offer.FrameworkID, task offer.TaskID) {
+func (a *attachment) start(task client.Task) {
 	a.once.Do(func() {
-		if address == "" {
+		if task.SlaveAddress == "" {
 			return
 		}
 		ctx, cancel := context.WithCancel(context.Background())
-		a.cancel, a.missed = cancel, func() { a.files.start(address, framework, task) }
-		a.wg.Go(func() { a.stay(ctx, client.Task{ID: task, Framework: framework, SlaveAddress: address}) })
+		a.cancel, a.missed = cancel, func() { a.files.start(task) }
+		a.wg.Go(func() { a.stay(ctx, task) })
 	})
 }
 

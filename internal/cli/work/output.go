@@ -9,7 +9,6 @@ import (
 
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
-	"github.com/meros-project/meros/offer"
 )
 
 // follower copies a task's standard output and error from its slave, as they grow.
@@ -28,12 +27,11 @@ func newFollower(c *client.Client, stdout, stderr io.Writer) *follower {
 }
 
 // start begins to read; later calls do nothing.
-func (f *follower) start(address string, framework offer.FrameworkID, id offer.TaskID) {
+func (f *follower) start(task client.Task) {
 	f.once.Do(func() {
-		if address == "" {
+		if task.SlaveAddress == "" {
 			return
 		}
-		task := client.Task{ID: id, Framework: framework, SlaveAddress: address}
 		f.wg.Go(func() { f.copy(task, f.out[0], false) })
 		f.wg.Go(func() { f.copy(task, f.out[1], true) })
 	})

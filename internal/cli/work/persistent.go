@@ -148,7 +148,7 @@ func (inv *volumeList) connect(s client.Slave) (*client.Client, error) {
 	if s.State == "gone" || s.State == "unreachable" || s.Address == "" {
 		return nil, fmt.Errorf("slave %s (%s) is %s and cannot be asked", s.Hostname, s.ID, s.State)
 	}
-	return inv.master.Node(s.Address)
+	return inv.master.Slave(s)
 }
 
 // slaveVolumes is a slave's list of its volumes.

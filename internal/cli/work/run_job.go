@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/host/mpi"
+	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -189,7 +190,7 @@ func (j *runJob) onOutcomes(l *launcher.Launcher, outcomes []launcher.Outcome, d
 			j.launched, m.host = true, o.Placed.Hostname
 		case st.State == offer.Running:
 			m.lost = false
-			m.output.start(o.Placed.Address, l.Session().ID(), m.id)
+			m.output.start(client.Task{ID: m.id, Framework: l.Session().ID(), Slave: o.Placed.Slave, SlaveAddress: o.Placed.Address})
 			j.reportChecks(m, &st)
 			if !m.started {
 				m.started = true

@@ -5,6 +5,7 @@ package host
 import (
 	"context"
 	"crypto/tls"
+	"net"
 	"net/http"
 	"time"
 
@@ -58,6 +59,10 @@ type Source struct {
 
 	// TLS is for calls to slaves, frameworks and other masters; nil on a cluster without TLS.
 	TLS *tls.Config
+	// TLSDomain is where certificates state their roles; may be empty.
+	TLSDomain string
+	// OpenTunnel connects to a slave that cannot be dialled.
+	OpenTunnel func(context.Context, offer.SlaveID) (net.Conn, error)
 	// Version is that of the host program; may be empty.
 	Version string
 }
