@@ -62,6 +62,7 @@
 //   - ca.go: when the authority may be rotated and retired; revoking a certificate.
 //   - ca_issue.go: who is issued a certificate, and who may renew one.
 //   - ca_upkeep.go: when the certificates of removed nodes are revoked.
+//   - ca_address.go: a master's certificate is recorded with its present address.
 //   - ca_expiry.go: when expired tokens, holders and revocations are deleted.
 //   - ca_grace.go: which expired certificates are renewed after the masters were off.
 //   - ca_problems.go: when a certificate is a problem.

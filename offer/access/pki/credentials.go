@@ -63,7 +63,8 @@ type Config struct {
 	// refused by the masters. Defaults to none.
 	Token string
 	// Address is the HOST:PORT that the node advertises. Its host goes into the certificate. It is
-	// required to join as a master or a slave, and for a framework that serves HTTPS.
+	// required to join as a master or a slave, and for a framework that serves HTTPS. Only the
+	// sole master of a cluster may come back with another host.
 	Address string
 	// Hosts are further names and IP addresses for the certificate, at most 15. Defaults to none.
 	Hosts []string
@@ -118,7 +119,13 @@ func Open(ctx context.Context, cfg Config) (*Credentials, error) {
 			return nil, fmt.Errorf("pki: the certificate in %s is not in group %s (it has: %v)", cfg.Dir, group, subject.Groups)
 		}
 	}
-	if host, _, _ := net.SplitHostPort(cfg.Address); host != "" && id.Leaf().VerifyHostname(host) != nil {
+	host, _, _ := net.SplitHostPort(cfg.Address)
+	if host != "" {
+		if err := id.FollowSoleMaster(host); err != nil {
+			return nil, fmt.Errorf("pki: certify the master's new address %s: %w", cfg.Address, err)
+		}
+	}
+	if host != "" && id.Leaf().VerifyHostname(host) != nil {
 		return nil, fmt.Errorf("pki: the certificate in %s is not for host %s (it has: %v); remove the directory and join again", cfg.Dir, host, subject.Hosts)
 	}
 	identity := filepath.Join(cfg.Dir, ca.IdentityFile)
