@@ -56,7 +56,7 @@ func TestSlave_OnlyDialsOut(t *testing.T) {
 		return start("master", "master", "--listen", address, "--work-dir", path("master"))
 	}
 	leader := startMaster()
-	start("worker", "slave", "--master", address, "--work-dir", path("worker"), "--cgroup-parent", claim.Name)
+	start("worker", "slave", "--master", address, "--work-dir", path("worker"), "--cgroup-root", claim.Name)
 	start("master", "marathon", "--master", address, "--http", "192.0.2.1:8080", "--role", "db")
 	await("[", "apps", "--json")
 	require.Contains(t, must("run", "--", "expr", "6000", "+", "789"), "6789")
