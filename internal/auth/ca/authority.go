@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/meros-project/meros/offer/access"
 )
 
 const (
@@ -205,7 +207,7 @@ func (s State) Issue(seal Seal, subject Subject, publicKey any, now time.Time) (
 	if subject.SSO {
 		template.Subject.OrganizationalUnit = append(template.Subject.OrganizationalUnit, ssoUnit)
 	}
-	if len(subject.Hosts) > 0 {
+	if len(subject.Hosts) > 0 || slices.Contains(subject.Groups, access.GroupSlave) { // a slave also serves in tunnels
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 	}
 	for _, host := range subject.Hosts {

@@ -63,8 +63,8 @@ type Config struct {
 	// refused by the masters. Defaults to none.
 	Token string
 	// Address is the HOST:PORT that the node advertises. Its host goes into the certificate. It is
-	// required to join as a master or a slave, and for a framework that serves HTTPS. Only the
-	// sole master of a cluster may come back with another host.
+	// required for a master, a slave that is to be dialled, and a framework that serves HTTPS. Only
+	// the sole master of a cluster may come back with another host.
 	Address string
 	// Hosts are further names and IP addresses for the certificate, at most 15. Defaults to none.
 	Hosts []string
