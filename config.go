@@ -28,8 +28,9 @@ type Config struct {
 	// Dir/slave. One node uses it at a time. Required for a master that has peers. Defaults to a
 	// temporary directory: the node then kills its tasks and removes the directory when it stops.
 	Dir string
-	// Listen is the host:port for other nodes, frameworks and HTTP. A master with a Dir must keep its
-	// address, and defaults to 127.0.0.1:5050. Other nodes default to a free loopback port.
+	// Listen is the host:port for other nodes, frameworks and HTTP. A master with peers must keep its
+	// address; see docs/growing.md. It defaults to 127.0.0.1:5050 for a master with a Dir, and
+	// otherwise to a free loopback port.
 	Listen string
 	// Advertise is the host:port at which others reach Listen. Required if Listen is a wildcard
 	// address. Defaults to Listen.

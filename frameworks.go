@@ -152,6 +152,8 @@ func (n *Node) runFramework(ctx context.Context, r *registration) error {
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return nil
+		case cfg.TLS == nil && errors.Is(err, &offer.Refusal{Reason: offer.ReasonPrincipalChanged}):
+			return fmt.Errorf("meros: framework %s: give the node its credentials again, or set Config.Framework.Principal to the stored one: %w", r.name, err)
 		case !errors.Is(err, &offer.Refusal{Reason: offer.ReasonFrameworkConflict}) && !errors.Is(err, store.ErrFenced):
 			return fmt.Errorf("meros: framework %s: %w", r.name, err)
 		}

@@ -94,6 +94,9 @@ func (n *Node) Run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, dir.close()) }()
+	if err := n.cfg.checkStart(); err != nil {
+		return err
+	}
 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -190,6 +193,9 @@ func (n *Node) startMaster(p *parts, dir string) error {
 	}
 	n.master.Store(m)
 	p.run(m.Run)
+	if n.cfg.Dir != "" && n.cfg.hasTLS() {
+		p.run(func(ctx context.Context) error { return keepSecuredFile(ctx, n) })
+	}
 	select {
 	case <-m.Ready():
 	case <-p.ctx.Done():

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -77,15 +78,21 @@ func reconcileGreeting(o *greeting, p *controller.Pass) error {
 type storedNode struct {
 	t         *testing.T
 	ctx       context.Context
+	node      *meros.Node
+	stop      func()
 	jobs      *launcher.Launcher
 	greetings *controller.Controller[greetingSpec, greetingStatus]
 }
 
-func startStoredNode(t *testing.T, dir string) *storedNode {
-	node, err := meros.New(meros.Config{Dir: dir, Slave: slave.Config{
+func storedConfig(dir string) meros.Config {
+	return meros.Config{Dir: dir, Slave: slave.Config{
 		Hostname:  "host-1",
 		Resources: resource.Must("cpus:2;mem:1024;disk:1024;ports:[31000-31009]"),
-	}})
+	}}
+}
+
+func startStoredNode(t *testing.T, cfg meros.Config) *storedNode {
+	node, err := meros.New(cfg)
 	require.NoError(t, err)
 	jobs, err := launcher.New(launcher.Config{Store: store.InCluster()})
 	require.NoError(t, err)
@@ -101,8 +108,12 @@ func startStoredNode(t *testing.T, dir string) *storedNode {
 		defer cancel()
 		ended <- node.Run(ctx)
 	}()
-	t.Cleanup(func() { assert.NoError(t, <-ended) })
-	return &storedNode{t: t, ctx: ctx, jobs: jobs, greetings: greetings}
+	stop := sync.OnceFunc(func() {
+		cancel()
+		assert.NoError(t, <-ended)
+	})
+	t.Cleanup(stop)
+	return &storedNode{t: t, ctx: ctx, node: node, stop: stop, jobs: jobs, greetings: greetings}
 }
 
 // greet sets the object's text, and returns the object once its task has succeeded.
@@ -125,7 +136,7 @@ func (n *storedNode) signal(name, payload string) {
 // writeStoredNode archives the directory of an idle node that still runs, as a power failure would
 // leave it. A clean stop could start the frameworks' failover timeouts.
 func writeStoredNode(t *testing.T, dir, archive string) {
-	n := startStoredNode(t, dir)
+	n := startStoredNode(t, storedConfig(dir))
 	n.greet("hello")
 	n.greet("hola")
 	require.NoError(t, collectSignals.Submit(n.ctx, n.jobs, "flow", "zéro"))
@@ -140,13 +151,7 @@ func writeStoredNode(t *testing.T, dir, archive string) {
 	})
 }
 
-func TestStoredNode(t *testing.T) {
-	t.Parallel()
-	dir := testenv.WorkDir(t)
-	if *writeFixture != "" {
-		writeStoredNode(t, dir, *writeFixture)
-		return
-	}
+func unpackStoredNode(t *testing.T, dir string) {
 	archive, err := os.Open(filepath.Join("testdata", "v4", "node.tar.gz"))
 	require.NoError(t, err)
 	defer archive.Close()
@@ -154,7 +159,17 @@ func TestStoredNode(t *testing.T) {
 	require.NoError(t, err)
 	defer root.Close()
 	require.NoError(t, unpack.TarGzip(t.Context(), root, archive, unpack.Options{Rootfs: true, MaxRatio: 1 << 20}))
-	n := startStoredNode(t, dir)
+}
+
+func TestStoredNode(t *testing.T) {
+	t.Parallel()
+	dir := testenv.WorkDir(t)
+	if *writeFixture != "" {
+		writeStoredNode(t, dir, *writeFixture)
+		return
+	}
+	unpackStoredNode(t, dir)
+	n := startStoredNode(t, storedConfig(dir))
 
 	o, err := n.greetings.Get(n.ctx, "door")
 	require.NoError(t, err)

@@ -134,7 +134,7 @@
 //
 //   - config.go: Config and its defaults.
 //   - supervise.go: Supervise.
-//   - verify.go: Verify.
+//   - verify.go: Verify and CheckWorkDir.
 //   - program.go: the program's functions and build.
 //   - support.go: which tasks the slave tells the master that it cannot run.
 //   - lease_clock.go: when each lease renewal was requested.

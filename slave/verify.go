@@ -1,5 +1,11 @@
 package slave
 
+import (
+	"errors"
+	"io/fs"
+	"os"
+)
+
 // VerifyResult describes an undamaged work directory.
 type VerifyResult struct {
 	// Journal is the path of the journal.
@@ -20,4 +26,22 @@ func Verify(workDir string) (VerifyResult, error) {
 	path := (&lockedDir{dir: workDir}).journal()
 	j, err := loadJournal(path)
 	return VerifyResult{Journal: path, Records: len(j.records), TornBytes: j.torn}, err
+}
+
+// CheckWorkDir returns the error with which a slave would refuse cfg.WorkDir because its journal is
+// damaged, or belongs to another host name or cluster. It changes nothing, so a program can call it
+// before it starts its other parts.
+func CheckWorkDir(cfg Config) error {
+	dir := &lockedDir{dir: cfg.WorkDir}
+	j, err := loadJournal(dir.journal())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil && cfg.Hostname == "" {
+		cfg.Hostname, err = os.Hostname()
+	}
+	if err != nil {
+		return err
+	}
+	return (&Slave{cfg: cfg, workDir: dir}).checkIdentity(j.records)
 }

@@ -1,0 +1,91 @@
+package meros
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/slave"
+)
+
+const (
+	// securedFile is an empty file in Config.Dir. It exists while the cluster's policy would refuse
+	// this node without its credentials. The policy itself is known only once the master runs.
+	securedFile     = "secured"
+	securedInterval = 5 * time.Second
+)
+
+// checkStart refuses a configuration that does not fit Config.Dir. It runs before the master, which
+// would by then have stored a new address, an authority or a policy.
+func (c Config) checkStart() error {
+	if c.Dir == "" || c.NoMaster {
+		return nil
+	}
+	marker := filepath.Join(c.Dir, securedFile)
+	if _, err := os.Stat(marker); err == nil && !c.hasTLS() && !c.hasOwnAccessControl() {
+		return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("meros: Config.Dir %s belongs to a secured cluster, but this node has no credentials; "+
+			"nothing was changed. Start it with its Credentials or secret again. To run without them, first remove the access policy "+
+			"(see docs/growing.md); if there is none, delete %s", c.Dir, marker))
+	}
+	if c.NoSlave {
+		return nil
+	}
+	return slave.CheckWorkDir(c.slave(c.Dir, c.address()))
+}
+
+func (c Config) hasTLS() bool { return cmp.Or(c.Master.TLS, c.TLS) != nil }
+
+func (c Config) hasOwnAccessControl() bool {
+	return or(c.Master.Authenticator, c.Authenticator) != nil || or(c.Master.Authorizer, c.Authorizer) != nil
+}
+
+// keepSecuredFile makes securedFile follow the policy until ctx ends, and once more then.
+func keepSecuredFile(ctx context.Context, n *Node) error {
+	select {
+	case <-n.ready: // before that, the master may not have read its log
+	case <-ctx.Done():
+		return nil
+	}
+	for ctx.Err() == nil {
+		select {
+		case <-time.After(securedInterval):
+		case <-ctx.Done():
+		}
+		policy, err := n.Master().Policy()
+		if err == nil {
+			err = setMarker(filepath.Join(n.cfg.Dir, securedFile), refusesPlainNode(policy))
+		}
+		if err != nil {
+			n.cfg.Logger.Warn("failed to record whether this node needs credentials", "err", err)
+		}
+	}
+	return nil
+}
+
+func refusesPlainNode(policy *access.Policy) bool {
+	if policy == nil {
+		return false
+	}
+	table, err := access.Compile(policy)
+	local := access.Principal{Groups: []string{access.GroupLocal}}
+	return err == nil && table.Enforced() && !table.Decide(local, access.RegisterSlave, access.Object{}).Allowed
+}
+
+func setMarker(path string, wanted bool) error {
+	_, err := os.Stat(path)
+	switch exists := !errors.Is(err, fs.ErrNotExist); {
+	case exists == wanted:
+		return nil
+	case wanted:
+		return election.WriteFileDurably(path, nil)
+	}
+	return os.Remove(path)
+}
