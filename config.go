@@ -37,7 +37,7 @@ type Config struct {
 	Advertise string
 	// Masters has the advertised address of every master, the same list on every node. Use three or
 	// five for high availability. Required with NoMaster. Defaults to this node alone. With the
-	// built-in certificate authority it is not needed: masters join by their tokens.
+	// Credentials of the built-in authority it is not needed: masters join by their tokens.
 	Masters []string
 	// Name is the cluster's name. Nodes with different names refuse each other. Defaults to "meros"
 	// for a master; a node without one then joins a cluster of any name.
@@ -49,6 +49,15 @@ type Config struct {
 	NoSlave bool
 	// NoConsole leaves out the web console, which a master serves at /ui/. Defaults to false.
 	NoConsole bool
+
+	// Secret makes the nodes in Masters form a secured cluster with no other step, and readmits one that
+	// has lost its Dir. It is at least 32 random printable characters, the same on each; while it is
+	// being changed, it is two such lines. Advertise then defaults to the entry of Masters with this
+	// machine's host name, and Listen to its port. Workers get a token instead; see [CreateToken] and
+	// docs/replicas.md. Defaults to none.
+	Secret string
+	// SecretFile is a file with the Secret, which is hidden from confined tasks. Defaults to none.
+	SecretFile string
 
 	// Credentials secure the node with a certificate from package pki, in place of TLS and TLSDomain.
 	// The node renews the certificate. If it is revoked, the node kills its tasks and stops. A master
@@ -98,6 +107,11 @@ func badField(field string, value any, allowed string) error {
 func (c Config) Validate() error {
 	if c.Credentials != nil && (c.TLS != nil || c.TLSDomain != "") {
 		return badField("Credentials", c.Credentials.Principal(), "must not be set together with TLS or TLSDomain")
+	}
+	if c.isReplica() {
+		if err := c.validateReplica(); err != nil {
+			return err
+		}
 	}
 	c = c.withDefaults()
 	if err := c.validateAddresses(); err != nil {
@@ -161,6 +175,9 @@ func (c Config) withDefaults() Config {
 			c.Listen = ln.Addr().String()
 		}
 	}
+	if c.isReplica() {
+		c = c.withReplicaDefaults()
+	}
 	switch {
 	case c.Listen != "":
 	case c.Dir != "" && !c.NoMaster:
@@ -221,7 +238,7 @@ func (c Config) master(dir, address string) (master.Config, error) {
 	r := c.Raft
 	r.Dir, r.Cluster = cmp.Or(r.Dir, filepath.Join(dir, "master")), cmp.Or(r.Cluster, m.ClusterName)
 	if r.Join && r.NodeID == "" && raft.IsNew(r.Dir) {
-		r.NodeID = raft.DeriveID(address) // so that it can be added by its address alone
+		r.NodeID = c.joiningID(address)
 	}
 	if r.Bootstrap == nil && !r.Join {
 		for _, a := range c.Masters {
@@ -244,6 +261,9 @@ func (c Config) slave(dir, address string) slave.Config {
 	}
 	if data, err := filepath.Abs(c.Dir); err == nil && c.Dir != "" {
 		s.Namespace.DataDirs = append(slices.Clip(s.Namespace.DataDirs), data)
+	}
+	if c.isReplica() {
+		s = c.replicaSlave(s)
 	}
 	if s.Masters == nil && s.Detector == nil {
 		s.Masters = c.masters(address)

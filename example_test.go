@@ -31,6 +31,9 @@ import (
 
 func TestMain(m *testing.M) {
 	slave.Supervise(task.Funcs(countWords, collectSignals)) // in a program this is the first line of main
+	if plan := os.Getenv(crashVariable); plan != "" {
+		runCrashingReplica(plan)
+	}
 	os.Exit(m.Run())
 }
 

@@ -70,12 +70,12 @@ func validName(name string) bool {
 
 // Framework returns a configuration for [framework.Run] that connects as the node does. It is for a
 // framework that the program runs itself, without standby. Call it once the node is ready.
-func (n *Node) Framework(name string) framework.Config { return n.cfg.framework(name, n.Addr()) }
+func (n *Node) Framework(name string) framework.Config { return n.config().framework(name, n.Addr()) }
 
 func (n *Node) serviceConfig(name string) framework.Config {
 	f := n.Framework(name)
 	scheme := "http://"
-	if cmp.Or(n.cfg.Master.TLS, n.cfg.TLS) != nil {
+	if c := n.config(); cmp.Or(c.Master.TLS, c.TLS) != nil {
 		scheme = "https://"
 	}
 	f.StandBy, f.WebURL = true, scheme+n.Addr()+servicePrefix+name

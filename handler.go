@@ -33,6 +33,8 @@ const (
 // So does that of a node without a master, if the cluster uses client certificates. Otherwise it
 // trusts them, so put the program's own authentication in front of it. It answers 503 until Run has
 // started the node.
+//
+// The routes /health and /ready are for liveness and readiness probes, and need no credentials.
 func (n *Node) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		http.StripPrefix(mountPrefix(r), http.HandlerFunc(n.serve)).ServeHTTP(w, r)
@@ -42,6 +44,8 @@ func (n *Node) Handler() http.Handler {
 func (n *Node) serve(w http.ResponseWriter, r *http.Request) {
 	m, s := n.Master(), n.Slave()
 	switch {
+	case httpguard.IsProbe(r):
+		n.serveProbe(w, r)
 	case m != nil:
 		m.Handler().ServeHTTP(w, r)
 	case n.cfg.NoMaster && strings.HasPrefix(r.URL.Path, servicePrefix):

@@ -21,13 +21,19 @@ import (
 // A Node is one member of a cluster: a master, a slave or both, and the frameworks registered with
 // it. Its methods are safe for concurrent use.
 type Node struct {
+	// Run completes a replica's cfg before it starts any part. Callers that may come earlier use config.
 	cfg     Config
+	cfgMu   sync.Mutex
+	ended   atomic.Bool // Run has returned
 	started atomic.Bool
 	leaving atomic.Bool
 	ready   chan struct{}
 	address atomic.Pointer[string]
 	master  atomic.Pointer[master.Master]
 	slave   atomic.Pointer[slave.Slave]
+
+	awaitsFounding atomic.Value               // func() bool, on a replica that started without credentials
+	hasVote        func(context.Context) bool // set by Run on a replica
 
 	workerServices, workerSlave func() http.Handler // for a node without a master
 
@@ -50,7 +56,8 @@ func New(cfg Config) (*Node, error) {
 }
 
 // Ready is closed once the node is part of a working cluster: its master knows a leader, and its
-// slave is registered. It is never closed if Run returns before that, so wait for both.
+// slave is registered. A master with a secret also has its vote. Ready is never closed if Run returns
+// before that, so wait for both.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // Addr returns the node's advertised host:port. A free port is known once Run has opened it, at the
@@ -59,7 +66,13 @@ func (n *Node) Addr() string {
 	if a := n.address.Load(); a != nil {
 		return *a
 	}
-	return n.cfg.address()
+	return n.config().address()
+}
+
+func (n *Node) config() Config {
+	n.cfgMu.Lock()
+	defer n.cfgMu.Unlock()
+	return n.cfg
 }
 
 // Master returns the node's master, for operator calls such as Drain and SetQuota. It is nil with
@@ -88,6 +101,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 			defer ln.Close() // also if its part never starts
 		}
 	}
+	defer n.ended.Store(true)
 	defer n.refuseFrameworks()
 	dir, err := openDir(n.cfg)
 	if err != nil {
@@ -96,6 +110,15 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, dir.close()) }()
 	if err := n.cfg.checkStart(); err != nil {
 		return err
+	}
+	if n.cfg.isReplica() {
+		if err := joinReplicas(ctx, n); err != nil {
+			if ctx.Err() != nil {
+				return nil
+			}
+			return err
+		}
+		defer n.cfg.Master.Listener.Close()
 	}
 
 	ctx, stop := context.WithCancel(ctx)
@@ -175,6 +198,10 @@ func (n *Node) startMaster(p *parts, dir string) error {
 			return err
 		}
 	}
+	if n.cfg.usesRaft() && n.cfg.replacesMember(n.Addr()) {
+		n.cfg.Logger.Warn("this master's directory is empty, but its address is a member's; asking the leader to replace that member, " +
+			"which needs a majority of the others and an ID that was never used")
+	}
 	cfg, err := n.cfg.master(dir, n.Addr())
 	var m *master.Master
 	if err == nil {
@@ -201,6 +228,9 @@ func (n *Node) startMaster(p *parts, dir string) error {
 	case <-p.ctx.Done():
 	}
 	if elector, ok := cfg.Election.(*raft.Elector); ok && n.cfg.Credentials != nil {
+		if n.cfg.isReplica() {
+			n.hasVote = elector.Ready
+		}
 		p.run(func(ctx context.Context) error { return becomeMember(ctx, n, elector) })
 	}
 	return nil
@@ -242,7 +272,9 @@ func (n *Node) awaitCluster(ctx context.Context) bool {
 	}
 	for m := n.Master(); m != nil && ctx.Err() == nil; {
 		leader, known := m.Leader()
-		if _, leading := m.Leading(); leading || known && leader.Address != n.Addr() {
+		_, leading := m.Leading()
+		following := known && leader.Address != n.Addr()
+		if leading || following && (n.hasVote == nil || n.hasVote(ctx)) {
 			break
 		}
 		select {

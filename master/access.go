@@ -42,7 +42,7 @@ func (m *Master) verifiesClients() bool { return m.cfg.TLS != nil && m.cfg.TLS.C
 
 // authenticate identifies the sender of an HTTP request.
 func (m *Master) authenticate(r *http.Request) (access.Principal, error) {
-	if r.URL.Path == "/health" {
+	if httpguard.IsProbe(r) {
 		return access.Principal{}, nil // recognizing a task is too slow for a health check
 	}
 	peer, err := m.peerOf(r)

@@ -75,7 +75,7 @@ func routeRows() []routeRow {
 			rows = append(rows, routeRow{route: route, who: who})
 		}
 	}
-	add(public, "GET /health", "GET /version", "GET /redirect", "GET /access/whoami", "GET /help", "GET /help/master", "GET /help/master/{path...}",
+	add(public, "GET /health", "GET /ready", "GET /version", "GET /redirect", "GET /access/whoami", "GET /help", "GET /help/master", "GET /help/master/{path...}",
 		"GET /ca/trust", "POST /ca/join", "POST /ca/renew", "POST /access/sso/start", "POST /access/sso/login")
 	add(monitors, "GET /metrics", "GET /metrics/snapshot")
 	add(readers, "GET /state", "GET /state-summary", "GET /slaves", "GET /frameworks", "GET /tasks", "GET /roles", "GET /queue", "GET /usage", "GET /quota",

@@ -170,6 +170,11 @@ func (m *Master) RevokeCertificate(ctx context.Context, id string) error {
 	if slices.Contains(h.Groups, access.GroupMaster) && m.isMember(state, h) {
 		return fail(offer.Refuse(offer.ReasonInUse, fmt.Sprintf("certificate %s: belongs to the master at %s; remove that master instead", h.ID, h.Address)))
 	}
+	if slices.Contains(h.Groups, access.GroupMaster) && !slices.Contains(state.Masters, h.Address) {
+		if err := m.replicas.bar(ctx, h.Address); err != nil {
+			return fail(err)
+		}
+	}
 	if err := m.revoke(ctx, h, "an operator asked"); err != nil {
 		return fail(err)
 	}

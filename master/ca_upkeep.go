@@ -105,6 +105,9 @@ func (m *Master) storeAuthority(ctx context.Context) error {
 	}
 	if seed := m.pki.identity.Seed(); seed != nil {
 		changes = append(changes, putItem(holderKind, seed.Founder.ID, registry.AnyVersion, seed.Founder))
+		for _, h := range seed.Others {
+			changes = append(changes, putItem(holderKind, h.ID, registry.AnyVersion, h))
+		}
 		for id, grant := range seed.Grants {
 			changes = append(changes, putItem(tokenKind, id, registry.AnyVersion, grant))
 		}
@@ -147,6 +150,11 @@ func (m *Master) followMembers(ctx context.Context) error {
 				if err := m.revoke(ctx, h, "the master was removed"); err != nil {
 					return err
 				}
+			}
+		}
+		if address := string(removal.Value); !slices.Contains(addresses, address) {
+			if err := m.replicas.bar(ctx, address); err != nil {
+				return err
 			}
 		}
 		if err := m.changeItems(ctx, deleteItem(removal)); err != nil {

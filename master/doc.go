@@ -61,6 +61,9 @@
 //   - tenant_defaults.go: a tenant's default role and user.
 //   - ca.go: when the authority may be rotated and retired; revoking a certificate.
 //   - ca_issue.go: who is issued a certificate, and who may renew one.
+//   - replicas.go: whom the replicas' secret admits.
+//   - replica_members.go: which addresses it no longer admits; who may replace a member.
+//   - replica_problems.go: when a listed replica is a problem.
 //   - ca_upkeep.go: when the certificates of removed nodes are revoked.
 //   - ca_address.go: a master's certificate is recorded with its present address.
 //   - ca_expiry.go: when expired tokens, holders and revocations are deleted.
@@ -81,6 +84,7 @@
 //
 //   - operate.go: the methods for drains, quotas and membership.
 //   - http.go: the HTTP server's limits on connections and answers; what a caller may see.
+//   - readiness.go: when a master is ready.
 //   - http_pki.go: when anonymous callers are refused; a revoked credential ends its streams.
 //   - forward.go: when a follower forwards an HTTP request to the leader, and when it redirects.
 //   - tunnels.go: who may reach a slave through the leader, and how many at once.

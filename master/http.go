@@ -61,6 +61,7 @@ func (m *Master) newHandler() http.Handler {
 			}
 			return p.Address, ok
 		},
+		Ready:   m.isReady,
 		Leading: func() bool { return m.current.Load() != nil },
 		Explain: func(ctx context.Context, framework offer.FrameworkID, role string, slave offer.SlaveID) (mastercore.Why, error) {
 			ctx, cancel := context.WithTimeout(ctx, explainTimeout)
@@ -200,7 +201,7 @@ func (l *frameworkLink) Close() error {
 
 // serveHTTP serves the handler on the master's own port until ctx ends.
 func (m *Master) serveHTTP(ctx context.Context, ln net.Listener) error {
-	handler := httpguard.Wrap(httpguard.Config{Hosts: []string{m.advertise}, Trusts: m.console.fromPeer, Streams: isUpload}, ownPort(m.handler))
+	handler := httpguard.Wrap(httpguard.Config{Hosts: []string{m.advertise}, Trusts: m.console.fromPeer, Streams: isUpload}, ownPort(m.replicas.mount(m.handler)))
 	if err := transport.ServeHTTP(ctx, ln, handler, m.access.callers.ConnContext, transport.NewLimit(maxAnonymous, anonymousEach), m.log); err != nil {
 		return fmt.Errorf("master: http: %w", err)
 	}

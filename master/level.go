@@ -17,6 +17,9 @@ import (
 )
 
 const (
+	// replicaLevel is the feature level of the first release with replicas.
+	replicaLevel = 9
+
 	levelPause  = time.Second // at most, between polls of the masters' feature levels
 	notYetKnown = "the list of masters is not known yet"
 )
@@ -81,6 +84,9 @@ func (m *Master) commonLevel(ctx context.Context) (level uint32, behind string) 
 	whole := false // a list that an elector has not read yet is empty
 	for _, o := range members {
 		whole = whole || o.Leader
+		if o.Level == 0 && m.pki.identity.IsFounding(o.Peer) { // it may be lost, and replacing it needs the items
+			o.Level = replicaLevel
+		}
 		switch {
 		case o.Level >= m.fsm.maxLevel:
 			continue

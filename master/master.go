@@ -54,7 +54,8 @@ type Master struct {
 	access      accessState
 	reach       reachState
 	pki         pkiState
-	events      eventLog // for GET /events
+	replicas    *replicaGate // nil without a secret
+	events      eventLog     // for GET /events
 	problems    problemState
 	console     consoleState
 	files       filesState
@@ -80,6 +81,7 @@ func New(cfg Config) (*Master, error) {
 	m := &Master{cfg: cfg, log: cfg.Logger, fsm: newFSM(), made: time.Now(), needs: registry.Needs, ready: make(chan struct{}), conns: map[*conn]struct{}{},
 		decoders: make(chan struct{}, 2*runtime.GOMAXPROCS(0)), instruments: newInstruments()}
 	m.pki.identity = ca.Of(cfg.TLS)
+	m.replicas = newReplicaGate(m)
 	m.initAccess()
 	m.tunnels = newSlaveTunnels(m)
 	if cfg.Batch != nil {
@@ -159,6 +161,7 @@ func (m *Master) Run(ctx context.Context) error {
 	part(func() error { m.watchPauses(ctx); return nil })
 	part(func() error { m.problems.dials.run(ctx, m); return nil })
 	part(func() error { m.runPKI(ctx); return nil })
+	part(func() error { m.replicas.run(ctx); return nil })
 	part(func() error { m.console.run(ctx); return nil })
 	part(func() error { m.watchLocalFiles(ctx); return nil })
 	part(func() error { m.watchReach(ctx); return nil })

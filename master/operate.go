@@ -139,7 +139,7 @@ func (m *Master) AddMember(ctx context.Context, p election.Peer) error {
 	if err != nil {
 		return err
 	}
-	return m.memberError("add", p.ID, e.Add(ctx, p))
+	return m.memberError("add", p.ID, memberAdder{m, e}.add(ctx, p))
 }
 
 // RemoveMember removes a master, and returns when that is committed. The built-in certificate

@@ -75,6 +75,7 @@ func TestAccessOfEveryRoute(t *testing.T) {
 	require.NoError(t, stream.NewConn(nil, &session).SendJSON(stream.Start, execIn("t-1", "true")))
 	rows := []row{
 		{route: "GET /health", allowed: readers + " slave nobody"},
+		{route: "GET /ready", allowed: readers + " slave nobody"},
 		{route: slavehttp.ExecutorPath, allowed: readers + " slave nobody"}, // it has its own tokens
 		{route: "GET /metrics", allowed: "viewer operator"}, {route: "GET /metrics/snapshot", allowed: "viewer operator"},
 		{route: "GET /files/browse", query: "?path=" + sandbox, allowed: owners},

@@ -103,7 +103,7 @@ func (s *Slave) withCaller(ctx context.Context, c net.Conn) context.Context {
 
 // isOpen reports whether a route needs no credentials of the cluster. The executor API
 // authenticates its callers itself.
-func isOpen(r *http.Request) bool { return r.URL.Path == "/health" || isExecutorPath(r.URL.Path) }
+func isOpen(r *http.Request) bool { return httpguard.IsProbe(r) || isExecutorPath(r.URL.Path) }
 
 // keepTasksOut keeps tasks from seeing each other through the slave. A caller with a certificate is
 // known by it.

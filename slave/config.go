@@ -84,6 +84,9 @@ type Config struct {
 	// Hostname is the host name in offers. It cannot change once the slave has registered: Run
 	// then fails, names the old one and leaves the tasks running. Defaults to the machine's.
 	Hostname string
+	// PreferredHostname takes the place of Hostname, unless WorkDir has registered under another name.
+	// Defaults to none.
+	PreferredHostname string
 	// Resources are what the slave offers. They may change between runs, as long as reservations and
 	// running tasks still fit. Defaults to all processors, the ports 31000 to 32000, and memory and
 	// disk less a reserve for the system (half, at most 1 GiB and 5 GiB). Cgroup limits that enclose
@@ -349,6 +352,9 @@ func (c Config) Validate() error {
 		if v.Name == "" || strings.ContainsAny(v.Name, "=\x00") || strings.Contains(v.Value, "\x00") || !utf8.ValidString(v.Name+v.Value) {
 			return bad(fmt.Sprintf("FunctionEnvironment[%d]", i), "is named %.80q (allowed: a name without '=', and UTF-8 without NUL in name and value)", v.Name)
 		}
+	}
+	if len(c.PreferredHostname) > offer.MaxID {
+		return bad("PreferredHostname", "has %d bytes (allowed: at most %d)", len(c.PreferredHostname), offer.MaxID)
 	}
 	if len(c.Hostname) > offer.MaxID {
 		return bad("Hostname", "has %d bytes (allowed: at most %d)", len(c.Hostname), offer.MaxID)

@@ -27,6 +27,7 @@ func (s *Slave) routes() map[string]http.HandlerFunc {
 	routes := map[string]http.HandlerFunc{
 		"GET /health":             s.health,
 		"GET /metrics":            needs(access.ViewMetrics, s.metrics),
+		"GET /ready":              s.serveReady,
 		"GET /metrics/snapshot":   needs(access.ViewMetrics, s.metricsOfMesos),
 		"GET /files/read":         s.needsPath(s.fileRead),
 		"GET /files/browse":       s.needsPath(s.fileBrowse),
@@ -48,6 +49,15 @@ func (s *Slave) routes() map[string]http.HandlerFunc {
 		routes["GET "+question] = needs(access.ViewCluster, s.redirectToLeader)
 	}
 	return routes
+}
+
+// serveReady does not follow the connection: an election must not make every slave unready.
+func (s *Slave) serveReady(w http.ResponseWriter, _ *http.Request) {
+	select {
+	case <-s.ready:
+	default:
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
 }
 
 func (s *Slave) newHandler() http.Handler {

@@ -30,6 +30,9 @@ func (s *Slave) checkIdentity(records []slavecore.Record) error {
 			was = r
 		}
 	}
+	if name := s.cfg.PreferredHostname; name != "" && (was == nil || was.Slave.Hostname == name) {
+		s.cfg.Hostname = name
+	}
 	c, dir := s.cfg, s.workDir.dir
 	switch {
 	case was == nil:

@@ -74,7 +74,8 @@ func (c Config) validateDescription() error {
 			return fmt.Errorf("DetectResources[%d] is %q, which Resources has too (allowed: in one of them)", i, name)
 		}
 	}
-	for _, f := range [][2]string{{"Hostname", c.Hostname}, {"Version", c.Version}, {"Domain.Region", c.Domain.Region}, {"Domain.Zone", c.Domain.Zone}} {
+	for _, f := range [][2]string{{"Hostname", c.Hostname}, {"PreferredHostname", c.PreferredHostname},
+		{"Version", c.Version}, {"Domain.Region", c.Domain.Region}, {"Domain.Zone", c.Domain.Zone}} {
 		if bad := offer.ValidateText(f[0], f[1], offer.MaxID); bad != nil {
 			return bad
 		}

@@ -15,7 +15,7 @@
 //
 // Masters that start together get the same Config.Bootstrap. A master that comes later sets
 // Config.Join, and the leader adds it with [Elector.Add]. To replace a master whose disk is lost,
-// remove it and add the new one under the new id that it generates.
+// call [Elector.Replace] with the new id that it generates.
 //
 // # Durability
 //
@@ -65,6 +65,8 @@
 //   - sole_address.go: a sole member may restart with another address.
 //   - membership.go: when a new master gets its vote; when adding or removing a master is refused
 //     because it would lose the quorum.
+//   - replace.go: when a master with a new ID takes the place of the member at its address.
+//   - readiness.go: when a master has caught up, so that the next one may be restarted.
 //   - follower_health.go: when Members reports a master as unresponsive.
 //
 // The network, from the socket up:

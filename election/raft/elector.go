@@ -62,6 +62,8 @@ type Elector struct {
 
 	stall     stall.Record
 	reloading sync.Mutex // serializes reloadConfig
+	replacing sync.Mutex // held by Replace
+	catchUp   catchUpGoal
 
 	spawnMu     sync.Mutex
 	spawnClosed bool           // spawn starts no more goroutines

@@ -2,6 +2,7 @@
 // set of masters. Only the leader answers questions about the cluster; the others redirect to it (307).
 //
 //	GET    /health            200 as long as the master serves
+//	GET    /ready             200 if it votes, knows a leader and has caught up; otherwise 503
 //	GET    /version           {"version": "..."} of this master's program
 //	GET    /metrics           figures for Prometheus: of the cluster if this master leads, and of itself
 //	GET    /metrics/snapshot  the same under the names of Mesos, in one JSON object

@@ -31,6 +31,8 @@ type Source struct {
 	Leader func() (address string, ok bool)
 	// Leading reports whether this master leads.
 	Leading func() bool
+	// Ready reports whether this master counts towards the quorum.
+	Ready func(context.Context) bool
 	// Operate carries out an operator's call, and returns when it is committed.
 	Operate func(ctx context.Context, call message.Operate) error
 	// Members, AddMember, RemoveMember, Transfer and NewToken concern the set of masters.

@@ -27,6 +27,7 @@ const ownLimit = -1
 func (h *handler) routes() []route {
 	return slices.Concat([]route{
 		{pattern: "GET /health", action: access.Public, serve: h.health},
+		{pattern: "GET /ready", action: access.Public, serve: h.ready},
 		{pattern: "GET /version", action: access.Public, serve: h.buildInfo},
 		{pattern: "GET /redirect", action: access.Public, serve: h.toLeader},
 		{pattern: "GET /metrics", action: access.ViewMetrics, serve: h.inTurn(h.metrics)},
@@ -52,6 +53,12 @@ func (h *handler) routes() []route {
 		{pattern: "POST " + SchedulerPath, action: access.Subscribe, scoped: true, body: ownLimit, serve: h.leading(h.scheduler)},
 		{pattern: "POST " + OperatorPath, action: access.ViewCluster, serve: h.leading(h.operator)},
 	}, h.accessRoutes(), h.pkiRoutes(), h.secretRoutes(), h.poolRoutes(), h.tunnelRoutes(), h.ssoRoutes(), h.cliRoutes(), h.compatRoutes())
+}
+
+func (h *handler) ready(w http.ResponseWriter, r *http.Request) {
+	if h.s.Ready == nil || !h.s.Ready(r.Context()) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
 }
 
 // serve returns the handler for all routes.

@@ -33,6 +33,8 @@ type Identity struct {
 	files *files // nil with the built-in authority
 	dir   string // empty with an outside authority
 
+	replicas *Replicas // nil without a secret
+
 	current atomic.Pointer[material]
 	writing sync.Mutex // serializes changes
 

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net/http"
 	"sync"
@@ -219,8 +220,12 @@ func (id *Identity) BecomeMember(ctx context.Context, self election.Peer) error 
 			id.log.Info("this master has a vote", "id", self.ID)
 			return id.update(func(s *stored) bool { s.Member = true; return true })
 		}
+		level := slog.LevelInfo
+		if b.next >= time.Second { // an election takes less
+			level = slog.LevelWarn
+		}
 		if ctx.Err() == nil {
-			id.log.Info("this master has no vote yet", "err", err)
+			id.log.Log(ctx, level, "this master has no vote yet", "err", err)
 		}
 		if !b.pause(ctx, 2*time.Second) {
 			return nil

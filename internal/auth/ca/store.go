@@ -50,6 +50,10 @@ type stored struct {
 type Seed struct {
 	Founder Holder           `json:"founder"`
 	Grants  map[string]Grant `json:"grants"`
+	// Peers is the first Raft configuration of replicas, and Others are their records. Each of them has
+	// the seed, because any may be the first leader.
+	Peers  []election.Peer `json:"peers,omitempty"`
+	Others []Holder        `json:"others,omitempty"`
 }
 
 // Exists reports whether dir holds credentials.

@@ -38,6 +38,7 @@ type masterNodeFlags struct {
 	advertise   string
 	workDir     string
 	masters     []string
+	secretFile  string
 	expect      int
 	newMember   bool
 	token       string
@@ -74,6 +75,9 @@ func (f *masterNodeFlags) command() *cobra.Command {
 Without any of these, the master forms a cluster of its own. Later starts read the members from the
 work directory. The web console is at /ui/ on --listen.
 
+With --masters and --secret-file, identical replicas create their own certificates, and one that has
+lost its work directory rejoins by itself.
+
 To add a master to a running cluster, start it with --new-member --token TOKEN, using a token from
 meros members --token. Or start it with --new-member alone and run meros members --add HOST:PORT.
 
@@ -89,6 +93,7 @@ and --refill-from to have it fetch the state from the other masters.`,
 	flags.StringVar(&f.advertise, "advertise", "", "`HOST:PORT` at which others reach --listen; the same by default")
 	flags.StringVar(&f.workDir, "work-dir", "", "`directory` for the replicated log; required")
 	flags.StringSliceVar(&f.masters, "masters", nil, "`HOST:PORT` of every master of a new cluster, comma-separated, including this one; by default this one alone")
+	flags.StringVar(&f.secretFile, "secret-file", "", "`file` with a random secret of at least 32 characters, with which the --masters form a secured cluster;\n--advertise and --listen then default to the entry with this host's name; none by default")
 	flags.IntVar(&f.expect, "expect", 0, "with --join or --gossip: the `number` of masters that form a new cluster; required with --join, unless --masters or --new-member is set")
 	flags.BoolVar(&f.newMember, "new-member", false, "with an empty --work-dir: wait to be added to a running cluster")
 	flags.StringVar(&f.token, "token", "", "with --new-member: `token` from meros members --token, or file://PATH; by default the master waits to be added")
@@ -212,6 +217,9 @@ func (f *masterNodeFlags) settings() master.Config {
 }
 
 func (f *masterNodeFlags) run(cmd *cobra.Command) error {
+	if err := f.checkReplica(cmd); err != nil {
+		return err
+	}
 	if err := f.check(); err != nil {
 		return err
 	}
@@ -232,7 +240,7 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if err := cmdutil.MayListen("listen", f.listen, tlsConfig != nil || f.tls.Insecure); err != nil {
+	if err := cmdutil.MayListen("listen", f.listen, tlsConfig != nil || f.secretFile != "" || f.tls.Insecure); err != nil {
 		return err
 	}
 	if err := f.refill(cmd.Context(), log); err != nil {
@@ -252,13 +260,17 @@ func (f *masterNodeFlags) run(cmd *cobra.Command) error {
 	defer members.stop()
 	cfg := embedded.Config{NoSlave: true, Listen: f.listen, Advertise: f.advertise, Name: f.gossip.cluster,
 		Credentials: creds, Insecure: f.tls.Insecure, Auditor: auditor, Logger: log, Master: f.settings()}
-	cfg.Master.TLS = tlsConfig
+	if f.secretFile != "" {
+		cfg.SecretFile, cfg.Masters = f.secretFile, f.masters
+	} else {
+		cfg.Master.TLS = tlsConfig
+	}
 	cfg.Master.Hooks = master.Hooks{Elected: members.leads, Deposed: func(uint64) { members.leads(0) }}
 	if err := errors.Join(f.access.configure(&cfg.Master), f.files.configure(&cfg.Master)); err != nil {
 		return err
 	}
 	settings, _ := cmd.Flags().GetString("config")
-	private := []string{f.workDir, f.creds.dir, f.tls.Key, f.audit.path, f.gossip.keyFile, f.zk.tls.Key, f.record, settings}
+	private := []string{f.workDir, f.creds.dir, f.tls.Key, f.audit.path, f.gossip.keyFile, f.zk.tls.Key, f.record, f.secretFile, settings}
 	if dir, ok := cfg.Master.Files.(filestore.Dir); ok {
 		private = append(private, string(dir))
 	}
@@ -292,7 +304,9 @@ func (f *masterNodeFlags) configureElection(ctx context.Context, cfg *embedded.C
 	}
 	cfg.Raft = raft.Config{Dir: f.workDir, NodeID: f.nodeID, Meet: f.expect > 0, Recover: f.recover, HeartbeatTimeout: f.heartbeat,
 		StallStop: f.diskStall, Join: f.newMember || f.expect > 0 && !raft.IsNew(f.workDir)}
-	cfg.Raft.Bootstrap, err = f.peers(ctx, members, cfg.Logger)
+	if f.secretFile == "" {
+		cfg.Raft.Bootstrap, err = f.peers(ctx, members, cfg.Logger)
+	}
 	return err
 }
 

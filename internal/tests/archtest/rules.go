@@ -27,7 +27,7 @@ type room struct {
 // decision and not an accident.
 var rooms = []room{
 	{path: "", ours: []string{"offer/...", "election/...", "master/...", "slave", "framework", "framework/service", "framework/store", "framework/web",
-		"internal/proto/transport", "internal/api/httpguard", "internal/base/osfile"}},
+		"internal/auth/ca", "internal/auth/replica", "internal/proto/transport", "internal/api/httpguard", "internal/base/osfile"}},
 	{path: "offer/resource", pure: true},
 	{path: "internal/base/invariant", pure: true},
 	{path: "internal/base/minheap", pure: true},
@@ -74,6 +74,7 @@ var rooms = []room{
 	{path: "internal/base/procnet"},
 	{path: httpClients},
 	{path: "internal/api/httpguard", ours: []string{"offer", "offer/access", "internal/base/procnet", "internal/proto/transport"}},
+	{path: "internal/auth/replica", ours: []string{"offer", "election", "internal/auth/ca"}},
 	{path: "internal/auth/signon", ours: []string{"offer/access"}},
 	{path: "internal/proto/files", ours: []string{"offer"}},
 	{path: "internal/api/fileserver", ours: []string{"offer", "offer/access", "internal/proto/files", "master/filestore"}},
@@ -137,7 +138,7 @@ var rooms = []room{
 	{path: "internal/api/slavehttp", ours: []string{"offer/...", "internal/core/message", "internal/core/slavecore", "internal/proto/mesosv1", "internal/proto/mesosjson", "internal/base/osfile"}},
 	{path: "master", ours: []string{"internal/api/tunnel", "internal/base/egress", "internal/base/runclock", "master/pool", "internal/core/poolcore", "internal/proto/files", "master/filestore", "internal/api/fileserver", "internal/storage/history", "offer/...", "election", "internal/core/message", "internal/core/registry", "internal/core/mastercore",
 		"internal/host/runloop", "internal/proto/wire", "internal/proto/transport/...", "internal/api/masterhttp", "internal/api/metrics", "internal/base/invariant", "internal/host/recording",
-		"internal/auth/ca", "internal/api/httpguard", "internal/api/review", "internal/auth/signon", "internal/api/console/host", "internal/api/batchhost"}},
+		"internal/auth/ca", "internal/api/httpguard", "internal/api/review", "internal/auth/replica", "internal/auth/signon", "internal/api/console/host", "internal/api/batchhost"}},
 	{path: "internal/api/batchhost"},
 	{path: "internal/api/marathonapi", ours: []string{"offer", "offer/resource"}},
 	{path: "internal/cli/apply", ours: []string{"internal/base/lazy", "offer", "offer/resource", "master/client", "framework/chronos", "framework/marathon/spec",

@@ -1,0 +1,57 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+)
+
+const (
+	minSecret     = 32
+	minDistinct   = 8 // characters; this catches placeholders, not every weak secret
+	maxSecrets    = 2
+	maxSecretText = 4 << 10
+
+	secretAdvice = "make one with: openssl rand -hex 32"
+)
+
+// ParseSecrets returns the secrets in a text, one a line. Its errors never show them.
+func ParseSecrets(text string) ([]string, error) {
+	if len(text) > maxSecretText {
+		return nil, fmt.Errorf("is too long (allowed: at most %d bytes)", maxSecretText)
+	}
+	secrets := strings.Fields(strings.TrimPrefix(text, "\ufeff"))
+	if strings.ContainsFunc(strings.Join(secrets, ""), func(r rune) bool { return r < '!' || r > '~' }) {
+		return nil, errors.New("is not printable ASCII; " + secretAdvice)
+	}
+	if len(secrets) == 0 || len(secrets) > maxSecrets {
+		return nil, fmt.Errorf("has %d words (allowed: one secret, or two while it is being changed); %s", len(secrets), secretAdvice)
+	}
+	for _, secret := range secrets {
+		distinct := slices.Compact(slices.Sorted(slices.Values([]byte(secret))))
+		switch {
+		case len(secret) < minSecret:
+			return nil, fmt.Errorf("has a secret of %d bytes (allowed: at least %d); %s", len(secret), minSecret, secretAdvice)
+		case len(distinct) < minDistinct:
+			return nil, errors.New("is not random; " + secretAdvice)
+		}
+	}
+	return secrets, nil
+}
+
+// ReadSecrets is ParseSecrets for a file.
+func ReadSecrets(path string) ([]string, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, maxSecretText+1))
+	if err != nil {
+		return nil, err
+	}
+	return ParseSecrets(string(text))
+}

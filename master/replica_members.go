@@ -1,0 +1,138 @@
+package master
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/offer/access"
+)
+
+// barredKind has an item for each address that the secret no longer admits. Its value is the date.
+const barredKind = "barred-replica"
+
+// isBarred reports whether an operator has removed or revoked the master at an address.
+func isBarred(items *registry.Items, members []election.Member, address string) bool {
+	if slices.ContainsFunc(members, func(o election.Member) bool { return o.Address == address }) {
+		return false
+	}
+	_, barred := items.Get(barredKind, address)
+	return barred || isBeingRemoved(items, address)
+}
+
+// isBeingRemoved reports whether followMembers has yet to finish the removal of an address.
+func isBeingRemoved(items *registry.Items, address string) bool {
+	for removal := range items.OfKind(removalKind) {
+		if string(removal.Value) == address {
+			return true
+		}
+	}
+	return false
+}
+
+// bar keeps the secret from admitting an address. It does nothing on a master without a secret.
+func (g *replicaGate) bar(ctx context.Context, address string) error {
+	if g == nil || address == "" {
+		return nil
+	}
+	return g.m.changeItems(ctx, putItem(barredKind, address, registry.AnyVersion, time.Now().UTC()))
+}
+
+// A memberAdder carries out AddMember.
+type memberAdder struct {
+	m       *Master
+	elector election.Membership
+}
+
+func (a memberAdder) add(ctx context.Context, p election.Peer) error {
+	if holder, ok := a.callerAt(ctx, p.Address); ok {
+		return a.addCaller(ctx, p, holder)
+	}
+	members, err := a.elector.Members(ctx)
+	if err != nil {
+		return err
+	}
+	listed := a.m.replicas != nil && slices.Contains(a.m.replicas.group.Names, p.Address)
+	if listed && !slices.ContainsFunc(members, func(o election.Member) bool { return o.ID == p.ID }) {
+		return a.readmit(ctx, p.Address)
+	}
+	if err := a.elector.Add(ctx, p); err != nil {
+		return err
+	}
+	return a.liftBar(ctx, p.Address)
+}
+
+// callerAt returns the ID of the caller's certificate, if that was issued to a master at the address.
+func (a memberAdder) callerAt(ctx context.Context, address string) (holder string, ok bool) {
+	caller, _ := access.PrincipalFrom(ctx)
+	id, certified := strings.CutPrefix(caller.Credential, certificateCredential)
+	if !certified || !caller.In(access.GroupMaster) {
+		return "", false
+	}
+	var h ca.Holder
+	getItem(a.m.items(), holderKind, id, &h)
+	return id, h.Address == address || h.Address == "" // a restored registry may not know the address
+}
+
+// addCaller adds a master at its own request. If it has lost its directory, it replaces the member at
+// its address, and the certificate on the lost disk is revoked.
+func (a memberAdder) addCaller(ctx context.Context, p election.Peer, holder string) error {
+	add := a.elector.Add
+	if e, ok := a.elector.(interface {
+		Replace(context.Context, election.Peer) error
+	}); ok {
+		add = e.Replace
+	}
+	var own ca.Holder
+	record := getItem(a.m.items(), holderKind, holder, &own)
+	if err := add(ctx, p); err != nil || record == nil || own.Address != p.Address {
+		return err
+	}
+	state, _ := a.m.pki.identity.State()
+	for it, h := range decodedItems[ca.Holder](a.m.items(), holderKind) {
+		_, revoked := state.Revoked[h.ID]
+		predecessor := h.Address == p.Address && it.Version < record.Version && slices.Contains(h.Groups, access.GroupMaster)
+		if predecessor && !revoked && !h.Ended {
+			if err := a.m.revoke(ctx, h, "another master has taken its address"); err != nil {
+				return err
+			}
+		}
+	}
+	return a.liftBar(ctx, p.Address)
+}
+
+// readmit lets the secret admit a listed address again, and waits until that replica votes. The
+// replica adds itself, because only it knows its ID.
+func (a memberAdder) readmit(ctx context.Context, address string) error {
+	for a.m.current.Load() != nil {
+		if err := a.liftBar(ctx, address); err != nil {
+			return err
+		}
+		members, err := a.elector.Members(ctx)
+		if err != nil || hasVoterAt(members, address) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("replica %s may join, but has no vote yet; start it with an empty directory: %w", address, ctx.Err())
+		case <-time.After(upkeepInterval / 5):
+		}
+	}
+	return election.ErrDeposed
+}
+
+func (a memberAdder) liftBar(ctx context.Context, address string) error {
+	if it, barred := a.m.items().Get(barredKind, address); barred {
+		return a.m.changeItems(ctx, deleteItem(it))
+	}
+	return nil
+}
+
+func hasVoterAt(members []election.Member, address string) bool {
+	return slices.ContainsFunc(members, func(o election.Member) bool { return o.Address == address && o.Voter })
+}

@@ -1,0 +1,30 @@
+package meros
+
+import (
+	"net/http"
+
+	"github.com/meros-project/meros/internal/api/httpguard"
+)
+
+// serveProbe answers the liveness and readiness routes for the whole node.
+func (n *Node) serveProbe(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == httpguard.LivenessPath {
+		httpguard.AnswerProbe(w, n.started.Load() && !n.ended.Load())
+		return
+	}
+	select {
+	case <-n.ready:
+	default:
+		waiting, _ := n.awaitsFounding.Load().(func() bool)
+		httpguard.AnswerProbe(w, waiting != nil && waiting())
+		return
+	}
+	n.mu.Lock()
+	stopping := n.stopped
+	n.mu.Unlock()
+	if m := n.Master(); m != nil && !stopping {
+		m.Handler().ServeHTTP(w, r)
+		return
+	}
+	httpguard.AnswerProbe(w, !stopping)
+}

@@ -1,0 +1,165 @@
+package meros
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/election/raft"
+	"github.com/meros-project/meros/internal/api/httpguard"
+	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/auth/replica"
+	"github.com/meros-project/meros/internal/proto/transport"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/access/pki"
+)
+
+// These are in the master's directory, so that credentials and log are lost together.
+const (
+	credentialsDir = "pki"
+	raftLogFile    = "raft.db"
+)
+
+// A replicaStart gets a replica its credentials and its place in the Raft cluster, before any part
+// of the node runs.
+type replicaStart struct {
+	n      *Node
+	group  replica.Group
+	port   *sharedListener
+	hasLog bool
+}
+
+// joinReplicas completes the node's configuration. The caller closes its Master.Listener.
+func joinReplicas(ctx context.Context, n *Node) (err error) {
+	c := n.cfg
+	secrets, err := c.secrets()
+	if err != nil {
+		return err
+	}
+	network := or[transport.Network](c.Master.Network, transport.TCP())
+	ln := c.Master.Listener
+	if ln == nil {
+		if ln, err = network.Listen(ctx, c.Listen); err != nil {
+			return fmt.Errorf("meros: Config.Listen: %w", err)
+		}
+	}
+	s := replicaStart{n: n, port: shareListener(ln)}
+	cluster := cmp.Or(c.Raft.Cluster, c.Master.ClusterName, c.Name, "meros")
+	s.group = replica.Group{Replicas: ca.Replicas{Cluster: cluster, Names: c.Masters, Self: c.address(), Secrets: secrets}, Dial: network.Dial}
+	_, err = os.Stat(filepath.Join(c.raftDir(), raftLogFile))
+	s.hasLog = !errors.Is(err, fs.ErrNotExist)
+	if err := s.run(ctx); err != nil {
+		_ = s.port.Close()
+		return fmt.Errorf("meros: join the replicas: %w", err)
+	}
+	return nil
+}
+
+func (s replicaStart) run(ctx context.Context) error {
+	c := &s.n.cfg
+	dir, err := election.OpenFolder(c.raftDir(), election.Identity{Elector: "raft", Cluster: s.group.Cluster}) // draws a new directory's ID
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	self := election.Peer{ID: dir.Identity.Node, Address: s.group.Self}
+	creds, err := s.credentials(ctx, self)
+	if err != nil {
+		return err
+	}
+	id := ca.Of(creds.TLS())
+	id.SetReplicas(s.group.Replicas)
+	bootstrap := []election.Peer{}
+	switch seed := id.Seed(); {
+	case id.IsFounding(self):
+		bootstrap = seed.Peers
+	case s.hasLog:
+	case seed != nil && len(seed.Peers) == 0:
+		return badSecret("replicas create their own authority; remove the unused one in " + filepath.Dir(creds.Files().Key))
+	default:
+		if err := id.ForgetVote(); err != nil {
+			return err
+		}
+	}
+	s.n.cfgMu.Lock()
+	defer s.n.cfgMu.Unlock()
+	c.Credentials, c.TLS, c.TLSDomain = creds, creds.TLS(), creds.Domain()
+	c.Raft.Bootstrap = bootstrap
+	c.Raft.Join = len(bootstrap) == 0
+	c.Master.Listener = s.port
+	return nil
+}
+
+func (s replicaStart) credentials(ctx context.Context, self election.Peer) (*pki.Credentials, error) {
+	c := &s.n.cfg
+	if c.Credentials != nil {
+		return c.Credentials, nil
+	}
+	dir := filepath.Join(c.raftDir(), credentialsDir)
+	if !ca.Exists(dir) {
+		if s.hasLog && self.Address != c.Masters[0] {
+			return nil, offer.Refuse(offer.ReasonWrongCluster, fmt.Sprintf("%s has a log but no credentials, which only the first of the masters may have; "+
+				"list %s first to keep its data, or start it with an empty directory", c.raftDir(), self.Address))
+		}
+		if err := s.apply(ctx, &replica.Applicant{Group: s.group, Dir: dir, Node: self.ID, HasLog: s.hasLog, Logger: c.Logger}); err != nil {
+			return nil, err
+		}
+	}
+	return pki.Open(ctx, pki.Config{Dir: dir, Address: self.Address, Groups: []string{access.GroupMaster}, Logger: c.Logger})
+}
+
+// apply runs an applicant, and meanwhile serves it and the probes on the master's port.
+func (s replicaStart) apply(ctx context.Context, a *replica.Applicant) error {
+	temporary, err := ca.TemporaryTLS()
+	if err = cmp.Or(err, a.Open()); err != nil {
+		return err
+	}
+	s.n.awaitsFounding.Store(a.Ready)
+	mux := http.NewServeMux()
+	mux.Handle("POST "+replica.Path, a.Handler())
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		if httpguard.IsProbe(r) {
+			s.n.serveProbe(w, r)
+		} else {
+			unavailable(w, "this replica has not joined a cluster yet")
+		}
+	})
+	ctx, cancel := context.WithCancel(ctx)
+	served := make(chan error, 1)
+	go func() {
+		defer cancel()
+		ln := transport.ListenTLS(s.port.lend(), temporary)
+		served <- transport.ServeHTTP(ctx, ln, mux, nil, transport.NewLimit(maxAnonymous, maxAnonymous/4), a.Logger)
+	}()
+	err = a.Run(ctx)
+	cancel()
+	return cmp.Or(<-served, err)
+}
+
+// joiningID returns the Raft ID for a master that joins with an empty directory.
+func (c Config) joiningID(address string) string {
+	if c.replacesMember(address) { // that member may have voted, so its ID is never used again
+		return raft.DeriveID(address) + "-" + strings.ToLower(rand.Text()[:8])
+	}
+	return raft.DeriveID(address) // so that it can be added by its address alone
+}
+
+// replacesMember reports whether a token has just admitted an empty master at a member's address.
+func (c Config) replacesMember(address string) bool {
+	if c.Credentials == nil || !raft.IsNew(c.raftDir()) {
+		return false
+	}
+	id := ca.Of(c.Credentials.TLS())
+	state, _ := id.State()
+	return id.WantsVote() && slices.Contains(state.Masters, address)
+}
