@@ -58,6 +58,9 @@ type Config struct {
 	Secret string
 	// SecretFile is a file with the Secret, which is hidden from confined tasks. Defaults to none.
 	SecretFile string
+	// AllowUnconfinedTenants lets a node with a secret run tenants' tasks even without the namespace
+	// isolator. They can then read the secret and the master's keys. Defaults to false.
+	AllowUnconfinedTenants bool
 
 	// Credentials secure the node with a certificate from package pki, in place of TLS and TLSDomain.
 	// The node renews the certificate. If it is revoked, the node kills its tasks and stops. A master

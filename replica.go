@@ -56,6 +56,7 @@ func joinReplicas(ctx context.Context, n *Node) (err error) {
 	s := replicaStart{n: n, port: shareListener(ln)}
 	cluster := cmp.Or(c.Raft.Cluster, c.Master.ClusterName, c.Name, "meros")
 	s.group = replica.Group{Replicas: ca.Replicas{Cluster: cluster, Names: c.Masters, Self: c.address(), Secrets: secrets}, Dial: network.Dial}
+	s.group.TrustsTenants = c.AllowUnconfinedTenants
 	_, err = os.Stat(filepath.Join(c.raftDir(), raftLogFile))
 	s.hasLog = !errors.Is(err, fs.ErrNotExist)
 	if err := s.run(ctx); err != nil {
@@ -67,6 +68,9 @@ func joinReplicas(ctx context.Context, n *Node) (err error) {
 
 func (s replicaStart) run(ctx context.Context) error {
 	c := &s.n.cfg
+	if _, err := election.ReadIdentity(c.raftDir()); err != nil && s.hasLog { // a new ID would hide the damage
+		return fmt.Errorf("%w: %w", election.ErrDamaged, err)
+	}
 	dir, err := election.OpenFolder(c.raftDir(), election.Identity{Elector: "raft", Cluster: s.group.Cluster}) // draws a new directory's ID
 	if err != nil {
 		return err

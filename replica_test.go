@@ -295,8 +295,9 @@ func TestReplicas_AdmitNoUnlistedOrRemovedName(t *testing.T) {
 	unlisted.start()
 	misnamed := newReplicas(t)[0]
 	misnamed.cfg.Listen = misnamed.cfg.Advertise
-	misnamed.cfg.Advertise, misnamed.cfg.Masters = all[2].cfg.Advertise, all[2].cfg.Masters
-	require.NoError(t, all.leader().Transfer(bounded(t), all[0].raftID()))
+	leader := all.leader()
+	follower := all[slices.IndexFunc(all, func(r *replica) bool { return r.node.Master() != leader })]
+	misnamed.cfg.Advertise, misnamed.cfg.Masters = follower.cfg.Advertise, follower.cfg.Masters
 	misnamed.start().awaitLog("finds another process at")
 	unlisted.awaitLog("in its list of masters")
 

@@ -27,11 +27,13 @@ type accessState struct {
 	defaults *access.Table
 	policy   atomic.Pointer[storedPolicy]
 	parsing  sync.Mutex
+	tenants  tenantFilter
 	conns    access.Slots
 	calls    access.Slots // of operators, in flight
 }
 
 func (m *Master) initAccess() {
+	m.access.tenants.m = m
 	m.access.defaults = access.Default()
 	m.access.conns.Connections, m.access.calls.Requests = true, true
 	m.access.checker = &access.Checker{Component: "master", Auditor: m.cfg.Auditor, Authenticator: access.AuthenticatorFunc(m.authenticate),

@@ -233,6 +233,7 @@ func (m *Master) dispatch(ctx context.Context, c *conn, envs []message.Envelope)
 		if accept, ok := msg.(*message.Accept); ok {
 			msg = m.issueTickets(c, m.chargeFiles(ctx, c, accept))
 		}
+		msg = m.access.tenants.mark(c.peer, msg)
 		changed = changed || msg != e.Message
 		if msg != nil {
 			events = append(events, mastercore.Received{Conn: c.id, Principal: c.peer.principal.Name, Message: msg})

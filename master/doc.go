@@ -56,6 +56,7 @@
 //     reserve.
 //   - access_takeover.go: no principal subscribes as another's framework; who may adopt one that
 //     has no principal.
+//   - access_unconfined.go: which work is a tenant's, and stays off unconfined slaves beside a master.
 //   - access_policy.go: a policy that locks out every admin is refused; what applies if the stored
 //     one is unreadable.
 //   - tenant_defaults.go: a tenant's default role and user.

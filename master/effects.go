@@ -64,8 +64,12 @@ func (ep *epoch) collectEffects(effects []mastercore.Effect) {
 		switch e := e.(type) {
 		case mastercore.Send:
 			ep.m.console.sent(e)
-			if c := ep.conns[e.Conn]; c != nil {
-				c.send(ep.envelope(ep.m.withMasters(c, withDate(e.Message))))
+			c := ep.conns[e.Conn]
+			if c == nil {
+				continue
+			}
+			if msg := ep.m.access.tenants.withhold(ep, c, e.Message); msg != nil {
+				c.send(ep.envelope(ep.m.withMasters(c, withDate(msg))))
 				ep.touch(c)
 			}
 		case mastercore.Close:

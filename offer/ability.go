@@ -26,6 +26,7 @@ const (
 	AbilitySwitchUser                          // tasks of a user other than the slave's
 	AbilityFrameworkUser                       // tasks of the framework's User
 	AbilityDiskIO                              // Task.DiskIO
+	AbilityTenants                             // work of tenants; the master adds it to their demands
 )
 
 // abilityPhrases end the words "a slave", in the order of the bits.
@@ -43,6 +44,7 @@ var abilityPhrases = [...]string{
 	"that runs as root or as the task's user",
 	"that may run tasks as the framework's user",
 	"newer than release 4 with the io controller of cgroup v2 (for disk limits)",
+	"that confines its tasks or has no master beside it (for a tenant)",
 }
 
 // String describes a slave that has the abilities, as in "a slave newer than release 3".

@@ -5,6 +5,7 @@ import (
 	"os/user"
 	"slices"
 
+	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
@@ -28,6 +29,10 @@ func (c Config) hostSupport(chain isolation.Chain) (support offer.Support) {
 		if !slices.Contains(enforced, feature) {
 			support.Lacks |= ability
 		}
+	}
+	// A replica's slave shares its credentials with a master, and only a mount namespace hides them.
+	if replicas := ca.Of(c.TLS).Replicas(); replicas != nil && !replicas.TrustsTenants && support.Lacks&offer.AbilityMounts != 0 {
+		support.Lacks |= offer.AbilityTenants
 	}
 	switch uid := os.Geteuid(); {
 	case c.Isolation != nil: // it chooses users by its own rules

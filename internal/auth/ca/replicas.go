@@ -19,6 +19,8 @@ type Replicas struct {
 	Names   []string // the advertised addresses; the first one founds the cluster
 	Self    string
 	Secrets []string // two while the secret is being changed
+	// TrustsTenants lets a slave with these credentials run tenants' tasks without confining them.
+	TrustsTenants bool
 }
 
 // SetReplicas adds a secret to the credentials. Call it before a master uses them.

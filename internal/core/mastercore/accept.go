@@ -18,6 +18,7 @@ type pendingAccept struct {
 	offers     []offer.OfferID
 	operations []offer.Operation
 	filter     offer.Filter
+	tenants    message.RoleSet
 	next       uint32 // the expected part number
 	tasks      int    // tasks plus operations so far
 	bytes      int    // estimated size so far
@@ -30,7 +31,7 @@ func (c *Core) accept(n uint32, f *framework, cn *conn, m *message.Accept) {
 			c.refuse(f, offer.ReasonMalformed, "accept: a new accept began before the previous one was complete")
 			c.rejectAccept(n, f, cn.accept, "an accept was cut short")
 		}
-		cn.accept = &pendingAccept{offers: m.Offers, filter: m.Filter}
+		cn.accept = &pendingAccept{offers: m.Offers, filter: m.Filter, tenants: m.TenantRoles}
 	}
 	a := cn.accept
 	if a == nil || m.Part != a.next {
@@ -156,6 +157,7 @@ type acceptState struct {
 	offered   resource.Resources
 	left      resource.Resources // what the operations so far have not used
 	keptUntil time.Duration      // see planner.Grant.KeptUntil
+	tenant    bool               // the tasks are a tenant's
 	granted   bool               // all offers are grants
 	changed   bool               // a reservation or volume was created or removed
 	checked   resource.Resources // the last task resources that passed validation
@@ -178,6 +180,7 @@ func (c *Core) applyAccept(n uint32, f *framework, a *pendingAccept) {
 		return
 	}
 	r := &acceptState{n: n, f: f, sn: list[0].slave, s: c.slaves.mut(list[0].slave), role: list[0].role}
+	r.tenant = a.tenants.Contains(r.role)
 	r.operations = r.s.unacknowledged(n)
 	for _, o := range list {
 		r.left = r.left.Add(o.resources)

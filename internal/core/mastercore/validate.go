@@ -77,6 +77,9 @@ func (c *Core) validateTask(r *acceptState, t *offer.Task, size int, group *offe
 	if why := refusePrivate(r, t, group); why != "" {
 		return invalid("%s", why)
 	}
+	if r.tenant && r.s.program.Support().Lacks&offer.AbilityTenants != 0 {
+		return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("slave %s runs no tasks of tenants (allowed: %v)", r.s.info.ID, offer.AbilityTenants))
+	}
 	if t.NeedsRecentSlave() && !r.s.supports(message.FeatureFiles) {
 		return invalid("files or warning: is set, but slave %s is of release 3 or older (allowed: on newer slaves)", r.s.info.ID)
 	}

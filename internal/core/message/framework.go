@@ -29,6 +29,8 @@ type Accept struct {
 	Offers     []offer.OfferID
 	Operations []offer.Operation
 	Filter     offer.Filter
+	// TenantRoles are those in which its tasks need offer.AbilityTenants. The master's shell sets them.
+	TenantRoles RoleSet
 }
 
 // Parts cuts an accept into parts of about so many bytes. A launch of many tasks becomes several launches, which is the same; a group stays whole. The

@@ -275,12 +275,13 @@ func frameworkMessages(t *[256]kind[message.Message]) {
 		c.flag(&v.Drains)
 		c.flag(&v.Adopt)
 	}))
-	t[message.KindAccept] = msg(fields(5, func(c *codec, v *message.Accept) {
+	t[message.KindAccept] = msg(fields(6, func(c *codec, v *message.Accept) {
 		number(c, &v.Part)
 		c.flag(&v.Last)
 		list(c, &v.Offers, text)
 		list(c, &v.Operations, (*codec).operation)
 		c.filter(&v.Filter)
+		list(c, (*[]string)(&v.TenantRoles), text)
 	}))
 	t[message.KindDecline] = msg(fields(2, func(c *codec, v *message.Decline) {
 		list(c, &v.Offers, text)

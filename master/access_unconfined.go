@@ -1,0 +1,160 @@
+package master
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/mastercore"
+	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// A tenantFilter keeps tenants' work off slaves that lack offer.AbilityTenants, where a task could
+// read a master's keys. The core refuses such launches. So that frameworks do not attempt them, their
+// demands ask for the ability, and their plain offers of those slaves are declined for them.
+type tenantFilter struct {
+	m *Master
+
+	mu    sync.Mutex
+	table *access.Table // from which roles was computed
+	roles message.RoleSet
+}
+
+// rolesOf returns the roles in which a framework's tasks count as a tenant's.
+func (f *tenantFilter) rolesOf(p *peer) message.RoleSet {
+	stored := f.m.storedPolicy()
+	if f.m.replicas == nil || !stored.table.Enforced() {
+		return nil
+	}
+	// Instances of the program's own frameworks have the replicas' principal, also on workers.
+	own := p.builtIn || p.principal.Name == f.m.pki.identity.Leaf().Subject.CommonName
+	if terms := f.termsOf(p.principal); !own && terms.Capped() && !terms.IsService() {
+		return message.RoleSet{message.EveryRole}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.table != stored.table {
+		f.table, f.roles = stored.table, f.submittedRoles(stored.stored)
+	}
+	return f.roles
+}
+
+func (f *tenantFilter) termsOf(p access.Principal) access.Terms {
+	checker := access.Checker{Authorizer: f.m.storedPolicy().table}
+	terms, _ := access.TermsOf(checker.Context(context.Background(), p, "", "")) // a table never fails
+	return terms
+}
+
+// submittedRoles returns the roles in which tenants' apps, jobs and objects may run.
+func (f *tenantFilter) submittedRoles(stored []byte) (roles message.RoleSet) {
+	policy, err := decodePolicy(stored)
+	if err != nil {
+		return message.RoleSet{message.EveryRole}
+	}
+	for _, rule := range policy.Rules {
+		if !submitsWork(rule) {
+			continue
+		}
+		for _, text := range rule.Principals {
+			terms := f.termsOf(principalNamed(text))
+			if !terms.Capped() {
+				continue
+			}
+			own := slices.Concat(rule.Roles, terms.Roles())
+			if len(own) == 0 || slices.Contains(own, resource.AnyRole) { // its work gets each framework's default role
+				return message.RoleSet{message.EveryRole}
+			}
+			roles = append(roles, own...)
+		}
+	}
+	slices.Sort(roles)
+	return slices.Compact(roles)
+}
+
+func submitsWork(rule access.Rule) bool {
+	writes := slices.ContainsFunc(rule.Actions, func(a access.Action) bool {
+		return slices.Contains([]access.Action{access.WriteApp, access.WriteJob, access.WriteObject}, access.Action(strings.ToLower(string(a))))
+	})
+	return writes || rule.Grant != "" && len(rule.Apps)+len(rule.Jobs)+len(rule.Objects) > 0
+}
+
+func principalNamed(text string) access.Principal {
+	if kind, group, ok := strings.Cut(text, ":"); ok && strings.EqualFold(kind, "group") {
+		return access.Principal{Name: text, Groups: []string{group}}
+	}
+	return access.Principal{Name: text}
+}
+
+// mark returns a framework's message, or a copy that says which of its work is a tenant's.
+func (f *tenantFilter) mark(p *peer, msg message.Message) message.Message {
+	switch asked := msg.(type) {
+	case *message.Accept:
+		if roles := f.rolesOf(p); len(roles) > 0 {
+			marked := *asked
+			marked.TenantRoles = roles
+			return &marked
+		}
+	case *message.Demands:
+		if roles := f.rolesOf(p); len(roles) > 0 {
+			return markDemands(*asked, roles, p.firstRole())
+		}
+	}
+	return msg
+}
+
+func (p *peer) firstRole() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.roles) == 0 {
+		return resource.AnyRole
+	}
+	return p.roles[0]
+}
+
+func markDemands(demands message.Demands, roles message.RoleSet, defaultRole string) *message.Demands {
+	demands.Declare = slices.Clone(demands.Declare)
+	for i := range demands.Declare {
+		d := &demands.Declare[i]
+		if !roles.Contains(cmp.Or(d.Role, defaultRole)) {
+			continue
+		}
+		d.Units = slices.Clone(d.Units)
+		for j := range d.Units {
+			d.Units[j].Needs.Abilities |= offer.AbilityTenants
+		}
+	}
+	return &demands
+}
+
+// withhold returns a message for c without the plain offers that it could not use, or nil if none is
+// left. It runs on the loop.
+func (f *tenantFilter) withhold(ep *epoch, c *conn, msg message.Message) message.Message {
+	refusesTenants := func(o offer.Offer) bool { return o.Demand == "" && o.Support.Lacks&offer.AbilityTenants != 0 }
+	sent, ok := msg.(*message.Offers)
+	if !ok || f.m.replicas == nil || !slices.ContainsFunc(sent.Offers, refusesTenants) {
+		return msg
+	}
+	roles := f.rolesOf(c.peer)
+	rest := new(message.Offers)
+	for _, o := range sent.Offers {
+		if !refusesTenants(o) || !roles.Contains(o.Role) {
+			rest.Offers = append(rest.Offers, o)
+			continue
+		}
+		decline := &message.Decline{Offers: []offer.OfferID{o.ID}, Filter: offer.Filter{Refuse: time.Minute}}
+		ep.loop.Complete(mastercore.Received{Conn: c.id, Principal: c.peer.principal.Name, Message: decline})
+		f.m.reportEvent(offer.Problem{Code: "slave-refuses-tenants", Severity: offer.SeverityInfo, Kind: "slave", Subject: string(o.SlaveID),
+			Message: "is not offered to tenants, because its tasks are not confined and could read a master's keys",
+			Advice:  "Add workers for tenants, let the replicas use namespaces, or set Config.AllowUnconfinedTenants."})
+	}
+	if len(rest.Offers) == 0 {
+		return nil
+	}
+	return rest
+}
