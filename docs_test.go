@@ -24,7 +24,7 @@ func TestDocsQuoteCompiledCode(t *testing.T) {
 		"examples/scheduler/prepare.go", "examples/scheduler/prepare_test.go"} {
 		code += words(read(path))
 	}
-	for _, page := range []string{"README.md", "docs/tutorial.md", "docs/schedulers.md", "docs/embedding.md"} {
+	for _, page := range []string{"README.md", "docs/tutorial.md", "docs/schedulers.md", "docs/embedding.md", "docs/replicas.md"} {
 		blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read(page), -1)
 		require.NotEmpty(t, blocks, page)
 		for _, block := range blocks {

@@ -64,6 +64,24 @@ func Example() {
 	// Output: 6 <nil>
 }
 
+// One of three identical replicas, which makes tokens for an operator and for workers.
+func ExampleCreateToken() {
+	ctx := context.Background()
+	node, err := meros.New(meros.Config{
+		Dir:        "/var/lib/product",
+		Masters:    []string{"product-0.product:5050", "product-1.product:5050", "product-2.product:5050"},
+		SecretFile: "/run/secrets/cluster",
+	})
+	check(err)
+	go func() { check(node.Run(ctx)) }()
+
+	admin, err := meros.CreateToken(ctx, node, pki.TokenSpec{Join: true, Principal: "admin", Groups: []string{"admin", "operator"}})
+	check(err)
+	workers, err := meros.CreateToken(ctx, node, pki.TokenSpec{Join: true, Groups: []string{"slave", "framework"}, Uses: 100})
+	check(err)
+	fmt.Println(admin.Token, workers.Token)
+}
+
 // One of three nodes that share a list of masters, with Marathon and Chronos.
 func ExampleNode_Register() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -1,3 +1,3 @@
-// Package auth groups the ways in which a caller proves who it is: the certificate authority and
-// single sign-on. What a caller may do is in offer/access.
+// Package auth groups the ways in which a caller proves who it is: the certificate authority, the
+// replicas' secret and single sign-on. What a caller may do is in offer/access.
 package auth
