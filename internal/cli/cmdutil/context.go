@@ -222,7 +222,7 @@ func ApplyConnectionSettings(cmd *cobra.Command) error {
 		return nil
 	}
 	if !cmd.Flags().Changed("master") && !cmd.Flags().Changed("tls-ca") && settings["master"] != "" {
-		f.learner = &masterLearner{name: cmp.Or(name, file.Current), masters: settings["master"], always: cmd.Name() == "members"}
+		f.learner = &masterLearner{name: cmp.Or(name, file.Current), masters: settings["master"], always: strings.HasPrefix(cmd.CommandPath(), "meros members")}
 	}
 	source := func(flag string) string { return file.Path + ": context " + cmp.Or(name, file.Current) + ": " + flag }
 	return fillFlags(cmd, f, source, func(flag string) string {
@@ -244,7 +244,7 @@ func fillFlags(cmd *cobra.Command, f *MasterFlags, source, valueOf func(flag str
 		if flag == nil || flag.Changed || value == "" || identified && slices.Contains(identityFlags, name) {
 			continue
 		}
-		if err := cmd.Flags().Set(name, value); err != nil {
+		if err := explainValue(cmd.Flags().Set(name, value)); err != nil {
 			return Usagef("%s: %v", source(name), err)
 		}
 	}

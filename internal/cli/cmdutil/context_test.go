@@ -86,7 +86,7 @@ func TestContextBadInput(t *testing.T) {
 		"context: {}":                         `line 1: unknown entry "context"`,
 		"- a":                                 "line 1: expected entries",
 		"current: a\n---\ncurrent: b":         "a second YAML document",
-		"\ufeffCurrent: a\r\ncontexts: {a: {INSECURE: maybe}}": `context a: insecure: invalid argument "maybe"`,
+		"\ufeffCurrent: a\r\ncontexts: {a: {INSECURE: maybe}}": `context a: insecure: --insecure "maybe": must be true or false`,
 		strings.Repeat("#", maxSettingsFile+1):                 "is too large (allowed: 1024 KiB)",
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
@@ -112,7 +112,7 @@ func TestConfigFileSetsFlags(t *testing.T) {
 	}
 	for content, want := range map[string]string{
 		"\nprot: 1":                `line 2: unknown setting "prot" (allowed: the flags in slave --help)`,
-		"port: x":                  `line 1: invalid argument "x" for "--port"`,
+		"port: x":                  `line 1: --port "x": must be a whole number`,
 		"port: [1, 2]":             "line 1: port is a list (allowed: one value)",
 		"port: {a: 1}":             "line 1: port: expected a value",
 		"work-dir: a\nwork_dir: b": `line 2: "work_dir" is given twice`,

@@ -64,6 +64,31 @@ func WantsJSON(cmd *cobra.Command) bool {
 	return wanted
 }
 
+// PrintResult prints v with --json, and otherwise one line.
+func PrintResult(cmd *cobra.Command, v any, format string, args ...any) error {
+	if WantsJSON(cmd) {
+		return PrintJSON(cmd.OutOrStdout(), v)
+	}
+	PrintLine(cmd.OutOrStdout(), format, args...)
+	return nil
+}
+
+// PrintIfJSON prints v with --json, and otherwise nothing.
+func PrintIfJSON(cmd *cobra.Command, v any) error {
+	if !WantsJSON(cmd) {
+		return nil
+	}
+	return PrintJSON(cmd.OutOrStdout(), v)
+}
+
+// TextOut is where lines for people go: standard output, unless --json needs that.
+func TextOut(cmd *cobra.Command) io.Writer {
+	if WantsJSON(cmd) {
+		return cmd.ErrOrStderr()
+	}
+	return cmd.OutOrStdout()
+}
+
 // PrintList prints items as a JSON array with --json, and otherwise as a table.
 func PrintList[T any](cmd *cobra.Command, items []T, heading string, row func(T) []string) error {
 	if WantsJSON(cmd) {

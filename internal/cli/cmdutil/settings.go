@@ -138,7 +138,7 @@ func ApplyConfig(cmd *cobra.Command, content []byte) error {
 			continue
 		}
 		for _, value := range s.values {
-			if err := cmd.Flags().Set(s.name, value); err != nil {
+			if err := explainValue(cmd.Flags().Set(s.name, value)); err != nil {
 				return fmt.Errorf("line %d: %w", s.line, err)
 			}
 		}

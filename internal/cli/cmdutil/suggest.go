@@ -49,6 +49,14 @@ func EachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
+// synonyms has the subcommands that a verb may stand for.
+var synonyms = map[string][]string{
+	"ls":     {"list"},
+	"rm":     {"delete", "remove", "revoke"},
+	"remove": {"delete", "revoke"},
+	"delete": {"remove", "revoke"},
+}
+
 // noCommand suggests a similar subcommand of parent, or one of exactly that name elsewhere, as
 // meros apps scale is for meros scale. Without a suggestion it lists the subcommands.
 func noCommand(parent *cobra.Command, name string) error {
@@ -61,8 +69,18 @@ func noCommand(parent *cobra.Command, name string) error {
 	for _, similar := range Closest(name, names) {
 		meant = append(meant, parent.CommandPath()+" "+similar)
 	}
+	for _, verb := range synonyms[strings.ToLower(name)] {
+		if slices.Contains(names, verb) && parent.HasParent() {
+			return Usagef("%s has no command %.100q; did you mean %[1]s %[3]s?", parent.CommandPath(), name, verb)
+		}
+	}
 	EachCommand(parent.Root(), func(c *cobra.Command) {
-		if c.HasParent() && c.Parent() != parent && c.IsAvailableCommand() && strings.EqualFold(c.Name(), name) {
+		if !c.IsAvailableCommand() || !c.HasParent() || c.Parent() == parent {
+			return
+		}
+		// The same verb of another group acts on something else, and may destroy it.
+		ofOtherGroup := parent.HasParent() && c.Parent().HasParent()
+		if !ofOtherGroup && strings.EqualFold(c.Name(), name) {
 			meant = append(meant, c.CommandPath())
 		}
 	})
@@ -98,7 +116,7 @@ func ExplainFlagError(cmd *cobra.Command, err error) error {
 			return Usagef("%v; %s", err, DidYouMean(meant))
 		}
 	}
-	return Usagef("%v; see %s --help", err, cmd.CommandPath())
+	return Usagef("%v; see %s --help", explainValue(err), cmd.CommandPath())
 }
 
 func DidYouMean(choices []string) string {
