@@ -124,11 +124,13 @@ are deleted after all copies have been read back, and an interrupted move can be
 				return err
 			}
 			moved, err := fileserver.Move(cmd.Context(), from, to)
-			if err == nil {
-				cmdutil.PrintLine(cmd.OutOrStdout(), "moved %d files with %d bytes to %s", moved.Files, moved.Bytes, to)
+			if err != nil {
+				return err
 			}
-			return err
+			result := map[string]any{"files": moved.Files, "bytes": moved.Bytes, "store": to.String()}
+			return cmdutil.PrintResult(cmd, result, "moved %d files with %d bytes to %s", moved.Files, moved.Bytes, to)
 		}}
 	f.addCredentials(cmd)
+	cmdutil.AddJSON(cmd)
 	return cmd
 }

@@ -75,6 +75,7 @@ func (f *applyFlags) run(cmd *cobra.Command, s *restSession, args []string) erro
 	for _, text := range missing {
 		warn("warning: " + text)
 	}
+	warnIfApplyUndoesScale(cmd, a)
 	var started []apply.Rollout
 	if f.dryRun {
 		err = a.EstimateFit(ctx, s.master)

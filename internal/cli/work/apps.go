@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -13,23 +14,26 @@ import (
 )
 
 func newApps() *cobra.Command {
-	cmd := apiCommand("apps", "List, scale, restart, roll back and delete Marathon's apps and pods", marathonName, func(cmd *cobra.Command, api *restAPI, _ []string) error {
-		apps, err := api.marathon().Statuses(cmd.Context(), "")
-		if err != nil {
-			return err
-		}
-		return cmdutil.PrintList(cmd, apps, "ID\tKIND\tRUNNING\tHEALTHY\tSTATUS", func(a marathonapi.Status) []string {
-			return []string{a.ID, a.Kind, fmt.Sprintf("%d/%d", a.Running, a.Instances), countOrDash(a.Healthy), a.Summary()}
-		})
-	})
+	cmd := apiCommand("apps", "List, scale, restart, roll back and delete Marathon's apps and pods", marathonName, printApps)
 	cmdutil.AddJSON(cmd)
 	remove := deployCommand("delete APP", "Delete an app or a pod and kill its instances", deleteApp)
 	cmdutil.AddYes(remove)
-	cmd.AddCommand(apiCommand("show APP", "Print the definition of an app or a pod as JSON", marathonName, showApp), remove,
-		newAppsVersions(), newAppsRollback(),
+	show := apiCommand("show APP", "Print the definition of an app or a pod as JSON", marathonName, showApp)
+	cmdutil.AddJSON(show)
+	cmd.AddCommand(show, remove, newAppsVersions(), newAppsRollback(),
 		deployCommand("scale APP INSTANCES", "Set the number of instances of an app or a pod", scaleApp),
 		deployCommand("restart APP", "Replace the instances of an app, as its upgrade strategy allows", restartApp))
 	return cmd
+}
+
+func printApps(cmd *cobra.Command, api *restAPI, _ []string) error {
+	apps, err := api.marathon().Statuses(cmd.Context(), "")
+	if err != nil {
+		return err
+	}
+	return cmdutil.PrintList(cmd, apps, "ID\tKIND\tRUNNING\tHEALTHY\tSTATUS", func(a marathonapi.Status) []string {
+		return []string{a.ID, a.Kind, fmt.Sprintf("%d/%d", a.Running, a.Instances), countOrDash(a.Healthy), a.Summary()}
+	})
 }
 
 func countOrDash(n *int) string {
@@ -84,10 +88,26 @@ func deployCommand(use, short string, change appChange) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return f.follow(cmd, app.marathon, apply.Rollout{Version: version, IDs: []string{app.ID}})
+		outcome := f.follow(cmd, app.marathon, apply.Rollout{Version: version, IDs: []string{app.ID}})
+		if !cmdutil.WantsJSON(cmd) {
+			return outcome
+		}
+		return cmp.Or(outcome, printAppStatus(cmd, app))
 	})
 	f.add(cmd)
+	cmdutil.AddJSON(cmd)
 	return cmd
+}
+
+// printAppStatus prints an app's present row of meros apps --json. A deleted app has no version.
+func printAppStatus(cmd *cobra.Command, app *foundApp) error {
+	rows, err := app.marathon.Statuses(cmd.Context(), app.ID)
+	if err != nil {
+		return fmt.Errorf("%s was changed, but its status cannot be read: %w", app.ID, err)
+	}
+	status := marathonapi.Find(rows, app.ID)
+	status.Ref = app.Ref
+	return cmdutil.PrintJSON(cmd.OutOrStdout(), status)
 }
 
 func scaleApp(cmd *cobra.Command, app *foundApp, force bool, args []string) (marathonapi.Time, error) {

@@ -59,7 +59,7 @@ func (h *appHistory) previous(ctx context.Context) (marathonapi.Time, error) {
 			return "", err
 		}
 		if h.available[0] != h.versions[0] || slices.ContainsFunc(jsondiff.Definitions(def, current), func(d jsondiff.Difference) bool {
-			return d.Field != "instances" && d.Field != "scaling/instances"
+			return !isScale(d)
 		}) {
 			return version, nil
 		}
@@ -90,6 +90,7 @@ func rollBackApp(cmd *cobra.Command, app *foundApp, _ bool, args []string) (mara
 		return "", err
 	}
 	cmdutil.PrintLine(cmd.ErrOrStderr(), "%s: rolling back to %s", app.ID, version)
+	h.warnIfRollbackUndoesScale(cmd, version)
 	return app.marathon.RollBack(cmd.Context(), app.Ref, version)
 }
 

@@ -27,7 +27,7 @@ Without a command it lists the newest. A JOB is an ID, or a name, which stands f
 	show := batchCommand("show JOB", "Show a job with its attempts, and why it waits or has failed", showBatchJob)
 	cmdutil.AddJSON(show)
 	cmd.AddCommand(newBatchList("list [JOB]", "List jobs, or the members or children of one"), show, newBatchCancel(), newBatchRetry(),
-		launcherCommand("wait JOB...", "Wait for jobs to end, show their progress, and exit with the status of the first that fails", (*resolver).waitForBatchJobs),
+		newBatchWait(),
 		batchCommand("forget JOB...", "Delete the records of jobs that have ended, so that their IDs can be used again", forgetBatchJobs))
 	cmd.AddCommand(newBatchControls()...)
 	return cmd
@@ -110,8 +110,9 @@ func eachBatchJob(ctx context.Context, jobs *jobclient.Client, names []string, d
 func newBatchCancel() *cobra.Command {
 	var f batchFilter
 	var all bool
+	var cancelled int
 	cmd := batchCommand("cancel [JOB...]", "Cancel jobs and kill their tasks", func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
-		ctx, out := cmd.Context(), cmd.OutOrStdout()
+		ctx, out := cmd.Context(), cmdutil.TextOut(cmd)
 		if selects := all || !f.empty(); selects == (len(args) > 0) {
 			return cmdutil.Usagef("cancel: name the jobs, or else select them with --all, --state, --name, --label or --since")
 		}
@@ -121,6 +122,7 @@ func newBatchCancel() *cobra.Command {
 					cmdutil.PrintLine(out, "job %s has ended already: %s", j.ID, j.State)
 					return nil
 				}
+				cancelled++
 				return batchDone(cmd, jobs.Cancel(ctx, j.ID), "job %s is cancelled", j.ID)
 			})
 		}
@@ -131,9 +133,10 @@ func newBatchCancel() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		n, err := jobs.CancelAll(ctx, filter)
-		return batchDone(cmd, err, "cancelled jobs: %d", n)
+		cancelled, err = jobs.CancelAll(ctx, filter)
+		return batchDone(cmd, err, "cancelled jobs: %d", cancelled)
 	})
+	reportCount(cmd, "cancelled", &cancelled)
 	f.add(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "cancel all jobs that you may change")
 	cmdutil.AddYes(cmd)
@@ -143,6 +146,7 @@ func newBatchCancel() *cobra.Command {
 func newBatchRetry() *cobra.Command {
 	var f batchFilter
 	var failed bool
+	var retried int
 	cmd := batchCommand("retry [JOB...]", "Run failed or cancelled jobs, or such members of arrays, again", func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
 		if failed {
 			f.states = append(f.states, string(jobapi.Failed))
@@ -153,6 +157,7 @@ func newBatchRetry() *cobra.Command {
 				return err
 			}
 			n, err := jobs.RetryAll(cmd.Context(), filter)
+			retried += n
 			return batchDone(cmd, err, "retried %s: %d", what, n)
 		}
 		switch {
@@ -179,9 +184,11 @@ func newBatchRetry() *cobra.Command {
 					return fmt.Errorf("job %s would fail again: it runs after %s, whose state is %s; retry that first", j.ID, id, other.State)
 				}
 			}
+			retried++
 			return batchDone(cmd, jobs.Retry(cmd.Context(), j.ID), "job %s is queued again", j.ID)
 		})
 	})
+	reportCount(cmd, "retried", &retried)
 	cmd.Long = `Run failed or cancelled jobs again, under the same ID and with their full retries. Of an array, the members that
 have succeeded are not repeated. With a JOB the flags select among its members, and without one among all jobs.`
 	f.add(cmd)
@@ -220,10 +227,18 @@ func forgetBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, args []string) 
 	})
 }
 
+// reportCount adds --json, which prints how many jobs the command has changed once it has succeeded.
+func reportCount(cmd *cobra.Command, field string, count *int) {
+	cmdutil.AddJSON(cmd)
+	cmd.PostRunE = func(cmd *cobra.Command, _ []string) error {
+		return cmdutil.PrintIfJSON(cmd, map[string]int{field: *count})
+	}
+}
+
 // batchDone reports a change, unless it has failed with err.
 func batchDone(cmd *cobra.Command, err error, format string, args ...any) error {
 	if err == nil {
-		cmdutil.PrintLine(cmd.OutOrStdout(), format, args...)
+		cmdutil.PrintLine(cmdutil.TextOut(cmd), format, args...)
 	}
 	return err
 }

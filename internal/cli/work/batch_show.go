@@ -19,6 +19,9 @@ import (
 // maxShownData bounds a job's input and result, except with --json.
 const maxShownData = 500
 
+// defaultBatchLimit is how many jobs a list has.
+const defaultBatchLimit = 50
+
 func newBatchList(use, short string) *cobra.Command {
 	var f batchFilter
 	var limit int
@@ -47,16 +50,20 @@ func newBatchList(use, short string) *cobra.Command {
 		if more {
 			defer cmdutil.PrintNotice(cmd.ErrOrStderr(), "these are the first %d; --limit 0 lists all", len(found))
 		}
-		return cmdutil.PrintList(cmd, found, "JOB\tNAME\tSTATE\tSUBMITTED\tTIME\tEXIT\tNUMBER\tNOTE", func(j jobapi.Job) []string {
-			return []string{j.ID, j.Name, string(j.State), batchTime(j.Submitted), cmdutil.OrDash(batchRunTime(&j)), cmdutil.OrDash(batchExit(&j)),
-				cmdutil.OrDash(batchNumber(&j)), cmdutil.OrDash(strings.Join(strings.Fields(batchNote(&j)), " "))}
-		})
+		return printBatchJobs(cmd, found)
 	})
 	f.add(cmd)
 	cmd.Flags().BoolVar(&failed, "failed", false, "the same as --state failed")
-	cmd.Flags().IntVar(&limit, "limit", 50, "the most jobs to list, or 0 for all")
+	cmd.Flags().IntVar(&limit, "limit", defaultBatchLimit, "the most jobs to list, or 0 for all")
 	cmdutil.AddJSON(cmd)
 	return cmd
+}
+
+func printBatchJobs(cmd *cobra.Command, found []jobapi.Job) error {
+	return cmdutil.PrintList(cmd, found, "JOB\tNAME\tSTATE\tSUBMITTED\tTIME\tEXIT\tNUMBER\tNOTE", func(j jobapi.Job) []string {
+		return []string{j.ID, j.Name, string(j.State), batchTime(j.Submitted), cmdutil.OrDash(batchRunTime(&j)), cmdutil.OrDash(batchExit(&j)),
+			cmdutil.OrDash(batchNumber(&j)), cmdutil.OrDash(strings.Join(strings.Fields(batchNote(&j)), " "))}
+	})
 }
 
 // batchNumber is empty for a job of an older launcher, which gives none.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
@@ -25,22 +27,34 @@ const (
 	batchLogPace = 10 * time.Second
 )
 
+func newBatchWait() *cobra.Command {
+	cmd := launcherCommand("wait JOB...", "Wait for jobs to end, show their progress, and exit with the status of the first that fails", (*resolver).waitForBatchJobs)
+	cmdutil.AddJSON(cmd)
+	cmdutil.AddCommandTimeout(cmd, "", "the jobs go on")
+	return cmd
+}
+
 func (r *resolver) waitForBatchJobs(jobs *jobclient.Client, args []string) error {
 	cmd := r.cmd
 	var outcome error
+	var awaited []jobapi.Job
 	err := eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
-		err := r.awaitBatchJob(jobs, j.ID)
+		j, err := r.awaitBatchJob(jobs, j.ID)
+		awaited = append(awaited, j)
 		if _, ended := errors.AsType[cmdutil.ExitCode](err); ended && cmd.Context().Err() == nil {
 			outcome, err = cmp.Or(outcome, err), nil
 		}
 		return err
 	})
-	return cmp.Or(err, outcome)
+	if len(awaited) == 0 {
+		return err
+	}
+	return cmp.Or(err, outcome, cmdutil.PrintIfJSON(cmd, awaited))
 }
 
-// awaitBatchJob shows a job's progress until it ends, and returns its exit status. It outlasts any
-// outage of the masters.
-func (r *resolver) awaitBatchJob(jobs *jobclient.Client, id string) error {
+// awaitBatchJob shows a job's progress until it ends, and returns the job as last seen and its exit
+// status. It outlasts any outage of the masters.
+func (r *resolver) awaitBatchJob(jobs *jobclient.Client, id string) (jobapi.Job, error) {
 	ctx, line := r.cmd.Context(), &batchProgressLine{out: r.cmd.ErrOrStderr()}
 	j, connected := jobapi.Job{ID: id}, true
 	for wait := time.Duration(0); ; {
@@ -54,20 +68,20 @@ func (r *resolver) awaitBatchJob(jobs *jobclient.Client, id string) error {
 		switch {
 		case ctx.Err() != nil:
 			line.notice("job %s goes on; meros batch cancel %[1]s ends it", id)
-			return cmdutil.Interrupted(ctx)
+			return j, cmdutil.Interrupted(ctx)
 		case err == nil && next.State.Ended():
 			line.clear()
 			r.showLastLines(jobs, next, true)
-			return line.finish(&next)
+			return next, line.finish(&next)
 		case err == nil:
 			j, connected, wait = next, true, batchPoll
 			line.update(&j)
 		case errors.Is(err, client.ErrNotFound):
 			line.clear()
-			return fmt.Errorf("job %s: its record is gone, or the leading master has no launcher: %w", id, err)
+			return j, fmt.Errorf("job %s: its record is gone, or the leading master has no launcher: %w", id, err)
 		case !batchMayRecover(err):
 			line.clear()
-			return err
+			return j, err
 		case connected:
 			connected = false
 			line.notice("%s; still waiting for job %s", cmdutil.OneLine(err), id)

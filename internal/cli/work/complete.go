@@ -65,7 +65,7 @@ func sourcesOf(cmd *cobra.Command, word string) (sources []nameSource) {
 // the words of its Use line, and the values of --role, --slave, --framework and --context.
 func CompleteNames(root *cobra.Command) {
 	cmdutil.EachCommand(root, func(cmd *cobra.Command) {
-		if cmd.HasParent() && cmd.Parent().Name() == "context" && cmd.Name() != "set" {
+		if cmd.HasParent() && cmd.Parent().Name() == "context" && cmd.Name() != "set" && cmd.Name() != "list" {
 			cmd.ValidArgsFunction = completeContext
 		}
 		if connectionOf(cmd) == nil {

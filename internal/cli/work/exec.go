@@ -14,7 +14,6 @@ import (
 
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/isolation"
-	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -26,10 +25,10 @@ type execFlags struct {
 
 func newExec() *cobra.Command {
 	f := &execFlags{}
-	cmd := cmdutil.ClientCommand("exec [flags] TASK -- COMMAND [ARGUMENT...]", "Run a command inside a running task's container", f.run)
+	cmd := resolvingCommand("exec [flags] TASK -- COMMAND [ARGUMENT...]", "Run a command inside a running task's container", f.run)
 	cmd.Long = `Run a command inside a running task's container, connected to this terminal's input and output, and
-exit with the command's status. TASK is an id, a name, a unique id prefix, or the id of a Marathon app
-with one instance.`
+exit with the command's status. TASK is a task's id or a unique prefix of it, or a name that meros status
+takes, if that has one running task.`
 	cmd.Example = `  meros exec run-1a2b3c -- ps ax
   meros exec -t run-1a2b3c -- sh`
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -49,7 +48,8 @@ with one instance.`
 	return cmd
 }
 
-func (f *execFlags) run(cmd *cobra.Command, c *client.Client, args []string) error {
+func (f *execFlags) run(r *resolver, args []string) error {
+	cmd, c := r.cmd, r.master
 	spec := isolation.ExecSpec{Command: offer.Command{Value: args[1], Arguments: args[1:]}, Stdin: !f.noInput && !f.terminal}
 	for _, e := range f.env {
 		name, value, ok := strings.Cut(e, "=")
@@ -69,7 +69,7 @@ func (f *execFlags) run(cmd *cobra.Command, c *client.Client, args []string) err
 			spec.Command.Environment = append(spec.Command.Environment, offer.Variable{Name: "TERM", Value: name})
 		}
 	}
-	task, err := findTaskOrInstance(cmd, c, args[0])
+	task, err := r.onlyTask(args[0])
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ type attachFlags struct{ noInput bool }
 
 func newAttach() *cobra.Command {
 	f := &attachFlags{}
-	cmd := cmdutil.ClientCommand("attach [flags] TASK", "Connect to a running task's input and output", f.run)
+	cmd := resolvingCommand("attach [flags] TASK", "Connect to a running task's input and output", f.run)
 	cmd.Long = `Show what a running task prints from now on, and exit with its status when it ends.
 
 A task that was started with --stdin or --terminal receives what you type. Ctrl-C detaches and leaves
@@ -98,8 +98,9 @@ the task running. If the task has a terminal, Ctrl-C goes to the task, and Ctrl-
 	return cmd
 }
 
-func (f *attachFlags) run(cmd *cobra.Command, c *client.Client, args []string) error {
-	task, err := findTaskOrInstance(cmd, c, args[0])
+func (f *attachFlags) run(r *resolver, args []string) error {
+	cmd, c := r.cmd, r.master
+	task, err := r.onlyTask(args[0])
 	if err != nil {
 		return err
 	}

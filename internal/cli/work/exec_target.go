@@ -12,6 +12,33 @@ import (
 	"github.com/meros-project/meros/master/client"
 )
 
+// onlyTask returns the one task that a name stands for. A task's own name and an app's whole ID need
+// no answer from Marathon, Chronos or the launcher.
+func (r *resolver) onlyTask(name string) (client.Task, error) {
+	task, err := findTaskOrInstance(r.cmd, r.master, name)
+	unresolved := errors.Is(err, client.ErrNotFound) || errors.As(err, new(*cmdutil.UsageError)) || errors.As(err, new(*client.AmbiguousError))
+	if err != nil && !unresolved {
+		return task, err
+	}
+	whole := matchOf(name, string(task.ID), task.Name) != noMatch || strings.EqualFold(appOf(task), "/"+strings.Trim(name, "/"))
+	if err == nil && whole && !task.State.Terminal() {
+		return task, nil
+	}
+	s, err := r.resolve(name)
+	if err != nil {
+		return client.Task{}, err
+	}
+	switch s.kind {
+	case kindTask:
+		return s.tasks[0], nil
+	case kindBatch:
+		if s.tasks, err = r.batchTasks(s); err != nil {
+			return client.Task{}, err
+		}
+	}
+	return onlyOne(name, s.live(), fmt.Errorf("%s has no running task; see meros status %s", s, cmdutil.ShellWord(name)))
+}
+
 // findTaskOrInstance is findTask that also takes the ID of a Marathon app or pod for its only task.
 func findTaskOrInstance(cmd *cobra.Command, c *client.Client, name string) (client.Task, error) {
 	task, notFound := findTask(cmd, c, name)
@@ -37,6 +64,10 @@ func onlyInstance(name string, tasks []client.Task, notFound error) (client.Task
 		app, _ := instanceOf(t.ID)
 		return t.State.Terminal() || !strings.EqualFold(app, id)
 	})
+	return onlyOne(name, tasks, notFound)
+}
+
+func onlyOne(name string, tasks []client.Task, notFound error) (client.Task, error) {
 	switch len(tasks) {
 	case 0:
 		return client.Task{}, notFound

@@ -325,8 +325,7 @@ func NewFiles() *cobra.Command {
 			if err := (&files.Client{Transport: c, Patience: time.Second}).Do(cmd.Context(), method, path, nil, &u); err != nil {
 				return err
 			}
-			cmdutil.PrintLine(cmd.OutOrStdout(), "%s: %s of %s", u.Store, fileCount(u.Files, u.Bytes), byteSize(u.Limit))
-			return nil
+			return cmdutil.PrintResult(cmd, u, "%s: %s of %s", u.Store, fileCount(u.Files, u.Bytes), byteSize(u.Limit))
 		}
 	}
 	cmd := cmdutil.ClientCommand("files", "Show where the files of jobs are stored, and how much room they take", show(http.MethodGet, ""))
@@ -336,13 +335,14 @@ func NewFiles() *cobra.Command {
 		if err := newTransfer(cmd, c).Do(cmd.Context(), http.MethodPost, "/collect?unused_for="+unused.String(), nil, &u); err != nil {
 			return err
 		}
-		cmdutil.PrintLine(cmd.OutOrStdout(), "deleted %s that had been unused for %v", fileCount(u.Files, u.Bytes), unused)
+		cmdutil.PrintLine(cmdutil.TextOut(cmd), "deleted %s that had been unused for %v", fileCount(u.Files, u.Bytes), unused)
 		if u.Spared > 0 {
 			cmdutil.PrintNotice(cmd.ErrOrStderr(), "files that no job refers to, but that were used within that time: %d; a shorter --unused-for deletes them", u.Spared)
 		}
-		return nil
+		return cmdutil.PrintIfJSON(cmd, u)
 	})
 	collect.Flags().DurationVar(&unused, "unused-for", 2*time.Hour, "spare files that were used within this time; less can take the files of running work that has no record yet")
 	cmd.AddCommand(collect, cmdutil.ClientCommand("resume", "Accept the file store as it is, after a restore or a loss of files", show(http.MethodPost, "/resume")))
+	cmdutil.EachCommand(cmd, cmdutil.AddJSON)
 	return cmd
 }

@@ -3,6 +3,8 @@ package work
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -23,8 +25,10 @@ func listJobs(ctx context.Context, api *restAPI) (jobs []chronos.Job, err error)
 	return jobs, err
 }
 
+const batchHint = "meros batch lists the jobs of meros submit and sbatch"
+
 func newJobs() *cobra.Command {
-	cmd := apiCommand("jobs", "List, run and delete Chronos' jobs, and show their history", chronosName, printJobs)
+	cmd := restCommand("jobs", "List, run and delete Chronos' jobs, and show their history", []string{chronosName}, printJobs)
 	cmdutil.AddJSON(cmd)
 	remove := jobCommand("delete JOB", "Delete a job with its history, and kill its runs", func(cmd *cobra.Command, api *restAPI, job chronos.Job) error {
 		if err := cmdutil.ConfirmDeletion(cmd, cmd.Flags().Arg(0), job.Name, "This deletes the job "+job.Name+" and kills its runs"); err != nil {
@@ -33,14 +37,21 @@ func newJobs() *cobra.Command {
 		return changeJob(cmd, api, http.MethodDelete, job.Name, "deleted")
 	})
 	cmdutil.AddYes(remove)
-	cmd.AddCommand(remove, newJobsRun(), newJobsHistory(),
-		jobCommand("show JOB", "Print a job as JSON", func(cmd *cobra.Command, _ *restAPI, job chronos.Job) error {
-			return cmdutil.PrintJSON(cmd.OutOrStdout(), job)
-		}))
+	show := jobCommand("show JOB", "Print a job as JSON", func(cmd *cobra.Command, _ *restAPI, job chronos.Job) error {
+		return cmdutil.PrintJSON(cmd.OutOrStdout(), job)
+	})
+	cmdutil.AddJSON(show)
+	cmd.AddCommand(remove, show, newJobsRun(), newJobsHistory())
 	return cmd
 }
 
-func printJobs(cmd *cobra.Command, api *restAPI, _ []string) error {
+func printJobs(cmd *cobra.Command, s *restSession, _ []string) error {
+	api, err := s.find(cmd.Context(), chronosName)
+	if errors.As(err, new(notRunning)) {
+		return fmt.Errorf("%w; %s", err, batchHint)
+	} else if err != nil {
+		return err
+	}
 	var summary struct{ Jobs []jobRow }
 	if err := api.do(cmd.Context(), http.MethodGet, "/v1/scheduler/jobs/summary", nil, &summary); err != nil {
 		return err
@@ -48,6 +59,9 @@ func printJobs(cmd *cobra.Command, api *restAPI, _ []string) error {
 	jobs, err := listJobs(cmd.Context(), api)
 	if err != nil {
 		return err
+	}
+	if len(summary.Jobs) == 0 && !cmdutil.WantsJSON(cmd) {
+		defer cmdutil.PrintNotice(cmd.ErrOrStderr(), "there are no scheduled jobs; %s", batchHint)
 	}
 	next := map[string]string{}
 	for _, j := range jobs {
@@ -83,6 +97,5 @@ func changeJob(cmd *cobra.Command, api *restAPI, method, name, outcome string) e
 	if err := api.do(cmd.Context(), method, "/v1/scheduler/job/"+name, nil, nil); err != nil {
 		return err
 	}
-	cmdutil.PrintLine(cmd.OutOrStdout(), "job %s: %s", name, outcome)
-	return nil
+	return cmdutil.PrintResult(cmd, map[string]string{"name": name}, "job %s: %s", name, outcome)
 }

@@ -86,28 +86,33 @@ func newJobsRun() *cobra.Command {
 		if err := api.do(cmd.Context(), http.MethodPut, "/v1/scheduler/job/"+job.Name+"?report=true", nil, &run); err != nil {
 			return err
 		}
-		cmdutil.PrintLine(cmd.OutOrStdout(), "job %s: a run is queued", job.Name)
-		return awaitJobRun(cmd, api, job.Name, run.Target)
+		cmdutil.PrintLine(cmdutil.TextOut(cmd), "job %s: a run is queued", job.Name)
+		return cmdutil.Wait(cmd, func() error {
+			last, outcome := awaitJobRun(cmd, api, job.Name, run.Target)
+			return cmp.Or(outcome, cmdutil.PrintIfJSON(cmd, map[string]any{"name": job.Name, "last_attempt": last}))
+		})
 	})
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the run and its retries have ended, and exit with its status; an interrupt leaves it running")
+	cmdutil.AddTimeout(cmd, "wait", "the run goes on")
+	cmdutil.AddJSON(cmd)
 	return cmd
 }
 
-// awaitJobRun reports each attempt of a run, and returns the outcome of the last.
-func awaitJobRun(cmd *cobra.Command, api *restAPI, name string, target time.Time) error {
+// awaitJobRun reports each attempt of a run, and returns the last, if any, and its outcome.
+func awaitJobRun(cmd *cobra.Command, api *restAPI, name string, target time.Time) (*chronos.Row, error) {
 	ctx, answered, reported := cmd.Context(), time.Now(), map[string]bool{}
 	var last *chronos.Row
 	notice := time.Now().Add(firstNotice)
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		select {
 		case <-ctx.Done():
-			return cmdutil.Interrupted(ctx)
+			return last, cmdutil.Interrupted(ctx)
 		case <-time.After(pause):
 		}
 		h, err := readJobHistory(ctx, api, name)
 		refusal, refused := errors.AsType[*client.Error](err)
 		if refused && refusal.Status < http.StatusInternalServerError || err != nil && time.Since(answered) > chronosOutage {
-			return err
+			return last, err
 		}
 		if err != nil {
 			continue
@@ -120,7 +125,7 @@ func awaitJobRun(cmd *cobra.Command, api *restAPI, name string, target time.Time
 			last = &r
 			if line := describeAttempt(r); !reported[line] {
 				reported[line] = true
-				cmdutil.PrintLine(cmd.OutOrStdout(), "job %s: %s", name, line)
+				cmdutil.PrintLine(cmdutil.TextOut(cmd), "job %s: %s", name, line)
 			}
 		}
 		switch {
@@ -130,13 +135,13 @@ func awaitJobRun(cmd *cobra.Command, api *restAPI, name string, target time.Time
 				cmdutil.PrintNotice(cmd.ErrOrStderr(), "%s", whyQueued(ctx, api, name, h))
 			}
 		case last == nil || last.Status == "RUNNING":
-			return fmt.Errorf("job %s: the run has ended, and the job's history does not say how", name)
+			return last, fmt.Errorf("job %s: the run has ended, and the job's history does not say how", name)
 		case last.Status == "SUCCESS":
-			return nil
+			return last, nil
 		case last.ExitCode != nil && *last.ExitCode > 0 && *last.ExitCode < 256:
-			return cmdutil.ExitCode(*last.ExitCode)
+			return last, cmdutil.ExitCode(*last.ExitCode)
 		default:
-			return cmdutil.ExitCode(1)
+			return last, cmdutil.ExitCode(1)
 		}
 	}
 }

@@ -30,20 +30,24 @@ func newKill() *cobra.Command {
 				return err
 			}
 		}
+		var killed []map[string]string
 		for _, s := range subjects {
 			if err := r.kill(ctx, s); err != nil {
 				return err
 			}
+			killed = append(killed, map[string]string{"kind": s.kind, "id": s.id})
 		}
-		if !wait {
-			return nil
+		if err := cmdutil.PrintIfJSON(r.cmd, killed); err != nil || !wait {
+			return err
 		}
-		for _, s := range subjects {
-			if err := r.awaitEnd(ctx, s); err != nil {
-				return cmp.Or(cmdutil.Interrupted(ctx), err)
+		return cmdutil.Wait(r.cmd, func() error {
+			for _, s := range subjects {
+				if err := r.awaitEnd(r.cmd.Context(), s); err != nil {
+					return cmp.Or(cmdutil.Interrupted(ctx), err)
+				}
 			}
-		}
-		return nil
+			return nil
+		})
 	})
 	cmd.Long = `Kill running tasks. Each gets SIGTERM, and SIGKILL after its grace period. Its framework sees TASK_KILLED
 and may start a replacement, as Marathon does.
@@ -54,6 +58,8 @@ needs your confirmation, or --yes.` + namesHelp
 	addFramework(cmd)
 	cmdutil.AddYes(cmd)
 	cmd.Flags().BoolVar(&wait, "wait", false, "return only when the tasks have ended")
+	cmdutil.AddTimeout(cmd, "wait", "the tasks are still killed")
+	cmdutil.AddJSON(cmd)
 	return cmd
 }
 
@@ -112,7 +118,7 @@ func (r *resolver) kill(ctx context.Context, s *subject) (err error) {
 	if err != nil {
 		return err
 	}
-	cmdutil.PrintLine(r.cmd.OutOrStdout(), "%s: %s", s, outcome)
+	cmdutil.PrintLine(cmdutil.TextOut(r.cmd), "%s: %s", s, outcome)
 	if queued > 0 {
 		cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "runs that have not started stay queued (%d); kill each once it runs, or delete the job", queued)
 	}
@@ -122,7 +128,7 @@ func (r *resolver) kill(ctx context.Context, s *subject) (err error) {
 func (r *resolver) killTasks(ctx context.Context, s *subject) error {
 	for _, t := range s.live() {
 		if err := r.master.Kill(ctx, t.Framework, t.ID); err == nil {
-			cmdutil.PrintLine(r.cmd.OutOrStdout(), "killing task %s of framework %s", t.ID, t.Framework)
+			cmdutil.PrintLine(cmdutil.TextOut(r.cmd), "killing task %s of framework %s", t.ID, t.Framework)
 		} else if s.kind == kindTask || r.stillRuns(ctx, t) { // a pod's containers end together
 			return err
 		}

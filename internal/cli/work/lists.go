@@ -151,6 +151,7 @@ func newEvents() *cobra.Command {
 	cmdutil.AddJSON(cmd)
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new events")
 	cmd.Flags().IntVar(&limit, "limit", 50, "show at most this `number` of past events")
+	cmdutil.AddCommandTimeout(cmd, "follow", "later events are not shown")
 	return cmd
 }
 

@@ -59,6 +59,7 @@ other than colours are escaped.` + namesHelp + objectsHelp
 	cmd.Flags().BoolVar(&f.call, "call", false, "print only the lines that a function wrote with task.Logger, without those of other calls in its worker")
 	cmd.Flags().IntVar(&f.tail, "tail", 0, "start `N` lines before the end, but at most 16 MiB; by default at the beginning")
 	cmd.Flags().BoolVar(&f.raw, "raw", false, "escape nothing, even on a terminal")
+	cmdutil.AddCommandTimeout(cmd, "", "the tasks go on")
 	return cmd
 }
 
@@ -83,12 +84,17 @@ func (f *logsFlags) run(r *resolver, args []string) error {
 		defer screen.finish()
 		out = screen
 	}
+	hint := newStderrHint(r, args[0], out, opts)
+	out = hint
 	s, err := r.resolve(args[0])
 	if err == nil && s.kind == kindBatch && !f.stderr && !f.call {
 		defer r.showFailure(s, f.follow)
 	}
 	if err == nil {
 		if stored, err := r.printStoredLogs(s, &checkedWriter{out: out}, opts); stored {
+			if err == nil {
+				hint.checkStored(s)
+			}
 			return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
 		}
 	}
@@ -99,6 +105,15 @@ func (f *logsFlags) run(r *resolver, args []string) error {
 	if err != nil {
 		return cmp.Or(cmdutil.Interrupted(cmd.Context()), err)
 	}
+	if f.follow {
+		defer hint.watch(s, tasks)()
+	}
+	started := tasks
+	defer func() {
+		if err == nil {
+			hint.check(cmd.Context(), s, started)
+		}
+	}()
 	later := r.laterTasks(s, tasks, f.follow)
 	if s.ongoing() || len(tasks) > 1 || s.batch.Array != nil || len(s.batch.Members) > 1 {
 		merged := &mergedLogs{client: c, subject: s, tasks: tasks, later: later, read: map[string]bool{}}

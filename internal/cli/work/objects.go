@@ -3,10 +3,10 @@ package work
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -23,33 +23,45 @@ import (
 const maxStatusShown = 80
 
 // objectCommand returns a command whose arguments are KIND, KIND NAME or KIND/NAME.
-func objectCommand(use, short string, run func(cmd *cobra.Command, api *restAPI, kind, name string) error) *cobra.Command {
+func objectCommand(use, short string, services []string, run func(cmd *cobra.Command, s *restSession, args []string) error) *cobra.Command {
 	split := func(args []string) []string {
 		if len(args) == 1 {
 			return strings.SplitN(args[0], "/", 2)
 		}
 		return args
 	}
-	cmd := restCommand(use, short, []string{controllerFlag}, func(cmd *cobra.Command, s *restSession, args []string) (err error) {
-		var names [2]string
-		for i, arg := range split(args) {
-			if names[i], err = apply.CheckName([]string{"kind", "name"}[i], arg); err != nil {
-				return cmdutil.Usagef("%w", err)
-			}
-		}
-		api, err := s.findKind(cmd.Context(), names[0])
-		if err != nil {
-			return err
-		}
-		return run(cmd, api, names[0], names[1])
+	cmd := restCommand(use, short, append(services, controllerFlag), func(cmd *cobra.Command, s *restSession, args []string) error {
+		return run(cmd, s, split(args))
 	})
 	cmd.Args = func(cmd *cobra.Command, args []string) error { return cmdutil.ArgsOfUse(cmd, split(args)) }
 	return cmd
 }
 
+// findController checks the arguments of an objectCommand, and finds the controller of their kind.
+func (s *restSession) findController(ctx context.Context, args []string) (api *restAPI, kind, name string, err error) {
+	var names [2]string
+	for i, arg := range args {
+		if names[i], err = apply.CheckName([]string{"kind", "name"}[i], arg); err != nil {
+			return nil, "", "", cmdutil.Usagef("%w", err)
+		}
+	}
+	api, err = s.findKind(ctx, names[0])
+	return api, names[0], names[1], err
+}
+
 func newGet() *cobra.Command {
 	var labels []string
-	cmd := objectCommand("get KIND [NAME]", "List the objects of a controller, or show one", func(cmd *cobra.Command, api *restAPI, kind, name string) error {
+	cmd := objectCommand("get [KIND] [NAME]", "List apps, jobs, batch jobs and the objects of controllers, or show one", []string{marathonName, chronosName}, func(cmd *cobra.Command, s *restSession, args []string) error {
+		if builtIn := s.builtInKind(cmd.Context(), args); builtIn != "" {
+			if len(labels) > 0 {
+				return cmdutil.BadFlag("label", labels[0], "needs the KIND of a controller; meros batch --label selects batch jobs")
+			}
+			return getBuiltIn(cmd, s, builtIn, args)
+		}
+		api, kind, name, err := s.findController(cmd.Context(), args)
+		if err != nil {
+			return err
+		}
 		if name != "" && len(labels) > 0 {
 			return cmdutil.Usagef("--label selects from a list (allowed: a name or --label)")
 		}
@@ -60,14 +72,11 @@ func newGet() *cobra.Command {
 			}
 			return printObject(cmd, o)
 		}
-		var list kindapi.List
-		path := url.URL{Path: "/v1/objects", RawQuery: url.Values{"label": labels}.Encode()}
-		if err := api.do(cmd.Context(), http.MethodGet, path.String(), nil, &list); err != nil {
+		objects, err := listObjects(cmd.Context(), api, kind, labels)
+		if err != nil {
 			return err
-		} else if list.Kind != kind {
-			return otherKind(kind, list.Kind)
 		}
-		return cmdutil.PrintList(cmd, list.Objects, "NAME\tSTATE\tREADY\tGENERATION\tOWNER\tSTATUS", func(o kindapi.Object) []string {
+		return cmdutil.PrintList(cmd, objects, "NAME\tSTATE\tREADY\tGENERATION\tOWNER\tSTATUS", func(o kindapi.Object) []string {
 			status := []rune(compactJSON(o.Status))
 			if len(status) > maxStatusShown {
 				status = append(status[:maxStatusShown], '…')
@@ -76,8 +85,11 @@ func newGet() *cobra.Command {
 		})
 	})
 	cmd.Long = `List the objects of a kind that you may view. With a name, show that object's spec, status, tasks and
-last error. A kind is served by a program that is built on the package framework/controller.`
-	cmd.Example = "  meros get cache\n  meros get cache sessions --json"
+last error. A kind is served by a program that is built on the package framework/controller.
+
+The kinds apps, jobs and batch stand for meros apps, meros jobs and meros batch, unless a controller
+serves a kind of that name. Without a KIND, or with all or list, list the work of all kinds.`
+	cmd.Example = "  meros get\n  meros get apps\n  meros get cache\n  meros get cache sessions --json"
 	cmd.Flags().StringArrayVar(&labels, "label", nil, "list only the objects that have this `KEY=VALUE`; may be repeated (default all)")
 	cmdutil.AddJSON(cmd)
 	return cmd
@@ -148,7 +160,7 @@ type deleteFlags struct {
 
 func newDelete() *cobra.Command {
 	f := &deleteFlags{}
-	cmd := objectCommand("delete KIND NAME", "Delete an object of a controller, and stop its tasks", f.run)
+	cmd := objectCommand("delete KIND NAME", "Delete an object of a controller, and stop its tasks", nil, f.run)
 	cmd.Long = `Delete an object of a controller, and wait until its tasks have ended and it is gone. Neither the kind
 nor the name may be abbreviated. An object that has persistent volumes is deleted only with --wipe.`
 	cmd.Example = "  meros delete cache sessions"
@@ -160,7 +172,11 @@ nor the name may be abbreviated. An object that has persistent volumes is delete
 	return cmd
 }
 
-func (f *deleteFlags) run(cmd *cobra.Command, api *restAPI, kind, name string) error {
+func (f *deleteFlags) run(cmd *cobra.Command, s *restSession, args []string) error {
+	api, kind, name, err := s.findController(cmd.Context(), args)
+	if err != nil {
+		return err
+	}
 	o, err := getObject(cmd.Context(), api, kind, name)
 	if err != nil {
 		return err

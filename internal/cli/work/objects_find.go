@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -67,6 +68,18 @@ func getObject(ctx context.Context, api *restAPI, kind, name string) (*kindapi.O
 		err = otherKind(kind, o.Kind)
 	}
 	return o, err
+}
+
+func listObjects(ctx context.Context, api *restAPI, kind string, labels []string) ([]kindapi.Object, error) {
+	var list kindapi.List
+	target := url.URL{Path: "/v1/objects", RawQuery: url.Values{"label": labels}.Encode()}
+	if err := api.do(ctx, http.MethodGet, target.String(), nil, &list); err != nil {
+		return nil, err
+	}
+	if list.Kind != kind {
+		return nil, otherKind(kind, list.Kind)
+	}
+	return list.Objects, nil
 }
 
 // resolveObject finds KIND/NAME, or NAME among the kinds that the caller sees. It may return nil.

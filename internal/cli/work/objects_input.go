@@ -41,6 +41,7 @@ func inputCommand(use, short string, run func(*cobra.Command, inputTarget) error
 		return run(cmd, t)
 	})
 	cmd.Args = cmdutil.ArgsOfUse
+	cmdutil.AddJSON(cmd)
 	return cmd
 }
 
@@ -83,8 +84,7 @@ func newSet() *cobra.Command {
 		if err := t.api.do(cmd.Context(), http.MethodPut, path, kindapi.PutValue{Value: t.payload}, &stored); err != nil {
 			return err
 		}
-		cmdutil.PrintLine(cmd.OutOrStdout(), "object %s/%s: value %s: %s", t.kind, t.name, t.input, stored.Result)
-		return nil
+		return cmdutil.PrintResult(cmd, stored, "object %s/%s: value %s: %s", t.kind, t.name, t.input, stored.Result)
 	})
 	cmd.Long = `Store the latest measurement under a name that the object's kind declares. The spec does not change,
 and applying it again keeps the value. Plain text that is not JSON counts as a string.`
@@ -104,8 +104,7 @@ func newSend() *cobra.Command {
 		if stored.Result == kindapi.Unchanged {
 			outcome = "was sent before"
 		}
-		cmdutil.PrintLine(cmd.OutOrStdout(), "object %s/%s: event %s: %s", t.kind, t.name, t.input, outcome)
-		return nil
+		return cmdutil.PrintResult(cmd, stored, "object %s/%s: event %s: %s", t.kind, t.name, t.input, outcome)
 	})
 	cmd.Long = `Send a request that the object's kind declares, such as a restart. The command returns when the event
 is stored; one pass then consumes it. Plain text that is not JSON counts as a string.`

@@ -49,7 +49,8 @@ func volumeCommand(use, short, long string, whole bool, run func(inv *volumeList
 		}
 		return err
 	})
-	cmd.Long = long + "\n\nVOLUME is a volume's ID, or an app that has only one."
+	cmd.Long = long + "\n\nVOLUME is a volume's ID, or the name of an app or an object that has only one."
+	cmdutil.AddCommandTimeout(cmd, "", "that acts as an interrupt does")
 	return cmd
 }
 
@@ -70,6 +71,11 @@ func (inv *volumeList) checkTarget(to client.Slave) error {
 		return fmt.Errorf("slave %s is reclaimable: its provider may take it back, with the data; choose another, or add --reclaimable", to.Hostname)
 	}
 	return nil
+}
+
+// printVolumeCopy tells a script where the data are now, since a new volume has a new ID.
+func printVolumeCopy(cmd *cobra.Command, id string, host client.Slave, copied int64) error {
+	return cmdutil.PrintIfJSON(cmd, map[string]any{"id": id, "slave_id": host.ID, "hostname": host.Hostname, "copied_bytes": copied})
 }
 
 func newVolumeSave() *cobra.Command {
@@ -204,11 +210,13 @@ is gone, a new volume is created on another. A restore that fails leaves the old
 			}
 			if err == nil {
 				cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "restored volume %s on %s: %s", id, host.Hostname, byteSize(archive.done.Load()))
+				err = printVolumeCopy(inv.cmd, id, host, archive.done.Load())
 			}
 			return err
 		})
 	})
 	cmd.Flags().StringVar(&to, "to", "", "the `slave` for the new volume, if the old one's is gone; by default any that fits")
+	cmdutil.AddJSON(cmd)
 	addTargetFlags(cmd)
 	cmdutil.AddYes(cmd)
 	return cmd
@@ -229,7 +237,7 @@ has room, and starts there when the copy is on disk. A move that fails leaves it
 			return fmt.Errorf("the data of %v are lost: bring them back with meros volumes restore", v)
 		case to.ID == v.Slave:
 			cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "%v is there already", v)
-			return nil
+			return printVolumeCopy(inv.cmd, v.ID, to, 0)
 		case to.State != "connected" || to.Draining || to.Deactivated:
 			return fmt.Errorf("slave %s takes no new work; meros slaves shows why", to.Hostname)
 		}
@@ -277,10 +285,11 @@ has room, and starts there when the copy is on disk. A move that fails leaves it
 				return err
 			}
 			cmdutil.PrintNotice(inv.cmd.ErrOrStderr(), "moved the instance of %s from %s to %s: %s; its volume is now %s.%d", v.Owner, v.Hostname, to.Hostname, byteSize(size), h.Target, v.n)
-			return nil
+			return printVolumeCopy(inv.cmd, fmt.Sprint(h.Target, ".", v.n), to, size)
 		})
 	})
 	cmd.Flags().BoolVar(&stop, "stop", false, "stop the instance first, if its own constraints keep the new volumes from being placed")
+	cmdutil.AddJSON(cmd)
 	addTargetFlags(cmd)
 	return cmd
 }

@@ -202,9 +202,9 @@ func (r *resolver) askMarathon(ctx context.Context, known *inventory, _ string) 
 	return err
 }
 
-func (r *resolver) askChronos(ctx context.Context, known *inventory, _ string) (err error) {
+func (s *restSession) askChronos(ctx context.Context, known *inventory, _ string) (err error) {
 	var answer struct{ Jobs []chronos.Summary }
-	if known.chronos, err = r.find(ctx, chronosName); err == nil {
+	if known.chronos, err = s.find(ctx, chronosName); err == nil {
 		err = known.chronos.do(ctx, http.MethodGet, "/v1/scheduler/jobs/summary", nil, &answer)
 	}
 	known.jobs = answer.Jobs

@@ -56,6 +56,7 @@ use meros submit.`,
 	flags.BoolVarP(&f.stdin, "stdin", "i", false, "send standard input to the command")
 	flags.BoolVarP(&f.terminal, "terminal", "t", false, "give the command a terminal; meros must run in one")
 	flags.BoolVar(&f.separate, "independent", false, "start each copy of --count when there is room for it, and let the others go on if one fails")
+	cmdutil.AddCommandTimeout(cmd, "", "the command is killed, or leaves the queue")
 	return cmd
 }
 

@@ -95,7 +95,9 @@ func (j *runJob) follow(ctx context.Context, cfg framework.Config) error {
 			if i, _ := errors.AsType[*cmdutil.Interruption](context.Cause(ctx)); i != nil && i.Signal == syscall.SIGHUP {
 				if j.terminal.happened() {
 					j.noticef("the terminal has closed; %s goes on while this machine is up. meros submit needs neither", j.task.Task.ID)
-					ctx = i.Resume()
+					var release context.CancelFunc
+					ctx, release = withDeadlineOf(i.Resume(), ctx)
+					context.AfterFunc(running, release)
 					asked = ctx.Done()
 					continue
 				}
@@ -146,6 +148,14 @@ func (j *runJob) follow(ctx context.Context, cfg framework.Config) error {
 			return leave(cmp.Or(lost, outcome))
 		}
 	}
+}
+
+// withDeadlineOf carries --timeout over to a new context.
+func withDeadlineOf(ctx, old context.Context) (context.Context, context.CancelFunc) {
+	if deadline, limited := old.Deadline(); limited {
+		return context.WithDeadline(ctx, deadline)
+	}
+	return context.WithCancel(ctx)
 }
 
 // warnIfInfeasible reports a job that no waiting helps. A cluster without slaves is only starting.

@@ -18,19 +18,23 @@ import (
 func newServices() *cobra.Command {
 	cmd := cmdutil.ClientCommand("services [NAME]", "List the names of services and their available instances", listServices)
 	cmd.Long = `List the names under which tasks are published, with their ports and how many instances are
-available. With a NAME, such as db.shop, list the addresses of its available instances.`
+available. With a NAME, such as db.shop, list the addresses of its available instances. The word list
+lists all, unless a service has that name.`
 	cmd.Args = cobra.MaximumNArgs(1)
 	cmdutil.AddJSON(cmd)
 	return cmd
 }
 
 func listServices(cmd *cobra.Command, c *client.Client, args []string) error {
-	if len(args) == 1 {
+	if len(args) == 1 && args[0] != "list" {
 		return listEndpoints(cmd, c, args[0])
 	}
 	all, err := c.Services(cmd.Context())
 	if err != nil {
 		return err
+	}
+	if len(args) == 1 && slices.ContainsFunc(all, func(s client.Service) bool { return s.Name == args[0] }) {
+		return listEndpoints(cmd, c, args[0])
 	}
 	if cmdutil.WantsJSON(cmd) {
 		return cmdutil.PrintJSON(cmd.OutOrStdout(), all)

@@ -88,6 +88,8 @@ and must exist on the slaves or in --image.`,
 	flags.BoolVar(&f.hold, "hold", false, "do not start until meros batch release")
 	flags.IntVar(&f.retries, "retries", 0, "`number` of times that a job, or a member of an array, runs again after it has failed; none by default")
 	flags.BoolVar(&f.wait, "wait", false, "wait for the job's end, and exit with its status")
+	cmdutil.AddTimeout(cmd, "wait", "the job goes on")
+	cmdutil.AddJSON(cmd)
 	flags.Lookup("max-time").Usage = "kill each attempt after this long, as in 90m, 2d or 2:00:00, including the time for --image and --uri;\n" +
 		"a short limit lets it start ahead of larger work that waits; none by default"
 	return cmd
@@ -122,12 +124,17 @@ func (f *submitFlags) submit(cmd *cobra.Command, args []string) error {
 		if err != nil || len(ids) != 1 {
 			return f.explain(cmd.Context(), jobs, cmp.Or(err, errors.New("the launcher has answered without the job's ID")))
 		}
-		cmdutil.PrintLine(cmd.OutOrStdout(), "%s", ids[0])
-		f.run.warnOfNoRoom(cmd, s.master, ids[0], &spec)
-		if f.wait {
-			return (&resolver{restSession: s, cmd: cmd}).awaitBatchJob(jobs, ids[0])
+		if !cmdutil.WantsJSON(cmd) {
+			cmdutil.PrintLine(cmd.OutOrStdout(), "%s", ids[0])
 		}
-		return nil
+		f.run.warnOfNoRoom(cmd, s.master, ids[0], &spec)
+		if !f.wait {
+			return cmdutil.PrintIfJSON(cmd, map[string]string{"id": ids[0]})
+		}
+		return cmdutil.Wait(cmd, func() error {
+			j, outcome := (&resolver{restSession: s, cmd: cmd}).awaitBatchJob(jobs, ids[0])
+			return cmp.Or(outcome, cmdutil.PrintIfJSON(cmd, j))
+		})
 	})
 }
 

@@ -1,0 +1,124 @@
+package work
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/master/client"
+)
+
+// An Item is an app, a pod, a Chronos job, a batch job or an object.
+type Item struct {
+	Kind  string `json:"kind"` // app, pod, job, batch or object
+	Name  string `json:"name"` // of an object, KIND/NAME
+	State string `json:"state"`
+	Role  string `json:"-"` // of a batch job
+}
+
+// A Catalog lists the work that is defined in a cluster.
+type Catalog struct {
+	cmd     *cobra.Command
+	session *restSession
+}
+
+// CatalogCommand is cmdutil.ClientCommand for a command that needs a Catalog.
+func CatalogCommand(use, short string, run func(*cobra.Command, *client.Client, Catalog, []string) error) *cobra.Command {
+	return restCommand(use, short, []string{marathonName, chronosName}, func(cmd *cobra.Command, s *restSession, args []string) error {
+		s.addresses[controllerFlag] = new("")
+		return run(cmd, s.master, Catalog{cmd, s}, args)
+	})
+}
+
+// Items returns all that the caller may see. It fails if a registered framework does not answer.
+func (c Catalog) Items() ([]Item, error) {
+	items, failures := c.session.definedWork(c.cmd, 0)
+	return items, errors.Join(failures...)
+}
+
+// Kinds returns the names of the controllers' frameworks.
+func (c Catalog) Kinds() ([]string, error) { return c.session.kinds(c.cmd.Context()) }
+
+// definedWork asks Marathon, Chronos, the masters' launcher and the controllers. One that the cluster
+// does not have is no failure.
+func (s *restSession) definedWork(cmd *cobra.Command, batchLimit int) (items []Item, failures []error) {
+	ctx := cmd.Context()
+	kinds, err := s.kinds(ctx)
+	if err != nil {
+		return nil, []error{err}
+	}
+	ask := func(whom string, list func(context.Context) ([]Item, error)) {
+		found, err := list(ctx)
+		items = append(items, found...)
+		missing, isMissing := errors.AsType[notRunning](err)
+		if err != nil && (!isMissing || missing.away) {
+			failures = append(failures, fmt.Errorf("cannot ask %s: %w", whom, err))
+		}
+	}
+	ask("Marathon", s.appItems)
+	ask("Chronos", s.jobItems)
+	ask("the launcher of batch jobs", func(ctx context.Context) ([]Item, error) { return s.batchItems(ctx, batchLimit, cmd.ErrOrStderr()) })
+	for _, kind := range kinds {
+		ask("the controller of "+kind, func(ctx context.Context) ([]Item, error) { return s.objectsOf(ctx, kind) })
+	}
+	return items, failures
+}
+
+func (s *restSession) appItems(ctx context.Context) (items []Item, err error) {
+	api, err := s.find(ctx, marathonName)
+	if err != nil {
+		return nil, err
+	}
+	apps, err := api.marathon().Statuses(ctx, "")
+	for _, a := range apps {
+		items = append(items, Item{Kind: a.Kind, Name: a.ID, State: a.Summary()})
+	}
+	return items, err
+}
+
+func (s *restSession) jobItems(ctx context.Context) (items []Item, err error) {
+	var known inventory
+	err = s.askChronos(ctx, &known, "")
+	for _, j := range known.jobs {
+		items = append(items, Item{Kind: kindJob, Name: j.Name, State: j.State})
+	}
+	return items, err
+}
+
+func (s *restSession) batchItems(ctx context.Context, limit int, notices io.Writer) (items []Item, err error) {
+	api, err := s.connect(ctx, jobclient.BuiltIn, "launcher", "")
+	if err != nil {
+		return nil, err
+	}
+	jobs, err := newestBatchJobs(ctx, jobclient.New(api.do), limit, notices)
+	for _, j := range jobs {
+		items = append(items, Item{Kind: kindBatch, Name: j.ID, State: string(j.State), Role: j.Role})
+	}
+	return items, err
+}
+
+func newestBatchJobs(ctx context.Context, jobs *jobclient.Client, limit int, notices io.Writer) ([]jobapi.Job, error) {
+	found, more, err := jobs.Collect(ctx, jobapi.Query{Filter: jobapi.Filter{TopLevel: true}}, limit)
+	if more {
+		cmdutil.PrintNotice(notices, "only the newest %d batch jobs are listed; meros batch --limit 0 lists all", len(found))
+	}
+	return found, err
+}
+
+func (s *restSession) objectsOf(ctx context.Context, kind string) (items []Item, err error) {
+	api, err := s.findKind(ctx, kind)
+	if err != nil {
+		return nil, err
+	}
+	objects, err := listObjects(ctx, api, kind, nil)
+	for _, o := range objects {
+		items = append(items, Item{Kind: kindObject, Name: kind + "/" + o.Name, State: o.State()})
+	}
+	return items, err
+}

@@ -1,0 +1,32 @@
+package work
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/api/marathonapi"
+)
+
+func TestVolumeList_FindsTheNamesOfStatus(t *testing.T) {
+	t.Parallel()
+	ofApp := func(id, app string) *volume { return &volume{ID: id, Owner: app, set: &marathonapi.Volumes{}} }
+	const object = "cache~sessions~main~1.0"
+	inv := &volumeList{volumes: []*volume{ofApp("shop_db.0", "/shop/db"), ofApp("db2.0", "/db2"), ofApp("a_q.0", "/a/q"), ofApp("b_q.0", "/b/q"), {ID: object}}}
+	for name, want := range map[string]struct{ id, matched string }{
+		"DB":             {"shop_db.0", "/shop/db"}, // an abbreviation, which deletes nothing without a terminal
+		"app:db":         {"shop_db.0", "/shop/db"},
+		"shop/db":        {"shop_db.0", "shop/db"},
+		"sessions":       {object, "cache/sessions"},
+		"cache/sessions": {object, "cache/sessions"},
+	} {
+		v, matched, err := inv.find(name, false)
+		require.NoError(t, err, name)
+		require.Equal(t, want.id, v.ID, name)
+		require.Equal(t, want.matched, matched, name)
+	}
+	for _, name := range []string{"q", "/db", "job:db", "/cache/sessions"} {
+		_, _, err := inv.find(name, false)
+		require.Error(t, err, name)
+	}
+}
