@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -95,16 +96,20 @@ func readPolicy(cmd *cobra.Command, path string) (*access.Policy, error) {
 	}
 	p, err := ParsePolicy(text)
 	if refusal, ok := errors.AsType[*offer.Refusal](err); ok {
-		return nil, cmdutil.Usagef("%s: %s", path, locatePolicyError(text, strings.TrimPrefix(refusal.Message, "policy: ")))
-	} else if err != nil {
+		err = errors.New(locatePolicyError(text, strings.TrimPrefix(refusal.Message, "policy: ")))
+	}
+	if err = blameNoBreakSpace(text, err); err != nil {
 		return nil, cmdutil.Usagef("%s: %v", path, err)
 	}
 	return p, nil
 }
 
 func ParsePolicy(text []byte) (*access.Policy, error) {
-	if len(text) > access.MaxPolicyBytes || json.Valid(text) {
+	if len(text) > access.MaxPolicyBytes {
 		return access.ParsePolicy(text)
+	}
+	if json.Valid(text) {
+		return access.ParsePolicy(unquoteNumbers(text, reflect.TypeFor[access.Policy]()))
 	}
 	var doc map[string]any
 	node, err := cmdutil.ParseMapping(text)
@@ -120,7 +125,7 @@ func ParsePolicy(text []byte) (*access.Policy, error) {
 	if text, err = json.Marshal(doc); err != nil {
 		return nil, errors.New("has a key that is not text, or a number that is not finite")
 	}
-	return access.ParsePolicy(text)
+	return access.ParsePolicy(unquoteNumbers(text, reflect.TypeFor[access.Policy]()))
 }
 
 func newACLSet() *cobra.Command {
@@ -207,10 +212,13 @@ func newACLCheck() *cobra.Command {
 				return err
 			}
 			d := table.Decide(p, action, o)
+			if err := cmdutil.PrintIfJSON(cmd, map[string]any{"allowed": d.Allowed, "why": table.Explain(d)}); err != nil {
+				return err
+			}
 			if !d.Allowed {
 				return fmt.Errorf("denied: %w", &access.Denial{Principal: p, Action: action, Object: o, Why: table.Explain(d)})
 			}
-			cmdutil.PrintLine(cmd.OutOrStdout(), "allowed: %s", table.Explain(d))
+			cmdutil.PrintLine(cmdutil.TextOut(cmd), "allowed: %s", table.Explain(d))
 			return nil
 		})
 	cmd.Long = `Say whether the policy allows an action, and name the rule that decides. The exit status is 1 for a denial.
@@ -222,6 +230,7 @@ OBJECT the question is about all of them; for task.run it is about the slave's d
   meros acl check group:viewer metrics.view --file policy.yaml`
 	cmd.Flags().StringVar(&file, "file", "", "check the policy in this `file`; by default the cluster's")
 	cmd.Flags().StringSliceVar(&groups, "group", nil, "`groups` that the principal's certificate or token is in; by default none")
+	cmdutil.AddJSON(cmd)
 	return cmd
 }
 

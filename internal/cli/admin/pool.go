@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -102,16 +103,16 @@ func newPoolSet() *cobra.Command {
 			if err != nil {
 				return cmdutil.OrUpgrade(err)
 			}
-			printPlan(cmd.OutOrStdout(), p.Name, plan)
-			return nil
+			printPlan(cmdutil.TextOut(cmd), p.Name, plan)
+			return cmdutil.PrintIfJSON(cmd, plan)
 		}
 		if err := c.SetPool(cmd.Context(), p); err != nil {
 			return cmdutil.OrUpgrade(err)
 		}
-		cmdutil.PrintLine(cmd.OutOrStdout(), "pool %s set: %d to %d machines from %s", p.Name, p.Min, p.Max, p.Provider)
-		return nil
+		return cmdutil.PrintResult(cmd, p, "pool %s set: %d to %d machines from %s", p.Name, p.Min, p.Max, p.Provider)
 	})
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "change nothing, and say what the pool would do for the present queue")
+	cmdutil.AddJSON(cmd)
 	return cmd
 }
 
@@ -141,7 +142,8 @@ func readPool(cmd *cobra.Command, path string) (p pool.Pool, err error) {
 	if err != nil {
 		return p, err
 	}
-	return parsePool(text)
+	p, err = parsePool(text)
+	return p, blameNoBreakSpace(text, err)
 }
 
 func parsePool(text []byte) (p pool.Pool, err error) {
@@ -160,7 +162,7 @@ func parsePool(text []byte) (p pool.Pool, err error) {
 	if text, err = json.Marshal(doc); err != nil {
 		return p, fmt.Errorf("%w (allowed: what JSON can hold)", err)
 	}
-	if err := json.Unmarshal(text, &p); err != nil {
+	if err := json.Unmarshal(unquoteNumbers(text, reflect.TypeOf(p)), &p); err != nil {
 		return p, err
 	}
 	p.Name, p.Provider = strings.ToLower(p.Name), strings.ToLower(p.Provider)
