@@ -72,13 +72,14 @@ func newDrain() *cobra.Command {
 		if work.NameVolumes(cmd, c, id, false); !wait {
 			return nil
 		}
-		return waitDrained(cmd.Context(), c, id, cmd.ErrOrStderr())
+		return cmdutil.Wait(cmd, func() error { return waitDrained(cmd.Context(), c, id, cmd.ErrOrStderr()) })
 	})
 	cmd.Long = `Kill the tasks of a slave, so that their frameworks start them elsewhere, and give it no new ones
 until meros reactivate. SLAVE is an id or a host name. A task with a disruption budget, such as a
 Marathon instance, stays until its service has enough others available, or until the deadline.
 With --finish, a task whose time limit ends before the deadline, such as a short batch job, runs to its end.`
 	cmd.Flags().BoolVar(&wait, "wait", false, "print the progress until the slave is empty")
+	cmdutil.AddTimeout(cmd, "wait", "the drain continues")
 	cmd.Flags().DurationVar(&grace, "grace", 0, "the longest that a task may take to shut down; by default its own grace period")
 	cmd.Flags().DurationVar(&deadline, "deadline", offer.DefaultDrainDeadline, "how long to honour disruption budgets and --finish before killing the remaining tasks; 0 ignores them")
 	cmd.Flags().BoolVar(&finish, "finish", false, "let tasks run to their end if their time limit and grace are over before --deadline")

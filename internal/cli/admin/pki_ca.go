@@ -174,7 +174,7 @@ work directory. The cluster must have a leader; nothing has to be stopped.`,
 			defer cancel()
 			token, err := pki.RecoverAdmin(ctx, cmp.Or(dir, filepath.Join(workDir, server.CredentialsDir)), principal)
 			if err == nil {
-				cmdutil.PrintLine(cmd.OutOrStdout(), "meros login %s", cmdutil.ShellWord(token))
+				err = cmdutil.PrintResult(cmd, map[string]string{"token": token}, "meros login %s", cmdutil.ShellWord(token))
 			}
 			return err
 		},
@@ -182,5 +182,6 @@ work directory. The cluster must have a leader; nothing has to be stopped.`,
 	cmd.Flags().StringVar(&workDir, "work-dir", "", "the master's work `directory`; required without --tls-dir")
 	cmd.Flags().StringVar(&dir, "tls-dir", "", "`directory` of the master's credentials; by default pki in --work-dir")
 	cmd.Flags().StringVar(&principal, "principal", "admin", "the admin's `name`, which matters if the policy names its admins instead of group:admin")
+	cmdutil.AddJSON(cmd)
 	return cmd
 }

@@ -42,8 +42,9 @@ and prints another.`
 	add.Flags().StringVar(&f.limit, "limit", "", "`RESOURCES` that its role may have at most; no limit by default")
 	add.Flags().StringVar(&f.guarantee, "guarantee", "", "`RESOURCES` that its role lends to others while unused, and takes back by killing their tasks; none by default")
 	add.Flags().StringSliceVar(&f.principals, "principal", nil, "further `principals` of its rule, such as alice or group:sso:team-b; none by default")
-	cmd := &cobra.Command{Use: "tenant", Short: "Add a tenant, or let a controller serve tenants", Args: cmdutil.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
-	cmd.AddCommand(add, newTenantAllow())
+	cmd := &cobra.Command{Use: "tenant", Short: "Add, list and remove tenants, or let a controller serve them", Args: cmdutil.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
+	cmdutil.AddJSON(add)
+	cmd.AddCommand(add, newTenantList(), newTenantRemove(), newTenantAllow())
 	return cmd
 }
 
@@ -108,13 +109,16 @@ func tenantWithUser(p *access.Policy, user, except string) string {
 	return ""
 }
 
+// tenantRule gives a tenant's members their role and their names.
+func tenantRule(name, user string, principals []string) access.Rule {
+	own := []string{name}
+	return access.Rule{Name: "tenant " + name, Principals: append([]string{"group:" + name}, principals...), Grant: "tenant", Roles: own,
+		Users: []string{user}, Apps: []string{"/" + name}, Jobs: []string{name + "-*"}, Secrets: own}
+}
+
 // addTenantRules reports whether p lacked them.
 func addTenantRules(p *access.Policy, name, user string, principals []string) (changed bool, err error) {
-	own := []string{name}
-	rules := []access.Rule{
-		{Name: "tenant " + name, Principals: append([]string{"group:" + name}, principals...), Grant: "tenant", Roles: own, Users: []string{user},
-			Apps: []string{"/" + name}, Jobs: []string{name + "-*"}, Secrets: own},
-	}
+	rules := []access.Rule{tenantRule(name, user, principals)}
 	rules = append(rules, tasksRule("services for "+name, []string{"marathon", "chronos"}, rules[0]),
 		access.Rule{Name: "exec for " + name, Principals: rules[0].Principals, Actions: []access.Action{access.ExecTask}, Frameworks: []string{access.OwnApps}})
 	for _, r := range p.Rules {
@@ -178,7 +182,7 @@ func lendGuarantee(ctx context.Context, c *client.Client, role client.Role, quot
 }
 
 func printTenant(cmd *cobra.Command, c *client.Client, name, user, warning string) error {
-	out := cmd.OutOrStdout()
+	out := cmdutil.TextOut(cmd)
 	if warning != "" {
 		cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: %s", warning)
 	}
@@ -193,6 +197,9 @@ func printTenant(cmd *cobra.Command, c *client.Client, name, user, warning strin
 	}
 	if err != nil {
 		return fmt.Errorf("create the tenant's token: %w", err)
+	}
+	if cmdutil.WantsJSON(cmd) {
+		return cmdutil.PrintJSON(cmd.OutOrStdout(), map[string]any{"name": name, "user": user, "token": token})
 	}
 	if until := token.Expires.Format(time.RFC3339); spec.Join {
 		cmdutil.PrintLine(out, "Its first member runs this before %s:", until)

@@ -86,8 +86,10 @@ func addKindRules(p *access.Policy) (changed bool) {
 				continue
 			}
 			p.Rules = append(p.Rules,
-				access.Rule{Name: name, Principals: t.Principals, Grant: "tenant", Roles: t.Roles, Users: t.Users, Objects: []string{kind + "/" + tenant + "-*"}},
-				tasksRule("tasks of "+kind+" for "+tenant, k.Principals, t))
+				access.Rule{Name: name, Principals: t.Principals, Grant: "tenant", Roles: t.Roles, Users: t.Users, Objects: []string{kind + "/" + tenant + "-*"}})
+			if tasks := "tasks of " + kind + " for " + tenant; ruleNamed(p, tasks) < 0 { // an unfinished removal leaves it
+				p.Rules = append(p.Rules, tasksRule(tasks, k.Principals, t))
+			}
 			changed = true
 		}
 	}

@@ -1,0 +1,183 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/meros-project/meros/internal/cli/cmdutil"
+	"github.com/meros-project/meros/internal/cli/work"
+	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// A tenantScope says which roles and names are a tenant's: those that meros tenant add gives it, and
+// any that were added to its rules since.
+type tenantScope struct {
+	name  string
+	table *access.Table
+}
+
+func scopeOf(p *access.Policy, name string) (tenantScope, error) {
+	rules := []access.Rule{tenantRule(name, name, nil)}
+	for _, r := range p.Rules {
+		if isMemberRule(r, name) {
+			r.Principals = rules[0].Principals
+			rules = append(rules, r)
+		}
+	}
+	table, err := access.Compile(&access.Policy{Rules: rules})
+	return tenantScope{name, table}, err
+}
+
+func (s tenantScope) may(action access.Action, o access.Object) bool {
+	return s.table.Decide(access.Principal{Groups: []string{s.name}}, action, o).Allowed
+}
+
+func (s tenantScope) hasRole(role string) bool {
+	if role == "" || role == "*" {
+		return false
+	}
+	return strings.HasPrefix(role, s.name+"/") || s.may(access.Subscribe, access.Object{Role: role})
+}
+
+// remedy returns the command that deletes an item, and whether the item is the tenant's.
+func (s tenantScope) remedy(item work.Item) (command string, owned bool) {
+	o := access.Object{Name: item.Name}
+	switch item.Kind {
+	case "job":
+		return "meros jobs delete", s.may(access.WriteJob, o)
+	case "batch":
+		return "meros batch cancel and forget", s.may(access.WriteJob, o) || s.hasRole(item.Role)
+	case "object":
+		return "meros delete", s.may(access.WriteObject, o) || strings.HasPrefix(path.Base(item.Name), s.name+"-")
+	}
+	return "meros apps delete", s.may(access.WriteApp, o)
+}
+
+// maxHoldingsShown is how many things of one kind a refusal names.
+const maxHoldingsShown = 5
+
+// holdings has the names of a tenant's work and data, by their kind and the way to delete them.
+type holdings map[string][]string
+
+func (h holdings) add(kind, remedy, name string) {
+	key := kind + " (" + remedy + ")"
+	h[key] = append(h[key], name)
+}
+
+func (h holdings) print(out io.Writer) {
+	for _, key := range slices.Sorted(maps.Keys(h)) {
+		names := h[key]
+		shown := strings.Join(names[:min(len(names), maxHoldingsShown)], ", ")
+		if more := len(names) - maxHoldingsShown; more > 0 {
+			shown += fmt.Sprintf(" and %d more", more)
+		}
+		cmdutil.PrintLine(out, "%s: %s", key, shown)
+	}
+}
+
+// checkEmpty prints the tenant's work and data, and fails if it has any or if that is not known.
+func (r *tenantRemoval) checkEmpty(ctx context.Context) error {
+	found := holdings{}
+	for _, find := range []func(context.Context, holdings) error{r.findReserved, r.findDefined, r.findRunning} {
+		if err := find(ctx, found); err != nil {
+			return fmt.Errorf("cannot tell whether tenant %s has work or data: %w", r.name, err)
+		}
+	}
+	if len(found) == 0 {
+		return nil
+	}
+	found.print(r.cmd.ErrOrStderr())
+	return fmt.Errorf("tenant %s still has work or data", r.name)
+}
+
+func (r *tenantRemoval) findDefined(ctx context.Context, found holdings) error {
+	items, err := r.catalog.Items()
+	if err != nil {
+		return err
+	}
+	for _, item := range items {
+		if command, owned := r.remedy(item); owned {
+			found.add(item.Kind, command, item.Name)
+		}
+	}
+	secrets, err := r.client.Secrets(ctx)
+	for _, s := range secrets {
+		if r.may(access.WriteSecret, access.Object{Name: s.Name}) {
+			found.add("secret", "meros secret delete", s.Name)
+		}
+	}
+	return unlessUnsupported(err)
+}
+
+func (r *tenantRemoval) findRunning(ctx context.Context, found holdings) error {
+	kinds, err := r.catalog.Kinds()
+	if err != nil {
+		return err
+	}
+	frameworks, err := r.client.Frameworks(ctx)
+	if err != nil {
+		return err
+	}
+	for _, f := range frameworks {
+		servesOthers := access.SharesTasks(f.Name) || slices.Contains(kinds, f.Name)
+		if !f.Completed && !servesOthers && slices.ContainsFunc(f.Roles, r.hasRole) {
+			found.add("framework", "meros teardown", fmt.Sprintf("%s (%s)", f.ID, f.Name))
+		}
+	}
+	tasks, err := r.client.Tasks(ctx, client.TaskFilter{})
+	for _, t := range tasks {
+		if !t.State.Terminal() && r.hasRole(t.Role) {
+			found.add("task", "meros kill", string(t.ID))
+		}
+	}
+	return err
+}
+
+// findReserved fails while a slave is away, because a new leader knows neither its tasks nor its volumes.
+func (r *tenantRemoval) findReserved(ctx context.Context, found holdings) error {
+	var answer struct {
+		Slaves []struct {
+			client.Slave
+			Full resource.Resources `json:"resources_full"`
+		}
+	}
+	if err := r.client.Do(ctx, http.MethodGet, "/slaves", nil, &answer); err != nil {
+		return err
+	}
+	for _, s := range answer.Slaves {
+		if s.State == "gone" {
+			continue
+		}
+		if s.State != "connected" && !r.ignoreAbsent {
+			return fmt.Errorf("slave %s (%s) is %s; wait for it, or add --ignore-absent-slaves", s.ID, s.Hostname, s.State)
+		}
+		for _, held := range s.Full {
+			switch {
+			case !r.hasRole(held.Role()):
+			case held.Volume != nil:
+				found.add("volume", "meros volumes delete", held.Volume.ID)
+			default:
+				found.add("reservation", "unreserve it, or change the slave's --resources", held.Name+" on "+s.Hostname)
+			}
+		}
+	}
+	return nil
+}
+
+// unlessUnsupported drops the error of a cluster that has no such thing, such as no CA of its own.
+func unlessUnsupported(err error) error {
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Reason == offer.ReasonUnsupported {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/cli/work"
+	"github.com/meros-project/meros/offer/access"
+)
+
+func policyWithTenants(t *testing.T, names ...string) *access.Policy {
+	p := access.Initial()
+	_, err := allowKind(p, "cache", []string{"cache"})
+	require.NoError(t, err)
+	for _, name := range names {
+		_, err := addTenantRules(p, name, name, nil)
+		require.NoError(t, err)
+	}
+	return p
+}
+
+func TestTenantRules_RemovalUndoesAddition(t *testing.T) {
+	p := policyWithTenants(t, "a", "aa")
+	p.Rules = slices.DeleteFunc(p.Rules, func(r access.Rule) bool { return isMemberRule(r, "a") })
+	require.True(t, tenantsOf(p)[0].Removing, "a second run finds it")
+	require.False(t, tenantsOf(p)[1].Removing)
+
+	kept := *p
+	kept.Rules = slices.Clone(p.Rules)
+	_, err := addTenantRules(&kept, "a", "a", nil)
+	require.NoError(t, err)
+	require.ElementsMatch(t, policyWithTenants(t, "a", "aa").Rules, kept.Rules)
+
+	p.Rules = slices.DeleteFunc(p.Rules, func(r access.Rule) bool { return isTenantRule(r, "a") })
+	require.Equal(t, policyWithTenants(t, "aa"), p)
+}
+
+func TestTenantScope(t *testing.T) {
+	p := policyWithTenants(t, "a", "aa")
+	p.Rules[ruleNamed(p, "tenant a")].Apps = []string{"/legacy"}
+	scope, err := scopeOf(p, "a")
+	require.NoError(t, err)
+	for item, want := range map[work.Item]bool{
+		{Kind: "app", Name: "/a/web"}:           true,
+		{Kind: "pod", Name: "/legacy/web"}:      true,
+		{Kind: "app", Name: "/aa/web"}:          false,
+		{Kind: "job", Name: "a-x"}:              true,
+		{Kind: "job", Name: "aa-x"}:             false,
+		{Kind: "batch", Name: "x", Role: "a/b"}: true,
+		{Kind: "batch", Name: "x", Role: "*"}:   false,
+		{Kind: "object", Name: "cache/a-x"}:     true,
+		{Kind: "object", Name: "cache/aa-x"}:    false,
+	} {
+		_, owned := scope.remedy(item)
+		assert.Equal(t, want, owned, "%v", item)
+	}
+}
