@@ -29,6 +29,8 @@ func TestACL_ExamplePolicyOnDev(t *testing.T) {
 	assert.Regexp(t, `cpus:0.5 +cpus:1 .*guarantee`, u.must("quota", "team-b"), "it keeps its limit, and preempts")
 	u.must("tenant", "allow", "cache")
 	assert.Contains(t, u.must("acl", "show"), "cache/team-b-*")
+	u.must("tenant", "remove", "team-b") // without a CA
+	assert.NotContains(t, u.must("acl", "show"), "cache/team-b-*")
 	u.must("secret", "set", "x", "--file", file)
 	u.must("run", "--cpus", "0.1", "--secret", "x,env=X", "--", "sh", "-c", `test -n "$X"`)
 }

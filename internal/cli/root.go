@@ -23,7 +23,9 @@ func RootFor(args []string) *cobra.Command {
 	all := constructors()
 	if len(args) > 0 && all[args[0]] != nil {
 		root := newRoot(map[string]func() *cobra.Command{args[0]: all[args[0]]})
-		if cmd, _, _ := root.Find(args); !cmd.HasSubCommands() {
+		cmd, _, _ := root.Find(args)
+		onlyLists := lists[cmd.Name()] != "" && len(cmd.Commands()) == 1
+		if !cmd.HasSubCommands() || onlyLists {
 			return root
 		}
 	}
@@ -71,6 +73,7 @@ Start with:
 	root.SetFlagErrorFunc(cmdutil.ExplainFlagError)
 	for _, build := range commands {
 		cmd := build()
+		addList(cmd)
 		root.AddCommand(cmd)
 		if cmdutil.IsServer(cmd) {
 			cmdutil.AddConfigFlag(cmd)

@@ -13,18 +13,23 @@ import (
 func TestSuggestions(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
-		"apps scal web 3":         `meros apps has no command "scal"; did you mean meros apps scale?`,
-		"apps scal web 3 --force": "did you mean meros apps scale?",
-		"help apps scal":          "did you mean meros apps scale?",
-		"STATSU --json":           "did you mean meros status?",
-		"scale web 3":             "meros apps scale",
-		"snapshot safe x":         "did you mean meros snapshot save?",
-		"tenant xyzzy":            `meros tenant has no command "xyzzy" (allowed: add, allow)`,
-		"run --cpu 1 -- true":     "unknown flag: --cpu; did you mean --cpus?",
-		"run -cpus 1 -- true":     "did you mean --cpus?",
-		"logs web --folow":        "did you mean --follow?",
-		"logs web --xyzzy":        "unknown flag: --xyzzy; see meros logs --help",
-		"apply":                   "apply: no file",
+		"apps scal web 3":          `meros apps has no command "scal"; did you mean meros apps scale?`,
+		"apps scal web 3 --force":  "did you mean meros apps scale?",
+		"help apps scal":           "did you mean meros apps scale?",
+		"STATSU --json":            "did you mean meros status?",
+		"scale web 3":              "meros apps scale",
+		"snapshot safe x":          "did you mean meros snapshot save?",
+		"tenant xyzzy":             `meros tenant has no command "xyzzy" (allowed: add, allow, list, remove)`,
+		"tenant delete x":          "did you mean meros tenant remove?",
+		"pool remove x":            "did you mean meros pool delete?",
+		"snapshot remove x":        "(allowed: restore, save)",
+		"run --disk-bandwidth 0.5": `--disk-bandwidth "0.5": must be a whole number, in MiB`,
+		"batch wait x --timeout 5": `--timeout "5": must be a duration with a unit`,
+		"run --cpu 1 -- true":      "unknown flag: --cpu; did you mean --cpus?",
+		"run -cpus 1 -- true":      "did you mean --cpus?",
+		"logs web --folow":         "did you mean --follow?",
+		"logs web --xyzzy":         "unknown flag: --xyzzy; see meros logs --help",
+		"apply":                    "apply: no file",
 	} {
 		root := NewRoot()
 		root.SetArgs(strings.Fields(line))
