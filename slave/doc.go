@@ -113,6 +113,7 @@
 //   - listeners.go: who listens on the slave's ports.
 //   - resolver*.go: tasks' resolv.conf, which is mounted again when the host replaces its own.
 //   - shutdown_grace.go: the tasks for which a host's shutdown waits longer.
+//   - gpu_watch.go: GPUs without devices are a problem until those are found.
 //   - firewall.go: when the host's firewall is reported as a problem.
 //   - executors.go: how many custom executors may connect, and how soon they must subscribe.
 //   - executor_api.go: how an executor on the HTTP API is authenticated.

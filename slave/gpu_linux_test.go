@@ -1,8 +1,11 @@
 package slave
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -45,4 +48,29 @@ func TestGPUIsDeniedToATaskThatAskedForNone(t *testing.T) {
 		m.state(c.id, offer.Finished)
 		require.Equal(t, c.want, stdoutOf(t, dir, c.id))
 	}
+}
+
+func TestGPUsThatAppearLateNeedNoRestart(t *testing.T) {
+	t.Parallel()
+	const code = "slave-gpus-missing"
+	var described atomic.Bool
+	dir, network := workDir(t), memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	startSlave(t, Config{WorkDir: dir, Masters: []string{"master:5050"}, Network: network, Isolators: []string{"process", "gpu"},
+		GPU: gpu.Config{Discover: func() (gpu.Config, error) {
+			if !described.Load() {
+				return gpu.Config{}, errors.New("no spec")
+			}
+			return gpu.Config{Devices: []string{"late"}, Resolve: func([]string) (gpu.Edits, error) { return gpu.Edits{}, nil }}, nil
+		}}})
+	take(t, "a registration", m.register)
+	m.send(launch(sized(command("t-1", "echo $MEROS_GPUS"), "cpus:1;mem:64;gpus:1")))
+	m.awaitProblem(code)
+	described.Store(true)
+	m.state("t-1", offer.Running)
+	m.state("t-1", offer.Finished)
+	require.Equal(t, "late\n", stdoutOf(t, dir, "t-1"))
+	testenv.Eventually(t, "the problem clears", func() bool {
+		return !slices.ContainsFunc(m.pong.Load().Problems, func(p offer.Problem) bool { return p.Code == code })
+	})
 }

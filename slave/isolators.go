@@ -33,7 +33,7 @@ var isolatorFactories = []isolatorFactory{
 	{"process", func(s *Slave) (isolation.Isolator, error) { return process.New(s.cfg.Process), nil }},
 	{"gpu", func(s *Slave) (isolation.Isolator, error) { // before cgroup, which admits the devices
 		cfg := s.cfg.GPU
-		if len(cfg.Devices) == 0 {
+		if len(cfg.Devices) == 0 && cfg.Discover == nil {
 			return nil, nil
 		}
 		cfg.Dir = cmp.Or(cfg.Dir, filepath.Join(s.workDir.dir, "gpus"))
@@ -43,7 +43,11 @@ var isolatorFactories = []isolatorFactory{
 				return cgroups != nil && cgroups.RestrictsDevices()
 			}
 		}
-		return gpu.New(cfg)
+		i, err := gpu.New(cfg)
+		if len(cfg.Devices) == 0 {
+			s.lateGPUs = i
+		}
+		return i, err
 	}},
 	{"cgroup", func(s *Slave) (isolation.Isolator, error) {
 		cfg := s.cfg.Cgroup

@@ -19,6 +19,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/cgroup"
+	"github.com/meros-project/meros/isolation/gpu"
 	"github.com/meros-project/meros/isolation/image"
 	"github.com/meros-project/meros/offer"
 )
@@ -73,6 +74,7 @@ type Slave struct {
 	history           taskHistory
 	images            *image.Isolator  // nil if tasks cannot have images
 	holder            *cgroup.Isolator // confines helper processes; nil without cgroups
+	lateGPUs          *gpu.Isolator    // nil unless it began without devices
 	probers           probers
 	listeners         listeners
 	discovery         discovery
@@ -180,6 +182,7 @@ func (s *Slave) Run(ctx context.Context) error {
 	s.wg.Go(func() { s.watchWrites(inner) })
 	s.wg.Go(func() { s.probeDisk(inner) })
 	s.wg.Go(func() { s.watchFirewall(inner) })
+	s.wg.Go(func() { s.watchGPUs(inner) })
 	s.wg.Go(func() { s.watchResolvConf(inner) })
 	s.wg.Go(func() { s.repeatTrials(inner) })
 	s.wg.Go(func() { s.watchSupervisors(inner) })

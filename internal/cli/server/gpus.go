@@ -1,8 +1,12 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
+	"path"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,7 +27,8 @@ func (f *gpuFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&f.devices, "gpu-devices", nil, "CDI `NAMES` of the GPUs that tasks get, with commas, as in nvidia.com/gpu=0; by default those of class gpu;\nneeds gpus in --resources")
 }
 
-// config finds a device for each of the slave's GPUs. Without flags and specs, GPUs are only counted.
+// config finds a device for each of the slave's GPUs. Without flags and specs, GPUs are only counted
+// until a spec appears.
 func (f *gpuFlags) config(resources resource.Resources, log *slog.Logger) (gpu.Config, error) {
 	want := int(resources.GPUs() / 1000)
 	flag, value := "cdi-dir", strings.Join(f.dirs, ",")
@@ -39,11 +44,38 @@ func (f *gpuFlags) config(resources resource.Resources, log *slog.Logger) (gpu.C
 	cfg, err := cdi.Load(f.dirs, f.devices)
 	switch {
 	case value == "" && len(cfg.Devices) == 0:
-		log.Warn("GPUs are only counted: no CDI spec in /etc/cdi or /var/run/cdi describes one, so tasks get no device", "err", err)
+		log.Warn("GPUs are only counted: no CDI spec in /etc/cdi or /var/run/cdi describes one, so tasks get no device until one does", "err", err)
+		cfg.Discover = func() (gpu.Config, error) { return f.discover(want, os.DirFS("/sys")) }
 	case err != nil:
 		return cfg, cmdutil.BadFlag(flag, value, "must lead to usable CDI devices: "+err.Error())
 	case len(cfg.Devices) < want:
 		return cfg, cmdutil.BadFlag("resources", fmt.Sprint("gpus:", want), fmt.Sprintf("must not have more GPUs than the %d CDI devices %v", len(cfg.Devices), cfg.Devices))
 	}
 	return cfg, nil
+}
+
+// discover implements gpu.Config.Discover. It accepts no spec with too few devices, which may be
+// half written.
+func (f *gpuFlags) discover(want int, sysfs fs.FS) (gpu.Config, error) {
+	cfg, err := cdi.Load(f.dirs, nil)
+	switch {
+	case len(cfg.Devices) >= want:
+		return cfg, nil
+	case len(cfg.Devices) == 0 && !hasGPU(sysfs):
+		return gpu.Config{}, nil
+	}
+	return gpu.Config{}, cmp.Or(err, fmt.Errorf("the CDI specs describe %d of %d", len(cfg.Devices), want))
+}
+
+// hasGPU reports whether the host has a card of NVIDIA or AMD, even before its driver is loaded.
+func hasGPU(sysfs fs.FS) bool {
+	const nvidia, amd = "0x10de", "0x1002"
+	cards, _ := fs.Glob(sysfs, "bus/pci/devices/*")
+	for _, card := range cards {
+		vendor, _ := fs.ReadFile(sysfs, path.Join(card, "vendor"))
+		if id := strings.TrimSpace(string(vendor)); id == nvidia || id == amd {
+			return true
+		}
+	}
+	return false
 }

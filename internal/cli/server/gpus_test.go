@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 
@@ -41,4 +42,21 @@ devices:
 			require.Equal(t, c.want, strings.Join(cfg.Devices, " "))
 		}
 	}
+}
+
+func TestGPUFlags_Discover(t *testing.T) {
+	f := gpuFlags{dirs: []string{t.TempDir()}}
+	withCard := fstest.MapFS{"bus/pci/devices/0000:00:1e.0/vendor": {Data: []byte("0x10de\n")}}
+	_, err := f.discover(1, fstest.MapFS{})
+	require.NoError(t, err, "nothing to wait for")
+	_, err = f.discover(1, withCard)
+	require.ErrorContains(t, err, "describe 0 of 1")
+
+	spec := `{cdiVersion: 0.6.0, kind: example.com/gpu, devices: [{name: "0", containerEdits: {env: [A=b]}}]}`
+	require.NoError(t, os.WriteFile(f.dirs[0]+"/gpus.yaml", []byte(spec), 0o644))
+	_, err = f.discover(2, withCard)
+	require.ErrorContains(t, err, "describe 1 of 2")
+	cfg, err := f.discover(1, withCard)
+	require.NoError(t, err)
+	require.Equal(t, []string{"example.com/gpu=0"}, cfg.Devices)
 }
