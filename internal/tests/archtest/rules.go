@@ -80,7 +80,7 @@ var rooms = []room{
 	{path: "internal/api/fileserver", ours: []string{"offer", "offer/access", "internal/proto/files", "master/filestore"}},
 	{path: "master/pool", ours: []string{"offer", "offer/resource", "internal/base/poolnames"}},
 	{path: "master/filestore", ours: []string{"internal/proto/files", "internal/base/osfile"}},
-	{path: "master/filestore/s3", ours: []string{"offer", "master/filestore"}, doors: []string{"github.com/minio/minio-go"}},
+	{path: "master/filestore/s3", ours: []string{"offer", "master/filestore", "internal/base/procgroup"}, doors: []string{"github.com/minio/minio-go"}},
 	{path: "internal/base/procgroup"},
 	{path: "deploy/ec2/...", ours: []string{"deploy/...", "master/pool/..."}},
 	{path: "deploy/cloud-init", ours: []string{"master/pool"}},
