@@ -2,6 +2,7 @@ package meros_test
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -25,6 +26,7 @@ import (
 	"github.com/meros-project/meros/master/filestore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access/pki"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // releasedNode returns the directory that release 4 wrote, with another address than it had.
@@ -111,6 +113,21 @@ func TestGrowth_RefusedAndUndoneSteps(t *testing.T) {
 func TestGrowth_ToThreeNodes(t *testing.T) {
 	t.Parallel()
 	testenv.Integration(t)
+	t.Run("Secret", func(t *testing.T) {
+		growToThree(t, func(configs []meros.Config) (nodes []*storedNode) {
+			secret := rand.Text() + rand.Text()
+			misplaced := configs[0]
+			misplaced.Secret = secret
+			misplaced.Masters = []string{configs[1].Listen, configs[0].Listen, configs[2].Listen}
+			requireRefusedUnchanged(t, misplaced, "first")
+			for _, cfg := range configs {
+				cfg.Secret = secret
+				cfg.Masters = []string{configs[0].Listen, configs[1].Listen, configs[2].Listen}
+				nodes = append(nodes, startStoredNode(t, cfg))
+			}
+			return nodes
+		})
+	})
 	t.Run("Tokens", func(t *testing.T) {
 		growToThree(t, func(configs []meros.Config) []*storedNode {
 			first, tokens := withFirstCredentials(t, configs[0])
@@ -134,6 +151,7 @@ func growToThree(t *testing.T, start func([]meros.Config) []*storedNode) {
 		return err
 	})
 	require.NoError(t, err)
+	sandbox := alone.startWaiter(configs[0].Dir)
 	alone.stop()
 
 	shared := filestore.Dir(t.TempDir())
@@ -154,6 +172,10 @@ func growToThree(t *testing.T, start func([]meros.Config) []*storedNode) {
 		})
 	}
 	assert.EqualValues(t, "s-1", nodes[0].node.Slave().ID())
+	require.NoError(t, os.WriteFile(filepath.Join(sandbox, "proceed"), nil, 0o644))
+	waited, err := nodes[1].jobs.Wait(nodes[1].ctx, "waiter")
+	require.NoError(t, err)
+	require.NoError(t, waited.Err(), "the task has run through the restart")
 
 	nodes[0].stop()
 	last := nodes[2]
@@ -168,6 +190,24 @@ func growToThree(t *testing.T, start func([]meros.Config) []*storedNode) {
 	content, err := io.ReadAll(r)
 	require.NoError(t, err)
 	assert.Equal(t, "kept", string(content))
+}
+
+// startWaiter starts a job that succeeds once its sandbox has the file "proceed".
+func (n *storedNode) startWaiter(dir string) (sandbox string) {
+	require.NoError(n.t, n.jobs.Enqueue(n.ctx, launcher.Task{Task: offer.Task{
+		ID: "waiter", Resources: resource.Must("cpus:0.1;mem:32"),
+		Command: &offer.Command{Shell: true, Value: "touch waiting; for i in $(seq 900); do test -e proceed && exit; sleep 0.2; done; false"},
+	}}))
+	testenv.Eventually(n.t, "the job runs", func() bool {
+		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // files come and go
+			if filepath.Base(path) == "waiting" {
+				sandbox = filepath.Dir(path)
+			}
+			return nil
+		})
+		return sandbox != ""
+	})
+	return sandbox
 }
 
 func countVoters(members []election.Member) (n int) {
