@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"syscall"
 	"time"
 
-	"github.com/meros-project/meros/internal/base/egress"
+	"github.com/meros-project/meros/internal/base/addrscope"
 	"github.com/meros-project/meros/internal/core/mastercore"
-	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -47,13 +47,6 @@ type dialResult struct {
 }
 
 func (w *dialWatch) run(ctx context.Context, m *Master) {
-	dial := m.cfg.Network.Dial
-	if m.cfg.Network == transport.TCP() { // slaves choose their addresses
-		guarded := net.Dialer{ControlContext: egress.Policy{Loopback: true}.Control}
-		dial = func(ctx context.Context, address string) (net.Conn, error) {
-			return guarded.DialContext(ctx, "tcp", address)
-		}
-	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -64,7 +57,7 @@ func (w *dialWatch) run(ctx context.Context, m *Master) {
 		if ep := m.current.Load(); ep != nil {
 			hosts = ep.serviceHosts(ctx)
 		}
-		w.check(ctx, hosts, dial)
+		w.check(ctx, hosts, m.cfg.Network.Dial)
 	}
 }
 
@@ -82,7 +75,7 @@ func (ep *epoch) serviceHosts(ctx context.Context) map[serviceHost]bool {
 	services, _ := v.Services("")
 	for _, service := range services {
 		for _, e := range service.Endpoints {
-			if conns[e.Slave] == nil || net.ParseIP(e.IP) == nil {
+			if conns[e.Slave] == nil || !mayCheck(e.IP) {
 				continue
 			}
 			delete(conns, e.Slave) // its other endpoints have the same IP
@@ -93,6 +86,13 @@ func (ep *epoch) serviceHosts(ctx context.Context) map[serviceHost]bool {
 		}
 	}
 	return hosts
+}
+
+// mayCheck keeps a slave, which chooses its address, from pointing the leader at a metadata service.
+func mayCheck(ip string) bool {
+	address, _ := netip.ParseAddr(ip) // an invalid one is forbidden
+	scope, _ := addrscope.Classify(address)
+	return scope == addrscope.Public || scope == addrscope.Private
 }
 
 // check dials the hosts that have not been reached yet, and forgets all that are not in hosts.
