@@ -112,6 +112,24 @@ func TestSecondBoot(t *testing.T) {
 	require.Subset(t, ids.FindAllString(read(t, "/root/slaves"), -1), ids.FindAllString(run(t, "meros", "slaves", "--json"), -1), "the slave keeps its ID")
 	require.Empty(t, run(t, "systemctl", "list-units", "--failed", "--no-legend"))
 	require.NoDirExists(t, cgroups+"/meros")
+	checkSharedFiles(t)
+}
+
+// checkSharedFiles follows docs/files.md on a master that has run as a dynamic user.
+func checkSharedFiles(t *testing.T) {
+	const shared, unit = "/srv/meros-files", "/etc/systemd/system/meros-master.service"
+	write(t, "/etc/passwd", read(t, "/etc/passwd")+"\nmeros:x:900:900::/:/bin/sh\n")
+	write(t, "/etc/group", read(t, "/etc/group")+"\nmeros:x:900:\n")
+	require.NoError(t, os.MkdirAll(shared, 0o755))
+	require.NoError(t, os.Chown(shared, 900, 900))
+	write(t, unit+".d/shared-files.conf", read(t, "/deploy/systemd/shared-files.conf"))
+	write(t, unit, strings.Replace(read(t, unit), " --listen ", " --files "+shared+" --listen ", 1))
+	run(t, "systemctl", "daemon-reload")
+	run(t, "systemctl", "restart", "meros-master")
+	awaitRegistration(t, 9)
+	require.Contains(t, run(t, "meros", "run", "--mem", "48", "--cpus", "0.2", "--in", "/etc/os-release", "--", "cat", "os-release"), "ID=guest")
+	stored, _ := filepath.Glob(shared + "/*/*/*")
+	require.NotEmpty(t, stored)
 }
 
 func inGuest(t *testing.T) {
