@@ -124,9 +124,21 @@ func (c *call) update(args []string) error {
 			if err == nil && u != (job.Update{}) {
 				err = c.jobs.Update(c.ctx, id, u)
 			}
+			if err == nil && u.Timeout != nil {
+				c.warnOfRunningMembers(id)
+			}
 			return err
 		})
 	})
+}
+
+// warnOfRunningMembers follows a new time limit, which lists show also for the attempts that keep the old one.
+func (c *call) warnOfRunningMembers(id string) {
+	j, err := c.jobs.Get(c.ctx, id)
+	if count := j.Children[job.Running]; err == nil && count > 0 {
+		c.warn("job %d: running members (%d) keep their old time limit until they are requeued, although lists show the new one",
+			j.Number, count)
+	}
 }
 
 func (c *call) show(args []string) error {
