@@ -47,7 +47,8 @@ type agent struct {
 	changed   *sync.Cond        // follows each change of the fields below
 	tasks     map[int]time.Time // the process groups of the tasks that run here, and their last SIGTERM
 	gpuUsers  map[string]int    // the number of tasks that are bound to each device
-	free      []int             // cpus by node; these three are for node 0
+	free      []int             // cpus by node; these four are for node 0
+	freeGPUs  []int
 	addresses []string
 	steps     int
 }
@@ -105,6 +106,10 @@ func (a *agent) lead(v variables, args []string, signals <-chan os.Signal) (stat
 		defer os.Remove(j.Leader)
 	}
 	a.free, a.addresses = slices.Clone(j.CPUs), make([]string, len(j.Hosts))
+	if len(j.GPUs) != len(j.Hosts) {
+		j.GPUs = nil
+	}
+	a.freeGPUs = slices.Clone(j.GPUs)
 	a.addresses[0], listen = j.Leader, cmp.Or(listen, j.Leader)
 	listener, err := net.Listen(networkOf(listen), listen)
 	if err == nil {

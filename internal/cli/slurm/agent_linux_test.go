@@ -80,10 +80,19 @@ func TestSrun_GivesEachTaskItsOwnGPUs(t *testing.T) {
 	const script = `echo $CUDA_VISIBLE_DEVICES; touch $SLURM_STEP_ID.$SLURM_PROCID
 until [ $(ls $SLURM_STEP_ID.* | wc -l) = $SLURM_NTASKS ]; do sleep 0.01; done`
 	for options, want := range map[string][]string{"-n2 --gpus-per-task 2": {"a,b", "c,d"}, "-n1 --gres gpu:1": {"a"}, "-n1 -G 3": {"a,b,c"},
-		"-n2": {"a,b,c,d", "a,b,c,d"}} {
+		"-n2": {"a,b,c,d", "a,b,c,d"}, "-n2 --gpus-per-task 2 --gpu-bind none": {"a,b,c,d", "a,b,c,d"}, "-n1 --gres none": {}} {
 		got, _, messages := stepOutput(t, options, script)
 		assert.ElementsMatch(t, want, got, options, messages)
 	}
+}
+
+func TestStep_BindsByTasksPerGPU(t *testing.T) {
+	t.Setenv("SLURM_NTASKS_PER_GPU", "2")
+	s := step{call: &call{}, job: &jobFile{spec: spec{Tasks: []int{4}}}}
+	assert.Equal(t, 1, s.gpusOfTask(&shape{}, []int{4}))
+	assert.Equal(t, allGPUs, s.gpusOfTask(&shape{}, []int{1}))
+	t.Setenv("SLURM_GPU_BIND", "none")
+	assert.Equal(t, allGPUs, s.gpusOfTask(&shape{}, []int{4}))
 }
 
 func TestSrun_KillsTheRestAfterWait(t *testing.T) {

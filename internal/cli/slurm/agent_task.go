@@ -109,6 +109,10 @@ func (a *agent) runTask(l *link, r *taskRequest) {
 // bindGPUs shows a task n of the node's GPUs, those with the fewest other tasks.
 func (a *agent) bindGPUs(v variables, n int) (release func()) {
 	devices := splitList(a.local["CUDA_VISIBLE_DEVICES"])
+	if n == noGPUs && len(devices) > 0 {
+		v["CUDA_VISIBLE_DEVICES"] = "" // without the variable, CUDA would use all
+		delete(v, "SLURM_GPUS_ON_NODE")
+	}
 	if n <= 0 || n >= len(devices) {
 		return func() {}
 	}

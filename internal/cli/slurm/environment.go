@@ -44,6 +44,9 @@ type spec struct {
 	Input, Output, Error string `json:",omitempty"`
 	Append               bool   `json:",omitempty"`
 	Umask                int
+	// GPUs is by node. It is nil in a job of an earlier release, whose steps do not wait for GPUs.
+	GPUs    []int  `json:",omitempty"`
+	GPUType string `json:",omitempty"`
 	// Ports has the submitter's values of portVariables, which the launcher replaces.
 	Ports variables `json:",omitempty"`
 	// Masters, CA and Domain lead to the cluster. Without a CA it speaks plain text.
@@ -181,6 +184,8 @@ func (c *call) environment(b *batchJob, l *layout, labels map[string]string, sla
 	}
 	v.set("SLURM_GPUS_PER_NODE", o.last("gpus-per-node"))
 	v.set("SLURM_GPUS_PER_TASK", o.last("gpus-per-task"))
+	v.set("SLURM_NTASKS_PER_GPU", s.perGPU)
+	v.set("SLURM_GPU_BIND", o.last("gpu-bind"))
 	if s.overcommit {
 		v.set("SLURM_OVERCOMMIT", 1)
 	}
@@ -202,7 +207,7 @@ func (c *call) environment(b *batchJob, l *layout, labels map[string]string, sla
 		v[jobvars.ArrayNumber] = ""
 	}
 	sp := spec{Tasks: l.tasks, CPUs: l.cpus, Input: o.last("input"), Output: o.last("output"), Error: o.last("error"), Append: b.appends,
-		Umask: umask(0o077), Domain: c.flags.TLS.Domain}
+		Umask: umask(0o077), Domain: c.flags.TLS.Domain, GPUs: l.gpus(), GPUType: s.gpuType}
 	umask(sp.Umask)
 	sp.Ports = maps.Clone(v)
 	maps.DeleteFunc(sp.Ports, func(name, _ string) bool { return !slices.Contains(portVariables, name) })

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/base/lazy"
 	"github.com/meros-project/meros/master/client"
+	"github.com/meros-project/meros/offer/resource"
 )
 
 // gpuTypeAttribute is the attribute of slaves that names the type of their GPUs.
@@ -61,6 +62,32 @@ func (s *shape) readGPUs(r *reader) {
 	s.gpus = count("gpus", parseGPUs)
 	s.gpusPerTask = count("gpus-per-task", parseGPUs)
 	s.gpusPerNode = max(count("gpus-per-node", parseGPUs), count("gres", parseGRES))
+	if s.perGPU > 0 && !hasGPUOption(r.options) {
+		if s.tasks%s.perGPU != 0 {
+			r.err = cmp.Or(r.err, fmt.Errorf("--ntasks-per-gpu %d: must divide the %d tasks", s.perGPU, s.tasks))
+		}
+		s.gpus = s.tasks / s.perGPU
+	}
+}
+
+// gpus returns the number of GPUs by node.
+func (l *layout) gpus() []int {
+	counts := make([]int, len(l.members))
+	for i := range l.members {
+		counts[i] = int(l.members[i].Task.Resources.Scalar(resource.GPUs).Float())
+	}
+	return counts
+}
+
+// gresPerNode returns what squeue shows as TRES_PER_NODE, or "".
+func (s *shape) gresPerNode() string {
+	switch {
+	case s.gpusPerNode == 0:
+		return ""
+	case s.gpuType == "":
+		return fmt.Sprintf("gres:gpu:%d", s.gpusPerNode)
+	}
+	return fmt.Sprintf("gres:gpu:%s:%d", s.gpuType, s.gpusPerNode)
 }
 
 func gpuTypeOf(s *client.Slave) string {

@@ -40,7 +40,7 @@ type (
 	taskRequest struct {
 		Argv, Environment [][]byte
 		Directory         []byte
-		GPUs              int `json:",omitempty"` // 0 means all of the node's
+		GPUs              int `json:",omitempty"` // a count, allGPUs or noGPUs
 	}
 	frame struct {
 		// To the agent. Each Input is answered with Taken, so that a task that does not read holds up no signal.

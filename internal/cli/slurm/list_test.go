@@ -213,6 +213,24 @@ func TestScontrol_ExplainsAFileThatWasNotOpened(t *testing.T) {
 	assert.Contains(t, runLine("scontrol show job 2"), "SystemComment=the job could not open its files; meros logs b says why\n")
 }
 
+func TestScontrol_WarnsThatRunningMembersKeepTheirLimit(t *testing.T) {
+	startFake(t)
+	_, _, messages := runWith("", "scontrol update JobId=3 TimeLimit=30")
+	assert.Contains(t, messages, "running members (1) keep their old time limit")
+	_, _, messages = runWith("", "scontrol update JobId=9 TimeLimit=30")
+	assert.Empty(t, messages)
+}
+
+func TestScontrol_NamesTheOutputOfAWaitingMember(t *testing.T) {
+	startFake(t)
+	assert.Contains(t, runLine("scontrol show job 3_2"), "StdOut=slurm-3_2.out\n")
+}
+
+func TestSacct_ShowsGPUs(t *testing.T) {
+	startFake(t).jobs[0].Labels[labelGPUs] = "2"
+	assert.Equal(t, "cpu=3,gres/gpu=2,mem=573M,node=1\n", runLine("sacct -nP -j 1 -o alloctres"))
+}
+
 func TestStopNotice_GivesTheCause(t *testing.T) {
 	f := startFake(t)
 	own := jobFile{spec: spec{Masters: []string{os.Getenv("MEROS_MASTER")}}, Number: 1, Hosts: []string{"s1"}}

@@ -42,6 +42,8 @@ type row struct {
 		Output    string `json:"slurm.output"`
 		Error     string `json:"slurm.error"`
 		Singleton string `json:"slurm.singleton"`
+		GPUs      string `json:"slurm.gpus"`
+		GRES      string `json:"slurm.gres"`
 	}
 
 	arrayNumber  uint64 // 0 outside an array
@@ -193,7 +195,11 @@ func (r *row) size(part int, otherwise string) string {
 }
 
 func (r *row) tres() string {
-	return fmt.Sprintf("cpu=%s,mem=%s,node=%s", r.cpus(), sizeText(atoi(r.size(3, "0"))*atoi(r.nodes())), r.nodes())
+	gpus := ""
+	if r.Labels.GPUs != "" {
+		gpus = ",gres/gpu=" + r.Labels.GPUs
+	}
+	return fmt.Sprintf("cpu=%s%s,mem=%s,node=%s", r.cpus(), gpus, sizeText(atoi(r.size(3, "0"))*atoi(r.nodes())), r.nodes())
 }
 
 // start is zero for a job that waits, also if it has run before.
@@ -267,8 +273,8 @@ func (r *row) file(name string) string {
 	if r.arrayNumber != 0 {
 		v["SLURM_ARRAY_JOB_ID"] = r.array()
 	}
-	if !r.shared {
-		v["SLURM_ARRAY_TASK_ID"] = r.index()
+	if len(r.indexes) == 1 {
+		v["SLURM_ARRAY_TASK_ID"] = strconv.Itoa(r.indexes[0])
 	}
 	if len(r.Hosts) > 0 {
 		v["SLURMD_NODENAME"] = r.Hosts[0]

@@ -25,12 +25,12 @@ import (
 
 // The options that sbatch and srun share.
 const (
-	jobOptions = `account,A= chdir,D= constraint,C= cpus-per-gpu= cpus-per-task,c= error,e= exclude,x= exclusive? export= gpus,G=
+	jobOptions = `account,A= chdir,D= constraint,C= cpus-per-gpu= cpus-per-task,c= error,e= exclude,x= exclusive? export= gpu-bind= gpus,G=
 		gpus-per-node= gpus-per-task= gres= input,i= job-name,J= mem= mem-per-cpu= mem-per-gpu= mincpus= nice? nodelist,w= nodes,N= ntasks,n=
 		ntasks-per-gpu= ntasks-per-node|tasks-per-node= open-mode= output,o= partition,p= priority= quiet,Q time,t= tmp= uid= verbose,v
 		clusters|cluster,M= comment= wckey= cores-per-socket= extra-node-info,B= overcommit,O sockets-per-node= threads-per-core= `
 	ignoredJobOptions = `acctg-freq= contiguous core-spec,S= cpu-freq= delay-boot= distribution,m=
-		gpu-bind= gpu-freq= gres-flags= hint= mail-type= mail-user= mcs-label= mem-bind= network= no-kill,k?
+		gpu-freq= gres-flags= hint= mail-type= mail-user= mcs-label= mem-bind= network= no-kill,k?
 		ntasks-per-core= ntasks-per-socket= oversubscribe,s prefer= profile= propagate? qos,q= spread-job switches=
 		thread-spec= time-min= use-min-nodes `
 	refusedJobOptions = `bb= bbf= container= deadline= gid= gpus-per-socket= licenses,L= nodefile,F= reboot reservation= tres-per-task= `
@@ -46,7 +46,7 @@ var sbatchVariables = map[string]string{"ACCOUNT": "account", "ARRAY_INX": "arra
 	"GPUS_PER_TASK": "gpus-per-task", "GRES": "gres", "IGNORE_PBS": "ignore-pbs", "INPUT": "input", "JOB_NAME": "job-name",
 	"MEM_PER_CPU": "mem-per-cpu", "MEM_PER_GPU": "mem-per-gpu", "MEM_PER_NODE": "mem", "NO_KILL": "no-kill", "NO_REQUEUE": "no-requeue",
 	"OPEN_MODE": "open-mode", "OUTPUT": "output", "OVERCOMMIT": "overcommit", "PARTITION": "partition", "QOS": "qos", "REQUEUE": "requeue",
-	"RESERVATION": "reservation", "SIGNAL": "signal", "TIMELIMIT": "time", "WAIT": "wait", "WCKEY": "wckey"}
+	"RESERVATION": "reservation", "GPU_BIND": "gpu-bind", "SIGNAL": "signal", "TIMELIMIT": "time", "WAIT": "wait", "WCKEY": "wckey"}
 
 // signalDelay is the least time from a job's start to the signal of --signal. Slurm looks at the limits
 // as seldom, and a signal that came at once would find no handler and end the job.
@@ -158,6 +158,7 @@ func (c *call) readJob() (*batchJob, error) {
 		return nil, r.err
 	}
 	c.warnOfTopology(&b.shape)
+	c.warnOfGPUBinding()
 	if b.warning != nil && b.limit > 0 {
 		b.warning.Before = min(b.warning.Before, b.limit-signalDelay)
 	}
@@ -320,6 +321,8 @@ const (
 	labelPartition = "slurm.partition"
 	labelAccount   = "slurm.account"
 	labelRequeue   = "slurm.requeue"
+	labelGPUs      = "slurm.gpus" // of all nodes
+	labelGRES      = "slurm.gres"
 )
 
 func (b *batchJob) labels(l *layout, me *cmdutil.Whoami, defaultPartition string) map[string]string {
@@ -327,9 +330,13 @@ func (b *batchJob) labels(l *layout, me *cmdutil.Whoami, defaultPartition string
 	labels := map[string]string{
 		labelUser:       userName(),
 		labelSize:       fmt.Sprint(len(l.cpus), sum(l.tasks), sum(l.cpus), int(l.members[0].Task.Resources.Scalar(resource.Mem).Float())),
+		labelGRES:       b.shape.gresPerNode(),
 		labelPartition:  cmp.Or(o.last("partition"), defaultPartition),
 		labelAccount:    strings.TrimPrefix(cmp.Or(o.last("account"), me.DefaultRole), resource.AnyRole),
 		"slurm.comment": o.last("comment"), "slurm.wckey": o.last("wckey"), "slurm.output": o.last("output"), "slurm.error": o.last("error"),
+	}
+	if gpus := sum(l.gpus()); gpus > 0 {
+		labels[labelGPUs] = strconv.Itoa(gpus)
 	}
 	if me.Name != "" { // the launcher may put a prefix before the job's own name
 		labels["slurm.name"] = b.name

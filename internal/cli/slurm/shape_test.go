@@ -48,6 +48,8 @@ func TestShape_Arrange(t *testing.T) {
 		"--mem 1 --mem-per-cpu 1":       "exclude each other",
 		"--gres gpu:a100:1":             "(allowed: GPUs without a type)",
 		"-G a:1 --gres gpu:b":           "the job's other GPUs",
+		"-n 4 --ntasks-per-gpu 2":       "[4] cpus:4;gpus:2;mem:2048 true",
+		"-n 3 --ntasks-per-gpu 2":       "must divide",
 		"-G 1.5":                        "must be a number",
 		"-G 2 --gpus-per-task 1":        "[2] cpus:2;gpus:2;mem:1024 true",
 		"-G 3 --gpus-per-task 2":        "must divide",
@@ -93,7 +95,30 @@ func TestStep_Place(t *testing.T) {
 		r, s := shapeOf(t, srunOptions, c.line)
 		want, err := j.stepFor(r, &s)
 		require.NoError(t, err, c.line)
-		assert.Equal(t, c.want, want.place(j.Hosts, c.free), c.line)
+		assert.Equal(t, c.want, want.place(j.Hosts, c.free, nil), c.line)
+	}
+}
+
+func TestStep_PlaceByGPUs(t *testing.T) {
+	t.Setenv("SLURM_GPUS_PER_TASK", "1")
+	j := &jobFile{spec: spec{Tasks: []int{2, 2}, CPUs: []int{4, 4}, GPUs: []int{2, 2}}, Hosts: []string{"a", "b"}}
+	for _, c := range []struct {
+		line       string
+		free, want []int
+	}{
+		{"", []int{0, 0}, []int{2, 2}},
+		{"--gpus-per-task 1", []int{2, 1}, nil},
+		{"-n8", j.GPUs, []int{4, 4}},
+		{"-n8 --gpus-per-task 1", j.GPUs, nil},
+		{"-n1 --gpus-per-task 1", []int{0, 1}, []int{0, 1}},
+		{"-n1 -G2", []int{1, 2}, []int{0, 1}},
+		{"-n1 --gres gpu:2", []int{1, 1}, nil},
+		{"-n1 --gres none", []int{0, 0}, []int{1, 0}},
+	} {
+		r, s := shapeOf(t, srunOptions, c.line)
+		want, err := j.stepFor(r, &s)
+		require.NoError(t, err, c.line)
+		assert.Equal(t, c.want, want.place(j.Hosts, j.CPUs, c.free), c.line)
 	}
 }
 

@@ -51,6 +51,7 @@ var squeueColumns = []column[*row]{
 	{"", "NumTasks", "TASKS", 0, (*row).tasks},
 	{"m", "MinMemory", "MIN_MEMORY", 0, (*row).memory},
 	{"", "tres-alloc", "TRES_ALLOC", 0, (*row).tres},
+	{"b", "tres-per-node", "TRES_PER_NODE", 0, func(r *row) string { return cmp.Or(r.Labels.GRES, "N/A") }},
 	{"Q", "PriorityLong", "PRIORITY", 0, (*row).priority},
 	{"p", "Priority", "PRIORITY", 0, (*row).priority},
 	{"k", "Comment", "COMMENT", 0, func(r *row) string { return orNull(r.Labels.Comment) }},

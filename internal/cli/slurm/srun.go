@@ -51,6 +51,7 @@ func srun(c *call) error {
 		return text, nil
 	})
 	c.warnOfTopology(&s)
+	c.warnOfGPUBinding()
 	own, err := currentJob()
 	switch {
 	case err != nil || r.err != nil:
@@ -83,7 +84,7 @@ func srun(c *call) error {
 		if err := l.receive(&g); err != nil || g.Refusal != "" {
 			return fmt.Errorf("unable to create a step for job %d: %w", own.Number, cmp.Or(err, errors.New(g.Refusal)))
 		} else if g.Waiting {
-			c.warn("the step waits for cpus that other steps of job %d use; --overlap would share them", own.Number)
+			c.warn("the step waits for cpus or GPUs that other steps of job %d use; --overlap would share them", own.Number)
 		}
 	}
 	st := &step{call: c, job: own, killAll: r.has("kill-on-bad-exit") && r.last("kill-on-bad-exit") != "0", wait: time.Duration(wait) * time.Second}
@@ -119,10 +120,10 @@ func (j *jobFile) stepFor(r *reader, s *shape) (*stepRequest, error) {
 	want.CPUs = cmp.Or(asked, max(atoi(os.Getenv("SLURM_CPUS_PER_TASK")), 1))
 	if s.overcommit {
 		want.CPUs = 0
-	} else if asked == 0 && want.place(j.Hosts, j.CPUs) == nil { // the step divides the cpus of the job's tasks
+	} else if asked == 0 && want.place(j.Hosts, j.CPUs, nil) == nil { // the step divides the cpus of the job's tasks
 		want.CPUs = 1
 	}
-	return want, nil
+	return want, j.requestGPUs(want, s)
 }
 
 // A step is the tasks of one srun.
@@ -219,24 +220,6 @@ func (s *step) prepare(r *reader, size *shape, g *grant) error {
 		s.input, err = os.Open(common.fileName(name))
 	}
 	return err
-}
-
-// gpusOfTask returns the number of GPUs to which each task is bound, or 0 for all. It warns of the
-// options that would limit a step, whose tasks here share all that the job has on a node.
-func (s *step) gpusOfTask(size *shape, tasksByNode []int) int {
-	gpus, unbound := size.gpusPerTask, memoryOptions
-	if slices.Max(tasksByNode) == 1 {
-		gpus = cmp.Or(gpus, size.gpusPerNode, (size.gpus+len(tasksByNode)-1)/len(tasksByNode))
-	} else if gpus == 0 {
-		unbound = slices.Concat(unbound, []string{"gres", "gpus", "gpus-per-node"})
-	}
-	for _, name := range unbound {
-		if s.options.has(name) {
-			s.warn("--%s does not limit this step on Meros: its tasks share what the job has on their node", name)
-		}
-	}
-	ofJob, _ := parseGPUs(os.Getenv("SLURM_GPUS_PER_TASK")) // none if it is not set
-	return cmp.Or(gpus, ofJob.count)
 }
 
 // run starts the tasks and waits for them. The error has the highest of their exit statuses.

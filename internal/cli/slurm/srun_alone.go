@@ -39,6 +39,9 @@ func (c *call) runAlone(r *reader, s *shape, limit time.Duration) error {
 	if s.overcommit && count > 1 {
 		c.warn("--overcommit is ignored outside a job, where each task has its own cpus")
 	}
+	if disablesGPUBinding(r.last("gpu-bind")) && count > 1 {
+		c.warn("--gpu-bind is ignored outside a job, where each task has its own GPUs")
+	}
 	spread := count <= nodes || s.perNode == 1 // each task has a node of its own
 	oneHost := len(s.hosts) == 1 && nodes == 1
 	switch {

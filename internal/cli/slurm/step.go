@@ -6,23 +6,37 @@ import (
 	"slices"
 )
 
-// A stepRequest asks node 0 for some of the job's cpus.
+// A stepRequest asks node 0 for some of the job's cpus and GPUs.
 type stepRequest struct {
 	Tasks, CPUs    int // CPUs is for each task; 0 needs none
 	Nodes, PerNode int // 0 means any number
 	Hosts, Exclude []string
-	// Overlap shares the cpus with other steps.
+	// Overlap shares the cpus and GPUs with other steps.
 	Overlap bool
+
+	GPUsPerTask, GPUsPerNode int `json:",omitempty"`
+}
+
+// gpusFor returns the GPUs that the step holds on a node with that many of its tasks.
+func (r *stepRequest) gpusFor(tasks int) int {
+	if tasks == 0 {
+		return 0
+	}
+	return max(tasks*r.GPUsPerTask, r.GPUsPerNode)
 }
 
 // place spreads a step evenly over the nodes that have the most cpus free. It returns the tasks by node,
-// or nil if they do not fit.
-func (r *stepRequest) place(hosts []string, free []int) []int {
+// or nil if they do not fit. GPUs are not counted if freeGPUs is nil.
+func (r *stepRequest) place(hosts []string, free, freeGPUs []int) []int {
+	fits := func(node, tasks int) bool {
+		hasGPUs := freeGPUs == nil || r.gpusFor(tasks) <= freeGPUs[node]
+		return hasGPUs && tasks*r.CPUs <= free[node]
+	}
 	named := func(node int) int { return min(slices.Index(r.Hosts, hosts[node]), 0) } // 0 or -1
 	var nodes []int
 	for node, host := range hosts {
 		wanted := named(node) == 0 || len(r.Hosts) == 0 || r.Nodes > len(r.Hosts)
-		if wanted && free[node] >= r.CPUs && !slices.Contains(r.Exclude, host) {
+		if wanted && fits(node, 1) && !slices.Contains(r.Exclude, host) {
 			nodes = append(nodes, node)
 		}
 	}
@@ -37,7 +51,7 @@ func (r *stepRequest) place(hosts []string, free []int) []int {
 	for left := r.Tasks; left > 0; {
 		before := left
 		for _, node := range nodes {
-			if left > 0 && (tasks[node]+1)*r.CPUs <= free[node] && (r.PerNode == 0 || tasks[node] < r.PerNode) {
+			if left > 0 && fits(node, tasks[node]+1) && (r.PerNode == 0 || tasks[node] < r.PerNode) {
 				tasks[node]++
 				left--
 			}
@@ -49,10 +63,15 @@ func (r *stepRequest) place(hosts []string, free []int) []int {
 	return tasks
 }
 
-// runStep waits until a step fits, and holds its cpus until srun closes the connection.
+// runStep waits until a step fits, and holds its cpus and GPUs until srun closes the connection.
 func (a *agent) runStep(l *link, r *stepRequest) {
 	j := &a.job
-	g := grant{Tasks: r.place(j.Hosts, j.CPUs)}
+	g := grant{Tasks: r.place(j.Hosts, j.CPUs, j.GPUs)}
+	if g.Tasks == nil && r.place(j.Hosts, j.CPUs, nil) != nil {
+		_ = l.send(grant{Refusal: fmt.Sprintf("more GPUs requested than permitted: the job has %s on %s",
+			repeats(j.GPUs), compressHosts(j.Hosts))})
+		return
+	}
 	if g.Tasks == nil {
 		_ = l.send(grant{Refusal: fmt.Sprintf("more processors or nodes requested than permitted: the job has %s cpus on %s",
 			repeats(j.CPUs), compressHosts(j.Hosts))})
@@ -68,6 +87,9 @@ func (a *agent) runStep(l *link, r *stepRequest) {
 			if !r.Overlap {
 				a.free[node] -= sign * tasks * r.CPUs
 			}
+			if !r.Overlap && a.freeGPUs != nil {
+				a.freeGPUs[node] -= sign * r.gpusFor(tasks)
+			}
 		}
 	}
 	// The two grants are too small to block while mu is held.
@@ -75,7 +97,7 @@ func (a *agent) runStep(l *link, r *stepRequest) {
 	defer a.mu.Unlock()
 	for told := false; !left; a.changed.Wait() {
 		if !r.Overlap {
-			g.Tasks = r.place(j.Hosts, a.free)
+			g.Tasks = r.place(j.Hosts, a.free, a.freeGPUs)
 		}
 		if g.Tasks != nil && !slices.Contains(a.addresses, "") {
 			break

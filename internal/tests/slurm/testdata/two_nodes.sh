@@ -36,6 +36,16 @@ run --gpus=a100:2 --gpus-per-task=a100:1 --wrap "$(variables GPUS GPUS_PER_TASK)
 srun --gres=gpu:a100 hostname 2>/dev/null
 try sbatch --gres=gpu:nosuch:1 --wrap true
 
+### gpus-from-tasks
+run -N1 -n4 --ntasks-per-gpu=2 -e err --wrap "$(variables NTASKS NTASKS_PER_GPU)"' srun -G2 true; echo status $?'
+
+### gpus-of-steps
+run -N1 -n2 --gres=gpu:tesla:1 -e err --wrap 'for gpus in --gres=gpu:2 -G2 --gpus-per-task=1 --gres=gpu:a100:1 --gres=none; do
+    srun -n2 $gpus true; echo "$gpus: status $?"
+  done
+  for step in 1 2; do srun -n1 --exact --gres=gpu:1 sh -c "echo begin; sleep 1; echo end" & done; wait'
+squeue -t all -j $id -o %b
+
 ### array-of-two-nodes
 submit -N2 -a 1-3 -o 'part-%a' --wrap 'srun sh -c "echo \$SLURM_ARRAY_TASK_ID on \$SLURMD_NODENAME" | sort
   touch started-$SLURM_ARRAY_TASK_ID; until [ -e go ]; do sleep 1; done'
