@@ -68,8 +68,8 @@ func joinReplicas(ctx context.Context, n *Node) (err error) {
 
 func (s replicaStart) run(ctx context.Context) error {
 	c := &s.n.cfg
-	if _, err := election.ReadIdentity(c.raftDir()); err != nil && s.hasLog { // a new ID would hide the damage
-		return fmt.Errorf("%w: %w", election.ErrDamaged, err)
+	if err := s.checkLog(); err != nil {
+		return err
 	}
 	dir, err := election.OpenFolder(c.raftDir(), election.Identity{Elector: "raft", Cluster: s.group.Cluster}) // draws a new directory's ID
 	if err != nil {
@@ -104,6 +104,31 @@ func (s replicaStart) run(ctx context.Context) error {
 	return nil
 }
 
+// checkLog refuses a log that a replica cannot start with. It writes nothing.
+func (s replicaStart) checkLog() error {
+	c := &s.n.cfg
+	if !s.hasLog {
+		return nil
+	}
+	if _, err := election.ReadIdentity(c.raftDir()); err != nil { // a new ID would hide the damage
+		return fmt.Errorf("%w: %w", election.ErrDamaged, err)
+	}
+	dir := filepath.Join(c.raftDir(), credentialsDir)
+	if c.Credentials != nil || ca.Exists(dir) {
+		return nil
+	}
+	if s.group.Self != c.Masters[0] {
+		return offer.Refuse(offer.ReasonWrongCluster, fmt.Sprintf("%s has a log but no credentials, which only the first of the masters may have; "+
+			"list %s first to keep its data, or start it with an empty directory", c.raftDir(), s.group.Self))
+	}
+	marker := filepath.Join(c.Dir, securedFile)
+	if _, err := os.Stat(marker); err == nil && c.Dir != "" {
+		return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("this cluster has had credentials; pass them in Config.Credentials or put them back in %s. "+
+			"To create a new authority, which locks out its workers and loses its stored secrets, delete %s", dir, marker))
+	}
+	return nil
+}
+
 func (s replicaStart) credentials(ctx context.Context, self election.Peer) (*pki.Credentials, error) {
 	c := &s.n.cfg
 	if c.Credentials != nil {
@@ -111,10 +136,6 @@ func (s replicaStart) credentials(ctx context.Context, self election.Peer) (*pki
 	}
 	dir := filepath.Join(c.raftDir(), credentialsDir)
 	if !ca.Exists(dir) {
-		if s.hasLog && self.Address != c.Masters[0] {
-			return nil, offer.Refuse(offer.ReasonWrongCluster, fmt.Sprintf("%s has a log but no credentials, which only the first of the masters may have; "+
-				"list %s first to keep its data, or start it with an empty directory", c.raftDir(), self.Address))
-		}
 		if err := s.apply(ctx, &replica.Applicant{Group: s.group, Dir: dir, Node: self.ID, HasLog: s.hasLog, Logger: c.Logger}); err != nil {
 			return nil, err
 		}

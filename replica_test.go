@@ -198,7 +198,7 @@ func TestReplicas_FormASecuredCluster(t *testing.T) {
 	t.Parallel()
 	all := newReplicas(t)
 	for _, r := range all {
-		r.cfg.NoSlave, r.cfg.Slave.Leave = false, true
+		r.cfg.NoSlave, r.cfg.Slave.Isolators = false, []string{"process"}
 	}
 	began := time.Now()
 	all.start()
@@ -256,14 +256,21 @@ func TestReplicas_StartInOrder(t *testing.T) {
 func TestReplicas_LostDirectoriesAndANewSecret(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
-	all := newReplicas(t).start()
-	token := all[0].token(adminToken)
+	all := newReplicas(t)
+	for _, r := range all {
+		r.cfg.NoSlave, r.cfg.Slave.Isolators = false, []string{"process"}
+	}
+	token := all.start()[0].token(adminToken)
+	_, err := countWords.Call(bounded(t), all[0].jobs, "confirmed", "one")
+	require.NoError(t, err)
 	for _, r := range all {
 		old := r.raftID()
 		r.cfg.Secret = secondSecret + "\n" + firstSecret
 		require.NoError(t, r.wipe().start().outcome())
 		require.NotEqual(t, old, r.raftID())
 	}
+	_, err = all[0].jobs.Lookup(bounded(t), "confirmed")
+	require.NoError(t, err)
 	testenv.Eventually(t, "the lost certificates are revoked", func() bool {
 		_, body := all[0].get("/ca", token)
 		return strings.Count(body, `"revoked":true`) == 3
@@ -347,6 +354,45 @@ func TestReplicas_KeepTheLogOfTheFirstName(t *testing.T) {
 	require.ErrorContains(t, all[1].start().outcome(), "has a log but no credentials")
 	all[1].wipe()
 	all.start()[2].awaitText("/members", all[1].token(adminToken), id)
+}
+
+func TestReplicas_NeverReplaceAnAuthority(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	r := newReplicas(t)[0]
+	r.cfg.Masters = r.cfg.Masters[:1]
+	r.start().token(pki.TokenSpec{Join: true, Principal: "a"}) // so the authority is stored
+	require.NoError(t, os.RemoveAll(filepath.Join(r.stop().cfg.Dir, "master", "pki")))
+	require.ErrorContains(t, r.start().outcome(), "this cluster has had credentials")
+}
+
+// The leader of two voters must not remove the second, or it would confirm writes alone.
+func TestReplicas_NoReplacementWithoutAMajority(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	pair := newReplicas(t)[:2]
+	for _, r := range pair {
+		r.cfg.Masters = r.cfg.Masters[:2]
+		r.cfg.Raft.HeartbeatTimeout = 4 * time.Second // the request arrives within the leader's lease
+	}
+	pair.start()[0].token(pki.TokenSpec{Join: true, Principal: "a"})
+	leader := pair.leader()
+	r := pair[slices.IndexFunc(pair, func(r *replica) bool { return r.node.Master() != leader })]
+	old, kept := r.raftID(), filepath.Join(r.cfg.Dir, "pki")
+	require.NoError(t, os.Rename(filepath.Join(r.stop().cfg.Dir, "master", "pki"), kept))
+	require.NoError(t, os.RemoveAll(filepath.Join(r.cfg.Dir, "master")))
+	var err error
+	r.cfg.Credentials, err = pki.Open(t.Context(), pki.Config{Dir: kept})
+	require.NoError(t, err)
+	r.start()
+	testenv.Eventually(t, "the leader steps down", func() bool {
+		_, leads := leader.Leading()
+		return !leads
+	})
+	members, err := leader.Members(t.Context())
+	require.NoError(t, err)
+	require.True(t, slices.ContainsFunc(members, func(m election.Member) bool { return m.ID == old }))
+	require.NotEqual(t, old, r.raftID())
 }
 
 // A master without the secret returns from a lost directory with a new join token.
