@@ -44,9 +44,15 @@ func (a *Hierarchical) Check() error {
 		}
 	}
 	for _, c := range a.clientsByName() {
+		held[c.handle].addVec(c.kept, 1)
 		if !equal(c.held, held[c.handle]) || c.holdings != holdings[c.handle] {
 			return fmt.Errorf("framework %s in role %s holds %v on %d slaves, must be %v on %d",
 				c.framework.id, c.role.name, c.held, c.holdings, held[c.handle], holdings[c.handle])
+		}
+	}
+	for _, r := range append([]*role{a.root}, a.roles...) {
+		if r != nil && a.knowsContenders(r) && r.contenders.contenders != a.sumContenders(r, false) {
+			return fmt.Errorf("role %q: its cached contenders are %v, must be %v", r.name, r.contenders.contenders, a.sumContenders(r, false))
 		}
 	}
 	if err := a.checkEligibility(); err != nil {

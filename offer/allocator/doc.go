@@ -150,7 +150,9 @@
 //
 //   - order.go: the fair order: dominant shares, weights and ties.
 //   - run.go: the allocation loop, which walks that order; roles below their guarantee go first.
+//   - fair_share.go: the share that a role's weight entitles it to.
 //   - past_use.go: how much past use counts towards a share.
+//   - kept_room.go: room that is kept for a service counts towards its share.
 //   - rank.go: custom orders.
 //   - random.go: the Random policy.
 //   - dirty.go: which slaves and clients the next run tries again.

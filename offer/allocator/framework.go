@@ -46,6 +46,7 @@ type client struct {
 	constraint      *constraint           // nil for none
 
 	held     vec
+	kept     vec      // the part of held that is kept room; see SetKept
 	count    uint64   // allotments ever made
 	place    rank     // its stored rank in role.clients
 	holdings int      // slaves on which it holds something
@@ -104,6 +105,7 @@ func (a *Hierarchical) releaseClient(c *client) {
 	if c.subscribed || c.holdings > 0 {
 		return
 	}
+	a.releaseKept(c)
 	a.clearClientFilters(c)
 	if c.dirty {
 		c.dirty = false

@@ -147,21 +147,45 @@ func (a *Hierarchical) precedes(x, y *client) bool {
 	if x.role == y.role {
 		return less(clientsOf{a}.rank(x.handle), clientsOf{a}.rank(y.handle))
 	}
-	r, q := x.role, y.role
+	ours, theirs := a.branchRanks(x.role, y.role)
+	if ours.belowGuarantee != theirs.belowGuarantee {
+		return ours.belowGuarantee
+	}
+	return less(ours.rank, theirs.rank)
+}
+
+// A branchRank is the place of a subtree among its siblings.
+type branchRank struct {
+	rank
+	belowGuarantee bool
+}
+
+// branchRanks returns the places of two roles where their paths part.
+func (a *Hierarchical) branchRanks(r, q *role) (x, y branchRank) {
 	from, to := virtualLeaf, virtualLeaf
-	xShort, yShort := false, false
 	for r != q {
 		if r.depth >= q.depth {
-			from, xShort, r = r.handle, r.belowGuarantee(), r.parent
+			from, x.belowGuarantee, r = r.handle, r.belowGuarantee(), r.parent
 		} else {
-			to, yShort, q = q.handle, q.belowGuarantee(), q.parent
+			to, y.belowGuarantee, q = q.handle, q.belowGuarantee(), q.parent
 		}
 	}
-	if xShort != yShort {
-		return xShort
-	}
 	of := childrenOf{a, r}
-	return less(of.rank(from), of.rank(to))
+	x.rank = of.rank(from)
+	y.rank = of.rank(to)
+	return x, y
+}
+
+// Tied reports whether neither shares nor guarantees put one of two roles before the other. It is
+// false with a Config.Order. If its allocator has this method, a master backfills the smallest work
+// of such roles first.
+func (a *Hierarchical) Tied(role, other string) bool {
+	r, q := a.roleIndex[role], a.roleIndex[other]
+	if r == nil || q == nil || a.cfg.Order != nil {
+		return false
+	}
+	x, y := a.branchRanks(r, q)
+	return x.key == y.key && x.belowGuarantee == y.belowGuarantee
 }
 
 // maxExaminedTakers bounds how many enabled clients Ahead and Wanted examine, from the first in the
@@ -268,7 +292,8 @@ func (a *Hierarchical) Usage(name string) Usage {
 	if r == nil {
 		return Usage{}
 	}
-	return Usage{Held: a.quantitiesOf(r.held), Consumed: a.quantitiesOf(r.consumed), FairShare: a.fairShare(r, false)}
+	held := a.quantitiesOf(r.held).Sub(a.quantitiesOf(r.kept))
+	return Usage{Held: held, Consumed: a.quantitiesOf(r.consumed), FairShare: a.fairShare(r, false)}
 }
 
 // HasShare implements Planning.
@@ -295,32 +320,15 @@ func (a *Hierarchical) quantitiesOf(v vec) (out resource.Quantities) {
 
 // DominantShare implements Planning.
 func (a *Hierarchical) DominantShare(q resource.Quantities) float64 {
-	var v vec
+	return float64(a.share(a.vecOf(q))) / (1 << shareBits)
+}
+
+// vecOf leaves out the scalars that no slave has ever had.
+func (a *Hierarchical) vecOf(q resource.Quantities) (v vec) {
 	for _, e := range q {
 		if k, known := a.kinds.index[e.Name]; known {
 			v.add(k, int64(e.Amount))
 		}
 	}
-	return float64(a.share(v)) / (1 << shareBits)
-}
-
-// fairShare divides the cluster by weight among the roles that hold something or wait, and
-// optionally those that take plain offers. Past use counts as a part of a role's share.
-func (a *Hierarchical) fairShare(r *role, takers bool) float64 {
-	if r == a.root {
-		return 1
-	}
-	p, own := r.parent, a.pastShare(r, false)
-	weights, past := r.weight, own
-	for _, o := range a.roles {
-		if o != nil && o != r && o.parent == p && (!o.held.zero() || o.queue != nil && o.queue.waiting > 0 || takers && o.enabled > 0) {
-			weights, past = weights+o.weight, past+a.pastShare(o, false)
-		}
-	}
-	if !p.direct.zero() || p.queue != nil && p.queue.clients.n > 0 || takers && p.clients.n > 0 {
-		weights, past = weights+defaultWeight, past+a.pastShare(p, true)
-	}
-	whole := a.fairShare(p, takers)
-	share := float64((whole+float64(past)/(1<<shareBits))*(float64(r.weight)/float64(weights))) - float64(own)/(1<<shareBits)
-	return min(max(share, 0), whole)
+	return v
 }

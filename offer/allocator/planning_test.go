@@ -92,3 +92,27 @@ func TestOrderAppliesToOffersAndDemands(t *testing.T) {
 	require.Equal(t, []allocator.Allotment{cpusFor("rich", "5")}, a.Run(time.Unix(1, 0), nil))
 	require.NoError(t, a.Check())
 }
+
+func TestSetKept_CountsInTheOrderOnly(t *testing.T) {
+	a, apply := planningCluster(t, allocator.Config{}, "a/x", "a/y", "b")
+	a.Grant(cpusFor("b", "2"))
+	a.SetKept(clientIn("a/x"), resource.Must("cpus:3").Quantities())
+	require.NoError(t, a.Check())
+	require.Equal(t, []string{"b", "a/y", "a/x"}, queuedRoles(a))
+	require.Empty(t, a.Usage("a").Held)
+	require.Empty(t, a.Usage("a").Consumed)
+
+	apply(allocator.FrameworkRemoved{Framework: "a/x"})
+	require.Equal(t, []string{"a/y", "b"}, queuedRoles(a))
+}
+
+func TestTied_NeedsEqualSharesAndGuarantees(t *testing.T) {
+	a, apply := planningCluster(t, allocator.Config{}, "a/x", "a/y", "b", "c")
+	require.True(t, a.Tied("a/y", "b"))
+	a.Grant(cpusFor("a/x", "1"))
+	require.False(t, a.Tied("a/y", "b"), "a new role below a tenant's own gains nothing")
+
+	require.True(t, a.Tied("b", "c"))
+	apply(allocator.RoleSet{Role: "c", Guarantee: resource.Must("cpus:1").Quantities()})
+	require.False(t, a.Tied("b", "c"))
+}

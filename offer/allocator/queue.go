@@ -57,6 +57,7 @@ func (a *Hierarchical) SetWaiting(who Client, w *Waiting) {
 		a.dequeue(c)
 		return
 	}
+	c.role.forgetContenders()
 	c.waiting = &waiting{Waiting: *w}
 	for n := c.role; n != nil; n = n.parent {
 		if n.queue == nil {
@@ -83,6 +84,7 @@ func (a *Hierarchical) dequeue(c *client) {
 	q := c.role.queue
 	remove(&q.clients, a.epoch, c.handle, queuedClients{clientsOf{a}})
 	c.waiting = nil
+	c.role.forgetContenders()
 	if q.clients.n == 0 {
 		remove(&q.below, a.epoch, virtualLeaf, a.queuedBelow(c.role))
 	}

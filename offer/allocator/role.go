@@ -26,6 +26,7 @@ type role struct {
 	count       uint64 // allotments ever made in it and below
 	direct      vec    // scalars held by the frameworks in it
 	directCount uint64
+	kept        vec // the part of held that is kept room; see SetKept
 
 	// consumed counts against the quota: all reservations of the subtree, plus what the subtree
 	// holds beyond them. It excludes revocable resources.
@@ -51,7 +52,8 @@ type role struct {
 	place      rank
 	leafPlace  rank
 
-	queue *queue // nil until a client in it or below has had demands
+	contenders cachedContenders // among its children
+	queue      *queue           // nil until a client in it or below has had demands
 
 	taken vec // scratch of applyQuota
 }
@@ -152,6 +154,7 @@ func (a *Hierarchical) setEnabled(c *client, on bool) {
 
 // reorder moves a client and the roles above it to where their ranks belong.
 func (a *Hierarchical) reorder(c *client) {
+	c.role.forgetContenders()
 	a.requeue(c)
 	if c.enabled {
 		reposition(&c.role.clients, a.epoch, c.handle, clientsOf{a})
@@ -172,6 +175,7 @@ func (a *Hierarchical) setRole(ev RoleSet) {
 		return
 	}
 	r := a.role(ev.Role)
+	r.forgetContenders()
 	r.weight = int64(ev.Weight)
 	if r.weight <= 0 {
 		r.weight = defaultWeight
