@@ -90,6 +90,8 @@ type Config struct {
 	OverdueAfter time.Duration
 	// MaxYield is planner.Config.MaxYield.
 	MaxYield time.Duration
+	// KeepRoomFor is planner.Config.KeepFor. Defaults to 1 min.
+	KeepRoomFor time.Duration
 	// UsageInterval is how often the use of roles is committed; zero means that it is not counted.
 	// With a FairShareHalfLife, past use enters the shares of roles, and the interval defaults to 1 min.
 	UsageInterval, FairShareHalfLife time.Duration

@@ -53,16 +53,19 @@ func (p *Planner) sampleBlockers(d *demand) (b blockers) {
 }
 
 // blockersOf returns what a demand waits behind. Within a round, demands for the same slaves share a sample.
-func (p *Planner) blockersOf(r *round, d *demand) blockers {
+func (p *Planner) blockersOf(r *round, d *demand) *blockers {
 	if last := r.sampled; last == nil || last.gone || !p.covers(last, d) || !p.covers(d, last) {
 		r.sampled = d
-		r.blockers = p.sampleBlockers(d)
+		r.blockers = new(p.sampleBlockers(d))
 	}
 	return r.blockers
 }
 
 // shownBlockers returns the part of a demand's blockers that explains its wait.
 func (d *demand) shownBlockers(why cause) (b blockers) {
+	if d.blockers == nil {
+		return b
+	}
 	noStart := why == causeResources || why == causeBooked || why == causePlanned && d.firstPlan().kind == planHold
 	if noStart {
 		b.unlimited = d.blockers.unlimited
@@ -76,7 +79,7 @@ func (d *demand) shownBlockers(why cause) (b blockers) {
 
 // Behind returns the role that holds most of the slaves that a service waits for. It is empty for
 // other demands, and for a service that waits for something else, such as a quota.
-func (q *Entry) Behind() string { return q.blockers.role }
+func (q *Entry) Behind() string { return orZero(q.blockers).role }
 
 // advice is the end of a status message.
 func (b blockers) advice() string {

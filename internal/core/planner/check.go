@@ -37,7 +37,7 @@ func (p *Planner) Check(frameworks func(yield func(offer.FrameworkID, []string) 
 			switch {
 			case !slices.Contains(roles, d.client.Role):
 				return invariant.Violated("D0", "demand %s of %s outlives its connection or its role", d.id, id)
-			case d.gone || d.index != i || o.byID[d.id] != d || !shown || inQueue == d.parked:
+			case d.gone || int(d.index) != i || o.byID[d.id] != d || !shown || inQueue == d.parked:
 				return invariant.Violated("D0", "demand %s of %s is not listed as it should be", d.id, id)
 			case inQueue && d.waiting > 0 && !d.client.queued:
 				return invariant.Violated("D0", "demand %s of %s waits, and its framework is not in the queue", d.id, id)

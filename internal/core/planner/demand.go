@@ -22,7 +22,8 @@ type queue struct {
 	queued                        int // clients in the allocator's queue
 }
 
-// demand is a declared offer.Demand.
+// demand is a declared offer.Demand. Its size counts in the memory goal of the benchmark sched/plan,
+// so fields that few demands need are behind pointers.
 type demand struct {
 	id       offer.DemandID
 	client   *client
@@ -34,24 +35,21 @@ type demand struct {
 	grace    time.Duration
 	span     time.Duration // from a grant until its tasks have ended; never if unknown
 	priority int
-	bytes    int
-	index    int // in its owner's list
+	bytes    int32
+	index    int32 // in its owner's list
 	units    []unit
 	spread   []spreadCount
 	colocate []offer.Topology
 	grants   []*Grant          // outstanding
 	declined map[uint32]moment // slaves that it does not want, and until when; looked up
 	plans    []*plan
-	supply   supply
-	blockers blockers // as of the last round
-
-	serviceName string    // see offer.Demand.Service
-	keptTried   [2]uint64 // the passes in which it did not fit its kept rooms: alone, and with spare room
+	supply   *supply    // nil if no pool has anything to say
+	blockers *blockers  // as of the last round, and shared; nil before the first
+	claim    *roomClaim // nil unless it is a service
 
 	area       float64
 	areaShape  uint64 // the index's shape for which area holds
 	passTried  uint64 // the pass in which it could pass no plan
-	skipped    int    // ordinary plans that other roles got while it was the first of its own
 	aheadAfter moment // no plan ahead of a larger one before
 
 	waiting int     // units that are neither accepted nor granted
@@ -72,7 +70,8 @@ type demand struct {
 	failed    uint64 // the pass in which it did not fit
 	searched  uint64 // the pass in which it got no plan
 	feasible  uint64 // the index's shape for which it was found feasible
-	expired   int    // plans that ran out
+	expired   int32  // plans that ran out
+	skipped   int32  // ordinary plans that other roles got while it was the first of its own
 	planAfter moment // no plan before
 	// If planAfter is the pause after a failed search, openings is index.openings at that search, and
 	// a further opening ends the pause from retryAt on. Otherwise it is zero.
@@ -161,7 +160,7 @@ func (p *Planner) Declare(framework uint32, withdraw []offer.DemandID, specs []o
 func (p *Planner) validate(f *offer.Framework, o *owner, spec *offer.Demand, repeated bool) *offer.Refusal {
 	count, bytes := len(o.list)+1, o.bytes+offer.SizeOfDemand(spec)
 	if old := o.byID[spec.ID]; old != nil {
-		count, bytes = count-1, bytes-old.bytes
+		count, bytes = count-1, bytes-int(old.bytes)
 	}
 	switch {
 	case repeated:
@@ -204,7 +203,7 @@ func (p *Planner) declare(f *offer.Framework, o *owner, spec *offer.Demand) {
 	}
 	if d == nil {
 		p.arrivals++
-		d = &demand{id: spec.ID, client: o.client(f.ID, role), number: p.arrivals, since: p.now - spec.Age, arrived: p.now, index: len(o.list)}
+		d = &demand{id: spec.ID, client: o.client(f.ID, role), number: p.arrivals, since: p.now - spec.Age, arrived: p.now, index: int32(len(o.list))}
 		o.byID[d.id], o.list = d, append(o.list, d)
 		p.demands++
 	} else {
@@ -218,17 +217,20 @@ func (p *Planner) declare(f *offer.Framework, o *owner, spec *offer.Demand) {
 		p.dequeue(d)
 	}
 	size := offer.SizeOfDemand(spec)
-	o.bytes += size - d.bytes
-	d.bytes, d.units, d.spread, d.colocate, d.feasible, d.failed = size, units, spread, spec.Colocate, 0, 0
+	o.bytes += size - int(d.bytes)
+	d.bytes, d.units, d.spread, d.colocate, d.feasible, d.failed = int32(size), units, spread, spec.Colocate, 0, 0
 	d.duration, d.grace, d.span, d.assumed, d.priority = duration, grace, span, duration != spec.MaxDuration, spec.Priority
 	d.gang, d.preempts, d.spreads, d.service = spec.Gang, spec.Preempt, spec.Placement == offer.PlaceSpread, spec.Endless
-	d.serviceName = spec.Service
+	d.claim = nil
+	if d.service {
+		d.claim = &roomClaim{service: spec.Service}
+	}
 	for _, g := range d.grants {
 		p.countGrant(g, 1)
 	}
 	p.enqueue(d)
 	p.recount(d)
-	p.showDeclared(d, f)
+	p.showDeclared(d, f, spec.Service)
 }
 
 func (o *owner) client(id offer.FrameworkID, role string) *client {
@@ -329,7 +331,7 @@ func (p *Planner) remove(d *demand) {
 	o.list[d.index], last.index = last, d.index
 	o.list[len(o.list)-1], o.list = nil, o.list[:len(o.list)-1]
 	delete(o.byID, d.id)
-	o.bytes -= d.bytes
+	o.bytes -= int(d.bytes)
 	p.demands--
 	p.report.shown.Delete(d.number)
 }

@@ -30,7 +30,7 @@
 //  3. Each role, in the allocator's order, has its turn. By priority and age, its demands are granted
 //     or planned until a plan competes for their slaves. The others are backfilled, smallest first.
 //     A role below its fair share then gets more plans, up to that share. Roles below their shares
-//     take turns at the plan (turn.go).
+//     take turns at the plan (turn.go). Behind it, the smallest work breaks a tie between roles (ties.go).
 //
 // A grant changes the fair order, so the pass then begins again. Plain offers are made of the rest.
 // They count as free, so they cause a pass only while a demand waits for them (index.go).

@@ -143,7 +143,10 @@ func (p *Planner) Supply(number uint64, text string, coming bool) {
 		return
 	}
 	d := p.owners[q.Framework].byID[q.ID]
-	d.supply = supply{text, coming}
+	d.supply = nil
+	if text != "" {
+		d.supply = &supply{text, coming}
+	}
 	if d.parked { // no round looks at it
 		p.show(d, d.cause, place{})
 	}

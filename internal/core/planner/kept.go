@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// KeepFor is how long the room of a service's task is kept after the task has ended.
-	KeepFor = time.Minute
+	// defaultKeepFor is the default of Config.KeepFor.
+	defaultKeepFor = time.Minute
 	// renewAfter is how long a task that got an exited task's room ahead of others must run to earn
 	// a new KeepFor.
 	renewAfter = 10 * time.Minute
@@ -23,7 +23,24 @@ const (
 type keptRooms struct {
 	rooms    []*keptRoom                    // oldest first
 	byRole   map[string]resource.Quantities // with the roles below it; "" has the sum; looked up
-	byClient map[allocator.Client]int       // looked up
+	byClient map[allocator.Client]keptSum   // looked up
+}
+
+// keptSum is the kept rooms of one framework in one role.
+type keptSum struct {
+	rooms   int
+	amounts resource.Quantities
+}
+
+// keptCounter is the optional part of an allocator that counts kept room in the fair order.
+type keptCounter interface {
+	SetKept(who allocator.Client, amounts resource.Quantities)
+}
+
+// A roomClaim is a service's demand as kept rooms see it.
+type roomClaim struct {
+	service string    // see offer.Demand.Service
+	tried   [2]uint64 // the passes in which it did not fit its rooms: alone, and with spare room
 }
 
 // A keptRoom is what one task of a service has held.
@@ -53,7 +70,7 @@ func (p *Planner) KeepRoom(t *Task, service string, keptUntil time.Duration) {
 		return
 	}
 	k := keptRoom{who: allocator.Client{Framework: t.Name.Framework, Role: t.Role}, service: service, priority: t.Priority,
-		slave: t.Slave, resources: t.Resources, until: p.now + KeepFor, replaced: t.Killed}
+		slave: t.Slave, resources: t.Resources, until: p.now + p.cfg.KeepFor, replaced: t.Killed}
 	// Replacements are not rationed: the framework could have held the room by not killing the task.
 	if !k.replaced && keptUntil != 0 && p.now-t.Started < renewAfter {
 		k.until = keptUntil
@@ -66,17 +83,28 @@ func (p *Planner) Knows(framework offer.FrameworkID) bool { return p.owners[fram
 
 func (p *Planner) bookKept(k keptRoom) {
 	size := amountsOf(k.resources)
-	if k.until <= p.now || size == (amounts{}) || p.kept.byClient[k.who] >= maxKept {
+	if k.until <= p.now || size == (amounts{}) || p.kept.byClient[k.who].rooms >= maxKept {
 		return
 	}
 	k.booking = &plan{kind: planKept, who: k.who, need: scalarsOf(k.resources)}
 	s := &p.slaves[k.slave]
 	s.bookings = append(s.bookings, booking{k.booking, k.resources, size})
 	p.kept.rooms = append(p.kept.rooms, &k)
-	p.kept.byClient[k.who]++
+	sum := p.kept.byClient[k.who]
+	p.setKeptSum(k.who, keptSum{sum.rooms + 1, sum.amounts.Add(k.booking.need)})
 	p.chargeKept(&k, resource.Quantities.Add)
 	p.Touch(k.slave)
 	p.wake(k.until)
+}
+
+func (p *Planner) setKeptSum(who allocator.Client, sum keptSum) {
+	p.kept.byClient[who] = sum
+	if sum.rooms == 0 {
+		delete(p.kept.byClient, who)
+	}
+	if alloc, ok := p.alloc.(keptCounter); ok {
+		alloc.SetKept(who, sum.amounts)
+	}
 }
 
 // chargeKept adds a room to the sums of its roles, or takes it off.
@@ -97,10 +125,8 @@ func (p *Planner) dropKept(test func(*keptRoom) bool) {
 		}
 		p.unbookSlave(k.booking, k.slave)
 		p.chargeKept(k, resource.Quantities.Sub)
-		p.kept.byClient[k.who]--
-		if p.kept.byClient[k.who] == 0 {
-			delete(p.kept.byClient, k.who)
-		}
+		sum := p.kept.byClient[k.who]
+		p.setKeptSum(k.who, keptSum{sum.rooms - 1, sum.amounts.Sub(k.booking.need)})
 		p.pass.number++ // what has failed may fit now
 		p.changes++
 		p.openings++
@@ -125,7 +151,7 @@ func (p *Planner) owedToGuarantees(k *keptRoom) bool {
 
 // isFor reports whether a demand is that of the room's service. Older frameworks name none.
 func (k *keptRoom) isFor(d *demand) bool {
-	return d.service && k.who == d.client.Client && (d.serviceName == k.service || d.serviceName == "")
+	return d.service && k.who == d.client.Client && (d.claim.service == k.service || d.claim.service == "")
 }
 
 // serveKept grants services their kept rooms. That comes first in a pass. At its end, with spare set,
@@ -149,8 +175,11 @@ func (p *Planner) serveKept(spare bool) bool {
 
 func (p *Planner) serveKeptOf(cl *client, spare bool) bool {
 	for _, d := range cl.queue {
-		tried := &d.keptTried[count(spare)]
-		if !d.service || d.waiting == 0 || *tried == p.pass.number {
+		if !d.service || d.waiting == 0 {
+			continue
+		}
+		tried := &d.claim.tried[count(spare)]
+		if *tried == p.pass.number {
 			continue
 		}
 		if p.work > maxWork || p.grantKept(d, spare) {
@@ -222,9 +251,9 @@ func (p *Planner) fitKept(d *demand, rooms []*keptRoom, spare bool) *fit {
 	f.rooms = p.roomsFor(d, nil, !spare) // as for preemption, it comes before plans for quota room
 	f.maxSlots = p.cluster.Framework(d.client.owner.framework).OfferSlots
 	for i := 0; spare && i < len(d.units); i++ {
-		prefer := &d.units[i].prefer
-		defer func(n int) { prefer.avoiding = n }(prefer.avoiding)
-		prefer.avoiding = 0
+		declared := d.units[i].prefer
+		defer func() { d.units[i].prefer = declared }()
+		d.units[i].prefer = declared.withoutAvoid()
 	}
 	source := func(u *unit, yield func(uint32) bool) {
 		for _, n := range slaves {

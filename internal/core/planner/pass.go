@@ -204,6 +204,7 @@ func (p *Planner) serveRoles() bool {
 		}
 	}
 	defer func() { p.pass.yielding = nil }()
+	p.breakTies(list)
 	var deferred []*demand
 	for len(list) > 0 {
 		n := prefix(list, func(d *demand) bool { return d.client.Role == list[0].client.Role })

@@ -457,7 +457,7 @@ func (p *Planner) expire(pl *plan) {
 		return
 	}
 	d := pl.demand
-	rest := backoff(minHold, d.expired, maxRest)
+	rest := backoff(minHold, int(d.expired), maxRest)
 	if len(pl.slots) == 0 {
 		rest = max(rest, p.holdLimit(d))
 		if lack := p.planLack(pl); lack.Fits(pl.lack) && !lack.Equal(pl.lack) {

@@ -38,6 +38,8 @@ type Config struct {
 	OverdueAfter time.Duration
 	// MaxYield is the longest that small work may delay a plan. Negative means that none may.
 	MaxYield time.Duration
+	// KeepFor is how long the room of a service's task is kept after the task has ended.
+	KeepFor time.Duration
 	// KeepOffers forbids rescinding offers.
 	KeepOffers bool
 	// MinRefuse is the shortest pause of a framework that has declined a grant.
@@ -78,10 +80,11 @@ const (
 func New(cfg Config) *Planner {
 	cfg.OverdueAfter = cmp.Or(cfg.OverdueAfter, DefaultOverdueAfter)
 	cfg.MaxYield = cmp.Or(cfg.MaxYield, DefaultMaxYield)
+	cfg.KeepFor = cmp.Or(cfg.KeepFor, defaultKeepFor)
 	p := &Planner{cfg: cfg, alloc: cfg.Allocator, cluster: cfg.Cluster}
 	p.owners = map[offer.FrameworkID]*owner{}
 	p.kept.byRole = map[string]resource.Quantities{}
-	p.kept.byClient = map[allocator.Client]int{}
+	p.kept.byClient = map[allocator.Client]keptSum{}
 	p.report.shown = ordered.NewMap[uint64, *Entry]()
 	for tier := range p.byFree {
 		p.byFree[tier] = ordered.NewMap[uint64, struct{}]()

@@ -84,7 +84,7 @@ type round struct {
 	level   []numbered      // the rest of the current priority
 
 	sampled  *demand // the last one whose blockers were looked for
-	blockers blockers
+	blockers *blockers
 }
 
 type numbered struct {

@@ -15,7 +15,6 @@ type Entry struct {
 	FrameworkName string
 	Role          string
 	Service       string // see offer.Demand.Service
-	Gang          bool
 	Priority      int
 	Since         time.Time
 	Needs         resource.Quantities // of all units that were waiting
@@ -23,10 +22,11 @@ type Entry struct {
 
 	// TooLarge is the gang or the unit that makes the demand infeasible; empty for other demands.
 	TooLarge resource.Quantities
+	Gang     bool
 
 	cause    cause
-	supply   supply
-	blockers blockers
+	supply   *supply
+	blockers *blockers // nil if none are shown
 }
 
 // report goes through the queue from time to time, to number and explain the demands.
@@ -91,7 +91,7 @@ func (p *Planner) runReport() {
 }
 
 // showDeclared enters a demand into the queue that is shown.
-func (p *Planner) showDeclared(d *demand, f *offer.Framework) {
+func (p *Planner) showDeclared(d *demand, f *offer.Framework, service string) {
 	r := &p.report
 	q := Entry{Framework: f.ID, Role: d.client.Role, Since: p.timeOf(d.since), DemandStatus: offer.DemandStatus{ID: d.id, Message: "has just been declared"}}
 	if old, ok := r.shown.Get(d.number); ok {
@@ -102,7 +102,7 @@ func (p *Planner) showDeclared(d *demand, f *offer.Framework) {
 		r.due = min(r.due, max(r.after, p.now+reportDelay))
 	}
 	q.FrameworkName, q.Gang, q.Priority, q.Waiting, q.Needs = f.Name, d.gang, d.priority, d.waiting, d.needs()
-	q.Service = d.serviceName
+	q.Service = service
 	r.shown.Set(d.number, &q)
 }
 
@@ -143,6 +143,14 @@ func (d *demand) firstPlan() (first *plan) {
 	return first
 }
 
+// orZero dereferences a pointer that may be nil.
+func orZero[T any](ptr *T) (value T) {
+	if ptr != nil {
+		value = *ptr
+	}
+	return value
+}
+
 func moved(from, to int) bool {
 	return from != to && (min(from, to) <= exactPositions || 10*max(from-to, to-from) > to)
 }
@@ -166,7 +174,7 @@ func (p *Planner) show(d *demand, why cause, at place) {
 	}
 	p.work += costFit
 	behind := d.shownBlockers(why)
-	sameReason := why == d.cause && d.supply == old.supply && behind == old.blockers
+	sameReason := why == d.cause && orZero(d.supply) == orZero(old.supply) && behind == orZero(old.blockers)
 	if !moved(old.Position, st.Position) && !moved(old.LastPosition, st.LastPosition) && sameReason && st.Waiting == old.Waiting &&
 		st.Lacks.Equal(old.Lacks) && st.Start.Sub(old.Start).Abs() < time.Millisecond && slices.Equal(st.Slaves, old.Slaves) &&
 		slices.Equal(st.Victims, old.Victims) {
@@ -178,11 +186,14 @@ func (p *Planner) show(d *demand, why cause, at place) {
 		q.Needs = d.needs()
 	}
 	st.Message = p.sentence(d, why, &st)
-	if d.supply.text == "" { // otherwise a pool has more to say
+	if d.supply == nil { // otherwise a pool has more to say
 		st.Message += behind.advice()
 	}
-	d.supply.apply(&st)
-	q.blockers = behind
+	orZero(d.supply).apply(&st)
+	q.blockers = nil
+	if behind != (blockers{}) {
+		q.blockers = new(behind)
+	}
 	q.DemandStatus, q.cause, q.supply, q.TooLarge, d.cause = st, why, d.supply, nil, why
 	if st.State == offer.DemandInfeasible {
 		q.TooLarge = d.next()

@@ -136,7 +136,14 @@ func (p *Planner) planLight(role *standing, d *demand) bool {
 	if !p.checkFeasible(d) || !p.mayPlan(d) || slices.ContainsFunc(p.plans, func(pl *plan) bool { return pl.light && p.competes(pl, d) }) {
 		return false
 	}
-	return p.preemptFor(d) || (p.pass.roles == 1 || role.spare(p, d.next()) >= -2*shareSlack) && !p.crowded(d) && p.reserve(d, true)
+	if p.preemptFor(d) {
+		return true
+	}
+	if p.crowded(d) { // before the share, which costs a look at every role
+		return false
+	}
+	withinShare := p.pass.roles == 1 || role.spare(p, d.next()) >= -2*shareSlack
+	return withinShare && p.reserve(d, true)
 }
 
 // reserve makes a plan for a demand that does not fit now.
@@ -270,7 +277,7 @@ func (p *Planner) reserveRoom(d *demand, kind planKind) bool {
 	if !p.mayReserveRoom(d, kind) {
 		return false
 	}
-	pl := &plan{demand: d, kind: kind, need: d.next(), expires: p.now + max(backoff(minHold, d.expired, maxRest), p.holdLimit(d))}
+	pl := &plan{demand: d, kind: kind, need: d.next(), expires: p.now + max(backoff(minHold, int(d.expired), maxRest), p.holdLimit(d))}
 	p.addPlan(pl, nil)
 	p.wake(pl.expires)
 	return true

@@ -143,7 +143,7 @@ func (t *Trial) Holds(demand, slave int) bool {
 	d.units = slices.Clone(d.units)
 	f := t.newFit(&d)
 	for i := range d.units {
-		d.units[i].prefer.avoiding = 0
+		d.units[i].prefer = d.units[i].prefer.withoutAvoid()
 		if f.put(i, t.slaves[slave].number, 1) > 0 {
 			return true
 		}

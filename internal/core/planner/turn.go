@@ -41,7 +41,7 @@ func (p *Planner) serveSkipped() bool {
 		return false
 	}
 	for _, d := range firsts {
-		due := d.skipped >= p.pass.roles-1 && len(d.plans) == 0 && !p.minimal(d)
+		due := int(d.skipped) >= p.pass.roles-1 && len(d.plans) == 0 && !p.minimal(d)
 		if !due || p.work > maxWork/2 || p.crowded(d) {
 			continue
 		}

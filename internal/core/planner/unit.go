@@ -23,7 +23,7 @@ type unit struct {
 	constraints    []offer.Constraint
 	rules          *offer.Constraints
 	spread         []spreadLimit
-	prefer         preference
+	prefer         *preference // nil if it has none; replaced, not changed, because forecasts share it
 }
 
 // spreadCount counts tasks and granted units by the value of one subject.
@@ -90,7 +90,7 @@ func compileUnits(spec *offer.Demand, user string) (units []unit, spread []sprea
 func sameUnits(a, b []unit, counts bool) bool {
 	return slices.EqualFunc(a, b, func(x, y unit) bool {
 		return x.resources.Equal(y.resources) && x.ports == y.ports && x.slave == y.slave && x.needs == y.needs &&
-			slices.Equal(x.roles, y.roles) && slices.Equal(x.constraints, y.constraints) && slices.Equal(x.spread, y.spread) && x.prefer.same(&y.prefer) && (!counts || x.count == y.count)
+			slices.Equal(x.roles, y.roles) && slices.Equal(x.constraints, y.constraints) && slices.Equal(x.spread, y.spread) && x.prefer.same(y.prefer) && (!counts || x.count == y.count)
 	})
 }
 
@@ -103,8 +103,11 @@ type preference struct {
 	anywhere bool // no slave has the function, so it excludes none
 }
 
-func compilePreference(from *offer.Unit) preference {
-	p := preference{function: from.Function}
+func compilePreference(from *offer.Unit) *preference {
+	if from.Function == "" && len(from.Avoid) == 0 {
+		return nil
+	}
+	p := &preference{function: from.Function}
 	for _, id := range from.Avoid {
 		if n, ok := registry.SlaveNumber(id); ok && n < math.MaxUint32 {
 			p.avoid = append(p.avoid, uint32(n))
@@ -114,19 +117,40 @@ func compilePreference(from *offer.Unit) preference {
 	return p
 }
 
+// withoutAvoid returns a copy that excludes slaves only by their functions.
+func (p *preference) withoutAvoid() *preference {
+	if p == nil {
+		return nil
+	}
+	out := *p
+	out.avoiding = 0
+	return &out
+}
+
 // same reports whether both were declared alike.
 func (p *preference) same(o *preference) bool {
+	if p == nil || o == nil {
+		return p == o
+	}
 	return p.function == o.function && slices.Equal(p.avoid, o.avoid)
 }
 
 func (p *preference) allows(n uint32, s *Slave) bool {
+	if p == nil {
+		return true
+	}
 	return !slices.Contains(p.avoid[:p.avoiding], n) && (p.function == "" || p.anywhere || s.mayRun(p.function))
 }
 
 // relaxPreferences gives up some exclusions of an infeasible demand, and reports whether it had any.
 func (p *Planner) relaxPreferences(d *demand) (relaxed bool) {
 	for i := range d.units {
-		switch x := &d.units[i].prefer; {
+		if d.units[i].prefer == nil {
+			continue
+		}
+		x := new(*d.units[i].prefer)
+		d.units[i].prefer = x
+		switch {
 		case x.function != "" && !x.anywhere && !p.anySlaveMayRun(x.function):
 			x.anywhere, relaxed = true, true
 		case x.avoiding > 0:

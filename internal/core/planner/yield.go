@@ -138,7 +138,8 @@ func (p *Planner) passSmall(role *standing, level []*demand) bool {
 	if len(p.pass.yielding) == 0 {
 		return false
 	}
-	searched := false // one search for a plan is enough, because a larger demand is less likely to get one
+	searched := false            // one search for a plan is enough, because a larger demand is less likely to get one
+	shares := map[*client]bool{} // looked up
 	for _, d := range p.passCandidates(level) {
 		if p.work > maxWork {
 			return true
@@ -146,6 +147,9 @@ func (p *Planner) passSmall(role *standing, level []*demand) bool {
 		d.passTried = p.pass.number
 		wantsPlan := !searched && d.priority <= role.lowest && p.mayPlanAhead(d) // a higher priority takes a plan over
 		if !wantsPlan && !p.free.covers(&d.least) {
+			continue
+		}
+		if p.outOfTurn(d.client, level, shares) {
 			continue
 		}
 		plans := p.passable(d, p.pass.yielding)
@@ -157,31 +161,39 @@ func (p *Planner) passSmall(role *standing, level []*demand) bool {
 	return false
 }
 
-// passCandidates returns the demands of a level that this pass has yet to try, by area. A framework
-// that has its share of the role is left out while another one waits below its share.
+// passCandidates returns the demands of a level that this pass has yet to try, by area.
 func (p *Planner) passCandidates(level []*demand) (list []*demand) {
 	var largest float64
 	for _, pl := range p.pass.yielding {
 		largest = max(largest, p.area(pl.demand))
 	}
 	for _, d := range level {
-		if d.passTried != p.pass.number && d.unplanned() > 0 && p.area(d)*smallRatio <= largest {
+		if d.passTried == p.pass.number || d.unplanned() == 0 || p.area(d)*smallRatio > largest {
+			continue
+		}
+		if p.free.covers(&d.least) || p.mayPlanAhead(d) {
 			list = append(list, d)
 		}
-	}
-	shared := slices.ContainsFunc(level, func(d *demand) bool { return d.client != level[0].client })
-	if len(list) > 0 && shared {
-		below := map[*client]bool{} // looked up
-		for i, d := range level {
-			if (i == 0 || d.client != level[i-1].client) && !p.alloc.HasShare(d.client.Client) {
-				below[d.client] = true
-			}
-		}
-		list = slices.DeleteFunc(list, func(d *demand) bool { return len(below) > 0 && !below[d.client] })
 	}
 	p.work += len(level) + 4*len(list)
 	slices.SortStableFunc(list, p.compareBackfill)
 	return list
+}
+
+// outOfTurn reports whether a framework has its share of the role while another one of the level
+// waits below its share. shares caches the allocator's answers, each of which looks at every role.
+func (p *Planner) outOfTurn(cl *client, level []*demand, shares map[*client]bool) bool {
+	hasShare := func(cl *client) bool {
+		has, known := shares[cl]
+		if !known {
+			has = p.alloc.HasShare(cl.Client)
+			shares[cl] = has
+			p.work += costFit
+		}
+		return has
+	}
+	shared := level[0].client != level[len(level)-1].client // a client's demands are adjacent
+	return shared && hasShare(cl) && slices.ContainsFunc(level, func(d *demand) bool { return !hasShare(d.client) })
 }
 
 // grantAgain is grantNow for a demand that may have failed while more was in its way.
