@@ -13,7 +13,7 @@ import (
 
 // Bugs of planning and preemption.
 var demandPlants = []func() *sim.Plant{gangInParts, demandLost, backfillUnchecked, preemptsUnasked, preemptsInVain, budgetIgnored, gangSplit,
-	sharesAlternate, withdrawalLost}
+	sharesAlternate, withdrawalLost, roomKeptTooLong}
 
 // misreads changes the demands that masters hear; false swallows one.
 func misreads(name, rules string, change func(d *offer.Demand) bool) *sim.Plant {
@@ -75,6 +75,13 @@ func demandLost() *sim.Plant {
 		n++
 		return n%10 != 0
 	})
+}
+
+// roomKeptTooLong keeps a service's room beyond the minute that D2 excuses.
+func roomKeptTooLong() *sim.Plant {
+	return &sim.Plant{Name: "room-kept-too-long", Rules: "D2", Demands: true, Master: func(c *mastercore.Config) {
+		c.KeepRoomFor = 5 * time.Minute
+	}}
 }
 
 // withdrawalLost keeps the demands that frameworks withdraw.
