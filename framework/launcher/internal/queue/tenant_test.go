@@ -86,6 +86,34 @@ func TestTenant_DescendantsKeepToItsWorkersAndKeys(t *testing.T) {
 	require.Empty(t, s.Task.Task.Volumes)
 }
 
+func TestTenant_DescendantsGetTheLowerDiskLimits(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ parent, child, want offer.DiskIO }{
+		"Inherited":  {parent: offer.DiskIO{IOPS: 100}, want: offer.DiskIO{IOPS: 100}},
+		"OnlyItsOwn": {child: offer.DiskIO{Bandwidth: 5}, want: offer.DiskIO{Bandwidth: 5}},
+		"OneLowerOneHigher": {
+			parent: offer.DiskIO{Bandwidth: 50, IOPS: 100},
+			child:  offer.DiskIO{Bandwidth: 5, IOPS: 900},
+			want:   offer.DiskIO{Bandwidth: 5, IOPS: 100},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.lead()
+			parent, child := function("p", "f", ""), function("c", "f", "")
+			parent.Headers = map[string]string{TenantHeader: "a"}
+			parent.Task.DiskIO = c.parent
+			child.Task.DiskIO = c.child
+			require.NoError(t, w.submitTask(parent))
+			w.report("p", offer.Killed, suspension(t, child))
+			w.settle()
+			s, err := w.q.jobs["p:c"].spec()
+			require.NoError(t, err)
+			require.Equal(t, c.want, s.Task.Task.DiskIO)
+		})
+	}
+}
+
 func TestArray_ReservesTheIDsOfItsMembers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
