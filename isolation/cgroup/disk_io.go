@@ -3,6 +3,7 @@ package cgroup
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,7 +31,20 @@ func listsIO(file string) bool {
 	return slices.Contains(strings.Fields(string(b)), ioController)
 }
 
-// canLimitDisks reports whether the io controller could be enabled in Root, which must exist. Buffered
+// DetectDiskIO says why this process could not limit tasks' disk traffic, or returns nil. Like
+// [Detect], it changes nothing.
+func DetectDiskIO() error {
+	if err := Detect(); err != nil {
+		return err
+	}
+	i, err := locate(Config{Slave: "detect"}, realKernel{})
+	if err == nil && !i.canLimitDisks() {
+		return errors.New("cgroup: cannot use the io and memory controllers of cgroup v2")
+	}
+	return err
+}
+
+// canLimitDisks reports whether the io controller could be enabled in Root. Buffered
 // writes are charged through the memory controller, so both must be in version 2.
 func (i *Isolator) canLimitDisks() bool {
 	h := i.with(memory)
@@ -43,6 +57,9 @@ func (i *Isolator) canLimitDisks() bool {
 			continue
 		}
 		f, err := os.OpenFile(control, os.O_WRONLY, 0)
+		if errors.Is(err, fs.ErrNotExist) && dir != h.mount { // New creates it, and then owns it
+			return true
+		}
 		if err != nil {
 			return false
 		}

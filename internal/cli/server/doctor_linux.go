@@ -33,6 +33,7 @@ func (d *doctor) checkIsolation(ctx context.Context) {
 	d.require("kernel", os.NewSyscallError("pidfd_open or close_range", err), checkError, "Use Linux 5.15 or later.")
 	d.require("task privileges", lacks(process.New(process.Config{})), checkWarning, "Run the slave as root, on a kernel with seccomp.")
 	d.require("cgroups", cgroup.Detect(), checkWarning, "Give the slave writable cpu, memory and pids controllers.")
+	d.require("disk limits", cgroup.DetectDiskIO(), checkWarning, "To run tasks with disk limits here, use cgroup v2 and delegate its io controller.")
 	spaces, err := namespace.New(namespace.Config{})
 	d.require("namespaces", err, checkWarning, "For images, volumes and secrets, run the slave as root or allow user namespaces.")
 	if err == nil {
