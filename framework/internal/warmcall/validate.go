@@ -20,6 +20,8 @@ func processField(t *offer.Task) string {
 		return ""
 	case t.Lease != 0:
 		return "Lease"
+	case t.DiskIO != offer.DiskIO{}:
+		return "DiskIO"
 	case t.Streams != nil:
 		return "Streams"
 	case len(t.Ports) > 0:

@@ -15,6 +15,7 @@ const maxWarnings = 100
 // Marathon would only warn of them.
 var harmIfIgnored = map[string]string{
 	"access":       "run it open to all",
+	"diskIO":       "run it without disk limits",
 	"leaseSeconds": "run it without a lease",
 }
 
@@ -23,6 +24,7 @@ func safeguardsOf(raw json.RawMessage, at string) (paths []string) {
 	var d struct {
 		Access             string
 		LeaseSeconds       json.Number
+		DiskIO             struct{ Bandwidth, IOPS json.Number }
 		Apps, Pods, Groups []json.RawMessage
 	}
 	_ = json.Unmarshal(raw, &d) // Marathon judges the types
@@ -31,6 +33,11 @@ func safeguardsOf(raw json.RawMessage, at string) (paths []string) {
 	}
 	if seconds, _ := d.LeaseSeconds.Float64(); seconds != 0 {
 		paths = append(paths, at+"/leaseSeconds")
+	}
+	bandwidth, _ := d.DiskIO.Bandwidth.Float64()
+	iops, _ := d.DiskIO.IOPS.Float64()
+	if bandwidth != 0 || iops != 0 {
+		paths = append(paths, at+"/diskIO")
 	}
 	for list, members := range map[string][]json.RawMessage{"apps": d.Apps, "pods": d.Pods, "groups": d.Groups} {
 		for i, member := range members {

@@ -115,6 +115,21 @@ func hasMemoryLimit(mib int) func(*work) error {
 	}
 }
 
+func hasDiskBandwidth(mib int) func(*work) error {
+	return func(w *work) error {
+		cgroups, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", w.sleepers[0]))
+		if err != nil {
+			return err
+		}
+		_, path, _ := bytes.Cut(cgroups, []byte("0::")) // the last line
+		limits, err := os.ReadFile(fmt.Sprintf("/sys/fs/cgroup%s/io.max", bytes.TrimSpace(path)))
+		if !bytes.Contains(limits, fmt.Appendf(nil, "wbps=%d ", mib<<20)) {
+			return errors.Join(err, fmt.Errorf("its disk limits are %q", limits))
+		}
+		return nil
+	}
+}
+
 var firstPort = regexp.MustCompile(`"ports":\D*(\d+)`)
 
 // address returns the work's slave, and its first port there.

@@ -11,6 +11,10 @@ type option struct {
 	once  bool     // a slave has room for one copy of such work
 	alone bool     // it disturbs other work on the cluster
 
+	// hostLacks is set if only some hosts support it. It returns what is expected instead on this one,
+	// or nil. Such an option is combined with no other, which would go untested there.
+	hostLacks func() *refusal
+
 	// How each form asks for it. A form without a text has no such option, unless anyWay is set.
 	// JSON is an object without its braces, which is merged into the definition.
 	anyWay  bool
@@ -131,6 +135,15 @@ var options = []option{
 		pod:     `"container": {"resources": {"disk": 100}}`,
 		task:    `"Resources": "disk:100"`,
 		listed:  `"disk":1[01]0\b`, // a persistent volume adds 10
+	},
+	{
+		name: "disk-io", hostLacks: withoutIOController,
+		flags:   "--disk-bandwidth 50",
+		chronos: `"diskIO": {"bandwidth": 50}`,
+		app:     `"diskIO": {"bandwidth": 50}`,
+		pod:     `"diskIO": {"bandwidth": 50}`,
+		task:    `"DiskIO": {"bandwidth": 50}`,
+		outside: hasDiskBandwidth(50),
 	},
 	{
 		name: "gpu", uses: []string{"gpu"},

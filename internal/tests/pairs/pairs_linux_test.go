@@ -106,6 +106,11 @@ func (l *lab) try(t *testing.T, r run) {
 
 func (w *work) judge() error {
 	row := refusalOf(w.run)
+	for _, o := range w.run.options {
+		if row == nil && o.hostLacks != nil {
+			row = o.hostLacks()
+		}
+	}
 	if row == nil {
 		return w.verify()
 	}

@@ -55,6 +55,9 @@ func (r run) with(names ...string) (_ run, ok bool) {
 }
 
 func (o *option) clashes(other *option) bool {
+	if o.hostLacks != nil || other.hostLacks != nil {
+		return true
+	}
 	return slices.ContainsFunc(o.uses, func(thing string) bool { return slices.Contains(other.uses, thing) })
 }
 

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/meros-project/meros/isolation/cgroup"
 )
 
 type outcome string
@@ -70,7 +72,7 @@ var refusals = []refusal{
 		why: "They belong to a launcher's queue. The call fails when it first waits for one.",
 	},
 	{
-		ways: "warm", options: "lease stdin in private resolver publish fixed-port",
+		ways: "warm", options: "lease stdin in private resolver publish fixed-port disk-io",
 		outcome: refused, says: `warm call`,
 		why: "They apply to a process or a container, and warm calls share their worker's.",
 	},
@@ -84,8 +86,12 @@ var refusals = []refusal{
 		why: "A job's record expires, which would leave its volume without an owner. Use a controller.",
 	},
 	{
-		ways: "app pod", clusters: "mid-upgrade", options: "lease", outcome: refused, says: `Marathon is too old`,
+		ways: "app pod", clusters: "mid-upgrade", options: "lease disk-io", outcome: refused, says: `Marathon is too old`,
 		why: "An older Marathon would ignore it.",
+	},
+	{
+		ways: "chronos", clusters: "mid-upgrade", options: "disk-io", outcome: lacks, says: `its disk limits are`,
+		why: "An older Chronos ignores the field, and `meros apply` warns of that.",
 	},
 	{
 		options: "persistent-volume+lease", outcome: refused, says: `(?i)lease`, ways: "app pod",
@@ -112,6 +118,10 @@ var refusals = []refusal{
 		why: "Limits need a [delegated cgroup](hosts.md#without-root).",
 	},
 	{
+		clusters: "no-root old-slave mid-upgrade", options: "disk-io", outcome: waits, says: `for disk limits`,
+		why: "[Disk limits](tasks.md#disk-limits) need an upgraded slave with the `io` controller of cgroup v2.",
+	},
+	{
 		clusters: "mixed", options: "tcp-client udp-client", outcome: mayLack, says: `without the effect of ...-client$`, shown: "discovery",
 		why: "A task does not declare that it resolves names. Turn on discovery on every slave, or use a constraint.",
 	},
@@ -127,6 +137,14 @@ var refusals = []refusal{
 		clusters: "no-root", options: "tcp-client udp-client", outcome: lacks, says: `without the effect of ...-client$`, shown: "discovery",
 		why: "Only slaves with [service discovery](services.md#turn-it-on) resolve names.",
 	},
+}
+
+func withoutIOController() *refusal {
+	err := cgroup.DetectDiskIO()
+	if err == nil {
+		return nil
+	}
+	return &refusal{outcome: waits, says: `for disk limits`, why: err.Error()}
 }
 
 func (row *refusal) isSaidIn(text string) bool { return regexp.MustCompile(row.says).MatchString(text) }
