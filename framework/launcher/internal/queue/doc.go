@@ -38,6 +38,7 @@
 //	transfer.go            specs in messages between instances
 //	lifecycle.go           start times, dependencies, finishing and settling
 //	dependency.go          what a job needs of each dependency
+//	singleton.go           the dependencies that concurrent calls of sbatch miss
 //	control.go             hold, update, requeue and Unix signals
 //	reason.go              reason codes
 //	outcome.go             what the placement core reports

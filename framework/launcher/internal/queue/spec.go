@@ -291,6 +291,7 @@ func (j *record) sameContent(it *item) bool {
 	if it.Group != nil && o != nil { // its template has the labels, and the records of release 3 lack them
 		o.labels = j.opts().labels
 	}
+	j.copyMissedPredecessors(o)
 	want := contentHash(string(it.text), o, it.data())
 	if j.run != nil && j.run.hash != nil {
 		return bytes.Equal(j.run.hash, want)

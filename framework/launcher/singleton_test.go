@@ -1,0 +1,48 @@
+package launcher_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/framework/frameworktest"
+	"github.com/meros-project/meros/framework/launcher"
+	jobs "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/framework/store"
+	"github.com/meros-project/meros/offer/resource"
+)
+
+// None of the jobs lists another, as when all calls of sbatch are at the same moment.
+func TestSingleton_WaitsForJobsThatItDoesNotList(t *testing.T) {
+	t.Parallel()
+	singleton := func(id, user, command string) launcher.Task {
+		task := job(id, command)
+		task.Task.Name = "chain"
+		task.Task.Labels = []resource.Label{{Key: "slurm.singleton", Value: "yes"}, {Key: "slurm.user", Value: user}}
+		return task
+	}
+	x := newFleet(t, 2, launcher.Config{Store: store.InCluster()}, frameworktest.Config{})
+	array := singleton("array", "ann", "5m")
+	array.Array = &launcher.Array{Last: 1}
+	last := singleton("last", "ann", "1s")
+	last.AfterFailure = []string{"first"}
+	for _, task := range []launcher.Task{singleton("first", "ann", "5m fails"), array, last, singleton("other", "bob", "1s")} {
+		require.NoError(t, x.submit(0, task))
+	}
+	x.restart(0)
+	x.Run(time.Minute)
+	require.Equal(t, jobs.Succeeded, x.inspect(0, "other").State)
+	require.Equal(t, jobs.Blocked, x.inspect(0, "array").State)
+
+	require.NoError(t, x.submit(0, array, last), "the same content")
+	last.AfterFailure = nil
+	require.ErrorIs(t, x.submit(0, last), launcher.ErrIDReused)
+
+	x.wait(0, "first")
+	x.Run(time.Minute)
+	require.Equal(t, map[jobs.State]int{jobs.Running: 2}, x.inspect(0, "array").Children)
+	require.Equal(t, jobs.Blocked, x.inspect(0, "last").State)
+	result := x.wait(0, "last")
+	require.NoError(t, result.Err())
+}
