@@ -1,24 +1,33 @@
 package slurm
 
-// Without a PMIx server, Open MPI 5 runs each task of a step as rank 0 of 1, and succeeds. Given a PMIx
-// namespace but no rank, MPI_Init fails instead and advises mpirun. Other programs ignore the variable,
-// and mpirun replaces it for its ranks.
-const (
-	mpiGuardVariable = "PMIX_NAMESPACE"
-	mpiGuardValue    = "meros-srun-has-no-pmix"
-)
+// Without a PMI server, MPI libraries run each task of a step as rank 0 of 1, and succeed. With these
+// variables MPI_Init fails instead and advises mpirun. Other programs ignore them, and mpirun overrides
+// them for its ranks.
+var mpiGuards = []struct{ name, value string }{
+	// Open MPI 5 refuses a namespace without a rank.
+	{"PMIX_NAMESPACE", "meros-srun-has-no-pmix"},
+	// MPICH prints an address without a colon, and does not look it up.
+	{"PMI_PORT", "meros-srun-has-no-pmi-use-mpirun"},
+}
 
-// guardMPI sets the variable for a step of several tasks, unless --mpi=none says that they are independent.
+// guardMPI sets the variables for a step of several tasks, unless --mpi=none says that they are independent.
 func (c *call) guardMPI(v variables, tasks int) {
 	v.removeMPIGuard()
-	if tasks > 1 && !c.options.has("mpi") && v[mpiGuardVariable] == "" {
-		v[mpiGuardVariable] = mpiGuardValue
+	if tasks <= 1 || c.options.has("mpi") {
+		return
+	}
+	for _, guard := range mpiGuards {
+		if v[guard.name] == "" {
+			v[guard.name] = guard.value
+		}
 	}
 }
 
 // removeMPIGuard keeps a task's guard from the steps and jobs that it starts.
 func (v variables) removeMPIGuard() {
-	if v[mpiGuardVariable] == mpiGuardValue {
-		delete(v, mpiGuardVariable)
+	for _, guard := range mpiGuards {
+		if v[guard.name] == guard.value {
+			delete(v, guard.name)
+		}
 	}
 }
