@@ -117,6 +117,14 @@ squeue -h -j $SLURM_JOB_ID -o %T; scontrol requeue $SLURM_JOB_ID; exec sleep 600
 	testenv.Eventually(t, "the job is cancelled", func() bool { return sh(ann, "sacct -nP -o state -j "+number) == "CANCELLED\n" })
 	assert.ErrorContains(t, ask(jobapi.OwnPath, own.Token, attempt, jobapi.OwnView), "the token is not")
 
+	array := strings.TrimSpace(sh(ann, "sbatch --parsable -H -J chain -d singleton -N2 -a 1-2 -o member%a "+
+		"--wrap 'srun printenv SLURM_ARRAY_TASK_ID' 2>/dev/null"))
+	assert.Empty(t, sh(bob, "squeue -h; scancel "+array+" "+array+"_1"))
+	assert.Equal(t, "unhindered\n", sh(bob, "sbatch -Q -W -J chain -d singleton -o other --wrap 'echo unhindered'; cat other"))
+	assert.Empty(t, sh(ann, "scontrol release "+array))
+	assert.Equal(t, "1\n1\n2\n2\n0\n", run("-J chain -d singleton -N2", "cat member1 member2"))
+	assert.Contains(t, sh(ann, "sbatch -H -N2 -a 1-200000 --wrap true"), "too many jobs of yours", "each node counts")
+
 	// The agent asks for the cause only briefly, so a busy machine may need a second try.
 	testenv.Eventually(t, "a job's output names the cause", func() bool {
 		return strings.Contains(run("", `[ "$SLURM_RESTART_COUNT" ] || { scontrol requeue $SLURM_JOB_ID; exec sleep 600; }`), "DUE TO JOB REQUEUE")
