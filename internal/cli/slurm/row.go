@@ -124,7 +124,7 @@ func (r *row) reason() string {
 	if r.Reason == job.ReasonDependency && r.State.Ended() {
 		return "DependencyNeverSatisfied"
 	}
-	if r.Reason == job.ReasonLimit && r.Labels.Singleton != "" {
+	if r.Reason == job.ReasonLimit && r.Labels.Singleton != "" && r.atOnce == 0 {
 		return reasons[job.ReasonDependency]
 	}
 	if lacksOutput(r.Reason, r.ExitStatus) {

@@ -344,7 +344,7 @@ func (b *batchJob) labels(l *layout, me *cmdutil.Whoami, defaultPartition string
 	if o.has("no-requeue") {
 		labels[labelRequeue] = "no"
 	}
-	if b.singletonLimit() != nil {
+	if b.isSingleton() {
 		labels[labelSingleton] = "yes"
 	}
 	maps.DeleteFunc(labels, func(_, value string) bool { return value == "" })

@@ -11,11 +11,12 @@ import (
 )
 
 // A job with --dependency=singleton depends on the open jobs of its user and name, which gives the
-// order. Two calls of sbatch at the same moment do not see each other, so the jobs also share a limit.
+// order. The launcher adds those that are submitted at the same moment. The jobs also share a limit,
+// for a launcher of release 4 and for a job that is requeued after its end.
 
 const (
 	singleton = "singleton"
-	// labelSingleton marks the jobs that have the limit.
+	// labelSingleton marks such a job, also for the launcher.
 	labelSingleton = "slurm.singleton"
 	// singletonsAwaited is how many of those a new job depends on, so that the records of a long chain
 	// stay small. Each of them waits for the older ones.

@@ -78,6 +78,14 @@ wait
 await prints '' squeue -h -n at-once
 cat order
 
+### singleton-arrays-at-once
+for nodes in 1 2 1; do
+  submit -J arrays -d singleton -N $nodes -a 1 --wrap 'echo begin >>order; sleep 1; echo end >>order' &
+done
+wait
+await prints '' squeue -h -n arrays
+cat order
+
 ### mpirun
 use_open_mpi_5
 run -N2 -n2 --mem 500 --wrap 'mpirun --bind-to none ~/sum | sort | sed "s/^/rank /"'
