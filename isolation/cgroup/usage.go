@@ -18,11 +18,8 @@ func (i *Isolator) Usage(_ context.Context, container string) (isolation.Usage, 
 		return u, err
 	}
 	u.Processes = len(list)
-	if err := i.cpuUsageNow(g, &u); err != nil {
-		return u, fmt.Errorf("cpu time: %w", err)
-	}
-	if err := i.memoryUsage(g, &u); err != nil {
-		return u, fmt.Errorf("memory: %w", err)
+	if err := i.sample(g, &u); err != nil {
+		return u, err
 	}
 	if dir, h := g.dir(pids); h != nil {
 		n, err := readNumber(filepath.Join(dir, "pids.current"))
@@ -34,16 +31,58 @@ func (i *Isolator) Usage(_ context.Context, container string) (isolation.Usage, 
 	return u, nil
 }
 
+// Resample is a cheaper Usage for periodic sampling, without Processes and Threads. Previous is its
+// last result for the container, or zero. If the container has not run since, it reads one file and
+// returns previous with a new At.
+func (i *Isolator) Resample(container string, previous isolation.Usage) (isolation.Usage, error) {
+	g := i.group(container)
+	if before := cpuTimeOf(&previous); before > 0 && (i.cpuTime(g)-before).Abs() < time.Microsecond {
+		previous.At = time.Now()
+		return previous, nil
+	}
+	var u isolation.Usage
+	err := i.sample(g, &u)
+	return u, err
+}
+
+// sample reads CPU time, throttling and memory.
+func (i *Isolator) sample(g group, u *isolation.Usage) error {
+	if err := i.cpuUsageNow(g, u); err != nil {
+		return fmt.Errorf("cpu time: %w", err)
+	}
+	if dir, h := g.dir(cpu); h != nil {
+		if g.shared { // the group has the quota
+			dir = filepath.Dir(dir)
+		}
+		stat, _ := readTable(filepath.Join(dir, "cpu.stat")) // a kernel without quotas has none
+		u.CPUPeriods, u.CPUThrottledPeriods = stat["nr_periods"], stat["nr_throttled"]
+	}
+	if err := i.memoryUsage(g, u); err != nil {
+		return fmt.Errorf("memory: %w", err)
+	}
+	return nil
+}
+
+// cpuTime reads one file, where cpuUsage may read three. It returns zero if that fails.
+func (i *Isolator) cpuTime(g group) time.Duration {
+	if dir, h := g.dir(cpuacct); h != nil {
+		nanoseconds, _ := readNumber(filepath.Join(dir, "cpuacct.usage"))
+		return time.Duration(nanoseconds)
+	}
+	var u isolation.Usage
+	_ = i.cpuUsage(g, &u)
+	return cpuTimeOf(&u)
+}
+
+func cpuTimeOf(u *isolation.Usage) time.Duration {
+	return time.Duration((u.CPUUser + u.CPUSystem) * float64(time.Second))
+}
+
 // Totals returns the cpu time and the peak memory, in bytes, of a container until its Cleanup. The
 // peak includes the page cache, as the limit does. What the kernel does not count is zero.
 func (i *Isolator) Totals(container string) (cpuTime time.Duration, peakMemory uint64) {
 	g := i.group(container)
-	if dir, h := g.dir(cpuacct); h != nil { // one file, where cpuUsage reads three
-		nanoseconds, _ := readNumber(filepath.Join(dir, "cpuacct.usage"))
-		cpuTime = time.Duration(nanoseconds)
-	} else if u := new(isolation.Usage); i.cpuUsage(g, u) == nil {
-		cpuTime = time.Duration((u.CPUUser + u.CPUSystem) * float64(time.Second))
-	}
+	cpuTime = i.cpuTime(g)
 	if dir, h := g.dir(memory); h != nil {
 		peakMemory, _ = readNumber(filepath.Join(dir, memoryFiles[h.version].peak)) // version 2 has it since Linux 5.19
 	}
@@ -131,5 +170,10 @@ func (i *Isolator) memoryUsage(g group, u *isolation.Usage) error {
 	}
 	t, err := readTable(filepath.Join(dir, "memory.stat"))
 	u.RSS = t[map[int]string{1: "rss", 2: "anon"}[h.version]]
+	// Unlike "cache" and "file", these leave out tmpfs and locked pages, which cannot be dropped.
+	u.CacheBytes = t["active_file"] + t["inactive_file"]
+	if h.version == 1 {
+		u.CacheBytes = t["total_active_file"] + t["total_inactive_file"]
+	}
 	return err
 }
