@@ -29,9 +29,9 @@ func (v *viewData) Queue() []QueuedDemand {
 		switch {
 		case v.hidden == nil:
 			out = append(out, *q)
-		case v.Shows(q.Framework):
+		case v.showsWork(q.Framework, FirstTaskOf(q.ID)):
 			shown := *q
-			shown.Victims = slices.DeleteFunc(slices.Clone(q.Victims), func(x offer.Victim) bool { return !v.Shows(x.Framework) })
+			shown.Victims = slices.DeleteFunc(slices.Clone(q.Victims), func(x offer.Victim) bool { return !v.showsWork(x.Framework, x.Task) })
 			out = append(out, shown)
 		}
 		return true

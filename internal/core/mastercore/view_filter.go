@@ -3,7 +3,9 @@ package mastercore
 import (
 	"iter"
 	"slices"
+	"strings"
 
+	"github.com/meros-project/meros/internal/core/registry"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/allocator"
 	"github.com/meros-project/meros/offer/resource"
@@ -23,7 +25,7 @@ func (v *viewData) Filtered(visible func(offer.Framework) bool) *View {
 	return &View{&out}
 }
 
-// Sharing returns a view whose services include those tasks of hidden frameworks that shared accepts.
+// Sharing returns a view whose services and queue include those tasks of hidden frameworks that shared accepts.
 func (v *viewData) Sharing(shared func(*offer.Framework, offer.TaskID) bool) *View {
 	out := *v
 	out.shared = shared
@@ -108,6 +110,22 @@ func (v *viewData) Service(name string) (best Framework, found bool) {
 
 // Shows reports whether the view has a framework.
 func (v *viewData) Shows(id offer.FrameworkID) bool { return v.find(id) != nil }
+
+// showsWork reports whether the view has a task's framework, or shares the task.
+func (v *viewData) showsWork(id offer.FrameworkID, task offer.TaskID) bool {
+	n, _ := registry.FrameworkNumber(id)
+	if !v.hidden[uint32(n)] {
+		return v.Shows(id)
+	}
+	return v.shared != nil && v.shared(&v.frameworks.get(uint32(n)).info, task)
+}
+
+// FirstTaskOf returns the task or group after which a launcher has named a demand, and whose owner
+// is thus the demand's. It is empty for an ID of another form.
+func FirstTaskOf(id offer.DemandID) offer.TaskID {
+	end := strings.LastIndexByte(string(id), '#')
+	return offer.TaskID(id[:max(end, 0)])
+}
 
 // UsedByRole returns what is in use on a slave. Only Role and Resources of each entry are set.
 func (v *viewData) UsedByRole(id offer.SlaveID) (out []allocator.Allotment) {
