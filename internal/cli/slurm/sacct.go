@@ -36,7 +36,7 @@ var sacctColumns = []column[*row]{
 	{name: "JobID", width: -12, value: (*row).id},
 	{name: "JobIDRaw", width: -12, value: (*row).rawID},
 	{name: "JobName", width: 10, value: (*row).name},
-	{name: "MaxRSS", width: 10, value: constant[*row]("")},
+	{name: "MaxRSS", width: 10}, // see fillMaxRSS
 	{name: "MaxVMSize", width: 10, value: constant[*row]("")},
 	{name: "NCPUS", width: 10, value: (*row).cpus},
 	{name: "NNodes", width: 8, value: (*row).nodes},
@@ -93,6 +93,7 @@ func sacct(c *call) error {
 	if err != nil {
 		return err
 	}
+	fillMaxRSS(cells)
 	s, err := c.readSelection(c.options["jobs"])
 	date := func(text string) (time.Time, error) { return parseDate(text, c.now, false) }
 	since, until := read(r, "starttime", date), read(r, "endtime", date)
