@@ -6,6 +6,7 @@ import (
 	"math"
 	"path/filepath"
 	"strconv"
+	"syscall"
 
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -152,7 +153,13 @@ func (i *Isolator) setQuota(dir string, version int, quota uint64) error {
 	if version == 2 {
 		return i.kernel.write(filepath.Join(dir, "cpu.max"), text+" "+strconv.Itoa(period))
 	}
-	return i.kernel.write(filepath.Join(dir, "cpu.cfs_quota_us"), text) // every new cgroup has our period
+	file := filepath.Join(dir, "cpu.cfs_quota_us") // every new cgroup has our period
+	err := i.kernel.write(file, text)
+	if errors.Is(err, syscall.EINVAL) {
+		// Version 1 refuses a quota above an ancestor's, such as a container's, which then is the limit.
+		return i.kernel.write(file, "-1")
+	}
+	return err
 }
 
 // memoryFiles are the names of files with the same meaning in each version.
