@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
-	"os/user"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -244,7 +243,7 @@ func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 	if cfg.Domain = f.domain; f.domain.Zone != "" && f.domain.Region == "" {
 		return cfg, cmdutil.BadFlag("zone", f.domain.Zone, "needs --region")
 	}
-	if _, err := user.Lookup(f.taskUser); err != nil {
+	if _, err := processes.Lookup(f.taskUser); err != nil {
 		return cfg, cmdutil.BadFlag("task-user", f.taskUser, "must be a user of this machine")
 	}
 	cfg.Process = processes.Config{User: f.taskUser, AllowRoot: f.allowRoot, Capabilities: f.grants, AllowCalls: f.calls}
