@@ -77,6 +77,7 @@ func (v *viewData) Problems() (out []Problem) {
 func (v *viewData) slaveProblems(add func(offer.Problem)) {
 	lastLoss, anyFit := v.timeOf(1), false
 	lastReport := lastLoss
+	var sites map[slaveSite]offer.SlaveID
 	for n := uint32(1); n <= v.maxSlave; n++ {
 		s := v.slaves.get(n)
 		if s == nil {
@@ -87,8 +88,10 @@ func (v *viewData) slaveProblems(add func(offer.Problem)) {
 		}
 		switch {
 		case s.state == slaveUnreachable:
-			add(offer.Problem{Code: "slave-unreachable", Severity: offer.SeverityWarning, Kind: "slave", Subject: string(s.info.ID), Since: s.since,
-				Message: "is unreachable", Advice: "Check its host and network. If it will not return, run: meros gone " + string(s.info.ID)})
+			if sites == nil {
+				sites = v.occupiedSites()
+			}
+			add(unreachableProblem(s, sites))
 		case s.silent:
 			text := "is " + string(s.viewState())
 			if s.connected() {

@@ -304,6 +304,7 @@ func (a *admission) committed(c *Core, results []registry.Result) {
 		return
 	}
 	c.register(n, s, data)
+	c.giveUpPredecessors(s)
 }
 
 // slaveUnregister removes a slave that stops for good.

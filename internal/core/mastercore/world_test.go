@@ -320,7 +320,7 @@ func (w *world) message(verb string, f []string) message.Message {
 	}
 	switch verb {
 	case "register":
-		nonce := w.nonceOf("s" + arg(0))
+		nonce := w.nonceOf("s" + arg(0) + named["nonce"])
 		m := &message.SlaveRegister{Nonce: nonce, Slave: w.slave("", plain, named), Proof: nonce}
 		if named["function"] != "" {
 			m.Program = &message.Program{Functions: []string{named["function"]}}
