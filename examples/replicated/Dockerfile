@@ -1,0 +1,13 @@
+# Build it from the root of the repository.
+FROM golang:1.26 AS build
+ARG VERSION=dev
+WORKDIR /src
+COPY . .
+RUN CGO_ENABLED=0 go build -ldflags "-X main.version=$VERSION" -o /replicated ./examples/replicated
+
+FROM debian:bookworm-slim
+COPY --from=build /replicated /replicated
+# Docker gives a new volume the owner of its mount point.
+RUN install -d -o 10001 -g 10001 /data /join
+USER 10001:10001
+ENTRYPOINT ["/replicated"]

@@ -1,0 +1,66 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/meros-project/meros"
+	"github.com/meros-project/meros/offer/access"
+	"github.com/meros-project/meros/offer/access/pki"
+)
+
+const tokenLifetime = 24 * time.Hour
+
+// publishTokens keeps a valid token for workers and one for an operator in their files.
+func publishTokens(ctx context.Context, node *meros.Node) {
+	workers := pki.TokenSpec{Join: true, Groups: []string{access.GroupSlave}, Uses: 100, TTL: tokenLifetime}
+	operator := pki.TokenSpec{Principal: "operator", Groups: []string{access.GroupOperator}, TTL: tokenLifetime}
+	for ctx.Err() == nil {
+		wait := tokenLifetime / 2
+		err := errors.Join(writeToken(ctx, node, workers, *workerToken), writeToken(ctx, node, operator, *operatorToken))
+		if err != nil && ctx.Err() == nil {
+			slog.Warn("failed to publish the tokens; will retry", "err", err)
+			wait = 10 * time.Minute
+		}
+		sleep(ctx, wait)
+	}
+}
+
+func writeToken(ctx context.Context, node *meros.Node, spec pki.TokenSpec, path string) error {
+	token, err := meros.CreateToken(ctx, node, spec)
+	if err != nil {
+		return err
+	}
+	temporary := path + "." + rand.Text() // other replicas may write the same file
+	if err := os.WriteFile(temporary, []byte(token.Token), 0o600); err != nil {
+		return err
+	}
+	return os.Rename(temporary, path)
+}
+
+// workerCredentials opens a worker's certificate. On an empty volume it waits for a token, and joins.
+func workerCredentials(ctx context.Context) (*pki.Credentials, error) {
+	cfg := pki.Config{Dir: filepath.Join(*dir, "pki"), Address: *worker, Logger: slog.Default()}
+	for ; ctx.Err() == nil; sleep(ctx, time.Second) {
+		token, unreadable := os.ReadFile(*workerToken)
+		cfg.Token = strings.TrimSpace(string(token))
+		if credentials, err := pki.Open(ctx, cfg); !errors.Is(err, pki.ErrNoCredentials) {
+			return credentials, err
+		}
+		slog.Info("waiting for a join token", "err", unreadable)
+	}
+	return nil, ctx.Err()
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
