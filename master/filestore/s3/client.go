@@ -61,6 +61,9 @@ func newClients(cfg Config, dial httpclient.DialFunc) (*clients, error) {
 	if c.regional, err = inRegion(cfg.Region); err != nil {
 		return nil, err
 	}
+	if keepsHost(*endpoint, cfg) {
+		c.regional.SetS3TransferAccelerate(endpoint.Host) // this only fixes the host name
+	}
 	c.fallback, err = inRegion(fallbackRegion)
 	return c, err
 }
@@ -81,6 +84,15 @@ func parseOrigin(text string) *url.URL {
 // take "accelerate" for one.
 func regionInName(endpoint url.URL) string {
 	return regexp.MustCompile(`[a-z]+(-[a-z]+)+-\d+$`).FindString(s3utils.GetRegionFromURL(endpoint))
+}
+
+// keepsHost reports whether requests should go to one of Amazon's regional endpoints as it is given.
+// The library would send those for a region that it does not know to us-east-1.
+func keepsHost(endpoint url.URL, cfg Config) bool {
+	region := regionInName(endpoint)
+	inRegion := region != "" && cmp.Or(cfg.Region, region) == region
+	ordinary := strings.HasPrefix(endpoint.Host, "s3.")
+	return inRegion && ordinary && !strings.Contains(cfg.Bucket, ".") // it refuses a fixed host for such buckets
 }
 
 // get returns the client for the next request.

@@ -111,6 +111,7 @@ func TestNew_Region(t *testing.T) {
 		{"s3.amazonaws.com", "us-west-2", true, "jobs.s3.us-west-2.amazonaws.com", "us-west-2"},
 		{"s3.eu-west-1.amazonaws.com", "", true, "jobs.s3.eu-west-1.amazonaws.com", "eu-west-1"},
 		{"s3.dualstack.eu-west-1.amazonaws.com", "", true, "jobs.s3.dualstack.eu-west-1.amazonaws.com", "eu-west-1"},
+		{"s3.ap-southeast-99.amazonaws.com", "", true, "jobs.s3.ap-southeast-99.amazonaws.com", "ap-southeast-99"},
 		{"localhost", "", false, "localhost", "eu-north-1"},
 		{"localhost", "", true, "localhost", "us-east-1"},
 	} {
