@@ -25,7 +25,7 @@ type Config struct {
 	// Discover is for devices that may be described only after the start. Without Devices, it is called
 	// repeatedly, one call at a time, until its result has Devices and Resolve. Meanwhile GPUs are only
 	// counted. An error says that devices are expected: tasks with GPUs then wait for them during the
-	// first 2 minutes. Defaults to none.
+	// first 2 minutes, and then fail if they are confined or have an image. Defaults to none.
 	Discover func() (Config, error) `json:"-"`
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/meros-project/meros/offer"
 )
 
 const (
@@ -49,17 +51,24 @@ func (i *Isolator) discover() (found bool, err error) {
 func (i *Isolator) onlyCounts() bool { return i.cfg.Discover != nil && !i.discovered.Load() }
 
 // awaitDiscovery reports whether there are devices. A host that has just booted gets its first tasks
-// before the vendor's service has described them.
-func (i *Isolator) awaitDiscovery(ctx context.Context) bool {
+// before the vendor's service has described them. If expected devices stay missing, it refuses a
+// container from which the host's are hidden, or the task would silently run without a GPU.
+func (i *Isolator) awaitDiscovery(ctx context.Context, hidden bool) (bool, error) {
 	for {
 		found, err := i.discover()
-		if err == nil || time.Since(i.created) >= discoveryGrace {
-			return found
+		overdue := time.Since(i.created) >= discoveryGrace
+		switch {
+		case err == nil:
+			return found, nil
+		case overdue && hidden:
+			return false, offer.Refuse(offer.ReasonUnsupported, "gpus: the slave cannot give tasks their devices: "+err.Error())
+		case overdue:
+			return false, nil
 		}
 		select {
 		case <-time.After(discoveryPoll):
 		case <-ctx.Done():
-			return false
+			return false, ctx.Err()
 		}
 	}
 }

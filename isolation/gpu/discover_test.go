@@ -50,6 +50,8 @@ func TestDiscover_CountsUntilDevicesAppear(t *testing.T) {
 			i.cfg.Confined = func() bool { return true }
 			_, err = i.Discover()
 			require.Error(t, err, "the cgroup denies every device")
+			err = i.Prepare(t.Context(), specOf("confined", 1), new(isolation.Plan))
+			require.Equal(t, missing != nil, err != nil, "it fails only where a card is expected: %v", err)
 			time.Sleep(time.Hour)
 			requireGPUs(t, i, "late", 1, "a")
 		})

@@ -99,8 +99,9 @@ func (i *Isolator) Prepare(ctx context.Context, spec *isolation.Spec, plan *isol
 		}
 		return nil
 	}
-	if !i.awaitDiscovery(ctx) {
-		return ctx.Err()
+	hidden := spec.Image != nil || i.confined()
+	if found, err := i.awaitDiscovery(ctx, hidden); !found {
+		return err
 	}
 	devices, err := i.await(ctx, spec.Container, want)
 	if err != nil {
@@ -126,7 +127,7 @@ func (i *Isolator) Prepare(ctx context.Context, spec *isolation.Spec, plan *isol
 		plan.Setenv(name, value)
 	}
 	if !slices.ContainsFunc(edits.Environment, func(e string) bool { return strings.HasPrefix(e, "CUDA_VISIBLE_DEVICES=") }) {
-		setCUDAIndexes(plan, devices, spec.Image != nil || i.confined())
+		setCUDAIndexes(plan, devices, hidden)
 	}
 	plan.Setenv("MEROS_GPUS", strings.Join(devices, ","))
 	return nil
