@@ -78,7 +78,7 @@ func routeRows() []routeRow {
 	add(public, "GET /health", "GET /ready", "GET /version", "GET /redirect", "GET /access/whoami", "GET /help", "GET /help/master", "GET /help/master/{path...}",
 		"GET /ca/trust", "POST /ca/join", "POST /ca/renew", "POST /access/sso/start", "POST /access/sso/login")
 	add(monitors, "GET /metrics", "GET /metrics/snapshot")
-	add(readers, "GET /state", "GET /state-summary", "GET /slaves", "GET /frameworks", "GET /tasks", "GET /roles", "GET /queue", "GET /usage", "GET /quota",
+	add(readers, "GET /state", "GET /state-summary", "GET /slaves", "GET /frameworks", "GET /tasks", "GET /roles", "GET /queue", "GET /top", "GET /usage", "GET /quota",
 		"GET /weights", "GET /members", "GET /problems", "GET /flags", "GET /maintenance/schedule", "GET /maintenance/status", "GET /secrets", "GET /events",
 		"GET /pool-types", "GET /history", "GET /history/output", "GET /services", "GET /services/{name}")
 	add(public, "GET /tunnel")
@@ -189,7 +189,7 @@ func boundMessages(alice offer.FrameworkID, slave offer.SlaveID) []message.Messa
 		&message.ReconcileOperations{}, &message.Demands{}, &message.AnswerInverse{}, &message.Problems{}, &message.Relay{Data: []byte("stolen")},
 		&message.ReadStore{Seq: 1}, &message.CommitStore{Seq: 2, Last: true, Commits: [][]keyvalue.Change{{{Key: "k", Value: []byte("stolen")}}}},
 		&message.SetReady{Task: task, Slave: slave}, &message.TaskService{Framework: alice, Task: task}, &message.FollowServices{Begin: true},
-		&message.Teardown{}, &message.ListSlaves{}, &message.ListVolumes{},
+		&message.UseAnswer{}, &message.Teardown{}, &message.ListSlaves{}, &message.ListVolumes{},
 		&message.StatusUpdate{Framework: alice, Status: &offer.Status{TaskID: task, SlaveID: slave, State: offer.Failed, UUID: offer.UUID{1}}, Latest: offer.Failed},
 		&message.OperationUpdate{Framework: alice}, &message.ExecutorExited{Framework: alice, Slave: slave, Executor: "e"},
 		&message.FromExecutor{Framework: alice, Slave: slave, Executor: "e"}, &message.HistoryAnswer{}, &message.Pong{}, &message.Renew{}, &message.SlaveUnregister{},
@@ -197,7 +197,7 @@ func boundMessages(alice offer.FrameworkID, slave offer.SlaveID) []message.Messa
 }
 
 // notForMasters are the messages that a master refuses from everybody.
-const notForMasters = `SlaveList VolumePage Draining Leader Operated SlaveRegistered SlaveRefused Ping Launch Kill StatusAck Apply OperationAck FrameworkShutdown ExecutorShutdown Drain
+const notForMasters = `UseQuery SlaveList VolumePage Draining Leader Operated SlaveRegistered SlaveRefused Ping Launch Kill StatusAck Apply OperationAck FrameworkShutdown ExecutorShutdown Drain
 	Resend Renewed TaskReady Services Subscribed Offers Rescind Update Failure Error Heartbeat StoreAnswer StandBy DemandStatuses InverseOffers ExecutorSubscribe
 	ExecutorSubscribed ExecutorLaunch ExecutorKill ExecutorUpdate ExecutorAck ExecutorMessage ExecutorStop HistoryQuery DialBack`
 

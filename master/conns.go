@@ -42,6 +42,7 @@ type conn struct {
 	slave   atomic.Pointer[offer.SlaveID]   // set when the core has registered a slave
 	pinged  atomic.Pointer[time.Time]       // of the first ping since the peer last sent anything
 	report  atomic.Pointer[slaveReport]     // the latest
+	use     atomic.Value                    // see useLink
 	history atomic.Pointer[history.Link]    // nil unless the peer is a slave that keeps a history
 	mu      sync.Mutex
 	watches bool // it is notified of each leader change
@@ -234,6 +235,7 @@ func (m *Master) dispatch(ctx context.Context, c *conn, envs []message.Envelope)
 			msg = m.issueTickets(c, m.chargeFiles(ctx, c, accept))
 		}
 		msg = m.access.tenants.mark(c.peer, msg)
+		msg = c.takeUse(msg)
 		changed = changed || msg != e.Message
 		if msg != nil {
 			events = append(events, mastercore.Received{Conn: c.id, Principal: c.peer.principal.Name, Message: msg})

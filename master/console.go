@@ -65,7 +65,7 @@ func (m *Master) consoleSource() host.Source {
 			return own == 0 && leader.Known && m.forward(w, r, leader.Address)
 		},
 		Files: m.serveFiles, Members: m.Members, History: m.askHistory, KeptOutput: m.keptOutput, Pools: m.Pools,
-		Problems: m.allProblems, VisibleProblems: visibleProblems,
+		Problems: m.allProblems, VisibleProblems: visibleProblems, Top: m.measureUse,
 		Events: func() []host.Event {
 			recent := m.recentEvents()
 			events := make([]host.Event, len(recent))

@@ -91,6 +91,7 @@
 //   - tunnels.go: who may reach a slave through the leader, and how many at once.
 //   - dial_problems.go: when a slave with services counts as not dialable.
 //   - history.go: which slaves are asked for their ended tasks, and which are reported as missing.
+//   - use.go: samples of use stay out of the core; internal/api/top adds them up.
 //   - problems.go: which problems a master reports of itself.
 //   - problem_peers.go: when another master counts as unreachable.
 //   - store_problems.go: when a store counts as nearly full.

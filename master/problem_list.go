@@ -71,6 +71,7 @@ func (m *Master) allProblems(v *mastercore.View) []mastercore.Problem {
 	}
 	if v != nil {
 		list = slices.Concat(list, m.withPoolProblems(v.Problems()), m.storeProblems(), m.problems.drops.problems(time.Now()))
+		list = append(list, m.throttlingProblems()...)
 		list = append(list, skewProblems(m.peerReports())...)
 		list = append(list, m.problems.dials.problems()...)
 		list = m.problems.certificates.withHolders(list, m.pki.identity, m.fsm.view())
@@ -162,9 +163,8 @@ func seesProblem(ctx context.Context, p mastercore.Problem) bool {
 		return access.Can(ctx, access.UseService, access.OfFramework(*f))
 	case p.Kind == "task":
 		return access.Can(ctx, access.ViewFramework, access.OfTask(*f, offer.TaskID(p.Subject)))
-	case p.Kind == "demand": // a launcher names it after its first task
-		end := strings.LastIndexByte(p.Subject, '#')
-		return end > 0 && access.Can(ctx, access.ViewFramework, access.OfTask(*f, offer.TaskID(p.Subject[:end])))
+	case p.Kind == "demand":
+		return access.Can(ctx, access.ViewFramework, access.OfTask(*f, mastercore.FirstTaskOf(offer.DemandID(p.Subject))))
 	}
 	return access.SeesProblem(ctx, p.Framework, p.Problem)
 }

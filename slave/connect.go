@@ -200,6 +200,10 @@ func (s *Slave) followLeader(ctx context.Context, leader election.Peer) (answere
 			if m, ok := env.Message.(*message.SlaveRegistered); ok && m.PingLimit > 0 {
 				conn.ExpectWithin(m.PingLimit)
 			}
+			if m, ok := env.Message.(*message.UseQuery); ok {
+				queueUseQuery(s.sampler, conn, env, m)
+				continue
+			}
 			if m, ok := env.Message.(*message.HistoryQuery); ok {
 				s.queueHistoryQuery(conn, env, m)
 				continue

@@ -144,6 +144,7 @@
 //   - agent_api.go: Mesos' agent API.
 //   - metrics.go: metrics.
 //   - statistics.go: the resource use of containers.
+//   - use.go: samples of use for the leader and for metrics; internal/host/metering takes them.
 //   - system_*.go: disk usage and file times.
 //   - inode_*.go: the identity of a file.
 //   - preallocate_*.go: reserving disk blocks.

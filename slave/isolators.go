@@ -104,7 +104,10 @@ var isolatorFactories = []isolatorFactory{
 		}
 		cfg.Volume = func(r resource.Resource) (string, error) { return s.volumeDir(&r) }
 		s.fullVolumes.report = s.reportEvent
-		cfg.VolumeMeasured = func(dir string, r resource.Resource, bytes uint64) { s.fullVolumes.note(time.Now(), dir, r, bytes) }
+		cfg.VolumeMeasured = func(dir string, r resource.Resource, bytes uint64) {
+			s.fullVolumes.note(time.Now(), dir, r, bytes)
+			s.sampler.RecordVolume(r, bytes)
+		}
 		if cfg.Logger == nil {
 			cfg.Logger = s.cfg.Logger
 		}

@@ -70,6 +70,7 @@ func (s *Slave) gatherMetrics(ctx context.Context) []metrics.Figure {
 	out = append(out, m.notes.Figures("slave", nil)...)
 	out = append(out, metrics.Start("slave", m.made)...)
 	out = append(out, metrics.Certificate(s.cfg.TLS)...)
+	out = append(out, useMetrics(s.sampler)...)
 	if !ok {
 		return out
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/tunnel"
 	"github.com/meros-project/meros/internal/core/slavecore"
+	"github.com/meros-project/meros/internal/host/metering"
 	"github.com/meros-project/meros/internal/host/runloop"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation"
@@ -36,6 +37,7 @@ type Slave struct {
 	leader      atomic.Pointer[string] // address of the master that answers this slave; nil while none does
 	stats       stats
 	instruments *instruments
+	sampler     useSampler
 	tunnels     *tunnel.Listener
 	queries     chan func() // queries for the loop; see askCore
 
@@ -98,6 +100,7 @@ func New(cfg Config) (*Slave, error) {
 	s := &Slave{cfg: cfg.withDefaults(), ready: make(chan struct{}), instruments: newInstruments(), queries: make(chan func(), 1)}
 	s.id.Store(offer.SlaveID(""))
 	s.collector.init()
+	s.sampler = metering.New()
 	s.tunnels = tunnel.NewListener()
 	s.executorAPI.handler = s.newExecutorHandler()
 	s.handler = s.newHandler()
@@ -189,6 +192,7 @@ func (s *Slave) Run(ctx context.Context) error {
 	s.wg.Go(func() { s.watchProgress(inner) })
 	s.wg.Go(func() { s.watchBridge(inner) })
 	s.wg.Go(func() { s.watchListeners(inner) })
+	s.wg.Go(func() { s.sampler.Run(inner, useMeter(inner, s.meter), s.view) })
 	s.wg.Go(func() { s.maintainHistory(inner) })
 	s.wg.Go(func() { s.answerHistoryQueries(inner) })
 	s.wg.Go(func() { s.reportReach(inner) })

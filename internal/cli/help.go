@@ -10,7 +10,7 @@ import (
 // commandGroups are the sections of meros --help. A command that none names is listed last.
 var commandGroups = []struct{ title, commands string }{
 	{"Run work", "run submit fetch batch slurm apply get set send delete apps volumes jobs exec attach kill"},
-	{"See what is happening", "status ui tasks services logs events queue explain frameworks slaves roles usage"},
+	{"See what is happening", "status ui top tasks services logs events queue explain frameworks slaves roles usage"},
 	{"Start servers", "dev master slave marathon chronos"},
 	{"Manage the cluster", "members pool drain deactivate reactivate gone quota weight teardown"},
 	{"Connect and control access", "context init login token acl tenant secret ca"},

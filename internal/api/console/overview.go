@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/console/host"
+	"github.com/meros-project/meros/internal/api/top"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -30,6 +31,7 @@ type overview struct {
 	Waiting    int
 	Units      int
 	Charts     []chart
+	Use        useCard
 	Masters    []masterRow
 	Epoch      uint64
 	Demands    []demandRow
@@ -50,6 +52,7 @@ func buildOverview(q *request) (any, error) {
 	}
 	o.addProblems(q)
 	o.addWork(q)
+	o.Use = q.measureUse(top.Query{By: top.ByRoles, PreferReports: true})
 	o.Events = q.events(overviewEvents, func(e *host.Event) bool {
 		return !strings.HasSuffix(e.Name, " admitted") // "registered" or "subscribed" follows at once
 	})
@@ -134,7 +137,7 @@ func (q *request) events(most int, keep func(*host.Event) bool) []eventRow {
 		if len(rows) == most {
 			break
 		}
-		if !keep(&e) || e.Framework == "" && !whole || e.Framework != "" && !q.sees(e.Framework) {
+		if !keep(&e) || e.Framework == "" && !whole || e.Framework != "" && !q.seesTask(e.Framework, e.Task) {
 			continue
 		}
 		row := eventRow{Time: e.Time, Name: capital(e.Name), Text: e.Text}

@@ -41,7 +41,7 @@ func (q *request) demands() []*mastercore.QueuedDemand {
 		if _, asked := visible[d.Framework]; !asked {
 			visible[d.Framework] = q.sees(d.Framework)
 		}
-		if visible[d.Framework] {
+		if visible[d.Framework] || q.seesTask(d.Framework, mastercore.FirstTaskOf(d.ID)) {
 			list = append(list, d)
 		}
 	}
@@ -75,7 +75,7 @@ func (q *request) demandRow(d *mastercore.QueuedDemand) demandRow {
 		fmt.Sprintf("is number %d in the queue and ", d.Position), "", " and starts by "+d.Start.Format(time.RFC3339), "",
 		"lacks "+d.Lacks.String(), "lacks "+amounts(d.Lacks), "("+d.TooLarge.String()+")", "("+amounts(d.TooLarge)+")").Replace(d.Message))
 	for _, v := range d.Victims {
-		if len(row.Blockers) < maxVictims && q.sees(v.Framework) {
+		if len(row.Blockers) < maxVictims && q.seesTask(v.Framework, v.Task) {
 			row.Blockers = append(row.Blockers, v)
 		}
 	}

@@ -74,6 +74,15 @@ func (q *request) sees(id offer.FrameworkID) bool {
 	return q.seesFramework(&f.Framework)
 }
 
+// seesTask is sees, but also true of the reader's own task in a framework that runs work for others.
+func (q *request) seesTask(framework offer.FrameworkID, task offer.TaskID) bool {
+	f, _ := q.snap.view.Framework(framework)
+	if q.seesFramework(&f.Framework) {
+		return true
+	}
+	return access.RunsForOthers(&f.Framework) && q.can(access.ViewFramework, access.OfTask(f.Framework, task))
+}
+
 // scanTasks calls each for the visible tasks that pass keep, of one framework or of all. A tenant sees
 // the tasks of its apps and jobs, although it does not see Marathon or Chronos.
 func (q *request) scanTasks(framework offer.FrameworkID, keep func(*mastercore.TaskBrief) bool, each func(*mastercore.TaskBrief)) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/api/top"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -230,6 +231,8 @@ type servicePage struct {
 	History     versionHistory
 	Deployments []deployment
 	Why         []string
+	Definition  appDefinition
+	Use         useCard
 	CanWrite    bool
 }
 
@@ -257,9 +260,11 @@ func buildService(q *request) (any, error) {
 	q.title = id
 	p := &servicePage{scheduler: s, App: app{App: one}, CanWrite: q.can(access.WriteApp, access.Object{Name: id})}
 	p.Deployments, err = s.deployments(id)
-	var errHistory error
+	var errHistory, errDefinition error
 	p.History, errHistory = s.history(marathonapi.AppRef(id), &p.App)
-	err = cmp.Or(err, errHistory)
+	p.Definition, errDefinition = s.definition(&p.App)
+	err = cmp.Or(err, errHistory, errDefinition)
+	p.Use = q.measureUse(top.Query{By: top.ByTasks, Limit: top.MaxRows, Filter: top.Filter{Framework: s.ID, App: id}})
 	var waiting []marathonapi.Queued
 	if p.App.TasksRunning < p.App.Instances {
 		var errQueue error

@@ -34,7 +34,8 @@ func TestService_AfterACrash(t *testing.T) {
 		current = regexp.MustCompile(`TASK_RUNNING.*"taskId":"([^"]+)"}]}\s*$`).FindStringSubmatch(body)
 		return current != nil
 	})
-	r.page("service?id=/db", http.StatusOK, "id="+current[1])
+	r.page("service?id=/db", http.StatusOK, "id="+current[1], "Service name</dt><dd><code>db<", "Anyone who can reach",
+		"persistent, 1 MiB for each instance", `on <a href="slave?id=s-1"`, "&#34;backoffSeconds&#34;: 0")
 	status, text := r.post("/ui/scale?id=/db&instances=0", "")
 	require.Equal(t, http.StatusOK, status, text)
 }

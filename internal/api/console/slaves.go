@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meros-project/meros/internal/api/top"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
@@ -131,6 +132,7 @@ type slavePage struct {
 	slaveRow
 	Slave        mastercore.Slave
 	Gauges       []namedGauge
+	Use          useCard
 	Attributes   []offer.Attribute
 	Reservations []reservation
 	Volumes      []reservation
@@ -189,6 +191,7 @@ func buildSlave(q *request) (any, error) {
 		p.Volumes = append(p.Volumes, row)
 	}
 	p.Reservations, p.Volumes = capped(p.Reservations), capped(p.Volumes)
+	p.Use = q.measureUse(top.Query{By: top.BySlaves, Filter: top.Filter{Slave: id}})
 	var err error
 	p.Tasks, err = q.findTasks("", func(t *mastercore.TaskBrief) bool { return t.Slave == id && !t.State.Terminal() })
 	return p, err

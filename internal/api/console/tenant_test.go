@@ -45,6 +45,18 @@ func TestTenantSeesTheTasksOfItsApps(t *testing.T) {
 		require.NotContains(t, ann.page(page, http.StatusOK, "alpha_web"), "omega", page)
 	}
 
+	// Her waiting app and pod are in the queue, although their demands are Marathon's.
+	for _, name := range []string{"alpha", "omega"} {
+		status, text := admin.post("/service/marathon/v2/apps", `{"id": "/`+name+`/huge", "cmd": "true", "cpus": 999, "mem": 32}`)
+		require.Equal(t, http.StatusCreated, status, text)
+	}
+	status, text := admin.post("/service/marathon/v2/pods", `{"id": "/alpha/pod", "containers": [
+		{"name": "a", "exec": {"command": {"shell": "true"}}, "resources": {"cpus": 999, "mem": 32}}]}`)
+	require.Equal(t, http.StatusCreated, status, text)
+	admin.page("queue", http.StatusOK, "3 demands")
+	require.NotContains(t, ann.page("queue", http.StatusOK, "2 demands", "alpha_huge", "alpha_pod"), "omega")
+	require.NotContains(t, ann.page("", http.StatusOK, "Waiting demands</span><b>2<", "your tasks only"), "omega")
+
 	admin.page("usage?since=7d", http.StatusOK, "CPU hours by day", `<rect class="bar-running"`, `data-key="*"`)
 	admin.page("usage?since=never", http.StatusBadRequest, "must be a date")
 	ann.page("usage", http.StatusOK, "No use from") // the default role is not hers
@@ -54,5 +66,7 @@ func TestTenantSeesTheTasksOfItsApps(t *testing.T) {
 		require.Equal(t, http.StatusOK, answer.StatusCode, body)
 		return body
 	}
+	require.Contains(t, get("/queue"), `"total":2`)
+	require.NotContains(t, get("/queue"), "omega")
 	require.Contains(t, get("/roles"), `"name":"*"`, "the role has no setting, and no framework that she sees")
 }

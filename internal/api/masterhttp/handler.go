@@ -86,7 +86,8 @@ func New(s Source) http.Handler {
 	if s.MesosCompat {
 		s.Version = mesosjson.MesosVersion
 	}
-	h := &handler{s: s, streams: streams{by: map[string]*stream{}}, historyQueries: access.Slots{Requests: true}}
+	h := &handler{s: s, streams: streams{by: map[string]*stream{}}, historyQueries: access.Slots{Requests: true},
+		topQueries: access.Slots{Requests: true}}
 	return h.serve()
 }
 
@@ -97,6 +98,7 @@ type handler struct {
 
 	serviceWatchers access.Slots // one for each followed service
 	historyQueries  access.Slots
+	topQueries      access.Slots
 }
 
 // leading passes on what only the leader can do, and redirects the rest to it.

@@ -3,6 +3,7 @@ package masterhttp
 import (
 	"context"
 
+	"github.com/meros-project/meros/internal/api/top"
 	"github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -11,6 +12,8 @@ import (
 type CLISource struct {
 	// Events returns this master's recent decisions, oldest first.
 	Events func() []Event
+	// Top measures the running tasks that the caller of ctx may see.
+	Top func(ctx context.Context, q top.Query) (top.Result, error)
 	// History asks the slaves for the ended tasks that the caller of ctx may see.
 	History func(ctx context.Context, q history.Query) (history.Result, error)
 	// KeptOutput returns a stream of a task whose slave was removed; see history.Archive.Output.
@@ -22,6 +25,7 @@ type CLISource struct {
 func (h *handler) cliRoutes() []route {
 	return []route{
 		{pattern: "GET /events", action: access.ViewCluster, serve: h.leading(h.events)},
+		{pattern: "GET /top", action: access.ViewCluster, serve: h.leading(h.top)},
 		{pattern: "GET /history", action: access.ViewCluster, serve: h.leading(h.history)},
 		{pattern: "GET /history/output", action: access.ViewCluster, serve: h.leading(h.keptOutput)},
 		{pattern: "GET /access/services/{name}", action: access.UseService, scoped: true, serve: h.leading(h.service)},

@@ -10,7 +10,7 @@ func Commands() map[string]func() *cobra.Command {
 		"delete": newDelete, "apps": newApps, "volumes": newVolumes, "jobs": newJobs, "submit": newSubmit,
 		"fetch": newFetch, "status": newStatus, "tasks": newTasks, "logs": newLogs, "explain": newExplain,
 		"queue": newQueue, "services": newServices, "frameworks": newFrameworks, "slaves": newSlaves,
-		"roles": newRoles, "events": newEvents,
+		"roles": newRoles, "events": newEvents, "top": newTop,
 		"batch": func() *cobra.Command {
 			batch := newBatch()
 			batch.AddCommand(newBatchSend())

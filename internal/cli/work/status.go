@@ -109,6 +109,9 @@ func (s *clusterStatus) rows() [][]string {
 			rows = append(rows, []string{name + ":", fmt.Sprintf("%s of %s used (%.0f%%)", amount(name, s.Used[name]), amount(name, total), 100*s.Used[name]/total)})
 		}
 	}
+	if s.Used["cpus"] > 0 {
+		rows = append(rows, []string{"", `"used" means allocated; meros top shows measured use`})
+	}
 	return rows
 }
 

@@ -299,11 +299,7 @@ func (v *viewData) slave(s *slave) Slave {
 	if s.state == slaveRegistered {
 		out.Lacks = s.program.Support().Lacks
 	}
-	for i := range s.executors {
-		if e := &s.executors[i]; !v.hidden[e.framework] {
-			out.Executors = append(out.Executors, Executor{v.frameworks.get(e.framework).info.ID, e.id, e.role, e.resources})
-		}
-	}
+	out.Executors = v.appendExecutors(nil, s)
 	for i := range s.orphans {
 		if r := &s.orphans[i]; v.hidden == nil || v.Shows(r.framework) {
 			out.Remnants = append(out.Remnants, Remnant{r.framework, r.task, r.executor, r.role, r.resources})

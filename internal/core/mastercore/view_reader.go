@@ -45,6 +45,7 @@ type viewReader interface {
 	Uses(yield func(offer.FrameworkID, resource.Resources))
 	InverseOffers() iter.Seq2[Slave, Asked]
 	ScanTasks(keep func(*offer.Framework) bool, yield func(*TaskBrief) bool)
+	ScanSlaves(yield func(*SlaveBrief, []Executor))
 	TaskAt(ref uint32) Task
 	Usage() Usage
 	Queue() []QueuedDemand

@@ -59,6 +59,34 @@ func (v *viewData) ScanTasks(keep func(*offer.Framework) bool, yield func(*TaskB
 	}
 }
 
+// ScanSlaves calls yield for each slave that is not gone. Of the brief it sets only ID, Hostname,
+// State, Tasks and Total. Both arguments are reused between calls.
+func (v *viewData) ScanSlaves(yield func(*SlaveBrief, []Executor)) {
+	var brief SlaveBrief
+	var executors []Executor
+	for n := uint32(1); n <= v.maxSlave; n++ {
+		s := v.slaves.get(n)
+		if s == nil || s.state == slaveAbsent || s.info.ID == "" {
+			continue
+		}
+		brief = SlaveBrief{ID: s.info.ID, Hostname: s.info.Hostname, State: s.viewState(), Tasks: s.tasks.count, Total: LoadOf(s.info.Resources)}
+		if brief.State != SlaveGone {
+			executors = v.appendExecutors(executors[:0], s)
+			yield(&brief, executors)
+		}
+	}
+}
+
+// appendExecutors appends the visible executors of a slave.
+func (v *viewData) appendExecutors(list []Executor, s *slave) []Executor {
+	for i := range s.executors {
+		if e := &s.executors[i]; !v.hidden[e.framework] {
+			list = append(list, Executor{v.frameworks.get(e.framework).info.ID, e.id, e.role, e.resources})
+		}
+	}
+	return list
+}
+
 // TaskAt returns the task that a TaskBrief of this View refers to.
 func (v *viewData) TaskAt(ref uint32) Task { return v.task(v.tasks.get(ref)) }
 

@@ -21,6 +21,8 @@ const (
 	FeatureDiskIO
 	// FeatureTunnel means that the slave answers DialBack.
 	FeatureTunnel
+	// FeatureUse means that the slave answers UseQuery, and sends Pong.Use.
+	FeatureUse
 
 	// AllFeatures are those of this release, which real and simulated slaves announce. It stays last.
 	AllFeatures Features = 1<<iota - 1

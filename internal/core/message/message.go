@@ -34,6 +34,7 @@ const (
 	KindTaskService
 	KindFollowServices
 	KindHistoryAnswer
+	KindUseAnswer
 )
 
 // From the master to a slave.
@@ -56,6 +57,7 @@ const (
 	KindServices
 	KindHistoryQuery
 	KindDialBack
+	KindUseQuery
 )
 
 // From a framework to the master.

@@ -81,6 +81,8 @@ type Pong struct {
 	Condition  Condition
 	Problems   []offer.Problem
 	BusyPorts  []uint16 // of its ports resource: in use, but not by a task that was given them
+
+	Use *UseReport // added and removed by the shells; nil unless there are new samples
 }
 
 // StatusUpdate carries the head of one task's update stream. Latest lets the master free resources before its framework has

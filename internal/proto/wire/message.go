@@ -113,6 +113,7 @@ func init() {
 	slaveListMessages(&messages)
 	volumeListMessages(&messages)
 	historyMessages(&messages)
+	useMessages(&messages)
 	serviceMessages(&messages)
 }
 
@@ -158,11 +159,12 @@ func slaveMessages(t *[256]kind[message.Message]) {
 		number(c, &v.Condition)
 	}))
 	t[message.KindSlaveUnregister] = msg(none[message.SlaveUnregister])
-	t[message.KindPong] = msg(fields(4, func(c *codec, v *message.Pong) {
+	t[message.KindPong] = msg(fields(5, func(c *codec, v *message.Pong) {
 		c.flag(&v.Restarting)
 		number(c, &v.Condition)
 		list(c, &v.Problems, (*codec).problem)
 		list(c, &v.BusyPorts, number)
+		optional(c, &v.Use, (*codec).useReport)
 	}))
 	t[message.KindStatusUpdate] = ofMade[message.Message](func() *message.StatusUpdate {
 		var m struct {

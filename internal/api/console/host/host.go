@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/api/top"
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/storage/history"
 	"github.com/meros-project/meros/master/pool"
@@ -37,6 +38,8 @@ type Source struct {
 	VisibleProblems func(ctx context.Context, all []mastercore.Problem) []mastercore.Problem
 	// Events returns the recent events, oldest first.
 	Events func() []Event
+	// Top measures the running tasks that the caller of ctx may see.
+	Top func(ctx context.Context, q top.Query) (top.Result, error)
 	// History asks the slaves for the ended tasks that the caller of ctx may see.
 	History func(ctx context.Context, q history.Query) (history.Result, error)
 	// KeptOutput returns a stream of a task whose slave was removed; see history.Archive.Output.

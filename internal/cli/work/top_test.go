@@ -1,0 +1,46 @@
+package work
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/api/top"
+)
+
+func TestTop_RefreshFitsTheScreenAndOutlastsAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		row := top.Row{Subject: top.Subject{Task: "web" + clearScreen}, Tasks: 1, Unmeasured: 1, Requested: top.Amounts{CPUs: 0.5, Memory: 64 << 20}}
+		result := top.Result{Rows: slices.Repeat([]top.Row{row}, 100), Missing: []top.Missing{{Slave: "s-2", Hostname: "b", Why: "does not answer"}}}
+		failures := []error{errors.New("no leader"), nil}
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		var out strings.Builder
+		require.NoError(t, refreshTop(ctx, &out, top.ByTasks, 2*time.Second, result, func() (top.Result, error) {
+			err := failures[0]
+			failures = failures[1:]
+			return result, err
+		}))
+		frames := strings.Split(out.String(), clearScreen)[1:]
+		require.Len(t, frames, 3)
+		require.Equal(t, "no leader; trying again\n", frames[1])
+		require.Regexp(t, `(?s)slave s-2 \(b\) does not answer\n.* -/0.5 +- +-/64M .*and 81 more\n$`, frames[2])
+		require.Equal(t, 23, strings.Count(frames[2], "\n"))
+	})
+}
+
+func TestTop_Arguments(t *testing.T) {
+	for line, want := range map[string]string{"": "tasks:", "App": "apps:", "web": "tasks:web", "tasks roles": "tasks:roles"} {
+		by, name, err := parseTopArguments(strings.Fields(line))
+		require.NoError(t, err)
+		require.Equal(t, want, by+":"+name)
+	}
+	_, _, err := parseTopArguments([]string{"pods", "web"})
+	require.ErrorContains(t, err, `"pods" (allowed: tasks, apps, roles, slaves)`)
+}
