@@ -29,6 +29,8 @@ type fleetConfig struct {
 	finishing func(offer.SlaveID, offer.TaskID)
 	// histories has a store of ended tasks for each slave, or is nil.
 	histories []*history.Store
+	// use may be nil.
+	use *fleetUse
 }
 
 // A fleet is many light slaves: each is one connection that speaks the slave's side of the protocol, with none of the journal, the
@@ -60,6 +62,7 @@ type lightSlave struct {
 
 	running map[offer.TaskID]*message.SlaveTask // executing slaves only
 	serial  uint64
+	sampled time.Time // see fleetUse.pong
 }
 
 func newFleet(cfg fleetConfig) *fleet {
@@ -246,7 +249,9 @@ func (s *lightSlave) take(conn *transport.Conn, e *message.Envelope) bool {
 		if !m.Connected {
 			return false
 		}
-		return conn.Send(message.Envelope{Message: &message.Pong{}}) == nil
+		return conn.Send(message.Envelope{Message: s.f.cfg.use.pong(&s.sampled)}) == nil
+	case *message.UseQuery:
+		return conn.Send(message.Envelope{Message: s.f.cfg.use.answer(m)}) == nil
 	case *message.HistoryQuery:
 		return conn.Send(message.Envelope{Message: s.f.cfg.histories[s.n].Answer(context.Background(), s.id, m, nil, nil)}) == nil
 	case *message.Launch:
@@ -279,7 +284,7 @@ func (f *fleet) load(tasks func(i int, id offer.SlaveID) []message.SlaveTask) er
 		f.mu.Lock()
 		id := s.id
 		f.mu.Unlock()
-		b, err := frame(&message.SlaveReregister{Slave: f.describe(s.n, id), Last: true, Tasks: tasks(s.n, id)})
+		b, err := frame(&message.SlaveReregister{Slave: f.describe(s.n, id), Last: true, Tasks: tasks(s.n, id), Program: f.cfg.use.program()})
 		if err != nil {
 			return err
 		}

@@ -31,7 +31,7 @@ func benchmarks() []benchmark {
 	return slices.Concat([]benchmark{
 		launchBenchmark(), offerBenchmark(), failoverBenchmark(), recoverBenchmark(), recordBenchmark(), memoryBenchmark(),
 		startsBenchmark(), runCountBenchmark(), batchBenchmark(), slurmBenchmark(), filesBenchmark(), smallFilesBenchmark(),
-		slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(),
+		slaveRecoverBenchmark(), cpuBenchmark(), restBenchmark(), useBenchmark(),
 		placeBenchmark(), burstBenchmark(), scaleBenchmark(), marathonWriteBenchmark(), controllerBenchmark(), servicesBenchmark(),
 		commitBenchmark(), takeoverBenchmark(), convergeBenchmark(), stallBenchmark(),
 		traceBenchmark(), gpuBenchmark(), planBenchmark(), poolBenchmark(),
