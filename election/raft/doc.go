@@ -101,6 +101,7 @@
 // Offline tools:
 //
 //   - verify.go: checking a data directory for damage.
+//   - stored_members.go: reading a stopped master's configuration.
 //   - refill.go: how a damaged master fetches the state from the others.
 //   - quorum_recovery.go: going on after a majority is lost for good, and when that is refused.
 //   - seed.go: filling a data directory from a backup.
