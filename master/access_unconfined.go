@@ -33,45 +33,58 @@ func (f *tenantFilter) rolesOf(p *peer) message.RoleSet {
 		return nil
 	}
 	// Instances of the program's own frameworks have the replicas' principal, also on workers.
-	own := p.builtIn || p.principal.Name == f.m.pki.identity.Leaf().Subject.CommonName
-	if terms := f.termsOf(p.principal); !own && terms.Capped() && !terms.IsService() {
+	replicas := f.m.pki.identity.Leaf().Subject.CommonName
+	own := p.builtIn || p.principal.Name == replicas
+	if terms := termsIn(stored.table, p.principal); !own && terms.Capped() && !terms.IsService() {
 		return message.RoleSet{message.EveryRole}
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.table != stored.table {
-		f.table, f.roles = stored.table, f.submittedRoles(stored.stored)
+		policy, err := decodePolicy(stored.stored)
+		if err != nil {
+			return message.RoleSet{message.EveryRole}
+		}
+		f.table, f.roles = stored.table, submittedRoles(policy, stored.table, replicas)
 	}
 	return f.roles
 }
 
-func (f *tenantFilter) termsOf(p access.Principal) access.Terms {
-	checker := access.Checker{Authorizer: f.m.storedPolicy().table}
+func termsIn(table *access.Table, p access.Principal) access.Terms {
+	checker := access.Checker{Authorizer: table}
 	terms, _ := access.TermsOf(checker.Context(context.Background(), p, "", "")) // a table never fails
 	return terms
 }
 
-// submittedRoles returns the roles in which tenants' apps, jobs and objects may run.
-func (f *tenantFilter) submittedRoles(stored []byte) (roles message.RoleSet) {
-	policy, err := decodePolicy(stored)
-	if err != nil {
-		return message.RoleSet{message.EveryRole}
-	}
+// submittedRoles returns the roles in which tenants' apps, jobs and objects may run. A policy does
+// not say who is in which group, so one that submits work may have the roles of any other tenant.
+func submittedRoles(policy *access.Policy, table *access.Table, replicas string) message.RoleSet {
+	var roles message.RoleSet
+	submitted := false
 	for _, rule := range policy.Rules {
-		if !submitsWork(rule) {
-			continue
-		}
 		for _, text := range rule.Principals {
-			terms := f.termsOf(principalNamed(text))
-			if !terms.Capped() {
-				continue
+			p := principalNamed(text)
+			terms := termsIn(table, p)
+			runsOwnWork := terms.IsService() || p.Name == replicas || p.In(access.GroupFramework)
+			switch {
+			case !terms.Capped():
+			case submitsWork(rule):
+				submitted = true
+				own := slices.Concat(rule.Roles, terms.Roles())
+				if len(own) == 0 { // its work gets each framework's default role
+					return message.RoleSet{message.EveryRole}
+				}
+				roles = append(roles, own...)
+			case !runsOwnWork:
+				roles = append(roles, terms.Roles()...)
 			}
-			own := slices.Concat(rule.Roles, terms.Roles())
-			if len(own) == 0 || slices.Contains(own, resource.AnyRole) { // its work gets each framework's default role
-				return message.RoleSet{message.EveryRole}
-			}
-			roles = append(roles, own...)
 		}
+	}
+	if !submitted {
+		return nil
+	}
+	if slices.Contains(roles, resource.AnyRole) {
+		return message.RoleSet{message.EveryRole}
 	}
 	slices.Sort(roles)
 	return slices.Compact(roles)

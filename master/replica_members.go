@@ -10,6 +10,7 @@ import (
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/core/registry"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -50,12 +51,17 @@ type memberAdder struct {
 }
 
 func (a memberAdder) add(ctx context.Context, p election.Peer) error {
-	if holder, ok := a.callerAt(ctx, p.Address); ok {
-		return a.addCaller(ctx, p, holder)
-	}
 	members, err := a.elector.Members(ctx)
 	if err != nil {
 		return err
+	}
+	if holder, ok := a.callerAt(ctx, p.Address); ok {
+		// A replica that was certified just before its removal must not undo that. A token may.
+		admittedBySecret := holder == ca.ReplicaSubject(p).ID
+		if admittedBySecret && isBarred(a.m.items(), members, p.Address) {
+			return offer.Refuse(offer.ReasonForbidden, "the leader "+errBarred.Error())
+		}
+		return a.addCaller(ctx, p, holder)
 	}
 	listed := a.m.replicas != nil && slices.Contains(a.m.replicas.group.Names, p.Address)
 	if listed && !slices.ContainsFunc(members, func(o election.Member) bool { return o.ID == p.ID }) {
