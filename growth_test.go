@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -72,6 +73,29 @@ func requireRefusedUnchanged(t *testing.T, cfg meros.Config, want string) {
 	defer cancel()
 	require.ErrorContains(t, newNode(t, cfg).Run(ctx), want)
 	require.Equal(t, before, digests())
+}
+
+func TestGrowth_BusyPortsChangeNothing(t *testing.T) {
+	t.Parallel()
+	busy, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer busy.Close()
+	cfg, _ := withFirstCredentials(t, releasedNode(t))
+	busySlave := cfg
+	busySlave.Slave.Listen = busy.Addr().String()
+	requireRefusedUnchanged(t, busySlave, "Config.Slave.Listen")
+	cfg.Listen = busy.Addr().String()
+	requireRefusedUnchanged(t, cfg, "address already in use")
+}
+
+// The fixture is the marker that a node leaves in its directory once it has had credentials.
+func TestGrowth_SecuredMarkerFixture(t *testing.T) {
+	t.Parallel()
+	cfg := releasedNode(t)
+	require.NoError(t, os.CopyFS(cfg.Dir, os.DirFS(filepath.Join("testdata", "secured-node"))))
+	requireRefusedUnchanged(t, cfg, "belongs to a secured cluster")
+	cfg.Secret, cfg.Masters = firstSecret, []string{cfg.Listen}
+	requireRefusedUnchanged(t, cfg, "this cluster has had credentials")
 }
 
 func TestGrowth_RefusedAndUndoneSteps(t *testing.T) {

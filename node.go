@@ -220,7 +220,7 @@ func (n *Node) startMaster(p *parts, dir string) error {
 	}
 	n.master.Store(m)
 	p.run(m.Run)
-	if n.cfg.Dir != "" && n.cfg.hasTLS() {
+	if n.cfg.isReplica() || n.cfg.Dir != "" && n.cfg.hasTLS() {
 		p.run(func(ctx context.Context) error { return keepSecuredFile(ctx, n) })
 	}
 	select {

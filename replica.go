@@ -19,7 +19,6 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/internal/auth/replica"
 	"github.com/meros-project/meros/internal/proto/transport"
-	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 )
@@ -101,31 +100,6 @@ func (s replicaStart) run(ctx context.Context) error {
 	c.Raft.Bootstrap = bootstrap
 	c.Raft.Join = len(bootstrap) == 0
 	c.Master.Listener = s.port
-	return nil
-}
-
-// checkLog refuses a log that a replica cannot start with. It writes nothing.
-func (s replicaStart) checkLog() error {
-	c := &s.n.cfg
-	if !s.hasLog {
-		return nil
-	}
-	if _, err := election.ReadIdentity(c.raftDir()); err != nil { // a new ID would hide the damage
-		return fmt.Errorf("%w: %w", election.ErrDamaged, err)
-	}
-	dir := filepath.Join(c.raftDir(), credentialsDir)
-	if c.Credentials != nil || ca.Exists(dir) {
-		return nil
-	}
-	if s.group.Self != c.Masters[0] {
-		return offer.Refuse(offer.ReasonWrongCluster, fmt.Sprintf("%s has a log but no credentials, which only the first of the masters may have; "+
-			"list %s first to keep its data, or start it with an empty directory", c.raftDir(), s.group.Self))
-	}
-	marker := filepath.Join(c.Dir, securedFile)
-	if _, err := os.Stat(marker); err == nil && c.Dir != "" {
-		return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("this cluster has had credentials; pass them in Config.Credentials or put them back in %s. "+
-			"To create a new authority, which locks out its workers and loses its stored secrets, delete %s", dir, marker))
-	}
 	return nil
 }
 

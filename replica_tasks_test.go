@@ -96,7 +96,7 @@ func TestReplicas_UnconfinedSlaveRefusesTenants(t *testing.T) {
 }
 
 func TestReplicas_ConfinedTasksCannotReadTheSecret(t *testing.T) {
-	testenv.Root(t)
+	testenv.Integration(t) // it needs root, or unprivileged user namespaces
 	t.Parallel()
 	for _, layout := range []string{".", "..data"} { // a file, and a Kubernetes volume
 		r := soleReplica(t, "process", "namespace")

@@ -200,12 +200,10 @@ func TestReplicas_FormASecuredCluster(t *testing.T) {
 	for _, r := range all {
 		r.cfg.NoSlave, r.cfg.Slave.Isolators = false, []string{"process"}
 	}
-	began := time.Now()
 	all.start()
 	words, err := countWords.Call(bounded(t), all[1].jobs, "job", "one two")
 	require.NoError(t, err)
 	require.Equal(t, 2, words)
-	t.Logf("first result after %v", time.Since(began))
 
 	for _, r := range all {
 		testenv.Eventually(t, "ready", func() bool { return r.probes("/ready", http.StatusOK) })
@@ -359,11 +357,17 @@ func TestReplicas_KeepTheLogOfTheFirstName(t *testing.T) {
 func TestReplicas_NeverReplaceAnAuthority(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
-	r := newReplicas(t)[0]
-	r.cfg.Masters = r.cfg.Masters[:1]
-	r.start().token(pki.TokenSpec{Join: true, Principal: "a"}) // so the authority is stored
-	require.NoError(t, os.RemoveAll(filepath.Join(r.stop().cfg.Dir, "master", "pki")))
-	require.ErrorContains(t, r.start().outcome(), "this cluster has had credentials")
+	for _, asCommand := range []bool{false, true} {
+		r := newReplicas(t)[0]
+		r.cfg.Masters = r.cfg.Masters[:1]
+		r.cfg.Raft.Dir = filepath.Join(r.cfg.Dir, "master")
+		if asCommand {
+			r.cfg.Dir = ""
+		}
+		r.start().token(pki.TokenSpec{Join: true, Principal: "a"}) // so the authority is stored
+		require.NoError(t, os.RemoveAll(filepath.Join(r.stop().cfg.Raft.Dir, "pki")))
+		require.ErrorContains(t, r.start().outcome(), "this cluster has had credentials")
+	}
 }
 
 // The leader of two voters must not remove the second, or it would confirm writes alone.

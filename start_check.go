@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -29,7 +30,7 @@ func (c Config) checkStart() error {
 	if c.Dir == "" || c.NoMaster {
 		return nil
 	}
-	marker := filepath.Join(c.Dir, securedFile)
+	marker := c.securedPath()
 	if _, err := os.Stat(marker); err == nil && !c.hasTLS() && !c.hasOwnAccessControl() {
 		return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("meros: Config.Dir %s belongs to a secured cluster, but this node has no credentials; "+
 			"nothing was changed. Start it with its Credentials or secret again. To run without them, first remove the access policy "+
@@ -38,8 +39,33 @@ func (c Config) checkStart() error {
 	if c.NoSlave {
 		return nil
 	}
-	return slave.CheckWorkDir(c.slave(c.Dir, c.address()))
+	if err := slave.CheckWorkDir(c.slave(c.Dir, c.address())); err != nil {
+		return err
+	}
+	return checkSlavePort(c.Slave)
 }
+
+// checkSlavePort returns an error if the slave could not listen at the address that it was given.
+func checkSlavePort(cfg slave.Config) error {
+	_, _, err := net.SplitHostPort(cfg.Listen)
+	hasAddress := err == nil // it may be empty, or "none"
+	if !hasAddress || cfg.Listener != nil || cfg.Network != nil {
+		return nil
+	}
+	// A killed node's forked child may hold the port for as long as it holds the lock.
+	for end := time.Now().Add(lockWait); ; time.Sleep(lockWait / 10) {
+		ln, err := net.Listen("tcp", cfg.Listen)
+		if err == nil {
+			return ln.Close()
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("meros: Config.Slave.Listen: %w", err)
+		}
+	}
+}
+
+// securedPath is where securedFile is kept. A replica may have only Raft.Dir, as with meros master.
+func (c Config) securedPath() string { return filepath.Join(cmp.Or(c.Dir, c.Raft.Dir), securedFile) }
 
 func (c Config) hasTLS() bool { return cmp.Or(c.Master.TLS, c.TLS) != nil }
 
@@ -61,7 +87,7 @@ func keepSecuredFile(ctx context.Context, n *Node) error {
 		}
 		policy, err := n.Master().Policy()
 		if err == nil {
-			err = setMarker(filepath.Join(n.cfg.Dir, securedFile), refusesPlainNode(policy))
+			err = setMarker(n.cfg.securedPath(), refusesPlainNode(policy))
 		}
 		if err != nil {
 			n.cfg.Logger.Warn("failed to record whether this node needs credentials", "err", err)
