@@ -39,7 +39,7 @@ func funcBenchmarks() []benchmark {
 			fs.IntVar(&o.rounds, "rounds", 3, "rounds; the figures are medians")
 			return o.run
 		},
-	}, backlogBenchmark(), fullStoreBenchmark(), payloadBenchmark()}
+	}, backlogBenchmark(), fullStoreBenchmark(), payloadBenchmark(), replicaBenchmark()}
 }
 
 type funcOptions struct{ calls, callers, crowd, processes, processCallers, singles, rounds int }

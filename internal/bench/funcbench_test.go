@@ -29,6 +29,11 @@ func TestFullStoreBenchmark(t *testing.T) {
 	require.Positive(t, got["failover_s"])
 }
 
+func TestReplicaBenchmark(t *testing.T) {
+	testenv.Integration(t)
+	require.Positive(t, figures(t, "e2e/replicas", "-rounds", "1")["first_result_s"])
+}
+
 func TestPayloadBenchmark(t *testing.T) {
 	testenv.Integration(t)
 	got := figures(t, "jobs/payloads", "-time", "300ms", "-burst", "5", "-sleepers", "2")
