@@ -27,9 +27,24 @@ func instanceName(dir string) string {
 		return name
 	}
 	own, _ := os.ReadFile("/proc/self/mountinfo")
-	location := storageLocation(string(own), dir)
-	if location == "" || location == storageLocation(hostMounts(string(own)), dir) {
+	return nameByMounts(dir, string(own), hostMounts(string(own)))
+}
+
+// nameByMounts computes the instanceName from this process's mount table and the host's.
+func nameByMounts(dir, own, host string) string {
+	location, mountPoint := storageLocation(own, dir)
+	onHost, _ := storageLocation(host, dir)
+	if location == "" || location == onHost {
 		return shortHash(dir)
+	}
+	// A stopped container's device number goes to the next one, while its name stays pinned.
+	volume, err := os.Open(mountPoint)
+	if err != nil {
+		return shortHash(location)
+	}
+	defer volume.Close()
+	if info, err := volume.Stat(); err == nil {
+		location += " " + fileIdentity(volume, info)
 	}
 	return shortHash(location)
 }
@@ -68,10 +83,9 @@ func hostMounts(own string) string {
 }
 
 // storageLocation returns the device of dir and its path within that file system, which are the same
-// in every mount namespace. It returns "" if no mount in the table holds dir.
-func storageLocation(mountinfo, dir string) (location string) {
+// in every mount namespace, and its mount point. Both are "" if no mount in the table holds dir.
+func storageLocation(mountinfo, dir string) (location, mountPoint string) {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
-	longest := 0
 	for line := range strings.Lines(mountinfo) {
 		fields := strings.Split(line, " ")
 		if len(fields) < 5 {
@@ -79,12 +93,12 @@ func storageLocation(mountinfo, dir string) (location string) {
 		}
 		device, root, point := fields[2], unescape(fields[3]), unescape(fields[4])
 		below, err := filepath.Rel(point, dir)
-		if err == nil && filepath.IsLocal(below) && len(point) >= longest {
-			longest = len(point)
+		if err == nil && filepath.IsLocal(below) && len(point) >= len(mountPoint) {
+			mountPoint = point
 			location = device + " " + filepath.Join(root, below)
 		}
 	}
-	return location
+	return location, mountPoint
 }
 
 func resolveLinks(dir string) string {
