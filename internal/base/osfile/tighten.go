@@ -7,7 +7,8 @@ import (
 
 // Tighten limits path to the permissions in allowed, if it belongs to this user and others can write
 // to it, as after Kubernetes has applied a pod's fsGroup. It leaves links and shared directories such
-// as /tmp alone. It reports no failure: a caller that depends on the mode must check it.
+// as /tmp alone, and a world-readable directory stays readable. It reports no failure: a caller that
+// depends on the mode must check it.
 func Tighten(path string, allowed fs.FileMode) {
 	info, err := os.Lstat(path)
 	if err != nil || info.Mode().Perm()&0o022 == 0 || info.Mode()&fs.ModeSticky != 0 {
@@ -18,6 +19,9 @@ func Tighten(path string, allowed fs.FileMode) {
 	plain := info.IsDir() || info.Mode().IsRegular()
 	if !owned || !plain {
 		return
+	}
+	if info.IsDir() && info.Mode().Perm()&0o004 != 0 {
+		allowed = 0o755 // its owner has opened it to all readers, which fsGroup never does
 	}
 	f, err := os.Open(path)
 	if err != nil {

@@ -15,6 +15,7 @@ func TestTighten(t *testing.T) {
 	for before, want := range map[fs.FileMode]fs.FileMode{
 		0o771 | fs.ModeSetgid: 0o711,
 		0o770:                 0o710,
+		0o775:                 0o755,
 		0o750:                 0o750,
 		0o777 | fs.ModeSticky: 0o777 | fs.ModeSticky,
 	} {
