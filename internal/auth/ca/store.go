@@ -86,7 +86,6 @@ func Open(dir string, log *slog.Logger) (*Identity, error) {
 	id := newIdentity(log)
 	id.dir = dir
 	id.warnIfReadable(path)
-	tightenModes(dir)
 	id.publish(m)
 	return id, nil
 }

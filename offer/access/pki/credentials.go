@@ -89,6 +89,7 @@ func Open(ctx context.Context, cfg Config) (*Credentials, error) {
 	switch {
 	case ca.Exists(cfg.Dir):
 		if id, err = ca.Open(cfg.Dir, log); err == nil {
+			ca.TightenModes(cfg.Dir)
 			err = id.RenewLocally()
 		}
 		if err != nil {
@@ -149,6 +150,7 @@ func join(ctx context.Context, cfg Config, log *slog.Logger) (*ca.Identity, erro
 	}
 	id, err := ca.Open(cfg.Dir, log)
 	if err == nil {
+		ca.TightenModes(cfg.Dir)
 		log.Info("joined the cluster", "certificate", ca.SubjectOf(id.Leaf()).ID, "expires", id.Leaf().NotAfter)
 	}
 	return id, err
