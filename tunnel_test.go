@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -17,6 +20,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/internal/api/tunnel"
+	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/master/client"
@@ -111,6 +115,45 @@ func TestTunnel_TurnedOff(t *testing.T) {
 	assert.ErrorContains(t, c.Output(t.Context(), task, io.Discard, client.OutputOptions{}), "opens no tunnels")
 }
 
+// A blockableNetwork keeps its connections, but opens no more while it is blocked.
+type blockableNetwork struct {
+	slave.Network
+	blocked atomic.Bool
+}
+
+func (n *blockableNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if n.blocked.Load() {
+		return nil, errors.New("blocked by the test")
+	}
+	return n.Network.Dial(ctx, address)
+}
+
+func TestTunnel_FailureIsAProblem(t *testing.T) {
+	t.Parallel()
+	network := &blockableNetwork{Network: transport.TCP()}
+	_, c, task := startUndialable(t, meros.Config{}, func() meros.Config {
+		return meros.Config{Slave: slave.Config{Network: network, Listen: "127.0.0.1:0"}}
+	})
+	reported := func() bool {
+		problems, err := c.Problems(t.Context())
+		require.NoError(t, err)
+		return slices.ContainsFunc(problems, func(p client.ClusterProblem) bool { return p.Code == "slave-tunnel-failed" })
+	}
+
+	network.blocked.Store(true)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	failed := make(chan error, 1)
+	go func() { failed <- c.Output(ctx, task, io.Discard, client.OutputOptions{}) }()
+	testenv.Eventually(t, "the problem appears", reported)
+	cancel()
+	require.Error(t, <-failed)
+
+	network.blocked.Store(false)
+	require.NoError(t, c.Output(t.Context(), task, io.Discard, client.OutputOptions{}))
+	testenv.Eventually(t, "the problem ends", func() bool { return !reported() })
+}
+
 func openCredentials(t *testing.T, cfg pki.Config) *pki.Credentials {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testenv.Timeout)
@@ -146,4 +189,26 @@ func TestTunnel_Secured(t *testing.T) {
 			assert.ErrorContains(t, err, "task.read")
 		}
 	}
+
+	// A tunnel lends no identity to the requests in it.
+	anonymous := &tls.Config{RootCAs: creds.TLS().RootCAs}
+	stateThroughTunnel := func(opener *tls.Config) (int, error) {
+		direct := &http.Transport{TLSClientConfig: opener, DisableKeepAlives: true}
+		router := tunnel.Router{Direct: direct, TLS: anonymous, Domain: pki.Domain,
+			Open: func(ctx context.Context, id offer.SlaveID) (net.Conn, error) {
+				return tunnel.Open(ctx, tunnel.Get(direct, "https://"+address+tunnel.Path(id)))
+			}}
+		defer router.CloseIdleConnections()
+		closed := freeAddress(t)
+		resp, err := router.Client(task.Slave, closed).Get("https://" + closed + "/state")
+		if err != nil {
+			return 0, err
+		}
+		return resp.StatusCode, resp.Body.Close()
+	}
+	status, err := stateThroughTunnel(creds.TLS())
+	require.NoError(t, err)
+	assert.Equal(t, http.StatusUnauthorized, status)
+	_, err = stateThroughTunnel(anonymous)
+	assert.ErrorContains(t, err, "the master answers")
 }

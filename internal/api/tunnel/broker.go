@@ -31,9 +31,10 @@ type waiter struct {
 }
 
 // Dial passes a new ticket to ask, and returns the connection of the slave that presents it. It
-// calls release when that is closed, or if it fails.
+// calls release when that is closed or, if it fails, when the slave's time to dial back is over.
 func (b *Broker) Dial(ctx context.Context, ask func(ticket string), release func()) (net.Conn, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, dialBackTimeout, fmt.Errorf("the slave did not dial back within %v", dialBackTimeout))
+	deadline := time.Now().Add(dialBackTimeout)
+	ctx, cancel := context.WithDeadlineCause(ctx, deadline, fmt.Errorf("the slave did not dial back within %v", dialBackTimeout))
 	defer cancel()
 	ticket := rand.Text()
 	w := waiter{make(chan *conn), ctx.Done()}
@@ -50,7 +51,8 @@ func (b *Broker) Dial(ctx context.Context, ask func(ticket string), release func
 		return c, nil
 	case <-ctx.Done():
 		b.redeem(ticket)
-		release()
+		// The slave may still be dialling, so a client that hangs up must not get its slot back yet.
+		time.AfterFunc(time.Until(deadline), release)
 		return nil, context.Cause(ctx)
 	}
 }

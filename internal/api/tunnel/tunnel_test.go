@@ -65,8 +65,22 @@ func TestBroker_SilentSlave(t *testing.T) {
 		released := 0
 		_, err := b.Dial(t.Context(), func(ticket string) { late.Header.Set(ticketHeader, ticket) }, func() { released++ })
 		require.EqualError(t, err, "the slave did not dial back within 5s")
+		synctest.Wait()
 		assert.Equal(t, 1, released)
 		assert.ErrorContains(t, b.Accept(httptest.NewRecorder(), late), "no client waits")
+	})
+}
+
+func TestBroker_AbandonedDialKeepsItsSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b Broker
+		ctx, hangUp := context.WithCancel(t.Context())
+		began := time.Now()
+		held := make(chan time.Duration, 1)
+		_, err := b.Dial(ctx, func(string) { hangUp() }, func() { held <- time.Since(began) })
+		require.ErrorIs(t, err, context.Canceled)
+		assert.Zero(t, time.Since(began))
+		assert.Equal(t, dialBackTimeout, <-held)
 	})
 }
 
