@@ -37,6 +37,7 @@ type serviceHost struct {
 	slave   offer.SlaveID
 	name    string
 	address string // the endpoints' IP with the slave's own port, so that no task sees the check
+	listens bool   // the slave advertises that very address, so only a firewall would refuse it
 }
 
 type dialResult struct {
@@ -81,7 +82,8 @@ func (ep *epoch) serviceHosts(ctx context.Context) map[serviceHost]bool {
 			delete(conns, e.Slave) // its other endpoints have the same IP
 			s, _ := v.Slave(e.Slave)
 			if _, port, err := net.SplitHostPort(s.Address); err == nil {
-				hosts[serviceHost{e.Slave, s.Hostname, net.JoinHostPort(e.IP, port)}] = true
+				address := net.JoinHostPort(e.IP, port)
+				hosts[serviceHost{e.Slave, s.Hostname, address, address == s.Address}] = true
 			}
 		}
 	}
@@ -128,7 +130,8 @@ func (w *dialWatch) record(h serviceHost, err error) {
 	if w.results == nil {
 		w.results = map[serviceHost]dialResult{}
 	}
-	if err == nil || errors.Is(err, syscall.ECONNREFUSED) { // the slave itself may listen on loopback
+	portClosed := errors.Is(err, syscall.ECONNREFUSED) && !h.listens // the slave may listen on loopback
+	if err == nil || portClosed {
 		w.results[h] = dialResult{reached: true}
 		return
 	}

@@ -21,4 +21,8 @@ func TestDialWatch(t *testing.T) {
 	require.Zero(t, problemsAfter(nil, nil), "its services have ended")
 	require.Zero(t, problemsAfter(hosts, syscall.EHOSTUNREACH))
 	require.Zero(t, problemsAfter(hosts, syscall.ECONNREFUSED), "the host answers")
+
+	listening := map[serviceHost]bool{{slave: "s-1", listens: true}: true}
+	require.Zero(t, problemsAfter(listening, syscall.ECONNREFUSED))
+	require.Equal(t, 1, problemsAfter(listening, syscall.ECONNREFUSED), "a firewall rejects")
 }
