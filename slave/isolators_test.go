@@ -21,6 +21,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
@@ -105,6 +106,24 @@ func TestATaskThatUsesTooMuchMemoryFailsWithTheNumbers(t *testing.T) {
 	require.Contains(t, st.Message, "memory limit of 40.0 MiB exceeded: usage ")
 	require.InDelta(t, 40_000, int64(st.Limitation.Mem()), 1000)
 	testenv.Eventually(t, "its cgroups are removed", func() bool { return len(cgroupsOf(dir)) == 0 })
+}
+
+// A workflow engine's wrapper must live to record its child's status 137.
+func TestOOMPolicy_CommandOutlivesItsChild(t *testing.T) {
+	t.Parallel()
+	names := needsCgroups(t)
+	network := memtransport.New()
+	m := newMaster(t, network, "master:5050", 1)
+	dir := workDir(t)
+	startSlave(t, Config{WorkDir: dir, Masters: []string{"master:5050"}, Network: network, Isolators: names})
+	take(t, "a registration", m.register)
+	// The pause gives a slave that would kill the command the time to do so.
+	task := sized(command("t-1", eater+"; status=$?; sleep 2; echo child $status"), "cpus:1;mem:40")
+	task.Command.Environment = []offer.Variable{{Name: jobvars.OOMKill, Value: jobvars.OneProcess}}
+	m.send(launch(task))
+	m.state("t-1", offer.Running)
+	require.Equal(t, offer.ReasonContainerLimitationMemory, m.state("t-1", offer.Failed).Reason)
+	require.Equal(t, "child 137\n", stdoutOf(t, dir, "t-1"))
 }
 
 func TestLimitsAboveTheRequestNeedCgroups(t *testing.T) {

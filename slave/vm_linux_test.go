@@ -20,6 +20,7 @@ func TestContainersInVM(t *testing.T) {
 	t.Parallel()
 	tests := []string{
 		"TestATaskThatUsesTooMuchMemoryFailsWithTheNumbers",
+		"TestOOMPolicy_CommandOutlivesItsChild",
 		"TestHostileTasksAreKilledToTheLastProcess",
 		"TestATaskRunsInItsImage",
 		"TestImageRootOnEachFileSystem",
