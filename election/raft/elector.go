@@ -25,6 +25,7 @@ const (
 	guardInterval = 2 * time.Second
 	resignPause   = time.Second            // between a resignation and the next reign in the same Raft term
 	openingPause  = 100 * time.Millisecond // before a failed opening entry is proposed again
+	addressPause  = 250 * time.Millisecond // before a leader's disputed address is looked up again
 )
 
 var (

@@ -59,13 +59,7 @@ func (l *leaderLoop) reconcileTerm() {
 	if stalled && string(id) == l.e.nodeID {
 		address, id = "", ""
 	}
-	// A leader that has moved still reports its old address. A sole member is about to record its own.
-	members := memberAddresses(r)
-	alone := len(members) == 1 && string(id) == l.e.nodeID
-	if at, ok := members[string(id)]; ok && !alone {
-		address = hraft.ServerAddress(at)
-	}
-	l.e.setLeader(election.Peer{ID: string(id), Address: string(address)})
+	l.publishLeader(election.Peer{ID: string(id), Address: string(address)})
 
 	raftTerm := r.CurrentTerm()
 	leads := r.State() == hraft.Leader && !stalled
@@ -87,6 +81,24 @@ func (l *leaderLoop) reconcileTerm() {
 	if leads && !l.openingInFlight && (raftTerm != l.resignedTerm || !time.Now().Before(l.resignedUntil)) {
 		l.proposeOpening(r)
 	}
+}
+
+// publishLeader publishes the leader under its address in the configuration, because one that has
+// moved while running still reports its old address.
+func (l *leaderLoop) publishLeader(leader election.Peer) {
+	members := memberAddresses(l.e.raft)
+	recorded, listed := members[leader.ID]
+	leads := leader.ID == l.e.nodeID
+	if listed && !leads && recorded != leader.Address {
+		// This master's log may be behind, and the library does not announce a new configuration.
+		l.retry.Reset(addressPause)
+	}
+	_, joined := members[l.e.nodeID]    // if not, it is still replaying earlier configurations
+	alone := leads && len(members) == 1 // it is about to record its present address
+	if listed && joined && !alone {
+		leader.Address = recorded
+	}
+	l.e.setLeader(leader)
 }
 
 func unfinishedTerms(past []*term) []*term {
