@@ -144,6 +144,9 @@ func (n *Node) startParts(p *parts, dir string) error {
 			err := creds.Run(ctx)
 			if errors.Is(err, pki.ErrRevoked) {
 				n.Leave() // no master will talk to this node again, not even to have its tasks killed
+				if n.cfg.isReplica() {
+					return revokedReplicaError(n.Addr())
+				}
 			}
 			return err
 		})

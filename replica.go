@@ -145,6 +145,12 @@ func (s replicaStart) apply(ctx context.Context, a *replica.Applicant) error {
 	return cmp.Or(<-served, err)
 }
 
+// revokedReplicaError replaces the advice to get a join token, for which a replica has no setting.
+func revokedReplicaError(address string) error {
+	return fmt.Errorf("meros: replica %s was removed or replaced: %w; to admit it again, "+
+		"start it with an empty directory and run meros members --add %[1]s", address, pki.ErrRevoked)
+}
+
 // joiningID returns the Raft ID for a master that joins with an empty directory.
 func (c Config) joiningID(address string) string {
 	if c.replacesMember(address) { // that member may have voted, so its ID is never used again

@@ -126,3 +126,16 @@ func TestReplicas_ThreePlainMastersMustShrinkFirst(t *testing.T) {
 	}
 	all.start()[2].awaitText("/members", all[1].token(adminToken), id)
 }
+
+// A platform that scales up again starts a removed replica with its old volume.
+func TestReplicas_RemovedWhileDownLearnsOfIt(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	leader, removed := newReplicas(t).start().stopFollower()
+	require.NoError(t, leader.RemoveMember(bounded(t), removed.raftID()))
+	for range 6 { // the first master that it asks is random, and may be itself
+		err := removed.start().outcome()
+		require.ErrorIs(t, err, pki.ErrRevoked)
+		require.ErrorContains(t, err, "meros members --add "+removed.cfg.Advertise)
+	}
+}

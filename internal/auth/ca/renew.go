@@ -35,21 +35,30 @@ func (id *Identity) Run(ctx context.Context) error {
 }
 
 // followTrust long-polls one master for rotations and revocations, and moves on when it fails.
+//
+// A removed master gets no more log entries, so neither it nor another removed one can report its
+// revocation. A master therefore asks each master once at its start, and moves on after a quiet poll.
 func (id *Identity) followTrust(ctx context.Context) error {
 	client := NewClient(id.TLS())
 	defer client.Close()
 	var b backoff
 	leaf := id.Leaf()
-	for next := rand.IntN(1 << 10); ; {
+	isMaster := id.Seal() != nil
+	first := rand.IntN(1 << 10)
+	for next := first; ; {
 		if renewed := id.Leaf(); renewed != leaf {
 			leaf = renewed
 			client.Close() // the next connection presents it
 		}
 		known, _ := id.State()
 		masters := id.Masters()
+		after := known.Version
+		if isMaster && next < first+len(masters) {
+			after = 0 // answered at once
+		}
 		var state State
 		err := client.call(ctx, TrustWait+dialTimeout+time.Second, http.MethodGet, masters[next%len(masters)],
-			fmt.Sprintf("%s?after=%d", TrustPath, known.Version), nil, &state)
+			fmt.Sprintf("%s?after=%d", TrustPath, after), nil, &state)
 		status, _ := errors.AsType[*StatusError](err)
 		refused := status != nil && status.Status == http.StatusUnauthorized && id.Leaf() == leaf
 		refused = refused && !id.expired() // keepRenewing reports that, and may yet succeed
@@ -65,6 +74,8 @@ func (id *Identity) followTrust(ctx context.Context) error {
 			b = backoff{}
 			if state.Version > known.Version {
 				id.logUnsaved(id.Adopt(state))
+			} else if isMaster {
+				next++
 			}
 			continue
 		case refused && status.Code == revokedCode:
