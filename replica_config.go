@@ -92,6 +92,11 @@ func (c Config) withReplicaDefaults() Config {
 func (c Config) replicaSlave(s slave.Config) slave.Config {
 	if s.Hostname == "" && s.PreferredHostname == "" {
 		s.PreferredHostname, _, _ = net.SplitHostPort(c.address())
+		// Only the first replica may have run alone on another machine. Elsewhere, another machine's
+		// slave is a copy of that one.
+		if slices.Index(c.Masters, c.address()) > 0 {
+			s.Hostname, _ = os.Hostname()
+		}
 	}
 	var private []string
 	if c.SecretFile != "" {

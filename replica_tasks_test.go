@@ -118,7 +118,7 @@ func TestReplicas_AnExistingSlaveKeepsItsHostname(t *testing.T) {
 	t.Parallel()
 	machine, err := os.Hostname()
 	require.NoError(t, err)
-	for _, first := range []string{machine, ""} {
+	for _, first := range []string{machine, "", "another-machine"} {
 		r := soleReplica(t, "process")
 		r.cfg.Slave.Hostname, r.cfg.Slave.Leave = first, false
 		require.NoError(t, r.start().outcome())
@@ -127,4 +127,14 @@ func TestReplicas_AnExistingSlaveKeepsItsHostname(t *testing.T) {
 		require.NoError(t, r.stop().start().outcome())
 		require.Equal(t, id, r.node.Slave().ID())
 	}
+}
+
+func TestReplicas_OnlyTheFirstTakesAnotherMachinesSlave(t *testing.T) {
+	t.Parallel()
+	cfg := releasedNode(t)
+	require.NoError(t, os.RemoveAll(filepath.Join(cfg.Dir, "master")))
+	cfg.Secret = firstSecret
+	cfg.Masters = []string{freeAddress(t), cfg.Listen}
+	cfg.Slave.Hostname = ""
+	require.ErrorContains(t, newNode(t, cfg).Run(bounded(t)), `on host "host-1"`)
 }

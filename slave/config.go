@@ -85,7 +85,7 @@ type Config struct {
 	// then fails, names the old one and leaves the tasks running. Defaults to the machine's.
 	Hostname string
 	// PreferredHostname takes the place of Hostname, unless WorkDir has registered under another name.
-	// Defaults to none.
+	// The slave then keeps that name if Hostname is empty, on any machine. Defaults to none.
 	PreferredHostname string
 	// Resources are what the slave offers. They may change between runs, as long as reservations and
 	// running tasks still fit. Defaults to all processors, the ports 31000 to 32000, and memory and
@@ -467,7 +467,7 @@ func (c Config) withHostDefaults() (Config, error) {
 	if c.WorkDir, err = filepath.Abs(c.WorkDir); err != nil {
 		return c, err
 	}
-	if c.Hostname == "" {
+	if c.Hostname == "" && c.PreferredHostname == "" {
 		if c.Hostname, err = os.Hostname(); err != nil {
 			return c, fmt.Errorf("slave: Hostname is not set and the machine's is not known: %w", err)
 		}

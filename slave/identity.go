@@ -33,6 +33,9 @@ func (s *Slave) checkIdentity(records []slavecore.Record) error {
 	if name := s.cfg.PreferredHostname; name != "" && (was == nil || was.Slave.Hostname == name) {
 		s.cfg.Hostname = name
 	}
+	if s.cfg.Hostname == "" && was != nil {
+		s.cfg.Hostname = was.Slave.Hostname
+	}
 	c, dir := s.cfg, s.workDir.dir
 	switch {
 	case was == nil:

@@ -37,7 +37,7 @@ func CheckWorkDir(cfg Config) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err == nil && cfg.Hostname == "" {
+	if err == nil && cfg.Hostname == "" && cfg.PreferredHostname == "" {
 		cfg.Hostname, err = os.Hostname()
 	}
 	if err != nil {
