@@ -123,6 +123,9 @@ are deleted after all copies have been read back, and an interrupted move can be
 			if err := cmp.Or(err, other); err != nil {
 				return err
 			}
+			if dir, ok := to.(filestore.Dir); ok {
+				to = ownedDir{dir}
+			}
 			moved, err := fileserver.Move(cmd.Context(), from, to)
 			if err != nil {
 				return err

@@ -1,16 +1,23 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
+	"strings"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/master/filestore"
 )
 
 // KeepOwner gives what root has left in a master's folder to the folder's owner, as whom the master runs. Links are neither followed nor given away.
-func KeepOwner(dir string) error {
+func KeepOwner(dir string) error { return keepOwnerBelow(dir, ".") }
+
+// keepOwnerBelow is KeepOwner for one subdirectory of dir.
+func keepOwnerBelow(dir, subdirectory string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
@@ -30,7 +37,7 @@ func KeepOwner(dir string) error {
 	if owner.UID == 0 {
 		return nil
 	}
-	err = fs.WalkDir(root.FS(), ".", func(path string, _ fs.DirEntry, err error) error {
+	err = fs.WalkDir(root.FS(), subdirectory, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -45,7 +52,20 @@ func KeepOwner(dir string) error {
 		return root.Lchown(path, owner.UID, owner.GID)
 	})
 	if err != nil {
-		return fmt.Errorf("give the master's files back to the owner of its work directory: %w", err)
+		return fmt.Errorf("give the master's files back to the owner of %s: %w", dir, err)
 	}
 	return nil
+}
+
+// An ownedDir is the target of a move, which leaves a cluster's files to the directory's owner.
+type ownedDir struct{ filestore.Dir }
+
+func (d ownedDir) Put(ctx context.Context, key string, size int64, r io.Reader) error {
+	err := d.Dir.Put(ctx, key, size, r)
+	cluster, name, _ := strings.Cut(key, "/")
+	isMarker := !strings.Contains(name, "/") // a move writes it last
+	if err != nil || !isMarker {
+		return err
+	}
+	return keepOwnerBelow(string(d.Dir), cluster)
 }
