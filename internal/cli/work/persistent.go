@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meros-project/meros/internal/api/kindapi"
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -230,58 +228,6 @@ func listVolumes(cmd *cobra.Command, s *restSession, _ []string) error {
 		}
 		return []string{v.ID, cmdutil.OrDash(v.Owner), cmdutil.OrDash(v.Path), v.Hostname, fmt.Sprint(v.Size, " MiB"), used, v.State}
 	})
-}
-
-// find returns the volume with an ID or a unique prefix of one, or the only volume of an app or an object.
-// With whole, any one of an instance's volumes will do. The string is the name that was matched, in full.
-func (inv *volumeList) find(name string, whole bool) (*volume, string, error) {
-	kind, owner := splitKind(name)
-	if strings.HasPrefix(owner, "/") {
-		kind = cmp.Or(kind, kindApp)
-	}
-	for _, full := range []func(*volume) (string, bool){
-		func(v *volume) (string, bool) { return v.ID, v.ID == name },
-		func(v *volume) (string, bool) {
-			id := strings.TrimPrefix(v.ownerOfKind(kind), "/")
-			return name, id != "" && strings.EqualFold(id, strings.TrimPrefix(owner, "/"))
-		},
-		func(v *volume) (string, bool) {
-			id := v.ownerOfKind(kind)
-			return id, id != "" && strings.EqualFold(path.Base(id), owner)
-		},
-		func(v *volume) (string, bool) { return v.ID, name != "" && strings.HasPrefix(v.ID, name) },
-	} {
-		var found []*volume
-		var ids []string
-		for _, v := range inv.volumes {
-			if _, ok := full(v); ok && !(whole && v.set != nil && len(found) > 0 && found[0].set == v.set) {
-				found, ids = append(found, v), append(ids, v.ID)
-			}
-		}
-		if len(found) > 1 {
-			return nil, "", &client.AmbiguousError{Kind: "volume", Name: name, Candidates: ids}
-		} else if len(found) == 1 {
-			matched, _ := full(found[0])
-			return found[0], matched, nil
-		}
-	}
-	return nil, "", cmp.Or(inv.unasked, fmt.Errorf("volume %.200q: no such volume, and no app with one; meros volumes lists them", name))
-}
-
-// ownerOfKind returns the ID of the app or the object whose data the volume holds, or "". An empty
-// kind stands for both.
-func (v *volume) ownerOfKind(kind string) string {
-	if v.State == "deleting" || v.State == "filling" {
-		return ""
-	}
-	if v.set != nil && cmp.Or(kind, kindApp) == kindApp {
-		return v.Owner
-	}
-	controller, name, _, ofObject := kindapi.ParseTaskID(offer.TaskID(v.task()))
-	if ofObject && v.State != "orphaned" && cmp.Or(kind, kindObject) == kindObject {
-		return controller + "/" + name
-	}
-	return ""
 }
 
 func (v *volume) String() string {

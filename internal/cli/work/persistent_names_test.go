@@ -1,6 +1,7 @@
 package work
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -29,4 +30,19 @@ func TestVolumeList_FindsTheNamesOfStatus(t *testing.T) {
 		_, _, err := inv.find(name, false)
 		require.Error(t, err, name)
 	}
+
+	var notices strings.Builder
+	inv.cmd = newVolumes()
+	inv.cmd.SetErr(&notices)
+	find := func(name string) string {
+		v, _, err := inv.find(name, false)
+		require.NoError(t, err, name)
+		return v.ID
+	}
+	require.Equal(t, "db2.0", find("db"), "a unique prefix wins, as in earlier releases")
+	require.Contains(t, notices.String(), "if you meant /shop/db")
+	inv.volumes = append(inv.volumes, ofApp("db3.0", "/db3"), ofApp("cache_sessions.0", "/cache/sessions"))
+	require.Equal(t, "shop_db.0", find("db"), "the prefix is ambiguous")
+	require.Equal(t, "cache_sessions.0", find("cache/sessions"), "an app wins over an object")
+	require.Equal(t, object, find("object:cache/sessions"))
 }
