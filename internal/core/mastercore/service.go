@@ -363,7 +363,7 @@ func (v *viewData) Services(name string) (out []Service, complete bool) {
 			if claims, _ := v.servicePorts.Get(portKeyOf(p)); len(claims) > 1 && claims[0].name != l.name {
 				holder := claims[0].name
 				if len(v.hidden) > 0 {
-					holder = "another service"
+					holder = hiddenHolder
 				}
 				if text := portTaken(p, l.name, holder); !slices.Contains(s.Problems, text) {
 					s.Problems = append(s.Problems, text)

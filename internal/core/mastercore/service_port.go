@@ -71,7 +71,7 @@ func (c *Core) claimPorts(l *listing, n int) {
 			claims = append(claims, portClaim{name: l.name})
 			if i > 0 {
 				c.note(Note{Event: "service port taken", Framework: l.endpoint.Framework, Task: l.endpoint.Task, Reason: offer.ReasonInvalidField,
-					Text: portTaken(p, l.name, claims[0].name)})
+					Text: portTaken(p, l.name, hiddenHolder)}) // the task's tenant sees this event
 			}
 		}
 		before := claims[i].instances
@@ -94,6 +94,9 @@ func (c *Core) claimPorts(l *listing, n int) {
 		}
 	}
 }
+
+// hiddenHolder stands for a service that may be another tenant's.
+const hiddenHolder = "another service"
 
 func portTaken(p offer.EndpointPort, name, holder string) string {
 	return fmt.Sprintf("service port %d of %s is not served: it is taken by %s", p.ServicePort, name, holder)

@@ -195,7 +195,7 @@ func TestServices_BadInput(t *testing.T) {
 	foreign.Discovery.Ports[0].Number = 22
 	const label = `service name "My_DB": "my_db" is not a valid DNS label (allowed: 1 to 63 letters, digits and inner hyphens)`
 	w.expect(w.launch(1, w.serviceTask("t1", "a", 10000), w.serviceTask("t2", "b", 10000), w.serviceTask("t3", "My_DB", 0), w.serviceTask("t4", "My_DB", 10001), foreign),
-		"service port 10000 of b is not served: it is taken by a", label, "discovery: "+label)
+		"service port 10000 of b is not served: it is taken by another service", label, "discovery: "+label)
 	found, _ := w.core.View().Services("b")
 	require.Equal(t, []string{"service port 10000 of b is not served: it is taken by a"}, found[0].Problems)
 	w.expect(w.send(1, &message.FollowServices{Begin: true}), "c1 reset all a = b = ssh = 10000:a")
@@ -267,7 +267,7 @@ func TestServices_ContestedPortSurvivesFailover(t *testing.T) {
 	stored, _ := w.state.Items().Get("services", "port-holders")
 	require.JSONEq(t, string(fixture), string(stored.Value))
 
-	const taken = "service port 10000 of a is not served: it is taken by b"
+	const taken = "service port 10000 of a is not served: it is taken by another service"
 	w.lead()
 	w.expect(w.comeBackWith(1, a, message.ServiceState{}), taken)
 	w.expect(w.send(1, &message.FollowServices{Begin: true}), "c1 all a -t1 10000:b")

@@ -1,8 +1,6 @@
 package mastercore
 
-import (
-	"iter"
-)
+import "iter"
 
 // A TaskChange is a task that is not as an older view has it.
 type TaskChange struct {
