@@ -60,5 +60,6 @@ func statisticsOf(u isolation.Usage) *slavehttp.Statistics {
 		at = time.Now()
 	}
 	return &slavehttp.Statistics{Timestamp: float64(at.UnixMilli()) / 1000, CPUUser: u.CPUUser, CPUSystem: u.CPUSystem, MemoryTotal: u.MemoryBytes,
-		RSS: u.RSS, MemoryLimit: u.MemoryLimit, DiskUsed: u.DiskBytes, DiskLimit: u.DiskLimit, Processes: u.Processes, Threads: u.Threads}
+		RSS: u.RSS, MemoryLimit: u.MemoryLimit, DiskUsed: u.DiskBytes, DiskLimit: u.DiskLimit, Processes: u.Processes, Threads: u.Threads,
+		Reclaimable: u.CacheBytes}
 }

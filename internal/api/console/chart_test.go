@@ -16,3 +16,8 @@ func TestBarChartOf(t *testing.T) {
 	require.Equal(t, "2,500", c.Total)
 	require.Equal(t, "c", c.Peak.Name)
 }
+
+func TestUsageCharts_LeaveOutPageCache(t *testing.T) {
+	charts := usageCharts([]reading{{Memory: 40 << 20, Reclaimable: 30 << 20, RSS: 8 << 20, MemoryLimit: 64 << 20}}, nil)
+	require.Equal(t, "10 MiB of 64 MiB", charts[1].Now)
+}

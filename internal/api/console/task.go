@@ -219,7 +219,7 @@ func usageCharts(readings []reading, limits resource.Resources) []chart {
 	var cpu, mem []point
 	for i, r := range readings {
 		at := time.UnixMilli(int64(r.Timestamp * 1000))
-		mem = append(mem, point{at, cmp.Or(r.Memory, r.RSS), cmp.Or(r.MemoryLimit, limits.Mem().Float()*(1<<20))})
+		mem = append(mem, point{at, max(r.Memory-r.Reclaimable, r.RSS), cmp.Or(r.MemoryLimit, limits.Mem().Float()*(1<<20))})
 		if i > 0 {
 			before := readings[i-1]
 			rate := max(r.User+r.System-before.User-before.System, 0) / (r.Timestamp - before.Timestamp)
@@ -252,6 +252,7 @@ type reading struct {
 	System      float64 `json:"cpus_system_time_secs"`
 	Memory      float64 `json:"mem_total_bytes"`
 	RSS         float64 `json:"mem_rss_bytes"`
+	Reclaimable float64 `json:"mem_reclaimable_bytes"` // zero from an older slave
 	MemoryLimit float64 `json:"mem_limit_bytes"`
 }
 
