@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/internal/testutil/vm"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
@@ -53,6 +54,13 @@ func TestDiskIO(t *testing.T) {
 			rates, err = os.ReadFile(i.file(t, "free", memory, "io.max"))
 			require.NoError(t, err)
 			require.Empty(t, rates)
+
+			if name == "BufferedWrites" {
+				testenv.Eventually(t, "the written file counts as page cache", func() bool {
+					u, err := i.Resample("free", isolation.Usage{})
+					return err == nil && u.CacheBytes >= 3*mebi && u.CacheBytes <= u.MemoryBytes
+				})
+			}
 		})
 	}
 }

@@ -361,6 +361,12 @@ func TestATaskGetsTheCPUTimeOfItsQuota(t *testing.T) {
 	require.Equal(t, 2, u.Threads)
 	require.Positive(t, u.MemoryBytes)
 	require.EqualValues(t, 64*mebi, u.MemoryLimit)
+	require.Positive(t, u.CPUThrottledPeriods)
+	require.Positive(t, u.CPUPeriods)
+	testenv.Eventually(t, "a later sample has more throttled periods", func() bool {
+		later, err := i.Resample("c", u)
+		return err == nil && later.CPUThrottledPeriods > u.CPUThrottledPeriods
+	})
 }
 
 // bomb starts processes without end. A shell that cannot start another gives up, so that the first process is none of them.
