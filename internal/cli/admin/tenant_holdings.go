@@ -29,7 +29,7 @@ type tenantScope struct {
 func scopeOf(p *access.Policy, name string) (tenantScope, error) {
 	rules := []access.Rule{tenantRule(name, name, nil)}
 	for _, r := range p.Rules {
-		if isMemberRule(r, name) {
+		if isTenantRule(r, name) { // after an interruption only the frameworks' rules are left
 			r.Principals = rules[0].Principals
 			rules = append(rules, r)
 		}

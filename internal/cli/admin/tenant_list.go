@@ -36,7 +36,7 @@ func tenantsOf(p *access.Policy) (tenants []tenantRow) {
 			tenants = append(tenants, tenantRow{Name: name, Users: r.Users, Principals: r.Principals})
 		}
 		name, is := strings.CutPrefix(r.Name, "services for ")
-		if is && slices.Equal(r.Roles, []string{name}) && ruleNamed(p, "tenant "+name) < 0 {
+		if is && slices.Contains(r.Roles, name) && ruleNamed(p, "tenant "+name) < 0 {
 			tenants = append(tenants, tenantRow{Name: name, Users: r.Users, Principals: []string{}, Removing: true})
 		}
 	}

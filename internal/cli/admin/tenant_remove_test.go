@@ -58,3 +58,13 @@ func TestTenantScope(t *testing.T) {
 		assert.Equal(t, want, owned, "%v", item)
 	}
 }
+
+func TestTenantRules_UnfinishedRemovalWithAFurtherRole(t *testing.T) {
+	p := policyWithTenants(t, "a")
+	p.Rules[ruleNamed(p, "services for a")].Roles = []string{"a", "legacy"}
+	p.Rules = slices.DeleteFunc(p.Rules, func(r access.Rule) bool { return isMemberRule(r, "a") })
+	require.Len(t, tenantsOf(p), 1)
+	scope, err := scopeOf(p, "a")
+	require.NoError(t, err)
+	require.True(t, scope.hasRole("legacy"))
+}
