@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
 	"github.com/meros-project/meros/internal/core/registry"
@@ -179,7 +180,7 @@ func needsTenantLevel(p *access.Policy) bool {
 }
 
 func (m *Master) accessSource() masterhttp.AccessSource {
-	s := masterhttp.AccessSource{Policy: m.policy, SetPolicy: m.setPolicy, Review: m.review, Defaults: m.defaultsOf}
+	s := masterhttp.AccessSource{Policy: m.policy, SetPolicy: m.setPolicy, Review: m.review, Defaults: m.defaultsOf, Kinds: m.kindsOf}
 	switch {
 	case !m.verifiesClients():
 		s.Warning = "the masters ask for no certificates, so whoever can connect, except a task on their host, can pose as a master and bypass the policy"
@@ -187,4 +188,22 @@ func (m *Master) accessSource() masterhttp.AccessSource {
 		s.Warning = "the cluster has no TLS domain, so the holder of any certificate can pose as a master and bypass the policy"
 	}
 	return s
+}
+
+// kindsOf returns the kinds of objects that a principal's rules name. A tenant has no other way to
+// learn them, because it sees no controller's framework.
+func (m *Master) kindsOf(p access.Principal) (kinds []string) {
+	own := m.storedPolicy().table.For(p)
+	if own == nil {
+		return nil
+	}
+	for _, rule := range own.Rules {
+		for _, pattern := range rule.Objects {
+			if kind, _, ok := strings.Cut(pattern, "/"); ok && !strings.Contains(kind, "*") {
+				kinds = append(kinds, kind)
+			}
+		}
+	}
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
 }

@@ -291,3 +291,18 @@ func TestAStoredPolicyOpens(t *testing.T) {
 		{Principals: []string{"*"}, Actions: []access.Action{access.ViewMetrics}},
 	}, Limits: []access.Limit{{Principals: []string{"*"}, Rate: 2.5, Burst: 7}}}, p)
 }
+
+func TestHTTP_TakesQuotedNumbers(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := newSecured(t, tenantsPolicy(), master.Config{})
+		const pool = `{"provider": "none", "max": "2", "types": [{"name": "a", "resources": "cpus:1;mem:64", "price": "0.5"}]}`
+		_, answer := s.ask("admin", "PUT /pools/p", pool)
+		require.Contains(t, answer, "provider", "the numbers were read")
+
+		const policy = `{"rules": [{"principals": ["*"], "grant": "admin"}], "caps": [{"principals": ["7"], "apps": "4"}]}`
+		status, answer := s.ask("admin", "PUT /access/policy", "\ufeff"+policy)
+		require.Equal(t, 200, status, answer)
+		_, answer = s.ask("admin", "GET /access/policy", "")
+		require.Contains(t, answer, `{"principals":["7"],"apps":4}`)
+	})
+}

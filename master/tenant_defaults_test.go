@@ -41,3 +41,15 @@ func TestWhoami_PrefersTheCallersAccount(t *testing.T) {
 		})
 	}
 }
+
+func TestWhoami_NamesTheCallersKinds(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		p := tenantsPolicy()
+		p.Rules = append(p.Rules, access.Rule{Principals: []string{"alice"}, Grant: "tenant", Objects: []string{"cache/a-*", "cache/b-*"}})
+		s := newSecured(t, p, master.Config{})
+		_, body := s.ask("alice", "GET /access/whoami", "")
+		assert.Contains(t, body, `"kinds":["cache"]`)
+		_, body = s.ask("bob", "GET /access/whoami", "")
+		assert.NotContains(t, body, "cache")
+	})
+}

@@ -1,6 +1,7 @@
 package masterhttp
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/meros-project/meros/internal/api/review"
 	"github.com/meros-project/meros/internal/base/jsonlimit"
+	"github.com/meros-project/meros/internal/base/jsonquoted"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access"
 )
@@ -29,6 +31,8 @@ type AccessSource struct {
 	// Defaults returns the role and the user of a principal that may not use the default ones, and prefers
 	// the principal's Unix account unless that is empty. It may be nil.
 	Defaults func(p access.Principal, account string) (role, user string)
+	// Kinds returns the kinds of objects that a principal's rules name. It may be nil.
+	Kinds func(p access.Principal) []string
 }
 
 // PolicyPath is where the policy is read and written.
@@ -109,7 +113,7 @@ func (h *handler) setPolicy(w http.ResponseWriter, r *http.Request) {
 			badBody(w, err, access.MaxPolicyBytes)
 			return
 		}
-		if p, err = access.ParsePolicy(body); err != nil {
+		if p, err = parsePolicy(body); err != nil {
 			fail(w, http.StatusBadRequest, err)
 			return
 		}
@@ -145,12 +149,25 @@ func (h *handler) review(w http.ResponseWriter, r *http.Request) {
 func (h *handler) whoami(w http.ResponseWriter, r *http.Request) {
 	var out struct {
 		access.Principal
-		DefaultRole string `json:"default_role,omitempty"`
-		DefaultUser string `json:"default_user,omitempty"`
+		DefaultRole string   `json:"default_role,omitempty"`
+		DefaultUser string   `json:"default_user,omitempty"`
+		Kinds       []string `json:"kinds,omitempty"`
 	}
 	out.Principal, _ = access.PrincipalFrom(r.Context())
 	if h.s.Access.Defaults != nil {
 		out.DefaultRole, out.DefaultUser = h.s.Access.Defaults(out.Principal, r.URL.Query().Get("account"))
 	}
+	if h.s.Access.Kinds != nil {
+		out.Kinds = h.s.Access.Kinds(out.Principal)
+	}
 	reply(w, out)
+}
+
+// parsePolicy also takes quoted numbers. It rewrites only a policy that needs it, since one may be large.
+func parsePolicy(body []byte) (*access.Policy, error) {
+	if p, err := access.ParsePolicy(body); err == nil {
+		return p, nil
+	}
+	body = bytes.TrimPrefix(body, []byte("\ufeff"))
+	return access.ParsePolicy(jsonquoted.Unquote[access.Policy](body))
 }

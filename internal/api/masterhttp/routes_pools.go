@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/meros-project/meros/internal/base/jsonquoted"
 	"github.com/meros-project/meros/internal/core/poolcore"
 	"github.com/meros-project/meros/internal/proto/mesosjson"
 	"github.com/meros-project/meros/master/pool"
@@ -60,7 +61,8 @@ func (h *handler) listPoolTypes(w http.ResponseWriter, r *http.Request) {
 func readPool(w http.ResponseWriter, r *http.Request) (p pool.Pool, ok bool) {
 	body, err := io.ReadAll(r.Body)
 	if err == nil {
-		err = json.Unmarshal(bytes.TrimPrefix(body, []byte("\ufeff")), &p)
+		body = bytes.TrimPrefix(body, []byte("\ufeff"))
+		err = json.Unmarshal(jsonquoted.Unquote[pool.Pool](body), &p)
 	}
 	if name := r.PathValue("name"); p.Name == "" {
 		p.Name = name

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/meros-project/meros/internal/api/masterhttp"
+	"github.com/meros-project/meros/internal/base/jsonquoted"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -109,7 +109,7 @@ func ParsePolicy(text []byte) (*access.Policy, error) {
 		return access.ParsePolicy(text)
 	}
 	if json.Valid(text) {
-		return access.ParsePolicy(unquoteNumbers(text, reflect.TypeFor[access.Policy]()))
+		return access.ParsePolicy(jsonquoted.Unquote[access.Policy](text))
 	}
 	var doc map[string]any
 	node, err := cmdutil.ParseMapping(text)
@@ -125,7 +125,7 @@ func ParsePolicy(text []byte) (*access.Policy, error) {
 	if text, err = json.Marshal(doc); err != nil {
 		return nil, errors.New("has a key that is not text, or a number that is not finite")
 	}
-	return access.ParsePolicy(unquoteNumbers(text, reflect.TypeFor[access.Policy]()))
+	return access.ParsePolicy(jsonquoted.Unquote[access.Policy](text))
 }
 
 func newACLSet() *cobra.Command {

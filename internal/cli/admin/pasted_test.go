@@ -3,7 +3,6 @@ package admin
 import (
 	"encoding/json"
 	"fmt"
-	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/base/jsonquoted"
 	"github.com/meros-project/meros/offer/access"
 )
 
@@ -69,6 +69,6 @@ func TestNoBreakSpace_IsNamed(t *testing.T) {
 func FuzzUnquoteNumbers(f *testing.F) {
 	f.Add([]byte(`{"caps": [{"apps": "4"}], "admission": [{"endless": "true", "limits": {"mem": "1e3"}}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		require.Equal(t, json.Valid(text), json.Valid(unquoteNumbers(text, reflect.TypeFor[access.Policy]())))
+		require.Equal(t, json.Valid(text), json.Valid(jsonquoted.Unquote[access.Policy](text)))
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meros-project/meros/internal/base/jsonquoted"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/master/pool"
@@ -162,7 +162,7 @@ func parsePool(text []byte) (p pool.Pool, err error) {
 	if text, err = json.Marshal(doc); err != nil {
 		return p, fmt.Errorf("%w (allowed: what JSON can hold)", err)
 	}
-	if err := json.Unmarshal(unquoteNumbers(text, reflect.TypeOf(p)), &p); err != nil {
+	if err := json.Unmarshal(jsonquoted.Unquote[pool.Pool](text), &p); err != nil {
 		return p, err
 	}
 	p.Name, p.Provider = strings.ToLower(p.Name), strings.ToLower(p.Provider)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -67,7 +69,28 @@ func (s *restSession) definedWork(cmd *cobra.Command, batchLimit int) (items []I
 	for _, kind := range kinds {
 		ask("the controller of "+kind, func(ctx context.Context) ([]Item, error) { return s.objectsOf(ctx, kind) })
 	}
+	ask("the controllers", func(ctx context.Context) ([]Item, error) { return s.tenantObjects(ctx, kinds) })
 	return items, failures
+}
+
+// tenantObjects lists the objects of the kinds that the caller's rules name, and whose frameworks are
+// not visible to it. A rule may name a kind that nothing serves.
+func (s *restSession) tenantObjects(ctx context.Context, visible []string) (items []Item, err error) {
+	var me struct{ Kinds []string }
+	if err := s.master.Do(ctx, http.MethodGet, "/access/whoami", nil, &me); err != nil {
+		return nil, err
+	}
+	for _, kind := range me.Kinds {
+		if slices.Contains(visible, kind) {
+			continue
+		}
+		found, failure := s.objectsOf(ctx, kind)
+		items = append(items, found...)
+		if !errors.Is(failure, errNoKind) {
+			err = errors.Join(err, failure)
+		}
+	}
+	return items, err
 }
 
 func (s *restSession) appItems(ctx context.Context) (items []Item, err error) {

@@ -1,4 +1,5 @@
-package admin
+// Package jsonquoted reads JSON whose numbers and booleans are in quotes, as templates often write them.
+package jsonquoted
 
 import (
 	"encoding/json"
@@ -7,19 +8,21 @@ import (
 	"time"
 )
 
-// unquoteNumbers rewrites JSON so that "4" is 4, and "true" is true, where a value of type t has a
-// number or a boolean. Templates often quote every value. Anything else is left for the decoder to judge.
-func unquoteNumbers(text []byte, t reflect.Type) []byte {
+// Unquote rewrites JSON so that "4" is 4, and "true" is true, where a T has a number or a boolean.
+// Anything else is left for the decoder to judge.
+func Unquote[T any](text []byte) []byte { return unquote(text, reflect.TypeFor[T]()) }
+
+func unquote(text []byte, t reflect.Type) []byte {
 	switch t.Kind() {
 	case reflect.Pointer:
-		return unquoteNumbers(text, t.Elem())
+		return unquote(text, t.Elem())
 	case reflect.Slice:
 		var items []json.RawMessage
 		if json.Unmarshal(text, &items) != nil {
 			return text
 		}
 		for i, item := range items {
-			items[i] = unquoteNumbers(item, t.Elem())
+			items[i] = unquote(item, t.Elem())
 		}
 		text, _ = json.Marshal(items) // each item is valid
 	case reflect.Struct, reflect.Map:
@@ -29,7 +32,7 @@ func unquoteNumbers(text []byte, t reflect.Type) []byte {
 		}
 		for key, value := range fields {
 			if field := fieldType(t, key); field != nil {
-				fields[key] = unquoteNumbers(value, field)
+				fields[key] = unquote(value, field)
 			}
 		}
 		text, _ = json.Marshal(fields) // each value is valid
