@@ -145,7 +145,7 @@ func TestFiles(t *testing.T) {
 	master.start()
 	u.awaitProblem("files-stranded", true)
 	refuses("meros files move "+store+" "+store+"/.", "the same store")
-	prints("meros files move "+store+" "+shared, "moved")
+	prints("meros files move --json "+store+" "+shared, `"files": `)
 	u.awaitProblem("files-stranded", false)
 	require.Equal(t, "2\n", u.sh(true, "meros logs count"))
 	require.Equal(t, "2\n", u.sh(true, "meros logs failed --stderr --tail 1"))

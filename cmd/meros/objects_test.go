@@ -98,6 +98,8 @@ func TestObjects(t *testing.T) {
 		{head + "spec: {command: exec sleep 600}\nlabels: {a: b}", apply + " --dry-run", 0, `labels.*\(none\) -> .*b`},
 		{"", "meros get daemon --label a=b --json", 0, `^\[\]`},
 		{"", "meros set daemon/web load high", 1, `value load "high": .*a whole number`},
+		{"", "meros set daemon/web load 1 --json", 0, `(?s)^{.*"result": "created"`},
+		{"", "meros send daemon/web restart now --json", 0, `(?s)^{.*"result": "`},
 		{"", "meros set web load 1", 2, "allowed: KIND/NAME"},
 		{"", "meros send daemon/web restart '{'", 2, "allowed: JSON"},
 		{"", "meros send daemon/web stop", 1, "allowed: restart"},

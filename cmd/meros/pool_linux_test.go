@@ -49,7 +49,8 @@ func TestPool_Local(t *testing.T) {
 		`echo one; echo oops >&2; if [ -e "$0/again" ]; then echo attempt 2; else echo attempt 1; exec sleep 1000; fi`, dir)...)
 	u.awaitPrinted(t, "would add 1 of type small", on("pool", "set", file, "--dry-run")...)
 	require.Empty(t, list[pool.Status](t, on("pool")...))
-	u.must(on("pool", "set", file)...)
+	require.Regexp(t, `(?s)^{.*"small"`, u.must(on("pool", "set", file, "--dry-run", "--json")...))
+	require.Regexp(t, `(?s)^{.*"name": "burst"`, u.must(on("pool", "set", file, "--json")...))
 	u.awaitPrinted(t, "attempt 1", on("logs", "job")...)
 	u.awaitPrinted(t, "busy", on("pool")...)
 	first := list[pool.Status](t, on("pool", "show", "burst")...)[0].Machines[0]

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,12 +17,14 @@ import (
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
 // A tenantLife is a cluster with TLS, Marathon, Chronos and two tenants.
 type tenantLife struct {
 	t              *testing.T
+	masterDir      string
 	admin, a, b    cliUser
 	slave, chronos *node
 }
@@ -33,8 +36,10 @@ func TestTenants_FromAddToRemove(t *testing.T) {
 	l := startTenantLife(t)
 	l.appCommands()
 	l.jobCommands()
+	l.adminCommands()
 	l.events()
 	l.refusedUpload()
+	l.interruptedRemoval()
 	l.removal()
 }
 
@@ -44,6 +49,7 @@ func startTenantLife(t *testing.T) *tenantLife {
 	c := &secureCluster{t: t, dir: folder(t), admin: l.admin, nodes: map[string]*node{}}
 	c.printed = commands.FindAllString(l.admin.must("init", "--work-dir", c.workDir(ports[0]), "--listen", ports[0]), -1)
 	startNode(t, c.dir, "first", splitWords(t, c.printed[0]+" --files-limit 4")[1:]...)
+	l.masterDir = c.workDir(ports[0])
 	c.login()
 	l.slave = c.nodes[c.join("slave")]
 	start := func(name, address string) *node {
@@ -109,11 +115,29 @@ func (l *tenantLife) jobCommands() {
 	assert.NotContains(t, l.b.must("get"), "team-a")
 	a.must("batch", "release", "held")
 	for _, line := range []string{"batch wait held", "jobs run team-a-night --wait --timeout 5m", "jobs show team-a-night", "apps show db",
-		"files", "files collect", "get jobs", "get batch", "get list", "services list", "tasks list --all", "batch cancel held"} {
+		"files", "files collect", "get jobs", "get batch", "get list", "services list", "tasks list --all", "batch cancel held",
+		"batch retry --failed"} {
 		out := a.must(strings.Fields(line + " --json")...)
 		assert.True(t, json.Valid([]byte(out)), "%s: %s", line, out)
 	}
 	assert.Contains(t, a.notices("logs", "held"), "meros logs held --stderr")
+}
+
+func (l *tenantLife) adminCommands() {
+	paths := strings.NewReplacer("MASTER", l.masterDir, "DIR", l.t.TempDir())
+	for _, c := range []struct{ line, field string }{
+		{"acl check group:admin policy.set", "allowed"},
+		{"ca recover --work-dir MASTER", "token"},
+		{"ca renew", "expires"},
+		{"files resume", "store"},
+		{"snapshot save DIR/saved", "entry"},
+		{"snapshot restore DIR/saved --work-dir DIR/restored --advertise " + reservePorts(l.t, 1)[0], "master_id"},
+	} {
+		var report map[string]any
+		out := l.admin.must(strings.Fields(paths.Replace(c.line) + " --json")...)
+		require.NoError(l.t, json.Unmarshal([]byte(out), &report), out)
+		assert.NotEmpty(l.t, report[c.field], out)
+	}
 }
 
 func (l *tenantLife) events() {
@@ -129,7 +153,7 @@ func (l *tenantLife) events() {
 		return out
 	}
 	own, other := follow(l.a), follow(l.b)
-	l.a.must("kill", "db", "--wait", "--timeout", "5m")
+	assert.JSONEq(t, `[{"kind": "app", "id": "/team-a/db"}]`, l.a.must("kill", "db", "--wait", "--timeout", "5m", "--json"))
 	death := regexp.MustCompile(`(?s)task killed +task=team-a_db.*TASK_(KILLED|RUNNING) +task=team-a_db`)
 	testenv.Eventually(t, "the tenant follows its app", func() bool { return death.MatchString(own.String()) })
 	assert.Regexp(t, `TASK_KILLED +task=team-a_db`, l.a.must("events"))
@@ -142,6 +166,34 @@ func (l *tenantLife) refusedUpload() {
 		assert.Contains(l.t, u.must("status"), "principal team-a was refused an upload")
 	}
 	assert.NotContains(l.t, l.b.must("status"), "files-full")
+}
+
+// interruptedRemoval starts from the policy that meros tenant remove leaves after its first step.
+func (l *tenantLife) interruptedRemoval() {
+	t, admin, member := l.t, l.admin, newUser(l.t)
+	interrupt := func() {
+		var p access.Policy
+		admin.decode(&p, "acl", "show")
+		p.Rules = slices.DeleteFunc(p.Rules, func(r access.Rule) bool { return slices.Contains(r.Principals, "group:team-c") })
+		text, err := json.Marshal(p)
+		require.NoError(t, err)
+		admin.must("acl", "set", writeTempFile(t, string(text)))
+	}
+	var added struct{ Token pki.Token }
+	admin.decode(&added, "tenant", "add", "team-c", "--limit", "cpus:1")
+	member.must("login", added.Token.Token)
+	member.must("secret", "set", "team-c/late", "--file", writeTempFile(t, "x"))
+
+	interrupt()
+	admin.fails("team-c/late", "tenant", "remove", "team-c")
+	assert.Regexp(t, `team-c .*cpus:1 .*unfinished`, admin.must("tenant", "list"))
+	admin.must("tenant", "add", "team-c")
+	member.must("secret", "delete", "team-c/late") // with its old certificate
+
+	interrupt()
+	admin.must("tenant", "remove", "team-c")
+	assert.NotContains(t, admin.must("acl", "show")+admin.must("token", "list"), "team-c")
+	assert.Regexp(t, `team-c .*revoked`, admin.must("ca", "list"))
 }
 
 func (l *tenantLife) removal() {

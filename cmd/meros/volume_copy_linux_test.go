@@ -76,7 +76,7 @@ func TestVolumes_KeepAttributesAndHoles(t *testing.T) {
 	if strings.Contains(c.said("volumes", "--json"), `"s-1"`) {
 		other = "s-2"
 	}
-	require.Contains(t, c.said("volumes", "move", "/db", other), `"trusted.mark" of "index"`)
+	require.Regexp(t, `(?s)^{.*"slave_id": "`+other+`".*"trusted.mark" of "index"`, c.said("volumes", "move", "/db", other, "--json"))
 	requireWhole()
 
 	saved := filepath.Join(c.dir, "saved.tar")
@@ -88,7 +88,7 @@ func TestVolumes_KeepAttributesAndHoles(t *testing.T) {
 	require.Regexp(t, "nothing was changed: .*cut off", errs)
 	require.NotContains(t, errs, "stopping")
 	require.NoError(t, os.Remove(volume()+"/index"))
-	c.said("volumes", "restore", "/db", saved+".gz")
+	require.Regexp(t, `^{\s+"copied_bytes": [1-9]`, c.said("volumes", "restore", "/db", saved+".gz", "--json"))
 	requireWhole()
 
 	require.NoError(t, os.WriteFile(volume()+"/rows", make([]byte, 1900<<10), 0o600))

@@ -30,11 +30,11 @@ Without a subcommand, list the certificates that have not expired.`
 	retire.Flags().Bool("force", false, "lock out holders that have not renewed, and close connections opened with older certificates; off by default")
 	revoke := cmdutil.ClientCommand("revoke ID", "Revoke a certificate and close its connections", revokeCertificate)
 	revoke.Flags().Bool("unlisted", false, "accept an ID that meros ca does not list, as after a restore; off by default")
+	renew := cmdutil.ClientCommand("renew", "Renew your own certificate from meros login, and refresh its context", renewCertificate)
+	cmdutil.AddJSON(renew)
 	cmd.AddCommand(
 		cmdutil.ClientCommand("pem", "Print the trusted CA certificates, for curl, Prometheus or a browser", printAuthorities),
-		revoke, rotate, retire,
-		cmdutil.ClientCommand("renew", "Renew your own certificate from meros login, and refresh its context", renewCertificate),
-		newRecoverAdmin())
+		revoke, rotate, retire, renew, newRecoverAdmin())
 	return cmd
 }
 
@@ -145,7 +145,7 @@ func renewCertificate(cmd *cobra.Command, _ *client.Client, _ []string) error {
 	if err := ca.Retry(ctx, cmdutil.Warnings(), "waiting for a master", func() error { return c.Renew(ctx) }); err != nil {
 		return err
 	}
-	cmdutil.PrintLine(cmd.OutOrStdout(), "renewed the certificate of %s until %s", c.Principal(), c.Expires().Format(time.DateOnly))
+	cmdutil.PrintLine(cmdutil.TextOut(cmd), "renewed the certificate of %s until %s", c.Principal(), c.Expires().Format(time.DateOnly))
 	file, err := cmdutil.LoadContexts()
 	if err != nil {
 		return err
@@ -155,7 +155,10 @@ func renewCertificate(cmd *cobra.Command, _ *client.Client, _ []string) error {
 			settings["master"] = strings.Join(c.Masters(), ",")
 		}
 	}
-	return file.Write()
+	if err := file.Write(); err != nil {
+		return err
+	}
+	return cmdutil.PrintIfJSON(cmd, map[string]any{"principal": c.Principal(), "expires": c.Expires()})
 }
 
 func newRecoverAdmin() *cobra.Command {

@@ -36,6 +36,7 @@ Then start the master as before, and let others join with empty work directories
 	cmd.Flags().StringVar(&f.workDir, "work-dir", "", "work `directory` of the surviving master; required")
 	cmd.Flags().StringVar(&f.cluster, "cluster", "meros", "`name` of the cluster")
 	f.tls.Add(cmd)
+	cmdutil.AddJSON(cmd)
 	return cmd
 }
 
@@ -67,6 +68,13 @@ func (f *quorumFlags) run(cmd *cobra.Command) error {
 		return fmt.Errorf("nothing was changed: %w", err)
 	case err != nil:
 		return err
+	}
+	if cmdutil.WantsJSON(cmd) {
+		lost := []map[string]any{}
+		for _, p := range done.Lost {
+			lost = append(lost, map[string]any{"id": p.ID, "address": p.Address})
+		}
+		return cmdutil.PrintJSON(cmd.OutOrStdout(), map[string]any{"id": done.Self.ID, "address": done.Self.Address, "entry": done.Entry, "left_out": lost})
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "recovered: master %s at %s is a cluster of its own, with the log up to entry %d; left out:", done.Self.ID, done.Self.Address, done.Entry)
 	for _, p := range done.Lost {

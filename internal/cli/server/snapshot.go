@@ -63,6 +63,7 @@ and quotas. Tasks are not included, because slaves report them. On success the f
 		RunE: func(cmd *cobra.Command, args []string) error { return saveSnapshot(cmd, f, args[0]) },
 	}
 	f.Add(cmd)
+	cmdutil.AddJSON(cmd)
 	return cmd
 }
 
@@ -80,8 +81,12 @@ func saveSnapshot(cmd *cobra.Command, f *cmdutil.MasterFlags, path string) error
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "saved: %s\n", describe(about))
-	return nil
+	return cmdutil.PrintResult(cmd, snapshotReport(about), "saved: %s", describe(about))
+}
+
+// snapshotReport is describe for --json.
+func snapshotReport(about election.Saved) map[string]any {
+	return map[string]any{"cluster_id": about.ClusterID, "reign": about.Reign, "entry": about.Index, "taken": about.Taken}
 }
 
 func describe(about election.Saved) string {
@@ -120,6 +125,7 @@ work directory.`,
 	flags.StringSliceVar(&f.zk.address, "zk", nil, "empty or missing path on a ZooKeeper ensemble: `zk://USER:PASSWORD@HOST:PORT,.../PATH`, or file:// and the path of a file that contains it; none by default")
 	flags.BoolVar(&f.pauseBatch, "pause-batch", false, "start no batch job until meros batch resume")
 	f.zk.tls.Add(cmd)
+	cmdutil.AddJSON(cmd)
 	return cmd
 }
 
@@ -138,9 +144,10 @@ func (f *restoreFlags) restore(cmd *cobra.Command, path string) error {
 		if err = errors.Join(err, KeepOwner(f.workDir)); err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "restored: %s; start the master %s with: meros master --listen %s --work-dir %s\n",
+		report := snapshotReport(saved)
+		report["master_id"] = self.ID
+		return cmdutil.PrintResult(cmd, report, "restored: %s; start the master %s with: meros master --listen %s --work-dir %s",
 			describe(saved), self.ID, self.Address, f.workDir)
-		return nil
 	})
 }
 
@@ -185,7 +192,6 @@ func (f *restoreFlags) restoreZK(cmd *cobra.Command, path string) error {
 		if err := zookeeper.Seed(ctx, config, saved.Index, state); err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "restored: %s; start the masters with --zk and empty work directories\n", describe(saved))
-		return nil
+		return cmdutil.PrintResult(cmd, snapshotReport(saved), "restored: %s; start the masters with --zk and empty work directories", describe(saved))
 	})
 }
