@@ -6,16 +6,17 @@ import "context"
 // a problem but does not stop a collection, since the keys may only lack these permissions.
 func (s *Server) abortAbandoned(ctx context.Context) {
 	bucket, ok := s.cfg.Store.(interface {
-		AbortAbandoned(ctx context.Context, prefix string) error
+		AbortAbandoned(ctx context.Context, prefix string) (refused int, err error)
 	})
 	if !ok {
 		return
 	}
-	err := bucket.AbortAbandoned(ctx, s.storeKey(""))
+	refused, err := bucket.AbortAbandoned(ctx, s.storeKey(""))
 	if ctx.Err() != nil {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.abortErr = err
+	s.unaborted = refused
 }

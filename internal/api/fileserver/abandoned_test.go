@@ -9,17 +9,19 @@ import (
 
 	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/master/filestore"
+	"github.com/meros-project/meros/offer"
 )
 
 type abortingStore struct {
 	filestore.Store
-	prefix string
-	err    error
+	prefix  string
+	refused int
+	err     error
 }
 
-func (s *abortingStore) AbortAbandoned(_ context.Context, prefix string) error {
+func (s *abortingStore) AbortAbandoned(_ context.Context, prefix string) (int, error) {
 	s.prefix = prefix
-	return s.err
+	return s.refused, s.err
 }
 
 func TestCollect_AbortsAbandonedUploads(t *testing.T) {
@@ -32,6 +34,12 @@ func TestCollect_AbortsAbandonedUploads(t *testing.T) {
 	require.Equal(t, 1, freed)
 	require.Equal(t, "c/", bucket.prefix)
 	require.Equal(t, "files-cleanup-failed", r.server.Problems()[0].Code)
+	require.Equal(t, offer.SeverityInfo, r.server.Problems()[0].Severity)
+
+	bucket.refused = 1
+	_, err = r.collect("admin", "0s")
+	require.NoError(t, err)
+	require.Equal(t, offer.SeverityWarning, r.server.Problems()[0].Severity)
 
 	bucket.err = nil
 	_, err = r.collect("admin", "0s")

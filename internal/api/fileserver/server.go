@@ -85,6 +85,7 @@ type Server struct {
 	unwritable error // of the last upload, which was at failedAt
 	failedAt   time.Time
 	abortErr   error                // of the last abortAbandoned
+	unaborted  int                  // uploads that the bucket then refused to abort
 	since      map[string]time.Time // by problem code
 	refusals   []refusal            // the latest last
 	diskFullAt time.Time            // of the last write that failed for lack of disk space
@@ -315,7 +316,11 @@ func (s *Server) Problems() (list []offer.Problem) {
 			fmt.Sprintf("uses %d of the %d MiB of its file store", s.used[""]>>20, s.cfg.Limit>>20), storeFullAdvice)
 	}
 	if s.abortErr != nil {
-		add(offer.Problem{Code: "files-cleanup-failed", Severity: offer.SeverityInfo},
+		severity := offer.SeverityInfo // there may be nothing to remove
+		if s.unaborted > 0 {
+			severity = offer.SeverityWarning
+		}
+		add(offer.Problem{Code: "files-cleanup-failed", Severity: severity},
 			"cannot remove unfinished uploads from its bucket: "+s.abortErr.Error(),
 			"Allow s3:ListBucketMultipartUploads, s3:ListMultipartUploadParts and s3:AbortMultipartUpload.")
 	}

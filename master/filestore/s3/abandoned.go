@@ -17,22 +17,22 @@ const (
 
 // AbortAbandoned aborts the multipart uploads below prefix that have had no new part for an hour.
 // A leader that dies leaves them, and their parts are billed although no listing of files shows them.
-func (s *store) AbortAbandoned(ctx context.Context, prefix string) error {
+// This process's failed uploads go at any age. It returns how many the bucket refused to abort.
+func (s *store) AbortAbandoned(ctx context.Context, prefix string) (refused int, failure error) {
 	var last minio.ListMultipartUploadsResult
-	var failure error
 	for {
 		client, err := s.clients.get(ctx)
 		if err != nil {
-			return err
+			return refused, err
 		}
 		page, err := client.ListMultipartUploads(ctx, s.bucket, s.prefix+prefix, last.NextKeyMarker, last.NextUploadIDMarker, "", pageSize)
 		if err != nil {
-			return fmt.Errorf("list multipart uploads: %w", err)
+			return refused, fmt.Errorf("list multipart uploads: %w", err)
 		}
 		for _, upload := range page.Uploads {
-			abandoned, err := s.isAbandoned(ctx, client, upload)
-			if abandoned {
-				err = client.AbortMultipartUpload(ctx, s.bucket, upload.Key, upload.UploadID)
+			abandoned, err := s.abortIfAbandoned(ctx, client, upload)
+			if abandoned && err != nil && !isTransient(err) {
+				refused++
 			}
 			if minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
 				failure = cmp.Or(failure, err)
@@ -40,10 +40,24 @@ func (s *store) AbortAbandoned(ctx context.Context, prefix string) error {
 		}
 		advanced := page.NextKeyMarker != last.NextKeyMarker || page.NextUploadIDMarker != last.NextUploadIDMarker
 		if !page.IsTruncated || !advanced {
-			return failure
+			return refused, failure
 		}
 		last = page
 	}
+}
+
+func (s *store) abortIfAbandoned(ctx context.Context, client minio.Core, upload minio.ObjectMultipartInfo) (abandoned bool, err error) {
+	leftOver := s.leftovers.remove(upload.UploadID)
+	if !leftOver {
+		if abandoned, err = s.isAbandoned(ctx, client, upload); !abandoned {
+			return false, err
+		}
+	}
+	err = s.abort(ctx, upload.Key, upload.UploadID)
+	if err != nil && leftOver {
+		s.leftovers.add(upload.Key, upload.UploadID)
+	}
+	return true, err
 }
 
 // isAbandoned looks at the parts, because another process, such as meros files move, may be uploading.

@@ -57,6 +57,7 @@ type store struct {
 	bucket, prefix string
 	partSize       int64    // the constant, or less in tests
 	uploading      sync.Map // has the IDs of this process's multipart uploads
+	leftovers      leftovers
 }
 
 // New returns a store. It does not connect.

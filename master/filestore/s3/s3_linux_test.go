@@ -113,7 +113,10 @@ func TestRealServer(t *testing.T) {
 		}
 	}
 	require.EqualValues(t, 1, redirects.Load())
-	require.NoError(t, bucket.(*store).AbortAbandoned(ctx, "c/"))
+	refused, err := bucket.(*store).AbortAbandoned(ctx, "c/")
+	require.NoError(t, err)
+	require.Zero(t, refused)
+	requireReusedUploadIsWhole(t, bucket.(*store))
 	unfinished, err := bucket.(*store).clients.fallback.ListMultipartUploads(ctx, "jobs", "", "", "", "", pageSize)
 	require.NoError(t, err)
 	require.Empty(t, unfinished.Uploads, "the upload with the wrong digest was aborted")
@@ -132,4 +135,22 @@ func TestRealServer(t *testing.T) {
 
 func asOperator(ctx context.Context) context.Context {
 	return (&access.Checker{Authorizer: access.Default()}).Context(ctx, access.Principal{Groups: []string{access.GroupLocal}}, "", "")
+}
+
+// requireReusedUploadIsWhole checks that the server keeps nothing of an earlier attempt's parts.
+func requireReusedUploadIsWhole(t *testing.T, s *store) {
+	const key, size = "reused", partSize + 1
+	ctx, object := t.Context(), s.prefix+key
+	id, err := s.beginUpload(ctx, object)
+	require.NoError(t, err)
+	require.ErrorIs(t, s.sendParts(ctx, object, id, size, strings.NewReader(strings.Repeat("a", partSize))), io.EOF)
+	want := strings.Repeat("b", size)
+	require.NoError(t, s.sendParts(ctx, object, id, size, strings.NewReader(want)))
+	r, err := s.Get(ctx, key, 0)
+	require.NoError(t, err)
+	defer r.Close()
+	got, err := io.ReadAll(r)
+	require.NoError(t, err)
+	require.True(t, string(got) == want, "the content differs")
+	require.NoError(t, s.Delete(ctx, key))
 }

@@ -94,7 +94,9 @@ func TestAbortAbandoned_SparesLiveUploads(t *testing.T) {
 	}}
 	s := m.open(t, Config{Prefix: "p", Region: "any"})
 	content := io.MultiReader(checkpoint(func() error {
-		require.ErrorContains(t, s.AbortAbandoned(t.Context(), "c/"), "AccessDenied")
+		refused, err := s.AbortAbandoned(t.Context(), "c/")
+		require.ErrorContains(t, err, "AccessDenied")
+		require.Zero(t, refused, "an upload whose parts cannot be listed may be live")
 		return io.EOF
 	}), strings.NewReader("abcde"))
 	require.NoError(t, s.Put(t.Context(), "c/k", 5, content))

@@ -78,20 +78,14 @@ func readPart(r io.Reader, part []byte, last bool) (string, error) {
 }
 
 func (s *store) putMultipart(ctx context.Context, object string, size int64, r io.Reader) error {
-	client, err := s.clients.get(ctx)
-	if err != nil {
-		return err
-	}
-	id, err := client.NewMultipartUpload(ctx, s.bucket, object, minio.PutObjectOptions{})
+	id, err := s.beginUpload(ctx, object)
 	if err != nil {
 		return err
 	}
 	s.uploading.Store(id, true)
 	defer s.uploading.Delete(id)
 	if err = s.sendParts(ctx, object, id, size, r); err != nil {
-		detached, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
-		defer cancel()
-		_ = client.AbortMultipartUpload(detached, s.bucket, object, id) // or AbortAbandoned does
+		s.discardUpload(ctx, object, id, err)
 	}
 	return err
 }
