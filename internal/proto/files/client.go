@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/meros-project/meros/internal/base/httpclient"
@@ -91,7 +92,7 @@ type Client struct {
 	// Patience is how long a request is repeated after its first failure. Zero means until its context ends.
 	Patience time.Duration
 	// Progress is told of bytes that were transferred, and Waiting why a request is repeated. Both may
-	// be nil, and may be called concurrently.
+	// be nil, and may be called concurrently. A failed upload takes its bytes back with a negative count.
 	Progress func(bytes int64)
 	Waiting  func(error)
 }
@@ -273,10 +274,11 @@ func (c *Client) Put(ctx context.Context, content Content, r io.ReaderAt) (ref o
 // PutOnce is Put without retries.
 func (c *Client) PutOnce(ctx context.Context, content Content, r io.Reader) (offer.FileRef, error) {
 	left := content.Size
+	progress := uploadProgress{report: c.Progress}
 	body := readerFunc(func(p []byte) (int, error) {
 		n, err := r.Read(p)
 		left -= int64(n)
-		c.report(n)
+		progress.add(int64(n))
 		if err != nil && left > 0 {
 			err = Errorf(http.StatusBadRequest, "it has changed or become unreadable during the upload: %v", err)
 		}
@@ -284,7 +286,35 @@ func (c *Client) PutOnce(ctx context.Context, content Content, r io.Reader) (off
 	})
 	var stored Stored
 	err := c.exchange(ctx, http.MethodPut, "/sha256/"+content.Digest+"?kind="+string(content.Kind), body, content.Size, &stored)
+	if err != nil {
+		progress.undo()
+	}
 	return stored.Ref, err
+}
+
+// An uploadProgress counts one attempt's bytes. A transport may read on after the attempt has failed.
+type uploadProgress struct {
+	mu     sync.Mutex
+	report func(bytes int64) // may be nil
+	sent   int64
+}
+
+func (p *uploadProgress) add(bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.report != nil {
+		p.sent += bytes
+		p.report(bytes)
+	}
+}
+
+func (p *uploadProgress) undo() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.report != nil {
+		p.report(-p.sent)
+		p.report = nil
+	}
 }
 
 // PutBytes uploads data.

@@ -77,3 +77,25 @@ func TestClient_PatienceCountsFromTheFirstFailure(t *testing.T) {
 		require.InDelta(t, 14, time.Since(began).Seconds(), 1)
 	})
 }
+
+// A flakyStore reads each upload whole, and fails the first.
+type flakyStore struct{ attempts int }
+
+func (s *flakyStore) RoundTrip(req *http.Request) (*http.Response, error) {
+	_, _ = io.Copy(io.Discard, req.Body)
+	s.attempts++
+	if s.attempts == 1 {
+		return nil, io.ErrUnexpectedEOF
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader("{}"))}, nil
+}
+
+func TestPut_CountsRepeatedBytesOnce(t *testing.T) {
+	var store flakyStore
+	var done int64
+	c := Client{Transport: &store, Progress: func(bytes int64) { done += bytes }}
+	_, err := c.PutBytes(t.Context(), KindValue, []byte("12345"))
+	require.NoError(t, err)
+	require.Equal(t, 2, store.attempts)
+	require.EqualValues(t, 5, done)
+}
