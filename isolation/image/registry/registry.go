@@ -2,6 +2,7 @@ package registry
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"oras.land/oras-go/v2/registry"
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
+	"oras.land/oras-go/v2/registry/remote/errcode"
 	"oras.land/oras-go/v2/registry/remote/retry"
 )
 
@@ -25,6 +27,19 @@ const (
 // the Retry-After of a 429 up to 30 s.
 func retryPolicy() retry.Policy {
 	return &retry.GenericPolicy{Retryable: retry.DefaultPredicate, Backoff: retry.DefaultBackoff, MaxWait: 30 * time.Second, MaxRetry: 5}
+}
+
+// explainRefusal adds advice if the registry wants a login, as some also do for a misspelled name.
+func explainRefusal(err error, user string) error {
+	answer, answered := errors.AsType[*errcode.ErrorResponse](err)
+	unauthorized := answered && answer.StatusCode == http.StatusUnauthorized
+	switch {
+	case !unauthorized && !errors.Is(err, auth.ErrBasicCredentialNotFound):
+		return err
+	case user == "":
+		return fmt.Errorf("is private or missing, and the slave has no login for this host (see its --image-credentials): %w", err)
+	}
+	return fmt.Errorf("is missing, or the slave's login may not read it (see its --image-credentials): %w", err)
 }
 
 // Open opens an image; it is an image.Opener. With the user "<token>", password is an identity token.
@@ -47,7 +62,7 @@ func Open(client *http.Client, plain bool, reference, user, password string, mos
 	top = func(ctx context.Context) (string, string, []byte, error) {
 		d, r, err := repo.Manifests().FetchReference(ctx, name.ReferenceOrDefault())
 		if err != nil {
-			return "", "", nil, err
+			return "", "", nil, explainRefusal(err, user)
 		}
 		defer r.Close()
 		if d.Size > most {
