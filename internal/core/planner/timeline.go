@@ -138,11 +138,15 @@ func (p *Planner) blocks(s *slave, pl, own *plan) bool {
 }
 
 // eachLow yields the moments of an interval at which a slave can have the least free: its beginning,
-// and the starts of bookings.
+// and the starts of bookings. Each is yielded once, because a hundred small plans may share a start.
 func (p *Planner) eachLow(s *slave, from, until moment, own *plan, yield func(moment)) {
 	yield(from)
+	seen := make([]moment, 0, 8)
 	for _, b := range s.bookings {
-		if start, _ := p.window(b.plan); from < start && start < until && p.blocks(s, b.plan, own) {
+		start, _ := p.window(b.plan)
+		inside := from < start && start < until
+		if inside && !slices.Contains(seen, start) && p.blocks(s, b.plan, own) {
+			seen = append(seen, start)
 			yield(start)
 		}
 	}
