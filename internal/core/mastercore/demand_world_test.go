@@ -66,6 +66,8 @@ func (w *world) demandLine(f []string) bool {
 		for _, q := range w.core.View().Queue() {
 			fmt.Fprintf(&w.out, "%s/%s %s: %s\n", q.Framework, q.ID, q.State, q.Message)
 		}
+	case f[0] == "lag": // from now on, slaves' reports to a new leader are this old
+		w.reportLag = w.duration(f[1])
 	case f[0] == "statuses": // shows them from now on
 		w.statuses = true
 	case f[0] == "started": // all tasks that are staging
@@ -161,7 +163,7 @@ func (w *world) comeBack(old *View) {
 		for t := range old.TasksOn(s.ID) {
 			sent := w.sent[string(t.Framework)+"/"+string(t.ID)]
 			m.Tasks = append(m.Tasks, message.SlaveTask{Framework: t.Framework, Role: t.Role, Task: sent.task, Latest: t.Latest,
-				Status: offer.Status{TaskID: t.ID, State: t.Latest}, Elapsed: w.now.Sub(sent.at)})
+				Status: offer.Status{TaskID: t.ID, State: t.Latest}, Elapsed: w.now.Sub(sent.at) - w.reportLag})
 		}
 		w.step(Received{Conn: w.conn("c" + strings.TrimPrefix(string(s.ID), "s-")), Message: m})
 	}

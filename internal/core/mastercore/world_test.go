@@ -38,6 +38,8 @@ type world struct {
 	declared map[string]offer.Demand
 	launched map[offer.DemandID]int
 	sent     map[string]sentTask
+
+	reportLag time.Duration // see comeBack
 }
 
 type sentTask struct {

@@ -12,7 +12,7 @@
 // a start for as long as the demand's limit. Work may start, and a plan may be made or moved, only
 // where the timeline has room for all of its duration. Nothing can therefore break a promise. This is
 // conservative backfilling (Mu'alem and Feitelson 2001), but only for the first few demands
-// (Srinivasan et al. 2002). See timeline.go and search.go.
+// (Srinivasan et al. 2002). See timeline.go, drift.go and search.go.
 //
 // # Yielding
 //

@@ -240,7 +240,7 @@ func (p *Planner) refreshNext() {
 		s.unbooked, s.reserving = s.free, slices.ContainsFunc(is.Resources, resource.Resource.Reserved)
 		p.smallest = p.smallest.min(s.total)
 		if len(s.bookings) > 0 {
-			s.future = p.timeline(n, outlook{})
+			s.future = p.futureOf(n)
 			s.unbooked = p.roomNow(s, never, nil)
 			p.alloc.Restrict(is.ID, p.exactRoomNow(n, nil, never, nil))
 		}

@@ -335,7 +335,7 @@ func (p *Planner) broken(pl *plan) bool {
 			return true
 		case pl.kind == planTimed:
 			if pl.start+slip <= p.now {
-				s.future = p.timeline(sl.slave, outlook{}) // without the tasks that are overdue by now
+				s.future = p.futureOf(sl.slave) // without the tasks that are overdue by now
 			}
 			if !p.sureBy(sl.slave, max(pl.start, p.now)+slip).Add(p.inOffers(sl.slave, isPlain)).Contains(need) {
 				return true
