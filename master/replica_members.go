@@ -44,6 +44,14 @@ func (g *replicaGate) bar(ctx context.Context, address string) error {
 	return g.m.changeItems(ctx, putItem(barredKind, address, registry.AnyVersion, time.Now().UTC()))
 }
 
+// expectedVoters returns the listed names that no operator has removed; none on a master without a secret.
+func (g *replicaGate) expectedVoters(members []election.Member) []string {
+	if g == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(g.group.Names), func(name string) bool { return isBarred(g.m.items(), members, name) })
+}
+
 // A memberAdder carries out AddMember.
 type memberAdder struct {
 	m       *Master
@@ -61,7 +69,7 @@ func (a memberAdder) add(ctx context.Context, p election.Peer) error {
 		if admittedBySecret && isBarred(a.m.items(), members, p.Address) {
 			return offer.Refuse(offer.ReasonForbidden, "the leader "+errBarred.Error())
 		}
-		return a.addCaller(ctx, p, holder)
+		return a.addCaller(ctx, p, holder, members)
 	}
 	listed := a.m.replicas != nil && slices.Contains(a.m.replicas.group.Names, p.Address)
 	if listed && !slices.ContainsFunc(members, func(o election.Member) bool { return o.ID == p.ID }) {
@@ -87,12 +95,13 @@ func (a memberAdder) callerAt(ctx context.Context, address string) (holder strin
 
 // addCaller adds a master at its own request. If it has lost its directory, it replaces the member at
 // its address, and the certificate on the lost disk is revoked.
-func (a memberAdder) addCaller(ctx context.Context, p election.Peer, holder string) error {
+func (a memberAdder) addCaller(ctx context.Context, p election.Peer, holder string, members []election.Member) error {
 	add := a.elector.Add
 	if e, ok := a.elector.(interface {
-		Replace(context.Context, election.Peer) error
+		Replace(context.Context, election.Peer, []string) error
 	}); ok {
-		add = e.Replace
+		expected := a.m.replicas.expectedVoters(members)
+		add = func(ctx context.Context, p election.Peer) error { return e.Replace(ctx, p, expected) }
 	}
 	var own ca.Holder
 	record := getItem(a.m.items(), holderKind, holder, &own)

@@ -14,7 +14,10 @@ import (
 // Replace is Add for a master that has lost its data directory and runs with a new ID at a member's
 // address. It removes that member only after it has fallen silent and p has answered there. It
 // refuses while another replacement is in progress. It may be repeated.
-func (e *Elector) Replace(ctx context.Context, p election.Peer) error {
+//
+// expected has the addresses that should all vote, if the caller knows them. No voter is removed while
+// one of them has no vote, as after a replacement that was interrupted under this or an earlier leader.
+func (e *Elector) Replace(ctx context.Context, p election.Peer, expected []string) error {
 	servers := e.servers()
 	i := slices.IndexFunc(servers, func(s hraft.Server) bool { return string(s.Address) == p.Address && string(s.ID) != p.ID })
 	if i < 0 || e.env.Dial == nil {
@@ -26,6 +29,11 @@ func (e *Elector) Replace(ctx context.Context, p election.Peer) error {
 		return fail(errors.New("another master is being replaced"))
 	}
 	defer e.replacing.Unlock()
+	if servers[i].Suffrage == hraft.Voter {
+		if err := checkAllVote(e.servers(), expected); err != nil {
+			return fail(err)
+		}
+	}
 	switch found, err := probePeer(ctx, e.env.Dial, p.Address, e.ownHello); {
 	case err != nil:
 		return fail(err)
@@ -38,11 +46,22 @@ func (e *Elector) Replace(ctx context.Context, p election.Peer) error {
 	if err := e.checkReplaceable(ctx, servers[i].ID); err != nil {
 		return fail(err)
 	}
-	if err := e.Remove(ctx, old); err != nil {
+	// An abandoned removal could take effect after the next replacement has counted the voters.
+	if err := e.Remove(context.WithoutCancel(ctx), old); err != nil {
 		return err
 	}
 	e.log.Warn("replacing a master that has lost its data directory", "address", p.Address, "old", old, "new", p.ID)
 	return e.Add(ctx, p)
+}
+
+func checkAllVote(servers []hraft.Server, addresses []string) error {
+	for _, address := range addresses {
+		votesThere := func(s hraft.Server) bool { return string(s.Address) == address && s.Suffrage == hraft.Voter }
+		if !slices.ContainsFunc(servers, votesThere) {
+			return fmt.Errorf("%s has no vote yet, and masters are replaced one at a time: start it, or take it off the list of masters", address)
+		}
+	}
+	return nil
 }
 
 // checkReplaceable returns an error if a member still follows the log, or the others are no majority
