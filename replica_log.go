@@ -63,13 +63,16 @@ func (s replicaStart) checkMayCreateAuthority(node, credentials string) error {
 			"If that cluster does not use the built-in authority, run it as before and remove all masters but the first; only then empty their directories. "+
 			"If only this master has lost its credentials, start it with an empty directory", c.raftDir(), credentials))
 	}
+	restored := filepath.Join(c.raftDir(), securedFile) // by raft.Seed, which does not know Config.Dir
+	for _, marker := range []string{c.securedPath(), restored} {
+		if _, err := os.Stat(marker); err == nil {
+			return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("this cluster has had credentials; pass them in Config.Credentials or put them back in %s. "+
+				"To create a new authority, which locks out its workers and loses its stored secrets, delete %s", credentials, marker))
+		}
+	}
 	if s.group.Self != s.group.Names[0] {
 		return offer.Refuse(offer.ReasonWrongCluster, fmt.Sprintf("%s has a log but no credentials, which only the first of the masters may have; "+
 			"list %s first to keep its data, or start it with an empty directory", c.raftDir(), s.group.Self))
-	}
-	if _, err := os.Stat(c.securedPath()); err == nil {
-		return offer.Refuse(offer.ReasonForbidden, fmt.Sprintf("this cluster has had credentials; pass them in Config.Credentials or put them back in %s. "+
-			"To create a new authority, which locks out its workers and loses its stored secrets, delete %s", credentials, c.securedPath()))
 	}
 	return nil
 }

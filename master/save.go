@@ -102,6 +102,12 @@ func takeUp(saved *election.SavedFile, paused bool) (election.Snapshot, error) {
 	return snapshot{state.View()}, nil
 }
 
+// HasAuthority reports whether the cluster uses the built-in CA, which raft.Seed records.
+func (s snapshot) HasAuthority() bool {
+	_, found := s.view.Items().Get(authorityKind, "")
+	return found
+}
+
 // restoredReign returns the epoch from which a restored cluster counts on. A snapshot knows nothing
 // of restores since its save, so only the clock can outbid them. In microseconds, each second
 // between two restores is a jump that frameworks recognize as a restore.

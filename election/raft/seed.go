@@ -16,6 +16,10 @@ import (
 // seedingFile exists in a data directory while Seed fills it.
 const seedingFile = "seeding"
 
+// securedFile marks a state that has a certificate authority. Package meros reads it, so that a replica
+// without credentials does not create another one.
+const securedFile = "secured"
+
 // Seed creates a cluster of one master in cfg.Dir, which must be empty or missing. Its state is
 // snap, at the positive log index index. Run the master at address; its id is cfg.NodeID, or one
 // derived from address. Of cfg, only Dir, NodeID and Cluster are used. After an error or a crash,
@@ -52,6 +56,11 @@ func Seed(cfg Config, address string, index uint64, snap election.Snapshot) (ele
 	}
 	if err := errors.Join(writeSeed(dataDir.Dir, self, index, snap), dataDir.Close()); err != nil {
 		return self, fmt.Errorf("raft: seed: %w", err)
+	}
+	if state, ok := snap.(interface{ HasAuthority() bool }); ok && state.HasAuthority() {
+		if err := election.WriteFileDurably(filepath.Join(cfg.Dir, securedFile), nil); err != nil {
+			return self, err
+		}
 	}
 	return self, os.Remove(marker)
 }
