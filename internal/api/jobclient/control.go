@@ -2,6 +2,7 @@ package jobclient
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 
 	"github.com/meros-project/meros/framework/launcher/job"
@@ -36,4 +37,14 @@ func (c *Client) Update(ctx context.Context, id string, u job.Update) error {
 // SignalProcess sends a Unix signal to the tasks of a running job.
 func (c *Client) SignalProcess(ctx context.Context, id string, s offer.Signal) error {
 	return c.do(ctx, http.MethodPost, jobPath(id)+"/signal", s, nil)
+}
+
+// TimeLimitWarning returns what a user must know after changing a job's time limit. It is empty if the
+// job has no running members.
+func TimeLimitWarning(j job.Job) string {
+	count := j.Children[job.Running]
+	if count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("running members (%d) keep their old time limit until they are requeued, although lists show the new one", count)
 }

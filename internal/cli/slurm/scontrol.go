@@ -12,6 +12,7 @@ import (
 
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer/resource"
@@ -135,9 +136,8 @@ func (c *call) update(args []string) error {
 // warnOfRunningMembers follows a new time limit, which lists show also for the attempts that keep the old one.
 func (c *call) warnOfRunningMembers(id string) {
 	j, err := c.jobs.Get(c.ctx, id)
-	if count := j.Children[job.Running]; err == nil && count > 0 {
-		c.warn("job %d: running members (%d) keep their old time limit until they are requeued, although lists show the new one",
-			j.Number, count)
+	if warning := jobclient.TimeLimitWarning(j); err == nil && warning != "" {
+		c.warn("job %d: %s", j.Number, warning)
 	}
 }
 

@@ -40,9 +40,14 @@ func newBatchChange() *cobra.Command {
 	var update jobapi.Update
 	var limit time.Duration
 	var priority int
-	cmd := batchControl("change JOB...", "Change the time limit or the priority of jobs that wait", "changed",
+	var cmd *cobra.Command
+	cmd = batchControl("change JOB...", "Change the time limit or the priority of jobs that wait", "changed",
 		func(jobs *jobclient.Client, ctx context.Context, id string) error {
-			return jobs.Update(ctx, id, update)
+			err := jobs.Update(ctx, id, update)
+			if err == nil && update.Timeout != nil {
+				warnOfRunningMembers(cmd, jobs, id)
+			}
+			return err
 		})
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.Flags().Changed("max-time") {
@@ -59,6 +64,14 @@ func newBatchChange() *cobra.Command {
 	cmd.Flags().Var((*timeFlag)(&limit), "max-time", "the new limit of each attempt, or 0 for none; unchanged by default")
 	cmd.Flags().IntVar(&priority, "priority", 0, "the new `number` that orders the waiting work of the role; unchanged by default")
 	return cmd
+}
+
+// warnOfRunningMembers reads the job again, because members may have started just before the change.
+func warnOfRunningMembers(cmd *cobra.Command, jobs *jobclient.Client, id string) {
+	j, err := jobs.Get(cmd.Context(), id)
+	if warning := jobclient.TimeLimitWarning(j); err == nil && warning != "" {
+		cmdutil.PrintLine(cmd.ErrOrStderr(), "warning: job %s: %s", id, warning)
+	}
 }
 
 func checkPriority(priority int) error {
