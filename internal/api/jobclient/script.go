@@ -20,6 +20,9 @@ const (
 // ErrNotText is the error of ReadScript for what is probably a program.
 var ErrNotText = errors.New("it is not text")
 
+// ErrTooLarge is wrapped by the error of ReadScript for a script of more than MaxScript bytes.
+var ErrTooLarge = errors.New("it is too large")
+
 // ReadScript returns a script without what no shell accepts: a byte order mark, the carriage returns of
 // Windows and old Macintosh line ends, and blanks before #!. The caller adds its name to an error.
 func ReadScript(from io.Reader) (string, error) {
@@ -36,7 +39,7 @@ func ReadScript(from io.Reader) (string, error) {
 	case strings.Contains(text, "\x00"):
 		return "", ErrNotText
 	case len(content) > MaxScript:
-		return "", fmt.Errorf("it is too large (allowed: %d KiB); move a part to a file that the slaves have or fetch", MaxScript>>10)
+		return "", fmt.Errorf("%w (allowed: %d KiB); move a part to a file that the slaves have or fetch", ErrTooLarge, MaxScript>>10)
 	case !utf8.ValidString(text):
 		return "", errors.New("it is not UTF-8, the only encoding that is allowed")
 	case strings.TrimSpace(text) == "":

@@ -67,6 +67,13 @@ func TestScript_DirectivesEndAtTheFirstCommand(t *testing.T) {
 	}
 }
 
+func TestScript_TooLargeAdvisesSnakemakeUsers(t *testing.T) {
+	padding := strings.Repeat("x", jobclient.MaxScript)
+	_, _, err := parseScript(strings.NewReader("#!/bin/sh\npython -m snakemake " + padding))
+	assert.ErrorContains(t, err, "allowed: 100 KiB")
+	assert.ErrorContains(t, err, "lower --slurm-array-limit")
+}
+
 func TestValues_Limits(t *testing.T) {
 	for text, want := range map[string]string{"90": "1:30:00", "0:05": "1:00", "0:600": "10:00", "2:00:00": "2:00:00", "1-2": "1-02:00:00",
 		"1-2:3": "1-02:03:00", "0-20:0:0": "20:00:00", "1000:00:00": "41-16:00:00", "Unlimited": "0:00", "0": "0:00"} {

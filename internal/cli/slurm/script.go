@@ -15,6 +15,8 @@ func parseScript(from io.Reader) (text string, given options, err error) {
 	switch text, err = jobclient.ReadScript(from); {
 	case errors.Is(err, jobclient.ErrNotText):
 		return "", nil, fmt.Errorf("the script: %w; to run a program, use --wrap", err)
+	case errors.Is(err, jobclient.ErrTooLarge):
+		return "", nil, fmt.Errorf("the script: %w; if Snakemake wrote it for an array, lower --slurm-array-limit", err)
 	case err != nil:
 		return "", nil, fmt.Errorf("the script: %w", err)
 	case jobclient.Interpreter(text) == nil:
