@@ -3,7 +3,9 @@ package slave
 import (
 	"errors"
 	"io/fs"
-	"os"
+	"time"
+
+	"github.com/meros-project/meros/internal/core/slavecore"
 )
 
 // VerifyResult describes an undamaged work directory.
@@ -29,19 +31,32 @@ func Verify(workDir string) (VerifyResult, error) {
 }
 
 // CheckWorkDir returns the error with which a slave would refuse cfg.WorkDir because its journal is
-// damaged, or belongs to another host name or cluster. It changes nothing, so a program can call it
-// before it starts its other parts.
+// damaged, belongs to another host name or cluster, or has tasks or reservations that no longer fit
+// the resources. It changes nothing, so a program can call it before it starts its other parts.
 func CheckWorkDir(cfg Config) error {
-	dir := &lockedDir{dir: cfg.WorkDir}
-	j, err := loadJournal(dir.journal())
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+	cfg.Logger = nil // the start logs the same warnings
+	s := &Slave{cfg: cfg.withDefaults(), workDir: &lockedDir{dir: cfg.WorkDir}}
+	j, err := loadJournal(s.workDir.journal())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
-	if err == nil && cfg.Hostname == "" && cfg.PreferredHostname == "" {
-		cfg.Hostname, err = os.Hostname()
+	backup := &reservationBackup{path: s.workDir.reservations(), log: s.cfg.Logger}
+	records, _, err := backup.restore(j.records)
+	if err != nil || len(records) == 0 {
+		return err
 	}
+	s.sizing = newSizing(s.cfg)
+	if s.cfg, err = s.cfg.withHostDefaults(); err != nil {
+		return err
+	}
+	if err := s.checkIdentity(records); err != nil {
+		return err
+	}
+	s.cfg.Resources, _ = s.sizing.fit(s.cfg.Resources, journaledTotal(records))
+	core, err := s.coreConfig()
 	if err != nil {
 		return err
 	}
-	return (&Slave{cfg: cfg, workDir: dir}).checkIdentity(j.records)
+	_, err = slavecore.New(time.Now(), core, records)
+	return err
 }
