@@ -53,3 +53,19 @@ func TestWhoami_NamesTheCallersKinds(t *testing.T) {
 		assert.NotContains(t, body, "cache")
 	})
 }
+
+func TestWhoami_ListsATenantsRoles(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := tenantsPolicy()
+		p.Rules = append(p.Rules, access.Rule{Principals: []string{"bob"}, Grant: "tenant", Roles: []string{"**"}})
+		s := newSecured(t, p, master.Config{})
+		for caller, want := range map[string][]string{"alice": {"team-alice"}, "bob": nil, "carol": {}, "operator": nil} {
+			status, body := s.ask(caller, "GET /access/whoami", "")
+			require.Equal(t, http.StatusOK, status, body)
+			var me struct{ Roles []string }
+			require.NoError(t, json.Unmarshal([]byte(body), &me))
+			assert.Equal(t, want, me.Roles, caller)
+		}
+	})
+}

@@ -152,6 +152,7 @@ func (h *handler) whoami(w http.ResponseWriter, r *http.Request) {
 		DefaultRole string   `json:"default_role,omitempty"`
 		DefaultUser string   `json:"default_user,omitempty"`
 		Kinds       []string `json:"kinds,omitempty"`
+		Roles       []string `json:"roles,omitzero"`
 	}
 	out.Principal, _ = access.PrincipalFrom(r.Context())
 	if h.s.Access.Defaults != nil {
@@ -160,7 +161,18 @@ func (h *handler) whoami(w http.ResponseWriter, r *http.Request) {
 	if h.s.Access.Kinds != nil {
 		out.Kinds = h.s.Access.Kinds(out.Principal)
 	}
+	out.Roles = tenantRoles(r)
 	reply(w, out)
+}
+
+// tenantRoles returns the roles that the policy lists for the caller. It returns nil, and not an empty
+// list, if the caller is no tenant or may use every role.
+func tenantRoles(r *http.Request) []string {
+	terms, err := access.TermsOf(r.Context())
+	if err != nil || !terms.Capped() || terms.Allows(access.Subscribe, access.Object{}) {
+		return nil
+	}
+	return append([]string{}, terms.Roles()...)
 }
 
 // parsePolicy also takes quoted numbers. It rewrites only a policy that needs it, since one may be large.

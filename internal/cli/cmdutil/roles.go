@@ -68,6 +68,7 @@ func UsedBelow(roles []client.Role, top string) client.Amounts {
 // A Whoami is the answer of the route of that name.
 type Whoami struct {
 	access.Principal
-	DefaultRole string `json:"default_role"`
-	DefaultUser string `json:"default_user"`
+	DefaultRole string   `json:"default_role"`
+	DefaultUser string   `json:"default_user"`
+	Roles       []string `json:"roles"` // of a tenant; nil for other callers, and from older masters
 }

@@ -67,19 +67,21 @@ func sacctmgr(c *call) error {
 	})
 }
 
-// associations lists the roles that the caller sees or, unless only is empty, those among them.
+// associations lists the roles that the caller may use or, unless only is empty, those among them.
 func (c *call) associations(only []string) ([]association, error) {
-	roles, err := c.master.Roles(c.ctx)
-	if err != nil {
-		return nil, err
-	}
 	me, err := c.whoami()
 	if err != nil {
 		return nil, err
 	}
-	accounts := []string{me.DefaultRole}
-	for _, r := range roles {
-		accounts = append(accounts, r.Name)
+	accounts := append([]string{me.DefaultRole}, me.Roles...)
+	if me.Roles == nil {
+		roles, err := c.master.Roles(c.ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range roles {
+			accounts = append(accounts, r.Name)
+		}
 	}
 	var all []association
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(accounts))) {
