@@ -4,7 +4,6 @@ id: /ingress
 instances: 2
 cpus: 0.5
 mem: 128
-user: nobody
 access: anyone
 env:
   DOMAIN: apps.example.org

@@ -15,6 +15,13 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
+// The policy of meros init lets Marathon launch an operator's app only with the default user and role.
+func TestIngress_NeedsNoRuleOfItsOwn(t *testing.T) {
+	text, err := os.ReadFile("../../../deploy/nginx/ingress.yaml")
+	require.NoError(t, err)
+	require.NotRegexp(t, `(?m)^(user|role):`, string(text))
+}
+
 // TestIngress follows docs/ingress.md. Its host names appear only in the header Host.
 func TestIngress(t *testing.T) {
 	testenv.Root(t)
