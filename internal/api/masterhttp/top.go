@@ -58,5 +58,7 @@ func topQuery(r *http.Request) (q top.Query, err error) {
 	q.By = choice("by", top.Groupings())
 	q.Sort = choice("sort", top.Orders())
 	q.Filter = top.Filter{Framework: offer.FrameworkID(text("framework_id")), Slave: offer.SlaveID(text("slave_id")), Role: text("role"), Name: text("name")}
+	q.App = text("app")
+	q.Job = top.NewJob(params["job"])
 	return q, err
 }

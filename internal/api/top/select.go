@@ -93,13 +93,15 @@ func (f *Filter) hasRole(role string) bool {
 	return f.Role == "" || role == f.Role || resource.IsDescendant(role, f.Role)
 }
 
-// nameMatcher returns the test of App and Name.
+// nameMatcher returns the test of App, Name and Job.
 func (f *Filter) nameMatcher() func(of *offer.Framework, id offer.TaskID, name string) bool {
 	path := strings.ToLower(strings.Trim(cmp.Or(f.App, f.Name), "/"))
 	inTaskID := strings.ReplaceAll(path, "/", "_")
 	absolute := strings.HasPrefix(f.Name, "/")
 	return func(of *offer.Framework, id offer.TaskID, name string) bool {
 		switch {
+		case !f.Job.has(id):
+			return false
 		case path == "":
 			return true
 		case f.App == "" && (string(id) == f.Name || strings.EqualFold(name, f.Name)):

@@ -50,6 +50,7 @@ type Filter struct {
 	// Name is a task's ID, or in any letter case its name, its app, a group of apps, or the last
 	// parts of an app's ID.
 	Name string
+	Job  *Job
 }
 
 // A Result is the answer to a Query, and of GET /top.
@@ -133,7 +134,8 @@ const marathon = "marathon"
 // isMarathon is also true of a second one, such as marathon-test. It decides names, and no rights.
 func isMarathon(f *offer.Framework) bool { return strings.Contains(f.Name, marathon) }
 
-// appOf returns the Marathon app or pod of a task, its controller's object, or else its name.
+// appOf returns the Marathon app or pod of a task, its Chronos job, its controller's object, or else
+// its name.
 func appOf(f *offer.Framework, id offer.TaskID, name string) string {
 	if isMarathon(f) {
 		if app := access.AppOfVolume(string(id)); app != "" { // its tasks and volumes are named alike
@@ -143,6 +145,9 @@ func appOf(f *offer.Framework, id offer.TaskID, name string) string {
 	if rest, ok := strings.CutPrefix(string(id), f.Name+"~"); ok && f.ServesKind() {
 		object, _, _ := strings.Cut(rest, "~")
 		return f.Name + "/" + object
+	}
+	if job, ok := strings.CutPrefix(name, "ChronosTask:"); ok && strings.HasPrefix(string(id), "ct:") {
+		name = job
 	}
 	if name == "" {
 		return string(id)

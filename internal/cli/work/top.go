@@ -26,9 +26,10 @@ type topFlags struct {
 
 func newTop() *cobra.Command {
 	f := &topFlags{}
-	cmd := cmdutil.ClientCommand("top [tasks|apps|roles|slaves] [NAME]", "Show the cpu, memory and volumes that running work really uses", f.run)
+	cmd := resolvingCommand("top [tasks|apps|roles|slaves] [NAME]", "Show the cpu, memory and volumes that running work really uses", f.run)
 	cmd.Long = `Show what running tasks use against what they requested, or the sums for apps, roles or slaves.
-NAME is an app, a group of apps or a task; after "roles" or "slaves" it is a role or a slave.
+NAME is a group of apps or any name that meros status takes, such as that of an app or a batch job.
+After "roles" or "slaves" it is a role or a slave.
 
 Memory leaves out page cache that can be dropped. THROTTLED is the share of recent 100 ms periods in
 which the work hit its cpu limit and had to wait. A dash means that nothing was measured.
@@ -43,10 +44,16 @@ On a terminal the table refreshes until Ctrl-C. Elsewhere, and with --json, it i
 	flags.IntVar(&f.limit, "limit", 1000, "show at most this `number` of rows")
 	flags.DurationVar(&f.interval, "interval", 2*time.Second, "time between refreshes")
 	flags.BoolVar(&f.once, "once", false, "print once, also on a terminal")
+	cmd.ValidArgsFunction = completeTopArgument
+	cmdutil.AddCommandTimeout(cmd, "", "the tasks go on")
 	return cmd
 }
 
-func (f *topFlags) run(cmd *cobra.Command, c *client.Client, args []string) error {
+func (f *topFlags) run(r *resolver, args []string) error {
+	cmd, c := r.cmd, r.master
+	if strings.EqualFold(f.sort, "mem") { // as in the column's heading
+		f.sort = "memory"
+	}
 	if err := f.validate(); err != nil {
 		return err
 	}
@@ -58,12 +65,9 @@ func (f *topFlags) run(cmd *cobra.Command, c *client.Client, args []string) erro
 		err = c.Do(cmd.Context(), http.MethodGet, "/top?"+query.Encode(), nil, &result)
 		return result, cmdutil.OrUpgrade(err)
 	}
-	result, err := fetch()
+	result, err := r.firstTop(query, fetch)
 	if err != nil {
 		return err
-	}
-	if name := query.Get("name"); name != "" && len(result.Rows)+len(result.Missing) == 0 {
-		return fmt.Errorf("no running task or app matches %.80q; meros top apps lists them", name)
 	}
 	out, by := cmd.OutOrStdout(), query.Get("by")
 	switch {

@@ -2,6 +2,7 @@ package work
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -31,7 +32,10 @@ func refreshTop(ctx context.Context, out io.Writer, by string, interval time.Dur
 			result, failure = fetch()
 		}
 	}
-	return nil
+	if errors.Is(ctx.Err(), context.Canceled) { // Ctrl-C is the normal way to quit
+		return nil
+	}
+	return ctx.Err()
 }
 
 // drawTop prints the total, the warnings, and as many rows as the terminal then has room for.
@@ -99,12 +103,20 @@ func topCells(by string, r *top.Row) []string {
 func usedOfRequested(r *top.Row) (cpu, memory string) {
 	cpu, memory = "-", "-"
 	if r.Used != nil {
-		cpu, memory = fmt.Sprintf("%.2f", r.Used.CPUs), memoryAmount(r.Used.Memory)
+		cpu, memory = usedCPUs(r.Used.CPUs), memoryAmount(r.Used.Memory)
 	}
 	if r.Used == nil && r.Requested == (top.Amounts{}) { // a sum of reports lacks the requests too
 		return cpu, memory
 	}
 	return cpu + "/" + amount("cpus", r.Requested.CPUs), memory + "/" + memoryAmount(r.Requested.Memory)
+}
+
+// usedCPUs has a third decimal for small amounts, so that a throttled task does not look idle.
+func usedCPUs(cpus float64) string {
+	if cpus >= 0.0005 && cpus < 0.0095 {
+		return fmt.Sprintf("%.3f", cpus)
+	}
+	return fmt.Sprintf("%.2f", cpus)
 }
 
 // measuredTasks counts a row's tasks, as in 2/3 if only some were measured.

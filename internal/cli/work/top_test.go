@@ -19,8 +19,8 @@ func TestTop_RefreshFitsTheScreenAndOutlastsAFailure(t *testing.T) {
 		row := top.Row{Subject: top.Subject{Task: "web" + clearScreen}, Tasks: 1, Unmeasured: 1, Requested: top.Amounts{CPUs: 0.5, Memory: 64 << 20}}
 		result := top.Result{Rows: slices.Repeat([]top.Row{row}, 100), Missing: []top.Missing{{Slave: "s-2", Hostname: "b", Why: "does not answer"}}}
 		failures := []error{errors.New("no leader"), nil}
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-		defer cancel()
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(5*time.Second, cancel)
 		var out strings.Builder
 		require.NoError(t, refreshTop(ctx, &out, top.ByTasks, 2*time.Second, result, func() (top.Result, error) {
 			err := failures[0]
@@ -33,6 +33,18 @@ func TestTop_RefreshFitsTheScreenAndOutlastsAFailure(t *testing.T) {
 		require.Regexp(t, `(?s)slave s-2 \(b\) does not answer\n.* -/0.5 +- +-/64M .*and 81 more\n$`, frames[2])
 		require.Equal(t, 23, strings.Count(frames[2], "\n"))
 	})
+}
+
+func TestTop_RefreshFailsAtTheTimeout(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	require.ErrorIs(t, refreshTop(ctx, &strings.Builder{}, top.ByTasks, time.Second, top.Result{}, nil), context.DeadlineExceeded)
+}
+
+func TestTop_SmallUseIsNotZero(t *testing.T) {
+	for cpus, want := range map[float64]string{0: "0.00", 0.0046: "0.005", 0.0099: "0.01", 1.5: "1.50"} {
+		require.Equal(t, want, usedCPUs(cpus))
+	}
 }
 
 func TestTop_Arguments(t *testing.T) {
