@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/chronos"
+	jobapi "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/marathonapi"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
@@ -27,6 +28,8 @@ type namedStatus struct {
 	App     *marathonapi.Status `json:"app,omitempty"`
 	Job     *chronos.Job        `json:"job,omitempty"`
 	Tasks   []client.Task       `json:"tasks"`
+
+	Problems []client.ClusterProblem `json:"problems,omitempty"` // of an app
 }
 
 // show prints the status of what a name stands for.
@@ -83,17 +86,32 @@ func (r *resolver) show(name string) error {
 // showBatch adds what the task of a single job has used. That task has the job's ID, so the name alone
 // does not reach it.
 func (r *resolver) showBatch(s *subject) error {
-	j := s.batch
-	if err := printBatchJob(r.cmd, j); err != nil || cmdutil.WantsJSON(r.cmd) || !s.ended || j.Array != nil || len(j.Members) > 0 {
+	t, found := r.endedTask(s)
+	out := r.cmd.OutOrStdout()
+	if cmdutil.WantsJSON(r.cmd) {
+		return cmdutil.PrintJSON(out, struct {
+			jobapi.Job
+			CPUSeconds float64 `json:"cpu_seconds,omitzero"`
+			PeakMemory uint64  `json:"peak_memory_bytes,omitzero"`
+		}{s.batch, t.CPUSeconds, t.PeakMemory})
+	}
+	if err := printBatchJob(r.cmd, s.batch); err != nil || !found {
 		return err
+	}
+	fmt.Fprintln(out)
+	return cmdutil.PrintTable(out, "", [][]string{{"Task:", string(t.ID)}, {"CPU time:", cmdutil.OrDash(cpuTimeOf(t))}, {"Peak memory:", cmdutil.OrDash(peakMemoryOf(t))}})
+}
+
+// endedTask returns the last attempt of a batch job that has ended and is neither an array nor a gang.
+func (r *resolver) endedTask(s *subject) (t client.Task, found bool) {
+	if !s.ended || s.batch.Array != nil || len(s.batch.Members) > 0 {
+		return t, false
 	}
 	tasks, _ := r.batchTasks(s) // a job outlasts its slave's record
 	if len(tasks) == 0 {
-		return nil
+		return t, false
 	}
-	t := describeTask(r.cmd, r.master, tasks[0])
-	fmt.Fprintln(r.cmd.OutOrStdout())
-	return cmdutil.PrintTable(r.cmd.OutOrStdout(), "", [][]string{{"Task:", string(t.ID)}, {"CPU time:", cmdutil.OrDash(cpuTimeOf(t))}, {"Peak memory:", cmdutil.OrDash(peakMemoryOf(t))}})
+	return describeTask(r.cmd, r.master, tasks[0]), true
 }
 
 // current returns the tasks that logs and status show: those of a run, an app's instances, or a
@@ -123,7 +141,23 @@ func (r *resolver) describeApp(s *subject, status *namedStatus) ([][]string, err
 	if f := app.LastFailure; f != nil {
 		rows = append(rows, []string{"Last failure:", fmt.Sprintf("%s at %s: %s", f.TaskID, f.Timestamp, f.Message)})
 	}
-	return rows, err
+	problems, _ := r.master.Problems(r.cmd.Context()) // the app's status is useful without them
+	status.Problems = problemsOfApp(s, problems)
+	return append(rows, problemRows("Problems:", status.Problems)...), err
+}
+
+// problemsOfApp leaves out service-unavailable, which repeats the app's status and refers to it.
+func problemsOfApp(s *subject, all []client.ClusterProblem) (own []client.ClusterProblem) {
+	for _, p := range all {
+		ofScheduler := p.FrameworkName == marathonName
+		if len(s.tasks) > 0 {
+			ofScheduler = p.Framework == s.tasks[0].Framework
+		}
+		if ofScheduler && p.Subject == s.id && p.Code != "service-unavailable" {
+			own = append(own, p)
+		}
+	}
+	return own
 }
 
 func (r *resolver) describeJob(s *subject, status *namedStatus) ([][]string, error) {
