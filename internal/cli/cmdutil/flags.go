@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"strings"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/meros-project/meros/internal/auth/ca"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
@@ -130,6 +132,12 @@ func FrameworkID(ctx context.Context, c *client.Client, name string) (offer.Fram
 	if errors.Is(err, client.ErrNotFound) && strings.HasPrefix(name, "f-") { // the leader forgets frameworks sooner than slaves do
 		if h, _ := c.History(ctx, client.HistoryFilter{Framework: offer.FrameworkID(name), Limit: 1}); len(h.Tasks) > 0 {
 			return offer.FrameworkID(name), nil
+		}
+	}
+	if errors.Is(err, client.ErrNotFound) && access.SharesTasks(name) { // a tenant sees its tasks there, but not the framework
+		var service struct{ ID offer.FrameworkID }
+		if c.Do(ctx, http.MethodGet, "/access/services/"+name, nil, &service) == nil && service.ID != "" {
+			return service.ID, nil
 		}
 	}
 	return f.ID, WithHint(err, "meros frameworks --all")
