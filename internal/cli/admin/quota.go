@@ -27,6 +27,7 @@ func newQuota() *cobra.Command {
 and disk. A setting that is not given stays as it is.
 
   meros quota web                                            show it
+  meros quota list                                           show those of all roles
   meros quota web --guarantee 'cpus:8;mem:4096' --limit cpus:16
   meros quota web --preempt                                  kill others' tasks to get the guarantee
   meros quota web --preempt=share                            and also the fair share
@@ -66,8 +67,11 @@ func (f *quotaFlags) run(cmd *cobra.Command, c *client.Client, args []string) (e
 		return err
 	}
 	role := client.Role{Name: args[0], Weight: 1000}
+	sets := slices.ContainsFunc([]string{"guarantee", "limit", "preempt", "default-time", "max-time"}, changed)
 	if i := slices.IndexFunc(roles, func(r client.Role) bool { return r.Name == role.Name }); i >= 0 {
 		role = roles[i]
+	} else if role.Name == "list" && !sets {
+		return cmdutil.PrintList(cmd, roles, quotaHeading, quotaCells)
 	}
 	if !changed("guarantee") {
 		quota.Guarantee = cmdutil.Sorted(role.Guarantee)
@@ -89,7 +93,7 @@ func (f *quotaFlags) run(cmd *cobra.Command, c *client.Client, args []string) (e
 	switch {
 	case changed("guarantee") || changed("limit"):
 		err = c.SetQuota(ctx, role.Name, quota)
-	case !changed("preempt") && !timed:
+	case !sets:
 		return printQuota(cmd, role, cmdutil.TimeLimitsOf(roles, role.Name))
 	}
 	if err == nil && changed("preempt") {
@@ -116,6 +120,12 @@ func parseTimeLimit(flag, text, present string, given bool) (time.Duration, erro
 	return d, nil
 }
 
+const quotaHeading = "ROLE\tGUARANTEE\tLIMIT"
+
+func quotaCells(role client.Role) []string {
+	return []string{role.Name, cmp.Or(cmdutil.Sorted(role.Guarantee).String(), "none"), cmp.Or(cmdutil.Sorted(role.Limit).String(), "none")}
+}
+
 func printQuota(cmd *cobra.Command, role client.Role, times cmdutil.TimeLimits) error {
 	if cmdutil.WantsJSON(cmd) {
 		return cmdutil.PrintJSON(cmd.OutOrStdout(), struct {
@@ -123,7 +133,7 @@ func printQuota(cmd *cobra.Command, role client.Role, times cmdutil.TimeLimits) 
 			cmdutil.TimeLimits
 		}{role, times})
 	}
-	heading, row := "ROLE\tGUARANTEE\tLIMIT", []string{role.Name, cmp.Or(cmdutil.Sorted(role.Guarantee).String(), "none"), cmp.Or(cmdutil.Sorted(role.Limit).String(), "none")}
+	heading, row := quotaHeading, quotaCells(role)
 	if role.Preempt != offer.PreemptNone {
 		heading, row = heading+"\tPREEMPT", append(row, role.Preempt.String())
 	}

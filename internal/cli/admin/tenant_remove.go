@@ -70,7 +70,9 @@ func (r *tenantRemoval) run(ctx context.Context, name string) (err error) {
 		return cmdutil.OrUpgrade(err)
 	}
 	p := current.Policy
-	if !slices.ContainsFunc(tenantsOf(p), func(t tenantRow) bool { return t.Name == name }) {
+	tenants := tenantsOf(p)
+	i := slices.IndexFunc(tenants, func(t tenantRow) bool { return t.Name == name })
+	if i < 0 {
 		return fmt.Errorf("tenant %.80q: no such tenant; meros tenant list lists them", name)
 	}
 	if r.tenantScope, err = scopeOf(p, name); err != nil {
@@ -85,14 +87,43 @@ func (r *tenantRemoval) run(ctx context.Context, name string) (err error) {
 	if err := cmdutil.Confirm(r.cmd, "This removes the tenant "+name+", and revokes its members' tokens and certificates"); err != nil {
 		return err
 	}
+	roles, err := r.client.Roles(ctx)
+	if err != nil {
+		return err
+	}
+	addAgain := addCommand(tenants[i], roles)
 	if p, err = r.dropRules(ctx, isMemberRule); err != nil {
 		return err
 	}
 	if err := r.finish(ctx, p); err != nil {
-		return fmt.Errorf("%w; its members have lost their rights: run this again to finish, or meros tenant add to keep the tenant", err)
+		return fmt.Errorf("%w; its members have lost their rights: run this again to finish, or keep the tenant with %s", err, addAgain)
 	}
+	cmdutil.PrintNotice(r.cmd.ErrOrStderr(), "to add it again, with new logins: %s", addAgain)
 	result := map[string]any{"name": name, "revoked": r.revoked}
 	return cmdutil.PrintResult(r.cmd, result, "tenant %s removed; tokens and certificates revoked: %d", name, len(r.revoked))
+}
+
+// addCommand returns the meros tenant add for a tenant's user, principals and quota, which a removal forgets.
+func addCommand(t tenantRow, roles []client.Role) string {
+	line := "meros tenant add " + cmdutil.ShellWord(t.Name)
+	flag := func(name, value string) {
+		if value != "" {
+			line += " --" + name + " " + cmdutil.ShellWord(value)
+		}
+	}
+	if len(t.Users) > 0 {
+		flag("user", t.Users[0])
+	}
+	for _, principal := range t.Principals {
+		if principal != "group:"+t.Name {
+			flag("principal", principal)
+		}
+	}
+	if i := slices.IndexFunc(roles, func(r client.Role) bool { return r.Name == t.Name }); i >= 0 {
+		flag("guarantee", cmdutil.Sorted(roles[i].Guarantee).String())
+		flag("limit", cmdutil.Sorted(roles[i].Limit).String())
+	}
+	return line
 }
 
 // checkCaller refuses a caller whose lists are filtered, and so would show an empty tenant.
