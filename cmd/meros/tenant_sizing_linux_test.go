@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"regexp"
 	"strings"
 	"testing"
@@ -20,6 +21,7 @@ func TestTenants_Scripts(t *testing.T) {
 	l := startTenantLife(t)
 	l.peakOfEndedJob()
 	l.topByName()
+	l.refusedRemoval()
 	l.removalUndone()
 }
 
@@ -57,6 +59,17 @@ func (l *tenantLife) topByName() {
 	assert.Contains(t, a.must("__complete", "top", "ro"), "roles\n")
 	a.must("kill", "--wait", "sweep", strings.TrimSpace(gang), "team-a-night")
 	a.must("apps", "delete", "/team-a/web")
+}
+
+func (l *tenantLife) refusedRemoval() {
+	out, err := l.admin.try("tenant", "remove", "team-a", "--json")
+	require.ErrorContains(l.t, err, "nothing was changed")
+	var refusal struct {
+		Remaining map[string]struct{ Names []string }
+	}
+	require.NoError(l.t, json.Unmarshal([]byte(out), &refusal))
+	assert.Equal(l.t, []string{"team-a-night"}, refusal.Remaining["job"].Names)
+	assert.Len(l.t, refusal.Remaining["batch"].Names, 3)
 }
 
 func (l *tenantLife) removalUndone() {

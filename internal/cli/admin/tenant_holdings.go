@@ -66,22 +66,26 @@ func (s tenantScope) remedy(item work.Item) (command string, owned bool) {
 // maxHoldingsShown is how many things of one kind a refusal names.
 const maxHoldingsShown = 5
 
-// holdings has the names of a tenant's work and data, by their kind and the way to delete them.
-type holdings map[string][]string
+// holdings has the names of a tenant's work and data, by their kind.
+type holdings map[string]holding
+
+type holding struct {
+	Remedy string   `json:"remedy"` // how to delete them
+	Names  []string `json:"names"`
+}
 
 func (h holdings) add(kind, remedy, name string) {
-	key := kind + " (" + remedy + ")"
-	h[key] = append(h[key], name)
+	h[kind] = holding{remedy, append(h[kind].Names, name)}
 }
 
 func (h holdings) print(out io.Writer) {
-	for _, key := range slices.Sorted(maps.Keys(h)) {
-		names := h[key]
+	for _, kind := range slices.Sorted(maps.Keys(h)) {
+		names := h[kind].Names
 		shown := strings.Join(names[:min(len(names), maxHoldingsShown)], ", ")
 		if more := len(names) - maxHoldingsShown; more > 0 {
-			shown += fmt.Sprintf(" and %d more", more)
+			shown += fmt.Sprintf(" and %d more (--json lists all)", more)
 		}
-		cmdutil.PrintLine(out, "%s: %s", key, shown)
+		cmdutil.PrintLine(out, "%s (%s): %s", kind, h[kind].Remedy, shown)
 	}
 }
 
@@ -97,6 +101,9 @@ func (r *tenantRemoval) checkEmpty(ctx context.Context) error {
 		return nil
 	}
 	found.print(r.cmd.ErrOrStderr())
+	if err := cmdutil.PrintIfJSON(r.cmd, map[string]any{"name": r.name, "remaining": found}); err != nil {
+		return err
+	}
 	return fmt.Errorf("tenant %s still has work or data", r.name)
 }
 
@@ -131,7 +138,7 @@ func (r *tenantRemoval) findRunning(ctx context.Context, found holdings) error {
 	for _, f := range frameworks {
 		servesOthers := access.SharesTasks(f.Name) || slices.Contains(kinds, f.Name)
 		if !f.Completed && !servesOthers && slices.ContainsFunc(f.Roles, r.hasRole) {
-			found.add("framework", "meros teardown", fmt.Sprintf("%s (%s)", f.ID, f.Name))
+			found.add("framework", "meros teardown", string(f.ID))
 		}
 	}
 	tasks, err := r.client.Tasks(ctx, client.TaskFilter{})
