@@ -35,7 +35,8 @@ func TestFencing_TermCannotBeWritten(t *testing.T) {
 		}, 1, leader.Elector.log, func(error) {}), 1, time.Second, io.Discard)
 		defer sender.Close()
 		var response hraft.AppendEntriesResponse
-		err = sender.AppendEntries(hraft.ServerID(victim.nodeID), hraft.ServerAddress(victim.addr), request, &response)
+		id := hraft.ServerID(victim.nodeID)
+		err = sender.AppendEntries(id, peerTarget(id, hraft.ServerAddress(victim.addr)), request, &response)
 		require.Error(t, err, "it answered in a term that it has not stored")
 		require.ErrorIs(t, <-victim.ended, full)
 

@@ -73,6 +73,7 @@
 //
 //   - stream.go: how many connections a master accepts; dial and handshake timeouts.
 //   - handshake.go: which nodes are refused: those of another cluster, expelled or rolled back.
+//   - peer_target.go: a master never answers for another ID that has or had its address.
 //   - message_limits.go: how large a message may be.
 //   - transport.go: implausible terms are refused; a leader whose disk hangs sends nothing.
 //

@@ -188,8 +188,8 @@ func (hs *handshaker) accept(conn net.Conn) (hello, error) {
 	return other, errors.Join(err, writeHello(conn, answer))
 }
 
-// dial performs the dialler's half of the handshake with the member at address.
-func (hs *handshaker) dial(conn net.Conn, address string) (hello, error) {
+// dial performs the dialler's half of the handshake with the member id at address.
+func (hs *handshaker) dial(conn net.Conn, id, address string) (hello, error) {
 	if err := writeHello(conn, hs.currentHello()); err != nil {
 		return hello{}, err
 	}
@@ -210,11 +210,8 @@ func (hs *handshaker) dial(conn net.Conn, address string) (hello, error) {
 	if err := hs.checkPeer(other); err != nil {
 		return other, err
 	}
-	for id, at := range hs.members() {
-		// Two masters that have swapped addresses must not have their votes counted for each other.
-		if at == address && id != other.Node {
-			return other, fmt.Errorf("%w: the node at %s is %q, but the configuration expects %q", ErrRefused, address, other.Node, id)
-		}
+	if other.Node != id {
+		return other, fmt.Errorf("%w: the node at %s is %q, but the configuration expects %q", ErrRefused, address, other.Node, id)
 	}
 	return other, nil
 }

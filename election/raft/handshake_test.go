@@ -123,7 +123,8 @@ func TestTransport_TermJump(t *testing.T) {
 		_, err := propose(term, "first")
 		require.NoError(t, err)
 		liar := w.member(w.others(leader)[0])
-		id, to := hraft.ServerID(leader.nodeID), hraft.ServerAddress(leader.addr)
+		id := hraft.ServerID(leader.nodeID)
+		to := peerTarget(id, hraft.ServerAddress(leader.addr))
 		before := leader.raft.CurrentTerm()
 		for _, absurd := range []uint64{before + 10_001, 1_000_000, math.MaxUint64} {
 			for _, heartbeat := range []bool{true, false} {

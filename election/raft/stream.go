@@ -190,14 +190,15 @@ type streamAddr string
 func (streamAddr) Network() string  { return "tcp" }
 func (a streamAddr) String() string { return string(a) }
 
-// Dial implements hraft.StreamLayer.
-func (s *stream) Dial(address hraft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+// Dial implements hraft.StreamLayer. target comes from peerTarget.
+func (s *stream) Dial(target hraft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	id, address := splitPeerTarget(target)
 	if s.dialer == nil {
 		return nil, errors.New("raft: Env.Dial is nil, so this master cannot have peers")
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, min(timeout, dialTimeout))
 	defer cancel()
-	conn, err := s.dialer(ctx, string(address))
+	conn, err := s.dialer(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -205,7 +206,7 @@ func (s *stream) Dial(address hraft.ServerAddress, timeout time.Duration) (net.C
 		return nil, errStreamClosed
 	}
 	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
-	other, err := s.handshaker.dial(conn, string(address))
+	other, err := s.handshaker.dial(conn, id, address)
 	if err != nil {
 		s.untrack(conn)
 		_ = conn.Close()

@@ -15,6 +15,7 @@ var errStalled = errors.New("raft: heartbeat withheld because this master's disk
 
 // A transport wraps the library's transport with these rules:
 //
+//   - A request reaches only the master whose ID it is meant for; see peerTarget.
 //   - A leader whose disk hangs sends nothing, so that another master takes over.
 //   - A request or response whose term is implausibly far ahead is refused, and so is an entry
 //     with a wrong checksum.
@@ -169,7 +170,7 @@ func (t *transport) AppendEntries(id hraft.ServerID, target hraft.ServerAddress,
 		return err
 	}
 	t.health.recordRequest(id, args.Term)
-	if err := t.NetworkTransport.AppendEntries(id, target, args, resp); err != nil {
+	if err := t.NetworkTransport.AppendEntries(id, peerTarget(id, target), args, resp); err != nil {
 		return err
 	}
 	t.health.recordResponse(id)
@@ -195,7 +196,7 @@ func (t *transport) AppendEntries(id hraft.ServerID, target hraft.ServerAddress,
 
 func (t *transport) RequestVote(id hraft.ServerID, target hraft.ServerAddress, args *hraft.RequestVoteRequest,
 	resp *hraft.RequestVoteResponse) error {
-	if err := t.NetworkTransport.RequestVote(id, target, args, resp); err != nil {
+	if err := t.NetworkTransport.RequestVote(id, peerTarget(id, target), args, resp); err != nil {
 		return err
 	}
 	if err := t.checkTerm(resp.Term); err != nil {
@@ -208,10 +209,10 @@ func (t *transport) RequestVote(id hraft.ServerID, target hraft.ServerAddress, a
 
 func (t *transport) RequestPreVote(id hraft.ServerID, target hraft.ServerAddress, args *hraft.RequestPreVoteRequest,
 	resp *hraft.RequestPreVoteResponse) error {
-	err := t.NetworkTransport.RequestPreVote(id, target, args, resp)
+	err := t.NetworkTransport.RequestPreVote(id, peerTarget(id, target), args, resp)
 	// An error is logged by the library, which gets it one round late.
 	if !resp.Granted && resp.Term <= args.Term && t.awaitWeakerCandidate(id, position{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
-		err = t.NetworkTransport.RequestPreVote(id, target, args, resp)
+		err = t.NetworkTransport.RequestPreVote(id, peerTarget(id, target), args, resp)
 	}
 	if err != nil {
 		return err
@@ -228,7 +229,7 @@ func (t *transport) InstallSnapshot(id hraft.ServerID, target hraft.ServerAddres
 	if t.stalled.Load() {
 		return errStalled
 	}
-	if err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data); err != nil {
+	if err := t.NetworkTransport.InstallSnapshot(id, peerTarget(id, target), args, resp, data); err != nil {
 		return err
 	}
 	if err := t.checkTerm(resp.Term); err != nil {
@@ -236,6 +237,11 @@ func (t *transport) InstallSnapshot(id hraft.ServerID, target hraft.ServerAddres
 		return err
 	}
 	return nil
+}
+
+func (t *transport) TimeoutNow(id hraft.ServerID, target hraft.ServerAddress, args *hraft.TimeoutNowRequest,
+	resp *hraft.TimeoutNowResponse) error {
+	return t.NetworkTransport.TimeoutNow(id, peerTarget(id, target), args, resp)
 }
 
 // Close stops the forwarding, and closes the library's transport and the stream below it.
