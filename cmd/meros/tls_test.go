@@ -197,7 +197,7 @@ func TestPlainTextBeyondLoopbackNeedsInsecure(t *testing.T) {
 		require.Contains(t, errs, "--advertise", "the others would look for this instance on their own machines")
 	}
 	for _, listen := range [][]string{nil, {"--listen", "localhost:5051"}} {
-		_, errs, code := meros(t, append([]string{"slave", "--insecure", "--master", address, "--work-dir", filepath.Join(dir, "s")}, listen...)...)
+		_, errs, code := meros(t, append([]string{"slave", "--insecure", "--tunnels=false", "--master", address, "--work-dir", filepath.Join(dir, "s")}, listen...)...)
 		require.Equal(t, 2, code, errs)
 		require.Contains(t, errs, "--listen")
 		require.Contains(t, errs, "set --advertise", "others would be told that the slave is at a loopback address")

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -222,6 +224,11 @@ func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 		return cfg, err
 	}
 	cfg.NoTunnels = !f.tunnels
+	if cfg.NoTunnels && f.advertise == "" {
+		if err := f.reachable(cfg.Masters); err != nil {
+			return cfg, err
+		}
+	}
 	if cfg.ExecutorListen = f.executorListen; f.executorListen != "" {
 		if err := cmdutil.CheckAddress("executor-listen", f.executorListen); err != nil {
 			return cfg, err
@@ -281,6 +288,23 @@ func (f *slaveFlags) config(log *slog.Logger) (slave.Config, error) {
 	cfg.Fetch.Proxy = cfg.Image.Store.Proxy
 	cfg.GPU, err = f.gpus.config(cfg.Resources, cfg.Logger)
 	return cfg, err
+}
+
+// reachable refuses a slave that masters of other machines would be told to reach at a loopback address; names are looked at when they are dialed.
+func (f *slaveFlags) reachable(masters []string) error {
+	if host, _, _ := net.SplitHostPort(f.listen); host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		return nil
+	}
+	own, _ := net.InterfaceAddrs()
+	for _, a := range masters {
+		host, _, _ := net.SplitHostPort(a)
+		ip := net.ParseIP(host)
+		here := slices.ContainsFunc(own, func(a net.Addr) bool { n, is := a.(*net.IPNet); return is && n.IP.Equal(ip) })
+		if ip != nil && !ip.IsLoopback() && !here {
+			return cmdutil.BadFlag("listen", f.listen, "must be an address that other machines reach, as --master "+a+" is one; or set --advertise to such an address")
+		}
+	}
+	return nil
 }
 
 // checkIdentity checks the flags that decide where the slave's certificate is kept and what it says.
