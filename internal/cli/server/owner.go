@@ -38,10 +38,13 @@ func keepOwnerBelow(dir, subdirectory string) error {
 		return nil
 	}
 	err = fs.WalkDir(root.FS(), subdirectory, func(path string, _ fs.DirEntry, err error) error {
-		if err != nil {
-			return err
+		var info fs.FileInfo
+		if err == nil {
+			info, err = root.Lstat(path)
 		}
-		info, err := root.Lstat(path)
+		if errors.Is(err, fs.ErrNotExist) { // not created yet, or renamed by a running master
+			return nil
+		}
 		if err != nil {
 			return err
 		}
@@ -61,10 +64,16 @@ func keepOwnerBelow(dir, subdirectory string) error {
 type ownedDir struct{ filestore.Dir }
 
 func (d ownedDir) Put(ctx context.Context, key string, size int64, r io.Reader) error {
-	err := d.Dir.Put(ctx, key, size, r)
 	cluster, name, _ := strings.Cut(key, "/")
 	isMarker := !strings.Contains(name, "/") // a move writes it last
-	if err != nil || !isMarker {
+	if !isMarker {
+		return d.Dir.Put(ctx, key, size, r)
+	}
+	// Running masters use the files as soon as they see the marker.
+	if err := keepOwnerBelow(string(d.Dir), cluster); err != nil {
+		return err
+	}
+	if err := d.Dir.Put(ctx, key, size, r); err != nil {
 		return err
 	}
 	return keepOwnerBelow(string(d.Dir), cluster)

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
 
@@ -34,9 +35,30 @@ func TestFilesMove_RootKeepsTheStoresOwner(t *testing.T) {
 	require.NoError(t, cmd.ExecuteContext(t.Context()))
 
 	for name, want := range map[string]int{"cluster": owner, marker: owner, path.Dir(file): owner, file: owner, "unrelated": 0} {
-		info, err := os.Stat(filepath.Join(to, name))
-		require.NoError(t, err)
-		inode, _ := osfile.InodeOf(info)
-		require.Equal(t, want, inode.UID, name)
+		require.Equal(t, want, ownerOf(t, filepath.Join(to, name)), name)
 	}
+}
+
+func TestOwnedDir_ChangesOwnersBeforeTheMarker(t *testing.T) {
+	testenv.Root(t)
+	const owner, file = 1234, "cluster/space/file"
+	dir := t.TempDir()
+	require.NoError(t, os.Chown(dir, owner, owner))
+	store := ownedDir{filestore.Dir(dir)}
+	require.NoError(t, store.Put(t.Context(), file, 1, strings.NewReader("1")))
+
+	err := store.Put(t.Context(), "cluster/meros-store", 1, iotest.ErrReader(io.ErrClosedPipe))
+	require.ErrorIs(t, err, io.ErrClosedPipe)
+	require.Equal(t, owner, ownerOf(t, filepath.Join(dir, file)))
+
+	// A cluster without files has no directory before its marker.
+	require.NoError(t, store.Put(t.Context(), "empty/meros-store", 1, strings.NewReader("1")))
+	require.Equal(t, owner, ownerOf(t, filepath.Join(dir, "empty")))
+}
+
+func ownerOf(t *testing.T, name string) int {
+	info, err := os.Stat(name)
+	require.NoError(t, err)
+	inode, _ := osfile.InodeOf(info)
+	return inode.UID
 }
