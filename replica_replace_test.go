@@ -33,3 +33,25 @@ func TestReplicas_ReplacedOneAtATime(t *testing.T) {
 	require.NoError(t, all.leader().RemoveMember(bounded(t), id))
 	require.NoError(t, second.wipe().start().outcome())
 }
+
+func TestReplicas_ReplacementWaitsForANewlyListedName(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	old, added := newReplicas(t).start(), newReplicas(t)[0]
+	token := old[0].token(adminToken)
+	names := append(slices.Clone(old[0].cfg.Masters), added.cfg.Advertise)
+	for _, r := range old {
+		r.cfg.Masters = names
+		require.NoError(t, r.stop().start().outcome())
+	}
+	leader, lost := old.stopFollower()
+	leading := old[slices.IndexFunc(old, func(r *replica) bool { return r.node.Master() == leader })]
+
+	lost.wipe().start().awaitLog(added.cfg.Advertise + " has no vote yet")
+	leading.awaitText("/problems", token, "replica-missing")
+	leading.awaitText("/problems", token, "master-unreachable")
+
+	added.cfg.Masters = names
+	require.NoError(t, added.start().outcome())
+	require.NoError(t, lost.outcome())
+}
