@@ -85,7 +85,9 @@ func (c *call) associations(only []string) ([]association, error) {
 	}
 	var all []association
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(accounts))) {
-		if name != "" && name != resource.AnyRole && (len(only) == 0 || slices.Contains(only, name)) {
+		isAccount := name != "" && name != resource.AnyRole
+		selected := len(only) == 0 || slices.Contains(only, name)
+		if isAccount && selected {
 			all = append(all, association{name, userName(), me.DefaultRole})
 		}
 	}

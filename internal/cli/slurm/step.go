@@ -51,7 +51,8 @@ func (r *stepRequest) place(hosts []string, free, freeGPUs []int) []int {
 	for left := r.Tasks; left > 0; {
 		before := left
 		for _, node := range nodes {
-			if left > 0 && fits(node, tasks[node]+1) && (r.PerNode == 0 || tasks[node] < r.PerNode) {
+			belowLimit := r.PerNode == 0 || tasks[node] < r.PerNode
+			if left > 0 && belowLimit && fits(node, tasks[node]+1) {
 				tasks[node]++
 				left--
 			}
