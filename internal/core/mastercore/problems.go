@@ -77,7 +77,6 @@ func (v *viewData) Problems() (out []Problem) {
 func (v *viewData) slaveProblems(add func(offer.Problem)) {
 	lastLoss, anyFit := v.timeOf(1), false
 	lastReport := lastLoss
-	var sites map[slaveSite]offer.SlaveID
 	for n := uint32(1); n <= v.maxSlave; n++ {
 		s := v.slaves.get(n)
 		if s == nil {
@@ -88,10 +87,7 @@ func (v *viewData) slaveProblems(add func(offer.Problem)) {
 		}
 		switch {
 		case s.state == slaveUnreachable:
-			if sites == nil {
-				sites = v.occupiedSites()
-			}
-			add(unreachableProblem(s, sites))
+			add(unreachableProblem(s))
 		case s.silent:
 			text := "is " + string(s.viewState())
 			if s.connected() {

@@ -34,6 +34,7 @@ type slave struct {
 	overcommitted     bool       // it reported more in use than it has
 	reregisterPending bool       // it was asked to re-register, and is not offered until it does
 	recorded          bool       // it is in the record of absences
+	replaced          bool       // a new slave took its host name and address during its present absence
 	journalLost       bool       // it may have run tasks that it did not name
 	witness           witness
 	condition         message.Condition // by its own report
@@ -293,6 +294,7 @@ func (a *admission) committed(c *Core, results []registry.Result) {
 	a.info.ID = r.Slave
 	data := &reregistration{conn: a.conn, info: a.info, owner: a.owner, program: a.program, condition: a.condition}
 	s := c.slaves.mut(n)
+	defer c.markPredecessors(n)
 	if s.state != slaveAbsent {
 		c.reregister(data) // admitted by an earlier attempt whose answer was lost
 		return
@@ -304,7 +306,6 @@ func (a *admission) committed(c *Core, results []registry.Result) {
 		return
 	}
 	c.register(n, s, data)
-	c.giveUpPredecessors(s)
 }
 
 // slaveUnregister removes a slave that stops for good.

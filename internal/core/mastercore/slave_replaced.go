@@ -2,68 +2,104 @@ package mastercore
 
 import (
 	"strings"
+	"time"
 
 	"github.com/meros-project/meros/offer"
 )
 
 // A slave that has lost its work directory, as with a container's volume, comes back under a new ID.
 // Its old record is never marked gone for that: the directory may only have been unmounted.
+//
+// An equal host name and address are only a hint. Slaves choose them, and cloned machines behind
+// different NATs share them. So they never cost a slave with tasks its time to reconnect.
 
-// A slaveSite is a host name and an address, which only one slave can have at a time.
-type slaveSite struct{ hostname, address string }
-
-// siteOf returns false for a slave without an address that is its own in the whole cluster.
-func siteOf(s *slave) (slaveSite, bool) {
-	address := s.info.Address
-	loopback := strings.HasPrefix(address, "127.") || strings.HasPrefix(address, "[::1]:") || strings.HasPrefix(address, "localhost:")
-	return slaveSite{s.info.Hostname, address}, address != "" && !loopback
+// markPredecessors marks as replaced the absent slaves that have the host name and address of the
+// new slave with that number.
+func (c *Core) markPredecessors(successor uint32) {
+	found := c.predecessors(successor)
+	for _, n := range found {
+		s := c.slaves.mut(n)
+		s.replaced = true
+		if wait := c.waitForReplaced(s); wait < c.timeLeft(s) {
+			c.waitFor(n, s, wait)
+		}
+	}
+	if len(found) > 0 {
+		c.recordAbsences()
+	}
 }
 
-// giveUpPredecessors ends the wait for absent slaves whose site a new slave has taken. They would
-// hold up their tasks' replacement, and count towards the brake.
-func (c *Core) giveUpPredecessors(successor *slave) {
-	site, unique := siteOf(successor)
-	if !unique || c.counts.silent == 0 {
-		return
+// predecessors returns none if the successor's address is evidently not its own in the cluster.
+func (c *Core) predecessors(successor uint32) (found []uint32) {
+	info := c.slaves.get(successor).info
+	allPresent := c.counts.admitted-c.counts.silent == int(c.maxSlave)
+	if allPresent || info.Address == "" || isLoopbackAddress(info.Address) {
+		return nil
 	}
-	for n := uint32(1); n <= c.maxSlave; n++ {
+	for n := uint32(1); n < successor; n++ {
 		s := c.slaves.get(n)
-		if s == nil || !s.silent || s.connected() {
+		if s == nil || s.info.Address != info.Address || s.info.Hostname != info.Hostname {
 			continue
 		}
-		awaited := s.due != 0 // otherwise it has timed out already
-		if other, _ := siteOf(s); other == site && awaited {
-			c.waitFor(n, c.slaves.mut(n), 0)
+		if s.connected() {
+			return nil
+		}
+		if s.state != slaveGone && !s.replaced {
+			found = append(found, n)
 		}
 	}
+	return found
 }
 
-// occupiedSites returns the admitted slaves by site. The map is never ranged over.
-func (v *viewData) occupiedSites() map[slaveSite]offer.SlaveID {
-	sites := map[slaveSite]offer.SlaveID{}
-	for n := uint32(1); n <= v.maxSlave; n++ {
-		s := v.slaves.get(n)
-		if s == nil || s.state != slaveRegistered && s.state != slaveRecovering {
-			continue
+func isLoopbackAddress(address string) bool {
+	return strings.HasPrefix(address, "127.") || strings.HasPrefix(address, "[::1]:") || strings.HasPrefix(address, "localhost:")
+}
+
+// waitForReplaced returns the longest that a replaced slave is still awaited. Until then it counts
+// towards the brake.
+func (c *Core) waitForReplaced(s *slave) time.Duration {
+	switch {
+	case s.state == slaveRecovering: // its tasks are unknown, so it loses only the extra time of a restart
+		_, usual := c.cfg.Timeouts(c.counts.admitted)
+		usual = max(usual, c.cfg.ReconnectTimeout)
+		return max(usual-time.Duration(c.tick-s.silentSince), 0)
+	case c.hasWorkToLose(s):
+		return c.timeLeft(s)
+	}
+	return 0
+}
+
+// hasWorkToLose reports whether a slave may run a task, or hold a result that it has not delivered.
+func (c *Core) hasWorkToLose(s *slave) bool {
+	for slot := s.tasks.head; slot != 0; {
+		t := c.tasks.records.get(slot)
+		if !t.state.Terminal() && t.latest != offer.Gone {
+			return true
 		}
-		if site, unique := siteOf(s); unique {
-			sites[site] = s.info.ID
+		slot = t.slaveNext
+	}
+	return len(s.orphans) > 0
+}
+
+// replacedSlaves returns the numbers of at most limit replaced slaves, newest first.
+func (c *Core) replacedSlaves(limit int) (numbers []uint32) {
+	for n := c.maxSlave; n >= 1 && len(numbers) < limit; n-- {
+		if s := c.slaves.get(n); s != nil && s.replaced && s.state != slaveGone {
+			numbers = append(numbers, n)
 		}
 	}
-	return sites
+	return numbers
 }
 
 // unreachableProblem needs no attention if the slave has a successor and no known volumes.
-func unreachableProblem(s *slave, sites map[slaveSite]offer.SlaveID) offer.Problem {
+func unreachableProblem(s *slave) offer.Problem {
 	id := string(s.info.ID)
-	p := offer.Problem{Code: "slave-unreachable", Severity: offer.SeverityWarning, Kind: "slave", Subject: id, Since: s.since,
-		Message: "is unreachable", Advice: "Check its host and network. If it will not return, run: meros gone " + id}
-	site, _ := siteOf(s)
-	if sites[site] == "" {
-		return p
+	if !s.replaced {
+		return offer.Problem{Code: "slave-unreachable", Severity: offer.SeverityWarning, Kind: "slave", Subject: id, Since: s.since,
+			Message: "is unreachable", Advice: "Check its host and network. If it will not return, run: meros gone " + id}
 	}
 	replaced := offer.Problem{Code: "slave-replaced", Severity: offer.SeverityInfo, Kind: "slave", Subject: id, Since: s.since,
-		Message: "was replaced by " + string(sites[site]) + ", which has its address and another work directory",
+		Message: "is unreachable, and a new slave has registered with its host name and address",
 		Advice:  "If work waits for its volumes, bring back its work directory, or give them up with: meros gone " + id}
 	if !s.info.Resources.Volumes().Empty() {
 		replaced.Severity = offer.SeverityWarning

@@ -25,6 +25,8 @@ const (
 type absenceRecord struct {
 	Left   [][2]int64 `json:"left_ms"`             // a slave's number, and its time left
 	Braked int64      `json:"braked_ms,omitempty"` // how long the brake has held slaves back
+
+	Replaced []uint32 `json:"replaced,omitempty"` // the numbers of the slaves with slave.replaced
 }
 
 // absences is the state of the record in this reign.
@@ -43,6 +45,11 @@ func (c *Core) awaitSlaves(items *registry.Items) {
 		c.absences.stored = true
 		c.brake.before = time.Duration(record.Braked) * time.Millisecond
 		c.scheduleAbsences()
+	}
+	for _, n := range record.Replaced {
+		if s := c.slaves.get(n); s != nil && s.state != slaveAbsent {
+			c.slaves.mut(n).replaced = true
+		}
 	}
 	left := make(map[uint32]time.Duration, len(record.Left)) // never ranged over
 	for _, e := range record.Left {
@@ -75,8 +82,8 @@ func (c *Core) recordAbsencesIn(d time.Duration) {
 
 // slaveReturned takes a slave that has registered out of the record.
 func (c *Core) slaveReturned(s *slave) {
-	if s.recorded {
-		s.recorded = false
+	if s.recorded || s.replaced {
+		s.recorded, s.replaced = false, false
 		c.recordAbsencesIn(absencePause)
 	}
 }
@@ -106,8 +113,11 @@ func (c *Core) recordAbsences() {
 	change := registry.ItemChange{Kind: absenceKind, Key: absenceKey, Version: registry.AnyVersion}
 	if len(record.Left) > 0 {
 		record.Braked = c.brakedFor().Milliseconds()
-		change.Value, _ = json.Marshal(record) // numbers only
 		c.scheduleAbsences()
+	}
+	record.Replaced = c.replacedSlaves(maxAbsences - len(record.Left))
+	if len(record.Left) > 0 || len(record.Replaced) > 0 {
+		change.Value, _ = json.Marshal(record) // numbers only
 	} else if !a.stored {
 		return
 	}
