@@ -29,7 +29,7 @@ func TestStatusCheck(t *testing.T) {
 
 	first := c.leader()
 	c.masters[first].kill()
-	await(1, `(?s)Problems: +master `+first+` does not answer .*\[master-unreachable, warning, \d+s\]\n +Check .*Recent: .*leader-changed`, "--check")
+	await(1, `(?s)Problems: +master `+first+` does not answer .*\[master-unreachable, warning, \d+s\]\n +Check .*Notices: .*leader-changed`, "--check")
 	var status struct {
 		Problems []string
 		Details  []client.ClusterProblem `json:"problem_details"`

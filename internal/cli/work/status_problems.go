@@ -27,11 +27,11 @@ func showCluster(cmd *cobra.Command, c *client.Client, check bool) error {
 	if err != nil {
 		return err
 	}
-	var present, past []client.ClusterProblem
+	var present, notices []client.ClusterProblem
 	s.Details = append(s.Details, list...)
 	for _, p := range list {
 		if p.Severity == offer.SeverityInfo {
-			past = append(past, p)
+			notices = append(notices, p)
 		} else {
 			present, s.Problems = append(present, p), append(s.Problems, p.String())
 		}
@@ -44,7 +44,7 @@ func showCluster(cmd *cobra.Command, c *client.Client, check bool) error {
 		rows = append(rows, []string{"Problems:", "none"})
 	}
 	rows = append(rows, problemRows("Problems:", causesFirst(present))...)
-	rows = append(rows, problemRows("Recent:", past)...)
+	rows = append(rows, problemRows("Notices:", notices)...)
 	if cmdutil.WantsJSON(cmd) {
 		err = cmdutil.PrintJSON(cmd.OutOrStdout(), s)
 	} else {
