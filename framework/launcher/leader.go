@@ -169,6 +169,8 @@ func (ld *leader) perform(effects []queue.Effect) {
 			ld.announceHold(e)
 		case queue.CleanupFailed:
 			ld.reportFailedCleanup(e)
+		case queue.Jobless:
+			ld.reportJobless(e)
 		case queue.Paced:
 			ld.reportPacing(e)
 		case queue.CollectReports:
@@ -299,6 +301,25 @@ func (ld *leader) announceHold(e queue.Holding) {
 	if e.Paused || !e.Restored {
 		l.note("report problems", s.SetProblems("launcher-paused", problems))
 	}
+}
+
+// reportJobless gives each task a problem of its own, which the task's tenant can see.
+func (ld *leader) reportJobless(e queue.Jobless) {
+	p := offer.Problem{Code: "task-without-job", Severity: offer.SeverityWarning, Kind: "task",
+		Message: "still runs, but its job was lost in a restore",
+		Advice:  "Submit the job again with the same ID to adopt it, or run meros kill. The launcher's next leader kills it."}
+	var problems []offer.Problem
+	for _, id := range e.First {
+		p.Subject = string(id)
+		problems = append(problems, p)
+	}
+	if e.Total > len(e.First) {
+		p.Kind = "framework"
+		p.Subject = string(ld.session.ID())
+		p.Message = fmt.Sprintf("runs %d tasks whose jobs were lost in a restore", e.Total)
+		problems = append(problems, p)
+	}
+	ld.l.note("report problems", ld.session.SetProblems(p.Code, problems))
 }
 
 func (ld *leader) reportPacing(e queue.Paced) {

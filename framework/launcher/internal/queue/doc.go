@@ -63,4 +63,5 @@
 //	record.go, codec.go    the stored format; legacy.go reads that of earlier releases
 //	extra.go               the stored fields that only some jobs have
 //	load.go, restore.go    taking over; waiting for slaves after a snapshot was restored
+//	jobless.go             running tasks whose jobs a restore has lost
 package queue

@@ -23,6 +23,7 @@ func (q *Queue) observe(outcomes []core.Outcome) {
 	changed := false
 	for i := range outcomes {
 		o := &outcomes[i]
+		q.hold.jobless.remove(o.Placed.Task) // a new attempt may have the ID of one that was not adopted
 		if o.Kind == core.Stranger {
 			if o.Placed.Task == "" { // the placement core sees to attempts that it has replaced itself
 				q.unknownAttempt(&o.Status)

@@ -177,6 +177,7 @@ func (q *Queue) tick() {
 		q.deleteUnusedTemplates()
 		q.cancelDeserted()
 		q.endPacing()
+		q.reportJobless()
 	}
 }
 

@@ -32,6 +32,7 @@ type hold struct {
 
 	// reported has the attempts that the store may not know. It is nil unless there was a hold.
 	reported recovery.Reports
+	jobless  joblessTasks
 }
 
 // beginHold decides whether the queue has to wait, once the stored leadership is read.
@@ -147,6 +148,7 @@ func (q *Queue) adoptReported(j *record) {
 	for i, st := range statuses {
 		delete(q.hold.reported, offer.TaskID(ids[i]))
 		delete(q.hold.reported, st.TaskID)
+		q.hold.jobless.remove(st.TaskID)
 		if st.State.Terminal() {
 			j.setEnd(i, endOf(&core.Outcome{Status: st, Placed: at[i]}))
 		}
@@ -167,11 +169,14 @@ func (q *Queue) jobOf(id offer.TaskID) *record {
 // before its launch, so it was given up, and is killed. After a hold, one of an unknown job is left
 // running: the store may have lost the job, which may be submitted again.
 func (q *Queue) unknownAttempt(st *offer.Status) {
-	task, _ := recovery.SplitAttempt(st.TaskID)
 	held := q.hold.reported != nil
-	switch {
-	case held && q.jobOf(st.TaskID) == nil && q.jobOf(task) == nil:
+	if held && !q.hasJob(st.TaskID) {
 		q.hold.reported.Add(st)
+		q.hold.jobless.update(st)
+		return
+	}
+	q.hold.jobless.remove(st.TaskID)
+	switch {
 	case st.State.Terminal():
 		if held && !st.UUID.IsZero() { // it may have been adopted since this status came
 			q.effect(Orphan{*st})

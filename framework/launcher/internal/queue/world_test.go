@@ -116,6 +116,8 @@ func (w *world) perform(effects []Effect) {
 			w.sayPage(e)
 		case Signal:
 			w.say("signal %s %d", e.At.Task, e.Signal.Number)
+		case Jobless:
+			w.say("jobless: %v", e.First)
 		case Paced:
 			w.say("paced: %t", e.Active)
 		case CleanupFailed:
