@@ -159,7 +159,7 @@ func seesProblem(ctx context.Context, p mastercore.Problem) bool {
 		return true
 	case !access.RunsForOthers(f):
 		return false
-	case p.Code == "framework-disconnected":
+	case p.Code == "framework-disconnected" || p.Code == "launcher-paused": // every tenant's work waits
 		return access.Can(ctx, access.UseService, access.OfFramework(*f))
 	case p.Kind == "task":
 		return access.Can(ctx, access.ViewFramework, access.OfTask(*f, offer.TaskID(p.Subject)))

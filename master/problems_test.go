@@ -170,6 +170,9 @@ func TestProblems_TenantsSeeTheirOwn(t *testing.T) {
 		require.Equal(t, []string{"demand-infeasible " + demand}, seenBy("alice"))
 		require.NotContains(t, seenBy("bob"), "demand-infeasible "+demand)
 
+		marathon.send(&message.Problems{Problems: []offer.Problem{{Code: "launcher-paused", Kind: "framework", Subject: "f-1"}}})
+		require.Equal(t, []string{"launcher-paused f-1"}, seenBy("alice"))
+
 		marathon.c.Close()
 		slave.c.Close()
 		require.ElementsMatch(t, []string{"no-slaves meros", "slave-silent s-1", "framework-disconnected f-1"}, seenBy("alice"))
