@@ -89,7 +89,10 @@ func (q *request) roleTree() []*roleRow {
 	for f := range q.snap.view.Frameworks() {
 		if !f.Completed && q.seesFramework(&f.Framework) {
 			for _, role := range f.Roles {
-				get(role)
+				// The batch launcher stays in the role of every job that it has had.
+				if f.Name != access.BatchName || role == resource.AnyRole {
+					get(role)
+				}
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/meros-project/meros/internal/proto/mesosjson"
 	"github.com/meros-project/meros/internal/proto/mesosv1"
 	"github.com/meros-project/meros/offer"
+	"github.com/meros-project/meros/offer/access"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -257,9 +258,16 @@ func rolesWith(v *mastercore.View, held *allotments) []*mesosv1.Role {
 		of(role).Resources = mesosv1.ResourcesOf(rs, role)
 	}
 	for f := range v.Frameworks() {
+		// The batch launcher stays in the role of every job that it has had, even a removed tenant's.
 		for _, role := range f.Roles {
-			if !f.Completed {
-				r := of(role)
+			if !f.Completed && (f.Name != access.BatchName || role == resource.AnyRole) {
+				of(role)
+			}
+		}
+	}
+	for f := range v.Frameworks() {
+		for _, role := range f.Roles {
+			if r := all[role]; r != nil && !f.Completed {
 				r.Frameworks = append(r.Frameworks, &mesosv1.FrameworkID{Value: new(string(f.ID))})
 			}
 		}
