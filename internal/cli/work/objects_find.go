@@ -45,6 +45,9 @@ func (s *restSession) kinds(ctx context.Context) (names []string, err error) {
 // findKind returns the API of a controller. A framework that merely has the kind's name gets no spec.
 func (s *restSession) findKind(ctx context.Context, kind string) (*restAPI, error) {
 	api, err := s.connect(ctx, kind, controllerFlag, *s.addresses[controllerFlag])
+	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Status == http.StatusForbidden {
+		return nil, s.explainDeniedKind(ctx, kind, err)
+	}
 	if err == nil && api.successor == nil || err != nil && !errors.As(err, new(notRunning)) {
 		return api, err
 	}
@@ -55,6 +58,29 @@ func (s *restSession) findKind(ctx context.Context, kind string) (*restAPI, erro
 		}
 	}
 	return nil, fmt.Errorf("kind %q: %w (known kinds: %s)", kind, errNoKind, cmp.Or(strings.Join(kinds, ", "), "none"))
+}
+
+// explainDeniedKind rewords the denial of a kind that the caller's rules do not name. The masters deny
+// it whether or not it exists, and most often it is a name in the place of a kind.
+func (s *restSession) explainDeniedKind(ctx context.Context, kind string, denial error) error {
+	var me struct{ Kinds []string }
+	if err := s.master.Do(ctx, http.MethodGet, "/access/whoami", nil, &me); err != nil || slices.Contains(me.Kinds, kind) {
+		return denial
+	}
+	return deniedKind{kind: kind, allowed: me.Kinds, denial: denial}
+}
+
+type deniedKind struct {
+	kind    string
+	allowed []string
+	denial  error
+}
+
+func (e deniedKind) Unwrap() error { return e.denial }
+
+func (e deniedKind) Error() string {
+	return fmt.Sprintf("kind %q: no such kind, or you are not allowed to use it (your kinds of objects: %s); meros get lists your work with its kinds",
+		e.kind, cmp.Or(strings.Join(e.allowed, ", "), "none"))
 }
 
 func otherKind(wanted, served string) error {
