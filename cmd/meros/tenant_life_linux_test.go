@@ -90,6 +90,7 @@ func (l *tenantLife) appCommands() {
 	a.fails("not finished after", "logs", "db", "-f", "--timeout", "200ms")
 	assert.Contains(t, a.must("get", "apps"), "/team-a/db")
 	assert.Contains(t, a.must("get", "app/db"), "/team-a/db")
+	a.fails(`kind "db": no such kind`, "get", "db")
 
 	var status marathonapi.Status
 	a.decode(&status, "apps", "scale", "db", "2", "--detach")
@@ -138,6 +139,8 @@ func (l *tenantLife) adminCommands() {
 		require.NoError(l.t, json.Unmarshal([]byte(out), &report), out)
 		assert.NotEmpty(l.t, report[c.field], out)
 	}
+	warnings := l.admin.notices(strings.Fields(paths.Replace("snapshot restore DIR/saved --work-dir DIR/again"))...)
+	assert.Regexp(l.t, `(?s)pki directory.*removal of a tenant`, warnings)
 }
 
 func (l *tenantLife) events() {
@@ -213,6 +216,7 @@ func (l *tenantLife) removal() {
 	}
 	l.succeeds(admin, "tenant", "remove", "team-a")
 	assert.NotContains(t, admin.must("acl", "show")+admin.must("tenant", "list"), "team-a")
+	testenv.Eventually(t, "its role leaves the list", func() bool { return !strings.Contains(admin.must("roles"), "team-a") })
 	assert.Regexp(t, `team-a +none +none`, admin.must("quota", "team-a"))
 	assert.Regexp(t, `team-a .*revoked`, admin.must("ca", "list"))
 	assert.Contains(t, admin.must("token", "list"), "ann")

@@ -146,9 +146,20 @@ func (f *restoreFlags) restore(cmd *cobra.Command, path string) error {
 		}
 		report := snapshotReport(saved)
 		report["master_id"] = self.ID
-		return cmdutil.PrintResult(cmd, report, "restored: %s; start the master %s with: meros master --listen %s --work-dir %s",
+		warnIfSecured(cmd, state)
+		return cmdutil.PrintResult(cmd, report, "restored: %s; keep your other flags, such as --files, and start the master %s with: meros master --listen %s --work-dir %s",
 			describe(saved), self.ID, self.Address, f.workDir)
 	})
+}
+
+// warnIfSecured names the further steps that a cluster with the built-in CA needs.
+func warnIfSecured(cmd *cobra.Command, state election.Snapshot) {
+	if s, ok := state.(interface{ HasAuthority() bool }); !ok || !s.HasAuthority() {
+		return
+	}
+	out := cmd.ErrOrStderr()
+	cmdutil.PrintNotice(out, "warning: before you start a master, copy its pki directory into its work directory; without that it has no TLS")
+	cmdutil.PrintNotice(out, "warning: the policy and the tokens are those of the snapshot: repeat every revocation and removal of a tenant since then")
 }
 
 // takeUp hands on what a file holds, if it is this cluster's.
@@ -192,6 +203,7 @@ func (f *restoreFlags) restoreZK(cmd *cobra.Command, path string) error {
 		if err := zookeeper.Seed(ctx, config, saved.Index, state); err != nil {
 			return err
 		}
+		warnIfSecured(cmd, state)
 		return cmdutil.PrintResult(cmd, snapshotReport(saved), "restored: %s; start the masters with --zk and empty work directories", describe(saved))
 	})
 }
