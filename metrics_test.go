@@ -46,6 +46,8 @@ func scrape(t *testing.T, h http.Handler) map[string]float64 {
 					require.Contains(t, []string{"code", "severity", "scope"}, l.GetName())
 				} else if strings.HasPrefix(name, "meros_slave_role_") { // the slave bounds their number
 					require.Equal(t, "role", l.GetName())
+				} else if strings.HasPrefix(name, "meros_slave_service_") {
+					require.Equal(t, "service", l.GetName())
 				} else if strings.HasPrefix(name, "meros_") {
 					require.Contains(t, []string{"state", "event", "kind"}, l.GetName(), name)
 				}

@@ -65,7 +65,7 @@ func TestTenants_ShareMarathonAndChronos(t *testing.T) {
 	testenv.Eventually(t, "the tenant is told of its failed job", func() bool { return strings.Contains(b.must("status"), "job team-b-broken has failed") })
 	require.Regexp(t, `(?s)Tasks: +1 running\n.*Problems: +none`, a.must("status"))
 
-	b.fails("no such framework", "teardown", "marathon")
+	b.fails("is not allowed framework.teardown", "teardown", "marathon")
 	audit, err := os.ReadFile(filepath.Join(c.workDir(ports[0]), "audit.log"))
 	require.NoError(t, err)
 	require.Regexp(t, `"principal":"team-b".*"action":"framework.teardown","object":{"framework":"marathon"},"result":"denied"`, string(audit))
