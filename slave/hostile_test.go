@@ -18,6 +18,7 @@ import (
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/internal/proto/transport/memtransport"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/isolation/isolationtest"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -134,6 +135,7 @@ func TestAVolumeIsMountedInsideTheSandboxOnly(t *testing.T) {
 }
 
 func TestAMasterThatTalksNonsenseIsLeft(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	refusals := make(chan *offer.Refusal, 100)
 	network := memtransport.New()

@@ -29,6 +29,7 @@ func keyFile(t *testing.T, fill byte) (path string, key []byte) {
 }
 
 func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	dir, addresses := folder(t), reservePorts(t, 3)
 	file, key := keyFile(t, 'k')
@@ -111,6 +112,7 @@ func TestAnyProgramWithTheKeyIsListedByTheGossip(t *testing.T) {
 }
 
 func TestTheKeyOfTheGossipIsChangedWhileItRuns(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	dir, addresses := folder(t), reservePorts(t, 3)
 	text := func(fill byte) string {

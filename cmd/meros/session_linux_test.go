@@ -242,6 +242,7 @@ func TestATaskReadsWhatIsTyped(t *testing.T) {
 }
 
 func TestSessionsCanBeForbidden(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	c := startCluster(t, 1, 0)
 	address := reservePorts(t, 1)[0]

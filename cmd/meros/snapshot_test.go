@@ -67,6 +67,7 @@ func (c *cluster) slaveIDs() (ids []string) {
 
 // meros dev, with one master that elects nobody, becomes three masters; a command and its slave notice a pause.
 func TestAStandaloneMasterBecomesThreeWhileATaskRuns(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	c := &cluster{t: t, dir: folder(t), masters: map[string]*node{}}
 	addresses := reservePorts(t, 4)

@@ -15,6 +15,7 @@ import (
 
 // Five members change their key one after the other, in three rounds, and at no moment is there one that does not understand another.
 func TestTheKeyOfARunningClusterIsChanged(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	order := rand.New(rand.NewPCG(1, 2))
 	old, next := bytes.Repeat([]byte("o"), 32), bytes.Repeat([]byte("n"), 16)

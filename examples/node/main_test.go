@@ -138,6 +138,7 @@ func (c *cluster) runs() map[int][]string {
 
 // Each node in turn gets SIGKILL and is started again while clients keep sending jobs.
 func TestEveryJobRunsOnceWhileNodesAreKilled(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	self, err := os.Executable()
 	require.NoError(t, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/slave"
 )
 
@@ -21,6 +22,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestTheServiceIsUpgradedWithoutAFailedRequest(t *testing.T) {
+	testenv.Integration(t)
 	defer goleak.VerifyNone(t)
 	var out bytes.Buffer
 	require.NoError(t, run(t.Context(), &out, false), "%s", &out)

@@ -142,6 +142,7 @@ func (s *site) until(path, want string) (body string) {
 }
 
 func TestClientsOfMarathonFindWhatTheyKnow(t *testing.T) {
+	testenv.Integration(t)
 	s := open(t)
 	events := s.listen("")
 	for _, x := range []struct {
@@ -281,6 +282,7 @@ func TestClientsOfMarathonFindWhatTheyKnow(t *testing.T) {
 }
 
 func TestClientsGoBackToTheVersionsThatTheyAreTold(t *testing.T) {
+	testenv.Integration(t)
 	s := open(t)
 	ask := func(method, path, body string) (answer struct{ Version, Cmd string }) {
 		t.Helper()

@@ -16,6 +16,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/offer/resource"
 )
 
@@ -100,6 +101,7 @@ func TestWaits(t *testing.T) {
 
 // Beyond the first hundreds of children their results go to the file store, so no limit is reached.
 func TestChildren_ResultsOfAnySize(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	ctx, l := start(t)
 	out, err := flow.Call(ctx, l, "", scene{Do: "large results", N: task.MaxChildResults/50_000 + 40})

@@ -9,6 +9,7 @@ import (
 )
 
 func TestFuncBenchmark(t *testing.T) {
+	testenv.Integration(t)
 	got := figures(t, "e2e/func", "-calls", "200", "-callers", "20", "-crowd", "50", "-processes", "2", "-singles", "3", "-rounds", "1")
 	for _, key := range []string{"calls_per_s", "crowded_ratio", "process_calls_per_s", "ratio", "p50_ms"} {
 		require.Positive(t, got[key], key)
@@ -16,6 +17,7 @@ func TestFuncBenchmark(t *testing.T) {
 }
 
 func TestBacklogBenchmark(t *testing.T) {
+	testenv.Integration(t)
 	got := figures(t, "jobs/backlog", "-jobs", "3000", "-recover", "300")
 	for _, key := range []string{"bytes_per_job", "list_ms", "restart_s", "takeover_s"} {
 		require.Contains(t, got, key)
