@@ -20,7 +20,8 @@ var catPaths = []string{"/usr/bin/cat", "/bin/cat"}
 const initEcho = '.'
 
 // startInit starts PID 1 of the calling thread's new PID namespace. It returns a detached mount of
-// that namespace's procfs, which only a process inside can make.
+// that namespace's procfs, which only a process inside can make. An init that has failed is returned
+// with the error, so that its container ends only once it has been reaped.
 //
 // Init only has to block. It ignores SIGCHLD, so the kernel reaps the orphans that it inherits.
 // The host's cat does that in a small part of the memory of a Go process. It reads a socket of the
@@ -64,8 +65,7 @@ func (c *child) startInit() (init *initProcess, procfs int, err error) {
 		f := s.failure(append([]byte{first}, rest...))
 		err = startError{f.String(), startCause{Errno: f.errno}}
 	}
-	init.kill(c.reaper)
-	return nil, -1, fmt.Errorf("start the container's init: %w", err)
+	return init, -1, fmt.Errorf("start the container's init: %w", err)
 }
 
 // becomeInit writes the script of init, whose three streams are the socket conn.

@@ -30,7 +30,7 @@ func (c *child) createNamespaces() (*initProcess, error) {
 	}
 	init, procfs, err := c.startInit()
 	if err != nil {
-		return nil, err
+		return init, err
 	}
 	if c.plan.Namespaces.Network {
 		if err := raiseLoopback(); err != nil {
