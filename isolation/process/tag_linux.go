@@ -33,6 +33,13 @@ func (id ID) Tag(pid int) {
 // Tagged reports whether process pid has the mark of Tag.
 func (id ID) Tagged(pid int) bool { return tagOf(pid) == id.tag() }
 
+// HasOtherTag reports whether process pid, which may be a zombie, has a mark of Tag that the caller
+// does not have. It is false for a child that has only inherited the caller's.
+func HasOtherTag(pid int) bool {
+	tag := tagOf(pid)
+	return tag != 0 && tag != tagOf(unix.Getpid())
+}
+
 // tagOf returns the tag of a process, or zero.
 func tagOf(pid int) uint64 {
 	var limit unix.Rlimit

@@ -59,6 +59,7 @@
 //     when resource updates apply.
 //   - resume.go: a stopped supervisor is continued.
 //   - remains.go: which processes are killed after a supervisor's death.
+//   - orphans_*.go: which zombies a slave reaps when it is process 1.
 //   - legacy_*.go: taking over from the supervisors of earlier releases.
 //   - runtime_dir.go: whether a container's files are in memory or on disk.
 //   - memory_*.go: which file system in memory is safe for them.

@@ -195,6 +195,7 @@ func (p *pool) start() (*supervisorProcess, error) {
 		return nil, errors.Join(err, control.Close())
 	}
 	s.id, _ = process.Identify(s.process.Pid) // watch handles one that has ended
+	tagForReaping(s.id)
 	s.idle = time.AfterFunc(p.idleTimeout, func() { p.endIfIdle(s) })
 	p.all, p.watched[s] = append(p.all, s), true
 	p.wg.Go(func() { p.watch(s, log) })

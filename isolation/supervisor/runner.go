@@ -87,6 +87,7 @@ func (r *Runner) Open(known []string, events func(isolation.Event)) error {
 	}
 	namespaces := slices.ContainsFunc(r.cfg.Isolation, func(i isolation.Isolator) bool { return i.Name() == "namespace" })
 	r.spawn(func() { r.pool.warmUp(namespaces && os.Geteuid() != 0) })
+	r.spawn(func() { reapOrphans(r.ctx) })
 	return nil
 }
 
