@@ -210,11 +210,20 @@ func (d *deployment) checkSessions() {
 		require.Equal(d.t, fmt.Sprintln(user), meros("exec", string(e.Task), "--", "id", "-u"))
 		testenv.Eventually(d.t, "the server's output", func() bool { return strings.Contains(meros("logs", string(e.Task)), "serving on") })
 	}
-	for name, c := range d.running {
-		testenv.Eventually(d.t, name+" has no zombies", func() bool {
-			return !strings.Contains(d.output("exec", c.id, "sh", "-c", "cat /proc/[0-9]*/stat; :"), ") Z ")
-		})
+	for name := range d.running {
+		d.awaitNoZombies(name)
 	}
+}
+
+func (d *deployment) awaitNoZombies(name string) {
+	const list = `cut -d " " -f 1-4 /proc/[0-9]*/stat 2>/dev/null; :` // a process may end meanwhile
+	id := d.running[name].id
+	require.EventuallyWithT(d.t, func(t *assert.CollectT) {
+		out, err := d.runc("exec", id, "sh", "-c", list).CombinedOutput()
+		assert.NoError(t, err)
+		assert.Contains(t, string(out), "(replicated)")
+		assert.NotContains(t, string(out), ") Z ", "%s has a zombie:\nPID (name) state parent\n%s", name, out)
+	}, testenv.Timeout, 50*time.Millisecond)
 }
 
 func (d *deployment) awaitNoProblems() {
