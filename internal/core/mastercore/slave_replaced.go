@@ -11,7 +11,7 @@ import (
 // Its old record is never marked gone for that: the directory may only have been unmounted.
 //
 // An equal host name and address are only a hint. Slaves choose them, and cloned machines behind
-// different NATs share them. So they never cost a slave with tasks its time to reconnect.
+// different NATs share them. So a slave with tasks keeps at least the usual time to reconnect.
 
 // markPredecessors marks as replaced the absent slaves that have the host name and address of the
 // new slave with that number.
