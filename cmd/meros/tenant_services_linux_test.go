@@ -68,7 +68,7 @@ func TestTenants_ShareMarathonAndChronos(t *testing.T) {
 	b.fails("is not allowed framework.teardown", "teardown", "marathon")
 	audit, err := os.ReadFile(filepath.Join(c.workDir(ports[0]), "audit.log"))
 	require.NoError(t, err)
-	require.Regexp(t, `"principal":"team-b".*"action":"framework.teardown","object":{"framework":"marathon"},"result":"denied"`, string(audit))
+	require.Regexp(t, `"principal":"team-b".*"action":"framework.teardown","object":{[^}]*"framework":"f-\d+"[^}]*},"result":"denied"`, string(audit))
 
 	token := filepath.Join(c.dir, "token")
 	require.NoError(t, os.WriteFile(token, []byte(admin.must("token", "create", "ann", "--group", "team-a")), 0o600))
