@@ -139,7 +139,8 @@ func (c *Core) answerReconcile(n uint32, f *framework, ref message.TaskRef, conf
 		}
 	case !known || s.state == slaveAbsent: // the answer stays TASK_UNKNOWN
 	case s.busy && !s.connected(): // the write about the slave commits before the query's leader check
-		if ref.Lease > 0 {
+		// A slave that returns brings the answer, even while the leader check is held up.
+		if ref.Lease > 0 || s.state == slaveUnreachable {
 			c.deferReconcile(n, sn, c.slaves.mut(sn), ref)
 		}
 		if offer.ValidateID("task id", string(ref.Task)) == nil {
