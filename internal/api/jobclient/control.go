@@ -46,5 +46,5 @@ func TimeLimitWarning(j job.Job) string {
 	if count == 0 {
 		return ""
 	}
-	return fmt.Sprintf("running members (%d) keep their old time limit until they are requeued, although lists show the new one", count)
+	return fmt.Sprintf("running members (%d) keep their old time limit until they are requeued", count)
 }

@@ -133,7 +133,7 @@ func (c *call) update(args []string) error {
 	})
 }
 
-// warnOfRunningMembers follows a new time limit, which lists show also for the attempts that keep the old one.
+// warnOfRunningMembers follows a new time limit, which does not apply to running attempts.
 func (c *call) warnOfRunningMembers(id string) {
 	j, err := c.jobs.Get(c.ctx, id)
 	if warning := jobclient.TimeLimitWarning(j); err == nil && warning != "" {

@@ -118,6 +118,7 @@ func (q *Queue) update(named *record, jobs []*record, r *Request) error {
 			x.Priority = new(*u.Priority)
 		}
 		if u.Timeout != nil {
+			j.keepTimeout()
 			x.Timeout = new(time.Duration(*u.Timeout))
 		}
 		q.amend(j)
@@ -185,6 +186,25 @@ func (j *record) timeout() time.Duration {
 	}
 	j.template.loadSummary()
 	return j.template.timeout
+}
+
+// keepTimeout records the time limit of a running attempt, which its slave goes on enforcing.
+func (j *record) keepTimeout() {
+	if j.launched() {
+		x := j.editExtra()
+		x.KeptTimeout = j.effectiveTimeout()
+		x.KeptAttempt = j.run.attempts
+	}
+}
+
+// effectiveTimeout returns the time limit of the running or final attempt, or else of the next.
+func (j *record) effectiveTimeout() time.Duration {
+	x := j.extras()
+	runsOrEnded := j.launched() || j.finished()
+	if runsOrEnded && x.KeptAttempt > 0 && x.KeptAttempt == j.run.attempts {
+		return x.KeptTimeout
+	}
+	return j.timeout()
 }
 
 // requeue ends the attempts that run. A request that is sent again spares those that have begun since

@@ -36,6 +36,9 @@ type extra struct {
 	Priority *int           `sparse:"json"`
 	Timeout  *time.Duration `sparse:"json"`
 	Requeued int
+	// KeptAttempt is the last attempt that ran during an Update of Timeout, and KeptTimeout its time limit.
+	KeptAttempt int
+	KeptTimeout time.Duration
 }
 
 // extras returns a copy of the job's extra fields.

@@ -148,7 +148,7 @@ func (q *Queue) summary(j *record) job.Job {
 	}
 	v.Reason, v.Held = q.reason(j), j.extras().Held && !j.settled()
 	if j.template != nil {
-		v.Priority, v.Timeout = j.priority(), job.Duration(j.timeout())
+		v.Priority, v.Timeout = j.priority(), job.Duration(j.effectiveTimeout())
 	}
 	r := j.run
 	if r == nil {
