@@ -46,3 +46,26 @@ func TestSingleton_WaitsForJobsThatItDoesNotList(t *testing.T) {
 	result := x.wait(0, "last")
 	require.NoError(t, result.Err())
 }
+
+// The restore forgets the end of the first job, which therefore runs again. The limit is that of sbatch.
+func TestSingleton_RolledBackJobWaitsForItsSuccessor(t *testing.T) {
+	t.Parallel()
+	st := store.InCluster()
+	x := newFleet(t, 1, launcher.Config{Store: st}, frameworktest.Config{})
+	first, second := job("first", "20s"), job("second", "10m")
+	first.Limit = &launcher.Limit{Key: "singleton", Running: 1}
+	second.Limit = first.Limit
+	second.AfterAny = []string{"first"}
+	require.NoError(t, x.submit(0, first, second))
+	x.Run(5 * time.Second)
+	saved := snapshot(t, x, st)
+	x.Run(time.Minute)
+
+	x.cfg = launcher.Config{Store: saved, Paused: true}
+	x.restart(0)
+	require.NoError(t, x.call(0, launcher.Request{Resume: true}).err)
+	require.NoError(t, x.wait(0, "first").Err())
+	require.NoError(t, x.wait(0, "second").Err())
+	require.Len(t, x.runs("first"), 2)
+	require.GreaterOrEqual(t, x.runs("first")[1].Began, x.runs("second")[0].Ended)
+}

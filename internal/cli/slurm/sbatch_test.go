@@ -137,3 +137,9 @@ func TestSbatch_WarnsOfATasksPrivateDirectories(t *testing.T) {
 		assert.Equal(t, want, strings.Contains(messages, "--shared-tmp"), options)
 	}
 }
+
+// With InProgress, a job whose end a restore has forgotten would keep its place, and run beside the next.
+func TestSbatch_LimitsRunningSingletons(t *testing.T) {
+	task, _ := startFake(t).submit(t, "--dependency singleton", emptyScript)
+	assert.Equal(t, core.Limit{Key: task.Limit.Key, Running: 1}, *task.Limit)
+}

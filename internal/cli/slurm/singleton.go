@@ -12,7 +12,7 @@ import (
 
 // A job with --dependency=singleton depends on the open jobs of its user and name, which gives the
 // order. The launcher adds those that are submitted at the same moment. The jobs also share a limit,
-// for a launcher of release 4 and for a job that is requeued after its end.
+// for a launcher of release 4 and for a job that runs again after its end, by a requeue or a restore.
 
 const (
 	singleton = "singleton"
@@ -33,7 +33,7 @@ func (b *batchJob) singletonLimit() *core.Limit {
 		return nil
 	}
 	hash := sha256.Sum256([]byte(userName() + "\x00" + b.name))
-	return &core.Limit{Key: fmt.Sprintf("%s:%x", singleton, hash[:12]), InProgress: 1}
+	return &core.Limit{Key: fmt.Sprintf("%s:%x", singleton, hash[:12]), Running: 1}
 }
 
 // predecessors returns the launcher's IDs of the jobs that a singleton of this name waits for.

@@ -24,19 +24,21 @@ func (j *record) isSingleton() bool {
 	return j.options != nil && !j.template.function && slices.ContainsFunc(j.options.labels, marks)
 }
 
-// addMissedPredecessors completes the dependencies of a new singleton.
-func (q *Queue) addMissedPredecessors(j *record) {
+// addMissedPredecessors completes the dependencies of a new singleton. Share is the submitter's, or nil.
+func (q *Queue) addMissedPredecessors(j *record, share *Share) {
 	if !j.isSingleton() {
 		return
 	}
 	o := j.options
 	user := resource.Label{Key: userLabel, Value: labelMap(o.labels)[userLabel]}
 	open := &selector{states: openStates, topLevel: true, names: []string{j.name()}, labels: []resource.Label{user}}
+	if share != nil { // tenants may share a name
+		open.roles = share.Roles
+	}
 	recent, _ := q.find(open, &job.Query{Limit: recentPredecessors})
 	for _, earlier := range recent {
 		missed := !earlier.refused && !slices.Contains(o.after, earlier.id)
-		sameTenant := earlier.role() == j.role() // tenants may share a name
-		if missed && sameTenant && len(o.after) < MaxDependencies {
+		if missed && len(o.after) < MaxDependencies {
 			j.appendAfterAny(earlier.id)
 		}
 	}

@@ -233,7 +233,7 @@ func (q *Queue) admit(r *Request) error {
 			continue
 		}
 		j := q.newRecord(it)
-		q.addMissedPredecessors(j)
+		q.addMissedPredecessors(j, r.Share)
 		j.tied, j.provisional = tied, true
 		// It need not be stored to be placed: no attempt is launched before it is stored, too.
 		q.addJob(j, i < lastNew)
