@@ -60,6 +60,8 @@ type Event struct {
 	// CPUTime and PeakMemory, in bytes, are what an Exited container has used. Zero means unknown.
 	CPUTime    time.Duration
 	PeakMemory uint64
+	// PeakRSS is like PeakMemory without the page cache. It may miss a brief peak of several processes.
+	PeakRSS uint64
 	// Err is the cause of StartFailed, for errors.Is: it may match a syscall.Errno, or exec.ErrNotFound
 	// if the program is missing. A Runner may leave it nil.
 	Err error `json:"-"`

@@ -239,7 +239,7 @@ func (s *Slave) containerEvent(ctx context.Context, ev isolation.Event) {
 	case isolation.Exited:
 		exited := slavecore.Exited{Container: ev.Container, Exit: ev.Exit, Known: ev.Known, Reason: ev.Reason, Message: ev.Message,
 			Limitation: ev.Limitation, Unsignalled: ev.Unsignalled}
-		exited.Usage = slavecore.Usage{CPUTime: ev.CPUTime, PeakMemory: ev.PeakMemory}
+		exited.Usage = slavecore.Usage{CPUTime: ev.CPUTime, PeakMemory: ev.PeakMemory, PeakRSS: ev.PeakRSS}
 		if !ev.Known && ev.Reason == offer.ReasonNone {
 			s.reportLostResult(ev.Container, ev.Message)
 		}

@@ -78,6 +78,7 @@ func (s *Slave) recordEnd(e *slavecore.Ended) {
 	r, st := recordOf(&e.Run), e.Status
 	r.State, r.Reason, r.Message, r.Exit = st.State, st.Reason, st.Message, st.Exit
 	r.CPUTime, r.PeakMemory = e.Usage.CPUTime, e.Usage.PeakMemory
+	r.PeakRSS = e.Usage.PeakRSS
 	// The leader knows the task by the status's time. A custom executor may have put any time there.
 	r.Ended = st.Time
 	if r.Ended.After(e.At) || r.Ended.Before(r.Started) {

@@ -54,6 +54,7 @@ type Isolator struct {
 
 	// oomSurvivors has the names of the containers in which an OOM kill ends only one process.
 	oomSurvivors sync.Map
+	rssPeaks     rssPeaks
 }
 
 var (
@@ -275,6 +276,7 @@ func (i *Isolator) Prepare(_ context.Context, spec *isolation.Spec, plan *isolat
 	}
 	g := i.enter(spec)
 	i.recordOOMPolicy(g, spec)
+	i.rssPeaks.track(g)
 	err = i.make(g)
 	if err == nil {
 		err = i.set(g, i.limitsIn(g, spec.Resources, spec.Limits), false)
@@ -471,6 +473,7 @@ func (i *Isolator) discard(ctx context.Context, g group) error {
 		delete(i.nested, g.name)
 		delete(i.invited, g.name)
 		i.oomSurvivors.Delete(g.name)
+		i.rssPeaks.forget(g)
 	}
 	return err
 }

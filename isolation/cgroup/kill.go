@@ -246,6 +246,7 @@ func (i *Isolator) Recover(ctx context.Context, running []isolation.Recovered) e
 			i.making.Unlock()
 		}
 		i.recordOOMPolicy(g, r.Spec)
+		i.rssPeaks.track(g)
 		i.resume(g, r.Spec)
 	}
 	ctx, cancel := context.WithTimeout(ctx, i.cfg.KillTimeout)

@@ -60,6 +60,7 @@ func (i *Isolator) sample(g group, u *isolation.Usage) error {
 	if err := i.memoryUsage(g, u); err != nil {
 		return fmt.Errorf("memory: %w", err)
 	}
+	i.rssPeaks.observe(g, u.RSS)
 	return nil
 }
 

@@ -192,6 +192,7 @@ func (c *container) finish(adopted bool) {
 	}
 	ev := isolation.Event{Kind: isolation.Exited, Exit: rep.Exit, Known: err == nil && !rep.Unknown, Unsignalled: rep.Unsignalled}
 	ev.CPUTime, ev.PeakMemory = c.totals(&rep)
+	ev.PeakRSS = min(c.peakRSS(&rep), ev.PeakMemory) // a process also maps pages that are charged to others
 	c.cleanup()
 	switch {
 	case err == nil && rep.Failed != "" && !adopted:
@@ -246,6 +247,23 @@ func (c *container) totals(rep *exitReport) (cpuTime time.Duration, peakMemory u
 		}
 	}
 	return cmp.Or(cpuTime, rep.CPUTime) + rep.OutputTime, cmp.Or(peakMemory, rep.PeakMemory)
+}
+
+// An rssSampler is an isolator that remembers the highest sampled RSS of all processes of a container.
+type rssSampler interface {
+	PeakRSS(container string) uint64
+}
+
+// peakRSS takes the higher of two lower bounds: samples miss brief peaks, and the report has only the
+// largest process. It must be called before cleanup.
+func (c *container) peakRSS(rep *exitReport) uint64 {
+	peak := rep.PeakMemory
+	for _, iso := range c.r.cfg.Isolation {
+		if sampler, ok := iso.(rssSampler); ok {
+			peak = max(peak, sampler.PeakRSS(c.id))
+		}
+	}
+	return peak
 }
 
 // supervisorLog returns the supervisor's explanation for a missing result, as the end of a message.

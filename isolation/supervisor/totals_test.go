@@ -13,7 +13,10 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
-var _ accountant = (*cgroup.Isolator)(nil)
+var (
+	_ accountant = (*cgroup.Isolator)(nil)
+	_ rssSampler = (*cgroup.Isolator)(nil)
+)
 
 // countsCPU is an isolator on a kernel that counts cpu time, but no peak of memory.
 type countsCPU struct{ isolation.Isolator }

@@ -139,6 +139,7 @@ func (c *Client) Describe(ctx context.Context, task Task) (Task, error) {
 		r := h.Tasks[0]
 		task.Command, task.Function, task.Started, task.Ended = r.Command, r.Function, r.Started, r.Ended
 		task.ExitCode, task.Signal, task.CPUSeconds, task.PeakMemory = r.ExitCode, r.Signal, r.CPUSeconds, r.PeakMemory
+		task.PeakRSS = r.PeakRSS
 	}
 	if warning := h.Warning(); warning != "" {
 		return task, errors.New(warning)

@@ -35,6 +35,7 @@ type recordJSON struct {
 	Signal        int                `json:"signal,omitzero"`
 	CPUSeconds    float64            `json:"cpu_seconds,omitzero"`
 	PeakMemory    uint64             `json:"peak_memory_bytes,omitzero"`
+	PeakRSS       uint64             `json:"peak_rss_bytes,omitzero"`
 	Resources     map[string]float64 `json:"resources"`
 	Labels        []labelJSON        `json:"labels,omitzero"`
 }
@@ -47,7 +48,8 @@ type labelJSON struct {
 func showRecord(r *history.Record) recordJSON {
 	out := recordJSON{ID: r.ID, Name: r.Name, Framework: r.Framework, FrameworkName: r.FrameworkName, Executor: r.Executor, Slave: r.Slave,
 		Role: r.Role, State: r.State, Reason: r.Reason, Message: r.Message, Command: r.Command, Function: r.Function,
-		Started: r.Started, Ended: r.Ended, CPUSeconds: r.CPUTime.Seconds(), PeakMemory: r.PeakMemory, Resources: map[string]float64{}}
+		Started: r.Started, Ended: r.Ended, CPUSeconds: r.CPUTime.Seconds(), PeakMemory: r.PeakMemory, PeakRSS: r.PeakRSS,
+		Resources: map[string]float64{}}
 	if r.Exit != nil {
 		if out.Signal = r.Exit.Signal; out.Signal == 0 {
 			out.ExitCode = &r.Exit.Code

@@ -22,6 +22,7 @@ type Run struct {
 type Usage struct {
 	CPUTime    time.Duration
 	PeakMemory uint64 // bytes
+	PeakRSS    uint64 // bytes, without page cache
 }
 
 // Ended has the shell record an ended task. It precedes the Checkpoint of the terminal status, so

@@ -76,6 +76,7 @@ func appendRecord(dst []byte, r *Record) []byte {
 	for _, l := range labels {
 		texts(l.Key, l.Value)
 	}
+	number(r.PeakRSS)
 	body := dst[start+frameHead:]
 	binary.BigEndian.PutUint16(dst[start+len(frameMagic):], uint16(len(body)))
 	binary.BigEndian.PutUint32(dst[start+len(frameMagic)+2:], crc32.ChecksumIEEE(body))
@@ -186,6 +187,7 @@ func (d *decoder) rest(r *Record) {
 	for range d.count() {
 		r.Labels = append(r.Labels, resource.Label{Key: d.text(), Value: d.text()})
 	}
+	r.PeakRSS = d.number()
 }
 
 func decodeAll(b []byte) (records []Record) {

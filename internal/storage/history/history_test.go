@@ -82,16 +82,19 @@ func fixtureRecords() []Record {
 	}
 }
 
-// The files in testdata/v1 are never written again. A new format gets a directory of its own.
+// The files in testdata are never written again. A new format gets a directory of its own.
 func TestStoreOpensFixture(t *testing.T) {
+	withRSS := fixtureRecords()
+	withRSS[1].PeakRSS = 48 << 20
 	if *writeFixture != "" {
 		s := open(t, *writeFixture, roomy)
-		for _, r := range fixtureRecords() {
+		for _, r := range withRSS {
 			s.Add(&r, r.Executor == "")
 		}
 		require.NoError(t, s.Close())
 	}
 	require.Equal(t, fixtureRecords(), all(t, open(t, "testdata/v1", roomy)))
+	require.Equal(t, withRSS, all(t, open(t, "testdata/v2", roomy)))
 }
 
 func TestStoreLosesOnlyDamagedRecords(t *testing.T) {

@@ -37,6 +37,7 @@ type Record struct {
 	Function   string
 	CPUTime    time.Duration // zero if unknown
 	PeakMemory uint64        // bytes; zero if unknown
+	PeakRSS    uint64        // the same without page cache
 	Resources  resource.Quantities
 	Labels     []resource.Label
 }
