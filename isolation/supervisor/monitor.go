@@ -186,11 +186,13 @@ func (c *container) finish(adopted bool) {
 		killRemains(c.dir)
 	}
 	l := c.lastLimitation()
+	ev := isolation.Event{Kind: isolation.Exited, Exit: rep.Exit, Known: err == nil && !rep.Unknown, Unsignalled: rep.Unsignalled}
 	interrupted := err != nil || rep.Shutdown || rep.Expired || c.requestedKill() != killNone
-	if interrupted && c.survives(l) { // a preemption or a lost host must still restart the job
+	if interrupted && c.survives(l) {
+		// It is reported, but not as the reason: a preemption or a lost host must still restart the job.
+		ev.Message, ev.Limitation = l.Message, l.Resources
 		l = nil
 	}
-	ev := isolation.Event{Kind: isolation.Exited, Exit: rep.Exit, Known: err == nil && !rep.Unknown, Unsignalled: rep.Unsignalled}
 	ev.CPUTime, ev.PeakMemory = c.totals(&rep)
 	ev.PeakRSS = min(c.peakRSS(&rep), ev.PeakMemory) // a process also maps pages that are charged to others
 	c.cleanup()

@@ -1,10 +1,6 @@
 package core
 
-import (
-	"time"
-
-	"github.com/meros-project/meros/offer"
-)
+import "time"
 
 // The events by which a durable queue changes a task or a group that it has submitted.
 type (
@@ -51,27 +47,5 @@ func (c *Core) requeueAttempt(ev Requeued) {
 		}
 		c.killAgain(u)
 		c.setTimer(u)
-	}
-}
-
-// firstHasSucceeded reports whether a group with EndWithFirst has done its work.
-func (u *unit) firstHasSucceeded() bool {
-	first := u.members[0]
-	return u.endWithFirst && first.ended && first.state == offer.Finished
-}
-
-// forgiveOthers makes the ends of all members successes once the first has succeeded, in whichever
-// order they have come: a member may fail because the first is gone, and be reported before it.
-func (u *unit) forgiveOthers() {
-	if !u.firstHasSucceeded() {
-		return
-	}
-	u.cause = nil
-	for _, m := range u.members {
-		if m.ended && m.state != offer.Finished {
-			m.state = offer.Finished
-			m.status.State, m.status.Reason, m.status.Exit = offer.Finished, offer.ReasonNone, nil
-			m.status.Message = "ended with the first member"
-		}
 	}
 }

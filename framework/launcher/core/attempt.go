@@ -111,6 +111,7 @@ func (c *Core) endMember(m *member, st *offer.Status) {
 		u.cause = m
 	}
 	u.forgiveOthers()
+	u.failOOMSurvivors()
 	rest := 0
 	for _, x := range u.members {
 		if x.ended {

@@ -48,6 +48,7 @@
 //   - gate.go: an attempt of a durable queue's task waits until that queue releases it.
 //   - sleep.go: a function without such a queue keeps its checkpoint, and may sleep.
 //   - amend.go: how a durable queue changes a task that it has submitted.
+//   - end_with_first.go: the results of a group that ends with its first member.
 //   - core.go: what is reconciled and repeated after a new subscription; Step.
 //
 // Submitting:

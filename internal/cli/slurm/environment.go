@@ -189,8 +189,6 @@ func (c *call) environment(b *batchJob, l *layout, labels map[string]string, sla
 	if s.overcommit {
 		v.set("SLURM_OVERCOMMIT", 1)
 	}
-	// Only the first node outlives an OOM kill: the others count as succeeded once the script has.
-	v[jobvars.OOMKill] = jobvars.OneProcess
 	if s.tasks+s.impliedTasks+s.perNode+s.perGPU > 0 { // some tools take SLURM_NTASKS as a request for several processes
 		v.set("SLURM_NTASKS SLURM_NPROCS", sum(l.tasks))
 	}

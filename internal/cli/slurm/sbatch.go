@@ -17,6 +17,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -366,6 +367,7 @@ func (b *batchJob) submission(id, user string, l *layout, labels map[string]stri
 				t.Task.Labels = append(t.Task.Labels, resource.Label{Key: key, Value: labels[key]})
 			}
 		}
+		command.Environment = append(command.Environment, offer.Variable{Name: jobvars.OOMKill, Value: jobvars.OneProcess})
 		if len(members) > 1 {
 			t.Task.ID, t.Set, t.Ports = offer.TaskID(id+"-"+strconv.Itoa(i)), id, 1
 			t.Constraints = append(slices.Clip(t.Constraints), core.Constraint{Field: core.FieldHostname, Op: core.Unique})

@@ -97,6 +97,7 @@ func (c *Core) exited(ev Exited) {
 		st.Limitation = ev.Limitation
 	case t.kill != nil:
 		st = c.report(t, c.killedState(t), t.kill.reason, cmp.Or(t.kill.text, ev.Message))
+		st.Limitation = ev.Limitation // one that the task has survived
 	case ev.Yielded:
 		st = c.report(t, offer.Killed, offer.ReasonNone, ev.Message)
 	case ev.Known:
