@@ -18,6 +18,8 @@ import (
 	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
+const sampleMemory = "\nJobAcctGatherType=jobacct_gather/linux"
+
 // TestCommands_MatchSlurm runs each case of testdata/cases.sh on a real Slurm and on Meros. Both
 // must print the same.
 func TestCommands_MatchSlurm(t *testing.T) {
@@ -26,7 +28,7 @@ func TestCommands_MatchSlurm(t *testing.T) {
 	var slurm, meros *slurmcluster.Cluster
 	var slurmErr, merosErr error
 	together(
-		func() { slurm, slurmErr = slurmcluster.StartSlurm(t.Context(), slurmcluster.Eager) },
+		func() { slurm, slurmErr = slurmcluster.StartSlurm(t.Context(), slurmcluster.Eager+sampleMemory) },
 		func() { meros, merosErr = slurmcluster.StartMeros(t.Context(), 1, "batch") })
 	closeAtEnd(t, slurm)
 	closeAtEnd(t, meros)

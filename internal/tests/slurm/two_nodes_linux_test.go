@@ -16,41 +16,48 @@ import (
 
 const apptainerBin = "/var/cache/meros/apptainer/bin" // from .ci/install
 
-// merosCases have no oracle: the test's Slurm confines nothing, and gives each rank a world of its own.
-var merosCases = []struct{ name, script, want string }{
-	{"srun-advises-mpirun", `use_open_mpi_5
+// pinnedCases state their output, because Meros differs on purpose or Slurm cannot always show it. An
+// empty output of Slurm means that the case is for Meros alone.
+var pinnedCases = []struct {
+	name, script string
+	meros, slurm string
+	limitsMemory bool
+}{
+	{name: "srun-of-mpi", script: `use_open_mpi_5
 		submit -N2 -n2 -o out --wrap 'srun ~/sum'
-		reaches FAILED
-		grep -o -m1 'use "mpirun"' out
-		srun -n2 ~/sum >alone 2>&1 || grep -o -m1 'use "mpirun"' alone
-		run -n2 --wrap 'srun -n1 ~/sum; srun --mpi=none ~/sum' | grep -c '0 of 1' | sed 's/^/independent: /'`,
-		"use \"mpirun\"\nuse \"mpirun\"\nindependent: 3\n"},
-	{"out-of-memory", `submit --mem 100 -o out -e err --wrap 'tail /dev/zero; status=$?; sleep 2; echo status $status'
-		reaches OUT_OF_MEMORY
+		final_state
+		srun -n2 ~/sum >alone 2>&1 || true
+		grep -o -m1 -E 'use "mpirun"|0 of 1' out alone`,
+		meros: "FAILED\nout:use \"mpirun\"\nalone:use \"mpirun\"\n",
+		slurm: "COMPLETED\nout:0 of 1\nalone:0 of 1\n"},
+	{name: "out-of-memory", limitsMemory: true,
+		script: `submit --mem 100 -o out -e err --wrap "$overflow"
+		final_state
 		cat out`,
-		"status 137\n"},
-	{"requeue-after-out-of-memory", `submit --mem 100 --wrap '[ -e survived ] || { tail /dev/zero; touch survived; sleep 600; }'
+		meros: "OUT_OF_MEMORY\nstatus 137\n",
+		slurm: "OUT_OF_MEMORY\nstatus 137\n"},
+	{name: "out-of-memory-on-second-node", limitsMemory: true,
+		script: `submit -w s1,s2 --mem 100 -o out -e err --wrap "srun -N1 -n1 -w s2 sh -c '$overflow'; srun hostname | sort"
+		final_state
+		cat out`,
+		meros: "OUT_OF_MEMORY\nstatus 137\ns1\ns2\n",
+		slurm: "COMPLETED\nstatus 137\ns1\ns2\n"},
+	{name: "out-of-memory-fails-the-script", limitsMemory: true,
+		script: `submit -w s1,s2 --mem 100 --wrap "srun -N1 -n1 -w s2 $allocate"
+		final_state`,
+		meros: "OUT_OF_MEMORY\n",
+		slurm: "FAILED\n"},
+	{name: "requeue-after-out-of-memory", // Slurm would wait two minutes before the second attempt
+		script: `submit -N2 --mem 100 --wrap "[ -e survived ] || { srun $allocate; touch survived; sleep 600; }"
 		await test -e survived
 		scontrol requeue $id
 		reaches COMPLETED
 		sacct -n -P -j $id -o state,restarts`,
-		"COMPLETED|1\n"},
-	{"devices", `open='if (: <>/dev/fuse) 2>/dev/null; then echo opened; else echo denied; fi'
-		run -w s1 --wrap "$open"
-		run -w s2 --wrap "$open"'; echo locks $(ulimit -l)'`,
-		"denied\nopened\nlocks 4096\n"},
-	{"apptainer-and-fuse", `PATH=$PATH:` + apptainerBin + `
-		mkdir -p mounted root/{dev,etc,home,proc,sys,tmp,var/tmp}
-		for file in /bin/cat $(ldd /bin/cat | grep -o '/[^ ]*'); do install -D $file root$file; done
-		echo inside >root/mark
-		mksquashfs root image -processors 1 >/dev/null
-		run -w s2 -e err --wrap 'apptainer exec image /bin/cat /mark
-			unshare -rm sh -c "squashfuse image mounted && cat mounted/mark"; true'`,
-		"inside\ninside\n"},
-	{"logs-of-an-array", `submit -N2 -a 1-2 --wrap true
+		meros: "COMPLETED|1\n"},
+	{name: "logs-of-an-array", script: `submit -N2 -a 1-2 --wrap true
 		reaches COMPLETED
 		echo "members: $(meros logs $id | grep -c 'the output goes to')"`,
-		"members: 2\n"},
+		meros: "members: 2\n"},
 }
 
 // TestTwoNodes_MatchSlurm is TestCommands_MatchSlurm for the cases that need GPUs or a second node.
@@ -78,12 +85,22 @@ func TestTwoNodes_MatchSlurm(t *testing.T) {
 	common, _ := readCases(t, "testdata/cases.sh")
 	functions, cases := readCases(t, "testdata/two_nodes.sh")
 	compareCases(t, slurm, meros, common+functions, cases)
-	for _, c := range merosCases {
-		t.Run(c.name, func(t *testing.T) {
+	for _, c := range pinnedCases {
+		check := func(t *testing.T, cluster *slurmcluster.Cluster, want string) {
 			t.Parallel()
-			got, err := runCase(t.Context(), meros, c.name, common+functions+c.script)
+			got, err := runCase(t.Context(), cluster, c.name, common+functions+c.script)
 			assert.NoError(t, err)
-			assert.Equal(t, c.want, got)
+			assert.Equal(t, want, got)
+		}
+		t.Run(c.name+"-on-meros", func(t *testing.T) { check(t, meros, c.meros) })
+		if c.slurm == "" {
+			continue
+		}
+		t.Run(c.name+"-on-slurm", func(t *testing.T) {
+			if c.limitsMemory && !slurmcluster.SlurmLimitsMemory() {
+				t.Skip("with cgroup v2, Slurm would change cgroups that belong to the host")
+			}
+			check(t, slurm, c.slurm)
 		})
 	}
 }

@@ -26,7 +26,6 @@ SlurmdSpoolDir=%[1]s/spool/%%n
 SlurmctldPidFile=%[1]s/slurmctld.pid
 SlurmdPidFile=%[1]s/slurmd-%%n.pid
 ProctrackType=proctrack/linuxproc
-TaskPlugin=task/none
 MpiDefault=none
 MailProg=/bin/true
 MessageTimeout=60
@@ -47,6 +46,7 @@ PartitionName=batch Nodes=s1 Default=YES
 // The GPUs are ordinary files, which Slurm only counts.
 const (
 	gpuNodesConf = `GresTypes=gpu
+PropagateResourceLimitsExcept=MEMLOCK
 NodeName=DEFAULT Sockets=2 CoresPerSocket=%d ThreadsPerCore=1 RealMemory=%d
 NodeName=s1 Gres=gpu:tesla:4
 NodeName=s2 Gres=gpu:a100:4
@@ -56,6 +56,18 @@ PartitionName=batch Nodes=s[1-2] Default=YES
 NodeName=s2 Name=gpu Type=a100 File=%[1]s[0-3]
 `
 )
+
+// prepareNode does in a node's mount namespace what Slurm leaves to the administrator: jobs may open a
+// device if its mode allows it, and inherit slurmd's limit of locked memory.
+const prepareNode = `mkdir -p "$0"
+mount -t tmpfs tmpfs "$0"
+mknod -m 600 "$0/fuse" c 10 229
+mount --bind "$0/fuse" /dev/fuse
+if [ "$(hostname)" = s2 ]; then
+	chmod 666 "$0/fuse"
+	ulimit -l 4096
+fi
+exec "$@"`
 
 const slurmdbdConf = `DbdHost=s1
 SlurmUser=root
@@ -87,25 +99,30 @@ func StartSlurm(ctx context.Context, settings string) (*Cluster, error) {
 	if err := c.startAccounting(ctx); err != nil {
 		return c, err
 	}
-	return c, c.startSlurmDaemons(ctx, "s1")
+	return c, c.startSlurmDaemons(ctx, nil, "s1")
 }
 
 // StartSlurmWithGPUs starts a real Slurm without accounting. Node s1 has four GPUs of the type tesla,
-// and s2 four of the type a100. Call Close also after an error.
+// and s2 four of the type a100. On s2, jobs may open /dev/fuse and lock 4 MiB. Call Close
+// also after an error.
 func StartSlurmWithGPUs(ctx context.Context) (*Cluster, error) {
 	c := new(Cluster)
 	if err := c.create([]string{"s1", "s2"}); err != nil {
 		return c, err
 	}
+	taskPlugin, err := c.delegateCgroup()
+	if err != nil {
+		return c, err
+	}
 	gpu := c.path("gpu")
-	err := errors.Join(
-		c.configureSlurm(fmt.Sprintf(gpuNodesConf, CPUs/2, memoryMiB)+Eager),
+	err = errors.Join(
+		c.configureSlurm(fmt.Sprintf(gpuNodesConf, CPUs/2, memoryMiB)+taskPlugin+Eager),
 		os.WriteFile(c.path("gres.conf"), fmt.Appendf(nil, gresConf, gpu), 0o644),
 		netns.Tool("", "touch", gpu+"0", gpu+"1", gpu+"2", gpu+"3"))
 	if err != nil {
 		return c, err
 	}
-	return c, c.startSlurmDaemons(ctx, "s1", "s2")
+	return c, c.startSlurmDaemons(ctx, []string{"sh", "-ec", prepareNode, c.path("dev")}, "s1", "s2")
 }
 
 func (c *Cluster) configureSlurm(settings string) error {
@@ -116,12 +133,13 @@ func (c *Cluster) configureSlurm(settings string) error {
 		netns.Tool("", "install", "-d", c.path("state"), c.path("spool")))
 }
 
-func (c *Cluster) startSlurmDaemons(ctx context.Context, nodes ...string) error {
+// startSlurmDaemons starts each slurmd through the command wrapper, which may be nil.
+func (c *Cluster) startSlurmDaemons(ctx context.Context, wrapper []string, nodes ...string) error {
 	if err := c.daemon("slurmctld", "s1", "slurmctld", "-D"); err != nil {
 		return err
 	}
 	for _, node := range nodes {
-		if err := c.daemon("slurmd-"+node, node, "slurmd", "-D"); err != nil {
+		if err := c.daemon("slurmd-"+node, node, slices.Concat(wrapper, []string{"slurmd", "-D"})...); err != nil {
 			return err
 		}
 	}

@@ -203,6 +203,28 @@ for index in 1 2 3; do recorded ${id}_$index; done
 reaches COMPLETED
 sacct -X -n -P --name raw -o jobidraw,jobid,state | sed -n "s/^$id|//p"
 
+### array-as-snakemake-submits-it
+# Its Slurm plugin splits a rule's jobs into arrays of one name, and looks each up by the array's number.
+for indexes in 1-2 3-4; do
+  submit --job-name workflow --output "$PWD/%A_%a.log" --export=ALL --comment rule_a -p batch -t 5 --mem 200 --ntasks=1 \
+    --cpus-per-task=1 -D "$PWD" --array=$indexes /dev/stdin <<'END'
+#!/bin/sh
+srun -n1 --cpu-bind=q --cpus-per-task=1 echo "member $SLURM_ARRAY_TASK_ID from $SLURM_ARRAY_TASK_MIN"
+[ $SLURM_ARRAY_TASK_ID != 4 ]
+END
+done
+poll() {
+  sacct -X --parsable2 --clusters all --noheader --format=JobIdRaw,State --starttime "$(date -d '-2 days' +%FT%H:00)" --endtime now --name workflow
+}
+ended() { [ "$(poll | grep -cE 'COMPLETED|FAILED')" = 4 ]; }
+await ended
+await prints '' squeue -h -n workflow
+poll | grep -wFf .ids | sort -n
+squeue '--format=%i|%T' --states=all --noheader --name workflow | sort -n
+grep -h member ./*.log | sort
+await prints s1 sacct -j ${id}_4 -n -X -P -o nodelist
+sacct -j ${id}_4.0 --format=Reason --noheader >/dev/null
+
 ### array-waiting
 submit -H --array 0-9%2 -J parts --wrap true
 reaches PENDING
@@ -299,6 +321,15 @@ reaches FAILED
 recorded
 await prints 0:9 sacct -X -n -P -j $id -o exitcode
 sacct -X -n -P -j $id -o jobid,state,exitcode
+
+### sacct-max-rss
+# The job writes 150 MiB through the page cache, and then holds 40 MiB while its pipe is full.
+submit --mem 500 --acctg-freq 1 --wrap 'head -c 150M /dev/zero >file; dd if=/dev/zero bs=40M count=1 | sleep 4; rm file'
+reaches COMPLETED
+max_rss() { sacct -n -P --noconvert -j $id -o maxrss | grep '[1-9]'; }
+await max_rss >rss
+mib=$(numfmt --from=iec --to-unit=1Mi <rss)
+if ((mib >= 40 && mib < 120)); then echo 'without the page cache'; else echo "MiB: $mib"; fi
 
 ### sacct-errors
 try sacct -j 9999999

@@ -8,6 +8,19 @@ size() {
   run "$@" --wrap "$(variables NNODES NTASKS JOB_CPUS_PER_NODE GPUS GPUS_PER_TASK)"' echo started $(srun echo 2>/dev/null | wc -l)'
 }
 
+# final_state waits for the job's end, and prints its state.
+final_state() {
+  await prints '' squeue -h -j "$id"
+  squeue -h -t all -o %T -j "$id"
+}
+
+# allocate is bounded, in case a cluster enforces no limit.
+allocate='dd if=/dev/zero of=/dev/null bs=300M count=1'
+
+# overflow is a command that outlives a child which runs out of memory. The pause gives a cluster that
+# would end the whole job the time to do so.
+overflow=$allocate'; status=$?; sleep 2; echo status $status'
+
 use_open_mpi_5() { export PATH=/var/cache/meros/openmpi5/bin:$PATH LD_LIBRARY_PATH=/var/cache/meros/openmpi5/lib; }
 
 ### tasks-from-gpus
@@ -80,7 +93,7 @@ cat order
 
 ### singleton-arrays-at-once
 for nodes in 1 2 1; do
-  submit -J arrays -d singleton -N $nodes -a 1 --wrap 'echo begin >>order; sleep 1; echo end >>order' &
+  submit -J arrays -d singleton -A account$nodes -N $nodes -a 1 --wrap 'echo begin >>order; sleep 1; echo end >>order' &
 done
 wait
 await prints '' squeue -h -n arrays
@@ -89,3 +102,21 @@ cat order
 ### mpirun
 use_open_mpi_5
 run -N2 -n2 --mem 500 --wrap 'mpirun --bind-to none ~/sum | sort | sed "s/^/rank /"'
+
+### srun-of-independent-mpi-programs
+use_open_mpi_5
+run -n2 -e err --wrap 'srun -n1 ~/sum; srun --mpi=none ~/sum' | sed 's/^/rank /'
+
+### devices-and-locked-memory
+open='if (: <>/dev/fuse) 2>/dev/null; then echo opened; else echo denied; fi'
+run -w s1 --wrap "$open"
+run -w s2 --wrap "$open"'; echo locks $(ulimit -l)'
+
+### apptainer-and-fuse
+PATH=$PATH:/var/cache/meros/apptainer/bin
+mkdir -p mounted root/{dev,etc,home,proc,sys,tmp,var/tmp}
+for file in /bin/cat $(ldd /bin/cat | grep -o '/[^ ]*'); do install -D $file root$file; done
+echo inside >root/mark
+mksquashfs root image -processors 1 >/dev/null
+run -w s2 --mem 1G -e err --wrap 'apptainer exec image /bin/cat /mark &&
+  unshare -rm sh -c "squashfuse image mounted && cat mounted/mark && umount mounted"'
