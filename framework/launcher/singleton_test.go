@@ -8,6 +8,7 @@ import (
 
 	"github.com/meros-project/meros/framework/frameworktest"
 	"github.com/meros-project/meros/framework/launcher"
+	"github.com/meros-project/meros/framework/launcher/internal/queue"
 	jobs "github.com/meros-project/meros/framework/launcher/job"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/offer/resource"
@@ -68,4 +69,26 @@ func TestSingleton_RolledBackJobWaitsForItsSuccessor(t *testing.T) {
 	require.NoError(t, x.wait(0, "second").Err())
 	require.Len(t, x.runs("first"), 2)
 	require.GreaterOrEqual(t, x.runs("first")[1].Began, x.runs("second")[0].Ended)
+}
+
+// The limit is free while the first job is requeued and held, so only the dependency keeps the order.
+func TestSingleton_WaitsForRequeuedPredecessor(t *testing.T) {
+	t.Parallel()
+	x := newFleet(t, 1, launcher.Config{Store: store.InCluster()}, frameworktest.Config{})
+	for _, id := range []string{"first", "second"} {
+		task := job(id, "1m")
+		task.Task.Name = "chain"
+		task.Task.Labels = []resource.Label{{Key: "slurm.singleton", Value: "yes"}, {Key: "slurm.user", Value: "ann"}}
+		task.Limit = &launcher.Limit{Key: "singleton", Running: 1}
+		require.NoError(t, x.submit(0, task))
+		require.NoError(t, x.submit(0, task), "the same content")
+	}
+	x.Run(10 * time.Second)
+	x.admin(0, queue.Admin{Op: queue.Hold, ID: "first"})
+	x.admin(0, queue.Admin{Op: queue.Requeue, ID: "first"})
+	x.Run(5 * time.Minute)
+	require.Equal(t, jobs.ReasonHeld, x.inspect(0, "first").Reason)
+	require.Equal(t, jobs.Blocked, x.inspect(0, "second").State)
+	x.admin(0, queue.Admin{Op: queue.Release, ID: "first"})
+	require.NoError(t, x.wait(0, "second").Err())
 }

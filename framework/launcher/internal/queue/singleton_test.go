@@ -28,4 +28,5 @@ func TestSingleton_SpansTheRolesOfItsSubmitter(t *testing.T) {
 	require.Empty(t, predecessors("other-tenant", "c", &Share{Roles: []string{"c"}, MiB: 1}))
 	require.Equal(t, []string{"first"}, predecessors("second", "b", tenant))
 	require.ElementsMatch(t, []string{"first", "other-tenant", "second"}, predecessors("operator", "a", nil))
+	require.Equal(t, []string{"first"}, predecessors("second", "b", tenant), "a repeat has the same content")
 }
