@@ -25,7 +25,7 @@ func (c *Core) keepRoom(slot uint32, s *slave) {
 	// Only a demand can claim the room, so it would be kept from a framework that uses plain offers.
 	f := c.frameworks.get(t.framework)
 	usesDemands := c.planner.Knows(f.info.ID) || slices.Contains(f.suppressed, c.roleOf(t))
-	if !usesDemands || f.state != frameworkLive {
+	if !usesDemands || f.state != frameworkLive || c.replacedWhileUnreachable(x, s) {
 		return
 	}
 	service := ""
@@ -33,6 +33,34 @@ func (c *Core) keepRoom(slot uint32, s *slave) {
 		service = set.key.name
 	}
 	c.planner.KeepRoom(&c.appendTask(nil, slot)[0], service, x.keptUntil)
+}
+
+// returnWindow is how long after its slave's return, beyond its kill grace, a task's end is put down
+// to the slave's absence.
+const returnWindow = 30 * time.Second
+
+// replacedWhileUnreachable reports whether a task has just come back, and its service has meanwhile
+// started a successor for each of its tasks that came back with it. Nothing would claim its room.
+func (c *Core) replacedWhileUnreachable(x *planInfo, s *slave) bool {
+	justReturned := x.returnedAt != 0 && time.Duration(c.tick-x.returnedAt)-x.grace < returnWindow
+	if !justReturned || x.budget.set == nil || s.since.IsZero() {
+		return false
+	}
+	lostAt := s.suspendedAt
+	if lostAt == 0 { // under an earlier leader
+		lostAt = c.tick - moment(c.now.Sub(s.since))
+	}
+	var returned, successors int
+	for _, slot := range x.budget.set.slots {
+		switch other := c.planInfos[slot]; {
+		case !c.tasks.records.get(slot).has(taskHolds):
+		case other.returnedAt == x.returnedAt:
+			returned++
+		case lostAt <= other.started && other.started < x.returnedAt:
+			successors++
+		}
+	}
+	return successors >= returned
 }
 
 // keptUntil returns the deadline that the tasks of an accept inherit from kept room, or zero.

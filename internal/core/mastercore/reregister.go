@@ -315,6 +315,9 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 		c.beginDrain(n, s)
 	}
 	for _, slot := range b.returned {
+		if x := c.planInfos[slot]; x != nil && b.wasUnreachable {
+			x.returnedAt = c.tick
+		}
 		c.sendTaskReturned(slot, s)
 	}
 	c.answerDeferred(s)

@@ -24,6 +24,7 @@ type planInfo struct {
 	hasHealthCheck bool
 	keepsRoom      bool          // its latest kill had KillPolicy.KeepRoom
 	keptUntil      time.Duration // see planner.Grant.KeptUntil
+	returnedAt     moment        // when its slave last came back from being unreachable; zero: never
 }
 
 // taskSet is the live tasks of a gang or of a disruption budget.
