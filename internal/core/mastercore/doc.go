@@ -43,6 +43,7 @@
 //   - slave_timeout_store.go: how the time that a silent slave has left survives an election.
 //   - slave_replaced.go: when a new slave with the host name and address of an absent one shortens the
 //     wait for it.
+//   - slave_volumes_store.go: how a new leader knows that an absent slave has volumes.
 //   - unreachable.go: how many slaves may be marked unreachable at once (the brake); what becomes
 //     of their tasks; when unreachable and gone slaves are pruned from the registry.
 //   - unreachable_hold.go: how long no slave is marked while most are silent, in a small cluster or

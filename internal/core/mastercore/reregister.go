@@ -281,6 +281,7 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 	cn.kind, cn.of, cn.pending = connSlave, n, false
 	c.setSlaveTimer(n, s, c.in(c.pingInterval()))
 	c.slaveReturned(s)
+	c.trackVolumes(s)
 	s.endProbe()
 
 	former := s.orphans

@@ -126,6 +126,7 @@ func (c *Core) convert(r *acceptState, op *offer.Operation) {
 	}
 	r.left, r.changed = left.Add(to), true
 	r.s.info.Resources = total
+	c.trackVolumes(r.s)
 	c.apply(allocator.Converted{Framework: r.f.info.ID, Role: r.role, Slave: r.s.info.ID, From: from, To: to})
 	uuid := c.uuid()
 	if op.ID != "" {
@@ -375,6 +376,7 @@ func (c *Core) operateResources(s *slave, m *message.Operate) *offer.Refusal {
 		c.rescindVolumes(s, from)
 	}
 	s.info.Resources = total
+	c.trackVolumes(s)
 	c.apply(allocator.Converted{Slave: s.info.ID, From: from, To: to})
 	c.send(s.conn, &message.Apply{UUID: c.uuid(), Operation: op})
 	return nil

@@ -35,6 +35,7 @@ type slave struct {
 	reregisterPending bool       // it was asked to re-register, and is not offered until it does
 	recorded          bool       // it is in the record of absences
 	replaced          bool       // a new slave took its host name and address during its present absence
+	hasVolumes        bool       // as this leader or an earlier one last saw it
 	journalLost       bool       // it may have run tasks that it did not name
 	witness           witness
 	condition         message.Condition // by its own report

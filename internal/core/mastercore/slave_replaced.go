@@ -91,7 +91,8 @@ func (c *Core) replacedSlaves(limit int) (numbers []uint32) {
 	return numbers
 }
 
-// unreachableProblem needs no attention if the slave has a successor and no known volumes.
+// unreachableProblem needs no attention if the slave has a successor and no volumes. Only a
+// framework knows whether it still waits for a task there, so launchers report that themselves.
 func unreachableProblem(s *slave) offer.Problem {
 	id := string(s.info.ID)
 	if !s.replaced {
@@ -100,9 +101,10 @@ func unreachableProblem(s *slave) offer.Problem {
 	}
 	replaced := offer.Problem{Code: "slave-replaced", Severity: offer.SeverityInfo, Kind: "slave", Subject: id, Since: s.since,
 		Message: "is unreachable, and a new slave has registered with its host name and address",
-		Advice:  "If work waits for its volumes, bring back its work directory, or give them up with: meros gone " + id}
-	if !s.info.Resources.Volumes().Empty() {
+		Advice:  "If work waits for it, bring back its work directory, or give it up with: meros gone " + id}
+	if s.hasVolumes || !s.info.Resources.Volumes().Empty() {
 		replaced.Severity = offer.SeverityWarning
+		replaced.Message += ", but without its persistent volumes"
 	}
 	return replaced
 }

@@ -74,11 +74,37 @@ func TestSlaveReplaced_RecordMatchesItsFixture(t *testing.T) {
 	require.JSONEq(t, string(fixture), string(item.Value))
 }
 
+// Volumes that were created after the slave's admission are not in its record in the registry.
+func TestSlaveReplaced_VolumesSurviveElections(t *testing.T) {
+	const (
+		created = "c1 closes; c3 reregister s-1 h1 cpus:4;disk:10; operate reserve slave=s-1 resources=disk:10(db); " +
+			"operate create slave=s-1 resources=disk:10(db,v); idle 1s; "
+		destroyed = "operate destroy slave=s-1 resources=disk:10(db,v); idle 1s; "
+		replaced  = "c2 register h1 cpus:4 nonce=new; idle 16s"
+	)
+	for name, c := range map[string]struct{ script, want string }{
+		"LostWithTheLeader": {created + "leader; " + replaced, "slave-replaced warning"},
+		"LostBefore":        {created + "c3 closes; " + replaced + "; leader; idle 1s; leader", "slave-replaced warning"},
+		"Destroyed":         {created + destroyed + "leader; " + replaced, "slave-replaced info"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := runSlaveScript(t, c.script).core.View().Problems()[0]
+			require.Equal(t, c.want, fmt.Sprint(p.Code, " ", p.Severity))
+		})
+	}
+
+	fixture, err := os.ReadFile("testdata/absence_volumes.json")
+	require.NoError(t, err)
+	item, ok := runSlaveScript(t, created+"idle 1s").state.Items().Get(absenceKind, volumeHoldersKey)
+	require.True(t, ok)
+	require.JSONEq(t, string(fixture), string(item.Value))
+}
+
 // runSlaveScript registers s-1 under the default timeouts, and runs lines that semicolons separate.
 func runSlaveScript(t *testing.T, script string) *world {
 	w := newWorld(t, Config{PingMisses: DefaultPingMisses})
 	w.line("c1 register h1 cpus:4")
-	for line := range strings.SplitSeq(script, ";") {
+	for line := range strings.SplitSeq(script, "; ") {
 		t.Log(line, "\n", w.line(line))
 	}
 	return w

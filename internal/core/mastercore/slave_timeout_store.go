@@ -35,6 +35,8 @@ type absences struct {
 	inFlight bool   // a write is not committed yet
 	again    bool   // another write follows it
 	due      moment // of the next write; zero: none
+
+	volumesChanged bool // the next write includes the list of slaves with volumes
 }
 
 // awaitSlaves starts the clocks of all admitted slaves when a reign begins.
@@ -51,6 +53,7 @@ func (c *Core) awaitSlaves(items *registry.Items) {
 			c.slaves.mut(n).replaced = true
 		}
 	}
+	c.loadVolumeHolders(items)
 	left := make(map[uint32]time.Duration, len(record.Left)) // never ranged over
 	for _, e := range record.Left {
 		left[uint32(e[0])] = time.Duration(e[1]) * time.Millisecond
@@ -118,11 +121,20 @@ func (c *Core) recordAbsences() {
 	record.Replaced = c.replacedSlaves(maxAbsences - len(record.Left))
 	if len(record.Left) > 0 || len(record.Replaced) > 0 {
 		change.Value, _ = json.Marshal(record) // numbers only
-	} else if !a.stored {
+	}
+	var changes []registry.ItemChange
+	if change.Value != nil || a.stored {
+		changes = append(changes, change)
+	}
+	if a.volumesChanged {
+		changes = append(changes, c.volumeHoldersChange())
+	}
+	if len(changes) == 0 {
 		return
 	}
+	a.volumesChanged = false
 	a.inFlight, a.stored = true, change.Value != nil
-	c.propose(&absencesRecorded{}, &registry.ChangeItems{Changes: []registry.ItemChange{change}})
+	c.propose(&absencesRecorded{}, &registry.ChangeItems{Changes: changes})
 }
 
 type absencesRecorded struct{}
