@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 
 	"github.com/meros-project/meros/offer"
@@ -80,17 +81,20 @@ func (t Terms) Share(limit, own int) Share {
 	return s
 }
 
-// Slots count what callers hold for a time, such as streams, and keep each to its Share. The zero
-// value is ready. It is safe for concurrent use.
+// Slots count what callers hold for a time, such as streams, and keep each to its Share. Callers
+// that have the same roles and the default cap are one tenant. Together they get more than one Share
+// only while they hold fewer slots than are left for others. The zero value is ready. It is safe for
+// concurrent use.
 type Slots struct {
 	// Requests means that the slots are for requests in flight, to which Cap.Streams does not apply.
 	Requests bool
 	// Connections means that Cap.Connections applies in place of Cap.Streams.
 	Connections bool
 
-	mu   sync.Mutex
-	all  int
-	held map[string]int
+	mu       sync.Mutex
+	all      int
+	held     map[string]int
+	byTenant map[string]int
 }
 
 // Take gives the caller one of limit slots, until it calls release once. What names them in the
@@ -111,26 +115,52 @@ func (s *Slots) Take(ctx context.Context, what string, limit int) (release func(
 		own = t.Cap().Connections
 	}
 	share, key := t.Share(limit, own), t.principal.Name
+	tenant, capName := s.tenantOf(t)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	tenantShare := max(share.Own, share.All-s.all)
 	switch {
 	case s.all >= share.All:
 		return nil, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("too many %s are open (allowed: %d)", what, share.All))
 	case s.held[key] >= share.Own:
 		return nil, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%s has too many %s open (allowed by the policy's caps: %d)", t.principal, what, share.Own))
+	case tenant != "" && s.byTenant[tenant] >= tenantShare:
+		return nil, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("the tenant of %s has too many %s open (allowed at present, to leave room for others: %d; "+
+			"an entry with %s in the policy's caps lifts this)", t.principal, what, tenantShare, capName))
 	case s.held == nil:
 		s.held = map[string]int{}
+		s.byTenant = map[string]int{}
 	}
 	s.all++
 	s.held[key]++
+	s.byTenant[tenant]++
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.all--
-		if s.held[key]--; s.held[key] == 0 {
-			delete(s.held, key)
-		}
+		decrement(s.held, key)
+		decrement(s.byTenant, tenant)
 	}, nil
+}
+
+// tenantOf returns the key of the caller's tenant, or "" if no joint limit applies, and the name of the
+// cap that lifts that limit.
+func (s *Slots) tenantOf(t Terms) (tenant, capName string) {
+	capName, explicit := "streams", t.Cap().Streams
+	if s.Connections {
+		capName, explicit = "connections", t.Cap().Connections
+	}
+	if explicit > 0 || !t.Capped() {
+		return "", capName
+	}
+	return strings.Join(t.Roles(), ","), capName
+}
+
+func decrement(counts map[string]int, key string) {
+	counts[key]--
+	if counts[key] == 0 {
+		delete(counts, key)
+	}
 }
 
 // Len returns how many slots are taken.

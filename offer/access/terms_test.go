@@ -2,6 +2,7 @@ package access_test
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 	"testing"
 
@@ -201,6 +202,47 @@ func TestSlots_LeaveRoomForOthers(t *testing.T) {
 		release()
 	}
 	require.Len(t, fill("a"), 4)
+}
+
+// However many members a tenant has, they leave a whole share for the next tenant.
+func TestSlots_MembersShareTheirTenantsLimit(t *testing.T) {
+	policy, err := access.ParsePolicy([]byte(`{"rules": [
+		{"principals": ["group:admin"], "grant": "admin"},
+		{"principals": ["group:a", "group:sso:a", "group:lifted"], "grant": "tenant", "roles": ["a"]},
+		{"principals": ["group:b"], "grant": "tenant", "roles": ["b"]},
+		{"principals": ["group:c"], "grant": "tenant", "roles": ["c"]}],
+		"caps": [{"principals": ["group:lifted"], "streams": 25}]}`))
+	require.NoError(t, err)
+	whole, err := access.Compile(policy)
+	require.NoError(t, err)
+
+	for _, server := range []string{"master", "slave"} {
+		var slots access.Slots
+		var releases []func()
+		fill := func(group string) int {
+			before := slots.Len()
+			for member := range 8 {
+				p := access.Principal{Name: fmt.Sprint(group, member), Groups: []string{group}}
+				table := whole
+				if server == "slave" {
+					table, err = access.Compile(whole.For(p))
+					require.NoError(t, err)
+				}
+				ctx := (&access.Checker{Authorizer: table}).Context(t.Context(), p, "", "")
+				for range 256 {
+					if release, err := slots.Take(ctx, "tunnels", 256); err == nil {
+						releases = append(releases, release)
+					}
+				}
+			}
+			return slots.Len() - before
+		}
+		require.Equal(t, []int{112, 0, 64, 48, 32}, []int{fill("a"), fill("sso:a"), fill("b"), fill("c"), fill("admin")}, server)
+		for _, release := range releases {
+			release()
+		}
+		require.Equal(t, []int{112, 112}, []int{fill("a"), fill("lifted")}, server)
+	}
 }
 
 func TestParsePolicy_BadTerms(t *testing.T) {
