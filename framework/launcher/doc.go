@@ -92,6 +92,7 @@
 //	loop.go, effects.go    step the placement core, and perform its effects on the session
 //	ledger.go              holds launches and acknowledgements until outcomes are persisted
 //	load.go                holds statuses until the stored state is loaded
+//	unreachable_problem.go reports the tasks that go on waiting for a lost slave
 //	request.go, admin.go   the calls that need a store
 //	durable.go, relay.go   take those calls to the leading instance, through failovers
 //	leader.go              steps the queue, and performs its effects

@@ -25,6 +25,7 @@ func (l *Launcher) perform(e core.Effect) {
 			delete(l.launched, e.Outcome.Placed.Task) // a task with VolumesOnly is never prepared
 		}
 		l.takeover.keepUnclaimed(&e.Outcome)
+		l.unreachable.observe(&e.Outcome)
 		b.outcomes = append(b.outcomes, e.Outcome)
 		return
 	case core.Accept:

@@ -291,6 +291,7 @@ type Launcher struct {
 	takeover takeover
 
 	warnedFields []string // see warnOfIgnoredFields
+	unreachable  *unreachableTasks
 }
 
 var _ interface {
@@ -338,6 +339,7 @@ func (l *Launcher) reset() {
 		l.takeover.loading, l.takeover.exact = true, true
 	}
 	l.core, _ = core.New(cfg) // New has validated it
+	l.unreachable = newUnreachableTasks(l)
 	l.todo, l.deliverAt = nil, time.Time{}
 	l.ledger = ledger{batches: l.ledger.batches, pending: map[offer.TaskID]struct{}{}, demands: map[offer.DemandID]int{}}
 	l.launched, l.revoked = map[offer.TaskID]Placed{}, map[offer.TaskID]bool{}
