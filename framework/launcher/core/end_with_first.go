@@ -1,6 +1,7 @@
 package core
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/meros-project/meros/internal/base/jobvars"
@@ -37,10 +38,11 @@ func (u *unit) failOOMSurvivors() {
 		return
 	}
 	exitedWithError := first.state == offer.Failed && first.status.Reason == offer.ReasonNone
-	if !exitedWithError && !u.firstHasSucceeded() {
+	ranOutOfMemory := first.status.Reason == offer.ReasonContainerLimitationMemory
+	if !exitedWithError && !ranOutOfMemory && !u.firstHasSucceeded() {
 		return
 	}
-	for _, m := range u.members {
+	for _, m := range u.members[1:] {
 		if !m.ended || !m.deferredOOM() {
 			continue
 		}
@@ -48,6 +50,10 @@ func (u *unit) failOOMSurvivors() {
 		m.status.State, m.status.Reason = offer.Failed, offer.ReasonContainerLimitationMemory
 		if u.cause == nil {
 			u.cause = m
+		}
+		if exitedWithError { // its end stands for the group, and has the exit status that matters
+			first.status.Reason = m.status.Reason
+			first.status.Message = fmt.Sprintf("member %q ran out of memory: %s", m.task.Task.ID, m.status.Message)
 		}
 	}
 }

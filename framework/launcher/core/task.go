@@ -182,7 +182,8 @@ type Group struct {
 	Held         bool      `json:",omitzero"`
 	Start        time.Time `json:",omitzero"`
 	// EndWithFirst ends the group when its first member has succeeded: the others are killed, and count
-	// as succeeded however they end. Defaults to false.
+	// as succeeded however they end, except that a job of sbatch fails if any node ran out of memory.
+	// Defaults to false.
 	EndWithFirst bool `json:",omitzero"`
 	// Limit is as in Task, and counts the group as one. Defaults to none.
 	Limit *Limit `json:",omitempty"`

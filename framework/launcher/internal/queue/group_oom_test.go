@@ -37,6 +37,7 @@ func TestEndWithFirst_WorkerOutOfMemory(t *testing.T) {
 		"TimeLimit":     {jobvars.OneProcess, timedOut, survived, false, job.Failed, job.ReasonTimeLimit},
 		"Preempted":     {jobvars.OneProcess, preempted, survived, false, job.Running, ""},
 		"NoPolicy":      {"", finished, died, true, job.Succeeded, ""},
+		"NoPolicyFails": {"", exited, died, false, job.Failed, job.ReasonExit},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -62,6 +63,9 @@ func TestEndWithFirst_WorkerOutOfMemory(t *testing.T) {
 			got := w.q.summary(w.q.jobs["g"])
 			require.Equal(t, c.state, got.State)
 			require.Equal(t, c.reason, got.Reason)
+			if c.head.Exit != nil {
+				require.Equal(t, &c.head.Exit.Code, got.ExitStatus)
+			}
 		})
 	}
 }

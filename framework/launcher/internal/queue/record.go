@@ -235,30 +235,16 @@ func (e *end) status() offer.Status {
 	return st
 }
 
-// decisive returns the end that stands for all: that of a member that failed, or else the first.
+// decisive returns the end that stands for all: that of a member that failed, or else the first. The
+// others are killed when a member fails, so one that was not killed is preferred.
 func (r *run) decisive() *end {
-	best := &r.ends[0]
+	best, killed := &r.ends[0], offer.Killed.String()
 	for i := range r.ends {
-		if e := &r.ends[i]; e.outranks(best) {
+		if e := &r.ends[i]; !e.succeeded() && (best.succeeded() || best.State == killed && e.State != killed) {
 			best = e
 		}
 	}
 	return best
-}
-
-// outranks reports whether e is the likelier cause of a group's failure. Members are killed when one
-// fails, and may exit with an error when one runs out of memory.
-func (e *end) outranks(other *end) bool {
-	switch {
-	case e.succeeded():
-		return false
-	case other.succeeded():
-		return true
-	case other.State == offer.Killed.String():
-		return e.State != other.State
-	}
-	exitedWithError := other.State == offer.Failed.String() && other.Reason == ""
-	return exitedWithError && e.Reason == offer.ReasonContainerLimitationMemory.String()
 }
 
 // finalState is the state of a job whose result is decided.
