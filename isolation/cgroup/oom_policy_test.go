@@ -36,6 +36,7 @@ func TestOOMPolicy_OneProcessIsReportedAtTheEnd(t *testing.T) {
 			cancel()
 			require.NoError(t, err)
 			require.Equal(t, offer.ReasonContainerLimitationMemory, l.Reason)
+			require.NotEmpty(t, l.Resources, "it is all that marks a survivor that is killed later")
 		}
 	})
 }

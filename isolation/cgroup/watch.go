@@ -178,7 +178,9 @@ func (m *memoryOf) ranOut(certain bool) (isolation.Limitation, bool) {
 	if !own && !certain {
 		what = "memory ran out on the machine, or above the container, whose limit is " + amount(limit, m.version)
 	}
-	exceeded, _ := resource.New(resource.NewScalar(resource.Mem, resource.Scalar(mul(peak/1024, 1000)/1024)))
+	// Without memory.peak an emptied cgroup may show zero, and a zero amount would name no resource.
+	used := max(resource.Scalar(mul(peak/1024, 1000)/1024), 1)
+	exceeded, _ := resource.New(resource.NewScalar(resource.Mem, used))
 	return isolation.Limitation{Reason: offer.ReasonContainerLimitationMemory, Resources: exceeded,
 		Message: fmt.Sprintf("%s: usage %s, maximum usage %s%s, processes killed by the kernel %d", what, amount(usage, m.version),
 			amount(peak, m.version), of, kills)}, true

@@ -194,7 +194,7 @@ func (c *container) finish(adopted bool) {
 		l = nil
 	}
 	ev.CPUTime, ev.PeakMemory = c.totals(&rep)
-	ev.PeakRSS = min(c.peakRSS(&rep), ev.PeakMemory) // a process also maps pages that are charged to others
+	ev.PeakRSS = c.peakRSS(&rep, ev.PeakMemory)
 	c.cleanup()
 	switch {
 	case err == nil && rep.Failed != "" && !adopted:
@@ -258,8 +258,8 @@ type rssSampler interface {
 
 // peakRSS takes the higher of two lower bounds: samples miss brief peaks, and the report has only the
 // largest process. It must be called before cleanup.
-func (c *container) peakRSS(rep *exitReport) uint64 {
-	peak := rep.PeakMemory
+func (c *container) peakRSS(rep *exitReport, peakMemory uint64) uint64 {
+	peak := min(rep.PeakMemory, peakMemory) // a process also maps pages that are charged to others
 	for _, iso := range c.r.cfg.Isolation {
 		if sampler, ok := iso.(rssSampler); ok {
 			peak = max(peak, sampler.PeakRSS(c.id))

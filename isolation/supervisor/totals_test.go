@@ -35,3 +35,17 @@ func TestTotalsOfAStoredExit(t *testing.T) {
 	require.Equal(t, time.Minute, cpuTime)
 	require.Equal(t, rep.PeakMemory, peakMemory)
 }
+
+// samplesRSS is a countsCPU that has sampled 400 bytes.
+type samplesRSS struct{ countsCPU }
+
+func (samplesRSS) PeakRSS(string) uint64 { return 400 }
+
+func TestPeakRSS_CapsOnlyTheLargestProcess(t *testing.T) {
+	t.Parallel()
+	c := &container{r: &Runner{cfg: Config{Isolation: isolation.Chain{samplesRSS{}}}}}
+	oneOfFour := &exitReport{PeakMemory: 100}
+	_, peakMemory := c.totals(oneOfFour)
+	require.EqualValues(t, 400, c.peakRSS(oneOfFour, peakMemory))
+	require.EqualValues(t, 500, c.peakRSS(&exitReport{PeakMemory: 900}, 500))
+}
