@@ -74,6 +74,8 @@ func TestSubmit_Options(t *testing.T) {
 	u.awaitOutput("whole", "2 512\n")
 	require.Contains(t, notices(job("five", "--count 5 --per-host 2", "echo $SLURM_PROCID")...), "only 4 of its 5 copies")
 	require.Regexp(t, `(?s)SLURM_PROCID \(use MEROS_RANK\).*no slave can hold it`, notices(job("none", "--on rack=c", "echo $SLURM_PROCID")...))
+	u.must(job("stuck", "--on rack=c --role patient", "true")...)
+	testenv.Eventually(t, "a role with only a waiting job is listed", func() bool { return strings.Contains(u.must("roles"), "patient") })
 
 	t.Log("missing output")
 	u.must(job("large", "--wait --keep-output 10", "head -c 12000000 /dev/zero")...)

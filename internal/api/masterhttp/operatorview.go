@@ -236,7 +236,7 @@ func shownTask(t *mastercore.Task) *mesosv1.Task {
 	return out
 }
 
-// rolesWith lists those of frameworks, and those with a weight or a quota, by name.
+// rolesWith lists those of frameworks, and those with work, a weight or a quota, by name.
 func rolesWith(v *mastercore.View, held *allotments) []*mesosv1.Role {
 	all := map[string]*mesosv1.Role{}
 	of := func(name string) *mesosv1.Role {
@@ -256,6 +256,9 @@ func rolesWith(v *mastercore.View, held *allotments) []*mesosv1.Role {
 	}
 	for role, rs := range has {
 		of(role).Resources = mesosv1.ResourcesOf(rs, role)
+	}
+	for _, demand := range v.Queue() {
+		of(demand.Role)
 	}
 	for f := range v.Frameworks() {
 		// The batch launcher stays in the role of every job that it has had, even a removed tenant's.
