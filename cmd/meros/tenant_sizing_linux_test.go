@@ -75,15 +75,15 @@ func (l *tenantLife) refusedRemoval() {
 func (l *tenantLife) removalUndone() {
 	t, admin := l.t, l.admin
 	admin.must(strings.Fields("tenant add lab --user daemon --principal ann --guarantee cpus:0.5 --limit cpus:1")...)
-	assert.Regexp(t, `lab +cpus:0.5 +cpus:1\n`, admin.must("quota", "list"))
+	assert.Regexp(t, `lab +cpus:0.5 +cpus:1\n`, admin.must("quota"))
 	before := admin.must("tenant", "list")
 	line := regexp.MustCompile(`meros tenant add .*`).FindString(admin.notices("tenant", "remove", "lab"))
 	require.NotEmpty(t, line)
 	admin.must(splitWords(t, line)[1:]...)
 	assert.Equal(t, before, admin.must("tenant", "list"))
 
-	admin.must("quota", "list", "--limit", "cpus:1")
+	admin.fails("name the ROLE", "quota", "--limit", "cpus:1")
 	var role client.Role
 	admin.decode(&role, "quota", "list")
-	assert.Equal(t, "list", role.Name, "a role of that name wins")
+	assert.Equal(t, "list", role.Name, "any word is a role, as in release 4")
 }

@@ -22,12 +22,12 @@ type quotaFlags struct {
 
 func newQuota() *cobra.Command {
 	f := &quotaFlags{}
-	cmd := cmdutil.ClientCommand("quota ROLE", "Show or set a role's guarantee, limit, preemption and time limits", f.run)
+	cmd := cmdutil.ClientCommand("quota [ROLE]", "Show or set a role's guarantee, limit, preemption and time limits", f.run)
 	cmd.Long = `Show or set a role's guarantee and limit, summed over all slaves: a number of cpus, and MB of mem
 and disk. A setting that is not given stays as it is.
 
   meros quota web                                            show it
-  meros quota list                                           show those of all roles
+  meros quota                                                show those of all roles
   meros quota web --guarantee 'cpus:8;mem:4096' --limit cpus:16
   meros quota web --preempt                                  kill others' tasks to get the guarantee
   meros quota web --preempt=share                            and also the fair share
@@ -47,6 +47,10 @@ and disk. A setting that is not given stays as it is.
 // run shows the quota, or sets the parts of it that the flags give.
 func (f *quotaFlags) run(cmd *cobra.Command, c *client.Client, args []string) (err error) {
 	changed, ctx := cmd.Flags().Changed, cmd.Context()
+	sets := slices.ContainsFunc([]string{"guarantee", "limit", "preempt", "default-time", "max-time"}, changed)
+	if sets && len(args) == 0 {
+		return cmdutil.Usagef("quota: name the ROLE to change")
+	}
 	quota := client.Quota{Force: f.force}
 	if changed("guarantee") {
 		if quota.Guarantee, err = parseAmounts("guarantee", f.guarantee); err != nil {
@@ -66,12 +70,14 @@ func (f *quotaFlags) run(cmd *cobra.Command, c *client.Client, args []string) (e
 	if err != nil {
 		return err
 	}
+	if len(args) == 0 {
+		return cmdutil.PrintList(cmd, roles, quotaHeading, quotaCells)
+	}
 	role := client.Role{Name: args[0], Weight: 1000}
-	sets := slices.ContainsFunc([]string{"guarantee", "limit", "preempt", "default-time", "max-time"}, changed)
 	if i := slices.IndexFunc(roles, func(r client.Role) bool { return r.Name == role.Name }); i >= 0 {
 		role = roles[i]
 	} else if role.Name == "list" && !sets {
-		return cmdutil.PrintList(cmd, roles, quotaHeading, quotaCells)
+		cmdutil.PrintNotice(cmd.ErrOrStderr(), "this shows a role named list; meros quota alone shows all roles")
 	}
 	if !changed("guarantee") {
 		quota.Guarantee = cmdutil.Sorted(role.Guarantee)
