@@ -61,7 +61,7 @@ func startTenantLife(t *testing.T) *tenantLife {
 	for name, u := range map[string]cliUser{"team-a": l.a, "team-b": l.b} {
 		var added struct{ Token pki.Token }
 		l.admin.decode(&added, "tenant", "add", name, "--user", "nobody", "--limit", "cpus:1")
-		u.must("login", added.Token.Token)
+		assert.Contains(t, u.must("login", added.Token.Token, "--json"), `"principal": "`+name)
 	}
 	l.succeeds(l.a, "apps", "list")
 	l.succeeds(l.a, "jobs", "list")
@@ -87,6 +87,8 @@ func (l *tenantLife) appCommands() {
 		assert.Equal(t, "row\n", a.must("exec", name, "--", "cat", "data/f"))
 		assert.Contains(t, a.must("volumes", "save", name, "-"), "row\n")
 	}
+	a.fails("cannot share standard output", "volumes", "save", "db", "-", "--json")
+	assert.Regexp(t, `"copied_bytes": [1-9]`, a.must("volumes", "save", "db", t.TempDir()+"/db.tar", "--json"))
 	a.fails("not finished after", "logs", "db", "-f", "--timeout", "200ms")
 	assert.Contains(t, a.must("get", "apps"), "/team-a/db")
 	assert.Contains(t, a.must("get", "app/db"), "/team-a/db")
@@ -114,7 +116,7 @@ func (l *tenantLife) jobCommands() {
 	a.fails("not finished after", "run", "--cpus", "2", "--timeout", "300ms", "--", "true")
 	assert.Regexp(t, `app +/team-a/db .*\njob +team-a-night .*\nbatch +team-a-held `, a.must("get"))
 	assert.NotContains(t, l.b.must("get"), "team-a")
-	a.must("batch", "release", "held")
+	assert.JSONEq(t, `{"ids": ["team-a-held"]}`, a.must("batch", "release", "held", "--json"))
 	for _, line := range []string{"batch wait held", "jobs run team-a-night --wait --timeout 5m", "jobs show team-a-night", "apps show db",
 		"files", "files collect", "get jobs", "get batch", "get list", "services list", "tasks list --all", "batch cancel held",
 		"batch retry --failed"} {
@@ -125,9 +127,13 @@ func (l *tenantLife) jobCommands() {
 }
 
 func (l *tenantLife) adminCommands() {
-	paths := strings.NewReplacer("MASTER", l.masterDir, "DIR", l.t.TempDir())
+	policy := writeTempFile(l.t, l.admin.must("acl", "show"))
+	paths := strings.NewReplacer("POLICY", policy, "MASTER", l.masterDir, "DIR", l.t.TempDir())
 	for _, c := range []struct{ line, field string }{
 		{"acl check group:admin policy.set", "allowed"},
+		{"acl set POLICY", "rules"},
+		{"secret set spare --file POLICY", "bytes"},
+		{"token revoke " + l.admin.must("token", "create", "spare"), "id"},
 		{"ca recover --work-dir MASTER", "token"},
 		{"ca renew", "expires"},
 		{"files resume", "store"},

@@ -17,11 +17,10 @@ import (
 var withoutJSON = map[string]string{
 	"serves":          "master, slave, dev, marathon, chronos",
 	"prints its help": "acl, slurm, snapshot, tenant",
-	"passes on data":  "run, exec, attach, logs, fetch, ca pem, volumes save",
-	"only confirms what its exit status says": "acl remove, acl set, batch change, batch forget, batch hold, batch release, " +
-		"batch requeue, batch resume, batch send, batch signal, ca retire, ca revoke, ca rotate, context delete, " +
-		"context set, context use, deactivate, delete, drain, gone, jobs delete, login, pool delete, reactivate, " +
-		"secret delete, secret set, slurm install, teardown, tenant allow, token revoke, " +
+	"passes on data":  "run, exec, attach, logs, fetch, ca pem",
+	"only confirms what its exit status says": "acl remove, batch resume, ca retire, ca revoke, ca rotate, context delete, " +
+		"context set, context use, deactivate, delete, drain, gone, jobs delete, pool delete, reactivate, " +
+		"secret delete, slurm install, teardown, tenant allow, " +
 		"volumes ack, volumes adopt, volumes delete, weight",
 }
 

@@ -152,9 +152,10 @@ func newACLSet() *cobra.Command {
 		for _, text := range got.Mistakes {
 			cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: %s", text)
 		}
-		cmdutil.PrintLine(cmd.OutOrStdout(), "policy set: mode %s, rules %d, limits %d", p.Mode, len(p.Rules), len(p.Limits))
-		return nil
+		result := map[string]any{"mode": p.Mode, "rules": len(p.Rules), "limits": len(p.Limits), "probable_mistakes": append([]string{}, got.Mistakes...)}
+		return cmdutil.PrintResult(cmd, result, "policy set: mode %s, rules %d, limits %d", p.Mode, len(p.Rules), len(p.Limits))
 	})
+	cmdutil.AddJSON(cmd)
 	cmd.Flags().StringVar(&mode, "mode", "", "`enforce` the policy, or audit: only log what it would deny; by default the file's mode")
 	return cmd
 }

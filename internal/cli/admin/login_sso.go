@@ -71,7 +71,7 @@ func (f *ssoFlags) login(cmd *cobra.Command, name string) error {
 	path, err := cmdutil.SaveContext(name, map[string]string{"master": strings.Join(m.Addresses, ","), "tls-ca": m.TLS.CA, "tls-domain": m.TLS.Domain,
 		"token-file": file}, true)
 	if err == nil {
-		printLoggedIn(cmd, token.Principal, token.Expires, name, path)
+		err = printLoggedIn(cmd, token.Principal, token.Expires, name, path)
 	}
 	return err
 }
@@ -137,10 +137,11 @@ func contextNameFor(principal, master string) string {
 	return cmp.Or(strings.TrimLeft(name, "._@-"), "default")
 }
 
-func printLoggedIn(cmd *cobra.Command, principal string, until time.Time, name, path string) {
+func printLoggedIn(cmd *cobra.Command, principal string, until time.Time, name, path string) error {
 	layout := time.DateOnly
 	if time.Until(until) < 48*time.Hour {
 		layout = time.RFC3339
 	}
-	cmdutil.PrintLine(cmd.OutOrStdout(), "logged in as %s until %s; context %s in %s is now the current one", principal, until.Format(layout), name, path)
+	result := map[string]any{"principal": principal, "expires": until, "context": name, "file": path}
+	return cmdutil.PrintResult(cmd, result, "logged in as %s until %s; context %s in %s is now the current one", principal, until.Format(layout), name, path)
 }

@@ -130,6 +130,7 @@ With --sso, sign in at the identity provider of the cluster that --master and --
 		},
 	}
 	sso.add(cmd)
+	cmdutil.AddJSON(cmd)
 	cmd.Flags().StringVar(&name, "name", "", "`name` of the context; by default the principal and the first master's host")
 	return cmd
 }
@@ -162,7 +163,7 @@ func login(cmd *cobra.Command, text, name string) error {
 	path, err := cmdutil.SaveContext(name, map[string]string{"master": strings.Join(c.Masters(), ","), "tls-ca": files.CA, "tls-cert": files.Cert,
 		"tls-key": files.Key, "tls-domain": files.Domain}, true)
 	if err == nil {
-		printLoggedIn(cmd, c.Principal(), c.Expires(), name, path)
+		err = printLoggedIn(cmd, c.Principal(), c.Expires(), name, path)
 	}
 	return err
 }

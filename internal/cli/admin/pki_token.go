@@ -24,7 +24,9 @@ Basic. A join token is exchanged for a certificate. The masters store only hashe
 
 Without a subcommand, list the tokens that have not expired.`
 	cmdutil.AddJSON(cmd)
-	cmd.AddCommand(newTokenCreate(), cmdutil.ClientCommand("revoke ID", "Revoke a token, given its ID or the token itself", revokeToken))
+	revoke := cmdutil.ClientCommand("revoke ID", "Revoke a token, given its ID or the token itself", revokeToken)
+	cmdutil.AddJSON(revoke)
+	cmd.AddCommand(newTokenCreate(), revoke)
 	return cmd
 }
 
@@ -87,6 +89,5 @@ func revokeToken(cmd *cobra.Command, c *client.Client, args []string) error {
 	if err := c.Do(cmd.Context(), http.MethodDelete, tokensPath+"/"+id, nil, nil); err != nil {
 		return err
 	}
-	cmdutil.PrintLine(cmd.OutOrStdout(), "revoked token %s", id)
-	return nil
+	return cmdutil.PrintResult(cmd, map[string]string{"id": id}, "revoked token %s", id)
 }

@@ -100,9 +100,9 @@ func newSecretSet() *cobra.Command {
 			cmdutil.PrintNotice(cmd.ErrOrStderr(), "warning: the key is stored beside the secret, so a master's files or a snapshot reveal it; "+
 				"give the masters --secret-key-file, or use a cluster from meros init")
 		}
-		cmdutil.PrintLine(cmd.OutOrStdout(), "set secret %s: %d bytes", info.Name, info.Bytes)
-		return nil
+		return cmdutil.PrintResult(cmd, info, "set secret %s: %d bytes", info.Name, info.Bytes)
 	})
+	cmdutil.AddJSON(cmd)
 	cmd.Long = `Create or replace a secret of up to 64 KiB. The value is never an argument, because other users can see those.
 A value that is one line of text loses its line ending and byte order mark; any other is stored unchanged.`
 	cmd.Flags().StringVar(&file, "file", "", "read the value from this `file`; by default from standard input")

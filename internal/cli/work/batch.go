@@ -28,7 +28,7 @@ Without a command it lists the newest. A JOB is an ID, or a name, which stands f
 	cmdutil.AddJSON(show)
 	cmd.AddCommand(newBatchList("list [JOB]", "List jobs, or the members or children of one"), show, newBatchCancel(), newBatchRetry(),
 		newBatchWait(),
-		batchCommand("forget JOB...", "Delete the records of jobs that have ended, so that their IDs can be used again", forgetBatchJobs))
+		batchChangeCommand("forget JOB...", "Delete the records of jobs that have ended, so that their IDs can be used again", forgetBatchJobs))
 	cmd.AddCommand(newBatchControls()...)
 	return cmd
 }
@@ -209,7 +209,7 @@ func allMembersQueued(ctx context.Context, jobs *jobclient.Client, array *jobapi
 
 func forgetBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
 	rest := args
-	return eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
+	return changeBatchJobs(cmd, jobs, args, func(j jobapi.Job) error {
 		typed := rest[0]
 		rest = rest[1:]
 		whole := typed == j.ID || typed == fmt.Sprint(j.Number)

@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -28,9 +29,30 @@ func resumeBatch(cmd *cobra.Command, jobs *jobclient.Client, _ []string) error {
 	return batchDone(cmd, jobs.Resume(cmd.Context()), "the queue is running")
 }
 
+// batchChangeCommand returns a command whose run calls changeBatchJobs.
+func batchChangeCommand(use, short string, run func(*cobra.Command, *jobclient.Client, []string) error) *cobra.Command {
+	cmd := batchCommand(use, short, run)
+	cmdutil.AddJSON(cmd)
+	return cmd
+}
+
+// changeBatchJobs is eachBatchJob for a change. With --json it prints the IDs that the names stood for,
+// and after a failure those of the jobs that were changed before it.
+func changeBatchJobs(cmd *cobra.Command, jobs *jobclient.Client, names []string, change func(jobapi.Job) error) error {
+	ids := []string{}
+	err := eachBatchJob(cmd.Context(), jobs, names, func(j jobapi.Job) error {
+		if err := change(j); err != nil {
+			return err
+		}
+		ids = append(ids, j.ID)
+		return nil
+	})
+	return cmp.Or(err, cmdutil.PrintIfJSON(cmd, map[string][]string{"ids": ids}))
+}
+
 func batchControl(use, short, done string, do func(*jobclient.Client, context.Context, string) error) *cobra.Command {
-	return batchCommand(use, short, func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
-		return eachBatchJob(cmd.Context(), jobs, args, func(j jobapi.Job) error {
+	return batchChangeCommand(use, short, func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
+		return changeBatchJobs(cmd, jobs, args, func(j jobapi.Job) error {
 			return batchDone(cmd, do(jobs, cmd.Context(), j.ID), "job %s is %s", j.ID, done)
 		})
 	})
@@ -83,11 +105,11 @@ func checkPriority(priority int) error {
 
 func newBatchSignal() *cobra.Command {
 	var s offer.Signal
-	cmd := batchCommand("signal JOB SIGNAL", "Send a signal such as USR1 to a running job", func(cmd *cobra.Command, jobs *jobclient.Client, args []string) (err error) {
+	cmd := batchChangeCommand("signal JOB SIGNAL", "Send a signal such as USR1 to a running job", func(cmd *cobra.Command, jobs *jobclient.Client, args []string) (err error) {
 		if s.Number, err = jobclient.ParseSignal(args[1]); err != nil {
 			return cmdutil.Usagef("signal %q: %v", args[1], err)
 		}
-		return eachBatchJob(cmd.Context(), jobs, args[:1], func(j jobapi.Job) error {
+		return changeBatchJobs(cmd, jobs, args[:1], func(j jobapi.Job) error {
 			return batchDone(cmd, jobs.SignalProcess(cmd.Context(), j.ID, s), "sent signal %d to job %s", s.Number, j.ID)
 		})
 	})

@@ -12,9 +12,9 @@ import (
 
 func newBatchSend() *cobra.Command {
 	var s jobapi.Signal
-	cmd := batchCommand("send JOB NAME [PAYLOAD]", "Send a named signal, such as an approval, to a function that waits for it",
+	cmd := batchChangeCommand("send JOB NAME [PAYLOAD]", "Send a named signal, such as an approval, to a function that waits for it",
 		func(cmd *cobra.Command, jobs *jobclient.Client, args []string) error {
-			return eachBatchJob(cmd.Context(), jobs, args[:1], func(j jobapi.Job) error {
+			return changeBatchJobs(cmd, jobs, args[:1], func(j jobapi.Job) error {
 				return batchDone(cmd, jobs.SendSignal(cmd.Context(), j.ID, s), "sent signal %s to job %s", s.Name, j.ID)
 			})
 		})

@@ -85,6 +85,8 @@ not fit together: use --stop, or the database's own backup.`
 	cmd := volumeCommand("save VOLUME FILE", "Write a volume as a tar archive", long, false, func(inv *volumeList, v *volume, _ string, args []string) error {
 		out, errs := inv.cmd.OutOrStdout(), inv.cmd.ErrOrStderr()
 		switch {
+		case args[1] == "-" && cmdutil.WantsJSON(inv.cmd):
+			return cmdutil.Usagef("save: the archive and --json cannot share standard output: name a file")
 		case args[1] == "-" && cmdutil.TerminalWidth(out) > 0:
 			return cmdutil.Usagef("save: standard output is a terminal: redirect it, or name a file")
 		case v.State == "lost":
@@ -127,11 +129,13 @@ not fit together: use --stop, or the database's own backup.`
 		} else {
 			err = writeWhole(args[1], write)
 		}
-		if err == nil {
-			cmdutil.PrintNotice(errs, "saved %v: %s", v, byteSize(size))
+		if err != nil {
+			return err
 		}
-		return err
+		cmdutil.PrintNotice(errs, "saved %v: %s", v, byteSize(size))
+		return printVolumeCopy(inv.cmd, v.ID, v.host, size)
 	})
+	cmdutil.AddJSON(cmd)
 	cmd.Flags().BoolVar(&stop, "stop", false, "stop the instance during the save, so that the archive is consistent")
 	return cmd
 }
