@@ -12,8 +12,13 @@ type cluster struct {
 	noRoot  bool     // the slaves run as an ordinary user
 	pooled  bool     // a pool starts the slaves, and each run finds it empty
 	singly  bool     // a run has one option, because another might lead it to the right slave
-	setUp   string   // a shell line of the operator
+	// In a container, slaves can only dial out, and their tasks end with them.
+	inContainer bool
+	setUp       string // a shell line of the operator
 }
+
+// matches reports whether the field only of a way or an option admits the cluster.
+func (c *cluster) matches(only string) bool { return only == "" || only == c.name }
 
 const (
 	plainSlave   = "--fetch-files {dir}/shared --disk-headroom 0 "
@@ -27,6 +32,10 @@ const (
 var clusters = []cluster{
 	{name: "one-node", about: "one master and one slave", masters: 1, slaves: []string{fullSlave}},
 	{name: "tenant", about: "three masters with TLS, used by a tenant", masters: 3, slaves: []string{fullSlave, fullSlave}, secure: true},
+	{
+		name: "container", about: "a slave with TLS that can only dial out and whose tasks end with it, used by a tenant", masters: 1,
+		slaves: []string{fullSlave + "--tasks-end-with-node"}, secure: true, inContainer: true,
+	},
 	{
 		name: "pool", about: "a pool without machines", masters: 1, pooled: true,
 		slaves: []string{capableSlave, capableSlave, capableSlave},
@@ -60,6 +69,7 @@ var clusters = []cluster{
 }
 
 // poolYAML has types as the manual writes them. The small one is as large as default work.
+// Work cannot fill the large one, because a pool does not reserve the daemon's room.
 const poolYAML = `
 name: burst
 provider: hosts
@@ -67,5 +77,5 @@ max: 3
 idle_time: 1s
 types:
   - {name: small, price: 1, resources: "cpus:1;mem:2048", attributes: "rack:b"}
-  - {name: large, price: 5, resources: "cpus:4;mem:4096;gpus:2", attributes: "rack:a"}
+  - {name: large, price: 5, resources: "cpus:4.5;mem:4096;gpus:2", attributes: "rack:a"}
 `

@@ -86,6 +86,19 @@ func showsOutput(w *work) error {
 	return nil
 }
 
+func runsBeside(w *work) error {
+	_, err := w.shell("{operator} meros exec {task} -- /bin/sh -c 'echo $((6000 + 789))' | grep 6789")
+	return err
+}
+
+func showsUse(w *work) (last error) {
+	err := poll("its use is shown", func() bool {
+		_, last = w.shell(`{operator} meros top --json {task} | jq -e '.rows | length > 0'`)
+		return last == nil
+	})
+	return errors.Join(err, last)
+}
+
 // memoryLimitFiles turn a line of /proc/PID/cgroup into the file of its limit, for cgroups v1 and v2.
 var memoryLimitFiles = []struct {
 	line *regexp.Regexp
@@ -213,4 +226,31 @@ func endsWithoutMasters(w *work) error {
 		return err
 	}
 	return errors.Join(signalMasters(syscall.SIGSTOP), w.awaitKill(), signalMasters(syscall.SIGCONT), w.lab.awaitFrameworks(w.ctx))
+}
+
+// endsWithNode restarts the work's slave. That is a loss, so the work must run again with all its
+// effects, although it has no retries for failures.
+func endsWithNode(w *work) error {
+	s, err := w.slave()
+	if err != nil {
+		return err
+	}
+	slave := w.lab.Processes[s.Hostname]
+	if err := errors.Join(slave.Signal(syscall.SIGTERM), slave.AwaitExit(*timeout)); err != nil {
+		return err
+	}
+	survivors := w.sleeping()
+	if err := w.lab.Run(s.Hostname); err != nil {
+		return err
+	}
+	if len(survivors) > 0 {
+		return fmt.Errorf("its processes %v have outlived the slave", survivors)
+	}
+	if w.way.atMostOnce {
+		return poll("its loss is reported", w.hasFailed)
+	}
+	if err := w.verifyStart(); err != nil {
+		return err
+	}
+	return w.verifySuccess()
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/meros-project/meros/internal/testutil/netns"
 	"github.com/meros-project/meros/internal/testutil/shopcluster"
 )
 
@@ -73,6 +74,10 @@ func startLab(t *testing.T, c *cluster, a assets) *lab {
 	if !c.pooled {
 		l.awaitSlaves(t, len(c.slaves))
 	}
+	if c.inContainer {
+		_, err := shopcluster.Dial(l.Outside, "tcp", shopcluster.IP(l.Slaves[0])+":5051")
+		require.ErrorContains(t, err, "refused", "clients would need no tunnel")
+	}
 	l.operate(t, c.setUp)
 	return l
 }
@@ -103,6 +108,9 @@ func (l *lab) prepareHosts(t *testing.T) {
 	if l.cluster.noRoot {
 		l.operate(t, "install -d -o "+slaveUID+" "+strings.Join(l.Slaves, " "))
 	}
+	if l.cluster.inContainer {
+		l.closeSlavePorts(t)
+	}
 	if !l.cluster.pooled {
 		return
 	}
@@ -114,6 +122,18 @@ exec nsenter --net=%s %s slave --leave --insecure --hostname %s --work-dir {dir}
   --cgroup-root %s --discovery on --dns-resolver %s %s $gpus "$@"`,
 			l.Host(host).Path(), l.current, host, shopcluster.IP(host), l.Name, shopcluster.OutsideIP, l.cluster.slaves[i])
 		require.NoError(t, os.WriteFile(filepath.Join(l.dir, host+".start"), []byte(l.expand(line)), 0o644))
+	}
+}
+
+// closeSlavePorts leaves tunnels as the only way to the slaves' API. The firewall resets connections,
+// because dropping them would cost each command a second.
+func (l *lab) closeSlavePorts(t *testing.T) {
+	const rules = `table inet firewall {
+	chain input { type filter hook input priority 0; iifname "eth0" tcp dport 5051 reject with tcp reset; }
+}
+`
+	for _, host := range l.Slaves {
+		require.NoError(t, netns.Tool(rules, "nsenter", "--net="+l.Host(host).Path(), "nft", "-f", "-"))
 	}
 }
 

@@ -10,6 +10,7 @@ type option struct {
 	slow  bool     // only in the soak
 	once  bool     // a slave has room for one copy of such work
 	alone bool     // it disturbs other work on the cluster
+	only  string   // if set, the one cluster that has it
 
 	// hostLacks is set if only some hosts support it. It returns what is expected instead on this one,
 	// or nil. Such an option is combined with no other, which would go untested there.
@@ -213,6 +214,8 @@ var options = []option{
 		anyWay:  true,
 		outside: showsOutput,
 	},
+	{name: "exec", anyWay: true, outside: runsBeside},
+	{name: "top", anyWay: true, outside: showsUse},
 	{
 		name:   "stdin",
 		task:   `"Streams": {"Stdin": true}`,
@@ -238,7 +241,8 @@ var options = []option{
 		submit:  "--out result",
 		task:    `"Files": {"Outputs": ["result"]}`,
 		prelude: `echo computed >$box/result`,
-		after:   `grep meros_outputs said || { meros fetch {id} fetched && grep -r computed fetched; }`,
+		after: `grep meros_outputs said && exit
+			meros fetch {id} fetched || {operator} meros fetch --launcher jobs {id} fetched && grep -r computed fetched`,
 	},
 	{
 		name: "store-logs", uses: []string{"end", "output"},
@@ -333,7 +337,7 @@ var options = []option{
 		listed: firstPort.String(),
 	},
 	{
-		name: "service", uses: []string{"network"},
+		name: "service", uses: []string{"network"}, once: true,
 		app:     `"portDefinitions": [{"port": {vport}}]`,
 		pod:     `"container": {"endpoints": [{"name": "web", "hostPort": 0, "servicePort": {vport}}]}`,
 		task:    `"Resources": "ports:[{port}-{port}]", "Discovery": {` + discovery + `}`,
@@ -423,6 +427,11 @@ var options = []option{
 		pod:     `"leaseSeconds": 8`,
 		task:    `"Lease": 8000000000`,
 		end:     endsWithoutMasters,
+	},
+	{
+		name: "node-stop", uses: []string{"end"}, slow: true, alone: true, only: "container",
+		anyWay: true,
+		end:    endsWithNode,
 	},
 
 	// What only a function asks for.

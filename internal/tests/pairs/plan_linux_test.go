@@ -45,7 +45,8 @@ func (r run) with(names ...string) (_ run, ok bool) {
 			continue
 		}
 		r, ok = r.with(added.needs...)
-		if !ok || !r.way.has(added) || slices.ContainsFunc(r.options, added.clashes) {
+		available := r.way.has(added) && r.cluster.matches(added.only)
+		if !ok || !available || slices.ContainsFunc(r.options, added.clashes) {
 			return r, false
 		}
 		at, _ := slices.BinarySearchFunc(r.options, optionIndex(name), func(o *option, i int) int { return optionIndex(o.name) - i })
@@ -88,7 +89,9 @@ type planner struct {
 func allCells() (cells []run) {
 	for c := range clusters {
 		for w := range ways {
-			cells = append(cells, run{cluster: &clusters[c], way: &ways[w]})
+			if clusters[c].matches(ways[w].only) {
+				cells = append(cells, run{cluster: &clusters[c], way: &ways[w]})
+			}
 		}
 	}
 	return cells

@@ -39,7 +39,7 @@ const functions = "controller-function function warm workflow"
 // refusals has only what makes no sense or cannot be done. The first row that matches applies.
 var refusals = []refusal{
 	{
-		ways: "run submit array gang sbatch chronos app pod controller " + functions, clusters: "full",
+		ways: "run submit array gang sbatch chronos app pod controller group-array " + functions, clusters: "full",
 		outcome: waits, says: `lacks cpus`,
 		why: "It is told which resource it lacks.",
 	},
@@ -82,7 +82,7 @@ var refusals = []refusal{
 		why: "They apply to a process too. The launcher logs each such field once.",
 	},
 	{
-		ways: "function warm workflow", options: "persistent-volume", outcome: refused, says: `Volumes`,
+		ways: "group-array function warm workflow", options: "persistent-volume", outcome: refused, says: `Volumes`,
 		why: "A job's record expires, which would leave its volume without an owner. Use a controller.",
 	},
 	{
@@ -98,7 +98,7 @@ var refusals = []refusal{
 		why: "An instance with a volume is never replaced on another slave.",
 	},
 	{
-		ways: "controller-function", clusters: "tenant", outcome: refused, says: `not allowed task.run on the default user.*a function runs as`,
+		ways: "controller-function", clusters: "tenant container", outcome: refused, says: `not allowed task.run on the default user.*a function runs as`,
 		why: "A function runs as its framework's user. Add `:default` to the tenant's [users](access.md#a-policy) to allow that.",
 	},
 	{

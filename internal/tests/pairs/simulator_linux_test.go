@@ -50,7 +50,7 @@ func TestSimulator(t *testing.T) {
 		}
 		inCodeOnly := len(r.options) == 1 && r.options[0].task+r.options[0].launch == ""
 		runsCode := r.way.name == "controller-function"
-		if inCodeOnly && !runsCode || len(r.way.steps) > 0 {
+		if inCodeOnly && !runsCode || len(r.way.steps) > 0 || r.way.copies > 1 {
 			continue // the task is that of another run
 		}
 		t.Run(r.way.name+"/"+strings.Join(r.optionNames(), "+"), func(t *testing.T) {

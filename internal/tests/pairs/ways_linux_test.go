@@ -17,12 +17,14 @@ const (
 // A way starts work. Its shell lines run in the work's directory, which has the files "script" and
 // "definition", and have the placeholders of work.expand.
 type way struct {
-	name    string
-	form    form
-	copies  int      // how many scripts run at once, if more than one
-	endless bool     // the script is started again when it ends
-	warm    bool     // of a function
-	steps   []string // of a function
+	name       string
+	form       form
+	copies     int      // how many scripts run at once, if more than one
+	endless    bool     // the script is started again when it ends
+	atMostOnce bool     // it fails when its task is lost
+	only       string   // if set, the one cluster that it is tried on
+	warm       bool     // of a function
+	steps      []string // of a function
 
 	start   string // fails if the work does; unless it is endless, it returns when the work has ended
 	stop    string
@@ -37,7 +39,7 @@ const (
 
 var ways = []way{
 	{
-		name: "run", form: runFlags,
+		name: "run", form: runFlags, atMostOnce: true,
 		start:   "exec meros run --name {id}" + scriptArguments,
 		stop:    "meros kill {id}",
 		explain: "meros explain {id}",
@@ -46,15 +48,10 @@ var ways = []way{
 	batchJob("submit", "", 1),
 	batchJob("array", "--array 1-2", 2),
 	batchJob("gang", "--count 2", 2),
+	slurmJob(way{name: "sbatch"}, ""),
+	slurmJob(way{name: "sbatch-gangs", copies: 2, only: "tenant"}, "--array 1-2 --nodes 2"), // it needs two equal slaves
 	{
-		name: "sbatch", form: sbatchFlags,
-		start:   "exec sbatch --wait --job-name {id} {flags} script",
-		stop:    "scancel --name {id}",
-		explain: "meros batch show {id}",
-		logs:    "cat *.out",
-	},
-	{
-		name: "chronos", form: chronosJSON,
+		name: "chronos", form: chronosJSON, atMostOnce: true,
 		start:   "meros apply definition && exec meros jobs run --wait {id}",
 		stop:    "meros jobs delete {id}",
 		explain: "meros explain {id}; meros jobs history {id}",
@@ -64,6 +61,13 @@ var ways = []way{
 	marathonService("pod", podJSON),
 	controllerTask("controller", goCommand),
 	controllerTask("controller-function", goFunction),
+	{
+		name: "group-array", form: goCommand, copies: 4,
+		start:   "exec " + callNode + "/groups/{id} --data-binary @definition",
+		stop:    callNode + "/cancel/{id}",
+		explain: "{operator} meros batch --launcher jobs show {id}; {operator} meros batch --launcher jobs list {id} --json",
+		logs:    "for member in 1 2; do {operator} meros logs --launcher jobs {id}_$member; done",
+	},
 	functionCall(way{name: "function"}),
 	functionCall(way{name: "warm", warm: true}),
 	functionCall(way{name: "workflow", steps: []string{"sleep", "child"}}),
@@ -77,6 +81,15 @@ func batchJob(name, flags string, copies int) way {
 		explain: "meros batch show {id}; meros batch list {id} --json",
 		logs:    "meros logs {id}",
 	}
+}
+
+func slurmJob(w way, flags string) way {
+	w.form = sbatchFlags
+	w.start = "exec sbatch --wait --job-name {id} " + flags + " {flags} script"
+	w.stop = "scancel --name {id}"
+	w.explain = "meros batch show {id}"
+	w.logs = "cat *.out"
+	return w
 }
 
 func marathonService(name string, f form) way {

@@ -161,13 +161,7 @@ func (w *work) release() {
 
 // verify checks that the work runs, that each option has its effect, and that it ends properly.
 func (w *work) verify() error {
-	if err := poll("the script runs", func() bool { return w.hasReached("running") || w.hasFailed() }); err != nil {
-		return err
-	}
-	if w.hasFailed() {
-		return errors.New("it was refused or has failed")
-	}
-	if err := w.verifyRunning(); err != nil {
+	if err := w.verifyStart(); err != nil {
 		return err
 	}
 	for _, o := range w.options {
@@ -175,6 +169,20 @@ func (w *work) verify() error {
 			return blame(o, o.end(w))
 		}
 	}
+	return w.verifySuccess()
+}
+
+func (w *work) verifyStart() error {
+	if err := poll("the script runs", func() bool { return w.hasReached("running") || w.hasFailed() }); err != nil {
+		return err
+	}
+	if w.hasFailed() {
+		return errors.New("it was refused or has failed")
+	}
+	return w.verifyRunning()
+}
+
+func (w *work) verifySuccess() error {
 	if !w.way.endless {
 		w.release()
 	}

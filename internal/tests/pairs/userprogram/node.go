@@ -21,6 +21,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access/pki"
 )
 
@@ -81,6 +82,32 @@ func warmUp(ctx context.Context, jobs *launcher.Launcher, t launcher.Task) error
 	return err
 }
 
+// runGroupArray runs an array of two groups, each with two copies of a task.
+func runGroupArray(ctx context.Context, jobs *launcher.Launcher, id string, t launcher.Task) error {
+	group := launcher.Group{ID: id}
+	// This file is also compiled with the last release, which lacks the field.
+	if err := json.Unmarshal([]byte(`{"Array": {"First": 1, "Last": 2}}`), &group); err != nil {
+		return err
+	}
+	for _, rank := range []string{"-0", "-1"} {
+		t.Task.ID = offer.TaskID(id + rank)
+		group.Tasks = append(group.Tasks, t)
+	}
+	ended := make(chan error, 1)
+	jobs.Send(launcher.Request{Groups: []launcher.Group{group}, Wait: id}, func(result launcher.Result, err error) {
+		if err == nil {
+			err = result.Err()
+		}
+		ended <- err
+	})
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 func routes(jobs *launcher.Launcher, objects *controller.Controller[Spec, Status]) http.Handler {
 	mux := http.NewServeMux()
 	handle := func(pattern string, serve func(*http.Request) (string, error)) {
@@ -110,6 +137,13 @@ func routes(jobs *launcher.Launcher, objects *controller.Controller[Spec, Status
 		}
 		_, err := Script.Wait(r.Context(), jobs, string(t.Task.ID))
 		return "", err
+	})
+	handle("/groups/{id}", func(r *http.Request) (string, error) {
+		var t launcher.Task
+		if err := json.NewDecoder(r.Body).Decode(&t); err != nil {
+			return "", err
+		}
+		return "", runGroupArray(r.Context(), jobs, r.PathValue("id"), t)
 	})
 	handle("/cancel/{id}", func(r *http.Request) (string, error) {
 		return "", jobs.Cancel(r.Context(), r.PathValue("id"))
