@@ -47,6 +47,11 @@ func (t *task) compact(out []Record) []Record {
 	if t.exec != nil {
 		l.Executor = t.exec.info.ID
 	}
+	if t.state.Terminal() && len(t.info.Data) > 0 { // only a launch needs the input
+		info := *t.info
+		info.Data = nil
+		l.Task = &info
+	}
 	out = append(out, l)
 	if t.last != nil {
 		out = append(out, &Updated{Framework: t.fw.id, Status: t.last}, &Acked{Framework: t.fw.id, Task: t.info.ID, UUID: t.last.UUID})
