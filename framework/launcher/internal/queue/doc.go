@@ -31,6 +31,7 @@
 //
 //	queue.go, event.go     Step, Deadline, events and effects
 //	request.go, submit.go  checking and serving requests; idempotent submission; backpressure
+//	backlog.go             how a burst of large submissions shares the store with launches and results
 //	pacing.go              how fast jobs are admitted while unread results take too much room
 //	input_retention.go     which records keep their input
 //	share.go               a tenant's share of the store

@@ -33,6 +33,7 @@ type journal struct {
 	entries           []entry
 	appended, written uint64
 	urgent            uint64 // up to this position, nothing waits for lazyCommit
+	inputBytes        int    // the sum over the entries
 	barriers          []barrier
 	deletions         []deletion
 
@@ -49,9 +50,10 @@ type journal struct {
 
 // An entry is a job to be written, or else a setting.
 type entry struct {
-	job     *record
-	setting *keyvalue.Change
-	joined  bool // the next entry must be in the same commit
+	job        *record
+	setting    *keyvalue.Change
+	joined     bool  // the next entry must be in the same commit
+	inputBytes int32 // see submittedInput
 }
 
 // A barrier waits until the journal is written up to a position. It then answers its request or, if it
@@ -86,7 +88,9 @@ type batch struct {
 // writeLazily has a job written within lazyCommit.
 func (q *Queue) writeLazily(j *record, joined bool) {
 	w := &q.journal
-	w.entries = append(w.entries, entry{job: j, joined: joined})
+	input := j.submittedInput()
+	w.entries = append(w.entries, entry{job: j, joined: joined, inputBytes: int32(input)})
+	w.inputBytes += input
 	w.appended++
 	j.position = w.appended
 }
@@ -133,6 +137,7 @@ func (q *Queue) flush() {
 	for w.inFlight == nil && w.retryAt.IsZero() &&
 		(w.urgent > w.written || w.prompt || len(w.deletions) >= commitChanges || q.hold.wanted != q.hold.stored && !w.full) {
 		q.commit()
+		q.serveBacklog() // a commit without changes ends at once
 	}
 	if len(w.entries)+len(w.deletions)+len(q.limits.dirty) > 0 && w.lazyAt.IsZero() && w.inFlight == nil {
 		w.lazyAt = q.clock.Add(lazyCommit)
@@ -143,6 +148,9 @@ func (q *Queue) commit() {
 	w := &q.journal
 	w.commits++
 	b := &batch{deletions: w.dueDeletions(), expired: q.retention.expiring, leadership: q.hold.stored}
+	if q.deletionsWait() {
+		b.deletions, b.expired = 0, q.retention.expired
+	}
 	b.changes = make([]keyvalue.Change, 0, b.deletions+min(len(w.entries), commitChanges)+2)
 	w.inFlight = b
 	w.prompt = slices.ContainsFunc(w.deletions[b.deletions:], func(d deletion) bool { return d.request != nil })
@@ -304,8 +312,12 @@ func (q *Queue) answerForget(r *Request) {
 // advanceJournal follows a successful commit.
 func (q *Queue) advanceJournal(b *batch) {
 	w := &q.journal
+	for _, e := range w.entries[:b.entries] {
+		w.inputBytes -= int(e.inputBytes)
+	}
 	clear(w.entries[:b.entries])
 	w.entries, w.written = w.entries[b.entries:], w.written+uint64(b.entries)
+	q.backlog.markWritten(w.written)
 	w.full = w.full && b.entries == 0 && len(w.entries) > 0
 	q.retention.expired = max(q.retention.expired, b.expired)
 	q.storedSeq = max(q.storedSeq, b.seq)

@@ -27,11 +27,11 @@ func TestQueue_RandomHistories(t *testing.T) {
 		seeds = 1000
 	}
 	for seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { playRandomly(t, rand.New(rand.NewPCG(seed, 0))) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { playRandomly(t, rand.New(rand.NewPCG(seed, 0)), seed%25 == 0) })
 	}
 }
 
-func playRandomly(t *testing.T, random *rand.Rand) {
+func playRandomly(t *testing.T, random *rand.Rand, floods bool) {
 	w := newWorld(t)
 	w.total, w.cfg.Window, w.cfg.KeepCount = 4, 1+random.IntN(3), 10
 	defer func() {
@@ -104,6 +104,13 @@ func playRandomly(t *testing.T, random *rand.Rand) {
 	w.lead()
 	for range 150 {
 		switch n := random.IntN(24); {
+		case n == 4 && floods:
+			for range 16 {
+				task := newTask(fmt.Sprint("j", len(ids)))
+				task.Task.Data = []byte(floodInput)
+				ids = append(ids, string(task.Task.ID))
+				ask(Action{Wait: ids[len(ids)-1]}, Spec{Task: &task})
+			}
 		case n < 5:
 			task := newTask(fmt.Sprint("j", len(ids)))
 			switch random.IntN(6) {
@@ -154,6 +161,8 @@ func playRandomly(t *testing.T, random *rand.Rand) {
 	w.slowStore, w.storeFull = false, false
 	w.pass(time.Second)
 	ask(Action{Admin: &Admin{Op: Unpause, ID: "limited"}})
+	_, err := w.submitAndWait("last", "") // the store may have been full for all others
+	require.NoError(t, err)
 	for round := 0; w.q.open > 0; round++ {
 		require.Less(t, round, 1000, "jobs are stuck: %v", w.q.list(&job.Query{Filter: job.Filter{States: job.States()[:6]}}).Jobs)
 		for len(w.running) > 0 {
@@ -169,6 +178,9 @@ func playRandomly(t *testing.T, random *rand.Rand) {
 		w.pass(time.Second)
 	}
 	require.Equal(t, []string{clockKey, expiredKey, leadershipKey, sequenceKey}, slices.Sorted(maps.Keys(w.store)))
+	require.Zero(t, w.q.journal.inputBytes)
+	require.Empty(t, w.q.backlog.ids)
+	require.Empty(t, w.q.backlog.unwritten)
 	require.Empty(t, w.q.index.terms)
 	require.Empty(t, w.q.limits.keys)
 	require.Empty(t, w.q.dispatch.classes)

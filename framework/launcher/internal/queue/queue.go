@@ -62,6 +62,7 @@ type Queue struct {
 	journal   journal
 	retention retention
 	requests  requests
+	backlog   backlog
 	hold      hold
 
 	storedSeq   uint64 // the value of sequenceKey
@@ -84,6 +85,7 @@ func New(cfg Config) *Queue {
 		periodics: ordered.NewMap[string, *periodic](),
 		limits:    limits{keys: map[string]*limitKey{}, due: ordered.NewTree(dueBefore)},
 		requests:  requests{throttledIDs: map[string]int{}},
+		backlog:   backlog{ids: map[string]bool{}},
 	}
 }
 
@@ -93,9 +95,10 @@ func (q *Queue) Step(now time.Time, ev Event, out []Effect) []Effect {
 	switch ev := ev.(type) {
 	case Requested:
 		for _, r := range ev.Requests {
-			q.serve(r)
+			q.receive(r)
 		}
 	case Withdrawn:
+		q.drainBacklog()
 		q.withdrawRequest(ev.Request, ev.Left)
 	case Reconnected:
 		q.requests.callersBackAt = now.Add(callerReturn)
@@ -126,9 +129,10 @@ func (q *Queue) beginStep(now time.Time, out []Effect) {
 
 func (q *Queue) endStep() []Effect {
 	q.serveThrottled()
+	q.serveBacklog()
 	q.notifyWatchers()
-	q.confirmRefusals()
 	q.flush()
+	q.confirmRefusals()
 	out := q.out
 	q.out = nil
 	return out
