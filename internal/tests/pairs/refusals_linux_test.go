@@ -64,6 +64,10 @@ var refusals = []refusal{
 		why: "A job stores the output of one task; use `--stdout`.",
 	},
 	{
+		ways: "group-array", options: "deadline", outcome: refused, says: `Deadline.*member of a group`,
+		why: "The members of a group start together. Give them a time limit.",
+	},
+	{
 		ways: "controller controller-function", options: "header deadline", outcome: refused, says: `only in a launcher with a store`,
 		why: "They belong to a launcher's queue. A pass can stop a task at any time.",
 	},
