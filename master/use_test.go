@@ -112,7 +112,8 @@ func TestTop_AsksTheSlavesOfVisibleTasks(t *testing.T) {
 			require.Equal(t, 0.25, result.Total.Used.CPUs)
 			require.Equal(t, 2, result.MoreRows)
 		}
-		for query, want := range map[string]string{"by=pods": "tasks, apps, roles, slaves", "sort=age": "cpu, memory", "limit=-1": "limit"} {
+		for query, want := range map[string]string{"by=pods": "tasks, apps, roles, slaves", "sort=age": "cpu, memory", "limit=-1": "limit",
+			"ranks=2": "with ranks, one ID", "job=a-0&ranks=5000": "0 to 4096"} {
 			status, text := s.ask("admin", "GET /top?"+query, "")
 			require.Equal(t, http.StatusBadRequest, status)
 			require.Contains(t, text, want)

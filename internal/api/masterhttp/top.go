@@ -59,6 +59,15 @@ func topQuery(r *http.Request) (q top.Query, err error) {
 	q.Sort = choice("sort", top.Orders())
 	q.Filter = top.Filter{Framework: offer.FrameworkID(text("framework_id")), Slave: offer.SlaveID(text("slave_id")), Role: text("role"), Name: text("name")}
 	q.App = text("app")
-	q.Job = top.NewJob(params["job"])
-	return q, err
+	ids := params["job"]
+	ranks, badRanks := number(r, "ranks", 0, offer.MaxGangCount)
+	switch {
+	case ranks == 0:
+	case len(ids) != 1 || len(ids[0]) > offer.MaxID:
+		refuse("job", fmt.Sprintf("with ranks, one ID of up to %d bytes", offer.MaxID))
+	default:
+		ids = top.Ranks(ids[0], ranks)
+	}
+	q.Job = top.NewJob(ids)
+	return q, cmp.Or(err, badRanks)
 }

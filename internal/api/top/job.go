@@ -1,6 +1,7 @@
 package top
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/meros-project/meros/offer"
@@ -19,6 +20,17 @@ func NewJob(ids []string) *Job {
 		j.ids[id] = true
 	}
 	return j
+}
+
+// Ranks returns the IDs of a gang's n members, which differ from the first in its last "-0". If first
+// has none, it returns only that ID.
+func Ranks(first string, n int) []string {
+	ids := []string{first}
+	at := strings.LastIndex(first, "-0")
+	for rank := 1; at >= 0 && rank < n; rank++ {
+		ids = append(ids, first[:at]+"-"+strconv.Itoa(rank)+first[at+len("-0"):])
+	}
+	return ids
 }
 
 // has matches ID, ID.ATTEMPT, ID_INDEX and ID_INDEX.ATTEMPT. A nil Job has every task.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -51,12 +53,24 @@ func selectSubject(query url.Values, s *subject) {
 		query.Set("framework_id", string(s.framework))
 	case kindBatch:
 		query.Set("framework_id", s.batch.Framework)
-		query["job"] = append([]string{s.id}, s.batch.Members...)
+		selectJob(query, s.id, s.batch.Members)
 	default:
 		query.Set("app", s.id)
 		if live := s.live(); len(live) > 0 {
 			query.Set("framework_id", string(live[0].Framework))
 		}
+	}
+}
+
+func selectJob(query url.Values, id string, members []string) {
+	switch {
+	case len(members) == 0:
+		query.Set("job", id)
+	case slices.Equal(members, top.Ranks(members[0], len(members))): // all IDs might not fit in a request
+		query.Set("job", members[0])
+		query.Set("ranks", strconv.Itoa(len(members)))
+	default:
+		query["job"] = members
 	}
 }
 
