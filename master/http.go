@@ -127,10 +127,14 @@ func (m *Master) newHandler() http.Handler {
 	}))
 }
 
+// maxLinkCalls is how many calls of one HTTP scheduler, of up to 8 MiB each, are queued at a time.
+const maxLinkCalls = 6
+
 // A frameworkLink is a connection to this master that never leaves its process.
 type frameworkLink struct {
 	*transport.Conn
 	served sync.WaitGroup
+	calls  chan struct{} // a semaphore, so that parallel requests cannot overflow the queue
 
 	mu    sync.Mutex
 	sent  uint64 // messages
@@ -157,7 +161,7 @@ func (m *Master) frameworkLink(r *http.Request) (masterhttp.Link, string) {
 }
 
 func newFrameworkLink(nc net.Conn) *frameworkLink {
-	l := &frameworkLink{Conn: transport.NewConn(nc, transport.ConnConfig{})}
+	l := &frameworkLink{Conn: transport.NewConn(nc, transport.ConnConfig{}), calls: make(chan struct{}, maxLinkCalls)}
 	l.news = sync.NewCond(&l.mu)
 	return l
 }
@@ -171,6 +175,8 @@ func (l *frameworkLink) took(n int) {
 
 // Send returns once the master has dispatched all messages, so that the request may end.
 func (l *frameworkLink) Send(envs ...message.Envelope) error {
+	l.calls <- struct{}{}
+	defer func() { <-l.calls }()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var err error

@@ -12,6 +12,29 @@ import (
 	"github.com/meros-project/meros/offer"
 )
 
+func TestLink_ParallelCallsWaitForABusyMaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		l := newFrameworkLink(near)
+		defer l.Close()
+		c := transport.NewConn(far, transport.ConnConfig{})
+		defer c.Close()
+		const calls = 80
+		call := message.Envelope{Message: &message.ToExecutor{Data: make([]byte, message.MaxDataBytes)}}
+		results := make(chan error, calls)
+		for range calls {
+			go func() { results <- l.Send(call) }()
+		}
+		synctest.Wait()
+		for range calls {
+			envs, err := c.Receive(nil)
+			require.NoError(t, err)
+			l.took(len(envs))
+			require.NoError(t, <-results)
+		}
+	})
+}
+
 func TestALinkDoesNotWaitForWhatWasTooLargeToSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
