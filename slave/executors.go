@@ -236,8 +236,12 @@ func (s *Slave) serveExecutors(ctx context.Context) error {
 	return mux.Run(ctx)
 }
 
+// maxExecutorLaunchBytes bounds the launches in the queue to an executor. One that has just started
+// gets all its tasks at once, so the queue holds one more copy of what the slave has in memory.
+const maxExecutorLaunchBytes = 1536 << 20
+
 func (s *Slave) serveExecutor(ctx context.Context, nc net.Conn) {
-	conn := transport.NewConn(nc, transport.ConnConfig{Shed: transport.ShedBestEffort})
+	conn := transport.NewConn(nc, transport.ConnConfig{MaxLaunchBytes: maxExecutorLaunchBytes, Shed: transport.ShedBestEffort})
 	defer conn.Close()
 	n, ok := s.executors.add(conn)
 	if !ok {

@@ -38,9 +38,12 @@ var ErrSlowConsumer = offer.Refuse(offer.ReasonSlowConsumer, "transport: the pee
 
 // ConnConfig bounds a Conn. The zero value is meant to be used.
 type ConnConfig struct {
-	// MaxQueueBytes is how many encoded bytes may wait to be written. It is a last resort: senders slow
-	// down long before, see flow.go. Defaults to 72 MiB.
+	// MaxQueueBytes is how many encoded bytes may wait to be written, besides launches. It is a last
+	// resort: senders slow down long before, see flow.go. Defaults to 72 MiB.
 	MaxQueueBytes int
+	// MaxLaunchBytes is MaxQueueBytes for launches, which a peer cannot provoke. Defaults to 320 MiB,
+	// since one accept may have 128.
+	MaxLaunchBytes int
 	// MaxQueueMessages is how many messages may wait to be written. Defaults to a million.
 	MaxQueueMessages int
 	// Shed is asked about each message that is sent while the connection is congested, and returns
@@ -65,6 +68,9 @@ type ConnConfig struct {
 func (c ConnConfig) withDefaults() ConnConfig {
 	if c.MaxQueueBytes <= 0 {
 		c.MaxQueueBytes = 72 << 20
+	}
+	if c.MaxLaunchBytes <= 0 {
+		c.MaxLaunchBytes = 320 << 20
 	}
 	if c.MaxQueueMessages <= 0 {
 		c.MaxQueueMessages = 1_000_000
@@ -91,6 +97,7 @@ type Conn struct {
 	greeted   bool // a frame has come; of the receiver
 	encoded   []byte
 	frames    atomic.Uint64 // that have come
+	writes    atomic.Uint64 // that are complete
 	look      atomic.Int64  // nanoseconds between two checks of Successor; zero: the default
 
 	mu            sync.Mutex
@@ -102,7 +109,8 @@ type Conn struct {
 	sealed        int           // bytes in chunks and in the write at hand
 	lastChunk     int           // its size, as a guess at the next one's
 	relieved      chan struct{} // closed when the congestion ends; nil unless somebody waits for that
-	launchBacklog bool          // launches are part of the present congestion
+	launches      int           // bytes of the launches that are not written yet
+	launchesInOut int           // the part of them that is in out
 	writing       bool          // the writer's goroutine runs
 	closing       bool          // nothing more is accepted; the writer closes when nothing waits
 	closed        bool
@@ -117,6 +125,7 @@ type Conn struct {
 type chunk struct {
 	frames   []byte
 	messages int
+	launches int // bytes
 }
 
 // A batch is a frame that is still open for messages.
@@ -168,7 +177,7 @@ func (c *Conn) Send(envs ...message.Envelope) error {
 			if err == nil {
 				err = bad
 			}
-		} else if c.overflows(envs[i].Message) {
+		} else if c.overflows() {
 			c.abort(ErrSlowConsumer)
 			return c.cause
 		}
@@ -183,7 +192,8 @@ func (c *Conn) queuedBytes() int { return c.sealed + len(c.out) }
 // seal makes a chunk of the newest frames.
 func (c *Conn) seal() {
 	c.endBatch()
-	c.chunks = append(c.chunks, chunk{c.out, c.inOut})
+	c.chunks = append(c.chunks, chunk{c.out, c.inOut, c.launchesInOut})
+	c.launchesInOut = 0
 	c.sealed += len(c.out)
 	c.lastChunk = len(c.out)
 	c.out, c.inOut = nil, 0
@@ -213,6 +223,7 @@ func (c *Conn) enqueue(encode func([]byte, message.Message) ([]byte, error), e *
 			b.n++
 			c.inOut++
 			c.waiting++
+			c.countLaunch(e.Message, len(c.out)-before)
 			return nil
 		case err == nil && !fresh: // it needs a frame of its own
 			c.out = c.out[:before]
@@ -273,6 +284,7 @@ func (c *Conn) drain() {
 		c.mu.Lock()
 		c.sealed -= len(next.frames)
 		c.waiting -= next.messages
+		c.launches -= next.launches
 		c.endCongestion()
 		if err != nil {
 			if ne, ok := err.(net.Error); ok && ne.Timeout() {
@@ -312,6 +324,7 @@ func (c *Conn) writeOut(b []byte) error {
 		if _, err := c.nc.Write(b[:n]); err != nil {
 			return err
 		}
+		c.writes.Add(1)
 		b = b[n:]
 	}
 	return nil

@@ -17,8 +17,6 @@ const (
 
 	// UplinkQueueBytes is the ConnConfig.MaxQueueBytes of a node's one connection to its master.
 	UplinkQueueBytes = 1 << 30
-	// launchQueueBytes bounds a queue that is congested with launches. One accept may have 128 MiB.
-	launchQueueBytes = 320 << 20
 )
 
 // ShedBestEffort is a ConnConfig.Shed that leaves out the messages that may be lost.
@@ -32,6 +30,17 @@ func (c *Conn) Congested() bool {
 	defer c.mu.Unlock()
 	return c.congested()
 }
+
+// QueuedBytes returns how much waits to be written.
+func (c *Conn) QueuedBytes() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.queuedBytes()
+}
+
+// Writes counts the completed writes, of up to 256 KiB each. Once the socket's buffers are full, it
+// grows only if the peer reads.
+func (c *Conn) Writes() uint64 { return c.writes.Load() }
 
 // AwaitRoom waits until a congested connection has written most of its queue or is closed, or until
 // ctx ends. A peer that stops reading is closed after ConnConfig.WriteTimeout.
@@ -56,23 +65,23 @@ func (c *Conn) endCongestion() {
 	if !c.closed && c.queuedBytes() > relievedBytes {
 		return
 	}
-	c.launchBacklog = false
 	if c.relieved != nil {
 		close(c.relieved)
 		c.relieved = nil
 	}
 }
 
-// overflows reports whether the queue has passed its bounds with m. A peer can provoke answers but no
-// launches, so the bound is higher for as long as launches are queued that had to wait.
-func (c *Conn) overflows(m message.Message) bool {
+// countLaunch follows the encoding of any message.
+func (c *Conn) countLaunch(m message.Message, bytes int) {
 	switch m.(type) {
 	case *message.Launch, *message.ExecutorLaunch:
-		c.launchBacklog = c.congested()
+		c.launches += bytes
+		c.launchesInOut += bytes
 	}
-	limit := c.cfg.MaxQueueBytes
-	if c.launchBacklog {
-		limit = max(limit, launchQueueBytes)
-	}
-	return c.queuedBytes() > limit || c.waiting > c.cfg.MaxQueueMessages
+}
+
+// overflows reports whether the queue has passed its bounds.
+func (c *Conn) overflows() bool {
+	others := c.queuedBytes() - c.launches
+	return others > c.cfg.MaxQueueBytes || c.launches > c.cfg.MaxLaunchBytes || c.waiting > c.cfg.MaxQueueMessages
 }

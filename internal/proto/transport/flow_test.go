@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/core/message"
+	"github.com/meros-project/meros/offer"
 )
 
 var mebibyte = make([]byte, 1<<20)
@@ -53,6 +54,21 @@ func TestFlow_OnlyACongestedConnectionSheds(t *testing.T) {
 		got, _ := receiveN(t, y, kept+1)
 		require.Equal(t, ack(1), got[kept])
 		require.False(t, x.Congested())
+	})
+}
+
+func TestFlow_LaunchesNeitherFillNorWidenTheQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := memEnds(t)
+		x, y := NewConn(a, ConnConfig{MaxQueueBytes: 2 << 20}), NewConn(b, ConnConfig{})
+		defer x.Close()
+		defer y.Close()
+		for range 12 {
+			require.NoError(t, x.Send(message.Envelope{Message: &message.ExecutorLaunch{Tasks: []offer.Task{{Data: mebibyte}}}}))
+		}
+		receiveN(t, y, 3)
+		require.NoError(t, x.Send(bulk(0)))
+		require.ErrorIs(t, x.Send(bulk(1)), ErrSlowConsumer)
 	})
 }
 
