@@ -24,7 +24,9 @@ type conn struct {
 	t    *transport.Conn
 	id   mastercore.ConnID // ascending in order of arrival
 	peer *peer
-	flow flowControl
+
+	flow    flowControl
+	backlog backlogWatch
 
 	tunnels connTunnels
 
@@ -141,7 +143,6 @@ func (m *Master) serveAs(ctx context.Context, nc net.Conn, id mastercore.ConnID,
 		if envs, err = c.t.Receive(envs); err == nil {
 			c.pinged.Store(nil)
 			m.throttle(ctx, c, len(envs))
-			c.slowLaunches(ctx, envs)
 			err = m.dispatch(ctx, c, envs)
 		}
 		if err != nil {

@@ -50,7 +50,8 @@
 //   - access_conns.go: whether a slave may register, and a framework subscribe or launch; which
 //     connections a new policy closes.
 //   - rate_limit.go: whose messages are delayed for exceeding a rate limit.
-//   - flow_control.go: who is slowed, and what is left out, while a peer is far behind.
+//   - flow_control.go: what is left out while a peer is far behind, and when it is sent again.
+//   - backlog.go: when the core learns that a peer is behind, and that it still reads.
 //   - access_caps.go: how many connections, answers and service names a tenant may have.
 //   - access_frameworks.go: how many frameworks and how much store space a tenant may have; who may
 //     reserve.

@@ -30,7 +30,8 @@ func (ep *epoch) perform(effects []mastercore.Effect) error {
 	ep.collectEffects(effects)
 	for i, c := range ep.touched {
 		c.flush(ep.log)
-		ep.slowSendersTo(c)
+		ep.queueResends(c)
+		ep.checkBacklog(c)
 		if c.closing {
 			c.close()
 		}

@@ -4,53 +4,44 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/meros-project/meros/internal/core/mastercore"
 	"github.com/meros-project/meros/internal/core/message"
-	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 )
 
 // Sessions and slaves limit the bytes that they have in flight, but older releases and HTTP
-// schedulers do not, and many senders may share one receiver. So the master slows the senders to a
-// congested connection. It never stops reading from a slave, which would then seem to be unreachable.
+// schedulers do not, and many senders may share one receiver. So the master sheds what can be sent
+// again. It never stops reading: a slave would seem to be unreachable, and a scheduler of release 4
+// would overflow its own queue.
 
 const (
 	// backlogBytes is the length of a queue from which its senders are slowed.
 	backlogBytes = 32 << 20
-	// maxLaunchPause bounds the delay of one frame. It is well below the silence after which a
-	// standby replaces the leading instance.
-	maxLaunchPause = time.Second
+	// shedAllBytes is the length from which small updates are left out too.
+	shedAllBytes = 48 << 20
 	// resendGap gives a slave's updates time to arrive before the next slave is asked for its own.
 	resendGap = 20 * time.Millisecond
 )
 
 // flowControl is a connection's state under congestion.
 type flowControl struct {
-	// The senders of what met a backlog in the last flush. Only the event loop uses these fields.
-	launchers []offer.FrameworkID
-	reporters []offer.SlaveID
-
-	congestedSlave atomic.Pointer[transport.Conn] // where a launch of this framework met a backlog
+	reporters []offer.SlaveID // of the updates that the last flush left out; only for the event loop
 
 	mu        sync.Mutex
 	toResend  []*conn // the slaves whose updates to this framework were left out, in order
 	resending bool    // requestResends runs
 }
 
-// shed implements transport.ConnConfig.Shed. It leaves out only large updates, which their slaves
+// shed implements transport.ConnConfig.Shed. It leaves out only updates, which their slaves
 // keep until they are acknowledged. Closing the connection would lose these and everything else.
 func (f *flowControl) shed(m message.Message, queuedBytes int) bool {
 	if queuedBytes < backlogBytes {
 		return false
 	}
-	switch m := m.(type) {
-	case *message.Launch:
-		f.launchers = append(f.launchers, m.Framework.ID)
-	case *message.Update:
-		if !m.Status.UUID.IsZero() && message.StatusWeight(m.Status) > 0 {
+	if m, ok := m.(*message.Update); ok && !m.Status.UUID.IsZero() {
+		if queuedBytes >= shedAllBytes || message.StatusWeight(m.Status) > 0 {
 			f.reporters = append(f.reporters, m.Status.SlaveID)
 			return true
 		}
@@ -58,49 +49,21 @@ func (f *flowControl) shed(m message.Message, queuedBytes int) bool {
 	return message.BestEffort(m)
 }
 
-// slowSendersTo follows the flush of a connection, on the event loop.
-func (ep *epoch) slowSendersTo(c *conn) {
+// queueResends follows the flush of a connection, on the event loop.
+func (ep *epoch) queueResends(c *conn) {
 	f := &c.flow
-	for _, id := range slices.Compact(f.launchers) {
-		if from := ep.connByID(ep.core.FrameworkConn(id)); from != nil {
-			from.flow.congestedSlave.Store(c.t)
-		}
-	}
 	for _, id := range slices.Compact(f.reporters) {
 		if from := ep.connByID(ep.core.SlaveConn(id)); from != nil && f.queueResend(from) {
 			ep.m.wg.Go(func() { ep.requestResends(c) })
 		}
 	}
-	f.launchers, f.reporters = nil, nil
+	f.reporters = nil
 }
 
 func (ep *epoch) connByID(id mastercore.ConnID) *conn {
 	ep.mu.Lock()
 	defer ep.mu.Unlock()
 	return ep.conns[id]
-}
-
-// slowLaunches delays a frame with launches while the framework's earlier ones are backed up.
-func (c *conn) slowLaunches(ctx context.Context, envs []message.Envelope) {
-	slave := c.flow.congestedSlave.Load()
-	if slave == nil {
-		return
-	}
-	launches := false
-	for _, e := range envs {
-		if accept, ok := e.Message.(*message.Accept); ok {
-			launches = true
-			if accept.Last { // the next accept may be for another slave
-				c.flow.congestedSlave.Store(nil)
-			}
-		}
-	}
-	if !launches {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, maxLaunchPause)
-	defer cancel()
-	slave.AwaitRoom(ctx)
 }
 
 // queueResend reports whether the caller must start requestResends.

@@ -30,33 +30,6 @@ func smallTasks(first, n int, data []byte) (tasks []offer.Task) {
 }
 
 func TestFlowControl(t *testing.T) {
-	attack(t, "a slow slave slows the framework and gets every launch", func(t *testing.T, a *arena) {
-		slave, framework := a.dial(), a.dial()
-		id := slave.register(roomySlave)
-		framework.subscribe(offer.Framework{Name: "bulk"})
-		data := make([]byte, offer.MaxTaskBytes-1024)
-		launch := func(o offer.Offer, first, n int) {
-			m := accept([]offer.OfferID{o.ID}, offer.Launch(smallTasks(first, n, data)...))
-			m.Filter.Refuse = offer.NoFilter
-			for _, part := range m.Parts(1 << 20) {
-				framework.send(part)
-			}
-		}
-		launch(framework.offer(id), 0, 40)
-		rest := framework.offer(id)
-		began := time.Now()
-		launch(rest, 40, 1)
-		framework.offer(id)
-		require.GreaterOrEqual(t, time.Since(began), time.Second)
-		for n := 0; n < 41; time.Sleep(time.Second) {
-			for _, got := range next[*message.Launch](slave).Tasks {
-				require.EqualValues(t, fmt.Sprint("t", n), got.ID)
-				n++
-			}
-			slave.send(&message.Pong{})
-		}
-	})
-
 	attack(t, "a slow framework gets every result", func(t *testing.T, a *arena) {
 		slave, framework := a.dial(), a.dial()
 		id := slave.register(roomySlave)

@@ -18,7 +18,6 @@ type stateMachine interface {
 	Explain(now time.Time, id offer.FrameworkID, role string, on offer.SlaveID) (mastercore.Why, *offer.Refusal)
 	Survey(d time.Duration, known map[offer.SlaveID]bool) *mastercore.Survey
 	SlaveConn(id offer.SlaveID) mastercore.ConnID
-	FrameworkConn(id offer.FrameworkID) mastercore.ConnID
 	Allocations() uint64
 	Check() error
 	Describe() string

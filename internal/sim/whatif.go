@@ -119,6 +119,7 @@ func (p *players) seat(w WhatIf) error {
 	for f := range v.Frameworks() {
 		if conn := p.core.FrameworkConn(f.ID); conn != 0 {
 			p.enter(&player{id: f.ID, conn: conn})
+			p.queue = append(p.queue, mastercore.Backlog{Conn: conn}) // ends a recorded one
 		}
 	}
 	for _, c := range p.core.Pending() {
@@ -127,6 +128,7 @@ func (p *players) seat(w WhatIf) error {
 	for s := range v.Slaves() {
 		if conn := p.core.SlaveConn(s.ID); conn != 0 {
 			p.bySlave[conn] = s.ID
+			p.queue = append(p.queue, mastercore.Backlog{Conn: conn})
 		}
 	}
 	for t := range v.Tasks() {

@@ -92,12 +92,17 @@ type conn struct {
 	wants      connKind // the kind that it is registering as
 	drains     bool     // the framework wants drain notices
 	inverse    bool     // the framework understands inverse offers
+	windowed   bool     // the framework limits its launches in flight
+	backlogged bool     // the last Backlog was Full
+	heardAt    moment   // of its last message
 	principal  string
 	key        registry.Key    // of its subscription
 	instance   offer.UUID      // the subscribed instance of the framework
 	standbyFor uint32          // number of the framework for which it is a standby
 	rereg      *reregistration // parts so far
 	accept     *pendingAccept
+	calls      callSizes
+	flow       *reconcileFlow // nil until the framework reconciles
 }
 
 // New returns a core at the start of a reign, with the registry's records and no connections.
@@ -166,6 +171,8 @@ func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 		c.received(ev)
 	case Disconnected:
 		c.disconnected(ev.Conn)
+	case Backlog:
+		c.handleBacklog(ev)
 	case Committed:
 		c.committed(ev)
 	case NotCommitted:
@@ -260,6 +267,7 @@ func (c *Core) received(ev Received) {
 		c.conns[ev.Conn] = cn
 	}
 	cn.principal = ev.Principal
+	cn.heardAt = c.tick
 	if ev.Message == nil {
 		c.refuseConn(ev.Conn, offer.ReasonMalformed, "empty message")
 		return
@@ -292,6 +300,7 @@ func (c *Core) disconnected(id ConnID) {
 		return
 	}
 	delete(c.conns, id)
+	c.resumeJobs(cn) // so that they end
 	if cn.standbyFor != 0 {
 		c.frameworks.mut(cn.standbyFor).removeStandby(id)
 	}
@@ -330,6 +339,9 @@ func (c *Core) runJobs() {
 	}
 	j := c.jobs[0]
 	c.jobs = c.jobs[1:]
+	if c.pauseJob(j) {
+		return
+	}
 	if j.run(c) {
 		c.jobs = append(c.jobs, j) // to the end: jobs take turns
 	} else if n := j.owner(); n != 0 {

@@ -27,6 +27,7 @@
 //   - propose.go: how often a failed registry write is retried, and when the leader then resigns.
 //   - leader_check.go: how this master proves that it still leads before it renews a lease or calls
 //     a task unknown, and how often.
+//   - backlog.go: what waits while a peer is far behind in reading, and when it times out.
 //   - config.go: the defaults of all timeouts and limits.
 //
 // Slaves:
@@ -110,6 +111,7 @@
 //   - demand.go: declaring demands; when they are dropped; sending their statuses.
 //   - demand_role.go: a demand waits for the commit that adds its role.
 //   - grant.go: offers for demands, and what follows when one is declined.
+//   - call_sizes.go: when a launcher of release 4 is granted few function calls at a time.
 //   - mixed_accept.go: holds backfill to its time limit in an accept for several demands.
 //   - planning.go: when the planner runs, and when plain offers wait for it.
 //   - kept_room.go: which ended tasks keep their room, and the problem of a service that waits.

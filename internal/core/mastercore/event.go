@@ -13,6 +13,7 @@ type (
 	Event        = masterevent.Event
 	Received     = masterevent.Received
 	Disconnected = masterevent.Disconnected
+	Backlog      = masterevent.Backlog
 	Committed    = masterevent.Committed
 	NotCommitted = masterevent.NotCommitted
 	Called       = masterevent.Called

@@ -88,6 +88,7 @@ func (c *Core) dismiss(id ConnID, reason offer.Reason, text string) {
 func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 	if m, ok := m.(*message.Subscribe); ok {
 		cn.inverse, cn.drains = m.Inverse, m.Drains
+		cn.windowed = m.Windowed
 		c.subscribe(id, cn, m)
 		return
 	}
@@ -107,6 +108,7 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 	}
 	n := cn.of
 	f.unanswered = 0
+	c.observeCallSizes(cn, m)
 	switch m.(type) {
 	case *message.Accept, *message.Decline, *message.Revive, *message.Suppress:
 		f.unansweredSince = 0
@@ -143,7 +145,7 @@ func (c *Core) fromFramework(id ConnID, cn *conn, m message.Message) {
 	case *message.AcknowledgeOperation:
 		c.acknowledgeOperation(n, f, m)
 	case *message.Reconcile:
-		c.reconcile(n, f, m)
+		c.reconcile(n, f, cn, m)
 	case *message.ReconcileOperations:
 		c.reconcileOperations(n, f, m)
 	case *message.Teardown:

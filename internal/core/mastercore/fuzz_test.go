@@ -47,7 +47,8 @@ func (s *script) line() string {
 	case 4:
 		return fmt.Sprintf("%s reregister %s %s cpus:4 part=%d task=%s/%s/running", slaveConn, slave, host, s.next(2), framework, task)
 	case 5:
-		return slaveConn + " pong"
+		return pick(s, slaveConn+" pong", slaveConn+" pong", slaveConn+" backlog full", slaveConn+" backlog reading",
+			conn+" backlog full", conn+" backlog reading")
 	case 6:
 		return slaveConn + " unregister"
 	case 7, 8, 9:

@@ -46,7 +46,8 @@ func (x *planCluster) Slave(n uint32) planner.Slave {
 
 func (x *planCluster) Framework(n uint32) planner.Framework {
 	f := x.c.frameworks.get(n)
-	return planner.Framework{Framework: &f.info, OfferSlots: x.c.cfg.MaxOffers - len(f.offers), Held: f.held}
+	return planner.Framework{Framework: &f.info, OfferSlots: x.c.cfg.MaxOffers - len(f.offers), Held: f.held,
+		NeedsWindow: x.c.needsCallWindow(f)}
 }
 
 func (x *planCluster) Role(name string) planner.Role {

@@ -95,6 +95,8 @@ func (v *viewData) slaveProblems(add func(offer.Problem)) {
 			}
 			add(offer.Problem{Code: "slave-silent", Severity: offer.SeverityWarning, Kind: "slave", Subject: string(s.info.ID), Since: v.timeOf(s.silentSince),
 				Message: text, Advice: "Unless it is restarting, check its process and its link to the leader."})
+		case s.connected() && s.backlogged():
+			v.backlogProblem(s, add)
 		}
 		if s.state == slaveRegistered {
 			anyFit = anyFit || !s.silent && !s.unfit()

@@ -6,18 +6,23 @@ import (
 )
 
 // reconcile answers explicitly for the named tasks, or implicitly for all that the master knows of the framework.
-func (c *Core) reconcile(n uint32, f *framework, m *message.Reconcile) {
-	if len(m.Tasks) > 0 {
-		if len(m.Tasks) <= c.cfg.MaxReconcile {
-			for _, ref := range m.Tasks {
-				c.answerReconcile(n, f, ref, false)
-			}
-			c.flushQueries(f)
-			return
-		}
+func (c *Core) reconcile(n uint32, f *framework, cn *conn, m *message.Reconcile) {
+	switch {
+	case len(m.Tasks) == 0:
+		c.reconcileImplicitly(n, f, cn)
+	case len(m.Tasks) > c.cfg.MaxReconcile:
 		c.addJob(f, &explicitJob{n, f.conn, m.Tasks})
-		return
+	case c.answersAtOnce(cn, len(m.Tasks)):
+		for _, ref := range m.Tasks {
+			c.answerReconcile(n, f, ref, false)
+		}
+		c.flushQueries(f)
+	default:
+		c.postponeQuestions(n, f, cn, m.Tasks)
 	}
+}
+
+func (c *Core) reconcileImplicitly(n uint32, f *framework, cn *conn) {
 	slots := make([]uint32, 0, f.tasks.count)
 	for slot := f.tasks.head; slot != 0; {
 		t := c.tasks.records.get(slot)
@@ -27,7 +32,7 @@ func (c *Core) reconcile(n uint32, f *framework, m *message.Reconcile) {
 		slot = t.ownerNext
 	}
 	j := &implicitJob{n, f.conn, slots}
-	if len(slots) <= c.cfg.MaxReconcile {
+	if len(slots) <= c.cfg.MaxReconcile && !cn.backlogged {
 		j.run(c)
 	} else {
 		c.addJob(f, j)
@@ -55,6 +60,7 @@ type explicitJob struct {
 func (j *explicitJob) run(c *Core) bool {
 	f := c.frameworks.mut(j.n)
 	if f.conn != j.conn || f.state != frameworkLive {
+		j.tasks = nil
 		return false
 	}
 	k := min(len(j.tasks), c.cfg.MaxReconcile)
@@ -63,6 +69,9 @@ func (j *explicitJob) run(c *Core) bool {
 	}
 	c.flushQueries(f)
 	j.tasks = j.tasks[k:]
+	if len(j.tasks) == 0 {
+		j.tasks = nil // reconcileFlow keeps the job
+	}
 	return len(j.tasks) > 0
 }
 

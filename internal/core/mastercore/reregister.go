@@ -273,6 +273,9 @@ func (c *Core) register(n uint32, s *slave, d *reregistration) {
 		s.info = d.info
 	}
 	s.conn, s.misses, s.reregisterPending, s.renewal = d.conn, 0, false, 0
+	if !cn.backlogged {
+		s.backlogSince = 0
+	}
 	s.program, s.journalLost = boundedProgram(d.program), d.journalLost
 	s.setCondition(d.condition)
 	c.setSlaveProblems(s, nil) // a Pong follows if it has any
@@ -553,7 +556,7 @@ func (c *Core) joinAllocator(s *slave, used []allocator.Allotment) {
 	}
 	s.allocated, s.busyPorts = true, nil
 	s.maintenance = c.maintenance.index.find(&s.info)
-	c.apply(allocator.SlaveAdded{Slave: s.info, Used: used, Inactive: s.withheld() || !s.takesWork()})
+	c.apply(allocator.SlaveAdded{Slave: s.info, Used: used, Inactive: s.withheld() || s.backlogged() || !s.takesWork()})
 	c.announceMaintenance(s)
 }
 

@@ -61,9 +61,10 @@ type slave struct {
 	registered        registrations
 	owner             registry.Key // hash of the ID's proof; zero lets the first claimant have it
 
-	busyPorts   []uint16        // as it has reported; the allocator lacks them
-	silentSince moment          // when it last fell silent
-	problems    []offer.Problem // as it has reported; replaced as a whole
+	busyPorts    []uint16        // as it has reported; the allocator lacks them
+	backlogSince moment          // since when it is far behind in reading, and so not offered; zero if it is not
+	silentSince  moment          // when it last fell silent
+	problems     []offer.Problem // as it has reported; replaced as a whole
 }
 
 // executor is one executor that runs on a slave, as far as its resources go.
@@ -144,7 +145,7 @@ func (c *Core) setState(s *slave, to slaveState) {
 // updateSilent recomputes and returns whether s is silent: not connected, or behind with its
 // answers to pings. It keeps counts.silent up to date.
 func (c *Core) updateSilent(s *slave) bool {
-	silent := s.state == slaveRecovering || s.state == slaveRegistered && (s.conn == 0 || s.misses >= 2)
+	silent := s.state == slaveRecovering || s.state == slaveRegistered && (s.conn == 0 || s.misses >= silentMisses)
 	c.countWitness(s, silent)
 	if silent != s.silent {
 		s.silent = silent

@@ -16,6 +16,9 @@ import (
 // largeFleet.
 const smallFleet, largeFleet = 1000, 10_000
 
+// silentMisses is the number of unanswered pings from which a slave is silent.
+const silentMisses = 2
+
 // scaleForFleet stretches a default timeout for the size of the fleet.
 func scaleForFleet(d time.Duration, slaves int) time.Duration {
 	above := min(max(slaves, smallFleet), largeFleet) - smallFleet
@@ -59,7 +62,8 @@ func (c *Core) ping(s *slave) { c.send(s.conn, &message.Ping{Connected: true, Li
 
 // offerable reports whether a slave's resources may be offered.
 func (s *slave) offerable() bool {
-	return s.acceptsMessages() && !s.silent && !s.withheld() && s.takesWork()
+	keepsUp := !s.silent && !s.backlogged()
+	return s.acceptsMessages() && keepsUp && !s.withheld() && s.takesWork()
 }
 
 // resetPingClock resets the clock of a connected slave.

@@ -152,6 +152,10 @@ func (w *world) line(text string) string {
 			w.closed[conn%100]++
 			break
 		}
+		if f[1] == "backlog" { // [full] [reading]
+			w.step(Backlog{Conn: conn, Full: slices.Contains(f, "full"), Reading: slices.Contains(f, "reading")})
+			break
+		}
 		principal := ""
 		if strings.HasPrefix(f[1], "as=") {
 			principal = f[1][3:]
@@ -375,7 +379,8 @@ func (w *world) message(verb string, f []string) message.Message {
 		return &message.ToExecutor{Slave: offer.SlaveID(arg(0)), Executor: offer.ExecutorID(arg(1)), Data: w.data(arg(2), named)}
 	case "subscribe":
 		return &message.Subscribe{Nonce: w.nonceOf("f" + arg(0) + named["instance"]), Framework: w.framework(arg(0), named), Suppressed: split(named["suppressed"]),
-			Led: named["led"] != "", Inverse: named["inverse"] != "", Drains: named["drains"] != "", Adopt: named["adopt"] != ""}
+			Led: named["led"] != "", Inverse: named["inverse"] != "", Drains: named["drains"] != "", Adopt: named["adopt"] != "",
+			Windowed: named["release"] != "4"}
 	case "demand":
 		m := &message.Demands{Declare: []offer.Demand{w.demand(plain, named)}}
 		if named["twice"] != "" {

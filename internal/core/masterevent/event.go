@@ -24,6 +24,14 @@ type Received struct {
 // Disconnected reports that a connection has ended. It is the connection's last event.
 type Disconnected struct{ Conn ConnID }
 
+// Backlog reports on a connection whose peer has yet to read much of what it was sent. The core ignores
+// one that comes after Disconnected.
+type Backlog struct {
+	Conn    ConnID
+	Full    bool // the peer should be sent as little as possible, until a Backlog without Full
+	Reading bool // it has just read a part
+}
+
 // Committed answers Propose: the commands are committed and applied, with these results, one each.
 type Committed struct {
 	Token   uint64
@@ -62,6 +70,7 @@ type Supply struct {
 
 func (Received) event()     {}
 func (Disconnected) event() {}
+func (Backlog) event()      {}
 func (Committed) event()    {}
 func (NotCommitted) event() {}
 func (Called) event()       {}

@@ -19,6 +19,8 @@ type Subscribe struct {
 	// Adopt lets a stored framework that has no principal get the connection's. The master's shell
 	// sets it, whatever the peer has sent.
 	Adopt bool
+	// Windowed says that the session limits its launches in flight. Those of release 4 do not.
+	Windowed bool
 }
 
 // Accept uses offers of one slave and role for operations; what is left is declined with Filter. A large one travels in parts: each but

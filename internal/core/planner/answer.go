@@ -37,6 +37,7 @@ func (p *Planner) GrantEnded(g *Grant) {
 	d := g.demand
 	p.grants--
 	g.open--
+	p.leaveCallWindow(g)
 	p.Touch(g.Slave)
 	last := d.grants[len(d.grants)-1]
 	d.grants[g.index], last.index = last, g.index

@@ -76,6 +76,8 @@ type Framework struct {
 	*offer.Framework
 	OfferSlots int      // how many more offers it may hold
 	Held       []string // roles that get nothing while State.QuotaHeld
+	// NeedsWindow is true if its calls may be large, and it has no flow control; see callWindow.
+	NeedsWindow bool
 }
 
 // Role is a role's settings.

@@ -94,6 +94,8 @@ type owner struct {
 	bytes     int
 	queued    int // clients in the allocator's queue
 
+	grantedCalls int // see callWindow
+
 	declines, timeouts, wasted int    // since it last used a grant: declined, ignored, planned in vain
 	struck                     *batch // the last grants that were counted there
 	timedOutAt                 moment // when a grant last timed out and counted

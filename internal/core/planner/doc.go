@@ -34,6 +34,7 @@
 //
 // A grant changes the fair order, so the pass then begins again. Plain offers are made of the rest.
 // They count as free, so they cause a pass only while a demand waits for them (index.go).
+// A launcher of release 4 is granted few function calls at a time (call_window.go).
 //
 // # Unknown ends
 //

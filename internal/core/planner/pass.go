@@ -106,7 +106,7 @@ func (p *Planner) continuePass() bool {
 
 // mayGrant reports whether a client may be granted anything now.
 func (p *Planner) mayGrant(cl *client) bool {
-	return !p.waitsFor(cl.owner.pausedUntil) && !p.quotaHeld(cl)
+	return !p.waitsFor(cl.owner.pausedUntil) && !p.quotaHeld(cl) && !cl.owner.callWindowFull()
 }
 
 func (p *Planner) quotaHeld(cl *client) bool {

@@ -34,6 +34,7 @@ const (
 	eventTick
 	eventFlush
 	eventSupplied
+	eventBacklog
 )
 
 func (c *codec) event(ev *masterevent.Event, number uint8) {
@@ -60,6 +61,8 @@ func byPointer(ev masterevent.Event) (masterevent.Event, uint8) {
 		return &ev, eventFlush
 	case masterevent.Supplied:
 		return &ev, eventSupplied
+	case masterevent.Backlog:
+		return &ev, eventBacklog
 	}
 	return nil, 0
 }
@@ -79,6 +82,8 @@ func byValue(ev masterevent.Event) masterevent.Event {
 	case *masterevent.Tick:
 		return *ev
 	case *masterevent.Supplied:
+		return *ev
+	case *masterevent.Backlog:
 		return *ev
 	case *masterevent.Flush:
 		return *ev
@@ -118,6 +123,11 @@ func init() {
 		eventFlush: of[masterevent.Event](none[masterevent.Flush]),
 		eventSupplied: event(1, func(c *codec, v *masterevent.Supplied) {
 			list(c, &v.Demands, (*codec).supply)
+		}),
+		eventBacklog: event(3, func(c *codec, v *masterevent.Backlog) {
+			number(c, &v.Conn)
+			c.flag(&v.Full)
+			c.flag(&v.Reading)
 		}),
 	}
 }

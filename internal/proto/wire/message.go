@@ -268,7 +268,7 @@ func masterToSlave(t *[256]kind[message.Message]) {
 }
 
 func frameworkMessages(t *[256]kind[message.Message]) {
-	t[message.KindSubscribe] = msg(fields(7, func(c *codec, v *message.Subscribe) {
+	t[message.KindSubscribe] = msg(fields(8, func(c *codec, v *message.Subscribe) {
 		c.uuid(&v.Nonce)
 		c.framework(&v.Framework)
 		list(c, &v.Suppressed, text)
@@ -276,6 +276,7 @@ func frameworkMessages(t *[256]kind[message.Message]) {
 		c.flag(&v.Inverse)
 		c.flag(&v.Drains)
 		c.flag(&v.Adopt)
+		c.flag(&v.Windowed)
 	}))
 	t[message.KindAccept] = msg(fields(6, func(c *codec, v *message.Accept) {
 		number(c, &v.Part)
