@@ -76,6 +76,12 @@ func (c *Core) handleBacklog(ev Backlog) {
 
 func (s *slave) backlogged() bool { return s.backlogSince != 0 }
 
+// catchingUp reports whether only its backlog keeps a slave from being offered. It may be silent too,
+// since its pings are in that backlog.
+func (s *slave) catchingUp() bool {
+	return s.backlogged() && s.acceptsMessages() && !s.withheld() && s.takesWork()
+}
+
 func (c *Core) setSlaveBacklog(s *slave, full bool) {
 	if full {
 		s.backlogSince = c.tick

@@ -19,6 +19,36 @@ func TestBacklog_IsAProblemWhenItLasts(t *testing.T) {
 	require.Empty(t, w.core.View().Problems())
 }
 
+func TestBacklog_MakesNoDemandInfeasible(t *testing.T) {
+	w := newWorld(t, Config{})
+	w.line("c1 register h1 cpus:4")
+	w.line("c11 subscribe a roles=a timeout=1h suppressed=a")
+	w.line("c1 backlog full")
+	w.line("c11 demand fits cpus:1")
+	w.line("c11 demand huge cpus:5")
+	w.line("idle 5s")
+	problems := w.core.View().Problems()
+	require.Len(t, problems, 1)
+	require.Equal(t, "huge", problems[0].Subject)
+	require.Contains(t, w.line("queue"), "waits for a slave to read")
+	require.Contains(t, w.line("c1 backlog")+w.line("wait 1s"), "for fits")
+}
+
+func TestBacklog_AServiceKeepsItsRoom(t *testing.T) {
+	w := newWorld(t, Config{})
+	w.line("c1 register h1 cpus:4")
+	w.line("c11 subscribe shop roles=shop timeout=1h suppressed=shop")
+	w.line("c12 subscribe batch roles=batch timeout=1h suppressed=batch")
+	w.line("c11 demand old cpus:4 endless=1")
+	w.line("c11 use")
+	w.line("c12 demand job cpus:4")
+	w.line("c1 backlog full")
+	w.line("finish old1")
+	require.NotContains(t, w.line("c1 backlog")+w.line("wait 1s"), "for job")
+	out := w.line("c11 demand new cpus:4 endless=1") + w.line("wait 1s")
+	require.Contains(t, out, "for new", w.line("queue"))
+}
+
 func TestBacklog_APeerThatOnlyReadsIsGivenUp(t *testing.T) {
 	w := newWorld(t, Config{PingMisses: DefaultPingMisses})
 	w.line("c1 register h1 cpus:4")

@@ -35,6 +35,7 @@ func (x *planCluster) Slave(n uint32) planner.Slave {
 	}
 	out.Degraded, out.VolumesOnly = s.condition >= message.Degraded, s.volumesOnly
 	out.Unfit = s.unfit() && out.Presence >= planner.Away
+	out.Backlogged = s.catchingUp()
 	if s.program != nil || s.state != slaveRecovering { // until it is back, it may be able to do anything
 		out.Support = s.program.Support()
 	}

@@ -64,6 +64,7 @@ type Slave struct {
 	Registered   bool // or expected to register again, even if it is deactivated
 	Degraded     bool // it is chosen last
 	Unfit        bool // its self-check keeps work away for now
+	Backlogged   bool // it is Away only until it has read its launches
 	VolumesOnly  bool // it takes only units that need a volume
 	Support      offer.Support
 	// Functions are those that it can run, sorted. If Unlisted is set it may have any.

@@ -32,6 +32,7 @@ const (
 	causeNoResource
 	causeUnfit
 	causeUnable
+	causeBacklog
 )
 
 // An Obstacle is what keeps a demand from starting.
@@ -54,7 +55,7 @@ func (q *Entry) Obstacle() Obstacle {
 	switch q.cause {
 	case causeResources, causeServices:
 		return ObstacleResources
-	case causeBooked, causeUnfit:
+	case causeBooked, causeUnfit, causeBacklog:
 		return ObstacleBooked
 	case causeLimit, causeOverLimit:
 		return ObstacleLimit
@@ -152,6 +153,8 @@ func (p *Planner) sentence(d *demand, why cause, st *offer.DemandStatus) string 
 		return "waits for slaves to come back to this master"
 	case causeUnfit:
 		return "waits for an unfit slave to recover"
+	case causeBacklog:
+		return "waits for a slave to read its earlier launches"
 	case causePreempting:
 		text = fmt.Sprintf("is preempting %s on %s", plural(pl.killed, "task"), plural(len(pl.slots), "slave"))
 	case causePlanned:
@@ -198,12 +201,15 @@ func (p *Planner) missingResource(d *demand) string {
 	return ""
 }
 
-// unfitSlaveSuits reports whether an unfit slave could hold one of the demand's waiting units.
-func (p *Planner) unfitSlaveSuits(d *demand) bool {
+func isUnfit(s Slave) bool      { return s.Unfit }
+func isBacklogged(s Slave) bool { return s.Backlogged }
+
+// anySlaveSuits reports whether a slave that passes a test could hold one of the demand's waiting units.
+func (p *Planner) anySlaveSuits(d *demand, test func(Slave) bool) bool {
 	for n := uint32(1); int(n) < len(p.slaves); n++ {
 		p.work += int(n & 1)
 		s := p.cluster.Slave(n)
-		if !s.Unfit {
+		if !test(s) {
 			continue
 		}
 		total := amountsOf(s.Resources)

@@ -343,7 +343,9 @@ func (p *Planner) checkFeasible(d *demand) bool {
 		why = causeRecovering
 	} else if why == causeTooLarge && p.missingResource(d) != "" {
 		why = causeNoResource
-	} else if why == causeTooLarge && p.unfitSlaveSuits(d) {
+	} else if why == causeTooLarge && p.anySlaveSuits(d, isBacklogged) {
+		why = causeBacklog
+	} else if why == causeTooLarge && p.anySlaveSuits(d, isUnfit) {
 		why = causeUnfit
 	} else if why == causeTooLarge && p.missingAbilities(d) != 0 {
 		why = causeUnable
