@@ -22,16 +22,24 @@ type backlogWatch struct {
 	polling bool       // pollBacklog runs
 }
 
+// backlogSize is what decides whether a queue is full. For a slave only launches count, because only
+// they stop with its offers: one framework's messages to executors could keep it from all others.
+func (c *conn) backlogSize() int {
+	if c.slave.Load() != nil {
+		return c.t.QueuedLaunchBytes()
+	}
+	return c.t.QueuedBytes()
+}
+
 // checkBacklog follows the flush of a connection, on the event loop.
 func (ep *epoch) checkBacklog(c *conn) {
-	queued := c.t.QueuedBytes()
-	if queued < watchedBytes {
+	if c.t.QueuedBytes() < watchedBytes {
 		return
 	}
 	w := &c.backlog
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if queued >= backlogBytes && !w.full {
+	if c.backlogSize() >= backlogBytes && !w.full {
 		w.full = true
 		ep.loop.Complete(mastercore.Backlog{Conn: c.id, Full: true})
 	}
@@ -61,17 +69,16 @@ func (ep *epoch) pollBacklog(c *conn) {
 	}
 }
 
-// reportBacklog returns false if the queue is empty.
+// reportBacklog returns false once the queue is empty, and the core knows that it is not full.
 func (ep *epoch) reportBacklog(c *conn, reading bool) bool {
 	w := &c.backlog
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	queued := c.t.QueuedBytes()
-	full := w.full && queued > caughtUpBytes
+	full := w.full && c.backlogSize() > caughtUpBytes
 	if reading || full != w.full {
 		ep.loop.Complete(mastercore.Backlog{Conn: c.id, Full: full, Reading: reading})
 	}
 	w.full = full
-	w.polling = queued > 0
+	w.polling = full || c.t.QueuedBytes() > 0
 	return w.polling
 }

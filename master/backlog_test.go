@@ -52,6 +52,21 @@ func TestBacklog_Launches(t *testing.T) {
 		require.True(t, offered())
 	})
 
+	attack(t, "messages for executors keep no slave from being offered", func(t *testing.T, a *arena) {
+		slave, framework := a.dial(), a.dial()
+		id := slave.register(roomySlave)
+		framework.subscribe(offer.Framework{Name: "chatty"})
+		held := framework.offer(id)
+		m := &message.ToExecutor{Slave: id, Executor: "e", Data: make([]byte, message.MaxDataBytes)}
+		for range (36 << 20) / len(m.Data) {
+			framework.send(m)
+		}
+		time.Sleep(time.Second)
+		state, err := a.m.Books(t.Context())
+		require.NoError(t, err)
+		require.Contains(t, state, "\n"+string(held.ID)+" ")
+	})
+
 	attack(t, "a slave stays while its pings wait behind launches", func(t *testing.T, a *arena) {
 		slave, framework := a.dial(), a.dial()
 		id := slave.register(roomySlave)

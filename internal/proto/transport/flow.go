@@ -38,6 +38,13 @@ func (c *Conn) QueuedBytes() int {
 	return c.queuedBytes()
 }
 
+// QueuedLaunchBytes returns the part of QueuedBytes that is launches.
+func (c *Conn) QueuedLaunchBytes() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.launches
+}
+
 // Writes counts the completed writes, of up to 256 KiB each. Once the socket's buffers are full, it
 // grows only if the peer reads.
 func (c *Conn) Writes() uint64 { return c.writes.Load() }
