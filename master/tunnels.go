@@ -23,7 +23,7 @@ type slaveTunnels struct {
 
 // newSlaveTunnels counts tunnels as requests, because the slave applies a caller's own caps.
 func newSlaveTunnels(m *Master) *slaveTunnels {
-	return &slaveTunnels{m: m, slots: access.Slots{Requests: true}}
+	return &slaveTunnels{m: m, slots: access.Slots{Requests: true, PerTenant: true}}
 }
 
 // connTunnels is the part of a slave's connection that concerns tunnels.
@@ -44,6 +44,7 @@ func (t *connTunnels) observe(msg message.Message) {
 	offers := program != nil && program.Features&message.FeatureTunnel != 0
 	if offers && !t.offered.Load() {
 		t.slots.Requests = true
+		t.slots.PerTenant = true
 		t.offered.Store(true)
 	}
 }

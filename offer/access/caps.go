@@ -81,15 +81,16 @@ func (t Terms) Share(limit, own int) Share {
 	return s
 }
 
-// Slots count what callers hold for a time, such as streams, and keep each to its Share. Callers
-// that have the same roles and the default cap are one tenant. Together they get more than one Share
-// only while they hold fewer slots than are left for others. The zero value is ready. It is safe for
-// concurrent use.
+// Slots count what callers hold for a time, such as streams, and keep each to its Share. The zero
+// value is ready. It is safe for concurrent use.
 type Slots struct {
 	// Requests means that the slots are for requests in flight, to which Cap.Streams does not apply.
 	Requests bool
 	// Connections means that Cap.Connections applies in place of Cap.Streams.
 	Connections bool
+	// PerTenant adds a joint limit for callers that have the same roles and no Cap.Streams. Together
+	// they get more than one Share only while they hold fewer slots than are left for others.
+	PerTenant bool
 
 	mu       sync.Mutex
 	all      int
@@ -115,7 +116,7 @@ func (s *Slots) Take(ctx context.Context, what string, limit int) (release func(
 		own = t.Cap().Connections
 	}
 	share, key := t.Share(limit, own), t.principal.Name
-	tenant, capName := s.tenantOf(t)
+	tenant := s.tenantOf(t)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	tenantShare := max(share.Own, share.All-s.all)
@@ -126,7 +127,7 @@ func (s *Slots) Take(ctx context.Context, what string, limit int) (release func(
 		return nil, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("%s has too many %s open (allowed by the policy's caps: %d)", t.principal, what, share.Own))
 	case tenant != "" && s.byTenant[tenant] >= tenantShare:
 		return nil, offer.Refuse(offer.ReasonLimitReached, fmt.Sprintf("the tenant of %s has too many %s open (allowed at present, to leave room for others: %d; "+
-			"an entry with %s in the policy's caps lifts this)", t.principal, what, tenantShare, capName))
+			"an entry with streams in the policy's caps lifts this)", t.principal, what, tenantShare))
 	case s.held == nil:
 		s.held = map[string]int{}
 		s.byTenant = map[string]int{}
@@ -143,17 +144,12 @@ func (s *Slots) Take(ctx context.Context, what string, limit int) (release func(
 	}, nil
 }
 
-// tenantOf returns the key of the caller's tenant, or "" if no joint limit applies, and the name of the
-// cap that lifts that limit.
-func (s *Slots) tenantOf(t Terms) (tenant, capName string) {
-	capName, explicit := "streams", t.Cap().Streams
-	if s.Connections {
-		capName, explicit = "connections", t.Cap().Connections
+// tenantOf returns the key of the caller's tenant, or "" if no joint limit applies.
+func (s *Slots) tenantOf(t Terms) string {
+	if !s.PerTenant || !t.Capped() || t.Cap().Streams > 0 {
+		return ""
 	}
-	if explicit > 0 || !t.Capped() {
-		return "", capName
-	}
-	return strings.Join(t.Roles(), ","), capName
+	return strings.Join(t.Roles(), ",")
 }
 
 func decrement(counts map[string]int, key string) {

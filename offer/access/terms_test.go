@@ -213,36 +213,32 @@ func TestSlots_MembersShareTheirTenantsLimit(t *testing.T) {
 		{"principals": ["group:c"], "grant": "tenant", "roles": ["c"]}],
 		"caps": [{"principals": ["group:lifted"], "streams": 25}]}`))
 	require.NoError(t, err)
-	whole, err := access.Compile(policy)
+	table, err := access.Compile(policy)
 	require.NoError(t, err)
 
-	for _, server := range []string{"master", "slave"} {
-		var slots access.Slots
-		var releases []func()
-		fill := func(group string) int {
-			before := slots.Len()
-			for member := range 8 {
-				p := access.Principal{Name: fmt.Sprint(group, member), Groups: []string{group}}
-				table := whole
-				if server == "slave" {
-					table, err = access.Compile(whole.For(p))
-					require.NoError(t, err)
-				}
-				ctx := (&access.Checker{Authorizer: table}).Context(t.Context(), p, "", "")
-				for range 256 {
-					if release, err := slots.Take(ctx, "tunnels", 256); err == nil {
-						releases = append(releases, release)
-					}
+	slots := &access.Slots{PerTenant: true}
+	var releases []func()
+	fill := func(group string) int {
+		before := slots.Len()
+		for member := range 8 {
+			p := access.Principal{Name: fmt.Sprint(group, member), Groups: []string{group}}
+			ctx := (&access.Checker{Authorizer: table}).Context(t.Context(), p, "", "")
+			for range 256 {
+				if release, err := slots.Take(ctx, "tunnels", 256); err == nil {
+					releases = append(releases, release)
 				}
 			}
-			return slots.Len() - before
 		}
-		require.Equal(t, []int{112, 0, 64, 48, 32}, []int{fill("a"), fill("sso:a"), fill("b"), fill("c"), fill("admin")}, server)
-		for _, release := range releases {
-			release()
-		}
-		require.Equal(t, []int{112, 112}, []int{fill("a"), fill("lifted")}, server)
+		return slots.Len() - before
 	}
+	require.Equal(t, []int{112, 0, 64, 48, 32}, []int{fill("a"), fill("sso:a"), fill("b"), fill("c"), fill("admin")})
+	for _, release := range releases {
+		release()
+	}
+	require.Equal(t, []int{112, 112}, []int{fill("a"), fill("lifted")})
+
+	slots = &access.Slots{}
+	require.Equal(t, 224, fill("a"), "without PerTenant only each member is capped, as in release 4")
 }
 
 func TestParsePolicy_BadTerms(t *testing.T) {
