@@ -100,6 +100,21 @@ func TestSlaveReplaced_VolumesSurviveElections(t *testing.T) {
 	require.JSONEq(t, string(fixture), string(item.Value))
 }
 
+func TestSlaveReplaced_LargeClusterBatchesVolumeWrites(t *testing.T) {
+	w := runSlaveScript(t, "c1 closes; c3 reregister s-1 h1 cpus:4;disk:10; operate reserve slave=s-1 resources=disk:10(db)")
+	for n := range 200 {
+		w.line(fmt.Sprintf("c%d register h%[1]d cpus:1", 100+n))
+	}
+	storedAfter := func(line string) bool {
+		w.line(line)
+		_, ok := w.state.Items().Get(absenceKind, volumeHoldersKey)
+		return ok
+	}
+	w.line("operate create slave=s-1 resources=disk:10(db,v)")
+	require.False(t, storedAfter("idle 150ms"))
+	require.True(t, storedAfter("idle 100ms"))
+}
+
 // runSlaveScript registers s-1 under the default timeouts, and runs lines that semicolons separate.
 func runSlaveScript(t *testing.T, script string) *world {
 	w := newWorld(t, Config{PingMisses: DefaultPingMisses})

@@ -3,6 +3,7 @@ package mastercore
 import (
 	"encoding/json"
 	"slices"
+	"time"
 
 	"github.com/meros-project/meros/internal/core/registry"
 )
@@ -27,8 +28,15 @@ func (c *Core) trackVolumes(s *slave) {
 	if has != s.hasVolumes {
 		s.hasVolumes = has
 		c.absences.volumesChanged = true
-		c.recordAbsencesIn(absencePause)
+		c.recordAbsencesIn(c.volumeHoldersPause())
 	}
+}
+
+// volumeHoldersPause grows with the cluster, because each write holds the whole list. A rollout of
+// volumes then adds a few kB a second to the log at any size.
+func (c *Core) volumeHoldersPause() time.Duration {
+	longestList := min(c.counts.admitted, maxVolumeHolders)
+	return max(absencePause, time.Duration(longestList)*time.Millisecond)
 }
 
 func (c *Core) volumeHoldersChange() registry.ItemChange {
