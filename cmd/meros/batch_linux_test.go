@@ -255,7 +255,9 @@ func TestBatch_FindsTheLauncherOfAProgram(t *testing.T) {
 	}
 	u.fails("another", "batch", "send", "resize", "approval", "false")
 	u.must("batch", "send", "resize", "approval", "false", "--id", "second")
-	u.must("batch", "send", "resize", "ping")
+	for _, line := range []string{"send resize ping", "hold resize", "change resize --priority 1", "release resize"} {
+		require.JSONEq(t, `{"ids": ["resize 1?"]}`, u.must(strings.Fields("batch "+line+" --json")...), line)
+	}
 	u.fails(`payload "yes": must be JSON`, "batch", "send", "resize", "approval", "yes")
 	u.fails(`"a b"`, "batch", "send", "resize", "a b")
 	u.must("batch", "cancel", "resize")

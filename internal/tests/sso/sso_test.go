@@ -148,8 +148,10 @@ func (w *world) documentedLogin() []string {
 	return strings.Fields(strings.NewReplacer("10.0.0.1:5050", w.master, "ca.pem", filepath.Join(w.dir, "ca.pem")).Replace(line))[1:]
 }
 
-func (w *world) login(args ...string) {
+func (w *world) login(args ...string) string {
 	cmd := w.command("person", append(args, "--no-browser", "--sso-port", "0")...)
+	var stdout strings.Builder
+	cmd.Stdout = &stdout
 	stderr, err := cmd.StderrPipe()
 	require.NoError(w.t, err)
 	require.NoError(w.t, cmd.Start())
@@ -160,6 +162,7 @@ func (w *world) login(args ...string) {
 		}
 	}
 	require.NoError(w.t, cmd.Wait(), "%q", said)
+	return stdout.String()
 }
 
 func TestSingleSignOn(t *testing.T) {
@@ -171,7 +174,11 @@ func TestSingleSignOn(t *testing.T) {
 	w.down.Store(false)
 
 	w.login(w.documentedLogin()...)
-	w.login("login", "--sso") // with the context
+	printed := w.login("login", "--sso", "--json") // with the context
+	var result map[string]string
+	require.NoError(t, json.Unmarshal([]byte(printed), &result))
+	assert.Equal(t, email, result["principal"])
+	assert.NotContains(t, printed, "meros_", "a token")
 	var me struct {
 		Name    string
 		Groups  []string
