@@ -40,6 +40,13 @@ func (s *Slave) leaderRoute() *files.Route {
 	})
 }
 
+const (
+	// checkRoomEvery is how many bytes of small inputs share one check of the disk's free space.
+	checkRoomEvery = 256 << 10
+	// diskBlock is what a file may take beyond its size.
+	diskBlock = 4 << 10
+)
+
 // inputProvider is the isolator that puts a task's inputs into its sandbox. None of the task's code
 // has run by then.
 type inputProvider struct{ s *Slave }
@@ -98,25 +105,28 @@ func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *
 	regular := slices.DeleteFunc(slices.Clone(entries), func(e files.Entry) bool { return e.Ref == "" })
 	// The sizes in a tree are the submitter's word. Only a file that has opened has the size of its
 	// reference, so old sandboxes are deleted no earlier.
-	var copying atomic.Int64
+	var copying, unchecked atomic.Int64
+	unchecked.Store(checkRoomEvery) // so that the first file checks
 	reserve := func(size int64) (release func()) {
-		p.s.makeRoom(ctx, spaceNeed{bytes: uint64(copying.Add(size)) + p.s.cfg.minFree(p.s.collector.space(p.s.workDir.dir))})
+		needed := uint64(copying.Add(size))
+		if unchecked.Add(size+diskBlock) >= checkRoomEvery {
+			unchecked.Store(0)
+			p.s.makeRoom(ctx, spaceNeed{bytes: needed + checkRoomEvery + p.s.cfg.minFree(p.s.collector.space(p.s.workDir.dir))})
+		}
 		return func() { copying.Add(-size) }
 	}
 	// Inputs without a time of their own get a whole second, by which keepsTime knows them.
 	began := time.Now().Truncate(time.Second).UnixNano()
-	setTime := func(e files.Entry) error {
-		return root.Chtimes(e.Path, time.Time{}, time.Unix(0, cmp.Or(e.Modified, began)))
-	}
-	err = p.s.fileClient("").Download(ctx, p.s.openCached, regular, func(ctx context.Context, e files.Entry, from io.Reader) error {
-		defer reserve(e.Size())()
-		f, err := root.OpenFile(e.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	timeOf := func(e files.Entry) time.Time { return time.Unix(0, cmp.Or(e.Modified, began)) }
+	err = p.s.fileClient("").Download(ctx, p.s.openCached, root, regular, func(ctx context.Context, t files.Target, from io.Reader) error {
+		defer reserve(t.Size())()
+		f, err := t.Dir.OpenFile(t.Name, files.CreateFlags, 0o600)
 		if errors.Is(err, fs.ErrExist) {
 			return errors.New("two inputs have this name (allowed: one); if one is a fetched output, leave it out, as with --in-exclude")
 		} else if err != nil {
 			return err
 		}
-		return errors.Join(copyInput(ctx, f, from), setTime(e), own(f, e.Mode))
+		return errors.Join(copyInput(ctx, f, from), t.Dir.Chtimes(t.Name, time.Time{}, timeOf(t.Entry)), own(f, t.Mode))
 	})
 	if err != nil {
 		return fmt.Errorf("input %w", err)
@@ -125,7 +135,7 @@ func (p inputProvider) Provide(ctx context.Context, spec *isolation.Spec, plan *
 		if e.Ref != "" {
 			continue
 		}
-		if err := setTime(e); err != nil {
+		if err := root.Chtimes(e.Path, time.Time{}, timeOf(e)); err != nil {
 			return fmt.Errorf("input %q: %w", e.Path, err)
 		}
 	}

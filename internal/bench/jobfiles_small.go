@@ -5,14 +5,12 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"time"
 
 	"github.com/meros-project/meros/framework/launcher/job"
-	"github.com/meros-project/meros/internal/proto/files"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -126,7 +124,7 @@ func (w *filesWorld) sendDirectory(ctx context.Context, dir string) (time.Durati
 
 // fetchDirectory has a job unpack the directory from an archive, and downloads it as the job's output.
 func (w *filesWorld) fetchDirectory(ctx context.Context, dir string) (time.Duration, error) {
-	if _, err := w.shell(ctx, `tar -czf "$1.tgz" "$1"; mkdir -p "fetched/$1"`, dir); err != nil {
+	if _, err := w.shell(ctx, `tar -czf "$1.tgz" "$1"`, dir); err != nil {
 		return 0, err
 	}
 	archive, err := w.upload(ctx, dir+".tgz")
@@ -142,9 +140,6 @@ func (w *filesWorld) fetchDirectory(ctx context.Context, dir string) (time.Durat
 		if err != nil {
 			return err
 		}
-		regular := tree.Entries[1:] // after their directory
-		return w.store.Download(ctx, files.NoCache, regular, func(_ context.Context, e files.Entry, from io.Reader) error {
-			return writeFileFrom(filepath.Join(w.dir, "fetched", e.Path), from)
-		})
+		return w.store.Fetch(ctx, tree.Entries, filepath.Join(w.dir, "fetched"), false, func(int, int64) {})
 	})
 }

@@ -117,6 +117,9 @@ func (d Dir) Get(_ context.Context, key string, offset int64) (io.ReadCloser, er
 	if err != nil {
 		return nil, err
 	}
+	if offset == 0 {
+		return f, nil
+	}
 	if _, err := f.Seek(offset, io.SeekStart); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}

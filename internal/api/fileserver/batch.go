@@ -38,15 +38,13 @@ func (s *Server) putBatch(w http.ResponseWriter, r *http.Request, c caller) (any
 	texts := make([]offer.FileRef, len(contents))
 	var missing []files.Ref
 	byKey := map[string][]byte{}
+	signer := s.newSigner()
 	for i, data := range contents {
-		content, _ := files.Hash(files.KindFile, bytes.NewReader(data))
-		ref := s.sign(c.space, content)
+		ref := signer.sign(c.space, files.HashBytes(files.KindFile, data))
 		texts[i] = ref.Text()
-		found := false
-		if s.indexed(ref) { // any other is written, so that it counts against the caps
-			if found, err = s.has(ctx, ref); err != nil {
-				return nil, err
-			}
+		found, err := s.isUploaded(ctx, ref)
+		if err != nil {
+			return nil, err
 		}
 		if key := s.storeKey(ref.Key()); !found && byKey[key] == nil {
 			byKey[key] = data
@@ -57,12 +55,6 @@ func (s *Server) putBatch(w http.ResponseWriter, r *http.Request, c caller) (any
 		return texts, err
 	}
 	return texts, s.account(c, missing, body, func() error { return s.writeAll(ctx, missing, byKey) })
-}
-
-func (s *Server) indexed(ref files.Ref) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.index[ref.Key()] != nil
 }
 
 // writeAll stores files. Those that it leaves behind after a failure are counted by the next listing.
@@ -92,8 +84,9 @@ func (s *Server) getBatch(w http.ResponseWriter, r *http.Request, _ caller) (any
 	}
 	refs := make([]files.Ref, len(texts))
 	var size int64
+	signer := s.newSigner()
 	for i, text := range texts {
-		if refs[i], err = s.verify(text); err != nil {
+		if refs[i], err = signer.verify(text); err != nil {
 			return nil, err
 		}
 		if refs[i].Size > files.MaxSmallFile {

@@ -50,14 +50,14 @@ func TestBatch_RoundTrip(t *testing.T) {
 		r, ctx := newRig(t), t.Context()
 		c, leader := r.as("a"), &countingSession{session: session{r, "a"}, old: old}
 		c.Transport = leader
-		selection, _ := selectFiles(t, n)
+		selection, root := selectFiles(t, n)
 		ref, err := c.Upload(ctx, selection, nil)
 		require.NoError(t, err)
 		tree, err := c.Tree(ctx, ref)
 		require.NoError(t, err)
 		var seen atomic.Int32
 		download := func() error {
-			return c.Download(ctx, files.NoCache, tree.Entries, func(_ context.Context, e files.Entry, from io.Reader) error {
+			return c.Download(ctx, files.NoCache, root, tree.Entries, func(_ context.Context, e files.Target, from io.Reader) error {
 				data, err := io.ReadAll(from)
 				if err == nil {
 					assert.Equal(t, e.Path, string(data))

@@ -200,6 +200,18 @@ func (s *Server) has(ctx context.Context, ref files.Ref) (bool, error) {
 	return err == nil && size == ref.Size, nil
 }
 
+// isUploaded is has for a file that the caller can send. A small one that the index lacks is written
+// without a look at the store, which would nearly always be in vain.
+func (s *Server) isUploaded(ctx context.Context, ref files.Ref) (bool, error) {
+	s.mu.Lock()
+	indexed := s.index[ref.Key()] != nil
+	s.mu.Unlock()
+	if !indexed && ref.Size <= files.MaxSmallFile {
+		return false, nil
+	}
+	return s.has(ctx, ref)
+}
+
 // checkRoom returns why a caller cannot add so many bytes. The caller holds mu.
 func (s *Server) checkRoom(c caller, bytes, free int64) error {
 	const advice = "forget jobs that are no longer needed, and run meros files collect"
@@ -226,15 +238,16 @@ func (s *Server) find(_ http.ResponseWriter, r *http.Request, c caller) (any, er
 		return nil, err
 	}
 	refs, missing, bytes := make([]offer.FileRef, len(contents)), map[string]bool{}, int64(0)
+	signer := s.newSigner()
 	for i, content := range contents {
 		if err := content.Validate(); err != nil {
 			return nil, files.Errorf(http.StatusBadRequest, "%v", err)
 		}
-		ref := s.sign(c.space, content)
-		if found, err := s.has(r.Context(), ref); err != nil {
+		ref := files.Ref{Content: content, Space: c.space}
+		if found, err := s.isUploaded(r.Context(), ref); err != nil {
 			return nil, err
 		} else if found {
-			refs[i] = ref.Text()
+			refs[i] = signer.sign(c.space, content).Text()
 		} else if !missing[ref.Digest] {
 			missing[ref.Digest], bytes = true, bytes+ref.Size
 		}
@@ -311,7 +324,7 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request, c caller) (any, err
 	if err := content.Validate(); err != nil {
 		return nil, files.Errorf(http.StatusBadRequest, "%v", err)
 	}
-	ref := s.sign(c.space, content)
+	ref := s.newSigner().sign(c.space, content)
 	body := &pacedBody{Reader: files.Verified(r.Body, content), ctx: ctx, control: http.NewResponseController(w)}
 	_ = body.control.SetWriteDeadline(time.Time{})
 	release, err := s.transfers.Take(c.tenant, "uploads", maxUploads)
@@ -319,7 +332,7 @@ func (s *Server) put(w http.ResponseWriter, r *http.Request, c caller) (any, err
 		return nil, files.Errorf(http.StatusTooManyRequests, "%v", err)
 	}
 	defer release()
-	found, err := s.has(ctx, ref)
+	found, err := s.isUploaded(ctx, ref)
 	if err = cmp.Or(s.writable(ctx), err); err == nil && !found {
 		err = s.store(ctx, c, ref, body)
 	}
@@ -397,7 +410,7 @@ func (s *Server) locate(r *http.Request) (files.Ref, error) {
 
 // require parses a valid reference to a file that the store has.
 func (s *Server) require(ctx context.Context, text offer.FileRef) (files.Ref, error) {
-	ref, err := s.verify(text)
+	ref, err := s.newSigner().verify(text)
 	if err != nil {
 		return ref, err
 	}
@@ -484,15 +497,23 @@ func (s *Server) dropDamaged(_ http.ResponseWriter, r *http.Request, c caller) (
 	return struct{}{}, err
 }
 
-func (s *Server) renew(_ http.ResponseWriter, r *http.Request, _ caller) (any, error) {
+func (s *Server) renew(_ http.ResponseWriter, r *http.Request, c caller) (any, error) {
 	texts, err := decode[offer.FileRef](r)
+	if err != nil {
+		return nil, err
+	}
 	m := s.newMarker()
+	m.space = c.space
+	signer := s.newSigner()
 	for _, text := range texts {
-		if ref, err := s.verify(text); err == nil {
+		if ref, err := signer.verify(text); err == nil {
 			m.mark(ref)
+		} else {
+			m.incomplete = true
 		}
 	}
-	return struct{}{}, cmp.Or(err, m.follow(r.Context()))
+	err = m.follow(r.Context())
+	return files.Renewed{Complete: !m.incomplete}, err
 }
 
 func (s *Server) collectNow(_ http.ResponseWriter, r *http.Request, c caller) (any, error) {

@@ -18,6 +18,10 @@ type marker struct {
 	s    *Server
 	seen map[string]bool
 	todo []string
+	// incomplete is set by a file that is missing, or outside space. The references in a tree are
+	// unchecked, so whether another space has a file must make no difference.
+	incomplete bool
+	space      string
 }
 
 func (s *Server) newMarker() *marker { return &marker{s: s, seen: map[string]bool{}} }
@@ -27,6 +31,9 @@ func (m *marker) mark(ref files.Ref) {
 	m.s.mu.Lock()
 	defer m.s.mu.Unlock()
 	e := m.s.index[key]
+	if e == nil || e.deleting || ref.Space != m.space {
+		m.incomplete = true
+	}
 	if e == nil {
 		return
 	}
@@ -41,7 +48,9 @@ func (m *marker) follow(ctx context.Context) error {
 	for len(m.todo) > 0 && ctx.Err() == nil {
 		key := m.todo[len(m.todo)-1]
 		m.todo = m.todo[:len(m.todo)-1]
-		if err := m.scan(ctx, key); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := m.scan(ctx, key); errors.Is(err, fs.ErrNotExist) {
+			m.incomplete = true
+		} else if err != nil {
 			return err
 		}
 	}
@@ -58,7 +67,10 @@ func (m *marker) scan(ctx context.Context, key string) error {
 		refs = e.refs
 	}
 	s.mu.Unlock()
-	if e == nil || cached {
+	if e == nil {
+		return fs.ErrNotExist
+	}
+	if cached {
 		for _, ref := range refs {
 			m.mark(ref)
 		}

@@ -8,10 +8,8 @@ package fileserver
 import (
 	"cmp"
 	"context"
-	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -267,26 +265,6 @@ func (s *Server) setDown(ctx context.Context, err error) error {
 	defer s.mu.Unlock()
 	s.down = err
 	return err
-}
-
-func (s *Server) sign(space string, c files.Content) files.Ref {
-	s.mu.Lock()
-	mac := hmac.New(sha256.New, s.rec.Key)
-	s.mu.Unlock()
-	fmt.Fprintf(mac, "%s %s %s %d", c.Kind, space, c.Digest, c.Size)
-	return files.Ref{Content: c, Space: space, MAC: hex.EncodeToString(mac.Sum(nil)[:16])}
-}
-
-// verify parses a reference that this cluster has signed.
-func (s *Server) verify(text offer.FileRef) (files.Ref, error) {
-	ref, err := files.Parse(text)
-	if err != nil {
-		return ref, files.Errorf(http.StatusBadRequest, "%v", err)
-	}
-	if !hmac.Equal([]byte(s.sign(ref.Space, ref.Content).MAC), []byte(ref.MAC)) {
-		return ref, files.Errorf(http.StatusForbidden, "its reference was changed, or is of another cluster")
-	}
-	return ref, nil
 }
 
 // Problems lists what is wrong with the store.

@@ -2,16 +2,11 @@ package work
 
 import (
 	"bufio"
-	"cmp"
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
-	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -96,7 +91,13 @@ func (t *transfer) fetch(ctx context.Context, jobs *jobclient.Client, name, dir 
 			entries = append(entries, e)
 		}
 	}
-	if err := t.download(ctx, entries, dir, overwrite); err != nil || j.Array == nil {
+	planned := func(n int, bytes int64) {
+		t.begin("downloading", n, bytes)
+		if n == 0 {
+			cmdutil.PrintNotice(t.out, "%s is up to date", dir)
+		}
+	}
+	if err := t.Fetch(ctx, entries, dir, overwrite, planned); err != nil || j.Array == nil {
 		return err
 	}
 	if members := launcher.Array(*j.Array).Len(); len(sources) < members {
@@ -104,129 +105,6 @@ func (t *transfer) fetch(ctx context.Context, jobs *jobclient.Client, name, dir 
 			"see meros batch show %s", len(sources), members, cmdutil.ShellWord(j.ID))
 	}
 	return nil
-}
-
-// download writes nothing unless all entries can be written.
-func (t *transfer) download(ctx context.Context, entries []files.Entry, dir string, overwrite bool) error {
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return err
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	var todo []files.Entry
-	var bytes int64
-	for _, e := range entries {
-		info, err := root.Lstat(e.Path)
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-		case err != nil:
-			return fmt.Errorf("%q in %s: %w; nothing was written", e.Path, dir, cmp.Or(errors.Unwrap(err), err))
-		case e.Ref == "" && info.IsDir(), e.Ref != "" && info.Mode().IsRegular() && hasContent(root, e):
-			continue
-		case info.IsDir() || e.Ref == "":
-			return fmt.Errorf("%q in %s: exists as another kind of file; nothing was written", e.Path, dir)
-		case !overwrite:
-			return fmt.Errorf("%q in %s: exists with other content; nothing was written; use --overwrite or another directory", e.Path, dir)
-		}
-		todo, bytes = append(todo, e), bytes+e.Size()
-	}
-	var made []files.Entry
-	for _, e := range todo {
-		if e.Ref == "" { // they precede what is in them
-			made = append(made, e)
-			if err := errors.Join(root.MkdirAll(path.Dir(e.Path), 0o777), root.MkdirAll(e.Path, e.Mode|0o700)); err != nil {
-				return err
-			}
-		}
-	}
-	todo = slices.DeleteFunc(todo, func(e files.Entry) bool { return e.Ref == "" })
-	t.begin("downloading", len(todo), bytes)
-	if len(todo) == 0 {
-		cmdutil.PrintNotice(t.out, "%s is up to date", dir)
-	}
-	err = t.Download(ctx, files.NoCache, todo, func(_ context.Context, e files.Entry, from io.Reader) error {
-		return writeOutput(root, e, from)
-	})
-	if err != nil {
-		return fmt.Errorf("download %w", err)
-	}
-	removePartials(root, entries)
-	for _, e := range slices.Backward(made) { // they had to be writable until now
-		info, err := root.Stat(e.Path)
-		if lacks := 0o700 &^ e.Mode; err == nil && lacks != 0 {
-			err = root.Chmod(e.Path, info.Mode()&^lacks)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// partialPrefix begins the paths under which a file is downloaded. A dash and a random text follow.
-func partialPrefix(name string) string {
-	sum := sha256.Sum256([]byte(path.Base(name)))
-	return path.Join(path.Dir(name), fmt.Sprintf(".meros-fetch-%x", sum[:8]))
-}
-
-// removePartials deletes what killed downloads have left of these files, which are whole now.
-func removePartials(root *os.Root, entries []files.Entry) {
-	dirs, prefixes := map[string]bool{}, map[string]bool{}
-	for _, e := range entries {
-		dirs[path.Dir(e.Path)], prefixes[partialPrefix(e.Path)] = true, true
-	}
-	for dir := range dirs {
-		found, _ := fs.ReadDir(root.FS(), dir) // the download has succeeded regardless
-		for _, f := range found {
-			if i := strings.LastIndexByte(f.Name(), '-'); i > 0 && prefixes[path.Join(dir, f.Name()[:i])] {
-				_ = root.Remove(path.Join(dir, f.Name()))
-			}
-		}
-	}
-}
-
-func hasContent(root *os.Root, e files.Entry) bool {
-	f, err := root.Open(e.Path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	want, _ := files.Parse(e.Ref) // the tree is valid
-	got, err := files.Hash(files.KindFile, io.LimitReader(f, want.Size+1))
-	return err == nil && got == want.Content
-}
-
-// writeOutput gives a file its name only when it is whole.
-func writeOutput(root *os.Root, e files.Entry, from io.Reader) error {
-	partial := partialPrefix(e.Path) + "-" + rand.Text()
-	const flags = os.O_WRONLY | os.O_CREATE | os.O_EXCL
-	f, err := root.OpenFile(partial, flags, e.Mode)
-	if errors.Is(err, fs.ErrNotExist) {
-		if err = root.MkdirAll(path.Dir(e.Path), 0o777); err == nil {
-			f, err = root.OpenFile(partial, flags, e.Mode)
-		}
-	}
-	if err != nil {
-		return err
-	}
-	_, err = files.Copy(f, from)
-	if err = errors.Join(err, f.Close()); err == nil {
-		if e.Modified != 0 {
-			_ = root.Chtimes(partial, time.Time{}, time.Unix(0, e.Modified)) // not every file system allows it
-		}
-		err = root.Rename(partial, e.Path)
-	}
-	if err == nil {
-		return nil
-	}
-	_ = root.Remove(partial)
-	if hasContent(root, e) { // another fetch has finished first
-		return nil
-	}
-	return err
 }
 
 // printStoredLogs prints the logs of a batch job that has ended, and reports whether it has stored any.

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"sync"
 
 	"github.com/meros-project/meros/offer"
 )
@@ -94,6 +96,7 @@ func (c *Client) putBatch(ctx context.Context, s *Selection, batch []*source) er
 		if ref, _ := Parse(refs[i]); ref.Content != src.content {
 			return ErrDigest
 		}
+		src.Ref = refs[i]
 	}
 	c.report(size)
 	return nil
@@ -117,27 +120,43 @@ func (c *Client) OpenCached(ctx context.Context, cache Cache, text offer.FileRef
 	return cache(ctx, text, ref.Size, func() (io.ReadCloser, error) { return c.Open(ctx, text) })
 }
 
-// Download passes the checked content of each file to use, a few at once. Its error begins with the
+// A Target is a file of a download, and the place to create it: Name in Dir stands for the entry's path.
+type Target struct {
+	Entry
+	Dir  *os.Root
+	Name string
+}
+
+// Download passes the checked content of each file to write, a few at once. Its error begins with the
 // path of the file that has failed.
-func (c *Client) Download(ctx context.Context, cache Cache, entries []Entry, use func(context.Context, Entry, io.Reader) error) error {
-	single := func(ctx context.Context, e Entry) error {
-		from, err := c.OpenCached(ctx, cache, e.Ref)
+func (c *Client) Download(ctx context.Context, cache Cache, root *os.Root, entries []Entry, write func(context.Context, Target, io.Reader) error) error {
+	single := func(ctx context.Context, t Target) error {
+		from, err := c.OpenCached(ctx, cache, t.Ref)
 		if err != nil {
 			return err
 		}
 		defer from.Close()
-		return use(ctx, e, from)
+		return write(ctx, t, from)
 	}
+	// The kernel creates one file at a time in a directory, and threads that wait for it spin.
+	var writing sync.Mutex
 	return Each(ctx, batches(entries, Entry.Size), func(ctx context.Context, batch []Entry) (err error) {
 		var contents [][]byte
 		if len(batch) > 1 {
 			contents, _ = c.readBatch(ctx, cache, batch)
 		}
+		if contents != nil {
+			writing.Lock()
+			defer writing.Unlock()
+		}
+		parents := parentCache{root: root}
+		defer parents.close()
 		for i, e := range batch {
+			dir, name := parents.locate(e.Path)
 			if contents != nil {
-				err = use(ctx, e, bytes.NewReader(contents[i]))
+				err = write(ctx, Target{e, dir, name}, bytes.NewReader(contents[i]))
 			} else {
-				err = single(ctx, e)
+				err = single(ctx, Target{e, dir, name})
 			}
 			if err != nil {
 				return fmt.Errorf("%q: %w", e.Path, err)
@@ -177,7 +196,7 @@ func (c *Client) readBatch(ctx context.Context, cache Cache, batch []Entry) (con
 			return nil, err
 		}
 		for i, ref := range refs {
-			if got, _ := Hash(ref.Kind, bytes.NewReader(contents[i])); got != ref.Content {
+			if HashBytes(ref.Kind, contents[i]) != ref.Content {
 				return nil, ErrDigest
 			}
 		}

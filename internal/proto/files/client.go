@@ -78,6 +78,13 @@ type Collected struct {
 	Spared int `json:"spared"`
 }
 
+// Renewed is the answer to POST /filestore/renew.
+type Renewed struct {
+	// Complete means that the files, and all that they refer to, are the caller's and have not been
+	// collected. A leader of release 4 never sets it.
+	Complete bool `json:"complete,omitempty"`
+}
+
 // Stored is the answer to an upload.
 type Stored struct {
 	Ref offer.FileRef `json:"ref"`
@@ -319,7 +326,7 @@ func (p *uploadProgress) undo() {
 
 // PutBytes uploads data.
 func (c *Client) PutBytes(ctx context.Context, kind Kind, data []byte) (offer.FileRef, error) {
-	content, _ := Hash(kind, bytes.NewReader(data))
+	content := HashBytes(kind, data)
 	if err := content.Validate(); err != nil {
 		return "", err
 	}

@@ -42,9 +42,22 @@ type Content struct {
 
 var maxSizes = map[Kind]int64{KindFile: MaxFile, KindTree: maxTreeBytes, KindValue: MaxValue}
 
+// hexDigits is a table, because the branches of a comparison are unpredictable on a digest.
+var hexDigits = func() (is [256]bool) {
+	for _, digit := range "0123456789abcdef" {
+		is[digit] = true
+	}
+	return is
+}()
+
 // isHex reports whether text is n lower-case hexadecimal digits.
 func isHex(text string, n int) bool {
-	return len(text) == n && strings.TrimLeft(text, "0123456789abcdef") == ""
+	for i := range len(text) {
+		if !hexDigits[text[i]] {
+			return false
+		}
+	}
+	return len(text) == n
 }
 
 // Validate checks untrusted content.
@@ -71,7 +84,10 @@ type Ref struct {
 	MAC   string
 }
 
-const marker = "meros-file:"
+const (
+	marker      = "meros-file:"
+	maxRefBytes = 160
+)
 
 // SpaceOf returns the part of the store that has a tenant's files. Operators are the tenant "".
 func SpaceOf(tenant string) string {
@@ -84,13 +100,13 @@ func (r Ref) Key() string { return r.Space + "/" + r.Digest }
 
 // Text undoes Parse.
 func (r Ref) Text() offer.FileRef {
-	return offer.FileRef(fmt.Sprintf("%s%s-%s-%s-%d-%s", marker, r.Kind, r.Space, r.Digest, r.Size, r.MAC))
+	return offer.FileRef(marker + string(r.Kind) + "-" + r.Space + "-" + r.Digest + "-" + strconv.FormatInt(r.Size, 10) + "-" + r.MAC)
 }
 
 // Parse checks the form of a reference.
 func Parse(text offer.FileRef) (Ref, error) {
-	r, ok := parsePrefix([]byte(text))
-	if !ok || r.Text() != text {
+	r, rest, ok := cutRef(string(text))
+	if !ok || rest != "" {
 		return Ref{}, fmt.Errorf("%.160q is no reference to a stored file", text)
 	}
 	return r, r.Validate()
@@ -99,20 +115,23 @@ func Parse(text offer.FileRef) (Ref, error) {
 // IsRef reports whether data begins like a reference, which JSON never does.
 func IsRef(data []byte) bool { return bytes.HasPrefix(data, []byte(marker)) }
 
-// parsePrefix reads meros-file:KIND-SPACE-DIGEST-SIZE-MAC. A regular expression would take longer than
-// reading a small file does.
-func parsePrefix(data []byte) (Ref, bool) {
+// cutRef reads meros-file:KIND-SPACE-DIGEST-SIZE-MAC from the start of text. A regular expression would
+// take longer than reading a small file does.
+func cutRef(text string) (r Ref, rest string, ok bool) {
 	const macDigits, maxSizeDigits = 32, 15
-	text, marked := strings.CutPrefix(string(data[:min(len(data), 200)]), marker)
-	fields := strings.SplitN(text, "-", 5)
-	if !marked || len(fields) < 5 || len(fields[4]) < macDigits {
-		return Ref{}, false
+	rest, marked := strings.CutPrefix(text, marker)
+	var fields [4]string
+	for i := range fields {
+		fields[i], rest, _ = strings.Cut(rest, "-")
+	}
+	if !marked || len(rest) < macDigits {
+		return Ref{}, "", false
 	}
 	size, _ := strconv.ParseInt(fields[3], 10, 64)
-	r := Ref{Content{Kind(fields[0]), fields[2], size}, fields[1], fields[4][:macDigits]}
+	r = Ref{Content{Kind(fields[0]), fields[2], size}, fields[1], rest[:macDigits]}
 	plainSize := len(fields[3]) <= maxSizeDigits && strconv.FormatInt(size, 10) == fields[3]
 	allHex := isHex(r.Space, 16) && isHex(r.Digest, 64) && isHex(r.MAC, macDigits)
-	return r, plainSize && allHex && maxSizes[r.Kind] > 0
+	return r, rest[macDigits:], plainSize && allHex && maxSizes[r.Kind] > 0
 }
 
 // encodedMarkers has the marker in base64, from each offset at which a group of three bytes may begin.
@@ -132,7 +151,8 @@ func Scan(data []byte, found func(Ref)) {
 				return
 			}
 			rest = rest[i:]
-			if r, ok := parsePrefix(decode(rest)); ok {
+			plain := decode(rest)
+			if r, _, ok := cutRef(string(plain[:min(len(plain), maxRefBytes)])); ok {
 				found(r)
 			}
 		}
@@ -198,6 +218,12 @@ func (v *verifier) Read(p []byte) (n int, err error) {
 		return 0, ErrDigest
 	}
 	return n, io.EOF
+}
+
+// HashBytes is Hash for content in memory.
+func HashBytes(kind Kind, data []byte) Content {
+	sum := sha256.Sum256(data)
+	return Content{kind, hex.EncodeToString(sum[:]), int64(len(data))}
 }
 
 // Hash reads r to its end.

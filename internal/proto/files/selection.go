@@ -1,7 +1,6 @@
 package files
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -50,10 +49,15 @@ func (s *Selection) Has(name string) bool { return s.sources[name] != nil }
 
 // Add selects a file, or a directory with all that is in it, under the path as, which may be "." for
 // a directory. It follows links that stay inside root, which must stay open until Upload.
-func (s *Selection) Add(root *os.Root, name, as string) error { return s.add(root, name, as, nil) }
+func (s *Selection) Add(root *os.Root, name, as string) error {
+	parents := &parentCache{root: root}
+	defer parents.close()
+	return s.add(parents, name, as, nil)
+}
 
-func (s *Selection) add(root *os.Root, name, as string, above []fs.FileInfo) error {
-	f, info, err := s.open(root, name)
+func (s *Selection) add(parents *parentCache, name, as string, above []fs.FileInfo) error {
+	root := parents.root
+	f, info, err := s.openCached(parents, name)
 	if err != nil {
 		if resolved := s.resolve(root, name); resolved != name {
 			name = resolved
@@ -89,7 +93,7 @@ func (s *Selection) add(root *os.Root, name, as string, above []fs.FileInfo) err
 		if slices.ContainsFunc(s.Exclude, func(p Pattern) bool { return p.Match(childAs) }) {
 			continue
 		}
-		if err := s.add(root, path.Join(name, child), childAs, append(above, info)); err != nil {
+		if err := s.add(parents, path.Join(name, child), childAs, append(above, info)); err != nil {
 			return err
 		}
 	}
@@ -141,7 +145,7 @@ func (s *Selection) hold(src *source, f *os.File) {
 	}
 	data := make([]byte, size)
 	if _, err := io.ReadFull(f, data); err == nil {
-		src.content, _ = Hash(KindFile, bytes.NewReader(data))
+		src.content = HashBytes(KindFile, data)
 		src.data = data
 		s.held += size
 	}
@@ -181,12 +185,25 @@ func (s *Selection) resolve(root *os.Root, name string) string {
 	return done
 }
 
+// openCached is open with fewer system calls for a regular file. A link needs the whole root.
+func (s *Selection) openCached(parents *parentCache, name string) (*os.File, fs.FileInfo, error) {
+	dir, base := parents.locate(name)
+	if info, err := dir.Lstat(base); err == nil && info.Mode().IsRegular() {
+		return s.openAndCheck(dir, base)
+	}
+	return s.open(parents.root, name)
+}
+
 // open opens a regular file or a directory. Its owner may swap it for anything at any time, so only
 // what is known after the opening counts.
 func (s *Selection) open(root *os.Root, name string) (*os.File, fs.FileInfo, error) {
 	if info, err := root.Stat(name); err == nil && !info.IsDir() && !info.Mode().IsRegular() {
 		return nil, nil, errKind // opening a device may have effects
 	}
+	return s.openAndCheck(root, name)
+}
+
+func (s *Selection) openAndCheck(root *os.Root, name string) (*os.File, fs.FileInfo, error) {
 	f, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		if target, notLink := root.Readlink(name); notLink == nil {

@@ -34,7 +34,7 @@ func (c *Client) Upload(ctx context.Context, s *Selection, planned func(files in
 		return "", err
 	}
 	// Nothing pins the files until their tree is in a record, so a collection may take the first while
-	// the last is uploaded. The search that finds them all also counts as a use of each.
+	// the last is uploaded. The renewal or the search that finds them all also counts as a use of each.
 	for round := 0; ; round++ {
 		missing, size, err := c.findMissing(ctx, regular)
 		if err != nil {
@@ -44,7 +44,7 @@ func (c *Client) Upload(ctx context.Context, s *Selection, planned func(files in
 			planned(len(missing), size)
 		}
 		if len(missing) == 0 {
-			break
+			return c.putTree(ctx, s, names)
 		}
 		if round == uploadRounds {
 			return "", fmt.Errorf("%q: is missing from the file store after %d rounds of uploads", missing[0].Path, round)
@@ -54,7 +54,35 @@ func (c *Client) Upload(ctx context.Context, s *Selection, planned func(files in
 		if err != nil {
 			return "", err
 		}
+		shareRefs(missing, regular)
+		tree, err := c.putTree(ctx, s, names)
+		if err != nil {
+			return "", err
+		}
+		var renewed Renewed
+		if err := c.Do(ctx, http.MethodPost, "/renew", []offer.FileRef{tree}, &renewed); err != nil {
+			return "", err
+		}
+		if renewed.Complete {
+			return tree, nil
+		}
 	}
+}
+
+// shareRefs gives the references of uploaded files to the others with the same content.
+func shareRefs(uploaded, all []*source) {
+	refs := make(map[string]offer.FileRef, len(uploaded))
+	for _, src := range uploaded {
+		refs[src.content.Digest] = src.Ref
+	}
+	for _, src := range all {
+		if src.Ref == "" {
+			src.Ref = refs[src.content.Digest]
+		}
+	}
+}
+
+func (c *Client) putTree(ctx context.Context, s *Selection, names []string) (offer.FileRef, error) {
 	var t Tree
 	for _, name := range names {
 		t.Entries = append(t.Entries, s.sources[name].Entry)
@@ -120,13 +148,14 @@ func (c *Client) findMissing(ctx context.Context, regular []*source) (missing []
 	return missing, size, nil
 }
 
+// putAll uploads files, and sets their references.
 func (c *Client) putAll(ctx context.Context, s *Selection, batch []*source) error {
 	if len(batch) > 1 && c.putBatch(ctx, s, batch) == nil {
 		return nil
 	}
 	for _, src := range batch {
-		err := s.read(ctx, src, func(r *io.SectionReader) error {
-			_, err := c.Put(ctx, src.content, r)
+		err := s.read(ctx, src, func(r *io.SectionReader) (err error) {
+			src.Ref, err = c.Put(ctx, src.content, r)
 			return err
 		})
 		if err != nil {
