@@ -125,6 +125,9 @@ type Target struct {
 	Entry
 	Dir  *os.Root
 	Name string
+
+	parents *parentCache // that Dir is from
+	data    []byte       // the content, if it came in a batch
 }
 
 // Download passes the checked content of each file to write, a few at once. Its error begins with the
@@ -152,11 +155,13 @@ func (c *Client) Download(ctx context.Context, cache Cache, root *os.Root, entri
 		parents := parentCache{root: root}
 		defer parents.close()
 		for i, e := range batch {
-			dir, name := parents.locate(e.Path)
+			t := Target{Entry: e, parents: &parents}
+			t.Dir, t.Name = parents.locate(e.Path)
 			if contents != nil {
-				err = write(ctx, Target{e, dir, name}, bytes.NewReader(contents[i]))
+				t.data = contents[i]
+				err = write(ctx, t, bytes.NewReader(t.data))
 			} else {
-				err = single(ctx, Target{e, dir, name})
+				err = single(ctx, t)
 			}
 			if err != nil {
 				return fmt.Errorf("%q: %w", e.Path, err)

@@ -72,9 +72,10 @@ func planFetch(root *os.Root, entries []Entry, overwrite bool) (todo []Entry, er
 	for _, e := range entries {
 		var info fs.FileInfo
 		err := fs.ErrNotExist
-		dir, name := parents.locate(e.Path)
+		t := Target{Entry: e}
 		if !absent[path.Dir(e.Path)] {
-			info, err = dir.Lstat(name)
+			t.Dir, t.Name = parents.locate(e.Path)
+			info, err = t.Dir.Lstat(t.Name)
 		}
 		isDir := e.Ref == ""
 		switch {
@@ -86,7 +87,7 @@ func planFetch(root *os.Root, entries []Entry, overwrite bool) (todo []Entry, er
 			return nil, fmt.Errorf("%q in %s: %w; nothing was written", e.Path, root.Name(), cmp.Or(errors.Unwrap(err), err))
 		case isDir != info.IsDir():
 			return nil, fmt.Errorf("%q in %s: exists as another kind of file; nothing was written", e.Path, root.Name())
-		case isDir, info.Mode().IsRegular() && hasContent(Target{e, dir, name}):
+		case isDir, info.Mode().IsRegular() && hasContent(t):
 			continue
 		case !overwrite:
 			return nil, fmt.Errorf("%q in %s: exists with other content; nothing was written; use --overwrite or another directory", e.Path, root.Name())
@@ -139,6 +140,9 @@ func hasContent(t Target) bool {
 
 // writeWhole gives a file its name only when it is whole.
 func writeWhole(_ context.Context, t Target, from io.Reader) error {
+	if t.data != nil && createWhole(t) {
+		return nil
+	}
 	partial := partialPrefix(t.Name) + "-" + rand.Text()
 	f, err := t.Dir.OpenFile(partial, CreateFlags, t.Mode)
 	if errors.Is(err, fs.ErrNotExist) {
