@@ -22,6 +22,8 @@ import (
 const (
 	// filesKind is one item with an empty key: the file server's record.
 	filesKind = "files"
+	// packLevel is the feature level from which all masters read packs of small files.
+	packLevel = 9
 	// The defaults of Config.MaxFiles.
 	maxLocalFiles, maxSharedFiles = 100 << 30, 1 << 40
 )
@@ -42,6 +44,7 @@ func (ep *epoch) leadFiles(ctx context.Context) {
 	m := ep.m
 	cfg := fileserver.Config{Store: m.cfg.Files, Limit: cmp.Or(m.cfg.MaxFiles, maxSharedFiles), Reign: ep.term.Reign(), Logger: ep.log,
 		Cluster: func() string { return string(ep.cluster) }, Check: m.checkFiles, Scan: ep.scanStores,
+		MayPack: func() bool { return m.fsm.level() >= packLevel },
 		ActAs: func(ctx context.Context, tenant string) context.Context {
 			return m.access.checker.Context(ctx, access.Principal{Name: tenant}, "", "")
 		},

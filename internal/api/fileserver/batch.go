@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"io"
 	"net/http"
 	"strconv"
 	"time"
@@ -59,11 +58,8 @@ func (s *Server) putBatch(w http.ResponseWriter, r *http.Request, c caller) (any
 
 // writeAll stores files. Those that it leaves behind after a failure are counted by the next listing.
 func (s *Server) writeAll(ctx context.Context, refs []files.Ref, byKey map[string][]byte) error {
-	// A store that embeds Dir may have a Put of its own, so the method alone proves nothing.
-	if dir, ok := s.cfg.Store.(filestore.Dir); ok {
-		return dir.PutAll(ctx, byKey)
-	}
-	return files.Each(ctx, refs, func(ctx context.Context, ref files.Ref) error {
+	packed, loose := s.chooseForPack(refs, byKey)
+	err := files.Each(ctx, loose, func(ctx context.Context, ref files.Ref) error {
 		key := s.storeKey(ref.Key())
 		err := s.cfg.Store.Put(ctx, key, ref.Size, bytes.NewReader(byKey[key]))
 		if err == nil { // a client that breaks its batches off must not get past its cap
@@ -73,6 +69,34 @@ func (s *Server) writeAll(ctx context.Context, refs []files.Ref, byKey map[strin
 		}
 		return err
 	})
+	if err != nil || len(packed) == 0 {
+		return err
+	}
+	return s.content.putPack(ctx, packed)
+}
+
+// chooseForPack splits a batch. A file with references stays loose, since its content may also be a tree or
+// a value. An unreadable pack therefore hides no pins from a collection.
+func (s *Server) chooseForPack(refs []files.Ref, byKey map[string][]byte) (packed map[string][]byte, loose []files.Ref) {
+	// Deleting from a pack replaces it, which only a directory is known to do atomically.
+	if _, isDir := s.cfg.Store.(filestore.Dir); !isDir || !s.cfg.MayPack() {
+		return nil, refs
+	}
+	packed = make(map[string][]byte, len(refs))
+	for _, ref := range refs {
+		key := s.storeKey(ref.Key())
+		pins := false
+		files.Scan(byKey[key], func(files.Ref) { pins = true })
+		if pins {
+			loose = append(loose, ref)
+		} else {
+			packed[key] = byKey[key]
+		}
+	}
+	if len(packed) < minPackFiles {
+		return nil, refs
+	}
+	return packed, loose
 }
 
 // getBatch answers with the contents of several small files, one after the other. The answer ends
@@ -97,11 +121,13 @@ func (s *Server) getBatch(w http.ResponseWriter, r *http.Request, _ caller) (any
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 	buffer, uses := make([]byte, 0, 2*files.MaxSmallFile), s.newMarker()
+	reader := &batchReader{from: s.content}
+	defer reader.close()
 	for i, ref := range refs {
 		uses.mark(ref)
 		start := len(buffer)
 		buffer = buffer[:start+int(ref.Size)]
-		err := s.readSmall(r.Context(), ref, buffer[start:])
+		err := reader.readFull(r.Context(), s.storeKey(ref.Key()), buffer[start:])
 		if due := len(buffer) >= files.MaxSmallFile || i == len(refs)-1; err == nil && due {
 			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(files.Silence))
 			_, err = w.Write(buffer)
@@ -112,14 +138,4 @@ func (s *Server) getBatch(w http.ResponseWriter, r *http.Request, _ caller) (any
 		}
 	}
 	return nil, nil
-}
-
-func (s *Server) readSmall(ctx context.Context, ref files.Ref, into []byte) error {
-	content, err := s.cfg.Store.Get(ctx, s.storeKey(ref.Key()), 0)
-	if err != nil {
-		return err
-	}
-	defer content.Close()
-	_, err = io.ReadFull(content, into)
-	return err
 }

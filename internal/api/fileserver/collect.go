@@ -1,12 +1,14 @@
 package fileserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -74,53 +76,113 @@ func (s *Server) collect(ctx context.Context, space string, unused time.Duration
 		}
 	}
 	s.mu.Unlock()
-	for _, key := range doomed {
-		size, err := s.delete(ctx, key, began.Add(-unused))
-		if err != nil {
+	// A pack that cannot be rewritten holds up no other deletion, which may make the room that it needs.
+	var postponed [][]string
+	for place, group := range s.groupByPack(doomed) {
+		err := s.delete(ctx, group, began.Add(-unused), &freed.Usage)
+		if _, isPack := spaceDirOf(place); err != nil && isPack {
+			postponed = append(postponed, group)
+		} else if err != nil {
 			return freed, err
 		}
-		if size >= 0 {
-			freed.Files, freed.Bytes = freed.Files+1, freed.Bytes+size
-		}
 	}
-	return freed, nil
+	for _, group := range postponed {
+		err = cmp.Or(err, s.delete(ctx, group, began.Add(-unused), &freed.Usage))
+	}
+	return freed, err
 }
 
-// delete removes a file unless it was used after a time. It returns its size, or else -1.
-func (s *Server) delete(ctx context.Context, key string, unlessAfter time.Time) (int64, error) {
-	s.mu.Lock()
-	e := s.index[key]
-	if e == nil || e.deleting || !e.used.Before(unlessAfter) || ctx.Err() != nil {
-		s.mu.Unlock()
-		return -1, ctx.Err()
+// beginWrite keeps files from being deleted until endWrite, or the index could list a file that was
+// deleted just after its upload. The caller of both holds mu.
+func (s *Server) beginWrite(refs []files.Ref) error {
+	for _, ref := range refs {
+		if e := s.index[ref.Key()]; e != nil && e.deleting {
+			return errDeleting
+		}
 	}
-	e.deleting = true
+	for _, ref := range refs {
+		s.writing[ref.Key()]++
+	}
+	return nil
+}
+
+func (s *Server) endWrite(refs []files.Ref) {
+	for _, ref := range refs {
+		key := ref.Key()
+		s.writing[key]--
+		if s.writing[key] == 0 {
+			delete(s.writing, key)
+		}
+	}
+}
+
+// groupByPack returns the files of each pack together, and each loose file alone.
+func (s *Server) groupByPack(keys []string) map[string][]string {
+	groups := map[string][]string{}
+	for _, key := range keys {
+		place := cmp.Or(s.content.lookup(idOf(s.storeKey(key))).pack, key)
+		groups[place] = append(groups[place], key)
+	}
+	return groups
+}
+
+// delete removes the files that were not used after a time, and adds them to freed.
+func (s *Server) delete(ctx context.Context, keys []string, unlessAfter time.Time, freed *files.Usage) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	chosen := map[string]*entry{}
+	var storeKeys []string
+	s.mu.Lock()
+	for _, key := range keys {
+		e := s.index[key]
+		idle := e != nil && !e.deleting && s.writing[key] == 0
+		if idle && e.used.Before(unlessAfter) {
+			e.deleting = true
+			chosen[key] = e
+			storeKeys = append(storeKeys, s.storeKey(key))
+		}
+	}
 	s.mu.Unlock()
-	err := s.cfg.Store.Delete(ctx, s.storeKey(key))
+	err := s.content.deleteAll(ctx, storeKeys)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e.deleting = false; err == nil {
-		s.drop(key)
+	for key, e := range chosen {
+		e.deleting = false
+		if err == nil {
+			s.drop(key)
+			freed.Files++
+			freed.Bytes += e.size
+		}
 	}
-	return e.size, err
+	return err
 }
 
 // Move copies all files to another store, and deletes the originals once it has read each copy back.
-// It may be repeated after an interruption.
+// Packed files arrive loose. It may be repeated after an interruption.
 func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err error) {
 	var markers, keys []string
-	sizes := map[string]int64{}
-	err = from.List(ctx, "", func(key string, size int64) {
+	source := newPackedStore(from)
+	listed, err := source.list(ctx, "")
+	if err != nil {
+		return moved, err
+	}
+	for _, key := range listed.packs {
+		if err := listed.unreadable[key]; err != nil {
+			return moved, fmt.Errorf("copy %s: %w; restore or delete it", key, err)
+		}
+	}
+	sizes := listed.sizes
+	for key := range sizes {
 		switch parts := strings.Split(key, "/"); {
 		case len(parts) == 2 && parts[1] == markerName:
 			markers = append(markers, key)
 		case len(parts) == 3 && len(parts[1]) == 16 && len(parts[2]) == 64:
 			keys = append(keys, key)
 		}
-		sizes[key] = size
-	})
-	if err != nil || len(markers) == 0 {
-		return moved, errors.Join(err, fmt.Errorf("%s has no files of a cluster", from))
+	}
+	if len(markers) == 0 {
+		return moved, fmt.Errorf("%s has no files of a cluster", from)
 	}
 	if len(markers) > 1 { // the other clusters would lose their files
 		return moved, fmt.Errorf("%s has the files of %d clusters (allowed: 1); copy your cluster's directory in it with another tool", from, len(markers))
@@ -136,8 +198,8 @@ func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err
 	} else if !errors.Is(err, fs.ErrNotExist) || failed != nil {
 		return moved, errors.Join(err, failed)
 	}
-	transfer := func(source filestore.Store, key string, use func(io.Reader) error) error {
-		r, err := source.Get(ctx, key, 0)
+	transfer := func(get func(context.Context, string, int64) (io.ReadCloser, error), key string, use func(io.Reader) error) error {
+		r, err := get(ctx, key, 0)
 		if err != nil {
 			return err
 		}
@@ -145,9 +207,9 @@ func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err
 		return use(files.Verified(r, files.Content{Digest: key[len(key)-64:], Size: sizes[key]}))
 	}
 	for _, key := range keys {
-		err := transfer(from, key, func(r io.Reader) error { return to.Put(ctx, key, sizes[key], r) })
+		err := transfer(source.get, key, func(r io.Reader) error { return to.Put(ctx, key, sizes[key], r) })
 		if err == nil {
-			err = transfer(to, key, func(r io.Reader) error { _, err := files.Copy(io.Discard, r); return err })
+			err = transfer(to.Get, key, func(r io.Reader) error { _, err := files.Copy(io.Discard, r); return err })
 		}
 		if err != nil {
 			return moved, fmt.Errorf("copy %s: %w", key, err)
@@ -159,7 +221,7 @@ func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err
 			return moved, err
 		}
 	}
-	for _, key := range append(keys, markers...) {
+	for _, key := range slices.Concat(keys, listed.packs, markers) {
 		if err := from.Delete(ctx, key); err != nil {
 			return moved, err
 		}

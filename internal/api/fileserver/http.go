@@ -181,6 +181,8 @@ func decode[T any](r *http.Request) (list []T, err error) {
 	return list, nil
 }
 
+var errDeleting = errors.New("the file is being deleted; try again")
+
 // has reports whether the store has a file, and counts that as a use of it.
 func (s *Server) has(ctx context.Context, ref files.Ref) (bool, error) {
 	s.mu.Lock()
@@ -191,9 +193,9 @@ func (s *Server) has(ctx context.Context, ref files.Ref) (bool, error) {
 	deleting := e != nil && e.deleting
 	s.mu.Unlock()
 	if deleting {
-		return false, errors.New("the file is being deleted; try again")
+		return false, errDeleting
 	}
-	size, err := s.cfg.Store.Size(ctx, s.storeKey(ref.Key()))
+	size, err := s.content.size(ctx, s.storeKey(ref.Key()))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, s.setDown(ctx, err)
 	}
@@ -364,6 +366,9 @@ func (s *Server) account(c caller, refs []files.Ref, body *pacedBody, write func
 	s.mu.Lock()
 	err := s.checkRoom(c, size, free)
 	if err == nil {
+		err = s.beginWrite(refs)
+	}
+	if err == nil {
 		s.charge(c.space, size)
 		s.inFlight += size
 	}
@@ -376,6 +381,7 @@ func (s *Server) account(c caller, refs []files.Ref, body *pacedBody, write func
 	defer s.mu.Unlock()
 	s.charge(c.space, -size)
 	s.inFlight -= size
+	s.endWrite(refs)
 	switch {
 	case err == nil:
 		for _, ref := range refs {
@@ -417,6 +423,15 @@ func (s *Server) require(ctx context.Context, text offer.FileRef) (files.Ref, er
 	if found, err := s.has(ctx, ref); found || err != nil {
 		return ref, err
 	}
+	if ref.Size <= files.MaxSmallFile {
+		failed := s.content.rescan(ctx, s.storeKey(ref.Space+"/"))
+		if found, err := s.has(ctx, ref); found || err != nil {
+			return ref, err
+		}
+		if failed != nil { // the file may be in a pack that cannot be read now
+			return ref, failed
+		}
+	}
 	return ref, cmp.Or(s.probe(ctx), files.Errorf(http.StatusGone, "it is missing from the file store, or damaged there"))
 }
 
@@ -424,7 +439,7 @@ func (s *Server) tree(ctx context.Context, ref files.Ref) (t files.Tree, err err
 	if ref.Kind != files.KindTree {
 		return t, files.Errorf(http.StatusBadRequest, "the reference is not that of a tree")
 	}
-	content, err := s.cfg.Store.Get(ctx, s.storeKey(ref.Key()), 0)
+	content, err := s.content.get(ctx, s.storeKey(ref.Key()), 0)
 	if err != nil {
 		return t, err
 	}
@@ -459,7 +474,7 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request, _ caller) (any, err
 			return nil, nil
 		}
 	}
-	content, err := s.cfg.Store.Get(ctx, s.storeKey(ref.Key()), offset)
+	content, err := s.content.get(ctx, s.storeKey(ref.Key()), offset)
 	if err != nil {
 		return nil, err
 	}
@@ -485,14 +500,14 @@ func (s *Server) dropDamaged(_ http.ResponseWriter, r *http.Request, c caller) (
 		return nil, err
 	}
 	defer release()
-	content, err := s.cfg.Store.Get(r.Context(), s.storeKey(ref.Key()), 0)
+	content, err := s.content.get(r.Context(), s.storeKey(ref.Key()), 0)
 	if err != nil {
 		return nil, err
 	}
 	defer content.Close()
 	if _, err = files.Copy(io.Discard, files.Verified(content, ref.Content)); err == files.ErrDigest {
 		s.cfg.Logger.Error("deleting a damaged file from the file store", "key", s.storeKey(ref.Key()))
-		_, err = s.delete(r.Context(), ref.Key(), time.Now().Add(time.Hour))
+		err = s.delete(r.Context(), []string{ref.Key()}, time.Now().Add(time.Hour), new(files.Usage))
 	}
 	return struct{}{}, err
 }

@@ -76,7 +76,7 @@ func (m *marker) scan(ctx context.Context, key string) error {
 		}
 		return nil
 	}
-	content, err := s.cfg.Store.Get(ctx, s.storeKey(key), 0)
+	content, err := s.content.get(ctx, s.storeKey(key), 0)
 	if err != nil {
 		return err
 	}

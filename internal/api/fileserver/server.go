@@ -15,8 +15,11 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"math"
 	"net/http"
+	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -43,6 +46,8 @@ type Config struct {
 	Limit   int64
 	// Check returns why the store must take no files, or nil.
 	Check func(context.Context) error
+	// MayPack reports whether every master that can lead reads packs.
+	MayPack func() bool
 	// Disk is the store's directory if it shares a disk with the master's log, and otherwise empty.
 	Disk string
 	// ActAs returns a context whose caller is a tenant.
@@ -67,6 +72,7 @@ type record struct {
 // A Server serves the file store during one leadership.
 type Server struct {
 	cfg       Config
+	content   *packedStore // cfg.Store with the files in its packs
 	mux       *http.ServeMux
 	transfers access.Slots
 	opening   sync.Mutex
@@ -78,6 +84,7 @@ type Server struct {
 	index      map[string]*entry // by files.Ref.Key; nil until the store is open
 	used       map[string]int64  // by space and in all (""), including uploads in flight
 	count      map[string]int    // files by space
+	writing    map[string]int    // uploads in flight, by key
 	inFlight   int64             // bytes of uploads
 	down       error
 	unwritable error // of the last upload, which was at failedAt
@@ -86,6 +93,7 @@ type Server struct {
 	unaborted  int                  // uploads that the bucket then refused to abort
 	since      map[string]time.Time // by problem code
 	refusals   []refusal            // the latest last
+	damaged    []string             // packs, at the last listing
 	diskFullAt time.Time            // of the last write that failed for lack of disk space
 }
 
@@ -99,7 +107,8 @@ type entry struct {
 
 // New returns a server. It does not touch the store until that is used.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, transfers: access.Slots{Requests: true}, since: map[string]time.Time{}}
+	s := &Server{cfg: cfg, content: newPackedStore(cfg.Store), transfers: access.Slots{Requests: true}, since: map[string]time.Time{}}
+	s.writing = map[string]int{}
 	s.mux = s.routes()
 	return s
 }
@@ -192,17 +201,22 @@ func (s *Server) save(ctx context.Context, rec record) error {
 // list brings the index up to date with files that were added or removed by hand.
 func (s *Server) list(ctx context.Context) error {
 	began, sizes, prefix := time.Now(), map[string]int64{}, s.storeKey("")
-	err := s.cfg.Store.List(ctx, prefix, func(key string, size int64) {
+	listed, err := s.content.list(ctx, prefix)
+	if err != nil {
+		return s.setDown(ctx, err)
+	}
+	for key, size := range listed.sizes {
 		key = strings.TrimPrefix(key, prefix)
 		if space, digest, _ := strings.Cut(key, "/"); len(space) == 16 && len(digest) == 2*sha256.Size {
 			sizes[key] = size
 		}
-	})
-	if err != nil {
-		return s.setDown(ctx, err)
+	}
+	for key, err := range listed.unreadable {
+		s.cfg.Logger.Error("failed to read a pack in the file store; its files are unavailable", "key", key, "err", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.damaged = slices.Sorted(maps.Keys(listed.unreadable))
 	if s.index == nil {
 		s.index, s.used, s.count = map[string]*entry{}, map[string]int64{}, map[string]int{}
 	}
@@ -301,6 +315,11 @@ func (s *Server) Problems() (list []offer.Problem) {
 		add(offer.Problem{Code: "files-cleanup-failed", Severity: severity},
 			"cannot remove unfinished uploads from its bucket: "+s.abortErr.Error(),
 			"Allow s3:ListBucketMultipartUploads, s3:ListMultipartUploadParts and s3:AbortMultipartUpload.")
+	}
+	if len(s.damaged) > 0 {
+		add(offer.Problem{Code: "files-damaged", Severity: offer.SeverityWarning},
+			fmt.Sprintf("cannot read %d of the packs of small files in its file store, such as %s", len(s.damaged), path.Base(s.damaged[0])),
+			"Restore or delete the packs that the leader's log names.")
 	}
 	if s.rec.Paused {
 		add(offer.Problem{Code: "files-collection-paused", Severity: offer.SeverityInfo},

@@ -35,6 +35,7 @@ type rig struct {
 	dir     string
 	record  []byte
 	pins    []byte
+	packs   bool
 }
 
 func newRig(t *testing.T) *rig {
@@ -53,7 +54,8 @@ func (r *rig) actAs(ctx context.Context, name string) context.Context {
 
 func (r *rig) elect(reign uint64) {
 	r.server = New(Config{Store: filestore.Dir(r.dir), Cluster: func() string { return "c" }, Reign: reign, Limit: 1 << 30, ActAs: r.actAs,
-		Logger: slog.New(slog.DiscardHandler), Check: func(context.Context) error { return nil },
+		MayPack: func() bool { return r.packs },
+		Logger:  slog.New(slog.DiscardHandler), Check: func(context.Context) error { return nil },
 		Scan: func(_ context.Context, value func([]byte)) bool { value(r.pins); return false },
 		Load: func() []byte { return r.record }, Save: func(_ context.Context, b []byte) error { r.record = b; return nil }})
 }
@@ -189,7 +191,7 @@ func TestMove_RefusesSharedStore(t *testing.T) {
 	require.True(t, Holds(ctx, from, "c") && Holds(ctx, from, "d"))
 }
 
-var writeFixture = flag.Bool("write-fixture", false, "write testdata/v1, if it does not exist")
+var writeFixture = flag.Bool("write-fixture", false, "write the fixtures that do not exist")
 
 // The fixture has a record, a reference, a tree and a store's layout as the first release wrote them.
 func TestServer_OpensFixture(t *testing.T) {

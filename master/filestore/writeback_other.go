@@ -1,7 +1,0 @@
-//go:build !linux
-
-package filestore
-
-import "os"
-
-func startWriteback(*os.File) {}
