@@ -56,3 +56,28 @@ func TestLauncher_ReportsTasksThatWaitForALostSlave(t *testing.T) {
 	require.Equal(t, want, reportedAfter(9*time.Minute), "neither leader has seen the task run")
 	require.Empty(t, reportedAfter(4*time.Minute), "the slave is back")
 }
+
+// Marathon replaces an unreachable instance itself, and leaves the kill of the old one to its launcher.
+func TestLauncher_DoesNotReportKilledTasksOfALostSlave(t *testing.T) {
+	t.Parallel()
+	forADay := func(*rand.Rand, *offer.Task) (time.Duration, offer.Exit) { return 24 * time.Hour, offer.Exit{} }
+	c := New(t, Config{Masters: 1, Slaves: 1, Faults: Calm, Runs: forADay})
+	l, err := launcher.New(launcher.Config{})
+	require.NoError(t, err)
+	c.Start(framework.Config{Name: "apps", Capabilities: offer.PartitionAware}, l)
+	require.NoError(t, l.Submit(launcher.Task{Unreachable: &launcher.Unreachable{Replace: launcher.Wait},
+		Task: offer.Task{ID: "web", Resources: resource.Must("cpus:0.5;mem:32"), Command: &offer.Command{Value: "work"}}}))
+	c.Until(time.Minute, func() bool { return c.Running() == 1 })
+	codesAfter := func(d time.Duration) (codes []string) {
+		c.Run(d)
+		for _, p := range c.world.Leading().Problems() {
+			codes = append(codes, p.Code)
+		}
+		return codes
+	}
+
+	c.CutSlave(0, time.Hour)
+	require.Contains(t, codesAfter(10*time.Minute), "tasks-unreachable")
+	require.NoError(t, l.Kill("web", nil))
+	require.NotContains(t, codesAfter(10*time.Minute), "tasks-unreachable")
+}

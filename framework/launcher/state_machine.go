@@ -19,6 +19,7 @@ type stateMachine interface {
 	Explain(task offer.TaskID) (w core.Waiting, waits bool)
 	Considered(name string) (core.Considered, bool)
 	Avoided() []core.Avoided
+	Killing(id string) bool
 }
 
 // queueStateMachine is a *queue.Queue.

@@ -66,6 +66,8 @@ func (u *unreachableTasks) refresh(_ context.Context, s *framework.Session) erro
 	u.l.mu.Lock()
 	defer u.l.mu.Unlock()
 	u.timerSet = nil
+	// A killed task is no longer wanted. Marathon leaves each instance that it has replaced in that state.
+	maps.DeleteFunc(u.tasks, func(id offer.TaskID, _ unreachableTask) bool { return u.l.core.Killing(string(id)) })
 	u.scheduleRefresh(s)
 	u.l.note("report problems", s.SetProblems("unreachable tasks", u.problems(s.Now())))
 	return nil

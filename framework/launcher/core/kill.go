@@ -42,6 +42,12 @@ func (c *Core) kill(ev Killed) {
 	c.removeUnit(u)
 }
 
+// Killing reports whether a task or a group has been killed, and has not ended yet.
+func (c *Core) Killing(id string) bool {
+	u := c.unitOf(id)
+	return u != nil && u.killed
+}
+
 // killPolicy returns the policy for killing a member's current attempt.
 func (m *member) killPolicy() *offer.KillPolicy {
 	policy := m.unit.policy
