@@ -79,7 +79,7 @@ func (s *Server) collect(ctx context.Context, space string, unused time.Duration
 	// A pack that cannot be rewritten holds up no other deletion, which may make the room that it needs.
 	var postponed [][]string
 	for place, group := range s.groupByPack(doomed) {
-		err := s.delete(ctx, group, began.Add(-unused), &freed.Usage)
+		err := s.delete(ctx, group, began.Add(-unused), &freed.Usage, s.content.deleteAll)
 		if _, isPack := spaceDirOf(place); err != nil && isPack {
 			postponed = append(postponed, group)
 		} else if err != nil {
@@ -87,7 +87,14 @@ func (s *Server) collect(ctx context.Context, space string, unused time.Duration
 		}
 	}
 	for _, group := range postponed {
-		err = cmp.Or(err, s.delete(ctx, group, began.Add(-unused), &freed.Usage))
+		err = cmp.Or(err, s.delete(ctx, group, began.Add(-unused), &freed.Usage, s.content.deleteAll))
+	}
+	if isDiskFull(err) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.diskFullAt = time.Now()
+		return freed, files.Errorf(http.StatusInsufficientStorage,
+			"the file store's disk has no space to rewrite a pack of small files; free 3 MiB of it, or forget more jobs")
 	}
 	return freed, err
 }
@@ -127,7 +134,9 @@ func (s *Server) groupByPack(keys []string) map[string][]string {
 }
 
 // delete removes the files that were not used after a time, and adds them to freed.
-func (s *Server) delete(ctx context.Context, keys []string, unlessAfter time.Time, freed *files.Usage) error {
+func (s *Server) delete(ctx context.Context, keys []string, unlessAfter time.Time, freed *files.Usage,
+	remove func(ctx context.Context, storeKeys []string) error,
+) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -144,7 +153,10 @@ func (s *Server) delete(ctx context.Context, keys []string, unlessAfter time.Tim
 		}
 	}
 	s.mu.Unlock()
-	err := s.content.deleteAll(ctx, storeKeys)
+	if len(chosen) == 0 {
+		return nil
+	}
+	err := remove(ctx, storeKeys)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, e := range chosen {
@@ -206,8 +218,14 @@ func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err
 		defer r.Close()
 		return use(files.Verified(r, files.Content{Digest: key[len(key)-64:], Size: sizes[key]}))
 	}
+	var damaged error
 	for _, key := range keys {
 		err := transfer(source.get, key, func(r io.Reader) error { return to.Put(ctx, key, sizes[key], r) })
+		if pack := source.lookup(idOf(key)).pack; pack != "" && errors.Is(err, files.ErrDigest) {
+			// The pack's other files must arrive before it can be deleted.
+			damaged = fmt.Errorf("copy %s: %w; restore or delete %s, whose intact files have been copied", key, err, pack)
+			continue
+		}
 		if err == nil {
 			err = transfer(to.Get, key, func(r io.Reader) error { _, err := files.Copy(io.Discard, r); return err })
 		}
@@ -216,12 +234,15 @@ func Move(ctx context.Context, from, to filestore.Store) (moved files.Usage, err
 		}
 		moved.Files, moved.Bytes = moved.Files+1, moved.Bytes+sizes[key]
 	}
+	if damaged != nil {
+		return moved, damaged
+	}
 	for _, key := range markers { // last, so that jobs wait until all files have arrived
 		if err := to.Put(ctx, key, 1, strings.NewReader("1")); err != nil {
 			return moved, err
 		}
 	}
-	for _, key := range slices.Concat(keys, listed.packs, markers) {
+	for _, key := range slices.Concat(keys, listed.packs, []string{reserveKey(markers[0])}, markers) {
 		if err := from.Delete(ctx, key); err != nil {
 			return moved, err
 		}

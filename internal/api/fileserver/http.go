@@ -388,7 +388,7 @@ func (s *Server) account(c caller, refs []files.Ref, body *pacedBody, write func
 			s.touch(ref.Key(), ref.Size)
 		}
 		s.unwritable = nil
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case isDiskFull(err):
 		s.diskFullAt = time.Now()
 		return files.Errorf(http.StatusInsufficientStorage, "the file store is full: its disk has no room for %d more bytes", size)
 	case body.err == nil && body.ctx.Err() == nil:
@@ -500,16 +500,27 @@ func (s *Server) dropDamaged(_ http.ResponseWriter, r *http.Request, c caller) (
 		return nil, err
 	}
 	defer release()
-	content, err := s.content.get(r.Context(), s.storeKey(ref.Key()), 0)
+	key := s.storeKey(ref.Key())
+	reader := &batchReader{from: s.content}
+	defer reader.close()
+	content, err := reader.open(r.Context(), key)
 	if err != nil {
 		return nil, err
 	}
 	defer content.Close()
-	if _, err = files.Copy(io.Discard, files.Verified(content, ref.Content)); err == files.ErrDigest {
-		s.cfg.Logger.Error("deleting a damaged file from the file store", "key", s.storeKey(ref.Key()))
-		err = s.delete(r.Context(), []string{ref.Key()}, time.Now().Add(time.Hour), new(files.Usage))
+	if _, err = files.Copy(io.Discard, files.Verified(content, ref.Content)); err != files.ErrDigest {
+		return struct{}{}, err
 	}
-	return struct{}{}, err
+	reader.close() // Windows cannot replace an open file
+	s.cfg.Logger.Error("deleting a damaged file from the file store", "key", key)
+	// Another copy may be intact. The next listing counts it again.
+	removeCopy := func(ctx context.Context, _ []string) error {
+		if reader.last == nil {
+			return s.cfg.Store.Delete(ctx, key)
+		}
+		return s.content.deleteFromPack(ctx, reader.last.key, []fileID{idOf(key)})
+	}
+	return struct{}{}, s.delete(r.Context(), []string{ref.Key()}, time.Now().Add(time.Hour), new(files.Usage), removeCopy)
 }
 
 func (s *Server) renew(_ http.ResponseWriter, r *http.Request, c caller) (any, error) {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/meros-project/meros/master/filestore"
@@ -24,11 +23,12 @@ const scanPauseFactor, maxScanPause = 9, 5 * time.Second
 // A packedStore finds files by their keys, whether they are loose or in a pack. A pack keeps its name
 // for life and only loses files, so a copy of a running store has every file that stayed in use.
 type packedStore struct {
-	store filestore.Store
+	store        filestore.Store
+	needsReserve bool // uploads can fill the disk; see reserveName
 	// changing is held from reading or writing a pack until the index has the result.
 	changing sync.Mutex
 
-	rescanning sync.Mutex
+	rescanning chan struct{}    // a lock whose waiters can give up
 	scans      atomic.Int64     // how many rescans have begun
 	lastScan   map[string]int64 // the number of the last whole one, by directory; guarded by rescanning
 	nextScan   time.Time        // the earliest; guarded by rescanning
@@ -71,7 +71,13 @@ func spaceDirOf(key string) (dir string, isPack bool) {
 }
 
 func newPackedStore(store filestore.Store) *packedStore {
-	return &packedStore{store: store, files: map[fileID]packedFile{}, lengths: map[string]int64{}, lastScan: map[string]int64{}}
+	return &packedStore{
+		store:      store,
+		rescanning: make(chan struct{}, 1),
+		lastScan:   map[string]int64{},
+		files:      map[fileID]packedFile{},
+		lengths:    map[string]int64{},
+	}
 }
 
 func (p *packedStore) lookup(id fileID) packedFile {
@@ -102,7 +108,11 @@ func (p *packedStore) load(ctx context.Context, key string) (map[digest]extent, 
 	defer p.mu.Unlock()
 	p.lengths[key] = pack.data.Size()
 	for sum, at := range pack.extents {
-		p.files[fileID{dir, sum}] = packedFile{key, pack.data.Size(), at.size}
+		id := fileID{dir, sum}
+		if other := p.files[id].pack; other != key {
+			delete(p.lengths, other) // so that a rescan finds its copy if this one is lost
+		}
+		p.files[id] = packedFile{key, pack.data.Size(), at.size}
 	}
 	return pack.extents, nil
 }
@@ -111,11 +121,7 @@ func (p *packedStore) load(ctx context.Context, key string) (map[digest]extent, 
 func (p *packedStore) reload(ctx context.Context, key string) (map[digest]extent, error) {
 	p.changing.Lock()
 	defer p.changing.Unlock()
-	extents, err := p.load(ctx, key)
-	if errors.Is(err, syscall.ESTALE) { // it was replaced over NFS
-		return p.load(ctx, key)
-	}
-	return extents, err
+	return p.load(ctx, key)
 }
 
 // A listing is the files below a prefix.
@@ -158,8 +164,12 @@ func (p *packedStore) list(ctx context.Context, prefix string) (listing, error) 
 // since the last listing, or an operator restored one. Callers that wait together share a scan.
 func (p *packedStore) rescan(ctx context.Context, dir string) error {
 	arrived := p.scans.Load()
-	p.rescanning.Lock()
-	defer p.rescanning.Unlock()
+	select {
+	case p.rescanning <- struct{}{}:
+		defer func() { <-p.rescanning }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	if p.lastScan[dir] > arrived {
 		return nil
 	}

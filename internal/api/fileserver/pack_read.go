@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"syscall"
 
 	"github.com/meros-project/meros/master/filestore"
 )
@@ -23,6 +24,14 @@ type packReader struct {
 func isLost(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamagedPack) }
 
 func openPack(ctx context.Context, store filestore.Store, key string) (*packReader, error) {
+	pack, err := openPackOnce(ctx, store, key)
+	if errors.Is(err, syscall.ESTALE) { // it was replaced over NFS
+		return openPackOnce(ctx, store, key)
+	}
+	return pack, err
+}
+
+func openPackOnce(ctx context.Context, store filestore.Store, key string) (*packReader, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}

@@ -3,6 +3,8 @@ package fileserver
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
+	"hash/crc32"
 	"io"
 	"net/http"
 	"os"
@@ -105,6 +107,8 @@ func TestPack_FullDiskDeletesWhatNeedsNoRoom(t *testing.T) {
 	r.server.content.store = unwritableStore{filestore.Dir(r.dir), syscall.ENOSPC}
 	_, err := r.collect("admin", "0s")
 	require.ErrorContains(t, err, "no space")
+	require.Equal(t, http.StatusInsufficientStorage, files.StatusOf(err))
+	require.Equal(t, "files-disk-full", r.server.Problems()[0].Code)
 	require.Equal(t, []string{pack}, r.packPaths())
 	require.Len(t, r.server.index, 10)
 	require.Equal(t, 10, r.readable(entries))
@@ -287,6 +291,12 @@ func FuzzReadPackHeader(f *testing.F) {
 		f.Add(data)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
+		if len(data) > recordsOffset { // or the checksum would reject nearly every mutation
+			data = bytes.Clone(data)
+			if end := recordsOffset + int(data[len(packMagic)])*recordBytes; end+crc32.Size <= len(data) {
+				binary.BigEndian.PutUint32(data[end:], crc32.ChecksumIEEE(data[:end]))
+			}
+		}
 		extents, _ := readPackHeader(io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))))
 		for _, at := range extents {
 			require.LessOrEqual(t, at.offset+at.size, int64(len(data)))

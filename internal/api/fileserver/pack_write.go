@@ -29,7 +29,11 @@ func (p *packedStore) putPack(ctx context.Context, byKey map[string][]byte) erro
 	if len(contents) == 0 {
 		return nil
 	}
-	return p.writePack(ctx, dir+packsDir+rand.Text()+packSuffix, contents)
+	pack := dir + packsDir + rand.Text() + packSuffix
+	if err := p.ensureReserve(ctx, pack); err != nil { // the client then sends the files one by one
+		return err
+	}
+	return p.writePack(ctx, pack, contents)
 }
 
 // writePack creates or atomically replaces a pack. The caller holds changing.
@@ -73,7 +77,7 @@ func (p *packedStore) deleteFromPack(ctx context.Context, key string, ids []file
 	case len(kept) == 0:
 		err = p.store.Delete(ctx, key)
 	default:
-		err = p.writePack(ctx, key, kept)
+		err = p.shrinkPack(ctx, key, kept)
 	}
 	if err != nil {
 		return err

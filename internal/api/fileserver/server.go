@@ -109,6 +109,7 @@ type entry struct {
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, content: newPackedStore(cfg.Store), transfers: access.Slots{Requests: true}, since: map[string]time.Time{}}
 	s.writing = map[string]int{}
+	s.content.needsReserve = cfg.Disk == "" // on the log's disk, uploads leave room
 	s.mux = s.routes()
 	return s
 }
@@ -300,7 +301,7 @@ func (s *Server) Problems() (list []offer.Problem) {
 	}
 	if time.Since(s.diskFullAt) <= offer.ProblemEventTime {
 		add(offer.Problem{Code: "files-disk-full", Severity: offer.SeverityWarning},
-			fmt.Sprintf("has lately refused uploads because the disk of its file store is full; the files take %d MiB", s.used[""]>>20),
+			fmt.Sprintf("has lately refused uploads or deletions because the disk of its file store is full; the files take %d MiB", s.used[""]>>20),
 			diskFullAdvice)
 	}
 	if s.used[""] > s.cfg.Limit/10*9 {
