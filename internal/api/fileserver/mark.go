@@ -22,6 +22,8 @@ type marker struct {
 	// unchecked, so whether another space has a file must make no difference.
 	incomplete bool
 	space      string
+	// onMissing, if set, gets each reference to a file that the index lacks, while Server.mu is held.
+	onMissing func(files.Ref)
 }
 
 func (s *Server) newMarker() *marker { return &marker{s: s, seen: map[string]bool{}} }
@@ -35,6 +37,9 @@ func (m *marker) mark(ref files.Ref) {
 		m.incomplete = true
 	}
 	if e == nil {
+		if m.onMissing != nil {
+			m.onMissing(ref)
+		}
 		return
 	}
 	e.used = time.Now()

@@ -94,6 +94,7 @@ type Server struct {
 	since      map[string]time.Time // by problem code
 	refusals   []refusal            // the latest last
 	damaged    []string             // packs, at the last listing
+	missing    int                  // pinned files that the store lacked at the last check after a restore
 	diskFullAt time.Time            // of the last write that failed for lack of disk space
 }
 
@@ -117,13 +118,18 @@ func New(cfg Config) *Server {
 // Run watches the store and collects files until ctx ends.
 func (s *Server) Run(ctx context.Context) {
 	due := time.Now().Add(firstCollect)
+	var restore restoreCheck
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(probeEvery):
 		}
-		if s.cfg.Load() == nil || s.open(ctx, false) != nil || s.probe(ctx) != nil || time.Now().Before(due) {
+		if s.cfg.Load() == nil || s.open(ctx, false) != nil || s.probe(ctx) != nil {
+			continue
+		}
+		restore.runIfDue(ctx, s)
+		if time.Now().Before(due) {
 			continue
 		}
 		due = time.Now().Add(collectEvery)
@@ -321,6 +327,11 @@ func (s *Server) Problems() (list []offer.Problem) {
 		add(offer.Problem{Code: "files-damaged", Severity: offer.SeverityWarning},
 			fmt.Sprintf("cannot read %d of the packs of small files in its file store, such as %s", len(s.damaged), path.Base(s.damaged[0])),
 			"Restore or delete the packs that the leader's log names.")
+	}
+	if s.rec.Paused && s.missing > 0 {
+		add(offer.Problem{Code: "files-missing", Severity: offer.SeverityWarning},
+			fmt.Sprintf("was restored from a snapshot, and its file store lacks at least %d of the files that jobs refer to", s.missing),
+			"Copy the store's backup into it, overwriting existing packs, or give the files up with meros files resume.")
 	}
 	if s.rec.Paused {
 		add(offer.Problem{Code: "files-collection-paused", Severity: offer.SeverityInfo},
