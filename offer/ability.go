@@ -27,6 +27,7 @@ const (
 	AbilityFrameworkUser                       // tasks of the framework's User
 	AbilityDiskIO                              // Task.DiskIO
 	AbilityTenants                             // work of tenants; the master adds it to their demands
+	AbilitySlurm                               // jobs of sbatch; the launcher adds it to their demands
 )
 
 // abilityPhrases end the words "a slave", in the order of the bits.
@@ -45,6 +46,7 @@ var abilityPhrases = [...]string{
 	"that may run tasks as the framework's user",
 	"newer than release 4 with the io controller of cgroup v2 (for disk limits)",
 	"that confines its tasks or has no master beside it (for a tenant)",
+	"that is the meros command, not embedded in a program (for sbatch)",
 }
 
 // String describes a slave that has the abilities, as in "a slave newer than release 3".

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 )
@@ -33,6 +34,9 @@ func (c Config) hostSupport(chain isolation.Chain) (support offer.Support) {
 	// A replica's slave shares its credentials with a master, and only a mount namespace hides them.
 	if replicas := ca.Of(c.TLS).Replicas(); replicas != nil && !replicas.TrustsTenants && support.Lacks&offer.AbilityMounts != 0 {
 		support.Lacks |= offer.AbilityTenants
+	}
+	if !jobvars.HasSlurmAgent {
+		support.Lacks |= offer.AbilitySlurm
 	}
 	switch uid := os.Geteuid(); {
 	case c.Isolation != nil: // it chooses users by its own rules

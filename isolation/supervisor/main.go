@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/host/mpi"
 	"github.com/meros-project/meros/isolation/fetch"
 )
@@ -16,7 +17,7 @@ const (
 	supervisorName = "meros-supervisor"
 	stageName      = "meros-stage"
 	functionName   = "meros-function"
-	slurmAgentName = "meros-slurm" // only the meros command has this role, and takes it before Main
+	slurmAgentName = jobvars.SlurmAgent // only the meros command has this role, and takes it before Main
 	roleVariable   = "MEROS_ROLE"
 )
 

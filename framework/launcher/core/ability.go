@@ -3,6 +3,7 @@ package core
 import (
 	"strings"
 
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -13,6 +14,9 @@ func (t *Task) slaveNeeds() offer.Needs {
 	fillsVolumes := t.VolumesOnly && t.Slave == ""
 	if t.Task.Private() || t.Process != nil || fillsVolumes {
 		needs.Abilities |= offer.AbilityFiles
+	}
+	if c := t.Task.Command; c != nil && c.Value == jobvars.SlurmAgent {
+		needs.Abilities |= offer.AbilitySlurm
 	}
 	for _, v := range t.Volumes {
 		if strings.HasPrefix(v.Path, "/") {

@@ -1,6 +1,12 @@
 // Package jobvars names the variables by which a job of sbatch learns from its launcher who it is.
 package jobvars
 
+// SlurmAgent is the command of a job of sbatch. The slave starts its own program under that name.
+const SlurmAgent = "meros-slurm"
+
+// HasSlurmAgent reports whether this program can act as SlurmAgent. It is set at the start of main.
+var HasSlurmAgent bool
+
 const (
 	// Number and ArrayNumber are submitted empty, and get the number of the job and of its array.
 	Number      = "MEROS_JOB_NUMBER"

@@ -23,7 +23,7 @@ import (
 
 const (
 	// agentName is the agent's argv[0], and the supervisor also puts it into roleVariable.
-	agentName    = "meros-slurm"
+	agentName    = jobvars.SlurmAgent
 	roleVariable = "MEROS_ROLE"
 
 	rankVariable    = "MEROS_RANK"

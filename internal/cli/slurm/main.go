@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/internal/api/jobclient"
+	"github.com/meros-project/meros/internal/base/jobvars"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 )
@@ -79,6 +80,7 @@ type call struct {
 // Main does the work of a process that has the name of one of Slurm's commands, or is a job's agent,
 // and exits. Otherwise it returns the command line with which the meros command goes on.
 func Main(argv []string) []string {
+	jobvars.HasSlurmAgent = true
 	if len(argv) == 0 {
 		return argv
 	}

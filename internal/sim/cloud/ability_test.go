@@ -28,6 +28,7 @@ func TestPool_AddsAMachineForWhatNoSlaveCanDo(t *testing.T) {
 		"Volume":   {offer.AbilityMounts, func(t *launcher.Task) { t.Volumes = []core.Volume{{Path: "/data", Size: resource.Units(1)}} }},
 		"Root":     {offer.AbilityRoot, func(t *launcher.Task) { t.Task.Command.User = "root" }},
 		"User":     {offer.AbilitySwitchUser, func(t *launcher.Task) { t.Task.Command.User = "www" }},
+		"Sbatch":   {offer.AbilitySlurm, func(t *launcher.Task) { t.Task.Command.Value = "meros-slurm" }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, poolOf(0, small), sim.Machine{Resources: resource.Must(large.Resources), Support: offer.Support{Lacks: c.lacks}})
