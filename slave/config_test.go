@@ -92,6 +92,7 @@ func TestExtraIsolatorsKeepTheMemoryLimit(t *testing.T) {
 
 // Each Config runs a task, idles past every timer of the slave, and runs another.
 func TestConfigSpecialValues(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	const forever = time.Duration(math.MaxInt64)
 	for name, cfg := range map[string]Config{

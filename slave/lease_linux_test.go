@@ -69,6 +69,7 @@ func (r *leasedRun) gone() {
 const testLease = 6 * time.Second
 
 func TestALeasedTaskEndsWhenItsMasterDoesNotAnswer(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	r := runLeased(t, testLease)
 	r.mute.Store(true)
@@ -77,6 +78,7 @@ func TestALeasedTaskEndsWhenItsMasterDoesNotAnswer(t *testing.T) {
 }
 
 func TestALeasedTaskEndsWhenItsSlaveIsKilled(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	r := runLeased(t, testLease)
 	require.NoError(t, r.child.Process.Signal(syscall.SIGKILL))
@@ -87,6 +89,7 @@ func TestALeasedTaskEndsWhenItsSlaveIsKilled(t *testing.T) {
 }
 
 func TestALeasedTaskEndsWhileItsSlaveIsStopped(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	r := runLeased(t, testLease)
 	require.NoError(t, r.child.Process.Signal(syscall.SIGSTOP))

@@ -94,6 +94,7 @@ func TestWhatAQuickCommandPrintsComesAfterItsBeginning(t *testing.T) {
 }
 
 func TestASlowClientGetsAllThatACommandHasPrintedWhenItIsLongOver(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)

@@ -71,6 +71,7 @@ func execIn(task string, line string) SessionRequest {
 }
 
 func TestSessionsOverHTTP(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	network := memtransport.New()
 	m := newMaster(t, network, "master:5050", 1)

@@ -174,6 +174,7 @@ func TestMoreMastersThanExpectedAreRefused(t *testing.T) {
 // Three masters that are told to expect three have met, and are told of a fourth address that nobody answers at. Behind it three others appear. Whoever hears
 // of more than three ends, and says so in one line; the others wait for those, or find that three are left. There are never two clusters.
 func TestSixMastersThatExpectThreeFormNeverTwoClusters(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	dir, addresses := folder(t), reservePorts(t, 12)
 	start := func(i int, join ...int) *node {

@@ -7,9 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/meros-project/meros/internal/cli"
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 func TestHelpIsTheSameBothWays(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	for _, cmd := range cli.NewRoot().Commands() {
 		asFlag, _, code := meros(t, cmd.Name(), "--help")

@@ -27,6 +27,7 @@ type daemonSpec struct {
 
 // TestObjects runs the commands of objectsPage, against a controller that no master serves.
 func TestObjects(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	c := &appsCluster{cluster: startCluster(t, 1, 1)}
 	inputs := []controller.Input{controller.Value[int]("load"), controller.Event[string]("restart")}

@@ -16,6 +16,7 @@ import (
 )
 
 func TestAnOperatorDrainsSlavesAndSaysWhatRolesGet(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	do := func(code int, why string, command string, args ...string) string {

@@ -44,6 +44,7 @@ func recordings(t *testing.T, dir string) []string {
 }
 
 func TestReplaysOfALeaderThatWasKilledAndOfItsSuccessor(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	c, records := recordedCluster(t)
 	release := filepath.Join(openFolder(t), "release")

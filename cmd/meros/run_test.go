@@ -82,6 +82,7 @@ func TestAnInterruptKillsTheCommandAndTwoLeaveItAlone(t *testing.T) {
 }
 
 func TestACommandUsesWhatIsReservedForItsRole(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	c := startCluster(t, 1, 0)
 	startNode(t, c.dir, "slave", "slave", "--listen", reservePorts(t, 1)[0], "--master", c.seeds, "--work-dir", filepath.Join(c.dir, "slave"),

@@ -80,6 +80,7 @@ func (c *cluster) serve(name string, more ...string) (*node, web) {
 }
 
 func TestChronosRunsJobsAndAnotherInstanceGoesOnWithThem(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	ours := newAuthority(t)
 	c := startCluster(t, 1, 1, ours.flags(ours.ca(), "node")...)

@@ -111,6 +111,7 @@ func TestAStandaloneMasterBecomesThreeWhileATaskRuns(t *testing.T) {
 
 // A cluster goes on from a file that is older than its newest slave, which comes back with its task under its own id.
 func TestAClusterGoesOnFromAnOlderFile(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	c := startCluster(t, 1, 1)
 	testenv.Eventually(t, "a slave", func() bool { return len(c.slaveIDs()) == 1 })

@@ -297,6 +297,7 @@ func forEachFormat(t *testing.T, test func(t *testing.T, version string)) {
 }
 
 func TestStoredSnapshotIsRestored(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	forEachFormat(t, func(t *testing.T, version string) {
 		if version >= "v4" {

@@ -78,6 +78,7 @@ func (a *authority) flags(ca, name string) []string {
 }
 
 func TestAWholeClusterOverTLS(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	ours, theirs := newAuthority(t), newAuthority(t)
 	c := startCluster(t, 3, 1, ours.flags(ours.ca(), "node")...)

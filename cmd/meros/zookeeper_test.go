@@ -83,6 +83,7 @@ func TestAClusterOnZooKeeper(t *testing.T) {
 }
 
 func TestFlagsOfZooKeeperThatAreRefused(t *testing.T) {
+	testenv.Integration(t)
 	t.Parallel()
 	dir := folder(t)
 	empty := filepath.Join(dir, "empty")

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
 )
 
 // TestOracle has the plain allocator and the real one decide about the same random events, and compares every allotment of every run.
@@ -35,6 +37,7 @@ func TestOracle(t *testing.T) {
 
 // TestOracleWithManyFrameworks is TestOracle with so many that orders are kept in several parts, and that most runs are about few of them.
 func TestOracleWithManyFrameworks(t *testing.T) {
+	testenv.Integration(t)
 	runs := 0
 	for seed := range uint64(4) {
 		numbers := rand.New(rand.NewPCG(seed, 0))
