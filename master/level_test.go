@@ -25,7 +25,7 @@ import (
 // comesNext are the commands that, in these tests, only the next program has.
 var comesNext = []registry.OpKind{registry.OpSetRole, registry.OpAddToken}
 
-const tooOld = "this program can read up to level 10: use a later version"
+const tooOld = "this program can read up to level 11: use a later version"
 
 // presentProgram ends at a command that only the next program has, as one does that has never heard of it.
 type presentProgram struct{ *raft.Elector }
@@ -84,7 +84,7 @@ func TestMastersAreGivenWhatTheNextProgramWritesOnceAllHaveIt(t *testing.T) {
 		for range 2 {
 			err := c.masters[lead].SetWeight(t.Context(), "web", 2000) // which the core writes
 			requireReason(t, offer.ReasonUnsupported, err)
-			require.ErrorContains(t, err, "id-3 at m3:5050 can read up to level 10")
+			require.ErrorContains(t, err, "id-3 at m3:5050 can read up to level 11")
 			_, _, err = c.masters[lead].NewToken(t.Context(), time.Minute) // which the shell does
 			requireReason(t, offer.ReasonUnsupported, err)
 			require.NoError(t, c.masters[lead].Save(t.Context(), io.Discard), "what all can read")
@@ -102,7 +102,7 @@ func TestMastersAreGivenWhatTheNextProgramWritesOnceAllHaveIt(t *testing.T) {
 		c.endsAsTooOld((lead + 1) % 3)
 		_, run := c.fourth()
 		err = c.masters[lead].AddMember(t.Context(), election.Peer{ID: "id-4", Address: "m4:5050"})
-		require.ErrorContains(t, err, "it can read up to level 10 of the log, which is at 11: use a later version")
+		require.ErrorContains(t, err, "it can read up to level 11 of the log, which is at 12: use a later version")
 		require.NoError(t, run.stop())
 		require.NoError(t, c.masters[lead].SetWeight(t.Context(), "web", 3000))
 		c.upgrade((lead+1)%3, true)

@@ -43,10 +43,13 @@ const PrincipalLevel = HoldLevel
 // ReportLevel is the level from which every master reports its own to the leader, if its elector does not.
 const ReportLevel = HoldLevel
 
+// EphemeralLevel adds the mark of a slave that may be pruned early.
+const EphemeralLevel = 11
+
 // newestOp has the newest kind of command of each level. A kind beyond all of them is never
 // written.
 var newestOp = [...]OpKind{OldestLevel: OpSetLevel, preemptLevel: OpSetPreempt, itemLevel: OpChangeItems, TenantLevel: OpChangeItems,
-	ObjectLevel: OpChangeItems, prefixLevel: OpChangeItems, HoldLevel: OpAdoptSlave}
+	ObjectLevel: OpChangeItems, prefixLevel: OpChangeItems, HoldLevel: OpAdoptSlave, EphemeralLevel: OpAdoptSlave}
 
 // NewestLevel is the highest level that this build understands.
 const NewestLevel = uint32(len(newestOp) - 1)
