@@ -77,7 +77,7 @@ func TestTwoNodes_MatchSlurm(t *testing.T) {
 	require.NoError(t, slurmErr)
 	require.NoError(t, merosErr)
 	for _, c := range []*slurmcluster.Cluster{slurm, meros} {
-		const source = "../../../cmd/meros/testdata/mpi/sum.c"
+		const source = "../command/testdata/mpi/sum.c"
 		out, err := exec.Command("cc", "-w", "-o", filepath.Join(c.Home(), "sum"), source, "-l:libmpi.so.40").CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	}

@@ -59,7 +59,7 @@ func (c *Cluster) buildPrograms(ctx context.Context, cfg Config) error {
 // process had the copy open would make running it fail.
 func install(from, to string) error { return netns.Tool("", "install", "-m", "755", "--", from, to) }
 
-// buildRelease has the flags of cmd/meros/upgrade_test.go, to share its build cache.
+// buildRelease has the flags of internal/tests/command/upgrade_test.go, to share its build cache.
 func buildRelease(ctx context.Context, path string) error {
 	const script = `source=$1.source && mkdir "$source" &&
 		git -C "$(git rev-parse --show-toplevel)" archive "$0" | tar -x -C "$source" &&

@@ -1,2 +1,0 @@
-// This file keeps the command's fixtures out of the module's zip, which omits nested modules.
-module github.com/meros-project/meros/cmd/meros/testdata

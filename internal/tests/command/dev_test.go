@@ -1,0 +1,79 @@
+package command
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/testutil/testenv"
+)
+
+// awaitPage waits until a URL answers 200 with all of the texts.
+func awaitPage(t *testing.T, url string, texts ...string) {
+	t.Helper()
+	testenv.Eventually(t, url+" shows "+strings.Join(texts, ", "), func() bool {
+		resp, err := http.Get(url)
+		if err != nil {
+			return false
+		}
+		defer resp.Body.Close()
+		body, _ := io.ReadAll(resp.Body)
+		for _, text := range texts {
+			if !strings.Contains(string(body), text) {
+				return false
+			}
+		}
+		return resp.StatusCode == http.StatusOK
+	})
+}
+
+func TestDevStartsMarathonAndChronos(t *testing.T) {
+	t.Parallel()
+	dir, at := folder(t), reservePorts(t, 4)
+	dev := startNodeWithEnv(t, []string{"TMPDIR=" + dir}, dir, "dev", "dev", "--listen", at[0], "--slave-listen", at[1], "--marathon", at[2], "--chronos", at[3])
+	testenv.Eventually(t, "it is ready", func() bool { return strings.Contains(dev.said(), "try: ") })
+	for _, url := range []string{at[0] + "/ui/", at[2], at[3]} {
+		require.Contains(t, dev.said(), " http://"+url+"\n")
+	}
+	awaitPage(t, "http://"+at[0]+"/ui/")
+	awaitPage(t, "http://"+at[2]+"/v2/apps", `"apps"`)
+	awaitPage(t, "http://"+at[3]+"/v1/scheduler/jobs", "[]")
+
+	free := reservePorts(t, 2)
+	for want, flags := range map[string][]string{
+		"address already in use":       {"--marathon", at[2]},
+		"must be a loopback address":   {"--marathon", "0.0.0.0:8080"},
+		"must not be set with --demo":  {"--demo", "--work-dir", dir},
+		"must be HOST:PORT with --dem": {"--demo", "--marathon", "none"},
+	} {
+		_, errs, code := meros(t, append([]string{"dev", "--listen", free[0], "--slave-listen", free[1]}, flags...)...)
+		require.Equal(t, 2, code, errs)
+		require.Contains(t, errs, want)
+	}
+	dev.signal(os.Interrupt)
+	require.Zero(t, dev.exit())
+}
+
+func TestDevDemo(t *testing.T) {
+	t.Parallel()
+	testenv.Integration(t)
+	dir, at := folder(t), reservePorts(t, 4)
+	dev := startNodeWithEnv(t, []string{"TMPDIR=" + dir}, dir, "dev", "dev", "--demo", "--listen", at[0], "--slave-listen", at[1], "--marathon", at[2], "--chronos", at[3])
+	awaitPage(t, "http://"+at[0]+"/slaves", "demo-1", "demo-5")
+	awaitPage(t, "http://"+at[2]+"/v2/apps/shop/web", `"tasksHealthy":3`)
+	awaitPage(t, "http://"+at[3]+"/v1/scheduler/jobs", "extract", "report")
+	awaitPage(t, "http://"+at[0]+"/tasks?limit=1000", "trial-1", "query-1")
+	awaitPage(t, "http://"+at[0]+"/queue", "research/vision")
+	awaitPage(t, "http://"+at[0]+"/ui/batch", "120 members", "exited with status 1", "Tries again", "Waits for another job", "Starts <time", "Every 5 minutes")
+	awaitPage(t, "http://"+at[0]+"/ui/batchjob?id=sales-report-1:west", "of 90 · days of west")
+	_, events := web{url: "http://" + at[0]}.call("GET", "/events?limit=10000", "")
+	require.Contains(t, events, "framework subscribed")
+	require.NotContains(t, events, "call refused")
+	dev.signal(os.Interrupt)
+	require.Zero(t, dev.exit())
+	require.Empty(t, processesOf(dir+"/meros-dev-"))
+}

@@ -1,0 +1,38 @@
+package command
+
+import (
+	"testing"
+
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/internal/cli"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+)
+
+func TestHelpIsTheSameBothWays(t *testing.T) {
+	testenv.Integration(t)
+	t.Parallel()
+	for _, cmd := range cli.NewRoot().Commands() {
+		asFlag, _, code := meros(t, cmd.Name(), "--help")
+		require.Zero(t, code)
+		asCommand, _, code := meros(t, "help", cmd.Name())
+		require.Zero(t, code)
+		require.Equal(t, asFlag, asCommand)
+		if cmd.IsAvailableCommand() { // a topic has no --help
+			cmd.InitDefaultHelpFlag()
+		}
+		cmd.Flags().VisitAll(func(f *pflag.Flag) { require.Contains(t, asFlag, "--"+f.Name, cmd.Name()) })
+	}
+}
+
+func TestHelpForACommandThatThereIsNotIsAsThatCommand(t *testing.T) {
+	t.Parallel()
+	_, want, code := meros(t, "nosuch")
+	require.Equal(t, 2, code)
+	require.Contains(t, want, `"nosuch"`)
+	out, errs, code := meros(t, "help", "nosuch")
+	require.Equal(t, 2, code)
+	require.Empty(t, out)
+	require.Equal(t, want, errs)
+}
