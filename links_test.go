@@ -19,7 +19,7 @@ const module = "github.com/meros-project/meros"
 func TestBasicPackagesLinkLittle(t *testing.T) {
 	testenv.Integration(t)
 	t.Parallel()
-	common := []string{module, "github.com/tidwall/btree", "github.com/vmihailenco/", "go.etcd.io/bbolt", "golang.org/x/sys"}
+	common := []string{module, "github.com/vmihailenco/", "go.etcd.io/bbolt", "golang.org/x/sys"}
 	metrics := []string{"github.com/prometheus/", "github.com/beorn7/perks", "github.com/cespare/xxhash", "github.com/munnerz/goautoneg",
 		"google.golang.org/protobuf", "golang.org/x/time"}
 	isolation := []string{"github.com/landlock-lsm/", "kernel.org/pub/linux/libs/security/libcap/psx", "github.com/moby/sys/capability",

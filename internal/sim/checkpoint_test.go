@@ -15,7 +15,7 @@ import (
 // the same, byte for byte.
 func TestALeaderThatWasKeptAtAnyEventGoesOnTheSame(t *testing.T) {
 	testenv.Integration(t)
-	images, err := memimage.New[mastercore.Core](mastercore.StateTypes(), memimage.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
+	images, err := memimage.New[mastercore.Core](mastercore.StateTypes())
 	require.NoError(t, err)
 	for seed := range uint64(6) {
 		cfg := Config{Seed: 700 + seed, Slaves: 3, Tasks: 15, Wire: seed%2 == 0, Rich: true,

@@ -18,7 +18,7 @@ func long(*rand.Rand, *offer.Task) (time.Duration, offer.Exit) { return time.Hou
 
 // busy is a leader's core in the middle of a calm run: three slaves of 4 cpus, and tasks of long programs on them.
 func busy(t *testing.T, tasks int) (*mastercore.Core, time.Time) {
-	images, err := memimage.New[mastercore.Core](mastercore.StateTypes(), memimage.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
+	images, err := memimage.New[mastercore.Core](mastercore.StateTypes())
 	require.NoError(t, err)
 	w := New(Config{Seed: 5, Masters: 1, Slaves: 3, Frameworks: 1, Tasks: tasks, Runs: long})
 	w.frameworks[0].user.(*program).goal = tasks / 4

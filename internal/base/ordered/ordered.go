@@ -1,17 +1,16 @@
 // Package ordered has sorted maps and sets, which cores use because they may not iterate over Go's
 // maps. They are B-trees without locks. The zero values are nil: use the constructors.
 //
+// The tree is our own because tidwall/btree keeps replaced values alive after a split, and
+// google/btree holds a function and a lock, which a checkpoint of a core cannot.
+//
 // They are interfaces for the sake of compile time. Go compiles every method of a generic type's
 // instance again in each package that reaches the instance, even through private fields. Behind an
 // interface, a tree is compiled only where it is created or copied. For the same reason, an
 // exported function that does either must not be inlined.
 package ordered
 
-import (
-	"cmp"
-
-	"github.com/tidwall/btree"
-)
+import "cmp"
 
 // A Map is sorted by its keys. An iteration stops when visit returns false, and visit must not
 // change the map.
@@ -34,10 +33,12 @@ type Map[K cmp.Ordered, V any] interface {
 }
 
 // NewMap returns an empty map.
-func NewMap[K cmp.Ordered, V any]() Map[K, V] { return new(btree.Map[K, V]) }
+func NewMap[K cmp.Ordered, V any]() Map[K, V] { return new(btree[K, V, natural[K, V]]) }
 
 // Copy returns a copy-on-write copy in constant time. It counts as a write to m.
-func Copy[K cmp.Ordered, V any](m Map[K, V]) Map[K, V] { return m.(*btree.Map[K, V]).Copy() }
+func Copy[K cmp.Ordered, V any](m Map[K, V]) Map[K, V] {
+	return m.(*btree[K, V, natural[K, V]]).copy()
+}
 
 // A Set is a Map without values.
 type Set[K cmp.Ordered] interface {
@@ -52,7 +53,7 @@ type Set[K cmp.Ordered] interface {
 }
 
 // NewSet returns an empty set.
-func NewSet[K cmp.Ordered]() Set[K] { return new(btree.Set[K]) }
+func NewSet[K cmp.Ordered]() Set[K] { return new(set[K]) }
 
 // A Tree is a set that a function sorts. An item's rank must not change while it is in the tree.
 type Tree[T any] interface {
@@ -71,5 +72,5 @@ type Tree[T any] interface {
 
 // NewTree returns an empty tree.
 func NewTree[T any](less func(a, b T) bool) Tree[T] {
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
+	return &tree[T]{keys: btree[T, struct{}, lessFunc[T]]{order: less}}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func coreImages(t testing.TB) *memimage.Codec[Core] {
-	c, err := memimage.New[Core](StateTypes(), memimage.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
+	c, err := memimage.New[Core](StateTypes())
 	require.NoError(t, err)
 	return c
 }

@@ -57,7 +57,7 @@ func Clock() func() time.Time {
 
 // Images returns the codec of checkpoints.
 func Images() (*memimage.Codec[mastercore.Core], error) {
-	return memimage.New[mastercore.Core](mastercore.StateTypes(), memimage.Field{Package: "github.com/tidwall/btree", Name: "isoid"})
+	return memimage.New[mastercore.Core](mastercore.StateTypes())
 }
 
 // A Recorder records one core from Start to Close. Arrived is for any goroutine; the rest is called by the one that steps the core: Event

@@ -155,7 +155,6 @@ func (d *decoder) value(p *plan, at unsafe.Pointer) {
 		d.mapRef(p, at)
 	case iface:
 		d.iface(p, at)
-	case nothing:
 	}
 }
 

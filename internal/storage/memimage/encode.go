@@ -22,9 +22,9 @@ type Codec[T any] struct {
 }
 
 // New returns a Codec of T. Behind are values of the concrete types that interfaces within T may hold, in an order of no importance; their
-// content is not read. Fields in skip are left at zero.
-func New[T any](behind []any, skip ...Field) (*Codec[T], error) {
-	c := &Codec[T]{plans: newPlanner(skip...), numbers: map[reflect.Type]int{}}
+// content is not read.
+func New[T any](behind []any) (*Codec[T], error) {
+	c := &Codec[T]{plans: newPlanner(), numbers: map[reflect.Type]int{}}
 	var err error
 	if c.root, err = c.plans.of(reflect.TypeFor[T]()); err != nil {
 		return nil, err
@@ -186,7 +186,6 @@ func (e *encoder) value(p *plan, at unsafe.Pointer) {
 		}
 	case iface:
 		e.iface(p, at)
-	case nothing:
 	}
 }
 

@@ -98,7 +98,6 @@ func (h *Hasher) value(p *plan, at unsafe.Pointer) {
 		h.mapped(p, at)
 	case iface:
 		h.iface(p, at)
-	case nothing:
 	}
 }
 

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/tidwall/btree"
+
+	"github.com/meros-project/meros/internal/base/ordered"
 )
 
 type shapes interface{ area() int }
@@ -39,7 +40,7 @@ type node struct {
 	}
 	numbers []uint16
 	sub     []inner
-	tree    btree.Map[uint64, *node]
+	tree    ordered.Map[uint64, *node]
 	slot    *[]int
 	maps    map[string]map[string]int
 	_       struct{}
@@ -54,7 +55,7 @@ type inner struct {
 }
 
 func codec(t testing.TB) *Codec[node] {
-	c, err := New[node]([]any{square{}, &boxed{}}, Field{"github.com/tidwall/btree", "isoid"})
+	c, err := New[node]([]any{square{}, &boxed{}, ordered.NewMap[uint64, *node]()})
 	require.NoError(t, err)
 	return c
 }
@@ -94,6 +95,7 @@ func graph(seed uint64) *node {
 		if r.IntN(2) == 0 {
 			b := &boxed{of: square{i}, next: some()}
 			n.shape = &boxed{of: b, next: n}
+			n.tree = ordered.NewMap[uint64, *node]()
 			for k := range r.IntN(200) {
 				n.tree.Set(uint64(k), some())
 			}
@@ -141,17 +143,18 @@ func TestWhatIsSharedStaysShared(t *testing.T) {
 func TestATreeThatComesBackCanBeCopiedAndChanged(t *testing.T) {
 	c := codec(t)
 	n := &node{}
+	n.tree = ordered.NewMap[uint64, *node]()
 	for k := range uint64(1000) {
 		n.tree.Set(k, n)
 	}
 	for range 10 {
-		n.tree.Copy()
+		ordered.Copy(n.tree)
 	}
 	b, err := c.Encode(nil, n)
 	require.NoError(t, err)
 	got, err := c.Decode(b)
 	require.NoError(t, err)
-	view := got.tree.Copy()
+	view := ordered.Copy(got.tree)
 	for k := range uint64(1000) {
 		got.tree.Delete(k)
 		got.tree.Set(5000+k, got)

@@ -20,7 +20,6 @@ const (
 	pointer                //
 	mapping                //
 	iface                  //
-	nothing                // not kept, comes back as zero
 )
 
 // plan is what is known of one type.
@@ -40,23 +39,13 @@ type field struct {
 	plan *plan
 }
 
-// A Field names a field of a struct by the import path of its package and its name.
-type Field struct{ Package, Name string }
-
 // planner makes plans, one for each type.
 type planner struct {
 	plans map[reflect.Type]*plan
-	skip  map[Field]bool
 	order []*plan
 }
 
-func newPlanner(skip ...Field) *planner {
-	p := &planner{plans: map[reflect.Type]*plan{}, skip: map[Field]bool{}}
-	for _, f := range skip {
-		p.skip[f] = true
-	}
-	return p
-}
+func newPlanner() *planner { return &planner{plans: map[reflect.Type]*plan{}} }
 
 var timeType = reflect.TypeFor[time.Time]()
 
@@ -121,11 +110,6 @@ func (pl *planner) structure(p *plan) error {
 	var run *plan
 	for i := range p.typ.NumField() {
 		f := p.typ.Field(i)
-		if pl.skip[Field{f.PkgPath, f.Name}] {
-			run = nil
-			p.fields = append(p.fields, field{f.Offset, &plan{typ: f.Type, shape: nothing, size: f.Type.Size()}})
-			continue
-		}
 		of, err := pl.of(f.Type)
 		if err != nil {
 			return fmt.Errorf("%s.%s: %w", p.typ, f.Name, err)

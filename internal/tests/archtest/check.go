@@ -119,8 +119,8 @@ func checkImport(f file, r room, target string) []string {
 		}
 		return bad
 	}
-	if r.pure && !under(target, pureForeign) {
-		refuse("pure heart: only data structures without I/O: " + strings.Join(pureForeign, " "))
+	if r.pure {
+		refuse("pure heart: what decides imports no other module")
 	}
 	for _, other := range rooms {
 		if under(target, other.doors) && !under(target, r.doors) {

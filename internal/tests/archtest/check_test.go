@@ -104,7 +104,7 @@ func TestBreachesAreFound(t *testing.T) {
 	for _, c := range []struct{ pkg, source, want string }{
 		{"internal/core/mastercore", `import "os"`, "pure heart"},
 		{"internal/core/mastercore", `import "log/slog"`, "pure heart"},
-		{"internal/core/mastercore", `import "github.com/google/uuid"`, "only data structures"},
+		{"internal/core/mastercore", `import "github.com/google/uuid"`, "no other module"},
 		{"internal/core/mastercore", "import \"time\"\nvar x = time.Now", "time is an argument"},
 		{"internal/core/mastercore", "import \"math/rand/v2\"\nvar x = rand.IntN(3)", "from a seed"},
 		{"internal/core/mastercore", "func f() { go f() }", "go statement"},

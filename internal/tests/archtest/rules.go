@@ -32,7 +32,7 @@ var rooms = []room{
 	{path: "offer/resource", pure: true},
 	{path: "internal/base/invariant", pure: true},
 	{path: "internal/base/minheap", pure: true},
-	{path: "internal/base/ordered", pure: true, doors: []string{"github.com/tidwall/btree"}},
+	{path: "internal/base/ordered", pure: true},
 	{path: "internal/base/runclock", pure: true},
 	{path: "internal/base/msgpackhead", pure: true},
 	{path: "internal/base/fielderr", pure: true},
@@ -248,9 +248,6 @@ var pureCalls = map[string][]string{
 	"math/rand/v2": {"Int", "IntN", "Int32", "Int32N", "Int64", "Int64N", "Uint32", "Uint32N", "Uint64", "Uint64N", "UintN", "Uint",
 		"N", "Float32", "Float64", "NormFloat64", "ExpFloat64", "Perm", "Shuffle"},
 }
-
-// pureForeign are the modules that a pure room may import: data structures without I/O.
-var pureForeign = []string{"github.com/tidwall/btree"}
 
 // matches reports whether the package at path (relative to the root) is in pattern.
 func matches(pattern, path string) bool {
