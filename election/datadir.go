@@ -188,22 +188,7 @@ func newNodeID() string {
 // WriteFileDurably replaces the file at path atomically. After a crash the file has either the old
 // content or the new; once it has returned nil, the new.
 func WriteFileDurably(path string, data []byte) error {
-	tmp := path + ".tmp"
-	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return fmt.Errorf("election: write %s: %w", path, err)
-	}
-	_, err = f.Write(data)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = osfile.Rename(tmp, path)
-	}
-	if err == nil {
-		err = osfile.SyncDir(filepath.Dir(path))
-	}
-	if err != nil {
+	if err := osfile.Replace(path, osfile.ReplaceOptions{}, osfile.Content(data)); err != nil {
 		return fmt.Errorf("election: write %s: %w", path, err)
 	}
 	return nil

@@ -148,32 +148,22 @@ func KeepSaved(path string, r io.Reader) (about Saved, err error) {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return about, fmt.Errorf("election: save: %w", err)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*") // for its owner's eyes alone
-	if err != nil {
-		return about, fmt.Errorf("election: save: %w", err)
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(f.Name()))
+	var damage error
+	options := osfile.ReplaceOptions{Temp: filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+"."), Unique: true}
+	err = osfile.Replace(path, options, func(f *os.File) error {
+		if _, err := io.Copy(f, r); err != nil {
+			return err
 		}
-	}()
-	_, err = io.Copy(f, r)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return about, fmt.Errorf("election: save %s: %w", path, err)
-	}
-	whole, err := OpenSaved(f.Name())
-	if err != nil {
-		return about, err
-	}
-	about = whole.Saved
-	if err = whole.Close(); err == nil {
-		err = osfile.Rename(f.Name(), path)
-	}
-	if err == nil {
-		err = osfile.SyncDir(filepath.Dir(path))
+		whole, err := OpenSaved(f.Name())
+		if err != nil {
+			damage = err
+			return err
+		}
+		about = whole.Saved
+		return whole.Close()
+	})
+	if damage != nil {
+		return about, damage
 	}
 	if err != nil {
 		return about, fmt.Errorf("election: save %s: %w", path, err)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/core/slavecore"
 )
 
@@ -308,7 +309,7 @@ func (j *journal) rewrite(records []slavecore.Record) error {
 	}
 	if err != nil {
 		_ = os.Remove(temp) // it may have taken the last of the disk
-	} else if err = syncDir(filepath.Dir(j.path)); err != nil {
+	} else if err = osfile.SyncDir(filepath.Dir(j.path)); err != nil {
 		err = fmt.Errorf("%w: %w", errDirNotSynced, err)
 	}
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -242,14 +243,9 @@ func (i *Isolator) path() string { return filepath.Join(i.cfg.Dir, "assignments.
 // save replaces the file atomically. The rename need not survive a crash of the machine, because no
 // task does. The lock is held.
 func (i *Isolator) save() error {
-	f, err := os.Create(i.path() + ".tmp")
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(json.NewEncoder(f).Encode(i.assigned), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), i.path())
+	return osfile.Replace(i.path(), osfile.ReplaceOptions{Flush: osfile.FlushContent}, func(f *os.File) error {
+		return json.NewEncoder(f).Encode(i.assigned)
+	})
 }
 
 // Attach implements isolation.Isolator; the plan has everything.

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/osfile"
 	"github.com/meros-project/meros/internal/base/streak"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -366,18 +367,9 @@ func (s *Store) replace(path string, v any, durable bool) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(s.path("tmp"), "file")
-	if err != nil {
-		return err
+	options := osfile.ReplaceOptions{Temp: filepath.Join(s.path("tmp"), "file"), Unique: true, Flush: osfile.FlushNothing}
+	if durable {
+		options.Flush = osfile.FlushContent
 	}
-	if _, err = f.Write(b); err == nil && durable {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-	}
-	return err
+	return osfile.Replace(path, options, osfile.Content(b))
 }

@@ -57,23 +57,13 @@ func (d Dir) Put(_ context.Context, key string, _ int64, r io.Reader) error {
 	if err := makeDirs(dir); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(dir, partial)
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	w := &syncingWriter{f: f}
-	_, err = files.Copy(w, r)
-	if w.syncing.Wait(); err == nil && w.err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(cmp.Or(err, w.err), f.Close()); err != nil {
-		return err
-	}
-	if err := osfile.Rename(f.Name(), d.path(key)); err != nil {
-		return err
-	}
-	return osfile.SyncDir(dir)
+	options := osfile.ReplaceOptions{Temp: filepath.Join(dir, partial), Unique: true}
+	return osfile.Replace(d.path(key), options, func(f *os.File) error {
+		w := &syncingWriter{f: f}
+		_, err := files.Copy(w, r)
+		w.syncing.Wait()
+		return cmp.Or(err, w.err)
+	})
 }
 
 // A syncingWriter flushes what it has written while it writes the next part.

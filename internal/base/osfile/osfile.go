@@ -1,5 +1,5 @@
 // Package osfile provides the file operations that differ between Unix and Windows: locks,
-// directory syncs, renames and inode data.
+// directory syncs, renames and inode data. Replace builds the atomic replacement of a file on them.
 package osfile
 
 import "errors"

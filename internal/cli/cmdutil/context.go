@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/meros-project/meros/internal/base/lazy"
+	"github.com/meros-project/meros/internal/base/osfile"
 )
 
 var (
@@ -130,16 +131,8 @@ func (c *ContextFile) Write() error {
 	if err := errors.Join(encoder.Encode(c), encoder.Close(), os.MkdirAll(filepath.Dir(path), 0o700)); err != nil {
 		return fmt.Errorf("save contexts: %w", err)
 	}
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".config-*")
-	if err != nil {
-		return fmt.Errorf("save contexts: %w", err)
-	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.Write(content.Bytes())
-	if err = errors.Join(err, tmp.Sync(), tmp.Close()); err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	if err != nil {
+	options := osfile.ReplaceOptions{Temp: filepath.Join(filepath.Dir(path), ".config-"), Unique: true, Flush: osfile.FlushContent}
+	if err := osfile.Replace(path, options, osfile.Content(content.Bytes())); err != nil {
 		return fmt.Errorf("save contexts: %w", err)
 	}
 	return nil

@@ -164,19 +164,14 @@ func writeWhole(name string, write func(io.Writer) error) error {
 	if real, err := filepath.EvalSymlinks(name); err == nil {
 		name = real
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), ".meros-save-")
-	if err != nil {
+	created := false
+	options := osfile.ReplaceOptions{Temp: filepath.Join(filepath.Dir(name), ".meros-save-"), Unique: true}
+	err := osfile.Replace(name, options, func(f *os.File) error {
+		created = true
+		return write(f)
+	})
+	if !created { // the temporary name would mean nothing to the user
 		return fmt.Errorf("create %s: %w", name, errors.Unwrap(err))
 	}
-	defer os.Remove(f.Name())
-	if err = write(f); err == nil {
-		err = f.Sync()
-	}
-	if err = cmp.Or(err, f.Close()); err == nil {
-		err = osfile.Rename(f.Name(), name)
-	}
-	if err != nil {
-		return err
-	}
-	return osfile.SyncDir(filepath.Dir(name))
+	return err
 }

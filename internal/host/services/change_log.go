@@ -8,6 +8,8 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"os"
+
+	"github.com/meros-project/meros/internal/base/osfile"
 )
 
 // A stored file is JSON, and FILE.changes has what has changed since, so that a small change is a
@@ -80,10 +82,8 @@ func (l *changeLog[S, C]) replace(whole *S) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(l.path+".new", data, 0o600); err != nil {
-		return err
-	}
-	if err := os.Rename(l.path+".new", l.path); err != nil {
+	options := osfile.ReplaceOptions{Temp: l.path + ".new", Flush: osfile.FlushNothing}
+	if err := osfile.Replace(l.path, options, osfile.Content(data)); err != nil {
 		return err
 	}
 	if err := os.Remove(l.path + changesSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
