@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/frameworkcore"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/host/runloop"
@@ -58,27 +59,28 @@ func (l *link) run(ctx context.Context, lp loop) {
 	if l.own != nil {
 		defer l.own.Close()
 	}
-	backoff := minBackoff
+	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
 	var last election.Peer
 	var trouble transport.Complaint
 	for ctx.Err() == nil {
 		leader, err := l.detector.Detect(ctx, election.Peer{})
 		if err == nil {
 			if leader != last { // it may have been elected this very moment, and not be ready yet
-				backoff, last = minBackoff, leader
+				backoff.Reset()
+				last = leader
 			}
 			var alive bool
 			if alive, err = l.session(ctx, lp, leader); alive {
-				backoff = minBackoff
+				backoff.Reset()
 				trouble.Over()
 			}
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		trouble.Failed(l.log, "not connected to the leader", fmt.Sprint(err), "leader", leader.Address, "again_in", backoff)
-		transport.BackOff(ctx, l.detector, leader, backoff/2+rand.N(backoff/2+1))
-		backoff = min(2*backoff, maxBackoff)
+		pause := backoff.Next()
+		trouble.Failed(l.log, "not connected to the leader", fmt.Sprint(err), "leader", leader.Address, "again_in", pause)
+		transport.BackOff(ctx, l.detector, leader, pause/2+rand.N(pause/2+1))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -58,7 +59,9 @@ type lastPanicKey struct{}
 // problem "scheduler-panicked" for ten minutes. A standby does so in a message to the leading instance,
 // which an [InstanceReceiver] of an earlier release must ignore. Log may be nil.
 func RestartOnPanic(ctx context.Context, log *slog.Logger, run func(context.Context) error) error {
-	for next, delay := ctx, firstRestartDelay; ; delay = min(2*delay, maxRestartDelay) {
+	backoff := retry.Backoff{First: firstRestartDelay, Max: maxRestartDelay}
+	next := ctx
+	for {
 		began := time.Now()
 		err := run(next)
 		cause, panicked := errors.AsType[*panicError](err)
@@ -66,16 +69,14 @@ func RestartOnPanic(ctx context.Context, log *slog.Logger, run func(context.Cont
 			return err
 		}
 		if time.Since(began) > offer.ProblemEventTime {
-			delay = firstRestartDelay
+			backoff.Reset()
 		}
 		if log != nil {
-			log.Error("restarting the scheduler after a panic", "delay", delay, "panic", cause.value)
+			log.Error("restarting the scheduler after a panic", "delay", backoff.Peek(), "panic", cause.value)
 		}
 		text := fmt.Sprintf("was restarted after a panic: %.150s; in %.300s", cause.value, cause.site())
 		next = context.WithValue(ctx, lastPanicKey{}, lastPanic{text, time.Now()})
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
+		if !backoff.Wait(ctx) {
 			return nil
 		}
 	}

@@ -3,6 +3,8 @@ package slave
 import (
 	"context"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 const bridgeCheckEvery = 5 * time.Second
@@ -16,7 +18,7 @@ type ruleRestorer interface {
 // Without them the containers pass their health checks, but no other host reaches them.
 func (s *Slave) watchBridge(ctx context.Context) {
 	for s.bridge != nil {
-		pause(ctx, bridgeCheckEvery)
+		retry.Sleep(ctx, bridgeCheckEvery)
 		switch restored, err := s.bridge.RestoreRules(ctx); {
 		case ctx.Err() != nil:
 			return

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
 )
@@ -16,7 +17,7 @@ func (s *Slave) watchCertificate(ctx context.Context) {
 		return
 	}
 	var reported offer.Problem
-	for ; ctx.Err() == nil; pause(ctx, 10*time.Second) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, 10*time.Second) {
 		leaf, _ := transport.Leaf(s.cfg.TLS) // nil if it cannot be known
 		if p := ca.LeafProblem(leaf, time.Now()); p.Message != reported.Message {
 			s.clearProblem(reported.Code)

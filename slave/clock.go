@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/runclock"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
@@ -46,7 +47,7 @@ func (r *runningTime) cutoff(age time.Duration) time.Time {
 // run stores the count whenever that is due, until ctx ends.
 func (r *runningTime) run(ctx context.Context, log *slog.Logger) {
 	var failures transport.Complaint
-	for ; ctx.Err() == nil; pause(ctx, selfCheckEvery) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, selfCheckEvery) {
 		if err := r.saveIfDue(); err != nil {
 			failures.Failed(log, "failed to save the running time; will retry", err.Error())
 		} else {

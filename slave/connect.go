@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
@@ -149,7 +150,7 @@ func (s *Slave) connect(ctx context.Context) error {
 		}
 		pauses++
 		if wait := minPause/2 + rand.N(limit); limit > maxPause {
-			pause(ctx, wait)
+			retry.Sleep(ctx, wait)
 		} else {
 			transport.BackOff(ctx, s.detector, leader, wait)
 		}
@@ -288,7 +289,7 @@ func (s *Slave) watchAddress(ctx context.Context, local net.Addr, conn *transpor
 		return
 	}
 	for {
-		pause(ctx, addressEvery)
+		retry.Sleep(ctx, addressEvery)
 		if ctx.Err() != nil {
 			return
 		}

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer/resource"
 )
@@ -124,7 +125,7 @@ func sortOldestFirst(list []unusedSandbox) {
 
 // watchSpace keeps a little space free for running tasks, and reports what is left, until ctx ends.
 func (s *Slave) watchSpace(ctx context.Context) {
-	for ; ctx.Err() == nil; pause(ctx, spaceCheckEvery) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, spaceCheckEvery) {
 		// An unfit slave needs twice the minimum to recover.
 		s.makeRoom(ctx, spaceNeed{bytes: 2 * s.cfg.minFree(s.collector.space(s.workDir.dir)), share: s.cfg.DiskHeadroom})
 		s.reportSpace(s.collector.space(s.workDir.dir))

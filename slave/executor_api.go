@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/slavehttp"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/isolation/ports"
@@ -139,7 +140,7 @@ func (s *Slave) findExecutor(ctx context.Context, framework offer.FrameworkID, e
 		case id.Started:
 			return id, nil
 		}
-		pause(ctx, 10*time.Millisecond)
+		retry.Sleep(ctx, 10*time.Millisecond)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/host/firewall"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
@@ -49,6 +50,6 @@ func (s *Slave) watchFirewall(ctx context.Context) {
 				Advice:  advice})
 		}
 		last = fix
-		pause(ctx, wait)
+		retry.Sleep(ctx, wait)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -14,7 +15,7 @@ func (s *Slave) watchGPUs(ctx context.Context) {
 	if s.lateGPUs == nil {
 		return
 	}
-	for reported := ""; ctx.Err() == nil; pause(ctx, gpuCheckEvery) {
+	for reported := ""; ctx.Err() == nil; retry.Sleep(ctx, gpuCheckEvery) {
 		found, err := s.lateGPUs.Discover()
 		p := offer.Problem{Code: "slave-gpus-missing", Severity: offer.SeverityWarning,
 			Advice: "Have the vendor's tool, such as nvidia-ctk cdi generate, write a spec to /etc/cdi. The slave needs no restart."}

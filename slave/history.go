@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
@@ -56,7 +57,7 @@ func (s *Slave) flushHistory() { _ = s.history.store.Flush() }
 // maintainHistory syncs and expires records until ctx ends.
 func (s *Slave) maintainHistory(ctx context.Context) {
 	var failures transport.Complaint
-	for pause(ctx, historySyncEvery); ctx.Err() == nil; pause(ctx, historySyncEvery) {
+	for retry.Sleep(ctx, historySyncEvery); ctx.Err() == nil; retry.Sleep(ctx, historySyncEvery) {
 		asOf := s.running.cutoff(s.cfg.SandboxAge).Add(s.cfg.SandboxAge) // earlier than now after an absence
 		if err := errors.Join(s.history.store.Expire(asOf), s.history.store.Sync()); err != nil {
 			failures.Failed(s.cfg.Logger, "failed to write the history of ended tasks; will retry", err.Error())

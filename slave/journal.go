@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 )
 
@@ -250,7 +251,7 @@ func (j *journal) flushBlock(b []byte, offset int64) error {
 			return err
 		}
 		j.onFull(j.closing, attempt, err)
-		pause(j.closing, min(time.Duration(attempt)*10*time.Millisecond, time.Second))
+		retry.Sleep(j.closing, min(time.Duration(attempt)*10*time.Millisecond, time.Second))
 	}
 }
 

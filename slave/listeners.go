@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/procnet"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation/ports"
 )
@@ -35,7 +36,7 @@ type socketHolder struct {
 }
 
 func (s *Slave) watchListeners(ctx context.Context) {
-	for ; ctx.Err() == nil; pause(ctx, listenersEvery) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, listenersEvery) {
 		s.reportListeners()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 )
@@ -48,7 +49,7 @@ func (c *leaderContact) missedPing() (missed bool, masters message.Masters) {
 func (s *Slave) reportReach(ctx context.Context) {
 	poller := transport.Poller{Dialer: s.dialer}
 	defer poller.Stop()
-	for pause(ctx, transport.PollTimeout); ctx.Err() == nil; pause(ctx, transport.PollInterval) {
+	for retry.Sleep(ctx, transport.PollTimeout); ctx.Err() == nil; retry.Sleep(ctx, transport.PollInterval) {
 		missed, masters := s.contact.missedPing()
 		if !missed && !masters.Survey || s.ID() == "" {
 			poller.Stop()

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/httpclient"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/proto/transport"
 )
@@ -36,7 +37,7 @@ func (s *Slave) watchReclaim(ctx context.Context) {
 	source := noticeSource{address: s.cfg.ReclaimNotice, client: httpclient.New(httpclient.Options{Timeout: 3 * time.Second})}
 	var failures transport.Complaint
 	var known time.Time
-	for ; source.address != "" && ctx.Err() == nil; pause(ctx, reclaimPoll) {
+	for ; source.address != "" && ctx.Err() == nil; retry.Sleep(ctx, reclaimPoll) {
 		at, err := source.read(ctx)
 		if err != nil {
 			if ctx.Err() == nil {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -90,7 +91,7 @@ func (r *resolver) Recover(_ context.Context, running []isolation.Recovered) err
 // file over its own, the kernel removes the mounts on the old one in all namespaces.
 func (s *Slave) watchResolvConf(ctx context.Context) {
 	failure := ""
-	for r := s.discovery.resolver; r != nil && r.mounts && ctx.Err() == nil; pause(ctx, resolvCheckEvery) {
+	for r := s.discovery.resolver; r != nil && r.mounts && ctx.Err() == nil; retry.Sleep(ctx, resolvCheckEvery) {
 		target, _ := filepath.EvalSymlinks(resolvConf)
 		host, err := os.Stat(target)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/envelope"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/function"
@@ -51,7 +52,7 @@ func (s *Slave) addResult(ev *slavecore.Exited) {
 
 // watchProgress passes the progress of function tasks on to the core until ctx ends.
 func (s *Slave) watchProgress(ctx context.Context) {
-	for pause(ctx, progressInterval); ctx.Err() == nil; pause(ctx, progressInterval) {
+	for retry.Sleep(ctx, progressInterval); ctx.Err() == nil; retry.Sleep(ctx, progressInterval) {
 		var specs []*isolation.Spec
 		s.live.mu.Lock()
 		for _, spec := range s.live.specs {

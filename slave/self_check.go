@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/offer"
 )
@@ -68,7 +69,7 @@ func (s *Slave) reportEvent(p offer.Problem) {
 
 // watchWrites reports the age of the writes in flight, and repeated failures, until ctx ends.
 func (s *Slave) watchWrites(ctx context.Context) {
-	for pause(ctx, selfCheckEvery); ctx.Err() == nil; pause(ctx, selfCheckEvery) {
+	for retry.Sleep(ctx, selfCheckEvery); ctx.Err() == nil; retry.Sleep(ctx, selfCheckEvery) {
 		s.measured(func(m *slavecore.Checked) { m.Writing = max(s.self.journal.tick(), s.self.probe.tick()) })
 		s.repeats.publish(s.masterAddress() != "", s.setProblem)
 	}
@@ -78,7 +79,7 @@ func (s *Slave) watchWrites(ctx context.Context) {
 func (s *Slave) probeDisk(ctx context.Context) {
 	path := filepath.Join(filepath.Dir(s.workDir.journal()), "probe")
 	slow := 0
-	for pause(ctx, diskProbeEvery); ctx.Err() == nil; {
+	for retry.Sleep(ctx, diskProbeEvery); ctx.Err() == nil; {
 		began := time.Now()
 		s.self.mark(&s.self.probe, true)
 		err := flushByte(path)
@@ -93,7 +94,7 @@ func (s *Slave) probeDisk(ctx context.Context) {
 				m.WriteError = err.Error()
 			}
 		})
-		pause(ctx, diskProbeEvery-time.Since(began))
+		retry.Sleep(ctx, diskProbeEvery-time.Since(began))
 	}
 }
 

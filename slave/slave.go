@@ -14,6 +14,7 @@ import (
 
 	"github.com/meros-project/meros/election"
 	"github.com/meros-project/meros/internal/api/tunnel"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/internal/host/metering"
 	"github.com/meros-project/meros/internal/host/runloop"
@@ -286,15 +287,6 @@ func (s *Slave) restrictToCluster(cluster offer.ClusterID) {
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
-
 func (s *Slave) listen(ctx context.Context) (net.Listener, error) {
 	ln := s.cfg.Listener
 	if ln == nil {
@@ -329,6 +321,6 @@ func (s *Slave) listenOn(ctx context.Context, address string) (net.Listener, err
 		if try == 10 || !errors.Is(err, syscall.EADDRINUSE) || ctx.Err() != nil {
 			return nil, fmt.Errorf("slave: listen on %s: %w", address, err)
 		}
-		pause(ctx, 50*time.Millisecond)
+		retry.Sleep(ctx, 50*time.Millisecond)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation/supervisor"
 	"github.com/meros-project/meros/offer"
 )
@@ -17,7 +18,7 @@ func (s *Slave) watchSupervisors(ctx context.Context) {
 	if !ok {
 		return
 	}
-	for pause(ctx, supervisorCheckEvery); ctx.Err() == nil; pause(ctx, supervisorCheckEvery) {
+	for retry.Sleep(ctx, supervisorCheckEvery); ctx.Err() == nil; retry.Sleep(ctx, supervisorCheckEvery) {
 		if pids := runner.ResumePaused(); len(pids) > 0 {
 			s.reportEvent(offer.Problem{Code: "slave-supervisor-paused", Message: fmt.Sprintf("found its task supervisor %d stopped, and resumed it", pids[0]),
 				Advice: "Find out what sends SIGSTOP on that host."})

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/slavecore"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/supervisor"
@@ -52,7 +53,7 @@ func (s *Slave) countFailedStart(ctx context.Context) {
 
 // repeatTrials finds out when a broken host works again, until ctx ends.
 func (s *Slave) repeatTrials(ctx context.Context) {
-	for pause(ctx, trialEvery); ctx.Err() == nil; pause(ctx, trialEvery) {
+	for retry.Sleep(ctx, trialEvery); ctx.Err() == nil; retry.Sleep(ctx, trialEvery) {
 		s.trials.mu.Lock()
 		if s.trials.failing {
 			s.runTrial(ctx)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/osfile"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation/process"
 )
 
@@ -112,7 +113,7 @@ func takeLock(ctx context.Context, f *os.File) error {
 		if _, err := process.Identify(pid); pid > 0 && err == nil {
 			return osfile.ErrLocked
 		}
-		pause(ctx, 5*time.Millisecond)
+		retry.Sleep(ctx, 5*time.Millisecond)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"runtime/pprof"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 const (
@@ -16,13 +18,12 @@ const (
 // not answer still waits for its timeout, and offers no way to wait for it. Goroutines inherit the labels of those that start them.
 func awaitEnd(label string) {
 	mark := fmt.Appendf(nil, "%q:%q", goroutineLabel, label)
-	pause := time.Millisecond
+	backoff := retry.Backoff{First: time.Millisecond, Max: 50 * time.Millisecond}
 	for began := time.Now(); time.Since(began) < endTimeout; {
 		var b bytes.Buffer
 		if err := pprof.Lookup("goroutine").WriteTo(&b, 1); err != nil || !bytes.Contains(b.Bytes(), mark) {
 			return
 		}
-		<-time.After(pause)
-		pause = min(2*pause, 50*time.Millisecond)
+		<-time.After(backoff.Next())
 	}
 }

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 const (
@@ -280,7 +282,8 @@ func (g *Gossip) join(ctx context.Context, list *memberlist.Memberlist) {
 		<-ctx.Done()
 		return
 	}
-	first, second, pause := true, false, joinPause
+	backoff := retry.Backoff{First: joinPause, Max: joinPauseMax}
+	first, second := true, false
 	strange := g.cfg.Join // have never answered
 	for {
 		wait := rejoinEvery
@@ -311,13 +314,11 @@ func (g *Gossip) join(ctx context.Context, list *memberlist.Memberlist) {
 					"join", g.cfg.Join, "cluster", g.cfg.Cluster, "err", err)
 			}
 			if n == 0 || len(strange) > 0 {
+				pause := backoff.Next()
 				wait = min(wait, pause/2+rand.N(pause))
-				pause = min(2*pause, joinPauseMax)
 			}
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, wait) {
 			return
 		}
 	}

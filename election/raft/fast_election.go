@@ -9,6 +9,8 @@ import (
 	"time"
 
 	hraft "github.com/hashicorp/raft"
+
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 // The values of hello.Vacancy: why a node has no leader.
@@ -54,12 +56,12 @@ func (e *Elector) electEarly(n *node) {
 // repeatInTerm calls try until it is done, an election has begun or the heartbeat timeout has passed.
 func (e *Elector) repeatInTerm(try func() (done bool)) {
 	term, deadline := e.raft.CurrentTerm(), time.Now().Add(e.cfg.HeartbeatTimeout)
-	for pause := 2 * time.Millisecond; e.followsIn(term) && time.Now().Before(deadline) && !try(); pause *= 2 {
-		pause = min(pause, e.cfg.HeartbeatTimeout/10)
+	backoff := retry.Backoff{First: 2 * time.Millisecond, Max: e.cfg.HeartbeatTimeout / 10}
+	for e.followsIn(term) && time.Now().Before(deadline) && !try() {
 		select {
 		case <-e.stopping:
 			return
-		case <-time.After(pause):
+		case <-time.After(backoff.Next()):
 		}
 	}
 }

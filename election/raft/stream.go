@@ -11,6 +11,7 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/silence"
 )
 
@@ -65,7 +66,7 @@ func newStream(self string, l net.Listener, dial func(context.Context, string) (
 
 // acceptLoop accepts connections until the listener or the stream is closed.
 func (s *stream) acceptLoop() {
-	pause := 5 * time.Millisecond
+	backoff := retry.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 	for {
 		conn, err := s.listener.Accept()
 		if err != nil {
@@ -73,15 +74,12 @@ func (s *stream) acceptLoop() {
 				return
 			}
 			s.log.Warn("raft: accept failed", "err", err) // for example, out of file descriptors
-			select {
-			case <-s.ctx.Done():
+			if !backoff.Wait(s.ctx) {
 				return
-			case <-time.After(pause):
-				pause = min(2*pause, time.Second)
 			}
 			continue
 		}
-		pause = 5 * time.Millisecond
+		backoff.Reset()
 		select {
 		case s.handshakeSlots <- struct{}{}:
 			s.tasks.Go(func() { s.acceptHandshake(conn) })

@@ -9,6 +9,7 @@ import (
 	hraft "github.com/hashicorp/raft"
 
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 const (
@@ -42,7 +43,8 @@ func (e *Elector) awaitLogOf(ctx context.Context, id string) error {
 	}
 	wanted := r.LastIndex()
 	deadline := time.After(maxTransferWait)
-	for pause := time.Millisecond; r.State() == hraft.Leader; pause = min(2*pause, maxTransferPoll) {
+	backoff := retry.Backoff{First: time.Millisecond, Max: maxTransferPoll}
+	for r.State() == hraft.Leader {
 		peer, err := e.probe(ctx, address)
 		known := err == nil && peer.Node == id && peer.At.Index > 0
 		if !known || peer.At.Index >= wanted { // a slow link may fail the probe, and still serve
@@ -53,7 +55,7 @@ func (e *Elector) awaitLogOf(ctx context.Context, id string) error {
 			return ctx.Err()
 		case <-deadline:
 			return fmt.Errorf("its log is still %d entries behind after %v", wanted-peer.At.Index, maxTransferWait)
-		case <-time.After(pause):
+		case <-time.After(backoff.Next()):
 		}
 	}
 	return election.ErrDeposed

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
 	"github.com/meros-project/meros/election"
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 const (
@@ -141,7 +143,7 @@ func (l *leadership) write(index uint64, entries [][]byte) written {
 	path := l.e.entryPath(index)
 	data := pack(rand.Uint64(), entries)
 	sent := false
-	pause := retryPause
+	backoff := retry.Backoff{First: retryPause, Max: longestPause}
 	for {
 		err := l.s.multi(&zk.CheckVersionRequest{Path: l.e.termPath(), Version: l.t.version}, &zk.CreateRequest{Path: path, Data: data, Acl: l.s.private()})
 		switch {
@@ -160,8 +162,7 @@ func (l *leadership) write(index uint64, entries [][]byte) written {
 			return written{perhaps: sent, err: errSession}
 		case <-l.stop:
 			return written{perhaps: sent, err: err}
-		case <-time.After(pause):
-			pause = min(2*pause, longestPause)
+		case <-time.After(backoff.Next()):
 		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 const (
@@ -222,7 +224,7 @@ func transient(err error) bool {
 
 // retry repeats an idempotent call until a server has given a verdict, or the session has ended.
 func (s *session) retry(f func() error) error {
-	pause := retryPause
+	backoff := retry.Backoff{First: retryPause, Max: longestPause}
 	for {
 		err := f()
 		if err == nil || !transient(err) {
@@ -231,8 +233,7 @@ func (s *session) retry(f func() error) error {
 		select {
 		case <-s.ended:
 			return errSession
-		case <-time.After(pause):
-			pause = min(2*pause, longestPause)
+		case <-time.After(backoff.Next()):
 		}
 	}
 }

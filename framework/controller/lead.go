@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -36,22 +37,20 @@ func (r *leadRunner) start(ctx context.Context, report func([]offer.Problem)) {
 			return
 		}
 		defer func() { <-r.turn }()
-		for delay := firstLeadDelay; ctx.Err() == nil; delay = min(2*delay, maxLeadDelay) {
+		backoff := retry.Backoff{First: firstLeadDelay, Max: maxLeadDelay}
+		for ctx.Err() == nil {
 			stable := time.AfterFunc(maxLeadDelay, func() { report(nil) })
 			err := r.call(ctx)
 			if !stable.Stop() {
-				delay = firstLeadDelay
+				backoff.Reset()
 			}
 			if err != nil && ctx.Err() == nil {
-				r.log.Warn("the kind's Lead function failed; restarting it", "kind", r.kind, "delay", delay, "err", err)
+				r.log.Warn("the kind's Lead function failed; restarting it", "kind", r.kind, "delay", backoff.Peek(), "err", err)
 				report(r.problem("failed: " + err.Error()))
 			} else {
 				report(nil)
 			}
-			select {
-			case <-time.After(delay):
-			case <-ctx.Done():
-			}
+			backoff.Wait(ctx)
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/core/message"
 	"github.com/meros-project/meros/internal/proto/transport"
 	"github.com/meros-project/meros/offer"
@@ -109,7 +110,7 @@ func (s *Session) deliver(ctx context.Context) {
 // stay keeps a connection to the slave. It returns when ctx ends, or why there will be none any more.
 func (s *Session) stay(ctx context.Context, queue chan<- message.Message) error {
 	last := time.Now()
-	pause := minPause
+	backoff := retry.Backoff{First: minPause, Max: maxPause}
 	for {
 		welcomed, err := s.attend(ctx, queue)
 		switch {
@@ -120,17 +121,13 @@ func (s *Session) stay(ctx context.Context, queue chan<- message.Message) error 
 		case welcomed && s.cfg.NoCheckpoint:
 			return fmt.Errorf("%w, and the executor does not wait for it without checkpointing: %w", ErrSlaveLost, err)
 		case welcomed:
-			last, pause = time.Now(), minPause
+			last = time.Now()
+			backoff.Reset()
 		case time.Since(last) > s.cfg.RecoveryTimeout:
 			return fmt.Errorf("%w within %v: %w", ErrSlaveLost, s.cfg.RecoveryTimeout, err)
 		}
 		s.cfg.Logger.Debug("not connected to the slave", "err", err)
-		t := time.NewTimer(pause/2 + rand.N(pause))
-		pause = min(2*pause, maxPause)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
+		if pause := backoff.Next(); !retry.Sleep(ctx, pause/2+rand.N(pause)) {
 			return nil
 		}
 	}

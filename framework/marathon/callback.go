@@ -6,6 +6,7 @@ import (
 
 	"github.com/meros-project/meros/framework/marathon/spec"
 	"github.com/meros-project/meros/framework/web"
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 const (
@@ -36,15 +37,6 @@ func (m *Marathon) openCallback(url string, l *listener) bool {
 				m.log.Warn("failed to post an event to a subscriber", "url", url, "err", err)
 			}
 			return err
-		}, func(ctx context.Context) { sleep(ctx, postPause) })
+		}, func(ctx context.Context) { retry.Sleep(ctx, postPause) })
 	})
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
 }

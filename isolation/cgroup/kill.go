@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 )
@@ -51,7 +52,7 @@ func (i *Isolator) kill(ctx context.Context, g group) error {
 			if left, err = g.processes(); err != nil || len(left) == 0 {
 				return err
 			}
-			pause(ctx, wait)
+			retry.Sleep(ctx, wait)
 		}
 		if last || ctx.Err() != nil {
 			return fmt.Errorf("%d processes are still running (pids %v) in cgroup %s", len(left), left[:min(len(left), 5)], g.name)
@@ -163,7 +164,8 @@ func (i *Isolator) remove(ctx context.Context, g group) error {
 	defer cancel()
 	var errs []error
 	for _, h := range i.hierarchies {
-		for wait := time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
+		backoff := retry.Backoff{First: time.Millisecond, Max: 100 * time.Millisecond}
+		for {
 			err := i.removeTree(g.in(h))
 			if err == nil {
 				break
@@ -180,10 +182,7 @@ func (i *Isolator) remove(ctx context.Context, g group) error {
 				errs = append(errs, err, killed)
 				break
 			}
-			select {
-			case <-time.After(wait):
-			case <-ctx.Done():
-			}
+			backoff.Wait(ctx)
 		}
 	}
 	i.making.Lock()

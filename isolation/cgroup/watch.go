@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -74,23 +75,11 @@ func (m *memoryOf) bounded() string {
 // that do is seen then, or when they end.
 const notifyAfter = 20 * time.Millisecond
 
-// pause waits; it reports false if ctx ended first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // await returns when ctx has ended or the memory of a container, or of those that it shares with, has run out.
 func (m *memoryOf) await(ctx context.Context) {
 	var told <-chan struct{}
 	if m.version == 1 {
-		if m.counts() && !pause(ctx, notifyAfter) {
+		if m.counts() && !retry.Sleep(ctx, notifyAfter) {
 			return
 		}
 		var stop func()

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/resource"
@@ -81,7 +82,7 @@ func (i *Isolator) Watch(ctx context.Context, container string) (isolation.Limit
 	shortest := max(i.cfg.Every/15, time.Millisecond)
 	var before []found
 	for wait := shortest; ctx.Err() == nil; {
-		sleep(ctx, wait)
+		retry.Sleep(ctx, wait)
 		h := i.get(container)
 		if h == nil {
 			<-ctx.Done()
@@ -109,15 +110,6 @@ func (i *Isolator) Watch(ctx context.Context, container string) (isolation.Limit
 		}
 	}
 	return isolation.Limitation{}, ctx.Err()
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }
 
 // next is how long to wait after a look: twice as long as before it, or shortly if what has come since the one before would break a limit if it

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -210,7 +211,8 @@ func (c *container) applyUpdates() {
 // The container's end must not be reported earlier, because its resources then go to other tasks.
 // It returns false if ctx ended first.
 func (c *container) killUntilEmpty(ctx context.Context) bool {
-	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
+	backoff := retry.Backoff{First: time.Second, Max: time.Minute}
+	for {
 		err := c.r.cfg.Isolation.Kill(ctx, c.id)
 		if err == nil {
 			return true
@@ -218,8 +220,8 @@ func (c *container) killUntilEmpty(ctx context.Context) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		c.r.cfg.Logger.Error("failed to kill a container's remaining processes; will retry", "container", c.id, "after", pause, "err", err)
-		if !sleep(ctx, pause) {
+		c.r.cfg.Logger.Error("failed to kill a container's remaining processes; will retry", "container", c.id, "after", backoff.Peek(), "err", err)
+		if !backoff.Wait(ctx) {
 			return false
 		}
 	}
@@ -228,15 +230,5 @@ func (c *container) killUntilEmpty(ctx context.Context) bool {
 func (c *container) cleanup() {
 	if err := c.r.cfg.Isolation.Cleanup(context.WithoutCancel(c.r.ctx), c.id); err != nil {
 		c.r.cfg.Logger.Warn("failed to clean up a container", "container", c.id, "err", err)
-	}
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

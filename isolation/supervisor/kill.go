@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation/process"
 )
 
@@ -185,7 +186,8 @@ func (s *supervised) killLeftovers() {
 		<-s.init.done
 		return
 	}
-	for pause := time.Millisecond; s.task != nil && s.killProcesses(); pause = min(2*pause, time.Second) {
-		time.Sleep(pause)
+	backoff := retry.Backoff{First: time.Millisecond, Max: time.Second}
+	for s.task != nil && s.killProcesses() {
+		time.Sleep(backoff.Next())
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation"
 	"github.com/meros-project/meros/isolation/process"
 	"github.com/meros-project/meros/offer"
@@ -42,7 +43,8 @@ func (c *container) takeOver(adopted bool) {
 // reconnect monitors the container if its supervisor is still there. A shortage in the slave or a
 // full backlog does not mean that the supervisor has gone, so it is waited out.
 func (c *container) reconnect() {
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	backoff := retry.Backoff{First: 10 * time.Millisecond, Max: time.Second}
+	for {
 		conn, err := net.Dial("unix", filepath.Join(c.dir, socketFile))
 		if err == nil {
 			c.monitor(conn)
@@ -50,7 +52,7 @@ func (c *container) reconnect() {
 		}
 		var errno syscall.Errno
 		passing := errors.As(err, &errno) && (errno.Temporary() || errno == syscall.ENOMEM || errno == syscall.ENOBUFS)
-		if !passing || !sleep(c.r.ctx, pause) {
+		if !passing || !backoff.Wait(c.r.ctx) {
 			return
 		}
 	}
@@ -133,7 +135,8 @@ func (c *container) monitor(conn net.Conn) (answered bool) {
 // retryAttach repeats a failed Attach of a recovered container. A running task has been under
 // control since its start, so it is not killed for an error that may pass.
 func (c *container) retryAttach(ctx context.Context, first process.ID, started *atomic.Bool, err error) {
-	for pause := time.Second; sleep(ctx, pause); pause = min(2*pause, time.Minute) {
+	backoff := retry.Backoff{First: time.Second, Max: time.Minute}
+	for backoff.Wait(ctx) {
 		if !first.Alive() {
 			return // its supervisor reports how it ended
 		}

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/isolation/process"
 )
 
@@ -32,7 +33,7 @@ func reapOrphans(ctx context.Context) {
 	if os.Getpid() != 1 {
 		return
 	}
-	for sleep(ctx, orphanPoll) {
+	for retry.Sleep(ctx, orphanPoll) {
 		if hasZombieChild() {
 			reapTaggedChildren()
 		}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 const (
@@ -84,12 +86,7 @@ func (e *eventStream) fail(err error) {
 
 // wait sleeps and reports whether the stream goes on.
 func (e *eventStream) wait(d time.Duration) bool {
-	select {
-	case <-e.ctx.Done():
-		return false
-	case <-time.After(d):
-		return time.Now().Before(e.until)
-	}
+	return retry.Sleep(e.ctx, d) && time.Now().Before(e.until)
 }
 
 // streamPage sends a page again whenever it has changed.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/auth/taskcred"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -31,14 +32,13 @@ type SecretValue struct {
 // FetchSecret asks the leader until it answers or ctx ends. Its errors name the secret.
 func (c *Client) FetchSecret(ctx context.Context, q SecretRequest) (offer.Secret, error) {
 	body, _ := json.Marshal(q) // plain data
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, retryAfter) {
+	backoff := retry.Backoff{First: 50 * time.Millisecond, Max: retryAfter}
+	for {
 		value, final, err := c.fetchOnce(ctx, q.Name, body)
 		if final {
 			return value, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Wait(ctx) {
 			return nil, fmt.Errorf("secret %q: no master answered: %w", q.Name, err)
 		}
 	}

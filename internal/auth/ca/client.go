@@ -21,6 +21,7 @@ import (
 
 	"github.com/meros-project/meros/internal/base/dial"
 	"github.com/meros-project/meros/internal/base/httpclient"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/silence"
 )
 
@@ -163,14 +164,7 @@ type backoff struct{ next time.Duration }
 // pause reports false when ctx has ended.
 func (b *backoff) pause(ctx context.Context, longest time.Duration) bool {
 	b.next = min(max(2*b.next, 100*time.Millisecond), longest)
-	timer := time.NewTimer(b.next/2 + mathrand.N(b.next/2))
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
+	return retry.Sleep(ctx, b.next/2+mathrand.N(b.next/2))
 }
 
 // Retry calls f until it succeeds, a master refuses for good, or ctx ends. It returns f's last error.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/auth/ca"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/offer"
 )
 
@@ -43,7 +44,8 @@ type datedAnswer struct {
 // Open waits for the first credentials, until they are refused or ctx ends.
 func Open(ctx context.Context, socket, token string) (*Client, error) {
 	c := &Client{socket: socket, token: token, identity: ca.InMemory(), refreshing: make(chan struct{}, 1)}
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, maxPause) {
+	backoff := retry.Backoff{First: 50 * time.Millisecond, Max: maxPause}
+	for {
 		err := c.fetch(ctx, askTimeout)
 		if err == nil {
 			return c, nil
@@ -51,9 +53,7 @@ func Open(ctx context.Context, socket, token string) (*Client, error) {
 		if errors.As(err, new(*offer.Refusal)) {
 			return nil, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Wait(ctx) {
 			return nil, fmt.Errorf("%w: %w", ctx.Err(), err)
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/meros-project/meros/framework/launcher/core"
 	"github.com/meros-project/meros/internal/api/jobclient"
 	"github.com/meros-project/meros/internal/base/jobvars"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/host/mpi"
 	"github.com/meros-project/meros/offer"
 )
@@ -170,13 +171,15 @@ func (a *agent) join(v variables) error {
 	if v[core.KeyVariable] == "" {
 		return errors.New(agentName + " has no key from the launcher")
 	}
-	for begun, pause := time.Now(), 10*time.Millisecond; ; pause = min(2*pause, time.Second) {
+	backoff := retry.Backoff{First: 10 * time.Millisecond, Max: time.Second}
+	begun := time.Now()
+	for {
 		// A first connection shows that node 0 listens, and by which address it reaches this node.
 		probe, err := net.DialTimeout("tcp", leader, handshakeTimeout)
 		if err != nil && time.Since(begun) > joinTimeout {
 			return fmt.Errorf("node %d did not reach node 0 within %v: %w", a.node, joinTimeout, err)
 		} else if err != nil {
-			time.Sleep(pause)
+			time.Sleep(backoff.Next())
 			continue
 		}
 		host, _, _ := net.SplitHostPort(probe.LocalAddr().String())
@@ -197,7 +200,7 @@ func (a *agent) join(v variables) error {
 		if _ = listener.Close(); time.Since(begun) > joinTimeout {
 			return fmt.Errorf("node %d could not join node 0: %w", a.node, err)
 		}
-		time.Sleep(pause)
+		time.Sleep(backoff.Next())
 	}
 }
 

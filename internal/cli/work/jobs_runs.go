@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meros-project/meros/framework/chronos"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 )
@@ -103,11 +104,10 @@ func awaitJobRun(cmd *cobra.Command, api *restAPI, name string, target time.Time
 	ctx, answered, reported := cmd.Context(), time.Now(), map[string]bool{}
 	var last *chronos.Row
 	notice := time.Now().Add(firstNotice)
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
-		select {
-		case <-ctx.Done():
+	backoff := retry.Backoff{First: 50 * time.Millisecond, Max: time.Second}
+	for {
+		if !backoff.Wait(ctx) {
 			return last, cmdutil.Interrupted(ctx)
-		case <-time.After(pause):
 		}
 		h, err := readJobHistory(ctx, api, name)
 		refusal, refused := errors.AsType[*client.Error](err)

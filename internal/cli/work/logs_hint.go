@@ -9,6 +9,7 @@ import (
 	"time"
 
 	jobapi "github.com/meros-project/meros/framework/launcher/job"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/internal/proto/files"
@@ -87,7 +88,7 @@ func (h *stderrHint) watch(s *subject, tasks []client.Task) (stop func()) {
 	ctx, cancel := context.WithCancel(h.cmd.Context())
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		for pause := logPoll; sleep(ctx, pause) && h.wanted(s); pause *= 2 {
+		for pause := logPoll; retry.Sleep(ctx, pause) && h.wanted(s); pause *= 2 {
 			h.check(ctx, s, tasks)
 		}
 	})

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 	"github.com/meros-project/meros/offer"
@@ -19,11 +19,11 @@ type taskFeed func(context.Context) (tasks []client.Task, last bool, err error)
 
 // await returns the next tasks, or none at the end. It waits through a failover.
 func (feed taskFeed) await(ctx context.Context, warn func(error)) ([]client.Task, error) {
-	for pause, answered := logPoll/16, true; feed != nil; pause = min(2*pause, logPoll) {
-		select {
-		case <-ctx.Done():
+	backoff := retry.Backoff{First: logPoll / 16, Max: logPoll}
+	answered := true
+	for feed != nil {
+		if !backoff.Wait(ctx) {
 			return nil, context.Cause(ctx)
-		case <-time.After(pause):
 		}
 		tasks, last, err := feed(ctx)
 		refusal, refused := errors.AsType[*client.Error](err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/api/marathonapi"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/cli/cmdutil"
 	"github.com/meros-project/meros/master/client"
 )
@@ -53,7 +54,7 @@ func (inv *volumeList) withHold(v *volume, first marathonapi.VolumeRequest, do f
 		return err
 	}
 	renewing.Go(func() {
-		for sleep(ctx, holdRenewal) {
+		for retry.Sleep(ctx, holdRenewal) {
 			_, err := h.send(ctx, marathonapi.VolumeRequest{Action: "renew"})
 			if e, ok := errors.AsType[*client.Error](err); ok && e.Status < http.StatusInternalServerError {
 				cancel(err)
@@ -61,15 +62,6 @@ func (inv *volumeList) withHold(v *volume, first marathonapi.VolumeRequest, do f
 		}
 	})
 	return do(ctx, h)
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 func (h *volumeHold) send(ctx context.Context, q marathonapi.VolumeRequest) (marathonapi.Hold, error) {
@@ -89,14 +81,14 @@ func (h *volumeHold) stop(ctx context.Context) (err error) {
 		if h.Hold, err = h.send(ctx, marathonapi.VolumeRequest{Action: "renew", Stop: true}); err != nil || h.Stopped {
 			return err
 		}
-		sleep(ctx, 100*time.Millisecond)
+		retry.Sleep(ctx, 100*time.Millisecond)
 	}
 }
 
 // awaitTarget returns the slave of the new volumes, once it has created them.
 func (h *volumeHold) awaitTarget(ctx context.Context) (to client.Slave, err error) {
 	progress := cmdutil.NewProgress(h.cmd.ErrOrStderr())
-	for began := time.Now(); time.Since(began) < targetWait; sleep(ctx, 100*time.Millisecond) {
+	for began := time.Now(); time.Since(began) < targetWait; retry.Sleep(ctx, 100*time.Millisecond) {
 		if h.Hold, err = h.send(ctx, marathonapi.VolumeRequest{Action: "renew"}); err != nil {
 			return to, err
 		}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 // goodbyeTimeout is how long a member whose daemon has failed waits to hear that the job has ended
@@ -71,7 +73,8 @@ func (m *member) join(ctx context.Context) (*link, error) {
 	defer cancel()
 	dialer := tls.Dialer{Config: config, NetDialer: &net.Dialer{Timeout: handshakeTimeout, KeepAliveConfig: m.keepAlive()}}
 	notice := time.After(joinNotice)
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	backoff := retry.Backoff{First: 10 * time.Millisecond, Max: time.Second}
+	for {
 		conn, err := dialer.DialContext(ctx, "tcp", m.leader)
 		if secure, ok := conn.(*tls.Conn); ok {
 			l := newLink(secure)
@@ -81,7 +84,7 @@ func (m *member) join(ctx context.Context) (*link, error) {
 			_ = l.Close()
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(backoff.Next()):
 		case <-notice:
 			noticef("%s is waiting for %s: %v", m.name(m.rank), m.name(0), err)
 		case <-ctx.Done():

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/internal/base/httpclient"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/base/streak"
 	"github.com/meros-project/meros/offer"
@@ -158,7 +159,8 @@ func (c *Client) retry(ctx context.Context, try func() error) error {
 			c.Failures.Record(key, nil)
 		}
 	}()
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+	backoff := retry.Backoff{First: 50 * time.Millisecond, Max: 2 * time.Second}
+	for {
 		err := try()
 		mustWait := StatusOf(err) == http.StatusTemporaryRedirect || StatusOf(err) == http.StatusTooManyRequests
 		if !mustWait && !IsFailure(err) {
@@ -173,15 +175,13 @@ func (c *Client) retry(ctx context.Context, try func() error) error {
 			}
 			c.Failures.Record(key, err)
 		}
-		if c.Patience > 0 && time.Since(failed)+pause > c.Patience {
+		if c.Patience > 0 && time.Since(failed)+backoff.Peek() > c.Patience {
 			return err
 		}
 		if c.Waiting != nil && ctx.Err() == nil {
 			c.Waiting(err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !backoff.Wait(ctx) {
 			return fmt.Errorf("%w while waiting for the file store: %v", context.Cause(ctx), err)
 		}
 	}

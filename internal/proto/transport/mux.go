@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 // MuxConfig configures a Mux. The zero value serves plain text on loopback.
@@ -123,7 +125,7 @@ func (m *Mux) Run(ctx context.Context) error {
 	}
 	stop := context.AfterFunc(ctx, func() { _ = m.Close() })
 	defer stop()
-	pause := time.Duration(0)
+	backoff := retry.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 	for {
 		nc, err := m.ln.Accept()
 		switch {
@@ -135,12 +137,12 @@ func (m *Mux) Run(ctx context.Context) error {
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("transport: accept on %s: %w", m.ln.Addr(), err)
 		case err != nil: // such as too many open files: it passes
-			pause = min(max(2*pause, 5*time.Millisecond), time.Second)
+			pause := backoff.Next()
 			m.cfg.Logger.Warn("accept failed", "address", m.ln.Addr(), "error", err, "again_in", pause)
 			m.wait(pause)
 			continue
 		}
-		pause = 0
+		backoff.Reset()
 		if e := m.admit(nc); e != nil {
 			m.wg.Go(func() { m.serve(e) })
 		}

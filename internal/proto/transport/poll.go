@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/base/silence"
 	"github.com/meros-project/meros/internal/core/message"
 )
@@ -41,7 +42,7 @@ func (p *Poller) Ask(ctx context.Context, addresses []string, question message.W
 	ctx, p.cancel = context.WithCancel(ctx)
 	for _, address := range addresses {
 		p.wg.Go(func() {
-			for p.poll(ctx, address, &question); sleep(ctx, PollInterval+rand.N(PollInterval)); {
+			for p.poll(ctx, address, &question); retry.Sleep(ctx, PollInterval+rand.N(PollInterval)); {
 				p.poll(ctx, address, &question)
 			}
 		})
@@ -76,19 +77,9 @@ func (p *Poller) poll(ctx context.Context, address string, question *message.Wat
 			}
 		}
 		silence.Progress(ctx)
-		if err != nil || !sleep(ctx, PollInterval) {
+		if err != nil || !retry.Sleep(ctx, PollInterval) {
 			return
 		}
 		silence.Progress(ctx)
-	}
-}
-
-// sleep reports whether d passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

@@ -53,6 +53,7 @@ var rooms = []room{
 	{path: "internal/base/logfile"},
 	{path: "internal/base/lazy"},
 	{path: "internal/base/dial"},
+	{path: "internal/base/retry"},
 	{path: "internal/base/silence"},
 	{path: "internal/base/streak"},
 	{path: "internal/base/syntax", pure: true},

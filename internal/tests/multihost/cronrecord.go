@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/testutil/cronjudge"
 )
 
@@ -23,7 +24,7 @@ import (
 func (c *crontab) finish(ctx context.Context) (*cronjudge.Report, error) {
 	c.stop()
 	<-c.done
-	wait(ctx, cronEnd)
+	retry.Sleep(ctx, cronEnd)
 	c.collect(ctx)
 	h := &c.history
 	h.Until = c.now()

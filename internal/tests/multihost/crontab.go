@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/meros-project/meros/framework/chronos"
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/testutil/cronjudge"
 )
 
@@ -73,7 +74,7 @@ func (c *crontab) begin(ctx context.Context) {
 	}
 	go func() {
 		defer close(c.done)
-		for wait(ctx, changeEvery); ctx.Err() == nil; wait(ctx, changeEvery) {
+		for retry.Sleep(ctx, changeEvery); ctx.Err() == nil; retry.Sleep(ctx, changeEvery) {
 			c.change(ctx)
 		}
 	}()
@@ -141,7 +142,7 @@ func (c *crontab) read(ctx context.Context, j *cronJob) {
 
 // ask makes a request of any instance until one has taken it, and writes down what came of it.
 func (c *crontab) ask(ctx context.Context, op cronjudge.Op, method, path string, body []byte) (status int) {
-	for limit := time.Now().Add(c.l.cfg.Bound); ctx.Err() == nil && time.Now().Before(limit); wait(ctx, 100*time.Millisecond) {
+	for limit := time.Now().Add(c.l.cfg.Bound); ctx.Err() == nil && time.Now().Before(limit); retry.Sleep(ctx, 100*time.Millisecond) {
 		for _, f := range names("f", frameworks) {
 			op.Call = c.now()
 			status, answer, err := c.call(ctx, f, method, path, body)

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/testutil/netns"
 )
 
@@ -21,17 +22,17 @@ func (l *lab) suffer(ctx context.Context, f Fault) error {
 		if err := l.net.Filter(f.rules(allAddresses())...); err != nil {
 			return err
 		}
-		wait(ctx, f.Hold)
+		retry.Sleep(ctx, f.Hold)
 		return l.net.Filter()
 	case KillLeader, KillMasters, KillSlaves, KillFrameworks:
 		l.together(f.Nodes, (*process).kill)
-		wait(ctx, f.Hold)
+		retry.Sleep(ctx, f.Hold)
 		return l.startAll(f.Nodes)
 	case Storm:
 		return l.storm(ctx, f)
 	case StopLeader, StopSlave, StopFramework, StopLong:
 		l.together(f.Nodes, func(p *process) { p.signal(syscall.SIGSTOP) })
-		wait(ctx, f.Hold)
+		retry.Sleep(ctx, f.Hold)
 		l.together(f.Nodes, func(p *process) { p.signal(syscall.SIGCONT) })
 		return nil
 	case MoveSlave, MoveMaster:
@@ -40,7 +41,7 @@ func (l *lab) suffer(ctx context.Context, f Fault) error {
 		if err := l.readdress(f.Nodes[0]); err != nil {
 			return err
 		}
-		wait(ctx, f.Hold)
+		retry.Sleep(ctx, f.Hold)
 		return nil
 	case FullSlave, FullMaster:
 		return l.fill(ctx, f.Nodes[0], f.Hold)
@@ -69,7 +70,7 @@ func (l *lab) storm(ctx context.Context, f Fault) error {
 		if err := l.processes[name].start(); err != nil {
 			return err
 		}
-		wait(ctx, f.Hold/time.Duration(len(f.Nodes)))
+		retry.Sleep(ctx, f.Hold/time.Duration(len(f.Nodes)))
 	}
 	return l.net.Filter()
 }
@@ -100,7 +101,7 @@ func (l *lab) move(ctx context.Context, name string, down time.Duration) error {
 		}
 	}
 	l.processes[name].kill()
-	wait(ctx, down)
+	retry.Sleep(ctx, down)
 	if err := l.readdress(name); err != nil {
 		return err
 	}
@@ -134,7 +135,7 @@ func (l *lab) operator() []string { return l.security("observer") }
 // tell runs a command of the binary until it succeeds: the masters may have to elect a leader first.
 func (l *lab) tell(ctx context.Context, line []string) error {
 	var err error
-	for limit := time.Now().Add(l.cfg.Bound); time.Now().Before(limit) && ctx.Err() == nil; wait(ctx, 500*time.Millisecond) {
+	for limit := time.Now().Add(l.cfg.Bound); time.Now().Before(limit) && ctx.Err() == nil; retry.Sleep(ctx, 500*time.Millisecond) {
 		if err = l.net.Bridge.Do(func() error { return netns.Tool("", l.binary, line...) }); err == nil {
 			return nil
 		}
@@ -154,7 +155,7 @@ func (l *lab) fill(ctx context.Context, name string, hold time.Duration) error {
 		if err := fillUp(filler); err != nil {
 			return err
 		}
-		wait(ctx, 200*time.Millisecond)
+		retry.Sleep(ctx, 200*time.Millisecond)
 	}
 	return os.Remove(filler)
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/testutil/cronjudge"
 )
 
@@ -37,7 +38,7 @@ func (p *pace) begin(ctx context.Context, begun time.Time) {
 		var all sync.WaitGroup
 		defer all.Wait()
 		for due := time.Now().Add(paceEvery); ; due = due.Add(paceEvery) {
-			if wait(ctx, time.Until(due)); ctx.Err() != nil {
+			if retry.Sleep(ctx, time.Until(due)); ctx.Err() != nil {
 				return
 			}
 			all.Go(func() { p.tell(due, begun) })

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meros-project/meros/internal/base/retry"
 	"github.com/meros-project/meros/internal/testutil/cronjudge"
 	"github.com/meros-project/meros/internal/testutil/proc"
 )
@@ -31,7 +32,7 @@ func (l *lab) run(ctx context.Context, report *Report) error {
 	if l.cfg.Cron {
 		l.cron = newCrontab(l)
 		l.cron.begin(ctx)
-		wait(ctx, cronCalm)
+		retry.Sleep(ctx, cronCalm)
 	}
 	for ctx.Err() == nil && len(l.blamed()) == 0 {
 		left := l.cfg.Time - time.Since(l.begun)
@@ -102,18 +103,10 @@ func (l *lab) announce() {
 	}
 }
 
-// wait sleeps, unless the lab is to end.
-func wait(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
 // recover waits until everything is well again, and compares the books.
 func (l *lab) recover(ctx context.Context, since time.Time, when string) {
 	lacking := "nothing was looked at"
-	for limit := time.Now().Add(l.cfg.Bound); ; wait(ctx, 250*time.Millisecond) {
+	for limit := time.Now().Add(l.cfg.Bound); ; retry.Sleep(ctx, 250*time.Millisecond) {
 		if lacking = l.lacking(since); lacking == "" || ctx.Err() != nil || len(l.blamed()) > 0 {
 			break
 		}

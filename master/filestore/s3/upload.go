@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/meros-project/meros/internal/base/retry"
 )
 
 const (
@@ -128,7 +130,8 @@ func (s *store) sendParts(ctx context.Context, object, id string, size int64, r 
 // so that an outage is noticed.
 func (s *store) retry(ctx context.Context, request func(minio.Core) error) error {
 	var failed time.Time
-	for backoff := firstBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	backoff := retry.Backoff{First: firstBackoff, Max: maxBackoff}
+	for {
 		client, err := s.clients.get(ctx)
 		if err == nil {
 			err = request(client)
@@ -139,9 +142,7 @@ func (s *store) retry(ctx context.Context, request func(minio.Core) error) error
 		if !isTransient(err) || time.Since(failed) > retryFor {
 			return err
 		}
-		select {
-		case <-time.After(backoff/2 + rand.N(backoff/2)):
-		case <-ctx.Done():
+		if half := backoff.Next() / 2; !retry.Sleep(ctx, half+rand.N(half)) {
 			return ctx.Err()
 		}
 	}
