@@ -22,9 +22,10 @@ const (
 	rootLifetime = 10 * 365 * 24 * time.Hour
 	// maxChain is how many rotations a peer may miss and still verify a certificate, plus one.
 	maxChain = 8
-	// MaxRevoked keeps a State within one registry item.
-	MaxRevoked = 3000
 )
+
+// MaxRevoked keeps a State within one registry item. Only a test lowers it, before it starts a node.
+var MaxRevoked = 3000
 
 // A State is the authority at one moment. It is a stored format, and immutable: its methods return
 // changed copies.

@@ -26,6 +26,10 @@ const (
 	nextRound = time.Second
 )
 
+// Substitute, if set, opens every connection in place of the system. Only a test sets it, before it
+// starts a node: virtual time stands still while a goroutine waits for a real socket.
+var Substitute func(ctx context.Context, address string) (net.Conn, error)
+
 // A Dialer opens TCP connections. Its zero value is ready.
 type Dialer struct {
 	// KeepAlive and Control are as in net.Dialer. Control sees each resolved address.
@@ -41,6 +45,9 @@ func Context(ctx context.Context, network, address string) (net.Conn, error) {
 // DialContext connects to HOST:PORT within Timeout, which begins when the host's addresses are known.
 // It pauses the silence limits of ctx during the look-up, and reports a connection as progress.
 func (d Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if Substitute != nil {
+		return Substitute(ctx, address)
+	}
 	inner := net.Dialer{KeepAliveConfig: d.KeepAlive, ControlContext: d.Control}
 	return dialWith(ctx, system, address, func(ctx context.Context, address string) (net.Conn, error) {
 		return inner.DialContext(ctx, network, address)

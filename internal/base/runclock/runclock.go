@@ -15,6 +15,10 @@ import (
 // Tolerance is the largest difference between two clocks, or step of one, that is no problem.
 const Tolerance = 30 * time.Second
 
+// Speedup makes records age so many times faster. Only a test changes it, before it starts a node:
+// even in virtual time, weeks of a real node's timers take minutes.
+var Speedup time.Duration = 1
+
 const (
 	maxSegments = 16
 	// jitter is how far the wall and monotonic readings may move apart within one segment.
@@ -110,6 +114,7 @@ func (c *Clock) mergeClosest() {
 // Cutoff returns the date before which a record has reached an age, both by the wall clock and in
 // running time, as of the latest Observe. It is the start of 1970 if no record can be that old.
 func (c *Clock) Cutoff(age time.Duration) time.Time {
+	age /= Speedup
 	since := c.Running - age
 	if since < 0 || c.last.IsZero() {
 		return time.Unix(0, 0)
