@@ -24,6 +24,8 @@ type VolumeList struct {
 	Complete []SlaveID
 	// Settling is true while slaves return to a new leading master, for a minute at most.
 	Settling bool
+	// Gone has those of Complete that will never return. It is empty under a master of release 6.
+	Gone []SlaveID
 }
 
 // A ListedVolume is a persistent volume on a slave.
@@ -39,4 +41,7 @@ type ListedVolume struct {
 	// Support says which of the framework's tasks its slave can run. It is zero under a master of
 	// release 5, and until the slave has registered.
 	Support Support
+	// Withheld is true while nothing of its slave is offered, as when that is drained or unreachable.
+	// It is false under a master of release 6.
+	Withheld bool
 }

@@ -38,6 +38,9 @@ func (c *Core) listVolumes(f *framework, m *message.ListVolumes) {
 		if known && onPage && (s.state == slaveGone || s.totalConfirmed()) {
 			page.Complete = append(page.Complete, id)
 		}
+		if known && onPage && s.state == slaveGone {
+			page.Gone = append(page.Gone, id)
+		}
 	}
 	c.sendToFramework(f, page)
 }
@@ -62,7 +65,7 @@ func (c *Core) volumesOn(s *slave, asking *framework, sortedRoles []string, allO
 		}
 		if _, _, live := c.frameworkOf(maker); own || !live {
 			found = append(found, offer.ListedVolume{ID: r.Volume.ID, Role: r.Role(), Slave: s.info.ID, Hostname: s.info.Hostname,
-				Labels: labels, Own: own, Unconfirmed: !s.totalConfirmed(), Support: support})
+				Labels: labels, Own: own, Unconfirmed: !s.totalConfirmed(), Support: support, Withheld: !s.offerable()})
 		}
 	}
 	return found

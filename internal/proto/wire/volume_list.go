@@ -13,7 +13,7 @@ func volumeListMessages(t *[256]kind[message.Message]) {
 		list(c, &v.Slaves, text)
 		c.flag(&v.Own)
 	}))
-	t[message.KindVolumePage] = msg(fields(7, func(c *codec, v *message.VolumePage) {
+	t[message.KindVolumePage] = msg(fields(8, func(c *codec, v *message.VolumePage) {
 		number(c, &v.Serial)
 		number(c, &v.From)
 		number(c, &v.Next)
@@ -21,11 +21,12 @@ func volumeListMessages(t *[256]kind[message.Message]) {
 		list(c, &v.Complete, text)
 		c.flag(&v.Settling)
 		text(c, &v.Refused)
+		list(c, &v.Gone, text)
 	}))
 }
 
 func (c *codec) listedVolume(v *offer.ListedVolume) {
-	o := c.open(8)
+	o := c.open(9)
 	text(c, &v.ID)
 	text(c, &v.Role)
 	text(c, &v.Slave)
@@ -34,5 +35,6 @@ func (c *codec) listedVolume(v *offer.ListedVolume) {
 	c.flag(&v.Own)
 	c.flag(&v.Unconfirmed)
 	c.support(&v.Support)
+	c.flag(&v.Withheld)
 	c.shut(o)
 }
