@@ -22,7 +22,6 @@ import (
 	"github.com/meros-project/meros/framework/marathon"
 	"github.com/meros-project/meros/framework/store"
 	"github.com/meros-project/meros/framework/task"
-	"github.com/meros-project/meros/internal/testutil/testenv"
 	"github.com/meros-project/meros/master"
 	"github.com/meros-project/meros/offer"
 	"github.com/meros-project/meros/offer/access/pki"
@@ -30,15 +29,8 @@ import (
 	"github.com/meros-project/meros/slave"
 )
 
-// parallelTests is raised in the plain tier alone: the integration tests need the processors.
-var parallelTests int
-
 func TestMain(m *testing.M) {
-	slave.Supervise(task.Funcs(countWords, collectSignals, blockOnce, bookRoom, releaseRoom)) // in a program this is the first line of main
-	if plan := os.Getenv(crashVariable); plan != "" {
-		runCrashingReplica(plan)
-	}
-	testenv.SetParallel(parallelTests)
+	slave.Supervise(task.Funcs(countWords)) // in a program this is the first line of main
 	os.Exit(m.Run())
 }
 

@@ -1,4 +1,4 @@
-package meros_test
+package node_test
 
 import (
 	"os"
@@ -14,7 +14,7 @@ import (
 func TestDocsQuoteCompiledCode(t *testing.T) {
 	t.Parallel()
 	read := func(path string) string {
-		text, err := os.ReadFile(path)
+		text, err := os.ReadFile(repository + path)
 		require.NoError(t, err)
 		return string(text)
 	}

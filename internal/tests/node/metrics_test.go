@@ -1,4 +1,4 @@
-package meros_test
+package node_test
 
 import (
 	"bytes"

@@ -1,11 +1,10 @@
-package meros_test
+package node_test
 
 import (
 	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,11 +18,11 @@ import (
 // The manual has one row for each code in the source, and no others.
 func TestProblems_ManualHasEveryCode(t *testing.T) {
 	reported, code := map[string]bool{}, regexp.MustCompile(`(?:\bCode:|[cC]ode\w* +=) +"([a-z0-9-]+)"`)
-	require.NoError(t, filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
+	require.NoError(t, fs.WalkDir(os.DirFS(repository), ".", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "examples") {
 			return err
 		}
-		source, err := os.ReadFile(path)
+		source, err := os.ReadFile(repository + path)
 		if text := string(source); strings.Contains(text, "offer.Problem") {
 			for _, m := range code.FindAllStringSubmatch(text, -1) {
 				reported[m[1]] = true
@@ -31,7 +30,7 @@ func TestProblems_ManualHasEveryCode(t *testing.T) {
 		}
 		return err
 	}))
-	page, err := os.ReadFile("docs/problems.md")
+	page, err := os.ReadFile(repository + "docs/problems.md")
 	require.NoError(t, err)
 	_, tables, _ := strings.Cut(string(page), "| code |")
 	var documented []string
@@ -46,7 +45,7 @@ func TestProblems_AlertRules(t *testing.T) {
 	testenv.Programs(t, "promtool")
 	for file, verb := range map[string]string{"alerts.yaml": "check", "alerts_test.yaml": "test", "launcher_alerts.yaml": "check",
 		"launcher_alerts_test.yaml": "test"} {
-		out, err := exec.CommandContext(t.Context(), "promtool", verb, "rules", "deploy/prometheus/"+file).CombinedOutput()
+		out, err := exec.CommandContext(t.Context(), "promtool", verb, "rules", repository+"deploy/prometheus/"+file).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	}
 }

@@ -1,4 +1,4 @@
-package meros_test
+package node_test
 
 import (
 	"os/exec"
@@ -32,7 +32,7 @@ func TestBasicPackagesLinkLittle(t *testing.T) {
 		"/master":    slices.Concat(common, metrics, backups),
 		"/slave":     slices.Concat(common, metrics, isolation, []string{"github.com/miekg/dns"}),
 	} {
-		out, err := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{$.ImportPath}}{{end}}", "."+pkg).Output()
+		out, err := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{$.ImportPath}}{{end}}", module+pkg).Output()
 		require.NoError(t, err)
 		linked := strings.Fields(string(out))
 		require.Contains(t, linked, module+pkg)

@@ -1,6 +1,6 @@
 //go:build !integration
 
-package meros_test
+package node_test
 
 // The plain tests mostly wait for elections and timeouts.
 func init() { parallelTests = 4 }

@@ -1,0 +1,38 @@
+package node_test
+
+import (
+	"context"
+	"log"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/meros-project/meros/framework/task"
+	"github.com/meros-project/meros/internal/testutil/testenv"
+	"github.com/meros-project/meros/slave"
+)
+
+// repository is the path from this package to the root.
+const repository = "../../../"
+
+// parallelTests is raised in the plain tier alone: the integration tests need the processors.
+var parallelTests int
+
+func TestMain(m *testing.M) {
+	slave.Supervise(task.Funcs(countWords, collectSignals, blockOnce, bookRoom, releaseRoom))
+	if plan := os.Getenv(crashVariable); plan != "" {
+		runCrashingReplica(plan)
+	}
+	testenv.SetParallel(parallelTests)
+	os.Exit(m.Run())
+}
+
+var countWords = task.Func("count-words", func(_ context.Context, text string) (int, error) {
+	return len(strings.Fields(text)), nil
+})
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
