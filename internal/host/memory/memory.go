@@ -59,11 +59,20 @@ func (b Budget) Exceeded(stored int64) bool {
 }
 
 func (b Budget) exceeded(stored, live, goLimit int64) bool {
-	allowed := int64(b) / 5 * 2 // the heap doubles between two collections
+	return b > 0 && live > b.threshold(goLimit) && stored > min(live, int64(b))/3
+}
+
+// Heap returns the live heap at the last collection, and the threshold of Exceeded.
+func (b Budget) Heap() (live, threshold int64) {
+	live, limit := readHeap()
+	return live, b.threshold(limit)
+}
+
+func (b Budget) threshold(goLimit int64) int64 {
 	if goLimit <= int64(b) {
-		allowed = int64(b) / 5 * 3
+		return int64(b) / 5 * 3
 	}
-	return b > 0 && live > allowed && stored > min(live, int64(b))/3
+	return int64(b) / 5 * 2 // the heap doubles between two collections
 }
 
 func readHeap() (live, limit int64) {
@@ -85,6 +94,7 @@ func systemLimits(root fs.FS) (limits []int64) {
 		case len(fields) < 3:
 		case fields[1] == "":
 			limits = append(limits, limitsAbove(root, "sys/fs/cgroup", fields[2], "memory.max")...)
+			limits = append(limits, limitsAbove(root, "sys/fs/cgroup", fields[2], "memory.high")...) // where the kernel throttles
 		case slices.Contains(strings.Split(fields[1], ","), "memory"):
 			limits = append(limits, limitsAbove(root, "sys/fs/cgroup/memory", fields[2], "memory.limit_in_bytes")...)
 		}

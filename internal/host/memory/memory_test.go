@@ -21,6 +21,8 @@ func TestSystemLimits(t *testing.T) {
 	require.Equal(t, []int64{2048, 500}, systemLimits(filesOf(map[string]string{
 		"proc/meminfo": "MemTotal:       2 kB\nMemFree: 1 kB\n", "proc/self/cgroup": "0::/a/b\n",
 		"sys/fs/cgroup/a/b/memory.max": "max\n", "sys/fs/cgroup/a/memory.max": "500\n"})))
+	require.Equal(t, []int64{300}, systemLimits(filesOf(map[string]string{
+		"proc/self/cgroup": "0::/a\n", "sys/fs/cgroup/a/memory.max": "max\n", "sys/fs/cgroup/a/memory.high": "300\n"})))
 	require.Equal(t, []int64{700}, systemLimits(filesOf(map[string]string{
 		"proc/self/cgroup": "5:cpu:/x\n4:blkio,memory:/docker/1\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "700\n"})))
 }
