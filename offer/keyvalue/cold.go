@@ -115,6 +115,8 @@ type Excerpts struct {
 	List  []Excerpt
 	Next  string // the key at which the next page of outlines begins; empty after the last
 	Limit int64  // the bytes to which the store may grow; zero if that is not known
+	// LowMemory and LowDisk say what a master is short of, if new work is refused below Limit.
+	LowMemory, LowDisk bool
 }
 
 // Excerpts answers a query with about so many bytes. Outlines read nothing from the backing.

@@ -132,10 +132,12 @@ func (c *codec) storeQuery(v *keyvalue.Query) {
 }
 
 func (c *codec) storeExcerpts(v *keyvalue.Excerpts) {
-	o := c.open(3)
+	o := c.open(5)
 	list(c, &v.List, (*codec).storeExcerpt)
 	text(c, &v.Next)
 	signed(c, &v.Limit)
+	c.flag(&v.LowMemory)
+	c.flag(&v.LowDisk)
 	c.shut(o)
 }
 
