@@ -26,8 +26,8 @@ type Core struct {
 	running runclock.Clock // of all leaders, as of the last Tick
 
 	conns       map[ConnID]*conn // never ranged over
-	slaves      large[slave]     // by the number in their id
-	frameworks  large[framework] // by the number in their id
+	slaves      table[slave]     // by the number in their id
+	frameworks  table[framework] // by the number in their id
 	tasks       taskTable
 	killing     map[uint32]*offer.KillPolicy // live tasks that are to end, by slot; never ranged over
 	planInfos   map[uint32]*planInfo         // of live tasks that have any, by slot; never ranged over
@@ -37,6 +37,7 @@ type Core struct {
 	maintenance maintenanceState
 	services    services
 	slaveList   slaveList
+	prunedGone  goneSlaves
 	offers      ordered.Map[uint64, *outstanding]
 	timers      timers
 	jobs        []job
@@ -72,13 +73,14 @@ type Core struct {
 
 // counts are maintained incrementally, so that no decision has to scan.
 type counts struct {
-	admitted   int // slaves that are admitted and neither unreachable nor gone
-	recovering int // of those, not re-registered in this reign
-	silent     int // of those, not connected or not answering
-	atStart    int // admitted when the reign began
-	away       int // frameworks that are not connected
-	queries    int // queries of all frameworks that wait for a slave
-	follows    int // times that a slave has begun to follow service names
+	admitted    int // slaves that are admitted and neither unreachable nor gone
+	recovering  int // of those, not re-registered in this reign
+	silent      int // of those, not connected or not answering
+	unreachable int // slaves that are marked so, and not pruned
+	atStart     int // admitted when the reign began
+	away        int // frameworks that are not connected
+	queries     int // queries of all frameworks that wait for a slave
+	follows     int // times that a slave has begun to follow service names
 	counters
 }
 
@@ -119,6 +121,7 @@ func New(now time.Time, cfg Config) *Core {
 		proposals: map[uint64]*proposal{}, admitting: map[registry.Key]*admission{}, changing: map[string]bool{},
 		standbyByName: map[string][]uint32{}, admittingByName: map[string]*subscription{}, overtaken: map[uint32]bool{}}
 	c.base = now.Add(-1)
+	c.slaves, c.frameworks = newTable[slave](), newTable[framework]()
 	c.planInfos, c.sets = map[uint32]*planInfo{}, map[setKey]*taskSet{}
 	c.offers = ordered.NewMap[uint64, *outstanding]()
 	c.roles = ordered.NewMap[string, *registry.RoleRecord]()
@@ -148,7 +151,7 @@ func New(now time.Time, cfg Config) *Core {
 	c.loadPortHolders(cfg.Registry.Items())
 	c.expiries = loadExpiries(cfg.Registry.Items())
 	for n := range cfg.Registry.GoneNumbers() {
-		c.slaves.mut(uint32(n)).state = slaveGone
+		c.prunedGone.add(uint32(n))
 	}
 	c.counts.atStart = c.counts.recovering
 	c.quotaHeld = c.counts.recovering > 0

@@ -46,7 +46,8 @@
 //     wait for it.
 //   - slave_volumes_store.go: how a new leader knows that an absent slave has volumes.
 //   - unreachable.go: how many slaves may be marked unreachable at once (the brake); what becomes
-//     of their tasks; when unreachable and gone slaves are pruned from the registry.
+//     of their tasks.
+//   - prune.go: when unreachable and gone slaves are pruned from the registry.
 //   - unreachable_hold.go: how long no slave is marked while most are silent, in a small cluster or
 //     one where none can take work.
 //   - drain.go: deactivating, draining and reactivating a slave, and marking it gone; when a drain
@@ -120,7 +121,7 @@
 //     cpu cap on a slave that lifts it.
 //   - kept_room.go: which ended tasks keep their room, and the problem of a service that waits.
 //   - plan_problems.go: which absent slaves plans wait for, and how that is reported.
-//   - pool.go: what pools see of the queue and of their slaves; when their gone slaves are pruned.
+//   - pool.go: what pools see of the queue and of their slaves.
 //   - plan_store.go: how planned starts survive an election, and how often they are written.
 //
 // Roles and operators:
@@ -160,6 +161,7 @@
 //   - intern.go: shared copies of resources, roles and labels.
 //   - reclaim_memory.go: freeing the slots and timers of forgotten frameworks and slaves.
 //   - pages.go: copy-on-write arrays.
+//   - table.go: the copy-on-write tables of slaves and frameworks.
 //   - plan_cluster.go: the core as the planner sees it.
 //   - view*.go: snapshots for readers.
 //   - task_changes.go: the difference between two snapshots.

@@ -102,15 +102,14 @@ func (c *Core) checkExplainable(id offer.SlaveID) *offer.Refusal {
 		return nil
 	}
 	n, known := registry.SlaveNumber(id)
-	var s *slave
-	if known && n <= uint64(c.maxSlave) {
-		s = c.slaves.get(uint32(n))
+	if !known || n > uint64(c.maxSlave) {
+		n = 0 // no slave has this number
 	}
-	switch {
-	case s == nil || s.state == slaveAbsent:
-		return offer.Refuse(offer.ReasonUnknownID, "slave "+short(string(id))+": is not known")
-	case s.state == slaveGone:
+	switch s := c.slaves.get(uint32(n)); {
+	case s.state == slaveGone || c.prunedGone.has(uint32(n)):
 		return offer.Refuse(offer.ReasonSlaveGone, "slave "+string(id)+": is gone")
+	case s.state == slaveAbsent:
+		return offer.Refuse(offer.ReasonUnknownID, "slave "+short(string(id))+": is not known")
 	case s.state == slaveUnreachable:
 		return offer.Refuse(offer.ReasonSlaveDisconnected, "slave "+string(id)+": is unreachable, and its resources are not offered until it re-registers")
 	case !s.allocated:

@@ -112,9 +112,8 @@ func (c *Core) recordFailoverTimeLeft(at moment) {
 			list, numbers = nil, nil
 		}
 	}
-	for n := uint32(1); n <= c.maxFramework; n++ {
-		f := c.frameworks.get(n)
-		if f == nil || f.state != frameworkLive || f.conn != 0 || f.busy || f.deadline == 0 {
+	for n, f := range c.frameworks.all() {
+		if f.state != frameworkLive || f.conn != 0 || f.busy || f.deadline == 0 {
 			continue
 		}
 		if f.neverExpires() {

@@ -83,8 +83,8 @@ func (v *viewData) expiryProblems(add func(offer.Problem)) {
 }
 
 func (v *viewData) hasFrameworkNamed(name string) bool {
-	for n := v.maxFramework; n > 0; n-- {
-		if f := v.frameworks.get(n); f != nil && f.state == frameworkLive && f.info.Name == name {
+	for _, f := range v.frameworks.all() {
+		if f.state == frameworkLive && f.info.Name == name {
 			return true
 		}
 	}

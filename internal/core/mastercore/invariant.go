@@ -11,7 +11,7 @@ import (
 // Check returns the first violated invariant as an *invariant.Violation. Its time is proportional
 // to the whole state, so it is for tests and for a master that is about to exit.
 func (c *Core) Check() error {
-	free := make([]resource.Resources, c.maxSlave+1) // by the slave's number
+	free := make([]resource.Resources, c.slaves.size()) // by the slave's position
 	for _, check := range []func() error{c.checkOutstanding, func() error { return c.checkSlaves(free) }, c.checkFrameworks, c.checkIndex, c.checkReferences,
 		func() error { return c.checkAllocator(free) }, c.checkQueries, c.checkPlanner, func() error { return c.slaveList.check(c) },
 		c.checkBudgetCounts} {
@@ -56,16 +56,15 @@ func count(list []uint64, n uint64) int {
 func (c *Core) checkSlaves(free []resource.Resources) error {
 	var have counts
 	waiting := map[uint32]int{}
-	for n := uint32(1); n <= c.maxSlave; n++ {
-		s := c.slaves.get(n)
-		if s == nil {
-			continue
-		}
+	for n, s := range c.slaves.all() {
 		if s.state == slaveRecovering || s.state == slaveRegistered {
 			have.admitted++
 		}
 		if s.state == slaveRecovering {
 			have.recovering++
+		}
+		if s.state == slaveUnreachable {
+			have.unreachable++
 		}
 		if s.silent {
 			have.silent++
@@ -80,15 +79,16 @@ func (c *Core) checkSlaves(free []resource.Resources) error {
 			return err
 		}
 		var ok bool
-		if free[n], ok = c.leftOn(s); !ok && !s.overcommitted {
+		if free[c.slaves.position(n)], ok = c.leftOn(s); !ok && !s.overcommitted {
 			return invariant.Violated("R1", "slave %s: more than %v is used and offered", s.info.ID, s.info.Resources)
 		}
 	}
-	if have.admitted != c.counts.admitted || have.recovering != c.counts.recovering || have.silent != c.counts.silent {
+	if have.admitted != c.counts.admitted || have.recovering != c.counts.recovering || have.silent != c.counts.silent ||
+		have.unreachable != c.counts.unreachable {
 		return invariant.Violated("S4", "slaves are counted as %+v but are %+v", c.counts, have)
 	}
-	for n := uint32(1); n <= c.maxFramework; n++ {
-		if f := c.frameworks.get(n); f != nil && f.deferredQueries != waiting[n] || have.queries != c.counts.queries {
+	for n, f := range c.frameworks.all() {
+		if f.deferredQueries != waiting[n] || have.queries != c.counts.queries {
 			return invariant.Violated("T8", "framework %d waits for slaves with %d questions, of %d; counted are %+v", n, waiting[n], have.queries, c.counts)
 		}
 	}
@@ -139,11 +139,7 @@ func (c *Core) checkSlave(n uint32, s *slave) error {
 
 func (c *Core) checkFrameworks() error {
 	away, live := 0, 0
-	for n := uint32(1); n <= c.maxFramework; n++ {
-		f := c.frameworks.get(n)
-		if f == nil {
-			continue
-		}
+	for n, f := range c.frameworks.all() {
 		if f.state == frameworkLive && f.conn == 0 {
 			away++
 			if f.deadline == 0 && !f.busy && !f.onHold {
@@ -195,11 +191,7 @@ func (c *Core) checkFrameworks() error {
 // checkIndex is T5: one live task for each framework and id, found under it.
 func (c *Core) checkIndex() error {
 	indexed := 0
-	for n := uint32(1); n <= c.maxFramework; n++ {
-		f := c.frameworks.get(n)
-		if f == nil {
-			continue
-		}
+	for n, f := range c.frameworks.all() {
 		for slot := f.tasks.head; slot != 0; {
 			t := c.tasks.records.get(slot)
 			found := c.tasks.find(n, t.id())
@@ -258,12 +250,11 @@ func (c *Core) checkAllocator(free []resource.Resources) error {
 	if !ok {
 		return nil
 	}
-	for n := uint32(1); n <= c.maxSlave; n++ {
-		s := c.slaves.get(n)
-		if s == nil || !s.allocated || s.overcommitted {
+	for n, s := range c.slaves.all() {
+		if !s.allocated || s.overcommitted {
 			continue
 		}
-		want, have := withoutPorts(free[n].NonShared(), s.busyPorts), a.Free(s.info.ID)
+		want, have := withoutPorts(free[c.slaves.position(n)].NonShared(), s.busyPorts), a.Free(s.info.ID)
 		if p := &c.recoveries; p.slave == s.info.ID {
 			for range p.times {
 				have = have.Add(p.resources.NonShared())
@@ -292,9 +283,8 @@ func (c *Core) checkShared() error {
 		}
 		return n
 	}
-	for n := uint32(1); n <= c.maxSlave; n++ {
-		s := c.slaves.get(n)
-		if s == nil || !s.allocated || s.overcommitted || !hasShared(s.info.Resources) {
+	for _, s := range c.slaves.all() {
+		if !s.allocated || s.overcommitted || !hasShared(s.info.Resources) {
 			continue
 		}
 		want := 0

@@ -72,9 +72,11 @@ func (v *viewData) Reservable() func(role, name string) resource.Scalar {
 		lent = lent || lends
 	}
 	var total resource.Resources
-	for n := uint32(1); lent && n <= v.maxSlave; n++ {
-		s := v.slaves.get(n)
-		if s == nil || !s.allocated {
+	for _, s := range v.slaves.all() {
+		if !lent {
+			break
+		}
+		if !s.allocated {
 			continue
 		}
 		for _, e := range s.info.Resources {

@@ -90,9 +90,8 @@ func (ch *scheduleChange) committed(c *Core, results []registry.Result) {
 
 func (c *Core) setSchedule(next Schedule) {
 	c.maintenance.schedule, c.maintenance.index = next, next.index()
-	for n := uint32(1); n <= c.maxSlave; n++ {
-		s := c.slaves.get(n)
-		if s == nil || s.state == slaveAbsent || s.state == slaveGone {
+	for n, s := range c.slaves.all() {
+		if !s.exists() {
 			continue
 		}
 		if m := c.maintenance.index.find(&s.info); !sameMaintenance(m, s.maintenance) {
@@ -214,7 +213,7 @@ func (c *Core) answerInverse(f *framework, m *message.AnswerInverse) {
 		if err != nil || n > uint64(c.maxSlave) {
 			continue
 		}
-		if s := c.slaves.get(uint32(n)); s != nil && s.askedOf(f.info.ID).Offer == id {
+		if s := c.slaves.get(uint32(n)); s.askedOf(f.info.ID).Offer == id {
 			c.setAsked(c.slaves.mut(uint32(n)), Asked{Framework: f.info.ID, Answered: true, Accepted: m.Accept, At: c.now})
 			c.apply(allocator.InverseAnswered{Framework: f.info.ID, Slave: s.info.ID, Accepted: m.Accept,
 				Refuse: max(m.Filter.Duration(), c.cfg.MinRefuse)})
@@ -225,11 +224,10 @@ func (c *Core) answerInverse(f *framework, m *message.AnswerInverse) {
 // returnInverse ends a framework's outstanding inverse offers with its connection, so that the
 // next connection is asked again.
 func (c *Core) returnInverse(f *framework) {
-	for n := uint32(1); n <= c.maxSlave && len(c.maintenance.index) > 0; n++ {
-		s := c.slaves.get(n)
-		if s == nil {
-			continue
-		}
+	if len(c.maintenance.index) == 0 {
+		return
+	}
+	for n, s := range c.slaves.all() {
 		if a := s.askedOf(f.info.ID); a.Offer != "" {
 			a.Offer = ""
 			c.setAsked(c.slaves.mut(n), a)

@@ -20,11 +20,16 @@ func (x *planCluster) State() planner.State {
 		Recovering: c.counts.recovering > 0, QuotaHeld: c.quotaHeld, OnHold: c.restored.active()}
 }
 
+func (x *planCluster) Slaves(yield func(uint32) bool) {
+	for n, s := range x.c.slaves.all() {
+		if s.exists() && !yield(n) {
+			return
+		}
+	}
+}
+
 func (x *planCluster) Slave(n uint32) planner.Slave {
 	s := x.c.slaves.get(n)
-	if s == nil {
-		return planner.Slave{}
-	}
 	out := planner.Slave{Slave: &s.info, Registered: s.state == slaveRegistered || s.state == slaveRecovering, Unlisted: true}
 	switch {
 	case s.allocated && s.offerable():

@@ -110,10 +110,12 @@ func (c *Core) plainOffered(slave uint32) { c.planner.Offered(slave) }
 // tasks.
 func (c *Core) checkPlanner() error {
 	err := c.planner.Check(func(yield func(offer.FrameworkID, []string) bool) {
-		for n := uint32(1); n <= c.maxFramework; n++ {
-			switch f := c.frameworks.get(n); {
-			case f == nil:
-			case f.conn == 0 && !yield(f.info.ID, nil), f.conn != 0 && !yield(f.info.ID, f.info.Roles):
+		for _, f := range c.frameworks.all() {
+			var roles []string
+			if f.conn != 0 {
+				roles = f.info.Roles
+			}
+			if !yield(f.info.ID, roles) {
 				return
 			}
 		}

@@ -61,9 +61,9 @@ func (c *Core) Survey(d time.Duration, known map[offer.SlaveID]bool) *Survey {
 	out := &Survey{Forecast: c.planner.Forecast(d), Recovering: c.counts.recovering > 0}
 	v := c.look()
 	sampled := 0
-	for n := uint32(1); n <= c.maxSlave; n++ {
-		switch s := c.slaves.get(n); {
-		case s == nil || s.state == slaveAbsent || s.state == slaveGone:
+	for _, s := range c.slaves.all() {
+		switch {
+		case !s.exists():
 		case planner.InPool(&s.info) || known[s.info.ID]:
 			out.PoolSlaves = append(out.PoolSlaves, c.poolSlave(v, s))
 		case sampled < overheadSamples && s.offerable():
@@ -128,15 +128,3 @@ func poolMarks(s *offer.Slave) []offer.Attribute {
 // holdsMachine reports whether the slave must not be pruned. Its pool would take it for gone, and
 // delete the machine with its disk.
 func (s *slave) holdsMachine() bool { return s.state == slaveUnreachable && planner.InPool(&s.info) }
-
-// pruneAge returns how long an unreachable or gone slave stays in the registry.
-func (c *Core) pruneAge(s *slave) time.Duration {
-	const century = 100 * 365 * 24 * time.Hour
-	if s.state == slaveGone && planner.InPool(&s.info) {
-		return min(c.cfg.PruneAge, poolPruneAge)
-	}
-	if s.state == slaveUnreachable && len(s.info.Resources.Volumes()) > 0 {
-		return century // it stays listed until an operator gives up its data
-	}
-	return c.cfg.PruneAge
-}

@@ -80,11 +80,7 @@ func (v *viewData) Problems() (out []Problem) {
 func (v *viewData) slaveProblems(add func(offer.Problem)) {
 	lastLoss, anyFit := v.timeOf(1), false
 	lastReport := lastLoss
-	for n := uint32(1); n <= v.maxSlave; n++ {
-		s := v.slaves.get(n)
-		if s == nil {
-			continue
-		}
+	for _, s := range v.slaves.all() {
 		if at := v.timeOf(s.silentSince); at.After(lastLoss) {
 			lastLoss = at
 		}
@@ -125,9 +121,9 @@ func (v *viewData) slaveProblems(add func(offer.Problem)) {
 }
 
 func (v *viewData) frameworkProblems(add func(*offer.Framework, offer.Problem)) {
-	for n := uint32(1); n <= v.maxFramework; n++ {
-		switch f := v.frameworks.get(n); {
-		case f == nil || f.state != frameworkLive:
+	for _, f := range v.frameworks.all() {
+		switch {
+		case f.state != frameworkLive:
 		case f.conn == 0:
 			add(nil, offer.Problem{Code: "framework-disconnected", Severity: offer.SeverityWarning, Kind: "framework", Subject: string(f.info.ID),
 				Since: v.timeOf(max(f.awaySince, 1)), Message: "is disconnected", Advice: v.absenceAdvice(f)})

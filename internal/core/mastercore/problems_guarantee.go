@@ -20,9 +20,9 @@ func (v *viewData) guaranteeSumProblem(add func(offer.Problem)) {
 	}
 	var total resource.Quantities
 	var lastGone time.Time
-	for n := uint32(1); n <= v.maxSlave; n++ {
-		switch s := v.slaves.get(n); {
-		case s == nil || s.state == slaveAbsent:
+	for _, s := range v.slaves.all() {
+		switch {
+		case s.state == slaveAbsent:
 		case s.state != slaveGone: // one that may return has a problem of its own
 			total = total.Add(s.info.Resources.Quantities())
 		case !planner.InPool(&s.info) && s.since.After(lastGone):

@@ -45,9 +45,8 @@ func boundedProgram(p *message.Program) *message.Program {
 // AllSlavesLack reports whether slaves are connected and none of them has the ability.
 func (v *viewData) AllSlavesLack(a offer.Abilities) bool {
 	connected := false
-	for n := uint32(1); n <= v.maxSlave; n++ {
-		s := v.slaves.get(n)
-		if s == nil || s.state != slaveRegistered {
+	for _, s := range v.slaves.all() {
+		if s.state != slaveRegistered {
 			continue
 		}
 		if s.program.Support().Lacks&a == 0 {

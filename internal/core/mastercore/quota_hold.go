@@ -44,9 +44,8 @@ func (c *Core) checkQuotaHold() {
 	c.quotaHeld = false
 	c.planner.changed()
 	c.note(Note{Event: "quota released"})
-	for n := uint32(1); n <= c.maxFramework; n++ {
-		f := c.frameworks.get(n)
-		if f == nil || len(f.held) == 0 || f.state != frameworkLive {
+	for n, f := range c.frameworks.all() {
+		if len(f.held) == 0 || f.state != frameworkLive {
 			continue
 		}
 		f = c.frameworks.mut(n)

@@ -58,9 +58,8 @@ func (c *Core) removeFramework(n uint32, f *framework, byOperator bool) {
 	c.note(Note{Event: "framework removed", Framework: f.info.ID})
 	c.recoverOffers(f)
 	last := ConnID(0)
-	for i := uint32(1); i <= c.maxSlave; i++ {
-		s := c.slaves.get(i)
-		if s == nil || s.state != slaveRegistered && s.extra == nil {
+	for i, s := range c.slaves.all() {
+		if s.state != slaveRegistered && s.extra == nil {
 			continue
 		}
 		s = c.slaves.mut(i)

@@ -70,10 +70,7 @@ func (c *Core) SlaveConn(id offer.SlaveID) ConnID {
 	if !ok || n > uint64(c.maxSlave) {
 		return 0
 	}
-	if s := c.slaves.get(uint32(n)); s != nil {
-		return s.conn
-	}
-	return 0
+	return c.slaves.get(uint32(n)).conn
 }
 
 // FrameworkConn is SlaveConn for a framework.
@@ -82,10 +79,7 @@ func (c *Core) FrameworkConn(id offer.FrameworkID) ConnID {
 	if !ok || n > uint64(c.maxFramework) {
 		return 0
 	}
-	if f := c.frameworks.get(uint32(n)); f != nil {
-		return f.conn
-	}
-	return 0
+	return c.frameworks.get(uint32(n)).conn
 }
 
 // LastNumbers returns the highest numbers that slaves and frameworks have been given.
@@ -111,5 +105,5 @@ func (c *Core) Knows(framework offer.FrameworkID, task offer.TaskID) bool {
 		return false
 	}
 	f := c.frameworks.get(uint32(n)) // not mut, which would copy a page shared with a view
-	return f != nil && f.state == frameworkLive && c.tasks.find(uint32(n), task) != 0
+	return f.state == frameworkLive && c.tasks.find(uint32(n), task) != 0
 }

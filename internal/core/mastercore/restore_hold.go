@@ -126,7 +126,7 @@ func (c *Core) pendingKills(n uint32) (kills []message.KillTask) {
 			continue
 		}
 		number, _ := registry.SlaveNumber(kill.Slave)
-		if s := c.slaves.get(uint32(number)); s != nil && s.mayReturn() {
+		if s := c.slaves.get(uint32(number)); s.mayReturn() {
 			kills = append(kills, kill)
 		}
 	}
@@ -216,8 +216,8 @@ func (r *resumption) committed(c *Core, results []registry.Result) {
 		return
 	}
 	c.restored.record = r.next
-	for n := uint32(1); n <= c.maxFramework; n++ {
-		if f := c.frameworks.get(n); f != nil && f.state == frameworkLive && f.onHold && !c.isHeld(f.info.ID) {
+	for n, f := range c.frameworks.all() {
+		if f.state == frameworkLive && f.onHold && !c.isHeld(f.info.ID) {
 			c.releaseFramework(n, c.frameworks.mut(n))
 		}
 	}
@@ -252,11 +252,11 @@ func (c *Core) releaseFramework(n uint32, f *framework) {
 // releaseSlaves shuts down unknown frameworks, kills duplicate tasks and continues drains. A slave that
 // is away catches up when it registers.
 func (c *Core) releaseSlaves() {
-	for n := uint32(1); n <= c.maxSlave; n++ {
-		if s := c.slaves.get(n); s == nil || s.state == slaveAbsent {
+	for n, s := range c.slaves.all() {
+		if s.state == slaveAbsent {
 			continue
 		}
-		s := c.slaves.mut(n)
+		s = c.slaves.mut(n)
 		var unknown []offer.FrameworkID
 		if s.extra != nil {
 			unknown, s.extra.unknownFrameworks = s.extra.unknownFrameworks, nil

@@ -13,7 +13,7 @@ import (
 const (
 	// slaveIDWait is how long new slaves wait for their IDs after a restore.
 	slaveIDWait = 15 * time.Second
-	// maxAdoptedLead bounds how far adoptions raise the counter in one reign, since each number has a slot.
+	// maxAdoptedLead bounds how far adoptions raise the counter in one reign.
 	maxAdoptedLead = 16 * registry.MaxSlaveLead
 )
 

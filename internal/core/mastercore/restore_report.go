@@ -28,8 +28,8 @@ func (c *Core) HoldReport() holdapi.Report {
 	}
 	v := c.look()
 	r := holdapi.Report{OnHold: true, Copy: h.Copy, Saved: h.Saved, Since: h.Since, ResumesAt: v.timeOf(c.restored.resumesAt)}
-	for n := uint32(1); n <= c.maxSlave; n++ {
-		if s := c.slaves.get(n); s != nil && s.missing() {
+	for _, s := range c.slaves.all() {
+		if s.missing() {
 			r.MissingCount++
 			if len(r.Missing) < holdapi.MaxEntries {
 				r.Missing = append(r.Missing, holdapi.Slave{ID: s.info.ID, Hostname: s.info.Hostname, HadVolumes: s.hasVolumes})
@@ -41,8 +41,11 @@ func (c *Core) HoldReport() holdapi.Report {
 		demands[d.Framework]++
 		return true
 	})
-	for n := uint32(1); n <= c.maxFramework && len(r.Frameworks) < holdapi.MaxEntries; n++ {
-		if f := c.frameworks.get(n); f != nil && f.state == frameworkLive && f.onHold {
+	for _, f := range c.frameworks.all() {
+		if len(r.Frameworks) >= holdapi.MaxEntries {
+			break
+		}
+		if f.state == frameworkLive && f.onHold {
 			r.Frameworks = append(r.Frameworks, holdapi.Framework{ID: f.info.ID, Name: f.info.Name, Connected: f.conn != 0,
 				Demands: demands[f.info.ID], Starts: f.announced(resumeStartsCode), Ends: f.announced(resumeEndsCode)})
 		}
@@ -80,9 +83,8 @@ func (c *Core) resumeEndsWork(only uint32) (ends bool) {
 
 // eachHeld visits the held frameworks, or only one of them if that is not zero.
 func (c *Core) eachHeld(only uint32, visit func(uint32, *framework)) {
-	for n := uint32(1); n <= c.maxFramework; n++ {
-		f := c.frameworks.get(n)
-		held := f != nil && f.state == frameworkLive && f.onHold
+	for n, f := range c.frameworks.all() {
+		held := f.state == frameworkLive && f.onHold
 		if held && (only == 0 || only == n) {
 			visit(n, f)
 		}
@@ -108,9 +110,8 @@ func (c *Core) eachEnding(only uint32, visit func(holdapi.Ending)) {
 	if only != 0 {
 		return
 	}
-	for n := uint32(1); n <= c.maxSlave; n++ {
-		s := c.slaves.get(n)
-		if s == nil || s.state != slaveRegistered {
+	for _, s := range c.slaves.all() {
+		if s.state != slaveRegistered {
 			continue
 		}
 		for _, o := range s.orphans {

@@ -152,8 +152,8 @@ func (c *Core) setRole(r registry.RoleRecord, quota bool) {
 	if !quota || !c.quotaHeld {
 		return
 	}
-	for n := uint32(1); n <= c.maxFramework; n++ {
-		if f := c.frameworks.get(n); f != nil && f.state == frameworkLive {
+	for n, f := range c.frameworks.all() {
+		if f.state == frameworkLive {
 			f = c.frameworks.mut(n)
 			was := f.held
 			c.holdQuotaRoles(f)

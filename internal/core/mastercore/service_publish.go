@@ -145,8 +145,8 @@ func (c *Core) followServices(id ConnID, m *message.FollowServices) {
 		p.needCopy.Insert(id)
 		c.counts.follows++
 		if c.counts.follows == 1 {
-			for n := uint32(1); n <= c.maxFramework; n++ {
-				if f := c.frameworks.get(n); f != nil && f.conn != 0 {
+			for n, f := range c.frameworks.all() {
+				if f.conn != 0 {
 					c.announceNames(c.frameworks.mut(n))
 				}
 			}

@@ -102,6 +102,9 @@ func (s *slave) ensureExtra() *slaveExtra {
 	return s.extra
 }
 
+// exists reports whether the slave is on record and not gone.
+func (s *slave) exists() bool { return s.state != slaveAbsent && s.state != slaveGone }
+
 func (s *slave) connected() bool { return s.state == slaveRegistered && s.conn != 0 }
 
 // acceptsMessages reports whether the slave processes messages. One that was asked to re-register
@@ -118,6 +121,7 @@ func (c *Core) loadSlave(r *registry.SlaveRecord) {
 		c.setState(s, slaveRecovering)
 	case registry.SlaveUnreachable:
 		s.state = slaveUnreachable
+		c.counts.unreachable++
 	case registry.SlaveGone:
 		s.state = slaveGone
 	}
@@ -136,6 +140,12 @@ func (c *Core) setState(s *slave, to slaveState) {
 	}
 	if to == slaveRecovering {
 		c.counts.recovering++
+	}
+	if s.state == slaveUnreachable {
+		c.counts.unreachable--
+	}
+	if to == slaveUnreachable {
+		c.counts.unreachable++
 	}
 	s.state = to
 	c.slaveList.touch(s)
@@ -297,16 +307,22 @@ func (a *admission) committed(c *Core, results []registry.Result) {
 		return
 	}
 	n := uint32(num)
+	mayBePruned := n <= c.maxSlave
 	c.maxSlave = max(c.maxSlave, n)
 	a.info.ID = r.Slave
 	data := &reregistration{conn: a.conn, info: a.info, owner: a.owner, program: a.program, condition: a.condition}
-	s := c.slaves.mut(n)
+	s := c.slaveNumbered(n)
 	defer c.markPredecessors(n)
-	if s.state != slaveAbsent {
+	if s.state != slaveAbsent || s.busy {
 		c.reregister(data) // admitted by an earlier attempt whose answer was lost
 		return
 	}
 	c.note(Note{Event: "slave admitted", Slave: r.Slave, Text: a.info.Hostname})
+	if mayBePruned { // the registry answers a repeated admission without restoring its record
+		s.busy = true
+		c.propose(&readmission{n, data}, &registry.MarkReachable{Slave: a.info, Owner: a.owner})
+		return
+	}
 	*s = slave{info: a.info, owner: a.owner}
 	if c.conns[a.conn] == nil {
 		c.awaitSlave(n, s)
@@ -374,6 +390,7 @@ func (c *Core) setStateOut(n uint32, s *slave) {
 	}
 	c.setState(s, slaveAbsent)
 	c.setSlaveTimer(n, s, 0)
+	c.planner.SetSpare(n, nil)
 	c.planner.Touch(n) // plans may be waiting for it
 }
 
@@ -409,9 +426,8 @@ func (c *Core) announceSlaveLost(s *slave, users map[uint32]bool) {
 	c.answerDeferred(s)
 	usersKnown := s.registered.first != 0
 	failure := &message.Failure{Slave: s.info.ID}
-	for n := uint32(1); n <= c.maxFramework; n++ {
-		f := c.frameworks.get(n)
-		if f == nil || f.state != frameworkLive || f.conn == 0 {
+	for n, f := range c.frameworks.all() {
+		if f.state != frameworkLive || f.conn == 0 {
 			continue
 		}
 		unconcerned := usersKnown && !users[n]

@@ -12,9 +12,8 @@ import (
 
 // A page of slaves ends at whichever of these limits it reaches first.
 const (
-	pageSlaves       = 256
-	pageSlaveBytes   = 1 << 20
-	pageSlaveNumbers = 1 << 16
+	pageSlaves     = 256
+	pageSlaveBytes = 1 << 20
 )
 
 // slaveList answers the frameworks that poll for slaves. It remembers the digest of each page, so a
@@ -93,15 +92,16 @@ func (l *slaveList) check(c *Core) error {
 // this leader are listed too, so a failover changes nothing.
 func readSlavePage(c *Core, from uint32) *message.SlaveList {
 	page, digest, size := &message.SlaveList{From: from}, fnv.New64a(), 0
-	for n := max(from, 1); n <= c.maxSlave; n++ {
-		if len(page.Slaves) == pageSlaves || size > pageSlaveBytes || n-from > pageSlaveNumbers {
-			page.Next = n
-			break
-		}
-		s := c.slaves.get(n)
-		if s == nil || s.state == slaveAbsent || s.state == slaveGone {
+	next := from
+	for n, s := range c.slaves.from(from) {
+		if !s.exists() {
 			continue
 		}
+		if len(page.Slaves) == pageSlaves || size > pageSlaveBytes {
+			page.Next = next
+			break
+		}
+		next = n + 1
 		l := offer.ListedSlave{ID: s.info.ID, Hostname: s.info.Hostname, Attributes: s.info.Attributes, Domain: s.info.Domain,
 			Resources: s.info.Resources.Quantities(), Unreachable: s.state == slaveUnreachable, Draining: s.inactive || s.drain != nil}
 		fmt.Fprintln(digest, l)

@@ -32,13 +32,15 @@ func (c *Core) markPredecessors(successor uint32) {
 // predecessors returns none if the successor's address is evidently not its own in the cluster.
 func (c *Core) predecessors(successor uint32) (found []uint32) {
 	info := c.slaves.get(successor).info
-	allPresent := c.counts.admitted-c.counts.silent == int(c.maxSlave)
+	allPresent := c.counts.silent == 0 && c.counts.unreachable == 0
 	if allPresent || info.Address == "" || isLoopbackAddress(info.Address) {
 		return nil
 	}
-	for n := uint32(1); n < successor; n++ {
-		s := c.slaves.get(n)
-		if s == nil || s.info.Address != info.Address || s.info.Hostname != info.Hostname {
+	for n, s := range c.slaves.all() {
+		if n >= successor {
+			break
+		}
+		if s.info.Address != info.Address || s.info.Hostname != info.Hostname {
 			continue
 		}
 		if s.connected() {
@@ -83,8 +85,8 @@ func (c *Core) hasWorkToLose(s *slave) bool {
 
 // replacedSlaves returns the numbers of at most limit replaced slaves, newest first.
 func (c *Core) replacedSlaves(limit int) (numbers []uint32) {
-	for n := c.maxSlave; n >= 1 && len(numbers) < limit; n-- {
-		if s := c.slaves.get(n); s != nil && s.replaced && s.state != slaveGone {
+	for n, s := range c.slaves.backward() {
+		if s.replaced && s.state != slaveGone && len(numbers) < limit {
 			numbers = append(numbers, n)
 		}
 	}
@@ -102,7 +104,7 @@ func unreachableProblem(s *slave) offer.Problem {
 	replaced := offer.Problem{Code: "slave-replaced", Severity: offer.SeverityInfo, Kind: "slave", Subject: id, Since: s.since,
 		Message: "is unreachable, and a new slave has registered with its host name and address",
 		Advice:  "If work waits for it, bring back its work directory, or give it up with: meros gone " + id}
-	if s.hasVolumes || !s.info.Resources.Volumes().Empty() {
+	if s.mayHaveVolumes() {
 		replaced.Severity = offer.SeverityWarning
 		replaced.Message += ", but without its persistent volumes"
 	}

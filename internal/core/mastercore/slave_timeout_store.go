@@ -49,7 +49,7 @@ func (c *Core) awaitSlaves(items *registry.Items) {
 		c.scheduleAbsences()
 	}
 	for _, n := range record.Replaced {
-		if s := c.slaves.get(n); s != nil && s.state != slaveAbsent {
+		if s := c.slaves.get(n); s.state != slaveAbsent {
 			c.slaves.mut(n).replaced = true
 		}
 	}
@@ -59,8 +59,8 @@ func (c *Core) awaitSlaves(items *registry.Items) {
 		left[uint32(e[0])] = time.Duration(e[1]) * time.Millisecond
 	}
 	interval, full := c.cfg.Timeouts(c.counts.admitted)
-	for n := uint32(1); n <= c.maxSlave; n++ {
-		if s := c.slaves.get(n); s == nil || s.state != slaveRecovering {
+	for n, s := range c.slaves.all() {
+		if s.state != slaveRecovering {
 			continue
 		}
 		s, wait := c.slaves.mut(n), full
@@ -102,8 +102,11 @@ func (c *Core) recordAbsences() {
 		return
 	}
 	var record absenceRecord
-	for n := uint32(1); n <= c.maxSlave && len(record.Left) < min(c.counts.silent, maxAbsences); n++ {
-		if s := c.slaves.get(n); s != nil && s.silent {
+	for n, s := range c.slaves.all() {
+		if len(record.Left) >= min(c.counts.silent, maxAbsences) {
+			break
+		}
+		if s.silent {
 			record.Left = append(record.Left, [2]int64{int64(n), c.timeLeft(s).Milliseconds()})
 			if !s.recorded {
 				c.slaves.mut(n).recorded = true

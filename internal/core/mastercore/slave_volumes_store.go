@@ -22,6 +22,8 @@ type volumeHolders struct {
 	Truncated bool     `json:"truncated,omitempty"` // any higher number may have volumes too
 }
 
+func (s *slave) mayHaveVolumes() bool { return s.hasVolumes || !s.info.Resources.Volumes().Empty() }
+
 // trackVolumes must follow each change of a registered slave's total.
 func (c *Core) trackVolumes(s *slave) {
 	has := !s.info.Resources.Volumes().Empty()
@@ -41,8 +43,8 @@ func (c *Core) volumeHoldersPause() time.Duration {
 
 func (c *Core) volumeHoldersChange() registry.ItemChange {
 	var record volumeHolders
-	for n := uint32(1); n <= c.maxSlave; n++ {
-		if s := c.slaves.get(n); s == nil || !s.hasVolumes || s.state == slaveGone {
+	for n, s := range c.slaves.all() {
+		if !s.hasVolumes || s.state == slaveGone {
 			continue
 		}
 		if len(record.Slaves) == maxVolumeHolders {
@@ -62,8 +64,8 @@ func (c *Core) loadVolumeHolders(items *registry.Items) {
 	}
 	var record volumeHolders
 	_ = json.Unmarshal(item.Value, &record) // only volumeHoldersChange wrote it, and the log has checksums
-	for n := uint32(1); n <= c.maxSlave; n++ {
-		if s := c.slaves.get(n); s == nil || s.state == slaveAbsent {
+	for n, s := range c.slaves.all() {
+		if s.state == slaveAbsent {
 			continue
 		}
 		position, listed := slices.BinarySearch(record.Slaves, n)

@@ -59,9 +59,8 @@ func (v *viewData) Figures() Figures {
 	f := Figures{Summary: v.Summary(), Slaves: map[SlaveState]int{}, Problems: map[string]int{}, Ended: t.ended, Messages: t.messages,
 		Made: v.madeOffers, Accepted: t.accepted, Declined: t.declined, Rescinded: t.rescinded,
 		Demands: v.queue.Len(), WaitingUnits: v.waitingUnits, Grants: t.grants, DemandsServed: t.served, Preemptions: t.preempted, DemandWaitSeconds: t.waited}
-	for n := uint32(1); n <= v.maxSlave; n++ {
-		s := v.slaves.get(n)
-		if s == nil || s.state == slaveAbsent || s.info.ID == "" {
+	for _, s := range v.slaves.all() {
+		if s.state == slaveAbsent || s.info.ID == "" {
 			continue
 		}
 		f.Slaves[s.viewState()]++
@@ -80,8 +79,8 @@ func (v *viewData) Figures() Figures {
 			f.Used = f.Used.Add(s.firm(s.orphans[i].resources).Quantities())
 		}
 	}
-	for n := uint32(1); n <= v.maxFramework; n++ {
-		if o := v.frameworks.get(n); o != nil && o.state == frameworkLive && o.conn != 0 {
+	for _, o := range v.frameworks.all() {
+		if o.state == frameworkLive && o.conn != 0 {
 			f.Connected++
 			for _, p := range o.problems {
 				f.Problems[p.Kind]++

@@ -53,15 +53,15 @@ func (r *task) shown() bool {
 func (v *viewData) SlavesSince(earlier *View) iter.Seq2[Slave, bool] {
 	old := dataOf(earlier)
 	return func(yield func(Slave, bool) bool) {
-		for n := range v.slaves.since(&old.slaves) {
+		for _, n := range v.slaves.since(&old.slaves) {
 			is, was := v.slaves.get(n), old.slaves.get(n)
-			there, before := is.state == slaveRegistered, was != nil && was.state == slaveRegistered
+			there, before := is.state == slaveRegistered, was.state == slaveRegistered
 			switch {
 			case there && !before:
 				if !yield(v.slave(is), true) {
 					return
 				}
-			case !there && (before || was != nil && was.state == slaveRecovering) && is.state != slaveRecovering:
+			case !there && (before || was.state == slaveRecovering) && is.state != slaveRecovering:
 				if !yield(old.slave(was), false) {
 					return
 				}

@@ -82,8 +82,8 @@ func (c *Core) doubtsItself() bool {
 	if c.counts.admitted < c.cfg.BrakeMinimum && lasted < c.cfg.SmallHold {
 		return true
 	}
-	for n := uint32(1); n <= c.maxSlave; n++ {
-		if s := c.slaves.get(n); s != nil && s.offerable() && !s.unfit() {
+	for _, s := range c.slaves.all() {
+		if s.offerable() && !s.unfit() {
 			return false
 		}
 	}

@@ -48,7 +48,7 @@ func (c *Core) slaveOf(id offer.SlaveID) (uint32, *slave, bool) {
 	if !ok || n > uint64(c.maxSlave) {
 		return 0, nil, false
 	}
-	return uint32(n), c.slaves.mut(uint32(n)), true
+	return uint32(n), c.slaveNumbered(uint32(n)), true
 }
 
 // frameworkOf returns the number and record of a live framework's id.

@@ -19,8 +19,8 @@ type viewData struct {
 	at, base               time.Time
 	tick                   moment
 	maxSlave, maxFramework uint32
-	slaves                 large[slave]
-	frameworks             large[framework]
+	slaves                 table[slave]
+	frameworks             table[framework]
 	tasks                  pages[task]
 	labels                 pages[interned[struct{}]]
 	roles                  pages[interned[struct{}]]
@@ -147,14 +147,10 @@ type Operation struct {
 // Operations returns the unacknowledged operations, slave by slave.
 func (v *viewData) Operations() iter.Seq[Operation] {
 	return func(yield func(Operation) bool) {
-		for n := uint32(1); n <= v.maxSlave; n++ {
-			s := v.slaves.get(n)
-			if s == nil {
-				continue
-			}
+		for _, s := range v.slaves.all() {
 			for _, op := range s.operations {
 				f := v.frameworks.get(op.framework)
-				if f != nil && f.state == frameworkLive && !v.hidden[op.framework] && !yield(Operation{f.info.ID, s.info.ID, op.id, op.uuid, op.kind, op.state}) {
+				if f.state == frameworkLive && !v.hidden[op.framework] && !yield(Operation{f.info.ID, s.info.ID, op.id, op.uuid, op.kind, op.state}) {
 					return
 				}
 			}
@@ -241,8 +237,8 @@ func (v *viewData) Slaves() iter.Seq[Slave] {
 			offered[o.slave] = offered[o.slave].Add(v.slaves.get(o.slave).firm(o.resources))
 			return true
 		})
-		for n := uint32(1); n <= v.maxSlave; n++ {
-			if s := v.slaves.get(n); s != nil && s.state != slaveAbsent && s.info.ID != "" {
+		for n, s := range v.slaves.all() {
+			if s.state != slaveAbsent && s.info.ID != "" {
 				out := v.slave(s)
 				out.Offered = v.redacted(offered[n])
 				if !yield(out) {
@@ -259,7 +255,7 @@ func (v *viewData) findSlave(id offer.SlaveID) *slave {
 		return nil
 	}
 	s := v.slaves.get(uint32(num))
-	if s == nil || s.state == slaveAbsent || s.info.ID == "" {
+	if s.state == slaveAbsent || s.info.ID == "" {
 		return nil
 	}
 	return s
@@ -340,8 +336,8 @@ func (v *viewData) eachUse(s *slave, add func(framework uint32, role string, r r
 // admission.
 func (v *viewData) Frameworks() iter.Seq[Framework] {
 	return func(yield func(Framework) bool) {
-		for n := uint32(1); n <= v.maxFramework; n++ {
-			if f := v.frameworks.get(n); f != nil && f.state != frameworkAbsent && !v.hidden[n] && !yield(v.framework(f)) {
+		for n, f := range v.frameworks.all() {
+			if f.state != frameworkAbsent && !v.hidden[n] && !yield(v.framework(f)) {
 				return
 			}
 		}
@@ -363,7 +359,7 @@ func (v *viewData) find(id offer.FrameworkID) *framework {
 		return nil
 	}
 	f := v.frameworks.get(uint32(num))
-	if f == nil || f.state == frameworkAbsent || v.hidden[uint32(num)] {
+	if f.state == frameworkAbsent || v.hidden[uint32(num)] {
 		return nil
 	}
 	return f
@@ -384,8 +380,8 @@ func (v *viewData) framework(f *framework) Framework {
 // Tasks returns all live tasks, framework by framework, oldest first.
 func (v *viewData) Tasks() iter.Seq[Task] {
 	return func(yield func(Task) bool) {
-		for n := uint32(1); n <= v.maxFramework; n++ {
-			if f := v.frameworks.get(n); f != nil && !v.hidden[n] && !v.walk(f.tasks.head, yield) {
+		for n, f := range v.frameworks.all() {
+			if !v.hidden[n] && !v.walk(f.tasks.head, yield) {
 				return
 			}
 		}
@@ -423,17 +419,14 @@ func (v *viewData) EndedTasksOf(id offer.FrameworkID) iter.Seq[Task] {
 // States calls yield with the framework, slave and latest state of each live or remembered task. It
 // is cheaper than Tasks.
 func (v *viewData) States(yield func(offer.FrameworkID, offer.SlaveID, offer.State)) {
-	for n := uint32(1); n <= v.maxFramework; n++ {
-		f := v.frameworks.get(n)
-		if f == nil || f.state == frameworkAbsent || v.hidden[n] {
+	for n, f := range v.frameworks.all() {
+		if f.state == frameworkAbsent || v.hidden[n] {
 			continue
 		}
 		for _, slot := range [...]uint32{f.tasks.head, f.ended.head} {
 			for slot != 0 {
 				t := v.tasks.get(slot)
-				if s := v.slaves.get(t.slave); s != nil {
-					yield(f.info.ID, s.info.ID, t.latest)
-				}
+				yield(f.info.ID, v.slaves.get(t.slave).info.ID, t.latest)
 				slot = t.ownerNext
 			}
 		}
@@ -459,9 +452,6 @@ func (v *viewData) TasksOn(id offer.SlaveID) iter.Seq[Task] {
 			return
 		}
 		s := v.slaves.get(uint32(num))
-		if s == nil {
-			return
-		}
 		for slot := s.tasks.head; slot != 0; {
 			t := v.tasks.get(slot)
 			if !v.hidden[t.framework] && !yield(v.task(t)) {
@@ -479,16 +469,13 @@ func (v *viewData) task(t *task) Task {
 	if e := v.roles.get(t.role); t.role != 0 && e != nil {
 		out.Role = e.key
 	}
-	if f := v.frameworks.get(t.framework); f != nil {
-		out.Framework = f.info.ID
-	}
+	out.Framework = v.frameworks.get(t.framework).info.ID
 	out.Slave = offer.SlaveID("s-" + utoa(uint64(t.slave)))
 	out.Status = t.status(out.Slave)
-	if s := v.slaves.get(t.slave); s != nil {
-		out.Address = s.info.Address
-		if t.state == offer.Unreachable {
-			out.Status.UnreachableTime = s.unreachableTime()
-		}
+	s := v.slaves.get(t.slave)
+	out.Address = s.info.Address
+	if t.state == offer.Unreachable {
+		out.Status.UnreachableTime = s.unreachableTime()
 	}
 	return out
 }

@@ -17,8 +17,8 @@ import (
 func (v *viewData) Filtered(visible func(offer.Framework) bool) *View {
 	out := *v
 	out.hidden = make(map[uint32]bool)
-	for n := uint32(1); n <= v.maxFramework; n++ {
-		if f := v.frameworks.get(n); f != nil && f.state != frameworkAbsent && (v.hidden[n] || !visible(f.info)) {
+	for n, f := range v.frameworks.all() {
+		if f.state != frameworkAbsent && (v.hidden[n] || !visible(f.info)) {
 			out.hidden[n] = true
 		}
 	}
@@ -49,8 +49,11 @@ func (v *viewData) redacted(r resource.Resources) resource.Resources {
 // HiddenFrameworks returns the frameworks that Filtered has left out.
 func (v *viewData) HiddenFrameworks() iter.Seq[Framework] {
 	return func(yield func(Framework) bool) {
-		for n := uint32(1); n <= v.maxFramework && v.hidden != nil; n++ {
-			if v.hidden[n] && !yield(v.framework(v.frameworks.get(n))) {
+		if v.hidden == nil {
+			return
+		}
+		for n, f := range v.frameworks.all() {
+			if v.hidden[n] && !yield(v.framework(f)) {
 				return
 			}
 		}
@@ -75,8 +78,10 @@ func (v *viewData) ServiceNamesOf(of func(*offer.Framework) bool) iter.Seq[strin
 // ones or without.
 func (v *viewData) HiddenTasks(ended bool, of func(*offer.Framework) bool, keep func(*offer.Framework, offer.TaskID) bool) iter.Seq[Task] {
 	return func(yield func(Task) bool) {
-		for n := uint32(1); n <= v.maxFramework && v.hidden != nil; n++ {
-			f := v.frameworks.get(n)
+		if v.hidden == nil {
+			return
+		}
+		for n, f := range v.frameworks.all() {
 			if !v.hidden[n] || !of(&f.info) {
 				continue
 			}
@@ -145,23 +150,23 @@ func (v *viewData) UsedByRole(id offer.SlaveID) (out []allocator.Allotment) {
 
 // Uses calls yield with everything that frameworks use, in pieces. It is cheaper than Tasks.
 func (v *viewData) Uses(yield func(offer.FrameworkID, resource.Resources)) {
-	for n := uint32(1); n <= v.maxSlave; n++ {
-		if s := v.slaves.get(n); s != nil {
-			v.eachUse(s, func(framework uint32, _ string, r resource.Resources) {
-				if framework != 0 && !v.hidden[framework] {
-					yield(v.frameworks.get(framework).info.ID, r)
-				}
-			})
-		}
+	for _, s := range v.slaves.all() {
+		v.eachUse(s, func(framework uint32, _ string, r resource.Resources) {
+			if framework != 0 && !v.hidden[framework] {
+				yield(v.frameworks.get(framework).info.ID, r)
+			}
+		})
 	}
 }
 
 // InverseOffers returns the latest inverse offer to each framework for each slave.
 func (v *viewData) InverseOffers() iter.Seq2[Slave, Asked] {
 	return func(yield func(Slave, Asked) bool) {
-		for n := uint32(1); n <= v.maxSlave && len(v.schedule.Windows) > 0; n++ {
-			s := v.slaves.get(n)
-			if s == nil || s.maintenance == nil {
+		if len(v.schedule.Windows) == 0 {
+			return
+		}
+		for _, s := range v.slaves.all() {
+			if s.maintenance == nil {
 				continue
 			}
 			for _, a := range s.maintenance.Asked {

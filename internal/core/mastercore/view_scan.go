@@ -26,10 +26,10 @@ type TaskBrief struct {
 // ScanTasks calls yield for each live or remembered task of the frameworks that pass keep, roughly
 // newest first. The brief is reused between calls.
 func (v *viewData) ScanTasks(keep func(*offer.Framework) bool, yield func(*TaskBrief) bool) {
-	kept := make([]offer.FrameworkID, v.maxFramework+1)
-	for n := uint32(1); n <= v.maxFramework; n++ {
-		if f := v.frameworks.get(n); f != nil && f.state != frameworkAbsent && !v.hidden[n] && keep(&f.info) {
-			kept[n] = f.info.ID
+	kept := make([]offer.FrameworkID, v.frameworks.size())
+	for n, f := range v.frameworks.all() {
+		if f.state != frameworkAbsent && !v.hidden[n] && keep(&f.info) {
+			kept[v.frameworks.position(n)] = f.info.ID
 		}
 	}
 	var b TaskBrief
@@ -40,15 +40,14 @@ func (v *viewData) ScanTasks(keep func(*offer.Framework) bool, yield func(*TaskB
 		}
 		for i := len(page.items) - 1; i >= 0; i-- {
 			t := &page.items[i]
-			if !t.shown() || int(t.framework) >= len(kept) || kept[t.framework] == "" {
+			owner := kept[v.frameworks.position(t.framework)]
+			if !t.shown() || owner == "" {
 				continue
 			}
 			id, name, _, _ := cutHead(t.text)
-			b = TaskBrief{Ref: uint32(p*len(page.items) + i), ID: offer.TaskID(id), Name: name, Framework: kept[t.framework],
+			b = TaskBrief{Ref: uint32(p*len(page.items) + i), ID: offer.TaskID(id), Name: name, Framework: owner,
 				Role: v.roleName(t.role), State: t.latest, Unhealthy: t.has(taskUnhealthy)}
-			if s := v.slaves.get(t.slave); s != nil {
-				b.Slave = s.info.ID
-			}
+			b.Slave = v.slaves.get(t.slave).info.ID
 			if t.time != 0 {
 				b.Time = epoch.Add(time.Duration(t.time))
 			}
@@ -64,9 +63,8 @@ func (v *viewData) ScanTasks(keep func(*offer.Framework) bool, yield func(*TaskB
 func (v *viewData) ScanSlaves(yield func(*SlaveBrief, []Executor)) {
 	var brief SlaveBrief
 	var executors []Executor
-	for n := uint32(1); n <= v.maxSlave; n++ {
-		s := v.slaves.get(n)
-		if s == nil || s.state == slaveAbsent || s.info.ID == "" {
+	for _, s := range v.slaves.all() {
+		if s.state == slaveAbsent || s.info.ID == "" {
 			continue
 		}
 		brief = SlaveBrief{ID: s.info.ID, Hostname: s.info.Hostname, State: s.viewState(), Tasks: s.tasks.count, Total: LoadOf(s.info.Resources),
@@ -132,7 +130,7 @@ func (v *viewData) Usage() Usage {
 	u := Usage{Slaves: make([]SlaveBrief, 0, v.counts.admitted), Roles: map[string]Load{},
 		Frameworks: map[offer.FrameworkID]Load{}}
 	var byHandle, byRole []Load
-	bySlave, byFramework := make([]Load, v.maxSlave+1), make([]Load, v.maxFramework+1)
+	bySlave, byFramework := make([]Load, v.slaves.size()), make([]Load, v.frameworks.size())
 	for _, page := range v.tasks.dir {
 		if page == nil {
 			continue
@@ -149,8 +147,8 @@ func (v *viewData) Usage() Usage {
 			if t.has(taskBorrows) {
 				load = &Load{Disk: load.Disk}
 			}
-			loadAt(&bySlave, t.slave).Add(*load)
-			loadAt(&byFramework, t.framework).Add(*load)
+			bySlave[v.slaves.position(t.slave)].Add(*load)
+			byFramework[v.frameworks.position(t.framework)].Add(*load)
 			loadAt(&byRole, t.role).Add(*load)
 		}
 	}
@@ -158,18 +156,17 @@ func (v *viewData) Usage() Usage {
 		load.Add(u.Roles[role])
 		u.Roles[role] = load
 	}
-	for n := uint32(1); n <= v.maxSlave; n++ {
-		s := v.slaves.get(n)
-		if s == nil || s.state == slaveAbsent || s.info.ID == "" {
+	for n, s := range v.slaves.all() {
+		if s.state == slaveAbsent || s.info.ID == "" {
 			continue
 		}
 		b := SlaveBrief{ID: s.info.ID, Hostname: s.info.Hostname, State: s.viewState(), Active: !s.withheld(), Draining: s.drain != nil,
-			Drained: s.drained, Tasks: s.tasks.count, Total: LoadOf(s.info.Resources), Used: bySlave[n]}
+			Drained: s.drained, Tasks: s.tasks.count, Total: LoadOf(s.info.Resources), Used: bySlave[v.slaves.position(n)]}
 		for i := range s.executors {
 			e := &s.executors[i]
 			load := LoadOf(e.resources)
 			b.Used.Add(load)
-			loadAt(&byFramework, e.framework).Add(load)
+			byFramework[v.frameworks.position(e.framework)].Add(load)
 			addToRole(e.role, load)
 		}
 		for i := range s.orphans {
@@ -182,9 +179,9 @@ func (v *viewData) Usage() Usage {
 			addToRole(v.roleName(uint32(handle)), load)
 		}
 	}
-	for n, load := range byFramework {
-		if load != (Load{}) {
-			u.Frameworks[v.frameworks.get(uint32(n)).info.ID] = load
+	for n, f := range v.frameworks.all() {
+		if load := byFramework[v.frameworks.position(n)]; load != (Load{}) {
+			u.Frameworks[f.info.ID] = load
 		}
 	}
 	return u

@@ -12,21 +12,24 @@ import (
 // maxSettling bounds how long a dead slave delays new volumes after an election.
 const maxSettling = time.Minute
 
+// maxSearchedSlaves bounds the work for one page of volumes.
+const maxSearchedSlaves = 1 << 16
+
 // listVolumes answers with the volumes of a range of slaves.
 func (c *Core) listVolumes(f *framework, m *message.ListVolumes) {
 	page := &message.VolumePage{Serial: m.Serial, From: m.From}
 	page.Settling = c.counts.recovering > 0 && c.tick < moment(maxSettling)
 	roles := slices.Sorted(slices.Values(m.Roles))
-	size := 0
-	for n := max(m.From, 1); n <= c.maxSlave; n++ {
-		if size > pageSlaveBytes || n-m.From > pageSlaveNumbers {
+	size, searched := 0, 0
+	for n, s := range c.slaves.from(m.From) {
+		if !s.exists() {
+			continue
+		}
+		if size > pageSlaveBytes || searched == maxSearchedSlaves {
 			page.Next = n
 			break
 		}
-		s := c.slaves.get(n)
-		if s == nil || s.state == slaveAbsent || s.state == slaveGone {
-			continue
-		}
+		searched++
 		if found := c.volumesOn(s, f, roles, m.Own); len(found) > 0 {
 			page.Volumes = append(page.Volumes, found...)
 			size += message.SizeOfSlave(&s.info)

@@ -29,7 +29,7 @@ func (p *Planner) sampleBlockers(d *demand) (b blockers) {
 		looked++
 		if p.mayUse(d, n) {
 			found++
-			if p.slaves[n].reserving {
+			if p.slaves.at(n).reserving {
 				reserved.tallyReserved(d, p.alloc.Free(p.info(n).ID))
 			}
 			p.tasks = p.listTasks(OnSlave, n, p.tasks)

@@ -69,13 +69,13 @@ func (p *Planner) checkPlans(attached int) error {
 		}
 		attached, booked = attached-count(pl.demand != nil), booked+len(pl.slots)
 		for _, sl := range pl.slots {
-			if !slices.ContainsFunc(p.slaves[sl.slave].bookings, func(b booking) bool { return b.plan == pl }) {
+			if !slices.ContainsFunc(p.slaves.at(sl.slave).bookings, func(b booking) bool { return b.plan == pl }) {
 				return invariant.Violated("D0", "the plan for demand %s has a slave that is not booked for it", pl.id)
 			}
 		}
 	}
-	for n := range p.slaves {
-		booked -= len(p.slaves[n].bookings)
+	for _, r := range p.slaves.rows {
+		booked -= len(r.value.bookings)
 	}
 	if attached != 0 || booked != 0 {
 		return invariant.Violated("D0", "%d plans of demands and %d bookings belong to no plan", attached, -booked)

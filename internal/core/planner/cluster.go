@@ -12,6 +12,8 @@ import (
 // zero. The methods that act may call the planner's Observe, Touch and GrantEnded.
 type Cluster interface {
 	State() State
+	// Slaves yields the numbers of the slaves that are on record and not gone, ascending.
+	Slaves(yield func(uint32) bool)
 	Slave(n uint32) Slave
 	Framework(n uint32) Framework
 	Role(name string) Role
@@ -60,7 +62,7 @@ const (
 
 // A Slave is valid until the cluster next changes.
 type Slave struct {
-	*offer.Slave // nil if the number is unknown
+	*offer.Slave // blank if the number is unknown
 	Presence     Presence
 	Registered   bool // or expected to register again, even if it is deactivated
 	MayReturn    bool // it is unreachable, and no new slave has taken its place

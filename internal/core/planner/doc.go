@@ -95,6 +95,7 @@
 //
 //   - amounts.go: the four scalars that rule out most slaves cheaply.
 //   - index.go: what is free on each slave, and when that is read again.
+//   - table.go: values by slave, at a cost that departed slaves do not raise.
 //   - slave_order.go: in which order slaves are tried for a unit.
 //   - ranking.go: how a unit's preferences and the allocator's tiers change that order.
 //   - no_room.go: the sizes for which no slave has room.

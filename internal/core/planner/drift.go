@@ -10,7 +10,7 @@ const maxDrift = 5 * time.Second
 // has drifted past the start of a plan that needs it counts at that start. Otherwise the slave would
 // look overbooked for that moment, and what the plan can spare would stay idle until then.
 func (p *Planner) futureOf(n uint32) *timeline {
-	s := &p.slaves[n]
+	s := p.slaves.at(n)
 	future := p.timeline(n, outlook{})
 	var last moment
 	for _, b := range s.bookings {

@@ -124,7 +124,7 @@ func (p *Planner) lack(d *demand, why cause) (lack resource.Quantities) {
 	have := p.unbooked
 	for tier := int(min(d.least[gpus], 1)); tier < len(p.byFree) && !d.gang; tier++ {
 		if key, _, ok := p.byFree[tier].Max(); ok {
-			have = p.slaves[uint32(key)].unbooked
+			have = p.slaves.at(uint32(key)).unbooked
 			break
 		}
 	}
@@ -205,7 +205,7 @@ func (p *Planner) sentence(d *demand, why cause, st *offer.DemandStatus) string 
 func (p *Planner) unmetConstraint(d *demand) string {
 	for i := range d.units {
 		u := &d.units[i]
-		if u.waiting() == 0 || u.slave == 0 || int(u.slave) >= len(p.slaves) || !p.slaves[u.slave].open() {
+		if u.waiting() == 0 || u.slave == 0 || !p.slaves.at(u.slave).open() {
 			continue
 		}
 		s := p.info(u.slave)

@@ -205,7 +205,7 @@ func (f *fit) deal(slaves slaveSource) {
 		fresh, enough := 0, min(f.want[i], f.most, f.maxSlots)
 		packed := u.amounts[gpus] > 0 && !f.d.service || u.amounts[gpus] == 0 && f.p.byFree[0].Len() > 0
 		slaves(u, func(n uint32) bool {
-			if s := &f.p.slaves[n]; packed && s.tier() > 0 || s.degraded && len(hosts) > 0 && !f.p.slaves[hosts[0].n].degraded {
+			if s := f.p.slaves.at(n); packed && s.tier() > 0 || s.degraded && len(hosts) > 0 && !f.p.slaves.at(hosts[0].n).degraded {
 				return false
 			}
 			if f.allows(u, n) {

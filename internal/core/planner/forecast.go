@@ -66,8 +66,11 @@ func (p *Planner) Forecast(d time.Duration) *Forecast {
 	for _, t := range turns[:min(len(turns), maxForecast)] {
 		f.Demands = append(f.Demands, p.copyDemand(f, t.demand))
 	}
+	if len(turns) == 0 {
+		return f
+	}
 	var tasks []Task
-	for n, last := uint32(1), p.cluster.State().LastSlave; n <= last && len(turns) > 0; n++ {
+	for n := range p.cluster.Slaves {
 		s := p.cluster.Slave(n)
 		if s.Presence != Open || s.VolumesOnly {
 			continue

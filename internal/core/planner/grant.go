@@ -143,7 +143,7 @@ func (p *Planner) yields(pl *plan) bool {
 func (p *Planner) startAsPlanned(pl *plan) bool {
 	d := pl.demand
 	isFree := func(sl slot) bool {
-		s, need := &p.slaves[sl.slave], amountsOf(sl.got)
+		s, need := p.slaves.at(sl.slave), amountsOf(sl.got)
 		return s.open() && s.free.covers(&need)
 	}
 	if d.gang && prefix(pl.slots, isFree) < len(pl.slots) {
@@ -281,8 +281,8 @@ func (p *Planner) fitOn(d *demand, own *plan, maxSlots int, returns func(Offer) 
 		return func(u *unit, yield func(uint32) bool) {
 			p.eachWithRoom(u, until, own, emptiest, func(n uint32, _ *amounts) bool {
 				// Jobs are not dealt out over the slaves of pools. They are packed there, so that some can empty.
-				packed := emptiest && p.slaves[n].pooled && !d.service
-				return packed || over && d.planSize() == 1 && !p.slaves[n].reserving || yield(n)
+				packed := emptiest && p.slaves.at(n).pooled && !d.service
+				return packed || over && d.planSize() == 1 && !p.slaves.at(n).reserving || yield(n)
 			})
 		}
 	}
@@ -344,7 +344,7 @@ func (p *Planner) offerAhead(d *demand, own *plan, slots []slot) bool {
 	var list []allocator.Allotment
 	for i := range slots {
 		n := slots[i].slave
-		s, id := &p.slaves[n], p.info(n).ID
+		s, id := p.slaves.at(n), p.info(n).ID
 		if s.turnEnds != 0 && s.turnEnds <= p.now {
 			continue
 		}
@@ -383,7 +383,7 @@ func (pl *plan) givesWay() bool { return pl.contested && pl.kind == planTimed }
 func (p *Planner) roomForTurn(n uint32, own *plan) resource.Resources {
 	return inTrial(func(t *trial) resource.Resources {
 		t.notDue(own)
-		t.ignoreOn(&p.slaves[n], (*plan).givesWay)
+		t.ignoreOn(p.slaves.at(n), (*plan).givesWay)
 		return p.exactRoomNow(n, nil, never, own)
 	})
 }
@@ -413,7 +413,7 @@ func (p *Planner) offer(d *demand, pl *plan, slots []slot) []*Grant {
 	list := make([]*Grant, len(slots))
 	for i := range slots {
 		sl := &slots[i]
-		s, want := &p.slaves[sl.slave], sl.got.NonShared()
+		s, want := p.slaves.at(sl.slave), sl.got.NonShared()
 		p.rescindFor(sl.slave, want, p.until(d), pl)
 		g := &Grant{batch: b, Slave: sl.slave, Resources: sl.got, Units: sl.units, index: len(d.grants)}
 		if d.span != never && s.future != nil {
@@ -436,7 +436,7 @@ func (p *Planner) offer(d *demand, pl *plan, slots []slot) []*Grant {
 // neededAt returns the first start of a plan, from some time on, that needs some of want on a slave;
 // zero if none does.
 func (p *Planner) neededAt(n uint32, want resource.Resources, from moment, own *plan) moment {
-	s, free := &p.slaves[n], p.alloc.Free(p.info(n).ID)
+	s, free := p.slaves.at(n), p.alloc.Free(p.info(n).ID)
 	return inTrial(func(t *trial) (at moment) {
 		t.ignoreOn(s, func(pl *plan) bool { return pl == own })
 		for _, b := range s.bookings {

@@ -119,7 +119,7 @@ func (h *search) borrows(role string, r resource.Resources) bool {
 
 // fitsWithoutOthers reports whether a slave has room for a unit beside the claiming role's own tasks.
 func (h *search) fitsWithoutOthers(n uint32) bool {
-	room := h.p.slaves[n].total
+	room := h.p.slaves.at(n).total
 	for _, t := range h.tasksOn(n) {
 		if within(t.Role, h.role) {
 			room = room.plus(amountsOf(t.Resources), -1)

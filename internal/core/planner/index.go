@@ -13,8 +13,9 @@ import (
 
 // index finds slaves by what they have free.
 type index struct {
-	slaves []slave // by number; nil until the first demand
-	dirty  []uint32
+	slaves    table[slave] // empty until the first demand
+	refreshes uint64
+	dirty     []uint32
 	// byFree has the open slaves by freeKey: first those without GPUs, then those with.
 	byFree         [2]ordered.Map[uint64, struct{}]
 	free, unbooked amounts // sums over slaves
@@ -26,11 +27,12 @@ type index struct {
 
 // slave is what the planner knows of the slave with the same number.
 type slave struct {
-	version   uint64             // counts its refreshes
+	version   uint64             // index.refreshes at its last refresh
 	exact     resource.Resources // what free sums up
 	total     amounts
 	free      amounts // plain offers count as free
 	unbooked  amounts // the part of free that no plan needs
+	rankSlot  uint32  // its index in every ranking; zero until it is ranked
 	presence  Presence
 	dirty     bool
 	degraded  bool
@@ -63,15 +65,17 @@ func freeKey(tier int, free *amounts, n uint32) uint64 {
 
 func (p *Planner) info(n uint32) *offer.Slave { return p.cluster.Slave(n).Slave }
 
+func (p *Planner) started() bool { return len(p.slaves.rows) > 0 }
+
 // start builds the index when it is first needed.
 func (p *Planner) start() {
-	if p.slaves != nil {
+	if p.started() {
 		return
 	}
-	p.slaves = make([]slave, 1)
+	p.slaves.ensure(0) // no slave has this number, so the table is never empty again
 	p.smallest = amounts{maxAmount, maxAmount, maxAmount, maxAmount}
 	p.invalidate(clusterReshaped)
-	for n, last := uint32(1), p.cluster.State().LastSlave; n <= last; n++ {
+	for n := range p.cluster.Slaves {
 		p.Touch(n)
 	}
 }
@@ -85,13 +89,10 @@ func (p *Planner) Touch(n uint32) {
 // markDirty has a slave looked at again before the next decision. That leads to a pass if what is
 // free there has changed.
 func (p *Planner) markDirty(n uint32) {
-	if p.slaves == nil {
+	if !p.started() {
 		return
 	}
-	for len(p.slaves) <= int(n) {
-		p.slaves = append(p.slaves, slave{})
-	}
-	if s := &p.slaves[n]; !s.dirty {
+	if s := p.slaves.ensure(n); !s.dirty {
 		s.dirty = true
 		p.dirty = append(p.dirty, n)
 	}
@@ -99,7 +100,7 @@ func (p *Planner) markDirty(n uint32) {
 
 // Observe must see every event that the allocator gets.
 func (p *Planner) Observe(ev allocator.Event) {
-	if p.slaves == nil {
+	if !p.started() {
 		return
 	}
 	var id offer.SlaveID
@@ -140,13 +141,13 @@ func (p *Planner) Observe(ev allocator.Event) {
 	}
 	p.markDirty(uint32(n))
 	if reshaped {
-		p.rankings.forget(uint32(n))
+		p.rankings.forget(p.slaves.at(uint32(n)))
 	}
 }
 
 // Offered must see every plain offer. It uses up what plans can spare, which a grant must not get too.
 func (p *Planner) Offered(slave uint32) {
-	if int(slave) < len(p.slaves) && len(p.slaves[slave].bookings) > 0 {
+	if s := p.slaves.find(slave); s != nil && len(s.bookings) > 0 {
 		p.markDirty(slave)
 	}
 }
@@ -158,7 +159,7 @@ func (p *Planner) lookAtChanges() {
 		p.Changed()
 	}
 	for len(p.dirty) > 0 && !p.pass.due {
-		s := &p.slaves[p.dirty[len(p.dirty)-1]]
+		s := p.slaves.at(p.dirty[len(p.dirty)-1])
 		was := s.exact
 		p.refreshNext()
 		if p.work.exhausted() || !s.open() || !s.exact.Equal(was) {
@@ -166,6 +167,13 @@ func (p *Planner) lookAtChanges() {
 		}
 	}
 	p.wake(nextMultiple(p.now, idlePassEvery))
+}
+
+// Reclaim forgets the slaves that have left while there were no demands. Otherwise Run does that.
+func (p *Planner) Reclaim() {
+	if !p.active() {
+		p.refresh()
+	}
 }
 
 // refresh brings the index up to date with the slaves that have changed.
@@ -178,10 +186,11 @@ func (p *Planner) refresh() {
 func (p *Planner) refreshNext() {
 	n := p.dirty[len(p.dirty)-1]
 	p.dirty = p.dirty[:len(p.dirty)-1]
-	s, is := &p.slaves[n], p.cluster.Slave(n)
+	s, is := p.slaves.at(n), p.cluster.Slave(n)
 	was := *s
+	p.refreshes++
 	s.dirty, s.presence, s.free, s.unbooked, s.future, s.reserving = false, is.Presence, amounts{}, amounts{}, nil, false
-	s.exact, s.version, s.degraded = nil, s.version+1, is.Degraded
+	s.exact, s.version, s.degraded = nil, p.refreshes, is.Degraded
 	p.work.charge(costRefresh)
 	if s.open() {
 		s.exact, s.pooled = p.freeWith(n, isPlain), InPool(is.Slave)
@@ -215,6 +224,11 @@ func (p *Planner) refreshNext() {
 	}
 	if s.open() {
 		p.noRoom.forgetWithin(&s.free)
+	}
+	departed := is.Presence == Closed && !is.Registered
+	if departed && len(s.bookings) == 0 {
+		p.rankings.release(s)
+		p.slaves.remove(n)
 	}
 }
 

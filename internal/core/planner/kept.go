@@ -99,7 +99,7 @@ func (p *Planner) KeepRoom(t *Task, service string, keptUntil time.Duration) {
 	}
 	p.start()
 	p.markDirty(t.Slave)
-	preempting := slices.ContainsFunc(p.slaves[t.Slave].bookings, func(b booking) bool { return b.plan.kind == planPreempt })
+	preempting := slices.ContainsFunc(p.slaves.at(t.Slave).bookings, func(b booking) bool { return b.plan.kind == planPreempt })
 	if t.Killed && preempting { // that plan counts on the task's end
 		return
 	}
@@ -121,7 +121,7 @@ func (p *Planner) bookKept(k keptRoom) {
 		return
 	}
 	k.booking = &plan{kind: planKept, who: k.who, need: scalarsOf(k.resources)}
-	s := &p.slaves[k.slave]
+	s := p.slaves.ensure(k.slave)
 	s.bookings = append(s.bookings, booking{k.booking, k.resources, size})
 	p.kept.add(&k)
 	p.reportKept(k.who)
@@ -155,7 +155,7 @@ func (p *Planner) expireKept() {
 	p.dropKept(func(k *keptRoom) bool {
 		owed := !k.checked && p.owedToGuarantees(k)
 		k.checked = true
-		return owed || p.slaves[k.slave].presence < Away || !p.waitsFor(k.until)
+		return owed || p.slaves.at(k.slave).presence < Away || !p.waitsFor(k.until)
 	})
 	p.refresh()
 }
@@ -210,7 +210,7 @@ func (p *Planner) serveKeptOf(cl *client, spare bool) bool {
 func (p *Planner) grantKept(d *demand, spare bool) bool {
 	var rooms []*keptRoom
 	for _, k := range skim(&p.work, p.kept.rooms) {
-		if s := &p.slaves[k.slave]; k.isFor(d) && s.open() && (spare || !s.degraded) {
+		if s := p.slaves.at(k.slave); k.isFor(d) && s.open() && (spare || !s.degraded) {
 			rooms = append(rooms, k)
 		}
 	}
@@ -321,7 +321,7 @@ func (p *Planner) servedElsewhere(g *Grant) {
 // keptFrom returns the kept rooms of a slave that a search for victims must leave alone: those whose
 // tasks it could not have preempted.
 func (h *search) keptFrom(n uint32) (sum resource.Resources) {
-	if len(h.p.slaves[n].bookings) == 0 {
+	if len(h.p.slaves.at(n).bookings) == 0 {
 		return nil
 	}
 	for _, k := range skim(&h.p.work, h.p.kept.rooms) {

@@ -16,7 +16,7 @@ const lendEvery = time.Second
 // lending is the ledger of what slaves can lend, and of what tasks and grants have borrowed. None of
 // it is in the allocator or in a timeline, so it changes no share and no plan.
 type lending struct {
-	slaves  []lender           // by number; empty until a slave lends
+	slaves  table[lender]      // those that lend or have loans
 	byRole  map[string]amounts // with the roles below; looked up
 	roles   []string           // the keys of byRole
 	demands int                // that may borrow
@@ -34,17 +34,21 @@ func (l *lender) left() amounts { return l.spare.plus(l.lent, -1) }
 // loanOf returns the cpus and mem of some amounts.
 func loanOf(a amounts) amounts { return amounts{a[0], a[1]} }
 
-func (l *lending) slave(n uint32) *lender {
-	for len(l.slaves) <= int(n) {
-		l.slaves = append(l.slaves, lender{})
+// dropIfIdle removes the entry of a slave that neither lends nor has a loan.
+func (l *lending) dropIfIdle(slave uint32) {
+	if *l.slaves.at(slave) == (lender{}) {
+		l.slaves.remove(slave)
 	}
-	return &l.slaves[n]
+	if len(l.slaves.rows) == 0 {
+		l.market = market{} // no survey follows
+	}
 }
 
 // count adds a loan to the ledger, or takes it off.
 func (l *lending) count(slave uint32, role string, loan amounts, sign int64) {
-	s := l.slave(slave)
+	s := l.slaves.ensure(slave)
 	s.lent = s.lent.plus(loan, sign)
+	l.dropIfIdle(slave)
 	if l.byRole == nil {
 		l.byRole = map[string]amounts{}
 	}
@@ -69,10 +73,10 @@ type Spare struct {
 
 // SetSpare takes a slave's report; nil means that it does not lend.
 func (p *Planner) SetSpare(slave uint32, spare *Spare) {
-	if spare == nil && int(slave) >= len(p.lending.slaves) {
+	if spare == nil && p.lending.slaves.find(slave) == nil {
 		return
 	}
-	s := p.lending.slave(slave)
+	s := p.lending.slaves.ensure(slave)
 	was := *s
 	*s = lender{lent: s.lent}
 	if spare != nil {
@@ -83,6 +87,7 @@ func (p *Planner) SetSpare(slave uint32, spare *Spare) {
 	if *s != was && p.lending.demands > 0 {
 		p.wake(nextMultiple(p.now, lendEvery))
 	}
+	p.lending.dropIfIdle(slave)
 }
 
 // Borrowed must see every task that begins to hold a loan, and with sign -1 every one that stops.
@@ -166,9 +171,9 @@ func (p *Planner) excessOverLimit(role string) (excess amounts) {
 // borrowersIn lists the borrowers of a role and those below it: first those that are being killed, then
 // the youngest.
 func (p *Planner) borrowersIn(role string) (tasks []Task) {
-	for n := range p.lending.slaves {
-		if p.lending.slaves[n].lent != (amounts{}) {
-			tasks = p.cluster.Tasks(Borrowers, uint32(n), tasks)
+	for _, r := range p.lending.slaves.rows {
+		if r.value.lent != (amounts{}) {
+			tasks = p.cluster.Tasks(Borrowers, r.number, tasks)
 		}
 	}
 	tasks = slices.DeleteFunc(tasks, func(t Task) bool { return !within(t.Role, role) })

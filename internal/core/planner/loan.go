@@ -25,7 +25,7 @@ type applicant struct {
 // lend grants spare to the demands that a pass has left waiting. It has a budget of work of its own,
 // so that a long pass cannot starve it.
 func (p *Planner) lend() {
-	if len(p.lending.slaves) == 0 {
+	if len(p.lending.slaves.rows) == 0 {
 		return
 	}
 	p.work = meter{}
@@ -40,7 +40,7 @@ func (p *Planner) lend() {
 		return
 	}
 	slices.SortStableFunc(slaves, func(a, b uint32) int { // the most spare memory first, which spreads the risk
-		return cmp.Compare(p.lending.slaves[b].left()[1], p.lending.slaves[a].left()[1])
+		return cmp.Compare(p.lending.slaves.at(b).left()[1], p.lending.slaves.at(a).left()[1])
 	})
 	for len(applicants) > 0 && !p.work.exhausted() {
 		i := p.leastIndebted(applicants)
@@ -58,15 +58,15 @@ func (p *Planner) lend() {
 // surveyLenders updates the market, and returns the slaves that have something left.
 func (p *Planner) surveyLenders() (slaves []uint32) {
 	var m market
-	for n := range min(len(p.lending.slaves), len(p.slaves)) {
-		l := &p.lending.slaves[n]
-		if !l.lends || !p.slaves[n].open() {
+	for _, r := range p.lending.slaves.rows {
+		n, l := r.number, r.value
+		if !l.lends || !p.slaves.at(n).open() {
 			continue
 		}
 		m.lenders++
 		m.warming += count(l.warming)
 		if left := l.left(); left[0] > 0 && left[1] > 0 {
-			slaves = append(slaves, uint32(n))
+			slaves = append(slaves, n)
 			m.total = m.total.plus(left, 1)
 			m.largest = amounts{max(m.largest[0], left[0]), max(m.largest[1], left[1])}
 		}
@@ -149,7 +149,7 @@ func (p *Planner) lendTo(d *demand, slaves []uint32, rivals int) bool {
 	found := f.fill(func(u *unit, yield func(uint32) bool) {
 		need := loanOf(u.amounts)
 		for _, n := range skim(&p.work, slaves) {
-			if left := p.lending.slaves[n].left(); left.covers(&need) && !yield(n) {
+			if left := p.lending.slaves.at(n).left(); left.covers(&need) && !yield(n) {
 				return
 			}
 		}
@@ -173,7 +173,7 @@ func (p *Planner) expectsFirmRoom(d *demand, slots int) bool {
 // roomToBorrow returns what is left of a slave's spare, and the disk there that no plan needs.
 func (p *Planner) roomToBorrow(n uint32) resource.Resources {
 	disk := p.exactRoomNow(n, nil, never, nil).Named(resource.Disk).Unreserved()
-	return p.lending.slaves[n].left().asResources().Add(disk)
+	return p.lending.slaves.at(n).left().asResources().Add(disk)
 }
 
 // loanRooms returns what quotas leave for a loan. It takes nothing that is kept for a guarantee.

@@ -132,7 +132,7 @@ func (p *Planner) addPlan(pl, replaces *plan) {
 		sl.left = nil
 		pl.need = pl.need.Add(scalarsOf(sl.got))
 		p.Touch(sl.slave)
-		s := &p.slaves[sl.slave]
+		s := p.slaves.at(sl.slave)
 		s.bookings = append(s.bookings, booking{pl, sl.got.NonShared(), amountsOf(sl.got)})
 	}
 	if pl.expires == 0 {
@@ -183,11 +183,11 @@ func (p *Planner) unbook(pl *plan) {
 }
 
 func (p *Planner) unbookSlave(pl *plan, n uint32) {
-	s := &p.slaves[n]
+	s := p.slaves.at(n)
 	s.bookings = slices.DeleteFunc(s.bookings, func(b booking) bool { return b.plan == pl })
-	if info := p.info(n); len(s.bookings) == 0 && info != nil {
+	if len(s.bookings) == 0 {
 		s.bookings = nil
-		p.alloc.Unrestrict(info.ID)
+		p.alloc.Unrestrict(p.info(n).ID)
 	}
 	p.Touch(n)
 }
@@ -218,7 +218,7 @@ func (p *Planner) planLack(pl *plan) (lack resource.Quantities) {
 	}
 	for i := range skim(&p.work, pl.slots) {
 		sl := &pl.slots[i]
-		if s := &p.slaves[sl.slave]; !s.unchangedSince(sl.lackOf) {
+		if s := p.slaves.at(sl.slave); !s.unchangedSince(sl.lackOf) {
 			missing := sl.got.NonShared()
 			if s.open() {
 				missing = minus(missing, p.freeWith(sl.slave, isPlain))
@@ -302,7 +302,7 @@ func (p *Planner) servePlan(pl *plan) {
 
 // awaits reports whether a plan is settled and has a slave with this presence.
 func (p *Planner) awaits(pl *plan, presence Presence) bool {
-	return p.settled(pl) && slices.ContainsFunc(pl.slots, func(sl slot) bool { return p.slaves[sl.slave].presence == presence })
+	return p.settled(pl) && slices.ContainsFunc(pl.slots, func(sl slot) bool { return p.slaves.at(sl.slave).presence == presence })
 }
 
 // stands reports whether a plan goes on waiting for a suspended slave. It is replaced if other
@@ -327,7 +327,7 @@ func (p *Planner) stands(old *plan) bool {
 func (p *Planner) broken(pl *plan) bool {
 	for i := range pl.slots {
 		sl := &pl.slots[i]
-		s, need := &p.slaves[sl.slave], sl.got.NonShared()
+		s, need := p.slaves.at(sl.slave), sl.got.NonShared()
 		switch {
 		case (s.presence == Away || s.presence == Suspended) && p.settled(pl), s.unchangedSince(sl.intact) && p.now < pl.start+slip:
 		case !s.open() || !p.info(sl.slave).Resources.Contains(need):
@@ -347,13 +347,13 @@ func (p *Planner) broken(pl *plan) bool {
 
 // sureBy returns what is free on a booked slave at some time, even if all plain offers are accepted.
 func (p *Planner) sureBy(n uint32, at moment) resource.Resources {
-	return p.freeBy(p.slaves[n].future, p.alloc.Free(p.info(n).ID), at)
+	return p.freeBy(p.slaves.at(n).future, p.alloc.Free(p.info(n).ID), at)
 }
 
 // fitsSlot reports whether a timed plan has room on one of its slaves beside all other plans, if
 // these plain offers come back.
 func (p *Planner) fitsSlot(pl *plan, sl *slot, returned resource.Resources) bool {
-	s := &p.slaves[sl.slave]
+	s := p.slaves.at(sl.slave)
 	if s.future == nil {
 		return true
 	}
@@ -465,7 +465,7 @@ func (p *Planner) expire(pl *plan) {
 		d.retry.holdAfter = p.now + (p.now - pl.made)
 		if pl.ordinary() { // or other demands would hold the slaves in turn, without a gap
 			for _, sl := range pl.slots {
-				p.slaves[sl.slave].holdAfter = d.retry.holdAfter
+				p.slaves.at(sl.slave).holdAfter = d.retry.holdAfter
 			}
 		}
 	} else {

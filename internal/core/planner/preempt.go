@@ -51,11 +51,11 @@ type credit struct {
 // Launched must see every new task. It returns how much running time the task has lost to
 // preemption, which the cluster must give back as Task.Lost.
 func (p *Planner) Launched(slave, framework uint32, r resource.Resources) (lost time.Duration) {
-	if p.slaves == nil {
+	if !p.started() {
 		return 0
 	}
 	p.Touch(slave)
-	p.slaves[slave].turnEnds = 0
+	p.slaves.at(slave).turnEnds = 0
 	return p.preemption.redeem(framework, r, p.now)
 }
 
@@ -226,7 +226,7 @@ func (p *Planner) carryOut(h *search) {
 	p.dropPlans(d)
 	p.preemptKept(h)
 	for _, sl := range pl.slots {
-		for _, b := range slices.Clone(p.slaves[sl.slave].bookings) {
+		for _, b := range slices.Clone(p.slaves.at(sl.slave).bookings) {
 			inTheWay := b.plan.kind != planTimed || b.plan.start < after(p.now+preemptPatience, d.span)
 			stays := b.plan.kind == planKept || h.leavesAlone(b.plan)
 			if inTheWay && !b.plan.dropped && !stays {

@@ -96,8 +96,8 @@ func (p *Planner) keepsRoom(pl *plan, d *demand, own *plan, preempting bool) boo
 // all tasks ended.
 func (p *Planner) headroomPossible(d *demand) bool {
 	var total amounts
-	for n := range skim(&p.work, p.slaves) {
-		if s := &p.slaves[n]; s.presence != Closed {
+	for _, r := range skim(&p.work, p.slaves.rows) {
+		if s := r.value; s.presence != Closed {
 			total = total.plus(s.total, 1)
 		}
 	}

@@ -50,9 +50,9 @@ func (w *wishes) missedBy(s *offer.Slave) (missed int) {
 // A ranking says how little a role with some wishes wants each slave: by the wishes that the slave
 // misses, and then by its tier. Zero is best.
 type ranking struct {
-	role    string
-	wishes  *wishes // nil for none
-	bySlave []uint8 // the rank plus one, or zero if it is not known
+	role   string
+	wishes *wishes // nil for none
+	bySlot []uint8 // by slave.rankSlot: the rank plus one, or zero if it is not known
 }
 
 // maxRankings bounds the cached rankings. Each takes a byte for every slave.
@@ -63,6 +63,9 @@ type rankings struct {
 	tiers allocator.Tiers         // nil for none
 	byKey map[rankingKey]*ranking // looked up
 	all   []*ranking
+
+	lastSlot  uint32
+	freeSlots []uint32
 }
 
 type rankingKey struct{ role, wishes string }
@@ -100,12 +103,30 @@ func (r *rankings) of(d *demand, u *unit) *ranking {
 }
 
 // forget drops the ranks of a slave whose attributes may have changed.
-func (r *rankings) forget(n uint32) {
+func (r *rankings) forget(s *slave) {
 	for _, x := range r.all {
-		if int(n) < len(x.bySlave) {
-			x.bySlave[n] = 0
+		if int(s.rankSlot) < len(x.bySlot) {
+			x.bySlot[s.rankSlot] = 0
 		}
 	}
+}
+
+// release frees the slot of a slave that has left.
+func (r *rankings) release(s *slave) {
+	if s.rankSlot != 0 {
+		r.forget(s)
+		r.freeSlots = append(r.freeSlots, s.rankSlot)
+	}
+}
+
+func (r *rankings) newSlot() uint32 {
+	if last := len(r.freeSlots) - 1; last >= 0 {
+		slot := r.freeSlots[last]
+		r.freeSlots = r.freeSlots[:last]
+		return slot
+	}
+	r.lastSlot++
+	return r.lastSlot
 }
 
 // A band is the slaves of one group of eachFree that have one rank. Lower bands are tried first.
@@ -114,15 +135,18 @@ type band struct{ group, rank int }
 func (b band) compare(o band) int { return cmp.Or(b.group-o.group, b.rank-o.rank) }
 
 func (p *Planner) bandOf(r *ranking, n uint32) band {
-	if missing := len(p.slaves) - len(r.bySlave); missing > 0 {
-		r.bySlave = append(r.bySlave, make([]uint8, missing)...)
+	s := p.slaves.at(n)
+	if s.rankSlot == 0 {
+		s.rankSlot = p.rankings.newSlot()
 	}
-	if r.bySlave[n] == 0 {
-		r.bySlave[n] = uint8(p.computeRank(r, p.info(n))) + 1
+	if missing := int(p.rankings.lastSlot) + 1 - len(r.bySlot); missing > 0 {
+		r.bySlot = append(r.bySlot, make([]uint8, missing)...)
 	}
-	s := &p.slaves[n]
+	if r.bySlot[s.rankSlot] == 0 {
+		r.bySlot[s.rankSlot] = uint8(p.computeRank(r, p.info(n))) + 1
+	}
 	group := 4*count(s.degraded) + 2*s.tier() + count(s.pooled && !s.degraded)
-	return band{group, int(r.bySlave[n]) - 1}
+	return band{group, int(r.bySlot[s.rankSlot]) - 1}
 }
 
 func (p *Planner) computeRank(r *ranking, s *offer.Slave) (rank int) {
@@ -141,11 +165,11 @@ func (p *Planner) computeRank(r *ranking, s *offer.Slave) (rank int) {
 func (p *Planner) byRank(d *demand, slaves slaveSource) slaveSource {
 	return func(u *unit, yield func(uint32) bool) {
 		r := p.rankings.of(d, u)
-		var later []uint32
+		var later []rankedSlave
 		more, group := true, 0
 		flush := func() {
 			for len(later) > 0 && more {
-				later, more = yieldBest(r, later, yield)
+				later, more = yieldBest(later, yield)
 			}
 		}
 		slaves(u, func(n uint32) bool {
@@ -155,7 +179,7 @@ func (p *Planner) byRank(d *demand, slaves slaveSource) slaveSource {
 				group = b.group
 			}
 			if b.rank > 0 {
-				later = append(later, n)
+				later = append(later, rankedSlave{n, uint8(b.rank)})
 			} else if more {
 				more = yield(n)
 			}
@@ -165,17 +189,22 @@ func (p *Planner) byRank(d *demand, slaves slaveSource) slaveSource {
 	}
 }
 
+type rankedSlave struct {
+	number uint32
+	rank   uint8
+}
+
 // yieldBest yields the slaves of the lowest rank, and returns the others.
-func yieldBest(r *ranking, slaves []uint32, yield func(uint32) bool) (rest []uint32, more bool) {
-	best := r.bySlave[slaves[0]]
-	for _, n := range slaves {
-		best = min(best, r.bySlave[n])
+func yieldBest(slaves []rankedSlave, yield func(uint32) bool) (rest []rankedSlave, more bool) {
+	best := slaves[0].rank
+	for _, s := range slaves {
+		best = min(best, s.rank)
 	}
 	rest = slaves[:0]
-	for _, n := range slaves {
-		if r.bySlave[n] != best {
-			rest = append(rest, n)
-		} else if !yield(n) {
+	for _, s := range slaves {
+		if s.rank != best {
+			rest = append(rest, s)
+		} else if !yield(s.number) {
 			return nil, false
 		}
 	}

@@ -224,7 +224,7 @@ func (p *Planner) describePlan(pl *plan, st *offer.DemandStatus) {
 	st.Victims = pl.victims
 	for _, sl := range pl.slots[:min(len(pl.slots), offer.MaxStatusItems)] {
 		st.Slaves = append(st.Slaves, p.info(sl.slave).ID)
-		if pl.killed > 0 || len(st.Victims) == offer.MaxStatusItems || !p.slaves[sl.slave].open() {
+		if pl.killed > 0 || len(st.Victims) == offer.MaxStatusItems || !p.slaves.at(sl.slave).open() {
 			continue
 		}
 		missing := minus(sl.got.NonShared(), p.freeWith(sl.slave, isPlain))

@@ -86,7 +86,7 @@ func (t *roleTally) tallyReserved(d *demand, from resource.Resources) {
 func (p *Planner) reserverOfAll(d *demand) string {
 	var reserved roleTally
 	for n, s := range p.knownSlaves() {
-		if int(n) < len(p.slaves) && p.slaves[n].reserving && p.mayUse(d, n) {
+		if p.slaves.at(n).reserving && p.mayUse(d, n) {
 			reserved.tallyReserved(d, s.Resources)
 		}
 	}

@@ -20,7 +20,7 @@ func (p *Planner) planDepth() int {
 func (p *Planner) mayUse(d *demand, n uint32) bool {
 	s := p.cluster.Slave(n)
 	for i := range d.units[:min(len(d.units), 8)] {
-		if u := &d.units[i]; u.count > 0 && p.slaves[n].total.covers(&u.amounts) && p.suits(d, u, n, &s) {
+		if u := &d.units[i]; u.count > 0 && p.slaves.at(n).total.covers(&u.amounts) && p.suits(d, u, n, &s) {
 			return true
 		}
 	}
@@ -258,7 +258,7 @@ func (p *Planner) findPlan(s planSearch) (pl *plan, retry moment) {
 	case pl.kind == planTimed:
 		d.retry.blocked = false
 		return pl, 0
-	case !p.minimal(d) && slices.ContainsFunc(pl.slots, func(sl slot) bool { return p.slaves[sl.slave].holdAfter > p.now }):
+	case !p.minimal(d) && slices.ContainsFunc(pl.slots, func(sl slot) bool { return p.slaves.at(sl.slave).holdAfter > p.now }):
 		d.retry.blocked, pause = false, minHold/4
 	case pl.start-p.now <= limit:
 		d.retry.blocked, pl.expires = false, p.now+limit

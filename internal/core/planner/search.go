@@ -56,7 +56,7 @@ func (s planSearch) best(groups [][]uint32, guess bool) *plan {
 }
 
 func (s planSearch) usable(n uint32) bool {
-	preempted := slices.ContainsFunc(s.p.slaves[n].bookings, func(b booking) bool { return b.plan.kind == planPreempt })
+	preempted := slices.ContainsFunc(s.p.slaves.at(n).bookings, func(b booking) bool { return b.plan.kind == planPreempt })
 	return !preempted && !s.p.crowdedOn(n, s.rivals)
 }
 
@@ -95,7 +95,7 @@ func (s planSearch) candidates() (groups [][]uint32) {
 	var slaves []uint32
 	seen := map[uint32]bool{}
 	add := func(n uint32) {
-		if !seen[n] && p.slaves[n].open() && s.usable(n) {
+		if !seen[n] && p.slaves.at(n).open() && s.usable(n) {
 			seen[n], slaves = true, append(slaves, n)
 		}
 	}
@@ -164,7 +164,7 @@ func (s planSearch) earliest(slaves []uint32, guess bool) *plan {
 	var steps []step
 	var starts []moment
 	for _, n := range slaves {
-		sl := &p.slaves[n]
+		sl := p.slaves.at(n)
 		st := state{p.timeline(n, outlook{offers: offers, guess: guess, except: s.look.except, only: s.look.only}), p.alloc.Free(p.info(n).ID)}
 		states[n] = st
 		starts = append(starts[:0], p.now)
@@ -210,17 +210,17 @@ func (s planSearch) earliest(slaves []uint32, guess bool) *plan {
 	// Slaves that are busy now are planned first, so that what is free now stays usable.
 	slaves = slices.Clone(slaves)
 	slices.SortStableFunc(slaves, func(a, b uint32) int {
-		x, y := &p.slaves[a], &p.slaves[b]
+		x, y := p.slaves.at(a), p.slaves.at(b)
 		return cmp.Or(count(x.degraded)-count(y.degraded), cmp.Compare(x.tier(), y.tier()), cmp.Compare(x.unbooked[cpus], y.unbooked[cpus]))
 	})
 	try := func(at moment) *plan {
 		until := after(max(at, promise), span)
 		f := p.newFit(d, s.own, d.planSize(), func(n uint32) resource.Resources {
-			return p.exactRoom(&p.slaves[n], states[n].future, states[n].free, at, until, s.own)
+			return p.exactRoom(p.slaves.at(n), states[n].future, states[n].free, at, until, s.own)
 		})
 		if !f.fill(func(u *unit, yield func(uint32) bool) {
 			for _, n := range slaves {
-				room := p.room(&p.slaves[n], states[n].future, amountsOf(states[n].free), at, until, s.own)
+				room := p.room(p.slaves.at(n), states[n].future, amountsOf(states[n].free), at, until, s.own)
 				if room.covers(&u.amounts) && !yield(n) {
 					return
 				}

@@ -11,7 +11,7 @@ func (p *Planner) eachFree(need *amounts, emptiest bool, yield func(uint32) bool
 		var pooled []uint32
 		visit := func(key uint64, _ struct{}) bool {
 			p.work.charge(1)
-			switch s := &p.slaves[uint32(key)]; {
+			switch s := p.slaves.at(uint32(key)); {
 			case key < lowest || !s.free.covers(need):
 			case s.degraded:
 				degraded = append(degraded, uint32(key))
@@ -42,14 +42,14 @@ func (p *Planner) eachWithRoom(u *unit, until moment, own *plan, emptiest bool, 
 	found := false
 	var room amounts
 	visit := func(n uint32) bool {
-		if room = p.roomNow(&p.slaves[n], until, own); !room.covers(&u.amounts) {
+		if room = p.roomNow(p.slaves.at(n), until, own); !room.covers(&u.amounts) {
 			return true
 		}
 		found = true
 		return yield(n, &room)
 	}
 	if u.slave != 0 {
-		if int(u.slave) < len(p.slaves) && p.slaves[u.slave].open() {
+		if p.slaves.at(u.slave).open() {
 			visit(u.slave)
 		}
 		return
@@ -57,7 +57,7 @@ func (p *Planner) eachWithRoom(u *unit, until moment, own *plan, emptiest bool, 
 	if p.noRoom.rulesOut(want{u.amounts, until}) {
 		if own != nil {
 			for i := range own.slots {
-				if n := own.slots[i].slave; p.slaves[n].open() && !visit(n) {
+				if n := own.slots[i].slave; p.slaves.at(n).open() && !visit(n) {
 					return
 				}
 			}
@@ -76,17 +76,18 @@ func (p *Planner) eachWithRoom(u *unit, until moment, own *plan, emptiest bool, 
 
 // eachSlave yields the open slaves whose total could hold a unit, beginning after slave from.
 func (p *Planner) eachSlave(u *unit, from uint32, yield func(uint32) bool) {
-	first, count := int(from)+1, len(p.slaves)
+	couldHold := func(s *slave) bool { return s.open() && s.total.covers(&u.amounts) }
 	if u.slave != 0 {
-		first, count = int(u.slave), 1
-		if first >= len(p.slaves) {
-			return
+		if couldHold(p.slaves.at(u.slave)) {
+			yield(u.slave)
 		}
+		return
 	}
-	for i := range count {
-		n := (first + i) % len(p.slaves)
+	first := p.slaves.search(from + 1)
+	for i := range len(p.slaves.rows) {
+		r := p.slaves.rows[(first+i)%len(p.slaves.rows)]
 		p.work.charge(i & 1)
-		if s := &p.slaves[n]; s.open() && s.total.covers(&u.amounts) && !yield(uint32(n)) {
+		if couldHold(r.value) && !yield(r.number) {
 			return
 		}
 	}

@@ -44,7 +44,7 @@ func (p *Planner) timeline(n uint32, look outlook) *timeline {
 	var list, late []release
 	var victimsBy moment
 	var booked resource.Resources
-	for _, b := range p.slaves[n].bookings {
+	for _, b := range p.slaves.at(n).bookings {
 		if b.plan.kind == planPreempt {
 			victimsBy, booked = max(victimsBy, b.plan.start), booked.Add(b.need)
 		}
@@ -67,7 +67,7 @@ func (p *Planner) timeline(n uint32, look outlook) *timeline {
 		case look.guess && !t.Service:
 			at = p.now + min(max(p.now-t.Started, time.Second), horizon)
 		default:
-			p.slaves[n].serves = p.slaves[n].serves || t.Service
+			p.slaves.at(n).serves = p.slaves.at(n).serves || t.Service
 			continue
 		}
 		list = append(list, release{at: at, resources: p.tasks[i].Resources.NonShared()})
@@ -244,7 +244,7 @@ func (p *Planner) roomNow(s *slave, until moment, own *plan) amounts {
 
 // exactRoomNow is roomNow for all kinds of resources, if only these plain offers come back.
 func (p *Planner) exactRoomNow(n uint32, returned resource.Resources, until moment, own *plan) resource.Resources {
-	s, free := &p.slaves[n], p.alloc.Free(p.info(n).ID).Add(returned)
+	s, free := p.slaves.at(n), p.alloc.Free(p.info(n).ID).Add(returned)
 	if s.future == nil {
 		return free
 	}
@@ -261,7 +261,7 @@ func (p *Planner) exactRoomNow(n uint32, returned resource.Resources, until mome
 // plans only with what it has booked of a slave, because they have allowed for no more.
 func (p *Planner) roomToStart(n uint32, returned resource.Resources, until moment, own *plan) resource.Resources {
 	room := p.exactRoomNow(n, returned, until, own)
-	bookings := p.slaves[n].bookings
+	bookings := p.slaves.at(n).bookings
 	if own == nil || own.kind != planTimed || own.start > p.now || len(own.slots) < 2 || len(bookings) < 2 {
 		return room
 	}

@@ -116,7 +116,7 @@ func (h *search) leavesAlone(pl *plan) bool {
 // need. They use the tasks that leave too late for this search first.
 func (h *search) besidePreemptions(n uint32, room resource.Resources) resource.Resources {
 	var needed resource.Resources
-	for _, b := range h.p.slaves[n].bookings {
+	for _, b := range h.p.slaves.at(n).bookings {
 		if h.leavesAlone(b.plan) {
 			needed = needed.Add(b.need)
 		}

@@ -218,7 +218,7 @@ func (h *search) place(slaves slaveSource) bool {
 	useful := func(sl slot) bool {
 		killed, ending := h.leaving(sl.slave)
 		keepsEnding := len(ending) > 0 && !free(sl.slave).Add(killed).Contains(sl.got.NonShared())
-		takesOver := slices.ContainsFunc(p.slaves[sl.slave].bookings, func(b booking) bool { return b.plan.demand != d })
+		takesOver := slices.ContainsFunc(p.slaves.at(sl.slave).bookings, func(b booking) bool { return b.plan.demand != d })
 		return keepsEnding || takesOver || h.waitsForSlowTask(sl.slave)
 	}
 	return h.fit.found() && (len(h.victims) > 0 || h.own != nil || slices.ContainsFunc(h.fit.slots, useful))
@@ -227,7 +227,7 @@ func (h *search) place(slaves slaveSource) bool {
 // mayUse reports whether the search may plan on a slave. A claim of a role goes before the plans of
 // other roles, and a priority before those of a lower one.
 func (h *search) mayUse(n uint32) bool {
-	return !slices.ContainsFunc(h.p.slaves[n].bookings, func(b booking) bool {
+	return !slices.ContainsFunc(h.p.slaves.at(n).bookings, func(b booking) bool {
 		switch pl := b.plan; {
 		case pl.demand == h.d || pl.kind == planKept: // see keptFrom
 			return false

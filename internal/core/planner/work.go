@@ -48,9 +48,9 @@ func skim[T any](m *meter, list []T) []T {
 // knownSlaves yields every slave that the master knows, whatever its presence.
 func (p *Planner) knownSlaves() iter.Seq2[uint32, Slave] {
 	return func(yield func(uint32, Slave) bool) {
-		for n, last := uint32(1), p.cluster.State().LastSlave; n <= last; n++ {
+		for n := range p.cluster.Slaves {
 			p.work.charge(int(n & 1))
-			if s := p.cluster.Slave(n); s.Slave != nil && !yield(n, s) {
+			if !yield(n, p.cluster.Slave(n)) {
 				return
 			}
 		}

@@ -60,7 +60,7 @@ func (p *Planner) addSlack(pl, old *plan) {
 	}
 	promise := pl.start + min(d.duration/2, p.cfg.MaxYield)
 	for _, sl := range pl.slots {
-		s := &p.slaves[sl.slave]
+		s := p.slaves.at(sl.slave)
 		if len(s.bookings) == 0 {
 			continue
 		}

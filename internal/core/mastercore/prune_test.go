@@ -1,0 +1,79 @@
+package mastercore
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	reserveDisk  = "operate reserve slave=s-1 resources=disk:10(db); "
+	createVolume = reserveDisk + "operate create slave=s-1 resources=disk:10(db,v); idle 1s; "
+)
+
+// runPruneScript runs lines that semicolons separate, under the default timeouts for slaves.
+func runPruneScript(t *testing.T, cfg Config, script string) *world {
+	cfg.PingMisses = DefaultPingMisses
+	w := newWorld(t, cfg)
+	for line := range strings.SplitSeq(script, "; ") {
+		t.Log(line, "\n", w.line(line))
+	}
+	return w
+}
+
+func (w *world) firstSlaveOnRecord() bool {
+	_, found := w.state.View().Slave("s-1")
+	return found
+}
+
+func TestPrune_KeepsSlavesWithVolumes(t *testing.T) {
+	const created = "c1 register h1 cpus:4;disk:10; " + createVolume
+	for name, script := range map[string]string{
+		"LostWithTheLeader": "leader",
+		"LostBefore":        "c1 closes; idle 1m; leader",
+		"BeyondTheCount":    "c1 closes; c2 register h2 cpus:4; operate gone slave=s-2",
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := runPruneScript(t, Config{PruneAge: time.Hour, PruneCount: 1}, created+script+"; idle 3h")
+			require.True(t, w.firstSlaveOnRecord())
+		})
+	}
+}
+
+// The registry answers a repeated admission from its history, although the record is gone.
+func TestPrune_RepeatedAdmissionRestoresTheRecord(t *testing.T) {
+	w := runPruneScript(t, Config{PruneAge: time.Hour}, "c1 register h1 cpus:4; c1 closes; idle 3h")
+	require.False(t, w.firstSlaveOnRecord())
+	require.Contains(t, w.line("c2 register h1 cpus:4"), "registered s-1")
+	require.True(t, w.firstSlaveOnRecord())
+}
+
+func TestPrune_WaitsForLeases(t *testing.T) {
+	w := runPruneScript(t, Config{PruneAge: time.Hour}, "c1 register h1 cpus:4; c11 subscribe a roles=db suppressed=db can=partitions; "+
+		"c1 reregister s-1 h1 cpus:4 task=f-1/job/running/cpus:1/db/2h; c1 closes")
+	require.Regexp(t, "(?s)update job gone.*PruneSlaves", w.line("idle 3h"))
+}
+
+func TestPrune_GoneSlaveStaysGone(t *testing.T) {
+	w := runPruneScript(t, Config{PruneAge: time.Hour}, "c1 register h1 cpus:4; operate gone slave=s-1; c1 closes; idle 3h")
+	for _, line := range []string{"c2 reregister s-1 h1 cpus:4", "c3 register h1 cpus:4"} {
+		require.Contains(t, w.line(line), "was marked gone")
+		w.line("leader")
+	}
+}
+
+func TestPrune_ViewsSeeASlaveLeaveWithItsPage(t *testing.T) {
+	w := runPruneScript(t, Config{}, "c1 register h1 cpus:4")
+	before := w.core.View()
+	for _, line := range []string{"c1 unregister", "c1 closes", "idle 20m"} {
+		w.line(line)
+	}
+	require.Empty(t, w.core.slaves.dir)
+	changes := map[string]bool{}
+	for s, registered := range w.core.View().SlavesSince(before) {
+		changes[s.Hostname] = registered
+	}
+	require.Equal(t, map[string]bool{"h1": false}, changes)
+}
