@@ -16,6 +16,8 @@ type Slave struct {
 	Attributes []Attribute
 	Domain     Domain
 	Version    string // of the program, for operators
+	// Ephemeral says that the slave is not expected to return once it is lost.
+	Ephemeral bool `json:",omitzero"`
 }
 
 // An Attribute is a fact about a slave that frameworks may place by. Exactly one of the three values is set.

@@ -91,6 +91,11 @@ type Slave struct {
 	Support offer.Support `json:"support,omitzero"`
 	// Reserved is the part of Resources that is reserved, by role.
 	Reserved map[string]Amounts `json:"reserved_resources,omitempty"`
+	// Ephemeral is true if it is not expected to return once it is lost.
+	Ephemeral bool `json:"ephemeral,omitempty"`
+	// StrandsVolumes is true if it is unreachable and has persistent volumes. Masters of release 6 or
+	// older leave it false.
+	StrandsVolumes bool `json:"strands_volumes,omitempty"`
 }
 
 // A DrainHold is a disruption budget that needs tasks on a draining slave.

@@ -68,9 +68,11 @@ type Config struct {
 	RetryDelay time.Duration
 	MaxRetries int
 	// PruneInterval, PruneAge and PruneCount say when unreachable and gone slaves leave the
-	// registry. Default to 15 min, two weeks, 102,400.
+	// registry. Default to a quarter of EphemeralPruneAge but at most 15 min, two weeks, 102,400.
 	PruneInterval, PruneAge time.Duration
 	PruneCount              int
+	// EphemeralPruneAge replaces a longer PruneAge for disposable slaves; see ephemeral.go. Defaults to an hour.
+	EphemeralPruneAge time.Duration
 
 	// The brake limits the rate of marking slaves unreachable. While more than BrakePercent of at
 	// least BrakeMinimum slaves are silent, the master assumes that the fault is its own and marks
@@ -160,8 +162,9 @@ func (c Config) withDefaults() Config {
 	c.CountDownInterval = cmp.Or(c.CountDownInterval, 2*time.Second)
 	c.RetryDelay = cmp.Or(c.RetryDelay, time.Second)
 	c.MaxRetries = cmp.Or(c.MaxRetries, 5)
-	c.PruneInterval = cmp.Or(c.PruneInterval, 15*time.Minute)
 	c.PruneAge = cmp.Or(c.PruneAge, 14*24*time.Hour)
+	c.EphemeralPruneAge = cmp.Or(c.EphemeralPruneAge, time.Hour)
+	c.PruneInterval = cmp.Or(c.PruneInterval, max(time.Second, min(c.EphemeralPruneAge, time.Hour)/4))
 	c.PruneCount = cmp.Or(c.PruneCount, 102400)
 	c.BrakePercent = cmp.Or(c.BrakePercent, 50)
 	c.BrakeMinimum = cmp.Or(c.BrakeMinimum, 5)

@@ -47,6 +47,7 @@
 //   - slave_volumes_store.go: how a new leader knows that an absent slave has volumes.
 //   - unreachable.go: how many slaves may be marked unreachable at once (the brake); what becomes
 //     of their tasks.
+//   - ephemeral.go: which lost slaves are only a notice, and which of those are pruned early.
 //   - prune.go: when unreachable and gone slaves are pruned from the registry.
 //   - unreachable_hold.go: how long no slave is marked while most are silent, in a small cluster or
 //     one where none can take work.

@@ -95,7 +95,7 @@ func (c *Core) poolSlave(v *viewData, s *slave) PoolSlave {
 		}
 	}
 	out.Size = s.info.Resources.Filter(func(e resource.Resource) bool {
-		kept := e.Volume != nil || slices.ContainsFunc(e.Reservations, func(r resource.Reservation) bool { return r.Type == resource.Dynamic })
+		kept := isVolumeOrReservation(e)
 		out.Reserved = out.Reserved || kept
 		return !kept && !e.Revocable
 	})

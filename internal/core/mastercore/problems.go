@@ -92,7 +92,7 @@ func (v *viewData) slaveProblems(add func(offer.Problem)) {
 			if s.connected() {
 				text = "does not answer pings"
 			}
-			add(offer.Problem{Code: "slave-silent", Severity: offer.SeverityWarning, Kind: "slave", Subject: string(s.info.ID), Since: v.timeOf(s.silentSince),
+			add(offer.Problem{Code: "slave-silent", Severity: s.silenceSeverity(), Kind: "slave", Subject: string(s.info.ID), Since: v.timeOf(s.silentSince),
 				Message: text, Advice: "Unless it is restarting, check its process and its link to the leader."})
 		case s.connected() && s.backlogged():
 			v.backlogProblem(s, add)

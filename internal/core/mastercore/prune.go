@@ -57,6 +57,9 @@ func (c *Core) pruneAge(s *slave) time.Duration {
 	if s.state == slaveGone && planner.InPool(&s.info) {
 		return min(c.cfg.PruneAge, poolPruneAge)
 	}
+	if s.mayPruneEarly() {
+		return min(c.cfg.PruneAge, c.cfg.EphemeralPruneAge)
+	}
 	return c.cfg.PruneAge
 }
 

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/meros-project/meros/offer"
 )
 
 const (
@@ -38,6 +40,8 @@ func TestPrune_KeepsSlavesWithVolumes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := runPruneScript(t, Config{PruneAge: time.Hour, PruneCount: 1}, created+script+"; idle 3h")
 			require.True(t, w.firstSlaveOnRecord())
+			s, _ := w.core.View().Slave("s-1")
+			require.True(t, s.StrandsVolumes)
 		})
 	}
 }
@@ -76,4 +80,40 @@ func TestPrune_ViewsSeeASlaveLeaveWithItsPage(t *testing.T) {
 		changes[s.Hostname] = registered
 	}
 	require.Equal(t, map[string]bool{"h1": false}, changes)
+}
+
+func TestPrune_EphemeralSlaves(t *testing.T) {
+	const (
+		ephemeral = "c1 register h1 cpus:4;disk:10 ephemeral=yes; "
+		back      = "c2 reregister s-1 h1 cpus:4;disk:10"
+		lost      = "c1 closes; idle 1m"
+	)
+	for name, c := range map[string]struct {
+		script   string
+		severity offer.Severity
+		early    bool
+	}{
+		"Lost":              {ephemeral + lost, offer.SeverityInfo, true},
+		"ThenAnElection":    {ephemeral + lost + "; leader", offer.SeverityInfo, true},
+		"DeclaredLater":     {"c1 register h1 cpus:4;disk:10; " + back + " ephemeral=yes; c2 closes", offer.SeverityInfo, true},
+		"LostWithTheLeader": {ephemeral + "leader", offer.SeverityInfo, false},
+		"ReturnedMeanwhile": {ephemeral + lost + "; " + back + " ephemeral=yes; leader; idle 1m; leader", offer.SeverityInfo, false},
+		"Drained":           {ephemeral + "operate drain slave=s-1; " + lost, offer.SeverityInfo, false},
+		"Deactivated":       {ephemeral + lost + "; operate deactivate slave=s-1", offer.SeverityInfo, false},
+		"Permanent":         {"c1 register h1 cpus:4; " + lost, offer.SeverityWarning, false},
+		"NoLongerEphemeral": {ephemeral + back + "; leader", offer.SeverityWarning, false},
+		"InAPool":           {"c1 register h1 cpus:4 ephemeral=yes machine=m; " + lost, offer.SeverityWarning, false},
+		"Reserved":          {ephemeral + reserveDisk + lost, offer.SeverityWarning, false},
+		"ReservedAndElects": {ephemeral + reserveDisk + lost + "; leader", offer.SeverityInfo, false},
+		"WithAVolume":       {ephemeral + createVolume + lost + "; leader", offer.SeverityWarning, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := runPruneScript(t, Config{}, c.script+"; idle 55m")
+			p := w.core.View().Problems()[0]
+			require.Equal(t, "slave-unreachable", p.Code)
+			require.Equal(t, c.severity, p.Severity)
+			w.line("idle 25m")
+			require.Equal(t, c.early, !w.firstSlaveOnRecord())
+		})
+	}
 }

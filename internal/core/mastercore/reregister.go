@@ -193,7 +193,7 @@ func (s *slave) endProbe() {
 // volumes, which the slave stores.
 func sameSlave(a, b *offer.Slave) bool {
 	return a.Hostname == b.Hostname && a.Address == b.Address && a.Version == b.Version && a.Domain == b.Domain &&
-		slices.EqualFunc(a.Attributes, b.Attributes, sameAttribute) &&
+		a.Ephemeral == b.Ephemeral && slices.EqualFunc(a.Attributes, b.Attributes, sameAttribute) &&
 		(a.Resources.Equal(b.Resources) || a.Resources.Unstacked().Equal(b.Resources.Unstacked()))
 }
 
@@ -228,6 +228,7 @@ func (r *readmission) committed(c *Core, results []registry.Result) {
 	was := s.state
 	s.info.Address, s.info.Hostname, s.info.Version = r.d.info.Address, r.d.info.Hostname, r.d.info.Version
 	s.info.Attributes, s.info.Domain = r.d.info.Attributes, r.d.info.Domain
+	s.info.Ephemeral = r.d.info.Ephemeral
 	c.slaveList.touch(s)
 	if c.conns[d.conn] == nil {
 		if was == slaveAbsent || was == slaveUnreachable {

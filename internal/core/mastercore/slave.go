@@ -36,6 +36,7 @@ type slave struct {
 	recorded          bool       // it is in the record of absences
 	replaced          bool       // a new slave took its host name and address during its present absence
 	hasVolumes        bool       // as this leader or an earlier one last saw it
+	disposable        bool       // see registry.MarkUnreachable; it holds only while the slave is unreachable
 	journalLost       bool       // it may have run tasks that it did not name
 	witness           witness
 	condition         message.Condition // by its own report
@@ -115,7 +116,7 @@ func (s *slave) acceptsMessages() bool { return s.connected() && !s.reregisterPe
 func (c *Core) loadSlave(r *registry.SlaveRecord) {
 	num, _ := registry.SlaveNumber(r.Slave.ID)
 	s := c.slaves.mut(uint32(num))
-	*s = slave{info: r.Slave, inactive: r.Inactive, drain: r.Drain, drained: r.Drained, since: r.Since, owner: r.Owner}
+	*s = slave{info: r.Slave, inactive: r.Inactive, drain: r.Drain, drained: r.Drained, since: r.Since, owner: r.Owner, disposable: r.Disposable}
 	switch r.State {
 	case registry.SlaveAdmitted:
 		c.setState(s, slaveRecovering)
@@ -143,6 +144,7 @@ func (c *Core) setState(s *slave, to slaveState) {
 	}
 	if s.state == slaveUnreachable {
 		c.counts.unreachable--
+		s.disposable = false
 	}
 	if to == slaveUnreachable {
 		c.counts.unreachable++

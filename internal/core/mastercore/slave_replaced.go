@@ -93,10 +93,14 @@ func (c *Core) replacedSlaves(limit int) (numbers []uint32) {
 	return numbers
 }
 
-// unreachableProblem needs no attention if the slave has a successor and no volumes. Only a
+// unreachableProblem needs no attention if the slave has no volumes, and is ephemeral or replaced. Only a
 // framework knows whether it still waits for a task there, so launchers report that themselves.
 func unreachableProblem(s *slave) offer.Problem {
 	id := string(s.info.ID)
+	if !s.replaced && s.lossIsRoutine() {
+		return offer.Problem{Code: "slave-unreachable", Severity: offer.SeverityInfo, Kind: "slave", Subject: id, Since: s.since,
+			Message: "is ephemeral and unreachable", Advice: "If work waits for it and it will not return, run: meros gone " + id}
+	}
 	if !s.replaced {
 		return offer.Problem{Code: "slave-unreachable", Severity: offer.SeverityWarning, Kind: "slave", Subject: id, Since: s.since,
 			Message: "is unreachable", Advice: "Check its host and network. If it will not return, run: meros gone " + id}

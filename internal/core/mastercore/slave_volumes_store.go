@@ -70,6 +70,6 @@ func (c *Core) loadVolumeHolders(items *registry.Items) {
 		}
 		position, listed := slices.BinarySearch(record.Slaves, n)
 		beyondList := record.Truncated && position == len(record.Slaves)
-		c.slaves.mut(n).hasVolumes = listed || beyondList
+		c.slaves.mut(n).hasVolumes = listed || beyondList && !s.disposable
 	}
 }

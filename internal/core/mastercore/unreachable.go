@@ -54,7 +54,7 @@ func (c *Core) markUnreachable(n uint32, s *slave) {
 		return
 	}
 	s.busy = true
-	c.propose(&unreachable{n}, &registry.MarkUnreachable{ID: s.info.ID, At: c.now})
+	c.propose(&unreachable{n}, c.markUnreachableOp(s))
 }
 
 // releaseBrake re-examines the slaves that were held back. Those that answer return to normal
@@ -83,7 +83,7 @@ func (c *Core) releaseBrake() {
 		case allowed > 0 && !s.busy:
 			allowed--
 			s.busy = true
-			c.propose(&unreachable{n}, &registry.MarkUnreachable{ID: s.info.ID, At: c.now})
+			c.propose(&unreachable{n}, c.markUnreachableOp(s))
 		default:
 			c.brake.held = append(c.brake.held, n)
 			if s.connected() {
@@ -117,6 +117,7 @@ func (u *unreachable) committed(c *Core, results []registry.Result) {
 // loseSlave takes an unreachable slave out of use. Its tasks are kept: they may come back.
 func (c *Core) loseSlave(n uint32, s *slave) {
 	s.since, s.suspendedAt = c.now.UTC().Round(0), c.tick
+	s.disposable = s.provesDisposable()
 	c.note(Note{Event: "slave unreachable", Slave: s.info.ID})
 	if c.brake.since != 0 {
 		c.brake.marked++

@@ -103,6 +103,9 @@ type Slave struct {
 	offer.Support              // zero unless it has registered
 	Lending       Lending      // Used and Offered leave loans out
 	Registered
+
+	// StrandsVolumes is true if it is unreachable and has volumes, which Resources may lack after a failover.
+	StrandsVolumes bool
 }
 
 // Registered says when a slave or a framework registered with this leader.
@@ -299,6 +302,7 @@ func (v *viewData) slave(s *slave) Slave {
 	if s.state == slaveRegistered {
 		out.Support = s.program.Support()
 	}
+	out.StrandsVolumes = s.state == slaveUnreachable && s.mayHaveVolumes()
 	out.Lending = v.lendingOf(s)
 	out.Executors = v.appendExecutors(nil, s)
 	for i := range s.orphans {

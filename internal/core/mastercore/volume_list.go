@@ -77,5 +77,9 @@ func (c *Core) volumesOn(s *slave, asking *framework, sortedRoles []string, allO
 // totalConfirmed reports whether the slave agrees with info.Resources. The master applies an
 // operation before the slave, which may refuse it.
 func (s *slave) totalConfirmed() bool {
-	return s.acceptsMessages() && !slices.ContainsFunc(s.operations, func(op operation) bool { return !op.state.Terminal() })
+	return s.acceptsMessages() && !s.hasOpenOperation()
+}
+
+func (s *slave) hasOpenOperation() bool {
+	return slices.ContainsFunc(s.operations, func(op operation) bool { return !op.state.Terminal() })
 }

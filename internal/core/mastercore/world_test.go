@@ -490,6 +490,7 @@ func (w *world) slave(id string, plain []string, named map[string]string) offer.
 		address = plain[0] + ":5051"
 	}
 	s := offer.Slave{ID: offer.SlaveID(id), Hostname: plain[0], Address: address, Resources: resourcesJSON(w.t, plain[1]), Version: named["version"]}
+	s.Ephemeral = named["ephemeral"] != ""
 	if named["rack"] != "" {
 		s.Attributes = []offer.Attribute{{Name: "rack", Text: named["rack"]}}
 	}

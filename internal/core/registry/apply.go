@@ -109,10 +109,16 @@ func (s *State) admitSlave(op *AdmitSlave) Result {
 		return resultOf(refuse(offer.ReasonLimitReached, "slaves: %d are on record, the most that is allowed", MaxSlaves))
 	}
 	s.header.NextSlave++
-	r := &SlaveRecord{Slave: op.Slave, Owner: op.Owner}
+	r := &SlaveRecord{Slave: s.storable(op.Slave), Owner: op.Owner}
 	r.Slave.ID = slaveID(s.header.NextSlave)
 	s.slaves.Set(s.header.NextSlave, r)
 	return Result{Slave: r.Slave.ID}
+}
+
+// storable drops what older masters would skip.
+func (s *State) storable(slave offer.Slave) offer.Slave {
+	slave.Ephemeral = slave.Ephemeral && s.Level() >= EphemeralLevel
+	return slave
 }
 
 // findSlave returns a slave's number and record, or why it has no record. The number is zero only
@@ -151,7 +157,7 @@ func (s *State) updateSlave(op *UpdateSlave) *offer.Refusal {
 	if bad := ValidateSlave(&op.Slave); bad != nil {
 		return bad
 	}
-	return s.changeSlave(op.Slave.ID, func(r *SlaveRecord) { r.Slave, r.Owner = op.Slave, r.ownerOr(op.Owner) })
+	return s.changeSlave(op.Slave.ID, func(r *SlaveRecord) { r.Slave, r.Owner = s.storable(op.Slave), r.ownerOr(op.Owner) })
 }
 
 // ownerOr returns the slave's owner, or the given one if it has none. An owner never changes.
@@ -166,6 +172,8 @@ func (s *State) markUnreachable(op *MarkUnreachable) *offer.Refusal {
 	return s.changeSlave(op.ID, func(r *SlaveRecord) {
 		if r.State == SlaveAdmitted {
 			r.State, r.Since = SlaveUnreachable, wallTime(op.At)
+			r.Disposable = op.Disposable && s.Level() >= EphemeralLevel
+			r.Slave.Ephemeral = r.Slave.Ephemeral || r.Disposable // it may have registered below that level
 		}
 	})
 }
@@ -177,7 +185,8 @@ func (s *State) markReachable(op *MarkReachable) *offer.Refusal {
 	n, r, bad := s.findSlave(op.Slave.ID)
 	if r != nil {
 		return s.changeSlave(op.Slave.ID, func(r *SlaveRecord) {
-			r.Slave, r.State, r.Since, r.Owner = op.Slave, SlaveAdmitted, time.Time{}, r.ownerOr(op.Owner)
+			r.Slave, r.State, r.Since, r.Owner = s.storable(op.Slave), SlaveAdmitted, time.Time{}, r.ownerOr(op.Owner)
+			r.Disposable = false
 		})
 	}
 	if n == 0 || bad.Reason == offer.ReasonSlaveGone {
@@ -186,7 +195,7 @@ func (s *State) markReachable(op *MarkReachable) *offer.Refusal {
 	if s.slaves.Len() >= MaxSlaves {
 		return refuse(offer.ReasonLimitReached, "slaves: %d are on record, the most that is allowed", MaxSlaves)
 	}
-	s.slaves.Set(n, &SlaveRecord{Slave: op.Slave, Owner: op.Owner})
+	s.slaves.Set(n, &SlaveRecord{Slave: s.storable(op.Slave), Owner: op.Owner})
 	return nil
 }
 

@@ -94,6 +94,9 @@ type UpdateSlave struct {
 type MarkUnreachable struct {
 	ID offer.SlaveID
 	At time.Time
+	// Disposable says that the slave is ephemeral, and had no volume or dynamic reservation. It needs
+	// EphemeralLevel.
+	Disposable bool
 }
 
 // MarkReachable brings an unreachable slave back under the same ID, even if it was pruned.

@@ -43,7 +43,7 @@ const PrincipalLevel = HoldLevel
 // ReportLevel is the level from which every master reports its own to the leader, if its elector does not.
 const ReportLevel = HoldLevel
 
-// EphemeralLevel adds the mark of a slave that may be pruned early.
+// EphemeralLevel adds offer.Slave.Ephemeral and MarkUnreachable.Disposable.
 const EphemeralLevel = 11
 
 // newestOp has the newest kind of command of each level. A kind beyond all of them is never

@@ -26,6 +26,8 @@ type SlaveRecord struct {
 	Drain    *offer.Drain
 	Drained  bool
 	Owner    Key // see AdmitSlave; if zero, the next to register becomes the owner
+
+	Disposable bool // see MarkUnreachable; false unless the slave is unreachable
 }
 
 // A FrameworkRecord is the replicated state of a framework. It is immutable once stored.

@@ -170,7 +170,7 @@ func TestASlaveHasOneOwner(t *testing.T) {
 		return r.Owner
 	}
 	require.Equal(t, Key{2}, owner("s-2"))
-	l.ok(&MarkUnreachable{"s-1", time.Unix(1, 0)})
+	l.ok(&MarkUnreachable{ID: "s-1", At: time.Unix(1, 0)})
 	l.ok(&MarkReachable{Slave: with(host("a"), "s-1"), Owner: Key{1}})
 	for _, id := range []offer.SlaveID{"s-1", "s-2"} {
 		l.ok(&UpdateSlave{Slave: with(host("x"), id), Owner: Key{3}})
@@ -188,9 +188,9 @@ func TestSlaves(t *testing.T) {
 		require.True(t, ok)
 		return r.State
 	}
-	l.ok(&MarkUnreachable{"s-1", at})
+	l.ok(&MarkUnreachable{ID: "s-1", At: at})
 	require.Equal(t, SlaveUnreachable, state("s-1"))
-	l.ok(&MarkUnreachable{"s-1", at.Add(time.Hour)})
+	l.ok(&MarkUnreachable{ID: "s-1", At: at.Add(time.Hour)})
 	r, _ := l.s.View().Slave("s-1")
 	require.Equal(t, at, r.Since, "the first time counts")
 	l.ok(&MarkReachable{Slave: with(host("a2"), "s-1")})
@@ -214,14 +214,14 @@ func TestSlaves(t *testing.T) {
 		require.True(t, l.s.View().Gone("s-1"))
 		l.refused(offer.ReasonSlaveGone, &MarkReachable{Slave: with(host("a"), "s-1")})
 		l.refused(offer.ReasonSlaveGone, &UpdateSlave{Slave: with(host("a"), "s-1")})
-		l.refused(offer.ReasonSlaveGone, &MarkUnreachable{"s-1", at})
+		l.refused(offer.ReasonSlaveGone, &MarkUnreachable{ID: "s-1", At: at})
 		l.ok(&PruneSlaves{[]offer.SlaveID{"s-1", "s-2", "s-99"}})
 	}
 	_, known := l.s.View().Slave("s-2")
 	require.True(t, known, "an admitted slave is not pruned")
 
 	// Unreachable and pruned, or unregistered: it may come back under its id.
-	l.ok(&MarkUnreachable{"s-2", at})
+	l.ok(&MarkUnreachable{ID: "s-2", At: at})
 	l.ok(&PruneSlaves{[]offer.SlaveID{"s-2"}})
 	l.ok(&MarkReachable{Slave: with(host("b"), "s-2")})
 	l.ok(&RemoveSlave{"s-2"})
@@ -230,7 +230,7 @@ func TestSlaves(t *testing.T) {
 	require.EqualValues(t, "s-3", l.ok(&AdmitSlave{Slave: host("c")}).Slave, "ids never repeat (S4)")
 
 	for _, id := range []offer.SlaveID{"", "s-", "s-0", "s-01", "s-4", "s--1", "f-1", "s-99999999999999999999", "../s-1"} {
-		l.refused(offer.ReasonUnknownID, &MarkUnreachable{id, at})
+		l.refused(offer.ReasonUnknownID, &MarkUnreachable{ID: id, At: at})
 		l.refused(offer.ReasonUnknownID, &MarkReachable{Slave: with(host("x"), id)})
 		l.refused(offer.ReasonUnknownID, &MarkGone{id, at})
 	}
@@ -450,7 +450,7 @@ func randomOp(intn func(int) int) Op {
 	case 1:
 		return &UpdateSlave{Slave: with(host("u"), slave)}
 	case 2, 3:
-		return &MarkUnreachable{slave, when}
+		return &MarkUnreachable{ID: slave, At: when}
 	case 4:
 		return &MarkReachable{Slave: with(host("r"), slave)}
 	case 5:

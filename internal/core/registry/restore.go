@@ -65,6 +65,11 @@ func (s *State) Restore(r Restoration) error {
 	if err := s.PutItems(changes...); err != nil {
 		return err
 	}
+	for _, slave := range s.slaves.Values() {
+		if slave.Disposable { // it may have returned since, and been given volumes
+			s.changeSlave(slave.Slave.ID, func(r *SlaveRecord) { r.Disposable = false })
+		}
+	}
 	s.header.Reign = max(s.header.Reign, r.Reign)
 	s.header.NextSlave = max(s.header.NextSlave, r.Floor.Slave) + SkippedSlaves
 	s.header.NextFramework = max(s.header.NextFramework, r.Floor.Framework) + SkippedFrameworks

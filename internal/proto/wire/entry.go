@@ -62,9 +62,10 @@ var ops = [256]kind[registry.Op]{
 		c.slave(&v.Slave)
 		bytes16(c, &v.Owner)
 	}),
-	registry.OpMarkUnreachable: op(2, func(c *codec, v *registry.MarkUnreachable) {
+	registry.OpMarkUnreachable: op(3, func(c *codec, v *registry.MarkUnreachable) {
 		text(c, &v.ID)
 		c.moment(&v.At)
+		c.flag(&v.Disposable)
 	}),
 	registry.OpMarkReachable: op(2, func(c *codec, v *registry.MarkReachable) {
 		c.slave(&v.Slave)

@@ -240,7 +240,7 @@ func (c *codec) drain(v *offer.Drain) {
 }
 
 func (c *codec) slave(v *offer.Slave) {
-	o := c.open(7)
+	o := c.open(8)
 	text(c, &v.ID)
 	text(c, &v.Hostname)
 	text(c, &v.Address)
@@ -248,6 +248,7 @@ func (c *codec) slave(v *offer.Slave) {
 	list(c, &v.Attributes, (*codec).attribute)
 	c.domain(&v.Domain)
 	text(c, &v.Version)
+	c.flag(&v.Ephemeral)
 	c.shut(o)
 }
 

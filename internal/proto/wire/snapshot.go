@@ -146,7 +146,7 @@ var records = [256]kind[registry.Record]{
 		number(c, &v.Commands)
 		list(c, &v.Tokens, (*codec).token)
 	}),
-	registry.RecordSlave: record(7, func(c *codec, v *registry.SlaveRecord) {
+	registry.RecordSlave: record(8, func(c *codec, v *registry.SlaveRecord) {
 		c.slave(&v.Slave)
 		number(c, &v.State)
 		c.moment(&v.Since)
@@ -154,6 +154,7 @@ var records = [256]kind[registry.Record]{
 		optional(c, &v.Drain, (*codec).drain)
 		c.flag(&v.Drained)
 		bytes16(c, &v.Owner)
+		c.flag(&v.Disposable)
 	}),
 	registry.RecordGone: record(1, func(c *codec, v *registry.GoneRecord) { number(c, &v.Number) }),
 	registry.RecordFramework: record(4, func(c *codec, v *registry.FrameworkRecord) {
