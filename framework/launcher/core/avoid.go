@@ -50,6 +50,16 @@ func (r *slaveRecord) stale(now time.Time) bool {
 	return now.Sub(r.last) > forgetFailures && now.Sub(r.Until) > forgetFailures
 }
 
+// forgetIdleSlaves drops, once an hour, the stale evidence about slaves. Most of them have left.
+func (c *Core) forgetIdleSlaves() {
+	if c.now.Before(c.recordsDue) {
+		return
+	}
+	c.recordsDue = c.now.Add(time.Hour)
+	maps.DeleteFunc(c.records, func(_ offer.SlaveID, r *slaveRecord) bool { return r.stale(c.now) && r.lastRetries == 0 })
+	maps.DeleteFunc(c.outcomes.lastSuccess, func(_ offer.SlaveID, at time.Time) bool { return c.now.Sub(at) > forgetFailures })
+}
+
 // Avoided returns the slaves that are avoided now, the worst first.
 func (c *Core) Avoided() []Avoided {
 	var out []Avoided

@@ -84,3 +84,16 @@ func TestBlame_FindsBrokenSlavesInASharedOutage(t *testing.T) {
 		require.Equal(t, []offer.SlaveID{"s0", "s1"}, blamed)
 	}
 }
+
+func TestBlame_ForgetsSlavesThatHaveLeft(t *testing.T) {
+	c, err := New(Config{})
+	require.NoError(t, err)
+	now := time.Unix(1e9, 0)
+	for slave, age := range map[offer.SlaveID]time.Duration{"left": time.Hour, "recent": time.Minute} {
+		c.records[slave] = &slaveRecord{last: now.Add(-age)}
+		c.outcomes.countSuccess(slave, nil, now.Add(-age))
+	}
+	c.Step(now, Tick{}, nil)
+	require.Equal(t, []offer.SlaveID{"recent"}, slices.Sorted(maps.Keys(c.records)))
+	require.Equal(t, []offer.SlaveID{"recent"}, slices.Sorted(maps.Keys(c.outcomes.lastSuccess)))
+}

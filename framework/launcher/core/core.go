@@ -45,6 +45,7 @@ type Core struct {
 	crashSuspects int  // units that run apart from other warm calls
 
 	records        map[offer.SlaveID]*slaveRecord
+	recordsDue     time.Time // see forgetIdleSlaves
 	outcomes       clusterOutcomes
 	avoided        []*slaveRecord        // the worst first
 	avoidedIDs     []offer.SlaveID       // of these; replaced, never changed
@@ -94,6 +95,7 @@ func New(cfg Config) (*Core, error) {
 func (c *Core) Step(now time.Time, ev Event, out []Effect) []Effect {
 	if now.After(c.now) {
 		c.now = now
+		c.forgetIdleSlaves()
 	}
 	c.out = out
 	switch ev := ev.(type) {

@@ -61,6 +61,9 @@ func (a *slaveAddresses) observe(m message.Message) {
 			a.known[m.Offers[i].SlaveID] = m.Offers[i].Address
 		}
 	}
+	if m, ok := m.(*message.Failure); ok && m.Executor == "" { // the slave is lost or has left
+		delete(a.known, m.Slave)
+	}
 }
 
 // of asks the master about a slave that this stream has had no offer from.
